@@ -183,6 +183,38 @@ func TestHandlerLimitReturnsBusy(t *testing.T) {
 	wg.Wait()
 }
 
+func TestLongPollsAreLimitedPerConnection(t *testing.T) {
+	const nodes, each = rpc.MaxHandlers/8 + 1, 8
+	p := open(t, rpc.Config{Node: "n1"})
+	var waiting atomic.Int64
+	p.HandleLongPoll("wait", func(ctx context.Context, _ sup.NodeName, _ []byte) (any, error) {
+		waiting.Add(1)
+		<-ctx.Done()
+		return nil, nil
+	})
+	p.Handle("other", func(context.Context, sup.NodeName, []byte) (any, error) { return nil, nil })
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var last *rpc.Port
+	for i := range nodes {
+		q := open(t, rpc.Config{Node: sup.NodeName(fmt.Sprint("a", i))})
+		for range each {
+			calls.Go(func() { q.Call(ctx, p.Advertise(), "n1", "wait", nil, nil) })
+		}
+		last = q
+	}
+	await.True(t, "all calls wait", func() bool { return waiting.Load() == nodes*each })
+	if err := last.Call(ctx, p.Advertise(), "n1", "other", nil, nil); err != nil {
+		t.Errorf("another method: %v", err)
+	}
+	err := last.Call(ctx, p.Advertise(), "n1", "wait", nil, nil)
+	if problem, ok := errors.AsType[*sup.Problem](err); !ok || problem.Code != sup.CodeBusy || problem.Bound != each {
+		t.Errorf("one more: %v", err)
+	}
+}
+
 func TestBigBodies(t *testing.T) {
 	const limit = 2 << 20
 	ca := newCA(t)

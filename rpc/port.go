@@ -108,7 +108,7 @@ type Port struct {
 	onSync     func(*SyncConn)
 	onMessages func(*MessageConn)
 	onTunnel   func(from sup.NodeName, ticket string, c net.Conn)
-	methods    map[string]Handler
+	methods    map[string]endpoint
 	raft       raftSink
 	callers    map[target]*caller
 	routes     map[sup.NodeName]*conn // the newest sync stream in use with each node
@@ -137,7 +137,7 @@ func Open(cfg Config) (*Port, error) {
 	cfg.HandshakeTimeout = cmp.Or(cfg.HandshakeTimeout, DefaultHandshakeTimeout)
 	cfg.WriteTimeout = cmp.Or(cfg.WriteTimeout, DefaultWriteTimeout)
 	cfg.BindWait = cmp.Or(cfg.BindWait, DefaultBindWait)
-	p := &Port{cfg: cfg, log: cfg.Logger, maxFrame: MaxFrame, parcels: 1, conns: map[*conn]struct{}{}, methods: map[string]Handler{},
+	p := &Port{cfg: cfg, log: cfg.Logger, maxFrame: MaxFrame, parcels: 1, conns: map[*conn]struct{}{}, methods: map[string]endpoint{},
 		routes:  map[sup.NodeName]*conn{},
 		callers: map[target]*caller{}, peers: map[quotaKey]int{}, handlers: make(chan struct{}, MaxHandlers), calls: make(chan struct{}, MaxCalls)}
 	if cfg.OldMessages {
@@ -316,13 +316,24 @@ func (p *Port) OnMessages(f func(*MessageConn)) {
 
 // Handle registers the handler of a method. The handler must return promptly once its context is
 // done, because Close waits for it.
-func (p *Port) Handle(method string, h Handler) {
+func (p *Port) Handle(name string, h Handler) { p.register(name, endpoint{handle: h}) }
+
+// HandleLongPoll is like Handle for a method in which every node may wait. Its calls are limited per
+// connection, so that a large cluster does not use up MaxHandlers.
+func (p *Port) HandleLongPoll(name string, h Handler) { p.register(name, endpoint{h, true}) }
+
+type endpoint struct {
+	handle   Handler
+	longPoll bool
+}
+
+func (p *Port) register(name string, m endpoint) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if _, ok := p.methods[method]; ok {
-		panic("rpc: two handlers for method " + method)
+	if _, ok := p.methods[name]; ok {
+		panic("rpc: two handlers for method " + name)
 	}
-	p.methods[method] = h
+	p.methods[name] = m
 }
 
 // Close stops listening, closes all connections and waits for the port's goroutines. It must not be

@@ -11,9 +11,13 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// maxLongPolls limits the long polls of one connection. Canceled ones count until they return.
+const maxLongPolls = 8
+
 // serveCalls answers the requests of one connection until it ends, then waits for its handlers.
 func (p *Port) serveCalls(c *conn, from sup.NodeName) {
 	s := &callServer{port: p, from: from, f: newFramed(c), running: map[uint64]context.CancelFunc{}}
+	s.longPolls = make(chan struct{}, maxLongPolls)
 	ctx, cancel := context.WithCancel(p.ctx)
 	defer s.tasks.Wait()
 	defer cancel()
@@ -50,6 +54,8 @@ type callServer struct {
 	f     *framed
 	tasks sync.WaitGroup
 
+	longPolls chan struct{} // semaphore
+
 	mu      sync.Mutex // guards running
 	running map[uint64]context.CancelFunc
 }
@@ -59,15 +65,19 @@ type callServer struct {
 func (s *callServer) begin(ctx context.Context, id uint64, req *request) error {
 	p := s.port
 	p.mu.Lock()
-	h := p.methods[req.Method]
+	m := p.methods[req.Method]
 	p.mu.Unlock()
-	if h == nil {
+	if m.handle == nil {
 		return s.respond(id, failure(fmt.Errorf("method %q %s %s (supnode %s)", req.Method, unserved, p.cfg.Node, p.cfg.Version)))
 	}
+	slots := p.handlers
+	if m.longPoll {
+		slots = s.longPolls
+	}
 	select {
-	case p.handlers <- struct{}{}:
+	case slots <- struct{}{}:
 	default:
-		return s.respond(id, &response{Problem: busy(p.cfg.Node, "incoming RPCs", MaxHandlers)})
+		return s.respond(id, &response{Problem: busy(p.cfg.Node, "incoming RPCs", cap(slots))})
 	}
 	ctx = context.WithValue(ctx, callerKey{}, Caller{Client: req.Client, Says: s.f.conn.reads >= 2})
 	hctx, cancel := context.WithTimeout(ctx, time.Duration(req.Left))
@@ -79,17 +89,17 @@ func (s *callServer) begin(ctx context.Context, id uint64, req *request) error {
 	s.mu.Unlock()
 	if twice {
 		cancel()
-		<-p.handlers
+		<-slots
 		return fmt.Errorf("two requests with id %d", id)
 	}
 	body := []byte(req.Body)
 	s.tasks.Go(func() {
-		r := s.handle(hctx, h, body)
+		r := s.handle(hctx, m.handle, body)
 		s.mu.Lock()
 		delete(s.running, id)
 		s.mu.Unlock()
 		cancel()
-		<-p.handlers
+		<-slots
 		_ = s.respond(id, r) // a broken connection: the caller knows that the outcome is unknown
 	})
 	return nil

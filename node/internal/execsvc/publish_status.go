@@ -35,11 +35,11 @@ type portStatus struct {
 
 func (p *Publisher) registerHandlers() {
 	// Every member needs the table in order to serve ports, whatever its role.
-	peers.Handle(p.peers.Port, methodServices, func(ctx context.Context, _ sup.NodeName, known tableVersion) (any, error) {
+	p.peers.Port.HandleLongPoll(methodServices, peers.Typed(func(ctx context.Context, _ sup.NodeName, known tableVersion) (any, error) {
 		ctx, cancel := context.WithTimeout(ctx, tableWait)
 		defer cancel()
 		return p.table.await(ctx, known), nil
-	})
+	}))
 	peers.Handle(p.peers.Port, methodPorts, func(ctx context.Context, from sup.NodeName, addrs []sup.ListenAddr) (any, error) {
 		if err := p.cluster.Authorize(ctx, from, sup.RoleViewer); err != nil {
 			return nil, err

@@ -183,9 +183,16 @@ func (p *Publisher) followTable(ctx context.Context) {
 		} else if err := p.fetchTable(ctx, turn); peers.IsUnsupported(err) {
 			_ = p.life.Sleep(ctx, tableWait) // the loop checks
 		} else if err != nil {
-			_ = p.life.Sleep(ctx, tableRetry/4)
+			_ = p.life.Sleep(ctx, p.agentPause())
 		}
 	}
+}
+
+// agentPause grows with the cluster, so that after a leader change the agents' calls do not compete
+// with their renewals.
+func (p *Publisher) agentPause() time.Duration {
+	stagger := time.Duration(p.peers.Stagger.Load())
+	return tableRetry/4 + 4*stagger + rand.N(1+4*stagger)
 }
 
 // computeTable returns when the state has changed or the node is no longer a server.
@@ -220,7 +227,7 @@ func (p *Publisher) fetchTable(ctx context.Context, turn uint) error {
 	defer cancel()
 	watcher.Go(func() {
 		defer cancel()
-		for p.life.Sleep(ctx, tableRetry/4) == nil && p.source.LeaderName() == leader {
+		for p.life.Sleep(ctx, p.agentPause()) == nil && p.source.LeaderName() == leader {
 		}
 	})
 	var reply tableReply

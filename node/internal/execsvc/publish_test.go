@@ -6,9 +6,12 @@ import (
 	"maps"
 	"net"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/mux"
@@ -86,6 +89,40 @@ func TestTableNeverGoesBack(t *testing.T) {
 	h.update(fsm.Services{}, tableVersion{Gen: 2, Index: 1})
 	if len(h.load().Ports) != 0 {
 		t.Error("the table of a recovered cluster was ignored")
+	}
+}
+
+func TestAgentsWaitingForTableLeaveRoomForOtherCalls(t *testing.T) {
+	open := func(name sup.NodeName) *rpc.Port {
+		port, err := rpc.Open(rpc.Config{Node: name, Listen: "127.0.0.1:0", Logger: hclog.NewNullLogger()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { port.Close() })
+		return port
+	}
+	server := open("n1")
+	p := &Publisher{Service: &Service{peers: &peers.Client{Name: "n1", Port: server}}}
+	p.table.init()
+	p.registerHandlers()
+	started, release := make(chan struct{}), make(chan struct{})
+	server.Handle("slow", func(context.Context, sup.NodeName, []byte) (any, error) {
+		started <- struct{}{}
+		<-release
+		return nil, nil
+	})
+	agent := open("a1")
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	defer close(release)
+	for range rpc.MaxHandlers {
+		calls.Go(func() { agent.Call(t.Context(), server.Advertise(), "n1", "slow", nil, nil) })
+		<-started
+	}
+	p.table.update(servicesOf(backendOn("n1", "web", true)), tableVersion{Index: 1})
+	var reply tableReply
+	if err := agent.Call(t.Context(), server.Advertise(), "n1", methodServices, tableVersion{}, &reply); err != nil || reply.Services == nil {
+		t.Errorf("the table shares the limit of other calls: %+v, %v", reply, err)
 	}
 }
 
