@@ -66,8 +66,8 @@ func TestL9TicksSlowDownWhileNothingChanges(t *testing.T) {
 		return len(w.entries) - before
 	}
 	w.want(count(2*second) == 4, "Ticks do not follow H at first")
-	count(60 * second)
-	w.want(count(60*second) == 6, "Ticks do not follow 10 s when idle")
+	count(120 * second)
+	w.want(count(60*second) == 3, "Ticks do not follow 20 s when idle")
 	w.ask(start("a", nil))
 	w.want(count(2*second) == 5, "Ticks do not follow H after a change")
 	w.advance(60 * second)

@@ -39,7 +39,7 @@ func (w *World) settle() {
 				w.fail("I4", "children are still starting %.1fs after the last fault", float64(w.now-began)/1e9)
 			}
 		case w.stats.Commits == commits:
-			if w.now-quiet > 11*second {
+			if w.now-quiet > 21*second {
 				w.fail("L9", "cluster time has stopped in an idle cluster")
 			}
 		case w.now-quiet >= l.Wait()+l.TTL && w.now-began >= 2*l.Wait():
