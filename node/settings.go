@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -21,7 +22,8 @@ func (n *Node) remember(learned agent.Remember) error {
 	if err := n.id.SetGen(learned.Gen); err != nil {
 		return err
 	}
-	return n.id.SetLeaseTTL(time.Duration(learned.Lease.TTL))
+	// learnServers would save the requirement only after the node may have started children.
+	return errors.Join(n.id.SetLeaseTTL(time.Duration(learned.Lease.TTL)), n.id.SetRequiresTokens(n.router.LeaderGuarded()))
 }
 
 // checkSettings rejects invalid settings and a lease that would not outlast an election (D1). Raft
