@@ -125,7 +125,22 @@ func (s *server) handleBundlePlan(ctx context.Context, q bundles.PlanRequest) (b
 }
 
 func (a adapter) BundlePlan(ctx context.Context, q bundles.PlanRequest) (bundles.Plan, error) {
-	return callBundleRPC(ctx, a.Node, bundlePlanRPC, q)
+	if q.Only != "" {
+		return callBundleRPC(ctx, a.Node, bundlePlanRPC, q)
+	}
+	return pollLeader(ctx, a.Node, bundlePlanRPC, q)
+}
+
+// pollLeader makes a call that every node repeats. It does not search for a leader, because the
+// searches of all agents would slow down an election.
+func pollLeader[Q, A any](ctx context.Context, n *Node, method leaderRPC[Q, A], q Q) (none A, err error) {
+	if err := n.life.Sleep(ctx, n.peers.BackgroundPause()); err != nil {
+		return none, err
+	}
+	if n.router.LeaderName() == "" {
+		return none, n.router.NotLeader()
+	}
+	return callBundleRPC(ctx, n, method, q)
 }
 
 func (a adapter) ListBundle(ctx context.Context, q bundles.ListRequest) (sup.BundleInfo, error) {

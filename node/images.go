@@ -45,7 +45,7 @@ func (n *Node) Images(ctx context.Context) ([]sup.ImageInfo, error) {
 }
 
 func (a adapter) ImagePlan(ctx context.Context, q images.PlanRequest) (images.Plan, error) {
-	return callBundleRPC(ctx, a.Node, imagePlanRPC, q)
+	return pollLeader(ctx, a.Node, imagePlanRPC, q)
 }
 
 // imageGlobs returns Images in the syntax of paths.

@@ -280,7 +280,8 @@ func (l *Leader) Plan(ctx context.Context, q PlanRequest) (p Plan, err error) {
 	if l.cluster.View(func(s *fsm.State) { p.Bundles = s.Bundles() }); len(p.Bundles) == 0 {
 		return p, nil
 	}
-	if p.Sources = l.sources(); q.Only != "" {
+	if q.Only != "" {
+		p.Sources = l.sources()
 		p.Bundles = slices.DeleteFunc(slices.Clone(p.Bundles), func(b *fsm.Bundle) bool { return b.Digest != q.Only })
 		return p, nil
 	}
@@ -291,6 +292,10 @@ func (l *Leader) Plan(ctx context.Context, q PlanRequest) (p Plan, err error) {
 		if p.Keep = append(p.Keep, d); use.Nodes[q.Node] {
 			p.Unpack = append(p.Unpack, d)
 		}
+	}
+	lacks := func(d sup.Digest) bool { return !slices.Contains(q.Unpacked, d) }
+	if q.Server || slices.ContainsFunc(p.Unpack, lacks) { // listing the sources visits every node
+		p.Sources = l.sources()
 	}
 	if !q.Server {
 		p.Bundles = slices.DeleteFunc(slices.Clone(p.Bundles), func(b *fsm.Bundle) bool { return !slices.Contains(p.Unpack, b.Digest) })

@@ -28,7 +28,8 @@ const (
 	// pauses for tableDuty times as long as the computation took.
 	minTablePause = 10 * time.Millisecond
 	tableDuty     = 20
-	// tableRetry is the pause after a failed call, and how soon a change of leader or role is noticed.
+	// tableRetry is how soon a server notices a change of role. An agent retries a call, and looks for a
+	// new leader, four times as often in a small cluster.
 	tableRetry = time.Second
 )
 
@@ -183,16 +184,11 @@ func (p *Publisher) followTable(ctx context.Context) {
 		} else if err := p.fetchTable(ctx, turn); peers.IsUnsupported(err) {
 			_ = p.life.Sleep(ctx, tableWait) // the loop checks
 		} else if err != nil {
-			_ = p.life.Sleep(ctx, p.agentPause())
+			_ = p.life.Sleep(ctx, tableRetry/4+p.peers.BackgroundPause())
+		} else {
+			_ = p.life.Sleep(ctx, p.peers.BackgroundPause()) // every change sends each agent the whole table
 		}
 	}
-}
-
-// agentPause grows with the cluster, so that after a leader change the agents' calls do not compete
-// with their renewals.
-func (p *Publisher) agentPause() time.Duration {
-	stagger := time.Duration(p.peers.Stagger.Load())
-	return tableRetry/4 + 4*stagger + rand.N(1+4*stagger)
 }
 
 // computeTable returns when the state has changed or the node is no longer a server.
@@ -227,7 +223,7 @@ func (p *Publisher) fetchTable(ctx context.Context, turn uint) error {
 	defer cancel()
 	watcher.Go(func() {
 		defer cancel()
-		for p.life.Sleep(ctx, p.agentPause()) == nil && p.source.LeaderName() == leader {
+		for p.life.Sleep(ctx, tableRetry/4+time.Duration(p.peers.Stagger.Load())) == nil && p.source.LeaderName() == leader {
 		}
 	})
 	var reply tableReply

@@ -4,6 +4,7 @@ package peers
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"net"
 	"sync/atomic"
 	"time"
@@ -80,6 +81,13 @@ func (c *Client) Call(ctx context.Context, s Server, method string, req, resp an
 		}
 	}
 	return err
+}
+
+// BackgroundPause returns a random delay for calls that every node repeats. It is zero in a small
+// cluster and grows with the stagger, so that these calls do not compete with renewals.
+func (c *Client) BackgroundPause() time.Duration {
+	least := 4 * time.Duration(c.Stagger.Load())
+	return least + rand.N(1+least)
 }
 
 // Handle registers a typed RPC handler.
