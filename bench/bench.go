@@ -27,7 +27,7 @@ const (
 
 // bench is one run of the benchmark.
 type bench struct {
-	goals    *regexp.Regexp
+	goals    *regexp.Regexp // nil selects all but stressGoals
 	lease    history.Timing
 	agents   int
 	actors   int
@@ -97,8 +97,14 @@ var codes = map[string][]string{
 	"large": {"G8", "G11"}, "messages": {"G9", "G10"}, "bulk": {"G13"}, "commands": {"G14"},
 }
 
+// stressGoals saturate the machine for ten minutes or more each, so they run only on request.
+var stressGoals = []string{"short-lease", "large"}
+
 func (b *bench) selected(goals string) bool {
 	return slices.ContainsFunc(strings.Fields(goals), func(goal string) bool {
+		if b.goals == nil {
+			return !slices.Contains(stressGoals, goal)
+		}
 		return b.goals.MatchString(goal) || slices.ContainsFunc(codes[goal], b.goals.MatchString)
 	})
 }

@@ -33,7 +33,7 @@ func main() {
 func runBenchmark() (err error) {
 	b := &bench{current: newVersion("current")}
 	format := flag.String("o", "table", "output format: table or json")
-	goals := flag.String("goals", ".*", "run only the goals that match this regular expression, such as 'start|failover'")
+	goals := flag.String("goals", "", "run the goals that match this regular expression, such as 'start|failover' (default: all but short-lease and large)")
 	compare := flag.Bool("release", true, "also measure the last release (needs the git history)")
 	flag.StringVar(&b.current.supnode, "binary", "", "supnode binary for the command benchmarks (default: build it)")
 	flag.DurationVar(&b.lease.TTL, "ttl", 3*time.Second, "lease_ttl; heartbeat_interval is a sixth of it")
@@ -43,7 +43,9 @@ func runBenchmark() (err error) {
 	flag.BoolVar(&b.keep, "keep", false, "keep the logs and data directories of the nodes")
 	flag.Parse()
 	b.lease.H = b.lease.TTL / 6
-	b.goals, err = regexp.Compile("^(" + *goals + ")$")
+	if *goals != "" {
+		b.goals, err = regexp.Compile("^(" + *goals + ")$")
+	}
 	tooSmall := b.agents <= agentProcesses || b.actors <= sup.MaxCount
 	if err != nil || flag.NArg() > 0 || tooSmall || *format != "table" && *format != "json" {
 		flag.Usage()
