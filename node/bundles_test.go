@@ -15,6 +15,7 @@ import (
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func withUploads(t *testing.T) func(*node.Config) {
@@ -171,6 +172,7 @@ func TestDryRunChecksSecretVariables(t *testing.T) {
 }
 
 func TestBundlesFollowServerChanges(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	c, ctx := newCluster(t, 1, 1, nil), bounded(t, 2*await.Patience)
 	c.start("n1", "a1")

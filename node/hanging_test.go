@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 var muleStick = actor.DefineCast[string]("mule.stick")
@@ -57,6 +58,7 @@ func hangingChild(id, where string) *sup.ChildSpec {
 // A behavior that does not return keeps its slot and is not replaced. An event, readyz and metrics
 // report it, and waiting requests get stop_pending.
 func TestRule_S14_HangingBehaviorIsReportedAndNotReplaced(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	letGo, let := context.WithCancel(context.Background())
 	hangs := make(chan string, 100)

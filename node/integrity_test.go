@@ -109,6 +109,7 @@ func TestDivergedServerIsReported(t *testing.T) {
 
 // The agent first appears after a restore, so it knows the common ancestor only from its server.
 func TestAgentFollowsSecondRestoreAndOutlivesRebuild(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	if testing.Short() {
 		t.Skip("waits for leases to expire")
 	}

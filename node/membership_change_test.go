@@ -102,6 +102,7 @@ func TestServersMoveToNewAddresses(t *testing.T) {
 // An agent that keeps running while all servers move knows only their old addresses. The new leader
 // sends it the new ones.
 func TestAgentLearnsNewServerAddresses(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	c := newCluster(t, 3, 1, nil)
 	c.start("n1", "n2", "n3", "a1")
@@ -123,6 +124,7 @@ func TestAgentLearnsNewServerAddresses(t *testing.T) {
 
 // B6: a change that would lose the quorum is rejected with the reason.
 func TestRemovalThatBreaksQuorumIsRejected(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")

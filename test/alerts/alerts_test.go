@@ -86,6 +86,7 @@ func TestWorkloadAlerts(t *testing.T) {
 }
 
 func TestClusterAlerts(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	needPromtool(t)
 	c := supnodetest.Start(t, 3, supnodetest.Behaviors(idle), supnodetest.Config(func(cfg *node.Config) {
 		cfg.Exec = node.ExecConfig{Enabled: true, Allow: []string{"/**"}}

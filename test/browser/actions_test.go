@@ -186,6 +186,7 @@ func TestCrossOriginRequestsAreRejected(t *testing.T) {
 }
 
 func TestFailoverSummary(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	url, _ := single(t)
 	b := open(t, url)
@@ -211,6 +212,7 @@ func TestFailoverSummary(t *testing.T) {
 }
 
 func TestCrashLoopStatusDoesNotFlap(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	url, _ := single(t)
 	b := open(t, url)

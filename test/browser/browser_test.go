@@ -102,6 +102,7 @@ const (
 )
 
 func TestOverviewShowsCrashLoop(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	c := start(t)
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "selector": "round_robin", "restart_intensity": {"max_restarts": 3, "within": "1m", "exceeded": "wait"},

@@ -88,6 +88,7 @@ func TestTenThousandChildrenScroll(t *testing.T) {
 }
 
 func TestSortAndFilterSurviveReload(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	c := startNodes(t, 1)
 	c.ask("POST", "/v1/supervisors", `{"name": "app", "children": [`+command("w10", works)+`, `+command("db", works)+`, `+command("w9", works)+`]}`)

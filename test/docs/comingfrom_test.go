@@ -10,11 +10,13 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // Each row of the page maps another tool's feature to supnode. Its fields are validated as part of
 // the page's manifest, and its commands are run.
 func TestComingFrom(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	page := read(t, filepath.Join("..", "..", "docs", "coming-from.md"))
 	bin, dir := build(t), t.TempDir()

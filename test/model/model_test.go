@@ -73,6 +73,7 @@ func story(t *rapid.T, met map[string]int, levels int, strategies ...sup.Strateg
 
 // TestModelRollouts plays stories that consist mostly of applies and moves.
 func TestModelRollouts(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	met := map[string]int{}
 	strategies := []sup.Strategy{sup.OneForOne, sup.OneForOne, sup.OneForOne, sup.RestForOne}

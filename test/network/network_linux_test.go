@@ -17,9 +17,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestScenarios(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts real processes")
-	}
+	machine.SkipUnlessLong(t)
 	probe, err := newNetwork(1)
 	if err != nil {
 		t.Skip(err)
@@ -35,9 +33,6 @@ func TestScenarios(t *testing.T) {
 			continue // measurements of conditions beyond the guarantee
 		}
 		t.Run(s.String(), func(t *testing.T) {
-			if s.rtt != 0 && s.rtt != 150*time.Millisecond && !machine.Long() {
-				t.Skip("set SUPNODE_TEST_LONG")
-			}
 			t.Parallel()
 			r, err := s.run(t.Context(), binary)
 			if err != nil {

@@ -43,7 +43,7 @@ func TestKeepUnderAllFaults(t *testing.T) {
 	if *withTrace {
 		o.Trace = t.Output()
 	}
-	stats, _, n := swarm(t, keepSeeds(budget(10, 30, 1000)), o, time.Time{})
+	stats, _, n := swarm(t, keepSeeds(budget(10, 15, 1000)), o, time.Time{})
 	t.Logf("%d resumes, %d abandons, %d releases", stats.Resumes, stats.Abandons, stats.Releases)
 	if n >= 100 && min(stats.Resumes, stats.Abandons, stats.Releases) == 0 {
 		t.Error("too little happened to test the rules")

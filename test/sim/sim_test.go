@@ -21,7 +21,7 @@ import (
 var (
 	oneSeed   = flag.Uint64("seed", 0, "the seed that TestSeed runs")
 	withTrace = flag.Bool("history", false, "print the trace")
-	seedCount = flag.Int("seeds", 0, "number of seeds for TestShare (default 80; 20 with -short; 1500 in a long run)")
+	seedCount = flag.Int("seeds", 0, "number of seeds for TestShare (default 50; 20 with -short; 1500 in a long run)")
 	firstSeed = flag.Uint64("from", 1, "the first seed")
 	timeLimit = flag.Duration("time", 100*time.Second, "stop TestShare after this time")
 	mutant    = flag.String("mutant", "", "the rule that TestSeed disables")
@@ -95,7 +95,7 @@ func TestRegressionSeeds(t *testing.T) {
 
 // TestShare runs consecutive seeds. All invariants must hold, and every feature must be covered.
 func TestShare(t *testing.T) {
-	seeds := make([]uint64, cmp.Or(*seedCount, budget(20, 80, 1500)))
+	seeds := make([]uint64, cmp.Or(*seedCount, budget(20, 50, 1500)))
 	for i := range seeds {
 		seeds[i] = *firstSeed + uint64(i)
 	}

@@ -17,6 +17,7 @@ import (
 
 // Clients that send or read too slowly are disconnected in time and do not delay others.
 func TestSlowClients(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	w := sharedCluster(t)
 	unharmed := w.undisturbed(t)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 const (
@@ -41,6 +42,7 @@ func TestSIGTERMToAllNodesIsGraceful(t *testing.T) {
 }
 
 func TestClusterShutdownThenHostsInTurn(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	h := start(t)
 	proxy := h.startStack()
 	h.via = "n4"

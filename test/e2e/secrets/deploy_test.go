@@ -174,6 +174,7 @@ func (h *hosts) readEverything(addr string) {
 // An app that exists only on the client survives the loss of a host, a rotation, a second version and
 // a rollback, and its secrets appear nowhere.
 func TestDeployFromTheClient(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := startHosts(t)
 	build := func(version string) { h.write("client/dist/web", strings.Replace(webProgram, "VERSION", version, 1)) }

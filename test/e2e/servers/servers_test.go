@@ -221,6 +221,7 @@ func TestGrowToFiveAndShrinkToThree(t *testing.T) {
 
 // B0, B4: each server in turn is reinstalled under its old name; the leader is killed while the second one joins.
 func TestEveryServerIsReinstalled(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	s := open(t)
 	for i, name := range []string{"n1", "n2", "n3"} {

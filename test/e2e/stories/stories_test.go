@@ -291,6 +291,7 @@ func allSignificant(d *scenario) {
 
 // S23: the loss of a node is one group action, not one per child, and counts nothing in the window.
 func TestRule_S23_NodeLossIsOneGroupAction(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	s := startCluster(t)
 	d := s.newScenario(t)
@@ -347,6 +348,7 @@ func TestGroupRestartSurvivesItsLeader(t *testing.T) {
 
 // S20: the wait is replicated: a new leader neither forgets nor restarts it.
 func TestRule_S20_BackoffSurvivesLeader(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	timing := history.Timing{H: 100 * time.Millisecond, TTL: machine.Stretch(time.Second)} // for a tight upper bound
 	s := startClusterWith(t, timing)

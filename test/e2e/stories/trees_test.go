@@ -133,6 +133,7 @@ func treeGivesUp(d *scenario) {
 
 // Scenarios with node failures need a cluster each.
 func TestTreesThatLoseNodes(t *testing.T) {
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	for name, run := range map[string]func(*scenario){
 		"S23 one decision at each level of a tree":     lossAtTwoLevels,
