@@ -3,6 +3,8 @@ package agent
 import (
 	"context"
 	"errors"
+
+	"github.com/supnode/supnode/fsm"
 )
 
 var errStopped = errors.New("the agent has stopped")
@@ -75,6 +77,8 @@ func (d *Driver) Import(state []byte) error {
 		return err
 	}
 	d.machine, d.status = m, m.Status()
+	// The node knows only the lease of its config file, and no grant will differ from the imported one.
+	d.memory <- Remember{Gen: m.gen, Lease: fsm.Lease{TTL: m.ttl, H: m.h}}
 	for k, c := range m.children { // any order: a set
 		if !c.keep {
 			d.gate.held[heldID{k, c.inc}] = struct{}{}

@@ -158,7 +158,12 @@ func TestU5DriverRestsAfterExportAndFencesAfterLongGap(t *testing.T) {
 		if err := next.Import(state); err != nil {
 			t.Fatal(err)
 		}
+		learned := make(chan Remember, 8)
+		next.o.Remember = func(a Remember) error { learned <- a; return nil }
 		next.run()
+		if len(learned) == 0 || (<-learned).Lease != (fsm.Lease{TTL: ttl, H: h}) {
+			t.Error("the node does not learn the imported lease")
+		}
 		if s := next.Status(); s.Lapses != 1 || s.Children != 0 || len(next.exits) > 0 {
 			t.Errorf("after the extension has expired: %+v", s)
 		}
