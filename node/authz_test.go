@@ -16,18 +16,19 @@ type processWithTokens struct{ inplace.Process }
 func (processWithTokens) Inherited() *inplace.Handover { return nil }
 func (processWithTokens) RequiresTokens() bool         { return true }
 
-func TestRestartedAgentRemembersThatTokensAreRequired(t *testing.T) {
+func TestRestartedAgentRemembersTokensAndLease(t *testing.T) {
 	t.Parallel()
 	addrs := machine.Addrs(2)
 	server := startAlone(t.Context(), t, addrs[0])
 	server.Guard(func(string, sup.Role) *sup.Problem { return &sup.Problem{Code: sup.CodeForbidden} })
 	cfg := Config{Name: "a1", DataDir: t.TempDir(), Servers: server.cfg.Servers, RPC: RPCConfig{Listen: addrs[1]}}
+	cfg.HeartbeatInterval = 123 * time.Millisecond
 	first, err := Start(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer first.Close()
-	await.True(t, "the agent saves the requirement", first.id.RequiresTokens)
+	await.True(t, "the agent saves what it learned", func() bool { return first.id.RequiresTokens() && first.id.HeartbeatInterval() != 0 })
 	first.Close()
 	server.Close()
 
@@ -39,6 +40,9 @@ func TestRestartedAgentRemembersThatTokensAreRequired(t *testing.T) {
 	ctx := rpc.ForClient(WithLeaderTimeout(t.Context(), time.Millisecond), rpc.Client{Role: sup.RoleViewer})
 	if second.Permit(ctx) == nil {
 		t.Error("a client without a token is permitted while no leader is known")
+	}
+	if got, want := second.peers.Lease(), server.peers.Lease(); got != want {
+		t.Errorf("the agent starts with the lease %+v instead of the cluster's %+v", got, want)
 	}
 }
 

@@ -329,6 +329,7 @@ func (n *Node) initNetworking() {
 	}
 	terms := n.cfg.settings().Lease()
 	terms.TTL = cmp.Or(int64(n.id.LeaseTTL()), terms.TTL)
+	terms.H = cmp.Or(int64(n.id.HeartbeatInterval()), terms.H)
 	book := peers.NewBook(servers, n.id.Servers(), n.id.SetServers)
 	n.peers = peers.NewClient(peers.ServerID(n.cfg.Name, n.id.ID()), n.port, book, terms)
 	n.router = routing.New(adapter{n}, n.peers, n.life, n.log)

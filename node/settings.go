@@ -22,8 +22,11 @@ func (n *Node) remember(learned agent.Remember) error {
 	if err := n.id.SetGen(learned.Gen); err != nil {
 		return err
 	}
-	// learnServers would save the requirement only after the node may have started children.
-	return errors.Join(n.id.SetLeaseTTL(time.Duration(learned.Lease.TTL)), n.id.SetRequiresTokens(n.router.LeaderGuarded()))
+	return errors.Join(
+		n.id.SetLeaseTTL(time.Duration(learned.Lease.TTL)),
+		n.id.SetHeartbeatInterval(time.Duration(learned.Lease.H)),
+		n.id.SetRequiresTokens(n.router.LeaderGuarded()), // learnServers would save it only a second later
+	)
 }
 
 // checkSettings rejects invalid settings and a lease that would not outlast an election (D1). Raft

@@ -27,6 +27,20 @@ func (i *Identity) SetLeaseTTL(ttl time.Duration) error {
 	return i.saveSetting("ttl", ttl.String())
 }
 
+// HeartbeatInterval returns the saved heartbeat_interval of the cluster, or 0.
+func (i *Identity) HeartbeatInterval() time.Duration {
+	interval, _ := time.ParseDuration(i.setting("heartbeat"))
+	return interval
+}
+
+// SetHeartbeatInterval saves the cluster's heartbeat_interval.
+func (i *Identity) SetHeartbeatInterval(interval time.Duration) error {
+	if interval == i.HeartbeatInterval() {
+		return nil
+	}
+	return i.saveSetting("heartbeat", interval.String())
+}
+
 // RequiresTokens reports whether the last known leader required client tokens.
 func (i *Identity) RequiresTokens() bool { return i.setting("tokens") == "true" }
 
