@@ -33,34 +33,30 @@ import (
 //	C20 steps and turns match their rollout, and the replica index matches the children
 //	C17 a scheduled child has an active run exactly when it is not idle
 func (s *State) Check() error {
-	if err := s.checkRestored(); err != nil {
-		return err
-	}
-	lists := []*slotIndex{&s.wanting}
-	for _, m := range s.members {
-		lists = append(lists, &m.lost, &m.slots)
-	}
-	for _, list := range lists {
-		for c := range list.all() {
-			if s.Child(c.Key) != c {
-				return fmt.Errorf("C3: an outdated record of slot %s is listed", c.Key)
-			}
+	// The other checks rely on the indexes, but a wrong slot explains more than the index that it upsets.
+	for _, check := range []func() error{s.checkChildren, s.checkIndexes, s.checkRecords} {
+		if err := check(); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// checkRestored is Check for a state whose slot lists were just built from its records. Looking up
-// every listed record would take a sixth of the time to load a large snapshot.
+// checkRestored is Check for a state whose indexes were just built from its records. Comparing the two
+// would add a quarter to the time to load a large snapshot.
 func (s *State) checkRestored() error {
+	if err := s.checkChildren(); err != nil {
+		return err
+	}
+	return s.checkRecords()
+}
+
+// checkRecords verifies that the records fit each other.
+func (s *State) checkRecords() error {
 	waits := map[string]int{}
-	seats := 0
 	running, stopped := 0, 0
 	for sv := range s.supervisors.All() {
-		if err := s.checkTree(sv, waits, &seats); err != nil {
-			return err
-		}
-		if err := s.checkSchedules(sv); err != nil {
+		if err := s.checkTree(sv, waits); err != nil {
 			return err
 		}
 		if sv.record.Status == sup.StatusStopped {
@@ -85,9 +81,6 @@ func (s *State) checkRestored() error {
 		}
 		last = rec.Stopped
 	}
-	if err := s.checkSlotIndexes(seats); err != nil {
-		return err
-	}
 	for _, check := range []func() error{s.checkMembers, s.checkOrphans, s.checkTrees, s.checkNames} {
 		if err := check(); err != nil {
 			return err
@@ -99,58 +92,13 @@ func (s *State) checkRestored() error {
 	return s.checkHistory()
 }
 
-func (s *State) checkSlotIndexes(seats int) error {
-	listed, lost := 0, 0
-	var last uint64
-	for c := range s.wanting.all() {
-		if !c.Wants || c.Seat <= last {
-			return fmt.Errorf("C3: slot %s is wrongly queued for placement", c.Key)
-		}
-		last = c.Seat
-		listed++
-	}
-	if listed != s.wanting.len() {
-		return fmt.Errorf("C3: %d slots await placement; counted %d", listed, s.wanting.len())
-	}
-	for i, m := range s.members {
-		if i > 0 && s.members[i-1].node.Name >= m.node.Name {
-			return fmt.Errorf("C3: member %q is out of order", m.node.Name)
-		}
-		if m.node.Session.Seq > s.session {
-			return fmt.Errorf("C2: member %q has session %s, the last one is %d", m.node.Name, m.node.Session, s.session)
-		}
-		last, lost = 0, lost+m.lost.len()
-		for _, r := range []*slotIndex{&m.lost, &m.slots} {
-			count := 0
-			for c := range r.all() {
-				if c.Phase == Unplaced || c.Node != m.node.Name || c.Seat <= last || m.indexOf(c) != r {
-					return fmt.Errorf("C3: slot %s is wrongly listed on %s", c.Key, m.node.Name)
-				}
-				last = c.Seat
-				count++
-			}
-			if count != r.len() {
-				return fmt.Errorf("C3: %s holds %d slots; counted %d", m.node.Name, count, r.len())
-			}
-			listed += count
-		}
-		if err := m.checkLosses(); err != nil {
-			return err
-		}
-	}
-	if lost != s.unfreed {
-		return fmt.Errorf("C9: %d slots are held by ended sessions; counted %d", lost, s.unfreed)
-	}
-	if listed != seats {
-		return fmt.Errorf("C3: %d slots have a seat, %d are listed", seats, listed)
-	}
-	return nil
-}
-
 // checkLosses verifies that a member lists exactly the ended sessions that hold slots, oldest first.
 func (m *member) checkLosses() error {
 	var sessions, listed []sup.Session
 	for c := range m.lost.all() {
+		if live := m.slots.first(); live != nil && live.Seat <= c.Seat {
+			return fmt.Errorf("C3: slot %s of an ended session of %s is newer than slot %s", c.Key, m.node.Name, live.Key)
+		}
 		if n := len(sessions); n == 0 || sessions[n-1] != c.Session {
 			sessions = append(sessions, c.Session)
 		}
@@ -165,32 +113,16 @@ func (m *member) checkLosses() error {
 }
 
 func (s *State) checkMembers() error {
-	aimed, running := 0, map[sup.NodeName]runningSlots{}
-	for sv := range s.supervisors.All() {
-		for c := range sv.children.All() {
-			if c.Toward != "" {
-				aimed++
-			}
-			if c.Phase == Running {
-				r := running[c.Node]
-				r.update(c, 1)
-				running[c.Node] = r
-			}
-		}
-	}
-	if aimed != s.aimed {
-		return fmt.Errorf("C9: %d children have a pending move; counted %d", aimed, s.aimed)
-	}
-	if len(s.byName) != len(s.members) {
-		return fmt.Errorf("C9: %d members are indexed by name; counted %d", len(s.byName), len(s.members))
-	}
-	for _, m := range s.members {
+	for i, m := range s.members {
 		n := m.node
-		if s.byName[n.Name] != m {
-			return fmt.Errorf("C9: member %q is not indexed by its name", n.Name)
+		if i > 0 && s.members[i-1].node.Name >= n.Name {
+			return fmt.Errorf("C3: member %q is out of order", n.Name)
 		}
-		if running[n.Name] != m.running {
-			return fmt.Errorf("C9: the running slots of %s are %+v; counted %+v", n.Name, running[n.Name], m.running)
+		if n.Session.Seq > s.session {
+			return fmt.Errorf("C2: member %q has session %s, the last one is %d", n.Name, n.Session, s.session)
+		}
+		if err := m.checkLosses(); err != nil {
+			return err
 		}
 		if n.Drained && n.Status == MemberUp || n.Goodbye && (!n.Drained || !n.Live()) {
 			return fmt.Errorf("C10: node %q is %s, drained=%t, goodbye=%t", n.Name, n.Status, n.Drained, n.Goodbye)
@@ -312,24 +244,14 @@ func (s *State) checkTrees() error {
 	return nil
 }
 
-// checkSchedules verifies invariant C17.
-func (s *State) checkSchedules(sv *supervisor) error {
-	n := 0
-	for c := range sv.children.All() {
-		st := c.Schedule
-		if (st == nil) != (c.Spec.Schedule == nil) {
-			return fmt.Errorf("C17: the schedule state of %s does not match its spec", c.Key)
-		}
-		if st == nil {
-			continue
-		}
-		n++
-		if s.mayBeginRuns(c) && (st.Run == nil) != c.isDown() || st.Run == nil && (st.Queued != 0 || st.NextSpec != nil) {
-			return fmt.Errorf("C17: child %s is %s with run %+v", c.Key, c.Status(s.clock), st.Run)
-		}
-	}
-	if n != sv.scheduled {
-		return fmt.Errorf("C17: supervisor %q has %d schedules; counted %d", sv.record.Name, n, sv.scheduled)
+// checkSchedule verifies invariant C17.
+func (s *State) checkSchedule(c *Child) error {
+	switch st := c.Schedule; {
+	case (st == nil) != (c.Spec.Schedule == nil):
+		return fmt.Errorf("C17: the schedule state of %s does not match its spec", c.Key)
+	case st == nil:
+	case s.mayBeginRuns(c) && (st.Run == nil) != c.isDown(), st.Run == nil && (st.Queued != 0 || st.NextSpec != nil):
+		return fmt.Errorf("C17: child %s is %s with run %+v", c.Key, c.Status(s.clock), st.Run)
 	}
 	return nil
 }

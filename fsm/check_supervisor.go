@@ -1,80 +1,44 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// checkTree checks a supervisor and its children, and counts request waiters and occupied seats.
-func (s *State) checkTree(sv *supervisor, waits map[string]int, seats *int) error {
+// checkChildren checks each child's record by itself.
+func (s *State) checkChildren() error {
+	for sv := range s.supervisors.All() {
+		var order uint64
+		for c := range sv.children.All() {
+			if c.Order <= order || c.Order > sv.record.NextOrder {
+				return fmt.Errorf("C4: child %s has order %d after %d, next %d", c.Key, c.Order, order, sv.record.NextOrder)
+			}
+			order = c.Order
+			if err := cmp.Or(s.checkSlot(sv, c), s.checkSub(c), s.checkSchedule(c)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkTree checks a supervisor against its children, and counts the places where requests wait.
+func (s *State) checkTree(sv *supervisor, waits map[string]int) error {
 	rec := sv.record
 	if len(rec.Spec.Children) > 0 {
 		return fmt.Errorf("C4: supervisor %q has children in both its spec and its records", rec.Name)
 	}
-	var order uint64
-	var active, outstanding, wants, dues, occupied, subs, kept int
-	onNode := map[sup.NodeName]int{}
+	outstanding := 0
 	for c := range sv.children.All() {
-		if sv.children.Get(c.Key.Child) != c || c.Key.Supervisor != rec.Name {
-			return fmt.Errorf("C4: child %s is not found under its id", c.Key)
-		}
-		if c.Order <= order || c.Order > rec.NextOrder {
-			return fmt.Errorf("C4: child %s has order %d after %d, next %d", c.Key, c.Order, order, rec.NextOrder)
-		}
-		order = c.Order
-		if err := s.checkSlot(sv, c); err != nil {
-			return err
-		}
-		if err := s.checkSub(sv, c); err != nil {
-			return err
-		}
-		if c.Phase == Running {
-			active++
-		}
-		if c.Node != "" {
-			onNode[c.Node]++
-		}
-		if c.Phase != Unplaced {
-			occupied++
-		}
-		if c.IsSupervisor() {
-			subs++
-		}
-		kept += c.Kept.size()
 		if !c.Started() {
 			outstanding++
-		}
-		if c.Wants {
-			wants++
-		}
-		if c.Due {
-			dues++
-		}
-		if c.Seat != 0 {
-			*seats++
 		}
 		for _, w := range c.Waiters {
 			waits[w.Key]++
 		}
-	}
-	if active != sv.active || len(onNode) != len(sv.onNode) {
-		return fmt.Errorf("C9: supervisor %q has %d running on %d nodes; counted %d on %d", rec.Name, active, len(onNode), sv.active, len(sv.onNode))
-	}
-	for n, k := range onNode { // any order: each is compared
-		if sv.onNode[n] != k {
-			return fmt.Errorf("C9: supervisor %q has %d slots on %s; counted %d", rec.Name, k, n, sv.onNode[n])
-		}
-	}
-	if kept != sv.kept {
-		return fmt.Errorf("C9: supervisor %q has checkpoints of %d bytes; counted %d", rec.Name, kept, sv.kept)
-	}
-	if subs != sv.subs {
-		return fmt.Errorf("C9: supervisor %q has %d supervisors; counted %d", rec.Name, subs, sv.subs)
-	}
-	if occupied != sv.occupied || wants != sv.wants || dues != sv.dues {
-		return fmt.Errorf("C9: supervisor %q has %d slots held, %d wanting, %d due; counted %d, %d, %d", rec.Name, occupied, wants, dues, sv.occupied, sv.wants, sv.dues)
 	}
 	if err := s.checkOp(sv, outstanding, waits); err != nil {
 		return err
@@ -165,7 +129,7 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 }
 
 // checkSub checks that a sub-supervisor's child record matches its supervisor record.
-func (s *State) checkSub(sv *supervisor, c *Child) error {
+func (s *State) checkSub(c *Child) error {
 	if !c.IsSupervisor() {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
@@ -127,6 +128,9 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 		err := w.s.Check()
 		if err == nil || !strings.HasPrefix(err.Error(), c.invariant+":") {
 			t.Errorf("%s: Check returned %v, want %s", c.name, err, c.invariant)
+		}
+		if s, err := Restore(bytes.NewReader(snapshot(t, w.s))); err == nil && s.Check() != nil {
+			t.Errorf("%s: Restore neither rejected nor repaired it: %v", c.name, s.Check())
 		}
 	}
 }

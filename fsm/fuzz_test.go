@@ -69,6 +69,9 @@ func FuzzRestore(f *testing.F) {
 		if err != nil {
 			return
 		}
+		if err := s.Check(); err != nil {
+			t.Fatalf("Restore accepted an inconsistent state: %v", err)
+		}
 		if _, err := Restore(bytes.NewReader(snapshot(t, s))); err != nil {
 			t.Fatalf("cannot save the restored state: %v", err)
 		}

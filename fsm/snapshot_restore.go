@@ -128,7 +128,7 @@ func (b *builder) add(kind frameKind, body []byte) error {
 		tx.supervisors.Add(b.sv)
 	case frameChild:
 		c := new(Child)
-		if err := decMode.Unmarshal(body, c); err != nil {
+		if err := decMode.UnmarshalReusing(body, c); err != nil { // Unmarshal would first read c, and fault twice
 			return err
 		}
 		if n := len(b.children); c.Spec == nil && n > 0 { // see frameWriter.children
