@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// A snapshot is taken as soon as the new entries exceed both snapshotBytes and about the size of
-	// the last snapshot, which keeps the cost of snapshots proportional to the data written.
+	// A snapshot is taken before the new entries exceed both snapshotBytes and the size of the last
+	// snapshot, which keeps the cost of snapshots proportional to the data written.
 	snapshotBytes = 32 << 20
 	// At most once per snapshotInterval, snapshotEntries entries are enough.
 	snapshotInterval = 30 * time.Second
@@ -98,20 +98,26 @@ func (u *logUsage) plan(periodic bool) (span logSpan, trailing uint64, due bool)
 	return u.pending, trailing, periodic && u.pending.entries >= snapshotEntries || u.pending.bytes >= limit
 }
 
-// compacted records that a snapshot of the given size has replaced span.
-func (u *logUsage) compacted(span logSpan, size int64) {
+// nextLimit returns how many bytes of entries may follow a snapshot of the given size. All servers see the
+// same log, so jitter keeps them from taking their snapshots at the same time.
+func nextLimit(size int64) int64 {
+	limit := max(snapshotBytes, size)
+	return limit - rand.N(limit/3)
+}
+
+// compacted records that a snapshot has replaced span, and sets the limit for the next one.
+func (u *logUsage) compacted(span logSpan, limit int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.pending.entries -= span.entries
 	u.pending.bytes -= span.bytes
 	u.pending.damaged -= span.damaged
-	u.limit = max(snapshotBytes, size)
+	u.limit = limit
 }
 
 // compact takes snapshots and truncates the log until ctx is done.
 func (r *Replica) compact(ctx context.Context) {
-	// All servers see the same log. Jitter keeps them from taking their snapshots at the same time.
-	tick := time.NewTicker(snapshotInterval + rand.N(snapshotInterval))
+	tick := time.NewTicker(snapshotInterval + rand.N(snapshotInterval)) // see nextLimit
 	defer tick.Stop()
 	for wake := r.usage.wake; ; {
 		periodic := false
@@ -128,7 +134,7 @@ func (r *Replica) compact(ctx context.Context) {
 			continue
 		}
 		if size, err := r.snapshot(ctx, trailing, span.damaged > 0); err == nil {
-			r.usage.compacted(span, size-rand.N(size/3+1))
+			r.usage.compacted(span, nextLimit(size))
 		} else if ctx.Err() == nil && !errors.Is(err, errPreempted) {
 			r.log.Error("snapshot failed; the Raft log is kept and will grow", "error", err)
 			wake = nil // back off until the next tick

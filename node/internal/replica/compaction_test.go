@@ -85,6 +85,7 @@ func inLog(r *Replica, index uint64) bool {
 func TestLogIsBoundedInBytes(t *testing.T) {
 	t.Parallel()
 	r := startSingle(t)
+	r.usage.compacted(logSpan{}, snapshotBytes) // the highest limit that jitter allows
 	const entry = 1 << 20
 	for range snapshotBytes / entry {
 		commit(t, r, filler(incompressible(entry)))
@@ -119,6 +120,7 @@ func TestSnapshotSchedule(t *testing.T) {
 // Otherwise a restarted server takes a snapshot of a large state while it is still replaying the log.
 func TestSnapshotScheduleSurvivesRestart(t *testing.T) {
 	t.Parallel()
+	const size = snapshotBytes * 8 / 5
 	dir, fatal := t.TempDir(), func(err error) { t.Error(err) }
 	st, err := store.Open(store.Options{Dir: dir, Logger: hclog.NewNullLogger(), Fatal: fatal})
 	if err != nil {
@@ -128,7 +130,7 @@ func TestSnapshotScheduleSurvivesRestart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = sink.Write(make([]byte, snapshotBytes+1))
+	_, err = sink.Write(make([]byte, size))
 	if err := errors.Join(err, sink.Close(), st.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -137,8 +139,24 @@ func TestSnapshotScheduleSurvivesRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Store.Close()
-	if r.usage.limit != snapshotBytes+1 {
-		t.Errorf("the next snapshot is due after %d bytes, want the last one's size, %d", r.usage.limit, snapshotBytes+1)
+	if limit := r.usage.limit; limit < size*2/3 || limit > size {
+		t.Errorf("the next snapshot is due after %d bytes, want nearly the last one's size, %d", limit, size)
+	}
+}
+
+func TestNewServersSnapshotAtDifferentEntries(t *testing.T) {
+	t.Parallel()
+	limits := map[int64]bool{}
+	for range 3 {
+		r, err := Open(t.TempDir(), hclog.NewNullLogger(), func(err error) { t.Error(err) })
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Store.Close()
+		limits[r.usage.limit] = true
+	}
+	if len(limits) == 1 {
+		t.Errorf("all servers take their first snapshot after the same number of bytes: %v", limits)
 	}
 }
 

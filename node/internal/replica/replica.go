@@ -73,7 +73,7 @@ func Open(dir string, log hclog.Logger, fatal func(error)) (*Replica, error) {
 		return nil, err
 	}
 	size, _ := r.snapshotSize() // Start reports an error
-	r.usage.compacted(logSpan{}, size)
+	r.usage.compacted(logSpan{}, nextLimit(size))
 	return r, nil
 }
 
