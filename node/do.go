@@ -81,12 +81,17 @@ func (n *Node) maybeCommitted(p *sup.Problem) *sup.Problem {
 	return &annotated
 }
 
-// handleDo runs a command on the leader. Commands that are checked against the set of servers
-// exclude membership changes and each other.
+// handleDo runs a command on the leader.
 func (s *server) handleDo(ctx context.Context, req request.Envelope) (Outcome, error) {
 	if c := req.Command; c.Upgrade == nil && c.Set == nil && c.ForgetNode == nil {
 		return s.execute(ctx, req)
 	}
+	return s.executeExclusively(ctx, req)
+}
+
+// executeExclusively runs a command that is checked against the set of servers. Such commands exclude
+// membership changes and each other.
+func (s *server) executeExclusively(ctx context.Context, req request.Envelope) (Outcome, error) {
 	done := make(chan struct{})
 	var result Outcome
 	failure := s.node.life.ClosingErr()

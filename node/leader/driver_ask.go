@@ -10,13 +10,16 @@ import (
 
 // Ask proposes a client's request and returns its result at the commit: OK, Refused, or Pending when
 // its outcome follows under the request's key. The error is ErrOver or ctx's; then the outcome is
-// unknown. A manifest that is too large for one entry is first staged in parts (F1), unless it would
-// be refused.
+// unknown.
 func (d *Driver) Ask(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	large := Split(c, MaxPlacements)
-	if large == nil {
-		return d.ask(ctx, c)
+	if large := Split(c, MaxPlacements); large != nil {
+		return d.askInParts(ctx, c, large)
 	}
+	return d.ask(ctx, c)
+}
+
+// askInParts stages a manifest that is too large for one entry in parts (F1), unless it would be refused.
+func (d *Driver) askInParts(ctx context.Context, c fsm.Command, large *Manifest) (fsm.Result, error) {
 	if _, err := d.ReadIndex(ctx); err != nil { // from here on the state that View shows has all that was ever acknowledged
 		return fsm.Result{}, err
 	}
