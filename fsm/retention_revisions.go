@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -128,33 +127,13 @@ func (s *State) currentSpec(sv *supervisor) sup.Spec {
 	}
 	for c := range sv.children.All() {
 		if c.Why != WhyTerminate {
-			spec.Children = append(spec.Children, s.withoutMovedNames(c.Key, *s.asNamed(c)))
+			spec.Children = append(spec.Children, *s.asNamed(c))
 		}
 	}
 	if op := sv.record.Op; op != nil {
 		spec.Children = append(spec.Children, op.Rest...)
 	}
 	return unexpanded(spec)
-}
-
-// withoutMovedNames returns the spec of child k without the nested names that have been given to another
-// part of its tree, because a manifest cannot use a name twice.
-func (s *State) withoutMovedNames(k sup.Key, spec sup.ChildSpec) sup.ChildSpec {
-	if spec.Supervisor == nil || !s.has(feature.SiblingChecks) {
-		return spec
-	}
-	moved := func(name string) bool {
-		holder, held := s.names.Holder(name)
-		return held && within(holder.Supervisor, k.Supervisor) && !within(holder.Supervisor, k.Supervisor.Sub(k.Child))
-	}
-	if walkSpecs(&spec, func(c *sup.ChildSpec) bool { return slices.ContainsFunc(c.Names, moved) }) != nil {
-		spec.Supervisor = new(spec.Supervisor.Clone())
-		walkSpecs(&spec, func(c *sup.ChildSpec) bool {
-			c.Names = slices.DeleteFunc(c.Names, moved)
-			return false
-		})
-	}
-	return spec
 }
 
 // Manifest returns a revision of a top-level supervisor, or its current specs if number is 0.

@@ -101,7 +101,7 @@ func (tx *txn) adoptMembership(sv *supervisor, specs []sup.ChildSpec) {
 		}
 		spec := *c.Spec
 		spec.ReplicaOf = next.ReplicaOf
-		if c.IsSupervisor() && !slices.Contains(spec.RestartFields(*next), "supervisor") {
+		if c.IsSupervisor() && !slices.Contains(tx.asCompared(c, next.Supervisor).RestartFields(*next), "supervisor") {
 			spec.Supervisor = next.Supervisor
 			if c.Phase != Unplaced {
 				tx.adoptMembership(tx.subtree(c), next.Supervisor.Children)

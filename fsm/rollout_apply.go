@@ -58,7 +58,7 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 	if p = cmp.Or(tx.checkETag(c), p); p != nil {
 		return refused(p)
 	}
-	if tx.has(feature.Rollouts) {
+	if tx.has(feature.Rollouts) && c.Scaled == nil { // scaling must not declare manually assigned names
 		tx.adoptMembership(sv, spec.Children)
 	}
 	tx.treeApplying(sv, c.Spec)

@@ -37,12 +37,13 @@ func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Prob
 	}
 	now := *sv.record.Spec
 	now.Children = make([]sup.ChildSpec, 0, sv.children.Len())
+	subtrees := subtreeSpecs(spec)
 	var restarts []sup.Change // template children, whose templates can differ after a failed apply
 	for c := range sv.children.All() {
 		switch {
 		case c.Why == WhyTerminate:
 		case !sv.record.simple():
-			now.Children = append(now.Children, *s.asNamed(c))
+			now.Children = append(now.Children, *s.asCompared(c, subtrees[c.Key.Child]))
 		case c.passive(): // see currentSpec
 		default:
 			if fields := differing(*c.Spec, spec.ChildTemplate.Make(c.Key.Child, sv.ownArgs(c))); len(fields) > 0 {

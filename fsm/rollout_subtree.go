@@ -110,7 +110,7 @@ func (s *State) partialSubtrees(sv *supervisor, next *sup.Spec) (changes []sup.C
 		spec := &next.Children[i]
 		c := sv.children.Get(spec.ID)
 		if c == nil || !c.IsSupervisor() || c.Phase != Running ||
-			!s.subtree(c).record.Partial || len(c.Spec.RestartFields(*spec)) > 0 {
+			!s.subtree(c).record.Partial || len(s.asCompared(c, spec.Supervisor).RestartFields(*spec)) > 0 {
 			continue
 		}
 		if inner, _ := s.changes(s.subtree(c), subManifest(sv.record.Name, next, spec)); len(inner) > 0 {

@@ -92,16 +92,6 @@ func (s *State) blockingChild(sv *supervisor) *Child {
 	return nil
 }
 
-// asNamed returns a child's spec with its current names.
-func (s *State) asNamed(c *Child) *sup.ChildSpec {
-	if s.names.Len() == 0 && len(c.LatestSpec().Names) == 0 { // the common case needs no copy
-		return c.LatestSpec()
-	}
-	spec := *c.LatestSpec()
-	spec.Names = s.names.Of(c.Key)
-	return &spec
-}
-
 // canHoldName reports whether k is a worker, or may become one when its subtree starts.
 func (s *State) canHoldName(k sup.Key) bool {
 	if c := s.Child(k); c != nil {

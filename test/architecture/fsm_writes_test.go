@@ -14,7 +14,7 @@ import (
 var mayWrite = map[string]string{
 	"State.salvage":                 "it fills a new state",
 	"State.withoutSupervisors":      "it fills a new state",
-	"State.withoutMovedNames":       "it modifies a deep copy of a spec",
+	"State.namedSubtree":            "it modifies a copy of the children",
 	"tree.retainedSpec":             "it fills a slice that it has just made",
 	"Uniform":                       "it modifies a copy of the children",
 	"Scale.Resize":                  "it modifies the copy that Collapsed returns",
