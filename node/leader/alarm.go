@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -32,9 +33,16 @@ func hasWakeTime(c *fsm.Child) bool {
 	return ok
 }
 
+// wakeLimit returns maxWaking, or Config.Most, with which the simulation reaches the bound with few
+// children.
+func (m *Machine) wakeLimit() int { return cmp.Or(m.cfg.Most, maxWaking) }
+
 // examineAlarm queues a passive child whose alarm is due, or sets its timer.
 func (m *Machine) examineAlarm(c *fsm.Child) {
 	s := &m.scheduler
+	if m.mutant(AlarmsNotInherited) && !s.used { // only startScheduler has seen c
+		return
+	}
 	at, _ := c.WakeAt()
 	if at > m.wallTime() || m.now >= s.time.Until {
 		s.due.set(c.Key, max(at, 0)) // the distant past does not fit into nanoseconds
@@ -49,8 +57,10 @@ func (m *Machine) wakeAt() Instant {
 	switch {
 	case s.alarms.overdue.len() == 0 || len(s.proposed) >= maxScheduleCommands:
 		return never
-	case s.alarms.waking.len() < maxWaking:
+	case s.alarms.waking.len() < m.wakeLimit():
 		return m.now
+	case m.mutant(WakeSlotNeverFreed):
+		return never
 	}
 	_, timeout := s.alarms.waking.first()
 	return timeout
@@ -60,7 +70,7 @@ func (m *Machine) wakeAt() Instant {
 func (m *Machine) wakeChildren() {
 	a := &m.scheduler.alarms
 	for m.wakeAt() <= m.now {
-		if a.waking.len() >= maxWaking {
+		if a.waking.len() >= m.wakeLimit() {
 			slowest, _ := a.waking.first()
 			a.waking.remove(slowest)
 		}
@@ -85,7 +95,7 @@ func (m *Machine) wakeCommitted(k sup.Key, res fsm.Result) {
 
 // alarmsSaved is called after a child has saved its alarms, as it does when it has handled one.
 func (m *Machine) alarmsSaved(c *fsm.Checkpoint) {
-	if len(c.Alarms.Data) == 0 || c.Alarms.Due > m.wallTime() {
+	if (len(c.Alarms.Data) == 0 || c.Alarms.Due > m.wallTime()) && !m.mutant(WakeSlotNeverFreed) {
 		m.scheduler.alarms.waking.remove(c.Key)
 	}
 }

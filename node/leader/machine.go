@@ -44,7 +44,8 @@ type Config struct {
 	MaxTTL int64
 	// Renewals grants lease renewals concurrently with the machine. It may be nil.
 	Renewals *Renewals
-	// Most limits the children affected by one entry (F1); 0 means MaxPlacements.
+	// Most limits the children affected by one entry (F1); 0 means MaxPlacements. If set, it also
+	// replaces the bound on concurrent activations by alarms.
 	Most int
 	// MinStagger, in ns, makes a small cluster behave like a large one in the simulation.
 	MinStagger int64

@@ -53,5 +53,11 @@ const (
 	AgentsNotExtended  Mutant = "agents_not_extended"  // U4: a single server does not wait for its agents
 )
 
+// The mutants of alarms.
+const (
+	AlarmsNotInherited Mutant = "alarms_not_inherited"  // a new leader ignores the alarms of passive children
+	WakeSlotNeverFreed Mutant = "wake_slot_never_freed" // an activated child counts towards maxWaking forever
+)
+
 // mutant reports whether mutant x is enabled.
 func (m *Machine) mutant(x Mutant) bool { return m.cfg.Mutant == x }

@@ -139,6 +139,9 @@ var mutants = []struct {
 	{"restore_catches_up", rough(every{faultRestore: 4000}, addSchedules(oneWrongClock)), 40, []string{"I12"}},
 	{"failed_start_is_free", rough(nil, func(p *Plan) { p.Clocks, p.InitFails = oneWrongClock, 20 }), 10, []string{"I12"}},
 	{"schedule_never_expires", rough(nil, addSchedules(oneWrongClock)), 2, []string{"I4"}},
+	// Alarms.
+	{"alarms_not_inherited", rough(every{faultElect: 700}, addAlarms), 5, []string{"I4"}},
+	{"wake_slot_never_freed", rough(nil, addAlarms), 2, []string{"I4"}},
 	// Rollouts.
 	{"move_without_turn", withMovingReplicas, 10, []string{"S51"}},
 	{"stop_before_turn", withMovingReplicas, 60, []string{"S51"}},

@@ -187,6 +187,7 @@ func (w *World) recordEffects(st *fsm.State, e fsm.Entry, a fsm.Applied) {
 				k.place = place{known: true, epoch: w.raft.epoch, index: a.Index, nth: i}
 			}
 		}
+		w.checkAlarms(c, a.Results[i])
 		if a.Results[i].Status != fsm.OK {
 			continue
 		}

@@ -139,6 +139,7 @@ func (r *runner) fork(s lease.Spawn, kind lifeKind) {
 			l.inited = true
 			w.mayPanic(l)
 			w.ledger.inited(l)
+			w.runSleeper(l, s.Alarms)
 			if !r.p.dead {
 				r.report(w.upTo(500*microsecond), agent.Started{Key: l.key, Inc: l.inc})
 			}

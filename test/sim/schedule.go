@@ -105,11 +105,14 @@ func (w *World) cronManifest() sup.Spec {
 	return spec.WithDefaults()
 }
 
+// sampleError is how far ahead a correct clock may read.
+const sampleError = 50 * millisecond
+
 // sampleClocks gives a leader the agreed time. It samples more often than a real leader, because
 // histories are short.
 func (l *leadership) sampleClocks() {
 	w, s := l.w, &l.w.schedules
-	if l.over || w.plan.Clocks == noSchedules {
+	if l.over || w.plan.Clocks == noSchedules && w.plan.Sleepers == 0 {
 		return
 	}
 	var voters []*host
@@ -124,7 +127,7 @@ func (l *leadership) sampleClocks() {
 	}
 	var offsets []int64
 	for _, h := range voters {
-		wall := w.now + s.offset + w.upTo(50*millisecond)
+		wall := w.now + s.offset + w.upTo(sampleError)
 		if h == s.wrong && minority {
 			wall += s.wrongBy
 		}

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"iter"
@@ -83,7 +84,7 @@ func (w *World) unsettled() string {
 	if w.schedules.pending != "" {
 		return w.schedules.pending
 	}
-	if why := w.unsettledMembers(); why != "" {
+	if why := cmp.Or(w.unsettledMembers(), w.unsettledAlarms()); why != "" {
 		return why
 	}
 	for _, c := range w.people {
@@ -155,7 +156,7 @@ func (w *World) unsettled() string {
 			if len(f.live) > 0 {
 				note("%s %s runs on %s though it is not wanted", f.key, f.live[0].inc, f.live[0].h.name)
 			}
-			if s := st.Supervisor(f.key.Supervisor); s.Status == sup.StatusRunning && (c.Spec.Restart == sup.Permanent || c.Due || !f.cleanEnd && !c.Spec.IsJob() && w.raft.epoch == 0) {
+			if s := st.Supervisor(f.key.Supervisor); s.Status == sup.StatusRunning && !(c.OnDemand && c.Halted) && (c.Spec.Restart == sup.Permanent || c.Due || !f.cleanEnd && !c.Spec.IsJob() && w.raft.epoch == 0) {
 				note("%s does not run and is not wanted", f.key)
 			}
 		}

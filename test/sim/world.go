@@ -45,6 +45,7 @@ type Stats struct {
 	Groups, Resumed, Ordered                          int // counted group restarts, operations inherited by a new leader, starts and stops whose order was checked
 	Resumes, Abandons, Releases                       int // of keep commands
 	Runs, NightlyRuns                                 int // of scheduled children
+	Wakes                                             int // activations by alarms
 	Rollouts, Turns                                   int // of services
 	Execs                                             int // restarts in place
 	ShutdownStops                                     int // stops whose order was checked during a cluster shutdown
@@ -78,6 +79,7 @@ func (s *Stats) add(t Stats) {
 	s.Relayed += t.Relayed
 	s.Runs += t.Runs
 	s.NightlyRuns += t.NightlyRuns
+	s.Wakes += t.Wakes
 	s.Execs += t.Execs
 	s.Panics += t.Panics
 	s.ShutdownStops += t.ShutdownStops
@@ -135,6 +137,7 @@ type World struct {
 	people          []*client
 	services        []*service
 	perNode         perNode
+	sleepers        []*sleeper
 	isolated        *host // cut off by operatePair
 	pairVersion     int
 	asks            []*clientRequest       // every request, for failure reports
@@ -228,6 +231,7 @@ func (w *World) begin() {
 	}
 	w.beginKeep()
 	w.beginSchedules()
+	w.beginAlarms()
 	w.beginRollouts()
 	w.planShutdown()
 	w.planLineage()
