@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"cmp"
 	"flag"
-	"fmt"
 	"io"
 	"os"
 	"runtime"
@@ -19,7 +18,7 @@ import (
 )
 
 var (
-	oneSeed   = flag.Uint64("seed", 0, "the seed that TestSeed runs")
+	oneSeed   = flag.Uint64("seed", 0, "the seed that TestSeed runs, or that another test runs first")
 	withTrace = flag.Bool("history", false, "print the trace")
 	seedCount = flag.Int("seeds", 0, "number of seeds for TestShare (default 50; 20 with -short; 1500 in a long run)")
 	firstSeed = flag.Uint64("from", 1, "the first seed")
@@ -38,17 +37,16 @@ func budget(short, normal, long int) int {
 	return normal
 }
 
-// rerun returns the command that reproduces a seed.
-func rerun(seed uint64) string {
-	return fmt.Sprintf("go test ./test/sim -run TestSeed -seed=%d -history", seed)
-}
-
 // TestSeed runs one seed.
 func TestSeed(t *testing.T) {
 	if *oneSeed == 0 {
 		t.Skip("no -seed")
 	}
-	o := Options{Mutant: *mutant}
+	replaySeed(t, Options{Mutant: *mutant})
+}
+
+// replaySeed runs the seed that -seed names.
+func replaySeed(t *testing.T, o Options) {
 	if *withTrace {
 		out := bufio.NewWriterSize(os.Stdout, 1<<20)
 		defer out.Flush()
@@ -139,6 +137,9 @@ func TestShare(t *testing.T) {
 // swarm runs seeds on every core until one fails or the time is up.
 func swarm(t *testing.T, seeds []uint64, o Options, until time.Time) (Stats, int64, int) {
 	t.Helper()
+	if *oneSeed != 0 {
+		replaySeed(t, o)
+	}
 	var (
 		mu      sync.Mutex
 		total   Stats
@@ -173,7 +174,7 @@ func swarm(t *testing.T, seeds []uint64, o Options, until time.Time) (Stats, int
 	}
 	wg.Wait()
 	for _, r := range red {
-		t.Errorf("seed %d: %v\nrun it again: %s", r.Seed, r.Violation, rerun(r.Seed))
+		t.Errorf("seed %d: %v\nrun it again: go test ./test/sim -run '^%s$' -seed=%[1]d -history", r.Seed, r.Violation, t.Name())
 	}
 	return total, virtual, n
 }
