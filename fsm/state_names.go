@@ -22,7 +22,7 @@ func (s *State) asNamed(c *Child) *sup.ChildSpec {
 // replicas, because a manifest cannot give them names.
 func (s *State) namedSubtree(k sup.Key, spec *sup.ChildSpec) *sup.Spec {
 	named := spec.Supervisor
-	if named == nil || spec.ReplicaOf != "" || !s.has(feature.SiblingChecks) {
+	if named == nil || spec.ReplicaOf != "" || !s.has(feature.NestedNames) {
 		return named
 	}
 	n := k.Supervisor.Sub(k.Child)

@@ -55,6 +55,7 @@ const (
 	GroupRerunsIdle    Feature = 4 // a group restart reruns a finished child even if an apply to it is reverted
 	IsolatedRestarts   Feature = 4 // some children always have a restart window of their own
 	LastReplica        Feature = 4 // no planned stop takes away the last replica that serves
+	NestedNames        Feature = 4 // the current spec of a sub-supervisor has the current names of its children
 	PartialApplies     Feature = 4 // a failed apply counts all that it changed, and scaling records no revision
 	RelayAfterLeave    Feature = 4 // a node that has left may still record the deliveries that it claimed
 	RestartInPlace     Feature = 4 // a node replaces its binary without ending its session
