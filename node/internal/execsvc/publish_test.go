@@ -11,8 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/mux"
 	"github.com/supnode/supnode/node/internal/lifetime"
@@ -93,15 +91,7 @@ func TestTableNeverGoesBack(t *testing.T) {
 }
 
 func TestAgentsWaitingForTableLeaveRoomForOtherCalls(t *testing.T) {
-	open := func(name sup.NodeName) *rpc.Port {
-		port, err := rpc.Open(rpc.Config{Node: name, Listen: "127.0.0.1:0", Logger: hclog.NewNullLogger()})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { port.Close() })
-		return port
-	}
-	server := open("n1")
+	server := openPort(t, "n1")
 	p := &Publisher{Service: &Service{peers: &peers.Client{Name: "n1", Port: server}}}
 	p.table.init()
 	p.registerHandlers()
@@ -111,7 +101,7 @@ func TestAgentsWaitingForTableLeaveRoomForOtherCalls(t *testing.T) {
 		<-release
 		return nil, nil
 	})
-	agent := open("a1")
+	agent := openPort(t, "a1")
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	defer close(release)

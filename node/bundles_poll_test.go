@@ -1,0 +1,63 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/bundles"
+	"github.com/supnode/supnode/node/internal/images"
+	"github.com/supnode/supnode/node/internal/lifetime"
+	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/routing"
+	"github.com/supnode/supnode/rpc"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// leaderlessAgent returns an agent that knows no server, and so never finds a leader.
+func leaderlessAgent(stagger time.Duration) adapter {
+	log := hclog.NewNullLogger()
+	n := &Node{life: lifetime.New("a1", log), peers: peers.NewClient("a1", new(rpc.Port), peers.NewBook(nil, nil, nil), fsm.Lease{})}
+	n.peers.Stagger.Store(int64(stagger))
+	n.router = routing.New(adapter{n}, n.peers, n.life, log)
+	return adapter{n}
+}
+
+func TestPollsPauseAndDoNotSearchForALeader(t *testing.T) {
+	for name, poll := range map[string]func(context.Context, adapter) error{
+		"bundles": func(ctx context.Context, a adapter) error {
+			_, err := a.BundlePlan(ctx, bundles.PlanRequest{})
+			return err
+		},
+		"images": func(ctx context.Context, a adapter) error {
+			_, err := a.ImagePlan(ctx, images.PlanRequest{})
+			return err
+		},
+	} {
+		for _, stagger := range []time.Duration{0, time.Second} {
+			synctest.Test(t, func(t *testing.T) {
+				began := time.Now()
+				err := poll(t.Context(), leaderlessAgent(stagger))
+				took := time.Since(began)
+				if _, ok := errors.AsType[*rpc.NotLeader](err); !ok || took < 4*stagger || took > 8*stagger {
+					t.Errorf("%s with a stagger of %s: got %v after %s", name, stagger, err, took)
+				}
+			})
+		}
+	}
+}
+
+// A client or a starting child waits for this lookup.
+func TestLookupOfOneBundleSearchesForALeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, err := leaderlessAgent(0).BundlePlan(t.Context(), bundles.PlanRequest{Only: sup.DigestPrefix + "1"})
+		if p, ok := errors.AsType[*sup.Problem](err); !ok || p.Code != sup.CodeNoLeader {
+			t.Errorf("got %v, want %s", err, sup.CodeNoLeader)
+		}
+	})
+}
