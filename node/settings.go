@@ -22,10 +22,12 @@ func (n *Node) remember(learned agent.Remember) error {
 	if err := n.id.SetGen(learned.Gen); err != nil {
 		return err
 	}
+	// learnServers saves the requirement for tokens too, but up to a second later. It must, because a
+	// new leader can change the requirement while the generation and the lease stay the same.
 	return errors.Join(
 		n.id.SetLeaseTTL(time.Duration(learned.Lease.TTL)),
 		n.id.SetHeartbeatInterval(time.Duration(learned.Lease.H)),
-		n.id.SetRequiresTokens(n.router.LeaderGuarded()), // learnServers would save it only a second later
+		n.id.SetRequiresTokens(n.router.LeaderGuarded()),
 	)
 }
 
