@@ -77,7 +77,8 @@ func (d *Driver) Import(state []byte) error {
 		return err
 	}
 	d.machine, d.status = m, m.Status()
-	// The node knows only the lease of its config file, and no grant will differ from the imported one.
+	// The previous process may not have saved a lease that changed just before the restart, and no
+	// grant will differ from the imported one.
 	d.memory <- Remember{Gen: m.gen, Lease: fsm.Lease{TTL: m.ttl, H: m.h}}
 	for k, c := range m.children { // any order: a set
 		if !c.keep {
