@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -54,10 +55,12 @@ func (d diskImage) write(t *testing.T) (dir string) {
 	defer st.Close()
 	conf := raft.Configuration{Servers: d.servers}
 	_, addresses := raft.NewInmemTransport("")
+	var created int64 // in Unix ms, which is all that distinguishes the names of equal snapshots
 	for _, at := range d.snapshots {
-		time.Sleep(time.Millisecond) // the name of a snapshot contains the time
+		await.True(t, "the clock advances", func() bool { return time.Now().UnixMilli() > created })
 		sink, err := st.Snapshots().Create(raft.SnapshotVersionMax, at.Index, at.Term, conf, 1, addresses)
 		must(t, err)
+		created = time.Now().UnixMilli()
 		empty, err := fsm.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) }).Snapshot()
 		must(t, err)
 		must(t, errors.Join(empty.Persist(sink), sink.Close()))
@@ -85,9 +88,16 @@ func newTestNetwork() testNetwork {
 // start runs a replica until stop is called or the test ends.
 func (n testNetwork) start(t *testing.T, id raft.ServerAddress, dir string, wrap func(transport) transport) (r *Replica, stop func()) {
 	t.Helper()
+	return n.startLogging(t, id, dir, wrap, hclog.NewNullLogger())
+}
+
+func (n testNetwork) startLogging(
+	t *testing.T, id raft.ServerAddress, dir string, wrap func(transport) transport, log hclog.Logger,
+) (r *Replica, stop func()) {
+	t.Helper()
 	port, err := rpc.Open(rpc.Config{Node: sup.NodeName(id), Listen: n[id][0]})
 	must(t, err)
-	r, err = Open(dir, hclog.NewNullLogger(), func(err error) { t.Error(err) })
+	r, err = Open(dir, log, func(err error) { t.Error(err) })
 	must(t, err)
 	must(t, r.Start(Options{
 		Port: port, Timeout: 30 * time.Millisecond, Created: func() error { return nil }, wrap: wrap,
@@ -111,6 +121,35 @@ func (n testNetwork) start(t *testing.T, id raft.ServerAddress, dir string, wrap
 	})
 	t.Cleanup(stop)
 	return r, stop
+}
+
+// logRecorder collects the lines of a logger.
+type logRecorder struct {
+	mu    sync.Mutex // guards lines
+	lines []string
+}
+
+func (l *logRecorder) logger() hclog.Logger {
+	return hclog.New(&hclog.LoggerOptions{Level: hclog.Debug, Output: l})
+}
+
+func (l *logRecorder) Write(line []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lines = append(l.lines, string(line))
+	return len(line), nil
+}
+
+// count returns the number of lines that contain all parts.
+func (l *logRecorder) count(parts ...string) (n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, line := range l.lines {
+		if !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(line, part) }) {
+			n++
+		}
+	}
+	return n
 }
 
 type linkFault string
@@ -278,8 +317,9 @@ func TestServerWithGapAfterReinstalledSnapshotRecovers(t *testing.T) {
 	damaged := diskImage{servers: threeVoters, snapshots: slices.Repeat(once, 2), first: 48, last: 50, term: 3}.write(t)
 	_, stop := net.start(t, "n3", damaged, nil)
 	stop() // the restriction on votes survives a restart
-	n3, _ := net.start(t, "n3", damaged, nil)
-	n2, _ := net.start(t, "n2", diskImage{servers: threeVoters, snapshots: once, term: 3}.write(t), nil)
+	var log2, log3 logRecorder
+	n3, _ := net.startLogging(t, "n3", damaged, nil, log3.logger())
+	n2, _ := net.startLogging(t, "n2", diskImage{servers: threeVoters, snapshots: once, term: 3}.write(t), nil, log2.logger())
 	var vote raft.RequestVoteResponse
 	must(t, n2.trans.RequestVote("n3", "n3", &raft.RequestVoteRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n2"), Addr: []byte("n2")},
@@ -288,8 +328,13 @@ func TestServerWithGapAfterReinstalledSnapshotRecovers(t *testing.T) {
 	if vote.Granted {
 		t.Error("n3 voted for a server without entry 50")
 	}
-	time.Sleep(15 * n2.Timeout) // both stand for election several times
-	if last := max(n2.Raft.LastIndex(), n3.Raft.LastIndex()); last != sentSnapshot.Index {
+	const candidacy = "entering candidate state" // a lost pre-vote shows only in Raft's log messages
+	before := log3.count(candidacy)              // n2 was not running yet
+	lastIndex := func() uint64 { return max(n2.Raft.LastIndex(), n3.Raft.LastIndex()) }
+	await.True(t, "n2 and n3 stand for election several times", func() bool {
+		return min(log2.count(candidacy), log3.count(candidacy)-before) > 5 || lastIndex() != sentSnapshot.Index
+	})
+	if last := lastIndex(); last != sentSnapshot.Index {
 		t.Fatalf("a server without the committed entries was elected and wrote entry %d", last)
 	}
 	n1, stop := net.start(t, "n1", diskImage{servers: threeVoters, snapshots: once, first: 41, last: 50, term: 3}.write(t), nil)
