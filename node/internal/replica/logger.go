@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,12 +18,13 @@ const (
 	maxTracked = 256
 )
 
-// dedupLogger lowers repeated messages to debug level.
+// dedupLogger lowers repeated messages to debug level, and errors about a connection that the peer
+// closed to warnings.
 type dedupLogger struct {
 	hclog.Logger
 
 	mu   sync.Mutex           // guards seen
-	seen map[string]time.Time // by message and subject
+	seen map[string]time.Time // by level, message and subject
 }
 
 func newDedupLogger(to hclog.Logger) *dedupLogger {
@@ -35,14 +38,24 @@ func (l *dedupLogger) Warn(msg string, args ...any) { l.Log(hclog.Warn, msg, arg
 func (l *dedupLogger) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args...) }
 
 func (l *dedupLogger) Log(level hclog.Level, msg string, args ...any) {
-	if level >= hclog.Info && l.isRepeat(msg, args) {
+	if slices.ContainsFunc(args, isPeerClosed) {
+		level = min(level, hclog.Warn)
+	}
+	if level >= hclog.Info && l.isRepeat(level, msg, args) {
 		level = hclog.Debug
 	}
 	l.Logger.Log(level, msg, args...)
 }
 
-// isRepeat reports whether msg was logged with the same first value within repeatInterval.
-func (l *dedupLogger) isRepeat(msg string, args []any) bool {
+func isPeerClosed(arg any) bool {
+	err, _ := arg.(error)
+	return errors.Is(err, errPeerClosed)
+}
+
+// isRepeat reports whether msg was logged with the same level and first value within repeatInterval.
+// The level counts so that the warning about a closed connection does not hide that the peer stays down.
+func (l *dedupLogger) isRepeat(level hclog.Level, msg string, args []any) bool {
+	msg = level.String() + " " + msg
 	if len(args) > 1 {
 		msg += fmt.Sprint(" ", args[1])
 	}

@@ -2,7 +2,9 @@ package replica
 
 import (
 	"bytes"
+	"io"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,4 +35,16 @@ func TestRepeatedRaftMessagesAreRateLimited(t *testing.T) {
 			t.Errorf("%v\n%s", got, &out)
 		}
 	})
+}
+
+func TestClosedConnectionDoesNotHideALaterError(t *testing.T) {
+	t.Parallel()
+	var out logRecorder
+	l := newDedupLogger(out.logger())
+	for _, err := range []error{io.EOF, syscall.ECONNRESET, syscall.ECONNREFUSED} {
+		l.Error("failed to heartbeat to", "peer", "n2", "error", markPeerClosed(err))
+	}
+	if out.count("[WARN]") != 1 || out.count("[ERROR]") != 1 || out.count("[ERROR]", "refused") != 1 {
+		t.Errorf("got %q", out.lines)
+	}
 }

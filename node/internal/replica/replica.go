@@ -129,7 +129,7 @@ func (r *Replica) Start(o Options) error {
 		return err
 	}
 	r.applier = newApplier(r.FSM, r.usage, r.digester)
-	r.quiet = newQuietTransport(r.trans, r.Timeout)
+	r.quiet = newQuietTransport(peerClosedTransport{r.trans}, r.Timeout)
 	retrying := &retryingTransport{transport: r.quiet, log: rlog}
 	if o.wrap != nil {
 		retrying.transport = o.wrap(r.quiet)
