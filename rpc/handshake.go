@@ -179,7 +179,7 @@ func (p *Port) acceptHandshake(c *conn) (greeting, bool) {
 	}
 	if !r.OK {
 		if !r.NotLeader {
-			p.warn("refused a connection", "node", g.From, "from", from, "class", g.Class.String(), "reason", r.Refused)
+			p.warn("refused a connection", "peer", g.From, "from", from, "class", g.Class.String(), "reason", r.Refused)
 		}
 		p.refuse(c, r)
 		return greeting{}, false
@@ -192,7 +192,7 @@ func (p *Port) acceptHandshake(c *conn) (greeting, bool) {
 		err = c.raw.SetDeadline(time.Time{})
 	}
 	if err != nil {
-		p.log.Debug("handshake failed", "node", g.From, "from", from, "error", err)
+		p.log.Debug("handshake failed", "peer", g.From, "from", from, "error", err)
 		return greeting{}, false
 	}
 	return g, true

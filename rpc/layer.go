@@ -230,7 +230,7 @@ func (l *Layer[A]) refuses(g greeting) string {
 	case A(meant) != l.peers.Own:
 		return fmt.Sprintf("this is server %s, not %s: a different data_dir makes it another server", l.peers.Own, meant)
 	case NodeOf(as) != g.From || !l.peers.Known(A(as)):
-		return fmt.Sprintf("%s is not among the servers known to node %s", as, g.To)
+		return fmt.Sprintf("%s is not among the servers known to node %s, or that node is still loading its data", as, g.To)
 	}
 	return ""
 }

@@ -141,7 +141,7 @@ func (c *Checker) queryNodes(ctx context.Context, starts []fsm.Start) map[sup.No
 				err = c.peers.Port.Call(ctx, q.node.Addr, q.node.Name, Method, q.req, &r)
 			}
 			if err != nil {
-				c.log.Debug("preflight request failed", "node", q.node.Name, "error", err)
+				c.log.Debug("preflight request failed", "peer", q.node.Name, "error", err)
 				return
 			}
 			of := map[int]string{}
