@@ -16,5 +16,5 @@
 // A [Connector] should fail rather than return a stream to a follower, which wastes lease time.
 //
 // A process that is paused past its deadline fences before it handles any queued event. It then has
-// F/2 to read its guardian's confirmations.
+// [Lease.Grace] to read its guardian's confirmations.
 package agent

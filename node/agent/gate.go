@@ -105,7 +105,7 @@ func (g *gate) close() {
 		return
 	}
 	g.closed = true
-	g.exitAt = max(g.deadline+g.budget, g.clock.Now()+g.budget/2)
+	g.exitAt = Lease{Deadline: g.deadline, Fence: g.budget}.exitAt(g.clock.Now())
 	for _, r := range g.runners {
 		r.Fence()
 	}

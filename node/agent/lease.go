@@ -106,10 +106,7 @@ func (m *Machine) fence() {
 }
 
 // lapse ends the session permanently and fences its children (A3, A4). The process exits if any
-// remain at deadline + F.
-//
-// A process that notices the deadline late, because it was paused or the host slept, gets F/2 from
-// then to read its guardian's confirmations.
+// remain at exitAt.
 func (m *Machine) lapse(why string) {
 	if m.session.IsZero() {
 		return
@@ -120,7 +117,7 @@ func (m *Machine) lapse(why string) {
 		for _, c := range m.children { // any order: each is marked independently
 			c.fenced = !c.keep
 		}
-		m.exitAt = max(m.deadline+m.budget, m.now+m.budget/2)
+		m.exitAt = Lease{Deadline: m.deadline, Fence: m.budget}.exitAt(m.now)
 	}
 	m.abandonRestart(why)
 	m.session, m.deadline, m.granted, m.stream.listAt = sup.Session{}, 0, 0, 0
@@ -129,4 +126,22 @@ func (m *Machine) lapse(why string) {
 		m.marks, m.reports = newMarks(), newReports()
 	}
 	m.emit(Fence{})
+}
+
+// graceAfterPause is F/2 of the default lease, in ns.
+const graceAfterPause = 250e6
+
+// Grace returns how long a process that notices the end of the lease at the given time may take to read
+// its guardian's confirmations (A3). After a pause that has outlasted the leader's wait, F + δ, haste can
+// no longer prevent an overlap. A short F/2 would then only kill the node and its keep commands.
+func (l Lease) Grace(noticed Instant) int64 {
+	if noticed-l.Deadline > l.Fence+l.Fence/2 {
+		return max(l.Fence/2, graceAfterPause)
+	}
+	return l.Fence / 2
+}
+
+// exitAt returns when the process exits if a fenced child remains.
+func (l Lease) exitAt(noticed Instant) Instant {
+	return max(l.Deadline+l.Fence, noticed+l.Grace(noticed))
 }

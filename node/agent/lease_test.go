@@ -205,6 +205,21 @@ func TestA3_LongPauseAllowsTimeForGuardianReports(t *testing.T) {
 	}
 }
 
+func TestA3_ShortLeaseGetsMoreTimeOnlyAfterLeadersWait(t *testing.T) {
+	l := fsm.Lease{TTL: int64(fsm.MinLeaseTTL)}
+	waited := l.Fence() + l.TimerDelay()
+	for late, want := range map[int64]int64{0: l.Fence(), waited - ms: l.Fence() / 2, waited + ms: 250 * ms} {
+		r := leased(t, 1)
+		r.run("a", 10)
+		r.m.budget, r.now = l.Fence(), r.m.deadline+late
+		if r.step(Tick{}); has[Exit](r.pass(want - 1)) {
+			t.Errorf("noticed %d ms late: exit before %d ms", late/ms, want/ms)
+		} else if !has[Exit](r.pass(1)) {
+			t.Errorf("noticed %d ms late: no exit after %d ms", late/ms, want/ms)
+		}
+	}
+}
+
 func TestA4_LapseIsFinal(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)

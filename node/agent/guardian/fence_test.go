@@ -169,6 +169,24 @@ func TestA3SecondFenceBacksUpGuardian(t *testing.T) {
 	r.waitStarted(r.shell("exec sleep 1000"))
 }
 
+// Killing the guardian would also kill the keep commands.
+func TestA3GuardianGetsTimeAfterLongPause(t *testing.T) {
+	if ranInSubprocess(t) {
+		return
+	}
+	r := newRig(t)
+	s := r.shell("exec sleep 1000")
+	r.waitStarted(s)
+	_ = syscall.Kill(r.guardianPID(0), syscall.SIGSTOP)
+	r.fence = 80 * time.Millisecond
+	resumed := time.Now()
+	r.lease(-time.Second)
+	r.waitEnd(s)
+	if took := time.Since(resumed); took < 125*time.Millisecond {
+		t.Errorf("the guardian was killed %v after the pause; want at least 125ms", took)
+	}
+}
+
 // lastDeadline returns the last lease deadline that a node process set.
 func lastDeadline(t *testing.T, dir string) (last int64) {
 	f, err := os.Open(dir + "/deadline")

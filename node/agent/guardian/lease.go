@@ -75,7 +75,7 @@ func (r *Runner) endSession() {
 }
 
 // The second fence backs up the guardian in two steps. The runner first kills the commands' process
-// groups. If exits are still unconfirmed a quarter of the fence budget later, it kills the guardian
+// groups. If exits are still unconfirmed after half of the lease's Grace, it kills the guardian
 // and sweeps up its descendants.
 
 // setAlarm schedules the next check of the second fence, about once per lease period.
@@ -125,7 +125,8 @@ func (r *Runner) checkFence() {
 		// dead.
 		r.overdue = true
 		r.killGroups()
-		r.alarmAt = boottime.Now() + max(r.fence/4, int64(minGrace))
+		now := boottime.Now()
+		r.alarmAt = now + max(agent.Lease{Deadline: r.deadline, Fence: r.fence}.Grace(now)/2, int64(minGrace))
 		r.alarm.Set(r.alarmAt)
 	default:
 		r.config.Logger.Error("guardian missed the fence deadline; killing it", "commands", left)
