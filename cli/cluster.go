@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
@@ -49,6 +50,10 @@ func (c *command) clusterGroup() *cobra.Command {
 					return err
 				}
 				_, err := fmt.Fprintf(c.Out, "the cluster is at version %d\n", i.Version)
+				if i.Version < format.Version { // a node upgrades only to its own latest version
+					fmt.Fprintf(c.Err, "supnode: warning: this program supports cluster version %d, but the node that answered runs an "+
+						"older supnode; restart every node with the new binary, then run supnode cluster upgrade again\n", format.Version)
+				}
 				return err
 			})
 		},

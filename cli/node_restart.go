@@ -52,7 +52,7 @@ func (c *command) restartNode(ctx context.Context, name supervisor.NodeName) (r 
 	}
 	started, err := fetch(ctx, c, with((*api.Client).StartRestart, name))
 	if err != nil {
-		return r, err
+		return r, restartError{err}
 	}
 	r, err = pollUntil(ctx, c, c.timeout, with((*api.Client).Node, name), func(n supervisor.NodeInfo) (string, error) {
 		if finished, err := n.RestartFinished(started); finished {
@@ -129,5 +129,5 @@ func describeGuardian(n supervisor.NodeInfo) string {
 	if n.Restart == nil || n.Restart.GuardianVersion == 0 {
 		return ""
 	}
-	return fmt.Sprintf("version %d, until an ordinary restart", n.Restart.GuardianVersion)
+	return fmt.Sprintf("keeps running across restarts in place, with the binary that started it (format version %d)", n.Restart.GuardianVersion)
 }

@@ -50,7 +50,7 @@ func (p Program) Run(ctx context.Context, args []string, std IO) int {
 			fmt.Fprintf(std.Err, "This command used the context %q; see %s context list.\n", c.usedContext, p.name())
 		}
 		if needsUpgrade(err) {
-			fmt.Fprintln(std.Err, upgradeHint)
+			fmt.Fprintln(std.Err, upgradeHint(err))
 		}
 	}
 	return exitStatus(err)

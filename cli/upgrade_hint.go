@@ -10,7 +10,19 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-const upgradeHint = "the node may run an older version of supnode; upgrade all nodes, then run supnode cluster upgrade"
+// restartError is a failed request for a restart in place.
+type restartError struct{ error }
+
+func (e restartError) Unwrap() error { return e.error }
+
+// upgradeHint returns the remedy for an error that satisfies needsUpgrade.
+func upgradeHint(err error) string {
+	if errors.As(err, new(restartError)) { // the usual way to upgrade a node is the request that failed
+		return "supnode 0.3 and earlier cannot restart in place; restart each node in the ordinary way " +
+			"(systemctl restart supnode), one host at a time, then run supnode cluster upgrade"
+	}
+	return "the node may run an older version of supnode; upgrade all nodes, then run supnode cluster upgrade"
+}
 
 // needsUpgrade reports whether a node rejected a route, parameter or field that this version has.
 func needsUpgrade(err error) bool {

@@ -91,8 +91,7 @@ func (n *Node) StartRestart(ctx context.Context, name sup.NodeName) (sup.NodeInf
 		return before, err
 	}
 	if !feature.RestartInPlace.In(a.Cluster.Version) {
-		return before, &sup.Problem{Code: sup.CodeOlderNodes, Reasons: a.Cluster.Older, Detail: "a restart in place requires a newer " +
-			"cluster version: restart each node with this version of supnode in the ordinary way, then run `supnode cluster upgrade`"}
+		return before, restartNeedsUpgrade(a.Cluster.Older)
 	}
 	var req restartRequest
 	req.By, _ = ctx.Value(askerKey{}).(string)
@@ -112,6 +111,17 @@ func (n *Node) nodeStatus(ctx context.Context, name sup.NodeName) (sup.NodeInfo,
 
 func cannotRestart(name sup.NodeName, why error) error {
 	return &sup.Problem{Code: sup.CodeRestartFailed, Node: name, Detail: fmt.Sprintf("cannot restart node %s in place: %s", name, why)}
+}
+
+// restartNeedsUpgrade refuses a restart in a cluster whose version lacks the feature.
+func restartNeedsUpgrade(older []sup.NodeReason) error {
+	p := &sup.Problem{Code: sup.CodeOlderNodes, Reasons: older}
+	p.Detail = "a restart in place requires a newer cluster version, which all nodes support: run `supnode cluster upgrade`, then retry"
+	if len(older) > 0 {
+		p.Detail = fmt.Sprintf("a restart in place is not supported by %s: install this version of supnode there, restart it in the "+
+			"ordinary way (`systemctl restart supnode`), one host at a time, then run `supnode cluster upgrade`", fsm.Names(older))
+	}
+	return p
 }
 
 // forwardRestart asks another node to restart. Its execve may cut off the response.

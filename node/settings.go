@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/agent"
 	sup "github.com/supnode/supnode/supervisor"
@@ -36,9 +37,10 @@ func (n *Node) remember(learned agent.Remember) error {
 // steps, with restarts in between. Retries are not checked, so they get the recorded outcome.
 func (s *server) checkSettings(ctx context.Context, c *fsm.Set, key string) error {
 	var is fsm.Settings
+	var version int
 	var asked bool
 	s.replica.FSM.View(func(state *fsm.State) {
-		is = state.Settings()
+		is, version = state.Settings(), state.Version()
 		_, _, asked = state.Outcome(key)
 	})
 	if asked {
@@ -65,9 +67,18 @@ func (s *server) checkSettings(ctx context.Context, c *fsm.Set, key string) erro
 			step += fmt.Sprintf(" heartbeat_interval=%s", sup.Of(time.Duration(c.HeartbeatInterval)))
 		}
 		why = fmt.Sprintf("an election could outlast it until the servers have restarted: run `supnode "+
-			"cluster set %s`, restart %s one at a time, then retry", step, textutil.List(slow))
+			"cluster set %s`, %s, then retry", step, restartAdvice(slow, version))
 	default:
-		why = fmt.Sprintf("an election could outlast it until the servers have restarted: restart %s one at a time, then retry", textutil.List(slow))
+		why = fmt.Sprintf("an election could outlast it until the servers have restarted: %s, then retry", restartAdvice(slow, version))
 	}
 	return sup.InvalidSpec([]sup.FieldError{{Location: "lease_ttl", Message: fmt.Sprintf("%s is too short for now: %s", sup.Of(time.Duration(next.LeaseTTL)), why)}})
+}
+
+// restartAdvice says how to restart servers in a cluster of the given version.
+func restartAdvice(servers []string, version int) string {
+	advice := fmt.Sprintf("restart %s one at a time", textutil.List(servers))
+	if feature.RestartInPlace.In(version) {
+		advice += " (`supnode nodes restart --all` keeps commands running)"
+	}
+	return advice
 }

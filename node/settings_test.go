@@ -42,7 +42,7 @@ func TestLeaseReductionLimit(t *testing.T) {
 	set(4*time.Second, 0) // a server killed before it sees the next setting restarts with this one, which 3s covers
 	set(time.Second, 100*time.Millisecond, "`supnode cluster set lease_ttl=1.86s heartbeat_interval=100ms`", "restart n1, n2 and n3 one at a time")
 	set(1860*time.Millisecond, 100*time.Millisecond)
-	set(time.Second, 0, "restart n1, n2 and n3 one at a time")
+	set(time.Second, 0, "restart n1, n2 and n3 one at a time", "`supnode nodes restart --all`")
 	gone := c.Follower()
 	c.Kill(gone)
 	set(1850*time.Millisecond, 0, string(gone)+" did not answer")
