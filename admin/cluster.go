@@ -59,7 +59,7 @@ type setCluster struct {
 
 type settings struct {
 	LeaseTTL          *sup.Duration `json:"lease_ttl,omitempty" doc:"How long a node runs its children without renewing its lease: 500ms to 1m."`
-	HeartbeatInterval *sup.Duration `json:"heartbeat_interval,omitempty" doc:"How often nodes renew their leases: from 10ms to about a fifth of lease_ttl."`
+	HeartbeatInterval *sup.Duration `json:"heartbeat_interval,omitempty" doc:"How often nodes renew their leases: at least 10ms, and lease_ttl must exceed both 4 times this plus 300ms and 4.5 times this plus 150ms."`
 	FastFailover      string        `json:"fast_failover,omitempty" enum:"loopback,refused,off" doc:"When a refused connection counts as proof that a node is dead."`
 	EventHistory      *int64        `json:"event_history,omitempty" doc:"Size of the retained event history in bytes: at least 65536."`
 	RetainedBytes     int64         `json:"retained_bytes,omitempty" minimum:"1" doc:"Size limit of old revisions and the data of stopped supervisors, in bytes. Lowering it evicts data immediately."`

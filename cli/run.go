@@ -24,8 +24,10 @@ func (c *command) run() *cobra.Command {
 		Short: "Run a command and keep it running",
 		Long: "Run a command on one of the nodes and restart it, with backoff, when it exits or its node is\n" +
 			"lost. The command becomes the child \"main\" of a new supervisor NAME.\n\n" +
-			"If the command fails within its first second, its exit is reported and the status is 1. With\n" +
-			"--restart transient or temporary, NAME can be reused once the command has finished.\n\n" +
+			"Unless flags set them, the spec gets ready: {after: 1s} and a backoff that begins at 100ms. Every\n" +
+			"start and restart is therefore reported a second after the process starts. If the command fails\n" +
+			"within its first second, its exit is reported and the status is 1. With --restart transient or\n" +
+			"temporary, NAME can be reused once the command has finished.\n\n" +
 			"With --image, the words after -- are optional and replace the image's arguments, as in docker run.\n" +
 			"--entrypoint replaces its entrypoint.\n\n" +
 			"With --cron, --every or --at, the command runs on a schedule instead; see supnode schedules.",
