@@ -18,6 +18,9 @@
 // twice. A message has a key only if the caller supplies one with [WithIdempotencyKey], which costs two
 // Raft commits. Without a key it is resent only if no node can have delivered it, and otherwise fails
 // with actor.ErrOutcomeUnknown.
+//
+// If a node accepts connections but does not respond, a read is also sent to the next address after
+// one second. A write moves on after six.
 package client
 
 import (

@@ -44,6 +44,7 @@ type Client struct {
 
 	silence        time.Duration // idle timeout of a stream
 	healthInterval time.Duration
+	hedgeDelay     time.Duration
 	// Timeout is how long a node waits for a leader. 0 selects the node's default.
 	Timeout time.Duration
 }
@@ -62,7 +63,7 @@ func NewTLS(addrs []string, token string, config *tls.Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{addrs: addrs, token: token, silence: silence, healthInterval: healthInterval, http: &http.Client{
+	return &Client{addrs: addrs, token: token, silence: silence, healthInterval: healthInterval, hedgeDelay: hedgeDelay, http: &http.Client{
 		Transport: &http.Transport{
 			DialContext: dial, TLSHandshakeTimeout: dialTimeout, Proxy: proxy, MaxIdleConnsPerHost: maxIdleConns,
 			TLSClientConfig: config.Clone(),
@@ -113,6 +114,12 @@ func isAddr(a string) bool {
 	return u.Port() == "" || (err == nil && port > 0 && port < 1<<16)
 }
 
+// withAddrs returns a client for other addresses that shares c's connections and settings.
+func (c *Client) withAddrs(addrs []string) *Client {
+	return &Client{addrs: addrs, token: c.token, http: c.http,
+		silence: c.silence, healthInterval: c.healthInterval, hedgeDelay: c.hedgeDelay, Timeout: c.Timeout}
+}
+
 // Close drops idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
@@ -154,8 +161,15 @@ func (a Answer) Into(v any) error {
 }
 
 // Do sends r to each address in turn, skipping nodes that are unreachable or have no leader. API
-// errors are returned as *Problem.
+// errors are returned as *Problem. A read may reach several nodes at once; see hedge.
 func (c *Client) Do(ctx context.Context, r Request) (Answer, error) {
+	if r.Method == http.MethodGet && len(c.addrs) > 1 {
+		return c.hedge(ctx, r)
+	}
+	return c.doInTurn(ctx, r)
+}
+
+func (c *Client) doInTurn(ctx context.Context, r Request) (Answer, error) {
 	if r.IfMatch != "" {
 		if err := c.checkIfMatchSupport(ctx); err != nil {
 			return Answer{}, err
@@ -308,7 +322,7 @@ func (c *Client) untilDead(ctx context.Context, addr string) error {
 	next := time.NewTicker(c.healthInterval)
 	defer next.Stop()
 	for {
-		if !c.healthy(ctx, addr) && ctx.Err() == nil {
+		if !c.healthy(ctx, addr, c.healthInterval) && ctx.Err() == nil {
 			return errors.New("the node accepts connections but does not respond, even to /healthz")
 		}
 		select {
@@ -319,8 +333,8 @@ func (c *Client) untilDead(ctx context.Context, addr string) error {
 	}
 }
 
-func (c *Client) healthy(ctx context.Context, addr string) bool {
-	ctx, cancel := context.WithTimeout(ctx, c.healthInterval)
+func (c *Client) healthy(ctx context.Context, addr string, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	req, err := c.request(ctx, addr, Request{Method: http.MethodGet, Path: []string{"healthz"}})
 	if err != nil {

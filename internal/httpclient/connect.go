@@ -20,8 +20,7 @@ func (c *Client) Connect(ctx context.Context, r Request, protocol string) (conn 
 func (c *Client) PerAddress() (clients []*Client) {
 	first := int(c.preferred.Load())
 	for i := range c.addrs {
-		clients = append(clients, &Client{addrs: []string{c.addrs[(first+i)%len(c.addrs)]}, token: c.token, http: c.http,
-			silence: c.silence, healthInterval: c.healthInterval, Timeout: c.Timeout})
+		clients = append(clients, c.withAddrs([]string{c.addrs[(first+i)%len(c.addrs)]}))
 	}
 	return clients
 }
