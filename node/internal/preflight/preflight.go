@@ -216,7 +216,11 @@ func FormatReasons(reasons []sup.NodeReason) string {
 		who[r.Reason] = append(who[r.Reason], string(r.Node))
 	}
 	for i, reason := range order {
-		order[i] = strings.Join(who[reason], ", ") + ": " + reason
+		nodes := strings.Join(who[reason], ", ")
+		if len(who[reason]) > 1 && strings.Contains(reason, "this node") { // each node words its own reason
+			nodes = "each of " + nodes + " reports"
+		}
+		order[i] = nodes + ": " + reason
 	}
 	return strings.Join(order, "; ")
 }

@@ -52,3 +52,12 @@ func TestPreflightVerdicts(t *testing.T) {
 		}
 	}
 }
+
+func TestSharedReasonAboutThisNodeIsAttributedToEach(t *testing.T) {
+	t.Parallel()
+	const shared = "this node does not run uploaded files"
+	got := FormatReasons([]sup.NodeReason{{Node: "n1", Reason: shared}, {Node: "n2", Reason: shared}, {Node: "n3", Reason: "this node is full"}})
+	if want := "each of n1, n2 reports: " + shared + "; n3: this node is full"; got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}

@@ -273,7 +273,7 @@ func changeReverts(d *scenario) {
 	before = d.lives()
 	nowhere := childDef{id: "b", more: map[string]any{"args": []any{map[string]any{"command": "/no/such/program"}}}}
 	_, err = d.apply(d.manifest("one_for_one", nil, childDef{id: "a", flags: []string{"-tick", "20ms"}}, nowhere), false, "")
-	if p, ok := err.(*cluster.Problem); !ok || p.Code != "no_available_node" || !strings.Contains(p.Detail, `n1, n2, n3: command "/no/such/program" does not exist`) {
+	if p, ok := err.(*cluster.Problem); !ok || p.Code != "no_available_node" || !strings.Contains(p.Detail, `each of n1, n2, n3 reports: command "/no/such/program" does not exist`) {
 		d.t.Errorf("applying a missing command returned %v", err)
 	}
 	d.running("a", "b", "c")
