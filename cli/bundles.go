@@ -57,7 +57,13 @@ func (c *command) printBundles(all []supervisor.BundleInfo) error {
 			when(len(b.Servers) == 0, "none") + strings.Trim(fmt.Sprint(b.Servers), "[]"), strings.Join(b.Users, ", "),
 		})
 	}
-	return table(c.Out, rows)
+	if err := table(c.Out, rows); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(all, func(b supervisor.BundleInfo) bool { return len(b.Users) == 0 }) {
+		fmt.Fprintln(c.Err, "USED BY omits earlier revisions and stopped supervisors; their bundles are kept for a rollback or a start")
+	}
+	return nil
 }
 
 func roundSize(n int64) string {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -74,10 +75,14 @@ func (c *command) warnIfMixed(ctx context.Context, sup string) {
 	}
 }
 
+// longDigest matches a digest and captures the part that Digest.Short keeps.
+var longDigest = regexp.MustCompile(`(sha256:[0-9a-f]{12})[0-9a-f]{52}\b`)
+
 // describeValues formats old and new values for a table cell.
 func describeValues(values []supervisor.FieldChange, reveal bool) string {
 	const maxValue = 120 // -o json has the whole value
 	show := func(value []byte) string {
+		value = longDigest.ReplaceAll(value, []byte("$1"))
 		text := fmt.Sprintf("%.*s", maxValue, value)
 		return cmp.Or(text, "(unset)") + when(len(text) < len(value), "…")
 	}

@@ -47,7 +47,10 @@ func (c *command) snapshot() *cobra.Command {
 			}
 			summary, err := c.writeBackup(args[0], func(w io.Writer) error {
 				if len(saved.listed) > 0 && !noBundles {
-					return c.writeWithBundles(cmd.Context(), cl, w, data.Bytes(), &saved)
+					var size byteCounter
+					err := c.writeWithBundles(cmd.Context(), cl, io.MultiWriter(w, &size), data.Bytes(), &saved)
+					saved.Size = supervisor.Size(size)
+					return err
 				}
 				_, err := w.Write(data.Bytes())
 				return err

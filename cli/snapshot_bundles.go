@@ -13,9 +13,18 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
+// byteCounter measures a backup, which may be a pipe.
+type byteCounter int64
+
+func (n *byteCounter) Write(p []byte) (int, error) {
+	*n += byteCounter(len(p))
+	return len(p), nil
+}
+
 // inspectBackup verifies and summarizes a backup, including its bundles.
 func inspectBackup(r io.Reader) (b backup, err error) {
-	parts, err := bundle.NewBackupReader(r)
+	var size byteCounter
+	parts, err := bundle.NewBackupReader(io.TeeReader(r, &size))
 	if err != nil {
 		return b, err
 	}
@@ -24,13 +33,14 @@ func inspectBackup(r io.Reader) (b backup, err error) {
 	}
 	err = parts.Bundles(func(d supervisor.Digest, archive io.Reader) error {
 		b.Bundles++
-		_, err := bundle.Verify(bundle.Metered(archive, func(n int) error { b.Size += supervisor.Size(n); return nil }), d)
+		_, err := bundle.Verify(archive, d)
 		return err
 	})
+	b.Size = supervisor.Size(size)
 	return b, err
 }
 
-// writeWithBundles writes a backup of a snapshot and the bundles that it lists, and adds them to
+// writeWithBundles writes a backup of a snapshot and the bundles that it lists, and counts them in
 // the summary.
 func (c *command) writeWithBundles(ctx context.Context, cl *httpclient.Client, to io.Writer, snapshot []byte, b *backup) error {
 	spool, err := os.CreateTemp("", "supnode-bundle-") // a download may have to be repeated
@@ -62,7 +72,7 @@ func (c *command) writeWithBundles(ctx context.Context, cl *httpclient.Client, t
 		if err = errors.Join(err, w.Add(d, size, io.NewSectionReader(spool, 0, size))); err != nil {
 			return err
 		}
-		b.Bundles, b.Size = b.Bundles+1, b.Size+supervisor.Size(size)
+		b.Bundles++
 	}
 	return w.Close()
 }

@@ -46,8 +46,8 @@ func (c *command) printStatus(ctx context.Context, ans httpclient.Answer) error 
 		servers, between = nil, "\n"
 		for _, v := range s.Peers {
 			line := fmt.Sprintf("%s at %s: %s", v.Name, v.Addr, upOrNot(v))
-			if !v.Since.IsZero() {
-				line += " since " + clock(v.Since)
+			if !v.Since.IsZero() { // the node knows nothing from before its own start
+				line += " since at least " + clock(v.Since)
 			}
 			if v.Why != "" {
 				line += ", " + v.Why
@@ -64,6 +64,7 @@ func (c *command) printStatus(ctx context.Context, ans httpclient.Answer) error 
 		{"version", s.Version},
 		{"clocks", s.Clocks},
 		{"bundles", strings.Join(s.Bundles, "\n")},
+		{"recovery", s.Hold},
 		{"workloads", c.describeWorkloads(ctx, s.Leader != "")},
 		{"jobs", c.describeJobs(ctx, s.Leader != "")},
 		{"ports", c.describePorts(ctx)},

@@ -36,6 +36,11 @@ func (n *Node) Status() Status {
 		s.Term, s.CommitIndex, s.AppliedIndex = server.replica.Raft.CurrentTerm(), server.replica.Raft.CommitIndex(), server.replica.FSM.Index()
 		s.Apart = server.configDrift()
 		s.Bundles = n.bundles.Problems()
+		server.replica.FSM.View(func(state *fsm.State) {
+			if state.Held() {
+				s.Hold = state.WhyHeld()
+			}
+		})
 		if feature.ClockReports.In(server.replica.Version()) { // older servers do not report their clocks
 			s.Clocks = server.time.Problem()
 		}

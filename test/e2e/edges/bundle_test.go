@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -112,6 +113,7 @@ func TestDeployFromDirectory(t *testing.T) {
 	}
 	server.Leaves(syscall.SIGTERM)
 	whole, _ := os.ReadFile(full)
+	wantOutput(t, saved, supervisor.Size(len(whole)).String())
 	put(t, full+".cut", string(whole[:len(whole)-1024]))
 	for _, restore := range []struct{ backup, want string }{{full + ".cut", "truncated"}, {bare, digest.Hex()}, {full, "only server"}} {
 		os.RemoveAll(l.data)
@@ -120,6 +122,7 @@ func TestDeployFromDirectory(t *testing.T) {
 	}
 	os.RemoveAll(filepath.Join(l.dir, "uploads"))
 	start(t, l.file).Ready(l.admin)
+	wantOutput(t, run(0, "status"), "held after a recovery")
 	await.True(t, "the restored bundle is unpacked", func() bool {
 		trees, _ := filepath.Glob(filepath.Join(l.dir, "uploads", "n1", "*", "web"))
 		return len(trees) > 0
