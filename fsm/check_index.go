@@ -19,7 +19,7 @@ func (s *State) checkIndexes() error {
 		for c := range sv.children.All() {
 			seats += countIf(c.Seat != 0)
 			aimed += countIf(c.Toward != "")
-			if c.Phase == Running {
+			if c.Phase == Running && c.Node != "" {
 				r := running[c.Node]
 				r.update(c, 1)
 				running[c.Node] = r
@@ -60,7 +60,7 @@ func (sv *supervisor) checkIndexes() error {
 	var want counts
 	name, onNode := sv.record.Name, map[sup.NodeName]int{}
 	for c := range sv.children.All() {
-		if sv.children.Get(c.Key.Child) != c || c.Key.Supervisor != name {
+		if sv.children.Get(c.Key.Child) != c {
 			return fmt.Errorf("C4: child %s is not found under its id", c.Key)
 		}
 		want.active += countIf(c.Phase == Running)

@@ -13,6 +13,9 @@ func (s *State) checkChildren() error {
 	for sv := range s.supervisors.All() {
 		var order uint64
 		for c := range sv.children.All() {
+			if c.Key.Supervisor != sv.record.Name {
+				return fmt.Errorf("C4: child %s is listed under supervisor %q", c.Key, sv.record.Name)
+			}
 			if c.Order <= order || c.Order > sv.record.NextOrder {
 				return fmt.Errorf("C4: child %s has order %d after %d, next %d", c.Key, c.Order, order, sv.record.NextOrder)
 			}

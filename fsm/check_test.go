@@ -42,6 +42,7 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 		{"a wrong digest of running slots", "C9", func(s *State) { s.member("n1").running.digest++ }},
 		{"a removed member that is still indexed", "C9", func(s *State) { s.byName["n9"] = s.members[0] }},
 		{"members out of order", "C3", func(s *State) { s.members = append(s.members, s.members[0]) }},
+		{"a child of another supervisor", "C4", func(s *State) { edited(s, w2, func(c *Child) { c.Key.Supervisor = "none" }) }},
 		{"an order behind the next", "C4", func(s *State) { record(s, "pool", func(rec *Supervisor) { rec.NextOrder = 1 }) }},
 		{"children out of order", "C4", func(s *State) { edited(s, w2, func(c *Child) { c.Order = 1 }) }},
 		{"a running supervisor with an operation", "C5", func(s *State) { record(s, "pool", func(rec *Supervisor) { rec.Op = &Op{Kind: OpGroup} }) }},

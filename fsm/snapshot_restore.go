@@ -128,7 +128,8 @@ func (b *builder) add(kind frameKind, body []byte) error {
 		tx.supervisors.Add(b.sv)
 	case frameChild:
 		c := new(Child)
-		if err := decMode.UnmarshalReusing(body, c); err != nil { // Unmarshal would first read c, and fault twice
+		// Unmarshal would first check that c is zero, which doubles the page faults of fresh memory.
+		if err := decMode.UnmarshalReusing(body, c); err != nil {
 			return err
 		}
 		if n := len(b.children); c.Spec == nil && n > 0 { // see frameWriter.children
