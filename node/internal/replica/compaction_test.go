@@ -120,7 +120,6 @@ func TestSnapshotSchedule(t *testing.T) {
 // Otherwise a restarted server takes a snapshot of a large state while it is still replaying the log.
 func TestSnapshotScheduleSurvivesRestart(t *testing.T) {
 	t.Parallel()
-	const size = snapshotBytes * 8 / 5
 	dir, fatal := t.TempDir(), func(err error) { t.Error(err) }
 	st, err := store.Open(store.Options{Dir: dir, Logger: hclog.NewNullLogger(), Fatal: fatal})
 	if err != nil {
@@ -130,7 +129,7 @@ func TestSnapshotScheduleSurvivesRestart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = sink.Write(make([]byte, size))
+	_, err = sink.Write(make([]byte, snapshotBytes+1))
 	if err := errors.Join(err, sink.Close(), st.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -139,8 +138,8 @@ func TestSnapshotScheduleSurvivesRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Store.Close()
-	if limit := r.usage.limit; limit < size*2/3 || limit > size {
-		t.Errorf("the next snapshot is due after %d bytes, want nearly the last one's size, %d", limit, size)
+	if r.usage.limit != snapshotBytes+1 {
+		t.Errorf("the next snapshot is due after %d bytes, want the last one's size, %d", r.usage.limit, snapshotBytes+1)
 	}
 }
 

@@ -73,7 +73,8 @@ func Open(dir string, log hclog.Logger, fatal func(error)) (*Replica, error) {
 		return nil, err
 	}
 	size, _ := r.snapshotSize() // Start reports an error
-	r.usage.compacted(logSpan{}, nextLimit(size))
+	// A limit below the previous process's could start a large snapshot during the replay of the log.
+	r.usage.compacted(logSpan{}, max(size, nextLimit(0)))
 	return r, nil
 }
 
