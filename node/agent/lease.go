@@ -132,8 +132,8 @@ func (m *Machine) lapse(why string) {
 const graceAfterPause = 250e6
 
 // Grace returns how long a process that notices the end of the lease at the given time may take to read
-// its guardian's confirmations (A3). After a pause that has outlasted the leader's wait, F + δ, haste can
-// no longer prevent an overlap. A short F/2 would then only kill the node and its keep commands.
+// its guardian's confirmations (A3). The protocol does not rule out an overlap after a pause of more than
+// F + δ. A short F/2 would then mostly kill nodes that are about to recover, and their keep commands.
 func (l Lease) Grace(noticed Instant) int64 {
 	if noticed-l.Deadline > l.Fence+l.Fence/2 {
 		return max(l.Fence/2, graceAfterPause)

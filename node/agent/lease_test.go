@@ -205,7 +205,7 @@ func TestA3_LongPauseAllowsTimeForGuardianReports(t *testing.T) {
 	}
 }
 
-func TestA3_ShortLeaseGetsMoreTimeOnlyAfterLeadersWait(t *testing.T) {
+func TestA3_ShortLeaseGetsMoreTimeOnlyAfterLongPause(t *testing.T) {
 	l := fsm.Lease{TTL: int64(fsm.MinLeaseTTL)}
 	waited := l.Fence() + l.TimerDelay()
 	for late, want := range map[int64]int64{0: l.Fence(), waited - ms: l.Fence() / 2, waited + ms: 250 * ms} {

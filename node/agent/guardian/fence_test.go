@@ -15,6 +15,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
+	"golang.org/x/sys/unix"
 )
 
 // late is how long commands may outlive a deadline: δ = TTL/12 with the default 3 s lease.
@@ -177,7 +178,12 @@ func TestA3GuardianGetsTimeAfterLongPause(t *testing.T) {
 	r := newRig(t)
 	s := r.shell("exec sleep 1000")
 	r.waitStarted(s)
-	_ = syscall.Kill(r.guardianPID(0), syscall.SIGSTOP)
+	g := r.guardianPID(0)
+	_ = syscall.Kill(g, syscall.SIGSTOP)
+	await.True(t, "all threads of the guardian have stopped", func() bool {
+		var info unix.Siginfo
+		return unix.Waitid(unix.P_PID, g, &info, unix.WSTOPPED|unix.WNOHANG|unix.WNOWAIT, nil) == nil && info.Signo != 0
+	})
 	r.fence = 80 * time.Millisecond
 	resumed := time.Now()
 	r.lease(-time.Second)
