@@ -167,7 +167,7 @@ func TestDryRunChecksSecretVariables(t *testing.T) {
 	await.True(t, "both nodes refuse the variable", func() bool { // a slow node is left out of a check
 		a, err := n.Read(ctx, node.Query{Kind: node.QueryChanges, Supervisor: "pool", Manifest: &spec})
 		succeed(t, err)
-		return strings.Contains(strings.Join(a.Apart, ""), "pool/bad cannot start: a1, n1: secrets sets the variable LD_PRELOAD")
+		return strings.Contains(strings.Join(a.Apart, ""), "pool/bad cannot start: each of a1, n1 reports: secrets sets the variable LD_PRELOAD")
 	})
 }
 
