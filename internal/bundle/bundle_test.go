@@ -15,6 +15,8 @@ import (
 	"testing"
 	"testing/iotest"
 	"time"
+
+	"github.com/supnode/supnode/internal/diskspace"
 )
 
 func must[T any](v T, err error) T {
@@ -200,17 +202,26 @@ func TestBadArchivesChangeNothing(t *testing.T) {
 	}
 }
 
+func fakeSpace(t *testing.T, fits func(size int64) bool) {
+	t.Cleanup(func() { checkSpace = diskspace.Check })
+	checkSpace = func(_ string, size int64) error {
+		if fits(size) {
+			return nil
+		}
+		return diskspace.ErrNoSpace
+	}
+}
+
 func TestFullDiskIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	store, cache := must(OpenStore(dir)), must(OpenCache(t.TempDir()))
 	archive := append(tarOf(tar.Header{Name: "a"}), make([]byte, 2*syncStep)...)
-	free, actual := int64(MinFree+1), diskSpace
-	defer func() { diskSpace = actual }()
-	diskSpace = func(string) (int64, int64, error) { free--; return free, 100 * MinFree, nil } // fills during the write
-	if _, err := store.Put(bytes.NewReader(archive), ""); !errors.Is(err, ErrNoSpace) || len(must(os.ReadDir(dir))) > 0 {
+	spare := int64(syncStep / 2)
+	fakeSpace(t, func(size int64) bool { spare -= size; return spare >= 0 }) // fills during the write
+	if _, err := store.Put(bytes.NewReader(archive), ""); !errors.Is(err, diskspace.ErrNoSpace) || len(must(os.ReadDir(dir))) > 0 {
 		t.Errorf("store: %v", err)
 	}
-	if err := cache.Add(bytes.NewReader(archive), Summary{}, time.Now()); !errors.Is(err, ErrNoSpace) {
+	if err := cache.Add(bytes.NewReader(archive), Summary{}, time.Now()); !errors.Is(err, diskspace.ErrNoSpace) {
 		t.Errorf("cache: %v", err)
 	}
 }
@@ -219,12 +230,10 @@ func TestWritableCopyReservesSpace(t *testing.T) {
 	const size = 1 << 20
 	source, cache := must(Open(writeTree(t, map[string]string{"a": strings.Repeat("x", size)}))), must(OpenCache(t.TempDir()))
 	must(0, cache.Add(bytes.NewReader(packed(source)), source.Summary, time.Now()))
-	actual := diskSpace
-	defer func() { diskSpace = actual }()
-	diskSpace = func(string) (int64, int64, error) { return MinFree + 3*size/2, 100 * MinFree, nil }
+	fakeSpace(t, func(n int64) bool { return n <= 3*size/2 })
 	_, written, err := cache.tempDir(source.Summary) // another copy is in progress
 	must(0, err)
-	if _, _, err := cache.Copy(t.Context(), source.Digest, -1, -1); !errors.Is(err, ErrNoSpace) {
+	if _, _, err := cache.Copy(t.Context(), source.Digest, -1, -1); !errors.Is(err, diskspace.ErrNoSpace) {
 		t.Errorf("two copies in the space of one: %v", err)
 	}
 	written()

@@ -2,7 +2,6 @@ package bundle
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,42 +9,22 @@ import (
 	"strings"
 	"sync"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/supnode/supnode/internal/diskspace"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 const (
-	// MinFree is the disk space that bundles leave free, because a server stops when its log cannot
-	// grow. A disk smaller than ten times this keeps a tenth.
-	MinFree = 1 << 30
 	// syncStep bounds the bytes of one sync, which could delay a sync of the Raft log.
 	syncStep = 8 << 20
 	// tempPrefix marks files and directories that are incomplete or being removed.
 	tempPrefix = "tmp-"
 )
 
-// ErrNoSpace reports that a bundle would fill a disk.
-var ErrNoSpace = errors.New("not enough disk space")
+// checkSpace is replaced in tests.
+var checkSpace = diskspace.Check
 
-// diskSpace is replaced in tests.
-var diskSpace = func(dir string) (free, total int64, err error) {
-	var st unix.Statfs_t
-	err = unix.Statfs(dir, &st)
-	return int64(st.Bavail) * int64(st.Bsize), int64(st.Blocks) * int64(st.Bsize), err
-}
-
-// checkSpace returns ErrNoSpace unless size more bytes fit in dir.
-func checkSpace(dir string, size int64) error {
-	free, total, err := diskSpace(dir)
-	if reserve := min(MinFree, total/10); err == nil && free-size < reserve {
-		return fmt.Errorf("%w: %s has %d MiB free, of which %d MiB are reserved", ErrNoSpace, dir, free>>20, reserve>>20)
-	}
-	return err
-}
-
-// syncWriter syncs a file and checks the free space after every syncStep bytes. A sync runs while the
-// next step is written, so the owner must call wait before it closes the file.
+// syncWriter checks the free space before each write, and syncs a file after every syncStep bytes. A
+// sync runs while the next step is written, so the owner must call wait before it closes the file.
 type syncWriter struct {
 	file     *os.File
 	unsynced int
@@ -54,6 +33,9 @@ type syncWriter struct {
 }
 
 func (w *syncWriter) Write(p []byte) (int, error) {
+	if err := checkSpace(filepath.Dir(w.file.Name()), int64(len(p))); err != nil {
+		return 0, err
+	}
 	n, err := w.file.Write(p)
 	if w.unsynced += n; err != nil || w.unsynced < syncStep {
 		return n, err
@@ -63,7 +45,7 @@ func (w *syncWriter) Write(p []byte) (int, error) {
 		return n, err
 	}
 	w.syncing.Go(func() { w.err = w.file.Sync() })
-	return n, checkSpace(filepath.Dir(w.file.Name()), 0)
+	return n, nil
 }
 
 func (w *syncWriter) wait() error {

@@ -49,9 +49,6 @@ func (s *Store) Put(archive io.Reader, want sup.Digest) (summary Summary, err er
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return summary, err
 	}
-	if err := checkSpace(s.dir, 0); err != nil {
-		return summary, err
-	}
 	f, err := os.CreateTemp(s.dir, tempPrefix)
 	if err != nil {
 		return summary, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/bundle"
+	"github.com/supnode/supnode/internal/diskspace"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -150,7 +151,7 @@ func (s *Service) fetch(d sup.Digest, sources []peers.Server) error {
 			continue
 		}
 		switch err := s.fetchFrom(from, d); {
-		case err == nil || s.ctx.Err() != nil || errors.Is(err, bundle.ErrNoSpace):
+		case err == nil || s.ctx.Err() != nil || errors.Is(err, diskspace.ErrNoSpace):
 			return err
 		case !errors.Is(err, errNotHeld) && len(reasons) < maxReasons:
 			reasons = append(reasons, fmt.Sprintf("%s: %s", from.Name, peers.Describe(err)))

@@ -21,6 +21,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/bundle"
+	"github.com/supnode/supnode/internal/diskspace"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
@@ -141,8 +142,8 @@ func (s *Service) Upload(ctx context.Context, archive io.Reader, want sup.Digest
 		return sup.BundleInfo{}, sup.InvalidSpec([]sup.FieldError{{Location: "body", Message: err.Error()}})
 	case errors.Is(err, bundle.ErrTooLarge):
 		return sup.BundleInfo{}, &sup.Problem{Code: sup.CodePayloadTooLarge, Bound: bundle.MaxSize, Detail: err.Error()}
-	case errors.Is(err, bundle.ErrNoSpace) || errors.Is(err, syscall.ENOSPC):
-		return sup.BundleInfo{}, &sup.Problem{Code: sup.CodeQuotaExceeded, Node: s.peers.Name, Bound: bundle.MinFree,
+	case errors.Is(err, diskspace.ErrNoSpace) || errors.Is(err, syscall.ENOSPC):
+		return sup.BundleInfo{}, &sup.Problem{Code: sup.CodeQuotaExceeded, Node: s.peers.Name, Bound: diskspace.Reserve,
 			Detail: fmt.Sprintf("node %s cannot store the bundle: %s; free some space", s.peers.Name, err)}
 	case err != nil:
 		return sup.BundleInfo{}, err

@@ -1,0 +1,107 @@
+// Package diskspace keeps bundles, images and the logs of commands from filling a disk, because a
+// server stops when its Raft log cannot grow. All of them leave the same reserve.
+package diskspace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// Reserve is the space that stays free. A disk smaller than ten times this keeps a tenth.
+	Reserve = 1 << 30
+	// reservedInodes is the same for inodes, which snapshots need.
+	reservedInodes = 1024
+	// watchInterval is how often Watch measures. The fastest disks take longer to fill the Reserve.
+	watchInterval = 10 * time.Millisecond
+)
+
+// ErrNoSpace reports that a write would take from the reserve.
+var ErrNoSpace = errors.New("not enough disk space")
+
+// Usage describes a file system. Free excludes the blocks that only root may use.
+type Usage struct {
+	Free, Total        int64
+	FreeInodes, Inodes int64 // zero if the file system allocates them on demand
+}
+
+// Measure returns the usage of the file system that holds dir, or that will when dir is created.
+func Measure(dir string) (Usage, error) {
+	var st unix.Statfs_t
+	err := unix.Statfs(dir, &st)
+	if parent := filepath.Dir(dir); errors.Is(err, fs.ErrNotExist) && parent != dir {
+		return Measure(parent)
+	}
+	if err != nil {
+		return Usage{}, fmt.Errorf("cannot measure the free space of %s: %w", dir, err)
+	}
+	block := int64(st.Bsize)
+	return Usage{int64(st.Bavail) * block, int64(st.Blocks) * block, int64(st.Ffree), int64(st.Files)}, nil
+}
+
+// Check returns ErrNoSpace unless size more bytes in dir leave the reserve.
+func Check(dir string, size int64) error { return check(dir, size, 1) }
+
+// CheckUrgent is like Check for what an assigned child needs, such as its log. That may take half
+// of the reserve, so children keep working on a disk that refuses new releases.
+func CheckUrgent(dir string, size int64) error { return check(dir, size, 2) }
+
+func check(dir string, size, divisor int64) error {
+	u, err := Measure(dir)
+	switch reserve := min(Reserve, u.Total/10) / divisor; {
+	case err != nil || u.Total == 0: // some FUSE file systems report no size
+		return err
+	case u.Free-size < reserve:
+		return fmt.Errorf("%w: %s has %d MiB free, of which %d MiB are reserved", ErrNoSpace, dir, u.Free>>20, reserve>>20)
+	case u.FreeInodes < min(reservedInodes, u.Inodes/10)/divisor:
+		return fmt.Errorf("%w: %s has only %d free inodes", ErrNoSpace, dir, u.FreeInodes)
+	}
+	return nil
+}
+
+// Watch runs work whose writes cannot be checked one by one, such as another program. It returns
+// ErrNoSpace if one of dirs lacks the reserve before, during or after the work, which it then cancels.
+func Watch(ctx context.Context, dirs []string, work func(context.Context) error) error {
+	checkAll := func() error {
+		for _, dir := range dirs {
+			if err := Check(dir, 0); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	full := checkAll()
+	if full != nil {
+		return full
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		defer cancel()
+		for full == nil {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(watchInterval):
+				full = checkAll()
+			}
+		}
+	})
+	err := work(ctx)
+	cancel()
+	watcher.Wait()
+	if full == nil {
+		full = checkAll()
+	}
+	if full != nil {
+		return full
+	}
+	return err
+}
