@@ -164,7 +164,7 @@ func (a adapter) LeaseIsLate() bool {
 }
 
 func (a adapter) IssueTicket(owner sup.NodeName, serve func(net.Conn)) (string, error) {
-	return a.commands.IssueTicket(owner, serve)
+	return a.ports.IssueTicket(owner, serve)
 }
 
 // bundleCluster implements bundles.Cluster.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/supnode/supnode/node/childlog"
 	"github.com/supnode/supnode/node/internal/delivery"
-	"github.com/supnode/supnode/node/internal/execsvc"
+	"github.com/supnode/supnode/node/internal/ports"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -46,7 +46,7 @@ func (n *Node) SignalChild(ctx context.Context, k sup.Key, signal string) error 
 // A Tunnel is a connection to a port of a command. The caller must call Serve or Close.
 type Tunnel struct {
 	n     *Node
-	inner *execsvc.Tunnel
+	inner *ports.Tunnel
 }
 
 // Connect connects to a TCP port of a command on any node. If name is set, it selects the child with
@@ -55,7 +55,7 @@ type Tunnel struct {
 //
 // If k names a replica set, a ready replica is chosen. Port 0 means the port in the child's spec.
 func (n *Node) Connect(ctx context.Context, k sup.Key, name string, port int) (*Tunnel, error) {
-	t, err := n.commands.Connect(ctx, k, name, port)
+	t, err := n.ports.Connect(ctx, k, name, port)
 	if err != nil {
 		return nil, err
 	}
@@ -79,8 +79,8 @@ func (t *Tunnel) Close() { t.inner.Close() }
 // or the node shuts down. The target is as for Connect.
 func (n *Node) Forward(ctx context.Context, k sup.Key, name string, port int, carrier net.Conn) {
 	done := make(chan struct{})
-	target := execsvc.Target{Key: k, Name: name, Port: port}
-	n.callbacks.Go(func() { n.commands.Forward(ctx, target, carrier) }, func() { close(done) })
+	target := ports.Target{Key: k, Name: name, Port: port}
+	n.callbacks.Go(func() { n.ports.Forward(ctx, target, carrier) }, func() { close(done) })
 	<-done
 	carrier.Close()
 }

@@ -33,6 +33,7 @@ func (n *Node) handOver(ctx context.Context) error {
 	defer cancel()
 	defer n.process.Pause(grace)()
 	defer n.publisher.Pause(ctx)()
+	defer n.commands.PauseChildSockets(ctx)() // last, because a command may need its checkpoint to answer
 	n.agent.Pause()
 	defer n.agent.Unpause()
 	if n.exec != nil {

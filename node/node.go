@@ -30,6 +30,7 @@ import (
 	"github.com/supnode/supnode/node/internal/locator"
 	"github.com/supnode/supnode/node/internal/notify"
 	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/ports"
 	"github.com/supnode/supnode/node/internal/preflight"
 	"github.com/supnode/supnode/node/internal/recovery"
 	"github.com/supnode/supnode/node/internal/routing"
@@ -66,7 +67,8 @@ type Node struct {
 	deliveries  *delivery.Service
 	checkpoints *checkpoint.Batcher
 	commands    *execsvc.Service
-	publisher   *execsvc.Publisher
+	ports       *ports.Service
+	publisher   *ports.Publisher
 	preflight   *preflight.Checker
 	bundles     *bundles.Service
 	images      *images.Service
@@ -167,14 +169,15 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	n.serving.Store(s)
 	n.logs = guardian.NewLogs(filepath.Join(n.cfg.DataDir, "logs"), n.cfg.Exec.Logs, n.log.Named("exec"))
-	n.commands = execsvc.New(adapter{n}, n.logs, n.peers, n.life, n.log)
+	n.ports = ports.New(adapter{n}, n.peers, n.life, n.log)
 	allowed, _ := n.cfg.Publish.prefixes() // validated above
-	n.publisher = n.commands.Publish(adapter{n}, allowed)
+	n.publisher = n.ports.Publish(adapter{n}, allowed)
 	if h != nil {
 		if err := n.publisher.Restore(h); err != nil {
 			return nil, err
 		}
 	}
+	n.commands = execsvc.New(adapter{n}, n.logs, n.peers, n.publisher.Restarts(), n.log)
 	n.preflight = preflight.New(n.commands, guardian.Deny(n.cfg.Exec.DenyEnv).Forbids, n.peers, n.log)
 	n.registerHandlers()
 	if err := n.startAgent(h); err != nil {
@@ -258,7 +261,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	if s := n.server(); s != nil {
 		s.sustainQuorum(ctx)
 	}
-	n.commands.Drain(ctx)
+	n.ports.Drain(ctx)
 	return errors.Join(err, n.Close())
 }
 
@@ -281,8 +284,8 @@ func (n *Node) shutdown() {
 		server.cancel()
 	}
 	n.deliveries.Close()
-	if n.commands != nil {
-		n.commands.Close()
+	if n.ports != nil {
+		n.ports.Close()
 	}
 	if n.agent != nil {
 		n.agent.Close()

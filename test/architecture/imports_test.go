@@ -28,7 +28,7 @@ var layers = [][]string{
 	{"admin"},
 	{"node"},
 	{"node/internal/images", "node/internal/membership"},
-	{"node/internal/bootstrap", "node/internal/election", "node/internal/execsvc", "node/internal/locator", "node/internal/recovery", "node/internal/routing"},
+	{"node/internal/bootstrap", "node/internal/election", "node/internal/execsvc", "node/internal/locator", "node/internal/ports", "node/internal/recovery", "node/internal/routing"},
 	{"node/internal/bundles", "node/internal/checkpoint", "node/internal/delivery", "node/internal/monitor", "node/internal/preflight", "node/internal/replica"},
 	{"node/internal/agreedtime", "node/internal/lifetime", "node/internal/notify", "node/internal/peers", "node/internal/request", "node/internal/secretkeys"},
 	{"node/childlog"},

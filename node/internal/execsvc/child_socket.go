@@ -1,6 +1,7 @@
 package execsvc
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -37,6 +38,13 @@ func (s *Service) ServeChildSocket(listener net.Listener, k sup.Key, inc sup.Inc
 	s.childSockets.Watch(&srv)
 	_ = srv.Serve(listener) // fails when the listener is closed
 	_ = srv.Close()
+}
+
+// PauseChildSockets prepares for a restart in place. Open requests get time to finish.
+func (s *Service) PauseChildSockets(ctx context.Context) (resume func()) {
+	ctx, cancel := context.WithTimeout(ctx, inplace.Grace)
+	defer cancel()
+	return s.childSockets.Pause(ctx)
 }
 
 type socketHandler struct {

@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/childlog"
 	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -64,7 +65,7 @@ func (s *Service) currentLog(ctx context.Context, key sup.Key, q childlog.Query)
 		return nil, err
 	}
 	if rec.Behavior != sup.ExecBehavior {
-		return nil, notACommand(key, rec.Behavior, "has a log")
+		return nil, request.NotACommand(key, rec.Behavior, "has a log")
 	}
 	if q.Node != "" {
 		if _, err := s.cluster.NodeAddr(ctx, q.Node); err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -27,9 +28,9 @@ func (s *Service) Signal(ctx context.Context, k sup.Key, signal string) error {
 	case err != nil:
 		return err
 	case child.Behavior != sup.ExecBehavior:
-		return notACommand(k, child.Behavior, "can receive signals")
+		return request.NotACommand(k, child.Behavior, "can receive signals")
 	case child.Node == "":
-		return notRunning(k, fmt.Sprintf("is %s", child.Status))
+		return request.NotRunning(k, fmt.Sprintf("is %s", child.Status))
 	}
 	at, req := child.Node, signalRequest{Key: k, Inc: sup.IncarnationOf(child.Incarnation), Signal: signal}
 	if at == s.peers.Name {
@@ -48,12 +49,12 @@ func (s *Service) Signal(ctx context.Context, k sup.Key, signal string) error {
 	case errors.Is(err, rpc.ErrOutcomeUnknown):
 		return request.OutcomeUnknown(k, fmt.Sprintf("node %s did not confirm the signal: %s", at, err))
 	}
-	return callError(k, at, err, "signals")
+	return peers.ChildCallError(k, at, err, "signals")
 }
 
 func (s *Service) signalLocal(q signalRequest) error {
 	if r := s.runner.Load(); r == nil || !r.Signal(q.Key, q.Inc, guardian.SignalNumber(sup.StopSignal(q.Signal))) {
-		return notRunning(q.Key, "is starting, stopping or moving; try again in a moment")
+		return request.NotRunning(q.Key, "is starting, stopping or moving; try again in a moment")
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package execsvc
+package ports
 
 import (
 	"context"

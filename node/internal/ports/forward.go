@@ -1,4 +1,4 @@
-package execsvc
+package ports
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/supnode/supnode/internal/mux"
 	"github.com/supnode/supnode/internal/tunnel"
+	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -88,7 +89,7 @@ func (s *Service) dialRemote(ctx context.Context, remote *mux.Client[endpoint], 
 		conn, err := s.openTunnel(ctx, methodConnect, e)
 		return func(_ context.Context, client net.Conn) { s.logTunnelError(tunnel.Carry(client, conn)) }, err
 	case err != nil:
-		return nil, callError(e.Key, e.node, err, "port forwarding")
+		return nil, peers.ChildCallError(e.Key, e.node, err, "port forwarding")
 	}
 	return s.piped(conn, nil)
 }

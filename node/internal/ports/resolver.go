@@ -1,4 +1,4 @@
-package execsvc
+package ports
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -73,11 +74,11 @@ func (r *resolver) endpoints(ctx context.Context) ([]endpoint, error) {
 		e := endpoint{connectRequest{k, sup.IncarnationOf(c.Incarnation), cmp.Or(r.target.Port, c.Port)}, c.Node}
 		switch {
 		case c.Behavior != sup.ExecBehavior:
-			err = notACommand(k, c.Behavior, "supports port forwarding")
+			err = request.NotACommand(k, c.Behavior, "supports port forwarding")
 		case e.Port == 0:
 			err = sup.InvalidSpec([]sup.FieldError{{Location: "port", Message: fmt.Sprintf("child %s has no port in its spec; specify one", k)}})
 		case c.Status != sup.StatusRunning && c.Status != sup.StatusDisconnected:
-			err = notRunning(k, fmt.Sprintf("is %s", c.Status))
+			err = request.NotRunning(k, fmt.Sprintf("is %s", c.Status))
 		case c.Status == sup.StatusDisconnected || c.Unready != "" || r.silent.has(e.node, func() bool { return r.reachable(e) }):
 			doubtful = append(doubtful, e)
 		default:

@@ -1,4 +1,4 @@
-package execsvc
+package ports
 
 import (
 	"context"
@@ -10,6 +10,8 @@ import (
 
 	"github.com/supnode/supnode/internal/mux"
 	"github.com/supnode/supnode/internal/tunnel"
+	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -156,7 +158,7 @@ func (s *Service) IssueTicket(owner sup.NodeName, serve func(net.Conn)) (string,
 func (s *Service) dialCommand(ctx context.Context, q connectRequest) (net.Conn, error) {
 	runner := s.runner.Load()
 	if runner == nil {
-		return nil, notRunning(q.Key, "is no longer running on node "+string(s.peers.Name))
+		return nil, request.NotRunning(q.Key, "is no longer running on node "+string(s.peers.Name))
 	}
 	conn, err := runner.Dial(ctx, q.Key, q.Inc, q.Port)
 	if err != nil {
@@ -215,7 +217,7 @@ func (s *Service) openTunnel(ctx context.Context, method string, e endpoint) (co
 		conn, err = s.peers.Port.DialTunnel(ctx, addr, e.node, reply.Ticket)
 	}
 	if err != nil {
-		return nil, callError(e.Key, e.node, err, "port forwarding")
+		return nil, peers.ChildCallError(e.Key, e.node, err, "port forwarding")
 	}
 	return conn, nil
 }

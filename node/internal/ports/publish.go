@@ -1,4 +1,4 @@
-package execsvc
+package ports
 
 import (
 	"cmp"
@@ -18,6 +18,8 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -233,7 +235,7 @@ func (p *Publisher) dialBackend(ctx context.Context, port *publishedPort, b *fsm
 	if r, refused := errors.AsType[*mux.Refusal](err); refused {
 		return nil, &sup.Problem{Code: sup.Code(r.Code), Detail: r.Detail}
 	} else if err != nil {
-		return nil, callError(b.Key, b.Node, err, "published ports")
+		return nil, peers.ChildCallError(b.Key, b.Node, err, "published ports")
 	}
 	return pipe(conn, nil)
 }
@@ -242,7 +244,7 @@ func (p *Publisher) dialBackend(ctx context.Context, port *publishedPort, b *fsm
 // node does, and not at all without a leader.
 func (p *Publisher) dialLocal(ctx context.Context, b *fsm.Backend, lastResort bool) (net.Conn, error) {
 	if r := p.runner.Load(); !lastResort && r != nil && r.Unready(b.Key, b.Inc) {
-		return nil, notRunning(b.Key, "is unready")
+		return nil, request.NotRunning(b.Key, "is unready")
 	}
 	return p.dialCommand(ctx, connectRequest{b.Key, b.Inc, b.Port})
 }
@@ -281,7 +283,7 @@ func (t *table) admit(from sup.NodeName, q publishRequest) (*fsm.Backend, error)
 	}
 	b := t.ports[q.Listen].byID[q.Run]
 	if b == nil {
-		return nil, notRunning(q.Run.Key, "is not running behind "+string(q.Listen))
+		return nil, request.NotRunning(q.Run.Key, "is not running behind "+string(q.Listen))
 	}
 	return b, nil
 }

@@ -1,4 +1,4 @@
-package execsvc
+package ports
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// handoverPart is the name of savedService in a handover.
+// handoverPart is the name of savedService in a handover. Earlier releases use the same name.
 const handoverPart = "execsvc"
 
 type savedService struct {
@@ -62,10 +62,10 @@ func (g *portGroup) pause(ctx context.Context) (resume func()) {
 
 // Pause prepares for a restart in place. New connections wait in the listen queues or go to another
 // node, and open ones get time to finish. It proceeds from the outside in, because a command may need
-// a port on 127.0.0.1 or its checkpoint to answer a request.
+// a port on 127.0.0.1 to answer a request.
 func (p *Publisher) Pause(ctx context.Context) (resume func()) {
 	var resumes []func()
-	for _, pause := range []func(context.Context) func(){p.external.pause, p.pauseForwarding, p.childSockets.Pause} {
+	for _, pause := range []func(context.Context) func(){p.external.pause, p.pauseForwarding} {
 		grace, cancel := context.WithTimeout(ctx, inplace.Grace)
 		resumes = append(resumes, pause(grace))
 		cancel()
@@ -102,7 +102,7 @@ func (p *Publisher) Save(h *inplace.Handover) {
 	p.internal.Save(h)
 }
 
-// Restore is the inverse of Save. Call it before Run and before any child socket is served.
+// Restore is the inverse of Save. Call it before Run.
 func (p *Publisher) Restore(h *inplace.Handover) error {
 	var s savedService
 	if err := h.Get(handoverPart, &s); err != nil {
@@ -125,3 +125,6 @@ func (p *Publisher) Restore(h *inplace.Handover) error {
 	}
 	return nil
 }
+
+// Restarts returns how often the process has restarted in place, according to Restore.
+func (p *Publisher) Restarts() uint64 { return p.restarts }
