@@ -82,21 +82,33 @@ func TestGoldenSnapshots(t *testing.T) {
 	}
 }
 
+// goldenScenarios is how many runs of TestCombinedFeatures join the scripts, which omit most features.
+const goldenScenarios = 150
+
 func writeGolden(t *testing.T, version int) {
 	scripts, err := filepath.Glob("testdata/*.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var hashes, logs bytes.Buffer
-	for _, script := range scripts {
-		name := strings.TrimSuffix(filepath.Base(script), ".txt")
-		p := playScript(t, name)
-		log := binary.AppendUvarint(nil, uint64(len(p.log)))
-		for _, entry := range p.log {
+	add := func(name string, entries [][]byte) {
+		log := binary.AppendUvarint(nil, uint64(len(entries)))
+		for _, entry := range entries {
 			log = append(binary.AppendUvarint(log, uint64(len(entry))), entry...)
 		}
 		logs.Write(log)
 		fmt.Fprintf(&hashes, "%s %s\n", name, replay(t, bytes.NewReader(log)))
+	}
+	for _, script := range scripts {
+		name := strings.TrimSuffix(filepath.Base(script), ".txt")
+		add(name, playScript(t, name).log)
+	}
+	for seed := range uint64(goldenScenarios) {
+		g, failure := runScenario(seed, nil, nil)
+		if failure != "" {
+			t.Fatal(failure)
+		}
+		add(fmt.Sprint("scenario_", seed), g.log)
 	}
 	var z bytes.Buffer
 	w, _ := gzip.NewWriterLevel(&z, gzip.BestCompression)
