@@ -15,5 +15,5 @@
 //   - client connects to a cluster without joining it.
 //   - supnodetest runs a cluster inside a test.
 //
-// See docs/go-api.md for a guide.
+// See docs/guides/go-api.md for a guide.
 package supnode

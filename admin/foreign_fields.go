@@ -26,7 +26,7 @@ var probeTranslations = []translation{
 	{names: "disable successThreshold start_interval", note: "it has no equivalent; leave it out"},
 }
 
-// translations lists the translations by holder. docs/coming-from.md has the same facts as a table.
+// translations lists the translations by holder. docs/start/coming-from.md has the same facts as a table.
 var translations = map[string][]translation{
 	ofSupervisor: {
 		{names: "services apps containers tasks task groups group programs processes jobs",

@@ -90,7 +90,7 @@ func TestRealNodeExportsMetrics(t *testing.T) {
 	documented(t, got)
 }
 
-// documented compares docs/metrics.md with the metrics that an active node exports.
+// documented compares docs/reference/metrics.md with the metrics that an active node exports.
 func documented(t *testing.T, metrics string) {
 	t.Helper()
 	kinds, labels, helps := map[string]string{}, map[string][]string{}, map[string]string{}
@@ -113,11 +113,11 @@ func documented(t *testing.T, metrics string) {
 	}
 	var b strings.Builder
 	b.WriteString("# Metrics\n\n`GET /metrics` serves these metrics in the Prometheus format, along with the " +
-		"standard Go and process metrics.\nThe [alert rules](prometheus/alerts.yml) and the [Grafana " +
-		"dashboard](prometheus/grafana.json) use the most important ones.\n\n| Metric | Type | Labels | " +
+		"standard Go and process metrics.\nThe [alert rules](../prometheus/alerts.yml) and the [Grafana " +
+		"dashboard](../prometheus/grafana.json) use the most important ones.\n\n| Metric | Type | Labels | " +
 		"Description |\n|---|---|---|---|\n")
 	for _, name := range slices.Sorted(maps.Keys(helps)) {
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", name, kinds[name], strings.Join(labels[name], ", "), strings.ReplaceAll(helps[name], "|", `\|`))
 	}
-	expect.File(t, filepath.Join("..", "docs", "metrics.md"), b.String())
+	expect.File(t, filepath.Join("..", "docs", "reference", "metrics.md"), b.String())
 }

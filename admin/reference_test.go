@@ -15,14 +15,14 @@ import (
 	"github.com/supnode/supnode/test/expect"
 )
 
-// docs/http.md is generated from /openapi.json.
+// docs/reference/http.md is generated from /openapi.json.
 func TestHTTPReferenceMatchesAPI(t *testing.T) {
 	t.Parallel()
 	var d described
 	if err := json.Unmarshal(newTestAPI(t).ask(http.MethodGet, "/openapi.json", "").Body.Bytes(), &d); err != nil {
 		t.Fatal(err)
 	}
-	expect.File(t, filepath.Join("..", "docs", "http.md"), d.markdown())
+	expect.File(t, filepath.Join("..", "docs", "reference", "http.md"), d.markdown())
 }
 
 // described is the part of an OpenAPI document that the reference covers.
@@ -244,7 +244,7 @@ func (d *described) commonResponses() map[string]bool {
 	return all
 }
 
-// referenceIntro starts docs/http.md, with ´ in place of backticks.
+// referenceIntro starts docs/reference/http.md, with ´ in place of backticks.
 const referenceIntro = `# HTTP API reference
 
 This page is generated from the OpenAPI 3.1 document that every node serves at ´/openapi.json´.

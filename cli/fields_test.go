@@ -222,10 +222,10 @@ func asFlags(name string, of reflect.Type, value string) (line []string) {
 	return line
 }
 
-// isDocumented checks that docs/http.md describes a field.
+// isDocumented checks that docs/reference/http.md describes a field.
 func isDocumented(t *testing.T, f reflect.StructField, tables ...string) {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join("..", "docs", "http.md"))
+	page, err := os.ReadFile(filepath.Join("..", "docs", "reference", "http.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -236,7 +236,7 @@ func isDocumented(t *testing.T, f reflect.StructField, tables ...string) {
 		_, row, there := strings.Cut(rest, "\n| `"+name+"` |")
 		row, _, _ = strings.Cut(row, "\n")
 		if doc := strings.TrimSuffix(f.Tag.Get("doc"), "."); !there || doc == "" || !strings.Contains(row, doc) {
-			t.Errorf("docs/http.md does not describe %s in %s", name, table)
+			t.Errorf("docs/reference/http.md does not describe %s in %s", name, table)
 		}
 	}
 }

@@ -174,7 +174,7 @@ func TestConfigCheckSeesTheNodesUser(t *testing.T) {
 		"config check "+h.config(1, 1, "rpc: {tls: {ca: ca.pem, cert: n1.pem, key: n1-key.pem}}")))
 }
 
-// The configuration comes from docs/install.md.
+// The configuration comes from docs/start/install.md.
 func TestReverseProxy(t *testing.T) {
 	t.Parallel()
 	h := newTestHost(t)
@@ -184,7 +184,7 @@ func TestReverseProxy(t *testing.T) {
 	_, until := h.start(h.config(1, 1, ""))
 	until("READY=1")
 	h.must(h.run("0", "tls init proxy=127.0.0.1 --dir "+h.dir))
-	page, err := os.ReadFile("../docs/install.md")
+	page, err := os.ReadFile("../docs/start/install.md")
 	h.must(err)
 	site := strings.NewReplacer("443", h.addr(5), "/etc/nginx", h.dir, "127.0.0.1:8101", h.addr(11),
 		"location", "location /down/ { return 502; } location /plain/ { proxy_pass http://"+h.addr(11)+"/; } location",

@@ -19,7 +19,7 @@ type Judge func(token string, needs sup.Role) *sup.Problem
 const methodPermit = "permit"
 
 // Guard makes this node authorize the requests that other nodes forward for their clients. See
-// docs/security.md.
+// docs/operating/security.md.
 func (n *Node) Guard(judge Judge) {
 	n.authorizer.Store(&judge)
 	n.port.SetGuarded()

@@ -20,7 +20,9 @@ contents:
   - {src: packaging/supnode.sysusers, dst: /usr/lib/sysusers.d/supnode.conf}
   - {src: packaging/supnode.yaml, dst: /etc/supnode/supnode.yaml, type: config|noreplace}
   - {src: packaging/containers.conf, dst: /usr/share/supnode/containers.conf}
-  - {src: docs/*.md, dst: /usr/share/doc/supnode/}
+  - {src: docs, dst: /usr/share/doc/supnode, type: tree}
+  # Config files from earlier releases refer to this path.
+  - {src: reference/config.md, dst: /usr/share/doc/supnode/config.md, type: symlink}
   - {src: "${BUILT}/man/*", dst: /usr/share/man/man1/, expand: true}
   - {src: "${BUILT}/supnode.bash", dst: /usr/share/bash-completion/completions/supnode, expand: true}
   - {src: "${BUILT}/supnode.zsh", dst: /usr/share/zsh/vendor-completions/_supnode, expand: true}

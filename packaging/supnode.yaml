@@ -1,7 +1,7 @@
 # Node configuration. The defaults create a one-node cluster.
 # For several hosts, replace it with the files of: supnode init n1=ADDR n2=ADDR n3=ADDR
 # Validate:  supnode config check /etc/supnode/supnode.yaml
-# Reference: /usr/share/doc/supnode/config.md
+# Reference: /usr/share/doc/supnode/reference/config.md
 
 node:
   name: n1                      # unique in the cluster; cannot be changed later

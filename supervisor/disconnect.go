@@ -1,7 +1,7 @@
 package supervisor
 
 // OnDisconnect determines what happens to a command when its node loses its lease.
-// See docs/outages.md.
+// See docs/operating/outages.md.
 type OnDisconnect string
 
 // The values of OnDisconnect. The default is DisconnectStop.

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// ExecBehavior is the built-in behavior that runs a command (docs/exec.md).
+// ExecBehavior is the built-in behavior that runs a command (docs/guides/exec.md).
 const ExecBehavior = "exec"
 
 // WhereIsBehavior returns advice for a behavior that no node has registered.

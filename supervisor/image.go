@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Image names a container image (docs/containers.md). It is either REPOSITORY[:TAG][@DIGEST], or the
+// Image names a container image (docs/guides/containers.md). It is either REPOSITORY[:TAG][@DIGEST], or the
 // Digest of a bundle that holds the output of `docker save`.
 type Image string
 

@@ -26,7 +26,7 @@ func (SecretValue) Format(f fmt.State, _ rune) { fmt.Fprint(f, "[redacted]") }
 // MarshalJSON implements json.Marshaler.
 func (SecretValue) MarshalJSON() ([]byte, error) { return []byte(`"[redacted]"`), nil }
 
-// SecretInfo describes a secret without its value (docs/secrets.md).
+// SecretInfo describes a secret without its value (docs/guides/secrets.md).
 type SecretInfo struct {
 	Name        string    `json:"name"`
 	Version     uint64    `json:"version" doc:"Number of the put that stored the current value."`

@@ -187,7 +187,7 @@ type Counts struct {
 // EventType names a lifecycle event.
 type EventType string
 
-// The lifecycle events, described in docs/supervision.md.
+// The lifecycle events, described in docs/reference/supervision.md.
 const (
 	EventSupervisorStarted        EventType = "supervisor_started"
 	EventSupervisorStopped        EventType = "supervisor_stopped"

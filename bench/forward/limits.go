@@ -17,7 +17,7 @@ import (
 const (
 	openConnections = 10_000
 	// maxKiBPerConnection bounds what an open connection adds to the resident memory of each node
-	// that it passes. docs/publish.md states it.
+	// that it passes. docs/guides/publish.md states it.
 	maxKiBPerConnection = 48
 
 	saturationTime, saturationClients = 15 * time.Second, 64

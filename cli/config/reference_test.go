@@ -16,7 +16,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// docs/config.md is generated from the field tags.
+// docs/reference/config.md is generated from the field tags.
 func TestReferenceMatchesSchema(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(`# The config file
@@ -37,9 +37,9 @@ Durations are written as ` + "`500ms`, `3s`, `1m30s`, sizes as `512KiB`, `64MiB`
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", f.Key, f.Type, def, f.Doc)
 	}
-	b.WriteString("\nEntries of `supervisors` are ordinary [manifests](supervision.md). See [exec.md](exec.md) for " +
+	b.WriteString("\nEntries of `supervisors` are ordinary [manifests](supervision.md). See [exec.md](../guides/exec.md) for " +
 		"the fields of a command.\n")
-	expect.File(t, filepath.Join("..", "..", "docs", "config.md"), b.String())
+	expect.File(t, filepath.Join("..", "..", "docs", "reference", "config.md"), b.String())
 }
 
 // The documented defaults match those of a file that omits the fields.

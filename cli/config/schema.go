@@ -2,7 +2,7 @@ package config
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// schema mirrors the config file. docs/config.md is generated from the default and doc tags.
+// schema mirrors the config file. docs/reference/config.md is generated from the default and doc tags.
 type schema struct {
 	Node        nodeBlock    `yaml:"node" doc:"This node's identity and storage."`
 	Cluster     clusterBlock `yaml:"cluster" doc:"Cluster settings. Use the same values on every node."`
@@ -45,7 +45,7 @@ type rpcBlock struct {
 	Advertise string      `yaml:"advertise" doc:"HOST:PORT that other nodes dial. Defaults to the addr in cluster.servers, or to rpc.listen on an agent."`
 	TLS       *rpcTLSPart `yaml:"tls" doc:"Mutual TLS, required for non-loopback addresses. Create the files with supnode tls init."`
 	Insecure  bool        `yaml:"insecure" default:"false" doc:"Allow non-loopback addresses without TLS. For isolated test networks only; logs a warning at startup."`
-	Agents    string      `yaml:"agents" default:"operator" doc:"With tokens enabled, the role of requests that programs on agents make without a client token: operator or viewer. See docs/security.md."`
+	Agents    string      `yaml:"agents" default:"operator" doc:"With tokens enabled, the role of requests that programs on agents make without a client token: operator or viewer. See docs/operating/security.md."`
 }
 
 type rpcTLSPart struct {
@@ -79,10 +79,10 @@ type execBlock struct {
 	Users     []string `yaml:"users" doc:"Names or IDs of the users that commands may run as; the first is the default. Requires root. If empty, commands run as supnode's user."`
 	DenyEnv   []string `yaml:"deny_env" doc:"Globs of variables that children may not set in env or env_file, such as BASH_ENV and LD_*, which can make an allowed command run other code."`
 	Logs      logsPart `yaml:"logs" doc:"Command output, stored in DATA_DIR/logs/SUP/CHILD.log."`
-	Cgroup    string   `yaml:"cgroup" default:"auto" doc:"Parent cgroup for commands with limits: auto (supnode's own cgroup v2, if delegated), off, or a directory. See docs/exec.md."`
-	Uploads   string   `yaml:"uploads" doc:"Directory for unpacked bundles, which every local user can read. If it is set, operators can run any code on this node, whatever exec.allow says. See docs/bundles.md."`
+	Cgroup    string   `yaml:"cgroup" default:"auto" doc:"Parent cgroup for commands with limits: auto (supnode's own cgroup v2, if delegated), off, or a directory. See docs/guides/exec.md."`
+	Uploads   string   `yaml:"uploads" doc:"Directory for unpacked bundles, which every local user can read. If it is set, operators can run any code on this node, whatever exec.allow says. See docs/guides/bundles.md."`
 
-	Containers containersPart `yaml:"containers" doc:"Containers, which need Podman and root. See docs/containers.md."`
+	Containers containersPart `yaml:"containers" doc:"Containers, which need Podman and root. See docs/guides/containers.md."`
 }
 
 type containersPart struct {

@@ -10,7 +10,7 @@ import (
 )
 
 type secretsBlock struct {
-	KeyFile string `yaml:"key_file" doc:"File of keys that encrypt secrets, one per line in base64. Use the same file on every server. See docs/secrets.md."`
+	KeyFile string `yaml:"key_file" doc:"File of keys that encrypt secrets, one per line in base64. Use the same file on every server. See docs/guides/secrets.md."`
 }
 
 func (l *loader) secrets() {

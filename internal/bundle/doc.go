@@ -1,5 +1,5 @@
 // Package bundle packs, verifies, stores and unpacks bundles: the trees of files that commands run
-// from (docs/bundles.md).
+// from (docs/guides/bundles.md).
 //
 // A bundle travels and is stored as a tar archive, optionally compressed with zstd or gzip. Its
 // digest covers names, contents, the executable bit and link targets, but not the order of entries,

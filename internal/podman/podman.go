@@ -1,5 +1,5 @@
 // Package podman drives the podman command: it pulls and collects images, builds the command lines of
-// containers, and removes what dead containers leave behind (docs/containers.md).
+// containers, and removes what dead containers leave behind (docs/guides/containers.md).
 //
 // It never starts or stops a container. The guardian runs the command line like any other command,
 // so the container stays in that command's process tree and is fenced by the kernel.
@@ -106,7 +106,7 @@ func (e *Engine) Path() (string, error) {
 	case err != nil:
 		return "", errors.New("podman is not in PATH on this node; install podman, crun and catatonit")
 	case os.Geteuid() != 0:
-		return "", errors.New("containers need a node that runs as root; see docs/containers.md")
+		return "", errors.New("containers need a node that runs as root; see docs/guides/containers.md")
 	}
 	return path, nil
 }

@@ -20,7 +20,7 @@ func nodeConfig(n Node, servers []server) []byte {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line("# Written by supnode init. Paths are relative to this file.")
-	line("# Reference: /usr/share/doc/supnode/config.md")
+	line("# Reference: /usr/share/doc/supnode/reference/config.md")
 	line("\nnode:\n  name: %q\n  data_dir: %s", n.Name, data)
 	line("\ncluster:\n  servers:")
 	for _, s := range servers {
@@ -36,7 +36,7 @@ func nodeConfig(n Node, servers []server) []byte {
 	}
 	line("\nexec:  # whoever has an operator or admin token can run any program here")
 	line("  enabled: true\n  allow: [\"/**\"]\n  uploads: %s", uploads)
-	line("  # containers: {images: [\"docker.io/library/*\"]}  # needs root and Podman; see containers.md")
+	line("  # containers: {images: [\"docker.io/library/*\"]}  # needs root and Podman; see docs/guides/containers.md")
 	line("\npublish:\n  allow: [0.0.0.0, \"::\"]  # manifests may open ports to the network")
 	if n.Server {
 		line("\nsecrets:\n  key_file: %s", secretsFile)

@@ -1,4 +1,4 @@
-// Package secret encrypts the values of secrets and masks them in output (docs/secrets.md).
+// Package secret encrypts the values of secrets and masks them in output (docs/guides/secrets.md).
 package secret
 
 import (

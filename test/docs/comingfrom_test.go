@@ -18,7 +18,7 @@ import (
 func TestComingFrom(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
-	page := read(t, filepath.Join("..", "..", "docs", "coming-from.md"))
+	page := read(t, filepath.Join("..", "..", "docs", "start", "coming-from.md"))
 	bin, dir := build(t), t.TempDir()
 	write := func(name, text string) {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {

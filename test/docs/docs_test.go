@@ -24,7 +24,7 @@ const patience = 12 * time.Minute
 func TestDocumentedCommandsWork(t *testing.T) {
 	t.Parallel()
 	bin := build(t)
-	for _, page := range []string{"getting-started.md", "history.md", "schedules.md", "secrets.md", "deployments.md"} {
+	for _, page := range []string{"start/getting-started.md", "guides/history.md", "guides/schedules.md", "guides/secrets.md", "guides/deployments.md"} {
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
 			runPage(t, filepath.Join("..", "..", "docs", page), bin)
@@ -64,8 +64,8 @@ func runPage(t *testing.T, path, bin string) {
 		t.Fatal(err)
 	}
 	all := steps(string(text))
-	if strings.Contains(string(text), "(getting-started.md#start-a-single-node)") {
-		_, section, _ := strings.Cut(read(t, filepath.Join(filepath.Dir(path), "getting-started.md")), "## Start a single node")
+	if strings.Contains(string(text), "getting-started.md#start-a-single-node)") {
+		_, section, _ := strings.Cut(read(t, filepath.Join("..", "..", "docs", "start", "getting-started.md")), "## Start a single node")
 		all = append(steps(section)[:1], all...)
 	}
 	for i := range all { // keep leases from expiring on a busy machine

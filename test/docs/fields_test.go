@@ -10,15 +10,15 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// docs/exec.md must mention every field of a command.
+// docs/guides/exec.md must mention every field of a command.
 func TestEveryCommandFieldIsDocumented(t *testing.T) {
 	t.Parallel()
-	page := read(t, filepath.Join("..", "..", "docs", "exec.md"))
+	page := read(t, filepath.Join("..", "..", "docs", "guides", "exec.md"))
 	for _, of := range []reflect.Type{reflect.TypeFor[supervisor.ExecArgs](), reflect.TypeFor[supervisor.Limits](), reflect.TypeFor[supervisor.Ready](), reflect.TypeFor[supervisor.Liveness]()} {
 		for i := range of.NumField() {
 			f := of.Field(i)
 			if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); !strings.Contains(page, "`"+name+"`") && !strings.Contains(page, `{"`+name+`": `) {
-				t.Errorf("docs/exec.md does not mention %s of %s", name, of.Name())
+				t.Errorf("docs/guides/exec.md does not mention %s of %s", name, of.Name())
 			}
 			if f.Tag.Get("doc") == "" {
 				t.Errorf("%s.%s has no description", of.Name(), f.Name)
@@ -27,10 +27,10 @@ func TestEveryCommandFieldIsDocumented(t *testing.T) {
 	}
 }
 
-// docs/supervision.md must describe every event.
+// docs/reference/supervision.md must describe every event.
 func TestEachEventIsDescribed(t *testing.T) {
 	t.Parallel()
-	_, table, ok := strings.Cut(read(t, filepath.Join("..", "..", "docs", "supervision.md")), "\n## Events\n")
+	_, table, ok := strings.Cut(read(t, filepath.Join("..", "..", "docs", "reference", "supervision.md")), "\n## Events\n")
 	table, _, _ = strings.Cut(table, "\n## ")
 	types := regexp.MustCompile(`EventType = "(\w+)"`).FindAllStringSubmatch(read(t, filepath.Join("..", "..", "supervisor", "views.go")), -1)
 	if !ok || len(types) == 0 {
@@ -38,7 +38,7 @@ func TestEachEventIsDescribed(t *testing.T) {
 	}
 	for _, e := range types {
 		if !regexp.MustCompile("(?m)^\\| [^|]*`" + e[1] + "`[^|]* \\| .").MatchString(table) {
-			t.Errorf("docs/supervision.md does not mention the event %s", e[1])
+			t.Errorf("docs/reference/supervision.md does not mention the event %s", e[1])
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -26,20 +27,45 @@ func hasAnchor(page, anchor string) bool {
 	return false
 }
 
-func TestLinksResolveAndReadmeListsEveryPage(t *testing.T) {
+func TestLinksResolveAndIndexListsEveryPage(t *testing.T) {
 	t.Parallel()
-	readme := read(t, "../../README.md")
+	index := read(t, "../../docs/README.md")
 	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".md" {
 			return err
 		}
-		if filepath.Dir(path) == "../../docs" && !strings.Contains(readme, "(docs/"+d.Name()+")") {
-			t.Errorf("the README does not link to docs/%s", d.Name())
+		if page, ok := strings.CutPrefix(path, "../../docs/"); ok && page != "README.md" && !strings.Contains(index, "("+page+")") {
+			t.Errorf("docs/README.md does not link to %s", page)
 		}
 		for _, m := range link.FindAllStringSubmatch(code.ReplaceAllString(read(t, path), ""), -1) {
 			target := filepath.Join(filepath.Dir(path), cmp.Or(m[1], d.Name()))
 			if _, err := os.Stat(target); err != nil || m[2] != "" && !hasAnchor(read(t, target), m[2]) {
 				t.Errorf("%s: broken link %s", path, m[0][1:])
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Messages, comments and packaged files name pages by their path in the repository or on a host.
+func TestPathsOfPagesExist(t *testing.T) {
+	t.Parallel()
+	pagePath := regexp.MustCompile(`(?:\bdocs|/usr/share/doc/supnode)/([a-z/-]+\.md)`)
+	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && (d.Name() == ".git" || d.Name() == "dist"):
+			return filepath.SkipDir
+		case d.IsDir() || d.Name() == "nfpm.yaml" || !slices.Contains([]string{".go", ".js", ".md", ".yml", ".yaml", ".conf", ".service"}, filepath.Ext(path)):
+			return nil
+		}
+		for _, m := range pagePath.FindAllStringSubmatch(read(t, path), -1) {
+			if _, err := os.Stat("../../docs/" + m[1]); err != nil {
+				t.Errorf("%s: there is no page %s", path, m[0])
 			}
 		}
 		return nil

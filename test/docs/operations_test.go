@@ -14,7 +14,7 @@ import (
 // packaging/check runs the installation commands.
 func TestOperations(t *testing.T) {
 	t.Parallel()
-	page := read(t, filepath.Join("..", "..", "docs", "operations.md"))
+	page := read(t, filepath.Join("..", "..", "docs", "operating", "operations.md"))
 	story := read(t, filepath.Join("testdata", "operations.sh"))
 	install := read(t, filepath.Join("..", "..", "packaging", "check"))
 	run := map[string]bool{}

@@ -31,7 +31,7 @@ func TestAlertsAndDashboardForPrometheus(t *testing.T) {
 	if err := yaml.Unmarshal([]byte(read(t, filepath.Join(monitoringDir, "alerts.yml"))), &alerts); err != nil {
 		t.Fatal(err)
 	}
-	known := read(t, filepath.Join("..", "..", "docs", "metrics.md"))
+	known := read(t, filepath.Join("..", "..", "docs", "reference", "metrics.md"))
 	uses := func(what, expr string) {
 		t.Helper()
 		names := regexp.MustCompile(`\bsupnode_\w+`).FindAllString(expr, -1)

@@ -20,5 +20,5 @@ func TestRecipes(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root: in a user namespace, nginx cannot switch to its worker user")
 	}
-	runPage(t, filepath.Join("..", "..", "docs", "recipes.md"), build(t))
+	runPage(t, filepath.Join("..", "..", "docs", "guides", "recipes.md"), build(t))
 }

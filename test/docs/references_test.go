@@ -15,7 +15,7 @@ import (
 func TestCitedTestsAndScriptsExist(t *testing.T) {
 	t.Parallel()
 	tests, scripts := testsAndScripts(t)
-	pages, err := filepath.Glob(filepath.Join("..", "..", "docs", "*.md"))
+	pages, err := filepath.Glob(filepath.Join("..", "..", "docs", "*", "*.md"))
 	if err != nil || len(pages) == 0 {
 		t.Fatal(pages, err)
 	}

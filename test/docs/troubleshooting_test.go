@@ -29,7 +29,7 @@ func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, page, _ := strings.Cut(read(t, filepath.Join(root, "docs", "troubleshooting.md")), "\n## ")
+	_, page, _ := strings.Cut(read(t, filepath.Join(root, "docs", "operating", "troubleshooting.md")), "\n## ")
 	messages := regexp.MustCompile("(?m)^\\| `([^`]+)` \\|").FindAllStringSubmatch(page, -1)
 	if len(messages) < 30 {
 		t.Fatalf("found only %d messages", len(messages))

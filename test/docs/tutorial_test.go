@@ -31,7 +31,7 @@ func TestTutorial(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(root, "docs", "tutorial.md")
+	path := filepath.Join(root, "docs", "start", "tutorial.md")
 	page := read(t, path)
 	all := steps(page)
 
@@ -57,7 +57,7 @@ func TestTutorial(t *testing.T) {
 
 func TestTutorialIsShort(t *testing.T) {
 	t.Parallel()
-	setup, _, _ := strings.Cut(read(t, filepath.Join("..", "..", "docs", "tutorial.md")), "\ncurl ")
+	setup, _, _ := strings.Cut(read(t, filepath.Join("..", "..", "docs", "start", "tutorial.md")), "\ncurl ")
 	perHost := regexp.MustCompile(`(?m)^for .*\n +scp .*\n +ssh .*\ndone$`)
 	var others []string
 	for _, s := range steps(setup + "\n```") {
@@ -71,7 +71,7 @@ func TestTutorialIsShort(t *testing.T) {
 // The README's cluster section is an excerpt of the tutorial, so TestTutorial covers it.
 func TestReadmeClusterMatchesTutorial(t *testing.T) {
 	t.Parallel()
-	tutorial := read(t, filepath.Join("..", "..", "docs", "tutorial.md"))
+	tutorial := read(t, filepath.Join("..", "..", "docs", "start", "tutorial.md"))
 	_, section, _ := strings.Cut(read(t, filepath.Join("..", "..", "README.md")), "## Run a cluster")
 	section, _, _ = strings.Cut(section, "\n## ")
 	if manifest := first(section, "yaml"); manifest != first(tutorial, "yaml") {

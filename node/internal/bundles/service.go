@@ -1,5 +1,5 @@
 // Package bundles replicates bundles among the servers and distributes them to the nodes that run
-// commands (docs/protocol.md, Bundles).
+// commands (docs/internals/protocol.md, Bundles).
 //
 // All transfers are pulls. The leader asks nodes to fetch a bundle when a request waits for it.
 // Otherwise each node polls the leader for its plan, fetches what it lacks and deletes the rest.

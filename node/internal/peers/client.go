@@ -50,7 +50,7 @@ func (c *Client) Lease() fsm.Lease { return *c.lease.Load() }
 // SetLease records the cluster's lease settings.
 func (c *Client) SetLease(l fsm.Lease) { c.lease.Store(&l) }
 
-// Stall returns T_stall of docs/protocol.md.
+// Stall returns T_stall of docs/internals/protocol.md.
 func (c *Client) Stall() time.Duration { return time.Duration(c.Lease().Stall()) }
 
 // Server returns the named server with its most likely address.

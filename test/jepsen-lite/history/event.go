@@ -2,7 +2,7 @@ package history
 
 import "time"
 
-// Event is a lifecycle event as docs/http.md (Event) shows it.
+// Event is a lifecycle event as docs/reference/http.md (Event) shows it.
 type Event struct {
 	ID          uint64    `json:"id"`
 	Index       uint64    `json:"index"`
@@ -26,7 +26,7 @@ type Event struct {
 // Key is the child that e is about.
 func (e Event) Key() Key { return Key{Supervisor: e.Supervisor, Child: e.Child} }
 
-// The types that checkers look at; docs/supervision.md, Events, has all.
+// The types that checkers look at; docs/reference/supervision.md, Events, has all.
 const (
 	SupervisorStarted   = "supervisor_started"
 	SupervisorStopped   = "supervisor_stopped"

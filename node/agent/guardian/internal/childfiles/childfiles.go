@@ -1,4 +1,4 @@
-// Package childfiles writes the files of a command (docs/secrets.md).
+// Package childfiles writes the files of a command (docs/guides/secrets.md).
 package childfiles
 
 import (

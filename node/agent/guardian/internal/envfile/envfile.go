@@ -64,7 +64,7 @@ func readRegular(path string, most int64) ([]byte, error) {
 	return text, nil
 }
 
-// parse parses the format described in docs/exec.md. It calls warn for entries that systemd,
+// parse parses the format described in docs/guides/exec.md. It calls warn for entries that systemd,
 // Docker or a shell would read differently.
 func parse(text []byte, warn func(line int, problem string)) (env []string, err error) {
 	clean, err := textutil.Text(text)
