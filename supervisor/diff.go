@@ -1,7 +1,6 @@
 package supervisor
 
 import (
-	"cmp"
 	"encoding/json"
 	"maps"
 	"reflect"
@@ -70,39 +69,6 @@ func (c ChildSpec) RestartFields(other ChildSpec) []string {
 		return field == "args" && sameCommand(c, other) ||
 			field == "supervisor" && a != nil && b != nil && a.Strategy == b.Strategy && len(a.Diff(*b)) == 0
 	})
-}
-
-func sameCommand(a, b ChildSpec) bool {
-	if a.Behavior != ExecBehavior || b.Behavior != ExecBehavior {
-		return false
-	}
-	// Most changes show in these fields, which are much cheaper to decode than a whole command.
-	var x, y struct {
-		Command string
-		Args    []string
-		Env     map[string]string
-	}
-	if len(a.Args) == 1 && len(b.Args) == 1 && json.Unmarshal(a.Args[0], &x) == nil && json.Unmarshal(b.Args[0], &y) == nil &&
-		(x.Command != y.Command || !slices.Equal(x.Args, y.Args) || !maps.Equal(x.Env, y.Env)) {
-		return false
-	}
-	form := a.canonicalCommand()
-	return form != nil && slices.Equal(form, b.canonicalCommand())
-}
-
-// canonicalCommand encodes a command with its defaults written out, or returns nil if it is invalid.
-func (c ChildSpec) canonicalCommand() json.RawMessage {
-	a, wrong := ParseExecArgs(c.SpawnArgs())
-	if len(wrong) > 0 {
-		return nil
-	}
-	if a.Image == "" { // an image has its own defaults
-		a.Dir, a.StopSignal, a.StopSignalTo = cmp.Or(a.Dir, "/"), cmp.Or(a.StopSignal, DefaultStopSignal), cmp.Or(a.StopSignalTo, StopGroup)
-	}
-	if len(a.NormalExit) == 0 {
-		a.NormalExit = []int{0}
-	}
-	return inJSON(a)
 }
 
 // FieldChanges lists the values that differ between c and next, by their paths in the flat form.

@@ -1,7 +1,6 @@
 package supervisor
 
 import (
-	"encoding/json"
 	"fmt"
 	"path"
 	"slices"
@@ -81,48 +80,8 @@ var (
 	stopSignalsV3 = []StopSignal{"SIGTSTP", "SIGTTIN", "SIGTTOU", "SIGALRM", "SIGPWR", "SIGRTMIN+3"}
 )
 
-// ParseExecArgs parses the arguments of an exec child. Error locations are relative to the child,
-// as in args[0].command.
-func ParseExecArgs(args []json.RawMessage) (ExecArgs, []FieldError) {
-	var v validator
-	a := v.exec("", args)
-	return a, v.errors
-}
-
 // ReservedEnv lists the environment variables that the node sets for every command.
 var ReservedEnv = []string{"SUPNODE_CHILD", "SUPNODE_INCARNATION", "SUPNODE_NODE", "SUPNODE_NODE_ID", "SUPNODE_PROBE", "SUPNODE_SUPERVISOR"}
-
-func (v *validator) exec(at string, args []json.RawMessage) (a ExecArgs) {
-	const want = `for example: [{"command": "/bin/sleep", "args": ["60"]}]`
-	if len(args) == 0 {
-		v.add(at+"args", "exec needs an argument that describes the command; %s", want)
-		return a
-	}
-	o, ok := v.object(at+"args[0]", args[0], "the first argument of exec must be an object; "+want)
-	if !ok {
-		return a
-	}
-	o.roots = roots{bundle: o.given("bundle"), files: o.given("files"), image: o.given("image")}
-	o.fill("exec", &a)
-	for i, raw := range args[1:] {
-		a.Args = append(a.Args, v.extraArg(fmt.Sprintf("%sargs[%d]", at, i+1), raw))
-	}
-	v.execValues(o, &a)
-	return a
-}
-
-// extraArg converts an additional exec argument to a command argument.
-func (v *validator) extraArg(at string, raw json.RawMessage) (text string) {
-	var number json.Number
-	switch {
-	case json.Unmarshal(raw, &text) == nil && raw[0] == '"':
-	case json.Unmarshal(raw, &number) == nil && raw[0] != '"' && number != "":
-		text = number.String()
-	default:
-		v.add(at, "an additional exec argument must be a string or a number")
-	}
-	return text
-}
 
 const nul = "must not contain a NUL byte"
 

@@ -1,7 +1,6 @@
 package supervisor
 
 import (
-	"bytes"
 	"encoding/json"
 	"io/fs"
 	"path"
@@ -95,26 +94,4 @@ func (o *object) file() (f File) {
 		o.wrong("mode", `%q is not a valid mode; use octal digits up to "0777", such as "0644"`, f.Mode)
 	}
 	return f
-}
-
-// commandSecrets returns the secrets that the files and the image of a command need. It avoids parsing
-// most commands; JSON can hide any character in an escape.
-func commandSecrets(command json.RawMessage) (names []string) {
-	if !bytes.Contains(command, []byte(`secret"`)) && !bytes.Contains(command, []byte(`\u00`)) {
-		return nil
-	}
-	var a struct {
-		Files      map[string]struct{ Secret string }
-		PullSecret string `json:"pull_secret"`
-	}
-	_ = json.Unmarshal(command, &a) // an invalid command does not start
-	if a.PullSecret != "" {
-		names = append(names, a.PullSecret)
-	}
-	for _, name := range sortedKeys(a.Files) {
-		if secret := a.Files[name].Secret; secret != "" {
-			names = append(names, secret)
-		}
-	}
-	return names
 }

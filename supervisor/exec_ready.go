@@ -1,10 +1,6 @@
 package supervisor
 
-import (
-	"bytes"
-	"encoding/json"
-	"slices"
-)
+import "encoding/json"
 
 // Ready is the condition under which a command counts as started. Exactly one of Notify, After,
 // Exit, Command, TCP and HTTP must be set. The last three are probes, as in Liveness.
@@ -79,29 +75,4 @@ func (o *object) ready(raw json.RawMessage) *Ready {
 		}
 	}
 	return r
-}
-
-// hasNormalExit reports whether a command sets normal_exit. It avoids parsing most commands.
-func (c ChildSpec) hasNormalExit() bool {
-	if c.Behavior != ExecBehavior || len(c.Args) == 0 || !bytes.Contains(c.Args[0], []byte("normal_exit")) {
-		return false
-	}
-	a, _ := ParseExecArgs(c.Args[:1])
-	return len(a.NormalExit) > 0
-}
-
-// Held returns the parsed ExecArgs of an exec child and their location. Package format uses it to
-// check the versions of fields that are stored as JSON.
-func (c ChildSpec) Held() (place string, v any) {
-	if c.Behavior != ExecBehavior || len(c.Args) == 0 {
-		return "", nil
-	}
-	a, _ := ParseExecArgs(c.Args[:1])
-	if slices.Contains(stopSignalsV3, a.StopSignal) { // a new value of an old field
-		return "args[0]", struct {
-			Args       ExecArgs
-			StopSignal bool `json:"stop_signal" since:"3"`
-		}{a, true}
-	}
-	return "args[0]", a
 }

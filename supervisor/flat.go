@@ -38,16 +38,6 @@ type FlatCommand struct {
 	Volumes       json.RawMessage `json:"volumes,omitempty"`
 }
 
-// nested converts a flat command to the behavior and args form.
-func (c ChildSpec) nested() ChildSpec {
-	c.Args = Args(struct {
-		*FlatCommand
-		Args []json.RawMessage `json:"args,omitempty"`
-	}{c.FlatCommand, c.Args})
-	c.Behavior, c.FlatCommand = ExecBehavior, nil
-	return c
-}
-
 // unflattened converts a valid flat command. An invalid one is left for Validate, which can then
 // report the locations that the user wrote.
 func (c ChildSpec) unflattened() ChildSpec {

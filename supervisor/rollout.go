@@ -1,7 +1,6 @@
 package supervisor
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -75,15 +74,6 @@ type RolloutInfo struct {
 
 // ManifestID returns the ID under which a manifest lists the child: its set's ID, or its own.
 func (c *ChildSpec) ManifestID() ChildID { return cmp.Or(c.ReplicaOf, c.ID) }
-
-// IsJob reports whether the child is a command with ready.exit.
-func (c *ChildSpec) IsJob() bool {
-	if c.Behavior != ExecBehavior || len(c.Args) == 0 || !bytes.Contains(c.Args[0], []byte(`"exit"`)) {
-		return false // avoids decoding most commands
-	}
-	ready, _ := c.commandObject()["ready"].(map[string]any)
-	return ready["exit"] == true
-}
 
 // rollout validates the fields of one child that affect rollouts.
 func (v *validator) rollout(at string, c ChildSpec) {

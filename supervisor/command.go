@@ -1,0 +1,213 @@
+package supervisor
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// ParseExecArgs parses the arguments of an exec child. Error locations are relative to the child,
+// as in args[0].command.
+func ParseExecArgs(args []json.RawMessage) (ExecArgs, []FieldError) {
+	var v validator
+	a := v.exec("", args)
+	return a, v.errors
+}
+
+func (v *validator) exec(at string, args []json.RawMessage) (a ExecArgs) {
+	const want = `for example: [{"command": "/bin/sleep", "args": ["60"]}]`
+	if len(args) == 0 {
+		v.add(at+"args", "exec needs an argument that describes the command; %s", want)
+		return a
+	}
+	o, ok := v.object(at+"args[0]", args[0], "the first argument of exec must be an object; "+want)
+	if !ok {
+		return a
+	}
+	o.roots = roots{bundle: o.given("bundle"), files: o.given("files"), image: o.given("image")}
+	o.fill("exec", &a)
+	for i, raw := range args[1:] {
+		a.Args = append(a.Args, v.extraArg(fmt.Sprintf("%sargs[%d]", at, i+1), raw))
+	}
+	v.execValues(o, &a)
+	return a
+}
+
+// extraArg converts an additional exec argument to a command argument.
+func (v *validator) extraArg(at string, raw json.RawMessage) (text string) {
+	var number json.Number
+	switch {
+	case json.Unmarshal(raw, &text) == nil && raw[0] == '"':
+	case json.Unmarshal(raw, &number) == nil && raw[0] != '"' && number != "":
+		text = number.String()
+	default:
+		v.add(at, "an additional exec argument must be a string or a number")
+	}
+	return text
+}
+
+// SpawnArgs returns the args that the child is started with. If Port is set, PORT is added to the
+// command's environment and ${PORT} is expanded in its args, env and probes. With container_port,
+// both stand for that port, and SUPNODE_HOST_PORT is set to Port.
+func (c ChildSpec) SpawnArgs() []json.RawMessage {
+	if c.Port == 0 {
+		return c.Args
+	}
+	command := c.commandObject()
+	if command == nil {
+		return c.Args
+	}
+	port := strconv.Itoa(c.Port)
+	variables := map[string]any{"PORT": port}
+	if inside, mapped := command["container_port"]; mapped && inside != nil {
+		variables["SUPNODE_HOST_PORT"], port = port, fmt.Sprint(inside)
+		variables["PORT"] = port
+	}
+	for _, field := range []string{"args", "env", "ready", "liveness"} {
+		if value, ok := command[field]; ok {
+			command[field] = expandPort(value, port)
+		}
+	}
+	switch env := command["env"].(type) {
+	case nil:
+		command["env"] = variables
+	case map[string]any:
+		maps.Copy(env, variables)
+	}
+	values := []any{command}
+	for _, raw := range c.Args[1:] {
+		value, _ := decodeArg(raw)
+		values = append(values, expandPort(value, port))
+	}
+	return Args(values...)
+}
+
+// commandObject decodes the first argument of an exec child. It returns nil if there is none.
+func (c ChildSpec) commandObject() map[string]any {
+	if c.Behavior != ExecBehavior || len(c.Args) == 0 {
+		return nil
+	}
+	value, _ := decodeArg(c.Args[0])
+	command, _ := value.(map[string]any)
+	return command
+}
+
+func expandPort(value any, port string) any {
+	switch value := value.(type) {
+	case string:
+		return strings.ReplaceAll(value, "${PORT}", port)
+	case []any:
+		for i := range value {
+			value[i] = expandPort(value[i], port)
+		}
+	case map[string]any:
+		for key := range value { // any order: the values are independent
+			value[key] = expandPort(value[key], port)
+		}
+	}
+	return value
+}
+
+// nested converts a flat command to the behavior and args form.
+func (c ChildSpec) nested() ChildSpec {
+	c.Args = Args(struct {
+		*FlatCommand
+		Args []json.RawMessage `json:"args,omitempty"`
+	}{c.FlatCommand, c.Args})
+	c.Behavior, c.FlatCommand = ExecBehavior, nil
+	return c
+}
+
+// hasNormalExit reports whether a command sets normal_exit. It avoids parsing most commands.
+func (c ChildSpec) hasNormalExit() bool {
+	if c.Behavior != ExecBehavior || len(c.Args) == 0 || !bytes.Contains(c.Args[0], []byte("normal_exit")) {
+		return false
+	}
+	a, _ := ParseExecArgs(c.Args[:1])
+	return len(a.NormalExit) > 0
+}
+
+// Held returns the parsed ExecArgs of an exec child and their location. Package format uses it to
+// check the versions of fields that are stored as JSON.
+func (c ChildSpec) Held() (place string, v any) {
+	if c.Behavior != ExecBehavior || len(c.Args) == 0 {
+		return "", nil
+	}
+	a, _ := ParseExecArgs(c.Args[:1])
+	if slices.Contains(stopSignalsV3, a.StopSignal) { // a new value of an old field
+		return "args[0]", struct {
+			Args       ExecArgs
+			StopSignal bool `json:"stop_signal" since:"3"`
+		}{a, true}
+	}
+	return "args[0]", a
+}
+
+// IsJob reports whether the child is a command with ready.exit.
+func (c *ChildSpec) IsJob() bool {
+	if c.Behavior != ExecBehavior || len(c.Args) == 0 || !bytes.Contains(c.Args[0], []byte(`"exit"`)) {
+		return false // avoids decoding most commands
+	}
+	ready, _ := c.commandObject()["ready"].(map[string]any)
+	return ready["exit"] == true
+}
+
+// commandSecrets returns the secrets that the files and the image of a command need. It avoids parsing
+// most commands; JSON can hide any character in an escape.
+func commandSecrets(command json.RawMessage) (names []string) {
+	if !bytes.Contains(command, []byte(`secret"`)) && !bytes.Contains(command, []byte(`\u00`)) {
+		return nil
+	}
+	var a struct {
+		Files      map[string]struct{ Secret string }
+		PullSecret string `json:"pull_secret"`
+	}
+	_ = json.Unmarshal(command, &a) // an invalid command does not start
+	if a.PullSecret != "" {
+		names = append(names, a.PullSecret)
+	}
+	for _, name := range sortedKeys(a.Files) {
+		if secret := a.Files[name].Secret; secret != "" {
+			names = append(names, secret)
+		}
+	}
+	return names
+}
+
+func sameCommand(a, b ChildSpec) bool {
+	if a.Behavior != ExecBehavior || b.Behavior != ExecBehavior {
+		return false
+	}
+	// Most changes show in these fields, which are much cheaper to decode than a whole command.
+	var x, y struct {
+		Command string
+		Args    []string
+		Env     map[string]string
+	}
+	if len(a.Args) == 1 && len(b.Args) == 1 && json.Unmarshal(a.Args[0], &x) == nil && json.Unmarshal(b.Args[0], &y) == nil &&
+		(x.Command != y.Command || !slices.Equal(x.Args, y.Args) || !maps.Equal(x.Env, y.Env)) {
+		return false
+	}
+	form := a.canonicalCommand()
+	return form != nil && slices.Equal(form, b.canonicalCommand())
+}
+
+// canonicalCommand encodes a command with its defaults written out, or returns nil if it is invalid.
+func (c ChildSpec) canonicalCommand() json.RawMessage {
+	a, wrong := ParseExecArgs(c.SpawnArgs())
+	if len(wrong) > 0 {
+		return nil
+	}
+	if a.Image == "" { // an image has its own defaults
+		a.Dir, a.StopSignal, a.StopSignalTo = cmp.Or(a.Dir, "/"), cmp.Or(a.StopSignal, DefaultStopSignal), cmp.Or(a.StopSignalTo, StopGroup)
+	}
+	if len(a.NormalExit) == 0 {
+		a.NormalExit = []int{0}
+	}
+	return inJSON(a)
+}
