@@ -66,7 +66,7 @@ func newCompactSpec(s sup.Spec) compactSpec {
 }
 
 func newCompactChild(c sup.ChildSpec) compactChild {
-	c = flatten(c)
+	c = c.Flattened()
 	defaults := sup.ChildSpec{}.WithDefaults()
 	omitDefault(&c.Restart, defaults.Restart)
 	omitDefault(&c.ShutdownTimeout, defaults.ShutdownTimeout)
@@ -79,23 +79,4 @@ func newCompactChild(c sup.ChildSpec) compactChild {
 		out.Supervisor = new(newCompactSpec(*c.Supervisor))
 	}
 	return out
-}
-
-// flatten returns a command in the flat form, unless applying that form would restart it under the
-// strictest comparison, which clusters use until they are upgraded.
-func flatten(c sup.ChildSpec) sup.ChildSpec {
-	var command struct {
-		sup.FlatCommand
-		Args []json.RawMessage `json:"args"`
-	}
-	if c.Behavior != sup.ExecBehavior || len(c.Args) != 1 || json.Unmarshal(c.Args[0], &command) != nil {
-		return c
-	}
-	flat := c
-	flat.Behavior, flat.FlatCommand, flat.Args = "", &command.FlatCommand, command.Args
-	alone := func(c sup.ChildSpec) sup.Spec { return sup.Spec{Children: []sup.ChildSpec{c}}.WithDefaults() }
-	if len(alone(c).Changes(alone(flat))) > 0 {
-		return c
-	}
-	return flat
 }

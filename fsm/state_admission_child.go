@@ -75,15 +75,14 @@ func (s *State) checkSiblingPorts(n sup.Name, spec *sup.ChildSpec) *sup.Problem 
 		return p
 	}
 	ports, published := map[int]bool{}, map[int]bool{}
-	walkSpecs(spec, func(c *sup.ChildSpec) bool {
+	for _, c := range spec.Workers(n, sup.ListedWorkers) {
 		if c.Port != 0 {
 			ports[c.Port] = true
 		}
 		for _, p := range c.Publish {
 			published[p.Listen.Port()] = true
 		}
-		return false
-	})
+	}
 	top := s.supervisors.Get(topLevel(n))
 	if len(published) > 0 {
 		if other := s.portUser(top, published); other != nil {
@@ -165,24 +164,15 @@ func (s *State) portUser(sv *supervisor, ports map[int]bool) (user *sup.ChildSpe
 		case c.IsSupervisor() && c.Phase == Running:
 			user = s.portUser(s.subtree(c), ports)
 		default:
-			user = walkSpecs(c.Spec, func(c *sup.ChildSpec) bool { return ports[c.Port] })
+			for _, worker := range c.Spec.Workers(c.Key.Supervisor, sup.ListedWorkers) {
+				if ports[worker.Port] {
+					return worker
+				}
+			}
 		}
 		if user != nil {
 			break
 		}
 	}
 	return user
-}
-
-// walkSpecs visits spec and its descendants until visit returns true, and returns that spec.
-func walkSpecs(spec *sup.ChildSpec, visit func(*sup.ChildSpec) bool) *sup.ChildSpec {
-	if visit(spec) {
-		return spec
-	}
-	for i := 0; spec.Supervisor != nil && i < len(spec.Supervisor.Children); i++ {
-		if found := walkSpecs(&spec.Supervisor.Children[i], visit); found != nil {
-			return found
-		}
-	}
-	return nil
 }

@@ -9,31 +9,6 @@ import (
 // Published ports have no records. They are derived from the specs, and admission keeps each port
 // number within one tree.
 
-// walkManifest visits the specs that a manifest declares at any depth, until visit returns false.
-func walkManifest(n sup.Name, spec *sup.Spec, visit func(sup.Name, *sup.ChildSpec) bool) bool {
-	if spec == nil {
-		return true
-	}
-	for i := range spec.Children {
-		if !walkChild(n, &spec.Children[i], visit) {
-			return false
-		}
-	}
-	for i := range spec.EmptySets {
-		if !walkChild(n, &spec.EmptySets[i].Spec, visit) {
-			return false
-		}
-	}
-	return true
-}
-
-func walkChild(n sup.Name, c *sup.ChildSpec, visit func(sup.Name, *sup.ChildSpec) bool) bool {
-	if c.Supervisor != nil {
-		return walkManifest(n.Sub(c.ID), c.Supervisor, visit)
-	}
-	return visit(n, c)
-}
-
 // specScope selects the specs that declared yields.
 type specScope uint8
 
@@ -59,39 +34,44 @@ func (s *State) declared(scope specScope) iter.Seq2[sup.Name, *sup.ChildSpec] {
 }
 
 func (sv *supervisor) walkDeclared(scope specScope, visit func(sup.Name, *sup.ChildSpec) bool) bool {
-	rec, op := sv.record, sv.record.Op
+	rec, op, more := sv.record, sv.record.Op, true
+	each := func(k sup.Key, c *sup.ChildSpec) bool {
+		more = more && visit(k.Supervisor, c)
+		return more
+	}
 	if scope == allSpecs || sv.replicas.publishers > 0 || sv.subs > 0 || op != nil && op.Kind != OpStarting {
 		for c := range sv.children.All() {
-			if !walkChild(rec.Name, c.Spec, visit) || c.Swap != nil && !walkChild(rec.Name, c.Swap.Old, visit) {
-				return false
+			c.Spec.Workers(rec.Name, sup.DeclaredWorkers)(each)
+			if c.Swap != nil {
+				c.Swap.Old.Workers(rec.Name, sup.DeclaredWorkers)(each)
 			}
 		}
 	}
-	if op != nil && !walkManifest(rec.Name, op.Next, visit) {
-		return false
+	if op != nil {
+		op.Next.Workers(rec.Name, sup.DeclaredWorkers)(each)
 	}
-	if op != nil && scope != listening && !walkManifest(rec.Name, &sup.Spec{Children: op.Rest}, visit) {
-		return false
+	if op != nil && scope != listening {
+		(&sup.Spec{Children: op.Rest}).Workers(rec.Name, sup.DeclaredWorkers)(each)
 	}
 	for _, q := range rec.Queue {
-		if q.ApplyManifest != nil && !walkManifest(rec.Name, &q.ApplyManifest.Spec, visit) {
-			return false
+		if q.ApplyManifest != nil {
+			q.ApplyManifest.Spec.Workers(rec.Name, sup.DeclaredWorkers)(each)
 		}
 	}
-	return walkManifest(rec.Name, rec.Spec, visit)
+	rec.Spec.Workers(rec.Name, sup.DeclaredWorkers)(each)
+	return more
 }
 
 // publishedBy returns the children of a manifest that publish a port, by port number.
 func publishedBy(n sup.Name, spec *sup.Spec) (ports map[int]sup.Key) {
-	walkManifest(n, spec, func(n sup.Name, c *sup.ChildSpec) bool {
+	for k, c := range spec.Workers(n, sup.DeclaredWorkers) {
 		for _, p := range c.Publish {
 			if ports == nil {
 				ports = map[int]sup.Key{}
 			}
-			ports[p.Listen.Port()] = sup.Key{Supervisor: n, Child: c.ManifestID()}
+			ports[p.Listen.Port()] = k
 		}
-		return true
-	})
+	}
 	return ports
 }
 

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
@@ -120,17 +121,8 @@ func (w *secretWalk) supervisor(sv *supervisor) {
 
 // spec visits a manifest, which may be nil.
 func (w *secretWalk) spec(n sup.Name, spec *sup.Spec) {
-	if spec == nil {
-		return
-	}
-	for i := range spec.Children {
-		w.child(n, spec.Children[i].ManifestID(), &spec.Children[i])
-	}
-	if spec.ChildTemplate != nil {
-		w.child(n, templateUser, spec.ChildTemplate)
-	}
-	for i, set := range spec.EmptySets {
-		w.names(sup.Key{Supervisor: n, Child: set.Spec.ID}, sup.Spec{EmptySets: spec.EmptySets[i : i+1]}.SecretNames())
+	for k, c := range spec.Workers(n, sup.AllWorkers) {
+		w.worker(k.Supervisor, cmp.Or(k.Child, templateUser), c)
 	}
 }
 
@@ -139,11 +131,11 @@ func (w *secretWalk) child(n sup.Name, id sup.ChildID, c *sup.ChildSpec) {
 		w.spec(n.Sub(c.ID), c.Supervisor)
 		return
 	}
-	w.names(sup.Key{Supervisor: n, Child: id}, c.SecretNames())
+	w.worker(n, id, c)
 }
 
-func (w *secretWalk) names(user sup.Key, names []string) {
-	for _, name := range names {
-		w.done = w.done || !w.yield(secretUser{user, name})
+func (w *secretWalk) worker(n sup.Name, id sup.ChildID, c *sup.ChildSpec) {
+	for _, name := range c.SecretNames() {
+		w.done = w.done || !w.yield(secretUser{sup.Key{Supervisor: n, Child: id}, name})
 	}
 }

@@ -131,12 +131,11 @@ func (s *State) addBackends(sv *supervisor, services map[sup.ListenAddr]*Service
 func (s *State) NewPorts(n sup.Name, spec *sup.Spec, whole bool) (added Services, problem *sup.Problem) {
 	published := publishedBy(n, spec)
 	used := map[int]sup.ChildID{}
-	walkManifest(n, spec, func(_ sup.Name, c *sup.ChildSpec) bool {
+	for _, c := range spec.Workers(n, sup.DeclaredWorkers) {
 		if c.Port != 0 {
 			used[c.Port] = c.ID
 		}
-		return true
-	})
+	}
 	if len(published)+len(used) == 0 {
 		return added, nil
 	}
@@ -157,7 +156,7 @@ func (s *State) NewPorts(n sup.Name, spec *sup.Spec, whole bool) (added Services
 			current[p.Listen] = p.Nodes
 		}
 	}
-	walkManifest(n, spec, func(_ sup.Name, c *sup.ChildSpec) bool {
+	for _, c := range spec.Workers(n, sup.DeclaredWorkers) {
 		for _, p := range c.Publish {
 			if nodes, ok := current[p.Listen]; problem == nil && !(ok && slices.Equal(nodes, p.Nodes)) {
 				current[p.Listen] = p.Nodes
@@ -165,8 +164,7 @@ func (s *State) NewPorts(n sup.Name, spec *sup.Spec, whole bool) (added Services
 				problem = s.checkListeners(published[p.Listen.Port()], p, nodes)
 			}
 		}
-		return problem == nil
-	})
+	}
 	return added, problem
 }
 

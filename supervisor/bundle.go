@@ -1,9 +1,6 @@
 package supervisor
 
 import (
-	"bytes"
-	"encoding/json"
-	"slices"
 	"strings"
 	"time"
 )
@@ -55,61 +52,15 @@ func (a ExecArgs) Bundles() (digests []Digest) {
 
 // Bundles returns the bundles that the child, or any spec nested in it, refers to.
 func (c ChildSpec) Bundles() []Digest {
-	var list bundleList
-	list.addChild(&c)
-	return list.sorted()
+	if c.Supervisor != nil {
+		return c.Supervisor.Bundles()
+	}
+	return distinct(c.anyCommand().bundles())
 }
 
 // Bundles returns the bundles that the manifest refers to, including those of templates and of
 // replica sets without replicas.
-func (s Spec) Bundles() []Digest {
-	var list bundleList
-	list.addSpec(&s)
-	return list.sorted()
-}
-
-type bundleList struct {
-	digests []Digest
-	parsed  json.RawMessage // the last command, which replicas repeat
-}
-
-func (l *bundleList) sorted() []Digest {
-	slices.Sort(l.digests)
-	return slices.Compact(l.digests)
-}
-
-func (l *bundleList) addSpec(s *Spec) {
-	for i := range s.Children {
-		l.addChild(&s.Children[i])
-	}
-	if s.ChildTemplate != nil {
-		l.addChild(s.ChildTemplate)
-	}
-	for i := range s.EmptySets {
-		l.addChild(&s.EmptySets[i].Spec)
-		var subtree Spec
-		if raw := s.EmptySets[i].Subtree; mayHoldDigest(raw) && json.Unmarshal(raw, &subtree) == nil {
-			l.addSpec(&subtree)
-		}
-	}
-}
-
-func (l *bundleList) addChild(c *ChildSpec) {
-	switch {
-	case c.Supervisor != nil:
-		l.addSpec(c.Supervisor)
-	case c.FlatCommand != nil:
-		l.addChild(new(c.nested()))
-	case c.Behavior == ExecBehavior && len(c.Args) > 0 && mayHoldDigest(c.Args[0]) && !bytes.Equal(c.Args[0], l.parsed):
-		a, _ := ParseExecArgs(c.Args[:1])
-		l.digests, l.parsed = append(l.digests, a.Bundles()...), c.Args[0]
-	}
-}
-
-// mayHoldDigest avoids parsing most commands. JSON can hide any character in an escape.
-func mayHoldDigest(raw []byte) bool {
-	return bytes.Contains(raw, []byte(DigestPrefix)) || bytes.Contains(raw, []byte(`\u00`))
-}
+func (s Spec) Bundles() []Digest { return distinct(collect(&s, commandJSON.bundles)) }
 
 func (v *validator) execBundle(o *object, a *ExecArgs) {
 	switch {

@@ -11,6 +11,128 @@ import (
 	"strings"
 )
 
+// commandJSON is a command as a spec stores it: ExecArgs as JSON, in the first argument. Only this
+// file parses or searches that JSON, which test/architecture checks. Parsing is slow, so most
+// queries first search the text.
+type commandJSON []byte
+
+// command returns the command of an exec child, or nil.
+func (c *ChildSpec) command() commandJSON {
+	if c.Behavior != ExecBehavior || len(c.Args) == 0 {
+		return nil
+	}
+	return commandJSON(c.Args[0])
+}
+
+// anyCommand is like command, but also accepts the flat form.
+func (c *ChildSpec) anyCommand() commandJSON {
+	if c.FlatCommand != nil {
+		return commandJSON(c.nested().Args[0])
+	}
+	return c.command()
+}
+
+// mayHold reports whether the command may contain text. JSON can hide any character in an escape.
+func (j commandJSON) mayHold(text string) bool {
+	return bytes.Contains(j, []byte(text)) || bytes.Contains(j, []byte(`\u00`))
+}
+
+// mentions reports whether the JSON of a command or of its extra arguments contains one of the words.
+func (c *ChildSpec) mentions(words ...string) bool {
+	return c.Behavior == ExecBehavior && slices.ContainsFunc(c.Args, func(arg json.RawMessage) bool {
+		return slices.ContainsFunc(words, func(word string) bool { return bytes.Contains(arg, []byte(word)) })
+	})
+}
+
+// parse returns the valid fields of the command.
+func (j commandJSON) parse() ExecArgs {
+	a, _ := ParseExecArgs([]json.RawMessage{json.RawMessage(j)})
+	return a
+}
+
+// spawned parses the command as the child is started with it.
+func (c *ChildSpec) spawned() (ExecArgs, []FieldError) { return ParseExecArgs(c.SpawnArgs()) }
+
+// object decodes the command without validating it. It returns nil if there is none.
+func (j commandJSON) object() map[string]any {
+	if j == nil {
+		return nil
+	}
+	value, _ := decodeArg(json.RawMessage(j))
+	fields, _ := value.(map[string]any)
+	return fields
+}
+
+func (j commandJSON) bundles() []Digest {
+	if !j.mayHold(DigestPrefix) {
+		return nil
+	}
+	return j.parse().Bundles()
+}
+
+// secrets returns the secrets that the files and the image of the command need.
+func (j commandJSON) secrets() (names []string) {
+	if !j.mayHold(`secret"`) {
+		return nil
+	}
+	var a struct {
+		Files      map[string]struct{ Secret string }
+		PullSecret string `json:"pull_secret"`
+	}
+	_ = json.Unmarshal(j, &a) // an invalid command does not start
+	if a.PullSecret != "" {
+		names = append(names, a.PullSecret)
+	}
+	for _, name := range sortedKeys(a.Files) {
+		if secret := a.Files[name].Secret; secret != "" {
+			names = append(names, secret)
+		}
+	}
+	return names
+}
+
+// images returns the command's image, if it has one.
+func (j commandJSON) images() []ImageSource {
+	if !j.mayHold(`"image"`) {
+		return nil
+	}
+	var s ImageSource
+	if json.Unmarshal(j, &s) != nil || s.Image == "" {
+		return nil
+	}
+	return []ImageSource{s}
+}
+
+// replaceImage changes the command's image if it has a replacement. It writes to the array of c.Args.
+func (c *ChildSpec) replaceImage(replacements map[Image]Image) {
+	command := c.anyCommand()
+	var fields map[string]json.RawMessage
+	var image Image
+	if !command.mayHold(`"image"`) || json.Unmarshal(command, &fields) != nil ||
+		json.Unmarshal(fields["image"], &image) != nil || replacements[image] == "" {
+		return
+	}
+	if c.FlatCommand != nil {
+		*c = c.nested()
+	}
+	fields["image"] = inJSON(replacements[image])
+	c.Args[0] = inJSON(fields)
+}
+
+// hasNormalExit reports whether a command sets normal_exit.
+func (c *ChildSpec) hasNormalExit() bool {
+	return c.mentions("normal_exit") && len(c.command().parse().NormalExit) > 0
+}
+
+// IsJob reports whether the child is a command with ready.exit.
+func (c *ChildSpec) IsJob() bool {
+	if !bytes.Contains(c.command(), []byte(`"exit"`)) {
+		return false
+	}
+	ready, _ := c.command().object()["ready"].(map[string]any)
+	return ready["exit"] == true
+}
+
 // ParseExecArgs parses the arguments of an exec child. Error locations are relative to the child,
 // as in args[0].command.
 func ParseExecArgs(args []json.RawMessage) (ExecArgs, []FieldError) {
@@ -58,7 +180,7 @@ func (c ChildSpec) SpawnArgs() []json.RawMessage {
 	if c.Port == 0 {
 		return c.Args
 	}
-	command := c.commandObject()
+	command := c.command().object()
 	if command == nil {
 		return c.Args
 	}
@@ -87,16 +209,6 @@ func (c ChildSpec) SpawnArgs() []json.RawMessage {
 	return Args(values...)
 }
 
-// commandObject decodes the first argument of an exec child. It returns nil if there is none.
-func (c ChildSpec) commandObject() map[string]any {
-	if c.Behavior != ExecBehavior || len(c.Args) == 0 {
-		return nil
-	}
-	value, _ := decodeArg(c.Args[0])
-	command, _ := value.(map[string]any)
-	return command
-}
-
 func expandPort(value any, port string) any {
 	switch value := value.(type) {
 	case string:
@@ -123,13 +235,23 @@ func (c ChildSpec) nested() ChildSpec {
 	return c
 }
 
-// hasNormalExit reports whether a command sets normal_exit. It avoids parsing most commands.
-func (c ChildSpec) hasNormalExit() bool {
-	if c.Behavior != ExecBehavior || len(c.Args) == 0 || !bytes.Contains(c.Args[0], []byte("normal_exit")) {
-		return false
+// Flattened returns a command in the flat form, in which people write manifests. It returns c if
+// applying that form would restart the child under the strictest comparison, which clusters use until
+// they are upgraded.
+func (c ChildSpec) Flattened() ChildSpec {
+	var command struct {
+		FlatCommand
+		Args []json.RawMessage `json:"args"`
 	}
-	a, _ := ParseExecArgs(c.Args[:1])
-	return len(a.NormalExit) > 0
+	if len(c.Args) != 1 || json.Unmarshal(c.command(), &command) != nil {
+		return c
+	}
+	flat := c
+	flat.Behavior, flat.FlatCommand, flat.Args = "", &command.FlatCommand, command.Args
+	if len(c.WithDefaults().Differing(flat.WithDefaults())) > 0 {
+		return c
+	}
+	return flat
 }
 
 // Held returns the parsed ExecArgs of an exec child and their location. Package format uses it to
@@ -138,7 +260,7 @@ func (c ChildSpec) Held() (place string, v any) {
 	if c.Behavior != ExecBehavior || len(c.Args) == 0 {
 		return "", nil
 	}
-	a, _ := ParseExecArgs(c.Args[:1])
+	a := c.command().parse()
 	if slices.Contains(stopSignalsV3, a.StopSignal) { // a new value of an old field
 		return "args[0]", struct {
 			Args       ExecArgs
@@ -146,37 +268,6 @@ func (c ChildSpec) Held() (place string, v any) {
 		}{a, true}
 	}
 	return "args[0]", a
-}
-
-// IsJob reports whether the child is a command with ready.exit.
-func (c *ChildSpec) IsJob() bool {
-	if c.Behavior != ExecBehavior || len(c.Args) == 0 || !bytes.Contains(c.Args[0], []byte(`"exit"`)) {
-		return false // avoids decoding most commands
-	}
-	ready, _ := c.commandObject()["ready"].(map[string]any)
-	return ready["exit"] == true
-}
-
-// commandSecrets returns the secrets that the files and the image of a command need. It avoids parsing
-// most commands; JSON can hide any character in an escape.
-func commandSecrets(command json.RawMessage) (names []string) {
-	if !bytes.Contains(command, []byte(`secret"`)) && !bytes.Contains(command, []byte(`\u00`)) {
-		return nil
-	}
-	var a struct {
-		Files      map[string]struct{ Secret string }
-		PullSecret string `json:"pull_secret"`
-	}
-	_ = json.Unmarshal(command, &a) // an invalid command does not start
-	if a.PullSecret != "" {
-		names = append(names, a.PullSecret)
-	}
-	for _, name := range sortedKeys(a.Files) {
-		if secret := a.Files[name].Secret; secret != "" {
-			names = append(names, secret)
-		}
-	}
-	return names
 }
 
 func sameCommand(a, b ChildSpec) bool {
@@ -199,7 +290,7 @@ func sameCommand(a, b ChildSpec) bool {
 
 // canonicalCommand encodes a command with its defaults written out, or returns nil if it is invalid.
 func (c ChildSpec) canonicalCommand() json.RawMessage {
-	a, wrong := ParseExecArgs(c.SpawnArgs())
+	a, wrong := c.spawned()
 	if len(wrong) > 0 {
 		return nil
 	}

@@ -81,7 +81,7 @@ func (c ChildSpec) flatObject() map[string]any {
 	c.Publish, c.Labels = nil, nil
 	value, _ := decodeArg(inJSON(c))
 	fields, _ := value.(map[string]any)
-	if command := c.commandObject(); command != nil {
+	if command := c.command().object(); command != nil {
 		args, _ := command["args"].([]any)
 		for _, extra := range c.Args[1:] {
 			args = append(args, extra)

@@ -1,8 +1,6 @@
 package supervisor
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"path"
 	"slices"
@@ -50,13 +48,10 @@ var (
 
 // handoffWarning returns a warning if the command appears to hand its work to another service.
 func (c ChildSpec) handoffWarning(name string) string {
-	mentioned := func(arg json.RawMessage) bool {
-		return slices.ContainsFunc(handoffs, func(h handoff) bool { return bytes.Contains(arg, []byte(h.program)) })
+	if !slices.ContainsFunc(handoffs, func(h handoff) bool { return c.mentions(h.program) }) {
+		return ""
 	}
-	if c.Behavior != ExecBehavior || !slices.ContainsFunc(c.Args, mentioned) {
-		return "" // avoid parsing in the common case
-	}
-	a, _ := ParseExecArgs(c.SpawnArgs())
+	a, _ := c.spawned()
 	lines := [][]string{append([]string{a.Command}, a.Args...)}
 	if isWrapper(a.Command) {
 		lines = simpleCommands(strings.Join(lines[0], " "))

@@ -1,9 +1,7 @@
 package supervisor
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"path"
 	"regexp"
 	"slices"
@@ -79,76 +77,30 @@ type ImageInfo struct {
 
 // Images returns the distinct images of the child and of any spec nested in it.
 func (c ChildSpec) Images() (all []ImageSource) {
-	var last json.RawMessage // replicas repeat it
-	c.visitContainers(func(command *json.RawMessage) bool {
-		var s ImageSource
-		if !bytes.Equal(*command, last) && json.Unmarshal(*command, &s) == nil && s.Image != "" {
-			all = append(all, s)
-		}
-		last = *command
-		return false
-	})
+	if c.Supervisor != nil {
+		return c.Supervisor.Images()
+	}
+	return c.anyCommand().images()
+}
+
+// Images returns the distinct images of the manifest, including those of templates and of replica
+// sets without replicas.
+func (s Spec) Images() []ImageSource {
+	all := collect(&s, commandJSON.images)
 	slices.SortFunc(all, func(a, b ImageSource) int {
 		return cmp.Or(cmp.Compare(a.Image, b.Image), cmp.Compare(a.PullSecret, b.PullSecret))
 	})
 	return slices.Compact(all)
 }
 
-// Images returns the distinct images of the manifest, including those of templates and of replica
-// sets without replicas.
-func (s Spec) Images() []ImageSource { return ChildSpec{Supervisor: &s}.Images() }
-
 // WithImages returns a copy of the manifest in which the given images are replaced.
 func (s Spec) WithImages(replacements map[Image]Image) Spec {
 	s = s.Clone()
-	root := ChildSpec{Supervisor: &s}
-	root.visitContainers(func(command *json.RawMessage) bool {
-		var fields map[string]json.RawMessage
-		var image Image
-		if json.Unmarshal(*command, &fields) != nil || json.Unmarshal(fields["image"], &image) != nil || replacements[image] == "" {
-			return false
-		}
-		fields["image"] = inJSON(replacements[image])
-		*command = inJSON(fields)
+	walker{scope: AllWorkers, edits: true}.spec("", &s, func(_ Key, c *ChildSpec) bool {
+		c.replaceImage(replacements)
 		return true
 	})
 	return s
-}
-
-// visitContainers visits the commands that may have an image. visit reports whether it has changed
-// one. Unless it does, nothing is written.
-func (c *ChildSpec) visitContainers(visit func(command *json.RawMessage) bool) (changed bool) {
-	s := c.Supervisor
-	switch {
-	case s == nil && c.FlatCommand != nil:
-		nested := c.nested()
-		if changed = nested.visitContainers(visit); changed {
-			*c = nested
-		}
-		return changed
-	case s == nil:
-		return c.Behavior == ExecBehavior && len(c.Args) > 0 && mayHoldImage(c.Args[0]) && visit(&c.Args[0])
-	}
-	for i := range s.Children {
-		changed = s.Children[i].visitContainers(visit) || changed
-	}
-	if s.ChildTemplate != nil {
-		changed = s.ChildTemplate.visitContainers(visit) || changed
-	}
-	for i := range s.EmptySets {
-		set := &s.EmptySets[i]
-		changed = set.Spec.visitContainers(visit) || changed
-		var subtree ChildSpec
-		if mayHoldImage(set.Subtree) && json.Unmarshal(set.Subtree, &subtree.Supervisor) == nil && subtree.visitContainers(visit) {
-			set.Subtree, changed = inJSON(subtree.Supervisor), true
-		}
-	}
-	return changed
-}
-
-// mayHoldImage avoids parsing most commands. JSON can hide any character in an escape.
-func mayHoldImage(raw []byte) bool {
-	return bytes.Contains(raw, []byte(`"image"`)) || bytes.Contains(raw, []byte(`\u00`))
 }
 
 // execImage validates the fields of a container.

@@ -11,7 +11,7 @@ func (v *validator) port(at string, c ChildSpec) {
 	if c.Count != nil {
 		count = min(*c.Count, MaxCount)
 	}
-	env, _ := c.commandObject()["env"].(map[string]any)
+	env, _ := c.command().object()["env"].(map[string]any)
 	switch last := c.Port + count - 1; {
 	case c.Behavior != ExecBehavior:
 		v.add(at+"port", "only commands can have a port")

@@ -1,9 +1,8 @@
 package supervisor
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -55,57 +54,23 @@ func WrongSecretName(name string) string {
 // SecretNames returns the sorted names of the secrets that the child, or any spec nested in it,
 // refers to.
 func (c ChildSpec) SecretNames() []string {
-	var list secretList
-	list.addChild(&c)
-	return list.sorted()
+	if c.Supervisor != nil {
+		return c.Supervisor.SecretNames()
+	}
+	return distinct(slices.AppendSeq(c.anyCommand().secrets(), maps.Values(c.Secrets)))
 }
 
 // SecretNames returns the sorted names of the secrets that the manifest refers to, including those
 // of templates and of replica sets without replicas.
 func (s Spec) SecretNames() []string {
-	var list secretList
-	list.addSpec(&s)
-	return list.sorted()
-}
-
-type secretList struct {
-	names  []string
-	parsed json.RawMessage // the last command, which replicas repeat
-}
-
-func (l *secretList) sorted() []string {
-	slices.Sort(l.names)
-	return slices.Compact(l.names)
-}
-
-func (l *secretList) addSpec(s *Spec) {
-	for i := range s.Children {
-		l.addChild(&s.Children[i])
-	}
-	if s.ChildTemplate != nil {
-		l.addChild(s.ChildTemplate)
-	}
-	for i := range s.EmptySets {
-		l.addChild(&s.EmptySets[i].Spec)
-		var subtree Spec
-		if raw := s.EmptySets[i].Subtree; len(raw) > 0 && json.Unmarshal(raw, &subtree) == nil {
-			l.addSpec(&subtree)
+	names := collect(&s, commandJSON.secrets)
+	var previous map[string]string // replicas repeat it
+	for _, c := range s.Workers("", AllWorkers) {
+		if len(c.Secrets) > 0 && !maps.Equal(c.Secrets, previous) {
+			names, previous = slices.AppendSeq(names, maps.Values(c.Secrets)), c.Secrets
 		}
 	}
-}
-
-func (l *secretList) addChild(c *ChildSpec) {
-	for _, name := range c.Secrets { // any order: the names are sorted later
-		l.names = append(l.names, name)
-	}
-	switch {
-	case c.Supervisor != nil:
-		l.addSpec(c.Supervisor)
-	case c.FlatCommand != nil:
-		l.addChild(new(c.nested()))
-	case c.Behavior == ExecBehavior && len(c.Args) > 0 && !bytes.Equal(c.Args[0], l.parsed):
-		l.names, l.parsed = append(l.names, commandSecrets(c.Args[0])...), c.Args[0]
-	}
+	return distinct(names)
 }
 
 // secrets validates the secrets of a worker.
@@ -117,7 +82,7 @@ func (v *validator) secrets(at string, c ChildSpec) {
 		v.add(at+"secrets", "too many secrets: %d (the limit is %d)", len(c.Secrets), MaxSecretsOfChild)
 		return
 	}
-	env, _ := c.commandObject()["env"].(map[string]any)
+	env, _ := c.command().object()["env"].(map[string]any)
 	for _, variable := range sortedKeys(c.Secrets) {
 		at, wrongName := at+"secrets."+variable, WrongSecretName(c.Secrets[variable])
 		switch {

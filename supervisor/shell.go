@@ -1,8 +1,6 @@
 package supervisor
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"path"
 	"regexp"
@@ -19,13 +17,13 @@ var (
 
 // shellSyntaxWarning returns a warning if the command's args or env appear to contain shell syntax.
 func (c ChildSpec) shellSyntaxWarning(name string) string {
-	if c.Behavior != ExecBehavior || !slices.ContainsFunc(c.Args, func(arg json.RawMessage) bool { return bytes.ContainsAny(arg, `$%|&;<>\`) }) {
-		return "" // avoid parsing in the common case
+	if !c.mentions("$", "%", "|", "&", ";", "<", ">", `\`) {
+		return ""
 	}
 	warn := func(word, in string) string {
 		return fmt.Sprintf(`%s in %s of %q is passed literally because no shell is used; write the value itself, or use {command: /bin/sh, args: [-c, "exec ..."]}`, word, in, name)
 	}
-	a, _ := ParseExecArgs(c.SpawnArgs())
+	a, _ := c.spawned()
 	var expanded []string // by the node
 	if a.Bundle != "" {
 		expanded = append(expanded, "${BUNDLE_DIR}", "x", "${ARCH}", "x")
