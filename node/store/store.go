@@ -58,7 +58,7 @@ type Store struct {
 	recent   *recentLog
 	snaps    *snapshots
 	lost     Position
-	term     savedTerm
+	term     *savedTerm
 	checking chan struct{} // held during CheckWrite's write
 }
 
@@ -96,7 +96,10 @@ func Open(o Options) (*Store, error) {
 	guarded := &guardedLog{inner: log, latch: latch, verify: o.Verify, latency: &latency{open: map[*write]struct{}{}}}
 	snaps := &snapshots{inner: files, latch: latch, dir: o.Dir, verify: o.VerifySnapshot}
 	snaps.newest.Store(&newest)
-	return &Store{log: guarded, recent: &recentLog{LogStore: guarded}, snaps: snaps, lost: lost, checking: make(chan struct{}, 1)}, nil
+	return &Store{
+		log: guarded, recent: &recentLog{LogStore: guarded}, snaps: snaps, lost: lost,
+		term: newSavedTerm(), checking: make(chan struct{}, 1),
+	}, nil
 }
 
 // verify checks the log and the snapshots, and drops superseded entries. It returns the position of

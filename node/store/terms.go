@@ -2,7 +2,6 @@ package store
 
 import (
 	"runtime"
-	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -15,7 +14,7 @@ const termKey = "CurrentTerm"
 // term cannot be saved. Raft would panic and crash the embedding program; Options.Fatal has already
 // been called.
 func (s *Store) Terms(started <-chan struct{}) raft.StableStore {
-	return terms{s.log, started, &s.term}
+	return terms{s.log, started, s.term}
 }
 
 // Term returns the highest term that Raft has saved through Terms, or an error once the store has
@@ -23,9 +22,11 @@ func (s *Store) Terms(started <-chan struct{}) raft.StableStore {
 func (s *Store) Term() (uint64, error) { return s.term.highest.Load(), s.log.latch.open() }
 
 type savedTerm struct {
-	writing sync.Mutex // Raft saves terms from several goroutines
+	writing chan struct{} // held during a write; a mutex would stop the clock of a synctest bubble
 	highest atomic.Uint64
 }
+
+func newSavedTerm() *savedTerm { return &savedTerm{writing: make(chan struct{}, 1)} }
 
 type terms struct {
 	raft.StableStore
@@ -53,8 +54,8 @@ func (t terms) set(key []byte, value uint64) error {
 	if value <= t.saved.highest.Load() {
 		return nil
 	}
-	t.saved.writing.Lock()
-	defer t.saved.writing.Unlock()
+	t.saved.writing <- struct{}{}
+	defer func() { <-t.saved.writing }()
 	if value <= t.saved.highest.Load() {
 		return nil
 	}

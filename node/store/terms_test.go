@@ -15,7 +15,7 @@ func (fullDisk) SetUint64([]byte, uint64) error { return errors.New("no space le
 // error.
 func TestTermThatCannotBeSavedDoesNotPanic(t *testing.T) {
 	joined := make(chan struct{})
-	s := terms{fullDisk{}, joined, new(savedTerm)}
+	s := terms{fullDisk{}, joined, newSavedTerm()}
 	if err := s.SetUint64(nil, 1); err == nil {
 		t.Error("during startup the error should be returned")
 	}
@@ -45,7 +45,7 @@ func (d frozenDisk) SetUint64([]byte, uint64) error {
 }
 
 func TestSavedTermOnlyRisesAndIsNotWrittenTwice(t *testing.T) {
-	disk, saved := frozenDisk{began: make(chan struct{}), release: make(chan struct{})}, new(savedTerm)
+	disk, saved := frozenDisk{began: make(chan struct{}), release: make(chan struct{})}, newSavedTerm()
 	saved.highest.Store(5)
 	s, done := terms{disk, nil, saved}, make(chan error)
 	go func() { done <- s.SetUint64([]byte(termKey), 6) }()
