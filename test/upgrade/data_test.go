@@ -10,6 +10,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"net/http"
 	"os"
@@ -17,6 +18,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/supnode/supnode/test/await"
@@ -25,7 +27,7 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-var update = flag.Bool("update", false, "regenerate testdata/data_dir.vN.tar.gz with the released binaries")
+var update = flag.Bool("update", false, "regenerate testdata/data_dir.vN.tar.gz with the released binaries; needs SUPNODE_TEST_LONG=1")
 
 // fixture is the data directory of a server that ran the release and was killed.
 func fixture(r cluster.Release) string { return fmt.Sprintf("testdata/data_dir.v%d.tar.gz", r.Format) }
@@ -40,6 +42,17 @@ const tree = `{"name": "app", "restart_intensity": {"exceeded": "wait"}, "childr
 const scheduled = `{"name": "cron", "children": [
 	{"id": "report", "schedule": {"cron": "0 3 1 1 *"}, "behavior": "exec", "args": [{"command": "/bin/true"}]},
 	{"id": "w", "count": 1, "behavior": "exec", "args": [{"command": "/bin/sleep", "args": ["1000"]}]}]}`
+
+// delivered uses features of format 4. It prints a file of its bundle and a secret.
+const delivered = `name: site
+children:
+  - id: web
+    per_node: true
+    bundle: ./dist
+    command: /bin/sh
+    args: [-c, 'echo "$(cat page) $PASSWORD"; exec sleep 1000']
+    secrets: {PASSWORD: db}
+`
 
 // manifests were started in every fixture; "ended" was stopped.
 var manifests = []map[string]any{
@@ -60,13 +73,11 @@ func sleeper(id string) map[string]any {
 func TestReleasedDataOpens(t *testing.T) { eachRelease(t, testReleasedData) }
 
 func testReleasedData(t *testing.T, r cluster.Release) {
-	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
-	defer cancel()
 	if *update {
-		writeFixture(ctx, t, r)
+		writeFixture(t, r)
 	}
-	binary := machine.Program(t, "cmd/supnode")
-	c := one(t, binary)
+	c := one(t, machine.Program(t, "cmd/supnode"), r)
+	ctx := deadline(t)
 	n := c.Node("n1")
 	unpack(t, fixture(r), n.Data)
 	supnode := func(args ...string) string { return run(ctx, t, n, args...) }
@@ -116,11 +127,21 @@ func testReleasedData(t *testing.T, r cluster.Release) {
 		}
 	}
 	if r.Format >= 3 {
-		for command, want := range map[string]string{"schedules history cron/report": "succeeded", "sup history cron": "start w.2", "ps cron": "w.2"} {
+		revision := "create"
+		if r.Format == 3 { // later formats record no revision for scaling
+			revision = "start w.2"
+		}
+		for command, want := range map[string]string{"schedules history cron/report": "succeeded", "sup history cron": revision, "ps cron": "w.2"} {
 			if got := supnode(strings.Fields(command)...); !strings.Contains(got, want) {
 				t.Errorf("supnode %s printed %q, want %q", command, got, want)
 			}
 		}
+	}
+	if r.Format >= 4 {
+		await.True(t, "the child to read its bundle and its secret", func() bool {
+			out, _ := try(ctx, n, "logs", "site/web")
+			return strings.Contains(out, "from the bundle hunter2")
+		})
 	}
 	if is := supnode("snapshot", "inspect", backup); !strings.Contains(is, fmt.Sprint("version      ", r.Format)) {
 		t.Errorf("the backup from before the upgrade:\n%s", is)
@@ -131,17 +152,23 @@ func testReleasedData(t *testing.T, r cluster.Release) {
 // run runs a CLI command against a node, using that node's binary.
 func run(ctx context.Context, t *testing.T, n *cluster.Node, args ...string) string {
 	t.Helper()
-	cmd := exec.CommandContext(ctx, n.Program(), args...)
-	cmd.Env = append(os.Environ(), "SUPNODE_ADDR=http://"+n.Admin)
-	out, err := cmd.CombinedOutput()
+	out, err := try(ctx, n, args...)
 	if err != nil {
 		t.Fatalf("supnode %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
-	return string(out)
+	return out
 }
 
-func writeFixture(ctx context.Context, t *testing.T, r cluster.Release) {
-	c := one(t, buildReleased(t, r))
+func try(ctx context.Context, n *cluster.Node, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, n.Program(), args...)
+	cmd.Env = append(os.Environ(), "SUPNODE_ADDR=http://"+n.Admin)
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+func writeFixture(t *testing.T, r cluster.Release) {
+	c := one(t, buildReleased(t, r), r)
+	ctx := deadline(t)
 	check(t, c.Start(ctx))
 	client := c.Client()
 	defer client.Close()
@@ -171,13 +198,22 @@ func writeFixture(ctx context.Context, t *testing.T, r cluster.Release) {
 		})
 		run(ctx, t, c.Node("n1"), "scale", "cron/w", "2")
 	}
+	if r.Format >= 4 {
+		dir := t.TempDir()
+		check(t, os.CopyFS(dir, fstest.MapFS{"site.yaml": {Data: []byte(delivered)}, "dist/page": {Data: []byte("from the bundle")}}))
+		_, err := client.Do(ctx, http.MethodPut, "/v1/secrets/db", nil, []byte("hunter2"), nil, "")
+		check(t, err)
+		run(ctx, t, c.Node("n1"), "apply", filepath.Join(dir, "site.yaml"))
+	}
 	check(t, c.Node("n1").Kill())
 	var packed bytes.Buffer
 	z, err := gzip.NewWriterLevel(&packed, gzip.BestCompression)
 	check(t, err)
 	w := tar.NewWriter(z)
 	data := c.Node("n1").Data
-	for _, name := range []string{"state.db", "raft/raft.db"} {
+	archives, err := fs.Glob(os.DirFS(data), "bundles/*")
+	check(t, err)
+	for _, name := range append([]string{"state.db", "raft/raft.db"}, archives...) {
 		b, err := os.ReadFile(filepath.Join(data, name))
 		check(t, err)
 		check(t, w.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(b))}))
@@ -194,7 +230,6 @@ func unpack(t *testing.T, file, dir string) {
 	defer f.Close()
 	z, err := gzip.NewReader(f)
 	check(t, err)
-	check(t, errors.Join(os.Mkdir(dir, 0o700), os.Mkdir(filepath.Join(dir, "raft"), 0o700)))
 	for r := tar.NewReader(z); ; {
 		h, err := r.Next()
 		if err == io.EOF {
@@ -203,15 +238,16 @@ func unpack(t *testing.T, file, dir string) {
 		check(t, err)
 		b, err := io.ReadAll(r)
 		check(t, err)
-		check(t, os.WriteFile(filepath.Join(dir, h.Name), b, 0o600))
+		path := filepath.Join(dir, h.Name)
+		check(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, b, 0o600)))
 	}
 }
 
-// one prepares a one-node cluster without starting it.
-func one(t *testing.T, binary string) *cluster.Cluster {
+// one prepares a one-node cluster for a release's data without starting it.
+func one(t *testing.T, binary string, r cluster.Release) *cluster.Cluster {
 	t.Helper()
 	c, err := cluster.New(cluster.Config{Binary: binary, Dir: t.TempDir(), Nodes: 1, FastFailover: "loopback", Allow: []string{"/**"},
-		Timing: history.Timing{H: 500 * time.Millisecond, TTL: 3 * time.Second}})
+		Uploads: r.Format >= 4, Secrets: r.Format >= 4, Timing: history.Timing{H: 500 * time.Millisecond, TTL: 3 * time.Second}})
 	check(t, err)
 	t.Cleanup(func() {
 		if t.Failed() {

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -30,9 +29,7 @@ func init() {
 // Forwarding works for every combination of old and new CLI, entry node and target node.
 func TestForwardAcrossVersions(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
-	defer cancel()
-	c, now := startReleased(ctx, t, cluster.Releases[1])
+	ctx, c, now := startReleased(t, cluster.Releases[1])
 	n1 := c.Node("n1")
 	check(t, n1.Kill())
 	n1.Binary = now

@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -18,9 +17,7 @@ import (
 // can be replaced once it is upgraded. Restoring an earlier backup undoes the upgrade.
 func TestClusterOfReleasedVersionIsRecovered(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*await.Patience)
-	defer cancel()
-	c, now := startReleased(ctx, t, cluster.Releases[0])
+	ctx, c, now := startReleased(t, cluster.Releases[0])
 	client := c.Client()
 	defer client.Close()
 	check(t, client.StartSupervisor(ctx, manifests[0], "shop"))
@@ -64,9 +61,7 @@ func TestClusterOfReleasedVersionIsRecovered(t *testing.T) {
 // E1, B4: a server of the released version loses its disk. No server can be replaced before the upgrade, which does not wait for the lost one.
 func TestDiskIsLostBeforeUpgrade(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*await.Patience)
-	defer cancel()
-	c, now := startReleased(ctx, t, cluster.Releases[0])
+	ctx, c, now := startReleased(t, cluster.Releases[0])
 	n3 := c.Node("n3")
 	check(t, n3.Kill())
 	check(t, os.RemoveAll(n3.Data))

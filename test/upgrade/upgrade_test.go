@@ -34,8 +34,10 @@ func eachRelease(t *testing.T, test func(*testing.T, cluster.Release)) {
 	}
 }
 
+// buildReleased compiles a release, which takes minutes with an empty build cache.
 func buildReleased(t *testing.T, r cluster.Release) string {
 	t.Helper()
+	machine.SkipUnlessLong(t)
 	path, err := machine.BuildOnce(r.Commit, r.Build)
 	if errors.Is(err, cluster.ErrNoHistory) {
 		t.Skip(err)
@@ -46,12 +48,24 @@ func buildReleased(t *testing.T, r cluster.Release) string {
 	return path
 }
 
+// deadline limits the rest of a test. Call it after all builds.
+func deadline(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*await.Patience)
+	t.Cleanup(cancel)
+	return ctx
+}
+
 // startReleased starts three servers of a release and builds the current version.
-func startReleased(ctx context.Context, t *testing.T, r cluster.Release) (c *cluster.Cluster, now string) {
+func startReleased(t *testing.T, r cluster.Release) (ctx context.Context, c *cluster.Cluster, now string) {
 	t.Helper()
-	old := buildReleased(t, r)
-	now = machine.Program(t, "cmd/supnode")
-	c, err := cluster.New(cluster.Config{Binary: old, Dir: t.TempDir(), Nodes: 3, FastFailover: "loopback", Allow: []string{"/**"},
+	old, now := buildReleased(t, r), machine.Program(t, "cmd/supnode")
+	ctx = deadline(t)
+	return ctx, startServers(ctx, t, old), now
+}
+
+func startServers(ctx context.Context, t *testing.T, binary string) *cluster.Cluster {
+	t.Helper()
+	c, err := cluster.New(cluster.Config{Binary: binary, Dir: t.TempDir(), Nodes: 3, FastFailover: "loopback", Allow: []string{"/**"},
 		Timing: history.Timing{H: 500 * time.Millisecond, TTL: machine.Stretch(3 * time.Second)}})
 	check(t, err)
 	t.Cleanup(func() {
@@ -65,7 +79,7 @@ func startReleased(ctx context.Context, t *testing.T, r cluster.Release) (c *clu
 		}
 	})
 	check(t, c.Start(ctx))
-	return c, now
+	return c
 }
 
 // A cluster upgrades node by node with commands running, and can downgrade until the upgrade is
@@ -73,12 +87,7 @@ func startReleased(ctx context.Context, t *testing.T, r cluster.Release) (c *clu
 func TestRollingUpgradeAndDowngrade(t *testing.T) { eachRelease(t, testRollingUpgrade) }
 
 func testRollingUpgrade(t *testing.T, r cluster.Release) {
-	if r != cluster.Releases[len(cluster.Releases)-1] {
-		machine.SkipUnlessLong(t)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*await.Patience)
-	defer cancel()
-	c, now := startReleased(ctx, t, r)
+	ctx, c, now := startReleased(t, r)
 	old := c.Binary
 	client := c.Client()
 	defer client.Close()

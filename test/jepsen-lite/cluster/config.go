@@ -23,8 +23,8 @@ type Config struct {
 	Proxied         bool          // the nodes reach each other through link proxies only
 	Disks           bool          // each data directory is on a disk that can stall; see CheckDisks
 	Allow           []string      // programs that children may run
-	Uploads         bool          // children may run from bundles; released versions reject this
-	Secrets         bool          // the nodes share a key for secrets; released versions reject this
+	Uploads         bool          // children may run from bundles; releases before format 4 reject this
+	Secrets         bool          // the nodes share a key for secrets; releases before format 4 reject this
 	ShutdownTimeout time.Duration // of a graceful leave; 0 = 5 s
 	LogLevel        string        // of the nodes; empty = info
 	Log             func(format string, args ...any)
