@@ -17,7 +17,6 @@ import (
 // TestTutorial runs the tutorial's commands against three hosts that share only a network.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
-	machine.SkipUnlessLong(t)
 	for _, tool := range []string{"go", "curl", "nsenter", "setpriv", "mount"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skipf("%s is not installed", tool)
@@ -30,6 +29,12 @@ func TestTutorial(t *testing.T) {
 	root, err := filepath.Abs(filepath.Join("..", ".."))
 	if err != nil {
 		t.Fatal(err)
+	}
+	// The page builds this too, which must not count against its deadline when the cache is empty.
+	compile := exec.Command("go", "build", "-o", os.DevNull, filepath.Join(root, "examples", "hello", "main.go"))
+	compile.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := compile.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
 	}
 	path := filepath.Join(root, "docs", "start", "tutorial.md")
 	page := read(t, path)

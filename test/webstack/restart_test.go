@@ -12,6 +12,7 @@ import (
 
 func TestRestartInPlaceFailsNoRequest(t *testing.T) {
 	machine.SkipUnlessLong(t)
+	application := machine.Program(t, "test/program/greeter")
 	s := start(t)
 	s.supnode("wait shop")
 	before := s.incarnations()
@@ -22,7 +23,7 @@ func TestRestartInPlaceFailsNoRequest(t *testing.T) {
 	// The new binary is an application, which has a behavior that the first lacks.
 	binary := filepath.Join(s.dir, "supnode")
 	s.check(os.Remove(binary))
-	s.check(os.Symlink(machine.Program(t, "test/program/greeter"), binary))
+	s.check(os.Symlink(application, binary))
 	tool := filepath.Join(s.dir, "tool")
 	s.check(os.WriteFile(tool, []byte("#!/bin/sh\n"), 0o755))
 	for _, node := range []string{"n1", "n2", "n3"} {

@@ -35,11 +35,11 @@ func start(t *testing.T) *harness {
 		t.Skip("runs real processes")
 	}
 	t.Parallel()
+	binary := machine.Program(t, "cmd/supnode")
 	ctx, cancel := context.WithTimeout(t.Context(), 3*await.Patience)
 	t.Cleanup(cancel)
 	h := &harness{t: t, ctx: ctx, via: "n1", journal: filepath.Join(t.TempDir(), "journal")}
 	h.ttl = min(machine.Stretch(2*time.Second), 6*time.Second).Round(time.Second)
-	binary := machine.Program(t, "cmd/supnode")
 	var err error
 	h.Cluster, err = cluster.New(cluster.Config{
 		Binary: binary, Dir: t.TempDir(), Nodes: 4, Servers: 3, FastFailover: "loopback", Allow: []string{"/**"},

@@ -110,7 +110,6 @@ func TestRefusedRestartKeepsServing(t *testing.T) {
 }
 
 func TestAgentAndServerRestart(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	server := newHost(t, "n1", nil).start()
 	agent := newHost(t, "n2", server).start()

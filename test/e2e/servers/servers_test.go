@@ -188,10 +188,25 @@ func (s *stage) killLeader() {
 	s.check(s.Node(leader).Start())
 }
 
+// An agent takes the place of a server while clients write.
+func TestServerIsExchanged(t *testing.T) {
+	t.Parallel()
+	s := open(t)
+	s.ask(http.MethodPost, "/v1/servers", map[string]string{"name": "n4"})
+	s.awaitServers("n1", "n2", "n3", "n4")
+	s.ask(http.MethodDelete, "/v1/servers/n1", nil)
+	s.awaitServers("n2", "n3", "n4")
+	await.Nil(t, "the new servers to take several writes", func() error {
+		_, err := s.client.Supervisor(s.ctx, "s10")
+		return err
+	})
+	s.end()
+}
+
 // The cluster grows to five servers and shrinks to a different three (B3, B6). The leader is killed
 // after each request, and one of the removed servers is the leader.
 func TestGrowToFiveAndShrinkToThree(t *testing.T) {
-	machine.SkipUnlessLong(t) // package node also adds and removes servers
+	machine.SkipUnlessLong(t)
 	t.Parallel()
 	s := open(t)
 	s.ask(http.MethodPost, "/v1/servers", map[string]string{"name": "n4"})
