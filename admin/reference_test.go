@@ -148,13 +148,16 @@ func (d *described) markdown() string {
 	for _, answer := range slices.Sorted(maps.Keys(everywhere)) {
 		fmt.Fprintf(&b, "- %s\n", answer)
 	}
+	common := d.commonParameters()
+	b.WriteString("\n## Common parameters\n\nEach route lists those that it accepts.\n\n" + parameterHeader)
+	b.WriteString(strings.Join(slices.Sorted(maps.Keys(common)), ""))
 	order := []string{"get", "post", "put", "delete"}
 	for _, path := range slices.Sorted(maps.Keys(d.Paths)) {
 		methods := slices.SortedFunc(maps.Keys(d.Paths[path]), func(a, b string) int {
 			return cmp.Compare(slices.Index(order, a), slices.Index(order, b))
 		})
 		for _, m := range methods {
-			d.endpoint(&b, strings.ToUpper(m)+" "+path, d.Paths[path][m], everywhere)
+			d.endpoint(&b, strings.ToUpper(m)+" "+path, d.Paths[path][m], common, everywhere)
 		}
 	}
 	b.WriteString("\n## Schemas\n")
@@ -180,7 +183,7 @@ func (d *described) markdown() string {
 	return b.String()
 }
 
-func (d *described) endpoint(b *strings.Builder, title string, o endpoint, everywhere map[string]bool) {
+func (d *described) endpoint(b *strings.Builder, title string, o endpoint, common, everywhere map[string]bool) {
 	fmt.Fprintf(b, "\n## %s\n\n", title)
 	if text := sentence(o.Summary); text != "" {
 		fmt.Fprintf(b, "%s.\n\n", text)
@@ -188,16 +191,20 @@ func (d *described) endpoint(b *strings.Builder, title string, o endpoint, every
 	if o.Description != "" && o.Description != o.Summary {
 		fmt.Fprintf(b, "%s\n\n", o.Description)
 	}
-	if len(o.Parameters) > 0 {
-		b.WriteString("| Parameter | In | Type | Description |\n|---|---|---|---|\n")
-		for _, p := range o.Parameters {
-			required := ""
-			if p.Required && p.In != "path" {
-				required = "required"
-			}
-			fmt.Fprintf(b, "| `%s` | %s | %s | %s |\n", p.Name, p.In, p.Schema.name(), sentence(p.Description, p.Schema.limits(), required))
+	var rows, names []string
+	for _, p := range o.Parameters {
+		switch row := p.row(); {
+		case common[row]:
+			names = append(names, "`"+p.Name+"`")
+		case row != "":
+			rows = append(rows, row)
 		}
-		b.WriteString("\n")
+	}
+	if len(rows) > 0 {
+		fmt.Fprintf(b, "%s%s\n", parameterHeader, strings.Join(rows, ""))
+	}
+	if len(names) > 0 {
+		fmt.Fprintf(b, "Accepts %s.\n\n", strings.Join(names, ", "))
 	}
 	for _, kind := range slices.Sorted(maps.Keys(o.RequestBody.Content)) {
 		fmt.Fprintf(b, "Body: %s (`%s`)\n\n", o.RequestBody.Content[kind].Schema.name(), kind)
@@ -209,11 +216,43 @@ func (d *described) endpoint(b *strings.Builder, title string, o endpoint, every
 	}
 }
 
+const parameterHeader = "| Parameter | In | Type | Description |\n|---|---|---|---|\n"
+
+// row returns the parameter's table row, or "" if the route's path says all there is to know.
+func (p parameter) row() string {
+	required := ""
+	if p.Required && p.In != "path" {
+		required = "required"
+	}
+	text := sentence(p.Description, p.Schema.limits(), required)
+	if text == "" && p.In == "path" && len(p.Schema.Enum) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("| `%s` | %s | %s | %s |\n", p.Name, p.In, p.Schema.name(), text)
+}
+
+// commonParameters returns the rows that at least ten endpoints share.
+func (d *described) commonParameters() map[string]bool {
+	count, common := map[string]int{}, map[string]bool{}
+	for _, methods := range d.Paths {
+		for _, o := range methods {
+			for _, p := range o.Parameters {
+				row := p.row()
+				if count[row]++; row != "" && count[row] >= 10 {
+					common[row] = true
+				}
+			}
+		}
+	}
+	return common
+}
+
 // answers formats one line per status.
 func (o endpoint) answers() (lines []string) {
 	for _, status := range slices.Sorted(maps.Keys(o.Responses)) {
 		r := o.Responses[status]
-		line := fmt.Sprintf("**%s** %s", status, r.Description)
+		code, _ := strconv.Atoi(status)
+		line := fmt.Sprintf("**%s** %s", status, strings.TrimPrefix(r.Description, http.StatusText(code)+": "))
 		for _, kind := range slices.Sorted(maps.Keys(r.Content)) {
 			if kind != "application/problem+json" {
 				line += fmt.Sprintf(" — %s (`%s`)", r.Content[kind].Schema.name(), kind)
