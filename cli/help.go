@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // helpGroups arranges the top-level commands by task. Others appear under "Additional Commands".
@@ -14,6 +16,58 @@ var helpGroups = []struct{ title, commands string }{
 	{"Set up nodes:", "dev init context start config tls token sweep"},
 	{"Operate the cluster:", "cluster nodes servers snapshot raft"},
 }
+
+// flagGroups arranges long lists of flags by topic. A name also stands for the flags that it is a
+// prefix of, as ready does for ready-http. Flags that no group names are listed first.
+var flagGroups = []struct{ title, flags string }{
+	{"Program and environment", "bundle writable dir env files secrets user group umask stdin-open"},
+	{"Containers", "image entrypoint pull-secret container-port volumes"},
+	{"Ports and names", "port publish labels names"},
+	{"Health checks", "ready liveness watchdog init-timeout"},
+	{"Restarts and stops", "restart backoff normal-exit significant stop-signal shutdown-timeout update after"},
+	{"Placement and resources", "node selector require max-per-node on-disconnect replace-after limits reserve"},
+	{"Schedules", "cron every at time-zone jitter missed overlap retries start-deadline schedule-timeout"},
+	{"Connection and output", "addr token ca-cert context timeout output"},
+}
+
+// maxUngroupedFlags is the longest list of flags that is shown without groups.
+const maxUngroupedFlags = 25
+
+// flagGroup returns the title of a flag's group, or "Flags".
+func flagGroup(name string) string {
+	for _, g := range flagGroups {
+		if slices.ContainsFunc(strings.Fields(g.flags), func(p string) bool { return strings.HasPrefix(name+"-", p+"-") }) {
+			return g.title
+		}
+	}
+	return "Flags"
+}
+
+// flagUsages formats flags for a command's help, after the heading "Flags:".
+func flagUsages(flags *pflag.FlagSet) string {
+	groups, n := map[string]*pflag.FlagSet{"Flags": {SortFlags: true}}, 0
+	flags.VisitAll(func(f *pflag.Flag) {
+		title := flagGroup(f.Name)
+		if groups[title] == nil {
+			groups[title] = &pflag.FlagSet{SortFlags: true}
+		}
+		groups[title].AddFlag(f)
+		n++
+	})
+	if n <= maxUngroupedFlags {
+		return flags.FlagUsages()
+	}
+	text := groups["Flags"].FlagUsages()
+	for _, g := range flagGroups {
+		if set := groups[g.title]; set != nil {
+			text += "\n" + g.title + ":\n" + set.FlagUsages()
+		}
+	}
+	return text
+}
+
+// Cobra's template functions are global, and commands are built concurrently in tests.
+func init() { cobra.AddTemplateFunc("supnodeFlagUsages", flagUsages) }
 
 // examples are added to the help of the commands that define none themselves, by command path.
 var examples = map[string][]string{
@@ -33,6 +87,7 @@ var examples = map[string][]string{
 }
 
 func organizeHelp(root *cobra.Command) {
+	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), ".LocalFlags.FlagUsages", "supnodeFlagUsages .LocalFlags", 1))
 	for _, g := range helpGroups {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
 		for name := range strings.FieldsSeq(g.commands) {
