@@ -156,26 +156,20 @@ func (l *Leader) Prefetch(ctx context.Context, starts []fsm.Start) {
 			}
 		}
 	}
-	var wg sync.WaitGroup
-	slots := make(chan struct{}, peers.MaxFanOut)
-	for to, list := range needs {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			for _, b := range list {
-				if err := l.push(ctx, to, syncRequest{Bundle: *b, Unpack: true, Sources: l.sources()}); err != nil {
-					l.local.log.Debug("node did not unpack bundle", "bundle", b.Digest, "error", err)
-					return
-				}
-				l.mu.Lock()
-				if !slices.Contains(l.unpacked[to.Name], b.Digest) {
-					l.unpacked[to.Name] = append(l.unpacked[to.Name], b.Digest)
-				}
-				l.mu.Unlock()
+	peers.FanOut(slices.Collect(maps.Keys(needs)), func(to peers.Server) error {
+		for _, b := range needs[to] {
+			if err := l.push(ctx, to, syncRequest{Bundle: *b, Unpack: true, Sources: l.sources()}); err != nil {
+				l.local.log.Debug("node did not unpack bundle", "bundle", b.Digest, "error", err)
+				return err
 			}
-		})
-	}
-	wg.Wait()
+			l.mu.Lock()
+			if !slices.Contains(l.unpacked[to.Name], b.Digest) {
+				l.unpacked[to.Name] = append(l.unpacked[to.Name], b.Digest)
+			}
+			l.mu.Unlock()
+		}
+		return nil
+	})
 }
 
 // holdings asks servers which of the bundles they have, until all have answered or enough, unless it

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/childlog"
@@ -95,8 +94,6 @@ func (s *Service) removedChildLogs(ctx context.Context, k sup.Key, q childlog.Qu
 	return childlog.Ended(logSource{s}, k, q)
 }
 
-var errNotUp = errors.New("the node is not up")
-
 // findLog returns the nodes that have a log of k, most recently written first, and the nodes that
 // did not answer. If only is set, no other node is asked.
 func (s *Service) findLog(ctx context.Context, k sup.Key, only sup.NodeName) (at, unreachable []string, err error) {
@@ -109,26 +106,22 @@ func (s *Service) findLog(ctx context.Context, k sup.Key, only sup.NodeName) (at
 	if err != nil {
 		return nil, nil, err
 	}
-	pages, errs := make([]guardian.LogPage, len(nodes)), make([]error, len(nodes))
-	var wg sync.WaitGroup
-	slots := make(chan struct{}, peers.MaxFanOut)
-	for i, node := range nodes {
+	pages := peers.FanOut(nodes, func(node sup.NodeInfo) *guardian.LogPage {
 		if node.Status == "down" || node.Status == "left" {
-			errs[i] = errNotUp
-			continue
+			return nil
 		}
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			pages[i], errs[i] = logSource{s}.Read(ctx, node.Name, guardian.LogRead{Key: k})
-		})
-	}
-	wg.Wait()
+		page, err := logSource{s}.Read(ctx, node.Name, guardian.LogRead{Key: k})
+		if err != nil {
+			return nil
+		}
+		return &page
+	})
 	written := map[string]int64{}
 	for i, p := range pages {
 		name := string(nodes[i].Name)
-		if errs[i] != nil {
+		if p == nil {
 			unreachable = append(unreachable, name)
+			continue
 		}
 		if p.Written == 0 && p.Next != nil && *p.Next != (guardian.LogCursor{}) {
 			p.Written = 1 // older versions do not report the time

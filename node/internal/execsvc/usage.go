@@ -41,22 +41,17 @@ func (s *Service) Usage(ctx context.Context, q sup.UsageQuery) (sup.Usage, error
 	}
 	all := sup.Usage{Commands: []sup.CommandUsage{}, Nodes: []sup.NodeUsage{}}
 	var mu sync.Mutex
-	var calls sync.WaitGroup
-	slots := make(chan struct{}, peers.MaxFanOut)
-	for _, node := range nodes {
-		slots <- struct{}{}
-		calls.Go(func() {
-			defer func() { <-slots }()
-			u, err := s.usageOn(ctx, node, q)
-			if err != nil {
-				u = sup.Usage{Nodes: []sup.NodeUsage{{Node: node.Name, Error: err.Error()}}}
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			all.Commands, all.Nodes = q.Top(append(all.Commands, u.Commands...)), append(all.Nodes, u.Nodes...)
-		})
-	}
-	calls.Wait()
+	reported := peers.FanOut(nodes, func(node sup.NodeInfo) []sup.NodeUsage {
+		u, err := s.usageOn(ctx, node, q)
+		if err != nil {
+			return []sup.NodeUsage{{Node: node.Name, Error: err.Error()}}
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		all.Commands = q.Top(append(all.Commands, u.Commands...)) // at once, to bound the memory
+		return u.Nodes
+	})
+	all.Nodes = append(all.Nodes, slices.Concat(reported...)...)
 	slices.SortFunc(all.Nodes, func(a, b sup.NodeUsage) int { return cmp.Compare(a.Node, b.Node) })
 	return all, ctx.Err()
 }
@@ -88,7 +83,7 @@ func (s *Service) usageOn(ctx context.Context, node sup.NodeInfo, q sup.UsageQue
 	case node.Name == s.peers.Name:
 		return s.sampler.query(node.Name, q), nil
 	case node.Status == "down":
-		return u, errNotUp
+		return u, errors.New("the node is not up")
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.peers.Port.Timeout(callTimeout))
 	defer cancel()

@@ -122,20 +122,21 @@ func (l *Leader) pullOnAny(ctx context.Context, source sup.ImageSource, nodes []
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var digest *sup.Digest
 	var reasons []sup.NodeReason
 	first := min(len(nodes), 1)
 	for _, round := range [][]*fsm.Node{nodes[:first], nodes[first:]} {
-		l.pullOnEach(ctx, q, round, func(node sup.NodeName, reply pullReply) {
-			if reply.Failure != "" {
-				reasons = append(reasons, sup.NodeReason{Node: node, Reason: reply.Failure})
-			} else {
-				digest = &reply.Digest
+		replies := peers.FanOut(round, func(n *fsm.Node) pullReply {
+			reply := l.pullOn(ctx, q, n)
+			if reply.Failure == "" {
 				cancel()
 			}
+			return reply
 		})
-		if digest != nil {
-			return *digest, nil
+		for i, reply := range replies {
+			if reply.Failure == "" {
+				return reply.Digest, nil
+			}
+			reasons = append(reasons, sup.NodeReason{Node: round[i].Name, Reason: reply.Failure})
 		}
 	}
 	slices.SortFunc(reasons, func(a, b sup.NodeReason) int { return cmp.Compare(a.Node, b.Node) })
@@ -147,27 +148,9 @@ func (l *Leader) pullOnAny(ctx context.Context, source sup.ImageSource, nodes []
 func (l *Leader) Prefetch(ctx context.Context, starts []fsm.Start) {
 	for source, nodes := range nodesByImage(starts) {
 		if q, err := l.request(source); err == nil {
-			l.pullOnEach(ctx, q, nodes, func(sup.NodeName, pullReply) {}) // the preflight check reports failures
+			peers.FanOut(nodes, func(n *fsm.Node) pullReply { return l.pullOn(ctx, q, n) }) // the preflight check reports failures
 		}
 	}
-}
-
-// pullOnEach passes the reply of each node to done, one at a time.
-func (l *Leader) pullOnEach(ctx context.Context, q pullRequest, nodes []*fsm.Node, done func(sup.NodeName, pullReply)) {
-	var wg sync.WaitGroup
-	var mu sync.Mutex
-	slots := make(chan struct{}, peers.MaxFanOut)
-	for _, n := range nodes {
-		slots <- struct{}{}
-		wg.Go(func() {
-			reply := l.pullOn(ctx, q, n)
-			<-slots
-			mu.Lock()
-			defer mu.Unlock()
-			done(n.Name, reply)
-		})
-	}
-	wg.Wait()
 }
 
 var errNodeLost = errors.New("the node was lost during the pull")

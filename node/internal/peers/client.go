@@ -59,9 +59,6 @@ func (c *Client) Server(name sup.NodeName) Server { return Server{Name: name, Ad
 // CallTimeout returns the timeout of a short call to one server.
 func (c *Client) CallTimeout() time.Duration { return c.Port.Timeout(time.Second) }
 
-// MaxFanOut bounds the concurrent calls of an operation that contacts many nodes.
-const MaxFanOut = 32
-
 // Call calls a server at each of its known addresses in turn, for at most CallTimeout in total.
 func (c *Client) Call(ctx context.Context, s Server, method string, req, resp any) (err error) {
 	limit := c.CallTimeout()

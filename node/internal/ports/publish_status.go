@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
 
@@ -22,7 +21,6 @@ const methodPorts = "ports"
 
 const (
 	portsTimeout  = time.Second
-	maxPortsCalls = 32 // concurrent calls
 	maxPortsAsked = 1 << 16
 )
 
@@ -105,30 +103,22 @@ func (p *Publisher) survey(ctx context.Context, t fsm.Services) map[sup.NodeName
 			asked[node] = append(asked[node], port.Listen)
 		}
 	}
-	answers := map[sup.NodeName]map[sup.ListenAddr]portStatus{}
-	var calls sync.WaitGroup
-	defer calls.Wait()
-	turns := make(chan struct{}, maxPortsCalls)
-	for _, n := range t.Nodes {
-		addrs := asked[n.Name]
-		if !n.Live || len(addrs) == 0 {
-			continue
+	nodes := slices.DeleteFunc(slices.Clone(t.Nodes), func(n fsm.ServiceNode) bool { return !n.Live || len(asked[n.Name]) == 0 })
+	lists := peers.FanOut(nodes, func(n fsm.ServiceNode) (list []portStatus) {
+		if n.Name == p.peers.Name {
+			return p.localStatus(asked[n.Name])
 		}
-		answer := map[sup.ListenAddr]portStatus{}
-		answers[n.Name] = answer
-		turns <- struct{}{}
-		calls.Go(func() {
-			defer func() { <-turns }()
-			var list []portStatus
-			if n.Name == p.peers.Name {
-				list = p.localStatus(addrs)
-			} else if p.peers.Port.Call(ctx, n.Addr, n.Name, methodPorts, addrs, &list) != nil {
-				return
-			}
-			for i := range min(len(list), len(addrs)) {
-				answer[addrs[i]] = list[i]
-			}
-		})
+		if p.peers.Port.Call(ctx, n.Addr, n.Name, methodPorts, asked[n.Name], &list) != nil {
+			return nil
+		}
+		return list
+	})
+	answers := map[sup.NodeName]map[sup.ListenAddr]portStatus{}
+	for i, n := range nodes {
+		answers[n.Name] = map[sup.ListenAddr]portStatus{}
+		for j := range min(len(lists[i]), len(asked[n.Name])) {
+			answers[n.Name][asked[n.Name][j]] = lists[i][j]
+		}
 	}
 	return answers
 }

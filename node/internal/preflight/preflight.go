@@ -10,7 +10,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -125,35 +124,27 @@ func (c *Checker) queryNodes(ctx context.Context, starts []fsm.Start) map[sup.No
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.peers.Port.Timeout(timeout))
 	defer cancel()
-	var mu sync.Mutex // guards replies
+	batches := slices.Collect(maps.Values(of))
+	answers := peers.FanOut(batches, func(q *batch) (r Reply) {
+		var err error
+		if q.node.Name == c.peers.Name {
+			r, err = c.CheckLocal(ctx, q.req)
+		} else {
+			err = c.peers.Port.Call(ctx, q.node.Addr, q.node.Name, Method, q.req, &r)
+		}
+		if err != nil {
+			c.log.Debug("preflight request failed", "peer", q.node.Name, "error", err)
+			return Reply{}
+		}
+		return r
+	})
 	replies := map[sup.NodeName]map[int]string{}
-	var wg sync.WaitGroup
-	slots := make(chan struct{}, peers.MaxFanOut)
-	for _, q := range of {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			var r Reply
-			var err error
-			if q.node.Name == c.peers.Name {
-				r, err = c.CheckLocal(ctx, q.req)
-			} else {
-				err = c.peers.Port.Call(ctx, q.node.Addr, q.node.Name, Method, q.req, &r)
-			}
-			if err != nil {
-				c.log.Debug("preflight request failed", "peer", q.node.Name, "error", err)
-				return
-			}
-			of := map[int]string{}
-			for i, why := range r.Wrong[:min(len(r.Wrong), len(q.indexes))] {
-				of[q.indexes[i]] = why
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			replies[q.node.Name] = of
-		})
+	for i, q := range batches {
+		replies[q.node.Name] = map[int]string{}
+		for j, why := range answers[i].Wrong[:min(len(answers[i].Wrong), len(q.indexes))] {
+			replies[q.node.Name][q.indexes[j]] = why
+		}
 	}
-	wg.Wait()
 	return replies
 }
 
