@@ -73,10 +73,13 @@ func (p Program) environment(s lease.Spawn, node, nodeID string, files, own []st
 		maps.Copy(p.Env, configured)
 		maps.Copy(p.Env, s.Attempt.Env())
 	}
-	set := map[string]bool{}
+	// The node adds the socket later. Validation cannot refuse the name, because stored specs may set it.
+	set := map[string]bool{envChildSocket: true}
 	for _, name := range slices.Sorted(maps.Keys(p.Env)) {
-		env = append(env, name+"="+p.Env[name])
-		set[name] = true
+		if !set[name] {
+			env = append(env, name+"="+p.Env[name])
+			set[name] = true
+		}
 	}
 	for _, entry := range slices.Backward(files) { // the last setting wins
 		if name, _, _ := strings.Cut(entry, "="); !set[name] {
