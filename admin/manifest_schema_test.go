@@ -3,6 +3,7 @@ package admin
 import (
 	"bytes"
 	"encoding/json"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -93,13 +94,38 @@ func TestSchemaAgreesWithTheServer(t *testing.T) {
 	validate := editorSchema(t)
 	for text, valid := range map[string]bool{
 		manifestWithEverything: true,
-		"{x-common: &c {dir: /}, children: [{<<: *c, id: a, command: /a}]}": true,
-		"{common: {dir: /}, children: []}":                                  false,
-		"children: [{id: a, supervisor: {x-common: 1}}]":                    false,
-		"children: [{id: a, command: /a, replicas: 2}]":                     false,
+		"{x-common: &c {dir: /}, children: [{<<: *c, id: a, command: /a}]}":       true,
+		"{common: {dir: /}, children: []}":                                        false,
+		"children: [{id: a, command: /a, env: {N: 1}, env_file: /e, user: 1000}]": true,
+		"children: [{id: a, command: [/a, -v]}]":                                  false,
+		"children: [{id: a, command: /a, env: [A=b]}]":                            false,
+		"children: [{id: a, command: /a, ready: {tpc: 'a:1'}}]":                   false,
+		"children: [{id: a, supervisor: {x-common: 1}}]":                          false,
+		"children: [{id: a, command: /a, replicas: 2}]":                           false,
 	} {
 		if err := validate(manifestsIn(text)[0]); (err == nil) != valid {
 			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+func TestEveryFieldOfAChildHasAType(t *testing.T) {
+	t.Parallel()
+	var document struct {
+		Components struct {
+			Schemas map[string]struct{ Properties map[string]map[string]any }
+		}
+	}
+	if err := json.Unmarshal(newTestAPI(t).ask(http.MethodGet, "/openapi.json", "").Body.Bytes(), &document); err != nil {
+		t.Fatal(err)
+	}
+	fields := document.Components.Schemas["ChildSpec"].Properties
+	if fields["command"]["type"] != "string" || fields["env"]["type"] != "object" {
+		t.Errorf("command is %v and env is %v", fields["command"], fields["env"])
+	}
+	for name, s := range fields {
+		if s["type"] == nil && s["$ref"] == nil && s["oneOf"] == nil {
+			t.Errorf("%s has no type: %v", name, s)
 		}
 	}
 }

@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"encoding/json"
 	"reflect"
+	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/supnode/supnode/node"
@@ -16,17 +18,50 @@ func schemas() huma.Registry {
 	alias(reflect.TypeFor[sup.Duration](), reflect.TypeFor[durationSchema]())
 	alias(reflect.TypeFor[sup.Publish](), reflect.TypeFor[publishSchema]())
 	alias(reflect.TypeFor[sup.ListenAddr](), reflect.TypeFor[listenSchema]())
-	r.Schema(reflect.TypeFor[sup.ExecArgs](), true, "") // unreferenced, because args can have any type
+	describeCommands(r)
 	return r
+}
+
+// describeCommands gives the flat fields of a child the schemas of ExecArgs. They are added as
+// extensions, which are published but not enforced: package supervisor validates a command, with the
+// same messages in both of its forms.
+func describeCommands(r huma.Registry) {
+	of := func(t reflect.Type) *huma.Schema { return r.SchemaFromRef(r.Schema(t, true, "").Ref) }
+	for _, t := range []reflect.Type{reflect.TypeFor[sup.ExecArgs](), reflect.TypeFor[sup.Ready](), reflect.TypeFor[sup.Liveness]()} {
+		for f := range t.Fields() {
+			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+			acceptShortForms(of(t).Properties[name], f)
+		}
+	}
+	child := of(reflect.TypeFor[sup.ChildSpec]())
+	for name, field := range of(reflect.TypeFor[sup.ExecArgs]()).Properties {
+		if flat := child.Properties[name]; flat.Description == "" { // ChildSpec describes args itself
+			flat.Description = field.Description + " Not valid together with behavior."
+			text, _ := json.Marshal(field) // a schema always encodes
+			_ = json.Unmarshal(text, &flat.Extensions)
+			delete(flat.Extensions, "description")
+		}
+	}
+}
+
+// acceptShortForms widens the schema of a command's field to what its parser accepts: a number or a
+// boolean as text, and a single path as a list.
+func acceptShortForms(s *huma.Schema, f reflect.StructField) {
+	text := &huma.Schema{OneOf: []*huma.Schema{{Type: huma.TypeString}, {Type: huma.TypeNumber}, {Type: huma.TypeBoolean}}}
+	switch isList := f.Type == reflect.TypeFor[[]string](); {
+	case isList && f.Tag.Get("want") != "":
+		*s = huma.Schema{Description: s.Description, OneOf: []*huma.Schema{s.Items, {Type: huma.TypeArray, Items: s.Items}}}
+	case isList:
+		s.Items = text
+	case f.Type == reflect.TypeFor[map[string]string]():
+		s.AdditionalProperties = text
+	case f.Tag.Get("text") != "":
+		s.Type, s.OneOf = "", text.OneOf
+	}
 }
 
 // describeViews copies field descriptions from specs to the matching fields of views.
 func describeViews(schemas map[string]*huma.Schema) {
-	for name, field := range schemas["Command"].Properties { // the flat form of a command
-		if flat := schemas["ChildSpec"].Properties[name]; flat != nil && flat.Description == "" {
-			flat.Description = field.Description + " See [Command](#command); not valid together with behavior."
-		}
-	}
 	for view, spec := range map[string]string{"Child": "ChildSpec", "Supervisor": "Manifest"} {
 		for name, field := range schemas[spec].Properties {
 			if shown := schemas[view].Properties[name]; shown != nil && shown.Description == "" {
