@@ -2,10 +2,13 @@ package fsm
 
 import (
 	"bytes"
+	"reflect"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/supnode/supnode/internal/fastcbor"
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -175,7 +178,46 @@ func childSize(c *sup.ChildSpec) int64 {
 	for tag, value := range c.Require { // any order: it is a sum
 		n += len(tag) + len(value)
 	}
+	for _, f := range measuredFields {
+		n += variableSize(reflect.ValueOf(c).Elem().Field(f))
+	}
 	return int64(n) + specSize(c.Supervisor)
+}
+
+// measuredFields are the fields of a child spec from format 5 on, which childSize need not list.
+var measuredFields = childFields(func(tag reflect.StructTag) bool {
+	since, _, _ := strings.Cut(tag.Get("since"), ",")
+	version, _ := strconv.Atoi(since)
+	return feature.MeasuredFields.In(version)
+})
+
+// childFields returns the indexes of the fields of a child spec whose tags match.
+func childFields(match func(reflect.StructTag) bool) (indexes []int) {
+	for f := range reflect.TypeFor[sup.ChildSpec]().Fields() {
+		if match(f.Tag) {
+			indexes = append(indexes, f.Index[0])
+		}
+	}
+	return indexes
+}
+
+// variableSize returns the length of the strings in v, plus one for each element of a list or map.
+func variableSize(v reflect.Value) (n int) {
+	switch v.Kind() {
+	case reflect.String:
+		return v.Len()
+	case reflect.Pointer:
+		return variableSize(v.Elem())
+	case reflect.Struct:
+		for i := range v.NumField() {
+			n += variableSize(v.Field(i))
+		}
+	case reflect.Slice, reflect.Map:
+		for key, value := range v.Seq2() {
+			n += 1 + variableSize(key) + variableSize(value)
+		}
+	}
+	return n
 }
 
 func specSize(s *sup.Spec) int64 {

@@ -35,3 +35,16 @@ func TestRetainedSizeCountsEveryField(t *testing.T) {
 		}
 	}
 }
+
+func TestVariableSize(t *testing.T) {
+	type route struct {
+		Host    string
+		Port    int
+		Headers map[string]string
+		Next    *route
+	}
+	routes := []route{{Host: "abc", Port: 80, Headers: map[string]string{"k": "vv"}, Next: &route{Host: "de"}}}
+	if got, want := variableSize(reflect.ValueOf(routes)), 1+len("abc")+1+len("kvv")+len("de"); got != want {
+		t.Errorf("got %d, want %d", got, want)
+	}
+}

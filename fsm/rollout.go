@@ -111,24 +111,6 @@ func (tx *txn) adoptMembership(sv *supervisor, specs []sup.ChildSpec) {
 	}
 }
 
-// adoptPolicies gives children the update, after, publish and labels of a manifest, which need no restart.
-func (tx *txn) adoptPolicies(sv *supervisor, specs []sup.ChildSpec) {
-	tx.editRollout(sv).Adopted = true
-	for i := range specs {
-		next := &specs[i]
-		if c := sv.children.Get(next.ID); c != nil && (c.Spec.Update != nil || next.Update != nil || len(c.Spec.After)+len(next.After) > 0) {
-			spec := *c.Spec
-			spec.Update, spec.After = next.Update, next.After
-			tx.storeSpec(sv, c, &spec)
-		}
-		if c := sv.children.Get(next.ID); c != nil && len(c.Spec.Publish)+len(next.Publish)+len(c.Spec.Labels)+len(next.Labels) > 0 {
-			spec := *c.Spec
-			spec.Publish, spec.Labels = next.Publish, next.Labels
-			tx.storeSpec(sv, c, &spec)
-		}
-	}
-}
-
 // leaveRollout takes a child that is being terminated out of the queue. An apply still waits until
 // it is gone.
 func (tx *txn) leaveRollout(sv *supervisor, c *Child) *Child {

@@ -36,6 +36,7 @@ func BenchmarkLargeManifest(b *testing.B) {
 	run("SecretNames", func() { s.SecretNames() })
 	run("Images", func() { s.Images() })
 	run("Diff", func() { s.Diff(next) })
+	run("Shown", func() { s.Children[0].Shown() })
 	run("EachChild", func() {
 		for _, c := range s.Children[MaxCount:] {
 			c.Bundles()

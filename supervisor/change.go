@@ -111,18 +111,16 @@ func (s Spec) reorders(next Spec, wanted map[ChildID]*ChildSpec) bool {
 
 // settings returns the changes to supervisor-level settings.
 func (s Spec) settings(next Spec) (changes []Change) {
-	set := func(field string, from, to any) {
-		a, b := inJSON(from), inJSON(to)
-		if !bytes.Equal(a, b) {
-			changes = append(changes, Change{Action: ChangeSet, Fields: []string{field}, From: a, To: b})
+	s.StopOrder, next.StopOrder = s.Shown().StopOrder, next.Shown().StopOrder
+	x, y := reflect.ValueOf(s), reflect.ValueOf(next)
+	for _, f := range supervisorFields {
+		if f.change != "" || sameValue(x.Field(f.index), y.Field(f.index)) {
+			continue
+		}
+		if a, b := inJSON(x.Field(f.index).Interface()), inJSON(y.Field(f.index).Interface()); !bytes.Equal(a, b) {
+			changes = append(changes, Change{Action: ChangeSet, Fields: []string{f.name}, From: a, To: b})
 		}
 	}
-	set("selector", s.Selector, next.Selector)
-	set("restart_intensity", s.Intensity, next.Intensity)
-	set("stop_order", s.Shown().StopOrder, next.Shown().StopOrder)
-	set("auto_shutdown", s.AutoShutdown, next.AutoShutdown)
-	set("max_children", s.MaxChildren, next.MaxChildren)
-	set("spread", s.Spread, next.Spread)
 	if fields := differing(s.template(), next.template()); len(fields) > 0 {
 		for i := range fields {
 			fields[i] = "child_template." + fields[i]
@@ -155,35 +153,18 @@ func listed(names []string) json.RawMessage {
 	return inJSON(names)
 }
 
-// Differing returns the names of the fields that differ between two specs, ignoring ID and Names.
+// Differing returns the names of the fields that differ between two specs and require a restart.
 func (c ChildSpec) Differing(other ChildSpec) []string { return differing(c, other) }
 
-// specFields are the names of a child spec's fields, in their order.
-var specFields = func() (names []string) {
-	for field := range reflect.TypeFor[ChildSpec]().Fields() {
-		names = append(names, jsonName(field))
-	}
-	return names
-}()
-
-// differing returns the changed fields that require a restart. It skips empty fields cheaply
-// because a manifest can have many children.
+// differing returns the changed fields that require a restart.
 func differing(a, b ChildSpec) (fields []string) {
 	x, y := reflect.ValueOf(&a).Elem(), reflect.ValueOf(&b).Elem()
-	for i, name := range specFields {
-		same := true
-		switch v, w := x.Field(i), y.Field(i); {
-		case name == "id", name == "names", name == "after", name == "update", name == "-":
-		case name == "publish", name == "labels":
-		case name == "args":
-			same = sameArgs(a.Args, b.Args)
-		case v.Kind() == reflect.String:
-			same = v.String() == w.String()
-		case !v.IsZero() || !w.IsZero():
-			same = reflect.DeepEqual(v.Interface(), w.Interface())
-		}
-		if !same {
-			fields = append(fields, name)
+	for _, f := range childFields {
+		switch {
+		case f.change != "":
+		case f.name == "args" && sameArgs(a.Args, b.Args):
+		case f.name == "args" || !sameValue(x.Field(f.index), y.Field(f.index)):
+			fields = append(fields, f.name)
 		}
 	}
 	return fields

@@ -15,7 +15,7 @@ type FieldChange struct {
 }
 
 // Diff is like Changes, but compares commands by meaning rather than spelling, and also reports
-// changes to update, after, publish, labels and empty sets. Clusters use it from state version 3 on.
+// changes to empty sets and to the fields that need no restart. Clusters use it from state version 3 on.
 func (s Spec) Diff(next Spec) []Change {
 	changes := s.changes(next, ChildSpec.RestartFields)
 	current := make(map[ChildID]*ChildSpec, len(s.Children))
@@ -28,26 +28,20 @@ func (s Spec) Diff(next Spec) []Change {
 		}
 	}
 	reported := map[[2]string]bool{} // once per set
-	set := func(id ChildID, field string, from, to any) {
-		if key := [2]string{string(id), field}; !reported[key] {
-			reported[key] = true
-			changes = append(changes, Change{Action: ChangeSet, Child: id, Fields: []string{field}, From: inJSON(from), To: inJSON(to)})
-		}
-	}
 	for i := range next.Children {
 		to := &next.Children[i]
 		from := current[to.ID]
-		if from != nil && !slices.Equal(from.After, to.After) {
-			set(to.ManifestID(), "after", from.After, to.After)
+		if from == nil {
+			continue
 		}
-		if from != nil && !reflect.DeepEqual(from.Publish, to.Publish) {
-			set(to.ManifestID(), "publish", from.Publish, to.Publish)
-		}
-		if from != nil && !maps.Equal(from.Labels, to.Labels) {
-			set(to.ManifestID(), "labels", from.Labels, to.Labels)
-		}
-		if from != nil && !reflect.DeepEqual(from.Update, to.Update) {
-			set(to.ManifestID(), "update", from.Update, to.Update)
+		for _, f := range adoptedFields {
+			a, b := reflect.ValueOf(from).Elem().Field(f.index), reflect.ValueOf(to).Elem().Field(f.index)
+			if key := [2]string{string(to.ManifestID()), f.name}; !sameValue(a, b) && !reported[key] {
+				reported[key] = true
+				changes = append(changes, Change{
+					Action: ChangeSet, Child: to.ManifestID(), Fields: []string{f.name}, From: inJSON(a.Interface()), To: inJSON(b.Interface()),
+				})
+			}
 		}
 	}
 	if len(changes) == 0 && !slices.EqualFunc(s.EmptySets, next.EmptySets, EmptySet.equal) {
@@ -77,10 +71,14 @@ func (c ChildSpec) FieldChanges(next ChildSpec) []FieldChange {
 }
 
 func (c ChildSpec) flatObject() map[string]any {
-	c.ID, c.Names, c.After, c.Update, c.Supervisor = "", nil, nil, nil, nil // reported separately
-	c.Publish, c.Labels = nil, nil
+	c.Supervisor = nil // reported separately, like the fields that need no restart
 	value, _ := decodeArg(inJSON(c))
 	fields, _ := value.(map[string]any)
+	for _, f := range childFields {
+		if f.change != "" {
+			delete(fields, f.name)
+		}
+	}
 	if command := c.command().object(); command != nil {
 		args, _ := command["args"].([]any)
 		for _, extra := range c.Args[1:] {

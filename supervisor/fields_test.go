@@ -94,7 +94,63 @@ func TestSubSupervisorRefusesWorkerFields(t *testing.T) {
 		}
 		fill.All(reflect.ValueOf(&c).Elem().FieldByIndex(f.Index).Addr().Interface(), "1")
 		if len(c.Validate()) == 0 {
-			t.Errorf("a sub-supervisor accepts %s; refuse it in validator.sub", jsonName(f))
+			t.Errorf("a sub-supervisor accepts %s; add it to this list if that is intended", jsonName(f))
 		}
+	}
+}
+
+func TestDiffReportsEveryField(t *testing.T) {
+	check := func(name string, want ChangeAction, from, to Spec) {
+		t.Helper()
+		changes := from.Diff(to)
+		if len(changes) != 1 || changes[0].Action != want || !slices.Equal(changes[0].Fields, []string{name}) {
+			t.Errorf("a change of %s is reported as %+v, want %s", name, changes, want)
+		}
+	}
+	base := Spec{Children: []ChildSpec{{ID: "a"}}}
+	for _, f := range childFields {
+		if f.name == "id" || f.name == "-" || f.name == "" {
+			continue
+		}
+		next := base.Clone()
+		field := reflect.ValueOf(&next.Children[0]).Elem().Field(f.index)
+		fill.All(field.Addr().Interface(), "1")
+		want := ChangeRestart
+		if f.change != "" {
+			want = ChangeSet
+		}
+		check(f.name, want, base, next)
+
+		switch field.Kind() {
+		case reflect.Map:
+			field.Clear()
+		case reflect.Slice:
+			field.SetLen(0)
+		default:
+			continue
+		}
+		if changes := base.Diff(next); len(changes) > 0 {
+			t.Errorf("an empty %s differs from an absent one: %+v", f.name, changes)
+		}
+	}
+	for _, f := range supervisorFields {
+		if next := base.Clone(); f.change == "" {
+			fill.All(reflect.ValueOf(&next).Elem().Field(f.index).Addr().Interface(), "1")
+			check(f.name, ChangeSet, base, next)
+		}
+	}
+}
+
+// Apply stores the changes, so their order is part of the released formats.
+func TestAdoptedFieldsKeepTheirOrder(t *testing.T) {
+	var got []string
+	released := []string{"after", "publish", "labels", "update"}
+	for _, f := range adoptedFields {
+		if slices.Contains(released, f.name) {
+			got = append(got, f.name)
+		}
+	}
+	if !slices.Equal(got, released) {
+		t.Errorf("got %v, want %v", got, released)
 	}
 }

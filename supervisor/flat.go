@@ -72,8 +72,3 @@ func (v *validator) flat(at string, c ChildSpec) ChildSpec {
 	}
 	return c
 }
-
-func jsonName(f reflect.StructField) string {
-	name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-	return name
-}

@@ -108,56 +108,59 @@ func (i *Intensity) Named() (field, wrong string) {
 // ChildSpec describes a child and how it is supervised. A zero field selects the default; see
 // WithDefaults.
 //
-// The OpenAPI description, CLI flags and reference documentation are generated from the field tags.
-// ChildInfo mirrors the fields.
+// The schema, CLI flags and reference documentation are generated from the field tags. A change of a
+// field restarts the child, unless the field is tagged change:"set" (a running child adopts the new
+// value) or change:"-" (the field is compared separately). A sub-supervisor may have only the fields
+// tagged sub:"true". ChildInfo mirrors the fields.
 type ChildSpec struct {
-	ID              ChildID           `json:"id,omitempty" doc:"Child ID, unique within the supervisor." cbor:"1,keyasint,omitempty"`
+	ID              ChildID           `json:"id,omitempty" doc:"Child ID, unique within the supervisor." cbor:"1,keyasint,omitempty" change:"-" sub:"true"`
 	Behavior        string            `json:"behavior,omitempty" doc:"Behavior to run: exec for a command, or the name of a registered Go behavior." cbor:"2,keyasint,omitempty"`
 	Args            []json.RawMessage `json:"args,omitempty" doc:"Arguments for the behavior. For exec: a [Command](#command), optionally followed by extra command arguments." cbor:"3,keyasint,omitempty"`
-	Restart         Restart           `json:"restart,omitempty" enum:"permanent,transient,temporary" doc:"Restart type: permanent (the default) restarts after any exit, transient only after a failure, temporary never." cbor:"4,keyasint,omitempty"`
+	Restart         Restart           `json:"restart,omitempty" enum:"permanent,transient,temporary" doc:"Restart type: permanent (the default) restarts after any exit, transient only after a failure, temporary never." cbor:"4,keyasint,omitempty" sub:"true"`
 	Selector        *Selector         `json:"selector,omitempty" doc:"Node selector. Default: the supervisor's selector." cbor:"5,keyasint,omitempty"`
 	ShutdownTimeout *Duration         `json:"shutdown_timeout,omitempty" doc:"Time allowed for a graceful stop before the child is killed. Default: 5s." cbor:"6,keyasint,omitempty"`
 	InitTimeout     *Duration         `json:"init_timeout,omitempty" doc:"Time allowed for the child to start. Default: 30s." cbor:"7,keyasint,omitempty"`
-	Significant     bool              `json:"significant,omitempty" doc:"Whether the child's exit counts towards the supervisor's auto_shutdown." cbor:"8,keyasint,omitempty"`
+	Significant     bool              `json:"significant,omitempty" doc:"Whether the child's exit counts towards the supervisor's auto_shutdown." cbor:"8,keyasint,omitempty" sub:"true"`
 	Backoff         *Backoff          `json:"backoff,omitempty" doc:"Delay before restarting after a crash. Default: restart immediately." cbor:"9,keyasint,omitempty"`
 	Require         map[string]string `json:"require,omitempty" doc:"Tags that the node must have." cbor:"12,keyasint,omitempty"`
 	MaxPerNode      int               `json:"max_per_node,omitempty" doc:"Maximum number of the supervisor's children on the chosen node, including this one. Default: unlimited." cbor:"13,keyasint,omitempty"`
-	Names           []string          `json:"names,omitempty" doc:"Global names that resolve to the child on any node." cbor:"21,keyasint,omitempty" since:"2"`
+	Names           []string          `json:"names,omitempty" doc:"Global names that resolve to the child on any node." cbor:"21,keyasint,omitempty" since:"2" change:"-"`
 	Secrets         map[string]string `json:"secrets,omitempty" doc:"Secrets to deliver, as VARIABLE: SECRET. A command gets environment variables; a behavior calls Context.Secret." cbor:"210,keyasint,omitempty" since:"4"`
 	OnDisconnect    OnDisconnect      `json:"on_disconnect,omitempty" enum:"stop,keep" doc:"Action when the node loses its lease: stop (the default) kills the child and restarts it elsewhere; keep leaves a command running and waits for the node." cbor:"120,keyasint,omitempty" since:"3"`
 	ReplaceAfter    *Duration         `json:"replace_after,omitempty" doc:"With on_disconnect: keep, start a replacement once the node has been down this long. Two copies may then run. Default: never." cbor:"121,keyasint,omitempty" since:"3"`
-	After           []ChildID         `json:"after,omitempty" doc:"Earlier siblings that must be available before this child starts or is updated. Requires one_for_one." cbor:"101,keyasint,omitempty" since:"3"`
-	Update          *Update           `json:"update,omitempty" doc:"Pace of rollouts, drains and rebalancing. Requires one_for_one." cbor:"102,keyasint,omitempty" since:"3"`
+	After           []ChildID         `json:"after,omitempty" doc:"Earlier siblings that must be available before this child starts or is updated. Requires one_for_one." cbor:"101,keyasint,omitempty" since:"3" change:"set" sub:"true"`
+	Update          *Update           `json:"update,omitempty" doc:"Pace of rollouts, drains and rebalancing. Requires one_for_one." cbor:"102,keyasint,omitempty" since:"3" change:"set" sub:"true"`
 	Port            int               `json:"port,omitempty" doc:"Port of a command; replica i gets port+i-1. Sets PORT and expands ${PORT} in args, env and probes." cbor:"103,keyasint,omitempty" since:"3"`
-	Publish         Publish           `json:"publish,omitempty" doc:"Stable TCP ports at which nodes balance connections over the command's replicas: a port, IP:PORT, an object or a list." cbor:"230,keyasint,omitempty" since:"4"`
-	Labels          map[string]string `json:"labels,omitempty" doc:"Labels of the command's endpoint, for service discovery. Requires port." cbor:"231,keyasint,omitempty" since:"4"`
+	Publish         Publish           `json:"publish,omitempty" doc:"Stable TCP ports at which nodes balance connections over the command's replicas: a port, IP:PORT, an object or a list." cbor:"230,keyasint,omitempty" since:"4" change:"set"`
+	Labels          map[string]string `json:"labels,omitempty" doc:"Labels of the command's endpoint, for service discovery. Requires port." cbor:"231,keyasint,omitempty" since:"4" change:"set"`
 	Schedule        *Schedule         `json:"schedule,omitempty" doc:"Runs the command at set times instead of continuously." cbor:"170,keyasint,omitempty" since:"3"`
 	Reserve         *Reserve          `json:"reserve,omitempty" doc:"Resources that a node must have free for the command. Default: none." cbor:"249,keyasint,omitempty" since:"4"`
-	Count           *int              `json:"count,omitempty" doc:"Number of replicas, named ID.1 to ID.N. Valid only in a manifest; applying a new count adds or removes the highest-numbered replicas. Default: one child, named ID." cbor:"-"`
+	Count           *int              `json:"count,omitempty" doc:"Number of replicas, named ID.1 to ID.N. Valid only in a manifest; applying a new count adds or removes the highest-numbered replicas. Default: one child, named ID." cbor:"-" sub:"true"`
 	PerNode         bool              `json:"per_node,omitempty" doc:"Runs one member, named ID@NODE, on every node that has the behavior and matches require. Requires a top-level one_for_one supervisor." cbor:"240,keyasint,omitempty" since:"4"`
-	Supervisor      *Spec             `json:"supervisor,omitempty" doc:"Manifest of a sub-supervisor, without a name, in place of a behavior. The sub-supervisor is addressed as SUP/ID." cbor:"20,keyasint,omitempty"`
+	Supervisor      *Spec             `json:"supervisor,omitempty" doc:"Manifest of a sub-supervisor, without a name, in place of a behavior. The sub-supervisor is addressed as SUP/ID." cbor:"20,keyasint,omitempty" sub:"true"`
 
 	// ReplicaOf is the ID of the replica set that the child belongs to. Prepared sets it.
-	ReplicaOf ChildID `json:"-" cbor:"100,keyasint,omitempty" since:"3,optional"`
+	ReplicaOf ChildID `json:"-" cbor:"100,keyasint,omitempty" since:"3,optional" change:"-" sub:"true"`
 
 	*FlatCommand `cbor:"-"`
 }
 
 // Spec is a supervisor's manifest. As with ChildSpec, documentation is generated from the field
-// tags. Info mirrors the fields.
+// tags. A running supervisor adopts the fields that are not tagged change:"-". Info mirrors
+// the fields.
 type Spec struct {
-	Name          Name         `json:"name,omitempty" doc:"Supervisor name, unique in the cluster. Generated if omitted at start." cbor:"1,keyasint,omitempty"`
-	Strategy      Strategy     `json:"strategy,omitempty" enum:"one_for_one,one_for_all,rest_for_one,simple_one_for_one" doc:"Restart strategy. Default: one_for_one." cbor:"2,keyasint,omitempty"`
+	Name          Name         `json:"name,omitempty" doc:"Supervisor name, unique in the cluster. Generated if omitted at start." cbor:"1,keyasint,omitempty" change:"-"`
+	Strategy      Strategy     `json:"strategy,omitempty" enum:"one_for_one,one_for_all,rest_for_one,simple_one_for_one" doc:"Restart strategy. Default: one_for_one." cbor:"2,keyasint,omitempty" change:"-"`
 	Selector      *Selector    `json:"selector,omitempty" doc:"Node selector for the children. Default: local_first." cbor:"3,keyasint,omitempty"`
 	Intensity     *Intensity   `json:"restart_intensity,omitempty" doc:"Limit on the rate of restarts." cbor:"4,keyasint,omitempty"`
 	StopOrder     StopOrder    `json:"stop_order,omitempty" enum:"reverse,together" doc:"Order in which children stop: reverse (the default) stops one at a time in reverse start order; together stops them concurrently." cbor:"13,keyasint,omitempty" since:"2"`
 	AutoShutdown  AutoShutdown `json:"auto_shutdown,omitempty" enum:"never,any_significant,all_significant" doc:"When the exit of significant children stops the supervisor. Default: never." cbor:"5,keyasint,omitempty"`
-	Children      []ChildSpec  `json:"children,omitempty" doc:"Child specs, in start order." cbor:"6,keyasint,omitempty"`
-	ChildTemplate *ChildSpec   `json:"child_template,omitempty" doc:"Template for the children of a simple_one_for_one supervisor." cbor:"7,keyasint,omitempty"`
+	Children      []ChildSpec  `json:"children,omitempty" doc:"Child specs, in start order." cbor:"6,keyasint,omitempty" change:"-"`
+	ChildTemplate *ChildSpec   `json:"child_template,omitempty" doc:"Template for the children of a simple_one_for_one supervisor." cbor:"7,keyasint,omitempty" change:"-"`
 	MaxChildren   int          `json:"max_children,omitempty" doc:"Maximum number of children of a simple_one_for_one supervisor. Default: unlimited." cbor:"8,keyasint,omitempty"`
 	Spread        string       `json:"spread,omitempty" doc:"Node tag across whose values the children are spread." cbor:"12,keyasint,omitempty"`
 
 	// EmptySets holds the children with count 0. Prepared sets it. The cluster also keeps the
 	// declarations of a running supervisor's per-node sets here.
-	EmptySets []EmptySet `json:"-" cbor:"100,keyasint,omitempty" since:"3,optional"`
+	EmptySets []EmptySet `json:"-" cbor:"100,keyasint,omitempty" since:"3,optional" change:"-"`
 }

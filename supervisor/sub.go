@@ -1,6 +1,10 @@
 package supervisor
 
-import "strings"
+import (
+	"reflect"
+	"slices"
+	"strings"
+)
 
 // MaxDepth is the maximum number of supervisor levels in a tree.
 const MaxDepth = 16
@@ -60,48 +64,15 @@ func (v *validator) sub(at string, c ChildSpec) {
 		v.add(at+"restart", "%q is not a restart type; use permanent, transient or temporary", c.Restart)
 	}
 	v.disconnect(at, c)
-	const notAllowed = "not allowed on a sub-supervisor; "
 	if c.Behavior != "" {
 		v.add(at+"behavior", "behavior and supervisor are mutually exclusive; remove one of them")
 	}
-	if len(c.Args) > 0 {
-		v.add(at+"args", notAllowed+"set it on its children")
-	}
-	if c.Selector != nil {
-		v.add(at+"selector", notAllowed+"set supervisor.selector to place its children")
-	}
-	if c.Backoff != nil {
-		v.add(at+"backoff", notAllowed+"set it on its children")
-	}
-	if len(c.Require) > 0 {
-		v.add(at+"require", notAllowed+"set it on its children")
-	}
-	if len(c.Secrets) > 0 {
-		v.add(at+"secrets", notAllowed+"set it on its children")
-	}
-	if len(c.Names) > 0 {
-		v.add(at+"names", notAllowed+"set it on its children")
-	}
+	v.refuseWorkerFields(at, c)
 	if c.Count != nil {
 		for name := range Named("", c.Supervisor.Children) {
 			v.add(at+"count", "name %q cannot be shared by %d replicas; remove names or count", name, *c.Count)
 			break
 		}
-	}
-	if c.Reserve != nil {
-		v.add(at+"reserve", notAllowed+"set it on its children")
-	}
-	if c.PerNode {
-		v.add(at+"per_node", notAllowed+"only workers can run on every node")
-	}
-	if c.MaxPerNode != 0 {
-		v.add(at+"max_per_node", notAllowed+"set it on its children")
-	}
-	if c.ShutdownTimeout != nil && *c.ShutdownTimeout != Infinity {
-		v.add(at+"shutdown_timeout", notAllowed+"set it on its children")
-	}
-	if c.InitTimeout != nil {
-		v.add(at+"init_timeout", notAllowed+"set it on its children")
 	}
 	if v.depth >= MaxDepth {
 		v.add(at+"supervisor", "supervisors can be nested at most %d levels deep", MaxDepth)
@@ -114,4 +85,31 @@ func (v *validator) sub(at string, c ChildSpec) {
 	v.depth, v.copies = depth+1, v.copiesOf(c)
 	v.spec(at+"supervisor.", *c.Supervisor)
 	v.depth, v.copies = depth, copies
+}
+
+// refuseWorkerFields reports the fields that a sub-supervisor cannot have, unless they already have
+// an error.
+func (v *validator) refuseWorkerFields(at string, c ChildSpec) {
+	if c.ShutdownTimeout != nil && *c.ShutdownTimeout == Infinity { // the value that Shown gives it
+		c.ShutdownTimeout = nil
+	}
+	if c.OnDisconnect == DisconnectStop { // the explicit default
+		c.OnDisconnect = ""
+	}
+	c.FlatCommand = nil // see validator.flat
+	fields := reflect.ValueOf(c)
+	for _, f := range childFields {
+		reported := func(e FieldError) bool { return strings.HasPrefix(e.Location, at+f.name) }
+		if f.sub || isUnset(fields.Field(f.index)) || slices.ContainsFunc(v.errors, reported) {
+			continue
+		}
+		remedy := "set it on its children"
+		switch f.name {
+		case "selector":
+			remedy = "set supervisor.selector to place its children"
+		case "per_node":
+			remedy = "only workers can run on every node"
+		}
+		v.add(at+f.name, "not allowed on a sub-supervisor; %s", remedy)
+	}
 }

@@ -3,6 +3,7 @@ package supervisor
 import (
 	"cmp"
 	"encoding/json"
+	"reflect"
 	"time"
 )
 
@@ -135,25 +136,27 @@ type ChildInfo struct {
 // Shown returns the fields of ChildInfo that come from the spec, with defaults filled in. The
 // result shares no memory with c.
 func (c ChildSpec) Shown() ChildInfo {
-	i := ChildInfo{Args: []json.RawMessage{}}
+	var i ChildInfo
+	from, to := reflect.ValueOf(&c).Elem(), reflect.ValueOf(&i).Elem()
 	if c.Supervisor != nil {
-		c = ChildSpec{
-			ID: c.ID, Restart: c.Restart, Significant: c.Significant, ReplicaOf: c.ReplicaOf, After: c.After, Update: c.Update,
-		}.Clone()
+		for _, f := range childFields {
+			if !f.sub {
+				from.Field(f.index).SetZero()
+			}
+		}
+		c.Supervisor = nil
+		c = c.Clone()
 		i.Type, i.ShutdownTimeout = TypeSupervisor, Infinity
 	} else {
 		c = c.Clone().WithDefaults()
 		i.ShutdownTimeout, i.InitTimeout = *c.ShutdownTimeout, *c.InitTimeout
 	}
-	i.ID, i.Restart, i.Significant = c.ID, cmp.Or(c.Restart, Permanent), c.Significant
-	i.ReplicaOf, i.After, i.Update, i.Port = c.ReplicaOf, c.After, c.Update, c.Port
-	i.Publish, i.Labels = c.Publish, c.Labels
-	i.Behavior, i.Selector, i.Schedule = c.Behavior, c.Selector, c.Schedule
-	i.Backoff, i.Require, i.MaxPerNode, i.Reserve, i.Names = c.Backoff, c.Require, c.MaxPerNode, c.Reserve, c.Names
-	i.Secrets = c.Secrets
-	i.OnDisconnect, i.ReplaceAfter, i.PerNode = c.OnDisconnect, c.ReplaceAfter, c.PerNode
-	if c.Args != nil {
-		i.Args = c.Args
+	for _, pair := range shownFields {
+		to.Field(pair[1]).Set(from.Field(pair[0]))
+	}
+	i.Restart = cmp.Or(c.Restart, Permanent)
+	if c.Args == nil {
+		i.Args = []json.RawMessage{}
 	}
 	if c.Schedule != nil {
 		i.Restart = Transient // the closest type: a normal exit is not followed by a restart

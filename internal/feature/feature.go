@@ -66,3 +66,8 @@ const (
 	SiblingChecks      Feature = 4 // start_child rejects a child that conflicts with the others in its tree
 	StateRefusal       Feature = 4 // a child waits for a node that can read its state, whenever it finds out
 )
+
+// The features of version 5.
+const (
+	MeasuredFields Feature = 5 // spec fields from this version on count towards retained_bytes by their length
+)

@@ -1,0 +1,31 @@
+package fsm
+
+import (
+	"reflect"
+	"slices"
+)
+
+import sup "github.com/supnode/supnode/supervisor"
+
+// policyFields are the fields of a child spec that change without a restart.
+var policyFields = childFields(func(tag reflect.StructTag) bool { return tag.Get("change") == "set" })
+
+// adoptPolicies gives existing children the policyFields of a manifest.
+func (tx *txn) adoptPolicies(sv *supervisor, specs []sup.ChildSpec) {
+	tx.editRollout(sv).Adopted = true
+	for i := range specs {
+		c := sv.children.Get(specs[i].ID)
+		if c == nil {
+			continue
+		}
+		current, next := reflect.ValueOf(c.Spec).Elem(), reflect.ValueOf(&specs[i]).Elem()
+		if !slices.ContainsFunc(policyFields, func(f int) bool { return !current.Field(f).IsZero() || !next.Field(f).IsZero() }) {
+			continue
+		}
+		spec := *c.Spec
+		for _, f := range policyFields {
+			reflect.ValueOf(&spec).Elem().Field(f).Set(next.Field(f))
+		}
+		tx.storeSpec(sv, c, &spec)
+	}
+}
