@@ -65,7 +65,7 @@ var yamlInMarkdown = regexp.MustCompile("(?ms)^```yaml\n(.*?)^```|<< ?'?END'?\n(
 func TestSchemaAcceptsEveryManifestInTheRepository(t *testing.T) {
 	t.Parallel()
 	validate, found := editorSchema(t), map[string]int{}
-	for _, pattern := range []string{"*.md", "docs/*.md", "examples/*/*.md", "examples/*/*.yaml", "examples/*/*/*.yaml"} {
+	for _, pattern := range []string{"*.md", "docs/*/*.md", "examples/*/*.md", "examples/*/*.yaml", "examples/*/*/*.yaml"} {
 		files, _ := filepath.Glob(filepath.Join("..", pattern))
 		for _, file := range files {
 			text, err := os.ReadFile(file)
