@@ -13,6 +13,10 @@ import (
 func ManifestSchema() ([]byte, error) {
 	registry := schemas()
 	root := registry.Schema(reflect.TypeFor[sup.Spec](), true, "")
+	for _, name := range []string{"mode", "content"} { // the reader of files keeps their spelling
+		field := registry.Map()["File"].Properties[name]
+		field.Type, field.Nullable, field.OneOf = "", false, scalarSchema().OneOf
+	}
 	top := *registry.SchemaFromRef(root.Ref)
 	top.Title, top.Extensions = "supnode manifest", map[string]any{
 		"$schema":           "http://json-schema.org/draft-07/schema#",

@@ -47,7 +47,7 @@ func describeCommands(r huma.Registry) {
 // acceptShortForms widens the schema of a command's field to what its parser accepts: a number or a
 // boolean as text, and a single path as a list.
 func acceptShortForms(s *huma.Schema, f reflect.StructField) {
-	text := &huma.Schema{OneOf: []*huma.Schema{{Type: huma.TypeString}, {Type: huma.TypeNumber}, {Type: huma.TypeBoolean}}}
+	text := scalarSchema()
 	switch isList := f.Type == reflect.TypeFor[[]string](); {
 	case isList && f.Tag.Get("want") != "":
 		*s = huma.Schema{Description: s.Description, OneOf: []*huma.Schema{s.Items, {Type: huma.TypeArray, Items: s.Items}}}
@@ -58,6 +58,10 @@ func acceptShortForms(s *huma.Schema, f reflect.StructField) {
 	case f.Tag.Get("text") != "":
 		s.Type, s.OneOf = "", text.OneOf
 	}
+}
+
+func scalarSchema() *huma.Schema {
+	return &huma.Schema{OneOf: []*huma.Schema{{Type: huma.TypeString}, {Type: huma.TypeNumber}, {Type: huma.TypeBoolean}}}
 }
 
 // describeViews copies field descriptions from specs to the matching fields of views.
