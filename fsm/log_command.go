@@ -158,6 +158,8 @@ type Register struct {
 	Resumes bool `cbor:"120,keyasint,omitempty" since:"3"`
 	// Reconnects says that this process has had a session before.
 	Reconnects bool `cbor:"121,keyasint,omitempty" since:"3,optional"`
+	// Instance identifies the data directory's lock during one boot of the host (P5), or is 0.
+	Instance uint64 `cbor:"530,keyasint,omitempty" since:"5,optional"`
 }
 
 // Tag is one of a node's tags.

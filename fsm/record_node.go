@@ -37,6 +37,8 @@ type Node struct {
 	RestartSeq uint64       `cbor:"281,keyasint,omitempty" since:"4"`
 	// ExtendedUntil is the cluster time before which the session must not time out (U4), or 0.
 	ExtendedUntil int64 `cbor:"282,keyasint,omitempty" since:"4"`
+	// Instance is that of the Register that began the session (P5), or 0.
+	Instance uint64 `cbor:"530,keyasint,omitempty" since:"5"`
 }
 
 // Loss is how a session ended.

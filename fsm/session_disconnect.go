@@ -26,10 +26,12 @@ func ReleaseRequired(n sup.NodeName) *sup.Problem {
 }
 
 // canResume reports whether the state still accounts for the commands that a registering process
-// has kept running. It does not after a Bump, a proof of death, a release or a removal (K3).
+// has kept running. It does not after a Bump, a proof of death, a release, a removal or a
+// registration by a copy of the node (K3).
 func (s *State) canResume(c *Register) bool {
 	n := s.Node(c.Node)
-	return n != nil && n.ID == c.ID && n.Session.Gen == s.gen && (n.Live() || s.NeedsRelease(n.Name))
+	return n != nil && n.ID == c.ID && !otherInstance(n.Instance, c.Instance) && n.Session.Gen == s.gen &&
+		(n.Live() || s.NeedsRelease(n.Name))
 }
 
 // editSlots calls edit with an editable copy of each slot of m that matches.

@@ -41,6 +41,9 @@ func (tx *txn) register(c *Register) Result {
 	if c.Resumes && !tx.canResume(c) {
 		return Result{Status: Stale, Nonce: c.Nonce, Session: current, CannotResume: true}
 	}
+	if known && tx.Displaces(tx.members[i].node, tx.members[i].node.Instance, c.Instance) {
+		return Result{Status: Stale, Nonce: c.Nonce, Session: current}
+	}
 	if !known {
 		if len(tx.members) >= MaxNodes {
 			return Result{Status: Refused, Nonce: c.Nonce, Problem: tx.quota("", "", "nodes", MaxNodes)}
@@ -64,6 +67,9 @@ func (tx *txn) register(c *Register) Result {
 		Name: c.Node, ID: c.ID, Session: sup.Session{Gen: tx.gen, Seq: tx.session}, Status: MemberUp, Addr: c.Addr, Admin: c.Admin,
 		Voter: voter, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level, Drained: drained,
 		Losses: m.node.Losses, Shutdown: m.node.Shutdown,
+	}
+	if tx.has(feature.NodeInstances) {
+		m.node.Instance = c.Instance
 	}
 	if drained {
 		m.node.Status = MemberDraining
@@ -95,6 +101,16 @@ func (tx *txn) register(c *Register) Result {
 	}
 	return Result{Status: OK, Nonce: c.Nonce, Session: m.node.Session}
 }
+
+// Displaces reports whether a registration by the instance claimant would end a session of n whose
+// holder may still run children (P5). A process that has the holder's lock has proven otherwise. The
+// only server is exempt, because a copy of it would be a separate cluster.
+func (s *State) Displaces(n *Node, holder, claimant uint64) bool {
+	return n.Live() && otherInstance(holder, claimant) && (!n.Voter || s.ServerCount() > 1)
+}
+
+// otherInstance reports whether two instances are known to differ. Older releases report none.
+func otherInstance(a, b uint64) bool { return a != b && a != 0 && b != 0 }
 
 // leave begins a graceful leave. The node gets no new children, and its children move without
 // counting as restarts (P3).

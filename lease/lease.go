@@ -41,6 +41,8 @@ type Hello struct {
 	// Digest replaces Holding in a large cluster. Unless Welcome.Matched confirms it, a second Hello
 	// with Holding follows.
 	Digest fsm.SlotDigest `cbor:"190,keyasint,omitempty" since:"3,optional"`
+	// Instance is the one that the agent registers with.
+	Instance uint64 `cbor:"530,keyasint,omitempty" since:"5,optional"`
 }
 
 // Held is one incarnation that an agent has: starting, running or stopping.
@@ -122,9 +124,12 @@ type Registered struct {
 	Refused string      `cbor:"4,keyasint,omitempty"`
 	// CannotResume tells the agent to kill its keep commands and register again (K3).
 	CannotResume bool `cbor:"120,keyasint,omitempty" since:"3"`
+	// InUse means that the live session belongs to another instance of the node (P5). The agent waits
+	// for that session to end, unless Refused is set because the other instance is certainly running.
+	InUse bool `cbor:"530,keyasint,omitempty" since:"5,optional"`
 }
 
-// Grant answers one Renew after a Tick's commit (L1). It carries all an agent uses: TTL and F.
+// Grant answers one Renew after a confirmation (L1). It carries the lease settings that the agent must use.
 type Grant struct {
 	Session sup.Session `cbor:"1,keyasint"`
 	Seq     uint64      `cbor:"2,keyasint"`

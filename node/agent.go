@@ -82,7 +82,8 @@ func (c *Config) tags() (tags []fsm.Tag) {
 func (n *Node) startAgent(h *inplace.Handover) (err error) {
 	n.agent = agent.NewDriver(agent.Options{
 		Agent: agent.Config{
-			Node: n.cfg.Name, ID: n.id.ID(), Addr: n.port.Advertise(), Admin: n.cfg.Admin, Voter: n.server() != nil, Tags: n.cfg.tags(),
+			Node: n.cfg.Name, ID: n.id.ID(), Instance: n.id.Instance(),
+			Addr: n.port.Advertise(), Admin: n.cfg.Admin, Voter: n.server() != nil, Tags: n.cfg.tags(),
 			Level: format.Version, Settings: n.cfg.settings(), Lease: n.peers.Lease(), Gen: n.id.Gen(), Crash: n.recordCrash(), Seed: rand.Uint64(),
 		},
 		Clock: n.clock, Connector: n.router, Remember: n.remember, Exit: n.cfg.Exit, Logger: n.log.Named("agent"),
@@ -127,7 +128,9 @@ func (n *Node) runAgent(ctx context.Context) {
 	err := n.agent.Run(ctx)
 	var rejected *agent.RejectedError
 	switch {
-	case errors.As(err, &rejected):
+	case errors.As(err, &rejected) && rejected.Copy:
+		n.life.Fatal(n.id.MarkCopy(rejected.Why))
+	case rejected != nil:
 		n.life.Fatal(errors.New(rejected.Why))
 	case err != nil && ctx.Err() == nil:
 		n.life.Fatal(fmt.Errorf("agent: %w", err))

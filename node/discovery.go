@@ -64,6 +64,24 @@ func (n *Node) checkConfiguredServers(ctx context.Context) {
 	}
 }
 
+// checkNotCopied fails if this server's Raft ID is in use at one of the server's addresses. It runs
+// before Raft starts, because the other servers would vote for a copy as they do for the original (P5).
+func (n *Node) checkNotCopied(ctx context.Context) error {
+	if n.id.SameInstance() {
+		return nil
+	}
+	for _, addr := range n.peers.Book.Addrs(n.cfg.Name) {
+		var who peers.WhoReply
+		ctx, cancel := context.WithTimeout(ctx, n.peers.CallTimeout())
+		err := n.port.Call(ctx, addr, n.cfg.Name, peers.MethodWho, peers.WhoRequest{Node: n.cfg.Name}, &who)
+		cancel()
+		if err == nil && who.Raft == n.peers.ID() && who.Log > 0 { // this process reports no log yet
+			return n.id.MarkCopy(fmt.Sprintf("node %s is already running at %s", n.cfg.Name, addr))
+		}
+	}
+	return nil
+}
+
 // clusterID returns the cluster ID from the replica or, on an agent, from a server.
 func (n *Node) clusterID(ctx context.Context) (id string) {
 	if s := n.server(); s != nil {

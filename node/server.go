@@ -125,6 +125,9 @@ func (n *Node) startServer(ctx context.Context) (_ *server, err error) {
 	}
 	if had {
 		initial = nil
+		if err := n.checkNotCopied(ctx); err != nil {
+			return nil, err
+		}
 	}
 	if err := s.startRaft(initial); err != nil {
 		return nil, err

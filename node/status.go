@@ -105,6 +105,8 @@ func (n *Node) Ready() Ready {
 		check("lease", false, "the node has left the cluster; restart supnode to rejoin")
 	} else if a.Live && left > 0 {
 		check("lease", true, "session %s, %s left, %s", a.Session, left.Round(time.Millisecond), textutil.Count(a.Children, "child", "children"))
+	} else if a.Waiting {
+		check("lease", false, "no lease until the previous one expires: the host has rebooted, or the data directory was copied")
 	} else if a.Keeps > 0 {
 		check("lease", false, "no lease: %s with on_disconnect: keep still running; nothing starts until the leader grants one",
 			textutil.Count(a.Keeps, "command", "commands"))

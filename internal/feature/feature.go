@@ -70,4 +70,5 @@ const (
 // The features of version 5.
 const (
 	MeasuredFields Feature = 5 // spec fields from this version on count towards retained_bytes by their length
+	NodeInstances  Feature = 5 // a copy of a node cannot end the session of the original
 )

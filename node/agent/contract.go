@@ -123,7 +123,10 @@ type (
 		Why  string // why they could not be moved
 	}
 	// Rejected reports that the cluster permanently refuses this node, and the process must exit.
-	Rejected struct{ Why string }
+	Rejected struct {
+		Why  string
+		Copy bool // another process runs with this node's identity (P5)
+	}
 	// Remember persists the highest generation and the cluster's lease settings in state.db.
 	Remember struct {
 		Gen   uint64

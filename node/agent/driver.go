@@ -30,7 +30,10 @@ type Options struct {
 }
 
 // RejectedError is returned by Run when the cluster refuses this node.
-type RejectedError struct{ Why string }
+type RejectedError struct {
+	Why  string
+	Copy bool // another process runs with this node's identity
+}
 
 func (e *RejectedError) Error() string { return "the cluster refuses this node: " + e.Why }
 
@@ -338,6 +341,9 @@ func (d *Driver) logChanges(was, is Status) {
 	if is.Session != was.Session && !is.Session.IsZero() {
 		d.log.Info("registered", "session", is.Session)
 	}
+	if is.Waiting && !was.Waiting {
+		d.log.Warn("waiting for the node's previous lease to expire: the host has rebooted, or the data directory was copied")
+	}
 	if is.Leaving && !was.Leaving {
 		d.log.Info("leaving the cluster", "children", is.Children)
 	}
@@ -390,7 +396,7 @@ func (d *Driver) do(a Action) {
 		default:
 		}
 	case Rejected:
-		d.err = &RejectedError{Why: a.Why}
+		d.err = &RejectedError{Why: a.Why, Copy: a.Copy}
 	case Remember:
 		select {
 		case <-d.memory:

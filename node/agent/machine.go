@@ -27,6 +27,7 @@ const stoppedLate = "children did not stop within the fence budget after the lea
 type Config struct {
 	Node      sup.NodeName
 	ID        string // UUID of its state.db
+	Instance  uint64 // see fsm.Register
 	Addr      string // host:port of the node port
 	Admin     string
 	Voter     bool
@@ -91,6 +92,7 @@ type Machine struct {
 	lapses    uint64
 	lapsedFor string
 	discarded string
+	waiting   bool
 	refused   uint64
 	minLeft   int64
 }

@@ -10,6 +10,7 @@ type Status struct {
 	Live     bool         // children may run
 	Leader   sup.NodeName // the connected leader; empty = none
 	Differs  string       // how the config file differs from the cluster settings
+	Waiting  bool         // for the end of a session that another instance of the node holds (P5)
 	Leaving  bool
 	Resuming bool // the process has replaced another, and the cluster has yet to confirm that
 	Over     bool // Exit, Left or Rejected was emitted
@@ -32,7 +33,7 @@ type Status struct {
 func (m *Machine) Status() Status {
 	s := Status{
 		Session: m.session, Gen: m.gen, Deadline: m.deadline, Live: m.left() > 0,
-		Differs: m.differs, Leaving: m.leave.on, Over: m.over,
+		Differs: m.differs, Waiting: m.waiting, Leaving: m.leave.on, Over: m.over,
 		Children: len(m.children), Starting: m.phases[starting], Running: m.phases[running], Stopping: m.phases[stopping],
 		Keeps: m.keeps, Discarded: m.discarded,
 		Fenced: m.fenced, Unacknowledged: len(m.reports.open),

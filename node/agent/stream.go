@@ -27,7 +27,7 @@ type leaderTerm struct{ gen, term uint64 }
 type attempt struct {
 	nonce   uint64 // 0 = none
 	stream  uint64
-	at      Instant
+	retryAt Instant
 	resumes bool
 }
 
@@ -55,7 +55,7 @@ func (m *Machine) streamUp(id uint64) {
 // sendHello reports what runs here. A digest spares a new leader from reading the children of a
 // large cluster all at once, while every lease is about to expire.
 func (m *Machine) sendHello(digest bool) {
-	h := lease.Hello{Node: m.cfg.Node, ID: m.cfg.ID, Gen: m.gen, Session: m.session, Settings: m.cfg.Settings}
+	h := lease.Hello{Node: m.cfg.Node, ID: m.cfg.ID, Instance: m.cfg.Instance, Gen: m.gen, Session: m.session, Settings: m.cfg.Settings}
 	if !m.session.IsZero() {
 		if digest {
 			h.Digest = m.digest
@@ -162,13 +162,13 @@ func (m *Machine) received(id uint64, f lease.ToAgent) {
 // welcome handles the leader's view of this node. A different live session is a lapse (A4).
 func (m *Machine) welcome(w lease.Welcome) {
 	if w.Refused != "" {
-		m.reject(w.Refused)
+		m.reject(Rejected{Why: w.Refused})
 		return
 	}
 	if w.Gen == m.foreignGen && w.Gen != 0 {
 		// The node missed the hold, in which the leader would have raised the generation. Sessions
 		// must increase within a process, and a Bump now would stop the whole cluster (C6).
-		m.reject("the cluster was restored again while this node was disconnected; restart supnode to join it")
+		m.reject(Rejected{Why: "the cluster was restored again while this node was disconnected; restart supnode to join it"})
 		return
 	}
 	m.learn(w.Gen)
@@ -211,22 +211,20 @@ func (m *Machine) register() {
 		return
 	}
 	a := &m.attempt
-	again := a.at + m.stall()
-	if a.nonce == 0 || a.stream != m.stream.id || m.now >= again {
-		*a = attempt{nonce: m.nonce(), stream: m.stream.id, at: m.now, resumes: m.resumes()}
-		again = m.now + m.stall()
+	if a.stream != m.stream.id || m.now >= a.retryAt {
+		*a = attempt{nonce: m.nonce(), stream: m.stream.id, retryAt: m.now + m.stall(), resumes: m.resumes()}
 		c := &m.cfg
 		r := &fsm.Register{
 			Node: c.Node, ID: c.ID, Replaces: m.stream.current, Nonce: a.nonce, Addr: c.Addr, Admin: c.Admin,
 			Voter: c.Voter, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level, Resumes: a.resumes,
-			Reconnects: !m.last.IsZero(),
+			Reconnects: !m.last.IsZero(), Instance: c.Instance,
 		}
 		if m.last.IsZero() {
 			r.Crash = c.Crash
 		}
 		m.ask(lease.FromAgent{Register: r})
 	}
-	m.due(again)
+	m.due(a.retryAt)
 }
 
 // registered begins a session; before its first grant nothing runs (A4).
@@ -238,13 +236,16 @@ func (m *Machine) registered(r lease.Registered) {
 		return
 	}
 	resumed := m.attempt.resumes
-	m.attempt = attempt{}
+	m.attempt, m.waiting = attempt{}, r.InUse
 	if r.CannotResume {
 		m.endSession("the node was released or removed while it was disconnected")
 	}
 	if r.Refused != "" {
-		m.reject(r.Refused)
+		m.reject(Rejected{Why: r.Refused, Copy: r.InUse})
 		return
+	}
+	if r.InUse {
+		m.attempt = attempt{stream: m.stream.id, retryAt: m.now + m.period()/2}
 	}
 	if r.Session.IsZero() { // stale: retry with the current session
 		m.learn(r.Current.Gen)
@@ -269,10 +270,10 @@ func (m *Machine) registered(r lease.Registered) {
 	m.renewAt = m.now
 }
 
-// reject ends the process: the cluster does not take this node.
-func (m *Machine) reject(why string) {
+// reject stops the agent because the cluster refuses this node.
+func (m *Machine) reject(r Rejected) {
 	m.lapse("the cluster refused this node")
-	m.end(Rejected{Why: why})
+	m.end(r)
 }
 
 // stall is T_stall: a leader that commits nothing for so long gives up (L6).

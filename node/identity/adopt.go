@@ -21,8 +21,8 @@ type Adopted struct {
 }
 
 // Adopt accepts a copied or moved data directory as the original (`supnode node adopt`). The
-// original must never be started again, and the copy must be its latest state. Adopting a directory
-// that has not moved does nothing.
+// original must never be started again, and the copy must be its latest state. It also undoes
+// MarkCopy.
 func Adopt(dir string) (Adopted, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -51,7 +51,7 @@ func Adopt(dir string) (Adopted, error) {
 		if rec.location, err = locate(path); err != nil {
 			return rec, err
 		}
-		return rec, save(db, rec)
+		return rec, errors.Join(save(db, rec), (&Identity{dir: dir, db: db}).saveSetting(copyKey, ""))
 	}()
 	if err := errors.Join(err, db.Close()); err != nil {
 		return Adopted{}, err

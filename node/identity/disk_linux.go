@@ -57,3 +57,12 @@ func disk(device uint64) string {
 	}
 	return filepath.Dir(dir) + part
 }
+
+// bootIDFile holds a random ID that the kernel draws when it boots.
+var bootIDFile = "/proc/sys/kernel/random/boot_id"
+
+// bootID returns "" if the ID is unknown.
+func bootID() string {
+	id, _ := os.ReadFile(bootIDFile)
+	return strings.TrimSpace(string(id))
+}

@@ -44,6 +44,9 @@ type Identity struct {
 	db   *bbolt.DB
 	file *os.File // of db
 
+	instance     uint64
+	sameInstance bool
+
 	mu  sync.Mutex // guards rec
 	rec record
 }
@@ -69,6 +72,7 @@ func Open(ctx context.Context, o Options) (*Identity, error) {
 	if err := i.admit(o.Name); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
+	i.identifyInstance()
 	return i, nil
 }
 
@@ -114,6 +118,8 @@ func (i *Identity) admit(name sup.NodeName) error {
 		return fmt.Errorf("the data directory %s belongs to node %s, not %s: correct node.name, or use a different node.data_dir for %s", i.dir, rec.Name, name, name)
 	case !rec.location.same(here):
 		return &CopiedError{Dir: i.dir, Node: rec.Name, made: rec.location, here: here}
+	case i.setting(copyKey) != "":
+		return i.copyError("at an earlier start, " + i.setting(copyKey))
 	case rec.Raft && !logThere:
 		return fmt.Errorf("%s is missing: without its recorded votes, node %s could vote twice in one term. "+
 			"Put the file back if it was moved; otherwise %s", logPath, name, store.ReplaceAdvice)

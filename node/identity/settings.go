@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// settingsBucket holds what the node last learned from a leader. Older versions ignore unknown keys.
+// settingsBucket holds what the node learned while it ran. Older versions ignore unknown keys.
 var settingsBucket = []byte("lease")
 
 // LeaseTTL returns the saved lease_ttl of the cluster, or 0.

@@ -55,6 +55,9 @@ func (d *Driver) send(a Send) {
 	if a.Frame.Grant != nil {
 		d.publish(a.Stream)
 	}
+	if r := a.Frame.Registered; r != nil && r.InUse && r.Refused != "" {
+		d.log.Warn("refused a second process with the identity of a node; its data directory is a copy", "reason", r.Refused)
+	}
 	out.put(a.Frame)
 }
 

@@ -44,6 +44,7 @@ func (m *Machine) renew(s *stream, r *lease.Renew) {
 	}
 	if v != nil && v.live && v.session == r.Session {
 		if v.stream == s {
+			v.renewed = m.now
 			m.hear(v)
 		}
 		if r.Left == 0 && !v.granted {

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -28,6 +29,10 @@ type member struct {
 	session sup.Session // the session in the state, to which the fields below refer
 	live    bool
 	stream  *stream // the node's newest one; nil = none
+
+	// The state lacks the instance of a session that began before version 5, so the holder reports it.
+	instance uint64
+	renewed  Instant // when a renewal last arrived on stream
 
 	expiry    Instant // not declared dead by time-out up to here (L1)
 	heard     Instant // when its agent last named the session on a stream of this term; 0 = never
@@ -77,7 +82,7 @@ func (m *Machine) know(n *fsm.Node) *member {
 		// Its agent learns at once that its session is over.
 		m.send(v.stream, lease.ToAgent{Refused: &lease.Refused{Session: v.session, Gen: m.st.Gen()}})
 	}
-	*v = member{name: v.name, stream: v.stream, session: n.Session, live: n.Live(), restarting: n.Restarting()}
+	*v = member{name: v.name, stream: v.stream, session: n.Session, live: n.Live(), instance: n.Instance, restarting: n.Restarting()}
 	m.placer.rescan = true
 	if !v.live {
 		return v
@@ -218,14 +223,17 @@ func (m *Machine) welcome(s *stream) {
 		v = &member{name: s.node}
 		m.members[s.node] = v
 	}
-	if old := v.stream; old != nil && old != s {
-		m.closeStream(old)
+	if h.Session != v.session && m.displaces(v, h.Instance) && !m.mutant(CopyTakesStream) {
+		m.send(s, lease.ToAgent{Welcome: w}) // the holder of the session keeps its stream
+		return
 	}
-	v.stream, s.session = s, h.Session
+	m.attach(v, s)
+	s.session = h.Session
 	digest, running := m.st.RunningDigest(v.name)
 	w.Matched = h.Digest != 0 && running && digest == h.Digest
 	m.send(s, lease.ToAgent{Welcome: w})
 	if v.live && s.session == v.session {
+		v.instance = cmp.Or(v.instance, h.Instance)
 		m.hear(v)
 		if h.Digest == 0 {
 			m.compare(v, h.Holding)
@@ -237,6 +245,14 @@ func (m *Machine) welcome(s *stream) {
 		}
 		m.placer.rescan = true // slots that only it can take waited for its stream
 	}
+}
+
+// attach makes s the member's stream, and closes its previous one.
+func (m *Machine) attach(v *member, s *stream) {
+	if old := v.stream; old != nil && old != s {
+		m.closeStream(old)
+	}
+	v.stream = s
 }
 
 // closeStream ends a stream from this side.
@@ -278,6 +294,10 @@ func (m *Machine) register(s *stream, r *fsm.Register) {
 	if n := m.st.Node(r.Node); n != nil && n.ID != r.ID && m.st.Succeeds(r.Node, r.ID) && (n.Live() || m.st.NeedsRelease(n.Name)) {
 		return // a replacement disk retries until the previous session ends
 	}
+	if v := m.current(r.Node); v != nil && m.displaces(v, r.Instance) && m.st.Node(r.Node).ID == r.ID {
+		m.answerInUse(s, v, r)
+		return
+	}
 	s.registering = true
 	s.session = sup.Session{} // it registers only while it has none
 	m.queues.agents = append(m.queues.agents, newItem(fsm.Command{Register: r}, s.id))
@@ -302,9 +322,10 @@ func (m *Machine) registered(it *item, res fsm.Result) {
 	switch res.Status {
 	case fsm.OK:
 		a.Session, a.Current = res.Session, res.Session
-		if v := m.members[r.Node]; v.live && v.session == res.Session && v.stream == s {
+		if v := m.members[r.Node]; v.live && v.session == res.Session {
+			m.attach(v, s)
 			s.session = res.Session
-			v.leaseless = true
+			v.instance, v.leaseless = r.Instance, true
 			v.expiry = max(v.expiry, m.now+m.wait())
 			m.hear(v)
 			m.adopt(v)

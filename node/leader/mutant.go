@@ -22,6 +22,7 @@ const (
 	LeftoversForgotten Mutant = "leftovers_forgotten"  // F1: unfinished batches are not continued
 
 	OrphanWaitsForRunning Mutant = "orphan_waits_for_running" // K10: an orphan waits for an unplaced replacement
+	CopyTakesStream       Mutant = "copy_takes_stream"        // P5: the Hello of a copy closes the stream of the original
 )
 
 // The mutants of the fast path and of confirmation rounds.

@@ -37,7 +37,7 @@ func (a *agentDriver) config() agent.Config {
 	h := a.p.h
 	w := h.w
 	return agent.Config{
-		Node: h.name, ID: h.identity(), Addr: h.addr, Voter: h.disk.runs,
+		Node: h.name, ID: h.identity(), Instance: h.instance(), Addr: h.addr, Voter: h.disk.runs,
 		Tags: h.tags(), Behaviors: w.plan.behaviors(), Level: uint64(h.reads),
 		Settings: w.plan.Settings, Gen: h.gen, Seed: w.rng.Uint64(), Mutant: agent.Mutant(w.mutant.agent()),
 		Extension: w.plan.extension(),
@@ -124,6 +124,10 @@ func (a *agentDriver) do(act agent.Action) {
 			h.bootIn(w.between(100*millisecond, 500*millisecond))
 		}
 	case agent.Rejected:
+		if act.Copy {
+			w.discardCopy(h)
+			return
+		}
 		switch {
 		case h.reads < format.Version:
 		case a.changedCluster && strings.Contains(act.Why, "restart supnode"): // C6

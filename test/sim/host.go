@@ -19,6 +19,7 @@ type host struct {
 	reads   int // the format.Version of its program
 	clock   clock
 	gen     uint64 // state.db: the highest generation seen
+	boots   uint64 // the number of reboots
 	cluster int    // the number of cluster recoveries seen
 	on      bool   // powered; a host without power answers nothing
 	proc    *process
@@ -165,6 +166,7 @@ func (h *host) cut(back int64) {
 	h.kill(-1)
 	w.after(back, tagBoot, func() {
 		h.on = true
+		h.boots++
 		h.clock = clock{origin: w.now, start: w.between(0, second), rate: h.clock.rate}
 		h.changed()
 		h.bootIn(w.between(50*millisecond, 400*millisecond))

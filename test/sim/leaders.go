@@ -359,7 +359,7 @@ func (d *dial) try() {
 	}
 	var to *host
 	for _, h := range w.hosts {
-		if h.name == d.Node {
+		if h.addr == d.Addr {
 			to = h
 		}
 	}

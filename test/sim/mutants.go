@@ -50,15 +50,16 @@ var (
 		"grant_any_session", "proof_after_restore", "smaller_wait", "read_without_index", "spawns_not_resent", "leftovers_forgotten",
 		"orphan_waits_for_running", "schedule_ignores_local_time", "schedule_never_expires", "stop_before_turn", "move_without_turn",
 		"unresponsive_ignored", "extend_before_commit", "extension_ignored", "agents_not_extended",
-		"alarms_not_inherited", "wake_slot_never_freed"}
+		"alarms_not_inherited", "wake_slot_never_freed", "copy_takes_stream"}
 	CoreMutants = []string{"exit_applied_twice", "terminate_without_tombstone", "node_down_any_session", "register_any_replaced",
 		"report_any_incarnation", "slot_guard_off", "window_lost", "group_forgotten", "start_before_init", "stops_not_awaited",
 		"own_clock", "bounds_ignored", "choice_ignored", "suspects_trusted",
-		"cursor_follows_clock", "restore_catches_up", "failed_start_is_free", "members_expanded_once", "restart_steps_replayed"}
+		"cursor_follows_clock", "restore_catches_up", "failed_start_is_free", "members_expanded_once", "restart_steps_replayed",
+		"instance_not_recorded"}
 	WorldMutants = []string{"guardian_no_deadline", "p0_off", "p1_off", "restore_without_bump", "refusals_lost", "probe_any_session",
 		"stops_at_once", "levels_at_once", "tags_of_others", "hung_leader_stays", "leader_clock_trusted",
 		"term_saved_after_vote", "transfer_without_disks", "grant_beside_before_commit", "no_relay", "no_early_search", "relay_loss_is_proof", "relay_grants",
-		"restart_refusal_ignored"}
+		"restart_refusal_ignored", "instance_ignores_boot"}
 	ServerMutants = []string{"emptied_disk_votes", "begins_again", "file_counts", "vote_at_once", "new_disk_is_the_former", "removed_though_needed",
 		"former_servers_go_on", "restored_by_raft", "version_of_the_program", "upgraded_too_early", "older_server_added",
 		"sibling_taken_for_own", "bootstrap_ignores_leases", "bootstrap_ignores_keeps"}
@@ -127,6 +128,8 @@ func ignorePreconditions(name string, s *fsm.State, c fsm.Command) fsm.Command {
 		if n := s.Node(c.Register.Node); n != nil {
 			c.Register.Replaces = n.Session
 		}
+	case name == "instance_not_recorded" && c.Register != nil:
+		c.Register.Instance = 0
 	case name == "suspects_trusted" && c.NodeDown != nil:
 		down := *c.NodeDown
 		down.Crash = nil

@@ -176,6 +176,10 @@ var mutants = []struct {
 	{"extension_not_retracted", withRestarts(every{faultPartition: 1500}, cutOffAgents), 20, safety},
 	{"handover_loses_marks", withRestarts(nil, func(p *Plan) { p.GoShare, p.Stale, p.Crash = 0, 50, 500*millisecond }), 60, safety},
 	{"handover_loses_reports", withRestarts(nil, func(p *Plan) { p.GoShare, p.Crash, p.Commit = 0, 500*millisecond, 100*millisecond }), 40, []string{"I4"}},
+	// Copied nodes.
+	{"instance_ignores_boot", withCopies(nil, nil), 10, safety},
+	{"instance_not_recorded", copiesAndFaults, 40, safety},
+	{"copy_takes_stream", undisturbedCopies, 10, []string{"L8", "I4"}},
 	// The relay.
 	{"no_relay", slowCutLinks, 5, []string{"A8"}},
 	{"no_early_search", slowCutLinks, 40, []string{"A8"}},

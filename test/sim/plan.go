@@ -95,6 +95,7 @@ const (
 	faultInstall                        // a node is upgraded in a cluster that started at the previous version
 	faultFreeze                         // the disks of some or all servers block writes for a while
 	faultRestart                        // a node restarts in place
+	faultCopy                           // a clone of an agent's machine boots
 	faultKinds
 )
 
@@ -103,7 +104,7 @@ const (
 const firstOperation = faultDrain
 
 var faultNames = [faultKinds]string{"break", "pause", "pause_both", "pause_guardian", "kill", "kill_both", "kill_guardian",
-	"reboot", "partition", "one_way", "elect", "set_ttl", "restore", "leave", "drain", "rebalance", "forget", "hang", "servers", "disk", "recover", "install", "freeze", "restart"}
+	"reboot", "partition", "one_way", "elect", "set_ttl", "restore", "leave", "drain", "rebalance", "forget", "hang", "servers", "disk", "recover", "install", "freeze", "restart", "copy"}
 
 func (p Plan) String() string {
 	var b strings.Builder

@@ -103,6 +103,8 @@ func (w *World) unsettled() string {
 			return fmt.Sprintf("%s is down", h.name)
 		case h.waits:
 			return fmt.Sprintf("%s is waiting to join", h.name)
+		case w.copied(h):
+			return fmt.Sprintf("%s runs on two hosts", h.name)
 		}
 	}
 	if w.raft.joining() {

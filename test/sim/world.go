@@ -48,6 +48,7 @@ type Stats struct {
 	Wakes                                             int // activations by alarms
 	Rollouts, Turns                                   int // of services
 	Execs                                             int // restarts in place
+	CopiesRefused                                     int // processes that were refused as copies
 	ShutdownStops                                     int // stops whose order was checked during a cluster shutdown
 }
 
@@ -81,6 +82,7 @@ func (s *Stats) add(t Stats) {
 	s.NightlyRuns += t.NightlyRuns
 	s.Wakes += t.Wakes
 	s.Execs += t.Execs
+	s.CopiesRefused += t.CopiesRefused
 	s.Panics += t.Panics
 	s.ShutdownStops += t.ShutdownStops
 	s.Resumes += t.Resumes

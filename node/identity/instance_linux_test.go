@@ -1,0 +1,58 @@
+package identity
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestP5InstanceChangesWithBootAndFile(t *testing.T) {
+	defer func(was string) { bootIDFile = was }(bootIDFile)
+	bootIDFile = filepath.Join(t.TempDir(), "boot_id")
+	start := func(dir, boot string) (instance uint64, same bool) {
+		t.Helper()
+		if err := os.WriteFile(bootIDFile, []byte(boot), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		id, err := Open(t.Context(), Options{Dir: dir, Name: "n1"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer id.Close()
+		return id.Instance(), id.SameInstance()
+	}
+	dir := filepath.Join(t.TempDir(), "data")
+	first, _ := start(dir, "a")
+	if again, same := start(dir, "a"); again != first || !same {
+		t.Error("a restart changed the instance")
+	}
+	if other, _ := start(dir+"2", "a"); other == first {
+		t.Error("two directories have one instance")
+	}
+	for _, boot := range []string{"b", "", ""} {
+		if _, same := start(dir, boot); same {
+			t.Errorf("boot ID %q kept the instance", boot)
+		}
+	}
+}
+
+func TestP5RefusedCopyStartsOnlyAfterAdopt(t *testing.T) {
+	o := Options{Dir: filepath.Join(t.TempDir(), "data"), Name: "n1"}
+	id, err := Open(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = id.MarkCopy("node n1 is already running at there")
+	id.Close()
+	if _, err := Open(t.Context(), o); err == nil || !strings.Contains(err.Error(), "running at there") {
+		t.Fatalf("opening a refused copy: %v", err)
+	}
+	if _, err := Adopt(o.Dir); err != nil {
+		t.Fatal(err)
+	}
+	if id, err = Open(t.Context(), o); err != nil {
+		t.Fatal(err)
+	}
+	id.Close()
+}

@@ -1,0 +1,25 @@
+package leader
+
+import (
+	"fmt"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/lease"
+)
+
+// displaces reports whether an instance of a node must wait for the node's live session to end (P5).
+func (m *Machine) displaces(v *member, instance uint64) bool {
+	n := m.st.Node(v.name)
+	return n != nil && m.st.Displaces(n, v.instance, instance)
+}
+
+// answerInUse answers a Register that would displace another instance. After a reboot, the session
+// just times out. A holder that still renews it a whole TTL after the newcomer connected is running,
+// so one of the two is a copy.
+func (m *Machine) answerInUse(s *stream, v *member, r *fsm.Register) {
+	a := &lease.Registered{Nonce: r.Nonce, Current: v.session, InUse: true, CannotResume: r.Resumes}
+	if v.renewed > s.opened+m.st.Lease().TTL {
+		a.Refused = fmt.Sprintf("node %s is already running at %s", v.name, m.st.Node(v.name).Addr)
+	}
+	m.send(s, lease.ToAgent{Registered: a})
+}

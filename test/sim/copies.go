@@ -1,0 +1,39 @@
+package sim
+
+import "slices"
+
+// instance identifies the host's lock on its data directory until the next reboot (P5).
+func (h *host) instance() uint64 {
+	if h.w.mutant.is("instance_ignores_boot") {
+		return 1
+	}
+	return uint64(h.i+1)<<32 | h.boots
+}
+
+// copyHost boots a clone of an agent's machine, which differs only in its address and its boot.
+func (w *World) copyHost(original *host) bool {
+	if original.disk.runs || original.gone || w.copied(original) {
+		return false
+	}
+	h := newHost(w, len(w.hosts))
+	h.name, h.uuid, h.gen, h.cluster, h.reads = original.name, original.uuid, original.gen, original.cluster, original.reads
+	w.hosts = append(w.hosts, h)
+	w.tracef("%s is copied to %s", h.name, h.addr)
+	h.bootIn(w.upTo(300 * millisecond))
+	return true
+}
+
+// copied reports whether another host has the identity of h.
+func (w *World) copied(h *host) bool {
+	return slices.ContainsFunc(w.hosts, func(o *host) bool { return o != h && !o.gone && o.uuid == h.uuid })
+}
+
+// discardCopy takes a host out of service because the cluster has refused it as a copy.
+func (w *World) discardCopy(h *host) {
+	if !w.copied(h) {
+		w.fail("P5", "%s is refused as a copy, but no other host has its identity", h.name)
+	}
+	w.stats.CopiesRefused++
+	h.kill(-1)
+	h.gone = true
+}
