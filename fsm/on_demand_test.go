@@ -152,3 +152,24 @@ func TestAlarmsAndStateAreWrittenIndependently(t *testing.T) {
 	p.run("halt app/alice")
 	p.want("wake time after an operator's stop", fmt.Sprint(p.s.Child(alice).WakeAt()), "0 false")
 }
+
+func TestKeyStaysIsolatedAfterStopAndRestart(t *testing.T) {
+	for version, want := range map[int]string{4: "removed removed", 5: "backoff running"} {
+		p := newAccounts(t, version, "template=:permanent max=1/5s")
+		p.run("halt app/alice | finish | restart app/alice | finish")
+		p.run("ended app/alice error | finish | ended app/alice error | finish")
+		p.want(fmt.Sprint("version ", version), fmt.Sprint(p.status("alice"), " ", p.status("bob")), want)
+	}
+}
+
+func TestKeyThatCannotStartDoesNotFailResume(t *testing.T) {
+	alice := key("app", "alice")
+	for version, want := range map[int]string{4: "stopped removed", 5: "running running"} {
+		p := newAccounts(t, version, "template=:permanent max=1/5s")
+		p.run("keep app/alice 7 | stop app | finish | resume app | leader")
+		p.apply(Command{Report: &Report{Key: alice, Inc: p.s.Child(alice).Inc, Kind: ReportInitFailed, Reason: sup.ExitError}})
+		p.run("finish")
+		p.want(fmt.Sprint("version ", version), fmt.Sprint(p.s.Supervisor("app").Status, " ", p.status("bob")), want)
+		p.wantCheckpoints("app/alice=7")
+	}
+}

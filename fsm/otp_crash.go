@@ -66,8 +66,8 @@ func (tx *txn) countCrash(sv *supervisor, c *Child) (room int64, ok bool) {
 
 // hasIsolatedRestarts reports whether c has a restart window of its own, and waits when that is
 // full, whatever its supervisor's restart_intensity.exceeded says. Its crashes never stop its siblings.
-func (s *State) hasIsolatedRestarts(c *Child) bool {
-	return s.has(feature.IsolatedRestarts) && (c.OnDemand || c.Spec.PerNode)
+func (s *State) hasIsolatedRestarts(sv *supervisor, c *Child) bool {
+	return s.has(feature.IsolatedRestarts) && (c.OnDemand || c.Spec.PerNode) || s.isIsolatedKey(sv, c)
 }
 
 // restartWindow is the limit that applies to a child's crash.
@@ -84,7 +84,7 @@ func (s *State) windowOf(sv *supervisor, c *Child) restartWindow {
 	rec := sv.record
 	w := restartWindow{Intensity: rec.intensity(), stamps: rec.Stamps}
 	_, alone := rec.Spec.Strategy.Reach(c.Order)
-	isolated := alone && s.hasIsolatedRestarts(c)
+	isolated := alone && s.hasIsolatedRestarts(sv, c)
 	w.waits = isolated || w.Waits() && !rec.starting() && !c.IsSupervisor()
 	if isolated {
 		w.MaxRestarts = max(w.MaxRestarts, 1) // a window without room would never allow a restart

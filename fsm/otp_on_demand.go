@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -17,6 +18,12 @@ func (s *State) onDemandSupervisor(n sup.Name) (*supervisor, *sup.Problem) {
 		return nil, needsStrategy(sv.record, "running children on demand requires one_for_one or simple_one_for_one")
 	}
 	return sv, p
+}
+
+// isIsolatedKey reports whether c runs on demand or was created by key, so that its failures must not
+// affect its siblings. The ID tells the latter, because a manual stop clears OnDemand.
+func (s *State) isIsolatedKey(sv *supervisor, c *Child) bool {
+	return s.has(feature.IsolatedKeys) && (c.OnDemand || sv.record.simple() && !c.Key.Child.IsGenerated())
 }
 
 func needsStrategy(rec *Supervisor, requirement string) *sup.Problem {

@@ -139,9 +139,13 @@ func (tx *txn) addInitialChild(sv *supervisor, spec *sup.ChildSpec, remaining in
 		tx.disarm(c.Schedule, gapStopped)
 	}
 	c.Own, c.OnDemand = old.Own, old.OnDemand
-	if old.Halted {
+	switch {
+	case old.Halted:
 		tx.halt(sv, c)
-	} else {
+	case tx.isIsolatedKey(sv, c): // it restarts on its own, so the resume neither waits for it nor fails with it
+		tx.queueStart(sv, c).Ran = true
+		tx.countInitDone(sv)
+	default:
 		tx.queueStart(sv, c)
 	}
 }
