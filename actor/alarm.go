@@ -50,7 +50,7 @@ func (c *Context) CheckpointWith(state any, changes ...AlarmChange) error {
 	if len(changes) == 0 {
 		return c.Checkpoint(state)
 	}
-	b, err := encodeState(state)
+	b, err := c.cell.encodeState(state)
 	if err != nil {
 		return err
 	}

@@ -36,11 +36,13 @@ type cell struct {
 	serving  atomic.Pointer[call]  // the call being handled; whoever swaps it out replies
 	phase    atomic.Uint32         // a phase; written under mu
 
-	mu    sync.Mutex // guards what follows
-	busy  bool       // a goroutine is processing the mailbox
-	grace grace      // shutdown timeout when the actor stops itself; immutable
-	in    *buffer    // nil = empty
-	more  *cellExtra
+	mu   sync.Mutex // guards what follows
+	busy bool       // a goroutine is processing the mailbox
+	// preparesState is set if the value passed to Restored had its interfaces filled in.
+	preparesState bool
+	grace         grace   // shutdown timeout when the actor stops itself; immutable
+	in            *buffer // nil = empty
+	more          *cellExtra
 }
 
 // envelope is a message in a mailbox.

@@ -5,9 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"reflect"
-	"slices"
-	"strings"
 
 	"github.com/supnode/supnode/actor/internal/stored"
 )
@@ -22,11 +19,12 @@ var ErrNotKept = errors.New("checkpoints are not supported outside a node")
 // [Context.Restored]. It returns nil once the cluster has committed it. It keeps working during a
 // graceful stop, even after c is canceled, until the shutdown timeout.
 //
-// Only exported fields are saved, and a nonzero struct that has none is rejected. ErrStale means
-// that this incarnation was killed or replaced. After other cluster errors, the checkpoint may or
-// may not have been committed.
+// Only exported fields are saved. State that would not be restored with the same values is rejected,
+// such as a nonzero struct without exported fields, or an error or an int in an interface. ErrStale
+// means that this incarnation was killed or replaced. After other cluster errors, the checkpoint may
+// or may not have been committed.
 func (c *Context) Checkpoint(state any) error {
-	b, err := encodeState(state)
+	b, err := c.cell.encodeState(state)
 	if err != nil {
 		return err
 	}
@@ -40,16 +38,22 @@ func (c *Context) Checkpoint(state any) error {
 	return c.cell.commit(func(ctx context.Context, seq uint64) error { return s.o.Keep(ctx, c.cell.slot.key, c.cell.inc, seq, b) })
 }
 
-func encodeState(state any) ([]byte, error) {
+func (c *cell) encodeState(state any) ([]byte, error) {
 	b, err := json.Marshal(state)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, fmt.Errorf("cannot encode the checkpoint as JSON: %w", err)
-	case string(b) == "{}" && hasOnlyUnexportedState(reflect.ValueOf(state)):
-		return nil, fmt.Errorf("cannot checkpoint %T: it has only unexported fields; export them or implement json.Marshaler", state)
 	}
 	if b = stored.Wrap(state, b); len(b) > MaxCheckpoint {
 		return nil, fmt.Errorf("the checkpoint has %d bytes and the limit is %d; keep large state in an external store", len(b), MaxCheckpoint)
+	}
+	c.mu.Lock()
+	prepared := c.preparesState
+	c.mu.Unlock()
+	if prepared {
+		return b, nil
+	}
+	if err := stored.Verify(b, state); err != nil {
+		return nil, fmt.Errorf("cannot checkpoint %T, because it could not be restored: %s", state, clipped(err.Error()))
 	}
 	return b, nil
 }
@@ -67,20 +71,6 @@ func (c *cell) commit(write func(ctx context.Context, seq uint64) error) error {
 	return err
 }
 
-func hasOnlyUnexportedState(v reflect.Value) bool {
-	for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
-		v = v.Elem()
-	}
-	if v.Kind() != reflect.Struct || v.IsZero() {
-		return false
-	}
-	t := v.Type()
-	if v.CanAddr() { // encoding/json uses pointer methods only in this case
-		t = reflect.PointerTo(t)
-	}
-	return !t.Implements(reflect.TypeFor[json.Marshaler]()) && len(jsonFields(v.Type())) == 0
-}
-
 // Restored decodes the child's checkpoint into the value that state points to, and reports whether
 // there was one. Call it in init, or in the function passed to [Func].
 //
@@ -89,7 +79,9 @@ func hasOnlyUnexportedState(v reflect.Value) bool {
 // node whose program can read the checkpoint, so that a rolling upgrade cannot erase data. See
 // [VersionedState], [MigratingState] and [DroppingState] for changing the type on purpose.
 func (c *Context) Restored(state any) bool {
+	prepared := stored.Prepared(state)
 	c.cell.mu.Lock()
+	c.cell.preparesState = c.cell.preparesState || prepared
 	var b []byte
 	if c.cell.more != nil {
 		b = c.cell.more.restored
@@ -134,28 +126,4 @@ func (c *cell) refuse(why string) string {
 		c.more.exit.Unfit = true
 	}
 	return detail
-}
-
-// jsonFields returns the keys that encoding/json uses for struct t, which is embedded in outer.
-func jsonFields(t reflect.Type, outer ...reflect.Type) (names []string) {
-	if slices.Contains(outer, t) {
-		return nil
-	}
-	for f := range t.Fields() {
-		tag, inner := f.Tag.Get("json"), f.Type
-		name, _, _ := strings.Cut(tag, ",")
-		if inner.Kind() == reflect.Pointer {
-			inner = inner.Elem()
-		}
-		switch embedded := f.Anonymous && inner.Kind() == reflect.Struct; {
-		case tag == "-", !f.IsExported() && !embedded:
-		case name != "":
-			names = append(names, name)
-		case embedded:
-			names = append(names, jsonFields(inner, append(outer, t)...)...)
-		default:
-			names = append(names, f.Name)
-		}
-	}
-	return names
 }

@@ -56,3 +56,15 @@ func TestUnreadableCheckpointEndsIncarnationWithoutTerminate(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckpointAcceptsInterfaceThatIsFilledInBeforeRestored(t *testing.T) {
+	type holder struct{ V any }
+	r := newRig(t, withStore)
+	_, err := r.run(r.spawn("w", 1), func(c *actor.Context, _ *state) (int, error) {
+		s := &holder{&exported{1}}
+		want(t, "rejected", c.Checkpoint(s) != nil, true)
+		c.Restored(s)
+		return 0, c.Checkpoint(s)
+	})
+	wantErr(t, err, nil)
+}

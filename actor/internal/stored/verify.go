@@ -1,0 +1,178 @@
+package stored
+
+import (
+	"encoding"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+)
+
+// Verify returns an error if decoding checkpoint would not yield state again. Unexported fields next to
+// exported ones, and fields tagged "-", are not part of the state.
+func Verify(checkpoint []byte, state any) error {
+	saved := reflect.ValueOf(state)
+	for saved.Kind() == reflect.Pointer || saved.Kind() == reflect.Interface {
+		saved = saved.Elem()
+	}
+	if !saved.IsValid() {
+		return nil
+	}
+	defer func() { _ = recover() }() // an UnmarshalJSON method that needs a prepared receiver cannot be tested
+	restored := reflect.New(saved.Type())
+	if err := Decode(checkpoint, restored.Interface()); err != nil {
+		return err
+	}
+	if path, err := compare(saved, restored.Elem()); err != nil {
+		return fmt.Errorf("state%s %w", path, err)
+	}
+	return nil
+}
+
+// Prepared reports whether state holds a pointer that encoding/json decodes into but could not create,
+// such as one in an interface. [Verify] cannot judge such a type, because it decodes into a zero value.
+func Prepared(state any) bool { return holdsPointer(reflect.ValueOf(state), 0) }
+
+// maxPreparedDepth ends the search in a cyclic value.
+const maxPreparedDepth = 16
+
+func holdsPointer(v reflect.Value, depth int) bool {
+	switch v.Kind() {
+	case reflect.Interface:
+		return v.Elem().Kind() == reflect.Pointer
+	case reflect.Pointer:
+		return depth < maxPreparedDepth && holdsPointer(v.Elem(), depth+1)
+	case reflect.Struct:
+		for f, field := range v.Fields() {
+			embedded := !f.IsExported() && field.Kind() == reflect.Pointer && !field.IsNil()
+			if isEncoded(f) && (embedded || holdsPointer(field, depth+1)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+var errChanged = errors.New("would change")
+
+// compare returns the first difference between two values of one type, and its path. Nil equals empty.
+func compare(saved, restored reflect.Value) (path string, err error) {
+	t := saved.Type()
+	if decodesItself(t) {
+		return "", nil
+	}
+	switch t.Kind() {
+	case reflect.Pointer:
+		switch {
+		case saved.IsNil():
+		case restored.IsNil():
+			return compare(saved.Elem(), reflect.Zero(t.Elem()))
+		default:
+			return compare(saved.Elem(), restored.Elem())
+		}
+	case reflect.Interface:
+		switch saved, restored = saved.Elem(), restored.Elem(); {
+		case !saved.IsValid(), !restored.IsValid() && saved.IsZero():
+		case !restored.IsValid():
+			return "", errChanged
+		case saved.Type() != restored.Type():
+			return "", fmt.Errorf("would change from %s to %s; use a concrete type instead of an interface", saved.Type(), restored.Type())
+		default:
+			return compare(saved, restored)
+		}
+	case reflect.Struct:
+		return compareFields(saved, restored)
+	case reflect.Slice, reflect.Array:
+		if saved.Len() != restored.Len() {
+			return "", errChanged
+		}
+		for i := 0; i < saved.Len() && t.Elem().Kind() != reflect.Uint8; i++ {
+			if path, err := compare(saved.Index(i), restored.Index(i)); err != nil {
+				return fmt.Sprintf("[%d]%s", i, path), err
+			}
+		}
+	case reflect.Map:
+		return compareMaps(saved, restored)
+	case reflect.String:
+		if saved.String() != restored.String() && t != reflect.TypeFor[json.Number]() {
+			return "", errors.New("would change; use []byte for text that is not UTF-8")
+		}
+	default:
+		if t.Comparable() && !saved.Equal(restored) {
+			return "", errChanged
+		}
+	}
+	return "", nil
+}
+
+func compareFields(saved, restored reflect.Value) (path string, err error) {
+	t, opaque := saved.Type(), true
+	for i := range t.NumField() {
+		f := t.Field(i)
+		if opaque = opaque && !hasEncodedData(f); !hasEncodedData(f) {
+			continue
+		}
+		if path, err := compare(saved.Field(i), restored.Field(i)); err != nil {
+			return "." + f.Name + path, err
+		}
+	}
+	if opaque && !saved.IsZero() && t.PkgPath() != "sync" { // a lock may be held
+		return "", fmt.Errorf("is a %s, which has only unexported fields; export them or implement json.Marshaler and json.Unmarshaler", t)
+	}
+	return "", nil
+}
+
+func compareMaps(saved, restored reflect.Value) (path string, err error) {
+	if saved.Len() != restored.Len() {
+		return "", errChanged
+	}
+	for key, value := range saved.Seq2() {
+		if other := restored.MapIndex(key); other.IsValid() {
+			path, err = compare(value, other)
+		} else if !decodesItself(key.Type()) { // such keys need not be equal, like the times of two zones
+			err = errChanged
+		}
+		if err != nil {
+			return fmt.Sprintf("[%q]%s", fmt.Sprint(key), path), err
+		}
+	}
+	return "", nil
+}
+
+// isEncoded reports whether encoding/json looks at a field.
+func isEncoded(f reflect.StructField) bool {
+	t := f.Type
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	return f.Tag.Get("json") != "-" && (f.IsExported() || f.Anonymous && t.Kind() == reflect.Struct)
+}
+
+// hasEncodedData is like isEncoded, but excludes an embedded struct that only adds unexported fields.
+func hasEncodedData(f reflect.StructField) bool {
+	if !isEncoded(f) || !f.Anonymous || f.Type.Kind() != reflect.Struct || decodesItself(f.Type) {
+		return isEncoded(f)
+	}
+	for inner := range f.Type.Fields() {
+		if hasEncodedData(inner) {
+			return true
+		}
+	}
+	return false
+}
+
+// decodesItself reports whether t has an unmarshaler, which alone knows what an equal value is. One that
+// may be promoted from an embedded field does not count, because it would drop the other fields.
+func decodesItself(t reflect.Type) bool {
+	p := reflect.PointerTo(t)
+	if !p.Implements(reflect.TypeFor[json.Unmarshaler]()) && !p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) {
+		return false
+	}
+	for i := 0; t.Kind() == reflect.Struct && i < t.NumField(); i++ {
+		f := t.Field(i)
+		if f.Anonymous && (decodesItself(f.Type) || f.Type.Kind() == reflect.Pointer && f.Type.Implements(reflect.TypeFor[json.Unmarshaler]())) {
+			return false
+		}
+	}
+	return true
+}
