@@ -232,6 +232,9 @@ func (c *Client) send(ctx context.Context, r request) (answer httpclient.Answer,
 	})
 	switch {
 	case err == nil || !unsettled():
+	case r.message && !uncertain && ctx.Err() != context.Canceled && (ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded)):
+		c.http.PreferNext()
+		err = fmt.Errorf("the message was not sent: %v", err) // as a timeout, it would mean that the handler may have run
 	case ctx.Err() != nil:
 		if errors.Is(err, context.DeadlineExceeded) {
 			c.http.PreferNext() // the node may be frozen

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
@@ -219,5 +220,27 @@ func TestUntrustedCertificateIsNotRetried(t *testing.T) {
 	})
 	if err := c.Follow(ctx, 0, func(supervisor.Event) error { return io.EOF }); err != io.EOF {
 		t.Errorf("with a second address: got %v, want an event", err)
+	}
+}
+
+func TestCallThatNeverConnectedIsSafeToResend(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // the TLS handshake never ends
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	closed := httptest.NewServer(nil)
+	closed.Close()
+	broken := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer broken.Close()
+	stalled := "https://" + silent.Addr().String()
+	for addrs, begun := range map[string]bool{closed.URL: false, stalled: false, broken.URL + "," + stalled: true} {
+		c := connect(t, client.Config{Addrs: []string{addrs}})
+		ctx, cancel := context.WithTimeout(client.WithIdempotencyKey(t.Context(), "k"), 500*time.Millisecond)
+		_, err := actor.DefineCall[int, int]("add").Call(ctx, c.Ref("app", "a"), 1)
+		cancel()
+		if e, ok := errors.AsType[*actor.NoAnswerError](err); !ok || e.Begun != begun || !begun && !strings.Contains(err.Error(), "can't be reached") {
+			t.Errorf("%s: got %v, want Begun = %v", addrs, err, begun)
+		}
 	}
 }

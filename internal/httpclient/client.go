@@ -13,6 +13,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"slices"
 	"strconv"
@@ -180,17 +181,21 @@ func (c *Client) doInTurn(ctx context.Context, r Request) (Answer, error) {
 	}
 	var ans Answer
 	next := func(err error) bool { return r.MayRepeat(err) && (Passing(err) || r.Key != "" && unknown(err)) }
-	uncertain := false
+	var uncertain error
 	err := c.failover(ctx, next, func(addr string) (err error) {
-		ans, err = c.ask(ctx, addr, r)
-		uncertain = uncertain || MayCommit(err)
+		if ans, err = c.ask(ctx, addr, r); MayCommit(err) {
+			uncertain = err
+		}
 		return err
 	})
+	if _, last := err.(notConnected); last && uncertain != nil { // ctx ended the failover
+		err = errors.Join(uncertain, err)
+	}
 	if err != nil && ctx.Err() == nil && Passing(err) && !r.MayRepeat(err) {
 		c.PreferNext() // the node is broken, although this request could not leave it
 	}
 	if p := (*Problem)(nil); errors.As(err, &p) && (p.Code == "no_leader" || p.Code == "busy") && r.Method != http.MethodGet {
-		p.MayCommit = uncertain // each node knows only about its own attempt
+		p.MayCommit = uncertain != nil // each node knows only about its own attempt
 	}
 	return ans, err
 }
@@ -203,12 +208,17 @@ func MayCommit(err error) bool {
 	if p := (*Problem)(nil); errors.As(err, &p) {
 		return p.MayCommit || p.Code == "" || unknown(err)
 	}
-	if Untrusted(err) {
+	if Untrusted(err) || errors.As(err, new(notConnected)) {
 		return false
 	}
 	var op *net.OpError
 	return !errors.As(err, &op) || op.Op != "dial"
 }
+
+// notConnected is the error of an attempt that ended before it had a connection, and so sent nothing.
+type notConnected struct{ error }
+
+func (e notConnected) Unwrap() error { return e.error }
 
 // Untrusted reports whether every address failed certificate verification. Retrying cannot help.
 func Untrusted(err error) bool {
@@ -295,11 +305,16 @@ func (c *Client) whileAlive(ctx context.Context, addr string) (alive context.Con
 func (c *Client) ask(ctx context.Context, addr string, r Request) (Answer, error) {
 	ctx, release := c.whileAlive(ctx, addr)
 	defer release()
-	req, err := c.request(ctx, addr, r)
+	var connected atomic.Bool
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+	req, err := c.request(httptrace.WithClientTrace(ctx, trace), addr, r)
 	if err != nil {
 		return Answer{}, err
 	}
 	res, err := c.http.Do(req)
+	if err != nil && !connected.Load() {
+		return Answer{}, notConnected{unreachable(addr, causeOf(ctx, err))}
+	}
 	if err != nil {
 		return Answer{}, unreachable(addr, causeOf(ctx, err))
 	}
