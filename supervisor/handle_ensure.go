@@ -59,7 +59,8 @@ func newHandle(at Cluster, name Name) *Handle {
 // Concurrent calls on any nodes create one child; args are ignored if it exists. A passive child
 // is activated, but a manually stopped child yields a *NotRunningError.
 //
-// The ref stays valid while the child is passive, so it can be cached.
+// The ref stays valid while the child is passive, so it can be cached. GetOrStart is safe to repeat,
+// and leaves an idempotency key in ctx for the message that follows.
 func (h *Handle) GetOrStart(ctx context.Context, id ChildID, args ...any) (Ref, error) {
 	at, ok := h.at.(interface {
 		GetOrStartChild(context.Context, Key, []json.RawMessage) error
@@ -67,6 +68,7 @@ func (h *Handle) GetOrStart(ctx context.Context, id ChildID, args ...any) (Ref, 
 	if !ok {
 		return Ref{}, InvalidSpec([]FieldError{{Location: "cluster", Message: "this Cluster does not implement GetOrStartChild"}})
 	}
+	ctx = reqctx.WithIdempotencyKey(ctx, "")
 	if err := at.GetOrStartChild(ctx, Key{Supervisor: h.name, Child: id}, Args(args...)); err != nil {
 		return Ref{}, err
 	}
