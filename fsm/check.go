@@ -9,31 +9,41 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Check verifies the invariants of the state; its error names the first one that is broken.
+// Check verifies the invariants of the state. Its error begins with the code of the first one that
+// is violated. The package comment defines slots, seats and operations.
 //
-//	C1 slot guard: a slot's phase, wish, node, session and incarnation fit together
-//	C2 a held slot is on a live member, in that member's live session, with an incarnation that the log has reached; or in a
-//	   session that is over and whose slots are being freed; or disconnected on a down member. No slot conflicts with an orphan
-//	C3 the lists of wanting slots and of each member's slots are exactly those of the child records, by rising seats
-//	C4 start order: children of a supervisor have rising Orders, below NextOrder
-//	C5 operations: status, operation, cursor and what is outstanding fit together
-//	C6 every waiter has a pending request, and every pending request waits in exactly one place; a message that is delivered
-//	   has a claim, and the replies that are kept are those of the outcomes
-//	C7 windows ascend, are not ahead of the clock, and hold at most max_restarts stamps
-//	C8 event ids have no gap
-//	C9 counts are those of the records
-//	C10 a drained node is not up; who is to move there is not there, and runs or moves; forgotten nodes are no members; those that vote are the servers, where these are known
-//	C11 where children start in order at most one is about to, none is left waiting for its turn, and requests wait meanwhile
-//	C12 a group that goes down waits for the child at its cursor; those after it are down and due
-//	C13 a change of a manifest first waits for the child at its cursor, those after it that leave being down, then for inits; or for
-//	   those whose turn it is, where it replaces children one by one
-//	C14 a supervisor that is a child does what its parent's record of it says
-//	C15 a name is one child's, which is there, or comes again with its tree
-//	C16 retained data belongs to a top-level supervisor, matches its status and is counted correctly
-//	C20 steps and turns match their rollout, and the replica index matches the children
-//	C17 a scheduled child has an active run exactly when it is not idle
+//   - C1: A child has a node, a session and an incarnation only while it holds its slot, and its
+//     flags are those that its phase allows.
+//   - C2: A held slot belongs to the current session of a live node, to an ended session whose slots
+//     are being freed, or to a disconnected command on a node that is down. No child holds a slot
+//     where an orphan of it forbids that.
+//   - C3: The list of children that wait for a node, and each node's list of slots, match the child
+//     records and are sorted by seat.
+//   - C4: The children of a supervisor are sorted by Order, which does not exceed NextOrder.
+//   - C5: A supervisor's operation matches its status, and waits for children that can complete it.
+//   - C6: Each pending request waits in exactly one place, and nothing else waits. Each message that
+//     is being delivered is claimed by a node. The size of the retained replies is counted correctly.
+//   - C7: A restart window is sorted and has at most max_restarts entries. Only a delayed restart
+//     lies in the future.
+//   - C8: Event IDs are consecutive.
+//   - C9: Every cached count equals a count of the records.
+//   - C10: A drained node does not have the status up. A child with a move target is on another
+//     node, and is running or moving. A removed node is not a member. If the state lists the
+//     servers, they are exactly the voters.
+//   - C11: Under one_for_all and rest_for_one, at most one child is starting, and one is whenever
+//     others are due. An operation is in progress meanwhile, so that requests queue.
+//   - C12: A group that restarts stops its children in reverse order. The child at the cursor is
+//     stopping, and later ones have stopped and are due to start.
+//   - C13: An apply always waits for a child. It stops children in reverse order and then starts
+//     them, or, in a rolling update, waits for the children that hold turns.
+//   - C14: The status of a sub-supervisor matches the phase of its child record in the parent.
+//   - C15: Each global name belongs to one worker, which exists or returns when its subtree restarts.
+//   - C16: Retained data belongs to a top-level supervisor, matches its status and is counted correctly.
+//   - C17: A scheduled child has an active run exactly when it is not idle.
+//   - C20: Steps and turns match their rollout, and the replica index matches the children.
 func (s *State) Check() error {
-	// The other checks rely on the indexes, but a wrong slot explains more than the index that it upsets.
+	// An invalid child record also breaks the indexes, so it is reported first. The remaining checks
+	// rely on the indexes.
 	for _, check := range []func() error{s.checkChildren, s.checkIndexes, s.checkRecords} {
 		if err := check(); err != nil {
 			return err
@@ -51,7 +61,7 @@ func (s *State) checkRestored() error {
 	return s.checkRecords()
 }
 
-// checkRecords verifies that the records fit each other.
+// checkRecords verifies the invariants that relate several records.
 func (s *State) checkRecords() error {
 	waits := map[string]int{}
 	running, stopped := 0, 0
@@ -92,7 +102,7 @@ func (s *State) checkRecords() error {
 	return s.checkHistory()
 }
 
-// checkLosses verifies that a member lists exactly the ended sessions that hold slots, oldest first.
+// checkLosses verifies that a node's record lists exactly the ended sessions that hold slots, oldest first.
 func (m *member) checkLosses() error {
 	var sessions, listed []sup.Session
 	for c := range m.lost.all() {

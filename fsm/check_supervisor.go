@@ -8,7 +8,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// checkChildren checks each child's record by itself.
+// checkChildren verifies the invariants of single child records.
 func (s *State) checkChildren() error {
 	for sv := range s.supervisors.All() {
 		var order uint64
@@ -28,7 +28,8 @@ func (s *State) checkChildren() error {
 	return nil
 }
 
-// checkTree checks a supervisor against its children, and counts the places where requests wait.
+// checkTree verifies that a supervisor's record matches its children. For each request key, it adds
+// the number of places in which the request waits to waits.
 func (s *State) checkTree(sv *supervisor, waits map[string]int) error {
 	rec := sv.record
 	if len(rec.Spec.Children) > 0 {
