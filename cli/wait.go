@@ -140,7 +140,7 @@ func membersNotReady(k supervisor.Key, members []supervisor.ChildInfo) (string, 
 		case ch.Status == supervisor.StatusStopped:
 			stopped++
 		case ch.Schedule != nil, ch.Status == supervisor.StatusPassive, ch.Status == supervisor.StatusExited && !failed:
-		case ch.PerNode && ch.Status == supervisor.StatusPending: // its node is down
+		case ch.PerNode && (ch.Status == supervisor.StatusPending || ch.Status == supervisor.StatusDisconnected): // its node is down
 		case ch.Status == supervisor.StatusRunning && ch.Unready == "":
 			ready++
 		default:

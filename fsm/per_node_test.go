@@ -117,8 +117,24 @@ func TestPerNodeRolloutSkipsAbsentAndBrokenMembers(t *testing.T) {
 
 	w.applyHost(keep("3"))
 	w.wantHost("exp@n1:running:3 exp@n2:running:3 exp@n3:disconnected:3")
+	if h := w.s.Health("host"); h != (sup.Health{Status: sup.HealthHealthy, Ready: 2, Desired: 2, Disconnected: 1}) {
+		t.Errorf("health %+v, want the lost member not to be desired", h)
+	}
 	if r := w.s.Supervisor("host").Rollout; r.Status != sup.RolloutSucceeded || r.Skipped != 2 || w.s.Child(key("host", "exp@n3")).Why != WhyRestart {
 		t.Fatalf("rollout %+v, %s", r, compact(w.s.Child(key("host", "exp@n3"))))
+	}
+}
+
+func TestStartDoesNotWaitForDisconnectedMember(t *testing.T) {
+	const set = `{"id": "exp", "command": "/$V", "per_node": true, "on_disconnect": "keep"}`
+	for _, before := range []string{"nodes n1 n2", "nodes n1 n2 | start app | finish"} {
+		p := newPlayer(t, format.Version)
+		p.run(before)
+		p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, set, "v1")}})
+		p.run("leader | running app/exp@n1 | down n2 | leader")
+		p.want("operation", p.s.Supervisor("app").Op == nil, "true")
+		p.run("register n2 resumes=y | finish")
+		p.want("members", p.versions("app"), "[v1 v1]")
 	}
 }
 

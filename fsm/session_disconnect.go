@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -53,6 +54,12 @@ func (tx *txn) disconnect(m *member, why string, x *sup.Crash) {
 	tx.setNode(m, MemberDown)
 	tx.loseNode(m, why, true, x)
 	tx.emitForDisconnected(m, sup.EventChildDisconnected)
+	if tx.has(feature.LostMembers) {
+		firstStart := func(c *Child) bool { return c.Spec.PerNode && c.Phase == Placed && !c.Started() && c.Step == nil }
+		for _, c := range m.matching(firstStart) {
+			tx.excuseMember(tx.supervisors.Get(c.Key.Supervisor), c)
+		}
+	}
 }
 
 // reconnect moves the disconnected slots into the member's new session.

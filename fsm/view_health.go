@@ -34,7 +34,11 @@ func (s *State) Health(n sup.Name) (h sup.Health) {
 
 func (s *State) countHealth(sv *supervisor, h *sup.Health) {
 	for _, c := range sv.from(0) {
-		if c == nil || c.Wants && s.awaitsOwnNode(c.Spec) {
+		if c == nil {
+			continue
+		}
+		if s.awaitsOwnNode(c.Spec) && (c.Wants || c.Due || s.unreachable(c)) { // no other node could run it
+			h.Disconnected += countIf(c.Disconnected())
 			continue
 		}
 		if c.Schedule != nil { // not expected to be running
