@@ -388,8 +388,12 @@ func (tx *txn) forget(sv *supervisor) {
 
 // recordRunTime resets the backoff and the suspicion (S46) of a child that ran long enough.
 func (tx *txn) recordRunTime(c *Child) {
-	if c.Since != 0 && c.backoff().RanLong(sup.Duration(tx.clock-c.Since)) {
+	long := c.Since != 0 && c.backoff().RanLong(sup.Duration(tx.clock-c.Since))
+	if long {
 		c.Crashes, c.Probation = 0, false
+	}
+	if (long || c.Proven == 0) && tx.has(feature.SecretProbation) {
+		c.Proven = c.StartedAt
 	}
 	if c.Suspect != nil && c.Suspect.Inc != c.Inc && !tx.onTrial(c) {
 		c.Suspect = nil

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/supnode/supnode/internal/feature"
@@ -14,10 +15,11 @@ func (tx *txn) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
 		tx.queueRestart(sv, c, avoid...)
 		return
 	}
-	if sv.crashIsUncounted(c) {
+	if sv.crashIsUncounted(c) || tx.triesSecret(c) {
 		c = tx.queueRestart(sv, c, avoid...)
 		tx.applyBackoff(c, c.backoff())
 		tx.avoidFailingNode(c)
+		tx.restartGroup(sv, c)
 		return
 	}
 	room, ok := tx.countCrash(sv, c)
@@ -39,6 +41,20 @@ func (tx *txn) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
 	if sv.record.Op != nil && room > 0 && sv.record.Spec.Strategy.InOrder() {
 		tx.editOp(sv).NotBefore = room
 	}
+}
+
+// triesSecret reports whether a secret of the worker c was rotated and c has yet to run well with
+// the new value. Its crashes then back off instead of counting: reverting the secret could not
+// bring back a supervisor that has stopped (S54).
+func (s *State) triesSecret(c *Child) bool {
+	since := cmp.Or(c.Proven, c.StartedAt)
+	if !s.has(feature.SecretProbation) || since == 0 || c.IsSupervisor() || s.secrets.Len() == 0 {
+		return false
+	}
+	return slices.ContainsFunc(c.Spec.SecretNames(), func(name string) bool {
+		secret := s.Secret(name)
+		return secret != nil && secret.Puts > 1 && secret.UpdatedAt > since
+	})
 }
 
 // countCrash records a crash in its restart window (S15). If the window is full, either ok is false and

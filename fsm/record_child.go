@@ -103,6 +103,9 @@ type Child struct {
 	Final bool `cbor:"80,keyasint,omitempty" since:"3"`
 	// Probation is set on a child that a failed rollout left on its target version (S54).
 	Probation bool `cbor:"102,keyasint,omitempty" since:"3"`
+	// Proven is the StartedAt of the last incarnation that ran for reset_after, or else of the first.
+	// A secret that was changed later may be the cause of a crash; see triesSecret.
+	Proven int64 `cbor:"104,keyasint,omitempty" since:"5"`
 	// Unmovable is set if no other node could start the command when a drain tried to move it.
 	Unmovable bool `cbor:"103,keyasint,omitempty" since:"3"`
 

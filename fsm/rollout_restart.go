@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -83,7 +84,11 @@ func (tx *txn) finishRestart(sv *supervisor) {
 	op, r := sv.record.Op, sv.record.Rollout
 	o := Outcome{Supervisor: sv.record.Name}
 	if p := op.Problem; p != nil {
-		o.Child, o.Problem = p.Child, explained(p, fmt.Sprintf("; the restart stopped after %d of %d children, and the others were left as they are", r.Done, r.Total))
+		what := fmt.Sprintf("; the restart stopped after %d of %d children", r.Done, r.Total)
+		if !sv.record.Spec.Strategy.InOrder() || !tx.has(feature.SecretProbation) { // a crash restarts a whole group
+			what += ", and the others were left as they are"
+		}
+		o.Child, o.Problem = p.Child, explained(p, what)
 	}
 	tx.finishRollout(sv, op.Problem)
 	o.Rollout = sv.record.Rollout
