@@ -79,7 +79,7 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 	return func(Applied) {
 		for _, was := range serving {
 			c, sv := g.s.Child(was.Key), g.s.supervisors.Get(was.Key.Supervisor)
-			if c == nil || c.Inc != was.Inc || c.Phase != Stopping || c.Turn == nil || requested[c.Key] ||
+			if c == nil || c.Inc != was.Inc || c.Phase != Stopping || c.Turn == nil || requested[c.Key] || c.Disconnected() ||
 				c.Why != WhyChange && c.Why != WhyRestart && c.Why != WhyMove || sv.record.Spec.Strategy.InOrder() ||
 				c.inStep(StepActive) && sv.record.Rollout.Force {
 				continue

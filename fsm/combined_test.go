@@ -128,6 +128,8 @@ type scenario struct {
 
 	terminating  keySet // see trackTerminations
 	jobShutdowns int    // see finishJob
+	edited       bool   // see trackManualEdits
+	firstVersion int    // the state version at which the scenario began
 }
 
 // scenarioFailure is the panic value of a failed assertion.
@@ -165,6 +167,7 @@ func runScenario(seed uint64, skip map[uint64]bool, covered coverage) (g *scenar
 		}
 	}()
 	g.world = newWorldOf(g, oneOf(g, 1, 2, 4, format.Version, format.Version, format.Version, format.Version))
+	g.firstVersion = g.s.version
 	g.replica, g.most = copyOf(g, g.s), oneOf(g, 0, 0, 0, 1, 2)
 	for _, f := range features {
 		for _, a := range subset(g, f.actions) {

@@ -20,6 +20,34 @@ func (tx *txn) migrate(from int) {
 			}
 		}
 	}
+	if !feature.DerivedVersions.In(from) && tx.has(feature.DerivedVersions) {
+		tx.migrateMixed()
+	}
+}
+
+// migrateMixed replaces Supervisor.Mixed by Attempted. The failed manifests are not known, so every
+// child may have been changed.
+func (tx *txn) migrateMixed() {
+	for sv := range tx.supervisors.All() {
+		rec := sv.record
+		failed := rec.Mixed || rec.Rollout != nil && rec.Rollout.Kind == sup.RolloutApply && rec.Rollout.Status != sup.RolloutSucceeded
+		if !failed || tx.trees.Get(rec.Name) == nil {
+			continue
+		}
+		t := tx.editTree(rec.Name)
+		var ids []sup.ChildID
+		for _, m := range []*sup.Spec{t.manifest(), t.Pending} {
+			for i := 0; m != nil && i < len(m.Children); i++ {
+				ids = append(ids, m.Children[i].ManifestID())
+			}
+		}
+		for _, c := range slices.AppendSeq(slices.Clone(t.retained), sv.children.All()) {
+			ids = append(ids, c.Spec.ManifestID())
+		}
+		slices.Sort(ids)
+		t.Attempted = slices.Compact(ids)
+		tx.edit(sv).Mixed = false
+	}
 }
 
 // migrateToV3 creates the trees of running supervisors. It also repairs two inconsistencies that

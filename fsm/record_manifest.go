@@ -137,7 +137,7 @@ func nestedSpec(manifest *sup.Spec, n sup.Name) *sup.Spec {
 	}
 	parent := nestedSpec(manifest, k.Supervisor)
 	for i := 0; parent != nil && i < len(parent.Children); i++ {
-		if c := &parent.Children[i]; c.ID == k.Child {
+		if c := &parent.Children[i]; c.ID == k.Child && c.Count == nil && c.Supervisor != nil {
 			return c.Supervisor
 		}
 	}

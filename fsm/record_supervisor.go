@@ -13,10 +13,10 @@ type Supervisor struct {
 	Spec      *sup.Spec    `cbor:"2,keyasint"`
 	Created   uint64       `cbor:"3,keyasint"` // index of the entry that created it
 	Home      sup.NodeName `cbor:"4,keyasint,omitempty"`
-	Cursor    sup.NodeName `cbor:"5,keyasint,omitempty"` // the name that round_robin chose last (S29)
+	Cursor    sup.NodeName `cbor:"5,keyasint,omitempty"` // the node that round_robin chose last (S29)
 	Status    sup.Status   `cbor:"6,keyasint"`           // starting | running | stopping | stopped
-	Reason    string       `cbor:"7,keyasint,omitempty"` // why it stops or stopped
-	StartedAt int64        `cbor:"8,keyasint,omitempty"` // wall time at which its start began, then was complete, Unix ns
+	Reason    string       `cbor:"7,keyasint,omitempty"` // why it is stopping or has stopped
+	StartedAt int64        `cbor:"8,keyasint,omitempty"` // wall time at which its start completed, or else began, Unix ns
 	// Op is the one operation in progress; nil = none (protocol.md, Group operations).
 	Op *Op `cbor:"9,keyasint,omitempty"`
 	// Queue holds the requests that wait for Op to end, in order; at most MaxQueue.
@@ -27,15 +27,17 @@ type Supervisor struct {
 	NodeFailureRestarts uint64  `cbor:"13,keyasint,omitempty"`
 	NextOrder           uint64  `cbor:"14,keyasint"`           // the Order of the next child (S6)
 	Stopped             uint64  `cbor:"15,keyasint,omitempty"` // position in the order of stopped supervisors (S37)
-	Once                bool    `cbor:"16,keyasint,omitempty"` // its manifest is created once in the cluster's life
+	Once                bool    `cbor:"16,keyasint,omitempty"` // it comes from a config file and is never created again
 	Exceeded            bool    `cbor:"17,keyasint,omitempty"` // stopped by its restart intensity (S45) or the step limit
 	// Ended holds the last MaxEnded removed children, in order of removal.
 	Ended []*Child `cbor:"18,keyasint,omitempty" since:"2"`
 	// Rollout is the current or most recent rollout.
 	Rollout *Rollout `cbor:"100,keyasint,omitempty" since:"3"`
-	// Partial is set on a sub-supervisor from the start of a nested apply until one succeeds.
+	// Partial makes an apply compare the children of a sub-supervisor, not only its spec. It is set
+	// from the start of a nested apply until one succeeds.
 	Partial bool `cbor:"101,keyasint,omitempty" since:"3"`
 	// Mixed is set from the failure of an apply that has changed children until another succeeds.
+	// From state version 5 on it is never set; see mixedVersions.
 	Mixed bool `cbor:"220,keyasint,omitempty" since:"4"`
 	// Unsynced is set while the members of per-node sets may not match the nodes.
 	Unsynced bool `cbor:"240,keyasint,omitempty" since:"4"`
@@ -152,8 +154,8 @@ func (rec *Supervisor) stopsTogether() bool {
 	return rec.simple() || rec.Spec.StopOrder == sup.StopTogether || rec.stopping() && rec.Op.Now
 }
 
-// next is the spec of the next child made from the template. The number in its id is the child's Order, which is never
-// given twice while the supervisor lives.
+// next returns the spec of the next child made from the template. The number in its ID is its Order,
+// so the supervisor never reuses an ID.
 func (rec *Supervisor) next(args [][]byte) sup.ChildSpec {
 	return rec.Spec.ChildTemplate.Make(sup.NthChild(rec.NextOrder+1), args)
 }

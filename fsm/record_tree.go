@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/supnode/supnode/fsm/internal/ordered"
@@ -33,6 +34,15 @@ type treeHeader struct {
 	Retains   bool            `cbor:"6,keyasint,omitempty"` // retained is valid, even if empty
 	Resuming  bool            `cbor:"7,keyasint,omitempty"` // the start in progress is a resume
 	Failed    uint64          `cbor:"8,keyasint,omitempty"` // index at which checkpoints were last orphaned
+	// Attempted has the sorted manifest IDs of the direct children that applies have set out to change
+	// since the last revision. It tells their effects from manual changes; see mixedVersions.
+	Attempted []sup.ChildID `cbor:"9,keyasint,omitempty" since:"5"`
+}
+
+// attempted reports whether Attempted has id.
+func (t *tree) attempted(id sup.ChildID) bool {
+	_, found := slices.BinarySearch(t.Attempted, id)
+	return found
 }
 
 // topLevel returns the top-level supervisor of the tree that contains n.

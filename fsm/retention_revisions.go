@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -79,6 +80,34 @@ func (tx *txn) treeApplying(sv *supervisor, spec sup.Spec) {
 	}
 }
 
+// noteAttempted adds the children that an apply of the expanded manifest spec changes to Attempted.
+func (tx *txn) noteAttempted(sv *supervisor, spec *sup.Spec, changes []sup.Change) {
+	t := tx.editTree(sv.record.Name)
+	if t == nil || !tx.has(feature.DerivedVersions) {
+		return
+	}
+	changed := make(map[sup.ChildID]bool, len(changes))
+	for _, ch := range changes {
+		changed[ch.Child] = true
+	}
+	var ids []sup.ChildID
+	note := func(c *sup.ChildSpec, changed bool) {
+		if id := c.ManifestID(); (changed || t.attempted(id)) && (len(ids) == 0 || ids[len(ids)-1] != id) {
+			ids = append(ids, id)
+		}
+	}
+	for _, m := range []*sup.Spec{spec, t.manifest()} {
+		for i := 0; m != nil && i < len(m.Children); i++ {
+			note(&m.Children[i], changed[m.Children[i].ID])
+		}
+	}
+	for c := range sv.children.All() { // a single child that neither manifest lists was added manually
+		note(c.Spec, changed[c.Key.Child] && (c.Spec.ReplicaOf != "" || sv.record.simple()))
+	}
+	slices.Sort(ids)
+	t.Attempted = slices.Compact(ids)
+}
+
 // treeApplied notes the end of an apply.
 func (tx *txn) treeApplied(n sup.Name, succeeded bool) {
 	if t := tx.editTree(n); t != nil {
@@ -110,6 +139,7 @@ func belongsToSet(k, set sup.Key) bool {
 func (tx *txn) finishManifest(t *tree, succeeded bool) {
 	if succeeded && t.Pending != nil { // nil if the operation began before the upgrade to version 3
 		tx.addRevision(t, t.Pending)
+		t.Attempted = nil
 	}
 	tx.orphanUnexpected(t)
 	if succeeded && t.detached.orphanBytes > 0 {

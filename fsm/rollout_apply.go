@@ -53,6 +53,7 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 	spec := tx.expanded(&c.Spec)
 	if c.Scaled != nil {
 		sv.keepMemberSpecs(spec.Children)
+		tx.reopenGaps(c)
 	}
 	changes, p := tx.changes(sv, spec)
 	if p = cmp.Or(tx.checkETag(c), p); p != nil {
@@ -78,6 +79,9 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 		return Result{Status: OK, Outcome: &Outcome{Supervisor: sv.record.Name, Changes: changes}}
 	}
 	tx.markEdited(sv.record.Name)
+	if c.Scaled == nil {
+		tx.noteAttempted(sv, spec, changes)
+	}
 	parts := make(map[sup.ChildID]Part, len(changes))
 	for _, ch := range changes {
 		switch ch.Action {
@@ -304,7 +308,7 @@ func (tx *txn) finishApply(sv *supervisor) {
 	} else {
 		tx.treeApplied(rec.Name, op.Problem == nil)
 		changed := rec.Rollout != nil && rec.Rollout.Done > 0 && rec.Name.Depth() == 1 && tx.has(feature.PartialApplies)
-		rec.Mixed = op.Problem != nil && (rec.Mixed || changed)
+		rec.Mixed = op.Problem != nil && (rec.Mixed || changed) && !tx.has(feature.DerivedVersions)
 	}
 	o := Outcome{Supervisor: rec.Name, Changes: op.Changes}
 	if op.Problem != nil {

@@ -120,6 +120,26 @@ func (s *State) partialSubtrees(sv *supervisor, next *sup.Spec) (changes []sup.C
 	return changes
 }
 
+// reopenGaps makes a scale enter the sub-supervisors above its set if a replica was removed manually.
+// Their specs still list that replica, so the apply would skip them as unchanged.
+func (tx *txn) reopenGaps(scale *ApplyManifest) {
+	set := *scale.Scaled
+	spec, sub := nestedSpec(&scale.Spec, set.Supervisor), tx.supervisors.Get(set.Supervisor)
+	if !tx.has(feature.ScaleFillsGaps) || spec == nil || sub == nil || tx.checkETag(scale) != nil {
+		return
+	}
+	missing := func(r sup.ChildSpec) bool {
+		c := sub.children.Get(r.ID)
+		return r.ReplicaOf == set.Child && (c == nil || c.Why == WhyTerminate)
+	}
+	if !slices.ContainsFunc(spec.Children, missing) {
+		return
+	}
+	for _, c := tx.parent(set.Supervisor); c != nil; _, c = tx.parent(c.Key.Supervisor) {
+		tx.edit(tx.subtree(c)).Partial = true
+	}
+}
+
 // beginSubtree continues the rollout inside c, unless c is busy with another operation.
 func (tx *txn) beginSubtree(sv *supervisor, c *Child, t *Turn) bool {
 	sub := tx.subtree(c)

@@ -177,7 +177,8 @@ func TestRolloutRules(t *testing.T) {
 				case "done":
 					p.want("done", p.s.Supervisor("app").Rollout.Done, rest)
 				case "mixed":
-					p.want("mixed", p.s.Supervisor("app").Mixed, rest)
+					info, _ := p.s.Info("app")
+					p.want("mixed", info.MixedVersions, rest)
 				case "roll":
 					p.ask(Command{RollingRestart: &RollingRestart{Supervisor: "app"}})
 				case "cancel":

@@ -101,7 +101,7 @@ func (s *State) withoutSupervisors() (*State, error) {
 func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, dropped []sup.Key) {
 	rec := sv.record
 	old := cmp.Or(s.trees.Get(rec.Name), &tree{})
-	t = &tree{treeHeader: treeHeader{Name: rec.Name, Revisions: old.Revisions, Retains: true}}
+	t = &tree{treeHeader: treeHeader{Name: rec.Name, Revisions: old.Revisions, Attempted: old.Attempted, Retains: true}}
 	checkpoints := slices.Collect(old.detached.All())
 	if old.Retains && (old.Resuming || !rec.starting()) {
 		rec, t.retained, t.retainedBytes = cmp.Or(old.Stopped, rec), old.retained, old.retainedBytes

@@ -19,14 +19,14 @@ func (s *State) Info(n sup.Name) (sup.Info, bool) {
 	return info, ok
 }
 
-// InfoWithoutHealth is like Info but does not visit the supervisor's children.
+// InfoWithoutHealth is like Info, but visits the supervisor's children only after a failed apply.
 func (s *State) InfoWithoutHealth(n sup.Name) (sup.Info, bool) {
 	sv := s.supervisors.Get(n)
 	if sv == nil {
 		return sup.Info{}, false
 	}
 	info := sv.info(s.clock, s.wall)
-	info.Rollout = s.rolloutInfo(sv)
+	info.Rollout, info.MixedVersions = s.rolloutInfo(sv), s.mixedVersions(sv)
 	return info, true
 }
 
@@ -251,14 +251,13 @@ func (c *Child) info(now, wall int64, selector sup.Selector) sup.ChildInfo {
 	return i
 }
 
-// info is the supervisor as users see it, at cluster time now and wall time wall.
+// info returns the supervisor's API view at the given cluster and wall times.
 func (sv *supervisor) info(now, wall int64) sup.Info {
 	rec, sel := sv.record, sv.record.selector()
 	window := rec.intensity().InWindow(rec.Stamps, now)
 	i := rec.Spec.Shown()
 	i.Name, i.Status, i.Reason, i.Selector = rec.Name, rec.Status, rec.Reason, &sel
 	i.ChildCount, i.ChildrenByNode = sv.children.Len(), maps.Clone(sv.onNode)
-	i.MixedVersions = rec.Mixed && rec.Status != sup.StatusStopped
 	i.TotalRestarts, i.NodeFailureRestarts, i.CreatedIndex = rec.TotalRestarts, rec.NodeFailureRestarts, rec.Created
 	i.RestartsInWindow, i.RestartsAt = len(window), restartsAt(window, now, wall)
 	if rec.StartedAt != 0 {

@@ -3,7 +3,6 @@ package fsm
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
@@ -74,64 +73,87 @@ func (c *Scale) conflict(format string, args ...any) *sup.Problem {
 // Edit returns the prepared manifest current with the new count.
 func (c *Scale) Edit(current sup.Spec) (sup.Spec, *sup.Problem) { return c.Resize(current, nil) }
 
-// Resize is like Edit. If the replicas differ, each keeps its spec, and new ones get the one that
-// Uniform chooses.
+// Resize is like Edit. It changes nothing but the set, so conflicts that a failed apply has left
+// among other children do not matter. If the replicas differ, each keeps its spec, and new ones get
+// the one that Uniform chooses.
 func (c *Scale) Resize(current sup.Spec, last *sup.Spec) (sup.Spec, *sup.Problem) {
 	m, err := Uniform(current, last).Collapsed()
 	if err != nil {
 		return m, c.conflict("%s", err)
 	}
-	path := strings.Split(c.Set.String(), "/")[1:]
-	set := &sup.ChildSpec{Supervisor: &m}
-	for _, id := range path {
-		i := -1
-		if set.Supervisor != nil {
-			i = slices.IndexFunc(set.Supervisor.Children, func(c sup.ChildSpec) bool { return string(c.ID) == id })
-		}
-		if i < 0 {
-			return m, &sup.Problem{
-				Code: sup.CodeChildNotFound, Supervisor: c.Set.Supervisor, Child: c.Set.Child,
-				Detail: fmt.Sprintf("the manifest of %q has no replica set %s; declare it with count and apply the manifest", m.Name, c.Set),
-			}
-		}
-		set = &set.Supervisor.Children[i]
+	siblings := nestedSpec(&m, c.Set.Supervisor)
+	i, p := c.find(siblings)
+	if p != nil {
+		return m, p
 	}
-	if set.PerNode {
-		return m, c.conflict("it has per_node, so the nodes determine its size")
-	}
-	if set.Count == nil {
-		return m, c.conflict("it is a single child; give it a count in the manifest and apply that")
-	}
+	set := &siblings.Children[i]
+	before, grows := m.Validate(), c.Count > *set.Count
 	set.Count = &c.Count
-	m, wrong := m.Prepared()
+	wrong := slices.DeleteFunc(m.Validate(), func(e sup.FieldError) bool {
+		return slices.ContainsFunc(before, func(old sup.FieldError) bool { return old.Location == e.Location })
+	})
+	if len(wrong) > 0 && (grows || c.Count < 0) {
+		return m, sup.InvalidSpec(wrong)
+	}
+	alone := *set
+	alone.After = nil
+	if alone.Supervisor != nil {
+		alone.Supervisor = new(withoutSecondForms(*alone.Supervisor, nil))
+	}
+	resized, wrong := sup.Spec{Children: []sup.ChildSpec{alone}}.Prepared()
 	if wrong != nil {
 		return m, sup.InvalidSpec(wrong)
 	}
-	return keepExisting(m, &current, path), nil
+	for j := range resized.Children {
+		resized.Children[j].After = set.After
+	}
+	for j := range resized.EmptySets {
+		resized.EmptySets[j].Index, resized.EmptySets[j].Spec.After = i, set.After
+	}
+	current = current.Clone()
+	c.replaceSet(nestedSpec(&current, c.Set.Supervisor), resized, &sup.Spec{Children: siblings.Children[i+1:]})
+	return current, nil
 }
 
-// keepExisting returns the manifest resized with the specs that its children have in current. It
-// adds no children except to the set at path, although collapsing fills the gaps in other sets.
-func keepExisting(resized sup.Spec, current *sup.Spec, path []string) sup.Spec {
-	existing := make(map[sup.ChildID]*sup.ChildSpec, len(current.Children))
-	for i := range current.Children {
-		existing[current.Children[i].ID] = &current.Children[i]
+// find returns the position of the set in the collapsed manifest of its supervisor, which may be nil.
+func (c *Scale) find(m *sup.Spec) (int, *sup.Problem) {
+	p := &sup.Problem{
+		Code: sup.CodeChildNotFound, Supervisor: c.Set.Supervisor, Child: c.Set.Child,
+		Detail: fmt.Sprintf("the manifest of %q has no replica set %s; declare it with count and apply the manifest", topLevel(c.Set.Supervisor), c.Set),
 	}
-	children := make([]sup.ChildSpec, 0, len(resized.Children))
-	for _, child := range resized.Children {
-		switch was := existing[child.ID]; {
-		case was == nil && string(child.ReplicaOf) != path[0]:
-			continue
-		case was == nil:
-		case len(path) > 1 && string(child.ID) == path[0]:
-			child.Supervisor = new(keepExisting(*child.Supervisor, was.Supervisor, path[1:]))
+	for i := 0; m != nil && i < len(m.Children); i++ {
+		switch child := &m.Children[i]; {
+		case child.ID != c.Set.Child:
+		case child.Count != nil: // after a failed apply, the ID may also exist in another form
+			return i, nil
+		case child.PerNode:
+			p = c.conflict("it has per_node, so the nodes determine its size")
 		default:
-			after := child.After // without the dependencies that no longer exist
-			child = *was
-			child.After = after
+			p = c.conflict("it is a single child; give it a count in the manifest and apply that")
 		}
-		children = append(children, child)
 	}
-	resized.Children = children
-	return resized
+	return 0, p
+}
+
+// replaceSet gives the expanded manifest m the replicas or the empty set of resized. Existing
+// replicas keep their specs. A set that had none goes before the children of later.
+func (c *Scale) replaceSet(m *sup.Spec, resized sup.Spec, later *sup.Spec) {
+	existing, follows := specsByID(m), specsByID(later)
+	isReplica := func(r sup.ChildSpec) bool { return r.ReplicaOf == c.Set.Child }
+	for i, r := range resized.Children {
+		if was := existing[r.ID]; was != nil && isReplica(*was) {
+			resized.Children[i] = *was
+		}
+	}
+	at := slices.IndexFunc(m.Children, isReplica)
+	if at < 0 {
+		at = slices.IndexFunc(m.Children, func(r sup.ChildSpec) bool { return follows[r.ManifestID()] != nil })
+	}
+	if at < 0 {
+		at = len(m.Children)
+	}
+	m.Children = slices.Insert(slices.DeleteFunc(m.Children, isReplica), at, resized.Children...)
+	m.EmptySets = slices.DeleteFunc(m.EmptySets, func(e sup.EmptySet) bool { return e.Spec.ID == c.Set.Child })
+	m.EmptySets = append(m.EmptySets, resized.EmptySets...)
+	slices.SortStableFunc(m.EmptySets, func(a, b sup.EmptySet) int { return a.Index - b.Index })
 }

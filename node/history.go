@@ -79,9 +79,6 @@ func queryHistory(state *fsm.State, q Query) (Answer, error) {
 		list, p := state.History(q.Supervisor)
 		return Answer{Revisions: list}, orNil(p)
 	}
-	m, p := state.Manifest(q.Supervisor, *q.Revision)
-	if *q.Revision == 0 && p == nil {
-		m = fsm.Uniform(m, state.LastRevision(q.Supervisor))
-	}
+	m, p := state.Export(q.Supervisor, *q.Revision)
 	return Answer{Manifest: new(m.Clone()), ETag: state.ETag(q.Supervisor)}, orNil(p)
 }

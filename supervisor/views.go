@@ -54,7 +54,7 @@ type Info struct {
 	MaxChildren         int              `json:"max_children,omitempty"`
 	Spread              string           `json:"spread,omitempty"`
 	Rollout             *RolloutInfo     `json:"rollout,omitempty" doc:"Current or most recent rollout." since:"3"`
-	MixedVersions       bool             `json:"mixed_versions,omitempty" doc:"An apply failed or was cancelled after it had changed some children, and none has succeeded since." since:"4"`
+	MixedVersions       bool             `json:"mixed_versions,omitempty" doc:"An apply that did not succeed has left children that differ from the last revision. Counts and manual changes are ignored." since:"4"`
 }
 
 // Shown returns the fields of Info that come from the manifest, with defaults filled in. The result

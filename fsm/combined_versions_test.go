@@ -1,0 +1,165 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/supnode/supnode/format"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// These invariants hold whatever mixture of manifests the applies have left.
+var _ = addFeature(combinedFeature{
+	actions: []action{{6, (*scenario).failApply}},
+	invariant: func(g *scenario, e Entry) func(Applied) {
+		etag := g.s.ETag(appName)
+		return func(Applied) {
+			g.trackManualEdits(e)
+			rec := g.s.Supervisor(appName)
+			if rec == nil || g.firstVersion < format.Version || rec.stopping() {
+				return
+			}
+			if etag == g.s.ETag(appName) && g.s.index%8 != 0 { // specs seldom change without the etag
+				return
+			}
+			exportApplies(g, rec)
+			if rec.Op == nil && rec.Status == sup.StatusRunning {
+				setsScale(g)
+				mixedMatchesSpecs(g)
+			}
+		}
+	},
+})
+
+// failApply applies a manifest with many changes, including conversions between the forms of a child
+// and ports that change hands, and makes it fail part of the way through.
+func (g *scenario) failApply() *Command {
+	if g.file.Name == "" {
+		return nil
+	}
+	for n := oneOf(g, 0, 30); n > 0 && g.makeProgress(); n-- {
+	}
+	for range 6 {
+		next := g.file.Clone()
+		if _, c := g.position(&next); c != nil && c.ID != "" {
+			c.Count = oneOf(g, nil, nil, new(0), new(2), new(3))
+			if c.Supervisor == nil {
+				c.Behavior, c.PerNode, c.Port = sup.ExecBehavior, g.oneIn(4), oneOf(g, 0, 80, 81, 82)
+			}
+		}
+		if next = format.For(next, g.s.version).(sup.Spec); next.WithDefaults().Validate() == nil {
+			g.file = next
+		}
+	}
+	g.submit(0, g.applyApp())
+	for n := g.rng.IntN(12); n > 0 && g.makeProgress(); n-- {
+	}
+	if c := oneOf(g, g.slots(func(c *Child) bool { return c.Part == PartStarts && placedChild(c) })...); c != nil {
+		return &Command{Report: &Report{Key: c.Key, Inc: c.Inc, Kind: ReportInitFailed, Detail: "no"}}
+	}
+	return g.request(Command{CancelRollout: &CancelRollout{Supervisor: appName}})
+}
+
+// trackManualEdits notes whether children may have been added or removed by other means than applies.
+func (g *scenario) trackManualEdits(e Entry) {
+	g.edited = g.edited || slices.ContainsFunc(e.Commands, func(c Command) bool {
+		return c.StartChild != nil && c.StartChild.Spec != nil || c.TerminateChild != nil || c.StopSupervisor != nil && c.StopSupervisor.Name != appName
+	})
+}
+
+// exportApplies checks that the export is a valid manifest that can be applied.
+func exportApplies(g *scenario, rec *Supervisor) {
+	m, p := g.s.Export(appName, 0)
+	if p != nil {
+		return
+	}
+	m, err := m.Collapsed()
+	if err != nil {
+		g.Fatalf("no export: %v", err)
+	}
+	prepared, wrong := m.Prepared()
+	if wrong != nil {
+		g.Fatalf("the export is invalid: %v\n%s", wrong, compact(m))
+	}
+	if rec.Status == sup.StatusStopped { // its names, ports and secrets are not reserved
+		return
+	}
+	if _, p := g.s.Changes(&prepared); p != nil {
+		g.Fatalf("the export is refused: %s\n%s", p.Detail, compact(m))
+	}
+}
+
+// setsScale checks that every set can shrink, and that this stops or restarts nothing else.
+func setsScale(g *scenario) {
+	for _, c := range g.slots(func(c *Child) bool { return isReplica(c) && c.Why != WhyTerminate }) {
+		scale := &Scale{Set: replicaSet(c), Count: replicaNumber(c.Spec) - 1, Force: true}
+		if !scalable(g, c.Key.Supervisor) {
+			continue
+		}
+		apply, p := resolveScale(g.s, scale)
+		var changes []sup.Change
+		if p == nil {
+			changes, p = g.s.Changes(&apply.Spec)
+		}
+		if p != nil {
+			if g.edited && c.Key.Supervisor != appName || p.Code == sup.CodeDuplicateChild && strings.HasPrefix(string(p.Child), string(scale.Set.Child)+".") {
+				continue // a subtree has a dynamic child, or another child has taken the ID of a missing replica
+			}
+			g.Fatalf("cannot scale %s to %d: %s", scale.Set, scale.Count, p.Detail)
+		}
+		for _, ch := range changes {
+			k, _ := appName.Sub(ch.Child).Parent()
+			if ch.Action == sup.ChangeStop && !belongsToSet(k, scale.Set) && !g.edited && !strings.Contains(string(k.Child), "@") {
+				g.Fatalf("scaling %s would stop %s", scale.Set, k)
+			}
+		}
+	}
+}
+
+// scalable reports whether supervisor n and its ancestors are idle, and none is a replica itself.
+func scalable(g *scenario, n sup.Name) bool {
+	for _, c := g.s.parent(n); c != nil; _, c = g.s.parent(c.Key.Supervisor) {
+		if c.Spec.ReplicaOf != "" || c.Phase != Running || g.s.subtree(c).record.Op != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// mixedMatchesSpecs compares mixed versions with a plain list of the workers that run and of those
+// that the last revision declares.
+func mixedMatchesSpecs(g *scenario) {
+	info, _ := g.s.Info(appName)
+	last := g.s.LastRevision(appName)
+	if last == nil {
+		return
+	}
+	current, _ := g.s.Manifest(appName, 0)
+	if _, err := current.Collapsed(); err != nil && !info.MixedVersions {
+		g.Fatalf("mixed versions are not reported, although %v", err)
+	}
+	changes, p := g.s.Changes(last)
+	if p != nil || g.edited {
+		return
+	}
+	differs, certain := false, false
+	for _, ch := range changes {
+		k, _ := appName.Sub(ch.Child).Parent()
+		c := g.s.Child(k)
+		switch ch.Action {
+		case sup.ChangeRestart:
+			differs, certain = true, certain || c != nil && !c.IsSupervisor()
+		case sup.ChangeStop: // removing a replica may only undo a scale
+			differs, certain = true, certain || c != nil && c.Spec.ReplicaOf == ""
+		case sup.ChangeStart, sup.ChangeSet:
+			differs = true
+		}
+	}
+	regrouped := slices.ContainsFunc(g.slots(anyChild), func(c *Child) bool {
+		declared := findSpec(last, c.Key)
+		return declared != nil && declared.ReplicaOf != c.Spec.ReplicaOf
+	})
+	if info.MixedVersions && !differs && !regrouped || !info.MixedVersions && certain {
+		g.Fatalf("mixed versions: %t, but a rollback would make the changes %s", info.MixedVersions, compact(changes))
+	}
+}

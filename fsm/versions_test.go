@@ -1,0 +1,158 @@
+package fsm
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/format"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+func (p *player) deploy(children, version string) {
+	p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(p.t.(testing.TB), children, version)}})
+}
+
+func (p *player) wantMixed(want string) {
+	p.t.Helper()
+	info, _ := p.s.Info("app")
+	p.want("mixed versions", info.MixedVersions, want)
+}
+
+func (p *player) resume() {
+	p.run("stop app | finish")
+	p.ask(Command{ResumeSupervisor: &ResumeSupervisor{Name: "app"}})
+	p.run("finish | reboot")
+}
+
+func (p *player) scale(set sup.Key, count int) {
+	p.t.Helper()
+	apply, refusal := resolveScale(p.s, &Scale{Set: set, Count: count})
+	if refusal != nil {
+		p.t.Fatal(refusal)
+	}
+	p.ask(Command{ApplyManifest: apply})
+	p.run("finish")
+	p.wantOutcome("")
+}
+
+// exported lists the children of the valid export as ID, ID*COUNT or ID@, followed by any port.
+func (p *player) exported() string {
+	p.t.Helper()
+	m, _ := p.s.Export("app", 0)
+	m, err := m.Collapsed()
+	if wrong := m.Validate(); err != nil || wrong != nil {
+		p.t.Fatalf("invalid export: %v %v", err, wrong)
+	}
+	var words []string
+	for _, c := range m.Children {
+		word := string(c.ID)
+		if c.Count != nil {
+			word += fmt.Sprint("*", *c.Count)
+		} else if c.PerNode {
+			word += "@"
+		}
+		words = append(words, strings.TrimSuffix(fmt.Sprint(word, ":", c.Port), ":0"))
+	}
+	return strings.Join(words, " ")
+}
+
+const (
+	webPair     = `{"id": "web", "command": "/$V", "count": 2}`
+	nestedPair  = `{"id": "tier", "supervisor": {"children": [` + webPair + `]}}`
+	firstOfPair = "ended app/web.1 shutdown | leader | running app/web.1 | leader"
+	secondFails = " | ended app/web.2 shutdown | leader | initfailed app/web.2 no | finish"
+)
+
+func TestMixedVersionsFollowSpecs(t *testing.T) {
+	t.Run("resume", func(t *testing.T) {
+		for _, version := range []int{4, format.Version} {
+			p := newPlayer(t, version)
+			p.run("nodes n1 n2")
+			p.deploy(webPair, "v1")
+			p.run("finish")
+			p.deploy(webPair, "v2")
+			p.run(firstOfPair + secondFails)
+			p.wantMixed("true")
+			p.run(fmt.Sprint("upgrade ", format.Version))
+			p.resume()
+			p.wantMixed("true")
+			p.run("terminate app/web.1 | finish") // the only replica on v2
+			p.wantMixed("false")
+		}
+	})
+	t.Run("stop during the apply", func(t *testing.T) {
+		p := deployed(t, webPair)
+		p.deploy(webPair, "v2")
+		p.run(firstOfPair)
+		p.resume()
+		p.want("replicas", p.versions("app"), "[v2 v1]")
+		p.wantMixed("true")
+	})
+	t.Run("subtree restart", func(t *testing.T) {
+		p := deployed(t, nestedPair)
+		p.deploy(nestedPair, "v2")
+		p.run(strings.ReplaceAll(firstOfPair+secondFails, "app/", "app/tier/") + " | restart app/tier | finish")
+		p.wantMixed("true")
+		p.deploy(nestedPair, "v1")
+		p.run("finish")
+		p.wantMixed("false")
+	})
+	t.Run("manual changes", func(t *testing.T) {
+		const db = `{"id": "db", "command": "/db"},`
+		p := deployed(t, db+webPair)
+		p.run("add app extra | terminate app/db | finish | add app db | finish")
+		p.scale(key("app", "web"), 3)
+		p.wantMixed("false")
+	})
+}
+
+func TestExportAndScaleAfterFailedApply(t *testing.T) {
+	const (
+		web = `, {"id": "web", "command": "/v0", "count": 1}`
+		db  = `{"id": "db", "command": "/$V"}`
+	)
+	for name, c := range map[string]struct{ before, after, export string }{
+		"per-node set becomes single": {
+			`{"id": "old", "command": "/v0"}, ` + db + `, {"id": "agent", "command": "/v0", "per_node": true}`,
+			`{"id": "agent", "command": "/v0"}, ` + db, "db agent@ web*2",
+		},
+		"set becomes single": {
+			`{"id": "old", "command": "/v0"}, ` + db + `, {"id": "api", "command": "/v0", "count": 2}`,
+			`{"id": "api", "command": "/v0"}, ` + db, "db api*2 web*2",
+		},
+		"port changes hands": {
+			`{"id": "api", "command": "/v0", "port": 80}, {"id": "db", "command": "/$V", "port": 81}`,
+			`{"id": "api", "command": "/v0", "port": 81}, {"id": "db", "command": "/$V", "port": 82}`, "api:80 db:81 web*2",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := deployed(t, c.before+web)
+			p.deploy(c.after+web, "v2")
+			for range 10 {
+				if db := p.s.Child(key("app", "db")); db.Phase == Placed {
+					break
+				}
+				p.run("leader")
+				if r := p.next(); r != nil && (r.Key.Child != "db" || r.Kind != ReportRunning) {
+					p.apply(Command{Report: r})
+				}
+			}
+			p.run("initfailed app/db no | finish")
+			p.wantMixed("true")
+			before := p.versions("app")
+			p.scale(key("app", "web"), 2)
+			p.want("children", len(p.versions("app")), fmt.Sprint(len(before)+1))
+			p.want("export", p.exported(), c.export)
+		})
+	}
+}
+
+func TestScaleBringsBackRemovedReplicaOfSubtree(t *testing.T) {
+	p := deployed(t, `{"id": "outer", "supervisor": {"children": [`+nestedPair+`]}}`)
+	p.run("terminate app/outer/tier/web.1 | finish")
+	survivor := p.s.Child(key("app/outer/tier", "web.2")).Inc
+	p.scale(key("app/outer/tier", "web"), 2)
+	p.want("replicas", p.versions("app"), "[v1 v1]")
+	p.want("web.2 was left alone", p.s.Child(key("app/outer/tier", "web.2")).Inc == survivor, "true")
+}

@@ -1,0 +1,108 @@
+package fsm
+
+import (
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// mixedVersions reports whether applies that did not succeed have left children of a top-level
+// supervisor with other specs than its last revision gives them. Counts are ignored, because
+// scaling changes them without a revision.
+func (s *State) mixedVersions(sv *supervisor) bool {
+	rec, t := sv.record, s.trees.Get(sv.record.Name)
+	switch {
+	case rec.Status == sup.StatusStopped:
+		return false
+	case rec.Mixed:
+		return true
+	case t == nil || len(t.Attempted) == 0 || len(t.Revisions) == 0 || rec.stopping():
+		return false
+	case rec.applying() && rec.Op.Scaled == nil, rec.starting() && !t.Resuming: // it is too early to tell
+		return false
+	}
+	last, _ := t.manifest().Collapsed() // the replicas in a revision are equal
+	current := *rec.Spec
+	for c := range sv.children.All() {
+		current.Children = append(current.Children, *c.LatestSpec())
+	}
+	if rec.starting() {
+		current.Children = append(current.Children, rec.Op.Rest...)
+	}
+	return s.departs(rec.Name, &current, &last, t.attempted)
+}
+
+// departs reports whether the expanded manifest have of supervisor n differs from the collapsed
+// manifest want in a child for which concerns is true.
+func (s *State) departs(n sup.Name, have, want *sup.Spec, concerns func(sup.ChildID) bool) bool {
+	if have.Strategy != want.Strategy {
+		return true
+	}
+	if want.ChildTemplate != nil {
+		return len(have.ChildTemplate.RestartFields(*want.ChildTemplate)) > 0 || s.hasOtherTemplate(n, want.ChildTemplate)
+	}
+	declared, present := specsByID(want), map[sup.ChildID]bool{}
+	for i := range have.Children {
+		c := &have.Children[i]
+		id := c.ManifestID()
+		if present[id] = true; concerns(id) && s.childDeparts(n, *c, declared[id]) {
+			return true
+		}
+	}
+	for _, set := range have.EmptySets {
+		present[set.Spec.ID] = true
+	}
+	return slices.ContainsFunc(want.Children, func(c sup.ChildSpec) bool {
+		expected := c.Restart != sup.Temporary && (c.Count == nil || *c.Count > 0)
+		return expected && !present[c.ID] && concerns(c.ID)
+	})
+}
+
+// childDeparts reports whether c is not a child that declared, which may be nil, would make.
+func (s *State) childDeparts(n sup.Name, c sup.ChildSpec, declared *sup.ChildSpec) bool {
+	if declared == nil || (c.ReplicaOf != "") != (declared.Count != nil || declared.PerNode) {
+		return true
+	}
+	want := *declared
+	want.Count = nil
+	if c.PerNode {
+		c.Selector = nil // it pins the member to its node
+	} else if c.ReplicaOf != "" && want.Port != 0 {
+		want.Port += replicaNumber(&c) - 1
+	}
+	if c.Supervisor != nil && want.Supervisor != nil {
+		if s.departs(n.Sub(c.ID), c.Supervisor, want.Supervisor, func(sup.ChildID) bool { return true }) {
+			return true
+		}
+		if c.ReplicaOf != "" { // the sets inside a replica cannot be scaled, so their counts matter
+			if tree, err := c.Supervisor.Collapsed(); err != nil || len(want.Supervisor.Diff(tree)) > 0 {
+				return true
+			}
+		}
+		c.Supervisor, want.Supervisor = nil, nil
+	}
+	return len(c.RestartFields(want)) > 0
+}
+
+// hasOtherTemplate reports whether a child of the simple_one_for_one supervisor n was made from
+// another template.
+func (s *State) hasOtherTemplate(n sup.Name, template *sup.ChildSpec) bool {
+	sv := s.supervisors.Get(n)
+	if sv == nil || !sv.record.simple() {
+		return false
+	}
+	for c := range sv.children.All() {
+		if !c.passive() && len(c.Spec.RestartFields(template.Make(c.Key.Child, sv.ownArgs(c)))) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+func specsByID(spec *sup.Spec) map[sup.ChildID]*sup.ChildSpec {
+	specs := make(map[sup.ChildID]*sup.ChildSpec, len(spec.Children))
+	for i := range spec.Children {
+		specs[spec.Children[i].ID] = &spec.Children[i]
+	}
+	return specs
+}
