@@ -212,7 +212,7 @@ func (c ChildSpec) SpawnArgs() []json.RawMessage {
 func expandPort(value any, port string) any {
 	switch value := value.(type) {
 	case string:
-		return strings.ReplaceAll(value, "${PORT}", port)
+		return strings.ReplaceAll(value, portVariable, port)
 	case []any:
 		for i := range value {
 			value[i] = expandPort(value[i], port)

@@ -65,8 +65,8 @@ func (o *object) probe(command []string, tcp, http string) {
 	case o.given("command"):
 		o.probeCommand(command)
 	case o.given("tcp"):
-		if strings.HasSuffix(tcp, ":${PORT}") {
-			o.wrong("tcp", "${PORT} requires the child's port field")
+		if strings.HasSuffix(tcp, ":"+portVariable) {
+			o.wrong("tcp", needsPort)
 		} else if !hostPort(tcp) {
 			o.wrong("tcp", `%q is not HOST:PORT, such as "127.0.0.1:8080"`, tcp)
 		}

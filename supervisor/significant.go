@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,7 +31,8 @@ func (c ChildSpec) Warnings() []string {
 }
 
 func (c ChildSpec) commandWarnings(name string) []string {
-	return slices.DeleteFunc([]string{c.shellSyntaxWarning(name), c.handoffWarning(name)}, func(w string) bool { return w == "" })
+	literal := cmp.Or(c.missingPortWarning(name), c.shellSyntaxWarning(name))
+	return slices.DeleteFunc([]string{literal, c.handoffWarning(name)}, func(w string) bool { return w == "" })
 }
 
 func (s Spec) warnings(at string) (warnings []string) {

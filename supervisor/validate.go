@@ -268,6 +268,7 @@ func (v *validator) args(at string, c ChildSpec) {
 		if a.ContainerPort != 0 && c.Port == 0 {
 			v.add(at+"args[0].container_port", "container_port requires port, the node's port that is mapped to it")
 		}
+		v.probePorts(at+"args[0].", &a)
 		within := DefaultInitTimeout
 		if c.InitTimeout != nil {
 			within = *c.InitTimeout
