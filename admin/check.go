@@ -69,7 +69,19 @@ func rest(body any, root string, known []sup.FieldError) (more []sup.FieldError)
 	for _, e := range known {
 		remove(body, e.Location)
 	}
+	t := reflect.TypeFor[sup.Spec]()
+	if root == ofChild {
+		t = reflect.TypeFor[sup.ChildSpec]()
+	}
 	data, _ := json.Marshal(body)
+	var undecoded []sup.FieldError
+	if m := findTypeError(data, t, "", 0); m != nil { // only one, because the search is slow
+		undecoded = withHints(body, root, []sup.FieldError{{Location: m.at, Message: m.why}})
+		remove(body, m.at)
+		data, _ = json.Marshal(body)
+	}
+	undecoded = withoutKnown(undecoded, known)
+	known = slices.Concat(known, undecoded)
 	var spec sup.Spec
 	var child sup.ChildSpec
 	if root == ofSupervisor && json.Unmarshal(data, &spec) == nil {
@@ -80,7 +92,12 @@ func rest(body any, root string, known []sup.FieldError) (more []sup.FieldError)
 			more = explained(child, p.Errors, known...)
 		}
 	}
-	return slices.DeleteFunc(more, func(e sup.FieldError) bool {
+	return append(undecoded, withoutKnown(more, known)...)
+}
+
+// withoutKnown drops the errors at or below the location of a known error.
+func withoutKnown(wrong, known []sup.FieldError) []sup.FieldError {
+	return slices.DeleteFunc(wrong, func(e sup.FieldError) bool {
 		return slices.ContainsFunc(known, func(k sup.FieldError) bool {
 			below, is := strings.CutPrefix(e.Location, k.Location)
 			return is && (below == "" || below[0] == '.' || below[0] == '[')

@@ -76,9 +76,6 @@ func splitLocation(location, root string) (parent, holder, name string) {
 	return location[:i+1], canonicalHolder(holder), location[i+1:]
 }
 
-// unknownField is the start of the message for a field that an object does not have.
-const unknownField = "unknown field"
-
 // fieldHint returns advice about an unknown field as a suffix for its message, and the field of the
 // same object that was probably meant. Either may be empty.
 func fieldHint(holder, name string) (hint, meant string) {

@@ -91,7 +91,7 @@ func fieldError(d *huma.ErrorDetail) sup.FieldError {
 			e.Message = "expected array, such as [--port, 8080]"
 		}
 	case validation.MsgUnexpectedProperty:
-		e.Message = fmt.Sprintf("%s %q", unknownField, name)
+		e.Kind, e.Message = sup.UnknownField, fmt.Sprintf("unknown field %q", name)
 	case validation.MsgExpectedObject:
 		if fields := manifestObjects.names[canonicalHolder(name)]; fields != nil {
 			e.Message = "expected object; its fields are " + strings.Join(fields, ", ")

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,12 +17,12 @@ import (
 func withHints(body any, root string, wrong []sup.FieldError) []sup.FieldError {
 	for i, e := range wrong {
 		_, holder, name := splitLocation(e.Location, root)
-		if !strings.HasPrefix(e.Message, unknownField) {
+		if e.Kind != sup.UnknownField {
 			if hint := valueHint(holder, name, valueAt(body, e.Location)); hint != "" {
 				wrong[i].Message = hint
 			}
-		} else if hint, _ := fieldHint(holder, name); hint != "" && strings.HasPrefix(e.Message, unknownField+" "+strconv.Quote(name)) {
-			wrong[i].Message = unknownField + " " + strconv.Quote(name) + hint
+		} else if hint, _ := fieldHint(holder, name); hint != "" {
+			wrong[i].Message = fmt.Sprintf("unknown field %q%s", name, hint)
 		}
 	}
 	return wrong
@@ -60,7 +61,7 @@ func explained(spec any, wrong []sup.FieldError, removed ...sup.FieldError) []su
 // withoutMisspelled drops the errors that report a field as missing which is only misspelled.
 func withoutMisspelled(wrong []sup.FieldError, root string) []sup.FieldError {
 	for _, cause := range slices.Clone(wrong) {
-		if strings.HasPrefix(cause.Message, unknownField) {
+		if cause.Kind == sup.UnknownField {
 			follows := followsFrom(cause, root)
 			parent, holder, name := splitLocation(cause.Location, root)
 			_, meant := fieldHint(holder, name)
@@ -84,7 +85,7 @@ var dependents = map[string]string{
 // that cause rejected. Such an error is dropped; if it is real, it returns once cause is corrected.
 func followsFrom(cause sup.FieldError, root string) func(sup.FieldError) bool {
 	parent, holder, name := splitLocation(cause.Location, root)
-	if strings.HasPrefix(cause.Message, unknownField) {
+	if cause.Kind == sup.UnknownField {
 		_, name = fieldHint(holder, name)
 	}
 	name, _, _ = strings.Cut(name, "[")
@@ -92,7 +93,7 @@ func followsFrom(cause sup.FieldError, root string) func(sup.FieldError) bool {
 		below, within := strings.CutPrefix(e.Location, parent)
 		field := below[:strings.IndexAny(below+".", ".[")]
 		switch {
-		case strings.HasPrefix(e.Message, unknownField):
+		case e.Kind == sup.UnknownField:
 			return false
 		case e.Location+"." == parent:
 			return true

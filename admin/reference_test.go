@@ -306,5 +306,7 @@ state before you use a new key.
 
 ## Errors
 
-Errors use RFC 9457 (´application/problem+json´). Programs should branch on the ´code´ field.
+Errors use RFC 9457 (´application/problem+json´). Programs should branch on the ´code´ field. An
+´invalid_spec´ error lists ´errors´, each with a ´location´ and a ´message´; its ´kind´ is ´unknown_field´ or
+´unknown_parameter´ if the node does not know the name.
 `

@@ -66,9 +66,9 @@ func (to route) check(r *http.Request) *sup.Problem {
 		at := sup.FieldError{Location: "query." + name}
 		switch {
 		case !slices.Contains(to.query, name) && len(to.query) == 0:
-			at.Message = fmt.Sprintf("unknown parameter %q; this operation takes none", name)
+			at.Kind, at.Message = sup.UnknownParameter, fmt.Sprintf("unknown parameter %q; this operation takes none", name)
 		case !slices.Contains(to.query, name):
-			at.Message = fmt.Sprintf("unknown parameter %q; valid parameters: %s", name, strings.Join(to.query, ", "))
+			at.Kind, at.Message = sup.UnknownParameter, fmt.Sprintf("unknown parameter %q; valid parameters: %s", name, strings.Join(to.query, ", "))
 		case len(given[name]) > 1:
 			at.Message = fmt.Sprintf("%s is given %d times, but may appear only once", name, len(given[name]))
 		case given.Get(name) == "" && !slices.Contains(to.text, name):
@@ -117,7 +117,7 @@ func unread(w http.ResponseWriter, r *http.Request) *sup.Problem {
 	}
 	var wrong []sup.FieldError
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		wrong = append(wrong, sup.FieldError{Location: name, Message: fmt.Sprintf("unknown field %q; this operation takes none", name)})
+		wrong = append(wrong, sup.FieldError{Location: name, Kind: sup.UnknownField, Message: fmt.Sprintf("unknown field %q; this operation takes none", name)})
 	}
 	if len(wrong) == 0 {
 		return nil

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+
+	"github.com/supnode/supnode/internal/yamlfile"
 )
 
 // typeError is a JSON value of the wrong type. huma keeps only an error's text, so the text starts
@@ -26,7 +28,8 @@ func findTypeError(data []byte, t reflect.Type, at string, depth int) *typeError
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	err := json.Unmarshal(data, reflect.New(t).Interface())
+	decoded := reflect.New(t).Interface()
+	err := json.Unmarshal(data, decoded)
 	if err == nil {
 		return nil
 	}
@@ -48,6 +51,11 @@ func findTypeError(data []byte, t reflect.Type, at string, depth int) *typeError
 			if m := findTypeError(item, t.Elem(), fmt.Sprintf("%s[%d]", at, i), depth+1); m != nil {
 				return m
 			}
+		}
+	}
+	if d, ok := decoded.(yamlfile.Defaulted); ok {
+		if field, why := d.Named(); why != "" {
+			return &typeError{at + "." + field, why}
 		}
 	}
 	switch wrong := (*json.UnmarshalTypeError)(nil); {

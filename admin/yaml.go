@@ -2,11 +2,9 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/supnode/supnode/internal/yamlfile"
@@ -57,35 +55,19 @@ func (a *api) parseManifest(ctx context.Context, source string) (parsed parsedMa
 	if len(text) > MaxBody {
 		return parsed, &sup.Problem{Code: sup.CodePayloadTooLarge, Bound: MaxBody, Detail: fmt.Sprintf("the manifest exceeds %d bytes as JSON", MaxBody)}
 	}
-	name, fields := a.validateManifest(text)
-	var wrong yamlfile.Errors
-	for _, e := range fields {
-		locate := file.Errorf
-		if strings.HasPrefix(e.Message, unknownField) {
-			locate = file.ErrorAtKey
-		}
-		wrong = append(wrong, locate(e.Location, "%s: %s", e.Location, e.Message))
+	spec, fields := ParseManifest(text)
+	if spec.Name == "" && len(fields) == 0 {
+		fields = []sup.FieldError{{Location: "name", Message: "this field is required"}}
 	}
-	if wrong != nil {
+	if len(fields) > 0 {
+		wrong := file.Locate("", fields)
+		for _, e := range wrong {
+			if file.Has(e.Field) { // the response has no excerpt to show the field
+				e.Message = e.Field + ": " + e.Message
+			}
+		}
 		return parsed, wrong
 	}
 	yaml, err := yamlfile.FromJSON(text)
-	return parsedManifest{Name: name, JSON: string(text), YAML: string(yaml)}, err
-}
-
-// validateManifest runs the checks of the apply route that need no cluster.
-func (a *api) validateManifest(text []byte) (sup.Name, []sup.FieldError) {
-	if p := a.routes["PUT /v1/supervisors/{sup}"].validate(text); p != nil {
-		return "", p.Errors
-	}
-	var spec sup.Spec
-	if err := json.Unmarshal(text, &spec); err != nil {
-		return "", []sup.FieldError{fieldError(&huma.ErrorDetail{Location: "body", Message: explain(text, &spec, err).Error()})}
-	}
-	_, wrong := spec.Prepared()
-	wrong = explained(spec, wrong)
-	if spec.Name == "" {
-		wrong = append(wrong, sup.FieldError{Location: "name", Message: "this field is required"})
-	}
-	return spec.Name, wrong[:min(len(wrong), maxFieldErrors)]
+	return parsedManifest{Name: spec.Name, JSON: string(text), YAML: string(yaml)}, err
 }

@@ -1,14 +1,11 @@
 package cli
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/yamlfile"
@@ -101,36 +98,13 @@ func (m manifest) body() []byte {
 	return m.file.JSON()
 }
 
-// in converts a path within the manifest to a path within the file.
-func (m manifest) in(location string) string {
-	if m.at == "" || location == "" {
-		return m.at + location
-	}
-	return m.at + "." + location
-}
-
 // place adds file positions to a validation error.
 func (m manifest) place(err error) error {
 	var p *httpclient.Problem
 	if !errors.As(err, &p) || p.Code != "invalid_spec" || len(p.Errors) == 0 {
 		return err
 	}
-	var wrong yamlfile.Errors
-	for _, e := range p.Errors {
-		message := e.Message
-		if !m.file.Has(m.in(e.Location)) {
-			message = e.Location + ": " + message
-		}
-		at := m.file.Errorf
-		if strings.HasPrefix(e.Message, "unknown field") {
-			at = m.file.ErrorAtKey
-		}
-		wrong = append(wrong, at(m.in(e.Location), "%s", message))
-	}
-	slices.SortStableFunc(wrong, func(a, b *yamlfile.Error) int {
-		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
-	})
-	return refusedFile{p, wrong}
+	return refusedFile{p, m.file.Locate(m.at, p.FieldErrors())}
 }
 
 // refusedFile is a validation error from the cluster, with file positions.

@@ -33,9 +33,8 @@ func needsUpgrade(err error) bool {
 	if p == nil {
 		return false
 	}
-	// Released nodes mark unknown names only in the message.
 	return failedWith(p, "not_found", "method_not_allowed") || slices.ContainsFunc(p.Errors, func(e httpclient.Wrong) bool {
-		return strings.HasPrefix(e.Message, "unknown parameter ") || strings.HasPrefix(e.Message, "unknown field ") &&
+		return e.Kind == supervisor.UnknownParameter || e.Kind == supervisor.UnknownField &&
 			(hasField(reflect.TypeFor[supervisor.Spec](), e.Location) || hasField(reflect.TypeFor[supervisor.ChildSpec](), e.Location))
 	})
 }

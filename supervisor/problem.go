@@ -54,7 +54,18 @@ const (
 type FieldError struct {
 	Location string `json:"location" cbor:"1,keyasint"` // e.g. children[2].restart
 	Message  string `json:"message" cbor:"2,keyasint"`
+	// Kind is set by the node that validates a request, and is not replicated.
+	Kind FieldErrorKind `json:"kind,omitempty" cbor:"-" since:"5,optional"`
 }
+
+// FieldErrorKind classifies a FieldError for programs. It is empty for an invalid value.
+type FieldErrorKind string
+
+// The kinds of FieldError. A node also reports them for a name that only later versions know.
+const (
+	UnknownField     FieldErrorKind = "unknown_field"
+	UnknownParameter FieldErrorKind = "unknown_parameter"
+)
 
 // NodeReason explains why a node is not eligible for a child.
 type NodeReason struct {

@@ -149,8 +149,12 @@ type validator struct {
 }
 
 func (v *validator) add(location, format string, args ...any) {
+	v.addKind("", location, format, args...)
+}
+
+func (v *validator) addKind(kind FieldErrorKind, location, format string, args ...any) {
 	if len(v.errors) < maxFieldErrors {
-		v.errors = append(v.errors, FieldError{Location: location, Message: fmt.Sprintf(format, args...)})
+		v.errors = append(v.errors, FieldError{Location: location, Message: fmt.Sprintf(format, args...), Kind: kind})
 	}
 }
 

@@ -374,21 +374,6 @@ func (l *loader) log() {
 	l.out.Log = Log{Level: level, JSON: format == "json"}
 }
 
-func (l *loader) supervisors() {
-	names := map[sup.Name]bool{}
-	for i, m := range l.in.Supervisors {
-		at := fmt.Sprintf("supervisors[%d]", i)
-		if m.Name == "" {
-			l.missingf(at, "this supervisor has no name; a name is required in a config file")
-		}
-		if names[m.Name] {
-			l.errorf(at+".name", "supervisor %q is listed twice", m.Name)
-		}
-		names[m.Name] = true
-	}
-	l.out.Node.Manifests, l.out.Node.File = l.in.Supervisors, l.path
-}
-
 // valid runs the node's own validation, which includes the lease timing constraints.
 func (l *loader) valid() {
 	if heartbeat, ttl := "cluster.heartbeat_interval", "cluster.lease_ttl"; l.within(heartbeat) || l.within(ttl) {

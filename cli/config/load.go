@@ -39,6 +39,7 @@ func parse(name string, src []byte, dir string) (*Config, error) {
 	case err != nil:
 		return nil, err
 	}
+	l.out.Node.File = l.path
 	if l.wrong[""] { // the document is not a mapping
 		return nil, l.errs
 	}
@@ -62,11 +63,17 @@ type loader struct {
 	errs  yamlfile.Errors
 	wrong map[string]bool // fields that are wrong
 	holes map[string]bool // blocks with undecodable keys, which may explain missing fields
+
+	undecodedManifests []string // the paths of entries of supervisors, which report their own errors
 }
 
 // undecoded records the decoder's errors.
 func (l *loader) undecoded(errs yamlfile.Errors) {
 	for _, e := range errs {
+		if strings.HasPrefix(e.Field, "supervisors[") {
+			l.undecodedManifests = append(l.undecodedManifests, e.Field[:strings.IndexByte(e.Field, ']')+1])
+			continue
+		}
 		l.errs = append(l.errs, e)
 		l.wrong[e.Field] = true
 		l.holes[block(e.Field)] = true

@@ -213,10 +213,10 @@ func TestErrorsNameFileLineColumnAndRemedy(t *testing.T) {
 		{"log level", "level: warn", "level: loud", `n1.yaml:27:14: "loud" is not a log level: use one of trace, debug, info, warn, error`},
 		{"log format", "format: json", "format: xml", `n1.yaml:27:28: "xml" is not a log format: use text or json`},
 		{"a supervisor without name", "- name: pool\n    children", "- children", `n1.yaml:29:5: this supervisor has no name; a name is required in a config file`},
-		{"a child without id", "{id: w1, behavior", "{behavior", `n1.yaml:31:9: supervisors[0].children[0].id: a child needs an id`},
-		{"a strategy that is not", "- name: pool\n", "- name: pool\n    strategy: best_of_all\n", `n1.yaml:30:15: supervisors[0].strategy: "best_of_all" is not a strategy; use one_for_one`},
-		{"a field that children do not have", "{id: w1, behavior", "{id: w1, depends_on: w0, behavior", `n1.yaml:31:18: unknown key "depends_on" in supervisors[0].children[0]; `},
-		{"a backoff", "{id: w1, behavior", "{id: w1, backoff: {initial: 1m, max: 5s, factor: 1.5}, behavior", `n1.yaml:31:46: supervisors[0].children[0].backoff.max: 5s is shorter than the initial delay (1m0s)`},
+		{"a child without id", "{id: w1, behavior", "{behavior", `n1.yaml:31:9: children[0].id: a child needs an id`},
+		{"a strategy that is not", "- name: pool\n", "- name: pool\n    strategy: best_of_all\n", `n1.yaml:30:15: expected value to be one of "one_for_one, one_for_all, rest_for_one, simple_one_for_one"`},
+		{"a field that children do not have", "{id: w1, behavior", "{id: w1, depends_on: w0, behavior", `n1.yaml:31:18: unknown field "depends_on"; did you mean "after"?`},
+		{"a backoff", "{id: w1, behavior", "{id: w1, backoff: {initial: 1m, max: 5s, factor: 1.5}, behavior", `n1.yaml:31:46: 5s is shorter than the initial delay (1m0s)`},
 		{"a longest wait of nothing", "{id: w1, behavior", "{id: w1, backoff: {initial: 1s, max: 0s}, behavior", `n1.yaml:31:46: "0s" is not allowed; use a positive duration, such as "100ms"; omit backoff to restart immediately`},
 		{"a window of nothing below", "{id: w1, behavior: exec", "{id: w0, supervisor: {restart_intensity: {within: 0s}}}\n      - {id: w1, behavior: exec", `n1.yaml:31:59: "0s" is not allowed; use a positive duration, such as "5s"`},
 		{"a supervisor twice", "supervisors:\n", "supervisors:\n  - {name: pool}\n", `n1.yaml:30:11: supervisor "pool" is listed twice`},
@@ -288,10 +288,10 @@ supervisors:
 		`n1.yaml:14:31: "bin/*" must start with /: commands are matched by their resolved absolute path`,
 		`n1.yaml:15:14: "loud" is not a log level: use one of trace, debug, info, warn, error`,
 		`n1.yaml:15:28: "xml" is not a log format: use text or json`,
-		`n1.yaml:18:15: supervisors[0].strategy: "best" is not a strategy; use one_for_one, one_for_all, rest_for_one or simple_one_for_one`,
+		`n1.yaml:18:15: expected value to be one of "one_for_one, one_for_all, rest_for_one, simple_one_for_one"`,
 		`n1.yaml:19:33: "0s" is not allowed; use a positive duration, such as "5s"`,
-		`n1.yaml:19:37: unknown key "max_restart" in supervisors[0].restart_intensity; did you mean "max_restarts"?`,
-		`n1.yaml:20:16: supervisors[0].children[0].behavior: a child needs a behavior or a command (which implies behavior "exec")`,
+		`n1.yaml:19:37: unknown field "max_restart"; did you mean "max_restarts"?`,
+		`n1.yaml:20:16: children[0].behavior: a child needs a behavior or a command (which implies behavior "exec")`,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)

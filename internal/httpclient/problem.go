@@ -33,8 +33,20 @@ type Problem struct {
 
 // Wrong describes an invalid field in a request.
 type Wrong struct {
-	Location string `json:"location"`
-	Message  string `json:"message"`
+	Location string                    `json:"location"`
+	Message  string                    `json:"message"`
+	Kind     supervisor.FieldErrorKind `json:"kind,omitempty"`
+}
+
+// legacyKind classifies an error from a node that predates Kind. Released messages cannot change.
+func legacyKind(message string) supervisor.FieldErrorKind {
+	switch {
+	case strings.HasPrefix(message, "unknown field "):
+		return supervisor.UnknownField
+	case strings.HasPrefix(message, "unknown parameter "):
+		return supervisor.UnknownParameter
+	}
+	return ""
 }
 
 func (p *Problem) Error() string {
@@ -47,6 +59,14 @@ func (p *Problem) Error() string {
 	return p.Title + ": " + p.Detail
 }
 
+// FieldErrors returns Errors as the type that validation uses.
+func (p *Problem) FieldErrors() (fields []supervisor.FieldError) {
+	for _, e := range p.Errors {
+		fields = append(fields, supervisor.FieldError(e))
+	}
+	return fields
+}
+
 // Unwrap returns the error as a *supervisor.Problem, so that errors.As finds the type for its code.
 func (p *Problem) Unwrap() error {
 	var body struct {
@@ -57,7 +77,7 @@ func (p *Problem) Unwrap() error {
 		return nil
 	}
 	typed := &body.Problem
-	typed.MayCommit = p.MayCommit
+	typed.MayCommit, typed.Errors = p.MayCommit, p.FieldErrors()
 	for _, node := range slices.Sorted(maps.Keys(p.Reasons)) {
 		typed.Reasons = append(typed.Reasons, supervisor.NodeReason{Node: supervisor.NodeName(node), Reason: p.Reasons[node]})
 	}
@@ -71,6 +91,9 @@ func (p *Problem) Unwrap() error {
 func problemOf(addr string, res *http.Response, body []byte) *Problem {
 	p := &Problem{Body: body}
 	if json.Unmarshal(body, p) == nil && p.Code != "" {
+		for i, e := range p.Errors {
+			p.Errors[i].Kind = cmp.Or(e.Kind, legacyKind(e.Message))
+		}
 		return p
 	}
 	p = &Problem{Title: fmt.Sprintf("%s returned status %d", addr, res.StatusCode), Status: res.StatusCode, Detail: firstLine(body)}
