@@ -56,12 +56,7 @@ func (c *command) apply() *cobra.Command {
 			"A file may hold several manifests separated by ---. All differences are shown before\n" +
 			"anything changes; the manifests are then applied in order.",
 		Example: "  supnode apply --dry-run pool.yaml\n  supnode apply pool.yaml jobs.yaml\n  supnode apply --config n1.yaml",
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 && config == "" {
-				return takes("FILE")(cmd, args)
-			}
-			return nil
-		},
+		Args:    manifestFiles(&config),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			files, err := c.readAll(args, config)
 			if err != nil {
@@ -84,6 +79,16 @@ func (c *command) apply() *cobra.Command {
 	cmd.Flags().StringVar(&ifMatch, "if-match", "", "fail if the supervisor was edited after --dry-run or sup export printed this `etag`")
 	c.addClientFlags(cmd)
 	return cmd
+}
+
+// manifestFiles requires at least one file, unless the flag --config is set.
+func manifestFiles(config *string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 && *config == "" {
+			return takes("FILE")(cmd, args)
+		}
+		return nil
+	}
 }
 
 // applyAll previews all files and then, unless it is a dry run, applies them in order.
@@ -217,7 +222,7 @@ func (c *command) warn(f *applied, told []string) {
 	}
 }
 
-// readAll reads the files and the names of their supervisors.
+// readAll reads the files and the names of their supervisors, for apply, validate and dev.
 func (c *command) readAll(names []string, config string) ([]applied, error) {
 	var files []applied
 	of := map[string]string{}

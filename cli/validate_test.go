@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestValidateNeedsNoCluster(t *testing.T) {
+	t.Parallel()
+	const intensity = "restart_intensity: {exceeded: wait}\n"
+	for _, c := range []struct {
+		name, text string
+		flags      []string
+		status     int
+		want       []string
+	}{
+		{"valid", "name: a\nchildren: [{id: w, bundle: ./dist, command: ./w}]\n---\nname: b\n", nil, 0, []string{"supervisor a is valid", "supervisor b is valid"}},
+		{"json", "name: a\n", []string{"-o", "json"}, 0, []string{`"supervisor": "a"`}},
+		{"errors in all documents", "name: a\nchildren:\n  - {id: w, command: /w, replicas: 2}\n---\nname: b\nstrategy: all\n", nil, 2,
+			[]string{`m.yaml:3:26: unknown field "replicas"; did you mean "count"?`, "m.yaml:6:11: "}},
+		{"errors as json", "name: a\nspreed: zone\n", []string{"-o", "json"}, 2, []string{`"location":"spreed"`, `"line":2`}},
+		{"missing bundle", "name: a\nchildren: [{id: w, bundle: ./build, command: ./w}]\n", nil, 2, []string{"build"}},
+		{"no port for a probe", "name: a\nchildren: [{id: w, command: /w, ready: {http: 'http://localhost:${PORT}/'}}]\n", nil, 2, []string{"child's port field"}},
+		{"no port for args", "name: a\nchildren: [{id: w, command: /w, args: ['-p${PORT}']}]\n", nil, 0, []string{"warning: ", "has no port field"}},
+		{"strict", "name: a\nchildren: [{id: w, command: /w, count: 2}]\n", []string{"--strict"}, 1, []string{"default restart_intensity"}},
+		{"PORT from env", intensity + "name: a\nchildren: [{id: w, command: sh, args: [-c, 'w ${PORT}'], env: {PORT: 80}}]\n", []string{"--strict"}, 0, nil},
+		{"config", "node: {name: n1}\nsupervisors:\n  - {name: a, childen: []}\n", []string{"--config"}, 2, []string{`m.yaml:3:15: unknown field "childen"`}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			file := filepath.Join(dir, "m.yaml")
+			if err := errors.Join(os.Mkdir(filepath.Join(dir, "dist"), 0o755), os.WriteFile(filepath.Join(dir, "dist", "w"), nil, 0o755),
+				os.WriteFile(file, []byte(c.text), 0o644)); err != nil {
+				t.Fatal(err)
+			}
+			var out strings.Builder
+			status := Program{Name: "supnode"}.Run(t.Context(), slices.Concat([]string{"validate"}, c.flags, []string{file}), IO{Out: &out, Err: &out})
+			if status != c.status || slices.ContainsFunc(c.want, func(want string) bool { return !strings.Contains(out.String(), want) }) {
+				t.Errorf("status %d, want %d and %q:\n%s", status, c.status, c.want, &out)
+			}
+		})
+	}
+}
