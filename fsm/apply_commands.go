@@ -33,32 +33,32 @@ var commandKinds = byPayload(
 	systemCommand((*txn).unlistBundles),
 	newCommandKind((*txn).stage),
 
-	clientCommand((*txn).startSupervisor, func(c *StartSupervisor) summary {
+	startingCommand((*txn).startSupervisor, (*State).intentOfStart, func(c *StartSupervisor) summary {
 		return summary{role: sup.RoleOperator, reason: "start_supervisor", key: sup.Key{Supervisor: c.Spec.Name}}
 	}),
 	clientCommand((*txn).stopSupervisor, func(c *StopSupervisor) summary {
 		return summary{role: sup.RoleOperator, reason: "stop_supervisor", key: sup.Key{Supervisor: c.Name}}
 	}),
-	clientCommand((*txn).applyManifest, func(c *ApplyManifest) summary {
+	startingCommand((*txn).applyManifest, (*State).intentOfApply, func(c *ApplyManifest) summary {
 		return summary{role: sup.RoleOperator, reason: "apply", key: sup.Key{Supervisor: c.Spec.Name}}
 	}),
-	clientCommand((*txn).resumeSupervisor, func(c *ResumeSupervisor) summary {
+	startingCommand((*txn).resumeSupervisor, (*State).intentOfResume, func(c *ResumeSupervisor) summary {
 		return summary{role: sup.RoleOperator, reason: "resume_supervisor", key: sup.Key{Supervisor: c.Name}}
 	}),
 	clientCommand(immediate((*txn).purgeSupervisor), func(c *PurgeSupervisor) summary {
 		return summary{role: sup.RoleOperator, reason: "purge_supervisor", key: sup.Key{Supervisor: c.Name}}
 	}),
-	clientCommand((*txn).rollback, func(c *Rollback) summary {
+	startingCommand((*txn).rollback, (*State).intentOfRollback, func(c *Rollback) summary {
 		return summary{role: sup.RoleOperator, reason: "rollback", key: sup.Key{Supervisor: c.Name}}
 	}),
-	clientCommand((*txn).submitRollingRestart, func(c *RollingRestart) summary {
+	startingCommand((*txn).submitRollingRestart, (*State).intentOfRollingRestart, func(c *RollingRestart) summary {
 		return summary{role: sup.RoleOperator, reason: "restart", key: sup.Key{Supervisor: c.Supervisor}, set: c.Set}
 	}),
 	clientCommand(immediate((*txn).cancelRollout), func(c *CancelRollout) summary {
 		return summary{role: sup.RoleOperator, reason: "cancel", key: sup.Key{Supervisor: c.Supervisor}}
 	}),
 
-	clientCommand((*txn).submitStartChild, func(c *StartChild) summary {
+	startingCommand((*txn).submitStartChild, (*State).intentOfStartChild, func(c *StartChild) summary {
 		s := summary{role: sup.RoleOperator, reason: "start_child", key: sup.Key{Supervisor: c.Supervisor}}
 		if c.Spec != nil {
 			s.key.Child = c.Spec.ID
@@ -68,13 +68,13 @@ var commandKinds = byPayload(
 	clientCommand((*txn).terminateChild, func(c *TerminateChild) summary {
 		return summary{role: sup.RoleOperator, reason: "terminate_child", key: c.Key}
 	}),
-	clientCommand((*txn).submitRestartChild, func(c *RestartChild) summary {
+	startingCommand((*txn).submitRestartChild, (*State).intentOfRestartChild, func(c *RestartChild) summary {
 		return summary{role: sup.RoleOperator, reason: "restart_child", key: c.Key}
 	}),
 	clientCommand((*txn).stopChild, func(c *StopChild) summary {
 		return summary{role: sup.RoleOperator, reason: "stop_child", key: c.Key}
 	}),
-	clientCommand(immediate((*txn).controlSchedule), func(c *ControlSchedule) summary {
+	startingCommand(immediate((*txn).controlSchedule), (*State).intentOfSchedule, func(c *ControlSchedule) summary {
 		return summary{role: sup.RoleOperator, reason: string(c.Action) + "_schedule", key: c.Key}
 	}),
 	clientCommand(immediate((*txn).setName), func(c *SetName) summary {
@@ -94,7 +94,7 @@ var commandKinds = byPayload(
 	}),
 
 	// Waking and passivating are part of running and messaging actors, which every node may do.
-	clientCommand((*txn).activate, func(c *Activate) summary {
+	startingCommand((*txn).activate, (*State).intentOfActivate, func(c *Activate) summary {
 		if c.Create {
 			return summary{role: sup.RoleOperator, reason: "activate_child", key: c.Key}
 		}
@@ -135,7 +135,8 @@ var commandKinds = byPayload(
 type commandKind struct {
 	payload   reflect.Type
 	apply     func(tx *txn, r *Request, payload any) Result
-	summarize func(payload any) summary // nil for a system command
+	summarize func(payload any) summary          // nil for a system command
+	intent    func(s *State, payload any) Intent // nil unless the command can start a child
 }
 
 // summary says who may submit a request and what it concerns. All but role is recorded in the
@@ -165,6 +166,14 @@ func systemCommand[T any](apply func(*txn, *T) Result) commandKind {
 func clientCommand[T any](apply func(tx *txn, key string, c *T) Result, summarize func(*T) summary) commandKind {
 	kind := newCommandKind(func(tx *txn, r *Request, c *T) Result { return apply(tx, r.key(), c) })
 	kind.summarize = func(payload any) summary { return summarize(payload.(*T)) }
+	return kind
+}
+
+// startingCommand declares a client command that can start a child. The leader checks its intent
+// before proposing it.
+func startingCommand[T any](apply func(*txn, string, *T) Result, intent func(*State, *T) Intent, summarize func(*T) summary) commandKind {
+	kind := clientCommand(apply, summarize)
+	kind.intent = func(s *State, payload any) Intent { return intent(s, payload.(*T)) }
 	return kind
 }
 

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -182,4 +183,48 @@ func (s *State) checkListeners(k sup.Key, p sup.PublishedPort, before []sup.Node
 		}
 	}
 	return nil
+}
+
+// PortWarnings names the children of a manifest whose port is taken on a node that could run them,
+// by a child of another tree or by the node itself.
+func (s *State) PortWarnings(spec *sup.Spec) (warnings []string) {
+	users := map[int]*Child{}
+	for m := range levels(s.expanded(spec)) {
+		for _, c := range m.Children {
+			if c.Port == 0 {
+				continue
+			}
+			c.Selector, c.MaxPerNode = cmp.Or(c.Selector, m.Selector, sup.LocalFirst), 0
+			if c.PerNode { // one member stands for the set
+				c.Selector = sup.LocalFirst
+			}
+			users[c.Port] = &Child{Key: sup.Key{Supervisor: m.Name, Child: c.ManifestID()}, Spec: new(c)}
+		}
+	}
+	if len(users) == 0 {
+		return nil
+	}
+	taken := func(port int, n *Node, by string) {
+		if c := users[port]; c != nil && n != nil && len(warnings) < maxDrift && s.Ineligible(c, n) == "" {
+			warnings = append(warnings, fmt.Sprintf("%s uses port %d, which %s uses on node %s; choose another port, or keep the child off that node", c.Key, port, by, n.Name))
+			delete(users, port)
+		}
+	}
+	for n := range s.Nodes() {
+		for _, addr := range []string{n.Addr, n.Admin} {
+			port, _ := strconv.Atoi(addr[strings.LastIndexByte(addr, ':')+1:])
+			taken(port, n, "supnode itself")
+		}
+	}
+	for sv := range s.supervisors.All() {
+		if topLevel(sv.record.Name) == spec.Name {
+			continue
+		}
+		for c := range sv.children.All() {
+			if users[c.Spec.Port] != nil {
+				taken(c.Spec.Port, s.Node(cmp.Or(c.Node, c.LastNode)), c.Key.String())
+			}
+		}
+	}
+	return warnings
 }

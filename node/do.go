@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/admission"
 	"github.com/supnode/supnode/node/internal/election"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/internal/routing"
@@ -115,22 +116,12 @@ func (s *server) prepareCommand(ctx context.Context, cmd *fsm.Command) *sup.Prob
 	if p := s.resolveScale(cmd); p != nil {
 		return p
 	}
-	if p := request.CheckTemplate(*cmd, s.replica.FSM.View); p != nil {
+	if p := s.prepareSecret(ctx, cmd); p != nil {
 		return p
 	}
-	if p := s.prepareSecrets(ctx, cmd); p != nil {
-		return p
-	}
-	if p := s.preflightPorts(ctx, *cmd); p != nil {
-		return p
-	}
-	if p := s.preflightMemory(ctx, *cmd); p != nil {
-		return p
-	}
-	if p := s.pinImages(ctx, cmd); p != nil {
-		return p
-	}
-	return s.preflightApply(ctx, *cmd)
+	verdict := s.admission().Admit(ctx, *cmd, admission.Submit)
+	*cmd = verdict.Command
+	return verdict.Problem
 }
 
 // execute checks and proposes a command and waits for its outcome.

@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 
-	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/internal/images"
@@ -134,38 +132,4 @@ func (n *Node) closeImages() {
 	if n.exec != nil {
 		n.images.Engine.SweepAll()
 	}
-}
-
-// pinImages records the digests of the images in a command. A retry gets the recorded outcome instead.
-func (s *server) pinImages(ctx context.Context, cmd *fsm.Command) (p *sup.Problem) {
-	pin := func(spec *sup.Spec) {
-		settled := false
-		s.replica.FSM.View(func(state *fsm.State) {
-			h := state.Supervisor(spec.Name)
-			settled = state.RequestHash(cmd.Request.Key) != nil || cmd.StartSupervisor != nil && h != nil && h.Status != sup.StatusStopped
-		})
-		if !settled {
-			*spec, p = s.images.Pin(ctx, *spec)
-		}
-	}
-	switch {
-	case cmd.StartSupervisor != nil:
-		cmd.StartSupervisor = new(*cmd.StartSupervisor)
-		pin(&cmd.StartSupervisor.Spec)
-	case cmd.ApplyManifest != nil:
-		cmd.ApplyManifest = new(*cmd.ApplyManifest)
-		pin(&cmd.ApplyManifest.Spec)
-	case cmd.StartChild != nil && cmd.StartChild.Spec != nil && len(cmd.StartChild.Spec.Images()) > 0:
-		cmd.StartChild = new(*cmd.StartChild)
-		alone := sup.Spec{Name: cmd.StartChild.Supervisor}.WithDefaults()
-		alone.Children = []sup.ChildSpec{*cmd.StartChild.Spec}
-		pin(&alone)
-		cmd.StartChild.Spec = new(alone.Children[0])
-	}
-	return p
-}
-
-// containerStarts returns the starts of containers that have an eligible node.
-func containerStarts(starts []fsm.Start) []fsm.Start {
-	return slices.DeleteFunc(slices.Clone(starts), func(st fsm.Start) bool { return len(st.Nodes) == 0 || len(st.Spec.Images()) == 0 })
 }

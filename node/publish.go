@@ -42,38 +42,3 @@ func (a adapter) FSM() *fsm.FSM {
 }
 
 func (a adapter) LeaderName() sup.NodeName { return a.router.LeaderName() }
-
-// preflightPorts returns a problem if a command adds a port that cannot be used. Retries and the
-// manifests of config files, whose nodes may not have joined yet, are not checked.
-func (s *server) preflightPorts(ctx context.Context, cmd fsm.Command) *sup.Problem {
-	var name sup.Name
-	var spec *sup.Spec
-	s.replica.FSM.View(func(state *fsm.State) {
-		apply := cmd.ApplyManifest
-		if cmd.Rollback != nil {
-			apply, _ = state.ResolveRollback(cmd.Rollback)
-		}
-		switch _, _, retry := state.Outcome(cmd.Request.Key); {
-		case retry:
-		case apply != nil:
-			name, spec = apply.Spec.Name, &apply.Spec
-		case cmd.StartSupervisor != nil && !cmd.StartSupervisor.Once:
-			name, spec = cmd.StartSupervisor.Spec.Name, &cmd.StartSupervisor.Spec
-		case cmd.StartChild != nil && cmd.StartChild.Spec != nil:
-			name, spec = cmd.StartChild.Supervisor, &sup.Spec{Children: []sup.ChildSpec{*cmd.StartChild.Spec}}
-		}
-	})
-	if spec == nil {
-		return nil
-	}
-	return s.checkPorts(ctx, name, spec, cmd.StartChild == nil)
-}
-
-func (s *server) checkPorts(ctx context.Context, name sup.Name, spec *sup.Spec, whole bool) (p *sup.Problem) {
-	var added fsm.Services
-	s.replica.FSM.View(func(state *fsm.State) { added, p = state.NewPorts(name, spec, whole) })
-	if p != nil || len(added.Ports) == 0 {
-		return p
-	}
-	return s.node.publisher.CheckPorts(ctx, added)
-}

@@ -92,30 +92,22 @@ func (s *server) handleRead(ctx context.Context, q Query) (Answer, error) {
 	if lead == nil {
 		return Answer{}, s.node.router.NotLeader()
 	}
-	var unpinned *sup.Problem
-	if q.Kind == QueryChanges && q.PullImages && q.Manifest != nil { // this may take longer than the timeout
-		q.Manifest = new(*q.Manifest)
-		*q.Manifest, unpinned = s.images.Pin(ctx, *q.Manifest)
-	}
-	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
+	wait, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
 	defer cancel()
-	index, err := lead.Driver.ReadIndex(ctx)
+	index, err := lead.Driver.ReadIndex(wait)
 	if err != nil {
 		return Answer{}, fmt.Errorf("%w: %w", s.node.router.NotLeader(), err)
 	}
-	if err := s.replica.FSM.WaitIndex(ctx, index); err != nil {
+	if err := s.replica.FSM.WaitIndex(wait, index); err != nil {
 		return Answer{}, err
 	}
+	if q.Kind == QueryChanges && q.Manifest != nil {
+		return s.dryRun(ctx, q) // its downloads may take longer than the timeout
+	}
 	a, err := s.answer(q)
-	switch {
-	case err != nil:
-	case unpinned != nil:
-		a.Fails = unpinned
-	case q.Kind == QueryChanges:
-		s.preflightDryRun(ctx, q, &a)
-	case q.Kind == QueryCluster && q.Set != nil:
+	if err == nil && q.Kind == QueryCluster && q.Set != nil {
 		if err = s.checkVersion(fsm.Command{Set: q.Set}); err == nil {
-			err = s.checkSettings(ctx, q.Set, "")
+			err = s.checkSettings(wait, q.Set, "")
 		}
 	}
 	return a, err

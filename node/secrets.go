@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/admission"
 	"github.com/supnode/supnode/node/internal/secretkeys"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -90,11 +91,18 @@ func (s *server) querySecrets(state *fsm.State, q Query, limit int) (a Answer, e
 	return a, nil
 }
 
-// prepareSecrets encrypts the value of a put. It refuses other commands that need a key that the
-// leader lacks, since they would stop children that cannot start again.
-func (s *server) prepareSecrets(ctx context.Context, cmd *fsm.Command) (p *sup.Problem) {
+// prepareSecret encrypts the value of a put, and refuses to revert to a value that the leader cannot
+// decrypt. A retry gets the recorded outcome.
+func (s *server) prepareSecret(ctx context.Context, cmd *fsm.Command) (p *sup.Problem) {
+	if revert := cmd.RevertSecret; revert != nil {
+		s.replica.FSM.View(func(state *fsm.State) {
+			x := state.Secret(revert.Name)
+			if state.RequestHash(cmd.Request.Key) == nil && x != nil && x.Previous != nil && s.node.keys.Lacks(x.Previous.KeyID) {
+				p = admission.KeyMissing("the previous value of secret "+x.Name, x.Previous.KeyID, s.node.cfg.Name)
+			}
+		})
+	}
 	if cmd.PutSecret == nil {
-		s.replica.FSM.View(func(state *fsm.State) { p = s.checkSecretKeys(state, cmd) })
 		return p
 	}
 	var inUse []string
@@ -103,40 +111,6 @@ func (s *server) prepareSecrets(ctx context.Context, cmd *fsm.Command) (p *sup.P
 	s.replica.FSM.View(func(state *fsm.State) { inUse, storedHash = state.SecretKeys(), state.RequestHash(cmd.Request.Key) })
 	*cmd, p = s.node.keys.Encrypt(*cmd, others, inUse, storedHash)
 	return p
-}
-
-func (s *server) checkSecretKeys(state *fsm.State, cmd *fsm.Command) *sup.Problem {
-	var names []string
-	switch {
-	case state.RequestHash(cmd.Request.Key) != nil: // a retry gets the recorded outcome
-	case cmd.RevertSecret != nil:
-		if x := state.Secret(cmd.RevertSecret.Name); x != nil && x.Previous != nil && s.node.keys.Lacks(x.Previous.KeyID) {
-			return s.keyMissing("the previous value of secret "+x.Name, x.Previous.KeyID)
-		}
-	case cmd.RollingRestart != nil:
-		names = []string{cmd.RollingRestart.Secret}
-	case cmd.StartChild != nil && cmd.StartChild.Spec != nil:
-		names = cmd.StartChild.Spec.SecretNames()
-	case cmd.StartSupervisor != nil:
-		names = cmd.StartSupervisor.Spec.SecretNames()
-	case cmd.ApplyManifest != nil:
-		names = cmd.ApplyManifest.Spec.SecretNames()
-	case cmd.Rollback != nil:
-		if apply, p := state.ResolveRollback(cmd.Rollback); p == nil {
-			names = apply.Spec.SecretNames()
-		}
-	}
-	for _, name := range names {
-		if x := state.Secret(name); x != nil && s.node.keys.Lacks(x.Current.KeyID) {
-			return s.keyMissing("secret "+name, x.Current.KeyID)
-		}
-	}
-	return nil
-}
-
-func (s *server) keyMissing(what, id string) *sup.Problem {
-	return &sup.Problem{Code: sup.CodeConflict, Detail: fmt.Sprintf(
-		"%s is encrypted with key %s, which the leader %s lacks; add the key to secrets.key_file, or put the secret again", what, id, s.node.cfg.Name)}
 }
 
 // votersKeys asks the other voters which keys they have.

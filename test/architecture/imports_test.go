@@ -27,6 +27,7 @@ var layers = [][]string{
 	{"cli/config"},
 	{"admin"},
 	{"node"},
+	{"node/internal/admission"},
 	{"node/internal/images", "node/internal/membership"},
 	{"node/internal/bootstrap", "node/internal/election", "node/internal/execsvc", "node/internal/locator", "node/internal/ports", "node/internal/recovery", "node/internal/routing"},
 	{"node/internal/bundles", "node/internal/checkpoint", "node/internal/delivery", "node/internal/monitor", "node/internal/preflight", "node/internal/replica"},

@@ -71,6 +71,9 @@ type Result struct {
 
 // Check checks each child on the nodes that are eligible to run it.
 func (c *Checker) Check(ctx context.Context, starts []fsm.Start) (f Result) {
+	if len(starts) == 0 {
+		return f
+	}
 	replies := c.queryNodes(ctx, starts)
 	more := 0
 	for i, st := range starts {

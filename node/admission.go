@@ -1,0 +1,38 @@
+package node
+
+import (
+	"context"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/admission"
+)
+
+// admission returns the checks of this server. They use components that are created after it.
+func (s *server) admission() *admission.Checker {
+	n := s.node
+	return &admission.Checker{
+		Leader: n.cfg.Name, View: s.replica.FSM.View,
+		Keys: n.keys, Ports: n.publisher, Bundles: s.bundles, Images: s.images, Nodes: n.preflight,
+	}
+}
+
+// dryRun answers a QueryChanges with the verdict that an apply of its manifest would get.
+func (s *server) dryRun(ctx context.Context, q Query) (Answer, error) {
+	mode := admission.Drift
+	if q.PullImages {
+		mode = admission.DryRun
+	}
+	verdict := s.admission().Admit(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: *q.Manifest}}, mode)
+	q.Manifest = &verdict.Command.ApplyManifest.Spec
+	a, err := s.answer(q)
+	a.Fails, a.Apart = verdict.Problem, append(a.Apart, verdict.Warnings...)
+	return a, err
+}
+
+// unfitStarts checks the targets of moves.
+func (n *Node) unfitStarts(ctx context.Context, starts []fsm.Start) []bool {
+	if s := n.server(); s != nil {
+		return s.admission().Unfit(ctx, starts)
+	}
+	return make([]bool, len(starts))
+}

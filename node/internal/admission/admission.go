@@ -1,0 +1,104 @@
+// Package admission checks the requests that can start a child before the leader proposes them, so
+// that no child is stopped for a start that must fail. A dry run passes the same checks.
+//
+// Package fsm says what each command would start (fsm.Intent), so a check need not know the commands.
+// To add a check, add an entry to the list in checks.go. The checks are advisory: the state can change
+// before the request is applied, so a rule that safety depends on belongs in Apply.
+package admission
+
+import (
+	"context"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/preflight"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Checker runs the checks on the leader.
+type Checker struct {
+	Leader sup.NodeName
+	View   func(func(*fsm.State))
+
+	Keys interface {
+		Lacks(id string) bool
+		Decrypt(*fsm.Secret) ([]byte, bool)
+	}
+	Ports interface {
+		CheckPorts(context.Context, fsm.Services) *sup.Problem
+	}
+	Bundles interface {
+		Prefetch(context.Context, []fsm.Start)
+	}
+	Images interface {
+		Pin(context.Context, sup.Spec) (sup.Spec, *sup.Problem)
+		Prefetch(context.Context, []fsm.Start)
+	}
+	Nodes interface {
+		Check(context.Context, []fsm.Start) preflight.Result
+		Unfit(context.Context, []fsm.Start) []bool
+	}
+}
+
+// Mode says why a request is checked.
+type Mode uint8
+
+// The values of Mode.
+const (
+	Submit Mode = iota // the request is proposed if it passes
+	DryRun             // it is only previewed
+	Drift              // like DryRun, but nothing is downloaded and tags keep their recorded digests
+)
+
+// Result is the outcome of the checks.
+type Result struct {
+	Command  fsm.Command  // the request, with its images pinned
+	Problem  *sup.Problem // from the first check that refuses the request
+	Warnings []string     // from the checks up to that one; only a preview has them all
+}
+
+// candidate is a request on its way through the checks.
+type candidate struct {
+	*Checker
+	fsm.Intent
+	Result
+	mode Mode
+
+	starts    []fsm.Start
+	hasStarts bool
+}
+
+// Admit runs the checks in order until one refuses the request. It does not modify what cmd points to.
+func (c *Checker) Admit(ctx context.Context, cmd fsm.Command, mode Mode) Result {
+	r := &candidate{Checker: c, Result: Result{Command: cmd}, mode: mode}
+	c.View(func(s *fsm.State) { r.Intent = s.Intent(&cmd) })
+	for i := 0; r.Kind != 0 && r.Problem == nil && i < len(checks); i++ {
+		r.Problem = checks[i](r, ctx)
+	}
+	return r.Result
+}
+
+// Unfit reports for each start of a drain or a rebalance whether it must fail on all of its nodes.
+func (c *Checker) Unfit(ctx context.Context, starts []fsm.Start) []bool {
+	unfit := c.Nodes.Unfit(ctx, starts)
+	c.View(func(s *fsm.State) {
+		for i, st := range starts {
+			unfit[i] = unfit[i] || c.unusableSecret(s, &sup.Spec{Children: []sup.ChildSpec{*st.Spec}}) != nil
+		}
+	})
+	return unfit
+}
+
+// stops reports whether the request may stop running children.
+func (r *candidate) stops() bool { return r.Kind == fsm.IntentUpdate || r.Kind == fsm.IntentRestart }
+
+// intendedStarts returns the workers that the request would start. It compares whole manifests, so
+// the result is kept, and must not be asked for before the images are pinned.
+func (r *candidate) intendedStarts() []fsm.Start {
+	if !r.hasStarts {
+		r.View(func(s *fsm.State) { r.starts = s.IntendedStarts(r.Intent, preflight.MaxChildren) })
+		r.hasStarts = true
+	}
+	return r.starts
+}
+
+func (r *candidate) warn(messages ...string) { r.Warnings = append(r.Warnings, messages...) }

@@ -1,0 +1,212 @@
+package admission
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/images"
+	"github.com/supnode/supnode/node/internal/request"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// checks lists the checks in the order in which they run. Those that download anything come after
+// those that do not need the download.
+var checks = []func(*candidate, context.Context) *sup.Problem{
+	(*candidate).checkTemplate,
+	(*candidate).checkSecrets,
+	(*candidate).checkPublishedPorts,
+	(*candidate).warnOfFixedPorts,
+	(*candidate).checkMemory,
+	(*candidate).pinImages,
+	(*candidate).prefetch,
+	(*candidate).checkCommands,
+}
+
+// checkTemplate validates a child that is made from a template.
+func (r *candidate) checkTemplate(context.Context) *sup.Problem {
+	if !r.Made {
+		return nil
+	}
+	return request.CheckTemplate(r.Command, r.View)
+}
+
+// checkSecrets refuses secrets that the children could not receive.
+func (r *candidate) checkSecrets(context.Context) (p *sup.Problem) {
+	r.View(func(s *fsm.State) { p = r.unusableSecret(s, r.Spec) })
+	return p
+}
+
+func (c *Checker) unusableSecret(s *fsm.State, spec *sup.Spec) *sup.Problem {
+	binary := map[string]bool{}
+	for _, name := range spec.SecretNames() {
+		stored := s.Secret(name)
+		if stored == nil {
+			continue // Apply refuses it
+		}
+		value, id := []byte(stored.Current.Value), stored.Current.KeyID
+		if c.Keys.Lacks(id) {
+			return KeyMissing("secret "+name, id, c.Leader)
+		} else if id != "" {
+			value, _ = c.Keys.Decrypt(stored)
+		}
+		if bytes.IndexByte(value, 0) >= 0 {
+			binary[name] = true
+		}
+	}
+	if len(binary) == 0 {
+		return nil
+	}
+	for _, child := range spec.Workers(spec.Name, sup.DeclaredWorkers) {
+		for _, variable := range slices.Sorted(maps.Keys(child.Secrets)) {
+			if name := child.Secrets[variable]; binary[name] && child.Behavior == sup.ExecBehavior {
+				return &sup.Problem{Code: sup.CodeConflict, Name: name, Detail: fmt.Sprintf(
+					"secret %q contains a NUL byte, which the variable %s cannot hold; put another value, or deliver it with files", name, variable)}
+			}
+		}
+	}
+	return nil
+}
+
+// KeyMissing returns the problem for a value that the leader cannot decrypt.
+func KeyMissing(what, id string, leader sup.NodeName) *sup.Problem {
+	return &sup.Problem{Code: sup.CodeConflict, Detail: fmt.Sprintf(
+		"%s is encrypted with key %s, which the leader %s lacks; add the key to secrets.key_file, or put the secret again", what, id, leader)}
+}
+
+// checkPublishedPorts refuses new published ports that a child, a node or another program uses.
+func (r *candidate) checkPublishedPorts(ctx context.Context) (p *sup.Problem) {
+	if r.Once || r.Kind == fsm.IntentRestart {
+		return nil
+	}
+	var added fsm.Services
+	r.View(func(s *fsm.State) { added, p = s.NewPorts(r.Spec.Name, r.Spec, r.Kind != fsm.IntentAdd) })
+	if p != nil || len(added.Ports) == 0 {
+		return p
+	}
+	return r.Ports.CheckPorts(ctx, added)
+}
+
+// warnOfFixedPorts only warns, because two programs may bind one port on different addresses.
+func (r *candidate) warnOfFixedPorts(context.Context) *sup.Problem {
+	if r.mode != Submit {
+		r.View(func(s *fsm.State) { r.warn(s.PortWarnings(r.Spec)...) })
+	}
+	return nil
+}
+
+// checkMemory refuses a new supervisor whose reservations do not fit. The starts of an update include
+// this check.
+func (r *candidate) checkMemory(ctx context.Context) *sup.Problem {
+	if r.Once || r.Kind != fsm.IntentCreate {
+		return nil
+	}
+	var unplaceable []fsm.Start
+	r.View(func(s *fsm.State) { unplaceable = s.Overcommits(r.Spec) })
+	return r.Nodes.Check(ctx, unplaceable).Problem
+}
+
+// pinImages refuses images that no node can pull, and records the digests of the others in the command.
+func (r *candidate) pinImages(ctx context.Context) (p *sup.Problem) {
+	var pinned sup.Spec
+	switch {
+	case r.Kind == fsm.IntentRestart || r.Made: // the state has pinned them
+		return nil
+	case r.mode == Drift:
+		r.View(func(s *fsm.State) { pinned = *images.AsRecorded(s, r.Spec) })
+	default:
+		pinned, p = r.Images.Pin(ctx, *r.Spec)
+	}
+	r.Spec = &pinned
+	switch c := &r.Command; { // the other commands take their specs from the state
+	case c.StartSupervisor != nil:
+		c.StartSupervisor = new(*c.StartSupervisor)
+		c.StartSupervisor.Spec = pinned
+	case c.ApplyManifest != nil:
+		c.ApplyManifest = new(*c.ApplyManifest)
+		c.ApplyManifest.Spec = pinned
+	case c.StartChild != nil:
+		c.StartChild = new(*c.StartChild)
+		c.StartChild.Spec = &pinned.Children[0]
+	}
+	return p
+}
+
+// prefetch waits for the eligible nodes to unpack the bundles and pull the images. It refuses nothing;
+// the nodes report their failures to checkCommands.
+func (r *candidate) prefetch(ctx context.Context) *sup.Problem {
+	if r.mode != Submit {
+		r.View(func(s *fsm.State) {
+			for _, d := range r.Spec.Bundles() {
+				if s.Bundle(d) == nil { // the upload may follow the dry run
+					r.warn(fsm.NotUploaded(d))
+				}
+			}
+		})
+	}
+	if r.mode == Drift || r.Kind == fsm.IntentRestart || !r.downloads() {
+		return nil
+	}
+	r.Bundles.Prefetch(ctx, r.intendedStarts())
+	if r.mode == Submit && r.Kind != fsm.IntentAdd { // otherwise the pull of pinImages is enough
+		r.Images.Prefetch(ctx, r.intendedStarts())
+	}
+	return nil
+}
+
+// downloads reports whether the request brings bundles or images. The nodes keep those of a template,
+// so only its first child waits for them.
+func (r *candidate) downloads() bool {
+	if !hasDownloads(&sup.ChildSpec{Supervisor: r.Spec}) {
+		return false
+	}
+	kept := false
+	r.View(func(s *fsm.State) {
+		rec := s.Supervisor(r.Spec.Name)
+		kept = r.Made && rec != nil && rec.NextOrder > 0 && rec.Spec.ChildTemplate != nil && hasDownloads(rec.Spec.ChildTemplate)
+	})
+	return !kept
+}
+
+func hasDownloads(c *sup.ChildSpec) bool { return len(c.Bundles()) > 0 || len(c.Images()) > 0 }
+
+// checkCommands asks the eligible nodes whether they can start the commands.
+func (r *candidate) checkCommands(ctx context.Context) *sup.Problem {
+	if !r.stops() {
+		return r.checkNewCommands(ctx)
+	}
+	result := r.Nodes.Check(ctx, r.intendedStarts())
+	r.warn(result.Warnings...)
+	if result.Problem != nil && r.mode == Submit {
+		result.Problem.Detail += "; nothing was changed"
+	}
+	return result.Problem
+}
+
+// checkNewCommands is checkCommands for a request that stops nothing. It is refused only for a command
+// with a bundle or an image. Other commands fail just as quickly by starting, and may wait for a node.
+func (r *candidate) checkNewCommands(ctx context.Context) *sup.Problem {
+	var doubt *sup.Problem
+	if r.mode != Submit {
+		result := r.Nodes.Check(ctx, r.intendedStarts())
+		r.warn(result.Warnings...)
+		if doubt = result.Problem; doubt == nil {
+			return nil
+		}
+	}
+	if r.downloads() {
+		starts := slices.DeleteFunc(slices.Clone(r.intendedStarts()), func(st fsm.Start) bool {
+			return len(st.Nodes) == 0 || !hasDownloads(st.Spec)
+		})
+		if p := r.Nodes.Check(ctx, starts).Problem; p != nil {
+			return p
+		}
+	}
+	if doubt != nil {
+		r.warn(doubt.Detail)
+	}
+	return nil
+}
