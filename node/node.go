@@ -178,7 +178,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		}
 	}
 	n.commands = execsvc.New(adapter{n}, n.logs, n.peers, n.publisher.Restarts(), n.log)
-	n.preflight = preflight.New(n.commands, guardian.Deny(n.cfg.Exec.DenyEnv).Forbids, n.peers, n.log)
+	n.preflight = preflight.New(n.commands, guardian.Deny(n.cfg.Exec.DenyEnv).Forbids, n.bundles.UnpackFailure, n.peers, n.log)
 	n.registerHandlers()
 	if err := n.startAgent(h); err != nil {
 		return nil, err

@@ -33,16 +33,16 @@ type moveChecks struct {
 	sent     bool
 }
 
-// checkTargets returns goes unless all targets are known to be unable to start c's command.
+// checkTargets returns goes unless all targets are known to be unable to start c.
 func (m *Machine) checkTargets(c *fsm.Child, targets []sup.Candidate) verdict {
-	if !m.cfg.ChecksStarts || c.Spec.Behavior != sup.ExecBehavior || c.Phase != fsm.Running {
+	if !m.cfg.ChecksStarts || c.Spec.Behavior != sup.ExecBehavior && len(c.Spec.Secrets) == 0 || c.Phase != fsm.Running {
 		return goes
 	}
 	ch := &m.checks
 	if len(ch.batch) == 0 && (ch.verdicts == nil || m.now >= ch.expires) {
 		*ch = moveChecks{verdicts: map[string]verdict{}, expires: never}
 	}
-	key := fmt.Appendf(nil, "%s", c.Spec.Args)
+	key := fmt.Appendf(nil, "%s %q %t", c.Spec.Args, c.Spec.Secrets, c.Spec.Port != 0) // fmt sorts maps
 	for _, t := range targets {
 		key = append(append(key, 0), t.Name...)
 	}
@@ -50,7 +50,7 @@ func (m *Machine) checkTargets(c *fsm.Child, targets []sup.Candidate) verdict {
 		return v
 	}
 	if !ch.sent && len(ch.batch) < MaxChecks {
-		start := fsm.Start{Key: c.Key, Spec: &sup.ChildSpec{Behavior: c.Spec.Behavior, Args: c.Spec.SpawnArgs()}}
+		start := fsm.Start{Key: c.Key, Spec: &sup.ChildSpec{Behavior: c.Spec.Behavior, Args: c.Spec.SpawnArgs(), Secrets: c.Spec.Secrets}}
 		for _, t := range targets {
 			start.Nodes = append(start.Nodes, m.st.Node(t.Name))
 		}

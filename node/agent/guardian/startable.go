@@ -5,8 +5,14 @@ package guardian
 import (
 	"context"
 	"encoding/json"
+	"io/fs"
+	"os"
+	"strings"
 
+	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/childfiles"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 // maxPreflights limits concurrent Startable calls, each of which may block on a file system.
@@ -15,6 +21,12 @@ const maxPreflights = 8
 // Startable checks commands without starting them. It returns one message per command, empty if no
 // problem was found. known is false if the check could not finish before ctx ended.
 func (r *Runner) Startable(ctx context.Context, commands [][]json.RawMessage) (wrong []string, known bool) {
+	return r.StartableWith(ctx, commands, nil)
+}
+
+// StartableWith is like Startable, but also checks the commands' files. variables lists what each
+// command gets from secrets, by index. If it is nil, they are unknown and the files are not checked.
+func (r *Runner) StartableWith(ctx context.Context, commands [][]json.RawMessage, variables map[int][]string) (wrong []string, known bool) {
 	answer := make(chan []string, 1)
 	r.mu.Lock()
 	if r.closing || r.preflights >= maxPreflights {
@@ -29,12 +41,16 @@ func (r *Runner) Startable(ctx context.Context, commands [][]json.RawMessage) (w
 			r.mu.Unlock()
 		}()
 		wrong := make([]string, 0, len(commands))
-		for _, args := range commands {
+		for i, args := range commands {
 			if ctx.Err() != nil { // the caller has given up
 				return
 			}
 			why := ""
-			if err := r.startable(args); err != nil {
+			err := r.startable(args)
+			if err == nil && variables != nil {
+				err = checkFiles(args, r.config, variables[i])
+			}
+			if err != nil {
 				why = err.Error()
 			}
 			wrong = append(wrong, why)
@@ -71,4 +87,40 @@ func (r *Runner) startable(args []json.RawMessage) error {
 		_, err = probeSpawnOf(runs, "ready", p.Ready.Command, config.Allow)
 	}
 	return err
+}
+
+// checkFiles is the counterpart of writeFiles for a preflight check. The values of secrets are not
+// known, so their variables count as empty, and files made from them are skipped.
+func checkFiles(args []json.RawMessage, c Config, secretVariables []string) error {
+	p, err := ParseProgram(args)
+	if err != nil || len(p.Files) == 0 || c.Bundles == nil {
+		return err
+	}
+	// Whether the child is scheduled is not known, so the variables of a run count as defined.
+	env, _, err := p.environ(c, agent.Spawn{Spawn: lease.Spawn{Attempt: &lease.Attempt{}}})
+	if err != nil {
+		return nil // startable reports it, unless a path depends on a bundle that is not unpacked
+	}
+	from := childfiles.Sources{Env: map[string]string{}, Bundle: func(d sup.Digest) fs.FS {
+		tree, _ := c.Bundles.Dir(d)
+		return os.DirFS(tree)
+	}}
+	if env = append(env, "FILES_DIR"); p.Bundle != "" {
+		env = append(env, "BUNDLE_DIR")
+	}
+	for _, entry := range append(env, secretVariables...) {
+		name, value, _ := strings.Cut(entry, "=")
+		from.Env[name] = value
+	}
+	files := map[string]sup.File{}
+	for name, f := range p.Files {
+		known := f.Content != nil
+		if f.From != "" {
+			_, known = c.Bundles.Dir(f.From)
+		}
+		if known {
+			files[name] = f
+		}
+	}
+	return childfiles.Check(files, from)
 }

@@ -63,6 +63,13 @@ func (s *Service) isDone(t task) bool {
 	return release != nil
 }
 
+// UnpackFailure returns the error of the node's last attempt to unpack a bundle that it lacks, or nil.
+func (s *Service) UnpackFailure(d sup.Digest) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.failures[task{digest: d, unpack: true}].err
+}
+
 // await performs a task. The work continues if ctx ends, because other callers may share it.
 func (s *Service) await(ctx context.Context, t task) error {
 	j := s.start(t, nil)

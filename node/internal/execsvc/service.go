@@ -77,9 +77,9 @@ func handle[Q any](s *Service, method string, handler func(context.Context, sup.
 func (s *Service) SetRunner(r *guardian.Runner) { s.runner.Store(r) }
 
 // Startable implements preflight.Runner.
-func (s *Service) Startable(ctx context.Context, commands [][]json.RawMessage) (reasons []string, ok bool) {
+func (s *Service) Startable(ctx context.Context, commands [][]json.RawMessage, variables map[int][]string) (reasons []string, ok bool) {
 	if r := s.runner.Load(); r != nil {
-		return r.Startable(ctx, commands)
+		return r.StartableWith(ctx, commands, variables)
 	}
 	return nil, false
 }

@@ -1,5 +1,4 @@
-// Package preflight checks whether the children of a manifest can start, so that an apply that is
-// certain to fail stops nothing.
+// Package preflight asks nodes whether they can start commands, without starting them.
 package preflight
 
 import (
@@ -37,6 +36,8 @@ type Request struct {
 	Commands [][]json.RawMessage `cbor:"1,keyasint"` // the args of each
 	// Secrets has the variables that each command gets from secrets, by its index.
 	Secrets map[int][]string `cbor:"330,keyasint,omitempty" since:"4"`
+	// Complete promises that Secrets is filled in. An older leader omits it when it checks a move.
+	Complete bool `cbor:"500,keyasint,omitempty" since:"5,optional"`
 }
 
 // Reply has one result per command.
@@ -49,11 +50,21 @@ var errUnavailable = errors.New("preflight checks are currently unavailable on t
 // CheckLocal serves Method.
 func (c *Checker) CheckLocal(ctx context.Context, q Request) (r Reply, err error) {
 	var known bool
-	r.Wrong, known = c.runner.Startable(ctx, q.Commands[:min(len(q.Commands), MaxChildren)])
+	var variables map[int][]string
+	if q.Complete {
+		variables = map[int][]string{}
+		maps.Copy(variables, q.Secrets)
+	}
+	r.Wrong, known = c.runner.Startable(ctx, q.Commands[:min(len(q.Commands), MaxChildren)], variables)
 	if !known {
 		return r, errUnavailable
 	}
 	for i := range r.Wrong {
+		for _, d := range (sup.ChildSpec{Behavior: sup.ExecBehavior, Args: q.Commands[i]}).Bundles() {
+			if err := c.unpackFailure(d); err != nil && r.Wrong[i] == "" {
+				r.Wrong[i] = fsm.KeptText(err.Error())
+			}
+		}
 		for _, variable := range q.Secrets[i] {
 			if glob := c.forbids(variable); glob != "" && r.Wrong[i] == "" {
 				r.Wrong[i] = fmt.Sprintf("secrets sets the variable %s, which this node forbids (exec.deny_env: %s); remove it", variable, glob)
@@ -116,7 +127,7 @@ func (c *Checker) queryNodes(ctx context.Context, starts []fsm.Start) map[sup.No
 				continue
 			}
 			if of[m.Name] == nil {
-				of[m.Name] = &batch{node: m, req: Request{Secrets: map[int][]string{}}}
+				of[m.Name] = &batch{node: m, req: Request{Secrets: map[int][]string{}, Complete: true}}
 			}
 			q := of[m.Name]
 			if len(st.Spec.Secrets) > 0 {
@@ -221,18 +232,20 @@ func FormatReasons(reasons []sup.NodeReason) string {
 
 // Runner checks commands on the local node.
 type Runner interface {
-	Startable(ctx context.Context, commands [][]json.RawMessage) (reasons []string, ok bool)
+	Startable(ctx context.Context, commands [][]json.RawMessage, secretVariables map[int][]string) (reasons []string, ok bool)
 }
 
 // Checker runs preflight checks.
 type Checker struct {
-	runner  Runner
-	forbids func(variable string) (glob string)
-	peers   *peers.Client
-	log     hclog.Logger
+	runner        Runner
+	forbids       func(variable string) (glob string)
+	unpackFailure func(sup.Digest) error
+	peers         *peers.Client
+	log           hclog.Logger
 }
 
 // New returns a Checker. forbids returns the glob of exec.deny_env that matches a variable, or "".
-func New(r Runner, forbids func(variable string) string, p *peers.Client, log hclog.Logger) *Checker {
-	return &Checker{runner: r, forbids: forbids, peers: p, log: log}
+// unpackFailure explains why the node could not unpack a bundle.
+func New(r Runner, forbids func(variable string) string, unpackFailure func(sup.Digest) error, p *peers.Client, log hclog.Logger) *Checker {
+	return &Checker{runner: r, forbids: forbids, unpackFailure: unpackFailure, peers: p, log: log}
 }

@@ -34,10 +34,8 @@ func Write(dir string, files map[string]sup.File, from Sources, uid, gid int) er
 		return err
 	}
 	w := writer{Sources: from, dir: dir, room: sup.MaxFileBytes}
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		if err := w.add(name, files[name]); err != nil {
-			return fmt.Errorf("files.%s: %w", name, err)
-		}
+	if err := w.addAll(files); err != nil {
+		return err
 	}
 	// The top directory is opened last, so that its owner cannot interfere with the other steps.
 	for _, name := range slices.Backward(slices.Concat([]string{dir}, w.created)) {
@@ -52,11 +50,27 @@ func Write(dir string, files map[string]sup.File, from Sources, uid, gid int) er
 	return nil
 }
 
+// Check returns the error that Write would report about the contents of the files. It writes nothing.
+func Check(files map[string]sup.File, from Sources) error {
+	w := writer{Sources: from, dry: true, room: sup.MaxFileBytes}
+	return w.addAll(files)
+}
+
 type writer struct {
 	Sources
+	dry     bool
 	dir     string
 	room    int      // bytes that may still be written
 	created []string // parents before their entries
+}
+
+func (w *writer) addAll(files map[string]sup.File) error {
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if err := w.add(name, files[name]); err != nil {
+			return fmt.Errorf("files.%s: %w", name, err)
+		}
+	}
+	return nil
 }
 
 func (w *writer) add(name string, f sup.File) error {
@@ -149,5 +163,8 @@ func (w *writer) create(name string, write func(at string) error) error {
 	}
 	at := filepath.Join(w.dir, name)
 	w.created = append(w.created, at)
+	if w.dry {
+		return nil
+	}
 	return write(at)
 }

@@ -1,0 +1,306 @@
+package admission
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/preflight"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A fault makes one check refuse a request.
+type fault string
+
+const (
+	keyMissing   fault = "key missing"
+	binarySecret fault = "binary secret"
+	portInUse    fault = "port in use"
+	memoryFull   fault = "memory full"
+	pullFails    fault = "pull fails"
+	cannotStart  fault = "cannot start"
+)
+
+// symptoms has a part of the refusal that each fault causes.
+var symptoms = map[fault]string{
+	keyMissing: "which the leader n1 lacks", binarySecret: "NUL byte", portInUse: string(portInUse),
+	memoryFull: "reserve.memory", pullFails: string(pullFails), cannotStart: string(cannotStart),
+}
+
+var testBundle = sup.Digest(sup.DigestPrefix + strings.Repeat("1", 64))
+
+// world is a state with one node that obeys at once, and the components around it.
+type world struct {
+	t       *testing.T
+	state   *fsm.State
+	fault   fault
+	fetched []fsm.Start
+}
+
+func (w *world) Lacks(string) bool { return w.fault == keyMissing }
+
+func (w *world) Decrypt(*fsm.Secret) ([]byte, bool) {
+	if w.fault == binarySecret {
+		return []byte("a\x00b"), true
+	}
+	return []byte("text"), true
+}
+
+func (w *world) problem(f fault) *sup.Problem {
+	if w.fault != f {
+		return nil
+	}
+	return &sup.Problem{Detail: string(f)}
+}
+
+func (w *world) CheckPorts(context.Context, fsm.Services) *sup.Problem { return w.problem(portInUse) }
+
+func (w *world) Prefetch(_ context.Context, starts []fsm.Start) {
+	w.fetched = append(w.fetched, starts...)
+}
+
+func (w *world) Pin(_ context.Context, spec sup.Spec) (sup.Spec, *sup.Problem) {
+	return spec, w.problem(pullFails)
+}
+
+func (w *world) Check(_ context.Context, starts []fsm.Start) preflight.Result {
+	switch {
+	case len(starts) == 0:
+		return preflight.Result{}
+	case len(starts[0].Nodes) == 0:
+		return preflight.Result{Problem: &sup.Problem{Detail: preflight.FormatReasons(starts[0].Why)}}
+	}
+	return preflight.Result{Problem: w.problem(cannotStart)}
+}
+
+func (w *world) Unfit(_ context.Context, starts []fsm.Start) []bool {
+	return slices.Repeat([]bool{w.fault == cannotStart}, len(starts))
+}
+
+func (w *world) checker() *Checker {
+	return &Checker{Leader: "n1", View: func(read func(*fsm.State)) { read(w.state) }, Keys: w, Ports: w, Bundles: w, Images: w, Nodes: w}
+}
+
+func newWorld(t *testing.T) *world {
+	w := &world{t: t, state: fsm.New()}
+	w.do(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version, Settings: fsm.Settings{HeartbeatInterval: 500e6, LeaseTTL: 3e9}}},
+		fsm.Command{Establish: &fsm.Establish{Term: 2, Leader: "n1"}},
+		fsm.Command{Register: &fsm.Register{Node: "n1", ID: "id", Addr: "127.0.0.1:7101", Voter: true, Level: format.Version,
+			Behaviors: []string{"actor", "exec"}, Tags: []fsm.Tag{{Key: fsm.CapacityTag, Value: "1073741824"}}}},
+		fsm.Command{PutSecret: &fsm.PutSecret{Name: "db", Value: []byte("ciphertext"), KeyID: "k1"}},
+		fsm.Command{ListBundle: &fsm.ListBundle{Digest: testBundle}})
+	return w
+}
+
+// do applies commands, and then starts and stops children until none is waiting.
+func (w *world) do(commands ...fsm.Command) {
+	w.t.Helper()
+	for e := (fsm.Entry{Commands: commands}); len(e.Commands)+len(e.Placements) > 0; {
+		for _, result := range w.state.Apply(w.state.Index()+1, e).Results {
+			if result.Problem != nil {
+				w.t.Fatal(result.Problem)
+			}
+		}
+		e = fsm.Entry{}
+		for c := range w.state.Wanting() {
+			e.Placements = append(e.Placements, fsm.Placement{Key: c.Key, Node: "n1", Session: w.state.Node("n1").Session})
+		}
+		for c := range w.state.On("n1") {
+			if c.Phase == fsm.Placed {
+				e.Commands = append(e.Commands, fsm.Command{Report: &fsm.Report{Key: c.Key, Inc: c.Inc, Kind: fsm.ReportRunning}})
+			} else if c.Phase == fsm.Stopping {
+				e.Commands = append(e.Commands, fsm.Command{Report: &fsm.Report{Key: c.Key, Inc: c.Inc, Kind: fsm.ReportEnded, Reason: sup.ExitShutdown}})
+			}
+		}
+	}
+}
+
+// command returns a child with a bundle and a secret.
+func command(id sup.ChildID) sup.ChildSpec {
+	return sup.ChildSpec{ID: id, Behavior: sup.ExecBehavior, Secrets: map[string]string{"PASSWORD": "db"},
+		Args: sup.Args(sup.ExecArgs{Bundle: testBundle, Command: "./" + string(id)})}
+}
+
+// web returns a child that gives every check something to look at.
+func web() sup.ChildSpec {
+	c := command("web")
+	c.Port, c.Publish, c.Reserve = 8080, sup.Publish{{Listen: "127.0.0.1:80"}}, &sup.Reserve{Memory: 600 << 20}
+	return c
+}
+
+func shop(children ...sup.ChildSpec) sup.Spec {
+	return sup.Spec{Name: "shop", Children: children}.WithDefaults()
+}
+
+func apply(spec sup.Spec) fsm.Command {
+	return fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: spec}}
+}
+
+func pool(template sup.ChildSpec) fsm.Command {
+	return apply(sup.Spec{Name: "shop", Strategy: sup.SimpleOneForOne, ChildTemplate: &template}.WithDefaults())
+}
+
+// A route is a way to start a child.
+type route struct {
+	before  []fsm.Command
+	request fsm.Command
+	exempt  []fault // the faults that do not concern it
+}
+
+func routes() map[string]route {
+	webKey, running := sup.Key{Supervisor: "shop", Child: "web"}, []fsm.Command{apply(shop(web()))}
+	nested := []fsm.Command{apply(shop(sup.ChildSpec{ID: "sub", Supervisor: &sup.Spec{Children: []sup.ChildSpec{web()}}}))}
+	stop := fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: "shop"}}
+	scheduled := command("web")
+	scheduled.Schedule = &sup.Schedule{Cron: "@daily"}
+	// Existing children and templates have their ports, reservations and images already.
+	existing := []fault{portInUse, memoryFull, pullFails}
+	return map[string]route{
+		"start":    {request: fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: shop(web())}}},
+		"create":   {request: apply(shop(web()))},
+		"update":   {before: []fsm.Command{apply(shop(command("web")))}, request: apply(shop(web()))},
+		"recreate": {before: append(running, stop), request: apply(shop(web()))},
+		"resume":   {before: append(running, stop), request: fsm.Command{ResumeSupervisor: &fsm.ResumeSupervisor{Name: "shop"}}},
+		"rollback": {before: append(running, apply(shop(command("web")))), request: fsm.Command{Rollback: &fsm.Rollback{Name: "shop", Revision: 1}}},
+		"config file": {request: fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: shop(web()), Once: true}},
+			exempt: []fault{portInUse, memoryFull}}, // its nodes may not have joined
+		"add": {before: []fsm.Command{apply(shop())}, request: fsm.Command{StartChild: &fsm.StartChild{Supervisor: "shop", Spec: &shop(web()).Children[0]}},
+			exempt: []fault{memoryFull}}, // the placement refuses it
+		"add from template": {[]fsm.Command{pool(command(""))}, fsm.Command{StartChild: &fsm.StartChild{Supervisor: "shop"}}, existing},
+		"create on demand":  {[]fsm.Command{pool(command(""))}, fsm.Command{Activate: &fsm.Activate{Key: webKey, Create: true}}, existing},
+		"restart child":     {running, fsm.Command{RestartChild: &fsm.RestartChild{Key: webKey}}, existing},
+		"restart subtree":   {nested, fsm.Command{RestartChild: &fsm.RestartChild{Key: sup.Key{Supervisor: "shop", Child: "sub"}}}, existing},
+		"rolling restart":   {running, fsm.Command{RollingRestart: &fsm.RollingRestart{Supervisor: "shop"}}, existing},
+		"nested rotation":   {nested, fsm.Command{RollingRestart: &fsm.RollingRestart{Supervisor: "shop", Secret: "db"}}, existing},
+		"restart on a drained node": {append(running, fsm.Command{Drain: &fsm.Drain{Node: "n1"}}),
+			fsm.Command{RestartChild: &fsm.RestartChild{Key: webKey}}, existing},
+		"run a schedule": {[]fsm.Command{apply(shop(scheduled))}, fsm.Command{ControlSchedule: &fsm.ControlSchedule{Key: webKey, Action: sup.ScheduleRun}},
+			append(existing, cannotStart)}, // it stops nothing, and the run records its failure
+	}
+}
+
+func TestEveryRoutePassesEveryCheck(t *testing.T) {
+	for name, r := range routes() {
+		for _, f := range []fault{"", keyMissing, binarySecret, portInUse, memoryFull, pullFails, cannotStart} {
+			t.Run(name+"/"+string(f), func(t *testing.T) {
+				w := newWorld(t)
+				for _, cmd := range r.before {
+					w.do(cmd)
+				}
+				if w.fault = f; f == memoryFull && !slices.Contains(r.exempt, f) {
+					hog := sup.ChildSpec{ID: "hog", Behavior: "actor", Reserve: &sup.Reserve{Memory: 600 << 20}}
+					w.do(apply(sup.Spec{Name: "other", Children: []sup.ChildSpec{hog}}.WithDefaults()))
+				}
+				r.request.Request = &fsm.Request{Key: "key"}
+				refused := f != "" && !slices.Contains(r.exempt, f)
+				for _, mode := range []Mode{Submit, DryRun} {
+					p := w.checker().Admit(t.Context(), r.request, mode).Problem
+					if refused != (p != nil) || refused && !strings.Contains(p.Detail, symptoms[f]) {
+						t.Errorf("mode %d: got %v, want a refusal: %t", mode, p, refused)
+					}
+				}
+				if f == memoryFull {
+					return // the request could not be placed
+				}
+				w.do(r.request)
+				if p := w.checker().Admit(t.Context(), r.request, Submit).Problem; p != nil {
+					t.Errorf("a retry must get the recorded outcome, not %v", p)
+				}
+			})
+		}
+	}
+}
+
+// A new client command must be given a route above, or be listed here.
+func TestEveryStartingCommandHasARoute(t *testing.T) {
+	startsNothing := []string{
+		"StopSupervisor", "PurgeSupervisor", "CancelRollout", "TerminateChild", "StopChild", "Passivate", "SetName",
+		"PutSecret", "RevertSecret", "DeleteSecret", "ForgetNode", "ReleaseNode", "ShutdownCluster", "Upgrade", "Set",
+		"Drain", "Rebalance", // each of their moves is checked by Unfit
+	}
+	for field := range reflect.TypeFor[fsm.Command]().Fields() {
+		var cmd fsm.Command
+		reflect.ValueOf(&cmd).Elem().FieldByIndex(field.Index).Set(reflect.New(field.Type.Elem()))
+		covered := cmd.Role() == "" || slices.Contains(startsNothing, field.Name)
+		for _, r := range routes() {
+			covered = covered || !reflect.ValueOf(r.request).FieldByIndex(field.Index).IsNil()
+		}
+		if !covered {
+			t.Errorf("%s has no route; if it can start a child, declare it with startingCommand in fsm", field.Name)
+		}
+	}
+}
+
+func TestMovesAreChecked(t *testing.T) {
+	for _, f := range []fault{"", keyMissing, binarySecret, cannotStart} {
+		w := newWorld(t)
+		w.fault = f
+		if unfit := w.checker().Unfit(t.Context(), []fsm.Start{{Spec: new(web())}}); unfit[0] != (f != "") {
+			t.Errorf("%q: unfit is %t", f, unfit[0])
+		}
+	}
+}
+
+func TestRestartChecksOnlyWhatItStops(t *testing.T) {
+	w := newWorld(t)
+	plain := sup.ChildSpec{ID: "plain", Behavior: "actor"}
+	w.do(apply(shop(web(), plain)))
+	w.fault = keyMissing
+	restart := func(id sup.ChildID) *sup.Problem {
+		cmd := fsm.Command{RestartChild: &fsm.RestartChild{Key: sup.Key{Supervisor: "shop", Child: id}}}
+		return w.checker().Admit(t.Context(), cmd, Submit).Problem
+	}
+	if p := restart("plain"); p != nil {
+		t.Errorf("the secret of a sibling blocks a restart: %v", p)
+	}
+	w.do(fsm.Command{StopChild: &fsm.StopChild{Key: sup.Key{Supervisor: "shop", Child: "web"}}})
+	if w.fault = cannotStart; restart("web") != nil {
+		t.Error("a child that is not running must be allowed to try")
+	}
+}
+
+func TestOnlyFirstChildOfTemplateWaitsForDownloads(t *testing.T) {
+	w, add := newWorld(t), fsm.Command{StartChild: &fsm.StartChild{Supervisor: "shop"}, Request: &fsm.Request{}}
+	w.do(pool(command("")))
+	for range 2 {
+		w.checker().Admit(t.Context(), add, Submit)
+		w.do(fsm.Command{StartChild: add.StartChild})
+	}
+	if len(w.fetched) != 1 {
+		t.Errorf("%d children waited", len(w.fetched))
+	}
+}
+
+func TestDryRunWarnsOfFixedPorts(t *testing.T) {
+	w := newWorld(t)
+	w.do(apply(shop(web())))
+	for _, c := range []struct {
+		supervisor sup.Name
+		port       int
+		require    map[string]string
+		want       string
+	}{
+		{"blog", 8080, nil, "blog/web uses port 8080, which shop/web uses on node n1"},
+		{"blog", 7101, nil, "blog/web uses port 7101, which supnode itself uses on node n1"},
+		{"blog", 8081, nil, ""},
+		{"blog", 8080, map[string]string{"zone": "elsewhere"}, ""},
+		{"shop", 8080, nil, ""},
+	} {
+		child := command("web")
+		child.Port, child.Require = c.port, c.require
+		spec := sup.Spec{Name: c.supervisor, Children: []sup.ChildSpec{child}}.WithDefaults()
+		got := ""
+		for _, warning := range w.checker().Admit(t.Context(), apply(spec), DryRun).Warnings {
+			if strings.Contains(warning, "uses port") {
+				got, _, _ = strings.Cut(warning, ";")
+			}
+		}
+		if got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
