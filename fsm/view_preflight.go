@@ -88,3 +88,50 @@ func (s *State) start(k sup.Key, spec sup.ChildSpec) Start {
 	}
 	return st
 }
+
+// IntendedStarts returns up to limit of the workers that a request would start, as Starts does. For
+// a restart, they are only the commands that it would stop first.
+func (s *State) IntendedStarts(in Intent, limit int) []Start {
+	switch in.Kind {
+	case IntentCreate, IntentUpdate:
+		changes, _ := s.Changes(in.Spec) // Apply reports the problem
+		return s.Starts(in.Spec, changes, limit)
+	case IntentAdd:
+		rec, id := s.Supervisor(in.Spec.Name), in.Spec.Children[0].ID
+		if rec != nil && rec.Status == sup.StatusRunning && s.Child(sup.Key{Supervisor: rec.Name, Child: id}) == nil {
+			return s.Starts(in.Spec, in.Spec.Creation(), limit)
+		}
+	case IntentRestart:
+		return s.restartStarts(in.stopped, limit)
+	}
+	return nil
+}
+
+func (s *State) restartStarts(stopped []*Child, limit int) (starts []Start) {
+	seen := map[string]bool{}
+	for _, c := range stopped {
+		switch sv := s.supervisors.Get(c.Key.Supervisor); {
+		case sv == nil || len(starts) >= limit:
+		case c.IsSupervisor(): // it starts again from its manifest
+			m := subManifest(c.Key.Supervisor, sv.record.placing(), c.Spec)
+			starts = append(starts, s.Starts(m, m.Creation(), limit-len(starts))...)
+		case c.Spec.Behavior == sup.ExecBehavior:
+			spec := *c.Spec
+			spec.MaxPerNode = 0 // the child frees its own place
+			same := s.sameStart(c.Key, &spec)
+			if seen[same] {
+				continue
+			}
+			seen[same], spec.Args = true, spec.SpawnArgs()
+			st := s.start(c.Key, spec)
+			if home := s.Node(c.Node); len(st.Nodes) == 0 && home != nil { // Apply decides whether it may restart in place
+				st.Nodes = []*Node{home}
+				st.Why = slices.DeleteFunc(st.Why, func(r sup.NodeReason) bool { return r.Node == c.Node })
+			}
+			if len(st.Nodes) > 0 {
+				starts = append(starts, st)
+			}
+		}
+	}
+	return starts
+}

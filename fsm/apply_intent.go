@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"slices"
-
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -119,9 +117,7 @@ func (s *State) intentOfRestartChild(c *RestartChild) Intent {
 	if child == nil || child.Schedule != nil {
 		return Intent{}
 	}
-	in := Intent{Kind: IntentRestart, Spec: &sup.Spec{Name: c.Key.Supervisor}}
-	in.restart(child)
-	return in
+	return intentToRestart(c.Key.Supervisor, []*Child{child})
 }
 
 func (s *State) intentOfRollingRestart(c *RollingRestart) Intent {
@@ -129,74 +125,31 @@ func (s *State) intentOfRollingRestart(c *RollingRestart) Intent {
 	if p != nil {
 		return Intent{}
 	}
-	in := Intent{Kind: IntentRestart, Spec: &sup.Spec{Name: c.Supervisor}}
-	s.addRolling(&in, sv, c.Set, c.Secret)
-	return in
+	return intentToRestart(c.Supervisor, s.restartTargets(sv, c.Set, c.Secret))
 }
 
-// addRolling adds the children that beginRestart would select, at any depth.
-func (s *State) addRolling(in *Intent, sv *supervisor, set sup.ChildID, secret string) {
+// restartTargets returns the children that beginRestart would select, at any depth.
+func (s *State) restartTargets(sv *supervisor, set sup.ChildID, secret string) (targets []*Child) {
 	for c := range sv.children.All() {
 		switch {
 		case set != "" && set != c.Spec.ReplicaOf || !s.restartable(c) || !s.usesSecret(c, secret):
 		case s.canRollInside(c):
-			s.addRolling(in, s.subtree(c), "", secret)
+			targets = append(targets, s.restartTargets(s.subtree(c), "", secret)...)
 		default:
-			in.restart(c)
+			targets = append(targets, c)
 		}
 	}
+	return targets
 }
 
-func (in *Intent) restart(c *Child) {
-	in.Spec.Children = append(in.Spec.Children, *c.Spec)
-	if c.Phase == Running && !c.Disconnected() {
-		in.stopped = append(in.stopped, c)
-	}
-}
-
-// IntendedStarts returns up to limit of the workers that a request would start, as Starts does. For
-// a restart, they are only the commands that it would stop first.
-func (s *State) IntendedStarts(in Intent, limit int) []Start {
-	switch in.Kind {
-	case IntentCreate, IntentUpdate:
-		changes, _ := s.Changes(in.Spec) // Apply reports the problem
-		return s.Starts(in.Spec, changes, limit)
-	case IntentAdd:
-		rec, id := s.Supervisor(in.Spec.Name), in.Spec.Children[0].ID
-		if rec != nil && rec.Status == sup.StatusRunning && s.Child(sup.Key{Supervisor: rec.Name, Child: id}) == nil {
-			return s.Starts(in.Spec, in.Spec.Creation(), limit)
-		}
-	case IntentRestart:
-		return s.restartStarts(in.stopped, limit)
-	}
-	return nil
-}
-
-func (s *State) restartStarts(stopped []*Child, limit int) (starts []Start) {
-	seen := map[string]bool{}
-	for _, c := range stopped {
-		switch sv := s.supervisors.Get(c.Key.Supervisor); {
-		case sv == nil || len(starts) >= limit:
-		case c.IsSupervisor(): // it starts again from its manifest
-			m := subManifest(c.Key.Supervisor, sv.record.placing(), c.Spec)
-			starts = append(starts, s.Starts(m, m.Creation(), limit-len(starts))...)
-		case c.Spec.Behavior == sup.ExecBehavior:
-			spec := *c.Spec
-			spec.MaxPerNode = 0 // the child frees its own place
-			same := s.sameStart(c.Key, &spec)
-			if seen[same] {
-				continue
-			}
-			seen[same], spec.Args = true, spec.SpawnArgs()
-			st := s.start(c.Key, spec)
-			if home := s.Node(c.Node); len(st.Nodes) == 0 && home != nil { // Apply decides whether it may restart in place
-				st.Nodes = []*Node{home}
-				st.Why = slices.DeleteFunc(st.Why, func(r sup.NodeReason) bool { return r.Node == c.Node })
-			}
-			if len(st.Nodes) > 0 {
-				starts = append(starts, st)
-			}
+func intentToRestart(n sup.Name, children []*Child) Intent {
+	specs := make([]sup.ChildSpec, 0, len(children))
+	var stopped []*Child
+	for _, c := range children {
+		specs = append(specs, *c.Spec)
+		if c.Phase == Running && !c.Disconnected() {
+			stopped = append(stopped, c)
 		}
 	}
-	return starts
+	return Intent{Kind: IntentRestart, Spec: &sup.Spec{Name: n, Children: specs}, stopped: stopped}
 }
