@@ -133,7 +133,7 @@ func (e *Engine) pullAndRecord(ctx context.Context, transport, name string, env 
 	if err != nil {
 		return inspection{}, err
 	}
-	id, err := command{args: []string{"pull", "--quiet", transport + name}, env: env}.run(ctx)
+	id, err := e.pullWithinReserve(ctx, transport, name, env, before)
 	if err != nil {
 		return inspection{}, err
 	}
@@ -168,13 +168,18 @@ func (e *Engine) Collect(ctx context.Context, keep []sup.Image, grace time.Durat
 		return err
 	}
 	for _, id := range e.expire(keep, stored, began, grace) {
-		_, failed := run(ctx, "untag", id) // rmi refuses an image with several names
-		if failed == nil {
-			_, failed = run(ctx, "rmi", "--no-prune", id)
-		}
+		failed := removeImage(ctx, id)
 		if err = errors.Join(err, failed); failed == nil {
 			e.config.Log.Info("removed unused image", "id", id)
 		}
+	}
+	return err
+}
+
+func removeImage(ctx context.Context, id string) error {
+	_, err := run(ctx, "untag", id) // rmi refuses an image with several names
+	if err == nil {
+		_, err = run(ctx, "rmi", "--no-prune", id)
 	}
 	return err
 }

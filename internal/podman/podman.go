@@ -57,6 +57,8 @@ type Engine struct {
 	config Config
 	prefix string // of the names of the node's containers, secrets and credentials
 
+	storage func() storageDirs // calls findStorage once
+
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 	work   sync.WaitGroup
@@ -80,7 +82,8 @@ func New(c Config) *Engine {
 	}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	e.load()
-	e.removeStaleCredentials()
+	e.storage = sync.OnceValue(e.findStorage)
+	e.removeStale(credentialsDir, "auth-")
 	e.RequestSweep()
 	return e
 }
@@ -165,7 +168,7 @@ func (c command) run(ctx context.Context) (string, error) {
 	case err == nil:
 		return strings.TrimSpace(string(out)), nil
 	case ctx.Err() != nil:
-		return "", fmt.Errorf("podman %s: %w", c.args[0], ctx.Err())
+		return strings.TrimSpace(string(out)), fmt.Errorf("podman %s: %w", c.args[0], ctx.Err()) // a pull may have printed its ID
 	}
 	text := "\n" + stderr.String()
 	if i := strings.Index(text, "\nError: "); i >= 0 { // after warnings about retries

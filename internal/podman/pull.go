@@ -237,13 +237,13 @@ func (e *Engine) fetchUpload(ctx context.Context, d sup.Digest) (Image, error) {
 		}
 		transport = "oci-archive:"
 	}
-	f, err := os.CreateTemp(cmp.Or(os.Getenv("TMPDIR"), "/var/tmp"), "supnode-image-") // where Podman puts its own
+	f, err := os.CreateTemp(e.storage().temp, "supnode-image-")
 	if err != nil {
 		return Image{}, err
 	}
 	defer f.Close()
-	archive := tar.NewWriter(f)
-	if err := errors.Join(os.Remove(f.Name()), archive.AddFS(os.DirFS(dir)), archive.Close()); err != nil {
+	archive := tar.NewWriter(reserveWriter{f})
+	if err := cmp.Or(os.Remove(f.Name()), archive.AddFS(os.DirFS(dir)), archive.Close()); err != nil {
 		return Image{}, err
 	}
 	// The file is unlinked so that a crash does not leave it behind.
@@ -257,12 +257,12 @@ func (e *Engine) fetchUpload(ctx context.Context, d sup.Digest) (Image, error) {
 // credentialsDir is in memory.
 const credentialsDir = "/dev/shm"
 
-// removeStaleCredentials removes those of pulls that a crash or a restart in place has interrupted.
-func (e *Engine) removeStaleCredentials() {
-	dirs, _ := filepath.Glob(filepath.Join(credentialsDir, e.prefix+"auth-*")) // the pattern is valid
+// removeStale removes one kind of directory of pulls that a crash or a restart in place has interrupted.
+func (e *Engine) removeStale(parent, kind string) {
+	dirs, _ := filepath.Glob(filepath.Join(parent, e.prefix+kind+"*")) // an invalid pattern matches nothing
 	for _, dir := range dirs {
 		if err := os.RemoveAll(dir); err != nil {
-			e.config.Log.Warn("cannot remove registry credentials", "dir", dir, "error", err)
+			e.config.Log.Warn("cannot remove the files of an interrupted pull", "dir", dir, "error", err)
 		}
 	}
 }

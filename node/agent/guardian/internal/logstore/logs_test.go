@@ -14,8 +14,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/internal/diskspace"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 	"golang.org/x/sys/unix"
 )
 
@@ -392,5 +394,25 @@ func (c *Writer) flush() {
 		c.mu.Unlock()
 		<-progress
 		c.mu.Lock()
+	}
+}
+
+func TestLogsLeaveRoomForTheRaftLog(t *testing.T) {
+	dir := machine.MountTmpfs(t, t.TempDir(), "size=2m")
+	l := NewLogs(dir, LogConfig{}, hclog.NewNullLogger())
+	c := OpenWriter(l, sup.Key{Supervisor: "a", Child: "b"})
+	defer c.Release()
+	fmt.Fprint(c, strings.Repeat("x", 3<<20))
+	c.flush()
+	if disk, err := diskspace.Measure(dir); err != nil || disk.Free < 96<<10 || !strings.Contains(l.Health().Why, "not enough disk space") {
+		t.Errorf("%+v, %v; %s", disk, err, l.Health())
+	}
+	if err := os.Truncate(filepath.Join(dir, "a/b.log"), 0); err != nil {
+		t.Fatal(err)
+	}
+	fmt.Fprintln(c, "again")
+	c.flush()
+	if text, _ := os.ReadFile(filepath.Join(dir, "a/b.log")); !strings.HasSuffix(string(text), "are reserved\nagain\n") {
+		t.Errorf("after space was freed: %q", text)
 	}
 }

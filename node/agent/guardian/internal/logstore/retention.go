@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/supnode/supnode/internal/diskspace"
 )
 
 // pruneInterval is how often retention is applied.
@@ -68,11 +68,11 @@ func (l *Logs) maxTotal() int64 {
 	if l.config.MaxTotal > 0 {
 		return l.config.MaxTotal
 	}
-	var disk unix.Statfs_t
-	if err := unix.Statfs(l.dir, &disk); err != nil {
+	disk, err := diskspace.Measure(l.dir)
+	if err != nil {
 		return 1 << 62
 	}
-	return int64(disk.Blocks) * int64(disk.Bsize) / 10
+	return disk.Total / 10
 }
 
 // remove deletes a log, and its directory if that becomes empty, unless the command is running.

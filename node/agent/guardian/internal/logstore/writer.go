@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/supnode/supnode/internal/diskspace"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -198,6 +199,9 @@ func (c *Writer) append(p piece, lost int64, why error) (written int, noticed bo
 		if err := c.rotate(); err != nil {
 			return 0, false, err
 		}
+	}
+	if err := diskspace.CheckUrgent(c.logs.dir, int64(len(p.text))); err != nil {
+		return 0, false, err
 	}
 	if lost > 0 {
 		notice := fmt.Sprintf("supnode: %d bytes of output are missing here: %v\n", lost, why)

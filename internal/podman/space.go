@@ -1,0 +1,60 @@
+package podman
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/supnode/supnode/internal/diskspace"
+)
+
+// storageDirs are the directories that a pull writes to.
+type storageDirs struct{ images, temp string }
+
+// findStorage asks Podman for its directories, and removes the downloads of a previous process.
+func (e *Engine) findStorage() storageDirs {
+	out, err := run(e.ctx, "info", "--format={{.Store.GraphRoot}}\n{{.Store.ImageCopyTmpDir}}")
+	if err != nil && e.ctx.Err() == nil {
+		e.config.Log.Warn("cannot find Podman's storage; checking the free space of its default directories", "error", err)
+	}
+	images, temp, _ := strings.Cut(out, "\n")
+	dirs := storageDirs{cmp.Or(images, "/var/lib/containers/storage"), cmp.Or(temp, os.Getenv("TMPDIR"), "/var/tmp")}
+	e.removeStale(dirs.temp, "pull-")
+	return dirs
+}
+
+// pullWithinReserve pulls an image and returns its ID. The unpacked size of an image is not known in
+// advance, so a pull that takes from the reserve of a disk is canceled and undone.
+func (e *Engine) pullWithinReserve(ctx context.Context, transport, name string, env []string, before map[string]listed) (id string, err error) {
+	dirs := e.storage()
+	temp, err := os.MkdirTemp(dirs.temp, e.prefix+"pull-") // a canceled podman leaves its downloads
+	if err != nil {
+		return "", err
+	}
+	pull := command{args: []string{"pull", "--quiet", transport + name}, env: append([]string{"TMPDIR=" + temp}, env...)}
+	err = diskspace.Watch(ctx, []string{dirs.images, dirs.temp}, func(ctx context.Context) (err error) {
+		id, err = pull.run(ctx)
+		return errors.Join(err, os.RemoveAll(temp))
+	})
+	_ = os.Remove(temp) // if the pull did not begin
+	if errors.Is(err, diskspace.ErrNoSpace) {
+		_, _ = listImages(ctx) // Podman removes a partly written layer when it next locks its storage
+		if found, missing := inspect(ctx, cmp.Or(id, name)); missing == nil && before[found.ID].ID == "" {
+			err = errors.Join(err, removeImage(ctx, found.ID))
+		}
+	}
+	return id, err
+}
+
+// reserveWriter writes to a file unless that would take from the reserve of its disk.
+type reserveWriter struct{ file *os.File }
+
+func (w reserveWriter) Write(p []byte) (int, error) {
+	if err := diskspace.Check(filepath.Dir(w.file.Name()), int64(len(p))); err != nil {
+		return 0, err
+	}
+	return w.file.Write(p)
+}
