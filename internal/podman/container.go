@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/supnode/supnode/internal/hostmem"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -79,6 +80,8 @@ func (e *Engine) RunArgs(ctx context.Context, c Container) ([]string, error) {
 			args = append(args, fmt.Sprintf(format, values...))
 		}
 	}
+	_, score := hostmem.OOMScores()
+	add(true, "--oom-score-adj=%d", score) // conmon changes the inherited one
 	notifies := p.Watchdog > 0 || p.Ready != nil && p.Ready.Notify
 	add(notifies, "--sdnotify=container")
 	add(!notifies, "--sdnotify=conmon")

@@ -11,24 +11,25 @@ import (
 )
 
 // Commands and their descendants start with a neutral score, whatever the node's is.
-func TestCommandsDoNotInheritTheOOMScore(t *testing.T) {
+func TestOOMKillerPrefersCommands(t *testing.T) {
 	const path = "/proc/self/oom_score_adj"
 	before, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = os.WriteFile(path, before, 0) }()
-	for _, own := range []string{"300", "-500"} {
+	for own, want := range map[string]string{"0": "500", "300": "800", "700": "1000", "-500": "500"} {
 		t.Run(own, func(t *testing.T) {
 			if err := os.WriteFile(path, []byte(own), 0); err != nil {
 				t.Skip("cannot set oom_score_adj: ", err)
 			}
 			r := newRig(t)
 			out := filepath.Join(t.TempDir(), "score")
+			script := `until [ "$(cat /proc/$PPID/oom_score_adj)" = "$1" ]; do :; done; cat ` + path + " > $0"
 			for range 2 { // the guardian restores its score after each fork
-				r.waitEnd(r.start(Program{Command: "/bin/sh", Args: []string{"-c", "cat " + path + " /proc/$PPID/oom_score_adj > $0", out}}))
-				if text, _ := os.ReadFile(out); strings.Join(strings.Fields(string(text)), " ") != "0 "+own {
-					t.Errorf("scores of a command and its guardian: %s", text)
+				r.waitEnd(r.start(Program{Command: "/bin/sh", Args: []string{"-c", script, out, own}}))
+				if text, _ := os.ReadFile(out); strings.TrimSpace(string(text)) != want {
+					t.Errorf("the score of a command is %s", text)
 				}
 			}
 		})

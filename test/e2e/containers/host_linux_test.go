@@ -1,9 +1,11 @@
 package containers
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/hostmem"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -25,4 +27,15 @@ func TestImagesLeaveTheReserveOfTheDisk(t *testing.T) {
 		}
 	}
 	h.cli("supnode run small --wait --image " + registry + "/shop/small:1 -- true")
+}
+
+func TestOOMKillerPrefersContainers(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.push("v1", "shop/web:1", "")
+	h := s.startHosts(1, steadyLease)
+	_, want := hostmem.OOMScores()
+	s.contains(h.cli("supnode run job --wait --image "+registry+`/shop/web:1 -- sh -c 'echo "[$(cat /proc/self/oom_score_adj)]"'`), fmt.Sprintf("[%d]", want))
 }

@@ -3,13 +3,13 @@
 package daemon
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
 	"strconv"
 	"syscall"
 
+	"github.com/supnode/supnode/internal/hostmem"
 	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	"golang.org/x/sys/unix"
 )
@@ -47,7 +47,7 @@ func (w *reaper) fork(s *wire.Spawn, fds []int) (pid int, err error) {
 		}
 	}
 	attributes.Ptrace = s.OpenFiles > 0
-	defer w.score.neutral()()
+	defer w.score.raise()()
 	pid, err = syscall.ForkExec(s.Path, s.Args, &syscall.ProcAttr{
 		Dir:   s.Dir,
 		Env:   s.Env,
@@ -93,34 +93,22 @@ func limitFiles(pid int, most uint64) error {
 	}
 }
 
-// oomScore is the guardian's oom_score_adj. Commands must not inherit it: the kernel should kill a
-// leaking command before a protected node. The zero value needs no adjustment.
+// oomScore switches between the guardian's oom_score_adj and the higher one of commands. Setting it
+// after the fork would miss their first children.
 type oomScore struct {
-	file *os.File
-	own  []byte
+	file         *os.File // nil if the score cannot be changed
+	own, command []byte
 }
 
 func readOOMScore() oomScore {
-	file, err := os.OpenFile("/proc/self/oom_score_adj", os.O_RDWR, 0)
-	if err != nil {
-		return oomScore{}
-	}
-	own := make([]byte, 16)
-	n, _ := file.ReadAt(own, 0)
-	own = bytes.TrimSpace(own[:n])
-	if n == 0 || string(own) == "0" {
-		file.Close()
-		return oomScore{}
-	}
-	return oomScore{file, own}
+	file, _ := os.OpenFile(hostmem.OOMScoreFile, os.O_WRONLY, 0)
+	own, command := hostmem.OOMScores()
+	return oomScore{file, []byte(strconv.Itoa(own)), []byte(strconv.Itoa(command))}
 }
 
-// neutral sets the score to 0 until resume is called. A container may forbid lowering it.
-func (o oomScore) neutral() (resume func()) {
-	if o.file == nil {
-		return func() {}
-	}
-	_, _ = o.file.WriteAt([]byte("0"), 0)
+// raise sets the score of commands until restore is called.
+func (o oomScore) raise() (restore func()) {
+	_, _ = o.file.WriteAt(o.command, 0)
 	return func() { _, _ = o.file.WriteAt(o.own, 0) }
 }
 
