@@ -3,6 +3,7 @@
 package guardian
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,9 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
@@ -45,8 +48,8 @@ func (c *task) signalContainer(s unix.Signal, main bool) {
 	}
 }
 
-// dialContainer connects from within the network namespace of a container that has its own.
-func (r *Runner) dialContainer(ctx context.Context, c *task, addr string) (conn *net.TCPConn, err error) {
+// inContainer calls dial in the network namespace of a container that has its own.
+func (r *Runner) inContainer(c *task, dial func() (*net.TCPConn, error)) (conn *net.TCPConn, err error) {
 	r.mu.Lock()
 	conmon := c.pid
 	r.mu.Unlock()
@@ -56,27 +59,8 @@ func (r *Runner) dialContainer(ctx context.Context, c *task, addr string) (conn 
 		return nil, errors.New("the container is not running")
 	}
 	defer namespace.Close()
-	host, service, _ := net.SplitHostPort(addr)
-	port, _ := strconv.ParseUint(service, 10, 16)
-	ips := []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()}
-	if host != "localhost" {
-		if ips, err = net.DefaultResolver.LookupNetIP(ctx, "ip", host); err != nil {
-			return nil, err
-		}
-	}
-	var first error
-	err = inNetwork(namespace, func() {
-		for i, d := 0, (net.Dialer{KeepAlive: -1}); i < len(ips) && conn == nil; i++ {
-			var err error
-			if conn, err = d.DialTCP(ctx, "tcp", netip.AddrPort{}, netip.AddrPortFrom(ips[i].Unmap(), uint16(port))); i == 0 {
-				first = err
-			}
-		}
-	})
-	if conn != nil {
-		return conn, nil
-	}
-	return nil, errors.Join(err, first)
+	failed := inNetwork(namespace, func() { conn, err = dial() })
+	return conn, cmp.Or(failed, err)
 }
 
 // inNetwork calls f on a thread in a network namespace.
@@ -106,17 +90,68 @@ func (r *Runner) dialContainerPort(ctx context.Context, c *task, port int) (*net
 	if strconv.Itoa(port) == c.program.Env[envHostPort] {
 		port = c.program.ContainerPort
 	}
-	conn, err := r.dialContainer(ctx, c, fmt.Sprint("localhost:", port))
+	conn, err := r.inContainer(c, func() (*net.TCPConn, error) { return dialFromBridge(ctx, uint16(port)) })
 	if errors.Is(err, unix.ECONNREFUSED) {
 		err = fmt.Errorf("the command is not listening on port %d in its container", port)
 	}
 	return conn, err
 }
 
+var ipv4Loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+
+// dialFromBridge connects to a loopback port of the current network from its bridge address. Images
+// such as PostgreSQL's ask a client with a loopback address for no password.
+func dialFromBridge(ctx context.Context, port uint16) (*net.TCPConn, error) {
+	ips := interfaceIPs(net.InterfaceAddrs)
+	i := slices.IndexFunc(ips, func(ip netip.Addr) bool { return ip.Is4() && !ip.IsLoopback() })
+	if i < 0 {
+		return nil, errors.New("the container has no IPv4 address")
+	}
+	d := net.Dialer{KeepAlive: -1, Control: func(_, _ string, c syscall.RawConn) error {
+		// Otherwise bind would take a port that stays unusable throughout TIME_WAIT.
+		return c.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1) })
+	}}
+	dialIPv4 := func() (*net.TCPConn, error) {
+		return d.DialTCP(ctx, "tcp", netip.AddrPortFrom(ips[i], 0), netip.AddrPortFrom(ipv4Loopback, port))
+	}
+	conn, err := dialIPv4()
+	if !errors.Is(err, unix.ECONNREFUSED) {
+		return conn, err
+	}
+	local, failed := d.DialTCP(ctx, "tcp", netip.AddrPort{}, netip.AddrPortFrom(netip.IPv6Loopback(), port))
+	if failed != nil {
+		return nil, err
+	}
+	// This connection comes from ::1, so it is only for a program that still has no IPv4 listener.
+	if conn, err = dialIPv4(); errors.Is(err, unix.ECONNREFUSED) {
+		return local, nil
+	}
+	local.Close()
+	return conn, err
+}
+
 // containerDialer makes network probes run in a container's network.
 func (r *Runner) containerDialer(c *task) dialing {
-	return func(ctx context.Context, _, addr string) (net.Conn, error) {
-		conn, err := r.dialContainer(ctx, c, addr)
+	return func(ctx context.Context, _, addr string) (_ net.Conn, err error) {
+		host, service, _ := net.SplitHostPort(addr)
+		port, _ := strconv.ParseUint(service, 10, 16)
+		ips := []netip.Addr{ipv4Loopback, netip.IPv6Loopback()}
+		if host != "localhost" {
+			if ips, err = net.DefaultResolver.LookupNetIP(ctx, "ip", host); err != nil {
+				return nil, err
+			}
+		}
+		conn, err := r.inContainer(c, func() (_ *net.TCPConn, first error) {
+			d := net.Dialer{KeepAlive: -1}
+			for _, ip := range ips {
+				conn, err := d.DialTCP(ctx, "tcp", netip.AddrPort{}, netip.AddrPortFrom(ip.Unmap(), uint16(port)))
+				if err == nil {
+					return conn, nil
+				}
+				first = cmp.Or(first, err)
+			}
+			return nil, first
+		})
 		if err != nil {
 			return nil, err
 		}

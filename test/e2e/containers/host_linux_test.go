@@ -2,10 +2,12 @@ package containers
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/supnode/supnode/internal/diskspace"
 	"github.com/supnode/supnode/internal/hostmem"
+	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -38,4 +40,26 @@ func TestOOMKillerPrefersContainers(t *testing.T) {
 	h := s.startHosts(1, steadyLease)
 	_, want := hostmem.OOMScores()
 	s.contains(h.cli("supnode run job --wait --image "+registry+`/shop/web:1 -- sh -c 'echo "[$(cat /proc/self/oom_score_adj)]"'`), fmt.Sprintf("[%d]", want))
+}
+
+// Images such as PostgreSQL's ask a client with a loopback address for no password.
+func TestPublishedClientsAreNotLocal(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.write("root/www/cgi-bin/client", "#!/bin/sh\necho; echo from $REMOTE_ADDR")
+	s.push("v1", "shop/web:1", "")
+	h := s.startHosts(1, steadyLease)
+	for i, c := range []struct {
+		listen string
+		local  bool
+	}{{"80", false}, {"0.0.0.0:80", false}, {"127.0.0.1:80", false}, {"[::1]:80", true}} {
+		h.cli(fmt.Sprintf(`supnode run web%d --image %s/shop/web:1 --port 800%[1]d --container-port 80 --publish 900%[1]d -- httpd -f -p '%[3]s' -h /www`, i, registry, c.listen))
+		var body string
+		await.Nil(t, "the published port", func() (err error) { body, err = get(fmt.Sprintf("127.0.0.1:900%d/cgi-bin/client", i)); return err })
+		if s.contains(body, "from "); (strings.Contains(body, "127.0.0.1") || strings.Contains(body, "[::1]")) != c.local {
+			t.Errorf("a program that listens on %s has a client %s", c.listen, body)
+		}
+	}
 }
