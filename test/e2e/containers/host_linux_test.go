@@ -16,15 +16,15 @@ func TestImagesLeaveTheReserveOfTheDisk(t *testing.T) {
 	if s == nil {
 		return
 	}
-	disk := machine.MountTmpfs(t, "/var/lib/containers/n1", "size=200m")
+	disk := machine.MountTmpfs(t, "/var/lib/containers/n1", "size=60m")
 	s.push("small", "shop/small:1", "")
-	s.run("builder", "head -c 190M /dev/zero > root/zeros")
+	s.run("builder", "head -c 55M /dev/zero > root/zeros")
 	s.push("big", "shop/big:1", "")
 	s.run("builder", "podman save -q -o big.tar big")
 	h := s.startHosts(1, steadyLease)
 	for _, image := range []string{registry + "/shop/big:1", "./big.tar"} {
 		h.refuses("supnode run big --image "+image, "not enough disk space", disk)
-		if err := diskspace.Check(disk, 170<<20); err != nil {
+		if err := diskspace.Check(disk, 50<<20); err != nil {
 			t.Errorf("%s was not removed: %v", image, err)
 		}
 	}
