@@ -33,7 +33,11 @@ func (c *command) restartNodes() *cobra.Command {
 			if all {
 				return c.restartAllNodes(cmd.Context())
 			}
-			r, err := c.restartNode(cmd.Context(), supervisor.NodeName(args[0]))
+			nodes, err := fetch(cmd.Context(), c, (*api.Client).Nodes)
+			if err != nil {
+				return err
+			}
+			r, err := c.restartNode(cmd.Context(), supervisor.NodeName(args[0]), nodes)
 			if err != nil || c.output != "json" {
 				return err
 			}
@@ -45,7 +49,7 @@ func (c *command) restartNodes() *cobra.Command {
 }
 
 // restartNode restarts one node in place and shows its progress.
-func (c *command) restartNode(ctx context.Context, name supervisor.NodeName) (r result[supervisor.NodeInfo], err error) {
+func (c *command) restartNode(ctx context.Context, name supervisor.NodeName, nodes []supervisor.NodeInfo) (r result[supervisor.NodeInfo], err error) {
 	began := time.Now()
 	if c.output == "table" {
 		fmt.Fprintf(c.Err, "%s: checking the installed binary and the config file\n", name)
@@ -60,6 +64,11 @@ func (c *command) restartNode(ctx context.Context, name supervisor.NodeName) (r 
 		}
 		return fmt.Sprintf("%s: %s", name, describeRestart(n)), nil
 	})
+	if agents := httpclient.DependentAgents(nodes, name); err == nil && len(agents) > 0 {
+		_, err = pollUntil(ctx, c, c.timeout, (*api.Client).Nodes, func(now []supervisor.NodeInfo) (string, error) {
+			return httpclient.AgentsResumed(name, agents, now)
+		})
+	}
 	if err == nil && c.output == "table" {
 		fmt.Fprintf(c.Out, "%s restarted in %s with version %s\n", name, time.Since(began).Round(100*time.Millisecond),
 			eventline.Printable(r.value.Restart.Version))
@@ -75,7 +84,7 @@ func (c *command) restartAllNodes(ctx context.Context) error {
 		if err = cmp.Or(err, r.decodeErr); err != nil {
 			return err
 		}
-		todo := slices.DeleteFunc(r.value, func(n supervisor.NodeInfo) bool { return handled[n.Name] })
+		todo := slices.DeleteFunc(slices.Clone(r.value), func(n supervisor.NodeInfo) bool { return handled[n.Name] })
 		if len(todo) == 0 {
 			return c.printAnswer(r.pages[0], func(httpclient.Answer) error { return nil })
 		}
@@ -87,7 +96,7 @@ func (c *command) restartAllNodes(ctx context.Context) error {
 			fmt.Fprintf(c.Err, "supnode: warning: skipped %s because its status is %s\n", next.Name, status)
 			continue
 		}
-		if _, err := c.restartNode(ctx, next.Name); err != nil {
+		if _, err := c.restartNode(ctx, next.Name, r.value); err != nil {
 			var rest []supervisor.NodeName
 			for _, n := range todo[1:] {
 				rest = append(rest, n.Name)

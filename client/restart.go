@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -11,16 +12,32 @@ import (
 // keep running, and waits until it has. The restart continues if ctx ends. If it fails, the error is
 // a *supervisor.RestartFailedError.
 func (c *Client) RestartNode(ctx context.Context, name supervisor.NodeName) error {
+	nodes, err := c.Nodes(ctx)
+	if err != nil {
+		return err
+	}
 	started, err := c.StartRestart(ctx, name)
 	if err != nil {
 		return err
 	}
-	return poll.Until(ctx, func() (bool, error) {
+	err = poll.Until(ctx, func() (bool, error) {
 		now, err := c.Node(ctx, name)
 		if err != nil {
 			return false, err
 		}
 		return now.RestartFinished(started)
+	})
+	agents := httpclient.DependentAgents(nodes, name)
+	if err != nil || len(agents) == 0 {
+		return err
+	}
+	return poll.Until(ctx, func() (bool, error) {
+		now, err := c.Nodes(ctx)
+		if err != nil {
+			return false, err
+		}
+		waiting, err := httpclient.AgentsResumed(name, agents, now)
+		return waiting == "", err
 	})
 }
 

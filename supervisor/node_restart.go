@@ -37,6 +37,10 @@ func (n NodeInfo) RestartFinished(started NodeInfo) (bool, error) {
 		why = "another restart has begun since; see `supnode events` for the results"
 	case r.Status == RestartFailed:
 		why = r.Reason
+	case n.Status == "down":
+		why = "it went down after it had started again, and its commands were stopped"
+	case n.LeaseExpiresIn != nil && *n.LeaseExpiresIn <= 0: // it may have sent its report before it stopped its commands
+		return false, nil
 	default:
 		return r.Status.Finished(), nil
 	}
