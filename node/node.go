@@ -102,6 +102,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+	if inplace.IsDryRun(ctx) { // only package daemon can ask for this
+		return nil, cfg.checkStoredData()
+	}
 	if cfg.Exit == nil {
 		cfg.Exit = exitProcess(cfg.Logger)
 	}

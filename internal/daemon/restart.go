@@ -130,6 +130,9 @@ func (p *process) Pause(ctx context.Context) (resume func()) {
 }
 
 func (p *process) Exec(ctx context.Context, h *inplace.Handover) error {
+	if err := probeDisks(p.Config.Node); err != nil { // the actors may have taken long since Check
+		return err
+	}
 	p.gate.Save(h)
 	h.Put(processPart, p.savedProcess)
 	p.log.Info("restarting in place", "binary", p.Binary)

@@ -24,6 +24,7 @@ import (
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/node/crash"
 	"golang.org/x/sys/unix"
 )
@@ -73,6 +74,9 @@ func (p *process) Check(ctx context.Context, guardianVersion int) (inplace.Binar
 	if err != nil {
 		return inplace.Binary{}, err
 	}
+	if err := probeDisks(p.Config.Node); err != nil { // a process that waits for a disk cannot be killed
+		return inplace.Binary{}, err
+	}
 	request, _ := json.Marshal(takeover{ // plain data always encodes
 		Handover: format.Version, Guardian: guardianVersion, Fixed: fixedSettings(p.Config),
 		AdminListen: p.AdminListen, AdminSocket: p.AdminSocket,
@@ -98,7 +102,7 @@ func askBinary(ctx context.Context, path string, args []string, request []byte) 
 	complaint, output := strings.TrimSpace(string(stderr)), bytes.TrimSpace(stdout)
 	switch _, exited := errors.AsType[*exec.ExitError](err); {
 	case ctx.Err() != nil:
-		return reply, fmt.Errorf("%s did not finish checking the config: %w", path, ctx.Err())
+		return reply, fmt.Errorf("%s did not finish checking the config and the data: %w", path, ctx.Err())
 	case err != nil && !exited:
 		return reply, fmt.Errorf("cannot run the installed binary: %w", err)
 	case err != nil && complaint == "":
@@ -161,6 +165,14 @@ func CheckTakeover(file string, cfg *config.Config, version string, in io.Reader
 	}
 	if err := errors.Join(cfg.Node.Validate(), checkAdminListeners(t, cfg.Admin), checkUploads(cfg)); err != nil {
 		return err
+	}
+	if t.Fixed["node.data_dir"] != "" {
+		if err := probeDisks(cfg.Node); err != nil { // release 0.4 does not
+			return err
+		}
+		if _, err := node.Start(inplace.DryRun(context.Background()), cfg.Node); err != nil {
+			return err
+		}
 	}
 	return json.NewEncoder(out).Encode(takeoverReply{Version: version, Format: format.Version})
 }

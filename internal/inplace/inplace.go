@@ -43,3 +43,12 @@ func FromContext(ctx context.Context) Process {
 	p, _ := ctx.Value(contextKey{}).(Process)
 	return p
 }
+
+type dryRunKey struct{}
+
+// DryRun returns a context with which node.Start starts no node. It only validates the config and loads
+// the data directory, which the running node still uses.
+func DryRun(ctx context.Context) context.Context { return context.WithValue(ctx, dryRunKey{}, true) }
+
+// IsDryRun reports whether ctx comes from DryRun.
+func IsDryRun(ctx context.Context) bool { return ctx.Value(dryRunKey{}) != nil }

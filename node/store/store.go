@@ -48,6 +48,8 @@ type Options struct {
 	// It returns true if the caller will replace the data with a new snapshot. Otherwise the damage is
 	// fatal.
 	Repair func(index uint64, err error) bool
+	// DryRun opens a private copy of the log, so the directory may be in use. Snapshots are not copied.
+	DryRun bool
 	// Wrap, if set, wraps the underlying store. Tests use it to inject faults.
 	Wrap func(Log) Log
 }
@@ -74,7 +76,7 @@ func Open(o Options) (*Store, error) {
 		return nil, fmt.Errorf("cannot create the Raft directory: %w", Explain(err))
 	}
 	latch := &latch{fatal: o.Fatal, repair: o.Repair}
-	log, err := openLog(filepath.Join(o.Dir, LogFile))
+	log, err := openLog(filepath.Join(o.Dir, LogFile), o.DryRun)
 	if err != nil {
 		return nil, err
 	}
@@ -133,11 +135,14 @@ func verify(o Options, log Log, files raft.SnapshotStore) (newest Position, err 
 
 // openLog opens raft.db. Each write is on disk before it is acknowledged. The free list is rebuilt at the start
 // rather than written with every entry.
-func openLog(path string) (Log, error) {
-	if err := Sound(path, lockWait); err != nil {
+func openLog(path string, dryRun bool) (Log, error) {
+	open := os.OpenFile
+	if dryRun {
+		open = openCopyIfWritable
+	} else if err := Sound(path, lockWait); err != nil {
 		return nil, fmt.Errorf("%w: %s", err, ReplaceAdvice)
 	}
-	log, err := openFile(path)
+	log, err := openFile(path, open)
 	switch {
 	case err == nil:
 		return log, nil
@@ -149,9 +154,9 @@ func openLog(path string) (Log, error) {
 	return nil, fmt.Errorf("cannot open the Raft log %s: %w", path, Explain(err))
 }
 
-func openFile(path string) (Log, error) {
+func openFile(path string, open func(string, int, os.FileMode) (*os.File, error)) (Log, error) {
 	return raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{
-		Timeout: lockWait, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType,
+		Timeout: lockWait, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, OpenFile: open,
 	}})
 }
 

@@ -46,22 +46,28 @@ func Sound(path string, wait time.Duration) error {
 			return nil // in use by another process
 		}
 	}
+	_, err = checkTree(path, f, f)
+	return err
+}
+
+// checkTree verifies f by reading it through pages, and returns its size.
+func checkTree(path string, f *os.File, pages io.ReaderAt) (int64, error) {
 	info, err := f.Stat()
 	if err != nil || info.Size() == 0 {
-		return nil
+		return 0, err
 	}
-	t := &tree{file: f, size: uint64(info.Size()), seen: map[uint64]bool{}}
+	t := &tree{file: pages, size: uint64(info.Size()), seen: map[uint64]bool{}}
 	var cut *cutError
 	var disk *fs.PathError
 	switch err := t.check(); {
 	case errors.As(err, &cut):
-		return fmt.Errorf("%s is truncated: it has %d of %d bytes", path, info.Size(), cut.want)
+		return 0, fmt.Errorf("%s is truncated: it has %d of %d bytes", path, info.Size(), cut.want)
 	case errors.As(err, &disk):
-		return Explain(disk)
+		return 0, Explain(disk)
 	case err != nil:
-		return fmt.Errorf("%s is damaged (%w)", path, err)
+		return 0, fmt.Errorf("%s is damaged (%w)", path, err)
 	}
-	return nil
+	return info.Size(), nil
 }
 
 // cutError means that a file is shorter than its meta page says.
@@ -210,7 +216,7 @@ func (t *tree) elements(page []byte, name string, low, high []byte, depth int) e
 	if kind == leafPage {
 		return nil
 	}
-	for i := range count {
+	for i := count - 1; i >= 0; i-- { // the last pages of a log in use are the first to be reused
 		next := high
 		if i+1 < count {
 			next = keys[i+1]
