@@ -27,7 +27,7 @@ func (n *Node) LastEvent(ctx context.Context) (uint64, error) {
 // Follow calls f once for each lifecycle event with an ID above since, in order. It returns when f
 // returns an error, ctx is done or the node shuts down. IDs are consecutive and the same on all
 // nodes, so a consumer that stores the last ID it handled can resume on any node. Pass 0 to start
-// at the first event.
+// at the oldest retained event.
 //
 // Events are read from the history at the pace of f. If they have been dropped from the history,
 // whose size is event_history, Follow returns a *supervisor.EventsCompactedError; resume from its
@@ -227,7 +227,9 @@ func OtherHistory(ctx context.Context, cluster interface {
 		return nil
 	}
 	oldest, p := int64(1), (*sup.Problem)(nil)
-	if _, err := cluster.Read(ctx, Query{Kind: QueryEvents, Limit: 1}); errors.As(err, &p) && p.Code == sup.CodeEventsCompacted {
+	if first, err := cluster.Read(ctx, Query{Kind: QueryEvents, Limit: 1}); len(first.Events) > 0 {
+		oldest = int64(first.Events[0].ID)
+	} else if errors.As(err, &p) && p.Code == sup.CodeEventsCompacted { // from release 0.4 or earlier
 		oldest = p.Bound
 	}
 	return &sup.Problem{Code: sup.CodeEventsCompacted, Bound: oldest, Detail: fmt.Sprintf(

@@ -159,9 +159,13 @@ func TestSlowSubscriberDelaysOnlyItself(t *testing.T) {
 		if all.Wait(); t.Failed() {
 			return
 		}
-		err := n.Follow(ctx, 0, func(sup.Event) error { return context.Canceled })
+		var oldest uint64
+		if err := n.Follow(ctx, 0, func(e sup.Event) error { oldest = e.ID; return context.Canceled }); oldest == 0 {
+			t.Fatal("following from the oldest event: ", err)
+		}
+		err := n.Follow(ctx, 1, func(sup.Event) error { return context.Canceled })
 		var gap *sup.EventsCompactedError
-		compacted = errors.As(err, &gap) && gap.Oldest > 1000
+		compacted = errors.As(err, &gap) && gap.Oldest >= oldest && oldest > 1000
 	}
 	newest, err := n.LastEvent(ctx)
 	if err != nil {

@@ -242,7 +242,7 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 		return a, err
 	case QueryEvents:
 		events, oldest, newest := eventsPage(state, q.Since, limit)
-		if oldest > 0 && q.Since < oldest-1 {
+		if oldest > 0 && q.Since > 0 && q.Since < oldest-1 {
 			return a, &sup.Problem{Code: sup.CodeEventsCompacted, Bound: int64(oldest),
 				Detail: fmt.Sprintf("events up to %d are no longer kept: begin at since=%d", oldest-1, oldest-1)}
 		}

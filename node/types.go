@@ -39,7 +39,7 @@ type Query struct {
 	Status     sup.Status   `cbor:"6,keyasint,omitempty"` // filters QueryChildren
 	Limit      int          `cbor:"7,keyasint,omitempty"` // maximum children, events, moves or names; default MaxPage
 	After      string       `cbor:"8,keyasint,omitempty"` // Answer.Next of the previous page
-	Since      uint64       `cbor:"9,keyasint,omitempty"` // for QueryEvents
+	Since      uint64       `cbor:"9,keyasint,omitempty"` // for QueryEvents; 0 starts at the oldest retained event
 	// Wait is how long a stale QueryEvents waits for an event after Since, at most MaxWait.
 	Wait time.Duration `cbor:"10,keyasint,omitempty"`
 	// Manifest is the manifest whose changes QueryChanges previews.

@@ -25,11 +25,15 @@ type page struct {
 	LastID uint64      `json:"last_id"`
 }
 
-// follow sends every event after since until ctx ends, using stale reads and failing over between
+// follow sends every retained event after since until ctx ends, using stale reads and failing over between
 // nodes.
 func follow(ctx context.Context, nodes []*httpclient.Client, since uint64, to chan<- sup.Event) {
 	for asked := 0; ctx.Err() == nil; {
 		p, err := look(ctx, nodes[asked%len(nodes)], since)
+		if gap, ok := errors.AsType[*httpclient.Problem](err); ok && gap.Code == string(sup.CodeEventsCompacted) && gap.Bound > since {
+			since = gap.Bound - 1
+			continue
+		}
 		if err != nil {
 			asked++
 		}
