@@ -3,7 +3,9 @@ package store
 import (
 	"errors"
 	"testing"
+	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
@@ -58,5 +60,65 @@ func TestSavedTermOnlyRisesAndIsNotWrittenTwice(t *testing.T) {
 	close(disk.release)
 	if err := <-done; err != nil || saved.highest.Load() != 6 {
 		t.Errorf("saving term 6 returned %v and published %d", err, saved.highest.Load())
+	}
+}
+
+// failingDisk accepts a number of writes.
+type failingDisk struct {
+	raft.StableStore
+	writes int
+}
+
+func (d *failingDisk) Set(key, value []byte) error {
+	if d.writes--; d.writes < 0 {
+		return errors.New("crashed")
+	}
+	return d.StableStore.Set(key, value)
+}
+
+func (d *failingDisk) SetUint64(key []byte, value uint64) error {
+	if d.writes--; d.writes < 0 {
+		return errors.New("crashed")
+	}
+	return d.StableStore.SetUint64(key, value)
+}
+
+// Raft grants a request that matches the saved vote without comparing logs.
+func TestCrashDuringVoteDoesNotElectPreviousCandidate(t *testing.T) {
+	for writes := range 3 {
+		disk := raft.NewInmemStore()
+		conf := raft.DefaultConfig()
+		conf.LocalID, conf.Logger, conf.HeartbeatTimeout, conf.ElectionTimeout = "voter", hclog.NewNullLogger(), time.Hour, time.Hour
+		if err := disk.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogNoop}); err != nil {
+			t.Fatal(err)
+		}
+		// ask starts the voter, requests its vote and stops it.
+		ask := func(stable raft.StableStore, candidate string, term, lastIndex uint64) bool {
+			addr, link := raft.NewInmemTransport("")
+			link.Connect(addr, link)
+			r, err := raft.NewRaft(conf, &raft.MockFSM{}, disk, terms{stable, nil, newSavedTerm()}, raft.NewInmemSnapshotStore(), link)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer func() { r.Shutdown().Error() }()
+			var resp raft.RequestVoteResponse
+			if err := link.RequestVote("voter", addr, &raft.RequestVoteRequest{
+				RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte(candidate)},
+				Term:      term, LastLogTerm: 1, LastLogIndex: lastIndex,
+			}, &resp); err != nil {
+				t.Fatal(err)
+			}
+			return resp.Granted
+		}
+		if !ask(disk, "a", 2, 1) {
+			t.Fatal("the first vote was refused")
+		}
+		if err := disk.StoreLog(&raft.Log{Index: 2, Term: 1, Type: raft.LogNoop}); err != nil {
+			t.Fatal(err)
+		}
+		granted := ask(&failingDisk{disk, 2 + writes}, "b", 3, 2) // the term is saved at the start and for the request
+		if granted != (writes >= 2) || ask(disk, "a", 3, 1) || ask(disk, "c", 3, 2) == granted {
+			t.Errorf("a crash after %d writes of a vote (granted: %t) left the wrong vote", writes, granted)
+		}
 	}
 }
