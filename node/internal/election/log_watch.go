@@ -21,12 +21,14 @@ type logState struct {
 	committed, applied, written uint64
 	writing                     bool
 	settled                     bool // the whole log is committed and applied
+	superseded                  bool // another server has a higher term
 }
 
 func (m *Manager) sampleLog() logState {
 	writing, written := m.replica.Store.Writing()
 	s := logState{committed: m.replica.Raft.CommitIndex(), applied: m.replica.FSM.Index(), written: written, writing: writing > 0}
 	s.settled = !s.writing && s.committed == m.replica.Raft.LastIndex() && s.applied == m.replica.Committed()
+	s.superseded = m.replica.Superseded()
 	return s
 }
 
@@ -39,7 +41,7 @@ type logWatch struct {
 	handOver func(ctx context.Context, why string, lagging bool) bool // reports success
 }
 
-// run returns true after a transfer, or false when ctx is done.
+// run returns true after a transfer or once another server has a higher term, or false when ctx is done.
 func (w logWatch) run(ctx context.Context) bool {
 	period := w.period()
 	tick := time.NewTicker(period)
@@ -70,6 +72,8 @@ func (w logWatch) run(ctx context.Context) bool {
 			limit = maxSettled
 		}
 		switch {
+		case now.superseded:
+			return true
 		case hung == hungSamples:
 			if w.handOver(ctx, "a disk write is stalled", false) {
 				return true

@@ -43,6 +43,20 @@ func TestL6HangingWriteTransfersLeadership(t *testing.T) {
 	}
 }
 
+func TestL8HigherTermEndsLeadershipWithoutTransfer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), testStall/4)
+		defer cancel()
+		w := logWatch{
+			period: func() time.Duration { return testStall / 8 },
+			sample: func() logState { return logState{writing: true, superseded: true} },
+		}
+		if !w.run(ctx) {
+			t.Error("the leadership continues while Raft waits for the disk")
+		}
+	})
+}
+
 // TestL6SlowProgressIsNotStall: any progress, however slow, keeps the leader in place.
 func TestL6SlowProgressIsNotStall(t *testing.T) {
 	t.Parallel()

@@ -159,9 +159,9 @@ func (m *Manager) runLeader(ctx context.Context) {
 }
 
 // errReplaced means that another server took over, although the local Raft may not know yet.
-var errReplaced = errors.New("the local log stalled and another server became leader")
+var errReplaced = errors.New("another server has a higher term")
 
-// leadWatched leads until the log stalls and another server takes over.
+// leadWatched leads until another server takes over, even if Raft is blocked on the disk.
 func (m *Manager) leadWatched(ctx context.Context) error {
 	ctx, end := context.WithCancelCause(ctx)
 	var watch sync.WaitGroup

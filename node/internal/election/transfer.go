@@ -141,7 +141,7 @@ func (m *Manager) handOver(ctx context.Context, o offer) error {
 	}
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
-	for m.replica.Raft.State() == raft.Leader {
+	for m.replica.Leads() {
 		if who, err := m.peers.Who(ctx, next); err == nil && who.Leader == next.Name {
 			return nil // the local Raft has not noticed yet
 		}
@@ -249,7 +249,7 @@ func (m *Manager) LogProbe() LeadRequest {
 
 // Resign tries to transfer leadership if this server holds it, and logs a failure.
 func (m *Manager) Resign(ctx context.Context) {
-	if m.replica.Raft.State() != raft.Leader || len(m.OtherVoters()) == 0 {
+	if !m.replica.Leads() || len(m.OtherVoters()) == 0 {
 		return
 	}
 	if err := m.handOver(ctx, offer{candidates: m.OtherVoters()}); err != nil {

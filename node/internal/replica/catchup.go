@@ -38,15 +38,6 @@ func newFollowerTransport(inner transport, r *Replica) *followerTransport {
 // Consumer implements raft.Transport.
 func (t *followerTransport) Consumer() <-chan raft.RPC { return t.requests }
 
-// SetHeartbeatHandler implements raft.Transport.
-func (t *followerTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
-	t.transport.SetHeartbeatHandler(func(rpc raft.RPC) {
-		if !t.r.answerTermQuery(rpc) {
-			handle(rpc)
-		}
-	})
-}
-
 // Close implements raft.WithClose.
 func (t *followerTransport) Close() error {
 	t.close()
@@ -57,6 +48,7 @@ func (t *followerTransport) Close() error {
 
 // start passes requests to Raft, in order, until Close.
 func (t *followerTransport) start() {
+	t.done.Go(t.passHeartbeats)
 	t.done.Go(func() {
 		for {
 			select {
@@ -75,20 +67,26 @@ func (t *followerTransport) handle(rpc raft.RPC) {
 	}
 	switch req := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		rpc.Command = skipCompacted(*req, t.r.Store.Snapshot())
+		if t.r.mutant != unguardedCatchUp {
+			rpc.Command = skipCompacted(*req, t.r.Store.Snapshot())
+		}
 	case *raft.InstallSnapshotRequest:
-		rpc.Respond(t.install(req, rpc.Reader))
-		return
+		if t.r.mutant != unguardedCatchUp {
+			rpc.Respond(t.install(req, rpc.Reader))
+			return
+		}
 	case *raft.RequestVoteRequest:
 		if t.lacksLost(req.LastLogTerm, req.LastLogIndex) {
 			rpc.Respond(&raft.RequestVoteResponse{Term: t.r.Raft.CurrentTerm()}, nil)
 			return
 		}
+		t.forgetFormerLeader()
 	case *raft.RequestPreVoteRequest:
 		if t.lacksLost(req.LastLogTerm, req.LastLogIndex) {
 			rpc.Respond(&raft.RequestPreVoteResponse{Term: t.r.Raft.CurrentTerm()}, nil)
 			return
 		}
+		t.forgetFormerLeader()
 	}
 	select {
 	case t.requests <- rpc:
@@ -171,7 +169,8 @@ func (t *followerTransport) RequestVote(id raft.ServerID, addr raft.ServerAddres
 // end of the log, and overwrites an index up to that one only if it finds a conflicting entry there.
 type followerLog struct {
 	raft.LogStore
-	store *store.Store
+	store  *store.Store
+	mutant mutant
 }
 
 // IsMonotonic makes Raft clear the log after installing a snapshot.
@@ -181,7 +180,7 @@ func (followerLog) IsMonotonic() bool { return true }
 // every entry, and no store accepts it.
 func (l followerLog) GetLog(index uint64, entry *raft.Log) error {
 	err := l.LogStore.GetLog(index, entry)
-	if !errors.Is(err, raft.ErrLogNotFound) {
+	if !errors.Is(err, raft.ErrLogNotFound) || l.mutant == unguardedCatchUp {
 		return err
 	}
 	if last, failed := l.LastIndex(); failed != nil || index <= max(last, l.store.Snapshot().Index) {

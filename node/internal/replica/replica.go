@@ -42,11 +42,13 @@ type Replica struct {
 	applier  *applier
 	proposer *proposer
 	trans    *raft.NetworkTransport
+	link     transport // trans with clearer errors, and the faults of a test
 	quiet    *quietTransport
 	layer    *rpc.Layer[raft.ServerAddress]
 	leaderCh chan bool
 	started  chan struct{}
 	onCommit CommitObserver
+	mutant   mutant
 
 	usage       *logUsage
 	snapshots   *snapshotLock
@@ -54,6 +56,7 @@ type Replica struct {
 	corruptions atomic.Uint64
 	lastDamaged atomic.Uint64 // index
 
+	heartbeat     heartbeatSlot
 	withdrawn     atomic.Bool
 	leaderChanged atomic.Pointer[time.Time]
 }
@@ -68,6 +71,7 @@ func OpenWrapped(dir string, log hclog.Logger, fatal func(error), wrap func(stor
 	r := &Replica{
 		FSM: fsm.NewFSM(log.Named("fsm"), fatal), dir: dir, log: log, usage: newLogUsage(), digester: newDigester(),
 		snapshots: newSnapshotLock(), leaderCh: make(chan bool, 16), started: make(chan struct{}),
+		heartbeat: heartbeatSlot{filled: make(chan struct{}, 1)},
 	}
 	var err error
 	r.Store, err = store.Open(store.Options{
@@ -135,13 +139,14 @@ func (r *Replica) Start(o Options) error {
 		return err
 	}
 	r.applier = newApplier(r.FSM, r.usage, r.digester)
-	r.quiet = newQuietTransport(peerClosedTransport{r.trans}, r.Timeout)
-	retrying := &retryingTransport{transport: r.quiet, log: rlog}
+	r.link = peerClosedTransport{r.trans}
 	if o.wrap != nil {
-		retrying.transport = o.wrap(r.quiet)
+		r.link = o.wrap(r.link)
 	}
+	r.quiet = newQuietTransport(r.link, r.Timeout)
+	retrying := &retryingTransport{transport: r.quiet, log: rlog, mutant: r.mutant}
 	follower := newFollowerTransport(retrying, r)
-	r.Raft, err = raft.NewRaft(rc, r.applier, followerLog{wakingLog{st.Log(), r.quiet}, st}, st.Terms(r.started), st.Snapshots(), follower)
+	r.Raft, err = raft.NewRaft(rc, r.applier, followerLog{wakingLog{st.Log(), r.quiet}, st, r.mutant}, st.Terms(r.started), st.Snapshots(), follower)
 	if err != nil {
 		r.applier.close()
 		return fmt.Errorf("start Raft on %s: %w", r.dir, err)
@@ -244,7 +249,7 @@ func (r *Replica) TimeoutNow(ctx context.Context, to raft.ServerID) error {
 	now := &raft.TimeoutNowRequest{RPCHeader: r.header()}
 	done := make(chan error, 1)
 	go func() { // returns within the transport's timeout
-		done <- r.trans.TimeoutNow(to, raft.ServerAddress(to), now, &raft.TimeoutNowResponse{})
+		done <- r.link.TimeoutNow(to, raft.ServerAddress(to), now, &raft.TimeoutNowResponse{})
 	}()
 	select {
 	case err := <-done:

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"io"
 	"slices"
 	"sync/atomic"
@@ -28,14 +29,21 @@ type transport interface {
 // timeout.
 type retryingTransport struct {
 	transport
-	log  hclog.Logger
-	raft atomic.Pointer[raft.Raft] // nil until Raft has started
+	log    hclog.Logger
+	raft   atomic.Pointer[raft.Raft] // nil until Raft has started
+	mutant mutant
 }
+
+var errDeposed = errors.New("this server is no longer the leader")
 
 // AppendEntries implements raft.Transport.
 func (t *retryingTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if isHeartbeat(req) { // Raft must see heartbeats fail
 		return t.transport.AppendEntries(id, addr, req, resp)
+	}
+	// Raft may read req from the log after it has stepped down and the next leader has rewritten the log.
+	if r := t.raft.Load(); r != nil && r.CurrentTerm() != req.Term && t.mutant != deposedLeaderSends {
+		return errDeposed
 	}
 	return t.appendWithRetry(id, addr, req, resp)
 }

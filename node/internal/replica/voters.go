@@ -16,13 +16,17 @@ import (
 // Raft's goroutines nor for the limits on client calls.
 var termQuery = []byte("?term")
 
+func isTermQuery(req *raft.AppendEntriesRequest) bool {
+	//lint:ignore SA1019 see termQuery
+	return bytes.Equal(req.Leader, termQuery)
+}
+
 var errWithdrawn = errors.New("this server's cluster was recovered without it")
 
 // Withdraw keeps this server from confirming any leader, including itself (C3).
 func (r *Replica) Withdraw() { r.withdrawn.Store(true) }
 
-// savedTerm returns the highest term on disk. Raft's CurrentTerm is unsuitable because a concurrent
-// heartbeat can lower it.
+// savedTerm returns the highest term on disk, or an error if this server must not confirm a leader.
 func (r *Replica) savedTerm() (uint64, error) {
 	switch {
 	case r.withdrawn.Load():
@@ -36,8 +40,7 @@ func (r *Replica) savedTerm() (uint64, error) {
 // answerTermQuery reports whether rpc was a request for the saved term.
 func (r *Replica) answerTermQuery(rpc raft.RPC) bool {
 	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
-	//lint:ignore SA1019 see termQuery
-	if !ok || !bytes.Equal(req.Leader, termQuery) {
+	if !ok || !isTermQuery(req) {
 		return false
 	}
 	term, err := r.savedTerm()
@@ -52,7 +55,7 @@ func (r *Replica) Quorum() (q leader.Quorum, err error) {
 	return q, err
 }
 
-// Term implements leader.Voters.
+// Term implements leader.Voters. A higher term than its own makes this server step down.
 func (r *Replica) Term(quit <-chan struct{}, voter raft.ServerID) (uint64, error) {
 	req := &raft.AppendEntriesRequest{RPCHeader: r.header(), Term: r.Raft.CurrentTerm()}
 	//lint:ignore SA1019 see termQuery
@@ -60,7 +63,11 @@ func (r *Replica) Term(quit <-chan struct{}, voter raft.ServerID) (uint64, error
 	var resp raft.AppendEntriesResponse
 	done := make(chan error, 1)
 	go func() { // returns within the transport's timeout
-		done <- r.trans.AppendEntries(voter, raft.ServerAddress(voter), req, &resp)
+		err := r.link.AppendEntries(voter, raft.ServerAddress(voter), req, &resp)
+		if err == nil && resp.Term > r.Raft.CurrentTerm() && r.mutant != concurrentHeartbeats {
+			r.heartbeat.put(leaderless(resp.Term))
+		}
+		done <- err
 	}()
 	select {
 	case err := <-done:
