@@ -31,6 +31,14 @@ func (s *heartbeatSlot) put(req *raft.AppendEntriesRequest) {
 	}
 }
 
+// term returns the term of the pending heartbeat, or 0.
+func (s *heartbeatSlot) term() uint64 {
+	if req := s.pending.Load(); req != nil {
+		return req.Term
+	}
+	return 0
+}
+
 // leaderless returns a heartbeat that names no leader. It makes Raft a follower in term, unless Raft's
 // own term is higher.
 func leaderless(term uint64) *raft.AppendEntriesRequest {
@@ -82,10 +90,7 @@ func (t *followerTransport) forgetFormerLeader() {
 
 // Superseded reports whether another server has a higher term that Raft has not adopted yet, as when it
 // waits for the disk.
-func (r *Replica) Superseded() bool {
-	req := r.heartbeat.pending.Load()
-	return req != nil && req.Term > r.Raft.CurrentTerm()
-}
+func (r *Replica) Superseded() bool { return r.heartbeat.term() > r.Raft.CurrentTerm() }
 
 // Leads reports whether this server is Raft's leader and knows of no higher term.
 func (r *Replica) Leads() bool { return !r.Superseded() && r.Raft.State() == raft.Leader }

@@ -44,10 +44,7 @@ func TestStalledDisksCauseNoElection(t *testing.T) {
 func TestL8LeaderStepsDownForHigherSavedTerm(t *testing.T) {
 	t.Parallel()
 	withLeader(t, profile{writeGap: time.Hour}, func(t *testing.T, c *randomCluster, leader *process) {
-		voter, higher := c.process("n1"), leader.Raft.CurrentTerm()+1
-		if voter == leader {
-			voter = c.process("n2")
-		}
+		voter, higher := followerOf(c, leader), leader.Raft.CurrentTerm()+1
 		must(t, voter.Store.Terms(nil).SetUint64([]byte("CurrentTerm"), higher))
 		if term, err := leader.Term(nil, voter.id); term != higher || err != nil {
 			t.Fatalf("the voter reported term %d, %v", term, err)
@@ -60,4 +57,34 @@ func TestL8LeaderStepsDownForHigherSavedTerm(t *testing.T) {
 			t.Errorf("the server is %s in term %d, want a follower in term %d", state, term, higher)
 		}
 	})
+}
+
+// After a failed election, the heartbeats of a leader that has resigned would prevent the next one.
+func TestSupersededLeaderWithHungDiskAllowsElection(t *testing.T) {
+	t.Parallel()
+	withLeader(t, profile{writeGap: time.Hour}, func(t *testing.T, c *randomCluster, leader *process) {
+		candidate, hung := followerOf(c, leader), c.server(leader.id)
+		hung.hangs.Store(true)
+		c.tasks.Go(func() { c.write(leader.ctx, leader) })
+		c.cutLinks(func(from, _ *randomServer) bool { return from.id == candidate.id })
+		must(t, candidate.TimeoutNow(t.Context(), candidate.id))
+		time.Sleep(2 * IOTimeout) // its requests are lost
+		c.cutLinks(func(_, _ *randomServer) bool { return false })
+		if _, err := leader.Term(nil, candidate.id); err != nil || leader.Leads() {
+			t.Fatalf("the leader did not resign: %v", err)
+		}
+		time.Sleep(20 * randomElectionTimeout)
+		if c.leader() == leader {
+			t.Error("no other server was elected")
+		}
+		hung.hangs.Store(false)
+		time.Sleep(time.Minute)
+	})
+}
+
+func followerOf(c *randomCluster, leader *process) *process {
+	if leader.id == "n1" {
+		return c.process("n2")
+	}
+	return c.process("n1")
 }

@@ -48,6 +48,7 @@ type randomServer struct {
 	dir     string
 	disk    *virtual.Disk
 	down    bool                    // crashed, and no start has been requested since
+	hangs   atomic.Bool             // writes take a minute
 	running atomic.Pointer[process] // nil until Raft has started
 }
 
@@ -72,7 +73,9 @@ func newRandomCluster(dir string, seed uint64, p profile, m mutant) *randomClust
 	var voters raft.Configuration
 	for i := range p.size {
 		id := raft.ServerID(fmt.Sprint("n", i+1))
-		c.servers = append(c.servers, &randomServer{id: id, dir: filepath.Join(dir, string(id)), disk: virtual.NewDisk(c.writeDelay)})
+		s := &randomServer{id: id, dir: filepath.Join(dir, string(id))}
+		s.disk = virtual.NewDisk(func() time.Duration { return c.writeDelay(s) })
+		c.servers = append(c.servers, s)
 		voters.Servers = append(voters.Servers, raft.Server{ID: id, Address: raft.ServerAddress(id)})
 	}
 	for _, s := range c.servers {

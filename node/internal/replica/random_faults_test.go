@@ -16,7 +16,10 @@ import (
 // strikes reports whether a fault with probability p happens.
 func (c *randomCluster) strikes(p float64) bool { return !c.calm.Load() && c.chance(p) }
 
-func (c *randomCluster) writeDelay() time.Duration {
+func (c *randomCluster) writeDelay(s *randomServer) time.Duration {
+	if s.hangs.Load() {
+		return time.Minute
+	}
 	if c.strikes(c.slowWrites) {
 		return time.Millisecond + c.upTo(c.maxWrite)
 	}

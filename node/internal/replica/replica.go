@@ -144,7 +144,7 @@ func (r *Replica) Start(o Options) error {
 		r.link = o.wrap(r.link)
 	}
 	r.quiet = newQuietTransport(r.link, r.Timeout)
-	retrying := &retryingTransport{transport: r.quiet, log: rlog, mutant: r.mutant}
+	retrying := &retryingTransport{transport: r.quiet, log: rlog, heard: &r.heartbeat, mutant: r.mutant}
 	follower := newFollowerTransport(retrying, r)
 	r.Raft, err = raft.NewRaft(rc, r.applier, followerLog{wakingLog{st.Log(), r.quiet}, st, r.mutant}, st.Terms(r.started), st.Snapshots(), follower)
 	if err != nil {

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"io"
 	"slices"
 	"sync/atomic"
@@ -31,19 +30,22 @@ type retryingTransport struct {
 	transport
 	log    hclog.Logger
 	raft   atomic.Pointer[raft.Raft] // nil until Raft has started
+	heard  *heartbeatSlot
 	mutant mutant
 }
 
-var errDeposed = errors.New("this server is no longer the leader")
-
-// AppendEntries implements raft.Transport.
+// AppendEntries implements raft.Transport. It sends nothing once a higher term is known. Raft's
+// replication outlives the leadership, and could mix the entries that the next leader has written into
+// a request. And while Raft waits for the disk, its heartbeats would keep the others from voting.
 func (t *retryingTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if r := t.raft.Load(); r != nil && t.mutant != deposedLeaderSends {
+		if term := max(t.heard.term(), r.CurrentTerm()); term > req.Term {
+			*resp = raft.AppendEntriesResponse{Term: term}
+			return nil
+		}
+	}
 	if isHeartbeat(req) { // Raft must see heartbeats fail
 		return t.transport.AppendEntries(id, addr, req, resp)
-	}
-	// Raft may read req from the log after it has stepped down and the next leader has rewritten the log.
-	if r := t.raft.Load(); r != nil && r.CurrentTerm() != req.Term && t.mutant != deposedLeaderSends {
-		return errDeposed
 	}
 	return t.appendWithRetry(id, addr, req, resp)
 }

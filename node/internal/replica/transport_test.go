@@ -42,7 +42,7 @@ func startPair(t *testing.T) (p serverPair) {
 		_, link := raft.NewInmemTransport(s.Address)
 		conf, store := raftConfig(time.Second, hclog.NewNullLogger(), nil), raft.NewInmemStore()
 		conf.LocalID, conf.TrailingLogs = s.ID, 0
-		trans := &retryingTransport{transport: &flakyLink{InmemTransport: link}, log: conf.Logger}
+		trans := &retryingTransport{transport: &flakyLink{InmemTransport: link}, log: conf.Logger, heard: new(heartbeatSlot)}
 		r, err := raft.NewRaft(conf, &raft.MockFSM{}, store, store, raft.NewInmemSnapshotStore(), trans)
 		if err != nil {
 			t.Fatal(err)
