@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// Every cited test and script exists, every supervision rule has a script, and every script is
+// Every cited test and script exists, every supervision rule has one, and every script is
 // cited. Test names match as prefixes; script names do if they end in "…".
 func TestCitedTestsAndScriptsExist(t *testing.T) {
 	t.Parallel()
@@ -31,9 +31,13 @@ func TestCitedTestsAndScriptsExist(t *testing.T) {
 	if !ok {
 		t.Fatal("test/README.md has no table of tests by rule")
 	}
-	for rule := 1; rule <= 45; rule++ {
-		if messages := rule >= 40 && rule <= 43; !messages && !strings.Contains(scripted(table), fmt.Sprintf(" S%d ", rule)) {
-			t.Errorf("the table names no script for S%d", rule)
+	var rules string
+	for _, page := range pages {
+		rules += read(t, page)
+	}
+	for _, rule := range regexp.MustCompile(`\*\*(S\d+)`).FindAllStringSubmatch(rules, -1) {
+		if !strings.Contains(testedRules(table), " "+rule[1]+" ") {
+			t.Errorf("the table names no script or test for %s", rule[1])
 		}
 	}
 	seen := make(map[string]bool)
@@ -84,10 +88,10 @@ func TestPagesCitedInCommentsExist(t *testing.T) {
 	}
 }
 
-// scripted returns the rules whose rows name a script, separated by spaces.
-func scripted(table string) string {
+// testedRules returns the rules that have a row, separated by spaces.
+func testedRules(table string) string {
 	var b strings.Builder
-	for _, row := range regexp.MustCompile(`(?m)^\| (S[^|]*) \| [a-z]`).FindAllStringSubmatch(table, -1) {
+	for _, row := range regexp.MustCompile(`(?m)^\| (S[^|]*) \|[ |]*\w`).FindAllStringSubmatch(table, -1) {
 		for part := range strings.SplitSeq(row[1], ", ") {
 			var first, last int
 			if n, _ := fmt.Sscanf(part, "S%d–S%d", &first, &last); n == 1 {
