@@ -26,7 +26,7 @@ func (s *server) collectIntegrity(to chan<- prometheus.Metric) {
 func (s *server) checkIntegrity(r *Ready) {
 	if err := s.replica.Store.SnapshotError(); err != nil {
 		r.Checks = append(r.Checks, Check{Name: "snapshot", Detail: fmt.Sprintf(
-			"%s; the log is kept and will grow: see \"Invalid state\" in docs/operating/operations.md", err)})
+			"%s; the log is kept and will grow: see \"Invalid state\" in docs/operating/integrity.md", err)})
 	}
 	if d := s.members.Divergence(); len(d.From) > 0 {
 		r.Ready = r.Ready && !d.Outvoted

@@ -18,7 +18,7 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// The procedure under "A log entry stalls or panics" in docs/operating/operations.md.
+// The procedure under "A log entry stalls or panics" in docs/operating/integrity.md.
 func TestRecoverBeforeEntryThatPanics(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts a server")

@@ -142,14 +142,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The state on {{ $labels.instance }} differs from another server's"
-          description: "Replace the server that differs from the majority; its /readyz fails. See Data integrity in docs/operating/operations.md."
+          description: "Replace the server that differs from the majority; its /readyz fails. See Data integrity in docs/operating/integrity.md."
 
       - alert: SupnodeSnapshotInvalid
         expr: supnode_raft_snapshot_invalid > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot take a valid snapshot"
-          description: "The Raft log is growing and backups fail. See Invalid state in docs/operating/operations.md."
+          description: "The Raft log is growing and backups fail. See Invalid state in docs/operating/integrity.md."
 
       - alert: SupnodeDiskStalled
         expr: supnode_raft_write_pending_seconds > 5

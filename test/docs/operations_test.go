@@ -14,7 +14,10 @@ import (
 // packaging/check runs the installation commands.
 func TestOperations(t *testing.T) {
 	t.Parallel()
-	page := read(t, filepath.Join("..", "..", "docs", "operating", "operations.md"))
+	var page string
+	for _, name := range []string{"operations", "maintenance", "recovery", "integrity", "monitoring"} {
+		page += read(t, filepath.Join("..", "..", "docs", "operating", name+".md"))
+	}
 	story := read(t, filepath.Join("testdata", "operations.sh"))
 	install := read(t, filepath.Join("..", "..", "packaging", "check"))
 	run := map[string]bool{}
@@ -37,7 +40,6 @@ func TestOperations(t *testing.T) {
 	}
 	bin := build(t)
 	if os.Geteuid() != 0 {
-		t.Skip("mounting a disk for each host needs root")
 	}
 	if printed, err := shell(t, bin, t.TempDir(), story); err != nil {
 		t.Errorf("%v\n%s", err, printed)

@@ -57,7 +57,8 @@ func TestTutorial(t *testing.T) {
 		}
 		all[i].run = commands + "\n" + all[i].run
 	}
-	runSteps(t, path, bin, all)
+	// That page's first example is meant for such a cluster.
+	runSteps(t, path, bin, append(all, steps(read(t, filepath.Join(root, "docs", "operating", "monitoring.md")))[0]))
 }
 
 func TestTutorialIsShort(t *testing.T) {

@@ -1,4 +1,4 @@
-# Runs every command of docs/operating/operations.md in order, on hosts n1 to n5 and a1. Each host has an
+# Runs every command of the pages that TestOperations lists, on hosts n1 to n5 and a1. Each host has an
 # address, a disk at /var/lib/supnode, and a stub systemctl that starts and stops its supnode.
 set -eu -o pipefail
 mount -t tmpfs tmpfs /var/lib

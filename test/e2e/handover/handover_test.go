@@ -23,7 +23,7 @@ import (
 
 const (
 	children = 100 // on three nodes
-	atATime  = 4   // commands of a node that move together (docs/operating/operations.md)
+	atATime  = 4   // commands of a node that move together (docs/operating/maintenance.md)
 	turn     = 200 * time.Millisecond
 	patience = 60 * time.Second
 )
