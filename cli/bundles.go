@@ -113,6 +113,9 @@ func (c *command) putBundle(ctx context.Context, source *bundle.Source) (httpcli
 	if !shown.IsZero() && c.output == "table" {
 		fmt.Fprintln(c.Err, "uploaded", describeSource(source))
 	}
+	if !shown.IsZero() && source.Warning != "" {
+		fmt.Fprintf(c.Err, "warning: %s: %s\n", eventline.Printable(source.Path), source.Warning)
+	}
 	return ans, nil
 }
 

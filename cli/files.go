@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path"
@@ -37,8 +38,8 @@ func (u *uploads) file(name string, file map[string]json.RawMessage) error {
 		return nil
 	}
 	base := path.Base(name) // by which the node tells a file from a directory
-	digest, err := u.resolve(from, base, func(local string) (*bundle.Source, error) {
-		s, err := bundle.OpenAs(local, base)
+	digest, err := u.resolve(from, base, func(local string, omit ...fs.FileInfo) (*bundle.Source, error) {
+		s, err := bundle.OpenAs(local, base, omit...)
 		if err != nil {
 			return nil, err
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path/filepath"
 
 	"github.com/supnode/supnode/internal/httpclient"
@@ -14,7 +15,8 @@ import (
 // manifest is a supervisor spec with its source file, so that errors can cite line and column.
 type manifest struct {
 	file *yamlfile.File
-	dir  string // base of relative paths
+	dir  string        // base of relative paths
+	self []fs.FileInfo // the file itself, unless it is a pipe
 	// For a manifest embedded in a node config file: its path there.
 	at string
 	// part replaces the file's content if the manifest is embedded or its paths are resolved.
@@ -28,30 +30,32 @@ func (m manifest) supervisors(file string) (all []manifest, err error) {
 		return nil, usagef("%s has no `supervisors` section", file)
 	}
 	for i, part := range config.Supervisors {
-		all = append(all, manifest{file: m.file, dir: m.dir, at: fmt.Sprintf("supervisors[%d]", i), part: part})
+		all = append(all, manifest{file: m.file, dir: m.dir, self: m.self, at: fmt.Sprintf("supervisors[%d]", i), part: part})
 	}
 	return all, nil
 }
 
 // readManifest reads YAML or JSON from a file, or from stdin for "-".
 func (c *command) readManifest(name string) (manifest, error) {
+	self := c.statManifest(name)
 	name, src, err := c.readFile(name)
 	if err != nil {
 		return manifest{}, err
 	}
 	f, err := yamlfile.Parse(name, src)
-	return manifest{file: f, dir: filepath.Dir(name)}, err
+	return manifest{file: f, dir: filepath.Dir(name), self: self}, err
 }
 
 // readManifests reads every document of a file.
 func (c *command) readManifests(name string) (all []manifest, err error) {
+	self := c.statManifest(name)
 	name, src, err := c.readFile(name)
 	if err != nil {
 		return nil, err
 	}
 	files, err := yamlfile.ParseAll(name, src)
 	for _, f := range files {
-		all = append(all, manifest{file: f, dir: filepath.Dir(name)})
+		all = append(all, manifest{file: f, dir: filepath.Dir(name), self: self})
 	}
 	return all, err
 }

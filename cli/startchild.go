@@ -69,7 +69,7 @@ func (c *command) startChild() *cobra.Command {
 				for _, name := range describing(cmd) {
 					fmt.Fprintf(c.Err, "warning: --%s has no effect, as %s describes the child\n", name, args[1])
 				}
-				if request.Body, err = c.withUploads(cmd.Context(), m.body(), m.dir); err != nil {
+				if request.Body, err = c.withUploads(cmd.Context(), m.body(), m.dir, m.self...); err != nil {
 					return err
 				}
 				c.warnAboutChild(request.Body)

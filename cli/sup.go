@@ -40,7 +40,7 @@ func (c *command) sup() *cobra.Command {
 				name, err = m.name(args[0])
 			}
 			if err == nil {
-				m.part, err = c.withUploads(cmd.Context(), m.body(), m.dir)
+				m.part, err = c.withUploads(cmd.Context(), m.body(), m.dir, m.self...)
 			}
 			if err != nil {
 				return err

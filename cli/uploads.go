@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,7 +19,8 @@ import (
 // uploads replaces the local paths in a manifest or child spec by digests, and collects the bundles
 // to upload. It leaves malformed specs for the cluster to reject.
 type uploads struct {
-	dir     string // base of relative paths
+	dir     string        // base of relative paths
+	omit    []fs.FileInfo // the manifest, whose edits must not change a bundle that contains it
 	sources []*bundle.Source
 	opened  map[localPath]supervisor.Digest
 }
@@ -29,8 +32,8 @@ type localPath struct {
 }
 
 // resolveUploads returns a spec with its paths resolved relative to dir, and its bundles.
-func resolveUploads(spec []byte, dir string) ([]byte, []*bundle.Source, error) {
-	u := uploads{dir: dir, opened: map[localPath]supervisor.Digest{}}
+func resolveUploads(spec []byte, dir string, omit ...fs.FileInfo) ([]byte, []*bundle.Source, error) {
+	u := uploads{dir: dir, omit: omit, opened: map[localPath]supervisor.Digest{}}
 	resolved, err := editObject(spec, u.spec)
 	if err != nil || len(u.sources) == 0 {
 		return spec, nil, err
@@ -101,7 +104,7 @@ func (u *uploads) command(fields map[string]json.RawMessage) error {
 }
 
 // resolve returns the digest of a path, or the path itself if it is a digest.
-func (u *uploads) resolve(path, as string, open func(string) (*bundle.Source, error)) (supervisor.Digest, error) {
+func (u *uploads) resolve(path, as string, open func(string, ...fs.FileInfo) (*bundle.Source, error)) (supervisor.Digest, error) {
 	switch {
 	case strings.HasPrefix(path, supervisor.DigestPrefix):
 		return supervisor.Digest(path), nil
@@ -113,7 +116,7 @@ func (u *uploads) resolve(path, as string, open func(string) (*bundle.Source, er
 	if digest, ok := u.opened[localPath{path, as}]; ok {
 		return digest, nil
 	}
-	source, err := open(path)
+	source, err := open(path, u.omit...)
 	if err != nil {
 		return "", err
 	}
@@ -126,8 +129,8 @@ func (u *uploads) resolve(path, as string, open func(string) (*bundle.Source, er
 
 // withUploads uploads the bundles of a spec, whose paths are relative to dir, and returns the spec
 // with their digests.
-func (c *command) withUploads(ctx context.Context, spec []byte, dir string) ([]byte, error) {
-	spec, sources, err := resolveUploads(spec, dir)
+func (c *command) withUploads(ctx context.Context, spec []byte, dir string, omit ...fs.FileInfo) ([]byte, error) {
+	spec, sources, err := resolveUploads(spec, dir, omit...)
 	if err != nil {
 		return nil, usagef("%w", err)
 	}
@@ -136,8 +139,20 @@ func (c *command) withUploads(ctx context.Context, spec []byte, dir string) ([]b
 
 // resolved returns the manifest with its paths replaced by digests, and the bundles to upload.
 func (m manifest) resolved() (_ manifest, sources []*bundle.Source, err error) {
-	if m.part, sources, err = resolveUploads(m.body(), m.dir); err != nil {
+	if m.part, sources, err = resolveUploads(m.body(), m.dir, m.self...); err != nil {
 		err = usagef("%w", err)
 	}
 	return m, sources, err
+}
+
+// statManifest returns the file that a manifest is read from, if there is one.
+func (c *command) statManifest(name string) []fs.FileInfo {
+	info, err := os.Stat(name)
+	if in, ok := c.In.(*os.File); ok && name == "-" {
+		info, err = in.Stat()
+	}
+	if err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	return []fs.FileInfo{info}
 }

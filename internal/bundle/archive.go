@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -18,6 +19,12 @@ const (
 	bufferSize = 128 << 10
 	// maxWindow bounds the memory of the zstd decoder. It covers compression levels up to 20.
 	maxWindow = 32 << 20
+)
+
+var (
+	otherFormat = regexp.MustCompile(`^(PK\x03\x04|BZh[1-9]1AY&SY)`)
+	// skippableFrame matches the metadata with which pzstd begins.
+	skippableFrame = regexp.MustCompile(`^[\x50-\x5f]\x2a\x4d\x18`)
 )
 
 // Verify reads an archive to its end and describes its contents. Unless want is empty, the bundle
@@ -41,12 +48,18 @@ func walkTar(archive io.Reader) walker {
 				return err
 			case raw.err != nil:
 				return raw.err
+			case errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded):
+				return invalidf("the archive needs a zstd window above %s; compress it without --long and --ultra", sup.Size(maxWindow))
 			case errors.Is(err, io.ErrUnexpectedEOF):
 				return invalidf("the archive is truncated")
 			}
 			return invalidf("the archive is damaged or is not a tar file (%s)", err)
 		}
-		plain, err := decompress(bufio.NewReaderSize(raw, bufferSize))
+		buffered := bufio.NewReaderSize(raw, bufferSize)
+		if magic, _ := buffered.Peek(10); otherFormat.Match(magic) || bytes.HasPrefix(magic, []byte("\xfd7zXZ")) {
+			return invalidf("the archive is in zip, xz or bzip2 format; use tar with gzip or zstd, or upload a .zip file with supnode bundles put")
+		}
+		plain, err := decompress(buffered)
 		if err != nil {
 			return explain(err)
 		}
@@ -64,6 +77,9 @@ func walkTar(archive io.Reader) walker {
 				return explain(io.ErrUnexpectedEOF)
 			case err == io.EOF:
 				_, err = io.Copy(io.Discard, stream) // verifies the checksum of the compression
+				if raw.err == nil && isPadding(err, raw.n) {
+					_, err = io.Copy(io.Discard, buffered)
+				}
 				return explain(err)
 			case err != nil:
 				return explain(err)
@@ -77,7 +93,7 @@ func walkTar(archive io.Reader) walker {
 
 func decompress(r *bufio.Reader) (io.ReadCloser, error) {
 	switch magic, _ := r.Peek(4); {
-	case bytes.Equal(magic, []byte("\x28\xb5\x2f\xfd")):
+	case bytes.Equal(magic, []byte("\x28\xb5\x2f\xfd")) || skippableFrame.Match(magic):
 		d, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
 		if err != nil {
 			return nil, err
@@ -87,6 +103,13 @@ func decompress(r *bufio.Reader) (io.ReadCloser, error) {
 		return gzip.NewReader(r)
 	}
 	return io.NopCloser(r), nil
+}
+
+// isPadding reports whether a decoder has failed on the zeros with which bsdtar fills its last block.
+// The decoder has then verified its checksum. A few zeros look like a truncated header.
+func isPadding(err error, archiveSize int64) bool {
+	const block = 512
+	return errors.Is(err, gzip.ErrHeader) || errors.Is(err, zstd.ErrMagicMismatch) || errors.Is(err, io.ErrUnexpectedEOF) && archiveSize%block == 0
 }
 
 // boundedReader fails after maxArchive bytes and remembers how its source ended.

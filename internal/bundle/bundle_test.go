@@ -289,6 +289,9 @@ func TestCacheLifecycle(t *testing.T) {
 			t.Errorf("%s: mode %s, modified %s", dir, info.Mode(), info.ModTime())
 		}
 	}
+	if mode := must(os.Stat(copied)).Mode().Perm(); mode != 0o700 {
+		t.Errorf("other users can read the writable copy: %s", mode)
+	}
 	must(0, errors.Join(os.Chmod(filepath.Join(copied, "bin"), 0o500), remove()))
 	release, later := cache.Use(d), time.Now().Add(time.Hour)
 	if must(0, cache.Remove(d, later)); len(cache.Digests()) != 1 {

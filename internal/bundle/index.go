@@ -55,6 +55,8 @@ func (s Summary) check(want sup.Digest) error {
 // A visitor receives entries. content is valid until it returns.
 type visitor func(h *tar.Header, content io.Reader) error
 
+func ignoreEntry(*tar.Header, io.Reader) error { return nil }
+
 // A walker calls visit for each entry of a bundle.
 type walker func(visit visitor) error
 
@@ -91,7 +93,7 @@ func validate(walk walker, visit visitor) (Summary, error) {
 // summarize is like validate, and also computes the digest. visit may be nil.
 func summarize(walk walker, visit visitor) (Summary, error) {
 	if visit == nil {
-		visit = func(*tar.Header, io.Reader) error { return nil }
+		visit = ignoreEntry
 	}
 	x := index{hashing: true}
 	s, err := x.read(walk, visit)

@@ -12,62 +12,103 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/klauspost/compress/zstd"
-	"github.com/moby/patternmatcher"
-	"github.com/moby/patternmatcher/ignorefile"
 )
 
-// IgnoreFile lists the paths that are left out of a directory's bundle, in .dockerignore syntax.
-const IgnoreFile = ".supnodeignore"
-
-var tarSuffixes = []string{".tar", ".tar.gz", ".tgz", ".tar.zst", ".tzst"}
+var (
+	tarSuffixes         = []string{".tar", ".tar.gz", ".tgz", ".tar.zst", ".tar.zstd", ".tzst"}
+	unsupportedSuffixes = []string{".tar.xz", ".txz", ".tar.bz2", ".tbz2", ".tbz", ".tar.lz4", ".7z", ".rar"}
+)
 
 // Source is a local directory, archive or file that can be packed as a bundle.
 type Source struct {
 	Summary
-	Path string
-	walk walker
+	Path    string
+	Warning string // to be shown when the source is uploaded, or ""
+	walk    walker
 }
 
 // Open reads a directory, a tar or zip archive, or a single file, and computes its digest. Archives
-// are recognized by their suffix. A single file becomes executable.
-func Open(path string) (*Source, error) {
-	name := strings.ToLower(path)
+// are recognized by their suffix. A single file becomes executable. A directory is read without the
+// files in omit, unless its IgnoreFile includes them by name.
+//
+// Open refuses files that look private, unless the IgnoreFile in the directory, or beside the archive
+// or file, includes them by name.
+func Open(path string, omit ...fs.FileInfo) (*Source, error) {
+	hasSuffix := func(suffix string) bool { return strings.HasSuffix(strings.ToLower(path), suffix) }
 	switch info, err := os.Stat(path); {
 	case err != nil || !info.Mode().IsRegular():
-	case strings.HasSuffix(name, ".zip"):
-		return newSource(path, walkZip(path))
-	case slices.ContainsFunc(tarSuffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) }):
-		return newSource(path, func(visit visitor) error {
+	case hasSuffix(".zip"):
+		return openArchive(path, walkZip(path))
+	case slices.ContainsFunc(tarSuffixes, hasSuffix):
+		return openArchive(path, func(visit visitor) error {
 			return withFile(path, func(f *os.File) error { return walkTar(f)(visit) })
 		})
-	case strings.HasSuffix(name, ".tar.xz") || strings.HasSuffix(name, ".tar.bz2"):
-		return nil, fmt.Errorf("%s: only gzip and zstd compression are supported; extract the archive and use the directory", path)
+	case slices.ContainsFunc(unsupportedSuffixes, hasSuffix):
+		return nil, fmt.Errorf("%s: only zip, and tar with gzip or zstd compression, are supported; extract the archive and use the directory", path)
 	}
-	return OpenAs(path, filepath.Base(path))
+	return OpenAs(path, filepath.Base(path), omit...)
 }
 
 // OpenAs is like Open, but any file, even an archive, becomes the single entry name.
-func OpenAs(path, name string) (*Source, error) {
+func OpenAs(path, name string, omit ...fs.FileInfo) (*Source, error) {
 	info, err := os.Stat(path)
 	switch {
 	case err != nil:
 		return nil, err
 	case info.IsDir():
-		return newSource(path, walkDir(path))
+		return openDir(path, omit)
 	case !info.Mode().IsRegular():
 		return nil, fmt.Errorf("%s is not a regular file or a directory", path)
 	}
-	return newSource(path, func(visit visitor) error { return visitFile(path, name, 0o755, visit) })
+	s := &Source{Path: path, walk: func(visit visitor) error { return visitFile(path, name, 0o755, visit) }}
+	var r review // sees the file's own name and mode
+	err = r.watch(func(visit visitor) error { return visitFile(path, filepath.Base(path), 0, visit) })(ignoreEntry)
+	if err == nil {
+		s.Summary, err = summarize(s.walk, nil)
+	}
+	return s.reviewed(err, &r, filepath.Dir(path), func(name string) string {
+		return fmt.Sprintf("store it with supnode secrets put, or add the line %q to %s in its directory to upload it", "!"+name, IgnoreFile)
+	})
 }
 
-func newSource(path string, walk walker) (*Source, error) {
-	summary, err := summarize(walk, nil)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+func openArchive(path string, walk walker) (s *Source, err error) {
+	var r review
+	s = &Source{Path: path, walk: walk}
+	s.Summary, err = summarize(r.watch(walk), nil)
+	return s.reviewed(err, &r, filepath.Dir(path), func(name string) string {
+		return fmt.Sprintf("make the archive without such files, or allow each with a line such as %q in %s beside the archive", "!"+name, IgnoreFile)
+	})
+}
+
+func openDir(dir string, omit []fs.FileInfo) (s *Source, err error) {
+	var r review
+	if r.root, err = filepath.Abs(dir); err != nil {
+		return nil, err
 	}
-	return &Source{summary, path, walk}, nil
+	s = &Source{Path: dir, walk: walkDir(dir, omit)}
+	s.Summary, err = summarize(r.watch(s.walk), nil)
+	return s.reviewed(err, &r, dir, func(name string) string {
+		return fmt.Sprintf("for each, add a line such as %q to %s to leave it out, or %q to upload it", name, IgnoreFile, "!"+name)
+	})
+}
+
+// reviewed returns s unless reading it has failed or the review refuses it. dir holds the IgnoreFile.
+func (s *Source) reviewed(err error, r *review, dir string, remedy func(name string) string) (*Source, error) {
+	var rules ignoreRules
+	if err == nil && len(r.suspects) > 0 {
+		rules, err = readIgnoreFile(dir)
+	}
+	if err == nil {
+		err = r.verdict(rules.includesByName, remedy)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", s.Path, err)
+	}
+	s.Warning = r.warning()
+	return s, nil
 }
 
 // Pack writes the bundle's archive. It calls progress, unless that is nil, with the bytes of file
@@ -145,7 +186,11 @@ func walkTree(dir string, filter func(name string, d fs.DirEntry) (bool, error))
 			case 0:
 				return visitFile(path, name, 0, visit)
 			case fs.ModeDir:
-				h.Typeflag = tar.TypeDir
+				info, err := d.Info()
+				if err != nil {
+					return err
+				}
+				h.Typeflag, h.Mode = tar.TypeDir, int64(info.Mode().Perm())
 			case fs.ModeSymlink:
 				h.Typeflag = tar.TypeSymlink
 				if h.Linkname, err = os.Readlink(path); err != nil {
@@ -166,59 +211,34 @@ func holdsCluster(dir string) bool {
 }
 
 // walkDir visits a user's directory, without the files that are ignored.
-func walkDir(dir string) walker {
+func walkDir(dir string, omit []fs.FileInfo) walker {
 	return func(visit visitor) error {
-		ignored, included, err := readIgnoreFile(filepath.Join(dir, IgnoreFile))
+		rules, err := readIgnoreFile(dir)
 		if err != nil {
-			return fmt.Errorf("%s: %w", IgnoreFile, err)
+			return err
 		}
 		if holdsCluster(dir) {
-			return fmt.Errorf("%s holds a cluster's keys, and every user of a node can read a bundle; "+
-				"move the application to a directory of its own", dir)
+			return fmt.Errorf("%s holds a cluster's keys, and %s; move the application to a directory of its own", dir, exposure)
 		}
 		return walkTree(dir, func(name string, d fs.DirEntry) (bool, error) {
 			always := d.Name() == ".git" || d.Name() == ".DS_Store" || name == IgnoreFile || d.IsDir() && holdsCluster(filepath.Join(dir, name))
-			skip, err := ignored.MatchesOrParentMatches(name)
+			skip, err := rules.MatchesOrParentMatches(name)
 			switch {
 			case err != nil:
 				return false, fmt.Errorf("%s: %w", IgnoreFile, err)
-			case d.IsDir() && (always || skip && !ignored.Exclusions()):
+			case d.IsDir() && (always || skip && !rules.includesBelow(dir, name)):
 				return false, fs.SkipDir
 			case always || skip:
 				return false, nil
-			case d.Name() != ".env" || d.IsDir():
-				return true, nil
 			}
-			if wanted, _ := included.MatchesOrParentMatches(name); !wanted {
-				return false, fmt.Errorf("%s may hold secrets, and every user of a node can read a bundle; "+
-					"add the line %q to %s to leave it out, or %q to upload it", name, name, IgnoreFile, "!"+name)
-			}
-			return true, nil
+			return !slices.ContainsFunc(omit, func(file fs.FileInfo) bool { return isFile(d, file) }) || rules.includesByName(name), nil
 		})(visit)
 	}
 }
 
-// readIgnoreFile returns the patterns of a file that may be missing, and separately its exceptions
-// that mention .env.
-func readIgnoreFile(path string) (ignored, included *patternmatcher.PatternMatcher, err error) {
-	var patterns, exceptions []string
-	err = withFile(path, func(f *os.File) (err error) {
-		patterns, err = ignorefile.ReadAll(f)
-		return err
-	})
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, err
-	}
-	for _, p := range patterns {
-		// An exception such as !src says nothing about the .env files below it.
-		if exception, ok := strings.CutPrefix(p, "!"); ok && strings.Contains(filepath.Base(exception), ".env") {
-			exceptions = append(exceptions, exception)
-		}
-	}
-	if ignored, err = patternmatcher.New(patterns); err == nil {
-		included, err = patternmatcher.New(exceptions)
-	}
-	return ignored, included, err
+func isFile(d fs.DirEntry, file fs.FileInfo) bool {
+	info, err := d.Info()
+	return err == nil && os.SameFile(info, file)
 }
 
 func walkZip(path string) walker {
@@ -238,6 +258,19 @@ func walkZip(path string) walker {
 }
 
 func visitZipEntry(f *zip.File, visit visitor) error {
+	const encrypted, madeOnUnix, madeOnMacOS = 1, 3, 19
+	if system := f.CreatorVersion >> 8; system != madeOnUnix && system != madeOnMacOS {
+		if !utf8.ValidString(f.Name) {
+			return invalidf("the name %.200q is in a Windows code page; make the archive with UTF-8 names, or use the directory", f.Name)
+		}
+		f.Name = strings.ReplaceAll(f.Name, `\`, "/") // as Windows PowerShell writes them
+	}
+	switch {
+	case strings.HasPrefix(f.Name, "__MACOSX/"): // the Finder's metadata
+		return nil
+	case f.Flags&encrypted != 0:
+		return invalidf("%.200q is encrypted; extract the archive and use the directory", f.Name)
+	}
 	file, err := f.Open()
 	if err != nil {
 		return fmt.Errorf("%q: %w", f.Name, err)

@@ -17,7 +17,7 @@ import (
 // Unpack extracts an archive into an empty directory. Files are read-only and have the given
 // modification time. After an error, the caller must remove the directory.
 func Unpack(archive io.Reader, dir string, modified time.Time) (Summary, error) {
-	x := &extractor{modified: modified, mask: 0o555, uid: -1, gid: -1}
+	x := &extractor{modified: modified, mask: 0o555, top: 0o755, uid: -1, gid: -1}
 	checked, ok := archive.(*checkedArchive)
 	if !ok {
 		return extract(summarize, walkTar(archive), dir, x)
@@ -29,22 +29,23 @@ func Unpack(archive io.Reader, dir string, modified time.Time) (Summary, error) 
 	return s, err
 }
 
-// copyTree copies an unpacked tree into an empty directory, as writable files of the given owner.
-// An ID of -1 is left unchanged.
+// copyTree copies an unpacked tree into an empty directory, as writable files that only the given
+// owner can reach. An ID of -1 is left unchanged.
 func copyTree(ctx context.Context, from, to string, uid, gid int) error {
 	info, err := os.Stat(from)
 	if err != nil {
 		return err
 	}
 	all := func(string, fs.DirEntry) (bool, error) { return ctx.Err() == nil, ctx.Err() }
-	_, err = extract(validate, walkTree(from, all), to, &extractor{modified: info.ModTime(), mask: 0o755, uid: uid, gid: gid})
+	_, err = extract(validate, walkTree(from, all), to, &extractor{modified: info.ModTime(), mask: 0o755, top: 0o700, uid: uid, gid: gid})
 	return err
 }
 
 // extractor writes entries below root.
 type extractor struct {
 	modified time.Time
-	mask     int64 // permissions that files may have
+	mask     int64       // permissions that files may have
+	top      fs.FileMode // permissions of the root directory
 	uid, gid int
 
 	root       *os.Root
@@ -74,8 +75,11 @@ func extract(read func(walker, visitor) (Summary, error), walk walker, dir strin
 		}
 	}
 	for i := len(x.dirs) - 1; i >= 0; i-- { // the root is last, so the new owner cannot interfere
-		name := x.dirs[i]
-		err := errors.Join(x.root.Chmod(name, 0o755), x.root.Chtimes(name, x.modified, x.modified), x.root.Lchown(name, x.uid, x.gid))
+		name, mode := x.dirs[i], fs.FileMode(0o755)
+		if name == "." {
+			mode = x.top
+		}
+		err := errors.Join(x.root.Chmod(name, mode), x.root.Chtimes(name, x.modified, x.modified), x.root.Lchown(name, x.uid, x.gid))
 		if err != nil {
 			return s, err
 		}

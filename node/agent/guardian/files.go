@@ -54,7 +54,7 @@ func (r *Runner) writeFiles(p Program, c Config, a agent.Spawn) (_ Program, dir 
 	if who != nil {
 		uid, gid = int(who.UID), int(who.GID)
 	}
-	if err := os.MkdirAll(r.record.SocketDir(), 0o755); err != nil {
+	if _, err := r.record.MakeSocketDir(); err != nil {
 		return p, "", err
 	}
 	return p, dir, childfiles.Write(dir, p.Files, from, uid, gid)

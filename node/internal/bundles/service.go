@@ -136,7 +136,7 @@ func (s *Service) Upload(ctx context.Context, archive io.Reader, want sup.Digest
 	default:
 		return sup.BundleInfo{}, &sup.Problem{Code: sup.CodeBusy, Bound: maxUploads, Detail: "this node is already receiving too many bundles; try again"}
 	}
-	got, err := s.store.Put(s.paced(archive), want)
+	got, err := s.store.Put(bundle.Reviewed(s.paced(archive)), want)
 	switch {
 	case errors.Is(err, bundle.ErrInvalid):
 		return sup.BundleInfo{}, sup.InvalidSpec([]sup.FieldError{{Location: "body", Message: err.Error()}})
