@@ -15,11 +15,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/supnode/supnode/internal/envfile"
 	"github.com/supnode/supnode/internal/fileperm"
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/account"
-	"github.com/supnode/supnode/node/agent/guardian/internal/envfile"
 	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	"github.com/supnode/supnode/node/crash"
 	sup "github.com/supnode/supnode/supervisor"
