@@ -3,11 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"os"
-	"os/signal"
 	"strconv"
 	"strings"
 	"time"
@@ -15,12 +11,12 @@ import (
 	"github.com/spf13/cobra"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
-	"golang.org/x/term"
 )
 
 // secrets returns the commands that manage secrets.
 func (c *command) secrets() *cobra.Command {
 	var o rotation
+	var raw bool
 	put := &cobra.Command{
 		Use: "put NAME", Short: "Create a secret or replace its value",
 		Long: "Store standard input as the value of a secret, or prompt for it on a terminal. Children get the\n" +
@@ -36,7 +32,7 @@ func (c *command) secrets() *cobra.Command {
 			if why := supervisor.WrongSecretName(args[0]); why != "" {
 				return usagef("%s", why)
 			}
-			value, err := c.readSecret(cmd.Context(), args[0])
+			value, err := c.readSecret(cmd.Context(), args[0], raw)
 			if err != nil {
 				return err
 			}
@@ -45,6 +41,7 @@ func (c *command) secrets() *cobra.Command {
 			})
 		},
 	}
+	put.Flags().BoolVar(&raw, "raw", false, "store the exact bytes, even a carriage return or byte order mark")
 	revert := &cobra.Command{
 		Use: "revert NAME", Short: "Undo the last put of a secret", Args: takes("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -67,57 +64,15 @@ func (c *command) secrets() *cobra.Command {
 			return display(cmd.Context(), c, action((*api.Client).DeleteSecret, args[0]), c.printsLine("secret %s deleted", args[0]))
 		},
 	}
-	c.addClientFlags(put, list, revert, remove)
-	return group("secrets", "Manage passwords and keys for children", put, list, revert, remove)
+	all := []*cobra.Command{put, c.secretsImport(), list, revert, remove}
+	c.addClientFlags(all...)
+	return group("secrets", "Manage passwords and keys for children", all...)
 }
 
 // rotation says how a new value reaches running children.
 type rotation struct {
 	restart bool
 	watch   time.Duration
-}
-
-// readSecret reads a value from standard input, without echo if that is a terminal.
-func (c *command) readSecret(ctx context.Context, name string) (value []byte, err error) {
-	if f, ok := c.In.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
-		fmt.Fprintf(c.Err, "Value of %s (one line): ", name)
-		value, err = readHidden(ctx, int(f.Fd()))
-		fmt.Fprintln(c.Err)
-	} else {
-		value, err = io.ReadAll(io.LimitReader(c.In, supervisor.MaxSecret+1))
-	}
-	switch {
-	case err != nil:
-		return nil, usagef("read the value: %w", err)
-	case len(value) == 0:
-		return nil, usagef("the value is empty; secret %s was not changed", name)
-	case len(value) > supervisor.MaxSecret:
-		return nil, usagef("the value exceeds %s; secret %s was not changed", supervisor.Size(supervisor.MaxSecret), name)
-	}
-	return value, nil
-}
-
-// readHidden reads a line from a terminal. It turns the echo back on even if it is interrupted.
-func readHidden(ctx context.Context, fd int) ([]byte, error) {
-	state, err := term.GetState(fd)
-	if err != nil {
-		return nil, err
-	}
-	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
-	defer stop()
-	var value []byte
-	done := make(chan error, 1)
-	go func() { // after an interrupt, it ends with the process
-		var err error
-		value, err = term.ReadPassword(fd)
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return value, err
-	case <-ctx.Done():
-		return nil, errors.Join(errors.New("interrupted"), term.Restore(fd, state))
-	}
 }
 
 // changeSecret performs a put or revert and, if asked to, restarts the secret's users.
@@ -130,9 +85,7 @@ func (c *command) changeSecret(ctx context.Context, o rotation, verb string, op 
 	if s.Version == 0 {
 		return fmt.Errorf("secret %s was %s, but its users could not be read and were not restarted; see supnode secrets list", s.Name, verb)
 	}
-	if s.Key == "" {
-		fmt.Fprintln(c.Err, "warning: the value is stored unencrypted on the servers and in backups; set secrets.key_file on every server")
-	}
+	c.warnIfUnencrypted(s)
 	pending := when(len(s.Users) > 0 && !o.restart, fmt.Sprintf("; it takes effect at the next start of %s", summarizeUsers(s.Users)))
 	if err := c.printAnswer(r.pages[0], c.printsLine("secret %s %s (version %d)%s", s.Name, verb, s.Version, pending)); err != nil || !o.restart {
 		return err
@@ -146,6 +99,12 @@ func (c *command) changeSecret(ctx context.Context, o rotation, verb string, op 
 		}
 	}
 	return nil
+}
+
+func (c *command) warnIfUnencrypted(s supervisor.SecretInfo) {
+	if s.Key == "" && s.Version != 0 {
+		fmt.Fprintln(c.Err, "warning: the value is stored unencrypted on the servers and in backups; set secrets.key_file on every server")
+	}
 }
 
 // summarizeUsers lists the first few users.

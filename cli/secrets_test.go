@@ -28,6 +28,8 @@ func TestSecretsCommands(t *testing.T) {
 		}
 	}
 	put(2, "", "the value is empty")
+	put(2, " \r\n", "the value is empty")
+	put(1, "\n", "an empty line", "--raw")
 	put(2, "", "read from standard input", "hunter2")
 	put(2, strings.Repeat("x", supervisor.MaxSecret+1), "exceeds 64KiB")
 	put(0, strings.Repeat("x", supervisor.MaxSecret), "stored unencrypted")
@@ -49,4 +51,26 @@ func TestSecretsCommands(t *testing.T) {
 	s.run(0, "sup", "stop", "nightly")
 	s.prints(0, "secrets rm db", "secret db deleted")
 	s.prints(1, "sup resume web", `secret "db" does not exist`)
+}
+
+func TestSecretsImport(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, "")
+	s.Ready(s.admin)
+	load := func(wantStatus int, text, want string) {
+		t.Helper()
+		var out bytes.Buffer
+		line := []string{"secrets", "import", "-", "--prefix", "shop-", "--addr", s.admin}
+		status := cli.Run(t.Context(), line, cli.IO{In: strings.NewReader(text), Out: &out, Err: &out})
+		if status != wantStatus || !strings.Contains(out.String(), want) || strings.Contains(out.String(), "hunter") {
+			t.Errorf("status %d, want %d and %q:\n%s", status, wantStatus, want, &out)
+		}
+	}
+	load(2, "A=1\nB=hunter2 # old", "line 2: the text after #")
+	load(2, "A=1\nA=hunter2", "A has two different values")
+	load(2, "A=\n", "no values")
+	s.prints(1, "secrets rm shop-A", "does not exist")
+	load(0, "\ufeffexport A=hunter2\r\nEMPTY=\r\nB='x\r\ny\r\n'\r\n", "secrets:\n  A: \"shop-A\"\n  B: \"shop-B\"\n")
+	s.run(0, "run", "show", "--wait", "--secrets", "A=shop-A", "--secrets", "B=shop-B", "--", "/bin/sh", "-c", `echo "lengths ${#A} ${#B}"`)
+	s.eventuallyPrints("logs show", "lengths 7 4")
 }

@@ -1,6 +1,4 @@
-//go:build linux
-
-// Package envfile reads the files that env_file names.
+// Package envfile reads .env files, for env_file and for supnode secrets import.
 package envfile
 
 import (
@@ -18,13 +16,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxSize limits the bytes in an env_file. It is close to the kernel's environment limit.
-const maxSize = 1 << 20
+// MaxSize limits the bytes in an env_file. It is close to the kernel's environment limit.
+const MaxSize = 1 << 20
 
 // Read returns the NAME=VALUE entries of a file in order. The content is secret, so errors
 // and warnings give only line numbers.
 func Read(path string, warn func(line int, problem string)) ([]string, error) {
-	text, err := readRegular(path, maxSize)
+	text, err := readRegular(path, MaxSize)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 		return nil, fmt.Errorf("env_file %s does not exist on this node; create it, or pin the child to a node that has it", path)
@@ -33,7 +31,7 @@ func Read(path string, warn func(line int, problem string)) ([]string, error) {
 	case err != nil:
 		return nil, fmt.Errorf("env_file %s: %w", path, err)
 	}
-	env, err := parse(text, warn)
+	env, err := Parse(text, warn)
 	if err != nil {
 		return nil, fmt.Errorf("env_file %s, %w", path, err)
 	}
@@ -64,9 +62,9 @@ func readRegular(path string, most int64) ([]byte, error) {
 	return text, nil
 }
 
-// parse parses the format described in docs/guides/exec.md. It calls warn for entries that systemd,
+// Parse parses the format described in docs/guides/exec.md. It calls warn for entries that systemd,
 // Docker or a shell would read differently.
-func parse(text []byte, warn func(line int, problem string)) (env []string, err error) {
+func Parse(text []byte, warn func(line int, problem string)) (env []string, err error) {
 	clean, err := textutil.Text(text)
 	if at := (*textutil.NotUTF8)(nil); errors.As(err, &at) { // a secret may be binary
 		clean, err = bytes.TrimPrefix(text, []byte("\ufeff")), nil
@@ -119,7 +117,7 @@ func (p *parser) entry() (entry, why string) {
 	}
 	before, value, found := bytes.Cut(line, []byte("="))
 	name := string(bytes.TrimRight(before, blank))
-	if word, rest, ok := strings.Cut(name, " "); ok && word == "export" { // shell syntax
+	if word, rest, ok := strings.Cut(strings.ReplaceAll(name, "\t", " "), " "); ok && word == "export" { // shell syntax
 		name = strings.TrimLeft(rest, blank)
 	}
 	switch {
@@ -189,6 +187,9 @@ func (p *parser) quoted(opened []byte) (value, why string) {
 			case c == '\\' && quote == '"' && i+1 < len(line) && strings.IndexByte("\"\\$`", line[i+1]) >= 0:
 				i++
 				b.WriteByte(line[i])
+			case c == '\\' && quote == '"' && i+1 < len(line) && strings.IndexByte("nrt", line[i+1]) >= 0:
+				p.warning = `\n, \r and \t are kept, whereas dotenv libraries replace them; write the character itself, or use single quotes`
+				b.WriteByte(c)
 			case c == '\\' && quote == '"' && i+1 == len(line):
 				lineBreak = ""
 			default:

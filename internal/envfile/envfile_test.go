@@ -52,7 +52,7 @@ func TestEnvFileFormat(t *testing.T) {
 		{"A='\nhun\x00ter2'\n", nil, "line 1: the value contains a NUL byte"},
 		{"\nSUPNODE_NODE_ID=hunter2\n", nil, "line 2: SUPNODE_NODE_ID is set by supnode"},
 	} {
-		env, err := parse([]byte(c.text), func(int, string) {})
+		env, err := Parse([]byte(c.text), func(int, string) {})
 		switch {
 		case c.why == "":
 			if d := cmp.Diff(c.want, env); d != "" || err != nil {
@@ -67,7 +67,7 @@ func TestEnvFileFormat(t *testing.T) {
 func FuzzEnvFile(f *testing.F) {
 	f.Add([]byte("A='\"\nB=\"\\\"\n#\r\n\x00=\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		env, err := parse(text, func(int, string) {})
+		env, err := Parse(text, func(int, string) {})
 		if err != nil {
 			return
 		}
@@ -97,7 +97,7 @@ func TestReadErrorsSuggestRemedy(t *testing.T) {
 		dir:                        "not a regular file",
 		pipe:                       "not a regular file",
 		"/dev/zero":                "not a regular file",
-		write("large", "A="+strings.Repeat("x", maxSize)): "larger than 1048576 bytes",
+		write("large", "A="+strings.Repeat("x", MaxSize)): "larger than 1048576 bytes",
 		write("bad", "A=1\nhunter2\n"):                    "bad, line 2: missing =; write NAME=VALUE",
 	} {
 		if _, err := Read(path, nil); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
@@ -126,6 +126,8 @@ func TestEnvFileWarnings(t *testing.T) {
 		"A=$PATH:/hunter2":    "not expanded",
 		`A="${hunter2}"`:      "not expanded",
 		"A=~/hunter2":         "not expanded",
+		`A="hunter\n2"`:       "dotenv",
+		"export\tA=b":         "",
 		`A=hunter\ 2`:         "backslashes",
 		"A=hunter2\\\nB=1":    "backslashes",
 		"A=\"hunter2\nB=2\"":  "closing quote",
@@ -134,7 +136,7 @@ func TestEnvFileWarnings(t *testing.T) {
 		"A=#fff\nB=a#b$1":     "",
 	} {
 		got := ""
-		_, err := parse([]byte(text), func(_ int, problem string) { got += problem })
+		_, err := Parse([]byte(text), func(_ int, problem string) { got += problem })
 		if err != nil || !strings.Contains(got, want) || want == "" && got != "" || strings.Contains(got, "hunter") {
 			t.Errorf("%q: warned %q (%v), want %q", text, got, err, want)
 		}

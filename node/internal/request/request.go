@@ -77,6 +77,8 @@ func Prepare(cmd fsm.Command) (fsm.Command, error) {
 			errs = []sup.FieldError{{Location: "name", Message: why}}
 		} else if n := len(cmd.PutSecret.Value); n == 0 || n > sup.MaxSecret {
 			errs = []sup.FieldError{{Location: "value", Message: fmt.Sprintf("a secret must have 1 to %d bytes, not %d", sup.MaxSecret, n)}}
+		} else if v := string(cmd.PutSecret.Value); v == "\n" || v == "\r\n" { // echo "$UNSET"
+			errs = []sup.FieldError{{Location: "value", Message: "the value is an empty line"}}
 		}
 	case cmd.SetName != nil:
 		if why := sup.WrongGlobalName(cmd.SetName.Name); why != "" {
