@@ -21,6 +21,7 @@ const uploadIdleTimeout = 30 * time.Second
 // bundleStore is the optional part of a Backend that stores bundles.
 type bundleStore interface {
 	Bundles(context.Context) ([]sup.BundleInfo, error)
+	DeleteBundle(context.Context, sup.Digest) ([]sup.NodeName, error)
 	OpenBundle(context.Context, sup.Digest) (*os.File, error)
 	PutBundle(context.Context, io.Reader, sup.Digest) (sup.BundleInfo, error)
 	RenewBundle(context.Context, sup.Digest) (sup.BundleInfo, error)
@@ -28,6 +29,10 @@ type bundleStore interface {
 
 type bundleList struct {
 	Bundles []sup.BundleInfo `json:"bundles"`
+}
+
+type deletedBundle struct {
+	Remaining []sup.NodeName `json:"remaining,omitempty" doc:"Nodes that have not confirmed the deletion. They delete the files within an hour of running."`
 }
 
 type oneBundle struct {
@@ -118,6 +123,14 @@ func (a *api) bundleRoutes() {
 		Method: http.MethodGet, Path: one, OperationID: "download-bundle", Summary: "Download a bundle's archive", Tags: tags,
 		Metadata: map[string]any{needs: Operator}, Responses: refuses(asking, sup.CodeOlderNodes, sup.CodeNotRetained, sup.CodeNodeUnreachable),
 	}, withBundles(a, a.downloadBundle))
+	register(a, huma.Operation{
+		Method: http.MethodDelete, Path: one, OperationID: "delete-bundle", Summary: "Delete a bundle from every node", Tags: tags,
+		Description: "Fails with conflict while a supervisor uses the bundle. Earlier revisions that name it can no longer be restored.",
+		Responses:   refuses(asking, sup.CodeOutcomeUnknown, sup.CodeOlderNodes, sup.CodeNotRetained, sup.CodeConflict),
+	}, withBundles(a, func(ctx context.Context, store bundleStore, in *oneBundle) (*struct{ Body deletedBundle }, error) {
+		remaining, err := store.DeleteBundle(ctx, in.Digest)
+		return &struct{ Body deletedBundle }{deletedBundle{remaining}}, err
+	}))
 	a.huma.OpenAPI().Paths[one].Get.Responses["200"] = &huma.Response{Description: "OK", Content: archive}
 }
 

@@ -42,7 +42,7 @@ func TestEveryWriteHonoursIdempotencyKey(t *testing.T) {
 			if op == nil || op.Responses["101"] != nil || op.Extensions["x-supnode-role"] == Viewer {
 				continue // tunnels and viewer operations change no state
 			}
-			if op.OperationID == "upload-bundle" || op.OperationID == "renew-bundle" {
+			if op.OperationID == "upload-bundle" || op.OperationID == "renew-bundle" || op.OperationID == "delete-bundle" {
 				continue // idempotent by digest; a replayed outcome could name a bundle that was collected since
 			}
 			if !slices.ContainsFunc(op.Parameters, func(p *huma.Param) bool { return p.Name == keyHeader }) {

@@ -45,8 +45,37 @@ func (c *command) bundles() *cobra.Command {
 			return displayList(cmd.Context(), c, (*api.Client).Bundles, "bundles", c.printBundles)
 		},
 	}
-	c.addClientFlags(put, list)
-	return group("bundles", "Upload and list the files that commands run from", put, list)
+	remove := &cobra.Command{
+		Use: "rm DIGEST", Short: "Delete a bundle that is not in use from every node", Args: takes("DIGEST"),
+		Long: "Delete a bundle from every node at once, for example after an upload by mistake. DIGEST may be\n" +
+			"abbreviated. Earlier revisions that name the bundle can no longer be restored.",
+		RunE: func(cmd *cobra.Command, args []string) error { return c.deleteBundle(cmd.Context(), args[0]) },
+	}
+	c.addClientFlags(put, list, remove)
+	return group("bundles", "Manage the files that commands run from", put, list, remove)
+}
+
+func (c *command) deleteBundle(ctx context.Context, prefix string) error {
+	const minDigits = 6
+	if prefix = strings.TrimPrefix(prefix, supervisor.DigestPrefix); len(prefix) < minDigits {
+		return usagef("give at least %d digits of the digest; see supnode bundles list", minDigits)
+	}
+	listed, err := fetch(ctx, c, (*api.Client).Bundles)
+	if err != nil {
+		return err
+	}
+	listed = slices.DeleteFunc(listed, func(b supervisor.BundleInfo) bool { return !strings.HasPrefix(b.Digest.Hex(), prefix) })
+	if len(listed) != 1 {
+		return fmt.Errorf("%d bundles match %q; see supnode bundles list", len(listed), prefix)
+	}
+	r, err := send(ctx, c, with((*api.Client).DeleteBundle, listed[0].Digest))
+	if err != nil {
+		return err
+	}
+	if len(r.value) > 0 {
+		fmt.Fprintf(c.Err, "warning: the files may remain on %s for up to an hour of running\n", summarizeUsers(r.value))
+	}
+	return c.printAnswer(r.pages[0], c.printsLine("bundle %s deleted", listed[0].Digest.Short()))
 }
 
 func (c *command) printBundles(all []supervisor.BundleInfo) error {

@@ -37,6 +37,14 @@ func (c *Client) Bundles(ctx context.Context) ([]supervisor.BundleInfo, error) {
 	return fetchAll[supervisor.BundleInfo](ctx, c, get("bundles"))
 }
 
+// DeleteBundle deletes a bundle. If a supervisor uses it, the error is a *supervisor.ConflictError.
+// It returns the nodes that have not confirmed the deletion of the files; they delete them within an
+// hour of running.
+func (c *Client) DeleteBundle(ctx context.Context, d supervisor.Digest) (remaining []supervisor.NodeName, err error) {
+	deleted, err := fetch[struct{ Remaining []supervisor.NodeName }](ctx, c, del("bundles", string(d)))
+	return deleted.Remaining, err
+}
+
 // Images lists the container images that are in use or are being pulled.
 func (c *Client) Images(ctx context.Context) ([]supervisor.ImageInfo, error) {
 	return fetchAll[supervisor.ImageInfo](ctx, c, get("images"))

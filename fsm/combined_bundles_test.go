@@ -28,6 +28,12 @@ var _ = addFeature(combinedFeature{
 			}
 			return nil
 		}},
+		{2, func(g *scenario) *Command {
+			if c, p := oneOf(g, g.replica, g.s).Capture().DeleteBundle(testDigest(oneOf(g, "1", "2", "3"))); p == nil {
+				return &Command{UnlistBundles: c}
+			}
+			return nil
+		}},
 	},
 	childOptions: []func(*scenario, *sup.ChildSpec){func(g *scenario, c *sup.ChildSpec) {
 		if b := oneOf(g, g.s.Bundles()...); b != nil && c.Supervisor == nil {
@@ -40,9 +46,11 @@ var _ = addFeature(combinedFeature{
 			if len(listed) == 0 && len(g.s.Bundles()) == 0 && g.s.index%16 != 0 || !g.s.has(feature.Bundles) {
 				return
 			}
-			referenced := g.s.Capture().referencedBundles()
-			for d := range g.s.BundleUses() {
-				referenced[d] = true
+			referenced := g.s.Capture().referencedBundles(!g.s.has(feature.DeletedBundles))
+			for d, use := range g.s.BundleUses() {
+				if len(use.Users) > 0 {
+					referenced[d] = appName
+				}
 			}
 			for d := range referenced {
 				if g.s.Bundle(d) == nil {

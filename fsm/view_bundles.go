@@ -2,9 +2,11 @@ package fsm
 
 import (
 	"cmp"
+	"fmt"
 	"reflect"
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -92,9 +94,9 @@ func sameCommand(previous, c *Child, fromTemplate bool) bool {
 // UnusedBundles returns the command that unlists the bundles that no spec refers to and that were
 // not touched within grace, in nanoseconds. It returns nil if there are none.
 func (m *Image) UnusedBundles(grace int64) *UnlistBundles {
-	c, referenced := &UnlistBundles{Before: m.head.Clock - grace}, m.referencedBundles()
+	c, referenced := &UnlistBundles{Before: m.head.Clock - grace}, m.referencedBundles(true)
 	for _, b := range m.head.Bundles {
-		if b.Touched < c.Before && !referenced[b.Digest] {
+		if b.Touched < c.Before && referenced[b.Digest] == "" {
 			c.Digests = append(c.Digests, b.Digest)
 		}
 	}
@@ -104,20 +106,44 @@ func (m *Image) UnusedBundles(grace int64) *UnlistBundles {
 	return c
 }
 
-// referencedBundles searches the records by reflection, so that it cannot miss a new field that
-// holds a spec. Staged manifests are checked when their request commits.
-func (m *Image) referencedBundles() map[sup.Digest]bool {
-	found := map[sup.Digest]bool{}
+// DeleteBundle returns the command that unlists a bundle on request. From version 5 on, earlier
+// revisions may still name the bundle, because a rollback checks for it.
+func (m *Image) DeleteBundle(d sup.Digest) (*UnlistBundles, *sup.Problem) {
+	if !slices.ContainsFunc(m.head.Bundles, func(b *Bundle) bool { return b.Digest == d }) {
+		return nil, &sup.Problem{Code: sup.CodeNotRetained, Detail: fmt.Sprintf("bundle %s does not exist", d)}
+	}
+	withRevisions, remedy := !feature.DeletedBundles.In(m.head.Version), "apply a manifest without it, or stop and purge the supervisor"
+	if withRevisions {
+		remedy = "earlier revisions count until you run `supnode cluster upgrade`; " + remedy
+	}
+	if user := m.referencedBundles(withRevisions)[d]; user != "" {
+		return nil, conflict(sup.Key{Supervisor: user}, "bundle %s is used by supervisor %s; %s", d.Short(), user, remedy)
+	}
+	return &UnlistBundles{Digests: []sup.Digest{d}, Before: m.head.Clock}, nil
+}
+
+// referencedBundles returns a supervisor that names each bundle. It searches the records by reflection,
+// so that it cannot miss a new field that holds a spec. Staged manifests are checked when their request
+// commits.
+func (m *Image) referencedBundles(withOldRevisions bool) map[sup.Digest]sup.Name {
+	found := map[sup.Digest]sup.Name{}
+	search := func(user sup.Name, records ...any) {
+		findBundles(reflect.ValueOf(records), func(d sup.Digest) { found[d] = topLevel(user) })
+	}
 	for _, sv := range m.supervisors {
-		findBundles(reflect.ValueOf([]any{sv.record, sv.children}), found)
+		search(sv.record.Name, sv.record, sv.children)
 	}
 	for _, t := range m.trees {
-		findBundles(reflect.ValueOf([]any{t.header, t.retained}), found)
+		header := t.header
+		if !withOldRevisions {
+			header.Revisions = header.Revisions[max(len(header.Revisions)-1, 0):]
+		}
+		search(header.Name, header, t.retained)
 	}
 	return found
 }
 
-func findBundles(v reflect.Value, found map[sup.Digest]bool) {
+func findBundles(v reflect.Value, found func(sup.Digest)) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
 		findBundles(v.Elem(), found)
@@ -128,7 +154,7 @@ func findBundles(v reflect.Value, found map[sup.Digest]bool) {
 	case reflect.Struct:
 		if t := v.Type(); t == reflect.TypeFor[sup.Spec]() || t == reflect.TypeFor[sup.ChildSpec]() {
 			for _, d := range v.Interface().(interface{ Bundles() []sup.Digest }).Bundles() {
-				found[d] = true
+				found(d)
 			}
 			return
 		}

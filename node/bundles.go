@@ -27,9 +27,13 @@ import (
 
 // The leader's part of package bundles.
 var (
-	listBundleRPC = leaderRPC[bundles.ListRequest, sup.BundleInfo]{"bundle.list", (*server).handleListBundle}
-	bundlePlanRPC = leaderRPC[bundles.PlanRequest, bundles.Plan]{"bundle.plan", (*server).handleBundlePlan}
-	bundlesRPC    = leaderRPC[struct{}, []sup.BundleInfo]{"bundle.describe",
+	listBundleRPC   = leaderRPC[bundles.ListRequest, sup.BundleInfo]{"bundle.list", (*server).handleListBundle}
+	bundlePlanRPC   = leaderRPC[bundles.PlanRequest, bundles.Plan]{"bundle.plan", (*server).handleBundlePlan}
+	deleteBundleRPC = leaderRPC[sup.Digest, []sup.NodeName]{"bundle.delete",
+		func(s *server, ctx context.Context, d sup.Digest) ([]sup.NodeName, error) {
+			return s.bundles.Delete(ctx, d)
+		}}
+	bundlesRPC = leaderRPC[struct{}, []sup.BundleInfo]{"bundle.describe",
 		func(s *server, ctx context.Context, _ struct{}) ([]sup.BundleInfo, error) {
 			return s.bundles.Describe(ctx)
 		}}
@@ -49,6 +53,16 @@ func (n *Node) PutBundle(ctx context.Context, archive io.Reader, want sup.Digest
 // does not list the bundle.
 func (n *Node) RenewBundle(ctx context.Context, d sup.Digest) (sup.BundleInfo, error) {
 	return adapter{n}.ListBundle(ctx, bundles.ListRequest{Bundle: fsm.ListBundle{Digest: d}})
+}
+
+// DeleteBundle deletes a bundle that no supervisor uses. It returns the nodes that have not confirmed
+// the deletion of its files; they delete them within an hour of running.
+func (n *Node) DeleteBundle(ctx context.Context, d sup.Digest) (remaining []sup.NodeName, err error) {
+	remaining, err = deleteBundleRPC.call(ctx, n, d)
+	if peers.IsUnsupported(err) {
+		err = &sup.Problem{Code: sup.CodeOlderNodes, Detail: "the leader cannot delete bundles; install this version of supnode on every server"}
+	}
+	return remaining, err
 }
 
 // OpenBundle opens the archive of a bundle, fetching it from another node if necessary.
@@ -91,6 +105,9 @@ func (n *Node) registerBundleHandlers() {
 		}
 		return n.authorize(ctx, from, sup.RoleOperator)
 	})
+	deleteBundleRPC.serve(n, func(ctx context.Context, from sup.NodeName, _ sup.Digest) error {
+		return n.authorize(ctx, from, sup.RoleOperator)
+	})
 	bundlePlanRPC.serve(n, func(ctx context.Context, from sup.NodeName, _ bundles.PlanRequest) error {
 		return n.authorize(ctx, from, sup.RoleViewer)
 	})
@@ -125,7 +142,7 @@ func (s *server) handleBundlePlan(ctx context.Context, q bundles.PlanRequest) (b
 }
 
 func (a adapter) BundlePlan(ctx context.Context, q bundles.PlanRequest) (bundles.Plan, error) {
-	if q.Only != "" {
+	if q.Only != "" || q.Linearizable { // not a poll
 		return callBundleRPC(ctx, a.Node, bundlePlanRPC, q)
 	}
 	return pollLeader(ctx, a.Node, bundlePlanRPC, q)

@@ -203,14 +203,17 @@ func TestBadArchivesChangeNothing(t *testing.T) {
 }
 
 func fakeSpace(t *testing.T, fits func(size int64) bool) {
-	t.Cleanup(func() { checkSpace = diskspace.Check })
+	t.Cleanup(func() { checkSpace, checkStartSpace = diskspace.Check, diskspace.CheckStart })
 	checkSpace = func(_ string, size int64) error {
 		if fits(size) {
 			return nil
 		}
 		return diskspace.ErrNoSpace
 	}
+	checkStartSpace = checkSpace
 }
+
+func anySpace(int64) error { return nil }
 
 func TestFullDiskIsRefused(t *testing.T) {
 	dir := t.TempDir()
@@ -221,7 +224,7 @@ func TestFullDiskIsRefused(t *testing.T) {
 	if _, err := store.Put(bytes.NewReader(archive), ""); !errors.Is(err, diskspace.ErrNoSpace) || len(must(os.ReadDir(dir))) > 0 {
 		t.Errorf("store: %v", err)
 	}
-	if err := cache.Add(bytes.NewReader(archive), Summary{}, time.Now()); !errors.Is(err, diskspace.ErrNoSpace) {
+	if err := cache.Add(bytes.NewReader(archive), Summary{}, time.Now(), false); !errors.Is(err, diskspace.ErrNoSpace) {
 		t.Errorf("cache: %v", err)
 	}
 }
@@ -229,9 +232,9 @@ func TestFullDiskIsRefused(t *testing.T) {
 func TestWritableCopyReservesSpace(t *testing.T) {
 	const size = 1 << 20
 	source, cache := must(Open(writeTree(t, map[string]string{"a": strings.Repeat("x", size)}))), must(OpenCache(t.TempDir()))
-	must(0, cache.Add(bytes.NewReader(packed(source)), source.Summary, time.Now()))
+	must(0, cache.Add(bytes.NewReader(packed(source)), source.Summary, time.Now(), false))
 	fakeSpace(t, func(n int64) bool { return n <= 3*size/2 })
-	_, written, err := cache.tempDir(source.Summary) // another copy is in progress
+	_, written, err := cache.tempDir(source.Summary, anySpace) // another copy is in progress
 	must(0, err)
 	if _, _, err := cache.Copy(t.Context(), source.Digest, -1, -1); !errors.Is(err, diskspace.ErrNoSpace) {
 		t.Errorf("two copies in the space of one: %v", err)
@@ -250,10 +253,39 @@ func TestUnpackDetectsDamageToAStoredArchive(t *testing.T) {
 	want := must(store.Put(bytes.NewReader(intact), ""))
 	for _, store := range []*Store{store, must(OpenStore(dir))} {
 		cache := must(OpenCache(t.TempDir()))
-		if err := cache.Add(store.Checked(want.Digest, bytes.NewReader(damaged)), want, time.Now()); !errors.Is(err, ErrInvalid) {
+		if err := cache.Add(store.Checked(want.Digest, bytes.NewReader(damaged)), want, time.Now(), false); !errors.Is(err, ErrInvalid) {
 			t.Errorf("got %v", err)
 		}
-		must(0, cache.Add(store.Checked(want.Digest, bytes.NewReader(intact)), want, time.Now()))
+		must(0, cache.Add(store.Checked(want.Digest, bytes.NewReader(intact)), want, time.Now(), false))
+	}
+}
+
+func TestTreeIsRepairedInPlace(t *testing.T) {
+	source := must(Open(writeTree(t, map[string]string{"app*": "program", "lib/a/b": "b", "conf": "c", "cache": "old", "link": "->app"})))
+	cache, d := must(OpenCache(t.TempDir())), source.Digest
+	add := func() { must(0, cache.Add(bytes.NewReader(packed(source)), source.Summary, time.Now(), false)) }
+	add()
+	dir, _ := cache.Dir(d)
+	before := must(os.Stat(dir))
+	replace := func(name, content string) error {
+		return errors.Join(os.Remove(dir+name), os.WriteFile(dir+name, []byte(content), 0o555))
+	}
+	for name, damage := range map[string]func() error{
+		"directory": func() error { return os.RemoveAll(dir + "/lib") },
+		"link":      func() error { return os.Remove(dir + "/link") },
+		"emptied":   func() error { return replace("/conf", "") },
+		"truncated": func() error { return replace("/app", "pro") },
+		"listing":   func() error { return errors.Join(os.Truncate(dir+listingSuffix, 0), os.Remove(dir+"/conf")) },
+	} {
+		if must(0, damage()); cache.Damage(d) == nil {
+			t.Errorf("%s: the damage was not found", name)
+		}
+		if add(); cache.Damage(d) != nil || must(Open(dir)).Digest != d || !os.SameFile(before, must(os.Stat(dir))) {
+			t.Errorf("%s: the tree was not repaired in place", name)
+		}
+	}
+	if must(0, replace("/cache", "rewritten")); cache.Damage(d) != nil {
+		t.Error("a file that a command has rewritten counts as damage")
 	}
 }
 
@@ -276,7 +308,7 @@ func TestCacheLifecycle(t *testing.T) {
 	bootIDFile = filepath.Join(writeTree(t, map[string]string{"id": "1"}), "id")
 	source := must(Open(writeTree(t, map[string]string{"bin/app*": "x", "python": "->/usr/bin/python3"})))
 	root, modified, d := t.TempDir(), time.Unix(1e9, 0), source.Digest
-	must(0, must(OpenCache(root)).Add(bytes.NewReader(packed(source)), source.Summary, modified))
+	must(0, must(OpenCache(root)).Add(bytes.NewReader(packed(source)), source.Summary, modified, false))
 	cache := must(OpenCache(root))
 	dir, ok := cache.Dir(d)
 	if !ok || must(Open(dir)).Digest != d {
@@ -301,7 +333,7 @@ func TestCacheLifecycle(t *testing.T) {
 	if must(0, cache.Remove(d, later)); len(must(os.ReadDir(root))) != 1 {
 		t.Error("an unused tree remains")
 	}
-	must(0, cache.Add(bytes.NewReader(packed(source)), source.Summary, modified))
+	must(0, cache.Add(bytes.NewReader(packed(source)), source.Summary, modified, false))
 	must(0, os.WriteFile(bootIDFile, []byte("2"), 0o600))
 	if _, ok := must(OpenCache(root)).Dir(d); ok {
 		t.Error("an unsynced tree survived a restart of the host")
@@ -355,7 +387,7 @@ func FuzzUnpack(f *testing.F) {
 		}
 		outer := t.TempDir()
 		dir := must(os.MkdirTemp(outer, ""))
-		summary, err := Unpack(bytes.NewReader(archive), dir, time.Now())
+		summary, err := unpack(bytes.NewReader(archive), dir, &extractor{modified: time.Now(), fits: anySpace})
 		if entries := must(os.ReadDir(outer)); len(entries) != 1 {
 			t.Fatalf("wrote outside the tree: %v", entries)
 		}

@@ -30,6 +30,8 @@ var bootIDFile = "/proc/sys/kernel/random/boot_id"
 // Syncing thousands of files would be slow and would delay the Raft log. Trees are therefore not
 // synced, and they are discarded when the host restarts.
 type Cache struct {
+	Reclaim Reclaimer // may be set before the first use
+
 	dir string
 
 	mu    sync.Mutex // guards trees and orders changes of the directory
@@ -39,9 +41,14 @@ type Cache struct {
 }
 
 type tree struct {
-	users int
-	used  time.Time
+	users        int
+	used         time.Time
+	trustedUntil time.Time // Damage does not search the tree before
 }
+
+// A tree whose listing exceeds largeListing bytes is searched for damage at most every damageInterval,
+// so that its replicas start quickly.
+const largeListing, damageInterval = 64 << 10, 10 * time.Second
 
 // OpenCache opens the cache in dir, creating the directory if necessary. No command may be running
 // from it.
@@ -74,7 +81,7 @@ func openCache(dir string, inUse bool, copies []string) (_ *Cache, err error) {
 	for _, d := range digests {
 		if (inUse || len(boot) > 0) && bytes.Equal(boot, previous) {
 			c.trees[d] = &tree{used: time.Now()}
-		} else if err := removeAll(c.path(d)); err != nil {
+		} else if err := errors.Join(removeAll(c.path(d)), os.RemoveAll(c.path(d)+listingSuffix)); err != nil {
 			return nil, err
 		}
 	}
@@ -144,15 +151,43 @@ func (c *Cache) Use(d sup.Digest) (release func()) {
 	}
 }
 
-// Add unpacks the archive of a bundle. The tree appears atomically, after it has been verified.
-func (c *Cache) Add(archive io.Reader, want Summary, modified time.Time) error {
-	temp, written, err := c.tempDir(want)
+// Damage explains why a tree needs Add to repair it, or returns nil.
+func (c *Cache) Damage(d sup.Digest) error {
+	c.mu.Lock()
+	t := c.trees[d]
+	trusted := t != nil && time.Now().Before(t.trustedUntil)
+	c.mu.Unlock()
+	if trusted {
+		return nil
+	}
+	listing, err := os.ReadFile(c.path(d) + listingSuffix)
+	if err != nil {
+		return err
+	}
+	err = eachDamaged(c.path(d), listing, func(name string) error { return fmt.Errorf("%.200q is missing or has changed", name) })
+	if err == nil && t != nil && len(listing) > largeListing {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		t.trustedUntil = time.Now().Add(damageInterval)
+	}
+	return err
+}
+
+// Add unpacks the archive of a bundle. The tree appears atomically, after it has been verified. If it
+// exists, it gets back the entries that it has lost, and the commands that run in it are undisturbed.
+// forStart says that a child cannot start without the tree, which may then use the disk's reserve.
+func (c *Cache) Add(archive io.Reader, want Summary, modified time.Time, forStart bool) error {
+	x := &extractor{modified: modified, fits: c.Reclaim.before(checkSpace, c.dir)}
+	if _, exists := c.Dir(want.Digest); exists || forStart {
+		x.fits = c.Reclaim.before(checkStartSpace, c.dir)
+	}
+	temp, written, err := c.tempDir(want, x.fits)
 	if err != nil {
 		return err
 	}
 	defer written()
 	defer removeAll(temp) // a no-op after the rename
-	got, err := Unpack(archive, temp, modified)
+	got, err := unpack(archive, temp, x)
 	if err != nil {
 		return err
 	}
@@ -161,8 +196,11 @@ func (c *Cache) Add(archive io.Reader, want Summary, modified time.Time) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if err := os.WriteFile(c.path(want.Digest)+listingSuffix, x.listing, 0o600); err != nil {
+		return err
+	}
 	if c.lookup(want.Digest) != nil {
-		return nil
+		return c.repair(want.Digest, filepath.Base(temp), x.listing)
 	}
 	if err := os.Rename(temp, c.path(want.Digest)); err != nil {
 		return err
@@ -174,15 +212,27 @@ func (c *Cache) Add(archive io.Reader, want Summary, modified time.Time) error {
 	return nil
 }
 
+// repair moves the entries that a tree has lost from an intact copy into the tree.
+func (c *Cache) repair(d sup.Digest, intact string, listing []byte) error {
+	root, err := os.OpenRoot(c.dir) // a command may have put links into the tree
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	return eachDamaged(c.path(d), listing, func(name string) error {
+		return root.Rename(filepath.Join(intact, name), filepath.Join(d.Hex(), name))
+	})
+}
+
 // tempDir creates a private directory, and reserves disk space for the contents until written is called.
-func (c *Cache) tempDir(contents Summary) (dir string, written func(), err error) {
+func (c *Cache) tempDir(contents Summary, fits spaceCheck) (dir string, written func(), err error) {
 	const blockSize = 4096
 	if err := makeShared(c.dir); err != nil {
 		return "", nil, err
 	}
 	size := contents.Size + blockSize*int64(contents.Entries)
 	written = func() { c.reserved.Add(-size) }
-	if err = checkSpace(c.dir, c.reserved.Add(size)); err == nil {
+	if err = fits(c.reserved.Add(size)); err == nil {
 		dir, err = os.MkdirTemp(c.dir, tempPrefix)
 	}
 	if err != nil {
@@ -197,12 +247,13 @@ func (c *Cache) Copy(ctx context.Context, d sup.Digest, uid, gid int) (dir strin
 	if err != nil {
 		return "", nil, err
 	}
-	dir, written, err := c.tempDir(contents)
+	fits := c.Reclaim.before(checkStartSpace, c.dir)
+	dir, written, err := c.tempDir(contents, fits)
 	if err != nil {
 		return "", nil, err
 	}
 	defer written()
-	if err := copyTree(ctx, c.path(d), dir, uid, gid); err != nil {
+	if err := copyTree(ctx, c.path(d), dir, uid, gid, fits); err != nil {
 		return "", nil, errors.Join(err, removeAll(dir))
 	}
 	return dir, func() error { return removeAll(dir) }, nil
@@ -230,6 +281,14 @@ func (c *Cache) Digests() []sup.Digest {
 	return slices.Sorted(maps.Keys(c.trees))
 }
 
+// Unused lists the trees that are not in use, least recently used first.
+func (c *Cache) Unused() []sup.Digest {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	byUse := slices.SortedFunc(maps.Keys(c.trees), func(a, b sup.Digest) int { return c.trees[a].used.Compare(c.trees[b].used) })
+	return slices.DeleteFunc(byUse, func(d sup.Digest) bool { return c.trees[d].users > 0 })
+}
+
 // Remove deletes a tree, unless it is in use or was added or used since the given time.
 func (c *Cache) Remove(d sup.Digest, since time.Time) error {
 	temp := filepath.Join(c.dir, tempPrefix+rand.Text())
@@ -239,7 +298,7 @@ func (c *Cache) Remove(d sup.Digest, since time.Time) error {
 		return nil
 	}
 	delete(c.trees, d)
-	err := os.Rename(c.path(d), temp)
+	err := errors.Join(os.Rename(c.path(d), temp), os.RemoveAll(c.path(d)+listingSuffix))
 	c.mu.Unlock()
 	return errors.Join(err, removeAll(temp))
 }

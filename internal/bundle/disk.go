@@ -20,20 +20,38 @@ const (
 	tempPrefix = "tmp-"
 )
 
-// checkSpace is replaced in tests.
-var checkSpace = diskspace.Check
+// These are replaced in tests.
+var checkSpace, checkStartSpace = diskspace.Check, diskspace.CheckStart
+
+// A Reclaimer deletes something that the node does not need, and reports whether there was anything.
+type Reclaimer func() bool
+
+// A spaceCheck returns diskspace.ErrNoSpace unless size more bytes may be written.
+type spaceCheck func(size int64) error
+
+// before returns a check of dir that reclaims space before it fails. r may be nil.
+func (r Reclaimer) before(check func(dir string, size int64) error, dir string) spaceCheck {
+	return func(size int64) error {
+		for {
+			if err := check(dir, size); !errors.Is(err, diskspace.ErrNoSpace) || r == nil || !r() {
+				return err
+			}
+		}
+	}
+}
 
 // syncWriter checks the free space before each write, and syncs a file after every syncStep bytes. A
 // sync runs while the next step is written, so the owner must call wait before it closes the file.
 type syncWriter struct {
 	file     *os.File
+	fits     spaceCheck
 	unsynced int
 	syncing  sync.WaitGroup
 	err      error // of the last sync
 }
 
 func (w *syncWriter) Write(p []byte) (int, error) {
-	if err := checkSpace(filepath.Dir(w.file.Name()), int64(len(p))); err != nil {
+	if err := w.fits(int64(len(p))); err != nil {
 		return 0, err
 	}
 	n, err := w.file.Write(p)

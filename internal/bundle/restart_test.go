@@ -11,8 +11,8 @@ func TestReopenCacheKeepsOnlyTheCopiesInUse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	used, _, _ := c.tempDir(Summary{})
-	abandoned, _, _ := c.tempDir(Summary{})
+	used, _, _ := c.tempDir(Summary{}, anySpace)
+	abandoned, _, _ := c.tempDir(Summary{}, anySpace)
 	if _, err := ReopenCache(dir, []string{used}); err != nil {
 		t.Fatal(err)
 	}

@@ -22,19 +22,28 @@ const StoreDir = "bundles"
 
 // Store keeps archives durably, each in a file named by its digest. It is safe for concurrent use.
 type Store struct {
+	Reclaim Reclaimer // may be set before the first use
+
 	dir string
 
 	mu sync.Mutex // guards the maps and orders changes of the directory
 	// offered holds when each archive was last written or promised to the leader, or else when the
 	// store was opened.
-	offered   map[sup.Digest]time.Time
-	checksums map[sup.Digest]uint32 // of the archives that Put has verified
+	offered  map[sup.Digest]time.Time
+	verified map[sup.Digest]verification
+}
+
+// A verification records that an archive had its digest.
+type verification struct {
+	checksum uint32
+	at       time.Time
+	file     os.FileInfo
 }
 
 // OpenStore opens the store in dir, which the first Put creates.
 func OpenStore(dir string) (*Store, error) {
 	digests, err := scanDir(dir)
-	s := &Store{dir: dir, offered: map[sup.Digest]time.Time{}, checksums: map[sup.Digest]uint32{}}
+	s := &Store{dir: dir, offered: map[sup.Digest]time.Time{}, verified: map[sup.Digest]verification{}}
 	for _, d := range digests {
 		s.offered[d] = time.Now()
 	}
@@ -55,7 +64,7 @@ func (s *Store) Put(archive io.Reader, want sup.Digest) (summary Summary, err er
 	}
 	defer os.Remove(f.Name()) // a no-op after the rename
 	defer f.Close()
-	w, sum := &syncWriter{file: f}, crc32.NewIEEE()
+	w, sum := &syncWriter{file: f, fits: s.Reclaim.before(checkSpace, s.dir)}, crc32.NewIEEE()
 	copied := io.TeeReader(archive, io.MultiWriter(w, sum))
 	if _, reviewed := archive.(reviewedArchive); reviewed && want == "" {
 		summary, err = verifyReviewed(copied)
@@ -65,7 +74,8 @@ func (s *Store) Put(archive io.Reader, want sup.Digest) (summary Summary, err er
 	if err := cmp.Or(err, w.wait()); err != nil {
 		return summary, err
 	}
-	if err := f.Sync(); err != nil {
+	info, err := f.Stat()
+	if err := cmp.Or(err, f.Sync()); err != nil {
 		return summary, err
 	}
 	s.mu.Lock()
@@ -76,21 +86,21 @@ func (s *Store) Put(archive io.Reader, want sup.Digest) (summary Summary, err er
 	if err := durable.Sync(s.dir); err != nil {
 		return summary, err
 	}
-	s.offered[summary.Digest], s.checksums[summary.Digest] = time.Now(), sum.Sum32()
+	s.offered[summary.Digest], s.verified[summary.Digest] = time.Now(), verification{sum.Sum32(), time.Now(), info}
 	return summary, nil
 }
 
-// Checked wraps the contents of a stored archive for Unpack. If Put has verified the archive, Unpack
+// Checked wraps the contents of a stored archive for Cache.Add. If the archive has been verified, Add
 // then detects damage by a checksum, which is much cheaper than the digest.
 func (s *Store) Checked(d sup.Digest, archive io.Reader) io.Reader {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	want, verified := s.checksums[d]
+	v, verified := s.verified[d]
 	if !verified {
 		return archive
 	}
 	sum := crc32.NewIEEE()
-	return &checkedArchive{io.TeeReader(archive, sum), d, sum, want}
+	return &checkedArchive{io.TeeReader(archive, sum), d, sum, v.checksum}
 }
 
 type checkedArchive struct {
@@ -100,10 +110,55 @@ type checkedArchive struct {
 	want   uint32
 }
 
+// Verify returns ErrInvalid if an archive that Open has returned is damaged. It calls read with the
+// size of each read, and fails if read does.
+func (s *Store) Verify(d sup.Digest, f *os.File, read func(n int) error) error {
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	last, known := s.verified[d]
+	s.mu.Unlock()
+	sum := crc32.NewIEEE()
+	contents := func() io.Reader {
+		sum.Reset()
+		return io.TeeReader(Metered(io.NewSectionReader(f, 0, info.Size()), read), sum)
+	}
+	if known {
+		_, err = io.Copy(io.Discard, contents())
+	}
+	if err == nil && (!known || sum.Sum32() != last.checksum) { // only the digest can condemn it
+		_, err = Verify(contents(), d)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if now, statErr := os.Stat(s.path(d)); err == nil && statErr == nil && os.SameFile(now, info) {
+		s.verified[d] = verification{sum.Sum32(), time.Now(), info}
+	}
+	return err
+}
+
+// Unverified lists the archives that have been modified since their verification, and then those
+// that have not been verified since t.
+func (s *Store) Unverified(t time.Time) (digests []sup.Digest) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for d := range s.offered {
+		v, known := s.verified[d]
+		if now, err := os.Stat(s.path(d)); known && err == nil && (now.Size() != v.file.Size() || !now.ModTime().Equal(v.file.ModTime())) {
+			digests = slices.Insert(digests, 0, d)
+		} else if err == nil && v.at.Before(t) {
+			digests = append(digests, d)
+		}
+	}
+	return digests
+}
+
 // forget requires s.mu.
 func (s *Store) forget(d sup.Digest) {
 	delete(s.offered, d)
-	delete(s.checksums, d)
+	delete(s.verified, d)
 }
 
 // Open opens an archive. The error matches fs.ErrNotExist if the store lacks it.

@@ -14,10 +14,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Unpack extracts an archive into an empty directory. Files are read-only and have the given
-// modification time. After an error, the caller must remove the directory.
-func Unpack(archive io.Reader, dir string, modified time.Time) (Summary, error) {
-	x := &extractor{modified: modified, mask: 0o555, top: 0o755, uid: -1, gid: -1}
+// unpack extracts an archive into an empty directory, as read-only files. After an error, the caller
+// must remove the directory.
+func unpack(archive io.Reader, dir string, x *extractor) (Summary, error) {
+	x.mask, x.top, x.uid, x.gid = 0o555, 0o755, -1, -1
 	checked, ok := archive.(*checkedArchive)
 	if !ok {
 		return extract(summarize, walkTar(archive), dir, x)
@@ -31,13 +31,13 @@ func Unpack(archive io.Reader, dir string, modified time.Time) (Summary, error) 
 
 // copyTree copies an unpacked tree into an empty directory, as writable files that only the given
 // owner can reach. An ID of -1 is left unchanged.
-func copyTree(ctx context.Context, from, to string, uid, gid int) error {
+func copyTree(ctx context.Context, from, to string, uid, gid int, fits spaceCheck) error {
 	info, err := os.Stat(from)
 	if err != nil {
 		return err
 	}
 	all := func(string, fs.DirEntry) (bool, error) { return ctx.Err() == nil, ctx.Err() }
-	_, err = extract(validate, walkTree(from, all), to, &extractor{modified: info.ModTime(), mask: 0o755, top: 0o700, uid: uid, gid: gid})
+	_, err = extract(validate, walkTree(from, all), to, &extractor{modified: info.ModTime(), mask: 0o755, top: 0o700, uid: uid, gid: gid, fits: fits})
 	return err
 }
 
@@ -47,6 +47,7 @@ type extractor struct {
 	mask     int64       // permissions that files may have
 	top      fs.FileMode // permissions of the root directory
 	uid, gid int
+	fits     spaceCheck
 
 	root       *os.Root
 	parent     *os.Root // the directory of the previous file, which saves resolving each path
@@ -54,6 +55,7 @@ type extractor struct {
 	dirs       []string
 	links      []*tar.Header
 	buffer     []byte
+	listing    []byte
 }
 
 func extract(read func(walker, visitor) (Summary, error), walk walker, dir string, x *extractor) (s Summary, err error) {
@@ -88,6 +90,7 @@ func extract(read func(walker, visitor) (Summary, error), walk walker, dir strin
 }
 
 func (x *extractor) add(h *tar.Header, content io.Reader) error {
+	x.listing = appendRecord(x.listing, h)
 	switch h.Typeflag {
 	case tar.TypeDir:
 		x.dirs = append(x.dirs, h.Name)
@@ -110,7 +113,7 @@ func (x *extractor) add(h *tar.Header, content io.Reader) error {
 	if err != nil {
 		return err
 	}
-	w := &syncWriter{file: f}
+	w := &syncWriter{file: f, fits: x.fits}
 	_, err = io.CopyBuffer(w, content, x.buffer)
 	if err = cmp.Or(err, w.wait()); err == nil {
 		at := unix.NsecToTimeval(x.modified.UnixNano())

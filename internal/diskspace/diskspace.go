@@ -53,6 +53,10 @@ func Check(dir string, size int64) error { return check(dir, size, 1) }
 // of the reserve, so children keep working on a disk that refuses new releases.
 func CheckUrgent(dir string, size int64) error { return check(dir, size, 2) }
 
+// CheckStart is like Check for the files without which an assigned child cannot start. Logs may have
+// taken their half of the reserve by then, so it leaves only an eighth.
+func CheckStart(dir string, size int64) error { return check(dir, size, 8) }
+
 func check(dir string, size, divisor int64) error {
 	u, err := Measure(dir)
 	switch reserve := min(Reserve, u.Total/10) / divisor; {

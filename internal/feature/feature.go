@@ -69,6 +69,7 @@ const (
 
 // The features of version 5.
 const (
+	DeletedBundles  Feature = 5 // an earlier revision may name a deleted bundle, so a rollback checks for it
 	IsolatedKeys    Feature = 5 // a child created by key stays isolated after a manual stop, and cannot fail a resume
 	MeasuredFields  Feature = 5 // spec fields from this version on count towards retained_bytes by their length
 	NodeInstances   Feature = 5 // a copy of a node cannot end the session of the original

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -34,7 +36,7 @@ var errNotHeld = errors.New("it does not have the bundle")
 // goneError reports that a bundle is unlisted or that no node has it, so a retry would not help.
 type goneError struct{ error }
 
-// A task stores a bundle's archive, or unpacks it.
+// A task stores or verifies a bundle's archive, or unpacks or repairs its tree.
 type task struct {
 	digest sup.Digest
 	unpack bool
@@ -51,12 +53,9 @@ type failure struct {
 	at  time.Time
 }
 
-// isDone reports whether a task has nothing to do, and protects its result from removal.
-func (s *Service) isDone(t task) bool {
-	if !t.unpack {
-		return s.store.Offer(t.digest)
-	}
-	release := s.cache.Use(t.digest)
+// isUnpacked reports whether the node has a tree, and protects it from removal.
+func (s *Service) isUnpacked(d sup.Digest) bool {
+	release := s.cache.Use(d)
 	if release != nil {
 		release()
 	}
@@ -111,6 +110,9 @@ func (s *Service) start(t task, plan *Plan) *job {
 }
 
 func (s *Service) perform(t task, plan *Plan) error {
+	if !t.unpack && s.store.Offer(t.digest) && s.verify(t.digest) {
+		return nil
+	}
 	if plan == nil {
 		p, err := s.node.BundlePlan(s.ctx, PlanRequest{Only: t.digest, Linearizable: true})
 		if err != nil {
@@ -127,9 +129,11 @@ func (s *Service) perform(t task, plan *Plan) error {
 	}
 	var err error
 	for range 2 { // a damaged archive is discarded and fetched again
-		fetch := s.start(task{digest: t.digest}, plan)
-		if <-fetch.done; fetch.err != nil {
-			return fetch.err
+		if !s.store.Offer(t.digest) {
+			fetch := s.start(task{digest: t.digest}, plan)
+			if <-fetch.done; fetch.err != nil {
+				return fetch.err
+			}
 		}
 		if err = s.limited(func() error { return s.unpack(b) }); !errors.Is(err, bundle.ErrInvalid) {
 			break
@@ -186,7 +190,7 @@ func (s *Service) fetchFrom(from peers.Server, d sup.Digest) error {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(s.ctx, func() { conn.Close() })()
-	_, err = s.store.Put(s.paced(s.counted(&pieceReader{conn: conn, roundTrip: s.peers.Port.RoundTrip()})), d)
+	_, err = s.store.Put(s.paced(bundle.Metered(&pieceReader{conn: conn, roundTrip: s.peers.Port.RoundTrip()}, s.count)), d)
 	return err
 }
 
@@ -201,39 +205,47 @@ func (s *Service) serveOpen(_ context.Context, from sup.NodeName, d sup.Digest) 
 		}
 		defer f.Close()
 		sendPieces(conn, s.paced(f))
+		conn.Close()
+		s.verify(d) // the receiver does not report damage
 	})
 }
 
 func (s *Service) unpack(b *fsm.Bundle) error {
-	if s.isDone(task{b.Digest, true}) {
-		return nil
+	if s.isUnpacked(b.Digest) {
+		damage := s.cache.Damage(b.Digest)
+		if damage == nil {
+			return nil
+		}
+		s.log.Info("restoring the files of a bundle", "bundle", b.Digest, "reason", damage)
 	}
-	return s.readArchive(b.Digest, func(archive io.Reader) error {
+	return s.readArchive(b.Digest, func(f *os.File) error {
 		want := bundle.Summary{Digest: b.Digest, Size: b.Size, Entries: b.Entries}
-		return s.cache.Add(s.store.Checked(b.Digest, archive), want, time.Unix(0, b.Wall))
+		return s.cache.Add(s.store.Checked(b.Digest, bundle.Metered(f, s.count)), want, time.Unix(0, b.Wall), s.countStart(b.Digest, 0) > 0)
 	})
 }
 
 // readArchive passes a stored archive to read, and discards it if read finds it damaged.
-func (s *Service) readArchive(d sup.Digest, read func(io.Reader) error) error {
+func (s *Service) readArchive(d sup.Digest, read func(*os.File) error) error {
 	f, err := s.store.Open(d)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	if err = read(s.counted(f)); errors.Is(err, bundle.ErrInvalid) {
+	err = read(f)
+	if failed, ok := errors.AsType[*os.PathError](err); ok && failed.Path == f.Name() && failed.Err == syscall.EIO { // a bad sector
+		err = fmt.Errorf("%w: %w", bundle.ErrInvalid, err)
+	}
+	if errors.Is(err, bundle.ErrInvalid) {
 		s.log.Warn("discarding damaged bundle", "bundle", d, "error", err)
 		return errors.Join(err, s.store.Discard(d, f))
 	}
 	return err
 }
 
-// counted records the progress of a reader and ends it when the service is closed.
-func (s *Service) counted(r io.Reader) io.Reader {
-	return bundle.Metered(r, func(n int) error {
-		s.progress.Add(int64(n))
-		return s.ctx.Err()
-	})
+// count records the progress of a read, and fails once the service is closed.
+func (s *Service) count(n int) error {
+	s.progress.Add(int64(n))
+	return s.ctx.Err()
 }
 
 // paced slows a transfer while the lease is late, since the transfer may be the cause.

@@ -5,15 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
+	"os"
 	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -39,14 +38,17 @@ type PlanRequest struct {
 	Server   bool         `cbor:"4,keyasint,omitempty"` // the node needs every archive
 	// Linearizable is set only when it matters, because such a read costs a commit.
 	Linearizable bool `cbor:"5,keyasint,omitempty"`
+	// Settle makes the read also wait for the listings in progress; see Leader.settle.
+	Settle bool `cbor:"6,keyasint,omitempty" since:"5"`
 }
 
 // Plan tells a node which bundles to fetch and to keep.
 type Plan struct {
-	Bundles []*fsm.Bundle  `cbor:"1,keyasint,omitempty"` // those that the node needs, sorted by digest
-	Unpack  []sup.Digest   `cbor:"2,keyasint,omitempty"` // trees that the node may have to run
-	Keep    []sup.Digest   `cbor:"3,keyasint,omitempty"` // current and previous trees
-	Sources []peers.Server `cbor:"4,keyasint,omitempty"` // where to fetch, in order
+	Bundles []*fsm.Bundle  `cbor:"1,keyasint,omitempty"`           // those that the node needs, sorted by digest
+	Unpack  []sup.Digest   `cbor:"2,keyasint,omitempty"`           // trees that the node may have to run
+	Keep    []sup.Digest   `cbor:"3,keyasint,omitempty"`           // current and previous trees
+	Sources []peers.Server `cbor:"4,keyasint,omitempty"`           // where to fetch, in order
+	Settled bool           `cbor:"5,keyasint,omitempty" since:"5"` // an older leader ignores Settle
 }
 
 func (p *Plan) bundle(d sup.Digest) *fsm.Bundle {
@@ -86,7 +88,7 @@ func (s *Service) sync(ctx context.Context, q syncRequest) syncReply {
 	switch {
 	case t.unpack && s.cache == nil:
 		return syncReply{Failure: "exec.uploads is not set"}
-	case s.isDone(t):
+	case t.unpack && s.isUnpacked(t.digest) && s.cache.Damage(t.digest) == nil:
 		return syncReply{Done: true}
 	}
 	j := s.start(t, &Plan{Bundles: []*fsm.Bundle{&q.Bundle}, Sources: q.Sources})
@@ -113,16 +115,14 @@ func (s *Service) held(digests []sup.Digest) heldReply {
 func (s *Service) Run(ctx context.Context) {
 	tick := time.NewTicker(min(planInterval, s.grace))
 	defer tick.Stop()
-	unverified := s.store.OfferedBefore(time.Now())
 	for {
 		if listed, _ := s.node.ListedBundles(); len(listed) > 0 || s.cache != nil || len(s.store.OfferedBefore(time.Now())) > 0 {
 			if err := s.follow(ctx); err != nil && ctx.Err() == nil {
 				s.log.Debug("cannot update bundles", "error", err)
 			}
 		}
-		if len(unverified) > 0 { // one at a time, to spread the load after a start
-			s.verify(unverified[0])
-			unverified = unverified[1:]
+		if unverified := s.store.Unverified(time.Now().Add(-verifyInterval)); len(unverified) > 0 {
+			s.verify(unverified[0]) // one at a time, to spread the load after a start
 		}
 		select {
 		case <-ctx.Done():
@@ -132,12 +132,10 @@ func (s *Service) Run(ctx context.Context) {
 	}
 }
 
-// verify discards an archive that was damaged on disk, so that it is fetched again.
-func (s *Service) verify(d sup.Digest) {
-	_ = s.readArchive(d, func(archive io.Reader) error { // it logs damage
-		_, err := bundle.Verify(archive, d)
-		return err
-	})
+// verify reports whether the store has an intact archive. It discards a damaged one, so that it is
+// fetched again.
+func (s *Service) verify(d sup.Digest) bool {
+	return s.readArchive(d, func(f *os.File) error { return s.store.Verify(d, f, s.count) }) == nil
 }
 
 func (s *Service) follow(ctx context.Context) error {
@@ -164,8 +162,8 @@ func (s *Service) follow(ctx context.Context) error {
 		}
 	}
 	for _, d := range plan.Unpack {
-		if t := (task{d, true}); s.cache != nil && !s.isDone(t) {
-			s.retry(t, &plan)
+		if s.cache != nil && !s.isUnpacked(d) {
+			s.retry(task{d, true}, &plan)
 		}
 	}
 	for _, d := range q.Unpacked {

@@ -43,11 +43,14 @@ type Leader struct {
 	uses     map[sup.Digest]*fsm.BundleUse
 	usesAt   time.Time
 	unpacked map[sup.NodeName][]sup.Digest // as last reported
+	// prefetching lists the bundles of the current calls of Prefetch, so that a node does not delete
+	// one of a request's trees to make room for another.
+	prefetching map[sup.NodeName][]sup.Digest
 }
 
 // NewLeader returns the Leader of a server.
 func NewLeader(local *Service, c Cluster) *Leader {
-	return &Leader{local: local, cluster: c, unpacked: map[sup.NodeName][]sup.Digest{}}
+	return &Leader{local: local, cluster: c, unpacked: map[sup.NodeName][]sup.Digest{}, prefetching: map[sup.NodeName][]sup.Digest{}}
 }
 
 // ListRequest asks the leader to replicate and list a bundle.
@@ -157,6 +160,7 @@ func (l *Leader) Prefetch(ctx context.Context, starts []fsm.Start) {
 		}
 	}
 	peers.FanOut(slices.Collect(maps.Keys(needs)), func(to peers.Server) error {
+		defer l.protect(to.Name, digestsOf(needs[to]))()
 		for _, b := range needs[to] {
 			if err := l.push(ctx, to, syncRequest{Bundle: *b, Unpack: true, Sources: l.sources()}); err != nil {
 				l.local.log.Debug("node did not unpack bundle", "bundle", b.Digest, "error", err)
@@ -170,6 +174,24 @@ func (l *Leader) Prefetch(ctx context.Context, starts []fsm.Start) {
 		}
 		return nil
 	})
+}
+
+// protect adds bundles to a node's plan until release is called.
+func (l *Leader) protect(node sup.NodeName, digests []sup.Digest) (release func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.prefetching[node] = append(l.prefetching[node], digests...)
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		for _, d := range digests {
+			i := slices.Index(l.prefetching[node], d)
+			l.prefetching[node] = slices.Delete(l.prefetching[node], i, i+1)
+		}
+		if len(l.prefetching[node]) == 0 {
+			delete(l.prefetching, node)
+		}
+	}
 }
 
 // holdings asks servers which of the bundles they have, until all have answered or enough, unless it
@@ -266,10 +288,14 @@ func (l *Leader) currentUses(maxAge time.Duration) map[sup.Digest]*fsm.BundleUse
 
 // Plan answers a PlanRequest.
 func (l *Leader) Plan(ctx context.Context, q PlanRequest) (p Plan, err error) {
-	if q.Linearizable {
-		if err := l.cluster.Barrier(ctx); err != nil {
-			return p, err
-		}
+	maxAge := min(planInterval, l.local.grace/10)
+	if p.Settled = q.Settle; q.Settle {
+		err = l.settle(ctx)
+	} else if q.Linearizable {
+		maxAge, err = 0, l.cluster.Barrier(ctx)
+	}
+	if err != nil {
+		return p, err
 	}
 	if l.cluster.View(func(s *fsm.State) { p.Bundles = s.Bundles() }); len(p.Bundles) == 0 {
 		return p, nil
@@ -282,7 +308,11 @@ func (l *Leader) Plan(ctx context.Context, q PlanRequest) (p Plan, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.unpacked[q.Node] = slices.Clone(q.Unpacked[:min(len(q.Unpacked), fsm.MaxBundles)])
-	for d, use := range l.currentUses(min(planInterval, l.local.grace/10)) {
+	p.Unpack = slices.Clone(l.prefetching[q.Node])
+	for d, use := range l.currentUses(maxAge) {
+		if p.bundle(d) == nil { // deleted, although the previous revision names it
+			continue
+		}
 		if p.Keep = append(p.Keep, d); use.Nodes[q.Node] {
 			p.Unpack = append(p.Unpack, d)
 		}

@@ -36,6 +36,8 @@ const (
 	idleTimeout = 15 * time.Second
 	// stallTimeout is how long the leader waits for a node that makes no progress.
 	stallTimeout = 30 * time.Second
+	// verifyInterval is how often each archive is read to find damage.
+	verifyInterval = 24 * time.Hour
 	// planInterval is how often a node polls the leader.
 	planInterval = 3 * time.Second
 )
@@ -84,13 +86,14 @@ type Service struct {
 
 	mu       sync.Mutex // guards the fields below, and orders work.Go before Close
 	jobs     map[task]*job
-	failures map[task]failure // of the last attempt
+	failures map[task]failure   // of the last attempt
+	starting map[sup.Digest]int // the children that wait for each tree
 }
 
 // New opens the node's store and cache.
 func New(n Node, c Config, p *peers.Client, log hclog.Logger) (_ *Service, err error) {
 	s := &Service{
-		node: n, peers: p, log: log, grace: c.Grace, jobs: map[task]*job{}, failures: map[task]failure{},
+		node: n, peers: p, log: log, grace: c.Grace, jobs: map[task]*job{}, failures: map[task]failure{}, starting: map[sup.Digest]int{},
 		transfers: make(chan struct{}, maxTransfers), uploads: make(chan struct{}, maxUploads),
 	}
 	if s.store, err = bundle.OpenStore(c.StoreDir); err != nil {
@@ -106,6 +109,9 @@ func New(n Node, c Config, p *peers.Client, log hclog.Logger) (_ *Service, err e
 	if err != nil {
 		return nil, fmt.Errorf("exec.uploads: %w", err)
 	}
+	if s.store.Reclaim = s.reclaim; s.cache != nil {
+		s.cache.Reclaim = s.reclaim
+	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil
 }
@@ -113,6 +119,7 @@ func New(n Node, c Config, p *peers.Client, log hclog.Logger) (_ *Service, err e
 // Serve registers the RPC handlers.
 func (s *Service) Serve() {
 	peers.Handle(s.peers.Port, methodOpen, s.serveOpen)
+	peers.Handle(s.peers.Port, methodDiscard, s.serveDiscard)
 	peers.Handle(s.peers.Port, methodSync, s.serveSync)
 	peers.Handle(s.peers.Port, methodHeld, func(_ context.Context, _ sup.NodeName, digests []sup.Digest) (any, error) {
 		return s.held(digests), nil
@@ -144,7 +151,7 @@ func (s *Service) Upload(ctx context.Context, archive io.Reader, want sup.Digest
 		return sup.BundleInfo{}, &sup.Problem{Code: sup.CodePayloadTooLarge, Bound: bundle.MaxSize, Detail: err.Error()}
 	case errors.Is(err, diskspace.ErrNoSpace) || errors.Is(err, syscall.ENOSPC):
 		return sup.BundleInfo{}, &sup.Problem{Code: sup.CodeQuotaExceeded, Node: s.peers.Name, Bound: diskspace.Reserve,
-			Detail: fmt.Sprintf("node %s cannot store the bundle: %s; free some space", s.peers.Name, err)}
+			Detail: fmt.Sprintf("node %s cannot store the bundle: %s; free some space, for example with supnode bundles rm", s.peers.Name, err)}
 	case err != nil:
 		return sup.BundleInfo{}, err
 	}
@@ -152,26 +159,33 @@ func (s *Service) Upload(ctx context.Context, archive io.Reader, want sup.Digest
 	return s.node.ListBundle(ctx, ListRequest{Bundle: fsm.ListBundle(got), Uploader: uploader})
 }
 
-// Open opens the archive of a listed bundle, fetching it if necessary. It fails with not_retained
-// only if the bundle is gone, because a backup then continues without it.
+// Open opens the archive of a listed bundle, fetching it if it is missing or damaged. It fails with
+// not_retained only if the bundle is gone, because a backup then continues without it.
 func (s *Service) Open(ctx context.Context, d sup.Digest) (*os.File, error) {
-	if !s.store.Offer(d) {
-		switch err := s.await(ctx, task{digest: d}); {
-		case errors.As(err, &goneError{}):
-			return nil, &sup.Problem{Code: sup.CodeNotRetained, Detail: err.Error()}
-		case err != nil:
-			return nil, &sup.Problem{Code: sup.CodeNodeUnreachable, Detail: fmt.Sprintf("node %s cannot fetch the bundle: %s", s.peers.Name, err)}
-		}
+	switch err := s.await(ctx, task{digest: d}); {
+	case errors.As(err, &goneError{}):
+		return nil, &sup.Problem{Code: sup.CodeNotRetained, Detail: err.Error()}
+	case err != nil:
+		return nil, &sup.Problem{Code: sup.CodeNodeUnreachable, Detail: fmt.Sprintf("node %s cannot fetch the bundle: %s", s.peers.Name, err)}
 	}
 	return s.store.Open(d)
 }
 
 // Acquire implements guardian.Bundles.
 func (s *Service) Acquire(ctx context.Context, d sup.Digest) (release func(), err error) {
+	t := task{digest: d, unpack: true}
 	if release = s.cache.Use(d); release != nil {
+		if s.cache.Damage(d) != nil {
+			_ = s.await(ctx, t) // it logs a failure, and the command may not need what is missing
+		}
 		return release, nil
 	}
-	if err := s.await(ctx, task{digest: d, unpack: true}); err != nil {
+	s.countStart(d, 1)
+	defer s.countStart(d, -1)
+	if err = s.await(ctx, t); errors.Is(err, diskspace.ErrNoSpace) { // it may have begun in the background
+		err = s.await(ctx, t)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if release = s.cache.Use(d); release == nil {
@@ -180,8 +194,21 @@ func (s *Service) Acquire(ctx context.Context, d sup.Digest) (release func(), er
 	return release, nil
 }
 
-// Dir implements guardian.Bundles.
-func (s *Service) Dir(d sup.Digest) (string, bool) { return s.cache.Dir(d) }
+// countStart changes the number of children that wait for a tree, and returns it.
+func (s *Service) countStart(d sup.Digest, change int) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.starting[d] += change; s.starting[d] == 0 {
+		delete(s.starting, d)
+	}
+	return s.starting[d]
+}
+
+// Dir implements guardian.Bundles. A damaged tree counts as missing, since Acquire would repair it.
+func (s *Service) Dir(d sup.Digest) (string, bool) {
+	dir, exists := s.cache.Dir(d)
+	return dir, exists && s.cache.Damage(d) == nil
+}
 
 // Copy implements guardian.Bundles.
 func (s *Service) Copy(ctx context.Context, d sup.Digest, uid, gid int) (string, func() error, error) {

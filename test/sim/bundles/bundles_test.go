@@ -28,6 +28,7 @@ type mutant string
 var mutants = []mutant{
 	"list without a majority", "change servers while listing", "promote without bundles", "remove without bundles",
 	"unlist touched bundles", "delete offered archives", "delete after a stale read", "report without offering",
+	"discard during a listing",
 }
 
 type server struct {
@@ -153,6 +154,15 @@ var actions = []func(*world, *server){
 			if !slices.Contains(s.listed, d) && (at < s.cutoff || w.mutant == "delete offered archives") {
 				delete(s.offered, d)
 			}
+		}
+	},
+	func(w *world, _ *server) { // the scan of bundles rm
+		w.scan, _ = w.state.Capture().DeleteBundle(w.anyDigest())
+	},
+	func(w *world, s *server) { // a request to discard, whose read waits for the membership lock
+		if w.pending == nil || w.mutant == "discard during a listing" {
+			w.now++
+			s.listed, s.cutoff = w.listed(), w.now
 		}
 	},
 	(*world).changeServers,
