@@ -62,6 +62,13 @@ func (a *api) secretRoutes() {
 		return a.changeSecret(ctx, in.Writing, in.Name, fsm.Command{RevertSecret: &fsm.RevertSecret{Name: in.Name}})
 	})
 	register(a, huma.Operation{
+		Method: http.MethodPost, Path: path + "/rekey", OperationID: "rekey-secret", Summary: "Encrypt a secret with the newest key", Tags: tags,
+		Description: "Encrypts the current and the previous value with the first key of secrets.key_file, which must be the same on every server.",
+		Responses:   refuses(changing, sup.CodeSecretNotFound, sup.CodeConflict),
+	}, func(ctx context.Context, in *changeSecret) (*struct{ Body sup.SecretInfo }, error) {
+		return a.changeSecret(ctx, in.Writing, in.Name, fsm.Command{RekeySecret: &fsm.RekeySecret{Name: in.Name}})
+	})
+	register(a, huma.Operation{
 		Method: http.MethodDelete, Path: path, OperationID: "delete-secret", Summary: "Delete a secret", Tags: tags,
 		Description: "Fails with conflict while a running supervisor or a queued request names the secret.",
 		Responses:   refuses(changing, sup.CodeSecretNotFound, sup.CodeConflict), DefaultStatus: http.StatusNoContent,

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"strconv"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -64,7 +66,13 @@ func (c *command) secrets() *cobra.Command {
 			return display(cmd.Context(), c, action((*api.Client).DeleteSecret, args[0]), c.printsLine("secret %s deleted", args[0]))
 		},
 	}
-	all := []*cobra.Command{put, c.secretsImport(), list, revert, remove}
+	rekey := &cobra.Command{
+		Use: "rekey", Short: "Encrypt all secrets with the first key of secrets.key_file", Args: takes(),
+		Long: "Encrypt the current and the previous value of every secret with the first key of secrets.key_file,\n" +
+			"so that the other keys can be removed. No child restarts.",
+		RunE: func(cmd *cobra.Command, _ []string) error { return c.rekeySecrets(cmd.Context()) },
+	}
+	all := []*cobra.Command{put, c.secretsImport(), list, revert, rekey, remove}
 	c.addClientFlags(all...)
 	return group("secrets", "Manage passwords and keys for children", all...)
 }
@@ -101,6 +109,27 @@ func (c *command) changeSecret(ctx context.Context, o rotation, verb string, op 
 	return nil
 }
 
+func (c *command) rekeySecrets(ctx context.Context) error {
+	secrets, err := fetch(ctx, c, (*api.Client).Secrets)
+	if err != nil {
+		return err
+	}
+	answers, key := []json.RawMessage{}, ""
+	for _, s := range secrets {
+		r, err := send(ctx, c, with((*api.Client).RekeySecret, s.Name))
+		if err == nil {
+			answers, key = append(answers, r.pages[0].Body), cmp.Or(r.value.Key, key)
+		} else if !failedWith(err, supervisor.CodeSecretNotFound) {
+			return fmt.Errorf("%w\n%d of %d secrets are done; keep the old keys until this command succeeds", err, len(answers), len(secrets))
+		}
+	}
+	if c.output == "json" {
+		return c.printJSONList("secrets", answers)
+	}
+	_, err = fmt.Fprintf(c.Out, "%s encrypted%s\n", textutil.Count(len(answers), "secret", "secrets"), when(key != "", " with key "+key))
+	return err
+}
+
 func (c *command) warnIfUnencrypted(s supervisor.SecretInfo) {
 	if s.Key == "" && s.Version != 0 {
 		fmt.Fprintln(c.Err, "warning: the value is stored unencrypted on the servers and in backups; set secrets.key_file on every server")
@@ -121,6 +150,9 @@ func (c *command) printSecrets(secrets []supervisor.SecretInfo) error {
 	rows := [][]string{{"NAME", "VERSION", "UPDATED", "KEY", "USERS"}}
 	for _, s := range secrets {
 		key := cmp.Or(s.Key, "unencrypted") + when(s.KeyMissing, " (missing)")
+		if s.PreviousKey != "" && s.PreviousKey != s.Key {
+			key += ", previous " + s.PreviousKey
+		}
 		rows = append(rows, []string{s.Name, strconv.FormatUint(s.Version, 10), s.UpdatedAt.Format(time.RFC3339), key, summarizeUsers(s.Users)})
 	}
 	return table(c.Out, rows)

@@ -64,6 +64,7 @@ func (c *command) printStatus(ctx context.Context, ans httpclient.Answer) error 
 		{"version", s.Version},
 		{"clocks", s.Clocks},
 		{"bundles", strings.Join(s.Bundles, "\n")},
+		{"secrets", s.Secrets},
 		{"recovery", s.Hold},
 		{"workloads", c.describeWorkloads(ctx, s.Leader != "")},
 		{"jobs", c.describeJobs(ctx, s.Leader != "")},

@@ -18,6 +18,12 @@ func (c *Client) RevertSecret(ctx context.Context, name string) (supervisor.Secr
 	return fetch[supervisor.SecretInfo](ctx, c, post("secrets", name, "revert"))
 }
 
+// RekeySecret encrypts the current and the previous value of a secret with the first key of the
+// servers' key file. Its version stays the same, and no child restarts.
+func (c *Client) RekeySecret(ctx context.Context, name string) (supervisor.SecretInfo, error) {
+	return fetch[supervisor.SecretInfo](ctx, c, post("secrets", name, "rekey"))
+}
+
 // DeleteSecret deletes a secret. If a supervisor names it, the error is a *supervisor.ConflictError.
 func (c *Client) DeleteSecret(ctx context.Context, name string) error {
 	return c.do(ctx, del("secrets", name))

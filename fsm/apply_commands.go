@@ -89,6 +89,9 @@ var commandKinds = byPayload(
 	clientCommand(immediate((*txn).revertSecret), func(*RevertSecret) summary {
 		return summary{role: sup.RoleOperator, reason: "revert_secret"}
 	}),
+	clientCommand(immediate((*txn).rekeySecret), func(*RekeySecret) summary {
+		return summary{role: sup.RoleOperator, reason: "rekey_secret"}
+	}),
 	clientCommand(immediate((*txn).deleteSecret), func(*DeleteSecret) summary {
 		return summary{role: sup.RoleOperator, reason: "delete_secret"}
 	}),

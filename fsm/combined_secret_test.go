@@ -28,6 +28,14 @@ var _ = addFeature(combinedFeature{
 		{1, func(g *scenario) *Command {
 			return g.request(Command{RevertSecret: &RevertSecret{Name: oneOf(g, scenarioSecrets...)}})
 		}},
+		{1, func(g *scenario) *Command {
+			c := &RekeySecret{Name: oneOf(g, scenarioSecrets...)}
+			if seen := oneOf(g, g.replica, g.s).Secret(c.Name); seen != nil {
+				c.Next = new(*seen)
+				c.Next.Current.Value, c.Next.Current.KeyID = []byte("other ciphertext"), "k2"
+			}
+			return g.request(Command{RekeySecret: c})
+		}},
 		{3, func(g *scenario) *Command {
 			return g.request(Command{DeleteSecret: &DeleteSecret{Name: oneOf(g, scenarioSecrets...)}})
 		}},

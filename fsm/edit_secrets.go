@@ -37,6 +37,20 @@ func (tx *txn) revertSecret(c *RevertSecret) Result {
 	return done("", "")
 }
 
+func (tx *txn) rekeySecret(c *RekeySecret) Result {
+	switch old, next := tx.secrets.Get(c.Name), c.Next; {
+	case old == nil:
+		return refused(SecretNotFound(c.Name))
+	// The time tells a secret from a deleted one that had the same name and versions.
+	case next == nil || next.Name != c.Name || next.Puts != old.Puts || next.Current.Number != old.Current.Number || next.UpdatedAt != old.UpdatedAt:
+		return refused(conflict(sup.Key{}, "secret %q was changed while it was being encrypted; try again", c.Name))
+	case tx.secretBytes+next.size()-old.size() > MaxSecretBytes:
+		return refused(tx.quota("", "", "bytes of secrets", MaxSecretBytes))
+	}
+	tx.storeSecret(c.Next)
+	return done("", "")
+}
+
 func (tx *txn) deleteSecret(c *DeleteSecret) Result {
 	old := tx.secrets.Get(c.Name)
 	if old == nil {

@@ -95,6 +95,7 @@ type Command struct {
 	PutSecret    *PutSecret    `json:"secrets put" cbor:"210,keyasint,omitempty" since:"4"`
 	RevertSecret *RevertSecret `json:"secrets revert" cbor:"211,keyasint,omitempty" since:"4"`
 	DeleteSecret *DeleteSecret `json:"secrets rm" cbor:"212,keyasint,omitempty" since:"4"`
+	RekeySecret  *RekeySecret  `json:"secrets rekey" cbor:"213,keyasint,omitempty" since:"5"`
 
 	RestartStep *RestartStep `cbor:"280,keyasint,omitempty" since:"4"`
 }

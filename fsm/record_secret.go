@@ -21,6 +21,13 @@ type RevertSecret struct {
 	Name string `cbor:"1,keyasint"`
 }
 
+// RekeySecret stores the values of a secret under another key.
+type RekeySecret struct {
+	Name string `cbor:"1,keyasint"`
+	// Next is set by the leader. It must differ from the stored record only in its ciphertexts.
+	Next *Secret `cbor:"2,keyasint,omitempty"`
+}
+
 // DeleteSecret deletes a secret that no supervisor names.
 type DeleteSecret struct {
 	Name string `cbor:"1,keyasint"`

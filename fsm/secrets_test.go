@@ -157,3 +157,27 @@ func TestPrintedCommandHidesTheSecret(t *testing.T) {
 		}
 	}
 }
+
+func TestRekeyDoesNotUndoAChange(t *testing.T) {
+	put := Command{PutSecret: &PutSecret{Name: "db", Value: []byte("plain")}}
+	for name, changes := range map[string][]Command{
+		"none": nil, "put": {put}, "revert": {{RevertSecret: &RevertSecret{Name: "db"}}},
+		"recreation": {{DeleteSecret: &DeleteSecret{Name: "db"}}, put, put},
+	} {
+		w := newWorld(t)
+		w.wantCode("", put)
+		w.wantCode("", put)
+		next := *w.s.Secret("db")
+		next.Current.KeyID = "k2"
+		w.commit(w.entryAfter(1e9))
+		want := sup.Code("")
+		for _, c := range changes {
+			w.wantCode("", c)
+			want = sup.CodeConflict
+		}
+		w.wantCode(want, Command{RekeySecret: &RekeySecret{Name: "db", Next: &next}})
+		if rekeyed := w.s.Secret("db").Current.KeyID == "k2"; rekeyed != (want == "") {
+			t.Errorf("%s: rekeyed is %t", name, rekeyed)
+		}
+	}
+}

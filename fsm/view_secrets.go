@@ -39,7 +39,7 @@ func (s *State) describeSecrets(secrets []*Secret) []sup.SecretInfo {
 	for i, x := range secrets {
 		list[i] = sup.SecretInfo{Name: x.Name, Version: x.Current.Number, Key: x.Current.KeyID, UpdatedAt: time.Unix(0, x.UpdatedAt).UTC()}
 		if x.Previous != nil {
-			list[i].Previous = x.Previous.Number
+			list[i].Previous, list[i].PreviousKey = x.Previous.Number, x.Previous.KeyID
 		}
 		byName[x.Name] = &list[i]
 	}

@@ -102,6 +102,9 @@ func (s *server) prepareSecret(ctx context.Context, cmd *fsm.Command) (p *sup.Pr
 			}
 		})
 	}
+	if cmd.RekeySecret != nil {
+		return s.prepareRekey(ctx, cmd)
+	}
 	if cmd.PutSecret == nil {
 		return p
 	}

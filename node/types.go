@@ -107,6 +107,7 @@ type Status struct {
 	Apart   []string         `json:"apart,omitempty" doc:"Supervisors that differ from the node's config file, with the command that fixes the drift."`
 	Clocks  string           `json:"clocks,omitempty" doc:"On the leader, why there is no agreed time. No schedule fires meanwhile." since:"3"`
 	Bundles []string         `json:"bundles,omitempty" doc:"On a server, why it lacks bundles that the cluster lists." since:"4"`
+	Secrets string           `json:"secrets,omitempty" doc:"On a server, the keys in use that its key file lacks." since:"5"`
 	Hold    string           `json:"hold,omitempty" doc:"On a server, why no child starts after a recovery, and until when." since:"4"`
 }
 

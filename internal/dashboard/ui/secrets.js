@@ -10,8 +10,9 @@ import { sorted, table } from "./table.js";
 
 const maxRows = 200;
 
-function encryption({ key, key_missing: missing }) {
+function encryption({ key, previous_key: previous, key_missing: missing }) {
   if (missing) return badge({ level: "error", label: `Key ${key} is missing` });
+  if (key && previous && previous !== key) return h("code", {}, `${key}, previous ${previous}`);
   return key ? h("code", {}, key) : muted("Not encrypted");
 }
 

@@ -57,12 +57,14 @@ func (k *Keys) IDs() []string { return k.ring.Load().IDs() }
 func (k *Keys) Lacks(id string) bool { return id != "" && k.ring.Load().Get(id) == nil }
 
 // Decrypt returns the current value of an encrypted secret.
-func (k *Keys) Decrypt(s *fsm.Secret) ([]byte, bool) {
-	key := k.ring.Load().Get(s.Current.KeyID)
+func (k *Keys) Decrypt(s *fsm.Secret) ([]byte, bool) { return k.decrypt(s.Name, s.Current) }
+
+func (k *Keys) decrypt(name string, v fsm.SecretVersion) ([]byte, bool) {
+	key := k.ring.Load().Get(v.KeyID)
 	if key == nil {
 		return nil, false
 	}
-	value, err := key.Decrypt(s.Name, s.Current.Value)
+	value, err := key.Decrypt(name, v.Value)
 	return value, err == nil
 }
 
@@ -125,6 +127,52 @@ func choose(own []string, others []Voter, inUse []string) (string, *sup.Problem)
 	return "", &sup.Problem{Code: sup.CodeConflict, Detail: fmt.Sprintf(
 		"cannot encrypt the secret, because the servers have no key in common (%s); give every server the same secrets.key_file",
 		strings.Join(described, ", "))}
+}
+
+// Rekey returns a secret with its values encrypted with the first key. Unlike a put it never falls back
+// to another key, because the operator will then retire the others.
+func (k *Keys) Rekey(s *fsm.Secret, others []Voter) (*fsm.Secret, *sup.Problem) {
+	refuse := func(format string, args ...any) (*fsm.Secret, *sup.Problem) {
+		return nil, &sup.Problem{Code: sup.CodeConflict, Detail: fmt.Sprintf("cannot encrypt secret %s again: ", s.Name) + fmt.Sprintf(format, args...)}
+	}
+	if k.file == nil {
+		return refuse("the leader has no key; set secrets.key_file on every server")
+	}
+	k.file.Look()
+	ring := *k.ring.Load()
+	key := ring[0]
+	for _, v := range others {
+		if !v.Answered {
+			return refuse("server %s did not answer, so it may lack key %s; try again when it is up", v.Name, key.ID)
+		} else if len(v.Keys) == 0 || v.Keys[0] != key.ID {
+			return refuse("the leader's first key is %s, but %s has %v; give every server the same secrets.key_file", key.ID, v.Name, v.Keys)
+		}
+	}
+	next := *s
+	versions := []*fsm.SecretVersion{&next.Current}
+	if s.Previous != nil {
+		next.Previous = new(*s.Previous)
+		versions = append(versions, next.Previous)
+	}
+	for _, v := range versions {
+		if v.KeyID != "" {
+			var ok bool
+			if v.Value, ok = k.decrypt(s.Name, *v); !ok {
+				return refuse("version %d needs key %s; add that key to secrets.key_file, or put the secret again to replace the version", v.Number, v.KeyID)
+			}
+		}
+		v.Value, v.KeyID = key.Encrypt(s.Name, v.Value), key.ID
+	}
+	return &next, nil
+}
+
+// Problem explains which of the keys in use this server lacks, or returns "".
+func (k *Keys) Problem(inUse []string) string {
+	missing := Missing(inUse, k.IDs())
+	if len(missing) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("secrets.key_file lacks the key %s; children that need it cannot start while this server leads", strings.Join(missing, ", "))
 }
 
 // Successor returns the voter that lacks the fewest keys in use, if it lacks fewer than this node.

@@ -171,6 +171,37 @@ func TestRotationAndEncryption(t *testing.T) {
 	}
 }
 
+func TestRetiredKeyOpensNothing(t *testing.T) {
+	t.Parallel()
+	c, ctx := startKeyed(t, 3, 0), t.Context()
+	before := must(c.api.PutSecret(ctx, "db", []byte(secondValue)))
+	c.setKeys(c.Leader(), "new", "shared")
+	if _, err := c.api.RekeySecret(ctx, "db"); err == nil || !strings.Contains(err.Error(), "same secrets.key_file") {
+		t.Errorf("while only the leader has the new key: %v", err)
+	}
+	servers := []sup.NodeName{"n1", "n2", "n3"}
+	for _, name := range servers {
+		c.setKeys(name, "new", "shared")
+	}
+	after := must(c.api.RekeySecret(ctx, "db"))
+	if after.Key == before.Key || after.PreviousKey != after.Key || after.Version != before.Version || after.Previous != before.Previous {
+		t.Errorf("got %+v after %+v", after, before)
+	}
+	var backup bytes.Buffer
+	must(must(c.Node(c.Leader()).Backup(ctx)).WriteTo(&backup))
+	if bytes.Contains(backup.Bytes(), []byte(before.Key)) || !bytes.Contains(backup.Bytes(), []byte(after.Key)) {
+		t.Error("the backup has a value under the old key, or none under the new one")
+	}
+	for _, name := range servers {
+		c.setKeys(name, "new")
+	}
+	must(c.api.RollingRestart(ctx, "app", sup.RestartOptions{Secret: "db"}))
+	c.wantPassword(secondValue)
+	must(c.api.RevertSecret(ctx, "db"))
+	must(c.api.RollingRestart(ctx, "app", sup.RestartOptions{Secret: "db"}))
+	c.wantPassword(firstValue)
+}
+
 func TestLeaderWithoutTheKeyYields(t *testing.T) {
 	t.Parallel()
 	c := startKeyed(t, 3, 0)
@@ -196,6 +227,9 @@ func TestLostKeyAffectsOnlyItsUsers(t *testing.T) {
 	})
 	if list := must(c.api.Secrets(ctx)); len(list) != 1 || !list[0].KeyMissing {
 		t.Errorf("the list is %+v", list)
+	}
+	if problem := c.Node("n1").Status().Secrets; !strings.Contains(problem, "lacks the key") {
+		t.Errorf("the status says %q", problem)
 	}
 	if _, err := c.api.ApplyManifest(ctx, holderSpec); err == nil || !strings.Contains(err.Error(), "lacks") {
 		t.Errorf("an apply that needs the key: %v", err)
