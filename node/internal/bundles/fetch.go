@@ -64,6 +64,11 @@ func (s *Service) isUnpacked(d sup.Digest) bool {
 
 // UnpackFailure returns the error of the node's last attempt to unpack a bundle that it lacks, or nil.
 func (s *Service) UnpackFailure(d sup.Digest) error {
+	if s.cache == nil {
+		return nil
+	} else if _, exists := s.cache.Dir(d); exists { // a failed repair does not prevent a start
+		return nil
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.failures[task{digest: d, unpack: true}].err
