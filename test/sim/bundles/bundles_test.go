@@ -18,7 +18,7 @@ import (
 
 const (
 	grace = 100 // in units of the simulated clock
-	seeds = 300
+	seeds = 1000
 	steps = 400
 )
 
