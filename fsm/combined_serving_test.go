@@ -69,7 +69,12 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 	if !g.s.has(feature.LastReplica) || len(e.Commands) > 1 { // a second command may be a fault after the stop
 		return nil
 	}
-	serving := g.slots(func(c *Child) bool { return isReplica(c) && g.s.serves(c) && !c.Spec.IsJob() && c.Schedule == nil })
+	serving := g.slots(func(c *Child) bool {
+		turnsUnready := slices.ContainsFunc(e.Commands, func(x Command) bool { // it stops serving before it is stopped
+			return x.Report != nil && x.Report.Key == c.Key && x.Report.Kind == ReportReadiness && x.Report.Detail != ""
+		})
+		return isReplica(c) && g.s.serves(c) && !c.Spec.IsJob() && c.Schedule == nil && !turnsUnready
+	})
 	requested := keySet{}
 	for _, c := range serving {
 		restarts := func(q Queued) bool { return q.RestartChild != nil && q.RestartChild.Key == c.Key || q.StopChild != nil }

@@ -89,31 +89,43 @@ func exportApplies(g *scenario, rec *Supervisor) {
 	}
 }
 
-// setsScale checks that every set can shrink, and that this stops or restarts nothing else.
+// setsScale checks that every set can shrink and grow, and that this stops nothing else.
 func setsScale(g *scenario) {
 	for _, c := range g.slots(func(c *Child) bool { return isReplica(c) && c.Why != WhyTerminate }) {
-		scale := &Scale{Set: replicaSet(c), Count: replicaNumber(c.Spec) - 1, Force: true}
-		if !scalable(g, c.Key.Supervisor) {
+		set, n := replicaSet(c), replicaNumber(c.Spec)
+		if !scalable(g, set.Supervisor) {
 			continue
 		}
-		apply, p := resolveScale(g.s, scale)
+		if n > 1 && !growthMayConflict(g, set) {
+			n += 2
+		}
+		apply, p := resolveScale(g.s, &Scale{Set: set, Count: n - 1, Force: true})
 		var changes []sup.Change
 		if p == nil {
 			changes, p = g.s.Changes(&apply.Spec)
 		}
-		if p != nil {
-			if g.edited && c.Key.Supervisor != appName || p.Code == sup.CodeDuplicateChild && strings.HasPrefix(string(p.Child), string(scale.Set.Child)+".") {
-				continue // a subtree has a dynamic child, or another child has taken the ID of a missing replica
-			}
-			g.Fatalf("cannot scale %s to %d: %s", scale.Set, scale.Count, p.Detail)
+		switch {
+		case p == nil:
+		case g.edited && set.Supervisor != appName: // the subtree may have a dynamic child
+		case p.Code == sup.CodeDuplicateChild && strings.HasPrefix(string(p.Child), string(set.Child)+"."): // in a gap of the set
+		default:
+			g.Fatalf("cannot scale %s to %d: %s", set, n-1, p.Detail)
 		}
 		for _, ch := range changes {
 			k, _ := appName.Sub(ch.Child).Parent()
-			if ch.Action == sup.ChangeStop && !belongsToSet(k, scale.Set) && !g.edited && !strings.Contains(string(k.Child), "@") {
-				g.Fatalf("scaling %s would stop %s", scale.Set, k)
+			if ch.Action == sup.ChangeStop && !belongsToSet(k, set) && !g.edited && !k.Child.IsMember() {
+				g.Fatalf("scaling %s would stop %s", set, k)
 			}
 		}
 	}
+}
+
+// growthMayConflict reports whether another replica could need a port or an ID that is taken.
+func growthMayConflict(g *scenario, set sup.Key) bool {
+	conflicts := func(c *sup.ChildSpec) bool { return c.Port != 0 || strings.Contains(string(c.ManifestID()), ".") }
+	return slices.ContainsFunc(g.slots(anyChild), func(c *Child) bool {
+		return c.Key.Supervisor == set.Supervisor && conflicts(c.Spec) || len(c.Spec.Publish) > 0 || c.IsSupervisor() && replicaSet(c) == set
+	}) || slices.ContainsFunc(g.s.Supervisor(set.Supervisor).Spec.EmptySets, func(e sup.EmptySet) bool { return conflicts(&e.Spec) })
 }
 
 // scalable reports whether supervisor n and its ancestors are idle, and none is a replica itself.
@@ -126,8 +138,8 @@ func scalable(g *scenario, n sup.Name) bool {
 	return true
 }
 
-// mixedMatchesSpecs compares mixed versions with a plain list of the workers that run and of those
-// that the last revision declares.
+// mixedMatchesSpecs checks that mixed versions are reported if a rollback to the last revision would
+// replace a worker, and only if it would change something.
 func mixedMatchesSpecs(g *scenario) {
 	info, _ := g.s.Info(appName)
 	last := g.s.LastRevision(appName)
