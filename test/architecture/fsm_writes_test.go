@@ -17,7 +17,8 @@ var mayWrite = map[string]string{
 	"State.namedSubtree":            "it modifies a copy of the children",
 	"tree.retainedSpec":             "it fills a slice that it has just made",
 	"Uniform":                       "it modifies a copy of the children",
-	"Scale.Resize":                  "it modifies the copy that Collapsed returns",
+	"Scale.Resize":                  "it modifies copies of the manifest",
+	"Scale.replaceSet":              "it modifies the copies that Resize makes",
 	"supervisor.prospectsOfInitial": "it modifies a copy of a spec",
 }
 
