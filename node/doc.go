@@ -1,4 +1,13 @@
-// Package node runs one member of a supnode cluster inside a Go program.
+// Package node runs one member of a supnode cluster inside a Go program. Most programs need only
+// these names:
+//
+//   - [Start] starts a [Node] from a [Config], whose [Server] list and [RPCConfig] say how nodes
+//     reach each other. [ExecConfig] lets it run commands.
+//   - [Node.OnLifecycleEvent] follows the cluster's events, and [WithIdempotencyKey] makes a request
+//     safe to repeat.
+//   - [Node.Leave] and [Node.Close] end the node.
+//
+// For example:
 //
 //	behaviors := actor.NewRegistry()
 //	behaviors.Register(poolWorker)                       // before the node starts

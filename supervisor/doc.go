@@ -1,5 +1,13 @@
 // Package supervisor defines supervisors and their children, and provides the [Handle] through which
-// programs manage them.
+// programs manage them. Most programs need only these names:
+//
+//   - [Start] starts a supervisor from [Options], and [Find] returns one that is running.
+//   - [Handle] starts, stops and lists its children.
+//   - [ChildSpec] describes a child, with [Args] for its arguments or [ExecArgs] for a command.
+//   - [Strategy] and [Restart] decide what restarts after an exit.
+//   - [Problem] is the error of a request that the cluster refuses.
+//
+// For example:
 //
 //	pool, err := supervisor.Start(ctx, n, supervisor.Options{ // n is a *node.Node
 //		Name: "pool", Strategy: supervisor.OneForOne, Selector: supervisor.RoundRobin,
