@@ -203,15 +203,20 @@ func noEligibleNode(st fsm.Start) *sup.Problem {
 	for _, r := range st.Why {
 		if r.Reason != behavior {
 			return &sup.Problem{Code: sup.CodeNoAvailableNode, Supervisor: st.Key.Supervisor, Child: st.Key.Child, Reasons: st.Why,
-				Detail: fmt.Sprintf("no node can take child %s: %s", st.Key, FormatReasons(st.Why))}
+				Detail: fmt.Sprintf("no node can take child %s: %s", st.Key, joinReasons(st.Why, "%s"))}
 		}
 	}
 	return &sup.Problem{Code: sup.CodeBehaviorNotFound, Supervisor: st.Key.Supervisor, Child: st.Key.Child, Behavior: st.Spec.Behavior,
 		Detail: fmt.Sprintf("child %s cannot start: no node has behavior %q: %s", st.Key, st.Spec.Behavior, sup.WhereIsBehavior(st.Spec.Behavior))}
 }
 
-// FormatReasons joins reasons, grouping nodes that have the same one.
+// FormatReasons joins the reasons that nodes have reported. Each speaks of its own node.
 func FormatReasons(reasons []sup.NodeReason) string {
+	return joinReasons(reasons, "each of %s reports")
+}
+
+// joinReasons lists each reason once, after its nodes. shared is the format for several nodes.
+func joinReasons(reasons []sup.NodeReason, shared string) string {
 	var order []string
 	who := map[string][]string{}
 	for _, r := range reasons {
@@ -222,8 +227,8 @@ func FormatReasons(reasons []sup.NodeReason) string {
 	}
 	for i, reason := range order {
 		nodes := strings.Join(who[reason], ", ")
-		if len(who[reason]) > 1 && strings.Contains(reason, "this node") { // each node words its own reason
-			nodes = "each of " + nodes + " reports"
+		if len(who[reason]) > 1 {
+			nodes = fmt.Sprintf(shared, nodes)
 		}
 		order[i] = nodes + ": " + reason
 	}

@@ -33,7 +33,7 @@ func TestPreflightVerdicts(t *testing.T) {
 		words   string
 	}{
 		"all can":                   {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "", "n2": ""}, "", ""},
-		"none can":                  {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "it is not there", "n2": "it is not there"}, sup.CodeNoAvailableNode, "child pool/w1 cannot start: n1, n2: it is not there"},
+		"none can":                  {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "it is not there", "n2": "it is not there"}, sup.CodeNoAvailableNode, "child pool/w1 cannot start: each of n1, n2 reports: it is not there"},
 		"one can":                   {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "", "n2": "it is not there"}, "", "cannot start on every eligible node: n2: it is not there"},
 		"no node responds":          {start("exec", "n1", "n2"), nil, "", "whether child pool/w1 can start: n1, n2 did not answer"},
 		"one node does not respond": {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "it is not there"}, "", "n2 did not answer within 1s; n1: it is not there"},
