@@ -41,6 +41,8 @@ type txn struct {
 	limitChanged bool
 	// unleased is the child whose Unleased report is being applied.
 	unleased sup.Key
+	// explained is the report that is being applied, if it gives the cause of an exit.
+	explained *Report
 }
 
 // begin starts a transaction. It takes effect as it goes; there is no commit or rollback.
@@ -207,7 +209,7 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 		e.Exit = tx.bareExit(detail)
 	}
 	if tx.has(feature.ExitCauses) {
-		e.Cause = exitCause(c, reason, detail)
+		e.Cause = tx.exitCause(c, reason, detail)
 	}
 	tx.emit(e)
 	tx.recordRunTime(c)

@@ -14,7 +14,8 @@ const resourcePattern = `killed by the kernel: it used more memory than its limi
 	`possibly killed by the kernel because the host ran out of memory|reached its limit of \d+ processes`
 
 // knownCause matches the part of an exit detail that supnode wrote, up to where the output of a
-// program or probe may begin. Events are replicated state, so a change needs a new format version.
+// program or probe may begin. It serves the reports that have no Cause: those of actors, and of commands
+// before format 5. Events are replicated state, so it must not change.
 var knownCause = regexp.MustCompile(`^(` + strings.Join([]string{
 	exitStatusPattern + `$`,
 	`exit status \d{1,3}`,
@@ -39,7 +40,23 @@ var stopCauses = map[Why]string{
 	WhyHalt:      "stop requested",
 }
 
+// explanation returns the report that is being applied if it gives the cause of c's exit, or nil.
+func (tx *txn) explanation(c *Child) *Report {
+	if r := tx.explained; r != nil && r.Key == c.Key {
+		return r
+	}
+	return nil
+}
+
 // exitCause explains an exit without quoting any output, because viewers can read events.
+func (tx *txn) exitCause(c *Child, reason sup.ExitReason, detail string) string {
+	if r := tx.explanation(c); r != nil && reason != sup.ExitNodeDown && reason != sup.ExitShutdown {
+		return truncate(r.Cause, MaxReason)
+	}
+	return exitCause(c, reason, detail)
+}
+
+// exitCause derives the cause of an exit from the state and the detail.
 func exitCause(c *Child, reason sup.ExitReason, detail string) string {
 	switch {
 	case reason == sup.ExitNodeDown:

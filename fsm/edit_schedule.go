@@ -130,15 +130,19 @@ func (tx *txn) recordAttemptExit(c *Child, reason sup.ExitReason, detail string)
 		return
 	}
 	detail, a.BackgroundKilled = strings.CutSuffix(detail, sup.BackgroundKilled)
+	if r := tx.explanation(c); r != nil {
+		a.BackgroundKilled = r.LeftProcesses
+	} else if reason == sup.ExitNormal && detail == sup.HintDaemonized {
+		a.BackgroundKilled = true
+	}
 	a.EndedAt = tx.wallMilli()
 	switch {
 	case reason == sup.ExitNormal:
-		a.BackgroundKilled = a.BackgroundKilled || detail == sup.HintDaemonized
 		return
 	case run.Expired && reason != sup.ExitNodeDown:
 		a.Cause = "timeout"
 	default:
-		a.Cause = exitCause(c, reason, detail)
+		a.Cause = tx.exitCause(c, reason, detail)
 	}
 	if detail != a.Cause && (reason == sup.ExitError || reason == sup.ExitNodeDown) {
 		a.Detail = truncate(describeLoss(detail), maxAttemptDetail)

@@ -21,3 +21,16 @@ func TestResourceExitCauses(t *testing.T) {
 		}
 	}
 }
+
+// The detail has wording that knownCause does not know, and output that imitates the node's words.
+func TestReportedCauseDoesNotDependOnTheDetail(t *testing.T) {
+	p := newCronPlayer(t, sup.Schedule{})
+	p.play("due")
+	p.apply(Command{Report: &Report{
+		Key: jobKey, Inc: p.s.Child(jobKey).Inc, Kind: ReportEnded, Reason: sup.ExitError,
+		Detail: "lost its volume: " + sup.HintDaemonized + sup.BackgroundKilled, Cause: "lost its volume",
+	}})
+	if a := p.s.Child(jobKey).Schedule.Runs()[0].LoggedAttempts()[0]; a.Cause != "lost its volume" || a.BackgroundKilled {
+		t.Errorf("got %+v", a)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 	"pgregory.net/rapid"
 )
@@ -246,6 +247,9 @@ func (g *generator) report(held []*Child) *Report {
 	}
 	r := &Report{Key: c.Key, Inc: c.Inc, Kind: ReportEnded, Detail: "d"}
 	k := g.n("report", 100)
+	if k%2 == 0 && g.s.has(feature.ReportedCauses) {
+		r.Cause, r.LeftProcesses = "cause", k%4 == 0
+	}
 	switch {
 	case c.Phase == Placed && k < 75:
 		r.Kind = ReportRunning

@@ -266,6 +266,10 @@ type Report struct {
 	Unleased bool `cbor:"120,keyasint,omitempty" since:"3,optional"`
 	// Seq numbers the Readiness reports of an incarnation, from 1.
 	Seq uint64 `cbor:"240,keyasint,omitempty" since:"4"`
+	// Cause explains the exit of a command. Unlike Detail, it never quotes the output of a program.
+	Cause string `cbor:"541,keyasint,omitempty" since:"5,optional"`
+	// LeftProcesses marks an exit after which processes of the command had to be killed.
+	LeftProcesses bool `cbor:"542,keyasint,omitempty" since:"5,optional"`
 }
 
 // ReportKind is the type of a Report.

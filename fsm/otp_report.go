@@ -31,6 +31,10 @@ func (tx *txn) report(r *Report) Result {
 		tx.unleased = c.Key
 		defer func() { tx.unleased = sup.Key{} }()
 	}
+	if r.Cause != "" && tx.has(feature.ReportedCauses) {
+		tx.explained = r
+		defer func() { tx.explained = nil }()
+	}
 	switch r.Kind {
 	case ReportRunning:
 		if c.Phase != Placed {

@@ -75,6 +75,7 @@ const (
 	NodeInstances   Feature = 5 // a copy of a node cannot end the session of the original
 	DerivedVersions Feature = 5 // mixed versions follow from the specs, so they survive a resume
 	LostMembers     Feature = 5 // a start does not wait for a per-node member that is disconnected
+	ReportedCauses  Feature = 5 // the node reports why a command exited, apart from its output
 	ScaleFillsGaps  Feature = 5 // scaling a set in a sub-supervisor brings back the replicas that were removed
 	SecretProbation Feature = 5 // crashes after the rotation of a secret back off and do not stop the supervisor
 )

@@ -32,13 +32,15 @@ type (
 	// Ended reports that an incarnation has exited completely. The machine also assumes InitFailed if
 	// there was neither a Started nor a stop request.
 	Ended struct {
-		Key        sup.Key
-		Inc        sup.Incarnation
-		Reason     sup.ExitReason
-		Detail     string
-		Output     string // last output of a command that exited on its own
-		InitFailed bool
-		Unfit      bool // the node could not start it at all, or cannot read its state
+		Key           sup.Key
+		Inc           sup.Incarnation
+		Reason        sup.ExitReason
+		Detail        string
+		Output        string // last output of a command that exited on its own
+		Cause         string // see fsm.Report
+		LeftProcesses bool
+		InitFailed    bool
+		Unfit         bool // the node could not start it at all, or cannot read its state
 	}
 	// Hanging reports that a stopped incarnation's code has not returned (S14). Ended follows if it
 	// does.

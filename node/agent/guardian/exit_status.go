@@ -69,6 +69,9 @@ func cannotStart(errno syscall.Errno, file, dir string) string {
 	return fmt.Sprintf("%s cannot be started: %s", file, why)
 }
 
+// killRequested is the exit detail of a command that the agent asked to kill.
+const killRequested = "killed"
+
 // killedAtOnce is the exit detail of a stop without a grace period.
 const killedAtOnce = "killed at once"
 

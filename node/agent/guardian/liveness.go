@@ -93,11 +93,16 @@ func (v *probeSchedule) fail(why string) { v.failed, v.why = v.failed+1, why }
 
 // verdict returns the exit detail once the failure threshold is reached, and "" before.
 func (v *probeSchedule) verdict() string {
-	switch {
-	case v.failed < v.spec.Failures:
+	if v.failed < v.spec.Failures {
 		return ""
-	case v.failed == 1:
-		return "liveness probe failed: " + v.why
 	}
-	return fmt.Sprintf("liveness probe failed %d times in a row: %s", v.failed, v.why)
+	return v.cause() + ": " + v.why
+}
+
+// cause is the verdict without the probe's output.
+func (v *probeSchedule) cause() string {
+	if v.failed == 1 {
+		return "liveness probe failed"
+	}
+	return fmt.Sprintf("liveness probe failed %d times in a row", v.failed)
 }

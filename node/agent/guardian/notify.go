@@ -91,7 +91,7 @@ func (r *Runner) onNotified(c *task, n *wire.Notification) {
 	}
 	r.applyRequests(c)
 	if n.Trigger && !c.asked && c.forced == "" && !s.aborted {
-		r.abort(c, "watchdog triggered by the command")
+		r.abort(c, "watchdog triggered by the command", "")
 	}
 }
 
@@ -138,14 +138,15 @@ func (r *Runner) checkWatchdog(c *task) {
 		// freeze, or if this check is late because supnode was paused.
 		r.resetWatchdog(c)
 	default:
-		r.abort(c, "watchdog timeout: no WATCHDOG=1 within "+s.watchdog.String())
+		r.abort(c, "watchdog timeout", ": no WATCHDOG=1 within "+s.watchdog.String())
 	}
 }
 
 // abort sends SIGABRT, like systemd, so that the command can leave a core dump or a stack trace.
-func (r *Runner) abort(c *task, detail string) {
+func (r *Runner) abort(c *task, cause, more string) {
 	s := &c.notify
-	c.hung, s.aborted, s.deadline = detail, true, boottime.Now()+int64(c.shutdownTimeout())
+	c.hung, c.hungCause = cause+more, cause
+	s.aborted, s.deadline = true, boottime.Now()+int64(c.shutdownTimeout())
 	r.stopProbes(c)
 	r.signal(c, unix.SIGABRT, true)
 	r.wakeAt(c, &s.timer, s.deadline)

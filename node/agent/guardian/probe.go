@@ -100,7 +100,7 @@ func (r *Runner) advanceProbes(c *task) {
 				v.failed = 0
 			}
 			if why := v.verdict(); v == c.schedule && why != "" {
-				c.hung, c.forced = why, why
+				c.hung, c.forced, c.hungCause = why, why, v.cause()
 				r.stopProbes(c)
 				r.signal(c, unix.SIGKILL, false)
 				return

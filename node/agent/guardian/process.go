@@ -71,6 +71,7 @@ type task struct {
 	recheck     *recheck           // nil unless ready.recheck is active
 	unready     atomic.Bool        // the verdict of recheck, for other goroutines
 	hung        string             // exit detail if it was killed as unhealthy
+	hungCause   string             // hung without the output of probes; empty after a restart in place
 	asked       bool               // a stop is in progress
 	notify      notifyState
 	suspended   bool   // it was sent a signal that may have stopped it
@@ -97,6 +98,20 @@ func (c *task) ended(reason sup.ExitReason, detail string) agent.Ended {
 	return agent.Ended{Key: c.spawn.Key, Inc: c.spawn.Inc, Reason: reason, Detail: detail}
 }
 
+// because adds the cause to an exit. It must not quote the output of a program.
+func because(cause string, e agent.Ended) agent.Ended {
+	e.Cause = cause
+	return e
+}
+
+// killedBy returns the exit of a command that the node has killed for the given reason.
+func (c *task) killedBy(why string) agent.Ended {
+	if why == killRequested { // the cluster knows why it asked
+		return c.ended(sup.ExitKilled, why)
+	}
+	return because(why, c.ended(sup.ExitKilled, why))
+}
+
 func (c *task) initFailed(detail string) agent.Ended {
 	e := c.ended(sup.ExitError, detail)
 	e.InitFailed, e.Unfit = true, c.phase < runs
@@ -119,7 +134,7 @@ func (c *task) exited(status syscall.WaitStatus, fenced bool) agent.Ended {
 	forced, killed := c.forced, status.Signaled() && status.Signal() == syscall.SIGKILL
 	switch {
 	case c.hung != "" && killed, c.notify.aborted:
-		return c.ended(sup.ExitError, c.hung)
+		return because(c.hungCause, c.ended(sup.ExitError, c.hung))
 	case c.hung != "": // the probe failed because the command had exited
 		forced = ""
 	case forced == "" && fenced && killed:
@@ -128,9 +143,12 @@ func (c *task) exited(status syscall.WaitStatus, fenced bool) agent.Ended {
 	reason := reasonOf(status, c.asked, forced != "", c.program.NormalExit)
 	detail := detailOf(status, reason, forced)
 	if c.cleared != nil && *c.cleared != "" && reason == sup.ExitError {
-		detail = *c.cleared + " (" + detail + ")"
+		return because(*c.cleared, c.ended(reason, *c.cleared+" ("+detail+")"))
 	}
-	return c.ended(reason, detail)
+	if reason == sup.ExitKilled {
+		return c.killedBy(detail)
+	}
+	return because(detail, c.ended(reason, detail))
 }
 
 // shortRun is the run time below which a successful exit suggests a misconfiguration.
@@ -166,12 +184,12 @@ func (r *Runner) applyRequests(c *task) {
 	switch c.phase {
 	case preparation, waiting: // nothing runs yet
 		if kill != "" {
-			r.finish(c, c.ended(sup.ExitKilled, kill))
+			r.finish(c, c.killedBy(kill))
 		} else if stop {
 			r.finish(c, c.ended(sup.ExitShutdown, "stopped before it was started"))
 		} else if tooSlow {
-			within := time.Duration(c.spawn.InitTimeout)
-			r.finish(c, c.initFailed("was not started within "+within.String()+" (init_timeout): a file system or the guardian is not responding"))
+			cause := "was not started within " + time.Duration(c.spawn.InitTimeout).String()
+			r.finish(c, because(cause, c.initFailed(cause+" (init_timeout): a file system or the guardian is not responding")))
 		}
 	case sent:
 		if tooSlow {

@@ -118,7 +118,8 @@ func (r *Runner) killUnready(c *task) {
 		}
 		return
 	}
-	why := "was not ready within " + time.Duration(c.spawn.InitTimeout).String() + " (init_timeout)"
+	c.hungCause = "was not ready within " + time.Duration(c.spawn.InitTimeout).String()
+	why := c.hungCause + " (init_timeout)"
 	switch {
 	case c.launching():
 		why += ": podman did not start the container"
@@ -136,10 +137,13 @@ func (r *Runner) killUnready(c *task) {
 // it is normal and the child is not permanent.
 func (r *Runner) exit(c *task, status syscall.WaitStatus, fenced bool) {
 	e := c.exited(status, fenced)
-	if e.Reason == sup.ExitNormal && e.Detail == "" {
-		e.Detail = c.hint()
-	}
-	if c.spawn.Attempt != nil && c.left && !c.asked && c.forced == "" && e.Detail != sup.HintDaemonized {
+	e.LeftProcesses = c.left && !c.asked && c.forced == ""
+	switch succeeded := e.Reason == sup.ExitNormal && status.ExitStatus() == 0; {
+	case succeeded && c.left:
+		e.Detail, e.Cause = c.hint(), "exit status 0 after forking into the background"
+	case succeeded:
+		e.Detail, e.Cause = c.hint(), describe(status)
+	case e.LeftProcesses && c.spawn.Attempt != nil:
 		e.Detail += sup.BackgroundKilled
 	}
 	if c.tail != nil {
@@ -150,18 +154,20 @@ func (r *Runner) exit(c *task, status syscall.WaitStatus, fenced bool) {
 	case e.Reason == sup.ExitNormal && c.spawn.MayEnd:
 		r.sink(agent.Started{Key: c.spawn.Key, Inc: c.spawn.Inc})
 	case e.Reason == sup.ExitNormal || e.Reason == sup.ExitError:
-		why := cmp.Or(e.Detail, describe(status))
+		why, cause, left := cmp.Or(e.Detail, describe(status)), e.Cause, e.LeftProcesses
 		if c.launching() && r.config.Containers != nil {
 			r.config.Containers.Forget(c.program.Image)
 		}
 		if why != c.hung {
-			why = "ended before it was ready: " + why
+			const early = "ended before it was ready: "
+			why, cause = early+why, early+cause
 		}
 		why += c.notify.statusSuffix()
 		if text := c.tail.String(); text != "" {
 			why += ": " + text
 		}
-		e = c.initFailed(why)
+		e = because(cause, c.initFailed(why))
+		e.LeftProcesses = left
 		e.Unfit = c.launching() // like a command that cannot be forked
 	}
 	r.finish(c, e)

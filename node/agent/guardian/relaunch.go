@@ -65,7 +65,7 @@ func (r *Runner) onSwept() {
 	r.loseProbes()
 	r.sink(agent.GuardianLost{}) // first, so that the exits below do not count as crashes (A6, S16)
 	for _, c := range r.known() {
-		r.finish(c, c.ended(sup.ExitError, "guardian lost"))
+		r.finish(c, because("guardian lost", c.ended(sup.ExitError, "guardian lost")))
 	}
 	r.loop.relaunch.Reset(r.relaunchIn())
 }

@@ -201,7 +201,7 @@ const never agent.Instant = 1<<63 - 1
 
 // Kill kills an incarnation at once.
 func (r *Runner) Kill(k agent.Kill) {
-	r.touch(id{k.Key, k.Inc}, func(c *task) { c.kill = "killed" })
+	r.touch(id{k.Key, k.Inc}, func(c *task) { c.kill = killRequested })
 }
 
 // maxSignals bounds the signals that wait to be sent to a command.
