@@ -14,11 +14,11 @@ import (
 //
 // In Go, zero fields take their values from DefaultBackoff, except that a zero Jitter means none.
 type Backoff struct {
-	Initial    Duration `json:"initial" required:"false" doc:"Delay after the first crash." cbor:"1,keyasint"`
-	Max        Duration `json:"max" required:"false" doc:"Maximum delay." cbor:"2,keyasint"`
-	Factor     float64  `json:"factor" required:"false" minimum:"1" maximum:"100" doc:"Multiplier applied to the delay after each further crash." cbor:"3,keyasint"`
-	Jitter     float64  `json:"jitter" required:"false" minimum:"0" maximum:"1" doc:"Maximum fraction by which a delay is randomly reduced." cbor:"4,keyasint"`
-	ResetAfter Duration `json:"reset_after" required:"false" doc:"Run time after which the delay resets." cbor:"5,keyasint"`
+	Initial    Duration `json:"initial" required:"false" doc:"Delay after the first crash. Default: 100ms." cbor:"1,keyasint"`
+	Max        Duration `json:"max" required:"false" doc:"Maximum delay. Default: 30s." cbor:"2,keyasint"`
+	Factor     float64  `json:"factor" required:"false" minimum:"1" maximum:"100" doc:"Multiplier applied to the delay after each further crash. Default: 2." cbor:"3,keyasint"`
+	Jitter     float64  `json:"jitter" required:"false" minimum:"0" maximum:"1" doc:"Maximum fraction by which a delay is randomly reduced. Default: 0.2." cbor:"4,keyasint"`
+	ResetAfter Duration `json:"reset_after" required:"false" doc:"Run time after which the delay resets. Default: 1m." cbor:"5,keyasint"`
 }
 
 // DefaultBackoff holds the defaults for omitted fields.

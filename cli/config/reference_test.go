@@ -37,8 +37,7 @@ Durations are written as ` + "`500ms`, `3s`, `1m30s`, sizes as `512KiB`, `64MiB`
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", f.Key, f.Type, def, f.Doc)
 	}
-	b.WriteString("\nEntries of `supervisors` are ordinary [manifests](supervision.md). See [exec.md](../guides/exec.md) for " +
-		"the fields of a command.\n")
+	b.WriteString("\nEntries of `supervisors` are ordinary [manifests](manifest.md).\n")
 	expect.File(t, filepath.Join("..", "..", "docs", "reference", "config.md"), b.String())
 }
 
