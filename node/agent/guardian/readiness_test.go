@@ -88,6 +88,7 @@ func TestExitBeforeReady(t *testing.T) {
 	}
 	r := newRig(t)
 	later, short := until(sup.Ready{After: 3600e9}), machine.Stretch(time.Second)
+	slow := "was not ready within " + short.String()
 	cases := map[string]struct {
 		script string
 		ready  *sup.Ready
@@ -96,13 +97,13 @@ func TestExitBeforeReady(t *testing.T) {
 		act    func(agent.Spawn)
 		want   agent.Ended
 	}{
-		"fails":                        {"echo one; echo no config >&2; exit 3", later, 0, true, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "ended before it was ready: exit status 3: one; no config"}},
-		"permanent child exits with 0": {"exit 0", later, 0, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "ended before it was ready: " + sup.HintExitedImmediately + sup.HintStdin}},
-		"transient child exits with 0": {"exit 0", later, 0, true, nil, agent.Ended{Reason: sup.ExitNormal}},
-		"is too slow":                  {"echo waiting; exec sleep 1000", later, short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "was not ready within " + short.String() + " (init_timeout): waiting"}},
-		"is too slow for a probe":      {"exec sleep 1000", until(sup.Ready{Command: []string{"/bin/false"}}), short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "was not ready within " + short.String() + " (init_timeout): exit status 1"}},
-		"never sends READY=1":          {"exec sleep 1000", until(sup.Ready{Notify: true}), short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "was not ready within " + short.String() + " (init_timeout): it did not send READY=1 to NOTIFY_SOCKET"}},
-		"is stopped":                   {"exec sleep 1000", later, 0, false, stopIn(r, time.Minute), agent.Ended{Reason: sup.ExitShutdown, Detail: "signal: terminated"}},
+		"fails":                        {"echo one; echo no config >&2; exit 3", later, 0, true, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "ended before it was ready: exit status 3: one; no config", Cause: "ended before it was ready: exit status 3"}},
+		"permanent child exits with 0": {"exit 0", later, 0, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "ended before it was ready: " + sup.HintExitedImmediately + sup.HintStdin, Cause: "ended before it was ready: exit status 0"}},
+		"transient child exits with 0": {"exit 0", later, 0, true, nil, agent.Ended{Reason: sup.ExitNormal, Cause: "exit status 0"}},
+		"is too slow":                  {"echo waiting; exec sleep 1000", later, short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: slow + " (init_timeout): waiting", Cause: slow}},
+		"is too slow for a probe":      {"exec sleep 1000", until(sup.Ready{Command: []string{"/bin/false"}}), short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: slow + " (init_timeout): exit status 1", Cause: slow}},
+		"never sends READY=1":          {"exec sleep 1000", until(sup.Ready{Notify: true}), short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: slow + " (init_timeout): it did not send READY=1 to NOTIFY_SOCKET", Cause: slow}},
+		"is stopped":                   {"exec sleep 1000", later, 0, false, stopIn(r, time.Minute), agent.Ended{Reason: sup.ExitShutdown, Detail: "signal: terminated", Cause: "signal: terminated"}},
 		"probe is not executable":      {"exec sleep 1000", until(sup.Ready{Command: []string{"/dev/null"}}), 0, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Unfit: true, Detail: `ready: command "/dev/null" is not executable; chmod +x /dev/null`}},
 	}
 	spawns := map[string]agent.Spawn{}
