@@ -2,8 +2,10 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	api "github.com/supnode/supnode/client"
@@ -46,4 +48,34 @@ func (c *command) restartFromClient(ctx context.Context, sup string, watch time.
 		}
 	}
 	return c.printsLine("%s: %d restarted", sup, len(children))(httpclient.Answer{})
+}
+
+// failedUsers returns an error that names the supervisors that use a secret and have exceeded their
+// restart intensity. A rolling restart does not start them.
+func (c *command) failedUsers(ctx context.Context, secret supervisor.SecretInfo) error {
+	all, err := fetch(ctx, c, (*api.Client).Supervisors)
+	if err != nil {
+		return fmt.Errorf("check for stopped users of secret %s: %w", secret.Name, err)
+	}
+	var errs []error
+	for _, s := range all {
+		if s.Health == nil || s.Health.Status != supervisor.HealthFailed {
+			continue
+		}
+		remedy := "sup resume"
+		uses := slices.ContainsFunc(secret.Users, func(user string) bool { return strings.HasPrefix(user, string(s.Name)+"/") })
+		if _, nested := s.Name.Parent(); nested {
+			remedy = "children restart"
+		} else { // the children of a stopped tree are not listed as users
+			export, err := fetch(ctx, c, func(cl *api.Client, ctx context.Context) (supervisor.Export, error) { return cl.Export(ctx, s.Name, 0) })
+			if err != nil && !failedWith(err, supervisor.CodeNotRetained) {
+				errs = append(errs, fmt.Errorf("check whether the stopped supervisor %s uses secret %s: %w", s.Name, secret.Name, err))
+			}
+			uses = slices.Contains(export.Manifest.SecretNames(), secret.Name)
+		}
+		if uses {
+			errs = append(errs, fmt.Errorf("%s uses secret %s but has stopped after too many restarts; to start it, run: supnode %s %s", s.Name, secret.Name, remedy, s.Name))
+		}
+	}
+	return errors.Join(errs...)
 }

@@ -47,6 +47,7 @@ func (c *command) secrets() *cobra.Command {
 	revert := &cobra.Command{
 		Use: "revert NAME", Short: "Undo the last put of a secret", Args: takes("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			o.undo = true
 			return c.changeSecret(cmd.Context(), o, "reverted", with((*api.Client).RevertSecret, args[0]))
 		},
 	}
@@ -81,6 +82,7 @@ func (c *command) secrets() *cobra.Command {
 type rotation struct {
 	restart bool
 	watch   time.Duration
+	undo    bool // the command is to restore service, so users that stay down are an error
 }
 
 // changeSecret performs a put or revert and, if asked to, restarts the secret's users.
@@ -105,6 +107,9 @@ func (c *command) changeSecret(ctx context.Context, o rotation, verb string, op 
 			return fmt.Errorf("%w%s%s", err, when(len(rest) > 0, fmt.Sprintf("\nnot restarted: %s", summarizeUsers(rest))),
 				when(s.Previous != 0, "\nthe new value remains; to undo it, run: supnode secrets revert "+s.Name+" --restart"))
 		}
+	}
+	if o.undo {
+		return c.failedUsers(ctx, s)
 	}
 	return nil
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/supnode/supnode/supervisor"
 )
 
 // A starting supervisor may not have added the set yet.
@@ -30,5 +32,16 @@ func TestWaitForSetOfStartingSupervisor(t *testing.T) {
 	defer s.Close()
 	if status, out, errs := run(t, "wait shop/web --addr "+s.URL, ""); status != 0 || !strings.Contains(errs, "shop is starting") {
 		t.Errorf("status %d: %s%s", status, out, errs)
+	}
+}
+
+func TestWaitForSetIgnoresOnlyLostPerNodeMembers(t *testing.T) {
+	for _, perNode := range []bool{true, false} {
+		members := []supervisor.ChildInfo{
+			{PerNode: perNode, Status: supervisor.StatusRunning}, {PerNode: perNode, Status: supervisor.StatusDisconnected},
+		}
+		if waiting, err := membersNotReady(supervisor.Key{}, members); err != nil || (waiting == "") != perNode {
+			t.Errorf("per_node %t: waiting for %q, error %v", perNode, waiting, err)
+		}
 	}
 }
