@@ -15,7 +15,13 @@ var _ = addFeature(combinedFeature{actions: []action{
 	onChild(1, anyChild, activateChild),
 	onChild(3, placedChild, func(g *scenario, c *Child) *Command {
 		alarms := &Alarms{Due: int64(g.s.index), Data: oneOf(g, nil, []byte("alarm"))}
-		return &Command{Checkpoint: &Checkpoint{Key: c.Key, Inc: c.Inc, Seq: g.s.index, Alarms: alarms, OnlyAlarms: true}}
+		return &Command{Checkpoint: &Checkpoint{Key: c.Key, Inc: c.Inc, Seq: g.s.index, Alarms: alarms, OnlyAlarms: true, Crashing: g.oneIn(2)}}
+	}),
+	onChild(1, placedChild, func(g *scenario, c *Child) *Command {
+		return &Command{Checkpoint: &Checkpoint{Key: c.Key, Inc: c.Inc, Seq: g.s.index, Delete: true}}
+	}),
+	onChild(1, anyChild, func(_ *scenario, c *Child) *Command {
+		return &Command{Checkpoint: &Checkpoint{Key: c.Key, Alarms: &Alarms{}, OnlyAlarms: true, IfAlarms: []byte("alarm")}}
 	}),
 	onChild(2, placedChild, func(_ *scenario, c *Child) *Command {
 		return &Command{Report: &Report{Key: c.Key, Inc: c.Inc, Kind: ReportEnded, Reason: sup.ExitError, Unfit: true}}

@@ -15,6 +15,12 @@ type Checkpoint struct {
 	// Alarms replaces the child's alarms unless it is nil. OnlyAlarms leaves the saved state unchanged.
 	Alarms     *Alarms `json:"alarms" cbor:"250,keyasint,omitempty" since:"4"`
 	OnlyAlarms bool    `json:"only_alarms" cbor:"251,keyasint,omitempty" since:"4"`
+	// Crashing announces that the incarnation crashes on a message whose retries are already paced.
+	Crashing bool `cbor:"252,keyasint,omitempty" since:"5,optional"`
+	// Delete terminates the incarnation's child instead of saving anything.
+	Delete bool `json:"deleting an actor" cbor:"253,keyasint,omitempty" since:"5"`
+	// IfAlarms makes a client's write stale unless the child has no incarnation and has these encoded alarms.
+	IfAlarms []byte `json:"canceling an alarm" cbor:"254,keyasint,omitempty" since:"5"`
 }
 
 // CarryOn continues work that did not fit into earlier entries: freeing lost slots, then adding

@@ -173,3 +173,45 @@ func TestKeyThatCannotStartDoesNotFailResume(t *testing.T) {
 		p.wantCheckpoints("app/alice=7")
 	}
 }
+
+func TestAnnouncedCrashIsNotCounted(t *testing.T) {
+	for _, strategy := range []string{"one_for_one", "one_for_all"} {
+		p, a := newPlayer(t, 5), key("app", "a")
+		p.register("n1", "exec", "job")
+		p.run("start app a!job b max=0/5s strategy=" + strategy + " | finish")
+		for range 3 {
+			p.apply(Command{Checkpoint: &Checkpoint{Key: a, Inc: p.s.Child(a).Inc, Crashing: true}})
+			p.run("keep app/a 7 | ended app/a error | finish") // Terminate may save again
+			p.want("within a second of its start", p.status("a"), "backoff")
+			p.run("advance 1s | finish")
+			p.want(strategy, fmt.Sprint(p.status("a"), " ", p.status("b")), "running running")
+		}
+		p.run("keep app/a 8 | ended app/a error | finish")
+		p.want("after an ordinary crash", p.s.Supervisor("app").Status, "stopped")
+	}
+}
+
+func TestOnlyTheCurrentIncarnationDeletesItsChild(t *testing.T) {
+	p, alice := newAccounts(t, 5, "template=:permanent!job"), key("app", "alice")
+	old := p.s.Child(alice).Inc
+	p.run("keep app/alice 7 | restart app/alice | finish")
+	p.apply(Command{Checkpoint: &Checkpoint{Key: alice, Inc: old, Delete: true}})
+	p.want("after a stale deletion", p.status("alice"), "running")
+	p.apply(Command{Checkpoint: &Checkpoint{Key: alice, Inc: p.s.Child(alice).Inc, Seq: 1 << 40, Delete: true}})
+	p.run("stop app | finish | resume app | finish")
+	p.want("status", fmt.Sprint(p.status("alice"), " ", p.status("bob")), "removed running")
+	p.wantCheckpoints("")
+}
+
+func TestClientReplacesAlarmsOnlyWithoutIncarnation(t *testing.T) {
+	p, alice := newAccounts(t, 5, "template=:permanent!job"), key("app", "alice")
+	p.apply(Command{Checkpoint: &Checkpoint{Key: alice, Inc: p.s.Child(alice).Inc, Alarms: &Alarms{Data: []byte("x")}}})
+	cancel := func(read string) string {
+		p.apply(Command{Checkpoint: &Checkpoint{Key: alice, Alarms: &Alarms{}, OnlyAlarms: true, IfAlarms: []byte(read)}})
+		return string(p.s.Child(alice).Kept.Alarms.Bytes())
+	}
+	p.want("while running", cancel("x"), "x")
+	p.run("halt app/alice | finish")
+	p.want("after another write", cancel("y"), "x")
+	p.want("while stopped", cancel("x"), "")
+}

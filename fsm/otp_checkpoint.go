@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"fmt"
 
 	"github.com/supnode/supnode/internal/feature"
@@ -17,6 +18,12 @@ func (tx *txn) checkpoint(k *Checkpoint) Result {
 	if !tx.has(feature.Checkpoints) || !k.Inc.IsZero() && (c.Inc != k.Inc || c.Kept != nil && c.Kept.Inc == k.Inc && c.Kept.Seq > k.Seq) {
 		return stale()
 	}
+	if k.IfAlarms != nil && (c.Phase != Unplaced || c.Kept == nil || !bytes.Equal(c.Kept.Alarms.Bytes(), k.IfAlarms)) {
+		return stale()
+	}
+	if k.Delete {
+		return tx.deleteActor(sv, c)
+	}
 	kept := k.after(c.Kept)
 	switch {
 	case c.IsSupervisor():
@@ -29,5 +36,16 @@ func (tx *txn) checkpoint(k *Checkpoint) Result {
 	}
 	sv.kept += kept.size() - c.Kept.size()
 	tx.editChild(sv, c).Kept = kept
+	return Result{Status: OK}
+}
+
+// deleteActor terminates a child at its own request. It answers at once, because the child is waiting.
+func (tx *txn) deleteActor(sv *supervisor, c *Child) Result {
+	if !sv.record.simple() {
+		return refused(needsStrategy(sv.record, "only the children of simple_one_for_one can delete themselves"))
+	}
+	if res := tx.terminateChild("", &TerminateChild{Key: c.Key}); res.Status == Refused {
+		return res
+	}
 	return Result{Status: OK}
 }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
@@ -55,6 +56,20 @@ func (s *State) triesSecret(c *Child) bool {
 		secret := s.Secret(name)
 		return secret != nil && secret.Puts > 1 && secret.UpdatedAt > since
 	})
+}
+
+// announcedRestartInterval is the least time between starts that end in an announced crash. An actor
+// cannot pace itself if its init sets the alarm again.
+const announcedRestartInterval = int64(time.Second)
+
+// restartAnnounced restarts a child and its group after a crash that does not count. The incarnation
+// had started at cluster time since.
+func (tx *txn) restartAnnounced(sv *supervisor, c *Child, since int64) {
+	c = tx.queueRestart(sv, c)
+	if earliest := since + announcedRestartInterval; earliest > tx.clock {
+		c.NotBefore = earliest
+	}
+	tx.restartGroup(sv, c)
 }
 
 // countCrash records a crash in its restart window (S15). If the window is full, either ok is false and

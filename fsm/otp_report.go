@@ -166,14 +166,18 @@ func (tx *txn) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, s
 		tx.freeLost(sv, []*Child{c}, detail, true, nil)
 		return
 	}
-	f := sv.exitActionOf(c, reason, false)
+	f, announced, since := sv.exitActionOf(c, reason, false), c.announcedCrash(), c.Since
 	c = tx.free(sv, c, reason, detail)
 	c.LastExit.Output = said
 	if stopped { // notify the requests that wait for the stop
 		tx.stoppedSlot(sv, c)
 		return
 	}
-	if !tx.failRolloutOnExit(sv, c, f, nil) {
+	switch {
+	case tx.failRolloutOnExit(sv, c, f, nil):
+	case announced && f == exitCrash:
+		tx.restartAnnounced(sv, c, since)
+	default:
 		tx.runExitAction(sv, c, f, nil, nil)
 	}
 }

@@ -24,6 +24,7 @@ func (k *Checkpoint) after(old *Kept) *Kept {
 	if old == nil {
 		old = &Kept{NoState: true}
 	}
+	kept.Crashing = k.Crashing || old.Crashing && old.Inc == k.Inc
 	if k.OnlyAlarms {
 		kept.State, kept.NoState = old.State, old.NoState
 	}
@@ -42,3 +43,6 @@ func (c *Child) WakeAt() (at int64, ok bool) {
 	}
 	return c.Kept.Alarms.Due, true
 }
+
+// announcedCrash reports whether the current incarnation has saved a checkpoint with Crashing set.
+func (c *Child) announcedCrash() bool { return c.Kept != nil && c.Kept.Crashing && c.Kept.Inc == c.Inc }

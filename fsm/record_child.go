@@ -220,6 +220,8 @@ type Kept struct {
 	// Alarms is nil if there are none. NoState is set if only alarms were ever saved.
 	Alarms  *Alarms `cbor:"250,keyasint,omitempty" since:"4"`
 	NoState bool    `cbor:"251,keyasint,omitempty" since:"4"`
+	// Crashing exempts a crash of Inc from the restart intensity.
+	Crashing bool `cbor:"252,keyasint,omitempty" since:"5"`
 }
 
 // size returns the bytes that count towards the supervisor's quota.

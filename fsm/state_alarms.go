@@ -1,6 +1,10 @@
 package fsm
 
-import "iter"
+import (
+	"iter"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
 
 // Sleeping yields the passive children that have an alarm.
 func (s *State) Sleeping() iter.Seq[*Child] {
@@ -13,6 +17,21 @@ func (s *State) Sleeping() iter.Seq[*Child] {
 				if _, ok := c.WakeAt(); ok && !yield(c) {
 					return
 				}
+			}
+		}
+	}
+}
+
+// WithAlarms yields the children of a supervisor that have alarms and whose Order is above after.
+func (s *State) WithAlarms(n sup.Name, after uint64) iter.Seq[*Child] {
+	return func(yield func(*Child) bool) {
+		sv := s.supervisors.Get(n)
+		if sv == nil {
+			return
+		}
+		for _, c := range sv.from(after) {
+			if c != nil && c.Kept != nil && c.Kept.Alarms != nil && !yield(c) {
+				return
 			}
 		}
 	}

@@ -182,7 +182,7 @@ func (s *State) prospectsOfExit(r *Report, c *Child) []Prospect {
 		return s.prospectsOfSlots([]*Child{c}, nil)
 	case f == exitRestart:
 		avoid = nil
-	case f != exitCrash, c.Spec.Backoff != nil, sv.crashIsUncounted(c), s.triesSecret(c), c.Crashes >= relocateAfter, !s.restartsNow(sv, c):
+	case f != exitCrash, c.Spec.Backoff != nil, sv.crashIsUncounted(c), c.announcedCrash(), s.triesSecret(c), c.Crashes >= relocateAfter, !s.restartsNow(sv, c):
 		return nil
 	}
 	return sv.prospectsOfChild(c, avoid)
