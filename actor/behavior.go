@@ -25,7 +25,8 @@ type Server interface {
 	Init(c *Context, args Args) error
 	// HandleCall handles a call. An error is returned to the caller and does not stop the actor.
 	HandleCall(c *Context, m Message) (reply any, err error)
-	// HandleCast handles a cast. Any error other than ErrUnhandled crashes the actor.
+	// HandleCast handles a cast. Any error other than ErrUnhandled crashes the actor, except that an
+	// alarm or a durable message is retried instead.
 	HandleCast(c *Context, m Message) error
 	// Terminate is called when the incarnation stops, unless it is killed or Init failed. c is
 	// canceled at the shutdown timeout.

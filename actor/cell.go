@@ -70,7 +70,7 @@ type cellExtra struct {
 	idle     *idleTimer
 	restored []byte // the checkpoint at startup
 	secrets  map[string][]byte
-	alarms   *alarms
+	store    *store
 
 	reservations map[*reservation]struct{}
 	drainTimers  []*time.Timer
@@ -78,7 +78,7 @@ type cellExtra struct {
 
 // unused reports whether m can be discarded after init.
 func (m *cellExtra) unused() bool {
-	return m.done == [len(m.done)]chan struct{}{} && m.idle == nil && m.secrets == nil && m.alarms == nil && m.background+len(m.owned)+len(m.callees) == 0
+	return m.done == [len(m.done)]chan struct{}{} && m.idle == nil && m.secrets == nil && m.store == nil && m.background+len(m.owned)+len(m.callees) == 0
 }
 
 // extra returns c.more, allocating it if necessary. mu is held.
@@ -249,7 +249,7 @@ func (c *cell) handle(batch []envelope) (done int) {
 				continue
 			}
 			if e.def == alarmDue.def {
-				c.alarms().ring(ctx)
+				c.store().ring(ctx)
 				done++
 				continue
 			}
@@ -299,7 +299,16 @@ func (c *cell) serve(ctx *Context, e *envelope) {
 	if callers != nil {
 		c.waiting.Store(callers)
 	}
-	reply, err := c.server.HandleCall(ctx, e.Message)
+	var reply any
+	var err error
+	switch e.def {
+	case deliver.def:
+		reply, err = struct{}{}, c.store().receive(ctx, e.Value.(delivery))
+	case cancelAlarm.def:
+		reply, err = c.serveCancelAlarm(e.Value.(string))
+	default:
+		reply, err = c.server.HandleCall(ctx, e.Message)
+	}
 	if isUnhandled(err) {
 		reply, err = nil, &MessageError{Node: c.slot.sys.o.Node, Key: c.slot.key, Type: e.Type(), Err: err}
 	} else {

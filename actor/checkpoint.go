@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/supnode/supnode/actor/internal/stored"
 )
@@ -23,19 +24,25 @@ var ErrNotKept = errors.New("checkpoints are not supported outside a node")
 // such as a nonzero struct without exported fields, or an error or an int in an interface. ErrStale
 // means that this incarnation was killed or replaced. After other cluster errors, the checkpoint may
 // or may not have been committed.
-func (c *Context) Checkpoint(state any) error {
+func (c *Context) Checkpoint(state any) error { return c.CheckpointWith(state) }
+
+// CheckpointWith is like [Context.Checkpoint], and changes alarms or sends durable messages in the same
+// commit. A handler that cancels its own alarm this way changes the state exactly once.
+func (c *Context) CheckpointWith(state any, changes ...AlarmChange) error {
 	b, err := c.cell.encodeState(state)
-	if err != nil {
-		return err
+	s := c.cell.store()
+	s.mu.Lock() // a write that overtook this one would make it stale
+	defer s.mu.Unlock()
+	if err == nil {
+		err = s.change(b, changes)
 	}
-	s := c.cell.slot.sys
-	if s.o.Keep == nil {
-		return ErrNotKept
+	s.diverged = err != nil
+	if err == nil {
+		s.receiving.undo = nil
+	} else if !s.sealed && slices.ContainsFunc(changes, func(x AlarmChange) bool { return x.to != nil }) {
+		s.abort(err)
 	}
-	a := c.cell.alarms()
-	a.mu.Lock() // a write that overtook this one would make it stale
-	defer a.mu.Unlock()
-	return c.cell.commit(func(ctx context.Context, seq uint64) error { return s.o.Keep(ctx, c.cell.slot.key, c.cell.inc, seq, b) })
+	return err
 }
 
 func (c *cell) encodeState(state any) ([]byte, error) {
@@ -56,19 +63,6 @@ func (c *cell) encodeState(state any) ([]byte, error) {
 		return nil, fmt.Errorf("cannot checkpoint %T, because it could not be restored: %s", state, clipped(err.Error()))
 	}
 	return b, nil
-}
-
-// commit runs a write to the checkpoint store, unless the incarnation was killed.
-func (c *cell) commit(write func(ctx context.Context, seq uint64) error) error {
-	ctx := backgroundContext{c, killed}
-	if ctx.Err() != nil {
-		return ErrStale
-	}
-	err := write(ctx, c.slot.sys.kept.Add(1))
-	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("checkpoint: %w: %w", ErrOutcomeUnknown, err)
-	}
-	return err
 }
 
 // Restored decodes the child's checkpoint into the value that state points to, and reports whether

@@ -13,6 +13,14 @@
 //
 //	res, err := Process.Call(ctx, ref, Task{…})
 //
+// # The names that applications need
+//
+//   - Define messages with [DefineCall] and [DefineCast], and send them to a [Ref].
+//   - Write a behavior with [New], [OnCall] and [OnCast], or run a function with [Func].
+//   - Keep state with [Context.Checkpoint] and [Context.Restored].
+//   - Act later with [Context.SetAlarm], and reliably on another actor with [Send] and [Inbox].
+//   - Run one actor per key with Ref.OrStart, [Context.PassivateAfter] and [Context.Delete].
+//
 // # Guarantees
 //
 //   - An incarnation (one start of a child) handles one message at a time, only after its init has

@@ -282,6 +282,12 @@ func (d *definition) from(raw json.RawMessage, b []byte) (v any, err error) {
 // type: it gets a Go value if the message is wire-encoded and this program defines the type, and
 // JSON otherwise.
 func (c *cell) handles(typ string, call bool) (*definition, error) {
+	switch {
+	case call && typ == deliver.def.name:
+		return deliver.def, nil
+	case call && typ == cancelAlarm.def.name:
+		return cancelAlarm.def, nil
+	}
 	t, ok := c.server.(interface {
 		handles(string, bool) (*definition, error)
 	})

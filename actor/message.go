@@ -176,6 +176,9 @@ func (t CallMessage[Q, R]) Name() string { return t.def.name }
 // not detected; those calls time out.
 func (t CallMessage[Q, R]) Call(ctx context.Context, to Ref, q Q) (R, error) {
 	mustDefine(t.def)
+	if to.Starts() {
+		return t.callOrStart(ctx, to, q)
+	}
 	var none R
 	s, sl, caller, err := resolve(ctx, &to)
 	if err != nil {
@@ -228,7 +231,7 @@ func DefineCast[Q any](name string) CastMessage[Q] { return CastMessage[Q]{defin
 // Name returns the name of the message type.
 func (t CastMessage[Q]) Name() string { return t.def.name }
 
-// With returns a message for use with a timer: c.After(time.Minute, Remind.With(x)).
+// With returns a message for use with a timer, an alarm or [Send]: c.After(time.Minute, Remind.With(x)).
 func (t CastMessage[Q]) With(q Q) Message {
 	mustDefine(t.def)
 	return Message{t.def, q}
@@ -242,6 +245,9 @@ func (t CastMessage[Q]) With(q Q) Message {
 // mailbox space, which it always does before its first cast to an incarnation.
 func (t CastMessage[Q]) Cast(ctx context.Context, to Ref, q Q) error {
 	mustDefine(t.def)
+	if to.Starts() {
+		return t.castOrStart(ctx, to, q)
+	}
 	s, sl, from, err := resolve(ctx, &to)
 	if err != nil {
 		return err

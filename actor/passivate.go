@@ -123,7 +123,7 @@ func (c *cell) rescueTimers() {
 	if len(changes) == 0 {
 		return
 	}
-	if err := c.changeAlarms(nil, changes...); err != nil {
+	if err := c.changeAlarms(changes...); err != nil {
 		c.ctx.Logger().Warn("timers were lost in passivation", "timers", len(changes), "error", err)
 	}
 }

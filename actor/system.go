@@ -11,7 +11,7 @@ import (
 	"time"
 	"weak"
 
-	"github.com/supnode/supnode/actor/internal/stored"
+	"github.com/supnode/supnode/internal/alarm"
 )
 
 // DefaultCallTimeout applies to calls whose context has no deadline.
@@ -51,6 +51,8 @@ type Options struct {
 	// External marks the System of a client. Its refs use its Router even inside actors of another
 	// System, which may belong to a different cluster.
 	External bool
+	// Now is the wall clock of alarms. The default is time.Now.
+	Now func() time.Time
 	// Encode makes local messages and replies go through the wire encoding, for tests.
 	Encode bool
 	// CallTimeout applies to calls without a deadline. 0 means DefaultCallTimeout, and a negative
@@ -111,6 +113,8 @@ type Stats struct {
 	Busy      uint64 // messages refused because a mailbox was full
 	Lost      uint64 // casts that were queued and never handled
 	Unhandled uint64 // casts without a handler
+
+	AlarmFailures uint64 // failed attempts to deliver alarms and durable messages
 }
 
 // Hang describes an incarnation whose code still runs after it should have stopped.
@@ -129,6 +133,7 @@ type System struct {
 	buffers               buffers
 	workers               workers
 	busy, lost, noHandler atomic.Uint64
+	alarmFailures         atomic.Uint64
 
 	mu        sync.RWMutex               // guards what follows
 	cells     table                      // incarnations that have not exited
@@ -156,6 +161,9 @@ func NewSystem(o Options) *System {
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
+	if o.Now == nil {
+		o.Now = time.Now
+	}
 	o.CallTimeout = cmp.Or(o.CallTimeout, DefaultCallTimeout)
 	return &System{o: o, cells: newTable(), weakSlots: map[Key]weak.Pointer[slot]{}, wakes: map[*slot]*wake{},
 		buffers: newBuffers(), behaviors: map[string]*behaviorInfo{}, empty: make(chan struct{}),
@@ -170,10 +178,14 @@ func (s *System) Ref(supervisor, child string) Ref {
 
 // Bind makes a ref usable outside of actors, and comparable with == to other refs of this node.
 func (s *System) Bind(r Ref) Ref {
-	if !r.IsZero() {
-		r = s.slot(r.Key()).ref(r.Incarnation())
+	if r.IsZero() {
+		return r
 	}
-	return r
+	bound := s.slot(r.Key()).ref(r.Incarnation())
+	if r.Starts() {
+		return bound.OrStart()
+	}
+	return bound
 }
 
 // Spawn starts an incarnation asynchronously; Watch.Started or Watch.Ended follows. Spawning the
@@ -184,7 +196,7 @@ func (s *System) Spawn(sp Spec) error {
 	if !ok {
 		return fmt.Errorf("behavior %q is not registered on this node", sp.Behavior)
 	}
-	pending, err := stored.DecodeAlarms(sp.Alarms)
+	pending, err := alarm.Decode(sp.Alarms)
 	if err != nil {
 		return fmt.Errorf("cannot decode the alarms of %s: %w", sp.Key, err)
 	}
@@ -214,9 +226,9 @@ func (s *System) Spawn(sp Spec) error {
 		c.more = &cellExtra{restored: sp.State, secrets: sp.Secrets}
 	}
 	if len(pending) > 0 {
-		a := c.alarms()
-		a.pending = pending
-		a.rearm()
+		st := c.store()
+		st.pending = pending
+		st.rearm()
 	}
 	s.cells.add(c)
 	go c.begin(b, sp.Args, sp.InitTimeout)
@@ -251,13 +263,17 @@ func (s *System) Kill(k Key, inc Incarnation) {
 
 // KillAll kills all incarnations, with why as the exit detail.
 func (s *System) KillAll(why string) {
-	s.mu.RLock()
-	all := make([]*cell, 0, s.cells.len())
-	s.cells.all(func(c *cell) { all = append(all, c) })
-	s.mu.RUnlock()
-	for _, c := range all {
+	for _, c := range s.allCells() {
 		c.kill(why)
 	}
+}
+
+func (s *System) allCells() []*cell {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	all := make([]*cell, 0, s.cells.len())
+	s.cells.all(func(c *cell) { all = append(all, c) })
+	return all
 }
 
 // Close kills all incarnations and waits for their code to return.
@@ -286,7 +302,8 @@ func (s *System) Open() bool { return s.o.Open == nil || s.o.Open() }
 func (s *System) Stats() Stats {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return Stats{Actors: s.cells.len(), Busy: s.busy.Load(), Lost: s.lost.Load(), Unhandled: s.noHandler.Load()}
+	return Stats{Actors: s.cells.len(), Busy: s.busy.Load(), Lost: s.lost.Load(), Unhandled: s.noHandler.Load(),
+		AlarmFailures: s.alarmFailures.Load()}
 }
 
 // Hanging lists, in no particular order, the incarnations that have hung for the given duration.

@@ -48,8 +48,8 @@ func OnCall[S, Q, R any](b *Typed[S], t CallMessage[Q, R], h func(c *Context, st
 	}})
 }
 
-// OnCast sets the handler for a cast. An error from h crashes the actor. OnCast panics if the
-// message type already has a handler.
+// OnCast sets the handler for a cast. An error from h crashes the actor, except that an alarm or a
+// durable message is retried instead. OnCast panics if the message type already has a handler.
 func OnCast[S, Q any](b *Typed[S], t CastMessage[Q], h func(c *Context, state S, q Q) error) {
 	b.add(t.def, h != nil, &handler[S]{cast: func(c *Context, s S, v any) error {
 		q, _ := v.(Q)

@@ -5,9 +5,8 @@
 // typed messages of package actor:
 //
 //	c, err := client.New(client.Config{Addrs: []string{"n1:8101", "n2:8101", "n3:8101"}})
-//	accounts, err := supervisor.Find(ctx, c, "accounts")
-//	alice, err := accounts.GetOrStart(ctx, "alice")
-//	balance, err := Deposit.Call(ctx, alice, 100)
+//	accounts, err := supervisor.Ensure(ctx, c, options)
+//	balance, err := Deposit.Call(ctx, c.Ref("accounts", "alice").OrStart(), 100)
 //
 // Errors match the same types as on a node, with errors.As and errors.Is.
 //
@@ -17,7 +16,7 @@
 // retrying for [Config.RetryFor]. Every change carries an idempotency key, so retries never execute it
 // twice. A message has a key only if the caller supplies one with [WithIdempotencyKey], which costs two
 // Raft commits. Without a key it is resent only if no node can have delivered it, and otherwise fails
-// with actor.ErrOutcomeUnknown.
+// with actor.ErrOutcomeUnknown. One that reached no node fails with actor.ErrNoNode.
 //
 // If a node accepts connections but does not respond, a read is also sent to the next address after
 // one second. A write moves on after six.
@@ -85,7 +84,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	t.Timeout = cfg.LeaderTimeout
 	c := &Client{http: t, retryFor: cmp.Or(cfg.RetryFor, DefaultRetryFor)}
-	c.refs = actor.NewSystem(actor.Options{Node: "client", Router: router{c}, External: true})
+	c.refs = actor.NewSystem(actor.Options{Node: "client", Router: router{c}, Cluster: c, External: true})
 	c.open, c.close = context.WithCancel(context.Background())
 	return c, nil
 }

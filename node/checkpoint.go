@@ -125,7 +125,7 @@ func (n *Node) saveActorCheckpoint(ctx context.Context, k actor.Key, inc actor.I
 func (n *Node) saveActorAlarms(ctx context.Context, w actor.AlarmWrite) error {
 	return n.saveForActor(ctx, fsm.Checkpoint{
 		Key: sup.KeyOf(w.Key), Inc: sup.IncarnationOf(uint64(w.Incarnation)), Seq: w.Seq, State: w.State,
-		Alarms: &fsm.Alarms{Due: w.Due, Data: w.Alarms}, OnlyAlarms: w.State == nil,
+		Alarms: &fsm.Alarms{Due: w.Due, Data: w.Alarms}, OnlyAlarms: w.State == nil, Crashing: w.Crashing, Delete: w.Delete,
 	})
 }
 

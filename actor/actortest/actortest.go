@@ -5,7 +5,8 @@
 //	res, err := actortest.Call(a, Process, Task{ID: "t1"})
 //	for _, m := range a.Sent() { … }
 //
-// Use [Actor.FireAlarm] or testing/synctest for behaviors that depend on time.
+// Use [Actor.FireAlarm] or testing/synctest for behaviors that depend on time, [Actor.Restart] to test
+// what they save, and [Secret] to supply a secret.
 package actortest
 
 import (
@@ -35,6 +36,8 @@ type Sent struct {
 	Type  string
 	Value any
 	Call  bool
+	// Durable is set for a message of [actor.Send]. It counts as handled at once.
+	Durable bool
 }
 
 // Actor is the incarnation under test. It is not safe for concurrent use.
@@ -57,6 +60,7 @@ type Actor struct {
 	sent    []Sent
 	kept    []byte
 	alarms  []byte
+	written chan struct{} // closed and replaced when alarms is written
 	answer  func(Sent) (any, error)
 	watched []*watching
 }
@@ -67,6 +71,12 @@ func Start(t testing.TB, b actor.Behavior, args ...any) *Actor {
 	t.Helper()
 	return started(t, b)(begin(t, b, actor.Options{}, saved{}, args))
 }
+
+// Secret supplies a secret for [actor.Context.Secret]. Pass it among the args of Start, Far, Resume or
+// Init; the behavior does not receive it as an argument.
+func Secret(name, value string) any { return secret{name, value} }
+
+type secret struct{ name, value string }
 
 // Far is like Start, but encodes all messages and replies as if they crossed nodes.
 func Far(t testing.TB, b actor.Behavior, args ...any) *Actor {
@@ -106,7 +116,7 @@ type saved struct{ state, alarms []byte }
 
 func begin(t testing.TB, b actor.Behavior, o actor.Options, from saved, args []any) (*Actor, error) {
 	t.Helper()
-	a := &Actor{t: t, started: make(chan struct{}), over: make(chan struct{}), cluster: &Cluster{}}
+	a := &Actor{t: t, started: make(chan struct{}), over: make(chan struct{}), written: make(chan struct{}), cluster: &Cluster{}}
 	a.behavior, a.args, a.encode, a.restored, a.alarms = b, args, o.Encode, from.state, from.alarms
 	registry := actor.NewRegistry()
 	registry.Register(watched{b})
@@ -118,6 +128,13 @@ func begin(t testing.TB, b actor.Behavior, o actor.Options, from saved, args []a
 	a.ref = a.system.Ref(Supervisor, Child)
 	spec := actor.Spec{Key: a.ref.Key(), Incarnation: 1, Behavior: b.Name(), State: from.state, Alarms: from.alarms}
 	for i, v := range args {
+		if s, ok := v.(secret); ok {
+			if spec.Secrets == nil {
+				spec.Secrets = map[string][]byte{}
+			}
+			spec.Secrets[s.name] = []byte(s.value)
+			continue
+		}
 		raw, err := json.Marshal(v)
 		if err != nil {
 			return nil, fmt.Errorf("cannot encode args[%d] as JSON: %w", i, err)
@@ -168,6 +185,7 @@ func (a *Actor) settle(times int) {
 	for range times {
 		settled.Call(ctx, a.ref, struct{}{})
 	}
+	a.awaitDeliveries()
 }
 
 // untilExit returns a context that is canceled when the actor exits.
@@ -291,6 +309,9 @@ func (r router) Call(ctx context.Context, to actor.Ref, m actor.Message, _ []act
 		<-ctx.Done()
 		return ctx.Err()
 	}
+	if d, ok := m.Value.(interface{ Open() (actor.Message, error) }); ok {
+		return r.deliver(to, d.Open)
+	}
 	s := Sent{To: to, Type: m.Type(), Value: m.Value, Call: true}
 	r.a.mu.Lock()
 	r.a.sent = append(r.a.sent, s)
@@ -312,5 +333,18 @@ func (r router) Call(ctx context.Context, to actor.Ref, m actor.Message, _ []act
 		return fmt.Errorf("the test replied to %s with type %s, expected %s", m.Type(), t, into.Type())
 	}
 	into.Set(reflect.ValueOf(v))
+	return nil
+}
+
+// deliver records a durable message.
+func (r router) deliver(to actor.Ref, open func() (actor.Message, error)) error {
+	m, err := open()
+	if err != nil {
+		r.a.t.Errorf("cannot decode a durable message to %s: %s", to, err)
+		return err
+	}
+	r.a.mu.Lock()
+	defer r.a.mu.Unlock()
+	r.a.sent = append(r.a.sent, Sent{To: to, Type: m.Type(), Value: m.Value, Durable: true})
 	return nil
 }

@@ -2,26 +2,51 @@ package actortest
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/actor/internal/stored"
+	"github.com/supnode/supnode/internal/alarm"
 )
 
 // Alarms returns the times of the actor's committed alarms, by name.
 func (a *Actor) Alarms() map[string]time.Time {
 	a.t.Helper()
+	times := map[string]time.Time{}
+	pending, _ := a.committed()
+	for _, x := range pending {
+		if !x.IsMessage() {
+			times[x.Name] = x.At
+		}
+	}
+	return times
+}
+
+// committed returns the committed alarms, and a channel that is closed when they are next written.
+func (a *Actor) committed() ([]*alarm.Alarm, <-chan struct{}) {
+	a.t.Helper()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	pending, err := stored.DecodeAlarms(a.alarms)
+	pending, err := alarm.Decode(a.alarms)
 	if err != nil {
 		a.t.Fatalf("cannot decode the alarms: %s", err)
 	}
-	times := map[string]time.Time{}
-	for _, alarm := range pending {
-		times[alarm.Name] = alarm.At
+	return pending, a.written
+}
+
+// awaitDeliveries waits until each durable message was delivered or waits for a retry.
+func (a *Actor) awaitDeliveries() {
+	for {
+		pending, written := a.committed()
+		if !slices.ContainsFunc(alarm.Ready(pending), func(x *alarm.Alarm) bool { return x.IsMessage() && x.Attempts == 0 }) {
+			return
+		}
+		select {
+		case <-written:
+		case <-a.over:
+			return
+		}
 	}
-	return times
 }
 
 // FireAlarm delivers a pending alarm now and waits until it is handled. It fails the test if there is
@@ -62,5 +87,10 @@ func (a *Actor) keepAlarms(_ context.Context, w actor.AlarmWrite) error {
 	if a.alarms = w.Alarms; w.State != nil {
 		a.kept = w.State
 	}
+	if w.Delete {
+		a.kept, a.restored = nil, nil
+	}
+	close(a.written)
+	a.written = make(chan struct{})
 	return nil
 }

@@ -57,3 +57,16 @@ func TestInvalidCheckpoints(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestSecretIsSuppliedAndIsNoArgument(t *testing.T) {
+	var got []string
+	b := actor.New("mailer", func(c *actor.Context, host string) (int, error) {
+		password, _ := c.Secret("PASSWORD")
+		got = append(got, host+" "+string(password))
+		return 0, nil
+	})
+	actortest.Start(t, b, actortest.Secret("PASSWORD", "open"), "smtp").Restart()
+	if len(got) != 2 || got[0] != "smtp open" || got[1] != got[0] {
+		t.Errorf("init saw %q", got)
+	}
+}

@@ -16,6 +16,7 @@ type Ref struct {
 	key         Key
 	incarnation Incarnation // 0 = any
 	place       Place       // nil = unbound
+	starts      bool        // see OrStart
 }
 
 // Place is the destination of a bound ref. All refs to one child on one node share a Place.
@@ -28,7 +29,7 @@ type Place interface {
 func To(supervisor, child string) Ref { return Ref{key: Key{supervisor, child}} }
 
 // At returns a ref bound to p, pinned if inc is nonzero.
-func At(k Key, inc Incarnation, p Place) Ref { return Ref{k, inc, p} }
+func At(k Key, inc Incarnation, p Place) Ref { return Ref{key: k, incarnation: inc, place: p} }
 
 // Key returns the child's key.
 func (r Ref) Key() Key { return r.key }
@@ -61,15 +62,24 @@ func (r Ref) Pinned() (Ref, bool) {
 	if !ok {
 		return Ref{}, false
 	}
-	r.incarnation = inc
-	return r, true
+	return r.PinnedTo(inc), true
 }
 
 // PinnedTo returns a ref to one incarnation.
 func (r Ref) PinnedTo(inc Incarnation) Ref {
-	r.incarnation = inc
+	r.incarnation, r.starts = inc, false
 	return r
 }
+
+// OrStart returns an unpinned ref whose messages create the child if it is missing, as
+// supervisor.Handle.GetOrStart does without args. The result is Equal to r, but not == to it.
+func (r Ref) OrStart() Ref {
+	r.incarnation, r.starts = 0, true
+	return r
+}
+
+// Starts reports whether r was made with OrStart.
+func (r Ref) Starts() bool { return r.starts }
 
 func (r Ref) String() string {
 	if r.incarnation != 0 {
@@ -81,10 +91,13 @@ func (r Ref) String() string {
 type refJSON struct {
 	Key
 	Incarnation Incarnation `json:"incarnation,omitempty"`
+	Starts      bool        `json:"or_start,omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler: {"supervisor": …, "child": …}, and "incarnation" when pinned.
-func (r Ref) MarshalJSON() ([]byte, error) { return json.Marshal(refJSON{r.key, r.incarnation}) }
+func (r Ref) MarshalJSON() ([]byte, error) {
+	return json.Marshal(refJSON{r.key, r.incarnation, r.starts})
+}
 
 // UnmarshalJSON implements json.Unmarshaler. The ref is not bound to a node.
 func (r *Ref) UnmarshalJSON(raw []byte) error {
@@ -95,6 +108,6 @@ func (r *Ref) UnmarshalJSON(raw []byte) error {
 	if (j.Supervisor == "") != (j.Child == "") {
 		return errors.New("a ref requires both a supervisor and a child")
 	}
-	*r = Ref{key: j.Key, incarnation: j.Incarnation}
+	*r = Ref{key: j.Key, incarnation: j.Incarnation, starts: j.Starts && j.Incarnation == 0}
 	return nil
 }

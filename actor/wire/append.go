@@ -142,6 +142,9 @@ func (p *plan) append(b []byte, v reflect.Value, depth int) ([]byte, error) {
 	case asRef:
 		r := v.Interface().(ref.Ref)
 		b = appendText(appendText(append(b, tagRef), r.Key().Supervisor), r.Key().Child)
+		if r.Starts() {
+			return binary.AppendUvarint(b, orStart), nil
+		}
 		return binary.AppendUvarint(b, uint64(r.Incarnation())), nil
 	}
 	return b, unsupportedError{fmt.Sprintf("is a %s, which cannot be sent to another node", p.t)}

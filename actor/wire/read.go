@@ -359,6 +359,9 @@ func (r *reader) any(depth int) (any, error) {
 	return nil, fmt.Errorf("unknown tag %d", tag)
 }
 
+// orStart takes the place of the incarnation in a ref made with OrStart. No incarnation is this high.
+const orStart = 1 << 62
+
 // ref decodes an unbound ref.
 func (r *reader) ref() (ref.Ref, error) {
 	supervisor, err := r.bytes()
@@ -370,5 +373,8 @@ func (r *reader) ref() (ref.Ref, error) {
 		return ref.Ref{}, err
 	}
 	inc, err := r.uint()
+	if inc == orStart {
+		return ref.To(string(supervisor), string(child)).OrStart(), err
+	}
 	return ref.To(string(supervisor), string(child)).PinnedTo(ref.Incarnation(inc)), err
 }

@@ -85,7 +85,7 @@ func lotBehavior(announce func(lot string, r Result)) actor.Behavior {
 	actor.OnCast(b, closeLot, func(c *actor.Context, l *lot, _ struct{}) error {
 		l.Closed = true
 		if err := c.Checkpoint(l); err != nil {
-			return err // the alarm fires again in the next incarnation
+			return err // the alarm is retried
 		}
 		announce(c.Self().Key().Child, result(l))
 		return nil

@@ -48,7 +48,7 @@ var layers = [][]string{
 	{"internal/httpclient", "internal/msgrelay", "internal/yamlfile"},
 	{"internal/bundle", "internal/envfile", "internal/inplace", "internal/podman"},
 	{"actor"},
-	{"supervisor"},
+	{"supervisor", "internal/alarm"},
 	{"actor/ref", "actor/internal", "format", "internal"},
 }
 

@@ -35,6 +35,8 @@ var (
 	relay   = actor.DefineCall[[]actor.Ref, none]("relay") // along the list
 	monitor = actor.DefineCall[actor.Ref, none]("monitor")
 	watch   = actor.DefineCall[actor.Ref, none]("watch")
+	remove  = actor.DefineCall[none, int]("remove")     // deletes the child and replies with its sum
+	pass    = actor.DefineCall[actor.Ref, none]("pass") // sends record durably
 	unknown = actor.DefineCall[none, none]("unknown")
 )
 
@@ -115,7 +117,7 @@ func (f *fixture) behavior() actor.Behavior {
 		return sum, err
 	})
 	actor.OnTerminate(b, func(c *actor.Context, sum *int, _ actor.Reason) {
-		if err := c.Checkpoint(sum); err != nil {
+		if err := c.Checkpoint(sum); err != nil && !errors.Is(err, actor.ErrStale) { // it has deleted itself
 			f.note(c, "checkpoint: %v", err)
 		}
 	})
@@ -124,6 +126,8 @@ func (f *fixture) behavior() actor.Behavior {
 	})
 	actor.OnCall(b, add, func(_ *actor.Context, sum *int, n int) (int, error) { *sum += n; return *sum, nil })
 	actor.OnCall(b, echo, func(_ *actor.Context, _ *int, v values) (values, error) { return v, nil })
+	actor.OnCall(b, remove, func(c *actor.Context, sum *int, _ none) (int, error) { return *sum, c.Delete() })
+	onCall(b, pass, func(c *actor.Context, to actor.Ref) error { return c.CheckpointWith(0, actor.Send(to, record.With(9))) })
 	onCall(b, fail, func(_ *actor.Context, i int) error { return fmt.Errorf("wrapped: %w", handlerErrors[i]) })
 	onCall(b, crash, func(*actor.Context, none) error { panic("boom") })
 	onCall(b, quit, func(c *actor.Context, _ none) error { c.Stop(nil); return nil })

@@ -182,6 +182,42 @@ func (f *fixture) checkOnDemand(t *testing.T, from origin) {
 	as[*sup.NotRunningError](t, errOf(h.GetOrStart(ctx, "a")))
 	ok(t, h.TerminateChild(ctx, "a"))
 	equal(t, must(add.Call(ctx, must(h.GetOrStart(ctx, "a"))(t), 0))(t), 0)
+	f.checkCreationByMessage(t, from, h)
+}
+
+func (f *fixture) checkCreationByMessage(t *testing.T, from origin, h *sup.Handle) {
+	ctx, ref := f.ctx, func(id sup.ChildID) actor.Ref { return from.Ref(h.Name(), id) }
+	once := node.WithIdempotencyKey(ctx, "create-"+from.name)
+	for range 2 { // neither way of creating a key spends the idempotency key
+		must(h.GetOrStart(once, "other"))(t)
+		equal(t, must(add.Call(once, ref("called").OrStart(), 5))(t), 5)
+	}
+	ok(t, record.Cast(ctx, ref("cast").OrStart(), 1))
+	f.expect(t, ref("cast"), []string{"1"})
+	must(pass.Call(ctx, ref("other"), ref("durable").OrStart()))(t)
+	f.expect(t, ref("durable"), []string{"9"})
+	as[*sup.InvalidSpecError](t, errOf(add.Call(ctx, ref("child_99").OrStart(), 1)))
+	ok(t, h.StopChild(ctx, "cast"))
+	as[*sup.NotRunningError](t, record.Cast(ctx, ref("cast").OrStart(), 2))
+
+	equal(t, must(remove.Call(ctx, ref("called"), none{}))(t), 5)
+	is(t, errOf(add.Call(ctx, ref("called"), 1)), actor.ErrGone)
+
+	// Every acknowledged addition is in the sum of exactly one of the key's lives.
+	const additions = 20
+	key, done, total := ref("called").OrStart(), make(chan error, 1), 0
+	go func() {
+		var err error
+		for i := 0; i < additions && err == nil; i++ {
+			_, err = add.Call(ctx, key, 1)
+		}
+		done <- err
+	}()
+	for i := 0; i < 10 && len(done) == 0; i++ {
+		total += must(remove.Call(ctx, key, none{}))(t)
+	}
+	ok(t, <-done)
+	equal(t, total+must(remove.Call(ctx, key, none{}))(t), additions)
 }
 
 // checkConcurrentActivation has all origins create one key and race its passivation.

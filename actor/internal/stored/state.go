@@ -1,4 +1,4 @@
-// Package stored defines how the state and the alarms of an actor are encoded in its checkpoint.
+// Package stored defines how the state of an actor is encoded in its checkpoint.
 package stored
 
 import (
@@ -49,6 +49,14 @@ func versionOf(state any) int {
 	return 0
 }
 
+// VersionOfType returns the version that values of type t declare.
+func VersionOfType(t reflect.Type) int {
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	return versionOf(reflect.New(t).Interface())
+}
+
 // Wrap returns the checkpoint for state, whose JSON is encoded.
 func Wrap(state any, encoded []byte) []byte {
 	if version := versionOf(state); version != 0 {
@@ -69,11 +77,16 @@ func Unwrap(checkpoint []byte) (encoded []byte, version int) {
 // Decode decodes a checkpoint into the value that state points to. It fails if saving that value
 // again would lose data.
 func Decode(checkpoint []byte, state any) error {
+	encoded, saved := Unwrap(checkpoint)
+	return DecodeVersion(encoded, saved, state)
+}
+
+// DecodeVersion is like Decode for the results of Unwrap.
+func DecodeVersion(encoded []byte, saved int, state any) error {
 	v := reflect.ValueOf(state)
 	if v.Kind() != reflect.Pointer || v.IsNil() {
 		return &json.InvalidUnmarshalError{Type: reflect.TypeOf(state)}
 	}
-	encoded, saved := Unwrap(checkpoint)
 	if v = v.Elem(); v.Kind() == reflect.Pointer && v.IsNil() && string(encoded) != "null" {
 		v.Set(reflect.New(v.Type().Elem())) // so that its methods can be called
 	}

@@ -1,0 +1,33 @@
+package actor
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/supnode/supnode/internal/alarm"
+)
+
+// Delete removes this child of a simple_one_for_one supervisor, with its checkpoint, alarms and names.
+// It returns nil once the cluster has committed that. No other handler runs afterwards and checkpoints
+// fail with ErrStale, so no acknowledged write is lost. Queued calls fail with ErrGone, or create the
+// key again if their ref was made with OrStart.
+//
+// Delete fails while a durable message of this child is undelivered; call it from an alarm to have it
+// retried. If the outcome is unknown, the actor crashes, and restarts unless it was deleted.
+func (c *Context) Delete() error {
+	s := c.cell.store()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.sealed {
+		return ErrStale
+	}
+	if i := slices.IndexFunc(s.pending, (*alarm.Alarm).IsMessage); i >= 0 {
+		return fmt.Errorf("cannot delete %s: its durable message to %s is not delivered yet", c.cell.slot.key, s.pending[i].To)
+	}
+	err := s.write(AlarmWrite{Delete: true}, nil)
+	if !isRejected(err) {
+		s.sealed, s.inDoubt = true, true
+		c.Stop(err)
+	}
+	return err
+}

@@ -1,0 +1,168 @@
+package actor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/supnode/supnode/internal/alarm"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// AlarmWrite replaces all alarms of a child. See Options.KeepAlarms.
+type AlarmWrite struct {
+	Key         Key
+	Incarnation Incarnation
+	Seq         uint64 // shares its order with that of Options.Keep
+	State       []byte // a checkpoint to commit with them, or nil
+	Alarms      []byte // for Spec.Alarms; nil if there are none
+	Due         int64  // when a passive child must be activated, in Unix milliseconds
+	Crashing    bool   // the incarnation is crashing, and its restart is paced without the supervisor
+	Delete      bool   // delete the child instead
+}
+
+// store orders the durable writes of an incarnation and holds its alarms, which include its durable
+// messages. Only the incarnation changes them, so it fires them without asking the cluster, and a
+// canceled alarm cannot be in transit.
+type store struct {
+	cell *cell
+
+	mu      sync.Mutex     // guards what follows; held during commits, and acquired before cell.mu
+	pending []*alarm.Alarm // ordered by At; the elements are immutable
+	// saveAt is set while pending has results of deliveries that are not committed.
+	saveAt   time.Time
+	inDoubt  bool // a change failed, but the cluster may have committed it
+	diverged bool // the last checkpoint failed, so the actor's memory may be ahead of the cluster
+	sealed   bool // the actor may write nothing more
+
+	disarm func()    // cancels the timer; may be nil
+	ringAt time.Time // when the timer queues its message; zero if it does not
+
+	sent      uint64       // number of durable messages of this incarnation
+	sending   map[Key]bool // the recipients of the messages in transit
+	receiving receipt
+}
+
+func (c *cell) store() *store {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	m := c.extra()
+	if m.store == nil {
+		m.store = &store{cell: c}
+	}
+	return m.store
+}
+
+// change commits changes and, if it is not nil, state. mu is held.
+func (s *store) change(state []byte, changes []AlarmChange) error {
+	if s.sealed {
+		return ErrStale
+	}
+	if len(changes) == 0 {
+		err := s.saveState(state)
+		if !isTooLarge(err) || len(s.pending) == 0 && s.saveAt.IsZero() { // otherwise the alarms may shrink
+			return err
+		}
+	}
+	next, err := s.changed(changes)
+	if err != nil || state == nil && !s.inDoubt && s.saveAt.IsZero() && slices.Equal(next, s.pending) {
+		return err
+	}
+	defer s.arm()
+	err = s.save(AlarmWrite{State: state}, next)
+	s.inDoubt = s.inDoubt || err != nil && !isRejected(err)
+	return err
+}
+
+func (s *store) saveState(state []byte) error {
+	c, keep := s.cell, s.cell.slot.sys.o.Keep
+	if keep == nil {
+		return ErrNotKept
+	}
+	return c.commit(func(ctx context.Context, seq uint64) error { return keep(ctx, c.slot.key, c.inc, seq, state) })
+}
+
+// save commits w with the alarms next. The records of failed attempts give way if they do not fit, so
+// that they never make a checkpoint fail. mu is held.
+func (s *store) save(w AlarmWrite, next []*alarm.Alarm) error {
+	w.Due = alarm.WakeAt(next)
+	err := s.write(w, next)
+	if isTooLarge(err) && slices.ContainsFunc(next, func(a *alarm.Alarm) bool { return !a.Retry.IsZero() }) {
+		err = s.write(w, edited(next, func(a *alarm.Alarm) { a.Error = "" }))
+		if isTooLarge(err) {
+			w.Crashing = false // the next incarnation would not back off
+			err = s.write(w, edited(next, func(a *alarm.Alarm) { a.Attempts, a.Error, a.Retry = 0, "", time.Time{} }))
+		}
+	}
+	if err == nil {
+		s.pending, s.saveAt, s.inDoubt = next, time.Time{}, false
+	}
+	return err
+}
+
+// edited returns modified copies of alarms.
+func edited(alarms []*alarm.Alarm, edit func(*alarm.Alarm)) []*alarm.Alarm {
+	copies := make([]*alarm.Alarm, len(alarms))
+	for i, a := range alarms {
+		copies[i] = new(*a)
+		edit(copies[i])
+	}
+	return copies
+}
+
+func (s *store) write(w AlarmWrite, alarms []*alarm.Alarm) (err error) {
+	c, keep := s.cell, s.cell.slot.sys.o.KeepAlarms
+	w.Alarms, err = alarm.Encode(alarms)
+	switch size := len(w.State) + len(w.Alarms); {
+	case err != nil:
+		return fmt.Errorf("cannot encode the alarms: %w", err)
+	case size > MaxCheckpoint:
+		return &supervisor.Problem{Code: supervisor.CodePayloadTooLarge, Bound: MaxCheckpoint, Detail: fmt.Sprintf(
+			"the checkpoint and its %d alarms and undelivered messages have %d bytes and the limit is %d; spread them over more actors",
+			len(alarms), size, MaxCheckpoint)}
+	case keep == nil:
+		return ErrNotKept
+	}
+	return c.commit(func(ctx context.Context, seq uint64) error {
+		w.Key, w.Incarnation, w.Seq = c.slot.key, c.inc, seq
+		return keep(ctx, w)
+	})
+}
+
+// saveCrash exempts the crash of the incarnation from the restart intensity, and commits the results of
+// deliveries. It writes nothing over a change that may have been committed. mu is held.
+func (s *store) saveCrash() {
+	if !s.inDoubt {
+		_ = s.save(AlarmWrite{Crashing: true}, s.pending) // otherwise it is an ordinary crash
+	}
+}
+
+// commit runs a write to the checkpoint store, unless the incarnation was killed.
+func (c *cell) commit(write func(ctx context.Context, seq uint64) error) error {
+	ctx := backgroundContext{c, killed}
+	if ctx.Err() != nil {
+		return ErrStale
+	}
+	err := write(ctx, c.slot.sys.kept.Add(1))
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("checkpoint: %w: %w", ErrOutcomeUnknown, err)
+	}
+	return err
+}
+
+func hasCode(err error, codes ...supervisor.Code) bool {
+	p, ok := errors.AsType[*supervisor.Problem](err)
+	return ok && slices.Contains(codes, p.Code)
+}
+
+func isTooLarge(err error) bool {
+	return hasCode(err, supervisor.CodePayloadTooLarge, supervisor.CodeQuotaExceeded)
+}
+
+// isRejected reports whether a failed write is known to have had no effect.
+func isRejected(err error) bool {
+	return isTooLarge(err) || err == ErrNotKept || hasCode(err, supervisor.CodeOlderNodes, supervisor.CodeWrongStrategy)
+}
