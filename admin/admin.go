@@ -87,6 +87,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	a.yamlRoutes()
 	a.childRoutes()
 	a.checkpointRoutes()
+	a.alarmRoutes()
 	a.scheduleRoutes()
 	a.nameRoutes()
 	a.secretRoutes()

@@ -78,7 +78,7 @@ func (c *command) children() *cobra.Command {
 	cast.Example = "  supnode children cast pool w1 pool.reset"
 	all := []*cobra.Command{list, show, start, stop, restart, terminate, signal, call, cast, logs}
 	c.addClientFlags(all...)
-	return group("children", "Manage children", append(all, c.checkpoints())...)
+	return group("children", "Manage children", append(all, c.checkpoints(), c.alarms())...)
 }
 
 // addNowFlag adds the --now flag.

@@ -23,7 +23,7 @@ func (n *Node) useBehaviors() {
 	r := behaviors.Start(behaviors.Config{
 		Node: n.cfg.Name, Registry: registry, Clock: n.clock, Router: n.courier, ActorLogger: log,
 		Monitor: monitors.Monitor, Observe: monitors.Observe, Passivate: n.passivate,
-		Keep: n.saveActorCheckpoint, KeepAlarms: n.saveActorAlarms, SendOnce: n.sendOnce, Cluster: n, Encode: n.cfg.EncodeMessages,
+		Keep: n.saveActorCheckpoint, KeepAlarms: n.saveActorAlarms, SendOnce: n.sendOnce, Cluster: n, Now: n.now, Encode: n.cfg.EncodeMessages,
 		Logger: n.log.Named("actors"),
 	}, n.agent.Sink)
 	n.actors = r.System()

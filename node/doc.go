@@ -19,6 +19,9 @@
 //	stop := n.OnLifecycleEvent(func(e supervisor.Event) { … })
 //	err = n.Leave(ctx)                                   // moves its children; Close stops them
 //
+// Most programs need only [Start] and its [Config], [Node.WaitReady], [Node.Ref], [Node.OnLifecycleEvent],
+// [Node.Leave], [Node.Close] and [WithIdempotencyKey].
+//
 // A program that enables Config.Exec must call supnode.Guard first in main. To offer the HTTP API,
 // serve the handler of package admin.
 //

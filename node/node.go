@@ -208,6 +208,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.tasks.Go(func() { n.recovery.Run(run) })
 	n.tasks.Go(func() { n.router.WatchLeaderless(run, n.id) })
 	n.tasks.Go(func() { n.checkpoints.Run(run) })
+	n.tasks.Go(func() { n.followClockSteps(run) })
 	n.tasks.Go(func() { n.bundles.Run(run) })
 	go n.awaitShutdown()
 	return n, nil

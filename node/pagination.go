@@ -27,7 +27,7 @@ func (a Answer) Bytes() (size int) {
 	for _, e := range a.Events {
 		size += eventBytes(e)
 	}
-	return size
+	return size + len(a.Alarms)*recordBytes
 }
 
 // childrenPage returns up to limit matching children after the cursor, in about room bytes. Reading

@@ -154,6 +154,8 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 		return Answer{Checkpoint: kept}, orNil(p)
 	case QuerySecrets:
 		return s.querySecrets(state, q, limit)
+	case queryAlarms:
+		return readAlarms(state, q)
 	case QuerySchedules:
 		return s.querySchedules(state, q)
 	case QueryHistory, QueryManifest:

@@ -75,7 +75,7 @@ func (n *Node) authorizeDo(ctx context.Context, from sup.NodeName, req request.E
 // serveRead answers another node's query, redacted unless the caller is an operator.
 func (n *Node) serveRead(ctx context.Context, from sup.NodeName, q Query) (any, error) {
 	role := sup.RoleViewer
-	if q.Kind == QueryHistory || q.Kind == QueryManifest {
+	if q.Kind == QueryHistory || q.Kind == QueryManifest || q.Kind == queryAlarms {
 		role = sup.RoleOperator
 	}
 	if err := n.authorize(ctx, from, role); err != nil {

@@ -49,8 +49,9 @@ type Query struct {
 	Name string   `json:"name" cbor:"13,keyasint,omitempty" since:"2"` // global name, for QueryNames or QueryChild
 	// Revision selects the manifest of a QueryManifest; 0 means the current specs.
 	Revision  *uint64  `json:"manifest history" cbor:"80,keyasint,omitempty" since:"3"`
-	Schedules *sup.Key `json:"schedules" cbor:"170,keyasint,omitempty" since:"3"` // see SchedulesQuery
-	Secret    *string  `json:"secrets" cbor:"210,keyasint,omitempty" since:"4"`   // see SecretsQuery
+	Schedules *sup.Key `json:"schedules" cbor:"170,keyasint,omitempty" since:"3"`      // see SchedulesQuery
+	Secret    *string  `json:"secrets" cbor:"210,keyasint,omitempty" since:"4"`        // see SecretsQuery
+	Alarms    *sup.Key `json:"listing alarms" cbor:"250,keyasint,omitempty" since:"5"` // see AlarmsQuery
 	// ReplicaOf limits a QueryChildren to one replica set of Supervisor.
 	ReplicaOf sup.ChildID `cbor:"71,keyasint,omitempty" since:"3,optional"`
 	// HasPort limits a QueryChildren to commands with a port. An older server ignores it.
@@ -88,6 +89,7 @@ type Answer struct {
 	Schedules []sup.ScheduleInfo `json:"schedules,omitempty" since:"3"` // for QuerySchedules
 	Revisions []sup.Revision     `json:"revisions,omitempty" since:"3"` // for QueryHistory
 	Secrets   []sup.SecretInfo   `json:"secrets,omitempty" since:"4"`   // for QuerySecrets
+	Alarms    []sup.AlarmInfo    `json:"alarms,omitempty" since:"5"`    // for AlarmsQuery
 	Manifest  *sup.Spec          `json:"manifest,omitempty" since:"3"`  // for QueryManifest, with replicas expanded
 	ETag      string             `json:"etag,omitempty" since:"3"`      // for QueryManifest and QueryChanges
 }

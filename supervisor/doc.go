@@ -17,6 +17,9 @@
 //	result, err := Process.Call(ctx, ref, task) // a message declared with package actor
 //	err = pool.Stop(ctx, supervisor.ReasonShutdown)
 //
+// Most programs need only [Ensure], [Start] or [Find], the [Options] and [ChildSpec] that describe a
+// supervisor, [Args] and [ExecArgs] for its children, the methods of [Handle], and [Event].
+//
 // A manifest is a [Spec]. It can be decoded from JSON, completed with [Spec.WithDefaults] and checked
 // with [Spec.Validate].
 //

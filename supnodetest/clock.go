@@ -2,26 +2,64 @@ package supnodetest
 
 import (
 	"sync"
+	"time"
 
 	"github.com/supnode/supnode/node/clock"
 )
 
+// Advance moves the time of alarms, their retries and schedules forward by d on all nodes, including
+// those that join later. What has become due then happens in the background, so follow it with Wait.
+// Actors see the step in [actor.Context.Now]. Leases, timeouts, passivation and the timers of After and
+// Every keep real time.
+func (c *Cluster) Advance(d time.Duration) {
+	c.t.Helper()
+	if d < 0 {
+		c.t.Fatalf("cannot advance the clock by %s", d)
+	}
+	c.wall.mu.Lock()
+	defer c.wall.mu.Unlock()
+	c.wall.offset += d
+	close(c.wall.stepped)
+	c.wall.stepped = make(chan struct{})
+}
+
+// Now returns the real time plus all steps of Advance.
+func (c *Cluster) Now() time.Time {
+	offset, _ := c.wall.WallOffset()
+	return time.Now().Add(offset)
+}
+
+// wall is the distance of a cluster's wall clock from the real one.
+type wall struct {
+	mu      sync.Mutex // guards what follows
+	offset  time.Duration
+	stepped chan struct{}
+}
+
+// WallOffset implements the optional method of a node's clock.
+func (w *wall) WallOffset() (time.Duration, <-chan struct{}) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.offset, w.stepped
+}
+
 // pausable is a clock whose timers are delayed while it is paused, as in a stopped process.
 type pausable struct {
 	boot *clock.BootClock
+	*wall
 
 	mu      sync.Mutex    // guards resumed
 	resumed chan struct{} // closed while the clock runs
 }
 
-func newPausable() (*pausable, error) {
+func newPausable(w *wall) (*pausable, error) {
 	boot, err := clock.Boot()
 	if err != nil {
 		return nil, err
 	}
 	resumed := make(chan struct{})
 	close(resumed)
-	return &pausable{boot: boot, resumed: resumed}, nil
+	return &pausable{boot: boot, wall: w, resumed: resumed}, nil
 }
 
 func (c *pausable) close() { c.boot.Close() }

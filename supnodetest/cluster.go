@@ -22,6 +22,7 @@ const Patience = time.Minute
 type Cluster struct {
 	t       testing.TB
 	net     *network
+	wall    *wall
 	servers []supervisor.NodeName
 	configs []node.Config
 	admins  map[supervisor.NodeName]*adminServer
@@ -79,6 +80,7 @@ func New(t testing.TB, servers int, with ...Option) *Cluster {
 	}
 	dir := t.TempDir() // cleanups run in reverse order, and nodes must stop before their data is removed
 	c := &Cluster{t: t, net: newNetwork(), nodes: map[supervisor.NodeName]*running{}, logTail: map[supervisor.NodeName]*logTail{}}
+	c.wall = &wall{stepped: make(chan struct{})}
 	c.admins = map[supervisor.NodeName]*adminServer{}
 	t.Cleanup(c.close)
 	var list []node.Server
@@ -152,7 +154,7 @@ func (c *Cluster) Join(names ...supervisor.NodeName) {
 			c.t.Fatalf("node %s is already running", name)
 		}
 		go func() {
-			clock, err := newPausable()
+			clock, err := newPausable(c.wall)
 			if err == nil {
 				r.clock = clock
 				if cfg.Clock = clock; cfg.RPC.Dial != nil { // otherwise the test wants real sockets

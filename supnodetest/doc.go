@@ -10,6 +10,10 @@
 //		c.Join("n2")
 //	}
 //
+// Begin with [Start] and [Behaviors]. Reach the cluster through [Cluster.Client] or [Cluster.Node], cause
+// faults with [Cluster.Kill], [Cluster.CutOff] and [Cluster.Pause], make alarms and schedules due with
+// [Cluster.Advance], and await the result with [Cluster.Wait].
+//
 // A cluster starts in about a second and stops when the test ends. All nodes share the test's
 // process, so killing a node cancels the contexts of its actors but cannot interrupt their code.
 package supnodetest

@@ -122,6 +122,14 @@ groups:
           summary: "{{ $value }} Go behavior(s) on {{ $labels.instance }} did not return after being stopped"
           description: "They cannot be replaced until they return. The node's /readyz lists them; restart the node if necessary."
 
+      - alert: SupnodeAlarmsFail
+        expr: increase(supnode_alarm_failures_total[10m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Alarms or durable messages of actors on {{ $labels.instance }} keep failing"
+          description: "The node's log names the actors. `supnode children alarms list SUP --failing` shows the errors."
+
       - alert: SupnodeLogsAreLost
         expr: supnode_exec_logs_blocked > 0 or increase(supnode_exec_log_lost_bytes_total[10m]) > 0
         for: 1m

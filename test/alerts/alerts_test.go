@@ -50,8 +50,11 @@ func TestWorkloadAlerts(t *testing.T) {
 	release := make(chan struct{})
 	defer close(release)
 	stuck := actor.Func("stuck", func(context.Context, struct{}) error { <-release; return nil })
+	mail := actor.DefineCast[int]("mail")
+	mailer := actor.New("mailer", func(c *actor.Context, _ struct{}) (int, error) { return 0, c.SetAlarm("mail", c.Now(), mail.With(0)) })
+	actor.OnCast(mailer, mail, func(*actor.Context, int, int) error { return os.ErrDeadlineExceeded })
 	var dataDir string
-	c := supnodetest.Start(t, 1, supnodetest.Behaviors(stuck, idle), supnodetest.Config(func(cfg *node.Config) {
+	c := supnodetest.Start(t, 1, supnodetest.Behaviors(stuck, idle, mailer), supnodetest.Config(func(cfg *node.Config) {
 		cfg.LeaseTTL, cfg.RPC.TLS, dataDir = 20*time.Second, (*node.TLSFiles)(&tls), cfg.DataDir
 		cfg.Exec = node.ExecConfig{Enabled: true, Allow: []string{"/**"}}
 	}))
@@ -67,17 +70,20 @@ func TestWorkloadAlerts(t *testing.T) {
 	start(t, n, `{"name": "noisy", "children": [{"id": "w", "command": "/bin/sh", "args": ["-c", "while echo x; do sleep 0.3; done"]}]}`)
 	start(t, n, `{"name": "stuck", "children": [{"id": "w", "behavior": "stuck", "shutdown_timeout": "1ms"}]}`)
 	start(t, n, `{"name": "jobs", "children": [{"id": "j", "command": "/bin/false", "schedule": {"every": "1s", "timeout": "1s"}}]}`)
+	start(t, n, `{"name": "mail", "children": [{"id": "w", "behavior": "mailer"}]}`)
 	terminate(t, n, sup.Key{Supervisor: "stuck", Child: "w"})
 
 	// Scrape while the crash-looping child is running, when its alert is most likely to be missed.
 	during := scrapeWhen(t, c, `state="crashing",supervisor="loop"`, `state="ready",supervisor="loop"`,
-		`state="crashing",supervisor="tree"`, `failed\{.*supervisor="failed"`, `actors_hanging`, `exec_logs_blocked`, `schedule_overdue`, `schedule_failed`)
+		`state="crashing",supervisor="tree"`, `failed\{.*supervisor="failed"`, `actors_hanging`, `exec_logs_blocked`, `schedule_overdue`, `schedule_failed`,
+		`alarm_failures_total`)
 	expectAlerts(t, before, during, map[string]int{
 		`alertname="SupnodeCrashLoop", supervisor=~"loop|tree"`:    2,
 		`alertname="SupnodeSupervisorDegraded", supervisor="tree"`: 1,
 		`alertname="SupnodeTooManyRestarts", supervisor="failed"`:  1,
 		`alertname="SupnodeJobFailed", supervisor="jobs"`:          1,
 		`alertname="SupnodeJobOverdue", supervisor="jobs"`:         1,
+		`alertname="SupnodeAlarmsFail"`:                            1,
 		`alertname="SupnodeChildHangs"`:                            1,
 		`alertname="SupnodeLogsAreLost"`:                           1,
 		`alertname="SupnodeCertificateExpires"`:                    1,

@@ -25,7 +25,8 @@ type Config struct {
 	KeepAlarms func(context.Context, actor.AlarmWrite) error
 	// Cluster is the node API that behaviors can use.
 	Cluster actor.Cluster
-	// SendOnce, Observe, Passivate and ActorLogger are optional; see actor.Options.
+	// Now, SendOnce, Observe, Passivate and ActorLogger are optional; see actor.Options.
+	Now         func() time.Time
 	SendOnce    func(ctx context.Context, key string, to actor.Key, in actor.Incoming, cast bool) ([]byte, error)
 	Observe     func(child actor.Key, up func(actor.Incarnation), down func(actor.Exit)) (cancel func())
 	Passivate   func(context.Context, actor.Key, actor.Incarnation) error
@@ -50,7 +51,7 @@ func Start(c Config, sink func(agent.Event)) *Runner {
 	r := &Runner{lease: newLease(c.Clock), sink: sink, log: c.Logger}
 	r.system = actor.NewSystem(actor.Options{
 		Node: string(c.Node), Registry: c.Registry, Watch: watch{r}, Open: r.lease.open, Router: c.Router, Monitor: c.Monitor, Keep: c.Keep, Cluster: c.Cluster, Encode: c.Encode,
-		KeepAlarms: c.KeepAlarms, SendOnce: c.SendOnce, Observe: c.Observe, Passivate: c.Passivate, Logger: c.ActorLogger,
+		KeepAlarms: c.KeepAlarms, SendOnce: c.SendOnce, Observe: c.Observe, Passivate: c.Passivate, Logger: c.ActorLogger, Now: c.Now,
 	})
 	return r
 }

@@ -19,6 +19,17 @@ import (
 // retryInterval replaces calendar.SampleInterval after a round without agreement.
 const retryInterval = time.Second
 
+// Offset returns what a test has added to the wall clocks of all nodes through an optional method of
+// their Clock, and a channel that is closed when that changes. Outside tests it returns 0 and nil.
+func Offset(c clock.Clock) (offset time.Duration, stepped <-chan struct{}) {
+	if c, ok := c.(interface {
+		WallOffset() (time.Duration, <-chan struct{})
+	}); ok {
+		return c.WallOffset()
+	}
+	return 0, nil
+}
+
 // Sampler reads the voters' clocks. Its methods are safe for concurrent use.
 type Sampler struct {
 	Clock  clock.Clock
@@ -35,13 +46,15 @@ type Sampler struct {
 func (s *Sampler) Run(ctx context.Context, publish func(leader.TimeAgreed)) {
 	for ctx.Err() == nil {
 		wait := calendar.SampleInterval
-		if !s.sample(ctx, publish) {
+		ahead, stepped := Offset(s.Clock)
+		if !s.sample(ctx, ahead, publish) {
 			wait = retryInterval
 		}
 		due, release := s.Clock.After(s.Clock.Now() + int64(wait))
 		select {
 		case <-ctx.Done():
 		case <-due:
+		case <-stepped:
 		}
 		release()
 	}
@@ -55,7 +68,7 @@ type reading struct {
 	wall, at int64
 }
 
-func (s *Sampler) sample(ctx context.Context, publish func(leader.TimeAgreed)) (agreed bool) {
+func (s *Sampler) sample(ctx context.Context, ahead time.Duration, publish func(leader.TimeAgreed)) (agreed bool) {
 	voters := s.Voters()
 	readings := make(chan reading, len(voters))
 	for _, v := range voters {
@@ -73,7 +86,7 @@ func (s *Sampler) sample(ctx context.Context, publish func(leader.TimeAgreed)) (
 		offset, agreed = calendar.Agree(offsets, len(voters))
 		// A new leader does not wait for the answer of the server whose failure it replaces.
 		if _, valid := s.Now(); agreed && (!valid || i == len(voters)-1) {
-			t := leader.TimeAgreed{Offset: offset, Until: r.at + int64(calendar.SampleLifetime)}
+			t := leader.TimeAgreed{Offset: offset + int64(ahead), Until: r.at + int64(calendar.SampleLifetime)}
 			s.mu.Lock()
 			s.agreed, s.problem = t, ""
 			s.mu.Unlock()
