@@ -48,7 +48,7 @@ func (t *teller) post(ctx context.Context, id supervisor.ChildID, amount int) (b
 }
 
 // transfer moves money between accounts. It survives node failures. To survive its own crash as
-// well, a teller would have to record the transfer before it begins.
+// well, use a durable message, as the bank example does.
 func (t *teller) transfer(ctx context.Context, from, to supervisor.ChildID, amount int) error {
 	_, err := t.post(ctx, from, -amount)
 	if err == nil {
