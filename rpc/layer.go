@@ -201,7 +201,7 @@ func (l *Layer[A]) Close() error {
 }
 
 // Wait blocks after Close until all handlers of accepted connections have returned, or ctx is done.
-// Raft's transport does not wait for its handlers, although they write to the store.
+// Raft's transport does not wait for its handlers.
 func (l *Layer[A]) Wait(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() { // ends with the last handler
