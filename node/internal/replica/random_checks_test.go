@@ -275,8 +275,8 @@ func (c *randomCluster) awaitProgress() {
 				s.id, p.Raft.State(), leader, p.Raft.CurrentTerm(), p.Raft.LastIndex(), p.Configuration())
 		}
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.checker.mu.Lock()
+	defer c.checker.mu.Unlock()
 	if c.violation == "" { // the rest only repeats itself
 		c.trace = slices.DeleteFunc(c.trace, func(e event) bool { return e.at.Sub(healed) > 6*randomElectionTimeout })
 	}
