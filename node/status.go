@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
@@ -29,7 +27,7 @@ func (n *Node) Status() Status {
 	s := Status{Node: n.cfg.Name, Role: "agent", Leader: n.router.LeaderName(), Servers: n.servers(), Version: n.cfg.Version}
 	if server := n.server(); server != nil {
 		s.Role = "follower"
-		if server.replica.Raft.State() == raft.Leader {
+		if server.replica.Leads() {
 			s.Role = "leader"
 		}
 		s.Peers = server.members.Servers()
