@@ -9,6 +9,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/warning"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -23,11 +24,18 @@ type applyManifest struct {
 }
 
 type changeList struct {
-	Changes   []sup.Change      `json:"changes"`
-	ETag      string            `json:"etag,omitempty" doc:"In a dry run, the value for If-Match that makes the apply fail if the supervisor is edited first."`
-	Schedules []schedulePreview `json:"schedules,omitempty" doc:"In a dry run, the next times of the first 100 scheduled children."`
-	Refused   string            `json:"refused,omitempty" doc:"In a dry run, the preflight failure that would reject the change before anything is stopped."`
-	Warnings  []string          `json:"warnings,omitempty" doc:"Manifest fields that have no effect, and drift that apply does not correct: children that are not running, and children manually added to or removed from a nested supervisor."`
+	Changes      []sup.Change      `json:"changes"`
+	ETag         string            `json:"etag,omitempty" doc:"In a dry run, the value for If-Match that makes the apply fail if the supervisor is edited first."`
+	Schedules    []schedulePreview `json:"schedules,omitempty" doc:"In a dry run, the next times of the first 100 scheduled children."`
+	Refused      string            `json:"refused,omitempty" doc:"In a dry run, the preflight failure that would reject the change before anything is stopped."`
+	Warnings     []string          `json:"warnings,omitempty" doc:"Manifest fields that have no effect, and drift that apply does not correct: children that are not running, and children manually added to or removed from a nested supervisor."`
+	WarningKinds []string          `json:"warning_kinds,omitempty" doc:"The kind of each warning: setting, placement, start, port_conflict, missing_bundle, data_loss, drift, count or unknown. Later releases may add kinds."`
+}
+
+func newChangeList(changes []sup.Change, warnings ...[]warning.Warning) *struct{ Body changeList } {
+	list := changeList{Changes: append([]sup.Change{}, changes...)}
+	list.Warnings, list.WarningKinds = warning.Split(slices.Concat(warnings...))
+	return &struct{ Body changeList }{list}
 }
 
 func (a *api) applyRoutes() {
@@ -62,23 +70,20 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 	if spec, err = manifest(ctx, spec, wrong...); err != nil {
 		return nil, err
 	}
-	warnings := slices.Concat(intensityWarnings(spec.Name, &in.Body), probeWarnings(spec.Name, &in.Body), a.spreadWarnings(ctx, spec.Name, &in.Body))
+	warnings := append(warning.Of(&in.Body, &spec, time.Now()), a.spreadWarnings(ctx, spec.Name, &in.Body)...)
 	if in.DryRun {
-		return a.dryRun(ctx, &spec, in.etag(), warnings...)
+		return a.dryRun(ctx, &spec, in.etag(), warnings)
 	}
 	apply := &fsm.ApplyManifest{Spec: spec, Home: a.node.Name(), IfMatch: in.etag(), Force: in.Force}
 	done, err := a.node.Do(ctx, fsm.Command{ApplyManifest: apply}, in.IdempotencyKey)
 	if err != nil {
 		return nil, err
 	}
-	list := changeList{Changes: []sup.Change{}, Warnings: append(spec.WarningsAt(time.Now()), warnings...)}
-	list.Changes = append(list.Changes, done.Changes...)
-	list.Warnings = append(list.Warnings, a.drift(ctx, &spec)...)
-	return &struct{ Body changeList }{list}, nil
+	return newChangeList(done.Changes, warnings, a.drift(ctx, &spec)), nil
 }
 
 // dryRun previews the apply of a prepared manifest.
-func (a *api) dryRun(ctx context.Context, spec *sup.Spec, etag string, warnings ...string) (*struct{ Body changeList }, error) {
+func (a *api) dryRun(ctx context.Context, spec *sup.Spec, etag string, warnings []warning.Warning) (*struct{ Body changeList }, error) {
 	ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryChanges, Manifest: spec, PullImages: true})
 	if err != nil {
 		return nil, err
@@ -86,25 +91,33 @@ func (a *api) dryRun(ctx context.Context, spec *sup.Spec, etag string, warnings 
 	if p := sup.CheckETag(spec.Name, etag, ans.ETag); etag != "" && ans.ETag != "" && p != nil {
 		return nil, p
 	}
-	list := changeList{Changes: []sup.Change{}, ETag: ans.ETag, Warnings: append(spec.WarningsAt(time.Now()), warnings...)}
-	list.Schedules = previewSchedules(spec, time.Now())
-	list.Changes, list.Warnings = append(list.Changes, ans.Changes...), append(list.Warnings, ans.Apart...)
+	list := newChangeList(ans.Changes, warnings, warning.Join(ans.Apart, nil))
+	list.Body.ETag, list.Body.Schedules = ans.ETag, previewSchedules(spec, time.Now())
 	if ans.Fails != nil {
-		list.Refused = ans.Fails.Detail
+		list.Body.Refused = ans.Fails.Detail
 	}
-	return &struct{ Body changeList }{list}, nil
+	return list, nil
 }
 
 // driftWithin bounds the drift check that follows a successful apply.
 const driftWithin = 2 * time.Second
 
 // drift describes how a supervisor differs from its manifest. It returns nil on any error.
-func (a *api) drift(ctx context.Context, spec *sup.Spec) []string {
+func (a *api) drift(ctx context.Context, spec *sup.Spec) []warning.Warning {
 	ctx, cancel := context.WithTimeout(ctx, driftWithin)
 	defer cancel()
 	ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryChanges, Manifest: spec})
 	if err != nil {
 		return nil
 	}
-	return ans.Apart
+	return warning.Join(ans.Apart, nil)
+}
+
+func (a *api) spreadWarnings(ctx context.Context, name sup.Name, spec *sup.Spec) []warning.Warning {
+	return warning.Spread(name, spec, func() ([]sup.NodeInfo, error) {
+		ctx, cancel := context.WithTimeout(ctx, driftWithin)
+		defer cancel()
+		ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryNodes})
+		return ans.Nodes, err
+	})
 }

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/warning"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -134,15 +136,12 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 		return nil, err
 	}
 	target, counts, err := a.rollbackTarget(ctx, in.Supervisor, in.Body.Revision)
+	warnings := warning.List(warning.Count, counts...)
 	if in.DryRun {
 		if err != nil {
 			return nil, err
 		}
-		plan, err := a.dryRun(ctx, target, in.etag())
-		if err == nil {
-			plan.Body.Warnings = append(counts, plan.Body.Warnings...)
-		}
-		return plan, err
+		return a.dryRun(ctx, target, in.etag(), append(warnings, warning.List(warning.Setting, target.WarningsAt(time.Now())...)...))
 	}
 	if p, ok := errors.AsType[*sup.Problem](err); ok && p.Code == sup.CodeNoLeader { // do not wait for one twice
 		return nil, err
@@ -151,9 +150,9 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 	cmd := &fsm.Rollback{Name: in.Supervisor, Revision: in.Body.Revision, IfMatch: in.etag(), Force: in.Force}
 	done, err := a.node.Do(ctx, fsm.Command{Rollback: cmd}, in.IdempotencyKey)
 	if err == nil && target != nil {
-		counts = append(counts, a.drift(ctx, target)...)
+		warnings = append(warnings, a.drift(ctx, target)...)
 	}
-	return &struct{ Body changeList }{changeList{Changes: append([]sup.Change{}, done.Changes...), Warnings: counts}}, err
+	return newChangeList(done.Changes, warnings), err
 }
 
 // rollbackTarget returns a revision, and a warning for each count that applying it would change.

@@ -3,11 +3,11 @@ package admin
 import (
 	"encoding/json"
 	"reflect"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/internal/warning"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -32,5 +32,6 @@ func ParseManifest(text []byte) (spec sup.Spec, wrong []sup.FieldError) {
 // ManifestWarnings returns the warnings of an apply that need no cluster. spec must be valid, and as
 // ParseManifest returns it.
 func ManifestWarnings(spec sup.Spec, now time.Time) []string {
-	return slices.Concat(spec.WithDefaults().WarningsAt(now), intensityWarnings(spec.Name, &spec), probeWarnings(spec.Name, &spec))
+	messages, _ := warning.Split(warning.Of(&spec, new(spec.WithDefaults()), now))
+	return messages
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/warning"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -101,7 +102,7 @@ func (a *api) startSupervisor(ctx context.Context, in *startSupervisor) (*create
 	if spec, err = manifest(ctx, spec); err != nil {
 		return nil, err
 	}
-	warnings := append(spec.WarningsAt(time.Now()), a.spreadWarnings(ctx, spec.Name, &in.Body)...)
+	warnings := append(warning.List(warning.Setting, spec.WarningsAt(time.Now())...), a.spreadWarnings(ctx, spec.Name, &in.Body)...)
 	if slices.ContainsFunc(spec.Children, func(c sup.ChildSpec) bool { return c.Schedule != nil }) {
 		// Scheduled commands do not run now, so only the preflight check can reveal a mistake.
 		warnings = append(warnings, a.drift(ctx, &spec)...)
@@ -115,7 +116,7 @@ func (a *api) startSupervisor(ctx context.Context, in *startSupervisor) (*create
 	if now, ok := a.after(ctx, done, node.Query{Kind: node.QuerySupervisor, Supervisor: spec.Name}); ok {
 		info = asStarted(info, *now.Supervisor, done)
 	}
-	info.Warnings = warnings
+	info.Warnings, _ = warning.Split(warnings)
 	return &created[sup.Info]{Location: "/v1/supervisors/" + url.PathEscape(string(spec.Name)), Body: supervisorView(info)}, nil
 }
 

@@ -15,22 +15,23 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/cli/eventline"
-	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/warning"
 	"github.com/supnode/supnode/supervisor"
 )
 
 // applied is the result of applying one manifest, as printed by -o json.
 type applied struct {
-	Supervisor string            `json:"supervisor"`
-	File       string            `json:"file"`
-	Changes    json.RawMessage   `json:"changes"`
-	Refused    string            `json:"refused,omitempty"`
-	Warnings   []string          `json:"warnings,omitempty"`
-	ETag       string            `json:"etag,omitempty"`
-	Schedules  []schedulePreview `json:"schedules,omitempty"`
-	Uploads    []string          `json:"uploads,omitempty"` // in a dry run
+	Supervisor   string            `json:"supervisor"`
+	File         string            `json:"file"`
+	Changes      json.RawMessage   `json:"changes"`
+	Refused      string            `json:"refused,omitempty"`
+	Warnings     []string          `json:"warnings,omitempty"`
+	WarningKinds []string          `json:"warning_kinds,omitempty"`
+	ETag         string            `json:"etag,omitempty"`
+	Schedules    []schedulePreview `json:"schedules,omitempty"`
+	Uploads      []string          `json:"uploads,omitempty"` // in a dry run
 
 	manifest manifest
 	ifMatch  string
@@ -295,16 +296,20 @@ func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) e
 		Schedules []schedulePreview
 		ETag      string
 		Warnings  []string
+		Kinds     []string `json:"warning_kinds"`
 	}
 	if err := ans.Into(&list); err != nil {
 		return err
 	}
-	f.Changes, f.Refused, f.Warnings, f.ETag = list.Changes, list.Refused, list.Warnings, list.ETag
-	for _, s := range f.sources { // the upload follows the dry run
-		f.Warnings = slices.DeleteFunc(f.Warnings, func(w string) bool { return w == fsm.NotUploaded(s.Digest) })
-	}
-	f.Schedules = list.Schedules
+	f.Changes, f.Refused, f.ETag, f.Schedules = list.Changes, list.Refused, list.ETag, list.Schedules
+	f.Warnings, f.WarningKinds = warning.Split(slices.DeleteFunc(warning.Join(list.Warnings, list.Kinds), f.awaitsUpload))
 	return nil
+}
+
+// awaitsUpload reports whether a warning is about a bundle that is uploaded after the dry run.
+func (f *applied) awaitsUpload(w warning.Warning) bool {
+	return (w.Kind == warning.MissingBundle || w.Kind == warning.Unknown) &&
+		slices.ContainsFunc(f.sources, func(s *bundle.Source) bool { return strings.Contains(w.Message, string(s.Digest)) })
 }
 
 // reportApplied prints the changes under -o json.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/warning"
 	"github.com/supnode/supnode/node/internal/admission"
 )
 
@@ -25,8 +26,14 @@ func (s *server) dryRun(ctx context.Context, q Query) (Answer, error) {
 	verdict := s.admission().Admit(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: *q.Manifest}}, mode)
 	q.Manifest = &verdict.Command.ApplyManifest.Spec
 	a, err := s.answer(q)
-	a.Fails, a.Apart = verdict.Problem, append(a.Apart, verdict.Warnings...)
+	a.Fails = verdict.Problem
+	a.addWarnings(verdict.Warnings)
 	return a, err
+}
+
+func (a *Answer) addWarnings(warnings []warning.Warning) {
+	messages, _ := warning.Split(warnings)
+	a.Apart = append(a.Apart, messages...)
 }
 
 // unfitStarts checks the targets of moves.

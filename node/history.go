@@ -38,7 +38,7 @@ func (n *Node) ApplyIfMatch(ctx context.Context, s sup.Spec, etag string) ([]sup
 	if etag == "" {
 		return nil, sup.InvalidSpec([]sup.FieldError{{Location: "etag", Message: "must not be empty"}})
 	}
-	n.warn(s)
+	n.warn(ctx, s)
 	apply := &fsm.ApplyManifest{Spec: s, Home: n.cfg.Name, IfMatch: etag}
 	o, err := n.Do(ctx, fsm.Command{ApplyManifest: apply}, idempotencyKey(ctx))
 	return o.Changes, err

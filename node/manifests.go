@@ -18,7 +18,7 @@ import (
 func (n *Node) startManifests(ctx context.Context) {
 	wait := time.Second
 	for _, m := range n.cfg.Manifests {
-		n.warn(m)
+		n.logWarnings(m, nil) // the nodes with its spread tag may not have joined yet
 		cmd := fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: m.WithDefaults(), Home: n.cfg.Name, Once: true}}
 		for {
 			_, err := n.Do(ctx, cmd, "")

@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/warning"
 	"github.com/supnode/supnode/node/internal/images"
 	"github.com/supnode/supnode/node/internal/locator"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -230,7 +231,10 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 			return a, p
 		}
 		a.Changes = changes
-		a.Apart = slices.Concat(state.Apart(q.Manifest.Name, changes), state.PlacementWarnings(q.Manifest), state.CheckpointWarnings(q.Manifest))
+		a.addWarnings(slices.Concat(
+			warning.List(warning.Drift, state.Apart(q.Manifest.Name, changes)...),
+			warning.List(warning.Placement, state.PlacementWarnings(q.Manifest)...),
+			warning.List(warning.DataLoss, state.CheckpointWarnings(q.Manifest)...)))
 		state.AddValues(q.Manifest, changes)
 		a.ETag = state.ETag(q.Manifest.Name)
 	case QueryRebalance:

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/warning"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -18,16 +19,21 @@ func (n *Node) StartSupervisor(ctx context.Context, s sup.Spec) (sup.Name, error
 	if s.Name == "" {
 		s.Name = MadeName(idempotencyKey(ctx))
 	}
-	n.warn(s)
+	n.warn(ctx, s)
 	_, err := n.Do(ctx, fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: s, Home: n.cfg.Name}}, idempotencyKey(ctx))
 	return s.Name, err
 }
 
 // warn logs the warnings of a manifest, because Go callers and config files get no response to
 // carry them (S39).
-func (n *Node) warn(s sup.Spec) {
-	for _, w := range s.WarningsAt(time.Now()) {
-		n.log.Warn("manifest may not work as intended", "supervisor", s.Name, "warning", w)
+func (n *Node) warn(ctx context.Context, s sup.Spec) {
+	n.logWarnings(s, warning.Spread(s.Name, &s, func() ([]sup.NodeInfo, error) { return n.Nodes(ctx) }))
+}
+
+// logWarnings logs the warnings of a manifest that need no cluster, and then more.
+func (n *Node) logWarnings(s sup.Spec, more []warning.Warning) {
+	for _, w := range append(warning.Of(&s, &s, time.Now()), more...) {
+		n.log.Warn("manifest may not work as intended", "supervisor", s.Name, "kind", w.Kind, "warning", w.Message)
 	}
 }
 
@@ -44,7 +50,7 @@ func MadeName(key string) sup.Name {
 // ApplyManifest implements supervisor.Cluster. It updates a supervisor to match s and returns the
 // changes. A missing or stopped supervisor is created with this node as its home.
 func (n *Node) ApplyManifest(ctx context.Context, s sup.Spec) ([]sup.Change, error) {
-	n.warn(s)
+	n.warn(ctx, s)
 	o, err := n.Do(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: s, Home: n.cfg.Name}}, idempotencyKey(ctx))
 	return o.Changes, err
 }

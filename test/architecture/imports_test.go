@@ -46,7 +46,7 @@ var layers = [][]string{
 	{"fsm"},
 	{"client"},
 	{"internal/httpclient", "internal/msgrelay", "internal/yamlfile"},
-	{"internal/bundle", "internal/envfile", "internal/inplace", "internal/podman"},
+	{"internal/bundle", "internal/envfile", "internal/inplace", "internal/podman", "internal/warning"},
 	{"actor"},
 	{"supervisor", "internal/alarm"},
 	{"actor/ref", "actor/internal", "format", "internal"},

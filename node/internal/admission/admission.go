@@ -10,6 +10,7 @@ import (
 	"context"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/warning"
 	"github.com/supnode/supnode/node/internal/preflight"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -51,9 +52,9 @@ const (
 
 // Result is the outcome of the checks.
 type Result struct {
-	Command  fsm.Command  // the request, with its images pinned
-	Problem  *sup.Problem // from the first check that refuses the request
-	Warnings []string     // from the checks up to that one; only a preview has them all
+	Command  fsm.Command       // the request, with its images pinned
+	Problem  *sup.Problem      // from the first check that refuses the request
+	Warnings []warning.Warning // from the checks up to that one; only a preview has them all
 }
 
 // candidate is a request on its way through the checks.
@@ -101,4 +102,6 @@ func (r *candidate) intendedStarts() []fsm.Start {
 	return r.starts
 }
 
-func (r *candidate) warn(messages ...string) { r.Warnings = append(r.Warnings, messages...) }
+func (r *candidate) warn(kind warning.Kind, messages ...string) {
+	r.Warnings = append(r.Warnings, warning.List(kind, messages...)...)
+}

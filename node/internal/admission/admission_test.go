@@ -9,6 +9,7 @@ import (
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/warning"
 	"github.com/supnode/supnode/node/internal/preflight"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -72,7 +73,7 @@ func (w *world) Check(_ context.Context, starts []fsm.Start) preflight.Result {
 	case len(starts) == 0:
 		return preflight.Result{}
 	case len(starts[0].Nodes) == 0:
-		return preflight.Result{Problem: &sup.Problem{Detail: preflight.FormatReasons(starts[0].Why)}}
+		return preflight.Result{Problem: &sup.Problem{Detail: starts[0].Why[0].Reason}}
 	}
 	return preflight.Result{Problem: w.problem(cannotStart)}
 }
@@ -119,10 +120,10 @@ func (w *world) do(commands ...fsm.Command) {
 	}
 }
 
-// command returns a child with a bundle and a secret.
+// command returns a container with a bundle and a secret.
 func command(id sup.ChildID) sup.ChildSpec {
 	return sup.ChildSpec{ID: id, Behavior: sup.ExecBehavior, Secrets: map[string]string{"PASSWORD": "db"},
-		Args: sup.Args(sup.ExecArgs{Bundle: testBundle, Command: "./" + string(id)})}
+		Args: sup.Args(sup.ExecArgs{Image: sup.Image("docker.io/library/alpine@" + testBundle), Bundle: testBundle, Command: "./" + string(id)})}
 }
 
 // web returns a child that gives every check something to look at.
@@ -294,9 +295,9 @@ func TestDryRunWarnsOfFixedPorts(t *testing.T) {
 		child.Port, child.Require = c.port, c.require
 		spec := sup.Spec{Name: c.supervisor, Children: []sup.ChildSpec{child}}.WithDefaults()
 		got := ""
-		for _, warning := range w.checker().Admit(t.Context(), apply(spec), DryRun).Warnings {
-			if strings.Contains(warning, "uses port") {
-				got, _, _ = strings.Cut(warning, ";")
+		for _, found := range w.checker().Admit(t.Context(), apply(spec), DryRun).Warnings {
+			if found.Kind == warning.PortConflict {
+				got, _, _ = strings.Cut(found.Message, ";")
 			}
 		}
 		if got != c.want {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/warning"
 	"github.com/supnode/supnode/node/internal/images"
 	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
@@ -93,7 +94,7 @@ func (r *candidate) checkPublishedPorts(ctx context.Context) (p *sup.Problem) {
 // warnOfFixedPorts only warns, because two programs may bind one port on different addresses.
 func (r *candidate) warnOfFixedPorts(context.Context) *sup.Problem {
 	if r.mode != Submit {
-		r.View(func(s *fsm.State) { r.warn(s.PortWarnings(r.Spec)...) })
+		r.View(func(s *fsm.State) { r.warn(warning.PortConflict, s.PortWarnings(r.Spec)...) })
 	}
 	return nil
 }
@@ -142,7 +143,7 @@ func (r *candidate) prefetch(ctx context.Context) *sup.Problem {
 		r.View(func(s *fsm.State) {
 			for _, d := range r.Spec.Bundles() {
 				if s.Bundle(d) == nil { // the upload may follow the dry run
-					r.warn(fsm.NotUploaded(d))
+					r.warn(warning.MissingBundle, fsm.NotUploaded(d))
 				}
 			}
 		})
@@ -179,20 +180,20 @@ func (r *candidate) checkCommands(ctx context.Context) *sup.Problem {
 		return r.checkNewCommands(ctx)
 	}
 	result := r.Nodes.Check(ctx, r.intendedStarts())
-	r.warn(result.Warnings...)
+	r.warn(warning.Start, result.Warnings...)
 	if result.Problem != nil && r.mode == Submit {
 		result.Problem.Detail += "; nothing was changed"
 	}
 	return result.Problem
 }
 
-// checkNewCommands is checkCommands for a request that stops nothing. It is refused only for a command
-// with a bundle or an image. Other commands fail just as quickly by starting, and may wait for a node.
+// checkNewCommands is checkCommands for a request that stops nothing. Commands may wait for a node, or
+// for files that an earlier child creates, so it refuses only containers and added children with a bundle.
 func (r *candidate) checkNewCommands(ctx context.Context) *sup.Problem {
 	var doubt *sup.Problem
 	if r.mode != Submit {
 		result := r.Nodes.Check(ctx, r.intendedStarts())
-		r.warn(result.Warnings...)
+		r.warn(warning.Start, result.Warnings...)
 		if doubt = result.Problem; doubt == nil {
 			return nil
 		}
@@ -206,7 +207,7 @@ func (r *candidate) checkNewCommands(ctx context.Context) *sup.Problem {
 		}
 	}
 	if doubt != nil {
-		r.warn(doubt.Detail)
+		r.warn(warning.Start, doubt.Detail)
 	}
 	return nil
 }

@@ -1,19 +1,24 @@
-package admin
+package warning
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
-	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // maxWarningsOfKind bounds each kind of warning about a tree of supervisors.
 const maxWarningsOfKind = 5
+
+// Of returns the warnings of a valid manifest that need no cluster. written is the manifest without
+// its defaults, and prepared has them and the name.
+func Of(written, prepared *sup.Spec, now time.Time) []Warning {
+	return List(Setting, slices.Concat(prepared.WarningsAt(now), intensityWarnings(prepared.Name, written), probeWarnings(prepared.Name, written))...)
+}
 
 // eachSupervisor visits a manifest and the manifests of its sub-supervisors.
 func eachSupervisor(name sup.Name, spec *sup.Spec, visit func(sup.Name, *sup.Spec)) {
@@ -61,9 +66,10 @@ func probeWarnings(name sup.Name, spec *sup.Spec) (warnings []string) {
 	return warnings
 }
 
-// spreadWarnings names the supervisors that spread over a tag that no node has. It returns nil if the
-// nodes cannot be listed.
-func (a *api) spreadWarnings(ctx context.Context, name sup.Name, spec *sup.Spec) (warnings []string) {
+// Spread names the supervisors that spread over a tag that no node has. It lists the nodes only if
+// necessary, and returns nil if that fails.
+func Spread(name sup.Name, spec *sup.Spec, nodes func() ([]sup.NodeInfo, error)) []Warning {
+	var warnings []string
 	var tags map[string]bool
 	var err error
 	eachSupervisor(name, spec, func(name sup.Name, s *sup.Spec) {
@@ -71,7 +77,7 @@ func (a *api) spreadWarnings(ctx context.Context, name sup.Name, spec *sup.Spec)
 			return
 		}
 		if tags == nil {
-			tags, err = a.nodeTags(ctx)
+			tags, err = nodeTags(nodes)
 		}
 		if err != nil || tags[s.Spread] {
 			return
@@ -83,15 +89,13 @@ func (a *api) spreadWarnings(ctx context.Context, name sup.Name, spec *sup.Spec)
 		}
 		warnings = append(warnings, fmt.Sprintf("spread has no effect on %s because no node has the tag %q; %s", name, s.Spread, hint))
 	})
-	return warnings
+	return List(Placement, warnings...)
 }
 
-func (a *api) nodeTags(ctx context.Context) (map[string]bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, driftWithin)
-	defer cancel()
+func nodeTags(nodes func() ([]sup.NodeInfo, error)) (map[string]bool, error) {
 	tags := map[string]bool{}
-	ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryNodes})
-	for _, n := range ans.Nodes {
+	list, err := nodes()
+	for _, n := range list {
 		for tag := range n.Tags {
 			tags[tag] = true
 		}
