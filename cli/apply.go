@@ -104,6 +104,9 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 		if stopPulls(); err != nil {
 			return err
 		}
+		if dryRun && files[i].Refused == "" {
+			files[i].Refused = files[i].missingProgram()
+		}
 		c.warn(&files[i], nil)
 	}
 	if c.output == "table" {

@@ -51,6 +51,9 @@ func TestDeployFromDirectory(t *testing.T) {
 	wantOutput(t, run(2, "apply", manifest), dist, "no such file")
 
 	build("v1")
+	typo := filepath.Join(laptop, "typo.yaml")
+	put(t, typo, "name: shop\nchildren:\n  - {id: web, bundle: ./dist, command: ./wbe}\n")
+	wantOutput(t, run(1, "apply", "--dry-run", typo), "child shop/web cannot start: "+dist+" has no file ./wbe")
 	if out := run(0, "apply", "--dry-run", manifest); lacks(out, "would upload "+dist) != nil || strings.Contains(out, "warning") {
 		t.Errorf("dry run: %s", out)
 	}
