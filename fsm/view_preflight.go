@@ -16,6 +16,8 @@ type Start struct {
 	Nodes []*Node
 	Why   []sup.NodeReason // why the other nodes are ineligible
 	Waits bool             // already pending, so having no node is not a regression
+	// NoBehavior is set if all nodes are up and none has the child's behavior.
+	NoBehavior bool
 }
 
 // Starts returns up to limit of the workers that applying spec would start, given the result of
@@ -79,6 +81,9 @@ func (s *State) start(k sup.Key, spec sup.ChildSpec) Start {
 	if now != nil {
 		c.LastNode = now.LastNode
 	}
+	st.NoBehavior = !slices.ContainsFunc(s.members, func(m *member) bool {
+		return m.node.Status != MemberUp || slices.Contains(m.node.Behaviors, spec.Behavior)
+	})
 	for _, m := range s.members {
 		if why := s.Ineligible(c, m.node); why != "" {
 			st.Why = append(st.Why, sup.NodeReason{Node: m.node.Name, Reason: why})

@@ -305,3 +305,30 @@ func TestDryRunWarnsOfFixedPorts(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownBehaviorIsToldFromUnavailableNodes(t *testing.T) {
+	w := newWorld(t)
+	unknown := func(behavior string) bool {
+		spec := shop(sup.ChildSpec{ID: "web", Behavior: behavior})
+		return w.state.Starts(&spec, spec.Creation(), 1)[0].NoBehavior
+	}
+	if !unknown("typo") || unknown("actor") {
+		t.Errorf("typo: %t, actor: %t", unknown("typo"), unknown("actor"))
+	}
+	if w.do(fsm.Command{Drain: &fsm.Drain{Node: "n1"}}); unknown("typo") {
+		t.Error("the drain must be reported first")
+	}
+}
+
+// An earlier child of the manifest may create what the command lacks.
+func TestCreationOnlyWarnsOfHostCommand(t *testing.T) {
+	w := newWorld(t)
+	w.fault = cannotStart
+	cmd := apply(shop(sup.ChildSpec{ID: "web", Behavior: sup.ExecBehavior, Args: sup.Args(sup.ExecArgs{Bundle: testBundle, Command: "./web"})}))
+	if p := w.checker().Admit(t.Context(), cmd, Submit).Problem; p != nil || len(w.fetched) == 0 {
+		t.Errorf("got %v after %d downloads", p, len(w.fetched))
+	}
+	if r := w.checker().Admit(t.Context(), cmd, DryRun); r.Problem != nil || !slices.Equal(r.Warnings, warning.List(warning.Start, string(cannotStart))) {
+		t.Errorf("dry run: %v, %v", r.Problem, r.Warnings)
+	}
+}

@@ -200,7 +200,7 @@ func (r *candidate) checkNewCommands(ctx context.Context) *sup.Problem {
 	}
 	if r.downloads() {
 		starts := slices.DeleteFunc(slices.Clone(r.intendedStarts()), func(st fsm.Start) bool {
-			return len(st.Nodes) == 0 || !hasDownloads(st.Spec)
+			return len(st.Nodes) == 0 || !hasDownloads(st.Spec) || r.Kind == fsm.IntentCreate && len(st.Spec.Images()) == 0
 		})
 		if p := r.Nodes.Check(ctx, starts).Problem; p != nil {
 			return p

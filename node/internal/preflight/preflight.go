@@ -199,12 +199,9 @@ func evaluate(st fsm.Start, replies func(sup.NodeName) (why string, known bool))
 }
 
 func noEligibleNode(st fsm.Start) *sup.Problem {
-	behavior := fmt.Sprintf("behavior %q is not registered there", st.Spec.Behavior)
-	for _, r := range st.Why {
-		if r.Reason != behavior {
-			return &sup.Problem{Code: sup.CodeNoAvailableNode, Supervisor: st.Key.Supervisor, Child: st.Key.Child, Reasons: st.Why,
-				Detail: fmt.Sprintf("no node can take child %s: %s", st.Key, joinReasons(st.Why, "%s"))}
-		}
+	if !st.NoBehavior {
+		return &sup.Problem{Code: sup.CodeNoAvailableNode, Supervisor: st.Key.Supervisor, Child: st.Key.Child, Reasons: st.Why,
+			Detail: fmt.Sprintf("no node can take child %s: %s", st.Key, joinReasons(st.Why, "%s"))}
 	}
 	return &sup.Problem{Code: sup.CodeBehaviorNotFound, Supervisor: st.Key.Supervisor, Child: st.Key.Child, Behavior: st.Spec.Behavior,
 		Detail: fmt.Sprintf("child %s cannot start: no node has behavior %q: %s", st.Key, st.Spec.Behavior, sup.WhereIsBehavior(st.Spec.Behavior))}

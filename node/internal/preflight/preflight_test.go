@@ -25,7 +25,8 @@ func TestPreflightVerdicts(t *testing.T) {
 		st.Waits = waits
 		return st
 	}
-	const lacks = `behavior "Exec" is not registered there`
+	unknown := start("Exec")
+	unknown.NoBehavior = true
 	for name, c := range map[string]struct {
 		start   fsm.Start
 		replies map[sup.NodeName]string
@@ -37,7 +38,7 @@ func TestPreflightVerdicts(t *testing.T) {
 		"one can":                   {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "", "n2": "it is not there"}, "", "cannot start on every eligible node: n2: it is not there"},
 		"no node responds":          {start("exec", "n1", "n2"), nil, "", "whether child pool/w1 can start: n1, n2 did not answer"},
 		"one node does not respond": {start("exec", "n1", "n2"), map[sup.NodeName]string{"n1": "it is not there"}, "", "n2 did not answer within 1s; n1: it is not there"},
-		"no behavior":               {without(start("Exec"), false, lacks, lacks), nil, sup.CodeBehaviorNotFound, `no node has behavior "Exec": the behavior for commands is "exec", in lowercase`},
+		"no behavior":               {unknown, nil, sup.CodeBehaviorNotFound, `no node has behavior "Exec": the behavior for commands is "exec", in lowercase`},
 		"no node":                   {without(start("exec"), false, "down", "draining"), nil, sup.CodeNoAvailableNode, "no node can take child pool/w1: n1: down; n2: draining"},
 		"already pending":           {without(start("exec"), true, "down"), nil, "", "n1: down; it will remain pending"},
 		"a Go behavior":             {start("worker", "n1"), nil, "", ""},
