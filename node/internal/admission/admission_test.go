@@ -220,7 +220,7 @@ func TestEveryRoutePassesEveryCheck(t *testing.T) {
 func TestEveryStartingCommandHasARoute(t *testing.T) {
 	startsNothing := []string{
 		"StopSupervisor", "PurgeSupervisor", "CancelRollout", "TerminateChild", "StopChild", "Passivate", "SetName",
-		"PutSecret", "RevertSecret", "DeleteSecret", "ForgetNode", "ReleaseNode", "ShutdownCluster", "Upgrade", "Set",
+		"PutSecret", "RevertSecret", "RekeySecret", "DeleteSecret", "ForgetNode", "ReleaseNode", "ShutdownCluster", "Upgrade", "Set",
 		"Drain", "Rebalance", // each of their moves is checked by Unfit
 	}
 	for field := range reflect.TypeFor[fsm.Command]().Fields() {
