@@ -9,6 +9,7 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -91,7 +92,7 @@ func (p *Port) Call(ctx context.Context, addr string, to sup.NodeName, method st
 			return fmt.Errorf("call %s: %w", method, err)
 		}
 		ask := &request{Method: method, Left: int64(time.Until(deadline)), Body: body}
-		if cl.f.conn.reads >= 2 {
+		if feature.ForwardedClients.In(cl.f.conn.reads) {
 			ask.Client = ClientOf(ctx)
 		}
 		r, err = cl.roundTrip(ctx, ask)

@@ -3,6 +3,7 @@ package rpc
 import (
 	"time"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -33,7 +34,7 @@ func (p *Port) exchangeLineage(cluster string, g greeting, r *reply) {
 	case l == nil || g.Cluster == "" || g.Cluster == cluster:
 	case cluster != "":
 		r.Ancestors = (*l).Ancestors()
-	case g.Reads < 3:
+	case !feature.LeaseGreetings.In(g.Reads):
 		(*l).EarlyContact(g.From, -1, false)
 	default:
 		(*l).EarlyContact(g.From, g.LeaseTTL, g.Keeps)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -79,7 +80,7 @@ func (s *callServer) begin(ctx context.Context, id uint64, req *request) error {
 	default:
 		return s.respond(id, &response{Problem: busy(p.cfg.Node, "incoming RPCs", cap(slots))})
 	}
-	ctx = context.WithValue(ctx, callerKey{}, Caller{Client: req.Client, Says: s.f.conn.reads >= 2})
+	ctx = context.WithValue(ctx, callerKey{}, Caller{Client: req.Client, Says: feature.ForwardedClients.In(s.f.conn.reads)})
 	hctx, cancel := context.WithTimeout(ctx, time.Duration(req.Left))
 	s.mu.Lock()
 	_, twice := s.running[id]

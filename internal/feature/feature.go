@@ -8,7 +8,7 @@ package feature
 // Feature is a behavior. Its value is the state version that introduced it.
 type Feature int
 
-// In reports whether a state of the given version has the feature.
+// In reports whether a state of the given version, or a node that reads it, has the feature.
 func (f Feature) In(version int) bool { return version >= int(f) }
 
 // The features of version 2.
@@ -20,10 +20,13 @@ const (
 	EndedChildren    Feature = 2 // a supervisor remembers the last exits of removed children
 	EntryBudget      Feature = 2 // large starts and losses are spread over several entries
 	ExactEvents      Feature = 2 // child_stopped has the exit status, and a first run is no migration
+	ForwardedClients Feature = 2 // a call between nodes names the client on whose behalf it is made
 	GlobalNames      Feature = 2 // clients can register names for children
+	PreflightChecks  Feature = 2 // a node can be asked whether it can start a command
 	RecordedServers  Feature = 2 // the state lists the servers, which can be changed
 	RestartFeedback  Feature = 2 // a manual restart checks for a node first and reports a failed init
 	RollingUpdates   Feature = 2 // an apply replaces independent children one by one and reverts a failure
+	ServerReports    Feature = 2 // a node reports its Raft ID, log and role, and can be asked to join
 	StagedManifests  Feature = 2 // large manifests are uploaded in parts
 	StatusTimes      Feature = 2 // the state records when a child started, a node changed and a hold began
 	UnfitNodes       Feature = 2 // a child that a node cannot start is tried on the others
@@ -37,9 +40,11 @@ const (
 	CrashRelocation Feature = 3 // a child that keeps crashing tries another node
 	Dependencies    Feature = 3 // independent children wait for those listed in after
 	ExitCauses      Feature = 3 // child_stopped explains the exit
+	LeaseGreetings  Feature = 3 // a greeting tells a new cluster of the sender's lease and keep commands
 	OrderedShutdown Feature = 3 // a cluster shutdown stops children in place
 	PlainWording    Feature = 3 // stored messages use the current wording
 	ProvenDeath     Feature = 3 // proof that a node is dead frees its keep commands
+	ReplicaSets     Feature = 3 // specs record the sets that count expands to
 	RetainedTrees   Feature = 3 // a tree keeps its revisions, an etag and the data to resume it
 	Rollouts        Feature = 3 // applies, restarts and moves share the turns of replica sets
 	SortedWindows   Feature = 3 // a restart window stays sorted after a delayed restart

@@ -135,7 +135,7 @@ func (m *Manager) find(ctx context.Context, name sup.NodeName) (reply JoinReply,
 				return reply, nil
 			}
 			if peers.IsUnsupported(err) { // an older version, or a node that is still starting
-				if who, err := m.peers.Who(ctx, peers.Server{Name: name, Addr: addr}); err == nil && who.Reads < 2 {
+				if who, err := m.peers.Who(ctx, peers.Server{Name: name, Addr: addr}); err == nil && !who.Reports() {
 					return JoinReply{Reads: 1}, nil
 				}
 			}

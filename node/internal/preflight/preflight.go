@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -27,8 +28,6 @@ const (
 	// MaxChildren bounds the distinct children that are checked.
 	MaxChildren = 200
 	maxWarnings = 20
-	// minVersion is the first format version whose nodes serve Method.
-	minVersion = 2
 )
 
 // Request lists the commands to check.
@@ -123,7 +122,7 @@ func (c *Checker) queryNodes(ctx context.Context, starts []fsm.Start) map[sup.No
 	of := map[sup.NodeName]*batch{}
 	for i, st := range starts {
 		for _, m := range st.Nodes {
-			if st.Spec.Behavior != sup.ExecBehavior || m.Level < minVersion {
+			if st.Spec.Behavior != sup.ExecBehavior || !feature.PreflightChecks.In(int(m.Level)) {
 				continue
 			}
 			if of[m.Name] == nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -128,8 +129,8 @@ func Identify(cmd fsm.Command, key string) (*fsm.Request, error) {
 	}
 	// Earlier releases expand count without recording sets, and may have seen this request.
 	if key != "" && (cmd.StartSupervisor != nil || cmd.ApplyManifest != nil) {
-		if needs, _ := format.Needs(cmd); needs <= 2 {
-			if b, err = rpc.Encode(format.For(cmd, 2)); err != nil {
+		if needs, _ := format.Needs(cmd); !feature.ReplicaSets.In(needs) {
+			if b, err = rpc.Encode(format.For(cmd, int(feature.ReplicaSets)-1)); err != nil {
 				return nil, fmt.Errorf("encode the request: %w", err)
 			}
 		}

@@ -96,7 +96,7 @@ func (r *Router) diagnose(ctx context.Context) (why, foreign string) {
 			}
 		case err != nil:
 			findings = append(findings, fmt.Sprintf("%s: %s", s.Name, err))
-		case who.Leader == "" && was != "" && who.Reads >= 2 && who.Raft != was:
+		case who.Leader == "" && was != "" && who.Reports() && who.Raft != was:
 			accepted, lost[was] = true, true
 			findings = append(findings, fmt.Sprintf("%s is reachable but has lost its data_dir", s.Name))
 		case who.Leader == "":
