@@ -91,7 +91,7 @@ func (a *api) dryRun(ctx context.Context, spec *sup.Spec, etag string, warnings 
 	if p := sup.CheckETag(spec.Name, etag, ans.ETag); etag != "" && ans.ETag != "" && p != nil {
 		return nil, p
 	}
-	list := newChangeList(ans.Changes, warnings, warning.Join(ans.Apart, nil))
+	list := newChangeList(ans.Changes, warnings, warning.Join(ans.Apart, ans.ApartKinds))
 	list.Body.ETag, list.Body.Schedules = ans.ETag, previewSchedules(spec, time.Now())
 	if ans.Fails != nil {
 		list.Body.Refused = ans.Fails.Detail
@@ -110,7 +110,7 @@ func (a *api) drift(ctx context.Context, spec *sup.Spec) []warning.Warning {
 	if err != nil {
 		return nil
 	}
-	return warning.Join(ans.Apart, nil)
+	return warning.Join(ans.Apart, ans.ApartKinds)
 }
 
 func (a *api) spreadWarnings(ctx context.Context, name sup.Name, spec *sup.Spec) []warning.Warning {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -255,6 +256,7 @@ func (m *memory) Read(ctx context.Context, q node.Query) (node.Answer, error) {
 			return a, p
 		}
 		a.Changes, a.Apart = changes, s.Apart(q.Manifest.Name, changes)
+		a.ApartKinds = slices.Repeat([]string{"drift"}, len(a.Apart))
 	case node.QueryEvents:
 		if _, _, newest := s.Events(q.Since, 1); q.Wait > 0 && newest <= q.Since {
 			if err := m.await(ctx, q); err != nil {

@@ -32,8 +32,8 @@ func (s *server) dryRun(ctx context.Context, q Query) (Answer, error) {
 }
 
 func (a *Answer) addWarnings(warnings []warning.Warning) {
-	messages, _ := warning.Split(warnings)
-	a.Apart = append(a.Apart, messages...)
+	messages, kinds := warning.Split(warnings)
+	a.Apart, a.ApartKinds = append(a.Apart, messages...), append(a.ApartKinds, kinds...)
 }
 
 // unfitStarts checks the targets of moves.

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -69,6 +70,12 @@ func TestChildIsNotStoppedForStartThatMustFail(t *testing.T) {
 		succeed(t, err)
 	}
 	wantApplyRefused(ctx, t, n, `the variable "PROT" is not defined`, withTemplate("${PROT}"))
+
+	absent := appSpec(sup.ExecArgs{Bundle: sup.Digest(sup.DigestPrefix + strings.Repeat("0", 64)), Command: "./app"})
+	a, err := n.Read(ctx, node.Query{Kind: node.QueryChanges, Manifest: complete(absent), PullImages: true})
+	if err != nil || len(a.Apart) != len(a.ApartKinds) || !slices.Contains(a.ApartKinds, "missing_bundle") {
+		t.Errorf("warnings %q have the kinds %q: %v", a.Apart, a.ApartKinds, err)
+	}
 
 	restart := func() error { return n.RestartChild(ctx, appKey) }
 	rotate := func() error { _, err := n.RollingRestart(ctx, "pool", sup.RestartOptions{Secret: "db"}); return err }

@@ -92,6 +92,8 @@ type Answer struct {
 	Alarms    []sup.AlarmInfo    `json:"alarms,omitempty" since:"5"`    // for AlarmsQuery
 	Manifest  *sup.Spec          `json:"manifest,omitempty" since:"3"`  // for QueryManifest, with replicas expanded
 	ETag      string             `json:"etag,omitempty" since:"3"`      // for QueryManifest and QueryChanges
+
+	ApartKinds []string `json:"apart_kinds,omitempty" since:"5"` // the kind of each entry of Apart
 }
 
 // Status is a node's local view of the cluster (GET /v1/status).
