@@ -58,10 +58,13 @@ func (n *Node) RenewBundle(ctx context.Context, d sup.Digest) (sup.BundleInfo, e
 // DeleteBundle deletes a bundle that no supervisor uses. It returns the nodes that have not confirmed
 // the deletion of its files; they delete them within an hour of running.
 func (n *Node) DeleteBundle(ctx context.Context, d sup.Digest) (remaining []sup.NodeName, err error) {
-	remaining, err = deleteBundleRPC.call(ctx, n, d)
-	if peers.IsUnsupported(err) {
-		err = &sup.Problem{Code: sup.CodeOlderNodes, Detail: "the leader cannot delete bundles; install this version of supnode on every server"}
-	}
+	err = n.router.AtLeader(ctx, func(ctx context.Context, at routing.Target) error {
+		if remaining, err = deleteBundleRPC.callAt(ctx, n, at, d); peers.IsUnsupported(err) {
+			return &sup.Problem{Code: sup.CodeOlderNodes, Node: at.Name, Detail: fmt.Sprintf(
+				"the leader %s cannot delete bundles: install this version of supnode on every server, then retry", at.Name)}
+		}
+		return err
+	})
 	return remaining, err
 }
 

@@ -30,8 +30,9 @@ var (
 	credentialFiles = []string{".git-credentials", ".netrc", ".pgpass", "id_ecdsa", "id_ed25519", "id_rsa", ClusterMarker}
 	// privateKey matches a PEM file, and the JSON file of a cloud service account.
 	privateKey = regexp.MustCompile(`(?m)(^|"private_key": *")-----BEGIN [A-Z ]*PRIVATE KEY-----(\r?\n|\\n)[A-Za-z0-9+/]{16}`)
-	// dependency matches installed packages, which are public but often ship keys for their tests.
-	dependency = regexp.MustCompile(`(^|/)(node_modules|site-packages)/`)
+	// exempt matches installed packages, which are public but often ship keys for their tests, and the
+	// layers of a saved container image, whose modes mean nothing.
+	exempt = regexp.MustCompile(`(^|/)(node_modules|site-packages)/|^(blobs/sha256/)?[0-9a-f]{64}`)
 )
 
 // A review finds the entries of a user's files that should not be uploaded: those that look private,
@@ -81,7 +82,7 @@ func (r *review) inspect(h *tar.Header, text []byte) {
 	switch base := path.Base(name); {
 	case h.Typeflag == tar.TypeSymlink && r.badLink == nil:
 		r.badLink = r.checkLink(name, h.Linkname)
-	case name == "." || dependency.MatchString(name) || len(r.suspects) >= MaxEntries:
+	case name == "." || exempt.MatchString(name) || len(r.suspects) >= MaxEntries:
 	case isDir && base == ".git":
 		r.suspects = append(r.suspects, suspect{name: name, why: "a Git repository"})
 	case isFile && (envFile.MatchString(base) && !envTemplate.MatchString(base) || slices.Contains(credentialFiles, base)):

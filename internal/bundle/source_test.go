@@ -51,6 +51,7 @@ func TestPrivateFilesAreRefused(t *testing.T) {
 		{".env/pyvenv.cfg", "x", 0o644, ""},
 		{"node_modules/tls/test/key.pem", examplePEM, 0o644, ""},
 		{"parser.js", `if (s == "-----BEGIN PRIVATE KEY-----") {}`, 0o644, ""},
+		{"blobs/sha256/" + strings.Repeat("0", 64), "x", 0o600, ""},
 		{"run", "x", 0o700, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
