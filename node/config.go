@@ -18,6 +18,8 @@ import (
 	"github.com/supnode/supnode/internal/logbridge"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/clock"
+	"github.com/supnode/supnode/node/leader"
+	"github.com/supnode/supnode/node/store"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
@@ -94,6 +96,10 @@ type Config struct {
 	// before the lease expires, or when Raft is unresponsive. The default logs the reason and exits
 	// with status 70.
 	Exit func(why string)
+
+	// Set only by the randomized test.
+	wrapLog func(store.Log) store.Log
+	mutant  leader.Mutant
 }
 
 // RPCConfig configures the port on which nodes talk to each other.

@@ -48,7 +48,7 @@ func (n *Node) isLeader() bool {
 
 // openServer opens the store and creates the server components without starting them.
 func (n *Node) openServer() (*server, error) {
-	r, err := replica.Open(n.id.RaftDir(), n.log, n.life.Fatal)
+	r, err := replica.OpenWrapped(n.id.RaftDir(), n.log, n.life.Fatal, n.cfg.wrapLog)
 	if err != nil {
 		return nil, err
 	}
@@ -58,6 +58,7 @@ func (n *Node) openServer() (*server, error) {
 		BeforeBootstrap: n.recovery.AwaitForeignLeases,
 		WhileLeader:     s.whileLeader,
 		Decrypt:         n.keys.Decrypt,
+		Mutant:          n.cfg.mutant,
 	})
 	s.time = &agreedtime.Sampler{Clock: n.clock, Voters: r.Voters, Read: n.readClock}
 	s.members = membership.New(n.peers, r, s.election, n.router, n.cfg.Version, n.log)

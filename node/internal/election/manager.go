@@ -30,6 +30,7 @@ type Config struct {
 	Selectors   *sup.Selectors
 	CheckStarts func(context.Context, []fsm.Start) []bool // see leader.Options
 	Decrypt     func(*fsm.Secret) ([]byte, bool)          // see leader.Config
+	Mutant      leader.Mutant                             // see leader.Config
 	Settings    fsm.Settings                              // used only to bootstrap a cluster
 	Exit        func(reason string)                       // terminates the process
 	// BeforeBootstrap may delay the first leader of a new cluster until ctx is done.
@@ -230,7 +231,7 @@ func (m *Manager) leadOnce(ctx context.Context) error {
 	defer close(done)
 	lead := &Leadership{Done: done, Driver: leader.NewDriver(leader.Options{
 		Machine: leader.Config{Name: m.peers.Name, Term: term, Draw: rand.Uint64, MaxTTL: int64(fsm.MaxLeaseTTL), OrderedShutdown: true,
-			Servers: m.replica.Voters(), Decrypt: m.cfg.Decrypt},
+			Servers: m.replica.Voters(), Decrypt: m.cfg.Decrypt, Mutant: m.cfg.Mutant},
 		Clock:    m.cfg.Clock,
 		Wall:     func() int64 { return time.Now().UnixNano() },
 		View:     m.replica.FSM.View,

@@ -1,0 +1,176 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"runtime/debug"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/supnode/supnode/node/leader"
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
+)
+
+// TestRandomFaults runs whole nodes with actors in virtual time: the real Raft library, leases, RPC and
+// actor runtime over an in-memory network and log database. See ledger for what it checks. A seed fixes
+// the rates of faults but not the order of events, so a failure prints its history.
+func TestRandomFaults(t *testing.T) {
+	schedules, starts := uint64(0), 0
+	for began := time.Now(); schedules < 5 || machine.Long() && time.Since(began) < time.Minute; schedules++ {
+		l := runSchedule(t, schedules, "")
+		if l.violation != "" {
+			t.Fatalf("%s\n%s", l.violation, l.history())
+		}
+		starts += l.starts
+	}
+	t.Logf("%d schedules, %d actor starts", schedules, starts)
+}
+
+func TestRandomFaultsFindMutants(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	for _, mutant := range []leader.Mutant{leader.NoWait, leader.NoL3} {
+		t.Run(string(mutant), func(t *testing.T) {
+			const maxSchedules = 100
+			for seed := range uint64(maxSchedules) {
+				if l := runSchedule(t, seed, mutant); l.ranTwice {
+					t.Logf("detected in schedule %d: %s", seed+1, l.violation)
+					return
+				}
+			}
+			t.Errorf("no actor ran twice in %d schedules", maxSchedules)
+		})
+	}
+}
+
+const (
+	randomTTL   = time.Second
+	stormLength = 12 * time.Second
+	// healingTime bounds the recovery from a storm, in virtual time.
+	healingTime = time.Minute
+	// scheduleTimeout is real time. The virtual clock stops if a goroutine waits for a mutex whose holder sleeps.
+	scheduleTimeout = 3 * time.Minute
+)
+
+// runSchedule injects faults for a while, and then waits until everything runs.
+func runSchedule(t *testing.T, seed uint64, mutant leader.Mutant) (l *ledger) {
+	if testing.Short() {
+		t.Skip("runs real nodes")
+	}
+	t.Setenv("GOTMPDIR", os.Getenv("GOTMPDIR")) // restores it
+	machine.KeepTempDirsInMemory()
+	watchdog := time.AfterFunc(scheduleTimeout, func() {
+		debug.SetTraceback("all")
+		panic(fmt.Sprintf("the virtual clock of schedule %d has stopped", seed))
+	})
+	defer watchdog.Stop()
+	synctest.Test(t, func(t *testing.T) {
+		c := newRandomCluster(t.TempDir(), seed, mutant)
+		l = c.ledger
+		defer c.stop()
+		c.createPool()
+		c.awaitRecovery()
+		c.stormy.Store(true)
+		for end := time.Now().Add(stormLength); time.Now().Before(end) && !l.failed(); {
+			time.Sleep(c.upTo(2 * c.faultGap))
+			c.injectFault()
+			c.tasks.Go(c.request)
+		}
+		c.stormy.Store(false)
+		c.net.Heal()
+		l.note("faults end")
+		c.awaitRecovery()
+	})
+	return l
+}
+
+const pool sup.Name = "pool"
+
+func counterSpec(id sup.ChildID) sup.ChildSpec { return sup.ChildSpec{ID: id, Behavior: "counter"} }
+
+// createPool starts a supervisor with an actor for each host.
+func (c *randomCluster) createPool() {
+	spec := sup.Spec{Name: pool, Selector: sup.RoundRobin, Intensity: &sup.Intensity{MaxRestarts: 10_000}}
+	for range c.hosts {
+		spec.Children = append(spec.Children, counterSpec(c.newChild()))
+		c.expect(spec.Children[len(spec.Children)-1].ID, true)
+	}
+	c.await(func() string {
+		return c.call(func(ctx context.Context, n *Node) error {
+			if err := n.WaitReady(ctx, len(c.hosts)); err != nil {
+				return err
+			}
+			_, err := n.ApplyManifest(ctx, spec)
+			return err
+		})
+	})
+}
+
+// request starts an actor, or restarts or terminates one. An ID is never used again.
+func (c *randomCluster) request() {
+	id, exists := c.takeChild()
+	key := sup.Key{Supervisor: pool, Child: id}
+	switch {
+	case !exists || c.chance(0.3):
+		if exists {
+			c.expect(id, true)
+		}
+		id = c.newChild()
+		if c.call(func(ctx context.Context, n *Node) error {
+			_, err := n.StartChild(ctx, pool, counterSpec(id))
+			return err
+		}) == "" {
+			c.expect(id, true)
+		}
+	case c.chance(0.5):
+		c.expect(id, true)
+		c.call(func(ctx context.Context, n *Node) error { return n.RestartChild(ctx, key) })
+	case c.call(func(ctx context.Context, n *Node) error { return n.TerminateChild(ctx, key) }) == "":
+		c.expect(id, false)
+	}
+}
+
+// call makes a request on a random node, and returns why it was not acknowledged, or "".
+func (c *randomCluster) call(request func(context.Context, *Node) error) string {
+	p := pick(c, c.hosts...).process.Load()
+	if p == nil || p.node.Load() == nil {
+		return "the node is down"
+	}
+	ctx, cancel := context.WithTimeout(p.alive, 5*time.Second)
+	defer cancel()
+	if err := request(ctx, p.node.Load()); err != nil {
+		return err.Error()
+	}
+	if p.alive.Err() != nil {
+		return "the node has crashed"
+	}
+	return ""
+}
+
+// awaitRecovery waits until every node holds a lease and every expected actor has saved a checkpoint.
+func (c *randomCluster) awaitRecovery() {
+	since := time.Now()
+	c.await(func() string {
+		for _, h := range c.hosts {
+			if p := h.process.Load(); p == nil || p.node.Load() == nil || !p.node.Load().agent.Status().Live {
+				return fmt.Sprintf("%s has no lease", h.name)
+			}
+		}
+		return c.idleActor(since)
+	})
+}
+
+// await waits until pending returns "".
+func (c *randomCluster) await(pending func() string) {
+	for end := time.Now().Add(healingTime); !c.failed(); time.Sleep(100 * time.Millisecond) {
+		why := pending()
+		if why == "" {
+			return
+		}
+		if time.Now().After(end) {
+			c.fail("after %s without faults: %s", healingTime, why)
+		}
+	}
+}
