@@ -81,11 +81,11 @@ func (sv *supervisor) prospectOfAdd(c *StartChild) []Prospect {
 // prospectsOfChild predicts the placements for a starting child, or for a sub-supervisor's
 // children.
 func (sv *supervisor) prospectsOfChild(c *Child, avoid []sup.NodeName) []Prospect {
-	return sv.someOfChild(c, avoid, 0)
+	return sv.limitedProspects(c, avoid, 0)
 }
 
-// someOfChild is like prospectsOfChild, but returns at most the given number, or all if it is 0.
-func (sv *supervisor) someOfChild(c *Child, avoid []sup.NodeName, most int) []Prospect {
+// limitedProspects is like prospectsOfChild, but returns at most the given number, or all if it is 0.
+func (sv *supervisor) limitedProspects(c *Child, avoid []sup.NodeName, most int) []Prospect {
 	if c.Spec.Schedule != nil { // it starts idle
 		return nil
 	}
@@ -155,7 +155,7 @@ func (sv *supervisor) prospectsOfInitial(children []sup.ChildSpec, limit int) []
 			spec = new(*spec)
 			spec.Selector = &selector
 		}
-		prospects = append(prospects, sv.someOfChild(&Child{Key: sup.Key{Supervisor: sv.record.Name, Child: spec.ID}, Spec: spec}, nil, limit-len(prospects))...)
+		prospects = append(prospects, sv.limitedProspects(&Child{Key: sup.Key{Supervisor: sv.record.Name, Child: spec.ID}, Spec: spec}, nil, limit-len(prospects))...)
 	}
 	return prospects
 }

@@ -30,7 +30,7 @@ func (l *loader) secrets() {
 	}
 }
 
-// warnOfExposure tells a server that holds a key or accepts uploads who else gains from that.
+// warnOfExposure warns if agents or commands can read secrets or upload code.
 func (l *loader) warnOfExposure() {
 	n := l.out.Node
 	isServer := slices.ContainsFunc(n.Servers, func(s node.Server) bool { return s.Name == n.Name })

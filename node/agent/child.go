@@ -9,7 +9,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// phase is how far an incarnation is.
+// phase is the stage of an incarnation's life.
 type phase uint8
 
 const (
@@ -19,7 +19,7 @@ const (
 	phaseCount
 )
 
-// child is the one incarnation of a key that is here: from its Spawn action until its Ended event.
+// child is a local incarnation, from its Spawn action until its Ended event.
 type child struct {
 	inc      sup.Incarnation
 	session  sup.Session
@@ -30,7 +30,7 @@ type child struct {
 	shutdown int64   // its ShutdownTimeout, ns; -1 = infinity
 	killAt   Instant // kill deadline while stopping, or never
 	moving   bool    // stopped for a move that may not be committed yet
-	own      bool    // stopped by this node alone (P3): its slot is freed by Left, its end is no exit to report
+	own      bool    // stopped in place without an order; Left frees its slot, so its exit is not reported (P3)
 	keep     bool    // survives a lapse
 	fenced   bool    // counted in Machine.fenced
 	confirm  bool    // the leader waits for its in-place stop
@@ -75,7 +75,7 @@ func (m *Machine) spawn(sp lease.Spawn) {
 		return
 	}
 	switch {
-	case c != nil && c.inc == sp.Inc: // its state again
+	case c != nil && c.inc == sp.Inc: // a repeated order: report the current state
 		if c.inited && c.phase == running {
 			m.report(fsm.Report{Key: sp.Key, Inc: c.inc, Kind: fsm.ReportRunning, PID: c.pid})
 		}
@@ -175,7 +175,7 @@ func (m *Machine) started(ev Started) {
 	}
 	c.inited, c.pid = true, ev.PID
 	if c.phase == stopping {
-		return // its slot no longer waits for that
+		return // the leader now waits only for its exit
 	}
 	m.enter(c, running)
 	if m.tracks(c) {
@@ -231,7 +231,7 @@ func (m *Machine) rechecked(ev Rechecked) {
 	m.report(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportReadiness, Seq: c.rechecks, Detail: fsm.KeptText(ev.Unready)})
 }
 
-// drop forgets a child of which nothing is left.
+// drop forgets a child that has exited.
 func (m *Machine) drop(k sup.Key, c *child) {
 	delete(m.children, k)
 	m.digest.Remove(k, c.inc)
@@ -247,7 +247,7 @@ func (m *Machine) drop(k sup.Key, c *child) {
 	}
 }
 
-// keys is the keys of the children, sorted.
+// keys returns the sorted keys of the children.
 func (m *Machine) keys() []sup.Key {
 	keys := make([]sup.Key, 0, len(m.children))
 	for k := range m.children { // any order: sorted below

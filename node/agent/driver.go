@@ -52,14 +52,14 @@ type Driver struct {
 	gate      *gate
 	inbox     *inbox
 	turns     chan turn
-	grants    chan turn     // go before turns
+	grants    chan turn     // handled before turns
 	memory    chan Remember // state to persist
 	failed    chan error
 	calls     chan func()   // see call
 	search    time.Duration // how long one search for the leader may take
 	behaviors map[string]Runner
 
-	// Of the goroutine of Run.
+	// These fields belong to the goroutine of Run.
 	machine *Machine
 	link    *link
 	rang    <-chan struct{}
@@ -71,7 +71,7 @@ type Driver struct {
 
 	closing   chan struct{}
 	closeOnce sync.Once
-	left      chan struct{} // closed when a goodbye is over; kept is set then
+	left      chan struct{} // closed after the node has left and kept is set
 	kept      []sup.Key
 	ended     chan struct{} // closed when Run is over
 
@@ -128,7 +128,7 @@ func (d *Driver) Run(ctx context.Context) error {
 		d.do(Lease{Session: m.session, Deadline: m.deadline, Fence: m.budget})
 	}
 	var others, fence sync.WaitGroup
-	fencing, unfence := context.WithCancel(context.Background()) // the fence outlasts everything that it guards
+	fencing, unfence := context.WithCancel(context.Background()) // the gate must run until the runners have closed
 	fence.Go(func() { d.gate.run(fencing) })
 	others.Go(func() { d.links(ctx) })
 	others.Go(func() { d.remember(ctx) })
@@ -254,7 +254,7 @@ func (d *Driver) loop(ctx context.Context) {
 			for _, ev := range splitOrders(t.ev) {
 				d.drainGrants()
 				d.step(ev)
-				runtime.Gosched() // so that thousands of children never stand before Raft and the lease in the scheduler's queue
+				runtime.Gosched() // keep Raft and renewals from queueing behind thousands of new goroutines
 			}
 		case <-rang:
 			d.rang = nil

@@ -75,7 +75,7 @@ func (g *gate) spawn(r Runner, sp Spawn) bool {
 	return true
 }
 
-// ended notes that nothing is left of an incarnation.
+// ended records that an incarnation has exited.
 func (g *gate) ended(k sup.Key, inc sup.Incarnation) {
 	g.heldMu.Lock()
 	defer g.heldMu.Unlock()
@@ -85,7 +85,7 @@ func (g *gate) ended(k sup.Key, inc sup.Incarnation) {
 	}
 }
 
-// empty reports whether nothing is held.
+// empty reports whether all children that the fence covers have exited.
 func (g *gate) empty() bool {
 	g.heldMu.Lock()
 	defer g.heldMu.Unlock()
@@ -118,7 +118,7 @@ func (g *gate) wake() {
 	}
 }
 
-// run keeps the deadline until ctx ends.
+// run enforces the deadline until ctx ends.
 func (g *gate) run(ctx context.Context) {
 	for {
 		at, why := g.turn()

@@ -7,7 +7,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// renewal builds a Renew and records its send time, from which the lease will count.
+// renewal is an unanswered Renew. The lease counts from the time at which it was sent.
 type renewal struct {
 	seq  uint64
 	sent Instant // s of A1: read before it was sent
@@ -53,7 +53,7 @@ func (m *Machine) grant(g lease.Grant) {
 	if m.mutant(LeaseFromAnswer) {
 		until = m.now + g.TTL
 	}
-	m.pending = slices.Delete(m.pending, 0, i+1) // an older one could only give less
+	m.pending = slices.Delete(m.pending, 0, i+1) // older renewals could only grant an earlier deadline
 	m.budget, m.stagger = g.Fence, g.Stagger
 	m.agree(g.TTL, g.H)
 	m.granted, m.stream.granted = max(m.granted, until), true
@@ -79,7 +79,7 @@ func (m *Machine) setDeadline(at Instant) {
 	m.emit(Lease{Session: m.session, Deadline: at, Fence: m.budget})
 }
 
-// left is how long the lease still lasts; 0 = there is none.
+// left returns the remaining time of the lease, or 0.
 func (m *Machine) left() int64 {
 	if m.session.IsZero() {
 		return 0

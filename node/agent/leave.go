@@ -9,25 +9,25 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// leave is a goodbye under way (P3).
+// leave is the state of a graceful leave (P3).
 type leave struct {
 	on      bool
 	at, by  Instant
-	hereAt  Instant // when the children are stopped here, since time is short
-	killAt  Instant // when those that are left are killed
-	inPlace bool    // the children that are left are being stopped here
-	why     string  // why they are
+	hereAt  Instant // when to give up on moves and stop the children in place
+	killAt  Instant // when to kill the remaining children
+	inPlace bool    // the remaining children are being stopped in place
+	why     string  // why they were not moved
 	killed  bool
 
 	stream uint64 // stream of the last Goodbye, or 0
 	sent   Instant
-	done   bool // what it said
+	done   bool // the last Goodbye had Done set
 
 	kept    []sup.Key
 	stopped []lease.Held // in-place stops to confirm in this step
 }
 
-// beginLeave begins a goodbye, or brings its end nearer.
+// beginLeave begins a graceful leave, or shortens its deadline.
 func (m *Machine) beginLeave(by Instant) {
 	m.cancelRestart("the node was shut down")
 	l := &m.leave
@@ -187,7 +187,7 @@ func (m *Machine) leaveNotice() *lease.Goodbye {
 	return &lease.Goodbye{Session: m.session, Within: max(l.hereAt-m.now, 1)}
 }
 
-// goodbye tells the leader, with everything stopped and reported, that we are done.
+// goodbye tells the leader that all children have stopped and been reported.
 func (m *Machine) goodbye() {
 	l := &m.leave
 	if m.session.IsZero() || !m.usable() {
@@ -200,7 +200,7 @@ func (m *Machine) goodbye() {
 	m.due(l.sent + m.period())
 }
 
-// farewell is the leader's answer.
+// farewell handles the leader's answer to a Goodbye.
 func (m *Machine) farewell(f lease.Farewell) {
 	switch {
 	case !m.leave.on:
@@ -218,7 +218,7 @@ func (m *Machine) noteStoppedInPlace(k sup.Key) {
 	}
 }
 
-// gone ends the goodbye.
+// gone completes the leave.
 func (m *Machine) gone() {
 	kept := append(m.leave.kept, m.keys()...)
 	slices.SortFunc(kept, compareKeys)

@@ -28,14 +28,14 @@ type Conn interface {
 
 // The bounds of streams.
 const (
-	outboxFrames = 256                   // frames that wait to be written; more, and the stream is given up
-	inboxFrames  = 512                   // frames read and not yet taken; a reader waits
-	maxGrants    = 4                     // grants read and not yet taken, which go before other frames
+	outboxFrames = 256                   // unwritten frames; the stream is closed when they exceed this
+	inboxFrames  = 512                   // unhandled frames; the reader blocks when they exceed this
+	maxGrants    = 4                     // unhandled grants, which take priority over other frames
 	minRetry     = 10 * time.Millisecond // between two attempts to find the leader
 	maxRetry     = 50 * time.Millisecond
 )
 
-// turn is one thing that happened to a stream.
+// turn is an event on a stream.
 type turn struct {
 	link *link
 	ev   Event

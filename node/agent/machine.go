@@ -50,8 +50,8 @@ type Machine struct {
 	now Instant
 	gen uint64 // the highest generation seen
 
-	session  sup.Session // zero = none; a lapse makes it zero for good (A4)
-	last     sup.Session // the newest one ever held by this process
+	session  sup.Session // zero if there is none; a lapsed session never returns (A4)
+	last     sup.Session // the newest session that this process has held
 	deadline Instant     // 0 = no grant of this session yet
 	granted  Instant     // the deadline without any extension (U4)
 	budget   int64       // F of the last grant
@@ -69,12 +69,12 @@ type Machine struct {
 
 	children map[sup.Key]*child
 	digest   fsm.SlotDigest  // of children
-	phases   [phaseCount]int // how many children are in each
-	fenced   int             // how many of them are of a session that is over
-	keeps    int             // how many of them survive a lapse
-	actors   int             // how many of them are not commands
-	exitAt   Instant         // when fenced ones end the process (A3)
-	early    []lease.Spawn   // came before the first grant
+	phases   [phaseCount]int // children by phase
+	fenced   int             // children of a lapsed session
+	keeps    int             // children that survive a lapse
+	actors   int             // children that are not commands
+	exitAt   Instant         // when the process exits if fenced children remain (A3)
+	early    []lease.Spawn   // spawns that arrived before the first grant
 	marks    marks
 	reports  reports
 
@@ -86,7 +86,7 @@ type Machine struct {
 
 	actions []Action
 	wakeAt  Instant // the earliest instant at which something is due
-	asked   Instant // the Wake that is out
+	asked   Instant // the time of the latest Wake
 
 	differs   string // see Status
 	lapses    uint64
@@ -208,7 +208,7 @@ func (m *Machine) end(a Action) {
 	m.over = true
 }
 
-// learn takes note of a generation. A newer one ends the session (A4).
+// learn records a generation. A newer one ends the session (A4).
 func (m *Machine) learn(gen uint64) {
 	if gen <= m.gen {
 		return

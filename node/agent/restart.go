@@ -33,7 +33,7 @@ func (Restart) agentEvent()          {}
 func (CancelRestart) agentEvent()    {}
 func (RestartProgress) agentAction() {}
 
-// restartStage is how far a restart is.
+// restartStage is the progress of a restart in place.
 type restartStage uint8
 
 const (
@@ -132,7 +132,7 @@ func (m *Machine) uncoverServer() {
 	}
 }
 
-// stepAnswered takes the result of the newest step.
+// stepAnswered handles the leader's answer to the latest step.
 func (m *Machine) stepAnswered(a lease.RestartReply) {
 	r := &m.restart
 	c := r.step

@@ -15,7 +15,7 @@ type Status struct {
 	Resuming bool // the process has replaced another, and the cluster has yet to confirm that
 	Over     bool // Exit, Left or Rejected was emitted
 
-	Children                    int // all that are here, in whatever phase
+	Children                    int // local children in any phase
 	Starting, Running, Stopping int
 	Fenced                      int // fenced children whose exit is not confirmed
 	Unacknowledged              int // reports that no leader has acknowledged

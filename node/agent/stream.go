@@ -9,7 +9,7 @@ import (
 // stream is the one sync stream to a leader that is in use.
 type stream struct {
 	id       uint64  // 0 = none
-	welcomed Instant // when Welcome came; 0 = not yet
+	welcomed Instant // when the Welcome arrived, or 0
 	leader   sup.NodeName
 	gen      uint64      // the leader's generation
 	current  sup.Session // the leader's view of the session, which Register must name
@@ -41,7 +41,7 @@ func (m *Machine) streamUp(id uint64) {
 		return
 	}
 	m.stream, m.renewAt = stream{id: id}, m.now
-	if m.live() { // the Hello of a node with 100,000 children takes its time, and a new leader's first grant must not wait for that (F2)
+	if m.live() { // renew first, because the Hello of a node with many children is slow (F2)
 		m.send(m.renewal())
 		if m.stagger > 0 {
 			// Agents that reconnect together must not keep renewing together, or they would all
@@ -116,7 +116,7 @@ func (m *Machine) received(id uint64, f lease.ToAgent) {
 			m.welcome(*f.Welcome)
 		}
 		if m.stream.welcomed == 0 {
-			m.stream.askedAt = m.now // it lives, and has not answered the Hello
+			m.stream.askedAt = m.now // the leader responds, but has yet to answer the Hello
 		}
 	}
 	if f.Registered != nil {
@@ -254,7 +254,7 @@ func (m *Machine) registered(r lease.Registered) {
 		return
 	}
 	if r.Session.Gen < m.gen {
-		return // over before it began
+		return // a newer generation has already ended this session
 	}
 	m.learn(r.Session.Gen)
 	m.stream.gen = max(m.stream.gen, r.Session.Gen)
@@ -276,7 +276,7 @@ func (m *Machine) reject(r Rejected) {
 	m.end(r)
 }
 
-// stall is T_stall: a leader that commits nothing for so long gives up (L6).
+// stall returns T_stall, the time within which a working leader answers (L6).
 func (m *Machine) stall() int64 { return max(fsm.Lease{TTL: m.ttl}.Stall(), 1e6) }
 
 // checkStream closes a useless stream: immediately if its leader is deposed, after H if its generation
@@ -305,7 +305,7 @@ func (m *Machine) checkStream() {
 	m.due(at)
 }
 
-// nonce makes the next of a sequence that begins at the seed (splitmix64); it is never zero.
+// nonce returns the next nonzero pseudorandom number (splitmix64).
 func (m *Machine) nonce() uint64 {
 	for {
 		m.nonces += 0x9e3779b97f4a7c15

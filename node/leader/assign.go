@@ -16,7 +16,7 @@ type order struct {
 	key  sup.Key
 	inc  sup.Incarnation
 	stop bool
-	now  bool    // it is to be killed at once
+	now  bool    // kill the child without a grace period
 	at   Instant // when it was sent last
 }
 
@@ -29,7 +29,7 @@ type orders struct {
 
 func newOrders() orders { return orders{of: map[sup.Key]*order{}, repeatAt: never} }
 
-// order brings the order for a slot up to date with the state: Placed is to be spawned, Stopping to be stopped.
+// order updates the order for a slot: a spawn if it is Placed, and a stop if it is Stopping.
 func (m *Machine) order(k sup.Key) {
 	c, old := m.st.Child(k), m.orders.of[k]
 	if c == nil || (c.Phase != fsm.Placed && c.Phase != fsm.Stopping) {
@@ -123,7 +123,7 @@ func (m *Machine) forget(o *order) {
 	}
 }
 
-// resend sends a member's orders again: it has its first grant and refused them before.
+// resend sends a member's orders again after its first grant, before which it could start nothing.
 func (m *Machine) resend(v *member) {
 	v.fresh = append(v.sent, v.fresh...)
 	v.sent = nil
@@ -141,7 +141,7 @@ func (m *Machine) confirm(r *fsm.Report) {
 	}
 }
 
-// strayEnded hears that a stray is gone.
+// strayEnded drops the stop order of an unassigned incarnation that has exited.
 func (m *Machine) strayEnded(s *stream, r *fsm.Report) {
 	if v := m.members[s.node]; v != nil && len(v.strays) > 0 {
 		v.strays = slices.DeleteFunc(v.strays, func(o *order) bool { return o.key == r.Key && o.inc == r.Inc })

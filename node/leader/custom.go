@@ -18,10 +18,10 @@ const (
 // selectorCalls tracks custom selector calls (S29), which run concurrently with the state machine.
 // Calls for one supervisor are sequential, so that each sees the previous placement.
 type selectorCalls struct {
-	last   uint64 // the number of the last question
+	last   uint64 // ID of the latest call
 	asking map[sup.Name]selectorCall
-	chosen map[sup.Key]selectorResult // answers that no entry has taken yet
-	behind bool                       // others wait until a question is answered
+	chosen map[sup.Key]selectorResult // results that are not yet proposed
+	behind bool                       // other children wait for a call to return
 }
 
 // selectorCall is a custom selector call for a child at a particular seat.
@@ -32,7 +32,7 @@ type selectorCall struct {
 	given []sup.NodeName
 }
 
-// selectorResult is the answer to a question: a node, or why there is none.
+// selectorResult is the node that a call chose, or the reason that it chose none.
 type selectorResult struct {
 	selectorCall
 	node sup.NodeName
@@ -52,7 +52,7 @@ func (m *Machine) hasSelector(name string) bool {
 func (w *entryPlan) custom(t target, eligible []sup.Candidate) (sup.NodeName, *sup.Problem) {
 	m, cu, key := w.m, &w.m.placer.selectorCalls, t.child.Key
 	switch {
-	case t.predicted: // it is asked once the child is there
+	case t.predicted: // the selector is called once the child is in the state
 		return "", nil
 	case !m.hasSelector(t.sel.Custom):
 		return "", &sup.Problem{Code: sup.CodeSelectorNotRegistered, Selector: t.sel.Custom, Detail: fmt.Sprintf(
@@ -113,7 +113,7 @@ func selectorNode(n *fsm.Node, children int) sup.SelectorNode {
 	return sup.SelectorNode{Name: n.Name, Tags: n.ConfiguredTags(), Children: children, Behaviors: slices.Clone(n.Behaviors)}
 }
 
-// selected hears an answer.
+// selected handles the result of a call.
 func (m *Machine) selected(ev Selected) {
 	pl := &m.placer
 	q, ok := pl.selectorCalls.asking[ev.Key.Supervisor]

@@ -65,7 +65,7 @@ func (m *Machine) stopProbe(v *member) {
 	v.probing, v.proof, v.redial = false, 0, 0
 }
 
-// probed takes a probe's result for the session that was read before the dial.
+// probed handles a probe's result for the session that was read before the dial.
 func (m *Machine) probed(ev Probed) {
 	v := m.members[ev.Node]
 	if v == nil || !v.probing || !v.live || v.session != ev.Session || v.down || v.connected() {
@@ -93,7 +93,7 @@ func (m *Machine) probed(ev Probed) {
 	m.death.look(v.proof)
 }
 
-// probeAgain asks again for probes that ended without a proof.
+// probeAgain repeats the probes that ended without proof.
 func (m *Machine) probeAgain() {
 	if m.now < m.death.probeAt {
 		return
@@ -112,8 +112,7 @@ func (m *Machine) probeAgain() {
 	}
 }
 
-// declareDead proposes the end of the sessions that are proven dead (P2) or have outlived every lease that they may hold
-// (L1–L3).
+// declareDead proposes NodeDown for sessions that are proven dead (P2) or have timed out (L1–L3).
 func (m *Machine) declareDead() {
 	if m.now < m.death.next {
 		return
@@ -136,7 +135,7 @@ func (m *Machine) declareDead() {
 	}
 }
 
-// expired reports whether a session has outlived its leases, now that no more are granted to it.
+// expired disables a session's fast path, and then reports whether its last grant has run out too.
 func (m *Machine) expired(v *member) bool {
 	m.recall(v)
 	return m.now > v.expiry

@@ -91,7 +91,7 @@ type Driver struct {
 
 	serial atomic.Uint64 // numbers streams, requests and reads
 
-	// Of the goroutine of Run.
+	// These fields belong to the goroutine of Run.
 	machine *Machine
 	streams map[uint64]*outbox
 	asks    map[uint64]chan<- fsm.Result
@@ -104,7 +104,7 @@ type Driver struct {
 	closed bool
 	tasks  sync.WaitGroup
 
-	selecting chan struct{}      // one taken by each custom selector that has not returned
+	selecting chan struct{}      // a semaphore for running custom selectors
 	lanes     map[uint64]*outbox // of all streams
 	leases    map[sup.NodeName]Instant
 	queries   map[raft.ServerID]int // running, by voter
@@ -247,7 +247,7 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// accept keeps what an input's answer needs.
+// accept adds an input's event to a turn, and keeps its reply channel.
 func (d *Driver) accept(turn []Event, in input) []Event {
 	switch ev := in.ev.(type) {
 	case StreamUp:
@@ -334,7 +334,7 @@ func (d *Driver) AnnounceResignation() { d.put(input{ev: Resigning{}}) }
 // SetTime gives the scheduler the time on which the voters agree.
 func (d *Driver) SetTime(t TimeAgreed) { d.put(input{ev: t}) }
 
-// put gives the loop an input; false when the leadership is over.
+// put queues an input for the loop. It returns false once the term has ended.
 func (d *Driver) put(in input) bool {
 	select {
 	case <-d.life.Done():

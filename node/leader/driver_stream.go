@@ -11,7 +11,7 @@ import (
 const (
 	// maxOutbox bounds the frames that wait for a slow agent; its stream is closed when there are more.
 	maxOutbox = 512
-	// maxGrants bounds the grants that wait; an agent asks again.
+	// maxGrants bounds the queued grants. Further ones are dropped, because agents keep renewing.
 	maxGrants = 4
 	// inputTimeout is how long, in ns, a frame that the agent will resend may block its stream. A
 	// renewal may be queued behind it.
@@ -30,7 +30,7 @@ type Conn interface {
 // outbox queues frames from the state machine for a stream's writer.
 type outbox struct {
 	frames chan *lease.ToAgent
-	grants chan *lease.ToAgent // go before frames
+	grants chan *lease.ToAgent // sent before frames
 	conn   Conn
 }
 
@@ -43,7 +43,7 @@ func (o *outbox) put(f lease.ToAgent) {
 	}
 }
 
-// close ends the stream after what is queued.
+// close ends the stream once the queued frames are sent.
 func (o *outbox) close() { close(o.frames) }
 
 // send queues a frame for an agent, and publishes the lease that it grants.
@@ -89,7 +89,7 @@ func (d *Driver) grant(grants []Granted) {
 	}
 }
 
-// ServeSync serves an agent's stream until it breaks or the leadership is over, and closes it.
+// ServeSync serves an agent's stream until it breaks or the term ends, and then closes it.
 func (d *Driver) ServeSync(c Conn) {
 	defer c.Close()
 	if !d.enter() {
@@ -172,7 +172,7 @@ func (d *Driver) offer(in input) bool {
 	return true
 }
 
-// write sends what there is for the agent, grants first.
+// write sends the agent's queued frames, grants first.
 func (d *Driver) write(o *outbox) {
 	for ok := true; ok; {
 		var f *lease.ToAgent

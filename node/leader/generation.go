@@ -10,11 +10,11 @@ import (
 
 // generation is the leader's state for generation changes (protocol.md, Restore and recovery).
 type generation struct {
-	seen     uint64 // the state's, as last looked at
+	seen     uint64 // the state's generation at the last step
 	since    Instant
-	wanted   uint64                // no grant and no welcome before the state has it; 0 = none
+	wanted   uint64                // grants and Welcomes wait until the state has this generation
 	told     map[sup.NodeName]bool // nodes that learned this generation from this leader
-	proposed bool                  // a Released is on its way
+	proposed bool                  // a Released is queued or proposed
 }
 
 // demandGeneration proposes a Bump if an agent has seen a generation that this state cannot have
@@ -73,7 +73,7 @@ func (m *Machine) bumped() {
 	}
 }
 
-// waitingHellos are the streams whose Hello is not answered, by number.
+// waitingHellos returns the sorted IDs of the streams with an unanswered Hello.
 func (m *Machine) waitingHellos() []uint64 {
 	var ids []uint64
 	for id, s := range m.streams { // any order: the result is sorted

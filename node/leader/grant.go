@@ -18,7 +18,7 @@ type renewal struct {
 // grants batches renewals. A stream's newest renewal replaces its previous one.
 type grants struct {
 	waiting []renewal
-	tickAt  Instant // when their confirmation is to begin
+	tickAt  Instant // when to begin their confirmation
 }
 
 func newGrants() grants { return grants{tickAt: never} }
@@ -26,7 +26,7 @@ func newGrants() grants { return grants{tickAt: never} }
 // due returns when the confirmation of the queued renewals must begin.
 func (g *grants) due(inFlight int) Instant {
 	if len(g.waiting) == 0 || inFlight >= MaxInFlight {
-		return never // a confirmation makes room
+		return never // wait for a confirmation in flight to finish
 	}
 	return g.tickAt
 }
@@ -86,7 +86,7 @@ func (m *Machine) renewFirst(s *stream, peer sup.NodeName, r *lease.Renew) {
 	}
 }
 
-// queueRenewal adds a renewal to those that wait.
+// queueRenewal appends a renewal, or replaces the queued one of the same stream.
 func queueRenewal(waiting []renewal, w renewal) []renewal {
 	for i := range waiting {
 		if waiting[i].stream == w.stream {

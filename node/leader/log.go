@@ -21,7 +21,7 @@ type proposal struct {
 	part     bool // it is one of parts
 }
 
-// inflight are the proposals under way, oldest first.
+// inflight holds the proposals that are not yet applied, oldest first.
 type inflight struct {
 	last uint64 // the last proposal's number
 	open []*proposal
@@ -85,7 +85,7 @@ func (m *Machine) buildEntry() (*proposal, fsm.Entry) {
 	return p, e
 }
 
-// committed acts on what a proposal's entry did.
+// committed handles the effects of an applied proposal.
 func (m *Machine) committed(ev Committed) {
 	p := m.close(ev.Proposal)
 	if p == nil {
@@ -151,7 +151,7 @@ func (m *Machine) close(id uint64) *proposal {
 	return nil
 }
 
-// finished answers a command by its result.
+// finished passes a command's result to the client, agent or component that queued it.
 func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
 	switch c := &it.cmd; {
 	case it.asked:
@@ -179,7 +179,7 @@ func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
 		m.registered(it, res)
 	case c.Leave != nil:
 		if v := m.members[c.Leave.Node]; v != nil && v.session == c.Leave.Session {
-			v.leaving = false // from here on its record says so
+			v.leaving = false // the node's record now shows that it is leaving
 		}
 	case c.Left != nil:
 		m.left(c.Left)

@@ -67,11 +67,11 @@ type Config struct {
 // has one owner.
 type Machine struct {
 	cfg   Config
-	start Instant // the establishment (L3)
-	clock int64   // cluster time at the establishment
+	start Instant // when Establish was applied (L3)
+	clock int64   // cluster time at start
 	l3    Instant // earliest time at which a session can time out (L3)
 
-	// Of the step in progress.
+	// These fields are valid only during a step.
 	now  Instant
 	st   *fsm.State
 	acts []Action
@@ -139,7 +139,7 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 	return m
 }
 
-// wait is W: how long after the last grant a silent session is certainly over (L2).
+// wait returns W, the time after a session's last grant by which its children have stopped (L2).
 func (m *Machine) wait() int64 {
 	switch m.cfg.Mutant {
 	case NoWait:
@@ -176,7 +176,7 @@ func (m *Machine) StepAll(evs []Event, now Instant, st *fsm.State) []Action {
 			return m.take()
 		}
 	}
-	m.timers()
+	m.runTimers()
 	if !m.over {
 		m.moveChildren()
 		m.sendChecks()
@@ -224,8 +224,8 @@ func (m *Machine) handle(ev Event) {
 	}
 }
 
-// timers does what is due at now.
-func (m *Machine) timers() {
+// runTimers performs the work that is due.
+func (m *Machine) runTimers() {
 	if m.now >= m.wake {
 		m.wake = never
 	}
@@ -242,7 +242,7 @@ func (m *Machine) timers() {
 	}
 }
 
-// setWake asks for a Tick when the next thing is due.
+// setWake asks for a Tick at the earliest timer.
 func (m *Machine) setWake() {
 	at := min(m.renewalsDue(), m.tickAt(), m.death.next, m.death.probeAt, m.orders.repeatAt, m.placer.againAt, m.moves.lookAt,
 		m.disconnects.scanAt, m.shutdown.repeatAt, m.retireAt(), m.releaseAt(), m.scheduleWake())
@@ -267,10 +267,10 @@ func (m *Machine) resign(r Resign) {
 	m.do(r)
 }
 
-// clusterTime is the cluster time at now: it runs with the leader's clock, from where the last leader left it.
+// clusterTime returns the cluster time at the start of the term plus the time since then.
 func (m *Machine) clusterTime() int64 { return m.clock + m.now - m.start }
 
-// instantOf is when the cluster time reaches t.
+// instantOf converts a cluster time to the local clock.
 func (m *Machine) instantOf(t int64) Instant { return m.start + t - m.clock }
 
 // Lease returns when the last lease that this leader granted to a node expires, or false if it

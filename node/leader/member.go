@@ -16,11 +16,11 @@ import (
 type stream struct {
 	opened      Instant
 	id          uint64
-	node        sup.NodeName // from its Hello; empty before
+	node        sup.NodeName // empty until the Hello arrives
 	hello       *lease.Hello // not yet answered: a Bump must be applied first
 	session     sup.Session  // the session that the agent last reported
-	registering bool         // its Register is proposed or waits to be
-	restartStep bool         // so is a step of its restart
+	registering bool         // a Register is queued or proposed
+	restartStep bool         // a RestartStep is queued or proposed
 }
 
 // member is the leader's unreplicated state for a node. It lasts for one term.
@@ -28,37 +28,37 @@ type member struct {
 	name    sup.NodeName
 	session sup.Session // the session in the state, to which the fields below refer
 	live    bool
-	stream  *stream // the node's newest one; nil = none
+	stream  *stream // the node's current stream, or nil
 
 	// The state lacks the instance of a session that began before version 5, so the holder reports it.
 	instance uint64
 	renewed  Instant // when a renewal last arrived on stream
 
-	expiry    Instant // not declared dead by time-out up to here (L1)
+	expiry    Instant // the session cannot time out before this (L1)
 	heard     Instant // when its agent last named the session on a stream of this term; 0 = never
-	lease     Instant // until when the agent may hold its lease, by the last grant
-	granted   bool    // in this term
-	leaseless bool    // it was never granted a lease: it refuses to start anything before (A4)
-	down      bool    // no more grants: its end is proposed or about to be (L4)
+	lease     Instant // latest possible end of the agent's lease
+	granted   bool    // it got a grant in this term
+	leaseless bool    // it has had no grant yet, so spawns are withheld (A4)
+	down      bool    // NodeDown or Left is queued or proposed, so it gets no more grants (L4)
 	leaving   bool    // its Leave is proposed
 
 	restarting bool // in place: it gets no children, and its actors depart
 	extended   bool // its lease was extended in this term; an agent retracts an older extension
 
-	forceAt     Instant                     // from then on its replicas move without a turn; 0 = never
+	forceAt     Instant                     // when its replicas move regardless of max_parallel, or 0
 	halfwayAt   Instant                     // half of its time to leave has passed; 0 = unknown
 	saidGoodbye bool                        // its agent knows that it is leaving
 	stopped     map[sup.Key]sup.Incarnation // confirmed in-place stops; nil until they begin
 
 	probing bool
 	crash   *sup.Crash // the guardian's crash report, or nil
-	proof   Instant    // a refusal becomes a proof of death then (P2); 0 = none
+	proof   Instant    // when a refused connection becomes proof of death (P2), or 0
 	redial  Instant    // when to retry the probe, or 0
 
-	fresh, sent []*order // orders never sent, and those sent, longest ago first
-	unsent      bool     // it is among orders.unsent
+	fresh, sent []*order // unsent and sent orders, oldest first
+	unsent      bool     // it is listed in orders.unsent
 	strays      []*order // incarnations that it holds without an assignment
-	quiet       Instant  // no order is resent earlier, because a full frame just was
+	quiet       Instant  // end of the pause after a full frame of repeated orders
 }
 
 // know updates a node's cached state from its record.
@@ -132,7 +132,7 @@ func (m *Machine) hear(v *member) {
 	}
 }
 
-// received takes a frame of an agent.
+// received handles a frame from an agent.
 func (m *Machine) received(ev Received) {
 	id, f := ev.Stream, ev.Frame
 	s := m.streams[id]
@@ -204,7 +204,7 @@ func differs(file, cluster fsm.Settings) string {
 	return strings.Join(all, "; ")
 }
 
-// welcome answers a Hello, unless a new generation must come first.
+// welcome answers a Hello, unless a Bump must be applied first.
 func (m *Machine) welcome(s *stream) {
 	h := s.hello
 	if m.st.Gen() < m.gen.wanted {
@@ -243,7 +243,7 @@ func (m *Machine) welcome(s *stream) {
 				m.orderPending(v)
 			}
 		}
-		m.placer.rescan = true // slots that only it can take waited for its stream
+		m.placer.rescan = true // children that are pinned to the node can be placed now
 	}
 }
 
@@ -299,7 +299,7 @@ func (m *Machine) register(s *stream, r *fsm.Register) {
 		return
 	}
 	s.registering = true
-	s.session = sup.Session{} // it registers only while it has none
+	s.session = sup.Session{} // an agent registers only when it has no session
 	m.queues.agents = append(m.queues.agents, newItem(fsm.Command{Register: r}, s.id))
 }
 

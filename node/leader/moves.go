@@ -23,10 +23,10 @@ const laneHoldTime = 200e6
 // the replicated state; this only limits the load on each node.
 type moves struct {
 	open   map[sup.Key]*move
-	busy   map[sup.Name]int // how many of them a supervisor has
+	busy   map[sup.Name]int // open moves by supervisor
 	of     map[sup.NodeName]*departure
 	turns  map[sup.Key]int // uncommitted moves by replica set
-	lookAt Instant         // look at the nodes then
+	lookAt Instant         // when to scan the departing nodes
 }
 
 // move tracks a child from its Move until it is running again, pending or removed.
@@ -36,7 +36,7 @@ type move struct {
 	lane int
 	set  sup.Key
 	at   Instant // of its Move's commit; never = not yet
-	late bool    // it has no place any more
+	late bool    // it was slow and has released its lane
 }
 
 // The lanes of a departure.
@@ -58,11 +58,11 @@ const (
 
 // departure tracks a node whose children are moving away.
 type departure struct {
-	todo  [lanes][]sup.Key // to be moved, as far as the last look knew
+	todo  [lanes][]sup.Key // children to move, as of the last scan
 	open  [lanes]int       // moves under way
-	next  Instant          // of the next look
-	rest  Instant          // until which no change brings one about
-	stays int              // children that nothing would move, by the last look
+	next  Instant          // when to scan again
+	rest  Instant          // earliest time at which a change triggers a scan
+	stays int              // children that cannot move, as of the last scan
 	waits int              // children that stop, or can't be moved yet
 	jobs  int              // those of waits that are jobs or scheduled runs
 	told  uint64           // stream on which the stop-in-place order was sent, or 0
@@ -273,7 +273,7 @@ type verdict uint8
 const (
 	goes        verdict = iota
 	cancelsMove         // the node that a Rebalance chose can't take it any more: Apply notes that
-	stays               // nothing would move it: it runs where it is as long as its node does
+	stays               // it cannot move, and runs until its node stops
 	waits
 	unfit // no target can start its command, or the one that a Rebalance chose is full
 )
@@ -325,7 +325,7 @@ func (mv *moves) settle(o *move) {
 	}
 }
 
-// open takes a place for the move of a child.
+// open begins to track a move, which occupies a lane.
 func (m *Machine) open(c *fsm.Child) {
 	mv, lane := &m.moves, laneOf(c)
 	mv.open[c.Key] = &move{from: c.Node, inc: c.Inc, lane: lane, at: never, set: setOf(c)}
@@ -345,7 +345,7 @@ func (mv *moves) commit(k sup.Key, at Instant) {
 	}
 }
 
-// endMove gives the place of a move to the next.
+// endMove stops tracking a move and releases its lane.
 func (m *Machine) endMove(k sup.Key) {
 	mv := &m.moves
 	o := mv.open[k]

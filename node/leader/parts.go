@@ -11,11 +11,11 @@ import (
 type parts struct {
 	waiting      []*item // the clients' parts of manifests: at most MaxRequests
 	open         bool    // one is proposed, and not applied here
-	last, before uint64  // the entries of the last two
+	last, before uint64  // log indexes of the last two parts
 	caught       uint64  // the servers that are up have applied the parts up to this entry
 }
 
-// nextPart is the part that may go now; nil = none.
+// nextPart returns the part to propose now, or nil.
 func (m *Machine) nextPart() *item {
 	p := &m.parts
 	switch {

@@ -16,7 +16,7 @@ type placer struct {
 	ahead         []target                  // slots that a proposed command will make want a node, for which its entry had no room
 	todo          []sup.Key                 // slots that began to want a node
 	told          map[sup.Key]string        // last proposed pending reason per slot
-	rescan        bool                      // look at all that want a node
+	rescan        bool                      // examine every slot that needs a node
 	againAt       Instant                   // rescan then
 	selectorCalls selectorCalls
 
@@ -36,7 +36,7 @@ func newPlacer() placer {
 
 // target is a slot to find a node for.
 type target struct {
-	child     *fsm.Child // as it is, or as it is going to be
+	child     *fsm.Child // the current or predicted slot
 	sel       sup.Selector
 	home      sup.NodeName
 	spread    string // the tag over whose values its supervisor spreads its children
@@ -62,7 +62,7 @@ func (m *Machine) predict(c *fsm.Command, most int) []target {
 			own.Selector = &p.Selector
 			p.Child.Spec = &own
 		}
-		for n := p.Nth; n > 0 && m.placer.placing[p.Child.Key] != nil; n++ { // others are being made: each takes a number
+		for n := p.Nth; n > 0 && m.placer.placing[p.Child.Key] != nil; n++ { // skip the IDs of children that are being created
 			p.Child.Key.Child = sup.NthChild(n + 1)
 		}
 		ts[i] = target{child: p.Child, sel: p.Selector, home: p.Home, spread: p.Spread, predicted: true}

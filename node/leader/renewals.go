@@ -26,7 +26,7 @@ type Renewals struct {
 	byRounds bool // rounds confirm renewals, and entries do not
 	approved map[sup.Session]*fastPathSession
 	waiting  []renewal
-	due      Instant // when their confirmation must begin, should the Machine have begun none
+	due      Instant // when to confirm the waiting renewals if the Machine has not
 	rounds   rounds
 }
 
@@ -36,10 +36,10 @@ type fastPathSession struct {
 	node   sup.NodeName
 	wait   int64       // W
 	terms  lease.Grant // template of the session's grants
-	expiry Instant     // it is not declared dead by time-out up to here (L1)
-	lease  Instant     // until when its agent may hold its lease
-	heard  Instant     // when it asked last
-	seq    uint64      // its newest renewal that was granted
+	expiry Instant     // the session cannot time out before this (L1)
+	lease  Instant     // latest possible end of the agent's lease
+	heard  Instant     // arrival of the latest renewal
+	seq    uint64      // number of the latest granted renewal
 }
 
 // NewRenewals returns the Renewals for one term.
@@ -152,7 +152,7 @@ func (r *Renewals) take() (queued []renewal) {
 type Granted struct {
 	Send
 	Node  sup.NodeName
-	Until Instant // when the lease is over at the latest
+	Until Instant // latest possible end of the lease
 }
 
 // Commit grants renewals that a later entry has confirmed.
@@ -215,12 +215,13 @@ func (m *Machine) approveLiveSessions() {
 }
 
 // catchUp updates a member with its fast-path grants.
-func (m *Machine) catchUp(v *member) { m.granted(v, false) }
+func (m *Machine) catchUp(v *member) { m.mergeFastGrants(v, false) }
 
 // recall disables a member's fast path, so that only the Machine grants its renewals (L4).
-func (m *Machine) recall(v *member) { m.granted(v, true) }
+func (m *Machine) recall(v *member) { m.mergeFastGrants(v, true) }
 
-func (m *Machine) granted(v *member, recall bool) {
+// mergeFastGrants adds the grants of the fast path to a member, and disables that path if recall is set.
+func (m *Machine) mergeFastGrants(v *member, recall bool) {
 	was := m.renewals.collectGrants(v.session, recall && !m.mutant(DownKeepsFastPath))
 	if m.mutant(FastGrantsNotCounted) {
 		return
