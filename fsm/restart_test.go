@@ -108,3 +108,12 @@ func TestU5ResumeEndsTheRestartAndTheExtension(t *testing.T) {
 		}
 	}
 }
+
+func TestU1StepOfPreviousSessionIsStale(t *testing.T) {
+	w := restartWorld(t, "n1")
+	late := RestartStep{Node: "a1", Session: w.s.Node("a1").Session, Seq: 1, Extend: 30e9}
+	w.register("a1")
+	if r := w.apply(Command{RestartStep: &late}).Results[0]; r.Status != Stale || w.s.Node("a1").ExtendedUntil != 0 {
+		t.Errorf("the step returned %+v and left %s", r, compact(w.s.Node("a1")))
+	}
+}

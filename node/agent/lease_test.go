@@ -378,3 +378,16 @@ func TestUnansweredHelloClosesStream(t *testing.T) {
 		t.Errorf("it waits for a welcome with %d left", r.m.left())
 	}
 }
+
+func TestK12OnlyNewGenerationKillsKeepCommands(t *testing.T) {
+	for _, gen := range []uint64{1, 2} {
+		r := leased(t, 1)
+		keep := r.order("db", 10)
+		keep.Keep = true
+		r.frame(lease.ToAgent{Spawns: []lease.Spawn{keep}})
+		r.frame(lease.ToAgent{Refused: &lease.Refused{Session: session(1), Gen: gen}})
+		if !has[Fence](r.got) || has[Kill](r.got) != (gen == 2) {
+			t.Errorf("a refusal in generation %d led to %+v", gen, r.got)
+		}
+	}
+}

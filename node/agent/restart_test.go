@@ -114,7 +114,10 @@ func TestU5NextProcessContinuesTheSession(t *testing.T) {
 		}
 		leases, steps := find[Lease](next.grant()), restartSteps(next.got)
 		if len(leases) != 1 || leases[0].Deadline != next.now+ttl || len(steps) != 1 || steps[0].Resume == nil {
-			t.Errorf("the extension must be retracted before Resume: %+v", next.got)
+			t.Fatalf("the extension must be retracted before Resume: %+v", next.got)
+		}
+		if steps[0].Seq <= r.m.restartSeq {
+			t.Errorf("Resume has number %d, so Apply would take it for a repetition", steps[0].Seq)
 		}
 	}
 }
@@ -180,5 +183,54 @@ func TestU4AgentKeepsItsExtensionWhileTheOnlyServerRestarts(t *testing.T) {
 	}
 	if steps := restartSteps(r.frame(lease.ToAgent{Retract: true})); len(steps) != 1 || steps[0].Resume == nil || r.m.left() > ttl {
 		t.Errorf("the server's cancellation did %+v", r.got)
+	}
+}
+
+func TestU4ExtensionCountsFromFirstRequestOfItsSession(t *testing.T) {
+	r := leased(t, 2)
+	r.announce(30 * sec)
+	asked := r.now
+	r.pass(2 * h)
+	if has[Lease](r.frame(lease.ToAgent{RestartStep: &lease.RestartReply{Session: session(1), Seq: r.m.restartSeq}})) {
+		t.Error("the answer to a previous session extended the lease")
+	}
+	if got := find[Lease](r.answer()); len(got) != 1 || got[0].Deadline != asked+defaultExtension {
+		t.Errorf("leases %+v, want one until %d", got, asked+defaultExtension)
+	}
+}
+
+func TestU5ExportLeavesTimeForNextProcess(t *testing.T) {
+	r := exported(t)
+	r.pass(defaultExtension*2/3 + 1)
+	if _, err := r.m.Export(); err == nil || !r.m.live() {
+		t.Errorf("Export returned %v with %d ns of the lease left", err, r.m.left())
+	}
+}
+
+func TestU5LateGrantDoesNotEndExtension(t *testing.T) {
+	r := exported(t)
+	r.pass(ttl)
+	r.step(CancelRestart{Why: "no binary"})
+	r.step(StreamUp{Stream: 2})
+	r.welcome(session(1), true)
+	r.now += ttl/2 + 1
+	if has[Lease](r.grant()) || len(restartSteps(r.got)) > 0 {
+		t.Errorf("a grant with less than half of the TTL left led to %+v", r.got)
+	}
+}
+
+func TestU5GateExitsIfImportedCommandOutlivesLease(t *testing.T) {
+	state, _ := exported(t).m.Export()
+	c := clock.NewFake(100 * sec)
+	d := NewDriver(Options{Agent: config(), Clock: c})
+	if err := d.Import(state); err != nil {
+		t.Fatal(err)
+	}
+	d.gate.lease(Lease{Session: session(1), Deadline: d.machine.deadline, Fence: ttl / 6})
+	c.Set(d.machine.deadline)
+	d.gate.turn()
+	c.Set(d.machine.deadline + ttl/6)
+	if _, why := d.gate.turn(); why != stoppedLate {
+		t.Errorf("the gate returned %q at the end of the fence budget", why)
 	}
 }

@@ -259,6 +259,60 @@ func TestF2RenewalFastPath(t *testing.T) {
 	w.want(len(r.Commit(riding, w.now)) == 0, "granted after NodeDown is proposed (L4)")
 }
 
+// grantsFast reports whether the fast path grants a node's renewal.
+func (w *world) grantsFast(n sup.NodeName) bool {
+	w.serial++
+	r := w.m.renewals
+	r.Ask(w.stream[n], &lease.Renew{Session: w.session[n], Seq: w.serial}, w.now)
+	return len(r.Commit(r.Ride(), w.now)) > 0
+}
+
+func TestL4FastPathEndsBeforeSessionDoes(t *testing.T) {
+	for name, end := range map[string]func(*world){
+		"NodeDown": func(w *world) { w.step(Probed{Node: "n2", Session: w.session["n2"], Refused: true}) },
+		"Left": func(w *world) {
+			w.up("n2")
+			w.from("n2", lease.FromAgent{Goodbye: &lease.Goodbye{Session: w.session["n2"], Done: true}})
+		},
+	} {
+		w := three(t)
+		w.want(w.grantsFast("n2"), "the fast path is off at the start of the term")
+		end(w)
+		w.want(len(w.log) == 1 && !w.grantsFast("n2"), "%s: %d entries are proposed, or the fast path still grants", name, len(w.log))
+	}
+}
+
+// The fast path may grant between the Machine's look at a session and its decision to end it.
+func TestL2ConcurrentGrantPreventsTimeout(t *testing.T) {
+	w := three(t)
+	v := w.m.members["n2"]
+	w.now = v.expiry + 1
+	w.want(w.grantsFast("n2"), "the fast path is off")
+	w.m.now = w.now
+	w.want(!w.m.expired(v), "the session expired although it was just granted a lease")
+}
+
+// A proof frees the slots of keep commands, which still run after a timeout.
+func TestK1OnlyRefusedConnectionProvesDeath(t *testing.T) {
+	w := three(t)
+	refused := downs(w.step(Probed{Node: "n2", Session: w.session["n2"], Refused: true}))
+	w.want(len(refused) == 1 && refused[0].Proven, "a refused connection led to %+v", refused)
+	w.settle()
+	w.seen()
+	w.advance(w3 + ms)
+	silent := downs(w.seen())
+	w.want(len(silent) == 2 && !silent[0].Proven && !silent[1].Proven, "timeouts led to %+v", silent)
+}
+
+func TestRestoreNoGrantOnceNewGenerationIsProposed(t *testing.T) {
+	w := three(t)
+	w.up("n2")
+	w.renew("n2", 0)
+	w.session["n3"] = sup.Session{Gen: 7, Seq: 1}
+	w.up("n3")
+	w.want(len(w.log) == 2 && len(w.grants(w.commit(), "n2")) == 0, "a session that the Bump will end got a grant")
+}
+
 // A new leader's Machine may need seconds to read the Hellos of a large cluster.
 func TestF2FirstGrantDoesNotWaitForMachine(t *testing.T) {
 	for name, tc := range map[string]struct {

@@ -87,3 +87,56 @@ func TestU4ExtensionOutlastsItsLeaderUntilResume(t *testing.T) {
 		w.want(!w.st.Node("n2").Live(), "n2 outlives its extension")
 	}
 }
+
+// restartReplies returns the answers to a node's restart steps since the last call of seen.
+func (w *world) restartReplies(n sup.NodeName) (replies []lease.RestartReply) {
+	for _, f := range w.frames(w.seen(), n) {
+		if f.RestartStep != nil {
+			replies = append(replies, *f.RestartStep)
+		}
+	}
+	return replies
+}
+
+func TestU4NoExtensionAfterNodeDownIsProposed(t *testing.T) {
+	for _, timesOut := range []bool{false, true} {
+		w := commanders(t)
+		w.announce("n2")
+		w.seen()
+		w.restartStep("n2", fsm.RestartStep{Extend: 30 * second})
+		if timesOut {
+			w.advance(w3 + ms)
+			w.want(w.m.members["n2"].down, "the session has not timed out")
+		}
+		w.commit()
+		replies := w.restartReplies("n2")
+		w.want((len(replies) == 0) == timesOut, "NodeDown is proposed: %t; the agent got %+v", timesOut, replies)
+	}
+}
+
+func TestU4ExtensionThatApplyIgnoredIsNotGranted(t *testing.T) {
+	w := commanders(t)
+	w.restartStep("n2", fsm.RestartStep{Extend: int64(fsm.MaxLeaseTTL) + 1})
+	w.settle()
+	replies := w.restartReplies("n2")
+	w.want(w.st.Node("n2").ExtendedUntil == 0 && len(replies) == 0, "the agent got %+v", replies)
+}
+
+func TestU4OnlyServerWaitsForExtensionsThatCoverItsOwn(t *testing.T) {
+	w := newWorld(t)
+	server := w.registration("n1")
+	server.Voter = true
+	w.session["n1"] = w.apply(fsm.Entry{Commands: []fsm.Command{{Register: server}}}).Results[0].Session
+	w.member("n2")
+	w.lead()
+	w.ready("n1", "n2")
+	w.announce("n1")
+	for _, agent := range []int64{10 * second, 30 * second} {
+		w.restartStep("n2", fsm.RestartStep{Extend: agent})
+		w.settle()
+		w.restartStep("n1", fsm.RestartStep{Extend: 30 * second})
+		w.settle()
+		extended := w.st.Node("n1").ExtendedUntil != 0
+		w.want(extended == (agent == 30*second), "the agent has %d s; the server's lease is extended: %t", agent/second, extended)
+	}
+}

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -12,6 +13,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/clock"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 var threeVoters = []raft.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}, {ID: "n4", Suffrage: raft.Nonvoter}}
@@ -43,6 +45,66 @@ func TestL8RoundNeedsMajorityOfLaterAnswers(t *testing.T) {
 		begin(5+i, 1)
 	}
 	w.want(len(r.rounds.open) == maxRounds, "%d rounds are open", len(r.rounds.open))
+}
+
+// Two halves of an even number of voters must not both confirm a leader.
+func TestL8RoundNeedsMoreThanHalfOfTheVoters(t *testing.T) {
+	for voters, majority := range map[int]int{1: 1, 2: 2, 3: 2, 4: 3, 5: 3, 6: 4} {
+		w := three(t, withRounds)
+		r, q := w.m.renewals, Quorum{Self: "n1", Term: 1}
+		for i := range voters {
+			q.Servers = append(q.Servers, raft.Server{ID: raft.ServerID(fmt.Sprint("n", i+1))})
+		}
+		r.Ask(7, &lease.Renew{Session: w.session["n2"], Seq: 1}, w.now)
+		ask, o := r.Begin(Confirm{}, func() (Quorum, error) { return q, nil }, w.now)
+		votes := 1
+		for ; len(o.Grants) == 0 && votes < voters; votes++ {
+			o = r.Answer(ask[votes-1], r.Awaits(ask[votes-1]), 1, w.now)
+		}
+		w.want(len(o.Grants) == 1 && votes == majority, "%d grants after %d of %d voters", len(o.Grants), votes, voters)
+	}
+}
+
+func TestL8MachineGrantsOnlyRenewalsOfConfirmedRounds(t *testing.T) {
+	w := three(t, withRounds)
+	for _, n := range []sup.NodeName{"n2", "n3"} {
+		w.up(n)
+		w.want(len(of[Confirm](w.renew(n, 0))) == 1, "the renewal of %s began no round", n)
+	}
+	acts := w.step(Confirmed{Round: 1})
+	w.want(len(w.grants(acts, "n2")) == 1 && len(w.grants(acts, "n3")) == 0, "the first round led to %+v", acts)
+}
+
+// slowVoter calls a function while each of its answers is in transit.
+type slowVoter struct {
+	Voters
+	inTransit func() error
+}
+
+func (v slowVoter) Term(<-chan struct{}, raft.ServerID) (uint64, error) { return 1, v.inTransit() }
+
+// A voter may vote for a successor at any time after it has answered.
+func TestL8DriverCountsAnswerOnlyForEarlierRounds(t *testing.T) {
+	w := three(t, withRounds)
+	r, session, seq := w.m.renewals, w.session["n2"], uint64(0)
+	begin := func() {
+		seq++
+		r.Ask(7, &lease.Renew{Session: session, Seq: seq}, w.now)
+		r.Begin(Confirm{}, (&fakeVoters{}).Quorum, w.now)
+	}
+	d := NewDriver(Options{Machine: Config{Term: 1}, Clock: clock.NewFake(w.now)})
+	d.renewals, d.o.Voters = r, slowVoter{inTransit: func() error {
+		if seq > 1 {
+			d.cancel()
+			return errors.New("no answer")
+		}
+		begin()
+		return nil
+	}}
+	begin()
+	d.query("n2")
+	granted := r.collectGrants(session, false).seq
+	w.want(granted == 1, "the answer granted renewal %d, want 1", granted)
 }
 
 func TestR1ReadWaitsForRoundAndCommitIndex(t *testing.T) {

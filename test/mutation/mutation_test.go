@@ -1,0 +1,74 @@
+// Package mutation checks that the standard tests notice faults in the code that keeps children from
+// running twice. Each fault is a substitution in a source file, compiled with go test -overlay:
+//
+//	go test ./test/mutation -inject -v -timeout 30m [-run TestFaultsAreDetected/NAME]
+package mutation
+
+import (
+	"bytes"
+	"encoding/json"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+var inject = flag.Bool("inject", false, "compile each fault and run the test that must detect it")
+
+const root = "../.."
+
+// A fault replaces the only occurrence of correct in a file. A test in the file's package must then fail.
+type fault struct{ name, file, correct, wrong, test string }
+
+// apply returns the faulty source.
+func (f fault) apply(t *testing.T) []byte {
+	t.Helper()
+	source, err := os.ReadFile(filepath.Join(root, f.file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n := bytes.Count(source, []byte(f.correct)); n != 1 {
+		t.Fatalf("%s contains %q %d times; adapt the fault to the new code and run it with -inject", f.file, f.correct, n)
+	}
+	return bytes.Replace(source, []byte(f.correct), []byte(f.wrong), 1)
+}
+
+func TestFaultsMatchTheSource(t *testing.T) {
+	for _, f := range faults {
+		t.Run(f.name, func(t *testing.T) {
+			f.apply(t)
+			files, _ := filepath.Glob(filepath.Join(root, filepath.Dir(f.file), "*_test.go"))
+			for _, file := range files {
+				if source, _ := os.ReadFile(file); bytes.Contains(source, []byte("func "+f.test+"(")) {
+					return
+				}
+			}
+			t.Errorf("the package of %s has no test %s", f.file, f.test)
+		})
+	}
+}
+
+func TestFaultsAreDetected(t *testing.T) {
+	if !*inject {
+		t.Skip("compiles a package for each fault; run it with -inject")
+	}
+	for _, f := range faults {
+		t.Run(f.name, func(t *testing.T) {
+			dir := t.TempDir()
+			source, overlay := filepath.Join(dir, "faulty.go"), filepath.Join(dir, "overlay.json")
+			replace, _ := json.Marshal(map[string]any{"Replace": map[string]string{f.file: source}})
+			for path, data := range map[string][]byte{source: f.apply(t), overlay: replace} {
+				if err := os.WriteFile(path, data, 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			cmd := exec.CommandContext(t.Context(), "go", "test", "-overlay", overlay, "-vet=off", "-run", "^"+f.test+"$", "./"+filepath.Dir(f.file))
+			cmd.Dir = root
+			if out, _ := cmd.CombinedOutput(); !strings.Contains(string(out), "--- FAIL: "+f.test) {
+				t.Errorf("%s did not fail:\n%s", f.test, out)
+			}
+		})
+	}
+}
