@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -18,6 +19,9 @@ func (g *scenario) anySupervisor() *Supervisor {
 func (g *scenario) join(n sup.NodeName) *Command {
 	r := g.registration(n, sup.ExecBehavior, "go")
 	r.Tags = []Tag{{Key: "zone", Value: string(n)}}
+	if g.s.has(feature.NodeInstances) {
+		r.Instance = 1
+	}
 	return &Command{Register: r}
 }
 

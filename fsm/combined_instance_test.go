@@ -1,28 +1,27 @@
 package fsm
 
-import "github.com/supnode/supnode/internal/feature"
+import "slices"
 
 // Registrations by rebooted or copied nodes.
-var _ = addFeature(combinedFeature{
-	actions: []action{{2, func(g *scenario) *Command {
-		if !g.s.has(feature.NodeInstances) {
-			return nil
-		}
-		c := g.join(oneOf(g, scenarioNodes...))
-		c.Register.Instance = oneOf[uint64](g, 1, 2)
-		return c
-	}}},
-	invariant: func(g *scenario, e Entry) func(Applied) {
-		if len(e.Commands) != 1 || e.Commands[0].Register == nil {
-			return func(Applied) {}
-		}
-		r := e.Commands[0].Register
-		n := g.s.Node(r.Node)
-		inUse := n != nil && n.Live() && !n.Voter && otherInstance(n.Instance, r.Instance)
-		return func(a Applied) {
-			if inUse && a.Results[0].Status == OK {
-				g.Fatalf("instance %d of %s displaced a live session (P5)", r.Instance, r.Node)
+var _ = addFeature(combinedFeature{invariant: copiesCannotRegister})
+
+// copiesCannotRegister checks, after each registration, that no other instance can end a live session (P5).
+func copiesCannotRegister(g *scenario, e Entry) func(Applied) {
+	if !slices.ContainsFunc(e.Commands, func(c Command) bool { return c.Register != nil }) {
+		return nil
+	}
+	return func(Applied) {
+		for n := range g.s.Nodes() {
+			if !n.Live() || n.Instance == 0 || n.Voter && g.s.ServerCount() == 1 {
+				continue
 			}
+			r := g.registration(n.Name)
+			r.Instance = n.Instance + 1
+			a := copyOf(g, g.s).Apply(g.s.Index()+1, Entry{Commands: []Command{{Register: r}}})
+			if a.Results[0].Status != Stale {
+				g.Fatalf("a copy of %s got %s", n.Name, compact(a.Results[0]))
+			}
+			return
 		}
-	},
-})
+	}
+}
