@@ -145,14 +145,16 @@ func (c ChildSpec) Shown() ChildInfo {
 			}
 		}
 		c.Supervisor = nil
-		c = c.Clone()
 		i.Type, i.ShutdownTimeout = TypeSupervisor, Infinity
 	} else {
-		c = c.Clone().WithDefaults()
+		c = c.WithDefaults()
 		i.ShutdownTimeout, i.InitTimeout = *c.ShutdownTimeout, *c.InitTimeout
 	}
 	for _, pair := range shownFields {
-		to.Field(pair[1]).Set(from.Field(pair[0]))
+		if field := from.Field(pair[0]); !field.IsZero() {
+			unshare(field)
+			to.Field(pair[1]).Set(field)
+		}
 	}
 	i.Restart = cmp.Or(c.Restart, Permanent)
 	if c.Args == nil {
