@@ -44,10 +44,11 @@ func oneOf(words []string) string {
 func flagError(cmd *cobra.Command, err error) error {
 	var bad *pflag.InvalidValueError
 	if !errors.As(err, &bad) {
+		unknown, _ := errors.AsType[*pflag.NotExistError](err)
 		switch words := cmd.Flags().Args(); {
 		case len(words) > 1 && (cmd.Name() == "run" || cmd.Flags().Lookup("id") != nil && cmd.Flags().Changed("id")): // probably meant for the child's command
 			return usagef("%w; put -- before %s to pass the remaining flags to the command", err, words[1])
-		case cmd.Name() == "apply" && strings.HasSuffix(err.Error(), " in -f"):
+		case (cmd.Name() == "apply" || cmd.Name() == "validate") && unknown != nil && unknown.GetSpecifiedShortnames() == "f":
 			return usagef("pass files without -f; usage: %s", cmd.UseLine())
 		}
 		return usagef("%w; see %s --help", err, cmd.CommandPath())
