@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/types"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -11,9 +12,9 @@ import (
 // TestVersionsAreComparedByFeature keeps package feature the only list of what each version does.
 func TestVersionsAreComparedByFeature(t *testing.T) {
 	all, fset := sources(t)
-	comparison := regexp.MustCompile(`^([\w.]+\.)?[vV]ersion(\(\))? [<>]=? [1-9]$`)
+	comparison := regexp.MustCompile(`^([\w.]+\.)?([vV]ersion|[rR]eads|Level|Latest|needs)(\(\))? [<>]=? ([1-9]|min[A-Z]\w*)$`)
 	for _, s := range all {
-		if top, _, _ := strings.Cut(s.pkg, "/"); s.test || top != "fsm" && top != "node" {
+		if top, _, _ := strings.Cut(s.pkg, "/"); s.test || !slices.Contains([]string{"fsm", "node", "rpc", "lease", "admin", "cli", "internal"}, top) {
 			continue
 		}
 		for n := range ast.Preorder(s.file) {
