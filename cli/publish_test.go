@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/cli"
+	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
@@ -230,7 +231,6 @@ func TestUnusablePortsAreRefusedOrReported(t *testing.T) {
 		}
 	}
 
-	// A resume is not checked with the nodes, so they retry.
 	s.apply(other(4, s.base+7))
 	s.awaitPage(s.url(7), "db")
 	if out, ok := s.run("", "sup", "stop", "other"); !ok {
@@ -241,8 +241,17 @@ func TestUnusablePortsAreRefusedOrReported(t *testing.T) {
 		return err == nil
 	})
 	defer held.Close()
-	if out, ok := s.run("", "sup", "resume", "other"); !ok {
-		t.Fatal(out)
+	if out, ok := s.run("", "sup", "resume", "other"); ok || !strings.Contains(out, "address already in use") {
+		t.Fatalf("want the resume to be refused, got\n%s", out)
+	}
+
+	// The manifest of a config file is not checked with the nodes, so they retry.
+	stopped, err := s.Node("n1").Read(t.Context(), node.Query{Kind: node.QueryManifest, Supervisor: "other", Revision: new(uint64(1))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Node("n1").Do(t.Context(), fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: *stopped.Manifest, Once: true}}, ""); err != nil {
+		t.Fatal(err)
 	}
 	warns := func() bool {
 		out, _ := s.run("", "status")
