@@ -6,8 +6,10 @@ import (
 	"time"
 )
 
-// copyTries bounds how often a file that is being written is copied.
-const copyTries = 5
+const (
+	copyTries   = 5 // how often a file that is being written is copied
+	dryRunTries = 3 // how often such a copy is loaded
+)
 
 // OpenCopy is a bbolt.Options.OpenFile that verifies a file, which may be in use, and returns a
 // private copy. Closing the copy discards it.

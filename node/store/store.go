@@ -66,6 +66,15 @@ type Store struct {
 
 // Open opens or creates the store in o.Dir and verifies its contents.
 func Open(o Options) (*Store, error) {
+	s, err := open(o)
+	// The copy of a log in use can be well formed and still mix the pages of two transactions.
+	for try := 1; o.DryRun && err != nil && try < dryRunTries; try++ {
+		s, err = open(o)
+	}
+	return s, err
+}
+
+func open(o Options) (*Store, error) {
 	if o.Fatal == nil {
 		return nil, errors.New("store: Options.Fatal is required")
 	}
