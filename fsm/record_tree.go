@@ -35,7 +35,8 @@ type treeHeader struct {
 	Resuming  bool            `cbor:"7,keyasint,omitempty"` // the start in progress is a resume
 	Failed    uint64          `cbor:"8,keyasint,omitempty"` // index at which checkpoints were last orphaned
 	// Attempted has the sorted manifest IDs of the direct children that applies have set out to change
-	// since the last revision. It tells their effects from manual changes; see mixedVersions.
+	// since the last revision, or "" for a template. It tells their effects from manual changes; see
+	// mixedVersions.
 	Attempted []sup.ChildID `cbor:"9,keyasint,omitempty" since:"5"`
 }
 

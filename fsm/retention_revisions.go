@@ -86,6 +86,10 @@ func (tx *txn) noteAttempted(sv *supervisor, spec *sup.Spec, changes []sup.Chang
 	if t == nil || !tx.has(feature.DerivedVersions) {
 		return
 	}
+	if sv.record.simple() { // children that start during the apply get its template too
+		t.Attempted = []sup.ChildID{""}
+		return
+	}
 	changed := make(map[sup.ChildID]bool, len(changes))
 	for _, ch := range changes {
 		changed[ch.Child] = true
@@ -102,7 +106,7 @@ func (tx *txn) noteAttempted(sv *supervisor, spec *sup.Spec, changes []sup.Chang
 		}
 	}
 	for c := range sv.children.All() { // a single child that neither manifest lists was added manually
-		note(c.Spec, changed[c.Key.Child] && (c.Spec.ReplicaOf != "" || sv.record.simple()))
+		note(c.Spec, changed[c.Key.Child] && c.Spec.ReplicaOf != "")
 	}
 	slices.Sort(ids)
 	t.Attempted = slices.Compact(ids)

@@ -107,6 +107,26 @@ func TestMixedVersionsFollowSpecs(t *testing.T) {
 	})
 }
 
+// An apply that restarts no child still gives its template to the keys that are activated meanwhile.
+func TestTemplateOfAnInterruptedApplyMakesVersionsMixed(t *testing.T) {
+	pool := func(version string) sup.Spec {
+		template := sup.ChildSpec{Behavior: sup.ExecBehavior, Args: sup.Args(sup.ExecArgs{Command: version})}
+		return sup.Spec{Name: "app", Strategy: sup.SimpleOneForOne, ChildTemplate: &template}.WithDefaults()
+	}
+	p := newPlayer(t, format.Version)
+	p.run("nodes n1")
+	p.ask(Command{StartSupervisor: &StartSupervisor{Spec: pool("v1"), Home: "n1"}})
+	p.apply(Command{Bump: &Bump{Gen: 2}}) // holds the apply
+	p.ask(Command{ApplyManifest: &ApplyManifest{Spec: pool("v2")}})
+	p.ask(Command{Activate: &Activate{Key: key("app", "alice"), Create: true}})
+	p.run("stop app")
+	p.register("n1", sup.ExecBehavior)
+	p.apply(Command{Released: &Released{Gen: 2}})
+	p.ask(Command{ResumeSupervisor: &ResumeSupervisor{Name: "app"}})
+	p.want("alice's command", string(p.s.Child(key("app", "alice")).Spec.Args[0]), `{"command":"v2"}`)
+	p.wantMixed("true")
+}
+
 func TestExportAndScaleAfterFailedApply(t *testing.T) {
 	const (
 		web = `, {"id": "web", "command": "/v0", "count": 1}`
