@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -22,29 +21,6 @@ func (s *State) Bundle(d sup.Digest) *Bundle {
 
 func (s *State) bundleAt(d sup.Digest) (int, bool) {
 	return slices.BinarySearchFunc(s.bundles, d, func(b *Bundle, d sup.Digest) int { return cmp.Compare(b.Digest, d) })
-}
-
-// namedBundles returns the bundles that a request brings into the state, or the problem that one of
-// them is not listed.
-func (s *State) namedBundles(c *Command) (digests []sup.Digest, p *sup.Problem) {
-	switch {
-	case !s.has(feature.Bundles):
-	case c.StartSupervisor != nil && !s.createdOnce(c.StartSupervisor):
-		digests = c.StartSupervisor.Spec.Bundles()
-	case c.ApplyManifest != nil:
-		digests = c.ApplyManifest.Spec.Bundles()
-	case c.StartChild != nil && c.StartChild.Spec != nil:
-		digests = c.StartChild.Spec.Bundles()
-	case c.Rollback != nil && s.has(feature.DeletedBundles):
-		if apply, p := s.ResolveRollback(c.Rollback); p == nil {
-			digests = apply.Spec.Bundles()
-		}
-		if i := slices.IndexFunc(digests, func(d sup.Digest) bool { return s.Bundle(d) == nil }); i >= 0 {
-			return nil, conflict(sup.Key{Supervisor: c.Rollback.Name},
-				"revision %d needs bundle %s, which was deleted; upload it again with `supnode bundles put`", c.Rollback.Revision, digests[i].Short())
-		}
-	}
-	return digests, s.checkBundles(digests)
 }
 
 // checkBundles refuses digests that are not listed.
