@@ -4,7 +4,8 @@ import "slices"
 
 // instance identifies the host's lock on its data directory until the next reboot (P5).
 func (h *host) instance() uint64 {
-	if h.w.mutant.is("instance_ignores_boot") {
+	// The other two mutants pass a process off as its predecessor, which instances would mask.
+	if slices.ContainsFunc([]string{"instance_ignores_boot", "new_process_resumes", "new_disk_is_the_former"}, h.w.mutant.is) {
 		return 1
 	}
 	return uint64(h.i+1)<<32 | h.boots
