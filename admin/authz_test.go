@@ -81,7 +81,7 @@ func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 			switch {
 			case slices.Contains(forAdmins, method+" "+path):
 				needs = Admin
-			case strings.HasSuffix(path, "/logs"), strings.HasSuffix(path, "/checkpoint"),
+			case strings.HasSuffix(path, "/logs"), strings.HasSuffix(path, "/checkpoint"), strings.HasSuffix(path, "/alarms"),
 				path == "/v1/bundles/{digest}", path == "/v1/supervisors/{sup}/history", path == "/v1/supervisors/{sup}/manifest":
 				needs = Operator
 			case path == "/v1/manifests/parse":
