@@ -22,6 +22,10 @@ var _ = addFeature(combinedFeature{
 		if g.oneIn(2) {
 			c.Port, args.ContainerPort = 8000, 80
 		}
+		if g.s.has(feature.ContainerOptions) && g.oneIn(2) {
+			args.Init, args.ShmSize, args.Hostname, args.TTY, args.Tmpfs = new(g.oneIn(2)), 1<<20, "db", true, []string{"/tmp:size=1m"}
+			args.Liveness, args.Ready = &sup.Liveness{Healthcheck: true}, &sup.Ready{Healthcheck: true}
+		}
 		c.Behavior, c.Args = sup.ExecBehavior, sup.Args(args)
 	}},
 	invariant: imagesAreInUse,

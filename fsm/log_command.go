@@ -383,6 +383,9 @@ type ApplyManifest struct {
 	Scaled *sup.Key `cbor:"220,keyasint,omitempty" since:"4"`
 	// Force lets the rollout stop the last replica that serves (S52).
 	Force bool `json:"force" cbor:"221,keyasint,omitempty" since:"4"`
+	// KeepImages makes the leader give each tag the digest that the supervisor has recorded for it, if
+	// any. Apply ignores it.
+	KeepImages bool `json:"keep_images" cbor:"300,keyasint,omitempty" since:"5"`
 }
 
 // Placement proposes a node for a slot. Apply ignores it unless the slot awaits placement, Session

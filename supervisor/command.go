@@ -297,6 +297,9 @@ func (c ChildSpec) canonicalCommand() json.RawMessage {
 	if a.Image == "" { // an image has its own defaults
 		a.Dir, a.StopSignal, a.StopSignalTo = cmp.Or(a.Dir, "/"), cmp.Or(a.StopSignal, DefaultStopSignal), cmp.Or(a.StopSignalTo, StopGroup)
 	}
+	if a.Init != nil && *a.Init {
+		a.Init = nil
+	}
 	if len(a.NormalExit) == 0 {
 		a.NormalExit = []int{0}
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // Liveness is a probe that detects a hung command. The command is killed after several consecutive
-// failures. Exactly one of Command, TCP and HTTP must be set.
+// failures. Exactly one of Command, TCP, HTTP and Healthcheck must be set.
 type Liveness struct {
 	Command      []string `json:"command,omitempty" doc:"Probe program and its arguments, subject to exec.allow. Exit status 0 means success."`
 	TCP          string   `json:"tcp,omitempty" doc:"HOST:PORT that must accept a connection."`
@@ -17,6 +17,7 @@ type Liveness struct {
 	Timeout      Duration `json:"timeout" required:"false" doc:"Timeout of each probe. Default: 1s."`
 	Failures     int      `json:"failures" required:"false" doc:"Number of consecutive failures after which the command is killed. Default: 3."`
 	InitialDelay Duration `json:"initial_delay" required:"false" doc:"Delay between readiness and the first probe. Default: the interval."`
+	Healthcheck  bool     `json:"healthcheck,omitempty" doc:"Run the image's HEALTHCHECK. The image's interval, timeout, retries and start period replace the defaults of the other fields." since:"5"`
 }
 
 // The defaults of Liveness. InitialDelay defaults to Interval.
@@ -41,27 +42,37 @@ func (o *object) liveness(raw json.RawMessage) *Liveness {
 		return nil
 	}
 	l := &Liveness{Interval: DefaultProbeInterval, Timeout: DefaultProbeTimeout, Failures: DefaultProbeFailures}
+	if in.given("healthcheck") {
+		l = &Liveness{} // the node takes the zero fields from the image
+	}
 	in.roots = o.roots
 	in.fill("liveness", l)
-	if !in.given("initial_delay") {
+	if !in.given("initial_delay") && !l.Healthcheck {
 		l.InitialDelay = l.Interval
+	}
+	for name, zero := range map[string]bool{"interval": l.Interval == 0, "timeout": l.Timeout == 0, "failures": l.Failures == 0} { // any order
+		if zero && l.Healthcheck { // Go programs cannot omit them
+			delete(in.fields, name)
+		}
 	}
 	in.between("interval", l.Interval, minProbeInterval, maxProbeWait)
 	in.between("timeout", l.Timeout, minProbeTimeout, maxProbeWait)
 	in.between("initial_delay", l.InitialDelay, 0, maxProbeWait)
-	if !in.bad["failures"] && (l.Failures < 1 || l.Failures > maxProbeFailures) {
+	if in.given("failures") && !in.bad["failures"] && (l.Failures < 1 || l.Failures > maxProbeFailures) {
 		in.wrong("failures", "%d is not between 1 and %d", l.Failures, maxProbeFailures)
 	}
-	if in.exactlyOne("command", "tcp", "http") {
-		in.probe(l.Command, l.TCP, l.HTTP)
+	if in.exactlyOne(in.probeKinds("command", "tcp", "http")...) {
+		in.probe(l.Healthcheck, l.Command, l.TCP, l.HTTP)
 	}
 	return l
 }
 
-// probe validates the target of a command, TCP or HTTP probe.
-func (o *object) probe(command []string, tcp, http string) {
+// probe validates the target of a probe.
+func (o *object) probe(healthcheck bool, command []string, tcp, http string) {
 	switch {
 	case o.bad["command"] || o.bad["tcp"] || o.bad["http"]:
+	case o.given("healthcheck"):
+		o.healthcheck(healthcheck)
 	case o.given("command"):
 		o.probeCommand(command)
 	case o.given("tcp"):

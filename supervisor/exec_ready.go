@@ -3,7 +3,7 @@ package supervisor
 import "encoding/json"
 
 // Ready is the condition under which a command counts as started. Exactly one of Notify, After,
-// Exit, Command, TCP and HTTP must be set. The last three are probes, as in Liveness.
+// Exit, Command, TCP, HTTP and Healthcheck must be set. The last four are probes, as in Liveness.
 type Ready struct {
 	Notify   bool     `json:"notify,omitempty" doc:"Wait for READY=1 on NOTIFY_SOCKET, like systemd's Type=notify."`
 	After    Duration `json:"after,omitempty" doc:"Wait until the command has run for this long."`
@@ -15,6 +15,8 @@ type Ready struct {
 	Exit     bool     `json:"exit,omitempty" doc:"Wait until the command exits normally, within init_timeout. Requires restart: transient." since:"3"`
 	Recheck  Duration `json:"recheck,omitempty" doc:"Repeat the probe at this interval after the start. A command that fails it keeps running but is taken out of rotation. Default: never." since:"4"`
 	Failures int      `json:"failures,omitempty" doc:"Number of consecutive failed rechecks after which the command is unready. Default: 3." since:"4"`
+
+	Healthcheck bool `json:"healthcheck,omitempty" doc:"Run the image's HEALTHCHECK as the probe. The image's timeout replaces the default." since:"5"`
 }
 
 // The default and minimum readiness probe intervals. Timeout defaults to DefaultProbeTimeout.
@@ -36,15 +38,15 @@ func (o *object) ready(raw json.RawMessage) *Ready {
 	in.between("interval", r.Interval, minReadyInterval, maxProbeWait)
 	in.between("timeout", r.Timeout, minProbeTimeout, maxProbeWait)
 	in.between("recheck", r.Recheck, minProbeInterval, maxProbeWait)
-	if !in.exactlyOne("notify", "after", "exit", "command", "tcp", "http") {
+	if !in.exactlyOne(in.probeKinds("notify", "after", "exit", "command", "tcp", "http")...) {
 		return r
 	}
 	if !in.given("notify") && !in.given("after") && !in.given("exit") {
-		in.probe(r.Command, r.TCP, r.HTTP)
+		in.probe(r.Healthcheck, r.Command, r.TCP, r.HTTP)
 		if !in.given("interval") {
 			r.Interval = DefaultReadyInterval
 		}
-		if !in.given("timeout") {
+		if !in.given("timeout") && !r.Healthcheck {
 			r.Timeout = DefaultProbeTimeout
 		}
 		switch {

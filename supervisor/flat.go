@@ -36,6 +36,12 @@ type FlatCommand struct {
 	PullSecret    json.RawMessage `json:"pull_secret,omitempty"`
 	ContainerPort json.RawMessage `json:"container_port,omitempty"`
 	Volumes       json.RawMessage `json:"volumes,omitempty"`
+
+	Init     json.RawMessage `json:"init,omitempty"`
+	ShmSize  json.RawMessage `json:"shm_size,omitempty"`
+	Hostname json.RawMessage `json:"hostname,omitempty"`
+	TTY      json.RawMessage `json:"tty,omitempty"`
+	Tmpfs    json.RawMessage `json:"tmpfs,omitempty"`
 }
 
 // unflattened converts a valid flat command. An invalid one is left for Validate, which can then

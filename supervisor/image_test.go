@@ -79,7 +79,19 @@ func TestContainerFieldsAreValidated(t *testing.T) {
 		`"image": "web", "volumes": ["/a"]`:               "is not HOST_PATH",
 		`"image": "web", "volumes": ["/a:/c", "/b:/c/"]`:  "twice",
 		`"image": "web", "pull_secret": "me:password"`:    "invalid secret name",
-		`"image": "web", "group": "0"`:                    "requires user",
+		`"image": "web", "init": false, "shm_size": "1GiB", "hostname": "db_1.test", "tty": true, "tmpfs": ["/a", "/b:size=1m,mode=1777"]`:    "",
+		`"image": "web", "ready": {"healthcheck": true, "recheck": "5s"}, "liveness": {"healthcheck": true, "interval": "0s", "failures": 0}`: "",
+		`"command": "/bin/a", "init": false`:                              "init requires image",
+		`"command": "/bin/a", "ready": {"healthcheck": true}`:             "healthcheck requires image",
+		`"image": "web", "liveness": {"healthcheck": false}`:              "must be true",
+		`"image": "web", "liveness": {"healthcheck": true, "tcp": "a:1"}`: "exactly one",
+		`"image": "web", "init": "no"`:                                    "true or false",
+		`"image": "web", "shm_size": "1KiB"`:                              "less than",
+		`"image": "web", "hostname": "a b"`:                               "not a host name",
+		`"image": "web", "tmpfs": ["tmp"]`:                                "not an absolute path",
+		`"image": "web", "tmpfs": ["/tmp:dev"]`:                           "invalid option",
+		`"image": "web", "tmpfs": ["/a/"], "volumes": ["/b:/a"]`:          "twice",
+		`"image": "web", "group": "0"`:                                    "requires user",
 	} {
 		_, errs := prepareContainers(t, `{"id": "web", `+fields+`}`)
 		if want == "" && len(errs) > 0 || want != "" && (len(errs) != 1 || !strings.Contains(errs[0].Message, want)) {

@@ -111,6 +111,7 @@ var kinds = map[reflect.Type]string{
 	reflect.TypeFor[int]():        "a whole number",
 	reflect.TypeFor[float64]():    "a number, such as 0.5",
 	reflect.TypeFor[bool]():       "true or false",
+	reflect.TypeFor[*bool]():      "true or false",
 	reflect.TypeFor[*string]():    "a string",
 	reflect.TypeFor[[]int]():      "a list of exit statuses, such as [0, 3]",
 	reflect.TypeFor[Duration]():   `a duration, such as "10s"`,

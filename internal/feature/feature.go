@@ -74,13 +74,14 @@ const (
 
 // The features of version 5.
 const (
-	DeletedBundles  Feature = 5 // an earlier revision may name a deleted bundle, so a rollback checks for it
-	IsolatedKeys    Feature = 5 // a child created by key stays isolated after a manual stop, and cannot fail a resume
-	MeasuredFields  Feature = 5 // spec fields from this version on count towards retained_bytes by their length
-	NodeInstances   Feature = 5 // a copy of a node cannot end the session of the original
-	DerivedVersions Feature = 5 // mixed versions follow from the specs, so they survive a resume
-	LostMembers     Feature = 5 // a start does not wait for a per-node member that is disconnected
-	ReportedCauses  Feature = 5 // the node reports why a command exited, apart from its output
-	ScaleFillsGaps  Feature = 5 // scaling a set in a sub-supervisor brings back the replicas that were removed
-	SecretProbation Feature = 5 // crashes after the rotation of a secret back off and do not stop the supervisor
+	ContainerOptions Feature = 5 // a container may set init, shm_size, hostname, tty and tmpfs, and probe with its HEALTHCHECK
+	DeletedBundles   Feature = 5 // an earlier revision may name a deleted bundle, so a rollback checks for it
+	IsolatedKeys     Feature = 5 // a child created by key stays isolated after a manual stop, and cannot fail a resume
+	MeasuredFields   Feature = 5 // spec fields from this version on count towards retained_bytes by their length
+	NodeInstances    Feature = 5 // a copy of a node cannot end the session of the original
+	DerivedVersions  Feature = 5 // mixed versions follow from the specs, so they survive a resume
+	LostMembers      Feature = 5 // a start does not wait for a per-node member that is disconnected
+	ReportedCauses   Feature = 5 // the node reports why a command exited, apart from its output
+	ScaleFillsGaps   Feature = 5 // scaling a set in a sub-supervisor brings back the replicas that were removed
+	SecretProbation  Feature = 5 // crashes after the rotation of a secret back off and do not stop the supervisor
 )

@@ -62,7 +62,7 @@ func (r *reader) texts(v *value, of reflect.Type) {
 				r.texts(file.value, f.Type.Elem())
 			}
 		default:
-			if f.Type.Kind() == reflect.Pointer {
+			if f.Type.Kind() == reflect.Pointer && f.Type.Elem().Kind() == reflect.Struct {
 				r.texts(in.value, f.Type.Elem())
 			}
 		}
