@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
@@ -29,10 +30,11 @@ type Container struct {
 	ID      ID
 	Key     sup.Key
 	Node    sup.NodeName
-	Image   string // its ID
+	Image   Image
 	Program sup.ExecArgs
 	Env     []string // the container's variables, which replace Program.Env
 	EnvFile string   // where they are written; needed until the container runs
+	Permit  string   // a file that exists only until the container runs
 	Volumes []string // operands of --volume, which replace Program.Volumes
 	Port    int      // on the host, if Program.ContainerPort is set
 }
@@ -61,24 +63,40 @@ func CheckVariables(env []string) error {
 
 // RunArgs stores a container's variables and returns the command line that starts it.
 //
-// podman exits once the container runs. Before that, it sends MAINPID to NOTIFY_SOCKET to pass its
+// Unless the container has a terminal, podman exits once it runs. In any case, it sends MAINPID to NOTIFY_SOCKET to pass its
 // role to conmon, which removes the container when it exits and then exits with its status.
 func (e *Engine) RunArgs(ctx context.Context, c Container) ([]string, error) {
 	p := c.Program
 	args := []string{
-		"podman", local, "run", "--detach", "--rm", "--pull=never", "--name=" + e.name(c),
+		"podman", local, "run", "--rm", "--pull=never", "--name=" + e.name(c),
 		"--label=supnode.node=" + string(c.Node), "--label=supnode.child=" + c.Key.String(),
-		"--init",                   // the first process of a PID namespace ignores signals that it does not handle
-		"--cgroups=disabled",       // stay in the command's cgroup
-		"--cap-drop=MKNOD",         // no cgroup restricts devices
-		"--log-driver=passthrough", // write to the command's output
-		"--no-healthcheck",         // systemd would run it, outside the command
+		"--cgroups=disabled",    // stay in the command's cgroup
+		"--cap-drop=MKNOD",      // no cgroup restricts devices
+		"--image-volume=ignore", // they would hide parts of mounts
+		// The missing source makes podman restart and podman start fail. They would run a second copy,
+		// outside the guardian.
+		"--volume=" + c.Permit + ":/run/.supnode-permit:ro",
+		"--no-healthcheck", // systemd would run it, outside the command
 		"--systemd=false", "--http-proxy=false", "--security-opt=label=disable", "--env-file=" + c.EnvFile,
 	}
 	add := func(when bool, format string, values ...any) {
 		if when {
 			args = append(args, fmt.Sprintf(format, values...))
 		}
+	}
+	add(p.Init == nil || *p.Init, "--init") // the first process of a PID namespace ignores signals that it does not handle
+	if p.TTY {                              // conmon cannot pass a terminal's output through, so podman stays and copies it
+		args = append(args, "--tty", "--log-driver=none", "--sig-proxy=false")
+	} else {
+		args = append(args, "--detach", "--log-driver=passthrough")
+	}
+	add(p.Hostname != "", "--hostname=%s", p.Hostname)
+	add(p.ShmSize > 0, "--shm-size=%db", int64(p.ShmSize))
+	for _, mount := range p.Tmpfs {
+		add(true, "--tmpfs=%s", mount)
+	}
+	for _, path := range c.Image.Config.Uncovered(sup.ExecArgs{Volumes: c.Volumes, Tmpfs: p.Tmpfs}) {
+		add(path != "/" && !strings.Contains(path, ":"), "--volume=%s", path) // anonymous; a colon would name a path of the host
 	}
 	_, score := hostmem.OOMScores()
 	add(true, "--oom-score-adj=%d", score) // conmon changes the inherited one
@@ -121,10 +139,6 @@ func (e *Engine) RunArgs(ctx context.Context, c Container) ([]string, error) {
 		}
 		add(true, "--secret=%s,type=env,target=%s", secret, name)
 	}
-	return append(append(args, c.Image), p.Args...), os.WriteFile(c.EnvFile, []byte(file.String()), 0o600)
-}
-
-// ExecArgs returns the command line that runs a program in a container, with one more variable.
-func (e *Engine) ExecArgs(c Container, variable string, program []string) []string {
-	return append([]string{"podman", local, "exec", "--env=" + variable, e.name(c)}, program...)
+	err := errors.Join(os.WriteFile(c.EnvFile, []byte(file.String()), 0o600), os.WriteFile(c.Permit, nil, 0o600))
+	return append(append(args, c.Image.ID), p.Args...), err
 }

@@ -19,13 +19,16 @@ const inventoryFile = "images.json"
 // inventory lets a container start without a call of podman, and tells the images that this node
 // has pulled from those that others have. If it is lost, images are found again but never removed.
 type inventory struct {
-	Images map[sup.Image]*entry `json:"images"` // by Key
-	Pulled map[string]*pulled   `json:"pulled"` // by ID
+	Images map[sup.Image]*entry `json:"verified"` // by Key; "images" had fewer fields
+	Pulled map[string]*pulled   `json:"pulled"`   // by ID
 }
 
 type entry struct {
 	Image
 	used time.Time
+
+	tag     sup.Image // the key of the pull that found it last
+	digests []string  // all that Podman listed for it then, sorted
 }
 
 type pulled struct {
@@ -45,7 +48,7 @@ func (e *Engine) load() {
 	e.inventory = inventory{map[sup.Image]*entry{}, map[string]*pulled{}}
 	for key, x := range saved.Images {
 		if x != nil {
-			e.inventory.Images[key] = &entry{x.Image, time.Now()}
+			e.inventory.Images[key] = &entry{Image: x.Image, used: time.Now()}
 		}
 	}
 	for id, x := range saved.Pulled {
@@ -68,10 +71,11 @@ func (e *Engine) save() {
 	}
 }
 
-func (e *Engine) lookUp(key sup.Image) (Image, bool) {
+// Stored returns an image that the node has pulled. Someone may have removed it since.
+func (e *Engine) Stored(image sup.Image) (Image, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	x := e.inventory.Images[key]
+	x := e.inventory.Images[Key(image)]
 	if x == nil {
 		return Image{}, false
 	}
@@ -79,8 +83,20 @@ func (e *Engine) lookUp(key sup.Image) (Image, bool) {
 	return x.Image, true
 }
 
-// Forget makes the next Pull look for an image again, in case it was removed from Podman.
-func (e *Engine) Forget(image sup.Image) {
+// resolved returns the digest that a tag had when its image had the same digests as now, or "".
+func (e *Engine) resolved(tag sup.Image, digests []string) sup.Digest {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, x := range e.inventory.Images {
+		if x.tag == tag && slices.Equal(x.digests, digests) {
+			return x.Digest
+		}
+	}
+	return ""
+}
+
+// forget drops an image that was removed from Podman.
+func (e *Engine) forget(image sup.Image) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.inventory.Images, Key(image))
@@ -128,12 +144,12 @@ func listImages(ctx context.Context) (map[string]listed, error) {
 }
 
 // pullAndRecord pulls an image, and makes it the node's to remove unless Podman had it already.
-func (e *Engine) pullAndRecord(ctx context.Context, transport, name string, env []string) (inspection, error) {
+func (e *Engine) pullAndRecord(ctx context.Context, by *pull, transport, name string, env []string) (inspection, error) {
 	before, err := listImages(ctx)
 	if err != nil {
 		return inspection{}, err
 	}
-	id, err := e.pullWithinReserve(ctx, transport, name, env, before)
+	id, err := e.pullWithinReserve(ctx, by, transport, name, env, before)
 	if err != nil {
 		return inspection{}, err
 	}
@@ -144,6 +160,7 @@ func (e *Engine) pullAndRecord(ctx context.Context, transport, name string, env 
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	old, existed := before[found.ID]
+	by.added = by.added || !existed
 	if !existed && e.inventory.Pulled[found.ID] == nil {
 		e.inventory.Pulled[found.ID] = &pulled{}
 	}

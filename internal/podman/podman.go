@@ -50,6 +50,8 @@ type Config struct {
 	// Unpack provides the tree of a bundle. It is nil if the node does not run uploaded files.
 	Unpack func(context.Context, sup.Digest) (dir string, release func(), err error)
 	Log    hclog.Logger
+	// StallPoll shortens the detection of stalled pulls in tests.
+	StallPoll time.Duration
 }
 
 // Engine is one node's use of Podman, which it may share with other nodes and users.
@@ -76,6 +78,7 @@ type Engine struct {
 // New returns an Engine. It does not run podman.
 func New(c Config) *Engine {
 	sum := sha256.Sum256([]byte(c.DataDir))
+	c.StallPoll = cmp.Or(c.StallPoll, stallPoll)
 	e := &Engine{
 		config: c, prefix: fmt.Sprintf("supnode-%x-", sum[:6]), slots: make(chan struct{}, maxActivePulls), dirty: make(chan struct{}, 1),
 		pulls: map[pullKey]*pull{}, failures: map[sup.Image]failure{},
@@ -146,9 +149,10 @@ const local = "--remote=false"
 
 // command is one call of podman.
 type command struct {
-	args  []string
-	env   []string // additional variables
-	stdin string
+	args    []string
+	env     []string // additional variables
+	stdin   string
+	started func(pid int) // may be nil
 }
 
 // run runs a podman command that needs no registry, and returns its output.
@@ -159,16 +163,24 @@ func run(ctx context.Context, args ...string) (string, error) {
 }
 
 func (c command) run(ctx context.Context) (string, error) {
-	var stderr bytes.Buffer
+	var stdout, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, "podman", append([]string{local}, c.args...)...)
 	cmd.Env, cmd.Stdin, cmd.Stderr = append(Environ(), c.env...), strings.NewReader(c.stdin), &stderr
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, exitTimeout
-	out, err := cmd.Output()
+	cmd.Stdout = &stdout
+	err := cmd.Start()
+	if err == nil {
+		if c.started != nil {
+			c.started(cmd.Process.Pid)
+		}
+		err = cmd.Wait()
+	}
+	out := strings.TrimSpace(stdout.String())
 	switch {
 	case err == nil:
-		return strings.TrimSpace(string(out)), nil
+		return out, nil
 	case ctx.Err() != nil:
-		return strings.TrimSpace(string(out)), fmt.Errorf("podman %s: %w", c.args[0], ctx.Err()) // a pull may have printed its ID
+		return out, fmt.Errorf("podman %s: %w", c.args[0], ctx.Err()) // a pull may have printed its ID
 	}
 	text := "\n" + stderr.String()
 	if i := strings.Index(text, "\nError: "); i >= 0 { // after warnings about retries

@@ -1,6 +1,7 @@
 package podman
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,18 +19,19 @@ func TestUserTextIsNeverAFlag(t *testing.T) {
 	defer e.Close()
 	const flag = "--privileged"
 	c := Container{
-		ID: "1", Key: sup.Key{Supervisor: "a/b", Child: "c@n1"}, Image: "abc", Env: []string{"PASSWORD=hunter2"}, EnvFile: filepath.Join(t.TempDir(), "env"),
-		Program: sup.ExecArgs{Command: flag, Args: []string{flag}, User: flag, Group: flag, Dir: flag}, Volumes: []string{flag},
+		ID: "1", Key: sup.Key{Supervisor: "a/b", Child: "c@n1"}, Image: Image{ID: "abc"}, Env: []string{"PASSWORD=hunter2"}, EnvFile: filepath.Join(t.TempDir(), "env"),
+		Program: sup.ExecArgs{Command: flag, Args: []string{flag}, User: flag, Group: flag, Dir: flag, Hostname: flag, Tmpfs: []string{flag}}, Volumes: []string{flag},
+		Permit: filepath.Join(t.TempDir(), "permit"),
 	}
 	args, err := e.RunArgs(t.Context(), c)
-	if err != nil || slices.Index(args, flag) != slices.Index(args, c.Image)+1 || strings.Contains(strings.Join(args, " "), "hunter2") {
+	if err != nil || slices.Index(args, flag) != slices.Index(args, c.Image.ID)+1 || strings.Contains(strings.Join(args, " "), "hunter2") {
 		t.Errorf("got %q, %v", args, err)
 	}
 	if env, err := os.ReadFile(c.EnvFile); string(env) != "PASSWORD=hunter2\n" {
 		t.Errorf("the environment file has %q, %v", env, err)
 	}
-	if args := e.ExecArgs(c, "A=b", []string{flag}); !strings.HasSuffix(args[len(args)-2], "-a-b-c-n1-1") {
-		t.Errorf("got %q", args)
+	if !strings.Contains(strings.Join(args, " "), "-a-b-c-n1-1 ") {
+		t.Errorf("the name is missing in %q", args)
 	}
 	for _, entry := range []string{"A,type=mount=x", "#A=x", " A=x", "A\nB=x"} {
 		if err := CheckVariables([]string{entry}); err == nil {
@@ -91,5 +93,49 @@ func TestCredentialsOmitHelpers(t *testing.T) {
 	}
 	if _, _, err := e.writeCredentials("r.example.com/web", "hunter2"); err == nil || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestImageVolumesHideNoMountAndNameNoHostPath(t *testing.T) {
+	e := New(Config{DataDir: t.TempDir(), Log: hclog.NewNullLogger()})
+	defer e.Close()
+	c := Container{
+		Image:   Image{ID: "abc", Config: sup.ImageConfig{Volumes: []string{"/db", "/db/data", "/dbx", "/srv:/host", "/tmp/cache"}}},
+		Program: sup.ExecArgs{Tmpfs: []string{"/tmp:size=1m"}}, Volumes: []string{"/srv/db:/db/:ro"},
+		EnvFile: filepath.Join(t.TempDir(), "env"), Permit: filepath.Join(t.TempDir(), "permit"),
+	}
+	args, err := e.RunArgs(t.Context(), c)
+	args = slices.DeleteFunc(args, func(arg string) bool { return !strings.Contains(arg, "volume=") || strings.Contains(arg, c.Permit) })
+	if got := fmt.Sprint(args, err); got != "[--image-volume=ignore --volume=/dbx --volume=/srv/db:/db/:ro] <nil>" {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestHealthchecksBecomeProbes(t *testing.T) {
+	for want, h := range map[string]*healthcheck{
+		"<nil>": {Test: []string{"NONE"}},
+		"&{[/bin/sh -c a | b]   30s 30s 3 30s false}": {Test: []string{"CMD-SHELL", "a | b"}},
+		"&{[a b]   100ms 2s 5 1m0s false}":            {Test: []string{"CMD", "a", "b"}, Interval: 1, Timeout: 2e9, StartPeriod: 60e9, Retries: 5},
+	} {
+		if got := fmt.Sprint(h.probe()); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestOnlyMappingsOfThePortAreRemoved(t *testing.T) {
+	const iptables = `-A CNI-DN-1a -p tcp -m tcp --dport 8000 -j DNAT --to-destination 10.88.0.2:80
+-A CNI-DN-1b -p tcp -m tcp --dport 18000 -j DNAT --to-destination 10.88.0.3:80
+-A DOCKER -p tcp -m tcp --dport 8000 -j DNAT --to-destination 172.17.0.2:80
+-A NETAVARK-DN-2 -d 192.0.2.1/32 -p tcp -m tcp --dport 8000 -j DNAT --to-destination 10.88.0.4:80`
+	const nftables = `table inet netavark { # handle 1
+	chain nv_2f_10_88_0_0_nm16_dnat { # handle 9
+		ip saddr 127.0.0.1 tcp dport 8000 jump NETAVARK-HOSTPORT-SETMARK # handle 30
+		tcp dport 8000 dnat ip to 10.88.0.2:80 # handle 31
+		tcp dport 800 dnat ip to 10.88.0.3:80 # handle 32`
+	const want = "[[iptables -w -t nat -D CNI-DN-1a -p tcp -m tcp --dport 8000 -j DNAT --to-destination 10.88.0.2:80] " +
+		"[nft delete rule inet netavark nv_2f_10_88_0_0_nm16_dnat handle 31]]"
+	if got := fmt.Sprint(removals("8000", iptables, nftables)); got != want {
+		t.Errorf("got %s", got)
 	}
 }

@@ -1,8 +1,6 @@
 package podman
 
 import (
-	"archive/tar"
-	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -10,14 +8,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
-	"strconv"
 	"strings"
-	"syscall"
+	"sync/atomic"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -28,13 +22,6 @@ const (
 	// retryDelay is the pause before a failed background pull is repeated.
 	retryDelay = time.Minute
 )
-
-// Image is an image in Podman's storage.
-type Image struct {
-	Digest     sup.Digest     `json:"digest,omitempty"` // in its registry; of the index, if there is one
-	ID         string         `json:"id"`
-	StopSignal sup.StopSignal `json:"stop_signal,omitempty"`
-}
 
 // Key returns the name under which an image is stored. It omits the tag of a pinned image.
 func Key(image sup.Image) sup.Image {
@@ -55,9 +42,13 @@ type pullKey struct {
 
 // A pull is shared by all who need its image, and continues if they give up.
 type pull struct {
-	done  chan struct{}
-	image Image // set, like err, before done is closed
-	err   error
+	key     pullKey
+	joined  atomic.Bool // by another request; see restartPolls
+	done    chan struct{}
+	added   bool     // Podman did not have the image
+	digests []string // see entry
+	image   Image    // set, like err, before done is closed
+	err     error
 }
 
 type failure struct {
@@ -81,10 +72,13 @@ func (e *Engine) Pull(ctx context.Context, image sup.Image, credentials []byte) 
 	if err := e.admit(image); err != nil {
 		return Image{}, err
 	}
-	if stored, found := e.lookUp(Key(image)); found {
-		return stored, nil
+	if stored, found := e.Stored(image); found {
+		if e.exists(ctx, stored.ID) {
+			return stored, nil
+		}
+		e.forget(image)
 	}
-	p := e.start(pullKey{Key(image), string(credentials)})
+	p := e.start(pullKey{Key(image), string(credentials)}, true)
 	select {
 	case <-p.done:
 		return p.image, p.err
@@ -93,23 +87,34 @@ func (e *Engine) Pull(ctx context.Context, image sup.Image, credentials []byte) 
 	}
 }
 
+// exists reports whether Podman has an image, if possible without waiting for its lock.
+func (e *Engine) exists(ctx context.Context, id string) bool {
+	if _, err := os.Stat(e.configFile(id)); err == nil {
+		return true
+	}
+	_, err := run(ctx, "image", "exists", id)
+	_, missing := errors.AsType[*commandError](err)
+	return !missing
+}
+
 // Prefetch pulls an image in the background, unless that has failed recently.
 func (e *Engine) Prefetch(image sup.Image, credentials []byte) {
 	e.mu.Lock()
 	last := e.failures[Key(image)]
 	e.mu.Unlock()
 	if time.Since(last.at) >= retryDelay && e.admit(image) == nil {
-		e.start(pullKey{Key(image), string(credentials)})
+		e.start(pullKey{Key(image), string(credentials)}, false)
 	}
 }
 
-func (e *Engine) start(k pullKey) *pull {
+func (e *Engine) start(k pullKey, awaited bool) *pull {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if p := e.pulls[k]; p != nil {
+		p.joined.CompareAndSwap(false, awaited)
 		return p
 	}
-	p := &pull{done: make(chan struct{}), err: e.ctx.Err()}
+	p := &pull{key: k, done: make(chan struct{}), err: e.ctx.Err()}
 	if len(e.pulls) >= maxPulls {
 		p.err = fmt.Errorf("this node is already pulling %d images; try again", maxPulls)
 	}
@@ -122,7 +127,7 @@ func (e *Engine) start(k pullKey) *pull {
 		defer close(p.done)
 		ctx, cancel := context.WithTimeout(e.ctx, PullTimeout)
 		defer cancel()
-		if p.image, p.err = e.fetch(ctx, k); p.err != nil {
+		if p.image, p.err = e.fetchIntact(ctx, p); p.err != nil {
 			p.err = fmt.Errorf("cannot pull %s: %w", k.image.Short(), p.err)
 		}
 		e.finish(k, p)
@@ -141,8 +146,13 @@ func (e *Engine) finish(k pullKey, p *pull) {
 	}
 	switch {
 	case p.err == nil:
+		for _, x := range e.inventory.Images {
+			if x.tag == k.image {
+				x.tag = ""
+			}
+		}
 		delete(e.failures, key)
-		e.inventory.Images[key] = &entry{Image: p.image, used: time.Now()}
+		e.inventory.Images[key] = &entry{Image: p.image, used: time.Now(), tag: k.image, digests: p.digests}
 		e.save()
 	case key.Pinned() && e.ctx.Err() == nil && e.inventory.Images[key] == nil:
 		if e.failures[key].err == nil {
@@ -152,11 +162,31 @@ func (e *Engine) finish(k pullKey, p *pull) {
 	}
 }
 
-func (e *Engine) fetch(ctx context.Context, k pullKey) (Image, error) {
+// fetchIntact returns an image whose files are complete and on disk.
+func (e *Engine) fetchIntact(ctx context.Context, p *pull) (Image, error) {
+	image, err := e.fetch(ctx, p)
+	if err != nil {
+		return image, err
+	}
+	removed, err := e.removeIfDamaged(ctx, image.ID)
+	if removed {
+		image, err = e.fetch(ctx, p)
+	}
+	if err != nil {
+		return Image{}, err
+	}
+	if !p.added && e.lists(image.ID) {
+		return image, nil
+	}
+	return image, syncFileSystem(e.storage().images)
+}
+
+func (e *Engine) fetch(ctx context.Context, p *pull) (Image, error) {
+	k := p.key
 	repository, _, digest := k.image.Split()
 	if digest != "" {
 		if found, err := inspect(ctx, string(k.image)); err == nil {
-			return found.image(digest)
+			return e.describe(found, digest)
 		}
 	}
 	select {
@@ -166,29 +196,36 @@ func (e *Engine) fetch(ctx context.Context, k pullKey) (Image, error) {
 		return Image{}, ctx.Err()
 	}
 	if repository == "" {
-		return e.fetchUpload(ctx, k.image.Bundle())
+		return e.fetchUpload(ctx, p)
 	}
 	env, remove, err := e.writeCredentials(repository, k.credentials)
 	if err != nil {
 		return Image{}, err
 	}
 	defer remove()
-	found, err := e.pullAndRecord(ctx, "docker://", string(k.image), env)
+	found, err := e.pullAndRecord(ctx, p, "docker://", string(k.image), env)
 	if err != nil {
 		return Image{}, err
 	}
-	image, err := found.image(digest)
+	image, err := e.describe(found, digest)
 	if err != nil || digest != "" {
 		return image, err
 	}
-	if image.Digest, err = resolve(ctx, repository, string(k.image), found.RepoDigests, env); err != nil {
+	// Registries limit the downloads of manifests. If the pull has added no digest, the tag has not moved.
+	slices.Sort(found.RepoDigests)
+	if image.Digest = e.resolved(k.image, found.RepoDigests); image.Digest != "" {
+		p.digests = found.RepoDigests
+		return image, nil
+	}
+	if image.Digest, err = e.resolve(ctx, p, found.RepoDigests, env); err != nil {
 		return Image{}, err
 	}
 	// This proves that other nodes get the same image, and keeps it named when the tag moves.
-	same, err := e.pullAndRecord(ctx, "docker://", repository+"@"+string(image.Digest), env)
+	same, err := e.pullAndRecord(ctx, p, "docker://", repository+"@"+string(image.Digest), env)
 	if err == nil && same.ID != found.ID {
 		err = errTagMoved
 	}
+	p.digests = slices.Sorted(slices.Values(same.RepoDigests))
 	return image, err
 }
 
@@ -197,7 +234,8 @@ var errTagMoved = errors.New("its tag changed during the pull; try again")
 // resolve returns the digest that a tag has in the registry. Podman does not report it. It lists every
 // digest under which it has seen the image, including that of one platform's manifest, which nodes of
 // another architecture could not run. The right one has the same manifest as the tag.
-func resolve(ctx context.Context, repository, tagged string, repoDigests, env []string) (sup.Digest, error) {
+func (e *Engine) resolve(ctx context.Context, p *pull, repoDigests, env []string) (sup.Digest, error) {
+	repository, _, _ := p.key.image.Split()
 	var candidates []sup.Digest
 	for _, name := range repoDigests {
 		_, digest, _ := strings.Cut(name, "@")
@@ -208,50 +246,19 @@ func resolve(ctx context.Context, repository, tagged string, repoDigests, env []
 		return candidates[0], nil
 	}
 	manifest := func(name string) string {
-		out, err := command{args: []string{"manifest", "inspect", name}, env: env}.run(ctx)
+		out, err := e.runPull(ctx, command{args: []string{"manifest", "inspect", name}, env: env}, &p.joined)
 		if failed, ok := errors.AsType[*commandError](err); ok { // which quotes a manifest that is not an index
 			return strings.ReplaceAll(failed.text, name, "")
 		}
 		return out
 	}
-	want := manifest(tagged)
+	want := manifest(string(p.key.image))
 	for _, d := range candidates {
 		if !strings.Contains(want, string(d)) && manifest(repository+"@"+string(d)) == want {
 			return d, ctx.Err()
 		}
 	}
 	return "", errTagMoved
-}
-
-// fetchUpload loads the archive that a bundle was unpacked from.
-func (e *Engine) fetchUpload(ctx context.Context, d sup.Digest) (Image, error) {
-	dir, release, err := e.config.Unpack(ctx, d)
-	if err != nil {
-		return Image{}, err
-	}
-	defer release()
-	transport := "docker-archive:"
-	if _, err := os.Stat(filepath.Join(dir, "manifest.json")); err != nil {
-		if _, err := os.Stat(filepath.Join(dir, "oci-layout")); err != nil {
-			return Image{}, errors.New("the archive is not an image; create it with docker save or podman save")
-		}
-		transport = "oci-archive:"
-	}
-	f, err := os.CreateTemp(e.storage().temp, "supnode-image-")
-	if err != nil {
-		return Image{}, err
-	}
-	defer f.Close()
-	archive := tar.NewWriter(reserveWriter{f})
-	if err := cmp.Or(os.Remove(f.Name()), archive.AddFS(os.DirFS(dir)), archive.Close()); err != nil {
-		return Image{}, err
-	}
-	// The file is unlinked so that a crash does not leave it behind.
-	found, err := e.pullAndRecord(ctx, transport, fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), f.Fd()), nil)
-	if err != nil {
-		return Image{}, err
-	}
-	return found.image("")
 }
 
 // credentialsDir is in memory.
@@ -293,42 +300,4 @@ func (e *Engine) writeCredentials(repository, secret string) (env []string, remo
 		return nil, nil, err
 	}
 	return []string{"REGISTRY_AUTH_FILE=" + file, "DOCKER_CONFIG=" + dir}, remove, nil // Podman 4's manifest inspect reads only the second
-}
-
-// inspection is the output of podman image inspect.
-type inspection struct {
-	ID               string
-	RepoTags         []string
-	RepoDigests      []string
-	Os, Architecture string
-	Config           struct{ StopSignal string }
-}
-
-func inspect(ctx context.Context, name string) (inspection, error) {
-	var list [1]inspection
-	out, err := run(ctx, "image", "inspect", name)
-	if err == nil {
-		err = json.Unmarshal([]byte(out), &list)
-	}
-	return list[0], err
-}
-
-// image rejects another platform's image, about which Podman only warns.
-func (i inspection) image(d sup.Digest) (Image, error) {
-	if i.Os != "linux" || i.Architecture != runtime.GOARCH {
-		return Image{}, fmt.Errorf("it was built for %s/%s, but this node is linux/%s", i.Os, i.Architecture, runtime.GOARCH)
-	}
-	return Image{Digest: d, ID: i.ID, StopSignal: signalName(i.Config.StopSignal)}, nil
-}
-
-// signalName converts the operand of STOPSIGNAL, or returns "".
-func signalName(text string) sup.StopSignal {
-	const rtMin = 34
-	if n, err := strconv.Atoi(text); err == nil && n >= rtMin {
-		text = fmt.Sprint("RTMIN+", n-rtMin)
-	} else if err == nil {
-		text = unix.SignalName(syscall.Signal(n))
-	}
-	name, _ := sup.ParseSignal(text)
-	return name
 }

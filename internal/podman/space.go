@@ -12,23 +12,24 @@ import (
 )
 
 // storageDirs are the directories that a pull writes to.
-type storageDirs struct{ images, temp string }
+type storageDirs struct{ images, records, temp string }
 
 // findStorage asks Podman for its directories, and removes the downloads of a previous process.
 func (e *Engine) findStorage() storageDirs {
-	out, err := run(e.ctx, "info", "--format={{.Store.GraphRoot}}\n{{.Store.ImageCopyTmpDir}}")
+	out, err := run(e.ctx, "info", "--format={{.Store.GraphRoot}}\n{{.Store.GraphDriverName}}\n{{.Store.ImageCopyTmpDir}}")
 	if err != nil && e.ctx.Err() == nil {
 		e.config.Log.Warn("cannot find Podman's storage; checking the free space of its default directories", "error", err)
 	}
-	images, temp, _ := strings.Cut(out, "\n")
-	dirs := storageDirs{cmp.Or(images, "/var/lib/containers/storage"), cmp.Or(temp, os.Getenv("TMPDIR"), "/var/tmp")}
+	lines := strings.Split(out+"\n\n", "\n")
+	dirs := storageDirs{images: cmp.Or(lines[0], "/var/lib/containers/storage"), temp: cmp.Or(lines[2], os.Getenv("TMPDIR"), "/var/tmp")}
+	dirs.records = filepath.Join(dirs.images, lines[1]+"-images")
 	e.removeStale(dirs.temp, "pull-")
 	return dirs
 }
 
 // pullWithinReserve pulls an image and returns its ID. The unpacked size of an image is not known in
 // advance, so a pull that takes from the reserve of a disk is canceled and undone.
-func (e *Engine) pullWithinReserve(ctx context.Context, transport, name string, env []string, before map[string]listed) (id string, err error) {
+func (e *Engine) pullWithinReserve(ctx context.Context, p *pull, transport, name string, env []string, before map[string]listed) (id string, err error) {
 	dirs := e.storage()
 	temp, err := os.MkdirTemp(dirs.temp, e.prefix+"pull-") // a canceled podman leaves its downloads
 	if err != nil {
@@ -36,7 +37,8 @@ func (e *Engine) pullWithinReserve(ctx context.Context, transport, name string, 
 	}
 	pull := command{args: []string{"pull", "--quiet", transport + name}, env: append([]string{"TMPDIR=" + temp}, env...)}
 	err = diskspace.Watch(ctx, []string{dirs.images, dirs.temp}, func(ctx context.Context) (err error) {
-		id, err = pull.run(ctx)
+		id, err = e.runPull(ctx, pull, &p.joined)
+		id, _, _ = strings.Cut(id, "\n") // it is repeated for each tag of an archive
 		return errors.Join(err, os.RemoveAll(temp))
 	})
 	_ = os.Remove(temp) // if the pull did not begin

@@ -131,7 +131,7 @@ func (r *Runner) openChildSocket(c *task, runs *wire.Spawn) *childSocket {
 	}
 	log := r.config.Logger.With("child", c.spawn.Key.String())
 	dir, _ := r.record.MakeSocketDir() // openChildSocket reports a failure
-	d, err := openChildSocket(dir, runs, func(pid int) bool { return r.owner(pid) == c }, log)
+	d, err := openChildSocket(dir, runs, func(pid int) bool { return r.owns(c, pid) }, log)
 	if err != nil {
 		log.Warn("starting command without "+envChildSocket, "error", err)
 		return nil

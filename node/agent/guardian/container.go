@@ -43,6 +43,8 @@ func (p Program) acquireImage(ctx context.Context, c Config, a agent.Spawn) (pod
 	image, err := c.Containers.Pull(ctx, p.Image, credentials)
 	if err == nil && p.ContainerPort != 0 { // a dead container's rules would take its connections
 		c.Containers.AwaitSweep(ctx)
+		port, _ := strconv.Atoi(p.Env[envHostPort])
+		c.Containers.RemoveStaleMapping(ctx, port)
 	}
 	return image, err
 }
@@ -61,6 +63,11 @@ func (p Program) checkContainer(c Config) error {
 	if err := c.Containers.Check(p.Image); err != nil {
 		return err
 	}
+	if image, known := c.Containers.Stored(p.Image); known {
+		if err := p.useHealthcheck(image); err != nil {
+			return err
+		}
+	}
 	if c.Bundles == nil && (p.Bundle != "" || len(p.Files) > 0) {
 		return errNoUploads
 	}
@@ -70,6 +77,25 @@ func (p Program) checkContainer(c Config) error {
 	}
 	_, _, err := p.prepare(c, agent.Spawn{})
 	return err
+}
+
+// useHealthcheck turns the probes that refer to the image's HEALTHCHECK into command probes.
+func (p *Program) useHealthcheck(image podman.Image) error {
+	h, live, ready := image.Config.Healthcheck, p.Liveness, p.Ready
+	if h == nil && (live != nil && live.Healthcheck || ready != nil && ready.Healthcheck) {
+		return fmt.Errorf("image %s has no HEALTHCHECK; give the probe a command, tcp or http instead", p.Image.Short())
+	}
+	if live != nil && live.Healthcheck {
+		p.Liveness = &sup.Liveness{
+			Command: h.Command, Interval: cmp.Or(live.Interval, h.Interval), Timeout: cmp.Or(live.Timeout, h.Timeout),
+			Failures: cmp.Or(live.Failures, h.Failures), InitialDelay: cmp.Or(live.InitialDelay, h.InitialDelay),
+		}
+	}
+	if ready != nil && ready.Healthcheck {
+		p.Ready = new(*ready)
+		p.Ready.Healthcheck, p.Ready.Command, p.Ready.Timeout = false, h.Command, cmp.Or(ready.Timeout, h.Timeout)
+	}
+	return nil
 }
 
 // volumes returns the mounts of a container, given the directories of its bundle and files, if any.
@@ -110,15 +136,19 @@ func (p Program) volumes(allow Allow, bundle, files string) (mounts []string, er
 // containerize turns the spawn requests of a prepared container into calls of podman.
 func (r *Runner) containerize(t *preparedTask) error {
 	a, held, p, engine := t.task.spawn, t.task.bundles, &t.program, r.config.Containers
-	dir, err := r.record.MakeSocketDir()
+	dir, err := r.record.MakePrivateDir()
 	if err != nil {
 		return fmt.Errorf("cannot start a container: %w", err)
 	}
+	if err := p.useHealthcheck(held.image); err != nil {
+		return err
+	}
 	p.StopSignal, p.StopSignalTo = cmp.Or(p.StopSignal, held.image.StopSignal), cmp.Or(p.StopSignalTo, sup.StopMain)
 	c := podman.Container{
-		ID: r.containerID(a), Key: a.Key, Node: r.config.Node, Image: held.image.ID, Program: sup.ExecArgs(*p), EnvFile: r.containerEnvFile(a),
+		ID: r.containerID(a), Key: a.Key, Node: r.config.Node, Image: held.image, Program: sup.ExecArgs(*p),
 		Env: slices.DeleteFunc(t.ready.Env, func(entry string) bool { return strings.HasPrefix(entry, envNotifySocket+"=") }),
 	}
+	c.EnvFile, c.Permit = r.launchFiles(a)
 	c.Port, _ = strconv.Atoi(p.Env[envHostPort])
 	if c.Volumes, err = p.volumes(r.config.Volumes, held.dir, t.files); err != nil {
 		return err
@@ -126,25 +156,19 @@ func (r *Runner) containerize(t *preparedTask) error {
 	if t.childSocket != nil {
 		c.Volumes = append(c.Volumes, fmt.Sprintf("%s:%[1]s", t.childSocket.Addr()))
 	}
+	if t.ready.NotifySocket != "" { // in place of conmon's socket, which drops some messages
+		t.ready.NotifySocket = dir + "/" + rand.Text()
+		c.Volumes = append(c.Volumes, t.ready.NotifySocket+":/run/notify/notify.sock")
+	}
 	args, err := engine.RunArgs(context.Background(), c)
 	if err != nil {
 		return err
 	}
+	t.ready.Stdin = c.Permit // crun gives the standard streams to the container's user, even /dev/null
 	t.ready.Env = append(podman.Environ(), envNodeID+"="+r.config.NodeID)
-	probe := func(what string, program []string) wire.Spawn {
-		s := t.ready
-		s.Args, s.NotifySocket, s.StdinOpen = engine.ExecArgs(c, envProbe+"="+what, program), "", false
-		return s
-	}
-	if p.Liveness != nil && p.Liveness.Command != nil {
-		t.probeSpawn = probe("liveness", p.Liveness.Command)
-	}
 	t.readiness = &readiness{launching: true} // even without a condition, a start can fail in podman
 	if ready := p.ready(a); ready != nil {
 		t.readiness.spec = *ready
-		if ready.Command != nil {
-			t.readiness.probeSpawn = probe("ready", ready.Command)
-		}
 		if p.ContainerPort == 0 {
 			t.readiness.prior = priorListeners(*ready)
 		}
@@ -157,7 +181,8 @@ func (r *Runner) containerize(t *preparedTask) error {
 // onContainerLaunched begins the readiness check of a container that podman has started.
 func (r *Runner) onContainerLaunched(c *task) {
 	c.readiness.launching = false
-	_ = os.Remove(r.containerEnvFile(c.spawn))
+	r.removeLaunchFiles(c.spawn)
+	r.restartTimers(c)
 	switch {
 	case !c.starting() || c.forced != "":
 	case c.program.ready(c.spawn) == nil:
@@ -170,7 +195,7 @@ func (r *Runner) onContainerLaunched(c *task) {
 // releaseContainer has the remains of a container removed. Its task must not be in r.tasks.
 func (r *Runner) releaseContainer(a agent.Spawn, p Program) {
 	if p.Image != "" && r.config.Containers != nil && r.record != nil {
-		_ = os.Remove(r.containerEnvFile(a))
+		r.removeLaunchFiles(a)
 		r.config.Containers.RequestSweep()
 	}
 }
@@ -179,8 +204,15 @@ func (r *Runner) containerID(a agent.Spawn) podman.ID {
 	return podman.IDOf(r.config.NodeID, a.Key, a.Inc)
 }
 
-func (r *Runner) containerEnvFile(a agent.Spawn) string {
-	return filepath.Join(r.record.SocketDir(), string(r.containerID(a))+".env")
+// launchFiles returns the files that a container needs until it runs (see podman.Container).
+func (r *Runner) launchFiles(a agent.Spawn) (env, permit string) {
+	name := filepath.Join(r.record.SocketDir(), string(r.containerID(a)))
+	return name + ".env", name + ".permit"
+}
+
+func (r *Runner) removeLaunchFiles(a agent.Spawn) {
+	env, permit := r.launchFiles(a)
+	_, _ = os.Remove(env), os.Remove(permit)
 }
 
 // Containers returns a set that includes every container that runs or is about to.

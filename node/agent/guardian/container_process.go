@@ -13,39 +13,81 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
-	"time"
 
+	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
+	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
 
-// launchPoll is how often a stop looks for the program of a container that is starting.
-const launchPoll = 20 * time.Millisecond
-
-// containerProcesses returns the init process below conmon and the program that it runs. Either is 0
-// if it does not exist.
-func containerProcesses(conmon int) (init, main int) {
+// containerInit returns the first process of the container below conmon, or 0.
+func containerInit(conmon int) int {
 	for _, pid := range proc.Children(conmon) {
 		if proc.NamespacePID(pid) == 1 {
-			return pid, append(proc.Children(pid), 0)[0] // adopted orphans come later
+			return pid
 		}
 	}
-	return 0, 0
+	return 0
 }
 
 // containerMain returns the PID of a container's program, or 0.
 func (c *task) containerMain() int {
-	_, main := containerProcesses(c.pid)
-	return main
+	init := containerInit(c.pid)
+	if init == 0 || c.program.Init != nil && !*c.program.Init {
+		return init
+	}
+	return append(proc.Children(init), 0)[0] // adopted orphans come later
+}
+
+// owns reports whether a process belongs to a task. Those of Exec are not below the guardian.
+func (r *Runner) owns(c *task, pid int) bool {
+	if owner := r.owner(pid); owner != nil {
+		return owner == c
+	}
+	r.mu.Lock()
+	conmon := c.pid
+	r.mu.Unlock()
+	theirs, err := os.Readlink(proc.Path(pid, "ns/pid"))
+	ours, _ := os.Readlink(proc.Path(containerInit(conmon), "ns/pid"))
+	return err == nil && theirs == ours && c.isContainer()
 }
 
 // signalContainer signals a container's program or its process group. It bypasses conmon and the init
 // process, which forward only some signals.
-func (c *task) signalContainer(s unix.Signal, main bool) {
-	if pid := c.containerMain(); pid != 0 && (main || unix.Kill(-pid, s) != nil) {
+func (r *Runner) signalContainer(c *task, s unix.Signal, main bool) {
+	pid := c.containerMain()
+	if pid == 0 {
+		return
+	}
+	if main || unix.Kill(-pid, s) != nil {
 		_ = unix.Kill(pid, s)
 	}
+	if suspends(s) && proc.NamespacePID(pid) != 1 { // catatonit starts its program with these signals blocked
+		r.background(func() {
+			if err := proc.UnblockHandled(pid, s); err != nil {
+				r.config.Logger.Warn("cannot unblock a signal in a container; set init: false", "child", c.spawn.Key.String(), "signal", s, "error", err)
+			}
+		})
+	}
+}
+
+// explainExecFailure gives a container whose init process could not start the program the exit status
+// of docker run, and returns a suffix for the exit detail. catatonit does not name the program.
+func (c *task) explainExecFailure(status syscall.WaitStatus) (syscall.WaitStatus, string) {
+	if !c.isContainer() || c.tail == nil || c.bundles == nil || status.ExitStatus() != 1 {
+		return status, ""
+	}
+	_, why, failed := strings.Cut(c.tail.String(), "failed to exec pid1: ")
+	program := c.spawn.Mask().Apply(c.bundles.image.Program(sup.ExecArgs(c.program)))
+	switch {
+	case !failed:
+		return status, ""
+	case strings.HasPrefix(why, "No such file"):
+		return 127 << 8, fmt.Sprintf(": the image has no program %.200q, or lacks its interpreter", program)
+	}
+	return 126 << 8, fmt.Sprintf(": the program %.200q cannot be executed", program)
 }
 
 // inContainer calls dial in the network namespace of a container that has its own.
@@ -53,10 +95,9 @@ func (r *Runner) inContainer(c *task, dial func() (*net.TCPConn, error)) (conn *
 	r.mu.Lock()
 	conmon := c.pid
 	r.mu.Unlock()
-	init, _ := containerProcesses(conmon)
-	namespace, err := os.Open(proc.Path(init, "ns/net"))
+	namespace, err := os.Open(proc.Path(containerInit(conmon), "ns/net"))
 	if err != nil {
-		return nil, errors.New("the container is not running")
+		return nil, podman.ErrNotRunning
 	}
 	defer namespace.Close()
 	failed := inNetwork(namespace, func() { conn, err = dial() })

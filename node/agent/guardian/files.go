@@ -29,7 +29,15 @@ func (r *Runner) writeFiles(p Program, c Config, a agent.Spawn) (_ Program, dir 
 	case r.record == nil:
 		return p, "", errors.New("cannot write files: neither /run/supnode nor /dev/shm is writable on this node")
 	}
-	dir = filepath.Join(r.record.SocketDir(), socketName(&wire.Spawn{Key: a.Key, Inc: a.Inc})+".files")
+	makeDir := r.record.MakeSocketDir
+	if p.Image != "" {
+		makeDir = r.record.MakePrivateDir
+	}
+	parent, err := makeDir()
+	if err != nil {
+		return p, "", err
+	}
+	dir = filepath.Join(parent, socketName(&wire.Spawn{Key: a.Key, Inc: a.Inc})+".files")
 	p = p.expand(strings.NewReplacer(sup.FilesDir, dir))
 	if _, set := p.Env["FILES_DIR"]; !set {
 		p.Env["FILES_DIR"] = dir
@@ -54,9 +62,7 @@ func (r *Runner) writeFiles(p Program, c Config, a agent.Spawn) (_ Program, dir 
 	if who != nil {
 		uid, gid = int(who.UID), int(who.GID)
 	}
-	if _, err := r.record.MakeSocketDir(); err != nil {
-		return p, "", err
-	}
+	from.Listable, from.Readable = p.Image != "", p.Image != "" && p.User == "" // the entrypoint may drop root
 	return p, dir, childfiles.Write(dir, p.Files, from, uid, gid)
 }
 

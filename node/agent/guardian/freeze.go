@@ -93,6 +93,14 @@ func (r *Runner) beginFreeze() {
 		p.schedule.interrupt(boottime.Now())
 		r.endProbe(p)
 	}
+	for _, c := range r.loop.numbers {
+		for _, v := range c.schedules() {
+			if c.isContainer() && v.underway && v.spec.Command != nil {
+				v.interrupt(boottime.Now())
+				r.endProbe(v.probe)
+			}
+		}
+	}
 }
 
 func (r *Runner) endFreeze() {

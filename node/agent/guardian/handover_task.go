@@ -246,7 +246,7 @@ func (r *Runner) restoreDescriptors(c *task, p *savedProcess, h *inplace.Handove
 	if err != nil {
 		return err
 	}
-	c.childSocket = newChildSocket(func(pid int) bool { return r.owner(pid) == c }, r.config.Logger.With("child", c.spawn.Key.String()))
+	c.childSocket = newChildSocket(func(pid int) bool { return r.owns(c, pid) }, r.config.Logger.With("child", c.spawn.Key.String()))
 	c.childSocket.UnixListener = socket.(*net.UnixListener)
 	return nil
 }

@@ -333,7 +333,7 @@ func (r *Runner) send(o wire.Order, fd int) {
 // signal signals a command's process group, or only its main process.
 func (r *Runner) signal(c *task, s unix.Signal, main bool) {
 	if c.isContainer() && (main || s != unix.SIGKILL) {
-		c.signalContainer(s, main)
+		r.signalContainer(c, s, main)
 	} else if r.guardian != nil && !r.loop.leaving {
 		r.send(wire.Order{Signal: &wire.Signal{ID: c.number, Signal: int(s), Main: main}}, -1)
 	}

@@ -28,8 +28,8 @@ const probeLater = 50 * time.Millisecond
 // A probe is a running liveness or readiness check.
 type probe struct {
 	n         uint64             // sequence number in the schedule
-	number    uint64             // ID in guardian messages; 0 for a network probe
-	cancel    context.CancelFunc // cancels a network probe
+	number    uint64             // ID in guardian messages, if it runs the probe
+	cancel    context.CancelFunc // cancels a probe that the guardian does not run
 	output    *output
 	pid       int // guarded by Runner.mu
 	task      *task
@@ -146,7 +146,9 @@ func (r *Runner) beginProbe(c *task, v *probeSchedule) {
 	}
 	p := &probe{n: v.n, task: c, schedule: v, readiness: c.starting() || v != c.schedule}
 	v.probe = p
-	if l := v.spec; l.Command != nil {
+	if l := v.spec; l.Command != nil && c.isContainer() {
+		r.runContainerProbe(p)
+	} else if l.Command != nil {
 		r.runProbe(p)
 	} else {
 		ctx, cancel := context.WithTimeout(r.probing(c), time.Duration(l.Timeout))

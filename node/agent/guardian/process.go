@@ -74,9 +74,10 @@ type task struct {
 	hungCause   string             // hung without the output of probes; empty after a restart in place
 	asked       bool               // a stop is in progress
 	notify      notifyState
-	suspended   bool   // it was sent a signal that may have stopped it
-	signalled   bool   // the stop signal was sent
-	forced      string // exit detail, set once SIGKILL is sent
+	podmanBy    agent.Instant // see awaitPodman
+	suspended   bool          // it was sent a signal that may have stopped it
+	signalled   bool          // the stop signal was sent
+	forced      string        // exit detail, set once SIGKILL is sent
 }
 
 func newTask(s agent.Spawn) *task { return &task{spawn: s, portLock: make(chan struct{}, 1)} }
@@ -207,6 +208,9 @@ func (r *Runner) applyRequests(c *task) {
 		if stop || kill != "" {
 			r.stopProbes(c)
 		}
+		if kill == "" && r.awaitPodman(c, stop) {
+			return
+		}
 		if kill != "" && c.forced == "" {
 			c.forced = kill
 			r.signal(c, unix.SIGKILL, false)
@@ -232,8 +236,8 @@ func (r *Runner) advanceStop(c *task) {
 	switch {
 	case !c.signalled && conns > 0 && boottime.Now() < drainBy:
 		next = drainBy
-	case !c.signalled && c.isContainer() && boottime.Now() < next && c.containerMain() == 0:
-		next = min(next, boottime.Now()+int64(launchPoll)) // interrupting podman could leave network rules behind
+	case !c.signalled && c.isContainer() && boottime.Now() < next && c.containerMain() == 0: // init has yet to fork
+		next = min(next, boottime.Now()+int64(launchPoll))
 	case !c.signalled:
 		c.signalled = true
 		if c.suspended {

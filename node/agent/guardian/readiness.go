@@ -121,8 +121,6 @@ func (r *Runner) killUnready(c *task) {
 	c.hungCause = "was not ready within " + time.Duration(c.spawn.InitTimeout).String()
 	why := c.hungCause + " (init_timeout)"
 	switch {
-	case c.launching():
-		why += ": podman did not start the container"
 	case c.schedule != nil && c.schedule.why != "":
 		why += ": " + c.schedule.why
 	case c.readiness.spec.Notify:
@@ -136,7 +134,9 @@ func (r *Runner) killUnready(c *task) {
 // exit finishes a task whose processes are gone. An exit before readiness is a failed start, unless
 // it is normal and the child is not permanent.
 func (r *Runner) exit(c *task, status syscall.WaitStatus, fenced bool) {
+	status, hint := c.explainExecFailure(status)
 	e := c.exited(status, fenced)
+	e.Detail += hint
 	e.LeftProcesses = c.left && !c.asked && c.forced == ""
 	switch succeeded := e.Reason == sup.ExitNormal && status.ExitStatus() == 0; {
 	case succeeded && c.left:
@@ -155,9 +155,6 @@ func (r *Runner) exit(c *task, status syscall.WaitStatus, fenced bool) {
 		r.sink(agent.Started{Key: c.spawn.Key, Inc: c.spawn.Inc})
 	case e.Reason == sup.ExitNormal || e.Reason == sup.ExitError:
 		why, cause, left := cmp.Or(e.Detail, describe(status)), e.Cause, e.LeftProcesses
-		if c.launching() && r.config.Containers != nil {
-			r.config.Containers.Forget(c.program.Image)
-		}
 		if why != c.hung {
 			const early = "ended before it was ready: "
 			why, cause = early+why, early+cause

@@ -75,6 +75,11 @@ func Sweep(context.Context) (killed int, err error) { return 0, nil }
 // FormerNodes returns nil.
 func FormerNodes(string) []string { return nil }
 
+// Exec fails: no container runs here.
+func (*Runner) Exec(context.Context, sup.Key, sup.Incarnation, podman.Process) (status int, err error) {
+	return 0, podman.ErrNotRunning
+}
+
 // Containers returns nil.
 func (*Runner) Containers() map[podman.ID]bool { return nil }
 

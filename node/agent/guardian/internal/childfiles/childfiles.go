@@ -25,6 +25,9 @@ type Sources struct {
 	Secrets map[string][]byte
 	Env     map[string]string
 	Bundle  func(sup.Digest) fs.FS
+
+	Listable bool // everyone may list the directories
+	Readable bool // everyone may read the files that have no mode and are not secrets
 }
 
 // Write creates dir and the files in it, owned by uid and gid unless those are -1. After an error,
@@ -37,11 +40,15 @@ func Write(dir string, files map[string]sup.File, from Sources, uid, gid int) er
 	if err := w.addAll(files); err != nil {
 		return err
 	}
+	mode := fs.FileMode(0o711) // each file's mode decides who may read it
+	if from.Listable {
+		mode = 0o755
+	}
 	// The top directory is opened last, so that its owner cannot interfere with the other steps.
 	for _, name := range slices.Backward(slices.Concat([]string{dir}, w.created)) {
 		info, err := os.Lstat(name)
 		if err == nil && info.IsDir() {
-			err = os.Chmod(name, 0o711) // each file's mode decides who may read it
+			err = os.Chmod(name, mode)
 		}
 		if err := errors.Join(err, os.Lchown(name, uid, gid)); err != nil {
 			return err
@@ -136,6 +143,8 @@ func (w *writer) file(name string, f sup.File, data []byte, perm fs.FileMode) (e
 	}
 	if mode, ok := f.Perm(); ok {
 		perm = mode
+	} else if w.Readable && f.Secret == "" {
+		perm |= perm&0o500>>3 | perm&0o500>>6
 	}
 	return w.create(name, func(at string) error {
 		if err := os.WriteFile(at, data, 0o600); err != nil {

@@ -29,9 +29,13 @@ func (w *reaper) fork(s *wire.Spawn, fds []int) (pid int, err error) {
 	stdin := 0 // the guardian's is /dev/null
 	if s.StdinOpen {
 		stdin, err = openIdlePipe()
-		if err != nil {
-			return 0, err
-		}
+	} else if s.Stdin != "" {
+		stdin, err = unix.Open(s.Stdin, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	}
+	if err != nil {
+		return 0, err
+	}
+	if stdin != 0 {
 		defer unix.Close(stdin)
 	}
 	if u := s.User; u != nil {

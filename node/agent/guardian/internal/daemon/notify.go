@@ -5,6 +5,7 @@ package daemon
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -64,6 +65,7 @@ type notifySocket struct {
 	fd      int
 	path    string // empty if the name is abstract
 	user    *wire.User
+	private bool               // its directory admits no other user, so every sender has it as a mount
 	mainPID int                // announced by MAINPID, but not a child of the guardian yet
 	pending *wire.Notification // queued and still open to merges, which bounds the queue
 }
@@ -83,7 +85,8 @@ func (w *reaper) openNotifySocket(s *wire.Spawn) (*notifySocket, error) {
 		err = unix.Bind(fd, &unix.SockaddrUnix{Name: s.NotifySocket})
 	}
 	if err == nil && s.NotifySocket[0] != '@' {
-		socket.path = s.NotifySocket
+		dir, failed := os.Stat(filepath.Dir(s.NotifySocket))
+		socket.path, socket.private = s.NotifySocket, failed == nil && dir.Mode()&0o077 == 0
 		err = unix.Chmod(socket.path, 0o666) // the command may change its user; mayNotify checks every sender
 	}
 	if err == nil {
@@ -147,7 +150,7 @@ func (w *reaper) mayNotify(c *command, control []byte) bool {
 		return false
 	}
 	user := c.notify.user
-	return sender.Uid == 0 || int(sender.Uid) == os.Geteuid() || user != nil && sender.Uid == user.UID ||
+	return c.notify.private || sender.Uid == 0 || int(sender.Uid) == os.Geteuid() || user != nil && sender.Uid == user.UID ||
 		w.owner(int(sender.Pid)) == c
 }
 

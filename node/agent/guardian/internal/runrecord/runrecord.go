@@ -87,6 +87,16 @@ func (n *Record) MakeSocketDir() (string, error) {
 	return n.SocketDir(), makePublicDir(n.SocketDir())
 }
 
+// MakePrivateDir creates a directory in SocketDir that only supnode's user can enter. Containers reach
+// its entries through mounts.
+func (n *Record) MakePrivateDir() (string, error) {
+	dir, err := n.MakeSocketDir()
+	if err != nil {
+		return "", err
+	}
+	return dir + "/private", os.MkdirAll(dir+"/private", 0o700)
+}
+
 // makePublicDir is like os.MkdirAll with mode 0755, regardless of the umask.
 func makePublicDir(dir string) error {
 	err := os.Mkdir(dir, 0o755)

@@ -64,6 +64,8 @@ type Spawn struct {
 	NotifySocket string `cbor:"15,keyasint,omitempty"`
 	// Keep exempts the command from the fence.
 	Keep bool `cbor:"120,keyasint,omitempty" since:"3"`
+	// Stdin is a file that replaces /dev/null. StdinOpen takes precedence.
+	Stdin string `cbor:"300,keyasint,omitempty" since:"5,optional"`
 }
 
 // User holds the credentials of a command.

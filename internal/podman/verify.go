@@ -1,0 +1,42 @@
+package podman
+
+import (
+	"context"
+	"errors"
+	"os"
+	"regexp"
+)
+
+// Podman syncs its records but not the files of a layer, so after a power loss an image may exist
+// with empty files. The inventory therefore lists only images that were verified and then synced.
+
+// damage matches what podman save says about a missing or altered file.
+var damage = regexp.MustCompile(`integrity checksum failed|no such file or directory|EOF`)
+
+// removeIfDamaged reports whether an image had to be removed. It reads every file of an image that the
+// inventory does not list, because even a fresh pull reuses the layers that Podman has.
+func (e *Engine) removeIfDamaged(ctx context.Context, id string) (bool, error) {
+	if e.lists(id) {
+		return false, nil
+	}
+	_, err := command{args: []string{"save", "--quiet", "--output=" + os.DevNull, id}}.run(ctx)
+	if failed, ok := errors.AsType[*commandError](err); !ok || !damage.MatchString(failed.text) {
+		return false, ctx.Err()
+	}
+	e.config.Log.Warn("removing a damaged image", "id", id, "error", err)
+	if failed := removeImage(ctx, id); failed != nil {
+		return false, errors.Join(errors.New("the stored image is damaged and cannot be removed"), failed)
+	}
+	return true, nil
+}
+
+func (e *Engine) lists(id string) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, x := range e.inventory.Images {
+		if x.ID == id {
+			return true
+		}
+	}
+	return false
+}

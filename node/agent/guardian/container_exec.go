@@ -1,0 +1,92 @@
+//go:build linux
+
+package guardian
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/supnode/supnode/internal/podman"
+	sup "github.com/supnode/supnode/supervisor"
+	"golang.org/x/sys/unix"
+)
+
+// Exec runs a program in the container of an incarnation, within its limits (see podman.Exec). The
+// program shares the container's PID namespace, so the kernel kills it when the container exits or is
+// fenced.
+func (r *Runner) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, p podman.Process) (status int, err error) {
+	run := func(context.Context, podman.Process) (int, error) { return 0, podman.ErrNotRunning }
+	r.inLoop(func() {
+		r.mu.Lock()
+		c := r.tasks[id{k, inc}]
+		r.mu.Unlock()
+		if c != nil && c.phase == runs && c.isContainer() && !c.launching() {
+			run = c.prepareExec()
+		}
+	})
+	return run(ctx, p)
+}
+
+// prepareExec is the part of Exec that runs in the event loop. Its result must be called once.
+func (c *task) prepareExec() func(context.Context, podman.Process) (int, error) {
+	conmon := c.pid
+	group, err := c.openCgroup()
+	return func(ctx context.Context, p podman.Process) (int, error) {
+		if err != nil {
+			return 0, err
+		}
+		defer group.Close()
+		return podman.Exec(ctx, conmon, group, p)
+	}
+}
+
+// openCgroup returns a descriptor that outlives the task, or nil if it has no limits.
+func (c *task) openCgroup() (*os.File, error) {
+	switch {
+	case c.cgroup == nil:
+		return nil, nil
+	case c.cgroup.Frozen(): // the fork would block
+		return nil, errors.New("the command's cgroup is frozen")
+	}
+	fd, err := unix.FcntlInt(uintptr(c.cgroup.FD()), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return nil, os.NewSyscallError("dup", err)
+	}
+	return os.NewFile(uintptr(fd), "cgroup"), nil
+}
+
+// runContainerProbe runs a command probe in a container.
+func (r *Runner) runContainerProbe(p *probe) {
+	what := "liveness"
+	if p.readiness {
+		what = "ready"
+	}
+	tail := &outputTail{mask: p.task.spawn.Mask()}
+	process := podman.Process{Args: p.schedule.spec.Command, Env: []string{envProbe + "=" + what}, Stdout: tail, Stderr: tail}
+	ctx, cancel := context.WithCancel(r.probing(p.task))
+	p.cancel = cancel
+	run := p.task.prepareExec()
+	r.probes.Add(1)
+	r.background(func() {
+		defer r.probes.Add(-1)
+		defer cancel()
+		var why string
+		if status, err := run(ctx, process); err != nil {
+			why = err.Error()
+		} else if status != 0 {
+			why = fmt.Sprint("exit status ", status)
+		}
+		if text := tail.String(); why != "" && text != "" {
+			why += ": " + text
+		}
+		r.ended(p, why)
+	})
+}
+
+// Write lets the tail collect the output of a probe directly.
+func (w *outputTail) Write(p []byte) (int, error) {
+	w.add(p)
+	return len(p), nil
+}
