@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/supnode/supnode/test/await"
@@ -45,6 +46,9 @@ type sandbox struct {
 	dir      string
 	registry *exec.Cmd
 	private  string // the address of the same registry behind a password
+
+	stall   atomic.Bool  // private leaves downloads unanswered
+	stalled atomic.Int32 // how many it has
 }
 
 const registry, login = "127.0.0.1:5000", "deploy:s3cret-of-the-registry"
@@ -52,6 +56,11 @@ const registry, login = "127.0.0.1:5000", "deploy:s3cret-of-the-registry"
 // enter runs the calling test again in new namespaces and returns nil. There it returns the sandbox.
 func enter(t testing.TB) *sandbox {
 	machine.SkipUnlessLong(t)
+	return enterQuickly(t)
+}
+
+// enterQuickly is enter for a test of the standard suite.
+func enterQuickly(t testing.TB) *sandbox {
 	if os.Getenv(envBinary) != "" {
 		return newSandbox(t)
 	}
@@ -91,6 +100,11 @@ func newSandbox(t testing.TB) *sandbox {
 	t.Cleanup(s.stopRegistry)
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: registry})
 	private := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if s.stall.Load() && strings.Contains(r.URL.Path, "/blobs/") {
+			s.stalled.Add(1)
+			<-r.Context().Done()
+			return
+		}
 		if user, password, _ := r.BasicAuth(); user+":"+password == login {
 			proxy.ServeHTTP(w, r)
 			return
@@ -192,6 +206,18 @@ func (s *sandbox) build(name, flags string) {
 	s.run("builder", `[ -d root/bin ] || { mkdir root/bin; cp "$(command -v busybox)" root/bin/busybox
 		for name in $(busybox --list | grep -vx busybox); do ln -s busybox "root/bin/$name"; done; }
 		tar -cC root . | podman import -q --change 'STOPSIGNAL SIGUSR1' --change 'CMD ["/server", "defaults"]' `+flags+" - "+name)
+}
+
+// withHealthcheck derives an image with a HEALTHCHECK from another.
+func (s *sandbox) withHealthcheck(base, name, script string) {
+	s.Helper()
+	s.write("context/Containerfile", fmt.Sprintf("FROM %s\nHEALTHCHECK --timeout=1m CMD %s\n", base, script))
+	s.run("builder", "podman build -q --format docker --pull=never -t "+name+" context")
+}
+
+// expand replaces VOLUMES and REGISTRY in a manifest.
+func (s *sandbox) expand(manifest string) string {
+	return strings.NewReplacer("VOLUMES", s.path("volumes"), "REGISTRY", registry).Replace(manifest)
 }
 
 // push builds an image that serves a version, stores it in the registry and returns its digest.

@@ -1,0 +1,112 @@
+package containers
+
+import (
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/supnode/supnode/internal/podman"
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/await"
+)
+
+// engine returns an Engine that uses the storage of n1.
+func (s *sandbox) engine(stallPoll time.Duration) *podman.Engine {
+	s.useStorage("n1")
+	e := podman.New(podman.Config{DataDir: s.dir, Allows: func(string) bool { return true }, Log: hclog.NewNullLogger(), StallPoll: stallPoll})
+	s.Cleanup(e.Close)
+	return e
+}
+
+func TestPrunedAndDamagedImagesArePulledAgain(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	image := sup.Image(registry + "/shop/web@" + s.push("v1", "shop/web:1", ""))
+	pullAndRun := func(e *podman.Engine) {
+		t.Helper()
+		stored, err := e.Pull(t.Context(), image, nil)
+		s.must(err)
+		s.contains(s.run("n1", "podman run --rm --pull=never --cgroups=disabled --network host "+stored.ID+" cat /www/index.html"), "v1")
+	}
+	e := s.engine(0)
+	pullAndRun(e)
+	s.run("n1", "podman image prune -af")
+	pullAndRun(e)
+
+	// A power loss during a pull leaves empty files, and the image is not in the inventory yet.
+	e.Close()
+	s.must(os.Remove(s.path("images.json")))
+	s.run("n1", "truncate -s 0 /var/lib/containers/n1/overlay/*/diff/bin/busybox")
+	pullAndRun(s.engine(0))
+}
+
+func TestStalledPullEndsAndDelaysNoOther(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	image := sup.Image(s.private + "/shop/web@" + s.push("v1", "shop/web:1", ""))
+	s.stall.Store(true)
+	e := s.engine(100 * time.Millisecond)
+	_, err := e.Pull(t.Context(), image, []byte(login))
+	s.contains(fmt.Sprint(err), "stalled")
+	s.contains(e.Status().Failures[image], "stalled")
+
+	e, stalled := s.engine(time.Second), s.stalled.Load()
+	e.Prefetch(image, []byte(login))
+	await.Nil(t, "the next pull to stall", func() error { return lacks(fmt.Sprint(s.stalled.Load() > stalled), "true") })
+	s.stall.Store(false)
+	_, err = e.Pull(t.Context(), image, []byte(login))
+	s.must(err)
+}
+
+func TestArchivesLoad(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.build("v1", "")
+	s.build("v2", "")
+	s.run("builder", `podman save -q --format oci-archive -o oci.tar v1
+		podman push -q v2 oci:tags:one; podman push -q v2 oci:tags:two; tar -cf tags.tar -C tags .
+		podman push -q v1 oci:tags:three; tar -cf both.tar -C tags .`)
+	h := s.startHosts(1, steadyLease)
+	s.contains(h.cli("supnode run oci --wait --image ./oci.tar -- cat /www/index.html"), "v1")
+	s.contains(h.cli("supnode run tags --wait --image ./tags.tar -- cat /www/index.html"), "v2")
+	h.refuses("supnode run both --wait --image ./both.tar", "several images")
+}
+
+func TestApplyKeepsRecordedDigests(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	db := s.push("db1", "shop/db:1", "")
+	s.push("web1", "shop/web:1", "")
+	web := s.push("web2", "shop/web:2", "")
+	h := s.startHosts(1, steadyLease)
+	apply := func(flags, webFields string) string {
+		s.write("shop.yaml", fmt.Sprintf(`{name: shop, children: [{id: db, image: "%s/shop/db:1", shutdown_timeout: 0s},
+  {id: web, shutdown_timeout: 0s, image: %[1]s/shop/web:%s}]}`, registry, webFields))
+		return h.cli("supnode apply --watch 0 " + flags + " shop.yaml")
+	}
+	apply("", "1")
+	before, err := h.running("n1")
+	s.must(err)
+	s.push("db2", "shop/db:1", "")
+	apply("--keep-images", "2")
+	s.stopRegistry()
+	apply("--keep-images", "2, env: {A: b}")
+	after, err := h.running("n1")
+	s.must(err)
+	if after[0].Incarnation != before[0].Incarnation {
+		t.Error("the database was restarted")
+	}
+	s.contains(string(after[0].Args[0]), db)
+	s.contains(string(after[1].Args[0]), web, `"A":"b"`)
+}
