@@ -20,16 +20,18 @@ type applyManifest struct {
 	Supervisor sup.Name `path:"sup"`
 	DryRun     bool     `query:"dry_run" doc:"Return the changes without applying them."`
 	Force      bool     `query:"force" doc:"Stop a replica even if no other replica of its set serves."`
+	KeepImages bool     `query:"keep_images" doc:"Keep the digest that the supervisor has recorded for a tag, instead of asking the registry."`
 	Body       sup.Spec
 }
 
 type changeList struct {
-	Changes      []sup.Change      `json:"changes"`
-	ETag         string            `json:"etag,omitempty" doc:"In a dry run, the value for If-Match that makes the apply fail if the supervisor is edited first."`
-	Schedules    []schedulePreview `json:"schedules,omitempty" doc:"In a dry run, the next times of the first 100 scheduled children."`
-	Refused      string            `json:"refused,omitempty" doc:"In a dry run, the preflight failure that would reject the change before anything is stopped."`
-	Warnings     []string          `json:"warnings,omitempty" doc:"Manifest fields that have no effect, and drift that apply does not correct: children that are not running, and children manually added to or removed from a nested supervisor."`
-	WarningKinds []string          `json:"warning_kinds,omitempty" doc:"The kind of each warning: setting, placement, start, port_conflict, missing_bundle, data_loss, drift, count or unknown. Later releases may add kinds."`
+	Changes      []sup.Change        `json:"changes"`
+	ETag         string              `json:"etag,omitempty" doc:"In a dry run, the value for If-Match that makes the apply fail if the supervisor is edited first."`
+	Schedules    []schedulePreview   `json:"schedules,omitempty" doc:"In a dry run, the next times of the first 100 scheduled children."`
+	Images       []sup.ResolvedImage `json:"images,omitempty" doc:"In a dry run, the digests of the images and what they declare. An archive is missing until it has been uploaded."`
+	Refused      string              `json:"refused,omitempty" doc:"In a dry run, the preflight failure that would reject the change before anything is stopped."`
+	Warnings     []string            `json:"warnings,omitempty" doc:"Manifest fields that have no effect, and drift that apply does not correct: children that are not running, and children manually added to or removed from a nested supervisor."`
+	WarningKinds []string            `json:"warning_kinds,omitempty" doc:"The kind of each warning: setting, placement, start, port_conflict, missing_bundle, data_loss, drift, count or unknown. Later releases may add kinds."`
 }
 
 func newChangeList(changes []sup.Change, warnings ...[]warning.Warning) *struct{ Body changeList } {
@@ -72,9 +74,9 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 	}
 	warnings := append(warning.Of(&in.Body, &spec, time.Now()), a.spreadWarnings(ctx, spec.Name, &in.Body)...)
 	if in.DryRun {
-		return a.dryRun(ctx, &spec, in.etag(), warnings)
+		return a.dryRun(ctx, &spec, in.etag(), in.KeepImages, warnings)
 	}
-	apply := &fsm.ApplyManifest{Spec: spec, Home: a.node.Name(), IfMatch: in.etag(), Force: in.Force}
+	apply := &fsm.ApplyManifest{Spec: spec, Home: a.node.Name(), IfMatch: in.etag(), Force: in.Force, KeepImages: in.KeepImages}
 	done, err := a.node.Do(ctx, fsm.Command{ApplyManifest: apply}, in.IdempotencyKey)
 	if err != nil {
 		return nil, err
@@ -83,8 +85,8 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 }
 
 // dryRun previews the apply of a prepared manifest.
-func (a *api) dryRun(ctx context.Context, spec *sup.Spec, etag string, warnings []warning.Warning) (*struct{ Body changeList }, error) {
-	ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryChanges, Manifest: spec, PullImages: true})
+func (a *api) dryRun(ctx context.Context, spec *sup.Spec, etag string, keepImages bool, warnings []warning.Warning) (*struct{ Body changeList }, error) {
+	ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryChanges, Manifest: spec, PullImages: true, KeepImages: keepImages})
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +94,7 @@ func (a *api) dryRun(ctx context.Context, spec *sup.Spec, etag string, warnings 
 		return nil, p
 	}
 	list := newChangeList(ans.Changes, warnings, warning.Join(ans.Apart, ans.ApartKinds))
-	list.Body.ETag, list.Body.Schedules = ans.ETag, previewSchedules(spec, time.Now())
+	list.Body.ETag, list.Body.Images, list.Body.Schedules = ans.ETag, ans.Images, previewSchedules(spec, time.Now())
 	if ans.Fails != nil {
 		list.Body.Refused = ans.Fails.Detail
 	}

@@ -141,7 +141,7 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 		if err != nil {
 			return nil, err
 		}
-		return a.dryRun(ctx, target, in.etag(), append(warnings, warning.List(warning.Setting, target.WarningsAt(time.Now())...)...))
+		return a.dryRun(ctx, target, in.etag(), false, append(warnings, warning.List(warning.Setting, target.WarningsAt(time.Now())...)...))
 	}
 	if p, ok := errors.AsType[*sup.Problem](err); ok && p.Code == sup.CodeNoLeader { // do not wait for one twice
 		return nil, err

@@ -23,26 +23,28 @@ import (
 
 // applied is the result of applying one manifest, as printed by -o json.
 type applied struct {
-	Supervisor   string            `json:"supervisor"`
-	File         string            `json:"file"`
-	Changes      json.RawMessage   `json:"changes"`
-	Refused      string            `json:"refused,omitempty"`
-	Warnings     []string          `json:"warnings,omitempty"`
-	WarningKinds []string          `json:"warning_kinds,omitempty"`
-	ETag         string            `json:"etag,omitempty"`
-	Schedules    []schedulePreview `json:"schedules,omitempty"`
-	Uploads      []string          `json:"uploads,omitempty"` // in a dry run
+	Supervisor   string                     `json:"supervisor"`
+	File         string                     `json:"file"`
+	Changes      json.RawMessage            `json:"changes"`
+	Refused      string                     `json:"refused,omitempty"`
+	Warnings     []string                   `json:"warnings,omitempty"`
+	WarningKinds []string                   `json:"warning_kinds,omitempty"`
+	ETag         string                     `json:"etag,omitempty"`
+	Schedules    []schedulePreview          `json:"schedules,omitempty"`
+	Images       []supervisor.ResolvedImage `json:"images,omitempty"`  // in a dry run
+	Uploads      []string                   `json:"uploads,omitempty"` // in a dry run
 
-	manifest manifest
-	ifMatch  string
-	sources  []*bundle.Source
-	force    bool
+	manifest   manifest
+	ifMatch    string
+	sources    []*bundle.Source
+	force      bool
+	keepImages bool
 }
 
 var etagSyntax = regexp.MustCompile(`^"?\d+\.\d+"?$`)
 
 func (c *command) apply() *cobra.Command {
-	var dryRun, force bool
+	var dryRun, force, keepImages bool
 	var watch time.Duration
 	var config, ifMatch string
 	cmd := &cobra.Command{
@@ -69,6 +71,9 @@ func (c *command) apply() *cobra.Command {
 				}
 				files[0].ifMatch = ifMatch
 			}
+			for i := range files {
+				files[i].keepImages = keepImages
+			}
 			return c.applyAll(cmd.Context(), files, dryRun, force, watch)
 		},
 	}
@@ -77,6 +82,7 @@ func (c *command) apply() *cobra.Command {
 	cmd.Flags().StringVar(&config, "config", "", "also apply the supervisors in this node config file")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences without applying them")
+	cmd.Flags().BoolVar(&keepImages, "keep-images", false, "keep the recorded digests of unchanged image tags instead of asking the registry")
 	cmd.Flags().StringVar(&ifMatch, "if-match", "", "fail if the supervisor was edited after --dry-run or sup export printed this `etag`")
 	c.addClientFlags(cmd)
 	return cmd
@@ -280,6 +286,9 @@ func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) e
 	if dryRun {
 		query.Set("dry_run", "true")
 	}
+	if f.keepImages {
+		query.Set("keep_images", "true")
+	}
 	if f.force {
 		query.Set("force", "true")
 	}
@@ -296,6 +305,7 @@ func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) e
 	var list struct {
 		Changes   json.RawMessage
 		Refused   string
+		Images    []supervisor.ResolvedImage
 		Schedules []schedulePreview
 		ETag      string
 		Warnings  []string
@@ -304,7 +314,7 @@ func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) e
 	if err := ans.Into(&list); err != nil {
 		return err
 	}
-	f.Changes, f.Refused, f.ETag, f.Schedules = list.Changes, list.Refused, list.ETag, list.Schedules
+	f.Changes, f.Refused, f.ETag, f.Schedules, f.Images = list.Changes, list.Refused, list.ETag, list.Schedules, list.Images
 	f.Warnings, f.WarningKinds = warning.Split(slices.DeleteFunc(warning.Join(list.Warnings, list.Kinds), f.awaitsUpload))
 	return nil
 }

@@ -21,7 +21,7 @@ var helpGroups = []struct{ title, commands string }{
 // prefix of, as ready does for ready-http. Flags that no group names are listed first.
 var flagGroups = []struct{ title, flags string }{
 	{"Program and environment", "bundle writable dir env files secrets user group umask stdin-open"},
-	{"Containers", "image entrypoint pull-secret container-port volumes"},
+	{"Containers", "image entrypoint pull-secret container-port volumes tmpfs shm-size hostname tty init"},
 	{"Ports and names", "port publish labels names"},
 	{"Health checks", "ready liveness watchdog init-timeout"},
 	{"Restarts and stops", "restart backoff normal-exit significant stop-signal shutdown-timeout update after"},
@@ -35,7 +35,7 @@ const maxUngroupedFlags = 25
 
 // flagGroup returns the title of a flag's group, or "Flags".
 func flagGroup(name string) string {
-	for _, g := range flagGroups {
+	for _, g := range slices.Backward(flagGroups) { // init-timeout is not a part of init
 		if slices.ContainsFunc(strings.Fields(g.flags), func(p string) bool { return strings.HasPrefix(name+"-", p+"-") }) {
 			return g.title
 		}

@@ -40,15 +40,16 @@ func (c *command) printImages(all []supervisor.ImageInfo) error {
 }
 
 func pullStatus(i supervisor.ImageInfo) string {
-	switch {
-	case len(i.Pulling) > 3:
-		return fmt.Sprintf("pulling on %d nodes", len(i.Pulling))
-	case len(i.Pulling) > 0:
-		return "pulling on " + strings.Trim(fmt.Sprint(i.Pulling), "[]")
-	case len(i.Failures) > 0:
-		return fmt.Sprintf("failed on %s; %s: %s", textutil.Count(len(i.Failures), "node", "nodes"), i.Failures[0].Node, i.Failures[0].Reason)
+	var parts []string
+	if len(i.Pulling) > 3 {
+		parts = append(parts, fmt.Sprintf("pulling on %d nodes", len(i.Pulling)))
+	} else if len(i.Pulling) > 0 {
+		parts = append(parts, "pulling on "+strings.Trim(fmt.Sprint(i.Pulling), "[]"))
 	}
-	return ""
+	if len(i.Failures) > 0 {
+		parts = append(parts, fmt.Sprintf("failed on %s; %s: %s", textutil.Count(len(i.Failures), "node", "nodes"), i.Failures[0].Node, i.Failures[0].Reason))
+	}
+	return strings.Join(parts, "; ")
 }
 
 // showPulls reports the pulls in progress until stop is called, if a request's body has an image.

@@ -23,10 +23,10 @@ func (s *server) dryRun(ctx context.Context, q Query) (Answer, error) {
 	if q.PullImages {
 		mode = admission.DryRun
 	}
-	verdict := s.admission().Admit(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: *q.Manifest}}, mode)
+	verdict := s.admission().Admit(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: *q.Manifest, KeepImages: q.KeepImages}}, mode)
 	q.Manifest = &verdict.Command.ApplyManifest.Spec
 	a, err := s.answer(q)
-	a.Fails = verdict.Problem
+	a.Fails, a.Images = verdict.Problem, verdict.Resolved
 	a.addWarnings(verdict.Warnings)
 	return a, err
 }

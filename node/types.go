@@ -58,6 +58,8 @@ type Query struct {
 	HasPort bool `cbor:"230,keyasint,omitempty" since:"4,optional"`
 	// PullImages makes a QueryChanges resolve tags, as an apply does. Otherwise they keep their digests.
 	PullImages bool `cbor:"300,keyasint,omitempty" since:"4,optional"`
+	// KeepImages limits PullImages to the tags that the supervisor does not have yet.
+	KeepImages bool `json:"keep_images" cbor:"301,keyasint,omitempty" since:"5"`
 }
 
 // Answer is the result of a Query. Only the fields for its kind are set.
@@ -93,7 +95,8 @@ type Answer struct {
 	Manifest  *sup.Spec          `json:"manifest,omitempty" since:"3"`  // for QueryManifest, with replicas expanded
 	ETag      string             `json:"etag,omitempty" since:"3"`      // for QueryManifest and QueryChanges
 
-	ApartKinds []string `json:"apart_kinds,omitempty" since:"5"` // the kind of each entry of Apart
+	ApartKinds []string            `json:"apart_kinds,omitempty" since:"5"` // the kind of each entry of Apart
+	Images     []sup.ResolvedImage `json:"images,omitempty" since:"5"`      // for QueryChanges
 }
 
 // Status is a node's local view of the cluster (GET /v1/status).

@@ -32,6 +32,7 @@ type Checker struct {
 	}
 	Images interface {
 		Pin(context.Context, sup.Spec) (sup.Spec, *sup.Problem)
+		Config(sup.Image) (sup.ImageConfig, bool)
 		Prefetch(context.Context, []fsm.Start)
 	}
 	Nodes interface {
@@ -52,9 +53,10 @@ const (
 
 // Result is the outcome of the checks.
 type Result struct {
-	Command  fsm.Command       // the request, with its images pinned
-	Problem  *sup.Problem      // from the first check that refuses the request
-	Warnings []warning.Warning // from the checks up to that one; only a preview has them all
+	Command  fsm.Command         // the request, with its images pinned
+	Problem  *sup.Problem        // from the first check that refuses the request
+	Warnings []warning.Warning   // from the checks up to that one; only a preview has them all
+	Resolved []sup.ResolvedImage // in a preview, the images that a node has pulled
 }
 
 // candidate is a request on its way through the checks.

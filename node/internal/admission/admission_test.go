@@ -332,3 +332,7 @@ func TestCreationOnlyWarnsOfHostCommand(t *testing.T) {
 		t.Errorf("dry run: %v, %v", r.Problem, r.Warnings)
 	}
 }
+
+func (w *world) Config(sup.Image) (sup.ImageConfig, bool) {
+	return sup.ImageConfig{}, false
+}

@@ -23,6 +23,7 @@ var checks = []func(*candidate, context.Context) *sup.Problem{
 	(*candidate).warnOfFixedPorts,
 	(*candidate).checkMemory,
 	(*candidate).pinImages,
+	(*candidate).describeImages,
 	(*candidate).prefetch,
 	(*candidate).checkCommands,
 }
@@ -118,6 +119,9 @@ func (r *candidate) pinImages(ctx context.Context) (p *sup.Problem) {
 		return nil
 	case r.mode == Drift:
 		r.View(func(s *fsm.State) { pinned = *images.AsRecorded(s, r.Spec) })
+	case r.Command.ApplyManifest != nil && r.Command.ApplyManifest.KeepImages:
+		r.View(func(s *fsm.State) { pinned = *images.AsRecorded(s, r.Spec) })
+		pinned, p = r.Images.Pin(ctx, pinned)
 	default:
 		pinned, p = r.Images.Pin(ctx, *r.Spec)
 	}
@@ -134,6 +138,27 @@ func (r *candidate) pinImages(ctx context.Context) (p *sup.Problem) {
 		c.StartChild.Spec = &pinned.Children[0]
 	}
 	return p
+}
+
+// describeImages tells a preview what the images declare, and warns of data that an exit would delete.
+func (r *candidate) describeImages(context.Context) *sup.Problem {
+	if r.mode == Submit || len(r.Spec.Images()) == 0 {
+		return nil
+	}
+	for key, child := range r.Spec.Workers(r.Spec.Name, sup.DeclaredWorkers) {
+		for _, source := range child.Images() {
+			config, known := r.Images.Config(source.Image)
+			if known && !slices.ContainsFunc(r.Resolved, func(i sup.ResolvedImage) bool { return i.Image == source.Image }) {
+				r.Resolved = append(r.Resolved, sup.ResolvedImage{Image: source.Image, Config: config})
+			}
+			args, _ := sup.ParseExecArgs(child.SpawnArgs())
+			for _, path := range config.Uncovered(args) {
+				r.warn(warning.DataLoss, fmt.Sprintf("%s: its image keeps data in %.200q (VOLUME), which is deleted whenever the "+
+					"container exits; mount it with volumes, or list it in tmpfs if that is intended", key, path))
+			}
+		}
+	}
+	return nil
 }
 
 // prefetch waits for the eligible nodes to unpack the bundles and pull the images. It refuses nothing;

@@ -32,11 +32,14 @@ type Leader struct {
 	view    func(func(*fsm.State))
 	decrypt func(*fsm.Secret) ([]byte, bool)
 
-	mu       sync.Mutex // guards the fields below
-	uses     map[sup.ImageSource]*fsm.BundleUse
-	usesAt   time.Time
+	usesMu sync.Mutex // guards uses and usesAt
+	uses   map[sup.ImageSource]*fsm.BundleUse
+	usesAt time.Time
+
+	mu       sync.Mutex                     // guards the fields below; its holder must not begin a view
 	reported map[sup.NodeName]podman.Status // replaced as a whole, never modified
 	waiting  map[*waitingPull]bool
+	configs  map[sup.Image]sup.ImageConfig // of recent pulls, by key
 }
 
 // waitingPull is a pull for which a request waits.
@@ -47,7 +50,8 @@ type waitingPull struct {
 
 // NewLeader returns the Leader of a server, given access to its state and keys.
 func NewLeader(local *Service, view func(func(*fsm.State)), decrypt func(*fsm.Secret) ([]byte, bool)) *Leader {
-	return &Leader{local: local, view: view, decrypt: decrypt, reported: map[sup.NodeName]podman.Status{}, waiting: map[*waitingPull]bool{}}
+	return &Leader{local: local, view: view, decrypt: decrypt, reported: map[sup.NodeName]podman.Status{}, waiting: map[*waitingPull]bool{},
+		configs: map[sup.Image]sup.ImageConfig{}}
 }
 
 // Pin returns a manifest with the current digest added to every image that has only a tag. It fails
@@ -74,15 +78,38 @@ func (l *Leader) Pin(ctx context.Context, spec sup.Spec) (sup.Spec, *sup.Problem
 		if len(nodes) == 0 { // a template, or a set without replicas
 			nodes = all
 		}
-		digest, p := l.pullOnAny(ctx, source, nodes)
+		reply, p := l.pullOnAny(ctx, source, nodes)
 		if p != nil {
 			return spec, p
 		}
 		if !source.Image.Pinned() {
-			pins[source.Image] = source.Image + "@" + sup.Image(digest)
+			pins[source.Image] = source.Image + "@" + sup.Image(reply.Digest)
+		}
+		if reply.Config != nil { // an earlier release sends none
+			l.remember(cmp.Or(pins[source.Image], source.Image), *reply.Config)
 		}
 	}
 	return spec.WithImages(pins), nil
+}
+
+func (l *Leader) remember(image sup.Image, c sup.ImageConfig) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for key := range l.configs { // any entry; the next Pin brings it back
+		if len(l.configs) < maxReported {
+			break
+		}
+		delete(l.configs, key)
+	}
+	l.configs[podman.Key(image)] = c
+}
+
+// Config returns what a pinned image declares, if Pin has seen it on this server.
+func (l *Leader) Config(image sup.Image) (sup.ImageConfig, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c, known := l.configs[podman.Key(image)]
+	return c, known
 }
 
 // AsRecorded returns a manifest with the digests that the running supervisor has for its tags.
@@ -114,15 +141,20 @@ func nodesByImage(starts []fsm.Start) map[sup.ImageSource][]*fsm.Node {
 	return nodes
 }
 
-// pullOnAny returns an image's digest. It asks one node, and the others only if that one fails.
-func (l *Leader) pullOnAny(ctx context.Context, source sup.ImageSource, nodes []*fsm.Node) (sup.Digest, *sup.Problem) {
+// pullOnAny asks one node for an image, if possible a node that has it, and the others only if that one fails.
+func (l *Leader) pullOnAny(ctx context.Context, source sup.ImageSource, nodes []*fsm.Node) (pullReply, *sup.Problem) {
 	q, err := l.request(source)
 	if err != nil {
-		return "", sup.InvalidSpec([]sup.FieldError{{Location: "pull_secret", Message: err.Error()}})
+		return pullReply{}, sup.InvalidSpec([]sup.FieldError{{Location: "pull_secret", Message: err.Error()}})
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var reasons []sup.NodeReason
+	nodes = slices.Clone(nodes)
+	lacking := l.Lacking(source.Image)
+	if i := slices.IndexFunc(nodes, func(n *fsm.Node) bool { return !slices.Contains(lacking, n.Name) }); i > 0 {
+		nodes[0], nodes[i] = nodes[i], nodes[0]
+	}
 	first := min(len(nodes), 1)
 	for _, round := range [][]*fsm.Node{nodes[:first], nodes[first:]} {
 		replies := peers.FanOut(round, func(n *fsm.Node) pullReply {
@@ -134,14 +166,28 @@ func (l *Leader) pullOnAny(ctx context.Context, source sup.ImageSource, nodes []
 		})
 		for i, reply := range replies {
 			if reply.Failure == "" {
-				return reply.Digest, nil
+				return reply, nil
 			}
 			reasons = append(reasons, sup.NodeReason{Node: round[i].Name, Reason: reply.Failure})
 		}
 	}
 	slices.SortFunc(reasons, func(a, b sup.NodeReason) int { return cmp.Compare(a.Node, b.Node) })
-	return "", &sup.Problem{Code: sup.CodeNoAvailableNode, Reasons: reasons,
+	return pullReply{}, &sup.Problem{Code: sup.CodeNoAvailableNode, Reasons: reasons,
 		Detail: fmt.Sprintf("no node can run image %s: %s", source.Image.Short(), cmp.Or(preflight.FormatReasons(reasons), "no node is up"))}
+}
+
+// Lacking returns the nodes whose last report did not list a pinned image. It may be called within a
+// view of the state.
+func (l *Leader) Lacking(image sup.Image) (nodes []sup.NodeName) {
+	key := podman.Key(image)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for name, status := range l.reported {
+		if !slices.Contains(status.Stored, key) {
+			nodes = append(nodes, name)
+		}
+	}
+	return nodes
 }
 
 // Prefetch waits until the nodes that could run the starts have pulled their images, or have failed to.
@@ -217,11 +263,15 @@ func (l *Leader) request(source sup.ImageSource) (pullRequest, error) {
 	return q, nil
 }
 
-// currentUses returns State.ImageUses, at most maxAge old. It requires l.mu.
+// currentUses returns State.ImageUses, at most maxAge old. It must not be called with l.mu.
 func (l *Leader) currentUses(maxAge time.Duration) map[sup.ImageSource]*fsm.BundleUse {
+	l.usesMu.Lock()
+	defer l.usesMu.Unlock()
 	if time.Since(l.usesAt) >= maxAge {
 		l.view(func(s *fsm.State) {
 			l.uses = s.ImageUses()
+			l.mu.Lock()
+			defer l.mu.Unlock()
 			maps.DeleteFunc(l.reported, func(name sup.NodeName, _ podman.Status) bool { return !isLive(s, name) })
 		})
 		l.usesAt = time.Now()
@@ -231,10 +281,10 @@ func (l *Leader) currentUses(maxAge time.Duration) map[sup.ImageSource]*fsm.Bund
 
 // Plan answers a PlanRequest. A node gets only the credentials of children that it could be given.
 func (l *Leader) Plan(q PlanRequest) (p Plan) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	if s := q.Status; len(s.Stored)+len(s.Pulling)+len(s.Failures) <= maxReported {
+		l.mu.Lock()
 		l.reported[q.Node] = s
+		l.mu.Unlock()
 	}
 	for source, use := range l.currentUses(planInterval) {
 		key := podman.Key(source.Image)
@@ -249,6 +299,7 @@ func (l *Leader) Plan(q PlanRequest) (p Plan) {
 
 // Describe lists the images that are in use, that a rollback would need or that are being pulled.
 func (l *Leader) Describe() []sup.ImageInfo {
+	uses := l.currentUses(0)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	byKey := map[sup.Image]*sup.ImageInfo{}
@@ -257,7 +308,7 @@ func (l *Leader) Describe() []sup.ImageInfo {
 		byKey[key] = cmp.Or(byKey[key], &sup.ImageInfo{Image: image})
 		return byKey[key]
 	}
-	for source, use := range l.currentUses(0) {
+	for source, use := range uses {
 		info := of(source.Image)
 		info.Image, info.Users = min(info.Image, source.Image), append(info.Users, use.Users...) // several tags may name it
 	}
@@ -269,12 +320,15 @@ func (l *Leader) Describe() []sup.ImageInfo {
 	nodes := slices.Sorted(maps.Keys(l.reported))
 	for key, info := range byKey {
 		for _, node := range nodes {
-			switch s := l.reported[node]; {
-			case slices.Contains(s.Stored, key):
+			s := l.reported[node]
+			if slices.Contains(s.Stored, key) {
 				info.Nodes = append(info.Nodes, node)
-			case slices.Contains(s.Pulling, key):
+				continue
+			}
+			if slices.Contains(s.Pulling, key) {
 				info.Pulling = append(info.Pulling, node)
-			case s.Failures[key] != "":
+			}
+			if s.Failures[key] != "" { // also during the next attempt
 				info.Failures = append(info.Failures, sup.NodeReason{Node: node, Reason: s.Failures[key]})
 			}
 		}

@@ -35,8 +35,9 @@ type pullRequest struct {
 }
 
 type pullReply struct {
-	Digest  sup.Digest `cbor:"1,keyasint,omitempty"`
-	Failure string     `cbor:"2,keyasint,omitempty"`
+	Digest  sup.Digest       `cbor:"1,keyasint,omitempty"`
+	Failure string           `cbor:"2,keyasint,omitempty"`
+	Config  *sup.ImageConfig `cbor:"3,keyasint,omitempty" since:"5"`
 }
 
 // Plan tells a node which images to pull and to keep.
@@ -82,7 +83,7 @@ func (s *Service) pull(ctx context.Context, q pullRequest) pullReply {
 	if err != nil {
 		return pullReply{Failure: fsm.KeptText(err.Error())}
 	}
-	return pullReply{Digest: image.Digest}
+	return pullReply{Digest: image.Digest, Config: &image.Config}
 }
 
 // Run keeps the node's images in line with the leader's plan until ctx is done.
