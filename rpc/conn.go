@@ -26,6 +26,9 @@ type conn struct {
 	counted  bool        // counts toward its peer's quota; guarded by port.mu
 	routed   atomic.Bool // a sync stream that may be in port.routes
 	once     sync.Once
+
+	detachable bool   // see Detach
+	onClose    func() // set by Detach; guarded by port.mu while the port tracks the connection
 }
 
 // quotaKey identifies the connections that count against one limit.
@@ -43,6 +46,9 @@ func (c *conn) Close() error {
 	c.once.Do(func() {
 		c.port.forget(c)
 		err = c.raw.Close()
+		if c.onClose != nil {
+			c.onClose()
+		}
 		if c.routed.Load() {
 			c.port.setRoute(c, false)
 		}

@@ -78,6 +78,8 @@ type greeting struct {
 	Via    sup.NodeName `cbor:"131,keyasint,omitempty"`
 	// Wait is SyncOptions.Wait.
 	Wait time.Duration `cbor:"132,keyasint,omitempty"`
+	// For tunnels: the dialer can detach the socket.
+	Detach bool `cbor:"133,keyasint,omitempty"`
 }
 
 // reply answers a greeting.
@@ -96,6 +98,7 @@ type reply struct {
 	Parcels   int          `cbor:"12,keyasint,omitempty"`  // as in the greeting
 	Ancestors []string     `cbor:"70,keyasint,omitempty"`  // with Cluster; see Lineage
 	Relays    bool         `cbor:"130,keyasint,omitempty"` // with NotLeader
+	Detach    bool         `cbor:"133,keyasint,omitempty"` // both ends can detach the socket
 }
 
 // electionPoll is how often a handshake that waits for an election checks for its result.
@@ -184,6 +187,8 @@ func (p *Port) acceptHandshake(c *conn) (greeting, bool) {
 		p.refuse(c, r)
 		return greeting{}, false
 	}
+	c.detachable = g.Detach && c.direct()
+	r.Detach = c.detachable
 	out, err := opening(r)
 	if err == nil {
 		_, err = c.Write(out)
@@ -367,7 +372,7 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 	}
 	g.Version, g.Cluster, g.From, g.To, g.Reads, g.Parcels = p.cfg.Version, p.cluster, p.cfg.Node, to, format.Version, p.parcels
 	p.mu.Unlock()
-	g.LeaseTTL = time.Duration(p.ttl.Load())
+	g.LeaseTTL, g.Detach = time.Duration(p.ttl.Load()), g.Class == classTunnel && c.direct()
 	if l := p.lineage.Load(); l != nil {
 		g.Keeps = (*l).HasKeepCommands()
 		if holder, ok := (*l).(interface{ LeaseLeft() time.Duration }); ok {
@@ -398,7 +403,7 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 	case r.From != to:
 		return fmt.Errorf("node %s answers at %s, not %s: its address in cluster.servers points to the wrong node", r.From, addr, to)
 	}
-	c.reads, c.guarded, c.parcels = max(r.Reads, 1), r.Guarded, r.Parcels
+	c.reads, c.guarded, c.parcels, c.detachable = max(r.Reads, 1), r.Guarded, r.Parcels, r.Detach
 	return nil
 }
 
