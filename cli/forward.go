@@ -194,7 +194,7 @@ func (f *forwarder) serve(stop context.Context, l *net.TCPListener) {
 	})
 	defer f.carrier.Close()
 	listener := mux.Listener{
-		Open:    make(chan struct{}, min(mux.MaxStreams, rpc.MaxFiles()/10*9)),
+		Slots:   mux.NewBudget(min(mux.MaxStreams, rpc.MaxFiles()/10*9)).NewShare(),
 		Timeout: f.wait,
 		Connect: func(ctx context.Context, _ net.Conn) (mux.Upstream, error) { return f.connect(ctx) },
 		Report:  f.report,

@@ -32,6 +32,7 @@ import (
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/ports"
 	"github.com/supnode/supnode/node/internal/preflight"
+	"github.com/supnode/supnode/node/internal/proxy"
 	"github.com/supnode/supnode/node/internal/recovery"
 	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/node/internal/secretkeys"
@@ -69,6 +70,7 @@ type Node struct {
 	commands    *execsvc.Service
 	ports       *ports.Service
 	publisher   *ports.Publisher
+	proxy       *proxy.Manager
 	preflight   *preflight.Checker
 	bundles     *bundles.Service
 	images      *images.Service
@@ -158,6 +160,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.deferAuthorization()
 	}
 	n.initNetworking()
+	if err := n.initProxy(h); err != nil {
+		return nil, err
+	}
 	if err := n.openBundles(h); err != nil {
 		return nil, err
 	}
@@ -174,7 +179,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.logs = guardian.NewLogs(filepath.Join(n.cfg.DataDir, "logs"), n.cfg.Exec.Logs, n.log.Named("exec"))
 	n.ports = ports.New(adapter{n}, n.peers, n.life, n.log)
 	allowed, _ := n.cfg.Publish.prefixes() // validated above
-	n.publisher = n.ports.Publish(adapter{n}, allowed)
+	n.publisher = n.ports.Publish(adapter{n}, allowed, n.proxy)
 	if h != nil {
 		if err := n.publisher.Restore(h); err != nil {
 			return nil, err

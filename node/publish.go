@@ -6,6 +6,8 @@ import (
 	"net/netip"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/node/internal/proxy"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -28,6 +30,17 @@ func (c PublishConfig) prefixes() (list []netip.Prefix, wrong []*FieldError) {
 		}
 	}
 	return list, wrong
+}
+
+// initProxy creates the proxy's manager. Only a node that can restart in place owns its process, and
+// may start its binary again.
+func (n *Node) initProxy(h *inplace.Handover) error {
+	n.proxy = proxy.NewManager(n.cfg.Name, n.process == nil || !inplace.Supported, n.log.Named("proxy"))
+	n.metrics.registry.MustRegister(n.proxy)
+	if h == nil {
+		return nil
+	}
+	return n.proxy.Restore(h)
 }
 
 // Ports returns the published ports as this node knows them, and asks the live nodes whether they

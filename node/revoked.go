@@ -24,7 +24,12 @@ func (s *server) applyRevoked() {
 	for _, r := range now {
 		until[r.Node] = time.Unix(0, r.Wall)
 	}
-	s.node.port.SetRevoked(until)
+	s.node.setRevoked(until)
+}
+
+func (n *Node) setRevoked(until map[sup.NodeName]time.Time) {
+	n.proxy.SetRevoked(until)
+	n.port.SetRevoked(until)
 }
 
 // pollRevoked keeps an agent's revocation list up to date until ctx is done.
@@ -37,7 +42,7 @@ func (n *Node) pollRevoked(ctx context.Context) {
 			for _, r := range a.Cluster.Revoked {
 				until[r.Node] = r.Until
 			}
-			n.port.SetRevoked(until)
+			n.setRevoked(until)
 		}
 		if !poll.Sleep(ctx, revokedEvery) {
 			return

@@ -19,6 +19,7 @@ const (
 	// maxKiBPerConnection bounds what an open connection adds to the resident memory of each node
 	// that it passes. docs/guides/publish.md states it.
 	maxKiBPerConnection = 48
+	maxIdleProxyMiB     = 20
 
 	saturationTime, saturationClients = 15 * time.Second, 64
 
@@ -68,22 +69,60 @@ func holdOpen(name string, addrs []string, whileOpen func() error) error {
 	return whileOpen()
 }
 
-// resident returns the resident memory of each node in KiB.
+// resident returns the resident memory of each node and its proxy in KiB.
 func (b *bench) resident() (sizes []int, err error) {
 	for _, name := range b.Names() {
-		pid, _ := b.Node(name).PID() // reading fails if it has exited
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+		node, _ := b.Node(name).PID() // Proxies fails if it has exited
+		proxies, err := b.Node(name).Proxies()
 		if err != nil {
 			return nil, err
 		}
-		_, rest, _ := strings.Cut(string(status), "VmRSS:")
-		var kib int
-		if _, err := fmt.Sscan(rest, &kib); err != nil {
+		kib, err := memory("Rss:", append(proxies, node))
+		if err != nil {
 			return nil, err
 		}
 		sizes = append(sizes, kib)
 	}
 	return sizes, nil
+}
+
+// memory adds up a field of the processes' smaps_rollup, in KiB.
+func memory(field string, pids []int) (total int, err error) {
+	for _, pid := range pids {
+		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
+		if err != nil {
+			return 0, err
+		}
+		_, rest, _ := strings.Cut(string(text), "\n"+field)
+		var kib int
+		if _, err := fmt.Sscan(rest, &kib); err != nil {
+			return 0, err
+		}
+		total += kib
+	}
+	return total, nil
+}
+
+// proxyMemory measures the proxies after one connection to each port.
+func (b *bench) proxyMemory(context.Context) (failure error) {
+	for i, name := range b.Names() {
+		if _, err := setupTime(b.publish[i]); err != nil {
+			return err
+		}
+		proxies, err := b.Node(name).Proxies()
+		if err != nil {
+			return err
+		}
+		kib, err := memory("Pss:", proxies)
+		if err != nil {
+			return err
+		}
+		fmt.Printf("publish: the idle proxy of %s takes %.1f MiB (PSS; at most %d)\n", name, float64(kib)/1024, maxIdleProxyMiB)
+		if len(proxies) != 1 || kib > maxIdleProxyMiB<<10 {
+			failure = fmt.Errorf("%s has %d proxies, which take %d KiB", name, len(proxies), kib)
+		}
+	}
+	return failure
 }
 
 // saturate floods the port of every node with downloads and new connections. Each node runs a command
@@ -168,7 +207,7 @@ func (b *bench) idlePercent(ctx context.Context) (percents []float64, err error)
 	return percents, nil
 }
 
-// cpuTimes returns the CPU time that each node and its guardian have used.
+// cpuTimes returns the CPU time that each node, its guardian and its proxy have used.
 func (b *bench) cpuTimes() (times []time.Duration, err error) {
 	const tick = 10 * time.Millisecond // USER_HZ is 100
 	for _, name := range b.Names() {
@@ -177,8 +216,12 @@ func (b *bench) cpuTimes() (times []time.Duration, err error) {
 		if err != nil {
 			return nil, err
 		}
+		proxies, err := b.Node(name).Proxies()
+		if err != nil {
+			return nil, err
+		}
 		var total time.Duration
-		for _, pid := range []int{node, guardian} {
+		for _, pid := range append(proxies, node, guardian) {
 			stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 			if err != nil {
 				return nil, err

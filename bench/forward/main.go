@@ -53,16 +53,16 @@ type bench struct {
 }
 
 var stages = map[string]func(*bench, context.Context) error{
-	"open": (*bench).holdPublished, "haproxy": (*bench).compareWithHAProxy, "saturate": (*bench).saturate, "idle": (*bench).idle,
+	"proxy": (*bench).proxyMemory, "open": (*bench).holdPublished, "haproxy": (*bench).compareWithHAProxy, "saturate": (*bench).saturate, "idle": (*bench).idle,
 }
 
 func run(ctx context.Context, names []string) error {
 	if len(names) == 0 {
-		names = []string{"open", "haproxy", "saturate", "idle"} // memory first, while the heaps are small
+		names = []string{"proxy", "open", "haproxy", "saturate", "idle"} // memory first, while the heaps are small
 	}
 	for _, name := range names {
 		if stages[name] == nil {
-			return fmt.Errorf("unknown stage %q; choose from open, haproxy, saturate and idle", name)
+			return fmt.Errorf("unknown stage %q; choose from proxy, open, haproxy, saturate and idle", name)
 		}
 	}
 	dir, err := os.MkdirTemp("", "supnode-bench-")

@@ -2,6 +2,7 @@ package mux
 
 import (
 	"context"
+	"errors"
 	"io"
 	"maps"
 	"net"
@@ -23,6 +24,7 @@ type Client[K comparable] struct {
 
 	mu       sync.Mutex
 	carriers map[K]*carrier
+	running  map[*carrier]bool // including those that Open no longer finds
 }
 
 type carrier struct {
@@ -38,7 +40,7 @@ type carrier struct {
 // must have a timeout.
 func NewClient[K comparable](ctx context.Context, connect func(context.Context, K) (io.ReadWriteCloser, error)) *Client[K] {
 	ctx, cancel := context.WithCancel(ctx)
-	return &Client[K]{connect: connect, ctx: ctx, cancel: cancel, carriers: map[K]*carrier{}}
+	return &Client[K]{connect: connect, ctx: ctx, cancel: cancel, carriers: map[K]*carrier{}, running: map[*carrier]bool{}}
 }
 
 // Open returns a connection to the target. request is nil unless the server expects one. The error
@@ -72,6 +74,9 @@ func (c *Client[K]) Open(ctx context.Context, target K, request any) (net.Conn, 
 	}
 	if err != nil {
 		_ = s.Reset()
+		if r, ok := errors.AsType[*Refusal](err); ok && r.Code == Retired.Code {
+			c.detach(target, cr)
+		}
 		return nil, err
 	}
 	cr.open.Add(1)
@@ -92,7 +97,7 @@ func (c *Client[K]) Ready(target K) bool {
 // Flush waits until the servers have received everything that was written, or ctx is done.
 func (c *Client[K]) Flush(ctx context.Context) {
 	c.mu.Lock()
-	carriers := slices.Collect(maps.Values(c.carriers))
+	carriers := slices.Collect(maps.Keys(c.running))
 	c.mu.Unlock()
 	for _, cr := range carriers {
 		select {
@@ -117,8 +122,13 @@ func (c *Client[K]) carrier(target K) *carrier {
 	cr := c.carriers[target]
 	if cr == nil {
 		cr = &carrier{ready: make(chan struct{})}
-		c.carriers[target] = cr
-		c.owners.Go(func() { c.run(target, cr) })
+		c.carriers[target], c.running[cr] = cr, true
+		c.owners.Go(func() {
+			c.run(target, cr)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			delete(c.running, cr)
+		})
 	}
 	cr.used = true
 	return cr

@@ -31,6 +31,7 @@ func copyConn(to, from net.Conn, x *flow, toServer bool) error {
 	for {
 		buf, n, err := read()
 		if n > 0 {
+			x.volume.add(toServer, n)
 			err = x.sending(toServer, func() error { return write(to, buf[:n]) })
 		}
 		if buf != nil {

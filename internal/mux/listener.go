@@ -6,26 +6,35 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/supnode/supnode/internal/poll"
 )
 
 const (
 	acceptRetry = 100 * time.Millisecond
+	// admitRetry is how often a listener without room looks for some.
+	admitRetry = 10 * time.Millisecond
 	// backlogTimeout is how long a stopping listener still accepts, because closing it resets the
 	// connections in its queue.
 	backlogTimeout = 20 * time.Millisecond
+	// sweepInterval is how often a listener looks for clients that are gone.
+	sweepInterval = 2 * time.Second
+	// halfClosedTimeout is how long a half-closed connection may be idle while other clients wait for room.
+	halfClosedTimeout = 5 * time.Second
 )
 
 // A Listener forwards the connections that clients open to a TCP port.
 type Listener struct {
-	// Open has an element for each open connection, and may be shared. While it is full, clients wait.
-	Open chan struct{}
-	// Reserve is how many further connections this listener accepts while Open is full.
-	Reserve int
+	// Slots limits the open connections. While there is no room, clients wait.
+	Slots *Share
 	// Timeout bounds the time from accepting a connection until Connect returns.
 	Timeout time.Duration
 	Connect func(ctx context.Context, client net.Conn) (Upstream, error)
 	Report  func(error)
+	// Settled, if set, is called once the socket is closed and every Connect has returned.
+	Settled func()
 }
 
 // Socket is a listener with a deadline, such as a *net.TCPListener.
@@ -37,13 +46,28 @@ type Socket interface {
 // Serve accepts connections until stop or ctx is done. It then closes l and waits for the open
 // connections, which are reset when ctx is done.
 func (f Listener) Serve(ctx, stop context.Context, l Socket) {
-	var conns sync.WaitGroup
-	defer conns.Wait()
-	defer l.Close()
+	var sweeper, conns, connects sync.WaitGroup
+	var clients clientSet
+	sweeping, cancel := context.WithCancel(ctx)
+	sweeper.Go(func() {
+		for poll.Sleep(sweeping, sweepInterval) {
+			clients.sweep()
+		}
+	})
+	defer func() {
+		l.Close()
+		connects.Wait()
+		if f.Settled != nil {
+			f.Settled()
+		}
+		conns.Wait()
+		cancel()
+		sweeper.Wait()
+	}()
 	defer context.AfterFunc(ctx, func() { l.Close() })()
 	defer context.AfterFunc(stop, func() { _ = l.SetDeadline(time.Now().Add(backlogTimeout)) })()
-	pending, reserve := make(chan struct{}, MaxPending), make(chan struct{}, f.Reserve)
-	for {
+	pending := make(chan struct{}, MaxPending)
+	for last := false; !last; {
 		conn, err := l.Accept()
 		if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed) {
 			return
@@ -52,18 +76,28 @@ func (f Listener) Serve(ctx, stop context.Context, l Socket) {
 			time.Sleep(acceptRetry)
 			continue
 		}
-		counted := f.admit(ctx, stop, reserve)
-		if counted == nil {
-			Reset(conn)
-			return
+		release := f.Slots.Take()
+		for release == nil {
+			clients.crowded.Store(true)
+			if poll.Sleep(ctx, admitRetry) && stop.Err() == nil {
+				release = f.Slots.Take()
+			} else {
+				release, last = func() {}, true // this client can no longer wait in the queue
+			}
 		}
+		connects.Add(1)
 		conns.Go(func() {
-			defer func() { <-counted }()
-			connecting, cancel := context.WithTimeout(ctx, f.Timeout)
+			defer release()
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			clients.conns.Store(conn, cancel)
+			defer clients.conns.Delete(conn)
+			connecting, connected := context.WithTimeout(ctx, f.Timeout)
 			pending <- struct{}{}
 			upstream, err := f.Connect(connecting, conn)
 			<-pending
-			cancel()
+			connected()
+			connects.Done()
 			if err == nil {
 				upstream(ctx, conn)
 				return
@@ -76,21 +110,20 @@ func (f Listener) Serve(ctx, stop context.Context, l Socket) {
 	}
 }
 
-// admit waits for room in Open or in reserve, and returns the one that it took. It returns nil if the
-// listener is stopping.
-func (f Listener) admit(ctx, stop context.Context, reserve chan struct{}) chan struct{} {
-	select {
-	case f.Open <- struct{}{}:
-		return f.Open
-	default:
+// clientSet holds the open connections of a listener.
+type clientSet struct {
+	conns   sync.Map    // net.Conn → context.CancelFunc
+	crowded atomic.Bool // a client has waited for room since the last sweep
+}
+
+// sweep ends the connections whose client is gone. Nothing else notices that while a connection
+// waits for its target, or after the client's FIN. A FIN alone may be a half-close, so it counts only
+// if the room is needed; otherwise TCP keepalive decides.
+func (s *clientSet) sweep() {
+	crowded := s.crowded.Swap(false)
+	for conn, cancel := range s.conns.Range {
+		if failed, idle := inspect(conn.(net.Conn)); failed || crowded && idle >= halfClosedTimeout {
+			cancel.(context.CancelFunc)()
+		}
 	}
-	select {
-	case f.Open <- struct{}{}:
-		return f.Open
-	case reserve <- struct{}{}:
-		return reserve
-	case <-stop.Done():
-	case <-ctx.Done():
-	}
-	return nil
 }

@@ -36,6 +36,9 @@ type Refusal struct {
 
 func (r *Refusal) Error() string { return r.Detail }
 
+// Retired is the refusal of a server that takes no more streams on a carrier. The client opens another.
+var Retired = &Refusal{Code: "retired", Detail: "the node is restarting"}
+
 func writeStatus(w io.Writer, r *Refusal) error {
 	if r == nil {
 		return writeMessage(w, nil)

@@ -16,11 +16,12 @@ const resetDelay = 100 * time.Millisecond
 // on. A failure or the cancellation of ctx resets both, so that neither peer mistakes a truncated
 // stream for a complete one. A direction that arrived in full is delivered even if its carrier
 // then closes.
-func Pipe(ctx context.Context, a, b net.Conn) { (*Traffic)(nil).Pipe(ctx, a, b) }
+func Pipe(ctx context.Context, a, b net.Conn) { (*Traffic)(nil).Pipe(ctx, a, b, nil) }
 
-// Pipe is like the function Pipe, and counts the data between the client a and the server b.
-func (t *Traffic) Pipe(ctx context.Context, a, b net.Conn) {
-	x := &flow{Traffic: t}
+// Pipe is like the function Pipe, and counts the data between the client a and the server b. volume
+// may be nil.
+func (t *Traffic) Pipe(ctx context.Context, a, b net.Conn, volume *Volume) {
+	x := &flow{Traffic: t, volume: volume}
 	defer x.setWaiting(false)
 	var failed atomic.Bool
 	pass := func(to, from net.Conn, toServer bool, done chan<- error) {

@@ -21,6 +21,12 @@ type Dialer func(ctx context.Context, read func(request any) error) (Upstream, *
 // remaining connections and closes the carrier. When the carrier fails, it returns once the data
 // that arrived in full has been delivered.
 func Serve(ctx context.Context, carrier net.Conn, dial Dialer) error {
+	return ServeUntil(ctx, context.Background(), carrier, dial)
+}
+
+// ServeUntil is like Serve. Once retire is done, it answers new streams with Retired, and closes the
+// carrier after the last connection. yamux's GoAway would cut the open ones.
+func ServeUntil(ctx, retire context.Context, carrier net.Conn, dial Dialer) error {
 	session, err := newSession(carrier, false)
 	if err != nil {
 		return err
@@ -29,9 +35,17 @@ func Serve(ctx context.Context, carrier net.Conn, dial Dialer) error {
 	defer handlers.Wait()
 	dialing, cancel := context.WithCancel(ctx)
 	defer cancel()
+	var serving sync.RWMutex // each connection holds it for reading
 	handlers.Go(func() {
-		<-dialing.Done()
-		session.close()
+		defer session.close()
+		select {
+		case <-dialing.Done():
+		case <-retire.Done():
+			defer context.AfterFunc(dialing, func() { session.Close() })()
+			serving.Lock()
+			defer serving.Unlock()
+			session.flush(dialing)
+		}
 	})
 	pending := make(chan struct{}, MaxPending)
 	for {
@@ -41,14 +55,22 @@ func Serve(ctx context.Context, carrier net.Conn, dial Dialer) error {
 			return err
 		}
 		s := stream{Stream: accepted}
+		ctx, abort := context.WithCancel(ctx)
+		session.conn.resets.streams.Store(s.StreamID(), func() { abort() })
 		handlers.Go(func() {
+			defer abort()
+			defer session.conn.resets.streams.Delete(s.StreamID())
 			defer s.Close()
-			upstream, refusal := dial(dialing, func(request any) error {
-				// A read deadline would make yamux lose a window update.
-				defer time.AfterFunc(requestTimeout, func() { _ = s.Reset() }).Stop()
-				_, err := readMessage(s, request)
-				return err
-			})
+			upstream, refusal := Upstream(nil), Retired
+			if retire.Err() == nil && serving.TryRLock() {
+				defer serving.RUnlock()
+				upstream, refusal = dial(dialing, func(request any) error {
+					// A read deadline would make yamux lose a window update.
+					defer time.AfterFunc(requestTimeout, func() { _ = s.Reset() }).Stop()
+					_, err := readMessage(s, request)
+					return err
+				})
+			}
 			<-pending
 			_ = writeStatus(s, refusal) // upstream notices a failed stream
 			if refusal == nil {

@@ -103,12 +103,14 @@ type carrierConn struct {
 	io.ReadWriteCloser
 	heard  atomic.Bool
 	frames atomic.Uint64 // sent, except pings
+	resets resetWatcher
 }
 
 func (c *carrierConn) Read(b []byte) (int, error) {
 	n, err := c.ReadWriteCloser.Read(b)
 	if n > 0 {
 		c.heard.Store(true)
+		c.resets.scan(b[:n])
 	}
 	return n, err
 }

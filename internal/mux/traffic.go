@@ -1,6 +1,28 @@
 package mux
 
-import "sync/atomic"
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/supnode/supnode/internal/poll"
+)
+
+// DrainTimeout is how long Drain waits for connections that are idle.
+const DrainTimeout = 2 * time.Second
+
+// Volume counts the bytes that were received from clients and sent to them.
+type Volume struct{ Received, Sent atomic.Uint64 }
+
+func (v *Volume) add(toServer bool, n int) {
+	switch {
+	case v == nil:
+	case toServer:
+		v.Received.Add(uint64(n))
+	default:
+		v.Sent.Add(uint64(n))
+	}
+}
 
 // Traffic tells whether any of a group of connections is in use. The zero value is ready to use.
 type Traffic struct {
@@ -11,9 +33,25 @@ type Traffic struct {
 // Active reports whether a client is waiting for a response, or data has moved since the last call.
 func (t *Traffic) Active() bool { return t.moved.Swap(false) || t.busy.Load() > 0 }
 
+// Drain waits until no connection is open, all have become idle, or ctx is done.
+func (t *Traffic) Drain(ctx context.Context, open func() bool) {
+	used := time.Now()
+	for busy := true; busy; {
+		if t.Active() {
+			used = time.Now()
+		}
+		busy = open() && time.Since(used) < DrainTimeout
+		// The pause after the last connection lets its carrier send what is queued.
+		if !poll.Sleep(ctx, 50*time.Millisecond) {
+			return
+		}
+	}
+}
+
 // flow is the part of one connection in a Traffic, which may be nil.
 type flow struct {
 	*Traffic
+	volume  *Volume
 	waiting atomic.Bool
 }
 

@@ -214,7 +214,7 @@ func TestRace(t *testing.T) {
 func TestStoppedListenerFinishesOpenConnections(t *testing.T) {
 	r := newRig(t)
 	l := must(net.Listen("tcp", "127.0.0.1:0")).(*net.TCPListener)
-	f := Listener{Open: make(chan struct{}, 1), Timeout: time.Minute, Report: func(err error) { t.Error(err) },
+	f := Listener{Slots: NewBudget(1).NewShare(), Timeout: time.Minute, Report: func(err error) { t.Error(err) },
 		Connect: func(ctx context.Context, _ net.Conn) (Upstream, error) {
 			conn, err := r.Open(ctx, "", nil)
 			return func(ctx context.Context, client net.Conn) { Pipe(ctx, client, conn) }, err
@@ -239,11 +239,14 @@ func TestStoppedListenerFinishesOpenConnections(t *testing.T) {
 
 func TestListenerServesFromReserveWhileOthersAreFlooded(t *testing.T) {
 	l := must(net.Listen("tcp", "127.0.0.1:0")).(*net.TCPListener)
-	f := Listener{Open: make(chan struct{}, 1), Reserve: 1, Timeout: time.Minute, Report: func(err error) { t.Error(err) },
+	budget := new(Budget)
+	budget.Set(1, 1)
+	for flooded := budget.NewShare(); flooded.Take() != nil; {
+	}
+	f := Listener{Slots: budget.NewShare(), Timeout: time.Minute, Report: func(err error) { t.Error(err) },
 		Connect: func(context.Context, net.Conn) (Upstream, error) {
 			return func(_ context.Context, client net.Conn) { client.Write([]byte("response")); client.Close() }, nil
 		}}
-	f.Open <- struct{}{} // taken by another listener
 	ctx, stop := context.WithCancel(t.Context())
 	var serving sync.WaitGroup
 	defer serving.Wait()

@@ -85,6 +85,10 @@ func (c *trackedConn) Close() error {
 	return c.TCPConn.Close()
 }
 
+// Detach returns the socket, so that it can be passed to another process and closed here. The
+// connection counts as open until release is called.
+func (c *trackedConn) Detach() (socket *net.TCPConn, release func()) { return c.TCPConn, c.release }
+
 func (r *Runner) addConn(name id) (*task, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

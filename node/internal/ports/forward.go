@@ -1,18 +1,18 @@
 package ports
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"slices"
-	"time"
+	"sync"
 
 	"github.com/supnode/supnode/internal/mux"
 	"github.com/supnode/supnode/internal/tunnel"
 	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/proxy"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -20,13 +20,6 @@ import (
 // methodForward is like methodConnect, but its tunnel is a carrier of package mux, and the command
 // is dialed for each stream.
 const methodForward = "forward"
-
-const (
-	// failoverTimeout bounds an attempt when there are replicas on other nodes to try.
-	failoverTimeout = time.Second
-	// drainTimeout is how long a graceful shutdown waits for forwarded connections that are idle.
-	drainTimeout = 2 * time.Second
-)
 
 // maxForwarded leaves file descriptors for the admin address, the node port and commands.
 func maxForwarded() int { return min(mux.MaxStreams, rpc.MaxFiles()/20*11) }
@@ -60,7 +53,7 @@ func firstEndpoint[T any](ctx context.Context, r *resolver, dial func(context.Co
 		endpoints = endpoints[1:]
 		timeout := callTimeout
 		if slices.ContainsFunc(endpoints, func(other endpoint) bool { return other.node != e.node }) {
-			timeout = failoverTimeout
+			timeout = proxy.FailoverTimeout
 		}
 		attempt, cancel := context.WithTimeout(ctx, r.timeout(timeout))
 		result, err = dial(attempt, e)
@@ -84,7 +77,7 @@ func (s *Service) dialRemote(ctx context.Context, remote *mux.Client[endpoint], 
 	refusal, refused := errors.AsType[*mux.Refusal](err)
 	switch {
 	case refused:
-		return nil, &sup.Problem{Code: sup.Code(refusal.Code), Detail: refusal.Detail}
+		return nil, proxy.ProblemOf(refusal)
 	case codeOf(err) == sup.CodeOlderNodes:
 		conn, err := s.openTunnel(ctx, methodConnect, e)
 		return func(_ context.Context, client net.Conn) { s.logTunnelError(tunnel.Carry(client, conn)) }, err
@@ -95,7 +88,7 @@ func (s *Service) dialRemote(ctx context.Context, remote *mux.Client[endpoint], 
 }
 
 func (s *Service) piped(conn net.Conn, err error) (mux.Upstream, error) {
-	return func(ctx context.Context, client net.Conn) { s.tunnels.traffic.Pipe(ctx, client, conn) }, err
+	return func(ctx context.Context, client net.Conn) { s.tunnels.traffic.Pipe(ctx, client, conn, nil) }, err
 }
 
 // serveCarrier serves a carrier within the node's limit on forwarded connections.
@@ -105,11 +98,11 @@ func (s *Service) serveCarrier(ctx context.Context, carrier net.Conn, dial func(
 	defer s.tunnels.track(cancel)()
 	s.logTunnelError(mux.Serve(ctx, carrier, func(ctx context.Context, read func(any) error) (mux.Upstream, *mux.Refusal) {
 		if s.draining.Load() || s.paused.Load() {
-			return nil, refusalOf(s.life.ClosingErr())
+			return nil, proxy.RefusalOf(s.life.ClosingErr())
 		}
 		upstream, err := s.limited(func() (mux.Upstream, error) { return dial(ctx, read) })
 		if err != nil {
-			return nil, refusalOf(err)
+			return nil, proxy.RefusalOf(err)
 		}
 		return upstream, nil
 	}))
@@ -134,28 +127,17 @@ func (s *Service) limited(dial func() (mux.Upstream, error)) (mux.Upstream, erro
 	}, nil
 }
 
-func refusalOf(err error) *mux.Refusal {
-	r := &mux.Refusal{Code: string(sup.CodeNodeUnreachable), Detail: err.Error()}
-	if p, ok := errors.AsType[*sup.Problem](err); ok {
-		r.Code, r.Detail = string(p.Code), cmp.Or(p.Detail, r.Detail)
-	}
-	return r
-}
-
 // Drain closes the published ports and refuses new forwarded connections, which sends clients to
 // another node. It then waits until the open ones have closed or become idle, or ctx is done.
 func (s *Service) Drain(ctx context.Context) {
 	s.draining.Store(true)
 	s.stopAccepting()
-	// The pause after the last connection lets its carrier send what is queued.
-	used := time.Now()
-	for open := s.tunnels.active() || s.publisher.Load().listens(); open; {
-		if s.tunnels.traffic.Active() {
-			used = time.Now()
-		}
-		open = len(s.forwarded) > 0 && time.Since(used) < drainTimeout
-		if s.life.Sleep(ctx, 50*time.Millisecond) != nil {
-			return
-		}
+	var published sync.WaitGroup
+	defer published.Wait()
+	if p := s.publisher.Load(); p != nil {
+		published.Go(func() { p.Proxy.Drain(ctx) })
+	}
+	if s.tunnels.active() {
+		s.tunnels.traffic.Drain(ctx, func() bool { return len(s.forwarded) > 0 && !s.life.IsClosing() })
 	}
 }

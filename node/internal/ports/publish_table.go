@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"iter"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -55,41 +54,21 @@ type tableReply struct {
 	Services *fsm.Services `cbor:"2,keyasint,omitempty"` // nil if the caller's table is as good
 }
 
-// table is an index of fsm.Services. Only the turns of its ports change.
+// table is an index of fsm.Services.
 type table struct {
 	fsm.Services
-	ports    map[sup.ListenAddr]*publishedPort
+	ports    map[sup.ListenAddr]*fsm.Service
 	addrs    map[sup.NodeName]string
 	outdated chan struct{} // closed when it is replaced
 }
 
-type publishedPort struct {
-	*fsm.Service
-	byID   map[backendID]*fsm.Backend
-	spread bool // the backends are on several nodes
-	turn   atomic.Uint64
-}
-
-type backendID struct {
-	Key sup.Key
-	Inc uint64
-}
-
-func idOf(b *fsm.Backend) backendID { return backendID{b.Key, b.Inc.Token()} }
-
 func newTable(services fsm.Services) *table {
-	t := &table{services, map[sup.ListenAddr]*publishedPort{}, map[sup.NodeName]string{}, make(chan struct{})}
+	t := &table{services, map[sup.ListenAddr]*fsm.Service{}, map[sup.NodeName]string{}, make(chan struct{})}
 	for _, n := range services.Nodes {
 		t.addrs[n.Name] = n.Addr
 	}
-	for i := range services.Ports {
-		port := &publishedPort{Service: &services.Ports[i], byID: map[backendID]*fsm.Backend{}}
-		port.turn.Store(uint64(rand.Uint32()))
-		for j := range port.Backends {
-			b := &port.Backends[j]
-			port.byID[idOf(b)], port.spread = b, port.spread || b.Node != port.Backends[0].Node
-		}
-		t.ports[port.Listen] = port
+	for i, port := range services.Ports {
+		t.ports[port.Listen] = &services.Ports[i]
 	}
 	return t
 }
@@ -99,29 +78,6 @@ func (t *table) listens(listen sup.ListenAddr, node sup.NodeName) (ok bool) {
 		_, ok = slices.BinarySearch(port.Nodes, node)
 	}
 	return ok
-}
-
-// candidates yields the backends in the order in which to try them: the ready ones in rotation, then
-// the others and those on avoided nodes.
-func (port *publishedPort) candidates(avoid func(sup.NodeName) bool) iter.Seq[*fsm.Backend] {
-	return func(yield func(*fsm.Backend) bool) {
-		var doubtful []*fsm.Backend
-		first, n := port.turn.Add(1), uint64(len(port.Backends))
-		for i := range n {
-			b := &port.Backends[(first+i)%n]
-			if !b.Ready || avoid(b.Node) {
-				doubtful = append(doubtful, b)
-				port.turn.Add(1) // or the next backend would get this one's share
-			} else if !yield(b) {
-				return
-			}
-		}
-		for i := range doubtful {
-			if !yield(doubtful[(int(first/(n+1))+i)%len(doubtful)]) {
-				return
-			}
-		}
-	}
 }
 
 // tableHolder holds the newest table that the node has seen.

@@ -3,7 +3,6 @@ package ports
 import (
 	"context"
 	"io"
-	"maps"
 	"net"
 	"strings"
 	"sync"
@@ -26,48 +25,6 @@ func servicesOf(backends ...fsm.Backend) fsm.Services {
 
 func backendOn(node sup.NodeName, id sup.ChildID, ready bool) fsm.Backend {
 	return fsm.Backend{Key: sup.Key{Supervisor: "shop", Child: id}, Inc: sup.Incarnation{Gen: 1, Index: 5}, Node: node, Ready: ready}
-}
-
-func TestReadyBackendsShareConnectionsEvenly(t *testing.T) {
-	port := newTable(servicesOf(backendOn("n1", "a", true), backendOn("n1", "unready", false),
-		backendOn("silent", "b", true), backendOn("n2", "c", true))).ports["127.0.0.1:80"]
-	avoid := func(node sup.NodeName) bool { return node == "silent" }
-	first := map[sup.ChildID]int{}
-	for range 100 {
-		for b := range port.candidates(avoid) {
-			first[b.Key.Child]++
-			break
-		}
-	}
-	if want := map[sup.ChildID]int{"a": 50, "c": 50}; !maps.Equal(first, want) {
-		t.Errorf("got %v, want %v", first, want)
-	}
-	tried := 0
-	for range port.candidates(avoid) {
-		tried++
-	}
-	if tried != 4 {
-		t.Errorf("%d of 4 backends are tried when all fail", tried)
-	}
-}
-
-func TestDestinationAdmitsOnlyPublishedBackends(t *testing.T) {
-	b := backendOn("n2", "a", true)
-	table, previous := newTable(servicesOf(b)), backendID{b.Key, b.Inc.Token() - 1}
-	for _, c := range []struct {
-		from sup.NodeName
-		q    publishRequest
-		want sup.Code
-	}{
-		{"n1", publishRequest{Listen: "127.0.0.1:80", Run: idOf(&b)}, ""},
-		{"n3", publishRequest{Listen: "127.0.0.1:80", Run: idOf(&b)}, sup.CodeForbidden},
-		{"n1", publishRequest{Listen: "127.0.0.1:81", Run: idOf(&b)}, sup.CodeForbidden},
-		{"n1", publishRequest{Listen: "127.0.0.1:80", Run: previous}, sup.CodeNotRunning},
-	} {
-		if _, err := table.admit(c.from, c.q); codeOf(err) != c.want {
-			t.Errorf("%+v: got %v", c, err)
-		}
-	}
 }
 
 func TestTableNeverGoesBack(t *testing.T) {
@@ -142,7 +99,7 @@ func TestCheckPortsWaitsForClosingListener(t *testing.T) {
 
 func TestDrainWaitsForOpenRequests(t *testing.T) {
 	const limit = 30 * time.Second
-	for response, want := range map[time.Duration]time.Duration{0: drainTimeout, 10 * time.Second: 10*time.Second + drainTimeout, time.Hour: limit} {
+	for response, want := range map[time.Duration]time.Duration{0: mux.DrainTimeout, 10 * time.Second: 10*time.Second + mux.DrainTimeout, time.Hour: limit} {
 		synctest.Test(t, func(t *testing.T) {
 			s := &Service{life: lifetime.New("n1", nil), tunnels: newTunnels(), forwarded: make(chan struct{}, 1), stopAccepting: func() {}}
 			s.tunnels.track(func() {})

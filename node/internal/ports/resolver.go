@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/supnode/supnode/node/internal/proxy"
 	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -52,7 +53,7 @@ type resolver struct {
 	children []sup.ChildInfo
 	expires  time.Time
 	turn     uint
-	silent   penalties
+	silent   proxy.Penalties
 }
 
 func newResolver(c Cluster, timeout func(time.Duration) time.Duration, t Target, reachable func(endpoint) bool) *resolver {
@@ -79,7 +80,7 @@ func (r *resolver) endpoints(ctx context.Context) ([]endpoint, error) {
 			err = sup.InvalidSpec([]sup.FieldError{{Location: "port", Message: fmt.Sprintf("child %s has no port in its spec; specify one", k)}})
 		case c.Status != sup.StatusRunning && c.Status != sup.StatusDisconnected:
 			err = request.NotRunning(k, fmt.Sprintf("is %s", c.Status))
-		case c.Status == sup.StatusDisconnected || c.Unready != "" || r.silent.has(e.node, func() bool { return r.reachable(e) }):
+		case c.Status == sup.StatusDisconnected || c.Unready != "" || r.silent.Has(e.node, func() bool { return r.reachable(e) }):
 			doubtful = append(doubtful, e)
 		default:
 			ready = append(ready, e)
@@ -98,7 +99,7 @@ func rotate(list []endpoint, turn uint) []endpoint {
 }
 
 // penalize moves the endpoints of a node to the end of the order until it is reachable again.
-func (r *resolver) penalize(node sup.NodeName) { r.silent.add(node) }
+func (r *resolver) penalize(node sup.NodeName) { r.silent.Add(node) }
 
 // distrust makes lookups ask the leader until the nearest replica agrees with it.
 func (r *resolver) distrust() { r.lagging.Store(true) }

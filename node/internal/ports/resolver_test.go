@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/supnode/supnode/node/internal/proxy"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -47,7 +48,7 @@ func TestConnectionsRotateOverReadyReplicas(t *testing.T) {
 			t.Helper()
 			var got []int
 			for range 6 {
-				time.Sleep(2 * minPenalty)
+				time.Sleep(2 * proxy.MinPenalty)
 				port, err := firstEndpoint(t.Context(), r, dial)
 				if err != nil {
 					t.Fatalf("%s: %v", when, err)

@@ -1,5 +1,5 @@
-// Package ports carries TCP connections to commands on any node, for port forwarding and for
-// published ports.
+// Package ports forwards TCP connections to commands on any node, and opens the published ports, which
+// package proxy serves.
 package ports
 
 import (
@@ -73,4 +73,7 @@ func handle[Q any](s *Service, method string, handler func(context.Context, sup.
 func (s *Service) SetRunner(r *guardian.Runner) { s.runner.Store(r) }
 
 // Close closes all tunnels.
-func (s *Service) Close() { s.tunnels.close() }
+func (s *Service) Close() {
+	s.stopAccepting()
+	s.tunnels.close()
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/supnode/supnode/internal/mux"
 	"github.com/supnode/supnode/internal/tunnel"
 	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/proxy"
 	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -24,8 +25,6 @@ const (
 	ticketTTL = 5 * time.Second
 	// maxTickets bounds the waiting connections.
 	maxTickets = 256
-	// Bounds of the backoff while a command does not accept connections.
-	minConnectRetry, maxConnectRetry = 20 * time.Millisecond, 250 * time.Millisecond
 )
 
 type connectRequest struct {
@@ -143,7 +142,7 @@ func (s *Service) serveTunnels() {
 		if serve := s.tunnels.redeem(text, from); serve != nil {
 			serve(through)
 		} else if p := s.publisher.Load(); p != nil && text == publishTicket {
-			p.serveNode(from, through)
+			p.Proxy.ServeCarrier(s.accepting, from, through)
 		}
 	})
 }
@@ -179,7 +178,7 @@ type Tunnel struct {
 func (s *Service) Connect(ctx context.Context, k sup.Key, name string, port int) (*Tunnel, error) {
 	r := newResolver(s.cluster, s.peers.Port.Timeout, Target{k, name, port}, func(endpoint) bool { return true })
 	var lastErr error // more informative than the error of a canceled attempt
-	for pause := minConnectRetry; ; pause = min(2*pause, maxConnectRetry) {
+	for pause := proxy.MinRetry; ; pause = min(2*pause, proxy.MaxRetry) {
 		t, err := firstEndpoint(ctx, r, s.connect)
 		if err != nil && lastErr != nil && ctx.Err() != nil {
 			return nil, lastErr

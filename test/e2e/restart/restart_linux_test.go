@@ -131,7 +131,7 @@ func TestAgentAndServerRestart(t *testing.T) {
 	}
 }
 
-// An open request needs a new connection to another published port, which must pause later.
+// An open request needs a new connection to another published port, which the next proxy accepts.
 func TestChainedPortsFailNoRequest(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
@@ -168,11 +168,11 @@ func TestRestartAsPID1(t *testing.T) {
 		h.supnode("nodes", "restart", "n1")
 		w.unchanged()
 	}
-	guardian := children(children(h.PID())[0])[0]
+	guardian := childrenNamed(children(h.PID())[0], proxyName, false)[0]
 	h.check(syscall.Kill(guardian, syscall.SIGKILL))
 	h.Says("guardian restarted")
 	await.True(t, "the command is replaced", func() bool { id, err := w.try("/"); return err == nil && id != w.identity })
-	await.True(t, "the orphans are reaped", func() bool { return len(children(children(h.PID())[0])) == 1 })
+	await.True(t, "the orphans are reaped", func() bool { return len(children(children(h.PID())[0])) == 2 })
 }
 
 func children(pid int) (pids []int) {
@@ -284,7 +284,7 @@ func (h *host) footprint() (f footprint, residentKiB int) {
 		return len(entries)
 	}
 	env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", h.PID()))
-	pids := children(h.PID())
+	pids := childrenNamed(h.PID(), proxyName, false)
 	for _, pid := range []int{h.PID(), pids[0]} {
 		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 		_, rest, _ := strings.Cut(string(status), "RssAnon:")
@@ -311,7 +311,7 @@ func TestTwentyRestartsLeakNothing(t *testing.T) {
 	await.Nil(t, "the footprint of the first restart", func() error {
 		last, lastKiB := h.footprint()
 		if last.descriptors > first.descriptors+onDemand || last.guardianDescriptors > first.guardianDescriptors+onDemand ||
-			last.environment != first.environment || last.children != 1 || lastKiB > 2*firstKiB {
+			last.environment != first.environment || last.children != 1 || len(h.proxies()) != 1 || lastKiB > 2*firstKiB {
 			return fmt.Errorf("%+v and %d KiB, but at first %+v and %d KiB", last, lastKiB, first, firstKiB)
 		}
 		t.Logf("from %+v and %d KiB to %+v and %d KiB", first, firstKiB, last, lastKiB)

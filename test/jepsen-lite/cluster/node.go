@@ -219,11 +219,28 @@ func (n *Node) Guardian() (int, error) {
 		return 0, err
 	}
 	for _, k := range kids {
-		if k.Exe == n.Program() && !k.Gone() {
+		if k.Exe == n.Program() && k.Comm != proxyName && !k.Gone() {
 			return k.PID, nil
 		}
 	}
 	return 0, fmt.Errorf("%s (pid %d) has no guardian", n.Name, pid)
+}
+
+const proxyName = "supnode-proxy"
+
+// Proxies returns the pids of the node's proxies, including retired ones.
+func (n *Node) Proxies() (pids []int, err error) {
+	pid, ok := n.PID()
+	if !ok {
+		return nil, fmt.Errorf("proxies of %s: %w", n.Name, ErrNotRunning)
+	}
+	kids, err := proc.Children(pid)
+	for _, k := range kids {
+		if k.Comm == proxyName && !k.Gone() {
+			pids = append(pids, k.PID)
+		}
+	}
+	return pids, err
 }
 
 // KillGuardian kills the node's guardian with SIGKILL and waits until it is gone.

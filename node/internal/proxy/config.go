@@ -1,0 +1,71 @@
+package proxy
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/mux"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Config is what the proxy knows about its node and the cluster. The values that it refers to are
+// never modified.
+type Config struct {
+	Node     sup.NodeName
+	Files    int           // how many descriptors the proxy may use
+	Latency  time.Duration // the network's share of a timeout
+	Services fsm.Services
+}
+
+// hasBackend reports whether other nodes may send connections to this one.
+func (c *Config) hasBackend() bool {
+	return slices.ContainsFunc(c.Services.Ports, func(s fsm.Service) bool {
+		return slices.ContainsFunc(s.Backends, func(b fsm.Backend) bool { return b.Node == c.Node })
+	})
+}
+
+// Kind selects the handler of a listener.
+type Kind string
+
+// KindPort is a published port, whose name is its listen address.
+const KindPort Kind = "publish"
+
+// Listener describes a listening socket.
+type Listener struct {
+	Kind Kind
+	Name string
+}
+
+// PortListener returns the listener of a published port.
+func PortListener(listen sup.ListenAddr) Listener {
+	return Listener{Kind: KindPort, Name: string(listen)}
+}
+
+// String returns the name of the socket in a handover.
+func (l Listener) String() string { return string(l.Kind) + " " + l.Name }
+
+// Target is a port of a command on this node.
+type Target struct {
+	Key  sup.Key
+	Inc  sup.Incarnation
+	Port int
+	// LastResort accepts an unready command, because the caller has found no ready one.
+	LastResort bool
+}
+
+// RefusalOf converts an error for a stream's status.
+func RefusalOf(err error) *mux.Refusal {
+	r := &mux.Refusal{Code: string(sup.CodeNodeUnreachable), Detail: err.Error()}
+	if p, ok := errors.AsType[*sup.Problem](err); ok {
+		r.Code, r.Detail = string(p.Code), cmp.Or(p.Detail, r.Detail)
+	}
+	return r
+}
+
+// ProblemOf is the inverse of RefusalOf.
+func ProblemOf(r *mux.Refusal) *sup.Problem {
+	return &sup.Problem{Code: sup.Code(r.Code), Detail: r.Detail}
+}

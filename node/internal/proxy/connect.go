@@ -1,0 +1,117 @@
+package proxy
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/node/internal/peers"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const (
+	// connectTimeout is how long a client waits for a replica.
+	connectTimeout = 10 * time.Second
+	// FailoverTimeout bounds an attempt when there are replicas on other nodes to try.
+	FailoverTimeout = time.Second
+	// Bounds of the backoff while no command accepts a connection.
+	MinRetry, MaxRetry = 20 * time.Millisecond, 250 * time.Millisecond
+)
+
+var errNoReplica = errors.New("no replica is running")
+
+// connect retries until a replica accepts the connection or ctx is done. find may return nil.
+func (s *server) connect(ctx context.Context, find func(*table) *pool) (net.Conn, *fsm.Backend, error) {
+	failure := errNoReplica
+	for pause := MinRetry; ; pause = min(2*pause, MaxRetry) {
+		t := s.table.Load()
+		if p := find(t); p != nil {
+			failed, retrying := map[sup.NodeName]bool{}, pause > MinRetry
+			if retrying { // or every second attempt could begin with the same backend
+				p.turn.Add(uint64(rand.Uint32()))
+			}
+			for b := range p.candidates(s.avoids) {
+				if failed[b.Node] {
+					continue
+				}
+				conn, err := s.dial(ctx, p, b, retrying || !b.Ready)
+				if err == nil {
+					return conn, b, nil
+				}
+				if ctx.Err() == nil || failure == errNoReplica { // a canceled attempt says less
+					failure = err
+				}
+				if ctx.Err() != nil {
+					return nil, nil, failure
+				}
+				if problem, ok := errors.AsType[*sup.Problem](err); ok && problem.Code == sup.CodeNodeUnreachable {
+					failed[b.Node] = true
+					s.silent.Add(b.Node)
+				}
+			}
+		}
+		select {
+		case <-t.outdated:
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return nil, nil, failure
+		}
+	}
+}
+
+func (s *server) avoids(node sup.NodeName) bool {
+	return node != s.table.Load().Node && s.silent.Has(node, func() bool { return s.remote.Ready(node) })
+}
+
+// dial makes one attempt to connect to a backend on any node.
+func (s *server) dial(ctx context.Context, p *pool, b *fsm.Backend, lastResort bool) (net.Conn, error) {
+	t := s.table.Load()
+	if b.Node != t.Node {
+		if err := acquire(ctx, p.account.remoteDials); err != nil {
+			return nil, err
+		}
+		defer func() { <-p.account.remoteDials }()
+	}
+	if p.spread && !s.avoids(b.Node) { // a last resort gets all the remaining time
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, FailoverTimeout+t.Latency)
+		defer cancel()
+	}
+	if b.Node == t.Node {
+		return s.dialLocal(ctx, p, b, lastResort)
+	}
+	q := p.request
+	q.Run, q.LastResort = idOf(b), lastResort
+	conn, err := s.remote.Open(ctx, b.Node, q)
+	if r, refused := errors.AsType[*mux.Refusal](err); refused {
+		return nil, ProblemOf(r)
+	} else if err != nil {
+		return nil, peers.ChildCallError(b.Key, b.Node, err, "published ports")
+	}
+	return conn, nil
+}
+
+func (s *server) dialLocal(ctx context.Context, p *pool, b *fsm.Backend, lastResort bool) (net.Conn, error) {
+	if err := acquire(ctx, p.account.localDials); err != nil {
+		return nil, err
+	}
+	defer func() { <-p.account.localDials }()
+	conn, _, err := s.node.dial(ctx, message{Target: &Target{Key: b.Key, Inc: b.Inc, Port: b.Port, LastResort: lastResort}})
+	if err != nil {
+		return nil, err
+	}
+	return conn, nil
+}
+
+func acquire(ctx context.Context, slots chan struct{}) error {
+	select {
+	case slots <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return &sup.Problem{Code: sup.CodeBusy, Detail: "too many connections are being established"}
+	}
+}

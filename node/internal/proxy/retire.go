@@ -1,0 +1,151 @@
+package proxy
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/supnode/supnode/internal/inplace"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const (
+	// maxRetired bounds the retired proxies of a node.
+	maxRetired = 3
+	// retireTimeout is how long a proxy may take to retire before it is killed.
+	retireTimeout = inplace.Grace + 3*time.Second
+	// handoverPart is the name of savedManager in a handover. Version 4 has none.
+	handoverPart = "proxy"
+)
+
+type savedManager struct {
+	Retired []inplace.FD
+	Revoked map[sup.NodeName]int64
+}
+
+// Pause retires the proxy for a restart in place. Open connections continue, and new ones wait in the
+// listen queues or go to another node. resume starts another proxy.
+func (m *Manager) Pause(ctx context.Context) (resume func()) {
+	m.update(func() { m.paused = true })
+	current := func() *instance {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return m.current
+	}
+	ctx, cancel := context.WithTimeout(ctx, retireTimeout+inplace.Grace)
+	defer cancel()
+	inplace.Await(ctx, func() bool { return current() == nil })
+	return func() { m.update(func() { m.paused = false }) }
+}
+
+// retire returns once a proxy no longer needs the node.
+func (m *Manager) retire(p *instance) error {
+	defer p.detach()
+	timeout := time.AfterFunc(retireTimeout, func() { p.fail(errors.New("it did not retire in time")) })
+	defer timeout.Stop()
+	p.tell(message{Op: opRetire})
+	select {
+	case <-p.retired:
+		timeout.Stop()
+	case <-p.exited:
+		if len(p.retired) == 0 {
+			return p.failure()
+		}
+	}
+	// The carriers that the node copies cannot outlive it, so their requests get time to finish.
+	grace, cancel := context.WithTimeout(p.ctx, inplace.Grace)
+	defer cancel()
+	inplace.Await(grace, func() bool { return p.copied.Load() == 0 })
+	m.mu.Lock()
+	if p.ctx.Err() == nil {
+		m.retired = append(m.retired, p.conn)
+	}
+	m.mu.Unlock()
+	m.closeRetired(maxRetired)
+	return nil
+}
+
+// awaitRetired waits for the exit of a proxy that an earlier binary has retired.
+func (m *Manager) awaitRetired(conn *net.UnixConn) {
+	_, _ = io.Copy(io.Discard, conn)
+	conn.Close()
+	m.forget(conn)
+}
+
+func (m *Manager) forget(conn *net.UnixConn) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.retired = slices.DeleteFunc(m.retired, func(c *net.UnixConn) bool { return c == conn })
+}
+
+// closeRetired ends the oldest retired proxies, until at most keep are left.
+func (m *Manager) closeRetired(keep int) {
+	m.mu.Lock()
+	n := max(0, len(m.retired)-keep)
+	oldest := slices.Clone(m.retired[:n])
+	m.retired = m.retired[n:]
+	m.mu.Unlock()
+	for _, conn := range oldest {
+		conn.Close()
+	}
+}
+
+// SetRevoked ends the retired proxies if a revocation is new, because the node can no longer close
+// their carriers one by one.
+func (m *Manager) SetRevoked(until map[sup.NodeName]time.Time) {
+	news := false
+	m.mu.Lock()
+	for node, t := range until {
+		if t.After(m.revoked[node]) {
+			m.revoked[node], news = t, true
+		}
+	}
+	m.mu.Unlock()
+	if news {
+		m.closeRetired(0)
+	}
+}
+
+// Save adds the listeners and the retired proxies to a handover.
+func (m *Manager) Save(h *inplace.Handover) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for l, socket := range m.listeners {
+		h.KeepListener(l.String(), socket)
+	}
+	saved := savedManager{Revoked: map[sup.NodeName]int64{}}
+	for _, conn := range m.retired {
+		if raw, err := conn.SyscallConn(); err == nil { // Control fails if the proxy has just exited
+			_ = raw.Control(func(fd uintptr) { saved.Retired = append(saved.Retired, h.KeepFD(int(fd))) })
+		}
+	}
+	for node, t := range m.revoked {
+		saved.Revoked[node] = t.UnixNano()
+	}
+	h.Put(handoverPart, saved)
+}
+
+// Restore takes over the retired proxies. The owners of the listeners take those. Call it before Run.
+func (m *Manager) Restore(h *inplace.Handover) error {
+	if h.Parts[handoverPart] == nil {
+		return nil
+	}
+	var saved savedManager
+	if err := h.Get(handoverPart, &saved); err != nil {
+		return err
+	}
+	for _, fd := range saved.Retired {
+		conn, err := unixConn(h.TakeFile(fd, "proxy"))
+		if err != nil {
+			return err
+		}
+		m.retired = append(m.retired, conn)
+	}
+	for node, t := range saved.Revoked {
+		m.revoked[node] = time.Unix(0, t)
+	}
+	return nil
+}

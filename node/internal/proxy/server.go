@@ -1,0 +1,162 @@
+package proxy
+
+import (
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/poll"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// reportInterval is the time between two reports to the node.
+const reportInterval = time.Second
+
+// server is the proxy.
+type server struct {
+	ctx       context.Context // done when the proxy exits
+	accepting context.Context // done when the node drains or the proxy retires
+	retiring  context.Context
+
+	node     *dialer
+	table    atomic.Pointer[table]
+	remote   *mux.Client[sup.NodeName]
+	silent   Penalties
+	budget   mux.Budget
+	traffic  mux.Traffic
+	open     atomic.Int64 // connections, from clients and from other nodes
+	draining atomic.Bool
+
+	serving   sync.WaitGroup // listeners and carriers
+	unsettled atomic.Int64   // listeners that may still need a dial
+	cancels   sync.Map       // the ID of a listener or carrier → context.CancelFunc
+
+	mu       sync.Mutex
+	accounts map[Listener]*account
+}
+
+// listener is a listening socket in the proxy.
+type listener struct {
+	Listener
+	socket  mux.Socket
+	account *account
+	stop    context.Context // done when the socket must close; its connections continue
+	settled func()          // reports that the socket is closed and its clients need no more dials
+}
+
+// serve runs a proxy until its control socket closes, or it has retired and its last connection has ended.
+func serve(conn *net.UnixConn) {
+	ctx, exit := context.WithCancel(context.Background())
+	accepting, stopAccepting := context.WithCancel(ctx)
+	retiring, retire := context.WithCancel(ctx)
+	attached, detach := context.WithCancel(ctx)
+	s := &server{ctx: ctx, accepting: accepting, retiring: retiring, accounts: map[Listener]*account{},
+		node: &dialer{control: newControl(conn), attached: attached, ended: make(chan struct{}, 1), waiting: map[uint64]chan message{}}}
+	s.remote = mux.NewClient(ctx, s.dialNode)
+	var tasks sync.WaitGroup
+	defer func() {
+		stopAccepting()
+		retire()
+		detach()
+		exit()
+		tasks.Wait()
+		s.serving.Wait()
+		s.remote.Close()
+	}()
+	tasks.Go(s.node.sendReleases)
+	tasks.Go(func() {
+		for poll.Sleep(attached, reportInterval) {
+			s.tell(message{Op: opReport, Report: s.report()})
+		}
+	})
+	for {
+		m, err := s.node.receive()
+		switch {
+		case err != nil:
+			exit()
+			return
+		case m.Op == opDialed:
+			s.node.deliver(m)
+		case m.Op == opCancel:
+			if cancel, ok := s.cancels.Load(m.ID); ok {
+				cancel.(context.CancelFunc)()
+			}
+		case retiring.Err() != nil:
+			s.node.discard(m)
+		case m.Op == opConfigure:
+			s.configure(m.Config)
+		case m.Op == opListen:
+			if !s.listen(m) {
+				conn.Close() // the next proxy gets the socket again
+			}
+		case m.Op == opCarrier:
+			s.start(ctx, m.ID, func(ctx context.Context) { s.serveCarrier(ctx, m) })
+		case m.Op == opDrain:
+			s.draining.Store(true)
+			stopAccepting()
+			tasks.Go(func() {
+				s.traffic.Drain(ctx, func() bool { return s.open.Load()+s.unsettled.Load() > 0 })
+				s.tell(m)
+			})
+		case m.Op == opRetire:
+			stopAccepting()
+			retire()
+			tasks.Go(func() {
+				defer conn.Close()
+				grace, cancel := context.WithTimeout(ctx, inplace.Grace)
+				defer cancel()
+				inplace.Await(grace, func() bool { return s.unsettled.Load() == 0 })
+				detach()
+				s.tell(m)
+				s.serving.Wait()
+				s.remote.Flush(ctx)
+			})
+		}
+	}
+}
+
+// tell sends a message without a socket. The receiver notices a failure.
+func (s *server) tell(m message) { _ = s.node.send(s.ctx, m, nil) }
+
+// start runs the handler of a listener or carrier, whose context the node can cancel.
+func (s *server) start(ctx context.Context, id uint64, handler func(context.Context)) {
+	ctx, cancel := context.WithCancel(ctx)
+	s.cancels.Store(id, cancel)
+	s.serving.Go(func() {
+		defer s.cancels.Delete(id)
+		defer cancel()
+		handler(ctx)
+	})
+}
+
+// listen serves the socket in a message. It fails if the proxy has no descriptor left.
+func (s *server) listen(m message) bool {
+	if m.socket == nil {
+		return false
+	}
+	defer m.socket.Close()
+	socket, err := net.FileListener(m.socket)
+	if err != nil {
+		return false
+	}
+	a := s.account(*m.Listener)
+	a.listeners.Add(1)
+	s.unsettled.Add(1)
+	s.start(s.accepting, m.ID, func(stop context.Context) {
+		defer a.listeners.Add(-1)
+		s.serveListener(&listener{*m.Listener, socket.(mux.Socket), a, stop, sync.OnceFunc(func() { s.unsettled.Add(-1) })})
+	})
+	return true
+}
+
+// serveListener returns when the listener's last connection has ended.
+func (s *server) serveListener(l *listener) {
+	switch l.Kind {
+	case KindPort:
+		s.servePort(l)
+	}
+}

@@ -1,0 +1,100 @@
+package proxy
+
+import (
+	"fmt"
+	"iter"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/request"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// table is an index of a Config. Only the turns of its pools change.
+type table struct {
+	*Config
+	ports    map[sup.ListenAddr]*pool
+	senders  map[sup.ListenAddr][]sup.NodeName // the nodes that listen on a port, sorted
+	outdated chan struct{}                     // closed when it is replaced
+}
+
+func newTable(c *Config, account func(Listener) *account) *table {
+	t := &table{Config: c, ports: map[sup.ListenAddr]*pool{}, senders: map[sup.ListenAddr][]sup.NodeName{}, outdated: make(chan struct{})}
+	for _, port := range c.Services.Ports {
+		t.ports[port.Listen] = newPool(port.Backends, streamRequest{Listen: port.Listen}, account(PortListener(port.Listen)))
+		t.senders[port.Listen] = port.Nodes
+	}
+	return t
+}
+
+// streamRequest begins a stream on a carrier.
+type streamRequest struct {
+	Listen     sup.ListenAddr `json:"listen"`
+	Run        backendID      `json:"run"`
+	LastResort bool           `json:"last_resort,omitempty"` // see Target
+}
+
+// admit returns the backend that a node asks for, if that node serves the port.
+func (t *table) admit(from sup.NodeName, q streamRequest) (*pool, *fsm.Backend, error) {
+	if _, listens := slices.BinarySearch(t.senders[q.Listen], from); !listens {
+		return nil, nil, &sup.Problem{Code: sup.CodeForbidden, Detail: fmt.Sprintf("node %s does not publish %s", from, q.Listen)}
+	}
+	p := t.ports[q.Listen]
+	b := p.byID[q.Run]
+	if b == nil || b.Node != t.Node {
+		return nil, nil, request.NotRunning(q.Run.Key, "is not running behind "+string(q.Listen))
+	}
+	return p, b, nil
+}
+
+// pool is a group of replicas that share connections.
+type pool struct {
+	backends []fsm.Backend
+	request  streamRequest // names the pool to another node
+	account  *account
+	byID     map[backendID]*fsm.Backend
+	spread   bool // the backends are on several nodes
+	turn     atomic.Uint64
+}
+
+type backendID struct {
+	Key sup.Key
+	Inc uint64
+}
+
+func idOf(b *fsm.Backend) backendID { return backendID{b.Key, b.Inc.Token()} }
+
+func newPool(backends []fsm.Backend, q streamRequest, a *account) *pool {
+	p := &pool{backends: backends, request: q, account: a, byID: map[backendID]*fsm.Backend{}}
+	p.turn.Store(uint64(rand.Uint32()))
+	for i := range backends {
+		b := &backends[i]
+		p.byID[idOf(b)], p.spread = b, p.spread || b.Node != backends[0].Node
+	}
+	return p
+}
+
+// candidates yields the backends in the order in which to try them: the ready ones in rotation, then
+// the others and those on avoided nodes.
+func (p *pool) candidates(avoid func(sup.NodeName) bool) iter.Seq[*fsm.Backend] {
+	return func(yield func(*fsm.Backend) bool) {
+		var doubtful []*fsm.Backend
+		first, n := p.turn.Add(1), uint64(len(p.backends))
+		for i := range n {
+			b := &p.backends[(first+i)%n]
+			if !b.Ready || avoid(b.Node) {
+				doubtful = append(doubtful, b)
+				p.turn.Add(1) // or the next backend would get this one's share
+			} else if !yield(b) {
+				return
+			}
+		}
+		for i := range doubtful {
+			if !yield(doubtful[(int(first/(n+1))+i)%len(doubtful)]) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,99 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/jepsen-lite/cluster"
+	"github.com/supnode/supnode/test/machine"
+)
+
+// Requests pass between nodes of both versions while each node restarts in place. Once all run this
+// version, a restart keeps open connections, even before the upgrade is finalized.
+func TestUpgradeInPlaceUnderTraffic(t *testing.T) { eachRelease(t, testUpgradeUnderTraffic) }
+
+func testUpgradeUnderTraffic(t *testing.T, r cluster.Release) {
+	if r.Format < inplace.OldestVersion {
+		t.Skip("this release cannot restart in place")
+	}
+	old, now, dir := buildReleased(t, r), machine.Program(t, "cmd/supnode"), t.TempDir()
+	installed, manifest := filepath.Join(dir, "supnode"), filepath.Join(dir, "app.yaml")
+	check(t, os.Symlink(old, installed))
+	ctx := deadline(t)
+	n1 := startServers(ctx, t, installed).Node("n1")
+	self, err := os.Executable()
+	check(t, err)
+	server, ports := machine.Addr(), machine.Addrs(3)
+	_, port, _ := net.SplitHostPort(server)
+	check(t, os.WriteFile(manifest, fmt.Appendf(nil, `{name: app, children: [{id: web, selector: {node: n2}, command: %q, env: {%s: %q}, port: %s,
+  ready: {tcp: %[3]q}, publish: [{listen: %[5]q, nodes: [n1]}, {listen: %q, nodes: [n2]}, {listen: %q, nodes: [n3]}]}]}`,
+		self, serveEnv, server, port, ports[0], ports[1], ports[2]), 0o600))
+	run(ctx, t, n1, "apply", manifest)
+
+	get := func(transport *http.Transport, addr string) error {
+		res, err := (&http.Client{Transport: transport, Timeout: await.Patience}).Get("http://" + addr)
+		if err != nil {
+			return err
+		}
+		defer res.Body.Close()
+		if body, err := io.ReadAll(res.Body); err != nil || string(body) != "n2" {
+			return fmt.Errorf("got %q, error %v", body, err)
+		}
+		return nil
+	}
+	loading, stop := context.WithCancel(ctx)
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer stop()
+	var served [3]atomic.Int64
+	load := func(transport *http.Transport) {
+		for i, addr := range ports {
+			await.Nil(t, "the published port", func() error { return get(transport, addr) })
+			clients.Go(func() {
+				for loading.Err() == nil && !t.Failed() {
+					if err := get(transport, addr); err != nil {
+						t.Errorf("through n%d: %v", i+1, err)
+					}
+					served[i].Add(1)
+				}
+			})
+		}
+	}
+	restart := func(which string) {
+		run(ctx, t, n1, "nodes", "restart", which)
+		for i := range served {
+			before := served[i].Load()
+			await.True(t, "more requests", func() bool { return served[i].Load() > before+10 || t.Failed() })
+		}
+	}
+
+	load(&http.Transport{DisableKeepAlives: true})
+	check(t, os.Remove(installed))
+	check(t, os.Symlink(now, installed))
+	for _, name := range []string{"n1", "n2", "n3"} {
+		restart(name)
+	}
+	var dials atomic.Int64
+	pool := &http.Transport{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+		dials.Add(1)
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}}
+	defer pool.CloseIdleConnections()
+	load(pool)
+	restart("--all")
+	run(ctx, t, n1, "cluster", "upgrade")
+	restart("--all")
+	if dials.Load() != int64(len(ports)) {
+		t.Errorf("the pool opened %d connections to %d ports", dials.Load(), len(ports))
+	}
+}
