@@ -106,7 +106,7 @@ func TestShare(t *testing.T) {
 		return
 	}
 	for k, c := range stats.Faults {
-		if c == 0 {
+		if c == 0 && faultKind(k) != faultCopy { // copies have plans of their own, in TestP5CopiesAreRefused
 			t.Errorf("no fault of kind %s", faultNames[k])
 		}
 	}
