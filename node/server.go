@@ -53,17 +53,18 @@ func (n *Node) openServer() (*server, error) {
 		return nil, err
 	}
 	s := &server{node: n, replica: r}
+	s.images = images.NewLeader(n.images, r.FSM.View, n.keys.Decrypt)
 	s.election = election.New(n.peers, r, n.log, election.Config{
 		Clock: n.clock, CheckStarts: n.unfitStarts, Selectors: n.cfg.Selectors, Settings: n.cfg.settings(), Exit: n.cfg.Exit,
 		BeforeBootstrap: n.recovery.AwaitForeignLeases,
 		WhileLeader:     s.whileLeader,
 		Decrypt:         n.keys.Decrypt,
+		LackImage:       s.images.Lacking,
 		Mutant:          n.cfg.mutant,
 	})
 	s.time = &agreedtime.Sampler{Clock: n.clock, Voters: r.Voters, Read: n.readClock}
 	s.members = membership.New(n.peers, r, s.election, n.router, n.cfg.Version, n.log)
 	s.bundles = bundles.NewLeader(n.bundles, bundleCluster{s})
-	s.images = images.NewLeader(n.images, r.FSM.View, n.keys.Decrypt)
 	s.members.Blocks = func(ctx context.Context, m voters.Move) string {
 		return cmp.Or(s.bundles.Blocks(ctx, m), s.lacksSecretKeys(ctx, m.Vote))
 	}

@@ -50,7 +50,7 @@ func (o *object) liveness(raw json.RawMessage) *Liveness {
 	if !in.given("initial_delay") && !l.Healthcheck {
 		l.InitialDelay = l.Interval
 	}
-	for name, zero := range map[string]bool{"interval": l.Interval == 0, "timeout": l.Timeout == 0, "failures": l.Failures == 0} { // any order
+	for name, zero := range map[string]bool{"interval": l.Interval == 0, "timeout": l.Timeout == 0, "failures": l.Failures == 0} { // any order: they are independent
 		if zero && l.Healthcheck { // Go programs cannot omit them
 			delete(in.fields, name)
 		}

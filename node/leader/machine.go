@@ -38,6 +38,8 @@ type Config struct {
 	HasSelector func(name string) bool
 	// Decrypt returns the current value of an encrypted secret, if this server has its key. It may be nil.
 	Decrypt func(*fsm.Secret) (value []byte, ok bool)
+	// LackImage returns the nodes that would have to pull an image. It may be nil.
+	LackImage func(sup.Image) []sup.NodeName
 	// MaxTTL is the largest lease TTL that the cluster may ever have used, in ns; 0 means the
 	// current TTL. It determines how long a restored state is held, because leases granted after
 	// the backup may have had a different TTL.

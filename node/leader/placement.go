@@ -116,7 +116,8 @@ func (w *entryPlan) choose(t target, eligible []sup.Candidate) (sup.NodeName, bo
 	if to := t.child.Toward; to != "" && slices.ContainsFunc(eligible, func(c sup.Candidate) bool { return c.Name == to }) {
 		return to, true
 	}
-	if eligible = without(w.withoutSelf(t, eligible), m.avoided(t.child)); t.spread != "" && !prefers(t.sel, eligible) {
+	lacking := m.lackImage(t, eligible)
+	if eligible = without(without(w.withoutSelf(t, eligible), m.avoided(t.child)), lacking); t.spread != "" && !prefers(t.sel, eligible) {
 		eligible = w.spread(t, eligible)
 	}
 	if set := setOf(t.child); set.Child != "" && t.sel.Spreads() {
@@ -131,6 +132,20 @@ func (w *entryPlan) choose(t target, eligible []sup.Candidate) (sup.NodeName, bo
 		draw = m.cfg.Draw()
 	}
 	return sup.Choose(t.sel, m.withFreeMemory(t.child, eligible), t.home, cursor, draw)
+}
+
+// lackImage returns the nodes on which a child that has lost its node would wait for a pull (S29). Other
+// children do not avoid them, because the reports of a new image lag behind its pulls.
+func (m *Machine) lackImage(t target, eligible []sup.Candidate) []sup.NodeName {
+	if m.cfg.LackImage == nil || t.child.LastNode == "" || prefers(t.sel, eligible) {
+		return nil
+	}
+	if _, stays := findCandidate(eligible, t.child.LastNode); !stays {
+		for _, source := range t.child.Spec.Images() {
+			return m.cfg.LackImage(source.Image)
+		}
+	}
+	return nil
 }
 
 // withCapacity leaves out the nodes that the placements under way will fill.

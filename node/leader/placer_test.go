@@ -177,6 +177,35 @@ func TestS25LostNodesChildrenMoveInSameEntry(t *testing.T) {
 	w.want(len(w.spawns(acts, "n1"))+len(w.spawns(acts, "n3")) == 2, "both spawned")
 }
 
+func TestS29FailoverPrefersANodeWithTheImage(t *testing.T) {
+	for _, lacking := range [][]sup.NodeName{{"n1"}, {"n3"}, {"n1", "n3"}} {
+		w := newWorld(t)
+		nodes := []sup.NodeName{"n1", "n2", "n3"}
+		for _, n := range nodes {
+			w.member(n, sup.ExecBehavior)
+		}
+		w.lead(func(c *Config) { c.LackImage = func(sup.Image) []sup.NodeName { return lacking } })
+		w.ready(nodes...)
+		create := start("a", sup.RoundRobin, "1", "2", "3")
+		for i := range create.StartSupervisor.Spec.Children {
+			c := &create.StartSupervisor.Spec.Children[i]
+			c.Behavior, c.Args = sup.ExecBehavior, sup.Args(sup.ExecArgs{Image: "web"})
+		}
+		w.ask(create)
+		w.settle()
+		w.running()
+		w.want(w.st.CountOn("n1") == 1 && w.st.CountOn("n3") == 1, "first starts ignore the images")
+		w.down("n2")
+		for range 100 { // until its lease has expired
+			w.renew("n1", second)
+			w.renew("n3", second)
+			w.run(100 * ms)
+		}
+		got := w.node(key("a", "2"))
+		w.want(got != "" && got != "n2" && (got != lacking[0] || len(lacking) == 2), "%v lack the image, and the child is on %q", lacking, got)
+	}
+}
+
 func TestS28OnlyConnectedNodesTakeChildren(t *testing.T) {
 	w := three(t)
 	w.ready("n1", "n2")

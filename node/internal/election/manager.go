@@ -30,6 +30,7 @@ type Config struct {
 	Selectors   *sup.Selectors
 	CheckStarts func(context.Context, []fsm.Start) []bool // see leader.Options
 	Decrypt     func(*fsm.Secret) ([]byte, bool)          // see leader.Config
+	LackImage   func(sup.Image) []sup.NodeName            // see leader.Config
 	Mutant      leader.Mutant                             // see leader.Config
 	Settings    fsm.Settings                              // used only to bootstrap a cluster
 	Exit        func(reason string)                       // terminates the process
@@ -231,7 +232,7 @@ func (m *Manager) leadOnce(ctx context.Context) error {
 	defer close(done)
 	lead := &Leadership{Done: done, Driver: leader.NewDriver(leader.Options{
 		Machine: leader.Config{Name: m.peers.Name, Term: term, Draw: rand.Uint64, MaxTTL: int64(fsm.MaxLeaseTTL), OrderedShutdown: true,
-			Servers: m.replica.Voters(), Decrypt: m.cfg.Decrypt, Mutant: m.cfg.Mutant},
+			Servers: m.replica.Voters(), Decrypt: m.cfg.Decrypt, LackImage: m.cfg.LackImage, Mutant: m.cfg.Mutant},
 		Clock:    m.cfg.Clock,
 		Wall:     func() int64 { return time.Now().UnixNano() },
 		View:     m.replica.FSM.View,
