@@ -101,7 +101,7 @@ func fieldHint(holder, name string) (hint, meant string) {
 	case slices.Contains(manifestObjects.names[ofSupervisor], name):
 		return "; it is a field of a supervisor", ""
 	}
-	if meant = textutil.Closest(name, known); meant != "" {
+	if meant = textutil.Closest(name, known); meant != "" && (holder != otherRequest || len(name) > 3) { // ttl is not tty
 		return fmt.Sprintf("; did you mean %q?", meant), meant
 	}
 	if hint, _ := foreignField(ofChild, name); hint != "" && holder == ofSupervisor {

@@ -104,13 +104,20 @@ func TestInterruptedStartLeavesNoDeadPort(t *testing.T) {
 		return
 	}
 	s.push("v1", "shop/web:1", "")
-	s.intercept("iptables", `$real "$@"; status=$?
-if [ -e $dir/hold ] && $real -t nat -S | grep -q -- '-A [A-Z-]*HOSTPORT-DNAT.* 8000 '; then mv $dir/hold $dir/held; sleep 1000; fi
+	for program, mapped := range map[string]string{
+		"iptables": `-t nat -S | grep -q -- '-A [A-Z-]*HOSTPORT-DNAT.* 8000 '`,
+		"nft":      `list table inet netavark 2> /dev/null | grep -q 'dport 8000 dnat'`,
+	} {
+		if _, err := exec.LookPath(program); err == nil { // Podman uses one of them
+			s.intercept(program, `$real "$@"; status=$?
+if [ -e $dir/hold ] && $real `+mapped+`; then mv $dir/hold $dir/held; sleep 1000; fi
 exit $status`)
+		}
+	}
 	h := s.startHosts(1, steadyLease)
 	h.cli("supnode run web --port 8000 --container-port 80 --image " + registry + "/shop/web:1; supnode stop web/main")
 	s.write("hold", "")
-	h.cli("supnode children restart web main > /dev/null 2>&1 &")
+	h.cli("exec > /dev/null 2>&1; supnode children restart web main &")
 	s.awaitFile("held")
 	s.must(h.Node("n1").Kill())
 	h.start("n1")
