@@ -101,7 +101,7 @@ func fieldHint(holder, name string) (hint, meant string) {
 	case slices.Contains(manifestObjects.names[ofSupervisor], name):
 		return "; it is a field of a supervisor", ""
 	}
-	if meant = textutil.Closest(name, known); meant != "" && (holder != otherRequest || len(name) > 3) { // ttl is not tty
+	if meant = textutil.Closest(name, known); meant != "" && (holder != otherRequest || meant != "tty") { // a ttl is no terminal
 		return fmt.Sprintf("; did you mean %q?", meant), meant
 	}
 	if hint, _ := foreignField(ofChild, name); hint != "" && holder == ofSupervisor {

@@ -64,7 +64,7 @@ func enterQuickly(t testing.TB) *sandbox {
 	if os.Getenv(envBinary) != "" {
 		return newSandbox(t)
 	}
-	for _, program := range strings.Fields("podman crun catatonit busybox docker-registry iptables ip unshare") {
+	for _, program := range strings.Fields("podman crun conmon catatonit busybox docker-registry iptables ip unshare") {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skipf("needs %s", program)
 		}
@@ -153,9 +153,16 @@ func (s *sandbox) useStorage(host string) {
 	s.Setenv("CONTAINERS_CONF", s.writeOnce(host+".containers.conf", fmt.Sprintf(`
 containers.default_ulimits = ["nofile=1024:1024", "nproc=4096:4096"]
 network.network_config_dir = "/run/networks"
-engine = {tmp_dir = "/run/%s/libpod", lock_type = "file", cgroup_manager = "cgroupfs", events_logger = "none", runtime = "crun"}`, host)))
+engine = {tmp_dir = "/run/%s/libpod", lock_type = "file", cgroup_manager = "cgroupfs", events_logger = "none", runtime = %q, conmon_path = [%q]}`,
+		host, inPath("crun"), inPath("conmon"))))
 	s.Setenv("CONTAINERS_STORAGE_CONF", s.writeOnce(host+".storage.conf", fmt.Sprintf(
 		`storage = {driver = "overlay", graphroot = "/var/lib/containers/%s", runroot = "/run/%[1]s/storage"}`, host)))
+}
+
+// inPath lets PATH select another build of Podman with its runtime. Podman prefers those in /usr/bin.
+func inPath(program string) string {
+	path, _ := exec.LookPath(program) // enter has checked it
+	return path
 }
 
 func (s *sandbox) writeOnce(name, text string) string {
