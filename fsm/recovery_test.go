@@ -15,7 +15,7 @@ func recovery(s *State) Recovery {
 	return Recovery{Cluster: "new", Node: "n1", ID: "id-n1", Raft: "disk", Index: s.index + 3, Gen: 4, Wall: s.wall}
 }
 
-// C1, C4: a cluster recovered from any state is held until the previous leases expire, and then
+// Q1, Q4: a cluster recovered from any state is held until the previous leases expire, and then
 // converges. The backup may be old.
 func TestEveryStateCanBeRecovered(t *testing.T) {
 	property.Check(t, func(rt *rapid.T) {
@@ -47,7 +47,7 @@ func TestEveryStateCanBeRecovered(t *testing.T) {
 	})
 }
 
-// C3: the state records the clusters it was recovered from and the servers still to be replaced.
+// Q3: the state records the clusters it was recovered from and the servers still to be replaced.
 func TestRecoveredStateRecordsLostServers(t *testing.T) {
 	w := newWorld(t)
 	for _, n := range []sup.NodeName{"n1", "n2", "n3", "a1"} {

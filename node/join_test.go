@@ -102,7 +102,7 @@ func TestReplacementIsInvitedAfterStateListsIt(t *testing.T) {
 	}
 }
 
-// C3: recovery changes a server's cluster ID while an agent is connected. The agent must not treat it
+// Q3: recovery changes a server's cluster ID while an agent is connected. The agent must not treat it
 // as a foreign cluster.
 func TestAgentSurvivesServerRecovery(t *testing.T) {
 	t.Parallel()

@@ -13,7 +13,7 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// C3: agents join the cluster recovered from their own, whether they kept running or were down.
+// Q3: agents join the cluster recovered from their own, whether they kept running or were down.
 func TestAgentFollowsRecoveredCluster(t *testing.T) {
 	machine.SkipIfShort(t)
 	t.Parallel()

@@ -17,7 +17,7 @@ func (leaseHolder) HasKeepCommands() bool                                    { r
 func (leaseHolder) LeaseLeft() time.Duration                                 { return 29 * time.Second }
 func (h leaseHolder) EarlyContact(_ sup.NodeName, ttl time.Duration, _ bool) { h.reported <- ttl }
 
-func TestC7HandshakeReportsExtendedLease(t *testing.T) {
+func TestQ7HandshakeReportsExtendedLease(t *testing.T) {
 	server, agent := open(t, rpc.Config{Node: "n1"}), open(t, rpc.Config{Node: "a1"})
 	holder := leaseHolder{make(chan time.Duration, 1)}
 	server.SetLineage(holder)

@@ -61,7 +61,7 @@ type (
 	// GuardianLost reports that the guardian and its commands have died. It precedes their Ended
 	// events, so that they do not count as crashes (A6).
 	GuardianLost struct{}
-	// ClusterChanged reports that the node follows a recovery into another cluster (C3, C6).
+	// ClusterChanged reports that the node follows a recovery into another cluster (Q3, Q6).
 	ClusterChanged struct{}
 	// Leave requests a graceful shutdown with the deadline By.
 	Leave struct{ By Instant }

@@ -167,7 +167,7 @@ func (m *Machine) welcome(w lease.Welcome) {
 	}
 	if w.Gen == m.foreignGen && w.Gen != 0 {
 		// The node missed the hold, in which the leader would have raised the generation. Sessions
-		// must increase within a process, and a Bump now would stop the whole cluster (C6).
+		// must increase within a process, and a Bump now would stop the whole cluster (Q6).
 		m.reject(Rejected{Why: "the cluster was restored again while this node was disconnected; restart supnode to join it"})
 		return
 	}

@@ -66,7 +66,7 @@ func TestWipedDiskIsDifferentServer(t *testing.T) {
 	}
 }
 
-// C1: a server that was recovered under its previous ID is deposed by the previous majority, for good.
+// Q1: a server that was recovered under its previous ID is deposed by the previous majority, for good.
 func TestRecoveredServerGetsNewID(t *testing.T) {
 	for id, stays := range map[raft.ServerID]bool{"n3/a": false, "n3/b": true} {
 		play(t, func(w *rafts) {
@@ -198,7 +198,7 @@ func TestRaftConfigurationReporting(t *testing.T) {
 	})
 }
 
-// C4: when the leader dies in Raft's own restore, its state permanently lacks what the others have.
+// Q4: when the leader dies in Raft's own restore, its state permanently lacks what the others have.
 func TestNativeRestoreLosesEntries(t *testing.T) {
 	play(t, func(w *rafts) {
 		m := w.begin("n1/a", "n2/a", "n3/a")
@@ -227,7 +227,7 @@ func TestNativeRestoreLosesEntries(t *testing.T) {
 	})
 }
 
-// C4: when the leader is cut off in Raft's own restore, it never catches up with the others again, not after a restart either.
+// Q4: when the leader is cut off in Raft's own restore, it never catches up with the others again, not after a restart either.
 func TestNativeRestoreLeavesServerBehind(t *testing.T) {
 	play(t, func(w *rafts) {
 		m := w.begin("n1/a", "n2/a", "n3/a")

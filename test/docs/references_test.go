@@ -166,3 +166,19 @@ func read(t *testing.T, path string) string {
 	}
 	return string(b)
 }
+
+// Released versions print the codes of the invariants, so the rules must not reuse them.
+func TestRuleCodesHaveOneMeaning(t *testing.T) {
+	defined := map[string]bool{}
+	for _, page := range []string{"../../fsm/check.go", "../../docs/internals/protocol.md"} {
+		for _, rule := range regexp.MustCompile(`(?m)^(?://  )? ?- \**([A-Z]\d+)(?::|\*\*)`).FindAllStringSubmatch(read(t, page), -1) {
+			if defined[rule[1]] {
+				t.Errorf("%s defines %s again", page, rule[1])
+			}
+			defined[rule[1]] = true
+		}
+	}
+	if !defined["C1"] || !defined["L1"] {
+		t.Errorf("found only %v", defined)
+	}
+}

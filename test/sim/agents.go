@@ -130,7 +130,7 @@ func (a *agentDriver) do(act agent.Action) {
 		}
 		switch {
 		case h.reads < format.Version:
-		case a.changedCluster && strings.Contains(act.Why, "restart supnode"): // C6
+		case a.changedCluster && strings.Contains(act.Why, "restart supnode"): // Q6
 		case h.emptied && w.stats.Restores+w.stats.Recoveries > 0: // the backup predates its new disk, so the operator follows the advice in the error
 			w.operate(fsm.Command{ForgetNode: &fsm.ForgetNode{Node: h.name}}, nil)
 		default:
@@ -192,7 +192,7 @@ func (a *agentDriver) dial(d int64) {
 		l := w.leaderHint()
 		via, ok := w.net.route(a.p.h, l)
 		switch {
-		case a.dialsRebuiltCluster() || !ok || a.p.h.cluster != w.clusters && a.machine.Status().Live: // C3
+		case a.dialsRebuiltCluster() || !ok || a.p.h.cluster != w.clusters && a.machine.Status().Live: // Q3
 			a.dialing = false
 			a.dial(w.between(10*millisecond, 50*millisecond))
 		case l.p.paused: // the kernel accepts the connection, but the process does not respond

@@ -12,8 +12,8 @@ import (
 type lineagePlan int
 
 const (
-	restoreTwice   lineagePlan = iota + 1 // C6
-	rebuildServers                        // C7
+	restoreTwice   lineagePlan = iota + 1 // Q6
+	rebuildServers                        // Q7
 )
 
 // rebuild is what a server with an empty disk knows about the agents of the previous cluster.
@@ -95,7 +95,7 @@ func (w *World) resetTokens() {
 	}
 }
 
-// followRecovery moves the host into the newest cluster (C3, C6).
+// followRecovery moves the host into the newest cluster (Q3, Q6).
 func (a *agentDriver) followRecovery() {
 	h := a.p.h
 	if h.cluster != h.w.clusters && !h.w.mutant.is("sibling_taken_for_own") {
@@ -119,7 +119,7 @@ func (a *agentDriver) dialsRebuiltCluster() bool {
 	return foreign
 }
 
-// delayBootstrap postpones begin while an agent of the previous cluster may be running children (C7).
+// delayBootstrap postpones begin while an agent of the previous cluster may be running children (Q7).
 func (l *leadership) delayBootstrap() bool {
 	w, r := l.w, &l.w.rebuild
 	if !r.contacted {

@@ -9,7 +9,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 )
 
-// recover creates a new cluster on one server from its disk or a backup (C1, C4). The others lose
+// recover creates a new cluster on one server from its disk or a backup (Q1, Q4). The others lose
 // their disks and rejoin.
 func (r *raftLog) recover(h *host, from *backup) bool {
 	w := r.w
@@ -39,7 +39,7 @@ func (r *raftLog) recover(h *host, from *backup) bool {
 	for _, o := range w.hosts {
 		if o != h && o.disk.runs && !o.gone {
 			o.kill(-1)
-			if !w.mutant.is("former_servers_go_on") { // a server that returns with its old disk exits and must be wiped (C3)
+			if !w.mutant.is("former_servers_go_on") { // a server that returns with its old disk exits and must be wiped (Q3)
 				o.empty()
 			}
 			o.bootIn(w.between(500*millisecond, 3*second))
@@ -61,7 +61,7 @@ func (r *raftLog) recover(h *host, from *backup) bool {
 }
 
 // backups returns the backups that match the servers' current disks. Others must be restored on a
-// single server (C4).
+// single server (Q4).
 func (r *raftLog) backups() (fit []backup) {
 	for _, b := range r.snaps {
 		st, err := fsm.Restore(bytes.NewReader(b.data))

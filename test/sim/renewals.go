@@ -137,7 +137,7 @@ func (l *leadership) propose(act leader.Propose) {
 // confirm begins a confirmation round.
 func (l *leadership) confirm(c leader.Confirm) {
 	d := &l.p.h.disk
-	if !d.runs || l.epoch != l.w.raft.epoch { // the operator stops the servers before a recovery (C1)
+	if !d.runs || l.epoch != l.w.raft.epoch { // the operator stops the servers before a recovery (Q1)
 		l.renewals.Ride()
 		return
 	}

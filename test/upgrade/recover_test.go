@@ -13,7 +13,7 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 )
 
-// This version recovers a released version's cluster after quorum loss (C1, C4, E1). Its servers
+// This version recovers a released version's cluster after quorum loss (Q1, Q4, E1). Its servers
 // can be replaced once it is upgraded. Restoring an earlier backup undoes the upgrade.
 func TestClusterOfReleasedVersionIsRecovered(t *testing.T) {
 	t.Parallel()

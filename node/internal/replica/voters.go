@@ -23,7 +23,7 @@ func isTermQuery(req *raft.AppendEntriesRequest) bool {
 
 var errWithdrawn = errors.New("this server's cluster was recovered without it")
 
-// Withdraw keeps this server from confirming any leader, including itself (C3).
+// Withdraw keeps this server from confirming any leader, including itself (Q3).
 func (r *Replica) Withdraw() { r.withdrawn.Store(true) }
 
 // savedTerm returns the highest term on disk, or an error if this server must not confirm a leader.

@@ -94,7 +94,7 @@ func (w *testCluster) killAll(t *testing.T, names ...string) {
 	}
 }
 
-// After a majority is lost (C1, C3), a recovery stops if a server that was declared lost is
+// After a majority is lost (Q1, Q3), a recovery stops if a server that was declared lost is
 // reachable, and can then be undone. The lost servers' old disks are refused permanently, but they
 // can rejoin with empty ones.
 func TestPermanentQuorumLoss(t *testing.T) {
@@ -166,7 +166,7 @@ func TestPermanentQuorumLoss(t *testing.T) {
 	w.has(t, "n3", "steady")
 }
 
-// A backup, including checkpoints, is restored on one server, whose disk may be new (C4, S60). A
+// A backup, including checkpoints, is restored on one server, whose disk may be new (Q4, S60). A
 // damaged backup changes nothing.
 func TestBackupIsRestored(t *testing.T) {
 	t.Parallel()
