@@ -141,6 +141,7 @@ func TestRule_S14a_InitOutcomes(t *testing.T) {
 				if !strings.Contains(e.Detail, c.detail) {
 					t.Errorf("detail %q, want %q in it", e.Detail, c.detail)
 				}
+				want(t, "cause", e.Cause, map[string]string{"panic": "panic", "hang": c.detail, "late": c.detail}[c.fail])
 				want(t, "terminate", len(r.ends), map[string]int{"late": 1, "stop": 1}[c.fail])
 				r.s.Close()
 			})

@@ -136,7 +136,7 @@ func (s *store) handle(ctx *Context, packed alarm.Message, id string) (err error
 	s.mu.Unlock()
 	defer func() {
 		if v := recover(); v != nil {
-			c.stopSelf(Error, fmt.Sprintf("panic at %s: %s\n%s", m.Type(), clipped(c.mask(fmt.Sprint(v))), stackOfPanic()))
+			c.stopAfterPanic(fmt.Sprintf("panic at %s: %s\n%s", m.Type(), clipped(c.mask(fmt.Sprint(v))), stackOfPanic()))
 		}
 		s.mu.Lock()
 		diverged, undo := s.diverged, s.receiving.undo

@@ -35,7 +35,7 @@ func (c *cell) runBackground(f func(context.Context) error) {
 	returned := false
 	defer func() {
 		if v := recover(); v != nil {
-			c.stopSelf(Error, fmt.Sprintf("panic in Context.Go: %s\n%s", clipped(fmt.Sprint(v)), stackOfPanic()))
+			c.stopAfterPanic(fmt.Sprintf("panic in Context.Go: %s\n%s", clipped(fmt.Sprint(v)), stackOfPanic()))
 		} else if !returned {
 			c.stopSelf(Error, "actor called runtime.Goexit")
 		}

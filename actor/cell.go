@@ -238,7 +238,7 @@ func (c *cell) handle(batch []envelope) (done int) {
 			return done
 		}
 		if open != nil && !open() { // A2
-			c.kill("node lease expired")
+			c.kill(killedFor("node lease expired"))
 			return done
 		}
 		e := &batch[done]
@@ -330,7 +330,7 @@ func (c *cell) panicked(v any, typ string) {
 	value, stack := clipped(c.mask(fmt.Sprint(v))), stackOfPanic()
 	k := c.serving.Swap(nil)
 	c.waiting.Store(nil)
-	c.stopSelf(Error, fmt.Sprintf("panic at %s: %s\n%s", typ, value, stack))
+	c.stopAfterPanic(fmt.Sprintf("panic at %s: %s\n%s", typ, value, stack))
 	if k != nil {
 		k.answer(nil, &PanicError{c.slot.key, typ, value, stack})
 	}
@@ -349,28 +349,34 @@ func clipped(s string) string {
 }
 
 // stopSelf stops the incarnation after the current handler returns.
-func (c *cell) stopSelf(r Reason, detail string) {
+func (c *cell) stopSelf(r Reason, detail string) { c.stopWith(Exit{Reason: r, Detail: detail}) }
+
+func (c *cell) stopAfterPanic(detail string) {
+	c.stopWith(Exit{Reason: Error, Detail: detail, Cause: causePanic})
+}
+
+func (c *cell) stopWith(e Exit) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch phase(c.phase.Load()) {
 	case starting:
-		if r == Normal {
-			detail = "Stop was called during init"
+		if e.Reason == Normal {
+			e.Detail = "Stop was called during init"
 		}
 	case running:
 	case draining, drainingRest, stopping:
 		c.advance(stopping)
-		if r == Error && c.more.exit.Reason != Error { // a failure during shutdown
-			c.more.exit.Reason, c.more.exit.Detail = r, detail
+		if e.Reason == Error && c.more.exit.Reason != Error { // a failure during shutdown
+			c.more.exit.Reason, c.more.exit.Detail, c.more.exit.Cause = e.Reason, e.Detail, e.Cause
 		}
 		return
 	default:
 		return
 	}
-	c.end(stopping, r, detail, context.Canceled)
+	c.end(stopping, e, context.Canceled)
 	if d := c.grace.span(); d > 0 {
 		c.more.killAt = time.Now().Add(d)
-		c.more.timer = time.AfterFunc(d, func() { c.kill(fmt.Sprintf("Terminate did not return within %s", d)) })
+		c.more.timer = time.AfterFunc(d, func() { c.kill(killedFor("Terminate did not return within " + d.String())) })
 	}
 }
 
@@ -408,16 +414,16 @@ func (g grace) span() time.Duration {
 // If it is called twice, the earlier deadline applies.
 func (c *cell) stop(timeout time.Duration) {
 	if timeout == 0 {
-		c.kill("stopped immediately")
+		c.kill(Exit{Reason: Killed, Detail: "stopped immediately"})
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch phase(c.phase.Load()) {
 	case starting:
-		c.end(stopping, Shutdown, "", context.Canceled)
+		c.end(stopping, Exit{Reason: Shutdown}, context.Canceled)
 	case running:
-		c.end(draining, Shutdown, "", context.Canceled)
+		c.end(draining, Exit{Reason: Shutdown}, context.Canceled)
 	case killed, over:
 		return
 	}
@@ -435,18 +441,18 @@ func (c *cell) stop(timeout time.Duration) {
 	if m.timer != nil {
 		m.timer.Stop()
 	}
-	m.timer = time.AfterFunc(timeout, func() { c.kill(fmt.Sprintf("did not stop within %s", timeout)) })
+	m.timer = time.AfterFunc(timeout, func() { c.kill(killedFor("did not stop within " + timeout.String())) })
 }
 
 // kill stops the incarnation without calling Terminate. Go cannot interrupt a running handler, so
 // its context is canceled and the exit is reported only when it returns (S14).
-func (c *cell) kill(why string) {
+func (c *cell) kill(e Exit) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if phase(c.phase.Load()) >= killed {
 		return
 	}
-	c.end(killed, Killed, why, context.Canceled)
+	c.end(killed, e, context.Canceled)
 	if k := c.serving.Swap(nil); k != nil {
 		k.answer(nil, ErrOutcomeUnknown)
 	}
@@ -454,12 +460,12 @@ func (c *cell) kill(why string) {
 }
 
 // end moves the incarnation to draining, stopping or killed and unpublishes it. mu is held.
-func (c *cell) end(p phase, r Reason, detail string, cause error) {
+func (c *cell) end(p phase, e Exit, cause error) {
 	m := c.extra()
 	c.slot.cell.CompareAndSwap(c, nil)
-	initing := c.is(starting) || m.exit.InitFailed
+	e.InitFailed = c.is(starting) || m.exit.InitFailed
 	if m.exit.Reason != Error {
-		m.exit = Exit{Reason: r, Detail: detail, InitFailed: initing}
+		m.exit = e
 	}
 	if m.cause == nil {
 		m.cause = cause

@@ -116,7 +116,7 @@ func (c *cell) refuse(why string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if phase(c.phase.Load()) < killed {
-		c.end(killed, Error, detail, context.Canceled)
+		c.end(killed, Exit{Reason: Error, Detail: detail}, context.Canceled)
 		c.more.exit.Unfit = true
 	}
 	return detail

@@ -55,7 +55,7 @@ func (s scopedCluster) OnLifecycleEvent(f func(supervisor.Event)) (stop func()) 
 	unsubscribe := s.Cluster.OnLifecycleEvent(func(e supervisor.Event) {
 		defer func() {
 			if v := recover(); v != nil {
-				s.cell.stopSelf(Error, fmt.Sprintf("panic in event callback: %s\n%s", clipped(fmt.Sprint(v)), stackOfPanic()))
+				s.cell.stopAfterPanic(fmt.Sprintf("panic in event callback: %s\n%s", clipped(fmt.Sprint(v)), stackOfPanic()))
 			}
 		}()
 		if s.active() {

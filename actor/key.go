@@ -37,7 +37,16 @@ type Exit struct {
 	Detail      string // the error, or the panic and its stack
 	InitFailed  bool   // init did not succeed
 	Unfit       bool   // this program cannot read the child's stored data, but another may
+	// Cause is set for a Watch if the runtime ended the incarnation, as after a panic or a timeout.
+	// Unlike Detail, it has no text from the application.
+	Cause string
 }
+
+// causePanic is the Cause of every panic.
+const causePanic = "panic"
+
+// killedFor returns the exit of an incarnation that the runtime kills on its own initiative.
+func killedFor(cause string) Exit { return Exit{Reason: Killed, Detail: cause, Cause: cause} }
 
 func (e Exit) String() string {
 	return fmt.Sprintf("%s %d: %s %s", e.Key, e.Incarnation, e.Reason, e.Detail)

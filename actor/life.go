@@ -41,7 +41,7 @@ func (c *cell) start(b Behavior, args Args, timeout time.Duration) {
 		}
 		c.mu.Unlock()
 	}
-	err := c.callInit(b, args)
+	cause, err := c.callInit(b, args)
 	why := text(err) // application code must not run under the lock
 	c.mu.Lock()
 	switch {
@@ -54,7 +54,7 @@ func (c *cell) start(b Behavior, args Args, timeout time.Duration) {
 			c.advance(killed) // there is no state to terminate
 		}
 	case err != nil:
-		c.end(killed, Error, why, context.Canceled)
+		c.end(killed, Exit{Reason: Error, Detail: why, Cause: cause}, context.Canceled)
 	default:
 		if c.more != nil && c.more.timer != nil {
 			c.more.timer.Stop()
@@ -74,16 +74,16 @@ func (c *cell) start(b Behavior, args Args, timeout time.Duration) {
 }
 
 // callInit turns a panic into an error.
-func (c *cell) callInit(b Behavior, args Args) (err error) {
+func (c *cell) callInit(b Behavior, args Args) (cause string, err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			err = fmt.Errorf("panic in init: %v\n%s", v, stackOfPanic())
+			cause, err = causePanic, fmt.Errorf("panic in init: %v\n%s", v, stackOfPanic())
 		}
 	}()
 	if c.server = b.New(); c.server == nil {
-		return fmt.Errorf("behavior %q returned a nil server", b.Name())
+		return "", fmt.Errorf("behavior %q returned a nil server", b.Name())
 	}
-	return c.server.Init(&c.ctx, args)
+	return "", c.server.Init(&c.ctx, args)
 }
 
 // exited handles runtime.Goexit in application code by finishing on a new goroutine.
@@ -91,7 +91,7 @@ func (c *cell) exited() {
 	k := c.serving.Swap(nil)
 	c.mu.Lock()
 	if phase(c.phase.Load()) < killed {
-		c.end(killed, Error, "actor called runtime.Goexit", context.Canceled)
+		c.end(killed, Exit{Reason: Error, Detail: "actor called runtime.Goexit"}, context.Canceled)
 	}
 	c.mu.Unlock()
 	if k != nil {
@@ -105,7 +105,8 @@ func (c *cell) initTimeout(limit time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.is(starting) {
-		c.end(stopping, Error, fmt.Sprintf("init did not return within %s", limit), context.DeadlineExceeded)
+		cause := "init did not return within " + limit.String()
+		c.end(stopping, Exit{Reason: Error, Detail: cause, Cause: cause}, context.DeadlineExceeded)
 		c.overdue()
 	}
 }
@@ -146,7 +147,7 @@ func (c *cell) finish() {
 func (c *cell) callTerminate(reason Reason) {
 	defer func() {
 		if v := recover(); v != nil {
-			c.stopSelf(Error, fmt.Sprintf("panic in terminate: %v\n%s", v, stackOfPanic()))
+			c.stopAfterPanic(fmt.Sprintf("panic in terminate: %v\n%s", v, stackOfPanic()))
 		}
 	}()
 	c.rescueTimers()

@@ -257,14 +257,14 @@ func (s *System) Stop(k Key, inc Incarnation, timeout time.Duration) {
 // its code has returned. Unknown incarnations are ignored.
 func (s *System) Kill(k Key, inc Incarnation) {
 	if c := s.find(k, inc); c != nil {
-		c.kill("killed")
+		c.kill(Exit{Reason: Killed, Detail: "killed"})
 	}
 }
 
-// KillAll kills all incarnations, with why as the exit detail.
+// KillAll kills all incarnations, with why as the detail and the cause of their exits.
 func (s *System) KillAll(why string) {
 	for _, c := range s.allCells() {
-		c.kill(why)
+		c.kill(killedFor(why))
 	}
 }
 

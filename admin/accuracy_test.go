@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -75,11 +76,20 @@ func TestExitEventsCarryCauseButNoOutput(t *testing.T) {
 
 func TestActorExitCauses(t *testing.T) {
 	t.Parallel()
-	causes := map[sup.ChildID]string{"panics": "panic", "idles": "passivated while idle"}
+	causes := map[sup.ChildID]string{
+		"panics": "panic", "idles": "passivated while idle", "imitates": "failed with an error", "refuses": "failed to start",
+	}
+	running := make(chan struct{}, len(causes)) // delays a crash until the start has succeeded
 	b := actor.New("exits", func(c *actor.Context, _ struct{}) (int, error) {
-		c.PassivateAfter(time.Millisecond)
-		if c.Self().Key().Child == "panics" {
-			c.Go(func(context.Context) error { panic("secret") })
+		switch c.Self().Key().Child {
+		case "idles":
+			c.PassivateAfter(time.Millisecond)
+		case "panics":
+			c.Go(func(context.Context) error { <-running; panic("secret") })
+		case "imitates":
+			c.Go(func(context.Context) error { <-running; return errors.New("guardian lost") })
+		case "refuses":
+			return 0, errors.New("panic room is locked")
 		}
 		return 0, nil
 	})
@@ -91,6 +101,9 @@ func TestActorExitCauses(t *testing.T) {
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "s"}`)
 	for id, want := range causes {
 		f.ask(http.MethodPost, "/v1/supervisors/s/children", fmt.Sprintf(`{"id": %q, "behavior": "exits", "restart": "temporary"}`, id))
+		if id == "panics" || id == "imitates" {
+			running <- struct{}{}
+		}
 		await.True(t, "the actor to exit", func() bool {
 			for _, e := range getAs[eventList](f, "/v1/events").Events {
 				if e.Type == sup.EventChildStopped && e.Child == id {

@@ -14,8 +14,8 @@ const resourcePattern = `killed by the kernel: it used more memory than its limi
 	`possibly killed by the kernel because the host ran out of memory|reached its limit of \d+ processes`
 
 // knownCause matches the part of an exit detail that supnode wrote, up to where the output of a
-// program or probe may begin. It serves the reports that have no Cause: those of actors, and of commands
-// before format 5. Events are replicated state, so it must not change.
+// program or probe may begin. It serves entries from before format 5. Since then, a report without a
+// Cause has a fixed detail that matches nothing. Events are replicated state, so it must not change.
 var knownCause = regexp.MustCompile(`^(` + strings.Join([]string{
 	exitStatusPattern + `$`,
 	`exit status \d{1,3}`,
@@ -56,7 +56,7 @@ func (tx *txn) exitCause(c *Child, reason sup.ExitReason, detail string) string 
 	return exitCause(c, reason, detail)
 }
 
-// exitCause derives the cause of an exit from the state and the detail.
+// exitCause derives the cause of an exit from the state and, for entries before format 5, the detail.
 func exitCause(c *Child, reason sup.ExitReason, detail string) string {
 	switch {
 	case reason == sup.ExitNodeDown:

@@ -203,6 +203,12 @@ func (m *Machine) ended(ev Ended) {
 	case c.phase == starting && ev.Reason != sup.ExitNodeDown: // losing the guardian is not an init failure (A6)
 		kind = fsm.ReportInitFailed
 	}
+	if ev.Reason == sup.ExitError && ev.Cause == "" { // Apply would look for a cause in the program's own text
+		ev.Cause = "failed with an error"
+		if kind == fsm.ReportInitFailed {
+			ev.Cause = "failed to start"
+		}
+	}
 	exit := fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: kind, Reason: ev.Reason, Detail: fsm.KeptText(ev.Detail), Output: fsm.KeptText(ev.Output),
 		Cause: fsm.KeptText(ev.Cause), LeftProcesses: ev.LeftProcesses, Unfit: ev.Unfit && kind != fsm.ReportMoved, Unleased: c.keep && !m.live()}
 	if !c.actor || !m.actorEnded(c, exit) {

@@ -104,7 +104,10 @@ func (w watch) Started(k actor.Key, inc actor.Incarnation) {
 }
 
 func (w watch) Ended(e actor.Exit) {
-	w.r.sink(agent.Ended{Key: sup.KeyOf(e.Key), Inc: incOf(e.Incarnation), Reason: sup.ExitReason(e.Reason), Detail: e.Detail, InitFailed: e.InitFailed, Unfit: e.Unfit})
+	w.r.sink(agent.Ended{
+		Key: sup.KeyOf(e.Key), Inc: incOf(e.Incarnation), Reason: sup.ExitReason(e.Reason),
+		Detail: e.Detail, Cause: e.Cause, InitFailed: e.InitFailed, Unfit: e.Unfit,
+	})
 }
 
 func (w watch) Unhandled(k actor.Key, typ string) {

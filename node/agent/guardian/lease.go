@@ -168,5 +168,5 @@ func (c *task) notStarted() agent.Ended {
 	if c.spawn.Keep {
 		return c.ended(sup.ExitNodeDown, leaseOver)
 	}
-	return c.ended(sup.ExitKilled, leaseOver)
+	return c.killedBy(leaseOver)
 }

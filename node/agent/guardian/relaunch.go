@@ -122,7 +122,7 @@ func (r *Runner) leave() {
 	tasks := slices.Collect(maps.Values(r.tasks))
 	r.mu.Unlock()
 	for _, c := range tasks {
-		r.finish(c, c.ended(sup.ExitKilled, leaseOver))
+		r.finish(c, c.killedBy(leaseOver))
 	}
 	r.loseProbes()
 	close(r.quit)
