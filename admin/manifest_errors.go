@@ -73,12 +73,14 @@ func withoutMisspelled(wrong []sup.FieldError, root string) []sup.FieldError {
 	return wrong
 }
 
-// dependents lists the fields that can become invalid when a field of the same child or supervisor is
-// missing, although their messages do not name it. * stands for all fields.
+// dependents lists the fields that can become invalid when a field of the same object is missing.
+// * stands for all fields of a child or of its ready.
 var dependents = map[string]string{
-	"command": "*", "behavior": "*", "supervisor": "*", "image": "*", "strategy": "child_template max_children",
-	"bundle": "command dir args liveness ready", "files": "command dir args liveness ready",
-	"port": "liveness ready publish container_port", "restart": "ready",
+	"command": "*", "behavior": "*", "supervisor": "*", "image": "*", "tcp": "*", "http": "*",
+	"bundle": "command dir args liveness ready volumes writable", "files": "command dir args liveness ready volumes",
+	"port": "liveness ready publish container_port labels", "restart": "ready", "init_timeout": "ready",
+	"strategy": "child_template max_children", "on_disconnect": "replace_after", "user": "group",
+	"recheck": "failures", "initial": "max",
 }
 
 // followsFrom returns a function that reports whether an error may be due only to the lack of the value
@@ -101,11 +103,10 @@ func followsFrom(cause sup.FieldError, root string) func(sup.FieldError) bool {
 			return strings.Contains(e.Location, ".after[") || within && field == name
 		case !within || name == "" || field == "children":
 			return false
-		case holder == ofChild && dependents[name] == "*":
+		case (holder == ofChild || holder == "ready") && dependents[name] == "*":
 			return field != "id"
 		}
-		words := strings.FieldsFunc(e.Message, func(r rune) bool { return r != '_' && (r < 'a' || r > 'z') })
-		return field == name || slices.Contains(strings.Fields(dependents[name]), field) || slices.Contains(words, name)
+		return field == name || slices.Contains(strings.Fields(dependents[name]), field)
 	}
 }
 

@@ -292,3 +292,23 @@ func TestApplyWarnsOfLikelyMistakes(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyDependentErrorsAreDropped(t *testing.T) {
+	for fields, want := range map[string][]string{
+		`"group": [], "user": "a:b"`:                            {"group", "user"}, // the second message has the word group
+		`"on_disconnect": [], "replace_after": "1m"`:            {"on_disconnect"},
+		`"port": [], "labels": {"a": "b"}`:                      {"port"},
+		`"bundle": [], "writable": true`:                        {"bundle"},
+		`"init_timeout": [], "ready": {"after": "1h"}`:          {"init_timeout"},
+		`"ready": {"tcp": [], "recheck": [], "interval": "1s"}`: {"ready.recheck", "ready.tcp"},
+	} {
+		_, wrong := ParseManifest([]byte(`{"name": "s", "children": [{"id": "a", "command": "true", ` + fields + `}]}`))
+		var got []string
+		for _, e := range wrong {
+			got = append(got, strings.TrimPrefix(e.Location, "children[0]."))
+		}
+		if slices.Sort(got); !slices.Equal(got, want) {
+			t.Errorf("%s: got %v, want errors at %v", fields, wrong, want)
+		}
+	}
+}
