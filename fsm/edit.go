@@ -205,7 +205,11 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 		Type: sup.EventChildStopped, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Reason: string(reason),
 		Incarnation: c.Inc.Token(),
 	}
-	if tx.has(feature.ExactEvents) {
+	exit := &Exit{Reason: reason, Detail: truncate(detail, MaxDetail), At: tx.wall}
+	if r := tx.explanation(c); r != nil {
+		exit.Cause = truncate(r.Cause, MaxReason)
+		e.Exit = sup.Exit{Reason: reason, Detail: exit.Detail, Cause: exit.Cause}.Bare()
+	} else if tx.has(feature.ExactEvents) {
 		e.Exit = tx.bareExit(detail)
 	}
 	if tx.has(feature.ExitCauses) {
@@ -214,7 +218,7 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 	tx.emit(e)
 	tx.recordRunTime(c)
 	tx.recordAttemptExit(c, reason, detail)
-	c.LastExit = &Exit{Reason: reason, Detail: truncate(detail, MaxDetail), At: tx.wall}
+	c.LastExit = exit
 	c.Unmovable, c.Readiness = false, nil
 	if c.Why != WhyMove {
 		tx.setMoveTarget(c, "")

@@ -132,7 +132,7 @@ func (tx *txn) recordAttemptExit(c *Child, reason sup.ExitReason, detail string)
 	detail, a.BackgroundKilled = strings.CutSuffix(detail, sup.BackgroundKilled)
 	if r := tx.explanation(c); r != nil {
 		a.BackgroundKilled = r.LeftProcesses
-	} else if reason == sup.ExitNormal && detail == sup.HintDaemonized {
+	} else if reason == sup.ExitNormal && detail == sup.HintDaemonized { // an entry from before format 5
 		a.BackgroundKilled = true
 	}
 	a.EndedAt = tx.wallMilli()
@@ -205,7 +205,7 @@ func (tx *txn) failureOf(c *Child) sup.RunStatus {
 	if tx.has(feature.RunRecords) {
 		detail = strings.TrimSuffix(detail, sup.BackgroundKilled)
 	}
-	c.Schedule.Run.Exit = sup.BareExit(detail)
+	c.Schedule.Run.Exit = sup.Exit{Detail: detail, Cause: c.LastExit.Cause}.Bare()
 	return sup.RunFailed
 }
 

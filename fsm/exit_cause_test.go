@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+	"slices"
 	"testing"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -32,5 +34,28 @@ func TestReportedCauseDoesNotDependOnTheDetail(t *testing.T) {
 	}})
 	if a := p.s.Child(jobKey).Schedule.Runs()[0].LoggedAttempts()[0]; a.Cause != "lost its volume" || a.BackgroundKilled {
 		t.Errorf("got %+v", a)
+	}
+}
+
+func TestReportedCauseDecidesWhatViewersSee(t *testing.T) {
+	for _, c := range []struct{ detail, cause, want string }{
+		{"lost its volume", "lost its volume", "lost its volume"},
+		{"signal: hunter2", "failed with an error", ""}, // output that imitates the node's words
+	} {
+		p := newCronPlayer(t, sup.Schedule{})
+		p.play("due")
+		p.apply(Command{Report: &Report{
+			Key: jobKey, Inc: p.s.Child(jobKey).Inc, Kind: ReportEnded, Reason: sup.ExitError, Detail: c.detail, Cause: c.cause,
+		}})
+		job := p.s.Child(jobKey)
+		events, _, _ := p.s.Events(0, 100)
+		stopped := events[slices.IndexFunc(events, func(e sup.Event) bool { return e.Type == sup.EventChildStopped })]
+		if run := job.Schedule.Runs()[0]; run.Exit != c.want || stopped.Exit != c.want {
+			t.Errorf("%q: the run has %q and the event %q, want %q", c.detail, run.Exit, stopped.Exit, c.want)
+		}
+		info, _ := p.s.ChildInfo(jobKey)
+		if seen := info.LastExit.Discreet(); seen.Detail != cmp.Or(c.want, sup.ForOperators) || seen.Cause != c.cause {
+			t.Errorf("%q: a viewer sees %+v", c.detail, seen)
+		}
 	}
 }

@@ -246,7 +246,10 @@ func (c *Child) info(now, wall int64, selector sup.Selector) sup.ChildInfo {
 	}
 	if c.LastExit != nil {
 		e := c.LastExit
-		i.LastExit = &sup.Exit{Reason: e.Reason, Detail: describeLoss(e.Detail), At: time.Unix(0, e.At).UTC(), Output: e.Output, BeforeChange: e.BeforeChange}
+		i.LastExit = &sup.Exit{
+			Reason: e.Reason, Detail: describeLoss(e.Detail), Cause: e.Cause,
+			At: time.Unix(0, e.At).UTC(), Output: e.Output, BeforeChange: e.BeforeChange,
+		}
 	}
 	return i
 }

@@ -108,7 +108,7 @@ func childBytes(c sup.ChildInfo) int {
 		size += len(arg)
 	}
 	if c.LastExit != nil {
-		size += len(c.LastExit.Detail) + len(c.LastExit.Output)
+		size += len(c.LastExit.Detail) + len(c.LastExit.Cause) + len(c.LastExit.Output)
 	}
 	return size
 }

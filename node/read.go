@@ -266,7 +266,7 @@ func describeExit(s *fsm.State, q Query) string {
 			continue
 		}
 		how := string(c.LastExit.Reason)
-		if exit := sup.BareExit(c.LastExit.Detail); exit != "" {
+		if exit := (sup.Exit{Reason: c.LastExit.Reason, Detail: c.LastExit.Detail, Cause: c.LastExit.Cause}).Bare(); exit != "" {
 			how += " (" + exit + ")"
 		}
 		return fmt.Sprintf(" any more: it exited on node %s at %s: %s", c.Node, c.LastExit.At.Format(time.RFC3339), how)

@@ -31,14 +31,27 @@ const ForOperators = "output redacted (requires the operator role)"
 
 var bare = regexp.MustCompile(`^(exit status \d+|signal: [a-z0-9 ()]+|did not stop within \w+|killed at once[a-z0-9_, ]*)?$`)
 
-// isBare reports whether a detail is free of program output.
+// isBare reports whether a detail is free of program output. It serves exits without a Cause: those
+// from older releases, and those whose detail is fixed.
 func isBare(detail string) bool { return bare.MatchString(detail) || slices.Contains(hints, detail) }
 
 // BareExit returns detail if it is free of program output, as in "exit status 78", and ""
-// otherwise. Apply stores the result, so recognizing more details needs a new state version.
+// otherwise. It knows only the wording of older releases, and must not change because Apply stores
+// the result. Use [Exit.Bare] instead.
 func BareExit(detail string) string {
 	if isBare(detail) {
 		return detail
+	}
+	return ""
+}
+
+// Bare returns the detail if it is free of program output, as in "exit status 78", and "" otherwise.
+func (e Exit) Bare() string {
+	switch {
+	case e.Cause == "":
+		return BareExit(e.Detail)
+	case e.Detail == e.Cause, e.Reason == ExitNormal: // the detail of a normal exit can only add a hint
+		return e.Detail
 	}
 	return ""
 }
@@ -50,7 +63,7 @@ func (e *Exit) Discreet() *Exit {
 		return nil
 	}
 	seen := *e
-	if seen.Output = ""; seen.Reason != ExitNodeDown && !isBare(seen.Detail) {
+	if seen.Output = ""; seen.Reason != ExitNodeDown && seen.Bare() != seen.Detail {
 		seen.Detail = ForOperators
 	}
 	return &seen

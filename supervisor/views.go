@@ -89,6 +89,8 @@ type Exit struct {
 	Output string     `json:"output,omitempty" doc:"Last output of a command that exited on its own. Requires the operator role." since:"2"`
 	// BeforeChange distinguishes an exit under a previous spec from one under the current spec.
 	BeforeChange bool `json:"before_change,omitempty" doc:"The child's spec has changed since this exit." since:"2"`
+	// Cause is empty if Reason explains the exit, and for exits from before cluster version 5.
+	Cause string `json:"cause,omitempty" doc:"Why it exited, without any program output." since:"5"`
 }
 
 // ChildInfo is a child's spec and current status. See ChildSpec for the spec fields.
