@@ -39,7 +39,7 @@ func TestEveryTaskFieldIsSavedOrTransient(t *testing.T) {
 				"touched slow late probeTimer " + // restore touches the task, which sets its timers
 				"probePID probed " + // probes are canceled and repeated
 				"cleared tail status fenced left " + // Freeze waits until an exit is reported
-				"hungCause " + // without a cause, Apply derives it from the saved detail
+				"hungCause " + // the agent then reports a general cause
 				"phase handed " + // follow from Running
 				"ready began bundles"}, // saved as Path and Dir, Ran and BundleDir
 		{reflect.TypeFor[notifyState](), []any{savedNotify{}}, "timer"},
