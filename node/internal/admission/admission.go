@@ -77,7 +77,19 @@ func (c *Checker) Admit(ctx context.Context, cmd fsm.Command, mode Mode) Result 
 	for i := 0; r.Kind != 0 && r.Problem == nil && i < len(checks); i++ {
 		r.Problem = checks[i](r, ctx)
 	}
+	if r.Problem != nil && c.recorded(cmd.Request) {
+		return Result{Command: cmd}
+	}
 	return r.Result
+}
+
+// recorded reports whether a request has been applied. An earlier attempt may have been applied during
+// the checks, which then found its ports or its memory in use. Apply answers with the recorded outcome.
+func (c *Checker) recorded(request *fsm.Request) (known bool) {
+	if request != nil {
+		c.View(func(s *fsm.State) { _, _, known = s.Outcome(request.Key) })
+	}
+	return known
 }
 
 // Unfit reports for each start of a drain or a rebalance whether it must fail on all of its nodes.

@@ -336,3 +336,21 @@ func TestCreationOnlyWarnsOfHostCommand(t *testing.T) {
 func (w *world) Config(sup.Image) (sup.ImageConfig, bool) {
 	return sup.ImageConfig{}, false
 }
+
+// A client that loses its connection repeats a request while the first attempt is still being checked.
+func TestRetryIsNotRefusedForWhatItsFirstAttemptStarted(t *testing.T) {
+	w, cmd := newWorld(t), apply(shop(web()))
+	cmd.Request = &fsm.Request{Key: "key"}
+	c := w.checker()
+	c.Ports = portCheck(func() *sup.Problem {
+		w.do(cmd)
+		return &sup.Problem{Detail: string(portInUse)}
+	})
+	if p := c.Admit(t.Context(), cmd, Submit).Problem; p != nil {
+		t.Errorf("the request has been applied, but its retry got %v", p)
+	}
+}
+
+type portCheck func() *sup.Problem
+
+func (f portCheck) CheckPorts(context.Context, fsm.Services) *sup.Problem { return f() }
