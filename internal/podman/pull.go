@@ -162,25 +162,6 @@ func (e *Engine) finish(k pullKey, p *pull) {
 	}
 }
 
-// fetchIntact returns an image whose files are complete and on disk.
-func (e *Engine) fetchIntact(ctx context.Context, p *pull) (Image, error) {
-	image, err := e.fetch(ctx, p)
-	if err != nil {
-		return image, err
-	}
-	removed, err := e.removeIfDamaged(ctx, image.ID)
-	if removed {
-		image, err = e.fetch(ctx, p)
-	}
-	if err != nil {
-		return Image{}, err
-	}
-	if !p.added && e.lists(image.ID) {
-		return image, nil
-	}
-	return image, syncFileSystem(e.storage().images)
-}
-
 func (e *Engine) fetch(ctx context.Context, p *pull) (Image, error) {
 	k := p.key
 	repository, _, digest := k.image.Split()

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"os"
 	"regexp"
+
+	"github.com/supnode/supnode/internal/diskspace"
 )
 
 // Podman syncs its records but not the files of a layer, so after a power loss an image may exist
@@ -13,13 +15,29 @@ import (
 // damage matches what podman save says about a missing or altered file.
 var damage = regexp.MustCompile(`integrity checksum failed|no such file or directory|EOF`)
 
-// removeIfDamaged reports whether an image had to be removed. It reads every file of an image that the
-// inventory does not list, because even a fresh pull reuses the layers that Podman has.
-func (e *Engine) removeIfDamaged(ctx context.Context, id string) (bool, error) {
-	if e.lists(id) {
-		return false, nil
+// fetchIntact returns an image whose files are complete and on disk.
+func (e *Engine) fetchIntact(ctx context.Context, p *pull) (Image, error) {
+	for range 2 {
+		image, err := e.fetch(ctx, p)
+		if err != nil || !p.added && e.lists(image.ID) {
+			return image, err
+		}
+		if removed, err := e.removeIfDamaged(ctx, image.ID); err != nil {
+			return Image{}, err
+		} else if !removed {
+			return image, syncFileSystem(e.storage().images)
+		}
 	}
-	_, err := command{args: []string{"save", "--quiet", "--output=" + os.DevNull, id}}.run(ctx)
+	return Image{}, errors.New("it shares a damaged layer with another image; remove that one with podman rmi")
+}
+
+// removeIfDamaged reports whether an image had to be removed. It reads every file, because even a
+// fresh pull reuses the layers that Podman has.
+func (e *Engine) removeIfDamaged(ctx context.Context, id string) (bool, error) {
+	err := diskspace.Watch(ctx, []string{e.storage().temp}, func(ctx context.Context) error { // it may copy a layer there
+		_, err := command{args: []string{"save", "--quiet", "--output=" + os.DevNull, id}}.run(ctx)
+		return err
+	})
 	if failed, ok := errors.AsType[*commandError](err); !ok || !damage.MatchString(failed.text) {
 		return false, ctx.Err()
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -134,7 +135,7 @@ func TestExec(t *testing.T) {
 		return
 	}
 	s.build("v1", "")
-	s.run("builder", "podman run -d --name c --cgroups=disabled --network host --user app -w /www -e A=1 -e B=2 --stop-timeout 0 v1 sleep 1000")
+	s.run("builder", "podman run -di --name c --cgroups=disabled --network host --user app -w /www -e A=1 -e B=2 --stop-timeout 0 v1 sleep 1000")
 	conmon, err := strconv.Atoi(s.run("builder", "podman inspect -f '{{.State.ConmonPid}}' c"))
 	s.must(err)
 	var stdout, stderr bytes.Buffer
@@ -149,6 +150,16 @@ func TestExec(t *testing.T) {
 		t.Errorf("a missing program gives %d, %v", status, err)
 	}
 	s.contains(stderr.String(), "missing")
+
+	dir, err := os.MkdirTemp("/sys/fs/cgroup", "supnode-test-")
+	s.must(err)
+	defer os.Remove(dir)
+	cgroup, err := os.Open(dir)
+	s.must(err)
+	defer cgroup.Close()
+	_, err = podman.Exec(t.Context(), conmon, cgroup, podman.Process{Args: []string{"cat", "/proc/self/cgroup"}, Stdout: &stdout})
+	s.must(err)
+	s.contains(stdout.String(), filepath.Base(dir))
 
 	primary, replica := s.openTerminal()
 	ctx, cancel := context.WithCancel(t.Context())
