@@ -139,3 +139,14 @@ func TestOnlyMappingsOfThePortAreRemoved(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func FuzzRemovals(f *testing.F) {
+	f.Add("-A CNI-DN-1 -p tcp -m tcp --dport 80 -j DNAT --to-destination 10.88.0.2:80\nchain c {\ntcp dport 80 dnat ip to 10.88.0.2:80 # handle 3")
+	f.Fuzz(func(t *testing.T, rules string) {
+		for _, args := range removals("80", rules, rules) {
+			if line := strings.Join(args, " "); !strings.HasPrefix(line, "iptables -w -t nat -D ") && !strings.HasPrefix(line, "nft delete rule inet netavark ") {
+				t.Errorf("got %q", line)
+			}
+		}
+	})
+}
