@@ -429,7 +429,7 @@ func portHint(addr string, err error) string {
 		return ""
 	case u.Port() == "":
 		return "; the address has no port (the default admin port is 8101)"
-	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, io.EOF), strings.Contains(err.Error(), "malformed HTTP"):
+	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, io.EOF), strings.Contains(err.Error(), "malformed HTTP"): // net/http has no type for it
 		return "; this may be the node port instead of the admin port (8101 by default)"
 	}
 	return ""

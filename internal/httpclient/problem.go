@@ -100,7 +100,7 @@ func problemOf(addr string, res *http.Response, body []byte) *Problem {
 	if strings.HasPrefix(res.Header.Get("Content-Type"), "text/html") {
 		p.Detail = http.StatusText(res.StatusCode) + " (from a proxy or another web server)"
 	}
-	if strings.HasPrefix(p.Detail, "Client sent an HTTP request to an HTTPS server") {
+	if strings.HasPrefix(p.Detail, "Client sent an HTTP request to an HTTPS server") { // the answer of net/http
 		p.Detail = "the node serves HTTPS; use an https:// address, a saved context or the node's admin.socket"
 	}
 	if to := res.Header.Get("Location"); to != "" {

@@ -51,6 +51,7 @@ func (f *File) hint(line int, causes []cause) string {
 // explain returns the likely cause of a syntax error, as a suffix for its message.
 func (f *File) explain(line int, message string) string {
 	hint := cmp.Or(f.hint(line, invisible), f.hint(line+1, invisible), f.hint(line-1, invisible), f.hint(line, causes))
+	// The YAML library tells its errors apart only by their text.
 	if hint == "" && (strings.Contains(message, "not allowed in this context") || strings.Contains(message, "expected key")) {
 		return cmp.Or(f.hint(line-1, []cause{{joined, missingSpace}}), `; check the indentation, and quote text that contains ": " or quotes`)
 	}

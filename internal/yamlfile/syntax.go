@@ -69,7 +69,7 @@ func (f *File) syntaxError(err error) *Error {
 	}
 	mark := syntax.Mark
 	atEnd := mark.Line > strings.Count(strings.TrimSpace(f.src), "\n")+1
-	if syntax.ContextMark.Line > 0 && (atEnd || strings.Contains(syntax.ContextMsg, "simple key")) {
+	if syntax.ContextMark.Line > 0 && (atEnd || strings.Contains(syntax.ContextMsg, "simple key")) { // the library's wording
 		mark = syntax.ContextMark // where the unfinished construct began
 	}
 	at := place{max(mark.Line, 1), max(mark.Column, 1)}
