@@ -78,8 +78,9 @@ func withoutMisspelled(wrong []sup.FieldError, root string) []sup.FieldError {
 var dependents = map[string]string{
 	"command": "*", "behavior": "*", "supervisor": "*", "image": "*", "tcp": "*", "http": "*",
 	"bundle": "command dir args liveness ready volumes writable", "files": "command dir args liveness ready volumes",
-	"port": "liveness ready publish container_port labels", "restart": "ready", "init_timeout": "ready",
+	"port": "liveness ready publish container_port labels aliases", "restart": "ready", "init_timeout": "ready",
 	"strategy": "child_template max_children", "on_disconnect": "replace_after", "user": "group",
+	"network": "container_port aliases liveness ready publish", "publish": "aliases liveness ready", "container_port": "liveness ready publish",
 	"recheck": "failures", "initial": "max",
 }
 

@@ -22,6 +22,7 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 	lines := map[string][]string{
 		"env":            {"--env=A=b=c", "--env=D="},
 		"env_file":       {"--env-file=/a b", "--env-file=/c"},
+		"network":        {"--network=private"},
 		"dir":            {"--dir=/d"},
 		"stop_signal":    {"--stop-signal=SIGINT"},
 		"liveness":       {"--liveness-command=pg_isready -q", "--liveness-interval=2s", "--liveness-timeout=3s", "--liveness-failures=4", "--liveness-initial-delay=5s"},
@@ -48,7 +49,7 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		Limits:   &supervisor.Limits{Memory: 256 << 20, CPUs: 0.5, PIDs: 7, OpenFiles: 99},
 		Ready:    &supervisor.Ready{TCP: "127.0.0.1:80", Interval: 2e9, Timeout: 3e9},
 		User:     "1000", Umask: "022", StdinOpen: true, StopSignalTo: supervisor.StopMain, NormalExit: []int{0, 3, 5},
-		Group: "www", Watchdog: 30e9, Bundle: digest, Writable: true,
+		Group: "www", Network: supervisor.NetworkPrivate, Watchdog: 30e9, Bundle: digest, Writable: true,
 		Image: "nginx:1", PullSecret: "login", ContainerPort: 80, Volumes: []string{"/a:/b", "/c,d:/e:ro"},
 		Files: map[string]supervisor.File{"a": {From: digest}, "b": {Secret: "db"}, "c": {Content: new("x=y")}, "d": {Content: new(""), Expand: true}},
 	}

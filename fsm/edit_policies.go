@@ -26,6 +26,8 @@ func (tx *txn) adoptPolicies(sv *supervisor, specs []sup.ChildSpec) {
 		for _, f := range policyFields {
 			reflect.ValueOf(&spec).Elem().Field(f).Set(next.Field(f))
 		}
-		tx.storeSpec(sv, c, &spec)
+		if spec.AssignsPort() == c.Spec.AssignsPort() { // otherwise only its replacement has the right PORT
+			tx.storeSpec(sv, c, &spec)
+		}
 	}
 }

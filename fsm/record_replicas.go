@@ -32,6 +32,7 @@ type replicaIndex struct {
 	turns      childIndex[sup.NodeName] // all holders of turns, by Turn.Node
 	dependents int                      // children with after
 	publishers int                      // children with publish
+	privates   int                      // children with network: private
 }
 
 // reserve sizes an empty index for the given children, all of which must then be added.
@@ -73,6 +74,9 @@ func (x *replicaIndex) updatePacing(c *Child, by int) {
 	}
 	if len(c.Spec.Publish) > 0 {
 		x.publishers += by
+	}
+	if c.Spec.IsPrivate() {
+		x.privates += by
 	}
 }
 

@@ -14,6 +14,8 @@ type specScope uint8
 
 const (
 	allSpecs specScope = iota
+	// static omits the children of templates.
+	static
 	// publishing may omit specs that publish nothing.
 	publishing
 	// listening also omits the initial children that a start has yet to add. It is evaluated after
@@ -39,7 +41,7 @@ func (sv *supervisor) walkDeclared(scope specScope, visit func(sup.Name, *sup.Ch
 		more = more && visit(k.Supervisor, c)
 		return more
 	}
-	if scope == allSpecs || sv.replicas.publishers > 0 || sv.subs > 0 || op != nil && op.Kind != OpStarting {
+	if scope <= static || sv.replicas.publishers > 0 || sv.subs > 0 || op != nil && op.Kind != OpStarting {
 		for c := range sv.children.All() {
 			c.Spec.Workers(rec.Name, sup.DeclaredWorkers)(each)
 			if c.Swap != nil {

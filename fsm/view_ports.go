@@ -11,10 +11,13 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Services is what nodes need in order to serve the published ports.
+// Services is what nodes need in order to serve published ports and the names of siblings.
 type Services struct {
 	Ports []Service     `cbor:"1,keyasint,omitempty"` // by listen address
-	Nodes []ServiceNode `cbor:"2,keyasint,omitempty"` // all members, unless there are no ports
+	Nodes []ServiceNode `cbor:"2,keyasint,omitempty"` // all members, unless there is nothing to serve
+
+	Networks []Network `cbor:"30,keyasint,omitempty" since:"5"`
+	Reserved []int     `cbor:"31,keyasint,omitempty" since:"5"` // ports that nodes must not assign, sorted
 }
 
 // Service is a published port.
@@ -30,7 +33,7 @@ type Backend struct {
 	Key   sup.Key         `cbor:"1,keyasint"`
 	Inc   sup.Incarnation `cbor:"2,keyasint"`
 	Node  sup.NodeName    `cbor:"3,keyasint"`
-	Port  int             `cbor:"4,keyasint"`
+	Port  int             `cbor:"4,keyasint"`           // 0 is the command's PORT, which only its node knows
 	Proxy bool            `cbor:"5,keyasint,omitempty"` // it expects a PROXY protocol header
 	Ready bool            `cbor:"6,keyasint,omitempty"` // otherwise it is a last resort
 }
@@ -51,7 +54,9 @@ func (s *State) Services() (t Services) {
 		list   string
 	}
 	seen := map[nodesOf]bool{} // replicas repeat their set's list
+	assigns := false
 	for n, c := range s.declared(listening) {
+		assigns = assigns || c.AssignsPort()
 		for _, p := range c.Publish {
 			if services[p.Listen] == nil {
 				services[p.Listen] = &Service{Listen: p.Listen, Owner: sup.Key{Supervisor: n, Child: c.ManifestID()}}
@@ -66,7 +71,10 @@ func (s *State) Services() (t Services) {
 			}
 		}
 	}
-	if len(services) == 0 {
+	if assigns {
+		t.Reserved = s.reservedPorts()
+	}
+	if t.Networks = s.networks(); len(services)+len(t.Networks) == 0 {
 		return t
 	}
 	for sv := range s.supervisors.All() {
@@ -118,7 +126,7 @@ func (s *State) addBackends(sv *supervisor, services map[sup.ListenAddr]*Service
 		ports := slices.Concat(c.Spec.Publish, next[c.Key.Child])
 		for i, p := range ports {
 			port := cmp.Or(p.Port, c.Spec.Port)
-			if port != 0 && !slices.ContainsFunc(ports[:i], func(q sup.PublishedPort) bool { return q.Listen == p.Listen }) {
+			if (port != 0 || c.Spec.HasPort()) && !slices.ContainsFunc(ports[:i], func(q sup.PublishedPort) bool { return q.Listen == p.Listen }) {
 				service := services[p.Listen]
 				service.Backends = append(service.Backends, Backend{c.Key, c.Inc, c.Node, port, p.ProxyProtocol, !c.Disconnected() && !c.Unready()})
 			}

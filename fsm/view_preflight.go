@@ -65,7 +65,7 @@ func (s *State) sameStart(k sup.Key, c *sup.ChildSpec) string {
 	for _, a := range c.Args {
 		b.WriteString("\x01" + string(a))
 	}
-	if c.Port != 0 { // it defines a variable
+	if c.HasPort() { // it defines a variable
 		b.WriteString("\x03")
 	}
 	for _, variable := range slices.Sorted(maps.Keys(c.Secrets)) {

@@ -170,6 +170,10 @@ type Spawn struct {
 	Keep bool `cbor:"120,keyasint,omitempty" since:"3"`
 	// Secrets are sent nowhere else, and the agent keeps them only in memory.
 	Secrets []Secret `cbor:"210,keyasint,omitempty" since:"4"`
+	// AssignPort has the node choose the command's PORT and expand it in Args.
+	AssignPort bool `cbor:"230,keyasint,omitempty" since:"5"`
+	// ProxyPorts are the command's ports that expect the PROXY protocol. 0 is its PORT.
+	ProxyPorts []int `cbor:"231,keyasint,omitempty" since:"5,optional"`
 }
 
 // Stop orders an incarnation to stop gracefully. It is killed after the timeout (S14).

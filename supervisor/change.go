@@ -165,6 +165,8 @@ func differing(a, b ChildSpec) (fields []string) {
 		case f.name == "args" && sameArgs(a.Args, b.Args):
 		case f.name == "args" || !sameValue(x.Field(f.index), y.Field(f.index)):
 			fields = append(fields, f.name)
+		case f.name == "port" && a.AssignsPort() != b.AssignsPort(): // only a start can set PORT
+			fields = append(fields, f.name)
 		}
 	}
 	return fields

@@ -119,6 +119,19 @@ func (c *ChildSpec) replaceImage(replacements map[Image]Image) {
 	c.Args[0] = inJSON(fields)
 }
 
+// commandNetwork holds the fields that give a container its own network.
+type commandNetwork struct {
+	Network       Network `json:"network"`
+	ContainerPort int     `json:"container_port"`
+}
+
+func (j commandJSON) network() (n commandNetwork) {
+	if j.mayHold(`"network"`) || j.mayHold(`"container_port"`) {
+		_ = json.Unmarshal(j, &n) // an invalid command does not start
+	}
+	return n
+}
+
 // hasNormalExit reports whether a command sets normal_exit.
 func (c *ChildSpec) hasNormalExit() bool {
 	return c.mentions("normal_exit") && len(c.command().parse().NormalExit) > 0
@@ -173,21 +186,25 @@ func (v *validator) extraArg(at string, raw json.RawMessage) (text string) {
 	return text
 }
 
-// SpawnArgs returns the args that the child is started with. If Port is set, PORT is added to the
+// SpawnArgs returns the args that the child is started with. If it has a port, PORT is added to the
 // command's environment and ${PORT} is expanded in its args, env and probes. With container_port,
-// both stand for that port, and SUPNODE_HOST_PORT is set to Port.
+// both stand for that port, and SUPNODE_HOST_PORT is set to Port. MinAssignedPort stands in for a port
+// that the node will assign.
 func (c ChildSpec) SpawnArgs() []json.RawMessage {
-	if c.Port == 0 {
+	if !c.HasPort() {
 		return c.Args
 	}
 	command := c.command().object()
 	if command == nil {
 		return c.Args
 	}
-	port := strconv.Itoa(c.Port)
+	port := strconv.Itoa(cmp.Or(c.Port, MinAssignedPort))
 	variables := map[string]any{"PORT": port}
 	if inside, mapped := command["container_port"]; mapped && inside != nil {
-		variables["SUPNODE_HOST_PORT"], port = port, fmt.Sprint(inside)
+		if c.Port != 0 {
+			variables["SUPNODE_HOST_PORT"] = port
+		}
+		port = fmt.Sprint(inside)
 		variables["PORT"] = port
 	}
 	for _, field := range []string{"args", "env", "ready", "liveness"} {
@@ -261,6 +278,12 @@ func (c ChildSpec) Held() (place string, v any) {
 		return "", nil
 	}
 	a := c.command().parse()
+	if c.AssignsPort() || a.probesPath() { // new values of old fields
+		return "args[0]", struct {
+			Args     ExecArgs
+			Assigned bool `json:"assigned ports and probes of a path" since:"5"`
+		}{a, true}
+	}
 	if slices.Contains(stopSignalsV3, a.StopSignal) { // a new value of an old field
 		return "args[0]", struct {
 			Args       ExecArgs

@@ -53,13 +53,14 @@ type ExecArgs struct {
 
 	Image         Image    `json:"image,omitempty" doc:"Container image to run the command in: a reference such as registry.example.com/web:2.1 or, with the supnode command, the path of an archive from docker save." want:"an image reference" since:"4"`
 	PullSecret    string   `json:"pull_secret,omitempty" doc:"Name of the secret with the registry's credentials: USER:PASSWORD or a Docker config.json." since:"4"`
-	ContainerPort int      `json:"container_port,omitempty" doc:"Port in the container to which port is mapped. Default: the container uses the host's network." since:"4"`
+	ContainerPort int      `json:"container_port,omitempty" doc:"Port on which the container listens. Without network: private, port is mapped to it. Default: the container uses the host's network." since:"4"`
 	Volumes       []string `json:"volumes,omitempty" doc:"Paths on the node to mount in the container, as HOST_PATH:CONTAINER_PATH[:ro]." since:"4"`
 
 	Init     *bool    `json:"init,omitempty" doc:"Run the container's program below an init process. Set it to false if the program must be PID 1, as s6-overlay must. Default: true." since:"5"`
 	ShmSize  Size     `json:"shm_size,omitempty" doc:"Size of the container's /dev/shm. Default: Podman's, about 64MiB." since:"5"`
 	Hostname string   `json:"hostname,omitempty" doc:"Host name in the container. Default: the node's on the host's network, and otherwise the container's ID." since:"5"`
 	TTY      bool     `json:"tty,omitempty" doc:"Give the container a terminal." since:"5"`
+	Network  Network  `json:"network,omitempty" enum:"private" doc:"With private, the container has its own network, which is closed to the host and to other supervisors, and reaches its siblings by name. It excludes port." since:"5"`
 	Tmpfs    []string `json:"tmpfs,omitempty" doc:"Paths in the container at which to mount memory, as PATH[:OPTIONS], such as /tmp:size=64m,mode=1777." since:"5"`
 }
 
@@ -122,6 +123,7 @@ func (v *validator) execValues(o *object, a *ExecArgs) {
 	v.execBundle(o, a)
 	v.execImage(o, a)
 	v.execContainer(o, a)
+	v.execNetwork(o, a)
 	if s := a.StopSignal; s != "" && !slices.Contains(StopSignals, s) {
 		o.wrong("stop_signal", "%s", s.invalidReason())
 	}

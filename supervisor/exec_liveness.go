@@ -12,7 +12,7 @@ import (
 type Liveness struct {
 	Command      []string `json:"command,omitempty" doc:"Probe program and its arguments, subject to exec.allow. Exit status 0 means success."`
 	TCP          string   `json:"tcp,omitempty" doc:"HOST:PORT that must accept a connection."`
-	HTTP         string   `json:"http,omitempty" doc:"URL that must answer a GET request with a status from 200 to 399."`
+	HTTP         string   `json:"http,omitempty" doc:"URL, or path at PORT, that must answer a GET request with a status from 200 to 399."`
 	Interval     Duration `json:"interval" required:"false" doc:"Time between the starts of consecutive probes. Default: 10s."`
 	Timeout      Duration `json:"timeout" required:"false" doc:"Timeout of each probe. Default: 1s."`
 	Failures     int      `json:"failures" required:"false" doc:"Number of consecutive failures after which the command is killed. Default: 3."`
@@ -86,8 +86,8 @@ func (o *object) probe(healthcheck bool, command []string, tcp, http string) {
 		if !ok {
 			host, ok = strings.CutPrefix(http, "https://")
 		}
-		if !ok || host == "" || host[0] == '/' || strings.ContainsFunc(http, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
-			o.wrong("http", `%q is not a URL, such as "http://127.0.0.1:8080/healthz"`, http)
+		if !isPath(http) && (!ok || host == "" || host[0] == '/') || strings.ContainsFunc(http, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
+			o.wrong("http", `%q is not a URL, such as "http://127.0.0.1:8080/healthz", or a path, such as "/healthz"`, http)
 		}
 	}
 }

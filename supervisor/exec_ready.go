@@ -9,7 +9,7 @@ type Ready struct {
 	After    Duration `json:"after,omitempty" doc:"Wait until the command has run for this long."`
 	Command  []string `json:"command,omitempty" doc:"Probe program and its arguments. Exit status 0 means ready."`
 	TCP      string   `json:"tcp,omitempty" doc:"HOST:PORT that must accept a connection."`
-	HTTP     string   `json:"http,omitempty" doc:"URL that must answer a GET request with a status from 200 to 399."`
+	HTTP     string   `json:"http,omitempty" doc:"URL, or path at PORT, that must answer a GET request with a status from 200 to 399."`
 	Interval Duration `json:"interval,omitempty" doc:"Time between the starts of consecutive probes; the first runs immediately. Default: 250ms."`
 	Timeout  Duration `json:"timeout,omitempty" doc:"Timeout of each probe. Default: 1s."`
 	Exit     bool     `json:"exit,omitempty" doc:"Wait until the command exits normally, within init_timeout. Requires restart: transient." since:"3"`

@@ -41,6 +41,7 @@ type FlatCommand struct {
 	ShmSize  json.RawMessage `json:"shm_size,omitempty"`
 	Hostname json.RawMessage `json:"hostname,omitempty"`
 	TTY      json.RawMessage `json:"tty,omitempty"`
+	Network  json.RawMessage `json:"network,omitempty"`
 	Tmpfs    json.RawMessage `json:"tmpfs,omitempty"`
 }
 

@@ -2,7 +2,6 @@ package supervisor
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/netip"
@@ -30,7 +29,7 @@ type Publish []PublishedPort
 // PublishedPort is a TCP port at which nodes accept connections for a command or replica set.
 type PublishedPort struct {
 	Listen        ListenAddr `json:"listen" doc:"PORT or IP:PORT to listen on. The default IP is 127.0.0.1; others must be in the node's publish.allow." cbor:"1,keyasint"`
-	Port          int        `json:"port,omitempty" doc:"Port of the command. Default: the child's port." cbor:"2,keyasint,omitempty"`
+	Port          int        `json:"port,omitempty" doc:"Port of the command. Default: the child's PORT, which the node assigns if the spec gives none." cbor:"2,keyasint,omitempty"`
 	Nodes         []NodeName `json:"nodes,omitempty" doc:"Nodes that listen. Default: all nodes with exec." cbor:"3,keyasint,omitempty"`
 	ProxyProtocol bool       `json:"proxy_protocol,omitempty" doc:"Begin each connection with a PROXY protocol header (version 1) that has the client's address." cbor:"4,keyasint,omitempty"`
 }
@@ -154,11 +153,9 @@ func (v *validator) publish(at string, c ChildSpec) {
 		default:
 			v.published[port] = own
 		}
-		if target := cmp.Or(p.Port, c.Port); target == 0 {
-			v.add(in+"port", "the port of the command is unknown; set it here or in the child's port field")
-		} else if p.Port < 0 || p.Port > maxPort {
+		if p.Port < 0 || p.Port > maxPort {
 			v.add(in+"port", "%d is not between 1 and %d", p.Port, maxPort)
-		} else if p.Port == port && port != 0 {
+		} else if p.Port == port && port != 0 && !c.HasOwnNetwork() {
 			v.add(own.location, "the command itself listens on port %d; publish another port", port)
 		}
 		if len(p.Nodes) > maxPublishedNodes {

@@ -42,7 +42,6 @@ func TestPublishValidation(t *testing.T) {
 		`{` + webFields + `,"publish":{"listen":80,"nodes":["N 1"]}}`:                                         "children[0].publish[0].nodes[0]",
 		`{` + webFields + `,"publish":80},{` + db + `,"port":9000,"publish":80}`:                              "children[1].publish[0].listen",
 		`{` + db + `,"port":9000,"publish":8001},{` + webFields + `}`:                                         "children[1].port",
-		`{` + db + `,"publish":80}`:                                                                           "children[0].publish[0].port",
 		`{` + db + `,"publish":{"listen":80,"port":80}}`:                                                      "children[0].publish[0].listen",
 		`{"id":"a","behavior":"counter","publish":{"listen":80,"port":81}}`:                                   "children[0].publish",
 		`{"id":"a","supervisor":{},"publish":{"listen":80,"port":81}}`:                                        "children[0].publish",

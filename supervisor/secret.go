@@ -89,7 +89,7 @@ func (v *validator) secrets(at string, c ChildSpec) {
 		switch {
 		case !validLabel(variable, MaxSecretName) || strings.Contains(variable, "="):
 			v.add(strings.TrimSuffix(at, "."+variable), "%.140q is not a valid variable name", variable)
-		case strings.HasPrefix(variable, "SUPNODE_") || variable == "PORT" && c.Port != 0:
+		case strings.HasPrefix(variable, "SUPNODE_") || variable == "PORT" && c.HasPort():
 			v.add(at, "%s is reserved: it is set by the node", variable)
 		case env[variable] != nil:
 			v.add(at, "%s is also set in env; remove one of them", variable)

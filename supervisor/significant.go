@@ -32,7 +32,7 @@ func (c ChildSpec) Warnings() []string {
 
 func (c ChildSpec) commandWarnings(name string) []string {
 	literal := cmp.Or(c.missingPortWarning(name), c.shellSyntaxWarning(name))
-	return slices.DeleteFunc([]string{literal, c.handoffWarning(name)}, func(w string) bool { return w == "" })
+	return slices.DeleteFunc([]string{literal, c.handoffWarning(name), c.mappedPortWarning(name)}, func(w string) bool { return w == "" })
 }
 
 func (s Spec) warnings(at string) (warnings []string) {

@@ -160,6 +160,7 @@ func (v *validator) addKind(kind FieldErrorKind, location, format string, args .
 
 // static validates a supervisor whose children are listed in the manifest.
 func (v *validator) static(at string, s Spec) {
+	v.distinctAliases(at, s.Children)
 	if s.ChildTemplate != nil {
 		v.add(at+"child_template", "only simple_one_for_one has a child_template; list children instead")
 	}
@@ -245,6 +246,7 @@ func (v *validator) worker(at string, c ChildSpec) {
 	}
 	v.selector(at+"selector", c.Selector)
 	v.names(at, c)
+	v.aliases(at, c)
 	v.secrets(at, c)
 	v.backoff(at+"backoff", c)
 	v.constraints(at, c)
@@ -269,10 +271,8 @@ func (v *validator) args(at string, c ChildSpec) {
 	v.argLimits(at, c)
 	if c.Behavior == ExecBehavior && len(v.errors) == before {
 		a := v.exec(at, c.SpawnArgs())
-		if a.ContainerPort != 0 && c.Port == 0 {
-			v.add(at+"args[0].container_port", "container_port requires port, the node's port that is mapped to it")
-		}
-		v.probePorts(at+"args[0].", &a)
+		v.network(at, c, &a)
+		v.probePorts(at+"args[0].", c, &a)
 		within := DefaultInitTimeout
 		if c.InitTimeout != nil {
 			within = *c.InitTimeout

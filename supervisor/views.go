@@ -127,6 +127,7 @@ type ChildInfo struct {
 	Port            int               `json:"port,omitempty" since:"3"`
 	Publish         Publish           `json:"publish,omitempty" since:"4"`
 	Labels          map[string]string `json:"labels,omitempty" since:"4"`
+	Aliases         []string          `json:"aliases,omitempty" since:"5"`
 	Names           []string          `json:"names,omitempty" since:"2"`
 	Secrets         map[string]string `json:"secrets,omitempty" since:"4"`
 	Schedule        *Schedule         `json:"schedule,omitempty" since:"3"`

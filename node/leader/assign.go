@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"encoding/json"
 	"slices"
 
 	"github.com/supnode/supnode/fsm"
@@ -249,7 +250,8 @@ func (m *Machine) sendTo(v *member) {
 			}
 			f.Spawns = append(f.Spawns, lease.Spawn{
 				State: state, Alarms: alarms,
-				Session: v.session, Key: o.key, Inc: o.inc, Behavior: c.Spec.Behavior, Args: c.Spec.SpawnArgs(),
+				Session: v.session, Key: o.key, Inc: o.inc, Behavior: c.Spec.Behavior, Args: spawnArgs(c.Spec),
+				AssignPort: c.Spec.AssignsPort(), ProxyPorts: proxyPorts(c.Spec),
 				InitTimeout: int64(c.InitTimeout()), ShutdownTimeout: int64(c.ShutdownTimeout()),
 				Keep:    c.Spec.SurvivesDisconnect(),
 				MayEnd:  c.Spec.Restart == sup.Transient || c.Spec.Restart == sup.Temporary || c.Schedule != nil,
@@ -270,4 +272,21 @@ func (m *Machine) sendTo(v *member) {
 	if len(v.sent) > 0 || len(v.strays) > 0 {
 		m.orders.repeatAt = min(m.orders.repeatAt, m.now+m.st.Lease().H)
 	}
+}
+
+// spawnArgs leaves ${PORT} to the node if that assigns the port.
+func spawnArgs(c *sup.ChildSpec) []json.RawMessage {
+	if c.AssignsPort() {
+		return c.Args
+	}
+	return c.SpawnArgs()
+}
+
+func proxyPorts(c *sup.ChildSpec) (ports []int) {
+	for _, p := range c.Publish {
+		if p.ProxyProtocol {
+			ports = append(ports, p.Port)
+		}
+	}
+	return ports
 }

@@ -42,7 +42,7 @@ func (m *Machine) checkTargets(c *fsm.Child, targets []sup.Candidate) verdict {
 	if len(ch.batch) == 0 && (ch.verdicts == nil || m.now >= ch.expires) {
 		*ch = moveChecks{verdicts: map[string]verdict{}, expires: never}
 	}
-	key := fmt.Appendf(nil, "%s %q %t", c.Spec.Args, c.Spec.Secrets, c.Spec.Port != 0) // fmt sorts maps
+	key := fmt.Appendf(nil, "%s %q %t", c.Spec.Args, c.Spec.Secrets, c.Spec.HasPort()) // fmt sorts maps
 	for _, t := range targets {
 		key = append(append(key, 0), t.Name...)
 	}

@@ -1,0 +1,67 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/supnode/supnode/format"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+var _ = addFeature(combinedFeature{
+	childOptions: []func(*scenario, *sup.ChildSpec){
+		func(g *scenario, c *sup.ChildSpec) {
+			if c.Supervisor == nil && g.s.Version() == format.Version {
+				args := sup.ExecArgs{Image: "registry.example.com/db@" + sup.Image(testDigest("a")), Network: sup.NetworkPrivate}
+				c.Behavior, c.Args, c.Port, c.Aliases = sup.ExecBehavior, sup.Args(args), 0, oneOf(g, nil, []string{"the-" + string(c.ID)})
+			}
+		},
+		func(g *scenario, c *sup.ChildSpec) {
+			if c.Supervisor == nil && g.s.Version() == format.Version {
+				c.Behavior, c.Publish = sup.ExecBehavior, oneOf(g, nil, sup.Publish{{Listen: "127.0.0.1:82"}})
+			}
+		},
+	},
+	invariant: func(g *scenario, _ Entry) func(Applied) {
+		assigned := map[sup.Key]*Child{}
+		for _, c := range g.slots(anyChild) {
+			assigned[c.Key] = new(*c)
+		}
+		return func(Applied) {
+			checkNetworks(g)
+			for _, c := range g.slots(anyChild) {
+				if was := assigned[c.Key]; was != nil && c.Phase == Running && was.Inc == c.Inc && was.Spec.AssignsPort() != c.Spec.AssignsPort() {
+					g.Fatalf("%s gained or lost an assigned port without a restart", c.Key)
+				}
+			}
+		}
+	},
+})
+
+// checkNetworks checks that a network has every private container that may run, and leads only to
+// current incarnations of its own supervisor.
+func checkNetworks(g *scenario) {
+	clients, backends := map[sup.Key]bool{}, map[sup.Key]bool{}
+	for _, n := range g.s.Services().Networks {
+		for _, c := range n.Clients {
+			clients[c.Key] = true
+		}
+		for _, sibling := range n.Siblings {
+			for _, b := range sibling.Backends {
+				c := g.s.Child(b.Backend.Key)
+				backends[c.Key] = true
+				if c.Key.Supervisor != n.Supervisor || c.Inc != b.Backend.Inc || c.Phase == Stopping ||
+					slices.ContainsFunc(c.Spec.Aliases, func(alias string) bool { return !slices.Contains(sibling.Names(), alias) }) {
+					g.Fatalf("%s/%s has the backend %+v", n.Supervisor, sibling.ID, b)
+				}
+			}
+		}
+	}
+	for _, c := range g.slots(anyChild) {
+		if clients[c.Key] != (c.Spec.IsPrivate() && c.Phase != Unplaced) {
+			g.Fatalf("%s is %s, and a client: %t", c.Key, c.Phase, clients[c.Key])
+		}
+		if clients[c.Key] && c.Phase == Running && !backends[c.Key] && !g.s.Supervisor(c.Key.Supervisor).simple() {
+			g.Fatalf("%s has no name", c.Key)
+		}
+	}
+}

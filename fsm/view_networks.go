@@ -1,0 +1,118 @@
+package fsm
+
+import (
+	"maps"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Network is what the private containers of one supervisor can reach by name.
+type Network struct {
+	Supervisor sup.Name  `cbor:"1,keyasint"`
+	Clients    []Backend `cbor:"2,keyasint,omitempty"` // the private containers that are placed, running or stopping
+	Siblings   []Sibling `cbor:"3,keyasint,omitempty"` // by ID
+}
+
+// Sibling is a child or replica set that accepts connections from a Network.
+type Sibling struct {
+	ID       sup.ChildID      `cbor:"1,keyasint"`
+	Aliases  []string         `cbor:"2,keyasint,omitempty"` // sorted
+	Backends []SiblingBackend `cbor:"3,keyasint,omitempty"`
+}
+
+// Names returns the sibling's host names.
+func (s Sibling) Names() []string {
+	others := slices.DeleteFunc(slices.Clone(s.Aliases), func(alias string) bool { return alias == string(s.ID) })
+	return append([]string{string(s.ID)}, others...)
+}
+
+// SiblingBackend is a command of a Sibling that is starting or running.
+type SiblingBackend struct {
+	Backend Backend `cbor:"1,keyasint"`
+	// AllPorts is set for a container with its own network, which is reached at the requested port.
+	AllPorts bool `cbor:"2,keyasint,omitempty"`
+	// Declared is the port of the set's first replica, which stands for Backend.Port. If it is 0, any
+	// port does.
+	Declared int `cbor:"3,keyasint,omitempty"`
+}
+
+// networks returns the networks that have a client.
+func (s *State) networks() (networks []Network) {
+	for sv := range s.supervisors.All() {
+		if sv.replicas.privates == 0 {
+			continue
+		}
+		if n := sv.network(); len(n.Clients) > 0 {
+			networks = append(networks, n)
+		}
+	}
+	return networks
+}
+
+func (sv *supervisor) network() Network {
+	rec := sv.record
+	n := Network{Supervisor: rec.Name}
+	siblings := map[sup.ChildID]*Sibling{}
+	declare := func(c *sup.ChildSpec) *Sibling {
+		if rec.simple() || !c.HasPort() && !c.HasOwnNetwork() {
+			return nil
+		}
+		id := c.ManifestID()
+		if siblings[id] == nil {
+			siblings[id] = &Sibling{ID: id}
+		}
+		aliases := slices.Concat(siblings[id].Aliases, c.Aliases)
+		slices.Sort(aliases)
+		siblings[id].Aliases = slices.Compact(aliases)
+		return siblings[id]
+	}
+	for c := range sv.children.All() {
+		b := Backend{Key: c.Key, Inc: c.Inc, Node: c.Node, Port: c.Spec.Port}
+		if c.Phase != Unplaced && c.Spec.IsPrivate() {
+			n.Clients = append(n.Clients, b)
+		}
+		if sibling := declare(c.Spec); sibling != nil && (c.Phase == Placed || c.Phase == Running) {
+			b.Ready = c.Phase == Running && !c.Disconnected() && !c.Unready()
+			declared := b.Port
+			if declared != 0 && c.Spec.ReplicaOf != "" && !c.Spec.PerNode {
+				declared -= replicaNumber(c.Spec) - 1
+			}
+			sibling.Backends = append(sibling.Backends, SiblingBackend{b, c.Spec.HasOwnNetwork(), declared})
+		}
+	}
+	// Programs such as nginx resolve their names once, so those of later children must exist already.
+	for i := range rec.Spec.EmptySets {
+		declare(&rec.Spec.EmptySets[i].Spec)
+	}
+	if op := rec.Op; op != nil {
+		for i := range op.Rest {
+			declare(&op.Rest[i])
+		}
+		for i := 0; op.Next != nil && i < len(op.Next.Children); i++ {
+			declare(&op.Next.Children[i])
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(siblings)) {
+		n.Siblings = append(n.Siblings, *siblings[id])
+	}
+	return n
+}
+
+// reservedPorts returns the ports that a node must not assign, because a spec names them.
+func (s *State) reservedPorts() (ports []int) {
+	reserve := func(port int) {
+		if port >= sup.MinAssignedPort && port <= sup.MaxAssignedPort {
+			ports = append(ports, port)
+		}
+	}
+	for _, c := range s.declared(static) {
+		reserve(c.Port)
+		for _, p := range c.Publish {
+			reserve(p.Port)
+			reserve(p.Listen.Port())
+		}
+	}
+	slices.Sort(ports)
+	return slices.Compact(ports)
+}

@@ -1,0 +1,100 @@
+package supervisor
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Network selects the network of a container (docs/guides/names.md).
+type Network string
+
+// NetworkPrivate is a network of the container's own. It accepts connections only from siblings and
+// published ports, and reaches the siblings by name.
+const NetworkPrivate Network = "private"
+
+const maxAliases = 16
+
+var aliasSyntax = regexp.MustCompile(`^\w[\w.-]{0,252}$`)
+
+// IsPrivate reports whether the child is a container with NetworkPrivate.
+func (c *ChildSpec) IsPrivate() bool { return c.command().network().Network == NetworkPrivate }
+
+// HasOwnNetwork reports whether the child is a container that does not use the host's network.
+func (c *ChildSpec) HasOwnNetwork() bool { return c.command().network() != commandNetwork{} }
+
+// execNetwork validates the field network.
+func (v *validator) execNetwork(o *object, a *ExecArgs) {
+	switch {
+	case !o.given("network") || o.bad["network"]:
+	case !o.given("image"):
+		o.wrong("network", "network requires image")
+	case a.Network != NetworkPrivate:
+		o.wrong("network", "%.100q is not a network; use private, or omit network to use the host's", string(a.Network))
+	}
+}
+
+// network validates the fields of a child that depend on its command's network.
+func (v *validator) network(at string, c ChildSpec, a *ExecArgs) {
+	switch {
+	case a.Network == NetworkPrivate && c.Port != 0:
+		v.add(at+"port", "a private container has no port on the host; use container_port instead, and publish it if clients outside its supervisor need it")
+	case a.Network == "" && a.ContainerPort != 0 && c.Port == 0:
+		v.add(at+"args[0].container_port", "container_port requires port, the node's port that is mapped to it, or network: private")
+	}
+}
+
+// aliases validates the aliases of one child.
+func (v *validator) aliases(at string, c ChildSpec) {
+	switch {
+	case len(c.Aliases) == 0:
+		return
+	case c.ID == "":
+		v.add(at+"aliases", "a template cannot have aliases; use a child with a count")
+	case len(c.Aliases) > maxAliases:
+		v.add(at+"aliases", "%d aliases exceed the limit of %d", len(c.Aliases), maxAliases)
+	case !c.HasPort() && !c.HasOwnNetwork():
+		v.add(at+"aliases", "siblings cannot connect to this child; give it a port or network: private")
+	}
+	for i, alias := range c.Aliases {
+		if !aliasSyntax.MatchString(alias) || strings.EqualFold(alias, "localhost") {
+			v.add(fmt.Sprintf("%saliases[%d]", at, i), "%.100q cannot be an alias; use a host name of letters, digits, dots, hyphens and underscores, other than localhost", alias)
+		}
+	}
+}
+
+// distinctAliases refuses an alias that also names a sibling. Host names ignore case.
+func (v *validator) distinctAliases(at string, children []ChildSpec) {
+	if !slices.ContainsFunc(children, func(c ChildSpec) bool { return len(c.Aliases) > 0 }) {
+		return
+	}
+	setOf := func(c ChildSpec) ChildID { // the export of a set whose replicas differ lists them one by one
+		set, _ := c.ID.nthOf()
+		return cmp.Or(set, c.ID)
+	}
+	owners := map[string]ChildID{}
+	for _, c := range children {
+		owners[strings.ToLower(string(c.ID))] = setOf(c)
+	}
+	for i, c := range children {
+		for j, alias := range c.Aliases {
+			name := strings.ToLower(alias)
+			if other := owners[name]; other != "" && other != setOf(c) {
+				v.add(fmt.Sprintf("%schildren[%d].aliases[%d]", at, i, j), "%.100q is already a name of child %q", alias, other)
+			}
+			owners[name] = setOf(c)
+		}
+	}
+}
+
+// mappedPortWarning returns a warning if a container is published only to local clients, but the
+// network can reach it anyway.
+func (c ChildSpec) mappedPortWarning(name string) string {
+	public := func(p PublishedPort) bool { return !p.Listen.AddrPort().Addr().IsLoopback() }
+	if c.Port == 0 || len(c.Publish) == 0 || slices.ContainsFunc(c.Publish, public) || !c.HasOwnNetwork() {
+		return ""
+	}
+	return fmt.Sprintf("%q is published only on loopback, but its port %d is open on every address of the host, and bypasses most firewalls; replace port with network: private", name, c.Port)
+}
