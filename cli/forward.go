@@ -172,7 +172,7 @@ func (f *forwarder) checkTarget(ctx context.Context) error {
 	case isChildNotFound(err) && f.c.isEmptySet(ctx, k): // it may be scaled up later
 	case err == nil && child.Type == supervisor.TypeSupervisor:
 		return usagef("%s is a supervisor: specify one of its children; see supnode ps %[1]s", path)
-	case err == nil && child.ID != "" && child.Port == 0 && f.port == "":
+	case err == nil && child.ID != "" && !child.HasPort() && f.port == "":
 		return usagef("%s has no port in its spec: use %[1]s:PORT", f.target)
 	case problemCode(err) != "" && !httpclient.Passing(err):
 		return err

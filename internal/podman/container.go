@@ -36,7 +36,9 @@ type Container struct {
 	EnvFile string   // where they are written; needed until the container runs
 	Permit  string   // a file that exists only until the container runs
 	Volumes []string // operands of --volume, which replace Program.Volumes
-	Port    int      // on the host, if Program.ContainerPort is set
+	Port    int      // on the host, if Program.ContainerPort is set without Program.Network
+	Hooks   string   // a directory of OCI hooks, for a private container
+	Hosts   string   // its hosts file
 }
 
 var (
@@ -103,10 +105,15 @@ func (e *Engine) RunArgs(ctx context.Context, c Container) ([]string, error) {
 	notifies := p.Watchdog > 0 || p.Ready != nil && p.Ready.Notify
 	add(notifies, "--sdnotify=container")
 	add(!notifies, "--sdnotify=conmon")
-	add(p.ContainerPort == 0, "--network=host")
-	add(p.ContainerPort != 0, "--network=bridge")
-	add(p.ContainerPort != 0, "--sysctl=net.ipv4.ip_unprivileged_port_start=0") // as Docker does, for images without root
-	add(p.ContainerPort != 0, "--publish=%d:%d", c.Port, p.ContainerPort)
+	private := p.Network == sup.NetworkPrivate
+	bridge := private || p.ContainerPort != 0
+	add(!bridge, "--network=host")
+	add(bridge, "--network=bridge")
+	add(bridge, "--sysctl=net.ipv4.ip_unprivileged_port_start=0") // as Docker does, for images without root
+	add(bridge && !private, "--publish=%d:%d", c.Port, p.ContainerPort)
+	if private {
+		args = append(args, "--hooks-dir="+c.Hooks, "--no-hosts", "--volume="+c.Hosts+":/etc/hosts:ro")
+	}
 	add(p.User != "", "--user=%s", strings.TrimSuffix(p.User+":"+p.Group, ":"))
 	add(p.Dir != "", "--workdir=%s", p.Dir)
 	add(p.Umask != "", "--umask=%s", p.Umask)

@@ -46,6 +46,7 @@ var layers = [][]string{
 	{"fsm"},
 	{"client"},
 	{"internal/httpclient", "internal/msgrelay", "internal/yamlfile"},
+	{"internal/privatenet"},
 	{"internal/bundle", "internal/envfile", "internal/inplace", "internal/mux", "internal/podman", "internal/warning"},
 	{"actor"},
 	{"supervisor", "internal/alarm"},

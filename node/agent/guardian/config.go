@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
@@ -44,11 +45,25 @@ type Config struct {
 	Containers *podman.Engine
 	Volumes    Allow
 
+	// Network is nil if containers cannot be private.
+	Network Network
+
 	// Door serves the child socket of an incarnation until the listener is closed. If it is nil,
 	// commands get no child socket.
 	Door func(at net.Listener, k sup.Key, inc sup.Incarnation)
 
 	ping time.Duration // default pingInterval
+}
+
+// Network is the node's knowledge of the cluster's ports and names.
+type Network interface {
+	// Siblings returns the host names for a private container, and whether the node knows of that
+	// container yet. outdated is closed when the results may have changed.
+	Siblings(sup.Key, sup.Incarnation) (names []string, listed bool, outdated <-chan struct{})
+	// ServeSiblings serves the listener of a supervisor's private container until remove closes it.
+	ServeSiblings(sup.Name, inplace.Socket) (remove func())
+	// Reserves reports whether a spec names a port, which must then not be assigned.
+	Reserves(port int) bool
 }
 
 // Bundles provides the unpacked trees of bundles.

@@ -19,6 +19,7 @@ import (
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
+	"golang.org/x/sys/unix"
 )
 
 // A container is a command whose program is podman and whose main process becomes conmon. It is
@@ -41,7 +42,7 @@ func (p Program) acquireImage(ctx context.Context, c Config, a agent.Spawn) (pod
 		}
 	}
 	image, err := c.Containers.Pull(ctx, p.Image, credentials)
-	if err == nil && p.ContainerPort != 0 { // a dead container's rules would take its connections
+	if err == nil && p.ContainerPort != 0 && !p.isPrivate() { // a dead container's rules would take its connections
 		c.Containers.AwaitSweep(ctx)
 		port, _ := strconv.Atoi(p.Env[envHostPort])
 		c.Containers.RemoveStaleMapping(ctx, port)
@@ -61,6 +62,9 @@ func (p Program) prepareContainer(c Config, a agent.Spawn, env []string) (runs w
 // checkContainer is the preflight check of a container.
 func (p Program) checkContainer(c Config) error {
 	if err := c.Containers.Check(p.Image); err != nil {
+		return err
+	}
+	if err := p.checkNetwork(c); err != nil {
 		return err
 	}
 	if image, known := c.Containers.Stored(p.Image); known {
@@ -160,6 +164,9 @@ func (r *Runner) containerize(t *preparedTask) error {
 		t.ready.NotifySocket = dir + "/" + rand.Text()
 		c.Volumes = append(c.Volumes, t.ready.NotifySocket+":/run/notify/notify.sock")
 	}
+	if err := r.prepareNetwork(a, &c); err != nil {
+		return err
+	}
 	args, err := engine.RunArgs(context.Background(), c)
 	if err != nil {
 		return err
@@ -169,7 +176,7 @@ func (r *Runner) containerize(t *preparedTask) error {
 	t.readiness = &readiness{launching: true} // even without a condition, a start can fail in podman
 	if ready := p.ready(a); ready != nil {
 		t.readiness.spec = *ready
-		if p.ContainerPort == 0 {
+		if !p.ownNetwork() {
 			t.readiness.prior = priorListeners(*ready)
 		}
 	}
@@ -183,6 +190,10 @@ func (r *Runner) onContainerLaunched(c *task) {
 	c.readiness.launching = false
 	r.removeLaunchFiles(c.spawn)
 	r.restartTimers(c)
+	if why := r.networkFailure(c, true); why != "" {
+		c.hung, c.hungCause, c.forced = why, why, why
+		r.signal(c, unix.SIGKILL, false)
+	}
 	switch {
 	case !c.starting() || c.forced != "":
 	case c.program.ready(c.spawn) == nil:
@@ -196,6 +207,7 @@ func (r *Runner) onContainerLaunched(c *task) {
 func (r *Runner) releaseContainer(a agent.Spawn, p Program) {
 	if p.Image != "" && r.config.Containers != nil && r.record != nil {
 		r.removeLaunchFiles(a)
+		_ = os.RemoveAll(string(r.networkDir(a)))
 		r.config.Containers.RequestSweep()
 	}
 }

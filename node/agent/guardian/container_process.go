@@ -11,7 +11,6 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -126,13 +125,12 @@ func inNetwork(namespace *os.File, f func()) error {
 }
 
 // dialContainerPort is dialPort for a container with its own network, in which every listener is the
-// command's. The mapped port of the host stands for container_port.
+// command's.
 func (r *Runner) dialContainerPort(ctx context.Context, c *task, port int) (*net.TCPConn, error) {
-	if strconv.Itoa(port) == c.program.Env[envHostPort] {
-		port = c.program.ContainerPort
-	}
 	conn, err := r.inContainer(c, func() (*net.TCPConn, error) { return dialFromBridge(ctx, uint16(port)) })
-	if errors.Is(err, unix.ECONNREFUSED) {
+	if errors.Is(err, unix.ECONNREFUSED) && c.program.isPrivate() { // it may listen only at its own name
+		return r.dialService(ctx, c, port, 0)
+	} else if errors.Is(err, unix.ECONNREFUSED) {
 		err = fmt.Errorf("the command is not listening on port %d in its container", port)
 	}
 	return conn, err
@@ -140,20 +138,29 @@ func (r *Runner) dialContainerPort(ctx context.Context, c *task, port int) (*net
 
 var ipv4Loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 
+// bridgeAddr returns the address of the container in whose network it is called.
+func bridgeAddr() (netip.Addr, error) {
+	for _, ip := range interfaceIPs(net.InterfaceAddrs) {
+		if ip.Is4() && !ip.IsLoopback() {
+			return ip, nil
+		}
+	}
+	return netip.Addr{}, errors.New("the container has no IPv4 address")
+}
+
 // dialFromBridge connects to a loopback port of the current network from its bridge address. Images
 // such as PostgreSQL's ask a client with a loopback address for no password.
 func dialFromBridge(ctx context.Context, port uint16) (*net.TCPConn, error) {
-	ips := interfaceIPs(net.InterfaceAddrs)
-	i := slices.IndexFunc(ips, func(ip netip.Addr) bool { return ip.Is4() && !ip.IsLoopback() })
-	if i < 0 {
-		return nil, errors.New("the container has no IPv4 address")
+	from, err := bridgeAddr()
+	if err != nil {
+		return nil, err
 	}
 	d := net.Dialer{KeepAlive: -1, Control: func(_, _ string, c syscall.RawConn) error {
 		// Otherwise bind would take a port that stays unusable throughout TIME_WAIT.
 		return c.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1) })
 	}}
 	dialIPv4 := func() (*net.TCPConn, error) {
-		return d.DialTCP(ctx, "tcp", netip.AddrPortFrom(ips[i], 0), netip.AddrPortFrom(ipv4Loopback, port))
+		return d.DialTCP(ctx, "tcp", netip.AddrPortFrom(from, 0), netip.AddrPortFrom(ipv4Loopback, port))
 	}
 	conn, err := dialIPv4()
 	if !errors.Is(err, unix.ECONNREFUSED) {

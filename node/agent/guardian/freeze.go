@@ -43,6 +43,10 @@ func (r *Runner) Freeze(ctx context.Context) (thaw func(), err error) {
 	if err := r.settle(ctx); err != nil {
 		return nil, err
 	}
+	if !inplace.Await(ctx, r.networkGate.TryLock) {
+		return nil, errors.New("the network of a container is still being set up")
+	}
+	undo = append(undo, r.networkGate.Unlock)
 	r.reportGate.Lock()
 	undo = append(undo, r.reportGate.Unlock)
 	if err := r.settle(ctx); err != nil { // the last reports may include exits, whose output is needed

@@ -27,6 +27,7 @@ import (
 type savedTask struct {
 	Spawn           lease.Spawn
 	Refusal, Kill   string
+	Assigned        int
 	Stop            bool
 	StopIn          int64
 	StopBy, DrainBy agent.Instant
@@ -45,6 +46,7 @@ type savedProcess struct {
 	BundleDir   *string // nil if it has no bundles
 	Cgroup      *cgroup.SavedGroup
 	ChildSocket inplace.FD
+	Siblings    inplace.FD // the listener of a private network that is set up
 	Output      inplace.FD // none if the command has closed it
 	Tail        []byte
 	Signals     []unix.Signal
@@ -86,7 +88,7 @@ type savedNotify struct {
 
 // save requires a frozen runner and its lock.
 func (c *task) save(h *inplace.Handover) (savedTask, error) {
-	s := savedTask{Spawn: c.spawn.Spawn, Refusal: c.refusal, Kill: c.kill, Stop: c.stop, StopIn: c.stopIn, StopBy: c.stopBy, DrainBy: c.drainBy}
+	s := savedTask{Spawn: c.spawn.Spawn, Refusal: c.refusal, Kill: c.kill, Assigned: c.assigned, Stop: c.stop, StopIn: c.stopIn, StopBy: c.stopBy, DrainBy: c.drainBy}
 	if c.phase == preparation {
 		return s, nil
 	}
@@ -113,6 +115,9 @@ func (c *task) save(h *inplace.Handover) (savedTask, error) {
 	}
 	if c.childSocket != nil {
 		p.ChildSocket = h.Keep(c.childSocket)
+	}
+	if c.network != nil && c.network.socket != nil {
+		p.Siblings = h.Keep(c.network.socket)
 	}
 	if c.bundles != nil {
 		p.BundleDir = &c.bundles.dir
@@ -162,6 +167,7 @@ func (v *probeSchedule) restore(s *savedSchedule, gap int64) {
 func (r *Runner) restore(s *savedTask, h *inplace.Handover, gap int64) error {
 	c := newTask(agent.Spawn{Spawn: s.Spawn})
 	c.refusal, c.kill, c.stop, c.stopIn, c.stopBy, c.drainBy = s.Refusal, s.Kill, s.Stop, s.StopIn, s.StopBy, s.DrainBy
+	c.assigned = s.Assigned
 	if c.refusal == "" {
 		r.tasks[c.id()] = c
 		r.touch(c.id(), func(*task) {}) // the event loop then sets its timers
@@ -239,6 +245,12 @@ func (r *Runner) restoreDescriptors(c *task, p *savedProcess, h *inplace.Handove
 	}
 	c.output.closeWriteEnd()
 	c.output.tail.text = p.Tail
+	if p.Siblings != 0 {
+		c.network = &privateNetwork{}
+		if c.network.socket, err = h.TakeSocket(p.Siblings); err != nil {
+			return err
+		}
+	}
 	if p.ChildSocket == 0 {
 		return nil
 	}
@@ -255,6 +267,7 @@ func (r *Runner) restoreDescriptors(c *task, p *savedProcess, h *inplace.Handove
 func (r *Runner) reattach(c *task) {
 	r.pump(c.output)
 	r.serveChildSocket(c)
+	r.serveNetwork(c)
 	if c.starting() {
 		if c.slowAt != 0 {
 			r.startInitTimer(c, c.slowAt)

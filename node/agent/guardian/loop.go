@@ -389,6 +389,7 @@ func (r *Runner) onStarted(s wire.Started) {
 		c.phase, c.began = runs, time.Now()
 		r.track(c, s.PID, s.Mark)
 		r.serveChildSocket(c) // only now can its clients be identified
+		r.serveNetwork(c)
 		if c.readiness == nil {
 			r.markReady(c)
 		} else if !c.launching() {

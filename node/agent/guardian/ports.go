@@ -50,23 +50,36 @@ type portCache struct {
 }
 
 // Dial connects to a TCP port on which a process of the incarnation listens. It refuses the ports of
-// other programs. The result has all methods of [*net.TCPConn].
+// other programs. Port 0 is its PORT. The result has all methods of [*net.TCPConn].
 //
 // Dial fails once the incarnation is stopping. Open connections delay its stop signal by at most one
 // second or a quarter of the stop timeout, whichever is shorter.
 func (r *Runner) Dial(ctx context.Context, k sup.Key, inc sup.Incarnation, port int) (net.Conn, error) {
-	if port < 1 || port > 65535 {
+	return r.dial(ctx, id{k, inc}, port, r.dialPort)
+}
+
+// DialService is like Dial, but does not reach the loopback ports of a private container.
+func (r *Runner) DialService(ctx context.Context, k sup.Key, inc sup.Incarnation, port int) (net.Conn, error) {
+	return r.dial(ctx, id{k, inc}, port, r.dialService)
+}
+
+func (r *Runner) dial(ctx context.Context, name id, port int, connect func(context.Context, *task, int, time.Duration) (*net.TCPConn, error)) (net.Conn, error) {
+	if port < 0 || port > 65535 {
 		return nil, fmt.Errorf("invalid port %d", port)
 	}
-	c, err := r.addConn(id{k, inc})
+	c, err := r.addConn(name)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := r.dialPort(ctx, c, port, routeTTL)
+	if port = c.program.port(port); port == 0 {
+		r.removeConn(c)
+		return nil, errors.New("the command has no port")
+	}
+	conn, err := connect(ctx, c, port, routeTTL)
 	if err != nil && ctx.Err() == nil {
-		conn, err = r.dialPort(ctx, c, port, 0)
+		conn, err = connect(ctx, c, port, 0)
 	}
 	if err != nil {
 		r.removeConn(c)
@@ -115,7 +128,7 @@ func (r *Runner) removeConn(c *task) {
 
 // dialPort tries the routes of a port in turn, resolving them first if they are older than maxAge.
 func (r *Runner) dialPort(ctx context.Context, c *task, port int, maxAge time.Duration) (*net.TCPConn, error) {
-	if c.program.ContainerPort != 0 {
+	if c.program.ownNetwork() {
 		return r.dialContainerPort(ctx, c, port)
 	}
 	var routes []route

@@ -153,23 +153,12 @@ func (r *Runner) beginProbe(c *task, v *probeSchedule) {
 	} else {
 		ctx, cancel := context.WithTimeout(r.probing(c), time.Duration(l.Timeout))
 		p.cancel = cancel
-		dial := new(net.Dialer).DialContext
-		if c.program.ContainerPort != 0 {
-			dial = r.containerDialer(c)
-		} else if c.starting() {
-			dial = r.readinessDialer(c)
-		}
+		check := r.networkProbe(c, l)
 		r.probes.Add(1)
 		r.work.Go(func() {
 			defer r.probes.Add(-1)
 			defer cancel()
-			var err error
-			if l.TCP != "" {
-				err = probeTCP(ctx, dial, l.TCP)
-			} else {
-				err = probeHTTP(ctx, dial, l.HTTP)
-			}
-			r.ended(p, c.spawn.Mask().Apply(probeFailure(err, l.Timeout.Std())))
+			r.ended(p, c.spawn.Mask().Apply(probeFailure(check(ctx), l.Timeout.Std())))
 		})
 	}
 }

@@ -19,8 +19,9 @@ import (
 
 // task is the runner's record of an incarnation, from Spawn until its exit is reported.
 type task struct {
-	spawn   agent.Spawn
-	refusal string // why the spawn is rejected, if it is
+	spawn    agent.Spawn
+	refusal  string // why the spawn is rejected, if it is
+	assigned int    // the port that the node chose, or 0
 
 	portLock chan struct{} // guards ports
 	ports    map[int]*portCache
@@ -65,6 +66,7 @@ type task struct {
 	probeSpawn  wire.Spawn         // its liveness probe, if that is a command
 	readiness   *readiness         // nil if there is no readiness check
 	childSocket *childSocket       // nil = it has none
+	network     *privateNetwork    // nil unless it is a private container that was started
 	files       string             // directory of its files, if any
 	schedule    *probeSchedule     // nil unless probes are active
 	probeTimer  *time.Timer        // fires when the schedule needs attention
@@ -272,6 +274,7 @@ func (r *Runner) finish(c *task, e agent.Ended) {
 	}
 	r.stopProbes(c)
 	c.readiness.close()
+	c.network.close()
 	c.bundles.release()
 	_ = c.childSocket.Close()
 	r.removeFiles(c.files)

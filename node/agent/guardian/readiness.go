@@ -163,6 +163,7 @@ func (r *Runner) exit(c *task, status syscall.WaitStatus, fenced bool) {
 		if text := c.tail.String(); text != "" {
 			why += ": " + text
 		}
+		why = cmp.Or(r.networkFailure(c, false), why) // Podman says only that the hook failed
 		e = because(cause, c.initFailed(why))
 		e.LeftProcesses = left
 		e.Unfit = c.launching() // like a command that cannot be forked

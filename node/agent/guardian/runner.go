@@ -73,6 +73,7 @@ type Runner struct {
 
 	// The readers of reports and of output hold these for each read, so that Freeze can stop them.
 	reportGate, outputGate sync.RWMutex
+	networkGate            sync.RWMutex // the same for the setup of private networks
 
 	mu         sync.Mutex
 	session    sup.Session   // guarded by mu, as all below
@@ -172,6 +173,8 @@ func (r *Runner) Spawn(s agent.Spawn) {
 	}
 	if len(r.tasks) >= wire.MaxCommands {
 		c.refusal = fmt.Sprintf("node has reached its limit of %d commands; add more nodes", wire.MaxCommands)
+	} else if err := r.assignPort(c); err != nil {
+		c.refusal = err.Error()
 	} else {
 		r.tasks[name] = c
 	}

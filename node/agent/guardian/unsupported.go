@@ -53,6 +53,11 @@ func (*Runner) Dial(context.Context, sup.Key, sup.Incarnation, int) (net.Conn, e
 	return nil, errors.New("commands require Linux")
 }
 
+// DialService always fails.
+func (*Runner) DialService(context.Context, sup.Key, sup.Incarnation, int) (net.Conn, error) {
+	return nil, errors.New("commands require Linux")
+}
+
 // StartableWith reports an unknown result.
 func (*Runner) StartableWith(context.Context, [][]json.RawMessage, map[int][]string) (wrong []string, known bool) {
 	return nil, false

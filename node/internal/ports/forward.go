@@ -11,6 +11,7 @@ import (
 
 	"github.com/supnode/supnode/internal/mux"
 	"github.com/supnode/supnode/internal/tunnel"
+	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/proxy"
 	"github.com/supnode/supnode/rpc"
@@ -38,7 +39,7 @@ func (s *Service) Forward(ctx context.Context, t Target, carrier net.Conn) {
 	s.serveCarrier(ctx, carrier, func(ctx context.Context, _ func(any) error) (mux.Upstream, error) {
 		return firstEndpoint(ctx, r, func(ctx context.Context, e endpoint) (mux.Upstream, error) {
 			if e.node == s.peers.Name {
-				return s.piped(s.dialCommand(ctx, e.connectRequest))
+				return s.piped(s.dialCommand(ctx, (*guardian.Runner).Dial, e.connectRequest))
 			}
 			return s.dialRemote(ctx, remote, e)
 		})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/internal/proxy"
 	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
@@ -145,7 +146,7 @@ func (p *Publisher) DialChild(ctx context.Context, t proxy.Target) (socket *net.
 	if r := p.runner.Load(); !t.LastResort && r != nil && r.Unready(t.Key, t.Inc) {
 		return nil, nil, request.NotRunning(t.Key, "is unready")
 	}
-	conn, err := p.dialCommand(ctx, connectRequest{t.Key, t.Inc, t.Port})
+	conn, err := p.dialCommand(ctx, (*guardian.Runner).DialService, connectRequest{t.Key, t.Inc, t.Port})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/supnode/supnode/internal/mux"
 	"github.com/supnode/supnode/internal/tunnel"
+	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/proxy"
 	"github.com/supnode/supnode/node/internal/request"
@@ -126,7 +127,7 @@ func (t *tunnels) track(abort func()) (untrack func()) {
 
 func (s *Service) serveTunnels() {
 	handle(s, methodConnect, func(ctx context.Context, from sup.NodeName, q connectRequest) (any, error) {
-		conn, err := s.dialCommand(ctx, q)
+		conn, err := s.dialCommand(ctx, (*guardian.Runner).Dial, q)
 		if err != nil {
 			return nil, err
 		}
@@ -134,7 +135,7 @@ func (s *Service) serveTunnels() {
 	})
 	handle(s, methodForward, func(_ context.Context, from sup.NodeName, q connectRequest) (any, error) {
 		dial := func(ctx context.Context, _ func(any) error) (mux.Upstream, error) {
-			return s.piped(s.dialCommand(ctx, q))
+			return s.piped(s.dialCommand(ctx, (*guardian.Runner).Dial, q))
 		}
 		return s.tunnels.issue(from, s.peers.Port.Timeout(ticketTTL), func(through net.Conn) { s.serveCarrier(context.Background(), through, dial) }, func() {})
 	})
@@ -153,16 +154,23 @@ func (s *Service) IssueTicket(owner sup.NodeName, serve func(net.Conn)) (string,
 	return reply.Ticket, err
 }
 
+// dialFunc is Dial or DialService.
+type dialFunc = func(*guardian.Runner, context.Context, sup.Key, sup.Incarnation, int) (net.Conn, error)
+
 // dialCommand connects to a local command.
-func (s *Service) dialCommand(ctx context.Context, q connectRequest) (net.Conn, error) {
+func (s *Service) dialCommand(ctx context.Context, dial dialFunc, q connectRequest) (net.Conn, error) {
 	runner := s.runner.Load()
 	if runner == nil {
 		return nil, request.NotRunning(q.Key, "is no longer running on node "+string(s.peers.Name))
 	}
-	conn, err := runner.Dial(ctx, q.Key, q.Inc, q.Port)
+	conn, err := dial(runner, ctx, q.Key, q.Inc, q.Port)
 	if err != nil {
+		at := ""
+		if q.Port != 0 {
+			at = fmt.Sprintf("at port %d ", q.Port)
+		}
 		return nil, &sup.Problem{Code: sup.CodeNotListening, Supervisor: q.Key.Supervisor, Child: q.Key.Child,
-			Detail: fmt.Sprintf("cannot connect to child %s at port %d on node %s: %s", q.Key, q.Port, s.peers.Name, err)}
+			Detail: fmt.Sprintf("cannot connect to child %s %son node %s: %s", q.Key, at, s.peers.Name, err)}
 	}
 	return conn, nil
 }
@@ -196,7 +204,7 @@ func (s *Service) Connect(ctx context.Context, k sup.Key, name string, port int)
 
 func (s *Service) connect(ctx context.Context, e endpoint) (*Tunnel, error) {
 	if e.node == s.peers.Name {
-		conn, err := s.dialCommand(ctx, e.connectRequest)
+		conn, err := s.dialCommand(ctx, (*guardian.Runner).Dial, e.connectRequest)
 		return &Tunnel{s, conn, true}, err
 	}
 	conn, err := s.openTunnel(ctx, methodConnect, e)

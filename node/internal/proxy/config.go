@@ -22,7 +22,7 @@ type Config struct {
 
 // hasBackend reports whether other nodes may send connections to this one.
 func (c *Config) hasBackend() bool {
-	return slices.ContainsFunc(c.Services.Ports, func(s fsm.Service) bool {
+	return c.hasSibling() || slices.ContainsFunc(c.Services.Ports, func(s fsm.Service) bool {
 		return slices.ContainsFunc(s.Backends, func(b fsm.Backend) bool { return b.Node == c.Node })
 	})
 }

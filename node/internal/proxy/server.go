@@ -158,5 +158,7 @@ func (s *server) serveListener(l *listener) {
 	switch l.Kind {
 	case KindPort:
 		s.servePort(l)
+	case KindNames:
+		s.serveNames(l)
 	}
 }

@@ -17,11 +17,13 @@ type table struct {
 	*Config
 	ports    map[sup.ListenAddr]*pool
 	senders  map[sup.ListenAddr][]sup.NodeName // the nodes that listen on a port, sorted
-	outdated chan struct{}                     // closed when it is replaced
+	networks map[sup.Name]*network
+	outdated chan struct{} // closed when it is replaced
 }
 
 func newTable(c *Config, account func(Listener) *account) *table {
 	t := &table{Config: c, ports: map[sup.ListenAddr]*pool{}, senders: map[sup.ListenAddr][]sup.NodeName{}, outdated: make(chan struct{})}
+	t.networks = newNetworks(c.Services.Networks, account)
 	for _, port := range c.Services.Ports {
 		t.ports[port.Listen] = newPool(port.Backends, streamRequest{Listen: port.Listen}, account(PortListener(port.Listen)))
 		t.senders[port.Listen] = port.Nodes
@@ -31,13 +33,17 @@ func newTable(c *Config, account func(Listener) *account) *table {
 
 // streamRequest begins a stream on a carrier.
 type streamRequest struct {
-	Listen     sup.ListenAddr `json:"listen"`
-	Run        backendID      `json:"run"`
-	LastResort bool           `json:"last_resort,omitempty"` // see Target
+	Listen     sup.ListenAddr  `json:"listen"`
+	Run        backendID       `json:"run"`
+	LastResort bool            `json:"last_resort,omitempty"` // see Target
+	Sibling    *siblingRequest `json:"sibling,omitempty"`     // replaces Listen
 }
 
 // admit returns the backend that a node asks for, if that node serves the port.
 func (t *table) admit(from sup.NodeName, q streamRequest) (*pool, *fsm.Backend, error) {
+	if q.Sibling != nil {
+		return t.admitSibling(from, q)
+	}
 	if _, listens := slices.BinarySearch(t.senders[q.Listen], from); !listens {
 		return nil, nil, &sup.Problem{Code: sup.CodeForbidden, Detail: fmt.Sprintf("node %s does not publish %s", from, q.Listen)}
 	}
@@ -56,7 +62,7 @@ type pool struct {
 	account  *account
 	byID     map[backendID]*fsm.Backend
 	spread   bool // the backends are on several nodes
-	turn     atomic.Uint64
+	turn     *atomic.Uint64
 }
 
 type backendID struct {
@@ -67,7 +73,7 @@ type backendID struct {
 func idOf(b *fsm.Backend) backendID { return backendID{b.Key, b.Inc.Token()} }
 
 func newPool(backends []fsm.Backend, q streamRequest, a *account) *pool {
-	p := &pool{backends: backends, request: q, account: a, byID: map[backendID]*fsm.Backend{}}
+	p := &pool{backends: backends, request: q, account: a, turn: new(atomic.Uint64), byID: map[backendID]*fsm.Backend{}}
 	p.turn.Store(uint64(rand.Uint32()))
 	for i := range backends {
 		b := &backends[i]

@@ -1,0 +1,22 @@
+// Package privatenet sets up the network of a private container (docs/guides/names.md).
+//
+// Each name of a sibling has a virtual address, which is in the container's hosts file. Rules in the
+// container's network redirect those addresses to one listener, whose connections the proxy serves,
+// and drop new connections from the bridge.
+package privatenet
+
+import (
+	"crypto/sha256"
+	"net/netip"
+	"strings"
+)
+
+// addresses is the range of AddressOf. It is reserved and not routed.
+const addresses = "240.0.0.0/5"
+
+// AddressOf returns the address of a name. It is a hash, so that all containers and proxies agree on it
+// without any state, and an address that a program has cached never comes to mean another name.
+func AddressOf(name string) netip.Addr {
+	sum := sha256.Sum256([]byte(strings.ToLower(name)))
+	return netip.AddrFrom4([4]byte{240 | sum[0]&7, sum[1], sum[2], sum[3]})
+}

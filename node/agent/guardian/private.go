@@ -1,0 +1,230 @@
+//go:build linux
+
+package guardian
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/internal/podman"
+	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/internal/privatenet"
+	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
+	sup "github.com/supnode/supnode/supervisor"
+	"golang.org/x/sys/unix"
+)
+
+// A private container waits in an OCI hook, before its program starts, until the node has entered its
+// network, installed the rules, opened the listener for its siblings' addresses and written its hosts
+// file. The hook reads the node's verdict from a FIFO, so a restart in place does not disturb it.
+
+const (
+	// listedWithin bounds the wait for the table that lists a private container.
+	listedWithin = 30 * time.Second
+	// hostsRetry is the pause after a failure to write a hosts file.
+	hostsRetry = time.Second
+)
+
+// privateNetwork is the network of a private container. Its socket and failed are guarded by Runner.mu.
+type privateNetwork struct {
+	cancel context.CancelFunc
+	socket inplace.Socket // nil until the network is set up
+	failed error          // why the setup failed
+}
+
+func (p Program) isPrivate() bool { return p.Network == sup.NetworkPrivate }
+
+func (p Program) ownNetwork() bool { return p.ContainerPort != 0 || p.isPrivate() }
+
+// checkNetwork returns an error if the node cannot give a container its network.
+func (p Program) checkNetwork(c Config) error {
+	switch {
+	case !p.isPrivate():
+		return nil
+	case c.Network == nil:
+		return errors.New("this node does not support network: private")
+	}
+	return privatenet.Check()
+}
+
+func (r *Runner) networkDir(a agent.Spawn) privatenet.Dir {
+	return privatenet.Dir(filepath.Join(r.record.SocketDir(), "private", string(r.containerID(a))+".net"))
+}
+
+// prepareNetwork creates the files of a private container. releaseContainer removes them.
+func (r *Runner) prepareNetwork(a agent.Spawn, c *podman.Container) error {
+	p := Program(c.Program)
+	if err := p.checkNetwork(r.config); err != nil || !p.isPrivate() {
+		return err
+	}
+	dir := r.networkDir(a)
+	c.Hooks, c.Hosts, c.Program.Hostname = string(dir), dir.Hosts(), r.hostname(a, p)
+	return dir.Create()
+}
+
+func (r *Runner) hostname(a agent.Spawn, p Program) string {
+	return cmp.Or(p.Hostname, string(r.containerID(a)))
+}
+
+// serveNetwork sets up the network of a private container, unless that was done before a restart in
+// place. It then serves the names of its siblings until the network is closed.
+func (r *Runner) serveNetwork(c *task) {
+	if !c.program.isPrivate() {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	c.network = cmp.Or(c.network, &privateNetwork{})
+	c.network.cancel = cancel
+	socket := c.network.socket
+	r.work.Go(func() {
+		if socket == nil {
+			if socket = r.setUpNetwork(ctx, c); socket == nil {
+				return
+			}
+		}
+		// The listener holds the namespace, so it must close when the container exits.
+		defer r.config.Network.ServeSiblings(c.spawn.Key.Supervisor, socket)()
+		for warned := false; ctx.Err() == nil; {
+			names, _, outdated := r.config.Network.Siblings(c.spawn.Key, c.spawn.Inc)
+			var retry <-chan time.Time
+			if err := r.networkDir(c.spawn).AddHosts(names); err != nil && ctx.Err() == nil {
+				if retry = time.After(hostsRetry); !warned {
+					r.config.Logger.Warn("cannot add siblings to a hosts file; retrying", "child", c.spawn.Key.String(), "error", err)
+				}
+				warned = true
+			}
+			select {
+			case <-outdated:
+			case <-retry:
+			case <-ctx.Done():
+			}
+		}
+	})
+}
+
+func (n *privateNetwork) close() {
+	if n != nil {
+		n.cancel()
+	}
+}
+
+// setUpNetwork waits for the hook and gives it the verdict. It returns nil if the start must fail.
+func (r *Runner) setUpNetwork(ctx context.Context, c *task) inplace.Socket {
+	names, unlisted := r.awaitListed(ctx, c)
+	for poll.Sleep(ctx, launchPoll) {
+		if socket, done := r.answerHook(ctx, c, names, unlisted); done {
+			return socket
+		}
+	}
+	return nil
+}
+
+// awaitListed returns the names of a container's siblings once other nodes would accept its connections.
+func (r *Runner) awaitListed(ctx context.Context, c *task) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, listedWithin)
+	defer cancel()
+	for {
+		names, listed, outdated := r.config.Network.Siblings(c.spawn.Key, c.spawn.Inc)
+		if listed {
+			return names, nil
+		}
+		select {
+		case <-outdated:
+		case <-ctx.Done():
+			return nil, fmt.Errorf("the node did not learn the container's siblings within %s", listedWithin)
+		}
+	}
+}
+
+// answerHook does nothing unless the hook is waiting.
+func (r *Runner) answerHook(ctx context.Context, c *task, names []string, err error) (socket inplace.Socket, done bool) {
+	r.networkGate.RLock()
+	defer r.networkGate.RUnlock()
+	dir := r.networkDir(c.spawn)
+	hook := dir.WaitingHook()
+	if hook == nil {
+		return nil, false
+	}
+	defer hook.Close()
+	if err == nil {
+		socket, err = r.enterNetwork(ctx, c, dir, names)
+	}
+	r.mu.Lock()
+	c.network.socket, c.network.failed = socket, err
+	r.mu.Unlock()
+	if err == nil {
+		hook.Proceed()
+	}
+	return socket, true
+}
+
+func (r *Runner) enterNetwork(ctx context.Context, c *task, dir privatenet.Dir, names []string) (socket inplace.Socket, err error) {
+	// Podman has not reported conmon yet. Of the task's processes, only the container's first has PID 1.
+	processes := r.processes(c)
+	i := slices.IndexFunc(processes, func(pid int) bool { return proc.NamespacePID(pid) == 1 })
+	if i < 0 {
+		return nil, podman.ErrNotRunning
+	}
+	namespace, err := os.Open(proc.Path(processes[i], "ns/net"))
+	if err != nil {
+		return nil, err
+	}
+	defer namespace.Close()
+	theirs, _ := namespace.Stat()
+	if ours, err := os.Stat("/proc/thread-self/ns/net"); err != nil || theirs == nil || os.SameFile(ours, theirs) {
+		return nil, errors.New("the container has no network of its own") // the rules would cut off the host
+	}
+	own := []string{r.hostname(c.spawn, c.program)}
+	if id := string(c.spawn.Key.Child); slices.Contains(names, id) { // so that it can listen at its name
+		own = append(own, id)
+	}
+	failed := inNetwork(namespace, func() {
+		var addr netip.Addr
+		if addr, err = bridgeAddr(); err == nil {
+			socket, err = dir.SetUp(ctx, addr, own, names)
+		}
+	})
+	return socket, cmp.Or(failed, err)
+}
+
+// networkFailure explains why a private container must not run, or returns "".
+func (r *Runner) networkFailure(c *task, launched bool) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch n := c.network; {
+	case n == nil:
+	case n.failed != nil:
+		return "cannot set up the private network: " + n.failed.Error()
+	case launched && n.socket == nil:
+		return "cannot set up the private network: Podman did not run the hook"
+	}
+	return ""
+}
+
+// dialService is dialPort for traffic. It cannot reach the loopback ports of a private container.
+func (r *Runner) dialService(ctx context.Context, c *task, port int, maxAge time.Duration) (*net.TCPConn, error) {
+	if !c.program.isPrivate() {
+		return r.dialPort(ctx, c, port, maxAge)
+	}
+	conn, err := r.inContainer(c, func() (*net.TCPConn, error) {
+		addr, err := bridgeAddr()
+		if err != nil {
+			return nil, err
+		}
+		return (&net.Dialer{KeepAlive: -1}).DialTCP(ctx, "tcp", netip.AddrPort{}, netip.AddrPortFrom(addr, uint16(port)))
+	})
+	if errors.Is(err, unix.ECONNREFUSED) {
+		err = fmt.Errorf("the command is not listening on 0.0.0.0:%d in its container", port)
+	}
+	return conn, err
+}

@@ -1,0 +1,139 @@
+package proxy
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/privatenet"
+	"github.com/supnode/supnode/node/internal/request"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// KindNames is a listener in the network of a private container. Its name is the container's supervisor.
+const KindNames Kind = "names"
+
+// NamesListener returns the listener of a supervisor's private containers.
+func NamesListener(n sup.Name) Listener { return Listener{Kind: KindNames, Name: string(n)} }
+
+// siblingRequest names a port of a sibling.
+type siblingRequest struct {
+	Supervisor sup.Name       `json:"supervisor"`
+	To         netip.AddrPort `json:"to"`
+}
+
+// network is an index of an fsm.Network.
+type network struct {
+	account *account
+	clients map[sup.NodeName]bool // the nodes that run a private container
+	names   map[netip.Addr]*name
+}
+
+// name is a host name in a network. While an alias moves, it has the backends of both siblings.
+type name struct {
+	text     string
+	rival    string // another name with the same address
+	backends []fsm.SiblingBackend
+	turn     atomic.Uint64
+}
+
+func newNetworks(networks []fsm.Network, account func(Listener) *account) map[sup.Name]*network {
+	all := map[sup.Name]*network{}
+	for _, from := range networks {
+		n := &network{account(NamesListener(from.Supervisor)), map[sup.NodeName]bool{}, map[netip.Addr]*name{}}
+		all[from.Supervisor] = n
+		for _, c := range from.Clients {
+			n.clients[c.Node] = true
+		}
+		for _, sibling := range from.Siblings {
+			for _, text := range sibling.Names() {
+				addr := privatenet.AddressOf(text)
+				if n.names[addr] == nil {
+					n.names[addr] = &name{text: text}
+					n.names[addr].turn.Store(uint64(rand.Uint32()))
+				}
+				host := n.names[addr]
+				host.backends = append(host.backends, sibling.Backends...)
+				if !strings.EqualFold(host.text, text) {
+					host.rival = text
+				}
+			}
+		}
+	}
+	return all
+}
+
+// hasSibling reports whether a private container may connect to a command on this node.
+func (c *Config) hasSibling() bool {
+	return slices.ContainsFunc(c.Services.Networks, func(n fsm.Network) bool {
+		return slices.ContainsFunc(n.Siblings, func(s fsm.Sibling) bool {
+			return slices.ContainsFunc(s.Backends, func(b fsm.SiblingBackend) bool { return b.Backend.Node == c.Node })
+		})
+	})
+}
+
+// siblingPool returns the replicas that serve a port of a sibling. Any port may be asked for, so each
+// connection has a pool of its own.
+func (t *table) siblingPool(q siblingRequest) (*pool, error) {
+	n := t.networks[q.Supervisor]
+	if n == nil || n.names[q.To.Addr()] == nil {
+		return nil, fmt.Errorf("no sibling has the address %s", q.To.Addr())
+	}
+	host, port := n.names[q.To.Addr()], int(q.To.Port())
+	if host.rival != "" {
+		return nil, fmt.Errorf("the names %s and %s have the same address; change one of them", host.text, host.rival)
+	}
+	var backends []fsm.Backend
+	for _, b := range host.backends {
+		if b.AllPorts {
+			b.Backend.Port = port
+		}
+		if b.AllPorts || b.Declared == 0 || b.Declared == port {
+			backends = append(backends, b.Backend)
+		}
+	}
+	if len(backends) == 0 {
+		return nil, fmt.Errorf("no replica of %s is running with port %d", host.text, port)
+	}
+	p := newPool(backends, streamRequest{Sibling: &q}, n.account)
+	p.turn = &host.turn
+	return p, nil
+}
+
+// admitSibling returns the backend that a node asks for, if that node runs a private sibling of it.
+func (t *table) admitSibling(from sup.NodeName, q streamRequest) (*pool, *fsm.Backend, error) {
+	if n := t.networks[q.Sibling.Supervisor]; n == nil || !n.clients[from] {
+		return nil, nil, &sup.Problem{Code: sup.CodeForbidden, Detail: fmt.Sprintf("node %s runs no private container of %s", from, q.Sibling.Supervisor)}
+	}
+	if p, err := t.siblingPool(*q.Sibling); err == nil {
+		if b := p.byID[q.Run]; b != nil && b.Node == t.Node {
+			return p, b, nil
+		}
+	}
+	return nil, nil, request.NotRunning(q.Run.Key, "is not running behind "+q.Sibling.To.String())
+}
+
+// serveNames serves the connections of a private container to its siblings.
+func (s *server) serveNames(l *listener) {
+	s.forward(l, func(ctx context.Context, client net.Conn) (net.Conn, error) {
+		to, err := privatenet.Destination(client.(*net.TCPConn))
+		if err != nil {
+			return nil, err
+		}
+		var missing error
+		conn, _, err := s.connect(ctx, func(t *table) (p *pool) {
+			p, missing = t.siblingPool(siblingRequest{sup.Name(l.Name), to})
+			return p
+		})
+		if err != nil && missing != nil {
+			err = missing
+		}
+		return conn, err
+	})
+}

@@ -1,0 +1,200 @@
+package containers
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"testing"
+
+	"github.com/supnode/supnode/test/await"
+)
+
+// inside runs a script in the file system and the network of a container.
+func (h *hosts) inside(supervisor, child, script string) (string, error) {
+	return h.tryCLI("n1", fmt.Sprintf(`pid=$(grep -lzx SUPNODE_SUPERVISOR=%s $(grep -lzx SUPNODE_CHILD=%s /proc/[0-9]*/environ 2> /dev/null) | head -1 | cut -d/ -f3)
+		nsenter -t "$pid" -m -n -u /bin/sh -c '%s'`, supervisor, child, script))
+}
+
+func (h *hosts) fetches(supervisor, child, addr, want string) {
+	h.Helper()
+	if out, err := h.inside(supervisor, child, "wget -qO- "+addr); err != nil || out != want {
+		h.Errorf("%s/%s got %q from %s, want %q: %v", supervisor, child, out, addr, want, err)
+	}
+}
+
+// namedApp has a job that needs its names from its first instruction on, including that of a later child.
+const namedApp = `
+name: %[1]s
+children:
+  - id: db
+    image: REGISTRY/shop/web:1
+    network: private
+    aliases: [postgres]
+    command: sh
+    args: [-c, 'mkdir /a; echo %[1]s > /a/index.html; httpd -p 127.0.0.1:81 -h /a; httpd -p 0.0.0.0:82 -h /a; exec httpd -f -p "$(grep -w db /etc/hosts | cut -d" " -f1):5432" -h /a']
+    container_port: 5432
+    ready: {http: /}
+    shutdown_timeout: 0s
+  - id: migrate
+    image: REGISTRY/shop/web:1
+    network: private
+    command: sh
+    args: [-c, 'test "$(wget -qO- db:5432)" = %[1]s && grep -w web /etc/hosts']
+    restart: transient
+    ready: {exit: true}
+    after: [db]
+  - {id: web, image: "REGISTRY/shop/web:1", network: private, publish: %[2]d, ready: {http: /}, after: [migrate]}
+`
+
+func TestPrivateContainersReachOnlyTheirSiblings(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.push("v1", "shop/web:1", "")
+	h := s.startHosts(1, steadyLease)
+	shop := s.expand(fmt.Sprintf(namedApp, "shop", 9000))
+	h.cli("supnode apply " + s.write("shop.yaml", shop) + " " + s.write("blog.yaml", s.expand(fmt.Sprintf(namedApp, "blog", 9001))))
+	for _, app := range []string{"shop", "blog"} {
+		h.fetches(app, "web", "db:5432", app)
+		h.fetches(app, "web", "postgres:82", app)
+	}
+	if body, err := get("127.0.0.1:9000"); body != "v1" {
+		t.Errorf("the published port: %q, %v", body, err)
+	}
+
+	bridge, err := h.inside("shop", "db", "grep -w db /etc/hosts | cut -d\" \" -f1")
+	s.must(err)
+	h.fetches("shop", "db", bridge+":82", "shop")
+	for what, try := range map[string]func() (string, error){
+		"another app":             func() (string, error) { return h.inside("blog", "web", "timeout 2 wget -qO- "+bridge+":82") },
+		"the host":                func() (string, error) { return s.try("builder", "timeout 2 busybox wget -qO- "+bridge+":82") },
+		"a sibling, on loopback,": func() (string, error) { return h.inside("shop", "web", "timeout 2 wget -qO- db:81") },
+	} {
+		if out, err := try(); err == nil {
+			t.Errorf("%s reached the database: %s", what, out)
+		}
+	}
+
+	// A running container learns of a later sibling, which may use the host's network.
+	h.cli("supnode apply " + s.write("shop.yaml", shop+s.expand(`  - {id: api, count: 2, port: 8000, image: "REGISTRY/shop/web:1", ready: {http: /}}`)))
+	for range 2 {
+		h.fetches("shop", "web", "api:8000", "v1")
+	}
+	h.cli("supnode sup stop shop; supnode sup stop blog")
+	h.awaitOutput("echo left: $(ls -d /run/supnode*/*/private/*.net /run/netns/* 2> /dev/null).", "left: .")
+	h.awaitOutput("busybox wget -qO- $SUPNODE_ADDR/metrics", "supnode_proxy_running 0")
+}
+
+func TestPrivateContainerDoesNotStartWithoutItsRules(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.push("v1", "shop/web:1", "")
+	s.write("bin/ip6tables-restore", "#!/bin/sh\necho no such table; exit 1")
+	s.Setenv("PATH", s.path("bin")+":"+os.Getenv("PATH"))
+	h := s.startHosts(1, steadyLease)
+	h.refuses("supnode apply "+s.write("shop.yaml", s.expand(`{name: shop, children: [{id: db, image: "REGISTRY/shop/web:1", network: private,
+		volumes: ["VOLUMES/trace:/trace"], command: touch, args: [/trace/ran]}]}`)), "cannot set up the private network", "no such table")
+	if _, err := os.Stat(s.path("volumes/trace/ran")); err == nil {
+		t.Error("the program ran")
+	}
+}
+
+// startSeparateHosts starts three servers, each in its own network, which run the binary ./supnode.
+func (s *sandbox) startSeparateHosts() {
+	s.run("builder", `mkdir -p volumes/trace; cp $`+envBinary+` supnode
+		ip link add lan type bridge; ip addr add 10.99.0.254/24 dev lan; ip link set lan up
+		for i in 1 2 3; do
+			touch /run/net$i; unshare --net=/run/net$i true
+			ip link add lan$i type veth peer name eth0 netns /run/net$i; ip link set lan$i master lan up
+			nsenter --net=/run/net$i sh -ec "ip link set lo up; ip addr add 10.99.0.$i/24 dev eth0; ip link set eth0 up"
+		done`)
+	for i := 1; i <= 3; i++ {
+		name := fmt.Sprint("n", i)
+		config := s.write(name+".yaml", fmt.Sprintf(`
+node: {name: %s, data_dir: ./%[1]s}
+cluster: {lease_ttl: %s, servers: [{name: n1, addr: "10.99.0.1:7100"}, {name: n2, addr: "10.99.0.2:7100"}, {name: n3, addr: "10.99.0.3:7100"}]}
+rpc: {insecure: true}
+admin: {listen: "10.99.0.%d:8100", insecure: true}
+exec: {enabled: true, cgroup: "off", containers: {images: [uploaded], volumes: [%q]}, uploads: %q}
+`, name, steadyLease, i, s.path("volumes/**"), s.path(name+".uploads")))
+		s.must(os.Chmod(config, 0o600))
+		log, err := os.Create(s.path(name + ".log"))
+		s.must(err)
+		s.useStorage(name)
+		node := exec.Command("nsenter", fmt.Sprint("--net=/run/net", i), s.path("supnode"), "start", "--config", config)
+		node.Stderr = log
+		s.must(node.Start())
+		s.Cleanup(func() {
+			_, _, _ = node.Process.Kill(), node.Wait(), log.Close()
+			if s.Failed() {
+				s.Log(s.run("builder", "tail -40 "+name+".log"))
+			}
+		})
+	}
+	await.Nil(s.TB, "three nodes", func() error {
+		_, err := s.try("builder", separateCLI+`test "$(./supnode nodes list | grep -cw up)" = 3`)
+		return err
+	})
+}
+
+const separateCLI = "export SUPNODE_CONFIG_DIR=$PWD SUPNODE_ADDR=http://10.99.0.1:8100\n"
+
+// query has a connection as its standard streams. It records each answer, and the first failure.
+const query = `#!/bin/sh
+n=0
+while echo $((n += 1)) && read -r answer && [ "$answer" = $n ]; do
+  echo ok >> /trace/$0.$1
+  [ $1 != short ] || exit 0
+  usleep 50000
+done
+echo "$1 $n" >> /trace/failed
+`
+
+func TestPooledConnectionsSurviveAnUpgrade(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.write("root/query", query)
+	s.build("app", "")
+	s.run("builder", "podman save -q -o app.tar app")
+	s.startSeparateHosts()
+	s.write("shop.yaml", s.expand(`
+name: shop
+children:
+  - {id: db, image: ./app.tar, network: private, selector: {node: n2}, command: nc, args: [-ll, -p, "5432", -e, /bin/cat], ready: {tcp: "127.0.0.1:5432"}}
+  - id: app
+    image: ./app.tar
+    network: private
+    selector: {node: n3}
+    after: [db]
+    volumes: ["VOLUMES/trace:/trace"]
+    command: sh
+    args:
+      - -c
+      - |
+        for i in 1 2 3; do { nc db 5432 -e /query $i; echo "connection $i ended" >> /trace/failed; } & done
+        while :; do nc db 5432 -e /query short || echo connect >> /trace/failed; usleep 200000; done
+`))
+	cli := func(script string) string {
+		t.Helper()
+		return s.run("builder", separateCLI+script)
+	}
+	awaitQueries := func() {
+		t.Helper()
+		s.run("builder", "rm -f volumes/trace/query.*")
+		await.Nil(t, "answers on all connections", func() error {
+			if failed, err := os.ReadFile(s.path("volumes/trace/failed")); err == nil {
+				t.Fatalf("queries failed:\n%s", failed)
+			}
+			return lacks(s.run("builder", "ls volumes/trace"), "query.1", "query.2", "query.3", "query.short")
+		})
+	}
+	t.Log(cli("./supnode apply shop.yaml"))
+	awaitQueries()
+	t.Log(cli("{ cat supnode; echo; } > next; chmod 755 next; mv next supnode; ./supnode nodes restart --all"))
+	awaitQueries()
+}
