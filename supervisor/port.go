@@ -119,6 +119,7 @@ func (v *validator) port(at string, c ChildSpec) {
 		v.add(at+"port", "port sets the variable PORT; remove env.PORT")
 	case v.copies > 1:
 		v.add(at+"port", "the ports would overlap because an enclosing sub-supervisor has a count; set count on this child instead")
+	case v.copies == 0: // like a child with count 0, it uses no port
 	default:
 		if v.ports == nil {
 			v.ports = map[int]ChildID{}
