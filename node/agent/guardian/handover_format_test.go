@@ -39,6 +39,7 @@ func TestEveryTaskFieldIsSavedOrTransient(t *testing.T) {
 				"touched slow late probeTimer " + // restore touches the task, which sets its timers
 				"probePID probed " + // probes are canceled and repeated
 				"cleared tail status fenced left " + // Freeze waits until an exit is reported
+				"podmanBy " + // the wait for Podman begins again
 				"hungCause " + // the agent then reports a general cause
 				"phase handed " + // follow from Running
 				"network " + // saved as Siblings

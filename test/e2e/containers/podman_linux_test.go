@@ -48,6 +48,7 @@ func TestPodmanCannotStartASecondCopy(t *testing.T) {
 	if err == nil {
 		t.Errorf("podman restart succeeded: %s", out)
 	}
+	s.contains(out, ".permit") // Podman 4 may also fail by chance
 }
 
 func TestProbesDoNotNeedPodman(t *testing.T) {
