@@ -5,6 +5,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -23,6 +24,8 @@ func Pipe(ctx context.Context, a, b net.Conn) { (*Traffic)(nil).Pipe(ctx, a, b, 
 func (t *Traffic) Pipe(ctx context.Context, a, b net.Conn, volume *Volume) {
 	x := &flow{Traffic: t, volume: volume}
 	defer x.setWaiting(false)
+	setLinger(a, 0) // so that the kernel resets them if this process dies
+	setLinger(b, 0)
 	var failed atomic.Bool
 	pass := func(to, from net.Conn, toServer bool, done chan<- error) {
 		err := copyConn(to, from, x, toServer)
@@ -65,8 +68,23 @@ func (t *Traffic) Pipe(ctx context.Context, a, b net.Conn, volume *Volume) {
 			return
 		}
 	}
-	a.Close()
-	b.Close()
+	closeGracefully(a)
+	closeGracefully(b)
+}
+
+// setLinger sets the option of a socket, and ignores a stream.
+func setLinger(c net.Conn, seconds int) {
+	if socket, ok := c.(interface {
+		syscall.Conn
+		SetLinger(int) error
+	}); ok {
+		_ = socket.SetLinger(seconds) // the next use of a failed socket reports it
+	}
+}
+
+func closeGracefully(c net.Conn) {
+	setLinger(c, -1)
+	c.Close()
 }
 
 func carrierClosed(c net.Conn) <-chan struct{} {
@@ -81,7 +99,7 @@ func closeAfterEOF(c net.Conn) {
 	if s, ok := c.(stream); ok {
 		_ = s.Reset() // yamux keeps data that preceded a FIN, and would silently discard writes
 	}
-	c.Close()
+	closeGracefully(c)
 }
 
 // Reset closes c so that its peer sees an error instead of EOF.

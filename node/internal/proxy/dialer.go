@@ -149,10 +149,13 @@ func (c *passedConn) CloseWrite() error {
 	return c.control(func(fd int) error { return unix.Shutdown(fd, unix.SHUT_WR) })
 }
 
+// SetLinger is like that of net.TCPConn.
 func (c *passedConn) SetLinger(seconds int) error {
-	return c.control(func(fd int) error {
-		return unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1, Linger: int32(seconds)})
-	})
+	var linger unix.Linger
+	if seconds >= 0 {
+		linger = unix.Linger{Onoff: 1, Linger: int32(seconds)}
+	}
+	return c.control(func(fd int) error { return unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &linger) })
 }
 
 func (c *passedConn) control(f func(fd int) error) error {

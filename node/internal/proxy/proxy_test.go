@@ -199,10 +199,16 @@ func TestOldestRetiredProxyIsEnded(t *testing.T) {
 	t.Parallel()
 	_, back := startPair(t)
 	var conns []net.Conn
-	for range maxRetired + 1 {
+	for range maxRetired {
 		conns = append(conns, open(t, back.ports[0]))
 		back.Pause(t.Context())()
 	}
+	open(t, back.ports[0]).Close()
+	back.Pause(t.Context())()
+	expectOpen(t, conns[0]) // an idle proxy displaces none
+
+	conns = append(conns, open(t, back.ports[0]))
+	back.Pause(t.Context())()
 	expectCut(t, conns[0])
 	for _, conn := range conns[1:] {
 		expectOpen(t, conn)

@@ -56,9 +56,14 @@ func (m *Manager) retire(p *instance) error {
 		}
 	}
 	// The carriers that the node copies cannot outlive it, so their requests get time to finish.
+	// So do the connections of a proxy that would otherwise displace the oldest.
 	grace, cancel := context.WithTimeout(p.ctx, inplace.Grace)
 	defer cancel()
-	inplace.Await(grace, func() bool { return p.copied.Load() == 0 })
+	inplace.Await(grace, func() bool {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return p.copied.Load() == 0 && len(m.retired) < maxRetired
+	})
 	m.mu.Lock()
 	if p.ctx.Err() == nil {
 		m.retired = append(m.retired, p.conn)

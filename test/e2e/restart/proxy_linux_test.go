@@ -2,6 +2,7 @@ package restart
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -100,8 +101,11 @@ func TestKilledProxyCostsNoCommand(t *testing.T) {
 	h.awaitProxies(0)
 	w := h.startWeb("n1", "")
 	for i := range 3 {
-		killed := h.proxies()[0]
-		h.check(syscall.Kill(killed, syscall.SIGKILL))
+		conn, _ := w.pooled()
+		h.check(syscall.Kill(h.proxies()[0], syscall.SIGKILL))
+		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+			t.Errorf("the client got %v, so it could take a truncated response for a complete one", err)
+		}
 		h.awaitMetric(fmt.Sprint("supnode_proxy_failures_total ", i+1))
 		w.unchanged()
 	}
