@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/rpc"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func TestRequestsAreCounted(t *testing.T) {
@@ -52,13 +53,14 @@ func TestRealNodeExportsMetrics(t *testing.T) {
 	f, nodes := startReal(t, 1, func(cfg *node.Config) { cfg.RPC.TLS = (*node.TLSFiles)(&tls) })
 	f.untilReady()
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors",
-		`{"name": "pool", "children": [{"id": "w1", "behavior": "exec", "args": [{"command": "/bin/sleep", "args": ["1000"]}]}]}`)
+		`{"name": "pool", "children": [{"id": "w1", "behavior": "exec", "args": [{"command": "/bin/sleep", "args": ["1000"]}], "port": 1, "publish": "`+machine.Addr()+`"}]}`)
 	f.must(http.StatusOK, http.MethodPost, "/v1/supervisors/pool/children/w1/restart", "")
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors/pool/children", `{"id": "job", "command": "/bin/sleep", "schedule": {"at": "2200-01-01T00:00:00Z"}}`)
 	var got string
 	await.True(f.t, "the restart to be counted, and a lease to be renewed", func() bool {
 		got = f.ask(http.MethodGet, "/metrics", "").Body.String()
-		return strings.Contains(got, `supnode_events_total{type="child_restarted"} 1`) && strings.Contains(got, "\nsupnode_lease_margin_seconds ")
+		return strings.Contains(got, `supnode_events_total{type="child_restarted"} 1`) && strings.Contains(got, "\nsupnode_lease_margin_seconds ") &&
+			strings.Contains(got, "\nsupnode_port_errors_total{")
 	})
 	s := nodes[0].Status()
 	for _, want := range []string{

@@ -3,6 +3,32 @@ rule_files: [alerts.yml]
 evaluation_interval: 30s
 
 tests:
+  - name: failing traffic
+    interval: 30s
+    input_series:
+      - {series: 'supnode_port_connections_total{instance="n1", listen="0.0.0.0:80"}', values: 0+100x20}
+      - {series: 'supnode_port_errors_total{instance="n1", listen="0.0.0.0:80"}', values: 0+50x20}
+      - {series: 'supnode_port_connections_total{instance="n2", listen="0.0.0.0:80"}', values: 0+100x20}
+      - {series: 'supnode_port_errors_total{instance="n2", listen="0.0.0.0:80"}', values: 0+1x20} # rare
+      - {series: 'supnode_proxy_failures_total{instance="n1"}', values: 0x4 1x16}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: SupnodePortFailing}
+      - eval_time: 6m
+        alertname: SupnodePortFailing
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: n1, listen: "0.0.0.0:80"}
+            exp_annotations:
+              summary: "Connections to 0.0.0.0:80 on n1 reach no replica"
+              description: "The node's log gives the reason. Check that a replica runs and listens on its port."
+      - {eval_time: 2m, alertname: SupnodeProxyFailed}
+      - eval_time: 6m
+        alertname: SupnodeProxyFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1}
+            exp_annotations:
+              summary: "The proxy of n1 failed, which reset its connections"
+              description: "The node's log gives the reason. If the proxy was killed, check the host's memory."
+
   - name: healthy cluster
     interval: 30s
     input_series:

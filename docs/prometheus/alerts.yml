@@ -34,6 +34,21 @@ groups:
           summary: "{{ $labels.instance }} cannot reach the leader"
           description: "The node's children are moved to other nodes where possible. Check its network; its /readyz lists the unreachable servers."
 
+      - alert: SupnodePortFailing
+        expr: rate(supnode_port_errors_total[2m]) > 0.1 * rate(supnode_port_connections_total[2m])
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "Connections to {{ $labels.listen }} on {{ $labels.instance }} reach no replica"
+          description: "The node's log gives the reason. Check that a replica runs and listens on its port."
+
+      - alert: SupnodeProxyFailed
+        expr: increase(supnode_proxy_failures_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The proxy of {{ $labels.instance }} failed, which reset its connections"
+          description: "The node's log gives the reason. If the proxy was killed, check the host's memory."
+
       - alert: SupnodeNodeLost
         expr: max by (job) (supnode_nodes{status="down"} and on (job, instance) supnode_leader == 1) > 0
         for: 2m
