@@ -251,7 +251,10 @@ func (r route) dial(ctx context.Context) (*net.TCPConn, error) {
 func (r route) connect(ctx context.Context) (*net.TCPConn, error) {
 	d := net.Dialer{KeepAlive: -1}
 	if !r.shared {
-		return d.DialTCP(ctx, "tcp", netip.AddrPort{}, r.to)
+		// DialTCP would bind to port 0 first, which is slower and excludes the ports in TIME_WAIT.
+		conn, err := d.DialContext(ctx, "tcp", r.to.String())
+		tcp, _ := conn.(*net.TCPConn)
+		return tcp, err
 	}
 	// The kernel picks among SO_REUSEPORT sockets by hashing the source address.
 	for range maxSourcePorts {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/node/agent/guardian"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -27,7 +28,7 @@ const (
 	opListen              // ID, Listener and a socket
 	opCarrier             // ID, Node, Secret and a socket that the node has accepted
 	opCancel              // the ID of a listener to stop or a carrier to close
-	opDialed              // the ID of a dial, and either Refusal or Secret and a socket
+	opDialed              // the ID of a dial, and either Refusal or a socket with its Secret or Route
 	opDrain               // the proxy repeats it when its connections are closed or idle
 	opRetire              // the proxy repeats it as its last message
 
@@ -39,18 +40,19 @@ const (
 
 // message is a frame on the control socket. The node chooses odd IDs, and the proxy even ones.
 type message struct {
-	Op        op            `cbor:"1,keyasint"`
-	ID        uint64        `cbor:"2,keyasint,omitempty"`
-	IDs       []uint64      `cbor:"3,keyasint,omitempty"`
-	Config    *Config       `cbor:"4,keyasint,omitempty"`
-	Listener  *Listener     `cbor:"5,keyasint,omitempty"`
-	Target    *Target       `cbor:"6,keyasint,omitempty"`
-	Node      sup.NodeName  `cbor:"7,keyasint,omitempty"`
-	Timeout   time.Duration `cbor:"8,keyasint,omitempty"`
-	Secret    []byte        `cbor:"9,keyasint,omitempty"`
-	Refusal   *mux.Refusal  `cbor:"10,keyasint,omitempty"`
-	Report    *report       `cbor:"11,keyasint,omitempty"`
-	HasSocket bool          `cbor:"12,keyasint,omitempty"`
+	Op        op              `cbor:"1,keyasint"`
+	ID        uint64          `cbor:"2,keyasint,omitempty"`
+	IDs       []uint64        `cbor:"3,keyasint,omitempty"`
+	Config    *Config         `cbor:"4,keyasint,omitempty"`
+	Listener  *Listener       `cbor:"5,keyasint,omitempty"`
+	Target    *Target         `cbor:"6,keyasint,omitempty"`
+	Node      sup.NodeName    `cbor:"7,keyasint,omitempty"`
+	Timeout   time.Duration   `cbor:"8,keyasint,omitempty"`
+	Secret    []byte          `cbor:"9,keyasint,omitempty"`
+	Refusal   *mux.Refusal    `cbor:"10,keyasint,omitempty"`
+	Report    *report         `cbor:"11,keyasint,omitempty"`
+	HasSocket bool            `cbor:"12,keyasint,omitempty"`
+	Route     *guardian.Route `cbor:"13,keyasint,omitempty"`
 
 	socket *os.File // as received; nil if the receiver had no descriptor left
 }

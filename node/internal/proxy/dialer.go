@@ -25,8 +25,9 @@ var errNoDescriptor = errors.New("the proxy has reached its limit of open files"
 // dialer is the proxy's end of the control socket. It asks the node for connections.
 type dialer struct {
 	*control
-	attached context.Context // done once the proxy may send no more messages
-	ended    chan struct{}   // signals that released is not empty
+	attached  context.Context // done once the proxy may send no more messages
+	ended     chan struct{}   // signals that released is not empty
+	shortcuts shortcuts
 
 	mu       sync.Mutex
 	lastID   uint64
@@ -34,8 +35,13 @@ type dialer struct {
 	released []uint64
 }
 
-// dial sends a request, and returns the socket and the secret in the node's answer.
-func (d *dialer) dial(ctx context.Context, request message) (*passedConn, []byte, error) {
+// dial connects to the target or node in a request. It also returns the secret of a carrier.
+func (d *dialer) dial(ctx context.Context, request message) (net.Conn, []byte, error) {
+	if request.Target != nil {
+		if conn := d.shortcuts.dial(ctx, *request.Target); conn != nil {
+			return conn, nil, nil
+		}
+	}
 	answer := make(chan message, 1)
 	d.mu.Lock()
 	d.lastID += 2
@@ -65,7 +71,13 @@ func (d *dialer) dial(ctx context.Context, request message) (*passedConn, []byte
 			return nil, nil, ProblemOf(m.Refusal)
 		}
 		conn, err := d.connOf(m)
-		return conn, m.Secret, err
+		if err != nil {
+			return nil, nil, err
+		}
+		if m.Route != nil {
+			d.shortcuts.add(*request.Target, m.Route, conn)
+		}
+		return conn, m.Secret, nil
 	case <-ctx.Done():
 		return nil, nil, ctx.Err()
 	case <-d.attached.Done():

@@ -198,6 +198,7 @@ func (p *instance) passChild(ctx context.Context, m message, t Target) error {
 	}
 	defer socket.Close()
 	p.hold(m.ID, release)
+	m.Route = p.manager.host.RouteOf(ctx, t, socket)
 	if err = p.send(ctx, m, socket); err != nil {
 		p.release(m.ID)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -25,6 +26,8 @@ type Host interface {
 	// DialChild connects to a local command. The connection counts as open until release is called,
 	// even if the socket is closed.
 	DialChild(context.Context, Target) (socket *net.TCPConn, release func(), err error)
+	// RouteOf returns the route of such a socket, or nil if the proxy cannot use it.
+	RouteOf(context.Context, Target, *net.TCPConn) *guardian.Route
 	// DialNode opens a tunnel, which the other node passes to its ServeCarrier.
 	DialNode(context.Context, sup.NodeName) (net.Conn, error)
 	// Latency returns the network's share of a timeout.

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
@@ -53,6 +54,8 @@ func (n *testNode) DialChild(ctx context.Context, t Target) (*net.TCPConn, func(
 func (n *testNode) DialNode(ctx context.Context, to sup.NodeName) (net.Conn, error) {
 	return n.port.DialTunnel(ctx, n.peer.port.Advertise(), to, "")
 }
+
+func (*testNode) RouteOf(context.Context, Target, *net.TCPConn) *guardian.Route { return nil }
 
 func (*testNode) Latency() time.Duration { return 0 }
 
@@ -303,7 +306,9 @@ func TestFailedProxyIsReplacedAndReleasesItsConnections(t *testing.T) {
 	t.Parallel()
 	_, back := startPair(t)
 	conn := open(t, back.ports[0])
-	back.instance().stop()
+	failed := back.instance()
+	failed.stop()
+	<-failed.exited
 	expectCut(t, conn)
 	await.True(t, "the command has no connections", func() bool { return back.held.Load() == 0 })
 	open(t, back.ports[0])

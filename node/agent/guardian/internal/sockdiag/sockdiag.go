@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -74,14 +75,24 @@ const (
 
 var buffers = sync.Pool{New: func() any { return new(make([]byte, 32<<10)) }}
 
+// spare is a socket without unread answers, or 0. Opening one costs more than a query, and each
+// connection to a command makes two.
+var spare atomic.Int32
+
 // Query queries sock_diag(7). With NLM_F_DUMP it lists the listeners of local's family and port.
 // Without, it returns the listener that would accept a connection from remote, in constant time.
 func Query(flags uint16, local, remote netip.AddrPort, device uint32) (list []Listener, err error) {
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_SOCK_DIAG)
-	if err != nil {
-		return nil, err
+	fd := int(spare.Swap(0))
+	if fd == 0 {
+		if fd, err = unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_SOCK_DIAG); err != nil {
+			return nil, err
+		}
 	}
-	defer unix.Close(fd)
+	defer func() {
+		if err != nil || flags&unix.NLM_F_DUMP != 0 || !spare.CompareAndSwap(0, int32(fd)) {
+			unix.Close(fd)
+		}
+	}()
 	if _, err := unix.Write(fd, diagRequest(flags, local, remote, device)); err != nil {
 		return nil, err
 	}

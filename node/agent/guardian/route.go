@@ -1,0 +1,15 @@
+package guardian
+
+import (
+	"net/netip"
+	"time"
+)
+
+// A Route leads to a listening socket of a command. With it, another process can make the same checked
+// connections as the runner.
+type Route struct {
+	To     netip.AddrPort
+	Device uint32
+	Socket uint32        // its inode
+	Valid  time.Duration // how long it may be used
+}
