@@ -80,6 +80,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	a.snapshotRoutes()
 	a.bundleRoutes()
 	a.imageRoutes()
+	a.volumeRoutes()
 	a.supervisorRoutes()
 	a.applyRoutes()
 	a.historyRoutes()

@@ -21,6 +21,7 @@ type applyManifest struct {
 	DryRun     bool     `query:"dry_run" doc:"Return the changes without applying them."`
 	Force      bool     `query:"force" doc:"Stop a replica even if no other replica of its set serves."`
 	KeepImages bool     `query:"keep_images" doc:"Keep the digest that the supervisor has recorded for a tag, instead of asking the registry."`
+	NewVolumes bool     `query:"new_volumes" doc:"Allow a new, empty volume to replace an existing mount."`
 	Body       sup.Spec
 }
 
@@ -31,7 +32,7 @@ type changeList struct {
 	Images       []sup.ResolvedImage `json:"images,omitempty" doc:"In a dry run, the digests of the images and what they declare. An archive is missing until it has been uploaded."`
 	Refused      string              `json:"refused,omitempty" doc:"In a dry run, the preflight failure that would reject the change before anything is stopped."`
 	Warnings     []string            `json:"warnings,omitempty" doc:"Manifest fields that have no effect, and drift that apply does not correct: children that are not running, and children manually added to or removed from a nested supervisor."`
-	WarningKinds []string            `json:"warning_kinds,omitempty" doc:"The kind of each warning: setting, placement, start, port_conflict, missing_bundle, data_loss, drift, count or unknown. Later releases may add kinds."`
+	WarningKinds []string            `json:"warning_kinds,omitempty" doc:"The kind of each warning: setting, placement, start, port_conflict, missing_bundle, data_loss, new_volume, drift, count or unknown. Later releases may add kinds."`
 }
 
 func newChangeList(changes []sup.Change, warnings ...[]warning.Warning) *struct{ Body changeList } {
@@ -76,12 +77,13 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 	if in.DryRun {
 		return a.dryRun(ctx, &spec, in.etag(), in.KeepImages, warnings)
 	}
-	apply := &fsm.ApplyManifest{Spec: spec, Home: a.node.Name(), IfMatch: in.etag(), Force: in.Force, KeepImages: in.KeepImages}
+	apply := &fsm.ApplyManifest{Spec: spec, Home: a.node.Name(), IfMatch: in.etag(), Force: in.Force, KeepImages: in.KeepImages, NewVolumes: in.NewVolumes}
+	warnings = append(warnings, a.newVolumes(ctx, &spec)...)
 	done, err := a.node.Do(ctx, fsm.Command{ApplyManifest: apply}, in.IdempotencyKey)
 	if err != nil {
 		return nil, err
 	}
-	return newChangeList(done.Changes, warnings, a.drift(ctx, &spec)), nil
+	return newChangeList(done.Changes, warnings, slices.DeleteFunc(a.drift(ctx, &spec), isNewVolume)), nil
 }
 
 // dryRun previews the apply of a prepared manifest.
@@ -114,6 +116,16 @@ func (a *api) drift(ctx context.Context, spec *sup.Spec) []warning.Warning {
 	}
 	return warning.Join(ans.Apart, ans.ApartKinds)
 }
+
+// newVolumes names the volumes that applying a manifest would create.
+func (a *api) newVolumes(ctx context.Context, spec *sup.Spec) []warning.Warning {
+	if len(fsm.VolumeUsersOf(spec)) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(a.drift(ctx, spec), func(w warning.Warning) bool { return !isNewVolume(w) })
+}
+
+func isNewVolume(w warning.Warning) bool { return w.Kind == warning.NewVolume }
 
 func (a *api) spreadWarnings(ctx context.Context, name sup.Name, spec *sup.Spec) []warning.Warning {
 	return warning.Spread(name, spec, func() ([]sup.NodeInfo, error) {

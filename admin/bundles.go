@@ -44,19 +44,24 @@ type uploadBundle struct {
 	Patience
 	Digest sup.Digest `query:"digest" pattern:"^sha256:[0-9a-f]{64}$" doc:"Reject the archive unless the bundle has this digest."`
 
+	streamedBody
+}
+
+// streamedBody reads the body of a request whose route is streamed.
+type streamedBody struct {
 	body    io.Reader
 	control *http.ResponseController
 }
 
 // Resolve implements huma.Resolver. The body is streamed, so huma must not read it.
-func (u *uploadBundle) Resolve(c huma.Context) []error {
+func (u *streamedBody) Resolve(c huma.Context) []error {
 	r, w := humago.Unwrap(c)
 	u.body, u.control = r.Body, http.NewResponseController(w)
 	return nil
 }
 
 // Read reads the body with an idle timeout.
-func (u *uploadBundle) Read(p []byte) (int, error) {
+func (u *streamedBody) Read(p []byte) (int, error) {
 	_ = u.control.SetReadDeadline(time.Now().Add(uploadIdleTimeout)) // test writers have no deadlines
 	n, err := u.body.Read(p)
 	switch {
@@ -70,16 +75,28 @@ func (u *uploadBundle) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// withBundles adapts an operation on the bundle store.
-func withBundles[I interface {
+func binaryContent() map[string]*huma.MediaType {
+	return map[string]*huma.MediaType{octets: {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}}}
+}
+
+// streamBody leaves the body of the POST operation at a path to its streamedBody.
+func (a *api) streamBody(path string) {
+	a.huma.OpenAPI().Paths[path].Post.RequestBody = &huma.RequestBody{Required: true, Content: binaryContent()}
+	upload := a.routes["POST "+path]
+	upload.streamed = true
+	a.routes["POST "+path] = upload
+}
+
+// withCapability adapts an operation on an optional part of the backend.
+func withCapability[T any, I interface {
 	apply(context.Context) (context.Context, error)
-}, O any](a *api, handle func(context.Context, bundleStore, I) (*O, error)) func(context.Context, I) (*O, error) {
+}, O any](a *api, handle func(context.Context, T, I) (*O, error)) func(context.Context, I) (*O, error) {
 	return func(ctx context.Context, in I) (*O, error) {
 		ctx, err := in.apply(ctx)
 		if err != nil {
 			return nil, err
 		}
-		store, err := capability[bundleStore](a)
+		store, err := capability[T](a)
 		if err != nil {
 			return nil, err
 		}
@@ -91,10 +108,9 @@ func (a *api) bundleRoutes() {
 	const all, one = "/v1/bundles", "/v1/bundles/{digest}"
 	type info = struct{ Body sup.BundleInfo }
 	tags, storing := []string{"bundles"}, []sup.Code{sup.CodeNoLeader, sup.CodeOutcomeUnknown, sup.CodeOlderNodes, sup.CodeQuotaExceeded, sup.CodeNodeUnreachable}
-	archive := map[string]*huma.MediaType{octets: {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}}}
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: all, OperationID: "list-bundles", Summary: "List bundles", Tags: tags, Responses: refuses(asking, sup.CodeOlderNodes),
-	}, withBundles(a, func(ctx context.Context, store bundleStore, _ *struct{ Patience }) (*struct{ Body bundleList }, error) {
+	}, withCapability(a, func(ctx context.Context, store bundleStore, _ *struct{ Patience }) (*struct{ Body bundleList }, error) {
 		list, err := store.Bundles(ctx)
 		return &struct{ Body bundleList }{bundleList{append([]sup.BundleInfo{}, list...)}}, err
 	}))
@@ -102,36 +118,33 @@ func (a *api) bundleRoutes() {
 		Method: http.MethodPost, Path: all, OperationID: "upload-bundle", Summary: "Upload a bundle", Tags: tags, Responses: refuses(storing),
 		Description: "The body is a tar archive, optionally compressed with zstd or gzip, with up to 4 GiB of files. Returns once " +
 			"a majority of the servers has stored it. Uploading the same contents again returns the same digest.",
-	}, withBundles(a, func(ctx context.Context, store bundleStore, in *uploadBundle) (*info, error) {
+	}, withCapability(a, func(ctx context.Context, store bundleStore, in *uploadBundle) (*info, error) {
 		stored, err := store.PutBundle(ctx, in, in.Digest)
 		return &info{stored}, err
 	}))
-	a.huma.OpenAPI().Paths[all].Post.RequestBody = &huma.RequestBody{Required: true, Content: archive}
-	upload := a.routes["POST "+all]
-	upload.streamed = true
-	a.routes["POST "+all] = upload
+	a.streamBody(all)
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: one + "/renew", OperationID: "renew-bundle", Summary: "Renew a bundle without uploading it", Tags: tags,
 		Description: "Checks that a majority of the servers has the bundle, and keeps it for another hour even if nothing uses it. " +
 			"After not_retained or node_unreachable, upload it instead.",
 		Responses: refuses(storing, sup.CodeNotRetained),
-	}, withBundles(a, func(ctx context.Context, store bundleStore, in *oneBundle) (*info, error) {
+	}, withCapability(a, func(ctx context.Context, store bundleStore, in *oneBundle) (*info, error) {
 		stored, err := store.RenewBundle(ctx, in.Digest)
 		return &info{stored}, err
 	}))
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: one, OperationID: "download-bundle", Summary: "Download a bundle's archive", Tags: tags,
 		Metadata: map[string]any{needs: Operator}, Responses: refuses(asking, sup.CodeOlderNodes, sup.CodeNotRetained, sup.CodeNodeUnreachable),
-	}, withBundles(a, a.downloadBundle))
+	}, withCapability(a, a.downloadBundle))
 	register(a, huma.Operation{
 		Method: http.MethodDelete, Path: one, OperationID: "delete-bundle", Summary: "Delete a bundle from every node", Tags: tags,
 		Description: "Fails with conflict while a supervisor uses the bundle. Earlier revisions that name it can no longer be restored.",
 		Responses:   refuses(asking, sup.CodeOutcomeUnknown, sup.CodeOlderNodes, sup.CodeNotRetained, sup.CodeConflict),
-	}, withBundles(a, func(ctx context.Context, store bundleStore, in *oneBundle) (*struct{ Body deletedBundle }, error) {
+	}, withCapability(a, func(ctx context.Context, store bundleStore, in *oneBundle) (*struct{ Body deletedBundle }, error) {
 		remaining, err := store.DeleteBundle(ctx, in.Digest)
 		return &struct{ Body deletedBundle }{deletedBundle{remaining}}, err
 	}))
-	a.huma.OpenAPI().Paths[one].Get.Responses["200"] = &huma.Response{Description: "OK", Content: archive}
+	a.huma.OpenAPI().Paths[one].Get.Responses["200"] = &huma.Response{Description: "OK", Content: binaryContent()}
 }
 
 func (a *api) downloadBundle(ctx context.Context, store bundleStore, in *oneBundle) (*huma.StreamResponse, error) {

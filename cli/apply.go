@@ -39,12 +39,13 @@ type applied struct {
 	sources    []*bundle.Source
 	force      bool
 	keepImages bool
+	newVolumes bool
 }
 
 var etagSyntax = regexp.MustCompile(`^"?\d+\.\d+"?$`)
 
 func (c *command) apply() *cobra.Command {
-	var dryRun, force, keepImages bool
+	var dryRun, force, keepImages, newVolumes bool
 	var watch time.Duration
 	var config, ifMatch string
 	cmd := &cobra.Command{
@@ -72,7 +73,7 @@ func (c *command) apply() *cobra.Command {
 				files[0].ifMatch = ifMatch
 			}
 			for i := range files {
-				files[i].keepImages = keepImages
+				files[i].keepImages, files[i].newVolumes = keepImages, newVolumes
 			}
 			return c.applyAll(cmd.Context(), files, dryRun, force, watch)
 		},
@@ -83,6 +84,7 @@ func (c *command) apply() *cobra.Command {
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences without applying them")
 	cmd.Flags().BoolVar(&keepImages, "keep-images", false, "keep the recorded digests of unchanged image tags instead of asking the registry")
+	cmd.Flags().BoolVar(&newVolumes, "new-volumes", false, "allow a new, empty volume to replace an existing mount")
 	cmd.Flags().StringVar(&ifMatch, "if-match", "", "fail if the supervisor was edited after --dry-run or sup export printed this `etag`")
 	c.addClientFlags(cmd)
 	return cmd
@@ -285,6 +287,9 @@ func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) e
 	query := url.Values{}
 	if dryRun {
 		query.Set("dry_run", "true")
+	}
+	if f.newVolumes {
+		query.Set("new_volumes", "true")
 	}
 	if f.keepImages {
 		query.Set("keep_images", "true")

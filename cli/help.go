@@ -12,7 +12,7 @@ import (
 var helpGroups = []struct{ title, commands string }{
 	{"Run and change workloads:", "run apply validate restart stop scale wait forward"},
 	{"Inspect workloads:", "status ps top logs events"},
-	{"Manage resources:", "sup children schedules names bundles images secrets"},
+	{"Manage resources:", "sup children schedules names bundles images volumes secrets"},
 	{"Set up nodes:", "dev init context start config tls token sweep"},
 	{"Operate the cluster:", "cluster nodes servers snapshot raft"},
 }

@@ -74,7 +74,7 @@ func (c *command) root() *cobra.Command {
 	})
 	// A command group requires a subcommand.
 	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), "{{if .Runnable}}\n  {{.UseLine}}", "{{if not .HasAvailableSubCommands}}\n  {{.UseLine}}", 1))
-	root.AddCommand(c.start(), c.sweep(), c.dev(), c.configGroup(), c.status(), c.clusterGroup(), c.nodes(), c.servers(), c.snapshot(), c.run(), c.sup(), c.apply(), c.children(), c.names(), c.bundles(), c.images(), c.secrets(), c.schedules(), c.forward(), c.events(), c.tls(), c.tokens(), c.raft(), c.version())
+	root.AddCommand(c.start(), c.sweep(), c.dev(), c.configGroup(), c.status(), c.clusterGroup(), c.nodes(), c.servers(), c.snapshot(), c.run(), c.sup(), c.apply(), c.children(), c.names(), c.bundles(), c.images(), c.volumes(), c.secrets(), c.schedules(), c.forward(), c.events(), c.tls(), c.tokens(), c.raft(), c.version())
 	root.AddCommand(append(c.shortcuts(), c.initCluster(), c.contexts(), c.schema(), c.validate(), c.scale(), c.waitReady())...)
 	root.Version = versionLine()
 	root.SetVersionTemplate("{{.Version}}\n")

@@ -31,6 +31,7 @@ var commandKinds = byPayload(
 	systemCommand(func(tx *txn, _ *CarryOn) Result { return tx.continueBatch() }),
 	systemCommand((*txn).listBundle),
 	systemCommand((*txn).unlistBundles),
+	systemCommand((*txn).openVolumes),
 	newCommandKind((*txn).stage),
 
 	startingCommand((*txn).startSupervisor, (*State).intentOfStart, func(c *StartSupervisor) summary {
@@ -94,6 +95,9 @@ var commandKinds = byPayload(
 	}),
 	clientCommand(immediate((*txn).deleteSecret), func(*DeleteSecret) summary {
 		return summary{role: sup.RoleOperator, reason: "delete_secret"}
+	}),
+	clientCommand(immediate((*txn).bindVolume), func(c *BindVolume) summary {
+		return summary{role: sup.RoleAdmin, reason: "bind_volume", key: sup.Key{Supervisor: c.Volume.Key.Supervisor}}
 	}),
 
 	// Waking and passivating are part of running and messaging actors, which every node may do.

@@ -14,7 +14,7 @@ func (tx *txn) setServers(c *Servers) Result {
 	}
 	before := tx.servers
 	tx.servers = slices.Clone(c.List)
-	tx.forgetLostServers()
+	tx.forgetLostServers(tx.isServer)
 	for _, m := range tx.members {
 		if voter := tx.isServer(m.node.Name); voter != m.node.Voter {
 			n := m.edit()
@@ -52,12 +52,12 @@ func newest(list []Server, n sup.NodeName) (id string) {
 	return id
 }
 
-// forgetLostServers drops the servers that have been replaced since a recovery from Former.Lost.
-func (tx *txn) forgetLostServers() {
+// forgetLostServers drops the servers that have been replaced or removed since a recovery from Former.Lost.
+func (tx *txn) forgetLostServers(gone func(sup.NodeName) bool) {
 	for i, f := range tx.former {
-		if slices.ContainsFunc(f.Lost, tx.isServer) {
+		if slices.ContainsFunc(f.Lost, gone) {
 			tx.former = slices.Clone(tx.former)
-			tx.former[i].Lost = slices.DeleteFunc(slices.Clone(f.Lost), tx.isServer)
+			tx.former[i].Lost = slices.DeleteFunc(slices.Clone(f.Lost), gone)
 		}
 	}
 }

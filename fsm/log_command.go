@@ -92,6 +92,9 @@ type Command struct {
 	ListBundle    *ListBundle    `json:"bundle" cbor:"200,keyasint,omitempty" since:"4"`
 	UnlistBundles *UnlistBundles `cbor:"201,keyasint,omitempty" since:"4"`
 
+	OpenVolumes *OpenVolumes `cbor:"560,keyasint,omitempty" since:"5"`
+	BindVolume  *BindVolume  `json:"volumes" cbor:"561,keyasint,omitempty" since:"5"`
+
 	PutSecret    *PutSecret    `json:"secrets put" cbor:"210,keyasint,omitempty" since:"4"`
 	RevertSecret *RevertSecret `json:"secrets revert" cbor:"211,keyasint,omitempty" since:"4"`
 	DeleteSecret *DeleteSecret `json:"secrets rm" cbor:"212,keyasint,omitempty" since:"4"`
@@ -377,6 +380,8 @@ type ApplyManifest struct {
 	Staged int `cbor:"3,keyasint,omitempty" since:"2"`
 	// IfMatch, if set, must equal State.ETag when the operation begins.
 	IfMatch string `json:"If-Match" cbor:"80,keyasint,omitempty" since:"3"`
+	// NewVolumes lets the leader accept an empty volume in place of an existing mount. Apply ignores it.
+	NewVolumes bool `json:"new_volumes" cbor:"560,keyasint,omitempty" since:"5,optional"`
 	// Scale is set in a request whose Spec the leader has yet to derive from the current state.
 	Scale *Scale `json:"scale" cbor:"100,keyasint,omitempty" since:"3"`
 	// Scaled is the replica set whose count is the only change. Such an apply records no revision.

@@ -32,6 +32,10 @@ func (tx *txn) revoke(n sup.NodeName) bool {
 // forgetNode removes the record of an agent that is gone. It holds no slots: its session is over.
 func (tx *txn) forgetNode(c *ForgetNode) Result {
 	i, known := tx.memberAt(c.Node)
+	if !known && tx.has(feature.Volumes) && tx.WasServer(c.Node) && !c.Revoke { // see MayHideVolumes
+		tx.forgetLostServers(func(n sup.NodeName) bool { return n == c.Node })
+		return Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
+	}
 	if !known {
 		if _, was := tx.forgotAt(c.Node); !was || !c.Revoke {
 			return refused(tx.nodeNotFound(c.Node))

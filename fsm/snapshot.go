@@ -66,6 +66,7 @@ type snapshotHeader struct {
 	HeldAt   int64        `cbor:"26,keyasint,omitempty" since:"2"`
 	Orphans  []Orphan     `cbor:"120,keyasint,omitempty" since:"3"`
 	Bundles  []*Bundle    `cbor:"200,keyasint,omitempty" since:"4"`
+	Volumes  []*Volume    `cbor:"560,keyasint,omitempty" since:"5"`
 }
 
 // Image is an immutable point-in-time copy of a State.
@@ -93,7 +94,7 @@ func (s *State) Capture() *Image {
 			Index: s.index, Clock: s.clock, Wall: s.wall, Cluster: s.cluster, Gen: s.gen, Session: s.session, Ticket: s.ticket,
 			Term: s.term, Leader: s.leader, Settings: s.settings, Retiring: s.retiring, Held: s.onHold, Once: s.once,
 			Newest: s.history.newest, Forgot: s.forgot, Revoked: s.revoked, Servers: s.servers, Former: s.former, Names: s.allNames(),
-			HeldAt: s.holdSince, Orphans: s.Orphans(""), Bundles: s.bundles,
+			HeldAt: s.holdSince, Orphans: s.Orphans(""), Bundles: s.bundles, Volumes: s.volumes,
 		},
 		nodes:       make([]*Node, 0, len(s.members)),
 		supervisors: make([]imageSupervisor, 0, s.supervisors.Len()),

@@ -78,8 +78,3 @@ func (s *State) Ancestors() (clusters []string) {
 func (s *State) CameFrom(cluster string) bool {
 	return slices.ContainsFunc(s.former, func(f Former) bool { return f.Cluster == cluster })
 }
-
-// WasServer reports whether a node is a lost server that has not been replaced.
-func (s *State) WasServer(n sup.NodeName) bool {
-	return slices.ContainsFunc(s.former, func(f Former) bool { return slices.Contains(f.Lost, n) })
-}

@@ -103,7 +103,7 @@ func (b *builder) add(kind frameKind, body []byte) error {
 		tx.ticket, tx.term, tx.leader, tx.settings, tx.retiring = h.Ticket, h.Term, h.Leader, h.Settings, h.Retiring
 		tx.onHold, tx.holdSince, tx.once, tx.history.newest, tx.forgot = h.Held, h.HeldAt, h.Once, h.Newest, h.Forgot
 		tx.version, tx.revoked, tx.servers, tx.former = max(h.Version, 1), h.Revoked, h.Servers, h.Former
-		tx.bundles = h.Bundles
+		tx.bundles, tx.volumes = h.Bundles, h.Volumes
 		for _, o := range h.Orphans {
 			tx.orphans.add(o)
 		}

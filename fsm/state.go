@@ -42,6 +42,7 @@ type State struct {
 	former      []Former    // clusters out of which this one was recovered
 	once        []sup.Name  // manifests created once, sorted
 	bundles     []*Bundle   // sorted by digest; replaced, never modified
+	volumes     []*Volume   // sorted by key; replaced, never modified
 	names       nametable.Table
 	orphans     orphans
 	requests    requests

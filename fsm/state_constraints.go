@@ -66,6 +66,7 @@ var constraints = []constraint{
 			return ""
 		},
 	},
+	volumeConstraint,
 	{ // behavior
 		class: func(_ *State, c *Child) string { return c.Spec.Behavior },
 		excludes: func(_ *State, c *Child, n *Node) string {

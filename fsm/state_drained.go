@@ -11,14 +11,16 @@ import (
 // on its drained node (S28).
 
 // drainedHome returns the drained node on which an unplaced child may have to restart, or "". The
-// children of a restarting subtree are new records, so only their pin tells where they ran.
+// children of a restarting subtree are new records, so only their pin or volume tells where they ran.
 func (s *State) drainedHome(c *Child) sup.NodeName {
 	if c.Phase != Unplaced || c.Spec.Schedule != nil || !s.has(feature.DrainedRestarts) {
 		return ""
 	}
 	home := c.LastNode
-	if sv := s.supervisors.Get(c.Key.Supervisor); home == "" && sv != nil && s.restarts(sv) && s.Selector(c).Pinned() {
-		home = s.Selector(c).Node
+	if sv := s.supervisors.Get(c.Key.Supervisor); home == "" && sv != nil && s.restarts(sv) {
+		if home = s.volumeHome(c); s.Selector(c).Pinned() {
+			home = s.Selector(c).Node
+		}
 	}
 	if n := s.Node(home); n == nil || n.Status != MemberDraining || n.Leaving() {
 		return ""

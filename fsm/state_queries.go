@@ -229,3 +229,8 @@ func (s *State) MayAdvance(c *Child) bool {
 func (s *State) mayBeginRuns(c *Child) bool {
 	return !s.onHold && s.Supervisor(c.Key.Supervisor).Status == sup.StatusRunning
 }
+
+// WasServer reports whether a node is a lost server that has not been replaced.
+func (s *State) WasServer(n sup.NodeName) bool {
+	return slices.ContainsFunc(s.former, func(f Former) bool { return slices.Contains(f.Lost, n) })
+}

@@ -103,7 +103,7 @@ func (n *Node) startAgent(h *inplace.Handover) (err error) {
 	c := guardian.Config{
 		Node: n.cfg.Name, NodeID: n.id.ID(), DataDir: n.cfg.DataDir, Logs: n.logs, Lock: n.guard, Listener: n.port.Socket(), Crash: n.crash,
 		Allow: n.cfg.Exec.Allow, DenyEnv: n.cfg.Exec.DenyEnv, Users: n.cfg.Exec.Users, Isolation: guardian.Isolation(n.cfg.Exec.Isolation), Cgroup: n.cfg.Exec.Cgroup,
-		Containers: n.images.Engine, Volumes: n.cfg.Exec.Containers.Volumes, Network: n.publisher,
+		Containers: n.images.Engine, Volumes: n.cfg.Exec.Containers.Volumes, Network: n.publisher, NamedVolumes: n.volumes,
 		Bundles: n.guardianBundles(), Door: n.commands.ServeChildSocket, Logger: n.log.Named("exec"),
 	}
 	var exec *guardian.Runner

@@ -129,6 +129,7 @@ type ExecConfig struct {
 	Logs      guardian.LogConfig
 	Cgroup    string // auto | off | the directory of a cgroup v2 for commands with limits; default auto
 	Uploads   string // directory for the unpacked bundles; if empty, commands cannot use uploaded files
+	Volumes   string // existing directory for named volumes, outside DataDir; if empty, commands cannot have them
 
 	Containers ContainersConfig
 }

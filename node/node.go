@@ -36,6 +36,7 @@ import (
 	"github.com/supnode/supnode/node/internal/recovery"
 	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/node/internal/secretkeys"
+	"github.com/supnode/supnode/node/internal/volumes"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -74,6 +75,7 @@ type Node struct {
 	preflight   *preflight.Checker
 	bundles     *bundles.Service
 	images      *images.Service
+	volumes     *volumes.Service
 	metrics     *metrics
 	waiters     notify.Waiters
 	events      notify.Events
@@ -188,6 +190,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.commands = execsvc.New(adapter{n}, n.logs, n.peers, n.publisher.Restarts(), n.log)
 	n.preflight = preflight.New(n.commands, guardian.Deny(n.cfg.Exec.DenyEnv).Forbids, n.bundles.UnpackFailure, n.peers, n.log)
 	n.registerHandlers()
+	n.serveVolumes(run)
 	if err := n.startAgent(h); err != nil {
 		return nil, err
 	}

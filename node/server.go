@@ -17,6 +17,7 @@ import (
 	"github.com/supnode/supnode/node/internal/membership"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/replica"
+	"github.com/supnode/supnode/node/internal/volumes"
 	"github.com/supnode/supnode/node/voters"
 )
 
@@ -29,6 +30,7 @@ type server struct {
 	time     *agreedtime.Sampler
 	bundles  *bundles.Leader
 	images   *images.Leader
+	volumes  *volumes.Leader
 
 	revoked []fsm.Revoked // last list given to the port; owned by the apply goroutine
 	applies atomic.Uint64 // number of applied entries
@@ -65,6 +67,7 @@ func (n *Node) openServer() (*server, error) {
 	s.time = &agreedtime.Sampler{Clock: n.clock, Voters: r.Voters, Read: n.readClock}
 	s.members = membership.New(n.peers, r, s.election, n.router, n.cfg.Version, n.log)
 	s.bundles = bundles.NewLeader(n.bundles, bundleCluster{s})
+	s.volumes = &volumes.Leader{Cluster: volumeCluster{bundleCluster{s}}, Peers: n.peers}
 	s.members.Blocks = func(ctx context.Context, m voters.Move) string {
 		return cmp.Or(s.bundles.Blocks(ctx, m), s.lacksSecretKeys(ctx, m.Vote))
 	}

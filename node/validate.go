@@ -129,6 +129,7 @@ func (v *validation) rest() {
 		v.wrong("exec.logs.max_total", "%d bytes is too small: use at least 1MiB", n)
 	}
 	v.containers()
+	v.volumes()
 	for i, m := range v.Manifests {
 		for _, e := range m.WithDefaults().Validate() {
 			v.wrong(fmt.Sprintf("supervisors[%d].%s", i, e.Location), "%s", e.Message)

@@ -2,7 +2,7 @@
 # docker run --stop-timeout 90 -v supnode:/var/lib/supnode -v ./n1.yaml:/etc/supnode/supnode.yaml supnode
 #
 # Commands run inside the container, so add them in an image based on this one.
-# The volume holds the node's identity and data.
+# /var/lib/supnode holds the node's identity and data, and /var/lib/supnode-volumes its named volumes.
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
@@ -13,7 +13,7 @@ RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w" -o /supnode ./cmd/supnode
 FROM debian:stable-slim
 COPY --from=build /supnode /usr/bin/supnode
 COPY packaging/supnode.yaml /etc/supnode/supnode.yaml
-VOLUME /var/lib/supnode
+VOLUME /var/lib/supnode /var/lib/supnode-volumes
 EXPOSE 7101 8101
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["/usr/bin/supnode"]

@@ -23,4 +23,5 @@ admin:
 exec:
   enabled: true
   allow: []                     # programs that may run, such as [/usr/local/bin/*, /opt/app/**]
+  volumes: /var/lib/supnode-volumes # the data of named volumes
   # uploads: /var/cache/supnode # lets operators upload and run any program

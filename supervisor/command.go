@@ -103,6 +103,16 @@ func (j commandJSON) images() []ImageSource {
 	return []ImageSource{s}
 }
 
+// volumes returns the elements of the command's volumes.
+func (j commandJSON) volumes() []string {
+	if !j.mayHold(`"volumes"`) {
+		return nil
+	}
+	var a struct{ Volumes []string }
+	_ = json.Unmarshal(j, &a) // an invalid command does not start
+	return a.Volumes
+}
+
 // replaceImage changes the command's image if it has a replacement. It writes to the array of c.Args.
 func (c *ChildSpec) replaceImage(replacements map[Image]Image) {
 	command := c.anyCommand()
@@ -166,6 +176,7 @@ func (v *validator) exec(at string, args []json.RawMessage) (a ExecArgs) {
 	}
 	o.roots = roots{bundle: o.given("bundle"), files: o.given("files"), image: o.given("image")}
 	o.fill("exec", &a)
+	o.roots.volumes = a.hasNamedVolumes()
 	for i, raw := range args[1:] {
 		a.Args = append(a.Args, v.extraArg(fmt.Sprintf("%sargs[%d]", at, i+1), raw))
 	}
@@ -278,6 +289,12 @@ func (c ChildSpec) Held() (place string, v any) {
 		return "", nil
 	}
 	a := c.command().parse()
+	if a.hasNamedVolumes() { // a new value of an old field
+		return "args[0]", struct {
+			Args    ExecArgs
+			Volumes bool `json:"volumes" since:"5"`
+		}{a, true}
+	}
 	if c.AssignsPort() || a.probesPath() { // new values of old fields
 		return "args[0]", struct {
 			Args     ExecArgs

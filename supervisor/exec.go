@@ -54,7 +54,7 @@ type ExecArgs struct {
 	Image         Image    `json:"image,omitempty" doc:"Container image to run the command in: a reference such as registry.example.com/web:2.1 or, with the supnode command, the path of an archive from docker save." want:"an image reference" since:"4"`
 	PullSecret    string   `json:"pull_secret,omitempty" doc:"Name of the secret with the registry's credentials: USER:PASSWORD or a Docker config.json." since:"4"`
 	ContainerPort int      `json:"container_port,omitempty" doc:"Port on which the container listens. Without network: private, port is mapped to it. Default: the container uses the host's network." since:"4"`
-	Volumes       []string `json:"volumes,omitempty" doc:"Paths on the node to mount in the container, as HOST_PATH:CONTAINER_PATH[:ro]." since:"4"`
+	Volumes       []string `json:"volumes,omitempty" doc:"Named volumes and paths on the node to mount, as NAME:CONTAINER_PATH[:ro] or HOST_PATH:CONTAINER_PATH[:ro]. Without image, the names of volumes, whose directories are ${VOLUME:name}." since:"4"`
 
 	Init     *bool    `json:"init,omitempty" doc:"Run the container's program below an init process. Set it to false if the program must be PID 1, as s6-overlay must. Default: true." since:"5"`
 	ShmSize  Size     `json:"shm_size,omitempty" doc:"Size of the container's /dev/shm. Default: Podman's, about 64MiB." since:"5"`
@@ -120,6 +120,7 @@ func (v *validator) execValues(o *object, a *ExecArgs) {
 		}
 	}
 	v.execEnv(o, a)
+	v.execVolumes(o, a)
 	v.execBundle(o, a)
 	v.execImage(o, a)
 	v.execContainer(o, a)

@@ -38,12 +38,14 @@ func (f File) Perm() (perm fs.FileMode, ok bool) {
 // roots says which directories a command's paths may be relative to.
 type roots struct {
 	bundle, files bool
+	volumes       bool
 	image         bool // programs may be relative to the working directory
 }
 
 // resolve reports whether the node can make a path absolute.
 func (r roots) resolve(name string) bool {
-	return path.IsAbs(name) || r.bundle || r.files && strings.HasPrefix(name, FilesDir)
+	return path.IsAbs(name) || r.bundle || r.files && strings.HasPrefix(name, FilesDir) ||
+		r.volumes && strings.HasPrefix(name, "${VOLUME:")
 }
 
 // files decodes and validates the field files.

@@ -106,7 +106,7 @@ func (s Spec) WithImages(replacements map[Image]Image) Spec {
 // execImage validates the fields of a container.
 func (v *validator) execImage(o *object, a *ExecArgs) {
 	if !o.given("image") {
-		for _, name := range []string{"pull_secret", "container_port", "volumes"} {
+		for _, name := range []string{"pull_secret", "container_port"} {
 			if o.given(name) {
 				o.wrong(name, "%s requires image", name)
 			}
@@ -128,23 +128,5 @@ func (v *validator) execImage(o *object, a *ExecArgs) {
 	}
 	if a.Group != "" && a.User == "" {
 		o.wrong("group", "in a container, group requires user")
-	}
-	if len(a.Volumes) > MaxVolumes {
-		o.wrong("volumes", "too many volumes: %d (the limit is %d)", len(a.Volumes), MaxVolumes)
-		return
-	}
-	var targets []string
-	for _, volume := range a.Volumes {
-		source, rest, _ := strings.Cut(volume, ":")
-		target, mode, hasMode := strings.Cut(rest, ":")
-		switch {
-		case !path.IsAbs(target) || path.Clean(target) == "/" || hasMode && mode != "ro" && mode != "rw" || strings.Contains(volume, "\x00"):
-			o.wrong("volumes", "%.200q is not HOST_PATH:CONTAINER_PATH, optionally followed by :ro", volume)
-		case !path.IsAbs(source) && !(o.roots.files && strings.HasPrefix(source, FilesDir)) && !(o.roots.bundle && strings.HasPrefix(source, "${BUNDLE_DIR}")):
-			o.wrong("volumes", "%.200q is not an absolute path on the node, nor in the child's ${FILES_DIR} or ${BUNDLE_DIR}; named volumes are not supported", source)
-		case slices.Contains(targets, path.Clean(target)):
-			o.wrong("volumes", "%.200q is mounted twice", target)
-		}
-		targets = append(targets, path.Clean(target))
 	}
 }

@@ -273,6 +273,9 @@ func (v *validator) args(at string, c ChildSpec) {
 		a := v.exec(at, c.SpawnArgs())
 		v.network(at, c, &a)
 		v.probePorts(at+"args[0].", c, &a)
+		if a.hasNamedVolumes() {
+			v.volumeUser(at, c)
+		}
 		within := DefaultInitTimeout
 		if c.InitTimeout != nil {
 			within = *c.InitTimeout

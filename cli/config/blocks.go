@@ -339,6 +339,7 @@ func (l *loader) exec() {
 	l.out.Node.Exec = node.ExecConfig{Enabled: in.Enabled, Isolation: in.Isolation, Allow: in.Allow, DenyEnv: in.DenyEnv, Users: in.Users, Cgroup: in.Cgroup,
 		Containers: node.ContainersConfig(in.Containers),
 		Uploads:    l.abs("exec.uploads", in.Uploads),
+		Volumes:    l.abs("exec.volumes", in.Volumes),
 		Logs:       guardian.LogConfig{MaxSize: int64(in.Logs.MaxSize), MaxFiles: in.Logs.MaxFiles, MaxAge: time.Duration(in.Logs.MaxAge), MaxTotal: int64(in.Logs.MaxTotal)}}
 	if err := guardian.Deny(in.DenyEnv).Check(); err != nil {
 		l.errorf("exec.deny_env", "%s", err)

@@ -81,13 +81,14 @@ type execBlock struct {
 	Logs      logsPart `yaml:"logs" doc:"Command output, stored in DATA_DIR/logs/SUP/CHILD.log."`
 	Cgroup    string   `yaml:"cgroup" default:"auto" doc:"Parent cgroup for commands with limits: auto (supnode's own cgroup v2, if delegated), off, or a directory. See docs/guides/exec.md."`
 	Uploads   string   `yaml:"uploads" doc:"Directory for unpacked bundles, which every local user can read. If it is set, operators can run any code on this node, whatever exec.allow says. See docs/guides/bundles.md."`
+	Volumes   string   `yaml:"volumes" doc:"Directory for named volumes, outside node.data_dir. The node never creates it, so that an unmounted disk is noticed. See docs/guides/volumes.md."`
 
 	Containers containersPart `yaml:"containers" doc:"Containers, which need Podman and root. See docs/guides/containers.md."`
 }
 
 type containersPart struct {
 	Images  []string `yaml:"images" doc:"Globs that an image's registry and path must match, such as docker.io/library/*. The name uploaded stands for uploaded archives. An empty list allows no containers."`
-	Volumes []string `yaml:"volumes" doc:"Globs that the resolved absolute path of a volume must match. An empty list allows none."`
+	Volumes []string `yaml:"volumes" doc:"Globs that a host path must match, once resolved, to be mounted. An empty list allows none."`
 }
 
 type logsPart struct {

@@ -52,6 +52,9 @@ func portsFree(ms []member) error {
 	return nil
 }
 
+// volumesDir is exec.volumes, beside the config files.
+const volumesDir = "volumes"
+
 // config returns a member's config file.
 func (c *cluster) config(m member) string {
 	var b strings.Builder
@@ -75,6 +78,7 @@ func (c *cluster) config(m member) string {
 		if bundle.CheckExec(filepath.Dir(m.config)) == nil {
 			fmt.Fprintf(&b, "  uploads: ./uploads      # run bundles from here\n")
 		}
+		fmt.Fprintf(&b, "  volumes: ./%s      # the data of named volumes\n", volumesDir)
 		if c.Containers {
 			fmt.Fprintf(&b, "  containers: {images: [\"**\"], volumes: [\"/**\"]}\n")
 		}
@@ -92,6 +96,9 @@ func checksum(config string) string {
 
 // writeConfig writes a member's config file, unless the user has edited it.
 func (c *cluster) writeConfig(m member) error {
+	if err := os.MkdirAll(filepath.Join(filepath.Dir(m.config), volumesDir), 0o711); err != nil {
+		return err
+	}
 	config := c.config(m)
 	old, _ := os.ReadFile(m.config)
 	switch sum := checksumLine.FindString(string(old)); {

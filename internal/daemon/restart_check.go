@@ -61,7 +61,7 @@ func fixedSettings(cfg *config.Config) map[string]string {
 		"node.name": string(n.Name), "node.data_dir": n.DataDir,
 		"rpc.listen": n.RPC.Listen, "rpc.advertise": n.RPC.Advertise, "rpc.tls": strconv.FormatBool(n.RPC.TLS != nil),
 		"exec.enabled": strconv.FormatBool(n.Exec.Enabled), "exec.isolation": n.Exec.Isolation, "exec.cgroup": n.Exec.Cgroup,
-		"exec.uploads": n.Exec.Uploads,
+		"exec.uploads": n.Exec.Uploads, "exec.volumes": n.Exec.Volumes,
 	}
 }
 
@@ -156,7 +156,7 @@ func CheckTakeover(file string, cfg *config.Config, version string, in io.Reader
 	}
 	fixed := fixedSettings(cfg)
 	for _, name := range slices.Sorted(maps.Keys(t.Fixed)) {
-		if was := t.Fixed[name]; was != fixed[name] && was != "" { // exec.uploads can be turned on
+		if was := t.Fixed[name]; was != fixed[name] && was != "" { // exec.uploads and exec.volumes can be turned on
 			return fmt.Errorf("%s has changed from %q to %q; undo that, or restart the service, which restarts the commands", name, was, fixed[name])
 		}
 	}

@@ -84,4 +84,5 @@ const (
 	ReportedCauses   Feature = 5 // the node reports why a command exited, apart from its output
 	ScaleFillsGaps   Feature = 5 // scaling a set in a sub-supervisor brings back the replicas that were removed
 	SecretProbation  Feature = 5 // crashes after the rotation of a secret back off and do not stop the supervisor
+	Volumes          Feature = 5 // commands have named volumes, and a server that a recovery has lost can be removed
 )

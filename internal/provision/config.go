@@ -6,11 +6,14 @@ import (
 	"strings"
 )
 
+// volumesDir is exec.volumes of a node that runs in its directory.
+const volumesDir = "volumes"
+
 // nodeConfig returns the config file of a node.
 func nodeConfig(n Node, servers []server) []byte {
-	data, uploads, listen := "/var/lib/supnode", "/var/cache/supnode", "0.0.0.0"
+	data, uploads, volumes, listen := "/var/lib/supnode", "/var/cache/supnode", "/var/lib/supnode-volumes", "0.0.0.0"
 	if n.InPlace {
-		data, uploads = "./data", "./uploads"
+		data, uploads, volumes = "./data", "./uploads", "./"+volumesDir
 	}
 	if n.loopback() {
 		listen = n.Address
@@ -36,6 +39,7 @@ func nodeConfig(n Node, servers []server) []byte {
 	}
 	line("\nexec:  # whoever has an operator or admin token can run any program here")
 	line("  enabled: true\n  allow: [\"/**\"]\n  uploads: %s", uploads)
+	line("  volumes: %s  # the data of named volumes; the directory must exist", volumes)
 	line("  # containers: {images: [\"docker.io/library/*\"]}  # needs root and Podman; see docs/guides/containers.md")
 	line("\npublish:\n  allow: [0.0.0.0, \"::\"]  # manifests may open ports to the network")
 	if n.Server {

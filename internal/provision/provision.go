@@ -296,6 +296,11 @@ func (p *Plan) writeNode(n Node) error {
 			return err
 		}
 	}
+	if n.InPlace {
+		if err := os.Mkdir(filepath.Join(tmp, volumesDir), 0o711); err != nil {
+			return err
+		}
+	}
 	// A copy that preserves modes gives the directory's mode to /etc/supnode.
 	err = errors.Join(durable.WriteFile(filepath.Join(tmp, ConfigFile), nodeConfig(n, p.servers)), os.Chmod(tmp, 0o755),
 		os.Chmod(filepath.Join(tmp, ConfigFile), 0o644), os.Chmod(filepath.Join(tmp, rpc.CAFile), 0o644))

@@ -17,7 +17,8 @@ const maxWarningsOfKind = 5
 // Of returns the warnings of a valid manifest that need no cluster. written is the manifest without
 // its defaults, and prepared has them and the name.
 func Of(written, prepared *sup.Spec, now time.Time) []Warning {
-	return List(Setting, slices.Concat(prepared.WarningsAt(now), intensityWarnings(prepared.Name, written), probeWarnings(prepared.Name, written))...)
+	warnings := List(Setting, slices.Concat(prepared.WarningsAt(now), intensityWarnings(prepared.Name, written), probeWarnings(prepared.Name, written))...)
+	return append(warnings, List(DataLoss, hostPathWarnings(nil, prepared.Name, written, nil)...)...)
 }
 
 // eachSupervisor visits a manifest and the manifests of its sub-supervisors.

@@ -13,7 +13,8 @@ const (
 	Start         Kind = "start"          // a child may be unable to start
 	PortConflict  Kind = "port_conflict"  // a child's port is in use on an eligible node
 	MissingBundle Kind = "missing_bundle" // a bundle has yet to be uploaded
-	DataLoss      Kind = "data_loss"      // retained checkpoints or a container's data would be deleted
+	DataLoss      Kind = "data_loss"      // retained checkpoints or a container's data would be deleted or left behind
+	NewVolume     Kind = "new_volume"     // a named volume does not exist yet
 	Drift         Kind = "drift"          // the supervisor would still differ from its manifest
 	Count         Kind = "count"          // a rollback would change the count of a replica set
 	Unknown       Kind = "unknown"        // the leader runs an earlier release, which reports no kinds

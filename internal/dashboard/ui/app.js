@@ -27,12 +27,14 @@ import { store, subscribe } from "./store.js";
 import { supervisorView } from "./supervisor.js";
 import { connect } from "./sync.js";
 import { usageView } from "./usage.js";
+import { volumesView } from "./volumes.js";
 
 const tabs = [
   { label: "Overview", href: link.overview(), views: { overview: overviewView, node: nodeView } },
   { label: "Children", href: link.children(),
     views: { children: childrenView, supervisor: supervisorView, child: childView, apply: editorView, history: historyView } },
   { label: "Schedules", href: link.schedules(), views: { schedules: schedulesView }, visible: () => store.schedules.size > 0 },
+  { label: "Volumes", href: link.volumes(), views: { volumes: volumesView }, visible: () => can("list-volumes") && store.cluster.version >= 5 },
   { label: "Bundles", href: link.bundles(), views: { bundles: bundlesView }, visible: () => can("list-bundles") && store.cluster.version >= 4 },
   { label: "Usage", href: link.usage(), views: { usage: usageView }, visible: () => can("get-usage") },
   { label: "Secrets", href: link.secrets(), views: { secrets: secretsView }, visible: () => can("list-secrets") && store.cluster.version >= 4 },

@@ -13,6 +13,7 @@ export const link = {
   node: (name) => to("node", name),
   schedules: () => to("schedules"),
   bundles: () => to("bundles"),
+  volumes: () => to("volumes"),
   usage: () => to("usage"),
   secrets: () => to("secrets"),
   events: () => to("events"),

@@ -21,19 +21,20 @@ import (
 
 var errNoUploads = errors.New("this node does not run uploaded files; set exec.uploads in its config file")
 
-// taskBundles holds the bundles and the image of an incarnation until it exits.
+// taskBundles holds the bundles, the image and the volumes of an incarnation until it exits.
 type taskBundles struct {
-	cancel context.CancelFunc // releases them
-	dir    string             // the tree of the command's bundle, or its writable copy
-	image  podman.Image
-	err    error
+	cancel  context.CancelFunc // releases them
+	dir     string             // the tree of the command's bundle, or its writable copy
+	image   podman.Image
+	volumes map[sup.ChildID]string // the directories of the named volumes
+	err     error
 }
 
-// awaitBundles reports whether a task must wait for its bundles or image. If so, it is prepared again when
+// awaitBundles reports whether a task must wait for its bundles, image or volumes. If so, it is prepared again when
 // they are ready, so that init_timeout does not include a download.
 func (r *Runner) awaitBundles(c *task) bool {
 	spec := sup.ChildSpec{Behavior: sup.ExecBehavior, Args: c.spawn.Args}
-	if c.bundles != nil || len(spec.Bundles())+len(spec.Images()) == 0 {
+	if c.bundles != nil || len(spec.Bundles())+len(spec.Images())+len(spec.Mounts()) == 0 {
 		return false
 	}
 	p, err := ParseProgram(c.spawn.Args)
@@ -49,6 +50,9 @@ func (r *Runner) awaitBundles(c *task) bool {
 		defer release()
 		if held.err == nil {
 			held.image, held.err = p.acquireImage(ctx, r.config, c.spawn)
+		}
+		if held.err == nil {
+			held.volumes, held.err = r.openVolumes(ctx, p, c.spawn, held.image)
 		}
 		r.mu.Lock()
 		r.fresh = append(r.fresh, c)
@@ -116,10 +120,10 @@ func (b *taskBundles) release() {
 
 // locate adapts a program and its configuration to the acquired bundles, which may be nil.
 func (b *taskBundles) locate(p Program, c Config) (Program, Config, error) {
-	switch {
-	case b == nil:
+	if b == nil {
 		return p, c, nil
-	case b.err != nil || p.Bundle == "":
+	}
+	if p = p.withVolumes(b.volumes); b.err != nil || p.Bundle == "" {
 		return p, c, b.err
 	}
 	p = p.expand(strings.NewReplacer("${BUNDLE_DIR}", b.dir, "${ARCH}", runtime.GOARCH))
@@ -139,10 +143,11 @@ func (b *taskBundles) locate(p Program, c Config) (Program, Config, error) {
 			return p, c, err
 		}
 	}
-	quoted := strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(b.dir)
-	c.Allow = append(slices.Clone(c.Allow), quoted+"/**")
+	c.Allow = append(slices.Clone(c.Allow), quoteGlob(b.dir)+"/**")
 	return p, c, nil
 }
+
+var quoteGlob = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace
 
 // check explains the problems of a program that must be fixed in the bundle, not on the node.
 func (b *taskBundles) check(p Program, program string) error {

@@ -44,6 +44,8 @@ type Config struct {
 	// Containers is nil if commands cannot have an image. Volumes lists the paths that they may mount.
 	Containers *podman.Engine
 	Volumes    Allow
+	// NamedVolumes is nil if commands cannot have them.
+	NamedVolumes Volumes
 
 	// Network is nil if containers cannot be private.
 	Network Network
@@ -74,6 +76,26 @@ type Bundles interface {
 	Dir(sup.Digest) (dir string, ok bool)
 	// Copy makes a writable copy of an acquired tree. An ID of -1 selects this process's.
 	Copy(ctx context.Context, d sup.Digest, uid, gid int) (dir string, remove func() error, err error)
+}
+
+// Volumes provides the directories of named volumes.
+type Volumes interface {
+	// Check returns an error if the node cannot hold volumes.
+	Check() error
+	// Open returns the directories that hold the current data of an incarnation's volumes, by name. It
+	// creates the volumes that do not exist.
+	Open(context.Context, VolumeUser) (map[sup.ChildID]string, error)
+}
+
+// VolumeUser is an incarnation that needs its volumes.
+type VolumeUser struct {
+	Key sup.Key
+	Inc sup.Incarnation
+	// UID and GID own a command's new volumes. An ID of -1 selects this process's.
+	UID, GID int
+	// Initial is set for a container. It returns the directory of the image over which a volume is
+	// mounted, or "" if there is none.
+	Initial func(name sup.ChildID) (string, error)
 }
 
 // Isolation selects how commands are contained.

@@ -154,7 +154,7 @@ func (r *Runner) containerize(t *preparedTask) error {
 	}
 	c.EnvFile, c.Permit = r.launchFiles(a)
 	c.Port, _ = strconv.Atoi(p.Env[envHostPort])
-	if c.Volumes, err = p.volumes(r.config.Volumes, held.dir, t.files); err != nil {
+	if c.Volumes, err = p.volumes(held.allowVolumes(r.config.Volumes), held.dir, t.files); err != nil {
 		return err
 	}
 	if t.childSocket != nil {

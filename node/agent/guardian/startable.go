@@ -71,6 +71,10 @@ func (r *Runner) startable(args []json.RawMessage) error {
 	if err != nil {
 		return err
 	}
+	p, known, err := p.withoutVolumes(r.config)
+	if err != nil || !known {
+		return err
+	}
 	if p.Image != "" {
 		return p.checkContainer(r.config)
 	}

@@ -21,6 +21,7 @@ var checks = []func(*candidate, context.Context) *sup.Problem{
 	(*candidate).checkSecrets,
 	(*candidate).checkPublishedPorts,
 	(*candidate).warnOfFixedPorts,
+	(*candidate).checkVolumes,
 	(*candidate).checkMemory,
 	(*candidate).pinImages,
 	(*candidate).describeImages,

@@ -31,7 +31,7 @@ func (s *sandbox) startHosts(n int, ttl time.Duration) *hosts {
 	s.write("volumes/trace/.keep", "")
 	s.write("cluster/.keep", "")
 	c, err := cluster.New(cluster.Config{
-		Binary: os.Getenv(envBinary), Dir: s.path("cluster"), Nodes: n, Uploads: true, Proxied: n > 1, FastFailover: "off",
+		Binary: os.Getenv(envBinary), Dir: s.path("cluster"), Nodes: n, Uploads: true, Volumes: true, Proxied: n > 1, FastFailover: "off",
 		Timing: history.Timing{H: ttl / 10, TTL: ttl}, ShutdownTimeout: time.Minute,
 	})
 	s.must(err)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"os"
+	"path/filepath"
 	"text/template"
 	"time"
 
@@ -24,6 +25,7 @@ type Config struct {
 	Disks           bool          // each data directory is on a disk that can stall; see CheckDisks
 	Allow           []string      // programs that children may run
 	Uploads         bool          // children may run from bundles; releases before format 4 reject this
+	Volumes         bool          // children may have named volumes; releases before format 5 reject this
 	Secrets         bool          // the nodes share a key for secrets; releases before format 4 reject this
 	ShutdownTimeout time.Duration // of a graceful leave; 0 = 5 s
 	LogLevel        string        // of the nodes; empty = info
@@ -53,6 +55,9 @@ exec:
 {{- if .Uploads}}
   uploads: {{.Data}}/uploads
 {{- end}}
+{{- if .Volumes}}
+  volumes: {{.Volumes}}
+{{- end}}
 {{- if .Key}}
 secrets: {key_file: {{.Key}}}
 {{- end}}
@@ -60,6 +65,9 @@ log: {level: {{.Level}}}
 `))
 
 type server struct{ Name, Addr string }
+
+// Volumes returns the node's exec.volumes.
+func (n *Node) Volumes() string { return filepath.Join(n.cluster.Dir, "volumes-"+n.Name) }
 
 // write writes the node's config file. With proxies, the node dials peers through its own links and
 // advertises its shared link.
@@ -86,11 +94,18 @@ func (n *Node) write() error {
 			return err
 		}
 	}
+	volumes := ""
+	if c.Volumes {
+		volumes = n.Volumes()
+		if err := os.MkdirAll(volumes, 0o711); err != nil {
+			return err
+		}
+	}
 	var b bytes.Buffer
 	err := file.Execute(&b, map[string]any{
 		"Name": n.Name, "Data": n.Data, "Shutdown": c.ShutdownTimeout, "Servers": servers, "H": c.Timing.H, "TTL": c.Timing.TTL,
 		"FastFailover": c.FastFailover, "RPC": n.RPC, "Advertise": advertise, "Admin": n.Admin, "Allow": c.Allow, "Level": c.LogLevel,
-		"Uploads": c.Uploads, "Key": keyFile,
+		"Uploads": c.Uploads, "Key": keyFile, "Volumes": volumes,
 	})
 	if err != nil {
 		return err

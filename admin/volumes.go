@@ -1,0 +1,144 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// volumeStore is the optional part of a Backend that manages named volumes.
+type volumeStore interface {
+	Volumes(context.Context) ([]sup.VolumeInfo, error)
+	BindVolume(context.Context, sup.Key, string) (sup.VolumeInfo, error)
+	RemoveVolume(context.Context, sup.Key, string) (sup.NodeName, error)
+	ExportVolume(context.Context, sup.Key) (func(io.Writer) error, error)
+	ImportVolume(context.Context, sup.Key, sup.NodeName, io.Reader) (sup.VolumeInfo, bool, error)
+	MoveVolume(context.Context, sup.Key, sup.NodeName) (sup.VolumeInfo, bool, error)
+}
+
+type volumeList struct {
+	Volumes []sup.VolumeInfo `json:"volumes"`
+}
+
+type changedVolume struct {
+	Volume   sup.VolumeInfo `json:"volume"`
+	Warnings []string       `json:"warnings,omitempty"`
+}
+
+type removedVolume struct {
+	Remaining sup.NodeName `json:"remaining,omitempty" doc:"The node of a bound copy that could not be reached. Only the binding was dropped."`
+}
+
+type oneVolume struct {
+	Patience
+	Supervisor sup.Name    `path:"sup"`
+	Name       sup.ChildID `path:"name"`
+}
+
+type oneCopy struct {
+	Patience
+	Supervisor sup.Name    `path:"sup"`
+	Name       sup.ChildID `path:"name"`
+	Copy       string      `query:"copy" doc:"The ID of a copy. Binding requires it; a deletion defaults to the bound copy."`
+}
+
+type moveVolume struct {
+	Patience
+	Supervisor sup.Name     `path:"sup"`
+	Name       sup.ChildID  `path:"name"`
+	Node       sup.NodeName `query:"node" required:"true" doc:"The node that gets the new copy."`
+}
+
+type importVolume struct {
+	Patience
+	Supervisor sup.Name     `path:"sup"`
+	Name       sup.ChildID  `path:"name"`
+	Node       sup.NodeName `query:"node" required:"true" doc:"The node that gets the new copy."`
+
+	streamedBody
+}
+
+func volumeChanged(info sup.VolumeInfo, disowned bool, err error) (*struct{ Body changedVolume }, error) {
+	out := changedVolume{Volume: info}
+	if disowned {
+		out.Warnings = []string{fmt.Sprintf("node %s does not run as root, so its user now owns all the files", info.Node)}
+	}
+	return &struct{ Body changedVolume }{out}, err
+}
+
+func (a *api) volumeRoutes() {
+	const one = "/v1/volumes/{sup}/{name}"
+	const unused = " Fails with conflict if a user of the volume is placed, or starts meanwhile."
+	type changed = struct{ Body changedVolume }
+	operation := func(method, path, id, summary, description string) huma.Operation {
+		return huma.Operation{
+			Method: method, Path: path, OperationID: id, Summary: summary, Description: description + unused, Tags: []string{"volumes"},
+			Metadata: map[string]any{needs: Admin},
+			Responses: refuses(asking, sup.CodeOlderNodes, sup.CodeOutcomeUnknown, sup.CodeConflict, sup.CodeNotRetained, sup.CodeNodeNotFound,
+				sup.CodeNodeUnreachable, sup.CodeQuotaExceeded),
+		}
+	}
+
+	register(a, huma.Operation{
+		Method: http.MethodGet, Path: "/v1/volumes", OperationID: "list-volumes", Summary: "List named volumes", Tags: []string{"volumes"},
+		Responses: refuses(asking, sup.CodeOlderNodes),
+	}, withCapability(a, func(ctx context.Context, store volumeStore, _ *struct{ Patience }) (*struct{ Body volumeList }, error) {
+		list, err := store.Volumes(ctx)
+		return &struct{ Body volumeList }{volumeList{append([]sup.VolumeInfo{}, list...)}}, err
+	}))
+
+	register(a, operation(http.MethodDelete, one, "delete-volume", "Delete a copy of a volume",
+		"Deleting the bound copy unbinds the name, so its next user gets an empty volume. Other copies can be deleted at any time."),
+		withCapability(a, func(ctx context.Context, store volumeStore, in *oneCopy) (*struct{ Body removedVolume }, error) {
+			remaining, err := store.RemoveVolume(ctx, sup.Key{Supervisor: in.Supervisor, Child: in.Name}, in.Copy)
+			return &struct{ Body removedVolume }{removedVolume{remaining}}, err
+		}))
+
+	register(a, operation(http.MethodPost, one+"/bind", "bind-volume", "Choose the current copy of a volume", "The other copies are retired."),
+		withCapability(a, func(ctx context.Context, store volumeStore, in *oneCopy) (*changed, error) {
+			info, err := store.BindVolume(ctx, sup.Key{Supervisor: in.Supervisor, Child: in.Name}, in.Copy)
+			return volumeChanged(info, false, err)
+		}))
+
+	register(a, operation(http.MethodPost, one+"/move", "move-volume", "Move a volume to another node",
+		"Returns once the new copy is bound. The former one is retired."),
+		withCapability(a, func(ctx context.Context, store volumeStore, in *moveVolume) (*changed, error) {
+			return volumeChanged(store.MoveVolume(ctx, sup.Key{Supervisor: in.Supervisor, Child: in.Name}, in.Node))
+		}))
+
+	register(a, operation(http.MethodPost, one+"/import", "import-volume", "Replace a volume with a tar archive",
+		"The body is an uncompressed tar archive. It becomes a new copy, and the others are retired."),
+		withCapability(a, func(ctx context.Context, store volumeStore, in *importVolume) (*changed, error) {
+			return volumeChanged(store.ImportVolume(ctx, sup.Key{Supervisor: in.Supervisor, Child: in.Name}, in.Node, in))
+		}))
+	a.streamBody(one + "/import")
+
+	register(a, operation(http.MethodGet, one+"/export", "export-volume", "Download a volume as a tar archive",
+		"A failure during the download aborts the connection, and import refuses the truncated archive."), withCapability(a, a.exportVolume))
+	a.huma.OpenAPI().Paths[one+"/export"].Get.Responses["200"] = &huma.Response{Description: "OK", Content: binaryContent()}
+}
+
+func (a *api) exportVolume(ctx context.Context, store volumeStore, in *oneVolume) (*huma.StreamResponse, error) {
+	k := sup.Key{Supervisor: in.Supervisor, Child: in.Name}
+	write, err := store.ExportVolume(ctx, k)
+	if err != nil {
+		return nil, err
+	}
+	return &huma.StreamResponse{Body: func(c huma.Context) {
+		_, w := humago.Unwrap(c)
+		w.Header().Set("Content-Type", octets)
+		w.Header().Set("Cache-Control", "no-store")
+		control := http.NewResponseController(w)
+		_ = control.Flush() // without a response, a client would repeat a failed export on every node
+		if err := write(&deadlineWriter{w: w, control: control, patience: a.followers.patience}); err != nil {
+			a.log.Warn("volume export failed", "volume", k.String(), "error", err)
+			panic(http.ErrAbortHandler) // abort, so that the client sees a truncated response
+		}
+	}}, nil
+}

@@ -1,0 +1,176 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/supnode/supnode/cli/eventline"
+	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// volumes returns the commands that manage named volumes.
+func (c *command) volumes() *cobra.Command {
+	const stopped = "\nThe volume's users must be stopped. Requires the admin role."
+	list := &cobra.Command{
+		Use: "list", Short: "List named volumes, their copies and their users", Args: takes(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return displayList(cmd.Context(), c, (*api.Client).Volumes, "volumes", c.printVolumes)
+		},
+	}
+	export := &cobra.Command{
+		Use: "export SUP/NAME [FILE]", Short: "Write a volume as a tar archive", Args: takesOptional("SUP/NAME", "FILE"),
+		Long:    "Write a volume as a tar archive to FILE, or to standard output." + stopped,
+		Example: "  supnode volumes export shop/pgdata pgdata.tar\n  supnode volumes export shop/pgdata | zstd > pgdata.tar.zst",
+		RunE:    onVolume(c.exportVolume),
+	}
+	load := &cobra.Command{
+		Use: "import SUP/NAME NODE [FILE]", Short: "Replace a volume with a tar archive", Args: takesOptional("SUP/NAME", "NODE", "FILE"),
+		Long:    "Create a copy of a volume on NODE from the tar archive in FILE, or on standard input. It becomes\nthe current copy, and the others are retired." + stopped,
+		Example: "  supnode volumes import shop/pgdata n2 pgdata.tar",
+		RunE:    onVolume(c.importVolume),
+	}
+	move := &cobra.Command{
+		Use: "move SUP/NAME NODE", Short: "Move a volume to another node", Args: takes("SUP/NAME", "NODE"),
+		Long: "Copy a volume to NODE. The former copy is retired, and stays until it is removed." + stopped,
+		RunE: onVolume(func(ctx context.Context, k supervisor.Key, args []string) error {
+			return c.changeVolume(ctx, func(cl *api.Client, ctx context.Context) (api.VolumeChange, error) {
+				return cl.MoveVolume(ctx, k, supervisor.NodeName(args[0]))
+			})
+		}),
+	}
+	bind := &cobra.Command{
+		Use: "bind SUP/NAME COPY", Short: "Choose the current copy of a volume", Args: takes("SUP/NAME", "COPY"),
+		Long: "Make COPY the current copy of a volume, and retire the others." + stopped,
+		RunE: onVolume(func(ctx context.Context, k supervisor.Key, args []string) error {
+			return c.changeVolume(ctx, func(cl *api.Client, ctx context.Context) (api.VolumeChange, error) {
+				return cl.BindVolume(ctx, k, args[0])
+			})
+		}),
+	}
+	remove := &cobra.Command{
+		Use: "rm SUP/NAME [COPY]", Short: "Delete a copy of a volume", Args: takesOptional("SUP/NAME", "COPY"),
+		Long: "Delete COPY, or else the current copy. Deleting the current copy requires that its users are\n" +
+			"stopped; the next one gets an empty volume. Requires the admin role.",
+		RunE: onVolume(c.removeVolume),
+	}
+	all := []*cobra.Command{list, export, load, move, bind, remove}
+	for _, cmd := range all {
+		c.addClientFlags(cmd)
+	}
+	return group("volumes", "Manage the named volumes in which commands keep data", all...)
+}
+
+// takesOptional is like takes, but the last argument may be left out.
+func takesOptional(arguments ...string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		return takes(arguments[:min(len(arguments), max(len(args), len(arguments)-1))]...)(cmd, args)
+	}
+}
+
+// onVolume adapts a command whose first argument is a volume. run gets the other arguments.
+func onVolume(run func(context.Context, supervisor.Key, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		of, name, _ := strings.Cut(args[0], "/")
+		k := supervisor.Key{Supervisor: supervisor.Name(of), Child: supervisor.ChildID(name)}
+		if !k.Supervisor.Valid() || !k.Child.Valid() {
+			return usagef("%q is not a volume; use SUP/NAME with a top-level supervisor, as `supnode volumes list` shows it", args[0])
+		}
+		return run(cmd.Context(), k, args[1:])
+	}
+}
+
+func (c *command) printVolumes(all []supervisor.VolumeInfo) error {
+	rows := [][]string{{"VOLUME", "COPY", "NODE", "STATE", "USED BY", "DETAIL"}}
+	for _, v := range all {
+		name, state := fmt.Sprintf("%s/%s", v.Supervisor, v.Name), "unused"
+		switch {
+		case v.Problem != "":
+			state = "blocked"
+		case v.Copy == "":
+			state = "unbound"
+		case v.InUse:
+			state = "in use"
+		}
+		current := []string{name, cmp.Or(v.Copy, "-"), cmp.Or(string(v.Node), "-"), state, strings.Join(v.Users, ", "), v.Problem}
+		rows = append(rows, current)
+		for _, held := range v.Copies {
+			if held.ID == v.Copy && held.Node == v.Node {
+				current[5] = cmp.Or(v.Problem, held.Path)
+			} else {
+				rows = append(rows, []string{name, held.ID, string(held.Node), string(held.State), "", held.Path})
+			}
+		}
+	}
+	return table(c.Out, rows)
+}
+
+func (c *command) changeVolume(ctx context.Context, op operation[api.VolumeChange]) error {
+	change, err := fetch(ctx, c, op)
+	if err != nil {
+		return err
+	}
+	for _, warning := range change.Warnings {
+		fmt.Fprintln(c.Err, "warning:", eventline.Printable(warning))
+	}
+	v := change.Volume
+	return c.printResult(change, fmt.Sprintf("volume %s/%s is now copy %s on %s", v.Supervisor, v.Name, v.Copy, v.Node))
+}
+
+func (c *command) exportVolume(ctx context.Context, k supervisor.Key, args []string) error {
+	cl, err := c.connect()
+	if err != nil {
+		return err
+	}
+	_, err = c.writeBackup(append(args, "-")[0], func(w io.Writer) error { return cl.ExportVolume(ctx, k, w) })
+	return err
+}
+
+func (c *command) importVolume(ctx context.Context, k supervisor.Key, args []string) error {
+	archive := c.In
+	if len(args) > 1 && args[1] != "-" {
+		f, err := os.Open(args[1])
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		archive = f
+	}
+	return c.changeVolume(ctx, func(cl *api.Client, ctx context.Context) (api.VolumeChange, error) {
+		return cl.ImportVolume(ctx, k, supervisor.NodeName(args[0]), archive)
+	})
+}
+
+func (c *command) removeVolume(ctx context.Context, k supervisor.Key, args []string) error {
+	id := append(args, "")[0]
+	remaining, err := fetch(ctx, c, func(cl *api.Client, ctx context.Context) (supervisor.NodeName, error) {
+		return cl.RemoveVolume(ctx, k, id)
+	})
+	if err != nil {
+		return err
+	}
+	line := fmt.Sprintf("deleted %s of volume %s", cmp.Or(when(id != "", "copy "+id), "the current copy"), k)
+	if remaining != "" {
+		line = fmt.Sprintf("unbound volume %s; its copy on %s could not be reached, so remove it when `supnode volumes list` shows it again", k, remaining)
+	}
+	return c.printResult(struct {
+		Remaining supervisor.NodeName `json:"remaining,omitempty"`
+	}{remaining}, line)
+}
+
+// printResult prints a value under -o json, and otherwise a line.
+func (c *command) printResult(value any, line string) error {
+	if c.output == "json" {
+		body, _ := json.Marshal(value)
+		return writeIndented(c.Out, body)
+	}
+	_, err := fmt.Fprintln(c.Out, eventline.Printable(line))
+	return err
+}

@@ -1,0 +1,99 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+func (tx *txn) openVolumes(c *OpenVolumes) Result {
+	user := tx.Child(c.User)
+	if user == nil || user.Phase != Placed || user.Inc != c.Inc || c.Inc.Gen != tx.gen || tx.isLost(user) {
+		return stale()
+	}
+	for _, want := range c.Volumes {
+		v := tx.Volume(want.Key)
+		if v.Copy == "" && v.Version != want.Version || v.Copy != "" && (v.Copy != want.Copy || v.Node != want.Node) {
+			return stale()
+		}
+	}
+	if p := tx.makeRoomForVolumes(c.Volumes...); p != nil {
+		return refused(p)
+	}
+	for _, want := range c.Volumes {
+		v := tx.Volume(want.Key)
+		v.Node, v.Copy = want.Node, want.Copy
+		tx.storeVolume(v)
+	}
+	return Result{Status: OK}
+}
+
+func (tx *txn) bindVolume(c *BindVolume) Result {
+	next := c.Volume
+	v := tx.Volume(next.Key)
+	conflict := func(format string, args ...any) Result {
+		return refused(&sup.Problem{Code: sup.CodeConflict, Supervisor: v.Key.Supervisor, Detail: fmt.Sprintf(format, args...)})
+	}
+	if v.Version != next.Version {
+		return conflict("volume %s was used or changed meanwhile, so nothing was done; stop its users and try again", v.Key)
+	}
+	if v.Copy != next.Copy || v.Node != next.Node {
+		if tx.onHold { // children from before the restore may still be running
+			return conflict("volume %s cannot be changed until the restored cluster has released its hold; try again shortly", v.Key)
+		}
+		for _, u := range tx.VolumeUsers(v.Key.Supervisor) {
+			if u.Placed && slices.Contains(u.Volumes, v.Key) {
+				return conflict("volume %s is in use; run `supnode stop %s` first", v.Key, u.Key)
+			}
+		}
+	}
+	if p := tx.makeRoomForVolumes(v); p != nil {
+		return refused(p)
+	}
+	retired := slices.Concat(v.Retired, next.Retired, []string{v.Copy})
+	next.Retired = nil
+	for _, id := range retired {
+		if id != "" && id != next.Copy && !slices.Contains(next.Retired, id) {
+			next.Retired = append(next.Retired, id)
+		}
+	}
+	next.Retired = next.Retired[max(0, len(next.Retired)-maxRetired):]
+	tx.storeVolume(next)
+	return done(v.Key.Supervisor, "")
+}
+
+// makeRoomForVolumes drops the records of unbound names if the new ones would exceed MaxBindings.
+func (tx *txn) makeRoomForVolumes(volumes ...Volume) *sup.Problem {
+	added := 0
+	for _, v := range volumes {
+		if tx.Volume(v.Key).Version == 0 {
+			added++
+		}
+	}
+	if len(tx.volumes)+added <= MaxBindings {
+		return nil
+	}
+	kept := slices.DeleteFunc(slices.Clone(tx.volumes), func(v *Volume) bool {
+		return v.Copy == "" && !slices.ContainsFunc(volumes, func(w Volume) bool { return w.Key == v.Key })
+	})
+	if len(kept)+added > MaxBindings {
+		return tx.quota("", "", "named volumes", MaxBindings)
+	}
+	tx.volumes = kept
+	return nil
+}
+
+// storeVolume gives a record a new version and stores it.
+func (tx *txn) storeVolume(v Volume) {
+	if old := tx.Volume(v.Key); old.Node != v.Node && len(tx.members) > 0 {
+		tx.noteNode(tx.members[0].node.Name) // any node makes the leader look at the waiting children again
+	}
+	v.Version = sup.Incarnation{Gen: tx.gen, Index: tx.index}.Token()
+	i, exists := slices.BinarySearchFunc(tx.volumes, v.Key, compareVolume)
+	if tx.volumes = slices.Clone(tx.volumes); exists {
+		tx.volumes[i] = &v
+	} else {
+		tx.volumes = slices.Insert(tx.volumes, i, &v)
+	}
+}

@@ -1,0 +1,230 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A child starts on its volume's current data, or it does not start. The constraint in this file sends
+// it to the right node. Safety rests on OpenVolumes, which its node commits before each start.
+
+// Volume returns the record of a volume, which has only its key if there is none.
+func (s *State) Volume(k sup.Key) Volume {
+	if i, ok := slices.BinarySearchFunc(s.volumes, k, compareVolume); ok {
+		return *s.volumes[i]
+	}
+	return Volume{Key: k}
+}
+
+// Volumes returns the records of a top-level supervisor's volumes, or of all if n is empty.
+func (s *State) Volumes(n sup.Name) (volumes []Volume) {
+	for _, v := range s.volumes {
+		if n == "" || v.Key.Supervisor == n {
+			volumes = append(volumes, *v)
+		}
+	}
+	return volumes
+}
+
+// VolumeUser is a worker that has named volumes.
+type VolumeUser struct {
+	Key     sup.Key
+	Spec    *sup.ChildSpec
+	Volumes []sup.Key
+	Pin     sup.NodeName // from its own selector or an inherited one
+	Placed  bool         // it holds a slot, so it may be running
+}
+
+// volumeUsersIn appends the users among the children of n, at any depth. sel is the selector of n.
+func volumeUsersIn(users []VolumeUser, n sup.Name, sel *sup.Selector, children ...sup.ChildSpec) []VolumeUser {
+	for i := range children {
+		c, own := &children[i], sel
+		if c.Selector != nil {
+			own = c.Selector
+		}
+		if c.Supervisor != nil {
+			if c.Supervisor.Selector != nil {
+				own = c.Supervisor.Selector
+			}
+			users = volumeUsersIn(users, n.Sub(c.ID), own, c.Supervisor.Children...)
+		} else if volumes := VolumesOf(n, c); len(volumes) > 0 {
+			u := VolumeUser{Key: sup.Key{Supervisor: n, Child: c.ID}, Spec: c, Volumes: volumes}
+			if own != nil && own.Pinned() {
+				u.Pin = own.Node
+			}
+			users = append(users, u)
+		}
+	}
+	return users
+}
+
+// VolumeUsersOf returns the users in a manifest.
+func VolumeUsersOf(spec *sup.Spec) []VolumeUser {
+	return volumeUsersIn(nil, spec.Name, spec.Selector, spec.Children...)
+}
+
+// VolumeUsers returns the users in the tree of supervisor n, with their current specs.
+func (s *State) VolumeUsers(n sup.Name) (users []VolumeUser) {
+	sv := s.supervisors.Get(n)
+	if sv == nil {
+		return nil
+	}
+	sel := new(sv.record.selector())
+	for c := range sv.children.All() {
+		switch {
+		case c.IsSupervisor() && c.Phase != Unplaced:
+			users = append(users, s.VolumeUsers(n.Sub(c.Key.Child))...)
+		case c.IsSupervisor():
+			users = volumeUsersIn(users, n, sel, *c.Spec)
+		case len(VolumesOf(n, c.Spec)) > 0:
+			users = volumeUsersIn(users, n, sel, *c.Spec)
+			users[len(users)-1].Placed = c.Phase != Unplaced
+		}
+	}
+	if op := sv.record.Op; op != nil {
+		users = volumeUsersIn(users, n, sel, op.Rest...)
+	}
+	return users
+}
+
+// VolumeGroup returns first and the users that share volumes with it, directly or through others. They
+// all run on one node.
+func VolumeGroup(first VolumeUser, users []VolumeUser) []VolumeUser {
+	group, joined, shared := []VolumeUser{first}, map[sup.Key]bool{first.Key: true}, map[sup.Key]bool{}
+	for i := 0; i < len(group); i++ {
+		for _, v := range group[i].Volumes {
+			if shared[v] {
+				continue
+			}
+			shared[v] = true
+			for _, u := range users {
+				if !joined[u.Key] && slices.Contains(u.Volumes, v) {
+					group, joined[u.Key] = append(group, u), true
+				}
+			}
+		}
+	}
+	return group
+}
+
+// GroupRestriction explains why a group of users cannot run on a node, or returns "".
+func (s *State) GroupRestriction(group []VolumeUser, n *Node) string {
+	for _, u := range group {
+		if why := s.boundElsewhere(u.Volumes, n.Name); why != "" {
+			return why
+		}
+	}
+	for _, u := range group {
+		if u.Pin != "" && u.Pin != n.Name {
+			return fmt.Sprintf("%s, which has volume %s, is pinned to %s", u.Key, u.Volumes[0].Child, u.Pin)
+		} else if why := u.Spec.Unmet(n.Tag); why != "" {
+			return fmt.Sprintf("it does not suit %s, which has volume %s: %s", u.Key, u.Volumes[0].Child, why)
+		}
+	}
+	return ""
+}
+
+func (s *State) boundElsewhere(volumes []sup.Key, n sup.NodeName) string {
+	for _, k := range volumes {
+		if v := s.Volume(k); v.Node != "" && v.Node != n {
+			return fmt.Sprintf("volume %s is on %s", k.Child, v.Node)
+		}
+	}
+	return ""
+}
+
+// volumeHome returns the node of a child's first bound volume, or "".
+func (s *State) volumeHome(c *Child) sup.NodeName {
+	for _, k := range VolumesOf(c.Key.Supervisor, c.Spec) {
+		if v := s.Volume(k); v.Node != "" {
+			return v.Node
+		}
+	}
+	return ""
+}
+
+// VolumeRestriction explains why a child's volumes keep it off a node, or returns "". The rest of its
+// group matters only until one of its own volumes is bound.
+func (s *State) VolumeRestriction(c *Child, n *Node) string {
+	volumes := VolumesOf(c.Key.Supervisor, c.Spec)
+	if len(volumes) == 0 || slices.ContainsFunc(volumes, func(k sup.Key) bool { return s.Volume(k).Node != "" }) {
+		return s.boundElsewhere(volumes, n.Name)
+	}
+	top := topLevel(c.Key.Supervisor)
+	var users []VolumeUser
+	if t := s.trees.Get(top); t != nil && t.Pending != nil && !t.Resuming { // it has the users that are yet to be added
+		users = VolumeUsersOf(t.Pending)
+	} else {
+		users = s.VolumeUsers(top)
+	}
+	group := VolumeGroup(VolumeUser{Key: c.Key, Spec: c.Spec, Volumes: volumes}, users)
+	if why := s.GroupRestriction(group, n); why != "" || c.Phase != Unplaced {
+		return why
+	}
+	for _, u := range group[1:] { // follow a peer that is about to bind, unless c has failed on its node
+		peer := s.Child(u.Key)
+		if peer != nil && peer.Phase == Placed && peer.Node != n.Name && !slices.Contains(c.Avoid, peer.Node) &&
+			len(VolumesOf(peer.Key.Supervisor, peer.Spec)) > 0 && s.GroupRestriction(group, s.Node(peer.Node)) == "" {
+			return fmt.Sprintf("%s, which has volume %s, is starting on %s", u.Key, u.Volumes[0].Child, peer.Node)
+		}
+	}
+	return ""
+}
+
+var volumeConstraint = constraint{
+	class: func(_ *State, c *Child) string {
+		if len(VolumesOf(c.Key.Supervisor, c.Spec)) == 0 {
+			return ""
+		}
+		return fmt.Sprint(c.Key, c.Spec.Mounts(), c.Avoid)
+	},
+	excludes: (*State).VolumeRestriction,
+}
+
+// LastManifest returns the last manifest that was applied successfully to a top-level supervisor, or nil.
+func (s *State) LastManifest(n sup.Name) *sup.Spec { return s.trees.Get(n).manifest() }
+
+// HandsOverVolume reports whether applying a manifest takes a volume from one child and gives it to
+// another, as renaming a database does.
+func (s *State) HandsOverVolume(spec *sup.Spec) bool {
+	next := VolumeUsersOf(s.expanded(spec))
+	if len(next) == 0 {
+		return false
+	}
+	// only returns the volumes that a user has in a and lacks in b.
+	only := func(a, b []VolumeUser) (volumes []sup.Key) {
+		had := make(map[sup.Key][]sup.Key, len(b))
+		for _, u := range b {
+			had[u.Key] = u.Volumes
+		}
+		for _, u := range a {
+			volumes = append(volumes, slices.DeleteFunc(slices.Clone(u.Volumes), func(v sup.Key) bool { return slices.Contains(had[u.Key], v) })...)
+		}
+		return volumes
+	}
+	now := s.VolumeUsers(spec.Name)
+	gained := only(next, now)
+	return slices.ContainsFunc(only(now, next), func(v sup.Key) bool { return slices.Contains(gained, v) })
+}
+
+// MayHideVolumes returns the absent nodes that may hold copies of which the state knows nothing: the
+// servers that have never registered and, if the state was ever restored, all nodes that are down or
+// were lost.
+func (s *State) MayHideVolumes() (nodes []sup.NodeName) {
+	for _, server := range s.servers {
+		nodes = append(nodes, server.Node)
+	}
+	for _, f := range s.former {
+		nodes = append(nodes, f.Lost...)
+	}
+	nodes = slices.DeleteFunc(nodes, func(n sup.NodeName) bool { return s.Node(n) != nil })
+	for n := range s.Nodes() {
+		if s.gen > 1 && !n.Live() {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}

@@ -1,0 +1,45 @@
+// The list of named volumes.
+
+import { get } from "./api.js";
+import { empty, errorMessage, pageHeader } from "./components.js";
+import { h } from "./dom.js";
+import { count } from "./format.js";
+import { resource } from "./poll.js";
+import { sorted, table } from "./table.js";
+
+const maxRows = 200;
+
+const nameOf = (v) => `${v.supervisor}/${v.name}`;
+
+function stateOf(v) {
+  if (v.problem) return `Blocked: ${v.problem}`;
+  if (!v.copy) return "Unbound";
+  return v.in_use ? "In use" : "Unused";
+}
+
+const otherCopies = (v) => (v.copies ?? []).filter((c) => c.id !== v.copy || c.node !== v.node);
+
+const columns = [
+  { id: "volume", title: "Volume", value: nameOf, cell: nameOf },
+  { id: "node", title: "Node", value: (v) => v.node ?? "", cell: (v) => v.node },
+  { title: "Copy", cell: (v) => v.copy && h("code", {}, v.copy) },
+  { id: "state", title: "State", value: stateOf, cell: stateOf },
+  { title: "Used by", cell: (v) => v.users?.join(", ") },
+  { title: "Other copies", cell: (v) => otherCopies(v).map((c) => `${c.id} on ${c.node} (${c.state})`).join(", ") },
+];
+
+export function volumesView(_names, signal) {
+  const latest = resource(5000, signal, () => get(["v1", "volumes"]));
+  return {
+    title: "Volumes",
+    render() {
+      const all = sorted(latest.value?.volumes ?? [], columns);
+      return [
+        pageHeader("", "Volumes"),
+        errorMessage(latest.error),
+        table("Volumes", columns, all.slice(0, maxRows), nameOf),
+        empty(all.length > maxRows && `Showing ${maxRows} of `, `${count(all.length, "volume")}. Export, import and move them with supnode volumes.`),
+      ];
+    },
+  };
+}

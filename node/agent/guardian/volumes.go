@@ -1,0 +1,155 @@
+//go:build linux
+
+package guardian
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/supnode/supnode/internal/podman"
+	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/account"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const volumeVariable = "${VOLUME:"
+
+func (p Program) namedVolumes() (mounts []sup.Mount) {
+	for _, text := range p.Volumes {
+		if m := sup.ParseMount(text); m.Volume != "" {
+			mounts = append(mounts, m)
+		}
+	}
+	return mounts
+}
+
+// withoutVolumes prepares a program for the checks that precede the opening of its volumes. known is false
+// if they cannot find the program yet.
+func (p Program) withoutVolumes(c Config) (_ Program, known bool, err error) {
+	switch {
+	case len(p.namedVolumes()) == 0:
+		return p, true, nil
+	case c.NamedVolumes == nil:
+		return p, true, errors.New("this node has no named volumes")
+	}
+	inVolume := func(path *string) bool { return strings.Contains(*path, volumeVariable) }
+	if inVolume(&p.Dir) {
+		p.Dir = "/"
+	}
+	return p, p.Image != "" || !slices.ContainsFunc(append(p.programs(), new(p.Env["PATH"])), inVolume), c.NamedVolumes.Check()
+}
+
+// openVolumes returns the directories of an incarnation's named volumes. It checks the command first, so
+// that a volume is not created on a node that cannot run its user.
+func (r *Runner) openVolumes(ctx context.Context, p Program, a agent.Spawn, image podman.Image) (map[sup.ChildID]string, error) {
+	mounts := p.namedVolumes()
+	if len(mounts) == 0 {
+		return nil, nil
+	}
+	if err := r.startable(a.Args); err != nil {
+		return nil, err
+	}
+	u := VolumeUser{Key: a.Key, Inc: a.Inc, UID: -1, GID: -1}
+	if p.Image != "" {
+		root, unmount := "", func() {}
+		defer func() { unmount() }()
+		u.Initial = func(name sup.ChildID) (_ string, err error) {
+			if root == "" {
+				if root, err = podman.MountImage(ctx, image.ID); err != nil {
+					return "", err
+				}
+				unmount = func() { podman.UnmountImage(image.ID) }
+			}
+			return resolveInRoot(root, mounts[slices.IndexFunc(mounts, func(m sup.Mount) bool { return m.Volume == name })].Target)
+		}
+		return r.config.NamedVolumes.Open(ctx, u)
+	}
+	who, _, err := account.Allowed(r.config.Users).Resolve(p.User, p.Group)
+	if err != nil {
+		return nil, err
+	}
+	if who != nil {
+		u.UID, u.GID = int(who.UID), int(who.GID)
+	}
+	dirs, err := r.config.NamedVolumes.Open(ctx, u)
+	for _, m := range mounts {
+		if err == nil {
+			err = checkOwner(m.Volume, dirs[m.Volume], u.UID)
+		}
+	}
+	return dirs, err
+}
+
+// checkOwner refuses a volume that only another user can write to. Owners are never changed.
+func checkOwner(name sup.ChildID, dir string, uid int) error {
+	info, err := os.Stat(dir)
+	if err != nil {
+		return err
+	}
+	if uid < 0 {
+		uid = os.Geteuid()
+	}
+	if owner := int(info.Sys().(*syscall.Stat_t).Uid); uid != 0 && uid != owner && info.Mode()&0o022 == 0 {
+		return fmt.Errorf("volume %s belongs to user %d, but the command runs as user %d; set user, or change the owner of %s", name, owner, uid, dir)
+	}
+	return nil
+}
+
+// resolveInRoot returns the directory that a path names in an image, or "" if there is none. Symbolic links
+// are resolved as in the container.
+func resolveInRoot(root, path string) (string, error) {
+	top, err := os.Open(root)
+	if err != nil {
+		return "", err
+	}
+	defer top.Close()
+	how := &unix.OpenHow{Flags: unix.O_PATH | unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT}
+	fd, err := unix.Openat2(int(top.Fd()), path, how)
+	for tries := 0; errors.Is(err, unix.EAGAIN) && tries < 32; tries++ { // a rename or mount anywhere on the host interrupts it
+		fd, err = unix.Openat2(int(top.Fd()), path, how)
+	}
+	if errors.Is(err, unix.ENOENT) {
+		return "", nil
+	} else if err != nil {
+		return "", fmt.Errorf("cannot open %s in the image as a directory: %w", path, err)
+	}
+	defer unix.Close(fd)
+	return os.Readlink(fmt.Sprint("/proc/self/fd/", fd))
+}
+
+// withVolumes returns a program that refers to the directories of its named volumes.
+func (p Program) withVolumes(dirs map[sup.ChildID]string) Program {
+	if len(dirs) == 0 {
+		return p
+	}
+	var variables []string
+	for _, m := range p.namedVolumes() {
+		variables = append(variables, volumeVariable+string(m.Volume)+"}", cmp.Or(m.Target, dirs[m.Volume]))
+	}
+	p = p.expand(strings.NewReplacer(variables...))
+	for i, text := range p.Volumes {
+		if name := sup.ParseMount(text).Volume; name != "" {
+			p.Volumes[i] = dirs[name] + text[len(name):]
+		}
+	}
+	return p
+}
+
+// allowVolumes adds the directories of the task's named volumes to the paths that it may mount.
+func (b *taskBundles) allowVolumes(allow Allow) Allow {
+	for _, dir := range b.volumes {
+		if real, err := filepath.EvalSymlinks(dir); err == nil {
+			allow = append(slices.Clip(allow), quoteGlob(real))
+		}
+	}
+	return allow
+}

@@ -1,0 +1,122 @@
+package admission
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/warning"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// maxVolumeReasons bounds the nodes that a refusal lists.
+const maxVolumeReasons = 8
+
+// checkVolumes refuses children whose volumes cannot be on one node, and new volumes that would hide data.
+func (r *candidate) checkVolumes(context.Context) (p *sup.Problem) {
+	users := fsm.VolumeUsersOf(r.Spec)
+	if len(users) == 0 || r.Once || r.Kind == fsm.IntentRestart {
+		return nil
+	}
+	r.View(func(s *fsm.State) {
+		all := users
+		if r.Kind == fsm.IntentAdd {
+			all = append(s.VolumeUsers(users[0].Volumes[0].Supervisor), users...)
+		} else {
+			p = r.checkNewVolumes(s, users)
+		}
+		checked := map[sup.Key]bool{}
+		for i := 0; p == nil && i < len(users); i++ {
+			if checked[users[i].Key] {
+				continue
+			}
+			group := fsm.VolumeGroup(users[i], all)
+			for _, u := range group {
+				checked[u.Key] = true
+			}
+			p = checkGroup(s, group)
+		}
+	})
+	return p
+}
+
+// checkGroup refuses a group that no node suits, whether it is up or not.
+func checkGroup(s *fsm.State, group []fsm.VolumeUser) *sup.Problem {
+	p := &sup.Problem{Code: sup.CodeConflict, Supervisor: group[0].Key.Supervisor, Child: group[0].Key.Child}
+	var reasons []string
+	nodes := slices.Collect(s.Nodes())
+	for _, k := range group[0].Volumes { // the child may wait for a node that was removed
+		if n := s.Volume(k).Node; n != "" && s.Node(n) == nil && len(group[0].Spec.Require) == 0 {
+			nodes = append(nodes, &fsm.Node{Name: n})
+		}
+	}
+	for _, n := range nodes {
+		why := s.GroupRestriction(group, n)
+		if why == "" {
+			return nil
+		} else if len(reasons) < maxVolumeReasons {
+			reasons = append(reasons, fmt.Sprintf("%s: %s", n.Name, why))
+		}
+	}
+	p.Detail = fmt.Sprintf("no node suits %s and the children that share its volumes (%s); change their placement, or run `supnode volumes move`",
+		group[0].Key, strings.Join(reasons, "; "))
+	return p
+}
+
+// checkNewVolumes names the volumes that a manifest would create. Unless the request allows it, it refuses
+// one that takes the place of a mount with data.
+func (r *candidate) checkNewVolumes(s *fsm.State, users []fsm.VolumeUser) *sup.Problem {
+	named := map[sup.Key]bool{}
+	for _, u := range users {
+		for _, m := range u.Spec.Mounts() {
+			k := fsm.VolumeKey(u.Key.Supervisor, m.Volume)
+			if m.Volume == "" || s.Volume(k).Copy != "" {
+				continue
+			}
+			if !named[k] {
+				named[k] = true
+				r.warn(warning.NewVolume, fmt.Sprintf("volume %s is new; it starts empty unless a node has a copy of it", k))
+			}
+			old := r.replacedMount(s, u, m)
+			if apply := r.Command.ApplyManifest; old == "" || apply != nil && apply.NewVolumes {
+				continue
+			}
+			detail := fmt.Sprintf("%s would get the new volume %s in place of %s; import the data with `supnode volumes import`, "+
+				"or apply with --new-volumes to start empty", u.Key, k, old)
+			if r.mode == Submit {
+				return &sup.Problem{Code: sup.CodeConflict, Supervisor: u.Key.Supervisor, Child: u.Key.Child, Detail: detail}
+			}
+			r.warn(warning.DataLoss, detail)
+		}
+	}
+	return nil
+}
+
+// replacedMount returns the volume or host path that the last manifest mounted where u now has m, if u has
+// lost it or no child has it any longer. Otherwise it returns "".
+func (r *candidate) replacedMount(s *fsm.State, u fsm.VolumeUser, m sup.Mount) string {
+	mounts := func(c *sup.ChildSpec, old sup.Mount) bool {
+		return slices.ContainsFunc(c.Mounts(), func(m sup.Mount) bool { return m.Volume == old.Volume && m.HostPath == old.HostPath })
+	}
+	for k, c := range s.LastManifest(r.Spec.Name).Workers(r.Spec.Name, sup.DeclaredWorkers) {
+		for _, old := range c.Mounts() {
+			hasData := strings.HasPrefix(old.HostPath, "/") || s.Volume(fsm.VolumeKey(k.Supervisor, old.Volume)).Copy != ""
+			if !hasData || old.Target != m.Target && old.Target != "" && m.Target != "" {
+				continue
+			}
+			kept := mounts(u.Spec, old)
+			if k.Supervisor != u.Key.Supervisor || k.Child != u.Spec.ManifestID() {
+				for _, other := range r.Spec.Workers(r.Spec.Name, sup.DeclaredWorkers) {
+					kept = kept || mounts(other, old)
+				}
+			}
+			if !kept {
+				return cmp.Or(old.HostPath, string(old.Volume))
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,258 @@
+package volumes
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/durable"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const (
+	// trashDir holds the copies that are being deleted. No supervisor has this name.
+	trashDir = ".trash"
+	// parentMode lets every user reach a copy whose ID it knows.
+	parentMode = 0o711
+	idLength   = 12
+)
+
+// copyName matches the directory of a copy: ID, ID.retired or ID.staged-VERSION. VERSION is that of
+// the volume when the staging began; the copy can be bound only while the volume still has it.
+var copyName = regexp.MustCompile(`^([a-z2-7]{12})(?:\.(retired)|\.staged-(\d+))?$`)
+
+// errDisabled is returned by a store without a root.
+var errDisabled = errors.New("this node has no named volumes; set exec.volumes in its config file")
+
+// store holds the copies of one node, as ROOT/NODE/SUPERVISOR/NAME/COPY. The name of a directory is
+// all that is recorded about it, so each change of state is one rename.
+type store struct {
+	root  string // exec.volumes, or ""
+	node  sup.NodeName
+	dirty chan struct{} // requests that the trash is emptied
+
+	mu   sync.Mutex         // serializes renames
+	seen map[sup.Key]uint64 // the newest version that was applied, so that a delayed call changes nothing
+}
+
+// localCopy is a copy in a store.
+type localCopy struct {
+	Key  sup.Key        `cbor:"1,keyasint"`
+	Copy sup.VolumeCopy `cbor:"2,keyasint"`
+
+	stagedAt uint64
+}
+
+// check fails if the node cannot hold volumes. The root is never created, because its absence may
+// mean that a disk is not mounted.
+func (s *store) check() error {
+	if s.root == "" {
+		return errDisabled
+	}
+	if _, err := os.Stat(s.root + "/."); err != nil {
+		return fmt.Errorf("exec.volumes: %w; mount or create the directory", err)
+	}
+	return nil
+}
+
+func (s *store) path(elements ...string) string {
+	return filepath.Join(s.root, string(s.node), filepath.Join(elements...))
+}
+
+func (s *store) dir(k sup.Key) string { return s.path(string(k.Supervisor), string(k.Child)) }
+
+// checkKey refuses a key that is not safe to use as a path.
+func checkKey(k sup.Key) error {
+	if !k.Supervisor.Valid() || !k.Child.Valid() {
+		return sup.InvalidSpec([]sup.FieldError{{Location: "volume", Message: fmt.Sprintf("%.300q is not a volume; use SUPERVISOR/NAME with a top-level supervisor", k.String())}})
+	}
+	return nil
+}
+
+// subdirs lists the directories in dir, which need not exist.
+func subdirs(dir string) ([]fs.DirEntry, error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !e.IsDir() || e.Name() == trashDir }), err
+}
+
+func (s *store) copiesOf(k sup.Key) (copies []localCopy, err error) {
+	entries, err := subdirs(s.dir(k))
+	for _, e := range entries {
+		m := copyName.FindStringSubmatch(e.Name())
+		if m == nil {
+			continue
+		}
+		c := localCopy{Key: k, Copy: sup.VolumeCopy{ID: m[1], Node: s.node, State: sup.CopyActive, Path: filepath.Join(s.dir(k), e.Name())}}
+		if m[2] != "" {
+			c.Copy.State = sup.CopyRetired
+		} else if m[3] != "" {
+			c.Copy.State = sup.CopyStaged
+			c.stagedAt, _ = strconv.ParseUint(m[3], 10, 64)
+		}
+		copies = append(copies, c)
+	}
+	return copies, err
+}
+
+// list returns the copies of a supervisor's volumes, or of all if n is empty.
+func (s *store) list(n sup.Name) (all []localCopy, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	supervisors, err := subdirs(s.path())
+	for _, of := range supervisors {
+		if n != "" && of.Name() != string(n) {
+			continue
+		}
+		names, failed := subdirs(s.path(of.Name()))
+		err = errors.Join(err, failed)
+		for _, name := range names {
+			copies, failed := s.copiesOf(sup.Key{Supervisor: sup.Name(of.Name()), Child: sup.ChildID(name.Name())})
+			all, err = append(all, copies...), errors.Join(err, failed)
+		}
+	}
+	return all, err
+}
+
+// makeParents creates the directories below the root that lead to a path.
+func (s *store) makeParents(elements ...string) error {
+	err := s.check()
+	for i := 0; err == nil && i <= len(elements); i++ {
+		dir := s.path(elements[:i]...)
+		if err = os.Mkdir(dir, parentMode); err == nil {
+			err = os.Chmod(dir, parentMode) // whatever the umask
+		} else if errors.Is(err, fs.ErrExist) {
+			err = nil
+		}
+	}
+	return err
+}
+
+func newID() string { return strings.ToLower(rand.Text()[:idLength]) }
+
+// stage creates a copy of a volume, which fill completes and syncs. It is discarded if that fails.
+func (s *store) stage(v fsm.Volume, fill func(dir string) error) (id, dir string, err error) {
+	if err := s.makeParents(string(v.Key.Supervisor), string(v.Key.Child)); err != nil {
+		return "", "", err
+	}
+	id = newID()
+	dir = filepath.Join(s.dir(v.Key), fmt.Sprintf("%s.staged-%d", id, v.Version))
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return "", "", err
+	}
+	if err = fill(dir); err == nil {
+		err = durable.Sync(dir)
+	}
+	if err != nil {
+		_ = s.discard(dir) // otherwise the volume's next version does it
+		return "", "", err
+	}
+	return id, dir, nil
+}
+
+// discard moves a copy to the trash, so that a partly deleted one is never used.
+func (s *store) discard(dir string) error {
+	err := s.makeParents(trashDir)
+	if err == nil {
+		err = os.Rename(dir, s.path(trashDir, newID()))
+	}
+	if err == nil {
+		err = durable.Sync(filepath.Dir(dir))
+	}
+	select {
+	case s.dirty <- struct{}{}:
+	default:
+	}
+	return err
+}
+
+func (s *store) emptyTrash() error {
+	entries, err := subdirs(s.path(trashDir))
+	for _, e := range entries {
+		dir := s.path(trashDir, e.Name())
+		if os.RemoveAll(dir) == nil {
+			continue
+		}
+		_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, _ error) error { // without root, read-only directories resist
+			if d != nil && d.IsDir() {
+				_ = os.Chmod(path, 0o700)
+			}
+			return nil
+		})
+		err = errors.Join(err, os.RemoveAll(dir))
+	}
+	return err
+}
+
+// An override is what an operator may do to a retired copy.
+type override struct {
+	Revive bool   `cbor:"1,keyasint,omitempty"` // make the bound copy active
+	Delete string `cbor:"2,keyasint,omitempty"` // delete this copy
+}
+
+// follow brings the copies of a volume in line with its committed record. It returns the directory of
+// the bound copy, or "" if that is not active here.
+func (s *store) follow(v fsm.Volume, o override) (bound string, err error) {
+	if err := errors.Join(s.check(), checkKey(v.Key)); err != nil {
+		return "", err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	copies, err := s.copiesOf(v.Key)
+	if err != nil || len(copies) == 0 {
+		return "", err
+	}
+	outdated := v.Version < s.seen[v.Key]
+	if outdated && o != (override{}) {
+		return "", fmt.Errorf("volume %s was used or changed meanwhile; try again", v.Key)
+	}
+	s.seen[v.Key] = max(v.Version, s.seen[v.Key])
+	for _, local := range copies {
+		c, active := local.Copy, filepath.Join(s.dir(v.Key), local.Copy.ID)
+		isBound, retired := c.ID == v.Copy && v.Node == s.node, slices.Contains(v.Retired, c.ID)
+		switch {
+		case isBound && c.State == sup.CopyActive:
+			bound = active
+		case outdated:
+		case isBound && (c.State == sup.CopyStaged || o.Revive):
+			bound, err = active, rename(c.Path, active)
+		case retired && c.ID == o.Delete:
+			err = s.discard(c.Path)
+		case retired && c.State != sup.CopyRetired:
+			err = rename(c.Path, active+".retired")
+		case c.State == sup.CopyStaged && local.stagedAt < v.Version:
+			err = s.discard(c.Path)
+		}
+		if err != nil {
+			return "", err
+		}
+	}
+	return bound, nil
+}
+
+// locate returns the directory of a volume's bound copy.
+func (s *store) locate(v fsm.Volume) (string, error) {
+	dir, err := s.follow(v, override{})
+	if err == nil && dir == "" {
+		err = fmt.Errorf("copy %s of volume %s is missing from %s or retired; mount its disk, or see `supnode volumes list`", v.Copy, v.Key, s.dir(v.Key))
+	}
+	return dir, err
+}
+
+func rename(from, to string) error {
+	if err := os.Rename(from, to); err != nil {
+		return err
+	}
+	return durable.Sync(filepath.Dir(to))
+}

@@ -1,0 +1,58 @@
+package containers
+
+import "testing"
+
+const volumesManifest = `name: shop
+selector: round_robin
+restart_intensity: {exceeded: wait}
+children:
+  - id: backup
+    image: REGISTRY/shop/plain:1
+    volumes: ["data:/backup:ro"]
+    shutdown_timeout: 0s
+    args: [sh, -c, 'until cat ${VOLUME:data}/rows 2> /dev/null; do usleep 100000; done; touch /backup/x; exec sleep 1000']
+  - id: db
+    after: [backup]
+    image: REGISTRY/shop/db:1
+    user: app
+    volumes: ["data:/link/db", "own:/var/own"]
+    shutdown_timeout: 0s
+    args:
+      - sh
+      - -c
+      - |
+        echo row >> /var/db/rows
+        echo "$(wc -l < /var/db/rows) rows, $(cat /var/db/seed /var/own/seed | xargs), $(stat -c %u:%a /var/db /var/own | xargs)"
+        exec sleep 1000
+`
+
+func TestNamedVolumesGetTheFilesOfTheImage(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.push("plain", "shop/plain:1", "")
+	s.run("builder", `cd root; mkdir -p var/db var/own; echo late > var/db/seed; echo first > var/own/seed; ln -s /var link
+		chown -R 1234:1234 var/db var/own; chmod 700 var/db; chmod 750 var/own`)
+	s.push("db", "shop/db:1", "--change 'VOLUME /var/own'")
+	h := s.startHosts(3, steadyLease)
+	s.write("shop.yaml", s.expand(volumesManifest))
+	h.cli("supnode apply --watch 0 shop.yaml")
+	h.awaitOutput("supnode logs shop/db", "1 rows, late first, 1234:700 1234:750")
+	h.awaitOutput("supnode logs shop/backup", "row", "Read-only file system")
+	h.cli("supnode restart shop/db; supnode volumes list")
+	h.awaitOutput("supnode logs shop/db", "2 rows")
+
+	// Users wait until all their volumes are on one node.
+	h.cli(`supnode stop shop/db; supnode stop shop/backup
+		to=n1; supnode volumes list | grep -qw n1 && to=n2; echo $to > to; supnode volumes move shop/data $to`)
+	h.refuses("supnode restart shop/db", "volume own is on", "volume data is on")
+	h.cli("supnode volumes move shop/own $(cat to)")
+	h.cli("supnode restart shop/backup; supnode restart shop/db")
+	h.awaitOutput("supnode logs shop/db", "3 rows, late first, 1234:700 1234:750")
+	for _, name := range h.Names() {
+		if mounted := s.run(name, "podman image mount"); mounted != "" {
+			t.Errorf("%s has left images mounted: %s", name, mounted)
+		}
+	}
+}

@@ -1,0 +1,149 @@
+package volumes
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/test/machine"
+)
+
+// counter prints how often it has started on its volume, and fails if another copy has the volume.
+const counter = `#!/bin/sh
+exec 9> lock; flock -n 9 || echo twice >> "$1/twice"
+echo x >> starts; echo "start $(wc -l < starts) on $SUPNODE_NODE"
+trap 'sleep 0.3; exit 0' TERM
+touch "$1/ready.$SUPNODE_INCARNATION"
+while :; do sleep 0.1 9>&-; done
+`
+
+// child returns a counter with a volume, as YAML.
+func (h *hosts) child(id, volume, more string) string {
+	h.write("counter", counter)
+	return fmt.Sprintf(`{id: %s, command: %s/counter, args: [%[2]s], dir: "${VOLUME:%s}", volumes: [%[3]s],
+  ready: {command: [/bin/sh, -c, "test -e %[2]s/ready.$SUPNODE_INCARNATION"]}, %[4]s}`, id, h.Dir, volume, more)
+}
+
+func (h *hosts) manifest(children ...string) {
+	h.write("app.yaml", "{name: app, selector: round_robin, restart_intensity: {exceeded: wait}, children: ["+strings.Join(children, ",\n")+"]}")
+}
+
+const apply = "supnode apply --watch 0 app.yaml"
+
+func TestChildFollowsItsVolume(t *testing.T) {
+	h := startHosts(t, 1, "")
+	const idle = `{id: idle, command: /bin/sh, args: [-c, "exec sleep 1000"]}`
+	h.manifest(idle, h.child("db", "data", ""))
+	h.run(apply+" --dry-run", "volume app/data is new")
+	h.run(apply, "volume app/data is new")
+	first := h.volume("data")
+	home, other := string(first.Node), h.Others(string(first.Node))[0]
+	h.run("supnode restart app/db")
+	h.await("supnode logs app/db", "start 2 on "+home)
+
+	// The new child is paired with idle, and must still wait for db to stop.
+	h.manifest(h.child("pg", "data", ""))
+	h.run(apply + "; test ! -e twice")
+	h.await("supnode logs app/pg", "start 3 on "+home)
+
+	h.manifest(h.child("pg", "typo", ""))
+	h.refuses(apply, "app/typo in place of data", "--new-volumes")
+	h.manifest(h.child("pg", "data", "selector: {node: "+other+"}"))
+	h.refuses(apply, "volume data is on "+home)
+	for _, command := range []string{"export app/data", "rm app/data", "move app/data " + other, "import app/data " + other + " /dev/null"} {
+		h.refuses("supnode volumes "+command, "is in use", "app/pg")
+	}
+
+	h.run("supnode stop app/pg; supnode volumes export app/data data.tar; tar -tf data.tar", "./starts")
+	h.refuses("head -c -1024 data.tar | supnode volumes import app/data "+other, "truncated")
+	h.refuses("head -c 50000000 /dev/urandom | supnode volumes import app/data "+other, "invalid tar header")
+	h.run("supnode volumes move app/data "+other, "on "+other)
+	h.run("supnode volumes list; supnode restart app/pg", "retired")
+	h.await("supnode logs app/pg", "start 4 on "+other)
+
+	// The former copy stays until it is removed.
+	moved := h.volume("data")
+	h.run("supnode stop app/pg; supnode volumes bind app/data " + first.Copy + "; supnode restart app/pg")
+	h.await("supnode logs app/pg", "start 4 on "+home)
+	h.run("supnode volumes rm app/data " + moved.Copy)
+	h.await("echo [$(find volumes-"+other+" -type f)]", "[]")
+
+	// An unmounted disk does not become an empty volume.
+	h.run("supnode stop app/pg")
+	root := h.Node(home).Volumes()
+	h.must(os.Rename(root, root+".away"))
+	h.must(os.Mkdir(root, 0o711))
+	h.refuses("supnode restart app/pg", "is missing")
+	h.run("supnode volumes list", "blocked", "is missing on "+home)
+	h.await("supnode children list app -o json", "is missing")
+	h.run(fmt.Sprintf("mv %s.away/* %[1]s", root))
+	h.await("supnode logs app/pg", "start 5 on "+home)
+
+	h.manifest(h.child("pg", "fresh", ""))
+	h.run(apply + " --new-volumes; supnode sup stop app; supnode sup purge app; supnode volumes rm app/fresh")
+	h.manifest(h.child("pg", "data", ""))
+	h.run(apply)
+	h.await("supnode logs app/pg", "start 6 on "+home)
+}
+
+func TestChildrenThatShareVolumesRunOnOneNode(t *testing.T) {
+	h := startHosts(t, 1, "")
+	user := func(id, volumes, more string) string {
+		return fmt.Sprintf(`{id: %s, command: /bin/sh, args: [-c, "exec sleep 1000"], volumes: [%s], %s}`, id, volumes, more)
+	}
+	h.manifest(user("a", "x", ""), user("b", "y", ""), user("c", "x, y", ""), user("d", "p", ""), user("e", "p", "selector: {node: n3}"),
+		user("f", "q", "selector: {node: n2}"))
+	if out := h.run(apply + "; supnode volumes list; supnode events"); strings.Contains(out, "child_stopped") {
+		t.Error("a child was sent to the wrong node first")
+	}
+	if x, y, p := h.volume("x"), h.volume("y"), h.volume("p"); x.Node != y.Node || p.Node != "n3" || len(x.Copies) != 1 {
+		t.Errorf("x: %+v\ny: %+v\np: %+v", x, y, p)
+	}
+	h.manifest(user("e", "p, q", ""))
+	h.refuses(apply, "volume p is on n3", "volume q is on n2")
+	h.manifest(user("e", "p", "count: 1"))
+	h.run(apply)
+	h.refuses("supnode scale app/e 2", "cannot have a named volume")
+}
+
+func TestRestoredAndRebuiltClustersFindTheCurrentCopy(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	h := startHosts(t, 1, "")
+	restore := func(backup string) {
+		h.kill("n1")
+		h.run("rm -r n1; supnode raft recover n1 --node n1 --yes --from " + backup)
+		h.start("n1")
+	}
+	h.manifest(h.child("db", "data", "selector: {node: n2, fallback: round_robin}"))
+	h.run(apply + "; supnode snapshot save before")
+	h.run("supnode stop app/db; supnode volumes move app/data n3; supnode restart app/db")
+	h.await("supnode logs app/db", "start 2 on n3")
+	current := h.volume("data").Copy
+
+	restore("before")
+	h.await("supnode ps", "several copies")
+	h.run("supnode stop app/db; supnode volumes bind app/data " + current + "; supnode restart app/db")
+	h.await("supnode logs app/db", "start 3 on n3")
+
+	// A rebuilt cluster that has met only the retired copy does not start empty.
+	h.kill(h.Names()...)
+	h.run("rm -r n1 n2 n3")
+	h.start("n1", "n2")
+	h.refuses(apply, "only the retired copy")
+	h.start("n3")
+	h.run(apply)
+	h.await("supnode logs app/db", "start 4 on n3")
+
+	// After a restore, a node that is down may hide a volume that the backup lacks.
+	h.run("supnode snapshot save later")
+	h.manifest(h.child("db", "data", ""), h.child("cache", "more", "selector: {node: n2, fallback: round_robin}"))
+	h.run(apply)
+	h.kill("n2")
+	restore("later")
+	h.await("supnode logs app/db", "start 6 on n3")
+	h.refuses(apply, "node n2 may have a copy")
+	h.start("n2")
+	h.run(apply)
+	h.await("supnode logs app/cache", "start 2 on n2")
+}
