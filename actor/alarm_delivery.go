@@ -148,8 +148,14 @@ func (s *store) handle(ctx *Context, packed alarm.Message, id string) (err error
 		if err == nil {
 			err = c.failure()
 		}
-		if err != nil && undo != nil {
-			undo()
+		if err == nil || undo == nil {
+			return
+		}
+		undo()
+		if diverged || c.failure() != nil { // Terminate would save the effect of a message that arrives again
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.sealed = true
 		}
 	}()
 	return c.server.HandleCast(ctx, m)

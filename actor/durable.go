@@ -48,8 +48,8 @@ func (c *Context) MessageID() string {
 type Inbox map[string]string
 
 // Accept reports whether the message that is being handled is new, and records it. The record is taken
-// back if the handler returns an error before its next checkpoint. A message that is not durable is
-// always new.
+// back if the handler returns an error before its next checkpoint. If the actor crashes before that
+// checkpoint, Terminate cannot save the state. A message that is not durable is always new.
 func (in *Inbox) Accept(c *Context) bool {
 	s := c.cell.store()
 	s.mu.Lock()

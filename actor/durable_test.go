@@ -196,3 +196,28 @@ func TestMessagesOfInitAndTerminateWaitForRunningSender(t *testing.T) {
 		want(t, "received", fmt.Sprint(got), "[1 2]")
 	})
 }
+
+// The message arrives again, so Terminate must not save its effect without its entry in the Inbox.
+func TestTerminateSavesNothingAfterCrashOnAcceptedMessage(t *testing.T) {
+	for name, crash := range map[string]func(*actor.Context) error{
+		"failed checkpoint": func(c *actor.Context) error { return c.Checkpoint(hidden{1}) },
+		"panic":             func(*actor.Context) error { panic("no") },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newAlarmRig(t, withStore)
+			r.spawn("w", 1)
+			var saved error
+			b := actor.New("payee", func(*actor.Context, struct{}) (*actor.Inbox, error) { return new(actor.Inbox), nil })
+			actor.OnCast(b, note, func(c *actor.Context, inbox *actor.Inbox, _ int) error {
+				inbox.Accept(c)
+				return crash(c)
+			})
+			actor.OnTerminate(b, func(c *actor.Context, inbox *actor.Inbox, _ actor.Reason) { saved = c.Checkpoint(inbox) })
+			r.registry.Register(b)
+			wantErr(t, r.s.Spawn(actor.Spec{Key: key("payee"), Incarnation: 1, Behavior: "payee"}), nil)
+			wantErr(t, r.send(r.s.Ref("s", "payee"), 1), nil)
+			want(t, name+": exit", r.exit("payee", 1).Reason, actor.Error)
+			want(t, name+": checkpoint in Terminate", saved, actor.ErrStale)
+		})
+	}
+}
