@@ -26,6 +26,9 @@ const deliveryTimeout = 30 * time.Second
 // The message is delivered, with the retries of an alarm, until the recipient's handler returns nil. It
 // can arrive more than once; see [Inbox]. The messages from one actor to another arrive in order. Until
 // then they are listed with the sender's alarms, and share the size limit of its checkpoint.
+//
+// Only a running or passive sender delivers its messages, and they are deleted with it. A sender should
+// therefore be a permanent child that ends with [Context.Delete], which refuses to lose a message.
 func Send(to Ref, m Message) AlarmChange { return AlarmChange{to: &to, message: &m} }
 
 // MessageID returns the ID of the durable message that is being handled, or "" in any other handler. It
