@@ -15,12 +15,8 @@ import (
 	"github.com/supnode/supnode/node/store"
 )
 
-const (
-	// loadTries bounds how often the Raft data is loaded, which a snapshot may replace meanwhile.
-	loadTries = 3
-	// maxLoadTime is half of the lease that covers a restart in place.
-	maxLoadTime = 15 * time.Second
-)
+// maxLoadTime is half of the lease that covers a restart in place.
+const maxLoadTime = 15 * time.Second
 
 // checkStoredData loads what Start would load, while the previous binary still uses it. A failure after
 // the execve would kill the node's commands.
@@ -41,19 +37,18 @@ func (c Config) checkStoredData() error {
 	case errors.Is(err, os.ErrNotExist):
 		return nil
 	}
-	for range loadTries {
-		began := time.Now()
-		err = loadRaftData(dir)
-		if took := time.Since(began); err == nil && took > maxLoadTime {
-			return fmt.Errorf("loading %s took %s, which leaves too little of the lease; try again when the host is less busy", dir, took.Round(time.Second))
-		}
-		if err == nil {
-			break
-		}
+	began := time.Now()
+	if err := loadRaftData(dir); err != nil {
+		return err
 	}
-	return err
+	if took := time.Since(began); took > maxLoadTime {
+		return fmt.Errorf("loading %s took %s, which leaves too little of the lease; try again when the host is less busy", dir, took.Round(time.Second))
+	}
+	return nil
 }
 
+// loadRaftData needs no retry of its own. store.Open repeats a load that a write has disturbed, and the
+// newest snapshot is deleted only after two more have been taken.
 func loadRaftData(dir string) error {
 	st, err := store.Open(store.Options{Dir: dir, Verify: fsm.Verify, Fatal: func(error) {}, DryRun: true})
 	if err != nil {

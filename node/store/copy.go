@@ -12,7 +12,8 @@ const (
 )
 
 // OpenCopy is a bbolt.Options.OpenFile that verifies a file, which may be in use, and returns a
-// private copy. Closing the copy discards it.
+// private copy. The copy is sparse and holds only the pages in use, so the compaction of the log bounds
+// its size, however large the file has grown. Closing the copy discards it.
 func OpenCopy(path string, _ int, _ os.FileMode) (copied *os.File, err error) {
 	in, err := os.Open(path)
 	if err != nil {
