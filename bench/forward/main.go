@@ -90,6 +90,11 @@ func run(ctx context.Context, names []string) error {
 	for _, name := range names {
 		err = errors.Join(err, stages[name](b, ctx))
 	}
+	if err != nil {
+		for _, name := range b.Names() {
+			log.Printf("---- the log of %s:\n%s", name, b.Node(name).Tail(15))
+		}
+	}
 	return err
 }
 

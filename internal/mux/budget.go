@@ -6,7 +6,7 @@ import "sync"
 type Budget struct {
 	mu             sync.Mutex // also guards the shares
 	limit, reserve int
-	used           int
+	used           int // in halves of a connection
 }
 
 // NewBudget returns a budget of limit connections, without reserves.
@@ -29,23 +29,29 @@ type Share struct {
 }
 
 // Take counts a connection until release is called. It returns nil if there is no room.
-func (s *Share) Take() (release func()) {
+func (s *Share) Take() (release func()) { return s.take(2) }
+
+// TakeHalf is like Take for a connection that needs one socket instead of two, because its client is a
+// stream. It takes half as much of the common limit.
+func (s *Share) TakeHalf() (release func()) { return s.take(1) }
+
+func (s *Share) take(n int) (release func()) {
 	b := s.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var count *int
 	switch {
-	case b.used < b.limit:
+	case b.used+n <= 2*b.limit:
 		count = &b.used
 	case s.reserved < b.reserve:
-		count = &s.reserved
+		count, n = &s.reserved, 1
 	default:
 		return nil
 	}
-	*count++
+	*count += n
 	return func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		*count--
+		*count -= n
 	}
 }

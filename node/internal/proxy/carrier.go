@@ -104,7 +104,7 @@ func (s *server) serveStream(ctx context.Context, from sup.NodeName, q streamReq
 	if err != nil {
 		return nil, err
 	}
-	release := p.account.slots.Take()
+	release := p.account.slots.TakeHalf()
 	if release == nil {
 		return nil, &sup.Problem{Code: sup.CodeBusy, Detail: "node " + string(t.Node) + " has reached its limit of connections"}
 	}

@@ -281,7 +281,7 @@ func TestCarrierNeedsTheSecretOfItsHandshake(t *testing.T) {
 func TestFloodedPortLeavesOtherPortsTheirReserve(t *testing.T) {
 	t.Parallel()
 	front, back := startPair(t)
-	const files, shared, reserve = 40, 10, 4
+	const files, shared, reserve = 40, 20, 4 // a connection from another node counts half
 	back.Configure(func(c *Config) { c.Files = files })
 	for range shared + reserve {
 		open(t, front.ports[0])
