@@ -31,11 +31,13 @@ type targetGroup struct {
 }
 
 type portList struct {
-	Ports []sup.PortInfo `json:"ports"`
+	Ports  []sup.PortInfo  `json:"ports"`
+	Routes []sup.RouteInfo `json:"routes,omitempty"`
 }
 
 type portReader interface {
 	Ports(context.Context) []sup.PortInfo
+	Routes(context.Context) []sup.RouteInfo
 }
 
 func (a *api) endpointRoutes() {
@@ -56,13 +58,13 @@ func (a *api) endpointRoutes() {
 	})
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: "/v1/ports", OperationID: "list-ports", Tags: []string{"children"}, Responses: refuses(asking),
-		Summary: "List published ports", Description: "Asks the live nodes whether they listen. It works without a leader.",
+		Summary: "List published ports and routes", Description: "Asks the live nodes whether they listen. It works without a leader.",
 	}, func(ctx context.Context, _ *struct{}) (*struct{ Body portList }, error) {
 		n, err := capability[portReader](a)
 		if err != nil {
 			return nil, err
 		}
-		return &struct{ Body portList }{portList{n.Ports(ctx)}}, nil
+		return &struct{ Body portList }{portList{n.Ports(ctx), n.Routes(ctx)}}, nil
 	})
 }
 
@@ -123,6 +125,20 @@ func (publishSchema) Schema(r huma.Registry) *huma.Schema {
 	return &huma.Schema{
 		OneOf:    append(forms(), &huma.Schema{Type: huma.TypeArray, Items: &huma.Schema{OneOf: forms()}}),
 		Examples: []any{8080, map[string]any{"listen": "0.0.0.0:80", "proxy_protocol": true}},
+	}
+}
+
+// routeSchema describes sup.Route.
+type routeSchema struct{}
+
+// routeObject has the fields of sup.Route, but not its alias.
+type routeObject sup.Route
+
+// Schema implements huma.SchemaProvider.
+func (routeSchema) Schema(r huma.Registry) *huma.Schema {
+	return &huma.Schema{
+		OneOf:    []*huma.Schema{{Type: huma.TypeString}, r.Schema(reflect.TypeFor[routeObject](), true, "")},
+		Examples: []any{"shop.example.com", map[string]any{"hosts": []any{"shop.example.com"}, "path": "/api"}},
 	}
 }
 

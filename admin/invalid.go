@@ -106,6 +106,8 @@ func fieldError(d *huma.ErrorDetail) sup.FieldError {
 		}
 		if name == "publish" {
 			e.Message = sup.PublishForms
+		} else if name == "route" {
+			e.Message = sup.RouteForms
 		}
 	}
 	return e

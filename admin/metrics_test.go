@@ -50,17 +50,20 @@ func TestRealNodeExportsMetrics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, nodes := startReal(t, 1, func(cfg *node.Config) { cfg.RPC.TLS = (*node.TLSFiles)(&tls) })
+	f, nodes := startReal(t, 1, func(cfg *node.Config) {
+		cfg.RPC.TLS, cfg.Routes = (*node.TLSFiles)(&tls), node.RoutesConfig{HTTP: machine.Addr(), HTTPS: machine.Addr()}
+	})
 	f.untilReady()
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors",
-		`{"name": "pool", "children": [{"id": "w1", "behavior": "exec", "args": [{"command": "/bin/sleep", "args": ["1000"]}], "port": 1, "publish": "`+machine.Addr()+`"}]}`)
+		`{"name": "pool", "children": [{"id": "w1", "behavior": "exec", "args": [{"command": "/bin/sleep", "args": ["1000"]}], "port": 1, "publish": "`+machine.Addr()+`",
+			"route": "shop.test"}]}`)
 	f.must(http.StatusOK, http.MethodPost, "/v1/supervisors/pool/children/w1/restart", "")
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors/pool/children", `{"id": "job", "command": "/bin/sleep", "schedule": {"at": "2200-01-01T00:00:00Z"}}`)
 	var got string
 	await.True(f.t, "the restart to be counted, and a lease to be renewed", func() bool {
 		got = f.ask(http.MethodGet, "/metrics", "").Body.String()
 		return strings.Contains(got, `supnode_events_total{type="child_restarted"} 1`) && strings.Contains(got, "\nsupnode_lease_margin_seconds ") &&
-			strings.Contains(got, "\nsupnode_port_errors_total{")
+			strings.Contains(got, "\nsupnode_port_errors_total{") && strings.Contains(got, `{scheme="https"}`)
 	})
 	s := nodes[0].Status()
 	for _, want := range []string{
@@ -70,6 +73,7 @@ func TestRealNodeExportsMetrics(t *testing.T) {
 		`supnode_supervisors{status="running"} 1`, `supnode_nodes{status="up"} 1`,
 		"supnode_lease_held 1", "supnode_lease_lapses_total 0", `supnode_agent_children{phase="running"} 1`,
 		`supnode_schedules{state="enabled"} 1`, `supnode_schedule_overdue_seconds{child="job",supervisor="pool"} 0`,
+		`supnode_route_certificate_problem{host="shop.test"} 1`, `supnode_route_requests_total{route="shop.test/"} 0`,
 		"supnode_guardian_up 1", "supnode_guardian_fenced 0", "supnode_guardian_commands 1",
 		`supnode_queue_length{queue="wanting"} 0`, `supnode_queue_length{queue="raft_apply"} 0`,
 		`supnode_failover_seconds_count{phase="restart"} 0`, "supnode_commit_failures_total 0",

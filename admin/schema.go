@@ -17,6 +17,7 @@ func schemas() huma.Registry {
 	alias(reflect.TypeFor[sup.Selector](), reflect.TypeFor[selectorSchema]())
 	alias(reflect.TypeFor[sup.Duration](), reflect.TypeFor[durationSchema]())
 	alias(reflect.TypeFor[sup.Publish](), reflect.TypeFor[publishSchema]())
+	alias(reflect.TypeFor[sup.Route](), reflect.TypeFor[routeSchema]())
 	alias(reflect.TypeFor[sup.ListenAddr](), reflect.TypeFor[listenSchema]())
 	describeCommands(r)
 	return r

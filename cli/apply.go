@@ -161,6 +161,7 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 		if c.output == "table" {
 			fmt.Fprintf(c.Out, "%s: applied %s%s\n", files[i].Supervisor, files[i].File, but)
 		}
+		c.printURLs(ctx, files[i].Supervisor, files[i].manifest.body())
 	}
 	if err := c.reportApplied(files); err != nil {
 		return err

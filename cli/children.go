@@ -247,6 +247,7 @@ func (c *command) printChild(ans httpclient.Answer) error {
 		{"replica of", string(ch.ReplicaOf) + when(ch.PerNode, " (per node)")},
 		{"port", when(ch.Port != 0, fmt.Sprint(ch.Port))},
 		{"publish", describePublish(ch.Publish)},
+		{"route", describeRoute(ch.Route)},
 		{"labels", tags(ch.Labels)},
 		{"after", joinIDs(ch.After)},
 		{"update", updatePolicy(ch.Update)},

@@ -46,6 +46,9 @@ func (into fields) below(cmd *cobra.Command, of reflect.Type, at, but []string) 
 			flag.of = strings.Split(enum, ",")
 		}
 		name = strings.ReplaceAll(strings.Join(at, "-"), "_", "-")
+		if name == "route-hosts" { // as in a manifest
+			name = "route"
+		}
 		cmd.Flags().VarP(flag, name, shorthands[name], usage(f.Tag.Get("doc")))
 		if t.Kind() == reflect.Bool {
 			cmd.Flags().Lookup(name).NoOptDefVal = "true"

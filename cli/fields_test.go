@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // sample is a field's value in a manifest and in table output.
@@ -39,6 +40,7 @@ var childSamples = map[string]sample{
 	"schedule":         {`{"cron":"30 2 1 1 *","time_zone":"Asia/Tokyo","missed":"skip","overlap":"wait","timeout":"7s","retries":2,"jitter":"5s","start_deadline":"9s"}`, "(Asia/Tokyo), missed skip"},
 	"port":             {`8123`, "8123"},
 	"publish":          {`[{"listen":"` + publishedSample + `"}]`, publishedSample},
+	"route":            {`{"hosts":["shop.test"],"path":"/api","port":8123,"tls":"off","nodes":["n1"]}`, "shop.test at /api to port 8123, tls off"},
 	"labels":           {`{"team":"shop"}`, "team=shop"},
 	"names":            {`["db"]`, "db"},
 	"secrets":          {`{"PASSWORD":"shop-db"}`, "PASSWORD=shop-db"},
@@ -48,7 +50,7 @@ var childSamples = map[string]sample{
 // reference.
 func TestChildFieldsAreInEveryInterface(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, "")
+	s := startServer(t, "routes: {http: "+machine.Addr()+"}\n")
 	s.Ready(s.admin)
 	s.run(0, "sup", "start", "--watch", "0", s.write("pool.json", `{"name": "pool", "children": [{"id": "first", "command": "/bin/sleep", "args": [1000]}]}`))
 	s.putSecret("shop-db", "hunter2")
@@ -205,7 +207,7 @@ func is(t *testing.T, name, want, answer string) {
 // asFlags converts a field's value to flags.
 func asFlags(name string, of reflect.Type, value string) (line []string) {
 	var object map[string]json.RawMessage
-	flag := "--" + strings.ReplaceAll(name, "_", "-")
+	flag := "--" + strings.ReplaceAll(strings.TrimSuffix(name, "_hosts"), "_", "-")
 	if name == "publish" { // the flag takes only addresses
 		return []string{flag, publishedSample}
 	}

@@ -22,7 +22,7 @@ var helpGroups = []struct{ title, commands string }{
 var flagGroups = []struct{ title, flags string }{
 	{"Program and environment", "bundle writable dir env files secrets user group umask stdin-open"},
 	{"Containers", "image entrypoint pull-secret network container-port volumes tmpfs shm-size hostname tty init"},
-	{"Ports and names", "port publish aliases labels names"},
+	{"Ports and names", "port publish route aliases labels names"},
 	{"Health checks", "ready liveness watchdog init-timeout"},
 	{"Restarts and stops", "restart backoff normal-exit significant stop-signal shutdown-timeout update after"},
 	{"Placement and resources", "node selector require max-per-node on-disconnect replace-after limits reserve"},

@@ -8,14 +8,17 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// describePorts returns a line for each published port and for each node that cannot listen on it.
+// describePorts returns a line for each route and published port, and for each of their problems.
 func (c *command) describePorts(ctx context.Context) string {
-	var list struct{ Ports []supervisor.PortInfo }
+	var list struct {
+		Ports  []supervisor.PortInfo
+		Routes []supervisor.RouteInfo
+	}
 	cluster, err := c.cluster()
 	if err != nil || cluster.Get(ctx, &list, nil, "v1", "ports") != nil {
 		return "" // an older node has no such route
 	}
-	var lines []string
+	lines := describeRoutes(list.Routes)
 	for _, p := range list.Ports {
 		lines = append(lines, fmt.Sprintf("%s to %s/%s, %d ready", p.Listen, p.Supervisor, p.Child, p.Ready))
 		for _, problem := range p.Problems {

@@ -121,8 +121,9 @@ func (c *command) printAllChildren(ctx context.Context, root string, filter api.
 		c.warnOfUnknownNode(ctx, filter.Node)
 	}
 	rows := [][]string{{"CHILD", "STATUS", "NODE", "PID", "UPTIME", "RESTARTS", "DETAIL"}}
+	urlOf := c.urlsOf(ctx, children)
 	for _, ch := range children {
-		rows = append(rows, psRow(ch))
+		rows = append(rows, psRow(ch, urlOf(ch)))
 	}
 	if slices.ContainsFunc(children, func(ch supervisor.ChildInfo) bool { return imageOf(ch) != "" }) {
 		column := len(rows[0]) - 1
@@ -149,7 +150,7 @@ func explainNoChildren(sups []supervisor.Info, path string) error {
 	return fmt.Errorf("there is no supervisor, replica set or child %q", path)
 }
 
-func psRow(ch supervisor.ChildInfo) []string {
+func psRow(ch supervisor.ChildInfo, url string) []string {
 	uptime := ""
 	if ch.Status == supervisor.StatusRunning && ch.StartedAt != nil {
 		uptime = max(0, time.Since(*ch.StartedAt)).Round(time.Second).String()
@@ -158,7 +159,7 @@ func psRow(ch supervisor.ChildInfo) []string {
 		string(ch.Supervisor) + "/" + string(ch.ID), string(ch.Status), string(ch.Node),
 		when(ch.PID != 0, fmt.Sprint(ch.PID)), uptime, fmt.Sprint(ch.RestartCount),
 		cmp.Or(ch.PendingReason, malfunction(ch), when(ch.LastExit != nil, "last exit: "+elide(lastExit(ch))),
-			when(len(ch.Publish) > 0, "published at "+ch.Publish.String())),
+			url, when(len(ch.Publish) > 0, "published at "+ch.Publish.String())),
 	}
 }
 

@@ -71,7 +71,11 @@ func (c *command) run() *cobra.Command {
 			if waits {
 				return c.runJob(cmd.Context(), args[0], body)
 			}
-			return c.startSupervisor(cmd, args[0], body, replicated)
+			if err := c.startSupervisor(cmd, args[0], body, replicated); err != nil {
+				return err
+			}
+			c.printURLs(cmd.Context(), args[0], body)
+			return nil
 		},
 	}
 	f = describeChild(cmd, "id", "behavior", "count", "significant", "after")

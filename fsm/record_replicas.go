@@ -31,7 +31,7 @@ type replicaIndex struct {
 	charged    childIndex[sup.ChildID]  // holders of turns that count, by Turn.Set
 	turns      childIndex[sup.NodeName] // all holders of turns, by Turn.Node
 	dependents int                      // children with after
-	publishers int                      // children with publish
+	publishers int                      // children with publish or route
 	privates   int                      // children with network: private
 }
 
@@ -72,7 +72,7 @@ func (x *replicaIndex) updatePacing(c *Child, by int) {
 	if len(c.Spec.After) > 0 {
 		x.dependents += by
 	}
-	if len(c.Spec.Publish) > 0 {
+	if len(c.Spec.Publish) > 0 || c.Spec.Route != nil {
 		x.publishers += by
 	}
 	if c.Spec.IsPrivate() {

@@ -68,7 +68,7 @@ func (s *State) checkSiblings(sv *supervisor, spec *sup.ChildSpec) *sup.Problem 
 
 // checkSiblingPorts rejects a new child of n that uses or publishes a port that its tree does.
 func (s *State) checkSiblingPorts(n sup.Name, spec *sup.ChildSpec) *sup.Problem {
-	if spec.Port == 0 && len(spec.Publish) == 0 && spec.Supervisor == nil {
+	if spec.Port == 0 && len(spec.Publish) == 0 && spec.Route == nil && spec.Supervisor == nil {
 		return nil
 	}
 	if p := s.mayPublish(n, &sup.Spec{Children: []sup.ChildSpec{*spec}}, ""); p != nil {

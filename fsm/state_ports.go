@@ -77,9 +77,12 @@ func publishedBy(n sup.Name, spec *sup.Spec) (ports map[int]sup.Key) {
 	return ports
 }
 
-// mayPublish rejects children of supervisor n whose ports are already published. The ports of the
+// mayPublish rejects children of supervisor n whose ports or routes are taken. Those of the
 // tree named own are available, because an apply reassigns them.
 func (s *State) mayPublish(n sup.Name, spec *sup.Spec, own sup.Name) *sup.Problem {
+	if p := s.mayRoute(n, spec, own); p != nil {
+		return p
+	}
 	ports := publishedBy(n, spec)
 	if len(ports) == 0 {
 		return nil

@@ -135,7 +135,11 @@ func (w *secretWalk) child(n sup.Name, id sup.ChildID, c *sup.ChildSpec) {
 }
 
 func (w *secretWalk) worker(n sup.Name, id sup.ChildID, c *sup.ChildSpec) {
-	for _, name := range c.SecretNames() {
+	names := c.SecretNames()
+	if name := c.Route.Secret(); name != "" {
+		names = append(names, name)
+	}
+	for _, name := range names {
 		w.done = w.done || !w.yield(secretUser{sup.Key{Supervisor: n, Child: id}, name})
 	}
 }

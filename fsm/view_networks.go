@@ -108,6 +108,9 @@ func (s *State) reservedPorts() (ports []int) {
 	}
 	for _, c := range s.declared(static) {
 		reserve(c.Port)
+		if c.Route != nil {
+			reserve(c.Route.Port)
+		}
 		for _, p := range c.Publish {
 			reserve(p.Port)
 			reserve(p.Listen.Port())

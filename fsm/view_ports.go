@@ -18,6 +18,10 @@ type Services struct {
 
 	Networks []Network `cbor:"30,keyasint,omitempty" since:"5"`
 	Reserved []int     `cbor:"31,keyasint,omitempty" since:"5"` // ports that nodes must not assign, sorted
+
+	Routes []Route `cbor:"10,keyasint,omitempty" since:"5"` // by name
+	// Secrets tells when the secrets of the routes last changed. Nodes ask for the values separately.
+	Secrets map[string]int64 `cbor:"11,keyasint,omitempty" since:"5"`
 }
 
 // Service is a published port.
@@ -48,6 +52,7 @@ type ServiceNode struct {
 // Services returns the published ports. While an apply is in progress, they include both the old
 // and the new ones.
 func (s *State) Services() (t Services) {
+	s.addRoutes(&t)
 	services := map[sup.ListenAddr]*Service{}
 	type nodesOf struct {
 		listen sup.ListenAddr

@@ -61,6 +61,7 @@ type Config struct {
 	Admin   string // optional admin API address, advertised to other nodes
 	Exec    ExecConfig
 	Publish PublishConfig
+	Routes  RoutesConfig
 
 	Secrets SecretsConfig
 
@@ -198,8 +199,8 @@ func (c Config) Wrong() []*FieldError {
 	v.replicated()
 	v.rest()
 	_, wrong := c.Publish.prefixes()
-	v.errs = append(v.errs, wrong...)
-	return v.errs
+	_, wrongRoutes := c.Routes.parse()
+	return append(append(v.errs, wrong...), wrongRoutes...)
 }
 
 func (c Config) settings() fsm.Settings {

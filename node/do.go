@@ -116,6 +116,9 @@ func (s *server) prepareCommand(ctx context.Context, cmd *fsm.Command) *sup.Prob
 	if p := s.resolveScale(cmd); p != nil {
 		return p
 	}
+	if p := s.checkCertificate(cmd); p != nil {
+		return p
+	}
 	if p := s.prepareSecret(ctx, cmd); p != nil {
 		return p
 	}

@@ -55,6 +55,7 @@ func (n *Node) handOver(ctx context.Context) error {
 		}
 	}
 	n.publisher.Save(h)
+	n.routes.Save(h)
 	h.KeepListener(nodePortName, n.port.Socket())
 	h.DataLock = h.Keep(n.id.LockFile())
 	return n.process.Exec(ctx, h)

@@ -71,6 +71,7 @@ type Node struct {
 	commands    *execsvc.Service
 	ports       *ports.Service
 	publisher   *ports.Publisher
+	routes      *ports.Router
 	proxy       *proxy.Manager
 	preflight   *preflight.Checker
 	bundles     *bundles.Service
@@ -187,6 +188,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 			return nil, err
 		}
 	}
+	if err := n.initRoutes(h); err != nil {
+		return nil, err
+	}
 	n.commands = execsvc.New(adapter{n}, n.logs, n.peers, n.publisher.Restarts(), n.log)
 	n.preflight = preflight.New(n.commands, guardian.Deny(n.cfg.Exec.DenyEnv).Forbids, n.bundles.UnpackFailure, n.peers, n.log)
 	n.registerHandlers()
@@ -210,6 +214,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.tasks.Go(func() { n.keys.Run(run) })
 	n.tasks.Go(func() { n.commands.SampleUsage(run) })
 	n.tasks.Go(func() { n.publisher.Run(run) })
+	n.tasks.Go(func() { n.routes.Run(run) })
 	n.tasks.Go(func() { n.startManifests(run) })
 	n.tasks.Go(func() { n.learnCluster(run) })
 	n.tasks.Go(func() { n.learnServers(run) })

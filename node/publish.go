@@ -18,14 +18,18 @@ type PublishConfig struct {
 }
 
 // prefixes parses Allow.
-func (c PublishConfig) prefixes() (list []netip.Prefix, wrong []*FieldError) {
-	for i, text := range c.Allow {
+func (c PublishConfig) prefixes() ([]netip.Prefix, []*FieldError) {
+	return parsePrefixes("publish.allow", c.Allow)
+}
+
+func parsePrefixes(field string, texts []string) (list []netip.Prefix, wrong []*FieldError) {
+	for i, text := range texts {
 		if ip, err := netip.ParseAddr(text); err == nil {
 			list = append(list, netip.PrefixFrom(ip, ip.BitLen()))
 		} else if prefix, err := netip.ParsePrefix(text); err == nil {
 			list = append(list, prefix)
 		} else {
-			wrong = append(wrong, &FieldError{fmt.Sprintf("publish.allow[%d]", i),
+			wrong = append(wrong, &FieldError{fmt.Sprintf("%s[%d]", field, i),
 				fmt.Sprintf("%q is not an IP address or a prefix, such as 0.0.0.0 or 10.0.0.0/8", text)})
 		}
 	}

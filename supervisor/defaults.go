@@ -55,6 +55,7 @@ func (s Spec) filled() Spec {
 func (c ChildSpec) WithDefaults() ChildSpec {
 	c = c.unflattened()
 	c.Publish = c.Publish.normalized()
+	c.Route = c.Route.normalized()
 	if len(c.Labels) == 0 {
 		c.Labels = nil
 	}

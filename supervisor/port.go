@@ -21,7 +21,7 @@ const (
 
 // wantsPort reports whether traffic goes to the command's own port.
 func (c *ChildSpec) wantsPort() bool {
-	return slices.ContainsFunc(c.Publish, func(p PublishedPort) bool { return p.Port == 0 })
+	return c.Route != nil && c.Route.Port == 0 || slices.ContainsFunc(c.Publish, func(p PublishedPort) bool { return p.Port == 0 })
 }
 
 // AssignsPort reports whether the node chooses the command's PORT at each start.
@@ -40,7 +40,7 @@ func (c *ChildSpec) HasPort() bool {
 
 // HasPort is like ChildSpec.HasPort.
 func (c *ChildInfo) HasPort() bool {
-	return (&ChildSpec{Behavior: c.Behavior, Args: c.Args, Port: c.Port, Publish: c.Publish}).HasPort()
+	return (&ChildSpec{Behavior: c.Behavior, Args: c.Args, Port: c.Port, Publish: c.Publish, Route: c.Route}).HasPort()
 }
 
 // isPath reports whether the target of an HTTP probe is a path at the command's port.
@@ -58,7 +58,7 @@ func (v *validator) probePorts(at string, c ChildSpec, a *ExecArgs) {
 		if strings.Contains(target, ":"+portVariable) {
 			v.add(at+field, needsPort)
 		} else if isPath(target) && !c.HasPort() {
-			v.add(at+field, "%.100q is not a URL, and a path requires port, publish or container_port", target)
+			v.add(at+field, "%.100q is not a URL, and a path requires port, publish, route or container_port", target)
 		}
 	}
 	if a.Ready != nil {

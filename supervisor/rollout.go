@@ -109,6 +109,9 @@ func (v *validator) dependencies(at string, s Spec) {
 		if len(t.Publish) > 0 {
 			v.add(at+"child_template.publish", "a template cannot publish a port; use a child with a count")
 		}
+		if t.Route != nil {
+			v.add(at+"child_template.route", "a template cannot have a route; use a child with a count")
+		}
 		v.labels(at+"child_template.", *t)
 		if t.Port != 0 {
 			v.add(at+"child_template.port", "a template cannot have a port, because all its children would share it")

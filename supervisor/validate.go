@@ -139,6 +139,7 @@ func InvalidSpec(errors []FieldError) *Problem {
 type validator struct {
 	ports        map[int]ChildID // the child that uses each port
 	published    map[int]publisher
+	routes       routeClaims
 	errors       []FieldError
 	depth        int               // nesting level of the current supervisor
 	copies       int               // product of the enclosing supervisors' counts
@@ -219,6 +220,7 @@ func (v *validator) child(at string, c ChildSpec) {
 	v.rollout(at, c)
 	v.port(at, c)
 	v.publish(at, c)
+	v.route(at, c)
 	v.labels(at, c)
 	v.schedule(at, c)
 	if c.Supervisor != nil {

@@ -126,6 +126,7 @@ type ChildInfo struct {
 	Update          *Update           `json:"update,omitempty" since:"3"`
 	Port            int               `json:"port,omitempty" since:"3"`
 	Publish         Publish           `json:"publish,omitempty" since:"4"`
+	Route           *Route            `json:"route,omitempty" since:"5"`
 	Labels          map[string]string `json:"labels,omitempty" since:"4"`
 	Aliases         []string          `json:"aliases,omitempty" since:"5"`
 	Names           []string          `json:"names,omitempty" since:"2"`

@@ -11,6 +11,7 @@ type schema struct {
 	Exec        execBlock    `yaml:"exec" doc:"Running commands as children."`
 	Secrets     secretsBlock `yaml:"secrets" doc:"Encryption of secrets on the servers."`
 	Publish     publishBlock `yaml:"publish" doc:"Ports that manifests publish on this node."`
+	Routes      routesBlock  `yaml:"routes" doc:"HTTP and HTTPS for the routes in manifests."`
 	Log         logBlock     `yaml:"log" doc:"The node's own log, written to stderr."`
 	Supervisors []sup.Spec   `yaml:"supervisors" doc:"Manifests to create once in the cluster's lifetime; a stopped supervisor is not recreated. Apply later edits with supnode apply --config."`
 }

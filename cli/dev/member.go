@@ -83,6 +83,9 @@ func (c *cluster) config(m member) string {
 			fmt.Fprintf(&b, "  containers: {images: [\"**\"], volumes: [\"/**\"]}\n")
 		}
 		fmt.Fprintf(&b, "publish:\n  allow: [0.0.0.0, \"::\"]\n")
+		// The nodes share these ports: when one is killed, another takes them over.
+		fmt.Fprintf(&b, "routes:\n  http: 127.0.0.1:%d\n  https: 127.0.0.1:%d\n  acme: {directory: self-signed}\n",
+			c.BasePort+adminOffset+80, c.BasePort+adminOffset+443)
 	}
 	return b.String()
 }

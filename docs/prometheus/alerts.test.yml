@@ -221,3 +221,17 @@ tests:
             exp_annotations:
               summary: "3 schedules cannot fire"
               description: "A clock is or was wrong, or the leader lacks a time zone. `supnode schedules list` gives the reason."
+
+  - name: certificates
+    interval: 1m
+    input_series:
+      - {series: 'supnode_route_certificate_problem{job="a", instance="n1", host="shop.test"}', values: 0x5 1x20}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: SupnodeCertificateProblem}
+      - eval_time: 18m
+        alertname: SupnodeCertificateProblem
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, host: shop.test}
+            exp_annotations:
+              summary: "The certificate of shop.test is missing, has expired or was not renewed"
+              description: "`supnode status` gives the reason."

@@ -218,3 +218,11 @@ groups:
         annotations:
           summary: "{{ $value }} schedules cannot fire"
           description: "A clock is or was wrong, or the leader lacks a time zone. `supnode schedules list` gives the reason."
+
+      - alert: SupnodeCertificateProblem
+        expr: max by (job, host) (supnode_route_certificate_problem) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.host }} is missing, has expired or was not renewed"
+          description: "`supnode status` gives the reason."

@@ -33,6 +33,15 @@ type Traffic struct {
 // Active reports whether a client is waiting for a response, or data has moved since the last call.
 func (t *Traffic) Active() bool { return t.moved.Swap(false) || t.busy.Load() > 0 }
 
+// Request counts a request whose data Pipe does not see, until done is called.
+func (t *Traffic) Request() (done func()) {
+	t.busy.Add(1)
+	return func() {
+		t.moved.Store(true)
+		t.busy.Add(-1)
+	}
+}
+
 // Drain waits until no connection is open, all have become idle, or ctx is done.
 func (t *Traffic) Drain(ctx context.Context, open func() bool) {
 	used := time.Now()

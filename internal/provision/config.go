@@ -42,6 +42,11 @@ func nodeConfig(n Node, servers []server) []byte {
 	line("  volumes: %s  # the data of named volumes; the directory must exist", volumes)
 	line("  # containers: {images: [\"docker.io/library/*\"]}  # needs root and Podman; see docs/guides/containers.md")
 	line("\npublish:\n  allow: [0.0.0.0, \"::\"]  # manifests may open ports to the network")
+	line("\nroutes:  # used while a manifest has a route; see docs/guides/https.md\n  http: \":80\"\n  https: \":443\"")
+	if n.Server {
+		line("  # Asking Let's Encrypt for a certificate accepts its terms of service.")
+		line("  acme: {directory: \"https://acme-v02.api.letsencrypt.org/directory\"}")
+	}
 	if n.Server {
 		line("\nsecrets:\n  key_file: %s", secretsFile)
 	}

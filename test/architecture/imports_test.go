@@ -31,7 +31,7 @@ var layers = [][]string{
 	{"node/internal/images", "node/internal/membership"},
 	{"node/internal/bootstrap", "node/internal/election", "node/internal/execsvc", "node/internal/locator", "node/internal/ports", "node/internal/recovery", "node/internal/routing"},
 	{"node/internal/bundles", "node/internal/checkpoint", "node/internal/delivery", "node/internal/monitor", "node/internal/preflight", "node/internal/proxy", "node/internal/replica", "node/internal/volumes"},
-	{"node/internal/agreedtime", "node/internal/lifetime", "node/internal/notify", "node/internal/peers", "node/internal/request", "node/internal/secretkeys"},
+	{"node/internal/agreedtime", "node/internal/certs", "node/internal/httpproxy", "node/internal/lifetime", "node/internal/notify", "node/internal/peers", "node/internal/request", "node/internal/secretkeys"},
 	{"node/childlog"},
 	{"node/agent/guardian", "node/agent/behaviors"},
 	{"node/agent/guardian/internal/daemon"},

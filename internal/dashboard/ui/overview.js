@@ -10,7 +10,7 @@ import { failovers } from "./failovers.js";
 import { childCount, clock, count, number, preciseDuration, since } from "./format.js";
 import { clusterCounts, describeCounts, hasFailed, headline, isStale, problems, supervisorStatusOf } from "./health.js";
 import { NodeCards } from "./node-cards.js";
-import { portSection } from "./ports.js";
+import { portSection, routeSection } from "./ports.js";
 import { link, onlyProblems } from "./routes.js";
 import { memo, store } from "./store.js";
 
@@ -28,7 +28,7 @@ export function overviewView() {
         problems().length > 0 && h("ul", { class: "problems", "aria-label": "Problems" }, problems().slice(0, limit).map(problemRow)),
         moreLink(problems(), onlyProblems(link.children())),
         section("Nodes", rebalanceAction(), !isStale() && failoverSummary(), cards.render()),
-        h("div", { class: "columns" }, h("div", {}, supervisorList(), portSection(store.ports.slice(0, limit))), recentEvents()),
+        h("div", { class: "columns" }, h("div", {}, supervisorList(), routeSection(store.routes.slice(0, limit)), portSection(store.ports.slice(0, limit))), recentEvents()),
       ];
     },
     afterRender: (root) => cards.afterRender(root),

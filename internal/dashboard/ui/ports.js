@@ -1,4 +1,4 @@
-// The table of published ports.
+// The tables of published ports and routes.
 
 import { badge, childLink, section } from "./components.js";
 import { h } from "./dom.js";
@@ -36,3 +36,12 @@ const columns = [
 
 export const portSection = (ports) => ports.length > 0
   && section("Published ports", "", table("Published ports", columns, ports, (p) => p.listen));
+
+const routeColumns = [
+  { title: "URL", cell: (r) => h("a", { href: r.url, rel: "noreferrer", class: "name" }, r.url) },
+  { title: "Target", cell: target },
+  { title: "Ready", cell: (r) => badge(readiness(r)) },
+  { title: "Problems", cell: (r) => r.problems?.join("; ") ?? "" },
+];
+
+export const routeSection = (routes) => routes.length > 0 && section("Routes", "", table("Routes", routeColumns, routes, (r) => r.url));

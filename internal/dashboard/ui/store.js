@@ -24,6 +24,7 @@ export function reset(connection = "connecting") {
     children: new Map(), // by SUP/ID, in start order
     schedules: new Map(), // by SUP/ID
     ports: [],
+    routes: [],
     lastFailures: new Map(), // of supervisors that exceeded their restart intensity
     events: [],
     memos: new Map(),

@@ -5,7 +5,7 @@ import { h } from "./dom.js";
 import { eventSection } from "./events.js";
 import { clock, count, duration, humanize, number, parseDuration, sanitize } from "./format.js";
 import { describeFailure, hasFailed, supervisorStatusOf } from "./health.js";
-import { portSection } from "./ports.js";
+import { portSection, routeSection } from "./ports.js";
 import { replicaSets, rolloutPanel } from "./rollout.js";
 import { link } from "./routes.js";
 import { inTree, isTopLevel, store } from "./store.js";
@@ -32,7 +32,8 @@ export function supervisorView([name], signal) {
           ["Restarts", `${number(s.total_restarts)} (${number(s.node_failure_restarts)} after node failures)`],
           ["Usage", usage()],
           ["Started", Date.parse(s.started_at) > 0 && clock(s.started_at)]),
-        s.status !== "stopped" && [replicaSets(s), portSection(store.ports.filter((p) => inTree(p.supervisor, name))), section("Children", "", table.render())],
+        s.status !== "stopped" && [replicaSets(s), routeSection(store.routes.filter((r) => inTree(r.supervisor, name))),
+          portSection(store.ports.filter((p) => inTree(p.supervisor, name))), section("Children", "", table.render())],
         events(),
       ];
     },

@@ -39,10 +39,10 @@ export function connect() {
 function watchPorts(signal) {
   let listedAt = 0;
   poll(1000, signal, async () => {
-    if (!workers().some((c) => c.publish)) store.ports = [];
+    if (!workers().some((c) => c.publish || c.route)) [store.ports, store.routes] = [[], []];
     else if (Date.now() - listedAt >= portsInterval) {
       const list = await get(["v1", "ports"]).catch(() => undefined); // refresh reports a lost connection
-      if (list && !signal.aborted) [store.ports, listedAt] = [list.ports ?? [], Date.now()];
+      if (list && !signal.aborted) [store.ports, store.routes, listedAt] = [list.ports ?? [], list.routes ?? [], Date.now()];
     }
   });
 }

@@ -41,6 +41,7 @@ type task struct {
 	signals  []unix.Signal // signals waiting to be sent
 	mark     mark.Command
 	conns    int           // open connections from Dial
+	routed   bool          // see ExtendDrain
 	drainBy  agent.Instant // until when they delay the stop signal
 	escaped  bool          // a process was seen outside the cgroup that enforces its limits
 	probed   []probed      // probes that have ended

@@ -185,11 +185,14 @@ func (r *Runner) Spawn(s agent.Spawn) {
 // Stop sends the stop signal and kills the command after the timeout (S14). If it is called twice,
 // the earlier deadline applies.
 func (r *Runner) Stop(s agent.Stop) {
-	end, drainBy := never, boottime.Now()+int64(maxDrain)
+	end, drainBy := never, boottime.Now()+int64(maxRouteDrain)
 	if s.Timeout >= 0 {
 		end, drainBy = boottime.Now()+s.Timeout, min(drainBy, boottime.Now()+s.Timeout/4)
 	}
 	r.touch(id{s.Key, s.Inc}, func(c *task) {
+		if !c.routed {
+			drainBy = min(drainBy, boottime.Now()+int64(maxDrain))
+		}
 		if !c.stop || drainBy < c.drainBy {
 			c.drainBy = drainBy
 		}

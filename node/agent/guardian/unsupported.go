@@ -48,6 +48,9 @@ func (*Runner) Signal(sup.Key, sup.Incarnation, unix.Signal) bool { return false
 // Unready reports false.
 func (*Runner) Unready(sup.Key, sup.Incarnation) bool { return false }
 
+// ExtendDrain does nothing.
+func (*Runner) ExtendDrain(sup.Key, sup.Incarnation) {}
+
 // Dial always fails.
 func (*Runner) Dial(context.Context, sup.Key, sup.Incarnation, int) (net.Conn, error) {
 	return nil, errors.New("commands require Linux")

@@ -23,6 +23,7 @@ type Checker struct {
 	Keys interface {
 		Lacks(id string) bool
 		Decrypt(*fsm.Secret) ([]byte, bool)
+		Value(*fsm.Secret) ([]byte, error)
 	}
 	Ports interface {
 		CheckPorts(context.Context, fsm.Services) *sup.Problem

@@ -44,6 +44,8 @@ type world struct {
 
 func (w *world) Lacks(string) bool { return w.fault == keyMissing }
 
+func (w *world) Value(s *fsm.Secret) ([]byte, error) { return s.Current.Value, nil }
+
 func (w *world) Decrypt(*fsm.Secret) ([]byte, bool) {
 	if w.fault == binarySecret {
 		return []byte("a\x00b"), true

@@ -20,6 +20,7 @@ var checks = []func(*candidate, context.Context) *sup.Problem{
 	(*candidate).checkTemplate,
 	(*candidate).checkSecrets,
 	(*candidate).checkPublishedPorts,
+	(*candidate).checkRoutes,
 	(*candidate).warnOfFixedPorts,
 	(*candidate).checkVolumes,
 	(*candidate).checkMemory,

@@ -60,7 +60,7 @@ func (p *Publisher) Run(ctx context.Context) {
 	listeners := map[sup.ListenAddr]context.CancelFunc{}
 	for {
 		t := p.table.load()
-		p.Proxy.Configure(func(c *proxy.Config) { c.Services = t.Services })
+		p.Proxy.Configure(func(c *proxy.Config) { c.Services = p.table.load().Services })
 		for listen, stop := range listeners {
 			if !t.listens(listen, p.peers.Name) {
 				stop()
@@ -149,6 +149,9 @@ func (p *Publisher) DialChild(ctx context.Context, t proxy.Target) (socket *net.
 	conn, err := p.dialCommand(ctx, (*guardian.Runner).DialService, connectRequest{t.Key, t.Inc, t.Port})
 	if err != nil {
 		return nil, nil, err
+	}
+	if t.Route {
+		p.runner.Load().ExtendDrain(t.Key, t.Inc)
 	}
 	socket, release = conn.(interface{ Detach() (*net.TCPConn, func()) }).Detach()
 	return socket, release, nil

@@ -107,7 +107,7 @@ func (h *tableHolder) update(services fsm.Services, v tableVersion) {
 	h.version.Gen, h.version.Index = v.Gen, v.Index
 	if old := h.load(); !reflect.DeepEqual(old.Services, services) {
 		h.version.Digest = nil
-		if len(services.Nodes) > 0 {
+		if len(services.Nodes)+len(services.Ports) > 0 {
 			encoded, _ := json.Marshal(services) // plain data always encodes
 			sum := sha256.Sum256(encoded)
 			h.version.Digest = sum[:]

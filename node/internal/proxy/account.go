@@ -62,6 +62,7 @@ func (s *server) configure(c *Config) {
 	s.mu.Unlock()
 	if old := s.table.Swap(t); old != nil {
 		close(old.outdated)
+		s.router.proxy.Retain(func(id any) bool { return t.replicas[id] })
 	}
 }
 

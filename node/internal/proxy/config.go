@@ -18,11 +18,14 @@ type Config struct {
 	Files    int           // how many descriptors the proxy may use
 	Latency  time.Duration // the network's share of a timeout
 	Services fsm.Services
+	Routes   RouteConfig
 }
 
 // hasBackend reports whether other nodes may send connections to this one.
 func (c *Config) hasBackend() bool {
-	return c.hasSibling() || slices.ContainsFunc(c.Services.Ports, func(s fsm.Service) bool {
+	return c.hasSibling() || slices.ContainsFunc(c.Services.Routes, func(r fsm.Route) bool {
+		return slices.ContainsFunc(r.Backends, func(b fsm.Backend) bool { return b.Node == c.Node })
+	}) || slices.ContainsFunc(c.Services.Ports, func(s fsm.Service) bool {
 		return slices.ContainsFunc(s.Backends, func(b fsm.Backend) bool { return b.Node == c.Node })
 	})
 }
@@ -54,6 +57,8 @@ type Target struct {
 	Port int
 	// LastResort accepts an unready command, because the caller has found no ready one.
 	LastResort bool
+	// Route marks a connection that carries the requests of a route, for which a stop waits longer.
+	Route bool
 }
 
 // RefusalOf converts an error for a stream's status.

@@ -25,7 +25,17 @@ const (
 var errNoReplica = errors.New("no replica is running")
 
 // connect retries until a replica accepts the connection or ctx is done. find may return nil.
-func (s *server) connect(ctx context.Context, find func(*table) *pool) (net.Conn, *fsm.Backend, error) {
+func (s *server) connect(ctx context.Context, find func(*table) *pool) (conn net.Conn, backend *fsm.Backend, err error) {
+	err = s.tryReplicas(ctx, find, func(p *pool, b *fsm.Backend, lastResort bool) (err error) {
+		backend = b
+		conn, err = s.dial(ctx, p, b, lastResort)
+		return err
+	})
+	return conn, backend, err
+}
+
+// tryReplicas offers replicas in turn until try returns nil or ctx is done.
+func (s *server) tryReplicas(ctx context.Context, find func(*table) *pool, try func(p *pool, b *fsm.Backend, lastResort bool) error) error {
 	failure := errNoReplica
 	for pause := MinRetry; ; pause = min(2*pause, MaxRetry) {
 		t := s.table.Load()
@@ -38,15 +48,15 @@ func (s *server) connect(ctx context.Context, find func(*table) *pool) (net.Conn
 				if failed[b.Node] {
 					continue
 				}
-				conn, err := s.dial(ctx, p, b, retrying || !b.Ready)
+				err := try(p, b, retrying || !b.Ready)
 				if err == nil {
-					return conn, b, nil
+					return nil
 				}
 				if ctx.Err() == nil || failure == errNoReplica { // a canceled attempt says less
 					failure = err
 				}
 				if ctx.Err() != nil {
-					return nil, nil, failure
+					return failure
 				}
 				if problem, ok := errors.AsType[*sup.Problem](err); ok && problem.Code == sup.CodeNodeUnreachable {
 					failed[b.Node] = true
@@ -58,7 +68,7 @@ func (s *server) connect(ctx context.Context, find func(*table) *pool) (net.Conn
 		case <-t.outdated:
 		case <-time.After(pause):
 		case <-ctx.Done():
-			return nil, nil, failure
+			return failure
 		}
 	}
 }
@@ -100,7 +110,7 @@ func (s *server) dialLocal(ctx context.Context, p *pool, b *fsm.Backend, lastRes
 		return nil, err
 	}
 	defer func() { <-p.account.localDials }()
-	conn, _, err := s.node.dial(ctx, message{Target: &Target{Key: b.Key, Inc: b.Inc, Port: b.Port, LastResort: lastResort}})
+	conn, _, err := s.node.dial(ctx, message{Target: &Target{Key: b.Key, Inc: b.Inc, Port: b.Port, LastResort: lastResort, Route: p.request.Route != ""}})
 	if err != nil {
 		return nil, err
 	}

@@ -78,8 +78,10 @@ func (m *Manager) update(change func()) {
 // Configure changes the proxy's configuration.
 func (m *Manager) Configure(change func(*Config)) {
 	m.update(func() {
-		m.config = new(*m.config)
+		old := m.config
+		m.config = new(*old)
 		change(m.config)
+		m.metrics.setRoutes(old.Services.Routes, m.config.Services.Routes)
 	})
 }
 

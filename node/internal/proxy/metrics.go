@@ -106,6 +106,7 @@ func (m *Manager) Collect(out chan<- prometheus.Metric) {
 	defer m.metrics.mu.Unlock()
 	for l, t := range m.metrics.totals {
 		if l.Kind != KindPort {
+			collectRoute(out, l, t)
 			continue
 		}
 		out <- prometheus.MustNewConstMetric(descOpen, prometheus.GaugeValue, float64(t.Open), l.Name)

@@ -23,6 +23,7 @@ type server struct {
 	retiring  context.Context
 
 	node     *dialer
+	router   *router
 	table    atomic.Pointer[table]
 	remote   *mux.Client[sup.NodeName]
 	silent   Penalties
@@ -57,6 +58,7 @@ func serve(conn *net.UnixConn) {
 	s := &server{ctx: ctx, accepting: accepting, retiring: retiring, accounts: map[Listener]*account{},
 		node: &dialer{control: newControl(conn), attached: attached, ended: make(chan struct{}, 1), waiting: map[uint64]chan message{}}}
 	s.remote = mux.NewClient(ctx, s.dialNode)
+	s.router = newRouter(s)
 	var tasks sync.WaitGroup
 	defer func() {
 		stopAccepting()
@@ -160,5 +162,7 @@ func (s *server) serveListener(l *listener) {
 		s.servePort(l)
 	case KindNames:
 		s.serveNames(l)
+	case KindWeb:
+		s.router.serve(l)
 	}
 }

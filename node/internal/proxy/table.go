@@ -15,6 +15,7 @@ import (
 // table is an index of a Config. Only the turns of its pools change.
 type table struct {
 	*Config
+	routeTable
 	ports    map[sup.ListenAddr]*pool
 	senders  map[sup.ListenAddr][]sup.NodeName // the nodes that listen on a port, sorted
 	networks map[sup.Name]*network
@@ -24,6 +25,7 @@ type table struct {
 func newTable(c *Config, account func(Listener) *account) *table {
 	t := &table{Config: c, ports: map[sup.ListenAddr]*pool{}, senders: map[sup.ListenAddr][]sup.NodeName{}, outdated: make(chan struct{})}
 	t.networks = newNetworks(c.Services.Networks, account)
+	t.routeTable = newRouteTable(c, account)
 	for _, port := range c.Services.Ports {
 		t.ports[port.Listen] = newPool(port.Backends, streamRequest{Listen: port.Listen}, account(PortListener(port.Listen)))
 		t.senders[port.Listen] = port.Nodes
@@ -37,12 +39,16 @@ type streamRequest struct {
 	Run        backendID       `json:"run"`
 	LastResort bool            `json:"last_resort,omitempty"` // see Target
 	Sibling    *siblingRequest `json:"sibling,omitempty"`     // replaces Listen
+	Route      string          `json:"route,omitempty"`       // in place of Listen
 }
 
 // admit returns the backend that a node asks for, if that node serves the port.
 func (t *table) admit(from sup.NodeName, q streamRequest) (*pool, *fsm.Backend, error) {
 	if q.Sibling != nil {
 		return t.admitSibling(from, q)
+	}
+	if q.Route != "" {
+		return t.admitRoute(from, q)
 	}
 	if _, listens := slices.BinarySearch(t.senders[q.Listen], from); !listens {
 		return nil, nil, &sup.Problem{Code: sup.CodeForbidden, Detail: fmt.Sprintf("node %s does not publish %s", from, q.Listen)}

@@ -59,6 +59,17 @@ func (k *Keys) Lacks(id string) bool { return id != "" && k.ring.Load().Get(id) 
 // Decrypt returns the current value of an encrypted secret.
 func (k *Keys) Decrypt(s *fsm.Secret) ([]byte, bool) { return k.decrypt(s.Name, s.Current) }
 
+// Value returns the current value of a secret, which may be unencrypted.
+func (k *Keys) Value(s *fsm.Secret) ([]byte, error) {
+	if s.Current.KeyID == "" {
+		return s.Current.Value, nil
+	}
+	if value, ok := k.Decrypt(s); ok {
+		return value, nil
+	}
+	return nil, fmt.Errorf("cannot decrypt secret %q; add the key %s to secrets.key_file", s.Name, s.Current.KeyID)
+}
+
 func (k *Keys) decrypt(name string, v fsm.SecretVersion) ([]byte, bool) {
 	key := k.ring.Load().Get(v.KeyID)
 	if key == nil {

@@ -38,6 +38,10 @@ func serveWeb() {
 		fmt.Println("request", r.URL.RawQuery)
 		fmt.Fprint(w, os.Getpid(), " ", os.Getenv("SUPNODE_INCARNATION"))
 	})
+	http.HandleFunc("/slow", func(w http.ResponseWriter, _ *http.Request) {
+		time.Sleep(30 * time.Millisecond) // so that a stop is likely to come in the middle
+		fmt.Fprint(w, os.Getpid())
+	})
 	http.HandleFunc("/file", func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, r.URL.Query().Get("path")) })
 	http.HandleFunc("/via", func(w http.ResponseWriter, r *http.Request) {
 		time.Sleep(5 * time.Millisecond) // so that a restart is likely to begin in the middle

@@ -1,0 +1,214 @@
+package cli_test
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/supnodetest"
+	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/pebble"
+)
+
+// site is a shop whose nodes share one address for HTTP, and have their own for HTTPS.
+type site struct {
+	*shop
+	https map[supervisor.NodeName]string
+}
+
+func newSite(t *testing.T, servers, agents int, plain string, acme node.ACMEConfig) *site {
+	program, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &site{&shop{t: t, program: program, base: machine.Base(10) + 1}, map[supervisor.NodeName]string{}}
+	keys := filepath.Join(t.TempDir(), "keys")
+	if err := os.WriteFile(keys, []byte(strings.Repeat("A", 43)+"=\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.Cluster = supnodetest.New(t, servers, supnodetest.Agents(agents))
+	for i, name := range s.Names() {
+		s.https[name] = machine.Addr()
+		s.Change(name, func(cfg *node.Config) {
+			cfg.LeaseTTL, cfg.Exec = 5*time.Second, node.ExecConfig{Enabled: true, Allow: []string{"/**"}}
+			cfg.Routes = node.RoutesConfig{HTTP: plain, HTTPS: s.https[name], ACME: acme}
+			if i < servers {
+				cfg.Secrets.KeyFile = keys
+			}
+		})
+	}
+	s.Join(s.Names()...)
+	s.Leader()
+	return s
+}
+
+// serial returns the serial number of the certificate that a node presents, or "" if that is not valid.
+func (s *site) serial(name supervisor.NodeName, roots *x509.CertPool) string {
+	conn, err := tls.Dial("tcp", s.https[name], &tls.Config{ServerName: "shop.test", RootCAs: roots})
+	if err != nil {
+		return ""
+	}
+	defer conn.Close()
+	return conn.ConnectionState().PeerCertificates[0].SerialNumber.String()
+}
+
+func (s *site) expect(succeeds bool, text, stdin string, args ...string) {
+	s.t.Helper()
+	if out, ok := s.run(stdin, args...); ok != succeeds || !strings.Contains(out, text) {
+		s.t.Errorf("supnode %s succeeded: %t; want %t and %q in\n%s", strings.Join(args, " "), ok, succeeds, text, out)
+	}
+}
+
+// selfSigned returns a PEM certificate and its key.
+func selfSigned(t *testing.T, host string) (cert, key string, roots *x509.CertPool) {
+	private, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	template := &x509.Certificate{DNSNames: []string{host}, NotAfter: time.Now().Add(time.Hour)}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cert, roots = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(cert))
+	der, _ = x509.MarshalPKCS8PrivateKey(private)
+	return cert, string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})), roots
+}
+
+func TestRouteWithACertificateInASecret(t *testing.T) {
+	machine.SkipIfShort(t)
+	t.Parallel()
+	s := newSite(t, 1, 1, machine.Addr(), node.ACMEConfig{})
+	cert, key, roots := selfSigned(t, "shop.test")
+	nextCert, nextKey, nextRoots := selfSigned(t, "shop.test")
+	manifest := s.web("v1", "route: {hosts: [Shop.test], tls: cert}")
+	s.expect(false, `secret "cert" does not exist`, manifest, "apply", "-")
+	s.expect(true, "", cert+nextKey, "secrets", "put", "cert")
+	s.expect(false, "private key does not match", manifest, "apply", "-")
+	s.expect(true, "", cert+key, "secrets", "put", "cert")
+	s.expect(false, "not for other.test", s.web("v1", "route: {hosts: [other.test], tls: cert}"), "apply", "-")
+	s.expect(false, "not a host name", s.web("v1", "route: 'https://shop.test'"), "apply", "-")
+	s.expect(true, "shop/web: https://shop.test:", manifest, "apply", "-")
+	for _, name := range s.Names() {
+		s.Wait("each node serves the certificate", func() bool { return s.serial(name, roots) != "" })
+	}
+
+	rival := func(flags string) []string { // s.run appends arguments, which the shell ignores
+		return append(strings.Fields("run rival --route-port 1 "+flags), "--addr", s.AdminURL("n1"), "--", "/bin/sh", "-c", "exec sleep 999")
+	}
+	s.expect(false, "because shop/web has it", "", rival("--route shop.test --route-tls cert")...)
+	s.expect(false, "all routes of a host need the same", "", rival("--route shop.test --route-path /api --route-tls off")...)
+	s.expect(true, "routes.acme.directory is not set", "", rival("--route new.test")...)
+	s.expect(false, "invalid secret name", "x", "secrets", "put", "acme:new.test")
+	s.expect(true, "", "", "secrets", "rekey")
+
+	s.expect(false, "is used by shop/web", "", "secrets", "delete", "cert")
+	s.expect(false, "private key does not match", "", "secrets", "revert", "cert")
+	s.expect(false, "private key does not match", nextCert+key, "secrets", "put", "cert")
+	s.expect(true, "", nextCert+nextKey, "secrets", "put", "cert")
+	for _, name := range s.Names() {
+		s.Wait("each node serves the new certificate", func() bool { return s.serial(name, nextRoots) != "" })
+	}
+	s.apply(s.web("v1", "route: {hosts: [shop.test], tls: cert, nodes: [n1]}"))
+	s.Wait("only n1 serves the route", func() bool { return s.serial(s.Names()[1], nextRoots) == "" && s.serial("n1", nextRoots) != "" })
+}
+
+func TestCertificateIsRenewedByTheNextLeaderAndServedWithoutOne(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	plain := machine.Addr()
+	ca := pebble.Start(t, plain, 45*time.Second)
+	s := newSite(t, 3, 1, plain, node.ACMEConfig{Directory: ca.Directory, CA: ca.CA})
+	s.apply(s.web("v1", "route: shop.test"))
+	var first, second string
+	for _, name := range s.Names() {
+		s.Wait("each node serves the certificate", func() bool { first = s.serial(name, ca.Roots); return first != "" })
+	}
+	survivor := s.Follower()
+	s.Kill(s.Leader())
+	for giveUp := time.Now().Add(time.Minute); second == "" || second == first; second = s.serial(survivor, ca.Roots) {
+		if time.Sleep(100 * time.Millisecond); time.Now().After(giveUp) {
+			t.Fatalf("no renewal: %+v", s.Node(survivor).Routes(t.Context()))
+		}
+	}
+	survivor = s.Follower()
+	s.Wait("the follower has the renewed certificate", func() bool { return s.serial(survivor, ca.Roots) == second })
+	s.Kill(s.Leader())
+	s.Kill("a1")
+	s.Join("a1")
+	s.Wait("a restarted agent serves it without a quorum", func() bool { return s.serial("a1", ca.Roots) == second })
+	if n := ca.Orders(); n != 2 {
+		t.Errorf("the cluster placed %d orders", n)
+	}
+}
+
+func TestDeployOfCommonServersFailsNoKeepAliveRequest(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	for program, app := range map[string]struct{ file, text, fields string }{
+		"gunicorn": {"shop.py", "import time\ndef wsgi(_, respond):\n time.sleep(0.01); respond('200 OK', [('Content-Length', '2')]); return [b'ok']",
+			`args: [--bind, "127.0.0.1:${PORT}", --threads, "4", "shop:wsgi"], stop_signal_to: main`},
+		"node": {"shop.js", "require('http').createServer((_, res) => setTimeout(() => res.end('ok'), 10)).listen(process.env.PORT, '127.0.0.1')", "args: [shop.js]"},
+		"nginx": {"nginx.conf", "daemon off; master_process off; pid @.pid; events {} http { access_log off; server { listen 127.0.0.1:@; return 200 ok; } }",
+			`args: [-c, "sed s/@/$PORT/g nginx.conf > $PORT.conf; exec nginx -e stderr -p . -c $PORT.conf"]`},
+	} {
+		t.Run(program, func(t *testing.T) {
+			command, err := exec.LookPath(program)
+			if err != nil {
+				t.Skip(program, "is not installed")
+			} else if program == "nginx" {
+				command = "/bin/sh"
+			}
+			t.Parallel()
+			dir, plain := t.TempDir(), machine.Addr()
+			if err := os.WriteFile(filepath.Join(dir, app.file), []byte(app.text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			s := newSite(t, 1, 1, plain, node.ACMEConfig{})
+			deploy := func(version string) {
+				s.apply(fmt.Sprintf(`{name: shop, selector: spread, children: [{id: web, count: 3, command: %s, dir: %s, %s, env: {VERSION: %s, PATH: %q},
+  ready: {http: /}, route: {hosts: [shop.test], tls: off}}]}`, command, dir, app.fields, version, os.Getenv("PATH")))
+			}
+			deploy("v1")
+			ctx, stop := context.WithCancel(t.Context())
+			var clients sync.WaitGroup
+			defer clients.Wait()
+			defer stop()
+			for range 9 {
+				client := &http.Client{Transport: &http.Transport{Dial: func(string, string) (net.Conn, error) { return net.Dial("tcp", plain) }}}
+				clients.Go(func() {
+					defer client.CloseIdleConnections()
+					for range time.Tick(20 * time.Millisecond) {
+						res, err := client.Post("http://shop.test/", "", nil)
+						if err != nil {
+							t.Error(err)
+							return
+						}
+						body, _ := io.ReadAll(res.Body)
+						if res.Body.Close(); string(body) != "ok" {
+							t.Errorf("%s: %s", res.Status, body)
+						}
+						if ctx.Err() != nil {
+							return
+						}
+					}
+				})
+			}
+			deploy("v2")
+		})
+	}
+}

@@ -1,0 +1,54 @@
+package fsm
+
+import (
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+var _ = addFeature(combinedFeature{
+	childOptions: []func(*scenario, *sup.ChildSpec){setRoute},
+	actions: []action{{1, func(g *scenario) *Command { // a second tree competes for the routes
+		if g.s.version < 5 {
+			return nil
+		}
+		c := g.worker("a")
+		if g.oneIn(2) {
+			setRoute(g, &c)
+		}
+		return g.request(Command{ApplyManifest: &ApplyManifest{Spec: spec("rival", c.WithDefaults())}})
+	}}},
+	invariant: func(g *scenario, _ Entry) func(Applied) { return func(Applied) { checkRoutes(g) } },
+})
+
+func setRoute(g *scenario, c *sup.ChildSpec) {
+	c.Behavior, c.Route = sup.ExecBehavior, &sup.Route{Hosts: []string{oneOf(g, "a.test", "b.test")}, Path: oneOf(g, "/", "/api"), Port: 8000,
+		TLS: oneOf(g, sup.TLSOff, sup.TLSACME, oneOf(g, scenarioSecrets...)), Nodes: oneOf(g, nil, scenarioNodes[:1])}
+}
+
+// checkRoutes checks that a route belongs to one tree, that its secret exists, and that the table has
+// every running replica and no other incarnation.
+func checkRoutes(g *scenario) {
+	routes := map[string]Route{}
+	for _, r := range g.s.Services().Routes {
+		routes[r.Name()] = r
+		if r.Secret != "" && !r.UsesACME() && g.s.Secret(r.Secret) == nil {
+			g.Fatalf("the secret of %s is missing", r.Name())
+		}
+		for _, b := range r.Backends {
+			if c := g.s.Child(b.Key); c.Phase != Running || c.Inc != b.Inc {
+				g.Fatalf("%s has the backend %+v", r.Name(), b)
+			}
+		}
+	}
+	for _, c := range g.slots(anyChild) {
+		if c.Spec.Route == nil {
+			continue
+		}
+		r := routes[c.Spec.Route.Hosts[0]+c.Spec.Route.Path]
+		if topLevel(r.Owner.Supervisor) != topLevel(c.Key.Supervisor) ||
+			c.Phase == Running && !slices.ContainsFunc(r.Backends, func(b Backend) bool { return b.Key == c.Key }) {
+			g.Fatalf("%s is missing from its route %+v", c.Key, r)
+		}
+	}
+}

@@ -1,0 +1,117 @@
+package fsm
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// The leader keeps what it obtains with ACME in secrets whose names no manifest or put can use.
+const (
+	ACMEPrefix  = "acme:" // followed by a host
+	ACMEAccount = "acme-account:key"
+)
+
+// ACMEHost returns the host whose certificate the leader keeps in a secret.
+func ACMEHost(secret string) (host string, ok bool) { return strings.CutPrefix(secret, ACMEPrefix) }
+
+// Route is one host of a route.
+type Route struct {
+	Host     string         `cbor:"1,keyasint"`
+	Path     string         `cbor:"2,keyasint"`
+	Secret   string         `cbor:"3,keyasint,omitempty"` // holds the certificate; empty without TLS
+	Owner    sup.Key        `cbor:"4,keyasint"`           // a child or replica set
+	Nodes    []sup.NodeName `cbor:"5,keyasint,omitempty"` // the members that serve it, sorted
+	Backends []Backend      `cbor:"6,keyasint,omitempty"`
+}
+
+// Name identifies the route.
+func (r *Route) Name() string { return r.Host + r.Path }
+
+// UsesACME reports whether the cluster obtains the certificate.
+func (r *Route) UsesACME() bool { return r.Secret == ACMEPrefix+r.Host }
+
+// ServedBy reports whether a node accepts requests for the route.
+func (r *Route) ServedBy(node sup.NodeName) bool {
+	_, ok := slices.BinarySearch(r.Nodes, node)
+	return ok
+}
+
+// addRoutes adds the routes to a table. While an apply is in progress, they include both the old and
+// the new ones.
+func (s *State) addRoutes(t *Services) {
+	routes, secrets := map[string]*Route{}, map[string]string{}
+	var previous *sup.Route // replicas repeat their set's route
+	for n, c := range s.declared(listening) {
+		r := c.Route
+		if r == nil || previous != nil && r.Path == previous.Path && slices.Equal(r.Hosts, previous.Hosts) && slices.Equal(r.Nodes, previous.Nodes) {
+			continue
+		}
+		previous = r
+		for _, host := range r.Hosts {
+			if _, known := secrets[host]; !known && r.TLS == sup.TLSACME {
+				secrets[host] = ACMEPrefix + host
+			} else if !known {
+				secrets[host] = r.Secret()
+			}
+			name := host + r.Path
+			if routes[name] == nil {
+				routes[name] = &Route{Host: host, Path: r.Path, Secret: secrets[host], Owner: sup.Key{Supervisor: n, Child: c.ManifestID()}}
+			}
+			routes[name].Nodes = append(routes[name].Nodes, s.listeners(sup.PublishedPort{Nodes: r.Nodes})...)
+		}
+	}
+	if len(routes) == 0 {
+		return
+	}
+	for sv := range s.supervisors.All() {
+		sv.addRouteBackends(routes)
+	}
+	t.Nodes, t.Secrets = s.serviceNodes(), map[string]int64{}
+	for _, name := range slices.Sorted(maps.Keys(routes)) {
+		r := routes[name]
+		slices.Sort(r.Nodes)
+		r.Nodes = slices.Compact(r.Nodes)
+		t.Routes = append(t.Routes, *r)
+		if x := s.Secret(r.Secret); x != nil {
+			t.Secrets[x.Name] = x.UpdatedAt
+		}
+		if x := s.Secret(ACMEAccount); x != nil && r.UsesACME() {
+			t.Secrets[x.Name] = x.UpdatedAt
+		}
+	}
+}
+
+func (sv *supervisor) addRouteBackends(routes map[string]*Route) {
+	next := map[sup.ChildID]*sup.Route{} // a child that does not restart gets its new route at once
+	if op := sv.record.Op; op != nil && op.Next != nil {
+		for i := range op.Next.Children {
+			if c := &op.Next.Children[i]; c.Route != nil {
+				next[c.ID] = c.Route
+			}
+		}
+	}
+	if sv.replicas.publishers == 0 && len(next) == 0 {
+		return
+	}
+	for c := range sv.children.All() {
+		if c.Phase != Running || c.IsSupervisor() {
+			continue
+		}
+		for _, r := range []*sup.Route{c.Spec.Route, next[c.Key.Child]} {
+			if r == nil || r.Port == 0 && !c.Spec.HasPort() {
+				continue
+			}
+			for _, host := range r.Hosts {
+				route := routes[host+r.Path]
+				if n := len(route.Backends); n == 0 || route.Backends[n-1].Key != c.Key {
+					route.Backends = append(route.Backends, Backend{Key: c.Key, Inc: c.Inc, Node: c.Node,
+						Port: cmp.Or(r.Port, c.Spec.Port), Ready: !c.Disconnected() && !c.Unready()})
+				}
+			}
+		}
+	}
+}

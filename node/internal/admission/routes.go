@@ -1,0 +1,63 @@
+package admission
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/warning"
+	"github.com/supnode/supnode/node/internal/certs"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// checkRoutes refuses certificates that the nodes could not serve, and routes that no node would. Apply
+// refuses duplicates.
+func (r *candidate) checkRoutes(context.Context) *sup.Problem {
+	if r.Kind == fsm.IntentRestart {
+		return nil
+	}
+	seen := map[sup.Key]bool{}
+	for k, c := range r.Spec.Workers(r.Spec.Name, sup.DeclaredWorkers) {
+		if k.Child = c.ManifestID(); c.Route != nil && !seen[k] {
+			seen[k] = true
+			if field, why := r.checkRoute(k, c.Route); why != "" {
+				return sup.InvalidSpec([]sup.FieldError{{Location: field, Message: fmt.Sprintf("%s cannot have its route: %s", k, why)}})
+			}
+		}
+	}
+	return nil
+}
+
+func (r *candidate) checkRoute(k sup.Key, route *sup.Route) (field, why string) {
+	var stored *fsm.Secret
+	members := 0
+	r.View(func(s *fsm.State) {
+		stored = s.Secret(route.Secret())
+		for _, name := range route.Nodes {
+			if s.Node(name) != nil {
+				members++
+			} else {
+				r.warn(warning.Start, fmt.Sprintf("%s: the route lists node %q, which is not in the cluster", k, name))
+			}
+		}
+	})
+	if len(route.Nodes) > 0 && members == 0 && !r.Once {
+		return "route.nodes", "none of its nodes is in the cluster"
+	}
+	if stored == nil {
+		return "", "" // Apply refuses a missing secret
+	}
+	value, err := r.Keys.Value(stored)
+	if err != nil {
+		return "route.tls", err.Error()
+	}
+	cert, err := certs.Parse(value, route.Hosts...)
+	if err != nil {
+		return "route.tls", fmt.Sprintf("secret %q is unusable: %s", stored.Name, err)
+	}
+	if time.Now().After(cert.Leaf.NotAfter) { // an urgent deployment must still be possible
+		r.warn(warning.Start, fmt.Sprintf("%s: the certificate in secret %q has expired", k, stored.Name))
+	}
+	return "", ""
+}

@@ -1,0 +1,180 @@
+// Package httpproxy serves routes: it terminates TLS, matches requests by host and path, and balances
+// them over replicas. It knows nothing of the cluster; the caller supplies the table and the connections.
+package httpproxy
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/netip"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+)
+
+// Table lists the hosts that a node serves. It is immutable.
+type Table struct {
+	Hosts      map[string]*Host
+	Thumbprint string         // of the ACME account
+	HTTPSPort  int            // for redirects
+	Trusted    []netip.Prefix // clients whose X-Forwarded-* headers are kept
+}
+
+// Host is a host name with routes.
+type Host struct {
+	Paths       []string
+	TLS, ACME   bool
+	Certificate func() *tls.Certificate // returns nil until there is one
+}
+
+// match returns the longest path of whole segments that is a prefix of a request's, or "".
+func (h *Host) match(requested string) (best string) {
+	requested = path.Clean("/" + requested)
+	for _, p := range h.Paths {
+		if rest, ok := strings.CutPrefix(requested, p); ok && (p == "/" || rest == "" || rest[0] == '/') && len(p) > len(best) {
+			best = p
+		}
+	}
+	return best
+}
+
+// Cluster connects a Proxy to the routes. A route is named by its host and path.
+type Cluster interface {
+	Table() *Table
+	// Begin admits a request, or returns nil if there is no room. end receives its failure, if any.
+	Begin(route string) (end func(error))
+	// Try offers replicas in turn until attempt returns nil or ctx is done.
+	Try(ctx context.Context, route string, attempt func(Replica) error) error
+}
+
+// Replica is an incarnation of a command.
+type Replica struct {
+	ID   any // comparable
+	Dial func(context.Context) (net.Conn, error)
+}
+
+// Proxy serves the routes of a Cluster on any number of listeners.
+type Proxy struct {
+	cluster Cluster
+	waiting atomic.Int64 // requests without a response from a replica
+
+	mu    sync.Mutex
+	pools map[any]*pool // by Replica.ID
+}
+
+// New returns a Proxy.
+func New(c Cluster) *Proxy { return &Proxy{cluster: c, pools: map[any]*pool{}} }
+
+// quiet discards the messages of net/http, most of which any client can provoke.
+var quiet = log.New(io.Discard, "", 0)
+
+var challengePath = regexp.MustCompile(`^/\.well-known/acme-challenge/([A-Za-z0-9_-]{1,256})$`)
+
+func canonicalHost(host string) string {
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		host = name
+	}
+	return strings.ToLower(strings.TrimSuffix(host, "."))
+}
+
+func (p *Proxy) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	if h := p.cluster.Table().Hosts[canonicalHost(hello.ServerName)]; h != nil {
+		return h.Certificate(), nil
+	}
+	return nil, nil // the client gets the alert unrecognized_name
+}
+
+func (p *Proxy) serveHTTP(w http.ResponseWriter, r *http.Request) {
+	t, name := p.cluster.Table(), canonicalHost(r.Host)
+	host := t.Hosts[name]
+	if host == nil || r.TLS != nil && !host.TLS {
+		http.Error(w, "no route has this host name", http.StatusNotFound)
+		return
+	}
+	if token := challengePath.FindStringSubmatch(r.URL.Path); token != nil && host.ACME && t.Thumbprint != "" {
+		w.Header().Set("Content-Type", "text/plain")
+		fmt.Fprint(w, token[1], ".", t.Thumbprint)
+		return
+	}
+	client, _ := netip.ParseAddrPort(r.RemoteAddr)
+	trusted := slices.ContainsFunc(t.Trusted, func(p netip.Prefix) bool { return p.Contains(client.Addr().Unmap()) })
+	secure := r.TLS != nil || trusted && r.Header.Get("X-Forwarded-Proto") == "https"
+	switch prefix := host.match(r.URL.Path); {
+	case prefix == "" || r.Method == http.MethodConnect || r.URL.Opaque != "":
+		http.Error(w, "no route has this path", http.StatusNotFound)
+	case secure || !host.TLS:
+		p.forward(w, r, name+prefix, trusted)
+	case host.Certificate() == nil:
+		http.Error(w, "this host has no certificate yet", http.StatusServiceUnavailable)
+	default:
+		if t.HTTPSPort != 443 {
+			name += ":" + strconv.Itoa(t.HTTPSPort)
+		}
+		http.Redirect(w, r, "https://"+name+"/"+strings.TrimPrefix(r.URL.RequestURI(), "/"), http.StatusPermanentRedirect)
+	}
+}
+
+func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, route string, trusted bool) {
+	end := p.cluster.Begin(route)
+	if end == nil {
+		http.Error(w, "too many requests are in progress", http.StatusServiceUnavailable)
+		return
+	}
+	var failure error
+	defer func() { end(failure) }()
+	(&httputil.ReverseProxy{
+		Rewrite:   func(pr *httputil.ProxyRequest) { rewrite(pr, trusted) },
+		Transport: balancer{p, route}, BufferPool: buffers{}, ErrorLog: quiet,
+		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
+			if r.Context().Err() == nil {
+				failure = err
+			}
+			if errors.Is(err, errUnavailable) { // the cause would show the cluster to the public
+				http.Error(w, errUnavailable.Error(), http.StatusServiceUnavailable)
+			} else {
+				http.Error(w, "the application did not answer", http.StatusBadGateway)
+			}
+		},
+	}).ServeHTTP(w, r)
+}
+
+// rewrite keeps the request as it is, apart from the headers that describe the client.
+func rewrite(r *httputil.ProxyRequest, trusted bool) {
+	r.Out.URL.Scheme, r.Out.URL.Host, r.Out.URL.RawQuery = "http", "replica", r.In.URL.RawQuery
+	if trusted {
+		r.Out.Header["X-Forwarded-For"] = r.In.Header["X-Forwarded-For"]
+		r.SetXForwarded()
+		for _, name := range []string{"Forwarded", "X-Forwarded-Host", "X-Forwarded-Proto"} {
+			if values := r.In.Header[name]; values != nil {
+				r.Out.Header[name] = values
+			}
+		}
+		return
+	}
+	for name := range r.Out.Header {
+		// CGI and WSGI do not tell _ from -.
+		if plain := strings.ToLower(strings.ReplaceAll(name, "_", "-")); strings.HasPrefix(plain, "x-forwarded-") || plain == "x-real-ip" {
+			delete(r.Out.Header, name)
+		}
+	}
+	r.SetXForwarded()
+}
+
+type buffer [32 << 10]byte
+
+var bufferPool = sync.Pool{New: func() any { return new(buffer) }}
+
+type buffers struct{}
+
+func (buffers) Get() []byte  { return bufferPool.Get().(*buffer)[:] }
+func (buffers) Put(b []byte) { bufferPool.Put((*buffer)(b)) }

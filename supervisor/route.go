@@ -1,0 +1,151 @@
+package supervisor
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Limits of a Route.
+const (
+	maxRouteHosts = 32
+	maxHostBytes  = 253
+	maxRoutePath  = 256
+)
+
+// The values of Route.TLS that are not the name of a secret.
+const (
+	TLSACME = "acme" // the cluster obtains a certificate for each host
+	TLSOff  = "off"  // plain HTTP
+)
+
+// RouteForms describes the JSON forms of Route.
+const RouteForms = "use a host name, or an object with a list of hosts and optionally path, port, tls and nodes"
+
+// Route sends the HTTP requests for host names to a command or replica set (docs/guides/https.md). In
+// JSON, a route with one host and no other field may be written as that host.
+type Route struct {
+	Hosts []string   `json:"hosts" doc:"Host names whose HTTP requests go to the command." cbor:"1,keyasint"`
+	Path  string     `json:"path,omitempty" doc:"Prefix of the paths that go to the command, such as /api. The longest match wins. Default: /." cbor:"2,keyasint,omitempty"`
+	Port  int        `json:"port,omitempty" doc:"Port at which the command serves HTTP. Default: its PORT." cbor:"3,keyasint,omitempty"`
+	TLS   string     `json:"tls,omitempty" doc:"Source of the certificate: acme (the default), off for plain HTTP, or a secret with a PEM certificate chain and key." cbor:"4,keyasint,omitempty"`
+	Nodes []NodeName `json:"nodes,omitempty" doc:"Nodes that serve the route and get its key. Default: all nodes with exec." cbor:"5,keyasint,omitempty"`
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (r *Route) UnmarshalJSON(b []byte) error {
+	if bytes.HasPrefix(b, []byte(`"`)) {
+		*r = Route{Hosts: []string{""}}
+		return json.Unmarshal(b, &r.Hosts[0])
+	}
+	type object Route
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.DisallowUnknownFields()
+	if d.Decode((*object)(r)) != nil {
+		return fmt.Errorf("invalid route %.100s: %s", b, RouteForms)
+	}
+	return nil
+}
+
+// Secret returns the name of the secret that holds the certificate, or "". r may be nil.
+func (r *Route) Secret() string {
+	if r == nil || r.TLS == TLSACME || r.TLS == TLSOff {
+		return ""
+	}
+	return r.TLS
+}
+
+// normalized fills in the defaults and spells hosts and paths in one way, so that they can be compared.
+func (r *Route) normalized() *Route {
+	if r == nil {
+		return nil
+	}
+	out := &Route{Path: cmp.Or(strings.TrimSuffix(r.Path, "/"), "/"), Port: r.Port, TLS: cmp.Or(r.TLS, TLSACME), Nodes: append([]NodeName(nil), r.Nodes...)}
+	for _, host := range r.Hosts {
+		out.Hosts = append(out.Hosts, strings.ToLower(host))
+	}
+	return out
+}
+
+var (
+	// The last label begins with a letter, which excludes IP addresses.
+	hostName  = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	routePath = regexp.MustCompile(`^/[A-Za-z0-9._~@:+=,/-]*$`)
+)
+
+// routeClaims records the routes of a manifest.
+type routeClaims struct {
+	owners map[string]publisher // by host and path
+	tls    map[string]string    // by host
+}
+
+// route validates the route of a child and reserves it within the manifest.
+func (v *validator) route(at string, c ChildSpec) {
+	r := c.Route.normalized()
+	switch {
+	case r == nil:
+		return
+	case c.Behavior != ExecBehavior || c.Schedule != nil || c.IsJob():
+		v.add(at+"route", "only commands that run continuously can have a route")
+		return
+	case v.copies > 1:
+		v.add(at+"route", "an enclosing sub-supervisor has a count; set count on this child instead")
+		return
+	case len(r.Hosts) == 0 || len(r.Hosts) > maxRouteHosts:
+		v.add(at+"route.hosts", "a route needs 1 to %d hosts, not %d", maxRouteHosts, len(r.Hosts))
+		return
+	case len(r.Nodes) > maxPublishedNodes:
+		v.add(at+"route.nodes", "%d nodes exceed the limit of %d", len(r.Nodes), maxPublishedNodes)
+		return
+	}
+	if len(r.Path) > maxRoutePath || !routePath.MatchString(r.Path) || path.Clean(r.Path) != r.Path {
+		v.add(at+"route.path", "%.100q is not a path prefix; use whole segments without wildcards, such as /api", c.Route.Path)
+	}
+	if r.Port < 0 || r.Port > maxPort {
+		v.add(at+"route.port", "%d is not between 1 and %d", r.Port, maxPort)
+	}
+	if name := r.Secret(); name != "" && WrongSecretName(name) != "" {
+		v.add(at+"route.tls", "use acme, off, or the name of a secret that holds a certificate and its key")
+	}
+	for i, node := range r.Nodes {
+		if !node.Valid() {
+			v.add(fmt.Sprintf("%sroute.nodes[%d]", at, i), "%s", node.Wrong())
+		}
+	}
+	if v.routes.owners == nil {
+		v.routes = routeClaims{map[string]publisher{}, map[string]string{}}
+	}
+	set, _ := c.ID.nthOf() // the export of a set whose replicas differ lists them one by one
+	own := publisher{location: at + "route", parent: at[:strings.LastIndexByte(at, '[')+1], set: set}
+	for i, host := range r.Hosts {
+		switch other, taken := v.routes.owners[host+r.Path]; {
+		case len(host) > maxHostBytes || !hostName.MatchString(host):
+			v.add(own.location, "%.100q is not a host name, such as shop.example.com; leave out the scheme, port and path, and use no wildcard or IP address", host)
+		case taken && (set == "" || other.set != set || other.parent != own.parent || slices.Contains(r.Hosts[:i], host)):
+			v.add(own.location, "%s%s is already routed at %s", host, r.Path, other.location)
+		case !taken && cmp.Or(v.routes.tls[host], r.TLS) != r.TLS:
+			v.add(own.location, "another route of %s has a different tls; all routes of a host need the same", host)
+		default:
+			v.routes.owners[host+r.Path], v.routes.tls[host] = own, r.TLS
+		}
+	}
+}
+
+// NoCertificateYet is the entry of RouteInfo.Problems while the first certificate is being obtained.
+const NoCertificateYet = "there is no certificate yet"
+
+// RouteInfo is the status of one host of a route.
+type RouteInfo struct {
+	URL        string     `json:"url" doc:"Has the port at which the responding node serves routes."`
+	Supervisor Name       `json:"supervisor"`
+	Child      ChildID    `json:"child" doc:"The child or replica set."`
+	Ready      int        `json:"ready" doc:"Number of replicas that get requests."`
+	Expires    *time.Time `json:"expires,omitempty" doc:"End of the certificate's validity. Omitted if there is no certificate."`
+	Problems   []string   `json:"problems,omitempty" doc:"Trouble with the certificate, and live nodes that cannot listen."`
+}
