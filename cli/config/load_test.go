@@ -66,7 +66,7 @@ func TestFullConfig(t *testing.T) {
 		Routes: node.RoutesConfig{HTTP: "127.0.0.1:80", HTTPS: "127.0.0.1:443"},
 		Exec:   node.ExecConfig{Enabled: true, Isolation: "group", Allow: []string{"/usr/bin/*", "/opt/**"}, Cgroup: "auto", Logs: guardian.LogConfig{MaxSize: 1 << 20, MaxFiles: 5, MaxAge: 720 * time.Hour}},
 	}
-	if diff := cmp.Diff(want, c.Node, cmpopts.IgnoreFields(node.Config{}, "Manifests", "Logger", "Version", "Exit")); diff != "" {
+	if diff := cmp.Diff(want, c.Node, cmpopts.IgnoreUnexported(node.Config{}), cmpopts.IgnoreFields(node.Config{}, "Manifests", "Logger", "Version", "Exit")); diff != "" {
 		t.Error(diff)
 	}
 	if len(c.Node.Manifests) != 1 || c.Node.Manifests[0].Children[0].ID != "w1" ||

@@ -65,7 +65,7 @@ func TestDocumentedDefaultsAreCorrect(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, file)
 	}
-	if diff := cmp.Diff(plain, written, cmpopts.IgnoreFields(node.Config{}, "Logger", "Exit")); diff != "" {
+	if diff := cmp.Diff(plain, written, cmpopts.IgnoreUnexported(node.Config{}), cmpopts.IgnoreFields(node.Config{}, "Logger", "Exit")); diff != "" {
 		t.Error(diff)
 	}
 }
