@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -141,7 +142,11 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 		if err != nil {
 			return nil, err
 		}
-		return a.dryRun(ctx, target, in.etag(), false, append(warnings, warning.List(warning.Setting, target.WarningsAt(time.Now())...)...))
+		list, err := a.dryRun(ctx, target, in.etag(), false, append(warnings, warning.List(warning.Setting, target.WarningsAt(time.Now())...)...))
+		if err == nil {
+			list.Body.refuseMissingBundle()
+		}
+		return list, err
 	}
 	if p, ok := errors.AsType[*sup.Problem](err); ok && p.Code == sup.CodeNoLeader { // do not wait for one twice
 		return nil, err
@@ -153,6 +158,15 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 		warnings = append(warnings, a.drift(ctx, target)...)
 	}
 	return newChangeList(done.Changes, warnings), err
+}
+
+// refuseMissingBundle turns the warning about a missing bundle into a refusal, because no upload follows
+// the dry run of a rollback.
+func (l *changeList) refuseMissingBundle() {
+	if i := slices.Index(l.WarningKinds, string(warning.MissingBundle)); i >= 0 {
+		l.Refused = l.Warnings[i]
+		l.Warnings, l.WarningKinds = slices.Delete(l.Warnings, i, i+1), slices.Delete(l.WarningKinds, i, i+1)
+	}
 }
 
 // rollbackTarget returns a revision, and a warning for each count that applying it would change.
