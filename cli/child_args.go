@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,9 +16,11 @@ import (
 // acceptChildPath lets commands whose arguments begin with SUP CHILD also accept SUP/CHILD.
 func acceptChildPath(cmds ...*cobra.Command) {
 	for _, cmd := range cmds {
-		words, check, run := len(strings.Fields(cmd.Use))-1, cmd.Args, cmd.RunE
+		required, takesValue := strings.CutSuffix(cmd.Use, " [VALUE]")
+		words, check, run := len(strings.Fields(required))-1, cmd.Args, cmd.RunE
 		split := func(args []string) []string {
-			if len(args) == words-1 {
+			// SUP may be a path too, so only the last argument tells a VALUE from a TYPE.
+			if len(args) == words-1 || takesValue && len(args) == words && (args[words-1] == "-" || json.Valid([]byte(args[words-1]))) {
 				if k, ok := supervisor.Name(args[0]).Parent(); ok {
 					return append([]string{string(k.Supervisor), string(k.Child)}, args[1:]...)
 				}

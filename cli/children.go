@@ -74,6 +74,7 @@ func (c *command) children() *cobra.Command {
 	acceptChildPath(show, terminate, restart, stop, signal, logs)
 	c.inferOnlyChild(show, logs)
 	call, cast := c.call(aChild), c.cast(aChild)
+	acceptChildPath(call, cast)
 	call.Example = "  supnode children call pool w1 pool.process '{\"task\": 7}'\n  supnode children call pool w1 pool.stats --timeout 30s"
 	cast.Example = "  supnode children cast pool w1 pool.reset"
 	all := []*cobra.Command{list, show, start, stop, restart, terminate, signal, call, cast, logs}
