@@ -105,6 +105,9 @@ func (c *command) importSecrets(ctx context.Context, values map[string]string, p
 		if len(answers) == 0 {
 			c.warnIfUnencrypted(r.value)
 		}
+		if r.value.Previous != 0 { // perhaps another application's, with the same variable
+			fmt.Fprintf(c.Err, "replaced the existing secret %[1]s; to undo that, run: supnode secrets revert %[1]s\n", r.value.Name)
+		}
 		answers, field = append(answers, r.pages[0].Body), field+fmt.Sprintf("  %s: %q\n", variable, prefix+variable)
 	}
 	if c.output == "json" {

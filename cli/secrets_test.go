@@ -73,4 +73,5 @@ func TestSecretsImport(t *testing.T) {
 	load(0, "\ufeffexport A=hunter2\r\nEMPTY=\r\nB='x\r\ny\r\n'\r\n", "secrets:\n  A: \"shop-A\"\n  B: \"shop-B\"\n")
 	s.run(0, "run", "show", "--wait", "--secrets", "A=shop-A", "--secrets", "B=shop-B", "--", "/bin/sh", "-c", `echo "lengths ${#A} ${#B}"`)
 	s.eventuallyPrints("logs show", "lengths 7 4")
+	load(0, "A=hunter3\nC=new", "replaced the existing secret shop-A;")
 }
