@@ -25,11 +25,13 @@ const (
 )
 
 var (
-	envFile         = regexp.MustCompile(`^\.env($|rc$|[._-])|\.env$`)
-	envTemplate     = regexp.MustCompile(`(^|[._-])(example|sample|template|dist)($|\.)`)
+	envFile         = regexp.MustCompile(`(?i)^\.env($|rc$|[._~-])|\.env~?$`)
+	envTemplate     = regexp.MustCompile(`(?i)(^|[._-])(example|sample|template|dist)($|\.)`)
 	credentialFiles = []string{".git-credentials", ".netrc", ".pgpass", "id_ecdsa", "id_ed25519", "id_rsa", ClusterMarker}
 	// privateKey matches a PEM file, and the JSON file of a cloud service account.
 	privateKey = regexp.MustCompile(`(?m)(^|"private_key": *")-----BEGIN [A-Z ]*PRIVATE KEY-----(\r?\n|\\n)[A-Za-z0-9+/]{16}`)
+	// npmToken matches a credential in an .npmrc, unless it refers to a variable.
+	npmToken = regexp.MustCompile(`(?m)^([^#;\n]*:)?_(authToken|auth|password) *= *"?[^\s"$]`)
 	// exempt matches installed packages, which are public but often ship keys for their tests, and the
 	// layers of a saved container image, whose modes mean nothing.
 	exempt = regexp.MustCompile(`(^|/)(node_modules|site-packages)/|^(blobs/sha256/)?[0-9a-f]{64}`)
@@ -87,6 +89,8 @@ func (r *review) inspect(h *tar.Header, text []byte) {
 		r.suspects = append(r.suspects, suspect{name: name, why: "a Git repository"})
 	case isFile && (envFile.MatchString(base) && !envTemplate.MatchString(base) || slices.Contains(credentialFiles, base)):
 		r.suspects = append(r.suspects, suspect{name: name, why: "usually holds secrets"})
+	case base == ".npmrc" && npmToken.Match(text):
+		r.suspects = append(r.suspects, suspect{name: name, why: "a registry token"})
 	case bytes.Contains(text, []byte("PRIVATE KEY")) && privateKey.Match(text):
 		r.suspects = append(r.suspects, suspect{name: name, why: "a private key"})
 	case h.Mode&0o404 == 0o400 && (isDir || isFile && h.Size > 0 && h.Mode&0o111 == 0):

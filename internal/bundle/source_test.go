@@ -42,6 +42,10 @@ func TestPrivateFilesAreRefused(t *testing.T) {
 		why           string
 	}{
 		{".env.production", "A=b", 0o644, "usually holds secrets"},
+		{".env~", "A=b", 0o644, "usually holds secrets"},
+		{"PROD.ENV", "A=b", 0o644, "usually holds secrets"},
+		{".npmrc", "//registry.example.com/:_authToken=abc", 0o644, "a registry token"},
+		{".npmrc", "save-exact=true\n//registry.example.com/:_authToken=${TOKEN}", 0o644, ""},
 		{"conf/prod.env", "A=b", 0o644, "usually holds secrets"},
 		{"tls.pem", "-----BEGIN CERTIFICATE-----\n" + examplePEM, 0o644, "a private key"},
 		{"account.json", `{"private_key": "` + strings.ReplaceAll(examplePEM, "\n", `\n`) + `"}`, 0o644, "a private key"},
