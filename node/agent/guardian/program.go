@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -154,7 +155,7 @@ func (p Program) resolve(allow Allow, env []string) (string, error) {
 	if err := p.checkDir(); err != nil || !info.Mode().IsRegular() {
 		return file, err
 	}
-	return file, checkScript(file)
+	return file, checkScript(file, env)
 }
 
 // misplaced returns a hint if command appears to include its arguments.
@@ -182,15 +183,19 @@ func (p Program) checkDir() error {
 	return nil
 }
 
-// lookUp finds a name in the PATH of an environment. Elements that are not absolute don't count.
-func lookUp(name string, env []string) (string, error) {
-	list := ""
+// searchPath returns the PATH of an environment, or "".
+func searchPath(env []string) string {
 	for _, entry := range env {
 		if value, is := strings.CutPrefix(entry, "PATH="); is {
-			list = value
-			break
+			return value
 		}
 	}
+	return ""
+}
+
+// lookUp finds a name in the PATH of an environment. Elements that are not absolute don't count.
+func lookUp(name string, env []string) (string, error) {
+	list := searchPath(env)
 	for _, dir := range filepath.SplitList(list) {
 		if !filepath.IsAbs(dir) {
 			continue
@@ -308,20 +313,26 @@ const maxFirstLine = 256
 
 // checkScript explains why a script's interpreter would not be found. Unreadable scripts are left
 // to the kernel.
-func checkScript(file string) error {
+func checkScript(file string, env []string) error {
 	f, err := os.Open(file)
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
 	head := make([]byte, maxFirstLine)
-	n, _ := f.Read(head)
+	n, err := f.Read(head)
+	if err != nil && err != io.EOF {
+		return nil
+	}
 	line, _, _ := bytes.Cut(head[:n], []byte("\n"))
 	text, is := strings.CutPrefix(string(line), "#!")
 	words := strings.Fields(text)
 	switch {
 	case strings.HasPrefix(string(line), "\ufeff#!"):
 		return fmt.Errorf("%s begins with a byte-order mark, which hides its #! line: save it as UTF-8 without one", file)
+	case !is && !bytes.Contains(head[:n], []byte{0}) && slices.Contains([]string{"", ".sh"}, filepath.Ext(file)):
+		// The kernel may have a binfmt_misc handler for a binary format or another extension.
+		return fmt.Errorf("%s is not a binary and has no #! line; begin it with one, such as #!/bin/sh", file)
 	case !is || len(words) == 0:
 		return nil
 	case strings.HasSuffix(text, "\r"):
@@ -330,5 +341,19 @@ func checkScript(file string) error {
 	if _, err := os.Stat(words[0]); filepath.IsAbs(words[0]) && errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%s is a script for %s, which does not exist on this node; install it, or fix the #! line", file, words[0])
 	}
+	if len(words) == 2 && filepath.Base(words[0]) == "env" && envCannotFind(words[1], env) {
+		return fmt.Errorf("%s is a script for %s, which is not in PATH (%s) on this node; install it, or set env.PATH", file, words[1], searchPath(env))
+	}
 	return nil
+}
+
+// envCannotFind reports whether env(1) is certain not to find the program that its argument names.
+// Unlike lookUp, it searches relative directories, and has a default for PATH.
+func envCannotFind(arg string, env []string) bool {
+	relative := slices.ContainsFunc(strings.Split(searchPath(env), ":"), func(dir string) bool { return !filepath.IsAbs(dir) })
+	if relative || strings.HasPrefix(arg, "-") || strings.ContainsAny(arg, "/=") {
+		return false
+	}
+	_, err := lookUp(arg, env)
+	return err != nil
 }

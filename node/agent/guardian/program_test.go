@@ -10,6 +10,28 @@ import (
 	"testing"
 )
 
+func TestResolveRefusesScriptsThatCannotStart(t *testing.T) {
+	dir := t.TempDir()
+	for _, c := range []struct{ name, text, path, want string }{
+		{"empty", "", "/bin", "has no #! line"},
+		{"plain.sh", "sleep 1\n", "/bin", "has no #! line"},
+		{"registered.go", "package main\n", "/bin", ""},
+		{"missing", "#!/usr/bin/env no-such-program\n", "/bin:/usr/bin", "script for no-such-program, which is not in PATH"},
+		{"present", "#!/usr/bin/env sh\n", "/bin", ""},
+		{"relative", "#!/usr/bin/env tsx\n", "node_modules/.bin:/bin", ""},
+		{"options", "#!/usr/bin/env -S sh -e\n", "/bin", ""},
+	} {
+		file := filepath.Join(dir, c.name)
+		if err := os.WriteFile(file, []byte(c.text), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		_, err := Program{Command: file}.resolve(Allow{dir + "/*"}, []string{"PATH=" + c.path})
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want %q", c.name, err, c.want)
+		}
+	}
+}
+
 func TestAllowGlobs(t *testing.T) {
 	for _, c := range []struct {
 		glob, path string
