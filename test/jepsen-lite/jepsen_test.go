@@ -120,8 +120,8 @@ func TestWorkloadScenarios(t *testing.T) {
 	t.Parallel()
 	for _, sc := range rounds.Scenarios() {
 		t.Run(sc.Name, func(t *testing.T) {
-			if sc.Name == "rollout" || sc.Name == "quorum-loss" {
-				long(t) // packages webstack and outages also run these features
+			if sc.Name == "rollout" || sc.Name == "quorum-loss" || sc.Name == "volume" {
+				long(t) // packages webstack, outages and volumes also run these features
 			}
 			t.Parallel()
 			if res := sc.Run(t.Context(), setting(t, "loopback", false), *keep); !res.OK() {

@@ -91,6 +91,9 @@ func (s *Service) Remove(ctx context.Context, k sup.Key, id string) (remaining s
 		return "", err
 	}
 	v := recordOf(info)
+	if slices.ContainsFunc(info.Copies, func(c sup.VolumeCopy) bool { return c.ID == id && id == v.Copy && c.Node != v.Node }) {
+		return "", conflict("copy %s is also on another node than %s, to which it is bound; delete the unwanted directory by hand", id, v.Node)
+	}
 	if id == "" {
 		id = v.Copy
 	}

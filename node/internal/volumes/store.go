@@ -180,19 +180,23 @@ func (s *store) discard(dir string) error {
 func (s *store) emptyTrash() error {
 	entries, err := subdirs(s.path(trashDir))
 	for _, e := range entries {
-		dir := s.path(trashDir, e.Name())
-		if os.RemoveAll(dir) == nil {
-			continue
-		}
-		_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, _ error) error { // without root, read-only directories resist
-			if d != nil && d.IsDir() {
-				_ = os.Chmod(path, 0o700)
-			}
-			return nil
-		})
-		err = errors.Join(err, os.RemoveAll(dir))
+		err = errors.Join(err, removeTree(s.path(trashDir, e.Name())))
 	}
 	return err
+}
+
+// removeTree is like os.RemoveAll, but also removes read-only directories without root.
+func removeTree(dir string) error {
+	if err := os.RemoveAll(dir); err == nil || os.Geteuid() == 0 {
+		return err
+	}
+	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, _ error) error {
+		if d != nil && d.IsDir() {
+			_ = os.Chmod(path, 0o700)
+		}
+		return nil
+	})
+	return os.RemoveAll(dir)
 }
 
 // An override is what an operator may do to a retired copy.

@@ -37,7 +37,7 @@ func TestPostgreSQLLosesNoRow(t *testing.T) {
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	users := ""
 	if os.Geteuid() == 0 { // PostgreSQL refuses to run as root
-		users = "users: [nobody]"
+		users = "users: [nobody, daemon]"
 	}
 	if _, err := user.Lookup("nobody"); len(found) == 0 || err != nil {
 		t.Skip("needs Debian's postgresql and the user nobody")
@@ -74,6 +74,11 @@ func TestPostgreSQLLosesNoRow(t *testing.T) {
 
 	deploy("v2")
 	check(home)
+
+	if users != "" { // the rollout is reverted, and the owner stays
+		h.refuses(`sed 's/^    volumes:/    user: daemon\n&/' shop.yaml | supnode apply --watch 0 -`, "volume pgdata belongs to user")
+		check(home)
+	}
 
 	h.run("supnode nodes drain " + home)
 	h.await("supnode nodes show "+home, "volume pgdata is on "+home)

@@ -33,6 +33,7 @@ func Scenarios() []Scenario {
 		{"quorum-loss", "partition all nodes while on_disconnect: keep children run", true, []string{"keep"}, (*Stage).quorumLoss},
 		{"rollout", "kill the leader during a rolling update", false, []string{"budget"}, (*Stage).rollout},
 		{"schedule", "kill two leaders while a job runs every second", false, []string{"cron"}, (*Stage).schedule},
+		{"volume", "kill nodes while a child counts on a volume that is being moved", false, nil, (*Stage).volume},
 	}
 }
 

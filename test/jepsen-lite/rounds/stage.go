@@ -99,7 +99,8 @@ func Open(ctx context.Context, o Options) (s *Stage, err error) {
 	}
 	nodes := cmp.Or(o.Nodes, 3)
 	s.Cluster, err = cluster.New(cluster.Config{Binary: o.Binary, Dir: o.Dir, Nodes: nodes, Spare: maxNodes - nodes, Timing: o.Timing, FastFailover: o.FastFailover,
-		Proxied: o.Proxied, Disks: o.Disks, Allow: []string{o.Child}, Uploads: o.Released == "", Secrets: o.Released == "", LogLevel: o.LogLevel, Log: o.Log})
+		Proxied: o.Proxied, Disks: o.Disks, Allow: []string{o.Child}, Uploads: o.Released == "", Secrets: o.Released == "",
+		Volumes: o.Released == "", LogLevel: o.LogLevel, Log: o.Log})
 	if err != nil {
 		return nil, errors.Join(err, s.Register.Close())
 	}

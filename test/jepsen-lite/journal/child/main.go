@@ -4,10 +4,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"syscall"
@@ -31,6 +34,8 @@ type options struct {
 	stage      string
 	minSecret  int
 	staleFile  string
+	volume     string
+	witness    string
 }
 
 func main() {
@@ -46,7 +51,9 @@ func main() {
 	flag.BoolVar(&o.detach, "detach", false, "also run a grandchild in a session of its own, forked twice")
 	flag.StringVar(&o.stage, "stage", "", "internal: which fork of -detach this is")
 	flag.IntVar(&o.minSecret, "min-secret", 0, "lowest acceptable value of the variable SECRET")
-	flag.StringVar(&o.staleFile, "stale-file", "", "file to write if SECRET is lower")
+	flag.StringVar(&o.staleFile, "stale-file", "", "file to write if SECRET or the count is lower")
+	flag.StringVar(&o.volume, "volume", "", "directory in which to count the ticks of all incarnations")
+	flag.StringVar(&o.witness, "witness", "", "file outside the volume that repeats the count")
 	flag.Parse()
 	status, err := run(o)
 	if err != nil {
@@ -116,6 +123,11 @@ func live(o options, w *journal.Writer, write chan<- struct{}) (status int, err 
 		if err := w.Tick(); err != nil {
 			return 0, err
 		}
+		if o.volume != "" {
+			if err := count(o); err != nil {
+				return 0, err
+			}
+		}
 		if o.crashFile != "" && os.Remove(o.crashFile) == nil {
 			return o.exitCode, w.Stop("-crash-file")
 		}
@@ -126,6 +138,26 @@ func live(o options, w *journal.Writer, write chan<- struct{}) (status int, err 
 			}
 		}
 	}
+}
+
+// count adds a byte to a file in the volume and then to the witness, which must therefore never be longer.
+func count(o options) error {
+	var sizes [2]int64
+	for i, name := range []string{filepath.Join(o.volume, "count"), o.witness} {
+		f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+		if err != nil {
+			return err
+		}
+		_, err1 := f.WriteString(".")
+		size, err2 := f.Seek(0, io.SeekCurrent)
+		if sizes[i], err = size, errors.Join(err1, err2, f.Close()); err != nil {
+			return err
+		}
+	}
+	if sizes[0] < sizes[1] {
+		return os.WriteFile(o.staleFile, fmt.Appendf(nil, "%s has the count %d after %d", o.volume, sizes[0], sizes[1]), 0o644)
+	}
+	return nil
 }
 
 // writer writes to the register, one write at a time, until the process ends.

@@ -1,0 +1,112 @@
+package volumes
+
+import (
+	"archive/tar"
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+func must(t testing.TB, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func packed(t testing.TB, dir string) []byte {
+	var b bytes.Buffer
+	must(t, pack(dir, &b), writeEndMarker(&b))
+	return b.Bytes()
+}
+
+// sample returns a directory with every kind of entry that an archive keeps.
+func sample(t testing.TB) string {
+	dir := t.TempDir()
+	at := func(name string) string { return filepath.Join(dir, name) }
+	must(t, os.MkdirAll(at("a/b"), 0o750), os.WriteFile(at("a/b/rows"), []byte("1\n2\n"), 0o640), os.Link(at("a/b/rows"), at("hard")),
+		os.Symlink("/etc/passwd", at("soft")), os.WriteFile(at("zeros"), make([]byte, 2048), 0o600), os.Chmod(at("a"), os.ModeSticky|0o777))
+	_ = unix.Setxattr(at("zeros"), "user.note", []byte("a\x00b"), 0) // some file systems have none
+	if os.Geteuid() == 0 {
+		must(t, os.Chown(dir, 70, 71), os.Lchown(at("soft"), 1, 2), os.Chown(at("hard"), 3, 4), os.Chmod(at("hard"), os.ModeSetuid|0o750))
+	}
+	return dir
+}
+
+func TestArchiveKeepsFilesAndMetadata(t *testing.T) {
+	from, to := sample(t), t.TempDir()
+	_, err := unpack(bytes.NewReader(packed(t, from)), to)
+	must(t, err)
+	for _, dir := range []string{from, to} { // the times of links are not kept
+		must(t, unix.Lutimes(filepath.Join(dir, "soft"), make([]unix.Timeval, 2)))
+	}
+	if !bytes.Equal(packed(t, from), packed(t, to)) {
+		t.Error("the unpacked directory packs to another archive")
+	}
+	a, err1 := os.Stat(filepath.Join(to, "hard"))
+	b, err2 := os.Stat(filepath.Join(to, "a/b/rows"))
+	if must(t, err1, err2); !os.SameFile(a, b) || a.Size() != 4 {
+		t.Errorf("the hard link has become %v and %v", a, b)
+	}
+}
+
+func TestTruncatedArchivesAreRefused(t *testing.T) {
+	archive := packed(t, sample(t))
+	for size := 0; size < len(archive); size += 256 {
+		if _, err := unpack(bytes.NewReader(archive[:size]), t.TempDir()); !errors.Is(err, errTruncated) {
+			t.Errorf("%d of %d bytes: %v", size, len(archive), err)
+		}
+	}
+}
+
+func archiveOf(t testing.TB, headers ...tar.Header) []byte {
+	var b bytes.Buffer
+	w := tar.NewWriter(&b)
+	for _, h := range headers {
+		must(t, w.WriteHeader(&h))
+	}
+	must(t, w.Close())
+	return b.Bytes()
+}
+
+// unpackInside unpacks an archive beside another file, and fails if anything outside its directory changes.
+func unpackInside(t *testing.T, archive []byte) error {
+	outer := t.TempDir()
+	dir, other := filepath.Join(outer, "volume"), filepath.Join(outer, "other")
+	must(t, os.Mkdir(dir, 0o700), os.WriteFile(other, nil, 0o600))
+	_, refusal := unpack(bytes.NewReader(archive), dir)
+	var stat unix.Stat_t
+	entries, err := os.ReadDir(outer)
+	if must(t, err, unix.Stat(other, &stat)); len(entries) != 2 || stat.Nlink != 1 || stat.Size != 0 || stat.Mode&0o777 != 0o600 {
+		t.Errorf("the archive has reached outside: %v %+v", entries, stat)
+	}
+	must(t, removeTree(dir))
+	return refusal
+}
+
+func TestArchivesStayInsideTheVolume(t *testing.T) {
+	up := tar.Header{Typeflag: tar.TypeSymlink, Name: "up", Linkname: ".."}
+	for want, headers := range map[string][]tar.Header{
+		"outside the volume": {{Name: "../new"}},
+		"up":                 {up, {Name: "up/new"}},
+		"escapes":            {{Typeflag: tar.TypeLink, Name: "link", Linkname: "../other"}},
+		"exists":             {{Typeflag: tar.TypeSymlink, Name: "link", Linkname: "../other"}, {Name: "link", Mode: 0o777}},
+		"is a device":        {{Typeflag: tar.TypeChar, Name: "null", Devmajor: 1, Devminor: 3}},
+	} {
+		if err := unpackInside(t, archiveOf(t, headers...)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: got %v, want %q", headers, err, want)
+		}
+	}
+	must(t, unpackInside(t, archiveOf(t, tar.Header{Name: "implied/parents/file"}, tar.Header{Typeflag: tar.TypeDir, Name: "implied", Mode: 0o500})))
+}
+
+func FuzzUnpack(f *testing.F) {
+	f.Add(packed(f, sample(f)))
+	f.Add(archiveOf(f, tar.Header{Typeflag: tar.TypeSymlink, Name: "up", Linkname: ".."}, tar.Header{Typeflag: tar.TypeDir, Name: "up"}))
+	f.Fuzz(func(t *testing.T, archive []byte) { _ = unpackInside(t, archive) })
+}
