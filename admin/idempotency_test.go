@@ -45,6 +45,9 @@ func TestEveryWriteHonoursIdempotencyKey(t *testing.T) {
 			if op.OperationID == "upload-bundle" || op.OperationID == "renew-bundle" || op.OperationID == "delete-bundle" {
 				continue // idempotent by digest; a replayed outcome could name a bundle that was collected since
 			}
+			if slices.Contains(op.Tags, "volumes") {
+				continue // they name their copy or node, and a repeated import or move deletes nothing
+			}
 			if !slices.ContainsFunc(op.Parameters, func(p *huma.Param) bool { return p.Name == keyHeader }) {
 				t.Errorf("%s does not declare %s; embed Writing in its input", op.OperationID, keyHeader)
 				continue

@@ -45,7 +45,7 @@ type oneCopy struct {
 	Patience
 	Supervisor sup.Name    `path:"sup"`
 	Name       sup.ChildID `path:"name"`
-	Copy       string      `query:"copy" doc:"The ID of a copy. Binding requires it; a deletion defaults to the bound copy."`
+	Copy       string      `query:"copy" required:"true" doc:"The ID of the copy."`
 }
 
 type moveVolume struct {

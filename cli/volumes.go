@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -150,13 +151,24 @@ func (c *command) importVolume(ctx context.Context, k supervisor.Key, args []str
 
 func (c *command) removeVolume(ctx context.Context, k supervisor.Key, args []string) error {
 	id := append(args, "")[0]
+	if id == "" {
+		all, err := fetch(ctx, c, (*api.Client).Volumes)
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(all, func(v supervisor.VolumeInfo) bool { return v.Supervisor == k.Supervisor && v.Name == k.Child })
+		if i < 0 || all[i].Copy == "" {
+			return fmt.Errorf("volume %s has no current copy; see `supnode volumes list` for its other copies", k)
+		}
+		id = all[i].Copy
+	}
 	remaining, err := fetch(ctx, c, func(cl *api.Client, ctx context.Context) (supervisor.NodeName, error) {
 		return cl.RemoveVolume(ctx, k, id)
 	})
 	if err != nil {
 		return err
 	}
-	line := fmt.Sprintf("deleted %s of volume %s", cmp.Or(when(id != "", "copy "+id), "the current copy"), k)
+	line := fmt.Sprintf("deleted copy %s of volume %s", id, k)
 	if remaining != "" {
 		line = fmt.Sprintf("unbound volume %s; its copy on %s could not be reached, so remove it when `supnode volumes list` shows it again", k, remaining)
 	}

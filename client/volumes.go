@@ -24,7 +24,7 @@ func (c *Client) Volumes(ctx context.Context) ([]supervisor.VolumeInfo, error) {
 	return fetchAll[supervisor.VolumeInfo](ctx, c, get("volumes"))
 }
 
-// volumeRequest returns a request that is never repeated: a second deletion could hit a new copy.
+// volumeRequest returns a request that is not repeated once a node may have acted on it.
 func volumeRequest(method string, volume supervisor.Key, query url.Values, action ...string) httpclient.Request {
 	path := append([]string{"v1", "volumes", string(volume.Supervisor), string(volume.Child)}, action...)
 	return httpclient.Request{Method: method, Path: path, Query: query, Unkeyed: true}
@@ -41,8 +41,8 @@ func (c *Client) changeVolume(ctx context.Context, volume supervisor.Key, action
 	return fetch[VolumeChange](ctx, c, r)
 }
 
-// RemoveVolume deletes a copy of a volume, or the bound one if copyID is empty. If that copy cannot be
-// reached, it drops only the binding and returns the copy's node.
+// RemoveVolume deletes a copy of a volume. If that is the bound copy and cannot be reached, it drops only
+// the binding and returns the copy's node.
 func (c *Client) RemoveVolume(ctx context.Context, volume supervisor.Key, copyID string) (remaining supervisor.NodeName, err error) {
 	ctx, cancel := c.untilClosed(ctx)
 	defer cancel()

@@ -38,8 +38,8 @@ func (n *Node) BindVolume(ctx context.Context, volume sup.Key, copyID string) (s
 	return n.volumes.Bind(ctx, volume, copyID)
 }
 
-// RemoveVolume deletes a copy of a volume, or the bound one if copyID is empty. If that copy cannot be
-// reached, it drops only the binding and returns the copy's node.
+// RemoveVolume deletes a copy of a volume. If that is the bound copy and cannot be reached, it drops only
+// the binding and returns the copy's node.
 func (n *Node) RemoveVolume(ctx context.Context, volume sup.Key, copyID string) (remaining sup.NodeName, err error) {
 	return n.volumes.Remove(ctx, volume, copyID)
 }

@@ -45,7 +45,7 @@ func startNodes(t *testing.T, nodes int) *testCluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := cluster.New(cluster.Config{Binary: self, Dir: t.TempDir(), Nodes: nodes, FastFailover: "loopback", Allow: []string{"/**"}, Uploads: true,
+	c, err := cluster.New(cluster.Config{Binary: self, Dir: t.TempDir(), Nodes: nodes, FastFailover: "loopback", Allow: []string{"/**"}, Uploads: true, Volumes: true,
 		Timing: history.Timing{H: 500 * time.Millisecond, TTL: machine.Stretch(3 * time.Second)}})
 	if err != nil {
 		t.Fatal(err)

@@ -83,8 +83,8 @@ func (s *Service) Bind(ctx context.Context, k sup.Key, id string) (sup.VolumeInf
 	return s.rebind(ctx, info, *to)
 }
 
-// Remove deletes one copy of a volume, by default the bound one. If its node does not answer, only the
-// binding is dropped, and that node is returned.
+// Remove deletes one copy of a volume. If it is the bound one and cannot be reached, only the binding is
+// dropped, and its node is returned.
 func (s *Service) Remove(ctx context.Context, k sup.Key, id string) (remaining sup.NodeName, err error) {
 	info, err := s.lookUp(ctx, k)
 	if err != nil {
@@ -94,14 +94,9 @@ func (s *Service) Remove(ctx context.Context, k sup.Key, id string) (remaining s
 	if slices.ContainsFunc(info.Copies, func(c sup.VolumeCopy) bool { return c.ID == id && id == v.Copy && c.Node != v.Node }) {
 		return "", conflict("copy %s is also on another node than %s, to which it is bound; delete the unwanted directory by hand", id, v.Node)
 	}
-	if id == "" {
-		id = v.Copy
-	}
 	held := findCopy(info, id)
 	switch {
-	case id == "":
-		return "", notFound("volume %s is not bound, so name the copy to delete, if it has any", k)
-	case id == v.Copy:
+	case id != "" && id == v.Copy:
 		v.Node, v.Copy = "", ""
 	case held == nil:
 		return "", notFound("no node that answers has a copy %.100q of volume %s", id, k)
