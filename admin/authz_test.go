@@ -79,7 +79,7 @@ func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 			method = strings.ToUpper(method)
 			needs := needed(method)
 			switch {
-			case slices.Contains(forAdmins, method+" "+path):
+			case slices.Contains(forAdmins, method+" "+path), strings.HasPrefix(path, "/v1/volumes/"):
 				needs = Admin
 			case strings.HasSuffix(path, "/logs"), strings.HasSuffix(path, "/checkpoint"), strings.HasSuffix(path, "/alarms"),
 				path == "/v1/bundles/{digest}", path == "/v1/supervisors/{sup}/history", path == "/v1/supervisors/{sup}/manifest":
