@@ -129,11 +129,15 @@ var exitSignal = regexp.MustCompile(`(?:^|\()signal: ([\w/ ]*\w)`)
 // jobStatus returns the nonzero status that a shell would report for a failed job.
 func jobStatus(exit *supervisor.Exit) (status int) {
 	const signaled, maxSignal = 128, 64
+	switch {
+	case exit.Reason == supervisor.ExitKilled:
+		return signaled + int(syscall.SIGKILL)
+	case exit.ExitStatus != 0 || exit.Cause != "":
+		return cmp.Or(exit.ExitStatus, exitRefused)
+	}
+	// Before format 5, only the detail has the status.
 	if _, err := fmt.Sscanf(exit.Detail, "exit status %d", &status); err == nil {
 		return cmp.Or(status, exitRefused)
-	}
-	if exit.Reason == supervisor.ExitKilled {
-		return signaled + int(syscall.SIGKILL)
 	}
 	if m := exitSignal.FindStringSubmatch(exit.Detail); m != nil {
 		for n := 1; n <= maxSignal; n++ {

@@ -71,7 +71,7 @@ func (c *command) runAndWait(ctx context.Context, k supervisor.Key) error {
 	case supervisor.RunTimedOut:
 		status = exitTimedOut
 	case supervisor.RunFailed:
-		exit := &supervisor.Exit{Detail: run.Exit}
+		exit := &supervisor.Exit{Detail: run.Exit, ExitStatus: run.ExitStatus}
 		if n := len(run.LoggedAttempts()); n > 0 {
 			exit.Detail = cmp.Or(exit.Detail, run.LoggedAttempts()[n-1].Detail)
 		}

@@ -206,6 +206,7 @@ func (tx *txn) failureOf(c *Child) sup.RunStatus {
 		detail = strings.TrimSuffix(detail, sup.BackgroundKilled)
 	}
 	c.Schedule.Run.Exit = sup.Exit{Detail: detail, Cause: c.LastExit.Cause}.Bare()
+	c.Schedule.Run.ExitStatus = c.LastExit.ExitStatus
 	return sup.RunFailed
 }
 

@@ -59,3 +59,16 @@ func TestReportedCauseDecidesWhatViewersSee(t *testing.T) {
 		}
 	}
 }
+
+func TestReportedExitStatusReachesTheRunAndTheChild(t *testing.T) {
+	p := newCronPlayer(t, sup.Schedule{})
+	p.play("due")
+	p.apply(Command{Report: &Report{
+		Key: jobKey, Inc: p.s.Child(jobKey).Inc, Kind: ReportEnded, Reason: sup.ExitError,
+		Detail: "reached its limit of 3 processes (exit status 2)", Cause: "reached its limit of 3 processes", ExitStatus: 2,
+	}})
+	info, _ := p.s.ChildInfo(jobKey)
+	if run := p.s.Child(jobKey).Schedule.Runs()[0]; run.ExitStatus != 2 || info.LastExit.ExitStatus != 2 {
+		t.Errorf("got %+v and %+v", run, info.LastExit)
+	}
+}

@@ -248,7 +248,7 @@ func (g *generator) report(held []*Child) *Report {
 	r := &Report{Key: c.Key, Inc: c.Inc, Kind: ReportEnded, Detail: "d"}
 	k := g.n("report", 100)
 	if k%2 == 0 && g.s.has(feature.ReportedCauses) {
-		r.Cause, r.LeftProcesses = "cause", k%4 == 0
+		r.Cause, r.LeftProcesses, r.ExitStatus = "cause", k%4 == 0, k
 	}
 	switch {
 	case c.Phase == Placed && k < 75:

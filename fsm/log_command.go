@@ -273,6 +273,8 @@ type Report struct {
 	Cause string `cbor:"541,keyasint,omitempty" since:"5,optional"`
 	// LeftProcesses marks an exit after which processes of the command had to be killed.
 	LeftProcesses bool `cbor:"542,keyasint,omitempty" since:"5,optional"`
+	// ExitStatus accompanies a Cause; see supervisor.Exit.
+	ExitStatus int `cbor:"543,keyasint,omitempty" since:"5,optional"`
 }
 
 // ReportKind is the type of a Report.

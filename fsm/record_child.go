@@ -138,8 +138,9 @@ type Exit struct {
 	Output string         `cbor:"4,keyasint,omitempty" since:"2"` // a command's last output
 	// BeforeChange is set if the child's spec has changed since this exit.
 	BeforeChange bool `cbor:"5,keyasint,omitempty" since:"2"`
-	// Cause is that of the Report, if it had one.
-	Cause string `cbor:"541,keyasint,omitempty" since:"5"`
+	// Cause and ExitStatus are those of the Report, if it had a Cause.
+	Cause      string `cbor:"541,keyasint,omitempty" since:"5"`
+	ExitStatus int    `cbor:"543,keyasint,omitempty" since:"5"`
 }
 
 // Waiter is a request that waits for a child.

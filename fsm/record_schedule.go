@@ -93,6 +93,8 @@ type RunRecord struct {
 	// Began is the agreed time at which an active run began, or 0. Unlike cluster time, the agreed
 	// time advances during an outage.
 	Began int64 `cbor:"263,keyasint,omitempty" since:"4"`
+
+	ExitStatus int `cbor:"543,keyasint,omitempty" since:"5"`
 }
 
 // AttemptRecord is one placement of a run. See supervisor.RunAttempt for the fields.

@@ -247,7 +247,7 @@ func (c *Child) info(now, wall int64, selector sup.Selector) sup.ChildInfo {
 	if c.LastExit != nil {
 		e := c.LastExit
 		i.LastExit = &sup.Exit{
-			Reason: e.Reason, Detail: describeLoss(e.Detail), Cause: e.Cause,
+			Reason: e.Reason, Detail: describeLoss(e.Detail), Cause: e.Cause, ExitStatus: e.ExitStatus,
 			At: time.Unix(0, e.At).UTC(), Output: e.Output, BeforeChange: e.BeforeChange,
 		}
 	}

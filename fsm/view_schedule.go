@@ -95,7 +95,8 @@ func (r *RunRecord) info() sup.Run {
 	return sup.Run{
 		ID: r.ID, Status: r.Status, ScheduledAt: time.UnixMilli(r.ScheduledAt).UTC(), Manual: r.Manual,
 		StartedAt: milliTime(r.StartedAt), EndedAt: milliTime(r.EndedAt),
-		Attempts: r.Attempts, Node: r.Node, Exit: r.Exit, Skipped: r.Skipped, Cause: r.Cause, Through: milliTime(r.Through),
+		Attempts: r.Attempts, Node: r.Node, Exit: r.Exit, ExitStatus: r.ExitStatus,
+		Skipped: r.Skipped, Cause: r.Cause, Through: milliTime(r.Through),
 	}
 }
 

@@ -44,6 +44,8 @@ type Run struct {
 	Through *time.Time `json:"through,omitempty" doc:"End of the period whose skipped or missed times this record covers." since:"4"`
 	// AttemptLog is a pointer so that Run stays comparable; see LoggedAttempts.
 	AttemptLog *[]RunAttempt `json:"attempt_log,omitempty" doc:"The attempts, oldest first. Omitted in lists." since:"4"`
+
+	ExitStatus int `json:"exit_status,omitempty" doc:"Exit status of a failed run, or 128 plus the number of the signal that ended it." since:"5"`
 }
 
 // LoggedAttempts returns the attempts in AttemptLog, if any.

@@ -91,6 +91,8 @@ type Exit struct {
 	BeforeChange bool `json:"before_change,omitempty" doc:"The child's spec has changed since this exit." since:"2"`
 	// Cause is empty if Reason explains the exit, and for exits from before cluster version 5.
 	Cause string `json:"cause,omitempty" doc:"Why it exited, without any program output." since:"5"`
+	// ExitStatus is 0 if the node ended the command by force, or if Cause is empty.
+	ExitStatus int `json:"exit_status,omitempty" doc:"A command's exit status, or 128 plus the number of the signal that ended it." since:"5"`
 }
 
 // ChildInfo is a child's spec and current status. See ChildSpec for the spec fields.

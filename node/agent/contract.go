@@ -38,6 +38,7 @@ type (
 		Detail        string
 		Output        string // last output of a command that exited on its own
 		Cause         string // see fsm.Report
+		ExitStatus    int    // see supervisor.Exit
 		LeftProcesses bool
 		InitFailed    bool
 		Unfit         bool // the node could not start it at all, or cannot read its state

@@ -124,7 +124,7 @@ func TestLimitsAreEnforced(t *testing.T) {
 			return e.Reason == sup.ExitError && strings.HasPrefix(e.Detail, "killed by the kernel: it used more memory than its limit of 32MiB (signal: killed")
 		}},
 		{"pids", sup.Limits{PIDs: 3}, `sleep 1 & sleep 1 & sleep 1 & sleep 1 & exit 3`, func(e agent.Ended) bool {
-			return e.Reason == sup.ExitError && strings.HasPrefix(e.Detail, "reached its limit of 3 processes")
+			return e.Reason == sup.ExitError && e.ExitStatus != 0 && strings.HasPrefix(e.Detail, "reached its limit of 3 processes")
 		}},
 		{"cpu", sup.Limits{CPUs: 0.1}, `end=$(($(date +%s)+3)); while [ $(date +%s) -lt $end ]; do :; done; times > $0`, func(e agent.Ended) bool {
 			text, err := os.ReadFile(used)

@@ -26,3 +26,12 @@ func TestExitsHaveACauseWithoutOutput(t *testing.T) {
 		}
 	}
 }
+
+func TestExitAtALimitKeepsItsStatus(t *testing.T) {
+	for want, status := range map[int]syscall.WaitStatus{2: 2 << 8, 137: syscall.WaitStatus(syscall.SIGKILL)} {
+		command := &task{cleared: new("reached its limit of 3 processes")}
+		if e := command.exited(status, false); e.ExitStatus != want {
+			t.Errorf("got %+v, want status %d", e, want)
+		}
+	}
+}

@@ -36,6 +36,14 @@ func describe(status syscall.WaitStatus) string {
 	return fmt.Sprintf("exit status %d", status.ExitStatus())
 }
 
+// shellStatus converts a wait status to the number that a shell reports.
+func shellStatus(status syscall.WaitStatus) int {
+	if status.Signaled() {
+		return 128 + int(status.Signal())
+	}
+	return status.ExitStatus()
+}
+
 // detailOf is the detail of a command's exit.
 func detailOf(status syscall.WaitStatus, reason sup.ExitReason, forcedBecause string) string {
 	switch {

@@ -146,13 +146,15 @@ func (c *task) exited(status syscall.WaitStatus, fenced bool) agent.Ended {
 	}
 	reason := reasonOf(status, c.asked, forced != "", c.program.NormalExit)
 	detail := detailOf(status, reason, forced)
-	if c.cleared != nil && *c.cleared != "" && reason == sup.ExitError {
-		return because(*c.cleared, c.ended(reason, *c.cleared+" ("+detail+")"))
-	}
 	if reason == sup.ExitKilled {
 		return c.killedBy(detail)
 	}
-	return because(detail, c.ended(reason, detail))
+	e := because(detail, c.ended(reason, detail))
+	if c.cleared != nil && *c.cleared != "" && reason == sup.ExitError {
+		e.Cause, e.Detail = *c.cleared, *c.cleared+" ("+detail+")"
+	}
+	e.ExitStatus = shellStatus(status)
+	return e
 }
 
 // shortRun is the run time below which a successful exit suggests a misconfiguration.

@@ -103,7 +103,7 @@ func TestExitBeforeReady(t *testing.T) {
 		"is too slow":                  {"echo waiting; exec sleep 1000", later, short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: slow + " (init_timeout): waiting", Cause: slow}},
 		"is too slow for a probe":      {"exec sleep 1000", until(sup.Ready{Command: []string{"/bin/false"}}), short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: slow + " (init_timeout): exit status 1", Cause: slow}},
 		"never sends READY=1":          {"exec sleep 1000", until(sup.Ready{Notify: true}), short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: slow + " (init_timeout): it did not send READY=1 to NOTIFY_SOCKET", Cause: slow}},
-		"is stopped":                   {"exec sleep 1000", later, 0, false, stopIn(r, time.Minute), agent.Ended{Reason: sup.ExitShutdown, Detail: "signal: terminated", Cause: "signal: terminated"}},
+		"is stopped":                   {"exec sleep 1000", later, 0, false, stopIn(r, time.Minute), agent.Ended{Reason: sup.ExitShutdown, Detail: "signal: terminated", Cause: "signal: terminated", ExitStatus: 143}},
 		"probe is not executable":      {"exec sleep 1000", until(sup.Ready{Command: []string{"/dev/null"}}), 0, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Unfit: true, Detail: `ready: command "/dev/null" is not executable; chmod +x /dev/null`}},
 	}
 	spawns := map[string]agent.Spawn{}
