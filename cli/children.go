@@ -250,6 +250,7 @@ func (c *command) printChild(ans httpclient.Answer) error {
 		{"publish", describePublish(ch.Publish)},
 		{"route", describeRoute(ch.Route)},
 		{"labels", tags(ch.Labels)},
+		{"aliases", strings.Join(ch.Aliases, " ")},
 		{"after", joinIDs(ch.After)},
 		{"update", updatePolicy(ch.Update)},
 		{"max per node", when(ch.MaxPerNode != 0, fmt.Sprint(ch.MaxPerNode))},

@@ -42,6 +42,7 @@ var childSamples = map[string]sample{
 	"publish":          {`[{"listen":"` + publishedSample + `"}]`, publishedSample},
 	"route":            {`{"hosts":["shop.test"],"path":"/api","port":8123,"tls":"off","nodes":["n1"]}`, "shop.test at /api to port 8123, tls off"},
 	"labels":           {`{"team":"shop"}`, "team=shop"},
+	"aliases":          {`["postgres"]`, "postgres"},
 	"names":            {`["db"]`, "db"},
 	"secrets":          {`{"PASSWORD":"shop-db"}`, "PASSWORD=shop-db"},
 }
@@ -71,7 +72,7 @@ func TestChildFieldsAreInEveryInterface(t *testing.T) {
 			if name == "replace_after" {
 				child["on_disconnect"] = []byte(`"keep"`)
 			}
-			needsPort := name == "publish" || name == "labels"
+			needsPort := name == "aliases" || name == "publish" || name == "labels"
 			if needsPort {
 				child["port"] = []byte("8123")
 			}
