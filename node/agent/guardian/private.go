@@ -94,22 +94,31 @@ func (r *Runner) serveNetwork(c *task) {
 		}
 		// The listener holds the namespace, so it must close when the container exits.
 		defer r.config.Network.ServeSiblings(c.spawn.Key.Supervisor, socket)()
-		for warned := false; ctx.Err() == nil; {
-			names, _, outdated := r.config.Network.Siblings(c.spawn.Key, c.spawn.Inc)
-			var retry <-chan time.Time
-			if err := r.networkDir(c.spawn).AddHosts(names); err != nil && ctx.Err() == nil {
-				if retry = time.After(hostsRetry); !warned {
-					r.config.Logger.Warn("cannot add siblings to a hosts file; retrying", "child", c.spawn.Key.String(), "error", err)
-				}
-				warned = true
-			}
-			select {
-			case <-outdated:
-			case <-retry:
-			case <-ctx.Done():
-			}
-		}
+		r.followSiblings(ctx, c.spawn)
 	})
+}
+
+// followSiblings adds new siblings to a container's hosts file until ctx is done.
+func (r *Runner) followSiblings(ctx context.Context, a agent.Spawn) {
+	var written []string
+	for warned := false; ctx.Err() == nil; {
+		names, _, outdated := r.config.Network.Siblings(a.Key, a.Inc)
+		var retry <-chan time.Time
+		if !slices.Equal(names, written) {
+			err := r.networkDir(a).AddHosts(names)
+			if err == nil {
+				written = names
+			} else if retry = time.After(hostsRetry); !warned && ctx.Err() == nil {
+				r.config.Logger.Warn("cannot add siblings to a hosts file; retrying", "child", a.Key.String(), "error", err)
+			}
+			warned = err != nil
+		}
+		select {
+		case <-outdated:
+		case <-retry:
+		case <-ctx.Done():
+		}
+	}
 }
 
 func (n *privateNetwork) close() {
@@ -221,7 +230,11 @@ func (r *Runner) dialService(ctx context.Context, c *task, port int, maxAge time
 		if err != nil {
 			return nil, err
 		}
-		return (&net.Dialer{KeepAlive: -1}).DialTCP(ctx, "tcp", netip.AddrPort{}, netip.AddrPortFrom(addr, uint16(port)))
+		// DialTCP would bind first, which fails once TIME_WAIT has used up the ports. A single address
+		// is dialed on the calling thread.
+		conn, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", netip.AddrPortFrom(addr, uint16(port)).String())
+		tcp, _ := conn.(*net.TCPConn)
+		return tcp, err
 	})
 	if errors.Is(err, unix.ECONNREFUSED) {
 		err = fmt.Errorf("the command is not listening on 0.0.0.0:%d in its container", port)
