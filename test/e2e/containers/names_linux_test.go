@@ -11,8 +11,8 @@ import (
 
 // inside runs a script in the file system and the network of a container.
 func (h *hosts) inside(supervisor, child, script string) (string, error) {
-	return h.tryCLI("n1", fmt.Sprintf(`pid=$(grep -lzx SUPNODE_SUPERVISOR=%s $(grep -lzx SUPNODE_CHILD=%s /proc/[0-9]*/environ 2> /dev/null) | head -1 | cut -d/ -f3)
-		nsenter -t "$pid" -m -n -u /bin/sh -c '%s'`, supervisor, child, script))
+	pid := fmt.Sprintf(`$(supnode children show %s %s | sed -n 's/^pid  *//p')`, supervisor, child)
+	return h.tryCLI("n1", fmt.Sprintf(`nsenter -t "%s" -m -n -u /bin/sh -c '%s'`, pid, script))
 }
 
 func (h *hosts) fetches(supervisor, child, addr, want string) {
@@ -77,12 +77,19 @@ func TestPrivateContainersReachOnlyTheirSiblings(t *testing.T) {
 	}
 
 	// A running container learns of a later sibling, which may use the host's network.
-	h.cli("supnode apply " + s.write("shop.yaml", shop+s.expand(`  - {id: api, count: 2, port: 8000, image: "REGISTRY/shop/web:1", ready: {http: /}}`)))
-	for range 2 {
-		h.fetches("shop", "web", "api:8000", "v1")
+	h.cli("supnode apply " + s.write("shop.yaml", shop+s.expand(`  - {id: api, count: 2, port: 8000, image: "REGISTRY/shop/web:1", ready: {http: /}}
+  - {id: agent, per_node: true, port: 8010, image: "REGISTRY/shop/web:1", ready: {http: /}}`)))
+	for _, addr := range []string{"api:8000", "api:8000", "agent:8010"} {
+		h.fetches("shop", "web", addr, "v1")
 	}
+	for i, target := range []string{"shop/db", "shop/db:81"} { // at its bridge address and on loopback
+		h.cli(fmt.Sprintf("exec > /dev/null 2>&1; supnode forward 910%d %s &", i, target))
+		h.awaitOutput(fmt.Sprint("busybox wget -qO- 127.0.0.1:910", i), "shop")
+	}
+	const networkFiles = "find /run /dev/shm -name verdict"
+	h.contains(h.cli(networkFiles), "verdict")
 	h.cli("supnode sup stop shop; supnode sup stop blog")
-	h.awaitOutput("echo left: $(ls -d /run/supnode*/*/private/*.net /run/netns/* 2> /dev/null).", "left: .")
+	h.awaitOutput("echo left: $("+networkFiles+"; ls /run/netns).", "left: .")
 	h.awaitOutput("busybox wget -qO- $SUPNODE_ADDR/metrics", "supnode_proxy_running 0")
 }
 
@@ -92,8 +99,7 @@ func TestPrivateContainerDoesNotStartWithoutItsRules(t *testing.T) {
 		return
 	}
 	s.push("v1", "shop/web:1", "")
-	s.write("bin/ip6tables-restore", "#!/bin/sh\necho no such table; exit 1")
-	s.Setenv("PATH", s.path("bin")+":"+os.Getenv("PATH"))
+	s.intercept("ip6tables-restore", "echo no such table; exit 1")
 	h := s.startHosts(1, steadyLease)
 	h.refuses("supnode apply "+s.write("shop.yaml", s.expand(`{name: shop, children: [{id: db, image: "REGISTRY/shop/web:1", network: private,
 		volumes: ["VOLUMES/trace:/trace"], command: touch, args: [/trace/ran]}]}`)), "cannot set up the private network", "no such table")
@@ -102,9 +108,27 @@ func TestPrivateContainerDoesNotStartWithoutItsRules(t *testing.T) {
 	}
 }
 
+func TestPrivateContainerStartsAcrossARestartInPlace(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.push("v1", "shop/web:1", "")
+	s.intercept("podman", `case " $* " in *" run "*) touch $dir/held; until [ -e $dir/go ]; do sleep 0.1; done;; esac`)
+	h := s.startHosts(1, steadyLease)
+	h.cli("exec > /dev/null 2>&1; supnode apply " + s.write("shop.yaml", s.expand(`{name: shop, children: [{id: web, count: 1, image: "REGISTRY/shop/web:1",
+		network: private, tty: true, user: app, hostname: frontend}]}`)) + " &")
+	s.awaitFile("held")
+	h.cli("supnode nodes restart n1")
+	s.write("go", "")
+	h.awaitOutput("supnode logs shop", "serving")
+	h.fetches("shop", "web.1", "web:80", "v1")
+	h.fetches("shop", "web.1", "frontend:80", "v1")
+}
+
 // startSeparateHosts starts three servers, each in its own network, which run the binary ./supnode.
 func (s *sandbox) startSeparateHosts() {
-	s.run("builder", `mkdir -p volumes/trace; cp $`+envBinary+` supnode
+	s.run("builder", `mkdir -p volumes/trace; cp $`+envBinary+` supnode; ./supnode tls init n1 n2 n3
 		ip link add lan type bridge; ip addr add 10.99.0.254/24 dev lan; ip link set lan up
 		for i in 1 2 3; do
 			touch /run/net$i; unshare --net=/run/net$i true
@@ -116,8 +140,8 @@ func (s *sandbox) startSeparateHosts() {
 		config := s.write(name+".yaml", fmt.Sprintf(`
 node: {name: %s, data_dir: ./%[1]s}
 cluster: {lease_ttl: %s, servers: [{name: n1, addr: "10.99.0.1:7100"}, {name: n2, addr: "10.99.0.2:7100"}, {name: n3, addr: "10.99.0.3:7100"}]}
-rpc: {insecure: true}
-admin: {listen: "10.99.0.%d:8100", insecure: true}
+rpc: {tls: {ca: ca.pem, cert: %[1]s.pem, key: %[1]s-key.pem}}
+admin: {listen: "10.99.0.%[3]d:8100", insecure: true}
 exec: {enabled: true, cgroup: "off", containers: {images: [uploaded], volumes: [%q]}, uploads: %q}
 `, name, steadyLease, i, s.path("volumes/**"), s.path(name+".uploads")))
 		s.must(os.Chmod(config, 0o600))
@@ -154,7 +178,7 @@ echo "$1 $n" >> /trace/failed
 `
 
 func TestPooledConnectionsSurviveAnUpgrade(t *testing.T) {
-	s := enter(t)
+	s := enterQuickly(t)
 	if s == nil {
 		return
 	}
