@@ -88,7 +88,7 @@ var translations = map[string][]translation{
 		{names: "stdin", write: "stdin_open"},
 		{names: "meta annotations", write: "labels"},
 		{names: "initContainers lifecycle ExecStartPre", note: "make it a child with restart: transient and ready: {exit: true}, and name that in after"},
-		{names: "networks network_mode", write: "network: private", note: "without it, a container uses the host's network"},
+		{names: "networks network_mode", note: "a container uses the host's network, unless it has network: private and so reaches its siblings by name"},
 		{names: "dns extra_hosts", note: "it has no equivalent; a container with network: private reaches its siblings by their IDs and aliases"},
 		{names: "logging logs stdout_logfile stderr_logfile out_file error_file", note: "output is always kept; read it with `supnode logs`, and limit it with exec.logs in the node's config"},
 		{names: "extends", note: "use a YAML anchor, as in <<: *common"},
