@@ -107,11 +107,12 @@ func startPair(t *testing.T, configure ...func(*rpc.Config)) (front, back *testN
 			n.ports = append(n.ports, socket.Addr().String())
 			t.Cleanup(n.Listen(PortListener(s.Listen), socket))
 		}
-		tasks.Go(func() { n.Run(t.Context(), n) })
 		return n
 	}
 	front, back = start("front"), start("back")
 	front.peer, back.peer = back, front
+	tasks.Go(func() { front.Run(t.Context(), front) })
+	tasks.Go(func() { back.Run(t.Context(), back) })
 	return front, back
 }
 
