@@ -59,28 +59,37 @@ func (t *table) servedSecrets(node sup.NodeName) map[string]bool {
 	return served
 }
 
-// readCertificates answers a node from this server's state. It omits the secrets that no route has, and
-// those that it cannot decrypt.
+// readCertificates answers a node from this server's state. It omits the secrets that it cannot decrypt.
 func (r *Router) readCertificates(from sup.NodeName, names []string) map[string]certificate {
-	reply, state, t := map[string]certificate{}, r.source.FSM(), r.table.load()
-	served := t.servedSecrets(from)
-	for _, name := range names[:min(len(names), maxCertificatesAsked)] {
+	return r.table.load().certificates(from, names, func(name string, version int64) (value []byte) {
 		var stored *fsm.Secret
-		if version, routed := t.Secrets[name]; routed && state != nil {
+		if state := r.source.FSM(); state != nil {
 			state.View(func(s *fsm.State) { stored = s.Secret(name) })
-			if stored == nil || stored.UpdatedAt != version {
-				continue // the table is behind, so it cannot tell who may have the key
+		}
+		if stored != nil && stored.UpdatedAt == version { // a table that is behind cannot tell who may have the key
+			value, _ = r.keys.Value(stored) // the node asks another server
+		}
+		return value
+	})
+}
+
+// certificates returns what a node may know of the secrets that routes have and that read provides.
+func (t *table) certificates(node sup.NodeName, names []string, read func(name string, version int64) []byte) map[string]certificate {
+	found, served := map[string]certificate{}, t.servedSecrets(node)
+	for _, name := range names[:min(len(names), maxCertificatesAsked)] {
+		version, routed := t.Secrets[name]
+		if !routed {
+			continue
+		}
+		if value := read(name, version); value != nil {
+			c := newCertificate(name, value)
+			if c.Version, c.Served = version, served[name]; !c.Served {
+				c.PEM = nil
 			}
-			if value, err := r.keys.Value(stored); err == nil {
-				c := newCertificate(name, value)
-				if c.Version, c.Served = version, served[name]; !c.Served {
-					c.PEM = nil
-				}
-				reply[name] = c
-			}
+			found[name] = c
 		}
 	}
-	return reply
+	return found
 }
 
 func newCertificate(name string, value []byte) (c certificate) {

@@ -118,7 +118,7 @@ func TestRouteLosesNoRequestInPlannedChanges(t *testing.T) {
 	spread("the start")
 	deploy(2)
 	spread("a deployment")
-	for _, args := range []string{"sup rollback shop 1", "nodes drain n2", "nodes restart n1", "nodes restart n2", "nodes restart n3"} {
+	for _, args := range []string{"sup rollback shop 1", "nodes drain n2 --wait", "nodes restart n1", "nodes restart n2", "nodes restart n3"} {
 		n1.supnode(strings.Fields(args)...)
 		spread(args)
 	}
