@@ -11,6 +11,7 @@ import (
 )
 
 func (c *command) configGroup() *cobra.Command {
+	var quiet bool
 	check := &cobra.Command{
 		Use: "check FILE", Short: "Validate a node config file", Args: takes("FILE"),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -19,7 +20,7 @@ func (c *command) configGroup() *cobra.Command {
 				return err
 			}
 			warnings, err := daemon.Check(args[0], cfg)
-			if err != nil {
+			if err != nil || quiet {
 				return err
 			}
 			for _, w := range warnings {
@@ -29,6 +30,7 @@ func (c *command) configGroup() *cobra.Command {
 			return err
 		},
 	}
+	check.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only errors")
 	share := &cobra.Command{
 		Use: "share FILE", Short: "Let the packaged service read a config file and its keys; the systemd unit runs it",
 		Long: "Give the group supnode read access to FILE and to the certificates, keys and tokens that it names,\n" +
