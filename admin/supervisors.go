@@ -103,8 +103,7 @@ func (a *api) startSupervisor(ctx context.Context, in *startSupervisor) (*create
 		return nil, err
 	}
 	warnings := append(warning.List(warning.Setting, spec.WarningsAt(time.Now())...), a.spreadWarnings(ctx, spec.Name, &in.Body)...)
-	if slices.ContainsFunc(spec.Children, func(c sup.ChildSpec) bool { return c.Schedule != nil }) {
-		// Scheduled commands do not run now, so only the preflight check can reveal a mistake.
+	if slices.ContainsFunc(spec.Children, failsLater) {
 		warnings = append(warnings, a.drift(ctx, &spec)...)
 	}
 	done, err := a.node.Do(ctx, fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: spec, Home: a.node.Name()}}, in.IdempotencyKey)
@@ -118,6 +117,12 @@ func (a *api) startSupervisor(ctx context.Context, in *startSupervisor) (*create
 	}
 	info.Warnings, _ = warning.Split(warnings)
 	return &created[sup.Info]{Location: "/v1/supervisors/" + url.PathEscape(string(spec.Name)), Body: supervisorView(info)}, nil
+}
+
+// failsLater reports whether a child may have a mistake that only the preflight check, and not its
+// start, would reveal: it runs on a schedule, or may need longer to stop than its node allows.
+func failsLater(c sup.ChildSpec) bool {
+	return c.Schedule != nil || c.Behavior == sup.ExecBehavior && c.ShutdownTimeout.Std() > sup.DefaultShutdownTimeout.Std()
 }
 
 // manifest validates a spec and fills in its defaults.

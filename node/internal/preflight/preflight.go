@@ -42,12 +42,15 @@ type Request struct {
 // Reply has one result per command.
 type Reply struct {
 	Wrong []string `cbor:"1,keyasint"` // why the command cannot start, or ""
+	// StopLimit is the node's shutdown_timeout, or 0 from an older node.
+	StopLimit time.Duration `cbor:"2,keyasint,omitempty" since:"5"`
 }
 
 var errUnavailable = errors.New("preflight checks are currently unavailable on this node")
 
 // CheckLocal serves Method.
 func (c *Checker) CheckLocal(ctx context.Context, q Request) (r Reply, err error) {
+	r.StopLimit = c.StopLimit
 	var known bool
 	var variables map[int][]string
 	if q.Complete {
@@ -84,7 +87,10 @@ func (c *Checker) Check(ctx context.Context, starts []fsm.Start) (f Result) {
 	if len(starts) == 0 {
 		return f
 	}
-	replies := c.queryNodes(ctx, starts)
+	replies, limits := c.queryNodes(ctx, starts)
+	if warning := stopWarning(starts, limits); warning != "" {
+		f.Warnings = append(f.Warnings, warning)
+	}
 	more := 0
 	for i, st := range starts {
 		p, warning := evaluate(st, func(at sup.NodeName) (string, bool) { why, ok := replies[at][i]; return why, ok })
@@ -105,15 +111,33 @@ func (c *Checker) Check(ctx context.Context, starts []fsm.Start) (f Result) {
 
 // Unfit reports for each start whether all of its nodes have refused the command.
 func (c *Checker) Unfit(ctx context.Context, starts []fsm.Start) []bool {
-	replies, unfit := c.queryNodes(ctx, starts), make([]bool, len(starts))
+	replies, _ := c.queryNodes(ctx, starts)
+	unfit := make([]bool, len(starts))
 	for i, st := range starts {
 		unfit[i] = !slices.ContainsFunc(st.Nodes, func(n *fsm.Node) bool { return replies[n.Name][i] == "" })
 	}
 	return unfit
 }
 
-// queryNodes returns each node's results, keyed by index in starts.
-func (c *Checker) queryNodes(ctx context.Context, starts []fsm.Start) map[sup.NodeName]map[int]string {
+// stopWarning names the first child that asks for more time to stop than one of its nodes allows.
+func stopWarning(starts []fsm.Start, limits map[sup.NodeName]time.Duration) string {
+	for _, st := range starts {
+		wanted := st.Spec.ShutdownTimeout
+		if wanted == nil || *wanted == sup.DefaultShutdownTimeout {
+			continue
+		}
+		for _, n := range st.Nodes {
+			if limit := limits[n.Name]; limit > 0 && wanted.Std() > limit {
+				return fmt.Sprintf("child %s has shutdown_timeout %s, but %s kills its children after %s when it shuts down; "+
+					"raise node.shutdown_timeout there, or drain the node before you stop it", st.Key, *wanted, n.Name, limit)
+			}
+		}
+	}
+	return ""
+}
+
+// queryNodes returns each node's results, keyed by index in starts, and its StopLimit.
+func (c *Checker) queryNodes(ctx context.Context, starts []fsm.Start) (map[sup.NodeName]map[int]string, map[sup.NodeName]time.Duration) {
 	type batch struct {
 		node    *fsm.Node
 		indexes []int
@@ -151,14 +175,14 @@ func (c *Checker) queryNodes(ctx context.Context, starts []fsm.Start) map[sup.No
 		}
 		return r
 	})
-	replies := map[sup.NodeName]map[int]string{}
+	replies, limits := map[sup.NodeName]map[int]string{}, map[sup.NodeName]time.Duration{}
 	for i, q := range batches {
-		replies[q.node.Name] = map[int]string{}
+		replies[q.node.Name], limits[q.node.Name] = map[int]string{}, answers[i].StopLimit
 		for j, why := range answers[i].Wrong[:min(len(answers[i].Wrong), len(q.indexes))] {
 			replies[q.node.Name][q.indexes[j]] = why
 		}
 	}
-	return replies
+	return replies, limits
 }
 
 // evaluate returns a problem if a child cannot start anywhere, or a warning if it might not.
@@ -238,6 +262,8 @@ type Runner interface {
 
 // Checker runs preflight checks.
 type Checker struct {
+	StopLimit time.Duration // see Reply; set it before the first check
+
 	runner        Runner
 	forbids       func(variable string) (glob string)
 	unpackFailure func(sup.Digest) error

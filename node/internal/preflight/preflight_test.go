@@ -3,6 +3,7 @@ package preflight
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
@@ -60,5 +61,16 @@ func TestSharedReasonAboutThisNodeIsAttributedToEach(t *testing.T) {
 	got := FormatReasons([]sup.NodeReason{{Node: "n1", Reason: shared}, {Node: "n2", Reason: shared}, {Node: "n3", Reason: "this node is full"}})
 	if want := "each of n1, n2 reports: " + shared + "; n3: this node is full"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+func TestStopThatANodeWouldCutShortIsWarnedOf(t *testing.T) {
+	t.Parallel()
+	limits := map[sup.NodeName]time.Duration{"n1": time.Minute, "n2": 3 * time.Second}
+	for timeout, warns := range map[sup.Duration]bool{3e9: false, sup.DefaultShutdownTimeout: false, 20e9: true, sup.Infinity: true} {
+		st := fsm.Start{Spec: &sup.ChildSpec{ShutdownTimeout: &timeout}, Nodes: []*fsm.Node{{Name: "older"}, {Name: "n2"}, {Name: "n1"}}}
+		if got := stopWarning([]fsm.Start{st}, limits); strings.Contains(got, "n2 kills its children after 3s") != warns {
+			t.Errorf("shutdown_timeout %s: %q", timeout, got)
+		}
 	}
 }
