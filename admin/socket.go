@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/supnode/supnode/internal/inplace"
@@ -29,6 +30,9 @@ func (s *Server) ListenUnix(path string, mode fs.FileMode) error {
 
 // listenUnix creates a socket that only its owner can connect to, replacing a stale one.
 func listenUnix(path string) (net.Listener, error) {
+	if dir := filepath.Dir(path); filepath.Dir(dir) == "/run" { // empty after a boot; only systemd would create dir
+		_ = os.Mkdir(dir, 0o755) // Listen reports a failure
+	}
 	switch info, err := os.Lstat(path); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:

@@ -6,8 +6,10 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/internal/contexts"
@@ -15,8 +17,8 @@ import (
 	"github.com/supnode/supnode/internal/yamlfile"
 )
 
-// serviceConfig is the config file of the packaged service. Tests replace it.
-var serviceConfig = "/etc/supnode/" + provision.ConfigFile
+// The config file and the socket of the packaged service. Tests replace them.
+var serviceConfig, serviceSocket = "/etc/supnode/" + provision.ConfigFile, provision.AdminSocket
 
 // connection returns the cluster that the flags, the environment or the current context name.
 func (c *command) connection() (contexts.Connection, error) {
@@ -24,7 +26,15 @@ func (c *command) connection() (contexts.Connection, error) {
 	if addrs := os.Getenv("SUPNODE_ADDR"); addrs != "" {
 		env.Addrs = []string{addrs}
 	}
-	return contexts.Select(contexts.Settings{Context: c.context, Addrs: c.addrs, Token: c.token, CAFile: c.caCert}, env, contexts.Load)
+	conn, err := contexts.Select(contexts.Settings{Context: c.context, Addrs: c.addrs, Token: c.token, CAFile: c.caCert}, env, contexts.Load)
+	// On a host that init has set up, the default address would need HTTPS and a token.
+	if conn.Name == contexts.Local && len(c.addrs)+len(env.Addrs) == 0 && conn.Token == "" && conn.CAFile == "" {
+		if socket, err := net.DialTimeout("unix", serviceSocket, time.Second); err == nil {
+			socket.Close()
+			conn.Addrs = []string{"unix:" + serviceSocket}
+		}
+	}
+	return conn, err
 }
 
 // useIfFirst makes a new context current, unless commands without flags already mean another

@@ -3,9 +3,11 @@ package cli
 import (
 	"encoding/pem"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -20,9 +22,9 @@ func newUser(t *testing.T) func(status int, line string, want ...string) string 
 	for _, name := range []string{"SUPNODE_ADDR", "SUPNODE_TOKEN", "SUPNODE_CA_CERT", "SUPNODE_CONTEXT"} {
 		t.Setenv(name, "")
 	}
-	before := serviceConfig
-	serviceConfig = "service.yaml"
-	t.Cleanup(func() { serviceConfig = before })
+	config, socket := serviceConfig, serviceSocket
+	serviceConfig, serviceSocket = "service.yaml", filepath.Join(t.TempDir(), "s")
+	t.Cleanup(func() { serviceConfig, serviceSocket = config, socket })
 	return func(status int, line string, want ...string) string {
 		t.Helper()
 		got, out, errs := run(t, line, "from-stdin\n")
@@ -138,4 +140,23 @@ func TestConfigCheckWarnsOfAdminCertificateWithoutAddress(t *testing.T) {
 			t.Errorf("%s: %s", name, out)
 		}
 	}
+}
+
+func TestLocalContextUsesTheSocketOfTheHost(t *testing.T) {
+	newUser(t)
+	expect := func(c *command, want string) {
+		t.Helper()
+		if conn, err := c.connection(); err != nil || strings.Join(conn.Addrs, ",") != want {
+			t.Errorf("got %q, %v; want %s", conn.Addrs, err, want)
+		}
+	}
+	expect(&command{}, DefaultAddr)
+	l, err := net.Listen("unix", serviceSocket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	expect(&command{}, "unix:"+serviceSocket)
+	expect(&command{token: "limited"}, DefaultAddr)
+	expect(&command{addrs: []string{DefaultAddr}}, DefaultAddr)
 }

@@ -9,6 +9,9 @@ import (
 // volumesDir is exec.volumes of a node that runs in its directory.
 const volumesDir = "volumes"
 
+// AdminSocket is the admin.socket of a host that init has set up.
+const AdminSocket = "/run/supnode/admin.sock"
+
 // nodeConfig returns the config file of a node.
 func nodeConfig(n Node, servers []server) []byte {
 	data, uploads, volumes, listen := "/var/lib/supnode", "/var/cache/supnode", "/var/lib/supnode-volumes", "0.0.0.0"
@@ -35,7 +38,7 @@ func nodeConfig(n Node, servers []server) []byte {
 	line("\nadmin:\n  listen: %q", hostPort(listen, n.AdminPort()))
 	line("  tls: {cert: %[1]s.pem, key: %[1]s-key.pem}\n  tokens_file: %s", n.Name, tokensFile)
 	if !n.InPlace {
-		line("  socket: /run/supnode/admin.sock  # on this host: supnode status --addr unix:/run/supnode/admin.sock")
+		line("  socket: %s  # root's commands on this host use it", AdminSocket)
 	}
 	line("\nexec:  # whoever has an operator or admin token can run any program here")
 	line("  enabled: true\n  allow: [\"/**\"]\n  uploads: %s", uploads)
