@@ -48,7 +48,8 @@ func TestTutorial(t *testing.T) {
 		"The cluster forms a few seconds": `for try in {1..600}; do [ "$(supnode nodes list 2> /dev/null | grep -cw up)" != 3 ] || break; sleep 0.1; done`,
 		"Save this *manifest*":            "cat > shop.yaml << 'END'\n" + first(page, "yaml") + "END",
 		"disconnect it from the network":  "ip link set cable3 nomaster",
-		"Start or reconnect n3":           "ip link set cable3 master lan",
+		"Now disconnect n2":               "ip link set cable2 nomaster",
+		"Start or reconnect both":         "ip link set cable2 master lan; ip link set cable3 master lan",
 	} {
 		before, _, found := strings.Cut(page, prose)
 		i := slices.IndexFunc(all, func(s step) bool { return s.line > strings.Count(before, "\n") })
