@@ -28,6 +28,29 @@ func (a *api) statusRoutes() {
 		}
 		return &struct{ Body node.Status }{s}, nil
 	})
+	register(a, huma.Operation{
+		Method: http.MethodGet, Path: "/v1/problems", OperationID: "list-problems", Responses: refuses(asking), Tags: []string{"nodes"},
+		Summary:     "List the problems of all nodes",
+		Description: "Asks every live node. Without a leader, it lists only this node's problems.",
+	}, func(ctx context.Context, in *struct{ Patience }) (*struct{ Body nodeProblemList }, error) {
+		n, err := capability[problemLister](a)
+		if err == nil {
+			ctx, err = in.apply(ctx)
+		}
+		if err != nil {
+			return nil, err
+		}
+		problems, err := n.Problems(ctx)
+		return &struct{ Body nodeProblemList }{nodeProblemList{append([]node.NodeProblem{}, problems...)}}, err
+	})
+}
+
+type problemLister interface {
+	Problems(context.Context) ([]node.NodeProblem, error)
+}
+
+type nodeProblemList struct {
+	Problems []node.NodeProblem `json:"problems"`
 }
 
 // readyz responds with 200 if the node is ready and 503 otherwise, and lists all checks.

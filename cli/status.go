@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -56,22 +57,40 @@ func (c *command) printStatus(ctx context.Context, ans httpclient.Answer) error 
 		}
 	}
 	rows := [][2]string{
-		{"node", fmt.Sprintf("%s (%s)", s.Node, s.Role)},
-		{"leader", leader},
-		{"log", log},
-		{"servers", strings.Join(servers, between)},
-		{"nodes", c.describeNodes(ctx, s.Leader != "")},
-		{"version", s.Version},
+		{"problems", c.describeProblems(ctx, s)},
 		{"clocks", s.Clocks},
-		{"bundles", strings.Join(s.Bundles, "\n")},
-		{"secrets", s.Secrets},
 		{"recovery", s.Hold},
 		{"workloads", c.describeWorkloads(ctx, s.Leader != "")},
 		{"jobs", c.describeJobs(ctx, s.Leader != "")},
 		{"ports", c.describePorts(ctx)},
+		{"nodes", c.describeNodes(ctx, s.Leader != "")},
+		{"node", fmt.Sprintf("%s (%s)", s.Node, s.Role)},
+		{"leader", leader},
+		{"log", log},
+		{"servers", strings.Join(servers, between)},
+		{"version", s.Version},
 	}
 	for _, text := range s.Apart {
 		rows = append(rows, [2]string{"config file", text})
 	}
 	return pairs(c.Out, rows)
+}
+
+// maxProblems bounds the problems that status prints.
+const maxProblems = 20
+
+// describeProblems falls back to those in s if the node is too old or too busy to list them.
+func (c *command) describeProblems(ctx context.Context, s node.Status) string {
+	var list struct{ Problems []node.NodeProblem }
+	if cluster, err := c.cluster(); err != nil || cluster.Get(ctx, &list, url.Values{"timeout": {"2s"}}, "v1", "problems") != nil {
+		return strings.TrimSpace(strings.Join(append(s.Bundles, s.Secrets), "\n"))
+	}
+	var lines []string
+	for _, p := range list.Problems[:min(len(list.Problems), maxProblems)] {
+		lines = append(lines, fmt.Sprintf("%s: %s: %s", p.Severity, p.Node, p.Detail))
+	}
+	if more := len(list.Problems) - maxProblems; more > 0 {
+		lines = append(lines, fmt.Sprintf("and %d more; see GET /v1/problems", more))
+	}
+	return strings.Join(lines, "\n")
 }

@@ -58,7 +58,7 @@ func newMetrics(n *Node) *metrics {
 		failover: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "supnode_failover_seconds",
 			Help: "Failover duration by phase: election (no leader) or restart (node failure to child running).", Buckets: seconds}, []string{"phase"}),
 	}
-	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), collector{n})
+	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), collector{n}, &problemCollector{node: n})
 	for _, phase := range []string{phaseElection, phaseRestart} {
 		m.failover.WithLabelValues(phase)
 	}

@@ -107,7 +107,7 @@ function scheduleProblem(s) {
 export const problems = memo(() => {
   if (isUnreachable()) return [];
   if (isLeaderless()) return [noLeader()];
-  return [...nodeProblems(), ...serverProblems(), ...supervisorProblems(), ...portProblems(), ...childProblems()]
+  return [...nodeProblems(), ...reportedProblems(), ...serverProblems(), ...supervisorProblems(), ...portProblems(), ...childProblems()]
     .sort((a, b) => (b.level === "error") - (a.level === "error"));
 });
 
@@ -133,6 +133,12 @@ function* nodeProblems() {
     }
   }
 }
+
+/** Returns the problems that nodes report, except for nodes that have gone down since. */
+const reportedProblems = () => store.problems.filter((p) => !["down", "left"].includes(store.nodes.get(p.node)?.status)).map((p, i) => ({
+  key: `reported ${i}`, level: p.severity === "critical" ? "error" : "warn",
+  title: `Node ${p.node}: ${humanize(p.kind)}`, detail: capitalize(p.detail), href: link.node(p.node),
+}));
 
 export const failureReason = (event) => event?.reason?.replace(`node ${event.node} was lost: `, "") ?? "";
 

@@ -25,6 +25,7 @@ export function reset(connection = "connecting") {
     schedules: new Map(), // by SUP/ID
     ports: [],
     routes: [],
+    problems: [],
     lastFailures: new Map(), // of supervisors that exceeded their restart intensity
     events: [],
     memos: new Map(),

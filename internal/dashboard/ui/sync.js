@@ -14,6 +14,7 @@ const smallCluster = 300; // up to this many children are listed on every poll
 const maxSingleReads = 12; // in a larger cluster, this many changed children are read individually
 const relistInterval = 15_000; // some transitions have no event
 const portsInterval = 5000; // the node asks all others
+const problemsInterval = 15_000; // likewise
 
 /** Discards the store's content and starts to load it again. */
 export function connect() {
@@ -33,6 +34,10 @@ export function connect() {
     notify();
   });
   watchPorts(signal);
+  poll(problemsInterval, signal, async () => {
+    const list = await get(["v1", "problems"]).catch(() => undefined); // refresh reports a lost connection
+    if (list && !signal.aborted) store.problems = list.problems;
+  });
 }
 
 /** Polls the published ports separately, because the answer waits for unresponsive nodes. */
