@@ -3,6 +3,8 @@
 #   scrape_configs:
 #     - job_name: supnode
 #       static_configs: [{targets: [10.0.0.1:8101, 10.0.0.2:8101, 10.0.0.3:8101]}]
+#       scheme: https                                  # with admin.tls, which supnode init sets up
+#       tls_config: {ca_file: /etc/prometheus/ca.pem}  # a copy of cluster/ca.pem
 #       authorization: {credentials_file: /etc/prometheus/supnode.token}   # a viewer token, if tokens are enabled
 #
 # Use one job per cluster. Page on critical alerts; warnings can wait for working hours.
@@ -96,6 +98,25 @@ groups:
         annotations:
           summary: "{{ $value }} child(ren) of {{ $labels.supervisor }} are not ready"
           description: "Fewer children than desired have been ready for 15 minutes. See `supnode ps {{ $labels.supervisor }}`."
+
+      - alert: SupnodeSupervisorDown
+        expr: |
+          max by (job, supervisor) (supnode_supervisor_children{state="desired"} and on (job, instance) supnode_leader == 1) > 0
+          unless max by (job, supervisor) (supnode_supervisor_children{state="ready"} and on (job, instance) supnode_leader == 1) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "No child of {{ $labels.supervisor }} is ready"
+          description: "See `supnode ps {{ $labels.supervisor }}`."
+
+      # Each series has the severity of its kind. Certificates have their own alert.
+      - alert: SupnodeProblem
+        expr: supnode_problems{kind!="certificate"} > 0
+        for: 1m
+        labels: {severity: "{{ $labels.severity }}"}
+        annotations:
+          summary: "{{ $labels.instance }} reports the problem {{ $labels.kind }}"
+          description: "`supnode status` gives the cause and the remedy."
 
       - alert: SupnodeTooManyRestarts
         expr: |

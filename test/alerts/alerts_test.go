@@ -80,6 +80,7 @@ func TestWorkloadAlerts(t *testing.T) {
 	expectAlerts(t, before, during, map[string]int{
 		`alertname="SupnodeCrashLoop", supervisor=~"loop|tree"`:    2,
 		`alertname="SupnodeSupervisorDegraded", supervisor="tree"`: 1,
+		`alertname="SupnodeSupervisorDown", supervisor="tree"`:     1,
 		`alertname="SupnodeTooManyRestarts", supervisor="failed"`:  1,
 		`alertname="SupnodeJobFailed", supervisor="jobs"`:          1,
 		`alertname="SupnodeJobOverdue", supervisor="jobs"`:         1,
@@ -89,6 +90,17 @@ func TestWorkloadAlerts(t *testing.T) {
 		`alertname="SupnodeCertificateExpires"`:                    1,
 		`supervisor="fine"`:                                        0,
 	})
+}
+
+func TestProblemAlertHasTheSeverityOfItsKind(t *testing.T) {
+	needPromtool(t)
+	disk := machine.MountTmpfs(t, t.TempDir(), "size=8m")
+	c := supnodetest.Start(t, 1, supnodetest.Config(func(cfg *node.Config) {
+		cfg.LeaseTTL, cfg.Exec = 20*time.Second, node.ExecConfig{Enabled: true, Uploads: filepath.Join(disk, "uploads")}
+	}))
+	before := scrape(t, c)
+	must(t, os.WriteFile(filepath.Join(disk, "other"), make([]byte, 7800<<10), 0o600))
+	expectAlerts(t, before, scrape(t, c), map[string]int{`alertname="SupnodeProblem", kind="disk_low", severity="warning"`: 1})
 }
 
 func TestClusterAlerts(t *testing.T) {
