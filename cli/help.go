@@ -10,11 +10,11 @@ import (
 
 // helpGroups arranges the top-level commands by task. Others appear under "Additional Commands".
 var helpGroups = []struct{ title, commands string }{
-	{"Run and change workloads:", "run apply validate restart stop scale wait forward"},
-	{"Inspect workloads:", "status ps top logs events"},
+	{"Run and change workloads:", "run apply rollback validate restart stop scale wait forward"},
+	{"Inspect workloads:", "status ps top logs events history"},
 	{"Manage resources:", "sup children schedules names bundles images volumes secrets"},
 	{"Set up nodes:", "dev init context start config tls token sweep"},
-	{"Operate the cluster:", "cluster nodes servers snapshot raft"},
+	{"Operate the cluster:", "cluster nodes drain servers snapshot raft"},
 }
 
 // flagGroups arranges long lists of flags by topic. A name also stands for the flags that it is a

@@ -121,14 +121,15 @@ func (c *command) supRollback() *cobra.Command {
 	var dryRun, force bool
 	var watch time.Duration
 	cmd := &cobra.Command{
-		Use: "rollback SUP REVISION", Short: "Apply an earlier revision of a manifest", Args: takes("SUP", "REVISION"),
+		Use: "rollback SUP [REVISION]", Short: "Apply an earlier revision of a manifest", Args: takesOptional("SUP", "REVISION"),
 		Long: "Apply a revision listed by sup history. Like any apply, this removes children that the\n" +
-			"revision does not declare, and restores its counts. Checkpoints are not rolled back.",
+			"revision does not declare, and restores its counts. Checkpoints are not rolled back.\n\n" +
+			"The default is the previous revision, or the last one if a later apply has failed.",
 		Example: "  supnode sup history shop\n  supnode sup rollback shop 3 --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			revision, err := strconv.ParseUint(args[1], 10, 64)
-			if err != nil || revision == 0 {
-				return usagef("%q is not a revision number; see supnode sup history %s", args[1], args[0])
+			revision, err := c.rollbackTarget(cmd.Context(), supervisor.Name(args[0]), args[1:])
+			if err != nil {
+				return err
 			}
 			r := supRequest(http.MethodPost, args[0], "rollback")
 			r.Body, r.Query = fmt.Appendf(nil, `{"revision":%d}`, revision), url.Values{"dry_run": {fmt.Sprint(dryRun)}}
@@ -171,6 +172,33 @@ func (c *command) supRollback() *cobra.Command {
 	addForceFlag(cmd, &force)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences without applying them")
 	return cmd
+}
+
+// rollbackTarget returns the given revision, or else the one that undoes the last apply.
+func (c *command) rollbackTarget(ctx context.Context, name supervisor.Name, given []string) (uint64, error) {
+	if len(given) > 0 {
+		revision, err := strconv.ParseUint(given[0], 10, 64)
+		if err != nil || revision == 0 {
+			return 0, usagef("%q is not a revision number; see supnode sup history %s", given[0], name)
+		}
+		return revision, nil
+	}
+	history, err := fetch(ctx, c, with((*api.Client).History, name))
+	if err != nil {
+		return 0, err
+	}
+	s, err := fetch(ctx, c, with((*api.Client).Supervisor, name))
+	if err != nil {
+		return 0, err
+	}
+	back := 2
+	if r := s.Rollout; s.MixedVersions || r != nil && r.Kind == supervisor.RolloutApply && r.Status != supervisor.RolloutSucceeded {
+		back = 1 // only an apply that succeeds adds a revision
+	}
+	if len(history) < back {
+		return 0, fmt.Errorf("%s has no earlier revision to roll back to", name)
+	}
+	return history[len(history)-back].Revision, nil
 }
 
 // plannedChanges returns the changes of a request's dry run, or nil. The request itself reports errors.

@@ -136,8 +136,12 @@ children:
 		t.Errorf("scaling recorded a revision:\n%s", history)
 	}
 
-	s.prints(0, "sup rollback shop 1 --watch 0", "count of shop/web from 3 to 2")
+	s.prints(0, "rollback shop --watch 0", "count of shop/web from 3 to 2", "revision 1")
 	s.prints(0, "wait shop", "is ready")
+	s.prints(1, "rollback shop", "no earlier revision")
+	s.prints(0, "apply --watch 0 "+manifest("v3"))
+	s.prints(0, "rollback shop --watch 0", "revision 1")
+	s.prints(0, "history shop", "\n3 ")
 
 	s.prints(0, "stop shop/web.1")
 	s.prints(1, "scale shop/web 1", "web.1 is stopped", "--force")

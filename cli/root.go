@@ -76,6 +76,7 @@ func (c *command) root() *cobra.Command {
 	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), "{{if .Runnable}}\n  {{.UseLine}}", "{{if not .HasAvailableSubCommands}}\n  {{.UseLine}}", 1))
 	root.AddCommand(c.start(), c.sweep(), c.dev(), c.configGroup(), c.status(), c.clusterGroup(), c.nodes(), c.servers(), c.snapshot(), c.run(), c.sup(), c.apply(), c.children(), c.names(), c.bundles(), c.images(), c.volumes(), c.secrets(), c.schedules(), c.forward(), c.events(), c.tls(), c.tokens(), c.raft(), c.version())
 	root.AddCommand(append(c.shortcuts(), c.initCluster(), c.contexts(), c.schema(), c.validate(), c.scale(), c.waitReady())...)
+	root.AddCommand(detach(c.sup(), "history"), detach(c.sup(), "rollback"), detach(c.nodes(), "drain"))
 	root.Version = versionLine()
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.SuggestionsMinimumDistance = 2
@@ -234,4 +235,11 @@ func takes(arguments ...string) cobra.PositionalArgs {
 		}
 		return nil
 	}
+}
+
+// detach removes a command from its group, so that it can also be added to the root.
+func detach(group *cobra.Command, name string) *cobra.Command {
+	cmd := subcommand(group, name)
+	group.RemoveCommand(cmd)
+	return cmd
 }

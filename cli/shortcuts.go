@@ -125,7 +125,7 @@ func hintFor(parent *cobra.Command, word string) string {
 	case "update", "up", "deploy":
 		return use + "apply FILE"
 	case "rollback", "undo", "history", "rollout":
-		return use + "sup history SUP, sup rollback SUP REVISION, sup cancel SUP, or wait SUP"
+		return use + "history SUP, rollback SUP, sup cancel SUP, or wait SUP"
 	case "kill", "signal":
 		return use + "children signal SUP/CHILD SIGNAL"
 	case "rm", "remove", "delete", "down":
