@@ -55,19 +55,21 @@ func TestBundlesPortsAndReservationsAreShown(t *testing.T) {
 	b.press(digest[:19])
 	b.sees("[aria-label=Bundles] tr", "shop/web")
 
-	// A port that only one node cannot open needs several hosts, and an image needs Podman. Simulate both.
+	// A port that only one node cannot open needs several hosts, and an image needs Podman. Simulate both, and a route.
 	b.do(chromedp.Evaluate[chromedp.Void](`{
 		const real = fetch, problems = [{node: "n2", reason: "address already in use"}];
 		window.fetch = async (url, options) => {
 			const response = await real(url, options);
 			if (String(url).includes("v1/children")) return new Response((await response.text()).replaceAll('"bundle":"', '"image":"example.com/web:2@'));
 			if (!String(url).includes("v1/ports")) return response;
-			return Response.json({ports: (await response.json()).ports.map((p) => ({...p, problems}))});
+			const routes = [{url: "https://shop.test", supervisor: "shop", child: "web", problems: ["there is no certificate yet"]}];
+			return Response.json({routes, ports: (await response.json()).ports.map((p) => ({...p, problems}))});
 		};
 	} undefined`))
 	b.press("Overview")
 	b.sees("h1", "Port "+addr+" is closed on n2")
 	b.sees(".problem .why", "n2: address already in use")
+	b.sees("[aria-label=Routes] tr", "https://shop.test shop/web")
 	b.visit("child/shop/web.1")
 	b.sees(".facts", "Image example.com/web:2@"+digest[:19]+" ")
 }

@@ -48,7 +48,8 @@ func (p *Proxy) Serve(ctx, stop context.Context, l Listener) {
 	server := &http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			x := &exchange{ResponseWriter: w, stop: stop}
-			defer x.end()
+			// The server then reads the rest of the body and flushes the response, and resets the deadlines.
+			defer func() { x.end(time.Now().Add(stallTimeout)) }()
 			if r.ContentLength != 0 {
 				r = r.WithContext(r.Context())
 				r.Body = watchedBody{r.Body, x}
@@ -144,30 +145,20 @@ func (c *client) Close() error {
 // occupy a worker of the replica.
 type exchange struct {
 	http.ResponseWriter
-	stop context.Context
-
-	mu    sync.Mutex
-	ended bool // the ResponseWriter may no longer be used
+	stop  context.Context
+	ended sync.Once
 }
 
-func (x *exchange) end() {
-	// The server reads the rest of the body and flushes the response. It resets the deadlines afterwards.
-	x.setDeadlines(time.Now().Add(stallTimeout))
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.ended = true
-}
-
-func (x *exchange) setDeadlines(t time.Time) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if c := http.NewResponseController(x.ResponseWriter); !x.ended {
-		_, _ = c.SetReadDeadline(t), c.SetWriteDeadline(t) // they fail if the connection is closed
-	}
+// end sets the deadline for all further I/O of the request. Only its first call counts.
+func (x *exchange) end(deadline time.Time) {
+	x.ended.Do(func() {
+		c := http.NewResponseController(x.ResponseWriter)
+		_, _ = c.SetReadDeadline(deadline), c.SetWriteDeadline(deadline) // they fail if the connection is closed
+	})
 }
 
 func (x *exchange) watch() *time.Timer {
-	return time.AfterFunc(stallTimeout, func() { x.setDeadlines(time.Unix(1, 0)) })
+	return time.AfterFunc(stallTimeout, func() { x.end(time.Unix(1, 0)) })
 }
 
 func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
