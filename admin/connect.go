@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,7 +31,7 @@ type Connecting struct {
 	Timeout string `query:"timeout" default:"10s" doc:"How long supnode-tunnel waits for the child to run and listen." example:"10s"`
 }
 
-// connectRoutes registers the routes that supnode forward uses.
+// connectRoutes registers the routes that supnode forward and supnode exec use.
 func (a *api) connectRoutes() {
 	const words = "Upgrades the connection (101) to a tunnel to a TCP port of the command, on any node. " +
 		"For a replica set, each connection goes to a ready replica. `supnode forward` uses this route."
@@ -52,6 +53,7 @@ func (a *api) connectRoutes() {
 	}) (*huma.StreamResponse, error) {
 		return a.connect(ctx, in.Connecting, sup.Key{}, in.Name)
 	})
+	a.execRoute()
 }
 
 func (a *api) connect(ctx context.Context, in Connecting, k sup.Key, name string) (*huma.StreamResponse, error) {
@@ -59,15 +61,20 @@ func (a *api) connect(ctx context.Context, in Connecting, k sup.Key, name string
 	if err != nil {
 		return nil, err
 	}
-	if in.Upgrade != TunnelProtocol && in.Upgrade != mux.Protocol {
-		return nil, invalidAt("header.Upgrade", "missing Connection: Upgrade and Upgrade: %s; a reverse proxy must pass both headers on", TunnelProtocol)
+	return a.switchTo(ctx, in.Upgrade, []string{TunnelProtocol, mux.Protocol}, func() (tunnel, error) { return a.openTunnel(ctx, in, k, name) })
+}
+
+// switchTo upgrades a request to protocol, which must be among offered, and serves the tunnel of open.
+func (a *api) switchTo(ctx context.Context, protocol string, offered []string, open func() (tunnel, error)) (*huma.StreamResponse, error) {
+	if !slices.Contains(offered, protocol) {
+		return nil, invalidAt("header.Upgrade", "missing Connection: Upgrade and Upgrade: %s; a reverse proxy must pass both headers on", offered[0])
 	}
 	select {
 	case a.tunnels <- struct{}{}:
 	default:
 		return nil, &sup.Problem{Code: sup.CodeBusy, Bound: int64(cap(a.tunnels)), Detail: fmt.Sprintf("this node has reached its limit of %d tunnels", cap(a.tunnels))}
 	}
-	to, err := a.openTunnel(ctx, in, k, name)
+	to, err := open()
 	if err != nil {
 		<-a.tunnels
 		return nil, err
@@ -75,7 +82,7 @@ func (a *api) connect(ctx context.Context, in Connecting, k sup.Key, name string
 	return &huma.StreamResponse{Body: func(c huma.Context) {
 		defer func() { <-a.tunnels }()
 		_, w := humago.Unwrap(c)
-		client := upgrade(w, in.Upgrade)
+		client := upgrade(w, protocol)
 		if client == nil {
 			to.Close()
 			return

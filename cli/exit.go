@@ -56,7 +56,10 @@ func exitStatus(err error) int {
 	var usage usageError
 	var file yamlfile.Errors
 	var job jobError
+	var program programStatus
 	switch {
+	case errors.As(err, &program):
+		return int(program)
 	case errors.As(err, &job):
 		return job.status
 	case err == nil:

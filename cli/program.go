@@ -42,6 +42,9 @@ func (p Program) Run(ctx context.Context, args []string, std IO) int {
 	if c.api != nil {
 		c.api.Close()
 	}
+	if errors.As(err, new(programStatus)) {
+		return exitStatus(err)
+	}
 	if err != nil && wantsJSON(args) {
 		printJSONError(std.Err, err)
 	} else if err != nil {

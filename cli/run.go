@@ -19,8 +19,9 @@ func (c *command) run() *cobra.Command {
 	var f *childFlags
 	var count int
 	var waits bool
+	var from string
 	cmd := &cobra.Command{
-		Use:   "run NAME [flags] -- COMMAND [ARG…]",
+		Use:   "run (NAME | --from SUP/CHILD) [flags] -- COMMAND [ARG…]",
 		Short: "Run a command and keep it running",
 		Long: "Run a command on one of the nodes and restart it, with backoff, when it exits or its node is\n" +
 			"lost. The command becomes the child \"main\" of a new supervisor NAME.\n\n" +
@@ -30,6 +31,8 @@ func (c *command) run() *cobra.Command {
 			"temporary, NAME can be reused once the command has finished.\n\n" +
 			"With --image, the words after -- are optional and replace the image's arguments, as in docker run.\n" +
 			"--entrypoint replaces its entrypoint.\n\n" +
+			"With --from, the command runs once with the image or bundle, user, directory, variables, secrets\n" +
+			"and placement of a child, which need not be running. Its supervisor is removed afterwards.\n\n" +
 			"With --cron, --every or --at, the command runs on a schedule instead; see supnode schedules.",
 		Example: "  supnode run web -- /usr/bin/python3 -m http.server 8000\n" +
 			"  supnode run api --bundle ./dist -- ./api --verbose\n" +
@@ -37,28 +40,43 @@ func (c *command) run() *cobra.Command {
 			"  supnode run backup --cron '30 2 * * *' --time-zone Europe/Berlin -- /opt/bin/backup\n" +
 			"  supnode run db --node n2 --ready-tcp 127.0.0.1:5432 -- /opt/db/bin/server",
 		Args: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("from") {
+				if from == "" || cmd.ArgsLenAtDash() != 0 || len(args) == 0 {
+					return usagef("expected --from SUP/CHILD without a name, then -- and the command")
+				}
+				return checkPath(from)
+			}
 			if usesEntrypoint := len(args) == 1 && f.exec["image"] != nil; !usesEntrypoint && (cmd.ArgsLenAtDash() != 1 || len(args) < 2) {
 				return usagef("expected a name, then -- and the command; usage: %s", cmd.UseLine())
 			}
 			return takes("NAME")(cmd, args[:1])
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c.warnRelativePaths(f, args[min(2, len(args)):])
+			if from == "" {
+				c.warnRelativePaths(f, args[min(2, len(args)):])
+			}
+			waits = waits || from != ""
 			if err := f.checkTimeout(cmd); err != nil {
 				return err
 			}
 			replicated := cmd.Flags().Changed("count")
 			if waits && (replicated || f.spec["restart"] == string(supervisor.Permanent) || f.exec["ready"] != nil) {
-				return usagef("--wait cannot be combined with --count, --restart permanent or readiness checks")
+				return usagef("--wait and --from cannot be combined with --count, --restart permanent or readiness checks")
 			}
 			if replicated {
 				f.spec["count"] = count
 			}
 			if f.spec["schedule"] != nil {
 				if waits {
-					return usagef("--wait cannot be combined with a schedule")
+					return usagef("--wait and --from cannot be combined with a schedule")
 				}
 				return c.runScheduled(cmd.Context(), f, args[0], args[1:])
+			}
+			if waits && hasInput(c.In, inputGrace) {
+				return usageError{errInputIgnored}
+			}
+			if from != "" {
+				return c.runFrom(cmd.Context(), f, from, args)
 			}
 			body, err := f.manifest(args[0], args[1:], waits)
 			if err == nil {
@@ -69,7 +87,7 @@ func (c *command) run() *cobra.Command {
 			}
 			defer c.showPulls(cmd.Context(), body)()
 			if waits {
-				return c.runJob(cmd.Context(), args[0], body)
+				return c.runJob(cmd.Context(), job{Key: childKey(args[0], soleChild)}, body)
 			}
 			if err := c.startSupervisor(cmd, args[0], body, replicated); err != nil {
 				return err
@@ -81,6 +99,7 @@ func (c *command) run() *cobra.Command {
 	f = describeChild(cmd, "id", "behavior", "count", "significant", "after")
 	cmd.Flags().IntVar(&count, "count", 0, "run this many replicas, main.1 to main.N, spread over the nodes")
 	cmd.Flags().BoolVar(&waits, "wait", false, "run the command once, print its output and exit with its status")
+	cmd.Flags().StringVar(&from, "from", "", "run the command once with the spec of this `SUP/CHILD`; implies --wait")
 	c.addClientFlags(cmd)
 	return cmd
 }

@@ -23,8 +23,21 @@ type jobError struct {
 	status int
 }
 
-// runJob starts a supervisor, waits until it stops and returns how its child exited.
-func (c *command) runJob(ctx context.Context, name string, manifest []byte) error {
+func (e jobError) Unwrap() error { return e.error }
+
+// A job is a child that runs once: the only child of a new supervisor, or a sibling in an existing one.
+type job struct {
+	supervisor.Key
+	sibling bool
+}
+
+// runJob starts a job from its manifest or child spec, waits until it is over and returns how it exited.
+func (c *command) runJob(ctx context.Context, j job, body []byte) error {
+	sup, child := string(j.Supervisor), string(j.Child)
+	name, path := sup, []string{"v1", "supervisors"}
+	if j.sibling {
+		name, path = j.Key.String(), append(path, sup, "children")
+	}
 	cl, err := c.cluster()
 	if err != nil {
 		return err
@@ -33,38 +46,55 @@ func (c *command) runJob(ctx context.Context, name string, manifest []byte) erro
 	if err := cl.Get(ctx, &before, url.Values{"limit": {"1"}}, "v1", "events"); err != nil {
 		return err
 	}
-	ans, err := cl.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: manifest})
+	ans, err := cl.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: path, Body: body})
 	if err == nil {
 		err = c.printWarnings(ans)
 	}
 	if err != nil {
 		return err
 	}
-	start, err := firstOutput(ctx, cl, name, before.LastID)
+	start, err := firstOutput(ctx, cl, j.Key, before.LastID)
 	if err == nil {
-		err = c.printOutput(ctx, httpclient.LogQuery{Supervisor: name, Child: soleChild, After: start})
+		err = c.printOutput(ctx, httpclient.LogQuery{Supervisor: sup, Child: child, After: start})
 	}
 	printed := err == nil
 	if !printed && ctx.Err() == nil {
 		fmt.Fprintf(c.Err, "warning: cannot read the output: %s\n", eventline.Printable(err.Error()))
 	}
-	_, err = pollUntil(ctx, c, 0, with((*api.Client).Supervisor, supervisor.Name(name)), func(s supervisor.Info) (string, error) {
-		return when(s.Status != supervisor.StatusStopped, "waiting for "+name), nil
-	})
-	if err != nil {
+	if err := c.awaitJob(ctx, j); err != nil {
 		return err
 	}
 	var ch supervisor.ChildInfo
-	if ans, _ = c.endedChild(ctx, name, soleChild); ans.Into(&ch) != nil || ch.LastExit == nil {
+	if ans, _ = c.endedChild(ctx, sup, child); ans.Into(&ch) != nil || ch.LastExit == nil {
 		return fmt.Errorf("%s has stopped, but its exit status could not be read", name)
 	}
 	result := eventline.Printable(fmt.Sprintf("%s ran on %s and exited: %s", name, ch.Node, lastExit(ch)))
 	err = c.printAnswer(ans, c.reportsLine(result))
 	if ch.LastExit.Reason == supervisor.ExitNormal {
+		if hasInput(c.In, 0) { // it came after the start
+			return errInputIgnored
+		}
 		return err
 	}
 	failure := name + " failed" + when(!printed && ch.LastExit.Output != "", ": "+ch.LastExit.Output)
 	return jobError{errors.New(eventline.Printable(failure)), jobStatus(ch.LastExit)}
+}
+
+// awaitJob waits until a job has been removed, or has stopped its supervisor.
+func (c *command) awaitJob(ctx context.Context, j job) error {
+	if j.sibling {
+		_, err := pollUntil(ctx, c, 0, with((*api.Client).Child, j.Key), func(supervisor.ChildInfo) (string, error) {
+			return "waiting for " + j.Key.String(), nil
+		})
+		if isChildNotFound(err) {
+			return nil
+		}
+		return err
+	}
+	_, err := pollUntil(ctx, c, 0, with((*api.Client).Supervisor, j.Supervisor), func(s supervisor.Info) (string, error) {
+		return when(s.Status != supervisor.StatusStopped, "waiting for "+string(j.Supervisor)), nil
+	})
+	return err
 }
 
 // decodedEvents is a page of events.
@@ -73,9 +103,9 @@ type decodedEvents struct {
 	LastID uint64 `json:"last_id"`
 }
 
-// firstOutput returns the log position of the first start in a supervisor after the event since. The
+// firstOutput returns the log position of the first start of a child after the event since. The
 // log may also hold the output of earlier jobs of that name.
-func firstOutput(ctx context.Context, cl *httpclient.Client, name string, since uint64) (string, error) {
+func firstOutput(ctx context.Context, cl *httpclient.Client, k supervisor.Key, since uint64) (string, error) {
 	for {
 		var page decodedEvents
 		if err := cl.Get(ctx, &page, url.Values{"since": {fmt.Sprint(since)}}, "v1", "events"); err != nil {
@@ -85,7 +115,7 @@ func firstOutput(ctx context.Context, cl *httpclient.Client, name string, since 
 			return "", errors.New("the start of the command is not among the events")
 		}
 		for _, e := range page.Events {
-			if e.Type == supervisor.EventChildStarted && string(e.Supervisor) == name {
+			if e.Type == supervisor.EventChildStarted && e.Supervisor == k.Supervisor && e.Child == k.Child {
 				return childlog.Start(e.Node, e.Incarnation), nil
 			}
 			since = e.ID

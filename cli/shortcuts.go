@@ -16,7 +16,7 @@ func (c *command) shortcuts() []*cobra.Command {
 	logs := subcommand(c.children(), "logs")
 	logs.Parent().RemoveCommand(logs)
 	return []*cobra.Command{
-		c.ps(), c.top(), logs,
+		c.ps(), c.top(), logs, c.exec(),
 		c.supervisorOrChild("stop", "Stop a supervisor or a child"),
 		c.restart(),
 	}

@@ -133,6 +133,8 @@ type ExecConfig struct {
 	Volumes   string // existing directory for named volumes, outside DataDir; if empty, commands cannot have them
 
 	Containers ContainersConfig
+
+	DisableConsole bool // refuse `supnode exec` in the commands of this node
 }
 
 // FieldError describes an invalid Config field. Field is its path in the config file.

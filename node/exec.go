@@ -46,7 +46,10 @@ func (n *Node) SignalChild(ctx context.Context, k sup.Key, signal string) error 
 // A Tunnel is a connection to a port of a command. The caller must call Serve or Close.
 type Tunnel struct {
 	n     *Node
-	inner *ports.Tunnel
+	inner interface {
+		Serve(context.Context, net.Conn)
+		Close()
+	}
 }
 
 // Connect connects to a TCP port of a command on any node. If name is set, it selects the child with
@@ -65,9 +68,16 @@ func (n *Node) Connect(ctx context.Context, k sup.Key, name string, port int) (*
 // Serve copies data between client and the command until either side closes, ctx is done or the node
 // shuts down. The client must use the framing of package tunnel.
 func (t *Tunnel) Serve(ctx context.Context, client net.Conn) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	done := make(chan struct{})
 	t.n.callbacks.Go(func() { t.inner.Serve(ctx, client) }, func() { close(done) })
-	<-done
+	select {
+	case <-done:
+	case <-t.n.life.Closing():
+		cancel()
+		<-done
+	}
 	t.Close() // inner.Serve is skipped after shutdown
 	client.Close()
 }

@@ -341,6 +341,7 @@ func (l *loader) exec() {
 		Uploads:    l.abs("exec.uploads", in.Uploads),
 		Volumes:    l.abs("exec.volumes", in.Volumes),
 		Logs:       guardian.LogConfig{MaxSize: int64(in.Logs.MaxSize), MaxFiles: in.Logs.MaxFiles, MaxAge: time.Duration(in.Logs.MaxAge), MaxTotal: int64(in.Logs.MaxTotal)}}
+	l.out.Node.Exec.DisableConsole = in.DisableConsole
 	if err := guardian.Deny(in.DenyEnv).Check(); err != nil {
 		l.errorf("exec.deny_env", "%s", err)
 	}

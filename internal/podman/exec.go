@@ -18,6 +18,8 @@ type Process struct {
 	// The streams may be nil. As in package exec, Stdout and Stderr may be the same writer.
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
+	// Pipes replaces the streams with stdin, stdout and stderr, which the program uses directly.
+	Pipes []*os.File
 	// Terminal is the replica end of a pseudo-terminal, and replaces the streams. The program gets
 	// a terminal of the container, which is connected to this one.
 	Terminal *os.File

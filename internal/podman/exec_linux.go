@@ -45,6 +45,8 @@ func Exec(ctx context.Context, conmon int, cgroup *os.File, p Process) (status i
 	}
 	if t := p.Terminal; t != nil {
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = t, t, t
+	} else if p.Pipes != nil {
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = p.Pipes[0], p.Pipes[1], p.Pipes[2]
 	} else if err := p.connect(cmd); err != nil {
 		return 0, err
 	}

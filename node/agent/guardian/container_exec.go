@@ -9,27 +9,10 @@ import (
 	"os"
 
 	"github.com/supnode/supnode/internal/podman"
-	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
 
-// Exec runs a program in the container of an incarnation, within its limits (see podman.Exec). The
-// program shares the container's PID namespace, so the kernel kills it when the container exits or is
-// fenced.
-func (r *Runner) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, p podman.Process) (status int, err error) {
-	run := func(context.Context, podman.Process) (int, error) { return 0, podman.ErrNotRunning }
-	r.inLoop(func() {
-		r.mu.Lock()
-		c := r.tasks[id{k, inc}]
-		r.mu.Unlock()
-		if c != nil && c.phase == runs && c.isContainer() && !c.launching() {
-			run = c.prepareExec()
-		}
-	})
-	return run(ctx, p)
-}
-
-// prepareExec is the part of Exec that runs in the event loop. Its result must be called once.
+// prepareExec runs in the event loop, and prepares to enter a container (see podman.Exec). Its result must be called once.
 func (c *task) prepareExec() func(context.Context, podman.Process) (int, error) {
 	conmon := c.pid
 	group, err := c.openCgroup()

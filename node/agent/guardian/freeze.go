@@ -90,9 +90,12 @@ func (r *Runner) background(f func()) {
 	})
 }
 
-// beginFreeze holds back new commands and probes, and cancels the command probes that are running.
+// beginFreeze holds back new commands and probes, and cancels the running command probes and guests.
 func (r *Runner) beginFreeze() {
 	r.loop.freezing = true
+	for _, g := range r.loop.guests {
+		g.cancel(errRestarting)
+	}
 	for _, p := range r.loop.probes {
 		p.schedule.interrupt(boottime.Now())
 		r.endProbe(p)
@@ -138,6 +141,8 @@ func (r *Runner) unsettled() error {
 		}
 	}
 	switch {
+	case len(r.loop.guests) > 0:
+		return errors.New("a program of supnode exec has not exited")
 	case len(r.loop.probes) > 0:
 		return errors.New("a canceled probe has not exited")
 	case len(r.loop.queue) > 0 || len(r.guardian.reports) > 0 || r.pending.Load() > 0:

@@ -245,8 +245,8 @@ func (g *guardian) wait() { _, _ = g.process.Wait() }
 
 func (g *guardian) kill() { _ = g.process.Kill() }
 
-// spawn asks the guardian to start a command, in group unless that is nil.
-func (g *guardian) spawn(s *wire.Spawn, o *output, group *cgroup.Group) error {
+// spawn asks the guardian to start a command, in group unless that is nil. See wire.Spawn.Streams for more.
+func (g *guardian) spawn(s *wire.Spawn, o *output, group *cgroup.Group, more ...int) error {
 	if group.Frozen() { // the fork would block the guardian
 		return errors.New("the command's cgroup is frozen")
 	}
@@ -256,7 +256,7 @@ func (g *guardian) spawn(s *wire.Spawn, o *output, group *cgroup.Group) error {
 			return fmt.Errorf("the node's guardian has version %d, which lacks %s; restart the node's service to replace it", g.version, field)
 		}
 	}
-	return g.send(wire.Order{Spawn: s}, o.write, group.FD())
+	return g.send(wire.Order{Spawn: s}, append([]int{o.write, group.FD()}, more...)...)
 }
 
 // send sends an order with descriptors, skipping those that are -1. If the write fails it kills the

@@ -29,6 +29,7 @@ const (
 type loop struct {
 	numbers    map[uint64]*task
 	probes     map[uint64]*probe
+	guests     map[uint64]*guest
 	last       uint64
 	queue      []*task // prepared tasks waiting to be sent
 	told       sup.Session
@@ -71,6 +72,7 @@ type launchResult struct {
 func (l *loop) make() {
 	l.numbers = map[uint64]*task{}
 	l.probes = map[uint64]*probe{}
+	l.guests = map[uint64]*guest{}
 	l.prepared = make(chan preparedTask)
 	l.launched = make(chan launchResult, 1)
 	l.swept = make(chan struct{}, 1)
@@ -340,6 +342,7 @@ func (r *Runner) signal(c *task, s unix.Signal, main bool) {
 }
 
 func (r *Runner) onReport(msg wire.Report) {
+	r.onGuestReport(msg)
 	switch {
 	case msg.Started != nil:
 		r.onStarted(*msg.Started)

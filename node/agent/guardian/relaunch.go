@@ -63,6 +63,7 @@ func (r *Runner) onSwept() {
 		return
 	}
 	r.loseProbes()
+	r.loseGuests()
 	r.sink(agent.GuardianLost{}) // first, so that the exits below do not count as crashes (A6, S16)
 	for _, c := range r.known() {
 		r.finish(c, because("guardian lost", c.ended(sup.ExitError, "guardian lost")))

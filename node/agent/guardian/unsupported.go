@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net"
 
+	"github.com/supnode/supnode/internal/console"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/node/agent"
@@ -83,9 +84,9 @@ func Sweep(context.Context) (killed int, err error) { return 0, nil }
 // FormerNodes returns nil.
 func FormerNodes(string) []string { return nil }
 
-// Exec fails: no container runs here.
-func (*Runner) Exec(context.Context, sup.Key, sup.Incarnation, podman.Process) (status int, err error) {
-	return 0, podman.ErrNotRunning
+// Exec always fails.
+func (*Runner) Exec(context.Context, sup.Key, sup.Incarnation, console.ExecRequest, console.Streams) (status int, err error) {
+	return 0, errors.ErrUnsupported
 }
 
 // Containers returns nil.

@@ -1,5 +1,5 @@
-// Package execsvc gives access to exec children on any node: their logs, signals and usage. It also
-// serves the child socket.
+// Package execsvc gives access to exec children on any node: their logs, signals, usage and consoles. It
+// also serves the child socket.
 package execsvc
 
 import (
@@ -28,6 +28,7 @@ type Cluster interface {
 	Child(ctx context.Context, k sup.Key, name string, stale bool) (*sup.ChildInfo, sup.NodeName, error)
 	Schedule(context.Context, sup.Key) (sup.ScheduleInfo, error)
 	Nodes(context.Context) ([]sup.NodeInfo, error)
+	Replicas(ctx context.Context, set sup.Key, stale bool) ([]sup.ChildInfo, error)
 	NodeAddr(context.Context, sup.NodeName) (string, error)
 	Checkpoint(context.Context, sup.Key) (state []byte, found bool, err error)
 	SaveCheckpoint(context.Context, fsm.Checkpoint) error
@@ -44,6 +45,9 @@ type Service struct {
 	runner  atomic.Pointer[guardian.Runner] // nil if exec is disabled
 	sampler *sampler
 
+	noConsoles bool
+	consoles   chan struct{} // one element per local program of a client
+
 	childSockets inplace.Gate
 	restarts     uint64 // how often the process has restarted in place
 }
@@ -51,7 +55,7 @@ type Service struct {
 // New returns a Service and registers its RPC handlers. restarts is how often the process has
 // restarted in place.
 func New(c Cluster, logs *guardian.Logs, p *peers.Client, restarts uint64, log hclog.Logger) *Service {
-	s := &Service{cluster: c, logs: logs, peers: p, log: log, restarts: restarts}
+	s := &Service{cluster: c, logs: logs, peers: p, log: log, restarts: restarts, consoles: make(chan struct{}, maxConsoles)}
 	handle(s, methodLogs, func(ctx context.Context, _ sup.NodeName, q guardian.LogRead) (any, error) {
 		q.Wait = min(q.Wait, childlog.Wait)
 		return s.logs.Read(ctx, q)

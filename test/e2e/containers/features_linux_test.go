@@ -69,6 +69,10 @@ func TestContainerHasTheFeaturesOfACommand(t *testing.T) {
 	if lines := s.run("n1", `cat /proc/[0-9]*/cmdline 2> /dev/null | tr '\0' ' '`); strings.Contains(lines, "password-42") || strings.Contains(lines, "key-line") {
 		t.Errorf("a secret is in a command line: %s", lines)
 	}
+	s.contains(h.cli(`echo input | supnode exec shop/web -- sh -c 'echo $(id -u) ${#PASSWORD} $(cat motd -); echo oops >&2; exit 3' 2> errors || echo "[$?] $(cat errors)"`),
+		"1234 11 bundledinput\n[3] oops")
+	s.contains(h.cli(`script -qec "supnode exec shop/web -it -- sh -c 'test -t 0 && echo on a terminal'" /dev/null`), "on a terminal")
+	s.contains(h.cli(`supnode run --from shop/web -- sh -c 'echo $(id -u) ${#PASSWORD} $(cat /etc/app.conf)'`), "1234 11 configured")
 	h.refuses("supnode secrets delete login", "shop")
 	h.awaitOutput("supnode top", "shop/web")
 	h.cli("supnode children signal shop web HUP")

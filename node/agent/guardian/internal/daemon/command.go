@@ -28,7 +28,8 @@ type command struct {
 	status  uint32        // wait status of the main process
 	start   uint64        // clock ticks since boot, no later than its true start
 	told    agent.Instant // when its exit was last reported
-	of      *command      // the command that this one probes, if any
+	of      *command      // the command whose probe or guest this one is, if any
+	guests  map[*command]bool
 	probe   *command      // its current probe, if any
 	left    bool          // descendants outlived the main process
 	notify  *notifySocket // nil unless it uses sd_notify
@@ -68,7 +69,7 @@ func (w *reaper) spawn(s *wire.Spawn, fds []int) {
 		w.sweep()
 	}
 	of := w.commands[s.Of]
-	late := s.Of != 0 && (of == nil || of.state != running || of.probe != nil)
+	late := s.Of != 0 && (of == nil || of.state != running || of.probe != nil && !s.Guest)
 	unleased := s.Session != w.session || w.fired && !ignoresDeadline || w.purging
 	probesKeep := of != nil && of.keep
 	if unleased && !probesKeep || late {
@@ -78,6 +79,9 @@ func (w *reaper) spawn(s *wire.Spawn, fds []int) {
 	need := 1
 	if s.InCgroup {
 		need = 2
+	}
+	if s.Streams {
+		need += 2
 	}
 	if len(fds) != need { // the kernel drops descriptors that a process has no room for
 		w.report(wire.Report{Started: &wire.Started{ID: s.ID, Errno: int(unix.EMFILE)}})
@@ -89,7 +93,7 @@ func (w *reaper) spawn(s *wire.Spawn, fds []int) {
 	}
 	start := uint64(boottime.Now() / int64(proc.Tick))
 	var m mark.Command
-	if of != nil {
+	if of != nil && !s.Guest {
 		m = of.mark | mark.Probe
 	} else {
 		m = w.markPool.Get()
@@ -115,13 +119,15 @@ func (w *reaper) spawn(s *wire.Spawn, fds []int) {
 		w.report(wire.Report{Started: failed})
 		return
 	}
-	c := &command{id: s.ID, pid: pid, key: s.Key, inc: s.Inc, mark: m, start: start, of: of, notify: notify}
+	c := &command{id: s.ID, pid: pid, key: s.Key, inc: s.Inc, mark: m, start: start, of: of, notify: notify, guests: map[*command]bool{}}
 	c.keep = s.Keep || probesKeep
 	w.sparing = w.sparing || c.keep
 	if notify != nil {
 		w.notifiers[notify.fd] = c
 	}
-	if of != nil {
+	if of != nil && s.Guest {
+		of.guests[c] = true
+	} else if of != nil {
 		of.probe = c
 	}
 	w.commands[c.id], w.leaders[pid], w.marks[m] = c, c, c

@@ -14,12 +14,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fork starts a command and must run on a forkThread. fds holds the output pipe and, if s.InCgroup,
-// the cgroup. Go cannot run code between fork and exec, so the guardian temporarily applies
-// inheritable settings to itself.
+// fork starts a command and must run on a forkThread. fds holds the output pipe, the cgroup if
+// s.InCgroup, and stdin and stderr if s.Streams. Go cannot run code between fork and exec, so the
+// guardian temporarily applies inheritable settings to itself.
 func (w *reaper) fork(s *wire.Spawn, fds []int) (pid int, err error) {
-	output := fds[0]
-	attributes := &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	output, stderr := fds[0], fds[0]
+	attributes := &syscall.SysProcAttr{Setpgid: !s.Terminal, Setsid: s.Terminal, Setctty: s.Terminal, Pdeathsig: syscall.SIGKILL}
 	if s.InCgroup {
 		attributes.UseCgroupFD, attributes.CgroupFD = true, fds[1]
 	}
@@ -27,7 +27,9 @@ func (w *reaper) fork(s *wire.Spawn, fds []int) (pid int, err error) {
 		defer unix.Umask(unix.Umask(int(mask)))
 	}
 	stdin := 0 // the guardian's is /dev/null
-	if s.StdinOpen {
+	if s.Streams {
+		stdin, stderr = fds[len(fds)-2], fds[len(fds)-1]
+	} else if s.StdinOpen {
 		stdin, err = openIdlePipe()
 	} else if s.Stdin != "" {
 		stdin, err = unix.Open(s.Stdin, unix.O_RDONLY|unix.O_CLOEXEC, 0)
@@ -35,7 +37,7 @@ func (w *reaper) fork(s *wire.Spawn, fds []int) (pid int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if stdin != 0 {
+	if stdin != 0 && !s.Streams {
 		defer unix.Close(stdin)
 	}
 	if u := s.User; u != nil {
@@ -44,7 +46,7 @@ func (w *reaper) fork(s *wire.Spawn, fds []int) (pid int, err error) {
 		if set, _ := unix.PrctlRetInt(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_IS_SET, unix.CAP_NET_BIND_SERVICE, 0, 0); set == 1 {
 			attributes.AmbientCaps = []uintptr{unix.CAP_NET_BIND_SERVICE}
 		}
-		for _, pipe := range []int{stdin, output} { // so that it can open its /dev/stdout
+		for _, pipe := range []int{stdin, output, stderr} { // so that it can open its /dev/stdout
 			if pipe != 0 {
 				_ = unix.Fchown(pipe, int(u.UID), int(u.GID))
 			}
@@ -55,7 +57,7 @@ func (w *reaper) fork(s *wire.Spawn, fds []int) (pid int, err error) {
 	pid, err = syscall.ForkExec(s.Path, s.Args, &syscall.ProcAttr{
 		Dir:   s.Dir,
 		Env:   s.Env,
-		Files: []uintptr{uintptr(stdin), uintptr(output), uintptr(output)},
+		Files: []uintptr{uintptr(stdin), uintptr(output), uintptr(stderr)},
 		Sys:   attributes,
 	})
 	if err == nil && attributes.Ptrace {

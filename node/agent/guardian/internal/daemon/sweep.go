@@ -92,6 +92,9 @@ func (w *reaper) reapChild(pid int) bool {
 		if p := c.probe; p != nil {
 			w.signal(p.id, unix.SIGKILL)
 		}
+		for g := range c.guests {
+			w.signal(g.id, unix.SIGKILL)
+		}
 	}
 	return true
 }
@@ -179,10 +182,12 @@ func (w *reaper) sweepEnded(children []int, t agent.Instant) {
 // reportEnded reports the ended commands that are not busy.
 func (w *reaper) reportEnded(busy map[*command]bool) {
 	for c := range w.ending {
-		if !busy[c] && c.probe == nil { // else the next round
+		if !busy[c] && c.probe == nil && len(c.guests) == 0 { // else the next round
 			c.state = gone
-			if c.of != nil {
+			if c.of != nil && c.of.probe == c {
 				c.of.probe = nil
+			} else if c.of != nil {
+				delete(c.of.guests, c)
 			}
 			delete(w.ending, c)
 			w.reportExit(c)
@@ -228,7 +233,7 @@ func (w *reaper) mustKill(pid int, busy map[*command]bool) (kill bool) {
 		return owner.state != running
 	}
 	// An orphan that erased its mark may belong to any older command, and must not outlive it.
-	// Probes are exempt because they exit every few seconds.
+	// Probes and guests are exempt: they exit often, and their command outlives them.
 	s, found := proc.ReadStat(pid)
 	for c := range w.ending {
 		if c.of == nil && (!found || c.start <= s.Start) {

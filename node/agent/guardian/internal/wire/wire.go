@@ -19,8 +19,8 @@ const (
 	MaxMessage = 64 << 10
 	// maxOrder bounds an order in a memory file. The kernel's own limit on arguments and environment is lower.
 	maxOrder = 8 << 20
-	// maxFDs is how many descriptors one message may carry: output, cgroup, memory file.
-	maxFDs = 3
+	// maxFDs is how many descriptors one message may carry: output, cgroup, stdin, stderr, memory file.
+	maxFDs = 5
 )
 
 // Order is a message from the runner to the guardian. Several fields may be set.
@@ -66,6 +66,13 @@ type Spawn struct {
 	Keep bool `cbor:"120,keyasint,omitempty" since:"3"`
 	// Stdin is a file that replaces /dev/null. StdinOpen takes precedence.
 	Stdin string `cbor:"300,keyasint,omitempty" since:"5,optional"`
+	// Streams means that two more descriptors follow, stdin and stderr. They are a terminal, which
+	// becomes the controlling one, if Terminal is set.
+	Streams  bool `cbor:"310,keyasint,omitempty" since:"5"`
+	Terminal bool `cbor:"311,keyasint,omitempty" since:"5"`
+	// Guest means that the program is no probe of the command Of, which may have many guests. It ends
+	// like a probe.
+	Guest bool `cbor:"312,keyasint,omitempty" since:"5"`
 }
 
 // User holds the credentials of a command.

@@ -1,0 +1,160 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/internal/console"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/supervisor"
+	"golang.org/x/term"
+)
+
+// exitNotRun is the status of exec if the program did not start or did not end by itself.
+const exitNotRun = 255
+
+// programStatus makes supnode exit with the status of a program, which has explained itself.
+type programStatus int
+
+func (s programStatus) Error() string { return fmt.Sprint("exit status ", int(s)) }
+
+func (c *command) exec() *cobra.Command {
+	var interactive, tty bool
+	cmd := &cobra.Command{
+		Use: "exec SUP/CHILD [flags] -- COMMAND [ARG…]", Short: "Run a program in the context of a running child",
+		Long: "Run a program in a child's container or, on the host, with its user, directory, variables and\n" +
+			"secrets. For a replica set, the first ready replica is chosen. The program is killed when this\n" +
+			"command or the child ends.\n\n" +
+			"Input from a pipe or a file is always passed on, and input from a terminal with -i or -t. The exit\n" +
+			"status is the program's, or 255 if the program did not start or was cut off.",
+		Example: "  supnode exec shop/db -it -- psql\n  supnode exec shop/db -- pg_dump shop > shop.sql",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if cmd.ArgsLenAtDash() != 1 || len(args) < 2 || args[0] == "" {
+				return usagef("expected a child, then -- and the command; usage: %s", cmd.UseLine())
+			}
+			return checkPath(args[0])
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if tty && !isTerminalInput(c.In) {
+				return usagef("-t needs a terminal, but the input is not one; omit -t")
+			}
+			k, err := c.childOrOnlyChild(cmd.Context(), args[0])
+			if err != nil {
+				return notRun(err)
+			}
+			return notRun(c.execIn(cmd.Context(), k, args[1:], interactive, tty))
+		},
+	}
+	cmd.Flags().BoolVarP(&interactive, "interactive", "i", false, "pass input from a terminal")
+	cmd.Flags().BoolVarP(&tty, "tty", "t", false, "give the program a terminal; implies -i")
+	c.addClientFlags(cmd)
+	cmd.PersistentPreRun = func(*cobra.Command, []string) {} // -o json must not filter the program's output
+	return cmd
+}
+
+// notRun keeps supnode's own failures apart from the program's.
+func notRun(err error) error {
+	if err == nil || errors.As(err, new(programStatus)) || errors.As(err, &usageError{}) {
+		return err
+	}
+	return jobError{err, exitNotRun}
+}
+
+// childOrOnlyChild resolves SUP/CHILD, or SUP if it has one child or set.
+func (c *command) childOrOnlyChild(ctx context.Context, path string) (supervisor.Key, error) {
+	if strings.Contains(path, "/") {
+		k, _ := supervisor.Name(path).Parent()
+		return k, nil
+	}
+	child, err := c.onlyChild(ctx, path, true)
+	return childKey(path, child), err
+}
+
+func isTerminalInput(in io.Reader) bool {
+	f, ok := in.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// execIn runs a program beside a child, connected to this command's streams.
+func (c *command) execIn(ctx context.Context, k supervisor.Key, command []string, interactive, tty bool) error {
+	request, client := console.ExecRequest{Command: command}, console.Client{In: c.In, Out: c.Out, Err: c.Err}
+	if isTerminalInput(c.In) && !interactive && !tty {
+		client.In = nil
+	}
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP) // so that the terminal is restored
+	defer stop()
+	var screen int
+	if tty {
+		screen = int(c.In.(*os.File).Fd())
+		client.Resized = watchSize(ctx, screen)
+		request.Terminal = &console.Terminal{Type: os.Getenv("TERM"), Size: sizeOf(screen)}
+	}
+	carrier, err := c.openConsole(ctx, k, request)
+	if err != nil {
+		return err
+	}
+	if tty {
+		before, err := term.MakeRaw(screen)
+		if err != nil {
+			carrier.Close()
+			return fmt.Errorf("prepare the terminal: %w", err)
+		}
+		defer term.Restore(screen, before)
+	}
+	status, err := client.Run(ctx, carrier)
+	switch {
+	case err != nil:
+		return errors.New(eventline.Printable(fmt.Sprintf("%s: %s", k, err)))
+	case status != 0:
+		return programStatus(status)
+	}
+	return nil
+}
+
+func (c *command) openConsole(ctx context.Context, k supervisor.Key, request console.ExecRequest) (io.ReadWriteCloser, error) {
+	cl, err := c.cluster()
+	if err != nil {
+		return nil, err
+	}
+	body, err := json.Marshal(request)
+	if err != nil {
+		return nil, err
+	}
+	path := append(childPath(string(k.Supervisor), string(k.Child)), "exec")
+	return cl.Connect(ctx, httpclient.Request{Method: http.MethodPost, Path: path, Body: body}, console.Protocol)
+}
+
+func sizeOf(terminal int) console.Size {
+	columns, rows, _ := term.GetSize(terminal) // zero means unknown
+	return console.Size{Rows: uint16(rows), Columns: uint16(columns)}
+}
+
+// watchSize sends the size of a terminal after each change, until ctx is done.
+func watchSize(ctx context.Context, terminal int) <-chan console.Size {
+	changed, sizes := make(chan os.Signal, 1), make(chan console.Size)
+	signal.Notify(changed, syscall.SIGWINCH)
+	go func() {
+		defer signal.Stop(changed)
+		for ctx.Err() == nil {
+			select {
+			case <-changed:
+				select {
+				case sizes <- sizeOf(terminal):
+				case <-ctx.Done():
+				}
+			case <-ctx.Done():
+			}
+		}
+	}()
+	return sizes
+}

@@ -1,0 +1,61 @@
+package cli_test
+
+import (
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/cli"
+)
+
+func TestOneOffCommands(t *testing.T) {
+	t.Parallel()
+	r, dir := startConsoleRig(t), t.TempDir()
+	r.expect(0, nil, "run shop --node n2 --count 1 --port 39871 --ready-after 1ms --stdin-open --env A=1 --env B=2 --env C=${PORT} --dir "+dir, "/bin/cat")
+	r.expect(0, nil, "stop shop")
+	out, _ := r.expect(3, nil, "run --from shop/main --env B=9", "sh", "-c", `echo $SUPNODE_NODE $A $B $C $PWD; exit 3`)
+	if want := "n2 1 9 39871 " + dir + "\n"; out != want {
+		t.Errorf("got %q, want %q", out, want)
+	}
+	r.expect(1, nil, "run --from shop/none", "cat")
+	r.expect(1, nil, "run --from shop", "/bin/forbidden")
+
+	r.expect(0, nil, "run db --volumes data --dir ${VOLUME:data} --ready-after 1ms --stdin-open", "/bin/cat")
+	r.expect(0, nil, "exec db", "sh", "-c", "echo rows > table")
+	r.expect(0, nil, "stop db/main")
+	if out, _ := r.expect(4, nil, "run --from db/main", "sh", "-c", "cat table; exit 4"); out != "rows\n" {
+		t.Errorf("got %q, want the rows in the child's volume", out)
+	}
+
+	ctx, interrupt := context.WithCancel(t.Context())
+	var shown transcript
+	ended := make(chan int)
+	go func() {
+		ended <- cli.Run(ctx, r.args("run --from shop", "sh", "-c", "echo started; sleep 999"), cli.IO{Out: &shown, Err: io.Discard})
+	}()
+	shown.await(t, "started")
+	interrupt()
+	if status := <-ended; status == 0 {
+		t.Error("an interrupted command succeeded")
+	}
+
+	pipe, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pipe.Close()
+	defer writer.Close()
+	r.expect(0, pipe, "run --from shop", "cat") // an idle pipe
+	writer.WriteString("select 1")
+	_, errs := r.expect(2, pipe, "run run-piped --wait --dir "+dir, "/bin/sh", "-c", "touch ran")
+	r.contains(errs, "cannot pass input")
+	if _, err := os.Stat(filepath.Join(dir, "ran")); err == nil {
+		t.Error("the command ran without its input")
+	}
+	if out, _ := r.expect(0, nil, "sup list -o json"); strings.Contains(out, "run-") || !strings.Contains(out, "shop") {
+		t.Errorf("want only shop and db, got %s", out)
+	}
+}
