@@ -170,13 +170,6 @@ func (r *Runner) loseGuests() {
 	}
 }
 
-func shellStatus(status syscall.WaitStatus) int {
-	if status.Signaled() {
-		return 128 + int(status.Signal())
-	}
-	return status.ExitStatus()
-}
-
 // spawnWith is like spawn, with the streams of a console. Fd makes them blocking, as programs expect.
 func (g *guardian) spawnWith(s *wire.Spawn, streams console.Streams, group *cgroup.Group) error {
 	s.Streams, s.Terminal = true, streams.Terminal
