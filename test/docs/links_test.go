@@ -74,3 +74,22 @@ func TestPathsOfPagesExist(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestArchitectureNamesEveryPackage(t *testing.T) {
+	t.Parallel()
+	page := read(t, "../../docs/internals/architecture.md")
+	missing := map[string]bool{}
+	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
+		if err == nil && d.IsDir() && slices.Contains([]string{".git", "test", "testdata", "bench", "examples", "packaging", "cmd"}, d.Name()) {
+			return filepath.SkipDir
+		}
+		dir := filepath.Dir(path)
+		if filepath.Ext(path) == ".go" && dir != "../.." && !regexp.MustCompile("[`/]"+filepath.Base(dir)+"`").MatchString(page) {
+			missing[dir] = true
+		}
+		return err
+	})
+	if err != nil || len(missing) > 0 {
+		t.Errorf("the page does not name %v (%v)", missing, err)
+	}
+}
