@@ -80,6 +80,10 @@ var quiet = log.New(io.Discard, "", 0)
 
 var challengePath = regexp.MustCompile(`^/\.well-known/acme-challenge/([A-Za-z0-9_-]{1,256})$`)
 
+// parentSegment finds a .. segment. Applications disagree on its meaning, so it could lead out of the
+// path of a route. Servlet containers ignore what follows a semicolon.
+var parentSegment = regexp.MustCompile(`/\.\.($|[/;])`)
+
 func canonicalHost(host string) string {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
@@ -112,6 +116,8 @@ func (p *Proxy) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	switch prefix := host.match(r.URL.Path); {
 	case prefix == "" || r.Method == http.MethodConnect || r.URL.Opaque != "":
 		http.Error(w, "no route has this path", http.StatusNotFound)
+	case (prefix != "/" || len(host.Paths) > 1) && parentSegment.MatchString(r.URL.Path):
+		http.Error(w, "the path has a .. segment", http.StatusBadRequest)
 	case secure || !host.TLS:
 		p.forward(w, r, name+prefix, trusted)
 	case host.Certificate() == nil:

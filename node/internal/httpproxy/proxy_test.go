@@ -140,6 +140,11 @@ func TestAnswers(t *testing.T) {
 	r.expect(r.do("POST", "https://shop.test/api", "body"), "200 shop.test/api [body] https 127.0.0.1||")
 	r.expect(r.do("POST", "http://shop.test/api?x", "", forged...), "308 https://shop.test:8443/api?x")
 	r.expect(r.do("GET", "https://shop.test/other", ""), "404 no route has this path")
+	for _, path := range []string{"/admin/../api", "/admin/%2e%2e/api", "/admin%2F..%2Fapi", "/api/..;/admin"} {
+		r.expect(r.do("GET", "https://shop.test"+path, ""), "400 the path has a .. segment")
+	}
+	r.expect(r.do("GET", "https://shop.test/api/a..b/..c", ""), "200 shop.test/api/a..b/..c")
+	r.expect(r.do("GET", "http://plain.test/a/../b", ""), "200 plain.test/a/../b")
 	r.expect(r.do("GET", "http://unknown.test/", ""), "404 no route has this host name")
 	r.expect(r.do("GET", "https://unknown.test/", ""), "unrecognized name")
 	r.expect(r.do("GET", "http://new.test/", ""), "503 this host has no certificate yet")
