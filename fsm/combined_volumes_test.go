@@ -18,9 +18,9 @@ var _ = addFeature(combinedFeature{
 			if u := oneOf(g, s.VolumeUsers(appName)...); u.Placed {
 				return openCommand(g, s, s.Child(u.Key))
 			}
-			return nil
+			return applyWithVolumes(g)
 		}},
-		{2, func(g *scenario) *Command {
+		{3, func(g *scenario) *Command {
 			v := oneOf(g, g.replica, g.s).Volume(VolumeKey(appName, sup.ChildID(oneOf(g, scenarioVolumes...))))
 			v.Node, v.Copy, v.Retired = oneOf(g, scenarioNodes...), fmt.Sprint("import", g.s.index), []string{"stray"}
 			if g.oneIn(4) {
@@ -29,13 +29,37 @@ var _ = addFeature(combinedFeature{
 			return g.request(Command{BindVolume: &BindVolume{v}})
 		}},
 	},
-	childOptions: slices.Repeat([]func(*scenario, *sup.ChildSpec){func(g *scenario, c *sup.ChildSpec) {
-		if c.Supervisor == nil && g.s.has(feature.Volumes) {
-			c.Behavior, c.Args = sup.ExecBehavior, sup.Args(sup.ExecArgs{Command: oneOf(g, "v1", "v2"), Volumes: subset(g, scenarioVolumes)})
+	childOptions: []func(*scenario, *sup.ChildSpec){giveVolumes, giveVolumes, giveVolumes},
+	progress: func(g *scenario) *Command {
+		for _, u := range g.s.VolumeUsers(appName) {
+			unbound := slices.ContainsFunc(u.Volumes, func(k sup.Key) bool { return g.s.Volume(k).Copy == "" })
+			if c := g.s.Child(u.Key); unbound && u.Placed && c.Phase == Placed && c.Inc.Gen == g.s.gen && !g.s.isLost(c) {
+				return openCommand(g, g.s, c)
+			}
 		}
-	}}, 3),
+		return nil
+	},
 	invariant: volumesKeepTheirData,
 })
+
+// applyWithVolumes gives a child volumes, since other options and edits often overwrite its command.
+func applyWithVolumes(g *scenario) *Command {
+	g.nextManifest()
+	next := g.file.Clone()
+	if _, c := g.position(&next); c != nil {
+		giveVolumes(g, c)
+	}
+	if len(next.WithDefaults().Validate()) == 0 {
+		g.file = next
+	}
+	return g.request(Command{ApplyManifest: &ApplyManifest{Spec: g.prepared(g.file), Home: "n2", NewVolumes: g.s.has(feature.Volumes)}})
+}
+
+func giveVolumes(g *scenario, c *sup.ChildSpec) {
+	if c.Supervisor == nil && g.s.has(feature.Volumes) {
+		c.Behavior, c.Args = sup.ExecBehavior, sup.Args(sup.ExecArgs{Command: oneOf(g, "v1", "v2"), Volumes: subset(g, scenarioVolumes)})
+	}
+}
 
 // openCommand returns the command that the node of a placed child asks for.
 func openCommand(g *scenario, s *State, c *Child) *Command {

@@ -42,7 +42,6 @@ func TestChildFollowsItsVolume(t *testing.T) {
 	h.run("supnode restart app/db")
 	h.await("supnode logs app/db", "start 2 on "+home)
 
-	// The new child is paired with idle, and must still wait for db to stop.
 	h.manifest(h.child("pg", "data", ""))
 	h.run(apply + "; test ! -e twice")
 	h.await("supnode logs app/pg", "start 3 on "+home)
@@ -105,6 +104,15 @@ func TestChildrenThatShareVolumesRunOnOneNode(t *testing.T) {
 	h.manifest(user("e", "p", "count: 1"))
 	h.run(apply)
 	h.refuses("supnode scale app/e 2", "cannot have a named volume")
+
+	// An apply pairs removed and added children in order, so each new user replaces the other child.
+	idle := func(id string) string { return user(id, "", "") }
+	for _, children := range [][]string{
+		{h.child("db1", "p", ""), idle("i1")}, {idle("i2"), h.child("db2", "p", "")}, {h.child("db3", "p", ""), idle("i3")},
+	} {
+		h.manifest(children...)
+		h.run(apply + "; test ! -e twice")
+	}
 }
 
 func TestRestoredAndRebuiltClustersFindTheCurrentCopy(t *testing.T) {
