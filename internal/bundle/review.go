@@ -25,11 +25,11 @@ const (
 )
 
 var (
-	envFile         = regexp.MustCompile(`(?i)^\.env($|rc$|[._~-])|\.env~?$`)
+	envFile         = regexp.MustCompile(`(?i)^\.env($|rc$|[._~ 0-9-])|\.env~?$`)
 	envTemplate     = regexp.MustCompile(`(?i)(^|[._-])(example|sample|template|dist)($|\.)`)
 	credentialFiles = []string{".git-credentials", ".netrc", ".pgpass", "id_ecdsa", "id_ed25519", "id_rsa", ClusterMarker}
-	// privateKey matches a PEM file, and the JSON file of a cloud service account.
-	privateKey = regexp.MustCompile(`(?m)(^|"private_key": *")-----BEGIN [A-Z ]*PRIVATE KEY-----(\r?\n|\\n)[A-Za-z0-9+/]{16}`)
+	// privateKey matches a PEM key, which a YAML file indents, and the JSON file of a cloud service account.
+	privateKey = regexp.MustCompile(`(?m)(^\x{FEFF}?[ \t]*|"private_key": *")-----BEGIN [A-Z ]*PRIVATE KEY-----(\r?\n[ \t]*|\\n)[A-Za-z0-9+/]{16}`)
 	// npmToken matches a credential in an .npmrc, unless it refers to a variable.
 	npmToken = regexp.MustCompile(`(?m)^([^#;\n]*:)?_(authToken|auth|password) *= *"?[^\s"$]`)
 	// exempt matches installed packages, which are public but often ship keys for their tests, and the

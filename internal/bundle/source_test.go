@@ -43,6 +43,10 @@ func TestPrivateFilesAreRefused(t *testing.T) {
 	}{
 		{".env.production", "A=b", 0o644, "usually holds secrets"},
 		{".env~", "A=b", 0o644, "usually holds secrets"},
+		{".env copy", "A=b", 0o644, "usually holds secrets"},
+		{".env2", "A=b", 0o644, "usually holds secrets"},
+		{"notepad.pem", "\uFEFF" + examplePEM, 0o644, "a private key"},
+		{"values.yaml", "key: |\n  " + strings.ReplaceAll(examplePEM, "\n", "\n  "), 0o644, "a private key"},
 		{"PROD.ENV", "A=b", 0o644, "usually holds secrets"},
 		{".npmrc", "//registry.example.com/:_authToken=abc", 0o644, "a registry token"},
 		{".npmrc", "save-exact=true\n//registry.example.com/:_authToken=${TOKEN}", 0o644, ""},
