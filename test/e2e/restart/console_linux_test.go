@@ -13,7 +13,7 @@ func TestRestartEndsConsolesAndKeepsTheirChild(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newHost(t, "n1", nil).start()
-	w := h.startWeb("n1", "env: {A: kept}")
+	w := h.startWeb("n1", "")
 	ended := make(chan error, 1)
 	go func() {
 		_, err := h.try("exec", "app/web", "--", "/bin/sh", "-c", `touch "$0"; sleep 999`, h.path("started"))
@@ -26,7 +26,7 @@ func TestRestartEndsConsolesAndKeepsTheirChild(t *testing.T) {
 		t.Error("the interrupted console succeeded")
 	}
 	w.expect("/?after", w.identity)
-	if out := h.supnode("exec", "app/web", "--", "/bin/sh", "-c", "echo $A"); strings.TrimSpace(out) != "kept" {
+	if out := h.supnode("exec", "app/web", "--", "/bin/sh", "-c", "echo $ROLE"); strings.TrimSpace(out) != "web" {
 		t.Errorf("got %q, want the child's variable", out)
 	}
 	h.Says("audit: exec ended")
