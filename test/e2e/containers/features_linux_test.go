@@ -71,7 +71,7 @@ func TestContainerHasTheFeaturesOfACommand(t *testing.T) {
 	}
 	s.contains(h.cli(`echo input | supnode exec shop/web -- sh -c 'echo $(id -u) ${#PASSWORD} $(cat motd -); echo oops >&2; exit 3' 2> errors || echo "[$?] $(cat errors)"`),
 		"1234 11 bundledinput\n[3] oops")
-	s.contains(h.cli(`script -qec "supnode exec shop/web -it -- sh -c 'test -t 0 && echo on a terminal'" /dev/null`), "on a terminal")
+	s.contains(h.cli(`script -qec "$`+envBinary+` exec shop/web -it -- sh -c 'test -t 0 && echo on a terminal'" /dev/null`), "on a terminal")
 	s.contains(h.cli(`supnode run --from shop/web -- sh -c 'echo $(id -u) ${#PASSWORD} $(cat /etc/app.conf)'`), "1234 11 configured")
 	h.refuses("supnode secrets delete login", "shop")
 	h.awaitOutput("supnode top", "shop/web")
