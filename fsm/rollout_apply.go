@@ -94,9 +94,6 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 	next, waits, subtrees := *spec, tx.blockingChild(sv), tx.subtreesToRoll(sv, spec, changes)
 	op := &Op{Kind: OpApplying, Next: &next, Changes: changes, Waiters: keys(key), Singly: tx.has(feature.RollingUpdates) && !next.Strategy.InOrder()}
 	op.Scaled = c.Scaled
-	if tx.HandsOverVolume(&c.Spec) { // all stops precede all starts, so that a renamed database never runs twice
-		op.Singly, subtrees = false, nil
-	}
 	tx.edit(sv).Op = op
 	for c := range sv.children.All() {
 		if c.Part == PartStarts { // left by the apply that this one takes over

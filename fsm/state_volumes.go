@@ -186,29 +186,6 @@ var volumeConstraint = constraint{
 // LastManifest returns the last manifest that was applied successfully to a top-level supervisor, or nil.
 func (s *State) LastManifest(n sup.Name) *sup.Spec { return s.trees.Get(n).manifest() }
 
-// HandsOverVolume reports whether applying a manifest takes a volume from one child and gives it to
-// another, as renaming a database does.
-func (s *State) HandsOverVolume(spec *sup.Spec) bool {
-	next := VolumeUsersOf(s.expanded(spec))
-	if len(next) == 0 {
-		return false
-	}
-	// only returns the volumes that a user has in a and lacks in b.
-	only := func(a, b []VolumeUser) (volumes []sup.Key) {
-		had := make(map[sup.Key][]sup.Key, len(b))
-		for _, u := range b {
-			had[u.Key] = u.Volumes
-		}
-		for _, u := range a {
-			volumes = append(volumes, slices.DeleteFunc(slices.Clone(u.Volumes), func(v sup.Key) bool { return slices.Contains(had[u.Key], v) })...)
-		}
-		return volumes
-	}
-	now := s.VolumeUsers(spec.Name)
-	gained := only(next, now)
-	return slices.ContainsFunc(only(now, next), func(v sup.Key) bool { return slices.Contains(gained, v) })
-}
-
 // MayHideVolumes returns the absent nodes that may hold copies of which the state knows nothing: the
 // servers that have never registered and, if the state was ever restored, all nodes that are down or
 // were lost.

@@ -39,8 +39,36 @@ func (r *candidate) checkVolumes(context.Context) (p *sup.Problem) {
 			}
 			p = checkGroup(s, group)
 		}
+		if p == nil && r.Kind == fsm.IntentUpdate {
+			p = checkHandover(s, s.VolumeUsers(r.Spec.Name), users)
+		}
 	})
 	return p
+}
+
+// checkHandover refuses to take a volume from a child that is not stopped and give it to another, as a rename
+// does. A rollout could start the new user before it has stopped the old one.
+func checkHandover(s *fsm.State, now, next []fsm.VolumeUser) *sup.Problem {
+	uses := func(users []fsm.VolumeUser, child, volume sup.Key) bool {
+		return slices.ContainsFunc(users, func(u fsm.VolumeUser) bool { return u.Key == child && slices.Contains(u.Volumes, volume) })
+	}
+	for _, old := range now {
+		if c := s.Child(old.Key); c == nil || !old.Placed && !c.Wants && !c.Due && c.Why == 0 {
+			continue
+		}
+		for _, volume := range old.Volumes {
+			if uses(next, old.Key, volume) {
+				continue
+			}
+			for _, u := range next {
+				if slices.Contains(u.Volumes, volume) && !uses(now, u.Key, volume) {
+					return &sup.Problem{Code: sup.CodeConflict, Supervisor: old.Key.Supervisor, Child: old.Key.Child, Detail: fmt.Sprintf(
+						"%s would take volume %s from %s, and both could run at once; run `supnode stop %[3]s` first", u.Key, volume.Child, old.Key)}
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // checkGroup refuses a group that no node suits, whether it is up or not.

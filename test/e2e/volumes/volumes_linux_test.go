@@ -43,7 +43,8 @@ func TestChildFollowsItsVolume(t *testing.T) {
 	h.await("supnode logs app/db", "start 2 on "+home)
 
 	h.manifest(h.child("pg", "data", ""))
-	h.run(apply + "; test ! -e twice")
+	h.refuses(apply, "app/pg would take volume data from app/db")
+	h.run("supnode stop app/db; " + apply + "; test ! -e twice")
 	h.await("supnode logs app/pg", "start 3 on "+home)
 
 	h.manifest(h.child("pg", "typo", ""))
@@ -102,17 +103,8 @@ func TestChildrenThatShareVolumesRunOnOneNode(t *testing.T) {
 	h.manifest(user("e", "p, q", ""))
 	h.refuses(apply, "volume p is on n3", "volume q is on n2")
 	h.manifest(user("e", "p", "count: 1"))
-	h.run(apply)
+	h.run("supnode stop app/d; supnode stop app/e; " + apply)
 	h.refuses("supnode scale app/e 2", "cannot have a named volume")
-
-	// An apply pairs removed and added children in order, so each new user replaces the other child.
-	idle := func(id string) string { return user(id, "", "") }
-	for _, children := range [][]string{
-		{h.child("db1", "p", ""), idle("i1")}, {idle("i2"), h.child("db2", "p", "")}, {h.child("db3", "p", ""), idle("i3")},
-	} {
-		h.manifest(children...)
-		h.run(apply + "; test ! -e twice")
-	}
 }
 
 func TestRestoredAndRebuiltClustersFindTheCurrentCopy(t *testing.T) {
