@@ -69,6 +69,22 @@ func (n *Node) authorize(ctx context.Context, from sup.NodeName, needs sup.Role)
 	return nil
 }
 
+// AuthorizeStrictly is like authorize for a request that reads a volume or runs a program, and does not
+// pass through the leader. A node without tokens asks the leader instead of accepting every caller.
+func (a adapter) AuthorizeStrictly(ctx context.Context, from sup.NodeName, needs sup.Role) error {
+	client := rpc.CallerOf(ctx).Client
+	switch {
+	case a.authorizer.Load() != nil || !a.router.LeaderGuarded():
+		return a.authorize(ctx, from, needs)
+	case client != nil:
+		return a.Permit(rpc.ForClient(ctx, rpc.Client{Token: client.Token, Role: needs}))
+	case !a.isServer(from):
+		return &sup.Problem{Code: sup.CodeForbidden, Node: from,
+			Detail: fmt.Sprintf("this request needs the role %s, which agent %s lacks; use a token, or a server's admin socket", needs, from)}
+	}
+	return nil
+}
+
 // Discreet redacts the fields that only operators may see.
 func (a *Answer) Discreet() {
 	for i := range a.Children {

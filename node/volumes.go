@@ -106,20 +106,8 @@ func (a adapter) ListVolumes(ctx context.Context, q volumes.ListRequest) ([]sup.
 // volumeNode implements volumes.Node.
 type volumeNode struct{ adapter }
 
-// Authorize guards the copies on this node. Reading or deleting one does not pass through the leader, so a
-// node without tokens must ask it.
 func (a volumeNode) Authorize(ctx context.Context, from sup.NodeName, needs sup.Role) error {
-	client := rpc.CallerOf(ctx).Client
-	switch {
-	case a.authorizer.Load() != nil || !a.router.LeaderGuarded():
-		return a.authorize(ctx, from, needs)
-	case client != nil:
-		return a.Permit(rpc.ForClient(ctx, rpc.Client{Token: client.Token, Role: needs}))
-	case !a.isServer(from):
-		return &sup.Problem{Code: sup.CodeForbidden, Node: from,
-			Detail: fmt.Sprintf("this request needs the role %s, which agent %s lacks; use a token, or a server's admin socket", needs, from)}
-	}
-	return nil
+	return a.AuthorizeStrictly(ctx, from, needs)
 }
 
 func (a volumeNode) OpenVolumes(ctx context.Context, q volumes.OpenRequest) (volumes.OpenReply, error) {

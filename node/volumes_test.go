@@ -10,7 +10,7 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-func TestNodeWithoutTokensGuardsItsVolumes(t *testing.T) {
+func TestNodeWithoutTokensGuardsItsVolumesAndConsoles(t *testing.T) {
 	t.Parallel()
 	addrs := machine.Addrs(2)
 	server := startAlone(t.Context(), t, addrs[0])
@@ -20,7 +20,8 @@ func TestNodeWithoutTokensGuardsItsVolumes(t *testing.T) {
 		}
 		return nil
 	})
-	agent, err := Start(t.Context(), Config{Name: "a1", DataDir: t.TempDir(), Servers: server.cfg.Servers, RPC: RPCConfig{Listen: addrs[1]}})
+	agent, err := Start(t.Context(), Config{Name: "a1", DataDir: t.TempDir(), Servers: server.cfg.Servers, RPC: RPCConfig{Listen: addrs[1]},
+		Exec: ExecConfig{Enabled: true}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,6 +46,10 @@ func TestNodeWithoutTokensGuardsItsVolumes(t *testing.T) {
 		err := c.from.port.Call(ctx, addrs[1], "a1", "volume.copy", struct{}{}, new(string))
 		if p, ok := errors.AsType[*sup.Problem](err); !ok || p.Code != c.want {
 			t.Errorf("%s got %v, want %s", name, err, c.want)
+		}
+		err = c.from.port.Call(ctx, addrs[1], "a1", "exec", struct{}{}, new(string))
+		if p, ok := errors.AsType[*sup.Problem](err); !ok || (p.Code == sup.CodeForbidden) != (name == "an agent") {
+			t.Errorf("%s asked for a console and got %v", name, err)
 		}
 	}
 }

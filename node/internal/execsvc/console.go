@@ -39,7 +39,10 @@ type IssueTicket func(owner sup.NodeName, serve func(net.Conn)) (string, error)
 // ServeConsoles registers the RPC handler. If disabled, the node only passes consoles on to others.
 func (s *Service) ServeConsoles(issue IssueTicket, disabled bool) {
 	s.noConsoles = disabled
-	handle(s, methodExec, func(_ context.Context, from sup.NodeName, q execRequest) (any, error) {
+	peers.Handle(s.peers.Port, methodExec, func(ctx context.Context, from sup.NodeName, q execRequest) (any, error) {
+		if err := s.cluster.AuthorizeStrictly(ctx, from, sup.RoleOperator); err != nil {
+			return nil, err
+		}
 		if err := s.admitConsole(q); err != nil {
 			return nil, err
 		}

@@ -33,6 +33,7 @@ type Cluster interface {
 	Checkpoint(context.Context, sup.Key) (state []byte, found bool, err error)
 	SaveCheckpoint(context.Context, fsm.Checkpoint) error
 	Authorize(ctx context.Context, from sup.NodeName, needs sup.Role) error
+	AuthorizeStrictly(ctx context.Context, from sup.NodeName, needs sup.Role) error
 }
 
 // Service is the exec service of one node.
