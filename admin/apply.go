@@ -75,7 +75,7 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 	}
 	warnings := append(warning.Of(&in.Body, &spec, time.Now()), a.spreadWarnings(ctx, spec.Name, &in.Body)...)
 	if in.DryRun {
-		return a.dryRun(ctx, &spec, in.etag(), in.KeepImages, warnings)
+		return a.dryRun(ctx, node.Query{Manifest: &spec, KeepImages: in.KeepImages, NewVolumes: in.NewVolumes}, in.etag(), warnings)
 	}
 	apply := &fsm.ApplyManifest{Spec: spec, Home: a.node.Name(), IfMatch: in.etag(), Force: in.Force, KeepImages: in.KeepImages, NewVolumes: in.NewVolumes}
 	warnings = append(warnings, a.newVolumes(ctx, &spec)...)
@@ -86,9 +86,11 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 	return newChangeList(done.Changes, warnings, slices.DeleteFunc(a.drift(ctx, &spec), isNewVolume)), nil
 }
 
-// dryRun previews the apply of a prepared manifest.
-func (a *api) dryRun(ctx context.Context, spec *sup.Spec, etag string, keepImages bool, warnings []warning.Warning) (*struct{ Body changeList }, error) {
-	ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryChanges, Manifest: spec, PullImages: true, KeepImages: keepImages})
+// dryRun previews the apply of the prepared manifest in q.
+func (a *api) dryRun(ctx context.Context, q node.Query, etag string, warnings []warning.Warning) (*struct{ Body changeList }, error) {
+	spec := q.Manifest
+	q.Kind, q.PullImages = node.QueryChanges, true
+	ans, err := a.node.Read(ctx, q)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +119,7 @@ func (a *api) drift(ctx context.Context, spec *sup.Spec) []warning.Warning {
 	return warning.Join(ans.Apart, ans.ApartKinds)
 }
 
-// newVolumes names the volumes that applying a manifest would create.
+// newVolumes names the volumes that applying a manifest would create, or put in place of others.
 func (a *api) newVolumes(ctx context.Context, spec *sup.Spec) []warning.Warning {
 	if len(fsm.VolumeUsersOf(spec)) == 0 {
 		return nil

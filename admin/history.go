@@ -142,7 +142,7 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 		if err != nil {
 			return nil, err
 		}
-		list, err := a.dryRun(ctx, target, in.etag(), false, append(warnings, warning.List(warning.Setting, target.WarningsAt(time.Now())...)...))
+		list, err := a.dryRun(ctx, node.Query{Manifest: target}, in.etag(), append(warnings, warning.List(warning.Setting, target.WarningsAt(time.Now())...)...))
 		if err == nil {
 			list.Body.refuseMissingBundle()
 		}
@@ -150,6 +150,9 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 	}
 	if p, ok := errors.AsType[*sup.Problem](err); ok && p.Code == sup.CodeNoLeader { // do not wait for one twice
 		return nil, err
+	}
+	if target != nil {
+		warnings = append(warnings, a.newVolumes(ctx, target)...)
 	}
 	// Apply decides even if the revision could not be read, because a retry must get its recorded outcome.
 	cmd := &fsm.Rollback{Name: in.Supervisor, Revision: in.Body.Revision, IfMatch: in.etag(), Force: in.Force}

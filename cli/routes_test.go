@@ -189,7 +189,7 @@ func TestDeployOfCommonServersFailsNoKeepAliveRequest(t *testing.T) {
 			defer clients.Wait()
 			defer stop()
 			for range 9 {
-				client := &http.Client{Transport: &http.Transport{Dial: func(string, string) (net.Conn, error) { return net.Dial("tcp", plain) }}}
+				client := &http.Client{Transport: &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", plain) }}}
 				clients.Go(func() {
 					defer client.CloseIdleConnections()
 					for range time.Tick(20 * time.Millisecond) {

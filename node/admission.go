@@ -23,7 +23,7 @@ func (s *server) dryRun(ctx context.Context, q Query) (Answer, error) {
 	if q.PullImages {
 		mode = admission.DryRun
 	}
-	verdict := s.admission().Admit(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: *q.Manifest, KeepImages: q.KeepImages}}, mode)
+	verdict := s.admission().Admit(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: *q.Manifest, KeepImages: q.KeepImages, NewVolumes: q.NewVolumes}}, mode)
 	q.Manifest = &verdict.Command.ApplyManifest.Spec
 	a, err := s.answer(q)
 	a.Fails, a.Images = verdict.Problem, verdict.Resolved

@@ -78,8 +78,10 @@ func (n *Node) lowDisks() (found []string) {
 	if diskspace.CheckStart(n.cfg.DataDir, 0) == nil { // otherwise it is full
 		found = errorText(diskspace.Check(n.cfg.DataDir, 0))
 	}
-	if dir := n.cfg.Exec.Uploads; dir != "" {
-		found = append(found, errorText(diskspace.Check(dir, 0))...)
+	for _, dir := range []string{n.cfg.Exec.Uploads, n.cfg.Exec.Volumes} {
+		if dir != "" {
+			found = append(found, errorText(diskspace.Check(dir, 0))...)
+		}
 	}
 	return found
 }

@@ -60,6 +60,8 @@ type Query struct {
 	PullImages bool `cbor:"300,keyasint,omitempty" since:"4,optional"`
 	// KeepImages limits PullImages to the tags that the supervisor does not have yet.
 	KeepImages bool `json:"keep_images" cbor:"301,keyasint,omitempty" since:"5"`
+	// NewVolumes is the field of the apply that a QueryChanges previews.
+	NewVolumes bool `json:"new_volumes" cbor:"302,keyasint,omitempty" since:"5,optional"`
 }
 
 // Answer is the result of a Query. Only the fields for its kind are set.

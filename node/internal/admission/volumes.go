@@ -101,42 +101,51 @@ func (r *candidate) checkNewVolumes(s *fsm.State, users []fsm.VolumeUser) *sup.P
 	for _, u := range users {
 		for _, m := range u.Spec.Mounts() {
 			k := fsm.VolumeKey(u.Key.Supervisor, m.Volume)
-			if m.Volume == "" || s.Volume(k).Copy != "" {
+			if m.Volume == "" {
+				continue
+			}
+			old := r.replacedMount(s, u, m)
+			if s.Volume(k).Copy != "" {
+				if old != "" {
+					r.warn(warning.NewVolume, fmt.Sprintf("%s gets volume %s in place of %s, and does not see what was written there", u.Key, k, old))
+				}
 				continue
 			}
 			if !named[k] {
 				named[k] = true
 				r.warn(warning.NewVolume, fmt.Sprintf("volume %s is new; it starts empty unless a node has a copy of it", k))
 			}
-			old := r.replacedMount(s, u, m)
-			if apply := r.Command.ApplyManifest; old == "" || apply != nil && apply.NewVolumes {
-				continue
+			if apply := r.Command.ApplyManifest; old != "" && r.mode != Drift && (apply == nil || !apply.NewVolumes) {
+				return &sup.Problem{Code: sup.CodeConflict, Supervisor: u.Key.Supervisor, Child: u.Key.Child, Detail: fmt.Sprintf(
+					"%s would get the new volume %s in place of %s; import the data with `supnode volumes import`, "+
+						"or apply with --new-volumes to start empty", u.Key, k, old)}
 			}
-			detail := fmt.Sprintf("%s would get the new volume %s in place of %s; import the data with `supnode volumes import`, "+
-				"or apply with --new-volumes to start empty", u.Key, k, old)
-			if r.mode == Submit {
-				return &sup.Problem{Code: sup.CodeConflict, Supervisor: u.Key.Supervisor, Child: u.Key.Child, Detail: detail}
-			}
-			r.warn(warning.DataLoss, detail)
 		}
 	}
 	return nil
 }
 
 // replacedMount returns the volume or host path that the last manifest mounted where u now has m, if u has
-// lost it or no child has it any longer. Otherwise it returns "".
+// lost it, no child has it any longer, or m would hide a part of it. Otherwise it returns "".
 func (r *candidate) replacedMount(s *fsm.State, u fsm.VolumeUser, m sup.Mount) string {
 	mounts := func(c *sup.ChildSpec, old sup.Mount) bool {
 		return slices.ContainsFunc(c.Mounts(), func(m sup.Mount) bool { return m.Volume == old.Volume && m.HostPath == old.HostPath })
 	}
 	for k, c := range s.LastManifest(r.Spec.Name).Workers(r.Spec.Name, sup.DeclaredWorkers) {
+		same := k.Supervisor == u.Key.Supervisor && k.Child == u.Spec.ManifestID()
+		if same && slices.Contains(c.Mounts(), m) || !same && s.Volume(fsm.VolumeKey(u.Key.Supervisor, m.Volume)).Copy != "" {
+			continue // the mount is unchanged, or it has data and this is another child
+		}
 		for _, old := range c.Mounts() {
 			hasData := strings.HasPrefix(old.HostPath, "/") || s.Volume(fsm.VolumeKey(k.Supervisor, old.Volume)).Copy != ""
+			if hasData && same && old.Target != "" && strings.HasPrefix(m.Target, old.Target+"/") {
+				return "a directory of " + cmp.Or(old.HostPath, string(old.Volume))
+			}
 			if !hasData || old.Target != m.Target && old.Target != "" && m.Target != "" {
 				continue
 			}
 			kept := mounts(u.Spec, old)
-			if k.Supervisor != u.Key.Supervisor || k.Child != u.Spec.ManifestID() {
+			if !same {
 				for _, other := range r.Spec.Workers(r.Spec.Name, sup.DeclaredWorkers) {
 					kept = kept || mounts(other, old)
 				}

@@ -1,6 +1,9 @@
 package containers
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 const volumesManifest = `name: shop
 selector: round_robin
@@ -42,6 +45,9 @@ func TestNamedVolumesGetTheFilesOfTheImage(t *testing.T) {
 	h.awaitOutput("supnode logs shop/backup", "row", "Read-only file system")
 	h.cli("supnode restart shop/db; supnode volumes list")
 	h.awaitOutput("supnode logs shop/db", "2 rows")
+
+	s.write("nested.yaml", s.expand(strings.Replace(volumesManifest, `"own:/var/own"`, `"own:/var/own", "new:/var/own/sub"`, 1)))
+	h.refuses("supnode apply nested.yaml", "in place of a directory of own")
 
 	// Users wait until all their volumes are on one node.
 	h.cli(`supnode stop shop/db; supnode stop shop/backup

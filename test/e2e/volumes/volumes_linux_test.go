@@ -49,6 +49,8 @@ func TestChildFollowsItsVolume(t *testing.T) {
 
 	h.manifest(h.child("pg", "typo", ""))
 	h.refuses(apply, "app/typo in place of data", "--new-volumes")
+	h.refuses(apply+" --dry-run", "app/typo in place of data")
+	h.run(apply + " --dry-run --new-volumes")
 	h.manifest(h.child("pg", "data", "selector: {node: "+other+"}"))
 	h.refuses(apply, "volume data is on "+home)
 	for _, command := range []string{"export app/data", "rm app/data", "move app/data " + other, "import app/data " + other + " /dev/null"} {
@@ -81,7 +83,9 @@ func TestChildFollowsItsVolume(t *testing.T) {
 	h.await("supnode logs app/pg", "start 5 on "+home)
 
 	h.manifest(h.child("pg", "fresh", ""))
-	h.run(apply + " --new-volumes; supnode sup stop app; supnode sup purge app; supnode volumes rm app/fresh")
+	h.run(apply + " --new-volumes")
+	h.run("supnode rollback app", "gets volume app/data in place of fresh")
+	h.run("supnode sup stop app; supnode sup purge app; supnode volumes rm app/fresh")
 	h.manifest(h.child("pg", "data", ""))
 	h.run(apply)
 	h.await("supnode logs app/pg", "start 6 on "+home)
