@@ -78,7 +78,7 @@ func TestConfigMatchesProduct(t *testing.T) {
 	for k, v := range settings(t, filepath.Join(node, "store", "store.go"), bolt) {
 		product[k] = v
 	}
-	for _, own := range []string{"rc.LocalID", "rc.NotifyCh", "rc.Logger", "maxAppendEntries", transport + ".Stream", transport + ".Logger", bolt + ".Timeout", "lockWait",
+	for _, own := range []string{"rc.LocalID", "rc.NotifyCh", "rc.Logger", "maxAppendEntries", transport + ".Stream", transport + ".Logger", bolt + ".Timeout", bolt + ".OpenFile", "lockWait",
 		transport + ".Timeout", "IOTimeout", "ioTimeout"} {
 		delete(product, own)
 		delete(bare, own)
