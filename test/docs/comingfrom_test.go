@@ -76,8 +76,11 @@ func with(manifest, key, fields string) string {
 			indent = ""
 		}
 	}
-	if key == "container_port" || key == "volumes" {
+	switch {
+	case key == "container_port", key == "volumes":
 		fields += "\n    image: nginx\n    port: 8080"
+	case key == "network", key == "init", key == "shm_size", strings.Contains(fields, "healthcheck"):
+		fields += "\n    image: nginx"
 	}
 	if key == "command" {
 		key, fields = "(command|args)", strings.Replace(fields, ", args:", "\n    args:", 1)

@@ -39,16 +39,23 @@ func TestPodmanCannotStartASecondCopy(t *testing.T) {
 	}
 	s.push("v1", "shop/web:1", "")
 	h := s.startHosts(1, steadyLease)
-	h.cli("supnode run web --image " + registry + "/shop/web:1")
-	h.awaitOutput("supnode logs web", "serving")
-	// While the node is paused, it cannot remove the container before Podman has started it again.
-	s.must(h.Node("n1").Pause())
-	out, err := s.try("n1", `podman restart --time 0 "$(podman ps --quiet)" > restart.out 2>&1 || { cat restart.out; false; }`)
-	s.must(h.Node("n1").Resume())
-	if err == nil {
-		t.Errorf("podman restart succeeded: %s", out)
+	// Podman 4 sometimes removes the container before it reaches the permit, which proves nothing.
+	var out string
+	for try := 0; try < 10 && !strings.Contains(out, ".permit"); try++ {
+		name := fmt.Sprint("web", try)
+		h.cli("supnode run " + name + " --image " + registry + "/shop/web:1")
+		h.awaitOutput("supnode logs "+name, "serving")
+		// While the node is paused, it cannot remove the container before Podman has started it again.
+		s.must(h.Node("n1").Pause())
+		var err error
+		out, err = s.try("n1", `podman restart --time 0 "$(podman ps --quiet)" > restart.out 2>&1 || { cat restart.out; false; }`)
+		s.must(h.Node("n1").Resume())
+		if err == nil {
+			t.Fatalf("podman restart succeeded: %s", out)
+		}
+		h.cli("supnode sup stop " + name)
 	}
-	s.contains(out, ".permit") // Podman 4 may also fail by chance
+	s.contains(out, ".permit")
 }
 
 func TestProbesDoNotNeedPodman(t *testing.T) {

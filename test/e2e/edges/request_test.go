@@ -57,6 +57,8 @@ func (s schema) is(kind string) bool {
 // invalidValue returns JSON that violates a schema, or "" if the schema accepts any value.
 func (s schema) invalidValue() string {
 	switch {
+	case slices.ContainsFunc(s.OneOf, func(s schema) bool { return s.is("number") }): // any scalar is text
+		return "{}"
 	case s.is("string"), len(s.OneOf) > 0:
 		return "7"
 	case s.is("integer"), s.is("number"), s.is("boolean"), s.is("object"):
@@ -116,8 +118,11 @@ func TestEachInvalidRequestField(t *testing.T) {
 				a := ask(t, method, url, body)
 				var p problem
 				a.into(t, &p)
+				// Package supervisor checks the lists of a command, and names no element.
+				list, _ := strings.CutSuffix(location, "[0]")
+				_, ofCommand := doc.Components.Schemas["Command"].Properties[list[strings.LastIndexByte(list, '.')+1:]]
 				found := slices.ContainsFunc(p.Errors, func(e struct{ Location, Message string }) bool {
-					return (e.Location == location || strings.HasPrefix(location, e.Location+".")) && e.Message != ""
+					return (e.Location == location || ofCommand && e.Location == list || strings.HasPrefix(location, e.Location+".")) && e.Message != ""
 				})
 				if a.status != http.StatusBadRequest || p.Code != "invalid_spec" || !found {
 					t.Errorf("%s %s %s: want a 400 at %s, got %d %s", method, url, body, location, a.status, a.body)
