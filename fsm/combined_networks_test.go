@@ -29,7 +29,7 @@ var _ = addFeature(combinedFeature{
 		return func(Applied) {
 			checkNetworks(g)
 			for _, c := range g.slots(anyChild) {
-				if was := assigned[c.Key]; was != nil && c.Phase == Running && c.Inc != 0 && was.Inc == c.Inc && was.Spec.AssignsPort() != c.Spec.AssignsPort() {
+				if was := assigned[c.Key]; was != nil && c.Phase == Running && !c.Inc.IsZero() && was.Inc == c.Inc && was.Spec.AssignsPort() != c.Spec.AssignsPort() {
 					g.Fatalf("%s gained or lost an assigned port without a restart", c.Key)
 				}
 			}

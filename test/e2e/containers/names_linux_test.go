@@ -121,6 +121,7 @@ func TestPrivateContainerStartsAcrossARestartInPlace(t *testing.T) {
 	s.awaitFile("held")
 	h.cli("supnode nodes restart n1")
 	s.write("go", "")
+	h.cli("supnode wait shop") // until then, the PID is Podman's
 	h.awaitOutput("supnode logs shop", "serving")
 	h.fetches("shop", "web.1", "web:80", "v1")
 	h.fetches("shop", "web.1", "frontend:80", "v1")
