@@ -40,6 +40,7 @@ type cell struct {
 	busy bool       // a goroutine is processing the mailbox
 	// preparesState is set if the value passed to Restored had its interfaces filled in.
 	preparesState bool
+	mayEnd        bool    // see Spec; immutable
 	grace         grace   // shutdown timeout when the actor stops itself; immutable
 	in            *buffer // nil = empty
 	more          *cellExtra

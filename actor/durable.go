@@ -27,8 +27,8 @@ const deliveryTimeout = 30 * time.Second
 // can arrive more than once; see [Inbox]. The messages from one actor to another arrive in order. Until
 // then they are listed with the sender's alarms, and share the size limit of its checkpoint.
 //
-// Only a running or passive sender delivers its messages, and they are deleted with it. A sender should
-// therefore be a permanent child that ends with [Context.Delete], which refuses to lose a message.
+// Only a running or passive sender delivers its messages, and they are deleted with it. A sender must
+// therefore be a permanent child. It can end with [Context.Delete], which refuses to lose a message.
 func Send(to Ref, m Message) AlarmChange { return AlarmChange{to: &to, message: &m} }
 
 // MessageID returns the ID of the durable message that is being handled, or "" in any other handler. It
@@ -102,6 +102,9 @@ func (d delivery) Open() (m Message, err error) {
 func (s *store) newMessage(to Ref, m Message) (*alarm.Alarm, error) {
 	if k := supervisor.KeyOf(to.Key()); k.Supervisor == "" || !k.Child.Valid() && !k.Child.IsMember() || to.Incarnation() != 0 {
 		return nil, errors.New("the ref must have a valid child ID and must not be pinned")
+	}
+	if s.cell.mayEnd {
+		return nil, errors.New("the sender must be a permanent child without a schedule, or its exit could lose the message")
 	}
 	packed, err := pack(m)
 	s.sent++

@@ -104,6 +104,18 @@ func TestSenderWritesNothingAfterFailedCommit(t *testing.T) {
 	})
 }
 
+func TestSenderThatMayEndCannotSend(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newAlarmRig(t, withStore)
+		transient := r.spec("w", 1)
+		transient.MayEnd = true
+		wantErr(t, r.s.Spawn(transient), nil)
+		want(t, "refused", r.send(actor.RefTo("s", "payee"), 1) != nil, true)
+		want(t, "exit", strings.Contains(r.exit("w", 1).Detail, "must be a permanent child"), true)
+		want(t, "state", string(r.saved().State), "")
+	})
+}
+
 func TestFullOutboxIsNoCountedCrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newAlarmRig(t)

@@ -105,6 +105,8 @@ type Spec struct {
 	// ShutdownTimeout applies when the actor stops itself, rounded up to 100 ms. 0 means
 	// DefaultTerminate, and a negative value means no timeout.
 	ShutdownTimeout time.Duration
+	// MayEnd is set if an exit can remove the child, as for a transient one. It then cannot use [Send].
+	MayEnd bool
 }
 
 // Stats holds a System's counters.
@@ -214,7 +216,7 @@ func (s *System) Spawn(sp Spec) error {
 	if s.closed {
 		return ErrClosed
 	}
-	c := &cell{inc: sp.Incarnation, behavior: s.behaviorInfo(b), busy: true, grace: graceOf(sp.ShutdownTimeout)}
+	c := &cell{inc: sp.Incarnation, behavior: s.behaviorInfo(b), busy: true, mayEnd: sp.MayEnd, grace: graceOf(sp.ShutdownTimeout)}
 	c.ctx.cell = c
 	if w, ok := s.weakSlots[sp.Key]; ok {
 		c.slot = w.Value()

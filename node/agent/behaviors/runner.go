@@ -63,7 +63,7 @@ func (r *Runner) System() *actor.System { return r.system }
 func (r *Runner) Spawn(sp agent.Spawn) {
 	err := r.system.Spawn(actor.Spec{
 		Key: keyOf(sp.Key), Incarnation: actor.Incarnation(sp.Inc.Token()), Behavior: sp.Behavior, Args: sp.Args,
-		State: sp.State, Alarms: sp.Alarms, Secrets: sp.SecretVariables(),
+		State: sp.State, Alarms: sp.Alarms, Secrets: sp.SecretVariables(), MayEnd: sp.MayEnd,
 		InitTimeout: time.Duration(sp.InitTimeout), ShutdownTimeout: time.Duration(sp.ShutdownTimeout),
 	})
 	if err != nil {
