@@ -40,7 +40,7 @@ var _ = addFeature(combinedFeature{
 })
 
 // checkpointsSurvive checks that the checkpoint of a declared child disappears only for one of the
-// reasons in docs/guides/history.md, and that a worker is never placed without its stored checkpoint.
+// reasons in docs/reference/live-change.md, and that a worker is never placed without its stored checkpoint.
 func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 	g.trackTerminations(e)
 	t := g.s.trees.Get(appName)

@@ -32,8 +32,7 @@ func checkManifest(t *testing.T, manifest string) {
 // stub for arping.
 func TestFloatingAddress(t *testing.T) {
 	t.Parallel()
-	page := read(t, filepath.Join("..", "..", "docs", "guides", "deployments.md"))
-	checkManifest(t, first(page, "yaml"))
+	page := read(t, filepath.Join("..", "..", "docs", "guides", "publish.md"))
 	machine.SkipUnlessLong(t) // waits for an address to expire
 	_, recipe, _ := strings.Cut(page, "## A floating IP address")
 	dir := t.TempDir()

@@ -24,7 +24,7 @@ const patience = 12 * time.Minute
 func TestDocumentedCommandsWork(t *testing.T) {
 	t.Parallel()
 	bin := build(t)
-	for _, page := range []string{"start/getting-started.md", "guides/history.md", "guides/schedules.md", "guides/secrets.md", "guides/deployments.md"} {
+	for _, page := range []string{"start/getting-started.md", "guides/files.md", "guides/schedules.md", "guides/secrets.md", "guides/deployments.md"} {
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
 			runPage(t, filepath.Join("..", "..", "docs", page), bin)

@@ -10,15 +10,15 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// docs/guides/exec.md must mention every field of a command.
+// The manifest reference must describe every field of a command.
 func TestEveryCommandFieldIsDocumented(t *testing.T) {
 	t.Parallel()
-	page := read(t, filepath.Join("..", "..", "docs", "guides", "exec.md"))
+	page := read(t, filepath.Join("..", "..", "docs", "reference", "manifest.md"))
 	for _, of := range []reflect.Type{reflect.TypeFor[supervisor.ExecArgs](), reflect.TypeFor[supervisor.Limits](), reflect.TypeFor[supervisor.Ready](), reflect.TypeFor[supervisor.Liveness]()} {
 		for i := range of.NumField() {
 			f := of.Field(i)
-			if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); !strings.Contains(page, "`"+name+"`") && !strings.Contains(page, `{"`+name+`": `) {
-				t.Errorf("docs/guides/exec.md does not mention %s of %s", name, of.Name())
+			if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); !regexp.MustCompile("(?m)^\\| `(\\w+\\.)?" + name + "`").MatchString(page) {
+				t.Errorf("docs/reference/manifest.md does not mention %s of %s", name, of.Name())
 			}
 			if f.Tag.Get("doc") == "" {
 				t.Errorf("%s.%s has no description", of.Name(), f.Name)

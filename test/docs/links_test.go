@@ -31,7 +31,7 @@ func TestLinksResolveAndIndexListsEveryPage(t *testing.T) {
 	t.Parallel()
 	index := read(t, "../../docs/README.md")
 	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
-		if err != nil || filepath.Ext(path) != ".md" {
+		if err != nil || filepath.Ext(path) != ".md" || d.Type() == fs.ModeSymlink {
 			return err
 		}
 		if page, ok := strings.CutPrefix(path, "../../docs/"); ok && page != "README.md" && !strings.Contains(index, "("+page+")") {
@@ -72,6 +72,16 @@ func TestPathsOfPagesExist(t *testing.T) {
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+// Release 0.4 names these paths in its messages and in the files that it writes. They are now symbolic links.
+func TestPathsOfReleasedPagesExist(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"bundles", "containers", "exec", "install", "operations", "secrets", "security"} {
+		if _, err := os.Stat("../../docs/" + name + ".md"); err != nil {
+			t.Error(err)
+		}
 	}
 }
 

@@ -1,7 +1,6 @@
 package docs
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -15,9 +14,11 @@ import (
 func TestOperations(t *testing.T) {
 	t.Parallel()
 	var page string
-	for _, name := range []string{"operations", "maintenance", "recovery", "integrity", "monitoring"} {
+	for _, name := range []string{"operations", "servers", "certificates", "maintenance", "recovery", "integrity", "monitoring"} {
 		page += read(t, filepath.Join("..", "..", "docs", "operating", name+".md"))
 	}
+	upgrade, _, _ := strings.Cut(read(t, filepath.Join("..", "..", "docs", "operating", "upgrading.md")), "\n## ")
+	page += upgrade
 	story := read(t, filepath.Join("testdata", "operations.sh"))
 	install := read(t, filepath.Join("..", "..", "packaging", "check"))
 	run := map[string]bool{}
@@ -39,8 +40,6 @@ func TestOperations(t *testing.T) {
 		t.Skip("running the commands takes about a minute; set SUPNODE_TEST_LONG")
 	}
 	bin := build(t)
-	if os.Geteuid() != 0 {
-	}
 	if printed, err := shell(t, bin, t.TempDir(), story); err != nil {
 		t.Errorf("%v\n%s", err, printed)
 	}
