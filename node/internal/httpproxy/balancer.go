@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -23,6 +24,8 @@ const (
 	maxReuse = time.Minute
 	// maxIdle bounds the idle connections to one replica.
 	maxIdle = 256
+	// answerWait is how long an upload waits for the replica's 100 Continue, and a failed one for its response.
+	answerWait = time.Second
 )
 
 var (
@@ -43,7 +46,7 @@ func (p *Proxy) pool(id any) *pool {
 		p.mu.Unlock()
 		return old
 	}
-	next := &pool{created: time.Now(), Transport: &http.Transport{DialContext: dial, Proxy: refuseRepeat,
+	next := &pool{created: time.Now(), Transport: &http.Transport{DialContext: dial, Proxy: refuseRepeat, ExpectContinueTimeout: answerWait,
 		DisableCompression: true, IdleConnTimeout: idleReuse, MaxIdleConnsPerHost: maxIdle, MaxResponseHeaderBytes: 1 << 20}}
 	p.pools[id] = next
 	p.mu.Unlock()
@@ -91,7 +94,38 @@ func dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	if err != nil {
 		return nil, dialError{err}
 	}
-	return conn, nil
+	return &replicaConn{Conn: conn, closed: make(chan struct{})}, nil
+}
+
+// replicaConn delays the failure of a write. A replica that refuses an upload responds and closes, and a
+// Transport discards that response if it sees the failure first.
+type replicaConn struct {
+	net.Conn
+	closed chan struct{}
+	once   sync.Once
+}
+
+func (c *replicaConn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	if err != nil {
+		select {
+		case <-c.closed:
+		case <-time.After(answerWait):
+		}
+	}
+	return n, err
+}
+
+func (c *replicaConn) CloseWrite() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
+
+func (c *replicaConn) Close() error {
+	c.once.Do(func() { close(c.closed) })
+	return c.Conn.Close()
 }
 
 // refuseRepeat leaves repetitions to the balancer. A Transport would repeat a request on every idle

@@ -242,3 +242,40 @@ func TestStalledClientsAreDisconnected(t *testing.T) {
 		})
 	}
 }
+
+func TestReplicaDecidesWhetherAnUploadContinues(t *testing.T) {
+	r := start(t, 1, func(w http.ResponseWriter, q *http.Request) {
+		if q.URL.Path == "/refuse" {
+			w.WriteHeader(http.StatusUnauthorized)
+		} else {
+			echo(w, q)
+		}
+	})
+	for path, want := range map[string]string{"/accept": "[100 200]", "/refuse": "[401]"} {
+		conn, answers := r.dial()
+		io.WriteString(conn, "PUT "+path+" HTTP/1.1\r\nHost: plain.test\r\nExpect: 100-continue\r\nContent-Length: 4\r\n\r\n")
+		var got []int
+		for status := 0; status < http.StatusOK; got = append(got, status) {
+			res, err := http.ReadResponse(answers, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if status = res.StatusCode; got == nil && status == http.StatusContinue {
+				io.WriteString(conn, "body")
+			}
+		}
+		r.expect(fmt.Sprint(got), want)
+	}
+}
+
+func TestEarlyRefusalOfAnUploadReachesTheClient(t *testing.T) {
+	r := start(t, 1, func(w http.ResponseWriter, _ *http.Request) {
+		conn, _, _ := http.NewResponseController(w).Hijack()
+		io.WriteString(conn, "HTTP/1.1 413 Too Large\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
+		mux.Reset(conn)
+	})
+	body := strings.Repeat("x", 4<<20)
+	for i := 0; i < 50 && !t.Failed(); i++ { // the response races with the failure of a write
+		r.expect(r.do("PUT", "https://shop.test/api", body), "413")
+	}
+}

@@ -164,6 +164,9 @@ func (x *exchange) watch() *time.Timer {
 func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
 
 func (x *exchange) WriteHeader(status int) {
+	if status == http.StatusContinue {
+		return // the server sends its own when the body is first read
+	}
 	if status >= http.StatusOK {
 		if x.stop.Err() != nil {
 			x.Header().Set("Connection", "close") // HTTP/2 sends GOAWAY instead
