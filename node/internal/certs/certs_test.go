@@ -3,6 +3,9 @@ package certs
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -41,11 +44,12 @@ func TestParseExplainsWithoutQuotingTheSecret(t *testing.T) {
 // memory is a Store whose leader is deposed after a number of puts.
 type memory struct {
 	sync.Map
-	puts    int
-	deposed context.CancelFunc
+	unrouted bool
+	puts     int
+	deposed  context.CancelFunc
 }
 
-func (m *memory) Hosts() map[string]Entry { return nil }
+func (m *memory) Hosts() map[string]Entry { return map[string]Entry{host: {Routed: !m.unrouted}} }
 
 func (m *memory) Get(host string) ([]byte, error) {
 	stored, _ := m.Load(host)
@@ -121,7 +125,7 @@ func TestFailedAttemptsPause(t *testing.T) {
 	}))
 	defer ca.Close()
 	i, m := newIssuer(ca.URL, ca.Client())
-	for attempts, want := range map[int]time.Duration{0: 2 * time.Hour, 4: 4 * time.Hour, 100: maxPause} {
+	for attempts, want := range map[int]time.Duration{0: 2 * time.Hour, 8: 260 * time.Minute, 100: maxPause} {
 		m.Store(host, fmt.Appendf(nil, `{"directory": %q, "attempts": %d}`, ca.URL, attempts))
 		visit(t, i, true)
 		visit(t, i, true)
@@ -144,5 +148,41 @@ func TestCertificateOutlivesItsRoute(t *testing.T) {
 	m.Store(host, []byte(`{"error": "long ago"}`))
 	if visit(t, i, false); m.record().Error != "" {
 		t.Error("a useless record was kept")
+	}
+}
+
+// failingIssuer returns an Issuer whose authority refuses every request.
+func failingIssuer(t *testing.T) (*Issuer, *memory) {
+	ca := httptest.NewTLSServer(http.NotFoundHandler())
+	t.Cleanup(ca.Close)
+	return newIssuer(ca.URL, ca.Client())
+}
+
+func TestFirstFailureIsRetriedSoon(t *testing.T) {
+	i, m := failingIssuer(t)
+	if visit(t, i, true); m.record().Error == "" || time.Until(m.record().Next) > time.Minute {
+		t.Errorf("after one failure: %+v", m.record())
+	}
+}
+
+func TestFailedRenewalIsRetriedBeforeTheExpiry(t *testing.T) {
+	i, m := failingIssuer(t)
+	der, _ := newKey()
+	key, _ := x509.ParseECPrivateKey(der)
+	template := &x509.Certificate{DNSNames: []string{host}, NotAfter: time.Now().Add(8 * time.Hour)}
+	cert, _ := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	value, _ := json.Marshal(Record{PEM: encode([][]byte{cert}, der), Directory: i.Directory, Attempts: 30})
+	m.Store(host, value)
+	visit(t, i, true)
+	if r := m.record(); r.PEM == nil || r.Error == "" || time.Until(r.Next).Round(10*time.Minute) != 2*time.Hour {
+		t.Errorf("the next attempt is at %s, after the error %q", r.Next, r.Error)
+	}
+}
+
+func TestNoOrderForARouteThatAFailedApplyRemoved(t *testing.T) {
+	i, m := failingIssuer(t)
+	i.AwaitNodes = func(context.Context, string) { m.unrouted = true }
+	if visit(t, i, true); m.record().Attempts != 0 {
+		t.Errorf("an attempt was made: %+v", m.record())
 	}
 }

@@ -23,9 +23,10 @@ const Account = ""
 
 const (
 	checkInterval = 500 * time.Millisecond
-	// Bounds of the pause between two attempts for a host, which keep within the limits of Let's Encrypt.
-	minPause, maxPause = 15 * time.Minute, 24 * time.Hour
-	attemptTimeout     = 2 * time.Minute
+	// The pause after a failure doubles from firstPause to maxPause. Let's Encrypt allows five failures
+	// for a host at once, and then one in 12 minutes, which steadyPause exceeds.
+	firstPause, steadyPause, maxPause = time.Minute, 15 * time.Minute, 24 * time.Hour
+	attemptTimeout                    = 2 * time.Minute
 	// storeRetry is the pause after the store has failed.
 	storeRetry = 10 * time.Second
 )
@@ -124,9 +125,11 @@ func (i *Issuer) attempt(ctx context.Context, host string, r Record) error {
 		if err != nil {
 			return err
 		}
-		i.AwaitNodes(ctx, host)
+		if i.AwaitNodes(ctx, host); !i.Store.Hosts()[host].Routed {
+			return nil // a failed apply has removed the route
+		}
 		// Commit the pause first, so that no series of crashes or elections can exceed the authority's limits.
-		r.Next, r.Error = time.Now().Add(min(minPause<<min(r.Attempts, 10), maxPause)), ""
+		r.Next, r.Error = time.Now().Add(r.pause()), ""
 		r.Attempts++
 		if err := save(); err != nil {
 			return err
@@ -142,7 +145,7 @@ func (i *Issuer) attempt(ctx context.Context, host string, r Record) error {
 			from, until := cert.Leaf.NotBefore, cert.Leaf.NotAfter
 			r = Record{PEM: bundle, Directory: i.Directory, Next: from.Add(until.Sub(from) / 3 * 2)}
 			if r.Next.Before(time.Now()) { // a wrong clock must not cause a stream of orders
-				r.Next = time.Now().Add(minPause)
+				r.Next = time.Now().Add(steadyPause)
 			}
 			i.Log.Info("obtained a certificate", "host", host, "expires", until)
 			return save()
@@ -155,6 +158,16 @@ func (i *Issuer) attempt(ctx context.Context, host string, r Record) error {
 	r.Error = fmt.Sprintf("%.500s", failure)
 	i.Log.Warn("cannot obtain a certificate", "host", host, "error", r.Error, "retry", r.Next)
 	return save()
+}
+
+// pause returns the time from the next attempt to the one after it. A failing renewal is retried more
+// often as the certificate's end approaches.
+func (r Record) pause() time.Duration {
+	pause := min(firstPause<<min(r.Attempts, 16), maxPause)
+	if cert, err := Parse(r.PEM); err == nil && time.Now().Before(cert.Leaf.NotAfter) {
+		pause = min(pause, max(time.Until(cert.Leaf.NotAfter)/4, steadyPause))
+	}
+	return pause
 }
 
 func (i *Issuer) accountKey(ctx context.Context) ([]byte, error) {
