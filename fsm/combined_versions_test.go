@@ -108,6 +108,7 @@ func setsScale(g *scenario) {
 		case p == nil:
 		case g.edited && set.Supervisor != appName: // the subtree may have a dynamic child
 		case p.Code == sup.CodeDuplicateChild && strings.HasPrefix(string(p.Child), string(set.Child)+"."): // in a gap of the set
+		case p.Code == sup.CodeInvalidSpec && slices.ContainsFunc(g.s.Replicas(set), cannotBeCopied):
 		default:
 			g.Fatalf("cannot scale %s to %d: %s", set, n-1, p.Detail)
 		}
@@ -118,6 +119,17 @@ func setsScale(g *scenario) {
 			}
 		}
 	}
+}
+
+// cannotBeCopied reports whether a replica has a name or a named volume. It was a single child with a
+// replica's ID, and the apply that made it a replica ended before it replaced the spec.
+func cannotBeCopied(c *Child) bool {
+	for _, w := range c.Spec.Workers(c.Key.Supervisor, sup.AllWorkers) {
+		if len(w.Names) > 0 || slices.ContainsFunc(w.Mounts(), func(m sup.Mount) bool { return m.Volume != "" }) {
+			return true
+		}
+	}
+	return false
 }
 
 // growthMayConflict reports whether another replica could need a port or an ID that is taken.
