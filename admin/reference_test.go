@@ -34,16 +34,17 @@ type described struct {
 type endpoint struct {
 	Summary, Description string
 	Parameters           []parameter
-	RequestBody          struct {
-		Required bool
-		Content  map[string]struct{ Schema *schema }
-	}
-	Responses map[string]struct {
-		Description string
-		Content     map[string]struct{ Schema *schema }
-		Headers     map[string]struct{ Schema *schema }
-	}
+	RequestBody          struct{ Content bodies }
+	Responses            map[string]describedResponse
 }
+
+type describedResponse struct {
+	Description string
+	Content     bodies
+}
+
+// bodies are the schemas of a body by media type.
+type bodies map[string]struct{ Schema *schema }
 
 type parameter struct {
 	Name, In, Description string
@@ -143,47 +144,102 @@ func sentence(parts ...string) string {
 func (d *described) markdown() string {
 	var b strings.Builder
 	b.WriteString(strings.ReplaceAll(referenceIntro, "´", "`"))
-	everywhere := d.commonResponses()
-	b.WriteString("\nAny request can fail with:\n\n")
-	for _, answer := range slices.Sorted(maps.Keys(everywhere)) {
-		fmt.Fprintf(&b, "- %s\n", answer)
+	b.WriteString("\n| Status | Codes |\n|---|---|\n")
+	byStatus := map[string][]string{}
+	for _, o := range d.endpoints() {
+		for status, r := range o.Responses {
+			byStatus[status] = append(byStatus[status], r.errorCodes(status)...)
+		}
 	}
+	for _, status := range slices.Sorted(maps.Keys(byStatus)) {
+		if codes := slices.Compact(slices.Sorted(slices.Values(byStatus[status]))); len(codes) > 0 {
+			fmt.Fprintf(&b, "| %s | %s |\n", status, codeList(codes))
+		}
+	}
+	everywhere := d.sharedErrors("")
+	fmt.Fprintf(&b, "\nAny request can fail with %s.\n", codeList(everywhere))
+	b.WriteString("\n## Common parameters\n\nEach route lists those that it accepts, and omits the errors that come with them.\n\n" + parameterHeader)
 	common := d.commonParameters()
-	b.WriteString("\n## Common parameters\n\nEach route lists those that it accepts.\n\n" + parameterHeader)
-	b.WriteString(strings.Join(slices.Sorted(maps.Keys(common)), ""))
+	for _, row := range slices.Sorted(maps.Keys(common)) {
+		if codes := without(common[row], everywhere); len(codes) > 0 {
+			row = strings.TrimSuffix(row, " |\n") + ". Errors: " + codeList(codes) + " |\n"
+		}
+		b.WriteString(row)
+	}
 	order := []string{"get", "post", "put", "delete"}
 	for _, path := range slices.Sorted(maps.Keys(d.Paths)) {
 		methods := slices.SortedFunc(maps.Keys(d.Paths[path]), func(a, b string) int {
 			return cmp.Compare(slices.Index(order, a), slices.Index(order, b))
 		})
 		for _, m := range methods {
-			d.endpoint(&b, strings.ToUpper(m)+" "+path, d.Paths[path][m], common, everywhere)
+			d.Paths[path][m].write(&b, strings.ToUpper(m)+" "+path, common, everywhere)
 		}
 	}
 	b.WriteString("\n## Schemas\n")
+	inManifest := map[string]bool{}
+	d.collectFields(d.Components.Schemas["Manifest"], inManifest)
 	for _, name := range slices.Sorted(maps.Keys(d.Components.Schemas)) {
-		s := d.Components.Schemas[name]
-		fmt.Fprintf(&b, "\n### %s\n\n", name)
-		if text := sentence(s.Description); text != "" {
-			fmt.Fprintf(&b, "%s.\n\n", text)
-		}
-		if len(s.Properties) == 0 {
-			fmt.Fprintf(&b, "%s\n", s.name())
-			continue
-		}
-		b.WriteString("| Field | Type | Description |\n|---|---|---|\n")
-		for _, field := range slices.Sorted(maps.Keys(s.Properties)) {
-			p, always := s.Properties[field], ""
-			if slices.Contains(s.Required, field) {
-				always = "required"
-			}
-			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", field, p.name(), sentence(p.Description, p.limits(), always))
-		}
+		d.Components.Schemas[name].write(&b, name, inManifest)
 	}
 	return b.String()
 }
 
-func (d *described) endpoint(b *strings.Builder, title string, o endpoint, common, everywhere map[string]bool) {
+// write describes a named schema. It only names the fields that the manifest reference describes.
+func (s *schema) write(b *strings.Builder, name string, inManifest map[string]bool) {
+	fmt.Fprintf(b, "\n### %s\n", name)
+	if text := sentence(s.Description); text != "" {
+		fmt.Fprintf(b, "\n%s.\n", text)
+	}
+	if len(s.Properties) == 0 {
+		fmt.Fprintf(b, "\n%s\n", s.name())
+	}
+	var rows, shared []string
+	for _, field := range slices.Sorted(maps.Keys(s.Properties)) {
+		p, required := s.Properties[field], ""
+		if slices.Contains(s.Required, field) {
+			required = "required"
+		}
+		if inManifest[p.fieldKey(field)] {
+			shared = append(shared, field)
+		} else {
+			rows = append(rows, fmt.Sprintf("| `%s` | %s | %s |\n", field, p.name(), sentence(p.Description, p.limits(), required)))
+		}
+	}
+	if len(rows) > 0 {
+		fmt.Fprintf(b, "\n| Field | Type | Description |\n|---|---|---|\n%s", strings.Join(rows, ""))
+	}
+	if len(shared) > 0 {
+		fmt.Fprintf(b, "\nFields as in a [manifest](manifest.md): %s.\n", codeList(shared))
+	}
+}
+
+// fieldKey is equal for fields that have the same name, type and meaning.
+func (s *schema) fieldKey(field string) string {
+	return field + " " + s.name() + " " + strings.TrimSuffix(s.Description, " Not valid together with behavior.")
+}
+
+// collectFields adds the fields of s, and of the types that it contains, to keys.
+func (d *described) collectFields(s *schema, keys map[string]bool) {
+	if s == nil {
+		return
+	}
+	ref := s.Ref
+	if values, _ := s.Additional.(map[string]any); values["$ref"] != nil {
+		ref = fmt.Sprint(values["$ref"])
+	}
+	for _, inner := range slices.Concat(s.AllOf, s.OneOf, s.AnyOf, []*schema{s.Items, d.Components.Schemas[filepath.Base(ref)]}) {
+		d.collectFields(inner, keys)
+	}
+	for field, p := range s.Properties {
+		if key := p.fieldKey(field); !keys[key] {
+			keys[key] = true
+			d.collectFields(p, keys)
+		}
+	}
+}
+
+// write describes an endpoint without the common parameters and the errors that the page states once.
+func (o endpoint) write(b *strings.Builder, title string, common map[string][]string, everywhere []string) {
 	fmt.Fprintf(b, "\n## %s\n\n", title)
 	if text := sentence(o.Summary); text != "" {
 		fmt.Fprintf(b, "%s.\n\n", text)
@@ -192,28 +248,37 @@ func (d *described) endpoint(b *strings.Builder, title string, o endpoint, commo
 		fmt.Fprintf(b, "%s\n\n", o.Description)
 	}
 	var rows, names []string
+	codes := without(o.errorCodes(), everywhere)
 	for _, p := range o.Parameters {
-		switch row := p.row(); {
-		case common[row]:
-			names = append(names, "`"+p.Name+"`")
-		case row != "":
-			rows = append(rows, row)
+		if implied, ok := common[p.row()]; ok {
+			names, codes = append(names, p.Name), without(codes, implied)
+		} else if p.row() != "" {
+			rows = append(rows, p.row())
 		}
 	}
 	if len(rows) > 0 {
 		fmt.Fprintf(b, "%s%s\n", parameterHeader, strings.Join(rows, ""))
 	}
 	if len(names) > 0 {
-		fmt.Fprintf(b, "Accepts %s.\n\n", strings.Join(names, ", "))
+		fmt.Fprintf(b, "- Accepts %s\n", codeList(names))
 	}
-	for _, kind := range slices.Sorted(maps.Keys(o.RequestBody.Content)) {
-		fmt.Fprintf(b, "Body: %s (`%s`)\n\n", o.RequestBody.Content[kind].Schema.name(), kind)
+	if len(o.RequestBody.Content) > 0 {
+		fmt.Fprintf(b, "- Body: %s\n", o.RequestBody.Content)
 	}
-	for _, answer := range o.answers() {
-		if !everywhere[answer] {
-			fmt.Fprintf(b, "- %s\n", answer)
+	for _, status := range slices.Sorted(maps.Keys(o.Responses)) {
+		if r := o.Responses[status]; r.errorCodes(status) == nil {
+			fmt.Fprintf(b, "- **%s** %s\n", status, cmp.Or(sentence(r.text(status), r.Content.String()), r.Description))
 		}
 	}
+	if len(codes) > 0 {
+		fmt.Fprintf(b, "- Errors: %s\n", codeList(codes))
+	}
+}
+
+func codeList(names []string) string { return "`" + strings.Join(names, "`, `") + "`" }
+
+func without(all, omit []string) []string {
+	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(omit, s) })
 }
 
 const parameterHeader = "| Parameter | In | Type | Description |\n|---|---|---|---|\n"
@@ -231,15 +296,24 @@ func (p parameter) row() string {
 	return fmt.Sprintf("| `%s` | %s | %s | %s |\n", p.Name, p.In, p.Schema.name(), text)
 }
 
-// commonParameters returns the rows that at least ten endpoints share.
-func (d *described) commonParameters() map[string]bool {
-	count, common := map[string]int{}, map[string]bool{}
+func (d *described) endpoints() (all []endpoint) {
 	for _, methods := range d.Paths {
-		for _, o := range methods {
-			for _, p := range o.Parameters {
-				row := p.row()
-				if count[row]++; row != "" && count[row] >= 10 {
-					common[row] = true
+		all = slices.AppendSeq(all, maps.Values(methods))
+	}
+	return all
+}
+
+// commonParameters returns the rows that at least five endpoints share. A header comes with the errors
+// that all its endpoints have.
+func (d *described) commonParameters() map[string][]string {
+	count, common := map[string]int{}, map[string][]string{}
+	for _, o := range d.endpoints() {
+		for _, p := range o.Parameters {
+			row := p.row()
+			if count[row]++; row != "" && count[row] == 5 {
+				common[row] = nil
+				if p.In == "header" {
+					common[row] = d.sharedErrors(row)
 				}
 			}
 		}
@@ -247,47 +321,58 @@ func (d *described) commonParameters() map[string]bool {
 	return common
 }
 
-// answers formats one line per status.
-func (o endpoint) answers() (lines []string) {
-	for _, status := range slices.Sorted(maps.Keys(o.Responses)) {
-		r := o.Responses[status]
-		code, _ := strconv.Atoi(status)
-		line := fmt.Sprintf("**%s** %s", status, strings.TrimPrefix(r.Description, http.StatusText(code)+": "))
-		for _, kind := range slices.Sorted(maps.Keys(r.Content)) {
-			if kind != "application/problem+json" {
-				line += fmt.Sprintf(" — %s (`%s`)", r.Content[kind].Schema.name(), kind)
-			}
+// sharedErrors returns the codes of every endpoint that has a parameter's row, or of every endpoint if row is "".
+func (d *described) sharedErrors(row string) (codes []string) {
+	first := true
+	for _, o := range d.endpoints() {
+		switch {
+		case row != "" && !slices.ContainsFunc(o.Parameters, func(p parameter) bool { return p.row() == row }):
+		case first:
+			codes, first = o.errorCodes(), false
+		default:
+			codes = without(codes, without(codes, o.errorCodes()))
 		}
-		lines = append(lines, line)
 	}
-	return lines
+	return codes
 }
 
-// commonResponses returns the responses common to all endpoints.
-func (d *described) commonResponses() map[string]bool {
-	count, endpoints := map[string]int{}, 0
-	for _, methods := range d.Paths {
-		for _, o := range methods {
-			endpoints++
-			for _, a := range o.answers() {
-				count[a]++
-			}
-		}
+func (o endpoint) errorCodes() (codes []string) {
+	for status, r := range o.Responses {
+		codes = append(codes, r.errorCodes(status)...)
 	}
-	all := map[string]bool{}
-	for a, n := range count {
-		if n == endpoints {
-			all[a] = true
-		}
+	slices.Sort(codes)
+	return slices.Compact(codes)
+}
+
+// text returns the description without the name of the status.
+func (r describedResponse) text(status string) string {
+	code, _ := strconv.Atoi(status)
+	return strings.TrimPrefix(strings.TrimPrefix(r.Description, http.StatusText(code)), ": ")
+}
+
+// errorCodes returns nil unless the response is an error.
+func (r describedResponse) errorCodes(status string) []string {
+	if _, ok := r.Content["application/problem+json"]; !ok {
+		return nil
 	}
-	return all
+	return strings.Split(r.text(status), ", ")
+}
+
+// String names the schemas, and their media types other than JSON.
+func (c bodies) String() string {
+	var all []string
+	for _, kind := range slices.Sorted(maps.Keys(c)) {
+		all = append(all, strings.TrimSuffix(fmt.Sprintf("%s (`%s`)", c[kind].Schema.name(), kind), " (`application/json`)"))
+	}
+	return strings.Join(all, " or ")
 }
 
 // referenceIntro starts docs/reference/http.md, with ´ in place of backticks.
 const referenceIntro = `# HTTP API reference
 
 This page is generated from the OpenAPI 3.1 document that every node serves at ´/openapi.json´.
-Any node accepts any request and forwards it to the leader if necessary.
+Any node accepts any request and forwards it to the leader if necessary. Bodies are JSON unless a route
+names another type.
 
 ## Retrying writes
 

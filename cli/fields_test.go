@@ -225,7 +225,7 @@ func asFlags(name string, of reflect.Type, value string) (line []string) {
 	return line
 }
 
-// isDocumented checks that docs/reference/http.md describes a field.
+// isDocumented checks that docs/reference/http.md describes a field, or refers to the manifest reference for it.
 func isDocumented(t *testing.T, f reflect.StructField, tables ...string) {
 	t.Helper()
 	page, err := os.ReadFile(filepath.Join("..", "docs", "reference", "http.md"))
@@ -238,7 +238,9 @@ func isDocumented(t *testing.T, f reflect.StructField, tables ...string) {
 		rest, _, _ = strings.Cut(rest, "\n### ")
 		_, row, there := strings.Cut(rest, "\n| `"+name+"` |")
 		row, _, _ = strings.Cut(row, "\n")
-		if doc := strings.TrimSuffix(f.Tag.Get("doc"), "."); !there || doc == "" || !strings.Contains(row, doc) {
+		_, shared, _ := strings.Cut(rest, "[manifest](manifest.md):")
+		doc := strings.TrimSuffix(f.Tag.Get("doc"), ".")
+		if described := there && strings.Contains(row, doc); doc == "" || !described && !strings.Contains(shared, "`"+name+"`") {
 			t.Errorf("docs/reference/http.md does not describe %s in %s", name, table)
 		}
 	}
