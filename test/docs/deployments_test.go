@@ -13,7 +13,7 @@ import (
 )
 
 // uploaded matches the paths that the CLI replaces with digests.
-var uploaded = regexp.MustCompile(`\b(bundle|from): \./[\w.]+`)
+var uploaded = regexp.MustCompile(`\b(bundle|from): \./[\w./-]+`)
 
 func checkManifest(t *testing.T, manifest string) {
 	t.Helper()

@@ -1,0 +1,167 @@
+package docs
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/cli"
+	"github.com/supnode/supnode/test/machine"
+	"go.yaml.in/yaml/v4"
+)
+
+// manual returns the README and the pages that are written by hand, by path.
+func manual(t *testing.T) map[string]string {
+	pages := map[string]string{}
+	for _, pattern := range []string{"README.md", "docs/start/*.md", "docs/guides/*.md", "docs/operating/*.md", "docs/reference/cli.md"} {
+		paths, _ := filepath.Glob("../../" + pattern)
+		if len(paths) == 0 {
+			t.Fatalf("no page matches %s", pattern)
+		}
+		for _, path := range paths {
+			pages[path] = read(t, path)
+		}
+	}
+	return pages
+}
+
+// Examples that need a registry, a domain or the reader's own program cannot run, but they must be valid.
+func TestYAMLExamplesAreValid(t *testing.T) {
+	t.Parallel()
+	config := read(t, "../../docs/reference/config.md")
+	for path, page := range manual(t) {
+		t.Run(filepath.Base(path), func(t *testing.T) {
+			for _, block := range regexp.MustCompile("(?ms)^```yaml\n(.*?)^```").FindAllStringSubmatch(page, -1) {
+				var value any
+				if err := yaml.Unmarshal([]byte(block[1]), &value); err != nil {
+					t.Fatalf("%v\n%s", err, block[1])
+				}
+				indented := strings.ReplaceAll("\n"+block[1], "\n", "\n    ")
+				switch fields, isMap := value.(map[string]any); {
+				case !isMap:
+					checkManifest(t, "children:"+indented)
+				case fields["services"] != nil, fields["scrape_configs"] != nil: // for Compose and Prometheus
+				case fields["children"] != nil, fields["child_template"] != nil:
+					checkManifest(t, block[1])
+				case fields["command"] != nil, fields["image"] != nil:
+					checkManifest(t, "children:\n  - id: example"+indented)
+				default:
+					checkConfigKeys(t, config, "", fields)
+				}
+			}
+		})
+	}
+}
+
+// checkConfigKeys looks up the keys of a part of a config file in the generated reference.
+func checkConfigKeys(t *testing.T, reference, prefix string, fields map[string]any) {
+	t.Helper()
+	for key, value := range fields {
+		row := "| `" + prefix + key + "` |"
+		if !strings.Contains(reference, row) {
+			t.Errorf("a config file has no key %s%s", prefix, key)
+		} else if inner, ok := value.(map[string]any); ok && strings.Contains(reference, row+" block |") {
+			checkConfigKeys(t, reference, prefix+key+".", inner)
+		}
+	}
+}
+
+var (
+	shellBlock = regexp.MustCompile("(?ms)^```sh\n(.*?)^```")
+	codeSpan   = regexp.MustCompile("`(supnode [^`]+)`")
+	// invocation matches the words of a command up to a comment, redirection or other operator.
+	invocation   = regexp.MustCompile(`(?m)(?:^|[ (])supnode((?: +(?:'[^']*'|"[^"]*"|[^\s'"|;&<>#)])+)+)(>?)`)
+	substitution = regexp.MustCompile(`"\$[^"]*"`)
+	shellWord    = regexp.MustCompile(`(?:'[^']*'|"[^"]*"|\S)+`)
+)
+
+// Every command and flag exists. A command in a block also has the right number of arguments.
+func TestCommandLinesAreValid(t *testing.T) {
+	t.Parallel()
+	checked := 0
+	for path, page := range manual(t) {
+		for _, pattern := range []*regexp.Regexp{shellBlock, codeSpan} {
+			for _, text := range pattern.FindAllStringSubmatch(page, -1) {
+				if pattern == codeSpan {
+					text[1] = strings.ReplaceAll(text[1], "\n", " ")
+				}
+				for _, m := range invocation.FindAllStringSubmatch(text[1], -1) {
+					words := shellWord.FindAllString(substitution.ReplaceAllString(m[1], "1"), -1)
+					if m[2] != "" {
+						words = words[:len(words)-1] // the number in 2>
+					}
+					if err := parseCommandLine(words, pattern == shellBlock); err != nil {
+						t.Errorf("%s: supnode%s: %v", path, m[1], err)
+					}
+					checked++
+				}
+			}
+		}
+	}
+	if checked < 200 {
+		t.Errorf("found only %d commands", checked)
+	}
+}
+
+func parseCommandLine(words []string, complete bool) error {
+	root := cli.Program{Name: "supnode"}.Command(cli.IO{})
+	root.InitDefaultCompletionCmd()
+	cmd, rest, err := root.Find(words)
+	if err != nil {
+		return err
+	}
+	cmd.InitDefaultHelpFlag()
+	if !complete {
+		rest = append(rest, "0") // prose may end with a flag and omit its value
+	}
+	if err := cmd.ParseFlags(rest); err != nil {
+		return err
+	}
+	args := cmd.Flags().Args()
+	if complete {
+		return cmd.ValidateArgs(args)
+	}
+	if cmd.HasSubCommands() && len(args) > 1 {
+		return fmt.Errorf("unknown command %q", args[0])
+	}
+	return nil
+}
+
+// The README's Go program runs its supervision tree. The guide begins with the same program.
+func TestReadmeActors(t *testing.T) {
+	t.Parallel()
+	_, section, _ := strings.Cut(read(t, "../../README.md"), "## Supervise Go actors")
+	program := first(section, "go")
+	if guide := first(read(t, "../../docs/guides/go-api.md"), "go"); program == "" || guide != program {
+		t.Errorf("the guide's program differs from the README's:\n%s", guide)
+	}
+	machine.SkipUnlessLong(t) // links a binary
+	bin, dir := build(t), t.TempDir()
+	for name, text := range map[string]string{
+		"main.go":    "package main\nimport (\"github.com/supnode/supnode\"; \"github.com/supnode/supnode/actor\")\n" + program,
+		"stats.yaml": first(section, "yaml"),
+		"n1.yaml":    "node: {name: n1, data_dir: data}\ncluster: {lease_ttl: 10s, servers: [{name: n1, addr: 127.0.0.1:7101}]}\n",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if out, err := exec.Command("go", "build", "-o", filepath.Join(dir, "stats"), filepath.Join(dir, "main.go")).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	out, err := shell(t, bin, dir, `set -eux
+./stats start --config n1.yaml > n1.log 2>&1 &
+until supnode nodes list 2> /dev/null | grep -qw up; do sleep 0.1; done
+supnode apply stats.yaml
+test "$(supnode children call stats/shards/shard.4 add 2)" = 2
+supnode restart stats/shards/shard.4
+test "$(supnode children call stats/shards/shard.4 add 3)" = 5
+`)
+	if err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
