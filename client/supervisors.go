@@ -26,8 +26,26 @@ func (c *Client) ApplyManifest(ctx context.Context, s supervisor.Spec) ([]superv
 
 // ApplyIfMatch implements [supervisor.Handle.ApplyIfMatch].
 func (c *Client) ApplyIfMatch(ctx context.Context, s supervisor.Spec, etag string) ([]supervisor.Change, error) {
+	return c.ApplyWith(ctx, s, ApplyOptions{IfMatch: etag})
+}
+
+// ApplyOptions are the options of [Client.ApplyWith].
+type ApplyOptions struct {
+	IfMatch    string // the ETag that the supervisor must have, if not empty
+	KeepImages bool   // keep the recorded digests of unchanged image tags instead of asking the registry
+	NewVolumes bool   // allow a new, empty volume to replace an existing mount
+}
+
+// ApplyWith is like ApplyManifest, with the options of `supnode apply`.
+func (c *Client) ApplyWith(ctx context.Context, s supervisor.Spec, o ApplyOptions) ([]supervisor.Change, error) {
 	r := put("supervisors", string(s.Name)).with(explicit(s))
-	r.ifMatch = etag
+	r.ifMatch = o.IfMatch
+	if o.KeepImages {
+		r = r.param("keep_images", "true")
+	}
+	if o.NewVolumes {
+		r = r.param("new_volumes", "true")
+	}
 	list, err := fetch[changeList](ctx, c, r)
 	return list.Changes, err
 }
