@@ -75,19 +75,7 @@ func (n *Node) OpenBundle(ctx context.Context, d sup.Digest) (*os.File, error) {
 
 // Bundles lists the cluster's bundles, newest first.
 func (n *Node) Bundles(ctx context.Context) ([]sup.BundleInfo, error) {
-	return callBundleRPC(ctx, n, bundlesRPC, struct{}{})
-}
-
-// callBundleRPC is like q.call, but fails at once if the leader is too old to know the method.
-func callBundleRPC[Q, A any](ctx context.Context, n *Node, q leaderRPC[Q, A], req Q) (a A, err error) {
-	err = n.router.AtLeader(ctx, func(ctx context.Context, at routing.Target) error {
-		if a, err = q.callAt(ctx, n, at, req); peers.IsUnsupported(err) && !feature.Bundles.In(n.version()) {
-			return &sup.Problem{Code: sup.CodeOlderNodes, Node: at.Name, Detail: fmt.Sprintf(
-				"the leader %s does not support bundles: install this version of supnode on every node, run `supnode cluster upgrade`, then retry", at.Name)}
-		}
-		return err
-	})
-	return a, err
+	return bundlesRPC.callFor(ctx, n, feature.Bundles, "bundles", struct{}{})
 }
 
 // openBundles creates the bundle service. Without a handover, no command of this node may be running.
@@ -146,7 +134,7 @@ func (s *server) handleBundlePlan(ctx context.Context, q bundles.PlanRequest) (b
 
 func (a adapter) BundlePlan(ctx context.Context, q bundles.PlanRequest) (bundles.Plan, error) {
 	if q.Only != "" || q.Linearizable { // not a poll
-		return callBundleRPC(ctx, a.Node, bundlePlanRPC, q)
+		return bundlePlanRPC.callFor(ctx, a.Node, feature.Bundles, "bundles", q)
 	}
 	return pollLeader(ctx, a.Node, bundlePlanRPC, q)
 }
@@ -160,11 +148,11 @@ func pollLeader[Q, A any](ctx context.Context, n *Node, method leaderRPC[Q, A], 
 	if n.router.LeaderName() == "" {
 		return none, n.router.NotLeader()
 	}
-	return callBundleRPC(ctx, n, method, q)
+	return method.callFor(ctx, n, feature.Bundles, "bundles", q)
 }
 
 func (a adapter) ListBundle(ctx context.Context, q bundles.ListRequest) (sup.BundleInfo, error) {
-	return callBundleRPC(ctx, a.Node, listBundleRPC, q)
+	return listBundleRPC.callFor(ctx, a.Node, feature.Bundles, "bundles", q)
 }
 
 func (a adapter) ListedBundles() (listed []*fsm.Bundle, isServer bool) {

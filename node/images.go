@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/internal/images"
@@ -39,7 +40,7 @@ var (
 
 // Images lists the container images that are in use or are being pulled.
 func (n *Node) Images(ctx context.Context) ([]sup.ImageInfo, error) {
-	return callBundleRPC(ctx, n, imagesRPC, struct{}{})
+	return imagesRPC.callFor(ctx, n, feature.Bundles, "images", struct{}{})
 }
 
 func (a adapter) ImagePlan(ctx context.Context, q images.PlanRequest) (images.Plan, error) {

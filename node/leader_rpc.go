@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/node/internal/election"
 	"github.com/supnode/supnode/node/internal/membership"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -33,6 +34,18 @@ var (
 func (q leaderRPC[Q, A]) call(ctx context.Context, n *Node, req Q) (a A, err error) {
 	err = n.router.AtLeader(ctx, func(ctx context.Context, at routing.Target) error {
 		a, err = q.callAt(ctx, n, at, req)
+		return err
+	})
+	return a, err
+}
+
+// callFor is like call, but fails at once if the leader is too old to know the method, which serves a feature.
+func (q leaderRPC[Q, A]) callFor(ctx context.Context, n *Node, f feature.Feature, name string, req Q) (a A, err error) {
+	err = n.router.AtLeader(ctx, func(ctx context.Context, at routing.Target) error {
+		if a, err = q.callAt(ctx, n, at, req); peers.IsUnsupported(err) && !f.In(n.version()) {
+			return &sup.Problem{Code: sup.CodeOlderNodes, Node: at.Name, Detail: fmt.Sprintf(
+				"the leader %s does not support %s: install this version of supnode on every node, run `supnode cluster upgrade`, then retry", at.Name, name)}
+		}
 		return err
 	})
 	return a, err

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/node/internal/volumes"
 	"github.com/supnode/supnode/node/leader"
 	"github.com/supnode/supnode/rpc"
@@ -95,12 +95,7 @@ func (v *validation) volumes() {
 }
 
 func (a adapter) ListVolumes(ctx context.Context, q volumes.ListRequest) ([]sup.VolumeInfo, error) {
-	list, err := volumesRPC.call(ctx, a.Node, q)
-	if peers.IsUnsupported(err) {
-		err = &sup.Problem{Code: sup.CodeOlderNodes, Detail: "the leader does not support named volumes: " +
-			"install this version of supnode on every node, run `supnode cluster upgrade`, then retry"}
-	}
-	return list, err
+	return volumesRPC.callFor(ctx, a.Node, feature.Volumes, "named volumes", q)
 }
 
 // volumeNode implements volumes.Node.
