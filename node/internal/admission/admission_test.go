@@ -23,6 +23,7 @@ const (
 	portInUse    fault = "port in use"
 	memoryFull   fault = "memory full"
 	pullFails    fault = "pull fails"
+	volumesApart fault = "volumes apart"
 	cannotStart  fault = "cannot start"
 )
 
@@ -30,6 +31,7 @@ const (
 var symptoms = map[fault]string{
 	keyMissing: "which the leader n1 lacks", binarySecret: "NUL byte", portInUse: string(portInUse),
 	memoryFull: "reserve.memory", pullFails: string(pullFails), cannotStart: string(cannotStart),
+	volumesApart: "volume logs is on n9",
 }
 
 var testBundle = sup.Digest(sup.DigestPrefix + strings.Repeat("1", 64))
@@ -131,6 +133,9 @@ func command(id sup.ChildID) sup.ChildSpec {
 // web returns a child that gives every check something to look at.
 func web() sup.ChildSpec {
 	c := command("web")
+	args, _ := sup.ParseExecArgs(c.Args)
+	args.Volumes = []string{"data:/data", "logs:/logs"}
+	c.Args = sup.Args(args)
 	c.Port, c.Publish, c.Reserve = 8080, sup.Publish{{Listen: "127.0.0.1:80"}}, &sup.Reserve{Memory: 600 << 20}
 	return c
 }
@@ -147,6 +152,10 @@ func pool(template sup.ChildSpec) fsm.Command {
 	return apply(sup.Spec{Name: "shop", Strategy: sup.SimpleOneForOne, ChildTemplate: &template}.WithDefaults())
 }
 
+func bind(volume sup.ChildID, node sup.NodeName) fsm.Command {
+	return fsm.Command{BindVolume: &fsm.BindVolume{Volume: fsm.Volume{Key: fsm.VolumeKey("shop", volume), Node: node, Copy: "copy"}}}
+}
+
 // A route is a way to start a child.
 type route struct {
 	before  []fsm.Command
@@ -160,8 +169,8 @@ func routes() map[string]route {
 	stop := fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: "shop"}}
 	scheduled := command("web")
 	scheduled.Schedule = &sup.Schedule{Cron: "@daily"}
-	// Existing children and templates have their ports, reservations and images already.
-	existing := []fault{portInUse, memoryFull, pullFails}
+	// Existing children and templates have their ports, reservations, volumes and images already.
+	existing := []fault{portInUse, memoryFull, pullFails, volumesApart}
 	return map[string]route{
 		"start":    {request: fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: shop(web())}}},
 		"create":   {request: apply(shop(web()))},
@@ -170,7 +179,7 @@ func routes() map[string]route {
 		"resume":   {before: append(running, stop), request: fsm.Command{ResumeSupervisor: &fsm.ResumeSupervisor{Name: "shop"}}},
 		"rollback": {before: append(running, apply(shop(command("web")))), request: fsm.Command{Rollback: &fsm.Rollback{Name: "shop", Revision: 1}}},
 		"config file": {request: fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: shop(web()), Once: true}},
-			exempt: []fault{portInUse, memoryFull}}, // its nodes may not have joined
+			exempt: []fault{portInUse, memoryFull, volumesApart}}, // its nodes may not have joined
 		"add": {before: []fsm.Command{apply(shop())}, request: fsm.Command{StartChild: &fsm.StartChild{Supervisor: "shop", Spec: &shop(web()).Children[0]}},
 			exempt: []fault{memoryFull}}, // the placement refuses it
 		"add from template": {[]fsm.Command{pool(command(""))}, fsm.Command{StartChild: &fsm.StartChild{Supervisor: "shop"}}, existing},
@@ -188,7 +197,7 @@ func routes() map[string]route {
 
 func TestEveryRoutePassesEveryCheck(t *testing.T) {
 	for name, r := range routes() {
-		for _, f := range []fault{"", keyMissing, binarySecret, portInUse, memoryFull, pullFails, cannotStart} {
+		for _, f := range []fault{"", keyMissing, binarySecret, portInUse, memoryFull, pullFails, volumesApart, cannotStart} {
 			t.Run(name+"/"+string(f), func(t *testing.T) {
 				w := newWorld(t)
 				for _, cmd := range r.before {
@@ -198,6 +207,9 @@ func TestEveryRoutePassesEveryCheck(t *testing.T) {
 					hog := sup.ChildSpec{ID: "hog", Behavior: "actor", Reserve: &sup.Reserve{Memory: 600 << 20}}
 					w.do(apply(sup.Spec{Name: "other", Children: []sup.ChildSpec{hog}}.WithDefaults()))
 				}
+				if f == volumesApart && !slices.Contains(r.exempt, f) {
+					w.do(bind("data", "n1"), bind("logs", "n9"))
+				}
 				r.request.Request = &fsm.Request{Key: "key"}
 				refused := f != "" && !slices.Contains(r.exempt, f)
 				for _, mode := range []Mode{Submit, DryRun} {
@@ -206,7 +218,7 @@ func TestEveryRoutePassesEveryCheck(t *testing.T) {
 						t.Errorf("mode %d: got %v, want a refusal: %t", mode, p, refused)
 					}
 				}
-				if f == memoryFull {
+				if f == memoryFull || f == volumesApart {
 					return // the request could not be placed
 				}
 				w.do(r.request)
