@@ -35,6 +35,7 @@ var refusals = map[sup.Code]refusal{
 	sup.CodeChildNotFound:         {http.StatusNotFound, "No such child", []string{"child"}, false},
 	sup.CodeNodeNotFound:          {http.StatusNotFound, "No such node", []string{"node"}, false},
 	sup.CodeNameNotFound:          {http.StatusNotFound, "No such name", []string{"name"}, false},
+	sup.CodeVolumeNotFound:        {http.StatusNotFound, "No such volume or copy", []string{"name"}, false},
 	sup.CodeSecretNotFound:        {http.StatusNotFound, "No such secret", []string{"name"}, false},
 	sup.CodeDuplicateSupervisor:   {http.StatusConflict, "Supervisor already exists", []string{"supervisor"}, false},
 	sup.CodeDuplicateChild:        {http.StatusConflict, "Child already exists", []string{"supervisor", "child"}, false},

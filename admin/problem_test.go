@@ -26,6 +26,7 @@ func TestEveryCodeHasItsStatusAndExactlyItsFields(t *testing.T) {
 		sup.CodeChildNotFound:         {404, "child"},
 		sup.CodeNodeNotFound:          {404, "node"},
 		sup.CodeNameNotFound:          {404, "name"},
+		sup.CodeVolumeNotFound:        {404, "name"},
 		sup.CodeSecretNotFound:        {404, "name"},
 		sup.CodeDuplicateSupervisor:   {409, "supervisor"},
 		sup.CodeDuplicateChild:        {409, "supervisor child"},

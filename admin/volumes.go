@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/supnode/supnode/internal/httpclient"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -80,7 +82,7 @@ func (a *api) volumeRoutes() {
 		return huma.Operation{
 			Method: method, Path: path, OperationID: id, Summary: summary, Description: description + unused, Tags: []string{"volumes"},
 			Metadata: map[string]any{needs: Admin},
-			Responses: refuses(asking, sup.CodeOlderNodes, sup.CodeOutcomeUnknown, sup.CodeConflict, sup.CodeNotRetained, sup.CodeNodeNotFound,
+			Responses: refuses(asking, sup.CodeOlderNodes, sup.CodeOutcomeUnknown, sup.CodeConflict, sup.CodeVolumeNotFound, sup.CodeNodeNotFound,
 				sup.CodeNodeUnreachable, sup.CodeQuotaExceeded),
 		}
 	}
@@ -113,14 +115,14 @@ func (a *api) volumeRoutes() {
 		}))
 
 	register(a, operation(http.MethodPost, one+"/import", "import-volume", "Replace a volume with a tar archive",
-		"The body is an uncompressed tar archive. It becomes a new copy, and the others are retired."),
+		"The body is a tar archive, which may be compressed with gzip. It becomes a new copy, and the others are retired."),
 		withCapability(a, func(ctx context.Context, store volumeStore, in *importVolume) (*changed, error) {
 			return volumeChanged(store.ImportVolume(ctx, sup.Key{Supervisor: in.Supervisor, Child: in.Name}, in.Node, in))
 		}))
 	a.streamBody(one + "/import")
 
 	register(a, operation(http.MethodGet, one+"/export", "export-volume", "Download a volume as a tar archive",
-		"A failure during the download aborts the connection, and import refuses the truncated archive."), withCapability(a, a.exportVolume))
+		"A failure during the download appends a line with the reason and aborts the connection. Import refuses the truncated archive."), withCapability(a, a.exportVolume))
 	a.huma.OpenAPI().Paths[one+"/export"].Get.Responses["200"] = &huma.Response{Description: "OK", Content: binaryContent()}
 }
 
@@ -136,8 +138,15 @@ func (a *api) exportVolume(ctx context.Context, store volumeStore, in *oneVolume
 		w.Header().Set("Cache-Control", "no-store")
 		control := http.NewResponseController(w)
 		_ = control.Flush() // without a response, a client would repeat a failed export on every node
-		if err := write(&deadlineWriter{w: w, control: control, patience: a.followers.patience}); err != nil {
+		body := &deadlineWriter{w: w, control: control, patience: a.followers.patience}
+		if err := write(body); err != nil {
 			a.log.Warn("volume export failed", "volume", k.String(), "error", err)
+			reason := err.Error()
+			if p, ok := errors.AsType[*sup.Problem](err); ok {
+				reason = p.Detail
+			}
+			fmt.Fprintf(body, "%s%.1000s", httpclient.DownloadFailure, reason)
+			_ = control.Flush()
 			panic(http.ErrAbortHandler) // abort, so that the client sees a truncated response
 		}
 	}}, nil

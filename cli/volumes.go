@@ -34,7 +34,7 @@ func (c *command) volumes() *cobra.Command {
 	}
 	load := &cobra.Command{
 		Use: "import SUP/NAME NODE [FILE]", Short: "Replace a volume with a tar archive", Args: takesOptional("SUP/NAME", "NODE", "FILE"),
-		Long:    "Create a copy of a volume on NODE from the tar archive in FILE, or on standard input. It becomes\nthe current copy, and the others are retired." + stopped,
+		Long:    "Create a copy of a volume on NODE from the tar archive in FILE, or on standard input. The archive\nmay be compressed with gzip. It becomes the current copy, and the others are retired." + stopped,
 		Example: "  supnode volumes import shop/pgdata n2 pgdata.tar",
 		RunE:    onVolume(c.importVolume),
 	}
@@ -56,12 +56,16 @@ func (c *command) volumes() *cobra.Command {
 			})
 		}),
 	}
+	var yes bool
 	remove := &cobra.Command{
 		Use: "rm SUP/NAME [COPY]", Short: "Delete a copy of a volume", Args: takesOptional("SUP/NAME", "COPY"),
-		Long: "Delete COPY, or else the current copy. Deleting the current copy requires that its users are\n" +
-			"stopped; the next one gets an empty volume. Requires the admin role.",
-		RunE: onVolume(c.removeVolume),
+		Long: "Delete COPY, or else the current copy. Deleting the current copy requires --yes and that its\n" +
+			"users are stopped; the next one gets an empty volume. Requires the admin role.",
+		RunE: onVolume(func(ctx context.Context, k supervisor.Key, args []string) error {
+			return c.removeVolume(ctx, k, append(args, "")[0], yes)
+		}),
 	}
+	remove.Flags().BoolVar(&yes, "yes", false, "confirm the deletion of a copy that is not retired")
 	all := []*cobra.Command{list, export, load, move, bind, remove}
 	for _, cmd := range all {
 		c.addClientFlags(cmd)
@@ -149,18 +153,22 @@ func (c *command) importVolume(ctx context.Context, k supervisor.Key, args []str
 	})
 }
 
-func (c *command) removeVolume(ctx context.Context, k supervisor.Key, args []string) error {
-	id := append(args, "")[0]
-	if id == "" {
-		all, err := fetch(ctx, c, (*api.Client).Volumes)
-		if err != nil {
-			return err
-		}
-		i := slices.IndexFunc(all, func(v supervisor.VolumeInfo) bool { return v.Supervisor == k.Supervisor && v.Name == k.Child })
-		if i < 0 || all[i].Copy == "" {
-			return fmt.Errorf("volume %s has no current copy; see `supnode volumes list` for its other copies", k)
-		}
-		id = all[i].Copy
+func (c *command) removeVolume(ctx context.Context, k supervisor.Key, id string, confirmed bool) error {
+	all, err := fetch(ctx, c, (*api.Client).Volumes)
+	if err != nil {
+		return err
+	}
+	var v supervisor.VolumeInfo
+	if i := slices.IndexFunc(all, func(v supervisor.VolumeInfo) bool { return v.Supervisor == k.Supervisor && v.Name == k.Child }); i >= 0 {
+		v = all[i]
+	}
+	id = cmp.Or(id, v.Copy)
+	active := slices.ContainsFunc(v.Copies, func(held supervisor.VolumeCopy) bool { return held.ID == id && held.State == supervisor.CopyActive })
+	switch {
+	case id == "":
+		return fmt.Errorf("volume %s has no current copy; see `supnode volumes list` for its other copies", k)
+	case !confirmed && (active || id == v.Copy):
+		return usagef("copy %s may hold the current data of volume %s, and deleting it cannot be undone; add --yes to confirm", id, k)
 	}
 	remaining, err := fetch(ctx, c, func(cl *api.Client, ctx context.Context) (supervisor.NodeName, error) {
 		return cl.RemoveVolume(ctx, k, id)

@@ -183,6 +183,44 @@ var volumeConstraint = constraint{
 	excludes: (*State).VolumeRestriction,
 }
 
+// VolumeHandover explains why a placed child must not open its volumes yet, or returns "". If a rollout
+// takes a volume from one child and gives it to another, neither starts while the other holds a slot. Each
+// asks after its own placement, so the later of the two sees the earlier.
+func (s *State) VolumeHandover(c *Child) string {
+	top := topLevel(c.Key.Supervisor)
+	t := s.trees.Get(top)
+	if t.manifest() == nil || t.Pending == nil || t.Resuming {
+		return ""
+	}
+	last, next := VolumeUsersOf(t.manifest()), VolumeUsersOf(t.Pending)
+	// change is 1 if a child gains a volume, and -1 if it loses it.
+	change := func(c *Child, volume sup.Key) (n int) {
+		uses := func(u VolumeUser) bool {
+			return u.Key.Supervisor == c.Key.Supervisor && u.Spec.ManifestID() == c.Spec.ManifestID() && slices.Contains(u.Volumes, volume)
+		}
+		if slices.ContainsFunc(next, uses) {
+			n++
+		}
+		if slices.ContainsFunc(last, uses) {
+			n--
+		}
+		return n
+	}
+	for _, volume := range VolumesOf(top, c.Spec) {
+		own := change(c, volume)
+		if own == 0 {
+			continue
+		}
+		for other := range s.On(c.Node) {
+			holds := other.Phase == Stopping || slices.Contains(VolumesOf(other.Key.Supervisor, other.Spec), volume)
+			if holds && change(other, volume) == -own {
+				return fmt.Sprintf("volume %s is being handed over, and %s still has it; run `supnode stop %[2]s` first", volume, other.Key)
+			}
+		}
+	}
+	return ""
+}
+
 // LastManifest returns the last manifest that was applied successfully to a top-level supervisor, or nil.
 func (s *State) LastManifest(n sup.Name) *sup.Spec { return s.trees.Get(n).manifest() }
 

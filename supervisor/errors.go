@@ -24,6 +24,8 @@ func (p *Problem) Unwrap() error {
 		return &NameNotFoundError{Name: p.Name}
 	case CodeSecretNotFound:
 		return &SecretNotFoundError{Name: p.Name}
+	case CodeVolumeNotFound:
+		return &VolumeNotFoundError{Name: p.Name}
 	case CodeDuplicateSupervisor:
 		return &DuplicateSupervisorError{Supervisor: p.Supervisor}
 	case CodeDuplicateChild:

@@ -15,6 +15,7 @@ const (
 	CodeNodeNotFound          Code = "node_not_found"
 	CodeNameNotFound          Code = "name_not_found"
 	CodeSecretNotFound        Code = "secret_not_found"
+	CodeVolumeNotFound        Code = "volume_not_found"
 	CodeDuplicateSupervisor   Code = "duplicate_supervisor"
 	CodeDuplicateChild        Code = "duplicate_child"
 	CodeNameTaken             Code = "name_taken"

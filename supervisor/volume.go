@@ -70,6 +70,13 @@ const (
 	CopyRetired CopyState = "retired"
 )
 
+// VolumeNotFoundError means that a volume, or the requested copy of it, does not exist.
+type VolumeNotFoundError struct{ Name string }
+
+func (e *VolumeNotFoundError) Error() string {
+	return fmt.Sprintf("volume %q or the requested copy of it does not exist", e.Name)
+}
+
 // hasNamedVolumes reports whether any of the command's volumes is not a host path.
 func (a *ExecArgs) hasNamedVolumes() bool {
 	return slices.ContainsFunc(a.Volumes, func(text string) bool { return ParseMount(text).Volume != "" })

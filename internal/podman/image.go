@@ -27,6 +27,7 @@ type Image struct {
 	StopSignal sup.StopSignal  `json:"stop_signal,omitempty"`
 	Entrypoint string          `json:"entrypoint,omitempty"` // the first word of each
 	Cmd        string          `json:"cmd,omitempty"`
+	User       string          `json:"user,omitempty"`
 	Config     sup.ImageConfig `json:"config"`
 }
 
@@ -45,9 +46,9 @@ type inspection struct {
 	Os, Architecture string
 	Healthcheck      *healthcheck
 	Config           struct {
-		StopSignal      string
-		Entrypoint, Cmd []string
-		Volumes         map[string]struct{}
+		StopSignal, User string
+		Entrypoint, Cmd  []string
+		Volumes          map[string]struct{}
 	}
 }
 
@@ -66,6 +67,7 @@ func (e *Engine) describe(i inspection, d sup.Digest) (Image, error) {
 		return Image{}, fmt.Errorf("it was built for %s/%s, but this node is linux/%s", i.Os, i.Architecture, runtime.GOARCH)
 	}
 	image := Image{Digest: d, ID: i.ID, StopSignal: signalName(i.Config.StopSignal), Entrypoint: first(i.Config.Entrypoint), Cmd: first(i.Config.Cmd)}
+	image.User = i.Config.User
 	for volume := range i.Config.Volumes {
 		image.Config.Volumes = append(image.Config.Volumes, path.Join("/", volume))
 	}

@@ -52,7 +52,10 @@ func (r *Runner) awaitBundles(c *task) bool {
 			held.image, held.err = p.acquireImage(ctx, r.config, c.spawn)
 		}
 		if held.err == nil {
-			held.volumes, held.err = r.openVolumes(ctx, p, c.spawn, held.image)
+			files := &podman.ImageFiles{Image: held.image}
+			held.image.Config.Volumes = files.AnonymousVolumes(ctx, sup.ExecArgs(p))
+			held.volumes, held.err = r.openVolumes(ctx, p, c.spawn, files)
+			files.Close()
 		}
 		r.mu.Lock()
 		r.fresh = append(r.fresh, c)

@@ -82,6 +82,8 @@ type Bundles interface {
 type Volumes interface {
 	// Check returns an error if the node cannot hold volumes.
 	Check() error
+	// Current returns the directory of a volume's only active copy on this node, or "". It is advisory.
+	Current(volume sup.Key) string
 	// Open returns the directories that hold the current data of an incarnation's volumes, by name. It
 	// creates the volumes that do not exist.
 	Open(context.Context, VolumeUser) (map[sup.ChildID]string, error)
@@ -94,8 +96,8 @@ type VolumeUser struct {
 	// UID and GID own a command's new volumes. An ID of -1 selects this process's.
 	UID, GID int
 	// Initial is set for a container. It returns the directory of the image over which a volume is
-	// mounted, or "" if there is none.
-	Initial func(name sup.ChildID) (string, error)
+	// mounted, or "" if there is none, and the owner of a volume to which the image contributes nothing.
+	Initial func(name sup.ChildID) (dir string, uid, gid int, err error)
 }
 
 // Isolation selects how commands are contained.

@@ -21,12 +21,13 @@ const maxPreflights = 8
 // Startable checks commands without starting them. It returns one message per command, empty if no
 // problem was found. known is false if the check could not finish before ctx ended.
 func (r *Runner) Startable(ctx context.Context, commands [][]json.RawMessage) (wrong []string, known bool) {
-	return r.StartableWith(ctx, commands, nil)
+	return r.StartableWith(ctx, commands, nil, nil)
 }
 
 // StartableWith is like Startable, but also checks the commands' files. variables lists what each
 // command gets from secrets, by index. If it is nil, they are unknown and the files are not checked.
-func (r *Runner) StartableWith(ctx context.Context, commands [][]json.RawMessage, variables map[int][]string) (wrong []string, known bool) {
+// supervisors has the top-level supervisors of the commands whose named volumes are to be checked.
+func (r *Runner) StartableWith(ctx context.Context, commands [][]json.RawMessage, variables map[int][]string, supervisors map[int]sup.Name) (wrong []string, known bool) {
 	answer := make(chan []string, 1)
 	r.mu.Lock()
 	if r.closing || r.preflights >= maxPreflights {
@@ -49,6 +50,9 @@ func (r *Runner) StartableWith(ctx context.Context, commands [][]json.RawMessage
 			err := r.startable(args)
 			if err == nil && variables != nil {
 				err = checkFiles(args, r.config, variables[i])
+			}
+			if err == nil && supervisors[i] != "" {
+				err = checkOwners(args, r.config, supervisors[i])
 			}
 			if err != nil {
 				why = err.Error()

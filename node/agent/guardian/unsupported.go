@@ -63,7 +63,7 @@ func (*Runner) DialService(context.Context, sup.Key, sup.Incarnation, int) (net.
 }
 
 // StartableWith reports an unknown result.
-func (*Runner) StartableWith(context.Context, [][]json.RawMessage, map[int][]string) (wrong []string, known bool) {
+func (*Runner) StartableWith(context.Context, [][]json.RawMessage, map[int][]string, map[int]sup.Name) (wrong []string, known bool) {
 	return nil, false
 }
 

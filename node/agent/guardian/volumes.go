@@ -5,6 +5,7 @@ package guardian
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -12,8 +13,6 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/node/agent"
@@ -50,7 +49,7 @@ func (p Program) withoutVolumes(c Config) (_ Program, known bool, err error) {
 
 // openVolumes returns the directories of an incarnation's named volumes. It checks the command first, so
 // that a volume is not created on a node that cannot run its user.
-func (r *Runner) openVolumes(ctx context.Context, p Program, a agent.Spawn, image podman.Image) (map[sup.ChildID]string, error) {
+func (r *Runner) openVolumes(ctx context.Context, p Program, a agent.Spawn, files *podman.ImageFiles) (map[sup.ChildID]string, error) {
 	mounts := p.namedVolumes()
 	if len(mounts) == 0 {
 		return nil, nil
@@ -60,16 +59,13 @@ func (r *Runner) openVolumes(ctx context.Context, p Program, a agent.Spawn, imag
 	}
 	u := VolumeUser{Key: a.Key, Inc: a.Inc, UID: -1, GID: -1}
 	if p.Image != "" {
-		root, unmount := "", func() {}
-		defer func() { unmount() }()
-		u.Initial = func(name sup.ChildID) (_ string, err error) {
-			if root == "" {
-				if root, err = podman.MountImage(ctx, image.ID); err != nil {
-					return "", err
-				}
-				unmount = func() { podman.UnmountImage(image.ID) }
+		u.Initial = func(name sup.ChildID) (dir string, uid, gid int, err error) {
+			m := mounts[slices.IndexFunc(mounts, func(m sup.Mount) bool { return m.Volume == name })]
+			if dir, err = files.Dir(ctx, m.Target); err != nil || m.ReadOnly {
+				return dir, -1, -1, err
 			}
-			return resolveInRoot(root, mounts[slices.IndexFunc(mounts, func(m sup.Mount) bool { return m.Volume == name })].Target)
+			uid, gid = files.User(ctx, p.User, p.Group)
+			return dir, uid, gid, nil
 		}
 		return r.config.NamedVolumes.Open(ctx, u)
 	}
@@ -89,6 +85,25 @@ func (r *Runner) openVolumes(ctx context.Context, p Program, a agent.Spawn, imag
 	return dirs, err
 }
 
+// checkOwners is the preflight check of the volumes that a command of a top-level supervisor has on this node.
+func checkOwners(args []json.RawMessage, c Config, n sup.Name) error {
+	p, err := ParseProgram(args)
+	if err != nil || p.Image != "" || len(p.namedVolumes()) == 0 {
+		return err
+	}
+	who, _, err := account.Allowed(c.Users).Resolve(p.User, p.Group)
+	uid := -1
+	if who != nil {
+		uid = int(who.UID)
+	}
+	for _, m := range p.namedVolumes() {
+		if dir := c.NamedVolumes.Current(sup.Key{Supervisor: n, Child: m.Volume}); err == nil && dir != "" {
+			err = checkOwner(m.Volume, dir, uid)
+		}
+	}
+	return err
+}
+
 // checkOwner refuses a volume that only another user can write to. Owners are never changed.
 func checkOwner(name sup.ChildID, dir string, uid int) error {
 	info, err := os.Stat(dir)
@@ -102,28 +117,6 @@ func checkOwner(name sup.ChildID, dir string, uid int) error {
 		return fmt.Errorf("volume %s belongs to user %d, but the command runs as user %d; set user, or change the owner of %s", name, owner, uid, dir)
 	}
 	return nil
-}
-
-// resolveInRoot returns the directory that a path names in an image, or "" if there is none. Symbolic links
-// are resolved as in the container.
-func resolveInRoot(root, path string) (string, error) {
-	top, err := os.Open(root)
-	if err != nil {
-		return "", err
-	}
-	defer top.Close()
-	how := &unix.OpenHow{Flags: unix.O_PATH | unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT}
-	fd, err := unix.Openat2(int(top.Fd()), path, how)
-	for tries := 0; errors.Is(err, unix.EAGAIN) && tries < 32; tries++ { // a rename or mount anywhere on the host interrupts it
-		fd, err = unix.Openat2(int(top.Fd()), path, how)
-	}
-	if errors.Is(err, unix.ENOENT) {
-		return "", nil
-	} else if err != nil {
-		return "", fmt.Errorf("cannot open %s in the image as a directory: %w", path, err)
-	}
-	defer unix.Close(fd)
-	return os.Readlink(fmt.Sprint("/proc/self/fd/", fd))
 }
 
 // withVolumes returns a program that refers to the directories of its named volumes.

@@ -82,9 +82,9 @@ func handle[Q any](s *Service, method string, handler func(context.Context, sup.
 func (s *Service) SetRunner(r *guardian.Runner) { s.runner.Store(r) }
 
 // Startable implements preflight.Runner.
-func (s *Service) Startable(ctx context.Context, commands [][]json.RawMessage, variables map[int][]string) (reasons []string, ok bool) {
+func (s *Service) Startable(ctx context.Context, commands [][]json.RawMessage, variables map[int][]string, supervisors map[int]sup.Name) (reasons []string, ok bool) {
 	if r := s.runner.Load(); r != nil {
-		return r.StartableWith(ctx, commands, variables)
+		return r.StartableWith(ctx, commands, variables, supervisors)
 	}
 	return nil, false
 }

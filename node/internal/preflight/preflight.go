@@ -37,6 +37,8 @@ type Request struct {
 	Secrets map[int][]string `cbor:"330,keyasint,omitempty" since:"4"`
 	// Complete promises that Secrets is filled in. An older leader omits it when it checks a move.
 	Complete bool `cbor:"500,keyasint,omitempty" since:"5,optional"`
+	// Supervisors has the top-level supervisor of each command that has named volumes, by its index.
+	Supervisors map[int]sup.Name `cbor:"560,keyasint,omitempty" since:"5,optional"`
 }
 
 // Reply has one result per command.
@@ -57,7 +59,7 @@ func (c *Checker) CheckLocal(ctx context.Context, q Request) (r Reply, err error
 		variables = map[int][]string{}
 		maps.Copy(variables, q.Secrets)
 	}
-	r.Wrong, known = c.runner.Startable(ctx, q.Commands[:min(len(q.Commands), MaxChildren)], variables)
+	r.Wrong, known = c.runner.Startable(ctx, q.Commands[:min(len(q.Commands), MaxChildren)], variables, q.Supervisors)
 	if !known {
 		return r, errUnavailable
 	}
@@ -150,11 +152,14 @@ func (c *Checker) queryNodes(ctx context.Context, starts []fsm.Start) (map[sup.N
 				continue
 			}
 			if of[m.Name] == nil {
-				of[m.Name] = &batch{node: m, req: Request{Secrets: map[int][]string{}, Complete: true}}
+				of[m.Name] = &batch{node: m, req: Request{Secrets: map[int][]string{}, Supervisors: map[int]sup.Name{}, Complete: true}}
 			}
 			q := of[m.Name]
 			if len(st.Spec.Secrets) > 0 {
 				q.req.Secrets[len(q.indexes)] = slices.Sorted(maps.Keys(st.Spec.Secrets))
+			}
+			if volumes := fsm.VolumesOf(st.Key.Supervisor, st.Spec); len(volumes) > 0 {
+				q.req.Supervisors[len(q.indexes)] = volumes[0].Supervisor
 			}
 			q.indexes, q.req.Commands = append(q.indexes, i), append(q.req.Commands, st.Spec.Args)
 		}
@@ -257,7 +262,7 @@ func joinReasons(reasons []sup.NodeReason, shared string) string {
 
 // Runner checks commands on the local node.
 type Runner interface {
-	Startable(ctx context.Context, commands [][]json.RawMessage, secretVariables map[int][]string) (reasons []string, ok bool)
+	Startable(ctx context.Context, commands [][]json.RawMessage, secretVariables map[int][]string, supervisors map[int]sup.Name) (reasons []string, ok bool)
 }
 
 // Checker runs preflight checks.

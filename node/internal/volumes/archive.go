@@ -2,11 +2,14 @@ package volumes
 
 import (
 	"archive/tar"
+	"bufio"
 	"bytes"
+	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,8 +25,11 @@ import (
 const (
 	// endMarker is the number of zero bytes that end a tar archive.
 	endMarker = 1024
-	// maxDirectories bounds the headers that an import keeps in memory.
-	maxDirectories = 1 << 20
+	// maxHeld bounds the memory for the headers of directories, which an import keeps until its end. Each
+	// takes headerSize in addition to its name and attributes.
+	maxHeld, headerSize = 256 << 20, 256
+	// maxPadding bounds what is read after the end marker to reach the checksum of a compressed archive.
+	maxPadding = 64 << 20
 	// maxAttribute is Linux's limit on an extended attribute, and on the list of their names.
 	maxAttribute    = 64 << 10
 	attributeRecord = "SCHILY.xattr."
@@ -36,6 +42,10 @@ const (
 func pack(dir string, w io.Writer) error {
 	type inode struct{ device, number uint64 }
 	archive, linked, buffer := tar.NewWriter(w), map[inode]string{}, make([]byte, maxAttribute)
+	dir, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		return err
+	}
 	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -56,7 +66,7 @@ func pack(dir string, w io.Writer) error {
 			h.Typeflag = tar.TypeSymlink
 			h.Linkname, err = os.Readlink(path)
 		case d.Type()&fs.ModeDevice != 0:
-			return fmt.Errorf("%s is a device", path)
+			return fmt.Errorf("%s is a device, which an archive cannot hold; remove it", path)
 		case !d.Type().IsRegular():
 			return nil
 		case linked[id] != "":
@@ -73,11 +83,11 @@ func pack(dir string, w io.Writer) error {
 		if h.Typeflag == tar.TypeSymlink || h.Typeflag == tar.TypeLink {
 			return archive.WriteHeader(h)
 		}
-		return packFile(archive, h, path, buffer)
+		return packFile(w, h, path, buffer)
 	})
 }
 
-func packFile(archive *tar.Writer, h *tar.Header, path string, buffer []byte) error {
+func packFile(w io.Writer, h *tar.Header, path string, buffer []byte) error {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return err
@@ -86,10 +96,14 @@ func packFile(archive *tar.Writer, h *tar.Header, path string, buffer []byte) er
 	if h.PAXRecords, err = readAttributes(int(f.Fd()), buffer); err != nil {
 		return fmt.Errorf("read the extended attributes of %s: %w", path, err)
 	}
+	if data := dataExtents(f, h.Size); data != nil {
+		return packSparse(w, h, f, data, buffer)
+	}
+	archive := tar.NewWriter(w)
 	if err := archive.WriteHeader(h); err != nil {
 		return err
 	}
-	if _, err := io.CopyBuffer(archive, io.LimitReader(f, h.Size), buffer); err != nil {
+	if _, err := io.CopyBuffer(archive, io.NewSectionReader(f, 0, h.Size), buffer); err != nil {
 		return err
 	}
 	return archive.Flush()
@@ -142,73 +156,110 @@ type unpacker struct {
 	privileged bool // it can set owners
 	// disowned is set if a file could not get its owner or one of its attributes.
 	disowned bool
+	dirs     map[string]*tar.Header // nil for those that the archive only implies
+	held     int                    // the size of dirs
 }
 
-// unpack extracts a tar archive into an empty directory and syncs it. It reports whether owners were lost
-// because the process is not root.
+// otherFormats are recognized only to name them in an error.
+var otherFormats = map[string]string{"\x28\xb5\x2f\xfd": "zstd", "\xfd7zXZ\x00": "xz", "BZh91AY&SY": "bzip2", "PK\x03\x04": "zip"}
+
+// unpack extracts a tar archive, which may be compressed with gzip, into an empty directory and syncs it. It
+// reports whether owners were lost because the process is not root.
 func unpack(r io.Reader, dir string) (disowned bool, err error) {
-	u := unpacker{privileged: os.Geteuid() == 0}
+	input := bufio.NewReader(r)
+	start, err := input.Peek(16)
+	if err != nil {
+		return false, truncated(err)
+	}
+	for magic, format := range otherFormats {
+		if bytes.HasPrefix(start, []byte(magic)) {
+			return false, fmt.Errorf("the archive is compressed with %s; use plain tar or gzip", format)
+		}
+	}
+	if !bytes.HasPrefix(start, []byte("\x1f\x8b")) {
+		return unpackTar(input, dir)
+	}
+	plain, err := gzip.NewReader(input)
+	if err == nil {
+		disowned, err = unpackTar(plain, dir)
+	}
+	if err == nil {
+		if _, err = io.Copy(io.Discard, io.LimitReader(plain, maxPadding)); errors.Is(err, gzip.ErrHeader) {
+			err = nil // bsdtar pads the compressed stream too
+		}
+	}
+	return disowned, truncated(err)
+}
+
+func truncated(err error) error {
+	if err == io.EOF || errors.Is(err, io.ErrUnexpectedEOF) {
+		return errTruncated
+	}
+	return err
+}
+
+func unpackTar(r io.Reader, dir string) (disowned bool, err error) {
+	u := unpacker{privileged: os.Geteuid() == 0, dirs: map[string]*tar.Header{".": nil}}
 	if u.root, err = os.OpenRoot(dir); err != nil {
 		return false, err
 	}
 	defer u.root.Close()
 	input := &zeroCounter{Reader: r}
 	archive := tar.NewReader(input)
-	dirs := map[string]*tar.Header{".": nil} // nil for those that the archive only implies
-	for {
+	for first := true; ; first = false {
 		input.zeros = 0
 		h, err := archive.Next()
 		if err == io.EOF && input.zeros >= endMarker {
+			if first { // even the archive of an empty volume has its directory
+				return false, errors.New("the archive is empty")
+			}
 			break
 		} else if err == nil {
-			err = u.extract(h, archive, dirs)
-		}
-		if err == io.EOF || errors.Is(err, io.ErrUnexpectedEOF) {
-			err = errTruncated
+			err = u.extract(h, archive)
 		}
 		if err != nil {
-			return false, err
+			return false, truncated(err)
 		}
 	}
-	names := make([]string, 0, len(dirs))
-	for name := range dirs {
-		names = append(names, name)
-	}
+	names := slices.Collect(maps.Keys(u.dirs))
 	slices.SortFunc(names, func(a, b string) int { return len(filepath.Join("/", b)) - len(filepath.Join("/", a)) })
 	for _, name := range names { // children first, because a parent may become inaccessible
 		f, err := u.root.Open(name)
 		if err != nil {
 			return false, err
 		}
-		if err := u.finish(f, name, dirs[name]); err != nil {
+		if err := u.finish(f, name, u.dirs[name]); err != nil {
 			return false, err
 		}
 	}
 	return u.disowned, nil
 }
 
-func (u *unpacker) extract(h *tar.Header, contents io.Reader, dirs map[string]*tar.Header) error {
-	name := filepath.Clean(h.Name)
+func (u *unpacker) extract(h *tar.Header, contents io.Reader) error {
+	name := strings.Clone(filepath.Clean(h.Name)) // it may share the memory of a large header
 	switch {
 	case h.Typeflag == tar.TypeXGlobalHeader || h.Typeflag == tar.TypeFifo:
 		return nil
 	case !filepath.IsLocal(name):
 		return fmt.Errorf("%.200q is outside the volume", h.Name)
-	case len(dirs) > maxDirectories:
-		return fmt.Errorf("the archive has more than %d directories", maxDirectories)
+	case len(name) > unix.PathMax:
+		return fmt.Errorf("the name %.200q is too long", h.Name)
+	case u.held > maxHeld:
+		return fmt.Errorf("the names and attributes of the archive's directories exceed %d MiB", maxHeld>>20)
 	}
 	parent := filepath.Dir(name)
-	if _, made := dirs[parent]; !made {
+	if _, made := u.dirs[parent]; !made {
 		if err := u.root.MkdirAll(parent, 0o700); err != nil {
 			return err
 		}
-		for ; !made; _, made = dirs[parent] {
-			dirs[parent], parent = nil, filepath.Dir(parent)
+		for ; !made; _, made = u.dirs[parent] {
+			u.hold(strings.Clone(parent), nil)
+			parent = filepath.Dir(parent)
 		}
 	}
 	switch h.Typeflag {
 	case tar.TypeDir:
-		dirs[name] = h
+		u.hold(name, h)
 		return u.root.MkdirAll(name, 0o700)
 	case tar.TypeLink:
 		return u.root.Link(filepath.Clean(h.Linkname), name)
@@ -218,20 +269,44 @@ func (u *unpacker) extract(h *tar.Header, contents io.Reader, dirs map[string]*t
 		}
 		return u.root.Lchown(name, h.Uid, h.Gid)
 	case tar.TypeReg, tar.TypeGNUSparse:
-		if err := diskspace.Check(u.root.Name(), h.Size); err != nil {
-			return err
-		}
 		f, err := u.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if err != nil {
 			return err
 		}
-		if _, err := io.Copy(f, contents); err != nil {
+		if err := u.fill(f, h, contents); err != nil {
 			f.Close()
 			return err
 		}
 		return u.finish(f, name, h)
 	}
 	return fmt.Errorf("%.200q is a device or another special file", h.Name)
+}
+
+// hold keeps what finish needs of a directory's header, which may be nil.
+func (u *unpacker) hold(name string, h *tar.Header) {
+	u.dirs[name], u.held = nil, u.held+headerSize+len(name)
+	if h == nil {
+		return
+	}
+	kept := &tar.Header{Typeflag: h.Typeflag, Mode: h.Mode, Uid: h.Uid, Gid: h.Gid, ModTime: h.ModTime, PAXRecords: map[string]string{}}
+	for key, value := range h.PAXRecords {
+		if strings.HasPrefix(key, attributeRecord) {
+			kept.PAXRecords[strings.Clone(key)] = strings.Clone(value)
+			u.held += headerSize + len(key) + len(value)
+		}
+	}
+	u.dirs[name] = kept
+}
+
+func (u *unpacker) fill(f *os.File, h *tar.Header, contents io.Reader) error {
+	if isSparse(h) {
+		return fillSparse(f, h, contents, u.root.Name())
+	}
+	if err := diskspace.Check(u.root.Name(), h.Size); err != nil {
+		return err
+	}
+	_, err := io.Copy(f, contents)
+	return err
 }
 
 // finish gives a file or directory the metadata of its header, which may be nil, then syncs and closes it.

@@ -3,9 +3,14 @@ package volumes
 import (
 	"archive/tar"
 	"bytes"
+	"compress/gzip"
 	"errors"
+	"fmt"
+	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -103,6 +108,87 @@ func TestArchivesStayInsideTheVolume(t *testing.T) {
 		}
 	}
 	must(t, unpackInside(t, archiveOf(t, tar.Header{Name: "implied/parents/file"}, tar.Header{Typeflag: tar.TypeDir, Name: "implied", Mode: 0o500})))
+}
+
+func TestCompressedAndEmptyArchives(t *testing.T) {
+	var b bytes.Buffer
+	w := gzip.NewWriter(&b)
+	_, err := w.Write(packed(t, sample(t)))
+	must(t, err, w.Close())
+	zipped := b.Bytes()
+	must(t, unpackInside(t, zipped), unpackInside(t, slices.Concat(zipped, make([]byte, 512))))
+	for want, archive := range map[string][]byte{
+		"truncated": zipped[:len(zipped)-4],
+		"checksum":  slices.Concat(zipped[:len(zipped)-8], make([]byte, 8)),
+		"with zstd": append([]byte("\x28\xb5\x2f\xfd"), zipped...),
+		"is empty":  archiveOf(t),
+		"too long":  archiveOf(t, tar.Header{Name: strings.Repeat("a/", 3000) + "a"}),
+	} {
+		if err := unpackInside(t, archive); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestImportBoundsTheHeadersThatItHolds(t *testing.T) {
+	const size = 512 << 10
+	records := map[string]string{attributeRecord + "user.large": strings.Repeat("x", size)}
+	err := pipe(func(w io.Writer) (err error) {
+		archive := tar.NewWriter(w)
+		for i := 0; err == nil && i <= maxHeld/size; i++ {
+			err = archive.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: fmt.Sprint(i), PAXRecords: records})
+		}
+		return err
+	}, func(r io.Reader) error {
+		_, err := unpack(r, t.TempDir())
+		return err
+	})
+	if err == nil || !strings.Contains(err.Error(), "exceed 256 MiB") {
+		t.Error(err)
+	}
+}
+
+func TestSparseFilesKeepTheirHoles(t *testing.T) {
+	if _, err := exec.LookPath("tar"); err != nil {
+		t.Skip("requires tar")
+	}
+	const size = 16<<20 + 5
+	files := map[string][]int64{"hole": nil, "ends with data": {size - 3}, strings.Repeat("long", 40): {0, 1<<20 + 1, 5 << 20}}
+	from := t.TempDir()
+	for name, offsets := range files {
+		f, err := os.Create(filepath.Join(from, name))
+		must(t, err, f.Truncate(size))
+		for _, at := range offsets {
+			_, err := f.WriteAt([]byte("abc"), at)
+			must(t, err)
+		}
+		must(t, f.Close())
+	}
+	ours := packed(t, from)
+	if len(ours) > 1<<20 {
+		t.Fatalf("the archive has %d bytes", len(ours))
+	}
+	extracted := map[string]string{"ours, by tar": t.TempDir()}
+	extract := exec.Command("tar", "-xC", extracted["ours, by tar"])
+	extract.Stdin = bytes.NewReader(ours)
+	theirs, err := exec.Command("tar", "-cSC", from, ".").Output()
+	must(t, err, extract.Run())
+	for how, archive := range map[string][]byte{"ours": ours, "that of tar": theirs} {
+		extracted[how] = t.TempDir()
+		_, err := unpack(bytes.NewReader(archive), extracted[how])
+		must(t, err)
+	}
+	for name := range files {
+		want, err := os.ReadFile(filepath.Join(from, name))
+		must(t, err)
+		for how, dir := range extracted {
+			var stat unix.Stat_t
+			got, err := os.ReadFile(filepath.Join(dir, name))
+			if must(t, err, unix.Stat(filepath.Join(dir, name), &stat)); !bytes.Equal(got, want) || stat.Blocks*512 > 1<<20 {
+				t.Errorf("%s: %s has %d bytes in %d blocks, or other contents", how, name, len(got), stat.Blocks)
+			}
+		}
+	}
 }
 
 func FuzzUnpack(f *testing.F) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -55,6 +56,18 @@ type census struct {
 	answered map[sup.NodeName]bool
 	silent   []sup.NodeName          // live nodes that did not answer
 	failures map[sup.NodeName]string // of nodes that could not read their copies
+	strays   map[sup.Key][]stray
+}
+
+// A stray is a copy in the directory of one node that only another node has seen, as after a rename.
+type stray struct {
+	sup.VolumeCopy
+	seenBy sup.NodeName
+}
+
+func (s stray) String() string {
+	return fmt.Sprintf("node %s has copy %s under the name of node %s, in %s; if the node was renamed, rename that directory too",
+		s.seenBy, s.ID, s.Node, filepath.Join(s.Path, "../../.."))
 }
 
 // survey has the live nodes retire the copies that were replaced, and collects what they hold.
@@ -76,7 +89,14 @@ func (l *Leader) survey(ctx context.Context, n sup.Name) (*census, error) {
 		}
 		return &reply
 	})
-	c := &census{copies: map[sup.Key][]sup.VolumeCopy{}, answered: map[sup.NodeName]bool{}, failures: map[sup.NodeName]string{}}
+	return newCensus(nodes, replies), ctx.Err()
+}
+
+// newCensus combines the replies of nodes. That of a silent node is nil.
+func newCensus(nodes []*fsm.Node, replies []*surveyReply) *census {
+	c := &census{
+		copies: map[sup.Key][]sup.VolumeCopy{}, answered: map[sup.NodeName]bool{}, failures: map[sup.NodeName]string{}, strays: map[sup.Key][]stray{},
+	}
 	for i, reply := range replies {
 		name := nodes[i].Name
 		if reply == nil {
@@ -91,8 +111,29 @@ func (l *Leader) survey(ctx context.Context, n sup.Name) (*census, error) {
 			local.Copy.Node = name
 			c.copies[local.Key] = append(c.copies[local.Key], local.Copy)
 		}
+		for _, other := range reply.Others {
+			c.strays[other.Key] = append(c.strays[other.Key], stray{other.Copy, name})
+		}
 	}
-	return c, ctx.Err()
+	for k, strays := range c.strays {
+		c.strays[k] = slices.DeleteFunc(strays, func(s stray) bool {
+			return s.State == sup.CopyStaged || slices.ContainsFunc(c.copies[k], func(held sup.VolumeCopy) bool { return held.ID == s.ID })
+		})
+	}
+	return c
+}
+
+// blindSpot names a node that may have copies which the census lacks, or returns "". A node that is down
+// counts only if the state may have lost its volumes. One that is up but silent always counts, because the
+// state of a rebuilt cluster looks like that of a new one.
+func (c *census) blindSpot(s *fsm.State) string {
+	if failed := slices.Sorted(maps.Keys(c.failures)); len(failed) > 0 {
+		return fmt.Sprintf("node %s may have a copy that it cannot read: %s", failed[0], c.failures[failed[0]])
+	}
+	if absent := append(s.MayHideVolumes(), c.silent...); len(absent) > 0 {
+		return fmt.Sprintf("node %s may have a copy of it and does not answer; start or repair that node, or stop it and run `supnode nodes remove %[1]s`", absent[0])
+	}
+	return ""
 }
 
 // candidates returns the copies other than the bound one that may hold the volume's current data.
@@ -118,6 +159,11 @@ func (c *census) ambiguity(v fsm.Volume) string {
 	if slices.ContainsFunc(c.copies[v.Key], func(held sup.VolumeCopy) bool { return held.ID == v.Copy && held.State == sup.CopyRetired }) {
 		return fmt.Sprintf("volume %s is bound to the retired copy %s; "+remedy, v.Key, v.Copy)
 	}
+	for _, s := range c.strays[v.Key] {
+		if s.State == sup.CopyActive && s.ID != v.Copy && !slices.Contains(v.Retired, s.ID) || v.Version == 0 && len(found) == 0 {
+			return fmt.Sprintf("the current copy of volume %s is not known: %s", v.Key, s)
+		}
+	}
 	if v.Copy == "" && len(found) == 0 { // its successor is on a node that is absent
 		for _, held := range c.copies[v.Key] {
 			if held.State == sup.CopyRetired && v.Version == 0 {
@@ -131,6 +177,11 @@ func (c *census) ambiguity(v fsm.Volume) string {
 // Open decides on the copies of a child's volumes and commits that. An unbound name adopts its only copy,
 // or gets the one that the child's node has staged.
 func (l *Leader) Open(ctx context.Context, q OpenRequest) (OpenReply, error) {
+	for _, v := range q.Staged {
+		if err := checkID(v.Copy); err != nil {
+			return OpenReply{}, err
+		}
+	}
 	c, err := l.survey(ctx, fsm.VolumeKey(q.User.Supervisor, "").Supervisor)
 	if err != nil {
 		return OpenReply{}, err
@@ -162,6 +213,9 @@ func (c *census) decide(s *fsm.State, q OpenRequest) (reply OpenReply, err error
 	if user == nil || user.Inc != q.Inc || user.Node != q.Node {
 		return reply, conflict("%s is no longer placed on %s", q.User, q.Node)
 	}
+	if why := s.VolumeHandover(user); why != "" {
+		return OpenReply{Wait: why}, nil
+	}
 	var adopted []fsm.Volume
 	for _, k := range fsm.VolumesOf(q.User.Supervisor, user.Spec) {
 		v := s.Volume(k)
@@ -172,13 +226,8 @@ func (c *census) decide(s *fsm.State, q OpenRequest) (reply OpenReply, err error
 			reply.Bound = append(reply.Bound, v)
 			continue
 		}
-		absent := s.MayHideVolumes()
-		if s.Gen() > 1 {
-			absent = append(absent, slices.Sorted(maps.Keys(c.failures))...)
-		}
-		if absent = append(absent, c.silent...); len(absent) > 0 {
-			return OpenReply{Wait: fmt.Sprintf("volume %s is not created or adopted while node %s may have a copy of it; "+
-				"start that node with its exec.volumes, or run `supnode nodes remove %[2]s`", k, absent[0])}, nil
+		if why := c.blindSpot(s); why != "" {
+			return OpenReply{Wait: fmt.Sprintf("volume %s is not created or adopted while %s", k, why)}, nil
 		}
 		staged := slices.IndexFunc(q.Staged, func(w fsm.Volume) bool { return w.Key == k && w.Version == v.Version })
 		switch found := c.candidates(v); {
@@ -221,6 +270,11 @@ func (l *Leader) List(ctx context.Context, q ListRequest) (list []sup.VolumeInfo
 		for k := range c.copies {
 			users[k] = nil
 		}
+		for k, strays := range c.strays {
+			if len(strays) > 0 {
+				users[k] = nil
+			}
+		}
 		for _, v := range s.Volumes(n) {
 			if v.Copy != "" {
 				users[v.Key] = nil
@@ -259,8 +313,11 @@ func (c *census) describe(v fsm.Volume, users []fsm.VolumeUser) sup.VolumeInfo {
 			info.Users = append(info.Users, u.Key.String())
 		}
 	}
+	strayed := slices.IndexFunc(c.strays[v.Key], func(s stray) bool { return s.ID == v.Copy })
 	switch {
 	case info.Problem != "" || v.Copy == "" || findCopy(info, v.Copy) != nil:
+	case strayed >= 0:
+		info.Problem = fmt.Sprintf("node %s does not provide its copy, but %s", v.Node, c.strays[v.Key][strayed])
 	case !c.answered[v.Node]:
 		info.Problem = fmt.Sprintf("node %s is down or does not answer", v.Node)
 	default:

@@ -39,8 +39,8 @@ func recordOf(info sup.VolumeInfo) fsm.Volume {
 	return fsm.Volume{Key: sup.Key{Supervisor: info.Supervisor, Child: info.Name}, Node: info.Node, Copy: info.Copy, Version: info.Version}
 }
 
-func notFound(format string, args ...any) error {
-	return &sup.Problem{Code: sup.CodeNotRetained, Detail: fmt.Sprintf(format, args...) + "; see `supnode volumes list`"}
+func notFound(k sup.Key, format string, args ...any) error {
+	return &sup.Problem{Code: sup.CodeVolumeNotFound, Name: k.String(), Detail: fmt.Sprintf(format, args...) + "; see `supnode volumes list`"}
 }
 
 // rebind binds a volume to a copy and retires the others. It returns once the copy is active.
@@ -76,7 +76,7 @@ func (s *Service) Bind(ctx context.Context, k sup.Key, id string) (sup.VolumeInf
 	to := findCopy(info, id)
 	switch {
 	case to == nil:
-		return info, notFound("no node that answers has a copy %.100q of volume %s", id, k)
+		return info, notFound(k, "no node that answers has a copy %.100q of volume %s", id, k)
 	case to.State == sup.CopyStaged:
 		return info, conflict("copy %s of volume %s is staged, so it may be incomplete", id, k)
 	}
@@ -99,7 +99,7 @@ func (s *Service) Remove(ctx context.Context, k sup.Key, id string) (remaining s
 	case id != "" && id == v.Copy:
 		v.Node, v.Copy = "", ""
 	case held == nil:
-		return "", notFound("no node that answers has a copy %.100q of volume %s", id, k)
+		return "", notFound(k, "no node that answers has a copy %.100q of volume %s", id, k)
 	}
 	v.Retired = []string{id}
 	if err := s.node.BindVolume(ctx, v); err != nil || held == nil {
@@ -130,7 +130,7 @@ func (s *Service) lookUpSource(ctx context.Context, k sup.Key) (sup.VolumeInfo, 
 	case info.Copy == "" && slices.ContainsFunc(info.Copies, func(c sup.VolumeCopy) bool { return c.State != sup.CopyStaged }):
 		err = conflict("volume %s is not bound; choose its copy with `supnode volumes bind %[1]s COPY`", k)
 	case info.Copy == "":
-		err = notFound("volume %s does not exist", k)
+		err = notFound(k, "volume %s does not exist", k)
 	}
 	return info, err
 }

@@ -4,6 +4,7 @@
 // bound, then renamed, so a crash at any point leaves either no binding or a complete copy. Before each
 // start, the child's node asks the leader, which surveys the copies on all live nodes and commits
 // fsm.OpenVolumes. Nothing about copies is cached, so a restored or rebuilt cluster needs no other path.
+// The leader also surveys whenever a node registers, so that replaced copies are retired without a start.
 package volumes
 
 import (
@@ -31,6 +32,7 @@ type surveyRequest struct {
 type surveyReply struct {
 	Copies  []localCopy `cbor:"1,keyasint,omitempty"`
 	Failure string      `cbor:"2,keyasint,omitempty"` // why the list may be incomplete
+	Others  []localCopy `cbor:"3,keyasint,omitempty"` // those in the directories of other nodes
 }
 
 // Node is the service's view of the local node.
@@ -90,7 +92,7 @@ func (s *store) survey(q surveyRequest) (reply surveyReply) {
 			err = errors.Join(err, failed)
 		}
 		copies, failed := s.list(q.Supervisor)
-		reply.Copies, err = copies, errors.Join(err, failed)
+		reply.Copies, reply.Others, err = copies, s.listOthers(q.Supervisor), errors.Join(err, failed)
 	}
 	if err != nil {
 		reply.Failure = fsm.KeptText(err.Error())

@@ -21,14 +21,25 @@ import (
 const (
 	// trashDir holds the copies that are being deleted. No supervisor has this name.
 	trashDir = ".trash"
-	// parentMode lets every user reach a copy whose ID it knows.
+	// parentMode lets every user pass through a directory.
 	parentMode = 0o711
-	idLength   = 12
+	// privateMode is that of the directory which holds a volume's copies, until a command of another user
+	// needs them. A container may leave readable or set-user-ID files in a copy.
+	privateMode = 0o700
+	idLength    = 12
 )
 
 // copyName matches the directory of a copy: ID, ID.retired or ID.staged-VERSION. VERSION is that of
 // the volume when the staging began; the copy can be bound only while the volume still has it.
 var copyName = regexp.MustCompile(`^([a-z2-7]{12})(?:\.(retired)|\.staged-(\d+))?$`)
+
+// checkID refuses the ID of a copy that no store can have made.
+func checkID(id string) error {
+	if m := copyName.FindStringSubmatch(id); m == nil || m[1] != id {
+		return conflict("%.100q is not the ID of a copy", id)
+	}
+	return nil
+}
 
 // errDisabled is returned by a store without a root.
 var errDisabled = errors.New("this node has no named volumes; set exec.volumes in its config file")
@@ -39,6 +50,8 @@ type store struct {
 	root  string // exec.volumes, or ""
 	node  sup.NodeName
 	dirty chan struct{} // requests that the trash is emptied
+
+	filling sync.Mutex // serializes initializeLate
 
 	mu   sync.Mutex         // serializes renames
 	seen map[sup.Key]uint64 // the newest version that was applied, so that a delayed call changes nothing
@@ -78,13 +91,22 @@ func checkKey(k sup.Key) error {
 	return nil
 }
 
-// subdirs lists the directories in dir, which need not exist.
+// subdirs lists the directories in dir, which need not exist. A link may lead to another disk, so it counts
+// as a directory, and is an error if it is broken.
 func subdirs(dir string) ([]fs.DirEntry, error) {
 	entries, err := os.ReadDir(dir)
-	if errors.Is(err, fs.ErrNotExist) {
+	if _, absent := os.Lstat(dir); errors.Is(absent, fs.ErrNotExist) {
 		err = nil
 	}
-	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !e.IsDir() || e.Name() == trashDir }), err
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
+		if e.Type() != fs.ModeSymlink {
+			return !e.IsDir() || e.Name() == trashDir
+		}
+		info, broken := os.Stat(filepath.Join(dir, e.Name()))
+		err = errors.Join(err, broken)
+		return broken != nil || !info.IsDir()
+	})
+	return entries, err
 }
 
 func (s *store) copiesOf(k sup.Key) (copies []localCopy, err error) {
@@ -125,13 +147,29 @@ func (s *store) list(n sup.Name) (all []localCopy, err error) {
 	return all, err
 }
 
+// listOthers is like list, for the directories of other nodes. One of them may be this node's former name.
+// Nodes can share a root, so it ignores what it cannot read.
+func (s *store) listOthers(n sup.Name) (all []localCopy) {
+	nodes, _ := subdirs(s.root)
+	for _, e := range nodes {
+		if other := sup.NodeName(e.Name()); other != s.node && other.Valid() {
+			copies, _ := newStore(s.root, other).list(n)
+			all = append(all, copies...)
+		}
+	}
+	return all
+}
+
 // makeParents creates the directories below the root that lead to a path.
 func (s *store) makeParents(elements ...string) error {
 	err := s.check()
 	for i := 0; err == nil && i <= len(elements); i++ {
-		dir := s.path(elements[:i]...)
-		if err = os.Mkdir(dir, parentMode); err == nil {
-			err = os.Chmod(dir, parentMode) // whatever the umask
+		dir, mode := s.path(elements[:i]...), fs.FileMode(parentMode)
+		if i == len(elements) {
+			mode = privateMode
+		}
+		if err = os.Mkdir(dir, mode); err == nil {
+			err = errors.Join(os.Chmod(dir, mode), durable.Sync(filepath.Dir(dir))) // whatever the umask
 		} else if errors.Is(err, fs.ErrExist) {
 			err = nil
 		}
@@ -251,7 +289,10 @@ func (s *store) locate(v fsm.Volume) (string, error) {
 	if err == nil && dir == "" {
 		err = fmt.Errorf("copy %s of volume %s is missing from %s or retired; mount its disk, or see `supnode volumes list`", v.Copy, v.Key, s.dir(v.Key))
 	}
-	return dir, err
+	if err != nil {
+		return "", err
+	}
+	return dir, s.finishInitial(dir)
 }
 
 func rename(from, to string) error {

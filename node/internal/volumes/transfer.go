@@ -188,5 +188,8 @@ func (s *Service) upload(ctx context.Context, v fsm.Volume, to sup.NodeName, wri
 	if sent != nil && (refusal == nil || !l.broken) { // the source has failed
 		return result, unreachable(to, sent)
 	}
-	return result, refusal
+	if refusal != nil {
+		return result, refusal
+	}
+	return result, checkID(result.Copy)
 }

@@ -62,3 +62,33 @@ func TestNamedVolumesGetTheFilesOfTheImage(t *testing.T) {
 		}
 	}
 }
+
+func TestImageDoesNotSpoilAVolume(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.write("root/srv/data/seed", "")
+	s.run("builder", "cd root; mkdir -p run/db var empty; chmod 755 empty; ln -s ../run var/run; ln -s srv/data data")
+	s.push("db", "shop/db:1", "--change 'VOLUME /var/run/db/' --change 'VOLUME /srv' --change 'USER app'")
+	h := s.startHosts(1, steadyLease)
+	s.write("shop.yaml", s.expand(`name: shop
+children:
+  - id: db
+    image: REGISTRY/shop/db:1
+    user: "0"
+    volumes: ["a:/run/db", "b:/data"]
+    shutdown_timeout: 0s
+    args: [sh, -ec, 'echo >> /var/run/db/rows; echo >> /srv/data/rows; echo rows $(cat /var/run/db/rows /srv/data/rows | wc -l); exec sleep 1000']
+  - id: app
+    image: REGISTRY/shop/db:1
+    volumes: ["c:/absent", "d:/empty"]
+    shutdown_timeout: 0s
+    args: [sh, -ec, 'touch /absent/x /empty/x; echo owners $(stat -c %u:%g /absent /empty); exec sleep 1000']
+`))
+	h.cli("supnode apply --watch 0 shop.yaml")
+	h.awaitOutput("supnode logs shop/db", "rows 2")
+	h.cli("supnode restart shop/db")
+	h.awaitOutput("supnode logs shop/db", "rows 4")
+	h.awaitOutput("supnode logs shop/app", "owners 1234:1234 1234:1234")
+}

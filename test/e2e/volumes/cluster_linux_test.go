@@ -30,6 +30,12 @@ type hosts struct {
 
 // startHosts starts three nodes, of which some are servers. exec is added to that block of their config files.
 func startHosts(t *testing.T, servers int, exec string) *hosts {
+	h := newHosts(t, servers, exec)
+	h.start(h.Names()...)
+	return h
+}
+
+func newHosts(t *testing.T, servers int, exec string) *hosts {
 	t.Parallel()
 	binary := machine.Program(t, "cmd/supnode")
 	dir := t.TempDir()
@@ -53,7 +59,6 @@ func startHosts(t *testing.T, servers int, exec string) *hosts {
 		h.must(err)
 		h.must(os.WriteFile(c.Node(name).File, []byte(strings.Replace(string(text), "exec:\n", "exec:\n  "+exec+"\n", 1)), 0o600))
 	}
-	h.start(c.Names()...)
 	return h
 }
 

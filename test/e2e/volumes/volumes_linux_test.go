@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -53,13 +54,16 @@ func TestChildFollowsItsVolume(t *testing.T) {
 	h.run(apply + " --dry-run --new-volumes")
 	h.manifest(h.child("pg", "data", "selector: {node: "+other+"}"))
 	h.refuses(apply, "volume data is on "+home)
-	for _, command := range []string{"export app/data", "rm app/data", "move app/data " + other, "import app/data " + other + " /dev/null"} {
+	for _, command := range []string{"export app/data", "rm app/data --yes", "move app/data " + other, "import app/data " + other + " /dev/null"} {
 		h.refuses("supnode volumes "+command, "is in use", "app/pg")
 	}
 
 	h.run("supnode stop app/pg; supnode volumes export app/data data.tar; tar -tf data.tar", "./starts")
 	h.refuses("head -c -1024 data.tar | supnode volumes import app/data "+other, "truncated")
 	h.refuses("head -c 50000000 /dev/urandom | supnode volumes import app/data "+other, "invalid tar header")
+	h.refuses("supnode volumes rm app/data", "add --yes")
+	h.refuses("supnode volumes rm app/data "+first.Copy, "add --yes")
+	h.refuses("supnode volumes move app/typo "+other, "No such volume", "app/typo")
 	h.run("supnode volumes move app/data "+other, "on "+other)
 	h.run("supnode volumes list; supnode restart app/pg", "retired")
 	h.await("supnode logs app/pg", "start 4 on "+other)
@@ -85,7 +89,7 @@ func TestChildFollowsItsVolume(t *testing.T) {
 	h.manifest(h.child("pg", "fresh", ""))
 	h.run(apply + " --new-volumes")
 	h.run("supnode rollback app", "gets volume app/data in place of fresh")
-	h.run("supnode sup stop app; supnode sup purge app; supnode volumes rm app/fresh")
+	h.run("supnode sup stop app; supnode sup purge app; supnode volumes rm app/fresh --yes")
 	h.manifest(h.child("pg", "data", ""))
 	h.run(apply)
 	h.await("supnode logs app/pg", "start 6 on "+home)
@@ -150,4 +154,79 @@ func TestRestoredAndRebuiltClustersFindTheCurrentCopy(t *testing.T) {
 	h.start("n2")
 	h.run(apply)
 	h.await("supnode logs app/cache", "start 2 on n2")
+}
+
+func TestNodesReportTheirCopiesWhenTheyRegister(t *testing.T) {
+	h := startHosts(t, 1, "")
+	h.manifest(h.child("db", "data", "selector: {node: n2, fallback: round_robin}"))
+	h.run(apply + "; supnode stop app/db; supnode volumes export app/data | gzip > data.tar.gz")
+	old := h.volume("data").Copy
+	h.kill("n2")
+	h.run("supnode volumes import app/data n3 data.tar.gz")
+	h.start("n2")
+	h.await("ls volumes-n2/n2/app/data", old+".retired") // without a start or a listing
+
+	// A rebuilt cluster that has met the holder does not start empty while it is down.
+	h.kill(h.Names()...)
+	h.run("rm -r n1 n2 n3 volumes-n2/n2")
+	h.start(h.Names()...)
+	await.True(t, "the copy is adopted", func() bool { return h.volume("data").Node == "n3" })
+	h.kill("n3")
+	h.await("supnode volumes list", "n3 is down")
+
+	// The host comes back under another name.
+	h.run("mv volumes-n3/n3 volumes-n2/n3")
+	h.run("supnode volumes list", "if the node was renamed, rename that directory")
+	h.run("mv volumes-n2/n3 volumes-n2/n2; supnode volumes bind app/data " + h.volume("data").Copy + "; " + apply)
+	h.await("supnode logs app/db", "start 2 on n2")
+}
+
+func TestOwnersAndDevicesAreReported(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("requires root")
+	}
+	h := startHosts(t, 1, "users: [root, nobody, daemon]")
+	user := func(name string) {
+		h.manifest(`{id: db, command: /bin/sh, args: [-ec, "touch ${VOLUME:data}/x; echo wrote; exec sleep 1000"], volumes: [data], user: ` + name + "}")
+	}
+	user("nobody")
+	h.run(apply)
+	h.await("supnode logs app/db", "wrote")
+	user("daemon")
+	h.refuses(apply+" --dry-run", "volume data belongs to user 65534")
+	h.refuses(apply, "volume data belongs to user 65534", "nothing was changed")
+
+	dir := h.volume("data").Copies[0].Path
+	if out, err := h.try("mknod " + dir + "/whiteout c 0 0"); err != nil {
+		t.Skip("requires mknod: ", out)
+	}
+	h.refuses("supnode stop app/db; supnode volumes export app/data data.tar", dir+"/whiteout is a device")
+	h.run("test ! -e data.tar")
+}
+
+func TestKeepChildHoldsItsVolumeUntilItsNodeIsReleased(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	h := startHosts(t, 1, "")
+	h.manifest(h.child("db", "data", "on_disconnect: keep, selector: {node: n2, fallback: round_robin}"))
+	h.run(apply + "; supnode stop app/db; supnode volumes export app/data data.tar; supnode restart app/db")
+	h.must(h.Node("n2").Pause())
+	h.await("supnode ps", "disconnected")
+	const load = "supnode volumes import app/data n3 data.tar"
+	h.refuses(load, "is in use")
+	h.run("supnode nodes release n2")
+	h.await(load, "on n3")
+	h.await("supnode logs app/db", "start 2 on n3")
+	h.must(h.Node("n2").Resume())
+	h.await("flock -n volumes-n2/n2/app/data/*.retired/lock echo the old copy is free", "is free")
+}
+
+func TestScheduledRunsFollowTheirVolume(t *testing.T) {
+	h := startHosts(t, 1, "")
+	h.manifest(`{id: dump, command: /bin/sh, args: [-c, "echo $SUPNODE_NODE >> ${VOLUME:data}/runs"], volumes: [data], schedule: {cron: "@yearly"}}`)
+	const run = "supnode schedules run app dump --wait"
+	h.run(apply + "; " + run + "; " + run)
+	home := string(h.volume("data").Node)
+	other := h.Others(home)[0]
+	h.run("supnode volumes move app/data " + other + "; " + run) // it is not placed between runs
+	h.run("supnode volumes export app/data | tar -xO ./runs | xargs", home+" "+home+" "+other)
 }

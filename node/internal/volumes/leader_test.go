@@ -1,0 +1,124 @@
+package volumes
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// world is a state with the node n1, on which children are placed at once.
+type world struct {
+	*testing.T
+	*fsm.State
+}
+
+func newWorld(t *testing.T) world {
+	w := world{t, fsm.New()}
+	w.do(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version, Settings: fsm.Settings{HeartbeatInterval: 500e6, LeaseTTL: 3e9}}},
+		fsm.Command{Establish: &fsm.Establish{Term: 2, Leader: "n1"}},
+		fsm.Command{Register: &fsm.Register{Node: "n1", ID: "id", Addr: "127.0.0.1:7101", Voter: true, Level: format.Version, Behaviors: []string{"exec"}}})
+	return w
+}
+
+func (w world) do(commands ...fsm.Command) {
+	w.Helper()
+	e := fsm.Entry{Commands: commands}
+	for range 2 {
+		for _, result := range w.Apply(w.Index()+1, e).Results {
+			if result.Problem != nil {
+				w.Fatal(result.Problem)
+			}
+		}
+		e = fsm.Entry{}
+		for c := range w.Wanting() {
+			e.Placements = append(e.Placements, fsm.Placement{Key: c.Key, Node: "n1", Session: w.Node("n1").Session})
+		}
+	}
+}
+
+// apply submits a manifest whose children, except idle, use the volume data, without the checks of admission.
+func (w world) apply(ids ...sup.ChildID) {
+	spec := sup.Spec{Name: "app"}
+	for _, id := range ids {
+		args := sup.ExecArgs{Command: string(id)}
+		if id != "idle" {
+			args.Volumes = []string{"data"}
+		}
+		spec.Children = append(spec.Children, sup.ChildSpec{ID: id, Behavior: sup.ExecBehavior, Args: sup.Args(args)})
+	}
+	w.do(fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: spec.WithDefaults()}})
+}
+
+func (w world) report(id sup.ChildID, kind fsm.ReportKind) {
+	c := w.Child(sup.Key{Supervisor: "app", Child: id})
+	w.do(fsm.Command{Report: &fsm.Report{Key: c.Key, Inc: c.Inc, Kind: kind, Reason: sup.ExitShutdown}})
+}
+
+// refusal returns why a child cannot open its volumes, given the reply of n1 to a survey.
+func (w world) refusal(id sup.ChildID, survey *surveyReply) string {
+	c := w.Child(sup.Key{Supervisor: "app", Child: id})
+	reply, err := newCensus([]*fsm.Node{w.Node("n1")}, []*surveyReply{survey}).decide(w.State, OpenRequest{User: c.Key, Inc: c.Inc, Node: c.Node})
+	if err != nil {
+		return err.Error()
+	}
+	return reply.Wait
+}
+
+func TestRenamedUserWaitsForTheOldOne(t *testing.T) {
+	w := newWorld(t)
+	w.apply("idle", "db")
+	w.report("db", fsm.ReportRunning)
+	w.report("idle", fsm.ReportRunning)
+	w.apply("idle", "db", "backup")
+	if why := w.refusal("backup", &surveyReply{}); why != "" {
+		t.Errorf("a second user is refused: %s", why)
+	}
+	w.report("backup", fsm.ReportRunning)
+	w.apply("pg", "backup") // the rollout pairs pg with idle, and removes db later
+	w.report("idle", fsm.ReportEnded)
+	for id, other := range map[sup.ChildID]string{"pg": "app/db", "db": "app/pg"} {
+		if why := w.refusal(id, &surveyReply{}); !strings.Contains(why, other+" still has it") {
+			t.Errorf("%s: %q", id, why)
+		}
+	}
+}
+
+func TestHiddenCopyDoesNotBecomeAnEmptyVolume(t *testing.T) {
+	w := newWorld(t)
+	w.apply("db")
+	const id = "aaaaaaaaaaaa"
+	for _, c := range []struct{ dir, link, want string }{
+		{dir: "lost+found/app/data/" + id},
+		{dir: "old/app/data/" + id, want: "if the node was renamed"},
+		{dir: "old/app/data/" + id + ".retired", want: "if the node was renamed"},
+		{dir: "disk.2/data/" + id, link: "disk.2", want: "adopted"},
+		{link: "unmounted", want: "cannot read"},
+	} {
+		s := newStore(t.TempDir(), "n1")
+		must(t, os.MkdirAll(filepath.Join(s.root, c.dir), 0o700), os.Mkdir(s.path(), 0o700))
+		if c.link != "" {
+			must(t, os.Symlink(filepath.Join(s.root, c.link), s.path("app")))
+		}
+		if why := w.refusal("db", new(s.survey(surveyRequest{}))); !strings.Contains(why, c.want) || (why == "") != (c.want == "") {
+			t.Errorf("%+v: %q", c, why)
+		}
+	}
+	if why := w.refusal("db", nil); !strings.Contains(why, "does not answer") {
+		t.Errorf("a silent node: %q", why)
+	}
+}
+
+func TestStagedIDsAreValidated(t *testing.T) {
+	for _, id := range []string{"", "../x", "aaaaaaaaaaaa.retired"} {
+		_, err := new(Leader).Open(t.Context(), OpenRequest{Staged: []fsm.Volume{{Key: data, Copy: id}}})
+		if !strings.Contains(fmt.Sprint(err), "is not the ID of a copy") {
+			t.Errorf("%q: %v", id, err)
+		}
+	}
+}
