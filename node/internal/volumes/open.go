@@ -58,10 +58,12 @@ func (s *Service) Open(ctx context.Context, u guardian.VolumeUser) (map[sup.Chil
 			return nil, errors.New(reply.Wait)
 		}
 		for _, v := range reply.Stage {
-			if v.Copy, _, err = s.store.stage(v, func(dir string) error { return initialize(u, v.Key.Child, dir) }); err != nil {
+			v.Copy, _, err = s.store.stage(v, func(dir string) error { return initialize(u, v.Key.Child, dir) })
+			if err == nil {
+				q.Staged = append(q.Staged, v)
+			} else if !s.store.isOutdated(v) { // otherwise another user was faster, and this copy was discarded
 				return nil, fmt.Errorf("cannot create volume %s: %w", v.Key, err)
 			}
-			q.Staged = append(q.Staged, v)
 		}
 		if reply.Wait != "" {
 			select {

@@ -1,12 +1,14 @@
 package volumes
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -75,4 +77,32 @@ func TestOwnersOfVolumes(t *testing.T) {
 	wantOwner(t, filepath.Dir(dir), 0, 0o700)
 	open(guardian.VolumeUser{UID: 70})
 	wantOwner(t, filepath.Dir(dir), 0, 0o711)
+}
+
+// scriptedLeader answers each OpenRequest from the current record.
+type scriptedLeader struct {
+	Node
+	record fsm.Volume
+}
+
+func (l *scriptedLeader) OpenVolumes(context.Context, OpenRequest) (OpenReply, error) {
+	if l.record.Copy == "" {
+		return OpenReply{Stage: []fsm.Volume{l.record}}, nil
+	}
+	return OpenReply{Bound: []fsm.Volume{l.record}}, nil
+}
+
+func TestSlowerOfTwoFirstUsersGetsTheCopyOfTheFaster(t *testing.T) {
+	leader := &scriptedLeader{record: fsm.Volume{Key: data}}
+	s := New(leader, t.TempDir(), &peers.Client{Name: "n1"}, nil)
+	s.peers.SetLease(fsm.Lease{})
+	faster := stageAt(t, s.store, 0)
+	slower := guardian.VolumeUser{Initial: func(sup.ChildID) (string, int, int, error) {
+		leader.record = fsm.Volume{Key: data, Node: "n1", Copy: faster, Version: 1}
+		_, err := s.store.locate(leader.record)
+		return "", -1, -1, err
+	}}
+	if dirs, err := s.Open(t.Context(), slower); err != nil || filepath.Base(dirs[data.Child]) != faster {
+		t.Errorf("got %v, %v; want copy %s", dirs, err, faster)
+	}
 }

@@ -283,6 +283,13 @@ func (s *store) follow(v fsm.Volume, o override) (bound string, err error) {
 	return bound, nil
 }
 
+// isOutdated reports whether the store has followed a newer record of a volume.
+func (s *store) isOutdated(v fsm.Volume) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return v.Version < s.seen[v.Key]
+}
+
 // locate returns the directory of a volume's bound copy.
 func (s *store) locate(v fsm.Volume) (string, error) {
 	dir, err := s.follow(v, override{})
