@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
@@ -108,6 +109,15 @@ func TestRouteWithACertificateInASecret(t *testing.T) {
 		s.Wait("each node serves the certificate", func() bool { return s.serial(name, roots) != "" })
 	}
 
+	c, err := client.New(client.Config{Addrs: []string{s.AdminURL("n1")}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if routes, err := c.Routes(t.Context()); err != nil || len(routes) != 1 || routes[0].Child != "web" || routes[0].Expires == nil {
+		t.Errorf("the client got the routes %+v: %v", routes, err)
+	}
+
 	rival := func(flags string) []string { // s.run appends arguments, which the shell ignores
 		return append(strings.Fields("run rival --route-port 1 "+flags), "--addr", s.AdminURL("n1"), "--", "/bin/sh", "-c", "exec sleep 999")
 	}
@@ -126,6 +136,26 @@ func TestRouteWithACertificateInASecret(t *testing.T) {
 	}
 	s.apply(s.web("v1", "route: {hosts: [shop.test], tls: cert, nodes: [n1]}"))
 	s.Wait("only n1 serves the route", func() bool { return s.serial(s.Names()[1], nextRoots) == "" && s.serial("n1", nextRoots) != "" })
+}
+
+func TestRoutesAndPublishedPortsShareNoAddress(t *testing.T) {
+	machine.SkipIfShort(t)
+	t.Parallel()
+	plain := machine.Addr()
+	s := newSite(t, 1, 1, plain, node.ACMEConfig{})
+	const route = "route: {hosts: [shop.test], tls: off}"
+	publish := func(addr string) string { return fmt.Sprintf("publish: %q", addr) }
+	blog := func(fields string) string {
+		return `{name: blog, children: [{id: web, command: /bin/sleep, args: ["999"], ` + fields + "}]}"
+	}
+	s.expect(false, "while blog/web publishes "+plain, blog(route+", "+publish(plain)), "apply", "-")
+	s.apply(blog(publish(plain)))
+	s.expect(false, "while blog/web publishes "+plain, s.web("v1", route), "apply", "--dry-run", "-")
+	s.expect(false, "change routes.http in", s.web("v1", route), "apply", "-")
+	s.apply(blog(route)) // the route takes the place of the port
+
+	s.apply(blog(route + ", " + publish(s.https["a1"]))) // without TLS, nothing listens for HTTPS
+	s.expect(false, "node a1 cannot serve routes on "+s.https["a1"], s.web("v1", "route: secure.test"), "apply", "-")
 }
 
 func TestCertificateIsRenewedByTheNextLeaderAndServedWithoutOne(t *testing.T) {

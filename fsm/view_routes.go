@@ -107,6 +107,9 @@ func (sv *supervisor) addRouteBackends(routes map[string]*Route) {
 			}
 			for _, host := range r.Hosts {
 				route := routes[host+r.Path]
+				if route == nil { // no reachable state is known to lack it, but a panic here would end every server
+					continue
+				}
 				if n := len(route.Backends); n == 0 || route.Backends[n-1].Key != c.Key {
 					route.Backends = append(route.Backends, Backend{Key: c.Key, Inc: c.Inc, Node: c.Node,
 						Port: cmp.Or(r.Port, c.Spec.Port), Ready: !c.Disconnected() && !c.Unready()})
@@ -114,4 +117,36 @@ func (sv *supervisor) addRouteBackends(routes map[string]*Route) {
 			}
 		}
 	}
+}
+
+// ListenersWith returns the nodes of the routes and the published ports once the children of spec are
+// added to its supervisor, or replace its tree if whole is set.
+func (s *State) ListenersWith(spec *sup.Spec, whole bool) Services {
+	t, seen := Services{Nodes: s.serviceNodes()}, map[sup.Key]bool{}
+	add := func(n sup.Name, c *sup.ChildSpec) {
+		k := sup.Key{Supervisor: n, Child: c.ManifestID()}
+		if seen[k] {
+			return
+		}
+		seen[k] = true
+		for _, p := range c.Publish {
+			t.Ports = append(t.Ports, Service{Listen: p.Listen, Owner: k, Nodes: s.listeners(p)})
+		}
+		if r := c.Route; r != nil {
+			route := Route{Owner: k, Secret: r.Secret(), Nodes: s.listeners(sup.PublishedPort{Nodes: r.Nodes})}
+			if r.TLS == sup.TLSACME {
+				route.Secret = ACMEPrefix
+			}
+			t.Routes = append(t.Routes, route)
+		}
+	}
+	for k, c := range spec.Workers(spec.Name, sup.DeclaredWorkers) {
+		add(k.Supervisor, c)
+	}
+	for n, c := range s.declared(listening) {
+		if !whole || topLevel(n) != spec.Name {
+			add(n, c)
+		}
+	}
+	return t
 }

@@ -14,6 +14,7 @@ func (s *server) admission() *admission.Checker {
 	return &admission.Checker{
 		Leader: n.cfg.Name, View: s.replica.FSM.View,
 		Keys: n.keys, Ports: n.publisher, Bundles: s.bundles, Images: s.images, Nodes: n.preflight,
+		CheckRoutePorts: n.routes.CheckRoutePorts,
 	}
 }
 

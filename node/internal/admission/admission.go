@@ -28,6 +28,8 @@ type Checker struct {
 	Ports interface {
 		CheckPorts(context.Context, fsm.Services) *sup.Problem
 	}
+	CheckRoutePorts func(context.Context, fsm.Services) *sup.Problem
+
 	Bundles interface {
 		Prefetch(context.Context, []fsm.Start)
 	}

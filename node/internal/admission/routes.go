@@ -11,14 +11,15 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// checkRoutes refuses certificates that the nodes could not serve, and routes that no node would. Apply
-// refuses duplicates.
-func (r *candidate) checkRoutes(context.Context) *sup.Problem {
+// checkRoutes refuses certificates that the nodes could not serve, routes that no node would, and
+// published ports that routes need. Apply refuses duplicates.
+func (r *candidate) checkRoutes(ctx context.Context) *sup.Problem {
 	if r.Kind == fsm.IntentRestart {
 		return nil
 	}
-	seen := map[sup.Key]bool{}
+	seen, listens := map[sup.Key]bool{}, false
 	for k, c := range r.Spec.Workers(r.Spec.Name, sup.DeclaredWorkers) {
+		listens = listens || c.Route != nil || len(c.Publish) > 0
 		if k.Child = c.ManifestID(); c.Route != nil && !seen[k] {
 			seen[k] = true
 			if field, why := r.checkRoute(k, c.Route); why != "" {
@@ -26,7 +27,14 @@ func (r *candidate) checkRoutes(context.Context) *sup.Problem {
 			}
 		}
 	}
-	return nil
+	var next fsm.Services
+	if listens && !r.Once {
+		r.View(func(s *fsm.State) { next = s.ListenersWith(r.Spec, r.Kind != fsm.IntentAdd) })
+	}
+	if len(next.Routes) == 0 || len(next.Ports) == 0 {
+		return nil
+	}
+	return r.CheckRoutePorts(ctx, next)
 }
 
 func (r *candidate) checkRoute(k sup.Key, route *sup.Route) (field, why string) {
