@@ -43,7 +43,8 @@ children:
     restart: transient
     ready: {exit: true}
     after: [db]
-  - {id: web, image: "REGISTRY/shop/web:1", network: private, publish: %[2]d, ready: {http: /}, after: [migrate]}
+  - {id: web, image: "REGISTRY/shop/web:1", network: private, publish: %[2]d, route: {hosts: [%[1]s.test], tls: off},
+     ready: {http: /}, after: [migrate]}
 `
 
 func TestPrivateContainersReachOnlyTheirSiblings(t *testing.T) {
@@ -62,6 +63,7 @@ func TestPrivateContainersReachOnlyTheirSiblings(t *testing.T) {
 	if body, err := get("127.0.0.1:9000"); body != "v1" {
 		t.Errorf("the published port: %q, %v", body, err)
 	}
+	h.awaitOutput("busybox wget -qO- --header 'Host: shop.test' 127.0.0.1", "v1")
 
 	bridge, err := h.inside("shop", "db", "grep -w db /etc/hosts | cut -d\" \" -f1")
 	s.must(err)

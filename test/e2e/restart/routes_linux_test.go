@@ -6,11 +6,12 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -88,37 +89,46 @@ func TestRouteLosesNoRequestInPlannedChanges(t *testing.T) {
 		})
 	}
 
-	var served atomic.Pointer[sync.Map] // the replicas that have answered lately
-	served.Store(new(sync.Map))
+	var mu sync.Mutex
+	served, total := map[string]int{}, 0 // the requests that each replica has answered lately
+	answered := func(pid string) {
+		mu.Lock()
+		defer mu.Unlock()
+		served[pid]++
+		total++
+	}
 	ctx, stop := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	defer stop()
 	for i := range 6 {
 		clients.Go(func() {
-			if err := keepAliveClient(ctx, addrs[i%3], config, func(pid string) { served.Load().Store(pid, true) }); err != nil {
+			if err := keepAliveClient(ctx, addrs[i%3], config, answered); err != nil {
 				t.Errorf("a client of %s failed at %s: %v", hosts[i%3].name, time.Now(), err)
 			}
 		})
 	}
 	spread := func(after string) {
 		t.Log(time.Now(), after)
-		served.Store(new(sync.Map))
-		await.Nil(t, "three replicas serve after "+after, func() error {
-			n := 0
-			for range served.Load().Range {
-				n++
+		fresh := true
+		await.Nil(t, "three replicas share the requests evenly after "+after, func() error {
+			mu.Lock()
+			defer mu.Unlock()
+			if !fresh && total < 60 {
+				return fmt.Errorf("they have answered only %v", served)
 			}
-			if n < 3 {
-				return fmt.Errorf("%d do", n)
+			counts := slices.Collect(maps.Values(served))
+			if !fresh && len(counts) == 3 && slices.Min(counts) >= total/4 {
+				return nil
 			}
-			return nil
+			fresh, served, total = false, map[string]int{}, 0
+			return fmt.Errorf("they have answered %v", counts)
 		})
 	}
 	spread("the start")
 	deploy(2)
 	spread("a deployment")
-	for _, args := range []string{"sup rollback shop 1", "nodes drain n2 --wait", "nodes restart n1", "nodes restart n2", "nodes restart n3"} {
+	for _, args := range []string{"sup rollback shop 1", "nodes drain n2 --wait", "nodes restart --all"} {
 		n1.supnode(strings.Fields(args)...)
 		spread(args)
 	}
