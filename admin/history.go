@@ -136,8 +136,7 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 	if err != nil {
 		return nil, err
 	}
-	target, counts, err := a.rollbackTarget(ctx, in.Supervisor, in.Body.Revision)
-	warnings := warning.List(warning.Count, counts...)
+	target, warnings, err := a.rollbackTarget(ctx, in.Supervisor, in.Body.Revision)
 	if in.DryRun {
 		if err != nil {
 			return nil, err
@@ -172,9 +171,9 @@ func (l *changeList) refuseMissingBundle() {
 	}
 }
 
-// rollbackTarget returns a revision, and a warning for each count that applying it would change.
-// Scaling records no revision, so such a change is easily overlooked.
-func (a *api) rollbackTarget(ctx context.Context, n sup.Name, revision uint64) (*sup.Spec, []string, error) {
+// rollbackTarget returns a revision, and warnings about changes that are easily overlooked: counts,
+// because scaling records no revision, and the values of generated secrets.
+func (a *api) rollbackTarget(ctx context.Context, n sup.Name, revision uint64) (*sup.Spec, []warning.Warning, error) {
 	target, err := a.node.Read(ctx, node.Query{Kind: node.QueryManifest, Supervisor: n, Revision: &revision})
 	if err != nil {
 		return nil, nil, err
@@ -183,5 +182,9 @@ func (a *api) rollbackTarget(ctx context.Context, n sup.Name, revision uint64) (
 	if err != nil { // it is stopping, or its children were not retained
 		return target.Manifest, nil, nil
 	}
-	return target.Manifest, countChanges(n, current.Manifest, target.Manifest), nil
+	warnings, named := warning.List(warning.Count, countChanges(n, current.Manifest, target.Manifest)...), current.Manifest.SecretNames()
+	if slices.ContainsFunc(target.Manifest.SecretNames(), func(name string) bool { return fsm.LooksGenerated(n, name) && !slices.Contains(named, name) }) {
+		warnings = append(warnings, warning.List(warning.Setting, "the revision restores the earlier values of variables and secrets, including passwords")...)
+	}
+	return target.Manifest, warnings, nil
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -25,6 +26,13 @@ type putSecret struct {
 	Writing
 	OneName
 	RawBody []byte `contentType:"application/octet-stream"`
+}
+
+type generateSecret struct {
+	Writing
+	Supervisor sup.Name `path:"sup"`
+	DryRun     bool     `query:"dry_run" doc:"Store nothing. For a new value, return SUP.0, a name that the dry run of an apply accepts."`
+	RawBody    []byte   `contentType:"application/octet-stream"`
 }
 
 // secretRoutes registers the operations on secrets. None of them returns a value.
@@ -54,6 +62,15 @@ func (a *api) secretRoutes() {
 	}, func(ctx context.Context, in *putSecret) (*struct{ Body sup.SecretInfo }, error) {
 		put := &fsm.PutSecret{Name: in.Name, Value: append([]byte{}, in.RawBody...)} // huma reuses the buffer
 		return a.changeSecret(ctx, in.Writing, in.Name, fsm.Command{PutSecret: put})
+	})
+	register(a, huma.Operation{
+		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/secrets", OperationID: "generate-secret", Summary: "Store a value as an immutable secret", Tags: tags,
+		Description: "The body is the value. Returns the secret that was generated for the supervisor with this value, which is created " +
+			"if necessary. The supervisor need not exist. The secret is deleted once it is an hour old and no revision names it.",
+		Responses: refuses(changing, sup.CodeConflict),
+	}, func(ctx context.Context, in *generateSecret) (*struct{ Body sup.SecretInfo }, error) {
+		put := &fsm.PutSecret{Owner: in.Supervisor, DryRun: in.DryRun, Value: append([]byte{}, in.RawBody...)}
+		return a.changeSecret(ctx, in.Writing, "", fsm.Command{PutSecret: put})
 	})
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: path + "/revert", OperationID: "revert-secret", Summary: "Undo the last put of a secret", Tags: tags,
@@ -91,8 +108,8 @@ func (a *api) changeSecret(ctx context.Context, w Writing, name string, cmd fsm.
 	if err != nil {
 		return nil, err
 	}
-	info := sup.SecretInfo{Name: name}
-	if now, ok := a.after(ctx, done, node.SecretsQuery(name)); ok {
+	info := sup.SecretInfo{Name: cmp.Or(name, done.Secret)}
+	if now, ok := a.after(ctx, done, node.SecretsQuery(info.Name)); ok {
 		info = now.Secrets[0]
 	}
 	return &struct{ Body sup.SecretInfo }{info}, nil

@@ -28,6 +28,7 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		"hostname":       {"--hostname=db"},
 		"tty":            {"--tty"},
 		"tmpfs":          {"--tmpfs=/a:size=1m,ro", "--tmpfs=/t"},
+		"env_secret":     {"--env-secret=vars"},
 		"dir":            {"--dir=/d"},
 		"stop_signal":    {"--stop-signal=SIGINT"},
 		"liveness":       {"--liveness-command=pg_isready -q", "--liveness-interval=2s", "--liveness-timeout=3s", "--liveness-failures=4", "--liveness-initial-delay=5s"},
@@ -56,7 +57,7 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		User:     "1000", Umask: "022", StdinOpen: true, StopSignalTo: supervisor.StopMain, NormalExit: []int{0, 3, 5},
 		Group: "www", Network: supervisor.NetworkPrivate, Watchdog: 30e9, Bundle: digest, Writable: true,
 		Image: "nginx:1", PullSecret: "login", ContainerPort: 80, Volumes: []string{"/a:/b", "/c,d:/e:ro"},
-		Init: new(false), ShmSize: 1 << 30, Hostname: "db", TTY: true, Tmpfs: []string{"/a:size=1m,ro", "/t"},
+		Init: new(false), ShmSize: 1 << 30, Hostname: "db", TTY: true, Tmpfs: []string{"/a:size=1m,ro", "/t"}, EnvSecret: "vars",
 		Files: map[string]supervisor.File{"a": {From: digest}, "b": {Secret: "db"}, "c": {Content: new("x=y")}, "d": {Content: new(""), Expand: true}},
 	}
 	cmd := &cobra.Command{}

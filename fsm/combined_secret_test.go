@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -13,7 +14,9 @@ var _ = addFeature(combinedFeature{
 	childOptions: []func(*scenario, *sup.ChildSpec){func(g *scenario, c *sup.ChildSpec) {
 		c.Secrets = nil
 		if name := oneOf(g, scenarioSecrets...); g.s.Secret(name) != nil || g.oneIn(20) {
-			if g.oneIn(3) {
+			if g.s.has(feature.GeneratedSecrets) && g.oneIn(3) {
+				c.Args = sup.Args(sup.ExecArgs{Command: "v1", EnvSecret: name})
+			} else if g.oneIn(3) {
 				c.Args = sup.Args(sup.ExecArgs{Command: "v1", Files: map[string]sup.File{"key": {Secret: name}}})
 			} else {
 				c.Secrets = map[string]string{"PASSWORD": name}
@@ -23,6 +26,9 @@ var _ = addFeature(combinedFeature{
 	actions: []action{
 		{4, func(g *scenario) *Command {
 			put := &PutSecret{Name: oneOf(g, scenarioSecrets...), Value: fmt.Append(nil, g.s.index), KeyID: oneOf(g, "", "k1")}
+			if g.s.has(feature.GeneratedSecrets) && g.oneIn(3) {
+				put.Owner = appName
+			}
 			return g.request(Command{PutSecret: put})
 		}},
 		{1, func(g *scenario) *Command {
@@ -46,9 +52,16 @@ var _ = addFeature(combinedFeature{
 	invariant: namedSecretsExist,
 })
 
-// namedSecretsExist checks that no child can be started without its secrets.
+// namedSecretsExist checks that no child can be started without its secrets, and that generated
+// secrets keep their values.
 func namedSecretsExist(g *scenario, _ Entry) func(Applied) {
+	before := slices.Collect(g.s.Secrets())
 	return func(Applied) {
+		for _, old := range before {
+			if now := g.s.Secret(old.Name); old.Owner != "" && now != nil && (now.Puts != 1 || now.Owner == "") {
+				g.Fatalf("the generated secret %s was changed", old.Name)
+			}
+		}
 		for _, c := range g.slots(anyChild) {
 			if slices.ContainsFunc(c.Spec.SecretNames(), func(name string) bool { return g.s.Secret(name) == nil }) {
 				g.Fatalf("%s names a deleted secret: %v", c.Key, c.Spec.SecretNames())

@@ -7,8 +7,12 @@ import (
 )
 
 func (tx *txn) putSecret(c *PutSecret) Result {
-	next, old := &Secret{Name: c.Name, Puts: 1, UpdatedAt: tx.wall}, tx.secrets.Get(c.Name)
+	next, old := &Secret{Name: c.Name, Puts: 1, UpdatedAt: tx.wall, Owner: c.Owner}, tx.secrets.Get(c.Name)
 	switch {
+	case old != nil && c.Owner != "":
+		return refused(conflict(sup.Key{}, "another request has just created secret %q; try again", c.Name))
+	case old != nil && old.Owner != "":
+		return refused(conflict(sup.Key{}, "secret %q was generated for %s and cannot be changed; edit its Compose project and apply that", c.Name, old.Owner))
 	case old != nil:
 		next.Puts = old.Puts + 1
 		if old.Current.KeyID != "" || c.KeyID == "" { // otherwise the state would keep a plain value

@@ -453,6 +453,7 @@ type Outcome struct {
 	// OrphanNodes may still run a copy of the stopped children. The leader adds them to its reply.
 	OrphanNodes []sup.NodeName `cbor:"120,keyasint,omitempty" since:"3,optional"`
 	Rollout     *Rollout       `cbor:"100,keyasint,omitempty" since:"3"` // the result of a RollingRestart
+	Secret      string         `cbor:"600,keyasint,omitempty" since:"5"` // the name of a generated secret; not stored
 
 	Run uint64 `cbor:"170,keyasint,omitempty" since:"3"` // the run that a ControlSchedule began
 }

@@ -14,6 +14,10 @@ type PutSecret struct {
 	Name  string          `cbor:"1,keyasint"`
 	Value sup.SecretValue `cbor:"2,keyasint"`
 	KeyID string          `cbor:"3,keyasint,omitempty"` // set by the leader
+	// Owner makes the secret a generated one. The leader then chooses Name, and proposes the command
+	// only if no secret of this top-level supervisor has the value and DryRun is not set.
+	Owner  sup.Name `json:"generated secrets" cbor:"600,keyasint,omitempty" since:"5"`
+	DryRun bool     `cbor:"601,keyasint,omitempty" since:"5"`
 }
 
 // RevertSecret undoes the last PutSecret.
@@ -40,6 +44,8 @@ type Secret struct {
 	Previous  *SecretVersion `cbor:"3,keyasint,omitempty"`
 	Puts      uint64         `cbor:"4,keyasint"` // the highest version so far
 	UpdatedAt int64          `cbor:"5,keyasint"` // wall time, Unix ns
+	// Owner is the supervisor for which the secret was generated, if any. Its value then never changes.
+	Owner sup.Name `cbor:"600,keyasint,omitempty" since:"5"`
 }
 
 // SecretVersion is one value of a secret.

@@ -12,13 +12,13 @@ func (s *State) Changes(spec *sup.Spec) ([]sup.Change, *sup.Problem) {
 	spec = s.expanded(spec)
 	sv := s.supervisors.Get(spec.Name)
 	if sv == nil || sv.record.Status == sup.StatusStopped {
-		if p := s.mayStart(spec); p != nil {
+		if p := s.mayStart(spec, PendingSecret(spec.Name)); p != nil {
 			return nil, p
 		}
 		return spec.Creation(), nil
 	}
 	spec = format.For(spec, s.version).(*sup.Spec) // as the log would have it
-	if p := s.mayApply(sv, spec); p != nil {
+	if p := s.mayApply(sv, spec, PendingSecret(spec.Name)); p != nil {
 		return nil, p
 	}
 	changes, p := s.changes(sv, spec)

@@ -181,3 +181,38 @@ func TestRekeyDoesNotUndoAChange(t *testing.T) {
 		}
 	}
 }
+
+func TestGeneratedSecrets(t *testing.T) {
+	w := newWorld(t)
+	w.register("n1")
+	generate := func() string {
+		c := putSecret(w.s.NextSecret("app"), "A=1", "")
+		c.PutSecret.Owner = "app"
+		w.wantCode("", c)
+		w.wantCode(sup.CodeConflict, c)
+		return c.PutSecret.Name
+	}
+	manifest := func(name string) sup.Spec {
+		return spec("app", withSecret("web", name))
+	}
+	earlier, current, unused := generate(), generate(), generate()
+	w.wantCode("", putSecret("manual", "x", ""))
+	w.wantCode("", Command{ApplyManifest: &ApplyManifest{Spec: manifest(earlier)}})
+	w.wantCode("", Command{ApplyManifest: &ApplyManifest{Spec: manifest(current)}})
+	w.reboot()
+	w.wantCode(sup.CodeConflict, putSecret(current, "A=2", ""))
+
+	created := w.s.Secret(unused).UpdatedAt
+	if got := w.s.Capture().UnusedSecrets(created + 1e12); !slices.Equal(got, []string{unused}) {
+		t.Errorf("the unused secrets are %v, want %s", got, unused)
+	}
+	if got := w.s.Capture().UnusedSecrets(created); got != nil {
+		t.Errorf("%v would be deleted too early", got)
+	}
+
+	pending := manifest(PendingSecret("app"))
+	if changes, p := w.s.Changes(&pending); p != nil || len(changes) != 1 {
+		t.Errorf("the preview of a pending secret gives %v, %v", changes, p)
+	}
+	w.wantCode(sup.CodeSecretNotFound, Command{ApplyManifest: &ApplyManifest{Spec: pending}})
+}

@@ -26,7 +26,7 @@ func (s *State) createdOnce(c *StartSupervisor) bool {
 	return c.Once && made
 }
 
-func (s *State) mayStart(spec *sup.Spec) *sup.Problem {
+func (s *State) mayStart(spec *sup.Spec, assumed ...string) *sup.Problem {
 	if p := mayRun(spec); p != nil {
 		return p
 	}
@@ -39,7 +39,7 @@ func (s *State) mayStart(spec *sup.Spec) *sup.Problem {
 	if p := s.mayName(spec.Name, spec.Children, ""); p != nil {
 		return p
 	}
-	if p := s.checkSecrets(spec.SecretNames()); p != nil {
+	if p := s.checkSecrets(spec.SecretNames(), assumed...); p != nil {
 		return p
 	}
 	if p := s.mayPublish(spec.Name, spec, ""); p != nil {
@@ -49,7 +49,7 @@ func (s *State) mayStart(spec *sup.Spec) *sup.Problem {
 }
 
 // mayApply returns the problem that prevents applying a manifest to an existing supervisor, or nil.
-func (s *State) mayApply(sv *supervisor, spec *sup.Spec) *sup.Problem {
+func (s *State) mayApply(sv *supervisor, spec *sup.Spec, assumed ...string) *sup.Problem {
 	rec, had := sv.record, 1 // had counts the tree's supervisors, including this one
 	for c := range sv.children.All() {
 		if c.Phase != Unplaced {
@@ -69,7 +69,7 @@ func (s *State) mayApply(sv *supervisor, spec *sup.Spec) *sup.Problem {
 	if p := s.mayName(rec.Name, spec.Children, rec.Name); p != nil {
 		return p
 	}
-	if p := s.checkSecrets(spec.SecretNames()); p != nil {
+	if p := s.checkSecrets(spec.SecretNames(), assumed...); p != nil {
 		return p
 	}
 	if p := s.mayPublish(rec.Name, spec, rec.Name); p != nil {

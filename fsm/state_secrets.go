@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
@@ -41,13 +42,14 @@ func SecretNotFound(name string) *sup.Problem {
 		Detail: fmt.Sprintf("secret %q does not exist; create it with `supnode secrets put %s`", name, name)}
 }
 
-// checkSecrets refuses a manifest or child that names a missing secret.
-func (s *State) checkSecrets(names []string) *sup.Problem {
+// checkSecrets refuses a manifest or child that names a missing secret, other than those that a
+// preview assumes to exist.
+func (s *State) checkSecrets(names []string, assumed ...string) *sup.Problem {
 	if !s.has(feature.Secrets) {
 		return nil
 	}
 	for _, name := range names {
-		if s.secrets.Get(name) == nil {
+		if s.secrets.Get(name) == nil && !slices.Contains(assumed, name) {
 			return SecretNotFound(name)
 		}
 	}
@@ -142,4 +144,26 @@ func (w *secretWalk) worker(n sup.Name, id sup.ChildID, c *sup.ChildSpec) {
 	for _, name := range names {
 		w.done = w.done || !w.yield(secretUser{sup.Key{Supervisor: n, Child: id}, name})
 	}
+}
+
+// generatedName names a secret after a log index, because a hash would let viewers guess the value.
+func generatedName(owner sup.Name, index uint64) string {
+	return fmt.Sprintf("%.100s.%d", owner, index)
+}
+
+// PendingSecret stands for a secret that has yet to be generated. Only a preview accepts it.
+func PendingSecret(owner sup.Name) string { return generatedName(owner, 0) }
+
+// LooksGenerated reports whether a name has the form of those that are generated for a supervisor.
+func LooksGenerated(owner sup.Name, name string) bool {
+	return strings.TrimRight(name, "0123456789")+"0" == PendingSecret(owner)
+}
+
+// NextSecret returns an unused name for a generated secret.
+func (s *State) NextSecret(owner sup.Name) string {
+	index := s.index + 1
+	for s.secrets.Get(generatedName(owner, index)) != nil {
+		index++
+	}
+	return generatedName(owner, index)
 }

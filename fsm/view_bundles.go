@@ -128,7 +128,11 @@ func (m *Image) DeleteBundle(d sup.Digest) (*UnlistBundles, *sup.Problem) {
 func (m *Image) referencedBundles(withOldRevisions bool) map[sup.Digest]sup.Name {
 	found := map[sup.Digest]sup.Name{}
 	search := func(user sup.Name, records ...any) {
-		findBundles(reflect.ValueOf(records), func(d sup.Digest) { found[d] = topLevel(user) })
+		findSpecs(reflect.ValueOf(records), func(spec anySpec) {
+			for _, d := range spec.Bundles() {
+				found[d] = topLevel(user)
+			}
+		})
 	}
 	for _, sv := range m.supervisors {
 		search(sv.record.Name, sv.record, sv.children)
@@ -143,24 +147,28 @@ func (m *Image) referencedBundles(withOldRevisions bool) map[sup.Digest]sup.Name
 	return found
 }
 
-func findBundles(v reflect.Value, found func(sup.Digest)) {
+// anySpec is a sup.Spec or a sup.ChildSpec.
+type anySpec interface {
+	Bundles() []sup.Digest
+	SecretNames() []string
+}
+
+func findSpecs(v reflect.Value, found func(anySpec)) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
-		findBundles(v.Elem(), found)
+		findSpecs(v.Elem(), found)
 	case reflect.Slice:
 		for i := 0; i < v.Len() && v.Type().Elem().Kind() != reflect.Uint8; i++ {
-			findBundles(v.Index(i), found)
+			findSpecs(v.Index(i), found)
 		}
 	case reflect.Struct:
 		if t := v.Type(); t == reflect.TypeFor[sup.Spec]() || t == reflect.TypeFor[sup.ChildSpec]() {
-			for _, d := range v.Interface().(interface{ Bundles() []sup.Digest }).Bundles() {
-				found(d)
-			}
+			found(v.Interface().(anySpec))
 			return
 		}
 		for i := range v.NumField() {
 			if field := v.Field(i); field.CanInterface() {
-				findBundles(field, found)
+				findSpecs(field, found)
 			}
 		}
 	}

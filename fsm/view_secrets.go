@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 	"time"
 
@@ -57,4 +58,27 @@ func (s *State) describeSecrets(secrets []*Secret) []sup.SecretInfo {
 		}
 	}
 	return list
+}
+
+// UnusedSecrets returns the generated secrets that no spec or revision names and that were created
+// before a wall time.
+func (m *Image) UnusedSecrets(before int64) (names []string) {
+	named := map[string]bool{}
+	mark := func(spec anySpec) {
+		for _, name := range spec.SecretNames() {
+			named[name] = true
+		}
+	}
+	for _, sv := range m.supervisors {
+		findSpecs(reflect.ValueOf([]any{sv.record, sv.children}), mark)
+	}
+	for _, t := range m.trees {
+		findSpecs(reflect.ValueOf([]any{t.header, t.retained}), mark)
+	}
+	for _, x := range m.secrets {
+		if x.Owner != "" && x.UpdatedAt < before && !named[x.Name] {
+			names = append(names, x.Name)
+		}
+	}
+	return names
 }

@@ -1,6 +1,9 @@
 package lease
 
 import (
+	"strings"
+
+	"github.com/supnode/supnode/internal/envfile"
 	"github.com/supnode/supnode/internal/secret"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -17,6 +20,14 @@ type Secret struct {
 func (s Spawn) Mask() (m secret.Mask) {
 	for _, x := range s.Secrets {
 		m.Add(x.Value)
+		// An env_secret also holds settings such as "1", which cannot all be hidden.
+		env, _ := envfile.ParseSecret(x.Value)
+		for _, entry := range env {
+			name, value, _ := strings.Cut(entry, "=")
+			for _, credential := range envfile.Credentials(name, value) {
+				m.Add([]byte(credential))
+			}
+		}
 	}
 	return m
 }

@@ -139,6 +139,9 @@ func (s *server) execute(ctx context.Context, req request.Envelope) (Outcome, er
 	if err := s.checkVersion(req.Command); err != nil {
 		return Outcome{}, err
 	}
+	if put := req.Command.PutSecret; put != nil && put.Name == "" {
+		return s.generateSecret(ctx, lead, req)
+	}
 	if p := s.prepareCommand(ctx, &req.Command); p != nil {
 		if _, err := lead.Driver.ReadIndex(ctx); errors.Is(err, leader.ErrOver) { // its successor may accept the command
 			return Outcome{}, s.node.router.NotLeader()

@@ -67,6 +67,7 @@ func (s *server) whileLeader(ctx context.Context, lead *election.Leadership) {
 	wg.Go(func() { s.time.Run(ctx, lead.Driver.SetTime) })
 	wg.Go(func() { s.bundles.Collect(ctx) })
 	wg.Go(func() { s.volumes.Watch(ctx, s.node.log.Named("volumes")) })
+	wg.Go(func() { s.expireSecrets(ctx) })
 	wg.Go(func() { s.yieldWithoutKeys(ctx) })
 	wg.Go(func() { s.issueCertificates(ctx, lead) })
 	s.members.Lead(ctx, lead)

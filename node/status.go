@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -24,7 +25,7 @@ const minFree = 64 << 20
 
 // Status returns this node's local view without contacting other nodes.
 func (n *Node) Status() Status {
-	s := Status{Node: n.cfg.Name, Role: "agent", Leader: n.router.LeaderName(), Servers: n.servers(), Version: n.cfg.Version}
+	s := Status{Node: n.cfg.Name, Role: "agent", Leader: n.router.LeaderName(), Servers: n.servers(), Version: n.cfg.Version, Arch: runtime.GOARCH}
 	if server := n.server(); server != nil {
 		s.Role = "follower"
 		if server.replica.Leads() {

@@ -111,6 +111,7 @@ type Status struct {
 	AppliedIndex uint64       `json:"applied_index"`
 	Servers      []Server     `json:"servers"`
 	Version      string       `json:"version"`
+	Arch         string       `json:"arch,omitempty" doc:"The node's processor architecture, such as amd64 or arm64." since:"5"`
 	// Peers is the health of all servers as seen by this one. It is empty on agents.
 	Peers   []sup.ServerInfo `json:"peers"`
 	Apart   []string         `json:"apart,omitempty" doc:"Supervisors that differ from the node's config file, with the command that fixes the drift."`

@@ -70,7 +70,7 @@ func (j commandJSON) bundles() []Digest {
 	return j.parse().Bundles()
 }
 
-// secrets returns the secrets that the files and the image of the command need.
+// secrets returns the secrets that the variables, the files and the image of the command need.
 func (j commandJSON) secrets() (names []string) {
 	if !j.mayHold(`secret"`) {
 		return nil
@@ -78,17 +78,27 @@ func (j commandJSON) secrets() (names []string) {
 	var a struct {
 		Files      map[string]struct{ Secret string }
 		PullSecret string `json:"pull_secret"`
+		EnvSecret  string `json:"env_secret"`
 	}
 	_ = json.Unmarshal(j, &a) // an invalid command does not start
-	if a.PullSecret != "" {
-		names = append(names, a.PullSecret)
-	}
+	names = slices.DeleteFunc([]string{a.PullSecret, a.EnvSecret}, func(name string) bool { return name == "" })
 	for _, name := range sortedKeys(a.Files) {
 		if secret := a.Files[name].Secret; secret != "" {
 			names = append(names, secret)
 		}
 	}
 	return names
+}
+
+// EnvSecretName returns the env_secret of a command, or "".
+func (c *ChildSpec) EnvSecretName() string {
+	var a struct {
+		Name string `json:"env_secret"`
+	}
+	if j := c.anyCommand(); j.mayHold(`"env_secret"`) {
+		_ = json.Unmarshal(j, &a) // an invalid command does not start
+	}
+	return a.Name
 }
 
 // images returns the command's image, if it has one.

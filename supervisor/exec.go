@@ -62,6 +62,8 @@ type ExecArgs struct {
 	TTY      bool     `json:"tty,omitempty" doc:"Give the container a terminal." since:"5"`
 	Network  Network  `json:"network,omitempty" enum:"private" doc:"With private, the container has its own network, which is closed to the host and to other supervisors, and reaches its siblings by name. It excludes port." since:"5"`
 	Tmpfs    []string `json:"tmpfs,omitempty" doc:"Paths in the container at which to mount memory, as PATH[:OPTIONS], such as /tmp:size=64m,mode=1777." since:"5"`
+
+	EnvSecret string `json:"env_secret,omitempty" doc:"Name of a secret that holds variables in the syntax of env_file. They override env_file; env and secrets override them." since:"5"`
 }
 
 // StopSignal names the signal that asks a command to stop. The default is SIGTERM.
@@ -146,6 +148,9 @@ func (v *validator) execValues(o *object, a *ExecArgs) {
 }
 
 func (v *validator) execEnv(o *object, a *ExecArgs) {
+	if why := WrongSecretName(a.EnvSecret); o.given("env_secret") && !o.bad["env_secret"] && why != "" {
+		o.wrong("env_secret", "%s", why)
+	}
 	if len(a.EnvFile) > MaxEnvFiles {
 		o.wrong("env_file", "too many files: %d (the limit is %d)", len(a.EnvFile), MaxEnvFiles)
 	}

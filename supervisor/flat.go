@@ -43,6 +43,8 @@ type FlatCommand struct {
 	TTY      json.RawMessage `json:"tty,omitempty"`
 	Network  json.RawMessage `json:"network,omitempty"`
 	Tmpfs    json.RawMessage `json:"tmpfs,omitempty"`
+
+	EnvSecret json.RawMessage `json:"env_secret,omitempty"`
 }
 
 // unflattened converts a valid flat command. An invalid one is left for Validate, which can then

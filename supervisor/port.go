@@ -76,7 +76,7 @@ func (c ChildSpec) missingPortWarning(name string) string {
 		return ""
 	}
 	a, _ := c.spawned()
-	if _, set := a.Env["PORT"]; set || len(a.EnvFile) > 0 || c.Secrets["PORT"] != "" {
+	if _, set := a.Env["PORT"]; set || len(a.EnvFile) > 0 || a.EnvSecret != "" || c.Secrets["PORT"] != "" {
 		return ""
 	}
 	texts := slices.AppendSeq(slices.Clone(a.Args), maps.Values(a.Env))

@@ -1,4 +1,4 @@
-// Package envfile reads .env files, for env_file and for supnode secrets import.
+// Package envfile reads .env files, for env_file, env_secret and supnode secrets import.
 package envfile
 
 import (
@@ -64,7 +64,11 @@ func readRegular(path string, most int64) ([]byte, error) {
 
 // Parse parses the format described in docs/guides/exec.md. It calls warn for entries that systemd,
 // Docker or a shell would read differently.
-func Parse(text []byte, warn func(line int, problem string)) (env []string, err error) {
+func Parse(text []byte, warn func(line int, problem string)) ([]string, error) {
+	return parse(text, isEnvName, warn)
+}
+
+func parse(text []byte, isName func(string) bool, warn func(line int, problem string)) (env []string, err error) {
 	clean, err := textutil.Text(text)
 	if at := (*textutil.NotUTF8)(nil); errors.As(err, &at) { // a secret may be binary
 		clean, err = bytes.TrimPrefix(text, []byte("\ufeff")), nil
@@ -72,7 +76,7 @@ func Parse(text []byte, warn func(line int, problem string)) (env []string, err 
 	if err != nil {
 		return nil, err
 	}
-	p := parser{rest: clean, line: 1}
+	p := parser{rest: clean, line: 1, isName: isName}
 	for warnings := 0; len(p.rest) > 0; {
 		at := p.line
 		p.warning = ""
@@ -100,6 +104,7 @@ const blank = " \t\v\f\r"
 // parser is the unparsed remainder of an environment file.
 type parser struct {
 	rest    []byte
+	isName  func(string) bool
 	line    int    // number of the next line
 	warning string // about the current entry
 }
@@ -123,7 +128,7 @@ func (p *parser) entry() (entry, why string) {
 	switch {
 	case !found:
 		return "", "missing =; write NAME=VALUE"
-	case !isEnvName(name):
+	case !p.isName(name):
 		return "", "invalid variable name; use letters, digits and _, and do not start with a digit"
 	case slices.Contains(sup.ReservedEnv, name):
 		return "", name + " is set by supnode; use another name"

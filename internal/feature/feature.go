@@ -76,6 +76,7 @@ const (
 const (
 	ContainerOptions Feature = 5 // a container may set init, shm_size, hostname, tty and tmpfs, and probe with its HEALTHCHECK
 	DeletedBundles   Feature = 5 // an earlier revision may name a deleted bundle, so a rollback checks for it
+	GeneratedSecrets Feature = 5 // a command may have env_secret, and a secret with an owner is immutable
 	IsolatedKeys     Feature = 5 // a child created by key stays isolated after a manual stop, and cannot fail a resume
 	MeasuredFields   Feature = 5 // spec fields from this version on count towards retained_bytes by their length
 	NodeInstances    Feature = 5 // a copy of a node cannot end the session of the original

@@ -157,7 +157,7 @@ func (b *taskBundles) check(p Program, program string) error {
 	name, inside := strings.CutPrefix(program, b.dir+"/")
 	info, err := os.Lstat(filepath.Join(b.dir, name))
 	switch {
-	case !inside && err == nil && !strings.Contains(program, "/") && p.Env["PATH"] == "" && len(p.EnvFile) == 0:
+	case !inside && err == nil && !strings.Contains(program, "/") && p.Env["PATH"] == "" && len(p.EnvFile) == 0 && p.EnvSecret == "":
 		if _, err := lookUp(program, os.Environ()); err != nil {
 			return fmt.Errorf("command %q is not in PATH; write ./%[1]s for the file in the bundle", program)
 		}

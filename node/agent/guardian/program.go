@@ -58,8 +58,8 @@ var notInherited = []string{
 	"CREDENTIALS_DIRECTORY", "MEMORY_PRESSURE_WATCH", "MEMORY_PRESSURE_WRITE", wire.EnvGuardian,
 }
 
-// environment builds a command's environment. In order of precedence: its identity, env, env_file,
-// and supnode's environment without SUPNODE_*.
+// environment builds a command's environment. In order of precedence: its identity, env, env_secret,
+// env_file, and supnode's environment without SUPNODE_*.
 func (p Program) environment(s lease.Spawn, node, nodeID string, files, own []string) []string {
 	env := []string{
 		envNodeID + "=" + nodeID,
@@ -239,6 +239,11 @@ func (p Program) environ(c Config, a agent.Spawn) (_ []string, _ *account.Creden
 	if err := p.denied(c.DenyEnv, files); err != nil {
 		return nil, nil, err
 	}
+	more, err := p.secretEnv(a.Secrets, c.DenyEnv)
+	if err != nil {
+		return nil, nil, err
+	}
+	files = append(files, more...)
 	if p, err = p.withSecrets(a.Secrets, c.DenyEnv); err != nil {
 		return nil, nil, err
 	}

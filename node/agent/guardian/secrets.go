@@ -5,8 +5,10 @@ package guardian
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
+	"github.com/supnode/supnode/internal/envfile"
 	"github.com/supnode/supnode/lease"
 )
 
@@ -29,4 +31,22 @@ func (p Program) withSecrets(secrets []lease.Secret, deny Deny) (Program, error)
 	}
 	p.Env = env
 	return p, nil
+}
+
+// secretEnv returns the entries of env_secret. A preflight check has no secrets, and gets none.
+func (p Program) secretEnv(secrets []lease.Secret, deny Deny) ([]string, error) {
+	i := slices.IndexFunc(secrets, func(s lease.Secret) bool { return s.Name == p.EnvSecret })
+	if i < 0 {
+		return nil, nil
+	}
+	env, err := envfile.ParseSecret(secrets[i].Value)
+	if err != nil {
+		return nil, fmt.Errorf("env_secret %s, %w", p.EnvSecret, err)
+	}
+	for _, entry := range env {
+		if name, _, _ := strings.Cut(entry, "="); deny.Forbids(name) != "" {
+			return nil, fmt.Errorf("env_secret sets the variable %s, which this node forbids (exec.deny_env: %s); remove it", name, deny.Forbids(name))
+		}
+	}
+	return env, nil
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/envfile"
 	"github.com/supnode/supnode/internal/warning"
 	"github.com/supnode/supnode/node/internal/images"
 	"github.com/supnode/supnode/node/internal/request"
@@ -45,7 +46,7 @@ func (r *candidate) checkSecrets(context.Context) (p *sup.Problem) {
 }
 
 func (c *Checker) unusableSecret(s *fsm.State, spec *sup.Spec) *sup.Problem {
-	binary := map[string]bool{}
+	binary, values := map[string]bool{}, map[string][]byte{}
 	for _, name := range spec.SecretNames() {
 		stored := s.Secret(name)
 		if stored == nil {
@@ -57,14 +58,16 @@ func (c *Checker) unusableSecret(s *fsm.State, spec *sup.Spec) *sup.Problem {
 		} else if id != "" {
 			value, _ = c.Keys.Decrypt(stored)
 		}
-		if bytes.IndexByte(value, 0) >= 0 {
-			binary[name] = true
-		}
+		values[name], binary[name] = value, bytes.IndexByte(value, 0) >= 0
 	}
-	if len(binary) == 0 {
+	if len(values) == 0 {
 		return nil
 	}
 	for _, child := range spec.Workers(spec.Name, sup.DeclaredWorkers) {
+		name := child.EnvSecretName()
+		if _, err := envfile.ParseSecret(values[name]); err != nil {
+			return &sup.Problem{Code: sup.CodeConflict, Name: name, Detail: fmt.Sprintf("env_secret %s, %s", name, err)}
+		}
 		for _, variable := range slices.Sorted(maps.Keys(child.Secrets)) {
 			if name := child.Secrets[variable]; binary[name] && child.Behavior == sup.ExecBehavior {
 				return &sup.Problem{Code: sup.CodeConflict, Name: name, Detail: fmt.Sprintf(

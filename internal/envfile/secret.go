@@ -1,0 +1,61 @@
+package envfile
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+var (
+	// secretName also allows the names that only containers use, such as discovery.type.
+	secretName    = regexp.MustCompile(`^\w[\w.:/@\[\]-]*$`)
+	sensitiveName = regexp.MustCompile(`(?i)PASS|SECRET|TOKEN|KEY`)
+	urlPassword   = regexp.MustCompile(`://[^:/@\s]*:([^/\s]+)@`)
+
+	// The parser drops a carriage return at the end of a line, so a continuation follows each.
+	escaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\r", "\r\\\n")
+)
+
+// ParseSecret is Parse for the value of an env_secret.
+func ParseSecret(text []byte) ([]string, error) {
+	return parse(text, secretName.MatchString, func(int, string) {})
+}
+
+// FormatSecret is the inverse of ParseSecret. Equal variables give equal text.
+func FormatSecret(env map[string]string) (text []byte, err error) {
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		switch {
+		case !secretName.MatchString(name):
+			name, _, _ = strings.Cut(name, " ") // the rest may be a value
+			return nil, fmt.Errorf("the name of the variable that begins with %.40q is invalid; write NAME=VALUE", name)
+		case slices.Contains(sup.ReservedEnv, name):
+			return nil, fmt.Errorf("%s is set by supnode; use another name", name)
+		case strings.Contains(env[name], "\x00"):
+			return nil, fmt.Errorf("the value of %s contains a NUL byte", name)
+		}
+		text = fmt.Appendf(text, "%s=\"%s\"\n", name, escaper.Replace(env[name]))
+	}
+	return text, nil
+}
+
+// Sensitive reports whether the name of a variable suggests that it holds a credential.
+func Sensitive(name string) bool { return sensitiveName.MatchString(name) }
+
+// minCredential keeps settings such as USE_TOKENS=true from counting as credentials.
+const minCredential = 6
+
+// Credentials returns the values of a variable that look like credentials: its whole value, or the
+// passwords in its URLs.
+func Credentials(name, value string) (found []string) {
+	if Sensitive(name) && len(value) >= minCredential {
+		found = append(found, value)
+	}
+	for _, match := range urlPassword.FindAllStringSubmatch(value, -1) {
+		found = append(found, match[1])
+	}
+	return found
+}
