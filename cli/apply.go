@@ -35,6 +35,7 @@ type applied struct {
 	Uploads      []string                   `json:"uploads,omitempty"` // in a dry run
 
 	manifest   manifest
+	project    *project // nil unless the manifest is made from Compose files
 	ifMatch    string
 	sources    []*bundle.Source
 	force      bool
@@ -45,12 +46,12 @@ type applied struct {
 var etagSyntax = regexp.MustCompile(`^"?\d+\.\d+"?$`)
 
 func (c *command) apply() *cobra.Command {
-	var dryRun, force, keepImages, newVolumes bool
+	var dryRun, force, keepImages, newVolumes, pull, build bool
 	var watch time.Duration
 	var config, ifMatch string
 	cmd := &cobra.Command{
 		Use:   "apply FILE…",
-		Short: "Create or update supervisors from manifests",
+		Short: "Create or update supervisors from manifests or Compose files",
 		Long: "Create or update supervisors from YAML or JSON manifests (- reads stdin). New children are\n" +
 			"started, changed children are restarted, and children missing from the manifest are stopped\n" +
 			"and deleted with their names and checkpoints. The manifest's order becomes the start order.\n\n" +
@@ -58,11 +59,13 @@ func (c *command) apply() *cobra.Command {
 			"replacement fails, it reverts to its previous spec and the rollout stops. Interrupting the\n" +
 			"command does not stop the rollout; sup cancel does.\n\n" +
 			"A file may hold several manifests separated by ---. All differences are shown before\n" +
-			"anything changes; the manifests are then applied in order.",
-		Example: "  supnode apply --dry-run pool.yaml\n  supnode apply pool.yaml jobs.yaml\n  supnode apply --config n1.yaml",
+			"anything changes; the manifests are then applied in order.\n\n" +
+			"A Compose file becomes one supervisor, and overrides earlier Compose files in its directory. Its\n" +
+			"services keep their images until --pull or --build.",
+		Example: "  supnode apply --dry-run pool.yaml\n  supnode apply pool.yaml jobs.yaml\n  supnode apply --config n1.yaml\n  supnode apply --build compose.yaml",
 		Args:    manifestFiles(&config),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			files, err := c.readAll(args, config)
+			files, err := c.readAll(cmd.Context(), args, config)
 			if err != nil {
 				return err
 			}
@@ -74,6 +77,9 @@ func (c *command) apply() *cobra.Command {
 			}
 			for i := range files {
 				files[i].keepImages, files[i].newVolumes = keepImages, newVolumes
+				if p := files[i].project; p != nil {
+					files[i].keepImages, p.rebuild = !pull, build
+				}
 			}
 			return c.applyAll(cmd.Context(), files, dryRun, force, watch)
 		},
@@ -84,6 +90,10 @@ func (c *command) apply() *cobra.Command {
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences without applying them")
 	cmd.Flags().BoolVar(&keepImages, "keep-images", false, "keep the recorded digests of unchanged image tags instead of asking the registry")
+	cmd.Flags().BoolVar(&pull, "pull", false, "ask the registry for the current digests of a Compose project's image tags")
+	cmd.Flags().BoolVar(&build, "build", false, "build a Compose project's images again")
+	cmd.MarkFlagsMutuallyExclusive("pull", "keep-images")
+	c.addComposeFlags(cmd)
 	cmd.Flags().BoolVar(&newVolumes, "new-volumes", false, "allow a new, empty volume to replace an existing mount")
 	cmd.Flags().StringVar(&ifMatch, "if-match", "", "fail if the supervisor was edited after --dry-run or sup export printed this `etag`")
 	c.addClientFlags(cmd)
@@ -106,10 +116,10 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 	if err != nil {
 		return err
 	}
+	var scratch scratchDir
+	defer scratch.remove()
 	for i := range files {
-		stopPulls := c.showPulls(ctx, files[i].manifest.body())
-		err := files[i].ask(ctx, cl, true)
-		if stopPulls(); err != nil {
+		if err := c.preview(ctx, cl, &files[i], dryRun, &scratch); err != nil {
 			return err
 		}
 		if dryRun && files[i].Refused == "" {
@@ -136,9 +146,14 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 	} else if err != nil {
 		return err
 	}
-	for _, f := range files {
+	for i, f := range files {
 		if err := c.upload(ctx, f.sources); err != nil {
 			return err
+		}
+		if f.project != nil {
+			if err := c.resolveSecrets(ctx, cl, &files[i], false); err != nil {
+				return err
+			}
 		}
 	}
 	for i := range files {
@@ -147,7 +162,12 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 		stopProgress := c.showProgress(ctx, files[i].Supervisor)
 		stopDistribution := c.showDistribution(ctx, files[i].sources)
 		stopPulls := c.showPulls(ctx, files[i].manifest.body())
-		err := files[i].ask(ctx, cl, false)
+		watched, stopWatching := c.watchHealth(ctx, &files[i])
+		err := files[i].ask(watched, cl, false)
+		if cause, unhealthy := errors.AsType[unhealthyError](context.Cause(watched)); unhealthy && err != nil {
+			err = cause
+		}
+		stopWatching()
 		stopPulls()
 		stopDistribution()
 		if stopProgress(); err != nil {
@@ -236,18 +256,13 @@ func (c *command) warn(f *applied, told []string) {
 }
 
 // readAll reads the files and the names of their supervisors, for apply, validate and dev.
-func (c *command) readAll(names []string, config string) ([]applied, error) {
+func (c *command) readAll(ctx context.Context, names []string, config string) ([]applied, error) {
 	var files []applied
-	of := map[string]string{}
 	add := func(m manifest, name string) error {
 		sup, err := m.name(name)
 		if err != nil {
 			return err
 		}
-		if first, twice := of[sup]; twice {
-			return usagef("%s and %s both define supervisor %s", first, name, sup)
-		}
-		of[sup] = name
 		m, sources, err := m.resolved()
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
@@ -255,22 +270,34 @@ func (c *command) readAll(names []string, config string) ([]applied, error) {
 		files = append(files, applied{Supervisor: sup, File: name, manifest: m, sources: sources})
 		return nil
 	}
-	for _, name := range names {
-		all, err := c.readManifests(name)
+	inputs, err := c.readInputs(names)
+	if err != nil {
+		return nil, err
+	}
+	for _, in := range inputs {
+		if in.isCompose {
+			f, err := c.readProject(ctx, in.files)
+			if err != nil {
+				return nil, err
+			}
+			files = append(files, f)
+			continue
+		}
+		all, err := in.manifests()
 		if err != nil {
 			return nil, err
 		}
-		if name == "-" {
-			name = "stdin"
-		}
 		for _, m := range all {
-			if err := add(m, name); err != nil {
+			if err := add(m, in.files[0].Name); err != nil {
 				return nil, err
 			}
 		}
 	}
+	if o := c.compose; o.Name+strings.Join(slices.Concat(o.EnvFiles, o.Profiles), "") != "" && !slices.ContainsFunc(inputs, func(in input) bool { return in.isCompose }) {
+		return nil, usagef("--project-name, --env-file and --profile apply only to Compose files")
+	}
 	if config == "" {
-		return files, nil
+		return files, distinctSupervisors(files)
 	}
 	whole, err := c.readManifest(config)
 	if err != nil {
@@ -280,7 +307,18 @@ func (c *command) readAll(names []string, config string) ([]applied, error) {
 	for _, m := range parts {
 		err = errors.Join(err, add(m, config))
 	}
-	return files, err
+	return files, errors.Join(err, distinctSupervisors(files))
+}
+
+func distinctSupervisors(files []applied) error {
+	of := map[string]string{}
+	for _, f := range files {
+		if first, twice := of[f.Supervisor]; twice {
+			return usagef("%s and %s both define supervisor %s", first, f.File, f.Supervisor)
+		}
+		of[f.Supervisor] = f.File
+	}
+	return nil
 }
 
 // ask sends the apply request, or its dry run.
@@ -321,7 +359,8 @@ func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) e
 		return err
 	}
 	f.Changes, f.Refused, f.ETag, f.Schedules, f.Images = list.Changes, list.Refused, list.ETag, list.Schedules, list.Images
-	f.Warnings, f.WarningKinds = warning.Split(slices.DeleteFunc(warning.Join(list.Warnings, list.Kinds), f.awaitsUpload))
+	warnings := slices.DeleteFunc(warning.Join(list.Warnings, list.Kinds), f.awaitsUpload)
+	f.Warnings, f.WarningKinds = warning.Split(append(warning.List(warning.Setting, f.projectWarnings()...), warnings...))
 	return nil
 }
 

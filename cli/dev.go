@@ -50,7 +50,7 @@ func (c *command) dev() *cobra.Command {
 			if o.Tags, err = parseDevTags(tags, o.Nodes); err != nil {
 				return err
 			}
-			files, err := c.readAll(args, "")
+			files, err := c.readAll(cmd.Context(), args, "")
 			if err != nil {
 				return err
 			}
@@ -149,7 +149,11 @@ func (f applied) spec() (spec supervisor.Spec) {
 func (c *command) createMissingSecrets(ctx context.Context, cl *api.Client, files []applied) error {
 	var names []string
 	for _, f := range files {
-		names = append(names, f.spec().SecretNames()...)
+		for _, name := range f.spec().SecretNames() {
+			if f.project == nil || f.project.Secrets[name] == nil { // the apply generates those
+				names = append(names, name)
+			}
+		}
 	}
 	if len(names) == 0 {
 		return nil

@@ -48,10 +48,10 @@ func TestDevRejectsBadInput(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
 	u := user{t, t.TempDir()}
-	u.write("compose.yaml", "services: {web: {image: nginx}}")
+	u.write("compose.yaml", "services: {web: {image: nginx, privileged: true}}")
 	u.write("shop.yaml", "{name: shop, children: [{id: web, command: /bin/true, replicas: 2}]}")
 	for args, want := range map[string]string{
-		"none.yaml": "no such file", "compose.yaml": "compose file", "shop.yaml": `did you mean "count"?`,
+		"none.yaml": "no such file", "compose.yaml": "privileged is not supported", "shop.yaml": `did you mean "count"?`,
 		"--tag zone": "expected KEY=VALUE", "--tag n2:zone=a": "the nodes are n1",
 	} {
 		out, err := u.command(fmt.Sprintf("dev --nodes 1 --base-port %d %s", machine.Base(1), args)).CombinedOutput()

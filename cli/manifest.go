@@ -8,8 +8,10 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"github.com/supnode/supnode/cli/internal/compose"
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/supervisor"
 )
 
 // manifest is a supervisor spec with its source file, so that errors can cite line and column.
@@ -21,6 +23,8 @@ type manifest struct {
 	at string
 	// part replaces the file's content if the manifest is embedded or its paths are resolved.
 	part json.RawMessage
+	// converted takes the place of file for a Compose project.
+	converted *compose.Result
 }
 
 // supervisors returns the manifests in a node's config file.
@@ -46,16 +50,12 @@ func (c *command) readManifest(name string) (manifest, error) {
 	return manifest{file: f, dir: filepath.Dir(name), self: self}, err
 }
 
-// readManifests reads every document of a file.
-func (c *command) readManifests(name string) (all []manifest, err error) {
-	self := c.statManifest(name)
-	name, src, err := c.readFile(name)
-	if err != nil {
-		return nil, err
-	}
-	files, err := yamlfile.ParseAll(name, src)
-	for _, f := range files {
-		all = append(all, manifest{file: f, dir: filepath.Dir(name), self: self})
+// manifests parses every document of a file.
+func (in input) manifests() (all []manifest, err error) {
+	file := in.files[0]
+	docs, err := yamlfile.ParseAll(file.Name, file.Content)
+	for _, f := range docs {
+		all = append(all, manifest{file: f, dir: filepath.Dir(file.Name), self: in.self})
 	}
 	return all, err
 }
@@ -108,7 +108,14 @@ func (m manifest) place(err error) error {
 	if !errors.As(err, &p) || p.Code != "invalid_spec" || len(p.Errors) == 0 {
 		return err
 	}
-	return refusedFile{p, m.file.Locate(m.at, p.FieldErrors())}
+	return refusedFile{p, m.locate(p.FieldErrors())}
+}
+
+func (m manifest) locate(fields []supervisor.FieldError) yamlfile.Errors {
+	if m.converted != nil {
+		return m.converted.Locate(fields)
+	}
+	return m.file.Locate(m.at, fields)
 }
 
 // refusedFile is a validation error from the cluster, with file positions.

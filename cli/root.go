@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/compose"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/contexts"
 	"github.com/supnode/supnode/internal/httpclient"
@@ -31,6 +32,7 @@ func Run(ctx context.Context, args []string, std IO) int { return Program{}.Run(
 
 // command holds the state shared by all commands.
 type command struct {
+	compose compose.Options // from the flags
 	IO
 	program Program
 	addrs   []string
@@ -75,7 +77,7 @@ func (c *command) root() *cobra.Command {
 	// A command group requires a subcommand.
 	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), "{{if .Runnable}}\n  {{.UseLine}}", "{{if not .HasAvailableSubCommands}}\n  {{.UseLine}}", 1))
 	root.AddCommand(c.start(), c.sweep(), c.dev(), c.configGroup(), c.status(), c.clusterGroup(), c.nodes(), c.servers(), c.snapshot(), c.run(), c.sup(), c.apply(), c.children(), c.names(), c.bundles(), c.images(), c.volumes(), c.secrets(), c.schedules(), c.forward(), c.events(), c.tls(), c.tokens(), c.raft(), c.version())
-	root.AddCommand(append(c.shortcuts(), c.initCluster(), c.contexts(), c.schema(), c.validate(), c.scale(), c.waitReady())...)
+	root.AddCommand(append(c.shortcuts(), c.initCluster(), c.contexts(), c.schema(), c.validate(), c.convert(), c.scale(), c.waitReady())...)
 	root.AddCommand(detach(c.sup(), "history"), detach(c.sup(), "rollback"), detach(c.nodes(), "drain"))
 	root.Version = versionLine()
 	root.SetVersionTemplate("{{.Version}}\n")

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/supervisor"
 )
 
 func (c *command) validate() *cobra.Command {
@@ -16,15 +17,15 @@ func (c *command) validate() *cobra.Command {
 	var strict bool
 	cmd := &cobra.Command{
 		Use:   "validate FILE…",
-		Short: "Check manifests without a cluster",
+		Short: "Check manifests or Compose files without a cluster",
 		Long: "Check manifests as apply does, without contacting a cluster (- reads stdin). Local bundles,\n" +
 			"files and image archives must exist. Whether nodes, secrets, ports and programs are available\n" +
 			"depends on the cluster; apply --dry-run checks that too.\n\n" +
 			"The exit status is 2 if a manifest is invalid, and 1 if --strict finds a warning.",
 		Example: "  supnode validate shop.yaml jobs.yaml\n  supnode validate --strict --config n1.yaml",
 		Args:    manifestFiles(&config),
-		RunE: func(_ *cobra.Command, args []string) error {
-			files, err := c.readAll(args, config)
+		RunE: func(cmd *cobra.Command, args []string) error {
+			files, err := c.readAll(cmd.Context(), args, config)
 			if err != nil {
 				return err
 			}
@@ -34,6 +35,7 @@ func (c *command) validate() *cobra.Command {
 	cmd.Flags().StringVar(&config, "config", "", "also check the supervisors in this node config file")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	cmd.Flags().BoolVar(&strict, "strict", false, "fail if there are warnings")
+	c.addComposeFlags(cmd)
 	c.addOutputFlag(cmd)
 	return cmd
 }
@@ -51,15 +53,15 @@ func (c *command) validateAll(files []applied, strict bool) error {
 	for _, f := range files {
 		body := f.manifest.body()
 		if len(body) > admin.MaxBody {
-			wrong = append(wrong, f.manifest.file.Errorf(f.manifest.at, "the manifest exceeds %d bytes as JSON", admin.MaxBody))
+			wrong = append(wrong, f.manifest.locate([]supervisor.FieldError{{Location: "body", Message: fmt.Sprintf("the manifest exceeds %d bytes as JSON", admin.MaxBody)}})...)
 			continue
 		}
 		spec, fields := admin.ParseManifest(body)
 		if len(fields) > 0 {
-			wrong = append(wrong, f.manifest.file.Locate(f.manifest.at, fields)...)
+			wrong = append(wrong, f.manifest.locate(fields)...)
 			continue
 		}
-		f.Warnings = admin.ManifestWarnings(spec, time.Now())
+		f.Warnings = append(f.projectWarnings(), admin.ManifestWarnings(spec, time.Now())...)
 		c.warn(&f, nil)
 		warnings += len(f.Warnings)
 		valid = append(valid, validated{f.Supervisor, f.File, f.Warnings})

@@ -1,0 +1,210 @@
+package compose
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/supnode/supnode/internal/yamlfile"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Known is what an apply has learned from the cluster. The zero value gives a manifest for reading.
+type Known struct {
+	Built   map[sup.ChildID]sup.Image // the archives of the services that are built
+	Images  []sup.ResolvedImage
+	Secrets map[string]string // the stored names, by their keys in Result.Secrets
+}
+
+// Result is a converted project.
+type Result struct {
+	Name     string
+	Manifest json.RawMessage // its local paths are relative to Project.Dir
+	Warnings []string
+	Secrets  map[string]sup.SecretValue // by the names that the manifest has unless Known replaces them
+	Builds   []*Build
+	Volumes  []ExpectedVolume
+	Checks   map[sup.ChildID]Check // of the services whose health checks are awaited
+	// Unresolved lists the images whose volumes and health checks are not in Known.
+	Unresolved []sup.Image
+
+	services []*service // in the order of the manifest
+	sources  *sources
+}
+
+// Check is a health check that a start waits for.
+type Check struct {
+	Command  []string
+	Patience time.Duration // after which Compose would report the service as unhealthy
+}
+
+// converter holds the state of one conversion.
+type converter struct {
+	*Project
+	Result
+	known    Known
+	byName   map[string]*service
+	exposed  []string          // variables whose values are in the manifest
+	origins  map[string]string // what each volume was named after
+	refusals yamlfile.Errors
+	warned   map[string]bool
+}
+
+// Convert returns the manifest of the project. Its error is a yamlfile.Errors with all refusals.
+func (p *Project) Convert(known Known) (*Result, error) {
+	defer silenceLibrary()()
+	c := &converter{Project: p, known: known, byName: map[string]*service{}, origins: map[string]string{}, warned: map[string]bool{}}
+	c.Result = Result{Name: p.config.Name, Secrets: map[string]sup.SecretValue{}, Checks: map[sup.ChildID]Check{}, sources: p.sources}
+	c.collectServices()
+	c.checkProject()
+	c.checkNetworks()
+	var children []object
+	for _, s := range c.services {
+		children = append(children, s.convert())
+	}
+	if len(c.refusals) > 0 {
+		return nil, c.refusals.Sorted()
+	}
+	if slices.Sort(c.exposed); len(c.exposed) > 0 {
+		c.Warnings = append(c.Warnings, "every viewer can read the values of these variables in the manifest: "+strings.Join(c.exposed, ", "))
+	}
+	manifest := object{{"name", c.Name}, {"selector", "spread"}, {"restart_intensity", object{{"exceeded", sup.ExceededWait}}}}
+	manifest.merge(withoutAccept(p.model[extension]))
+	manifest.put("children", children)
+	var err error
+	if c.Manifest, err = json.Marshal(manifest); err != nil {
+		return nil, yamlfile.Errors{p.at().error(err.Error())}
+	}
+	return &c.Result, nil
+}
+
+// checkProject checks the top-level keys. Those of a volume, network or file are checked when a service uses it.
+func (c *converter) checkProject() {
+	for _, key := range []string{"name", "include", extension} {
+		c.checkUnset(c.scalars(key))
+	}
+	if found := c.find("version"); len(found) > 0 {
+		c.warn(found[0], "version is ignored: %s", rules["version"].reason)
+	}
+	if !isDefault(c.model["models"]) {
+		c.refuse(c.at("models"), "models is not supported: %s", rules["models"].reason)
+	}
+	if len(c.services) == 0 { // applying it would remove every service
+		c.refuse(c.at("services"), "the project has no active service; add one, or select a profile with --profile")
+	}
+	c.checkExtension(c.model[extension], []string{extension}, "name", "children", "child_template", "strategy")
+	c.warnOfOverride()
+}
+
+// checkExtension refuses an x-supnode that is not a mapping or sets one of the reserved fields.
+func (c *converter) checkExtension(value any, path []string, reserved ...string) {
+	fields, ok := value.(map[string]any)
+	if !ok && value != nil {
+		c.refuse(c.at(path...), "%s must be a mapping of manifest fields", extension)
+	}
+	if _, ok := fields["accept"].([]any); !ok && fields["accept"] != nil {
+		c.refuse(c.at(append(path, "accept")...), "accept must be a list of the words that refusals name")
+	}
+	for _, name := range reserved {
+		if _, set := fields[name]; set {
+			c.refuse(c.at(append(path, name)...), "%s cannot set %s, which follows from the Compose file", extension, name)
+		}
+	}
+}
+
+// warnOfOverride names a file that docker compose would have read by itself.
+func (c *converter) warnOfOverride() {
+	for _, suffix := range []string{"compose.override.yaml", "compose.override.yml", "docker-compose.override.yaml", "docker-compose.override.yml"} {
+		file := filepath.Join(c.dir, suffix)
+		if _, err := os.Stat(file); err == nil && !slices.ContainsFunc(c.docs, func(doc entry) bool { return filepath.Clean(doc.file) == file }) {
+			c.Warnings = append(c.Warnings, file+" is not read; to use it, name it after this file")
+		}
+	}
+}
+
+// declared checks the top-level declaration of a volume, network, secret or config that a service uses.
+func (s *service) declared(section, name string) {
+	all, _ := s.model[section].(map[string]any)
+	s.checkKeys(all[name], section+".*", []string{section, name})
+	s.checkUnset(s.scalars(section, name))
+}
+
+func withoutAccept(value any) map[string]any {
+	fields, _ := clone(value).(map[string]any)
+	delete(fields, "accept")
+	return fields
+}
+
+// accepted reports whether an x-supnode waives a refusal.
+func accepted(value any, word string) bool {
+	fields, _ := value.(map[string]any)
+	list, _ := fields["accept"].([]any)
+	return slices.ContainsFunc(list, func(item any) bool { return item == word })
+}
+
+func (c *converter) refuse(at entry, format string, args ...any) {
+	e := at.error(fmt.Sprintf(format, args...))
+	if !slices.ContainsFunc(c.refusals, func(other *yamlfile.Error) bool { return *other == *e }) {
+		c.refusals = append(c.refusals, e)
+	}
+}
+
+// warn adds a warning, at the first place to which it applies.
+func (c *converter) warn(at entry, format string, args ...any) {
+	e := at.error(fmt.Sprintf(format, args...))
+	if !c.warned[e.Message] {
+		c.warned[e.Message] = true
+		place := fmt.Sprint("line ", e.Line)
+		if len(c.docs) > 1 || e.File != c.docs[0].file {
+			place += " of " + e.File
+		}
+		c.Warnings = append(c.Warnings, place+": "+e.Message)
+	}
+}
+
+// local returns the path on this machine of a path in the project.
+func (c *converter) local(path string) string {
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(c.dir, path)
+}
+
+var childField = regexp.MustCompile(`^children\[(\d+)\]\.?(?:args\[0\]\.)?(\w*)`)
+
+// keysOfField lists the keys that a field of a child can come from, if it has another name.
+var keysOfField = map[string][]string{
+	"args": {"command", "entrypoint"}, "command": {"entrypoint"}, "dir": {"working_dir"}, "group": {"user"},
+	"publish": {"ports"}, "ready": {"healthcheck"}, "after": {"depends_on"}, "schedule": {"triggers"},
+	"aliases": {"container_name", "networks"}, "count": {"scale", "deploy"}, "shutdown_timeout": {"stop_grace_period"},
+	"limits": {"deploy", "mem_limit", "cpus", "pids_limit", "ulimits"}, "files": {"volumes", "secrets", "configs"},
+}
+
+// Locate returns the places in the Compose files that errors in the manifest come from.
+func (r *Result) Locate(fields []sup.FieldError) (located yamlfile.Errors) {
+	for _, e := range fields {
+		name, _, _ := strings.Cut(e.Location, ".")
+		at, prefix := r.sources.at(extension, name), e.Location
+		if m := childField.FindStringSubmatch(e.Location); m != nil {
+			i, _ := strconv.Atoi(m[1])
+			s := r.services[min(i, len(r.services)-1)]
+			found := r.sources.find(s.path(extension, m[2])...)
+			for _, key := range append(keysOfField[m[2]], m[2]) {
+				found = append(found, r.sources.find(s.path(key)...)...)
+			}
+			at, prefix = append(found, s.place())[0], s.Name+": "+cmp.Or(m[2], "service")
+		}
+		located = append(located, at.error(prefix+": "+e.Message))
+	}
+	return located.Sorted()
+}
+
+func sortedKeys[M ~map[string]V, V any](m M) []string { return slices.Sorted(maps.Keys(m)) }

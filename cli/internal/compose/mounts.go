@@ -1,0 +1,211 @@
+package compose
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/supnode/supnode/internal/yamlfile"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// ExpectedVolume is a volume that must not start empty.
+type ExpectedVolume struct {
+	Name    sup.ChildID
+	Missing *yamlfile.Error // the refusal if the cluster lacks it
+}
+
+func (s *service) convertMounts() {
+	for _, e := range s.scalars(s.path("volumes")...) { // compose-go has expanded those of included files
+		if strings.HasPrefix(s.text(e), "~") {
+			s.refuse(e, "~ is a directory of this machine, not of the nodes; use a named volume, or a relative or absolute path")
+		}
+	}
+	s.tmpfs = slices.Clone(s.config.Tmpfs)
+	for _, v := range s.config.Volumes {
+		at := s.item(v.Target, s.path("volumes")...)
+		switch {
+		case v.Type == types.VolumeTypeTmpfs:
+			s.mountTmpfs(v)
+		case v.Type == types.VolumeTypeVolume && v.Source != "":
+			s.mountNamed(at, v)
+		case v.Type == types.VolumeTypeVolume && !s.keepsAnonymous():
+			s.warn(at, "%s of %s is not kept when a container exits, because the service has replicas or runs to completion", v.Target, s.Name)
+		case v.Type == types.VolumeTypeVolume:
+			s.mountAnonymous(at, v.Target)
+		case v.Type != types.VolumeTypeBind:
+			s.refuse(at, "a mount of type %.40q is not supported; use volume, bind or tmpfs", v.Type)
+		case strings.HasPrefix(v.Source, "~"):
+		case filepath.IsAbs(v.Source):
+			s.mountHostPath(at, v)
+		default:
+			s.mountRelative(at, v)
+		}
+	}
+	s.convertFiles()
+	if s.keepsAnonymous() {
+		for _, target := range s.image.Uncovered(sup.ExecArgs{Volumes: s.mounts, Tmpfs: s.tmpfs}) {
+			s.mountAnonymous(s.place("image"), target)
+		}
+	}
+	s.child.set("files", s.files)
+	s.child.set("volumes", s.mounts)
+	s.child.set("tmpfs", s.tmpfs)
+}
+
+// keepsAnonymous reports whether anonymous volumes get names. Replicas cannot have named volumes, and a
+// migration that uses the image of its database should not be tied to a node.
+func (s *service) keepsAnonymous() bool {
+	return !s.isReplicated() && !s.mustComplete() && !s.isScheduled()
+}
+
+func (s *service) mount(source, target string, readOnly bool) {
+	if readOnly {
+		target += ":ro"
+	}
+	s.mounts = append(s.mounts, source+":"+target)
+}
+
+// mountVolume mounts a named volume. origin says what it stands for, so that no two things share a name.
+func (s *service) mountVolume(at entry, name, origin, target string, readOnly bool) {
+	switch other := cmp.Or(s.origins[name], origin); {
+	case other != origin:
+		s.refuse(at, "%s and %s would both be the volume %s; rename one of them", other, origin, name)
+	case !sup.ChildID(name).Valid():
+		s.refuse(at, "%.200q cannot be the name of a volume; use a named volume with up to 128 letters, digits, _ and -", name)
+	case s.isReplicated():
+		s.refuse(at, "%s has replicas, but %s is on one node; run one replica, or mount shared storage by its absolute path", s.Name, origin)
+	}
+	s.origins[name] = origin
+	s.mount(name, target, readOnly)
+}
+
+func (s *service) mountNamed(at entry, v types.ServiceVolumeConfig) {
+	s.declared("volumes", v.Source)
+	if len(s.find("volumes", v.Source)) == 0 {
+		s.warn(at, "volume %s is not declared under volumes, which docker compose requires", v.Source)
+	}
+	declared := s.Project.config.Volumes[v.Source]
+	name := cmp.Or(declared.Name, v.Source)
+	if name == s.Result.Name+"_"+v.Source {
+		name = v.Source
+	}
+	if declared.Driver != "" && declared.Driver != "local" {
+		s.refuse(s.at("volumes", v.Source, "driver"), "the volume driver %.40q is not supported: %s", declared.Driver, rules["volumes.*.driver_opts"].reason)
+	}
+	if declared.External {
+		s.expect(s.at("volumes", v.Source, "external"), name, "the external volume %s does not exist; create it with `supnode volumes import %s/%[1]s NODE ARCHIVE`", name, s.Result.Name)
+	}
+	s.mountVolume(at, name, "the volume "+name, v.Target, v.ReadOnly)
+}
+
+func (s *service) expect(at entry, name, format string, args ...any) {
+	if !slices.ContainsFunc(s.Volumes, func(v ExpectedVolume) bool { return string(v.Name) == name }) {
+		s.Volumes = append(s.Volumes, ExpectedVolume{sup.ChildID(name), at.error(fmt.Sprintf(format, args...))})
+	}
+}
+
+func (s *service) mountAnonymous(at entry, target string) {
+	s.mountVolume(at, s.Name+"-"+slug(target), target+" of "+s.Name, target, false)
+}
+
+func (s *service) mountTmpfs(v types.ServiceVolumeConfig) {
+	var options []string
+	if v.Tmpfs != nil && v.Tmpfs.Size > 0 {
+		options = append(options, fmt.Sprint("size=", int64(v.Tmpfs.Size)))
+	}
+	if v.Tmpfs != nil && v.Tmpfs.Mode > 0 {
+		options = append(options, fmt.Sprintf("mode=%04o", v.Tmpfs.Mode&0o7777))
+	}
+	if v.ReadOnly {
+		options = append(options, "ro")
+	}
+	s.tmpfs = append(s.tmpfs, strings.TrimSuffix(v.Target+":"+strings.Join(options, ","), ":"))
+}
+
+// sameOnEveryNode lists the paths that hold no data, which files often mount without :ro.
+var sameOnEveryNode = []string{"/etc/localtime", "/etc/timezone", "/dev/null", "/dev/urandom", "/dev/random"}
+
+func (s *service) mountHostPath(at entry, v types.ServiceVolumeConfig) {
+	source := path.Clean(v.Source)
+	switch base := path.Base(source); {
+	case base == "docker.sock" || base == "podman.sock":
+		s.unsupported(at, base, noSocket)
+		return
+	case slices.Contains(sameOnEveryNode, source):
+		v.ReadOnly = true
+	case !v.ReadOnly && !s.isPinned():
+		s.refuse(at, "%s writes to %s, which differs between nodes; use a named volume, add :ro, or pin the service "+
+			"with x-supnode: {selector: {node: NODE}}", s.Name, source)
+	}
+	s.mount(source, v.Target, v.ReadOnly)
+}
+
+// fileName matches the names that are taken for files if they do not exist, such as app.conf and Caddyfile.
+var fileName = regexp.MustCompile(`(?i)[^.]\.[a-z]{2,10}$|[a-z]file$|^\.env`)
+
+// isDataDir reports whether a mount is a relative directory that its service can write to.
+func (c *converter) isDataDir(v types.ServiceVolumeConfig) bool {
+	if v.Type != types.VolumeTypeBind || v.ReadOnly || filepath.IsAbs(v.Source) {
+		return false
+	}
+	info, err := os.Stat(c.local(v.Source))
+	if errors.Is(err, fs.ErrNotExist) { // Docker would create a directory
+		return !fileName.MatchString(filepath.Base(v.Source)) && (v.Bind == nil || bool(v.Bind.CreateHostPath))
+	}
+	return err != nil || info.IsDir()
+}
+
+// mountRelative converts a path of the client. A directory is a volume if any service writes to it.
+func (s *service) mountRelative(at entry, v types.ServiceVolumeConfig) {
+	source, written := filepath.Clean(v.Source), false
+	info, err := os.Stat(s.local(source))
+	for _, other := range s.services {
+		for _, w := range other.config.Volumes {
+			inner, _ := filepath.Rel(filepath.Clean(w.Source), source)
+			switch {
+			case !s.isDataDir(w) || !filepath.IsLocal(inner):
+			case inner == ".":
+				written = true
+			case err != nil || info.IsDir():
+				s.refuse(at, "%s is inside %s, which %s writes to, but each would become a volume of its own; mount only one of them, or add :ro", v.Source, w.Source, other.Name)
+				return
+			}
+		}
+	}
+	if !written {
+		if !v.ReadOnly && err == nil {
+			s.warn(at, "%s is uploaded and mounted read-only; if %s writes to it, put it in a volume", v.Source, s.Name)
+		}
+		s.upload(at, source, v.Target, "")
+		return
+	}
+	name := cmp.Or(slug(source), "project")
+	if hasContent(s.local(source)) {
+		s.expect(at, name, "%s has files, but would become the new, empty volume %s; add :ro to upload them, or copy them with "+
+			"`tar -cC %s . | supnode volumes import %s/%[2]s NODE`", v.Source, name, s.local(source), s.Result.Name)
+	}
+	s.mountVolume(at, name, "the directory "+source, v.Target, v.ReadOnly)
+}
+
+// hasContent reports whether a directory may hold anything but the placeholders of Git.
+func hasContent(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	return err != nil && !errors.Is(err, fs.ErrNotExist) || slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		return !slices.Contains([]string{".gitkeep", ".keep", ".gitignore", ".DS_Store"}, e.Name())
+	})
+}
+
+var notInName = regexp.MustCompile(`[^\w.-]+`)
+
+// slug makes a name from a path.
+func slug(path string) string { return strings.Trim(notInName.ReplaceAllString(path, "-"), ".-") }

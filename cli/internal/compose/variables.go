@@ -1,0 +1,183 @@
+package compose
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/dotenv"
+	"github.com/compose-spec/compose-go/v2/template"
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/supnode/supnode/internal/envfile"
+	"github.com/supnode/supnode/internal/textutil"
+	"github.com/supnode/supnode/internal/yamlfile"
+)
+
+// use records the interpolation of a scalar.
+type use struct {
+	result    string
+	variables map[string]string // with their values
+	unset     map[string]string // those that have no default either, with the file's explanation
+}
+
+// bareVariable matches an escaped dollar sign, or a variable without a default.
+var bareVariable = regexp.MustCompile(`\$\$|\$([A-Za-z_]\w*)|\$\{([A-Za-z_]\w*)\}`)
+
+// markUnset replaces the unset variables that have no default by marks. Those that survive the
+// interpolation, and so were not in an unused default, match unsetMark.
+func markUnset(text string, lookup template.Mapping) string {
+	return bareVariable.ReplaceAllStringFunc(text, func(match string) string {
+		name := strings.Trim(match, "${}")
+		if _, set := lookup(name); set || name == "" {
+			return match
+		}
+		return "\uE000" + name + "\uE001"
+	})
+}
+
+var unsetMark = regexp.MustCompile("\uE000(\\w+)\uE001")
+
+// substitute interpolates a scalar for compose-go. Unset variables are refused later, all at once.
+func (s *sources) substitute(text string, lookup template.Mapping) (string, error) {
+	if !strings.Contains(text, "$") {
+		return text, nil
+	}
+	u := &use{variables: map[string]string{}, unset: map[string]string{}}
+	result, err := template.Substitute(markUnset(text, lookup), func(name string) (value string, set bool) {
+		value, set = lookup(name)
+		u.variables[name] = value
+		return value, set
+	})
+	if missing, ok := errors.AsType[*template.MissingRequiredError](err); ok {
+		u.unset[missing.Variable], err = missing.Reason, nil
+	} else if err != nil { // the library would quote the text, which may be a password
+		err = errors.New("a $ begins no valid variable; write $$ for a dollar sign")
+	}
+	for _, match := range unsetMark.FindAllStringSubmatch(result, -1) {
+		u.unset[match[1]] = ""
+	}
+	u.result, s.uses[text] = unsetMark.ReplaceAllString(result, ""), u
+	return u.result, err
+}
+
+// checkUnset refuses unset variables. Compose makes them empty, which would deploy an empty password
+// from a machine that lacks the .env file.
+func (c *converter) checkUnset(scalars []entry) {
+	for _, e := range scalars {
+		u := c.uses[e.value.Value]
+		if u == nil {
+			continue
+		}
+		for _, name := range sortedKeys(u.unset) {
+			if why := u.unset[name]; why != "" {
+				c.refuse(e, "the variable %s is required: %s", name, why)
+			} else {
+				c.refuse(e, "the variable %s is not set; set it in .env, even if empty, or write $$%[1]s if it is meant for the container", name)
+			}
+		}
+	}
+}
+
+// checkVariables checks the variables that a service uses.
+func (s *service) checkVariables() {
+	for _, key := range sortedKeys(s.values) {
+		scalars := s.scalars(s.path(key)...)
+		rule := rules["services.*."+key]
+		if key != extension && rule.kind != converted {
+			continue
+		}
+		s.checkUnset(scalars)
+		for _, e := range scalars {
+			if u := s.uses[e.value.Value]; u != nil {
+				for _, name := range sortedKeys(u.variables) {
+					s.expose(e, key, name, u.variables[name])
+				}
+			}
+		}
+	}
+}
+
+// expose checks a variable, whose value is part of the manifest unless the key is private.
+func (s *service) expose(at entry, key, name, value string) {
+	switch {
+	case s.accepts(name):
+	case name == "PWD":
+		s.refuse(at, `$PWD depends on where the command is run; write "." for the project's directory, or add PWD to x-supnode.accept to mean that`)
+	case key == "environment" || key == "env_file" || key == "build":
+	case envfile.Sensitive(name) || len(envfile.Credentials(name, value)) > 0:
+		s.refuse(at, "%s would put the value of %s into the manifest, which every viewer can read; set the variable in "+
+			"environment and let a shell expand $$%[2]s, or add it to x-supnode.accept if it is not secret", key, name)
+	case value != "" && !slices.Contains(s.exposed, name):
+		s.exposed = append(s.exposed, name)
+	}
+}
+
+// readVariables reads a file in the format of .env. Its values may refer to variables in scopes.
+func readVariables(file, format string, scopes ...types.Mapping) (map[string]string, error) {
+	text, err := yamlfile.Read(file)
+	if err == nil && len(text) > yamlfile.MaxSize {
+		err = fmt.Errorf("%s is larger than %d bytes", file, yamlfile.MaxSize)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if text, err = textutil.Text(text); err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	lookup := func(name string) (string, bool) {
+		for _, scope := range scopes {
+			if value, set := scope[name]; set {
+				return value, true
+			}
+		}
+		return "", false
+	}
+	if format == "raw" {
+		return rawVariables(string(text), lookup), nil
+	} else if format != "" {
+		return nil, fmt.Errorf("%s: unknown format %q; use raw, or omit it", file, format)
+	}
+	values, err := dotenv.ParseWithLookup(bytes.NewReader(text), lookup)
+	if err != nil { // its text can quote a value
+		return nil, fmt.Errorf("%s: %s is invalid; write NAME=VALUE, and put a value with special characters in single quotes",
+			file, cmp.Or(lineInError.FindString(err.Error()), "a quote or a reference to a variable"))
+	}
+	// An unset variable would silently cut a password such as pa$word. If a reference to one is expanded
+	// at all, then giving it a value changes the result.
+	for _, match := range bareVariable.FindAllSubmatch(text, -1) {
+		name := string(match[1]) + string(match[2])
+		_, set := lookup(name)
+		if _, own := values[name]; set || own || name == "" {
+			continue
+		}
+		marked, _ := dotenv.ParseWithLookup(bytes.NewReader(bytes.ReplaceAll(text, match[0], []byte("${"+name+"-\uE000}"))), lookup)
+		for _, key := range sortedKeys(marked) {
+			if strings.Contains(marked[key], "\uE000") && !strings.Contains(marked[key], "-\uE000}") {
+				return nil, fmt.Errorf("%s: the value of %s refers to a variable that is not set; set that, or put the value in single quotes", file, key)
+			}
+		}
+	}
+	return values, nil
+}
+
+var lineInError = regexp.MustCompile(`^line \d+`)
+
+// rawVariables parses the format of docker run --env-file, which has no quotes or references.
+func rawVariables(text string, lookup template.Mapping) map[string]string {
+	values := map[string]string{}
+	for line := range strings.Lines(text) {
+		name, value, set := strings.Cut(strings.TrimLeft(strings.TrimSuffix(line, "\n"), " \t"), "=")
+		if !set {
+			value, set = lookup(name)
+		}
+		if set && !strings.HasPrefix(name, "#") {
+			values[name] = value
+		}
+	}
+	return values
+}
