@@ -191,6 +191,7 @@ var (
 	pathInError    = regexp.MustCompile(`\b(services|jobs|volumes|networks|secrets|configs)(\.[\w-]+|\[[\w-]+\])+`)
 	serviceInError = regexp.MustCompile(`service "([^"]+)"`)
 	keyInError     = regexp.MustCompile(`additional properties '([^']+)'`)
+	errorPrefix    = regexp.MustCompile(`^validating .*?: |: invalid compose project$`)
 	wordInPath     = regexp.MustCompile(`[\w-]+`)
 )
 
@@ -208,7 +209,8 @@ func (p *Project) explain(err error) error {
 		path = append(path, m[1])
 	}
 	if len(c.refusals) == 0 {
-		c.refuse(p.at(path...), "%s", err)
+		c.refuse(p.at(path...), "%s", strings.Replace(errorPrefix.ReplaceAllString(err.Error(), ""),
+			" false schema", " is not a key of the Compose specification", 1))
 	}
 	return c.refusals.Sorted()
 }

@@ -1,0 +1,270 @@
+package compose
+
+import (
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/compose-spec/compose-go/v2/schema"
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/supnode/supnode/internal/envfile"
+	"github.com/supnode/supnode/internal/yamlfile"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+var update = flag.Bool("update", false, "rewrite the golden files")
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+const shopFile = "testdata/shop/compose.yaml"
+
+var shell = []string{"FROM_SHELL=yes", "PG_VERSION=16"}
+
+func convertFile(t *testing.T, name string, known Known) (*Result, error) {
+	p, err := Load(t.Context(), Options{Files: []File{{name, must(os.ReadFile(name))}}, Environ: shell})
+	if err != nil {
+		return nil, err
+	}
+	return p.Convert(known)
+}
+
+// convertText converts a project in a new directory. files has names and contents in turn.
+func convertText(t *testing.T, text string, known Known, files ...string) (*Result, error) {
+	t.Chdir(t.TempDir())
+	for pair := range slices.Chunk(append(files, "compose.yaml", text), 2) {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(pair[0]), 0o755), os.WriteFile(pair[0], []byte(pair[1]), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return convertFile(t, "compose.yaml", known)
+}
+
+func TestShop(t *testing.T) {
+	r := must(convertFile(t, shopFile, Known{}))
+	if strings.Contains(string(r.Manifest), "w0rd") {
+		t.Error("the manifest has the password")
+	}
+	got := string(must(yamlfile.FromJSON(r.Manifest)))
+	for _, name := range sortedKeys(r.Secrets) {
+		got += fmt.Sprintf("# secret %s: %q\n", name, string(r.Secrets[name]))
+	}
+	for _, b := range r.Builds {
+		got += strings.ReplaceAll(fmt.Sprintln("# build", b.Name, b.Services, b.Args), must(os.Getwd()), ".")
+	}
+	got += "# " + strings.Join(r.Warnings, "\n# ") + "\n"
+	const golden = "testdata/shop.golden"
+	if *update {
+		must(0, os.WriteFile(golden, []byte(got), 0o644))
+	}
+	if diff := cmp.Diff(string(must(os.ReadFile(golden))), got); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestEveryKeyOfTheSpecificationHasARule(t *testing.T) {
+	used := map[string]bool{}
+	for _, path := range schema.AttributePaths() {
+		parts := slices.DeleteFunc(path.Parts(), func(part string) bool { return part == "[]" })
+		if parts[0] == "jobs" && len(parts) > 1 {
+			parts[0] = "services"
+		}
+		pattern := ""
+		for i, key := range parts {
+			below, r, known := ruleOf(pattern, key)
+			if key == "*" && i == len(parts)-1 && !known { // the user's own names, as in environment
+				break
+			}
+			if used[below] = true; !known {
+				t.Errorf("%s is neither converted, refused nor cosmetic", path)
+			}
+			if pattern = below; r.kind != converted {
+				if known && r.reason == "" {
+					t.Errorf("%s has no reason", below)
+				}
+				break
+			}
+		}
+	}
+	if len(used) < 200 {
+		t.Errorf("the schema has only %d keys", len(used))
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	const head = "services:\n  a:\n    image: x\n    " // the text of a case begins in line 4
+	for _, c := range []struct {
+		text, want, accept string
+		files              []string
+	}{
+		{text: "privileged: true", want: "4:5: privileged is not supported", accept: "privileged"},
+		{text: "ulimits:\n      nofile: 99\n      memlock: -1", want: "6:7: ulimits.memlock is not", accept: "ulimits.memlock"},
+		{text: "ports:\n    - 80:80\n    - 53:53/udp", want: "6:7: udp is not supported", accept: "udp"},
+		{text: "volumes: [/run/docker.sock:/s:ro]", want: "4:15: docker.sock is not", accept: "docker.sock"},
+		{text: "volumes: [vv:/v]\nvolumes:\n  vv:\n    driver_opts: {type: nfs}", want: "7:5: driver_opts is not"},
+		{text: "imgae: x", want: "4:5: services.a.imgae is not a key of the Compose specification"},
+		{text: "extends: {file: base.yaml, service: b}", files: []string{"base.yaml", "services:\n  b:\n    pid: host"}, want: "base.yaml:3:5: pid is not"},
+		{text: "environment: {A: $UNSET}", want: "4:19: the variable UNSET is not set"},
+		{text: "ports: ['${UNSET}:${UNSET}']", want: "4:13: the variable UNSET is not set"},
+		{text: "user: ${UNSET:?choose one}", want: "4:11: the variable UNSET is required: choose one"},
+		{text: "env_file: a.env", files: []string{"a.env", "A=s3cret$word"}, want: "the value of A refers to a variable that is not set"},
+		{text: "env_file: a.env", files: []string{"a.env", "A=1\nB='s3cret"}, want: "is invalid; write NAME=VALUE"},
+		{text: "env_file: a.env", want: "4:15: env_file: open a.env"},
+		{text: "environment: {A: 's3cret${'}", want: "write $$"},
+		{text: "command: -p $DB_PASS", files: []string{".env", "DB_PASS=s3cret"}, want: "4:14: command would put the value of DB_PASS", accept: "DB_PASS"},
+		{text: "command: $URL", files: []string{".env", "URL=pg://u:s3cret@db"}, want: "the value of URL", accept: "URL"},
+		{text: "volumes: [~/data:/data]", want: "4:15: ~ is a directory of this machine"},
+		{text: "volumes: [$PWD/data:/data]", want: "4:15: $PWD depends", accept: "PWD"},
+		{text: "volumes: [/srv:/data]", want: "4:15: a writes to /srv"},
+		{text: "volumes: [./app.conf:/app.conf]", want: "4:15: app.conf does not exist"},
+		{text: "volumes: [./site:/site:ro]", want: "4:15: site does not exist"},
+		{text: "volumes: [./d:/a, ./d/e:/b]", want: "./d/e is inside ./d"},
+		{text: "volumes: [./dd:/a, dd:/b]", want: "would both be the volume d"},
+		{text: "volumes: [dd:/a]\n    scale: 2", want: "a has replicas"},
+		{text: "networks: [m]\n  b: {image: x}\nnetworks: {m: {}}", want: "networks separate b from a", accept: "networks"},
+		{text: "networks: [m]\nnetworks: {m: {internal: true}}", want: "5:16: network m is internal", accept: "networks"},
+		{text: "network_mode: none", want: "4:5: network_mode"},
+		{text: "init: true\n  A: {image: x}", want: "are the same host name"},
+		{text: "init: true\n  .b: {image: x}", want: `5:3: ".b" cannot be the ID`},
+		{text: "healthcheck: {disable: true}\n  b: {image: x, depends_on: {a: {condition: service_healthy}}}", want: "5:30: a cannot become healthy"},
+		{text: "restart: always\n  b: {image: x, depends_on: {a: {condition: service_completed_successfully}}}", want: "4:5: a must run to completion"},
+		{text: "secrets: [s]\nsecrets: {s: {environment: UNSET}}", want: "5:11: secrets.s: the variable UNSET is not set"},
+		{text: "x-supnode: {route: a.test}", want: "4:17: the route needs the container's port"},
+		{text: "profiles: [other]", want: "no active service"},
+	} {
+		t.Run(c.want, func(t *testing.T) {
+			_, err := convertText(t, head+c.text, Known{}, c.files...)
+			if text := fmt.Sprint(err); !strings.Contains(text, c.want) || strings.Contains(text, "s3cret") {
+				t.Errorf("%s\ngot: %v", c.text, err)
+			}
+			if c.accept == "" {
+				return
+			}
+			if _, err := convertText(t, head+c.text+"\nx-supnode: {accept: ["+c.accept+"]}", Known{}, c.files...); err != nil {
+				t.Errorf("although it is accepted: %v", err)
+			}
+		})
+	}
+}
+
+func TestConversions(t *testing.T) {
+	const key = "-----BEGIN PRIVATE KEY-----\nAAAAAAAAAAAAAAAAAAAAAAAA\n"
+	known := Known{Images: []sup.ResolvedImage{{Image: "data@sha256:0", Config: sup.ImageConfig{Volumes: []string{"/var/db", "/cache"}}}}}
+	for _, c := range []struct {
+		text, want string
+		files      []string
+	}{
+		{text: "a: {image: data, tmpfs: /cache}", want: `"volumes":["a-var-db:/var/db"]`},
+		{text: "a: {image: data, scale: 2}", want: `"private","count":2`},
+		{text: "a: {image: x, volumes: ['./d:/d:ro']}\n  b: {image: x, volumes: [./d:/d]}", want: `"volumes":["d:/d:ro"]`},
+		{text: "a: {image: x, volumes: [./d:/d]}", files: []string{"d/row", "1"}, want: "./d has files, but would become the new, empty volume d"},
+		{text: "a: {image: x, volumes: [vv:/d]}\nvolumes: {vv: {external: true, name: old}}", want: "the external volume old does not exist"},
+		{text: "a: {image: x, volumes: [./k.pem:/k]}", files: []string{"k.pem", key}, want: `"files":{"k":{"secret":`},
+		{text: "a: {image: x, volumes: ['./d:/d:ro']}", files: []string{"d/big", strings.Repeat("x", 1<<20)}, want: `"bundle":"d","volumes":["${BUNDLE_DIR}:/d:ro"]`},
+		{text: "a: {image: x, volumes: [/srv:/d], deploy: {placement: {constraints: [node.hostname==n1]}}}", want: `"selector":{"node":"n1"}`},
+		{text: "a: {image: x, entrypoint: [], command: [p, q]}", want: `"command":"p","args":["q"]`},
+		{text: "a: {image: x, user: '${PG_VERSION:-$UNSET}'}", want: `"user":"16"`},
+		{text: "a: {image: x, env_file: a.env}", files: []string{"a.env", "\ufeffA='$UNSET'\r\n# $UNSET\r\n"}, want: `A="$UNSET"`},
+		{text: "a: {image: x, env_file: [{path: a.env, format: raw}]}", files: []string{"a.env", "A='$B'"}, want: `A="'$B'"`},
+		{text: "a: {image: mine}\n  b: {image: mine, build: .}", want: "built for [a b]"},
+		{text: "a: {image: x}\n  b: {image: x, depends_on: {a: {condition: service_healthy}}}", want: `"ready":{"healthcheck":true`},
+		{text: "a: {image: x}\njobs: {j: {image: x, triggers: {schedule: ['0 * * * *']}}}", want: `{"id":"j","schedule":{"cron":"0 * * * *"}`},
+	} {
+		t.Run(c.want, func(t *testing.T) {
+			r, err := convertText(t, "services:\n  "+c.text, known, c.files...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := string(r.Manifest)
+			for _, value := range r.Secrets {
+				got += "\n" + string(value)
+			}
+			for _, v := range r.Volumes {
+				got += "\n" + v.Missing.Message
+			}
+			for _, b := range r.Builds {
+				got += fmt.Sprint("\nbuilt for ", b.Services)
+			}
+			if !strings.Contains(got, c.want) {
+				t.Errorf("%s\ngot: %s", c.text, got)
+			}
+		})
+	}
+}
+
+// TestAgreesWithDockerCompose compares the variables, commands and mounts of each service.
+func TestAgreesWithDockerCompose(t *testing.T) {
+	var cmd *exec.Cmd
+	if path, err := exec.LookPath("docker-compose"); err == nil {
+		cmd = exec.Command(path)
+	} else if exec.Command("docker", "compose", "version").Run() == nil {
+		cmd = exec.Command("docker", "compose")
+	} else {
+		t.Skip("needs docker-compose")
+	}
+	cmd.Args, cmd.Env = append(cmd.Args, "-f", shopFile, "config", "--format=json"), append([]string{"HOME=" + os.Getenv("HOME")}, shell...)
+	out, err := cmd.Output()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		t.Fatalf("%v: %s", err, exit.Stderr)
+	}
+	var theirs struct {
+		Name     string
+		Services map[string]struct {
+			Entrypoint, Command []string
+			Environment         map[string]*string
+			Secrets, Configs    []struct{ Target string }
+			Volumes             []struct{ Target string }
+		}
+	}
+	must(0, json.Unmarshal([]byte(strings.ReplaceAll(string(out), "$$", "$")), &theirs)) // it escapes its output
+	var ours struct {
+		Children []struct {
+			ID string
+			sup.ExecArgs
+		}
+	}
+	r := must(convertFile(t, shopFile, Known{}))
+	if must(0, json.Unmarshal(r.Manifest, &ours)); r.Name != theirs.Name || len(ours.Children) != len(theirs.Services) {
+		t.Fatalf("%s has %d services, but Compose has %s with %v", r.Name, len(ours.Children), theirs.Name, slices.Sorted(maps.Keys(theirs.Services)))
+	}
+	for _, child := range ours.Children {
+		s := theirs.Services[child.ID]
+		var want, got []string
+		for _, name := range sortedKeys(s.Environment) {
+			if value := s.Environment[name]; value != nil {
+				want = append(want, name+"="+*value)
+			}
+		}
+		for _, m := range slices.Concat(s.Volumes, s.Secrets, s.Configs) {
+			want = append(want, m.Target)
+		}
+		got = must(envfile.ParseSecret(r.Secrets[child.EnvSecret]))
+		for _, m := range child.Volumes {
+			got = append(got, sup.ParseMount(m).Target)
+		}
+		for _, m := range child.Tmpfs {
+			got = append(got, strings.Split(m, ":")[0])
+		}
+		slices.Sort(want)
+		slices.Sort(got)
+		if child.Command != "" {
+			got = append(got, child.Command)
+		}
+		if diff := cmp.Diff(slices.Concat(want, s.Entrypoint, s.Command), append(got, child.Args...)); diff != "" {
+			t.Errorf("%s (-Compose +supnode):\n%s", child.ID, diff)
+		}
+	}
+}

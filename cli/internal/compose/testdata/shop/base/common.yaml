@@ -1,0 +1,5 @@
+services:
+  hardened:
+    restart: always
+    logging: {driver: local}
+    environment: {TZ: UTC}
