@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 )
 
@@ -125,9 +127,30 @@ func (b *bench) proxyMemory(context.Context) (failure error) {
 	return failure
 }
 
-// saturate floods the port of every node with downloads and new connections. Each node runs a command
-// that the loss of its lease would restart.
+// saturate floods the port of every node with downloads and new connections.
 func (b *bench) saturate(ctx context.Context) error {
+	err := b.keepLeases(ctx, func() error {
+		var clients sync.WaitGroup
+		errs, end := make([]error, saturationClients), time.Now().Add(saturationTime)
+		for i := range errs {
+			clients.Go(func() {
+				measure := []func(string) (float64, error){throughput, setupTime}[i%2]
+				for errs[i] == nil && time.Now().Before(end) {
+					_, errs[i] = measure(b.publish[i%len(b.publish)])
+				}
+			})
+		}
+		clients.Wait()
+		return errors.Join(errs...)
+	})
+	if err == nil {
+		fmt.Printf("publish: %d clients saturated %d nodes for %s; no connection failed and no lease was lost\n", saturationClients, len(b.publish), saturationTime)
+	}
+	return err
+}
+
+// keepLeases fails if a load costs a lease. Each node runs a command that the loss would restart.
+func (b *bench) keepLeases(ctx context.Context, load func() error) error {
 	if err := b.apply(ctx, `{name: leased, children: [{id: sleep, per_node: true, command: /bin/sleep, args: ["3600"]}]}`); err != nil {
 		return err
 	}
@@ -137,27 +160,13 @@ func (b *bench) saturate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var clients sync.WaitGroup
-	errs, end := make([]error, saturationClients), time.Now().Add(saturationTime)
-	for i := range errs {
-		clients.Go(func() {
-			measure := []func(string) (float64, error){throughput, setupTime}[i%2]
-			for errs[i] == nil && time.Now().Before(end) {
-				_, errs[i] = measure(b.publish[i%len(b.publish)])
-			}
-		})
-	}
-	clients.Wait()
+	failure := load()
 	_ = cluster.Pause(ctx, 2*b.Timing.TTL) // until the leader would have noticed; the read fails if ctx is done
 	after, err := client.Children(ctx, "leased")
-	if err = errors.Join(append(errs, err)...); err != nil {
-		return err
+	if err == nil && !slices.EqualFunc(before, after, func(x, y cluster.Child) bool { return x.Incarnation == y.Incarnation }) {
+		err = fmt.Errorf("saturation cost a lease: the commands were %v and are %v", before, after)
 	}
-	if !slices.EqualFunc(before, after, func(x, y cluster.Child) bool { return x.Incarnation == y.Incarnation }) {
-		return fmt.Errorf("saturation cost a lease: the commands were %v and are %v", before, after)
-	}
-	fmt.Printf("publish: %d clients saturated %d nodes for %s; no connection failed and no lease was lost\n", saturationClients, len(before), saturationTime)
-	return nil
+	return errors.Join(failure, err)
 }
 
 // idle compares the CPU use of the nodes before and after a follower has started published replicas.
@@ -209,7 +218,6 @@ func (b *bench) idlePercent(ctx context.Context) (percents []float64, err error)
 
 // cpuTimes returns the CPU time that each node, its guardian and its proxy have used.
 func (b *bench) cpuTimes() (times []time.Duration, err error) {
-	const tick = 10 * time.Millisecond // USER_HZ is 100
 	for _, name := range b.Names() {
 		node, _ := b.Node(name).PID() // Guardian fails if it has exited
 		guardian, err := b.Node(name).Guardian()
@@ -220,20 +228,22 @@ func (b *bench) cpuTimes() (times []time.Duration, err error) {
 		if err != nil {
 			return nil, err
 		}
-		var total time.Duration
-		for _, pid := range append(proxies, node, guardian) {
-			stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-			if err != nil {
-				return nil, err
-			}
-			var user, system int64
-			fields := strings.Fields(string(stat)[strings.LastIndexByte(string(stat), ')')+1:])
-			if _, err := fmt.Sscan(fields[11]+" "+fields[12], &user, &system); err != nil {
-				return nil, err
-			}
-			total += time.Duration(user+system) * tick
+		total, err := cpuTime(append(proxies, node, guardian))
+		if err != nil {
+			return nil, err
 		}
 		times = append(times, total)
 	}
 	return times, nil
+}
+
+func cpuTime(pids []int) (total time.Duration, err error) {
+	for _, pid := range pids {
+		var spent unix.Timespec
+		if err := unix.ClockGettime(int32(^pid<<3|2), &spent); err != nil { // see clock_getcpuclockid(3)
+			return 0, err
+		}
+		total += time.Duration(spent.Nano())
+	}
+	return total, nil
 }

@@ -1,20 +1,21 @@
 // Command forward compares `supnode forward` and published ports with a chain of as many HAProxy
-// processes in TCP mode, and checks the limits of published ports. Its arguments select stages. See
-// bench/README.md.
+// processes in TCP mode, compares routes with nginx and Caddy, and checks the limits of both. Its
+// arguments select stages. See bench/README.md.
 package main
 
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"log"
-	"net"
 	"os"
 	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
@@ -37,32 +38,43 @@ func main() {
 	if len(os.Args) == 3 && os.Args[1] == "serve" {
 		log.Fatal(serve(os.Args[2]))
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	// BenchmarkNames in test/e2e/containers runs this in the network of a container.
+	if len(os.Args) == 5 && os.Args[1] == "compare" {
+		if err := compareBoth(os.Args[2], "at most 2", "at least 0.8", os.Args[3], os.Args[4]); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
+	binary := flag.String("binary", "", "supnode binary (default: build it)")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, os.Args[1:]); err != nil {
+	if err := run(ctx, *binary, flag.Args()); err != nil {
 		log.Fatal(err)
 	}
 }
 
 type bench struct {
 	*cluster.Cluster
-	server   string   // address of the command
-	publish  []string // its published addresses, one for each node
-	idlePort string   // the published address of the stage "idle"
+	server   string     // address of the command
+	publish  []string   // its published addresses, one for each node
+	idlePort string     // the published address of the stage "idle"
+	web      []webAddrs // those of each node
 	proxies  sync.WaitGroup
 }
 
 var stages = map[string]func(*bench, context.Context) error{
-	"proxy": (*bench).proxyMemory, "open": (*bench).holdPublished, "haproxy": (*bench).compareWithHAProxy, "saturate": (*bench).saturate, "idle": (*bench).idle,
+	"proxy": (*bench).proxyMemory, "open": (*bench).holdPublished, "haproxy": (*bench).compareWithHAProxy,
+	"saturate": (*bench).saturate, "routes": (*bench).routes, "idle": (*bench).idle,
 }
 
-func run(ctx context.Context, names []string) error {
+func run(ctx context.Context, binary string, names []string) error {
 	if len(names) == 0 {
-		names = []string{"proxy", "open", "haproxy", "saturate", "idle"} // memory first, while the heaps are small
+		names = []string{"proxy", "open", "haproxy", "saturate", "routes", "idle"} // memory first, while the heaps are small
 	}
 	for _, name := range names {
 		if stages[name] == nil {
-			return fmt.Errorf("unknown stage %q; choose from proxy, open, haproxy, saturate and idle", name)
+			return fmt.Errorf("unknown stage %q; choose from proxy, open, haproxy, saturate, routes and idle", name)
 		}
 	}
 	dir, err := os.MkdirTemp("", "supnode-bench-")
@@ -70,11 +82,12 @@ func run(ctx context.Context, names []string) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	binary, err := cluster.Build(dir, false)
-	if err != nil {
-		return err
+	if binary == "" {
+		if binary, err = cluster.Build(dir, false); err != nil {
+			return err
+		}
 	}
-	c, err := cluster.New(cluster.Config{Binary: binary, Dir: dir, Nodes: 3, FastFailover: "loopback", Allow: []string{"/**"},
+	c, err := cluster.New(cluster.Config{Binary: binary, Dir: dir, Nodes: 3, FastFailover: "loopback", Allow: []string{"/**"}, Secrets: true,
 		Timing: history.Timing{H: 500 * time.Millisecond, TTL: 3 * time.Second}})
 	if err != nil {
 		return err
@@ -140,28 +153,33 @@ func (b *bench) startServer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := b.configureRoutes(); err != nil {
+		return err
+	}
 	if err := b.Start(ctx); err != nil {
 		return err
 	}
-	_, port, _ := net.SplitHostPort(b.server)
 	return b.apply(ctx, fmt.Sprintf(`{name: echo, children: [{id: main, selector: {node: n1}, command: %q, args: [serve, %q],
   ready: {tcp: %[2]q}, port: %s, publish: [{listen: %q, nodes: [n1]}, {listen: %q, nodes: [n2]}, {listen: %q, nodes: [n3]}]}]}`,
-		self, b.server, port, b.publish[0], b.publish[1], b.publish[2]))
+		self, b.server, portOf(b.server), b.publish[0], b.publish[1], b.publish[2]))
 }
 
 func (b *bench) apply(ctx context.Context, manifest string) error {
-	apply := exec.CommandContext(ctx, b.Binary, "apply", "-", "--timeout", "5m", "--addr", b.Node("n1").Admin)
-	apply.Stdin = strings.NewReader(manifest)
-	if out, err := apply.CombinedOutput(); err != nil {
-		return fmt.Errorf("apply: %w: %s", err, out)
+	return b.cli(ctx, manifest, "apply", "-", "--timeout", "5m")
+}
+
+func (b *bench) cli(ctx context.Context, input string, args ...string) error {
+	cmd := exec.CommandContext(ctx, b.Binary, append(args, "--addr", b.Node("n1").Admin)...)
+	cmd.Stdin = strings.NewReader(input)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", args[0], err, out)
 	}
 	return nil
 }
 
 func (b *bench) forward(ctx context.Context, entry string) (addr string, err error) {
 	addr = machine.Addr()
-	_, port, _ := net.SplitHostPort(b.server)
-	return addr, b.proxy(ctx, addr, b.Binary, "forward", addr, "echo/main:"+port, "--addr", b.Node(entry).Admin)
+	return addr, b.proxy(ctx, addr, b.Binary, "forward", addr, "echo/main:"+portOf(b.server), "--addr", b.Node(entry).Admin)
 }
 
 func (b *bench) haproxy(ctx context.Context, next string) (addr string, err error) {
@@ -173,15 +191,27 @@ func (b *bench) haproxy(ctx context.Context, next string) (addr string, err erro
 	return addr, b.proxy(ctx, addr, "haproxy", "-f", file)
 }
 
-// proxy runs a program until ctx is done, and returns once addr leads to the server.
-func (b *bench) proxy(ctx context.Context, addr, program string, args ...string) error {
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Stderr = os.Stderr
+// startProgram runs a program until ctx is done, and returns its PID.
+func (b *bench) startProgram(ctx context.Context, args ...string) (int, error) {
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	cmd.Env, cmd.Stderr = []string{"HOME=" + b.Dir}, os.Stderr
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // nginx must stop its workers
+	cmd.WaitDelay = 5 * time.Second
+	// supnode's proxy has its own session too, and Linux may share the CPU by session.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
-		return err
+		return 0, err
 	}
 	b.proxies.Go(func() { _ = cmd.Wait() })
-	return cluster.Until(ctx, program, func(context.Context) error {
+	return cmd.Process.Pid, nil
+}
+
+// proxy runs a program until ctx is done, and returns once addr leads to the server.
+func (b *bench) proxy(ctx context.Context, addr string, args ...string) error {
+	if _, err := b.startProgram(ctx, args...); err != nil {
+		return err
+	}
+	return cluster.Until(ctx, args[0], func(context.Context) error {
 		_, err := setupTime(addr)
 		return err
 	})

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -30,8 +31,9 @@ type hosts struct {
 func (s *sandbox) startHosts(n int, ttl time.Duration) *hosts {
 	s.write("volumes/trace/.keep", "")
 	s.write("cluster/.keep", "")
+	_, measured := s.TB.(*testing.B) // link proxies would add a hop
 	c, err := cluster.New(cluster.Config{
-		Binary: os.Getenv(envBinary), Dir: s.path("cluster"), Nodes: n, Uploads: true, Volumes: true, Proxied: n > 1, FastFailover: "off",
+		Binary: os.Getenv(envBinary), Dir: s.path("cluster"), Nodes: n, Uploads: true, Volumes: true, Proxied: n > 1 && !measured, FastFailover: "off",
 		Timing: history.Timing{H: ttl / 10, TTL: ttl}, ShutdownTimeout: time.Minute,
 	})
 	s.must(err)

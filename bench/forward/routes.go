@@ -1,0 +1,298 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/supnode/supnode/rpc"
+	"github.com/supnode/supnode/test/jepsen-lite/cluster"
+	"github.com/supnode/supnode/test/jepsen-lite/proc"
+	"github.com/supnode/supnode/test/machine"
+)
+
+const (
+	routeClients, floodClients = 64, 1000
+	routeRounds, routeTime     = 3, 3 * time.Second
+	responseSize               = 1024
+)
+
+// nginxConfig takes a path prefix, the number of workers and the server blocks.
+const nginxConfig = `daemon off; pid %[1]s.pid; worker_processes %[2]s; events { worker_connections 8192; }
+http {
+  access_log off; keepalive_requests 1000000;
+  client_body_temp_path %[1]s.tmp; proxy_temp_path %[1]s.tmp; fastcgi_temp_path %[1]s.tmp;
+  uwsgi_temp_path %[1]s.tmp; scgi_temp_path %[1]s.tmp;
+  %[3]s
+}`
+
+// The peers' configurations take the application's address, their own two ports, a certificate and a key.
+// Like a route, they reuse connections and set X-Forwarded-*.
+const (
+	nginxProxy = `upstream app { server %s; keepalive 256; keepalive_requests 1000000; }
+  server {
+    listen 127.0.0.1:%s; listen 127.0.0.1:%s ssl; ssl_certificate %s; ssl_certificate_key %s;
+    ssl_protocols TLSv1.3; ssl_conf_command Ciphersuites TLS_AES_128_GCM_SHA256;
+    location / {
+      proxy_pass http://app; proxy_http_version 1.1; proxy_set_header Connection "";
+      proxy_set_header Host $http_host; proxy_set_header X-Forwarded-For $remote_addr;
+      proxy_set_header X-Forwarded-Host $http_host; proxy_set_header X-Forwarded-Proto $scheme;
+    }
+  }`
+	caddyProxy = `{
+  admin off
+  auto_https off
+  ocsp_stapling off
+  persist_config off
+  default_bind 127.0.0.1
+  log {
+    output discard
+  }
+  servers {
+    protocols h1 h2
+  }
+}
+(app) {
+  reverse_proxy %s {
+    transport http {
+      keepalive_idle_conns_per_host 256
+    }
+  }
+}
+http://localhost:%s {
+  import app
+}
+https://localhost:%s {
+  import app
+  tls %s %s
+}`
+)
+
+// wrkScript prints the results in a form that is easy to parse.
+const wrkScript = `done = function(summary, latency)
+  local e = summary.errors
+  print("result", summary.requests, summary.duration, latency:percentile(99), e.connect + e.read + e.write + e.status)
+end`
+
+// webAddrs are the addresses of an HTTP proxy, by scheme.
+type webAddrs map[string]string
+
+func newWebAddrs() webAddrs { return webAddrs{"http": machine.Addr(), "https": machine.Addr()} }
+
+// url has a host name, so that the client sends it in the TLS handshake.
+func (w webAddrs) url(scheme string) string { return scheme + "://localhost:" + portOf(w[scheme]) }
+
+func portOf(addr string) string {
+	_, port, _ := net.SplitHostPort(addr)
+	return port
+}
+
+// contender is an HTTP proxy in front of the application.
+type contender struct {
+	name  string
+	addrs webAddrs
+	pids  func() ([]int, error)
+
+	rates, p99s, cpus []float64
+}
+
+// configureRoutes gives each node its own addresses for routes.
+func (b *bench) configureRoutes() error {
+	for _, name := range b.Names() {
+		addrs, file := newWebAddrs(), b.Node(name).File
+		b.web = append(b.web, addrs)
+		text, err := os.ReadFile(file)
+		if err == nil {
+			err = os.WriteFile(file, fmt.Appendf(text, "routes: {http: %q, https: %q}\n", addrs["http"], addrs["https"]), 0o600)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// routes compares a route with nginx and Caddy in front of the same application, and then floods it.
+func (b *bench) routes(ctx context.Context) error {
+	for _, program := range []string{"nginx", "caddy", "wrk"} {
+		if _, err := exec.LookPath(program); err != nil {
+			return fmt.Errorf("install the %s package: %w", program, err)
+		}
+	}
+	ctx, stopPeers := context.WithCancel(ctx)
+	defer stopPeers()
+	app := machine.Addr()
+	cert, err := b.storeCertificate(ctx)
+	if err := errors.Join(err, os.WriteFile(filepath.Join(b.Dir, "wrk.lua"), []byte(wrkScript), 0o600)); err != nil {
+		return err
+	}
+	peers, err := b.startWebPeers(ctx, app, cert)
+	if err != nil {
+		return err
+	}
+	fmt.Printf("%-32s %10s %7s %8s %8s %8s\n", "", "requests/s", "p99, ms", "CPU, µs", "of nginx", "of Caddy")
+	for _, scheme := range []string{"http", "https"} {
+		if err := b.applyRoute(ctx, app, scheme); err != nil {
+			return err
+		}
+		// The application runs on n1.
+		all := append(slices.Clone(peers),
+			contender{name: "route", addrs: b.web[0], pids: b.Node("n1").Proxies},
+			contender{name: "route, from another node", addrs: b.web[1], pids: func() ([]int, error) {
+				first, err1 := b.Node("n1").Proxies()
+				second, err2 := b.Node("n2").Proxies()
+				return append(first, second...), errors.Join(err1, err2)
+			}})
+		if err := b.compareWeb(ctx, scheme, all); err != nil {
+			return err
+		}
+	}
+	return b.floodRoute(ctx)
+}
+
+// storeCertificate creates the certificate that all proxies use, and stores it as the secret "web".
+func (b *bench) storeCertificate(ctx context.Context) (files rpc.TLSFiles, err error) {
+	ca, err := rpc.NewCA(b.Dir, 0)
+	if err != nil {
+		return files, err
+	}
+	if files, err = ca.IssueNode(b.Dir, "localhost", nil, 0); err != nil {
+		return files, err
+	}
+	cert, errCert := os.ReadFile(files.Cert)
+	key, errKey := os.ReadFile(files.Key)
+	return files, errors.Join(errCert, errKey, b.cli(ctx, string(cert)+string(key), "secrets", "put", "web"))
+}
+
+// applyRoute runs an nginx that answers from memory, so that the application takes little of the CPU.
+func (b *bench) applyRoute(ctx context.Context, app, scheme string) error {
+	file, server := filepath.Join(b.Dir, "app.conf"), fmt.Sprintf("server { listen %s; return 200 %s; }", app, strings.Repeat("x", responseSize))
+	nginx, err := exec.LookPath("nginx")
+	if err := errors.Join(err, os.WriteFile(file, fmt.Appendf(nil, nginxConfig, file, "1", server), 0o600)); err != nil {
+		return err
+	}
+	return b.apply(ctx, fmt.Sprintf(`{name: web, children: [{id: main, selector: {node: n1}, command: %q, args: [-e, stderr, -c, %q],
+  ready: {tcp: %q}, port: %s, route: {hosts: [localhost], tls: %q}}]}`,
+		nginx, file, app, portOf(app), map[string]string{"http": "off", "https": "web"}[scheme]))
+}
+
+// startWebPeers runs nginx and Caddy until ctx is done.
+func (b *bench) startWebPeers(ctx context.Context, app string, cert rpc.TLSFiles) (peers []contender, err error) {
+	nginx, caddy := filepath.Join(b.Dir, "nginx.conf"), filepath.Join(b.Dir, "Caddyfile")
+	for _, peer := range []struct {
+		name, file, config string
+		args               []string
+	}{
+		{"nginx", nginx, fmt.Sprintf(nginxConfig, nginx, "auto", nginxProxy), []string{"nginx", "-e", "stderr", "-c", nginx}},
+		{"Caddy", caddy, caddyProxy, []string{"caddy", "run", "--config", caddy}},
+	} {
+		addrs := newWebAddrs()
+		config := fmt.Appendf(nil, peer.config, app, portOf(addrs["http"]), portOf(addrs["https"]), cert.Cert, cert.Key)
+		if err := os.WriteFile(peer.file, config, 0o600); err != nil {
+			return nil, err
+		}
+		pid, err := b.startProgram(ctx, peer.args...)
+		if err != nil {
+			return nil, err
+		}
+		peers = append(peers, contender{name: peer.name, addrs: addrs, pids: func() ([]int, error) { return withChildren(pid) }})
+	}
+	return peers, nil
+}
+
+func withChildren(pid int) ([]int, error) {
+	children, err := proc.Children(pid)
+	pids := []int{pid}
+	for _, child := range children {
+		pids = append(pids, child.PID)
+	}
+	return pids, err
+}
+
+// compareWeb alternates between the proxies, of which the first two are nginx and Caddy.
+func (b *bench) compareWeb(ctx context.Context, scheme string, all []contender) error {
+	for _, c := range all { // this also warms them up
+		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+		err := cluster.Until(ctx, c.name, func(ctx context.Context) error {
+			_, err := b.wrk(ctx, c.addrs.url(scheme), 4, time.Second)
+			return err
+		})
+		cancel()
+		if err != nil {
+			return err
+		}
+	}
+	for range routeRounds {
+		for i := range all {
+			if err := b.sample(ctx, scheme, &all[i]); err != nil {
+				return fmt.Errorf("%s: %w", all[i].name, err)
+			}
+		}
+	}
+	for _, c := range all {
+		rate := median(c.rates)
+		fmt.Printf("%-32s %10.0f %7.1f %7.0f %9.2f %8.2f\n", scheme+": "+c.name, rate, median(c.p99s), median(c.cpus),
+			rate/median(all[0].rates), rate/median(all[1].rates))
+	}
+	return nil
+}
+
+func (b *bench) sample(ctx context.Context, scheme string, c *contender) error {
+	pids, err := c.pids()
+	if err != nil {
+		return err
+	}
+	before, errBefore := cpuTime(pids)
+	result, err := b.wrk(ctx, c.addrs.url(scheme), routeClients, routeTime)
+	after, errAfter := cpuTime(pids)
+	c.rates = append(c.rates, result.requests/result.micros*1e6)
+	c.p99s = append(c.p99s, result.p99/1000)
+	c.cpus = append(c.cpus, float64((after-before).Microseconds())/result.requests)
+	return errors.Join(errBefore, err, errAfter)
+}
+
+type wrkResult struct{ requests, micros, p99 float64 }
+
+// wrk sends requests from keep-alive clients. It fails if any request does.
+func (b *bench) wrk(ctx context.Context, url string, clients int, d time.Duration, flags ...string) (r wrkResult, err error) {
+	cmd := exec.CommandContext(ctx, "wrk", append(flags, "-t1", fmt.Sprint("-c", clients), fmt.Sprint("-d", d.Seconds()),
+		"--timeout", "1m", "-s", filepath.Join(b.Dir, "wrk.lua"), url)...)
+	out, err := cmd.CombinedOutput()
+	_, line, _ := strings.Cut(string(out), "result")
+	var failed int
+	if _, errScan := fmt.Sscan(line, &r.requests, &r.micros, &r.p99, &failed); err != nil || errScan != nil || failed > 0 || r.requests == 0 {
+		return r, errors.Join(err, fmt.Errorf("wrk reports failures:\n%s", out))
+	}
+	return r, nil
+}
+
+// floodRoute saturates every node with HTTPS requests. At the last, each request takes a new handshake.
+func (b *bench) floodRoute(ctx context.Context) error {
+	err := b.keepLeases(ctx, func() error {
+		var clients sync.WaitGroup
+		errs := make([]error, len(b.web))
+		for i, addrs := range b.web {
+			clients.Go(func() {
+				header := "Connection: keep-alive"
+				if i == len(b.web)-1 {
+					header = "Connection: close"
+				}
+				_, errs[i] = b.wrk(ctx, addrs.url("https"), floodClients, saturationTime, "-H", header)
+			})
+		}
+		clients.Wait()
+		return errors.Join(errs...)
+	})
+	if err == nil {
+		fmt.Printf("https: %d clients at each node for %s; no request failed and no lease was lost\n", floodClients, saturationTime)
+	}
+	return err
+}
