@@ -84,10 +84,11 @@ func (sv *supervisor) checkIndexes() error {
 }
 
 func (sv *supervisor) checkReplicaIndex() error {
-	want, unmatched := replicaIndex{members: sv.replicas.members}, 0 // counting them is faster than a rebuild
-	for _, ids := range want.members {                               // any order: it is a sum
+	want, unmatched := replicaIndex{members: sv.replicas.members, listened: sv.replicas.listened}, 0 // counting them is faster than a rebuild
+	for _, ids := range want.members {                                                               // any order: it is a sum
 		unmatched += max(len(ids), 1)
 	}
+	want.noteOp(sv.record.Op)
 	for c := range sv.children.All() {
 		want.updatePacing(c, 1)
 		if set := c.Spec.ReplicaOf; set != "" {

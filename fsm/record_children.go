@@ -32,11 +32,13 @@ type supervisor struct {
 }
 
 func newSupervisor(head *Supervisor) *supervisor {
-	return &supervisor{
+	sv := &supervisor{
 		record:   head,
 		children: ordered.NewMap(func(c *Child) sup.ChildID { return c.Key.Child }),
 		onNode:   map[sup.NodeName]int{},
 	}
+	sv.replicas.noteOp(head.Op)
+	return sv
 }
 
 // occupy adjusts the count of slots held by a node. A sub-supervisor's slot has no node.

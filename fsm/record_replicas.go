@@ -33,6 +33,9 @@ type replicaIndex struct {
 	dependents int                      // children with after
 	publishers int                      // children with publish or route
 	privates   int                      // children with network: private
+	// listened is set once a child, a revert or an apply has had a spec that mayListen. Until then,
+	// the searches for ports and routes skip them all.
+	listened bool
 }
 
 // reserve sizes an empty index for the given children, all of which must then be added.
@@ -75,9 +78,25 @@ func (x *replicaIndex) updatePacing(c *Child, by int) {
 	if len(c.Spec.Publish) > 0 || c.Spec.Route != nil {
 		x.publishers += by
 	}
+	x.listened = x.listened || mayListen(c.Spec) || c.Swap != nil && mayListen(c.Swap.Old)
 	if c.Spec.IsPrivate() {
 		x.privates += by
 	}
+}
+
+// noteOp takes account of the manifest that an operation applies. op may be nil.
+func (x *replicaIndex) noteOp(op *Op) {
+	if op == nil {
+		return
+	}
+	for _, c := range op.Next.Workers("", sup.DeclaredWorkers) {
+		x.listened = x.listened || mayListen(c)
+	}
+}
+
+// mayListen reports whether a child, or any below it, may have a published port or a route.
+func mayListen(c *sup.ChildSpec) bool {
+	return len(c.Publish) > 0 || c.Route != nil || c.Supervisor != nil
 }
 
 // reserved counts the places on a node that are kept for successors other than c.

@@ -95,6 +95,7 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 	op := &Op{Kind: OpApplying, Next: &next, Changes: changes, Waiters: keys(key), Singly: tx.has(feature.RollingUpdates) && !next.Strategy.InOrder()}
 	op.Scaled = c.Scaled
 	tx.edit(sv).Op = op
+	sv.replicas.noteOp(op)
 	for c := range sv.children.All() {
 		if c.Part == PartStarts { // left by the apply that this one takes over
 			op.Left++

@@ -41,7 +41,7 @@ func (sv *supervisor) walkDeclared(scope specScope, visit func(sup.Name, *sup.Ch
 		more = more && visit(k.Supervisor, c)
 		return more
 	}
-	if scope <= static || sv.replicas.publishers > 0 || sv.subs > 0 || op != nil && op.Kind != OpStarting {
+	if scope <= static || sv.replicas.publishers > 0 || sv.subs > 0 || op != nil && op.Kind != OpStarting && sv.replicas.listened {
 		for c := range sv.children.All() {
 			c.Spec.Workers(rec.Name, sup.DeclaredWorkers)(each)
 			if c.Swap != nil {
@@ -49,7 +49,7 @@ func (sv *supervisor) walkDeclared(scope specScope, visit func(sup.Name, *sup.Ch
 			}
 		}
 	}
-	if op != nil {
+	if op != nil && (scope <= static || sv.replicas.listened) {
 		op.Next.Workers(rec.Name, sup.DeclaredWorkers)(each)
 	}
 	if op != nil && scope != listening {
