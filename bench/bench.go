@@ -33,6 +33,7 @@ type bench struct {
 	actors   int
 	profiles string
 	keep     bool
+	rounds   uint // the most of an experiment, or 0
 
 	dir        string
 	child      string // path of the journal program
@@ -155,6 +156,9 @@ func (b *bench) runExperiment(ctx context.Context, e experiment) error {
 	versions := []*version{b.current}
 	if e.compare && b.release != nil {
 		versions = append(versions, b.release)
+	}
+	if b.rounds > 0 {
+		e.rounds = min(e.rounds, int(b.rounds))
 	}
 	var order []*version
 	for range e.rounds {
