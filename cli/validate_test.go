@@ -28,6 +28,11 @@ func TestValidateNeedsNoCluster(t *testing.T) {
 		{"no port for args", "name: a\nchildren: [{id: w, command: /w, args: ['-p${PORT}']}]\n", nil, 0, []string{"warning: ", "has no port field"}},
 		{"strict", "name: a\nchildren: [{id: w, command: /w, count: 2}]\n", []string{"--strict"}, 1, []string{"default restart_intensity"}},
 		{"PORT from env", intensity + "name: a\nchildren: [{id: w, command: sh, args: [-c, 'w ${PORT}'], env: {PORT: 80}}]\n", []string{"--strict"}, 0, nil},
+		{"compose", "services: {a: {image: x, restart: always}}\n", []string{"--strict", "-p", "shop"}, 0, []string{"supervisor shop is valid"}},
+		{"compose warning", "services:\n  a: {image: x, labels: [b]}\n", []string{"--strict"}, 1, []string{"line 2: labels is ignored"}},
+		{"compose errors in the manifest", "services:\n  a:\n    image: x\n    x-supnode: {cuont: 2}\n", nil, 2,
+			[]string{`m.yaml:4:17: a: cuont: unknown field`}},
+		{"compose flag for a manifest", "name: a\n", []string{"--profile", "b"}, 2, []string{"only to Compose files"}},
 		{"config", "node: {name: n1}\nsupervisors:\n  - {name: a, childen: []}\n", []string{"--config"}, 2, []string{`m.yaml:3:15: unknown field "childen"`}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

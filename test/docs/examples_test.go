@@ -44,7 +44,7 @@ func TestYAMLExamplesAreValid(t *testing.T) {
 				switch fields, isMap := value.(map[string]any); {
 				case !isMap:
 					checkManifest(t, "children:"+indented)
-				case fields["services"] != nil, fields["scrape_configs"] != nil: // for Compose and Prometheus
+				case fields["services"] != nil, fields["x-supnode"] != nil, fields["scrape_configs"] != nil: // for Compose and Prometheus
 				case fields["children"] != nil, fields["child_template"] != nil:
 					checkManifest(t, block[1])
 				case fields["command"] != nil, fields["image"] != nil:

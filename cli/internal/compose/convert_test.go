@@ -174,6 +174,7 @@ func TestConversions(t *testing.T) {
 		{text: "a: {image: x, volumes: [vv:/d]}\nvolumes: {vv: {external: true, name: old}}", want: "the external volume old does not exist"},
 		{text: "a: {image: x, volumes: [./k.pem:/k]}", files: []string{"k.pem", key}, want: `"files":{"k":{"secret":`},
 		{text: "a: {image: x, volumes: ['./d:/d:ro']}", files: []string{"d/big", strings.Repeat("x", 1<<20)}, want: `"bundle":"d","volumes":["${BUNDLE_DIR}:/d:ro"]`},
+		{text: "a: {image: x, volumes: [./a.sql:/a]}", files: []string{"a.sql", strings.Repeat("x", 2<<20)}, want: `"${BUNDLE_DIR}/a.sql:/a:ro"`},
 		{text: "a: {image: x, volumes: [/srv:/d], deploy: {placement: {constraints: [node.hostname==n1]}}}", want: `"selector":{"node":"n1"}`},
 		{text: "a: {image: x, entrypoint: [], command: [p, q]}", want: `"command":"p","args":["q"]`},
 		{text: "a: {image: x, user: '${PG_VERSION:-$UNSET}'}", want: `"user":"16"`},
@@ -207,15 +208,11 @@ func TestConversions(t *testing.T) {
 
 // TestAgreesWithDockerCompose compares the variables, commands and mounts of each service.
 func TestAgreesWithDockerCompose(t *testing.T) {
-	var cmd *exec.Cmd
-	if path, err := exec.LookPath("docker-compose"); err == nil {
-		cmd = exec.Command(path)
-	} else if exec.Command("docker", "compose", "version").Run() == nil {
-		cmd = exec.Command("docker", "compose")
-	} else {
-		t.Skip("needs docker-compose")
+	if version, err := exec.Command("docker-compose", "version", "--short").Output(); err != nil || strings.HasPrefix(string(version), "1.") {
+		t.Skip("needs docker-compose 2.24 or later")
 	}
-	cmd.Args, cmd.Env = append(cmd.Args, "-f", shopFile, "config", "--format=json"), append([]string{"HOME=" + os.Getenv("HOME")}, shell...)
+	cmd := exec.Command("docker-compose", "-f", shopFile, "config", "--format=json")
+	cmd.Env = append([]string{"HOME=" + t.TempDir()}, shell...)
 	out, err := cmd.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		t.Fatalf("%v: %s", err, exit.Stderr)

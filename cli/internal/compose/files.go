@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -17,7 +18,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A larger directory becomes the child's bundle, which leaves room in its files for the other mounts.
+// A larger mount becomes the child's bundle, which leaves room in its files for the other mounts.
 const maxFilesBytes, maxFilesEntries = sup.MaxFileBytes / 2, 500
 
 // secret returns the name that the manifest gives to a value.
@@ -149,18 +150,25 @@ func (s *service) upload(at entry, source, target, mode string) {
 		}
 		return
 	}
+	// With an entrypoint, a bundle would replace the image's working directory. An archive would be unpacked.
+	canBundle := !s.hasBundle && (s.config.Entrypoint == nil || s.config.WorkingDir != "") && (info.IsDir() || !archiveName.MatchString(source))
 	switch large := packed.Size > maxFilesBytes || packed.Entries > maxFilesEntries; {
-	case !info.IsDir() && packed.Size <= sup.MaxFileBytes:
-		s.mountFile(target, object{{"from", source}, {"mode", mode}})
-	case !large:
-		s.mountFile(target, object{{"from", source}})
-	// With an entrypoint, a bundle would replace the image's working directory.
-	case !info.IsDir() || s.hasBundle || s.config.Entrypoint != nil && s.config.WorkingDir == "":
-		s.refuse(at, "%s is too large to upload; a service can mount one large directory, and then needs working_dir if it "+
-			"has an entrypoint; put the files in the image or in a volume", source)
-	default:
+	case large && canBundle:
 		s.hasBundle = true
 		s.child.put("bundle", source)
-		s.mount("${BUNDLE_DIR}", target, true)
+		if info.IsDir() {
+			s.mount("${BUNDLE_DIR}", target, true)
+		} else {
+			s.mount("${BUNDLE_DIR}/"+path.Base(source), target, true)
+		}
+	case packed.Size > sup.MaxFileBytes:
+		s.refuse(at, "%s is too large; a service can mount one large directory or file that is not an archive, and then needs "+
+			"working_dir if it has an entrypoint; put the files in the image or in a volume", source)
+	case info.IsDir():
+		s.mountFile(target, object{{"from", source}})
+	default:
+		s.mountFile(target, object{{"from", source}, {"mode", mode}})
 	}
 }
+
+var archiveName = regexp.MustCompile(`(?i)\.(zip|tar|tgz|tzst|txz|tbz2?|7z|rar|tar\.\w+)$`)

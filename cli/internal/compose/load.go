@@ -57,7 +57,7 @@ func Detect(text []byte) bool {
 	has := func(keys ...string) bool {
 		return slices.ContainsFunc(keys, func(key string) bool { return len(entry{value: docs[0]}.children(key)) > 0 })
 	}
-	return len(docs) > 0 && has("services", "include", "jobs", "volumes", "networks", extension) &&
+	return len(docs) > 0 && has("services", "include", "jobs", "volumes", "networks", "secrets", "configs", extension) &&
 		!has("children", "child_template", "node", "command", "image")
 }
 
@@ -109,6 +109,9 @@ var loggerMu sync.Mutex
 
 // readDotEnv adds the variables of the given files, or of .env, that env does not have.
 func (p *Project) readDotEnv(files []string, env types.Mapping) error {
+	if len(files) == 0 {
+		files = strings.FieldsFunc(env["COMPOSE_ENV_FILES"], func(r rune) bool { return r == ',' })
+	}
 	standard := filepath.Join(p.dir, ".env")
 	if info, err := os.Stat(standard); len(files) == 0 && !errors.Is(err, fs.ErrNotExist) && (err != nil || !info.IsDir()) {
 		files = []string{standard}

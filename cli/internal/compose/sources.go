@@ -8,6 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/supnode/supnode/cli/eventline"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/internal/yamlfile"
 )
@@ -198,5 +199,5 @@ func (e entry) error(message string) *yamlfile.Error {
 	} else if e.value != nil {
 		at = e.value
 	}
-	return &yamlfile.Error{File: e.file, Line: at.Line, Column: at.Column, Message: message}
+	return &yamlfile.Error{File: e.file, Line: at.Line, Column: at.Column, Message: eventline.Printable(message)}
 }

@@ -108,7 +108,7 @@ func (s *service) expose(at entry, key, name, value string) {
 	case s.accepts(name):
 	case name == "PWD":
 		s.refuse(at, `$PWD depends on where the command is run; write "." for the project's directory, or add PWD to x-supnode.accept to mean that`)
-	case key == "environment" || key == "env_file" || key == "build":
+	case key == "environment" || key == "env_file" || key == "build", key == "healthcheck" && !s.awaitsHealth():
 	case envfile.Sensitive(name) || len(envfile.Credentials(name, value)) > 0:
 		s.refuse(at, "%s would put the value of %s into the manifest, which every viewer can read; set the variable in "+
 			"environment and let a shell expand $$%[2]s, or add it to x-supnode.accept if it is not secret", key, name)
