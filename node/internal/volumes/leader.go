@@ -57,6 +57,7 @@ type census struct {
 	silent   []sup.NodeName          // live nodes that did not answer
 	failures map[sup.NodeName]string // of nodes that could not read their copies
 	strays   map[sup.Key][]stray
+	records  []fsm.Volume // as they were before the nodes were asked
 }
 
 // A stray is a copy in the directory of one node that only another node has seen, as after a rename.
@@ -89,7 +90,9 @@ func (l *Leader) survey(ctx context.Context, n sup.Name) (*census, error) {
 		}
 		return &reply
 	})
-	return newCensus(nodes, replies), ctx.Err()
+	c := newCensus(nodes, replies)
+	c.records = q.Volumes
+	return c, ctx.Err()
 }
 
 // newCensus combines the replies of nodes. That of a silent node is nil.
@@ -141,6 +144,13 @@ func (c *census) candidates(v fsm.Volume) []sup.VolumeCopy {
 	return slices.DeleteFunc(slices.Clone(c.copies[v.Key]), func(held sup.VolumeCopy) bool {
 		return held.State != sup.CopyActive || held.ID == v.Copy && held.Node == v.Node || slices.Contains(v.Retired, held.ID)
 	})
+}
+
+// lacks reports whether the node of a volume's bound copy has answered without it. A copy that was bound
+// during the survey may be newer than the answer.
+func (c *census) lacks(v fsm.Volume) bool {
+	return c.answered[v.Node] && slices.ContainsFunc(c.records, func(r fsm.Volume) bool { return r.Key == v.Key && r.Copy == v.Copy }) &&
+		!slices.ContainsFunc(c.copies[v.Key], func(held sup.VolumeCopy) bool { return held.ID == v.Copy && held.Node == v.Node })
 }
 
 // ambiguity explains why an operator must choose a volume's copy, or returns "".
@@ -221,6 +231,9 @@ func (c *census) decide(s *fsm.State, q OpenRequest) (reply OpenReply, err error
 		v := s.Volume(k)
 		if why := c.ambiguity(v); why != "" {
 			return reply, conflict("%s", why)
+		}
+		if v.Node == q.Node && v.Copy != "" && c.lacks(v) { // a commit would fail the import that replaces the copy
+			return reply, conflict("volume %s: %s; mount its disk, or replace it with `supnode volumes import`", k, c.describe(v, nil).Problem)
 		}
 		if v.Copy != "" {
 			reply.Bound = append(reply.Bound, v)

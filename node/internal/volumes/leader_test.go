@@ -70,6 +70,22 @@ func (w world) refusal(id sup.ChildID, survey *surveyReply) string {
 	return reply.Wait
 }
 
+// Each commit of an open changes the volume's version, which fails an import that is in progress.
+func TestMissingCopyIsNotOpened(t *testing.T) {
+	w := newWorld(t)
+	w.do(fsm.Command{BindVolume: &fsm.BindVolume{Volume: fsm.Volume{Key: data, Node: "n1", Copy: "aaaaaaaaaaaa"}}})
+	w.apply("db")
+	db := w.Child(sup.Key{Supervisor: "app", Child: "db"})
+	c, q := newCensus([]*fsm.Node{w.Node("n1")}, []*surveyReply{{}}), OpenRequest{User: db.Key, Inc: db.Inc, Node: db.Node}
+	if reply, err := c.decide(w.State, q); len(reply.Bound) != 1 {
+		t.Errorf("a copy that was bound during the survey is refused: %v", err)
+	}
+	c.records = w.Volumes("app")
+	if reply, err := c.decide(w.State, q); len(reply.Bound) > 0 || !strings.Contains(fmt.Sprint(err), "is missing on n1") {
+		t.Errorf("got %+v, %v", reply, err)
+	}
+}
+
 func TestRenamedUserWaitsForTheOldOne(t *testing.T) {
 	w := newWorld(t)
 	w.apply("idle", "db")
