@@ -230,11 +230,7 @@ func (r *Runner) dialService(ctx context.Context, c *task, port int, maxAge time
 		if err != nil {
 			return nil, err
 		}
-		// DialTCP would bind first, which fails once TIME_WAIT has used up the ports. A single address
-		// is dialed on the calling thread.
-		conn, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", netip.AddrPortFrom(addr, uint16(port)).String())
-		tcp, _ := conn.(*net.TCPConn)
-		return tcp, err
+		return route{to: netip.AddrPortFrom(addr, uint16(port))}.connect(ctx) // on the calling thread
 	})
 	if errors.Is(err, unix.ECONNREFUSED) {
 		err = fmt.Errorf("the command is not listening on 0.0.0.0:%d in its container", port)

@@ -12,4 +12,8 @@ type Route struct {
 	Device uint32
 	Socket uint32        // its inode
 	Valid  time.Duration // how long it may be used
+
+	// In place of Device and Socket, a private container has its first process and the inode of its network.
+	Init    int
+	Network uint64
 }

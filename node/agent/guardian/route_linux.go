@@ -1,28 +1,44 @@
 package guardian
 
 import (
+	"cmp"
 	"context"
 	"net"
+	"os"
 	"time"
 
+	"golang.org/x/sys/unix"
+
+	"github.com/supnode/supnode/internal/podman"
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	"github.com/supnode/supnode/node/agent/guardian/internal/sockdiag"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// RouteOf returns the route of a connection from Dial. It returns nil if the route needs the runner,
-// because it enters a container or leads to several sockets.
+// RouteOf returns the route of a connection from DialService. It returns nil if the route needs the runner,
+// because it leads to several sockets, or to the loopback address of a container.
 //
 // The runner knows nothing of the connections that use the route. To delay the command's stop signal,
 // keep the first connection counted until they have ended and the route has expired.
 func (r *Runner) RouteOf(ctx context.Context, k sup.Key, inc sup.Incarnation, conn *net.TCPConn) (found *Route) {
 	r.mu.Lock()
-	c := r.tasks[id{k, inc}]
+	c, conmon := r.tasks[id{k, inc}], 0
+	if c != nil {
+		conmon = c.pid
+	}
 	r.mu.Unlock()
 	remote, ok := conn.RemoteAddr().(*net.TCPAddr)
 	if c == nil || !ok {
 		return nil
 	}
 	to := remote.AddrPort()
+	if c.program.isPrivate() {
+		var network unix.Stat_t
+		if init := containerInit(conmon); unix.Stat(proc.Path(init, "ns/net"), &network) == nil {
+			return &Route{To: to, Init: init, Network: network.Ino, Valid: routeTTL}
+		}
+		return nil
+	}
 	_ = c.withPort(ctx, remote.Port, func(p *portCache) error { // only ctx can fail it
 		for _, route := range p.routes {
 			if valid := routeTTL - time.Since(p.resolved); valid > 0 && route.to == to && !route.shared && len(route.sockets) == 1 {
@@ -38,5 +54,24 @@ func (r *Runner) RouteOf(ctx context.Context, k sup.Key, inc sup.Incarnation, co
 func (r *Route) Dial(ctx context.Context) (*net.TCPConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
+	if r.Init != 0 {
+		return r.dialPrivate(ctx)
+	}
 	return route{to: r.To, device: r.Device, sockets: []sockdiag.Inode{sockdiag.Inode(r.Socket)}}.dial(ctx)
+}
+
+// dialPrivate connects inside a private container, in which every listener is the command's.
+func (r *Route) dialPrivate(ctx context.Context) (conn *net.TCPConn, err error) {
+	fd, err := unix.Open(proc.Path(r.Init, "ns/net"), unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, err
+	}
+	namespace := os.NewFile(uintptr(fd), "network")
+	defer namespace.Close()
+	var network unix.Stat_t
+	if unix.Fstat(fd, &network) != nil || network.Ino != r.Network { // the PID was reused
+		return nil, podman.ErrNotRunning
+	}
+	failed := inNetwork(namespace, func() { conn, err = route{to: r.To}.connect(ctx) })
+	return conn, cmp.Or(failed, err)
 }

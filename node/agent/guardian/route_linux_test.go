@@ -1,9 +1,15 @@
 package guardian
 
 import (
+	"errors"
 	"io"
+	"net"
+	"os"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
+	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -29,4 +35,28 @@ func TestRouteOfConnectionLeadsToTheCommand(t *testing.T) {
 	if text, err := io.ReadAll(conn); string(text) != string(s.Key.Child) || route.Valid > routeTTL {
 		t.Errorf("the route %+v reached %q (%v)", route, text, err)
 	}
+}
+
+func TestPrivateRouteEntersOnlyItsNetwork(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	var network unix.Stat_t
+	if err := unix.Stat("/proc/self/ns/net", &network); err != nil {
+		t.Fatal(err)
+	}
+	route := Route{To: l.Addr().(*net.TCPAddr).AddrPort(), Init: os.Getpid(), Network: network.Ino + 1}
+	if _, err := route.Dial(t.Context()); !errors.Is(err, podman.ErrNotRunning) {
+		t.Errorf("a process in another network: %v", err)
+	}
+	route.Network = network.Ino
+	conn, err := route.Dial(t.Context())
+	if errors.Is(err, unix.EPERM) {
+		t.Skip("needs CAP_SYS_ADMIN for setns")
+	} else if err != nil {
+		t.Fatal(err)
+	}
+	conn.Close()
 }

@@ -59,6 +59,10 @@ func TestPrivateContainersReachOnlyTheirSiblings(t *testing.T) {
 	for _, app := range []string{"shop", "blog"} {
 		h.fetches(app, "web", "db:5432", app)
 		h.fetches(app, "web", "postgres:82", app)
+		// In a burst, the proxy connects without the node.
+		if out, err := h.inside(app, "web", "for i in $(seq 50); do wget -qO- db:82; done | grep -cx "+app); out != "50" {
+			t.Errorf("%s of 50 connections reached the database of %s: %v", out, app, err)
+		}
 	}
 	if body, err := get("127.0.0.1:9000"); body != "v1" {
 		t.Errorf("the published port: %q, %v", body, err)
