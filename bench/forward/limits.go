@@ -8,7 +8,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -130,18 +129,11 @@ func (b *bench) proxyMemory(context.Context) (failure error) {
 // saturate floods the port of every node with downloads and new connections.
 func (b *bench) saturate(ctx context.Context) error {
 	err := b.keepLeases(ctx, func() error {
-		var clients sync.WaitGroup
-		errs, end := make([]error, saturationClients), time.Now().Add(saturationTime)
-		for i := range errs {
-			clients.Go(func() {
-				measure := []func(string) (float64, error){throughput, setupTime}[i%2]
-				for errs[i] == nil && time.Now().Before(end) {
-					_, errs[i] = measure(b.publish[i%len(b.publish)])
-				}
-			})
-		}
-		clients.Wait()
-		return errors.Join(errs...)
+		_, err := repeat(saturationClients, saturationTime, func(i int) error {
+			_, err := []func(string) (float64, error){throughput, setupTime}[i%2](b.publish[i%len(b.publish)])
+			return err
+		})
+		return err
 	})
 	if err == nil {
 		fmt.Printf("publish: %d clients saturated %d nodes for %s; no connection failed and no lease was lost\n", saturationClients, len(b.publish), saturationTime)

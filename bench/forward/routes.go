@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/supnode/supnode/rpc"
@@ -21,8 +20,7 @@ import (
 
 const (
 	routeClients, floodClients = 64, 1000
-	routeRounds, routeTime     = 3, 3 * time.Second
-	responseSize               = 1024
+	routeRounds, routeTime     = 5, 2 * time.Second
 )
 
 // nginxConfig takes a path prefix, the number of workers and the server blocks.
@@ -76,19 +74,10 @@ https://localhost:%s {
 }`
 )
 
-// wrkScript prints the results in a form that is easy to parse.
-const wrkScript = `done = function(summary, latency)
-  local e = summary.errors
-  print("result", summary.requests, summary.duration, latency:percentile(99), e.connect + e.read + e.write + e.status)
-end`
-
 // webAddrs are the addresses of an HTTP proxy, by scheme.
 type webAddrs map[string]string
 
 func newWebAddrs() webAddrs { return webAddrs{"http": machine.Addr(), "https": machine.Addr()} }
-
-// url has a host name, so that the client sends it in the TLS handshake.
-func (w webAddrs) url(scheme string) string { return scheme + "://localhost:" + portOf(w[scheme]) }
 
 func portOf(addr string) string {
 	_, port, _ := net.SplitHostPort(addr)
@@ -122,7 +111,7 @@ func (b *bench) configureRoutes() error {
 
 // routes compares a route with nginx and Caddy in front of the same application, and then floods it.
 func (b *bench) routes(ctx context.Context) error {
-	for _, program := range []string{"nginx", "caddy", "wrk"} {
+	for _, program := range []string{"nginx", "caddy"} {
 		if _, err := exec.LookPath(program); err != nil {
 			return fmt.Errorf("install the %s package: %w", program, err)
 		}
@@ -131,7 +120,7 @@ func (b *bench) routes(ctx context.Context) error {
 	defer stopPeers()
 	app := machine.Addr()
 	cert, err := b.storeCertificate(ctx)
-	if err := errors.Join(err, os.WriteFile(filepath.Join(b.Dir, "wrk.lua"), []byte(wrkScript), 0o600)); err != nil {
+	if err != nil {
 		return err
 	}
 	peers, err := b.startWebPeers(ctx, app, cert)
@@ -151,7 +140,7 @@ func (b *bench) routes(ctx context.Context) error {
 				second, err2 := b.Node("n2").Proxies()
 				return append(first, second...), errors.Join(err1, err2)
 			}})
-		if err := b.compareWeb(ctx, scheme, all); err != nil {
+		if err := compareWeb(ctx, scheme, all); err != nil {
 			return err
 		}
 	}
@@ -174,7 +163,7 @@ func (b *bench) storeCertificate(ctx context.Context) (files rpc.TLSFiles, err e
 
 // applyRoute runs an nginx that answers from memory, so that the application takes little of the CPU.
 func (b *bench) applyRoute(ctx context.Context, app, scheme string) error {
-	file, server := filepath.Join(b.Dir, "app.conf"), fmt.Sprintf("server { listen %s; return 200 %s; }", app, strings.Repeat("x", responseSize))
+	file, server := filepath.Join(b.Dir, "app.conf"), fmt.Sprintf("server { listen %s; return 200 %s; }", app, body)
 	nginx, err := exec.LookPath("nginx")
 	if err := errors.Join(err, os.WriteFile(file, fmt.Appendf(nil, nginxConfig, file, "1", server), 0o600)); err != nil {
 		return err
@@ -218,13 +207,10 @@ func withChildren(pid int) ([]int, error) {
 }
 
 // compareWeb alternates between the proxies, of which the first two are nginx and Caddy.
-func (b *bench) compareWeb(ctx context.Context, scheme string, all []contender) error {
-	for _, c := range all { // this also warms them up
+func compareWeb(ctx context.Context, scheme string, all []contender) error {
+	for _, c := range all {
 		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
-		err := cluster.Until(ctx, c.name, func(ctx context.Context) error {
-			_, err := b.wrk(ctx, c.addrs.url(scheme), 4, time.Second)
-			return err
-		})
+		err := cluster.Until(ctx, c.name, func(context.Context) error { return visit(scheme, c.addrs[scheme]) })
 		cancel()
 		if err != nil {
 			return err
@@ -232,7 +218,7 @@ func (b *bench) compareWeb(ctx context.Context, scheme string, all []contender) 
 	}
 	for range routeRounds {
 		for i := range all {
-			if err := b.sample(ctx, scheme, &all[i]); err != nil {
+			if err := cmp.Or(ctx.Err(), all[i].sample(scheme)); err != nil {
 				return fmt.Errorf("%s: %w", all[i].name, err)
 			}
 		}
@@ -245,54 +231,53 @@ func (b *bench) compareWeb(ctx context.Context, scheme string, all []contender) 
 	return nil
 }
 
-func (b *bench) sample(ctx context.Context, scheme string, c *contender) error {
+// visit sends one request on a new connection.
+func visit(scheme, addr string) error {
+	return withClients(scheme, addr, 1, func([]*webClient) error { return nil })
+}
+
+func (c *contender) sample(scheme string) error {
 	pids, err := c.pids()
 	if err != nil {
 		return err
 	}
-	before, errBefore := cpuTime(pids)
-	result, err := b.wrk(ctx, c.addrs.url(scheme), routeClients, routeTime)
-	after, errAfter := cpuTime(pids)
-	c.rates = append(c.rates, result.requests/result.micros*1e6)
-	c.p99s = append(c.p99s, result.p99/1000)
-	c.cpus = append(c.cpus, float64((after-before).Microseconds())/result.requests)
-	return errors.Join(errBefore, err, errAfter)
+	return withClients(scheme, c.addrs[scheme], routeClients, func(clients []*webClient) error {
+		before, errBefore := cpuTime(pids)
+		began := time.Now()
+		times, err := repeat(len(clients), routeTime, func(i int) error { return clients[i].get() })
+		c.rates = append(c.rates, float64(len(times))/time.Since(began).Seconds())
+		after, errAfter := cpuTime(pids)
+		c.p99s = append(c.p99s, times[len(times)*99/100].Seconds()*1000)
+		c.cpus = append(c.cpus, float64((after-before).Microseconds())/float64(len(times)))
+		return errors.Join(errBefore, err, errAfter)
+	})
 }
 
-type wrkResult struct{ requests, micros, p99 float64 }
-
-// wrk sends requests from keep-alive clients. It fails if any request does.
-func (b *bench) wrk(ctx context.Context, url string, clients int, d time.Duration, flags ...string) (r wrkResult, err error) {
-	cmd := exec.CommandContext(ctx, "wrk", append(flags, "-t1", fmt.Sprint("-c", clients), fmt.Sprint("-d", d.Seconds()),
-		"--timeout", "1m", "-s", filepath.Join(b.Dir, "wrk.lua"), url)...)
-	out, err := cmd.CombinedOutput()
-	_, line, _ := strings.Cut(string(out), "result")
-	var failed int
-	if _, errScan := fmt.Sscan(line, &r.requests, &r.micros, &r.p99, &failed); err != nil || errScan != nil || failed > 0 || r.requests == 0 {
-		return r, errors.Join(err, fmt.Errorf("wrk reports failures:\n%s", out))
-	}
-	return r, nil
-}
-
-// floodRoute saturates every node with HTTPS requests. At the last, each request takes a new handshake.
+// floodRoute saturates all nodes with HTTPS requests. Every tenth client makes a handshake for each.
 func (b *bench) floodRoute(ctx context.Context) error {
-	err := b.keepLeases(ctx, func() error {
-		var clients sync.WaitGroup
-		errs := make([]error, len(b.web))
-		for i, addrs := range b.web {
-			clients.Go(func() {
-				header := "Connection: keep-alive"
-				if i == len(b.web)-1 {
-					header = "Connection: close"
-				}
-				_, errs[i] = b.wrk(ctx, addrs.url("https"), floodClients, saturationTime, "-H", header)
-			})
+	var times []time.Duration
+	err := b.keepLeases(ctx, func() (err error) {
+		clients := make([]*webClient, floodClients)
+		times, err = repeat(floodClients, saturationTime, func(i int) (err error) {
+			switch addr := b.web[i%len(b.web)]["https"]; {
+			case i%10 == 0:
+				return visit("https", addr)
+			case clients[i] == nil:
+				clients[i], err = dialWeb("https", addr)
+				return err
+			}
+			return clients[i].get()
+		})
+		for _, c := range clients {
+			if c != nil {
+				c.Close()
+			}
 		}
-		clients.Wait()
-		return errors.Join(errs...)
+		return err
 	})
 	if err == nil {
-		fmt.Printf("https: %d clients at each node for %s; no request failed and no lease was lost\n", floodClients, saturationTime)
+		fmt.Printf("%d clients sent %d HTTPS requests to %d nodes in %s; none failed and no lease was lost\n",
+			floodClients, len(times), len(b.web), saturationTime)
 	}
 	return err
 }
