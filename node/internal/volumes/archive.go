@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bufio"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"errors"
 	"fmt"
@@ -158,6 +159,7 @@ type unpacker struct {
 	disowned bool
 	dirs     map[string]*tar.Header // nil for those that the archive only implies
 	held     int                    // the size of dirs
+	top      *tar.Header            // the root's header, if the archive has none
 }
 
 // otherFormats are recognized only to name them in an error.
@@ -221,6 +223,7 @@ func unpackTar(r io.Reader, dir string) (disowned bool, err error) {
 			return false, truncated(err)
 		}
 	}
+	u.dirs["."] = cmp.Or(u.dirs["."], u.top)
 	names := slices.Collect(maps.Keys(u.dirs))
 	slices.SortFunc(names, func(a, b string) int { return len(filepath.Join("/", b)) - len(filepath.Join("/", a)) })
 	for _, name := range names { // children first, because a parent may become inaccessible
@@ -248,6 +251,13 @@ func (u *unpacker) extract(h *tar.Header, contents io.Reader) error {
 		return fmt.Errorf("the names and attributes of the archive's directories exceed %d MiB", maxHeld>>20)
 	}
 	parent := filepath.Dir(name)
+	if parent == "." { // Podman omits the root from its exports, so it gets the owner that its entries share
+		if u.top == nil {
+			u.top = &tar.Header{Typeflag: tar.TypeDir, Mode: 0o755, Uid: h.Uid, Gid: h.Gid}
+		} else if u.top.Uid != h.Uid {
+			u.top.Uid, u.top.Gid = 0, 0
+		}
+	}
 	if _, made := u.dirs[parent]; !made {
 		if err := u.root.MkdirAll(parent, 0o700); err != nil {
 			return err

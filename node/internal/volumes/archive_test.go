@@ -191,6 +191,18 @@ func TestSparseFilesKeepTheirHoles(t *testing.T) {
 	}
 }
 
+func TestOmittedRootGetsTheOwnerOfItsEntries(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("requires root")
+	}
+	for second, want := range map[int]int{70: 70, 71: 0} {
+		dir := t.TempDir()
+		_, err := unpack(bytes.NewReader(archiveOf(t, tar.Header{Name: "a", Uid: 70}, tar.Header{Name: "b", Uid: second})), dir)
+		must(t, err)
+		wantOwner(t, dir, want, 0o755)
+	}
+}
+
 func FuzzUnpack(f *testing.F) {
 	f.Add(packed(f, sample(f)))
 	f.Add(archiveOf(f, tar.Header{Typeflag: tar.TypeSymlink, Name: "up", Linkname: ".."}, tar.Header{Typeflag: tar.TypeDir, Name: "up"}))
