@@ -73,7 +73,7 @@ func TestRealNodeExportsMetrics(t *testing.T) {
 		`supnode_supervisors{status="running"} 1`, `supnode_nodes{status="up"} 1`,
 		"supnode_lease_held 1", "supnode_lease_lapses_total 0", `supnode_agent_children{phase="running"} 1`,
 		`supnode_schedules{state="enabled"} 1`, `supnode_schedule_overdue_seconds{child="job",supervisor="pool"} 0`,
-		`supnode_route_certificate_problem{host="shop.test"} 1`, `supnode_route_requests_total{route="shop.test/"} 0`,
+		`supnode_problems{kind="route_certificate",severity="warning",supervisor="pool"} 1`, `supnode_route_requests_total{route="shop.test/"} 0`,
 		"supnode_guardian_up 1", "supnode_guardian_fenced 0", "supnode_guardian_commands 1",
 		`supnode_queue_length{queue="wanting"} 0`, `supnode_queue_length{queue="raft_apply"} 0`,
 		`supnode_failover_seconds_count{phase="restart"} 0`, "supnode_commit_failures_total 0",

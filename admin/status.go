@@ -30,8 +30,8 @@ func (a *api) statusRoutes() {
 	})
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: "/v1/problems", OperationID: "list-problems", Responses: refuses(asking), Tags: []string{"nodes"},
-		Summary:     "List the problems of all nodes",
-		Description: "Asks every live node. Without a leader, it lists only this node's problems.",
+		Summary:     "List the problems of all nodes and workloads",
+		Description: "Asks every live node. Without a leader, it lists only those that this node can find by itself.",
 	}, func(ctx context.Context, in *struct{ Patience }) (*struct{ Body nodeProblemList }, error) {
 		n, err := capability[problemLister](a)
 		if err == nil {

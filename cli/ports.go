@@ -8,7 +8,7 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// describePorts returns a line for each route and published port, and for each of their problems.
+// describePorts returns a line for each route and published port.
 func (c *command) describePorts(ctx context.Context) string {
 	var list struct {
 		Ports  []supervisor.PortInfo
@@ -21,9 +21,6 @@ func (c *command) describePorts(ctx context.Context) string {
 	lines := describeRoutes(list.Routes)
 	for _, p := range list.Ports {
 		lines = append(lines, fmt.Sprintf("%s to %s/%s, %d ready", p.Listen, p.Supervisor, p.Child, p.Ready))
-		for _, problem := range p.Problems {
-			lines = append(lines, fmt.Sprintf("warning: node %s cannot listen on %s: %s", problem.Node, p.Listen, problem.Reason))
-		}
 	}
 	return strings.Join(lines, "\n")
 }

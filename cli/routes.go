@@ -23,7 +23,7 @@ func (c *command) routes(ctx context.Context) []supervisor.RouteInfo {
 	return list.Routes
 }
 
-// describeRoutes returns a line for each route and for each of its problems.
+// describeRoutes returns a line for each route.
 func describeRoutes(routes []supervisor.RouteInfo) (lines []string) {
 	for _, r := range routes {
 		line := fmt.Sprintf("%s to %s/%s, %d ready", r.URL, r.Supervisor, r.Child, r.Ready)
@@ -31,9 +31,6 @@ func describeRoutes(routes []supervisor.RouteInfo) (lines []string) {
 			line += ", certificate valid until " + r.Expires.Format(time.DateOnly)
 		}
 		lines = append(lines, line)
-		for _, problem := range r.Problems {
-			lines = append(lines, fmt.Sprintf("warning: %s: %s", r.URL, eventline.Printable(problem)))
-		}
 	}
 	return lines
 }

@@ -124,6 +124,13 @@ func TestRouteWithACertificateInASecret(t *testing.T) {
 	s.expect(false, "because shop/web has it", "", rival("--route shop.test --route-tls cert")...)
 	s.expect(false, "all routes of a host need the same", "", rival("--route shop.test --route-path /api --route-tls off")...)
 	s.expect(true, "routes.acme.directory is not set", "", rival("--route new.test")...)
+	s.expect(true, "warning: host shop.test: the certificate expires on", "", "status")
+	s.expect(true, "warning: host new.test: cannot obtain a certificate", "", "status")
+	s.expect(true, "", "", "stop", "rival/main")
+	s.Wait("status reports the route without a backend", func() bool {
+		out, _ := s.run("", "status")
+		return strings.Contains(out, "warning: route new.test/ has no backend")
+	})
 	s.expect(false, "invalid secret name", "x", "secrets", "put", "acme:new.test")
 	s.expect(true, "", "", "secrets", "rekey")
 
@@ -156,6 +163,25 @@ func TestRoutesAndPublishedPortsShareNoAddress(t *testing.T) {
 
 	s.apply(blog(route + ", " + publish(s.https["a1"]))) // without TLS, nothing listens for HTTPS
 	s.expect(false, "node a1 cannot serve routes on "+s.https["a1"], s.web("v1", "route: secure.test"), "apply", "-")
+}
+
+func TestStatusReportsAnAddressForRoutesThatIsTaken(t *testing.T) {
+	machine.SkipIfShort(t)
+	t.Parallel()
+	held, err := net.Listen("tcp", machine.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer held.Close()
+	s := newSite(t, 1, 1, held.Addr().String(), node.ACMEConfig{})
+	s.apply(s.web("v1", "route: {hosts: [shop.test], tls: 'off'}"))
+	reported := func() bool {
+		out, _ := s.run("", "status")
+		return strings.Contains(out, "cannot listen on "+held.Addr().String()+" for routes: address already in use")
+	}
+	s.Wait("status reports the address", reported)
+	held.Close()
+	s.Wait("one listener satisfies both nodes of the host", func() bool { return !reported() })
 }
 
 func TestCertificateIsRenewedByTheNextLeaderAndServedWithoutOne(t *testing.T) {

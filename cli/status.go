@@ -87,7 +87,7 @@ func (c *command) describeProblems(ctx context.Context, s node.Status) string {
 	}
 	var lines []string
 	for _, p := range list.Problems[:min(len(list.Problems), maxProblems)] {
-		lines = append(lines, fmt.Sprintf("%s: %s: %s", p.Severity, p.Node, p.Detail))
+		lines = append(lines, p.Severity+": "+when(p.Node != "", string(p.Node)+": ")+strings.ReplaceAll(p.Detail, "\n", " "))
 	}
 	if more := len(list.Problems) - maxProblems; more > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more; see GET /v1/problems", more))

@@ -186,6 +186,9 @@ func (p *player) show() {
 			i.ChildrenByNode, i.TotalRestarts, i.NodeFailureRestarts, i.RestartsInWindow)
 		children, _ := p.s.Children(rec.Name, "", 1000, nil)
 		for _, c := range children {
+			if !p.s.Child(sup.Key{Supervisor: rec.Name, Child: c.ID}).Wants { // see TestWaitingChildShowsWhy
+				c.PendingReason = ""
+			}
 			text := fmt.Sprintf("  %s/%s %s%s", rec.Name, c.ID, c.Status, brackets(c.PendingReason))
 			if len(c.Args) > 0 {
 				text += fmt.Sprintf(" args=%s", c.Args)

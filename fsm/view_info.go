@@ -52,9 +52,7 @@ func (s *State) WhyHeld() string {
 func (s *State) info(c *Child) sup.ChildInfo {
 	i := c.info(s.clock, s.wall, s.Selector(c))
 	i.Names = slices.Clone(s.names.Of(c.Key))
-	if s.onHold && c.Wants && i.PendingReason == "" {
-		i.PendingReason = s.WhyHeld()
-	}
+	i.PendingReason = s.whyWaiting(c)
 	return i
 }
 

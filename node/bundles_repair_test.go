@@ -94,6 +94,21 @@ func TestTreeIsRepairedBeforeAStart(t *testing.T) {
 	awaitApp(ctx, t, n, pid)
 }
 
+func TestAgentThatCannotUnpackABundleIsAProblem(t *testing.T) {
+	t.Parallel()
+	c, ctx := newCluster(t, 1, 1, withUploads(t)), bounded(t, 2*await.Patience)
+	c.start("n1")
+	c.ready()
+	n := c.nodes["n1"]
+	d := uploadApp(ctx, t, n, sleepingApp)
+	succeed(t, applyApp(ctx, n, quickApp(d)))
+	rot(t, c.archive("n1", d))
+	c.start("a1")
+	await.True(t, "both nodes report the lost bundle", func() bool {
+		return problemCount(t, n, "bundle") == 1 && problemCount(t, c.nodes["a1"], "bundle") > 0
+	})
+}
+
 func TestNearlyFullDisk(t *testing.T) {
 	t.Parallel()
 	disk := machine.MountTmpfs(t, filepath.Join(t.TempDir(), "disk"), "size=10m,mode=755")

@@ -19,12 +19,13 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// NodeProblem is a fault of a node that the status of its children does not show.
+// NodeProblem is a fault of a node, or of a workload if Supervisor is set.
 type NodeProblem struct {
-	Node     sup.NodeName `json:"node" cbor:"1,keyasint"`
-	Kind     string       `json:"kind" cbor:"2,keyasint" doc:"A label of the metric supnode_problems, such as disk_full. Later releases may add kinds."`
-	Severity string       `json:"severity" cbor:"3,keyasint" enum:"warning,critical"`
-	Detail   string       `json:"detail" cbor:"4,keyasint"`
+	Node       sup.NodeName `json:"node,omitempty" cbor:"1,keyasint"`
+	Supervisor sup.Name     `json:"supervisor,omitempty" cbor:"5,keyasint,omitempty" doc:"The top-level supervisor that is affected."`
+	Kind       string       `json:"kind" cbor:"2,keyasint" doc:"A label of the metric supnode_problems, such as disk_full. Later releases may add kinds."`
+	Severity   string       `json:"severity" cbor:"3,keyasint" enum:"warning,critical"`
+	Detail     string       `json:"detail" cbor:"4,keyasint"`
 }
 
 const (
@@ -32,39 +33,39 @@ const (
 	methodProblems = "problems"
 
 	severityWarning, severityCritical = "warning", "critical"
-	// kindUnreachable is the only kind that a node cannot find by itself.
+	// kindUnreachable is found by asking the nodes for their problems.
 	kindUnreachable = "unreachable"
 
 	maxProblemsPerKind = 10
 	problemTimeout     = time.Second     // of the call to one node
 	problemsTimeout    = 4 * time.Second // after which no further node is asked
-	// reachInterval is how often scrapes make the leader call the other nodes, per 20 of them.
-	reachInterval = 15 * time.Second
+	// surveyInterval is how often scrapes make the leader call the other nodes, per 20 of them.
+	surveyInterval = 15 * time.Second
 )
 
-// problemKinds feeds status, the dashboard, the metric supnode_problems and its alert. find must be
-// quick and local, and may return empty strings.
+// problemKinds lists what each node finds in itself. With the lists in problems_cluster.go, it feeds status,
+// the dashboard, the metric supnode_problems and its alerts. find must be quick, and may return empty strings.
 var problemKinds = []struct {
 	kind, severity string
 	find           func(*Node) []string
 }{
-	{"secrets_key", severityCritical, onServer(func(s *server) []string { return []string{s.node.keys.Problem(s.secretKeysInUse())} })},
+	{"secrets_key", severityCritical, (*Node).missingKeys},
 	{"disk_full", severityCritical, func(n *Node) []string { return errorText(diskspace.CheckStart(n.cfg.DataDir, 0)) }},
+	{"proxy_down", severityCritical, func(n *Node) []string { down, _ := n.proxy.Problems(time.Now()); return []string{down} }},
+	{"proxy_failed", severityWarning, func(n *Node) []string { _, failed := n.proxy.Problems(time.Now()); return []string{failed} }},
 	{"disk_low", severityWarning, (*Node).lowDisks},
-	{"bundle", severityWarning, onServer(func(s *server) []string { return s.node.bundles.Problems() })},
+	{"bundle", severityWarning, func(n *Node) []string { return n.bundles.Problems() }},
 	{"image", severityWarning, (*Node).failedPulls},
 	{"certificate", severityWarning, func(n *Node) []string { return reload.Endings(n.port.Certificates(), time.Now()) }},
 	{"guardian", severityWarning, (*Node).outdatedGuardian},
 	{"network", severityWarning, func(n *Node) []string { return []string{n.networkWarning()} }},
 }
 
-func onServer(find func(*server) []string) func(*Node) []string {
-	return func(n *Node) []string {
-		if s := n.server(); s != nil {
-			return find(s)
-		}
-		return nil
+func (n *Node) missingKeys() []string {
+	if s := n.server(); s != nil {
+		return []string{n.keys.Problem(s.secretKeysInUse())}
 	}
+	return nil
 }
 
 func errorText(err error) []string {
@@ -86,15 +87,11 @@ func (n *Node) lowDisks() (found []string) {
 	return found
 }
 
-func (n *Node) failedPulls() (found []string) {
+func (n *Node) failedPulls() []string {
 	if n.images.Engine == nil {
 		return nil
 	}
-	failures := n.images.Engine.Status().Failures
-	for _, image := range slices.Sorted(maps.Keys(failures)) {
-		found = append(found, fmt.Sprintf("cannot pull image %s: %s", image, failures[image]))
-	}
-	return found
+	return slices.Sorted(maps.Values(n.images.Engine.Status().Failures))
 }
 
 func (n *Node) outdatedGuardian() []string {
@@ -111,30 +108,41 @@ func (n *Node) localProblems() (all []NodeProblem) {
 	for _, k := range problemKinds {
 		found := slices.DeleteFunc(k.find(n), func(detail string) bool { return detail == "" })
 		for _, detail := range found[:min(len(found), maxProblemsPerKind)] {
-			all = append(all, NodeProblem{n.cfg.Name, k.kind, k.severity, fsm.KeptText(detail)})
+			all = append(all, NodeProblem{Node: n.cfg.Name, Kind: k.kind, Severity: k.severity, Detail: fsm.KeptText(detail)})
 		}
 	}
 	return all
 }
 
-func (n *Node) serveProblems(ctx context.Context, from sup.NodeName, _ struct{}) (any, error) {
-	if err := n.authorize(ctx, from, sup.RoleViewer); err != nil {
-		return nil, err
+func (n *Node) serveProblems() {
+	authorize := func(ctx context.Context, from sup.NodeName, _ struct{}) error {
+		return n.authorize(ctx, from, sup.RoleViewer)
 	}
-	return n.localProblems(), nil
-}
-
-// Problems asks every live node for its problems, and returns the critical ones first. A node that
-// does not answer is a problem too. Without a leader, it returns only this node's.
-func (n *Node) Problems(ctx context.Context) ([]NodeProblem, error) {
-	all := n.localProblems()
-	if n.router.LeaderName() != "" {
-		nodes, err := n.Nodes(ctx)
-		if err != nil {
+	clusterProblemsRPC.serve(n, authorize)
+	peers.Handle(n.port, methodProblems, func(ctx context.Context, from sup.NodeName, q struct{}) (any, error) {
+		if err := authorize(ctx, from, q); err != nil {
 			return nil, err
 		}
-		all = append(all, n.remoteProblems(ctx, nodes)...)
+		return n.localProblems(), nil
+	})
+}
+
+// Problems returns the problems of the workloads and of every live node, critical ones first. A node that
+// does not answer is a problem too. Without a leader, it returns only what this node can tell.
+func (n *Node) Problems(ctx context.Context) ([]NodeProblem, error) {
+	var nodes []sup.NodeInfo
+	if n.router.LeaderName() != "" {
+		var err error
+		if nodes, err = n.Nodes(ctx); err != nil {
+			return nil, err
+		}
 	}
+	var remote []NodeProblem
+	var asking sync.WaitGroup
+	asking.Go(func() { remote = n.remoteProblems(ctx, nodes) })
+	all := append(n.askClusterProblems(ctx), n.localProblems()...)
+	asking.Wait()
+	all = append(all, remote...)
 	slices.SortStableFunc(all, func(a, b NodeProblem) int {
 		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Node, b.Node))
 	})
@@ -151,62 +159,60 @@ func (n *Node) remoteProblems(ctx context.Context, nodes []sup.NodeInfo) []NodeP
 		defer cancel()
 		err := n.port.Call(call, m.Addr, m.Name, methodProblems, struct{}{}, &found)
 		if err != nil && !peers.IsUnsupported(err) && ctx.Err() == nil {
-			return []NodeProblem{{m.Name, kindUnreachable, severityWarning, fsm.KeptText(fmt.Sprintf(
+			return []NodeProblem{{Node: m.Name, Kind: kindUnreachable, Severity: severityWarning, Detail: fsm.KeptText(fmt.Sprintf(
 				"it does not answer %s at %s, so its ports and logs may be unavailable; check rpc.advertise and firewalls: %v", n.cfg.Name, m.Addr, err))}}
 		}
 		found = found[:min(len(found), 10*maxProblemsPerKind)]
 		for i := range found {
-			found[i].Node = m.Name // a node speaks only for itself
+			found[i].Node, found[i].Supervisor = m.Name, "" // a node speaks only for itself
 		}
 		return found
 	})...)
 }
 
-var descProblems = describe("problems", "Problems that supnode status lists. Each node counts its own, and the leader the unreachable nodes.", "kind", "severity")
+var descProblems = describe("problems", "Problems that supnode status lists. Each node counts its own, and the leader those of the "+
+	"workloads and the unreachable nodes.", "kind", "severity", "supervisor")
 
 // problemCollector exports descProblems.
 type problemCollector struct {
 	node *Node
 
-	mu          sync.Mutex // guards the rest
-	next        time.Time  // when to count again
-	unreachable int
+	mu       sync.Mutex // guards the rest
+	next     time.Time  // when to survey again
+	surveyed []NodeProblem
 }
 
 func (*problemCollector) Describe(to chan<- *prometheus.Desc) { to <- descProblems }
 
 func (c *problemCollector) Collect(to chan<- prometheus.Metric) {
-	gauge := func(count int, kind, severity string) {
-		to <- prometheus.MustNewConstMetric(descProblems, prometheus.GaugeValue, float64(count), kind, severity)
-	}
-	local := c.node.localProblems()
+	counts := map[NodeProblem]int{} // by their labels
 	for _, k := range problemKinds {
-		gauge(countKind(local, k.kind), k.kind, k.severity)
+		counts[NodeProblem{Kind: k.kind, Severity: k.severity}] = 0
 	}
+	found := c.node.localProblems()
 	if c.node.isLeader() {
-		gauge(c.countUnreachable(), kindUnreachable, severityWarning)
+		ctx, cancel := context.WithTimeout(context.Background(), problemsTimeout)
+		defer cancel()
+		found = slices.Concat(found, c.node.clusterProblems(ctx, stateProblemKinds), c.survey(ctx))
+	}
+	for _, p := range found {
+		counts[NodeProblem{Kind: p.Kind, Severity: p.Severity, Supervisor: p.Supervisor}]++
+	}
+	for p, count := range counts {
+		to <- prometheus.MustNewConstMetric(descProblems, prometheus.GaugeValue, float64(count), p.Kind, p.Severity, string(p.Supervisor))
 	}
 }
 
-func (c *problemCollector) countUnreachable() int {
+// survey returns the problems that the leader finds by calling the other nodes. It limits the rate of these calls.
+func (c *problemCollector) survey(ctx context.Context) []NodeProblem {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Now().After(c.next) {
-		ctx, cancel := context.WithTimeout(context.Background(), problemsTimeout)
-		defer cancel()
 		if nodes, err := c.node.Nodes(ctx); err == nil {
-			c.unreachable = countKind(c.node.remoteProblems(ctx, nodes), kindUnreachable)
-			c.next = time.Now().Add(reachInterval * time.Duration(1+len(nodes)/20))
+			c.surveyed = append(c.node.clusterProblems(ctx, surveyedProblemKinds),
+				slices.DeleteFunc(c.node.remoteProblems(ctx, nodes), func(p NodeProblem) bool { return p.Kind != kindUnreachable })...)
+			c.next = time.Now().Add(surveyInterval * time.Duration(1+len(nodes)/20))
 		}
 	}
-	return c.unreachable
-}
-
-func countKind(problems []NodeProblem, kind string) (count int) {
-	for _, p := range problems {
-		if p.Kind == kind {
-			count++
-		}
-	}
-	return count
+	return c.surveyed
 }

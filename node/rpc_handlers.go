@@ -41,7 +41,7 @@ func (n *Node) registerHandlers() {
 	permitRPC.serve(n, n.authorizePermit)
 	checkpointRPC.serve(n, n.authorizeCheckpoints)
 	peers.Handle(n.port, methodRead, n.serveRead)
-	peers.Handle(n.port, methodProblems, n.serveProblems)
+	n.serveProblems()
 	serveElection(n, election.MethodLead, (*election.Manager).HandleLead)
 	serveElection(n, election.MethodWrite, (*election.Manager).HandleWrite)
 	serveElection(n, election.MethodGone, (*election.Manager).HandleGone)

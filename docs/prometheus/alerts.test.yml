@@ -10,7 +10,6 @@ tests:
       - {series: 'supnode_port_errors_total{instance="n1", listen="0.0.0.0:80"}', values: 0+50x20}
       - {series: 'supnode_port_connections_total{instance="n2", listen="0.0.0.0:80"}', values: 0+100x20}
       - {series: 'supnode_port_errors_total{instance="n2", listen="0.0.0.0:80"}', values: 0+1x20} # rare
-      - {series: 'supnode_proxy_failures_total{instance="n1"}', values: 0x4 1x16}
     alert_rule_test:
       - {eval_time: 2m, alertname: SupnodePortFailing}
       - eval_time: 6m
@@ -20,14 +19,6 @@ tests:
             exp_annotations:
               summary: "Connections to 0.0.0.0:80 on n1 reach no replica"
               description: "The node's log gives the reason. Check that a replica runs and listens on its port."
-      - {eval_time: 2m, alertname: SupnodeProxyFailed}
-      - eval_time: 6m
-        alertname: SupnodeProxyFailed
-        exp_alerts:
-          - exp_labels: {severity: warning, instance: n1}
-            exp_annotations:
-              summary: "The proxy of n1 failed, which reset its connections"
-              description: "The node's log gives the reason. If the proxy was killed, check the host's memory."
 
   - name: healthy cluster
     interval: 30s
@@ -222,16 +213,17 @@ tests:
               summary: "3 schedules cannot fire"
               description: "A clock is or was wrong, or the leader lacks a time zone. `supnode schedules list` gives the reason."
 
-  - name: certificates
-    interval: 1m
+  - name: a critical problem fires after 30 seconds, and a brief one or a new warning does not
+    interval: 30s
     input_series:
-      - {series: 'supnode_route_certificate_problem{job="a", instance="n1", host="shop.test"}', values: 0x5 1x20}
+      - {series: 'supnode_problems{instance="n1", kind="service_down", severity="critical", supervisor="shop"}', values: _ _ 1x10}
+      - {series: 'supnode_problems{instance="n1", kind="service_down", severity="critical", supervisor="blog"}', values: _ _ 1 stale}
+      - {series: 'supnode_problems{instance="n2", kind="disk_low", severity="warning"}', values: 0 0 1x10}
     alert_rule_test:
-      - {eval_time: 10m, alertname: SupnodeCertificateProblem}
-      - eval_time: 18m
-        alertname: SupnodeCertificateProblem
+      - eval_time: 90s
+        alertname: SupnodeProblem
         exp_alerts:
-          - exp_labels: {severity: warning, job: a, host: shop.test}
+          - exp_labels: {severity: critical, instance: n1, kind: service_down, supervisor: shop}
             exp_annotations:
-              summary: "The certificate of shop.test is missing, has expired or was not renewed"
-              description: "`supnode status` gives the reason."
+              summary: "shop has the problem service_down"
+              description: "`supnode status` gives the cause and the remedy."

@@ -1,16 +1,9 @@
-# Prometheus alerts for supnode. Scrape every node's admin address in one job and add this file to rule_files:
-#
-#   scrape_configs:
-#     - job_name: supnode
-#       static_configs: [{targets: [10.0.0.1:8101, 10.0.0.2:8101, 10.0.0.3:8101]}]
-#       scheme: https                                  # with admin.tls, which supnode init sets up
-#       tls_config: {ca_file: /etc/prometheus/ca.pem}  # a copy of cluster/ca.pem
-#       authorization: {credentials_file: /etc/prometheus/supnode.token}   # a viewer token, if tokens are enabled
-#
-# Use one job per cluster. Page on critical alerts; warnings can wait for working hours.
+# Prometheus alerts for supnode; prometheus.yml loads them. Page on critical alerts; warnings can wait
+# for working hours.
 # Workload alerts use only the leader's series, because a partitioned server's state is stale.
 groups:
   - name: supnode
+    interval: 5s
     rules:
       - alert: SupnodeNoLeader
         expr: max by (job) (supnode_has_leader) == 0
@@ -43,13 +36,6 @@ groups:
         annotations:
           summary: "Connections to {{ $labels.listen }} on {{ $labels.instance }} reach no replica"
           description: "The node's log gives the reason. Check that a replica runs and listens on its port."
-
-      - alert: SupnodeProxyFailed
-        expr: increase(supnode_proxy_failures_total[10m]) > 0
-        labels: {severity: warning}
-        annotations:
-          summary: "The proxy of {{ $labels.instance }} failed, which reset its connections"
-          description: "The node's log gives the reason. If the proxy was killed, check the host's memory."
 
       - alert: SupnodeNodeLost
         expr: max by (job) (supnode_nodes{status="down"} and on (job, instance) supnode_leader == 1) > 0
@@ -99,24 +85,20 @@ groups:
           summary: "{{ $value }} child(ren) of {{ $labels.supervisor }} are not ready"
           description: "Fewer children than desired have been ready for 15 minutes. See `supnode ps {{ $labels.supervisor }}`."
 
-      - alert: SupnodeSupervisorDown
-        expr: |
-          max by (job, supervisor) (supnode_supervisor_children{state="desired"} and on (job, instance) supnode_leader == 1) > 0
-          unless max by (job, supervisor) (supnode_supervisor_children{state="ready"} and on (job, instance) supnode_leader == 1) > 0
+      # These two cover every kind of problem that `supnode status` lists.
+      - alert: SupnodeProblem
+        expr: supnode_problems{severity="critical"} > 0
         for: 30s
         labels: {severity: critical}
-        annotations:
-          summary: "No child of {{ $labels.supervisor }} is ready"
-          description: "See `supnode ps {{ $labels.supervisor }}`."
-
-      # Each series has the severity of its kind. Certificates have their own alert.
-      - alert: SupnodeProblem
-        expr: supnode_problems{kind!="certificate"} > 0
-        for: 1m
-        labels: {severity: "{{ $labels.severity }}"}
-        annotations:
-          summary: "{{ $labels.instance }} reports the problem {{ $labels.kind }}"
+        annotations: &problem
+          summary: "{{ or $labels.supervisor $labels.instance }} has the problem {{ $labels.kind }}"
           description: "`supnode status` gives the cause and the remedy."
+
+      - alert: SupnodeProblem
+        expr: supnode_problems{severity="warning", kind!="certificate"} > 0  # see SupnodeCertificateExpires
+        for: 3m
+        labels: {severity: warning}
+        annotations: *problem
 
       - alert: SupnodeTooManyRestarts
         expr: |
@@ -157,14 +139,6 @@ groups:
         annotations:
           summary: "{{ $value }} Go behavior(s) on {{ $labels.instance }} did not return after being stopped"
           description: "They cannot be replaced until they return. The node's /readyz lists them; restart the node if necessary."
-
-      - alert: SupnodeAlarmsFail
-        expr: increase(supnode_alarm_failures_total[10m]) > 0
-        for: 15m
-        labels: {severity: warning}
-        annotations:
-          summary: "Alarms or durable messages of actors on {{ $labels.instance }} keep failing"
-          description: "The node's log names the actors. `supnode children alarms list SUP --failing` shows the errors."
 
       - alert: SupnodeLogsAreLost
         expr: supnode_exec_logs_blocked > 0 or increase(supnode_exec_log_lost_bytes_total[10m]) > 0
@@ -239,11 +213,3 @@ groups:
         annotations:
           summary: "{{ $value }} schedules cannot fire"
           description: "A clock is or was wrong, or the leader lacks a time zone. `supnode schedules list` gives the reason."
-
-      - alert: SupnodeCertificateProblem
-        expr: max by (job, host) (supnode_route_certificate_problem) > 0
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "The certificate of {{ $labels.host }} is missing, has expired or was not renewed"
-          description: "`supnode status` gives the reason."

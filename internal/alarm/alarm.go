@@ -2,6 +2,7 @@
 package alarm
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -111,6 +112,20 @@ func Decode(b []byte) (alarms []*Alarm, err error) {
 		alarms = append(alarms, a)
 	}
 	return alarms, nil
+}
+
+// Failing returns the first encoded alarm that has failed at least the given number of times, or nil.
+func Failing(b []byte, attempts int) *Alarm {
+	if !bytes.Contains(b, []byte(`"attempts"`)) { // most have never failed, and need not be decoded
+		return nil
+	}
+	alarms, _ := Decode(b) // the actor reports damage
+	for _, a := range alarms {
+		if a.Attempts >= attempts {
+			return a
+		}
+	}
+	return nil
 }
 
 // CancelType is the call that makes a running actor cancel the alarm whose name is its value.

@@ -76,15 +76,15 @@ func TestWorkloadAlerts(t *testing.T) {
 	// Scrape while the crash-looping child is running, when its alert is most likely to be missed.
 	during := scrapeWhen(t, c, `state="crashing",supervisor="loop"`, `state="ready",supervisor="loop"`,
 		`state="crashing",supervisor="tree"`, `failed\{.*supervisor="failed"`, `actors_hanging`, `exec_logs_blocked`, `schedule_overdue`, `schedule_failed`,
-		`alarm_failures_total`)
+		`kind="alarm"`, `kind="service_down".*supervisor="tree"`)
 	expectAlerts(t, before, during, map[string]int{
 		`alertname="SupnodeCrashLoop", supervisor=~"loop|tree"`:    2,
 		`alertname="SupnodeSupervisorDegraded", supervisor="tree"`: 1,
-		`alertname="SupnodeSupervisorDown", supervisor="tree"`:     1,
+		`kind="service_down", supervisor="tree"`:                   1,
 		`alertname="SupnodeTooManyRestarts", supervisor="failed"`:  1,
 		`alertname="SupnodeJobFailed", supervisor="jobs"`:          1,
 		`alertname="SupnodeJobOverdue", supervisor="jobs"`:         1,
-		`alertname="SupnodeAlarmsFail"`:                            1,
+		`kind="alarm", supervisor="mail"`:                          1,
 		`alertname="SupnodeChildHangs"`:                            1,
 		`alertname="SupnodeLogsAreLost"`:                           1,
 		`alertname="SupnodeCertificateExpires"`:                    1,

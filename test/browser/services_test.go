@@ -61,14 +61,15 @@ func TestBundlesPortsAndReservationsAreShown(t *testing.T) {
 		window.fetch = async (url, options) => {
 			const response = await real(url, options);
 			if (String(url).includes("v1/children")) return new Response((await response.text()).replaceAll('"bundle":"', '"image":"example.com/web:2@'));
+			if (String(url).includes("v1/problems")) return Response.json({problems: [{node: "n2", supervisor: "shop", kind: "port", severity: "critical", detail: "cannot listen: address already in use"}]});
 			if (!String(url).includes("v1/ports")) return response;
 			const routes = [{url: "https://shop.test", supervisor: "shop", child: "web", problems: ["there is no certificate yet"]}];
 			return Response.json({routes, ports: (await response.json()).ports.map((p) => ({...p, problems}))});
 		};
 	} undefined`))
 	b.press("Overview")
-	b.sees("h1", "Port "+addr+" is closed on n2")
-	b.sees(".problem .why", "n2: address already in use")
+	b.sees("h1", "Node n2: port")
+	b.sees(".problem .why", "address already in use")
 	b.sees("[aria-label=Routes] tr", "https://shop.test shop/web")
 	b.visit("child/shop/web.1")
 	b.sees(".facts", "Image example.com/web:2@"+digest[:19]+" ")

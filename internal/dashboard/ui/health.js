@@ -107,7 +107,7 @@ function scheduleProblem(s) {
 export const problems = memo(() => {
   if (isUnreachable()) return [];
   if (isLeaderless()) return [noLeader()];
-  return [...nodeProblems(), ...reportedProblems(), ...serverProblems(), ...supervisorProblems(), ...portProblems(), ...childProblems()]
+  return [...nodeProblems(), ...reportedProblems(), ...serverProblems(), ...supervisorProblems(), ...childProblems()]
     .sort((a, b) => (b.level === "error") - (a.level === "error"));
 });
 
@@ -134,10 +134,11 @@ function* nodeProblems() {
   }
 }
 
-/** Returns the problems that nodes report, except for nodes that have gone down since. */
-const reportedProblems = () => store.problems.filter((p) => !["down", "left"].includes(store.nodes.get(p.node)?.status)).map((p, i) => ({
+/** Returns the problems that the cluster reports, except for nodes that have gone down since, and outages, which childProblems details. */
+const reportedProblems = () => store.problems.filter((p) => p.kind !== "service_down" && !["down", "left"].includes(store.nodes.get(p.node)?.status)).map((p, i) => ({
   key: `reported ${i}`, level: p.severity === "critical" ? "error" : "warn",
-  title: `Node ${p.node}: ${humanize(p.kind)}`, detail: capitalize(p.detail), href: link.node(p.node),
+  title: `${p.node ? `Node ${p.node}` : p.supervisor}: ${humanize(p.kind)}`, detail: capitalize(p.detail),
+  href: p.supervisor ? link.supervisor(p.supervisor) : link.node(p.node),
 }));
 
 export const failureReason = (event) => event?.reason?.replace(`node ${event.node} was lost: `, "") ?? "";
@@ -166,14 +167,6 @@ function* supervisorProblems() {
     } else if (s.status !== "stopped" && s.rollout?.status === "failed" && isTopLevel(s)) {
       yield { ...common, level: "warn", title: `The last rollout of ${s.name} failed`, detail: `${s.rollout.done} of ${childCount(s.rollout.total)} updated.`, since: s.rollout.ended_at };
     }
-  }
-}
-
-function* portProblems() {
-  for (const { listen, supervisor, problems: failures } of store.ports) {
-    if (!failures?.length) continue;
-    yield { key: `port ${listen}`, level: "warn", title: `Port ${listen} is closed on ${failures.length > 1 ? count(failures.length, "node") : failures[0].node}`,
-      detail: failures.map((f) => `${f.node}: ${f.reason}`).join("; "), href: link.supervisor(supervisor) };
   }
 }
 

@@ -192,16 +192,23 @@ func (s *Service) retry(t task, plan *Plan) {
 	}
 }
 
-// Problems explains why this server lacks listed bundles.
+// Problems explains why this node lacks the archives or the trees that it needs.
 func (s *Service) Problems() (problems []string) {
 	listed, _ := s.node.ListedBundles()
-	for _, b := range listed {
-		s.mu.Lock()
-		last := s.failures[task{digest: b.Digest}]
-		s.mu.Unlock()
-		if last.err != nil && len(problems) < maxReasons && !s.store.Has(b.Digest) {
-			problems = append(problems, last.err.Error())
+	needed := Plan{Bundles: listed}
+	s.mu.Lock()
+	failures := maps.Clone(s.failures)
+	// The node retries a tree for as long as it may have to run it.
+	maps.DeleteFunc(failures, func(t task, f failure) bool {
+		return t.unpack && s.jobs[t] == nil && time.Since(f.at) > 2*retryDelay+planInterval
+	})
+	s.mu.Unlock()
+	for t, f := range failures {
+		if t.unpack || needed.bundle(t.digest) != nil && !s.store.Has(t.digest) {
+			problems = append(problems, f.err.Error())
 		}
 	}
-	return problems
+	slices.Sort(problems)
+	problems = slices.Compact(problems)
+	return problems[:min(len(problems), maxReasons)]
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -207,12 +208,30 @@ func (r *Router) ACMEHosts() (hosts []string) {
 	return hosts
 }
 
-var (
-	descExpiry = prometheus.NewDesc("supnode_route_certificate_expiry_timestamp_seconds",
-		"When the certificate of a host expires, or 0 if there is none.", []string{"host"}, nil)
-	descProblem = prometheus.NewDesc("supnode_route_certificate_problem",
-		"1 if the certificate of a host is missing or has expired, or its renewal has failed.", []string{"host"}, nil)
-)
+// expiryNotice is how long before its end a certificate from a secret is a problem. The cluster renews
+// the others, and reports if that fails.
+const expiryNotice = 30 * 24 * time.Hour
+
+// CertificateProblems yields what is wrong with the certificate of each host, and the first of its routes.
+func (r *Router) CertificateProblems(yield func(fsm.Route, string) bool) {
+	held, seen := r.held(), map[string]bool{}
+	for _, route := range r.table.load().Routes {
+		if route.Secret == "" || seen[route.Host] {
+			continue
+		}
+		seen[route.Host] = true
+		expires, problems := held[route.Secret].describe()
+		if len(problems) == 0 && !route.UsesACME() && time.Until(*expires) < expiryNotice {
+			problems = append(problems, fmt.Sprintf("the certificate expires on %s; put a new one in secret %s", expires.Format(time.DateOnly), route.Secret))
+		}
+		if len(problems) > 0 && !yield(route, strings.Join(problems, "; ")) {
+			return
+		}
+	}
+}
+
+var descExpiry = prometheus.NewDesc("supnode_route_certificate_expiry_timestamp_seconds",
+	"When the certificate of a host expires, or 0 if there is none.", []string{"host"}, nil)
 
 // Describe implements prometheus.Collector.
 func (r *Router) Describe(chan<- *prometheus.Desc) {}
@@ -223,9 +242,7 @@ func (r *Router) Collect(out chan<- prometheus.Metric) {
 	for _, route := range r.table.load().Routes {
 		if route.Secret != "" && route.ServedBy(r.peers.Name) && !seen[route.Host] {
 			seen[route.Host] = true
-			_, problems := held[route.Secret].describe()
 			out <- prometheus.MustNewConstMetric(descExpiry, prometheus.GaugeValue, float64(held[route.Secret].Expires), route.Host)
-			out <- prometheus.MustNewConstMetric(descProblem, prometheus.GaugeValue, float64(min(len(problems), 1)), route.Host)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -228,10 +229,17 @@ func (r *Router) AwaitChallenge(ctx context.Context, host string) {
 	}
 }
 
-// Routes returns the status of the routes in this node's table.
-func (r *Router) Routes(ctx context.Context) (list []sup.RouteInfo) {
+// ClosedListener is an address on which a node should serve routes, but cannot listen.
+type ClosedListener struct {
+	sup.NodeReason
+	Addr string
+	TLS  bool
+}
+
+// ClosedListeners asks the live nodes about their listeners for routes, and returns the closed ones by node.
+func (r *Router) ClosedListeners(ctx context.Context) (closed []ClosedListener) {
 	t := r.table.load()
-	answers, certificates := r.surveyRoutes(ctx, t, ""), r.held()
+	answers := r.surveyRoutes(ctx, t, "")
 	type address struct{ host, listen string }
 	open := map[address]bool{} // nodes that share a host need only one listener
 	for node, status := range answers {
@@ -241,7 +249,21 @@ func (r *Router) Routes(ctx context.Context) (list []sup.RouteInfo) {
 			}
 		}
 	}
-	for _, route := range t.Routes {
+	for _, node := range slices.Sorted(maps.Keys(answers)) {
+		status := answers[node]
+		for i, l := range status.Listeners {
+			if l.Problem != "" && !(l.InUse && open[address{hostOf(t.addrs[node]), status.Addrs[i]}]) {
+				closed = append(closed, ClosedListener{sup.NodeReason{Node: node, Reason: l.Problem}, status.Addrs[i], i == 1})
+			}
+		}
+	}
+	return closed
+}
+
+// Routes returns the status of the routes in this node's table.
+func (r *Router) Routes(ctx context.Context) (list []sup.RouteInfo) {
+	closed, certificates := r.ClosedListeners(ctx), r.held()
+	for _, route := range r.table.load().Routes {
 		info := sup.RouteInfo{URL: r.url(route), Supervisor: route.Owner.Supervisor, Child: route.Owner.Child}
 		for _, b := range route.Backends {
 			if b.Ready {
@@ -251,12 +273,9 @@ func (r *Router) Routes(ctx context.Context) (list []sup.RouteInfo) {
 		if route.Secret != "" {
 			info.Expires, info.Problems = certificates[route.Secret].describe()
 		}
-		for _, node := range route.Nodes {
-			status := answers[node]
-			for i, l := range status.Listeners {
-				if l.Problem != "" && (i == 0 || route.Secret != "") && !(l.InUse && open[address{hostOf(t.addrs[node]), status.Addrs[i]}]) {
-					info.Problems = append(info.Problems, fmt.Sprintf("node %s cannot listen on %s: %s", node, status.Addrs[i], l.Problem))
-				}
+		for _, l := range closed {
+			if route.ServedBy(l.Node) && (!l.TLS || route.Secret != "") {
+				info.Problems = append(info.Problems, fmt.Sprintf("node %s cannot listen on %s: %s", l.Node, l.Addr, l.Reason))
 			}
 		}
 		list = append(list, info)

@@ -136,7 +136,7 @@ func (m *Manager) Run(ctx context.Context, host Host) {
 		if err == nil || ctx.Err() != nil {
 			continue
 		}
-		m.metrics.failures.Inc()
+		m.metrics.recordFailure(err, time.Now())
 		m.log.Error("the proxy failed; starting another", "error", err)
 		if time.Since(began) > maxRestartPause {
 			pause = minRestartPause

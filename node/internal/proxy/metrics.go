@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"fmt"
 	"sync"
 	"time"
 
@@ -11,6 +12,13 @@ import (
 // warnInterval is the least time between two warnings about one listener.
 const warnInterval = time.Minute
 
+const (
+	// A proxy is down after downAfter failures, each within failureGap of the previous one.
+	downAfter, failureGap = 3, 5 * maxRestartPause
+	// failureMemory is how long a failure remains a problem.
+	failureMemory = 10 * time.Minute
+)
+
 // metrics adds up the reports of a node's proxies.
 type metrics struct {
 	log      hclog.Logger
@@ -19,6 +27,10 @@ type metrics struct {
 
 	mu     sync.Mutex
 	totals map[Listener]*total
+
+	failure  error // the latest
+	failedAt time.Time
+	streak   int
 }
 
 // total holds the counters of a listener since it was added.
@@ -76,6 +88,30 @@ func (m *metrics) record(report []stats) {
 			m.log.Warn("cannot serve connections", "listen", s.Listener.Name, "failed", t.Errors, "error", s.LastError)
 		}
 	}
+}
+
+func (m *metrics) recordFailure(err error, at time.Time) {
+	m.failures.Inc()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if at.Sub(m.failedAt) > failureGap {
+		m.streak = 0
+	}
+	m.failure, m.failedAt, m.streak = err, at, m.streak+1
+}
+
+// Problems describes a proxy that keeps failing, or else a recent failure. At most one result is set.
+func (m *Manager) Problems(now time.Time) (down, failed string) {
+	x := m.metrics
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	switch age := now.Sub(x.failedAt); {
+	case age <= failureGap && x.streak >= downAfter:
+		down = fmt.Sprintf("the proxy keeps failing, so the node serves no ports, routes or names: %s", x.failure)
+	case age <= failureMemory:
+		failed = fmt.Sprintf("the proxy failed %s ago, which reset its connections: %s", age.Round(time.Second), x.failure)
+	}
+	return down, failed
 }
 
 func (m *metrics) stopped() {

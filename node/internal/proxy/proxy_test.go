@@ -313,6 +313,26 @@ func TestFailedProxyIsReplacedAndReleasesItsConnections(t *testing.T) {
 	expectCut(t, conn)
 	await.True(t, "the command has no connections", func() bool { return back.held.Load() == 0 })
 	open(t, back.ports[0])
+	if _, failed := back.Problems(time.Now()); failed == "" {
+		t.Error("the failure is not a problem")
+	}
+	if down, failed := back.Problems(time.Now().Add(2 * failureMemory)); down+failed != "" {
+		t.Errorf("an old failure is still a problem: %s%s", down, failed)
+	}
+}
+
+func TestProxyThatCannotStartIsDown(t *testing.T) {
+	t.Parallel()
+	m := NewManager("n1", true, hclog.NewNullLogger())
+	m.launch = func(*os.File) (process, error) { return process{}, os.ErrPermission }
+	t.Cleanup(m.Listen(PortListener("a"), must(net.Listen("tcp", "127.0.0.1:0")).(*net.TCPListener)))
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { m.Run(t.Context(), &testNode{}) })
+	await.True(t, "the proxy is reported as down, with the cause", func() bool {
+		down, _ := m.Problems(time.Now())
+		return strings.Contains(down, "permission denied")
+	})
 }
 
 func TestDrainWaitsForOpenConnections(t *testing.T) {

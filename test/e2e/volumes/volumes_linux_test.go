@@ -83,6 +83,7 @@ func TestChildFollowsItsVolume(t *testing.T) {
 	h.refuses("supnode restart app/pg", "is missing")
 	h.run("supnode volumes list", "blocked", "is missing on "+home)
 	h.await("supnode children list app -o json", "is missing")
+	h.await("supnode status", "critical: volume app/data: copy", "is missing on "+home, "critical: app/pg is down: ")
 	h.run(fmt.Sprintf("mv %s.away/* %[1]s", root))
 	h.await("supnode logs app/pg", "start 5 on "+home)
 

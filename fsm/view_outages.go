@@ -1,0 +1,144 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// restartGrace is how long a planned restart may leave a service with nothing ready before it is an outage.
+const restartGrace = 10 * time.Second
+
+// maxExamined bounds the siblings that explain one child's wait, so that a listing takes linear time.
+const maxExamined = 100
+
+// Outage is a service that should be running and has no ready child.
+type Outage struct {
+	// Service is a child or replica set. Its Child is empty for the children of a template.
+	Service sup.Key
+	Reason  string
+}
+
+// Outages returns the outages at a wall time, in time linear in the number of children.
+func (s *State) Outages(now time.Time) (outages []Outage) {
+	for sv := range s.supervisors.All() {
+		if sv.record.Status == sup.StatusStopped || sv.record.stopping() {
+			continue
+		}
+		service := func(c *Child) sup.ChildID {
+			if sv.record.simple() {
+				return ""
+			}
+			return c.Spec.ManifestID()
+		}
+		var failing []*Child
+		for c := range sv.children.All() {
+			if s.isFailing(c, now) {
+				failing = append(failing, c)
+			}
+		}
+		if len(failing) == 0 {
+			continue
+		}
+		settled := map[sup.ChildID]bool{} // the service is available, or already listed
+		for c := range sv.children.All() {
+			// A disconnected child may be running, and a message starts a passive one.
+			if c.Phase == Running && !c.Unready() || c.Disconnected() || c.passive() {
+				settled[service(c)] = true
+			}
+		}
+		for _, c := range failing {
+			if id := service(c); !settled[id] {
+				settled[id] = true
+				outages = append(outages, Outage{sup.Key{Supervisor: sv.record.Name, Child: id}, s.describeFailing(c)})
+			}
+		}
+	}
+	return outages
+}
+
+// isFailing reports whether a child of a service is not ready for another reason than its first start or
+// a planned stop. A timeout bounds both.
+func (s *State) isFailing(c *Child, now time.Time) bool {
+	if c.Phase == Running && !c.Unready() || c.IsSupervisor() && c.Phase != Unplaced ||
+		c.Schedule != nil || c.Spec.Restart == sup.Temporary || s.awaitsOwnNode(c.Spec) || c.Spec.IsJob() {
+		return false
+	}
+	switch c.Status(s.clock) {
+	case sup.StatusRunning, sup.StatusPending, sup.StatusBackoff:
+		return true
+	case sup.StatusStarting, sup.StatusRestarting:
+		return c.lastExitFailed() || c.LastExit != nil && now.Sub(time.Unix(0, c.LastExit.At)) > restartGrace
+	case sup.StatusExited:
+		return c.lastExitFailed()
+	}
+	return c.Hanging
+}
+
+func (s *State) describeFailing(c *Child) string {
+	switch why := s.whyWaiting(c); {
+	case c.Unready():
+		return fmt.Sprintf("%s is unready: %s", c.Key.Child, c.Readiness.Unready)
+	case c.Hanging:
+		return fmt.Sprintf("%s was stopped, but its code is still running", c.Key.Child)
+	case why != "":
+		return fmt.Sprintf("%s is %s: %s", c.Key.Child, c.Status(s.clock), why)
+	case c.LastExit != nil:
+		return fmt.Sprintf("last exit of %s: %s", c.Key.Child, cmp.Or(describeLoss(c.LastExit.Detail), string(c.LastExit.Reason)))
+	}
+	return fmt.Sprintf("%s is %s", c.Key.Child, c.Status(s.clock))
+}
+
+// whyWaiting explains why a child that should run has not been given to a node, or returns "". A backoff
+// is explained by the child's last exit.
+func (s *State) whyWaiting(c *Child) string {
+	switch {
+	case c.Wants && c.PendingReason != "" && c.NotBefore <= s.clock:
+		return c.PendingReason
+	case c.Wants && s.onHold:
+		return s.WhyHeld()
+	case c.Phase == Unplaced && c.Part == PartReplaced && !c.Due && !c.Wants:
+		return "waiting for the apply to stop the other children that it changes"
+	case !c.Due:
+		return ""
+	}
+	sv := s.supervisors.Get(c.Key.Supervisor)
+	deps := s.dependenciesOf(sv)
+	for _, id := range c.Spec.After {
+		if len(sv.replicas.members[id]) > maxExamined {
+			continue
+		}
+		if dep := deps.get(id); dep.state != depReady {
+			return fmt.Sprintf("waiting for its dependency %s, which is %s", dep.child.Key.Child, s.describeProgress(dep.child))
+		}
+	}
+	if !sv.record.Spec.Strategy.InOrder() {
+		return "waiting for its dependencies"
+	} else if sv.inStoppingGroup(c) {
+		return "waiting for the other children of its group to stop"
+	}
+	rows := sv.children.Rows()
+	rows = rows[:len(rows)-len(sv.from(sv.nextDue().Order))]
+	for _, other := range slices.Backward(rows[max(0, len(rows)-maxExamined):]) {
+		if other != nil && (other.Wants || other.Phase == Placed) {
+			return fmt.Sprintf("waiting for the earlier child %s, which is %s", other.Key.Child, s.describeProgress(other))
+		}
+	}
+	return "waiting for its turn to start"
+}
+
+// describeProgress describes a child for which another waits.
+func (s *State) describeProgress(c *Child) string {
+	switch {
+	case c.Status(s.clock) == sup.StatusBackoff:
+		return "in backoff"
+	case c.Status(s.clock) != sup.StatusRunning:
+		return string(c.Status(s.clock))
+	case c.Spec.IsJob():
+		return "still running"
+	}
+	return "not yet available"
+}

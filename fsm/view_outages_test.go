@@ -1,0 +1,55 @@
+package fsm
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/format"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+func TestOutages(t *testing.T) {
+	const shop = "start shop db web~1m/1m/1h | finish | "
+	for name, c := range map[string]struct {
+		script string
+		later  time.Duration
+		want   string
+	}{
+		"healthy":            {shop + "finish", time.Hour, "[]"},
+		"first start":        {"start shop web", time.Hour, "[]"},
+		"stopped on purpose": {shop + "halt shop/web | finish", time.Hour, "[]"},
+		"stopped supervisor": {shop + "stop shop | finish", time.Hour, "[]"},
+		"one of two crashes": {shop + "ended shop/web error boom", 0, "[{shop/web last exit of web: boom}]"},
+		"planned restart":    {shop + "restart shop/db | ended shop/db shutdown", 0, "[]"},
+		"slow restart":       {shop + "restart shop/db | ended shop/db shutdown", time.Minute, "[{shop/db last exit of db: shutdown}]"},
+		"no node":            {"start shop web@n2 | finish | down n2", 0, "[{shop/web web is pending: no_available_node: n1: the child is pinned to n2; n2: down}]"},
+		"a template's child": {"start pool strategy=simple_one_for_one template=w~1m/1m/1h | spawn pool 1 | spawn pool 2 | finish | ended pool/w1 error", 0, "[]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPlayer(t, format.Version)
+			p.run("nodes n1 n2 | " + c.script)
+			p.want("outages", p.s.Outages(time.Unix(0, p.s.wall).Add(c.later)), c.want)
+		})
+	}
+}
+
+func TestWaitingChildShowsWhy(t *testing.T) {
+	p := newPlayer(t, format.Version)
+	expect := func(child sup.Name, want string) {
+		t.Helper()
+		k, _ := child.Parent()
+		if info, _ := p.s.ChildInfo(k); !strings.Contains(info.PendingReason, want) {
+			t.Errorf("%s is %s because %q, want %q", k, info.Status, info.PendingReason, want)
+		}
+	}
+	p.run("nodes n1 | start group a b c strategy=one_for_all")
+	expect("group/c", "the earlier child a, which is starting")
+	p.run("finish | ended group/a error")
+	expect("group/a", "its group to stop")
+
+	spec := p.manifest([]string{"start", "shop", "db", "web"}, nil)
+	spec.Children[1].After = []sup.ChildID{"db"}
+	p.ask(Command{StartSupervisor: &StartSupervisor{Spec: spec.WithDefaults()}})
+	expect("shop/web", "its dependency db, which is starting")
+}

@@ -1,0 +1,126 @@
+package alerts
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/process"
+)
+
+func replaceIn(t *testing.T, file, pattern, with string) {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	must(t, err)
+	re := regexp.MustCompile(pattern)
+	if !re.Match(text) {
+		t.Fatalf("%s has no %s", file, pattern)
+	}
+	must(t, os.WriteFile(file, re.ReplaceAll(text, []byte(with)), 0o600))
+}
+
+// documentedSetup returns the commands with which the manual prepares Prometheus.
+func documentedSetup(t *testing.T) string {
+	page, err := os.ReadFile("../../docs/operating/monitoring.md")
+	must(t, err)
+	block := regexp.MustCompile("(?s)```sh\n(supnode token new .*?)```").FindSubmatch(page)
+	if block == nil {
+		t.Fatal("monitoring.md does not create a token")
+	}
+	return string(block[1])
+}
+
+// The test changes only the addresses and directories in the manual's commands and in prometheus.yml.
+func TestPrometheusReportsAnOutageInAClusterFromInit(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	if _, err := exec.LookPath("prometheus"); err != nil {
+		t.Skip("prometheus is not installed")
+	}
+	t.Parallel()
+	binary, dir, addrs := machine.Program(t, "cmd/supnode"), t.TempDir(), machine.Addrs(5)
+	admins, web := addrs[2:4], addrs[4]
+	docs, err := filepath.Abs("../../docs")
+	must(t, err)
+	env := append(os.Environ(), "BINARY="+binary, "SUPNODE_CONFIG_DIR="+dir, "SUPNODE_ADDR=https://"+admins[0], "SUPNODE_CA_CERT=cluster/ca.pem")
+	sh := func(script string) (string, error) {
+		cmd := exec.Command("bash", "-ec", `supnode() { "$BINARY" "$@"; }; export SUPNODE_TOKEN=$(cat cluster/admin.token 2> /dev/null); `+script)
+		cmd.Dir, cmd.Env = dir, env
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			err = fmt.Errorf("%s: %w\n%s", script, err, out)
+		}
+		return string(out), err
+	}
+	run := func(script string) {
+		t.Helper()
+		_, err := sh(script)
+		must(t, err)
+	}
+
+	run(fmt.Sprintf("supnode init n1=%s n2=%s; mkdir prometheus", addrs[0], addrs[1]))
+	run(strings.NewReplacer("/usr/share/doc/supnode", docs, "/etc/prometheus", "prometheus").Replace(documentedSetup(t)))
+	run("cp cluster/tokens.yaml cluster/n1; cp cluster/tokens.yaml cluster/n2")
+	for i, admin := range admins {
+		config := filepath.Join(dir, "cluster", fmt.Sprint("n", i+1), "supnode.yaml")
+		replaceIn(t, config, `admin:\n  listen: .*`, "admin:\n  listen: "+admin)
+		replaceIn(t, config, `\ncluster:`, "$0\n  lease_ttl: 20s")
+		replaceIn(t, config, `(?s)\nroutes:.*?(\n\n|$)`, "\n") // it names a public authority
+		node := process.Start(t, exec.Command(binary, "start", "--config", config))
+		defer node.Leaves(syscall.SIGTERM)
+	}
+	await.Nil(t, "both nodes are up", func() error {
+		_, err := sh(`test "$(supnode nodes list | grep -cw up)" = 2`)
+		return err
+	})
+
+	// One service fails, while the other keeps its supervisor from looking dead.
+	must(t, os.WriteFile(filepath.Join(dir, "shop.yaml"), fmt.Appendf(nil, `{name: shop, restart_intensity: {exceeded: wait}, children: [
+	  {id: db, command: /bin/sleep, args: ["1000"]},
+	  {id: web, count: 2, command: /bin/sh, args: [-c, "while test ! -e %s/broken; do sleep 0.2; done; exit 3"], backoff: {initial: 1h, max: 1h}}]}`, dir), 0o600))
+	run("supnode apply --watch 0 shop.yaml; touch broken")
+	deadline := time.Now().Add(machine.Stretch(time.Minute))
+
+	config := filepath.Join(dir, "prometheus", "prometheus.yml")
+	replaceIn(t, config, `targets: \[.*\]`, "targets: ["+strings.Join(admins, ", ")+"]")
+	server := process.Start(t, exec.Command("prometheus", "--config.file", config, "--storage.tsdb.path", t.TempDir(), "--web.listen-address", web))
+	query := func(expr string) (series []map[string]string) {
+		res, err := http.PostForm("http://"+web+"/api/v1/query", map[string][]string{"query": {expr}})
+		if err != nil {
+			return nil
+		}
+		defer res.Body.Close()
+		var answer struct {
+			Data struct {
+				Result []struct{ Metric map[string]string }
+			}
+		}
+		_ = json.NewDecoder(res.Body).Decode(&answer) // it answers in plain text while it starts
+		for _, r := range answer.Data.Result {
+			series = append(series, r.Metric)
+		}
+		return series
+	}
+	const outage = `ALERTS{alertstate="firing", severity="critical", kind="service_down", supervisor="shop"}`
+	for tick := time.Tick(500 * time.Millisecond); len(query(outage)) == 0; <-tick {
+		if time.Now().After(deadline) || server.Ended() {
+			t.Fatalf("no critical alert within a minute; alerts: %v; targets that are up: %v\n%s", query("ALERTS"), query("up == 1"), server.Said())
+		}
+	}
+	if up := query("up == 1"); len(up) != len(admins) {
+		t.Errorf("Prometheus can scrape only %v", up)
+	}
+	if others := query(`ALERTS{alertstate="firing", severity="critical"} unless ` + outage); len(others) > 0 {
+		t.Errorf("other critical alerts fire: %v", others)
+	}
+	run(`supnode status | grep "critical: shop/web is down: .*status 3"`)
+}
