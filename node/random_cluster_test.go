@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,6 +28,7 @@ type randomCluster struct {
 	net    *virtual.Network
 	hosts  []*host
 	stormy atomic.Bool
+	lag    atomic.Int64 // added to the latency between servers
 
 	ctx    context.Context // ends with the schedule
 	cancel context.CancelFunc
@@ -42,6 +44,7 @@ type profile struct {
 	fastFailover         string
 	slowSends, slowDisks float64 // shares of the writes to the network and to the disks
 	maxDelay, faultGap   time.Duration
+	ttl, heartbeat       time.Duration
 }
 
 // host restarts its node whenever it exits.
@@ -60,7 +63,7 @@ type process struct {
 	reboots atomic.Bool
 }
 
-func newRandomCluster(dir string, seed uint64, mutant leader.Mutant) *randomCluster {
+func newRandomCluster(dir string, seed uint64, mutant leader.Mutant, tune func(*profile)) *randomCluster {
 	const ms = time.Millisecond
 	c := &randomCluster{ledger: &ledger{actors: map[sup.ChildID]*actorRecord{}}, net: virtual.NewNetwork(), random: rand.New(rand.NewPCG(seed, 0))}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -68,10 +71,20 @@ func newRandomCluster(dir string, seed uint64, mutant leader.Mutant) *randomClus
 		servers: pick(c, 3, 3, 3, 3, 1, 5), agents: pick(c, 1, 2), fastFailover: pick(c, "off", "refused"),
 		slowSends: pick(c, 0, 0.002, 0.02), slowDisks: pick(c, 0, 0.02, 0.2),
 		maxDelay: pick(c, 100*ms, 400*ms, 1500*ms), faultGap: pick(c, 300*ms, 700*ms),
+		ttl: randomTTL, heartbeat: randomTTL / 10,
 	}
+	tune(&c.profile)
 	c.note("seed %d: %+v", seed, c.profile)
-	c.net.Latency = func(string, string) time.Duration { return c.delay(c.slowSends) }
 	var servers []Server
+	isServer := func(addr string) bool {
+		return slices.ContainsFunc(servers, func(s Server) bool { return s.Addr == addr })
+	}
+	c.net.Latency = func(from, to string) time.Duration {
+		if isServer(from) && isServer(to) {
+			return time.Duration(c.lag.Load()) + c.delay(c.slowSends)
+		}
+		return c.delay(c.slowSends)
+	}
 	for i := range c.servers + c.agents {
 		h := &host{name: sup.NodeName(fmt.Sprint("n", i+1)), addr: fmt.Sprintf("n%d:7101", i+1)}
 		if c.hosts = append(c.hosts, h); i < c.servers {
@@ -82,7 +95,7 @@ func newRandomCluster(dir string, seed uint64, mutant leader.Mutant) *randomClus
 		c.tasks.Go(func() {
 			c.runHost(h, Config{
 				Name: h.name, DataDir: filepath.Join(dir, string(h.name)), Servers: servers, ShutdownTimeout: 3 * time.Second,
-				LeaseTTL: randomTTL, HeartbeatInterval: randomTTL / 10, FastFailover: c.fastFailover, mutant: mutant,
+				LeaseTTL: c.ttl, HeartbeatInterval: c.heartbeat, FastFailover: c.fastFailover, mutant: mutant,
 				Clock: driftingClock{clock.NewTimed(), pick(c, 0.99, 1, 1.01)},
 			})
 		})

@@ -24,12 +24,13 @@ type ledger struct {
 }
 
 type actorRecord struct {
-	token      actor.Incarnation // of the latest start
-	runsIn     *process          // nil after it has returned
-	saved      int               // the highest acknowledged checkpoint
-	savedAt    time.Time
-	expected   bool // its start was acknowledged, and nobody has tried to terminate it
-	terminated bool
+	token                 actor.Incarnation // of the latest start
+	runsIn                *process          // nil after it has returned
+	saved                 int               // the highest acknowledged checkpoint
+	savedAt               time.Time
+	startedAt, stoppingAt time.Time // when it last started, and was last told to stop
+	expected              bool      // its start was acknowledged, and nobody has tried to terminate it
+	terminated            bool
 }
 
 func (a *actorRecord) runs() bool { return a.runsIn != nil && a.runsIn.alive.Err() == nil }
@@ -53,6 +54,7 @@ func (l *ledger) behaviors(p *process) *actor.Registry {
 			case <-time.After(rand.N(time.Second)):
 			}
 		}
+		l.update(p, func() { a.stoppingAt = time.Now() })
 		time.Sleep(rand.N(randomTTL / 8)) // less than F
 		l.update(p, func() { a.runsIn = nil })
 		return nil
@@ -85,7 +87,7 @@ func (l *ledger) started(p *process, id sup.ChildID, token actor.Incarnation, re
 		case a.terminated:
 			l.failLocked("%s started after its termination was acknowledged", id)
 		}
-		a.token, a.runsIn = token, p
+		a.token, a.runsIn, a.startedAt = token, p, time.Now()
 		l.starts++
 	})
 	return a

@@ -31,7 +31,7 @@ func TestRandomFaults(t *testing.T) {
 
 func TestRandomFaultsFindMutants(t *testing.T) {
 	machine.SkipUnlessLong(t)
-	for _, mutant := range []leader.Mutant{leader.NoWait, leader.NoL3} {
+	for _, mutant := range []leader.Mutant{leader.NoWait, leader.NoL3, leader.WaitOneShort} {
 		t.Run(string(mutant), func(t *testing.T) {
 			const maxSchedules = 100
 			for seed := range uint64(maxSchedules) {
@@ -55,7 +55,23 @@ const (
 )
 
 // runSchedule injects faults for a while, and then waits until everything runs.
-func runSchedule(t *testing.T, seed uint64, mutant leader.Mutant) (l *ledger) {
+func runSchedule(t *testing.T, seed uint64, mutant leader.Mutant) *ledger {
+	return runVirtual(t, seed, mutant, func(*profile) {}, func(c *randomCluster) {
+		c.stormy.Store(true)
+		for end := time.Now().Add(stormLength); time.Now().Before(end) && !c.failed(); {
+			time.Sleep(c.upTo(2 * c.faultGap))
+			c.injectFault()
+			c.tasks.Go(c.request)
+		}
+		c.stormy.Store(false)
+		c.net.Heal()
+		c.note("faults end")
+		c.awaitRecovery()
+	})
+}
+
+// runVirtual calls run with a cluster in virtual time whose actors have started.
+func runVirtual(t *testing.T, seed uint64, mutant leader.Mutant, tune func(*profile), run func(*randomCluster)) (l *ledger) {
 	if testing.Short() {
 		t.Skip("runs real nodes")
 	}
@@ -67,21 +83,12 @@ func runSchedule(t *testing.T, seed uint64, mutant leader.Mutant) (l *ledger) {
 	})
 	defer watchdog.Stop()
 	synctest.Test(t, func(t *testing.T) {
-		c := newRandomCluster(t.TempDir(), seed, mutant)
+		c := newRandomCluster(t.TempDir(), seed, mutant, tune)
 		l = c.ledger
 		defer c.stop()
 		c.createPool()
 		c.awaitRecovery()
-		c.stormy.Store(true)
-		for end := time.Now().Add(stormLength); time.Now().Before(end) && !l.failed(); {
-			time.Sleep(c.upTo(2 * c.faultGap))
-			c.injectFault()
-			c.tasks.Go(c.request)
-		}
-		c.stormy.Store(false)
-		c.net.Heal()
-		l.note("faults end")
-		c.awaitRecovery()
+		run(c)
 	})
 	return l
 }

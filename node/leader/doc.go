@@ -10,8 +10,8 @@
 //
 //   - A renewal is granted only after a majority has confirmed the leadership since it arrived,
 //     and only to a live session that this leader has not proposed to end (L1, L4, L8).
-//   - A session is declared dead after a refused connection (P2), or W after both its last grant
-//     and the start of the term (L2, L3).
+//   - A session is declared dead after a refused connection (P2), or W after both the arrival of
+//     its last granted renewal and the start of the term (L2, L3).
 //   - Waiting commands are batched into one entry with the placements they are predicted to need.
 //     At most MaxInFlight entries are outstanding, each within MaxCommands, MaxPlacements and
 //     MaxEntryBytes.

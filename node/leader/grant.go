@@ -12,7 +12,19 @@ type renewal struct {
 	node    sup.NodeName
 	session sup.Session
 	seq     uint64
-	at      Instant
+	at      Instant // when it arrived, or later
+}
+
+// waitBegins returns the time from which W counts once r is confirmed. The agent counts its lease from
+// before it sent r (A1), so a late grant does not extend the life of any child.
+func (r renewal) waitBegins(confirmed Instant, h int64, x Mutant) Instant {
+	switch x {
+	case WaitFromEarlierRenewal:
+		return r.at - h
+	case WaitFromConfirmation:
+		return confirmed
+	}
+	return r.at
 }
 
 // grants batches renewals. A stream's newest renewal replaces its previous one.
@@ -31,8 +43,8 @@ func (g *grants) due(inFlight int) Instant {
 	return g.tickAt
 }
 
-// renew queues a renewal for at most H. It is confirmed immediately if it is the session's first in
-// this term, if less than half the lease remains, or if it will be refused.
+// renew queues a renewal. It does not wait for a batch if it is the session's first in this term, if
+// less than half the lease remains, or if it will be refused.
 func (m *Machine) renew(s *stream, r *lease.Renew) {
 	v, urgent := m.current(s.node), true
 	back := v != nil && v.live && v.stream == s && v.session == r.Session && s.session != r.Session
@@ -59,11 +71,27 @@ func (m *Machine) renew(s *stream, r *lease.Renew) {
 	}
 	m.grants.waiting = queueRenewal(m.grants.waiting, w)
 	n := m.st.Node(s.node)
-	at := m.now + batchDelay(m.st.Lease().H, m.stagger(n))
+	at := m.now + m.batchDelay(n)
 	if urgent {
-		at = m.urgentAt(n)
+		at = min(at, m.urgentAt(n))
 	}
 	m.grants.tickAt = min(m.grants.tickAt, at)
+}
+
+// minBatchedNodes is the size from which a cluster batches renewals although rounds confirm them.
+// Renewals are H apart, so a leader begins about this many rounds in H at most, whatever the size.
+const minBatchedNodes = 20
+
+// batchDelay returns how long a node's renewal may wait for its confirmation to begin. The node
+// tolerates that much less silence, and has that much less of its lease when the leader fails.
+func (m *Machine) batchDelay(n *fsm.Node) int64 {
+	switch h := m.st.Lease().H; {
+	case !m.usesRounds() || m.mutant(RoundsBatchedLikeEntries): // each entry is written to every disk
+		return max(h-m.stagger(n), h/4)
+	case len(m.members) >= minBatchedNodes || m.cfg.MinStagger > 0:
+		return h / minBatchedNodes
+	}
+	return 0
 }
 
 // urgentAt returns when to confirm an urgent renewal. A large cluster batches even those briefly:
@@ -126,7 +154,7 @@ func (m *Machine) answerRenewals(rs []renewal) {
 			if v.down && !m.mutant(NoL4) {
 				continue
 			}
-			v.expiry = max(v.expiry, m.now+m.wait())
+			v.expiry = max(v.expiry, r.waitBegins(m.now, l.H, m.cfg.Mutant)+m.wait())
 			v.lease = max(v.lease, r.at+l.TTL)
 			v.granted = true
 			if v.leaseless && v.session == r.session {
@@ -135,7 +163,7 @@ func (m *Machine) answerRenewals(rs []renewal) {
 			}
 		}
 		g := m.grantFor(n, r.session, r.seq)
-		if v := m.members[r.node]; v != nil && v.live && !v.down && v.session == r.session && m.renewals.approve(v.name, m.wait(), g) {
+		if v := m.members[r.node]; v != nil && v.live && !v.down && v.session == r.session && m.renewals.approve(v.name, m.wait(), m.batchDelay(n), g) {
 			continue // already granted by the fast path
 		}
 		m.send(s, lease.ToAgent{Grant: &g})

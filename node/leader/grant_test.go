@@ -102,9 +102,22 @@ func TestL1GrantExtendsExpiry(t *testing.T) {
 	w.renew("n2", second)
 	w.now += second
 	w.commit()
-	w.want(w.m.members["n2"].expiry == w.now+w3, "expiry is the commit's instant + W")
+	w.want(w.m.members["n2"].expiry == w.now-second+w3, "expiry is not the renewal's arrival + W")
 	until, ok := w.m.Lease("n2")
 	w.want(ok && until == w.now-second+3*second, "the lease counts from the renewal's arrival at the latest")
+}
+
+// A grant that names the newer of two renewals must not count from the older one.
+func TestL1ReplacedRenewalCountsFromItsOwnArrival(t *testing.T) {
+	w := three(t)
+	w.ready("n2")
+	w.renew("n2", 2*second)
+	w.now += 300 * ms
+	w.renew("n2", 2*second)
+	arrived := w.now
+	w.run(200 * ms)
+	got := w.m.members["n2"].expiry - arrived
+	w.want(got == w3, "the session expires %d ms after the arrival", got/ms)
 }
 
 func TestL2L3NoNodeIsDeclaredDeadBeforeW(t *testing.T) {
@@ -238,6 +251,7 @@ func TestF2RenewalFastPath(t *testing.T) {
 	ask(100)
 	w.want(len(r.Commit(r.Ride(), w.now)) == 0, "granted before the Machine has approved the session again")
 	w.ready("n2")
+	w.now += 100 * ms
 	early := r.Ride()
 	ask(101)
 	w.want(len(r.Commit(early, w.now)) == 0, "granted by an entry that went to the log before the renewal came")
@@ -248,7 +262,7 @@ func TestF2RenewalFastPath(t *testing.T) {
 	w.want(len(grants) == 1 && grants[0].Frame.Grant.Seq == 101 && grants[0].Until == w.now+2*second, "grants %+v", grants)
 	w.want(r.Due() == never, "nothing waits")
 
-	w.now += w3 // the last lease known to the Machine has expired, but the concurrently granted one has not
+	w.now += w3 - second // the last lease known to the Machine has expired, but the concurrently granted one has not
 	w.step(Tick{})
 	w.want(!w.m.members["n2"].down, "declared dead while its lease may last")
 	ask(102)

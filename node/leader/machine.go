@@ -141,7 +141,8 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 	return m
 }
 
-// wait returns W, the time after a session's last grant by which its children have stopped (L2).
+// wait returns W, the time after the arrival of a session's last granted renewal by which
+// its children have stopped (L2).
 func (m *Machine) wait() int64 {
 	switch m.cfg.Mutant {
 	case NoWait:

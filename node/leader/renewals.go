@@ -35,6 +35,7 @@ type Renewals struct {
 type fastPathSession struct {
 	node   sup.NodeName
 	wait   int64       // W
+	batch  int64       // see Machine.batchDelay
 	terms  lease.Grant // template of the session's grants
 	expiry Instant     // the session cannot time out before this (L1)
 	lease  Instant     // latest possible end of the agent's lease
@@ -71,7 +72,7 @@ func (r *Renewals) ask(stream uint64, peer sup.NodeName, q *lease.Renew, now Ins
 		return false, false
 	}
 	v.heard = now
-	due := now + batchDelay(v.terms.H, v.terms.Stagger) + v.terms.H/8
+	due := now + v.batch + v.terms.H/8
 	if sooner = len(r.waiting) == 0 || due < r.due; sooner {
 		r.due = due
 	}
@@ -169,7 +170,8 @@ func (r *Renewals) grant(confirmed []renewal, now Instant) (grants []Granted) {
 		if v == nil {
 			continue // its session may be over (L4)
 		}
-		v.expiry, v.lease, v.seq = max(v.expiry, now+v.wait), max(v.lease, q.at+v.terms.TTL), q.seq
+		v.expiry = max(v.expiry, q.waitBegins(now, v.terms.H, r.mutant)+v.wait)
+		v.lease, v.seq = max(v.lease, q.at+v.terms.TTL), q.seq
 		g := v.terms
 		g.Seq = q.seq
 		grants = append(grants, Granted{Send: Send{Stream: q.stream, Frame: lease.ToAgent{Grant: &g}}, Node: v.node, Until: v.lease})
@@ -179,7 +181,7 @@ func (r *Renewals) grant(confirmed []renewal, now Instant) (grants []Granted) {
 
 // approve enables fast-path renewals for a session. It reports whether the renewal that terms names
 // was already granted.
-func (r *Renewals) approve(n sup.NodeName, wait int64, terms lease.Grant) (granted bool) {
+func (r *Renewals) approve(n sup.NodeName, wait, batch int64, terms lease.Grant) (granted bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	v := r.approved[terms.Session]
@@ -187,7 +189,7 @@ func (r *Renewals) approve(n sup.NodeName, wait int64, terms lease.Grant) (grant
 		v = &fastPathSession{node: n}
 		r.approved[terms.Session] = v
 	}
-	v.wait, v.terms = wait, terms
+	v.wait, v.batch, v.terms = wait, batch, terms
 	return v.seq >= terms.Seq
 }
 
@@ -209,7 +211,7 @@ func (r *Renewals) collectGrants(s sup.Session, recall bool) (v fastPathSession)
 func (m *Machine) approveLiveSessions() {
 	for n := range m.st.Nodes() {
 		if n.Live() {
-			m.renewals.approve(n.Name, m.wait(), m.grantFor(n, n.Session, 0))
+			m.renewals.approve(n.Name, m.wait(), m.batchDelay(n), m.grantFor(n, n.Session, 0))
 		}
 	}
 }

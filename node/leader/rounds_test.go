@@ -75,6 +75,31 @@ func TestL8MachineGrantsOnlyRenewalsOfConfirmedRounds(t *testing.T) {
 	w.want(len(w.grants(acts, "n2")) == 1 && len(w.grants(acts, "n3")) == 0, "the first round led to %+v", acts)
 }
 
+func TestL1OnlyLargerClustersBatchRounds(t *testing.T) {
+	for nodes, want := range map[int]int64{3: 0, 19: 0, 20: 25 * ms, 1000: 25 * ms} {
+		w := newWorld(t)
+		w.quick = true
+		for i := range nodes {
+			w.member(sup.NodeName(fmt.Sprint("n", i+1)))
+		}
+		w.lead(withRounds)
+		w.up("n2")
+		w.renew("n2", 0)
+		w.advance(25 * ms)
+		w.step(Confirmed{Round: 1})
+		w.seen()
+		w.m.renewals.Ride()
+		w.m.renewals.Ask(w.stream["n2"], &lease.Renew{Session: w.session["n2"], Seq: 100, Left: 2 * second}, w.now)
+		due := w.m.renewals.Due() - w.now
+		w.want(due == want+500*ms/8, "%d nodes: the fast path is due after %d", nodes, due)
+		arrived := w.now
+		for w.renew("n2", 2*second); len(of[Confirm](w.acts)) == 0 && w.now < arrived+second; {
+			w.advance(ms)
+		}
+		w.want(w.now-arrived == want, "%d nodes: the round began after %d ms", nodes, (w.now-arrived)/ms)
+	}
+}
+
 // slowVoter calls a function while each of its answers is in transit.
 type slowVoter struct {
 	Voters

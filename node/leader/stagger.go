@@ -18,7 +18,3 @@ func (m *Machine) stagger(n *fsm.Node) int64 {
 	}
 	return min(max(int64(len(m.members)/100)*staggerPer100Nodes, m.cfg.MinStagger), m.st.Lease().TTL/6)
 }
-
-// batchDelay returns how long a renewal may wait for its confirmation to begin. Every lease is that much shorter when
-// the leader fails, so the time that agents will lose to the stagger is deducted.
-func batchDelay(h, stagger int64) int64 { return max(h-stagger, h/4) }

@@ -50,7 +50,7 @@ var (
 		"grant_any_session", "proof_after_restore", "smaller_wait", "read_without_index", "spawns_not_resent", "leftovers_forgotten",
 		"orphan_waits_for_running", "schedule_ignores_local_time", "schedule_never_expires", "stop_before_turn", "move_without_turn",
 		"unresponsive_ignored", "extend_before_commit", "extension_ignored", "agents_not_extended",
-		"alarms_not_inherited", "wake_slot_never_freed", "copy_takes_stream"}
+		"alarms_not_inherited", "wake_slot_never_freed", "copy_takes_stream", "wait_from_earlier_renewal"}
 	CoreMutants = []string{"exit_applied_twice", "terminate_without_tombstone", "node_down_any_session", "register_any_replaced",
 		"report_any_incarnation", "slot_guard_off", "window_lost", "group_forgotten", "start_before_init", "stops_not_awaited",
 		"own_clock", "bounds_ignored", "choice_ignored", "suspects_trusted",

@@ -65,6 +65,7 @@ var mutants = []struct {
 	{"no_wait", rough(every{faultPartition: 1500, faultBreak: 700}, nil), 20, safety},
 	{"grant_before_commit", rough(every{faultPartition: 1000}, func(p *Plan) { p.Belief, p.Clients = 4*second, 1 }), 300, safety},
 	{"wait_one_short", rough(every{faultPartition: 1000}, func(p *Plan) { p.GoShare, p.Stubborn, p.Jitter = 100, 60, 80*millisecond }), 60, safety},
+	{"wait_from_earlier_renewal", slowConfirmations, 60, safety},
 	{"no_l3", rough(every{faultElect: 1000, faultPartition: 1500}, nil), 20, safety},
 	{"no_l4", rough(every{faultPartition: 500}, func(p *Plan) {
 		p.Commit, p.Long, p.Plain, p.Edge, p.ByEntries = 250*millisecond, 1200*millisecond, 3, true, true
@@ -99,6 +100,7 @@ var mutants = []struct {
 	{"renewals_wait_for_disk", frozenDisks, 5, []string{"L8"}},
 	{"transfer_without_disks", frozenDisks, 5, []string{"L8"}},
 	{"read_before_apply", rough(nil, func(p *Plan) { p.Voters, p.Rules = 1, rules{Reads: 60} }), 60, []string{"R1"}},
+	{"rounds_batched_like_entries", silentAgents, 10, []string{"L8"}},
 	{"no_ticks", rough(nil, nil), 5, []string{"L9"}},
 	// The core.
 	{"own_clock", rough(nil, nil), 5, []string{"I9"}},
@@ -204,7 +206,28 @@ func busyMachine(p *Plan) { p.Dropped, p.KeepsLeases = 100, true }
 var (
 	staleLeaders = rough(every{faultElect: 600, faultPartition: 1000}, func(p *Plan) { p.Belief = 3 * second })
 	frozenDisks  = rough(every{faultFreeze: 2500}, func(p *Plan) { p.Long, p.KeepsLeases = 3*second, true })
+	// Children stop as late as they may, after grants that came long after their renewals.
+	slowConfirmations = rough(every{faultPartition: 700, faultElect: 4000}, func(p *Plan) {
+		p.Plain, p.Edge, p.GoShare, p.Stubborn, p.Long = 3, true, 100, 90, 2*second
+		p.Jitter, p.Busy = p.Settings.Lease().TimerDelay()*98/100, 20*millisecond
+	})
+	// With the default lease, a node tolerates a silence of TTL − H, less the time that a grant takes.
+	silentAgents = rough(nil, func(p *Plan) {
+		p.Settings.LeaseTTL, p.Settings.HeartbeatInterval = 3*second, 500*millisecond
+		p.Plain, p.Clients, p.Until, p.Silence, p.KeepsLeases = 5, 1, 25*second, 2400*millisecond, true
+	})
 )
+
+func TestL1SilenceWithinTheLeaseCostsNone(t *testing.T) {
+	seeds := keepSeeds(budget(3, 5, 50))
+	if stats, _, _ := swarm(t, seeds, Options{Tune: silentAgents}, time.Time{}); stats.Faults[faultPause] < len(seeds) {
+		t.Errorf("%d pauses in %d histories: too few to test the rule", stats.Faults[faultPause], len(seeds))
+	}
+}
+
+func TestL1WaitFromArrivalIsLongEnough(t *testing.T) {
+	swarm(t, keepSeeds(budget(3, 10, 100)), Options{Tune: slowConfirmations}, time.Time{})
+}
 
 func TestL8FrozenDisksCostNoLease(t *testing.T) {
 	seeds := make([]uint64, budget(3, 10, 100))

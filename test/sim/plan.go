@@ -51,6 +51,7 @@ type Plan struct {
 	Mixed       bool  // the cluster starts at the previous version and is upgraded
 	Most        int   // maximum children per entry; 0 = no limit
 	KeepsLeases bool  // no fault of the plan may cost a lease
+	Silence     int64 // agents are paused for this long, one at a time
 	ByEntries   bool  // entries confirm renewals and reads, as before state version 4
 	Dropped     int   // percent of renewals that reach only the fast path
 	Stagger     int64 // as in a large cluster, whose agents send digests and retry slowly

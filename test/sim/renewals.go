@@ -20,7 +20,7 @@ import (
 var RenewalMutants = []string{"grant_after_failure", "grant_in_other_term", "attach_to_earlier_entry", "term_omitted",
 	"ttl_change_keeps_fast_path", "down_keeps_fast_path", "bump_keeps_fast_path", "fast_grants_not_counted", "fast_path_waits_for_machine",
 	"round_without_majority", "round_ignores_terms", "round_ignores_own_term", "round_counts_earlier_answers", "round_counts_nonvoters",
-	"rounds_before_upgrade", "renewals_wait_for_disk", "read_before_apply", "no_ticks"}
+	"rounds_before_upgrade", "renewals_wait_for_disk", "read_before_apply", "no_ticks", "rounds_batched_like_entries"}
 
 // drawRenewals lets the leader's state machine miss renewals in some histories.
 func (p *Plan) drawRenewals(seed uint64) {
@@ -35,17 +35,23 @@ type renewalID struct {
 	seq     uint64
 }
 
+// arrival holds the newest elected term and the leader's clock when a renewal arrived.
+type arrival struct {
+	term uint64
+	at   int64
+}
+
 // grantLedger is the ground truth about one leadership's grants.
 type grantLedger struct {
-	arrived map[renewalID]uint64  // the newest elected term when the renewal first arrived
-	until   map[sup.Session]int64 // the end of the last lease, by the leader's clock
+	arrived map[renewalID]arrival // of its first copy
+	until   map[sup.Session]int64 // when the children of its last lease have stopped, by the leader's clock
 	ended   map[sup.Session]bool  // its NodeDown is proposed
 	gen     uint64                // of the newest proposed Bump
 	ttl     int64                 // in the state at the machine's last step
 }
 
 func newGrantLedger() grantLedger {
-	return grantLedger{arrived: map[renewalID]uint64{}, until: map[sup.Session]int64{}, ended: map[sup.Session]bool{}}
+	return grantLedger{arrived: map[renewalID]arrival{}, until: map[sup.Session]int64{}, ended: map[sup.Session]bool{}}
 }
 
 // checksRules is false for other mutants, which must lead to a visible failure.
@@ -59,15 +65,16 @@ func (l *leadership) checkGrant(g *lease.Grant) {
 		return
 	}
 	k, name := &l.grants, l.p.h.name
-	switch term := k.arrived[renewalID{g.Session, g.Seq}]; {
-	case term != l.term:
-		l.w.fail("L1", "%s grants in term %d a renewal that arrived in term %d", name, l.term, term)
+	arrived := k.arrived[renewalID{g.Session, g.Seq}]
+	switch {
+	case arrived.term != l.term:
+		l.w.fail("L1", "%s grants in term %d a renewal that arrived in term %d", name, l.term, arrived.term)
 	case k.ended[g.Session] || g.Session.Gen < k.gen:
 		l.w.fail("L4", "%s grants a lease to session %s after proposing to end it", name, g.Session)
 	case g.TTL != k.ttl:
 		l.w.fail("F2", "%s grants a TTL of %d after it changed to %d", name, g.TTL, k.ttl)
 	}
-	k.until[g.Session] = l.p.h.local() + g.TTL
+	k.until[g.Session] = max(k.until[g.Session], arrived.at+fsm.Lease{TTL: g.TTL}.Wait())
 }
 
 // checkProposal notes the sessions that an entry ends.
@@ -79,7 +86,7 @@ func (l *leadership) checkProposal(e fsm.Entry) {
 		if d := c.NodeDown; d != nil {
 			l.grants.ended[d.Session] = true
 			if l.p.h.local() < l.grants.until[d.Session] && l.w.plan.Settings.FastFailover == "off" {
-				l.w.fail("L2", "%s declares %s down during its lease", l.p.h.name, d.Node)
+				l.w.fail("L2", "%s declares %s down less than W after a granted renewal arrived", l.p.h.name, d.Node)
 			}
 		}
 	}
@@ -89,8 +96,8 @@ func (l *leadership) checkProposal(e fsm.Entry) {
 func (l *leadership) received(stream uint64, f lease.FromAgent) {
 	w := l.w
 	if q := f.Renew; q != nil && l.renewals != nil {
-		if id := (renewalID{q.Session, q.Seq}); l.grants.arrived[id] == 0 {
-			l.grants.arrived[id] = w.raft.term
+		if id := (renewalID{q.Session, q.Seq}); l.grants.arrived[id].term == 0 {
+			l.grants.arrived[id] = arrival{w.raft.term, l.p.h.local()}
 		}
 		if l.renewals.Ask(stream, q, l.p.h.local()) {
 			l.p.post(max(0, l.p.h.clock.when(l.renewals.Due())-w.now)+w.late(), tagWake, sourceTimer, l.overdue)
@@ -217,6 +224,20 @@ func (w *World) freezeDisks(d int64) bool {
 	}
 	w.struck = max(w.struck, w.now+d)
 	return true
+}
+
+// silenceAgents pauses one agent at a time for as long as the plan says that it must tolerate.
+func (w *World) silenceAgents() {
+	w.every(w.plan.Silence+w.plan.Settings.LeaseTTL, tagFault, func() bool {
+		if h := pick(w, w.hosts); !w.calm && !h.disk.runs && h.proc != nil {
+			w.after(w.upTo(w.plan.Settings.HeartbeatInterval), tagFault, func() {
+				w.stats.Faults[faultPause]++
+				h.proc.pause()
+				w.after(w.plan.Silence, tagFault, h.proc.resume)
+			})
+		}
+		return !w.calm
+	})
 }
 
 // writes reports whether a host's disk completes writes.

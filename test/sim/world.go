@@ -238,6 +238,9 @@ func (w *World) begin() {
 	w.planShutdown()
 	w.planLineage()
 	w.beginFaults()
+	if w.plan.Silence > 0 {
+		w.silenceAgents()
+	}
 	if w.plan.CutLinks {
 		w.cutLeaderLinks()
 	}
