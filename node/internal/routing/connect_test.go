@@ -2,6 +2,7 @@ package routing
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
@@ -17,6 +19,7 @@ import (
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/virtual"
 )
 
 type agentRole struct{ fixedRole }
@@ -160,5 +163,44 @@ func TestReconnectDelayEndsWhenGrantIsOverdue(t *testing.T) {
 				t.Errorf("the longest delay is %s, want close to %s", longest, limit)
 			}
 		}
+	})
+}
+
+// A new leader may need a second to apply the entries of a bulk operation. The agents that are waiting
+// for it by then have used half of their leases.
+func TestStaggeredAgentsStayWithSlowElection(t *testing.T) {
+	t.Parallel()
+	const stagger, election = 500 * time.Millisecond, 850 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		network, elected := virtual.NewNetwork(), time.Now().Add(election)
+		network.Latency = func(string, string) time.Duration { return time.Millisecond }
+		open := func(name sup.NodeName) *rpc.Port {
+			host := network.Start(string(name))
+			p, err := rpc.Open(rpc.Config{Node: name, Listener: host, Dial: host.Dial, Insecure: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { p.Close() })
+			return p
+		}
+		server := open("n2")
+		server.SetLeader(func() (sup.NodeName, string, bool) { return "n2", "", time.Now().After(elected) })
+		server.OnSync(func(*rpc.SyncConn) { <-t.Context().Done() })
+		var agents sync.WaitGroup
+		for i := range 30 {
+			name := sup.NodeName(fmt.Sprint("a", i))
+			book := peers.NewBook([]peers.Server{{Name: "n1", Addr: "n1"}, {Name: "n2", Addr: "n2"}}, nil, nil)
+			client := peers.NewClient(raft.ServerID(name), open(name), book, fsm.Lease{TTL: int64(6 * stagger), H: int64(stagger)})
+			client.Stagger.Store(int64(stagger))
+			agents.Go(func() {
+				time.Sleep(time.Duration(i) * time.Millisecond)
+				conn := New(agentRole{}, client, nil, hclog.NewNullLogger()).search(t.Context(), "n1", func() {})
+				if late := time.Since(elected); late > stagger/4 {
+					t.Errorf("%s connected %s after the election", name, late)
+				}
+				conn.Close()
+			})
+		}
+		agents.Wait()
 	})
 }

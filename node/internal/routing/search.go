@@ -82,7 +82,13 @@ func (r *Router) search(ctx context.Context, hint sup.NodeName, stalled func()) 
 				began = time.Time{} // ends the head start
 			}
 			plan.failed(a, r.peers.Name, interval)
-			plan.next[a.route] = plan.next[a.route].Add(r.jitter() + r.backoff(now.Sub(opened)))
+			pause := r.backoff(now.Sub(opened))
+			// A server that held the attempt is waiting for an election, which may end at any moment. Those
+			// attempts stay as spread out as they began.
+			if time.Since(a.began) < interval/2 {
+				pause += r.jitter()
+			}
+			plan.next[a.route] = plan.next[a.route].Add(pause)
 		}
 	}
 }
