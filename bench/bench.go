@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/supnode/supnode/bench/nomad"
 	"github.com/supnode/supnode/bench/report"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
@@ -83,6 +84,10 @@ func (b *bench) experiments() []experiment {
 		{"commands", "command failover by lease", 1, false, b.withCommands("off", (*c).leaseFailovers)},
 		{"nomad", "Nomad", 1, false, b.measureNomad},
 		{"nomad", "supnode under the same load", 1, true, b.withCommands("off", (*c).asPeer)},
+		{"silence", "silent follower", 12, true, b.silence(false)},
+		{"silence", "silent follower, short lease", 8, false, b.silence(true)},
+		{"nomad-silence", "silent follower, Nomad", 8, false, b.nomadSilence(nomad.Default, 20*time.Second, nomadDefaultSilence)},
+		{"nomad-silence", "silent follower, tuned Nomad", 8, false, b.nomadSilence(nomad.Tuned, 2*time.Second, nomadTunedSilence)},
 		{"schedules", "schedules", 1, false, b.withCommands("loopback", (*c).schedulesIdle, (*c).schedulesDue)},
 		{"bundles", "bundles", 1, false, b.withCommands("loopback", (*c).bundles)},
 		{"bundles", "restarts with a bundle", 1, false, b.withCommands("loopback", (*c).bundleCrashes)},
@@ -98,8 +103,8 @@ var codes = map[string][]string{
 	"large": {"G8", "G11"}, "messages": {"G9", "G10"}, "bulk": {"G13"}, "commands": {"G14"},
 }
 
-// stressGoals saturate the machine for ten minutes or more each, so they run only on request.
-var stressGoals = []string{"short-lease", "large"}
+// stressGoals take ten minutes or saturate the machine, so they run only on request.
+var stressGoals = []string{"nomad-silence", "short-lease", "large"}
 
 func (b *bench) selected(goals string) bool {
 	return slices.ContainsFunc(strings.Fields(goals), func(goal string) bool {

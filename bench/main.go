@@ -33,7 +33,7 @@ func main() {
 func runBenchmark() (err error) {
 	b := &bench{current: newVersion("current")}
 	format := flag.String("o", "table", "output format: table or json")
-	goals := flag.String("goals", "", "run the goals that match this regular expression, such as 'start|failover' (default: all but short-lease and large)")
+	goals := flag.String("goals", "", "run the goals that match this regular expression, such as 'start|failover' (default: all but nomad-silence, short-lease and large)")
 	compare := flag.Bool("release", true, "also measure the last release (needs the git history)")
 	flag.StringVar(&b.current.supnode, "binary", "", "supnode binary for the command benchmarks (default: build it)")
 	flag.DurationVar(&b.lease.TTL, "ttl", 3*time.Second, "lease_ttl; heartbeat_interval is a sixth of it")

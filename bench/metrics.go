@@ -8,7 +8,7 @@ var lastRelease = cluster.Releases[len(cluster.Releases)-1]
 var metrics []*metric
 
 func define(goal, name, unit string, t target) *metric {
-	m := &metric{goal, name, unit, t}
+	m := &metric{goal: goal, name: name, unit: unit, target: t}
 	metrics = append(metrics, m)
 	return m
 }

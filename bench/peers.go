@@ -27,7 +27,7 @@ const (
 )
 
 // peerMetrics are the rows that are measured in the same way for supnode and Nomad.
-type peerMetrics struct{ start, restart, nodeLost, memory, idleCPU, idleWrites *metric }
+type peerMetrics struct{ start, restart, memory, idleCPU, idleWrites *metric }
 
 // definePeer defines the rows of one system. With a baseline, each row has a target relative to it.
 func definePeer(name string, baseline *peerMetrics) (m peerMetrics) {
@@ -39,7 +39,6 @@ func definePeer(name string, baseline *peerMetrics) (m peerMetrics) {
 	}
 	m.start = row("start 30 commands", "s", 1.0/30, func(m *peerMetrics) *metric { return m.start })
 	m.restart = row("restart a killed command", "s", 1.0/20, func(m *peerMetrics) *metric { return m.restart })
-	m.nodeLost = define("nomad", name+": replace a silent follower", "s", nil)
 	m.memory = row("memory of all nodes (PSS)", "MiB", 0.1, func(m *peerMetrics) *metric { return m.memory })
 	m.idleCPU = row("idle CPU, busiest server", "%", 0.5, func(m *peerMetrics) *metric { return m.idleCPU })
 	m.idleWrites = row("idle disk writes a day, busiest", "MiB", 0.5, func(m *peerMetrics) *metric { return m.idleWrites })
@@ -51,6 +50,7 @@ type orchestrator interface {
 	Run(ctx context.Context, n int, script string) error
 	PIDs() []int
 	Follower(context.Context) (pid int, err error)
+	LostNode(context.Context) (bool, error)
 }
 
 // supnodePeer makes a commandCluster an orchestrator.
@@ -79,12 +79,19 @@ func (s supnodePeer) Follower(ctx context.Context) (int, error) {
 	return pid, nil
 }
 
+// LostNode has nothing to add, because a node kills its commands before it is declared down.
+func (supnodePeer) LostNode(context.Context) (bool, error) { return false, nil }
+
 func (s *commandCluster) asPeer(ctx context.Context) error {
 	return s.measurePeer(ctx, supnodePeer{s}, s.Dir, supnodeRows)
 }
 
-// measureNomad does nothing unless nomad is in PATH.
-func (b *bench) measureNomad(ctx context.Context, v *version) (err error) {
+func (b *bench) measureNomad(ctx context.Context, v *version) error {
+	return b.withNomad(ctx, nomad.Default, func(o orchestrator, dir string) error { return v.measurePeer(ctx, o, dir, nomadRows) })
+}
+
+// withNomad calls measure with a new cluster. It does nothing unless nomad is in PATH.
+func (b *bench) withNomad(ctx context.Context, h nomad.Heartbeats, measure func(o orchestrator, dir string) error) error {
 	program, err := exec.LookPath("nomad")
 	if err != nil {
 		log.Print("skipped: nomad is not in PATH")
@@ -100,35 +107,23 @@ func (b *bench) measureNomad(ctx context.Context, v *version) (err error) {
 	if err := os.Chmod(dir, 0o777); err != nil {
 		return err
 	}
-	c, err := nomad.Start(ctx, program, dir)
+	c, err := nomad.Start(ctx, program, dir, h)
 	if err != nil {
 		return err
 	}
-	return errors.Join(v.measurePeer(ctx, c, dir, nomadRows), c.Close())
+	return errors.Join(measure(c, dir), c.Close())
 }
 
-// measurePeer runs commands that append one byte to a file and then sleep.
+// measurePeer measures starts, restarts and the cost of idle commands.
 func (v *version) measurePeer(ctx context.Context, o orchestrator, dir string, rows peerMetrics) error {
 	starts, err := watch(filepath.Join(dir, "starts"))
 	if err != nil {
 		return err
 	}
 	defer starts.close()
-	file := filepath.Join(starts.dir, "marks")
-	if err := errors.Join(os.WriteFile(file, nil, 0o666), os.Chmod(file, 0o666)); err != nil {
+	file, script, err := markingScript(starts.dir)
+	if err != nil {
 		return err
-	}
-	// running finds the commands below some servers. A busy system may have restarted some by itself.
-	running := func(servers ...int) (pids []int) {
-		for _, server := range servers {
-			below, _ := proc.Descendants(server) // the callers report an empty result
-			for _, p := range below {
-				if isCommand(p) {
-					pids = append(pids, p.PID)
-				}
-			}
-		}
-		return pids
 	}
 	timeStarts := func(m *metric, n int, cause func() error) error {
 		marks, err := os.ReadFile(file)
@@ -144,14 +139,13 @@ func (v *version) measurePeer(ctx context.Context, o orchestrator, dir string, r
 		v.time(m, time.Since(began))
 		return nil
 	}
-	script := fmt.Sprintf("echo >> %s; exec %s 3600", file, sleepProgram)
 	if err := timeStarts(rows.start, peerCommands, func() error { return o.Run(ctx, peerCommands, script) }); err != nil {
 		return err
 	}
 	if err := v.measureIdle(ctx, o.PIDs(), rows); err != nil {
 		return err
 	}
-	all := running(o.PIDs()...)
+	all := commandsBelow(o.PIDs()...)
 	if len(all) != peerCommands {
 		return fmt.Errorf("%d of %d commands are running", len(all), peerCommands)
 	}
@@ -160,15 +154,27 @@ func (v *version) measurePeer(ctx context.Context, o orchestrator, dir string, r
 			return err
 		}
 	}
-	victim, err := o.Follower(ctx)
-	if err := errors.Join(err, sleep(ctx, time.Second)); err != nil { // the last command replaces its shell
-		return err
+	return nil
+}
+
+// markingScript returns a file in dir, and a script that appends one byte to it and then sleeps.
+func markingScript(dir string) (file, script string, err error) {
+	file = filepath.Join(dir, "marks")
+	err = errors.Join(os.WriteFile(file, nil, 0o666), os.Chmod(file, 0o666))
+	return file, fmt.Sprintf("echo >> %s; exec %s 3600", file, sleepProgram), err
+}
+
+// commandsBelow finds the commands of some servers. A busy system may have restarted some by itself.
+func commandsBelow(servers ...int) (pids []int) {
+	for _, server := range servers {
+		below, _ := proc.Descendants(server) // the callers report an empty result
+		for _, p := range below {
+			if isCommand(p) {
+				pids = append(pids, p.PID)
+			}
+		}
 	}
-	lost := running(victim)
-	if len(lost) == 0 {
-		return errors.New("the follower runs no command")
-	}
-	return timeStarts(rows.nodeLost, len(lost), killer(victim))
+	return pids
 }
 
 func isCommand(p proc.Process) bool {

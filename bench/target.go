@@ -11,6 +11,7 @@ import (
 type metric struct {
 	goal, name, unit string
 	target           target // may be nil
+	higherIsBetter   bool   // although it is not a rate
 }
 
 // target judges a metric. It returns nil if the value to compare with was not measured.
@@ -57,7 +58,7 @@ const tolerance = 1.1
 // regressed reports whether a time, size or rate is worse than the last release's. Counts have targets.
 func (b *bench) regressed(m *metric) bool {
 	r := b.current.median(m) / b.release.median(m)
-	if m.unit == "/s" {
+	if m.unit == "/s" || m.higherIsBetter {
 		r = 1 / r
 	}
 	return m.unit != "" && m.goal != "limits" && r > tolerance

@@ -21,8 +21,7 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// config makes each agent a server and a client, like a supnode server. Heartbeats are lowered so that
-// a lost node is detected in about the time of supnode's default lease. The agent contacts nothing but
+// config makes each agent a server and a client, like a supnode server. The agent contacts nothing but
 // its peers: no cloud metadata service, Consul, Docker or update check.
 const config = `
 name = %[1]q
@@ -36,8 +35,7 @@ plugin "raw_exec" { config { enabled = true } }
 server {
   enabled = true
   bootstrap_expect = 3
-  min_heartbeat_ttl = "1s"
-  heartbeat_grace = "1s"
+  %[7]s
   server_join { retry_join = [%[6]q], retry_interval = "1s" }
 }
 client {
@@ -50,6 +48,15 @@ client {
   }
 }
 `
+
+// Heartbeats holds the server settings that decide when a node is lost.
+type Heartbeats string
+
+// The settings that are compared.
+const (
+	Default Heartbeats = ""
+	Tuned   Heartbeats = "min_heartbeat_ttl = \"1s\"\n  heartbeat_grace = \"1s\""
+)
 
 // nobody is the user that runs Nomad instead of root, which would change the host's cgroups.
 const nobody = 65534
@@ -66,7 +73,7 @@ type agent struct {
 }
 
 // Start starts a cluster in dir, which every user must be able to write, and waits for its nodes.
-func Start(ctx context.Context, program, dir string) (_ *Cluster, err error) {
+func Start(ctx context.Context, program, dir string, h Heartbeats) (_ *Cluster, err error) {
 	c, addrs := &Cluster{dir: dir}, machine.Addrs(9)
 	defer func() {
 		if err != nil {
@@ -77,7 +84,7 @@ func Start(ctx context.Context, program, dir string) (_ *Cluster, err error) {
 	for i := range 3 {
 		name := fmt.Sprint("n", i+1)
 		data := filepath.Join(dir, name)
-		text := fmt.Appendf(nil, config, name, data, port(3*i), port(3*i+1), port(3*i+2), addrs[2])
+		text := fmt.Appendf(nil, config, name, data, port(3*i), port(3*i+1), port(3*i+2), addrs[2], h)
 		if err := os.WriteFile(data+".hcl", text, 0o644); err != nil {
 			return nil, err
 		}
@@ -148,6 +155,13 @@ func (c *Cluster) Follower(ctx context.Context) (int, error) {
 		return c.agents[2].cmd.Process.Pid, err
 	}
 	return c.agents[1].cmd.Process.Pid, err
+}
+
+// LostNode reports whether the servers have declared a node down.
+func (c *Cluster) LostNode(ctx context.Context) (bool, error) {
+	var nodes []struct{}
+	err := c.call(ctx, "GET", `/v1/nodes?filter=Status=="down"`, nil, &nodes)
+	return len(nodes) > 0, err
 }
 
 // Close kills the agents, and the executors and tasks that outlive them.
