@@ -24,8 +24,8 @@ func (a *api) clusterRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodPatch, Path: "/v1/cluster", OperationID: "set-cluster", Responses: refuses(changing), Summary: "Change cluster settings", Tags: []string{"cluster"},
 		Description: "Omitted settings are unchanged. Settings apply to all nodes and override their config files. A " +
-			"lease_ttl too short for a running server's election timeout is rejected; the error names the " +
-			"servers to restart and the lowest value allowed until then.",
+			"lease_ttl too short for a running server's election timeout is rejected. The error's `reasons` then " +
+			"names the servers: restart each with POST /v1/nodes/{node}/restart?lease_ttl=VALUE, and retry.",
 		Metadata: map[string]any{needs: Admin},
 	}, a.setCluster)
 	register(a, huma.Operation{

@@ -118,6 +118,9 @@ func (p problem) MarshalJSON() ([]byte, error) {
 	for _, name := range r.fields {
 		members = append(members, member{name, p.field(name)})
 	}
+	if p.Code == sup.CodeInvalidSpec && len(p.Reasons) > 0 {
+		members = append(members, member{"reasons", p.field("reasons")})
+	}
 	if p.Failure != nil {
 		members = append(members, member{"failure", p.Failure})
 	}

@@ -3,13 +3,22 @@ package admin
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/reqctx"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 type nodeRestarter interface {
 	StartRestart(context.Context, sup.NodeName) (sup.NodeInfo, error)
+}
+
+type restartNode struct {
+	Writing
+	Node     sup.NodeName `path:"node"`
+	LeaseTTL string       `query:"lease_ttl" doc:"A shorter lease_ttl that is about to be set. The server derives its election timeout from it." example:"500ms"`
 }
 
 func (a *api) nodeRestartRoute() {
@@ -21,13 +30,22 @@ func (a *api) nodeRestartRoute() {
 			"the progress. If `incarnation` changes, the node has lost its session and its commands.",
 		Responses:     refuses(changing, sup.CodeNodeNotFound, sup.CodeRestartFailed, sup.CodeNodeUnreachable),
 		DefaultStatus: http.StatusAccepted, Metadata: map[string]any{needs: Admin},
-	}, func(ctx context.Context, in *changeNode) (*struct{ Body sup.NodeInfo }, error) {
+	}, func(ctx context.Context, in *restartNode) (*struct{ Body sup.NodeInfo }, error) {
 		backend, err := capability[nodeRestarter](a)
 		if err != nil {
 			return nil, err
 		}
-		info, err := once(ctx, a, in.Writing, []any{"restart-node", in.Node}, func(ctx context.Context) (sup.NodeInfo, error) {
-			return backend.StartRestart(ctx, in.Node)
+		var ttl time.Duration
+		request := []any{"restart-node", in.Node}
+		if in.LeaseTTL != "" {
+			ttl, err = time.ParseDuration(in.LeaseTTL)
+			if err != nil || ttl < fsm.MinLeaseTTL || ttl > fsm.MaxLeaseTTL {
+				return nil, invalidAt("query.lease_ttl", "invalid value %q: expected a duration from 500ms to 1m", in.LeaseTTL)
+			}
+			request = append(request, ttl)
+		}
+		info, err := once(ctx, a, in.Writing, request, func(ctx context.Context) (sup.NodeInfo, error) {
+			return backend.StartRestart(reqctx.WithNextLease(ctx, ttl), in.Node)
 		})
 		if err != nil {
 			return nil, err

@@ -71,8 +71,9 @@ func (c *command) clusterSet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set SETTING=VALUE…", Short: "Change cluster-wide settings",
 		Long: "Change " + strings.Join(settings[:4], ", ") + " or " + settings[4] + " on all nodes,\noverriding their config files.\n" +
-			"\nChildren are not restarted. A longer lease_ttl takes effect immediately. Shortening it may take\n" +
-			"several steps with server restarts in between; the error message gives the next step.",
+			"\nA longer lease_ttl takes effect immediately. If a shorter one needs shorter election timeouts, the\n" +
+			"servers first restart in place, one at a time, as with `supnode nodes restart`: their commands keep\n" +
+			"running, and their actors move or restart.",
 		Example: "  supnode cluster set lease_ttl=10s heartbeat_interval=1s --dry-run",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -89,23 +90,21 @@ func (c *command) clusterSet() *cobra.Command {
 			if dry {
 				query.Set("dry_run", "true")
 			}
-			return c.show(cmd.Context(), httpclient.Request{Method: http.MethodPatch, Path: []string{"v1", "cluster"}, Query: query, Body: body}, func(ans httpclient.Answer) error {
-				var l struct {
-					Changes []struct{ Name, From, To string }
-				}
-				if err := ans.Into(&l); err != nil {
-					return err
-				}
-				if len(l.Changes) == 0 {
-					_, err := fmt.Fprintln(c.Out, "no changes")
-					return err
-				}
-				rows := [][]string{{"SETTING", "FROM", "TO"}}
-				for _, s := range l.Changes {
-					rows = append(rows, []string{s.Name, s.From, s.To})
-				}
-				return table(c.Out, rows)
-			})
+			set := httpclient.Request{Method: http.MethodPatch, Path: []string{"v1", "cluster"}, Query: query, Body: body}
+			refusal := c.show(cmd.Context(), set, c.printSettingChanges)
+			servers := serversToRestart(refusal)
+			switch {
+			case len(servers) == 0 || dry && c.output == "json":
+				return refusal
+			case dry:
+				_, err := fmt.Fprintf(c.Out, "would restart %s in place to shorten election timeouts, then change the settings\n", nodeList(servers))
+				return err
+			}
+			if err := c.restartForLease(cmd.Context(), servers, body); err != nil {
+				printError(c.Err, refusal) // it has the steps for servers that cannot restart in place
+				return err
+			}
+			return c.show(cmd.Context(), set, c.printSettingChanges)
 		},
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 			names := make([]string, len(settings))
@@ -117,6 +116,24 @@ func (c *command) clusterSet() *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "show the changes without applying them")
 	return cmd
+}
+
+func (c *command) printSettingChanges(ans httpclient.Answer) error {
+	var l struct {
+		Changes []struct{ Name, From, To string }
+	}
+	if err := ans.Into(&l); err != nil {
+		return err
+	}
+	if len(l.Changes) == 0 {
+		_, err := fmt.Fprintln(c.Out, "no changes")
+		return err
+	}
+	rows := [][]string{{"SETTING", "FROM", "TO"}}
+	for _, s := range l.Changes {
+		rows = append(rows, []string{s.Name, s.From, s.To})
+	}
+	return table(c.Out, rows)
 }
 
 // settingsBody builds the request for SETTING=VALUE arguments. The cluster validates the values.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -44,5 +45,9 @@ func (c *Client) RestartNode(ctx context.Context, name supervisor.NodeName) erro
 // StartRestart is like RestartNode, but returns the node's status once the restart has begun; see
 // [supervisor.NodeInfo.RestartFinished].
 func (c *Client) StartRestart(ctx context.Context, name supervisor.NodeName) (supervisor.NodeInfo, error) {
-	return fetch[supervisor.NodeInfo](ctx, c, post("nodes", string(name), "restart"))
+	r := post("nodes", string(name), "restart")
+	if ttl := reqctx.NextLease(ctx); ttl > 0 {
+		r = r.param("lease_ttl", ttl.String())
+	}
+	return fetch[supervisor.NodeInfo](ctx, c, r)
 }

@@ -98,6 +98,8 @@ type Config struct {
 	// with status 70.
 	Exit func(why string)
 
+	nextLease time.Duration // see restartRequest; set from the handover
+
 	// Set only by the randomized test.
 	wrapLog func(store.Log) store.Log
 	mutant  leader.Mutant

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -12,6 +13,9 @@ import (
 
 // nodePortName is the name of the node port's listener in a handover.
 const nodePortName = "rpc"
+
+// nextLeasePart is the optional part of a handover that holds restartRequest.NextLease.
+const nextLeasePart = "next lease"
 
 // checkRestart confirms that the installed binary can take over from this process.
 func (n *Node) checkRestart(ctx context.Context) (inplace.Binary, error) {
@@ -27,7 +31,7 @@ func (n *Node) checkRestart(ctx context.Context) (inplace.Binary, error) {
 
 // handOver replaces the process with the binary of the last checkRestart. It returns only if that
 // fails, and the node then continues. No actor may be running.
-func (n *Node) handOver(ctx context.Context) error {
+func (n *Node) handOver(ctx context.Context, nextLease time.Duration) error {
 	// The API goes first, so that its slow requests do not keep the published ports waiting.
 	grace, cancel := context.WithTimeout(ctx, inplace.Grace)
 	defer cancel()
@@ -56,6 +60,9 @@ func (n *Node) handOver(ctx context.Context) error {
 	}
 	n.publisher.Save(h)
 	n.routes.Save(h)
+	if nextLease > 0 {
+		h.Put(nextLeasePart, nextLease)
+	}
 	h.KeepListener(nodePortName, n.port.Socket())
 	h.DataLock = h.Keep(n.id.LockFile())
 	return n.process.Exec(ctx, h)
@@ -70,6 +77,9 @@ func (n *Node) inherit(ctx context.Context) (*inplace.Handover, error) {
 	port, err := h.TakeListener(nodePortName)
 	if port != nil {
 		n.cfg.RPC.Listener = port
+	}
+	if err == nil && h != nil && h.Parts[nextLeasePart] != nil {
+		err = h.Get(nextLeasePart, &n.cfg.nextLease)
 	}
 	return h, err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
@@ -25,6 +26,8 @@ const methodRestart = "restart"
 
 type restartRequest struct {
 	By string `cbor:"1,keyasint,omitempty"`
+	// NextLease is a lease_ttl that the next process's election timeout must allow (D1), or 0.
+	NextLease time.Duration `cbor:"620,keyasint,omitempty" since:"5"`
 }
 
 const (
@@ -93,7 +96,7 @@ func (n *Node) StartRestart(ctx context.Context, name sup.NodeName) (sup.NodeInf
 	if !feature.RestartInPlace.In(a.Cluster.Version) {
 		return before, restartNeedsUpgrade(a.Cluster.Older)
 	}
-	var req restartRequest
+	req := restartRequest{NextLease: reqctx.NextLease(ctx)}
 	req.By, _ = ctx.Value(askerKey{}).(string)
 	if name == n.cfg.Name {
 		return n.beginRestart(ctx, req)
@@ -206,7 +209,7 @@ func (n *Node) restart(ctx context.Context, req restartRequest, announced func()
 		flush, cancel := context.WithTimeout(ctx, flushTimeout)
 		n.courier.Flush(flush)
 		cancel()
-		err = n.handOver(ctx)
+		err = n.handOver(ctx, req.NextLease)
 	}
 	err = cmp.Or(context.Cause(ctx), err)
 	n.agent.CancelRestart(err.Error())

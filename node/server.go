@@ -226,7 +226,7 @@ func (s *server) applied(a fsm.Applied) {
 func (s *server) startRaft(founders bootstrap.Founders) error {
 	n := s.node
 	o := replica.Options{
-		Port: n.port, Peers: s.members.RaftPeers(), Timeout: n.peers.ElectionTimeout(s.ctx),
+		Port: n.port, Peers: s.members.RaftPeers(), Timeout: n.peers.ElectionTimeout(s.ctx, n.cfg.nextLease),
 		Created: n.id.RaftCreated, OnCommit: n.metrics.observeCommit,
 	}
 	if founders != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -33,8 +34,9 @@ func (n *Node) remember(learned agent.Remember) error {
 }
 
 // checkSettings rejects invalid settings and a lease that would not outlast an election (D1). Raft
-// timeouts are fixed at a tenth of the TTL when a process starts, so the TTL must be lowered in
-// steps, with restarts in between. Retries are not checked, so they get the recorded outcome.
+// timeouts are fixed at a tenth of the TTL when a process starts, so the problem's Reasons name the
+// servers that must restart first. Its message has the steps for servers that cannot restart in place.
+// Retries are not checked, so they get the recorded outcome.
 func (s *server) checkSettings(ctx context.Context, c *fsm.Set, key string) error {
 	var is fsm.Settings
 	var version int
@@ -71,7 +73,13 @@ func (s *server) checkSettings(ctx context.Context, c *fsm.Set, key string) erro
 	default:
 		why = fmt.Sprintf("an election could outlast it until the servers have restarted: %s, then retry", restartAdvice(slow, version))
 	}
-	return sup.InvalidSpec([]sup.FieldError{{Location: "lease_ttl", Message: fmt.Sprintf("%s is too short for now: %s", sup.Of(time.Duration(next.LeaseTTL)), why)}})
+	p := sup.InvalidSpec([]sup.FieldError{{Location: "lease_ttl", Message: fmt.Sprintf("%s is too short for now: %s", sup.Of(time.Duration(next.LeaseTTL)), why)}})
+	if len(silent) == 0 && feature.RestartInPlace.In(version) {
+		for _, name := range slices.Sorted(slices.Values(slow)) {
+			p.Reasons = append(p.Reasons, sup.NodeReason{Node: sup.NodeName(name), Reason: "an election could outlast it"})
+		}
+	}
+	return p
 }
 
 // restartAdvice says how to restart servers in a cluster of the given version.

@@ -33,6 +33,9 @@ func TestLeaseReductionLimit(t *testing.T) {
 		if (err != nil) != (len(refusal) > 0) || err != nil && code(err) != sup.CodeInvalidSpec {
 			t.Fatalf("lease_ttl %s: %v", ttl, err)
 		}
+		if p, _ := errors.AsType[*sup.Problem](err); p != nil && (len(p.Reasons) == 3) != strings.Contains(p.Detail, "restart n1, n2 and n3") {
+			t.Errorf("lease_ttl %s: %v names %v as the servers to restart", ttl, err, p.Reasons)
+		}
 		for _, words := range refusal {
 			if !strings.Contains(err.Error(), words) {
 				t.Errorf("lease_ttl %s: %v does not say %q", ttl, err, words)

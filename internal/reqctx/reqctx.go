@@ -2,9 +2,15 @@
 // node and to a client.
 package reqctx
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
-type atOnceKey struct{}
+type (
+	atOnceKey    struct{}
+	nextLeaseKey struct{}
+)
 
 // SenderKey is the context key under which package actor finds the actor that sends a message. An
 // idempotency key shares it, as a [*Keyed], so that a message costs only one lookup.
@@ -40,3 +46,15 @@ func WithAtOnce(ctx context.Context) context.Context {
 
 // AtOnce reports whether ctx was marked by WithAtOnce.
 func AtOnce(ctx context.Context) bool { return ctx.Value(atOnceKey{}) != nil }
+
+// WithNextLease has a server that restarts in place derive its election timeout from a lease_ttl that
+// is about to be set.
+func WithNextLease(ctx context.Context, ttl time.Duration) context.Context {
+	return context.WithValue(ctx, nextLeaseKey{}, ttl)
+}
+
+// NextLease returns the lease_ttl attached to ctx, or 0.
+func NextLease(ctx context.Context) time.Duration {
+	ttl, _ := ctx.Value(nextLeaseKey{}).(time.Duration)
+	return ttl
+}

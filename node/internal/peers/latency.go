@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/poll"
 )
 
@@ -110,9 +111,14 @@ func (c *Client) SlowNetworkAdvice() string {
 
 // ElectionTimeout returns the Raft timeout for a starting server: a tenth of the lease, or more if
 // even the nearest server is too far away for that. Such a cluster could otherwise never elect the
-// leader that it needs to raise lease_ttl.
-func (c *Client) ElectionTimeout(ctx context.Context) time.Duration {
-	standard := time.Duration(c.Lease().RaftTimeout())
+// leader that it needs to raise lease_ttl. If next is a shorter lease than the current one, the timeout
+// suits both.
+func (c *Client) ElectionTimeout(ctx context.Context, next time.Duration) time.Duration {
+	terms := c.Lease()
+	if next >= fsm.MinLeaseTTL {
+		terms.TTL = min(terms.TTL, int64(next))
+	}
+	standard := time.Duration(terms.RaftTimeout())
 	needed := func(rtt time.Duration) time.Duration { return max(standard, rtt*3/2) }
 	ctx, cancel := context.WithTimeout(ctx, maxStartDelay)
 	defer cancel()

@@ -117,8 +117,12 @@ func (c *randomCluster) serve(s *randomServer, p *process, dir string, bootstrap
 		return err
 	}
 	p.mutant = c.mutant
+	timeout := randomElectionTimeout
+	if c.chance(c.shortTimeouts) {
+		timeout /= 6
+	}
 	err = p.Start(Options{
-		Port: port, Timeout: randomElectionTimeout, Bootstrap: bootstrap,
+		Port: port, Timeout: timeout, Bootstrap: bootstrap,
 		Created: func() error { return nil }, OnCommit: func(time.Duration, int, error) {},
 		wrap: func(inner transport) transport { return randomLink{inner, c, p} },
 		Peers: rpc.Peers[raft.ServerAddress]{

@@ -95,6 +95,7 @@ type profile struct {
 	faultGap, writeGap time.Duration // mean time between actions, and between proposals
 	atVotes            float64       // chance that a request for a vote brings the next action forward
 	storm              time.Duration // longest period of faults
+	shortTimeouts      float64       // chance that a server starts with the timeout of a sixth of the lease (D1)
 }
 
 const ms = time.Millisecond
@@ -113,7 +114,7 @@ func anyProfile(r *rand.Rand) profile {
 			crash: oneOf(r, 0, 1, 2), membership: oneOf(r, 0, 0, 3),
 		},
 		faultGap: oneOf(r, 50*ms, 150*ms, 400*ms), writeGap: oneOf(r, 50*ms, 200*ms),
-		atVotes: oneOf(r, 0, 0.5), storm: oneOf(r, 2*time.Second, 10*time.Second),
+		atVotes: oneOf(r, 0, 0.5), storm: oneOf(r, 2*time.Second, 10*time.Second), shortTimeouts: oneOf(r, 0, 0, 0.4),
 	}
 }
 

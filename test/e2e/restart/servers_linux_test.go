@@ -29,6 +29,31 @@ func startServers(t *testing.T) (hosts []*host) {
 	return hosts
 }
 
+// D1: one command lowers the lease to a third. The leader accepts that only once every server reports a
+// shorter election timeout.
+func TestOneCommandLowersTheLease(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	hosts := startServers(t)
+	h := hosts[0]
+	var commands []*web
+	for _, on := range hosts {
+		commands = append(commands, h.publishWeb("on-"+on.name, on.name, machine.Addr(), ""))
+	}
+	if out := h.supnode("cluster", "set", "lease_ttl=5s", "--dry-run"); !strings.Contains(out, "would restart n1, n2 and n3") || h.node("n1").Restart != nil {
+		t.Errorf("the dry run must only name the servers:\n%s", out)
+	}
+
+	out := h.supnode("cluster", "set", "lease_ttl=5s")
+
+	if strings.Count(out, " restarted in ") != 3 || !regexp.MustCompile(`lease_ttl +15s +5s`).MatchString(out) {
+		t.Errorf("each server must restart once before the lease changes:\n%s", out)
+	}
+	for _, w := range commands {
+		w.unchanged()
+	}
+}
+
 func TestThreeServersRestartInTurn(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
