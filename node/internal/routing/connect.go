@@ -170,7 +170,7 @@ func (s *stream) Close() error {
 func (s *stream) Send(f lease.FromAgent) error {
 	if f.Renew != nil {
 		terms, rtt := s.router.peers.Lease(), s.router.peers.Port.RoundTrip()
-		if !terms.AllowsBatching(rtt) { // every leader version commits such a renewal at once (L1)
+		if !terms.AllowsBatching(rtt) { // every leader version confirms such a renewal at once (L1)
 			f.Renew = new(*f.Renew)
 			f.Renew.Left = min(f.Renew.Left, terms.TTL/2-1)
 		}
