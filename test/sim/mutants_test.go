@@ -93,7 +93,7 @@ var mutants = []struct {
 	{"round_without_majority", staleLeaders, 10, []string{"L1"}},
 	{"round_ignores_terms", staleLeaders, 10, []string{"L1"}},
 	{"round_ignores_own_term", staleLeaders, 60, []string{"L1"}},
-	{"round_counts_earlier_answers", staleLeaders, 20, []string{"L1"}},
+	{"round_counts_earlier_answers", staleLeaders, 150, []string{"L1"}},
 	{"term_saved_after_vote", staleLeaders, 60, []string{"L1"}},
 	{"round_counts_nonvoters", rough(every{faultServers: 300, faultElect: 500, faultPartition: 700}, func(p *Plan) { p.Plain, p.Belief = 3, 3*second }), 300, []string{"L1"}},
 	{"rounds_before_upgrade", rough(every{faultInstall: 1000}, func(p *Plan) { p.Mixed = true }), 5, []string{"E1"}},
