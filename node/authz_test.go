@@ -28,7 +28,7 @@ func TestRestartedAgentRemembersTokensAndLease(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer first.Close()
-	await.True(t, "the agent saves what it learned", func() bool { return first.id.RequiresTokens() && first.id.HeartbeatInterval() != 0 })
+	await.True(t, "the agent saves what it learned", func() bool { return first.id.RequiresTokens() && first.id.HeartbeatInterval() > cfg.HeartbeatInterval })
 	first.Close()
 	server.Close()
 
