@@ -5,10 +5,12 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -29,14 +31,18 @@ type consoleRig struct {
 	*testing.T
 	cluster *supnodetest.Cluster
 	addr    string
+	flags   []string
 }
 
-func startConsoleRig(t *testing.T) consoleRig {
+func startConsoleRig(t *testing.T, changes ...func(*node.Config)) consoleRig {
 	c := supnodetest.Start(t, 3, supnodetest.Config(func(cfg *node.Config) {
 		cfg.LeaseTTL = 20 * time.Second
 		cfg.Exec = node.ExecConfig{Enabled: true, Allow: []string{"/bin/sh", "/bin/cat", "/usr/lib/postgresql/**"}}
 		cfg.Exec.Volumes = t.TempDir()
 		cfg.Exec.DisableConsole = cfg.Name == "n3"
+		for _, change := range changes {
+			change(cfg)
+		}
 	}))
 	api, err := admin.New(c.Node("n1"), admin.Options{})
 	if err != nil {
@@ -44,12 +50,12 @@ func startConsoleRig(t *testing.T) consoleRig {
 	}
 	server := httptest.NewServer(api)
 	t.Cleanup(server.Close)
-	return consoleRig{t, c, server.URL}
+	return consoleRig{t, c, server.URL, nil}
 }
 
 // args splits words, which precede --, and appends the command.
 func (r consoleRig) args(words string, command ...string) []string {
-	args := append(strings.Fields(words), "--addr", r.addr)
+	args := append(append(strings.Fields(words), "--addr", r.addr), r.flags...)
 	if len(command) > 0 {
 		args = append(append(args, "--"), command...)
 	}
@@ -163,6 +169,54 @@ func TestExec(t *testing.T) {
 	wait := r.daemon(t.Context(), "on-n2")
 	r.cluster.Kill("n2")
 	wait()
+}
+
+// withToken returns the rig with an API that requires a token, which its commands send.
+func (r consoleRig) withToken(name string) (consoleRig, *admin.Tokens) {
+	tokens := admin.NewTokens([]admin.Token{admin.NewToken(name, admin.Operator, "sesame")})
+	api, err := admin.New(r.cluster.Node("n1"), admin.Options{Live: tokens})
+	if err != nil {
+		r.Fatal(err)
+	}
+	server := httptest.NewServer(api)
+	r.Cleanup(server.Close)
+	r.addr, r.flags = server.URL, []string{"--token", "sesame"}
+	return r, tokens
+}
+
+func TestExecHasTheChildsIdentityAndEndsWithItsRights(t *testing.T) {
+	t.Parallel()
+	var log transcript
+	user := os.Geteuid()
+	r := startConsoleRig(t, func(cfg *node.Config) {
+		cfg.LeaseTTL, cfg.Slog = 5*time.Second, slog.New(slog.NewTextHandler(&log, nil))
+		if os.Geteuid() == 0 {
+			user, cfg.Exec.Users = 65534, []string{"root", "65534"}
+		}
+	})
+	r.expect(0, strings.NewReader("hunter2"), "secrets put db")
+	r.expect(0, nil, fmt.Sprint("run db --node n2 --secrets PASSWORD=db --ready-after 1ms --stdin-open --user ", user), "/bin/cat")
+	ann, tokens := r.withToken("ann")
+	if out, _ := ann.expect(0, nil, "exec db", "sh", "-c", "echo $(id -u) $PASSWORD"); out != fmt.Sprintln(user, "hunter2") {
+		t.Errorf("got %q, want the child's user %d and its secret", out, user)
+	}
+	for event, detail := range map[string]string{"started": "$PASSWORD", "ended": "status=0"} {
+		line := regexp.MustCompile("audit: exec " + event + ".*").FindString(log.String())
+		for _, want := range []string{"by=ann", "child=db/main", detail} {
+			r.contains(line, want)
+		}
+	}
+
+	revoked := ann.daemon(t.Context(), "db")
+	tokens.Set([]admin.Token{admin.NewToken("bob", admin.Operator, "other")})
+	revoked()
+
+	// The client reaches the node directly, so only the fence can end the program.
+	local := r
+	local.addr = r.cluster.AdminURL("n2")
+	fenced := local.daemon(t.Context(), "db")
+	r.cluster.CutOff("n2")
+	r.contains(fenced(), "the child has stopped")
 }
 
 func TestExecDrivesPsqlOnATerminal(t *testing.T) {

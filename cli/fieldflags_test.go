@@ -66,7 +66,7 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 	for i := range reflect.TypeFor[supervisor.ExecArgs]().NumField() {
 		field := reflect.TypeFor[supervisor.ExecArgs]().Field(i)
 		name := field.Tag.Get("json")
-		if name == "command" || name == "args,omitempty" {
+		if name == "command" || name == "args,omitempty" || name == "attach,omitempty" { // --wait sets attach
 			continue
 		}
 		name = name[:len(name)-len(",omitempty")]

@@ -63,6 +63,9 @@ func (c *command) run() *cobra.Command {
 			if waits && (replicated || f.spec["restart"] == string(supervisor.Permanent) || f.exec["ready"] != nil) {
 				return usagef("--wait and --from cannot be combined with --count, --restart permanent or readiness checks")
 			}
+			if f.interactive && !waits {
+				return usagef("-i needs --wait or --from")
+			}
 			if replicated {
 				f.spec["count"] = count
 			}
@@ -72,11 +75,15 @@ func (c *command) run() *cobra.Command {
 				}
 				return c.runScheduled(cmd.Context(), f, args[0], args[1:])
 			}
-			if waits && hasInput(c.In, inputGrace) {
-				return usageError{errInputIgnored}
+			var streams jobStreams
+			if waits {
+				var err error
+				if streams, err = c.planStreams(cmd.Context(), f); err != nil {
+					return err
+				}
 			}
 			if from != "" {
-				return c.runFrom(cmd.Context(), f, from, args)
+				return c.runFrom(cmd.Context(), f, streams, from, args)
 			}
 			body, err := f.manifest(args[0], args[1:], waits)
 			if err == nil {
@@ -87,7 +94,7 @@ func (c *command) run() *cobra.Command {
 			}
 			defer c.showPulls(cmd.Context(), body)()
 			if waits {
-				return c.runJob(cmd.Context(), job{Key: childKey(args[0], soleChild)}, body)
+				return c.runJob(cmd.Context(), job{Key: childKey(args[0], soleChild)}, streams, body)
 			}
 			if err := c.startSupervisor(cmd, args[0], body, replicated); err != nil {
 				return err
@@ -98,7 +105,8 @@ func (c *command) run() *cobra.Command {
 	}
 	f = describeChild(cmd, "id", "behavior", "count", "significant", "after")
 	cmd.Flags().IntVar(&count, "count", 0, "run this many replicas, main.1 to main.N, spread over the nodes")
-	cmd.Flags().BoolVar(&waits, "wait", false, "run the command once, print its output and exit with its status")
+	cmd.Flags().BoolVar(&waits, "wait", false, "run the command once with this stdin, stdout and stderr, and exit with its status")
+	cmd.Flags().BoolVarP(&f.interactive, "interactive", "i", false, "with --wait, also pass input from a terminal, or from a pipe that is silent for the first 5s")
 	cmd.Flags().StringVar(&from, "from", "", "run the command once with the spec of this `SUP/CHILD`; implies --wait")
 	c.addClientFlags(cmd)
 	return cmd

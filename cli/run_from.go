@@ -27,11 +27,11 @@ const removeWithin = time.Minute
 var (
 	inheritedFields = []string{"secrets", "require", "selector"}
 	programFields   = []string{"command", "args", "ready", "liveness", "watchdog", "normal_exit", "stdin_open", "tty",
-		"stop_signal", "stop_signal_to", "container_port"}
+		"stop_signal", "stop_signal_to", "container_port", "attach"}
 )
 
 // runFrom runs a command once with the spec of the child at path, and then removes it.
-func (c *command) runFrom(ctx context.Context, f *childFlags, path string, command []string) error {
+func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams, path string, command []string) error {
 	parent, source, err := c.declaredChild(ctx, path)
 	if err != nil {
 		return err
@@ -61,7 +61,7 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, path string, comma
 	}
 	defer c.showPulls(ctx, body)()
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
-	err = c.runJob(ctx, j, body)
+	err = c.runJob(ctx, j, streams, body)
 	stop() // a second signal ends the process
 	if failed := c.removeJob(ctx, j); failed != nil {
 		fmt.Fprintf(c.Err, "warning: cannot remove %s, which may still run; see supnode ps %s\n", j.Key, j.Supervisor)

@@ -3,8 +3,6 @@ package cli_test
 import (
 	"context"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -42,18 +40,8 @@ func TestOneOffCommands(t *testing.T) {
 		t.Error("an interrupted command succeeded")
 	}
 
-	pipe, writer, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer pipe.Close()
-	defer writer.Close()
-	r.expect(0, pipe, "run --from shop", "cat") // an idle pipe
-	writer.WriteString("select 1")
-	_, errs := r.expect(2, pipe, "run run-piped --wait --dir "+dir, "/bin/sh", "-c", "touch ran")
-	r.contains(errs, "cannot pass input")
-	if _, err := os.Stat(filepath.Join(dir, "ran")); err == nil {
-		t.Error("the command ran without its input")
+	if out, errs := r.expect(0, strings.NewReader("input"), "run --from db/main", "sh", "-c", "cat; echo oops >&2"); out != "input" || !strings.HasPrefix(errs, "oops\n") {
+		t.Errorf("got %q and %q, want the input and oops", out, errs)
 	}
 	if out, _ := r.expect(0, nil, "sup list -o json"); strings.Contains(out, "run-") || !strings.Contains(out, "shop") {
 		t.Errorf("want only shop and db, got %s", out)

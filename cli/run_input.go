@@ -1,38 +1,73 @@
 package cli
 
 import (
-	"errors"
+	"bufio"
 	"io"
-	"os"
+	"sync/atomic"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
-// inputGrace is how long a job's start waits for the writer of a pipe. An idle pipe is no reason to
-// refuse: ssh and CI runners leave one open.
-const inputGrace = 200 * time.Millisecond
+const (
+	// inputGrace is how long a job's start waits for the first byte of a pipe.
+	inputGrace = 200 * time.Millisecond
+	// inputPatience is how long its stdin then stays open without a byte. ssh and CI runners leave an
+	// idle pipe open, which must not make a job hang.
+	inputPatience = 5 * time.Second
+)
 
-var errInputIgnored = errors.New("supnode run cannot pass input to the command; use supnode exec SUP/CHILD -- COMMAND, " +
-	"deliver a file with --files, or add < /dev/null if the input is not meant for it")
+// jobInput is the stdin of a job.
+type jobInput struct {
+	from   *bufio.Reader
+	peeked chan struct{} // closed once from has data or has ended
+	empty  bool          // valid after peeked
+	// demanded is set by -i. The job then waits for the first byte indefinitely.
+	demanded bool
+	onIdle   func()      // called when the job is given EOF although from has not ended
+	passed   atomic.Bool // the job has been offered data
+}
 
-// hasInput reports whether a file or pipe has data within wait. It may consume a byte.
-func hasInput(in io.Reader, wait time.Duration) bool {
-	if in == nil || isTerminalInput(in) {
+// newJobInput begins to read in, unless it is a terminal that was not asked for. As a read cannot be
+// interrupted, one may be pending until the process exits.
+func newJobInput(in io.Reader, demanded bool) *jobInput {
+	j := &jobInput{from: bufio.NewReader(in), peeked: make(chan struct{}), demanded: demanded, onIdle: func() {}}
+	if in == nil || isTerminalInput(in) && !demanded {
+		j.empty = true
+		close(j.peeked)
+		return j
+	}
+	go func() {
+		_, err := j.from.Peek(1) // nohup, for one, leaves a stdin that cannot be read
+		j.empty = err != nil
+		close(j.peeked)
+	}()
+	return j
+}
+
+// await reports whether the input has data or has ended within wait.
+func (j *jobInput) await(wait time.Duration) bool {
+	select {
+	case <-j.peeked:
+		return true
+	default:
+	}
+	select {
+	case <-j.peeked:
+		return true
+	case <-time.After(wait):
 		return false
 	}
-	if f, ok := in.(*os.File); ok {
-		ready := []unix.PollFd{{Fd: int32(f.Fd()), Events: unix.POLLIN}}
-		n, err := unix.Poll(ready, int(wait.Milliseconds()))
-		for errors.Is(err, unix.EINTR) {
-			n, err = unix.Poll(ready, 0)
-		}
-		if n <= 0 {
-			return false
-		}
-		n, _ = f.Read(make([]byte, 1))
-		return n > 0
+}
+
+func (j *jobInput) hasData(wait time.Duration) bool { return j.await(wait) && !j.empty }
+
+func (j *jobInput) Read(p []byte) (int, error) {
+	if !j.demanded && !j.await(inputPatience) {
+		j.onIdle()
+		return 0, io.EOF
 	}
-	buffer, ok := in.(interface{ Len() int }) // any other reader might block
-	return ok && buffer.Len() > 0
+	if <-j.peeked; j.empty {
+		return 0, io.EOF
+	}
+	j.passed.Store(true)
+	return j.from.Read(p)
 }

@@ -32,7 +32,7 @@ type job struct {
 }
 
 // runJob starts a job from its manifest or child spec, waits until it is over and returns how it exited.
-func (c *command) runJob(ctx context.Context, j job, body []byte) error {
+func (c *command) runJob(ctx context.Context, j job, streams jobStreams, body []byte) error {
 	sup, child := string(j.Supervisor), string(j.Child)
 	name, path := sup, []string{"v1", "supervisors"}
 	if j.sibling {
@@ -53,9 +53,18 @@ func (c *command) runJob(ctx context.Context, j job, body []byte) error {
 	if err != nil {
 		return err
 	}
-	start, err := firstOutput(ctx, cl, j.Key, before.LastID)
-	if err == nil {
-		err = c.printOutput(ctx, httpclient.LogQuery{Supervisor: sup, Child: child, After: start})
+	seen, attached := 0, false
+	if streams.attach {
+		seen, err = c.attachJob(ctx, j.Key, streams.input)
+		if attached = err == nil; !attached && ctx.Err() == nil {
+			fmt.Fprintf(c.Err, "warning: reading the output from the log, where stderr is merged into stdout: %s\n", eventline.Printable(err.Error()))
+		}
+	}
+	if !attached {
+		var start string
+		if start, err = firstOutput(ctx, cl, j.Key, before.LastID); err == nil {
+			err = c.printOutput(ctx, httpclient.LogQuery{Supervisor: sup, Child: child, After: start}, seen)
+		}
 	}
 	printed := err == nil
 	if !printed && ctx.Err() == nil {
@@ -71,8 +80,8 @@ func (c *command) runJob(ctx context.Context, j job, body []byte) error {
 	result := eventline.Printable(fmt.Sprintf("%s ran on %s and exited: %s", name, ch.Node, lastExit(ch)))
 	err = c.printAnswer(ans, c.reportsLine(result))
 	if ch.LastExit.Reason == supervisor.ExitNormal {
-		if hasInput(c.In, 0) { // it came after the start
-			return errInputIgnored
+		if in := streams.input; in.hasData(0) && !in.passed.Load() {
+			return errors.New("the input came too late to reach " + name + "; use -i to wait for it, or < /dev/null if it is not meant for the job")
 		}
 		return err
 	}
@@ -123,23 +132,21 @@ func firstOutput(ctx context.Context, cl *httpclient.Client, k supervisor.Key, s
 	}
 }
 
-// printOutput follows the output of a job until it ends. With -o json it goes to stderr.
-func (c *command) printOutput(ctx context.Context, q httpclient.LogQuery) error {
+// printOutput follows the output of a job in its log until it ends, except for the first skip bytes.
+func (c *command) printOutput(ctx context.Context, q httpclient.LogQuery, skip int) error {
 	cl, err := c.cluster()
 	if err != nil {
 		return err
 	}
-	out := c.Out
-	if c.output == "json" {
-		out = c.Err
-	}
-	screen := eventline.ForLog(out)
+	screen := eventline.ForLog(c.jobOutput())
 	q.Follow, q.Lines = true, maxLines
 	err = c.printLog(ctx, cl, q, func(rec httpclient.LogRecord) error {
 		if rec.Note != "" && q.Run != 0 { // other notes only describe the end of the job
 			fmt.Fprintf(c.Err, "supnode: %s\n", eventline.Printable(rec.Note))
 		}
-		_, err := screen.Write(rec.Data)
+		seen := min(skip, len(rec.Data))
+		skip -= seen
+		_, err := screen.Write(rec.Data[seen:])
 		return err
 	})
 	return errors.Join(err, screen.Finish())

@@ -26,6 +26,9 @@ var _ = addFeature(combinedFeature{
 			args.Init, args.ShmSize, args.Hostname, args.TTY, args.Tmpfs = new(g.oneIn(2)), 1<<20, "db", true, []string{"/tmp:size=1m"}
 			args.Liveness, args.Ready = &sup.Liveness{Healthcheck: true}, &sup.Ready{Healthcheck: true}
 		}
+		if g.s.has(feature.Attach) && !args.TTY && !args.StdinOpen && g.oneIn(4) {
+			args.Attach = sup.AttachOptional
+		}
 		c.Behavior, c.Args = sup.ExecBehavior, sup.Args(args)
 	}},
 	invariant: imagesAreInUse,

@@ -44,7 +44,7 @@ func ExampleSpec_Validate() {
 		fmt.Println(e.Location, "-", e.Message)
 	}
 	// Output:
-	// children[0].args[0].comand - unknown field "comand"; exec accepts command, args, env, env_file, dir, stop_signal, liveness, limits, ready, user, umask, stdin_open, stop_signal_to, normal_exit, group, watchdog, bundle, writable, files, image, pull_secret, container_port, volumes, init, shm_size, hostname, tty, network, tmpfs and env_secret
+	// children[0].args[0].comand - unknown field "comand"; exec accepts command, args, env, env_file, dir, stop_signal, liveness, limits, ready, user, umask, stdin_open, stop_signal_to, normal_exit, group, watchdog, bundle, writable, files, image, pull_secret, container_port, volumes, init, shm_size, hostname, tty, network, tmpfs, env_secret and attach
 	// children[0].args[0].command - exec needs a command, such as "/bin/sleep"
 }
 

@@ -64,7 +64,17 @@ type ExecArgs struct {
 	Tmpfs    []string `json:"tmpfs,omitempty" doc:"Paths in the container at which to mount memory, as PATH[:OPTIONS], such as /tmp:size=64m,mode=1777." since:"5"`
 
 	EnvSecret string `json:"env_secret,omitempty" doc:"Name of a secret that holds variables in the syntax of env_file. They override env_file; env and secrets override them." since:"5"`
+	Attach    Attach `json:"attach,omitempty" enum:"optional,required" doc:"Set by supnode run --wait: hold the command's streams for up to 15 seconds until a client attaches to them. Without a client, optional leaves stdin empty, and required kills the command." since:"5"`
 }
+
+// Attach says whether a command waits for a client that supplies its input and reads its output.
+type Attach string
+
+// The values of Attach.
+const (
+	AttachOptional Attach = "optional"
+	AttachRequired Attach = "required"
+)
 
 // StopSignal names the signal that asks a command to stop. The default is SIGTERM.
 type StopSignal string
@@ -132,6 +142,11 @@ func (v *validator) execValues(o *object, a *ExecArgs) {
 	}
 	if t := a.StopSignalTo; t != "" && t != StopGroup && t != StopMain {
 		o.wrong("stop_signal_to", "unknown value %q; use group (all processes) or main (the main process only)", string(t))
+	}
+	if a.Attach != "" && a.Attach != AttachOptional && a.Attach != AttachRequired {
+		o.wrong("attach", "unknown value %q; use optional or required", string(a.Attach))
+	} else if a.Attach != "" && (a.TTY || a.StdinOpen) {
+		o.wrong("attach", "attach cannot be combined with tty or stdin_open")
 	}
 	if _, err := strconv.ParseUint(a.Umask, 8, 9); a.Umask != "" && err != nil {
 		o.wrong("umask", `%q is not a valid umask; use octal digits, such as "022"`, a.Umask)

@@ -45,6 +45,7 @@ type FlatCommand struct {
 	Tmpfs    json.RawMessage `json:"tmpfs,omitempty"`
 
 	EnvSecret json.RawMessage `json:"env_secret,omitempty"`
+	Attach    json.RawMessage `json:"attach,omitempty"`
 }
 
 // unflattened converts a valid flat command. An invalid one is left for Validate, which can then

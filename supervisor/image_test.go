@@ -88,6 +88,8 @@ func TestContainerFieldsAreValidated(t *testing.T) {
 		`"image": "web", "init": "no"`:                                    "true or false",
 		`"image": "web", "shm_size": "1KiB"`:                              "less than",
 		`"image": "web", "hostname": "a b"`:                               "not a host name",
+		`"image": "web", "attach": "yes"`:                                 "use optional or required",
+		`"image": "web", "attach": "required", "tty": true`:               "cannot be combined",
 		`"image": "web", "tmpfs": ["tmp"]`:                                "not an absolute path",
 		`"image": "web", "tmpfs": ["/tmp:dev"]`:                           "invalid option",
 		`"image": "web", "tmpfs": ["/a/"], "volumes": ["/b:/a"]`:          "twice",

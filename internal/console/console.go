@@ -42,8 +42,9 @@ const (
 
 // ExecRequest describes a program to run in the context of a command.
 type ExecRequest struct {
-	Command  []string  `json:"command" doc:"The program and its arguments." cbor:"1,keyasint,omitempty"`
+	Command  []string  `json:"command,omitempty" doc:"The program and its arguments." cbor:"1,keyasint,omitempty"`
 	Terminal *Terminal `json:"terminal,omitempty" doc:"Gives the program a terminal, which merges stderr into stdout." cbor:"2,keyasint,omitempty"`
+	Attach   bool      `json:"attach,omitempty" doc:"Run no program, but connect to the streams of the command itself, which must set attach." cbor:"3,keyasint,omitempty"`
 }
 
 // Terminal describes the client's terminal.
@@ -64,6 +65,9 @@ var terminalType = regexp.MustCompile(`^[\w.+-]{0,64}$`)
 // Check returns the location and the description of the request's first mistake, if it has one.
 func (r ExecRequest) Check() (location, problem string) {
 	switch {
+	case r.Attach && (len(r.Command) > 0 || r.Terminal != nil):
+		return "attach", "attach cannot be combined with command or terminal"
+	case r.Attach:
 	case len(r.Command) == 0 || r.Command[0] == "":
 		return "command", "the program is missing"
 	case slices.ContainsFunc(r.Command, func(word string) bool { return strings.Contains(word, "\x00") }):

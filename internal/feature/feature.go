@@ -74,6 +74,7 @@ const (
 
 // The features of version 5.
 const (
+	Attach           Feature = 5 // a client can attach to the streams of a command
 	ContainerOptions Feature = 5 // a container may set init, shm_size, hostname, tty and tmpfs, and probe with its HEALTHCHECK
 	DeletedBundles   Feature = 5 // an earlier revision may name a deleted bundle, so a rollback checks for it
 	GeneratedSecrets Feature = 5 // a command may have env_secret, and a secret with an owner is immutable
@@ -82,6 +83,8 @@ const (
 	NodeInstances    Feature = 5 // a copy of a node cannot end the session of the original
 	DerivedVersions  Feature = 5 // mixed versions follow from the specs, so they survive a resume
 	LostMembers      Feature = 5 // a start does not wait for a per-node member that is disconnected
+	PlannedRestarts  Feature = 5 // a child counts the restarts that followed no failure
+	RevisionAuthors  Feature = 5 // a revision records who applied it
 	ReportedCauses   Feature = 5 // the node reports why a command exited, apart from its output
 	ScaleFillsGaps   Feature = 5 // scaling a set in a sub-supervisor brings back the replicas that were removed
 	SecretProbation  Feature = 5 // crashes after the rotation of a secret back off and do not stop the supervisor

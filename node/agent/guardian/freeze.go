@@ -90,11 +90,18 @@ func (r *Runner) background(f func()) {
 	})
 }
 
-// beginFreeze holds back new commands and probes, and cancels the running command probes and guests.
+// beginFreeze holds back new commands and probes, cancels the running command probes and guests, and
+// detaches clients.
 func (r *Runner) beginFreeze() {
 	r.loop.freezing = true
 	for _, g := range r.loop.guests {
 		g.cancel(errRestarting)
+	}
+	for _, detach := range r.loop.attached {
+		detach()
+	}
+	for _, c := range r.known() {
+		r.abandonAttachment(c)
 	}
 	for _, p := range r.loop.probes {
 		p.schedule.interrupt(boottime.Now())
@@ -143,6 +150,8 @@ func (r *Runner) unsettled() error {
 	switch {
 	case len(r.loop.guests) > 0:
 		return errors.New("a program of supnode exec has not exited")
+	case len(r.loop.attached) > 0:
+		return errors.New("a job is still attached to its client")
 	case len(r.loop.probes) > 0:
 		return errors.New("a canceled probe has not exited")
 	case len(r.loop.queue) > 0 || len(r.guardian.reports) > 0 || r.pending.Load() > 0:

@@ -48,6 +48,7 @@ type savedProcess struct {
 	ChildSocket inplace.FD
 	Siblings    inplace.FD // the listener of a private network that is set up
 	Output      inplace.FD // none if the command has closed it
+	Stderr      inplace.FD `cbor:",omitempty"` // the same, for a command with attach
 	Tail        []byte
 	Signals     []unix.Signal
 
@@ -112,6 +113,9 @@ func (c *task) save(h *inplace.Handover) (savedTask, error) {
 	}
 	if !c.output.eof {
 		p.Output = h.Keep(c.output.read)
+	}
+	if o := c.output.stderr; o != nil && !o.eof {
+		p.Stderr = h.Keep(o.read)
 	}
 	if c.childSocket != nil {
 		p.ChildSocket = h.Keep(c.childSocket)
@@ -242,6 +246,9 @@ func (r *Runner) restoreDescriptors(c *task, p *savedProcess, h *inplace.Handove
 		c.output = outputFrom(pipe, -1, log, c.spawn.Mask())
 	} else if c.output, err = newOutput(log, c.spawn.Mask()); err != nil {
 		return err
+	}
+	if pipe := h.TakeFile(p.Stderr, "stderr"); pipe != nil {
+		c.output.stderr = outputFrom(pipe, -1, noLog{c.output}, c.spawn.Mask())
 	}
 	c.output.closeWriteEnd()
 	c.output.tail.text = p.Tail

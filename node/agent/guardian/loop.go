@@ -30,6 +30,7 @@ type loop struct {
 	numbers    map[uint64]*task
 	probes     map[uint64]*probe
 	guests     map[uint64]*guest
+	attached   map[uint64]func() // detaches a client of Attach
 	last       uint64
 	queue      []*task // prepared tasks waiting to be sent
 	told       sup.Session
@@ -73,6 +74,7 @@ func (l *loop) make() {
 	l.numbers = map[uint64]*task{}
 	l.probes = map[uint64]*probe{}
 	l.guests = map[uint64]*guest{}
+	l.attached = map[uint64]func(){}
 	l.prepared = make(chan preparedTask)
 	l.launched = make(chan launchResult, 1)
 	l.swept = make(chan struct{}, 1)
@@ -201,6 +203,9 @@ func (r *Runner) prepare(c *task) {
 				}
 				p.output, p.err = newOutput(log, c.spawn.Mask())
 			}
+			if p.err == nil && p.program.Attach != "" {
+				p.err = r.prepareAttachment(p.output, p.program.Attach)
+			}
 			if p.err == nil {
 				p.childSocket = r.openChildSocket(c, &p.ready)
 				r.enableNotify(&p.ready, p.program)
@@ -286,7 +291,7 @@ func (r *Runner) dispatch() {
 		r.mu.Lock()
 		c.handed = true
 		r.mu.Unlock()
-		if err := r.guardian.spawn(&c.ready, c.output, c.cgroup); err != nil {
+		if err := r.guardian.spawn(&c.ready, c.output, c.cgroup, r.streamsOf(c)...); err != nil {
 			r.finish(c, c.initFailed(err.Error()))
 			continue
 		}
@@ -406,6 +411,9 @@ func (r *Runner) onStarted(s wire.Started) {
 // and, after an unexpected exit, collects the last output. The cgroup is removed afterwards.
 func (r *Runner) clear(c *task, status syscall.WaitStatus, fenced bool) {
 	r.untrack(c)
+	if c.starting() { // a failed start has no client
+		r.abandonAttachment(c)
+	}
 	byItself := !fenced && !c.asked && (c.forced == "" || c.hung != "")
 	if c.cgroup == nil && !byItself {
 		r.exit(c, status, fenced)

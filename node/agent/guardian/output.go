@@ -30,6 +30,11 @@ type output struct {
 	exited atomic.Bool   // finish was called
 	gate   sync.Locker   // held while output is read and passed to the log
 	eof    bool          // pump reads no more; guarded by gate
+
+	// Only a command with attach has these. stderr is then a second pipe that passes its data to Write.
+	stderr *output
+	client *attachment
+	mu     sync.Mutex // guards log and tail against stderr
 }
 
 // outputLog receives a command's output. Write never fails and blocks for a bounded time. It is not
@@ -61,6 +66,9 @@ func outputFrom(read *os.File, write int, log outputLog, mask secret.Mask) *outp
 // pump starts the pump of an output.
 func (r *Runner) pump(o *output) {
 	o.gate = r.outputGate.RLocker()
+	if o.stderr != nil {
+		o.stderr.gate = o.gate
+	}
 	r.work.Go(o.pump)
 }
 
@@ -70,6 +78,12 @@ func (o *output) closeWriteEnd() {
 		unix.Close(o.write)
 		o.write = -1
 	}
+	if o.stderr != nil {
+		o.stderr.closeWriteEnd()
+	}
+	if o.client != nil {
+		o.client.stdin.Close()
+	}
 }
 
 // discard undoes newOutput for a command that never started.
@@ -77,6 +91,12 @@ func (o *output) discard() {
 	o.closeWriteEnd()
 	o.read.Close()
 	o.log.Release()
+	if o.stderr != nil {
+		o.stderr.discard()
+	}
+	if o.client != nil {
+		o.client.input.Close()
+	}
 }
 
 // waitTail drains the pipe of an exited command and returns its last output.
@@ -90,14 +110,31 @@ func (o *output) waitTail() *outputTail {
 func (o *output) finish() {
 	o.exited.Store(true)
 	_ = o.read.SetReadDeadline(time.Now().Add(drainFor))
+	if o.stderr != nil {
+		o.stderr.finish()
+	}
 }
 
 var readBuffers = sync.Pool{New: func() any { b := make([]byte, 32<<10); return &b }}
 
-// pump copies output to the log until EOF. It holds no buffer while idle.
+// pump copies output to the log, and to the client if there is one, until EOF.
 func (o *output) pump() {
 	defer close(o.ended)
 	defer o.log.Release()
+	stdout, stderr := o.client.await()
+	if o.client != nil && o.exited.Load() {
+		o.finish() // the deadline may have passed meanwhile
+	}
+	var other sync.WaitGroup
+	defer other.Wait()
+	if o.stderr != nil {
+		other.Go(func() { o.stderr.copyAll(stderr) })
+	}
+	o.copyAll(stdout)
+}
+
+// copyAll copies one pipe. It holds no buffer while idle.
+func (o *output) copyAll(client io.Writer) {
 	defer o.read.Close()
 	raw, err := o.read.SyscallConn()
 	if err != nil {
@@ -111,6 +148,9 @@ func (o *output) pump() {
 			n, err := o.copyOnce(int(fd), *buffer)
 			if errors.Is(err, unix.EAGAIN) {
 				return false
+			}
+			if n > 0 {
+				_, _ = client.Write((*buffer)[:n]) // outside the gate, as it may block until the client is detached
 			}
 			if n > 0 && o.exited.Load() {
 				drained += n
@@ -126,12 +166,18 @@ func (o *output) copyOnce(fd int, buffer []byte) (int, error) {
 	defer o.gate.Unlock()
 	n, err := unix.Read(fd, buffer)
 	if n > 0 {
-		o.tail.add(buffer[:n])
-		_, _ = o.log.Write(buffer[:n])
+		_, _ = o.Write(buffer[:n])
 	} else if !errors.Is(err, unix.EINTR) && !errors.Is(err, unix.EAGAIN) {
 		o.eof = true
 	}
 	return n, err
+}
+
+func (o *output) Write(p []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.tail.add(p)
+	return o.log.Write(p)
 }
 
 // outputTail keeps the last fsm.MaxWords bytes of output, and before them enough to recognize a
@@ -169,7 +215,7 @@ func (w *outputTail) lines() string {
 	return strings.TrimRight(text, "\r\n")
 }
 
-// noLog discards the output of a probe.
+// noLog passes output to a writer that needs no release.
 type noLog struct{ io.Writer }
 
 func (noLog) Release() {}

@@ -202,6 +202,9 @@ func (r *Runner) applyRequests(c *task) {
 			r.killIfHung(c)
 		}
 	case clearing:
+		if a := c.output.client; a != nil && (stop || kill != "") { // it may have stopped reading
+			a.detach()
+		}
 		if cleared != nil {
 			r.exit(c, c.status, c.fenced)
 		}
@@ -285,6 +288,7 @@ func (r *Runner) finish(c *task, e agent.Ended) {
 		r.background(func() { g.End(r.quit) })
 	}
 	if c.output != nil {
+		r.releaseAttachment(c)
 		switch c.phase {
 		case preparation, waiting:
 			c.output.discard()

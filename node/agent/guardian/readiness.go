@@ -105,6 +105,7 @@ func (r *Runner) markReady(c *task) {
 		c.readiness.over = true
 	}
 	r.sink(agent.Started{Key: c.spawn.Key, Inc: c.spawn.Inc, PID: r.pidOf(c)})
+	r.expectClient(c)
 	r.startProbes(c)
 	r.resetWatchdog(c)
 }
@@ -160,7 +161,7 @@ func (r *Runner) exit(c *task, status syscall.WaitStatus, fenced bool) {
 			why, cause = early+why, early+cause
 		}
 		why += c.notify.statusSuffix()
-		if text := c.tail.String(); text != "" {
+		if text := e.Output; text != "" {
 			why += ": " + text
 		}
 		why = cmp.Or(r.networkFailure(c, false), why) // Podman says only that the hook failed

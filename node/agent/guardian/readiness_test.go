@@ -97,7 +97,7 @@ func TestExitBeforeReady(t *testing.T) {
 		act    func(agent.Spawn)
 		want   agent.Ended
 	}{
-		"fails":                        {"echo one; echo no config >&2; exit 3", later, 0, true, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "ended before it was ready: exit status 3: one; no config", Cause: "ended before it was ready: exit status 3"}},
+		"fails":                        {"echo one; echo no config >&2; exit 3", later, 0, true, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "ended before it was ready: exit status 3: one\nno config", Cause: "ended before it was ready: exit status 3"}},
 		"permanent child exits with 0": {"exit 0", later, 0, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: "ended before it was ready: " + sup.HintExitedImmediately + sup.HintStdin, Cause: "ended before it was ready: exit status 0"}},
 		"transient child exits with 0": {"exit 0", later, 0, true, nil, agent.Ended{Reason: sup.ExitNormal, Cause: "exit status 0"}},
 		"is too slow":                  {"echo waiting; exec sleep 1000", later, short, false, nil, agent.Ended{Reason: sup.ExitError, InitFailed: true, Detail: slow + " (init_timeout): waiting", Cause: slow}},

@@ -84,6 +84,11 @@ func Sweep(context.Context) (killed int, err error) { return 0, nil }
 // FormerNodes returns nil.
 func FormerNodes(string) []string { return nil }
 
+// Attach always fails.
+func (*Runner) Attach(context.Context, sup.Key, sup.Incarnation, console.Streams) error {
+	return errors.ErrUnsupported
+}
+
 // Exec always fails.
 func (*Runner) Exec(context.Context, sup.Key, sup.Incarnation, console.ExecRequest, console.Streams) (status int, err error) {
 	return 0, errors.ErrUnsupported

@@ -112,7 +112,7 @@ func (s *Service) admitConsole(q execRequest) error {
 	if location, problem := q.Program.Check(); problem != "" {
 		return sup.InvalidSpec([]sup.FieldError{{Location: "body." + location, Message: problem}})
 	}
-	if at := s.peers.Name; s.noConsoles {
+	if at := s.peers.Name; s.noConsoles && !q.Program.Attach {
 		return &sup.Problem{Code: sup.CodeForbidden, Node: at,
 			Detail: fmt.Sprintf("child %s runs on node %s, which does not allow exec (exec.disable_console)", q.Key, at)}
 	}
@@ -125,6 +125,9 @@ func (s *Service) serveConsole(ctx context.Context, carrier net.Conn, from sup.N
 		runner := s.runner.Load()
 		if runner == nil {
 			return 0, fmt.Errorf("node %s does not run commands", s.peers.Name)
+		}
+		if q.Program.Attach { // bounded by the number of commands, and audited as their start
+			return 0, runner.Attach(ctx, q.Key, q.Inc, streams)
 		}
 		select {
 		case s.consoles <- struct{}{}:

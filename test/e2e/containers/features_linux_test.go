@@ -73,6 +73,7 @@ func TestContainerHasTheFeaturesOfACommand(t *testing.T) {
 		"1234 11 bundledinput\n[3] oops")
 	s.contains(h.cli(`script -qec "$`+envBinary+` exec shop/web -it -- sh -c 'test -t 0 && echo on a terminal'" /dev/null`), "on a terminal")
 	s.contains(h.cli(`supnode run --from shop/web -- sh -c 'echo $(id -u) ${#PASSWORD} $(cat /etc/app.conf)'`), "1234 11 configured")
+	s.contains(h.cli(`echo input | supnode run --from shop/web -- sh -c 'cat /dev/stdin; echo oops > /dev/stderr' 2> errors; echo "[$(head -n 1 errors)]"`), "input\n[oops]")
 	h.refuses("supnode secrets delete login", "shop")
 	h.awaitOutput("supnode top", "shop/web")
 	h.cli("supnode children signal shop web HUP")
