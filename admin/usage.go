@@ -20,12 +20,13 @@ type getUsage struct {
 	Sort       sup.UsageOrder `query:"sort" enum:"cpu,memory,name" default:"cpu"`
 	Limit      int            `query:"limit" minimum:"1" maximum:"1000" default:"100"`
 	History    bool           `query:"history" doc:"Include recent samples. Requires child."`
+	HostsOnly  bool           `query:"hosts_only" doc:"Return only the usage of hosts, and wait at most a second for each."`
 }
 
 func (a *api) usageRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: "/v1/usage", OperationID: "get-usage", Tags: []string{"children"},
-		Summary:   "Get the CPU and memory usage of commands",
+		Summary:   "Get the CPU and memory usage of commands and hosts",
 		Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound, sup.CodeNodeNotFound),
 	}, func(ctx context.Context, in *getUsage) (*struct{ Body sup.Usage }, error) {
 		n, err := capability[usageReader](a)
@@ -37,6 +38,7 @@ func (a *api) usageRoutes() {
 		}
 		usage, err := n.Usage(ctx, sup.UsageQuery{
 			Supervisor: in.Supervisor, Child: in.Child, Node: in.Node, Sort: in.Sort, Limit: in.Limit, History: in.History,
+			HostsOnly: in.HostsOnly,
 		})
 		if !a.isOperator(ctx) { // the status is program output
 			for i := range usage.Commands {

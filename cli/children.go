@@ -201,8 +201,8 @@ func (c *command) printChildren(ctx context.Context, filter api.ChildFilter) err
 		}
 		rows := [][]string{{"ID", "STATUS", "NODE", "INCARNATION", "RESTARTS", "RESTART", "LAST EXIT, OR WHY PENDING"}}
 		for _, ch := range all {
-			rows = append(rows, []string{string(ch.ID), string(ch.Status), string(ch.Node), token(ch), fmt.Sprint(ch.RestartCount),
-				string(ch.Restart), cmp.Or(ch.PendingReason, malfunction(ch), lastExit(ch))})
+			rows = append(rows, []string{string(ch.ID), string(ch.Status), string(ch.Node), token(ch), fmt.Sprint(ch.RestartCount - ch.PlannedRestarts),
+				string(ch.Restart), cmp.Or(ch.PendingReason, malfunction(ch), exitLine(ch))})
 		}
 		return table(c.Out, rows)
 	})
@@ -259,7 +259,7 @@ func (c *command) printChild(ans httpclient.Answer) error {
 		{"shutdown timeout", ch.ShutdownTimeout.String()},
 		{"init timeout", when(ch.InitTimeout != 0, ch.InitTimeout.String())},
 		{"backoff", backoff(ch.Backoff)},
-		{"restarts", fmt.Sprint(ch.RestartCount)},
+		{"restarts", fmt.Sprint(ch.RestartCount) + when(ch.PlannedRestarts > 0, fmt.Sprintf(" (%d planned)", ch.PlannedRestarts))},
 		{"started", started},
 		{"last exit", exit},
 		{"last output", output},

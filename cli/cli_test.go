@@ -142,8 +142,8 @@ func TestTokenIsSent(t *testing.T) {
 	}))
 	defer s.Close()
 	t.Setenv("SUPNODE_TOKEN", "one")
-	run(t, "nodes list --addr "+s.URL, "")
-	run(t, "nodes list --token two --addr "+s.URL, "")
+	run(t, "sup list --addr "+s.URL, "")
+	run(t, "sup list --token two --addr "+s.URL, "")
 	if diff := cmp.Diff([]string{"Bearer one", "Bearer two"}, got); diff != "" {
 		t.Error(diff)
 	}

@@ -61,7 +61,7 @@ func (c *command) printRevisions(ans httpclient.Answer) error {
 	if err := ans.Into(&list); err != nil {
 		return err
 	}
-	rows := [][]string{{"REVISION", "TIME", "CHILDREN", "CHANGES"}}
+	rows := [][]string{{"REVISION", "TIME", "CHILDREN", "BY", "CHANGES"}}
 	hasImages := slices.ContainsFunc(list.Revisions, func(r supervisor.Revision) bool { return len(r.Images) > 0 })
 	if hasImages {
 		rows[0] = append(rows[0], "IMAGES")
@@ -75,7 +75,7 @@ func (c *command) printRevisions(ans httpclient.Answer) error {
 		if more := len(r.Changes) + r.MoreChanges - len(changes); more > 0 {
 			changes = append(changes, fmt.Sprintf("%d more", more))
 		}
-		row := []string{fmt.Sprint(r.Revision), clock(r.Time), fmt.Sprint(r.Children), strings.Join(changes, ", ")}
+		row := []string{fmt.Sprint(r.Revision), clock(r.Time), fmt.Sprint(r.Children), r.By, strings.Join(changes, ", ")}
 		if hasImages {
 			var images []string
 			for _, image := range r.Images {

@@ -20,15 +20,19 @@ import (
 func (c *command) nodes() *cobra.Command {
 	list := &cobra.Command{
 		Use: "list", Short: "List nodes", Args: takes(),
+		Long: "List nodes. CPU, MEMORY and DISK show the share in use and the total, for the whole host. DISK is\n" +
+			"the file system of data_dir. For these figures in JSON, use supnode top -o json.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return display(cmd.Context(), c, (*api.Client).Nodes, func(ans httpclient.Answer) error {
 				var l struct{ Nodes []supervisor.NodeInfo }
 				if err := ans.Into(&l); err != nil {
 					return err
 				}
-				rows := [][]string{{"NAME", "STATUS", "ROLE", "CHILDREN", "LEASE", "ADDR", "TAGS"}}
+				rows := [][]string{{"NAME", "STATUS", "ROLE", "CHILDREN", "LEASE", "ADDR", "CPU", "MEMORY", "DISK", "TAGS"}}
+				hosts := c.hostUsage(cmd.Context())
 				for _, n := range l.Nodes {
-					rows = append(rows, []string{string(n.Name), nodeStatus(n), n.Role, fmt.Sprint(n.ChildCount), lease(n), n.Addr, tags(n.Tags)})
+					row := []string{string(n.Name), nodeStatus(n), n.Role, fmt.Sprint(n.ChildCount), lease(n), n.Addr}
+					rows = append(rows, slices.Concat(row, hostColumns(hosts[n.Name]), []string{tags(n.Tags)}))
 				}
 				if slices.ContainsFunc(l.Nodes, reservesMemory) {
 					rows[0] = append(rows[0], "RESERVED", "FREE")

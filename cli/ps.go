@@ -16,6 +16,9 @@ import (
 
 func (c *command) ps() *cobra.Command {
 	cmd := &cobra.Command{Use: "ps [SUP]", Short: "List all children, or those in one supervisor's tree", Args: optional("SUP")}
+	cmd.Long = cmd.Short + ".\n\n" +
+		"RESTARTS counts the restarts after a failure of the child or its node, but no deploys, moves or\n" +
+		"requested restarts. VERSION is the image or the bundle."
 	filter := childFilterFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return c.printAllChildren(cmd.Context(), strings.Join(args, ""), *filter)
@@ -120,16 +123,16 @@ func (c *command) printAllChildren(ctx context.Context, root string, filter api.
 	case len(children) == 0:
 		c.warnOfUnknownNode(ctx, filter.Node)
 	}
-	rows := [][]string{{"CHILD", "STATUS", "NODE", "PID", "UPTIME", "RESTARTS", "DETAIL"}}
+	rows := [][]string{{"CHILD", "STATUS", "NODE", "PID", "UPTIME", "RESTARTS", "READY", "DETAIL"}}
 	urlOf := c.urlsOf(ctx, children)
 	for _, ch := range children {
 		rows = append(rows, psRow(ch, urlOf(ch)))
 	}
-	if slices.ContainsFunc(children, func(ch supervisor.ChildInfo) bool { return imageOf(ch) != "" }) {
+	if slices.ContainsFunc(children, func(ch supervisor.ChildInfo) bool { return versionOf(ch) != "" }) {
 		column := len(rows[0]) - 1
-		rows[0] = slices.Insert(rows[0], column, "IMAGE")
+		rows[0] = slices.Insert(rows[0], column, "VERSION")
 		for i, ch := range children {
-			rows[i+1] = slices.Insert(rows[i+1], column, imageOf(ch).Short())
+			rows[i+1] = slices.Insert(rows[i+1], column, versionOf(ch))
 		}
 	}
 	return table(c.Out, rows)
@@ -157,10 +160,43 @@ func psRow(ch supervisor.ChildInfo, url string) []string {
 	}
 	return []string{
 		string(ch.Supervisor) + "/" + string(ch.ID), string(ch.Status), string(ch.Node),
-		when(ch.PID != 0, fmt.Sprint(ch.PID)), uptime, fmt.Sprint(ch.RestartCount),
-		cmp.Or(ch.PendingReason, malfunction(ch), when(ch.LastExit != nil, "last exit: "+elide(lastExit(ch))),
+		when(ch.PID != 0, fmt.Sprint(ch.PID)), uptime, fmt.Sprint(ch.RestartCount - ch.PlannedRestarts), readiness(ch),
+		cmp.Or(ch.PendingReason, malfunction(ch), when(exitIsNotable(ch), "last exit: "+elide(exitLine(ch))),
 			url, when(len(ch.Publish) > 0, "published at "+ch.Publish.String())),
 	}
+}
+
+// readiness is empty for a child that is not meant to run now.
+func readiness(ch supervisor.ChildInfo) string {
+	switch ch.Status {
+	case supervisor.StatusExited, supervisor.StatusStopped, supervisor.StatusEnded, supervisor.StatusIdle, supervisor.StatusPassive:
+		return ""
+	case supervisor.StatusDisconnected:
+		return "unknown"
+	}
+	return cmp.Or(when(ch.Status == supervisor.StatusRunning && ch.Unready == "", "yes"), "no")
+}
+
+// versionOf abbreviates the image of a command, or else its bundle.
+func versionOf(ch supervisor.ChildInfo) string {
+	if ch.Behavior != supervisor.ExecBehavior {
+		return ""
+	}
+	command, _ := supervisor.ParseExecArgs(ch.Args)
+	return cmp.Or(command.Image.Short(), command.Bundle.Short())
+}
+
+// exitIsNotable is false once a child runs again after an orderly stop, such as that of a deploy.
+func exitIsNotable(ch supervisor.ChildInfo) bool {
+	return ch.LastExit != nil && (ch.Status != supervisor.StatusRunning || ch.LastExit.Reason != supervisor.ExitShutdown)
+}
+
+// exitLine is lastExit for a table. The last lines of a command's output must stay visible.
+func exitLine(ch supervisor.ChildInfo) string {
+	if ch.Behavior != supervisor.ExecBehavior {
+		return lastExit(ch)
+	}
+	return strings.ReplaceAll(lastExit(ch), "\n", "; ")
 }
 
 // elide shortens an exit detail for a table. The status is at its start, and the program's last

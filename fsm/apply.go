@@ -104,7 +104,11 @@ func (tx *txn) executeOnce(i int, c *Command) Result {
 		}
 		tx.open[key] = i
 	}
+	if r != nil && tx.has(feature.RevisionAuthors) {
+		tx.by = r.By
+	}
 	res := tx.request(key, c)
+	tx.by = ""
 	if r != nil && r.By != "" && tx.has(feature.AuditEvents) && c.Deliver == nil && (res.Status == OK || res.Status == Pending) {
 		s := c.summary()
 		tx.emit(sup.Event{

@@ -32,6 +32,8 @@ type txn struct {
 	unresponsive *Unresponsive
 	// countedOp is a copy that countInitDone made in this entry and may modify again.
 	countedOp *Op
+	// by names the client whose request is being executed, if revisions record it.
+	by string
 	// edits counts the changes to records.
 	edits int
 	// pacing is set while pace runs.

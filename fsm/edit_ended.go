@@ -19,7 +19,8 @@ func (tx *txn) recordRemoved(sv *supervisor, c *Child) {
 	}
 	spec, exit := *c.Spec, *c.LastExit
 	spec.Args, spec.Names, exit.Detail = nil, nil, truncate(exit.Detail, MaxReason)
-	ended := &Child{Key: c.Key, Spec: &spec, RestartCount: c.RestartCount, LastNode: c.LastNode, StartedAt: c.StartedAt, LastExit: &exit}
+	ended := &Child{Key: c.Key, Spec: &spec, LastNode: c.LastNode, StartedAt: c.StartedAt, LastExit: &exit}
+	ended.RestartCount, ended.PlannedRestarts = c.RestartCount, c.PlannedRestarts
 	all := slices.DeleteFunc(slices.Clone(rec.Ended), func(old *Child) bool { return old.Key == c.Key })
 	all = append(all, ended)
 	tx.edit(sv).Ended = all[max(0, len(all)-MaxEnded):]

@@ -13,11 +13,11 @@ import (
 // are used only as a last resort.
 func (tx *txn) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
 	if c.Key == tx.unleased {
-		tx.queueRestart(sv, c, avoid...)
+		tx.queueRecovery(sv, c, avoid...)
 		return
 	}
 	if sv.crashIsUncounted(c) || tx.triesSecret(c) {
-		c = tx.queueRestart(sv, c, avoid...)
+		c = tx.queueRecovery(sv, c, avoid...)
 		tx.applyBackoff(c, c.backoff())
 		tx.avoidFailingNode(c)
 		tx.restartGroup(sv, c)
@@ -29,7 +29,7 @@ func (tx *txn) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
 		return
 	}
 	tx.edit(sv).TotalRestarts++
-	c = tx.queueRestart(sv, c, avoid...)
+	c = tx.queueRecovery(sv, c, avoid...)
 	tx.applyBackoff(c, c.Spec.Backoff)
 	if tx.has(feature.CrashRelocation) && c.Spec.Backoff == nil && room > 0 {
 		c.Crashes++ // waiting for the window is a backoff too
@@ -65,7 +65,7 @@ const announcedRestartInterval = int64(time.Second)
 // restartAnnounced restarts a child and its group after a crash that does not count. The incarnation
 // had started at cluster time since.
 func (tx *txn) restartAnnounced(sv *supervisor, c *Child, since int64) {
-	c = tx.queueRestart(sv, c)
+	c = tx.queueRecovery(sv, c)
 	if earliest := since + announcedRestartInterval; earliest > tx.clock {
 		c.NotBefore = earliest
 	}

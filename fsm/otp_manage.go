@@ -193,9 +193,18 @@ func (tx *txn) remove(sv *supervisor, c *Child, p *sup.Problem) {
 	}
 }
 
-// queueRestart queues a restart of an unplaced child and counts it, unless the child has never run
-// (S22).
+// queueRestart is queueRecovery for a child that has not failed.
 func (tx *txn) queueRestart(sv *supervisor, c *Child, avoid ...sup.NodeName) *Child {
+	c = tx.queueRecovery(sv, c, avoid...)
+	if c.Started() && tx.has(feature.PlannedRestarts) {
+		c.PlannedRestarts++
+	}
+	return c
+}
+
+// queueRecovery queues a restart of an unplaced child and counts it, unless the child has never run
+// (S22).
+func (tx *txn) queueRecovery(sv *supervisor, c *Child, avoid ...sup.NodeName) *Child {
 	c = tx.queueStart(sv, c)
 	if c.Started() {
 		c.RestartCount++

@@ -216,7 +216,7 @@ func (tx *txn) awaitFitNode(sv *supervisor, c *Child, detail string) {
 	if tx.failRolloutOnExit(sv, c, exitCrash, p) {
 		return
 	}
-	c = tx.queueRestart(sv, c, avoid...)
+	c = tx.queueRecovery(sv, c, avoid...)
 	tx.applyBackoff(c, c.Spec.Backoff)
 	if c.Spec.Backoff == nil {
 		c.NotBefore = tx.clock + unfitWait
@@ -313,7 +313,11 @@ func (tx *txn) freeLost(sv *supervisor, slots []*Child, why string, failed bool,
 		case f == exitRestart && !c.Started() && tx.lostAtStart(sv, c) > MaxLostAtStart:
 			tx.abandonStart(sv, c, tx.initFailedProblem(c.Key, node, string(sup.ExitNodeDown)))
 		case f == exitRestart || f == exitCrash:
-			c = tx.queueRestart(sv, c, node)
+			if failed && f == exitCrash {
+				c = tx.queueRecovery(sv, c, node)
+			} else {
+				c = tx.queueRestart(sv, c, node)
+			}
 			if guilty {
 				tx.delaySuspect(c)
 			}

@@ -22,6 +22,8 @@ type Child struct {
 	Inc     sup.Incarnation `cbor:"10,keyasint"`
 
 	RestartCount uint64 `cbor:"11,keyasint,omitempty"` // S22
+	// PlannedRestarts is the part of RestartCount that followed no failure of the child or its node.
+	PlannedRestarts uint64 `cbor:"590,keyasint,omitempty" since:"5"`
 
 	// LastNode is the node of the last successful start, if any.
 	LastNode sup.NodeName `cbor:"13,keyasint,omitempty"`

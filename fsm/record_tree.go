@@ -38,6 +38,7 @@ type treeHeader struct {
 	// since the last revision, or "" for a template. It tells their effects from manual changes; see
 	// mixedVersions.
 	Attempted []sup.ChildID `cbor:"9,keyasint,omitempty" since:"5"`
+	By        string        `cbor:"590,keyasint,omitempty" since:"5"` // who requested the latest start or apply
 }
 
 // attempted reports whether Attempted has id.
@@ -123,6 +124,7 @@ type revision struct {
 	More     int          `cbor:"7,keyasint,omitempty"` // the number of further differences
 	Runs     []int        `cbor:"8,keyasint,omitempty"` // see packReplicas
 	Children int          `cbor:"9,keyasint,omitempty"` // direct children, counting every replica
+	By       string       `cbor:"590,keyasint,omitempty" since:"5"`
 }
 
 // manifest returns the manifest as it was prepared for the log, with replicas expanded.

@@ -14,7 +14,7 @@ const maxRevisionChanges = 10
 
 // addRevision appends a manifest to the history, unless it equals the last one.
 func (tx *txn) addRevision(t *tree, spec *sup.Spec) {
-	r := &revision{Number: 1, Index: tx.index, Wall: tx.wall}
+	r := &revision{Number: 1, Index: tx.index, Wall: tx.wall, By: t.By}
 	changes := []sup.Change{{Action: sup.ChangeCreate}}
 	if last := t.manifest(); last != nil {
 		r.Number += t.Revisions[len(t.Revisions)-1].Number
@@ -76,7 +76,7 @@ func (tx *txn) reconstructRevision(t *tree, sv *supervisor) {
 func (tx *txn) treeApplying(sv *supervisor, spec sup.Spec) {
 	if t := tx.editTree(sv.record.Name); t != nil {
 		tx.reconstructRevision(t, sv)
-		t.Pending = &spec
+		t.Pending, t.By = &spec, tx.by
 	}
 }
 

@@ -14,7 +14,7 @@ func (tx *txn) treeStarting(spec sup.Spec) {
 	if t == nil {
 		return
 	}
-	t.Pending = &spec
+	t.Pending, t.By = &spec, tx.by
 	tx.markEdited(t.Name)
 	inherited := t.inherited(tx.expanded(&spec))
 	for _, d := range t.detached.takeIf(func(d *detachedCheckpoint) bool { return !inherited[d.Key] }) {

@@ -28,7 +28,7 @@ func (s *State) History(n sup.Name) ([]sup.Revision, *sup.Problem) {
 			}
 			list = append(list, sup.Revision{
 				Revision: r.Number, Time: time.Unix(0, r.Wall).UTC(), Children: r.Children,
-				Changes: changes, MoreChanges: r.More, Images: slices.Compact(images),
+				Changes: changes, MoreChanges: r.More, Images: slices.Compact(images), By: r.By,
 			})
 		}
 	}

@@ -191,7 +191,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := n.initRoutes(h); err != nil {
 		return nil, err
 	}
-	n.commands = execsvc.New(adapter{n}, n.logs, n.peers, n.publisher.Restarts(), n.log)
+	n.commands = execsvc.New(adapter{n}, n.logs, n.peers, n.cfg.DataDir, n.publisher.Restarts(), n.log)
 	n.preflight = preflight.New(n.commands, guardian.Deny(n.cfg.Exec.DenyEnv).Forbids, n.bundles.UnpackFailure, n.peers, n.log)
 	n.preflight.StopLimit = n.cfg.ShutdownTimeout
 	n.registerHandlers()

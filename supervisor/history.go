@@ -16,6 +16,7 @@ type Revision struct {
 	Changes     []Change  `json:"changes" doc:"The first ten differences from the previous revision."`
 	MoreChanges int       `json:"more_changes,omitempty" doc:"Number of further differences."`
 	Images      []Image   `json:"images,omitempty" doc:"Container images of the revision, with their digests." since:"4,optional"`
+	By          string    `json:"by,omitempty" doc:"Name of the token that applied it." since:"5"`
 }
 
 // Export is a manifest read back from the cluster.

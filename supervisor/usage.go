@@ -28,6 +28,8 @@ type UsageQuery struct {
 	Sort       UsageOrder `cbor:"4,keyasint,omitempty"` // default UsageByCPU
 	Limit      int        `cbor:"5,keyasint,omitempty"` // default MaxUsageCommands
 	History    bool       `cbor:"6,keyasint,omitempty"` // requires Child
+	// HostsOnly omits the commands, and waits only briefly for each node.
+	HostsOnly bool `cbor:"7,keyasint,omitempty" since:"5,optional"`
 }
 
 // Matches reports whether the query selects a child.
@@ -86,9 +88,20 @@ type CommandUsage struct {
 
 // NodeUsage is the total usage of the matching commands on a node.
 type NodeUsage struct {
-	Node        NodeName `json:"node"`
-	Commands    int      `json:"commands"`
-	CPU         float64  `json:"cpu" doc:"Cores in use."`
-	MemoryBytes int64    `json:"memory_bytes"`
-	Error       string   `json:"error,omitempty" doc:"Why this node's commands are missing from the result."`
+	Node        NodeName   `json:"node"`
+	Commands    int        `json:"commands"`
+	CPU         float64    `json:"cpu" doc:"Cores in use."`
+	MemoryBytes int64      `json:"memory_bytes"`
+	Error       string     `json:"error,omitempty" doc:"Why this node's commands are missing from the result."`
+	Host        *HostUsage `json:"host,omitempty" doc:"Omitted for a node of an earlier release or without /proc." since:"5,optional"`
+}
+
+// HostUsage is the load of a node's host, including programs that supnode did not start.
+type HostUsage struct {
+	Cores            int     `json:"cores"`
+	CPU              float64 `json:"cpu" doc:"Average number of cores in use in the last few seconds."`
+	MemoryBytes      int64   `json:"memory_bytes" doc:"Memory that is not available to new programs."`
+	MemoryTotalBytes int64   `json:"memory_total_bytes"`
+	DiskBytes        int64   `json:"disk_bytes" doc:"Space that is not available on the file system of data_dir."`
+	DiskTotalBytes   int64   `json:"disk_total_bytes"`
 }

@@ -113,6 +113,7 @@ type ChildInfo struct {
 	PID             int               `json:"pid,omitempty" doc:"PID of a running command's main process." since:"2"`
 	Incarnation     uint64            `json:"incarnation,omitempty" doc:"Fencing token, which increases with every start."`
 	RestartCount    uint64            `json:"restart_count" doc:"Number of restarts, for any reason."`
+	PlannedRestarts uint64            `json:"planned_restarts,omitempty" doc:"Those of restart_count that followed no failure of the child or its node: deploys, moves, and restarts on request or with a sibling." since:"5"`
 	StartedAt       *time.Time        `json:"started_at,omitempty"`
 	LastExit        *Exit             `json:"last_exit,omitempty"`
 	Hanging         bool              `json:"hanging,omitempty" doc:"The child was stopped, but its code has not returned."`

@@ -48,8 +48,10 @@ func (p point) sample() sup.UsageSample {
 	return sup.UsageSample{Time: time.UnixMilli(p.unixMilli).UTC(), CPU: p.cpu, MemoryBytes: p.memory}
 }
 
-func (s *sampler) run(ctx context.Context) {
+func (s *sampler) run(ctx context.Context, host *hostSampler) {
+	host.sampleCPU()
 	for wait := sampleInterval; poll.Sleep(ctx, wait); {
+		host.sampleCPU()
 		s.mu.Lock()
 		s.refresh()
 		for _, c := range s.commands {

@@ -45,6 +45,7 @@ type Service struct {
 
 	runner  atomic.Pointer[guardian.Runner] // nil if exec is disabled
 	sampler *sampler
+	host    hostSampler
 
 	noConsoles bool
 	consoles   chan struct{} // one element per local program of a client
@@ -55,8 +56,9 @@ type Service struct {
 
 // New returns a Service and registers its RPC handlers. restarts is how often the process has
 // restarted in place.
-func New(c Cluster, logs *guardian.Logs, p *peers.Client, restarts uint64, log hclog.Logger) *Service {
+func New(c Cluster, logs *guardian.Logs, p *peers.Client, dataDir string, restarts uint64, log hclog.Logger) *Service {
 	s := &Service{cluster: c, logs: logs, peers: p, log: log, restarts: restarts, consoles: make(chan struct{}, maxConsoles)}
+	s.host.proc, s.host.dataDir = "/proc", dataDir
 	handle(s, methodLogs, func(ctx context.Context, _ sup.NodeName, q guardian.LogRead) (any, error) {
 		q.Wait = min(q.Wait, childlog.Wait)
 		return s.logs.Read(ctx, q)

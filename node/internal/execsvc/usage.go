@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -14,6 +15,9 @@ import (
 
 // methodUsage reads the usage of one node's commands: sup.UsageQuery → sup.Usage.
 const methodUsage = "usage"
+
+// hostTimeout keeps a list of nodes quick when one of them hangs. Its figures are then left out.
+const hostTimeout = time.Second
 
 func (s *Service) serveUsage() {
 	s.sampler = &sampler{trees: newTrees(), snapshot: func() []guardian.CommandSnapshot {
@@ -26,12 +30,21 @@ func (s *Service) serveUsage() {
 		if err := s.cluster.Authorize(ctx, from, sup.RoleViewer); err != nil {
 			return nil, err
 		}
-		return s.sampler.query(s.peers.Name, q), nil
+		return s.localUsage(q), nil
 	})
 }
 
 // SampleUsage samples the local commands until ctx is done.
-func (s *Service) SampleUsage(ctx context.Context) { s.sampler.run(ctx) }
+func (s *Service) SampleUsage(ctx context.Context) { s.sampler.run(ctx, &s.host) }
+
+func (s *Service) localUsage(q sup.UsageQuery) sup.Usage {
+	u := sup.Usage{Nodes: []sup.NodeUsage{{Node: s.peers.Name}}}
+	if !q.HostsOnly {
+		u = s.sampler.query(s.peers.Name, q)
+	}
+	u.Nodes[0].Host = s.host.usage()
+	return u
+}
 
 // Usage collects usage from all nodes concerned. A node that fails is listed with its error.
 func (s *Service) Usage(ctx context.Context, q sup.UsageQuery) (sup.Usage, error) {
@@ -48,7 +61,9 @@ func (s *Service) Usage(ctx context.Context, q sup.UsageQuery) (sup.Usage, error
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		all.Commands = q.Top(append(all.Commands, u.Commands...)) // at once, to bound the memory
+		if !q.HostsOnly { // earlier releases send commands anyway
+			all.Commands = q.Top(append(all.Commands, u.Commands...)) // at once, to bound the memory
+		}
 		return u.Nodes
 	})
 	all.Nodes = append(all.Nodes, slices.Concat(reported...)...)
@@ -81,11 +96,15 @@ func (s *Service) usageNodes(ctx context.Context, q sup.UsageQuery) ([]sup.NodeI
 func (s *Service) usageOn(ctx context.Context, node sup.NodeInfo, q sup.UsageQuery) (u sup.Usage, err error) {
 	switch {
 	case node.Name == s.peers.Name:
-		return s.sampler.query(node.Name, q), nil
+		return s.localUsage(q), nil
 	case node.Status == "down":
 		return u, errors.New("the node is not up")
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.peers.Port.Timeout(callTimeout))
+	timeout := s.peers.Port.Timeout(callTimeout)
+	if q.HostsOnly {
+		timeout = hostTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if err = s.peers.Port.Call(ctx, node.Addr, node.Name, methodUsage, q, &u); peers.IsUnsupported(err) {
 		err = errors.New("the node runs an older supnode that does not report usage")

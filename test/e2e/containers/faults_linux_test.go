@@ -146,7 +146,7 @@ func TestDeployOfMovedTagFailsNoRequest(t *testing.T) {
 	}
 	serves("v2")
 	s.contains(h.cli("supnode sup history shop"), first[:19], second[:19])
-	s.contains(h.cli("supnode ps"), "IMAGE", second[:19])
+	s.contains(h.cli("supnode ps"), "VERSION", second[:19])
 	s.contains(h.cli("supnode images list"), "shop/web", first[:19], second[:19])
 
 	s.stopRegistry()
