@@ -37,6 +37,9 @@ func TestAccessibility(t *testing.T) {
 	// Limit the crashes, so that they cannot fill the events page in a slow run.
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "selector": "round_robin", "restart_intensity": {"max_restarts": 3, "within": "1h", "exceeded": "wait"},
 		"children": [{"id": "`+long+`", "count": 1, "command": "/bin/sleep", "args": ["1000"]}, `+command("web-1", works)+`, `+command("mail", fails)+`, {"id": "jobs", "supervisor": {"strategy": "rest_for_one", "children": [`+command("queue", works)+`]}}]}`)
+	c.ask("PUT", "/v1/secrets/shop-database-password", `"example"`)
+	c.ask("POST", "/v1/supervisors", `{"name": "billing-service", "children": [{"id": "invoice-worker", "count": 2, "bundle": "`+c.upload(works)+`", "command": "./run",
+		"port": 18000, "publish": "`+machine.Addr()+`", "secrets": {"PASSWORD": "shop-database-password"}}]}`)
 	c.ask("POST", "/v1/nodes/n2/drain", "")
 	if err := c.Node("n3").Kill(); err != nil {
 		t.Fatal(err)
@@ -52,6 +55,7 @@ func TestAccessibility(t *testing.T) {
 		"": "Node n2 is drained", "children": "web-1", "child/shop/mail": "exit status 1", "supervisor/shop": "Replica sets", "node/n3": "down since",
 		"events": "Node n3 failed", "servers": "Quorum requires", "apply": "YAML or JSON", "nothing": "Page not found",
 		"history/shop": "Roll back", "schedules": "@yearly", "usage": "MiB", "child/shop/" + long + ".1": "peak",
+		"logs/shop": "mail | ", "node/n1": "Disk", "bundles": "sha256:", "secrets": "shop-database-password",
 	}
 	for view, shows := range views {
 		b.do(chromedp.Evaluate[chromedp.Void](fmt.Sprintf(`location.hash = "#/%s"`, view)))
@@ -70,10 +74,11 @@ func TestAccessibility(t *testing.T) {
 	b.check("the search", true)
 
 	// Verify that the check detects known faults.
-	bad := `<p style="color: #aaa; background: #fff">pale</p><h4>deep</h4><li>alone</li><p id="main">twice</p><button style="width: 5px; padding: 0">x</button>`
+	bad := `<p style="color: #aaa; background: #fff">pale</p><h4>deep</h4><li>alone</li><p id="main">twice</p><button style="width: 5px; padding: 0">x</button>
+		<p style="width: 2em; overflow-wrap: anywhere">123456789</p>`
 	b.do(chromedp.Navigate("data:text/html,<main id=main><h1>A page</h1>" + url.PathEscape(bad) + "</main>"))
-	if found := eval[[]string](b, faults); len(found) != 5 {
-		t.Errorf("found %q, want 5 faults", found)
+	if found := eval[[]string](b, faults); len(found) != 6 {
+		t.Errorf("found %q, want 6 faults", found)
 	}
 }
 

@@ -36,6 +36,27 @@ func TestOutputIsEscaped(t *testing.T) {
 	b.until("timestamps on each line", `/^\d{4}-\d\d-\d\dT\S+Z on n3$/m.test(document.querySelector(".log").innerText)`)
 }
 
+func TestLogOfASet(t *testing.T) {
+	t.Parallel()
+	c := start(t)
+	c.ask("POST", "/v1/supervisors", `{"name": "shop", "selector": "round_robin", "children": [`+command("mail", "echo mail; "+works)+`,
+		{"id": "web", "count": 2, "command": "/bin/sh", "args": ["-c", "printf 'Traceback\\n  on %s\\n' $SUPNODE_CHILD; exec sleep 1000"]}]}`)
+	b := open(t, c.page("n1"))
+	b.until("the load of three hosts", `[...document.querySelectorAll(".host")].filter((e) => /CPU\s+\d+% of \d+ cores?\s+Memory\s+\d+% of .+iB\s+Disk\s+\d+% of/.test(e.innerText)).length === 3`)
+	b.visit("supervisor/shop")
+	b.press("Logs of web")
+	b.sees(".log", "web.1 | Traceback web.1 | on web.1")
+	b.sees(".log", "web.2 | Traceback web.2 | on web.2")
+	c.ask("POST", "/v1/supervisors/shop/sets/web/scale", `{"count": 3}`)
+	b.sees(".log", "web.3 | on web.3")
+	b.until("only the set's lines, in order", `/^(web\.\d \| .*\n?){6}$/.test(document.querySelector(".log").innerText)`)
+	eval[bool](b, `(URL.createObjectURL = (blob) => blob.text().then((text) => (window.saved = text)), HTMLAnchorElement.prototype.click = () => {}, true)`)
+	b.press("Download")
+	b.until("all logs", `window.saved?.includes("==> web.3 <==\nTraceback\n  on web.3")`)
+	b.visit("logs/shop")
+	b.sees(".log", "mail | mail")
+}
+
 func TestLogFloodKeepsPageResponsive(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	c := start(t)

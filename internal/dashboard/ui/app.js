@@ -23,6 +23,7 @@ import { schedulesView } from "./schedules.js";
 import { openSearch } from "./search.js";
 import { secretsView } from "./secrets.js";
 import { serversView } from "./servers.js";
+import { setLogView } from "./set-log.js";
 import { store, subscribe } from "./store.js";
 import { supervisorView } from "./supervisor.js";
 import { connect } from "./sync.js";
@@ -32,7 +33,7 @@ import { volumesView } from "./volumes.js";
 const tabs = [
   { label: "Overview", href: link.overview(), views: { overview: overviewView, node: nodeView } },
   { label: "Children", href: link.children(),
-    views: { children: childrenView, supervisor: supervisorView, child: childView, apply: editorView, history: historyView } },
+    views: { children: childrenView, supervisor: supervisorView, child: childView, apply: editorView, history: historyView, logs: setLogView } },
   { label: "Schedules", href: link.schedules(), views: { schedules: schedulesView }, visible: () => store.schedules.size > 0 },
   { label: "Volumes", href: link.volumes(), views: { volumes: volumesView }, visible: () => can("list-volumes") && store.cluster.version >= 5 },
   { label: "Bundles", href: link.bundles(), views: { bundles: bundlesView }, visible: () => can("list-bundles") && store.cluster.version >= 4 },

@@ -2,11 +2,12 @@
 
 import { childActions } from "./actions.js";
 import { can, send, stale } from "./api.js";
-import { badge, empty, facts, muted, nodeLink, notFound, pageHeader, section, supervisorLink } from "./components.js";
+import { badge, empty, facts, linkButton, muted, nodeLink, notFound, pageHeader, section, supervisorLink } from "./components.js";
 import { h } from "./dom.js";
 import { eventSection } from "./events.js";
 import { age, clock, count, describeExit, duration, now, number, preciseDuration, prettyJSON, sanitize, since } from "./format.js";
 import { isStale, statusOf } from "./health.js";
+import { LogReader } from "./log-reader.js";
 import { LogPane } from "./log.js";
 import { resource } from "./poll.js";
 import { link } from "./routes.js";
@@ -19,7 +20,7 @@ const maxRuns = 12;
 export function childView([supervisor, id], signal) {
   const key = `${supervisor}/${id}`;
   const events = eventSection((e) => e.supervisor === supervisor && e.child === id);
-  const log = new LogPane(supervisor, id, signal);
+  const log = new LogPane(key, (query) => new LogReader([supervisor, id], query), signal);
   const charts = usageCharts(supervisor, id, signal);
   const schedule = scheduleSection(supervisor, id, signal);
   const checkpoint = resource(2000, signal, async () => can("get-checkpoint") && store.children.has(key)
@@ -32,7 +33,8 @@ export function childView([supervisor, id], signal) {
       const logSection = () => can("read-logs") && log.render([...new Set(runs.flatMap((r) => r.node ?? []))].sort());
       if (!c) return [notFound(`Child ${key}`), runs.length > 0 && [logSection(), runList(runs), events()]];
       return [
-        pageHeader(["Child of ", supervisorLink(supervisor)], id, scheduleActions(c), childActions(c)),
+        pageHeader(["Child of ", supervisorLink(supervisor)], id, scheduleActions(c),
+          c.replica_of && c.behavior === "exec" && can("read-logs") && linkButton("Logs of all replicas", link.logs(supervisor, c.replica_of)), childActions(c)),
         statusLine(c),
         c.last_exit && lastExit(c.last_exit),
         c.behavior === "exec" && [logSection(), charts()],
@@ -109,5 +111,5 @@ const spec = (c) => section("Spec", "",
     ["Published at", c.publish?.map(p => p.listen + (p.nodes ? ` on ${p.nodes.join(" ")}` : "")).join(", ")],
     ["Labels", Object.entries(c.labels ?? {}).map(pair => pair.join("=")).join(", ")],
     ["On disconnect", c.on_disconnect], ["Replace after", c.replace_after], ["Shutdown timeout", c.shutdown_timeout],
-    ["PID", c.pid], ["Incarnation", c.incarnation], ["Restarts", number(c.restart_count)]),
+    ["PID", c.pid], ["Incarnation", c.incarnation], ["Restarts", `${number(c.restart_count)}${c.planned_restarts ? ` (${number(c.planned_restarts)} planned)` : ""}`]),
   c.args.length > 0 && h("pre", { tabindex: 0 }, sanitize(c.args.map((arg) => prettyJSON(arg)).join("\n"))));

@@ -47,9 +47,10 @@ export const percent = (fraction) => `${(100 * fraction).toFixed(1)}%`;
 export const humanize = (identifier = "") => identifier.replaceAll("_", " ");
 export const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
+/** The space in the result is a no-break one. */
 export function bytes(n) {
   const power = Math.min(4, Math.floor(Math.log2(Math.max(n, 1)) / 10));
-  return `${(n / 1024 ** power).toFixed(power ? 1 : 0)} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
+  return `${(n / 1024 ** power).toFixed(power ? 1 : 0)}\u00a0${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
 }
 
 const ansiEscapes = /\x1b(?:\[[\x20-\x3f]*[\x40-\x7e]|\][^\x07\x1b]*(?:\x07|\x1b\\))/g;

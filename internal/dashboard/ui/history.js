@@ -37,7 +37,7 @@ export function historyView([name], signal) {
   const history = resource(2000, signal, () => get(["v1", "supervisors", name, "history"], stale));
   const columns = [
     { id: "revision", title: "Revision", value: (r) => r.revision,
-      cell: (r) => [r.revision, r === history.value.revisions.at(-1) && muted(" (latest)"), h("p", { class: "muted" }, clock(r.time))] },
+      cell: (r) => [r.revision, r === history.value.revisions.at(-1) && muted(" (latest)"), h("p", { class: "muted" }, clock(r.time), r.by && [" by ", h("span", { class: "name" }, r.by)])] },
     { title: "Changes", cell: describeRevision },
     { title: "Actions", numeric: true,
       cell: (r) => h("div", { class: "actions" }, linkButton("View", link.editor(name, r.revision)), rollbackAction(name, r.revision)) },

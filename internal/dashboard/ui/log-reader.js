@@ -10,12 +10,17 @@ const pollTimeout = 15_000;
 
 export class LogReader {
   cursor = "";
-  tail = initialLines;
   partial = ""; // the unterminated last line
   decoder = new TextDecoder();
 
-  constructor(args, query) {
-    Object.assign(this, { args, query });
+  /** peers is the number of readers that share a pane. */
+  constructor(args, query, peers = 1) {
+    Object.assign(this, { args, query, tail: Math.ceil(initialLines / peers) });
+  }
+
+  /** Returns the whole log as a Blob. */
+  async download() {
+    return (await send("read-logs", this.args, { query: { ...this.query, lines: 1_000_000 } })).blob();
   }
 
   /** Returns the new lines, each {text, note}. */

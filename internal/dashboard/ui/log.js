@@ -1,11 +1,9 @@
-// The log pane: follows a command's output, with search and download.
+// The log pane: follows the output of commands, with search and download.
 
-import { send } from "./api.js";
 import { button, checkbox, searchField, section, select } from "./components.js";
 import { showToast } from "./dialog.js";
 import { h, render } from "./dom.js";
 import { count, number, sanitize } from "./format.js";
-import { LogReader } from "./log-reader.js";
 import { poll } from "./poll.js";
 import { param, setParam } from "./routes.js";
 import { notify, store } from "./store.js";
@@ -19,8 +17,9 @@ export class LogPane {
   nextID = 0;
   following = true;
 
-  constructor(supervisor, id, signal) {
-    Object.assign(this, { args: [supervisor, id], key: `${supervisor}/${id}`, signal });
+  /** open returns a LogReader, or the like, for a query. */
+  constructor(key, open, signal) {
+    Object.assign(this, { key, open, signal });
   }
 
   /** nodes are those on which the child is known to have run. */
@@ -33,7 +32,7 @@ export class LogPane {
       searchField("Search log"),
       (nodes.length > 1 || query.node) && select("Log source", [["", "Current node"], ...nodes.map((n) => [n, n])], query.node, (n) => setParam("node", n)),
       checkbox("Timestamps", query.timestamps, (on) => setParam("timestamps", on && "1")),
-      button("Download", () => this.download(query)));
+      button("Download", () => this.download()));
     return section(query.run ? `Log of run ${query.run}` : "Log", toolbar,
       h("div", { key: JSON.stringify(query), class: "log", role: "log", tabindex: 0, "aria-live": "off", "aria-label": `Output of ${this.key}`,
         unmanaged: true, ref: (element) => this.attach(element, query), onscroll: () => this.onScroll() }),
@@ -43,7 +42,7 @@ export class LogPane {
 
   attach(element, query) {
     this.attachment?.abort();
-    const reader = new LogReader(this.args, query);
+    const reader = this.open(query);
     Object.assign(this, { element, reader, lines: [], following: true, scrollTop: 0, attachment: new AbortController() });
     const signal = AbortSignal.any([this.signal, this.attachment.signal]);
     const resize = new ResizeObserver(() => this.following && this.scrollToEnd()); // lines wrap differently
@@ -94,10 +93,9 @@ export class LogPane {
     Object.assign(this, { following, scrollTop });
   }
 
-  async download(query) {
+  async download() {
     try {
-      const response = await send("read-logs", this.args, { query: { ...query, lines: 1_000_000 } });
-      const href = URL.createObjectURL(await response.blob());
+      const href = URL.createObjectURL(await this.reader.download());
       Object.assign(document.createElement("a"), { href, download: `${this.key.replaceAll("/", "-")}.log` }).click();
       setTimeout(() => URL.revokeObjectURL(href), 10_000);
     } catch (error) {

@@ -7,6 +7,7 @@ import { bytes, childCount, since } from "./format.js";
 import { awaitsOwnNode, isStale, problemOf, statusOf } from "./health.js";
 import { link, onlyProblems } from "./routes.js";
 import { displayNodeOf, keyOf, store, workers } from "./store.js";
+import { hostMeters } from "./usage.js";
 
 const maxNamed = 60; // with more children in the cluster, they are drawn as dots
 const maxProblems = 6; // named below the dots
@@ -14,6 +15,10 @@ const maxProblems = 6; // named below the dots
 export class NodeCards {
   grids = new Map();
   positions = new Map(); // of each chip at the last render
+
+  constructor(signal) {
+    this.host = hostMeters({}, signal);
+  }
 
   render() {
     const active = workers().filter((c) => !["exited", "stopped", "idle", "passive"].includes(c.status) && !awaitsOwnNode(c));
@@ -25,6 +30,7 @@ export class NodeCards {
       const n = store.nodes.get(name);
       return h("li", { key: name, class: `node-card ${n?.status ?? "unplaced"}` },
         n ? cardHeader(n, children) : [h("h3", {}, "Not placed"), h("p", { class: "muted" }, "Waiting to start")],
+        n && n.status !== "down" && !isStale() && this.host(name),
         reserves && n?.memory && n.status !== "down" && reservation(n.memory),
         this.dense ? this.grid(name, children) : chips(children));
     }));

@@ -8,12 +8,13 @@ import { isStale, nodeStatusOf } from "./health.js";
 import { resource } from "./poll.js";
 import { store } from "./store.js";
 import { ChildTable } from "./tree.js";
-import { usageTotal } from "./usage.js";
+import { hostMeters, usageTotal } from "./usage.js";
 
 export function nodeView([name], signal) {
   const table = new ChildTable({ node: name }, signal);
   const events = eventSection((e) => [e.node, e.from_node, e.to_node].includes(name));
   const usage = usageTotal({ node: name }, signal);
+  const host = hostMeters({ node: name }, signal);
   const fromLeader = resource(2000, signal, () => !isStale() && get(["v1", "nodes", name], { timeout: "1s" }));
   return {
     title: name,
@@ -27,6 +28,7 @@ export function nodeView([name], signal) {
         facts(
           ["Role", n.role === "agent" ? "agent" : `server${isStale() || n.status === "down" ? "" : ` (${n.role})`}`],
           ["Children", childCount(n.child_count)],
+          ["Host", host(name)],
           ["Usage", usage()],
           ["Memory", memory && `${bytes(memory.reserved_bytes)} reserved, ${bytes(Math.max(0, memory.capacity_bytes - memory.reserved_bytes))} free`],
           ["Address", n.addr],

@@ -18,8 +18,8 @@ const limit = 12; // rows in each list
 
 const moreLink = (list, href) => list.length > limit && h("p", { class: "more" }, h("a", { href }, `and ${list.length - limit} more`));
 
-export function overviewView() {
-  const cards = new NodeCards();
+export function overviewView(_, signal) {
+  const cards = new NodeCards(signal);
   return {
     render() {
       const { title, level } = headline();

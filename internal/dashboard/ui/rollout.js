@@ -1,10 +1,12 @@
 // Rollout progress and replica sets.
 
 import { action } from "./actions.js";
+import { can } from "./api.js";
 import { badge, childLink, muted, section } from "./components.js";
 import { h } from "./dom.js";
 import { childCount, clock, count, humanize, number, since } from "./format.js";
 import { awaitsOwnNode, isStale, problemOf } from "./health.js";
+import { link } from "./routes.js";
 import { childrenOf, notify } from "./store.js";
 import { table } from "./table.js";
 
@@ -52,6 +54,8 @@ function countInput(current) {
 function setActions(supervisor, [id, replicas]) {
   const target = `${supervisor}/${id}`;
   return h("div", { class: "actions" },
+    replicas[0]?.behavior === "exec" && can("read-logs")
+      && h("a", { key: "logs", class: "button", href: link.logs(supervisor, id), "aria-label": `Logs of ${id}` }, "Logs"),
     !replicas[0]?.per_node && action({ op: "scale-set", args: [supervisor, id], label: "Scale", target, done: `${target} scaled`, input: () => countInput(replicas.length),
       text: "Replicas are added or removed at the highest numbers. The others keep running." }),
     replicas.length > 0 && action({ op: "restart-supervisor", args: [supervisor], label: "Restart", target, done: `${target} restarted`,
@@ -70,7 +74,7 @@ function readyReplicas([, replicas]) {
 export function replicaSets(s) {
   const sets = [...Map.groupBy(childrenOf(s.name).filter((c) => c.replica_of), (c) => c.replica_of), ...(s.empty_sets ?? []).map((id) => [id, []])];
   const columns = [
-    { title: "Set", cell: ([id, replicas]) => (replicas[0]?.per_node ? `${id} (per node)` : id) },
+    { title: "Set", cell: ([id, replicas]) => [h("span", { class: "name" }, id), replicas[0]?.per_node && " (per node)"] },
     { title: "Ready", cell: readyReplicas },
     { title: "Nodes", cell: ([, replicas]) => [...new Set(replicas.flatMap((c) => c.node ?? []))].sort().join(", ") },
     { title: "Actions", numeric: true, cell: (set) => setActions(s.name, set) },

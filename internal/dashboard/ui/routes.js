@@ -9,6 +9,7 @@ export const link = {
   children: () => to("children"),
   supervisor: (name) => to("supervisor", name),
   history: (name) => to("history", name),
+  logs: (supervisor, set) => to("logs", supervisor, set),
   child: (supervisor, id) => to("child", supervisor, id),
   node: (name) => to("node", name),
   schedules: () => to("schedules"),

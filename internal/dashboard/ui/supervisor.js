@@ -42,11 +42,12 @@ export function supervisorView([name], signal) {
 }
 
 function header(s) {
+  const logs = can("read-logs") && s.status !== "stopped" && linkButton("Logs", link.logs(s.name));
   if (!isTopLevel(s)) {
     const asChild = store.children.get(s.name);
-    return pageHeader(["Supervisor in ", supervisorLink(s.name.slice(0, s.name.lastIndexOf("/")))], s.name, asChild && childActions(asChild));
+    return pageHeader(["Supervisor in ", supervisorLink(s.name.slice(0, s.name.lastIndexOf("/")))], s.name, logs, asChild && childActions(asChild));
   }
-  return pageHeader("Supervisor", s.name,
+  return pageHeader("Supervisor", s.name, logs,
     can("apply-manifest") && [linkButton("Edit", link.editor(s.name)), hasVersion3() && linkButton("History", link.history(s.name))],
     supervisorActions(s));
 }

@@ -27,4 +27,4 @@ export function columnHeader(tag, { id, title, value, numeric }) {
 export const table = (label, columns, items, keyOf) => h("table", { class: "grid", "aria-label": label },
   h("thead", {}, h("tr", {}, columns.map((c) => columnHeader("th", c)))),
   h("tbody", {}, sorted(items, columns).map((item) => h("tr", { key: keyOf(item) },
-    columns.map((c) => h("td", { class: c.numeric && "number" }, (c.cell ?? c.value)(item)))))));
+    columns.map((c) => h("td", { class: c.numeric && "number", "data-title": c.title }, (c.cell ?? c.value)(item)))))));

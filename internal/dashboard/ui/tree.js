@@ -11,12 +11,14 @@ import { virtualList } from "./virtual-list.js";
 
 const uptime = (c) => (c.status === "running" && c.started_at && !isStale() ? Math.max(0, age(c.started_at)) : -1);
 
+const unplanned = (c) => c.restart_count - (c.planned_restarts ?? 0);
+
 const columns = [
   { id: "name", title: "Child", value: keyOf },
   { id: "status", title: "Status", value: (c) => statusOf(c).label, cell: (c) => badge(statusOf(c)) },
   { id: "node", title: "Node", value: (c) => c.node ?? "", cell: (c) => nodeLink(c.node) },
   { id: "uptime", title: "Uptime", numeric: true, value: uptime, cell: (c) => uptime(c) >= 0 && duration(uptime(c)) },
-  { id: "restarts", title: "Restarts", numeric: true, value: (c) => c.restart_count, cell: (c) => number(c.restart_count) },
+  { id: "restarts", title: "Restarts", numeric: true, value: unplanned, cell: (c) => number(unplanned(c)) },
   { id: "exit", title: "Last exit", value: (c) => c.last_exit?.at ?? "", cell: (c) => muted(describeExit(c.last_exit)) },
 ];
 

@@ -1,4 +1,4 @@
-// CPU and memory of commands: the usage page, totals for detail pages, and charts.
+// CPU and memory of commands and hosts: the usage page, totals for detail pages, meters and charts.
 
 import { can, get } from "./api.js";
 import { childLink, empty, errorMessage, muted, nodeLink, pageHeader, section, select } from "./components.js";
@@ -10,9 +10,11 @@ import { eventKey, isTopLevel, store } from "./store.js";
 import { table } from "./table.js";
 
 const interval = 2500;
+const hostInterval = 5000; // each poll asks every node
 const limit = 100;
+const nearlyFull = 0.9;
 
-const usage = (signal, query) => resource(interval, signal, () => can("get-usage") && get(["v1", "usage"], query()));
+const usage = (signal, query, every = interval) => resource(every, signal, () => can("get-usage") && get(["v1", "usage"], query()));
 const sum = (nodes, field) => nodes.reduce((total, n) => total + (n[field] ?? 0), 0);
 
 function describeTotal(nodes = []) {
@@ -28,6 +30,21 @@ export function usageTotal(filter, signal) {
   const latest = usage(signal, () => ({ ...filter, limit: 1 }));
   return () => describeTotal(latest.value?.nodes);
 }
+
+/** Returns a function that renders the CPU, memory and disk of a node's host. */
+export function hostMeters(filter, signal) {
+  const latest = usage(signal, () => ({ ...filter, hosts_only: true }), hostInterval);
+  return (name) => {
+    const host = latest.value?.nodes?.find((n) => n.node === name)?.host;
+    return host && h("ul", { key: "host", class: "host muted", "aria-label": `Host of ${name}` },
+      meter("CPU", host.cpu, host.cores, count(host.cores, "core")),
+      meter("Memory", host.memory_bytes, host.memory_total_bytes, bytes(host.memory_total_bytes)),
+      meter("Disk", host.disk_bytes, host.disk_total_bytes, bytes(host.disk_total_bytes)));
+  };
+}
+
+const meter = (label, used, total, of) => total > 0 && h("li", { key: label, class: `memory ${used > nearlyFull * total ? "full" : ""}` },
+  h("span", {}, label), h("i", { class: "bar", style: { "--left": (used / total).toFixed(2) } }), `${Math.round((100 * used) / total)}% of ${of}`);
 
 const columns = [
   { id: "name", title: "Command", value: eventKey, cell: (c) => childLink(c.supervisor, c.child) },

@@ -36,6 +36,15 @@
     const worst = Math.min(...grounds(e).map((g) => contrast(over(rgba(style.color), g), g)));
     if (worst < least) say(`contrast ${worst.toFixed(2)}, less than ${least}`, e);
     if (size < 12) say(`letters of ${size} px`, e);
+    if (e.closest("pre, .log, textarea, del, ins")) continue;
+    // Prose may break at a hyphen. A name or a number may break only if it is long.
+    for (const { 0: word, index } of walker.currentNode.data.matchAll(e.closest(".name, .chip, .of, h1, h3") ? /[^ \n]+/g : /[^ \n-]+/g)) {
+      const range = new Range();
+      range.setStart(walker.currentNode, index);
+      range.setEnd(walker.currentNode, index + word.length);
+      const parts = [...range.getClientRects()].filter((r) => r.width > 0);
+      if (parts.some((r) => r.top !== parts[0].top) && parts.reduce((sum, r) => sum + r.width, 0) < innerWidth / 2) say(`${word} is broken across lines`, e);
+    }
   }
 
   const ids = [...document.querySelectorAll("[id]")].map((e) => e.id);
