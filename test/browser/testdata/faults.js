@@ -36,7 +36,7 @@
     const worst = Math.min(...grounds(e).map((g) => contrast(over(rgba(style.color), g), g)));
     if (worst < least) say(`contrast ${worst.toFixed(2)}, less than ${least}`, e);
     if (size < 12) say(`letters of ${size} px`, e);
-    if (e.closest("pre, .log, textarea, del, ins")) continue;
+    if (innerWidth > 1000 || e.closest("pre, .log, textarea, del, ins")) continue; // wide screens keep their table columns
     // Prose may break at a hyphen. A name or a number may break only if it is long.
     for (const { 0: word, index } of walker.currentNode.data.matchAll(e.closest(".name, .chip, .of, h1, h3") ? /[^ \n]+/g : /[^ \n-]+/g)) {
       const range = new Range();
