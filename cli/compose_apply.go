@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -121,6 +122,9 @@ func (c *command) resolveSecrets(ctx context.Context, cl *httpclient.Client, f *
 	return f.convert()
 }
 
+// launchAllowance is how long a starting child may be without a container in which its check could run.
+const launchAllowance = time.Minute
+
 // watchHealth returns a context that ends once a service has been starting for longer than Compose would
 // wait for its health check. The cluster itself waits much longer, because it would kill the service.
 func (c *command) watchHealth(ctx context.Context, f *applied) (_ context.Context, stop func()) {
@@ -143,8 +147,12 @@ func (c *command) watchHealth(ctx context.Context, f *applied) (_ context.Contex
 				case since[start].IsZero():
 					since[start] = time.Now()
 				case time.Since(since[start]) > check.Patience:
-					if output, failed := c.runCheck(ctx, childKey(f.Supervisor, string(ch.ID)), check.Command); failed {
-						cancel(f.unhealthy(ch.ID, check.Patience, output))
+					failure, err := c.runCheck(ctx, childKey(f.Supervisor, string(ch.ID)), check.Command)
+					if err != nil && time.Since(since[start]) > check.Patience+launchAllowance {
+						failure = fmt.Sprintf("its health check cannot be shown (%s)", err)
+					}
+					if failure != "" {
+						cancel(f.unhealthy(ch.ID, check.Patience, failure))
 					}
 				}
 			}
@@ -161,7 +169,8 @@ type unhealthyError struct{ error }
 
 func (f *applied) unhealthy(id supervisor.ChildID, after time.Duration, output string) error {
 	end := "sup cancel"
-	if f.ETag == "" {
+	var changes []supervisor.Change
+	if _ = json.Unmarshal(f.Changes, &changes); len(changes) > 0 && changes[0].Action == supervisor.ChangeCreate {
 		end = "sup stop"
 	}
 	return unhealthyError{fmt.Errorf("%s: %s is not healthy after %s: %s; see `supnode logs %s/%[2]s`. The start continues until you run `supnode %[6]s %[5]s`",
@@ -169,20 +178,21 @@ func (f *applied) unhealthy(id supervisor.ChildID, after time.Duration, output s
 }
 
 // runCheck runs a health check once more, because the node reports its output only when the start ends.
-func (c *command) runCheck(ctx context.Context, k supervisor.Key, command []string) (output string, failed bool) {
-	const timeout = 10 * time.Second
+// failure is empty if the check passes.
+func (c *command) runCheck(ctx context.Context, k supervisor.Key, command []string) (failure string, err error) {
+	const timeout = 30 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	carrier, err := c.openConsole(ctx, k, console.ExecRequest{Command: command})
 	if err != nil {
-		return fmt.Sprintf("its health check has not passed, and cannot be shown (%s)", err), true
+		return "", err
 	}
 	var out prefixWriter
 	status, err := (&console.Client{Out: &out, Err: &out}).Run(ctx, carrier)
-	if err != nil {
-		return fmt.Sprintf("its health check did not finish (%s)", err), true
+	if err != nil || status == 0 {
+		return "", err
 	}
-	return fmt.Sprintf("its health check exits with status %d and prints %q", status, strings.TrimSpace(string(out))), status != 0
+	return fmt.Sprintf("its health check exits with status %d and prints %q", status, strings.TrimSpace(string(out))), nil
 }
 
 // prefixWriter keeps the beginning of what is written to it.

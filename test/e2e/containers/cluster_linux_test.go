@@ -49,6 +49,9 @@ func (s *sandbox) startHosts(n int, ttl time.Duration) *hosts {
 	for _, name := range c.Names() {
 		text, err := os.ReadFile(c.Node(name).File)
 		s.must(err)
+		if s.config != nil {
+			text = append(text, s.config(name)...)
+		}
 		exec := fmt.Sprintf("exec:\n  cgroup: \"off\"\n  containers: {images: [\"*/shop/*\", uploaded], volumes: [/usr, %q]}\n", s.path("volumes/**"))
 		s.must(os.WriteFile(c.Node(name).File, []byte(strings.Replace(string(text), "exec:\n", exec, 1)), 0o600))
 		h.start(name)

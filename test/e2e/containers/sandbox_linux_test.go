@@ -47,6 +47,8 @@ type sandbox struct {
 	registry *exec.Cmd
 	private  string // the address of the same registry behind a password
 
+	config func(node string) string // if set, more text for the config files of startHosts
+
 	stall   atomic.Bool  // private leaves downloads unanswered
 	stalled atomic.Int32 // how many it has
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
@@ -260,5 +261,29 @@ func TestServerWithoutTheKeyIsNotPromoted(t *testing.T) {
 	c.Wait("a1 votes", func() bool { return joiner().Role == "follower" })
 	if err := <-added; err != nil {
 		t.Error(err)
+	}
+}
+
+func TestGeneratedSecretIsEncryptedAndReused(t *testing.T) {
+	t.Parallel()
+	c := startKeyed(t, 3, 0)
+	generate := func(owner sup.Name, value string, dryRun bool) string {
+		put := &fsm.PutSecret{Owner: owner, Value: []byte(value), DryRun: dryRun}
+		return must(c.Node("n2").Do(t.Context(), fsm.Command{PutSecret: put}, "")).Secret
+	}
+	pending := generate("app", secondValue, true)
+	name := generate("app", secondValue, false)
+	if pending != "app.0" || name == pending || generate("app", secondValue, false) != name || generate("app", secondValue, true) != name {
+		t.Fatalf("the dry run named %s and the put %s, which must then be reused", pending, name)
+	}
+	if generate("app", "another", false) == name || generate("other", secondValue, true) != "other.0" {
+		t.Error("another value or supervisor got the same secret")
+	}
+	must(c.api.ApplyManifest(t.Context(), sup.Spec{Name: "app", Children: []sup.ChildSpec{
+		{ID: "h", Behavior: "holder", Secrets: map[string]string{"PASSWORD": name}},
+	}}))
+	c.wantPassword(secondValue)
+	for _, dir := range c.dataDirs {
+		wantNowhere(t, dir, secondValue)
 	}
 }

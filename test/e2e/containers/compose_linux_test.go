@@ -1,0 +1,268 @@
+package containers
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/await"
+)
+
+const composePassword = "p4ss-of-the-db"
+
+// composeOverride adapts the guide's project to the sandbox. Its images get the host's PostgreSQL and Redis
+// by mounting /usr.
+const composeOverride = `
+x-host: &host {volumes: ["/usr:/usr:ro"], init: true}
+services:
+  db: {<<: *host, image: "REGISTRY/shop/postgres:17"}
+  redis: {<<: *host, image: "REGISTRY/shop/redis:7", secrets: [motto]}
+  migrate: *host
+  web:
+    <<: *host
+    x-supnode: {route: !override {hosts: [shop.test], tls: "off"}}
+secrets:
+  motto: {file: motto.txt}
+`
+
+// guideBlock returns the code block of the guide that begins with the given text.
+func (s *sandbox) guideBlock(first string) string {
+	guide, err := os.ReadFile("../../../docs/guides/compose.md")
+	s.must(err)
+	m := regexp.MustCompile("(?s)```\\w+\n *(" + regexp.QuoteMeta(first) + ".*?)```").FindSubmatch(guide)
+	if m == nil {
+		s.Fatalf("the guide has no block that begins with %q", first)
+	}
+	return string(m[1])
+}
+
+// oldHost leaves a database with one row in a volume, and defines docker for the guide's commands.
+const oldHost = `
+docker() { [ $1 = compose ] || { shift; podman run --cgroups=disabled --network=none --pull=never --log-driver=none "$@"; }; }
+docker run --rm -v shop_pgdata:/var/lib/postgresql/data -v /usr:/usr:ro -e POSTGRES_PASSWORD=` + composePassword + ` postgres sh -ec \
+  '/entrypoint --version; echo "create table rows as select -1 as n" | postgres --single postgres'
+`
+
+// writeComposeProject pushes the images of the databases, and writes the project.
+func (s *sandbox) writeComposeProject(postgresBin string) {
+	s.build("busybox", "")
+	s.write("base/Containerfile", fmt.Sprintf(`FROM localhost/busybox AS base
+RUN ln -s usr/lib /lib && ln -s usr/lib64 /lib64 && mkdir -pm 1777 /tmp && mkdir -p /data /var/lib/postgresql/data && chown app /var/lib/postgresql/data
+ENV PATH=/bin:%s:/usr/bin
+STOPSIGNAL SIGTERM
+FROM base AS redis
+VOLUME /data
+CMD ["redis-server", "--protected-mode", "no", "--dir", "/data"]
+FROM base AS postgres
+COPY entrypoint /
+USER app
+ENV PGDATA=/var/lib/postgresql/data
+CMD ["/entrypoint"]
+`, postgresBin))
+	s.write("base/entrypoint", `#!/bin/sh -e
+if [ ! -e $PGDATA/PG_VERSION ]; then
+  echo "$POSTGRES_PASSWORD" > /tmp/password
+  initdb --no-sync --auth=scram-sha-256 --username=shop --pwfile=/tmp/password
+  echo 'host all all all scram-sha-256' >> $PGDATA/pg_hba.conf
+fi
+exec postgres "$@" -h '*' -k ''
+`)
+	s.Setenv("BUILDAH_ISOLATION", "chroot")
+	s.Setenv("SUPNODE_BUILDER", "podman")
+	s.run("builder", s.expand(`for stage in base redis postgres; do podman build -q --target $stage -t $stage base; done
+podman push -q redis REGISTRY/shop/redis:7; podman push -q postgres REGISTRY/shop/postgres:17`))
+
+	s.write("shop/compose.yaml", s.guideBlock("name: shop"))
+	s.write("shop/sandbox.yaml", s.expand(composeOverride))
+	s.write("shop/.env", "DB_PASSWORD="+composePassword+"\n")
+	s.write("shop/app.env", "DATABASE_URL=postgres://shop:${DB_PASSWORD}@db/postgres\nEMPTY=\nPORT=1234\nodd.name='a \"b\"\nc'\n")
+	s.write("shop/motto.txt", "always running\n")
+	s.write("shop/web/Dockerfile", "FROM localhost/base\nCOPY root /\nCMD [\"httpd\", \"-f\", \"-p\", \"8000\", \"-h\", \"/app\"]\n")
+	s.write("shop/web/root/migrate", "#!/bin/sh\nexec psql \"$DATABASE_URL\" -c \"create table $(cat /app/version) ()\"\n")
+	s.write("shop/web/root/app/version", "v1")
+	s.write("shop/web/root/app/cgi-bin/add", cgi(`psql "$DATABASE_URL" -Atc "insert into rows values ($QUERY_STRING)"`))
+	s.write("shop/web/root/app/cgi-bin/count", cgi(`psql "$DATABASE_URL" -Atc "select count(distinct n) from rows"`))
+	s.write("shop/web/root/app/cgi-bin/ping", cgi(`redis-cli -h redis ping`))
+}
+
+func cgi(command string) string {
+	return "#!/bin/sh\nout=$(" + command + " 2>&1) || printf 'Status: 500 Failed\\r\\n'\nprintf 'Content-Type: text/plain\\r\\n\\r\\n%s' \"$out\"\n"
+}
+
+// routed sends a request for shop.test to a node.
+func routed(node, path string) (string, error) {
+	req, _ := http.NewRequest(http.MethodGet, "http://127.0.0.1:808"+node[1:]+path, nil)
+	req.Host = "shop.test"
+	res, err := client.Do(req)
+	if err != nil {
+		return "", err
+	}
+	defer res.Body.Close()
+	body, err := io.ReadAll(res.Body)
+	if err == nil && res.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s: %s", res.Status, body)
+	}
+	return string(body), err
+}
+
+func (h *hosts) answers(node, path, want string) {
+	h.Helper()
+	await.Nil(h.TB, path, func() error {
+		body, err := routed(node, path)
+		if err == nil && body != want {
+			err = fmt.Errorf("got %q, want %q", body, want)
+		}
+		return err
+	})
+}
+
+func (h *hosts) children(node string) map[sup.ChildID]sup.ChildInfo {
+	var list struct{ Children []sup.ChildInfo }
+	body, _ := get(h.Node(node).Admin + "/v1/supervisors/shop/children") // callers check the result
+	_ = json.Unmarshal([]byte(body), &list)
+	byID := map[sup.ChildID]sup.ChildInfo{}
+	for _, c := range list.Children {
+		byID[c.ID] = c
+	}
+	return byID
+}
+
+// restartedBy returns the children that get a new incarnation while a script runs.
+func (h *hosts) restartedBy(script string) string {
+	before := h.children("n1")
+	h.cli(script)
+	var ids []string
+	for id, c := range h.children("n1") {
+		if c.Incarnation != before[id].Incarnation || c.RestartCount != before[id].RestartCount {
+			ids = append(ids, string(id))
+		}
+	}
+	slices.Sort(ids)
+	return strings.Join(ids, " ")
+}
+
+func TestComposeProjectOnThreeHosts(t *testing.T) {
+	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
+	if _, err := exec.LookPath("redis-server"); err != nil || len(found) == 0 {
+		t.Skip("needs Debian's postgresql and redis-server")
+	}
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.writeComposeProject(filepath.Dir(found[0]))
+	s.config = func(node string) string {
+		return fmt.Sprintf("routes: {http: '127.0.0.1:808%s', https: '127.0.0.1:844%[1]s'}\n", node[1:])
+	}
+	h := s.startHosts(3, steadyLease)
+	h.cli(oldHost + s.guideBlock("docker compose stop"))
+	const apply = "supnode apply --watch 0 shop/compose.yaml shop/sandbox.yaml"
+	told := h.cli(apply)
+	h.contains(told, "the Compose project shop", "volume shop/redis-data is new")
+	h.answers("n1", "/cgi-bin/ping", "PONG")
+	h.contains(h.cli("supnode exec shop/web -- env"), "EMPTY=\n", "PORT=1234\n", "odd.name=a \"b\"\nc")
+	h.contains(h.cli("supnode exec shop/redis -- sh -c 'stat -c %a /run/secrets/motto; cat /run/secrets/motto'"), "444\nalways running")
+
+	began := time.Now()
+	if ids := h.restartedBy(apply); ids != "" {
+		t.Errorf("an unchanged project restarted %s", ids)
+	}
+	t.Logf("the unchanged apply took %s", time.Since(began))
+	if ids := h.restartedBy(apply + " --build --pull"); ids != "" {
+		t.Errorf("an unchanged build restarted %s", ids)
+	}
+
+	// The second version has new code and a new variable, and is deployed while rows are added.
+	s.write("shop/web/root/app/version", "v2")
+	s.run("builder", "echo RELEASE=2 >> shop/app.env")
+	secrets := h.cli("supnode secrets list")
+	told += h.cli(apply + " --dry-run")
+	if now := h.cli("supnode secrets list"); now != secrets {
+		t.Error("a dry run stored a secret")
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer stop()
+	rows := 0
+	wg.Go(func() {
+		for ; ctx.Err() == nil; rows++ {
+			if _, err := routed(h.Names()[rows%3], fmt.Sprint("/cgi-bin/add?", rows)); err != nil {
+				t.Errorf("request %d failed during the deploy: %v", rows, err)
+				return
+			}
+		}
+	})
+	if ids := h.restartedBy(apply + " --build"); ids != "migrate web.1 web.2" {
+		t.Errorf("the deploy restarted %q", ids)
+	}
+	stop()
+	wg.Wait()
+	t.Logf("%d requests during the deploy", rows)
+	h.answers("n1", "/version", "v2")
+	h.contains(h.cli(`supnode exec shop/web -- sh -c 'psql "$DATABASE_URL" -c "\\dt"'`), "v1", "v2")
+	h.contains(h.cli("supnode sup rollback shop 1 --dry-run"), "earlier values of variables")
+	told += h.cli("supnode sup export shop; supnode convert shop/compose.yaml; supnode sup history shop; supnode children list shop -o json; timeout 2 $" +
+		envBinary + " events --since 1h -o json || true")
+	if h.contains(told, "child_started"); strings.Contains(told, composePassword) {
+		t.Error("the password was shown")
+	}
+
+	children := h.children("n1")
+	home, lost := string(children["db"].Node), string(children["web.1"].Node)
+	if lost == home {
+		lost = string(children["web.2"].Node)
+	}
+	h.must(h.Node(lost).Kill())
+	await.Nil(t, "both replicas to run on the remaining hosts", func() error {
+		children := h.children(home)
+		for _, id := range []sup.ChildID{"web.1", "web.2"} {
+			if c := children[id]; c.Status != sup.StatusRunning || string(c.Node) == lost {
+				return fmt.Errorf("%s is %s on %s: %s", id, c.Status, c.Node, c.PendingReason)
+			}
+		}
+		return nil
+	})
+	h.answers(home, "/cgi-bin/count", fmt.Sprint(rows+1))
+}
+
+func TestComposeFailures(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.push("v1", "shop/web:1", "")
+	h := s.startHosts(1, steadyLease)
+	project := func(service string) string {
+		s.write("shop/compose.yaml", s.expand("services:\n  db:\n    image: REGISTRY/shop/web:1\n    "+service))
+		return "supnode apply --watch 0 shop/compose.yaml"
+	}
+
+	s.write("shop/.env", "DB_PASSWORD="+composePassword)
+	out, _ := h.tryCLI("n1", project(`environment: [DB_PASSWORD]
+    command: sh -c 'echo "$$DB_PASSWORD was rejected"; exit 1'
+  web: {image: "REGISTRY/shop/web:1", depends_on: {db: {condition: service_completed_successfully}}}`))
+	h.contains(out, "[redacted] was rejected")
+
+	s.write("shop/data/row", "imported")
+	s.write("shop/conf/init.sh", "#!/bin/sh\ncat /data/row\nexit 3\n")
+	apply := project(`volumes: [./data:/data, "./conf:/conf:ro"]
+    healthcheck: {test: [CMD, /conf/init.sh], interval: 1s, timeout: 2s, retries: 1}
+  web: {image: "REGISTRY/shop/web:1", depends_on: {db: {condition: service_healthy}}}`)
+	h.refuses(apply, "compose.yaml:4:15: ./data has files", "volumes import shop/data")
+	h.cli("tar -cC shop/data . | supnode volumes import shop/data n1")
+	h.refuses(apply, "db is not healthy", `status 3 and prints "imported"`, "sup stop shop")
+	h.cli("supnode sup stop shop")
+}
