@@ -160,7 +160,9 @@ func (m *Manager) transferStalled(ctx context.Context, why string, lagging bool)
 		return false
 	}
 	err := m.handOver(ctx, offer{candidates: m.OtherVoters(), allowLag: lagging})
-	if err != nil && time.Since(m.lastStallWarning) > maxIdle {
+	if err == nil {
+		m.log.Warn("transferred leadership", "reason", why)
+	} else if time.Since(m.lastStallWarning) > maxIdle {
 		m.lastStallWarning = time.Now()
 		m.log.Warn("leadership transfer failed; remaining leader", "reason", why, "error", err)
 	}

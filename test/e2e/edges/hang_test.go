@@ -75,6 +75,7 @@ func TestLeaderWithHungDiskIsReplaced(t *testing.T) {
 	})
 	w.outlast(t, "n2")
 	unharmed()
+	wantOutput(t, mustRead(t, w.Node("n1").LogFile), "transferred leadership", "a disk write is stalled")
 	if a := ask(t, "POST", w.url("n1", "/v1/supervisors"), `{"name": "meanwhile"}`); a.status != 201 {
 		t.Errorf("a request through the server whose disk hangs: %d %s", a.status, a.body)
 	}
