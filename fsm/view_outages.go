@@ -78,16 +78,21 @@ func (s *State) isFailing(c *Child, now time.Time) bool {
 	return c.Hanging
 }
 
+// describeFailing quotes no output of a program or a probe, because viewers can read the result.
 func (s *State) describeFailing(c *Child) string {
 	switch why := s.whyWaiting(c); {
 	case c.Unready():
-		return fmt.Sprintf("%s is unready: %s", c.Key.Child, c.Readiness.Unready)
+		return fmt.Sprintf("%s is failing its readiness probe", c.Key.Child)
 	case c.Hanging:
 		return fmt.Sprintf("%s was stopped, but its code is still running", c.Key.Child)
 	case why != "":
 		return fmt.Sprintf("%s is %s: %s", c.Key.Child, c.Status(s.clock), why)
 	case c.LastExit != nil:
-		return fmt.Sprintf("last exit of %s: %s", c.Key.Child, cmp.Or(describeLoss(c.LastExit.Detail), string(c.LastExit.Reason)))
+		exit := sup.Exit{Reason: c.LastExit.Reason, Detail: describeLoss(c.LastExit.Detail), Cause: c.LastExit.Cause}
+		if exit.Discreet().Detail != exit.Detail {
+			return fmt.Sprintf("last exit of %s: %s; see `supnode ps %s`", c.Key.Child, cmp.Or(exit.Cause, string(exit.Reason)), c.Key.Supervisor)
+		}
+		return fmt.Sprintf("last exit of %s: %s", c.Key.Child, cmp.Or(exit.Detail, string(exit.Reason)))
 	}
 	return fmt.Sprintf("%s is %s", c.Key.Child, c.Status(s.clock))
 }

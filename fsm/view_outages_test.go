@@ -20,7 +20,7 @@ func TestOutages(t *testing.T) {
 		"first start":        {"start shop web", time.Hour, "[]"},
 		"stopped on purpose": {shop + "halt shop/web | finish", time.Hour, "[]"},
 		"stopped supervisor": {shop + "stop shop | finish", time.Hour, "[]"},
-		"one of two crashes": {shop + "ended shop/web error boom", 0, "[{shop/web last exit of web: boom}]"},
+		"one of two crashes": {shop + "ended shop/web error password", 0, "[{shop/web last exit of web: error; see `supnode ps shop`}]"},
 		"planned restart":    {shop + "restart shop/db | ended shop/db shutdown", 0, "[]"},
 		"slow restart":       {shop + "restart shop/db | ended shop/db shutdown", time.Minute, "[{shop/db last exit of db: shutdown}]"},
 		"no node":            {"start shop web@n2 | finish | down n2", 0, "[{shop/web web is pending: no_available_node: n1: the child is pinned to n2; n2: down}]"},

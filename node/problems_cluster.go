@@ -119,14 +119,14 @@ func idleListeners(state *fsm.State) (found []NodeProblem) {
 	return found
 }
 
-// failingAlarms finds the first failing alarm of each supervisor.
+// failingAlarms finds the first failing alarm of each supervisor. Only operators may see its name and error.
 func failingAlarms(state *fsm.State) (found []NodeProblem) {
 	for rec := range state.Supervisors() {
 		for c := range state.WithAlarms(rec.Name, 0) {
 			if a := alarm.Failing(c.Kept.Alarms.Data, failingAttempts); a != nil {
 				found = append(found, workloadProblem(rec.Name,
-					"alarm or durable message %.100q of %s has failed %d times: %s; see `supnode children alarms list %s --failing`",
-					a.Name, c.Key, a.Attempts, a.Error, rec.Name))
+					"an alarm or durable message of %s has failed %d times; see `supnode children alarms list %s --failing`",
+					c.Key, a.Attempts, rec.Name))
 				break
 			}
 		}
