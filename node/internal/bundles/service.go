@@ -151,7 +151,7 @@ func (s *Service) Upload(ctx context.Context, archive io.Reader, want sup.Digest
 		return sup.BundleInfo{}, &sup.Problem{Code: sup.CodePayloadTooLarge, Bound: bundle.MaxSize, Detail: err.Error()}
 	case errors.Is(err, diskspace.ErrNoSpace) || errors.Is(err, syscall.ENOSPC):
 		return sup.BundleInfo{}, &sup.Problem{Code: sup.CodeQuotaExceeded, Node: s.peers.Name, Bound: diskspace.Reserve,
-			Detail: fmt.Sprintf("node %s cannot store the bundle: %s; free some space, for example with supnode bundles rm", s.peers.Name, err)}
+			Detail: fmt.Sprintf("node %s cannot store the bundle: %s; free some space, for example with supnode bundles rm, or use another node with --addr", s.peers.Name, err)}
 	case err != nil:
 		return sup.BundleInfo{}, err
 	}
