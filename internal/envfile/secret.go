@@ -14,7 +14,8 @@ var (
 	// secretName also allows the names that only containers use, such as discovery.type.
 	secretName    = regexp.MustCompile(`^\w[\w.:/@\[\]-]*$`)
 	sensitiveName = regexp.MustCompile(`(?i)PASS|SECRET|TOKEN|KEY`)
-	urlPassword   = regexp.MustCompile(`://[^:/@\s]*:([^/\s]+)@`)
+	// innerPassword matches the password of a URL or of a connection string such as Host=db;Password=….
+	innerPassword = regexp.MustCompile(`://[^:/@\s]*:([^/\s]+)@|(?i:\b(?:password|pwd)=)([^;&\s]+)`)
 
 	// The parser drops a carriage return at the end of a line, so a continuation follows each.
 	escaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\r", "\r\\\n")
@@ -49,13 +50,13 @@ func Sensitive(name string) bool { return sensitiveName.MatchString(name) }
 const minCredential = 6
 
 // Credentials returns the values of a variable that look like credentials: its whole value, or the
-// passwords in its URLs.
+// passwords in its URLs and connection strings.
 func Credentials(name, value string) (found []string) {
 	if Sensitive(name) && len(value) >= minCredential {
 		found = append(found, value)
 	}
-	for _, match := range urlPassword.FindAllStringSubmatch(value, -1) {
-		found = append(found, match[1])
+	for _, match := range innerPassword.FindAllStringSubmatch(value, -1) {
+		found = append(found, match[1]+match[2])
 	}
 	return found
 }

@@ -26,9 +26,10 @@ func (c *converter) secret(at entry, key, what string, value []byte) string {
 	if len(value) > sup.MaxSecret {
 		c.refuse(at, "%s has %d bytes, but a secret can have only %d", what, len(value), sup.MaxSecret)
 	}
-	key = fmt.Sprintf("%.40s.%.87s", c.Name, key)
-	for old, taken := c.Secrets[key]; taken && !slices.Equal(old, value); old, taken = c.Secrets[key] {
-		key = key[1:] + "_"
+	base := fmt.Sprintf("%.40s.%.80s", c.Name, key)
+	key = base
+	for n := 2; c.Secrets[key] != nil && !slices.Equal(c.Secrets[key], value); n++ {
+		key = fmt.Sprint(base, "-", n)
 	}
 	c.Secrets[key] = value
 	return cmp.Or(c.known.Secrets[key], key)

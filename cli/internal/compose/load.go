@@ -64,7 +64,7 @@ func Detect(text []byte) bool {
 // Load reads, interpolates and merges the files of a project.
 func Load(ctx context.Context, o Options) (*Project, error) {
 	defer silenceLibrary()()
-	p := &Project{dir: filepath.Dir(o.Files[0].Name), sources: &sources{uses: map[string]*use{}, opened: map[string][]entry{}}}
+	p := &Project{dir: filepath.Dir(o.Files[0].Name), sources: &sources{uses: map[string]*use{}, opened: map[string][]entry{}, bases: map[string]string{}}}
 	dir, err := filepath.Abs(p.dir)
 	if err != nil {
 		return nil, err

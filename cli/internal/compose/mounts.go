@@ -95,17 +95,15 @@ func (s *service) mountNamed(at entry, v types.ServiceVolumeConfig) {
 		s.warn(at, "volume %s is not declared under volumes, which docker compose requires", v.Source)
 	}
 	declared := s.Project.config.Volumes[v.Source]
-	name := cmp.Or(declared.Name, v.Source)
-	if name == s.Result.Name+"_"+v.Source {
-		name = v.Source
-	}
+	inDocker := cmp.Or(declared.Name, s.Result.Name+"_"+v.Source) // it decides which mounts share their data
+	name := strings.TrimPrefix(inDocker, s.Result.Name+"_")
 	if declared.Driver != "" && declared.Driver != "local" {
 		s.refuse(s.at("volumes", v.Source, "driver"), "the volume driver %.40q is not supported: %s", declared.Driver, rules["volumes.*.driver_opts"].reason)
 	}
 	if declared.External {
 		s.expect(s.at("volumes", v.Source, "external"), name, "the external volume %s does not exist; create it with `supnode volumes import %s/%[1]s NODE ARCHIVE`", name, s.Result.Name)
 	}
-	s.mountVolume(at, name, "the volume "+name, v.Target, v.ReadOnly)
+	s.mountVolume(at, name, "the volume "+inDocker, v.Target, v.ReadOnly)
 }
 
 func (s *service) expect(at entry, name, format string, args ...any) {

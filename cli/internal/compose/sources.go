@@ -2,6 +2,7 @@ package compose
 
 import (
 	"bytes"
+	"cmp"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ const maxExtends = 32
 type sources struct {
 	docs   []entry            // the documents of the named and the included files
 	opened map[string][]entry // by file name, including the files that services extend
+	bases  map[string]string  // the project directories of included files
 	uses   map[string]*use    // by the text of a scalar that has variables
 }
 
@@ -51,22 +53,42 @@ func documents(file string, text []byte) (docs []entry) {
 func (s *sources) add(docs []entry) {
 	for _, doc := range docs {
 		for _, include := range doc.children("include") {
-			for _, path := range include.scalars() {
-				if included, first := s.open(path); first {
-					s.add(included)
-				}
+			for _, item := range include.value.Content {
+				s.include(entry{file: doc.file, value: item})
 			}
 		}
 		s.docs = append(s.docs, doc)
 	}
 }
 
+// include adds the files of one element of include. Their paths are relative to project_directory, or else
+// to the first file.
+func (s *sources) include(item entry) {
+	base := ""
+	for _, dir := range item.children("project_directory") {
+		base = s.resolve(dir)
+	}
+	for _, path := range append(item.children("path"), item)[0].scalars() {
+		name := s.resolve(path)
+		base = cmp.Or(base, filepath.Dir(name))
+		if included, first := s.open(path); first {
+			s.bases[name] = base
+			s.add(included)
+		}
+	}
+}
+
+// resolve returns the local path that a scalar names.
+func (s *sources) resolve(path entry) string {
+	if name := s.text(path); !filepath.IsAbs(name) {
+		return filepath.Join(cmp.Or(s.bases[path.file], filepath.Dir(path.file)), name)
+	}
+	return s.text(path)
+}
+
 // open returns the documents of the file that a scalar names, and whether it was read for the first time.
 func (s *sources) open(path entry) (docs []entry, first bool) {
-	name := s.text(path)
-	if !filepath.IsAbs(name) {
-		name = filepath.Join(filepath.Dir(path.file), name)
-	}
+	name := s.resolve(path)
 	if docs, known := s.opened[name]; known {
 		return docs, false
 	}

@@ -47,7 +47,8 @@ func (s *sources) substitute(text string, lookup template.Mapping) (string, erro
 	if !strings.Contains(text, "$") {
 		return text, nil
 	}
-	u := &use{variables: map[string]string{}, unset: map[string]string{}}
+	// Included projects can have the same text with other variables, so the findings add up.
+	u := cmp.Or(s.uses[text], &use{variables: map[string]string{}, unset: map[string]string{}})
 	result, err := template.Substitute(markUnset(text, lookup), func(name string) (value string, set bool) {
 		value, set = lookup(name)
 		u.variables[name] = value
@@ -147,19 +148,16 @@ func readVariables(file, format string, scopes ...types.Mapping) (map[string]str
 		return nil, fmt.Errorf("%s: %s is invalid; write NAME=VALUE, and put a value with special characters in single quotes",
 			file, cmp.Or(lineInError.FindString(err.Error()), "a quote or a reference to a variable"))
 	}
-	// An unset variable would silently cut a password such as pa$word. If a reference to one is expanded
-	// at all, then giving it a value changes the result.
-	for _, match := range bareVariable.FindAllSubmatch(text, -1) {
-		name := string(match[1]) + string(match[2])
-		_, set := lookup(name)
-		if _, own := values[name]; set || own || name == "" {
-			continue
+	// An unset variable would silently cut a password such as pa$word, so each reference gets a mark as its default.
+	marked, _ := dotenv.UnmarshalWithLookup(bareVariable.ReplaceAllStringFunc(string(text), func(match string) string {
+		if match == "$$" {
+			return match
 		}
-		marked, _ := dotenv.ParseWithLookup(bytes.NewReader(bytes.ReplaceAll(text, match[0], []byte("${"+name+"-\uE000}"))), lookup)
-		for _, key := range sortedKeys(marked) {
-			if strings.Contains(marked[key], "\uE000") && !strings.Contains(marked[key], "-\uE000}") {
-				return nil, fmt.Errorf("%s: the value of %s refers to a variable that is not set; set that, or put the value in single quotes", file, key)
-			}
+		return "${" + strings.Trim(match, "${}") + "-\uE000}"
+	}), lookup)
+	for _, key := range sortedKeys(marked) {
+		if strings.Count(marked[key], "\uE000") > strings.Count(marked[key], "-\uE000}") { // the latter are quoted
+			return nil, fmt.Errorf("%s: the value of %s refers to a variable that is not set; set that, or put the value in single quotes", file, key)
 		}
 	}
 	return values, nil
