@@ -30,7 +30,7 @@ func defineSilence(name string, ratio, oldCopies target) silenceMetrics {
 }
 
 var (
-	defaultSilence      = defineSilence("supnode, default", atMost(1.6), atMost(0))
+	defaultSilence      = defineSilence("supnode, default", atMost(1.5), atMost(0))
 	nomadDefaultSilence = defineSilence("Nomad, default", nil, nil)
 	tunedSilence        = defineSilence("supnode, tuned", nil, atMost(0))
 	nomadTunedSilence   = defineSilence("Nomad, tuned", nil, nil)

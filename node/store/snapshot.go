@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -26,11 +27,16 @@ type snapshots struct {
 	verify   func(io.Reader, uint64) error
 	rejected atomic.Pointer[error]
 	newest   atomic.Pointer[Position]
+	created  atomic.Int64 // time of the last Create, in Unix milliseconds
 }
 
 func (s *snapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, ci uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	if err := s.latch.open(); err != nil {
 		return nil, err
+	}
+	// Raft names a snapshot by its position and the millisecond, and it may take one while it installs one.
+	for now := time.Now().UnixMilli(); s.created.Swap(now) == now; now = time.Now().UnixMilli() {
+		time.Sleep(time.Millisecond)
 	}
 	k, err := s.inner.Create(v, index, term, c, ci, t)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -287,6 +288,26 @@ func TestSnapshotThatCannotBeWrittenIsFatal(t *testing.T) {
 	if err := s.Log().StoreLogs(entries(1, 1, 1)); err == nil {
 		t.Error("the log is written after a failed snapshot")
 	}
+}
+
+func TestSnapshotsOfOneMillisecondHaveDifferentNames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, t.TempDir(), new(fatalRecorder))
+		defer s.Close()
+		_, trans := raft.NewInmemTransport("n1")
+		names := map[string]bool{}
+		for range 3 {
+			k, err := s.Snapshots().Create(raft.SnapshotVersionMax, 5, 1, raft.Configuration{}, 1, trans)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer k.Cancel()
+			names[k.ID()] = true
+		}
+		if len(names) != 3 {
+			t.Errorf("three snapshots are named %v", names)
+		}
+	})
 }
 
 func TestCanceledSnapshotIsNotFatal(t *testing.T) {
