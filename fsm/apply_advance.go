@@ -98,7 +98,7 @@ func (tx *txn) runQueued(sv *supervisor, q Queued) Result {
 	case q.StartChild != nil:
 		return tx.startChild(sv, q.Key, q.StartChild)
 	case q.ApplyManifest != nil:
-		return tx.beginApply(sv, q.Key, q.ApplyManifest)
+		return tx.beginApply(sv, q.Key, q.By, q.ApplyManifest)
 	case q.RollingRestart != nil:
 		return tx.beginRestart(sv, q.Key, q.RollingRestart)
 	case q.StopChild != nil:

@@ -110,6 +110,7 @@ type Queued struct {
 	// StopChild targets a child that an apply is stopping.
 	StopChild      *StopChild      `cbor:"5,keyasint,omitempty" since:"2"`
 	RollingRestart *RollingRestart `cbor:"100,keyasint,omitempty" since:"3"`
+	By             string          `cbor:"590,keyasint,omitempty" since:"5"` // who requested the apply
 }
 
 func (rec *Supervisor) starting() bool { return rec.Op != nil && rec.Op.Kind == OpStarting }

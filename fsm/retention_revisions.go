@@ -73,10 +73,10 @@ func (tx *txn) reconstructRevision(t *tree, sv *supervisor) {
 }
 
 // treeApplying notes the manifest of an apply that begins.
-func (tx *txn) treeApplying(sv *supervisor, spec sup.Spec) {
+func (tx *txn) treeApplying(sv *supervisor, spec sup.Spec, by string) {
 	if t := tx.editTree(sv.record.Name); t != nil {
 		tx.reconstructRevision(t, sv)
-		t.Pending, t.By = &spec, tx.by
+		t.Pending, t.By = &spec, by
 	}
 }
 

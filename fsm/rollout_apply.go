@@ -37,7 +37,7 @@ func (tx *txn) applyManifest(key string, c *ApplyManifest) Result {
 			c.IfMatch = ""
 		}
 	}
-	return tx.enqueue(sv, Queued{Key: key, ApplyManifest: c})
+	return tx.enqueue(sv, Queued{Key: key, ApplyManifest: c, By: tx.by})
 }
 
 // revertsApply reports whether spec is the last successful manifest and another is being applied.
@@ -49,7 +49,7 @@ func (s *State) revertsApply(sv *supervisor, spec *sup.Spec) bool {
 
 // beginApply begins an apply. No other operation is running, except one blocked on placement, which the
 // apply takes over.
-func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
+func (tx *txn) beginApply(sv *supervisor, key, by string, c *ApplyManifest) Result {
 	spec := tx.expanded(&c.Spec)
 	if c.Scaled != nil {
 		sv.keepMemberSpecs(spec.Children)
@@ -62,7 +62,7 @@ func (tx *txn) beginApply(sv *supervisor, key string, c *ApplyManifest) Result {
 	if tx.has(feature.Rollouts) && c.Scaled == nil { // scaling must not declare manually assigned names
 		tx.adoptMembership(sv, spec.Children)
 	}
-	tx.treeApplying(sv, c.Spec)
+	tx.treeApplying(sv, c.Spec, by)
 	if len(changes) == 0 {
 		switch {
 		case sv.record.applying(): // the unfinished apply of the same manifest decides

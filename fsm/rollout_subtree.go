@@ -156,7 +156,7 @@ func (tx *txn) beginSubtree(sv *supervisor, c *Child, t *Turn) bool {
 	}
 	tx.edit(sub).Partial = true
 	m := subManifest(sv.record.Name, cmp.Or(sv.record.Op.Next, sv.record.Spec), c.Step.Subtree)
-	res := tx.beginApply(sub, "", &ApplyManifest{Spec: *m, Force: sv.record.Rollout.Force})
+	res := tx.beginApply(sub, "", "", &ApplyManifest{Spec: *m, Force: sv.record.Rollout.Force})
 	if res.Status != Pending {
 		tx.finishSubtree(sub, res.Problem)
 	}

@@ -55,6 +55,11 @@ func TestSecretsObeyDenyEnv(t *testing.T) {
 	if e := r.runWithSecret(script("true"), "hunter2"); !e.InitFailed || !strings.Contains(e.Detail, "exec.deny_env: PASS*") {
 		t.Errorf("got %+v", e)
 	}
+	p := script("true")
+	p.EnvSecret = "db"
+	if e := r.runWithSecret(p, "PASSPHRASE=hunter2"); !e.InitFailed || !strings.Contains(e.Detail, "env_secret sets the variable PASSPHRASE") {
+		t.Errorf("got %+v", e)
+	}
 }
 
 func TestFilesBelongToOneIncarnation(t *testing.T) {
