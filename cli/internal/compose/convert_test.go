@@ -187,6 +187,9 @@ func TestConversions(t *testing.T) {
 		{text: "a: {image: x, volumes: ['./d:/d:ro']}", files: []string{"d/big", strings.Repeat("x", 1<<20)}, want: `"bundle":"d","volumes":["${BUNDLE_DIR}:/d:ro"]`},
 		{text: "a: {image: x, volumes: [./a.sql:/a]}", files: []string{"a.sql", strings.Repeat("x", 2<<20)}, want: `"${BUNDLE_DIR}/a.sql:/a:ro"`},
 		{text: "a: {image: x, volumes: [/srv:/d], deploy: {placement: {constraints: [node.hostname==n1]}}}", want: `"selector":{"node":"n1"}`},
+		{text: "a: {image: x, command: []}", want: "the command of a is empty"},
+		{text: "a: {image: x, ulimits: {nofile: {soft: 100, hard: 200}}}", want: "is raised to its hard limit"},
+		{text: "a: {image: x, volumes: [{type: volume, target: /d, read_only: true}]}", want: `"volumes":["a-d:/d:ro"]`},
 		{text: "a: {image: x, entrypoint: [], command: [p, q]}", want: `"command":"p","args":["q"]`},
 		{text: "a: {image: x, user: '${PG_VERSION:-$UNSET}'}", want: `"user":"16"`},
 		{text: "a: {image: x, env_file: a.env}", files: []string{"a.env", "\ufeffA='$UNSET'\r\n# $UNSET\r\n"}, want: `A="$UNSET"`},
@@ -207,6 +210,7 @@ func TestConversions(t *testing.T) {
 			for _, v := range r.Volumes {
 				got += "\n" + v.Missing.Message
 			}
+			got += fmt.Sprint("\n", r.Warnings)
 			for _, b := range r.Builds {
 				got += fmt.Sprint("\nbuilt for ", b.Services)
 			}

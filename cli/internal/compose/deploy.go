@@ -78,6 +78,9 @@ func (s *service) convertLimits(r types.Resources) {
 	limits.set("pids", max(cmp.Or(limit.Pids, c.PidsLimit), 0)) // -1 means unlimited
 	if files := c.Ulimits["nofile"]; files != nil {
 		limits.set("open_files", cmp.Or(files.Single, files.Hard))
+		if files.Soft != files.Hard {
+			s.warn(s.place("ulimits"), "the soft limit on open files of %s is raised to its hard limit", s.Name)
+		}
 	}
 	reserve.set("memory", sup.Size(cmp.Or(reserved.MemoryBytes, c.MemReservation)))
 	s.child.set("limits", limits)

@@ -41,7 +41,7 @@ func (s *service) convertMounts() {
 		case v.Type == types.VolumeTypeVolume && !s.keepsAnonymous():
 			s.warn(at, "%s of %s is not kept when a container exits, because the service has replicas or runs to completion", v.Target, s.Name)
 		case v.Type == types.VolumeTypeVolume:
-			s.mountAnonymous(at, v.Target)
+			s.mountAnonymous(at, v.Target, v.ReadOnly)
 		case v.Type != types.VolumeTypeBind:
 			s.refuse(at, "a mount of type %.40q is not supported; use volume, bind or tmpfs", v.Type)
 		case strings.HasPrefix(v.Source, "~"):
@@ -54,7 +54,7 @@ func (s *service) convertMounts() {
 	s.convertFiles()
 	if s.keepsAnonymous() {
 		for _, target := range s.image.Uncovered(sup.ExecArgs{Volumes: s.mounts, Tmpfs: s.tmpfs}) {
-			s.mountAnonymous(s.place("image"), target)
+			s.mountAnonymous(s.place("image"), target, false)
 		}
 	}
 	s.child.set("files", s.files)
@@ -112,8 +112,8 @@ func (s *service) expect(at entry, name, format string, args ...any) {
 	}
 }
 
-func (s *service) mountAnonymous(at entry, target string) {
-	s.mountVolume(at, s.Name+"-"+slug(target), target+" of "+s.Name, target, false)
+func (s *service) mountAnonymous(at entry, target string, readOnly bool) {
+	s.mountVolume(at, s.Name+"-"+slug(target), target+" of "+s.Name, target, readOnly)
 }
 
 func (s *service) mountTmpfs(v types.ServiceVolumeConfig) {

@@ -147,6 +147,8 @@ func (s *service) convertProcess() {
 	case c.Entrypoint != nil:
 		s.child.put("command", words[0])
 		words = words[1:]
+	case c.Command != nil && len(words) == 0:
+		s.warn(s.place("command"), "the command of %s is empty, so that of its image applies; set entrypoint to avoid it", s.Name)
 	}
 	s.child.set("args", words)
 	s.child.set("dir", c.WorkingDir)

@@ -10,6 +10,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/poll"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 const (
@@ -19,8 +20,8 @@ const (
 	watchRetry = 10 * time.Second
 )
 
-// Watch surveys the copies whenever a node has registered, until ctx is done. A node that returns thus
-// retires its replaced copies, and a rebuilt cluster remembers a volume even if its node then goes down.
+// Watch surveys the copies whenever a node that runs commands has registered, until ctx is done. A node that
+// returns thus retires its replaced copies, and a rebuilt cluster remembers a volume even if its node then goes down.
 func (l *Leader) Watch(ctx context.Context, log hclog.Logger) {
 	var surveyed []fsm.Node
 	var retry time.Time
@@ -28,7 +29,7 @@ func (l *Leader) Watch(ctx context.Context, log hclog.Logger) {
 		var live []fsm.Node
 		l.Cluster.View(func(s *fsm.State) {
 			for n := range s.Nodes() {
-				if n.Live() && feature.Volumes.In(s.Version()) {
+				if n.Live() && slices.Contains(n.Behaviors, sup.ExecBehavior) && feature.Volumes.In(s.Version()) {
 					live = append(live, fsm.Node{Name: n.Name, Session: n.Session})
 				}
 			}
