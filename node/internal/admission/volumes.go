@@ -108,6 +108,8 @@ func (r *candidate) checkNewVolumes(s *fsm.State, users []fsm.VolumeUser) *sup.P
 			if s.Volume(k).Copy != "" {
 				if old != "" {
 					r.warn(warning.NewVolume, fmt.Sprintf("%s gets volume %s in place of %s, and does not see what was written there", u.Key, k, old))
+				} else if target := r.formerTarget(s, u, m); target != "" {
+					r.warn(warning.NewVolume, fmt.Sprintf("%s gets volume %s at %s, so what it wrote to %s is no longer there", u.Key, k, m.Target, target))
 				}
 				continue
 			}
@@ -123,6 +125,21 @@ func (r *candidate) checkNewVolumes(s *fsm.State, users []fsm.VolumeUser) *sup.P
 		}
 	}
 	return nil
+}
+
+// formerTarget returns the path at which the last manifest gave u the volume of m, if u now has no mount there.
+func (r *candidate) formerTarget(s *fsm.State, u fsm.VolumeUser, m sup.Mount) string {
+	for k, c := range s.LastManifest(r.Spec.Name).Workers(r.Spec.Name, sup.DeclaredWorkers) {
+		if k.Supervisor != u.Key.Supervisor || k.Child != u.Spec.ManifestID() || m.Target == "" {
+			continue
+		}
+		for _, old := range c.Mounts() {
+			if old.Volume == m.Volume && !slices.ContainsFunc(u.Spec.Mounts(), func(now sup.Mount) bool { return now.Target == old.Target }) {
+				return old.Target
+			}
+		}
+	}
+	return ""
 }
 
 // replacedMount returns the volume or host path that the last manifest mounted where u now has m, if u has

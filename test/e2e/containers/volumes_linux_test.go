@@ -48,6 +48,8 @@ func TestNamedVolumesGetTheFilesOfTheImage(t *testing.T) {
 
 	s.write("nested.yaml", s.expand(strings.Replace(volumesManifest, `"own:/var/own"`, `"own:/var/own", "new:/var/own/sub"`, 1)))
 	h.refuses("supnode apply nested.yaml", "in place of a directory of own")
+	s.write("moved.yaml", s.expand(strings.Replace(volumesManifest, `"own:/var/own"`, `"own:/var"`, 1)))
+	h.contains(h.cli("supnode apply --dry-run moved.yaml"), "what it wrote to /var/own is no longer there")
 
 	// Users wait until all their volumes are on one node.
 	h.cli(`supnode stop shop/db; supnode stop shop/backup
