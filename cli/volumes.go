@@ -1,7 +1,11 @@
 package cli
 
 import (
+	"archive/tar"
+	"bufio"
+	"bytes"
 	"cmp"
+	"compress/gzip"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -148,9 +152,32 @@ func (c *command) importVolume(ctx context.Context, k supervisor.Key, args []str
 		defer f.Close()
 		archive = f
 	}
+	input := bufio.NewReaderSize(archive, 64<<10)
+	start, err := input.Peek(input.Size())
+	if err != nil && err != io.EOF {
+		return err
+	}
+	empty := err == io.EOF && hasOnlyDirectories(start)
 	return c.changeVolume(ctx, func(cl *api.Client, ctx context.Context) (api.VolumeChange, error) {
-		return cl.ImportVolume(ctx, k, supervisor.NodeName(args[0]), archive)
+		change, err := cl.ImportVolume(ctx, k, supervisor.NodeName(args[0]), input)
+		if empty { // Docker creates an empty volume for a mistyped name
+			change.Warnings = append(change.Warnings, fmt.Sprintf("the archive has no files, so the users of %s start without data", k))
+		}
+		return change, err
 	})
+}
+
+// hasOnlyDirectories reports whether a tar archive, which may be compressed with gzip, has no other entries.
+func hasOnlyDirectories(archive []byte) bool {
+	entries := tar.NewReader(bytes.NewReader(archive))
+	if plain, err := gzip.NewReader(bytes.NewReader(archive)); err == nil {
+		entries = tar.NewReader(plain)
+	}
+	for {
+		if h, err := entries.Next(); err != nil || h.Typeflag != tar.TypeDir {
+			return err == io.EOF
+		}
+	}
 }
 
 func (c *command) removeVolume(ctx context.Context, k supervisor.Key, id string, confirmed bool) error {

@@ -94,6 +94,13 @@ func TestChildFollowsItsVolume(t *testing.T) {
 	h.manifest(h.child("pg", "data", ""))
 	h.run(apply)
 	h.await("supnode logs app/pg", "start 6 on "+home)
+
+	for _, flags := range []string{"-c", "-cz"} {
+		h.run("mkdir -p empty/data; tar "+flags+" -C empty . | supnode volumes import other/data "+other, "the archive has no files")
+	}
+	if out := h.run("supnode volumes import other/data " + other + " data.tar"); strings.Contains(out, "no files") {
+		t.Error("an archive with files is reported as empty")
+	}
 }
 
 func TestChildrenThatShareVolumesRunOnOneNode(t *testing.T) {
