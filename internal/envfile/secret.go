@@ -13,7 +13,7 @@ import (
 var (
 	// secretName also allows the names that only containers use, such as discovery.type.
 	secretName    = regexp.MustCompile(`^\w[\w.:/@\[\]-]*$`)
-	sensitiveName = regexp.MustCompile(`(?i)PASS|SECRET|TOKEN|KEY`)
+	sensitiveName = regexp.MustCompile(`(?i)PASS|SECRET|TOKEN|KEY|_PWD?$`)
 	// innerPassword matches the password of a URL or of a connection string such as Host=db;Password=….
 	innerPassword = regexp.MustCompile(`://[^:/@\s]*:([^/\s]+)@|(?i:\b(?:password|pwd)=)([^;&\s]+)`)
 

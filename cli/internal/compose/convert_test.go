@@ -131,6 +131,8 @@ func TestRefusals(t *testing.T) {
 		{text: "env_file: a.env", want: "4:15: env_file: open a.env"},
 		{text: "environment: {A: 's3cret${'}", want: "write $$"},
 		{text: "command: -p $DB_PASS", files: []string{".env", "DB_PASS=s3cret"}, want: "4:14: command would put the value of DB_PASS", accept: "DB_PASS"},
+		{text: "command: -p$MYSQL_PWD", files: []string{".env", "MYSQL_PWD=s3cret"}, want: "the value of MYSQL_PWD", accept: "MYSQL_PWD"},
+		{text: "command: -p$DB_PW", files: []string{".env", "DB_PW=s3cret"}, want: "the value of DB_PW", accept: "DB_PW"},
 		{text: "command: $URL", files: []string{".env", "URL=pg://u:s3cret@db"}, want: "the value of URL", accept: "URL"},
 		{text: "command: $DSN", files: []string{".env", "DSN=Host=db;Password=s3cret"}, want: "the value of DSN", accept: "DSN"},
 		{text: "volumes: [~/data:/data]", want: "4:15: ~ is a directory of this machine"},
@@ -278,5 +280,25 @@ func TestAgreesWithDockerCompose(t *testing.T) {
 		if diff := cmp.Diff(slices.Concat(want, s.Entrypoint, s.Command), append(got, child.Args...)); diff != "" {
 			t.Errorf("%s (-Compose +supnode):\n%s", child.ID, diff)
 		}
+	}
+}
+
+func TestWarnsOfHostPathOnSeveralNodes(t *testing.T) {
+	for placement, want := range map[string]bool{
+		"deploy: {placement: {constraints: [node.labels.disk==ssd]}}": true,
+		"x-supnode: {require: {disk: ssd}}":                           true,
+		"deploy: {placement: {constraints: [node.hostname==n1]}}":     false,
+		"x-supnode: {selector: {node: n1}}":                           false,
+		"deploy: {mode: global}":                                      false,
+	} {
+		t.Run(placement, func(t *testing.T) {
+			r, err := convertText(t, "services: {a: {image: x, volumes: [/srv:/d], "+placement+"}}", Known{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if strings.Contains(fmt.Sprint(r.Warnings), "can move to another node") != want {
+				t.Errorf("warnings: %q", r.Warnings)
+			}
+		})
 	}
 }

@@ -23,9 +23,18 @@ func (s *service) isReplicated() bool {
 
 // isPinned reports whether the user has said where the service runs.
 func (s *service) isPinned() bool {
+	_, selects := s.extra["selector"].(map[string]any)
+	return s.namesNode() || len(s.deploy().Placement.Constraints) > 0 || selects || s.extra["require"] != nil
+}
+
+// namesNode reports whether each copy of the service stays on one node. Several nodes can have a label.
+func (s *service) namesNode() bool {
 	d := s.deploy()
-	_, selectsNode := s.extra["selector"].(map[string]any)
-	return len(d.Placement.Constraints) > 0 || d.Mode == "global" || selectsNode || s.extra["require"] != nil || s.extra["per_node"] == true
+	selector, _ := s.extra["selector"].(map[string]any)
+	return selector["node"] != nil || d.Mode == "global" || s.extra["per_node"] == true || slices.ContainsFunc(d.Placement.Constraints, func(text string) bool {
+		m := constraint.FindStringSubmatch(text)
+		return m != nil && m[1] == "hostname"
+	})
 }
 
 func (s *service) convertDeploy() {

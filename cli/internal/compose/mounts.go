@@ -144,6 +144,9 @@ func (s *service) mountHostPath(at entry, v types.ServiceVolumeConfig) {
 	case !v.ReadOnly && !s.isPinned():
 		s.refuse(at, "%s writes to %s, which differs between nodes; use a named volume, add :ro, or pin the service "+
 			"with x-supnode: {selector: {node: NODE}}", s.Name, source)
+	case !v.ReadOnly && !s.namesNode():
+		s.warn(at, "%s can move to another node that suits it, where %s has other data or none; unless that is shared storage, "+
+			"use a named volume or name one node", s.Name, source)
 	}
 	s.mount(source, v.Target, v.ReadOnly)
 }

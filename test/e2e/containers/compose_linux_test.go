@@ -50,9 +50,10 @@ func (s *sandbox) guideBlock(first string) string {
 
 // oldHost leaves a database with one row in a volume, and defines docker for the guide's commands.
 const oldHost = `
-docker() { [ $1 = compose ] || { shift; podman run --cgroups=disabled --network=none --pull=never --log-driver=none "$@"; }; }
+docker() { [ $1 = compose ] && echo old-db || { shift; podman run --cgroups=disabled --network=none --pull=never --log-driver=none "$@"; }; }
 docker run --rm -v shop_pgdata:/var/lib/postgresql/data -v /usr:/usr:ro -e POSTGRES_PASSWORD=` + composePassword + ` postgres sh -ec \
   '/entrypoint --version; echo "create table rows as select -1 as n" | postgres --single postgres'
+docker run --name old-db -v shop_pgdata:/var/lib/postgresql/data postgres true
 `
 
 // writeComposeProject pushes the images of the databases, and writes the project.
