@@ -45,6 +45,9 @@ func TestEveryWriteHonoursIdempotencyKey(t *testing.T) {
 			if op.OperationID == "upload-bundle" || op.OperationID == "renew-bundle" || op.OperationID == "delete-bundle" {
 				continue // idempotent by digest; a replayed outcome could name a bundle that was collected since
 			}
+			if op.OperationID == "generate-secret" {
+				continue // idempotent by value; it answers a used key with a conflict
+			}
 			if slices.Contains(op.Tags, "volumes") {
 				continue // they name their copy or node, and a repeated import or move deletes nothing
 			}

@@ -19,7 +19,7 @@ func TestEveryCodeHasItsStatusAndExactlyItsFields(t *testing.T) {
 		status int
 		fields string
 	}{
-		sup.CodeInvalidSpec:           {400, "errors"},
+		sup.CodeInvalidSpec:           {400, "errors reasons"},
 		sup.CodeUnauthorized:          {401, ""},
 		sup.CodeForbidden:             {403, ""},
 		sup.CodeSupervisorNotFound:    {404, "supervisor"},

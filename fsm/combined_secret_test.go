@@ -54,8 +54,10 @@ var _ = addFeature(combinedFeature{
 
 // namedSecretsExist checks that no child can be started without its secrets, and that generated
 // secrets keep their values.
-func namedSecretsExist(g *scenario, _ Entry) func(Applied) {
-	before := slices.Collect(g.s.Secrets())
+func namedSecretsExist(g *scenario, e Entry) func(Applied) {
+	before := slices.DeleteFunc(slices.Collect(g.s.Secrets()), func(s *Secret) bool { // its name may then be used again
+		return slices.ContainsFunc(e.Commands, func(c Command) bool { return c.DeleteSecret != nil && c.DeleteSecret.Name == s.Name })
+	})
 	return func(Applied) {
 		for _, old := range before {
 			if now := g.s.Secret(old.Name); old.Owner != "" && now != nil && (now.Puts != 1 || now.Owner == "") {

@@ -74,7 +74,7 @@ func (s *server) checkSettings(ctx context.Context, c *fsm.Set, key string) erro
 		why = fmt.Sprintf("an election could outlast it until the servers have restarted: %s, then retry", restartAdvice(slow, version))
 	}
 	p := sup.InvalidSpec([]sup.FieldError{{Location: "lease_ttl", Message: fmt.Sprintf("%s is too short for now: %s", sup.Of(time.Duration(next.LeaseTTL)), why)}})
-	if len(silent) == 0 && feature.RestartInPlace.In(version) {
+	if len(silent) == 0 && feature.NextLease.In(version) {
 		for _, name := range slices.Sorted(slices.Values(slow)) {
 			p.Reasons = append(p.Reasons, sup.NodeReason{Node: sup.NodeName(name), Reason: "an election could outlast it"})
 		}

@@ -80,6 +80,7 @@ const (
 	GeneratedSecrets Feature = 5 // a command may have env_secret, and a secret with an owner is immutable
 	IsolatedKeys     Feature = 5 // a child created by key stays isolated after a manual stop, and cannot fail a resume
 	MeasuredFields   Feature = 5 // spec fields from this version on count towards retained_bytes by their length
+	NextLease        Feature = 5 // a server can restart in place with the election timeout of a shorter lease
 	NodeInstances    Feature = 5 // a copy of a node cannot end the session of the original
 	DerivedVersions  Feature = 5 // mixed versions follow from the specs, so they survive a resume
 	LostMembers      Feature = 5 // a start does not wait for a per-node member that is disconnected
