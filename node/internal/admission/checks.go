@@ -150,7 +150,12 @@ func (r *candidate) describeImages(context.Context) *sup.Problem {
 	if r.mode == Submit || len(r.Spec.Images()) == 0 {
 		return nil
 	}
+	described := map[sup.Key]bool{} // the replicas of a set share a key
 	for key, child := range r.Spec.Workers(r.Spec.Name, sup.DeclaredWorkers) {
+		if described[key] {
+			continue
+		}
+		described[key] = true
 		for _, source := range child.Images() {
 			config, known := r.Images.Config(source.Image)
 			if known && !slices.ContainsFunc(r.Resolved, func(i sup.ResolvedImage) bool { return i.Image == source.Image }) {
