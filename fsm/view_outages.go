@@ -17,7 +17,8 @@ const maxExamined = 100
 
 // Outage is a service that should be running and has no ready child.
 type Outage struct {
-	// Service is a child or replica set. Its Child is empty for the children of a template.
+	// Service is a child or replica set. Its Child is empty for the children of a template, and
+	// for a supervisor that has given up.
 	Service sup.Key
 	Reason  string
 }
@@ -25,6 +26,11 @@ type Outage struct {
 // Outages returns the outages at a wall time, in time linear in the number of children.
 func (s *State) Outages(now time.Time) (outages []Outage) {
 	for sv := range s.supervisors.All() {
+		// The parent of a sub-supervisor restarts it, or stops too.
+		if rec := sv.record; rec.Status == sup.StatusStopped && rec.Exceeded && rec.Name == topLevel(rec.Name) {
+			outages = append(outages, Outage{sup.Key{Supervisor: rec.Name},
+				fmt.Sprintf("it has stopped (%s); see `supnode logs %s`, then resume, apply or purge it", rec.Reason, rec.Name)})
+		}
 		if sv.record.Status == sup.StatusStopped || sv.record.stopping() {
 			continue
 		}

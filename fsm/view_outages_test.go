@@ -20,6 +20,7 @@ func TestOutages(t *testing.T) {
 		"first start":        {"start shop web", time.Hour, "[]"},
 		"stopped on purpose": {shop + "halt shop/web | finish", time.Hour, "[]"},
 		"stopped supervisor": {shop + "stop shop | finish", time.Hour, "[]"},
+		"gave up":            {"start shop web max=0/5s | finish | ended shop/web error | finish", 0, "[{shop/ it has stopped (max_restarts_exceeded); see `supnode logs shop`, then resume, apply or purge it}]"},
 		"one of two crashes": {shop + "ended shop/web error password", 0, "[{shop/web last exit of web: error; see `supnode ps shop`}]"},
 		"planned restart":    {shop + "restart shop/db | ended shop/db shutdown", 0, "[]"},
 		"slow restart":       {shop + "restart shop/db | ended shop/db shutdown", time.Minute, "[{shop/db last exit of db: shutdown}]"},
