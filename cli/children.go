@@ -202,7 +202,7 @@ func (c *command) printChildren(ctx context.Context, filter api.ChildFilter) err
 		rows := [][]string{{"ID", "STATUS", "NODE", "INCARNATION", "RESTARTS", "RESTART", "LAST EXIT, OR WHY PENDING"}}
 		for _, ch := range all {
 			rows = append(rows, []string{string(ch.ID), string(ch.Status), string(ch.Node), token(ch), fmt.Sprint(ch.RestartCount - ch.PlannedRestarts),
-				string(ch.Restart), cmp.Or(ch.PendingReason, malfunction(ch), exitLine(ch))})
+				string(ch.Restart), cmp.Or(waitLine(ch), malfunction(ch), exitLine(ch))})
 		}
 		return table(c.Out, rows)
 	})

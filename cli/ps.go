@@ -161,9 +161,17 @@ func psRow(ch supervisor.ChildInfo, url string) []string {
 	return []string{
 		string(ch.Supervisor) + "/" + string(ch.ID), string(ch.Status), string(ch.Node),
 		when(ch.PID != 0, fmt.Sprint(ch.PID)), uptime, fmt.Sprint(ch.RestartCount - ch.PlannedRestarts), readiness(ch),
-		cmp.Or(ch.PendingReason, malfunction(ch), when(exitIsNotable(ch), "last exit: "+elide(exitLine(ch))),
+		cmp.Or(waitLine(ch), malfunction(ch), when(exitIsNotable(ch), "last exit: "+elide(exitLine(ch))),
 			url, when(len(ch.Publish) > 0, "published at "+ch.Publish.String())),
 	}
+}
+
+// waitLine says why a child waits. The reason for a slow start must not hide the failure of the previous one.
+func waitLine(ch supervisor.ChildInfo) string {
+	if ch.PendingReason != "" && ch.Node != "" && ch.LastExit != nil && ch.LastExit.Reason != supervisor.ExitShutdown {
+		return ch.PendingReason + "; last exit: " + elide(exitLine(ch))
+	}
+	return ch.PendingReason
 }
 
 // readiness is empty for a child that is not meant to run now.

@@ -121,6 +121,12 @@ func (s *server) answer(q Query) (a Answer, err error) {
 		a, err = s.query(state, q, leader)
 		a.Index, a.By, a.Leader = state.Index(), s.node.cfg.Name, leader
 	})
+	if a.Child != nil {
+		s.explainStart(a.Child)
+	}
+	for i := range a.Children {
+		s.explainStart(&a.Children[i])
+	}
 	return a, err
 }
 

@@ -108,7 +108,7 @@ type ChildInfo struct {
 	InitTimeout     Duration          `json:"init_timeout,omitempty" since:"2"`
 	Significant     bool              `json:"significant"`
 	Status          Status            `json:"status"`
-	PendingReason   string            `json:"pending_reason,omitempty" doc:"Why the child waits: no node can take it, or it starts after another child."`
+	PendingReason   string            `json:"pending_reason,omitempty" doc:"Why the child waits: no node can take it, it starts after another child, or its start needs a download, a key or its ready condition."`
 	Node            NodeName          `json:"node,omitempty" doc:"Node the child is assigned to."`
 	PID             int               `json:"pid,omitempty" doc:"PID of a running command's main process." since:"2"`
 	Incarnation     uint64            `json:"incarnation,omitempty" doc:"Fencing token, which increases with every start."`

@@ -327,6 +327,13 @@ func (l *Leader) Plan(ctx context.Context, q PlanRequest) (p Plan, err error) {
 	return p, nil
 }
 
+// Has reports whether a node had unpacked a bundle at its last report.
+func (l *Leader) Has(node sup.NodeName, d sup.Digest) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Contains(l.unpacked[node], d)
+}
+
 // Describe lists the bundles, newest first.
 func (l *Leader) Describe(ctx context.Context) (all []sup.BundleInfo, err error) {
 	if err := l.cluster.Barrier(ctx); err != nil {

@@ -297,6 +297,13 @@ func (l *Leader) Plan(q PlanRequest) (p Plan) {
 	return p
 }
 
+// Has reports whether a node had an image at its last report.
+func (l *Leader) Has(node sup.NodeName, image sup.Image) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Contains(l.reported[node].Stored, podman.Key(image))
+}
+
 // Describe lists the images that are in use, that a rollback would need or that are being pulled.
 func (l *Leader) Describe() []sup.ImageInfo {
 	uses := l.currentUses(0)

@@ -3,6 +3,7 @@ package containers
 import (
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -63,6 +64,26 @@ func TestStalledPullEndsAndDelaysNoOther(t *testing.T) {
 	s.stall.Store(false)
 	_, err = e.Pull(t.Context(), image, []byte(login))
 	s.must(err)
+}
+
+func TestChildThatWaitsForAPullShowsWhy(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.push("v1", "shop/web:1", "--change 'VOLUME /cache'")
+	h := s.startHosts(1, steadyLease)
+	s.write("shop.yaml", fmt.Sprintf(`{name: shop, children: [{id: web, count: 2, image: "%s/shop/web:1", pull_secret: login, shutdown_timeout: 0s}]}`, s.private))
+	if out := h.cli("printf " + login + " | supnode secrets put login; supnode apply --watch 0 shop.yaml"); strings.Count(out, "(VOLUME)") != 1 {
+		t.Error("want one warning for the replica set")
+	}
+	h.cli("supnode stop shop/web")
+	s.stall.Store(true)
+	s.run("n1", "podman rmi -af")
+	h.cli("$" + envBinary + " restart shop/web.1 > /dev/null 2>&1 &")
+	h.awaitOutput("supnode ps", "waiting for n1 to pull its image")
+	s.stall.Store(false)
+	h.cli("supnode sup stop shop")
 }
 
 func TestArchivesLoad(t *testing.T) {

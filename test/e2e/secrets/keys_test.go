@@ -232,6 +232,10 @@ func TestLostKeyAffectsOnlyItsUsers(t *testing.T) {
 	if problem := c.Node("n1").Status().Secrets; !strings.Contains(problem, "lacks the key") {
 		t.Errorf("the status says %q", problem)
 	}
+	c.Wait("the child says why it waits", func() bool {
+		h, _ := c.api.Child(ctx, sup.Key{Supervisor: "app", Child: "h"})
+		return strings.Contains(h.PendingReason, "the key of a secret")
+	})
 	if _, err := c.api.ApplyManifest(ctx, holderSpec); err == nil || !strings.Contains(err.Error(), "lacks") {
 		t.Errorf("an apply that needs the key: %v", err)
 	}
