@@ -213,7 +213,7 @@ func TestExecHasTheChildsIdentityAndEndsWithItsRights(t *testing.T) {
 
 	// The client reaches the node directly, so only the fence can end the program.
 	local := r
-	local.addr = r.cluster.AdminURL("n2")
+	local.addr, local.flags = r.cluster.AdminURL("n2"), []string{"--token", "other"} // n1 checks it if it leads
 	fenced := local.daemon(t.Context(), "db")
 	r.cluster.CutOff("n2")
 	r.contains(fenced(), "the child has stopped")
