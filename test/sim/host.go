@@ -284,6 +284,10 @@ func (p *process) pause() {
 	if p.dead || p.paused {
 		return
 	}
+	// A node that is paused while it fences misses its budget and exits, which ends keep commands too (A3).
+	if since := p.h.local() - p.runner.deadline; p.h.w.plan.Keep.Undisturbed && since >= 0 && since < p.runner.fence {
+		return
+	}
 	p.h.w.tracef("%s stopped", p.h.name)
 	p.h.w.struck = p.h.w.now
 	p.paused, p.stopped = true, p.h.w.now

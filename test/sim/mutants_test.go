@@ -126,7 +126,7 @@ var mutants = []struct {
 	{"register_frees_slot", withKeep(keepPartitions), 20, safety},
 	{"new_process_resumes", withCrashingKeep(every{faultReboot: 1000}), 60, safety},
 	{"replace_without_release", withKeep(every{faultPartition: 2000, faultForget: 300}), 20, safety},
-	{"lapse_clears_marks", withCrashingKeep(keepPartitions), 300, safety},
+	{"lapse_clears_marks", withCrashingKeep(keepPartitions), 1000, safety},
 	{"lapse_clears_reports", withCrashingKeep(keepPartitions), 40, []string{"I4"}},
 	{"report_needs_session", withCrashingKeep(keepPartitions), 40, []string{"I4"}},
 	{"local_restart", withCrashingKeep(keepPartitions), 20, safety},

@@ -10,11 +10,11 @@ func withCutLinks(p *Plan) {
 	p.GoShare, p.Stubborn, p.Long, p.Clients = 100, 90, 2*second, 2
 }
 
-// slowCutLinks uses the default lease and round trips of up to 80 ms.
+// slowCutLinks uses the default lease and round trips of up to 120 ms.
 var slowCutLinks = rough(nil, func(p *Plan) {
 	withCutLinks(p)
 	p.Settings.LeaseTTL, p.Settings.HeartbeatInterval = 3*second, 500*millisecond
-	p.Delay, p.Commit, p.Until, p.Clients = 40*millisecond, 80*millisecond, 30*second, 0
+	p.Delay, p.Commit, p.Until, p.Clients = 60*millisecond, 120*millisecond, 30*second, 0
 })
 
 func TestCutLinkCostsNoLease(t *testing.T) {
