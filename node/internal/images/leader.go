@@ -187,6 +187,13 @@ func (l *Leader) Lacking(image sup.Image) (nodes []sup.NodeName) {
 			nodes = append(nodes, name)
 		}
 	}
+	if inherited := l.local.lastPlan.Load(); inherited != nil {
+		for _, name := range inherited.Lacking[key] {
+			if _, reported := l.reported[name]; !reported {
+				nodes = append(nodes, name)
+			}
+		}
+	}
 	return nodes
 }
 
@@ -286,8 +293,13 @@ func (l *Leader) Plan(q PlanRequest) (p Plan) {
 		l.reported[q.Node] = s
 		l.mu.Unlock()
 	}
+	isServer := l.local.Node.IsServer(q.Node)
+	p.Lacking = map[sup.Image][]sup.NodeName{}
 	for source, use := range l.currentUses(planInterval) {
 		key := podman.Key(source.Image)
+		if isServer {
+			p.Lacking[key] = slices.DeleteFunc(l.Lacking(source.Image), func(n sup.NodeName) bool { return !use.Nodes[n] })
+		}
 		if p.Keep = append(p.Keep, key); use.Nodes[q.Node] && !slices.Contains(q.Status.Stored, key) {
 			if pull, err := l.request(source); err == nil {
 				p.Pull = append(p.Pull, pull)

@@ -9,6 +9,7 @@ package images
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -44,6 +45,9 @@ type pullReply struct {
 type Plan struct {
 	Pull []pullRequest `cbor:"1,keyasint,omitempty"` // images that the node may have to run, and lacks
 	Keep []sup.Image   `cbor:"2,keyasint,omitempty"` // the keys of current and previous images
+	// Lacking has the nodes that lack each image in use, by key. Servers keep it for the moment at which they
+	// become the leader and have no reports yet.
+	Lacking map[sup.Image][]sup.NodeName `cbor:"3,keyasint,omitempty" since:"5,optional"`
 }
 
 // Node is the service's view of the local node.
@@ -66,6 +70,8 @@ type Service struct {
 	Peers  *peers.Client
 	Grace  time.Duration // how long unused images are kept
 	Log    hclog.Logger
+
+	lastPlan atomic.Pointer[Plan]
 }
 
 // Serve registers the RPC handler.
@@ -97,6 +103,9 @@ func (s *Service) Run(ctx context.Context) {
 		case <-tick.C:
 		}
 		plan, err := s.Node.ImagePlan(ctx, PlanRequest{s.Peers.Name, s.Engine.Status()})
+		if err == nil {
+			s.lastPlan.Store(&Plan{Lacking: plan.Lacking})
+		}
 		for _, q := range plan.Pull {
 			s.Engine.Prefetch(q.Image, q.Credentials)
 		}

@@ -1,0 +1,24 @@
+package images
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/supnode/supnode/internal/podman"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// When the leader's host is lost, its successor places the children before any node has reported to it.
+func TestNewLeaderKnowsWhoLacksAnImage(t *testing.T) {
+	const image sup.Image = "registry.example.com/web@sha256:0"
+	key, local := podman.Key(image), &Service{}
+	local.lastPlan.Store(&Plan{Lacking: map[sup.Image][]sup.NodeName{key: {"n2"}}})
+	l := NewLeader(local, nil, nil)
+	if got := l.Lacking(image); !slices.Equal(got, []sup.NodeName{"n2"}) {
+		t.Errorf("before any report, %v lack the image", got)
+	}
+	l.reported["n2"] = podman.Status{Stored: []sup.Image{key}}
+	if got := l.Lacking(image); len(got) > 0 {
+		t.Errorf("after n2 has reported the image, %v lack it", got)
+	}
+}
