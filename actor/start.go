@@ -35,6 +35,7 @@ func sendOrStart(ctx context.Context, to Ref, send func(context.Context, Ref) er
 		err = cluster.GetOrStartChild(reqctx.WithIdempotencyKey(ctx, ""), supervisor.KeyOf(to.Key()), nil)
 		switch {
 		case err == nil:
+		case errors.As(err, new(*supervisor.ChildNotFoundError)): // it deleted itself before its start was confirmed
 		case errors.Is(err, context.Canceled):
 			return err
 		default:
