@@ -88,7 +88,7 @@ func (r *Runner) processes(c *task) (list []int) {
 // pidOf returns the host PID of a command's main process, or 0 if it has exited.
 func (r *Runner) pidOf(c *task) int {
 	if c.isContainer() {
-		return cmp.Or(c.containerMain(), c.pid)
+		return cmp.Or(c.containerMain(), containerInit(c.pid), c.pid) // init may have yet to fork
 	}
 	if r.config.Isolation == Group || r.guardian == nil {
 		return c.pid
