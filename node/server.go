@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/replica"
 	"github.com/supnode/supnode/node/internal/volumes"
+	"github.com/supnode/supnode/node/store"
 	"github.com/supnode/supnode/node/voters"
 )
 
@@ -98,8 +100,11 @@ func (n *Node) startServer(ctx context.Context) (_ *server, err error) {
 	}
 	member, err1 := replica.LoadMembership(s.replica.Store.Stable())
 	initial, err2 := bootstrap.LoadFounders(s.replica.Store.Stable())
+	if err1 == nil && had && member.ID == "" && initial != nil { // the first release saved neither
+		err1 = errors.New("the server's ID is missing")
+	}
 	if err := errors.Join(err1, err2); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s is damaged (%w): %s", filepath.Join(n.id.RaftDir(), store.LogFile), err, store.ReplaceAdvice)
 	}
 	switch {
 	case had && member.ID == "": // written by the first release

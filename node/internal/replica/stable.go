@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 
 	"github.com/hashicorp/raft"
 
@@ -19,13 +20,25 @@ type Membership struct {
 
 var membershipKey = []byte("Server")
 
+// storedMembership has a checksum, because a server with a damaged ID would wait for a leader forever.
+type storedMembership struct {
+	Membership
+	Sum uint32 `json:"sum,omitempty"` // of ID; earlier releases wrote none
+}
+
 // SaveMembership persists s.
-func SaveMembership(to raft.StableStore, s Membership) error { return Save(to, membershipKey, s) }
+func SaveMembership(to raft.StableStore, s Membership) error {
+	return Save(to, membershipKey, storedMembership{s, crc32.ChecksumIEEE([]byte(s.ID))})
+}
 
 // LoadMembership returns the persisted Membership, or the zero value.
-func LoadMembership(from raft.StableStore) (s Membership, err error) {
-	_, err = Load(from, membershipKey, &s)
-	return s, err
+func LoadMembership(from raft.StableStore) (Membership, error) {
+	var s storedMembership
+	_, err := Load(from, membershipKey, &s)
+	if err == nil && s.Sum != 0 && s.Sum != crc32.ChecksumIEEE([]byte(s.ID)) {
+		err = errors.New("the server's ID has a wrong checksum")
+	}
+	return s.Membership, err
 }
 
 // Save stores v as JSON under key.

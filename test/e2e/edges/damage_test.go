@@ -1,6 +1,7 @@
 package edges
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -91,6 +92,10 @@ func damageDataDir(t *testing.T, shard, shards int) (refusals int64) {
 			}
 			return b
 		}})
+	}
+	// The pages above hit the server's own ID only by chance.
+	for _, edit := range [][2]string{{`Server{"id"`, `Servez{"id"`}, {`Server{"id":"n`, `Server{"id":"m`}, {`Server{"id"`, `Server["id"`}} {
+		damages = append(damages, damage{"with " + edit[1], func(b []byte) []byte { return bytes.ReplaceAll(b, []byte(edit[0]), []byte(edit[1])) }})
 	}
 	for _, file := range []string{"raft/raft.db", "state.db"} {
 		for i := shard; i < len(damages); i += shards {
