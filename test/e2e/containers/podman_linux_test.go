@@ -39,21 +39,19 @@ func TestPodmanCannotStartASecondCopy(t *testing.T) {
 	}
 	s.push("v1", "shop/web:1", "")
 	h := s.startHosts(1, steadyLease)
-	// Podman 4 sometimes removes the container before it reaches the permit, which proves nothing.
-	var out string
-	for try := 0; try < 10 && !strings.Contains(out, ".permit"); try++ {
-		name := fmt.Sprint("web", try)
-		h.cli("supnode run " + name + " --image " + registry + "/shop/web:1")
-		h.awaitOutput("supnode logs "+name, "serving")
-		// While the node is paused, it cannot remove the container before Podman has started it again.
-		s.must(h.Node("n1").Pause())
-		var err error
-		out, err = s.try("n1", `podman restart --time 0 "$(podman ps --quiet)" > restart.out 2>&1 || { cat restart.out; false; }`)
-		s.must(h.Node("n1").Resume())
-		if err == nil {
-			t.Fatalf("podman restart succeeded: %s", out)
-		}
-		h.cli("supnode sup stop " + name)
+	h.cli("supnode run web --image " + registry + "/shop/web:1")
+	h.awaitOutput("supnode logs web", "serving")
+	// The node and the podman that conmon runs on exit would both remove the stopped container, and
+	// the restart would fail for that reason. So the node is paused, and conmon finds true in its place.
+	s.must(h.Node("n1").Pause())
+	out, err := s.try("n1", `id=$(podman ps --quiet) podman=$(realpath "$(command -v podman)")
+		exec 3< "$podman"
+		mount --bind /bin/true "$podman"
+		trap 'umount --lazy "$podman"' EXIT
+		/dev/fd/3 restart --time 0 "$id" > restart.out 2>&1 || { cat restart.out; false; }`)
+	s.must(h.Node("n1").Resume())
+	if err == nil {
+		t.Fatalf("podman restart succeeded: %s", out)
 	}
 	s.contains(out, ".permit")
 }
