@@ -21,10 +21,13 @@ func TestMain(m *testing.M) {
 // patience limits the run time of a page.
 const patience = 12 * time.Minute
 
+// verbatimPages need nothing but their own sh blocks.
+var verbatimPages = []string{"start/getting-started.md", "guides/files.md", "guides/schedules.md", "guides/secrets.md", "guides/deployments.md"}
+
 func TestDocumentedCommandsWork(t *testing.T) {
 	t.Parallel()
 	bin := build(t)
-	for _, page := range []string{"start/getting-started.md", "guides/files.md", "guides/schedules.md", "guides/secrets.md", "guides/deployments.md"} {
+	for _, page := range verbatimPages {
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
 			runPage(t, filepath.Join("..", "..", "docs", page), bin)

@@ -29,7 +29,7 @@ func manual(t *testing.T) map[string]string {
 	return pages
 }
 
-// Examples that need a registry, a domain or the reader's own program cannot run, but they must be valid.
+// Examples must be valid as they are written, without the changes that let them run in a test.
 func TestYAMLExamplesAreValid(t *testing.T) {
 	t.Parallel()
 	config := read(t, "../../docs/reference/config.md")

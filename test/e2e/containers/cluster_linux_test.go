@@ -34,7 +34,7 @@ func (s *sandbox) startHosts(n int, ttl time.Duration) *hosts {
 	_, measured := s.TB.(*testing.B) // link proxies would add a hop
 	c, err := cluster.New(cluster.Config{
 		Binary: os.Getenv(envBinary), Dir: s.path("cluster"), Nodes: n, Uploads: true, Volumes: true, Proxied: n > 1 && !measured, FastFailover: "off",
-		Timing: history.Timing{H: ttl / 10, TTL: ttl}, ShutdownTimeout: time.Minute,
+		Timing: history.Timing{H: ttl / 10, TTL: ttl}, ShutdownTimeout: time.Minute, Allow: s.allow,
 	})
 	s.must(err)
 	h := &hosts{s, c}

@@ -37,9 +37,9 @@ secrets:
   motto: {file: motto.txt}
 `
 
-// guideBlock returns the code block of the guide that begins with the given text.
-func (s *sandbox) guideBlock(first string) string {
-	guide, err := os.ReadFile("../../../docs/guides/compose.md")
+// guideBlock returns the code block of a guide that begins with the given text.
+func (s *sandbox) guideBlock(name, first string) string {
+	guide, err := os.ReadFile("../../../docs/guides/" + name + ".md")
 	s.must(err)
 	m := regexp.MustCompile("(?s)```\\w+\n *(" + regexp.QuoteMeta(first) + ".*?)```").FindSubmatch(guide)
 	if m == nil {
@@ -85,7 +85,7 @@ exec postgres "$@" -h '*' -k ''
 	s.run("builder", s.expand(`for stage in base redis postgres; do podman build -q --target $stage -t $stage base; done
 podman push -q redis REGISTRY/shop/redis:7; podman push -q postgres REGISTRY/shop/postgres:17`))
 
-	s.write("shop/compose.yaml", s.guideBlock("name: shop"))
+	s.write("shop/compose.yaml", s.guideBlock("compose", "name: shop"))
 	s.write("shop/sandbox.yaml", s.expand(composeOverride))
 	s.write("shop/.env", "DB_PASSWORD="+composePassword+"\n")
 	s.write("shop/app.env", "DATABASE_URL=postgres://shop:${DB_PASSWORD}@db/postgres\nEMPTY=\nPORT=1234\nodd.name='a \"b\"\nc'\n")
@@ -168,7 +168,7 @@ func TestComposeProjectOnThreeHosts(t *testing.T) {
 		return fmt.Sprintf("routes: {http: '127.0.0.1:808%s', https: '127.0.0.1:844%[1]s'}\n", node[1:])
 	}
 	h := s.startHosts(3, steadyLease)
-	h.cli(oldHost + s.guideBlock("docker compose stop"))
+	h.cli(oldHost + s.guideBlock("compose", "docker compose stop"))
 	const apply = "supnode apply --watch 0 shop/compose.yaml shop/sandbox.yaml"
 	told := h.cli(apply)
 	h.contains(told, "the Compose project shop", "volume shop/redis-data is new")

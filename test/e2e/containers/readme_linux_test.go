@@ -35,8 +35,9 @@ func (s *sandbox) writeExampleCertificate(name, addr string) *http.Client {
 	}}
 }
 
-// The images are made from busybox. The database is a web server that keeps its password in the volume.
-func TestReadmeAppWithDatabaseAndHTTPS(t *testing.T) {
+// The manifests of the README and the guides run with images that are made from busybox. The database is a
+// web server that keeps its password in the volume.
+func TestContainerExamples(t *testing.T) {
 	s := enter(t)
 	if s == nil {
 		return
@@ -46,16 +47,19 @@ func TestReadmeAppWithDatabaseAndHTTPS(t *testing.T) {
 	_, manifest, _ := strings.Cut(string(readme), "## Add a database and HTTPS")
 	_, manifest, _ = strings.Cut(manifest, "```yaml\n")
 	manifest, _, _ = strings.Cut(manifest, "```")
-	for old, local := range map[string]string{
-		"image: postgres:17":          "image: REGISTRY/shop/postgres:17",
-		"image: registry.example.com": "image: REGISTRY",
-		"route: shop.example.com":     "route: {hosts: [shop.example.com], tls: shop-cert}",
-	} {
-		s.must(lacks(manifest, old))
-		manifest = strings.Replace(manifest, old, s.expand(local), 1)
+	s.must(lacks(manifest, "route: shop.example.com"))
+	local := strings.NewReplacer("postgres:17", registry+"/shop/postgres:17", "nginx:1.27", registry+"/shop/web:2.1", "registry.example.com", registry,
+		"route: shop.example.com", "route: {hosts: [shop.example.com], tls: shop-cert}")
+	s.write("shop.yaml", local.Replace(manifest))
+	for _, guide := range []string{"containers", "names", "volumes"} {
+		s.write(guide+".yaml", local.Replace(s.guideBlock(guide, "name: shop")))
 	}
-	s.write("shop.yaml", manifest)
+	s.write("nginx.yaml", "name: nginx\nchildren:\n- id: web"+strings.ReplaceAll("\n"+local.Replace(s.guideBlock("containers", "image: nginx")), "\n", "\n  "))
+	s.write("site/index.html", "the site")
+	s.write("nginx.conf", "the config")
 
+	s.write("root/www/health", "")
+	s.write("root/www/healthz", "")
 	s.write("root/usr/bin/pg_isready", "#!/bin/sh\nexec wget -qO /dev/null $2:5432/password\n")
 	s.write("root/www/cgi-bin/login", cgi(`test "$(wget -qO- db:5432/password)" = "$DB_PASSWORD" && echo "accepted $DB_PASSWORD"`))
 	s.push("web", "shop/web:2.1", "")
@@ -67,6 +71,7 @@ exec httpd -f -p 5432
 	s.push("db", "shop/postgres:17", `--change 'VOLUME /var/lib/postgresql/data' --change 'CMD ["/database"]'`)
 
 	s.config = func(string) string { return "routes: {http: '127.0.0.1:8081', https: '127.0.0.1:8441'}\n" }
+	s.allow = []string{"/usr/bin/redis-*"}
 	browser := s.writeExampleCertificate("shop.pem", "127.0.0.1:8441")
 	h := s.startHosts(1, steadyLease)
 	h.cli("printf p4ss | supnode secrets put shop-db; supnode secrets put shop-cert < shop.pem; supnode apply --watch 0 shop.yaml")
@@ -80,4 +85,17 @@ exec httpd -f -p 5432
 		return lacks(string(body), "accepted p4ss")
 	})
 	s.contains(h.cli("supnode volumes list"), "shop/pgdata", "shop/db")
+
+	const replace = "supnode stop --now shop; supnode apply --watch 0 "
+	h.cli(replace + "names.yaml")
+	h.awaitOutput("busybox wget -qO- 127.0.0.1:8080/cgi-bin/login", "accepted p4ss")
+	h.cli(replace + "containers.yaml")
+	h.awaitOutput("busybox wget -qO- 127.0.0.1:8080", "web")
+	h.cli("supnode apply --watch 0 nginx.yaml")
+	s.contains(h.cli("supnode exec nginx/web -- cat /usr/share/nginx/html/index.html /etc/nginx/nginx.conf"), "the site", "the config")
+	if _, err := os.Stat("/usr/bin/redis-server"); err != nil {
+		t.Skip("the volumes guide needs redis-server")
+	}
+	h.cli(replace + "volumes.yaml")
+	h.awaitOutput("redis-cli config get dir", "/shop/redis/")
 }

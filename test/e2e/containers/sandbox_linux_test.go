@@ -48,6 +48,7 @@ type sandbox struct {
 	private  string // the address of the same registry behind a password
 
 	config func(node string) string // if set, more text for the config files of startHosts
+	allow  []string                 // programs that those nodes may run outside containers
 
 	stall   atomic.Bool  // private leaves downloads unanswered
 	stalled atomic.Int32 // how many it has

@@ -1,0 +1,117 @@
+package docs
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/test/machine"
+)
+
+// otherExamples lists the blocks that neither run verbatim nor are used by their guide's script. It
+// identifies each by a part of its text, and gives the test that runs it or the reason that none can.
+var otherExamples = map[string]map[string]string{
+	"README.md": {
+		"go run ./cmd/supnode dev": "the tests of cli/dev run the first command, and CI the others",
+		"was killed by signal 9":   "the tests of cli/dev compare it with the output",
+		"supnode init":             "TestReadmeClusterMatchesTutorial",
+		"bundle: ./hello":          "TestReadmeClusterMatchesTutorial",
+		"supnode apply shop.yaml":  "TestReadmeClusterMatchesTutorial",
+		"image: postgres:17":       "TestContainerExamples",
+		"supnode validate":         "TestComposeProjectOnThreeHosts applies and builds; compose.sh validates",
+		"func main()":              "TestReadmeActors",
+		"name: stats":              "TestReadmeActors",
+	},
+	"compose.md": {
+		"docker compose stop": "TestComposeProjectOnThreeHosts",
+		"apply --build":       "TestComposeProjectOnThreeHosts, with a second file for its sandbox",
+	},
+	"containers.md": {
+		"name: shop":      "TestContainerExamples",
+		"image: nginx":    "TestContainerExamples",
+		"apt-get install": "needs a package mirror and systemd on a real host",
+		"containers:":     "allows public registries; TestYAMLExamplesAreValid checks its keys",
+	},
+	"go-api.md": {"func main()": "TestReadmeActors"},
+	"names.md":  {"name: shop": "TestContainerExamples"},
+	"publish.md": {
+		"renew()":    "TestFloatingAddress",
+		"name: edge": "TestFloatingAddress",
+	},
+	"volumes.md": {"name: shop": "TestContainerExamples"},
+}
+
+var (
+	codeBlock = regexp.MustCompile("(?ms)^ *```(\\w*)\n(.*?)^ *```")
+	// In a guide's script, `example 'TEXT'` prints the first block of the guide that contains TEXT.
+	exampleCall = regexp.MustCompile(`\bexample '([^']+)'`)
+)
+
+// blockWith returns the index of the first block that contains text.
+func blockWith(t *testing.T, blocks [][]string, text string) int {
+	t.Helper()
+	i := slices.IndexFunc(blocks, func(block []string) bool { return strings.Contains(block[2], text) })
+	if i < 0 {
+		t.Fatalf("no block contains %q", text)
+	}
+	return i
+}
+
+// Every block of the README and the guides runs verbatim (runPage), is used by the script of the same
+// name in testdata/guides, or is listed in otherExamples. The scripts supply the reader's programs.
+func TestGuideExamples(t *testing.T) {
+	t.Parallel()
+	tests, _ := testsAndScripts(t)
+	pages, _ := filepath.Glob("../../docs/guides/*.md")
+	for _, path := range append(pages, "../../README.md") {
+		name := filepath.Base(path)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			blocks, covered := codeBlock.FindAllStringSubmatch(read(t, path), -1), map[int]bool{}
+			for text, reason := range otherExamples[name] {
+				covered[blockWith(t, blocks, text)] = true
+				if test := regexp.MustCompile(`Test\w+`).FindString(reason); test != "" && !slices.Contains(tests, test) {
+					t.Errorf("there is no test %s", test)
+				}
+			}
+			story, err := os.ReadFile("testdata/guides/" + strings.TrimSuffix(name, ".md") + ".sh")
+			if err != nil && !errors.Is(err, os.ErrNotExist) {
+				t.Fatal(err)
+			}
+			script := exampleCall.ReplaceAllStringFunc(string(story), func(call string) string {
+				i := blockWith(t, blocks, exampleCall.FindStringSubmatch(call)[1])
+				covered[i] = true
+				return fmt.Sprintf("printf %%s '%s'", strings.ReplaceAll(blocks[i][2], "'", `'\''`))
+			})
+			verbatim := name == "recipes.md" || slices.Contains(verbatimPages, "guides/"+name)
+			for i, block := range blocks {
+				if !covered[i] && !(verbatim && (block[1] == "sh" || block[1] == "output")) {
+					t.Errorf("no test runs this example:\n%s", block[2])
+				}
+			}
+			if script != "" && machine.Long() {
+				runGuideScript(t, script)
+			}
+		})
+	}
+}
+
+func runGuideScript(t *testing.T, script string) {
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := shell(t, build(t), t.TempDir(), fmt.Sprintf("ROOT=%q\n%s%s", root, read(t, "testdata/guides.sh"), script))
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 77 {
+		t.Skip(out)
+	}
+	if err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
