@@ -122,13 +122,25 @@ func (s *schema) limits() string {
 	if s != nil && s.Default != nil {
 		all = append(all, fmt.Sprintf("default `%v`", s.Default))
 	}
-	if s != nil && s.Minimum != nil {
+	if s != nil && s.Minimum != nil && !s.unsigned() {
 		all = append(all, fmt.Sprintf("at least %v", *s.Minimum))
 	}
 	if s != nil && s.Maximum != nil {
 		all = append(all, "at most "+strconv.FormatFloat(*s.Maximum, 'f', -1, 64))
 	}
 	return strings.Join(all, ", ")
+}
+
+func (s *schema) unsigned() bool {
+	return s.name() == "integer" && s.Minimum != nil && *s.Minimum == 0
+}
+
+// kind is the name of the type, with the lower bound of an unsigned integer.
+func (s *schema) kind() string {
+	if s.unsigned() {
+		return "unsigned"
+	}
+	return s.name()
 }
 
 func sentence(parts ...string) string {
@@ -138,7 +150,7 @@ func sentence(parts ...string) string {
 			all = append(all, strings.TrimSuffix(p, "."))
 		}
 	}
-	return strings.ReplaceAll(strings.Join(all, "; "), "|", `\|`)
+	return strings.Join(all, "; ")
 }
 
 func (d *described) markdown() string {
@@ -157,12 +169,18 @@ func (d *described) markdown() string {
 		}
 	}
 	everywhere := d.sharedErrors("")
-	fmt.Fprintf(&b, "\nAny request can fail with %s.\n", codeList(everywhere))
-	b.WriteString("\n## Common parameters\n\nEach route lists those that it accepts, and omits the errors that come with them.\n\n" + parameterHeader)
+	fmt.Fprintf(&b, "\nAny request can fail with %s, and one that needs the leader with `no_leader`.\n", codeList(everywhere))
+	everywhere = append(everywhere, "no_leader")
+	b.WriteString("Routes list their other errors, and abbreviate these groups:\n\n")
+	for _, group := range errorGroups {
+		fmt.Fprintf(&b, "- *%s*: %s\n", group.name, codeList(strings.Fields(group.codes)))
+	}
+	b.WriteString("\n## Common parameters\n\nParameters are in the query unless they are marked otherwise. Required parameters and " +
+		"fields are **bold**,\nand `unsigned` is an integer of at least 0.\nAll routes accept `timeout` unless they say otherwise, and each lists the others that it accepts.\n\n")
 	common := d.commonParameters()
 	for _, row := range slices.Sorted(maps.Keys(common)) {
 		if codes := without(common[row], everywhere); len(codes) > 0 {
-			row = strings.TrimSuffix(row, " |\n") + ". Errors: " + codeList(codes) + " |\n"
+			row = strings.TrimSpace(row) + ". Errors: " + codeList(codes) + "\n"
 		}
 		b.WriteString(row)
 	}
@@ -176,50 +194,68 @@ func (d *described) markdown() string {
 		}
 	}
 	b.WriteString("\n## Schemas\n")
-	inManifest := map[string]bool{}
-	d.collectFields(d.Components.Schemas["Manifest"], inManifest)
+	describedIn := map[string]string{}
+	d.collectFields(d.Components.Schemas["Manifest"], describedIn)
 	for _, name := range slices.Sorted(maps.Keys(d.Components.Schemas)) {
-		d.Components.Schemas[name].write(&b, name, inManifest)
+		d.Components.Schemas[name].write(&b, name, describedIn)
 	}
 	return b.String()
 }
 
-// write describes a named schema. It only names the fields that the manifest reference describes.
-func (s *schema) write(b *strings.Builder, name string, inManifest map[string]bool) {
-	fmt.Fprintf(b, "\n### %s\n", name)
+// errorGroups are codes that many routes have together. A route uses the first groups that fit.
+var errorGroups = []struct{ name, codes string }{
+	{"volume", "conflict node_not_found node_unreachable older_nodes outcome_unknown quota_exceeded volume_not_found"},
+	{"start", "behavior_not_found init_failed no_available_node secret_not_found selector_not_registered stop_pending"},
+	{"supervisor", "max_restarts_exceeded supervisor_not_found supervisor_stopped"},
+	{"write", "older_nodes quota_exceeded"},
+}
+
+// write describes a named schema. A field that is described elsewhere gets a link, and fields without
+// a description share a line for each type.
+func (s *schema) write(b *strings.Builder, name string, describedIn map[string]string) {
+	fmt.Fprintf(b, "\n### %s\n\n", name)
 	if text := sentence(s.Description); text != "" {
-		fmt.Fprintf(b, "\n%s.\n", text)
+		fmt.Fprintf(b, "%s.\n\n", text)
 	}
 	if len(s.Properties) == 0 {
-		fmt.Fprintf(b, "\n%s\n", s.name())
+		fmt.Fprintf(b, "%s\n", s.name())
 	}
-	var rows, shared []string
+	var texts []string
+	fields := map[string][]string{}
 	for _, field := range slices.Sorted(maps.Keys(s.Properties)) {
-		p, required := s.Properties[field], ""
-		if slices.Contains(s.Required, field) {
-			required = "required"
+		p := s.Properties[field]
+		text, key := typed(p.kind(), sentence(p.Description, p.limits())), p.fieldKey(field)
+		if link := describedIn[key]; link != "" && p.Description != "" {
+			text = "(as in " + link + ")"
+		} else if len(strings.Fields(p.Description)) > 4 { // a link would be no shorter
+			describedIn[key] = fmt.Sprintf("[%s](#%s)", name, strings.ToLower(name))
 		}
-		if inManifest[p.fieldKey(field)] {
-			shared = append(shared, field)
-		} else {
-			rows = append(rows, fmt.Sprintf("| `%s` | %s | %s |\n", field, p.name(), sentence(p.Description, p.limits(), required)))
+		if fields[text] == nil {
+			texts = append(texts, text)
 		}
+		fields[text] = append(fields[text], label(field, slices.Contains(s.Required, field)))
 	}
-	if len(rows) > 0 {
-		fmt.Fprintf(b, "\n| Field | Type | Description |\n|---|---|---|\n%s", strings.Join(rows, ""))
-	}
-	if len(shared) > 0 {
-		fmt.Fprintf(b, "\nFields as in a [manifest](manifest.md): %s.\n", codeList(shared))
+	for _, text := range texts {
+		fmt.Fprintf(b, "- %s %s\n", strings.Join(fields[text], ", "), text)
 	}
 }
+
+func label(name string, required bool) string {
+	if required {
+		return "**`" + name + "`**"
+	}
+	return "`" + name + "`"
+}
+
+func typed(kind, text string) string { return strings.TrimSuffix("("+kind+"): "+text, ": ") }
 
 // fieldKey is equal for fields that have the same name, type and meaning.
 func (s *schema) fieldKey(field string) string {
 	return field + " " + s.name() + " " + strings.TrimSuffix(s.Description, " Not valid together with behavior.")
 }
 
-// collectFields adds the fields of s, and of the types that it contains, to keys.
-func (d *described) collectFields(s *schema, keys map[string]bool) {
+// collectFields marks the fields of s, and of the types that it contains, as described in the manifest reference.
+func (d *described) collectFields(s *schema, keys map[string]string) {
 	if s == nil {
 		return
 	}
@@ -231,8 +267,8 @@ func (d *described) collectFields(s *schema, keys map[string]bool) {
 		d.collectFields(inner, keys)
 	}
 	for field, p := range s.Properties {
-		if key := p.fieldKey(field); !keys[key] {
-			keys[key] = true
+		if key := p.fieldKey(field); keys[key] == "" {
+			keys[key] = "a [manifest](manifest.md)"
 			d.collectFields(p, keys)
 		}
 	}
@@ -240,14 +276,11 @@ func (d *described) collectFields(s *schema, keys map[string]bool) {
 
 // write describes an endpoint without the common parameters and the errors that the page states once.
 func (o endpoint) write(b *strings.Builder, title string, common map[string][]string, everywhere []string) {
-	fmt.Fprintf(b, "\n## %s\n\n", title)
-	if text := sentence(o.Summary); text != "" {
-		fmt.Fprintf(b, "%s.\n\n", text)
-	}
+	fmt.Fprintf(b, "\n## %s\n\n%s.", title, sentence(o.Summary))
 	if o.Description != "" && o.Description != o.Summary {
-		fmt.Fprintf(b, "%s\n\n", o.Description)
+		b.WriteString(" " + o.Description)
 	}
-	var rows, names []string
+	var rows, names, facts []string
 	codes := without(o.errorCodes(), everywhere)
 	for _, p := range o.Parameters {
 		if implied, ok := common[p.row()]; ok {
@@ -256,23 +289,41 @@ func (o endpoint) write(b *strings.Builder, title string, common map[string][]st
 			rows = append(rows, p.row())
 		}
 	}
-	if len(rows) > 0 {
-		fmt.Fprintf(b, "%s%s\n", parameterHeader, strings.Join(rows, ""))
+	if names = without(names, []string{"timeout"}); len(names) > 0 {
+		facts = append(facts, "Accepts "+codeList(names))
 	}
-	if len(names) > 0 {
-		fmt.Fprintf(b, "- Accepts %s\n", codeList(names))
+	if !slices.ContainsFunc(o.Parameters, func(p parameter) bool { return p.Name == "timeout" }) {
+		facts = append(facts, "No `timeout`")
 	}
 	if len(o.RequestBody.Content) > 0 {
-		fmt.Fprintf(b, "- Body: %s\n", o.RequestBody.Content)
+		facts = append(facts, "Body: "+o.RequestBody.Content.String())
 	}
 	for _, status := range slices.Sorted(maps.Keys(o.Responses)) {
 		if r := o.Responses[status]; r.errorCodes(status) == nil {
-			fmt.Fprintf(b, "- **%s** %s\n", status, cmp.Or(sentence(r.text(status), r.Content.String()), r.Description))
+			facts = append(facts, strings.TrimSpace("**"+status+"** "+sentence(r.text(status), r.Content.String())))
 		}
 	}
 	if len(codes) > 0 {
-		fmt.Fprintf(b, "- Errors: %s\n", codeList(codes))
+		facts = append(facts, "Errors: "+abbreviate(codes))
 	}
+	fmt.Fprintf(b, "\n\n%s.\n", strings.Join(facts, ". "))
+	if len(rows) > 0 {
+		b.WriteString("\n" + strings.Join(rows, ""))
+	}
+}
+
+// abbreviate lists codes, with the names of errorGroups in place of their members.
+func abbreviate(codes []string) string {
+	var parts []string
+	for _, group := range errorGroups {
+		if members := strings.Fields(group.codes); len(without(members, codes)) == 0 {
+			parts, codes = append(parts, "*"+group.name+"*"), without(codes, members)
+		}
+	}
+	if len(codes) > 0 {
+		parts = append(parts, codeList(codes))
+	}
+	return strings.Join(parts, ", ")
 }
 
 func codeList(names []string) string { return "`" + strings.Join(names, "`, `") + "`" }
@@ -281,19 +332,13 @@ func without(all, omit []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(omit, s) })
 }
 
-const parameterHeader = "| Parameter | In | Type | Description |\n|---|---|---|---|\n"
-
-// row returns the parameter's table row, or "" if the route's path says all there is to know.
+// row returns the parameter's list item, or "" if the route's path says all there is to know.
 func (p parameter) row() string {
-	required := ""
-	if p.Required && p.In != "path" {
-		required = "required"
-	}
-	text := sentence(p.Description, p.Schema.limits(), required)
+	text := sentence(p.Description, p.Schema.limits())
 	if text == "" && p.In == "path" && len(p.Schema.Enum) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("| `%s` | %s | %s | %s |\n", p.Name, p.In, p.Schema.name(), text)
+	return fmt.Sprintf("- %s %s\n", label(p.Name, p.Required), typed(strings.TrimPrefix(p.In+", "+p.Schema.kind(), "query, "), text))
 }
 
 func (d *described) endpoints() (all []endpoint) {
@@ -303,18 +348,22 @@ func (d *described) endpoints() (all []endpoint) {
 	return all
 }
 
-// commonParameters returns the rows that at least five endpoints share. A header comes with the errors
-// that all its endpoints have.
+// commonParameters returns the most frequent row of each name, if several endpoints share it. A header
+// comes with the errors that all its endpoints have.
 func (d *described) commonParameters() map[string][]string {
-	count, common := map[string]int{}, map[string][]string{}
+	count, byRow := map[string]int{}, map[string]parameter{}
 	for _, o := range d.endpoints() {
 		for _, p := range o.Parameters {
-			row := p.row()
-			if count[row]++; row != "" && count[row] == 5 {
-				common[row] = nil
-				if p.In == "header" {
-					common[row] = d.sharedErrors(row)
-				}
+			count[p.row()]++
+			byRow[p.row()] = p
+		}
+	}
+	common, named := map[string][]string{}, map[string]bool{}
+	for _, row := range slices.SortedFunc(maps.Keys(count), func(a, b string) int { return cmp.Or(count[b]-count[a], cmp.Compare(a, b)) }) {
+		if p := byRow[row]; row != "" && count[row] > 2 && !named[p.Name] {
+			common[row], named[p.Name] = nil, true
+			if p.In == "header" {
+				common[row] = d.sharedErrors(row)
 			}
 		}
 	}
@@ -376,8 +425,8 @@ names another type.
 
 ## Retrying writes
 
-Every request that changes state accepts an ´Idempotency-Key´ header. Repeating the request with the
-same key within 24 hours, on any node, does not run it again.
+Requests that change state accept an ´Idempotency-Key´ header, except those for bundles and volumes.
+Repeating the request with the same key within 24 hours, on any node, does not run it again.
 
 | Result | Did the write take effect? |
 |---|---|

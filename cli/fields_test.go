@@ -236,11 +236,10 @@ func isDocumented(t *testing.T, f reflect.StructField, tables ...string) {
 	for _, table := range tables {
 		_, rest, _ := strings.Cut(string(page), "\n### "+table+"\n")
 		rest, _, _ = strings.Cut(rest, "\n### ")
-		_, row, there := strings.Cut(rest, "\n| `"+name+"` |")
+		_, row, _ := strings.Cut(rest, "`"+name+"`")
 		row, _, _ = strings.Cut(row, "\n")
-		_, shared, _ := strings.Cut(rest, "[manifest](manifest.md):")
 		doc := strings.TrimSuffix(f.Tag.Get("doc"), ".")
-		if described := there && strings.Contains(row, doc); doc == "" || !described && !strings.Contains(shared, "`"+name+"`") {
+		if doc == "" || !strings.Contains(row, doc) && !strings.HasSuffix(row, "[manifest](manifest.md))") {
 			t.Errorf("docs/reference/http.md does not describe %s in %s", name, table)
 		}
 	}

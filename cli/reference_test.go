@@ -2,7 +2,9 @@ package cli
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,65 +16,74 @@ import (
 // docs/reference/commands.md is generated from the commands' help.
 func TestCommandReferenceIsCurrent(t *testing.T) {
 	t.Parallel()
-	var b strings.Builder
-	b.WriteString("# Commands and flags\n\nThis page is generated from the program. `supnode COMMAND --help` adds " +
-		"explanations and examples, and\n[Command line](cli.md) covers contexts, output and exit statuses.\n\n" +
-		"Every command that contacts a cluster has these flags:\n\n")
 	client := &cobra.Command{}
 	new(command).addClientFlags(client)
-	writeFlags(&b, client.Flags(), func(*pflag.Flag) bool { return false })
-	isClientFlag := func(f *pflag.Flag) bool {
-		same := client.Flags().Lookup(f.Name)
-		return same != nil && same.Usage == f.Usage
+	clientFlags, _ := describeFlags(client, nil)
+
+	var b strings.Builder
+	b.WriteString("# Commands and flags\n\nThis page is generated from the program. `supnode COMMAND --help` adds " +
+		"explanations and examples, and\n[Command line](cli.md) covers contexts, output and exit statuses. A flag " +
+		"that several commands share is described at the first.\n\nEvery command that contacts a cluster has these flags:\n\n")
+	for _, f := range clientFlags {
+		fmt.Fprintf(&b, "- %s: %s\n", f.name, f.usage)
 	}
-	var describe func(*cobra.Command)
-	describe = func(cmd *cobra.Command) {
-		for _, sub := range cmd.Commands() {
-			if !sub.IsAvailableCommand() || sub.Name() == "completion" {
+	b.WriteString("\n## Commands\n\n")
+	firstUse := map[flagText]string{}
+	for _, cmd := range leafCommands(Program{Name: "supnode"}.Command(IO{})) {
+		fmt.Fprintf(&b, "- **`%s`**: %s.", strings.TrimPrefix(strings.TrimSuffix(cmd.UseLine(), " [flags]"), "supnode "), cmd.Short)
+		flags, hasFields := describeFlags(cmd, clientFlags)
+		if hasFields {
+			b.WriteString(" Each field of a child is also a flag, such as `--ready-http` for `ready.http`.")
+		}
+		b.WriteString("\n")
+		shared := map[string][]string{}
+		for _, f := range flags {
+			if first := firstUse[f]; first != "" {
+				shared[first] = append(shared[first], f.name)
 				continue
 			}
-			if sub.HasAvailableSubCommands() {
-				describe(sub)
-				continue
-			}
-			fmt.Fprintf(&b, "\n## %s\n\n`%s`: %s.\n", sub.CommandPath(), strings.TrimSuffix(sub.UseLine(), " [flags]"), sub.Short)
-			hasFields := false
-			var table strings.Builder
-			writeFlags(&table, sub.LocalFlags(), func(f *pflag.Flag) bool {
-				_, isField := f.Value.(*fieldFlag)
-				hasFields = hasFields || isField
-				return isField || f.Hidden || isClientFlag(f)
-			})
-			if hasFields {
-				b.WriteString("Each field of a child is also a flag, such as `--ready-http` for `ready.http`.\n")
-			}
-			if table.Len() > 0 {
-				b.WriteString("\n" + table.String())
-			}
+			firstUse[f] = strings.TrimPrefix(cmd.CommandPath(), "supnode ")
+			fmt.Fprintf(&b, "  - %s: %s\n", f.name, f.usage)
+		}
+		for _, first := range slices.Sorted(maps.Keys(shared)) {
+			fmt.Fprintf(&b, "  - %s: see `%s`\n", strings.Join(shared[first], ", "), first)
 		}
 	}
-	describe(Program{Name: "supnode"}.Command(IO{}))
 	expect.File(t, filepath.Join("..", "docs", "reference", "commands.md"), b.String())
 }
 
-// writeFlags writes a table of flags, or nothing if all are omitted.
-func writeFlags(b *strings.Builder, flags *pflag.FlagSet, omit func(*pflag.Flag) bool) {
-	header := "| Flag | Default | Description |\n|---|---|---|\n"
-	flags.VisitAll(func(f *pflag.Flag) {
-		if omit(f) {
-			return
+func leafCommands(cmd *cobra.Command) (all []*cobra.Command) {
+	if !cmd.HasAvailableSubCommands() {
+		return []*cobra.Command{cmd}
+	}
+	for _, sub := range cmd.Commands() {
+		if sub.IsAvailableCommand() && sub.Name() != "completion" {
+			all = append(all, leafCommands(sub)...)
 		}
+	}
+	return all
+}
+
+type flagText struct{ name, usage string }
+
+// describeFlags describes a command's flags, except those in omit and those for the fields of a child.
+func describeFlags(cmd *cobra.Command, omit []flagText) (all []flagText, hasFields bool) {
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		kind, usage := pflag.UnquoteUsage(f)
-		name, value := strings.TrimSpace("--"+f.Name+" "+kind), "`"+f.DefValue+"`"
+		name := strings.TrimSpace("--" + f.Name + " " + kind)
 		if f.Shorthand != "" {
 			name = "-" + f.Shorthand + ", " + name
 		}
-		if strings.Contains("|0|0s|false|[]||", "|"+f.DefValue+"|") {
-			value = ""
+		if !strings.Contains("|0|0s|false|[]||", "|"+f.DefValue+"|") {
+			usage += " (default `" + f.DefValue + "`)"
 		}
-		fmt.Fprintf(b, "%s| `%s` | %s | %s |\n", header, name, value, strings.ReplaceAll(usage, "|", `\|`))
-		header = ""
+		_, isField := f.Value.(*fieldFlag)
+		hasFields = hasFields || isField
+		if text := (flagText{"`" + name + "`", usage}); !isField && !f.Hidden && !slices.Contains(omit, text) {
+			all = append(all, text)
+		}
 	})
+	return all, hasFields
 }
 
 // A flag for a new field of a child needs an entry in flagGroups.
