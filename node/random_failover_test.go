@@ -71,7 +71,10 @@ func (c *randomCluster) silenceAgent() {
 	a := c.actorOn(agent)
 	c.lag.Store(int64(100 * ms))
 	time.Sleep(defaultHeartbeat)
-	sent := awaitGrant() // which has taken 200 ms
+	sent := awaitGrant() // which has taken at least 200 ms
+	if time.Since(sent) > defaultHeartbeat-10*ms {
+		sent = sent.Add(defaultHeartbeat) // the next renewal has arrived, and will be confirmed
+	}
 	c.isolate(agent)
 	c.lag.Store(0)
 	time.Sleep(2 * defaultTTL)
