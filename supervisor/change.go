@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"reflect"
 	"slices"
@@ -43,70 +44,72 @@ func (s Spec) Creation() []Change {
 // Changes returns the steps that turn s into next. Both must have their defaults filled in and the
 // same strategy. For simple_one_for_one, s.Children holds the children started from the template.
 // Stops come first, in reverse start order; starts follow in the new order.
-func (s Spec) Changes(next Spec) []Change { return s.changes(next, differing) }
+func (s Spec) Changes(next Spec) []Change { return s.changes(next, s.positions(next), differing) }
 
-func (s Spec) changes(next Spec, differing func(a, b ChildSpec) []string) []Change {
-	wanted := make(map[ChildID]*ChildSpec, len(next.Children))
+// positions returns the index in s.Children of each child of next, or -1 if the child is new.
+func (s Spec) positions(next Spec) []int {
+	var byID map[ChildID]int // most manifests keep their order, and need none
+	positions := make([]int, len(next.Children))
 	for i := range next.Children {
-		wanted[next.Children[i].ID] = &next.Children[i]
-	}
-	template := differing(s.template(), next.template())
-	var stops, starts, names []Change
-	restarts := make(map[ChildID][]string)
-	for _, c := range s.Children {
-		fields := template
-		if w := wanted[c.ID]; w != nil {
-			fields = differing(c, *w)
-			if !sameNames(c.Names, w.Names) {
-				names = append(names, Change{Action: ChangeSet, Child: c.ID, Fields: []string{"names"}, From: listed(c.Names), To: listed(w.Names)})
+		id := next.Children[i].ID
+		if i < len(s.Children) && s.Children[i].ID == id {
+			positions[i] = i
+			continue
+		}
+		if byID == nil {
+			byID = make(map[ChildID]int, len(s.Children))
+			for j := range s.Children {
+				byID[s.Children[j].ID] = j + 1
 			}
-		} else if s.Strategy != SimpleOneForOne {
+		}
+		positions[i] = byID[id] - 1
+	}
+	return positions
+}
+
+func (s Spec) changes(next Spec, positions []int, differing func(a, b *ChildSpec) []string) []Change {
+	if s.Strategy == SimpleOneForOne {
+		changes := s.settings(next)
+		if fields := differing(s.template(), next.template()); len(fields) > 0 {
+			for i := range s.Children {
+				changes = append(changes, Change{Action: ChangeRestart, Child: s.Children[i].ID, Fields: fields})
+			}
+		}
+		return changes
+	}
+	successors := make([]*ChildSpec, len(s.Children))
+	for i, j := range positions {
+		if j >= 0 {
+			successors[j] = &next.Children[i]
+		}
+	}
+	var stops, names []Change
+	kept, reorders := 0, false // reorders is also set if a new child precedes a retained one
+	for j, to := range successors {
+		c := &s.Children[j]
+		if to == nil {
 			stops = append(stops, Change{Action: ChangeStop, Child: c.ID})
 			continue
 		}
-		if len(fields) > 0 {
-			restarts[c.ID] = fields
+		if !sameNames(c.Names, to.Names) {
+			names = append(names, Change{Action: ChangeSet, Child: c.ID, Fields: []string{"names"}, From: listed(c.Names), To: listed(to.Names)})
 		}
+		reorders = reorders || positions[kept] != j
+		kept++
 	}
 	slices.Reverse(stops)
-	order := next.Children
-	if s.Strategy == SimpleOneForOne {
-		order = s.Children
-	}
-	there := make(map[ChildID]bool, len(s.Children))
-	for _, c := range s.Children {
-		there[c.ID] = true
-	}
-	for _, c := range order {
-		if fields, ok := restarts[c.ID]; ok {
-			starts = append(starts, Change{Action: ChangeRestart, Child: c.ID, Fields: fields})
-		} else if !there[c.ID] {
-			starts = append(starts, Change{Action: ChangeStart, Child: c.ID})
-		}
-	}
 	changes := append(append(stops, s.settings(next)...), names...)
-	if s.reorders(next, wanted) {
+	if reorders {
 		changes = append(changes, Change{Action: ChangeReorder})
 	}
-	return append(changes, starts...)
-}
-
-// reorders reports whether next reorders the retained children or inserts new ones before them.
-func (s Spec) reorders(next Spec, wanted map[ChildID]*ChildSpec) bool {
-	if s.Strategy == SimpleOneForOne {
-		return false
-	}
-	i := 0
-	for _, c := range s.Children {
-		if wanted[c.ID] == nil {
-			continue
+	for i, j := range positions {
+		if to := &next.Children[i]; j < 0 {
+			changes = append(changes, Change{Action: ChangeStart, Child: to.ID})
+		} else if fields := differing(&s.Children[j], to); len(fields) > 0 {
+			changes = append(changes, Change{Action: ChangeRestart, Child: to.ID, Fields: fields})
 		}
-		if next.Children[i].ID != c.ID {
-			return true
-		}
-		i++
 	}
-	return false
+	return changes
 }
 
 // settings returns the changes to supervisor-level settings.
@@ -130,12 +133,7 @@ func (s Spec) settings(next Spec) (changes []Change) {
 	return changes
 }
 
-func (s Spec) template() ChildSpec {
-	if s.ChildTemplate == nil {
-		return ChildSpec{}
-	}
-	return *s.ChildTemplate
-}
+func (s Spec) template() *ChildSpec { return cmp.Or(s.ChildTemplate, &ChildSpec{}) }
 
 func inJSON(v any) json.RawMessage {
 	b, err := json.Marshal(v)
@@ -154,11 +152,11 @@ func listed(names []string) json.RawMessage {
 }
 
 // Differing returns the names of the fields that differ between two specs and require a restart.
-func (c ChildSpec) Differing(other ChildSpec) []string { return differing(c, other) }
+func (c ChildSpec) Differing(other ChildSpec) []string { return differing(&c, &other) }
 
 // differing returns the changed fields that require a restart.
-func differing(a, b ChildSpec) (fields []string) {
-	x, y := reflect.ValueOf(&a).Elem(), reflect.ValueOf(&b).Elem()
+func differing(a, b *ChildSpec) (fields []string) {
+	x, y := reflect.ValueOf(a).Elem(), reflect.ValueOf(b).Elem()
 	for _, f := range childFields {
 		switch {
 		case f.change != "":

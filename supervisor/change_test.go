@@ -76,7 +76,7 @@ func TestCreationStartsAll(t *testing.T) {
 
 // The fields that Changes compares are those of the manifest: each has a name.
 func TestChangeNamesItsFields(t *testing.T) {
-	for _, f := range differing(ChildSpec{}, ChildSpec{Behavior: "x", Args: []json.RawMessage{nil}, Restart: "r", Selector: LocalFirst, Significant: true}) {
+	for _, f := range differing(&ChildSpec{}, &ChildSpec{Behavior: "x", Args: []json.RawMessage{nil}, Restart: "r", Selector: LocalFirst, Significant: true}) {
 		if f == "" || f == "-" {
 			t.Errorf("a field without a name")
 		}

@@ -17,23 +17,25 @@ type FieldChange struct {
 // Diff is like Changes, but compares commands by meaning rather than spelling, and also reports
 // changes to empty sets and to the fields that need no restart. Clusters use it from state version 3 on.
 func (s Spec) Diff(next Spec) []Change {
-	changes := s.changes(next, ChildSpec.RestartFields)
-	current := make(map[ChildID]*ChildSpec, len(s.Children))
+	positions := s.positions(next)
+	changes := s.changes(next, positions, restartFields)
+	scheduled := map[ChildID]bool{}
 	for i := range s.Children {
-		current[s.Children[i].ID] = &s.Children[i]
+		if c := &s.Children[i]; c.Schedule != nil {
+			scheduled[c.ID] = true
+		}
 	}
-	for i, ch := range changes {
-		if c := current[ch.Child]; ch.Action == ChangeRestart && c != nil && c.Schedule != nil {
-			changes[i].Action = ChangeSet // it applies to future runs
+	for i := range changes {
+		if ch := &changes[i]; ch.Action == ChangeRestart && scheduled[ch.Child] {
+			ch.Action = ChangeSet // it applies to future runs
 		}
 	}
 	reported := map[[2]string]bool{} // once per set
-	for i := range next.Children {
-		to := &next.Children[i]
-		from := current[to.ID]
-		if from == nil {
+	for i, j := range positions {
+		if j < 0 {
 			continue
 		}
+		from, to := &s.Children[j], &next.Children[i]
 		for _, f := range adoptedFields {
 			a, b := reflect.ValueOf(from).Elem().Field(f.index), reflect.ValueOf(to).Elem().Field(f.index)
 			if key := [2]string{string(to.ManifestID()), f.name}; !sameValue(a, b) && !reported[key] {
@@ -57,10 +59,12 @@ func (e EmptySet) equal(other EmptySet) bool {
 
 // RestartFields is like Differing, but ignores differences that do not change what runs, such as
 // a default that is written out.
-func (c ChildSpec) RestartFields(other ChildSpec) []string {
+func (c ChildSpec) RestartFields(other ChildSpec) []string { return restartFields(&c, &other) }
+
+func restartFields(c, other *ChildSpec) []string {
 	return slices.DeleteFunc(differing(c, other), func(field string) bool {
 		a, b := c.Supervisor, other.Supervisor
-		return field == "args" && sameCommand(c, other) ||
+		return field == "args" && sameCommand(*c, *other) ||
 			field == "supervisor" && a != nil && b != nil && a.Strategy == b.Strategy && len(a.Diff(*b)) == 0
 	})
 }
