@@ -179,7 +179,9 @@ func childSize(c *sup.ChildSpec) int64 {
 		n += len(tag) + len(value)
 	}
 	for _, f := range measuredFields {
-		n += variableSize(reflect.ValueOf(c).Elem().Field(f))
+		if v := reflect.ValueOf(c).Elem().Field(f); !v.IsZero() { // variableSize allocates
+			n += variableSize(v)
+		}
 	}
 	return int64(n) + specSize(c.Supervisor)
 }

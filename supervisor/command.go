@@ -145,10 +145,12 @@ type commandNetwork struct {
 	ContainerPort int     `json:"container_port"`
 }
 
-func (j commandJSON) network() (n commandNetwork) {
-	if j.mayHold(`"network"`) || j.mayHold(`"container_port"`) {
-		_ = json.Unmarshal(j, &n) // an invalid command does not start
+func (j commandJSON) network() commandNetwork {
+	if j == nil || !j.mayHold(`"network"`) && !j.mayHold(`"container_port"`) {
+		return commandNetwork{}
 	}
+	var n commandNetwork      // escapes, so it is declared only when needed
+	_ = json.Unmarshal(j, &n) // an invalid command does not start
 	return n
 }
 
