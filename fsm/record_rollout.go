@@ -138,8 +138,9 @@ func (c *Child) startsInPlace(n *Node) bool {
 // demand and only narrows the search, so a restored replica makes the same decisions. It is
 // discarded when the manifest or the spec of a queued child changes.
 type stepIndex struct {
-	// watched has at least the unsettled children. editChild adds to it.
-	watched map[sup.ChildID]struct{}
+	// watched has at least the unsettled children. editChild adds to it. The value is true if the
+	// child has not changed since a scan found that it holds an active turn and awaitsReport.
+	watched map[sup.ChildID]bool
 	// queue has at least the queued children, in start order, split into runs with the same limits.
 	queue [][]sup.ChildID
 	// after has the dependencies of the specs being rolled out, and afterDone is set once the

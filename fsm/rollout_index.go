@@ -12,14 +12,14 @@ func (sv *supervisor) indexSteps() *stepIndex {
 	if sv.steps != nil {
 		return sv.steps
 	}
-	x := &stepIndex{watched: map[sup.ChildID]struct{}{}, after: map[sup.ChildID]bool{}}
+	x := &stepIndex{watched: map[sup.ChildID]bool{}, after: map[sup.ChildID]bool{}}
 	for _, spec := range sv.targetSpecs() {
 		x.addDependencies(spec.After)
 	}
 	var last *Child
 	for c := range sv.children.All() {
 		if c.unsettled() {
-			x.watched[c.Key.Child] = struct{}{}
+			x.watched[c.Key.Child] = false
 		}
 		if !c.inStep(StepQueued) {
 			continue
@@ -114,7 +114,11 @@ nextRun:
 // that are reachable but not running or unready, and whether a queued child could reuse the turn of a move.
 func (r *rolloutScan) scanWatched(x *stepIndex) (failing []*Child, moving bool) {
 	before := len(x.watched)
-	for id := range x.watched { // any order: the result is counted or sorted
+	for id, waits := range x.watched { // any order: the result is counted or sorted
+		if waits {
+			r.active++
+			continue
+		}
 		switch c := r.sv.children.Get(id); {
 		case c == nil || !c.unsettled():
 			delete(x.watched, id)
@@ -128,6 +132,7 @@ func (r *rolloutScan) scanWatched(x *stepIndex) (failing []*Child, moving bool) 
 			r.suspended++
 		default:
 			r.active++
+			x.watched[id] = r.s.awaitsReport(c)
 		}
 	}
 	if len(x.watched) < before/2 { // maps never shrink, and iteration takes time for their capacity

@@ -27,12 +27,19 @@ func checkStepIndexes(t tb, s *State) {
 			if _, watched := x.watched[c.Key.Child]; c.unsettled() && !watched {
 				t.Fatalf("%s is not watched", c.Key)
 			}
+			if x.watched[c.Key.Child] && (c.Turn == nil || c.Turn.Suspended || c.Step == nil || c.inStep(StepQueued) || c.inStep(StepDone)) {
+				t.Fatalf("%s is wrongly counted as an active turn", c.Key)
+			}
 			if c.inStep(StepQueued) && !slices.Contains(queue, c.Key.Child) {
 				t.Fatalf("%s is missing from the queue", c.Key)
 			}
 		}
 		current, obstacle := s.rolloutInfo(sv).Current, s.Obstacle(sv.record.Name)
+		turns := s.turnsToCheck(sv)
 		sv.steps = nil
+		if !slices.Equal(turns, s.turnsToCheck(sv)) {
+			t.Fatalf("the index of %s changes which turns are checked", sv.record.Name)
+		}
 		if !slices.Equal(current, s.rolloutInfo(sv).Current) || obstacle != s.Obstacle(sv.record.Name) {
 			t.Fatalf("the index of %s changes what readers see", sv.record.Name)
 		}

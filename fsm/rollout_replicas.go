@@ -21,16 +21,7 @@ func (tx *txn) endTurn(sv *supervisor, c *Child) {
 
 // releaseTurns ends the turns whose holders are available or are not going to start.
 func (tx *txn) releaseTurns(sv *supervisor) {
-	var holders []*Child
-	for _, ids := range sv.replicas.turns { // any order: sorted below
-		for id := range ids { // any order: sorted below
-			if c := sv.children.Get(id); c.Turn.Suspended || !tx.awaitsReport(c) {
-				holders = append(holders, c)
-			}
-		}
-	}
-	slices.SortFunc(holders, byStartOrder)
-	for _, c := range holders {
+	for _, c := range tx.turnsToCheck(sv) {
 		c = tx.revertDisconnected(sv, c)
 		switch t := *c.Turn; {
 		case c.inStep(StepNested):
@@ -41,6 +32,30 @@ func (tx *txn) releaseTurns(sv *supervisor) {
 			tx.setTurn(sv, c, &t)
 		}
 	}
+}
+
+// turnsToCheck returns, in start order, the holders of turns that are suspended or await no report.
+func (s *State) turnsToCheck(sv *supervisor) (holders []*Child) {
+	consider := func(id sup.ChildID) {
+		if c := sv.children.Get(id); c != nil && c.Turn != nil && (c.Turn.Suspended || !s.awaitsReport(c)) {
+			holders = append(holders, c)
+		}
+	}
+	if sv.steps != nil && s.unfreed == 0 { // only a lost session ends a wait without changing the child
+		for id, waits := range sv.steps.watched { // any order: sorted below
+			if !waits {
+				consider(id)
+			}
+		}
+	} else {
+		for _, ids := range sv.replicas.turns { // any order: sorted below
+			for id := range ids { // any order: sorted below
+				consider(id)
+			}
+		}
+	}
+	slices.SortFunc(holders, byStartOrder)
+	return holders
 }
 
 // awaitsReport reports whether a child is starting or stopping on a live node.
