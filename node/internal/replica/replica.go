@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/hostmem"
 	"github.com/supnode/supnode/node/store"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -146,7 +147,12 @@ func (r *Replica) Start(o Options) error {
 	r.quiet = newQuietTransport(r.link, r.Timeout)
 	retrying := &retryingTransport{transport: r.quiet, log: rlog, heard: &r.heartbeat, mutant: r.mutant}
 	follower := newFollowerTransport(retrying, r)
+	resumeGC := func() {}
+	if size, _ := r.snapshotSize(); size >= largeSnapshot { // NewRaft reports an error
+		resumeGC = pauseGC(hostmem.Limit() / 2)
+	}
 	r.Raft, err = raft.NewRaft(rc, r.applier, followerLog{wakingLog{st.Log(), r.quiet}, st, r.mutant}, st.Terms(r.started), st.Snapshots(), follower)
+	r.applier.done.Go(resumeGC)
 	if err != nil {
 		r.applier.close()
 		return fmt.Errorf("start Raft on %s: %w", r.dir, err)
