@@ -11,6 +11,7 @@ import (
 type coldStart struct {
 	newest   uint64 // the newest session at the start of the term
 	survivor bool   // a session from before the term has reconnected
+	rebooted bool   // a node has had to wait for the end of its previous session (P5)
 	over     bool
 }
 
@@ -25,6 +26,9 @@ func newColdStart(cfg Config, st *fsm.State) coldStart {
 // awaitsNodes reports whether unpinned placement must wait for more nodes to register.
 func (m *Machine) awaitsNodes() bool {
 	c, deadline := &m.cold, m.start+m.st.Lease().TTL
+	if c.rebooted {
+		deadline = m.recoveredBy()
+	}
 	if c.survivor || c.over || m.now >= deadline {
 		return false
 	}
@@ -50,4 +54,8 @@ func (m *Machine) avoided(c *fsm.Child) []sup.NodeName {
 }
 
 // recovering reports whether the children lost in a full outage may still be unplaced.
-func (m *Machine) recovering() bool { return !m.cold.survivor && m.now <= m.l3+m.st.Lease().H }
+func (m *Machine) recovering() bool { return !m.cold.survivor && m.now <= m.recoveredBy() }
+
+// recoveredBy returns when the nodes that rebooted in a full outage have registered. Their previous
+// sessions time out together, and each retries within half a heartbeat.
+func (m *Machine) recoveredBy() Instant { return m.l3 + m.st.Lease().H }

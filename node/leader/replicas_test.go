@@ -121,6 +121,33 @@ func TestColdStartWaitsForKnownNodes(t *testing.T) {
 	}
 }
 
+// After a power cut, no node can register until the previous sessions have timed out.
+func TestColdStartWaitsForRebootedNodes(t *testing.T) {
+	for _, want := range []map[sup.NodeName]int{{"n1": 2, "n2": 2, "n3": 2}, {"n1": 3, "n2": 3}} {
+		w := newWorld(t)
+		for _, n := range []sup.NodeName{"n1", "n2", "n3"} {
+			r := w.registration(n, "exec")
+			r.Instance = 1
+			w.session[n] = w.apply(fsm.Entry{Commands: []fsm.Command{{Register: r}}}).Results[0].Session
+		}
+		w.lead()
+		w.ready("n1", "n2", "n3")
+		w.startSet(6, sup.RoundRobin)
+		w.lead(func(c *Config) { c.Servers = []sup.NodeName{"n1"} })
+		w.want(w.registerInstance(w.connect(2, sup.Session{}), 2).InUse, "the rebooted node did not have to wait")
+		w.run(w.st.Lease().Wait() + ms)
+		for n := range want {
+			w.run(w.st.Lease().H / 6)
+			w.wantReplicas(nil)
+			w.join(n, "exec")
+		}
+		if len(want) < 3 {
+			w.run(w.st.Lease().H)
+		}
+		w.wantReplicas(want)
+	}
+}
+
 // The node of web.1 falls silent just before a request that would stop web.2.
 func TestPlannedStopWaitsForHeartbeatOfSibling(t *testing.T) {
 	for name, request := range map[string]func(*world){
