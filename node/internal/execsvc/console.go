@@ -103,7 +103,7 @@ func (s *Service) chooseChild(ctx context.Context, k sup.Key) (*sup.ChildInfo, e
 	case child.Behavior != sup.ExecBehavior:
 		return nil, request.NotACommand(k, child.Behavior, "supports exec")
 	case child.Node == "":
-		return nil, request.NotRunning(k, fmt.Sprintf("is %s; use supnode run --from %s", child.Status, k))
+		return nil, request.NotRunning(k, fmt.Sprintf("has the status %s; use supnode run --from %s", child.Status, k))
 	}
 	return child, nil
 }
