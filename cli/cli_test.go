@@ -123,6 +123,18 @@ func TestAddressesAreTriedInOrder(t *testing.T) {
 	}
 }
 
+func TestChangeWhoseAnswerIsLostIsPending(t *testing.T) {
+	t.Parallel()
+	s := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer s.Close()
+	for addr, want := range map[string]int{s.URL: exitPending, "127.0.0.1:1": exitRefused} {
+		status, _, errs := run(t, "scale shop/web 2 --addr "+addr, "")
+		if status != want || strings.Contains(errs, "supnode wait shop") != (want == exitPending) {
+			t.Errorf("exit status %d, want %d: %s", status, want, errs)
+		}
+	}
+}
+
 // A restart waits for the child, but no longer than --timeout.
 func TestRestartHonorsTimeout(t *testing.T) {
 	t.Parallel()

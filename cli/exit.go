@@ -37,7 +37,8 @@ func (e pendingError) Error() string {
 // markPending distinguishes a rollout of sup that outlives the request from one that has failed.
 func markPending(sup string, err error) error {
 	p, ok := errors.AsType[*httpclient.Problem](err)
-	if ok && p.MayCommit || failedWith(err, supervisor.CodeStopPending, supervisor.CodeOutcomeUnknown) {
+	if ok && p.MayCommit || httpclient.Interrupted(err) ||
+		failedWith(err, supervisor.CodeStopPending, supervisor.CodeOutcomeUnknown) {
 		return pendingError{err, sup}
 	}
 	return err

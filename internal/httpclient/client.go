@@ -208,6 +208,9 @@ func MayCommit(err error) bool {
 	if p := (*Problem)(nil); errors.As(err, &p) {
 		return p.MayCommit || p.Code == "" || unknown(err)
 	}
+	if Interrupted(err) {
+		return true
+	}
 	if Untrusted(err) || errors.As(err, new(notConnected)) {
 		return false
 	}
@@ -219,6 +222,15 @@ func MayCommit(err error) bool {
 type notConnected struct{ error }
 
 func (e notConnected) Unwrap() error { return e.error }
+
+// interrupted is the error of a keyed write that had a connection and got no answer. It may wrap a dial
+// error, because net/http repeats such a request when a reused connection breaks.
+type interrupted struct{ error }
+
+func (e interrupted) Unwrap() error { return e.error }
+
+// Interrupted reports whether a write with an idempotency key was sent and its answer was lost.
+func Interrupted(err error) bool { return errors.As(err, new(interrupted)) }
 
 // Untrusted reports whether every address failed certificate verification. Retrying cannot help.
 func Untrusted(err error) bool {
@@ -315,11 +327,14 @@ func (c *Client) ask(ctx context.Context, addr string, r Request) (Answer, error
 	if err != nil && !connected.Load() {
 		return Answer{}, notConnected{unreachable(addr, causeOf(ctx, err))}
 	}
-	if err != nil {
-		return Answer{}, unreachable(addr, causeOf(ctx, err))
+	var body []byte
+	if err == nil {
+		defer res.Body.Close()
+		body, err = io.ReadAll(io.LimitReader(res.Body, maxAnswer))
 	}
-	defer res.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+	if err != nil && req.Header.Get("Idempotency-Key") != "" {
+		return Answer{}, interrupted{unreachable(addr, causeOf(ctx, err))}
+	}
 	if err != nil {
 		return Answer{}, unreachable(addr, causeOf(ctx, err))
 	}

@@ -87,6 +87,33 @@ func TestPausedNodeIsSkipped(t *testing.T) {
 	}
 }
 
+// net/http repeats a keyed request whose reused connection broke, and reports only the second error.
+func TestWriteToNodeThatDiesMayCommit(t *testing.T) {
+	var node *httptest.Server
+	node = httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut {
+			node.Listener.Close()
+			panic(http.ErrAbortHandler)
+		}
+	}))
+	node.Start()
+	defer node.Close()
+	c, err := New([]string{node.URL}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.Do(t.Context(), Request{Method: http.MethodGet}); err != nil {
+		t.Fatal(err)
+	}
+	for _, sent := range []bool{true, false} {
+		_, err := c.Do(t.Context(), Request{Method: http.MethodPut, Body: []byte("{}")})
+		if err == nil || MayCommit(err) != sent {
+			t.Errorf("got %v, want an error with MayCommit = %t", err, sent)
+		}
+	}
+}
+
 func TestRefusalIsFinal(t *testing.T) {
 	no, _ := answering(t, 404, `{"title": "No such child", "status": 404, "detail": "there is none", "code": "child_not_found", "child": "x"}`)
 	other, asked := answering(t, 200, `{}`)
