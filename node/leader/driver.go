@@ -216,6 +216,7 @@ func (d *Driver) loop(ctx context.Context) error {
 				return err
 			}
 		}
+		clear(turn) // events can refer to large requests
 		turn = turn[:0]
 		select {
 		case <-ctx.Done():

@@ -29,6 +29,7 @@ func (m *Machine) nextPart() *item {
 		return nil
 	}
 	it := p.waiting[0]
+	p.waiting[0] = nil // a part refers to its whole manifest
 	p.waiting = p.waiting[1:]
 	return it
 }

@@ -2,9 +2,11 @@ package leader
 
 import (
 	"fmt"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
@@ -59,7 +61,9 @@ func TestF1LargeManifestIsStaged(t *testing.T) {
 		for i := range MaxPlacements + 1 {
 			names = append(names, fmt.Sprint("c", i))
 		}
-		if res := r.ask("k", start("a", sup.RoundRobin, names...)); res.Status != fsm.Pending {
+		c := start("a", sup.RoundRobin, names...)
+		manifest := weak.Make(&c.StartSupervisor.Spec.Children[0])
+		if res := r.ask("k", c); res.Status != fsm.Pending {
 			t.Fatalf("result %+v", res)
 		}
 		time.Sleep(5 * time.Second)
@@ -68,6 +72,9 @@ func TestF1LargeManifestIsStaged(t *testing.T) {
 				t.Errorf("%d of %d run, %d are staged", n, len(names), s.Staged("k"))
 			}
 		})
+		if runtime.GC(); manifest.Value() != nil {
+			t.Error("the leader still holds the request's manifest")
+		}
 		if res := r.ask("again", start("a", nil, names...)); res.Problem == nil || res.Problem.Code != sup.CodeDuplicateSupervisor {
 			t.Errorf("a second one: %+v", res)
 		}
