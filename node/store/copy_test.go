@@ -2,21 +2,25 @@ package store
 
 import (
 	"context"
+	"io"
+	"os"
 	"sync"
 	"testing"
 
 	"github.com/hashicorp/raft"
+	"go.etcd.io/bbolt"
 )
 
-func TestDryRunLoadsALogThatIsBeingWritten(t *testing.T) {
-	o := Options{Dir: t.TempDir(), Fatal: func(err error) { t.Error(err) }}
+// openLive opens a store with 1000 entries. write appends more.
+func openLive(t *testing.T) (o Options, live *Store, write func(entries int)) {
+	o = Options{Dir: t.TempDir(), Fatal: func(err error) { t.Error(err) }}
 	live, err := Open(o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer live.Close()
+	t.Cleanup(func() { live.Close() })
 	var last uint64
-	write := func(n int) {
+	write = func(n int) {
 		batch := make([]*raft.Log, n)
 		for i := range batch {
 			last++
@@ -26,7 +30,60 @@ func TestDryRunLoadsALogThatIsBeingWritten(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	write(5000)
+	write(1000)
+	return o, live, write
+}
+
+// interruptedReader calls interrupt before one of its reads.
+type interruptedReader struct {
+	io.ReaderAt
+	readsLeft int
+	interrupt func()
+}
+
+func (r *interruptedReader) ReadAt(p []byte, at int64) (int, error) {
+	if r.readsLeft--; r.readsLeft == -1 {
+		r.interrupt()
+	}
+	return r.ReaderAt.ReadAt(p, at)
+}
+
+func TestAppendsBetweenAnyTwoReadsLeaveTheCopyComplete(t *testing.T) {
+	o, live, write := openLive(t)
+	path := Path(o.Dir)
+	in, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer in.Close()
+	for reads := range 40 { // until the walk has passed the first leaves
+		for commits := 2; commits <= 3; commits++ { // the second reuses the pages that the first has freed
+			want, _ := live.Log().LastIndex()
+			pages := &interruptedReader{in, reads, func() {
+				for range commits {
+					write(1)
+				}
+			}}
+			copied, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true, OpenFile: func(string, int, os.FileMode) (*os.File, error) {
+				return copyTree(path, in, pages)
+			}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = copied.View(func(tx *bbolt.Tx) error {
+				if logs := tx.Bucket([]byte("logs")); logs == nil || uint64(logs.Stats().KeyN) < want {
+					t.Errorf("after %d commits behind read %d, the copy lacks some of %d entries", commits, reads, want)
+				}
+				return nil
+			})
+			copied.Close()
+		}
+	}
+}
+
+func TestDryRunLoadsALogThatIsBeingWritten(t *testing.T) {
+	o, live, write := openLive(t)
+	write(4000)
 	ctx, stop := context.WithCancel(t.Context())
 	var writer sync.WaitGroup
 	defer writer.Wait()

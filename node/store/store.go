@@ -67,7 +67,7 @@ type Store struct {
 // Open opens or creates the store in o.Dir and verifies its contents.
 func Open(o Options) (*Store, error) {
 	s, err := open(o)
-	// The copy of a log in use can be well formed and still mix the pages of two transactions.
+	// The copy of a log that is being compacted can be well formed and still mix the pages of two transactions.
 	for try := 1; o.DryRun && err != nil && try < dryRunTries; try++ {
 		s, err = open(o)
 	}

@@ -84,6 +84,8 @@ type tree struct {
 	high uint64 // pages there are
 	tx   uint64 // the transaction of the newest meta
 	seen map[uint64]bool
+
+	lastOnly bool // follow only the last element of each branch
 }
 
 func (t *tree) check() error {
@@ -216,7 +218,10 @@ func (t *tree) elements(page []byte, name string, low, high []byte, depth int) e
 	if kind == leafPage {
 		return nil
 	}
-	for i := count - 1; i >= 0; i-- { // the last pages of a log in use are the first to be reused
+	for i := range count {
+		if t.lastOnly && i < count-1 {
+			continue
+		}
 		next := high
 		if i+1 < count {
 			next = keys[i+1]
