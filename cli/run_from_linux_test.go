@@ -3,19 +3,21 @@ package cli_test
 import (
 	"context"
 	"io"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/supnode/supnode/cli"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func TestOneOffCommands(t *testing.T) {
 	t.Parallel()
-	r, dir := startConsoleRig(t), t.TempDir()
-	r.expect(0, nil, "run shop --node n2 --count 1 --port 39871 --ready-after 1ms --stdin-open --env A=1 --env B=2 --env C=${PORT} --dir "+dir, "/bin/cat")
+	r, dir, port := startConsoleRig(t), t.TempDir(), strconv.Itoa(machine.Base(1)+1)
+	r.expect(0, nil, "run shop --node n2 --count 1 --port "+port+" --ready-after 1ms --stdin-open --env A=1 --env B=2 --env C=${PORT} --dir "+dir, "/bin/cat")
 	r.expect(0, nil, "stop shop")
 	out, _ := r.expect(3, nil, "run --from shop/main --env B=9", "sh", "-c", `echo $SUPNODE_NODE $A $B $C $PWD; exit 3`)
-	if want := "n2 1 9 39871 " + dir + "\n"; out != want {
+	if want := "n2 1 9 " + port + " " + dir + "\n"; out != want {
 		t.Errorf("got %q, want %q", out, want)
 	}
 	r.expect(1, nil, "run --from shop/none", "cat")

@@ -12,9 +12,11 @@ import (
 // while its node is down. A process reserves a block of ports by listening on the first, which
 // works regardless of TMPDIR.
 const (
-	firstPort = 16_000
-	blocks    = 80
+	firstPort = 10_000
+	blocks    = 110
 	blockSize = 100
+	// safeBlocks also lie below the ports that nodes assign at random (from 20000), and are used first.
+	safeBlocks = 50
 	// adminOffset is the distance between a node's RPC and admin ports in `supnode dev`. A block
 	// covers both ranges.
 	adminOffset = 1000
@@ -67,7 +69,10 @@ func Addr() string { return Addrs(1)[0] }
 func own() {
 	_, _ = os.FindProcess(os.Getpid()) // so that os tries clone(CLONE_PIDFD) now: it does so once, without syscall.ForkLock
 	for i := range blocks {
-		k := (os.Getpid() + i) % blocks
+		k := i
+		if i < safeBlocks {
+			k = (os.Getpid() + i) % safeBlocks
+		}
 		perStretch := adminOffset / blockSize
 		first := firstPort + k/perStretch*2*adminOffset + k%perStretch*blockSize
 		if l, err := net.Listen("tcp", addr(first)); err == nil {

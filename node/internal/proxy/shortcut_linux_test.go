@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func routeTo(l net.Listener) *guardian.Route {
@@ -45,7 +46,7 @@ func TestShortcutCountsAsOneConnectionUntilItsLastEnds(t *testing.T) {
 }
 
 func TestShortcutRefusesAnotherProgramAtTheAddress(t *testing.T) {
-	l := must(net.Listen("tcp4", "127.0.0.1:0"))
+	l := must(net.Listen("tcp4", machine.Addr()))
 	route := routeTo(l)
 	l.Close()
 	defer must(net.Listen("tcp4", route.To.String())).Close()
