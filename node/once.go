@@ -21,8 +21,8 @@ func (n *Node) Once(ctx context.Context, key string, request []byte, run func(co
 	unknown := &sup.Problem{Code: sup.CodeOutcomeUnknown, Detail: "the request may have taken effect; " +
 		"retry with the same Idempotency-Key, and if this error persists, check the cluster's state"}
 	var uncertain atomic.Pointer[sup.Problem]
-	reply, err := n.deliveries.Once(ctx, delivery.Message{Value: request}, key, func(ctx context.Context) (json.RawMessage, error) {
-		reply, err := run(ctx)
+	reply, err := n.deliveries.Once(ctx, delivery.Message{Value: request}, key, func(detached context.Context) (json.RawMessage, error) {
+		reply, err := run(context.WithValue(detached, askerKey{}, ctx.Value(askerKey{})))
 		if p, ok := errors.AsType[*sup.Problem](err); ok && p.MayCommit {
 			uncertain.Store(p)
 			return nil, unknown // no_leader would release the key, and a retry could run twice

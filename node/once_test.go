@@ -1,0 +1,23 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"testing"
+
+	"github.com/supnode/supnode/test/machine"
+)
+
+// A restart in place records who requested it.
+func TestOnceKeepsTheRequestersName(t *testing.T) {
+	t.Parallel()
+	n := startAlone(t.Context(), t, machine.Addr())
+	for _, key := range []string{"", "key"} {
+		reply, err := n.Once(WithAsker(t.Context(), "ann"), key, nil, func(ctx context.Context) (json.RawMessage, error) {
+			return json.Marshal(ctx.Value(askerKey{}))
+		})
+		if string(reply) != `"ann"` || err != nil {
+			t.Errorf("with the key %q, the requester is %s: %v", key, reply, err)
+		}
+	}
+}
