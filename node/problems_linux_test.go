@@ -1,11 +1,13 @@
 package node_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -19,6 +21,7 @@ func TestFillingDiskOfAnotherNodeIsAProblem(t *testing.T) {
 		}
 	})
 	c.start("n1", "a1")
+	c.ready()
 	for _, step := range []struct {
 		kib            int
 		kind, severity string
@@ -26,10 +29,13 @@ func TestFillingDiskOfAnotherNodeIsAProblem(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(disk, "other"), make([]byte, step.kib<<10), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		problems, err := c.nodes["n1"].Problems(t.Context())
-		if err != nil || len(problems) == 0 || problems[0].Node != "a1" || problems[0].Kind != step.kind || problems[0].Severity != step.severity {
-			t.Errorf("want %s, got %+v, %v", step.kind, problems, err)
-		}
+		await.Nil(t, "the problem "+step.kind, func() error { // a1 has only a second to answer
+			problems, err := c.nodes["n1"].Problems(t.Context())
+			if err != nil || len(problems) == 0 || problems[0].Node != "a1" || problems[0].Kind != step.kind || problems[0].Severity != step.severity {
+				return fmt.Errorf("got %+v, %v", problems, err)
+			}
+			return nil
+		})
 		if n := problemCount(t, c.nodes["a1"], step.kind); n != 1 {
 			t.Errorf("the metric counts %v of %s", n, step.kind)
 		}

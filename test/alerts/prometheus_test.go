@@ -83,13 +83,6 @@ func TestPrometheusReportsAnOutageInAClusterFromInit(t *testing.T) {
 		return err
 	})
 
-	// One service fails, while the other keeps its supervisor from looking dead.
-	must(t, os.WriteFile(filepath.Join(dir, "shop.yaml"), fmt.Appendf(nil, `{name: shop, restart_intensity: {exceeded: wait}, children: [
-	  {id: db, command: /bin/sleep, args: ["1000"]},
-	  {id: web, count: 2, command: /bin/sh, args: [-c, "while test ! -e %s/broken; do sleep 0.2; done; exit 3"], backoff: {initial: 1h, max: 1h}}]}`, dir), 0o600))
-	run("supnode apply --watch 0 shop.yaml; touch broken")
-	deadline := time.Now().Add(machine.Stretch(time.Minute))
-
 	config := filepath.Join(dir, "prometheus", "prometheus.yml")
 	replaceIn(t, config, `targets: \[.*\]`, "targets: ["+strings.Join(admins, ", ")+"]")
 	server := process.Start(t, exec.Command("prometheus", "--config.file", config, "--storage.tsdb.path", t.TempDir(), "--web.listen-address", web))
@@ -110,14 +103,24 @@ func TestPrometheusReportsAnOutageInAClusterFromInit(t *testing.T) {
 		}
 		return series
 	}
+	await.Nil(t, "Prometheus to scrape every node", func() error {
+		if up := query("up == 1"); len(up) != len(admins) {
+			return fmt.Errorf("it can scrape only %v\n%s", up, server.Said())
+		}
+		return nil
+	})
+
+	// One service fails, while the other keeps its supervisor from looking dead.
+	must(t, os.WriteFile(filepath.Join(dir, "shop.yaml"), fmt.Appendf(nil, `{name: shop, restart_intensity: {exceeded: wait}, children: [
+	  {id: db, command: /bin/sleep, args: ["1000"]},
+	  {id: web, count: 2, command: /bin/sh, args: [-c, "while test ! -e %s/broken; do sleep 0.2; done; exit 3"], backoff: {initial: 1h, max: 1h}}]}`, dir), 0o600))
+	run("supnode apply --watch 0 shop.yaml; touch broken")
+	deadline := time.Now().Add(machine.Stretch(time.Minute))
 	const outage = `ALERTS{alertstate="firing", severity="critical", kind="service_down", supervisor="shop"}`
 	for tick := time.Tick(500 * time.Millisecond); len(query(outage)) == 0; <-tick {
 		if time.Now().After(deadline) || server.Ended() {
 			t.Fatalf("no critical alert within a minute; alerts: %v; targets that are up: %v\n%s", query("ALERTS"), query("up == 1"), server.Said())
 		}
-	}
-	if up := query("up == 1"); len(up) != len(admins) {
-		t.Errorf("Prometheus can scrape only %v", up)
 	}
 	if others := query(`ALERTS{alertstate="firing", severity="critical"} unless ` + outage); len(others) > 0 {
 		t.Errorf("other critical alerts fire: %v", others)

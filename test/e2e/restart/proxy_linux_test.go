@@ -137,8 +137,9 @@ func TestFailingPortIsReported(t *testing.T) {
 	w := &web{t: t, published: machine.Addr()}
 	h.write("app.yaml", fmt.Sprintf(`{name: app, children: [{id: web, command: /bin/sleep, args: ["1000"], port: 1, publish: %q}]}`, w.published))
 	h.supnode("apply", "app.yaml")
-	h.awaitProxies(1)
-	if _, err := w.try("/"); err == nil {
+	var err error
+	await.True(t, "the port is open", func() bool { _, err = w.try("/"); return !errors.Is(err, syscall.ECONNREFUSED) })
+	if err == nil {
 		t.Fatal("a command that does not listen has answered")
 	}
 	h.awaitMetric(fmt.Sprintf("supnode_port_errors_total{listen=%q} 1", w.published))
