@@ -29,7 +29,7 @@ type actorRecord struct {
 	saved                 int               // the highest acknowledged checkpoint
 	savedAt               time.Time
 	startedAt, stoppingAt time.Time // when it last started, and was last told to stop
-	expected              bool      // its start was acknowledged, and nobody has tried to terminate it
+	expected              bool      // its start was acknowledged, and no termination has been requested
 	terminated            bool
 }
 

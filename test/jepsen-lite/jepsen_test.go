@@ -81,8 +81,10 @@ func runFaults(t *testing.T, failover string, proxied bool, names ...string) {
 	}
 	o := setting(t, failover, proxied)
 	if o.Disks = faults[0].Disks; o.Disks {
-		if err := cluster.CheckDisks(); err != nil {
+		if err := cluster.CheckDisks(); errors.Is(err, machine.ErrNoDisk) {
 			t.Skip(err)
+		} else if err != nil {
+			t.Fatal(err)
 		}
 	}
 	if faults[0].Released {

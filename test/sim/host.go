@@ -114,7 +114,7 @@ func (h *host) kill(back int64) {
 // end discards the memory of a process.
 func (p *process) end() {
 	h, w := p.h, p.h.w
-	w.struck = w.now
+	w.lastFault = w.now
 	p.dead, h.proc = true, nil
 	if p.lead != nil {
 		p.lead.die()
@@ -289,7 +289,7 @@ func (p *process) pause() {
 		return
 	}
 	p.h.w.tracef("%s stopped", p.h.name)
-	p.h.w.struck = p.h.w.now
+	p.h.w.lastFault = p.h.w.now
 	p.paused, p.stopped = true, p.h.w.now
 	for _, l := range p.h.living(inProcess) {
 		l.suspended = true

@@ -22,7 +22,7 @@ func (n *network) joined(a, b *host) bool { return n.reaches(a, b) && n.reaches(
 // block cuts one direction. unblock removes one cut and delivers the held frames.
 func (n *network) block(a, b *host) {
 	n.blocked[[2]int{a.i, b.i}]++
-	n.w.struck = n.w.now
+	n.w.lastFault = n.w.now
 }
 
 func (n *network) unblock(a, b *host) {

@@ -95,7 +95,7 @@ func (w *World) loseDisk(h *host) bool {
 		return false
 	}
 	w.tracef("%s loses its disk", h.name)
-	w.struck = w.now                                            // also if its process goes on in isolation
+	w.lastFault = w.now                                         // also if its process goes on in isolation
 	if w.plan.Settings.FastFailover == "off" && w.percent(50) { // otherwise a refused dial would describe the machine that now has the address (P2)
 		h.gone = true
 		h = w.replacementHost(h)

@@ -224,7 +224,7 @@ func (r *raftLog) hang() bool {
 		return false
 	}
 	r.w.tracef("the disk of %s hangs", l.p.h.name)
-	l.hangs, r.w.struck = true, r.w.now
+	l.hangs, r.w.lastFault = true, r.w.now
 	if !r.w.mutant.is("hung_leader_stays") {
 		r.transferLeadership(l)
 	}

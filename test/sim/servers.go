@@ -212,7 +212,7 @@ func (r *raftLog) reconfigure(l *leadership, conf []raft.Server) {
 	l.event(leader.ReadAsked{ID: w.id()}) // a barrier
 	n, since, epoch := len(r.entries), w.now, r.epoch
 	w.after(second, tagWatch, func() {
-		if r.epoch == epoch && len(r.entries) == n && w.struck < since {
+		if r.epoch == epoch && len(r.entries) == n && w.lastFault < since {
 			w.fail("I11", "the log stalled without a fault after the servers changed to %v", conf)
 		}
 	})

@@ -129,7 +129,7 @@ type World struct {
 	deadly          nodeCrasher
 	rebuild         rebuild
 	calm            bool  // faults are over
-	struck          int64 // true time at which something failed last
+	lastFault       int64 // true time of the latest fault
 	oldLeasesEnd    int64 // true time until which leases from before a restore may last
 	disks, clusters int   // so far
 	hosts           []*host

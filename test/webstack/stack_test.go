@@ -52,7 +52,7 @@ func start(t *testing.T) *stack {
 	}
 	const packagesMissing = 69
 	if err = run.Wait(); run.ProcessState.ExitCode() == packagesMissing {
-		t.Skip(&stderr)
+		t.Skip("needs the packages of the example: ", &stderr)
 	}
 	t.Fatalf("run: %v\n%s", err, &stderr)
 	return nil
