@@ -10,7 +10,13 @@ import (
 )
 
 // request gives a client's command an idempotency key.
-func (g *scenario) request(c Command) *Command { return new(g.requested(c)) }
+// request gives a command a key, which is also the name of its author.
+func (g *scenario) request(c Command) *Command {
+	if c = g.requested(c); c.Request != nil {
+		c.Request.By = c.Request.Key
+	}
+	return &c
+}
 
 func (g *scenario) anySupervisor() *Supervisor {
 	return oneOf(g, slices.Collect(g.s.Supervisors())...)

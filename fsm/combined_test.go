@@ -126,6 +126,8 @@ type scenario struct {
 	replica *State
 	covered coverage
 
+	submitted map[string][]*sup.Spec // see revisionsNameTheirAuthors
+
 	terminating  keySet // see trackTerminations
 	jobShutdowns int    // see finishJob
 	edited       bool   // see trackManualEdits
@@ -156,7 +158,8 @@ func subset[T any](g *scenario, from []T) []T {
 
 // runScenario plays a seed without the skipped steps. Each step has its own random stream.
 func runScenario(seed uint64, skip map[uint64]bool, covered coverage) (g *scenario, failure string) {
-	g = &scenario{generator: &generator{rng: rand.New(rand.NewPCG(seed, 0))}, covered: covered, terminating: keySet{}}
+	g = &scenario{generator: &generator{rng: rand.New(rand.NewPCG(seed, 0))}, covered: covered, terminating: keySet{},
+		submitted: map[string][]*sup.Spec{}}
 	defer func() {
 		switch r := recover().(type) {
 		case nil:

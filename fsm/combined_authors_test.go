@@ -1,0 +1,44 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/supnode/supnode/format"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+var _ = addFeature(combinedFeature{invariant: revisionsNameTheirAuthors})
+
+// revisionsNameTheirAuthors checks that the author of a new revision has submitted its manifest, however
+// long the apply was queued. Requests without a key have the author "".
+func revisionsNameTheirAuthors(g *scenario, e Entry) func(Applied) {
+	for _, c := range e.Commands {
+		by := ""
+		if c.Request != nil {
+			by = c.Request.By
+		}
+		switch {
+		case c.StartSupervisor != nil:
+			g.submitted[by] = append(g.submitted[by], &c.StartSupervisor.Spec)
+		case c.ApplyManifest != nil:
+			g.submitted[by] = append(g.submitted[by], &c.ApplyManifest.Spec)
+		case c.Rollback != nil: // the manifest comes from the state
+			g.submitted[by] = append(g.submitted[by], nil)
+		}
+	}
+	return func(Applied) {
+		t := g.s.trees.Get(appName)
+		for i := 0; t != nil && i < len(t.Revisions); i++ {
+			r := t.Revisions[i]
+			if r.Index != g.s.index || r.By == "" && g.firstVersion < format.Version {
+				continue
+			}
+			if !slices.ContainsFunc(g.submitted[r.By], func(spec *sup.Spec) bool {
+				// If the start was interrupted, the first revision is reconstructed from the children.
+				return spec == nil || r.Number == 1 || len(g.s.expanded(spec).Diff(*g.s.expanded(r.manifest()))) == 0
+			}) {
+				g.Fatalf("revision %d has the author %q, who did not submit it", r.Number, r.By)
+			}
+		}
+	}
+}
