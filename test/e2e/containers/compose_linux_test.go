@@ -215,8 +215,8 @@ func TestComposeProjectOnThreeHosts(t *testing.T) {
 	h.answers("n1", "/version", "v2")
 	h.contains(h.cli(`supnode exec shop/web -- sh -c 'psql "$DATABASE_URL" -c "\\dt"'`), "v1", "v2")
 	h.contains(h.cli("supnode sup rollback shop 1 --dry-run"), "earlier values of variables")
-	told += h.cli("supnode sup export shop; supnode convert shop/compose.yaml; supnode sup history shop; supnode children list shop -o json; timeout 2 $" +
-		envBinary + " events --since 1h -o json || true")
+	told += h.cli("supnode sup export shop; supnode convert shop/compose.yaml; supnode sup history shop; supnode children list shop -o json")
+	told += h.cli("supnode events --since 1h -o json")
 	if h.contains(told, "child_started"); strings.Contains(told, composePassword) {
 		t.Error("the password was shown")
 	}
@@ -261,9 +261,11 @@ func TestComposeFailures(t *testing.T) {
 	s.write("shop/conf/init.sh", "#!/bin/sh\ncat /data/row\nexit 3\n")
 	apply := project(`volumes: [./data:/data, "./conf:/conf:ro"]
     healthcheck: {test: [CMD, /conf/init.sh], interval: 1s, timeout: 2s, retries: 1}
+  admin: {image: "REGISTRY/shop/web:1"}
   web: {image: "REGISTRY/shop/web:1", depends_on: {db: {condition: service_healthy}}}`)
 	h.refuses(apply, "compose.yaml:4:15: ./data has files", "volumes import shop/data")
 	h.cli("tar -cC shop/data . | supnode volumes import shop/data n1")
 	h.refuses(apply, "db is not healthy", `status 3 and prints "imported"`, "sup stop shop")
+	h.awaitOutput("supnode exec shop/admin -- wget -qO- db", "v1") // as in Compose, its name leads to it meanwhile
 	h.cli("supnode sup stop shop")
 }
