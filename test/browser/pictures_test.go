@@ -42,7 +42,7 @@ func TestScreenshots(t *testing.T) {
 		{"id": "web", "count": 3, "bundle": "`+v1+`", "command": "./run", "env": {"RELEASE": "v1"}, "secrets": {"DB_PASSWORD": "shop-db"},
 			"port": 8000, "publish": "`+published+`", "reserve": {"memory": "512MiB"}},
 		{"id": "search", "bundle": "`+c.upload(serves)+`", "command": "./run", "secrets": {"DB_PASSWORD": "shop-db"}, "reserve": {"memory": "1GiB"}},
-		{"id": "jobs", "supervisor": {"strategy": "rest_for_one", "restart_intensity": {"exceeded": "stop"}, "children": [`+command("queue", works)+`, `+command("worker", works)+`]}}]}`)
+		{"id": "jobs", "supervisor": {"strategy": "rest_for_one", "restart_intensity": {"exceeded": "wait"}, "children": [`+command("queue", works)+`, `+command("worker", works)+`]}}]}`)
 	c.ask("POST", "/v1/supervisors", `{"name": "host", "children": [{"id": "exporter", "per_node": true, "command": "/bin/sleep", "args": ["1000"]},
 		{"id": "trim", "per_node": true, "command": "/bin/true", "schedule": {"cron": "@weekly"}}]}`)
 	b := open(t, c.page("n1"))
