@@ -440,7 +440,7 @@ func unreachable(addr string, err error) error {
 func portHint(addr string, err error) string {
 	u, wrong := url.Parse(addr)
 	switch {
-	case wrong != nil:
+	case wrong != nil, u.Port() == "8101":
 		return ""
 	case u.Port() == "":
 		return "; the address has no port (the default admin port is 8101)"

@@ -114,6 +114,14 @@ func TestWriteToNodeThatDiesMayCommit(t *testing.T) {
 	}
 }
 
+func TestDefaultAdminPortGetsNoPortHint(t *testing.T) {
+	for addr, want := range map[string]bool{"http://n1:7101": true, "http://n1:8101": false} {
+		if hint := portHint(addr, io.EOF); (hint != "") != want {
+			t.Errorf("%s: the hint is %q", addr, hint)
+		}
+	}
+}
+
 func TestRefusalIsFinal(t *testing.T) {
 	no, _ := answering(t, 404, `{"title": "No such child", "status": 404, "detail": "there is none", "code": "child_not_found", "child": "x"}`)
 	other, asked := answering(t, 200, `{}`)
