@@ -222,7 +222,7 @@ func (w *World) freezeDisks(d int64) bool {
 			h.disk.frozen = max(h.disk.frozen, w.now+d)
 		}
 	}
-	w.lastFault = max(w.struck, w.now+d)
+	w.lastFault = max(w.lastFault, w.now+d)
 	return true
 }
 
