@@ -144,7 +144,7 @@ func TestRestoredAndRebuiltClustersFindTheCurrentCopy(t *testing.T) {
 
 	// A rebuilt cluster that has met only the retired copy does not start empty.
 	h.kill(h.Names()...)
-	h.run("rm -r n1 n2 n3")
+	h.run("rm -r n1 n2 n3 ready.*") // it repeats the numbers of incarnations
 	h.start("n1", "n2")
 	h.refuses(apply, "only the retired copy")
 	h.start("n3")
