@@ -1,7 +1,9 @@
 package upgrade
 
 import (
+	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -11,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/test/await"
@@ -40,7 +43,7 @@ func testUpgradeUnderTraffic(t *testing.T, r cluster.Release) {
 		self, serveEnv, server, port, ports[0], ports[1], ports[2]), 0o600))
 	run(ctx, t, n1, "apply", manifest)
 
-	get := func(transport *http.Transport, addr string) error {
+	get := func(transport http.RoundTripper, addr string) error {
 		res, err := (&http.Client{Transport: transport, Timeout: await.Patience}).Get("http://" + addr)
 		if err != nil {
 			return err
@@ -56,8 +59,9 @@ func testUpgradeUnderTraffic(t *testing.T, r cluster.Release) {
 	defer clients.Wait()
 	defer stop()
 	var served [3]atomic.Int64
-	load := func(transport *http.Transport) {
+	load := func(connect func(addr string) http.RoundTripper) {
 		for i, addr := range ports {
+			transport := connect(addr)
 			await.Nil(t, "the published port", func() error { return get(transport, addr) })
 			clients.Go(func() {
 				for loading.Err() == nil && !t.Failed() {
@@ -77,23 +81,33 @@ func testUpgradeUnderTraffic(t *testing.T, r cluster.Release) {
 		}
 	}
 
-	load(&http.Transport{DisableKeepAlives: true})
+	load(func(string) http.RoundTripper { return &http.Transport{DisableKeepAlives: true} })
 	check(t, os.Remove(installed))
 	check(t, os.Symlink(now, installed))
 	for _, name := range []string{"n1", "n2", "n3"} {
 		restart(name)
 	}
-	var dials atomic.Int64
-	pool := &http.Transport{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-		dials.Add(1)
-		return new(net.Dialer).DialContext(ctx, network, addr)
-	}}
-	defer pool.CloseIdleConnections()
-	load(pool)
+	load(func(addr string) http.RoundTripper {
+		conn, err := net.Dial("tcp", addr)
+		check(t, err)
+		t.Cleanup(func() { conn.Close() })
+		return oneConnection{conn, bufio.NewReader(conn)}
+	})
 	restart("--all")
 	run(ctx, t, n1, "cluster", "upgrade")
 	restart("--all")
-	if dials.Load() != int64(len(ports)) {
-		t.Errorf("the pool opened %d connections to %d ports", dials.Load(), len(ports))
+}
+
+// oneConnection sends all requests over one connection. A Transport would hide its loss, and on a busy
+// machine it also discards connections that work.
+type oneConnection struct {
+	net.Conn
+	responses *bufio.Reader
+}
+
+func (c oneConnection) RoundTrip(r *http.Request) (*http.Response, error) {
+	if err := errors.Join(c.SetDeadline(time.Now().Add(await.Patience)), r.Write(c)); err != nil {
+		return nil, err
 	}
+	return http.ReadResponse(c.responses, r)
 }
