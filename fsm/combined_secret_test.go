@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/supnode/supnode/internal/feature"
@@ -53,7 +54,7 @@ var _ = addFeature(combinedFeature{
 })
 
 // namedSecretsExist checks that no child can be started without its secrets, and that generated
-// secrets keep their values.
+// secrets keep their values and are not collected while a child names them.
 func namedSecretsExist(g *scenario, e Entry) func(Applied) {
 	before := slices.DeleteFunc(slices.Collect(g.s.Secrets()), func(s *Secret) bool { // its name may then be used again
 		return slices.ContainsFunc(e.Commands, func(c Command) bool { return c.DeleteSecret != nil && c.DeleteSecret.Name == s.Name })
@@ -64,9 +65,13 @@ func namedSecretsExist(g *scenario, e Entry) func(Applied) {
 				g.Fatalf("the generated secret %s was changed", old.Name)
 			}
 		}
+		var unused []string
+		if g.s.secrets.Len() > 0 && g.s.index%4 == 0 { // the search is slow
+			unused = g.s.Capture().UnusedSecrets(math.MaxInt64)
+		}
 		for _, c := range g.slots(anyChild) {
-			if slices.ContainsFunc(c.Spec.SecretNames(), func(name string) bool { return g.s.Secret(name) == nil }) {
-				g.Fatalf("%s names a deleted secret: %v", c.Key, c.Spec.SecretNames())
+			if slices.ContainsFunc(c.Spec.SecretNames(), func(name string) bool { return g.s.Secret(name) == nil || slices.Contains(unused, name) }) {
+				g.Fatalf("%s names a deleted or unused secret: %v", c.Key, c.Spec.SecretNames())
 			}
 		}
 		size := 0

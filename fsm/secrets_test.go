@@ -202,6 +202,8 @@ func TestGeneratedSecrets(t *testing.T) {
 	w.reboot()
 	w.wantCode(sup.CodeConflict, putSecret(current, "A=2", ""))
 
+	w.wantCode("", putSecret("last", "x", ""))
+	w.wantCode("", Command{DeleteSecret: &DeleteSecret{Name: "manual"}}) // leaves a hole in the image
 	created := w.s.Secret(unused).UpdatedAt
 	if got := w.s.Capture().UnusedSecrets(created + 1e12); !slices.Equal(got, []string{unused}) {
 		t.Errorf("the unused secrets are %v, want %s", got, unused)
