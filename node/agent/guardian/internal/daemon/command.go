@@ -166,7 +166,8 @@ func (w *reaper) deadline() {
 // reportExit reports that all processes of a command are dead.
 func (w *reaper) reportExit(c *command) {
 	c.told = boottime.Now()
-	w.report(wire.Report{Exit: &wire.Exit{ID: c.id, Status: c.status, With: c.of != nil && c.of.state != running, Left: c.left}})
+	with := c.of != nil && (c.of.state != running || w.purging && !c.of.keep) // a purge reaps them in any order
+	w.report(wire.Report{Exit: &wire.Exit{ID: c.id, Status: c.status, With: with, Left: c.left}})
 }
 
 // end kills all descendants, then releases the port and finally the lock (P0). The next supnode

@@ -18,3 +18,14 @@ func TestStuckProcessIsReportedOnce(t *testing.T) {
 		}
 	}
 }
+
+// A fence kills a command and its guest at once, and the guest may be reaped first.
+func TestFencedGuestEndsWithItsCommand(t *testing.T) {
+	for _, c := range []struct{ purging, keep, want bool }{{true, false, true}, {true, true, false}, {false, false, false}} {
+		w := &reaper{purging: c.purging}
+		w.reportExit(&command{state: gone, keep: c.keep, of: &command{state: running, keep: c.keep}})
+		if got := w.out[0].Exit.With; got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}

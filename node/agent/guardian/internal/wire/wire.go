@@ -122,7 +122,7 @@ type Started struct {
 type Exit struct {
 	ID     uint64 `cbor:"1,keyasint"`
 	Status uint32 `cbor:"2,keyasint"`           // wait status
-	With   bool   `cbor:"3,keyasint,omitempty"` // the probe was killed because its command exited
+	With   bool   `cbor:"3,keyasint,omitempty"` // the command of this probe or guest has exited or is being fenced
 	Left   bool   `cbor:"4,keyasint,omitempty"` // descendants outlived the main process
 }
 
