@@ -1,8 +1,10 @@
 package node_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/supnode/supnode/node"
@@ -38,8 +40,13 @@ func TestStartingChildShowsWhy(t *testing.T) {
 	succeed(t, <-applied)
 	shows("")
 
-	// Without an intact archive, the agent tries to download the bundle again and again.
-	rot(t, c.archive("n1", d))
+	// The download stalls while the server opens a FIFO. After a failure the child would not move.
+	archive := c.archive("n1", d)
+	succeed(t, errors.Join(os.Remove(archive), syscall.Mkfifo(archive, 0o600)))
+	defer func() {
+		writer, err := os.OpenFile(archive, os.O_RDWR, 0)
+		succeed(t, errors.Join(err, os.Remove(archive), writer.Close()))
+	}()
 	c.start("a1")
 	c.ready()
 	_, err := n.Do(ctx, drain("n1"), "")
