@@ -79,6 +79,8 @@ func (r *Runner) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q con
 	switch {
 	case ctx.Err() != nil:
 		return status, context.Cause(ctx)
+	case enter != nil && (err != nil || status == 128+int(unix.SIGKILL)) && r.containerEnded(c):
+		return status, errChildEnded
 	case err != nil:
 		return status, errors.New(c.spawn.Mask().Apply(err.Error()))
 	}

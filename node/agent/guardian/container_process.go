@@ -31,6 +31,16 @@ func containerInit(conmon int) int {
 	return 0
 }
 
+// containerEnded reports whether a container has lost conmon or its first process. The kernel marks
+// that process as exiting before it kills the others, so this is known before the guardian reports it.
+func (r *Runner) containerEnded(c *task) bool {
+	r.mu.Lock()
+	conmon := c.pid
+	r.mu.Unlock()
+	init, found := proc.ReadStat(containerInit(conmon))
+	return !found || init.Exiting()
+}
+
 // containerMain returns the PID of a container's program, or 0.
 func (c *task) containerMain() int {
 	init := containerInit(c.pid)

@@ -49,6 +49,10 @@ func TestContainerOptions(t *testing.T) {
 		}
 	}
 	s.contains(h.cli("supnode apply --dry-run -o json shop.yaml"), `"/db/data"`, `"healthcheck"`, "/db/probed")
+
+	s.contains(h.cli(`supnode exec shop/db -- sh -c 'kill -KILL $$' || echo "[$?]"`), "[137]")
+	s.contains(h.cli(`{ supnode exec shop/db -- sh -c 'echo started; exec sleep 1000' || echo "[$?]"; } |
+		{ read -r started; supnode stop shop/db; cat; }`), "the child has stopped", "[255]")
 }
 
 func TestTerminalsSignalsAndMissingPrograms(t *testing.T) {
