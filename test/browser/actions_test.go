@@ -211,6 +211,24 @@ func TestFailoverSummary(t *testing.T) {
 	b.sees(".lost-nodes", "1 duplicate recorded!")
 }
 
+// The status is read before the nodes, so it can name a leader that has gone down since.
+func TestDownNodeIsNotLabeledLeader(t *testing.T) {
+	t.Parallel()
+	url, _ := single(t)
+	b := open(t, url)
+	b.sees(".node-card", "leader")
+	b.do(chromedp.Evaluate[chromedp.Void](`import("/ui/store.js").then(({ store, notify }) => {
+		store.session.abort();
+		const nodes = new Map([["n1", { ...store.nodes.get("n1"), status: "down" }]]);
+		Object.defineProperties(store, { nodes: { get: () => nodes, set() {} }, connection: { get: () => "live", set() {} } });
+		notify();
+	})`, chromedp.EvalAwaitPromise))
+	b.sees(".node-card.down", "n1")
+	if eval[bool](b, `document.querySelector(".node-card.down").innerText.includes("leader")`) {
+		t.Error("a node that is down is labeled as the leader")
+	}
+}
+
 func TestCrashLoopStatusDoesNotFlap(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()

@@ -76,7 +76,7 @@ function cardHeader(n, children) {
   const detail = { down: `down ${since(n.since)}`, draining: remaining ? `draining, ${childCount(remaining)} remaining` : "drained" };
   return [
     h("h3", {}, h("a", { href: link.node(n.name) }, n.name),
-      n.name === store.status.leader && !isStale() && h("span", { class: "role" }, "leader"),
+      n.name === store.status.leader && n.status !== "down" && !isStale() && h("span", { class: "role" }, "leader"),
       n.role === "agent" && h("span", { class: "role faint" }, "agent")),
     h("p", { class: "muted" }, isStale() ? "status unknown" : detail[n.status] ?? [childCount(children.length), waiting > 0 && `, ${waiting} waiting to restart`]),
   ];
