@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/internal/warning"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -54,6 +55,10 @@ func newCompactSpec(s sup.Spec) compactSpec {
 	defaults := sup.Spec{}.WithDefaults()
 	omitDefault(&s.Strategy, defaults.Strategy)
 	omitDefault(&s.Intensity, defaults.Intensity)
+	if s.Intensity == nil && warning.NeedsIntensity(&s) { // the state does not record that the author confirmed it
+		s.Intensity = defaults.Intensity
+		s.Intensity.Exceeded = sup.ExceededStop
+	}
 	omitDefault(&s.AutoShutdown, defaults.AutoShutdown)
 	out := compactSpec{Spec: s}
 	if s.ChildTemplate != nil {

@@ -57,10 +57,12 @@ func TestCompactExportReturnsWhatWasWritten(t *testing.T) {
 	t.Parallel()
 	f, _ := startReal(t, 1)
 	f.untilReady()
-	const manifest = `{"name":"s","selector":"round_robin","children":[` +
+	const stop = `"restart_intensity":{"max_restarts":3,"within":"5s","exceeded":"stop"},` // an apply would warn without it
+	const manifest = `{"name":"s","selector":"round_robin",` + stop + `"children":[` +
 		`{"id":"web","count":2,"command":"/bin/sleep","args":["99"],"init_timeout":"9s","env":{"A":"1"}},` +
 		`{"id":"extra-args","behavior":"exec","args":[{"command":"/bin/sleep"},"99"],"names":["n"]},` +
-		`{"id":"sub","supervisor":{"strategy":"simple_one_for_one","selector":"local_first","child_template":{"command":"/bin/true"}}}]}`
+		`{"id":"sub","supervisor":{"strategy":"simple_one_for_one","selector":"local_first",` + stop + `"child_template":{"command":"/bin/true"}}},` +
+		`{"id":"alone","supervisor":{"children":[{"id":"a","command":"/bin/sleep","args":["99"]}]}}]}`
 	f.must(http.StatusOK, http.MethodPut, "/v1/supervisors/s", manifest)
 	if got := f.ask(http.MethodGet, "/v1/supervisors/s/manifest?compact=true", "").Body.String(); got != manifest+"\n" {
 		t.Errorf("got  %swant %s", got, manifest)

@@ -35,16 +35,20 @@ func eachSupervisor(name sup.Name, spec *sup.Spec, visit func(sup.Name, *sup.Spe
 // without the manifest having asked for that. spec is as it was written, without defaults.
 func intensityWarnings(name sup.Name, spec *sup.Spec) (warnings []string) {
 	eachSupervisor(name, spec, func(name sup.Name, s *sup.Spec) {
-		several := len(s.Children) > 1 || slices.ContainsFunc(s.Children, func(c sup.ChildSpec) bool {
-			return c.PerNode || c.Count != nil && *c.Count > 1
-		})
-		crashes := several && slices.ContainsFunc(s.Children, restartsAtOnce) || s.ChildTemplate != nil && restartsAtOnce(*s.ChildTemplate)
-		if d := sup.DefaultIntensity; s.Intensity == nil && crashes && len(warnings) < maxWarningsOfKind {
+		if d := sup.DefaultIntensity; s.Intensity == nil && NeedsIntensity(s) && len(warnings) < maxWarningsOfKind {
 			warnings = append(warnings, fmt.Sprintf("%s has the default restart_intensity, so a command that crashes %d times within %s stops all of its "+
 				"children; set restart_intensity: {exceeded: wait} to keep them running, or {exceeded: stop} to confirm", name, d.MaxRestarts+1, d.Within))
 		}
 	})
 	return warnings
+}
+
+// NeedsIntensity reports whether a supervisor gets a warning unless it states its restart_intensity.
+func NeedsIntensity(s *sup.Spec) bool {
+	several := len(s.Children) > 1 || slices.ContainsFunc(s.Children, func(c sup.ChildSpec) bool {
+		return c.PerNode || c.Count != nil && *c.Count > 1
+	})
+	return several && slices.ContainsFunc(s.Children, restartsAtOnce) || s.ChildTemplate != nil && restartsAtOnce(*s.ChildTemplate)
 }
 
 // restartsAtOnce reports whether a child is a command that is restarted without a delay. A backoff
