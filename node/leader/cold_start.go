@@ -11,7 +11,7 @@ import (
 type coldStart struct {
 	newest   uint64 // the newest session at the start of the term
 	survivor bool   // a session from before the term has reconnected
-	rebooted bool   // a node has had to wait for the end of its previous session (P5)
+	rebooted bool   // a node has had to wait for the end of a session from before the term (P5)
 	over     bool
 }
 

@@ -203,6 +203,50 @@ func TestAnyHistory(t *testing.T) {
 	})
 }
 
+// After a full outage, nodes and copies of them register at any time. A new child is placed neither
+// earlier nor later than S59 says.
+func TestAnyColdStart(t *testing.T) {
+	property.Check(t, func(rt *rapid.T) {
+		w, nodes := newWorld(t), []sup.NodeName{"n1", "n2", "n3"}
+		for _, n := range nodes {
+			r := w.registration(n)
+			r.Instance = 1
+			session := w.apply(fsm.Entry{Commands: []fsm.Command{{Register: r}}}).Results[0].Session
+			if rapid.Bool().Draw(rt, "left") {
+				w.apply(fsm.Entry{Commands: []fsm.Command{{Left: &fsm.Left{Node: n, Session: session}}}})
+			}
+		}
+		w.lead(func(c *Config) { c.Servers = nodes[:1] })
+		l, began, wait := w.st.Lease(), w.now, w.st.Lease().TTL
+		returning := nodes[:rapid.IntRange(1, 3).Draw(rt, "returning")]
+		for step := uint64(2); w.now < began+l.Wait()+2*l.H; step++ {
+			w.run(rapid.Int64Range(l.H/4, l.H).Draw(rt, "pause"))
+			n := rapid.SampledFrom(returning).Draw(rt, "node")
+			r := w.registration(n)
+			r.Instance = step // a copy, if the node has registered
+			if !w.session[n].IsZero() {
+				w.renew(n, second)
+			} else if w.up(n); w.st.Node(n).Live() {
+				wait = l.Wait() + l.H // it has rebooted
+			}
+			w.from(n, lease.FromAgent{Register: r})
+			w.settle()
+			if w.st.Node(n).Instance == step {
+				w.session[n] = w.st.Node(n).Session
+			}
+			if w.session[n].IsZero() {
+				continue
+			}
+			name := sup.Name(fmt.Sprint("s", step))
+			w.ask(start(name, sup.RoundRobin, "c"))
+			w.settle()
+			if placed := w.node(key(name, "c")) != ""; placed != (len(w.session) == len(nodes) || w.now >= began+wait) {
+				rt.Fatalf("placed = %t after %d of %d ns, with the sessions %v", placed, w.now-began, wait, w.session)
+			}
+		}
+	})
+}
+
 // heal runs without faults for a while and checks that no work remains.
 func (l *simulation) heal() {
 	for _, n := range l.nodes {

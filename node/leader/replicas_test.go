@@ -148,6 +148,23 @@ func TestColdStartWaitsForRebootedNodes(t *testing.T) {
 	}
 }
 
+// A copy of a node that has registered in this term is no sign of a reboot.
+func TestColdStartIsNotProlongedByCopy(t *testing.T) {
+	w := newWorld(t)
+	w.lead(func(c *Config) { c.Servers = []sup.NodeName{"n1"} })
+	original := w.connect(1, sup.Session{})
+	w.registerInstance(original, 1)
+	w.want(w.registerInstance(w.connect(2, sup.Session{}), 2).InUse, "the copy did not have to wait")
+	w.run(second)
+	w.stream["n2"], w.session["n2"] = original, w.st.Node("n2").Session
+	w.renew("n2", second)
+	w.ask(start("site", sup.RoundRobin, "web"))
+	w.run(w.st.Lease().TTL - second - ms)
+	w.want(w.node(key("site", "web")) == "", "the leader did not wait for n1")
+	w.run(ms)
+	w.want(w.node(key("site", "web")) == "n2", "the leader still waits for n1 after a TTL")
+}
+
 // The node of web.1 falls silent just before a request that would stop web.2.
 func TestPlannedStopWaitsForHeartbeatOfSibling(t *testing.T) {
 	for name, request := range map[string]func(*world){

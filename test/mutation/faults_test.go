@@ -92,4 +92,11 @@ var faults = []fault{
 	{"step_of_previous_session", "fsm/session_restart.go",
 		"m.node.Session != c.Session || ", "",
 		"TestU1StepOfPreviousSessionIsStale"},
+	// The wait after a full outage.
+	{"rebooted_nodes_not_awaited", "node/leader/cold_start.go",
+		"if c.rebooted {", "if false {",
+		"TestAnyColdStart"},
+	{"copy_counts_as_reboot", "node/leader/copies.go",
+		"m.cold.rebooted || v.session.Seq <= m.cold.newest", "true",
+		"TestAnyColdStart"},
 }

@@ -65,7 +65,7 @@ func TestFaultsAreDetected(t *testing.T) {
 				}
 			}
 			cmd := exec.CommandContext(t.Context(), "go", "test", "-overlay", overlay, "-vet=off", "-run", "^"+f.test+"$", "./"+filepath.Dir(f.file))
-			cmd.Dir = root
+			cmd.Dir, cmd.Env = root, append(os.Environ(), "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1s")
 			if out, _ := cmd.CombinedOutput(); !strings.Contains(string(out), "--- FAIL: "+f.test) {
 				t.Errorf("%s did not fail:\n%s", f.test, out)
 			}
