@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
@@ -44,8 +45,11 @@ func (b *bench) withActors(cores int, steps ...func(*actorCluster, context.Conte
 	return func(ctx context.Context, v *version) (err error) {
 		for _, step := range steps {
 			cfg := actors.Config{Program: v.actorNode, Lease: b.lease, Slots: maxActors, Cores: cores}
-			if v == b.current {
-				cfg.Profiles = b.profiles
+			if b.profiles != "" {
+				cfg.Profiles = filepath.Join(b.profiles, v.name)
+				if err := os.MkdirAll(cfg.Profiles, 0o755); err != nil {
+					return err
+				}
 			}
 			if cfg.Dir, err = os.MkdirTemp(b.dir, "actors-"); err != nil {
 				return err
