@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/fdtable"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian"
@@ -208,6 +209,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if s != nil && h != nil {
 		s.tasks.Go(s.leadIfAlone)
 	}
+	n.tasks.Go(fdtable.Grow)
 	n.tasks.Go(func() { n.pollRevoked(run) })
 	n.tasks.Go(func() { n.router.Run(run) })
 	n.tasks.Go(func() { n.runAgent(run) })

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/fdtable"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
 	"github.com/supnode/supnode/node/agent/guardian/internal/mark"
@@ -90,6 +91,7 @@ func run(isolation string) int {
 	}
 	w.report(wire.Report{Ready: true, Version: format.Version})
 	w.flush()
+	go fdtable.Grow() // ends within milliseconds
 	w.watch()
 	w.end()
 	return 0
