@@ -25,10 +25,11 @@ import (
 type randomCluster struct {
 	*ledger
 	profile
-	net    *virtual.Network
-	hosts  []*host
-	stormy atomic.Bool
-	lag    atomic.Int64 // added to the latency between servers
+	net     *virtual.Network
+	hosts   []*host
+	stormy  atomic.Bool
+	lag     atomic.Int64              // added to the latency between servers
+	stalled atomic.Pointer[[2]string] // writes from the first address to the second take 10 s
 
 	ctx    context.Context // ends with the schedule
 	cancel context.CancelFunc
@@ -80,6 +81,9 @@ func newRandomCluster(dir string, seed uint64, mutant leader.Mutant, tune func(*
 		return slices.ContainsFunc(servers, func(s Server) bool { return s.Addr == addr })
 	}
 	c.net.Latency = func(from, to string) time.Duration {
+		if link := c.stalled.Load(); link != nil && *link == [2]string{from, to} {
+			return 10 * time.Second
+		}
 		if isServer(from) && isServer(to) {
 			return time.Duration(c.lag.Load()) + c.delay(c.slowSends)
 		}

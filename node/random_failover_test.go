@@ -2,12 +2,16 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/leader"
 	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/virtual"
 )
 
 const defaultTTL, defaultHeartbeat = 3 * time.Second, 500 * time.Millisecond
@@ -84,6 +88,33 @@ func (c *randomCluster) silenceAgent() {
 		c.failLocked("the time for fencing was cut short")
 	} else if a.startedAt.Sub(sent) > time.Duration(lease.Wait())+100*ms {
 		c.failLocked("the replacement was late")
+	}
+}
+
+// A leader with a large heap takes so long to exit that a follower may time out first.
+func TestFastElectionAfterFollowerHasTimedOut(t *testing.T) {
+	if l := runVirtual(t, 1, "", withDefaultLease, (*randomCluster).exitLeaderSlowly); l.violation != "" {
+		t.Errorf("%s\n%s", l.violation, l.history())
+	}
+}
+
+func (c *randomCluster) exitLeaderSlowly() {
+	nodeOf := func(h *host) *Node { return h.process.Load().node.Load() }
+	stateOf := func(h *host) raft.RaftState { return nodeOf(h).server().replica.Raft.State() }
+	followers := slices.Clone(c.hosts[:c.servers])
+	i := slices.IndexFunc(followers, func(h *host) bool { return stateOf(h) == raft.Leader })
+	old := followers[i]
+	followers = slices.Delete(followers, i, i+1)
+	c.stalled.Store(&[2]string{old.addr, followers[0].addr}) // its name would win a tie
+	for stateOf(followers[0]) != raft.Candidate {
+		time.Sleep(time.Millisecond)
+	}
+	time.Sleep(20 * time.Millisecond) // the other follower refuses its pre-vote
+	c.stalled.Store(nil)
+	nodeOf(old).cfg.RPC.Listener.(*virtual.Process).Kill()
+	time.Sleep(100 * time.Millisecond)
+	if stateOf(followers[1]) != raft.Leader {
+		c.fail("the election waited for a timeout")
 	}
 }
 

@@ -33,6 +33,9 @@ type GoneReply struct {
 	Gone bool `cbor:"1,keyasint,omitempty"`
 	// LastIndex is the last log index of the replying server.
 	LastIndex uint64 `cbor:"2,keyasint"`
+	// TimedOut is set if the server has already missed the leader, and the others have refused its
+	// pre-vote. It can vote, but Raft lets it campaign again only after another timeout.
+	TimedOut bool `cbor:"3,keyasint,omitempty" since:"5,optional"`
 }
 
 // HandleGone serves MethodGone.
@@ -75,7 +78,7 @@ func (m *Manager) tryFastElection(ctx context.Context, leader sup.NodeName) {
 		return
 	}
 	own := m.probeLeader(ctx, req)
-	if !own.Gone || !nextToLead(m.peers.Name, own, m.pollVoters(ctx, req), len(m.replica.Voters())) || !m.follows(req) {
+	if !own.Gone || own.TimedOut || !nextToLead(m.peers.Name, own, m.pollVoters(ctx, req), len(m.replica.Voters())) || !m.follows(req) {
 		return
 	}
 	m.lastFastElection = time.Now() // only a rate limit, so the protocol clock is not needed
@@ -86,9 +89,16 @@ func (m *Manager) tryFastElection(ctx context.Context, leader sup.NodeName) {
 }
 
 func (m *Manager) probeLeader(ctx context.Context, req GoneRequest) (r GoneReply) {
-	r.Gone = m.follows(req) && m.peers.Port.Probe(ctx, m.peers.Book.Addr(req.Leader)) && m.follows(req)
-	r.LastIndex = m.replica.Raft.LastIndex()
+	current := func() bool { return m.follows(req) || m.timedOut(req) }
+	r.Gone = current() && m.peers.Port.Probe(ctx, m.peers.Book.Addr(req.Leader)) && current()
+	r.LastIndex, r.TimedOut = m.replica.Raft.LastIndex(), m.timedOut(req)
 	return r
+}
+
+// timedOut reports whether this server seeks pre-votes to end the given term. That happens before the
+// leader's connections close if its process has gigabytes of memory to release.
+func (m *Manager) timedOut(req GoneRequest) bool {
+	return m.replica.Raft.State() == raft.Candidate && m.replica.Raft.CurrentTerm() == req.Term
 }
 
 // follows reports whether this server still follows the given leader and term.
@@ -120,10 +130,10 @@ func (m *Manager) pollVoters(ctx context.Context, req GoneRequest) map[sup.NodeN
 }
 
 // nextToLead reports whether me should start the election: a majority answered, all of them find
-// the leader gone, and me has the longest log, with ties broken by name.
+// the leader gone, and me has the longest log. Ties are broken by name among those that can campaign.
 func nextToLead(me sup.NodeName, own GoneReply, others map[sup.NodeName]GoneReply, servers int) bool {
 	for name, r := range others {
-		if !r.Gone || r.LastIndex > own.LastIndex || r.LastIndex == own.LastIndex && name < me {
+		if !r.Gone || r.LastIndex > own.LastIndex || r.LastIndex == own.LastIndex && name < me && !r.TimedOut {
 			return false
 		}
 	}

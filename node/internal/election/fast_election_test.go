@@ -22,6 +22,8 @@ func TestFastElectionCandidate(t *testing.T) {
 		{"equal logs: the first by name", "n1", gone(7), map[sup.NodeName]GoneReply{"n2": gone(7)}, 3, true},
 		{"equal logs: not the second", "n2", gone(7), map[sup.NodeName]GoneReply{"n1": gone(7)}, 3, false},
 		{"the longest log, whatever its name", "n2", gone(8), map[sup.NodeName]GoneReply{"n1": gone(7)}, 3, true},
+		{"equal logs: the second, if the first has timed out", "n2", gone(7), map[sup.NodeName]GoneReply{"n1": {Gone: true, LastIndex: 7, TimedOut: true}}, 3, true},
+		{"a shorter log than one that has timed out", "n1", gone(7), map[sup.NodeName]GoneReply{"n2": {Gone: true, LastIndex: 8, TimedOut: true}}, 3, false},
 		{"a shorter log", "n1", gone(7), map[sup.NodeName]GoneReply{"n2": gone(8)}, 3, false},
 		{"one of two is no majority", "n1", gone(7), nil, 2, false},
 		{"alone among three: the other does not answer", "n1", gone(7), nil, 3, false},
