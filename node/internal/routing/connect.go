@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -32,7 +33,11 @@ func (r *Router) Run(ctx context.Context) {
 	for {
 		if conn == nil {
 			poll.Sleep(ctx, delay)
-			if conn = r.search(ctx, r.LeaderName(), func() { r.stream.Store(nil) }); conn == nil {
+			hint := r.LeaderName()
+			if stagger := time.Duration(r.peers.Stagger.Load()); stagger > 0 { // one dial instead of one for each server
+				hint = cmp.Or(r.successor(ctx, hint, stagger/4), hint)
+			}
+			if conn = r.search(ctx, hint, func() { r.stream.Store(nil) }); conn == nil {
 				return
 			}
 		}
@@ -85,7 +90,7 @@ func (r *Router) watch(s *stream) *rpc.SyncConn {
 			// would overload it. Replacing a relayed stream would also restart the wait for the first
 			// grant. A call on an open connection to a follower is much cheaper.
 			timer.Reset(pause)
-			if hint = r.successor(s, ttl/4+wait); hint == "" {
+			if hint = r.successor(s.ctx, s.Peer(), ttl/4+wait); hint == "" {
 				continue
 			}
 		}
@@ -111,17 +116,17 @@ func (r *Router) watch(s *stream) *rpc.SyncConn {
 	}
 }
 
-// successor asks a random follower for the leader. It returns "" unless that differs from the peer
-// of s.
-func (r *Router) successor(s *stream, timeout time.Duration) sup.NodeName {
-	followers := slices.DeleteFunc(slices.Clone(r.peers.Book.Names()), func(n sup.NodeName) bool { return n == s.Peer() })
+// successor asks a random follower for the leader. It returns "" unless that differs from the previous
+// one.
+func (r *Router) successor(ctx context.Context, previous sup.NodeName, timeout time.Duration) sup.NodeName {
+	followers := slices.DeleteFunc(slices.Clone(r.peers.Book.Names()), func(n sup.NodeName) bool { return n == previous })
 	if len(followers) == 0 {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	who, err := r.peers.Who(ctx, r.peers.Server(followers[rand.IntN(len(followers))]))
-	if err != nil || who.Leader == s.Peer() {
+	if err != nil || who.Leader == previous {
 		return ""
 	}
 	return who.Leader
@@ -145,13 +150,15 @@ type stream struct {
 	parent, ctx context.Context // ctx is done once the stream is closed
 	cancel      context.CancelFunc
 
-	mu      sync.Mutex // guards pending
+	mu      sync.Mutex // guards the fields below
 	pending []renewal
+	renewed time.Time // when the latest granted renewal was sent
 }
 
 type renewal struct {
-	seq uint64
-	due time.Time // when its grant is overdue
+	seq  uint64
+	sent time.Time
+	due  time.Time // when its grant is overdue
 }
 
 func (r *Router) newStream(ctx context.Context, conn *rpc.SyncConn) *stream {
@@ -179,7 +186,8 @@ func (s *stream) Send(f lease.FromAgent) error {
 		jitter := rand.N(1 + max(s.router.peers.Stagger.Load()-terms.H, 0))
 		s.mu.Lock()
 		if len(s.pending) < maxPending {
-			s.pending = append(s.pending, renewal{f.Renew.Seq, time.Now().Add(terms.GrantTimeout(rtt) + time.Duration(jitter))})
+			now := time.Now()
+			s.pending = append(s.pending, renewal{f.Renew.Seq, now, now.Add(terms.GrantTimeout(rtt) + time.Duration(jitter))})
 		}
 		s.mu.Unlock()
 	}
@@ -193,11 +201,19 @@ func (s *stream) Recv() (lease.ToAgent, error) {
 	}
 	if f.Grant != nil {
 		s.router.peers.Stagger.Store(max(min(f.Grant.Stagger, int64(time.Minute)), 0))
-		s.mu.Lock()
-		s.pending = slices.DeleteFunc(s.pending, func(r renewal) bool { return r.seq <= f.Grant.Seq })
-		s.mu.Unlock()
+		s.granted(f.Grant.Seq)
 	}
 	return f, err
+}
+
+// granted records the grant of a renewal, which also settles the earlier ones.
+func (s *stream) granted(seq uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for len(s.pending) > 0 && s.pending[0].seq <= seq {
+		s.renewed = s.pending[0].sent
+		s.pending = slices.Delete(s.pending, 0, 1)
+	}
 }
 
 // untilOverdue returns the shortest time after which a grant can be overdue.
@@ -210,12 +226,18 @@ func (s *stream) untilOverdue() time.Duration {
 	return s.router.peers.Lease().GrantTimeout(s.router.peers.Port.RoundTrip())
 }
 
-// reconnectDelay returns the jitter before the search that follows a closed stream. It ends when a
-// grant is overdue: a large process takes long to exit, and some agents then have no time to spare.
+// reconnectDelay returns the pause before the search that follows a closed stream. Renewals are spread
+// over H, so their age spreads the agents over the stagger in the order in which their leases expire.
+// The oldest are due when the leader's process has taken H/2 to exit, as a large one does; after a slower
+// exit, some jitter remains so that they do not delay the election. The pause ends when a grant is overdue.
 func (s *stream) reconnectDelay() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delay := s.router.jitter()
+	if !s.renewed.IsZero() {
+		age := float64(time.Since(s.renewed)) / float64(s.router.peers.Lease().H)
+		delay = max(delay/4, time.Duration((1.5-age)*float64(s.router.peers.Stagger.Load())))
+	}
 	if len(s.pending) > 0 {
 		delay = min(delay, time.Until(s.pending[0].due))
 	}

@@ -166,11 +166,85 @@ func TestReconnectDelayEndsWhenGrantIsOverdue(t *testing.T) {
 	})
 }
 
+func TestOldestLeasesReconnectFirst(t *testing.T) {
+	t.Parallel()
+	const heartbeat, stagger = 500 * time.Millisecond, 200 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		client := &peers.Client{}
+		client.SetLease(fsm.Lease{TTL: int64(6 * heartbeat), H: int64(heartbeat)})
+		client.Stagger.Store(int64(stagger))
+		r := New(agentRole{}, client, nil, nil)
+		for age, want := range map[time.Duration][2]time.Duration{
+			heartbeat / 2: {stagger, stagger},
+			heartbeat:     {stagger / 2, stagger / 2},
+			2 * heartbeat: {0, stagger / 4},
+		} {
+			sent := time.Now().Add(-age)
+			s := &stream{router: r, pending: []renewal{{seq: 1, sent: sent.Add(-heartbeat)}, {seq: 2, sent: sent}}}
+			s.granted(2)
+			for range 20 {
+				if got := s.reconnectDelay(); got < want[0] || got > want[1] {
+					t.Fatalf("an agent that renewed %s ago waits %s, want %s to %s", age, got, want[0], want[1])
+				}
+			}
+		}
+	})
+}
+
+// A thousand agents that each dial every server keep the new leader from answering.
+func TestStaggeredAgentAsksForSuccessorOfExitedLeader(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+	defer cancel()
+	var replaced atomic.Bool
+	servers, _ := startServers(t, func(sup.NodeName) sup.NodeName {
+		if replaced.Load() {
+			return "n3"
+		}
+		return "n1"
+	}, func() {})
+	port := openPort(t, rpc.Config{Node: "a1", Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr == servers[0].Addr && replaced.Load() {
+			t.Error("the agent dialed the old leader")
+		}
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}})
+	client := peers.NewClient("a1", port, peers.NewBook(servers, nil, nil), fsm.Lease{TTL: int64(time.Hour), H: int64(time.Minute)})
+	r := New(agentRole{}, client, nil, hclog.NewNullLogger())
+	first, err := port.DialSync(ctx, servers[0].Addr, "n1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.stream.Store(r.newStream(ctx, first))
+	first.Close()
+	replaced.Store(true)
+	client.Stagger.Store(int64(4 * await.Patience)) // neither the question nor the first dial times out
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	running.Go(func() { r.Run(ctx) })
+	if conn, err := r.Connect(ctx); err != nil || conn.Leader() != "n3" {
+		t.Errorf("connected to %v (%v), want n3", conn, err)
+	}
+}
+
+// The agents with the oldest leases dial before the servers have noticed that the leader is gone.
+func TestStaggeredAgentsSoonRepeatDialsBeforeElection(t *testing.T) {
+	t.Parallel()
+	searchDuringElection(t, 20*time.Millisecond, "n1")
+}
+
 // A new leader may need a second to apply the entries of a bulk operation. The agents that are waiting
 // for it by then have used half of their leases.
 func TestStaggeredAgentsStayWithSlowElection(t *testing.T) {
 	t.Parallel()
-	const stagger, election = 500 * time.Millisecond, 850 * time.Millisecond
+	searchDuringElection(t, 850*time.Millisecond, "n2")
+}
+
+// searchDuringElection checks that agents connect soon after n2 has replaced n1. Until then, n2 names
+// the given leader; if that is itself, it holds their dials.
+func searchDuringElection(t *testing.T, election time.Duration, named sup.NodeName) {
+	const stagger = 500 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		network, elected := virtual.NewNetwork(), time.Now().Add(election)
 		network.Latency = func(string, string) time.Duration { return time.Millisecond }
@@ -184,7 +258,7 @@ func TestStaggeredAgentsStayWithSlowElection(t *testing.T) {
 			return p
 		}
 		server := open("n2")
-		server.SetLeader(func() (sup.NodeName, string, bool) { return "n2", "", time.Now().After(elected) })
+		server.SetLeader(func() (sup.NodeName, string, bool) { return named, "", time.Now().After(elected) })
 		server.OnSync(func(*rpc.SyncConn) { <-t.Context().Done() })
 		var agents sync.WaitGroup
 		for i := range 30 {

@@ -86,7 +86,11 @@ func (r *Router) search(ctx context.Context, hint sup.NodeName, stalled func()) 
 			// A server that held the attempt is waiting for an election, which may end at any moment. Those
 			// attempts stay as spread out as they began.
 			if time.Since(a.began) < interval/2 {
-				pause += r.jitter()
+				jitter := r.jitter()
+				if redirect, ok := errors.AsType[*rpc.NotLeader](a.err); ok && plan.failing[redirect.Leader] {
+					jitter = min(jitter, time.Since(opened)) // the election is about to begin
+				}
+				pause += jitter
 			}
 			plan.next[a.route] = plan.next[a.route].Add(pause)
 		}
