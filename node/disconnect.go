@@ -32,7 +32,7 @@ func (s *server) withOrphans(cmd fsm.Command, o Outcome) Outcome {
 	if cmd.StopSupervisor == nil && cmd.StopChild == nil && cmd.TerminateChild == nil {
 		return o
 	}
-	k := cmd.Concerns()
+	k := new(cmd).Concerns() // only this copy escapes
 	s.replica.FSM.View(func(state *fsm.State) {
 		orphans := state.OrphansOf(k)
 		if k.Child == "" {

@@ -2,7 +2,7 @@
 // that no child is stopped for a start that must fail. A dry run passes the same checks.
 //
 // Package fsm says what each command would start (fsm.Intent), so a check need not know the commands.
-// To add a check, add an entry to the list in checks.go. The checks are advisory: the state can change
+// To add a check, add an entry to a list in checks.go. The checks are advisory: the state can change
 // before the request is applied, so a rule that safety depends on belongs in Apply.
 package admission
 
@@ -76,9 +76,9 @@ type candidate struct {
 // Admit runs the checks in order until one refuses the request. It does not modify what cmd points to.
 func (c *Checker) Admit(ctx context.Context, cmd fsm.Command, mode Mode) Result {
 	r := &candidate{Checker: c, Result: Result{Command: cmd}, mode: mode}
-	c.View(func(s *fsm.State) { r.Intent = s.Intent(&cmd) })
-	for i := 0; r.Kind != 0 && r.Problem == nil && i < len(checks); i++ {
-		r.Problem = checks[i](r, ctx)
+	c.View(func(s *fsm.State) { r.Intent = s.Intent(&r.Command) })
+	if r.Kind != 0 {
+		r.Problem = r.run(ctx, checks)
 	}
 	if r.Problem != nil && c.recorded(cmd.Request) {
 		return Result{Command: cmd}

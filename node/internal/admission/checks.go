@@ -15,11 +15,20 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// checks lists the checks in the order in which they run. Those that download anything come after
-// those that do not need the download.
-var checks = []func(*candidate, context.Context) *sup.Problem{
+// A check returns the reason to refuse a request, or nil.
+type check func(*candidate, context.Context) *sup.Problem
+
+// checks lists the checks in the order in which they run.
+var checks = []check{
 	(*candidate).checkTemplate,
 	(*candidate).checkSecrets,
+	(*candidate).checkFieldsOfCommands,
+	(*candidate).checkCommands,
+}
+
+// commandChecks concern fields that only commands can have. Those that download anything come after
+// those that do not need the download.
+var commandChecks = []check{
 	(*candidate).checkPublishedPorts,
 	(*candidate).checkRoutes,
 	(*candidate).warnOfFixedPorts,
@@ -28,7 +37,26 @@ var checks = []func(*candidate, context.Context) *sup.Problem{
 	(*candidate).pinImages,
 	(*candidate).describeImages,
 	(*candidate).prefetch,
-	(*candidate).checkCommands,
+}
+
+// run returns the first refusal.
+func (r *candidate) run(ctx context.Context, list []check) *sup.Problem {
+	for _, check := range list {
+		if p := check(r, ctx); p != nil {
+			return p
+		}
+	}
+	return nil
+}
+
+// checkFieldsOfCommands skips commandChecks for actors, which are started by the thousand.
+func (r *candidate) checkFieldsOfCommands(ctx context.Context) *sup.Problem {
+	for _, c := range r.Spec.Workers(r.Spec.Name, sup.AllWorkers) {
+		if c.Behavior == sup.ExecBehavior || c.FlatCommand != nil {
+			return r.run(ctx, commandChecks)
+		}
+	}
+	return nil
 }
 
 // checkTemplate validates a child that is made from a template.
@@ -41,7 +69,9 @@ func (r *candidate) checkTemplate(context.Context) *sup.Problem {
 
 // checkSecrets refuses secrets that the children could not receive.
 func (r *candidate) checkSecrets(context.Context) (p *sup.Problem) {
-	r.View(func(s *fsm.State) { p = r.unusableSecret(s, r.Spec) })
+	if len(r.Spec.SecretNames()) > 0 {
+		r.View(func(s *fsm.State) { p = r.unusableSecret(s, r.Spec) })
+	}
 	return p
 }
 
