@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/supnode/supnode/fsm"
@@ -19,6 +20,10 @@ var (
 	stopped  = []sup.Code{sup.CodeSupervisorStopped, sup.CodeMaxRestartsExceeded}
 	placing  = []sup.Code{sup.CodeBehaviorNotFound, sup.CodeSelectorNotRegistered, sup.CodeNoAvailableNode, sup.CodeInitFailed, sup.CodeSecretNotFound}
 )
+
+// refusalResponses holds the immutable results of refuses by description. A copy for each operation would
+// be a third of an idle node's heap.
+var refusalResponses sync.Map
 
 // refuses describes an operation's error responses: the given codes and those common to all.
 func refuses(codes ...any) map[string]*huma.Response {
@@ -44,8 +49,9 @@ func refuses(codes ...any) map[string]*huma.Response {
 		for _, c := range codes {
 			names, enum = append(names, string(c)), append(enum, string(c))
 		}
-		responses[strconv.Itoa(status)] = &huma.Response{
-			Description: http.StatusText(status) + ": " + strings.Join(names, ", "),
+		description := http.StatusText(status) + ": " + strings.Join(names, ", ")
+		response, _ := refusalResponses.LoadOrStore(description, &huma.Response{
+			Description: description,
 			Content: map[string]*huma.MediaType{"application/problem+json": {Schema: &huma.Schema{
 				AllOf: []*huma.Schema{{Ref: "#/components/schemas/Problem"}},
 				Properties: map[string]*huma.Schema{
@@ -53,7 +59,8 @@ func refuses(codes ...any) map[string]*huma.Response {
 					"status": {Type: huma.TypeInteger, Enum: []any{status}},
 				},
 			}}},
-		}
+		})
+		responses[strconv.Itoa(status)] = response.(*huma.Response)
 	}
 	return responses
 }

@@ -17,7 +17,10 @@ const NetworkPrivate Network = "private"
 
 const maxAliases = 16
 
-var aliasSyntax = regexp.MustCompile(`^\w[\w.-]{0,252}$`)
+// maxAlias is the longest name in the DNS.
+const maxAlias = 253
+
+var aliasSyntax = regexp.MustCompile(`^\w[\w.-]*$`)
 
 // IsPrivate reports whether the child is a container with NetworkPrivate.
 func (c *ChildSpec) IsPrivate() bool { return c.command().network().Network == NetworkPrivate }
@@ -59,7 +62,7 @@ func (v *validator) aliases(at string, c ChildSpec) {
 		v.add(at+"aliases", "siblings cannot connect to this child; give it a port or network: private")
 	}
 	for i, alias := range c.Aliases {
-		if !aliasSyntax.MatchString(alias) || strings.EqualFold(alias, "localhost") {
+		if len(alias) > maxAlias || !aliasSyntax.MatchString(alias) || strings.EqualFold(alias, "localhost") {
 			v.add(fmt.Sprintf("%saliases[%d]", at, i), "%.100q cannot be an alias; use a host name of letters, digits, dots, hyphens and underscores, other than localhost", alias)
 		}
 	}

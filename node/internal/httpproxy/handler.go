@@ -78,7 +78,10 @@ func New(c Cluster) *Proxy { return &Proxy{cluster: c, pools: map[any]*pool{}} }
 // quiet discards the messages of net/http, most of which any client can provoke.
 var quiet = log.New(io.Discard, "", 0)
 
-var challengePath = regexp.MustCompile(`^/\.well-known/acme-challenge/([A-Za-z0-9_-]{1,256})$`)
+var challengePath = regexp.MustCompile(`^/\.well-known/acme-challenge/([A-Za-z0-9_-]+)$`)
+
+// maxToken bounds the token of a challenge.
+const maxToken = 256
 
 // parentSegment finds a .. segment. Applications disagree on its meaning, so it could lead out of the
 // path of a route. Servlet containers ignore what follows a semicolon.
@@ -105,7 +108,7 @@ func (p *Proxy) serveHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "no route has this host name", http.StatusNotFound)
 		return
 	}
-	if token := challengePath.FindStringSubmatch(r.URL.Path); token != nil && host.ACME && t.Thumbprint != "" {
+	if token := challengePath.FindStringSubmatch(r.URL.Path); token != nil && len(token[1]) <= maxToken && host.ACME && t.Thumbprint != "" {
 		w.Header().Set("Content-Type", "text/plain")
 		fmt.Fprint(w, token[1], ".", t.Thumbprint)
 		return
