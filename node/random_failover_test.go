@@ -93,27 +93,51 @@ func (c *randomCluster) silenceAgent() {
 
 // A leader with a large heap takes so long to exit that a follower may time out first.
 func TestFastElectionAfterFollowerHasTimedOut(t *testing.T) {
-	if l := runVirtual(t, 1, "", withDefaultLease, (*randomCluster).exitLeaderSlowly); l.violation != "" {
+	l := runVirtual(t, 1, "", withDefaultLease, func(c *randomCluster) {
+		old, followers := c.roles()
+		c.stalled.Store(&[2]string{old.addr, followers[0].addr}) // its name would win a tie
+		for followers[0].raft().State() != raft.Candidate {
+			time.Sleep(time.Millisecond)
+		}
+		time.Sleep(20 * time.Millisecond) // the other follower refuses its pre-vote
+		c.stalled.Store(nil)
+		c.expectFastElection(old, followers[1])
+	})
+	if l.violation != "" {
 		t.Errorf("%s\n%s", l.violation, l.history())
 	}
 }
 
-func (c *randomCluster) exitLeaderSlowly() {
-	nodeOf := func(h *host) *Node { return h.process.Load().node.Load() }
-	stateOf := func(h *host) raft.RaftState { return nodeOf(h).server().replica.Raft.State() }
-	followers := slices.Clone(c.hosts[:c.servers])
-	i := slices.IndexFunc(followers, func(h *host) bool { return stateOf(h) == raft.Leader })
-	old := followers[i]
-	followers = slices.Delete(followers, i, i+1)
-	c.stalled.Store(&[2]string{old.addr, followers[0].addr}) // its name would win a tie
-	for stateOf(followers[0]) != raft.Candidate {
+// A server that has started the election is a candidate of the old term until it has saved the new one.
+func TestFastElectionHasOneCandidate(t *testing.T) {
+	for seed := range uint64(30) { // about one in ten has that order
+		l := runVirtual(t, seed, "", withDefaultLease, func(c *randomCluster) {
+			old, followers := c.roles()
+			c.expectFastElection(old, followers[0])
+		})
+		if l.violation != "" {
+			t.Fatalf("%s\n%s", l.violation, l.history())
+		}
+	}
+}
+
+func (h *host) raft() *raft.Raft { return h.process.Load().node.Load().server().replica.Raft }
+
+// roles returns the leader, and the followers by name, once they have its whole log.
+func (c *randomCluster) roles() (*host, []*host) {
+	servers := c.hosts[:c.servers]
+	for slices.ContainsFunc(servers, func(h *host) bool { return h.raft().LastIndex() != servers[0].raft().LastIndex() }) {
 		time.Sleep(time.Millisecond)
 	}
-	time.Sleep(20 * time.Millisecond) // the other follower refuses its pre-vote
-	c.stalled.Store(nil)
-	nodeOf(old).cfg.RPC.Listener.(*virtual.Process).Kill()
+	i := slices.IndexFunc(servers, func(h *host) bool { return h.raft().State() == raft.Leader })
+	return servers[i], slices.Concat(servers[:i], servers[i+1:])
+}
+
+// expectFastElection closes the sockets of the leader for good.
+func (c *randomCluster) expectFastElection(old, next *host) {
+	old.process.Load().node.Load().cfg.RPC.Listener.(*virtual.Process).Kill()
 	time.Sleep(100 * time.Millisecond)
-	if stateOf(followers[1]) != raft.Leader {
+	if next.raft().State() != raft.Leader {
 		c.fail("the election waited for a timeout")
 	}
 }

@@ -82,6 +82,7 @@ func (m *Manager) tryFastElection(ctx context.Context, leader sup.NodeName) {
 		return
 	}
 	m.lastFastElection = time.Now() // only a rate limit, so the protocol clock is not needed
+	m.endedTerm.Store(req.Term)
 	m.log.Info("leader process exited; starting election", "leader", leader, "term", req.Term)
 	if err := m.replica.TimeoutNow(ctx, m.peers.ID()); err != nil {
 		m.log.Warn("fast election failed; waiting for the election timeout", "error", err)
@@ -96,9 +97,10 @@ func (m *Manager) probeLeader(ctx context.Context, req GoneRequest) (r GoneReply
 }
 
 // timedOut reports whether this server seeks pre-votes to end the given term. That happens before the
-// leader's connections close if its process has gigabytes of memory to release.
+// leader's connections close if its process has gigabytes of memory to release. A server that has started
+// the fast election is also a candidate in that term, until it has saved the next.
 func (m *Manager) timedOut(req GoneRequest) bool {
-	return m.replica.Raft.State() == raft.Candidate && m.replica.Raft.CurrentTerm() == req.Term
+	return m.replica.Raft.State() == raft.Candidate && m.replica.Raft.CurrentTerm() == req.Term && m.endedTerm.Load() != req.Term
 }
 
 // follows reports whether this server still follows the given leader and term.

@@ -49,8 +49,9 @@ type Manager struct {
 
 	lead             atomic.Pointer[Leadership]
 	suspects         chan sup.NodeName
-	lastStallWarning time.Time // owned by the log watch
-	lastFastElection time.Time // owned by watchSuspects
+	lastStallWarning time.Time     // owned by the log watch
+	lastFastElection time.Time     // owned by watchSuspects
+	endedTerm        atomic.Uint64 // the term in which this server last started a fast election
 }
 
 // New returns a Manager. The replica must be started before Run is called.
