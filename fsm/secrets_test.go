@@ -203,7 +203,7 @@ func TestGeneratedSecrets(t *testing.T) {
 	w.wantCode(sup.CodeConflict, putSecret(current, "A=2", ""))
 
 	w.wantCode("", putSecret("last", "x", ""))
-	w.wantCode("", Command{DeleteSecret: &DeleteSecret{Name: "manual"}}) // leaves a hole in the image
+	w.wantCode("", Command{DeleteSecret: &DeleteSecret{Name: "manual"}}) // leaves a hole in the map
 	created := w.s.Secret(unused).UpdatedAt
 	if got := w.s.Capture().UnusedSecrets(created + 1e12); !slices.Equal(got, []string{unused}) {
 		t.Errorf("the unused secrets are %v, want %s", got, unused)

@@ -83,7 +83,7 @@ type Image struct {
 
 type imageSupervisor struct {
 	record   *Supervisor
-	children []*Child // nil = a hole
+	children []*Child
 }
 
 // Capture returns an immutable image of the state. It copies only pointers, so it is fast enough to
@@ -107,11 +107,11 @@ func (s *State) Capture() *Image {
 		m.nodes = append(m.nodes, n.node)
 	}
 	for sv := range s.supervisors.All() {
-		m.supervisors = append(m.supervisors, imageSupervisor{sv.record, sv.children.CopyRows()})
+		m.supervisors = append(m.supervisors, imageSupervisor{sv.record, sv.children.Copy()})
 	}
-	m.requests = slices.Concat(s.requests.pending.CopyRows(), s.requests.delivering.CopyRows(), s.requests.own.CopyRows(), s.requests.client.CopyRows())
-	m.staged = s.staged.CopyRows()
-	m.secrets = s.secrets.CopyRows()
+	m.requests = slices.Concat(s.requests.pending.Copy(), s.requests.delivering.Copy(), s.requests.own.Copy(), s.requests.client.Copy())
+	m.staged = s.staged.Copy()
+	m.secrets = s.secrets.Copy()
 	for t := range s.trees.All() {
 		m.trees = append(m.trees, t.capture())
 	}
@@ -151,12 +151,9 @@ func (m *Image) WriteTo(w io.Writer) (int64, error) {
 	return f.n, f.err
 }
 
-// writeFrames writes the records that are not nil.
 func writeFrames[R any](f *frameWriter, kind frameKind, records []*R) {
 	for _, r := range records {
-		if r != nil {
-			f.frame(kind, r)
-		}
+		f.frame(kind, r)
 	}
 }
 
@@ -167,9 +164,6 @@ func (f *frameWriter) children(records []*Child) {
 	var previous sup.ChildSpec
 	var record Child
 	for _, c := range records {
-		if c == nil {
-			continue
-		}
 		first := record.Key == sup.Key{}
 		record, previous.ID = *c, c.Key.Child
 		if !first && specs.equal(&previous, c.Spec) {
@@ -227,7 +221,7 @@ func (m *Image) Digest() uint64 {
 type treeImage struct {
 	header            treeHeader
 	retained          []*Child
-	detached, shelved []*detachedCheckpoint // nil entries are holes
+	detached, shelved []*detachedCheckpoint
 }
 
 func (t *treeImage) write(f *frameWriter) {
@@ -238,5 +232,5 @@ func (t *treeImage) write(f *frameWriter) {
 }
 
 func (t *tree) capture() treeImage {
-	return treeImage{t.treeHeader, t.retained, t.detached.CopyRows(), t.shelved.CopyRows()}
+	return treeImage{t.treeHeader, t.retained, t.detached.Copy(), t.shelved.Copy()}
 }

@@ -76,7 +76,7 @@ func (m *Image) UnusedSecrets(before int64) (names []string) {
 		findSpecs(reflect.ValueOf([]any{t.header, t.retained}), mark)
 	}
 	for _, x := range m.secrets {
-		if x != nil && x.Owner != "" && x.UpdatedAt < before && !named[x.Name] { // a deletion leaves a hole
+		if x.Owner != "" && x.UpdatedAt < before && !named[x.Name] {
 			names = append(names, x.Name)
 		}
 	}

@@ -1,7 +1,10 @@
 // Package ordered provides a map with a deterministic iteration order.
 package ordered
 
-import "iter"
+import (
+	"iter"
+	"slices"
+)
 
 // Map holds records in insertion order and finds them by key. Deleting a record leaves a hole. Holes
 // are removed when they outnumber the records, so every operation takes amortized constant time.
@@ -118,8 +121,8 @@ func (m *Map[K, R]) All() iter.Seq[*R] {
 // Rows returns the records in order, with nil for each hole. The slice must not be modified.
 func (m *Map[K, R]) Rows() []*R { return m.rows[m.head:] }
 
-// CopyRows returns a copy of Rows that later changes do not affect.
-func (m *Map[K, R]) CopyRows() []*R { return append([]*R(nil), m.rows[m.head:]...) }
+// Copy returns the records in order, without holes. Later changes do not affect the slice.
+func (m *Map[K, R]) Copy() []*R { return slices.AppendSeq(make([]*R, 0, m.Len()), m.All()) }
 
 // Position returns a number that sorts the record under k in insertion order, until the next change.
 func (m *Map[K, R]) Position(k K) uint64 { return uint64(m.at[k]) }

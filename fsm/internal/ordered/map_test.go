@@ -28,8 +28,7 @@ func TestMapMatchesSlice(t *testing.T) {
 			}
 			want = slices.Delete(want, i, i+1)
 		}
-		rows := slices.DeleteFunc(m.CopyRows(), func(r *record) bool { return r == nil })
-		if !slices.Equal(slices.Collect(m.All()), want) || !slices.Equal(rows, want) || m.Len() != len(want) {
+		if !slices.Equal(slices.Collect(m.All()), want) || !slices.Equal(m.Copy(), want) || m.Len() != len(want) {
 			t.Fatalf("step %d: the records differ", step)
 		}
 		if len(m.Rows()) > 2*len(want)+minHoles {
