@@ -34,7 +34,7 @@ type bench struct {
 	actors   int
 	profiles string
 	keep     bool
-	rounds   uint // the most of an experiment, or 0
+	rounds   uint // of each experiment, or 0
 
 	dir        string
 	child      string // path of the journal program
@@ -63,21 +63,21 @@ func (b *bench) experiments() []experiment {
 	return []experiment{
 		{"restart start commands", "disk and Raft", 1, false, limits},
 		{"restart", "actor restarts", 4, true, b.withActors(0, (*a).crashes)},
-		{"start", "actor starts", 3, true, b.withActors(0, (*a).startChildren, (*a).manifests)},
+		{"start", "actor starts", 7, true, b.withActors(0, (*a).startChildren, (*a).manifests)},
 		{"commands", "command starts", 4, true, b.withCommands("loopback", (*c).manifests, (*c).crashes)},
-		{"failover freeze leave", "follower killed, 1,000 actors", 5, true, b.failover(followerKill1k, 1000, follower, kill)},
-		{"failover", "leader killed, 1,000 actors", 5, true, b.failover(leaderKill1k, 1000, leader, kill)},
-		{"leave", "graceful leave", 5, true, b.failover(leave, 1000, follower, term)},
+		{"failover freeze leave", "follower killed, 1,000 actors", 11, true, b.failover(followerKill1k, 1000, follower, kill)},
+		{"failover", "leader killed, 1,000 actors", 11, true, b.failover(leaderKill1k, 1000, leader, kill)},
+		{"leave", "graceful leave", 11, true, b.failover(leave, 1000, follower, term)},
 		{"failover", "follower killed, 10,000 actors", 7, true, b.failover(followerKill10k, 10_000, follower, kill)},
-		{"failover", "leader killed, 10,000 actors", 3, true, b.failover(leaderKill10k, 10_000, leader, kill)},
-		{"failover", "follower killed, 100,000 actors", 3, true, b.failover(followerKill100k, 100_000, follower, kill)},
-		{"failover", "leader killed, 100,000 actors", 1, true, b.failover(leaderKill100k, 100_000, leader, kill)},
+		{"failover", "leader killed, 10,000 actors", 7, true, b.failover(leaderKill10k, 10_000, leader, kill)},
+		{"failover", "follower killed, 100,000 actors", 5, true, b.failover(followerKill100k, 100_000, follower, kill)},
+		{"failover", "leader killed, 100,000 actors", 5, true, b.failover(leaderKill100k, 100_000, leader, kill)},
 		{"freeze", "follower frozen", 3, true, b.failover(followerFreeze, 1000, follower, syscall.SIGSTOP)},
 		{"freeze", "leader frozen", 3, true, b.failover(leaderFreeze, 1000, leader, syscall.SIGSTOP)},
-		{"memory", "memory", 3, true, b.withActors(0, (*a).memory)},
+		{"memory", "memory", 5, true, b.withActors(0, (*a).memory)},
 		{"messages", "local messages", 8, true, b.withActors(0, (*a).localMessages)},
 		{"messages", "remote messages", 8, true, b.withActors(0, (*a).remoteMessages)},
-		{"bulk", "bulk operations", 3, true, b.bulk(0, bulkAllCores)},
+		{"bulk", "bulk operations", 5, true, b.bulk(0, bulkAllCores)},
 		{"bulk", "bulk operations on half of the cores", 1, false, b.bulk(half, bulkHalfCores)},
 		{"checkpoints", "checkpoints", 1, false, b.withActors(0, (*a).checkpoints)},
 		{"commands", "command failover", 2, true, b.withCommands("loopback", (*c).startChildren, (*c).fastFailovers)},
@@ -163,7 +163,7 @@ func (b *bench) runExperiment(ctx context.Context, e experiment) error {
 		versions = append(versions, b.release)
 	}
 	if b.rounds > 0 {
-		e.rounds = min(e.rounds, int(b.rounds))
+		e.rounds = int(b.rounds)
 	}
 	var order []*version
 	for range e.rounds {

@@ -41,7 +41,7 @@ func runBenchmark() (err error) {
 	flag.IntVar(&b.actors, "actors", 1_000_000, "number of actors on those agents, more than 10,000")
 	flag.StringVar(&b.profiles, "profiles", "", "directory for CPU and heap profiles of the goals start, failover, memory, bulk and large")
 	flag.BoolVar(&b.keep, "keep", false, "keep the logs and data directories of the nodes")
-	flag.UintVar(&b.rounds, "rounds", 0, "most rounds of each experiment, for a shorter and noisier run (default: no limit)")
+	flag.UintVar(&b.rounds, "rounds", 0, "rounds of each experiment; more reduce the noise (default: 1 to 12, by experiment)")
 	flag.Parse()
 	b.lease.H = b.lease.TTL / 6
 	if *goals != "" {
