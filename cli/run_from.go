@@ -60,7 +60,12 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 		return err
 	}
 	defer c.showPulls(ctx, body)()
-	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
+	// A closed output must not end the process before the removal. SIGPIPE cannot stand for it, because
+	// a closed connection raises it too.
+	brokenPipe := make(chan os.Signal, 1)
+	signal.Notify(brokenPipe, syscall.SIGPIPE)
+	defer signal.Stop(brokenPipe)
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	err = c.runJob(ctx, j, streams, body)
 	stop() // a second signal ends the process
 	if failed := c.removeJob(ctx, j); failed != nil {

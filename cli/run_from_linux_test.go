@@ -2,9 +2,13 @@ package cli_test
 
 import (
 	"context"
+	"errors"
 	"io"
+	"os"
+	"os/exec"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/supnode/supnode/cli"
@@ -47,5 +51,40 @@ func TestOneOffCommands(t *testing.T) {
 	}
 	if out, _ := r.expect(0, nil, "sup list -o json"); strings.Contains(out, "run-") || !strings.Contains(out, "shop") {
 		t.Errorf("want only shop and db, got %s", out)
+	}
+}
+
+// A write to a closed connection raises SIGPIPE just like one to a closed output.
+func TestOneOffCommandEndsWithItsOutputNotWithSIGPIPE(t *testing.T) {
+	t.Parallel()
+	r := startConsoleRig(t)
+	r.expect(0, nil, "run shop --node n2 --ready-after 1ms --stdin-open", "/bin/cat")
+	start := func(words, script string) (*exec.Cmd, io.WriteCloser, io.ReadCloser) {
+		client := exec.CommandContext(t.Context(), "/proc/self/exe", r.args(words, "sh", "-c", script)...)
+		client.Env = append(os.Environ(), asSupnode+"=1")
+		in, err1 := client.StdinPipe()
+		out, err2 := client.StdoutPipe()
+		if err := errors.Join(err1, err2, client.Start()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := out.Read(make([]byte, 1)); err != nil {
+			t.Fatal(err)
+		}
+		return client, in, out
+	}
+
+	client, in, _ := start("run --from shop -i", "echo started; cat")
+	if err := errors.Join(client.Process.Signal(syscall.SIGPIPE), in.Close(), client.Wait()); err != nil {
+		t.Errorf("after a stray SIGPIPE: %v", err)
+	}
+	for _, words := range []string{"run --from shop", "run --from shop --stdin-open"} { // attached, and from the log
+		client, _, out := start(words, "while echo more; do sleep 0.05; done")
+		out.Close()
+		if err := client.Wait(); client.ProcessState.ExitCode() != 1 {
+			t.Errorf("%s with a closed output: got %v, want status 1", words, err)
+		}
+	}
+	if out, _ := r.expect(0, nil, "sup list -o json"); strings.Contains(out, "run-") {
+		t.Errorf("a command was left behind: %s", out)
 	}
 }

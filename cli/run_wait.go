@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -56,6 +57,9 @@ func (c *command) runJob(ctx context.Context, j job, streams jobStreams, body []
 	seen, attached := 0, false
 	if streams.attach {
 		seen, err = c.attachJob(ctx, j.Key, streams.input)
+		if outputClosed(err) {
+			return err
+		}
 		if attached = err == nil; !attached && ctx.Err() == nil {
 			fmt.Fprintf(c.Err, "warning: reading the output from the log, where stderr is merged into stdout: %s\n", eventline.Printable(err.Error()))
 		}
@@ -65,6 +69,9 @@ func (c *command) runJob(ctx context.Context, j job, streams jobStreams, body []
 		if start, err = firstOutput(ctx, cl, j.Key, before.LastID); err == nil {
 			err = c.printOutput(ctx, httpclient.LogQuery{Supervisor: sup, Child: child, After: start}, seen)
 		}
+	}
+	if outputClosed(err) {
+		return err
 	}
 	printed := err == nil
 	if !printed && ctx.Err() == nil {
@@ -87,6 +94,12 @@ func (c *command) runJob(ctx context.Context, j job, streams jobStreams, body []
 	}
 	failure := name + " failed" + when(!printed && ch.LastExit.Output != "", ": "+ch.LastExit.Output)
 	return jobError{errors.New(eventline.Printable(failure)), jobStatus(ch.LastExit)}
+}
+
+// outputClosed reports whether the reader of this command's output, such as head, has exited.
+func outputClosed(err error) bool {
+	file, ok := errors.AsType[*fs.PathError](err)
+	return ok && file.Err == syscall.EPIPE
 }
 
 // awaitJob waits until a job has been removed, or has stopped its supervisor.
