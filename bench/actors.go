@@ -45,7 +45,7 @@ func (b *bench) withActors(cores int, steps ...func(*actorCluster, context.Conte
 	return func(ctx context.Context, v *version) (err error) {
 		for _, step := range steps {
 			cfg := actors.Config{Program: v.actorNode, Lease: b.lease, Slots: maxActors, Cores: cores}
-			if b.profiles != "" {
+			if b.profiles != "" && cores == 0 { // the limited run would overwrite the profiles
 				cfg.Profiles = filepath.Join(b.profiles, v.name)
 				if err := os.MkdirAll(cfg.Profiles, 0o755); err != nil {
 					return err
