@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"encoding/json"
+	"fmt"
 	"testing"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -26,7 +28,7 @@ func TestProspectsOfReusedName(t *testing.T) {
 	}
 }
 
-// Only starts and independent restarts are predicted. Other slots are placed by the next entry.
+// These slots are placed by the next entry.
 func TestProspectsOmitOrderedGroupsAndChanges(t *testing.T) {
 	for strategy, restarts := range map[sup.Strategy]int{sup.OneForOne: 1, sup.OneForAll: 0, sup.RestForOne: 0} {
 		w := newWorld(t)
@@ -47,5 +49,28 @@ func TestProspectsOmitOrderedGroupsAndChanges(t *testing.T) {
 		expect(0, Command{ApplyManifest: &ApplyManifest{Spec: grown}})
 		expect(restarts, Command{Report: &Report{Key: a.Key, Inc: a.Inc, Kind: ReportEnded, Reason: sup.ExitError}})
 		expect(restarts, Command{NodeDown: &NodeDown{Node: "n1", Session: w.s.Node("n1").Session}})
+	}
+}
+
+func TestProspectsOfReplacedActor(t *testing.T) {
+	w := newWorld(t)
+	w.register("n1", "worker")
+	w.register("n2", "worker")
+	pinned := func(n sup.NodeName) Command {
+		a := child("a", sup.Permanent)
+		a.Behavior = "worker"
+		a.Args, a.Selector = []json.RawMessage{fmt.Appendf(nil, "%q", n)}, &sup.Selector{Kind: sup.SelectNode, Node: n}
+		return Command{ApplyManifest: &ApplyManifest{Spec: spec("pool", a)}}
+	}
+	w.ask(pinned("n1"))
+	w.settle()
+	w.ask(pinned("n2"))
+	a := w.s.Child(key("pool", "a"))
+	if a.Phase != Stopping {
+		t.Fatalf("the apply left %+v", a)
+	}
+	w.apply(Command{Report: &Report{Key: a.Key, Inc: a.Inc, Kind: ReportEnded, Reason: sup.ExitShutdown}})
+	if a = w.s.Child(a.Key); a.Phase != Placed || a.Node != "n2" {
+		t.Errorf("the entry of the exit did not place the new spec: %+v", a)
 	}
 }

@@ -23,8 +23,8 @@ type Prospect struct {
 // the same entry. Mistakes are harmless: Apply ignores surplus placements, and a later entry adds
 // missing ones. The optional limit is the entry's Most.
 //
-// Only starts, and restarts of independent children after an exit or a node loss, are predicted.
-// Changes to a running supervisor and the later steps of an ordered group take one more entry.
+// Only starts, restarts of independent children after an exit or a node loss, and replacements of actors
+// are predicted. Other changes and the later steps of an ordered group take one more entry.
 func (s *State) Prospects(c Command, limit ...int) []Prospect {
 	most := 0
 	if len(limit) > 0 {
@@ -180,12 +180,32 @@ func (s *State) prospectsOfExit(r *Report, c *Child) []Prospect {
 		return nil // it waits
 	case reason == sup.ExitNodeDown:
 		return s.prospectsOfSlots([]*Child{c}, nil)
+	case f == exitReplace:
+		return sv.prospectOfReplacement(c)
 	case f == exitRestart:
 		avoid = nil
 	case f != exitCrash, c.Spec.Backoff != nil, sv.crashIsUncounted(c), c.announcedCrash(), s.triesSecret(c), c.Crashes >= relocateAfter, !s.restartsNow(sv, c):
 		return nil
 	}
 	return sv.prospectsOfChild(c, avoid)
+}
+
+// prospectOfReplacement predicts the placement of an actor that keeps its ID in a rolling update. A
+// command takes longer to start than the commit that this would save.
+func (sv *supervisor) prospectOfReplacement(c *Child) []Prospect {
+	rec := sv.record
+	if !sv.inRollingUpdate() || rec.Op.Next == nil || c.Swap == nil || rec.Rollout != nil && rec.Rollout.Cancelled {
+		return nil
+	}
+	if !rec.simple() && sv.namedBy != rec.Op.Next { // only Apply may build that index
+		return nil
+	}
+	next := *c
+	next.Spec = sv.successor(c)
+	if next.Spec == nil || next.Spec.ID != c.Key.Child || next.Spec.Behavior == sup.ExecBehavior || next.IsSupervisor() {
+		return nil
+	}
+	return sv.prospectsOfChild(&next, nil)
 }
 
 func (s *State) prospectsOfLoss(n sup.NodeName, session sup.Session, x *sup.Crash, most int) []Prospect {
