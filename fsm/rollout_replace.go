@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -54,16 +55,15 @@ func (tx *txn) replaceInTurn(sv *supervisor, c *Child) {
 
 // successor returns the spec of a child's replacement, or nil.
 func (sv *supervisor) successor(c *Child) *sup.ChildSpec {
-	next := sv.record.Op.Next
 	if sv.record.simple() {
-		spec := next.ChildTemplate.Make(c.Key.Child, sv.ownArgs(c))
-		return &spec
+		return sv.fromNextTemplate(c)
 	}
-	id := c.Key.Child
-	if c.Swap.Heir != "" {
-		id = c.Swap.Heir
-	}
-	return sv.named(id)
+	return sv.named(cmp.Or(c.Swap.Heir, c.Key.Child))
+}
+
+// fromNextTemplate returns the spec that the template being applied gives c.
+func (sv *supervisor) fromNextTemplate(c *Child) *sup.ChildSpec {
+	return new(sv.record.Op.Next.ChildTemplate.Make(c.Key.Child, sv.ownArgs(c)))
 }
 
 // named returns a child's spec in the manifest being applied, or nil.

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/supnode/supnode/internal/feature"
@@ -197,12 +198,16 @@ func (sv *supervisor) prospectOfReplacement(c *Child) []Prospect {
 	if !sv.inRollingUpdate() || rec.Op.Next == nil || c.Swap == nil || rec.Rollout != nil && rec.Rollout.Cancelled {
 		return nil
 	}
-	if !rec.simple() && sv.namedBy != rec.Op.Next { // only Apply may build that index
+	next := *c
+	switch i, listed := sv.names[c.Key.Child]; {
+	case rec.simple():
+		next.Spec = sv.fromNextTemplate(c)
+	case listed && sv.namedBy == rec.Op.Next && cmp.Or(c.Swap.Heir, c.Key.Child) == c.Key.Child:
+		next.Spec = &rec.Op.Next.Children[i]
+	default:
 		return nil
 	}
-	next := *c
-	next.Spec = sv.successor(c)
-	if next.Spec == nil || next.Spec.ID != c.Key.Child || next.Spec.Behavior == sup.ExecBehavior || next.IsSupervisor() {
+	if next.Spec.Behavior == sup.ExecBehavior || next.IsSupervisor() {
 		return nil
 	}
 	return sv.prospectsOfChild(&next, nil)
