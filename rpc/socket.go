@@ -60,8 +60,11 @@ func (p *Port) dialSocket(ctx context.Context, addr string, to sup.NodeName) (ne
 
 // newSocketPoller returns a function that reports whether the socket accepts a small write without blocking
 // (Linux: sk_stream_is_writeable) and whether the peer has hung up. Both are false for connections
-// other than TCP.
+// other than TCP, except that the in-memory ones of package supnodetest report a hang-up.
 func newSocketPoller(c net.Conn) func() (free, over bool) {
+	if m, ok := c.(interface{ HungUp() bool }); ok {
+		return func() (free, over bool) { return false, m.HungUp() }
+	}
 	nothing := func() (free, over bool) { return false, false }
 	t, ok := c.(*net.TCPConn)
 	if !ok {

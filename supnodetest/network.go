@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/supnode/supnode/supervisor"
@@ -33,6 +34,7 @@ type host struct {
 type link struct {
 	from, to *host
 	ends     [2]net.Conn // the sides that the network holds
+	killed   atomic.Bool // one of the nodes was killed
 }
 
 func newNetwork() *network {
@@ -115,15 +117,16 @@ func (n *network) dialFrom(name supervisor.NodeName) func(ctx context.Context, n
 		}
 		mine, a := net.Pipe()
 		b, theirs := net.Pipe()
+		between := &link{from: from, to: to, ends: [2]net.Conn{a, b}}
 		select {
-		case l.calls <- named{theirs, from.addr, addr}:
+		case l.calls <- named{theirs, between, from.addr, addr}:
 		case <-l.closed:
 			return nil, refused(addr)
 		case <-ctx.Done():
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: address(addr), Err: ctx.Err()}
 		}
-		n.connect(&link{from: from, to: to, ends: [2]net.Conn{a, b}})
-		return named{mine, addr, from.addr}, nil
+		n.connect(between)
+		return named{mine, between, addr, from.addr}, nil
 	}
 }
 
@@ -135,11 +138,16 @@ func refused(addr string) error {
 // named is a connection with addresses.
 type named struct {
 	net.Conn
+	link          *link
 	remote, local string
 }
 
 func (c named) RemoteAddr() net.Addr { return address(c.remote) }
 func (c named) LocalAddr() net.Addr  { return address(c.local) }
+
+// HungUp does for package rpc what poll(2) does on a socket. Without it, a call that follows Kill
+// could be written before the reader has noticed, and would have an unknown outcome.
+func (c named) HungUp() bool { return c.link.killed.Load() }
 
 // connect starts relaying data in both directions.
 func (n *network) connect(l *link) {
@@ -239,6 +247,7 @@ func (n *network) disconnect(name supervisor.NodeName) {
 	}
 	for l := range n.open {
 		if l.from == h || l.to == h {
+			l.killed.Store(true)
 			l.ends[0].Close()
 			l.ends[1].Close()
 		}
