@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/internal/contexts"
-	"github.com/supnode/supnode/internal/provision"
+	"github.com/supnode/supnode/cli/internal/contexts"
+	"github.com/supnode/supnode/cli/internal/provision"
 	"github.com/supnode/supnode/internal/yamlfile"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/internal/contexts"
+	"github.com/supnode/supnode/cli/internal/contexts"
 )
 
 // newUser gives the test an empty working directory and no contexts, on a machine without a node.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/cli/dev"
+	"github.com/supnode/supnode/cli/internal/contexts"
 	api "github.com/supnode/supnode/client"
-	"github.com/supnode/supnode/internal/contexts"
 	"github.com/supnode/supnode/supervisor"
 )
 

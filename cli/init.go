@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/admin"
-	"github.com/supnode/supnode/internal/contexts"
-	"github.com/supnode/supnode/internal/provision"
+	"github.com/supnode/supnode/cli/internal/contexts"
+	"github.com/supnode/supnode/cli/internal/provision"
 )
 
 func (c *command) initCluster() *cobra.Command {

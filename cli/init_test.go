@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/supnode/supnode/internal/contexts"
+	"github.com/supnode/supnode/cli/internal/contexts"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/process"

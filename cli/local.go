@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/internal/daemon"
+	"github.com/supnode/supnode/cli/internal/daemon"
 	"github.com/supnode/supnode/node/identity"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"

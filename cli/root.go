@@ -13,8 +13,8 @@ import (
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/eventline"
 	"github.com/supnode/supnode/cli/internal/compose"
+	"github.com/supnode/supnode/cli/internal/contexts"
 	api "github.com/supnode/supnode/client"
-	"github.com/supnode/supnode/internal/contexts"
 	"github.com/supnode/supnode/internal/httpclient"
 )
 

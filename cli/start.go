@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/internal/daemon"
+	"github.com/supnode/supnode/cli/internal/daemon"
 )
 
 func (c *command) start() *cobra.Command {

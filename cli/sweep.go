@@ -2,7 +2,7 @@ package cli
 
 import (
 	"github.com/spf13/cobra"
-	"github.com/supnode/supnode/internal/daemon"
+	"github.com/supnode/supnode/cli/internal/daemon"
 )
 
 func (c *command) sweep() *cobra.Command {

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/config"
-	"github.com/supnode/supnode/internal/daemon"
+	"github.com/supnode/supnode/cli/internal/daemon"
 	"github.com/supnode/supnode/internal/durable"
 )
 

@@ -4,7 +4,7 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/internal/logbridge"
 	"github.com/supnode/supnode/node/agent/behaviors"
-	"github.com/supnode/supnode/node/internal/monitor"
+	"github.com/supnode/supnode/node/internal/actors/monitor"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

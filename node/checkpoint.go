@@ -8,7 +8,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/internal/election"
+	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/leader"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/poll"
-	"github.com/supnode/supnode/node/internal/membership"
+	"github.com/supnode/supnode/node/internal/consensus/membership"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/rpc"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/admission"
-	"github.com/supnode/supnode/node/internal/election"
+	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/node/leader"

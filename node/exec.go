@@ -6,8 +6,8 @@ import (
 	"net"
 
 	"github.com/supnode/supnode/node/childlog"
-	"github.com/supnode/supnode/node/internal/delivery"
-	"github.com/supnode/supnode/node/internal/ports"
+	"github.com/supnode/supnode/node/internal/actors/delivery"
+	"github.com/supnode/supnode/node/internal/traffic/ports"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

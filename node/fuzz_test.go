@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/internal/election"
+	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"

@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/node/identity"
-	"github.com/supnode/supnode/node/internal/bootstrap"
-	"github.com/supnode/supnode/node/internal/membership"
+	"github.com/supnode/supnode/node/internal/consensus/bootstrap"
+	"github.com/supnode/supnode/node/internal/consensus/membership"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/store"
 	"github.com/supnode/supnode/rpc"

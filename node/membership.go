@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/format"
-	"github.com/supnode/supnode/node/internal/membership"
+	"github.com/supnode/supnode/node/internal/consensus/membership"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/rpc"

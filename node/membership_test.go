@@ -9,7 +9,7 @@ import (
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/internal/membership"
+	"github.com/supnode/supnode/node/internal/consensus/membership"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"

@@ -12,8 +12,8 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/msgrelay"
 	"github.com/supnode/supnode/node/courier"
-	"github.com/supnode/supnode/node/internal/delivery"
-	"github.com/supnode/supnode/node/internal/locator"
+	"github.com/supnode/supnode/node/internal/actors/delivery"
+	"github.com/supnode/supnode/node/internal/actors/locator"
 	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
 )

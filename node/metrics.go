@@ -13,7 +13,7 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/reload"
-	"github.com/supnode/supnode/node/internal/membership"
+	"github.com/supnode/supnode/node/internal/consensus/membership"
 	"github.com/supnode/supnode/node/leader"
 	sup "github.com/supnode/supnode/supervisor"
 )

@@ -21,22 +21,22 @@ import (
 	"github.com/supnode/supnode/node/clock"
 	"github.com/supnode/supnode/node/courier"
 	"github.com/supnode/supnode/node/identity"
-	"github.com/supnode/supnode/node/internal/bootstrap"
+	"github.com/supnode/supnode/node/internal/actors/checkpoint"
+	"github.com/supnode/supnode/node/internal/actors/delivery"
+	"github.com/supnode/supnode/node/internal/actors/locator"
+	"github.com/supnode/supnode/node/internal/admission/preflight"
 	"github.com/supnode/supnode/node/internal/bundles"
-	"github.com/supnode/supnode/node/internal/checkpoint"
-	"github.com/supnode/supnode/node/internal/delivery"
-	"github.com/supnode/supnode/node/internal/execsvc"
+	"github.com/supnode/supnode/node/internal/consensus/bootstrap"
+	"github.com/supnode/supnode/node/internal/consensus/recovery"
+	"github.com/supnode/supnode/node/internal/exec"
 	"github.com/supnode/supnode/node/internal/images"
 	"github.com/supnode/supnode/node/internal/lifetime"
-	"github.com/supnode/supnode/node/internal/locator"
 	"github.com/supnode/supnode/node/internal/notify"
 	"github.com/supnode/supnode/node/internal/peers"
-	"github.com/supnode/supnode/node/internal/ports"
-	"github.com/supnode/supnode/node/internal/preflight"
-	"github.com/supnode/supnode/node/internal/proxy"
-	"github.com/supnode/supnode/node/internal/recovery"
 	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/node/internal/secretkeys"
+	"github.com/supnode/supnode/node/internal/traffic/ports"
+	"github.com/supnode/supnode/node/internal/traffic/proxy"
 	"github.com/supnode/supnode/node/internal/volumes"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -69,7 +69,7 @@ type Node struct {
 	recovery    *recovery.Tracker
 	deliveries  *delivery.Service
 	checkpoints *checkpoint.Batcher
-	commands    *execsvc.Service
+	commands    *exec.Service
 	ports       *ports.Service
 	publisher   *ports.Publisher
 	routes      *ports.Router
@@ -192,7 +192,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := n.initRoutes(h); err != nil {
 		return nil, err
 	}
-	n.commands = execsvc.New(adapter{n}, n.logs, n.peers, n.cfg.DataDir, n.publisher.Restarts(), n.log)
+	n.commands = exec.New(adapter{n}, n.logs, n.peers, n.cfg.DataDir, n.publisher.Restarts(), n.log)
 	n.preflight = preflight.New(n.commands, guardian.Deny(n.cfg.Exec.DenyEnv).Forbids, n.bundles.UnpackFailure, n.peers, n.log)
 	n.preflight.StopLimit = n.cfg.ShutdownTimeout
 	n.registerHandlers()

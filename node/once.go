@@ -6,7 +6,7 @@ import (
 	"errors"
 	"sync/atomic"
 
-	"github.com/supnode/supnode/node/internal/delivery"
+	"github.com/supnode/supnode/node/internal/actors/delivery"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/inplace"
-	"github.com/supnode/supnode/node/internal/proxy"
+	"github.com/supnode/supnode/node/internal/traffic/proxy"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

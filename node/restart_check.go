@@ -10,8 +10,8 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/node/identity"
-	"github.com/supnode/supnode/node/internal/bootstrap"
-	"github.com/supnode/supnode/node/internal/replica"
+	"github.com/supnode/supnode/node/internal/consensus/bootstrap"
+	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/store"
 )
 

@@ -15,10 +15,10 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/poll"
-	"github.com/supnode/supnode/node/internal/certs"
-	"github.com/supnode/supnode/node/internal/election"
-	"github.com/supnode/supnode/node/internal/ports"
+	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/request"
+	"github.com/supnode/supnode/node/internal/traffic/certs"
+	"github.com/supnode/supnode/node/internal/traffic/ports"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

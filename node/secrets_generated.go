@@ -10,7 +10,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/poll"
-	"github.com/supnode/supnode/node/internal/election"
+	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/leader"
 	sup "github.com/supnode/supnode/supervisor"

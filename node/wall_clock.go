@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/supnode/supnode/node/internal/agreedtime"
+	"github.com/supnode/supnode/node/internal/consensus/agreedtime"
 )
 
 // now returns the time that the alarms of local actors follow.

@@ -74,7 +74,7 @@ func settings(t *testing.T, file string, literals ...string) map[string]string {
 func TestConfigMatchesProduct(t *testing.T) {
 	const transport, bolt = "raft.NetworkTransportConfig", "bbolt.Options"
 	node := filepath.Join("..", "..", "node")
-	product, bare := settings(t, filepath.Join(node, "internal", "replica", "replica.go"), transport), settings(t, "config.go", transport, bolt)
+	product, bare := settings(t, filepath.Join(node, "internal", "consensus", "replica", "replica.go"), transport), settings(t, "config.go", transport, bolt)
 	for k, v := range settings(t, filepath.Join(node, "store", "store.go"), bolt) {
 		product[k] = v
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/warning"
-	"github.com/supnode/supnode/node/internal/preflight"
+	"github.com/supnode/supnode/node/internal/admission/preflight"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

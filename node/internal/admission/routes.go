@@ -7,7 +7,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/warning"
-	"github.com/supnode/supnode/node/internal/certs"
+	"github.com/supnode/supnode/node/internal/traffic/certs"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/podman"
+	"github.com/supnode/supnode/node/internal/admission/preflight"
 	"github.com/supnode/supnode/node/internal/peers"
-	"github.com/supnode/supnode/node/internal/preflight"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

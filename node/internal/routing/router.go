@@ -12,9 +12,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/peers"
-	"github.com/supnode/supnode/node/internal/replica"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"

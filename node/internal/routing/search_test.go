@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/peers"
-	"github.com/supnode/supnode/node/internal/replica"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )

@@ -1,0 +1,183 @@
+package exec
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/childlog"
+	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/request"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// methodLogs reads part of a log on the node that stores it: guardian.LogRead → guardian.LogPage.
+const methodLogs = "logs"
+
+// Logs returns a reader for the log of a command.
+func (s *Service) Logs(ctx context.Context, q childlog.Query) (childlog.Reader, error) {
+	key := sup.Key{Supervisor: q.Supervisor, Child: q.Child}
+	if q.Run != 0 {
+		return childlog.OfRun(ctx, logSource{s}, key, q, func(ctx context.Context) (sup.Run, error) { return s.findRun(ctx, key, q.Run) })
+	}
+	r, err := s.currentLog(ctx, key, q)
+	if err != nil || !q.AllNodes || q.Node != "" || q.After != "" {
+		return r, err
+	}
+	nodes, unreachable, err := s.findLog(ctx, key, "")
+	if err != nil {
+		return nil, err
+	}
+	return childlog.Merge(ctx, r, nodes, unreachable)
+}
+
+// findRun returns a run from the history of a scheduled child.
+func (s *Service) findRun(ctx context.Context, k sup.Key, id uint64) (sup.Run, error) {
+	info, err := s.cluster.Schedule(ctx, k)
+	if err != nil {
+		return sup.Run{}, err
+	}
+	why := fmt.Sprintf("run %d is not in the history; see `supnode schedules history %s`", id, k)
+	for _, run := range info.Runs {
+		switch {
+		case run.ID != id:
+		case run.Attempts > 0 && len(run.LoggedAttempts()) == 0:
+			why = fmt.Sprintf("run %d began before `supnode cluster upgrade`, so its output cannot be selected; read the log on node %s", id, run.Node)
+		default:
+			return run, nil
+		}
+	}
+	return sup.Run{}, &sup.Problem{Code: sup.CodeConflict, Supervisor: k.Supervisor, Child: k.Child, Detail: why}
+}
+
+// currentLog reads the log on the node where a command runs or last ran, or on q.Node.
+func (s *Service) currentLog(ctx context.Context, key sup.Key, q childlog.Query) (childlog.Reader, error) {
+	rec, err := logSource{s}.Child(ctx, key, false)
+	if p, ok := errors.AsType[*sup.Problem](err); ok && p.Code == sup.CodeChildNotFound {
+		return s.removedChildLogs(ctx, key, q, p)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if rec.Behavior != sup.ExecBehavior {
+		return nil, request.NotACommand(key, rec.Behavior, "has a log")
+	}
+	if q.Node != "" {
+		if _, err := s.cluster.NodeAddr(ctx, q.Node); err != nil {
+			return nil, err
+		}
+	}
+	return childlog.New(logSource{s}, key, q, rec)
+}
+
+// removedChildLogs reads the most recently written log of a child that no longer exists. It returns
+// gone if no node has one.
+func (s *Service) removedChildLogs(ctx context.Context, k sup.Key, q childlog.Query, gone *sup.Problem) (childlog.Reader, error) {
+	if q.After == "" {
+		at, unreachable, err := s.findLog(ctx, k, q.Node)
+		if err != nil {
+			return nil, err
+		}
+		if len(at) == 0 {
+			p := *gone
+			if len(unreachable) > 0 {
+				p.Detail += fmt.Sprintf("; its log may be on %s, which cannot be reached", strings.Join(unreachable, ", "))
+			}
+			return nil, &p
+		}
+		q.Node = sup.NodeName(at[0])
+	}
+	return childlog.Ended(logSource{s}, k, q)
+}
+
+// findLog returns the nodes that have a log of k, most recently written first, and the nodes that
+// did not answer. If only is set, no other node is asked.
+func (s *Service) findLog(ctx context.Context, k sup.Key, only sup.NodeName) (at, unreachable []string, err error) {
+	nodes := []sup.NodeInfo{{Name: only}}
+	if only == "" {
+		nodes, err = s.cluster.Nodes(ctx)
+	} else {
+		_, err = s.cluster.NodeAddr(ctx, only)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	pages := peers.FanOut(nodes, func(node sup.NodeInfo) *guardian.LogPage {
+		if node.Status == "down" || node.Status == "left" {
+			return nil
+		}
+		page, err := logSource{s}.Read(ctx, node.Name, guardian.LogRead{Key: k})
+		if err != nil {
+			return nil
+		}
+		return &page
+	})
+	written := map[string]int64{}
+	for i, p := range pages {
+		name := string(nodes[i].Name)
+		if p == nil {
+			unreachable = append(unreachable, name)
+			continue
+		}
+		if p.Written == 0 && p.Next != nil && *p.Next != (guardian.LogCursor{}) {
+			p.Written = 1 // older versions do not report the time
+		}
+		if p.Written > 0 {
+			at, written[name] = append(at, name), p.Written
+		}
+	}
+	slices.SortStableFunc(at, func(a, b string) int { return cmp.Compare(written[b], written[a]) })
+	return at, unreachable, ctx.Err()
+}
+
+// logSource supplies package childlog with child records and log pages.
+type logSource struct{ *Service }
+
+// Child returns the record of a child.
+func (s logSource) Child(ctx context.Context, k sup.Key, stale bool) (childlog.Record, error) {
+	child, last, err := s.cluster.Child(ctx, k, "", stale)
+	if err != nil {
+		return childlog.Record{}, err
+	}
+	r := childlog.Record{Behavior: child.Behavior, Status: child.Status, Node: child.Node, Last: last, Inc: sup.IncarnationOf(child.Incarnation)}
+	if e := child.LastExit; e != nil {
+		r.Exit = string(e.Reason)
+		if e.Detail != "" {
+			r.Exit += " (" + e.Detail + ")"
+		}
+	}
+	return r, nil
+}
+
+// Others returns the other nodes that have a log of k.
+func (s logSource) Others(ctx context.Context, k sup.Key, than sup.NodeName) []string {
+	at, _, _ := s.findLog(ctx, k, "")
+	return slices.DeleteFunc(at, func(name string) bool { return name == string(than) })
+}
+
+// Read reads part of a log from a node.
+func (s logSource) Read(ctx context.Context, at sup.NodeName, q guardian.LogRead) (p guardian.LogPage, err error) {
+	if at == s.peers.Name {
+		return s.logs.Read(ctx, q)
+	}
+	addr, err := s.cluster.NodeAddr(ctx, at)
+	if err != nil {
+		return p, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.peers.Port.Timeout(callTimeout))
+	defer cancel()
+	err = s.peers.Port.Call(ctx, addr, at, methodLogs, q, &p)
+	var problem *sup.Problem
+	if err != nil && !errors.As(err, &problem) {
+		why := err.Error()
+		if errors.Is(err, context.DeadlineExceeded) {
+			why = "no response within " + callTimeout.String()
+		}
+		err = &sup.Problem{Code: sup.CodeNodeUnreachable, Node: at, Detail: fmt.Sprintf("the log of %s is on node %s, which does not answer: %s", q.Key, at, why)}
+	}
+	return p, err
+}

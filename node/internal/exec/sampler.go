@@ -1,0 +1,155 @@
+package exec
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/node/agent/guardian"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const (
+	// sampleInterval is stretched up to maxSampleInterval if a pass takes more than 1/dutyCycle of it.
+	sampleInterval    = 5 * time.Second
+	maxSampleInterval = 30 * time.Second
+	dutyCycle         = 60
+	historyLength     = 120
+)
+
+// sampler keeps the recent CPU and memory usage of local commands, in memory only.
+type sampler struct {
+	snapshot func() []guardian.CommandSnapshot
+
+	mu       sync.Mutex
+	sampled  time.Time
+	pause    time.Duration // minimum time between passes
+	commands map[sup.Key]*commandSeries
+	trees    map[sup.Name]*treeUsage
+}
+
+// commandSeries is the usage of one incarnation.
+type commandSeries struct {
+	last    guardian.CommandSnapshot
+	cpu     time.Duration
+	current point
+	history []point
+}
+
+// point is a compact sup.UsageSample.
+type point struct {
+	unixMilli int64
+	cpu       float64
+	memory    int64
+}
+
+func (p point) sample() sup.UsageSample {
+	return sup.UsageSample{Time: time.UnixMilli(p.unixMilli).UTC(), CPU: p.cpu, MemoryBytes: p.memory}
+}
+
+func (s *sampler) run(ctx context.Context, host *hostSampler) {
+	host.sampleCPU()
+	for wait := sampleInterval; poll.Sleep(ctx, wait); {
+		host.sampleCPU()
+		s.mu.Lock()
+		s.refresh()
+		for _, c := range s.commands {
+			c.appendHistory()
+		}
+		wait = max(sampleInterval, s.pause)
+		s.mu.Unlock()
+	}
+}
+
+func (c *commandSeries) appendHistory() {
+	if len(c.history) == historyLength {
+		c.history = append(c.history[:0], c.history[1:]...)
+	}
+	c.history = append(c.history, c.current)
+}
+
+// refresh takes a sample unless the last one is recent. Queries call it too, so that a new command
+// appears quickly. The kernel counts CPU time in 10 ms ticks, which rules out very short intervals.
+func (s *sampler) refresh() {
+	if now := time.Now(); now.Sub(s.sampled) >= s.pause || len(s.commands) == 0 {
+		s.record(now, s.snapshot())
+		s.pause = min(max(time.Second, dutyCycle*time.Since(now)), maxSampleInterval)
+	}
+}
+
+func (s *sampler) record(now time.Time, snapshots []guardian.CommandSnapshot) {
+	s.resetTrees(now)
+	commands := make(map[sup.Key]*commandSeries, len(snapshots))
+	for _, snapshot := range snapshots {
+		c, elapsed := s.commands[snapshot.Key], now.Sub(s.sampled)
+		if c == nil || c.last.Inc != snapshot.Inc {
+			c, elapsed = &commandSeries{}, snapshot.Age
+		}
+		used := cpuBetween(c.last.Processes, snapshot.Processes)
+		c.last, c.cpu = snapshot, c.cpu+used
+		c.current = point{now.UnixMilli(), used.Seconds() / max(elapsed.Seconds(), 0.01), memoryOf(snapshot.Processes)}
+		commands[snapshot.Key] = c
+
+		tree := s.treeOf(snapshot.Key.Supervisor)
+		tree.seen, tree.cpu, tree.memory = now, tree.cpu+used, tree.memory+c.current.memory
+	}
+	s.commands, s.sampled = commands, now
+}
+
+// cpuBetween returns the CPU time used between two snapshots. Reaping a process adds all its time to
+// its parent's ChildCPU, so the part that was already counted is subtracted there.
+func cpuBetween(before, after []guardian.ProcessSnapshot) time.Duration {
+	exited := make(map[int]guardian.ProcessSnapshot, len(before))
+	for _, p := range before {
+		exited[p.PID] = p
+	}
+	var own, reaped time.Duration
+	for _, p := range after {
+		own, reaped = own+p.CPU, reaped+p.ChildCPU
+		if old, found := exited[p.PID]; found && old.Start == p.Start {
+			own, reaped = own-old.CPU, reaped-old.ChildCPU
+			delete(exited, p.PID)
+		}
+	}
+	for _, p := range exited {
+		reaped -= p.CPU + p.ChildCPU
+	}
+	return max(own, 0) + max(reaped, 0)
+}
+
+// memoryOf counts shared pages once. Summing RSS would count PostgreSQL's buffers once per backend,
+// and reading PSS walks every page table.
+func memoryOf(processes []guardian.ProcessSnapshot) int64 {
+	var private, shared int64
+	for _, p := range processes {
+		private, shared = private+p.Resident-p.Shared, max(shared, p.Shared)
+	}
+	return private + shared
+}
+
+func (s *sampler) query(node sup.NodeName, q sup.UsageQuery) sup.Usage {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.refresh()
+	var list []sup.CommandUsage
+	total := sup.NodeUsage{Node: node}
+	for k, c := range s.commands {
+		if !q.Matches(k) {
+			continue
+		}
+		u := sup.CommandUsage{
+			Supervisor: k.Supervisor, Child: k.Child, Node: node, Incarnation: c.last.Inc.Token(),
+			UsageSample: c.current.sample(), CPUSeconds: c.cpu.Seconds(), Processes: len(c.last.Processes), Status: c.last.Status,
+			OutsideLimits: c.last.Escaped,
+		}
+		if q.History && q.Child != "" {
+			for _, p := range c.history {
+				u.History = append(u.History, p.sample())
+			}
+		}
+		list = append(list, u)
+		total.Commands, total.CPU, total.MemoryBytes = len(list), total.CPU+u.CPU, total.MemoryBytes+u.MemoryBytes
+	}
+	return sup.Usage{Commands: q.Top(list), Nodes: []sup.NodeUsage{total}}
+}

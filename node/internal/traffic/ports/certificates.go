@@ -1,0 +1,248 @@
+package ports
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/traffic/certs"
+	"github.com/supnode/supnode/node/internal/traffic/proxy"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// methodCertificates asks any server for secrets of routes: []string → map[string]certificate.
+const methodCertificates = "certificates"
+
+// maxCertificatesAsked bounds the size of a reply.
+const maxCertificatesAsked = 32
+
+// certificate is what a node may know about a secret in fsm.Services.Secrets.
+type certificate struct {
+	Version    int64  `cbor:"1,keyasint"`
+	Served     bool   `cbor:"2,keyasint,omitempty"` // the node serves a route that has it
+	PEM        []byte `cbor:"3,keyasint,omitempty"` // only if Served
+	Expires    int64  `cbor:"4,keyasint,omitempty"` // Unix seconds
+	Problem    string `cbor:"5,keyasint,omitempty"`
+	Thumbprint string `cbor:"6,keyasint,omitempty"` // of fsm.ACMEAccount
+}
+
+// describe returns the parts of a sup.RouteInfo.
+func (c certificate) describe() (expires *time.Time, problems []string) {
+	if c.Expires != 0 {
+		expires = new(time.Unix(c.Expires, 0).UTC())
+	}
+	if c.Problem != "" {
+		problems = append(problems, c.Problem)
+	}
+	if expires == nil && c.Problem == "" {
+		problems = append(problems, sup.NoCertificateYet)
+	} else if expires != nil && time.Now().After(*expires) {
+		problems = append(problems, "the certificate has expired")
+	}
+	return expires, problems
+}
+
+// servedSecrets returns the secrets whose keys a node needs.
+func (t *table) servedSecrets(node sup.NodeName) map[string]bool {
+	served := map[string]bool{}
+	for i := range t.Routes {
+		if r := &t.Routes[i]; r.ServedBy(node) {
+			served[r.Secret] = true
+		}
+	}
+	return served
+}
+
+// readCertificates answers a node from this server's state. It omits the secrets that it cannot decrypt.
+func (r *Router) readCertificates(from sup.NodeName, names []string) map[string]certificate {
+	return r.table.load().certificates(from, names, func(name string, version int64) (value []byte) {
+		var stored *fsm.Secret
+		if state := r.source.FSM(); state != nil {
+			state.View(func(s *fsm.State) { stored = s.Secret(name) })
+		}
+		if stored != nil && stored.UpdatedAt == version { // a table that is behind cannot tell who may have the key
+			value, _ = r.keys.Value(stored) // the node asks another server
+		}
+		return value
+	})
+}
+
+// certificates returns what a node may know of the secrets that routes have and that read provides.
+func (t *table) certificates(node sup.NodeName, names []string, read func(name string, version int64) []byte) map[string]certificate {
+	found, served := map[string]certificate{}, t.servedSecrets(node)
+	for _, name := range names[:min(len(names), maxCertificatesAsked)] {
+		version, routed := t.Secrets[name]
+		if !routed {
+			continue
+		}
+		if value := read(name, version); value != nil {
+			c := newCertificate(name, value)
+			if c.Version, c.Served = version, served[name]; !c.Served {
+				c.PEM = nil
+			}
+			found[name] = c
+		}
+	}
+	return found
+}
+
+func newCertificate(name string, value []byte) (c certificate) {
+	if name == fsm.ACMEAccount {
+		c.Thumbprint, _ = certs.Thumbprint(value) // the leader reports a damaged key
+		return c
+	}
+	if _, managed := fsm.ACMEHost(name); managed {
+		record, _ := certs.ParseRecord(value) // likewise
+		if record.Error != "" {
+			c.Problem = fmt.Sprintf("cannot obtain a certificate: %s; the next attempt is at %s", record.Error, record.Next.UTC().Format(time.RFC3339))
+		}
+		if value = record.PEM; value == nil {
+			return c
+		}
+	}
+	if cert, err := certs.Parse(value); err != nil {
+		c.Problem = fmt.Sprintf("secret %s is unusable: %s", name, err)
+	} else {
+		c.PEM, c.Expires = value, cert.Leaf.NotAfter.Unix()
+	}
+	return c
+}
+
+func (r *Router) held() map[string]certificate {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.certificates
+}
+
+func (r *Router) setCertificates(all map[string]certificate) {
+	config := proxy.RouteConfig{Certificates: map[string][]byte{}, Thumbprint: all[fsm.ACMEAccount].Thumbprint,
+		HTTPSPort: portOf(r.config.HTTPS), Trusted: r.config.Trusted}
+	for name, c := range all {
+		config.Certificates[name] = c.PEM
+	}
+	r.Proxy.Configure(func(c *proxy.Config) { c.Routes = config })
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.certificates = all
+}
+
+// followCertificates fetches the secrets that the table names, until ctx is done. It needs no leader.
+func (r *Router) followCertificates(ctx context.Context) {
+	for turn := rand.Uint(); ctx.Err() == nil; {
+		t, held := r.table.load(), r.held()
+		served, next := t.servedSecrets(r.peers.Name), map[string]certificate{}
+		var stale []string
+		for name, version := range t.Secrets {
+			c, ok := held[name]
+			if ok {
+				next[name] = c
+			}
+			if c.Version != version || c.Served != served[name] {
+				stale = append(stale, name)
+			}
+		}
+		changed := len(next) != len(held)
+		for names := range slices.Chunk(stale, maxCertificatesAsked) {
+			turn++
+			for name, c := range r.fetchCertificates(ctx, names, turn) {
+				if c.Version == t.Secrets[name] && c.Served == served[name] {
+					next[name], changed = c, true
+				}
+			}
+		}
+		if changed {
+			r.setCertificates(next)
+		}
+		var retry <-chan time.Time
+		if len(stale) > 0 {
+			retry = time.After(tableRetry/4 + r.peers.BackgroundPause())
+		}
+		select {
+		case <-t.outdated:
+		case <-retry:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// fetchCertificates reads the local state, or asks the server whose turn it is.
+func (r *Router) fetchCertificates(ctx context.Context, names []string, turn uint) map[string]certificate {
+	found := r.readCertificates(r.peers.Name, names)
+	if len(found) < len(names) {
+		ctx, cancel := context.WithTimeout(ctx, r.peers.Port.Timeout(callTimeout))
+		defer cancel()
+		servers := r.peers.Book.All()
+		server := servers[turn%uint(len(servers))]
+		var reply map[string]certificate
+		if r.peers.Port.Call(ctx, server.Addr, server.Name, methodCertificates, names, &reply) == nil {
+			maps.Copy(found, reply)
+		}
+	}
+	return found
+}
+
+// CertificateHosts returns the hosts of the routes that use a secret.
+func (r *Router) CertificateHosts(secret string) (hosts []string) {
+	for _, route := range r.table.load().Routes {
+		if route.Secret == secret {
+			hosts = append(hosts, route.Host)
+		}
+	}
+	return hosts
+}
+
+// ACMEHosts returns the hosts for which the cluster obtains certificates.
+func (r *Router) ACMEHosts() (hosts []string) {
+	for _, route := range r.table.load().Routes {
+		if route.UsesACME() {
+			hosts = append(hosts, route.Host)
+		}
+	}
+	return hosts
+}
+
+// expiryNotice is how long before its end a certificate from a secret is a problem. The cluster renews
+// the others, and reports if that fails.
+const expiryNotice = 30 * 24 * time.Hour
+
+// CertificateProblems yields what is wrong with the certificate of each host, and the first of its routes.
+func (r *Router) CertificateProblems(yield func(fsm.Route, string) bool) {
+	held, seen := r.held(), map[string]bool{}
+	for _, route := range r.table.load().Routes {
+		if route.Secret == "" || seen[route.Host] {
+			continue
+		}
+		seen[route.Host] = true
+		expires, problems := held[route.Secret].describe()
+		if len(problems) == 0 && !route.UsesACME() && time.Until(*expires) < expiryNotice {
+			problems = append(problems, fmt.Sprintf("the certificate expires on %s; put a new one in secret %s", expires.Format(time.DateOnly), route.Secret))
+		}
+		if len(problems) > 0 && !yield(route, strings.Join(problems, "; ")) {
+			return
+		}
+	}
+}
+
+var descExpiry = prometheus.NewDesc("supnode_route_certificate_expiry_timestamp_seconds",
+	"When the certificate of a host expires, or 0 if there is none.", []string{"host"}, nil)
+
+// Describe implements prometheus.Collector.
+func (r *Router) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (r *Router) Collect(out chan<- prometheus.Metric) {
+	held, seen := r.held(), map[string]bool{}
+	for _, route := range r.table.load().Routes {
+		if route.Secret != "" && route.ServedBy(r.peers.Name) && !seen[route.Host] {
+			seen[route.Host] = true
+			out <- prometheus.MustNewConstMetric(descExpiry, prometheus.GaugeValue, float64(held[route.Secret].Expires), route.Host)
+		}
+	}
+}

@@ -1,0 +1,34 @@
+package ports
+
+import (
+	"slices"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/node/internal/traffic/proxy"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Siblings implements guardian.Network.
+func (p *Publisher) Siblings(k sup.Key, inc sup.Incarnation) (names []string, listed bool, outdated <-chan struct{}) {
+	t := p.table.load()
+	i := slices.IndexFunc(t.Networks, func(n fsm.Network) bool { return n.Supervisor == k.Supervisor })
+	if i < 0 {
+		return nil, false, t.outdated
+	}
+	for _, sibling := range t.Networks[i].Siblings {
+		names = append(names, sibling.Names()...)
+	}
+	return names, slices.ContainsFunc(t.Networks[i].Clients, func(b fsm.Backend) bool { return b.Key == k && b.Inc == inc }), t.outdated
+}
+
+// ServeSiblings implements guardian.Network.
+func (p *Publisher) ServeSiblings(n sup.Name, socket inplace.Socket) (remove func()) {
+	return p.Proxy.Listen(proxy.NamesListener(n), socket)
+}
+
+// Reserves implements guardian.Network.
+func (p *Publisher) Reserves(port int) bool {
+	_, found := slices.BinarySearch(p.table.load().Reserved, port)
+	return found
+}

@@ -1,0 +1,166 @@
+package ports
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/request"
+	"github.com/supnode/supnode/node/internal/traffic/proxy"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// publishTicket opens the carrier for published ports. It is no secret: the destination checks each
+// connection against its own table.
+const publishTicket = "publish"
+
+// bindRetry is the pause before a node tries again to open a port.
+const bindRetry = 250 * time.Millisecond
+
+// defaultAddr is the address of ports that only local clients use. It needs no permission.
+var defaultAddr = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+
+// Publisher opens the published ports of one node, and is the host of the proxy that serves them.
+type Publisher struct {
+	*Service
+	Proxy  *proxy.Manager
+	source Source
+	allow  []netip.Prefix
+	table  tableHolder
+
+	inherited map[sup.ListenAddr]inplace.Socket // from Restore until Run serves them
+
+	mu    sync.Mutex
+	binds map[sup.ListenAddr]error // the result of the latest attempt to listen
+}
+
+// Publish registers the handlers for published ports. Besides loopback, ports may listen on the
+// addresses in allow. The caller must call Run.
+func (s *Service) Publish(source Source, allow []netip.Prefix, m *proxy.Manager) *Publisher {
+	p := &Publisher{Service: s, Proxy: m, source: source, allow: allow, binds: map[sup.ListenAddr]error{}}
+	p.table.init()
+	p.registerHandlers()
+	s.publisher.Store(p)
+	return p
+}
+
+// Run keeps the table of services, the listeners and the proxy up to date until ctx is done.
+func (p *Publisher) Run(ctx context.Context) {
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	tasks.Go(func() { p.followTable(ctx) })
+	tasks.Go(func() { p.Proxy.Run(ctx, p) })
+	listeners := map[sup.ListenAddr]context.CancelFunc{}
+	for {
+		t := p.table.load()
+		p.Proxy.Configure(func(c *proxy.Config) { c.Services = p.table.load().Services })
+		for listen, stop := range listeners {
+			if !t.listens(listen, p.peers.Name) {
+				stop()
+				delete(listeners, listen)
+				p.mu.Lock()
+				delete(p.binds, listen)
+				p.mu.Unlock()
+			}
+		}
+		for listen := range t.ports {
+			if listeners[listen] == nil && t.listens(listen, p.peers.Name) {
+				stop, cancel := context.WithCancel(p.accepting)
+				listeners[listen] = cancel
+				socket := p.inherited[listen]
+				delete(p.inherited, listen)
+				tasks.Go(func() { p.listen(ctx, stop, listen, socket) })
+			}
+		}
+		for _, socket := range p.inherited {
+			socket.Close() // its port is no longer published
+		}
+		p.inherited = nil
+		select {
+		case <-t.outdated:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// listen keeps one port open until stop or ctx is done. It opens a socket unless it is given one.
+func (p *Publisher) listen(ctx, stop context.Context, listen sup.ListenAddr, socket inplace.Socket) {
+	for socket == nil {
+		if stop.Err() != nil || ctx.Err() != nil {
+			return
+		}
+		if l, err := p.bind(listen, net.ListenConfig{}); err == nil {
+			socket = l.(*net.TCPListener)
+		} else {
+			p.recordBind(listen, err)
+			_ = p.life.Sleep(stop, bindRetry) // the loop checks
+		}
+	}
+	p.recordBind(listen, nil)
+	defer p.Proxy.Listen(proxy.PortListener(listen), socket)()
+	select {
+	case <-stop.Done():
+	case <-ctx.Done():
+	}
+}
+
+// allows reports whether publish.allow permits an address.
+func (p *Publisher) allows(listen sup.ListenAddr) bool {
+	ip := listen.AddrPort().Addr()
+	return ip == defaultAddr || slices.ContainsFunc(p.allow, func(allowed netip.Prefix) bool { return allowed.Contains(ip) })
+}
+
+var errNotAllowed = errors.New("the address is not in the node's publish.allow")
+
+func (p *Publisher) bind(listen sup.ListenAddr, config net.ListenConfig) (net.Listener, error) {
+	if !p.allows(listen) {
+		return nil, errNotAllowed
+	}
+	network := "tcp"
+	if listen.AddrPort().Addr().Is4() {
+		network = "tcp4" // or 0.0.0.0 would include IPv6
+	}
+	return config.Listen(context.Background(), network, string(listen))
+}
+
+func (p *Publisher) recordBind(listen sup.ListenAddr, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err != nil && p.binds[listen] == nil {
+		p.log.Info("cannot listen on a published port; retrying", "listen", listen, "error", err)
+	}
+	p.binds[listen] = err
+}
+
+// DialChild implements proxy.Host. The table learns of a failed recheck later than the node does, and
+// not at all without a leader.
+func (p *Publisher) DialChild(ctx context.Context, t proxy.Target) (socket *net.TCPConn, release func(), err error) {
+	if r := p.runner.Load(); !t.LastResort && r != nil && r.Unready(t.Key, t.Inc) {
+		return nil, nil, request.NotRunning(t.Key, "is unready")
+	}
+	conn, err := p.dialCommand(ctx, (*guardian.Runner).DialService, connectRequest{t.Key, t.Inc, t.Port})
+	if err != nil {
+		return nil, nil, err
+	}
+	if t.Route {
+		p.runner.Load().ExtendDrain(t.Key, t.Inc)
+	}
+	socket, release = conn.(interface{ Detach() (*net.TCPConn, func()) }).Detach()
+	return socket, release, nil
+}
+
+// DialNode implements proxy.Host.
+func (p *Publisher) DialNode(ctx context.Context, node sup.NodeName) (net.Conn, error) {
+	return p.peers.Port.DialTunnel(ctx, cmp.Or(p.table.load().addrs[node], p.peers.Book.Addr(node)), node, publishTicket)
+}
+
+// Latency implements proxy.Host.
+func (p *Publisher) Latency() time.Duration { return p.peers.Port.Timeout(0) }

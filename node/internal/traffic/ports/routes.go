@@ -1,0 +1,300 @@
+package ports
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/secretkeys"
+	"github.com/supnode/supnode/node/internal/traffic/proxy"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// methodRoutes asks a node about its listeners for routes: a host → routeStatus.
+const methodRoutes = "routes"
+
+// challengeWait is how long the leader waits for the nodes before it orders a certificate.
+const challengeWait = 10 * time.Second
+
+// RouteConfig is a node's configuration of routes.
+type RouteConfig struct {
+	HTTP, HTTPS string // HOST:PORT
+	Trusted     []netip.Prefix
+}
+
+// Router opens the listeners of routes, and gives the proxy their certificates.
+type Router struct {
+	*Publisher
+	config  RouteConfig
+	keys    *secretkeys.Keys
+	sockets [2]webSocket
+
+	mu           sync.Mutex             // also guards the errors of the sockets
+	certificates map[string]certificate // by secret; replaced by each change
+}
+
+// webSocket is the listener for HTTP or for HTTPS.
+type webSocket struct {
+	proxy.Listener
+	addr      string
+	inherited inplace.Socket // from Restore
+	remove    func()         // set while it is open
+	err       error          // of the latest attempt to listen
+}
+
+func (s *webSocket) neededBy(t *table, node sup.NodeName) bool {
+	return slices.ContainsFunc(t.Routes, func(r fsm.Route) bool {
+		return r.ServedBy(node) && (r.Secret != "" || s.Listener == proxy.HTTPListener)
+	})
+}
+
+// Route registers the handlers for routes. The caller must call Run.
+func (p *Publisher) Route(config RouteConfig, keys *secretkeys.Keys) *Router {
+	r := &Router{Publisher: p, config: config, keys: keys,
+		sockets: [2]webSocket{{Listener: proxy.HTTPListener, addr: config.HTTP}, {Listener: proxy.HTTPSListener, addr: config.HTTPS}}}
+	peers.Handle(p.peers.Port, methodCertificates, func(_ context.Context, from sup.NodeName, names []string) (any, error) {
+		return r.readCertificates(from, names), nil
+	})
+	peers.Handle(p.peers.Port, methodRoutes, func(ctx context.Context, from sup.NodeName, host string) (any, error) {
+		if err := p.cluster.Authorize(ctx, from, sup.RoleViewer); err != nil {
+			return nil, err
+		}
+		return r.status(host), nil
+	})
+	r.setCertificates(nil)
+	return r
+}
+
+// Run keeps the listeners and the certificates up to date until ctx is done.
+func (r *Router) Run(ctx context.Context) {
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	tasks.Go(func() { r.followCertificates(ctx) })
+	for stopping := r.accepting.Done(); ; {
+		t, stop := r.table.load(), ctx.Err() != nil || r.accepting.Err() != nil
+		// A listener must not reach the proxy before its routes do.
+		r.Proxy.Configure(func(c *proxy.Config) { c.Services = r.table.load().Services })
+		var retry <-chan time.Time
+		for i := range r.sockets {
+			s := &r.sockets[i]
+			if r.updateSocket(s, !stop && s.neededBy(t, r.peers.Name)) != nil {
+				retry = time.After(bindRetry)
+			}
+		}
+		if stop {
+			return
+		}
+		select {
+		case <-t.outdated:
+		case <-retry:
+		case <-stopping:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (r *Router) updateSocket(s *webSocket, needed bool) (err error) {
+	socket := s.inherited
+	s.inherited = nil
+	switch {
+	case !needed && socket != nil:
+		socket.Close()
+	case !needed && s.remove != nil:
+		s.remove()
+		s.remove = nil
+	case needed && s.remove == nil:
+		if socket == nil {
+			var l net.Listener
+			l, err = net.Listen("tcp", s.addr)
+			socket, _ = l.(*net.TCPListener)
+		}
+		if err == nil {
+			s.remove = r.Proxy.Listen(s.Listener, socket)
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err != nil && s.err == nil {
+		r.log.Info("cannot listen for routes; retrying", "listen", s.addr, "error", err)
+	}
+	s.err = err
+	return err
+}
+
+// routesPart is the name of savedRouter in a handover. Version 4 has none.
+const routesPart = "routes"
+
+type savedRouter struct {
+	Addrs        [2]string
+	Certificates map[string]certificate
+}
+
+// Save adds the certificates to a handover. The proxy's manager saves the listeners.
+func (r *Router) Save(h *inplace.Handover) {
+	h.Put(routesPart, savedRouter{[2]string{r.config.HTTP, r.config.HTTPS}, r.held()})
+}
+
+// Restore is the inverse of Save. Call it before Run.
+func (r *Router) Restore(h *inplace.Handover) (err error) {
+	if h.Parts[routesPart] == nil {
+		return nil
+	}
+	var saved savedRouter
+	if err := h.Get(routesPart, &saved); err != nil {
+		return err
+	}
+	r.setCertificates(saved.Certificates)
+	for i := range r.sockets {
+		if s := &r.sockets[i]; s.addr == saved.Addrs[i] { // otherwise it is closed with the handover
+			if s.inherited, err = h.TakeListener(s.String()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// routeStatus is a node's answer to methodRoutes.
+type routeStatus struct {
+	Listeners [2]portStatus `cbor:"1,keyasint"`           // HTTP and HTTPS
+	Addrs     [2]string     `cbor:"2,keyasint"`           // likewise
+	Answers   bool          `cbor:"3,keyasint,omitempty"` // it knows the host and the ACME account
+}
+
+func (r *Router) status(host string) (status routeStatus) {
+	t := r.table.load()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := range r.sockets {
+		s := &r.sockets[i]
+		status.Addrs[i], status.Listeners[i] = s.addr, portStatus{Open: s.err == nil && s.neededBy(t, r.peers.Name), InUse: errors.Is(s.err, syscall.EADDRINUSE)}
+		if errno, ok := errors.AsType[syscall.Errno](s.err); ok {
+			status.Listeners[i].Problem = errno.Error()
+		} else if s.err != nil {
+			status.Listeners[i].Problem = s.err.Error()
+		}
+	}
+	account := r.certificates[fsm.ACMEAccount]
+	status.Answers = account.Thumbprint != "" && account.Version == t.Secrets[fsm.ACMEAccount] &&
+		slices.ContainsFunc(t.Routes, func(route fsm.Route) bool { return route.Host == host && route.UsesACME() })
+	return status
+}
+
+// surveyRoutes asks the live nodes that serve a route. Silent nodes are omitted.
+func (r *Router) surveyRoutes(ctx context.Context, t *table, host string) map[sup.NodeName]routeStatus {
+	ctx, cancel := context.WithTimeout(ctx, r.peers.Port.Timeout(portsTimeout))
+	defer cancel()
+	nodes := slices.DeleteFunc(slices.Clone(t.Nodes), func(n fsm.ServiceNode) bool { return !n.Live || !r.sockets[0].neededBy(t, n.Name) })
+	answers := map[sup.NodeName]routeStatus{}
+	for i, status := range peers.FanOut(nodes, func(n fsm.ServiceNode) (status *routeStatus) {
+		if n.Name == r.peers.Name {
+			return new(r.status(host))
+		}
+		if r.peers.Port.Call(ctx, n.Addr, n.Name, methodRoutes, host, &status) != nil {
+			return nil
+		}
+		return status
+	}) {
+		if status != nil {
+			answers[nodes[i].Name] = *status
+		}
+	}
+	return answers
+}
+
+// AwaitChallenge waits until the nodes can answer an ACME challenge for a host, because a failed
+// attempt is not repeated soon.
+func (r *Router) AwaitChallenge(ctx context.Context, host string) {
+	ctx, cancel := context.WithTimeout(ctx, challengeWait)
+	defer cancel()
+	for ready := false; !ready && poll.Sleep(ctx, bindRetry); {
+		answers := r.surveyRoutes(ctx, r.table.load(), host)
+		ready = len(answers) > 0
+		for _, status := range answers {
+			ready = ready && status.Answers
+		}
+	}
+}
+
+// ClosedListener is an address on which a node should serve routes, but cannot listen.
+type ClosedListener struct {
+	sup.NodeReason
+	Addr string
+	TLS  bool
+}
+
+// ClosedListeners asks the live nodes about their listeners for routes, and returns the closed ones by node.
+func (r *Router) ClosedListeners(ctx context.Context) (closed []ClosedListener) {
+	t := r.table.load()
+	answers := r.surveyRoutes(ctx, t, "")
+	type address struct{ host, listen string }
+	open := map[address]bool{} // nodes that share a host need only one listener
+	for node, status := range answers {
+		for i, l := range status.Listeners {
+			if l.Open {
+				open[address{hostOf(t.addrs[node]), status.Addrs[i]}] = true
+			}
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(answers)) {
+		status := answers[node]
+		for i, l := range status.Listeners {
+			if l.Problem != "" && !(l.InUse && open[address{hostOf(t.addrs[node]), status.Addrs[i]}]) {
+				closed = append(closed, ClosedListener{sup.NodeReason{Node: node, Reason: l.Problem}, status.Addrs[i], i == 1})
+			}
+		}
+	}
+	return closed
+}
+
+// Routes returns the status of the routes in this node's table.
+func (r *Router) Routes(ctx context.Context) (list []sup.RouteInfo) {
+	closed, certificates := r.ClosedListeners(ctx), r.held()
+	for _, route := range r.table.load().Routes {
+		info := sup.RouteInfo{URL: r.url(route), Supervisor: route.Owner.Supervisor, Child: route.Owner.Child}
+		for _, b := range route.Backends {
+			if b.Ready {
+				info.Ready++
+			}
+		}
+		if route.Secret != "" {
+			info.Expires, info.Problems = certificates[route.Secret].describe()
+		}
+		for _, l := range closed {
+			if route.ServedBy(l.Node) && (!l.TLS || route.Secret != "") {
+				info.Problems = append(info.Problems, fmt.Sprintf("node %s cannot listen on %s: %s", l.Node, l.Addr, l.Reason))
+			}
+		}
+		list = append(list, info)
+	}
+	return list
+}
+
+func (r *Router) url(route fsm.Route) string {
+	scheme, port, usual := "https", portOf(r.config.HTTPS), 443
+	if route.Secret == "" {
+		scheme, port, usual = "http", portOf(r.config.HTTP), 80
+	}
+	if port != usual {
+		route.Host += ":" + strconv.Itoa(port)
+	}
+	return scheme + "://" + strings.TrimSuffix(route.Name(), "/")
+}
+
+func portOf(addr string) int {
+	port, _ := strconv.Atoi(addr[strings.LastIndexByte(addr, ':')+1:]) // the config was validated
+	return port
+}
