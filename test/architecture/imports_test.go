@@ -73,7 +73,7 @@ var only = map[string][]string{
 	"go.etcd.io/bbolt":                  {"node/store", "node/identity", "bench"},
 	"github.com/danielgtaylor/huma/":    {"admin"},
 	"github.com/spf13/cobra":            {"cli", "test", "bench", "packaging"},
-	"go.yaml.in/yaml/v4":                {"cli/internal/compose", "internal/yamlfile"},
+	"go.yaml.in/yaml/v4":                {"cli/internal/compose", "internal/yamlfile", "test/jepsen-lite/cluster"},
 	"github.com/netresearch/go-cron":    {"internal/calendar"},
 	"github.com/chromedp/":              {"test/browser"},
 }

@@ -13,6 +13,14 @@ import (
 
 var update = flag.Bool("update", false, "regenerate golden files")
 
+// NoError ends the test if err is not nil.
+func NoError(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // Error fails the test unless err contains all of words.
 func Error(t testing.TB, err error, words ...string) {
 	t.Helper()

@@ -18,6 +18,7 @@ import (
 
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
 )
 
 const composePassword = "p4ss-of-the-db"
@@ -40,7 +41,7 @@ secrets:
 // guideBlock returns the code block of a guide that begins with the given text.
 func (s *sandbox) guideBlock(name, first string) string {
 	guide, err := os.ReadFile("../../../docs/guides/" + name + ".md")
-	s.must(err)
+	s.Must(err)
 	m := regexp.MustCompile("(?s)```\\w+\n *(" + regexp.QuoteMeta(first) + ".*?)```").FindSubmatch(guide)
 	if m == nil {
 		s.Fatalf("the guide has no block that begins with %q", first)
@@ -58,8 +59,8 @@ docker run --name old-db -v shop_pgdata:/var/lib/postgresql/data postgres true
 
 // writeComposeProject pushes the images of the databases, and writes the project.
 func (s *sandbox) writeComposeProject(postgresBin string) {
-	s.build("busybox", "")
-	s.write("base/Containerfile", fmt.Sprintf(`FROM localhost/busybox AS base
+	s.Build("busybox", "")
+	s.Write("base/Containerfile", fmt.Sprintf(`FROM localhost/busybox AS base
 RUN ln -s usr/lib /lib && ln -s usr/lib64 /lib64 && mkdir -pm 1777 /tmp && mkdir -p /data /var/lib/postgresql/data && chown app /var/lib/postgresql/data
 ENV PATH=/bin:%s:/usr/bin
 STOPSIGNAL SIGTERM
@@ -72,7 +73,7 @@ USER app
 ENV PGDATA=/var/lib/postgresql/data
 CMD ["/entrypoint"]
 `, postgresBin))
-	s.write("base/entrypoint", `#!/bin/sh -e
+	s.Write("base/entrypoint", `#!/bin/sh -e
 if [ ! -e $PGDATA/PG_VERSION ]; then
   echo "$POSTGRES_PASSWORD" > /tmp/password
   initdb --no-sync --auth=scram-sha-256 --username=shop --pwfile=/tmp/password
@@ -82,20 +83,20 @@ exec postgres "$@" -h '*' -k ''
 `)
 	s.Setenv("BUILDAH_ISOLATION", "chroot")
 	s.Setenv("SUPNODE_BUILDER", "podman")
-	s.run("builder", s.expand(`for stage in base redis postgres; do podman build -q --target $stage -t $stage base; done
+	s.RunOn("builder", s.Expand(`for stage in base redis postgres; do podman build -q --target $stage -t $stage base; done
 podman push -q redis REGISTRY/shop/redis:7; podman push -q postgres REGISTRY/shop/postgres:17`))
 
-	s.write("shop/compose.yaml", s.guideBlock("compose", "name: shop"))
-	s.write("shop/sandbox.yaml", s.expand(composeOverride))
-	s.write("shop/.env", "DB_PASSWORD="+composePassword+"\n")
-	s.write("shop/app.env", "DATABASE_URL=postgres://shop:${DB_PASSWORD}@db/postgres\nEMPTY=\nPORT=1234\nodd.name='a \"b\"\nc'\n")
-	s.write("shop/motto.txt", "always running\n")
-	s.write("shop/web/Dockerfile", "FROM localhost/base\nCOPY root /\nCMD [\"httpd\", \"-f\", \"-p\", \"8000\", \"-h\", \"/app\"]\n")
-	s.write("shop/web/root/migrate", "#!/bin/sh\nexec psql \"$DATABASE_URL\" -c \"create table $(cat /app/version) ()\"\n")
-	s.write("shop/web/root/app/version", "v1")
-	s.write("shop/web/root/app/cgi-bin/add", cgi(`psql "$DATABASE_URL" -Atc "insert into rows values ($QUERY_STRING)"`))
-	s.write("shop/web/root/app/cgi-bin/count", cgi(`psql "$DATABASE_URL" -Atc "select count(distinct n) from rows"`))
-	s.write("shop/web/root/app/cgi-bin/ping", cgi(`redis-cli -h redis ping`))
+	s.Write("shop/compose.yaml", s.guideBlock("compose", "name: shop"))
+	s.Write("shop/sandbox.yaml", s.Expand(composeOverride))
+	s.Write("shop/.env", "DB_PASSWORD="+composePassword+"\n")
+	s.Write("shop/app.env", "DATABASE_URL=postgres://shop:${DB_PASSWORD}@db/postgres\nEMPTY=\nPORT=1234\nodd.name='a \"b\"\nc'\n")
+	s.Write("shop/motto.txt", "always running\n")
+	s.Write("shop/web/Dockerfile", "FROM localhost/base\nCOPY root /\nCMD [\"httpd\", \"-f\", \"-p\", \"8000\", \"-h\", \"/app\"]\n")
+	s.Write("shop/web/root/migrate", "#!/bin/sh\nexec psql \"$DATABASE_URL\" -c \"create table $(cat /app/version) ()\"\n")
+	s.Write("shop/web/root/app/version", "v1")
+	s.Write("shop/web/root/app/cgi-bin/add", cgi(`psql "$DATABASE_URL" -Atc "insert into rows values ($QUERY_STRING)"`))
+	s.Write("shop/web/root/app/cgi-bin/count", cgi(`psql "$DATABASE_URL" -Atc "select count(distinct n) from rows"`))
+	s.Write("shop/web/root/app/cgi-bin/ping", cgi(`redis-cli -h redis ping`))
 }
 
 func cgi(command string) string {
@@ -131,7 +132,7 @@ func (h *hosts) answers(node, path, want string) {
 
 func (h *hosts) children(node string) map[sup.ChildID]sup.ChildInfo {
 	var list struct{ Children []sup.ChildInfo }
-	body, _ := get(h.Node(node).Admin + "/v1/supervisors/shop/children") // callers check the result
+	body, _ := harness.Get(h.Node(node).Admin + "/v1/supervisors/shop/children") // callers check the result
 	_ = json.Unmarshal([]byte(body), &list)
 	byID := map[sup.ChildID]sup.ChildInfo{}
 	for _, c := range list.Children {
@@ -143,7 +144,7 @@ func (h *hosts) children(node string) map[sup.ChildID]sup.ChildInfo {
 // restartedBy returns the children that get a new incarnation while a script runs.
 func (h *hosts) restartedBy(script string) string {
 	before := h.children("n1")
-	h.cli(script)
+	h.Run(script)
 	var ids []string
 	for id, c := range h.children("n1") {
 		if c.Incarnation != before[id].Incarnation || c.RestartCount != before[id].RestartCount {
@@ -164,17 +165,18 @@ func TestComposeProjectOnThreeHosts(t *testing.T) {
 		return
 	}
 	s.writeComposeProject(filepath.Dir(found[0]))
-	s.config = func(node string) string {
-		return fmt.Sprintf("routes: {http: '127.0.0.1:808%s', https: '127.0.0.1:844%[1]s'}\n", node[1:])
+	h := &hosts{s.NewHosts(harness.Config{})}
+	for i, name := range h.Names() {
+		h.Must(h.Node(name).Configure(fmt.Sprintf("routes: {http: '127.0.0.1:808%d', https: '127.0.0.1:844%[1]d'}", i+1)))
 	}
-	h := s.startHosts(3, steadyLease)
-	h.cli(oldHost + s.guideBlock("compose", "docker compose stop"))
+	h.StartNodes(h.Names()...)
+	h.Run(oldHost + s.guideBlock("compose", "docker compose stop"))
 	const apply = "supnode apply --watch 0 shop/compose.yaml shop/sandbox.yaml"
-	told := h.cli(apply)
-	h.contains(told, "the Compose project shop", "volume shop/redis-data is new")
+	told := h.Run(apply)
+	h.Contains(told, "the Compose project shop", "volume shop/redis-data is new")
 	h.answers("n1", "/cgi-bin/ping", "PONG")
-	h.contains(h.cli("supnode exec shop/web -- env"), "EMPTY=\n", "PORT=1234\n", "odd.name=a \"b\"\nc")
-	h.contains(h.cli("supnode exec shop/redis -- sh -c 'stat -c %a /run/secrets/motto; cat /run/secrets/motto'"), "444\nalways running")
+	h.Contains(h.Run("supnode exec shop/web -- env"), "EMPTY=\n", "PORT=1234\n", "odd.name=a \"b\"\nc")
+	h.Contains(h.Run("supnode exec shop/redis -- sh -c 'stat -c %a /run/secrets/motto; cat /run/secrets/motto'"), "444\nalways running")
 
 	began := time.Now()
 	if ids := h.restartedBy(apply); ids != "" {
@@ -186,11 +188,11 @@ func TestComposeProjectOnThreeHosts(t *testing.T) {
 	}
 
 	// The second version has new code and a new variable, and is deployed while rows are added.
-	s.write("shop/web/root/app/version", "v2")
-	s.run("builder", "echo RELEASE=2 >> shop/app.env")
-	secrets := h.cli("supnode secrets list")
-	told += h.cli(apply + " --dry-run")
-	if now := h.cli("supnode secrets list"); now != secrets {
+	s.Write("shop/web/root/app/version", "v2")
+	s.RunOn("builder", "echo RELEASE=2 >> shop/app.env")
+	secrets := h.Run("supnode secrets list")
+	told += h.Run(apply + " --dry-run")
+	if now := h.Run("supnode secrets list"); now != secrets {
 		t.Error("a dry run stored a secret")
 	}
 	ctx, stop := context.WithCancel(t.Context())
@@ -213,11 +215,11 @@ func TestComposeProjectOnThreeHosts(t *testing.T) {
 	wg.Wait()
 	t.Logf("%d requests during the deploy", rows)
 	h.answers("n1", "/version", "v2")
-	h.contains(h.cli(`supnode exec shop/web -- sh -c 'psql "$DATABASE_URL" -c "\\dt"'`), "v1", "v2")
-	h.contains(h.cli("supnode sup rollback shop 1 --dry-run"), "earlier values of variables")
-	told += h.cli("supnode sup export shop; supnode convert shop/compose.yaml; supnode sup history shop; supnode children list shop -o json")
-	told += h.cli("supnode events --since 1h -o json")
-	if h.contains(told, "child_started"); strings.Contains(told, composePassword) {
+	h.Contains(h.Run(`supnode exec shop/web -- sh -c 'psql "$DATABASE_URL" -c "\\dt"'`), "v1", "v2")
+	h.Contains(h.Run("supnode sup rollback shop 1 --dry-run"), "earlier values of variables")
+	told += h.Run("supnode sup export shop; supnode convert shop/compose.yaml; supnode sup history shop; supnode children list shop -o json")
+	told += h.Run("supnode events --since 1h -o json")
+	if h.Contains(told, "child_started"); strings.Contains(told, composePassword) {
 		t.Error("the password was shown")
 	}
 
@@ -226,7 +228,7 @@ func TestComposeProjectOnThreeHosts(t *testing.T) {
 	if lost == home {
 		lost = string(children["web.2"].Node)
 	}
-	h.must(h.Node(lost).Kill())
+	h.Must(h.Node(lost).Kill())
 	await.Nil(t, "both replicas to run on the remaining hosts", func() error {
 		children := h.children(home)
 		for _, id := range []sup.ChildID{"web.1", "web.2"} {
@@ -244,28 +246,28 @@ func TestComposeFailures(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.push("v1", "shop/web:1", "")
-	h := s.startHosts(1, steadyLease)
+	s.Push("v1", "shop/web:1", "")
+	h := s.startHosts(1)
 	project := func(service string) string {
-		s.write("shop/compose.yaml", s.expand("services:\n  db:\n    image: REGISTRY/shop/web:1\n    "+service))
+		s.Write("shop/compose.yaml", s.Expand("services:\n  db:\n    image: REGISTRY/shop/web:1\n    "+service))
 		return "supnode apply --watch 0 shop/compose.yaml"
 	}
 
-	s.write("shop/.env", "DB_PASSWORD="+composePassword)
-	out, _ := h.tryCLI("n1", project(`environment: [DB_PASSWORD]
+	s.Write("shop/.env", "DB_PASSWORD="+composePassword)
+	out, _ := h.Try(project(`environment: [DB_PASSWORD]
     command: sh -c 'echo "$$DB_PASSWORD was rejected"; exit 1'
   web: {image: "REGISTRY/shop/web:1", depends_on: {db: {condition: service_completed_successfully}}}`))
-	h.contains(out, "[redacted] was rejected")
+	h.Contains(out, "[redacted] was rejected")
 
-	s.write("shop/data/row", "imported")
-	s.write("shop/conf/init.sh", "#!/bin/sh\ncat /data/row\nexit 3\n")
+	s.Write("shop/data/row", "imported")
+	s.Write("shop/conf/init.sh", "#!/bin/sh\ncat /data/row\nexit 3\n")
 	apply := project(`volumes: [./data:/data, "./conf:/conf:ro"]
     healthcheck: {test: [CMD, /conf/init.sh], interval: 1s, timeout: 2s, retries: 1}
   admin: {image: "REGISTRY/shop/web:1"}
   web: {image: "REGISTRY/shop/web:1", depends_on: {db: {condition: service_healthy}}}`)
-	h.refuses(apply, "compose.yaml:4:15: ./data has files", "volumes import shop/data")
-	h.cli("tar -cC shop/data . | supnode volumes import shop/data n1")
-	h.refuses(apply, "db is not healthy", `status 3 and prints "imported"`, "sup stop shop")
-	h.awaitOutput("supnode exec shop/admin -- wget -qO- db", "v1") // as in Compose, its name leads to it meanwhile
-	h.cli("supnode sup stop shop")
+	h.Refuses(apply, "compose.yaml:4:15: ./data has files", "volumes import shop/data")
+	h.Run("tar -cC shop/data . | supnode volumes import shop/data n1")
+	h.Refuses(apply, "db is not healthy", `status 3 and prints "imported"`, "sup stop shop")
+	h.Await("supnode exec shop/admin -- wget -qO- db", "v1") // as in Compose, its name leads to it meanwhile
+	h.Run("supnode sup stop shop")
 }

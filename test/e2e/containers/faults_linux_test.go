@@ -13,6 +13,7 @@ import (
 
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -40,20 +41,21 @@ func TestContainersNeverOverlap(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.push("v1", "shop/web:stable", "")
-	h := s.startHosts(3, machine.Stretch(3*time.Second))
-	s.write("shop.yaml", fmt.Sprintf(replicated, "", s.path("volumes/trace")))
-	h.cli("supnode apply --watch 0 shop.yaml")
+	s.Push("v1", "shop/web:stable", "")
+	ttl := machine.Stretch(3 * time.Second)
+	h := &hosts{s.StartHosts(harness.Config{Timing: harness.Lease(ttl/10, ttl)})}
+	s.Write("shop.yaml", fmt.Sprintf(replicated, "", s.Path("volumes/trace")))
+	h.Run("supnode apply --watch 0 shop.yaml")
 	await.Nil(t, "every node to have the image", func() error { // a node may have been down during the apply
 		for _, name := range h.Names() {
-			if out, err := s.try(name, "podman images --quiet | grep ."); err != nil {
+			if out, err := s.On(name).Try("podman images --quiet | grep ."); err != nil {
 				return fmt.Errorf("%s: %w %s", name, err, out)
 			}
 		}
 		return nil
 	})
-	s.stopRegistry()
-	restart := func(n *cluster.Node) error { h.start(n.Name); return nil }
+	s.StopRegistry()
+	restart := (*cluster.Node).Start
 	for _, fault := range []struct {
 		name         string
 		inject, heal func(*cluster.Node) error
@@ -67,10 +69,10 @@ func TestContainersNeverOverlap(t *testing.T) {
 		h.awaitReplicas("n1", func(c sup.ChildInfo) bool { victim = c; return true })
 		node := h.Node(string(victim.Node))
 		t.Log(fault.name, node.Name)
-		s.must(fault.inject(node))
+		s.Must(fault.inject(node))
 		h.awaitReplicas(h.Others(node.Name)[0], func(c sup.ChildInfo) bool { return c.ID != victim.ID || c.Incarnation > victim.Incarnation })
-		s.must(fault.heal(node))
-		h.awaitReady()
+		s.Must(fault.heal(node))
+		h.AwaitReady()
 	}
 	h.awaitClean()
 	for i := range 3 {
@@ -92,12 +94,12 @@ func (h *hosts) awaitReplicas(node string, ok func(sup.ChildInfo) bool) {
 
 // checkTrace fails if an incarnation of a child has run after a later one.
 func (h *hosts) checkTrace(child string) {
-	text, err := os.ReadFile(h.path("volumes/trace/" + child))
-	h.must(err)
+	text, err := os.ReadFile(h.Path("volumes/trace/" + child))
+	h.Must(err)
 	var tokens []int
 	for line := range strings.FieldsSeq(string(text)) {
 		n, err := strconv.Atoi(line)
-		h.must(err)
+		h.Must(err)
 		tokens = append(tokens, n)
 	}
 	if tokens = slices.Compact(tokens); len(tokens) == 0 || !slices.IsSorted(tokens) {
@@ -110,20 +112,20 @@ func TestDeployOfMovedTagFailsNoRequest(t *testing.T) {
 	if s == nil {
 		return
 	}
-	first := s.push("v1", "shop/web:stable", "")
-	h := s.startHosts(1, steadyLease)
-	s.write("shop.yaml", fmt.Sprintf(replicated, "container_port: 80\n    publish: 8080", s.path("volumes/trace")))
-	h.cli("supnode apply --watch 0 shop.yaml")
+	first := s.Push("v1", "shop/web:stable", "")
+	h := s.startHosts(1)
+	s.Write("shop.yaml", fmt.Sprintf(replicated, "container_port: 80\n    publish: 8080", s.Path("volumes/trace")))
+	h.Run("supnode apply --watch 0 shop.yaml")
 	serves := func(version string) {
 		t.Helper()
 		for _, addr := range []string{"127.0.0.1:8080", "127.0.0.1:8000", "127.0.0.1:8001", "127.0.0.1:8002"} {
-			await.Nil(t, addr+" to serve "+version, func() error { body, _ := get(addr); return lacks(body, version) })
+			await.Nil(t, addr+" to serve "+version, func() error { body, _ := harness.Get(addr); return harness.Lacks(body, version) })
 		}
 	}
 	serves("v1")
-	s.contains(h.cli("supnode sup export shop | supnode apply --dry-run -"), "none")
-	second := s.push("v2", "shop/web:stable", "")
-	s.contains(h.cli("supnode apply --dry-run shop.yaml"), "restart", "image")
+	s.Contains(h.Run("supnode sup export shop | supnode apply --dry-run -"), "none")
+	second := s.Push("v2", "shop/web:stable", "")
+	s.Contains(h.Run("supnode apply --dry-run shop.yaml"), "restart", "image")
 
 	ctx, cancel := context.WithCancel(t.Context())
 	var load sync.WaitGroup
@@ -132,45 +134,45 @@ func TestDeployOfMovedTagFailsNoRequest(t *testing.T) {
 	answers := map[string]int{}
 	load.Go(func() {
 		for ctx.Err() == nil {
-			body, err := get("127.0.0.1:8080")
+			body, err := harness.Get("127.0.0.1:8080")
 			if answers[body]++; err != nil {
 				t.Errorf("a request failed: %v", err)
 			}
 			time.Sleep(2 * time.Millisecond) // leaves the CPU to the rollout
 		}
 	})
-	h.cli("supnode apply --watch 0 shop.yaml")
+	h.Run("supnode apply --watch 0 shop.yaml")
 	cancel()
 	if load.Wait(); answers["v1"] == 0 || answers["v2"] == 0 {
 		t.Errorf("the load did not span the rollout: %v", answers)
 	}
 	serves("v2")
-	s.contains(h.cli("supnode sup history shop"), first[:19], second[:19])
-	s.contains(h.cli("supnode ps"), "VERSION", second[:19])
-	s.contains(h.cli("supnode images list"), "shop/web", first[:19], second[:19])
+	s.Contains(h.Run("supnode sup history shop"), first[:19], second[:19])
+	s.Contains(h.Run("supnode ps"), "VERSION", second[:19])
+	s.Contains(h.Run("supnode images list"), "shop/web", first[:19], second[:19])
 
-	s.stopRegistry()
+	s.StopRegistry()
 	// A restart in place keeps the containers, and the new process can stop them.
 	const list = "podman ps -a --quiet | sort"
 	h.awaitClean()
-	before := s.run("n1", list)
-	h.cli("supnode nodes restart n1")
+	before := s.RunOn("n1", list)
+	h.Run("supnode nodes restart n1")
 	serves("v2")
-	if after := s.run("n1", list); after != before {
+	if after := s.RunOn("n1", list); after != before {
 		t.Errorf("the containers were\n%s\nand are now\n%s", before, after)
 	}
-	h.cli("supnode sup rollback --watch 0 shop 1")
+	h.Run("supnode sup rollback --watch 0 shop 1")
 	serves("v1")
 	// The node removes its own dead containers when it starts, and no others.
-	s.run("n1", "podman create --name bystander $(podman images --quiet | head -n 1)")
-	s.must(h.Node("n1").Kill())
-	h.start("n1")
-	h.awaitReady()
+	s.RunOn("n1", "podman create --name bystander $(podman images --quiet | head -n 1)")
+	s.Must(h.Node("n1").Kill())
+	h.Must(h.Node("n1").Start())
+	h.AwaitReady()
 	serves("v1")
 	h.awaitClean()
 	h.checkTrace("web.1")
-	s.must(h.Node("n1").Leave(t.Context()))
-	if left := s.run("n1", "podman ps -a --format '{{.Names}}'"); left != "bystander" {
+	s.Must(h.Node("n1").Leave(t.Context()))
+	if left := s.RunOn("n1", "podman ps -a --format '{{.Names}}'"); left != "bystander" {
 		t.Errorf("after the node has left, Podman has %q", left)
 	}
 }

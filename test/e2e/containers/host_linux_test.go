@@ -8,6 +8,7 @@ import (
 	"github.com/supnode/supnode/internal/diskspace"
 	"github.com/supnode/supnode/internal/hostmem"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -17,18 +18,18 @@ func TestImagesLeaveTheReserveOfTheDisk(t *testing.T) {
 		return
 	}
 	disk := machine.MountTmpfs(t, "/var/lib/containers/n1", "size=60m")
-	s.push("small", "shop/small:1", "")
-	s.run("builder", "head -c 55M /dev/zero > root/zeros")
-	s.push("big", "shop/big:1", "")
-	s.run("builder", "podman save -q -o big.tar big")
-	h := s.startHosts(1, steadyLease)
+	s.Push("small", "shop/small:1", "")
+	s.RunOn("builder", "head -c 55M /dev/zero > root/zeros")
+	s.Push("big", "shop/big:1", "")
+	s.RunOn("builder", "podman save -q -o big.tar big")
+	h := s.startHosts(1)
 	for _, image := range []string{registry + "/shop/big:1", "./big.tar"} {
-		h.refuses("supnode run big --image "+image, "not enough disk space", disk)
+		h.Refuses("supnode run big --image "+image, "not enough disk space", disk)
 		if err := diskspace.Check(disk, 50<<20); err != nil {
 			t.Errorf("%s was not removed: %v", image, err)
 		}
 	}
-	h.cli("supnode run small --wait --image " + registry + "/shop/small:1 -- true")
+	h.Run("supnode run small --wait --image " + registry + "/shop/small:1 -- true")
 }
 
 func TestOOMKillerPrefersContainers(t *testing.T) {
@@ -36,10 +37,10 @@ func TestOOMKillerPrefersContainers(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.push("v1", "shop/web:1", "")
-	h := s.startHosts(1, steadyLease)
+	s.Push("v1", "shop/web:1", "")
+	h := s.startHosts(1)
 	_, want := hostmem.OOMScores()
-	s.contains(h.cli("supnode run job --wait --image "+registry+`/shop/web:1 -- sh -c 'echo "[$(cat /proc/self/oom_score_adj)]"'`), fmt.Sprintf("[%d]", want))
+	s.Contains(h.Run("supnode run job --wait --image "+registry+`/shop/web:1 -- sh -c 'echo "[$(cat /proc/self/oom_score_adj)]"'`), fmt.Sprintf("[%d]", want))
 }
 
 // Images such as PostgreSQL's ask a client with a loopback address for no password.
@@ -48,17 +49,20 @@ func TestPublishedClientsAreNotLocal(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.write("root/www/cgi-bin/client", "#!/bin/sh\necho; echo from $REMOTE_ADDR")
-	s.push("v1", "shop/web:1", "")
-	h := s.startHosts(1, steadyLease)
+	s.Write("root/www/cgi-bin/client", "#!/bin/sh\necho; echo from $REMOTE_ADDR")
+	s.Push("v1", "shop/web:1", "")
+	h := s.startHosts(1)
 	for i, c := range []struct {
 		listen string
 		local  bool
 	}{{"80", false}, {"0.0.0.0:80", false}, {"127.0.0.1:80", false}, {"[::1]:80", true}} {
-		h.cli(fmt.Sprintf(`supnode run web%d --image %s/shop/web:1 --port 800%[1]d --container-port 80 --publish 900%[1]d -- httpd -f -p '%[3]s' -h /www`, i, registry, c.listen))
+		h.Run(fmt.Sprintf(`supnode run web%d --image %s/shop/web:1 --port 800%[1]d --container-port 80 --publish 900%[1]d -- httpd -f -p '%[3]s' -h /www`, i, registry, c.listen))
 		var body string
-		await.Nil(t, "the published port", func() (err error) { body, err = get(fmt.Sprintf("127.0.0.1:900%d/cgi-bin/client", i)); return err })
-		if s.contains(body, "from "); (strings.Contains(body, "127.0.0.1") || strings.Contains(body, "[::1]")) != c.local {
+		await.Nil(t, "the published port", func() (err error) {
+			body, err = harness.Get(fmt.Sprintf("127.0.0.1:900%d/cgi-bin/client", i))
+			return err
+		})
+		if s.Contains(body, "from "); (strings.Contains(body, "127.0.0.1") || strings.Contains(body, "[::1]")) != c.local {
 			t.Errorf("a program that listens on %s has a client %s", c.listen, body)
 		}
 	}

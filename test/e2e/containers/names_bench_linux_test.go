@@ -8,6 +8,7 @@ import (
 
 	"github.com/supnode/supnode/internal/privatenet"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -33,21 +34,21 @@ func BenchmarkNames(b *testing.B) {
 		return
 	}
 	forward := machine.Program(b, "bench/forward")
-	s.push("v1", "shop/web:1", "")
-	h := s.startHosts(3, steadyLease)
-	h.cli("supnode apply " + s.write("shop.yaml", s.expand(`
+	s.Push("v1", "shop/web:1", "")
+	h := s.startHosts(3)
+	h.Run("supnode apply " + s.Write("shop.yaml", s.Expand(`
 name: shop
 children:
   - {id: db, image: "REGISTRY/shop/web:1", network: private, selector: {node: n1}}
   - {id: near, image: "REGISTRY/shop/web:1", network: private, selector: {node: n1}}
   - {id: far, image: "REGISTRY/shop/web:1", network: private, selector: {node: n2}}`)))
 	for _, id := range []string{"db", "near", "far"} {
-		h.cli(fmt.Sprintf(`ip netns attach %s "$(supnode children show shop %[1]s | sed -n 's/^pid  *//p')"`, id))
+		h.Run(fmt.Sprintf(`ip netns attach %s "$(supnode children show shop %[1]s | sed -n 's/^pid  *//p')"`, id))
 	}
 	start := func(args ...string) {
 		cmd := exec.CommandContext(b.Context(), args[0], args[1:]...)
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // like the proxy
-		s.must(cmd.Start())
+		s.Must(cmd.Start())
 		b.Cleanup(func() { _ = cmd.Wait() })
 	}
 	start("nsenter", "--net=/run/netns/db", forward, "serve", ":5432")
@@ -56,14 +57,14 @@ children:
 		{"127.0.0.1:9000 namespace far", "127.0.0.1:9001"},
 		{"127.0.0.1:9001", "127.0.0.1:5432 namespace db"},
 	} {
-		start("haproxy", "-f", s.write(fmt.Sprint("haproxy", i), fmt.Sprintf(haproxyHop, hop[0], hop[1])))
+		start("haproxy", "-f", s.Write(fmt.Sprint("haproxy", i), fmt.Sprintf(haproxyHop, hop[0], hop[1])))
 	}
 	for i, client := range []string{"near", "far"} {
 		await.Nil(b, "HAProxy", func() error {
-			out, _ := s.try("builder", "printf p | nsenter --net=/run/netns/"+client+" busybox nc 127.0.0.1 9000 | tr p P")
-			return lacks(out, "P")
+			out, _ := s.Try("printf p | nsenter --net=/run/netns/" + client + " busybox nc 127.0.0.1 9000 | tr p P")
+			return harness.Lacks(out, "P")
 		})
-		fmt.Println(s.run("builder", fmt.Sprintf("nsenter --net=/run/netns/%s %s compare 'name %d' %s:5432 127.0.0.1:9000",
+		fmt.Println(s.RunOn("builder", fmt.Sprintf("nsenter --net=/run/netns/%s %s compare 'name %d' %s:5432 127.0.0.1:9000",
 			client, forward, i+1, privatenet.AddressOf("db"))))
 	}
 }

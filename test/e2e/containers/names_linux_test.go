@@ -7,12 +7,13 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
 )
 
 // inside runs a script in the file system and the network of a container.
 func (h *hosts) inside(supervisor, child, script string) (string, error) {
 	pid := fmt.Sprintf(`$(supnode children show %s %s | sed -n 's/^pid  *//p')`, supervisor, child)
-	return h.tryCLI("n1", fmt.Sprintf(`nsenter -t "%s" -m -n -u /bin/sh -c '%s'`, pid, script))
+	return h.Try(fmt.Sprintf(`nsenter -t "%s" -m -n -u /bin/sh -c '%s'`, pid, script))
 }
 
 func (h *hosts) fetches(supervisor, child, addr, want string) {
@@ -52,10 +53,10 @@ func TestPrivateContainersReachOnlyTheirSiblings(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.push("v1", "shop/web:1", "")
-	h := s.startHosts(1, steadyLease)
-	shop := s.expand(fmt.Sprintf(namedApp, "shop", 9000))
-	h.cli("supnode apply " + s.write("shop.yaml", shop) + " " + s.write("blog.yaml", s.expand(fmt.Sprintf(namedApp, "blog", 9001))))
+	s.Push("v1", "shop/web:1", "")
+	h := s.startHosts(1)
+	shop := s.Expand(fmt.Sprintf(namedApp, "shop", 9000))
+	h.Run("supnode apply " + s.Write("shop.yaml", shop) + " " + s.Write("blog.yaml", s.Expand(fmt.Sprintf(namedApp, "blog", 9001))))
 	for _, app := range []string{"shop", "blog"} {
 		h.fetches(app, "web", "db:5432", app)
 		h.fetches(app, "web", "postgres:82", app)
@@ -64,17 +65,17 @@ func TestPrivateContainersReachOnlyTheirSiblings(t *testing.T) {
 			t.Errorf("%s of 50 connections reached the database of %s: %v", out, app, err)
 		}
 	}
-	if body, err := get("127.0.0.1:9000"); body != "v1" {
+	if body, err := harness.Get("127.0.0.1:9000"); body != "v1" {
 		t.Errorf("the published port: %q, %v", body, err)
 	}
-	h.awaitOutput("busybox wget -qO- --header 'Host: shop.test' 127.0.0.1", "v1")
+	h.Await("busybox wget -qO- --header 'Host: shop.test' 127.0.0.1", "v1")
 
 	bridge, err := h.inside("shop", "db", "grep -w db /etc/hosts | cut -d\" \" -f1")
-	s.must(err)
+	s.Must(err)
 	h.fetches("shop", "db", bridge+":82", "shop")
 	for what, try := range map[string]func() (string, error){
 		"another app":             func() (string, error) { return h.inside("blog", "web", "timeout 2 wget -qO- "+bridge+":82") },
-		"the host":                func() (string, error) { return s.try("builder", "timeout 2 busybox wget -qO- "+bridge+":82") },
+		"the host":                func() (string, error) { return s.Try("timeout 2 busybox wget -qO- " + bridge + ":82") },
 		"a sibling, on loopback,": func() (string, error) { return h.inside("shop", "web", "timeout 2 wget -qO- db:81") },
 	} {
 		if out, err := try(); err == nil {
@@ -83,20 +84,20 @@ func TestPrivateContainersReachOnlyTheirSiblings(t *testing.T) {
 	}
 
 	// A running container learns of a later sibling, which may use the host's network.
-	h.cli("supnode apply " + s.write("shop.yaml", shop+s.expand(`  - {id: api, count: 2, port: 8000, image: "REGISTRY/shop/web:1", ready: {http: /}}
+	h.Run("supnode apply " + s.Write("shop.yaml", shop+s.Expand(`  - {id: api, count: 2, port: 8000, image: "REGISTRY/shop/web:1", ready: {http: /}}
   - {id: agent, per_node: true, port: 8010, image: "REGISTRY/shop/web:1", ready: {http: /}}`)))
 	for _, addr := range []string{"api:8000", "api:8000", "agent:8010"} {
 		h.fetches("shop", "web", addr, "v1")
 	}
 	for i, target := range []string{"shop/db", "shop/db:81"} { // at its bridge address and on loopback
-		h.cli(fmt.Sprintf("exec > /dev/null 2>&1; supnode forward 910%d %s &", i, target))
-		h.awaitOutput(fmt.Sprint("busybox wget -qO- 127.0.0.1:910", i), "shop")
+		h.Run(fmt.Sprintf("exec > /dev/null 2>&1; supnode forward 910%d %s &", i, target))
+		h.Await(fmt.Sprint("busybox wget -qO- 127.0.0.1:910", i), "shop")
 	}
 	const networkFiles = "find /run /dev/shm -name verdict"
-	h.contains(h.cli(networkFiles), "verdict")
-	h.cli("supnode sup stop shop; supnode sup stop blog")
-	h.awaitOutput("echo left: $("+networkFiles+"; ls /run/netns).", "left: .")
-	h.awaitOutput("busybox wget -qO- $SUPNODE_ADDR/metrics", "supnode_proxy_running 0")
+	h.Contains(h.Run(networkFiles), "verdict")
+	h.Run("supnode sup stop shop; supnode sup stop blog")
+	h.Await("echo left: $("+networkFiles+"; ls /run/netns).", "left: .")
+	h.Await("busybox wget -qO- $SUPNODE_ADDR/metrics", "supnode_proxy_running 0")
 }
 
 func TestPrivateContainerDoesNotStartWithoutItsRules(t *testing.T) {
@@ -104,12 +105,12 @@ func TestPrivateContainerDoesNotStartWithoutItsRules(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.push("v1", "shop/web:1", "")
+	s.Push("v1", "shop/web:1", "")
 	s.intercept("ip6tables-restore", "echo no such table; exit 1")
-	h := s.startHosts(1, steadyLease)
-	h.refuses("supnode apply "+s.write("shop.yaml", s.expand(`{name: shop, children: [{id: db, image: "REGISTRY/shop/web:1", network: private,
+	h := s.startHosts(1)
+	h.Refuses("supnode apply "+s.Write("shop.yaml", s.Expand(`{name: shop, children: [{id: db, image: "REGISTRY/shop/web:1", network: private,
 		volumes: ["VOLUMES/trace:/trace"], command: touch, args: [/trace/ran]}]}`)), "cannot set up the private network", "no such table")
-	if _, err := os.Stat(s.path("volumes/trace/ran")); err == nil {
+	if _, err := os.Stat(s.Path("volumes/trace/ran")); err == nil {
 		t.Error("the program ran")
 	}
 }
@@ -119,23 +120,23 @@ func TestPrivateContainerStartsAcrossARestartInPlace(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.push("v1", "shop/web:1", "")
+	s.Push("v1", "shop/web:1", "")
 	s.intercept("podman", `case " $* " in *" run "*) touch $dir/held; until [ -e $dir/go ]; do sleep 0.1; done;; esac`)
-	h := s.startHosts(1, steadyLease)
-	h.cli("exec > /dev/null 2>&1; supnode apply " + s.write("shop.yaml", s.expand(`{name: shop, children: [{id: web, count: 1, image: "REGISTRY/shop/web:1",
+	h := s.startHosts(1)
+	h.Run("exec > /dev/null 2>&1; supnode apply " + s.Write("shop.yaml", s.Expand(`{name: shop, children: [{id: web, count: 1, image: "REGISTRY/shop/web:1",
 		network: private, tty: true, user: app, hostname: frontend}]}`)) + " &")
 	s.awaitFile("held")
-	h.cli("supnode nodes restart n1")
-	s.write("go", "")
-	h.cli("supnode wait shop") // until then, the PID is Podman's
-	h.awaitOutput("supnode logs shop", "serving")
+	h.Run("supnode nodes restart n1")
+	s.Write("go", "")
+	h.Run("supnode wait shop") // until then, the PID is Podman's
+	h.Await("supnode logs shop", "serving")
 	h.fetches("shop", "web.1", "web:80", "v1")
 	h.fetches("shop", "web.1", "frontend:80", "v1")
 }
 
 // startSeparateHosts starts three servers, each in its own network, which run the binary ./supnode.
 func (s *sandbox) startSeparateHosts() {
-	s.run("builder", `mkdir -p volumes/trace; cp $`+envBinary+` supnode; ./supnode tls init n1 n2 n3
+	s.RunOn("builder", `mkdir -p volumes/trace; cp $BINARY supnode; ./supnode tls init n1 n2 n3
 		ip link add lan type bridge; ip addr add 10.99.0.254/24 dev lan; ip link set lan up
 		for i in 1 2 3; do
 			touch /run/net$i; unshare --net=/run/net$i true
@@ -144,29 +145,29 @@ func (s *sandbox) startSeparateHosts() {
 		done`)
 	for i := 1; i <= 3; i++ {
 		name := fmt.Sprint("n", i)
-		config := s.write(name+".yaml", fmt.Sprintf(`
+		config := s.Write(name+".yaml", fmt.Sprintf(`
 node: {name: %s, data_dir: ./%[1]s}
-cluster: {lease_ttl: %s, servers: [{name: n1, addr: "10.99.0.1:7100"}, {name: n2, addr: "10.99.0.2:7100"}, {name: n3, addr: "10.99.0.3:7100"}]}
+cluster: {lease_ttl: 20s, servers: [{name: n1, addr: "10.99.0.1:7100"}, {name: n2, addr: "10.99.0.2:7100"}, {name: n3, addr: "10.99.0.3:7100"}]}
 rpc: {tls: {ca: ca.pem, cert: %[1]s.pem, key: %[1]s-key.pem}}
-admin: {listen: "10.99.0.%[3]d:8100", insecure: true}
+admin: {listen: "10.99.0.%[2]d:8100", insecure: true}
 exec: {enabled: true, cgroup: "off", containers: {images: [uploaded], volumes: [%q]}, uploads: %q}
-`, name, steadyLease, i, s.path("volumes/**"), s.path(name+".uploads")))
-		s.must(os.Chmod(config, 0o600))
-		log, err := os.Create(s.path(name + ".log"))
-		s.must(err)
-		s.useStorage(name)
-		node := exec.Command("nsenter", fmt.Sprint("--net=/run/net", i), s.path("supnode"), "start", "--config", config)
+`, name, i, s.Path("volumes/**"), s.Path(name+".uploads")))
+		s.Must(os.Chmod(config, 0o600))
+		log, err := os.Create(s.Path(name + ".log"))
+		s.Must(err)
+		s.UseStorage(name)
+		node := exec.Command("nsenter", fmt.Sprint("--net=/run/net", i), s.Path("supnode"), "start", "--config", config)
 		node.Stderr = log
-		s.must(node.Start())
+		s.Must(node.Start())
 		s.Cleanup(func() {
 			_, _, _ = node.Process.Kill(), node.Wait(), log.Close()
 			if s.Failed() {
-				s.Log(s.run("builder", "tail -40 "+name+".log"))
+				s.Log(s.RunOn("builder", "tail -40 "+name+".log"))
 			}
 		})
 	}
 	await.Nil(s.TB, "three nodes", func() error {
-		_, err := s.try("builder", separateCLI+`test "$(./supnode nodes list | grep -cw up)" = 3`)
+		_, err := s.Try(separateCLI + `test "$(./supnode nodes list | grep -cw up)" = 3`)
 		return err
 	})
 }
@@ -189,11 +190,11 @@ func TestPooledConnectionsSurviveAnUpgrade(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.write("root/query", query)
-	s.build("app", "")
-	s.run("builder", "podman save -q -o app.tar app")
+	s.Write("root/query", query)
+	s.Build("app", "")
+	s.RunOn("builder", "podman save -q -o app.tar app")
 	s.startSeparateHosts()
-	s.write("shop.yaml", s.expand(`
+	s.Write("shop.yaml", s.Expand(`
 name: shop
 children:
   - {id: db, image: ./app.tar, network: private, selector: {node: n2}, command: nc, args: [-ll, -p, "5432", -e, /bin/cat], ready: {tcp: "127.0.0.1:5432"}}
@@ -212,16 +213,16 @@ children:
 `))
 	cli := func(script string) string {
 		t.Helper()
-		return s.run("builder", separateCLI+script)
+		return s.RunOn("builder", separateCLI+script)
 	}
 	awaitQueries := func() {
 		t.Helper()
-		s.run("builder", "rm -f volumes/trace/query.*")
+		s.RunOn("builder", "rm -f volumes/trace/query.*")
 		await.Nil(t, "answers on all connections", func() error {
-			if failed, err := os.ReadFile(s.path("volumes/trace/failed")); err == nil {
+			if failed, err := os.ReadFile(s.Path("volumes/trace/failed")); err == nil {
 				t.Fatalf("queries failed:\n%s", failed)
 			}
-			return lacks(s.run("builder", "ls volumes/trace"), "query.1", "query.2", "query.3", "query.short")
+			return harness.Lacks(s.RunOn("builder", "ls volumes/trace"), "query.1", "query.2", "query.3", "query.short")
 		})
 	}
 	t.Log(cli("./supnode apply shop.yaml"))

@@ -3,6 +3,8 @@ package containers
 import (
 	"os"
 	"testing"
+
+	"github.com/supnode/supnode/test/harness"
 )
 
 const optionsManifest = `name: shop
@@ -33,25 +35,25 @@ func TestContainerOptions(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.build("base", "--change 'VOLUME /db/data' --change 'VOLUME /cache'")
-	s.withHealthcheck("base", "db", `test "$SUPNODE_PROBE" = ready && cp /db/data/rows /db/probed`)
-	s.run("builder", "podman save -q -o db.tar db db:second-tag")
-	h := s.startHosts(1, steadyLease)
-	s.write("shop.yaml", s.expand(optionsManifest))
-	out := h.cli("supnode apply --watch 0 shop.yaml")
-	if s.contains(out, `shop/db: its image keeps data in "/cache"`); lacks(out, "/db/data") == nil {
+	s.Build("base", "--change 'VOLUME /db/data' --change 'VOLUME /cache'")
+	s.BuildWithHealthcheck("base", "db", `test "$SUPNODE_PROBE" = ready && cp /db/data/rows /db/probed`)
+	s.RunOn("builder", "podman save -q -o db.tar db db:second-tag")
+	h := s.startHosts(1)
+	s.Write("shop.yaml", s.Expand(optionsManifest))
+	out := h.Run("supnode apply --watch 0 shop.yaml")
+	if s.Contains(out, `shop/db: its image keeps data in "/cache"`); harness.Lacks(out, "/db/data") == nil {
 		t.Error("the apply warned about a volume below a mount")
 	}
-	h.awaitOutput("supnode logs shop/db", "pid=1 host=db.test seeded private stdin", "size=2048k", "size=1024k")
+	h.Await("supnode logs shop/db", "pid=1 host=db.test seeded private stdin", "size=2048k", "size=1024k")
 	for _, name := range []string{"volumes/data/rows", "volumes/probed"} {
-		if text, err := os.ReadFile(s.path(name)); string(text) != "row\n" {
+		if text, err := os.ReadFile(s.Path(name)); string(text) != "row\n" {
 			t.Errorf("%s has %q, %v", name, text, err)
 		}
 	}
-	s.contains(h.cli("supnode apply --dry-run -o json shop.yaml"), `"/db/data"`, `"healthcheck"`, "/db/probed")
+	s.Contains(h.Run("supnode apply --dry-run -o json shop.yaml"), `"/db/data"`, `"healthcheck"`, "/db/probed")
 
-	s.contains(h.cli(`supnode exec shop/db -- sh -c 'kill -KILL $$' || echo "[$?]"`), "[137]")
-	s.contains(h.cli(`{ supnode exec shop/db -- sh -c 'echo started; exec sleep 1000' || echo "[$?]"; } |
+	s.Contains(h.Run(`supnode exec shop/db -- sh -c 'kill -KILL $$' || echo "[$?]"`), "[137]")
+	s.Contains(h.Run(`{ supnode exec shop/db -- sh -c 'echo started; exec sleep 1000' || echo "[$?]"; } |
 		{ read -r started; supnode stop shop/db; cat; }`), "the child has stopped", "[255]")
 }
 
@@ -60,28 +62,28 @@ func TestTerminalsSignalsAndMissingPrograms(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.push("v1", "shop/web:1", "")
-	h := s.startHosts(1, steadyLease)
+	s.Push("v1", "shop/web:1", "")
+	h := s.startHosts(1)
 	const image = " --image " + registry + "/shop/web:1 "
-	s.contains(h.cli(`supnode run tty --wait --tty`+image+`-- sh -c 'test -t 0 && test -t 1 && echo on a terminal; exit 3' || echo "status $?"`),
+	s.Contains(h.Run(`supnode run tty --wait --tty`+image+`-- sh -c 'test -t 0 && test -t 1 && echo on a terminal; exit 3' || echo "status $?"`),
 		"on a terminal", "status 3")
-	s.contains(h.cli(`supnode run typo --wait --entrypoint /app/migrat`+image+` || echo "[$?]"`), `no program "/app/migrat"`, "[127]")
-	h.refuses("supnode run unchecked --ready-healthcheck"+image, "has no HEALTHCHECK")
+	s.Contains(h.Run(`supnode run typo --wait --entrypoint /app/migrat`+image+` || echo "[$?]"`), `no program "/app/migrat"`, "[127]")
+	h.Refuses("supnode run unchecked --ready-healthcheck"+image, "has no HEALTHCHECK")
 
-	s.write("trap.sh", `for s in TTIN TSTP; do trap "echo got $s" $s; done; echo trapping; while :; do usleep 50000; done`)
-	h.cli(`supnode run workers` + image + `-- sh -c "$(cat trap.sh)"`)
-	h.awaitOutput("supnode logs workers", "trapping")
-	h.cli("supnode children signal workers main TTIN; supnode children signal workers main TSTP")
-	h.awaitOutput("supnode logs workers", "got TTIN", "got TSTP")
+	s.Write("trap.sh", `for s in TTIN TSTP; do trap "echo got $s" $s; done; echo trapping; while :; do usleep 50000; done`)
+	h.Run(`supnode run workers` + image + `-- sh -c "$(cat trap.sh)"`)
+	h.Await("supnode logs workers", "trapping")
+	h.Run("supnode children signal workers main TTIN; supnode children signal workers main TSTP")
+	h.Await("supnode logs workers", "got TTIN", "got TSTP")
 
 	// conmon would drop the extension. logger exits at once, and is not root.
-	s.write("notify.sh", `ln -s "$NOTIFY_SOCKET" /dev/log; say() { su app -c "logger '
+	s.Write("notify.sh", `ln -s "$NOTIFY_SOCKET" /dev/log; say() { su app -c "logger '
 $1
 .'"; }; say EXTEND_TIMEOUT_USEC=600000000; sleep 6; say READY=1; exec sleep 1000`)
-	h.cli(`supnode run slow --ready-notify --init-timeout 5s` + image + `-- sh -c "$(cat notify.sh)"`)
+	h.Run(`supnode run slow --ready-notify --init-timeout 5s` + image + `-- sh -c "$(cat notify.sh)"`)
 
-	h.cli(`supnode run console --tty --shutdown-timeout 1m` + image)
-	h.awaitOutput("supnode logs console", "serving with defaults")
-	h.cli("supnode children stop console main")
-	h.awaitOutput("supnode logs console", "stopped by USR1")
+	h.Run(`supnode run console --tty --shutdown-timeout 1m` + image)
+	h.Await("supnode logs console", "serving with defaults")
+	h.Run("supnode children stop console main")
+	h.Await("supnode logs console", "stopped by USR1")
 }

@@ -16,20 +16,21 @@ import (
 
 	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
 )
 
 // intercept makes the nodes that start from now on run a script instead of a program. The script finds
 // the program in $real and the test's directory in $dir.
 func (s *sandbox) intercept(program, script string) {
 	real, err := exec.LookPath(program)
-	s.must(err)
-	s.write("bin/"+program, fmt.Sprintf("#!/bin/sh\nreal=%s dir=%s\n%s\nexec $real \"$@\"\n", real, s.dir, script))
-	s.Setenv("PATH", s.path("bin")+":"+os.Getenv("PATH"))
+	s.Must(err)
+	s.Write("bin/"+program, fmt.Sprintf("#!/bin/sh\nreal=%s dir=%s\n%s\nexec $real \"$@\"\n", real, s.Path("."), script))
+	s.Setenv("PATH", s.Path("bin")+":"+os.Getenv("PATH"))
 }
 
 func (s *sandbox) awaitFile(name string) {
 	s.Helper()
-	await.Nil(s.TB, name, func() error { _, err := os.Stat(s.path(name)); return err })
+	await.Nil(s.TB, name, func() error { _, err := os.Stat(s.Path(name)); return err })
 }
 
 func TestPodmanCannotStartASecondCopy(t *testing.T) {
@@ -37,23 +38,23 @@ func TestPodmanCannotStartASecondCopy(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.push("v1", "shop/web:1", "")
-	h := s.startHosts(1, steadyLease)
-	h.cli("supnode run web --image " + registry + "/shop/web:1")
-	h.awaitOutput("supnode logs web", "serving")
+	s.Push("v1", "shop/web:1", "")
+	h := s.startHosts(1)
+	h.Run("supnode run web --image " + registry + "/shop/web:1")
+	h.Await("supnode logs web", "serving")
 	// The node and the podman that conmon runs on exit would both remove the stopped container, and
 	// the restart would fail for that reason. So the node is paused, and conmon finds true in its place.
-	s.must(h.Node("n1").Pause())
-	out, err := s.try("n1", `id=$(podman ps --quiet) podman=$(realpath "$(command -v podman)")
+	s.Must(h.Node("n1").Pause())
+	out, err := s.On("n1").Try(`id=$(podman ps --quiet) podman=$(realpath "$(command -v podman)")
 		exec 3< "$podman"
 		mount --bind /bin/true "$podman"
 		trap 'umount --lazy "$podman"' EXIT
 		/dev/fd/3 restart --time 0 "$id" > restart.out 2>&1 || { cat restart.out; false; }`)
-	s.must(h.Node("n1").Resume())
+	s.Must(h.Node("n1").Resume())
 	if err == nil {
 		t.Fatalf("podman restart succeeded: %s", out)
 	}
-	s.contains(out, ".permit")
+	s.Contains(out, ".permit")
 }
 
 func TestProbesDoNotNeedPodman(t *testing.T) {
@@ -61,22 +62,22 @@ func TestProbesDoNotNeedPodman(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.push("v1", "shop/web:1", "")
+	s.Push("v1", "shop/web:1", "")
 	s.intercept("podman", `while [ -e $dir/locked ]; do sleep 0.1; done`)
-	h := s.startHosts(1, steadyLease)
-	s.write("shop.yaml", s.expand(`{name: shop, children: [{id: web, image: "REGISTRY/shop/web:1", volumes: ["VOLUMES:/v"],
+	h := s.startHosts(1)
+	s.Write("shop.yaml", s.Expand(`{name: shop, children: [{id: web, image: "REGISTRY/shop/web:1", volumes: ["VOLUMES:/v"],
   liveness: {command: [sh, -c, 'echo probed >> /v/probes; [ ! -e /v/hang ] || { mv /v/hang /v/hung; sleep 777; true; }'], interval: 100ms, timeout: 3s, failures: 1000}}]}`))
-	h.cli("supnode apply --watch 0 shop.yaml")
-	s.write("locked", "")
-	s.write("volumes/hang", "")
+	h.Run("supnode apply --watch 0 shop.yaml")
+	s.Write("locked", "")
+	s.Write("volumes/hang", "")
 	s.awaitFile("volumes/hung")
-	s.write("volumes/probes", "")
-	h.awaitOutput("cat volumes/probes", "probed")
-	s.must(os.Remove(s.path("locked")))
-	h.awaitOutput(`cat /proc/[0-9]*/cmdline 2> /dev/null | tr '\0' '\n' | grep -cx 77[7] | sed 's/.*/[&]/'`, "[0]")
-	h.cli("supnode nodes restart n1")
-	s.write("volumes/probes", "")
-	h.awaitOutput("cat volumes/probes", "probed")
+	s.Write("volumes/probes", "")
+	h.Await("cat volumes/probes", "probed")
+	s.Must(os.Remove(s.Path("locked")))
+	h.Await(`cat /proc/[0-9]*/cmdline 2> /dev/null | tr '\0' '\n' | grep -cx 77[7] | sed 's/.*/[&]/'`, "[0]")
+	h.Run("supnode nodes restart n1")
+	s.Write("volumes/probes", "")
+	h.Await("cat volumes/probes", "probed")
 }
 
 func TestTimersDoNotMeasurePodman(t *testing.T) {
@@ -84,23 +85,23 @@ func TestTimersDoNotMeasurePodman(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.push("v1", "shop/web:1", "")
+	s.Push("v1", "shop/web:1", "")
 	s.intercept("podman", `case " $* " in *" run "*) [ ! -e $dir/slow ] || sleep 5;; esac`)
-	h := s.startHosts(1, steadyLease)
-	s.write("slow", "")
+	h := s.startHosts(1)
+	s.Write("slow", "")
 	const image = " --image " + registry + "/shop/web:1 "
-	h.refuses("supnode run crash --ready-after 4s"+image+"-- sh -c 'sleep 0.5; echo no-database; exit 1'", "no-database")
-	h.cli("supnode run web --init-timeout 3s --shutdown-timeout 3s" + image)
-	h.awaitOutput("supnode logs web", "serving")
+	h.Refuses("supnode run crash --ready-after 4s"+image+"-- sh -c 'sleep 0.5; echo no-database; exit 1'", "no-database")
+	h.Run("supnode run web --init-timeout 3s --shutdown-timeout 3s" + image)
+	h.Await("supnode logs web", "serving")
 
 	// The removal of the container waits for this lock, as it does during a pull.
 	lock, err := os.OpenFile("/var/lib/containers/n1/storage.lock", os.O_RDWR, 0)
-	s.must(err)
-	s.must(unix.FcntlFlock(lock.Fd(), unix.F_SETLKW, &unix.Flock_t{Type: unix.F_WRLCK}))
-	_, _ = h.tryCLI("n1", "timeout 6 $"+envBinary+" children stop web main") // it outlasts shutdown_timeout
-	s.must(lock.Close())
-	h.awaitOutput("supnode children show web main", "stopped")
-	if out := h.cli("supnode children show web main"); strings.Contains(out, "did not stop") {
+	s.Must(err)
+	s.Must(unix.FcntlFlock(lock.Fd(), unix.F_SETLKW, &unix.Flock_t{Type: unix.F_WRLCK}))
+	_, _ = h.Try("timeout 6 $BINARY children stop web main") // it outlasts shutdown_timeout
+	s.Must(lock.Close())
+	h.Await("supnode children show web main", "stopped")
+	if out := h.Run("supnode children show web main"); strings.Contains(out, "did not stop") {
 		t.Error("the program stopped in time, but was reported as killed")
 	}
 }
@@ -110,7 +111,7 @@ func TestInterruptedStartLeavesNoDeadPort(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.push("v1", "shop/web:1", "")
+	s.Push("v1", "shop/web:1", "")
 	for program, mapped := range map[string]string{
 		"iptables": `-t nat -S | grep -q -- '-A [A-Z-]*HOSTPORT-DNAT.* 8000 '`,
 		"nft":      `list table inet netavark 2> /dev/null | grep -q 'dport 8000 dnat'`,
@@ -121,17 +122,17 @@ if [ -e $dir/hold ] && $real `+mapped+`; then mv $dir/hold $dir/held; sleep 1000
 exit $status`)
 		}
 	}
-	h := s.startHosts(1, steadyLease)
-	h.cli("supnode run web --port 8000 --container-port 80 --image " + registry + "/shop/web:1; supnode stop web/main")
-	s.write("hold", "")
-	h.cli("exec > /dev/null 2>&1; supnode children restart web main &")
+	h := s.startHosts(1)
+	h.Run("supnode run web --port 8000 --container-port 80 --image " + registry + "/shop/web:1; supnode stop web/main")
+	s.Write("hold", "")
+	h.Run("exec > /dev/null 2>&1; supnode children restart web main &")
 	s.awaitFile("held")
-	s.must(h.Node("n1").Kill())
-	h.start("n1")
-	h.awaitReady()
+	s.Must(h.Node("n1").Kill())
+	h.Must(h.Node("n1").Start())
+	h.AwaitReady()
 	await.Nil(t, "the port to reach the next container", func() error {
-		out, _ := s.try("builder", "timeout 2 busybox wget -qO- 127.0.0.1:8000")
-		return lacks(out, "v1")
+		out, _ := s.Try("timeout 2 busybox wget -qO- 127.0.0.1:8000")
+		return harness.Lacks(out, "v1")
 	})
 }
 
@@ -140,10 +141,10 @@ func TestExec(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.build("v1", "")
-	s.run("builder", "podman run -di --name c --cgroups=disabled --network host --user app -w /www -e A=1 -e B=2 --stop-timeout 0 v1 sleep 1000")
-	conmon, err := strconv.Atoi(s.run("builder", "podman inspect -f '{{.State.ConmonPid}}' c"))
-	s.must(err)
+	s.Build("v1", "")
+	s.RunOn("builder", "podman run -di --name c --cgroups=disabled --network host --user app -w /www -e A=1 -e B=2 --stop-timeout 0 v1 sleep 1000")
+	conmon, err := strconv.Atoi(s.RunOn("builder", "podman inspect -f '{{.State.ConmonPid}}' c"))
+	s.Must(err)
 	var stdout, stderr bytes.Buffer
 	status, err := podman.Exec(t.Context(), conmon, nil, podman.Process{
 		Args: []string{"sh", "-c", `echo "$(id -u) $PWD $A $B $(cat)"; grep Seccomp: /proc/self/status >&2; exit 7`},
@@ -155,17 +156,17 @@ func TestExec(t *testing.T) {
 	if status, err = podman.Exec(t.Context(), conmon, nil, podman.Process{Args: []string{"missing"}, Stderr: &stderr}); status == 0 || err != nil {
 		t.Errorf("a missing program gives %d, %v", status, err)
 	}
-	s.contains(stderr.String(), "missing")
+	s.Contains(stderr.String(), "missing")
 
 	dir, err := os.MkdirTemp("/sys/fs/cgroup", "supnode-test-")
-	s.must(err)
+	s.Must(err)
 	defer os.Remove(dir)
 	cgroup, err := os.Open(dir)
-	s.must(err)
+	s.Must(err)
 	defer cgroup.Close()
 	_, err = podman.Exec(t.Context(), conmon, cgroup, podman.Process{Args: []string{"cat", "/proc/self/cgroup"}, Stdout: &stdout})
-	s.must(err)
-	s.contains(stdout.String(), filepath.Base(dir))
+	s.Must(err)
+	s.Contains(stdout.String(), filepath.Base(dir))
 
 	primary, replica := s.openTerminal()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -177,25 +178,25 @@ func TestExec(t *testing.T) {
 	}()
 	line := make([]byte, 100)
 	n, _ := primary.Read(line)
-	s.contains(string(line[:n]), "33 99")
+	s.Contains(string(line[:n]), "33 99")
 	if cancel(); !errors.Is(<-ended, context.Canceled) {
 		t.Error("the program was not canceled")
 	}
-	s.run("builder", "podman rm -f c")
+	s.RunOn("builder", "podman rm -f c")
 	await.Nil(t, "the container to be gone", func() error {
 		_, err := podman.Exec(t.Context(), conmon, nil, podman.Process{Args: []string{"true"}})
-		return lacks(fmt.Sprint(err), podman.ErrNotRunning.Error())
+		return harness.Lacks(fmt.Sprint(err), podman.ErrNotRunning.Error())
 	})
 }
 
 func (s *sandbox) openTerminal() (primary, replica *os.File) {
 	primary, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	s.must(err)
+	s.Must(err)
 	s.Cleanup(func() { primary.Close() })
 	fd := int(primary.Fd())
 	n, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
-	s.must(errors.Join(err, unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0), unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: 33, Col: 99})))
+	s.Must(errors.Join(err, unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0), unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: 33, Col: 99})))
 	replica, err = os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|unix.O_NOCTTY, 0)
-	s.must(err)
+	s.Must(err)
 	return primary, replica
 }

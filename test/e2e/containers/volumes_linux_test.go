@@ -34,32 +34,32 @@ func TestNamedVolumesGetTheFilesOfTheImage(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.push("plain", "shop/plain:1", "")
-	s.run("builder", `cd root; mkdir -p var/db var/own; echo late > var/db/seed; echo first > var/own/seed; ln -s /var link
+	s.Push("plain", "shop/plain:1", "")
+	s.RunOn("builder", `cd root; mkdir -p var/db var/own; echo late > var/db/seed; echo first > var/own/seed; ln -s /var link
 		chown -R 1234:1234 var/db var/own; chmod 700 var/db; chmod 750 var/own`)
-	s.push("db", "shop/db:1", "--change 'VOLUME /var/own'")
-	h := s.startHosts(3, steadyLease)
-	s.write("shop.yaml", s.expand(volumesManifest))
-	h.cli("supnode apply --watch 0 shop.yaml")
-	h.awaitOutput("supnode logs shop/db", "1 rows, late first, 1234:700 1234:750")
-	h.awaitOutput("supnode logs shop/backup", "row", "Read-only file system")
-	h.cli("supnode restart shop/db; supnode volumes list")
-	h.awaitOutput("supnode logs shop/db", "2 rows")
+	s.Push("db", "shop/db:1", "--change 'VOLUME /var/own'")
+	h := s.startHosts(3)
+	s.Write("shop.yaml", s.Expand(volumesManifest))
+	h.Run("supnode apply --watch 0 shop.yaml")
+	h.Await("supnode logs shop/db", "1 rows, late first, 1234:700 1234:750")
+	h.Await("supnode logs shop/backup", "row", "Read-only file system")
+	h.Run("supnode restart shop/db; supnode volumes list")
+	h.Await("supnode logs shop/db", "2 rows")
 
-	s.write("nested.yaml", s.expand(strings.Replace(volumesManifest, `"own:/var/own"`, `"own:/var/own", "new:/var/own/sub"`, 1)))
-	h.refuses("supnode apply nested.yaml", "in place of a directory of own")
-	s.write("moved.yaml", s.expand(strings.Replace(volumesManifest, `"own:/var/own"`, `"own:/var"`, 1)))
-	h.contains(h.cli("supnode apply --dry-run moved.yaml"), "what it wrote to /var/own is no longer there")
+	s.Write("nested.yaml", s.Expand(strings.Replace(volumesManifest, `"own:/var/own"`, `"own:/var/own", "new:/var/own/sub"`, 1)))
+	h.Refuses("supnode apply nested.yaml", "in place of a directory of own")
+	s.Write("moved.yaml", s.Expand(strings.Replace(volumesManifest, `"own:/var/own"`, `"own:/var"`, 1)))
+	h.Contains(h.Run("supnode apply --dry-run moved.yaml"), "what it wrote to /var/own is no longer there")
 
 	// Users wait until all their volumes are on one node.
-	h.cli(`supnode stop shop/db; supnode stop shop/backup
+	h.Run(`supnode stop shop/db; supnode stop shop/backup
 		to=n1; supnode volumes list | grep -qw n1 && to=n2; echo $to > to; supnode volumes move shop/data $to`)
-	h.refuses("supnode restart shop/db", "volume own is on", "volume data is on")
-	h.cli("supnode volumes move shop/own $(cat to)")
-	h.cli("supnode restart shop/backup; supnode restart shop/db")
-	h.awaitOutput("supnode logs shop/db", "3 rows, late first, 1234:700 1234:750")
+	h.Refuses("supnode restart shop/db", "volume own is on", "volume data is on")
+	h.Run("supnode volumes move shop/own $(cat to)")
+	h.Run("supnode restart shop/backup; supnode restart shop/db")
+	h.Await("supnode logs shop/db", "3 rows, late first, 1234:700 1234:750")
 	for _, name := range h.Names() {
-		if mounted := s.run(name, "podman image mount"); mounted != "" {
+		if mounted := s.RunOn(name, "podman image mount"); mounted != "" {
 			t.Errorf("%s has left images mounted: %s", name, mounted)
 		}
 	}
@@ -70,11 +70,11 @@ func TestImageDoesNotSpoilAVolume(t *testing.T) {
 	if s == nil {
 		return
 	}
-	s.write("root/srv/data/seed", "")
-	s.run("builder", "cd root; mkdir -p run/db var empty; chmod 755 empty; ln -s ../run var/run; ln -s srv/data data")
-	s.push("db", "shop/db:1", "--change 'VOLUME /var/run/db/' --change 'VOLUME /srv' --change 'USER app'")
-	h := s.startHosts(1, steadyLease)
-	s.write("shop.yaml", s.expand(`name: shop
+	s.Write("root/srv/data/seed", "")
+	s.RunOn("builder", "cd root; mkdir -p run/db var empty; chmod 755 empty; ln -s ../run var/run; ln -s srv/data data")
+	s.Push("db", "shop/db:1", "--change 'VOLUME /var/run/db/' --change 'VOLUME /srv' --change 'USER app'")
+	h := s.startHosts(1)
+	s.Write("shop.yaml", s.Expand(`name: shop
 children:
   - id: db
     image: REGISTRY/shop/db:1
@@ -88,9 +88,9 @@ children:
     shutdown_timeout: 0s
     args: [sh, -ec, 'touch /absent/x /empty/x; echo owners $(stat -c %u:%g /absent /empty); exec sleep 1000']
 `))
-	h.cli("supnode apply --watch 0 shop.yaml")
-	h.awaitOutput("supnode logs shop/db", "rows 2")
-	h.cli("supnode restart shop/db")
-	h.awaitOutput("supnode logs shop/db", "rows 4")
-	h.awaitOutput("supnode logs shop/app", "owners 1234:1234 1234:1234")
+	h.Run("supnode apply --watch 0 shop.yaml")
+	h.Await("supnode logs shop/db", "rows 2")
+	h.Run("supnode restart shop/db")
+	h.Await("supnode logs shop/db", "rows 4")
+	h.Await("supnode logs shop/app", "owners 1234:1234 1234:1234")
 }

@@ -49,59 +49,59 @@ func TestPostgreSQLLosesNoRow(t *testing.T) {
 		return fmt.Sprintf("%s/psql -h 127.0.0.1 -p %s -U shop -At -c %q postgres", bin, port, statement)
 	}
 	deploy := func(release string) {
-		h.write("shop.yaml", fmt.Sprintf(postgresManifest, bin, port, release))
-		h.run("supnode apply --watch 0 shop.yaml")
+		h.Write("shop.yaml", fmt.Sprintf(postgresManifest, bin, port, release))
+		h.Run("supnode apply --watch 0 shop.yaml")
 	}
 	rows := 0
 	// check expects the database on a node with every row so far, and adds more.
 	check := func(node string) {
 		t.Helper()
-		h.await("supnode ps", "running")
-		h.await(sql("show data_directory"), h.Node(node).Volumes())
-		h.run(sql("select '[' || count(distinct n) || ']' from rows"), fmt.Sprintf("[%d]", rows))
-		h.run(sql(fmt.Sprintf("insert into rows select generate_series(%d, %d)", rows+1, rows+1000)))
+		h.Await("supnode ps", "running")
+		h.Await(sql("show data_directory"), h.Node(node).Volumes())
+		h.Run(sql("select '[' || count(distinct n) || ']' from rows"), fmt.Sprintf("[%d]", rows))
+		h.Run(sql(fmt.Sprintf("insert into rows select generate_series(%d, %d)", rows+1, rows+1000)))
 		rows += 1000
 	}
 
 	deploy("v1")
-	h.run(sql("create table rows (n int)"))
+	h.Run(sql("create table rows (n int)"))
 	home := string(h.volume("pgdata").Node)
 	others := h.Others(home)
 	check(home)
 
-	h.run("supnode restart shop/db")
+	h.Run("supnode restart shop/db")
 	check(home)
 
 	deploy("v2")
 	check(home)
 
 	if users != "" { // the rollout is reverted, and the owner stays
-		h.refuses(`sed 's/^    volumes:/    user: daemon\n&/' shop.yaml | supnode apply --watch 0 -`, "volume pgdata belongs to user")
+		h.Refuses(`sed 's/^    volumes:/    user: daemon\n&/' shop.yaml | supnode apply --watch 0 -`, "volume pgdata belongs to user")
 		check(home)
 	}
 
-	h.run("supnode nodes drain " + home)
-	h.await("supnode nodes show "+home, "volume pgdata is on "+home)
+	h.Run("supnode nodes drain " + home)
+	h.Await("supnode nodes show "+home, "volume pgdata is on "+home)
 	check(home)
-	h.run("supnode restart shop/db")
+	h.Run("supnode restart shop/db")
 	check(home)
-	h.run("supnode nodes undrain " + home)
+	h.Run("supnode nodes undrain " + home)
 
-	h.kill(home)
-	h.await("supnode ps", "volume pgdata is on "+home)
-	h.start(home)
+	h.Kill(home)
+	h.Await("supnode ps", "volume pgdata is on "+home)
+	h.StartNodes(home)
 	check(home)
 
-	h.run("supnode stop shop/db; supnode volumes export shop/pgdata pgdata.tar")
-	h.kill(home)
-	h.run("supnode volumes import shop/pgdata " + others[0] + " pgdata.tar; supnode restart shop/db")
+	h.Run("supnode stop shop/db; supnode volumes export shop/pgdata pgdata.tar")
+	h.Kill(home)
+	h.Run("supnode volumes import shop/pgdata " + others[0] + " pgdata.tar; supnode restart shop/db")
 	check(others[0])
 
 	// The former host returns with its outdated copy.
-	h.start(home)
-	h.run("supnode restart shop/db; supnode volumes list", "retired")
+	h.StartNodes(home)
+	h.Run("supnode restart shop/db; supnode volumes list", "retired")
 	check(others[0])
 
-	h.run("supnode stop shop/db; supnode volumes move shop/pgdata " + others[1] + "; supnode restart shop/db")
+	h.Run("supnode stop shop/db; supnode volumes move shop/pgdata " + others[1] + "; supnode restart shop/db")
 	check(others[1])
 }

@@ -2,6 +2,7 @@ package volumes
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
@@ -20,23 +21,23 @@ func TestVolumesWaitForTheUpgradeOfAMixedCluster(t *testing.T) {
 	h := newHosts(t, 1, "")
 	for _, name := range []string{"n1", "n3"} {
 		h.Node(name).Binary = old
-		h.run("sed -i.new '/^  volumes:/d' " + h.Node(name).File)
+		h.Must(h.Node(name).Configure("exec: {volumes: null}"))
 	}
 	upgrade := func(name string) {
-		h.kill(name)
-		h.run("mv " + h.Node(name).File + ".new " + h.Node(name).File)
+		h.Kill(name)
+		h.Must(h.Node(name).Configure(fmt.Sprintf("exec: {volumes: %q}", h.Node(name).Volumes())))
 		h.Node(name).Binary = ""
-		h.start(name)
+		h.StartNodes(name)
 	}
-	h.start(h.Names()...)
+	h.StartNodes(h.Names()...)
 	h.manifest(h.child("db", "data", ""))
 	throughN2 := "export SUPNODE_ADDR=" + h.Node("n2").Admin + "; "
 	for _, next := range []string{"n1", "n3"} {
-		h.refuses(throughN2+apply, "supnode cluster upgrade")
-		h.refuses(throughN2+"tar -c counter | supnode volumes import app/data n2", "supnode cluster upgrade")
+		h.Refuses(throughN2+apply, "supnode cluster upgrade")
+		h.Refuses(throughN2+"tar -c counter | supnode volumes import app/data n2", "supnode cluster upgrade")
 		upgrade(next)
 	}
-	h.await("supnode cluster upgrade && echo finalized", "finalized")
-	h.run(apply)
-	h.await("supnode logs app/db", "start 1 on")
+	h.Await("supnode cluster upgrade && echo finalized", "finalized")
+	h.Run(apply)
+	h.Await("supnode logs app/db", "start 1 on")
 }

@@ -27,6 +27,7 @@ type Config struct {
 	Uploads         bool          // children may run from bundles; releases before format 4 reject this
 	Volumes         bool          // children may have named volumes; releases before format 5 reject this
 	Secrets         bool          // the nodes share a key for secrets; releases before format 4 reject this
+	Settings        string        // YAML that is merged into every config file; see Configure
 	ShutdownTimeout time.Duration // of a graceful leave; 0 = 5 s
 	LogLevel        string        // of the nodes; empty = info
 	Log             func(format string, args ...any)
@@ -110,5 +111,11 @@ func (n *Node) write() error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(n.File, b.Bytes(), 0o644)
+	text := b.String()
+	for _, settings := range append([]string{c.Settings}, n.settings...) {
+		if text, err = merge(text, settings); err != nil {
+			return err
+		}
+	}
+	return os.WriteFile(n.File, []byte(text), 0o600)
 }

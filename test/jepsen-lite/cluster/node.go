@@ -24,10 +24,12 @@ type Node struct {
 	File       string // config file
 	Data, Temp string // folders
 	LogFile    string
-	Binary     string // the supnode to run; empty = the cluster's
+	Binary     string   // the supnode to run; empty = the cluster's
+	Env        []string // more environment variables, as NAME=VALUE
 
-	cluster *Cluster
-	disk    *machine.Disk // nil without Config.Disks
+	cluster  *Cluster
+	disk     *machine.Disk // nil without Config.Disks
+	settings []string      // from Configure
 
 	mu      sync.Mutex // guards all below
 	process *process   // the latest; nil = never started
@@ -69,7 +71,7 @@ func (n *Node) Start() error {
 	}
 	defer log.Close()
 	cmd := exec.Command(n.Program(), "start", "--config", n.File)
-	cmd.Env = append(os.Environ(), "TMPDIR="+n.Temp)
+	cmd.Env = slices.Concat(os.Environ(), n.Env, []string{"TMPDIR=" + n.Temp})
 	cmd.Dir, cmd.Stdout, cmd.Stderr = n.cluster.Dir, log, log
 	fmt.Fprintf(log, "---- started at %d\n", history.Now())
 	if err := n.cluster.launcher.start(cmd); err != nil {

@@ -1,0 +1,17 @@
+// Package harness runs clusters of real supnode processes for tests.
+//
+//	func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
+//
+//	func TestDeploy(t *testing.T) {
+//		t.Parallel()
+//		c := harness.Start(t, harness.Config{Servers: 1, Settings: "exec: {users: [nobody]}"})
+//		c.Write("shop.yaml", manifest)
+//		c.Run("supnode apply shop.yaml")
+//		c.Refuses("supnode children show shop/cache", "not found")
+//		c.Kill("n2")
+//		c.Await("supnode nodes list", "down")
+//	}
+//
+// Nodes are killed when the test ends, and the ends of their logs are printed if it has failed. A
+// test with containers begins with [EnterSandbox].
+package harness
