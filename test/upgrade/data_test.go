@@ -54,6 +54,16 @@ children:
     secrets: {PASSWORD: db}
 `
 
+// stateful uses features of format 5. Each start adds a line to a file in its volume, and prints the file.
+const stateful = `name: store
+children:
+  - id: db
+    command: /bin/sh
+    dir: ${VOLUME:data}
+    args: [-c, 'echo start >> starts; xargs < starts; exec sleep 1000']
+    volumes: [data]
+`
+
 // manifests were started in every fixture; "ended" was stopped.
 var manifests = []map[string]any{
 	{"name": "shop", "strategy": "one_for_all", "restart_intensity": map[string]any{"max_restarts": 7, "within": "1m"}, "children": []any{sleeper("web"), sleeper("mail")}},
@@ -79,7 +89,7 @@ func testReleasedData(t *testing.T, r cluster.Release) {
 	c := one(t, machine.Program(t, "cmd/supnode"), r)
 	ctx := deadline(t)
 	n := c.Node("n1")
-	unpack(t, fixture(r), n.Data)
+	unpack(t, fixture(r), n)
 	supnode := func(args ...string) string { return run(ctx, t, n, args...) }
 	supnode("node", "adopt", n.Data) // it was copied to another disk
 	check(t, c.Start(ctx))
@@ -138,15 +148,23 @@ func testReleasedData(t *testing.T, r cluster.Release) {
 		}
 	}
 	if r.Format >= 4 {
-		await.True(t, "the child to read its bundle and its secret", func() bool {
-			out, _ := try(ctx, n, "logs", "site/web")
-			return strings.Contains(out, "from the bundle hunter2")
-		})
+		awaitLog(ctx, t, n, "site/web", "from the bundle hunter2")
+	}
+	if r.Format >= 5 {
+		awaitLog(ctx, t, n, "store/db", "start start")
 	}
 	if is := supnode("snapshot", "inspect", backup); !strings.Contains(is, fmt.Sprint("version      ", r.Format)) {
 		t.Errorf("the backup from before the upgrade:\n%s", is)
 	}
 	check(t, client.StartSupervisor(ctx, map[string]any{"name": "new", "stop_order": "together", "children": []any{sleeper("w")}}, "new"))
+}
+
+func awaitLog(ctx context.Context, t *testing.T, n *cluster.Node, child, text string) {
+	t.Helper()
+	await.True(t, fmt.Sprintf("%s to print %q", child, text), func() bool {
+		out, _ := try(ctx, n, "logs", child)
+		return strings.Contains(out, text)
+	})
 }
 
 // run runs a CLI command against a node, using that node's binary.
@@ -205,6 +223,12 @@ func writeFixture(t *testing.T, r cluster.Release) {
 		check(t, err)
 		run(ctx, t, c.Node("n1"), "apply", filepath.Join(dir, "site.yaml"))
 	}
+	if r.Format >= 5 {
+		manifest := filepath.Join(t.TempDir(), "store.yaml")
+		check(t, os.WriteFile(manifest, []byte(stateful), 0o600))
+		run(ctx, t, c.Node("n1"), "apply", manifest)
+		awaitLog(ctx, t, c.Node("n1"), "store/db", "start")
+	}
 	check(t, c.Node("n1").Kill())
 	var packed bytes.Buffer
 	z, err := gzip.NewWriterLevel(&packed, gzip.BestCompression)
@@ -213,8 +237,14 @@ func writeFixture(t *testing.T, r cluster.Release) {
 	data := c.Node("n1").Data
 	archives, err := fs.Glob(os.DirFS(data), "bundles/*")
 	check(t, err)
-	for _, name := range append([]string{"state.db", "raft/raft.db"}, archives...) {
-		b, err := os.ReadFile(filepath.Join(data, name))
+	names := append([]string{"state.db", "raft/raft.db"}, archives...)
+	inVolumes, err := fs.Glob(os.DirFS(c.Node("n1").Volumes()), "n1/store/data/*/*")
+	check(t, err)
+	for _, name := range inVolumes {
+		names = append(names, volumesPrefix+name)
+	}
+	for _, name := range names {
+		b, err := os.ReadFile(fixturePath(c.Node("n1"), name))
 		check(t, err)
 		check(t, w.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(b))}))
 		_, err = w.Write(b)
@@ -223,7 +253,17 @@ func writeFixture(t *testing.T, r cluster.Release) {
 	check(t, errors.Join(w.Close(), z.Close(), os.WriteFile(fixture(r), packed.Bytes(), 0o644)))
 }
 
-func unpack(t *testing.T, file, dir string) {
+// volumesPrefix marks the files of a fixture that belong in exec.volumes instead of the data directory.
+const volumesPrefix = "volumes/"
+
+func fixturePath(n *cluster.Node, name string) string {
+	if rest, ok := strings.CutPrefix(name, volumesPrefix); ok {
+		return filepath.Join(n.Volumes(), rest)
+	}
+	return filepath.Join(n.Data, name)
+}
+
+func unpack(t *testing.T, file string, n *cluster.Node) {
 	t.Helper()
 	f, err := os.Open(file)
 	check(t, err)
@@ -238,7 +278,7 @@ func unpack(t *testing.T, file, dir string) {
 		check(t, err)
 		b, err := io.ReadAll(r)
 		check(t, err)
-		path := filepath.Join(dir, h.Name)
+		path := fixturePath(n, h.Name)
 		check(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, b, 0o600)))
 	}
 }
@@ -247,7 +287,7 @@ func unpack(t *testing.T, file, dir string) {
 func one(t *testing.T, binary string, r cluster.Release) *cluster.Cluster {
 	t.Helper()
 	c, err := cluster.New(cluster.Config{Binary: binary, Dir: t.TempDir(), Nodes: 1, FastFailover: "loopback", Allow: []string{"/**"},
-		Uploads: r.Format >= 4, Secrets: r.Format >= 4, Timing: history.Timing{H: 500 * time.Millisecond, TTL: 3 * time.Second}})
+		Uploads: r.Format >= 4, Secrets: r.Format >= 4, Volumes: r.Format >= 5, Timing: history.Timing{H: 500 * time.Millisecond, TTL: 3 * time.Second}})
 	check(t, err)
 	t.Cleanup(func() {
 		if t.Failed() {
