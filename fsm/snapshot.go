@@ -7,6 +7,7 @@ import (
 	"hash"
 	"hash/crc32"
 	"io"
+	"iter"
 	"slices"
 
 	"github.com/supnode/supnode/internal/fastcbor"
@@ -84,6 +85,20 @@ type Image struct {
 type imageSupervisor struct {
 	record   *Supervisor
 	children []*Child
+}
+
+// specs yields the selected specs of all supervisors and trees. Staged manifests are not included; they
+// are checked when their request commits.
+func (m *Image) specs(scope specScope) iter.Seq[heldSpec] {
+	return func(yield func(heldSpec) bool) {
+		w := specWalk{scope: scope, yield: yield}
+		for _, sv := range m.supervisors {
+			w.supervisor(sv.record, slices.Values(sv.children))
+		}
+		for _, t := range m.trees {
+			w.tree(&t.header, t.retained)
+		}
+	}
 }
 
 // Capture returns an immutable image of the state. It copies only pointers, so it is fast enough to

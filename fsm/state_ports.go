@@ -9,11 +9,11 @@ import (
 // Published ports have no records. They are derived from the specs, and admission keeps each port
 // number within one tree.
 
-// specScope selects the specs that declared yields.
-type specScope uint8
+// portScope selects the specs that declared yields.
+type portScope uint8
 
 const (
-	allSpecs specScope = iota
+	allSpecs portScope = iota
 	// static omits the children of templates.
 	static
 	// publishing may omit specs that publish nothing.
@@ -25,43 +25,36 @@ const (
 
 // declared yields the worker specs that are in effect or may take effect without a further admission:
 // those of children, of reverts, and of operations that are in progress or queued.
-func (s *State) declared(scope specScope) iter.Seq2[sup.Name, *sup.ChildSpec] {
+func (s *State) declared(scope portScope) iter.Seq2[sup.Name, *sup.ChildSpec] {
 	return func(yield func(sup.Name, *sup.ChildSpec) bool) {
 		for sv := range s.supervisors.All() {
-			if rec := sv.record; rec.Status != sup.StatusStopped && (scope == allSpecs || !rec.simple()) && !sv.walkDeclared(scope, yield) {
-				return
+			if rec := sv.record; rec.Status == sup.StatusStopped || scope != allSpecs && rec.simple() {
+				continue
+			}
+			for held := range sv.specs(sv.declaredFields(scope)) {
+				for k, c := range held.workers(sup.DeclaredWorkers) {
+					if !yield(k.Supervisor, c) {
+						return
+					}
+				}
 			}
 		}
 	}
 }
 
-func (sv *supervisor) walkDeclared(scope specScope, visit func(sup.Name, *sup.ChildSpec) bool) bool {
-	rec, op, more := sv.record, sv.record.Op, true
-	each := func(k sup.Key, c *sup.ChildSpec) bool {
-		more = more && visit(k.Supervisor, c)
-		return more
-	}
+// declaredFields returns the fields of a supervisor that can hold a spec of the scope.
+func (sv *supervisor) declaredFields(scope portScope) specScope {
+	fields, op := queuedManifests|ownManifest, sv.record.Op
 	if scope <= static || sv.replicas.publishers > 0 || sv.subs > 0 || op != nil && op.Kind != OpStarting && sv.replicas.listened {
-		for c := range sv.children.All() {
-			c.Spec.Workers(rec.Name, sup.DeclaredWorkers)(each)
-			if c.Swap != nil {
-				c.Swap.Old.Workers(rec.Name, sup.DeclaredWorkers)(each)
-			}
-		}
+		fields |= currentSpecs | revertSpecs
 	}
-	if op != nil && (scope <= static || sv.replicas.listened) {
-		op.Next.Workers(rec.Name, sup.DeclaredWorkers)(each)
+	if scope <= static || sv.replicas.listened {
+		fields |= nextManifest
 	}
-	if op != nil && scope != listening {
-		(&sup.Spec{Children: op.Rest}).Workers(rec.Name, sup.DeclaredWorkers)(each)
+	if scope != listening {
+		fields |= unaddedSpecs
 	}
-	for _, q := range rec.Queue {
-		if q.ApplyManifest != nil {
-			q.ApplyManifest.Spec.Workers(rec.Name, sup.DeclaredWorkers)(each)
-		}
-	}
-	rec.Spec.Workers(rec.Name, sup.DeclaredWorkers)(each)
-	return more
+	return fields
 }
 
 // publishedBy returns the children of a manifest that publish a port, by port number.

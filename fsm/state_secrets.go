@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"fmt"
 	"iter"
 	"slices"
@@ -69,81 +68,38 @@ const templateUser sup.ChildID = "*"
 // Users can repeat.
 func (s *State) secretUsers() iter.Seq[secretUser] {
 	return func(yield func(secretUser) bool) {
-		w := secretWalk{yield: yield}
 		for sv := range s.supervisors.All() {
-			if sv.record.Status != sup.StatusStopped && !w.done {
-				w.supervisor(sv)
+			if sv.record.Status == sup.StatusStopped {
+				continue
+			}
+			// The error of a deletion names the first user, so this order is part of Apply.
+			for _, fields := range []specScope{ownManifest, childSpecs | nextManifest | unaddedSpecs | queuedManifests | queuedChildren} {
+				for held := range sv.specs(fields) {
+					if !held.secretUsers(sv.record.simple(), yield) {
+						return
+					}
+				}
 			}
 		}
 	}
 }
 
-type secretWalk struct {
-	yield func(secretUser) bool
-	done  bool
-}
-
-func (w *secretWalk) supervisor(sv *supervisor) {
-	rec, n := sv.record, sv.record.Name
-	w.spec(n, rec.Spec)
-	for c := range sv.children.All() {
-		specs := []*sup.ChildSpec{c.Spec, c.LatestSpec(), nil, nil, nil}
-		if c.Swap != nil {
-			specs[2] = c.Swap.Old
+func (h heldSpec) secretUsers(fromTemplate bool, yield func(secretUser) bool) bool {
+	for k, c := range h.workers(sup.AllWorkers) {
+		if k.Child == "" || fromTemplate && c == h.spec {
+			k.Child = templateUser
 		}
-		if c.Step != nil {
-			specs[3] = c.Step.Subtree
+		names := c.SecretNames()
+		if name := c.Route.Secret(); name != "" {
+			names = append(names, name)
 		}
-		if c.Step != nil && c.Step.Previous != nil {
-			specs[4] = c.Step.Previous.Old
-		}
-		for _, spec := range slices.Compact(specs) {
-			if spec != nil && rec.simple() {
-				w.child(n, templateUser, spec)
-			} else if spec != nil {
-				w.child(n, spec.ManifestID(), spec)
+		for _, name := range names {
+			if !yield(secretUser{k, name}) {
+				return false
 			}
 		}
 	}
-	if op := rec.Op; op != nil {
-		w.spec(n, op.Next)
-		w.spec(n, &sup.Spec{Children: op.Rest})
-	}
-	for _, q := range rec.Queue {
-		switch start := q.StartChild; {
-		case q.ApplyManifest != nil:
-			w.spec(n, &q.ApplyManifest.Spec)
-		case start != nil && start.Spec != nil:
-			w.child(n, start.Spec.ID, start.Spec)
-		case start != nil && rec.simple():
-			w.child(n, templateUser, new(rec.next(start.Args)))
-		}
-	}
-}
-
-// spec visits a manifest, which may be nil.
-func (w *secretWalk) spec(n sup.Name, spec *sup.Spec) {
-	for k, c := range spec.Workers(n, sup.AllWorkers) {
-		w.worker(k.Supervisor, cmp.Or(k.Child, templateUser), c)
-	}
-}
-
-func (w *secretWalk) child(n sup.Name, id sup.ChildID, c *sup.ChildSpec) {
-	if c.Supervisor != nil {
-		w.spec(n.Sub(c.ID), c.Supervisor)
-		return
-	}
-	w.worker(n, id, c)
-}
-
-func (w *secretWalk) worker(n sup.Name, id sup.ChildID, c *sup.ChildSpec) {
-	names := c.SecretNames()
-	if name := c.Route.Secret(); name != "" {
-		names = append(names, name)
-	}
-	for _, name := range names {
-		w.done = w.done || !w.yield(secretUser{sup.Key{Supervisor: n, Child: id}, name})
-	}
+	return true
 }
 
 // generatedName names a secret after a log index, because a hash would let viewers guess the value.

@@ -72,19 +72,17 @@ func (s *State) VolumeUsers(n sup.Name) (users []VolumeUser) {
 		return nil
 	}
 	sel := new(sv.record.selector())
-	for c := range sv.children.All() {
-		switch {
-		case c.IsSupervisor() && c.Phase != Unplaced:
-			users = append(users, s.VolumeUsers(n.Sub(c.Key.Child))...)
-		case c.IsSupervisor():
-			users = volumeUsersIn(users, n, sel, *c.Spec)
-		case len(VolumesOf(n, c.Spec)) > 0:
-			users = volumeUsersIn(users, n, sel, *c.Spec)
-			users[len(users)-1].Placed = c.Phase != Unplaced
+	for held := range sv.specs(currentSpecs | unaddedSpecs) {
+		placed := held.child != nil && held.child.Phase != Unplaced
+		switch c := held.spec; {
+		case c.Supervisor != nil && placed:
+			users = append(users, s.VolumeUsers(n.Sub(c.ID))...)
+		case c.Supervisor != nil:
+			users = volumeUsersIn(users, n, sel, *c)
+		case len(VolumesOf(n, c)) > 0:
+			users = volumeUsersIn(users, n, sel, *c)
+			users[len(users)-1].Placed = placed
 		}
-	}
-	if op := sv.record.Op; op != nil {
-		users = volumeUsersIn(users, n, sel, op.Rest...)
 	}
 	return users
 }

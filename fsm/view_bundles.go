@@ -3,7 +3,6 @@ package fsm
 import (
 	"cmp"
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/supnode/supnode/internal/feature"
@@ -67,17 +66,16 @@ func usesOf[K comparable](s *State, needs func(sup.ChildSpec) []K) map[K]*Bundle
 			add(string(rec.Name), sup.Key{Supervisor: rec.Name}, *template)
 		}
 		var previous *Child
-		for c := range sv.children.All() {
+		for held := range sv.specs(currentSpecs) {
+			c := held.child
 			if !c.IsSupervisor() && !sameCommand(previous, c, rec.simple()) {
 				add(string(rec.Name.Sub(cmp.Or(c.Spec.ReplicaOf, c.Key.Child))), c.Key, *c.Spec)
 			}
 			previous = c
 		}
-		if t := s.trees.Get(rec.Name); t != nil {
-			for _, r := range t.Revisions[max(len(t.Revisions)-2, 0):] {
-				for _, d := range needs(sup.ChildSpec{Supervisor: r.Spec}) {
-					use(d)
-				}
+		for held := range s.trees.Get(rec.Name).specs(previousRevision | lastRevision) {
+			for _, d := range needs(held.asChild()) {
+				use(d)
 			}
 		}
 	}
@@ -122,54 +120,16 @@ func (m *Image) DeleteBundle(d sup.Digest) (*UnlistBundles, *sup.Problem) {
 	return &UnlistBundles{Digests: []sup.Digest{d}, Before: m.head.Clock}, nil
 }
 
-// referencedBundles returns a supervisor that names each bundle. It searches the records by reflection,
-// so that it cannot miss a new field that holds a spec. Staged manifests are checked when their request
-// commits.
+// referencedBundles returns a supervisor that names each bundle.
 func (m *Image) referencedBundles(withOldRevisions bool) map[sup.Digest]sup.Name {
-	found := map[sup.Digest]sup.Name{}
-	search := func(user sup.Name, records ...any) {
-		findSpecs(reflect.ValueOf(records), func(spec anySpec) {
-			for _, d := range spec.Bundles() {
-				found[d] = topLevel(user)
-			}
-		})
+	found, scope := map[sup.Digest]sup.Name{}, everySpec
+	if !withOldRevisions {
+		scope &^= olderRevisions | previousRevision
 	}
-	for _, sv := range m.supervisors {
-		search(sv.record.Name, sv.record, sv.children)
-	}
-	for _, t := range m.trees {
-		header := t.header
-		if !withOldRevisions {
-			header.Revisions = header.Revisions[max(len(header.Revisions)-1, 0):]
+	for held := range m.specs(scope) {
+		for _, d := range held.asChild().Bundles() {
+			found[d] = topLevel(held.of)
 		}
-		search(header.Name, header, t.retained)
 	}
 	return found
-}
-
-// anySpec is a sup.Spec or a sup.ChildSpec.
-type anySpec interface {
-	Bundles() []sup.Digest
-	SecretNames() []string
-}
-
-func findSpecs(v reflect.Value, found func(anySpec)) {
-	switch v.Kind() {
-	case reflect.Pointer, reflect.Interface:
-		findSpecs(v.Elem(), found)
-	case reflect.Slice:
-		for i := 0; i < v.Len() && v.Type().Elem().Kind() != reflect.Uint8; i++ {
-			findSpecs(v.Index(i), found)
-		}
-	case reflect.Struct:
-		if t := v.Type(); t == reflect.TypeFor[sup.Spec]() || t == reflect.TypeFor[sup.ChildSpec]() {
-			found(v.Interface().(anySpec))
-			return
-		}
-		for i := range v.NumField() {
-			if field := v.Field(i); field.CanInterface() {
-				findSpecs(field, found)
-			}
-		}
-	}
 }

@@ -85,12 +85,13 @@ func (sv *supervisor) network() Network {
 	for i := range rec.Spec.EmptySets {
 		declare(&rec.Spec.EmptySets[i].Spec)
 	}
-	if op := rec.Op; op != nil {
-		for i := range op.Rest {
-			declare(&op.Rest[i])
+	for held := range sv.specs(nextManifest | unaddedSpecs) {
+		if held.spec != nil {
+			declare(held.spec)
+			continue
 		}
-		for i := 0; op.Next != nil && i < len(op.Next.Children); i++ {
-			declare(&op.Next.Children[i])
+		for i := range held.manifest.Children {
+			declare(&held.manifest.Children[i])
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(siblings)) {

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"reflect"
 	"slices"
 	"time"
 
@@ -64,16 +63,10 @@ func (s *State) describeSecrets(secrets []*Secret) []sup.SecretInfo {
 // before a wall time.
 func (m *Image) UnusedSecrets(before int64) (names []string) {
 	named := map[string]bool{}
-	mark := func(spec anySpec) {
-		for _, name := range spec.SecretNames() {
+	for held := range m.specs(everySpec) {
+		for _, name := range held.asChild().SecretNames() {
 			named[name] = true
 		}
-	}
-	for _, sv := range m.supervisors {
-		findSpecs(reflect.ValueOf([]any{sv.record, sv.children}), mark)
-	}
-	for _, t := range m.trees {
-		findSpecs(reflect.ValueOf([]any{t.header, t.retained}), mark)
 	}
 	for _, x := range m.secrets {
 		if x.Owner != "" && x.UpdatedAt < before && !named[x.Name] {
