@@ -1,10 +1,12 @@
 // Package supervisor defines supervisors and their children, and provides the [Handle] through which
 // programs manage them. Most programs need only these names:
 //
-//   - [Start] starts a supervisor from [Options], and [Find] returns one that is running.
+//   - [Start] starts a supervisor from [Options], [Find] returns one that is running, and [Ensure]
+//     does whichever is needed.
 //   - [Handle] starts, stops and lists its children.
 //   - [ChildSpec] describes a child, with [Args] for its arguments or [ExecArgs] for a command.
 //   - [Strategy] and [Restart] decide what restarts after an exit.
+//   - [Event] reports a change, such as a restart.
 //   - [Problem] is the error of a request that the cluster refuses.
 //
 // For example:
@@ -16,9 +18,6 @@
 //	ref, err := pool.StartChild(ctx, supervisor.ChildSpec{ID: "w2", Behavior: "pool-worker"})
 //	result, err := Process.Call(ctx, ref, task) // a message declared with package actor
 //	err = pool.Stop(ctx, supervisor.ReasonShutdown)
-//
-// Most programs need only [Ensure], [Start] or [Find], the [Options] and [ChildSpec] that describe a
-// supervisor, [Args] and [ExecArgs] for its children, the methods of [Handle], and [Event].
 //
 // A manifest is a [Spec]. It can be decoded from JSON, completed with [Spec.WithDefaults] and checked
 // with [Spec.Validate].

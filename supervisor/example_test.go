@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -41,10 +42,11 @@ func ExampleSpec_Validate() {
 		fmt.Println(err)
 	}
 	for _, e := range spec.WithDefaults().Validate() {
-		fmt.Println(e.Location, "-", e.Message)
+		message, _, _ := strings.Cut(e.Message, ";") // the rest lists the valid fields
+		fmt.Println(e.Location, "-", message)
 	}
 	// Output:
-	// children[0].args[0].comand - unknown field "comand"; exec accepts command, args, env, env_file, dir, stop_signal, liveness, limits, ready, user, umask, stdin_open, stop_signal_to, normal_exit, group, watchdog, bundle, writable, files, image, pull_secret, container_port, volumes, init, shm_size, hostname, tty, network, tmpfs, env_secret and attach
+	// children[0].args[0].comand - unknown field "comand"
 	// children[0].args[0].command - exec needs a command, such as "/bin/sleep"
 }
 

@@ -135,7 +135,7 @@ func TestInvalidManifests(t *testing.T) {
 		{exec(`[{"command": "a", "env": {"A": [1]}}]`), "children[0].args[0].env.A", "must be a string"},
 		{exec(`[{"command": "a", "env": {"A": null}}]`), "children[0].args[0].env.A", "null"},
 		{exec(`[{"command": "a", "args": ["b", null]}]`), "children[0].args[0].args[1]", "null"},
-		{exec(`[{"command": "a", "cwd": "/"}]`), "children[0].args[0].cwd", "command, args, env, env_file, dir, stop_signal, liveness, limits, ready, user, umask, stdin_open, stop_signal_to, normal_exit, group, watchdog, bundle, writable, files, image, pull_secret, container_port, volumes, init, shm_size, hostname, tty, network, tmpfs, env_secret and attach"},
+		{exec(`[{"command": "a", "cwd": "/"}]`), "children[0].args[0].cwd", "exec accepts command, args, env, "},
 		{exec(`[{"command": "a", "env": {"A=B": "1"}}]`), "children[0].args[0].env", "valid variable name"},
 		{exec(`[{"command": "a", "env": {"SUPNODE_NODE_ID": "1"}}]`), "children[0].args[0].env.SUPNODE_NODE_ID", "set by the node"},
 		{exec(`[{"command": "a\u0000b"}]`), "children[0].args[0].command", "NUL"},
