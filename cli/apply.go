@@ -127,7 +127,7 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 		}
 		c.warn(&files[i], nil)
 	}
-	if c.output == "table" {
+	if !c.isJSON() {
 		if err := c.printChanges(files, dryRun); err != nil {
 			return err
 		}
@@ -136,10 +136,10 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 		for i := range files {
 			err = errors.Join(err, c.printUploads(ctx, &files[i]))
 		}
-		if c.output == "table" {
+		if !c.isJSON() {
 			c.printPreviews(files)
 		}
-		if len(files) == 1 && files[0].ETag != "" && c.output == "table" {
+		if len(files) == 1 && files[0].ETag != "" && !c.isJSON() {
 			fmt.Fprintln(c.Err, "etag:", files[0].ETag)
 		}
 		return errors.Join(c.reportApplied(files), err)
@@ -178,7 +178,7 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 		if len(files[i].Warnings) > 0 {
 			but = " with warnings"
 		}
-		if c.output == "table" {
+		if !c.isJSON() {
 			fmt.Fprintf(c.Out, "%s: applied %s%s\n", files[i].Supervisor, files[i].File, but)
 		}
 		c.printURLs(ctx, files[i].Supervisor, files[i].manifest.body())
@@ -341,7 +341,7 @@ func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) e
 		IfMatch: f.ifMatch,
 	})
 	if err != nil {
-		if err = f.manifest.place(err); errors.As(err, &refusedFile{}) {
+		if err = locateErrors(err, f.manifest.locate); isRefusedFile(err) {
 			return err // the error includes the file name
 		}
 		return fmt.Errorf("%s: %w", f.File, err)
@@ -372,7 +372,7 @@ func (f *applied) awaitsUpload(w warning.Warning) bool {
 
 // reportApplied prints the changes under -o json.
 func (c *command) reportApplied(files []applied) error {
-	if c.output != "json" {
+	if !c.isJSON() {
 		return nil
 	}
 	body, err := json.Marshal(map[string]any{"supervisors": files})

@@ -139,7 +139,7 @@ func (c *command) putBundle(ctx context.Context, source *bundle.Source) (httpcli
 	if c.statusLine(""); err != nil {
 		return ans, fmt.Errorf("upload %s: %w", source.Path, err)
 	}
-	if !shown.IsZero() && c.output == "table" {
+	if !shown.IsZero() && !c.isJSON() {
 		fmt.Fprintln(c.Err, "uploaded", describeSource(source))
 	}
 	if !shown.IsZero() && source.Warning != "" {
@@ -163,7 +163,7 @@ func (c *command) printUploads(ctx context.Context, f *applied) error {
 	listed, err := fetch(ctx, c, (*api.Client).Bundles)
 	for _, s := range f.sources {
 		if !slices.ContainsFunc(listed, func(b supervisor.BundleInfo) bool { return b.Digest == s.Digest && len(b.Servers) > 0 }) && err == nil {
-			if f.Uploads = append(f.Uploads, s.Path); c.output == "table" {
+			if f.Uploads = append(f.Uploads, s.Path); !c.isJSON() {
 				fmt.Fprintln(c.Out, "would upload", describeSource(s))
 			}
 		}

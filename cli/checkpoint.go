@@ -37,9 +37,9 @@ func (c *command) checkpoints() *cobra.Command {
 				return err
 			case !found:
 				return fmt.Errorf("%s/%s has no checkpoint", args[0], args[1])
-			case c.output == "json" && json.Valid(state):
+			case c.isJSON() && json.Valid(state):
 				return writeIndented(c.Out, state)
-			case c.output == "json":
+			case c.isJSON():
 				return json.NewEncoder(c.Out).Encode(state) // bytes become base64
 			}
 			screen := eventline.ForLog(c.Out)
@@ -54,7 +54,7 @@ func (c *command) checkpoints() *cobra.Command {
 			if args[2] != "-" {
 				f, err := os.Open(args[2])
 				if err != nil {
-					return usageError{err}
+					return usagef("%w", err)
 				}
 				defer f.Close()
 				from = f
@@ -80,7 +80,7 @@ func (c *command) checkpoints() *cobra.Command {
 // printsLine returns a printer that writes one line in table mode and nothing under -o json.
 func (c *command) printsLine(format string, args ...any) func(httpclient.Answer) error {
 	return func(httpclient.Answer) error {
-		if c.output == "table" {
+		if !c.isJSON() {
 			fmt.Fprintf(c.Out, format+"\n", args...)
 		}
 		return nil

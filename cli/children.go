@@ -119,7 +119,7 @@ func (c *command) showChild(ctx context.Context, sup, id string) error {
 		}
 		return err
 	}
-	if c.output == "json" {
+	if c.isJSON() {
 		return c.printJSONList("children", replicas)
 	}
 	if len(replicas) == 0 {
@@ -140,7 +140,7 @@ func (c *command) signalChild() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			signal, err := supervisor.ParseSignal(args[2])
 			if err != nil {
-				return usageError{err}
+				return usagef("%w", err)
 			}
 			return display(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (any, error) {
 				return nil, cl.SignalChild(ctx, childKey(args[0], args[1]), string(signal))
@@ -181,7 +181,7 @@ func childPath(sup, child string) []string {
 }
 
 func (c *command) listChildren() *cobra.Command {
-	cmd := &cobra.Command{Use: "list [SUP]", Short: "List a supervisor's children in start order, or all children", Args: optional("SUP")}
+	cmd := &cobra.Command{Use: "list [SUP]", Short: "List a supervisor's children in start order, or all children", Args: takesOptional("SUP")}
 	filter := childFilterFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
@@ -199,13 +199,18 @@ func (c *command) printChildren(ctx context.Context, filter api.ChildFilter) err
 		if len(all) == 0 {
 			c.warnOfUnknownNode(ctx, filter.Node)
 		}
-		rows := [][]string{{"ID", "STATUS", "NODE", "INCARNATION", "RESTARTS", "RESTART", "LAST EXIT, OR WHY PENDING"}}
-		for _, ch := range all {
-			rows = append(rows, []string{string(ch.ID), string(ch.Status), string(ch.Node), token(ch), fmt.Sprint(ch.RestartCount - ch.PlannedRestarts),
-				string(ch.Restart), cmp.Or(waitLine(ch), malfunction(ch), exitLine(ch))})
-		}
-		return table(c.Out, rows)
+		return table(c.Out, childTable(all))
 	})
+}
+
+// childTable returns the heading and the rows for the children of one supervisor.
+func childTable(all []supervisor.ChildInfo) [][]string {
+	rows := [][]string{{"ID", "STATUS", "NODE", "INCARNATION", "RESTARTS", "RESTART", "LAST EXIT, OR WHY PENDING"}}
+	for _, ch := range all {
+		rows = append(rows, []string{string(ch.ID), string(ch.Status), string(ch.Node), token(ch), fmt.Sprint(ch.RestartCount - ch.PlannedRestarts),
+			string(ch.Restart), cmp.Or(waitLine(ch), malfunction(ch), exitLine(ch))})
+	}
+	return rows
 }
 
 func (c *command) printChild(ans httpclient.Answer) error {
@@ -213,6 +218,11 @@ func (c *command) printChild(ans httpclient.Answer) error {
 	if err := ans.Into(&ch); err != nil {
 		return err
 	}
+	return pairs(c.Out, childFields(ch))
+}
+
+// childFields returns the names and values of a child's status and spec.
+func childFields(ch supervisor.ChildInfo) [][2]string {
 	started := ""
 	if ch.StartedAt != nil {
 		started = clock(*ch.StartedAt)
@@ -226,7 +236,7 @@ func (c *command) printChild(ans httpclient.Answer) error {
 		exit += " at " + clock(ch.LastExit.At)
 		output = ch.LastExit.Output
 	}
-	return pairs(c.Out, [][2]string{
+	return [][2]string{
 		{"child", string(ch.Supervisor) + "/" + string(ch.ID)},
 		{"type", string(ch.Type)},
 		{"status", string(ch.Status)},
@@ -263,7 +273,7 @@ func (c *command) printChild(ans httpclient.Answer) error {
 		{"started", started},
 		{"last exit", exit},
 		{"last output", output},
-	})
+	}
 }
 
 func backoff(b *supervisor.Backoff) string {

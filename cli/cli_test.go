@@ -52,6 +52,14 @@ func run(t *testing.T, line, stdin string) (status int, stdout, stderr string) {
 	return status, out.String(), err.String()
 }
 
+// fakeNode serves scripted responses, and returns the node and the flag that selects it.
+func fakeNode(t *testing.T, answers map[string]string) (c *cluster, addrFlag string) {
+	c = &cluster{answers: answers}
+	s := httptest.NewServer(c)
+	t.Cleanup(s.Close)
+	return c, " --addr=" + s.URL
+}
+
 // TestCommands runs golden scripts. A "= METHOD path" line defines a response. A "$ supnode …" line
 // is run, and its requests and output are compared with the lines that follow.
 func TestCommands(t *testing.T) { expect.Scripts(t, "testdata/*.txt", play) }

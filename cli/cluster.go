@@ -94,7 +94,7 @@ func (c *command) clusterSet() *cobra.Command {
 			refusal := c.show(cmd.Context(), set, c.printSettingChanges)
 			servers := serversToRestart(refusal)
 			switch {
-			case len(servers) == 0 || dry && c.output == "json":
+			case len(servers) == 0 || dry && c.isJSON():
 				return refusal
 			case dry:
 				_, err := fmt.Fprintf(c.Out, "would restart %s in place to shorten election timeouts, then change the settings\n", nodeList(servers))

@@ -69,7 +69,7 @@ func (c *command) printConverted(f *applied) error {
 		f.Warnings = append(f.Warnings, "these names stand for secrets that apply generates: "+strings.Join(slices.Sorted(maps.Keys(p.Secrets)), ", "))
 	}
 	f.Warnings = append(f.Warnings, "the volumes and health checks that images declare are missing; apply adds them")
-	if c.warn(f, nil); c.output == "json" {
+	if c.warn(f, nil); c.isJSON() {
 		return writeIndented(c.Out, p.Manifest)
 	}
 	text, err := yamlfile.FromJSON(p.Manifest)
@@ -115,7 +115,7 @@ func (c *command) readProject(ctx context.Context, files []compose.File) (f appl
 	o.Files, o.Environ = files, os.Environ()
 	f = applied{File: files[0].Name, keepImages: true, project: &project{}}
 	if f.project.loaded, err = compose.Load(ctx, o); err != nil {
-		return f, usageError{err}
+		return f, usagef("%w", err)
 	}
 	return f, f.convert()
 }

@@ -31,7 +31,7 @@ var errNoCompose = errors.New("the node is too old for Compose projects; upgrade
 func (c *command) preview(ctx context.Context, cl *httpclient.Client, f *applied, dryRun bool, scratch *scratchDir) error {
 	p := f.project
 	if p != nil {
-		if c.output == "table" {
+		if !c.isJSON() {
 			fmt.Fprintf(c.Err, "%s is the Compose project %s\n", f.File, f.Supervisor)
 		}
 		if err := c.checkVolumes(ctx, f); err != nil {

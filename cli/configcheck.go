@@ -26,7 +26,7 @@ func (c *command) configGroup() *cobra.Command {
 			for _, w := range warnings {
 				fmt.Fprintf(c.Err, "%s: warning: %s\n", args[0], w)
 			}
-			_, err = fmt.Fprintf(c.Out, "%s is valid: %s\n", args[0], describe(cfg))
+			_, err = fmt.Fprintf(c.Out, "%s is valid: %s\n", args[0], describeConfig(cfg))
 			return err
 		},
 	}
@@ -51,13 +51,13 @@ func (c *command) configGroup() *cobra.Command {
 func loadConfig(name string) (*config.Config, error) {
 	cfg, err := config.Load(name)
 	if pe := (*fs.PathError)(nil); errors.As(err, &pe) {
-		return nil, usageError{err}
+		return nil, usagef("%w", err)
 	}
 	return cfg, err
 }
 
-// describe summarizes a config in one line.
-func describe(cfg *config.Config) string {
+// describeConfig summarizes a config in one line.
+func describeConfig(cfg *config.Config) string {
 	n := cfg.Node
 	role := fmt.Sprintf("an agent of %d servers", len(n.Servers))
 	for i, s := range n.Servers {

@@ -12,8 +12,10 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
 	"github.com/supnode/supnode/cli/internal/contexts"
 	"github.com/supnode/supnode/cli/internal/provision"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/yamlfile"
 )
 
@@ -48,7 +50,7 @@ func useIfFirst(f *contexts.File, name string) {
 func (c *command) contexts() *cobra.Command {
 	use := &cobra.Command{
 		Use: "use CONTEXT", Short: "Send later commands to a saved cluster", Args: takes("CONTEXT"),
-		Long: "Make a context the current one. The built-in context " + contexts.Local + " is " + DefaultAddr + ".",
+		Long: "Make a context the current one. The built-in context " + contexts.Local + " is " + httpclient.DefaultAddr + ".",
 		RunE: func(_ *cobra.Command, args []string) error {
 			return c.changeContexts(func(f *contexts.File) error {
 				_, err := f.Get(args[0])
@@ -81,7 +83,7 @@ func (c *command) changeContexts(change func(*contexts.File) error) error {
 	var current string
 	err := contexts.Update(func(f *contexts.File) error {
 		if err := change(f); err != nil {
-			return usageError{err}
+			return usagef("%w", err)
 		}
 		current = cmp.Or(f.Current, contexts.Local)
 		return nil
@@ -116,7 +118,7 @@ func (c *command) listContexts() *cobra.Command {
 		RunE: func(*cobra.Command, []string) error {
 			f, err := contexts.Load()
 			if err != nil {
-				return usageError{err}
+				return usagef("%w", err)
 			}
 			var items []item
 			rows := [][]string{{"NAME", "CURRENT", "CA", "TOKEN", "ADDRESSES"}}
@@ -128,7 +130,7 @@ func (c *command) listContexts() *cobra.Command {
 				rows = append(rows, []string{name, yes[i.Current], yes[i.HasCA], yes[i.HasToken], strings.Join(i.Addrs, ",")})
 			}
 			c.warnOfOverrides()
-			if c.output != "json" {
+			if !c.isJSON() {
 				return table(c.Out, rows)
 			}
 			body, err := json.Marshal(map[string]any{"contexts": items})
@@ -166,7 +168,7 @@ func (c *command) addContext() *cobra.Command {
 				saved, err = saved.Normalize()
 			}
 			if err = cmp.Or(contexts.CheckName(args[0]), err); err != nil {
-				return usageError{err}
+				return usagef("%w", err)
 			}
 			return c.changeContexts(func(f *contexts.File) error {
 				if _, taken := f.Contexts[args[0]]; taken && !replace {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"github.com/supnode/supnode/cli/internal/contexts"
 )
 
@@ -144,19 +146,24 @@ func TestConfigCheckWarnsOfAdminCertificateWithoutAddress(t *testing.T) {
 
 func TestLocalContextUsesTheSocketOfTheHost(t *testing.T) {
 	newUser(t)
-	expect := func(c *command, want string) {
+	expect := func(want string, args ...string) {
 		t.Helper()
+		c, cmd := &command{}, &cobra.Command{}
+		c.addClientFlags(cmd)
+		if err := cmd.ParseFlags(args); err != nil {
+			t.Fatal(err)
+		}
 		if conn, err := c.connection(); err != nil || strings.Join(conn.Addrs, ",") != want {
-			t.Errorf("got %q, %v; want %s", conn.Addrs, err, want)
+			t.Errorf("%q: got %q, %v; want %s", args, conn.Addrs, err, want)
 		}
 	}
-	expect(&command{}, DefaultAddr)
+	expect(DefaultAddr)
 	l, err := net.Listen("unix", serviceSocket)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	expect(&command{}, "unix:"+serviceSocket)
-	expect(&command{token: "limited"}, DefaultAddr)
-	expect(&command{addrs: []string{DefaultAddr}}, DefaultAddr)
+	expect("unix:" + serviceSocket)
+	expect(DefaultAddr, "--token=limited")
+	expect(DefaultAddr, "--addr="+DefaultAddr)
 }

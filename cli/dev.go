@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -14,9 +13,11 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+
 	"github.com/supnode/supnode/cli/dev"
 	"github.com/supnode/supnode/cli/internal/contexts"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -61,7 +62,7 @@ func (c *command) dev() *cobra.Command {
 				}
 			}
 			conn, err := c.connection()
-			o.AlwaysShowAddr = err != nil || !slices.Equal(conn.Addrs, []string{DefaultAddr})
+			o.AlwaysShowAddr = err != nil || !slices.Equal(conn.Addrs, []string{httpclient.DefaultAddr})
 			if conn.Name != "" && conn.Name != contexts.Local {
 				fmt.Fprintf(c.Err, "warning: commands without --addr go to the context %q, not to this cluster\n", conn.Name)
 			}
@@ -123,7 +124,7 @@ func (c *command) deploy(ctx context.Context, files []applied, addrs []string, p
 	if err = local.createMissingSecrets(ctx, cl, files); err == nil {
 		err = local.applyAll(ctx, files, false, false, watchTime)
 	}
-	if errors.As(err, &refusedFile{}) || ctx.Err() != nil {
+	if isRefusedFile(err) || ctx.Err() != nil {
 		return err
 	}
 	if err != nil {

@@ -117,7 +117,7 @@ func (c *command) passGap(err error, since *uint64) bool {
 }
 
 func (c *command) printEvent(lines *eventline.Writer, raw json.RawMessage) error {
-	if c.output == "json" {
+	if c.isJSON() {
 		_, err := fmt.Fprintf(c.Out, "%s\n", raw)
 		return err
 	}

@@ -64,10 +64,10 @@ func (c *command) exec() *cobra.Command {
 
 // notRun keeps supnode's own failures apart from the program's.
 func notRun(err error) error {
-	if err == nil || errors.As(err, new(programStatus)) || errors.As(err, &usageError{}) {
+	if err == nil || errors.As(err, new(programStatus)) || isUsage(err) {
 		return err
 	}
-	return jobError{err, exitNotRun}
+	return withStatus(err, exitNotRun)
 }
 
 // childOrOnlyChild resolves SUP/CHILD, or SUP if it has one child or set.

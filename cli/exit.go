@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 
@@ -52,25 +53,54 @@ func (e usageError) Unwrap() error { return e.err }
 
 func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
+// isUsage reports whether err is a mistake on the command line.
+func isUsage(err error) bool { return errors.As(err, &usageError{}) }
+
+type statusError struct {
+	error
+	status int
+}
+
+func (e statusError) Unwrap() error { return e.error }
+
+// withStatus makes supnode print err and exit with status, such as that of a job.
+func withStatus(err error, status int) error { return statusError{err, status} }
+
 // exitStatus returns the process exit status for an error.
 func exitStatus(err error) int {
-	var usage usageError
 	var file yamlfile.Errors
-	var job jobError
+	var given statusError
 	var program programStatus
 	switch {
 	case errors.As(err, &program):
 		return int(program)
-	case errors.As(err, &job):
-		return job.status
+	case errors.As(err, &given):
+		return given.status
 	case err == nil:
 		return exitDone
-	case errors.As(err, &usage) || errors.As(err, &file):
+	case isUsage(err) || errors.As(err, &file):
 		return exitUsage
 	case errors.As(err, &pendingError{}):
 		return exitPending
 	}
 	return exitRefused
+}
+
+// reportError prints the error, if any, of the command line args, with hints at its cause.
+func (c *command) reportError(err error, args []string, program string) {
+	switch {
+	case err == nil || errors.As(err, new(programStatus)):
+	case wantsJSON(args):
+		printJSONError(c.Err, err)
+	default:
+		printError(c.Err, err)
+		if c.usedContext != "" && (errors.As(err, new(*net.OpError)) || httpclient.Untrusted(err) || failedWith(err, "unauthorized")) {
+			fmt.Fprintf(c.Err, "This command used the context %q; see %s context list.\n", c.usedContext, program)
+		}
+		if needsUpgrade(err) {
+			fmt.Fprintln(c.Err, upgradeHint(err))
+		}
+	}
 }
 
 // printError prints err. For an API error it adds each invalid field and each node's reason.

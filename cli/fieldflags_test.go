@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/spf13/cobra"
+
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -60,8 +60,6 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		Init: new(false), ShmSize: 1 << 30, Hostname: "db", TTY: true, Tmpfs: []string{"/a:size=1m,ro", "/t"}, EnvSecret: "vars",
 		Files: map[string]supervisor.File{"a": {From: digest}, "b": {Secret: "db"}, "c": {Content: new("x=y")}, "d": {Content: new(""), Expand: true}},
 	}
-	cmd := &cobra.Command{}
-	f := describeChild(cmd)
 	var line []string
 	for i := range reflect.TypeFor[supervisor.ExecArgs]().NumField() {
 		field := reflect.TypeFor[supervisor.ExecArgs]().Field(i)
@@ -75,12 +73,12 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		}
 		line = append(line, lines[name]...)
 	}
-	if err := cmd.ParseFlags(append(line, "--entrypoint=/x")); err != nil {
-		t.Fatal(err)
+	node, addr := fakeNode(t, map[string]string{"POST /v1/supervisors/p/children": "201 {}"})
+	if status, _, errs := run(t, "children start p --id=w --entrypoint=/x"+addr+" '"+strings.Join(line, "' '")+"' -- -a", ""); status != 0 {
+		t.Fatal(errs)
 	}
-	body, err := f.body([]string{"-a"})
 	var spec supervisor.ChildSpec
-	if err != nil || json.Unmarshal(body, &spec) != nil {
+	if err := json.Unmarshal([]byte(strings.SplitN(node.asked[0], " ", 3)[2]), &spec); err != nil {
 		t.Fatal(err)
 	}
 	got, wrong := supervisor.ParseExecArgs(spec.Args)

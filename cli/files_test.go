@@ -40,33 +40,3 @@ func TestSharedPathIsReadOnce(t *testing.T) {
 		t.Errorf("the path was read %d times, want once as a bundle and once as a file", reads)
 	}
 }
-
-func TestManifestIsNotPartOfItsBundle(t *testing.T) {
-	dir := t.TempDir()
-	write := func(name, text string) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	digest := func(count string) supervisor.Digest {
-		m, err := new(command).readManifest(write("shop.yaml", "{name: shop, children: [{id: web, bundle: ., command: ./web, count: "+count+"}]}"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, sources, err := m.resolved()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return sources[0].Digest
-	}
-	write("web", "program")
-	if digest("1") != digest("2") {
-		t.Error("a new count changes the bundle")
-	}
-	write(bundle.IgnoreFile, "!shop.yaml")
-	if digest("1") == digest("2") {
-		t.Error("an exception does not include the manifest")
-	}
-}

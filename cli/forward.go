@@ -134,7 +134,7 @@ func (f *forwarder) run(ctx context.Context, listen string) (err error) {
 	if err := f.checkTarget(stop); err != nil {
 		return err
 	}
-	if f.c.output == "json" {
+	if f.c.isJSON() {
 		err = json.NewEncoder(f.c.Out).Encode(map[string]string{"listen": l.Addr().String(), "target": f.target})
 	} else {
 		_, err = fmt.Fprintf(f.c.Out, "%s forwards to %s\n", l.Addr(), f.target)

@@ -97,7 +97,7 @@ func (c *command) supExport() *cobra.Command {
 		Example: "  supnode sup export shop > shop.yaml\n  supnode sup export shop --revision 3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r := supRequest(http.MethodGet, args[0], "manifest")
-			r.Query = url.Values{"compact": {fmt.Sprint(c.output == "table")}}
+			r.Query = url.Values{"compact": {fmt.Sprint(!c.isJSON())}}
 			if cmd.Flags().Changed("revision") {
 				r.Query.Set("revision", fmt.Sprint(revision))
 			}
@@ -141,7 +141,7 @@ func (c *command) supRollback() *cobra.Command {
 				return err
 			}
 			var planned []supervisor.Change
-			if !dryRun && c.output == "table" {
+			if !dryRun && !c.isJSON() {
 				planned = plannedChanges(cmd.Context(), cl, r)
 			}
 			stopProgress := c.showProgress(cmd.Context(), args[0])
@@ -162,7 +162,7 @@ func (c *command) supRollback() *cobra.Command {
 			if dryRun || err != nil {
 				return errors.Join(err, refusals(result))
 			}
-			if c.output == "table" {
+			if !c.isJSON() {
 				fmt.Fprintf(c.Out, "%s: rolled back to revision %d\n", args[0], revision)
 			}
 			return c.watchApplied(cmd.Context(), result, watch)

@@ -58,7 +58,7 @@ func (c *command) showPulls(ctx context.Context, body []byte) (stop func()) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		shown := map[supervisor.Image]string{}
-		for poll.Sleep(ctx, time.Second) && ctx.Err() == nil && c.output == "table" && bytes.Contains(body, []byte(`"image"`)) {
+		for poll.Sleep(ctx, time.Second) && ctx.Err() == nil && !c.isJSON() && bytes.Contains(body, []byte(`"image"`)) {
 			all, _ := fetch(ctx, c, (*api.Client).Images) // the request reports errors
 			for _, i := range all {
 				line := fmt.Sprintf("image %s: %s%s", i.Image.Short(), pullStatus(i), when(len(i.Nodes) > 0, fmt.Sprintf(", done on %d", len(i.Nodes))))

@@ -37,13 +37,13 @@ func (c *command) initCluster() *cobra.Command {
 			for i, arg := range args {
 				h, err := provision.ParseHost(arg)
 				if err != nil {
-					return usageError{err}
+					return usagef("%w", err)
 				}
 				hosts[i] = h
 			}
 			plan, err := provision.NewPlan(dir, hosts, asServers)
 			if err != nil {
-				return usageError{err}
+				return usagef("%w", err)
 			}
 			return c.provision(plan, hosts, name)
 		},

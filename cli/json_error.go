@@ -36,7 +36,7 @@ func printJSONError(w io.Writer, err error) {
 	case errors.As(err, &remote):
 	case errors.As(err, &file):
 		out["code"] = "invalid_file"
-	case errors.As(err, &usageError{}):
+	case isUsage(err):
 		out["code"] = "usage"
 	case errors.As(err, &local):
 		out["code"] = local.Code

@@ -60,7 +60,7 @@ func (c *command) logs() *cobra.Command {
 					return err
 				}
 			}
-			if raw || c.output == "json" {
+			if raw || c.isJSON() {
 				return c.printLogs(cmd.Context(), cl, q)
 			}
 			screen := eventline.ForLog(c.Out)
@@ -110,7 +110,7 @@ func (c *command) printLog(ctx context.Context, cl *httpclient.Client, q httpcli
 }
 
 func (c *command) printRecord(rec httpclient.LogRecord) error {
-	if c.output == "json" {
+	if c.isJSON() {
 		line, err := json.Marshal(rec)
 		if err != nil {
 			return err

@@ -134,7 +134,7 @@ func (m *logMerger) print(ctx context.Context, k supervisor.Key) error {
 	emit := func(rec httpclient.LogRecord) error {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if m.output == "json" {
+		if m.isJSON() {
 			return json.NewEncoder(m.Out).Encode(struct {
 				Child string `json:"child"`
 				httpclient.LogRecord

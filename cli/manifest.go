@@ -102,14 +102,17 @@ func (m manifest) body() []byte {
 	return m.file.JSON()
 }
 
-// place adds file positions to a validation error.
-func (m manifest) place(err error) error {
+// locateErrors adds file positions to err if it is a validation error from the cluster.
+func locateErrors(err error, locate func([]supervisor.FieldError) yamlfile.Errors) error {
 	var p *httpclient.Problem
 	if !errors.As(err, &p) || p.Code != "invalid_spec" || len(p.Errors) == 0 {
 		return err
 	}
-	return refusedFile{p, m.locate(p.FieldErrors())}
+	return refusedFile{p, locate(p.FieldErrors())}
 }
+
+// isRefusedFile reports whether err has file positions from locateErrors.
+func isRefusedFile(err error) bool { return errors.As(err, &refusedFile{}) }
 
 func (m manifest) locate(fields []supervisor.FieldError) yamlfile.Errors {
 	if m.converted != nil {

@@ -1,7 +1,8 @@
 package cli
 
 import (
-	"strings"
+	"encoding/json"
+	"regexp"
 	"testing"
 
 	"github.com/supnode/supnode/supervisor"
@@ -21,7 +22,10 @@ func TestMemoryWarnings(t *testing.T) {
 		{"the cluster cannot absorb the loss of n1", []supervisor.NodeInfo{node("n1", "up", 3, 4), node("n2", "up", 2, 4), node("n3", "down", 0, 4)}},
 		{"n1 is overcommitted", []supervisor.NodeInfo{node("n1", "up", 5, 4), node("n2", "up", 0, 8), node("n3", "up", 0, 8)}},
 	} {
-		if got, _, _ := strings.Cut(strings.Join(memoryWarnings(tc.nodes), "\n"), ":"); got != tc.want {
+		nodes, _ := json.Marshal(map[string]any{"nodes": tc.nodes})
+		_, addr := fakeNode(t, map[string]string{"GET /v1/status": `200 {"leader": "n1"}`, "GET /v1/nodes": "200 " + string(nodes)})
+		_, out, _ := run(t, "status"+addr, "")
+		if got := regexp.MustCompile(`the cluster cannot[^:]*|\w+ is overcommitted`).FindString(out); got != tc.want {
 			t.Errorf("got %q, want %q", got, tc.want)
 		}
 	}

@@ -72,7 +72,7 @@ func (c *command) cast(to addressee) *cobra.Command {
 				return err
 			}
 			return c.show(cmd.Context(), request, func(httpclient.Answer) error {
-				if c.output == "table" {
+				if !c.isJSON() {
 					n := len(to.words)
 					fmt.Fprintf(c.Out, "%s is queued for %s\n", args[n], strings.Join(args[:n], "/"))
 				}

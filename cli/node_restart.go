@@ -38,7 +38,7 @@ func (c *command) restartNodes() *cobra.Command {
 				return err
 			}
 			r, err := c.restartNode(cmd.Context(), supervisor.NodeName(args[0]), nodes)
-			if err != nil || c.output != "json" {
+			if err != nil || !c.isJSON() {
 				return err
 			}
 			return writeIndented(c.Out, r.pages[0].Body)
@@ -51,12 +51,14 @@ func (c *command) restartNodes() *cobra.Command {
 // restartNode restarts one node in place and shows its progress.
 func (c *command) restartNode(ctx context.Context, name supervisor.NodeName, nodes []supervisor.NodeInfo) (r result[supervisor.NodeInfo], err error) {
 	began := time.Now()
-	if c.output == "table" {
+	if !c.isJSON() {
 		fmt.Fprintf(c.Err, "%s: checking the installed binary and the config file\n", name)
 	}
 	started, err := fetch(ctx, c, with((*api.Client).StartRestart, name))
 	if err != nil {
-		return r, restartError{err}
+		// The usual way to upgrade a node is the request that failed.
+		return r, withUpgradeHint(err, "supnode 0.3 and earlier cannot restart in place; restart each node in the ordinary way "+
+			"(systemctl restart supnode), one host at a time, then run supnode cluster upgrade")
 	}
 	r, err = pollUntil(ctx, c, c.timeout, with((*api.Client).Node, name), func(n supervisor.NodeInfo) (string, error) {
 		if finished, err := n.RestartFinished(started); finished {
@@ -69,7 +71,7 @@ func (c *command) restartNode(ctx context.Context, name supervisor.NodeName, nod
 			return httpclient.AgentsResumed(name, agents, now)
 		})
 	}
-	if err == nil && c.output == "table" {
+	if err == nil && !c.isJSON() {
 		fmt.Fprintf(c.Out, "%s restarted in %s with version %s\n", name, time.Since(began).Round(100*time.Millisecond),
 			eventline.Printable(r.value.Restart.Version))
 	}

@@ -101,9 +101,9 @@ func (c *command) nodes() *cobra.Command {
 			}
 			return c.show(cmd.Context(), httpclient.Request{Method: http.MethodDelete, Path: []string{"v1", "nodes", args[0]}, Query: query}, func(httpclient.Answer) error {
 				switch {
-				case c.output == "table" && revoke:
+				case !c.isJSON() && revoke:
 					fmt.Fprintf(c.Out, "%s removed and its certificate revoked\n", args[0])
-				case c.output == "table":
+				case !c.isJSON():
 					fmt.Fprintf(c.Out, "%s removed\n", args[0])
 				}
 				return nil

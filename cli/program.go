@@ -2,17 +2,14 @@ package cli
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"net"
 	"path/filepath"
 	"runtime/debug"
 	"strings"
 
 	"github.com/spf13/cobra"
+
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/cli/dev"
-	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -39,23 +36,8 @@ func (p Program) Run(ctx context.Context, args []string, std IO) int {
 	root := c.root()
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
-	if c.api != nil {
-		c.api.Close()
-	}
-	if errors.As(err, new(programStatus)) {
-		return exitStatus(err)
-	}
-	if err != nil && wantsJSON(args) {
-		printJSONError(std.Err, err)
-	} else if err != nil {
-		printError(std.Err, err)
-		if c.usedContext != "" && (errors.As(err, new(*net.OpError)) || httpclient.Untrusted(err) || failedWith(err, "unauthorized")) {
-			fmt.Fprintf(std.Err, "This command used the context %q; see %s context list.\n", c.usedContext, p.name())
-		}
-		if needsUpgrade(err) {
-			fmt.Fprintln(std.Err, upgradeHint(err))
-		}
-	}
+	c.closeClient()
+	c.reportError(err, args, p.name())
 	return exitStatus(err)
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 func (c *command) ps() *cobra.Command {
-	cmd := &cobra.Command{Use: "ps [SUP]", Short: "List all children, or those in one supervisor's tree", Args: optional("SUP")}
+	cmd := &cobra.Command{Use: "ps [SUP]", Short: "List all children, or those in one supervisor's tree", Args: takesOptional("SUP")}
 	cmd.Long = cmd.Short + ".\n\n" +
 		"RESTARTS counts the restarts after a failure of the child or its node, but no deploys, moves or\n" +
 		"requested restarts. VERSION is the image or the bundle."
@@ -25,16 +25,6 @@ func (c *command) ps() *cobra.Command {
 	}
 	c.addClientFlags(cmd)
 	return cmd
-}
-
-// optional accepts the named argument or none.
-func optional(argument string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return nil
-		}
-		return takes(argument)(cmd, args)
-	}
 }
 
 // childFilterFlags adds --node and --status, and returns the filter that they set.
@@ -91,7 +81,7 @@ func (c *command) printAllChildren(ctx context.Context, root string, filter api.
 		}
 		matches++
 		switch { // a stopped supervisor has no children to list
-		case c.output != "table":
+		case c.isJSON():
 		case s.Reason == supervisor.ReasonMaxRestartsExceeded:
 			fmt.Fprintf(c.Err, "warning: %s stopped after too many restarts; see supnode sup show %[1]s\n", s.Name)
 		case s.Reason == supervisor.ReasonStepLimitExceeded:
@@ -118,13 +108,17 @@ func (c *command) printAllChildren(ctx context.Context, root string, filter api.
 	switch {
 	case err != nil:
 		return err
-	case c.output == "json":
+	case c.isJSON():
 		return c.printJSONList("children", raw)
 	case len(children) == 0:
 		c.warnOfUnknownNode(ctx, filter.Node)
 	}
+	return table(c.Out, psTable(children, c.urlsOf(ctx, children)))
+}
+
+// psTable returns the heading and the rows of supnode ps.
+func psTable(children []supervisor.ChildInfo, urlOf func(supervisor.ChildInfo) string) [][]string {
 	rows := [][]string{{"CHILD", "STATUS", "NODE", "PID", "UPTIME", "RESTARTS", "READY", "DETAIL"}}
-	urlOf := c.urlsOf(ctx, children)
 	for _, ch := range children {
 		rows = append(rows, psRow(ch, urlOf(ch)))
 	}
@@ -135,7 +129,7 @@ func (c *command) printAllChildren(ctx context.Context, root string, filter api.
 			rows[i+1] = slices.Insert(rows[i+1], column, versionOf(ch))
 		}
 	}
-	return table(c.Out, rows)
+	return rows
 }
 
 // explainNoChildren returns the error for a path that matches no child, or nil for an empty set.

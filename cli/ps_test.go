@@ -11,7 +11,8 @@ func TestWaitForAProbeDoesNotHideTheLastCrash(t *testing.T) {
 		supervisor.ExitShutdown: "waiting",
 		supervisor.ExitError:    "waiting; last exit: error",
 	} {
-		row := psRow(supervisor.ChildInfo{Status: supervisor.StatusRestarting, Node: "n1", PendingReason: "waiting", LastExit: &supervisor.Exit{Reason: reason}}, "")
+		ch := supervisor.ChildInfo{Status: supervisor.StatusRestarting, Node: "n1", PendingReason: "waiting", LastExit: &supervisor.Exit{Reason: reason}}
+		row := psTable([]supervisor.ChildInfo{ch}, func(supervisor.ChildInfo) string { return "" })[1]
 		if got := row[len(row)-1]; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}

@@ -29,7 +29,7 @@ func (c *command) raft() *cobra.Command {
 	}
 	transfer := &cobra.Command{
 		Use: "transfer-leadership [NODE]", Short: "Transfer leadership to another server without affecting children",
-		Args: optional("NODE"),
+		Args: takesOptional("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query := url.Values{}
 			if len(args) == 1 {
@@ -93,7 +93,7 @@ func (c *command) raftLast() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if c.output == "json" {
+			if c.isJSON() {
 				_, err = fmt.Fprintf(c.Out, "{\"term\": %d, \"index\": %d}\n", term, index)
 				return err
 			}
@@ -121,7 +121,7 @@ func (c *command) raftLog() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.printEntries(entries, c.output == "json")
+			return c.printEntries(entries, c.isJSON())
 		},
 	}
 	cmd.Flags().Uint64Var(&from, "from", 0, "index of the first entry (default: show the newest entries)")

@@ -64,6 +64,11 @@ func leafCommands(cmd *cobra.Command) (all []*cobra.Command) {
 	return all
 }
 
+// isFieldFlag reports whether a flag is derived from a field of a child.
+func isFieldFlag(f *pflag.Flag) bool {
+	return strings.HasSuffix(fmt.Sprintf("%T", f.Value), ".fieldFlag")
+}
+
 type flagText struct{ name, usage string }
 
 // describeFlags describes a command's flags, except those in omit and those for the fields of a child.
@@ -77,7 +82,7 @@ func describeFlags(cmd *cobra.Command, omit []flagText) (all []flagText, hasFiel
 		if !strings.Contains("|0|0s|false|[]||", "|"+f.DefValue+"|") {
 			usage += " (default `" + f.DefValue + "`)"
 		}
-		_, isField := f.Value.(*fieldFlag)
+		isField := isFieldFlag(f)
 		hasFields = hasFields || isField
 		if text := (flagText{"`" + name + "`", usage}); !isField && !f.Hidden && !slices.Contains(omit, text) {
 			all = append(all, text)
@@ -91,7 +96,7 @@ func TestFlagsOfRunAreGrouped(t *testing.T) {
 	t.Parallel()
 	run := subcommand(Program{}.Command(IO{}), "run")
 	run.Flags().VisitAll(func(f *pflag.Flag) {
-		if _, isField := f.Value.(*fieldFlag); isField && flagGroup(f.Name) == "Flags" {
+		if isFieldFlag(f) && flagGroup(f.Name) == "Flags" {
 			t.Errorf("--%s is in no group", f.Name)
 		}
 	})

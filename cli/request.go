@@ -91,7 +91,7 @@ func displayList[T any](ctx context.Context, c *command, op operation[[]T], fiel
 	switch {
 	case err != nil:
 		return err
-	case c.output == "json":
+	case c.isJSON():
 		items, err := r.items(field)
 		if err != nil {
 			return err
@@ -132,7 +132,7 @@ func (c *command) show(ctx context.Context, r httpclient.Request, print func(htt
 }
 
 func (c *command) printAnswer(ans httpclient.Answer, print func(httpclient.Answer) error) error {
-	if c.output == "json" && len(ans.Body) > 0 {
+	if c.isJSON() && len(ans.Body) > 0 {
 		return writeIndented(c.Out, ans.Body)
 	}
 	return print(ans)

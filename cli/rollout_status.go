@@ -104,7 +104,7 @@ func (c *command) showProgress(ctx context.Context, sup string) (stop func()) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		shown := ""
-		for poll.Sleep(ctx, delay); ctx.Err() == nil && c.output == "table"; poll.Sleep(ctx, interval) {
+		for poll.Sleep(ctx, delay); ctx.Err() == nil && !c.isJSON(); poll.Sleep(ctx, interval) {
 			s, err := fetch(ctx, c, with((*api.Client).Supervisor, supervisor.Name(sup)))
 			if err != nil {
 				continue

@@ -66,8 +66,7 @@ func (c *command) rollingRestart(ctx context.Context, sup string, o supervisor.R
 	stopProgress()
 	if err != nil && ctx.Err() != nil {
 		stop() // a second signal ends the command
-		cancel := supRequest(http.MethodPost, sup, "cancel")
-		cancel.Query = url.Values{"request": {key}}
+		cancel := httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors", sup, "cancel"}, Query: url.Values{"request": {key}}}
 		if _, err := cl.Do(context.WithoutCancel(ctx), cancel); err != nil {
 			return fmt.Errorf("interrupted, but the restart was not cancelled: %w", err)
 		}
@@ -77,7 +76,7 @@ func (c *command) rollingRestart(ctx context.Context, sup string, o supervisor.R
 	switch err := cmp.Or(err, r.decodeErr); {
 	case err != nil:
 		return err
-	case o.Secret != "" && (info.Total == 0 || c.output == "json"): // its users may be scheduled or stopped
+	case o.Secret != "" && (info.Total == 0 || c.isJSON()): // its users may be scheduled or stopped
 		return nil
 	case info.Total == 0:
 		return fmt.Errorf("%s has no running children", sup)

@@ -64,7 +64,7 @@ func (c *command) root() *cobra.Command {
 	root.SetOut(c.Out)
 	root.SetErr(c.Err)
 	root.PersistentPreRun = func(*cobra.Command, []string) {
-		if c.output == "json" {
+		if c.isJSON() {
 			c.Out = eventline.ForJSON(c.Out)
 		}
 	}
@@ -84,14 +84,10 @@ func (c *command) root() *cobra.Command {
 	root.SuggestionsMinimumDistance = 2
 	root.SetHelpCommand(c.help(root))
 	root.InitDefaultCompletionCmd()
-	for _, cmd := range root.Commands() {
-		if cmd.Name() == "completion" {
-			asGroup(cmd)
-			for _, shell := range cmd.Commands() {
-				shell.Args = takes()
-			}
-		}
+	for _, shell := range subcommand(root, "completion").Commands() {
+		shell.Args = takes()
 	}
+	requireSubcommands(root)
 	addAliases(root)
 	organizeHelp(root)
 	c.completes(root)
@@ -101,7 +97,7 @@ func (c *command) root() *cobra.Command {
 // addClientFlags adds the flags shared by commands that call the HTTP API.
 func (c *command) addClientFlags(cmds ...*cobra.Command) {
 	for _, cmd := range cmds {
-		cmd.Flags().StringArrayVar(&c.addrs, "addr", nil, "`list` of node addresses, tried in order (env SUPNODE_ADDR, default: the current context or "+DefaultAddr+")")
+		cmd.Flags().StringArrayVar(&c.addrs, "addr", nil, "`list` of node addresses, tried in order (env SUPNODE_ADDR, default: the current context or "+httpclient.DefaultAddr+")")
 		cmd.Flags().StringVar(&c.token, "token", "", "bearer token (env SUPNODE_TOKEN)")
 		cmd.Flags().StringVar(&c.caCert, "ca-cert", "", "PEM `file` of the CA that signed the API's certificate (env SUPNODE_CA_CERT)")
 		cmd.Flags().StringVar(&c.context, "context", "", "saved connection to use instead of the current one (env SUPNODE_CONTEXT)")
@@ -117,6 +113,16 @@ func (c *command) addClientFlags(cmds ...*cobra.Command) {
 func (c *command) addOutputFlag(cmd *cobra.Command) {
 	c.output = "table"
 	choose(cmd, &c.output, "output", "o", "output format: table or json", "table", "json")
+}
+
+// isJSON reports whether -o json is set. Otherwise the output is for people.
+func (c *command) isJSON() bool { return c.output == "json" }
+
+// closeClient closes the connections of the client, if a command has created it.
+func (c *command) closeClient() {
+	if c.api != nil {
+		c.api.Close()
+	}
 }
 
 // cluster returns the transport of connect, for requests that have no typed method.
@@ -145,7 +151,7 @@ func (c *command) newClient() (*api.Client, error) {
 		err = contexts.CheckToken(conn.Token)
 	}
 	if err != nil {
-		return nil, usageError{err}
+		return nil, usagef("%w", err)
 	}
 	if conn.Name != contexts.Local {
 		c.usedContext = conn.Name
@@ -159,7 +165,7 @@ func (c *command) newClient() (*api.Client, error) {
 		err = cl.HTTP().TrustCA(conn.CAFile)
 	}
 	if err != nil {
-		return nil, usageError{err}
+		return nil, usagef("%w", err)
 	}
 	return cl, nil
 }
@@ -168,14 +174,19 @@ func (c *command) newClient() (*api.Client, error) {
 func group(use, short string, below ...*cobra.Command) *cobra.Command {
 	g := &cobra.Command{Use: use, Short: short}
 	g.AddCommand(below...)
-	asGroup(g)
 	return g
 }
 
-func asGroup(g *cobra.Command) {
-	g.Args, g.SuggestionsMinimumDistance = unknownCommand, 2
-	g.RunE = func(cmd *cobra.Command, _ []string) error {
-		return usagef("%s requires a subcommand: %s", cmd.CommandPath(), strings.Join(names(cmd), ", "))
+// requireSubcommands makes the groups below parent reject a missing or unknown subcommand.
+func requireSubcommands(parent *cobra.Command) {
+	for _, g := range parent.Commands() {
+		if g.HasSubCommands() && !g.Runnable() {
+			g.Args, g.SuggestionsMinimumDistance = unknownCommand, 2
+			g.RunE = func(cmd *cobra.Command, _ []string) error {
+				return usagef("%s requires a subcommand: %s", cmd.CommandPath(), strings.Join(names(cmd), ", "))
+			}
+		}
+		requireSubcommands(g)
 	}
 }
 

@@ -40,7 +40,7 @@ const routeWait = 10 * time.Second
 
 // printURLs prints where a manifest that was just applied is served, and what prevents that.
 func (c *command) printURLs(ctx context.Context, top string, manifest []byte) {
-	if c.output != "table" || !hasRoute(manifest) {
+	if c.isJSON() || !hasRoute(manifest) {
 		return
 	}
 	var routes []supervisor.RouteInfo

@@ -86,7 +86,7 @@ func (c *command) attachJob(ctx context.Context, k supervisor.Key, input *jobInp
 }
 
 func (c *command) jobOutput() io.Writer {
-	if c.output == "json" {
+	if c.isJSON() {
 		return c.Err
 	}
 	return c.Out

@@ -151,8 +151,12 @@ func reencode(from, to any) error {
 func (c *command) removeJob(ctx context.Context, j job) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeWithin)
 	defer cancel()
+	cl, err := c.connect()
+	if err != nil {
+		return err
+	}
 	if j.sibling {
-		err := c.api.TerminateChild(ctx, j.Key)
+		err := cl.TerminateChild(ctx, j.Key)
 		if failedWith(err, supervisor.CodeChildNotFound, supervisor.CodeSupervisorStopped) {
 			return nil
 		}
@@ -166,9 +170,9 @@ func (c *command) removeJob(ctx context.Context, j job) error {
 		return err
 	}
 	if s.Status != supervisor.StatusStopped {
-		err = c.api.StopSupervisor(ctx, name, "") // it may have stopped meanwhile, so the purge decides
+		err = cl.StopSupervisor(ctx, name, "") // it may have stopped meanwhile, so the purge decides
 	}
-	if failed := c.api.PurgeSupervisor(ctx, name); failed != nil {
+	if failed := cl.PurgeSupervisor(ctx, name); failed != nil {
 		return cmp.Or(err, failed)
 	}
 	return nil

@@ -18,14 +18,6 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// jobError makes supnode exit with the status of the job that it waited for.
-type jobError struct {
-	error
-	status int
-}
-
-func (e jobError) Unwrap() error { return e.error }
-
 // A job is a child that runs once: the only child of a new supervisor, or a sibling in an existing one.
 type job struct {
 	supervisor.Key
@@ -93,7 +85,7 @@ func (c *command) runJob(ctx context.Context, j job, streams jobStreams, body []
 		return err
 	}
 	failure := name + " failed" + when(!printed && ch.LastExit.Output != "", ": "+ch.LastExit.Output)
-	return jobError{errors.New(eventline.Printable(failure)), jobStatus(ch.LastExit)}
+	return withStatus(errors.New(eventline.Printable(failure)), jobStatus(ch.LastExit))
 }
 
 // outputClosed reports whether the reader of this command's output, such as head, has exited.

@@ -22,7 +22,7 @@ import (
 func (c *command) schedules() *cobra.Command {
 	list := &cobra.Command{
 		Use: "list [SUP]", Short: "List schedules with their next and last runs",
-		Args: optional("SUP"),
+		Args: takesOptional("SUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.listSchedules(cmd.Context(), cmp.Or(args...))
 		},

@@ -77,10 +77,10 @@ func (c *command) runAndWait(ctx context.Context, k supervisor.Key) error {
 		}
 		status = jobStatus(exit)
 	}
-	if c.output == "json" {
+	if c.isJSON() {
 		err = writeIndented(c.Out, body)
 	}
-	return errors.Join(jobError{errors.New(result), status}, err)
+	return errors.Join(withStatus(errors.New(result), status), err)
 }
 
 var errNoAttemptLog = errors.New("the output of a run can be selected only if it began after supnode cluster upgrade")

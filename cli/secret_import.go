@@ -110,7 +110,7 @@ func (c *command) importSecrets(ctx context.Context, values map[string]string, p
 		}
 		answers, field = append(answers, r.pages[0].Body), field+fmt.Sprintf("  %s: %q\n", variable, prefix+variable)
 	}
-	if c.output == "json" {
+	if c.isJSON() {
 		return c.printJSONList("secrets", answers)
 	}
 	fmt.Fprintf(c.Err, "%s stored; children get new values at their next start\n", textutil.Count(len(answers), "secret", "secrets"))

@@ -128,15 +128,15 @@ func (c *command) rekeySecrets(ctx context.Context) error {
 			return fmt.Errorf("%w\n%d of %d secrets are done; keep the old keys until this command succeeds", err, len(answers), len(secrets))
 		}
 	}
-	if c.output == "json" {
+	if c.isJSON() {
 		return c.printJSONList("secrets", answers)
 	}
 	_, err = fmt.Fprintf(c.Out, "%s encrypted%s\n", textutil.Count(len(answers), "secret", "secrets"), when(key != "", " with key "+key))
 	return err
 }
 
-func (c *command) warnIfUnencrypted(s supervisor.SecretInfo) {
-	if s.Key == "" && s.Version != 0 {
+func (c *command) warnIfUnencrypted(secret supervisor.SecretInfo) {
+	if secret.Key == "" && secret.Version != 0 {
 		fmt.Fprintln(c.Err, "warning: the value is stored unencrypted on the servers and in backups; set secrets.key_file on every server")
 	}
 }

@@ -50,7 +50,7 @@ func (c *command) servers() *cobra.Command {
 			"remaining servers would not have quorum.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.show(cmd.Context(), httpclient.Request{Method: http.MethodDelete, Path: []string{"v1", "servers", args[0]}}, func(httpclient.Answer) error {
-				if c.output == "table" {
+				if !c.isJSON() {
 					fmt.Fprintf(c.Out, "%s is no longer a server; stop it or keep it as an agent\n", args[0])
 				}
 				return nil

@@ -132,7 +132,7 @@ func readBackup(r io.Reader) (b backup, err error) {
 }
 
 func (c *command) printBackup(out io.Writer, b backup) error {
-	if c.output == "json" {
+	if c.isJSON() {
 		body, err := json.Marshal(b)
 		if err != nil {
 			return err

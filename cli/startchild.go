@@ -12,7 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
 	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/yamlfile"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -63,18 +65,7 @@ func (c *command) startChild() *cobra.Command {
 			}
 			dash := cmd.ArgsLenAtDash()
 			if dash < 0 && len(args) == 2 && f.spec["id"] == nil {
-				m, err := c.readManifest(args[1])
-				if err != nil {
-					return err
-				}
-				for _, name := range describing(cmd) {
-					fmt.Fprintf(c.Err, "warning: --%s has no effect, as %s describes the child\n", name, args[1])
-				}
-				if request.Body, err = c.withUploads(cmd.Context(), m.body(), m.dir, m.self...); err != nil {
-					return err
-				}
-				c.warnAboutChild(request.Body)
-				return m.place(c.show(cmd.Context(), request, c.printChild))
+				return c.startChildFromFile(cmd, request, args[1])
 			}
 			usesEntrypoint := len(args) == 1 && f.exec["image"] != nil
 			if !usesEntrypoint && (dash != 1 || len(args) < 2) || f.spec["id"] == nil {
@@ -99,6 +90,28 @@ func (c *command) startChild() *cobra.Command {
 	choose(cmd, &wait, "wait", "", "return when the child has started (default) or when the request is committed: started or committed", "started", "committed")
 	cmd.Flags().StringVar(&list, "args", "", "JSON array appended to the args of a simple_one_for_one template ([] for none)")
 	return cmd
+}
+
+// startChildFromFile sends request with the child spec in a file.
+func (c *command) startChildFromFile(cmd *cobra.Command, request httpclient.Request, path string) error {
+	self := c.statManifest(path)
+	name, src, err := c.readFile(path)
+	if err != nil {
+		return err
+	}
+	file, err := yamlfile.Parse(name, src)
+	if err != nil {
+		return err
+	}
+	for _, flag := range describing(cmd) {
+		fmt.Fprintf(c.Err, "warning: --%s has no effect, as %s describes the child\n", flag, path)
+	}
+	if request.Body, err = c.withUploads(cmd.Context(), file.JSON(), filepath.Dir(name), self...); err != nil {
+		return err
+	}
+	c.warnAboutChild(request.Body)
+	err = c.show(cmd.Context(), request, c.printChild)
+	return locateErrors(err, func(fields []supervisor.FieldError) yamlfile.Errors { return file.Locate("", fields) })
 }
 
 // warnAboutChild prints the warnings of a child spec. The cluster reports any errors in it.

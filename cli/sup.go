@@ -45,11 +45,11 @@ func (c *command) sup() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			err = m.place(c.show(cmd.Context(), httpclient.Request{
+			err = c.show(cmd.Context(), httpclient.Request{
 				Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: m.body(),
-			}, c.printStarted))
+			}, c.printStarted)
 			if err != nil {
-				return err
+				return locateErrors(err, m.locate)
 			}
 			return c.watch(cmd.Context(), name, nil, watch)
 		},
@@ -97,11 +97,11 @@ func (c *command) printStarted(ans httpclient.Answer) error {
 }
 
 func (c *command) printWarnings(started httpclient.Answer) error {
-	var s supervisor.Info
-	if err := started.Into(&s); err != nil {
+	var info supervisor.Info
+	if err := started.Into(&info); err != nil {
 		return err
 	}
-	for _, w := range s.Warnings {
+	for _, w := range info.Warnings {
 		fmt.Fprintln(c.Err, "warning:", w)
 	}
 	return nil

@@ -67,7 +67,7 @@ func (c *command) newToken(role admin.Role, name, file string) error {
 		}
 	}
 	switch entry.Token = text; {
-	case c.output == "json":
+	case c.isJSON():
 		body, err := json.Marshal(entry)
 		if err != nil {
 			return err

@@ -17,7 +17,7 @@ func (c *command) top() *cobra.Command {
 	var limit int
 	order := "cpu"
 	cmd := &cobra.Command{
-		Use: "top [SUP[/CHILD]]", Short: "Show the CPU and memory usage of commands", Args: optional("SUP"),
+		Use: "top [SUP[/CHILD]]", Short: "Show the CPU and memory usage of commands", Args: takesOptional("SUP"),
 		Long:    "Show the CPU and memory usage of running commands, including their descendants.\n100% is one core.",
 		Example: "  supnode top\n  supnode top shop --sort memory\n  watch supnode top --node n2",
 		RunE: func(cmd *cobra.Command, args []string) error {

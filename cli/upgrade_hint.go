@@ -10,16 +10,20 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// restartError is a failed request for a restart in place.
-type restartError struct{ error }
+type hintedError struct {
+	error
+	hint string
+}
 
-func (e restartError) Unwrap() error { return e.error }
+func (e hintedError) Unwrap() error { return e.error }
+
+// withUpgradeHint replaces the remedy that is printed if err shows that a node is too old.
+func withUpgradeHint(err error, hint string) error { return hintedError{err, hint} }
 
 // upgradeHint returns the remedy for an error that satisfies needsUpgrade.
 func upgradeHint(err error) string {
-	if errors.As(err, new(restartError)) { // the usual way to upgrade a node is the request that failed
-		return "supnode 0.3 and earlier cannot restart in place; restart each node in the ordinary way " +
-			"(systemctl restart supnode), one host at a time, then run supnode cluster upgrade"
+	if e, ok := errors.AsType[hintedError](err); ok {
+		return e.hint
 	}
 	return "the node may run an older version of supnode; upgrade all nodes, then run supnode cluster upgrade"
 }

@@ -65,14 +65,14 @@ func (c *command) validateAll(files []applied, strict bool) error {
 		c.warn(&f, nil)
 		warnings += len(f.Warnings)
 		valid = append(valid, validated{f.Supervisor, f.File, f.Warnings})
-		if c.output == "table" {
+		if !c.isJSON() {
 			fmt.Fprintf(c.Out, "%s: supervisor %s is valid\n", f.File, f.Supervisor)
 		}
 	}
 	if wrong != nil {
 		return wrong
 	}
-	if c.output == "json" {
+	if c.isJSON() {
 		body, _ := json.Marshal(map[string]any{"supervisors": valid}) // strings always encode
 		if err := writeIndented(c.Out, body); err != nil {
 			return err

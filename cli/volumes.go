@@ -214,7 +214,7 @@ func (c *command) removeVolume(ctx context.Context, k supervisor.Key, id string,
 
 // printResult prints a value under -o json, and otherwise a line.
 func (c *command) printResult(value any, line string) error {
-	if c.output == "json" {
+	if c.isJSON() {
 		body, _ := json.Marshal(value)
 		return writeIndented(c.Out, body)
 	}

@@ -41,7 +41,7 @@ func pollUntil[T any](
 		if waiting == "" || err != nil {
 			return r, err
 		}
-		if waiting != shown && c.output == "table" {
+		if waiting != shown && !c.isJSON() {
 			fmt.Fprintln(c.Err, eventline.Printable(waiting))
 		}
 		reached, shown = time.Now(), waiting
@@ -124,7 +124,7 @@ func (c *command) waitForSet(ctx context.Context, k supervisor.Key) error {
 	if err != nil {
 		return err
 	}
-	if c.output == "json" {
+	if c.isJSON() {
 		return c.printJSONList("children", raw)
 	}
 	_, err = fmt.Fprintf(c.Out, "%s is ready\n", k)

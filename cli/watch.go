@@ -14,13 +14,12 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// A misconfigured command often exits just after it starts, so commands that start children watch
-// them briefly.
+// watchTime is the default of --watch. A misconfigured command often exits just after it starts, so
+// commands that start children watch them briefly.
+const watchTime = time.Second
 
-const (
-	watchTime  = time.Second
-	watchEvery = 200 * time.Millisecond
-)
+// watchEvery is the pause between two reads of a resource that a command waits for.
+const watchEvery = 200 * time.Millisecond
 
 func addWatchFlag(cmd *cobra.Command, d *time.Duration) {
 	cmd.Flags().DurationVar(d, "watch", watchTime, "fail if a child exits within this time (0 disables the check)")
