@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/test/expect"
 )
 
@@ -135,9 +136,9 @@ func TestChangeWhoseAnswerIsLostIsPending(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	defer s.Close()
-	for addr, want := range map[string]int{s.URL: exitPending, "127.0.0.1:1": exitRefused} {
+	for addr, want := range map[string]int{s.URL: session.ExitPending, "127.0.0.1:1": session.ExitRefused} {
 		status, _, errs := run(t, "scale shop/web 2 --addr "+addr, "")
-		if status != want || strings.Contains(errs, "supnode wait shop") != (want == exitPending) {
+		if status != want || strings.Contains(errs, "supnode wait shop") != (want == session.ExitPending) {
 			t.Errorf("exit status %d, want %d: %s", status, want, errs)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -49,7 +51,7 @@ func (c *command) completes(cmd *cobra.Command) {
 				return c.named(cmd, list, "name", "v1", list), cobra.ShellCompDirectiveNoFileComp
 			}
 		case "CONTEXT":
-			return contextNames(cmd, args, "")
+			return session.ContextNames(cmd, args, "")
 		case "NODE":
 			return c.named(cmd, "nodes", "name", "v1", "nodes"), cobra.ShellCompDirectiveNoFileComp
 		}
@@ -59,7 +61,7 @@ func (c *command) completes(cmd *cobra.Command) {
 
 // named fetches a list and returns the names of its items.
 func (c *command) named(cmd *cobra.Command, list, name string, path ...string) (names []string) {
-	cl, err := c.cluster()
+	cl, err := c.HTTP()
 	if err != nil {
 		return nil
 	}

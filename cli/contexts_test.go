@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/cli/internal/contexts"
+	"github.com/supnode/supnode/cli/internal/session"
 )
 
 // newUser gives the test an empty working directory and no contexts, on a machine without a node.
@@ -24,9 +25,9 @@ func newUser(t *testing.T) func(status int, line string, want ...string) string 
 	for _, name := range []string{"SUPNODE_ADDR", "SUPNODE_TOKEN", "SUPNODE_CA_CERT", "SUPNODE_CONTEXT"} {
 		t.Setenv(name, "")
 	}
-	config, socket := serviceConfig, serviceSocket
-	serviceConfig, serviceSocket = "service.yaml", filepath.Join(t.TempDir(), "s")
-	t.Cleanup(func() { serviceConfig, serviceSocket = config, socket })
+	config, socket := session.ServiceConfig, session.ServiceSocket
+	session.ServiceConfig, session.ServiceSocket = "service.yaml", filepath.Join(t.TempDir(), "s")
+	t.Cleanup(func() { session.ServiceConfig, session.ServiceSocket = config, socket })
 	return func(status int, line string, want ...string) string {
 		t.Helper()
 		got, out, errs := run(t, line, "from-stdin\n")
@@ -73,7 +74,7 @@ func TestContextCommands(t *testing.T) {
 		"context rm local":                                  "built in",
 		"nodes list --context prd":                          "local, prod, stage",
 	} {
-		supnode(exitUsage, line, want)
+		supnode(session.ExitUsage, line, want)
 	}
 	if err := os.Remove("ca.pem"); err != nil {
 		t.Fatal(err)
@@ -107,7 +108,7 @@ func TestInitSavesOneContextPerCluster(t *testing.T) {
 	supnode(0, "config check cluster/n2/supnode.yaml", "server 2 of 3")
 	supnode(0, "tls renew --dir cluster ca n1")
 	supnode(0, "init --server n4=10.0.0.4", "servers add n4")
-	supnode(exitUsage, "init --dir other/cluster n1=10.1.0.1", "belongs to another cluster")
+	supnode(session.ExitUsage, "init --dir other/cluster n1=10.1.0.1", "belongs to another cluster")
 	if _, err := os.Stat("other"); err == nil {
 		t.Error("a refused init wrote files")
 	}
@@ -121,7 +122,7 @@ func TestInitSavesOneContextPerCluster(t *testing.T) {
 
 func TestNewContextDoesNotRedirectScriptsOnANode(t *testing.T) {
 	supnode := newUser(t)
-	if err := os.WriteFile(serviceConfig, []byte("node: {data_dir: .}"), 0o600); err != nil {
+	if err := os.WriteFile(session.ServiceConfig, []byte("node: {data_dir: .}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	supnode(0, "init n1=10.0.0.1", "context use cluster")
@@ -148,22 +149,22 @@ func TestLocalContextUsesTheSocketOfTheHost(t *testing.T) {
 	newUser(t)
 	expect := func(want string, args ...string) {
 		t.Helper()
-		c, cmd := &command{}, &cobra.Command{}
-		c.addClientFlags(cmd)
+		c, cmd := &session.Session{}, &cobra.Command{}
+		c.AddClientFlags(cmd)
 		if err := cmd.ParseFlags(args); err != nil {
 			t.Fatal(err)
 		}
-		if conn, err := c.connection(); err != nil || strings.Join(conn.Addrs, ",") != want {
+		if conn, err := c.Connection(); err != nil || strings.Join(conn.Addrs, ",") != want {
 			t.Errorf("%q: got %q, %v; want %s", args, conn.Addrs, err, want)
 		}
 	}
 	expect(DefaultAddr)
-	l, err := net.Listen("unix", serviceSocket)
+	l, err := net.Listen("unix", session.ServiceSocket)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	expect("unix:" + serviceSocket)
+	expect("unix:" + session.ServiceSocket)
 	expect(DefaultAddr, "--token=limited")
 	expect(DefaultAddr, "--addr="+DefaultAddr)
 }

@@ -5,16 +5,18 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/supnode/supnode/cli/internal/session"
 )
 
 // Control characters in a command's output are escaped.
 func TestOutputEscapesTerminalControls(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
-	if err := table(&b, [][]string{{"ID", "LAST EXIT"}, {"a", "error (\x1b[2J\ttab \a\u009b31mü)"}}); err != nil {
+	if err := session.Table(&b, [][]string{{"ID", "LAST EXIT"}, {"a", "error (\x1b[2J\ttab \a\u009b31mü)"}}); err != nil {
 		t.Fatal(err)
 	}
-	if err := pairs(&b, [][2]string{{"reason", "a\x1b]0;title\x07\nb\r"}}); err != nil {
+	if err := session.Pairs(&b, [][2]string{{"reason", "a\x1b]0;title\x07\nb\r"}}); err != nil {
 		t.Fatal(err)
 	}
 	want := `ID  LAST EXIT
@@ -30,10 +32,10 @@ reason  a\x1b]0;title\a
 func TestMultilineTextKeepsTableLayout(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
-	if err := table(&b, [][]string{{"ID", "LAST EXIT", "NODE"}, {"a", "error (panic: x\nmain.go:1\n)", "n1"}, {"b", "", "n2"}}); err != nil {
+	if err := session.Table(&b, [][]string{{"ID", "LAST EXIT", "NODE"}, {"a", "error (panic: x\nmain.go:1\n)", "n1"}, {"b", "", "n2"}}); err != nil {
 		t.Fatal(err)
 	}
-	if err := pairs(&b, [][2]string{{"child", "a"}, {"last exit", "error (panic: x\nmain.go:1)"}}); err != nil {
+	if err := session.Pairs(&b, [][2]string{{"child", "a"}, {"last exit", "error (panic: x\nmain.go:1)"}}); err != nil {
 		t.Fatal(err)
 	}
 	want := `ID  LAST EXIT          NODE

@@ -3,13 +3,11 @@ package cli
 import (
 	"context"
 	"path/filepath"
-	"runtime/debug"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/cli/dev"
+	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -32,17 +30,17 @@ type Program struct {
 
 // Run runs the command that args name and returns the process's exit status.
 func (p Program) Run(ctx context.Context, args []string, std IO) int {
-	c := &command{IO: std, program: p}
+	c := &command{&session.Session{IO: std}, p}
 	root := c.root()
 	root.SetArgs(args)
-	err := root.ExecuteContext(ctx)
-	c.closeClient()
-	c.reportError(err, args, p.name())
-	return exitStatus(err)
+	defer c.Close()
+	return c.Finish(root.ExecuteContext(ctx), args, p.name())
 }
 
 // Command returns the root command, for example to generate man pages.
-func (p Program) Command(std IO) *cobra.Command { return (&command{IO: std, program: p}).root() }
+func (p Program) Command(std IO) *cobra.Command {
+	return (&command{&session.Session{IO: std}, p}).root()
+}
 
 // name returns the program name shown in help.
 func (p Program) name() string {
@@ -50,24 +48,4 @@ func (p Program) name() string {
 		return "supnode"
 	}
 	return filepath.Base(p.Name)
-}
-
-// calledAs returns the shell command that runs this program.
-func calledAs(executable, arg0 string) string {
-	if !dev.UnderGoRun(executable) {
-		return arg0
-	}
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "go run ."
-	}
-	return goRun(info.Path, info.Main.Path)
-}
-
-// goRun returns the command that runs a main package from its module root.
-func goRun(pkg, module string) string {
-	if below, ok := strings.CutPrefix(pkg, module+"/"); ok && module != "" {
-		return "go run ./" + below
-	}
-	return "go run ."
 }

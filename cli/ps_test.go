@@ -3,6 +3,7 @@ package cli
 import (
 	"testing"
 
+	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -12,7 +13,7 @@ func TestWaitForAProbeDoesNotHideTheLastCrash(t *testing.T) {
 		supervisor.ExitError:    "waiting; last exit: error",
 	} {
 		ch := supervisor.ChildInfo{Status: supervisor.StatusRestarting, Node: "n1", PendingReason: "waiting", LastExit: &supervisor.Exit{Reason: reason}}
-		row := psTable([]supervisor.ChildInfo{ch}, func(supervisor.ChildInfo) string { return "" })[1]
+		row := describe.PSTable([]supervisor.ChildInfo{ch}, func(supervisor.ChildInfo) string { return "" })[1]
 		if got := row[len(row)-1]; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/test/expect"
 )
 
@@ -17,7 +19,7 @@ import (
 func TestCommandReferenceIsCurrent(t *testing.T) {
 	t.Parallel()
 	client := &cobra.Command{}
-	new(command).addClientFlags(client)
+	new(session.Session).AddClientFlags(client)
 	clientFlags, _ := describeFlags(client, nil)
 
 	var b strings.Builder

@@ -3,6 +3,7 @@ package cli
 import (
 	"testing"
 
+	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -12,7 +13,7 @@ func TestJobStatusDoesNotDependOnTheDetail(t *testing.T) {
 		1:   {Reason: supervisor.ExitError, Detail: "liveness probe failed: curl (signal: aborted)", Cause: "liveness probe failed"},
 		137: {Reason: supervisor.ExitKilled, Detail: "did not stop within 5s", Cause: "did not stop within 5s"},
 	} {
-		if got := jobStatus(&exit); got != want {
+		if got := session.JobStatus(&exit); got != want {
 			t.Errorf("%+v: got status %d, want %d", exit, got, want)
 		}
 	}
@@ -28,7 +29,7 @@ func TestJobStatus(t *testing.T) {
 		"killed by the kernel (signal: killed)":    137,
 		"":                                         1,
 	} {
-		if got := jobStatus(&supervisor.Exit{Reason: supervisor.ExitError, Detail: detail}); got != want {
+		if got := session.JobStatus(&supervisor.Exit{Reason: supervisor.ExitError, Detail: detail}); got != want {
 			t.Errorf("%q: got status %d, want %d", detail, got, want)
 		}
 	}

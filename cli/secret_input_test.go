@@ -2,15 +2,36 @@ package cli
 
 import (
 	"bytes"
+	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 )
+
+// putSecret runs secrets put with the input in, and returns the value that it has sent.
+func putSecret(t *testing.T, in io.Reader, flags ...string) (status int, value, stderr string) {
+	sent := make(chan []byte, 1)
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut {
+			body, _ := io.ReadAll(r.Body)
+			sent <- body
+		}
+		io.WriteString(w, `{"name": "db", "version": 1, "key": "k"}`)
+	}))
+	var errs bytes.Buffer
+	status = Run(t.Context(), append([]string{"secrets", "put", "db", "--addr", s.URL}, flags...), IO{In: in, Out: io.Discard, Err: &errs})
+	s.Close()
+	close(sent)
+	return status, string(<-sent), errs.String()
+}
 
 func TestPipedSecret(t *testing.T) {
 	for _, c := range []struct{ in, want, note string }{
@@ -25,11 +46,9 @@ func TestPipedSecret(t *testing.T) {
 		{"\x01\x02\r\n", "\x01\x02\r\n", ""},
 	} {
 		for raw, want := range map[bool]string{false: c.want, true: c.in} {
-			var note bytes.Buffer
-			cmd := command{IO: IO{In: strings.NewReader(c.in), Err: &note}}
-			got, err := cmd.readSecret(t.Context(), "db", raw)
-			if err != nil || string(got) != want || (note.Len() == 0) != (raw || c.note == "") || !raw && !strings.Contains(note.String(), c.note) {
-				t.Errorf("%q, raw %t: got %q, %v and %q", c.in, raw, got, err, &note)
+			status, got, note := putSecret(t, strings.NewReader(c.in), fmt.Sprint("--raw=", raw))
+			if status != 0 || got != want || (note == "") != (raw || c.note == "") || !raw && !strings.Contains(note, c.note) {
+				t.Errorf("%q, raw %t: got %q, status %d and %q", c.in, raw, got, status, note)
 			}
 		}
 	}
@@ -37,10 +56,12 @@ func TestPipedSecret(t *testing.T) {
 
 func TestSecretAtThePrompt(t *testing.T) {
 	const pem = "-----BEGIN KEY-----\nabc\n-----END KEY-----\n"
+	const pause = "\x00" // stands for a pause that would end other input
 	long := strings.Repeat("x", 9000)
 	for name, c := range map[string]struct{ keys, want, problem string }{
 		"edited":      {"old\x15pä\x7fw\r", "pw", ""},
 		"pasted":      {strings.ReplaceAll(pem, "\n", "\r"), pem, ""},
+		"slow PEM":    {"-----BEGIN KEY-----\r" + pause + "abc\r-----END KEY-----" + pause + "\r", pem, ""},
 		"CRLF":        {"a\r\nb\r\n", "a\nb\n", ""},
 		"long":        {long + "\r", long, ""},
 		"too long":    {strings.Repeat("line\r", supervisor.MaxSecret/4), "", "exceeds"},
@@ -55,32 +76,28 @@ func TestSecretAtThePrompt(t *testing.T) {
 				state, err := unix.IoctlGetTermios(int(tty.Fd()), unix.TCGETS)
 				return err != nil || state.Lflag&unix.ECHO != 0
 			}
-			var got []byte
-			done := make(chan error, 1)
+			var status int
+			var got, errs string
+			done := make(chan struct{})
 			go func() {
-				var err error
-				got, err = (&command{IO: IO{In: tty, Err: io.Discard}}).readSecret(t.Context(), "db", false)
-				done <- err
+				defer close(done)
+				status, got, errs = putSecret(t, tty)
 			}()
 			await.True(t, "the echo is off", func() bool { return !echoes() })
-			if _, err := screen.WriteString(c.keys); err != nil {
-				t.Fatal(err)
+			for i, keys := range strings.Split(c.keys, pause) {
+				if i > 0 {
+					time.Sleep(500 * time.Millisecond)
+				}
+				if _, err := screen.WriteString(keys); err != nil {
+					t.Fatal(err)
+				}
 			}
-			if err := <-done; string(got) != c.want || (err == nil) != (c.problem == "") || err != nil && !strings.Contains(err.Error(), c.problem) {
-				t.Errorf("got %.50q and %v", got, err)
+			if <-done; got != c.want || (status == 0) != (c.problem == "") || !strings.Contains(errs, c.problem) {
+				t.Errorf("got %.50q, status %d and %q", got, status, errs)
 			}
 			if left, _ := unix.IoctlGetInt(int(tty.Fd()), unix.TIOCINQ); left > 0 || !echoes() {
 				t.Errorf("%d bytes are left for the shell, or the echo is still off", left)
 			}
 		})
-	}
-}
-
-func TestPauseDoesNotEndAPEMBlock(t *testing.T) {
-	var in hiddenInput
-	for i, line := range []string{"-----BEGIN KEY-----\r", "abc\r", "-----END KEY-----", "\r"} {
-		if in.add([]byte(line)); in.complete() != (i == 3) {
-			t.Errorf("complete is %t after %q", in.complete(), line)
-		}
 	}
 }

@@ -7,16 +7,20 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/supnode/supnode/cli/internal/childcmd"
+	"github.com/supnode/supnode/cli/internal/clustercmd"
+	"github.com/supnode/supnode/cli/internal/deploycmd"
+	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
 // shortcuts returns the top-level forms of the most frequent commands.
 func (c *command) shortcuts() []*cobra.Command {
-	logs := subcommand(c.children(), "logs")
-	logs.Parent().RemoveCommand(logs)
+	sup := deploycmd.Sup(c.Session)
 	return []*cobra.Command{
-		c.ps(), c.top(), logs, c.exec(),
+		detach(sup, "history"), detach(sup, "rollback"), detach(clustercmd.Nodes(c.Session), "drain"),
 		c.supervisorOrChild("stop", "Stop a supervisor or a child"),
 		c.restart(),
 	}
@@ -26,10 +30,10 @@ func (c *command) shortcuts() []*cobra.Command {
 func (c *command) restart() *cobra.Command {
 	cmd := c.supervisorOrChild("restart", "Restart a supervisor's children, a replica set or one child")
 	cmd.Long += "\n\nA stopped supervisor is resumed, as by \"sup resume\"."
-	restart, resume := cmd.RunE, subcommand(c.sup(), "resume")
+	restart, resume := cmd.RunE, subcommand(deploycmd.Sup(c.Session), "resume")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 1 && !strings.Contains(args[0], "/") {
-			s, err := fetch(cmd.Context(), c, with((*api.Client).Supervisor, supervisor.Name(args[0])))
+			s, err := session.Fetch(cmd.Context(), c.Session, session.With((*api.Client).Supervisor, supervisor.Name(args[0])))
 			if err != nil {
 				return err
 			}
@@ -54,7 +58,7 @@ func subcommand(parent *cobra.Command, path string) *cobra.Command {
 // supervisorOrChild returns a command that runs "sup VERB" or "children VERB", depending on
 // whether its arguments name a child. It accepts the flags of both.
 func (c *command) supervisorOrChild(verb, short string) *cobra.Command {
-	forSup, forChild := subcommand(c.sup(), verb), subcommand(c.children(), verb)
+	forSup, forChild := subcommand(deploycmd.Sup(c.Session), verb), subcommand(childcmd.Children(c.Session), verb)
 	target := func(args []string) *cobra.Command {
 		if len(args) > 1 || len(args) == 1 && strings.Contains(args[0], "/") {
 			return forChild
@@ -71,7 +75,7 @@ func (c *command) supervisorOrChild(verb, short string) *cobra.Command {
 			cmd.Flags().Visit(func(given *pflag.Flag) {
 				switch own := to.Flags().Lookup(given.Name); {
 				case own == nil:
-					err = usagef("--%s does not apply to \"%s\"", given.Name, to.CommandPath())
+					err = session.Usagef("--%s does not apply to \"%s\"", given.Name, to.CommandPath())
 				case own.Value.String() != given.Value.String():
 					err = cmp.Or(err, own.Value.Set(given.Value.String()))
 				}
@@ -135,4 +139,11 @@ func hintFor(parent *cobra.Command, word string) string {
 		return use + "children terminate SUP/CHILD to delete one child, or sup stop SUP to stop a whole supervisor"
 	}
 	return ""
+}
+
+// detach removes a command from its group, so that it can also be added to the root.
+func detach(group *cobra.Command, name string) *cobra.Command {
+	cmd := subcommand(group, name)
+	group.RemoveCommand(cmd)
+	return cmd
 }

@@ -11,10 +11,12 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/supnode/supnode/cli/internal/session"
 )
 
 func TestSinceFilter(t *testing.T) {
-	from, err := parseSince("1d", time.Date(2026, 1, 3, 0, 0, 0, 0, time.UTC))
+	from, err := session.ParseSince("1d", time.Date(2026, 1, 3, 0, 0, 0, 0, time.UTC))
 	if err != nil {
 		t.Fatal(err)
 	}

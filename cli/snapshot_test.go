@@ -2,10 +2,12 @@ package cli
 
 import (
 	"bytes"
+	"encoding/json"
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/bundle"
+	"github.com/supnode/supnode/supervisor"
 )
 
 func TestBackupSizeIsTheFileSize(t *testing.T) {
@@ -19,8 +21,10 @@ func TestBackupSizeIsTheFileSize(t *testing.T) {
 		t.Fatal("cannot write the backup:", err)
 	}
 	for _, data := range [][]byte{snapshot.Bytes(), file.Bytes()} {
-		if b, err := inspectBackup(bytes.NewReader(data)); err != nil || int(b.Size) != len(data) {
-			t.Errorf("size %d, want %d; error %v", b.Size, len(data), err)
+		_, out, errs := run(t, "snapshot inspect - -o json", string(data))
+		var b struct{ Size supervisor.Size }
+		if err := json.Unmarshal([]byte(out), &b); err != nil || int(b.Size) != len(data) {
+			t.Errorf("size %d, want %d; error %v %s", b.Size, len(data), err, errs)
 		}
 	}
 }

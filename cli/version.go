@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"github.com/supnode/supnode/cli/internal/session"
 )
 
 // Version is set by the linker in release builds. If empty, the module's build info is used.
@@ -42,7 +44,7 @@ func versionIn(info *debug.BuildInfo) string {
 
 func (c *command) version() *cobra.Command {
 	return &cobra.Command{
-		Use: "version", Short: "Print the version", Args: takes(),
+		Use: "version", Short: "Print the version", Args: session.Takes(),
 		RunE: func(*cobra.Command, []string) error {
 			_, err := fmt.Fprintln(c.Out, versionLine())
 			return err

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/supnode/supnode/cli/internal/rollout"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -40,7 +41,7 @@ func TestWaitForSetIgnoresOnlyLostPerNodeMembers(t *testing.T) {
 		members := []supervisor.ChildInfo{
 			{PerNode: perNode, Status: supervisor.StatusRunning}, {PerNode: perNode, Status: supervisor.StatusDisconnected},
 		}
-		if waiting, err := membersNotReady(supervisor.Key{}, members); err != nil || (waiting == "") != perNode {
+		if waiting, err := rollout.MembersNotReady(supervisor.Key{}, members); err != nil || (waiting == "") != perNode {
 			t.Errorf("per_node %t: waiting for %q, error %v", perNode, waiting, err)
 		}
 	}

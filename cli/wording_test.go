@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -33,7 +34,7 @@ func TestOutputExplainsItself(t *testing.T) {
 func TestDryRunShortensDigests(t *testing.T) {
 	t.Parallel()
 	digest := func(digit string) json.RawMessage { return []byte(`"sha256:` + strings.Repeat(digit, 64) + `"`) }
-	got := describeValues([]supervisor.FieldChange{{Field: "bundle", From: digest("a"), To: digest("b")}}, true)
+	got := describe.FieldChanges([]supervisor.FieldChange{{Field: "bundle", From: digest("a"), To: digest("b")}}, true)
 	if want := `bundle: "sha256:aaaaaaaaaaaa" -> "sha256:bbbbbbbbbbbb"`; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

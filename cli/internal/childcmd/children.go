@@ -1,0 +1,151 @@
+package childcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/supnode/supnode/cli/internal/describe"
+	"github.com/supnode/supnode/cli/internal/lookup"
+	"github.com/supnode/supnode/cli/internal/session"
+	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// timeoutGrace lets the node's own timeout error, which names the cause, arrive before ours.
+const timeoutGrace = 500 * time.Millisecond
+
+func (c *command) children() *cobra.Command {
+	now := false
+	show := &cobra.Command{
+		Use: "show SUP CHILD", Short: "Show a child's status, spec and last exit", Args: session.Takes("SUP", "CHILD"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.showChild(cmd.Context(), args[0], args[1])
+		},
+	}
+	terminate := &cobra.Command{
+		Use: "terminate SUP CHILD", Short: "Stop a child and delete its spec, names and checkpoint", Args: session.Takes("SUP", "CHILD"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.terminateChild(session.AtOnce(cmd.Context(), now), args[0], args[1])
+		},
+	}
+	restart := &cobra.Command{
+		Use: "restart SUP CHILD", Short: "Restart a child without counting toward the restart intensity", Args: session.Takes("SUP", "CHILD"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx, cancel := cmd.Context(), func() {}
+			if c.Timeout > 0 {
+				ctx, cancel = context.WithTimeout(ctx, c.Timeout+timeoutGrace)
+			}
+			defer cancel()
+			err := session.Display(session.AtOnce(ctx, now), c.Session, session.Action((*api.Client).RestartChild, session.ChildKey(args[0], args[1])), c.PrintChild)
+			if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				return fmt.Errorf("%s/%s did not restart within %s; the restart may still complete: supnode children show %s %s", args[0], args[1], c.Timeout, args[0], args[1])
+			}
+			return err
+		},
+	}
+	restart.Flags().DurationVar(&c.Timeout, "timeout", 0, "how long to wait for a leader (default 10s) and for the child to start (default: no limit)")
+	stop := &cobra.Command{
+		Use: "stop SUP CHILD", Short: "Stop a child until it is restarted; nothing is deleted", Args: session.Takes("SUP", "CHILD"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			op := session.Action((*api.Client).StopChild, session.ChildKey(args[0], args[1]))
+			return session.Display(session.AtOnce(cmd.Context(), now), c.Session, op, func(ans httpclient.Answer) error {
+				undo := "children restart"
+				if ch := new(supervisor.ChildInfo); ans.Into(ch) == nil && ch.Schedule != nil {
+					undo = "schedules resume"
+				}
+				_, err := fmt.Fprintf(c.Out, "%s/%s is stopped; to start it: supnode %s %[1]s %[2]s\n", args[0], args[1], undo)
+				return err
+			})
+		},
+	}
+	for _, cmd := range []*cobra.Command{terminate, restart, stop} {
+		session.AddNowFlag(cmd, &now)
+	}
+	list, signal := c.listChildren(), c.signalChild()
+	stop.Long = stop.Short + ".\nFor a replica set, stop all replicas."
+	restart.Long = restart.Short + ".\nA replica set is restarted a few replicas at a time, unless it is stopped or --now is given."
+	c.acceptsSet(stop, &now)
+	c.acceptsSet(restart, &now)
+	lookup.ForEachReplica(c.Session, signal)
+	session.AcceptChildPath(show, terminate, restart, stop, signal)
+	lookup.InferOnlyChild(c.Session, show)
+	call, cast := c.call(aChild), c.cast(aChild)
+	session.AcceptChildPath(call, cast)
+	call.Example = "  supnode children call pool w1 pool.process '{\"task\": 7}'\n  supnode children call pool w1 pool.stats --timeout 30s"
+	cast.Example = "  supnode children cast pool w1 pool.reset"
+	all := []*cobra.Command{list, show, stop, restart, terminate, signal, call, cast}
+	c.AddClientFlags(all...)
+	return session.Group("children", "Manage children", append(all, c.checkpoints(), c.alarms())...)
+}
+
+func (c *command) terminateChild(ctx context.Context, sup, id string) error {
+	k := session.ChildKey(sup, id)
+	err := session.Display(ctx, c.Session, session.Action((*api.Client).TerminateChild, k), c.LinePrinter("%s is terminated", k))
+	if session.IsChildNotFound(err) {
+		if replicas, _ := lookup.Replicas(ctx, c.Session, sup, id); len(replicas) > 0 {
+			return fmt.Errorf("%w\n%s is a replica set; remove it from the manifest, or run supnode scale %[2]s 0", err, k)
+		}
+	}
+	return err
+}
+
+// showChild prints a child, every replica of a set, or the record of a removed child.
+func (c *command) showChild(ctx context.Context, sup, id string) error {
+	err := session.Display(ctx, c.Session, session.With((*api.Client).Child, session.ChildKey(sup, id)), c.PrintChild)
+	if !session.IsChildNotFound(err) {
+		return err
+	}
+	_, replicas, _ := lookup.Members(ctx, c.Session, session.ChildKey(sup, id))
+	if len(replicas) == 0 && !lookup.IsEmptySet(ctx, c.Session, session.ChildKey(sup, id)) {
+		if was, known := lookup.EndedChild(ctx, c.Session, sup, id); known {
+			return errors.Join(c.PrintAnswer(was, c.PrintChild), err)
+		}
+		return err
+	}
+	if c.JSON() {
+		return c.PrintJSONList("children", replicas)
+	}
+	if len(replicas) == 0 {
+		fmt.Fprintf(c.Out, "%s/%s is scaled to 0\n", sup, id)
+	}
+	for i, raw := range replicas {
+		fmt.Fprint(c.Out, describe.When(i > 0, "\n"))
+		if err := c.PrintChild(httpclient.Answer{Body: raw}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *command) signalChild() *cobra.Command {
+	return &cobra.Command{
+		Use: "signal SUP CHILD SIGNAL", Short: "Send a signal, such as HUP, to a command's main process", Args: session.Takes("SUP", "CHILD", "SIGNAL"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			signal, err := supervisor.ParseSignal(args[2])
+			if err != nil {
+				return session.Usagef("%w", err)
+			}
+			return session.Display(cmd.Context(), c.Session, func(cl *api.Client, ctx context.Context) (any, error) {
+				return nil, cl.SignalChild(ctx, session.ChildKey(args[0], args[1]), string(signal))
+			}, c.LinePrinter("%s/%s was sent %s", args[0], args[1], signal))
+		},
+	}
+}
+
+func (c *command) listChildren() *cobra.Command {
+	cmd := &cobra.Command{Use: "list [SUP]", Short: "List a supervisor's children in start order, or all children", Args: session.TakesOptional("SUP")}
+	filter := childFilterFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return c.printAllChildren(cmd.Context(), "", *filter)
+		}
+		filter.Supervisor = supervisor.Name(args[0])
+		return c.PrintChildren(cmd.Context(), *filter)
+	}
+	return cmd
+}

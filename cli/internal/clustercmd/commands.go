@@ -1,0 +1,20 @@
+// Package clustercmd implements the commands that inspect and operate the cluster itself: status,
+// cluster, nodes, servers and raft.
+package clustercmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/supnode/supnode/cli/internal/session"
+)
+
+type command struct{ *session.Session }
+
+// Commands returns the top-level commands of this package.
+func Commands(s *session.Session) []*cobra.Command {
+	c := &command{s}
+	return []*cobra.Command{c.status(), c.clusterGroup(), c.nodes(), c.servers(), c.raft()}
+}
+
+// Nodes returns another instance of the nodes group, from which to build shortcuts.
+func Nodes(s *session.Session) *cobra.Command { return (&command{s}).nodes() }

@@ -1,0 +1,109 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/supnode/supnode/cli/internal/describe"
+	"github.com/supnode/supnode/cli/internal/session"
+	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/supervisor"
+)
+
+const (
+	workloadTimeout = 2 * time.Second // status must stay quick when the cluster is down
+	maxUnhealthy    = 10              // supervisors or nodes that status names
+)
+
+// describeNodes names the nodes that accept no children, such as agents that are down, and warns
+// about reserved memory. It leaves reporting an unreachable leader to describeWorkloads.
+func (c *command) describeNodes(ctx context.Context, hasLeader bool) string {
+	if !hasLeader {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, max(workloadTimeout, c.Timeout))
+	defer cancel()
+	nodes, _ := session.Fetch(ctx, c.Session, (*api.Client).Nodes)
+	return strings.TrimSpace(absentNodes(nodes) + "\n" + strings.Join(memoryWarnings(nodes), "\n"))
+}
+
+func absentNodes(nodes []supervisor.NodeInfo) string {
+	var absent []string
+	up, left := 0, 0
+	for _, n := range nodes {
+		if n.Status == "up" || n.Status == "draining" {
+			up++
+		}
+		if status := nodeStatus(n); status != "up" {
+			absent = append(absent, fmt.Sprintf("%s %s", n.Name, status))
+		}
+		if n.Status == "left" {
+			left++
+		}
+	}
+	if len(absent) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d/%d up; ", up, len(nodes)) +
+		strings.Join(absent[:min(len(absent), maxUnhealthy)], ", ") + describe.When(len(absent) > maxUnhealthy, ", …") +
+		describe.When(left == len(nodes), "\nthe cluster is shut down; restart supnode on each node to run children again")
+}
+
+// describeWorkloads summarizes all supervisors and names the unhealthy ones. It reads through the
+// leader, because a node without quorum still lists children as running after they have stopped.
+func (c *command) describeWorkloads(ctx context.Context, hasLeader bool) string {
+	if !hasLeader {
+		return "unknown: without a leader, children stop when their node's lease expires (except with on_disconnect: keep)"
+	}
+	ctx, cancel := context.WithTimeout(ctx, max(workloadTimeout, c.Timeout))
+	defer cancel()
+	sups, err := session.Fetch(ctx, c.Session, (*api.Client).Supervisors)
+	if err != nil {
+		return "unknown: " + err.Error()
+	}
+	var ready, desired, stopped int
+	var unhealthy []string
+	for _, s := range sups {
+		h := s.Health
+		if h == nil {
+			return "unknown: the cluster runs an older version; see supnode ps"
+		}
+		if _, nested := s.Name.Parent(); nested {
+			continue
+		}
+		ready, desired, stopped = ready+h.Ready, desired+h.Desired, stopped+h.Stopped
+		trouble := describe.RolloutTrouble(s)
+		if h.Status != supervisor.HealthHealthy && h.Status != supervisor.HealthStopped || trouble != "" {
+			unhealthy = append(unhealthy, fmt.Sprintf("\n%s: %s", s.Name, describe.Health(h))+
+				describe.When(h.Desired > 0, ", "+describe.ReadyCount(h)+" ready")+describe.When(trouble != "", "; "+trouble))
+		}
+	}
+	if more := len(unhealthy) - maxUnhealthy; more > 0 {
+		unhealthy = append(unhealthy[:maxUnhealthy], fmt.Sprintf("\nand %d more; see supnode sup list", more))
+	}
+	return fmt.Sprintf("%d/%d children ready", ready, desired) +
+		describe.When(stopped > 0, fmt.Sprintf(", %d stopped", stopped)) + strings.Join(unhealthy, "")
+}
+
+// describeJobs names the scheduled jobs that need attention, for supnode status.
+func (c *command) describeJobs(ctx context.Context, hasLeader bool) string {
+	if !hasLeader {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, max(workloadTimeout, c.Timeout))
+	defer cancel()
+	all, _ := session.Fetch(ctx, c.Session, session.With((*api.Client).Schedules, "")) // describeWorkloads reports errors
+	var lines []string
+	for _, s := range all {
+		problem := cmp.Or(describe.When(s.Waiting != "", "waiting: "+s.Waiting), describe.When(s.Failure != "", "last run "+s.Failure),
+			describe.When(s.Blocked != "", "blocked"), describe.When(s.Overdue > 0, "overdue by "+s.Overdue.String()))
+		if problem != "" {
+			lines = append(lines, fmt.Sprintf("\n%s/%s: %s", s.Supervisor, s.Child, problem))
+		}
+	}
+	summary := fmt.Sprint(len(all), " scheduled") + describe.When(len(lines) > 0, fmt.Sprintf(", %d with problems; see supnode schedules history SUP/CHILD", len(lines)))
+	return describe.When(len(all) > 0, summary+strings.Join(lines[:min(len(lines), maxUnhealthy)], "")+describe.When(len(lines) > maxUnhealthy, "\n…"))
+}

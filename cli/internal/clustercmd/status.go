@@ -1,0 +1,130 @@
+package clustercmd
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/supnode/supnode/cli/internal/describe"
+	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/supervisor"
+)
+
+func (c *command) status() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "status", Short: "Show the health of the cluster and its workloads", Args: session.Takes(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "status"}}, func(ans httpclient.Answer) error {
+				return c.printStatus(cmd.Context(), ans)
+			})
+		},
+	}
+	c.AddClientFlags(cmd)
+	return cmd
+}
+
+func (c *command) printStatus(ctx context.Context, ans httpclient.Answer) error {
+	var s node.Status
+	if err := ans.Into(&s); err != nil {
+		return err
+	}
+	leader, log := "none", fmt.Sprintf("committed %d, applied %d", s.CommitIndex, s.AppliedIndex)
+	switch {
+	case s.Leader == "":
+	case s.Role == "agent": // it has no log
+		leader, log = string(s.Leader), ""
+	default:
+		leader = fmt.Sprintf("%s, term %d", s.Leader, s.Term)
+	}
+	var servers []string
+	for _, v := range s.Servers {
+		servers = append(servers, fmt.Sprintf("%s at %s", v.Name, v.Addr))
+	}
+	between := ", "
+	if len(s.Peers) > 0 { // agents do not monitor the servers
+		servers, between = nil, "\n"
+		for _, v := range s.Peers {
+			line := fmt.Sprintf("%s at %s: %s", v.Name, v.Addr, upOrNot(v))
+			if !v.Since.IsZero() { // the node knows nothing from before its own start
+				line += " since at least " + describe.Time(v.Since)
+			}
+			if v.Why != "" {
+				line += ", " + v.Why
+			}
+			servers = append(servers, line)
+		}
+	}
+	rows := [][2]string{
+		{"problems", c.describeProblems(ctx, s)},
+		{"clocks", s.Clocks},
+		{"recovery", s.Hold},
+		{"workloads", c.describeWorkloads(ctx, s.Leader != "")},
+		{"jobs", c.describeJobs(ctx, s.Leader != "")},
+		{"ports", c.describePorts(ctx)},
+		{"nodes", c.describeNodes(ctx, s.Leader != "")},
+		{"node", fmt.Sprintf("%s (%s)", s.Node, s.Role)},
+		{"leader", leader},
+		{"log", log},
+		{"servers", strings.Join(servers, between)},
+		{"version", s.Version},
+	}
+	for _, text := range s.Apart {
+		rows = append(rows, [2]string{"config file", text})
+	}
+	return session.Pairs(c.Out, rows)
+}
+
+// maxProblems bounds the problems that status prints.
+const maxProblems = 20
+
+// describeProblems falls back to those in s if the node is too old or too busy to list them.
+func (c *command) describeProblems(ctx context.Context, s node.Status) string {
+	var list struct{ Problems []node.NodeProblem }
+	if cluster, err := c.HTTP(); err != nil || cluster.Get(ctx, &list, url.Values{"timeout": {"2s"}}, "v1", "problems") != nil {
+		return strings.TrimSpace(strings.Join(append(s.Bundles, s.Secrets), "\n"))
+	}
+	var lines []string
+	for _, p := range list.Problems[:min(len(list.Problems), maxProblems)] {
+		lines = append(lines, p.Severity+": "+describe.When(p.Node != "", string(p.Node)+": ")+strings.ReplaceAll(p.Detail, "\n", " "))
+	}
+	if more := len(list.Problems) - maxProblems; more > 0 {
+		lines = append(lines, fmt.Sprintf("and %d more; see GET /v1/problems", more))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// describePorts returns a line for each route and published port.
+func (c *command) describePorts(ctx context.Context) string {
+	var list struct {
+		Ports  []supervisor.PortInfo
+		Routes []supervisor.RouteInfo
+	}
+	cluster, err := c.HTTP()
+	if err != nil || cluster.Get(ctx, &list, nil, "v1", "ports") != nil {
+		return "" // an older node has no such route
+	}
+	lines := describeRoutes(list.Routes)
+	for _, p := range list.Ports {
+		lines = append(lines, fmt.Sprintf("%s to %s/%s, %d ready", p.Listen, p.Supervisor, p.Child, p.Ready))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// describeRoutes returns a line for each route.
+func describeRoutes(routes []supervisor.RouteInfo) (lines []string) {
+	for _, r := range routes {
+		line := fmt.Sprintf("%s to %s/%s, %d ready", r.URL, r.Supervisor, r.Child, r.Ready)
+		if r.Expires != nil {
+			line += ", certificate valid until " + r.Expires.Format(time.DateOnly)
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}

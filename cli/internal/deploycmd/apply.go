@@ -1,0 +1,412 @@
+package deploycmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/describe"
+	"github.com/supnode/supnode/cli/internal/rollout"
+	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/cli/internal/upload"
+	"github.com/supnode/supnode/internal/bundle"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/warning"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// applied is the result of applying one manifest, as printed by -o json.
+type applied struct {
+	Supervisor   string                     `json:"supervisor"`
+	File         string                     `json:"file"`
+	Changes      json.RawMessage            `json:"changes"`
+	Refused      string                     `json:"refused,omitempty"`
+	Warnings     []string                   `json:"warnings,omitempty"`
+	WarningKinds []string                   `json:"warning_kinds,omitempty"`
+	ETag         string                     `json:"etag,omitempty"`
+	Schedules    []schedulePreview          `json:"schedules,omitempty"`
+	Images       []supervisor.ResolvedImage `json:"images,omitempty"`  // in a dry run
+	Uploads      []string                   `json:"uploads,omitempty"` // in a dry run
+
+	manifest   manifest
+	project    *project // nil unless the manifest is made from Compose files
+	ifMatch    string
+	sources    []*bundle.Source
+	force      bool
+	keepImages bool
+	newVolumes bool
+}
+
+var etagSyntax = regexp.MustCompile(`^"?\d+\.\d+"?$`)
+
+func (c *command) apply() *cobra.Command {
+	var dryRun, force, keepImages, newVolumes, pull, build bool
+	var watch time.Duration
+	var config, ifMatch string
+	cmd := &cobra.Command{
+		Use:   "apply FILE…",
+		Short: "Create or update supervisors from manifests or Compose files",
+		Long: "Create or update supervisors from YAML or JSON manifests (- reads stdin). New children are\n" +
+			"started, changed children are restarted, and children missing from the manifest are stopped\n" +
+			"and deleted with their names and checkpoints. The manifest's order becomes the start order.\n\n" +
+			"Independent children are replaced a quarter at a time, or as their update block says. If a\n" +
+			"replacement fails, it reverts to its previous spec and the rollout stops. Interrupting the\n" +
+			"command does not stop the rollout; sup cancel does.\n\n" +
+			"A file may hold several manifests separated by ---. All differences are shown before\n" +
+			"anything changes; the manifests are then applied in order.\n\n" +
+			"A Compose file becomes one supervisor, and overrides earlier Compose files in its directory. Its\n" +
+			"services keep their images until --pull or --build.",
+		Example: "  supnode apply --dry-run pool.yaml\n  supnode apply pool.yaml jobs.yaml\n  supnode apply --config n1.yaml\n  supnode apply --build compose.yaml",
+		Args:    manifestFiles(&config),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			files, err := c.readAll(cmd.Context(), args, config)
+			if err != nil {
+				return err
+			}
+			if cmd.Flags().Changed("if-match") {
+				if len(files) != 1 || !etagSyntax.MatchString(ifMatch) {
+					return session.Usagef("--if-match requires an etag, such as 1.42, and exactly one manifest")
+				}
+				files[0].ifMatch = ifMatch
+			}
+			for i := range files {
+				files[i].keepImages, files[i].newVolumes = keepImages, newVolumes
+				if p := files[i].project; p != nil {
+					files[i].keepImages, p.rebuild = !pull, build
+				}
+			}
+			return c.applyAll(cmd.Context(), files, dryRun, force, watch)
+		},
+	}
+	rollout.AddWatchFlag(cmd, &watch)
+	addForceFlag(cmd, &force)
+	cmd.Flags().StringVar(&config, "config", "", "also apply the supervisors in this node config file")
+	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences without applying them")
+	cmd.Flags().BoolVar(&keepImages, "keep-images", false, "keep the recorded digests of unchanged image tags instead of asking the registry")
+	cmd.Flags().BoolVar(&pull, "pull", false, "ask the registry for the current digests of a Compose project's image tags")
+	cmd.Flags().BoolVar(&build, "build", false, "build a Compose project's images again")
+	cmd.MarkFlagsMutuallyExclusive("pull", "keep-images")
+	c.addComposeFlags(cmd)
+	cmd.Flags().BoolVar(&newVolumes, "new-volumes", false, "allow a new, empty volume to replace an existing mount")
+	cmd.Flags().StringVar(&ifMatch, "if-match", "", "fail if the supervisor was edited after --dry-run or sup export printed this `etag`")
+	c.AddClientFlags(cmd)
+	return cmd
+}
+
+// manifestFiles requires at least one file, unless the flag --config is set.
+func manifestFiles(config *string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 && *config == "" {
+			return session.Takes("FILE")(cmd, args)
+		}
+		return nil
+	}
+}
+
+// applyAll previews all files and then, unless it is a dry run, applies them in order.
+func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force bool, watch time.Duration) error {
+	cl, err := c.HTTP()
+	if err != nil {
+		return err
+	}
+	var scratch scratchDir
+	defer scratch.remove()
+	for i := range files {
+		if err := c.preview(ctx, cl, &files[i], dryRun, &scratch); err != nil {
+			return err
+		}
+		if dryRun && files[i].Refused == "" {
+			files[i].Refused = files[i].missingProgram()
+		}
+		c.warn(&files[i], nil)
+	}
+	if !c.JSON() {
+		if err := c.printChanges(files, dryRun); err != nil {
+			return err
+		}
+	}
+	if err := refusals(files); dryRun {
+		for i := range files {
+			err = errors.Join(err, c.printUploads(ctx, &files[i]))
+		}
+		if !c.JSON() {
+			c.printPreviews(files)
+		}
+		if len(files) == 1 && files[0].ETag != "" && !c.JSON() {
+			fmt.Fprintln(c.Err, "etag:", files[0].ETag)
+		}
+		return errors.Join(c.reportApplied(files), err)
+	} else if err != nil {
+		return err
+	}
+	for i, f := range files {
+		if err := upload.Bundles(ctx, c.Session, f.sources); err != nil {
+			return err
+		}
+		if f.project != nil {
+			if err := c.resolveSecrets(ctx, cl, &files[i], false); err != nil {
+				return err
+			}
+		}
+	}
+	for i := range files {
+		told := files[i].Warnings
+		files[i].force = force
+		stopProgress := rollout.ShowProgress(ctx, c.Session, files[i].Supervisor)
+		stopDistribution := upload.ShowDistribution(ctx, c.Session, files[i].sources)
+		stopPulls := upload.ShowPulls(ctx, c.Session, files[i].manifest.body())
+		watched, stopWatching := c.watchHealth(ctx, &files[i])
+		err := files[i].ask(watched, cl, false)
+		if cause, unhealthy := errors.AsType[unhealthyError](context.Cause(watched)); unhealthy && err != nil {
+			err = cause
+		}
+		stopWatching()
+		stopPulls()
+		stopDistribution()
+		if stopProgress(); err != nil {
+			return c.stoppedAt(files, i, session.MarkPending(files[i].Supervisor, err))
+		}
+		c.warn(&files[i], told)
+		but := ""
+		if len(files[i].Warnings) > 0 {
+			but = " with warnings"
+		}
+		if !c.JSON() {
+			fmt.Fprintf(c.Out, "%s: applied %s%s\n", files[i].Supervisor, files[i].File, but)
+		}
+		rollout.PrintURLs(ctx, c.Session, files[i].Supervisor, files[i].manifest.body())
+	}
+	if err := c.reportApplied(files); err != nil {
+		return err
+	}
+	return c.watchApplied(ctx, files, watch)
+}
+
+// refusals returns the preflight failures. If there is one, no file is applied.
+func refusals(files []applied) error {
+	var all []error
+	for _, f := range files {
+		if f.Refused != "" {
+			all = append(all, fmt.Errorf("%s: %s; nothing was changed", f.File, eventline.Printable(f.Refused)))
+		}
+	}
+	return errors.Join(all...)
+}
+
+// watchApplied reports newly started children that exit within d.
+func (c *command) watchApplied(ctx context.Context, files []applied, d time.Duration) error {
+	var all []error
+	end := time.Now().Add(d) // for all of them together
+	for _, f := range files {
+		var changes []supervisor.Change
+		if err := json.Unmarshal(f.Changes, &changes); err != nil {
+			return fmt.Errorf("decode response: %w", err)
+		}
+		all = append(all, c.watchStarted(ctx, f.Supervisor, changes, min(d, max(time.Until(end), 1))))
+	}
+	return errors.Join(all...)
+}
+
+// watchStarted reports the children that exit within d, among those that an apply to top started.
+func (c *command) watchStarted(ctx context.Context, top string, changes []supervisor.Change, d time.Duration) error {
+	started := map[supervisor.Name][]supervisor.ChildID{}
+	for _, ch := range changes {
+		if ch.Action == supervisor.ChangeStart || ch.Action == supervisor.ChangeRestart {
+			k, _ := supervisor.Name(top).Sub(ch.Child).Parent()
+			started[k.Supervisor] = append(started[k.Supervisor], k.Child)
+		}
+	}
+	var all []error
+	end := time.Now().Add(d)
+	for _, sup := range slices.Sorted(maps.Keys(started)) {
+		all = append(all, rollout.Watch(ctx, c.Session, string(sup), started[sup], min(d, max(time.Until(end), 1))))
+	}
+	return errors.Join(all...)
+}
+
+// stoppedAt reports a failed file, the files skipped after it and, with -o json, those applied.
+func (c *command) stoppedAt(files []applied, at int, err error) error {
+	var left []string
+	for _, f := range files[at+1:] {
+		left = append(left, f.File)
+	}
+	if len(left) > 0 {
+		err = fmt.Errorf("%w; skipped: %s (it is safe to apply all files again)", err, strings.Join(left, ", "))
+	}
+	if at == 0 {
+		return err
+	}
+	return errors.Join(err, c.reportApplied(files[:at]))
+}
+
+// warn prints the file's warnings, except those already printed.
+func (c *command) warn(f *applied, told []string) {
+	for _, w := range f.Warnings {
+		if !slices.Contains(told, w) {
+			fmt.Fprintf(c.Err, "warning: %s: %s\n", f.File, eventline.Printable(w))
+		}
+	}
+}
+
+// readAll reads the files and the names of their supervisors, for apply, validate and dev.
+func (c *command) readAll(ctx context.Context, names []string, config string) ([]applied, error) {
+	var files []applied
+	add := func(m manifest, name string) error {
+		sup, err := m.name(name)
+		if err != nil {
+			return err
+		}
+		m, sources, err := m.resolved()
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		files = append(files, applied{Supervisor: sup, File: name, manifest: m, sources: sources})
+		return nil
+	}
+	inputs, err := c.readInputs(names)
+	if err != nil {
+		return nil, err
+	}
+	for _, in := range inputs {
+		if in.isCompose {
+			f, err := c.readProject(ctx, in.files)
+			if err != nil {
+				return nil, err
+			}
+			files = append(files, f)
+			continue
+		}
+		all, err := in.manifests()
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range all {
+			if err := add(m, in.files[0].Name); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if o := c.compose; o.Name+strings.Join(slices.Concat(o.EnvFiles, o.Profiles), "") != "" && !slices.ContainsFunc(inputs, func(in input) bool { return in.isCompose }) {
+		return nil, session.Usagef("--project-name, --env-file and --profile apply only to Compose files")
+	}
+	if config == "" {
+		return files, distinctSupervisors(files)
+	}
+	whole, err := c.readManifest(config)
+	if err != nil {
+		return nil, err
+	}
+	parts, err := whole.supervisors(config)
+	for _, m := range parts {
+		err = errors.Join(err, add(m, config))
+	}
+	return files, errors.Join(err, distinctSupervisors(files))
+}
+
+func distinctSupervisors(files []applied) error {
+	of := map[string]string{}
+	for _, f := range files {
+		if first, twice := of[f.Supervisor]; twice {
+			return session.Usagef("%s and %s both define supervisor %s", first, f.File, f.Supervisor)
+		}
+		of[f.Supervisor] = f.File
+	}
+	return nil
+}
+
+// ask sends the apply request, or its dry run.
+func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) error {
+	query := url.Values{}
+	if dryRun {
+		query.Set("dry_run", "true")
+	}
+	if f.newVolumes {
+		query.Set("new_volumes", "true")
+	}
+	if f.keepImages {
+		query.Set("keep_images", "true")
+	}
+	if f.force {
+		query.Set("force", "true")
+	}
+	ans, err := cl.Do(ctx, httpclient.Request{
+		Method: http.MethodPut, Path: []string{"v1", "supervisors", f.Supervisor}, Query: query, Body: f.manifest.body(),
+		IfMatch: f.ifMatch,
+	})
+	if err != nil {
+		if err = session.LocateErrors(err, f.manifest.locate); session.IsRefusedFile(err) {
+			return err // the error includes the file name
+		}
+		return fmt.Errorf("%s: %w", f.File, err)
+	}
+	var list struct {
+		Changes   json.RawMessage
+		Refused   string
+		Images    []supervisor.ResolvedImage
+		Schedules []schedulePreview
+		ETag      string
+		Warnings  []string
+		Kinds     []string `json:"warning_kinds"`
+	}
+	if err := ans.Into(&list); err != nil {
+		return err
+	}
+	f.Changes, f.Refused, f.ETag, f.Schedules, f.Images = list.Changes, list.Refused, list.ETag, list.Schedules, list.Images
+	warnings := slices.DeleteFunc(warning.Join(list.Warnings, list.Kinds), f.awaitsUpload)
+	f.Warnings, f.WarningKinds = warning.Split(append(warning.List(warning.Setting, f.projectWarnings()...), warnings...))
+	return nil
+}
+
+// awaitsUpload reports whether a warning is about a bundle that is uploaded after the dry run.
+func (f *applied) awaitsUpload(w warning.Warning) bool {
+	return (w.Kind == warning.MissingBundle || w.Kind == warning.Unknown) &&
+		slices.ContainsFunc(f.sources, func(s *bundle.Source) bool { return strings.Contains(w.Message, string(s.Digest)) })
+}
+
+// reportApplied prints the changes under -o json.
+func (c *command) reportApplied(files []applied) error {
+	if !c.JSON() {
+		return nil
+	}
+	body, err := json.Marshal(map[string]any{"supervisors": files})
+	if err != nil {
+		return err
+	}
+	return session.WriteIndented(c.Out, body)
+}
+
+func (c *command) printChanges(files []applied, values bool) error {
+	rows := [][]string{{"SUPERVISOR", "ACTION", "CHILD", "WHAT"}}
+	for _, f := range files {
+		var changes []supervisor.Change
+		if err := json.Unmarshal(f.Changes, &changes); err != nil {
+			return fmt.Errorf("decode response: %w", err)
+		}
+		if len(changes) == 0 {
+			rows = append(rows, []string{f.Supervisor, "none", "", ""})
+		}
+		for _, ch := range changes {
+			what := strings.Join(ch.Fields, ", ")
+			if len(ch.From) > 0 {
+				what = fmt.Sprintf("%s: %s -> %s", what, ch.From, ch.To)
+			}
+			if len(ch.Values) > 0 {
+				what = describe.FieldChanges(ch.Values, values)
+			}
+			rows = append(rows, []string{f.Supervisor, string(ch.Action), string(ch.Child), what})
+		}
+	}
+	return session.Table(c.Out, rows)
+}

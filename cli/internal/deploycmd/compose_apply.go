@@ -1,0 +1,207 @@
+package deploycmd
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/cli/internal/upload"
+	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/console"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/supervisor"
+)
+
+var errNoCompose = errors.New("the node is too old for Compose projects; upgrade the nodes, then run `supnode cluster upgrade`")
+
+// preview runs the dry run of a file. For a Compose project it first completes the manifest, which
+// changes nothing in the cluster except that a real apply uploads the images that it builds.
+func (c *command) preview(ctx context.Context, cl *httpclient.Client, f *applied, dryRun bool, scratch *scratchDir) error {
+	p := f.project
+	if p != nil {
+		if !c.JSON() {
+			fmt.Fprintf(c.Err, "%s is the Compose project %s\n", f.File, f.Supervisor)
+		}
+		if err := c.checkVolumes(ctx, f); err != nil {
+			return err
+		}
+		if err := c.resolveSecrets(ctx, cl, f, true); err != nil {
+			return err
+		}
+		if err := c.resolveBuilds(ctx, f, scratch); err != nil {
+			return err
+		}
+		if !dryRun { // only a node can say what an image declares
+			if err := upload.Bundles(ctx, c.Session, p.archives); err != nil {
+				return err
+			}
+		}
+	}
+	defer upload.ShowPulls(ctx, c.Session, f.manifest.body())()
+	if err := f.ask(ctx, cl, true); err != nil || p == nil || f.Refused != "" {
+		return err
+	}
+	before := f.manifest.body()
+	p.known.Images = f.Images
+	switch err := f.convert(); {
+	case err != nil:
+		return err
+	case len(p.Unresolved) > 0 && !dryRun:
+		return fmt.Errorf("%s: no node has reported the volumes of image %s; nothing was changed, so try again", f.File, p.Unresolved[0].Short())
+	case len(p.Unresolved) > 0:
+		p.Warnings = append(p.Warnings, "the volumes and health check of a new build are unknown until apply uploads it, and are missing from the changes")
+	}
+	if len(p.Unresolved) > 0 || !bytes.Equal(before, f.manifest.body()) {
+		return f.ask(ctx, cl, true)
+	}
+	return nil
+}
+
+// checkVolumes refuses a project whose data is expected in volumes that do not exist.
+func (c *command) checkVolumes(ctx context.Context, f *applied) error {
+	if len(f.project.Volumes) == 0 || f.newVolumes {
+		return nil
+	}
+	existing, err := session.Fetch(ctx, c.Session, (*api.Client).Volumes)
+	if err != nil {
+		return err
+	}
+	var missing yamlfile.Errors
+	for _, v := range f.project.Volumes {
+		if !slices.ContainsFunc(existing, func(e supervisor.VolumeInfo) bool {
+			return string(e.Supervisor) == f.Supervisor && e.Name == v.Name && (e.Copy != "" || len(e.Copies) > 0)
+		}) {
+			missing = append(missing, v.Missing)
+		}
+	}
+	if missing != nil {
+		return fmt.Errorf("%w\nnothing was changed; to start with empty volumes, pass --new-volumes", missing.Sorted())
+	}
+	return nil
+}
+
+// resolveSecrets has the cluster name the project's secrets. Unless it is a dry run, it stores the new ones.
+func (c *command) resolveSecrets(ctx context.Context, cl *httpclient.Client, f *applied, dryRun bool) error {
+	p, query := f.project, url.Values{}
+	if dryRun {
+		query.Set("dry_run", "true")
+		p.known.Secrets = map[string]string{}
+	}
+	var last supervisor.SecretInfo
+	for _, key := range slices.Sorted(maps.Keys(p.Secrets)) {
+		if !dryRun && p.known.Secrets[key] != fsm.PendingSecret(supervisor.Name(f.Supervisor)) {
+			continue
+		}
+		ans, err := cl.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors", f.Supervisor, "secrets"}, Query: query, Body: p.Secrets[key]})
+		if problem, ok := errors.AsType[*httpclient.Problem](err); ok && (problem.Status == http.StatusNotFound || problem.Status == http.StatusMethodNotAllowed) {
+			err = errNoCompose
+		}
+		if err == nil {
+			err = ans.Into(&last)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", f.File, err)
+		}
+		p.known.Secrets[key] = last.Name
+	}
+	if !dryRun && last.Name != "" {
+		c.WarnIfUnencrypted(last)
+	}
+	return f.convert()
+}
+
+// launchAllowance is how long a starting child may be without a container in which its check could run.
+const launchAllowance = time.Minute
+
+// watchHealth returns a context that ends once a service has been starting for longer than Compose would
+// wait for its health check. The cluster itself waits much longer, because it would kill the service.
+func (c *command) watchHealth(ctx context.Context, f *applied) (_ context.Context, stop func()) {
+	if f.project == nil || len(f.project.Checks) == 0 {
+		return ctx, func() {}
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		since := map[string]time.Time{}
+		for poll.Sleep(ctx, time.Second) && ctx.Err() == nil {
+			children, _ := session.Fetch(ctx, c.Session, session.With((*api.Client).Children, supervisor.Name(f.Supervisor))) // the apply reports errors
+			for _, ch := range children {
+				check, awaited := f.project.Checks[ch.ReplicaOf]
+				if ch.ReplicaOf == "" {
+					check, awaited = f.project.Checks[ch.ID]
+				}
+				switch start := fmt.Sprint(ch.ID, " ", ch.Incarnation); {
+				case !awaited || ch.Status != supervisor.StatusStarting:
+				case since[start].IsZero():
+					since[start] = time.Now()
+				case time.Since(since[start]) > check.Patience:
+					failure, err := c.runCheck(ctx, session.ChildKey(f.Supervisor, string(ch.ID)), check.Command)
+					if err != nil && time.Since(since[start]) > check.Patience+launchAllowance {
+						failure = fmt.Sprintf("its health check cannot be shown (%s)", err)
+					}
+					if failure != "" {
+						cancel(f.unhealthy(ch.ID, check.Patience, failure))
+					}
+				}
+			}
+		}
+	})
+	return ctx, func() {
+		cancel(nil)
+		wg.Wait()
+	}
+}
+
+// unhealthyError ends an apply whose start continues in the cluster.
+type unhealthyError struct{ error }
+
+func (f *applied) unhealthy(id supervisor.ChildID, after time.Duration, output string) error {
+	end := "sup cancel"
+	var changes []supervisor.Change
+	if _ = json.Unmarshal(f.Changes, &changes); len(changes) > 0 && changes[0].Action == supervisor.ChangeCreate {
+		end = "sup stop"
+	}
+	return unhealthyError{fmt.Errorf("%s: %s is not healthy after %s: %s; see `supnode logs %s/%[2]s`. The start continues until you run `supnode %[6]s %[5]s`",
+		f.File, id, after, eventline.Printable(output), f.Supervisor, end)}
+}
+
+// runCheck runs a health check once more, because the node reports its output only when the start ends.
+// failure is empty if the check passes.
+func (c *command) runCheck(ctx context.Context, k supervisor.Key, command []string) (failure string, err error) {
+	const timeout = 30 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	carrier, err := c.OpenConsole(ctx, k, console.ExecRequest{Command: command})
+	if err != nil {
+		return "", err
+	}
+	var out prefixWriter
+	status, err := (&console.Client{Out: &out, Err: &out}).Run(ctx, carrier)
+	if err != nil || status == 0 {
+		return "", err
+	}
+	return fmt.Sprintf("its health check exits with status %d and prints %q", status, strings.TrimSpace(string(out))), nil
+}
+
+// prefixWriter keeps the beginning of what is written to it.
+type prefixWriter []byte
+
+func (w *prefixWriter) Write(p []byte) (int, error) {
+	const limit = 512
+	*w = append(*w, p[:min(len(p), limit-len(*w))]...)
+	return len(p), nil
+}

@@ -1,0 +1,158 @@
+package deploycmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/supnode/supnode/cli/internal/compose"
+	"github.com/supnode/supnode/cli/internal/describe"
+	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/internal/bundle"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// scratchDir is a temporary directory that is created when it is first needed.
+type scratchDir struct{ path string }
+
+func (d *scratchDir) newDir() (_ string, err error) {
+	if d.path == "" {
+		if d.path, err = os.MkdirTemp("", "supnode-build-"); err != nil {
+			return "", err
+		}
+	}
+	return os.MkdirTemp(d.path, "")
+}
+
+func (d *scratchDir) remove() { _ = os.RemoveAll(d.path) } // "" removes nothing
+
+// resolveBuilds gives each built service an archive: the one that it runs, unless a build is requested.
+func (c *command) resolveBuilds(ctx context.Context, f *applied, scratch *scratchDir) error {
+	p := f.project
+	if len(p.Builds) == 0 {
+		return nil
+	}
+	recorded, err := c.recordedArchives(ctx, supervisor.Name(f.Supervisor))
+	if err != nil {
+		return err
+	}
+	p.known.Built = map[supervisor.ChildID]supervisor.Image{}
+	for _, b := range p.Builds {
+		i := slices.IndexFunc(b.Services, func(id supervisor.ChildID) bool { return recorded[id] != "" })
+		if i >= 0 && !p.rebuild && !b.Always {
+			fmt.Fprintf(c.Err, "keeping the image of %s; pass --build to build it again\n", describe.IDs(b.Services))
+			for _, id := range b.Services {
+				p.known.Built[id] = cmp.Or(recorded[id], recorded[b.Services[i]])
+			}
+			continue
+		}
+		archive, err := c.build(ctx, b, scratch)
+		if err != nil {
+			return fmt.Errorf("%s: build the image of %s: %w; nothing was changed", f.File, describe.IDs(b.Services), err)
+		}
+		p.archives = append(p.archives, archive)
+		for _, id := range b.Services {
+			p.known.Built[id] = supervisor.Image(archive.Digest)
+		}
+	}
+	return f.convert()
+}
+
+// recordedArchives returns the uploaded images in a supervisor's current manifest.
+func (c *command) recordedArchives(ctx context.Context, name supervisor.Name) (map[supervisor.ChildID]supervisor.Image, error) {
+	cl, err := c.Client()
+	if err != nil {
+		return nil, err
+	}
+	export, err := cl.Export(ctx, name, 0)
+	if err != nil && !session.FailedWith(err, supervisor.CodeSupervisorNotFound, supervisor.CodeNotRetained, supervisor.CodeSupervisorStopped) {
+		return nil, err
+	}
+	archives := map[supervisor.ChildID]supervisor.Image{}
+	for _, child := range export.Manifest.Children {
+		if images := child.Images(); len(images) == 1 && images[0].Image.Bundle() != "" {
+			archives[child.ID] = images[0].Image
+		}
+	}
+	return archives, nil
+}
+
+// build builds an image with the client's Docker or Podman, and saves it by its ID. The archive thus has
+// no tags and, as a bundle, no times, so an unchanged image keeps its digest.
+func (c *command) build(ctx context.Context, b *compose.Build, scratch *scratchDir) (*bundle.Source, error) {
+	program, err := builder()
+	if err != nil {
+		return nil, err
+	}
+	platform, err := c.nodePlatform(ctx)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := scratch.newDir()
+	if err != nil {
+		return nil, err
+	}
+	run := func(args ...string) error {
+		cmd := exec.CommandContext(ctx, program, args...)
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(b.Inline), c.Err, c.Err
+		// Only Docker's format keeps a HEALTHCHECK, and attestations differ in every build.
+		cmd.Env = slices.Concat(os.Environ(), b.Env, []string{"BUILDAH_FORMAT=docker", "BUILDX_NO_DEFAULT_ATTESTATIONS=1"})
+		if err := cmd.Run(); err != nil {
+			return fmt.Errorf("%s %s: %w", filepath.Base(program), args[0], err)
+		}
+		return nil
+	}
+	idFile, archive := filepath.Join(dir, "id"), filepath.Join(dir, filepath.Base(b.Name)+".tar")
+	if err := run(append([]string{"build", "--platform=" + cmp.Or(b.Platform, platform), "--tag=" + b.Name, "--iidfile=" + idFile}, b.Args...)...); err != nil {
+		return nil, err
+	}
+	id, err := os.ReadFile(idFile)
+	if err != nil {
+		return nil, err
+	}
+	if err := run("save", "--output="+archive, strings.TrimSpace(string(id))); err != nil {
+		return nil, err
+	}
+	return bundle.Open(archive)
+}
+
+// builder returns the path of the program that builds images.
+func builder() (string, error) {
+	if name := os.Getenv("SUPNODE_BUILDER"); name != "" {
+		return exec.LookPath(name)
+	}
+	if path, err := exec.LookPath("docker"); err == nil {
+		return path, nil
+	}
+	if path, err := exec.LookPath("podman"); err == nil {
+		return path, nil
+	}
+	return "", errors.New("neither docker nor podman is in PATH; install one of them, or replace build with image")
+}
+
+// nodePlatform returns the platform of the node that answers.
+func (c *command) nodePlatform(ctx context.Context) (string, error) {
+	cl, err := c.HTTP()
+	if err != nil {
+		return "", err
+	}
+	ans, err := cl.Do(ctx, httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "status"}})
+	if err != nil {
+		return "", err
+	}
+	var status struct{ Arch string }
+	if err := ans.Into(&status); err != nil {
+		return "", err
+	} else if status.Arch == "" {
+		return "", errNoCompose
+	}
+	return "linux/" + status.Arch, nil
+}

@@ -1,0 +1,240 @@
+package deploycmd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/supnode/supnode/cli/internal/describe"
+	"github.com/supnode/supnode/cli/internal/rollout"
+	"github.com/supnode/supnode/cli/internal/session"
+	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// planTimeout bounds the dry run that precedes a rollback, so that it does not wait for a leader twice.
+const planTimeout = 5 * time.Second
+
+// historyCommands returns the sup subcommands for stopped supervisors and manifest history.
+func (c *command) historyCommands() []*cobra.Command {
+	resume := &cobra.Command{
+		Use: "resume SUP", Short: "Restart a stopped supervisor with its children and checkpoints", Args: session.Takes("SUP"),
+		Long: "Start the children that a supervisor had when it stopped, with their checkpoints. This includes\n" +
+			"children that were added individually, but not temporary ones. If a child fails to start, the\n" +
+			"supervisor stays stopped and nothing is lost.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return session.Display(cmd.Context(), c.Session, session.Action((*api.Client).ResumeSupervisor, supervisor.Name(args[0])), c.printSupervisor)
+		},
+	}
+	purge := &cobra.Command{
+		Use: "purge SUP", Short: "Delete a stopped supervisor with its checkpoints and history", Args: session.Takes("SUP"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return session.Display(cmd.Context(), c.Session, session.Action((*api.Client).PurgeSupervisor, supervisor.Name(args[0])), c.LinePrinter("purged %s", args[0]))
+		},
+	}
+	history := &cobra.Command{
+		Use: "history SUP", Short: "List the last ten successful manifests", Args: session.Takes("SUP"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return session.Display(cmd.Context(), c.Session, session.With((*api.Client).History, supervisor.Name(args[0])), c.printRevisions)
+		},
+	}
+	all := []*cobra.Command{resume, purge, history, c.supExport(), c.supRollback()}
+	c.AddClientFlags(all...)
+	return all
+}
+
+func supRequest(method, name, operation string) httpclient.Request {
+	return httpclient.Request{Method: method, Path: []string{"v1", "supervisors", name, operation}}
+}
+
+func (c *command) printRevisions(ans httpclient.Answer) error {
+	var list struct{ Revisions []supervisor.Revision }
+	if err := ans.Into(&list); err != nil {
+		return err
+	}
+	rows := [][]string{{"REVISION", "TIME", "CHILDREN", "BY", "CHANGES"}}
+	hasImages := slices.ContainsFunc(list.Revisions, func(r supervisor.Revision) bool { return len(r.Images) > 0 })
+	if hasImages {
+		rows[0] = append(rows[0], "IMAGES")
+	}
+	for _, r := range list.Revisions {
+		var changes []string
+		for _, ch := range r.Changes[:min(len(r.Changes), 3)] {
+			what := cmp.Or(describe.FieldChanges(ch.Values, false), strings.Join(ch.Fields, ", "))
+			changes = append(changes, strings.TrimSpace(string(ch.Action)+" "+string(ch.Child))+describe.When(what != "", " ("+what+")"))
+		}
+		if more := len(r.Changes) + r.MoreChanges - len(changes); more > 0 {
+			changes = append(changes, fmt.Sprintf("%d more", more))
+		}
+		row := []string{fmt.Sprint(r.Revision), describe.Time(r.Time), fmt.Sprint(r.Children), r.By, strings.Join(changes, ", ")}
+		if hasImages {
+			var images []string
+			for _, image := range r.Images {
+				images = append(images, image.Short())
+			}
+			row = append(row, strings.Join(images, ", "))
+		}
+		rows = append(rows, row)
+	}
+	return session.Table(c.Out, rows)
+}
+
+func (c *command) supExport() *cobra.Command {
+	var revision uint64
+	cmd := &cobra.Command{
+		Use: "export SUP", Short: "Print a supervisor's manifest", Args: session.Takes("SUP"),
+		Long: "Print a supervisor's current specs, or an earlier revision, as YAML (or JSON with -o json).\n" +
+			"The first line of the YAML is a comment with the etag for apply --if-match.",
+		Example: "  supnode sup export shop > shop.yaml\n  supnode sup export shop --revision 3",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r := supRequest(http.MethodGet, args[0], "manifest")
+			r.Query = url.Values{"compact": {fmt.Sprint(!c.JSON())}}
+			if cmd.Flags().Changed("revision") {
+				r.Query.Set("revision", fmt.Sprint(revision))
+			}
+			return c.Show(cmd.Context(), r, func(ans httpclient.Answer) error {
+				if revision == 0 {
+					c.warnIfMixed(cmd.Context(), args[0])
+				}
+				text, err := yamlfile.FromJSON(ans.Body)
+				if err == nil {
+					_, err = fmt.Fprintf(c.Out, "# etag: %s\n%s", strings.Trim(ans.Header.Get("ETag"), `"`), text)
+				}
+				return err
+			})
+		},
+	}
+	cmd.Flags().Uint64Var(&revision, "revision", 0, "revision `number` from sup history (default: the current specs)")
+	return cmd
+}
+
+func (c *command) supRollback() *cobra.Command {
+	var dryRun, force bool
+	var watch time.Duration
+	cmd := &cobra.Command{
+		Use: "rollback SUP [REVISION]", Short: "Apply an earlier revision of a manifest", Args: session.TakesOptional("SUP", "REVISION"),
+		Long: "Apply a revision listed by sup history. Like any apply, this removes children that the\n" +
+			"revision does not declare, and restores its counts. Checkpoints are not rolled back.\n\n" +
+			"The default is the previous revision, or the last one if a later apply has failed.",
+		Example: "  supnode sup history shop\n  supnode sup rollback shop 3 --dry-run",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			revision, err := c.rollbackTarget(cmd.Context(), supervisor.Name(args[0]), args[1:])
+			if err != nil {
+				return err
+			}
+			r := supRequest(http.MethodPost, args[0], "rollback")
+			r.Body, r.Query = fmt.Appendf(nil, `{"revision":%d}`, revision), url.Values{"dry_run": {fmt.Sprint(dryRun)}}
+			if force {
+				r.Query.Set("force", "true")
+			}
+			cl, err := c.HTTP()
+			if err != nil {
+				return err
+			}
+			var planned []supervisor.Change
+			if !dryRun && !c.JSON() {
+				planned = plannedChanges(cmd.Context(), cl, r)
+			}
+			stopProgress := rollout.ShowProgress(cmd.Context(), c.Session, args[0])
+			ans, err := cl.Do(cmd.Context(), r)
+			if stopProgress(); !dryRun {
+				err = session.MarkPending(args[0], err)
+			}
+			result := []applied{{Supervisor: args[0], File: fmt.Sprint("revision ", revision)}}
+			if err == nil {
+				err = ans.Into(&result[0])
+			}
+			if err != nil {
+				return err
+			}
+			c.warn(&result[0], nil)
+			result[0].addValues(planned)
+			err = c.PrintAnswer(ans, func(httpclient.Answer) error { return c.printChanges(result, dryRun) })
+			if dryRun || err != nil {
+				return errors.Join(err, refusals(result))
+			}
+			if !c.JSON() {
+				fmt.Fprintf(c.Out, "%s: rolled back to revision %d\n", args[0], revision)
+			}
+			return c.watchApplied(cmd.Context(), result, watch)
+		},
+	}
+	rollout.AddWatchFlag(cmd, &watch)
+	addForceFlag(cmd, &force)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences without applying them")
+	return cmd
+}
+
+// rollbackTarget returns the given revision, or else the one that undoes the last apply.
+func (c *command) rollbackTarget(ctx context.Context, name supervisor.Name, given []string) (uint64, error) {
+	if len(given) > 0 {
+		revision, err := strconv.ParseUint(given[0], 10, 64)
+		if err != nil || revision == 0 {
+			return 0, session.Usagef("%q is not a revision number; see supnode sup history %s", given[0], name)
+		}
+		return revision, nil
+	}
+	history, err := session.Fetch(ctx, c.Session, session.With((*api.Client).History, name))
+	if err != nil {
+		return 0, err
+	}
+	s, err := session.Fetch(ctx, c.Session, session.With((*api.Client).Supervisor, name))
+	if err != nil {
+		return 0, err
+	}
+	back := 2
+	if r := s.Rollout; s.MixedVersions || r != nil && r.Kind == supervisor.RolloutApply && r.Status != supervisor.RolloutSucceeded {
+		back = 1 // only an apply that succeeds adds a revision
+	}
+	if len(history) < back {
+		return 0, fmt.Errorf("%s has no earlier revision to roll back to", name)
+	}
+	return history[len(history)-back].Revision, nil
+}
+
+// plannedChanges returns the changes of a request's dry run, or nil. The request itself reports errors.
+func plannedChanges(ctx context.Context, cl *httpclient.Client, r httpclient.Request) []supervisor.Change {
+	ctx, cancel := context.WithTimeout(ctx, planTimeout)
+	defer cancel()
+	r.Query = maps.Clone(r.Query)
+	r.Query.Set("dry_run", "true")
+	var plan struct{ Changes []supervisor.Change }
+	if ans, err := cl.Do(ctx, r); err != nil || ans.Into(&plan) != nil {
+		return nil
+	}
+	return plan.Changes
+}
+
+// addValues names the changed fields of commands, which only a dry run reports.
+func (f *applied) addValues(planned []supervisor.Change) {
+	var changes []supervisor.Change
+	if len(planned) == 0 || json.Unmarshal(f.Changes, &changes) != nil {
+		return
+	}
+	for i := range min(len(changes), len(planned)) {
+		if p := planned[i]; p.Child == changes[i].Child && p.Action == changes[i].Action {
+			changes[i].Values = p.Values
+		}
+	}
+	f.Changes, _ = json.Marshal(changes) // they came from JSON
+}
+
+// warnIfMixed warns that an export does not describe every replica.
+func (c *command) warnIfMixed(ctx context.Context, sup string) {
+	if s, err := session.Fetch(ctx, c.Session, session.With((*api.Client).Supervisor, supervisor.Name(sup))); err == nil && s.MixedVersions {
+		fmt.Fprintf(c.Err, "warning: an apply has changed only some children of %s; a set whose replicas differ is shown with its earlier spec\n", sup)
+	}
+}

@@ -1,0 +1,87 @@
+package deploycmd
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/supnode/supnode/admin"
+	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/internal/yamlfile"
+	"github.com/supnode/supnode/supervisor"
+)
+
+func (c *command) validate() *cobra.Command {
+	var config string
+	var strict bool
+	cmd := &cobra.Command{
+		Use:   "validate FILE…",
+		Short: "Check manifests or Compose files without a cluster",
+		Long: "Check manifests as apply does, without contacting a cluster (- reads stdin). Local bundles,\n" +
+			"files and image archives must exist. Whether nodes, secrets, ports and programs are available\n" +
+			"depends on the cluster; apply --dry-run checks that too.\n\n" +
+			"The exit status is 2 if a manifest is invalid, and 1 if --strict finds a warning.",
+		Example: "  supnode validate shop.yaml jobs.yaml\n  supnode validate --strict --config n1.yaml",
+		Args:    manifestFiles(&config),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			files, err := c.readAll(cmd.Context(), args, config)
+			if err != nil {
+				return err
+			}
+			return c.validateAll(files, strict)
+		},
+	}
+	cmd.Flags().StringVar(&config, "config", "", "also check the supervisors in this node config file")
+	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
+	cmd.Flags().BoolVar(&strict, "strict", false, "fail if there are warnings")
+	c.addComposeFlags(cmd)
+	c.AddOutputFlag(cmd)
+	return cmd
+}
+
+// validateAll reports the errors and warnings of all files.
+func (c *command) validateAll(files []applied, strict bool) error {
+	type validated struct {
+		Supervisor string   `json:"supervisor"`
+		File       string   `json:"file"`
+		Warnings   []string `json:"warnings,omitempty"`
+	}
+	var valid []validated
+	var wrong yamlfile.Errors
+	warnings := 0
+	for _, f := range files {
+		body := f.manifest.body()
+		if len(body) > admin.MaxBody {
+			wrong = append(wrong, f.manifest.locate([]supervisor.FieldError{{Location: "body", Message: fmt.Sprintf("the manifest exceeds %d bytes as JSON", admin.MaxBody)}})...)
+			continue
+		}
+		spec, fields := admin.ParseManifest(body)
+		if len(fields) > 0 {
+			wrong = append(wrong, f.manifest.locate(fields)...)
+			continue
+		}
+		f.Warnings = append(f.projectWarnings(), admin.ManifestWarnings(spec, time.Now())...)
+		c.warn(&f, nil)
+		warnings += len(f.Warnings)
+		valid = append(valid, validated{f.Supervisor, f.File, f.Warnings})
+		if !c.JSON() {
+			fmt.Fprintf(c.Out, "%s: supervisor %s is valid\n", f.File, f.Supervisor)
+		}
+	}
+	if wrong != nil {
+		return wrong
+	}
+	if c.JSON() {
+		body, _ := json.Marshal(map[string]any{"supervisors": valid}) // strings always encode
+		if err := session.WriteIndented(c.Out, body); err != nil {
+			return err
+		}
+	}
+	if strict && warnings > 0 {
+		return errors.New("the manifests have warnings, which --strict does not allow")
+	}
+	return nil
+}

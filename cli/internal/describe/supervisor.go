@@ -1,0 +1,97 @@
+package describe
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/supnode/supnode/supervisor"
+)
+
+// Status formats a supervisor's status and stop reason.
+func Status(s supervisor.Info) string {
+	if s.Reason == "" {
+		return string(s.Status)
+	}
+	return fmt.Sprintf("%s (%s)", s.Status, s.Reason)
+}
+
+// ReadyCount formats ready/desired. h is nil if the leader runs an older version.
+func ReadyCount(h *supervisor.Health) string {
+	if h == nil || h.Desired == 0 && h.Status != supervisor.HealthHealthy {
+		return ""
+	}
+	return fmt.Sprintf("%d/%d", h.Ready, h.Desired)
+}
+
+// Health formats a health status with its causes, such as "degraded (1 crashing)".
+func Health(h *supervisor.Health) string {
+	if h == nil {
+		return ""
+	}
+	var causes []string
+	add := func(n int, label string) {
+		if n > 0 {
+			causes = append(causes, fmt.Sprintf("%d %s", n, label))
+		}
+	}
+	add(h.Crashing, "crashing")
+	add(h.Unready, "unready")
+	add(h.Pending, "pending")
+	add(h.Disconnected, "disconnected")
+	add(h.Stopped, "stopped")
+	return string(h.Status) + When(len(causes) > 0, " ("+strings.Join(causes, ", ")+")")
+}
+
+// Rollout formats the progress or the outcome of a rollout.
+func Rollout(r *supervisor.RolloutInfo) string {
+	if r == nil {
+		return ""
+	}
+	return fmt.Sprintf("%s %s: %d of %d done", r.Kind, r.Status, r.Done, r.Total) +
+		When(r.Skipped > 0, fmt.Sprintf(", %d skipped", r.Skipped)) +
+		When(len(r.Current) > 0, "; now "+IDs(r.Current)) +
+		When(r.Waiting != "", "; waiting: "+r.Waiting) +
+		When(r.Code != "", "; "+string(r.Code)) + When(r.Failed != "", " at "+string(r.Failed))
+}
+
+// RolloutTrouble names what a rollout has left unfinished, or returns "".
+func RolloutTrouble(s supervisor.Info) string {
+	var notes []string
+	switch r := s.Rollout; {
+	case r == nil || s.Status == supervisor.StatusStopped:
+	case r.Status == supervisor.RolloutRunning:
+		return When(r.Waiting != "", fmt.Sprintf("%s waiting: %s", r.Kind, r.Waiting))
+	case r.Status == supervisor.RolloutFailed, r.Status == supervisor.RolloutCancelled && r.Kind == supervisor.RolloutApply:
+		notes = append(notes, fmt.Sprintf("%s %s", r.Kind, r.Status))
+	}
+	if s.MixedVersions {
+		notes = append(notes, "mixed versions")
+	}
+	return strings.Join(notes, ", ")
+}
+
+// MixedRemedy explains Info.MixedVersions.
+const MixedRemedy = "an apply has changed only some children; apply a manifest or roll back"
+
+// longDigest matches a digest and captures the part that Digest.Short keeps.
+var longDigest = regexp.MustCompile(`(sha256:[0-9a-f]{12})[0-9a-f]{52}\b`)
+
+// FieldChanges formats old and new values for a table cell.
+func FieldChanges(values []supervisor.FieldChange, reveal bool) string {
+	const maxValue = 120 // -o json has the whole value
+	show := func(value []byte) string {
+		value = longDigest.ReplaceAll(value, []byte("$1"))
+		text := fmt.Sprintf("%.*s", maxValue, value)
+		return cmp.Or(text, "(unset)") + When(len(text) < len(value), "…")
+	}
+	parts := make([]string, len(values))
+	for i, v := range values {
+		parts[i] = v.Field
+		if reveal { // only on request, since deploy logs are often public
+			parts[i] += fmt.Sprintf(": %s -> %s", show(v.From), show(v.To))
+		}
+	}
+	return strings.Join(parts, ", ")
+}

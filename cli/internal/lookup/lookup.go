@@ -1,0 +1,185 @@
+// Package lookup finds the children, replica sets and routes that a command's arguments refer to.
+package lookup
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/supnode/supnode/cli/internal/session"
+	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// Children lists the children that match filter and keep, both decoded and as received.
+func Children(
+	ctx context.Context, sess *session.Session, filter api.ChildFilter, keep func(supervisor.ChildInfo) bool,
+) (children []supervisor.ChildInfo, raw []json.RawMessage, err error) {
+	r, err := session.Send(ctx, sess, session.With((*api.Client).FindChildren, filter))
+	if err = cmp.Or(err, r.DecodeErr); err != nil {
+		return nil, nil, err
+	}
+	items, err := r.Items("children")
+	raw = items[:0]
+	for i, item := range items {
+		if keep(r.Value[i]) {
+			children, raw = append(children, r.Value[i]), append(raw, item)
+		}
+	}
+	return children, raw, err
+}
+
+// InferOnlyChild lets read-only commands omit CHILD when the supervisor has only one.
+func InferOnlyChild(sess *session.Session, cmds ...*cobra.Command) {
+	for _, cmd := range cmds {
+		check, run := cmd.Args, cmd.RunE
+		cmd.Args = func(cmd *cobra.Command, args []string) error {
+			if len(args) == 1 && args[0] != "" {
+				return nil
+			}
+			return check(cmd, args)
+		}
+		cmd.RunE = func(cmd *cobra.Command, args []string) error {
+			if len(args) == 1 && !strings.Contains(args[0], "/") {
+				child, err := OnlyChild(cmd.Context(), sess, args[0], cmd.Name() == "logs" || cmd.Name() == "show")
+				if errors.Is(err, errSeveralChildren) && cmd.Name() == "logs" {
+					err = nil // the empty ID selects all of them
+				}
+				if err != nil {
+					return err
+				}
+				args = append(args, child)
+			}
+			return run(cmd, args)
+		}
+	}
+}
+
+var errSeveralChildren = errors.New("several children")
+
+// OnlyChild returns the supervisor's single current or ended child. If sets is true, a replica
+// set counts as one child.
+func OnlyChild(ctx context.Context, sess *session.Session, sup string, sets bool) (string, error) {
+	cl, err := sess.HTTP()
+	if err != nil {
+		return "", err
+	}
+	var page struct{ Children []supervisor.ChildInfo } // the first page is enough
+	if err := cl.Get(ctx, &page, nil, "v1", "supervisors", sup, "children"); err != nil {
+		return "", err
+	}
+	if len(page.Children) == 0 {
+		page.Children = FormerChildren(ctx, sess, sup)
+	}
+	var ids []string
+	for _, ch := range page.Children {
+		if sets && ch.ReplicaOf != "" {
+			ch.ID = ch.ReplicaOf
+		}
+		if !slices.Contains(ids, string(ch.ID)) {
+			ids = append(ids, string(ch.ID))
+		}
+	}
+	switch len(ids) {
+	case 0:
+		return "", fmt.Errorf("%s has no children", sup)
+	case 1:
+		return ids[0], nil
+	}
+	return "", session.Usagef("%s has %w; specify one, such as %s/%s", sup, errSeveralChildren, sup, ids[0])
+}
+
+// FormerChildren lists the ended workers and the sub-supervisors of a stopped supervisor.
+func FormerChildren(ctx context.Context, sess *session.Session, sup string) []supervisor.ChildInfo {
+	children := EndedChildren(ctx, sess, sup)
+	all, _ := session.Fetch(ctx, sess, (*api.Client).Supervisors)
+	for _, s := range all {
+		if k, nested := s.Name.Parent(); nested && string(k.Supervisor) == sup {
+			children = append(children, supervisor.ChildInfo{ID: k.Child, Type: supervisor.TypeSupervisor})
+		}
+	}
+	return children
+}
+
+// EndedChildren returns the supervisor's recently removed children, or nil on any error.
+func EndedChildren(ctx context.Context, sess *session.Session, sup string) []supervisor.ChildInfo {
+	cl, err := sess.Client()
+	if err != nil {
+		return nil
+	}
+	children, _ := cl.ChildrenWithStatus(ctx, supervisor.Name(sup), supervisor.StatusEnded)
+	return children
+}
+
+// EndedChild returns the record of a removed child, or of the last replica of a removed set.
+func EndedChild(ctx context.Context, sess *session.Session, sup, child string) (ans httpclient.Answer, known bool) {
+	for _, ch := range EndedChildren(ctx, sess, sup) {
+		if string(ch.ID) == child || string(ch.ReplicaOf) == child {
+			body, err := json.Marshal(ch)
+			return httpclient.Answer{Body: body}, err == nil
+		}
+	}
+	return ans, false
+}
+
+// Routes returns the status of the cluster's routes. It only adds to other output, so it reports no error.
+func Routes(ctx context.Context, sess *session.Session) []supervisor.RouteInfo {
+	var list struct{ Routes []supervisor.RouteInfo }
+	if cluster, err := sess.HTTP(); err == nil {
+		_ = cluster.Get(ctx, &list, nil, "v1", "ports")
+	}
+	return list.Routes
+}
+
+// Members returns the child with the given key, or the replicas of the set with that key.
+func Members(ctx context.Context, sess *session.Session, k supervisor.Key) ([]supervisor.ChildInfo, []json.RawMessage, error) {
+	return Children(ctx, sess, api.ChildFilter{Supervisor: k.Supervisor}, func(ch supervisor.ChildInfo) bool {
+		return ch.ID == k.Child || ch.ReplicaOf == k.Child
+	})
+}
+
+// Replicas returns the members of a replica set, or none if there is no such set.
+func Replicas(ctx context.Context, sess *session.Session, sup, set string) ([]supervisor.ChildInfo, error) {
+	children, err := session.Fetch(ctx, sess, session.With((*api.Client).Children, supervisor.Name(sup)))
+	return slices.DeleteFunc(children, func(ch supervisor.ChildInfo) bool { return string(ch.ReplicaOf) != set }), err
+}
+
+// IsEmptySet reports whether k is a replica set that is scaled to zero, which no child list shows.
+func IsEmptySet(ctx context.Context, sess *session.Session, k supervisor.Key) bool {
+	s, err := session.Fetch(ctx, sess, session.With((*api.Client).Supervisor, k.Supervisor))
+	return err == nil && HasEmptySet(s, k.Child)
+}
+
+// HasEmptySet reports whether a supervisor that has not stopped has scaled the set id to zero.
+func HasEmptySet(s supervisor.Info, id supervisor.ChildID) bool {
+	return s.Status != supervisor.StatusStopped && slices.Contains(s.EmptySets, id)
+}
+
+// ForEachReplica makes commands that take SUP CHILD run once per replica if CHILD names a set.
+func ForEachReplica(sess *session.Session, cmds ...*cobra.Command) {
+	for _, cmd := range cmds {
+		run := cmd.RunE
+		cmd.RunE = func(cmd *cobra.Command, args []string) error {
+			err := run(cmd, args)
+			if !session.IsChildNotFound(err) {
+				return err
+			}
+			replicas, _ := Replicas(cmd.Context(), sess, args[0], args[1])
+			if len(replicas) == 0 {
+				return err
+			}
+			var errs []error
+			for _, ch := range replicas {
+				errs = append(errs, run(cmd, append([]string{args[0], string(ch.ID)}, args[2:]...)))
+			}
+			return errors.Join(errs...)
+		}
+	}
+}

@@ -1,0 +1,98 @@
+package runcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+
+	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/internal/console"
+	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// jobStreams is how a job is connected to this command.
+type jobStreams struct {
+	input  *jobInput
+	attach bool // otherwise the job gets no input, and its output comes from its log
+}
+
+// planStreams makes the job of f wait for this command to attach, if it can. If it cannot, input is
+// refused before anything starts.
+func (c *command) planStreams(ctx context.Context, f *childFlags) (jobStreams, error) {
+	cl, err := c.HTTP()
+	if err != nil {
+		return jobStreams{}, err
+	}
+	var cluster struct{ Version int }
+	if err := cl.Get(ctx, &cluster, nil, "v1", "cluster"); err != nil && !session.NeedsUpgrade(err) {
+		return jobStreams{}, err
+	}
+	s := jobStreams{input: newJobInput(c.In, f.interactive)}
+	obstacle := ""
+	switch restart := f.spec["restart"]; {
+	case f.exec["tty"] == true || f.exec["stdin_open"] == true || restart != nil && restart != string(supervisor.Temporary):
+		obstacle = "a job with --tty, --stdin-open or --restart transient takes no input"
+	case !feature.Attach.In(cluster.Version):
+		obstacle = "this cluster is too old to pass input to a job; upgrade all nodes and run supnode cluster upgrade"
+	}
+	needed := f.interactive || s.input.hasData(inputGrace)
+	switch s.attach = obstacle == ""; {
+	case s.attach && needed:
+		f.exec["attach"] = supervisor.AttachRequired
+	case s.attach:
+		f.exec["attach"] = supervisor.AttachOptional
+	case needed:
+		return s, session.Usagef("%s, or add < /dev/null if the input is not meant for the job", obstacle)
+	}
+	return s, nil
+}
+
+// attachJob connects this command's streams to a job that has started, and returns how many bytes of
+// output it has printed. With -o json, all of them go to stderr.
+func (c *command) attachJob(ctx context.Context, k supervisor.Key, input *jobInput) (printed int, err error) {
+	carrier, err := c.OpenConsole(ctx, k, console.ExecRequest{Attach: true})
+	if err != nil {
+		return 0, err
+	}
+	out, errs := eventline.ForLog(c.jobOutput()), eventline.ForLog(c.Err)
+	var mu sync.Mutex // guards the screens, printed and over
+	over := false
+	counted := func(to io.Writer) writerFunc {
+		return func(p []byte) (int, error) {
+			mu.Lock()
+			defer mu.Unlock()
+			printed += len(p)
+			return to.Write(p)
+		}
+	}
+	input.onIdle = func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if !over {
+			fmt.Fprintf(errs, "supnode: closed the job's stdin after %s without input; -i keeps it open\n", inputPatience)
+		}
+	}
+	_, err = console.Client{In: input, Out: counted(out), Err: counted(errs)}.Run(ctx, carrier)
+	if errors.Is(err, console.ErrLost) {
+		err = errors.New("the connection to the node was lost")
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	over = true
+	return printed, errors.Join(err, out.Finish(), errs.Finish())
+}
+
+func (c *command) jobOutput() io.Writer {
+	if c.JSON() {
+		return c.Err
+	}
+	return c.Out
+}
+
+type writerFunc func([]byte) (int, error)
+
+func (f writerFunc) Write(p []byte) (int, error) { return f(p) }

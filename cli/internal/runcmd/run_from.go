@@ -1,0 +1,181 @@
+package runcmd
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/cli/internal/upload"
+	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// removeWithin bounds the removal of a one-off command.
+const removeWithin = time.Minute
+
+// A one-off command takes these fields of a child's spec, and all fields of its command except those
+// that describe the child's own program.
+var (
+	inheritedFields = []string{"secrets", "require", "selector"}
+	programFields   = []string{"command", "args", "ready", "liveness", "watchdog", "normal_exit", "stdin_open", "tty",
+		"stop_signal", "stop_signal_to", "container_port", "attach"}
+)
+
+// runFrom runs a command once with the spec of the child at path, and then removes it.
+func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams, path string, command []string) error {
+	parent, source, err := c.declaredChild(ctx, path)
+	if err != nil {
+		return err
+	}
+	if err := f.inherit(source); err != nil {
+		return err
+	}
+	if f.exec["image"] != nil && f.entrypoint == "" { // as with exec, the words are the whole command
+		f.entrypoint, command = command[0], command[1:]
+	}
+	name := "run-" + strings.ToLower(rand.Text()[:10])
+	j := job{Key: session.ChildKey(name, soleChild)}
+	var body []byte
+	// Named volumes and private networks belong to the child's supervisor.
+	if f.exec["network"] != nil || slices.ContainsFunc(source.Mounts(), func(m supervisor.Mount) bool { return m.Volume != "" }) {
+		j = job{session.ChildKey(parent, name), true}
+		f.spec["id"], f.spec["restart"] = name, supervisor.Temporary
+		body, err = f.body(command)
+	} else {
+		body, err = f.manifest(name, command, true)
+	}
+	if err == nil {
+		body, err = upload.Spec(ctx, c.Session, body, ".")
+	}
+	if err != nil {
+		return err
+	}
+	defer upload.ShowPulls(ctx, c.Session, body)()
+	// A closed output must not end the process before the removal. SIGPIPE cannot stand for it, because
+	// a closed connection raises it too.
+	brokenPipe := make(chan os.Signal, 1)
+	signal.Notify(brokenPipe, syscall.SIGPIPE)
+	defer signal.Stop(brokenPipe)
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	err = c.runJob(ctx, j, streams, body)
+	stop() // a second signal ends the process
+	if failed := c.removeJob(ctx, j); failed != nil {
+		fmt.Fprintf(c.Err, "warning: cannot remove %s, which may still run; see supnode ps %s\n", j.Key, j.Supervisor)
+		return cmp.Or(err, failed)
+	}
+	return err
+}
+
+// declaredChild finds a child or set in the current manifest, whether or not it runs, and its supervisor.
+func (c *command) declaredChild(ctx context.Context, path string) (sup string, child supervisor.ChildSpec, err error) {
+	cl, err := c.Client()
+	if err != nil {
+		return "", child, err
+	}
+	ids := strings.Split(path, "/")
+	export, err := cl.Export(ctx, supervisor.Name(ids[0]), 0)
+	if err != nil {
+		return "", child, err
+	}
+	child.Supervisor = &export.Manifest
+	if len(ids) == 1 && len(export.Manifest.Children) == 1 {
+		ids = append(ids, string(export.Manifest.Children[0].ID))
+	}
+	for _, id := range ids[1:] {
+		parent := cmp.Or(child.Supervisor, new(supervisor.Spec))
+		i := slices.IndexFunc(parent.Children, func(s supervisor.ChildSpec) bool { return string(s.ID) == id })
+		if i < 0 {
+			return "", child, fmt.Errorf("the manifest of %s has no child or replica set %s", ids[0], path)
+		}
+		child = parent.Children[i]
+		if child.Selector == nil {
+			child.Selector = parent.Selector
+		}
+	}
+	if child.Behavior != supervisor.ExecBehavior {
+		return "", child, session.Usagef("%s is not a command; use --from SUP/CHILD", path)
+	}
+	return strings.Join(ids[:len(ids)-1], "/"), child, nil
+}
+
+// inherit fills in what the flags leave open. Maps, such as env, are merged.
+func (f *childFlags) inherit(source supervisor.ChildSpec) error {
+	command, wrong := supervisor.ParseExecArgs(source.SpawnArgs())
+	if len(wrong) > 0 { // the cluster may be newer than this program
+		return fmt.Errorf("cannot read the spec of %s: %s: %s", source.ID, wrong[0].Location, wrong[0].Message)
+	}
+	delete(command.Env, "SUPNODE_HOST_PORT") // no port is mapped
+	var spec, exec map[string]json.RawMessage
+	if err := errors.Join(reencode(source, &spec), reencode(command, &exec)); err != nil {
+		return err
+	}
+	maps.DeleteFunc(spec, func(name string, _ json.RawMessage) bool { return !slices.Contains(inheritedFields, name) })
+	maps.DeleteFunc(exec, func(name string, _ json.RawMessage) bool { return slices.Contains(programFields, name) })
+	if f.pin != "" || f.selector != "" {
+		delete(spec, "selector")
+	}
+	f.spec.fillFrom(spec)
+	f.exec.fillFrom(exec)
+	return nil
+}
+
+func (f fields) fillFrom(defaults map[string]json.RawMessage) {
+	for name, value := range defaults {
+		var merged map[string]json.RawMessage
+		if f[name] == nil {
+			f[name] = value
+		} else if json.Unmarshal(value, &merged) == nil && reencode(f[name], &merged) == nil {
+			f[name] = merged
+		}
+	}
+}
+
+func reencode(from, to any) error {
+	text, err := json.Marshal(from)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, to)
+}
+
+// removeJob stops a job if it exists and purges its own supervisor, even if ctx is done.
+func (c *command) removeJob(ctx context.Context, j job) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeWithin)
+	defer cancel()
+	cl, err := c.Client()
+	if err != nil {
+		return err
+	}
+	if j.sibling {
+		err := cl.TerminateChild(ctx, j.Key)
+		if session.FailedWith(err, supervisor.CodeChildNotFound, supervisor.CodeSupervisorStopped) {
+			return nil
+		}
+		return err
+	}
+	name := j.Supervisor
+	s, err := session.Fetch(ctx, c.Session, session.With((*api.Client).Supervisor, name))
+	if session.FailedWith(err, supervisor.CodeSupervisorNotFound) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if s.Status != supervisor.StatusStopped {
+		err = cl.StopSupervisor(ctx, name, "") // it may have stopped meanwhile, so the purge decides
+	}
+	if failed := cl.PurgeSupervisor(ctx, name); failed != nil {
+		return cmp.Or(err, failed)
+	}
+	return nil
+}

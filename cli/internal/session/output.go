@@ -1,0 +1,115 @@
+package session
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// WriteIndented writes indented JSON, preserving key order.
+func WriteIndented(w io.Writer, body []byte) error {
+	var b bytes.Buffer
+	if err := json.Indent(&b, bytes.TrimSpace(body), "", "  "); err != nil {
+		return fmt.Errorf("decode response: %w", err)
+	}
+	b.WriteByte('\n')
+	_, err := w.Write(b.Bytes())
+	return err
+}
+
+// Table prints rows in columns; the first is the heading.
+func Table(w io.Writer, rows [][]string) error {
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	for _, row := range rows {
+		for i, cell := range row {
+			if row[i] = eventline.Printable(oneLine(cell)); cell == "" {
+				row[i] = "-"
+			}
+		}
+		fmt.Fprintln(t, strings.Join(row, "\t"))
+	}
+	return t.Flush()
+}
+
+// oneLine truncates multiline text, such as a stack trace, to its first line.
+func oneLine(text string) string {
+	if first, _, more := strings.Cut(text, "\n"); more {
+		return first + " …"
+	}
+	return text
+}
+
+// Pairs prints aligned name-value rows, skipping empty values.
+func Pairs(w io.Writer, rows [][2]string) error {
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	for _, row := range rows {
+		if row[1] != "" {
+			fmt.Fprintf(t, "%s\t%s\n", row[0], strings.ReplaceAll(eventline.Printable(row[1]), "\n", "\n\t"))
+		}
+	}
+	return t.Flush()
+}
+
+// PrintJSONList prints items in the form of the API's last page.
+func (s *Session) PrintJSONList(field string, items []json.RawMessage) error {
+	page := map[string]any{field: items}
+	if field == "children" || field == "names" { // the other lists omit an empty cursor
+		page["next"] = ""
+	}
+	body, err := json.Marshal(page)
+	if err != nil {
+		return err
+	}
+	return WriteIndented(s.Out, body)
+}
+
+// PrintAnswer prints a response: verbatim under -o json, otherwise with print.
+func (s *Session) PrintAnswer(ans httpclient.Answer, print func(httpclient.Answer) error) error {
+	if s.JSON() && len(ans.Body) > 0 {
+		return WriteIndented(s.Out, ans.Body)
+	}
+	return print(ans)
+}
+
+// LinePrinter returns a printer that writes one line in table mode and nothing under -o json.
+func (s *Session) LinePrinter(format string, args ...any) func(httpclient.Answer) error {
+	return func(httpclient.Answer) error {
+		if !s.JSON() {
+			fmt.Fprintf(s.Out, format+"\n", args...)
+		}
+		return nil
+	}
+}
+
+// PrintWarnings prints the warnings in the response to the start of a supervisor.
+func (s *Session) PrintWarnings(started httpclient.Answer) error {
+	var info supervisor.Info
+	if err := started.Into(&info); err != nil {
+		return err
+	}
+	for _, w := range info.Warnings {
+		fmt.Fprintln(s.Err, "warning:", w)
+	}
+	return nil
+}
+
+// warnOfOrphans tells the user if a copy of a stopped child may still be running.
+func (s *Session) warnOfOrphans(ans httpclient.Answer) {
+	if nodes := ans.Header.Get("Supnode-Orphans"); nodes != "" {
+		fmt.Fprintf(s.Err, "supnode: warning: a copy may still be running on %s; it stops when the node reconnects\n", nodes)
+	}
+}
+
+// WarnIfUnencrypted warns if the servers have stored a secret without encrypting it.
+func (s *Session) WarnIfUnencrypted(secret supervisor.SecretInfo) {
+	if secret.Key == "" && secret.Version != 0 {
+		fmt.Fprintln(s.Err, "warning: the value is stored unencrypted on the servers and in backups; set secrets.key_file on every server")
+	}
+}
