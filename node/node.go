@@ -34,7 +34,7 @@ import (
 	"github.com/supnode/supnode/node/internal/notify"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/routing"
-	"github.com/supnode/supnode/node/internal/secretkeys"
+	"github.com/supnode/supnode/node/internal/secrets"
 	"github.com/supnode/supnode/node/internal/traffic/ports"
 	"github.com/supnode/supnode/node/internal/traffic/proxy"
 	"github.com/supnode/supnode/node/internal/volumes"
@@ -59,7 +59,7 @@ type Node struct {
 	crash   *os.File         // crash output of the Go runtime; may be nil
 	exec    *guardian.Runner // nil if exec is disabled
 	logs    *guardian.Logs
-	keys    *secretkeys.Keys
+	keys    *secrets.Keys
 	process inplace.Process // nil if the node is embedded
 
 	life        *lifetime.Lifetime
@@ -134,7 +134,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if n.keys, err = secretkeys.Open(cfg.Secrets.KeyFile, n.log); err != nil {
+	if n.keys, err = secrets.Open(cfg.Secrets.KeyFile, n.log); err != nil {
 		return nil, err
 	}
 	if n.clock = cfg.Clock; n.clock == nil {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/admission"
-	"github.com/supnode/supnode/node/internal/secretkeys"
+	"github.com/supnode/supnode/node/internal/secrets"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -117,14 +117,14 @@ func (s *server) prepareSecret(ctx context.Context, cmd *fsm.Command) (p *sup.Pr
 }
 
 // votersKeys asks the other voters which keys they have.
-func (s *server) votersKeys(ctx context.Context) []secretkeys.Voter {
+func (s *server) votersKeys(ctx context.Context) []secrets.Voter {
 	others := s.election.OtherVoters()
-	voters := make([]secretkeys.Voter, len(others))
+	voters := make([]secrets.Voter, len(others))
 	var wg sync.WaitGroup
 	for i, other := range others {
 		wg.Go(func() {
 			who, err := s.node.peers.Who(ctx, other)
-			voters[i] = secretkeys.Voter{Name: other.Name, Answered: err == nil, Keys: who.SecretKeys}
+			voters[i] = secrets.Voter{Name: other.Name, Answered: err == nil, Keys: who.SecretKeys}
 		})
 	}
 	wg.Wait()
@@ -147,7 +147,7 @@ func (s *server) yieldWithoutKeys(ctx context.Context) {
 	var logged []string
 	for {
 		inUse := s.secretKeysInUse()
-		missing := secretkeys.Missing(inUse, s.node.keys.IDs())
+		missing := secrets.Missing(inUse, s.node.keys.IDs())
 		if len(missing) > 0 {
 			if !slices.Equal(missing, logged) {
 				s.node.log.Error("secrets.key_file lacks keys; children that need them cannot start while this server leads", "keys", missing)
@@ -179,7 +179,7 @@ func (s *server) lacksSecretKeys(ctx context.Context, joiner raft.ServerID) stri
 	if err != nil {
 		return "it has not reported its keys for secrets"
 	}
-	if missing := secretkeys.Missing(needed, who.SecretKeys); len(missing) > 0 {
+	if missing := secrets.Missing(needed, who.SecretKeys); len(missing) > 0 {
 		return fmt.Sprintf("its secrets.key_file lacks the key %s", missing[0])
 	}
 	return ""

@@ -31,7 +31,7 @@ var layers = [][]string{
 	{"node/internal/images", "node/internal/consensus/membership"},
 	{"node/internal/consensus/bootstrap", "node/internal/consensus/election", "node/internal/exec", "node/internal/actors/locator", "node/internal/traffic/ports", "node/internal/consensus/recovery", "node/internal/routing"},
 	{"node/internal/bundles", "node/internal/actors/checkpoint", "node/internal/actors/delivery", "node/internal/actors/monitor", "node/internal/admission/preflight", "node/internal/traffic/proxy", "node/internal/consensus/replica", "node/internal/volumes"},
-	{"node/internal/consensus/agreedtime", "node/internal/traffic/certs", "node/internal/traffic/httpproxy", "node/internal/lifetime", "node/internal/notify", "node/internal/peers", "node/internal/request", "node/internal/secretkeys"},
+	{"node/internal/consensus/agreedtime", "node/internal/traffic/certs", "node/internal/traffic/httpproxy", "node/internal/lifetime", "node/internal/notify", "node/internal/peers", "node/internal/request", "node/internal/secrets"},
 	{"node/childlog", "node/internal/actors", "node/internal/consensus", "node/internal/traffic"},
 	{"node/agent/guardian", "node/agent/behaviors"},
 	{"node/agent/guardian/internal/daemon"},

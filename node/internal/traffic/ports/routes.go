@@ -18,7 +18,7 @@ import (
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
-	"github.com/supnode/supnode/node/internal/secretkeys"
+	"github.com/supnode/supnode/node/internal/secrets"
 	"github.com/supnode/supnode/node/internal/traffic/proxy"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -39,7 +39,7 @@ type RouteConfig struct {
 type Router struct {
 	*Publisher
 	config  RouteConfig
-	keys    *secretkeys.Keys
+	keys    *secrets.Keys
 	sockets [2]webSocket
 
 	mu           sync.Mutex             // also guards the errors of the sockets
@@ -62,7 +62,7 @@ func (s *webSocket) neededBy(t *table, node sup.NodeName) bool {
 }
 
 // Route registers the handlers for routes. The caller must call Run.
-func (p *Publisher) Route(config RouteConfig, keys *secretkeys.Keys) *Router {
+func (p *Publisher) Route(config RouteConfig, keys *secrets.Keys) *Router {
 	r := &Router{Publisher: p, config: config, keys: keys,
 		sockets: [2]webSocket{{Listener: proxy.HTTPListener, addr: config.HTTP}, {Listener: proxy.HTTPSListener, addr: config.HTTPS}}}
 	peers.Handle(p.peers.Port, methodCertificates, func(_ context.Context, from sup.NodeName, names []string) (any, error) {

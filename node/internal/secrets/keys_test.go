@@ -1,4 +1,4 @@
-package secretkeys
+package secrets
 
 import (
 	"bytes"

@@ -1,5 +1,5 @@
-// Package secretkeys holds the keys of secrets.key_file and decides which of them the leader uses.
-package secretkeys
+// Package secrets holds the keys of secrets.key_file and decides which of them the leader uses.
+package secrets
 
 import (
 	"bytes"
