@@ -2,12 +2,14 @@ package node
 
 import (
 	"context"
+	"net"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/actors/locator"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/request"
+	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -23,6 +25,21 @@ func (a adapter) Replica() *replica.Replica {
 	return nil
 }
 
+func (a adapter) Server() service.Server {
+	if s := a.server(); s != nil {
+		return s
+	}
+	return nil
+}
+
+func (a adapter) Problems(ctx context.Context) (all []service.Problem, err error) {
+	found, err := a.Node.Problems(ctx)
+	for _, p := range found {
+		all = append(all, service.Problem(p))
+	}
+	return all, err
+}
+
 func (a adapter) StateRevision() uint64 {
 	if s := a.server(); s != nil {
 		return s.applies.Load() + 1
@@ -36,6 +53,7 @@ func (a adapter) Suspect(name sup.NodeName) {
 	}
 }
 
+func (a adapter) Version() int                              { return a.version() }
 func (a adapter) IsLeader() bool                            { return a.isLeader() }
 func (a adapter) HasSession() bool                          { return a.agent.Status().Live }
 func (a adapter) HasKeepCommands() bool                     { return a.agent.Status().Keeps > 0 }
@@ -57,7 +75,7 @@ func (a adapter) Submit(ctx context.Context, req request.Envelope) (Outcome, err
 }
 
 func (a adapter) Record(ctx context.Context, d fsm.Delivered) (*Outcome, error) {
-	r, err := deliveredRPC.call(ctx, a.Node, d)
+	r, err := a.atLeader.delivered.Call(ctx, d)
 	return r.Outcome, err
 }
 
@@ -117,4 +135,16 @@ func (a adapter) NodeAddr(ctx context.Context, name sup.NodeName) (addr string, 
 		return "", err
 	}
 	return r.Node.Addr, nil
+}
+
+func (a adapter) IsServer(name sup.NodeName) bool { return a.isServer(name) }
+
+func (a adapter) LeaseIsLate() bool {
+	status, lease := a.agent.Status(), a.peers.Lease()
+	// Renewals are sent every H, and an idle leader delays them by up to H more (L1).
+	return status.Live && status.Deadline-a.clock.Now() < min(lease.TTL/2, lease.TTL-lease.H*5/2)
+}
+
+func (a adapter) IssueTicket(owner sup.NodeName, serve func(net.Conn)) (string, error) {
+	return a.ports.IssueTicket(owner, serve)
 }

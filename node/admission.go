@@ -8,12 +8,12 @@ import (
 	"github.com/supnode/supnode/node/internal/admission"
 )
 
-// admission returns the checks of this server. They use components that are created after it.
+// admission returns the checks of this server.
 func (s *server) admission() *admission.Checker {
 	n := s.node
 	return &admission.Checker{
 		Leader: n.cfg.Name, View: s.replica.FSM.View,
-		Keys: n.keys, Ports: n.publisher, Bundles: s.bundles, Images: s.images, Nodes: n.preflight,
+		Keys: n.secrets, Ports: n.publisher, Bundles: n.bundles.Leader(s), Images: n.images.Leader(s), Nodes: n.preflight,
 		CheckRoutePorts: n.routes.CheckRoutePorts,
 	}
 }

@@ -118,8 +118,9 @@ func (n *Node) startAgent(h *inplace.Handover) (err error) {
 	n.guard = nil // now owned by the runner
 	n.exec = exec
 	n.commands.SetRunner(exec)
-	n.commands.ServeConsoles(n.ports.IssueTicket, n.cfg.Exec.DisableConsole)
+	n.commands.ServeConsoles(n.cfg.Exec.DisableConsole)
 	n.ports.SetRunner(exec)
+	n.images.Containers = exec.Containers
 	n.agent.Use(exec, sup.ExecBehavior)
 	return nil
 }

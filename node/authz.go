@@ -120,7 +120,7 @@ func (n *Node) Permit(ctx context.Context) error {
 	if n.authorizer.Load() != nil || !n.router.LeaderGuarded() {
 		return nil
 	}
-	_, err := permitRPC.call(ctx, n, struct{}{})
+	_, err := n.atLeader.permit.Call(ctx, struct{}{})
 	return err
 }
 

@@ -15,34 +15,40 @@ import (
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/routing"
+	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // leaderlessAgent returns an agent that knows no server, and so never finds a leader.
-func leaderlessAgent(stagger time.Duration) adapter {
+func leaderlessAgent(t *testing.T, stagger time.Duration) *Node {
 	log := hclog.NewNullLogger()
 	n := &Node{life: lifetime.New("a1", log), peers: peers.NewClient("a1", new(rpc.Port), peers.NewBook(nil, nil, nil), fsm.Lease{})}
 	n.peers.Stagger.Store(int64(stagger))
 	n.router = routing.New(adapter{n}, n.peers, n.life, log)
-	return adapter{n}
+	n.host = &service.Host{Node: adapter{n}, Peers: n.peers, Router: n.router, Life: n.life, Log: log}
+	n.cfg.DataDir, n.images = t.TempDir(), images.New(n.host, nil, 0, nil)
+	if err := n.openBundles(nil); err != nil {
+		t.Fatal(err)
+	}
+	return n
 }
 
 func TestPollsPauseAndDoNotSearchForALeader(t *testing.T) {
-	for name, poll := range map[string]func(context.Context, adapter) error{
-		"bundles": func(ctx context.Context, a adapter) error {
-			_, err := a.BundlePlan(ctx, bundles.PlanRequest{})
+	for name, poll := range map[string]func(context.Context, *Node) error{
+		"bundles": func(ctx context.Context, a *Node) error {
+			_, err := a.bundles.FetchPlan(ctx, bundles.PlanRequest{})
 			return err
 		},
-		"images": func(ctx context.Context, a adapter) error {
-			_, err := a.ImagePlan(ctx, images.PlanRequest{})
+		"images": func(ctx context.Context, a *Node) error {
+			_, err := a.images.FetchPlan(ctx, images.PlanRequest{})
 			return err
 		},
 	} {
 		for _, stagger := range []time.Duration{0, time.Second} {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
-				err := poll(t.Context(), leaderlessAgent(stagger))
+				err := poll(t.Context(), leaderlessAgent(t, stagger))
 				took := time.Since(began)
 				if _, ok := errors.AsType[*rpc.NotLeader](err); !ok || took < 4*stagger || took > 8*stagger {
 					t.Errorf("%s with a stagger of %s: got %v after %s", name, stagger, err, took)
@@ -55,7 +61,7 @@ func TestPollsPauseAndDoNotSearchForALeader(t *testing.T) {
 // A client or a starting child waits for this lookup.
 func TestLookupOfOneBundleSearchesForALeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, err := leaderlessAgent(0).BundlePlan(t.Context(), bundles.PlanRequest{Only: sup.DigestPrefix + "1"})
+		_, err := leaderlessAgent(t, 0).bundles.FetchPlan(t.Context(), bundles.PlanRequest{Only: sup.DigestPrefix + "1"})
 		if p, ok := errors.AsType[*sup.Problem](err); !ok || p.Code != sup.CodeNoLeader {
 			t.Errorf("got %v, want %s", err, sup.CodeNoLeader)
 		}

@@ -9,16 +9,12 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/consensus/election"
-	"github.com/supnode/supnode/node/leader"
-	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // methodCheckpoint saves checkpoints at the leader: []fsm.Checkpoint → one problem each, nil on
 // success.
 const methodCheckpoint = "checkpoint"
-
-var checkpointRPC = leaderRPC[[]fsm.Checkpoint, []*sup.Problem]{methodCheckpoint, (*server).handleCheckpoints}
 
 // Checkpoint returns the state last saved for a child, and whether there is one.
 func (n *Node) Checkpoint(ctx context.Context, child sup.Ref) (state []byte, found bool, err error) {
@@ -39,7 +35,7 @@ func (n *Node) PutCheckpoint(ctx context.Context, child sup.Ref, state []byte) e
 // commitCheckpoints implements checkpoint.CommitFunc.
 func (n *Node) commitCheckpoints(ctx context.Context, all []fsm.Checkpoint) []error {
 	errs := make([]error, len(all))
-	refused, err := checkpointRPC.call(ctx, n, all)
+	refused, err := n.atLeader.checkpoint.Call(ctx, all)
 	if err == nil && len(refused) != len(all) {
 		err = fmt.Errorf("the leader returned %d results for %d checkpoints", len(refused), len(all))
 	}
@@ -73,21 +69,18 @@ func (s *server) handleCheckpoints(ctx context.Context, all []fsm.Checkpoint) ([
 
 func (s *server) proposeCheckpoint(ctx context.Context, lead *election.Leadership, c *fsm.Checkpoint) (*sup.Problem, error) {
 	cmd := fsm.Command{Checkpoint: c}
-	if err := s.checkVersion(cmd); err != nil {
+	if err := s.CheckVersion(cmd); err != nil {
 		if p, ok := errors.AsType[*sup.Problem](err); ok {
 			return p, nil // the rest of the batch is unaffected
 		}
 		return nil, err
 	}
 	r, err := lead.Driver.Ask(ctx, cmd)
-	if errors.Is(err, leader.ErrOver) {
-		return nil, fmt.Errorf("%w: %w", rpc.ErrOutcomeUnknown, err)
-	}
 	if err == nil && r.Status == fsm.Stale {
 		return &sup.Problem{Code: sup.CodeStale, Supervisor: c.Key.Supervisor, Child: c.Key.Child,
 			Detail: fmt.Sprintf("another incarnation of %s is running or has saved a newer checkpoint", c.Key)}, nil
 	}
-	return r.Problem, err
+	return r.Problem, unknownIfOver(err)
 }
 
 // authorizeCheckpoints lets a node save the checkpoints of its own children. Other writes need the

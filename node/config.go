@@ -13,15 +13,17 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sys/unix"
+
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/logbridge"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/clock"
+	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/node/leader"
 	"github.com/supnode/supnode/node/store"
 	sup "github.com/supnode/supnode/supervisor"
-	"golang.org/x/sys/unix"
 )
 
 // Default values of Config fields.
@@ -100,9 +102,10 @@ type Config struct {
 
 	nextLease time.Duration // see restartRequest; set from the handover
 
-	// Set only by the randomized test.
-	wrapLog func(store.Log) store.Log
-	mutant  leader.Mutant
+	// Set only by tests.
+	testService func(*service.Host) service.Hooks
+	wrapLog     func(store.Log) store.Log
+	mutant      leader.Mutant
 }
 
 // RPCConfig configures the port on which nodes talk to each other.

@@ -11,6 +11,7 @@ import (
 	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/internal/routing"
+	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/node/leader"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -61,7 +62,7 @@ func (n *Node) do(ctx context.Context, cmd fsm.Command, key string, committed bo
 func (n *Node) submit(ctx context.Context, req request.Envelope) (reply Outcome, err error) {
 	sent := false // whether a leader may have received req
 	err = n.router.AtLeader(ctx, func(ctx context.Context, at routing.Target) error {
-		reply, err = doRPC.callAt(ctx, n, at, req)
+		reply, err = n.atLeader.do.CallAt(ctx, at, req)
 		sent = sent || errors.Is(err, rpc.ErrOutcomeUnknown)
 		return err
 	})
@@ -85,7 +86,7 @@ func (n *Node) maybeCommitted(p *sup.Problem) *sup.Problem {
 // handleDo runs a command on the leader.
 func (s *server) handleDo(ctx context.Context, req request.Envelope) (Outcome, error) {
 	if c := req.Command; c.Upgrade == nil && c.Set == nil && c.ForgetNode == nil {
-		return s.execute(ctx, req)
+		return s.Execute(ctx, req)
 	}
 	return s.executeExclusively(ctx, req)
 }
@@ -99,7 +100,7 @@ func (s *server) executeExclusively(ctx context.Context, req request.Envelope) (
 	// Hold the lock until the command commits or leadership ends, even if the client leaves.
 	s.node.callbacks.Go(func() {
 		failure = s.members.Exclusive(ctx, func() (err error) {
-			result, err = s.execute(context.WithoutCancel(ctx), req)
+			result, err = s.Execute(context.WithoutCancel(ctx), req)
 			return err
 		})
 	}, func() { close(done) })
@@ -111,24 +112,28 @@ func (s *server) executeExclusively(ctx context.Context, req request.Envelope) (
 	}
 }
 
-// prepareCommand completes a command and checks what Apply cannot, from the view of this server.
-func (s *server) prepareCommand(ctx context.Context, cmd *fsm.Command) *sup.Problem {
-	if p := s.resolveScale(cmd); p != nil {
-		return p
+// prepare completes a request and checks what Apply cannot, from the view of this server.
+func (s *server) prepare(ctx context.Context, r service.Request) (fsm.Command, *sup.Problem) {
+	for _, hooks := range s.node.hooks {
+		if hooks.Prepare == nil {
+			continue
+		}
+		if p := hooks.Prepare(ctx, s, &r); p != nil {
+			return fsm.Command{}, p
+		}
 	}
-	if p := s.checkCertificate(cmd); p != nil {
-		return p
-	}
-	if p := s.prepareSecret(ctx, cmd); p != nil {
-		return p
-	}
-	verdict := s.admission().Admit(ctx, *cmd, admission.Submit)
-	*cmd = verdict.Command
-	return verdict.Problem
+	verdict := s.admission().Admit(ctx, r.Command, admission.Submit)
+	return verdict.Command, verdict.Problem
 }
 
-// execute checks and proposes a command and waits for its outcome.
-func (s *server) execute(ctx context.Context, req request.Envelope) (Outcome, error) {
+// isRetry reports whether the state has a record of a command's idempotency key.
+func (s *server) isRetry(cmd fsm.Command) (known bool) {
+	s.replica.FSM.View(func(state *fsm.State) { _, _, known = state.Outcome(cmd.Request.Key) })
+	return known
+}
+
+// Execute checks and proposes a command and waits for its outcome.
+func (s *server) Execute(ctx context.Context, req request.Envelope) (Outcome, error) {
 	lead := s.election.Leadership()
 	if lead == nil {
 		return Outcome{}, s.node.router.NotLeader()
@@ -136,32 +141,37 @@ func (s *server) execute(ctx context.Context, req request.Envelope) (Outcome, er
 	if up := req.Command.Upgrade; up != nil {
 		req.Command.Upgrade = &fsm.Upgrade{Version: up.Version, Emptied: s.members.Wiped(ctx, up.Version)}
 	}
-	if err := s.checkVersion(req.Command); err != nil {
+	if err := s.CheckVersion(req.Command); err != nil {
 		return Outcome{}, err
 	}
-	if put := req.Command.PutSecret; put != nil && put.Name == "" {
-		return s.generateSecret(ctx, lead, req)
+	r := service.Request{Envelope: req, Retry: s.isRetry(req.Command)}
+	for _, hooks := range s.node.hooks {
+		if hooks.Answer == nil {
+			continue
+		}
+		if o, err := hooks.Answer(ctx, s, r); err != nil {
+			return Outcome{}, err
+		} else if o != nil {
+			return *o, nil
+		}
 	}
-	if p := s.prepareCommand(ctx, &req.Command); p != nil {
+	prepared, p := s.prepare(ctx, r)
+	if p != nil {
+		if !r.Retry && s.isRetry(req.Command) { // an earlier attempt was applied meanwhile, and may have caused the refusal
+			return s.Execute(ctx, req)
+		}
 		if _, err := lead.Driver.ReadIndex(ctx); errors.Is(err, leader.ErrOver) { // its successor may accept the command
 			return Outcome{}, s.node.router.NotLeader()
 		}
 		return Outcome{}, p
 	}
-	if set := req.Command.Set; set != nil {
-		if err := s.checkSettings(ctx, set, req.Command.Request.Key); err != nil {
-			return Outcome{}, err
-		}
-	}
+	req.Command = prepared
 	key := req.Command.Request.Key
 	done, forget := s.node.waiters.Add(key)
 	defer forget()
 	res, err := lead.Driver.Ask(ctx, req.Command)
-	switch {
-	case errors.Is(err, leader.ErrOver):
-		return Outcome{}, fmt.Errorf("%w: %w", rpc.ErrOutcomeUnknown, err)
-	case err != nil:
-		return Outcome{}, err
+	if err != nil {
+		return Outcome{}, unknownIfOver(err)
 	}
 	switch res.Status {
 	case fsm.Refused:
@@ -192,7 +202,7 @@ func (s *server) execute(ctx context.Context, req request.Envelope) (Outcome, er
 	case err != nil:
 		return Outcome{}, err
 	case o == nil: // the previous claim was released without sending, so claim again
-		return s.execute(ctx, req)
+		return s.Execute(ctx, req)
 	}
 	return s.withOrphans(req.Command, *o), nil
 }
@@ -217,7 +227,7 @@ func (s *server) await(ctx context.Context, lead *election.Leadership, cmd fsm.C
 		case o := <-done:
 			return o, nil
 		case <-lead.Done:
-			return nil, fmt.Errorf("%w: %w", rpc.ErrOutcomeUnknown, leader.ErrOver)
+			return nil, unknownIfOver(leader.ErrOver)
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-tick.C:

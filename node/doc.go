@@ -3,6 +3,7 @@
 //
 //   - [Start] starts a [Node] from a [Config], whose [Server] list and [RPCConfig] say how nodes
 //     reach each other. [ExecConfig] lets it run commands.
+//   - [Node.WaitReady] waits until the node can serve requests, and [Node.Ref] addresses a child.
 //   - [Node.OnLifecycleEvent] follows the cluster's events, and [WithIdempotencyKey] makes a request
 //     safe to repeat.
 //   - [Node.Leave] and [Node.Close] end the node.
@@ -18,9 +19,6 @@
 //	pool, err := supervisor.Start(ctx, n, supervisor.Options{Name: "pool", Children: children})
 //	stop := n.OnLifecycleEvent(func(e supervisor.Event) { … })
 //	err = n.Leave(ctx)                                   // moves its children; Close stops them
-//
-// Most programs need only [Start] and its [Config], [Node.WaitReady], [Node.Ref], [Node.OnLifecycleEvent],
-// [Node.Leave], [Node.Close] and [WithIdempotencyKey].
 //
 // A program that enables Config.Exec must call supnode.Guard first in main. To offer the HTTP API,
 // serve the handler of package admin.

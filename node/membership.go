@@ -39,7 +39,7 @@ func (n *Node) RemoveServer(ctx context.Context, name sup.NodeName) error {
 func (n *Node) changeMembership(ctx context.Context, c membership.Change) error {
 	begun := false
 	err := n.router.AtLeader(ctx, func(ctx context.Context, at routing.Target) error {
-		_, err := membershipRPC.callAt(ctx, n, at, c)
+		_, err := n.atLeader.membership.CallAt(ctx, at, c)
 		if begun && c.AlreadyApplied(err) {
 			return nil
 		}
@@ -82,6 +82,14 @@ func (s *server) handleMembership(ctx context.Context, c membership.Change) (str
 	return struct{}{}, s.members.Apply(ctx, c)
 }
 
+// authorizeJoin lets any member ask for this node's Raft ID, but only a server enlist it.
+func (n *Node) authorizeJoin(_ context.Context, from sup.NodeName, req membership.JoinRequest) error {
+	if req.ID == "" {
+		return nil
+	}
+	return n.host.RequireServer(from)
+}
+
 // handleJoin serves membership.MethodJoin. A node that is still starting learns of its membership
 // from its bootstrap polls instead.
 func (n *Node) handleJoin(_ context.Context, from sup.NodeName, req membership.JoinRequest) (any, error) {
@@ -89,8 +97,6 @@ func (n *Node) handleJoin(_ context.Context, from sup.NodeName, req membership.J
 	switch {
 	case req.ID == "":
 		return r, nil
-	case !n.isServer(from):
-		return nil, fmt.Errorf("node %s is not a server known to node %s", from, n.cfg.Name)
 	case req.ID != n.peers.ID():
 		return nil, fmt.Errorf("this is server %s, not %s", n.peers.ID(), req.ID)
 	case n.agent == nil:
@@ -106,10 +112,7 @@ func (n *Node) handleJoin(_ context.Context, from sup.NodeName, req membership.J
 }
 
 // handleAnnounce serves membership.MethodAnnounce.
-func (n *Node) handleAnnounce(_ context.Context, from sup.NodeName, msg membership.Announcement) (any, error) {
-	if !n.isServer(from) {
-		return nil, fmt.Errorf("node %s is not a server known to node %s", from, n.cfg.Name)
-	}
+func (n *Node) handleAnnounce(_ context.Context, _ sup.NodeName, msg membership.Announcement) (any, error) {
 	msg.Record(n.peers)
 	return struct{}{}, nil
 }

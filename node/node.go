@@ -25,19 +25,13 @@ import (
 	"github.com/supnode/supnode/node/internal/actors/delivery"
 	"github.com/supnode/supnode/node/internal/actors/locator"
 	"github.com/supnode/supnode/node/internal/admission/preflight"
-	"github.com/supnode/supnode/node/internal/bundles"
 	"github.com/supnode/supnode/node/internal/consensus/bootstrap"
 	"github.com/supnode/supnode/node/internal/consensus/recovery"
-	"github.com/supnode/supnode/node/internal/exec"
-	"github.com/supnode/supnode/node/internal/images"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/notify"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/routing"
-	"github.com/supnode/supnode/node/internal/secrets"
-	"github.com/supnode/supnode/node/internal/traffic/ports"
-	"github.com/supnode/supnode/node/internal/traffic/proxy"
-	"github.com/supnode/supnode/node/internal/volumes"
+	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -59,7 +53,6 @@ type Node struct {
 	crash   *os.File         // crash output of the Go runtime; may be nil
 	exec    *guardian.Runner // nil if exec is disabled
 	logs    *guardian.Logs
-	keys    *secrets.Keys
 	process inplace.Process // nil if the node is embedded
 
 	life        *lifetime.Lifetime
@@ -69,19 +62,13 @@ type Node struct {
 	recovery    *recovery.Tracker
 	deliveries  *delivery.Service
 	checkpoints *checkpoint.Batcher
-	commands    *exec.Service
-	ports       *ports.Service
-	publisher   *ports.Publisher
-	routes      *ports.Router
-	proxy       *proxy.Manager
 	preflight   *preflight.Checker
-	bundles     *bundles.Service
-	images      *images.Service
-	volumes     *volumes.Service
 	metrics     *metrics
 	waiters     notify.Waiters
 	events      notify.Events
 
+	services
+	atLeader leaderMethods
 	restarts restartSlot
 
 	roleMu     sync.Mutex             // serializes role changes and shutdown
@@ -134,9 +121,6 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if n.keys, err = secrets.Open(cfg.Secrets.KeyFile, n.log); err != nil {
-		return nil, err
-	}
 	if n.clock = cfg.Clock; n.clock == nil {
 		if n.boot, err = clock.Boot(); err != nil {
 			return nil, err
@@ -164,13 +148,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.deferAuthorization()
 	}
 	n.initNetworking()
-	if err := n.initProxy(h); err != nil {
-		return nil, err
-	}
-	if err := n.openBundles(h); err != nil {
-		return nil, err
-	}
-	if err := n.openImages(); err != nil {
+	n.logs = guardian.NewLogs(filepath.Join(n.cfg.DataDir, "logs"), n.cfg.Exec.Logs, n.log.Named("exec"))
+	if err := n.openServices(h); err != nil {
 		return nil, err
 	}
 	n.tasks.Go(func() { n.peers.WatchLatency(run, n.log) })
@@ -180,29 +159,14 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 	n.serving.Store(s)
-	n.logs = guardian.NewLogs(filepath.Join(n.cfg.DataDir, "logs"), n.cfg.Exec.Logs, n.log.Named("exec"))
-	n.ports = ports.New(adapter{n}, n.peers, n.life, n.log)
-	allowed, _ := n.cfg.Publish.prefixes() // validated above
-	n.publisher = n.ports.Publish(adapter{n}, allowed, n.proxy)
-	if h != nil {
-		if err := n.publisher.Restore(h); err != nil {
-			return nil, err
-		}
-	}
-	if err := n.initRoutes(h); err != nil {
-		return nil, err
-	}
-	n.commands = exec.New(adapter{n}, n.logs, n.peers, n.cfg.DataDir, n.publisher.Restarts(), n.log)
-	n.preflight = preflight.New(n.commands, guardian.Deny(n.cfg.Exec.DenyEnv).Forbids, n.bundles.UnpackFailure, n.peers, n.log)
-	n.preflight.StopLimit = n.cfg.ShutdownTimeout
 	n.registerHandlers()
-	n.serveVolumes(run)
+	release := n.host.HoldCalls() // a call must not act on files or ports before the runner has claimed those of its commands
+	n.serveServices()
+	service.Handle(n.host, methodRestart, service.Role(sup.RoleAdmin), n.serveRestart)
 	if err := n.startAgent(h); err != nil {
 		return nil, err
 	}
-	n.registerBundleHandlers()
-	peers.Handle(n.port, methodRestart, n.serveRestart)
-	n.serveImages(run)
+	release()
 	if s != nil {
 		s.run()
 	}
@@ -214,10 +178,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.tasks.Go(func() { n.router.Run(run) })
 	n.tasks.Go(func() { n.runAgent(run) })
 	n.tasks.Go(func() { n.logs.Keep(run) })
-	n.tasks.Go(func() { n.keys.Run(run) })
-	n.tasks.Go(func() { n.commands.SampleUsage(run) })
-	n.tasks.Go(func() { n.publisher.Run(run) })
-	n.tasks.Go(func() { n.routes.Run(run) })
+	n.runServices(run)
 	n.tasks.Go(func() { n.startManifests(run) })
 	n.tasks.Go(func() { n.learnCluster(run) })
 	n.tasks.Go(func() { n.learnServers(run) })
@@ -225,7 +186,6 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.tasks.Go(func() { n.router.WatchLeaderless(run, n.id) })
 	n.tasks.Go(func() { n.checkpoints.Run(run) })
 	n.tasks.Go(func() { n.followClockSteps(run) })
-	n.tasks.Go(func() { n.bundles.Run(run) })
 	go n.awaitShutdown()
 	return n, nil
 }
@@ -324,7 +284,7 @@ func (n *Node) shutdown() {
 		n.port.Close()
 	}
 	n.tasks.Wait()
-	n.closeImages()
+	n.closeServices()
 	n.callbacks.Close()
 	if n.guard != nil {
 		n.guard.Release()
@@ -356,6 +316,8 @@ func (n *Node) initNetworking() {
 	book := peers.NewBook(servers, n.id.Servers(), n.id.SetServers)
 	n.peers = peers.NewClient(peers.ServerID(n.cfg.Name, n.id.ID()), n.port, book, terms)
 	n.router = routing.New(adapter{n}, n.peers, n.life, n.log)
+	n.host = &service.Host{Node: adapter{n}, Peers: n.peers, Router: n.router, Life: n.life, Log: n.log}
+	n.atLeader = n.newLeaderMethods()
 	n.router.SetLeaderGuarded(n.id.RequiresTokens())
 	n.recovery = recovery.New(adapter{n}, n.id, n.peers, n.life, n.log)
 	n.bootstrap = bootstrap.New(bootstrap.Config{

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/supnode/supnode/internal/diskspace"
 	"github.com/supnode/supnode/internal/reload"
 	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -31,8 +31,9 @@ type NodeProblem struct {
 const (
 	// methodProblems asks a node for its own problems: struct{} → []NodeProblem.
 	methodProblems = "problems"
+	// methodClusterProblems asks the leader for the problems of the whole cluster, likewise.
+	methodClusterProblems = "problems.cluster"
 
-	severityWarning, severityCritical = "warning", "critical"
 	// kindUnreachable is found by asking the nodes for their problems.
 	kindUnreachable = "unreachable"
 
@@ -43,29 +44,29 @@ const (
 	surveyInterval = 15 * time.Second
 )
 
-// problemKinds lists what each node finds in itself. With the lists in problems_cluster.go, it feeds status,
-// the dashboard, the metric supnode_problems and its alerts. find must be quick, and may return empty strings.
-var problemKinds = []struct {
-	kind, severity string
-	find           func(*Node) []string
-}{
-	{"secrets_key", severityCritical, (*Node).missingKeys},
-	{"disk_full", severityCritical, func(n *Node) []string { return errorText(diskspace.CheckStart(n.cfg.DataDir, 0)) }},
-	{"proxy_down", severityCritical, func(n *Node) []string { down, _ := n.proxy.Problems(time.Now()); return []string{down} }},
-	{"proxy_failed", severityWarning, func(n *Node) []string { _, failed := n.proxy.Problems(time.Now()); return []string{failed} }},
-	{"disk_low", severityWarning, (*Node).lowDisks},
-	{"bundle", severityWarning, func(n *Node) []string { return n.bundles.Problems() }},
-	{"image", severityWarning, (*Node).failedPulls},
-	{"certificate", severityWarning, func(n *Node) []string { return reload.Endings(n.port.Certificates(), time.Now()) }},
-	{"guardian", severityWarning, (*Node).outdatedGuardian},
-	{"network", severityWarning, func(n *Node) []string { return []string{n.networkWarning()} }},
+// ownProblemKinds lists the kinds of problems that belong to no service.
+func (n *Node) ownProblemKinds() []service.ProblemKind {
+	return []service.ProblemKind{
+		service.LocalProblem("disk_full", service.Critical, func() []string { return errorText(diskspace.CheckStart(n.cfg.DataDir, 0)) }),
+		service.LocalProblem("disk_low", service.Warning, n.lowDisks),
+		service.LocalProblem("certificate", service.Warning, func() []string { return reload.Endings(n.port.Certificates(), time.Now()) }),
+		service.LocalProblem("guardian", service.Warning, n.outdatedGuardian),
+		service.LocalProblem("network", service.Warning, func() []string { return []string{n.networkWarning()} }),
+		service.StateProblem(n.host, "service_down", service.Critical, outages),
+		service.StateProblem(n.host, "alarm", service.Warning, failingAlarms),
+	}
 }
 
-func (n *Node) missingKeys() []string {
-	if s := n.server(); s != nil {
-		return []string{n.keys.Problem(s.secretKeysInUse())}
+// problemKinds returns the kinds of all services that have one of the scopes.
+func (n *Node) problemKinds(scopes ...service.Scope) (kinds []service.ProblemKind) {
+	for _, hooks := range n.hooks {
+		for _, k := range hooks.Problems {
+			if slices.Contains(scopes, k.Scope) {
+				kinds = append(kinds, k)
+			}
+		}
 	}
-	return nil
+	return kinds
 }
 
 func errorText(err error) []string {
@@ -87,13 +88,6 @@ func (n *Node) lowDisks() (found []string) {
 	return found
 }
 
-func (n *Node) failedPulls() []string {
-	if n.images.Engine == nil {
-		return nil
-	}
-	return slices.Sorted(maps.Values(n.images.Engine.Status().Failures))
-}
-
 func (n *Node) outdatedGuardian() []string {
 	if n.exec == nil {
 		return nil
@@ -104,27 +98,14 @@ func (n *Node) outdatedGuardian() []string {
 	return []string{"the guardian still runs an earlier release; drain the node and restart its service to replace it"}
 }
 
-func (n *Node) localProblems() (all []NodeProblem) {
-	for _, k := range problemKinds {
-		found := slices.DeleteFunc(k.find(n), func(detail string) bool { return detail == "" })
-		for _, detail := range found[:min(len(found), maxProblemsPerKind)] {
-			all = append(all, NodeProblem{Node: n.cfg.Name, Kind: k.kind, Severity: k.severity, Detail: fsm.KeptText(detail)})
+func (n *Node) localProblems(ctx context.Context) (all []NodeProblem) {
+	for _, k := range n.problemKinds(service.Local) {
+		found := k.Find(ctx)
+		for _, p := range found[:min(len(found), maxProblemsPerKind)] {
+			all = append(all, NodeProblem{Node: n.cfg.Name, Kind: k.Kind, Severity: k.Severity, Detail: fsm.KeptText(p.Detail)})
 		}
 	}
 	return all
-}
-
-func (n *Node) serveProblems() {
-	authorize := func(ctx context.Context, from sup.NodeName, _ struct{}) error {
-		return n.authorize(ctx, from, sup.RoleViewer)
-	}
-	clusterProblemsRPC.serve(n, authorize)
-	peers.Handle(n.port, methodProblems, func(ctx context.Context, from sup.NodeName, q struct{}) (any, error) {
-		if err := authorize(ctx, from, q); err != nil {
-			return nil, err
-		}
-		return n.localProblems(), nil
-	})
 }
 
 // Problems returns the problems of the workloads and of every live node, critical ones first. A node that
@@ -140,7 +121,7 @@ func (n *Node) Problems(ctx context.Context) ([]NodeProblem, error) {
 	var remote []NodeProblem
 	var asking sync.WaitGroup
 	asking.Go(func() { remote = n.remoteProblems(ctx, nodes) })
-	all := append(n.askClusterProblems(ctx), n.localProblems()...)
+	all := append(n.askClusterProblems(ctx), n.localProblems(ctx)...)
 	asking.Wait()
 	all = append(all, remote...)
 	slices.SortStableFunc(all, func(a, b NodeProblem) int {
@@ -159,7 +140,7 @@ func (n *Node) remoteProblems(ctx context.Context, nodes []sup.NodeInfo) []NodeP
 		defer cancel()
 		err := n.port.Call(call, m.Addr, m.Name, methodProblems, struct{}{}, &found)
 		if err != nil && !peers.IsUnsupported(err) && ctx.Err() == nil {
-			return []NodeProblem{{Node: m.Name, Kind: kindUnreachable, Severity: severityWarning, Detail: fsm.KeptText(fmt.Sprintf(
+			return []NodeProblem{{Node: m.Name, Kind: kindUnreachable, Severity: service.Warning, Detail: fsm.KeptText(fmt.Sprintf(
 				"it does not answer %s at %s, so its ports and logs may be unavailable; check rpc.advertise and firewalls: %v", n.cfg.Name, m.Addr, err))}}
 		}
 		found = found[:min(len(found), 10*maxProblemsPerKind)]
@@ -186,14 +167,14 @@ func (*problemCollector) Describe(to chan<- *prometheus.Desc) { to <- descProble
 
 func (c *problemCollector) Collect(to chan<- prometheus.Metric) {
 	counts := map[NodeProblem]int{} // by their labels
-	for _, k := range problemKinds {
-		counts[NodeProblem{Kind: k.kind, Severity: k.severity}] = 0
+	for _, k := range c.node.problemKinds(service.Local) {
+		counts[NodeProblem{Kind: k.Kind, Severity: k.Severity}] = 0
 	}
-	found := c.node.localProblems()
+	ctx, cancel := context.WithTimeout(context.Background(), problemsTimeout)
+	defer cancel()
+	found := c.node.localProblems(ctx)
 	if c.node.isLeader() {
-		ctx, cancel := context.WithTimeout(context.Background(), problemsTimeout)
-		defer cancel()
-		found = slices.Concat(found, c.node.clusterProblems(ctx, stateProblemKinds), c.survey(ctx))
+		found = slices.Concat(found, c.node.clusterProblems(ctx, service.Cluster), c.survey(ctx))
 	}
 	for _, p := range found {
 		counts[NodeProblem{Kind: p.Kind, Severity: p.Severity, Supervisor: p.Supervisor}]++
@@ -209,7 +190,7 @@ func (c *problemCollector) survey(ctx context.Context) []NodeProblem {
 	defer c.mu.Unlock()
 	if time.Now().After(c.next) {
 		if nodes, err := c.node.Nodes(ctx); err == nil {
-			c.surveyed = append(c.node.clusterProblems(ctx, surveyedProblemKinds),
+			c.surveyed = append(c.node.clusterProblems(ctx, service.Surveyed),
 				slices.DeleteFunc(c.node.remoteProblems(ctx, nodes), func(p NodeProblem) bool { return p.Kind != kindUnreachable })...)
 			c.next = time.Now().Add(surveyInterval * time.Duration(1+len(nodes)/20))
 		}

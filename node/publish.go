@@ -7,6 +7,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/node/internal/traffic/ports"
 	"github.com/supnode/supnode/node/internal/traffic/proxy"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -36,15 +37,27 @@ func parsePrefixes(field string, texts []string) (list []netip.Prefix, wrong []*
 	return list, wrong
 }
 
-// initProxy creates the proxy's manager. Only a node that can restart in place owns its process, and
-// may start its binary again.
-func (n *Node) initProxy(h *inplace.Handover) error {
+// openPorts creates the services for published ports and routes, which continue from a handover if there is one.
+func (n *Node) openPorts(h *inplace.Handover) error {
+	// Only a node that can restart in place owns its process, and may start its binary again as the proxy.
 	n.proxy = proxy.NewManager(n.cfg.Name, n.process == nil || !inplace.Supported, n.log.Named("proxy"))
-	n.metrics.registry.MustRegister(n.proxy)
+	allowed, _ := n.cfg.Publish.prefixes() // validated
+	routes, _ := n.cfg.Routes.parse()
+	if h != nil {
+		if err := n.proxy.Restore(h); err != nil {
+			return err
+		}
+	}
+	n.ports = ports.New(n.host, adapter{n})
+	n.publisher = n.ports.Publish(adapter{n}, allowed, n.proxy)
+	n.routes = n.publisher.Route(routes, n.secrets.Keys)
 	if h == nil {
 		return nil
 	}
-	return n.proxy.Restore(h)
+	if err := n.publisher.Restore(h); err != nil {
+		return err
+	}
+	return n.routes.Restore(h)
 }
 
 // Ports returns the published ports as this node knows them, and asks the live nodes whether they

@@ -39,7 +39,7 @@ func (n *Node) Read(ctx context.Context, q Query) (Answer, error) {
 		q.Stale = true // the leader may run the first release, which lacks these queries
 	}
 	if !q.Stale {
-		a, err := readRPC.call(ctx, n, q)
+		a, err := n.atLeader.read.Call(ctx, q)
 		if err != nil || !aboutCluster || s == nil || a.Cluster.Latest >= format.Version {
 			return a, err
 		}
@@ -107,8 +107,8 @@ func (s *server) handleRead(ctx context.Context, q Query) (Answer, error) {
 	}
 	a, err := s.answer(q)
 	if err == nil && q.Kind == QueryCluster && q.Set != nil {
-		if err = s.checkVersion(fsm.Command{Set: q.Set}); err == nil {
-			err = s.checkSettings(wait, q.Set, "")
+		if err = s.CheckVersion(fsm.Command{Set: q.Set}); err == nil {
+			err = orNil(s.checkSettings(wait, q.Set))
 		}
 	}
 	return a, err

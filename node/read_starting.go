@@ -24,9 +24,9 @@ func (s *server) explainStart(c *sup.ChildInfo) {
 	switch {
 	case s.lacksKeyFor(sup.Key{Supervisor: c.Supervisor, Child: c.ID}):
 		c.PendingReason = "waiting for the key of a secret; see `supnode secrets list`"
-	case slices.ContainsFunc(command.Bundles(), func(d sup.Digest) bool { return !s.bundles.Has(c.Node, d) }):
+	case slices.ContainsFunc(command.Bundles(), func(d sup.Digest) bool { return !s.node.bundles.Leader(s).Has(c.Node, d) }):
 		c.PendingReason = fmt.Sprintf("waiting for %s to download its bundle", c.Node)
-	case image != "" && !s.images.Has(c.Node, image):
+	case image != "" && !s.node.images.Leader(s).Has(c.Node, image):
 		c.PendingReason = fmt.Sprintf("waiting for %s to pull its image", c.Node)
 	case ready == nil:
 	case ready.Exit:
@@ -46,7 +46,7 @@ func (s *server) lacksKeyFor(k sup.Key) (lacks bool) {
 		if c := state.Child(k); c != nil {
 			lacks = slices.ContainsFunc(c.Spec.SecretNames(), func(name string) bool {
 				secret := state.Secret(name)
-				return secret != nil && s.node.keys.Lacks(secret.Current.KeyID)
+				return secret != nil && s.node.secrets.Lacks(secret.Current.KeyID)
 			})
 		}
 	})

@@ -147,10 +147,7 @@ func (n *Node) forwardRestart(ctx context.Context, before sup.NodeInfo, req rest
 		Detail: fmt.Sprintf("node %s did not confirm the restart: %s; see `supnode nodes show %[1]s`", before.Name, peers.Describe(err))}
 }
 
-func (n *Node) serveRestart(ctx context.Context, from sup.NodeName, req restartRequest) (any, error) {
-	if err := n.authorize(ctx, from, sup.RoleAdmin); err != nil {
-		return nil, err
-	}
+func (n *Node) serveRestart(ctx context.Context, _ sup.NodeName, req restartRequest) (sup.NodeInfo, error) {
 	return n.beginRestart(ctx, req)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -33,18 +34,17 @@ func (n *Node) Scale(ctx context.Context, set sup.Key, count int) ([]sup.Change,
 
 // resolveScale replaces a scale request by the apply that performs it. A retry is left alone,
 // because its key already has an outcome.
-func (s *server) resolveScale(cmd *fsm.Command) (p *sup.Problem) {
-	if cmd.ApplyManifest == nil || cmd.ApplyManifest.Scale == nil {
+func resolveScale(_ context.Context, s service.Server, r *service.Request) (p *sup.Problem) {
+	cmd := &r.Command
+	if r.Retry || cmd.ApplyManifest == nil || cmd.ApplyManifest.Scale == nil {
 		return nil
 	}
 	scale := cmd.ApplyManifest.Scale
 	var apply *fsm.ApplyManifest
 	var last *sup.Spec
-	s.replica.FSM.View(func(state *fsm.State) {
-		if _, _, known := state.Outcome(cmd.Request.Key); !known {
-			apply, p = state.ScaleBase(scale)
-			last = state.LastRevision(cmd.ApplyManifest.Spec.Name)
-		}
+	s.View(func(state *fsm.State) {
+		apply, p = state.ScaleBase(scale)
+		last = state.LastRevision(cmd.ApplyManifest.Spec.Name)
 	})
 	if apply != nil {
 		apply.Spec, p = scale.Resize(apply.Spec, last)

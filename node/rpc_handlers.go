@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -17,6 +18,8 @@ import (
 	"github.com/supnode/supnode/node/internal/consensus/membership"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
+	"github.com/supnode/supnode/node/internal/routing"
+	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -27,28 +30,68 @@ const (
 	methodRead = "read" // Query → Answer: linearizable at the leader, stale at any server
 )
 
-// registerHandlers registers the RPC methods. Agents register them too, because they may become
-// servers.
-func (n *Node) registerHandlers() {
-	doRPC.serve(n, n.authorizeDo)
-	transferRPC.serve(n, func(ctx context.Context, from sup.NodeName, _ transferRequest) error {
-		return n.authorize(ctx, from, sup.RoleAdmin)
+// leaderMethods are the calls to the leader that belong to no service.
+type leaderMethods struct {
+	do         *service.LeaderMethod[request.Envelope, Outcome]
+	read       *service.LeaderMethod[Query, Answer]
+	transfer   *service.LeaderMethod[transferRequest, sup.NodeName]
+	membership *service.LeaderMethod[membership.Change, struct{}]
+	delivered  *service.LeaderMethod[fsm.Delivered, deliveredReply]
+	checkpoint *service.LeaderMethod[[]fsm.Checkpoint, []*sup.Problem]
+	permit     *service.LeaderMethod[struct{}, struct{}]
+	problems   *service.LeaderMethod[struct{}, []NodeProblem]
+}
+
+func (n *Node) newLeaderMethods() leaderMethods {
+	const ownChildren = "the child's node; role operator without an incarnation"
+	return leaderMethods{
+		do:         onLeader(n, methodDo, service.Custom("the role of the command; only the child's node may passivate it", n.authorizeDo), (*server).handleDo),
+		read:       onLeader(n, methodRead, n.readAccess(), (*server).handleRead),
+		transfer:   onLeader(n, methodTransfer, service.Role(sup.RoleAdmin), (*server).handleTransfer),
+		membership: onLeader(n, membership.MethodChange, service.Role(sup.RoleAdmin), (*server).handleMembership),
+		delivered:  onLeader(n, methodDelivered, service.AnyMember, (*server).handleDelivered),
+		checkpoint: onLeader(n, methodCheckpoint, service.Custom(ownChildren, n.authorizeCheckpoints), (*server).handleCheckpoints),
+		permit:     onLeader(n, methodPermit, service.Custom("the role that the client claims", n.authorizePermit), (*server).handlePermit),
+		problems:   onLeader(n, methodClusterProblems, service.Role(sup.RoleViewer), (*server).handleClusterProblems),
+	}
+}
+
+// onLeader returns a LeaderMethod that calls a method of server.
+func onLeader[Q, A any](n *Node, name string, access service.Access, handler func(*server, context.Context, Q) (A, error)) *service.LeaderMethod[Q, A] {
+	return service.NewLeaderMethod(n.host, name, access, func(ctx context.Context, s service.Server, q Q) (A, error) {
+		return handler(s.(*server), ctx, q)
 	})
-	membershipRPC.serve(n, func(ctx context.Context, from sup.NodeName, _ membership.Change) error {
-		return n.authorize(ctx, from, sup.RoleAdmin)
-	})
-	deliveredRPC.serve(n, func(context.Context, sup.NodeName, fsm.Delivered) error { return nil })
-	permitRPC.serve(n, n.authorizePermit)
-	checkpointRPC.serve(n, n.authorizeCheckpoints)
-	peers.Handle(n.port, methodRead, n.serveRead)
-	n.serveProblems()
-	serveElection(n, election.MethodLead, (*election.Manager).HandleLead)
-	serveElection(n, election.MethodWrite, (*election.Manager).HandleWrite)
-	serveElection(n, election.MethodGone, (*election.Manager).HandleGone)
-	peers.Handle(n.port, preflight.Method, func(ctx context.Context, from sup.NodeName, q preflight.Request) (any, error) {
-		if err := n.authorize(ctx, from, sup.RoleOperator); err != nil {
-			return nil, err
+}
+
+// serveElection registers a handler of package election, which only servers have.
+func serveElection[Q, A any](n *Node, name string, access service.Access, handler func(*election.Manager, context.Context, Q) (A, error)) {
+	service.Handle(n.host, name, access, func(ctx context.Context, _ sup.NodeName, req Q) (any, error) {
+		s := n.server()
+		if s == nil {
+			return nil, fmt.Errorf("node %s is not a server", n.cfg.Name)
 		}
+		return handler(s.election, ctx, req)
+	})
+}
+
+// registerHandlers registers the methods that belong to no service. Agents register them too, because
+// they may become servers.
+func (n *Node) registerHandlers() {
+	n.atLeader.do.Serve()
+	n.atLeader.transfer.Serve()
+	n.atLeader.membership.Serve()
+	n.atLeader.delivered.Serve()
+	n.atLeader.checkpoint.Serve()
+	n.atLeader.permit.Serve()
+	n.atLeader.problems.Serve()
+	service.Handle(n.host, methodRead, n.readAccess(), n.serveRead) // any server answers a stale read
+	service.Handle(n.host, methodProblems, service.Role(sup.RoleViewer), func(ctx context.Context, _ sup.NodeName, _ struct{}) ([]NodeProblem, error) {
+		return n.localProblems(ctx), nil
+	})
+	serveElection(n, election.MethodLead, service.AnyMember, (*election.Manager).HandleLead)
+	serveElection(n, election.MethodWrite, service.AnyMember, (*election.Manager).HandleWrite)
+	serveElection(n, election.MethodGone, service.AnyMember, (*election.Manager).HandleGone)
+	service.Handle(n.host, preflight.Method, service.Role(sup.RoleOperator), func(ctx context.Context, _ sup.NodeName, q preflight.Request) (any, error) {
 		return n.preflight.CheckLocal(ctx, q)
 	})
 	n.port.SetLeader(n.router.Redirect)
@@ -73,22 +116,25 @@ func (n *Node) authorizeDo(ctx context.Context, from sup.NodeName, req request.E
 	return err
 }
 
+// readAccess keeps manifests and alarms, which may hold secrets, from viewers.
+func (n *Node) readAccess() service.Access {
+	return service.Custom("role viewer; role operator for history, manifests and alarms", func(ctx context.Context, from sup.NodeName, q Query) error {
+		if q.Kind == QueryHistory || q.Kind == QueryManifest || q.Kind == queryAlarms {
+			return n.authorize(ctx, from, sup.RoleOperator)
+		}
+		return n.authorize(ctx, from, sup.RoleViewer)
+	})
+}
+
 // serveRead answers another node's query, redacted unless the caller is an operator.
 func (n *Node) serveRead(ctx context.Context, from sup.NodeName, q Query) (any, error) {
-	role := sup.RoleViewer
-	if q.Kind == QueryHistory || q.Kind == QueryManifest || q.Kind == queryAlarms {
-		role = sup.RoleOperator
-	}
-	if err := n.authorize(ctx, from, role); err != nil {
-		return nil, err
-	}
 	q.PullImages = q.PullImages && n.authorize(ctx, from, sup.RoleOperator) == nil
 	var a Answer
 	var err error
 	if s := n.server(); s != nil && q.Stale {
 		a, err = s.readReplica(ctx, q)
 	} else {
-		a, err = readRPC.callLocal(ctx, n, q)
+		a, err = n.atLeader.read.CallAt(ctx, routing.Target{Local: true}, q)
 	}
 	if n.authorize(ctx, from, sup.RoleOperator) != nil {
 		a.Discreet()
@@ -100,7 +146,7 @@ func (n *Node) serveRead(ctx context.Context, from sup.NodeName, q Query) (any, 
 func (n *Node) whoIs(ctx context.Context, req peers.WhoRequest) peers.WhoReply {
 	r := peers.WhoReply{Reads: format.Version, Cluster: n.id.Cluster(), Program: n.cfg.Version, Raft: n.peers.ID()}
 	r.Wall, r.Ancestors = time.Now().UnixNano(), n.recovery.Ancestors()
-	r.SecretKeys = n.keys.IDs()
+	r.SecretKeys = n.secrets.IDs()
 	s := n.server()
 	if s == nil {
 		r.New = n.bootstrap.StartedEmpty()
@@ -131,13 +177,13 @@ func (n *Node) whoIs(ctx context.Context, req peers.WhoRequest) peers.WhoReply {
 
 // registerBootstrapHandlers registers the methods that must work before Raft starts.
 func (n *Node) registerBootstrapHandlers() {
-	peers.Handle(n.port, peers.MethodWho, func(ctx context.Context, _ sup.NodeName, req peers.WhoRequest) (any, error) {
+	service.Handle(n.host, peers.MethodWho, service.AnyMember, func(ctx context.Context, _ sup.NodeName, req peers.WhoRequest) (any, error) {
 		if p := n.bootstrap.CheckServers(req); p != nil {
 			return nil, p
 		}
 		return n.whoIs(ctx, req), nil
 	})
-	peers.Handle(n.port, bootstrap.Method, func(ctx context.Context, from sup.NodeName, req peers.WhoRequest) (any, error) {
+	service.Handle(n.host, bootstrap.Method, service.AnyMember, func(ctx context.Context, from sup.NodeName, req peers.WhoRequest) (any, error) {
 		who := n.whoIs(ctx, req)
 		if p := n.bootstrap.CheckServers(req); p != nil && who.New && !n.bootstrap.Done() { // the lists need to match only before bootstrap
 			return bootstrap.Reply{Not: p.Detail}, nil
@@ -151,8 +197,8 @@ func (n *Node) registerBootstrapHandlers() {
 		}
 		return r, nil
 	})
-	peers.Handle(n.port, membership.MethodJoin, n.handleJoin)
-	peers.Handle(n.port, membership.MethodAnnounce, n.handleAnnounce)
+	service.Handle(n.host, membership.MethodJoin, service.Custom("servers only; any member may ask for the Raft ID", n.authorizeJoin), n.handleJoin)
+	service.Handle(n.host, membership.MethodAnnounce, service.ServersOnly, n.handleAnnounce)
 }
 
 // serveSync serves one agent's stream while this node leads.

@@ -5,13 +5,11 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -60,19 +58,6 @@ func (n *Node) ControlSchedule(ctx context.Context, k sup.Key, action sup.Schedu
 }
 
 var _ sup.ScheduleCluster = (*Node)(nil)
-
-// whileLeader runs the background work of a leader until ctx is done.
-func (s *server) whileLeader(ctx context.Context, lead *election.Leadership) {
-	var wg sync.WaitGroup
-	wg.Go(func() { s.time.Run(ctx, lead.Driver.SetTime) })
-	wg.Go(func() { s.bundles.Collect(ctx) })
-	wg.Go(func() { s.volumes.Watch(ctx, s.node.log.Named("volumes")) })
-	wg.Go(func() { s.expireSecrets(ctx) })
-	wg.Go(func() { s.yieldWithoutKeys(ctx) })
-	wg.Go(func() { s.issueCertificates(ctx, lead) })
-	s.members.Lead(ctx, lead)
-	wg.Wait()
-}
 
 // readClock implements agreedtime.Sampler.Read.
 func (n *Node) readClock(ctx context.Context, voter sup.NodeName) int64 {

@@ -10,17 +10,13 @@ import (
 	"sync/atomic"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/internal/bundles"
 	"github.com/supnode/supnode/node/internal/consensus/agreedtime"
 	"github.com/supnode/supnode/node/internal/consensus/bootstrap"
 	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/consensus/membership"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
-	"github.com/supnode/supnode/node/internal/images"
 	"github.com/supnode/supnode/node/internal/peers"
-	"github.com/supnode/supnode/node/internal/volumes"
 	"github.com/supnode/supnode/node/store"
-	"github.com/supnode/supnode/node/voters"
 )
 
 // server holds the components that only servers have. An agent can gain or lose them at run time.
@@ -30,9 +26,6 @@ type server struct {
 	election *election.Manager
 	members  *membership.Manager
 	time     *agreedtime.Sampler
-	bundles  *bundles.Leader
-	images   *images.Leader
-	volumes  *volumes.Leader
 
 	revoked []fsm.Revoked // last list given to the port; owned by the apply goroutine
 	applies atomic.Uint64 // number of applied entries
@@ -47,7 +40,7 @@ func (n *Node) server() *server { return n.serving.Load() }
 
 func (n *Node) isLeader() bool {
 	s := n.server()
-	return s != nil && s.election.Leadership() != nil
+	return s != nil && s.IsLeader()
 }
 
 // openServer opens the store and creates the server components without starting them.
@@ -57,22 +50,10 @@ func (n *Node) openServer() (*server, error) {
 		return nil, err
 	}
 	s := &server{node: n, replica: r}
-	s.images = images.NewLeader(n.images, r.FSM.View, n.keys.Decrypt)
-	s.election = election.New(n.peers, r, n.log, election.Config{
-		Clock: n.clock, CheckStarts: n.unfitStarts, Selectors: n.cfg.Selectors, Settings: n.cfg.settings(), Exit: n.cfg.Exit,
-		BeforeBootstrap: n.recovery.AwaitForeignLeases,
-		WhileLeader:     s.whileLeader,
-		Decrypt:         n.keys.Decrypt,
-		LackImage:       s.images.Lacking,
-		Mutant:          n.cfg.mutant,
-	})
+	s.election = election.New(n.peers, r, n.log, s.electionConfig())
 	s.time = &agreedtime.Sampler{Clock: n.clock, Voters: r.Voters, Read: n.readClock}
 	s.members = membership.New(n.peers, r, s.election, n.router, n.cfg.Version, n.log)
-	s.bundles = bundles.NewLeader(n.bundles, bundleCluster{s})
-	s.volumes = &volumes.Leader{Cluster: volumeCluster{bundleCluster{s}}, Peers: n.peers}
-	s.members.Blocks = func(ctx context.Context, m voters.Move) string {
-		return cmp.Or(s.bundles.Blocks(ctx, m), s.lacksSecretKeys(ctx, m.Vote))
-	}
+	s.members.Blocks = s.blocks
 	s.replica.FSM.OnApplied(s.applied)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil

@@ -11,6 +11,7 @@ import (
 	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -33,21 +34,21 @@ func (n *Node) remember(learned agent.Remember) error {
 	)
 }
 
+// prepareSettings checks a change of the settings. A retry gets the recorded outcome instead.
+func prepareSettings(ctx context.Context, s service.Server, r *service.Request) *sup.Problem {
+	if r.Command.Set == nil || r.Retry {
+		return nil
+	}
+	return s.(*server).checkSettings(ctx, r.Command.Set)
+}
+
 // checkSettings rejects invalid settings and a lease that would not outlast an election (D1). Raft
 // timeouts are fixed at a tenth of the TTL when a process starts, so the problem's Reasons name the
 // servers that must restart first. Its message has the steps for servers that cannot restart in place.
-// Retries are not checked, so they get the recorded outcome.
-func (s *server) checkSettings(ctx context.Context, c *fsm.Set, key string) error {
+func (s *server) checkSettings(ctx context.Context, c *fsm.Set) *sup.Problem {
 	var is fsm.Settings
 	var version int
-	var asked bool
-	s.replica.FSM.View(func(state *fsm.State) {
-		is, version = state.Settings(), state.Version()
-		_, _, asked = state.Outcome(key)
-	})
-	if asked {
-		return nil
-	}
+	s.replica.FSM.View(func(state *fsm.State) { is, version = state.Settings(), state.Version() })
 	next := is.With(c)
 	if wrong := next.Wrong(); len(wrong) > 0 {
 		return sup.InvalidSpec(wrong)

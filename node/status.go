@@ -34,7 +34,7 @@ func (n *Node) Status() Status {
 		s.Peers = server.members.Servers()
 		s.Term, s.CommitIndex, s.AppliedIndex = server.replica.Raft.CurrentTerm(), server.replica.Raft.CommitIndex(), server.replica.FSM.Index()
 		s.Apart = server.configDrift()
-		s.Bundles, s.Secrets = n.bundles.Problems(), n.keys.Problem(server.secretKeysInUse())
+		s.Bundles, s.Secrets = n.bundles.Problems(), n.secrets.MissingKeys()
 		server.replica.FSM.View(func(state *fsm.State) {
 			if state.Held() {
 				s.Hold = state.WhyHeld()

@@ -32,14 +32,12 @@ func (n *Node) TransferLeadership(ctx context.Context, to sup.NodeName) (leader 
 		return "", &sup.Problem{Code: sup.CodeNodeNotFound, Node: to,
 			Detail: fmt.Sprintf("%s is not a server: choose one of %s", to, names)}
 	}
-	return transferRPC.call(ctx, n, transferRequest{To: to})
+	return n.atLeader.transfer.Call(ctx, transferRequest{To: to})
 }
 
 // handleTransfer hands this node's leadership over and waits until another leader is known.
 func (s *server) handleTransfer(ctx context.Context, req transferRequest) (sup.NodeName, error) {
 	switch {
-	case s.election.Leadership() == nil:
-		return "", s.node.router.NotLeader()
 	case req.To == s.node.cfg.Name:
 		return req.To, nil
 	case len(s.election.OtherVoters()) == 0:

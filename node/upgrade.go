@@ -21,9 +21,9 @@ func (n *Node) Upgrade(ctx context.Context) error {
 	return err
 }
 
-// checkVersion rejects a command that needs a newer format version. Older servers would halt on its
+// CheckVersion rejects a command that needs a newer format version. Older servers would halt on its
 // log entry.
-func (s *server) checkVersion(cmd fsm.Command) error {
+func (s *server) CheckVersion(cmd fsm.Command) error {
 	if up := cmd.Upgrade; up != nil { // even a rejected entry would halt older servers
 		var p *sup.Problem
 		var servers []sup.NodeName

@@ -2,35 +2,16 @@ package node
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"io"
 	"path/filepath"
 
-	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/feature"
-	"github.com/supnode/supnode/node/internal/volumes"
-	"github.com/supnode/supnode/node/leader"
-	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
-)
-
-// The leader's part of package volumes.
-var (
-	openVolumesRPC = leaderRPC[volumes.OpenRequest, volumes.OpenReply]{"volume.open",
-		func(s *server, ctx context.Context, q volumes.OpenRequest) (volumes.OpenReply, error) {
-			return s.volumes.Open(ctx, q)
-		}}
-	volumesRPC = leaderRPC[volumes.ListRequest, []sup.VolumeInfo]{"volume.list",
-		func(s *server, ctx context.Context, q volumes.ListRequest) ([]sup.VolumeInfo, error) {
-			return s.volumes.List(ctx, q)
-		}}
 )
 
 // Volumes lists the named volumes (docs/guides/volumes.md). In the other methods, a volume's key consists of
 // its top-level supervisor and its name.
 func (n *Node) Volumes(ctx context.Context) ([]sup.VolumeInfo, error) {
-	return adapter{n}.ListVolumes(ctx, volumes.ListRequest{})
+	return n.volumes.List(ctx)
 }
 
 // BindVolume makes an existing copy of a volume the current one, and retires the others.
@@ -61,24 +42,12 @@ func (n *Node) MoveVolume(ctx context.Context, volume sup.Key, to sup.NodeName) 
 	return n.volumes.Move(ctx, volume, to)
 }
 
-// serveVolumes creates the volume service and runs it until ctx is done.
-func (n *Node) serveVolumes(ctx context.Context) {
-	root := ""
-	if n.cfg.Exec.Enabled && n.cfg.Exec.Volumes != "" {
-		root, _ = filepath.Abs(n.cfg.Exec.Volumes) // validated
+// volumeRoot returns the directory of the node's volumes, or "" if it holds none.
+func (c *Config) volumeRoot() (root string) {
+	if c.Exec.Enabled && c.Exec.Volumes != "" {
+		root, _ = filepath.Abs(c.Exec.Volumes) // validated
 	}
-	n.volumes = volumes.New(volumeNode{adapter{n}}, root, n.peers, n.log.Named("volumes"))
-	n.volumes.Serve()
-	openVolumesRPC.serve(n, func(_ context.Context, from sup.NodeName, q volumes.OpenRequest) error {
-		if q.Node != from {
-			return fmt.Errorf("node %s asked for the volumes of a child on node %s", from, q.Node)
-		}
-		return nil
-	})
-	volumesRPC.serve(n, func(ctx context.Context, from sup.NodeName, _ volumes.ListRequest) error {
-		return n.authorize(ctx, from, sup.RoleViewer)
-	})
-	n.tasks.Go(func() { n.volumes.Run(ctx) })
+	return root
 }
 
 func (v *validation) volumes() {
@@ -92,44 +61,4 @@ func (v *validation) volumes() {
 	} else if inside, err := filepath.Rel(data, root); err == nil && filepath.IsLocal(inside) {
 		v.wrong("exec.volumes", "%s is inside node.data_dir, which some repairs empty; choose another directory", root)
 	}
-}
-
-func (a adapter) ListVolumes(ctx context.Context, q volumes.ListRequest) ([]sup.VolumeInfo, error) {
-	return volumesRPC.callFor(ctx, a.Node, feature.Volumes, "named volumes", q)
-}
-
-// volumeNode implements volumes.Node.
-type volumeNode struct{ adapter }
-
-func (a volumeNode) Authorize(ctx context.Context, from sup.NodeName, needs sup.Role) error {
-	return a.AuthorizeStrictly(ctx, from, needs)
-}
-
-func (a volumeNode) OpenVolumes(ctx context.Context, q volumes.OpenRequest) (volumes.OpenReply, error) {
-	return openVolumesRPC.call(ctx, a.Node, q)
-}
-
-func (a volumeNode) BindVolume(ctx context.Context, v fsm.Volume) error {
-	_, err := a.Do(ctx, fsm.Command{BindVolume: &fsm.BindVolume{Volume: v}}, "")
-	return err
-}
-
-// volumeCluster implements volumes.Cluster.
-type volumeCluster struct{ bundleCluster }
-
-func (c volumeCluster) Propose(ctx context.Context, cmd fsm.Command) (bool, error) {
-	lead := c.election.Leadership()
-	if lead == nil {
-		return false, c.node.router.NotLeader()
-	}
-	if err := c.checkVersion(cmd); err != nil {
-		return false, err
-	}
-	res, err := lead.Driver.Ask(ctx, cmd)
-	if errors.Is(err, leader.ErrOver) {
-		return false, fmt.Errorf("%w: %w", rpc.ErrOutcomeUnknown, err)
-	} else if err != nil {
-		return false, err
-	}
-	return res.Status == fsm.OK, orNil(res.Problem)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/internal/warning"
 	"github.com/supnode/supnode/node/internal/images"
 	"github.com/supnode/supnode/node/internal/request"
+	"github.com/supnode/supnode/node/internal/secrets"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -84,7 +85,7 @@ func (c *Checker) unusableSecret(s *fsm.State, spec *sup.Spec) *sup.Problem {
 		}
 		value, id := []byte(stored.Current.Value), stored.Current.KeyID
 		if c.Keys.Lacks(id) {
-			return KeyMissing("secret "+name, id, c.Leader)
+			return secrets.KeyMissing("secret "+name, id, c.Leader)
 		} else if id != "" {
 			value, _ = c.Keys.Decrypt(stored)
 		}
@@ -106,12 +107,6 @@ func (c *Checker) unusableSecret(s *fsm.State, spec *sup.Spec) *sup.Problem {
 		}
 	}
 	return nil
-}
-
-// KeyMissing returns the problem for a value that the leader cannot decrypt.
-func KeyMissing(what, id string, leader sup.NodeName) *sup.Problem {
-	return &sup.Problem{Code: sup.CodeConflict, Detail: fmt.Sprintf(
-		"%s is encrypted with key %s, which the leader %s lacks; add the key to secrets.key_file, or put the secret again", what, id, leader)}
 }
 
 // checkPublishedPorts refuses new published ports that a child, a node or another program uses.

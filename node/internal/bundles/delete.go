@@ -15,20 +15,20 @@ import (
 // methodDiscard tells a node that an operator has deleted a bundle: Digest → nothing.
 const methodDiscard = "bundle.discard"
 
-// Delete unlists a bundle and has the nodes delete its files at once. It returns the nodes that have
+// delete unlists a bundle and has the nodes delete its files at once. It returns the nodes that have
 // not confirmed this; they delete the files after the grace period.
-func (l *Leader) Delete(ctx context.Context, d sup.Digest) (remaining []sup.NodeName, err error) {
+func (l *Leader) delete(ctx context.Context, d sup.Digest) (remaining []sup.NodeName, err error) {
 	if err := l.settle(ctx); err != nil { // also moves the clock past the bundle's last use
 		return nil, err
 	}
 	var image *fsm.Image
 	var nodes []*fsm.Node
-	l.cluster.View(func(s *fsm.State) { image, nodes = s.Capture(), slices.Collect(s.Nodes()) })
+	l.server.View(func(s *fsm.State) { image, nodes = s.Capture(), slices.Collect(s.Nodes()) })
 	unlist, p := image.DeleteBundle(d)
 	if p != nil {
 		return nil, p
 	}
-	if err := l.cluster.Commit(ctx, fsm.Command{UnlistBundles: unlist}, func() error { return nil }); err != nil {
+	if err := l.commit(ctx, fsm.Command{UnlistBundles: unlist}, nil); err != nil {
 		return nil, err
 	}
 	if l.lookup(d) != nil {
@@ -58,12 +58,12 @@ func (l *Leader) Delete(ctx context.Context, d sup.Digest) (remaining []sup.Node
 
 // settle returns once every listing that has already counted the copies is committed or lost.
 func (l *Leader) settle(ctx context.Context) error {
-	return l.cluster.Commit(ctx, fsm.Command{Tick: &fsm.Tick{}}, func() error { return nil })
+	return l.commit(ctx, fsm.Command{Tick: &fsm.Tick{}}, nil)
 }
 
-func (s *Service) serveDiscard(ctx context.Context, from sup.NodeName, d sup.Digest) (any, error) {
-	if !s.node.IsServer(from) || !d.Valid() {
-		return nil, fmt.Errorf("node %s is not a server known to node %s, or sent an invalid digest", from, s.peers.Name)
+func (s *Service) serveDiscard(ctx context.Context, _ sup.NodeName, d sup.Digest) (any, error) {
+	if !d.Valid() {
+		return nil, errInvalidDigest
 	}
 	return struct{}{}, s.discard(ctx, d)
 }
@@ -72,8 +72,8 @@ func (s *Service) serveDiscard(ctx context.Context, from sup.NodeName, d sup.Dig
 // first makes sure that no listing relies on its copy.
 func (s *Service) discard(ctx context.Context, d sup.Digest) (err error) {
 	cutoff := time.Now()
-	if _, isServer := s.node.ListedBundles(); isServer {
-		plan, err := s.node.BundlePlan(ctx, PlanRequest{Only: d, Settle: true})
+	if _, isServer := s.listedBundles(); isServer {
+		plan, err := s.FetchPlan(ctx, PlanRequest{Only: d, Settle: true})
 		if err != nil {
 			return err
 		} else if !plan.Settled || plan.bundle(d) != nil {

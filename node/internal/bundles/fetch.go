@@ -119,7 +119,7 @@ func (s *Service) perform(t task, plan *Plan) error {
 		return nil
 	}
 	if plan == nil {
-		p, err := s.node.BundlePlan(s.ctx, PlanRequest{Only: t.digest, Linearizable: true})
+		p, err := s.FetchPlan(s.ctx, PlanRequest{Only: t.digest, Linearizable: true})
 		if err != nil {
 			return fmt.Errorf("cannot locate bundle %s: %w", t.digest.Short(), err)
 		}
@@ -203,7 +203,7 @@ func (s *Service) serveOpen(_ context.Context, from sup.NodeName, d sup.Digest) 
 	if !s.store.Has(d) {
 		return "", nil
 	}
-	return s.node.IssueTicket(from, func(conn net.Conn) {
+	return s.host.IssueTicket(from, func(conn net.Conn) {
 		f, err := s.store.Open(d)
 		if err != nil {
 			return
@@ -260,7 +260,7 @@ func (s *Service) paced(r io.Reader) io.Reader {
 		if unchecked += n; unchecked < pacedBytes {
 			return nil
 		}
-		if unchecked = 0; s.node.LeaseIsLate() {
+		if unchecked = 0; s.host.LeaseIsLate() {
 			time.Sleep(lateDelay)
 		}
 		return s.ctx.Err()

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -75,9 +74,9 @@ type heldReply struct {
 	Digests []sup.Digest  `cbor:"2,keyasint,omitempty"`
 }
 
-func (s *Service) serveSync(ctx context.Context, from sup.NodeName, q syncRequest) (any, error) {
-	if !s.node.IsServer(from) || !q.Bundle.Digest.Valid() {
-		return nil, fmt.Errorf("node %s is not a server known to node %s, or sent an invalid digest", from, s.peers.Name)
+func (s *Service) serveSync(ctx context.Context, _ sup.NodeName, q syncRequest) (any, error) {
+	if !q.Bundle.Digest.Valid() {
+		return nil, errInvalidDigest
 	}
 	return s.sync(ctx, q), nil
 }
@@ -111,12 +110,12 @@ func (s *Service) held(digests []sup.Digest) heldReply {
 	return heldReply{s.peers.ID(), slices.DeleteFunc(digests, func(d sup.Digest) bool { return !s.store.Offer(d) })}
 }
 
-// Run keeps the node's archives and trees in line with the leader's plan until ctx is done.
-func (s *Service) Run(ctx context.Context) {
+// run keeps the node's archives and trees in line with the leader's plan until ctx is done.
+func (s *Service) run(ctx context.Context) {
 	tick := time.NewTicker(min(planInterval, s.grace))
 	defer tick.Stop()
 	for {
-		if listed, _ := s.node.ListedBundles(); len(listed) > 0 || s.cache != nil || len(s.store.OfferedBefore(time.Now())) > 0 {
+		if listed, _ := s.listedBundles(); len(listed) > 0 || s.cache != nil || len(s.store.OfferedBefore(time.Now())) > 0 {
 			if err := s.follow(ctx); err != nil && ctx.Err() == nil {
 				s.log.Debug("cannot update bundles", "error", err)
 			}
@@ -140,7 +139,7 @@ func (s *Service) verify(d sup.Digest) bool {
 
 func (s *Service) follow(ctx context.Context) error {
 	q := PlanRequest{Node: s.peers.Name}
-	listed, isServer := s.node.ListedBundles()
+	listed, isServer := s.listedBundles()
 	if q.Server = isServer; s.cache != nil {
 		q.Unpacked = s.cache.Digests()
 	}
@@ -152,7 +151,7 @@ func (s *Service) follow(ctx context.Context) error {
 		return local.bundle(d) != nil || !isServer && slices.Contains(q.Unpacked, d)
 	})
 	q.Linearizable = isServer && len(expired) > 0
-	plan, err := s.node.BundlePlan(ctx, q)
+	plan, err := s.FetchPlan(ctx, q)
 	if err != nil {
 		return err
 	}
@@ -194,7 +193,7 @@ func (s *Service) retry(t task, plan *Plan) {
 
 // Problems explains why this node lacks the archives or the trees that it needs.
 func (s *Service) Problems() (problems []string) {
-	listed, _ := s.node.ListedBundles()
+	listed, _ := s.listedBundles()
 	needed := Plan{Bundles: listed}
 	s.mu.Lock()
 	failures := maps.Clone(s.failures)

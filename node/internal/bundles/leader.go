@@ -15,6 +15,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/node/voters"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -23,22 +24,15 @@ import (
 // maxAgentSources bounds the agents at which a node looks for a bundle that no server provides.
 const maxAgentSources = 16
 
-// Cluster is a server's access to the replicated state.
-type Cluster interface {
-	View(func(*fsm.State))
-	VoterIDs() []raft.ServerID
-	// Barrier fails unless this server leads and has applied all acknowledged entries.
-	Barrier(context.Context) error
-	// Commit calls check and commits the command under one leadership, while the servers cannot
-	// change.
-	Commit(ctx context.Context, c fsm.Command, check func() error) error
+// Leader is the part of the service that runs on the leader.
+type Leader struct {
+	*reports
+	local  *Service
+	server service.Server
 }
 
-// Leader holds the part of the service that runs on the leader.
-type Leader struct {
-	local   *Service
-	cluster Cluster
-
+// reports is what a leader remembers between calls.
+type reports struct {
 	mu       sync.Mutex // guards the fields below
 	uses     map[sup.Digest]*fsm.BundleUse
 	usesAt   time.Time
@@ -48,22 +42,32 @@ type Leader struct {
 	prefetching map[sup.NodeName][]sup.Digest
 }
 
-// NewLeader returns the Leader of a server.
-func NewLeader(local *Service, c Cluster) *Leader {
-	return &Leader{local: local, cluster: c, unpacked: map[sup.NodeName][]sup.Digest{}, prefetching: map[sup.NodeName][]sup.Digest{}}
+// Leader returns the service's part on a server.
+func (s *Service) Leader(server service.Server) *Leader { return &Leader{&s.reports, s, server} }
+
+// commit proposes a command while the servers cannot change. check may be nil.
+func (l *Leader) commit(ctx context.Context, cmd fsm.Command, check func() error) error {
+	_, err := l.server.Propose(ctx, service.Proposal{Command: cmd, LockServers: true, Check: check})
+	return err
 }
 
-// ListRequest asks the leader to replicate and list a bundle.
-type ListRequest struct {
+// listRequest asks the leader to replicate and list a bundle.
+type listRequest struct {
 	Bundle fsm.ListBundle `cbor:"1,keyasint"`
 	// Uploader has the archive. If it is nil, the bundle must be listed already.
 	Uploader *peers.Server `cbor:"2,keyasint,omitempty"`
 }
 
-// List makes the voters fetch a bundle and lists it once a majority has.
-func (l *Leader) List(ctx context.Context, q ListRequest) (info sup.BundleInfo, err error) {
+// list makes the voters fetch a bundle and lists it once a majority has.
+func (l *Leader) list(ctx context.Context, q listRequest) (info sup.BundleInfo, err error) {
 	d := q.Bundle.Digest
-	if err := l.cluster.Barrier(ctx); err != nil {
+	if q.Uploader != nil && !d.Valid() {
+		return info, errInvalidDigest
+	}
+	if err := l.server.Barrier(ctx); err != nil {
+		return info, err
+	}
+	if err := l.server.CheckVersion(fsm.Command{ListBundle: &q.Bundle}); err != nil { // before any server is asked to fetch
 		return info, err
 	}
 	req := syncRequest{Bundle: fsm.Bundle{Digest: d}, Sources: l.sources()}
@@ -77,8 +81,8 @@ func (l *Leader) List(ctx context.Context, q ListRequest) (info sup.BundleInfo, 
 	if err := l.replicate(ctx, req); err != nil {
 		return info, err
 	}
-	err = l.cluster.Commit(ctx, fsm.Command{ListBundle: &q.Bundle}, func() error {
-		ids := l.cluster.VoterIDs()
+	err = l.commit(ctx, fsm.Command{ListBundle: &q.Bundle}, func() error {
+		ids := l.server.VoterIDs()
 		enough := func(h voters.Holdings) bool { return h.Majority(d, ids) }
 		if !enough(l.holdings(ctx, ids, []sup.Digest{d}, enough)) {
 			return &sup.Problem{Code: sup.CodeBusy, Detail: "the servers changed during the upload; try again"}
@@ -97,7 +101,7 @@ func (l *Leader) replicate(ctx context.Context, q syncRequest) error {
 	defer wg.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	ids := l.cluster.VoterIDs()
+	ids := l.server.VoterIDs()
 	results := make(chan error, len(ids))
 	for _, id := range ids {
 		wg.Go(func() { results <- l.push(ctx, l.local.peers.Server(rpc.NodeOf(id)), q) })
@@ -229,14 +233,14 @@ func (l *Leader) holdings(ctx context.Context, ids []raft.ServerID, digests []su
 	return h
 }
 
-// Blocks returns the reason that a change of the servers must wait for bundles, or "".
-func (l *Leader) Blocks(ctx context.Context, m voters.Move) string {
+// blocks returns the reason that a change of the servers must wait for bundles, or "".
+func (l *Leader) blocks(ctx context.Context, m voters.Move) string {
 	var listed []sup.Digest
-	l.cluster.View(func(s *fsm.State) { listed = digestsOf(s.Bundles()) })
+	l.server.View(func(s *fsm.State) { listed = digestsOf(s.Bundles()) })
 	if len(listed) == 0 || m == (voters.Move{}) {
 		return ""
 	}
-	ids := l.cluster.VoterIDs()
+	ids := l.server.VoterIDs()
 	asked := ids
 	if m.Vote != "" {
 		asked = append(slices.Clone(ids), m.Vote)
@@ -252,14 +256,14 @@ func digestsOf(list []*fsm.Bundle) (digests []sup.Digest) {
 }
 
 func (l *Leader) lookup(d sup.Digest) (b *fsm.Bundle) {
-	l.cluster.View(func(s *fsm.State) { b = s.Bundle(d) })
+	l.server.View(func(s *fsm.State) { b = s.Bundle(d) })
 	return b
 }
 
 // sources returns the live servers and then some agents, shuffled to spread the load.
 func (l *Leader) sources() []peers.Server {
 	var servers, agents []peers.Server
-	l.cluster.View(func(s *fsm.State) {
+	l.server.View(func(s *fsm.State) {
 		for n := range s.Nodes() {
 			if at := (peers.Server{Name: n.Name, Addr: n.Addr}); n.Live() && n.Voter {
 				servers = append(servers, at)
@@ -277,7 +281,7 @@ func (l *Leader) sources() []peers.Server {
 // currentUses returns State.BundleUses, at most maxAge old. It requires l.mu.
 func (l *Leader) currentUses(maxAge time.Duration) map[sup.Digest]*fsm.BundleUse {
 	if time.Since(l.usesAt) >= maxAge {
-		l.cluster.View(func(s *fsm.State) {
+		l.server.View(func(s *fsm.State) {
 			l.uses = s.BundleUses()
 			maps.DeleteFunc(l.unpacked, func(name sup.NodeName, _ []sup.Digest) bool { return s.Node(name) == nil || !s.Node(name).Live() })
 		})
@@ -286,18 +290,18 @@ func (l *Leader) currentUses(maxAge time.Duration) map[sup.Digest]*fsm.BundleUse
 	return l.uses
 }
 
-// Plan answers a PlanRequest.
-func (l *Leader) Plan(ctx context.Context, q PlanRequest) (p Plan, err error) {
+// plan answers a PlanRequest.
+func (l *Leader) plan(ctx context.Context, q PlanRequest) (p Plan, err error) {
 	maxAge := min(planInterval, l.local.grace/10)
 	if p.Settled = q.Settle; q.Settle {
 		err = l.settle(ctx)
 	} else if q.Linearizable {
-		maxAge, err = 0, l.cluster.Barrier(ctx)
+		maxAge, err = 0, l.server.Barrier(ctx)
 	}
 	if err != nil {
 		return p, err
 	}
-	if l.cluster.View(func(s *fsm.State) { p.Bundles = s.Bundles() }); len(p.Bundles) == 0 {
+	if l.server.View(func(s *fsm.State) { p.Bundles = s.Bundles() }); len(p.Bundles) == 0 {
 		return p, nil
 	}
 	if q.Only != "" {
@@ -334,16 +338,16 @@ func (l *Leader) Has(node sup.NodeName, d sup.Digest) bool {
 	return slices.Contains(l.unpacked[node], d)
 }
 
-// Describe lists the bundles, newest first.
-func (l *Leader) Describe(ctx context.Context) (all []sup.BundleInfo, err error) {
-	if err := l.cluster.Barrier(ctx); err != nil {
+// describe lists the bundles, newest first.
+func (l *Leader) describe(ctx context.Context, _ struct{}) (all []sup.BundleInfo, err error) {
+	if err := l.server.Barrier(ctx); err != nil {
 		return nil, err
 	}
 	var listed []*fsm.Bundle
-	if l.cluster.View(func(s *fsm.State) { listed = s.Bundles() }); len(listed) == 0 {
+	if l.server.View(func(s *fsm.State) { listed = s.Bundles() }); len(listed) == 0 {
 		return nil, nil
 	}
-	ids := l.cluster.VoterIDs()
+	ids := l.server.VoterIDs()
 	held, unpacked := l.holdings(ctx, ids, digestsOf(listed), nil), map[sup.Digest]int{}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -373,8 +377,8 @@ func describe(b *fsm.Bundle) sup.BundleInfo {
 	return sup.BundleInfo{Digest: b.Digest, Size: b.Size, Entries: b.Entries, UploadedAt: time.Unix(0, b.Wall).UTC()}
 }
 
-// Collect unlists unused bundles periodically until ctx is done.
-func (l *Leader) Collect(ctx context.Context) {
+// collectUnused unlists unused bundles periodically until ctx is done.
+func (l *Leader) collectUnused(ctx context.Context) {
 	const scansPerGrace = 6
 	tick := time.NewTicker(l.local.grace / scansPerGrace)
 	defer tick.Stop()
@@ -392,7 +396,7 @@ func (l *Leader) Collect(ctx context.Context) {
 
 func (l *Leader) collect(ctx context.Context) error {
 	var image *fsm.Image
-	l.cluster.View(func(s *fsm.State) {
+	l.server.View(func(s *fsm.State) {
 		if len(s.Bundles()) > 0 {
 			image = s.Capture()
 		}
@@ -405,5 +409,5 @@ func (l *Leader) collect(ctx context.Context) error {
 		return nil
 	}
 	l.local.log.Info("deleting unused bundles", "bundles", len(unused.Digests))
-	return l.cluster.Commit(ctx, fsm.Command{UnlistBundles: unused}, func() error { return nil })
+	return l.commit(ctx, fsm.Command{UnlistBundles: unused}, nil)
 }

@@ -6,12 +6,13 @@ import (
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // fixedCluster has a state that never changes.
 type fixedCluster struct {
-	Cluster
+	service.Server
 	state *fsm.State
 }
 
@@ -34,7 +35,8 @@ func TestPlanListsSourcesOnlyForNodesThatMayFetch(t *testing.T) {
 			t.Fatalf("command %d: %v", i, p)
 		}
 	}
-	l := NewLeader(&Service{}, fixedCluster{state: state})
+	s := &Service{reports: reports{unpacked: map[sup.NodeName][]sup.Digest{}}}
+	l := s.Leader(fixedCluster{state: state})
 	for name, c := range map[string]struct {
 		q    PlanRequest
 		want bool
@@ -45,7 +47,7 @@ func TestPlanListsSourcesOnlyForNodesThatMayFetch(t *testing.T) {
 		"server":                         {PlanRequest{Node: "n1", Server: true}, true},
 		"lookup of one bundle":           {PlanRequest{Only: d}, true},
 	} {
-		if p, err := l.Plan(t.Context(), c.q); err != nil || (len(p.Sources) > 0) != c.want {
+		if p, err := l.plan(t.Context(), c.q); err != nil || (len(p.Sources) > 0) != c.want {
 			t.Errorf("%s: got the sources %v and %v", name, p.Sources, err)
 		}
 	}

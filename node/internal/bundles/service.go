@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -24,6 +23,8 @@ import (
 	"github.com/supnode/supnode/internal/diskspace"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/service"
+	"github.com/supnode/supnode/node/voters"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -45,20 +46,6 @@ const (
 // DefaultGrace is how long unused bundles, archives and trees are kept.
 const DefaultGrace = time.Hour
 
-// Node is the service's view of the local node.
-type Node interface {
-	// BundlePlan and ListBundle call the methods of the current Leader.
-	BundlePlan(context.Context, PlanRequest) (Plan, error)
-	ListBundle(context.Context, ListRequest) (sup.BundleInfo, error)
-	// ListedBundles reads the local replica. isServer is false if there is none.
-	ListedBundles() (listed []*fsm.Bundle, isServer bool)
-	IsServer(sup.NodeName) bool
-	// LeaseIsLate reports whether a renewal of the node's lease is overdue.
-	LeaseIsLate() bool
-	// IssueTicket returns a ticket with which owner can open one tunnel to serve.
-	IssueTicket(owner sup.NodeName, serve func(net.Conn)) (string, error)
-}
-
 // Config configures a Service.
 type Config struct {
 	StoreDir string
@@ -70,12 +57,15 @@ type Config struct {
 
 // Service is the bundle service of one node.
 type Service struct {
-	node  Node
+	host  *service.Host
 	peers *peers.Client
 	log   hclog.Logger
 	grace time.Duration
 	store *bundle.Store
 	cache *bundle.Cache // nil without exec.uploads
+
+	leaderMethods
+	reports reports
 
 	ctx       context.Context // canceled by Close
 	cancel    context.CancelFunc
@@ -91,11 +81,14 @@ type Service struct {
 }
 
 // New opens the node's store and cache.
-func New(n Node, c Config, p *peers.Client, log hclog.Logger) (_ *Service, err error) {
+func New(h *service.Host, c Config) (_ *Service, err error) {
 	s := &Service{
-		node: n, peers: p, log: log, grace: c.Grace, jobs: map[task]*job{}, failures: map[task]failure{}, starting: map[sup.Digest]int{},
+		host: h, peers: h.Peers, log: h.Log.Named("bundles"), grace: c.Grace,
+		jobs: map[task]*job{}, failures: map[task]failure{}, starting: map[sup.Digest]int{},
 		transfers: make(chan struct{}, maxTransfers), uploads: make(chan struct{}, maxUploads),
 	}
+	s.reports.unpacked, s.reports.prefetching = map[sup.NodeName][]sup.Digest{}, map[sup.NodeName][]sup.Digest{}
+	s.initLeaderMethods()
 	if s.store, err = bundle.OpenStore(c.StoreDir); err != nil {
 		return nil, fmt.Errorf("open the bundle store: %w", err)
 	}
@@ -116,14 +109,25 @@ func New(n Node, c Config, p *peers.Client, log hclog.Logger) (_ *Service, err e
 	return s, nil
 }
 
-// Serve registers the RPC handlers.
-func (s *Service) Serve() {
-	peers.Handle(s.peers.Port, methodOpen, s.serveOpen)
-	peers.Handle(s.peers.Port, methodDiscard, s.serveDiscard)
-	peers.Handle(s.peers.Port, methodSync, s.serveSync)
-	peers.Handle(s.peers.Port, methodHeld, func(_ context.Context, _ sup.NodeName, digests []sup.Digest) (any, error) {
-		return s.held(digests), nil
-	})
+// Hooks returns the service's hooks. They omit Close, which the node must call before it stops Raft.
+func (s *Service) Hooks() service.Hooks {
+	return service.Hooks{
+		Serve: s.serve, Run: s.run,
+		Lead: func(ctx context.Context, server service.Server) { s.Leader(server).collectUnused(ctx) },
+		Blocks: func(ctx context.Context, server service.Server, m voters.Move) string {
+			return s.Leader(server).blocks(ctx, m)
+		},
+		Problems: []service.ProblemKind{service.LocalProblem("bundle", service.Warning, s.Problems)},
+	}
+}
+
+// listedBundles reads the local replica. isServer is false if there is none.
+func (s *Service) listedBundles() (listed []*fsm.Bundle, isServer bool) {
+	server := s.host.Server()
+	if server != nil {
+		server.View(func(state *fsm.State) { listed = state.Bundles() })
+	}
+	return listed, server != nil
 }
 
 // Close cancels all transfers and waits for them.
@@ -156,7 +160,7 @@ func (s *Service) Upload(ctx context.Context, archive io.Reader, want sup.Digest
 		return sup.BundleInfo{}, err
 	}
 	uploader := &peers.Server{Name: s.peers.Name, Addr: s.peers.Port.Advertise()}
-	return s.node.ListBundle(ctx, ListRequest{Bundle: fsm.ListBundle(got), Uploader: uploader})
+	return s.list.Call(ctx, listRequest{Bundle: fsm.ListBundle(got), Uploader: uploader})
 }
 
 // Open opens the archive of a listed bundle, fetching it if it is missing or damaged. It fails with

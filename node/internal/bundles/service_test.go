@@ -10,32 +10,34 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// plannedNode answers every request for a plan alike.
-type plannedNode struct {
-	Node
+// fixedPlan answers every request for a plan alike.
+type fixedPlan struct {
+	*service.LeaderMethod[PlanRequest, Plan]
 	plan Plan
 	err  error
 }
 
-func (n plannedNode) BundlePlan(context.Context, PlanRequest) (Plan, error) { return n.plan, n.err }
+func (n fixedPlan) Call(context.Context, PlanRequest) (Plan, error) { return n.plan, n.err }
 
 func TestOnlyAMissingBundleIsNotRetained(t *testing.T) {
 	d := sup.Digest(sup.DigestPrefix + strings.Repeat("1", 64))
 	for name, c := range map[string]struct {
-		node plannedNode
-		want sup.Code
+		leader fixedPlan
+		want   sup.Code
 	}{
-		"unlisted":  {plannedNode{}, sup.CodeNotRetained},
-		"lost":      {plannedNode{plan: Plan{Bundles: []*fsm.Bundle{{Digest: d}}}}, sup.CodeNotRetained},
-		"no leader": {plannedNode{err: errors.New("no leader")}, sup.CodeNodeUnreachable},
+		"unlisted":  {fixedPlan{}, sup.CodeNotRetained},
+		"lost":      {fixedPlan{plan: Plan{Bundles: []*fsm.Bundle{{Digest: d}}}}, sup.CodeNotRetained},
+		"no leader": {fixedPlan{err: errors.New("no leader")}, sup.CodeNodeUnreachable},
 	} {
-		s, err := New(c.node, Config{StoreDir: t.TempDir()}, &peers.Client{}, hclog.NewNullLogger())
+		s, err := New(&service.Host{Peers: &peers.Client{}, Log: hclog.NewNullLogger()}, Config{StoreDir: t.TempDir()})
 		if err != nil {
 			t.Fatal(err)
 		}
+		s.plan = c.leader
 		_, err = s.Open(t.Context(), d)
 		s.Close()
 		if p, ok := errors.AsType[*sup.Problem](err); !ok || p.Code != c.want {

@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/internal/tunnel"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
+	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -33,20 +34,14 @@ type execRequest struct {
 	By      string              `cbor:"4,keyasint,omitempty"` // the name of the client's token
 }
 
-// IssueTicket accepts one tunnel from owner, and passes it to serve.
-type IssueTicket func(owner sup.NodeName, serve func(net.Conn)) (string, error)
-
 // ServeConsoles registers the RPC handler. If disabled, the node only passes consoles on to others.
-func (s *Service) ServeConsoles(issue IssueTicket, disabled bool) {
+func (s *Service) ServeConsoles(disabled bool) {
 	s.noConsoles = disabled
-	peers.Handle(s.peers.Port, methodExec, func(ctx context.Context, from sup.NodeName, q execRequest) (any, error) {
-		if err := s.cluster.AuthorizeStrictly(ctx, from, sup.RoleOperator); err != nil {
-			return nil, err
-		}
+	service.Handle(s.node, methodExec, service.StrictRole(sup.RoleOperator), func(_ context.Context, from sup.NodeName, q execRequest) (any, error) {
 		if err := s.admitConsole(q); err != nil {
 			return nil, err
 		}
-		return issue(from, func(carrier net.Conn) { s.serveConsole(context.Background(), carrier, from, q) })
+		return s.node.IssueTicket(from, func(carrier net.Conn) { s.serveConsole(context.Background(), carrier, from, q) })
 	})
 }
 

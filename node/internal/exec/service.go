@@ -15,6 +15,7 @@ import (
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/childlog"
 	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -32,12 +33,11 @@ type Cluster interface {
 	NodeAddr(context.Context, sup.NodeName) (string, error)
 	Checkpoint(context.Context, sup.Key) (state []byte, found bool, err error)
 	SaveCheckpoint(context.Context, fsm.Checkpoint) error
-	Authorize(ctx context.Context, from sup.NodeName, needs sup.Role) error
-	AuthorizeStrictly(ctx context.Context, from sup.NodeName, needs sup.Role) error
 }
 
 // Service is the exec service of one node.
 type Service struct {
+	node    *service.Host
 	cluster Cluster
 	logs    *guardian.Logs
 	peers   *peers.Client
@@ -54,29 +54,34 @@ type Service struct {
 	restarts     uint64 // how often the process has restarted in place
 }
 
-// New returns a Service and registers its RPC handlers. restarts is how often the process has
-// restarted in place.
-func New(c Cluster, logs *guardian.Logs, p *peers.Client, dataDir string, restarts uint64, log hclog.Logger) *Service {
-	s := &Service{cluster: c, logs: logs, peers: p, log: log, restarts: restarts, consoles: make(chan struct{}, maxConsoles)}
+// New returns a Service. restarts is how often the process has restarted in place.
+func New(h *service.Host, c Cluster, logs *guardian.Logs, dataDir string, restarts uint64) *Service {
+	s := &Service{node: h, cluster: c, logs: logs, peers: h.Peers, log: h.Log, restarts: restarts, consoles: make(chan struct{}, maxConsoles)}
 	s.host.proc, s.host.dataDir = "/proc", dataDir
-	handle(s, methodLogs, func(ctx context.Context, _ sup.NodeName, q guardian.LogRead) (any, error) {
-		q.Wait = min(q.Wait, childlog.Wait)
-		return s.logs.Read(ctx, q)
-	})
-	handle(s, methodSignal, func(_ context.Context, _ sup.NodeName, q signalRequest) (any, error) {
-		return nil, s.signalLocal(q)
-	})
-	s.serveUsage()
+	s.sampler = &sampler{trees: newTrees(), snapshot: func() []guardian.CommandSnapshot {
+		if r := s.runner.Load(); r != nil {
+			return r.Snapshot()
+		}
+		return nil
+	}}
 	return s
 }
 
-// handle registers a handler that requires the operator role.
-func handle[Q any](s *Service, method string, handler func(context.Context, sup.NodeName, Q) (any, error)) {
-	peers.Handle(s.peers.Port, method, func(ctx context.Context, from sup.NodeName, q Q) (any, error) {
-		if err := s.cluster.Authorize(ctx, from, sup.RoleOperator); err != nil {
-			return nil, err
-		}
-		return handler(ctx, from, q)
+// Hooks returns the service's hooks.
+func (s *Service) Hooks() service.Hooks {
+	return service.Hooks{Serve: s.serve, Run: func(ctx context.Context) { s.sampler.run(ctx, &s.host) }}
+}
+
+func (s *Service) serve() {
+	service.Handle(s.node, methodLogs, service.Role(sup.RoleOperator), func(ctx context.Context, _ sup.NodeName, q guardian.LogRead) (any, error) {
+		q.Wait = min(q.Wait, childlog.Wait)
+		return s.logs.Read(ctx, q)
+	})
+	service.Handle(s.node, methodSignal, service.Role(sup.RoleOperator), func(_ context.Context, _ sup.NodeName, q signalRequest) (any, error) {
+		return nil, s.signalLocal(q)
+	})
+	service.Handle(s.node, methodUsage, service.Role(sup.RoleViewer), func(_ context.Context, _ sup.NodeName, q sup.UsageQuery) (sup.Usage, error) {
+		return s.localUsage(q), nil
 	})
 }
 

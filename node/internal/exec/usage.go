@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -18,24 +17,6 @@ const methodUsage = "usage"
 
 // hostTimeout keeps a list of nodes quick when one of them hangs. Its figures are then left out.
 const hostTimeout = time.Second
-
-func (s *Service) serveUsage() {
-	s.sampler = &sampler{trees: newTrees(), snapshot: func() []guardian.CommandSnapshot {
-		if r := s.runner.Load(); r != nil {
-			return r.Snapshot()
-		}
-		return nil
-	}}
-	peers.Handle(s.peers.Port, methodUsage, func(ctx context.Context, from sup.NodeName, q sup.UsageQuery) (any, error) {
-		if err := s.cluster.Authorize(ctx, from, sup.RoleViewer); err != nil {
-			return nil, err
-		}
-		return s.localUsage(q), nil
-	})
-}
-
-// SampleUsage samples the local commands until ctx is done.
-func (s *Service) SampleUsage(ctx context.Context) { s.sampler.run(ctx, &s.host) }
 
 func (s *Service) localUsage(q sup.UsageQuery) sup.Usage {
 	u := sup.Usage{Nodes: []sup.NodeUsage{{Node: s.peers.Name}}}

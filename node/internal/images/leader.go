@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/node/internal/admission/preflight"
 	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -26,12 +27,15 @@ const (
 	livenessInterval = time.Second
 )
 
-// Leader holds the part of the service that runs on the leader.
+// Leader is the part of the service that runs on the leader.
 type Leader struct {
-	local   *Service
-	view    func(func(*fsm.State))
-	decrypt func(*fsm.Secret) ([]byte, bool)
+	*reports
+	local  *Service
+	server service.Server
+}
 
+// reports is what a leader remembers between calls.
+type reports struct {
 	usesMu sync.Mutex // guards uses and usesAt
 	uses   map[sup.ImageSource]*fsm.BundleUse
 	usesAt time.Time
@@ -48,11 +52,8 @@ type waitingPull struct {
 	image sup.Image
 }
 
-// NewLeader returns the Leader of a server, given access to its state and keys.
-func NewLeader(local *Service, view func(func(*fsm.State)), decrypt func(*fsm.Secret) ([]byte, bool)) *Leader {
-	return &Leader{local: local, view: view, decrypt: decrypt, reported: map[sup.NodeName]podman.Status{}, waiting: map[*waitingPull]bool{},
-		configs: map[sup.Image]sup.ImageConfig{}}
-}
+// Leader returns the service's part on a server.
+func (s *Service) Leader(server service.Server) *Leader { return &Leader{&s.reports, s, server} }
 
 // Pin returns a manifest with the current digest added to every image that has only a tag. It fails
 // unless some node can pull each image.
@@ -65,7 +66,7 @@ func (l *Leader) Pin(ctx context.Context, spec sup.Spec) (sup.Spec, *sup.Problem
 	}
 	var eligible map[sup.ImageSource][]*fsm.Node
 	var all []*fsm.Node
-	l.view(func(s *fsm.State) {
+	l.server.View(func(s *fsm.State) {
 		eligible = nodesByImage(s.Starts(&spec, spec.Creation(), preflight.MaxChildren))
 		all = slices.DeleteFunc(slices.Collect(s.Nodes()), func(n *fsm.Node) bool { return !n.Live() })
 		sources = slices.DeleteFunc(sources, func(source sup.ImageSource) bool { // Apply refuses these
@@ -224,11 +225,11 @@ func (l *Leader) pullOn(ctx context.Context, q pullRequest, n *fsm.Node) (reply 
 	}()
 	ctx, cancel := context.WithTimeout(ctx, podman.PullTimeout)
 	defer cancel()
-	if n.Name == l.local.Peers.Name {
+	if n.Name == l.local.host.Peers.Name {
 		return l.local.pull(ctx, q)
 	}
 	called := make(chan error, 1)
-	go func() { called <- l.local.Peers.Port.Call(ctx, n.Addr, n.Name, methodPull, q, &reply) }()
+	go func() { called <- l.local.host.Peers.Port.Call(ctx, n.Addr, n.Name, methodPull, q, &reply) }()
 	for {
 		select {
 		case err := <-called:
@@ -239,7 +240,7 @@ func (l *Leader) pullOn(ctx context.Context, q pullRequest, n *fsm.Node) (reply 
 		case <-time.After(livenessInterval):
 		}
 		live := false
-		if l.view(func(s *fsm.State) { live = isLive(s, n.Name) }); !live {
+		if l.server.View(func(s *fsm.State) { live = isLive(s, n.Name) }); !live {
 			cancel()
 			<-called
 			return pullReply{Failure: errNodeLost.Error()}
@@ -256,12 +257,12 @@ func (l *Leader) request(source sup.ImageSource) (pullRequest, error) {
 		return q, nil
 	}
 	var stored *fsm.Secret
-	if l.view(func(s *fsm.State) { stored = s.Secret(source.PullSecret) }); stored == nil {
+	if l.server.View(func(s *fsm.State) { stored = s.Secret(source.PullSecret) }); stored == nil {
 		return q, fmt.Errorf("secret %q does not exist; create it with `supnode secrets put %[1]s`", source.PullSecret)
 	}
 	value, ok := stored.Current.Value, true
 	if stored.Current.KeyID != "" {
-		value, ok = l.decrypt(stored)
+		value, ok = l.local.decrypt(stored)
 	}
 	if !ok {
 		return q, fmt.Errorf("the leader lacks the key of secret %q", source.PullSecret)
@@ -275,7 +276,7 @@ func (l *Leader) currentUses(maxAge time.Duration) map[sup.ImageSource]*fsm.Bund
 	l.usesMu.Lock()
 	defer l.usesMu.Unlock()
 	if time.Since(l.usesAt) >= maxAge {
-		l.view(func(s *fsm.State) {
+		l.server.View(func(s *fsm.State) {
 			l.uses = s.ImageUses()
 			l.mu.Lock()
 			defer l.mu.Unlock()
@@ -286,14 +287,14 @@ func (l *Leader) currentUses(maxAge time.Duration) map[sup.ImageSource]*fsm.Bund
 	return l.uses
 }
 
-// Plan answers a PlanRequest. A node gets only the credentials of children that it could be given.
-func (l *Leader) Plan(q PlanRequest) (p Plan) {
+// plan answers a PlanRequest. A node gets only the credentials of children that it could be given.
+func (l *Leader) plan(q PlanRequest) (p Plan) {
 	if s := q.Status; len(s.Stored)+len(s.Pulling)+len(s.Failures) <= maxReported {
 		l.mu.Lock()
 		l.reported[q.Node] = s
 		l.mu.Unlock()
 	}
-	isServer := l.local.Node.IsServer(q.Node)
+	isServer := l.local.host.IsServer(q.Node)
 	p.Lacking = map[sup.Image][]sup.NodeName{}
 	for source, use := range l.currentUses(planInterval) {
 		key := podman.Key(source.Image)
@@ -316,8 +317,8 @@ func (l *Leader) Has(node sup.NodeName, image sup.Image) bool {
 	return slices.Contains(l.reported[node].Stored, podman.Key(image))
 }
 
-// Describe lists the images that are in use, that a rollback would need or that are being pulled.
-func (l *Leader) Describe() []sup.ImageInfo {
+// describe lists the images that are in use, that a rollback would need or that are being pulled.
+func (l *Leader) describe() []sup.ImageInfo {
 	uses := l.currentUses(0)
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -4,16 +4,19 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/supnode/supnode/internal/podman"
+	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // When the leader's host is lost, its successor places the children before any node has reported to it.
 func TestNewLeaderKnowsWhoLacksAnImage(t *testing.T) {
 	const image sup.Image = "registry.example.com/web@sha256:0"
-	key, local := podman.Key(image), &Service{}
+	key, local := podman.Key(image), New(&service.Host{Log: hclog.NewNullLogger()}, nil, 0, nil)
 	local.lastPlan.Store(&Plan{Lacking: map[sup.Image][]sup.NodeName{key: {"n2"}}})
-	l := NewLeader(local, nil, nil)
+	l := local.Leader(nil)
 	if got := l.Lacking(image); !slices.Equal(got, []sup.NodeName{"n2"}) {
 		t.Errorf("before any report, %v lack the image", got)
 	}

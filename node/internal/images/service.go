@@ -8,15 +8,18 @@ package images
 
 import (
 	"context"
-	"fmt"
+	"maps"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/podman"
-	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -50,13 +53,6 @@ type Plan struct {
 	Lacking map[sup.Image][]sup.NodeName `cbor:"3,keyasint,omitempty" since:"5,optional"`
 }
 
-// Node is the service's view of the local node.
-type Node interface {
-	// ImagePlan calls Leader.Plan.
-	ImagePlan(context.Context, PlanRequest) (Plan, error)
-	IsServer(sup.NodeName) bool
-}
-
 // PlanRequest reports a node's images and asks for its plan.
 type PlanRequest struct {
 	Node   sup.NodeName  `cbor:"1,keyasint"`
@@ -65,23 +61,79 @@ type PlanRequest struct {
 
 // Service is the image service of one node.
 type Service struct {
-	Node   Node
 	Engine *podman.Engine // nil if the node runs no containers
-	Peers  *peers.Client
-	Grace  time.Duration // how long unused images are kept
-	Log    hclog.Logger
+	// Containers returns the containers of the running commands. The node sets it once its runner knows those
+	// that it has taken over.
+	Containers func() map[podman.ID]bool
 
+	host    *service.Host
+	log     hclog.Logger
+	grace   time.Duration
+	decrypt func(*fsm.Secret) ([]byte, bool)
+
+	plan     *service.LeaderMethod[PlanRequest, Plan]
+	describe *service.LeaderMethod[struct{}, []sup.ImageInfo]
 	lastPlan atomic.Pointer[Plan]
+	reports  reports
 }
 
-// Serve registers the RPC handler.
-func (s *Service) Serve() {
-	peers.Handle(s.Peers.Port, methodPull, func(ctx context.Context, from sup.NodeName, q pullRequest) (any, error) {
-		if !s.Node.IsServer(from) {
-			return nil, fmt.Errorf("node %s is not a server known to node %s", from, s.Peers.Name)
-		}
+// New returns a Service that keeps unused images for grace, and reads pull secrets with decrypt.
+func New(h *service.Host, engine *podman.Engine, grace time.Duration, decrypt func(*fsm.Secret) ([]byte, bool)) *Service {
+	s := &Service{Engine: engine, host: h, log: h.Log.Named("images"), grace: grace, decrypt: decrypt, reports: reports{
+		reported: map[sup.NodeName]podman.Status{}, waiting: map[*waitingPull]bool{}, configs: map[sup.Image]sup.ImageConfig{},
+	}}
+	// A plan holds credentials.
+	s.plan = service.NewLeaderMethod(h, "image.plan", service.NamedNode(func(q PlanRequest) sup.NodeName { return q.Node }),
+		func(_ context.Context, server service.Server, q PlanRequest) (Plan, error) {
+			return s.Leader(server).plan(q), nil
+		}).Since(feature.Bundles, "bundles")
+	s.describe = service.NewLeaderMethod(h, "image.describe", service.Role(sup.RoleViewer),
+		func(_ context.Context, server service.Server, _ struct{}) ([]sup.ImageInfo, error) {
+			return s.Leader(server).describe(), nil
+		}).Since(feature.Bundles, "images")
+	return s
+}
+
+// Hooks returns the service's hooks.
+func (s *Service) Hooks() service.Hooks {
+	hooks := service.Hooks{Serve: s.serve, Problems: []service.ProblemKind{service.LocalProblem("image", service.Warning, s.failedPulls)}}
+	if s.Engine != nil {
+		hooks.Run, hooks.Close = s.run, s.close
+	}
+	return hooks
+}
+
+func (s *Service) serve() {
+	s.plan.Serve()
+	s.describe.Serve()
+	service.Handle(s.host, methodPull, service.ServersOnly, func(ctx context.Context, _ sup.NodeName, q pullRequest) (pullReply, error) {
 		return s.pull(ctx, q), nil
 	})
+}
+
+// close removes the node's containers, whose processes must be dead.
+func (s *Service) close() {
+	s.Engine.Close()
+	if s.Containers != nil {
+		s.Engine.SweepAll()
+	}
+}
+
+// Describe lists the images that are in use or are being pulled.
+func (s *Service) Describe(ctx context.Context) ([]sup.ImageInfo, error) {
+	return s.describe.Call(ctx, struct{}{})
+}
+
+// FetchPlan polls the leader for the node's plan.
+func (s *Service) FetchPlan(ctx context.Context, q PlanRequest) (Plan, error) {
+	return s.plan.Poll(ctx, q)
+}
+
+func (s *Service) failedPulls() []string {
+	if s.Engine == nil {
+		return nil
+	}
+	return slices.Sorted(maps.Values(s.Engine.Status().Failures))
 }
 
 func (s *Service) pull(ctx context.Context, q pullRequest) pullReply {
@@ -92,8 +144,14 @@ func (s *Service) pull(ctx context.Context, q pullRequest) pullReply {
 	return pullReply{Digest: image.Digest, Config: &image.Config}
 }
 
-// Run keeps the node's images in line with the leader's plan until ctx is done.
-func (s *Service) Run(ctx context.Context) {
+// run keeps the node's images in line with the leader's plan, and removes stray containers, until ctx is done.
+func (s *Service) run(ctx context.Context) {
+	if _, err := s.Engine.Path(); err != nil {
+		s.host.Log.Warn("exec.containers is set, but containers cannot run", "reason", err)
+	}
+	var sweeper sync.WaitGroup
+	defer sweeper.Wait()
+	sweeper.Go(func() { s.Engine.RunSweeper(ctx, s.Containers) })
 	tick := time.NewTicker(planInterval)
 	defer tick.Stop()
 	for collected := time.Now(); ; {
@@ -102,18 +160,18 @@ func (s *Service) Run(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		plan, err := s.Node.ImagePlan(ctx, PlanRequest{s.Peers.Name, s.Engine.Status()})
+		plan, err := s.FetchPlan(ctx, PlanRequest{s.host.Peers.Name, s.Engine.Status()})
 		if err == nil {
 			s.lastPlan.Store(&Plan{Lacking: plan.Lacking})
 		}
 		for _, q := range plan.Pull {
 			s.Engine.Prefetch(q.Image, q.Credentials)
 		}
-		if err == nil && time.Since(collected) >= min(collectInterval, s.Grace) {
-			collected, err = time.Now(), s.Engine.Collect(ctx, plan.Keep, s.Grace)
+		if err == nil && time.Since(collected) >= min(collectInterval, s.grace) {
+			collected, err = time.Now(), s.Engine.Collect(ctx, plan.Keep, s.grace)
 		}
 		if err != nil && ctx.Err() == nil {
-			s.Log.Debug("cannot update images", "error", err)
+			s.log.Debug("cannot update images", "error", err)
 		}
 	}
 }

@@ -87,22 +87,6 @@ func (c *Client) BackgroundPause() time.Duration {
 	return least + rand.N(1+least)
 }
 
-// Handle registers a typed RPC handler.
-func Handle[Q any](port *rpc.Port, method string, handler func(context.Context, sup.NodeName, Q) (any, error)) {
-	port.Handle(method, Typed(handler))
-}
-
-// Typed returns a handler that decodes the request for another.
-func Typed[Q any](handler func(context.Context, sup.NodeName, Q) (any, error)) rpc.Handler {
-	return func(ctx context.Context, from sup.NodeName, body []byte) (any, error) {
-		var req Q
-		if err := rpc.Decode(body, &req); err != nil {
-			return nil, err
-		}
-		return handler(ctx, from, req)
-	}
-}
-
 // Describe explains a failed call to an operator.
 func Describe(err error) string {
 	var refused *rpc.RefusedError

@@ -56,7 +56,7 @@ func startServers(t *testing.T, leader func(server sup.NodeName) sup.NodeName, a
 		p.SetRelaying(relaying)
 		p.SetLeader(func() (sup.NodeName, string, bool) { return leader(name), "", leader(name) == name })
 		p.OnSync(func(*rpc.SyncConn) { <-t.Context().Done() })
-		peers.Handle(p, peers.MethodWho, func(context.Context, sup.NodeName, peers.WhoRequest) (any, error) {
+		p.Handle(peers.MethodWho, func(context.Context, sup.NodeName, []byte) (any, error) {
 			asked()
 			return peers.WhoReply{Leader: leader(name)}, nil
 		})

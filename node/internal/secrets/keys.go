@@ -1,4 +1,3 @@
-// Package secrets holds the keys of secrets.key_file and decides which of them the leader uses.
 package secrets
 
 import (
@@ -177,8 +176,8 @@ func (k *Keys) Rekey(s *fsm.Secret, others []Voter) (*fsm.Secret, *sup.Problem) 
 	return &next, nil
 }
 
-// Problem explains which of the keys in use this server lacks, or returns "".
-func (k *Keys) Problem(inUse []string) string {
+// describeMissing explains which of the keys in use this server lacks, or returns "".
+func (k *Keys) describeMissing(inUse []string) string {
 	missing := Missing(inUse, k.IDs())
 	if len(missing) == 0 {
 		return ""
@@ -196,4 +195,10 @@ func (k *Keys) Successor(others []Voter, inUse []string) (best sup.NodeName) {
 		}
 	}
 	return best
+}
+
+// KeyMissing returns the problem for a value that the leader cannot decrypt.
+func KeyMissing(what, id string, leader sup.NodeName) *sup.Problem {
+	return &sup.Problem{Code: sup.CodeConflict, Detail: fmt.Sprintf(
+		"%s is encrypted with key %s, which the leader %s lacks; add the key to secrets.key_file, or put the secret again", what, id, leader)}
 }

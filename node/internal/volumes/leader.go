@@ -8,43 +8,32 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // maxUsers bounds sup.VolumeInfo.Users.
 const maxUsers = 100
 
-// Cluster is the leader's view of the state.
-type Cluster interface {
-	View(func(*fsm.State))
-	// Barrier waits until the state is current, and fails on any node but the leader.
-	Barrier(context.Context) error
-	// Propose commits a command and reports whether its preconditions held.
-	Propose(context.Context, fsm.Command) (bool, error)
+// leader is the part of the service that decides on which copies a child starts.
+type leader struct {
+	*Service
+	server service.Server
 }
 
-// Leader decides on which copies a child starts.
-type Leader struct {
-	Cluster Cluster
-	Peers   *peers.Client
-
-	binding sync.Mutex // held from a decision to its commit, so that a group is not bound on two nodes
-}
-
-// OpenRequest asks for the volumes of an incarnation.
-type OpenRequest struct {
+// openRequest asks for the volumes of an incarnation.
+type openRequest struct {
 	User   sup.Key         `cbor:"1,keyasint"`
 	Inc    sup.Incarnation `cbor:"2,keyasint"`
 	Node   sup.NodeName    `cbor:"3,keyasint"`
-	Staged []fsm.Volume    `cbor:"4,keyasint,omitempty"` // new copies, with the versions from OpenReply.Stage
+	Staged []fsm.Volume    `cbor:"4,keyasint,omitempty"` // new copies, with the versions from openReply.Stage
 }
 
-// OpenReply has the committed bindings, unless the node must ask again.
-type OpenReply struct {
+// openReply has the committed bindings, unless the node must ask again.
+type openReply struct {
 	Bound []fsm.Volume `cbor:"1,keyasint,omitempty"`
 	Stage []fsm.Volume `cbor:"2,keyasint,omitempty"` // the volumes that need a new copy first
 	Wait  string       `cbor:"3,keyasint,omitempty"` // why nothing can be decided yet
@@ -72,20 +61,20 @@ func (s stray) String() string {
 }
 
 // survey has the live nodes retire the copies that were replaced, and collects what they hold.
-func (l *Leader) survey(ctx context.Context, n sup.Name) (*census, error) {
-	if err := l.Cluster.Barrier(ctx); err != nil {
+func (l leader) survey(ctx context.Context, n sup.Name) (*census, error) {
+	if err := l.server.Barrier(ctx); err != nil {
 		return nil, err
 	}
 	q := surveyRequest{Supervisor: n}
 	var nodes []*fsm.Node
-	l.Cluster.View(func(s *fsm.State) {
+	l.server.View(func(s *fsm.State) {
 		q.Volumes, nodes = s.Volumes(n), slices.DeleteFunc(slices.Collect(s.Nodes()), func(n *fsm.Node) bool { return !n.Live() })
 	})
 	replies := peers.FanOut(nodes, func(n *fsm.Node) *surveyReply {
-		ctx, cancel := context.WithTimeout(ctx, 2*l.Peers.CallTimeout())
+		ctx, cancel := context.WithTimeout(ctx, 2*l.peers.CallTimeout())
 		defer cancel()
 		var reply surveyReply
-		if err := l.Peers.Port.Call(ctx, n.Addr, n.Name, methodSurvey, q, &reply); err != nil && !peers.IsUnsupported(err) {
+		if err := l.peers.Port.Call(ctx, n.Addr, n.Name, methodSurvey, q, &reply); err != nil && !peers.IsUnsupported(err) {
 			return nil
 		}
 		return &reply
@@ -184,47 +173,47 @@ func (c *census) ambiguity(v fsm.Volume) string {
 	return ""
 }
 
-// Open decides on the copies of a child's volumes and commits that. An unbound name adopts its only copy,
+// openVolumes decides on the copies of a child's volumes and commits that. An unbound name adopts its only copy,
 // or gets the one that the child's node has staged.
-func (l *Leader) Open(ctx context.Context, q OpenRequest) (OpenReply, error) {
+func (l leader) openVolumes(ctx context.Context, q openRequest) (openReply, error) {
 	for _, v := range q.Staged {
 		if err := checkID(v.Copy); err != nil {
-			return OpenReply{}, err
+			return openReply{}, err
 		}
 	}
 	c, err := l.survey(ctx, fsm.VolumeKey(q.User.Supervisor, "").Supervisor)
 	if err != nil {
-		return OpenReply{}, err
+		return openReply{}, err
 	}
 	l.binding.Lock()
 	defer l.binding.Unlock()
-	var reply OpenReply
-	l.Cluster.View(func(s *fsm.State) { reply, err = c.decide(s, q) })
+	var reply openReply
+	l.server.View(func(s *fsm.State) { reply, err = c.decide(s, q) })
 	if err != nil || len(reply.Bound) == 0 {
 		return reply, err
 	}
-	ok, err := l.Cluster.Propose(ctx, fsm.Command{OpenVolumes: &fsm.OpenVolumes{User: q.User, Inc: q.Inc, Volumes: reply.Bound}})
-	l.Cluster.View(func(s *fsm.State) {
+	ok, err := l.server.Propose(ctx, service.Proposal{Command: fsm.Command{OpenVolumes: &fsm.OpenVolumes{User: q.User, Inc: q.Inc, Volumes: reply.Bound}}})
+	l.server.View(func(s *fsm.State) {
 		for i, want := range reply.Bound {
 			reply.Bound[i] = s.Volume(want.Key)
 			ok = ok && reply.Bound[i].Copy == want.Copy
 		}
 	})
 	if !ok || reply.Wait != "" {
-		return OpenReply{Wait: cmp.Or(reply.Wait, "the child or its volumes have changed")}, err
+		return openReply{Wait: cmp.Or(reply.Wait, "the child or its volumes have changed")}, err
 	}
 	return reply, err
 }
 
 // decide returns the reply to a request, in which Bound has yet to be committed. If Wait is also set,
 // Bound has only adoptions, which may send the child to another node.
-func (c *census) decide(s *fsm.State, q OpenRequest) (reply OpenReply, err error) {
+func (c *census) decide(s *fsm.State, q openRequest) (reply openReply, err error) {
 	user := s.Child(q.User)
 	if user == nil || user.Inc != q.Inc || user.Node != q.Node {
 		return reply, conflict("%s is no longer placed on %s", q.User, q.Node)
 	}
 	if why := s.VolumeHandover(user); why != "" {
-		return OpenReply{Wait: why}, nil
+		return openReply{Wait: why}, nil
 	}
 	var adopted []fsm.Volume
 	for _, k := range fsm.VolumesOf(q.User.Supervisor, user.Spec) {
@@ -240,7 +229,7 @@ func (c *census) decide(s *fsm.State, q OpenRequest) (reply OpenReply, err error
 			continue
 		}
 		if why := c.blindSpot(s); why != "" {
-			return OpenReply{Wait: fmt.Sprintf("volume %s is not created or adopted while %s", k, why)}, nil
+			return openReply{Wait: fmt.Sprintf("volume %s is not created or adopted while %s", k, why)}, nil
 		}
 		staged := slices.IndexFunc(q.Staged, func(w fsm.Volume) bool { return w.Key == k && w.Version == v.Version })
 		switch found := c.candidates(v); {
@@ -255,10 +244,10 @@ func (c *census) decide(s *fsm.State, q OpenRequest) (reply OpenReply, err error
 		}
 	}
 	if len(adopted) > 0 {
-		return OpenReply{Bound: adopted, Wait: "a volume was just adopted"}, nil
+		return openReply{Bound: adopted, Wait: "a volume was just adopted"}, nil
 	}
 	if why := s.VolumeRestriction(user, s.Node(q.Node)); why != "" {
-		return OpenReply{}, conflict("%s", why)
+		return openReply{}, conflict("%s", why)
 	}
 	if len(reply.Stage) > 0 {
 		reply.Bound = nil
@@ -266,19 +255,19 @@ func (c *census) decide(s *fsm.State, q OpenRequest) (reply OpenReply, err error
 	return reply, nil
 }
 
-// ListRequest selects one volume, or all if it is zero.
-type ListRequest struct {
+// listRequest selects one volume, or all if it is zero.
+type listRequest struct {
 	Only sup.Key `cbor:"1,keyasint"`
 }
 
-// List describes the volumes that have a binding, a copy or a user, or else the one that q selects.
-func (l *Leader) List(ctx context.Context, q ListRequest) (list []sup.VolumeInfo, err error) {
+// listVolumes describes the volumes that have a binding, a copy or a user, or else the one that q selects.
+func (l leader) listVolumes(ctx context.Context, q listRequest) (list []sup.VolumeInfo, err error) {
 	n := q.Only.Supervisor
 	c, err := l.survey(ctx, n)
 	if err != nil {
 		return nil, err
 	}
-	l.Cluster.View(func(s *fsm.State) {
+	l.server.View(func(s *fsm.State) {
 		users := map[sup.Key][]fsm.VolumeUser{}
 		for k := range c.copies {
 			users[k] = nil

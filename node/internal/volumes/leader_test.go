@@ -63,7 +63,7 @@ func (w world) report(id sup.ChildID, kind fsm.ReportKind) {
 // refusal returns why a child cannot open its volumes, given the reply of n1 to a survey.
 func (w world) refusal(id sup.ChildID, survey *surveyReply) string {
 	c := w.Child(sup.Key{Supervisor: "app", Child: id})
-	reply, err := newCensus([]*fsm.Node{w.Node("n1")}, []*surveyReply{survey}).decide(w.State, OpenRequest{User: c.Key, Inc: c.Inc, Node: c.Node})
+	reply, err := newCensus([]*fsm.Node{w.Node("n1")}, []*surveyReply{survey}).decide(w.State, openRequest{User: c.Key, Inc: c.Inc, Node: c.Node})
 	if err != nil {
 		return err.Error()
 	}
@@ -76,7 +76,7 @@ func TestMissingCopyIsNotOpened(t *testing.T) {
 	w.do(fsm.Command{BindVolume: &fsm.BindVolume{Volume: fsm.Volume{Key: data, Node: "n1", Copy: "aaaaaaaaaaaa"}}})
 	w.apply("db")
 	db := w.Child(sup.Key{Supervisor: "app", Child: "db"})
-	c, q := newCensus([]*fsm.Node{w.Node("n1")}, []*surveyReply{{}}), OpenRequest{User: db.Key, Inc: db.Inc, Node: db.Node}
+	c, q := newCensus([]*fsm.Node{w.Node("n1")}, []*surveyReply{{}}), openRequest{User: db.Key, Inc: db.Inc, Node: db.Node}
 	if reply, err := c.decide(w.State, q); len(reply.Bound) != 1 {
 		t.Errorf("a copy that was bound during the survey is refused: %v", err)
 	}
@@ -132,7 +132,7 @@ func TestHiddenCopyDoesNotBecomeAnEmptyVolume(t *testing.T) {
 
 func TestStagedIDsAreValidated(t *testing.T) {
 	for _, id := range []string{"", "../x", "aaaaaaaaaaaa.retired"} {
-		_, err := new(Leader).Open(t.Context(), OpenRequest{Staged: []fsm.Volume{{Key: data, Copy: id}}})
+		_, err := new(leader).openVolumes(t.Context(), openRequest{Staged: []fsm.Volume{{Key: data, Copy: id}}})
 		if !strings.Contains(fmt.Sprint(err), "is not the ID of a copy") {
 			t.Errorf("%q: %v", id, err)
 		}

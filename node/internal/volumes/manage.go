@@ -14,12 +14,22 @@ import (
 // An operator's command reads a volume, does its work, and then commits fsm.BindVolume with the version that
 // it read. Every start of a user changes the version, so these commands need no lock.
 
+// List describes the volumes that have a binding, a copy or a user.
+func (s *Service) List(ctx context.Context) ([]sup.VolumeInfo, error) {
+	return s.list.Call(ctx, listRequest{})
+}
+
+func (s *Service) commitBinding(ctx context.Context, v fsm.Volume) error {
+	_, err := s.host.Do(ctx, fsm.Command{BindVolume: &fsm.BindVolume{Volume: v}}, "")
+	return err
+}
+
 // lookUp describes one volume. It has only its name if nothing is known about it.
 func (s *Service) lookUp(ctx context.Context, k sup.Key) (sup.VolumeInfo, error) {
 	if err := checkKey(k); err != nil {
 		return sup.VolumeInfo{}, err
 	}
-	list, err := s.node.ListVolumes(ctx, ListRequest{k})
+	list, err := s.list.Call(ctx, listRequest{k})
 	if err != nil {
 		return sup.VolumeInfo{}, err
 	}
@@ -52,7 +62,7 @@ func (s *Service) rebind(ctx context.Context, info sup.VolumeInfo, to sup.Volume
 			v.Retired = append(v.Retired, held.ID)
 		}
 	}
-	if err := s.node.BindVolume(ctx, v); err != nil {
+	if err := s.commitBinding(ctx, v); err != nil {
 		return info, err
 	}
 	info, err := s.lookUp(ctx, v.Key) // its survey renames the copies
@@ -102,7 +112,7 @@ func (s *Service) Remove(ctx context.Context, k sup.Key, id string) (remaining s
 		return "", notFound(k, "no node that answers has a copy %.100q of volume %s", id, k)
 	}
 	v.Retired = []string{id}
-	if err := s.node.BindVolume(ctx, v); err != nil || held == nil {
+	if err := s.commitBinding(ctx, v); err != nil || held == nil {
 		return info.Node, err
 	}
 	if info, err = s.lookUp(ctx, k); err != nil || info.Copy == id {

@@ -43,9 +43,9 @@ func (s *Service) Current(k sup.Key) (dir string) {
 
 // Open implements guardian.Volumes.
 func (s *Service) Open(ctx context.Context, u guardian.VolumeUser) (map[sup.ChildID]string, error) {
-	q := OpenRequest{User: u.Key, Inc: u.Inc, Node: s.peers.Name}
+	q := openRequest{User: u.Key, Inc: u.Inc, Node: s.peers.Name}
 	for giveUp := time.Now().Add(openLeases * time.Duration(s.peers.Lease().TTL)); ; {
-		reply, err := s.node.OpenVolumes(ctx, q)
+		reply, err := s.open.Call(ctx, q)
 		var p *sup.Problem
 		switch {
 		case errors.As(err, &p) && p.Code == sup.CodeConflict:

@@ -6,9 +6,12 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -79,22 +82,24 @@ func TestOwnersOfVolumes(t *testing.T) {
 	wantOwner(t, filepath.Dir(dir), 0, 0o711)
 }
 
-// scriptedLeader answers each OpenRequest from the current record.
+// scriptedLeader answers each openRequest from the current record.
 type scriptedLeader struct {
-	Node
 	record fsm.Volume
 }
 
-func (l *scriptedLeader) OpenVolumes(context.Context, OpenRequest) (OpenReply, error) {
+func (*scriptedLeader) Serve() {}
+
+func (l *scriptedLeader) Call(context.Context, openRequest) (openReply, error) {
 	if l.record.Copy == "" {
-		return OpenReply{Stage: []fsm.Volume{l.record}}, nil
+		return openReply{Stage: []fsm.Volume{l.record}}, nil
 	}
-	return OpenReply{Bound: []fsm.Volume{l.record}}, nil
+	return openReply{Bound: []fsm.Volume{l.record}}, nil
 }
 
 func TestSlowerOfTwoFirstUsersGetsTheCopyOfTheFaster(t *testing.T) {
 	leader := &scriptedLeader{record: fsm.Volume{Key: data}}
-	s := New(leader, t.TempDir(), &peers.Client{Name: "n1"}, nil)
+	s := New(&service.Host{Peers: &peers.Client{Name: "n1"}, Log: hclog.NewNullLogger()}, t.TempDir())
+	s.open = leader
 	s.peers.SetLease(fsm.Lease{})
 	faster := stageAt(t, s.store, 0)
 	slower := guardian.VolumeUser{Initial: func(sup.ChildID) (string, int, int, error) {

@@ -11,12 +11,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
+	"sync"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -35,48 +37,55 @@ type surveyReply struct {
 	Others  []localCopy `cbor:"3,keyasint,omitempty"` // those in the directories of other nodes
 }
 
-// Node is the service's view of the local node.
-type Node interface {
-	// OpenVolumes and ListVolumes call the methods of Leader.
-	OpenVolumes(context.Context, OpenRequest) (OpenReply, error)
-	ListVolumes(context.Context, ListRequest) ([]sup.VolumeInfo, error)
-	BindVolume(context.Context, fsm.Volume) error
-
-	IsServer(sup.NodeName) bool
-	Authorize(ctx context.Context, from sup.NodeName, needs sup.Role) error
-	NodeAddr(context.Context, sup.NodeName) (string, error)
-	IssueTicket(owner sup.NodeName, serve func(net.Conn)) (string, error)
-}
-
 // Service is the volume service of one node.
 type Service struct {
-	node  Node
+	host  *service.Host
 	peers *peers.Client
 	log   hclog.Logger
 	store *store
+
+	open interface {
+		Serve()
+		Call(context.Context, openRequest) (openReply, error)
+	}
+	list    *service.LeaderMethod[listRequest, []sup.VolumeInfo]
+	binding sync.Mutex // held by the leader from a decision to its commit, so that a group is not bound on two nodes
 }
 
 // New returns a Service. root is exec.volumes, or "" if the node holds no volumes.
-func New(node Node, root string, p *peers.Client, log hclog.Logger) *Service {
-	return &Service{node, p, log, newStore(root, p.Name)}
+func New(h *service.Host, root string) *Service {
+	s := &Service{host: h, peers: h.Peers, log: h.Log.Named("volumes"), store: newStore(root, h.Peers.Name)}
+	s.open = service.NewLeaderMethod(h, "volume.open", service.NamedNode(func(q openRequest) sup.NodeName { return q.Node }),
+		func(ctx context.Context, server service.Server, q openRequest) (openReply, error) {
+			return leader{s, server}.openVolumes(ctx, q)
+		})
+	s.list = service.NewLeaderMethod(h, "volume.list", service.Role(sup.RoleViewer),
+		func(ctx context.Context, server service.Server, q listRequest) ([]sup.VolumeInfo, error) {
+			return leader{s, server}.listVolumes(ctx, q)
+		}).Since(feature.Volumes, "named volumes")
+	return s
+}
+
+// Hooks returns the service's hooks.
+func (s *Service) Hooks() service.Hooks {
+	return service.Hooks{
+		Serve: s.serve, Run: s.emptyTrash,
+		Lead:     func(ctx context.Context, server service.Server) { leader{s, server}.watch(ctx) },
+		Problems: []service.ProblemKind{{Kind: "volume", Severity: service.Critical, Scope: service.Surveyed, Find: s.blockedVolumes}},
+	}
 }
 
 func newStore(root string, node sup.NodeName) *store {
 	return &store{root: root, node: node, dirty: make(chan struct{}, 1), seen: map[sup.Key]uint64{}}
 }
 
-// Serve registers the RPC handlers.
-func (s *Service) Serve() {
-	peers.Handle(s.peers.Port, methodSurvey, func(_ context.Context, from sup.NodeName, q surveyRequest) (any, error) {
-		if !s.node.IsServer(from) {
-			return nil, fmt.Errorf("node %s is not a server known to node %s", from, s.peers.Name)
-		}
+func (s *Service) serve() {
+	s.open.Serve()
+	s.list.Serve()
+	service.Handle(s.host, methodSurvey, service.ServersOnly, func(_ context.Context, _ sup.NodeName, q surveyRequest) (surveyReply, error) {
 		return s.store.survey(q), nil
 	})
-	peers.Handle(s.peers.Port, methodCopy, func(ctx context.Context, from sup.NodeName, q copyRequest) (any, error) {
-		if err := s.node.Authorize(ctx, from, sup.RoleAdmin); err != nil {
-			return nil, err
-		}
+	service.Handle(s.host, methodCopy, service.StrictRole(sup.RoleAdmin), func(_ context.Context, from sup.NodeName, q copyRequest) (string, error) {
 		ticket, err := s.serveCopy(from, q)
 		return ticket, s.localProblem(err)
 	})
@@ -100,8 +109,8 @@ func (s *store) survey(q surveyRequest) (reply surveyReply) {
 	return reply
 }
 
-// Run deletes discarded copies until ctx is done.
-func (s *Service) Run(ctx context.Context) {
+// emptyTrash deletes discarded copies until ctx is done.
+func (s *Service) emptyTrash(ctx context.Context) {
 	for s.store.root != "" {
 		if err := s.store.emptyTrash(); err != nil {
 			s.log.Warn("cannot delete a discarded copy of a volume", "error", err)

@@ -109,7 +109,7 @@ func (s *Service) serveCopy(from sup.NodeName, q copyRequest) (ticket string, er
 	if err != nil || !q.Export && !q.Import {
 		return "", err
 	}
-	return s.node.IssueTicket(from, func(conn net.Conn) {
+	return s.host.IssueTicket(from, func(conn net.Conn) {
 		defer conn.Close()
 		l := newLink(conn)
 		if q.Export {
@@ -130,7 +130,7 @@ func (s *Service) serveCopy(from sup.NodeName, q copyRequest) (ticket string, er
 
 // callHolder sends a request to a node, and opens the tunnel if there is one.
 func (s *Service) callHolder(ctx context.Context, n sup.NodeName, q copyRequest) (net.Conn, error) {
-	addr, err := s.node.NodeAddr(ctx, n)
+	addr, err := s.host.NodeAddr(ctx, n)
 	if err != nil {
 		return nil, err
 	}

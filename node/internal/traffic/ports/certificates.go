@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/node/internal/traffic/certs"
 	"github.com/supnode/supnode/node/internal/traffic/proxy"
 	sup "github.com/supnode/supnode/supervisor"
@@ -245,4 +246,32 @@ func (r *Router) Collect(out chan<- prometheus.Metric) {
 			out <- prometheus.MustNewConstMetric(descExpiry, prometheus.GaugeValue, float64(held[route.Secret].Expires), route.Host)
 		}
 	}
+}
+
+// checkCertificate refuses a new value of a secret that a route could not serve.
+func (r *Router) checkCertificate(_ context.Context, server service.Server, req *service.Request) *sup.Problem {
+	var name string
+	var value []byte
+	switch cmd := &req.Command; {
+	case req.Retry:
+	case cmd.PutSecret != nil:
+		name, value = cmd.PutSecret.Name, cmd.PutSecret.Value
+	case cmd.RevertSecret != nil:
+		server.View(func(state *fsm.State) {
+			if x := state.Secret(cmd.RevertSecret.Name); x != nil && x.Previous != nil {
+				name = x.Name
+				value, _ = r.keys.Value(&fsm.Secret{Name: name, Current: *x.Previous}) // package secrets reports a missing key
+			}
+		})
+	}
+	if _, managed := fsm.ACMEHost(name); value == nil || managed {
+		return nil
+	}
+	if hosts := r.CertificateHosts(name); len(hosts) > 0 {
+		if _, err := certs.Parse(value, hosts...); err != nil {
+			return &sup.Problem{Code: sup.CodeConflict, Name: name, Detail: fmt.Sprintf(
+				"the route of %s cannot use this value of secret %q: %s; nothing was changed", hosts[0], name, err)}
+		}
+	}
+	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/internal/request"
+	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/node/internal/traffic/proxy"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -41,14 +42,29 @@ type Publisher struct {
 	binds map[sup.ListenAddr]error // the result of the latest attempt to listen
 }
 
-// Publish registers the handlers for published ports. Besides loopback, ports may listen on the
-// addresses in allow. The caller must call Run.
+// Publish returns the node's Publisher. Besides loopback, ports may listen on the addresses in allow.
 func (s *Service) Publish(source Source, allow []netip.Prefix, m *proxy.Manager) *Publisher {
 	p := &Publisher{Service: s, Proxy: m, source: source, allow: allow, binds: map[sup.ListenAddr]error{}}
 	p.table.init()
-	p.registerHandlers()
 	s.publisher.Store(p)
 	return p
+}
+
+// Hooks returns the hooks for forwarding and for published ports.
+func (p *Publisher) Hooks() service.Hooks {
+	return service.Hooks{
+		Serve: func() {
+			p.serveTunnels()
+			p.registerHandlers()
+		},
+		Run: p.Run, Metrics: p.Proxy,
+		Problems: []service.ProblemKind{
+			service.LocalProblem("proxy_down", service.Critical, func() []string { down, _ := p.Proxy.Problems(time.Now()); return []string{down} }),
+			service.LocalProblem("proxy_failed", service.Warning, func() []string { _, failed := p.Proxy.Problems(time.Now()); return []string{failed} }),
+			service.StateProblem(p.host, "no_backend", service.Warning, idleListeners),
+			{Kind: "port", Severity: service.Critical, Scope: service.Surveyed, Find: p.closedPorts},
+		},
+	}
 }
 
 // Run keeps the table of services, the listeners and the proxy up to date until ctx is done.

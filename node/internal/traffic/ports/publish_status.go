@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -33,15 +34,12 @@ type portStatus struct {
 
 func (p *Publisher) registerHandlers() {
 	// Every member needs the table in order to serve ports, whatever its role.
-	p.peers.Port.HandleLongPoll(methodServices, peers.Typed(func(ctx context.Context, _ sup.NodeName, known tableVersion) (any, error) {
+	service.HandleLongPoll(p.host, methodServices, service.AnyMember, func(ctx context.Context, _ sup.NodeName, known tableVersion) (any, error) {
 		ctx, cancel := context.WithTimeout(ctx, tableWait)
 		defer cancel()
 		return p.table.await(ctx, known), nil
-	}))
-	peers.Handle(p.peers.Port, methodPorts, func(ctx context.Context, from sup.NodeName, addrs []sup.ListenAddr) (any, error) {
-		if err := p.cluster.Authorize(ctx, from, sup.RoleViewer); err != nil {
-			return nil, err
-		}
+	})
+	service.Handle(p.host, methodPorts, service.Role(sup.RoleViewer), func(_ context.Context, _ sup.NodeName, addrs []sup.ListenAddr) (any, error) {
 		return p.localStatus(addrs[:min(len(addrs), maxPortsAsked)]), nil
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/internal/mux"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
@@ -49,7 +50,7 @@ func TestTableNeverGoesBack(t *testing.T) {
 
 func TestAgentsWaitingForTableLeaveRoomForOtherCalls(t *testing.T) {
 	server := openPort(t, "n1")
-	p := &Publisher{Service: &Service{peers: &peers.Client{Name: "n1", Port: server}}}
+	p := &Publisher{Service: New(&service.Host{Peers: &peers.Client{Name: "n1", Port: server}}, nil)}
 	p.table.init()
 	p.registerHandlers()
 	started, release := make(chan struct{}), make(chan struct{})

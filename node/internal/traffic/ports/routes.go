@@ -19,6 +19,7 @@ import (
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/secrets"
+	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/node/internal/traffic/proxy"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -33,6 +34,7 @@ const challengeWait = 10 * time.Second
 type RouteConfig struct {
 	HTTP, HTTPS string // HOST:PORT
 	Trusted     []netip.Prefix
+	ACME        ACMEConfig
 }
 
 // Router opens the listeners of routes, and gives the proxy their certificates.
@@ -61,21 +63,34 @@ func (s *webSocket) neededBy(t *table, node sup.NodeName) bool {
 	})
 }
 
-// Route registers the handlers for routes. The caller must call Run.
+// Route returns the node's Router.
 func (p *Publisher) Route(config RouteConfig, keys *secrets.Keys) *Router {
 	r := &Router{Publisher: p, config: config, keys: keys,
 		sockets: [2]webSocket{{Listener: proxy.HTTPListener, addr: config.HTTP}, {Listener: proxy.HTTPSListener, addr: config.HTTPS}}}
-	peers.Handle(p.peers.Port, methodCertificates, func(_ context.Context, from sup.NodeName, names []string) (any, error) {
-		return r.readCertificates(from, names), nil
-	})
-	peers.Handle(p.peers.Port, methodRoutes, func(ctx context.Context, from sup.NodeName, host string) (any, error) {
-		if err := p.cluster.Authorize(ctx, from, sup.RoleViewer); err != nil {
-			return nil, err
-		}
-		return r.status(host), nil
-	})
 	r.setCertificates(nil)
 	return r
+}
+
+// Hooks returns the hooks for routes. Prepare reads the values of secrets, so it must run before they are
+// encrypted.
+func (r *Router) Hooks() service.Hooks {
+	return service.Hooks{
+		Serve: r.serve, Run: r.Run, Lead: r.issueCertificates, Prepare: r.checkCertificate, Metrics: r,
+		Problems: []service.ProblemKind{
+			{Kind: "route_certificate", Severity: service.Warning, Scope: service.Cluster, Find: r.routeCertificates},
+			{Kind: "port", Severity: service.Critical, Scope: service.Surveyed, Find: r.closedRouteListeners},
+		},
+	}
+}
+
+func (r *Router) serve() {
+	// A node gets the private keys only of the routes that it serves.
+	service.Handle(r.host, methodCertificates, service.AnyMember, func(_ context.Context, from sup.NodeName, names []string) (any, error) {
+		return r.readCertificates(from, names), nil
+	})
+	service.Handle(r.host, methodRoutes, service.Role(sup.RoleViewer), func(_ context.Context, _ sup.NodeName, host string) (any, error) {
+		return r.status(host), nil
+	})
 }
 
 // Run keeps the listeners and the certificates up to date until ctx is done.

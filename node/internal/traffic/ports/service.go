@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -27,11 +28,11 @@ type Cluster interface {
 	Replicas(ctx context.Context, set sup.Key, stale bool) ([]sup.ChildInfo, error)
 	HasLeader() bool
 	NodeAddr(context.Context, sup.NodeName) (string, error)
-	Authorize(ctx context.Context, from sup.NodeName, needs sup.Role) error
 }
 
 // Service forwards the connections of one node.
 type Service struct {
+	host    *service.Host
 	cluster Cluster
 	peers   *peers.Client
 	life    *lifetime.Lifetime
@@ -50,23 +51,12 @@ type Service struct {
 	stopAccepting context.CancelFunc
 }
 
-// New returns a Service and registers its RPC handlers.
-func New(c Cluster, p *peers.Client, life *lifetime.Lifetime, log hclog.Logger) *Service {
-	s := &Service{cluster: c, peers: p, life: life, log: log, tunnels: newTunnels(),
+// New returns a Service.
+func New(h *service.Host, c Cluster) *Service {
+	s := &Service{host: h, cluster: c, peers: h.Peers, life: h.Life, log: h.Log, tunnels: newTunnels(),
 		forwarded: make(chan struct{}, maxForwarded())}
 	s.accepting, s.stopAccepting = context.WithCancel(context.Background())
-	s.serveTunnels()
 	return s
-}
-
-// handle registers a handler that requires the operator role.
-func handle[Q any](s *Service, method string, handler func(context.Context, sup.NodeName, Q) (any, error)) {
-	peers.Handle(s.peers.Port, method, func(ctx context.Context, from sup.NodeName, q Q) (any, error) {
-		if err := s.cluster.Authorize(ctx, from, sup.RoleOperator); err != nil {
-			return nil, err
-		}
-		return handler(ctx, from, q)
-	})
 }
 
 // SetRunner gives the service access to the local commands.

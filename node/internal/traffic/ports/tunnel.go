@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
+	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/node/internal/traffic/proxy"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -126,14 +127,14 @@ func (t *tunnels) track(abort func()) (untrack func()) {
 }
 
 func (s *Service) serveTunnels() {
-	handle(s, methodConnect, func(ctx context.Context, from sup.NodeName, q connectRequest) (any, error) {
+	service.Handle(s.host, methodConnect, service.Role(sup.RoleOperator), func(ctx context.Context, from sup.NodeName, q connectRequest) (any, error) {
 		conn, err := s.dialCommand(ctx, (*guardian.Runner).Dial, q)
 		if err != nil {
 			return nil, err
 		}
 		return s.tunnels.issue(from, s.peers.Port.Timeout(ticketTTL), func(through net.Conn) { s.logTunnelError(tunnel.Carry(conn, through)) }, func() { conn.Close() })
 	})
-	handle(s, methodForward, func(_ context.Context, from sup.NodeName, q connectRequest) (any, error) {
+	service.Handle(s.host, methodForward, service.Role(sup.RoleOperator), func(_ context.Context, from sup.NodeName, q connectRequest) (any, error) {
 		dial := func(ctx context.Context, _ func(any) error) (mux.Upstream, error) {
 			return s.piped(s.dialCommand(ctx, (*guardian.Runner).Dial, q))
 		}

@@ -1,0 +1,78 @@
+package secrets
+
+import (
+	"context"
+	"crypto/subtle"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/node/internal/service"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A generated secret that nothing names is deleted once it is secretGrace old, which leaves time for
+// the apply that it was created for.
+const (
+	secretGrace         = time.Hour
+	secretSweepInterval = 10 * time.Minute
+)
+
+// answer answers a PutSecret that has an owner with the name of a secret that holds the value.
+func (s *Service) answer(ctx context.Context, server service.Server, req service.Request) (*fsm.Outcome, error) {
+	if req.Command.PutSecret == nil || req.Command.PutSecret.Name != "" {
+		return nil, nil
+	}
+	if err := server.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	put := *req.Command.PutSecret
+	var stored []*fsm.Secret
+	server.View(func(state *fsm.State) {
+		stored, put.Name = slices.Collect(state.Secrets()), state.NextSecret(put.Owner)
+	})
+	for _, x := range stored {
+		if x.Owner != put.Owner {
+			continue
+		}
+		if value, err := s.Value(x); err == nil && subtle.ConstantTimeCompare(value, put.Value) == 1 {
+			return &fsm.Outcome{Secret: x.Name}, nil
+		}
+	}
+	switch {
+	case put.DryRun:
+		return &fsm.Outcome{Secret: fsm.PendingSecret(put.Owner)}, nil
+	case req.Retry: // Apply would repeat an outcome that is not about put.Name
+		return nil, &sup.Problem{Code: sup.CodeConflict, Detail: fmt.Sprintf("no secret of %s has the value; try again with a new Idempotency-Key", put.Owner)}
+	}
+	req.Command.PutSecret = &put
+	outcome, err := server.Execute(ctx, req.Envelope)
+	outcome.Secret = put.Name
+	return &outcome, err
+}
+
+// expire deletes the generated secrets that nothing names, until ctx is done.
+func (s *Service) expire(ctx context.Context, server service.Server) {
+	for poll.Sleep(ctx, secretSweepInterval) && ctx.Err() == nil {
+		var image *fsm.Image
+		server.View(func(state *fsm.State) {
+			for x := range state.Secrets() {
+				if x.Owner != "" {
+					image = state.Capture()
+					return
+				}
+			}
+		})
+		if image == nil {
+			continue
+		}
+		for _, name := range image.UnusedSecrets(time.Now().Add(-secretGrace).UnixNano()) {
+			// Apply refuses if a supervisor has named the secret since.
+			if _, err := s.host.Do(ctx, fsm.Command{DeleteSecret: &fsm.DeleteSecret{Name: name}}, ""); err != nil {
+				s.host.Log.Debug("cannot delete an unused secret", "secret", name, "error", err)
+			}
+		}
+	}
+}

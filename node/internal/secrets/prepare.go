@@ -1,0 +1,55 @@
+package secrets
+
+import (
+	"context"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/node/internal/service"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// keyReloadWait lets the servers notice a key file that has just been changed.
+const keyReloadWait = 3 * time.Second
+
+// prepare encrypts the value of a put or a rekey, and refuses to revert to a value that the leader cannot
+// decrypt.
+func (s *Service) prepare(ctx context.Context, server service.Server, r *service.Request) (p *sup.Problem) {
+	switch cmd := &r.Command; {
+	case cmd.RevertSecret != nil && !r.Retry:
+		if x := lookUp(server, cmd.RevertSecret.Name); x != nil && x.Previous != nil && s.Lacks(x.Previous.KeyID) {
+			p = KeyMissing("the previous value of secret "+x.Name, x.Previous.KeyID, s.host.Peers.Name)
+		}
+	case cmd.RekeySecret != nil:
+		p = s.prepareRekey(ctx, server, r)
+	case cmd.PutSecret != nil:
+		var inUse []string
+		var storedHash []byte // an earlier attempt may be applied while the voters are asked
+		others := s.votersKeys(ctx, server)
+		server.View(func(state *fsm.State) { inUse, storedHash = state.SecretKeys(), state.RequestHash(cmd.Request.Key) })
+		*cmd, p = s.Encrypt(*cmd, others, inUse, storedHash)
+	}
+	return p
+}
+
+// prepareRekey replaces a client's RekeySecret by one with the new ciphertexts.
+func (s *Service) prepareRekey(ctx context.Context, server service.Server, r *service.Request) (p *sup.Problem) {
+	rekey := &fsm.RekeySecret{Name: r.Command.RekeySecret.Name}
+	r.Command.RekeySecret = rekey
+	stored := lookUp(server, rekey.Name)
+	if stored == nil || r.Retry {
+		return nil // Apply answers
+	}
+	giveUp := time.Now().Add(keyReloadWait)
+	_ = poll.Until(ctx, func() (bool, error) { // p holds the last failure
+		rekey.Next, p = s.Rekey(stored, s.votersKeys(ctx, server))
+		return p == nil || time.Now().After(giveUp), nil
+	})
+	return p
+}
+
+func lookUp(server service.Server, name string) (x *fsm.Secret) {
+	server.View(func(state *fsm.State) { x = state.Secret(name) })
+	return x
+}

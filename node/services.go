@@ -1,0 +1,140 @@
+package node
+
+import (
+	"context"
+	"sync"
+
+	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/admission/preflight"
+	"github.com/supnode/supnode/node/internal/bundles"
+	"github.com/supnode/supnode/node/internal/consensus/election"
+	"github.com/supnode/supnode/node/internal/exec"
+	"github.com/supnode/supnode/node/internal/images"
+	"github.com/supnode/supnode/node/internal/secrets"
+	"github.com/supnode/supnode/node/internal/service"
+	"github.com/supnode/supnode/node/internal/traffic/ports"
+	"github.com/supnode/supnode/node/internal/traffic/proxy"
+	"github.com/supnode/supnode/node/internal/volumes"
+	"github.com/supnode/supnode/node/voters"
+)
+
+// services holds the features of a node. CONTRIBUTING.md explains how to add one.
+type services struct {
+	host  *service.Host
+	hooks []service.Hooks // the list of openServices
+
+	secrets   *secrets.Service
+	bundles   *bundles.Service
+	images    *images.Service
+	volumes   *volumes.Service
+	commands  *exec.Service
+	ports     *ports.Service
+	publisher *ports.Publisher
+	routes    *ports.Router
+	proxy     *proxy.Manager
+}
+
+// openServices constructs and lists the services. It must run before the node can become a server.
+func (n *Node) openServices(h *inplace.Handover) (err error) {
+	if n.secrets, err = secrets.New(n.host, n.cfg.Secrets.KeyFile); err != nil {
+		return err
+	}
+	if err := n.openPorts(h); err != nil {
+		return err
+	}
+	if err := n.openBundles(h); err != nil {
+		return err
+	}
+	engine, err := n.containerEngine()
+	if err != nil {
+		return err
+	}
+	n.images = images.New(n.host, engine, bundleGrace, n.secrets.Decrypt)
+	n.volumes = volumes.New(n.host, n.cfg.volumeRoot())
+	n.commands = exec.New(n.host, adapter{n}, n.logs, n.cfg.DataDir, n.publisher.Restarts())
+	n.preflight = preflight.New(n.commands, guardian.Deny(n.cfg.Exec.DenyEnv).Forbids, n.bundles.UnpackFailure, n.peers, n.log)
+	n.preflight.StopLimit = n.cfg.ShutdownTimeout
+
+	n.hooks = []service.Hooks{
+		{Prepare: resolveScale},
+		{Prepare: prepareSettings},
+		{Problems: n.ownProblemKinds()},
+		n.commands.Hooks(),
+		n.publisher.Hooks(),
+		n.routes.Hooks(), // before secrets, which encrypts the certificates that routes must check
+		n.bundles.Hooks(),
+		n.secrets.Hooks(),
+		n.images.Hooks(),
+		n.volumes.Hooks(),
+	}
+	if n.cfg.testService != nil {
+		n.hooks = append(n.hooks, n.cfg.testService(n.host))
+	}
+	return nil
+}
+
+// electionConfig returns what the leader needs of the node and its services.
+func (s *server) electionConfig() election.Config {
+	n := s.node
+	return election.Config{
+		Clock: n.clock, CheckStarts: n.unfitStarts, Selectors: n.cfg.Selectors, Settings: n.cfg.settings(), Exit: n.cfg.Exit,
+		BeforeBootstrap: n.recovery.AwaitForeignLeases,
+		WhileLeader:     s.whileLeader,
+		Decrypt:         n.secrets.Decrypt,
+		LackImage:       n.images.Leader(s).Lacking,
+		Mutant:          n.cfg.mutant,
+	}
+}
+
+// serveServices registers the methods and the metrics of the services.
+func (n *Node) serveServices() {
+	for _, hooks := range n.hooks {
+		if hooks.Serve != nil {
+			hooks.Serve()
+		}
+		if hooks.Metrics != nil {
+			n.metrics.registry.MustRegister(hooks.Metrics)
+		}
+	}
+}
+
+// runServices starts the loops of the services, which end with ctx.
+func (n *Node) runServices(ctx context.Context) {
+	for _, hooks := range n.hooks {
+		if hooks.Run != nil {
+			n.tasks.Go(func() { hooks.Run(ctx) })
+		}
+	}
+}
+
+func (n *Node) closeServices() {
+	for _, hooks := range n.hooks {
+		if hooks.Close != nil {
+			hooks.Close()
+		}
+	}
+}
+
+// whileLeader runs the background work of a leader until ctx is done.
+func (s *server) whileLeader(ctx context.Context, lead *election.Leadership) {
+	var wg sync.WaitGroup
+	wg.Go(func() { s.time.Run(ctx, lead.Driver.SetTime) })
+	for _, hooks := range s.node.hooks {
+		if hooks.Lead != nil {
+			wg.Go(func() { hooks.Lead(ctx, s) })
+		}
+	}
+	s.members.Lead(ctx, lead)
+	wg.Wait()
+}
+
+// blocks returns the first reason of a service why a change of the servers must wait, or "".
+func (s *server) blocks(ctx context.Context, m voters.Move) (why string) {
+	for _, hooks := range s.node.hooks {
+		if hooks.Blocks != nil && why == "" {
+			why = hooks.Blocks(ctx, s, m)
+		}
+	}
+	return why
+}
