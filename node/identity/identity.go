@@ -72,7 +72,7 @@ func Open(ctx context.Context, o Options) (*Identity, error) {
 	if err := i.admit(o.Name); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	i.identifyInstance()
+	i.identifyInstance(o.Locked != nil)
 	return i, nil
 }
 

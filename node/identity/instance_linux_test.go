@@ -37,6 +37,32 @@ func TestP5InstanceChangesWithBootAndFile(t *testing.T) {
 	}
 }
 
+func TestP5RestartInPlaceKeepsInstanceWithoutBootID(t *testing.T) {
+	defer func(was string) { bootIDFile = was }(bootIDFile)
+	bootIDFile = filepath.Join(t.TempDir(), "hidden")
+	o := Options{Dir: filepath.Join(t.TempDir(), "data"), Name: "n1"}
+	start := func() uint64 {
+		t.Helper()
+		id, err := Open(t.Context(), o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer id.Close()
+		return id.Instance()
+	}
+	first := start()
+	var err error
+	if o.Locked, err = os.OpenFile(filepath.Join(o.Dir, File), os.O_RDWR, 0); err != nil {
+		t.Fatal(err)
+	}
+	if start() != first {
+		t.Error("a restart in place changed the instance")
+	}
+	if o.Locked = nil; start() == first {
+		t.Error("a new process, which may run on a clone, has the same instance")
+	}
+}
+
 func TestP5RefusedCopyStartsOnlyAfterAdopt(t *testing.T) {
 	o := Options{Dir: filepath.Join(t.TempDir(), "data"), Name: "n1"}
 	id, err := Open(t.Context(), o)

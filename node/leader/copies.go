@@ -15,11 +15,12 @@ func (m *Machine) displaces(v *member, instance uint64) bool {
 
 // answerInUse answers a Register that would displace another instance. After a reboot, the session
 // just times out. A holder that still renews it a whole TTL after the newcomer connected is running,
-// so one of the two is a copy.
+// so one of the two is a copy, unless the holder itself is asking: without a boot ID, earlier releases
+// changed their instance in a restart in place.
 func (m *Machine) answerInUse(s *stream, v *member, r *fsm.Register) {
 	m.cold.rebooted = m.cold.rebooted || v.session.Seq <= m.cold.newest
 	a := &lease.Registered{Nonce: r.Nonce, Current: v.session, InUse: true, CannotResume: r.Resumes}
-	if v.renewed > s.opened+m.st.Lease().TTL {
+	if v.stream != s && v.renewed > s.opened+m.st.Lease().TTL {
 		a.Refused = fmt.Sprintf("node %s is already running at %s", v.name, m.st.Node(v.name).Addr)
 	}
 	m.send(s, lease.ToAgent{Registered: a})

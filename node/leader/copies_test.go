@@ -77,3 +77,15 @@ func TestP5CopyIsRefusedWhileOriginalRenews(t *testing.T) {
 		}
 	}
 }
+
+func TestP5HolderIsNotACopyOfItself(t *testing.T) {
+	w := withInstance(t, 1)
+	w.stream["n2"] = w.connect(2, w.session["n2"]) // it restarted in place without a boot ID
+	for range 2 {
+		w.run(2 * second)
+		w.renew("n2", second)
+		w.settle()
+	}
+	a := w.registerInstance(w.stream["n2"], 2)
+	w.want(a.InUse && a.Refused == "", "the holder of the session got %+v", a)
+}
