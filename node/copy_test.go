@@ -33,6 +33,11 @@ func TestP5CopyOfLiveNodeIsRefused(t *testing.T) {
 		if _, err := identity.Adopt(cfg.DataDir); err != nil {
 			t.Fatal(err)
 		}
+		first, err := identity.Open(t.Context(), identity.Options{Dir: cfg.DataDir}) // a start that ended before the check
+		if err != nil {
+			t.Fatal(err)
+		}
+		first.Close()
 		c.start(name)
 		c.ready()
 

@@ -66,18 +66,18 @@ func (n *Node) checkConfiguredServers(ctx context.Context) {
 
 // checkNotCopied fails if this server's Raft ID is in use at one of the server's addresses. It runs
 // before Raft starts, because the other servers would vote for a copy as they do for the original (P5).
+// It runs at every start, because the original may have been unreachable at an earlier one.
 func (n *Node) checkNotCopied(ctx context.Context) error {
-	if n.id.SameInstance() {
-		return nil
-	}
-	for _, addr := range n.peers.Book.Addrs(n.cfg.Name) {
+	ctx, cancel := context.WithTimeout(ctx, n.peers.CallTimeout())
+	defer cancel()
+	addrs := n.peers.Book.Addrs(n.cfg.Name)
+	inUse := peers.FanOut(addrs, func(addr string) bool {
 		var who peers.WhoReply
-		ctx, cancel := context.WithTimeout(ctx, n.peers.CallTimeout())
-		err := n.port.Call(ctx, addr, n.cfg.Name, peers.MethodWho, peers.WhoRequest{Node: n.cfg.Name}, &who)
-		cancel()
-		if err == nil && who.Raft == n.peers.ID() && who.Log > 0 { // this process reports no log yet
-			return n.id.MarkCopy(fmt.Sprintf("node %s is already running at %s", n.cfg.Name, addr))
-		}
+		err := n.port.CallNamesake(ctx, addr, peers.MethodWho, peers.WhoRequest{Node: n.cfg.Name}, &who)
+		return err == nil && who.Raft == n.peers.ID() && who.Log > 0 // this process reports no log yet
+	})
+	if i := slices.Index(inUse, true); i >= 0 {
+		return n.id.MarkCopy(fmt.Sprintf("node %s is already running at %s", n.cfg.Name, addrs[i]))
 	}
 	return nil
 }
@@ -118,6 +118,7 @@ func (n *Node) learnServers(ctx context.Context) {
 			n.life.Fatal(err)
 			return
 		}
+		_ = n.id.SetKnownHosts(n.port.KnownHosts()) // only a hint; the next round tries again
 		if servers, differ := n.serversDiffer(); differ && fmt.Sprint(servers) != logged {
 			logged = fmt.Sprint(servers)
 			n.log.Warn("cluster.servers in the config file is not up to date; using the cluster's current servers", "file", n.cfg.serverNames(), "now", servers)

@@ -45,8 +45,9 @@ type redirect struct {
 
 // target is a node at an address.
 type target struct {
-	addr string
-	to   sup.NodeName
+	addr     string
+	to       sup.NodeName
+	namesake bool // see CallNamesake
 }
 
 // errCancelled means that the caller canceled before anything was sent.
@@ -59,12 +60,23 @@ var errStale = errors.New("connection is closed")
 const idleCaller = time.Minute
 
 // Call invokes method on node to at addr and decodes the response into resp, which may be nil. If
-// ctx has no deadline, DefaultCallTimeout applies.
+// ctx has no deadline, DefaultCallTimeout applies. If to is this node, addr is ignored.
 //
 // A *supervisor.Problem or *NotLeader from the handler is returned unchanged. An error wrapping
 // ErrOutcomeUnknown means that the request was sent and may have been executed. Any other local
 // error means that it was not sent.
 func (p *Port) Call(ctx context.Context, addr string, to sup.NodeName, method string, req, resp any) error {
+	return p.call(ctx, target{addr: addr, to: to}, method, req, resp)
+}
+
+// CallNamesake is like a Call to this node, but dials addr. A copy or a replacement of the node may
+// answer there.
+func (p *Port) CallNamesake(ctx context.Context, addr, method string, req, resp any) error {
+	return p.call(ctx, target{addr: addr, to: p.cfg.Node, namesake: true}, method, req, resp)
+}
+
+func (p *Port) call(ctx context.Context, t target, method string, req, resp any) error {
+	addr, to := t.addr, t.to
 	select {
 	case p.calls <- struct{}{}:
 		defer func() { <-p.calls }()
@@ -83,7 +95,7 @@ func (p *Port) Call(ctx context.Context, addr string, to sup.NodeName, method st
 	}
 	var r *response
 	for try := 1; ; try++ {
-		cl, err := p.caller(ctx, target{addr, to})
+		cl, err := p.caller(ctx, t)
 		if err != nil {
 			return fmt.Errorf("call %s: %w", method, err)
 		}
@@ -181,7 +193,7 @@ func (p *Port) caller(ctx context.Context, t target) (*caller, error) {
 
 // run dials, then reads responses until the connection ends.
 func (cl *caller) run() {
-	c, err := cl.port.dial(cl.port.ctx, cl.target.addr, cl.target.to, classCall)
+	c, err := cl.port.dialWith(cl.port.ctx, cl.target.addr, cl.target.to, greeting{Class: classCall, namesake: cl.target.namesake})
 	if err != nil {
 		cl.retire()
 		cl.err = err

@@ -6,6 +6,9 @@
 // a proxy or at a new address. With TLS, both ends prove their names with a certificate from the
 // cluster CA. Without TLS, a port uses only loopback addresses unless Config.Insecure is set.
 //
+// A port reaches its own node at its listener, whatever address the caller gives. It remembers the
+// addresses of host names, and uses them while the name servers are slow or down.
+//
 // Every dial, handshake, write and call has a deadline. Queues, frames and connection counts are
 // bounded, and Close waits for all goroutines. The package does not interpret payloads, track the
 // leader or retry requests.

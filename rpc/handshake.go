@@ -80,6 +80,8 @@ type greeting struct {
 	Wait time.Duration `cbor:"132,keyasint,omitempty"`
 	// For tunnels: the dialer can detach the socket.
 	Detach bool `cbor:"133,keyasint,omitempty"`
+
+	namesake bool // the target is another process with this node's name; not sent
 }
 
 // reply answers a greeting.
@@ -300,19 +302,18 @@ func (p *Port) tlsFailed(c *conn, from string, err error) {
 	}
 }
 
-// dial opens a connection of the given class to node to at addr.
-func (p *Port) dial(ctx context.Context, addr string, to sup.NodeName, cl class) (*conn, error) {
-	return p.dialWith(ctx, addr, to, greeting{Class: cl})
-}
-
 // dialWith connects over the current route to a node.
 func (p *Port) dialWith(ctx context.Context, addr string, to sup.NodeName, g greeting) (*conn, error) {
 	g.Via = p.route(to)
 	return p.connect(ctx, addr, to, g)
 }
 
-// connect opens a connection, through g.Via if that is set, and performs the handshake.
+// connect opens a connection, through g.Via if that is set, and performs the handshake. A node reaches
+// itself at its listener, because its advertised address may work only from outside, as behind NAT.
 func (p *Port) connect(ctx context.Context, addr string, to sup.NodeName, g greeting) (_ *conn, err error) {
+	if to == p.cfg.Node && !g.namesake && g.Server == g.As { // another Raft ID is another disk (B0)
+		addr, g.Via = p.listener.Addr().String(), ""
+	}
 	ctx, cancel := context.WithTimeout(ctx, p.HandshakeTimeout()+g.Wait)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()

@@ -34,7 +34,7 @@ func (p *Port) HandshakeTimeout() time.Duration {
 // Ping measures one round trip to a node, excluding connection setup. Unlike the kernel's estimate,
 // it includes proxies and relays.
 func (p *Port) Ping(ctx context.Context, addr string, to sup.NodeName) (time.Duration, error) {
-	cl, err := p.caller(ctx, target{addr, to})
+	cl, err := p.caller(ctx, target{addr: addr, to: to})
 	if err != nil {
 		return 0, err
 	}

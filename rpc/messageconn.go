@@ -41,7 +41,7 @@ func newMessageConn(c *conn, peer sup.NodeName) *MessageConn {
 // DialMessages opens a message stream to node to, at addr. ctx and the handshake timeout bound only
 // the dial.
 func (p *Port) DialMessages(ctx context.Context, addr string, to sup.NodeName) (*MessageConn, error) {
-	c, err := p.dial(ctx, addr, to, classMessage)
+	c, err := p.dialWith(ctx, addr, to, greeting{Class: classMessage})
 	if err != nil {
 		return nil, err
 	}

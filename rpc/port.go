@@ -57,6 +57,10 @@ type Config struct {
 	Listener  net.Listener // in place of Listen; the port closes it
 	Advertise string       // address that other nodes dial; default: the listen address
 
+	// KnownHosts is the result of Port.KnownHosts in an earlier process. With it, the port reaches the
+	// other nodes even if it starts while no name server answers.
+	KnownHosts map[string]string
+
 	TLS      *TLSFiles // nil = plain text: loopback addresses only, unless Insecure
 	Insecure bool      // plain text to and from any address
 
@@ -80,6 +84,7 @@ type Port struct {
 	listener  net.Listener
 	tls       *credentials // nil = plain text
 	advertise string
+	names     *hostDialer
 	lineage   atomic.Pointer[Lineage]
 	relaying  atomic.Pointer[Relaying]
 	ttl, rtt  atomic.Int64 // see SetTiming
@@ -169,6 +174,7 @@ func Open(cfg Config) (*Port, error) {
 		}
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
+	p.names = newHostDialer(p)
 	p.listener = cfg.Listener
 	if p.listener == nil {
 		l, err := listen(cfg, p.log)

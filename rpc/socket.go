@@ -48,7 +48,7 @@ func (p *Port) dialSocket(ctx context.Context, addr string, to sup.NodeName) (ne
 	}
 	dial := p.cfg.Dial
 	if dial == nil {
-		dial = dialTCP
+		dial = p.names.dialContext
 	}
 	raw, err := dial(ctx, "tcp", addr)
 	if err != nil {
@@ -110,7 +110,6 @@ func MaxFiles() int {
 	return int(r.Cur)
 }
 
-// dialTCP is the default for Config.Dial.
 func dialTCP(ctx context.Context, network, addr string) (net.Conn, error) {
 	d := net.Dialer{KeepAliveConfig: keepAlive}
 	return d.DialContext(ctx, network, addr)

@@ -1,7 +1,9 @@
 package identity
 
 import (
+	"encoding/json"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"strconv"
 	"time"
@@ -50,6 +52,24 @@ func (i *Identity) SetRequiresTokens(required bool) error {
 		return nil
 	}
 	return i.saveSetting("tokens", strconv.FormatBool(required))
+}
+
+// KnownHosts returns the saved addresses of the host names of other nodes.
+func (i *Identity) KnownHosts() (hosts map[string]string) {
+	_ = json.Unmarshal([]byte(i.setting("hosts")), &hosts) // without them, the names are looked up
+	return hosts
+}
+
+// SetKnownHosts saves the addresses of host names.
+func (i *Identity) SetKnownHosts(hosts map[string]string) error {
+	if maps.Equal(hosts, i.KnownHosts()) {
+		return nil
+	}
+	text, err := json.Marshal(hosts)
+	if err != nil {
+		return err
+	}
+	return i.saveSetting("hosts", string(text))
 }
 
 // setting returns "" if the value is unknown or unreadable.

@@ -192,11 +192,11 @@ func (r *Router) dial(ctx context.Context, a attempt, wait time.Duration, result
 // directRoutes returns every address at which the leader might be found.
 func (r *Router) directRoutes() (all []route) {
 	for _, s := range r.peers.Book.All() {
+		addrs := r.peers.Book.Addrs(s.Name)
 		if s.Name == r.peers.Name {
-			all = append(all, route{to: s.Name, addr: r.peers.Port.Addr().String()})
-			continue
+			addrs = []string{""} // the port needs no address for its own node, so one attempt is enough
 		}
-		for _, addr := range r.peers.Book.Addrs(s.Name) {
+		for _, addr := range addrs {
 			all = append(all, route{to: s.Name, addr: addr})
 		}
 	}

@@ -124,9 +124,6 @@ func (m *Manager) verifyPeers(ctx context.Context) {
 
 // resolve returns the addresses of a server.
 func (m *Manager) resolve(server raft.ServerAddress) []string {
-	if raft.ServerID(server) == m.peers.ID() {
-		return []string{m.peers.Port.Addr().String()}
-	}
 	addrs := m.peers.Book.Addrs(rpc.NodeOf(server))
 	if len(addrs) == 0 { // a new server may campaign before its address book is filled
 		m.replica.FSM.View(func(s *fsm.State) {
