@@ -39,10 +39,7 @@ func (l *Leader) delete(ctx context.Context, d sup.Digest) (remaining []sup.Node
 	failures := peers.FanOut(nodes, func(n *fsm.Node) error {
 		ctx, cancel := context.WithTimeout(ctx, own.Port.Timeout(stallTimeout))
 		defer cancel()
-		switch {
-		case n.Name == own.Name:
-			return l.local.discard(ctx, d)
-		case !n.Live():
+		if !n.Live() && n.Name != own.Name {
 			return errors.New("it is down")
 		}
 		return own.Port.Call(ctx, n.Addr, n.Name, methodDiscard, d, new(struct{}))

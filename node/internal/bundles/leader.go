@@ -128,13 +128,8 @@ func (l *Leader) push(ctx context.Context, to peers.Server, q syncRequest) error
 	s := l.local
 	for progress, since := int64(-1), time.Now(); time.Since(since) < stallTimeout; {
 		var reply syncReply
-		var err error
 		callCtx, cancel := context.WithTimeout(ctx, s.peers.Port.Timeout(stallTimeout))
-		if to.Name == s.peers.Name {
-			reply, err = s.sync(callCtx, q), ctx.Err()
-		} else {
-			err = s.peers.Port.Call(callCtx, to.Addr, to.Name, methodSync, q, &reply)
-		}
+		err := s.peers.Port.Call(callCtx, to.Addr, to.Name, methodSync, q, &reply)
 		switch cancel(); {
 		case err != nil:
 			return fmt.Errorf("%s: %s", to.Name, peers.Describe(err))
@@ -209,9 +204,7 @@ func (l *Leader) holdings(ctx context.Context, ids []raft.ServerID, digests []su
 	for _, id := range ids {
 		wg.Go(func() {
 			var reply heldReply
-			if name := rpc.NodeOf(id); name == p.Name {
-				reply = l.local.held(digests)
-			} else if p.Port.Call(ctx, p.Book.Addr(name), name, methodHeld, digests, &reply) != nil {
+			if name := rpc.NodeOf(id); p.Port.Call(ctx, p.Book.Addr(name), name, methodHeld, digests, &reply) != nil {
 				replies <- heldReply{}
 				return
 			}

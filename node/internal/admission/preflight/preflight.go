@@ -168,13 +168,7 @@ func (c *Checker) queryNodes(ctx context.Context, starts []fsm.Start) (map[sup.N
 	defer cancel()
 	batches := slices.Collect(maps.Values(of))
 	answers := peers.FanOut(batches, func(q *batch) (r Reply) {
-		var err error
-		if q.node.Name == c.peers.Name {
-			r, err = c.CheckLocal(ctx, q.req)
-		} else {
-			err = c.peers.Port.Call(ctx, q.node.Addr, q.node.Name, Method, q.req, &r)
-		}
-		if err != nil {
+		if err := c.peers.Port.Call(ctx, q.node.Addr, q.node.Name, Method, q.req, &r); err != nil {
 			c.log.Debug("preflight request failed", "peer", q.node.Name, "error", err)
 			return Reply{}
 		}

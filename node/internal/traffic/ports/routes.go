@@ -215,9 +215,6 @@ func (r *Router) surveyRoutes(ctx context.Context, t *table, host string) map[su
 	nodes := slices.DeleteFunc(slices.Clone(t.Nodes), func(n fsm.ServiceNode) bool { return !n.Live || !r.sockets[0].neededBy(t, n.Name) })
 	answers := map[sup.NodeName]routeStatus{}
 	for i, status := range peers.FanOut(nodes, func(n fsm.ServiceNode) (status *routeStatus) {
-		if n.Name == r.peers.Name {
-			return new(r.status(host))
-		}
 		if r.peers.Port.Call(ctx, n.Addr, n.Name, methodRoutes, host, &status) != nil {
 			return nil
 		}
