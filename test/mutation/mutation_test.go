@@ -1,5 +1,6 @@
 // Package mutation checks that the standard tests notice faults in the code that keeps children from
-// running twice. Each fault is a substitution in a source file, compiled with go test -overlay:
+// running twice and changes from being lost. Each fault is a substitution in a source file, compiled
+// with go test -overlay:
 //
 //	go test ./test/mutation -inject -v -timeout 30m [-run TestFaultsAreDetected/NAME]
 package mutation

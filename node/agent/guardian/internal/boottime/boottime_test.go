@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/supnode/supnode/test/kernel"
 )
 
 func TestSetTimerReportsAnExpiry(t *testing.T) {
@@ -41,4 +43,18 @@ func TestAlarm(t *testing.T) {
 	if a.Wait() {
 		t.Error("a stopped alarm went off")
 	}
+}
+
+func TestClockCountsSuspension(t *testing.T) {
+	kernel.CheckLeaseClock(t, Now, func(at int64) int {
+		fd, err := NewTimer()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { unix.Close(fd) })
+		if _, err := SetTimer(fd, at); err != nil {
+			t.Fatal(err)
+		}
+		return fd
+	})
 }
