@@ -1,2 +1,0 @@
-// Package restart tests restarts in place with real processes.
-package restart

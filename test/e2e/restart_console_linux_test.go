@@ -1,0 +1,58 @@
+package e2e
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
+)
+
+func TestRestartEndsConsolesAndKeepsTheirChild(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	h := newHost(t, "n1", nil).start()
+	w := h.startWeb("n1", "")
+	ended := make(chan error, 1)
+	go func() {
+		_, err := h.try("exec", "app/web", "--", "/bin/sh", "-c", `touch "$0"; sleep 999`, h.path("started"))
+		ended <- err
+	}()
+	await.True(t, "the program runs", func() bool { _, err := os.Stat(h.path("started")); return err == nil })
+	h.Says("audit: exec started")
+	h.supnode("nodes", "restart", "n1")
+	if <-ended == nil {
+		t.Error("the interrupted console succeeded")
+	}
+	w.expect("/?after", w.identity)
+	if out := h.supnode("exec", "app/web", "--", "/bin/sh", "-c", "echo $ROLE"); strings.TrimSpace(out) != "web" {
+		t.Errorf("got %q, want the child's variable", out)
+	}
+	h.Says("audit: exec ended")
+}
+
+func TestJobKeepsBothOutputsAcrossARestart(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	h := newHost(t, "n1", nil).start()
+	h.startWeb("n1", "")
+	job := exec.CommandContext(t.Context(), machine.Program(t, "cmd/supnode"), "run", "job", "--addr", h.admin, "--wait", "--", "/bin/sh", "-c",
+		`echo one >&2; echo two; until [ -e "$0" ]; do sleep 0.05; done; echo three >&2`, h.path("restarted"))
+	var errs strings.Builder
+	job.Stderr = &errs
+	pipe, err := job.StdoutPipe()
+	h.check(errors.Join(err, job.Start()))
+	out := bufio.NewReader(pipe)
+	first, _ := out.ReadString('\n')
+	h.supnode("nodes", "restart", "n1")
+	h.check(os.WriteFile(h.path("restarted"), nil, 0o600))
+	rest, _ := io.ReadAll(out)
+	if err := job.Wait(); err != nil || first+string(rest) != "two\nthree\n" || !strings.HasPrefix(errs.String(), "one\nwarning: ") {
+		t.Errorf("got %v, %q and %q; want each line once, and the last from the log", err, first+string(rest), &errs)
+	}
+}

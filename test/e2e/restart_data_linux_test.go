@@ -1,0 +1,125 @@
+package e2e
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
+)
+
+func (h *host) refusesRestart(name, want string) {
+	h.t.Helper()
+	out, err := h.try("nodes", "restart", name)
+	if h.t.Log(out); err == nil || !strings.Contains(out, want) {
+		h.t.Fatalf("want an error with %q, got %v", want, err)
+	}
+}
+
+// flip damages every occurrence of a text in a file that is in use.
+func (h *host) flip(name, text string) (undo func()) {
+	f, err := os.OpenFile(h.path(name), os.O_WRONLY, 0)
+	h.check(err)
+	h.t.Cleanup(func() { f.Close() })
+	replace := func(from, to string) {
+		content := []byte(h.read(name))
+		for at := bytes.Index(content, []byte(from)); at >= 0; at = bytes.Index(content, []byte(from)) {
+			copy(content[at:], to)
+			_, err := f.WriteAt([]byte(to), int64(at))
+			h.check(err)
+		}
+	}
+	replace(text, "#"+text[1:])
+	return func() { replace("#"+text[1:], text) }
+}
+
+func TestDamagedDataRefusesTheRestart(t *testing.T) {
+	t.Parallel()
+	h := newHost(t, "n1", nil).start()
+	w := h.startWeb("n1", "args: [only-in-this-entry]")
+	rename := func(name string) func() {
+		h.check(os.Rename(h.path(name), h.path("moved")))
+		return func() { h.check(os.Rename(h.path("moved"), h.path(name))) }
+	}
+	create := func(name string) func() {
+		h.check(os.MkdirAll(filepath.Dir(h.path(name)), 0o700))
+		h.write(name, "{")
+		return func() { h.check(os.RemoveAll(h.path(strings.TrimSuffix(name, "/meta.json")))) }
+	}
+	for want, damage := range map[string]func() (undo func()){
+		"checksum mismatch":   func() func() { return h.flip("data/raft/raft.db", "only-in-this-entry") },
+		"state.db is damaged": func() func() { return h.flip("data/state.db", "generation") },
+		"raft.db is missing":  func() func() { return rename("data/raft/raft.db") },
+		"newest snapshot":     func() func() { return create("data/raft/snapshots/9-9-9/meta.json") },
+		"bundle store":        func() func() { return create("data/bundles") },
+		"writable by other users": func() func() {
+			h.check(os.Chmod(h.path("data"), 0o777))
+			return func() { h.check(os.Chmod(h.path("data"), 0o700)) }
+		},
+	} {
+		undo := damage()
+		h.refusesRestart("n1", want)
+		undo()
+		w.unchanged()
+	}
+	h.supnode("nodes", "restart", "n1")
+	w.unchanged()
+}
+
+func TestUnusableDiskRefusesTheRestart(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	server := newHost(t, "n1", nil).start()
+	agent := newHost(t, "n2", server)
+	disk, err := machine.MountDisk(agent.path("data"))
+	if errors.Is(err, machine.ErrNoDisk) {
+		t.Skip(err)
+	}
+	agent.check(err)
+	t.Cleanup(func() { agent.check(disk.Close()) })
+	defer disk.Thaw()
+	agent.start()
+	w := server.startWeb("n2", "")
+
+	ballast, err := os.Create(agent.path("data/ballast"))
+	agent.check(err)
+	for size, at := int64(256<<20), int64(0); size >= 4096; {
+		if syscall.Fallocate(int(ballast.Fd()), 0, at, size) == nil {
+			at += size
+		} else {
+			size /= 2
+		}
+	}
+	server.refusesRestart("n2", "no space left")
+	agent.check(errors.Join(ballast.Close(), os.Remove(ballast.Name())))
+
+	agent.check(disk.Freeze())
+	server.refusesRestart("n2", "has not finished a write")
+	agent.check(disk.Thaw())
+
+	config := agent.read("node.yaml")
+	agent.configure(fmt.Sprintf("name: n1, addr: %q", server.rpc), fmt.Sprintf("name: n2, addr: %q", agent.rpc))
+	server.refusesRestart("n2", "lists only this node")
+	agent.write("node.yaml", config)
+
+	server.supnode("nodes", "restart", "n2")
+	w.unchanged()
+}
+
+// The server's own commands survive, but the agent has missed the end of its extended lease.
+func TestLostAgentFailsTheRestartOfTheOnlyServer(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	server := newHost(t, "n1", nil).start()
+	agent := newHost(t, "n2", server).start()
+	await.True(t, "the agent is up", func() bool { return server.node("n2").Status == "up" })
+	server.write("script", fmt.Sprintf("#!/bin/sh\ncase $* in *takeover) ;; *) kill -9 %d;; esac\nexec %q \"$@\"", agent.PID(), machine.Program(t, "cmd/supnode")))
+	server.install(server.path("script"))
+	server.refusesRestart("n1", "n2 lost its lease")
+}

@@ -1,0 +1,321 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
+)
+
+// The second build is an application, which has a behavior that the first lacks.
+func TestUpgradeKeepsCommands(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	h := newHost(t, "n1", nil).start()
+	h.check(os.Mkdir(h.path("site"), 0o755))
+	h.write("site/page", "from the bundle")
+	w := h.startWeb("n1", `bundle: ./site, writable: true`)
+	copyDir, err := w.try("/dir")
+	h.check(err)
+	w.expect("/?before", w.identity)
+	for _, state := range []string{"1", "2", "3"} {
+		w.expect("/checkpoint?"+state, state)
+	}
+	before := h.node("n1")
+
+	h.install(machine.Program(t, "test/program/greeter"))
+	h.configure(`allow: ["/**"]`, `allow: [/nowhere/*]`, "data_dir: data", "data_dir: data, tags: {zone: b}")
+	h.supnode("nodes", "restart", "n1")
+
+	w.expect("/?after", w.identity)
+	w.expect("/checkpoint?4", "4")
+	w.expect("/file?path=page", "from the bundle")
+	if after := h.node("n1"); after.Incarnation != before.Incarnation || after.Tags["zone"] != "b" || !slices.Contains(after.Behaviors, "greeter") {
+		t.Errorf("the node was %+v and is %+v", before, after)
+	}
+	h.Says("the new config would not let it start again")
+	await.True(t, "the log has the output of both periods", func() bool {
+		return regexp.MustCompile(`(?s)request before\n.*request after\n`).MatchString(h.supnode("logs", "app/web"))
+	})
+	if out, err := h.try("run", "forbidden", "--wait", "--", "/bin/true"); err == nil || !strings.Contains(out, "exec.allow") {
+		t.Errorf("the new exec.allow does not apply: %v\n%s", err, out)
+	}
+	if out, err := h.try("start", "--config", "node.yaml"); err == nil {
+		t.Errorf("a second node started: %s", out)
+	}
+
+	h.Signal(syscall.SIGHUP)
+	h.Says("SIGHUP: reloading")
+	h.supnode("stop", "app/web")
+	await.True(t, "the writable copy is removed", func() bool { _, err := os.Stat(copyDir); return os.IsNotExist(err) })
+	h.Leaves(syscall.SIGTERM)
+}
+
+func TestRefusedRestartKeepsServing(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	h := newHost(t, "n1", nil).start()
+	w := h.startWeb("n1", "")
+	config, binary := h.read("node.yaml"), machine.Program(t, "cmd/supnode")
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	h.check(err)
+	defer taken.Close()
+	script := func(text string) func() {
+		return func() {
+			h.write("script", "#!/bin/sh\n"+text)
+			h.install(h.path("script"))
+		}
+	}
+	for _, c := range []struct {
+		change func()
+		want   string
+	}{
+		{func() { h.configure("allow:", "alow:") }, "alow"},
+		{func() { os.Remove(h.path("node.yaml")) }, "cannot read the config"},
+		{func() { h.configure("data_dir: data", "data_dir: other") }, "node.data_dir has changed"},
+		{func() { h.configure("enabled: true", "enabled: false") }, "exec.enabled has changed"},
+		{func() { h.configure(h.admin, taken.Addr().String()) }, "admin.listen"},
+		{func() { h.configure("admin: {", "admin: {socket: missing/admin.sock, ") }, "admin.socket"},
+		{func() { h.install(h.path("missing")) }, "cannot find the installed binary"},
+		{func() { h.install(h.path("data/state.db")) }, "cannot run the installed binary"},
+		{script(`echo "unknown flag: $4" >&2; exit 2`), "is not a version of supnode that can restart in place"},
+		{script(`exit 0`), "is not a version of supnode that can restart in place"},
+		// This passes the check, so the node cancels the restart after it has frozen.
+		{script(fmt.Sprintf(`%q "$@" && echo >> %q`, binary, h.path("node.yaml"))), "changed during the restart"},
+	} {
+		c.change()
+		if out, err := h.try("nodes", "restart", "n1"); err == nil || !strings.Contains(out, c.want) {
+			t.Errorf("want an error with %q, got %v:\n%s", c.want, err, out)
+		}
+		h.write("node.yaml", config)
+		h.install(binary)
+		w.unchanged()
+	}
+	w.expect("/checkpoint?thawed", "thawed")
+	h.supnode("nodes", "restart", "n1")
+	w.unchanged()
+}
+
+func TestAgentAndServerRestart(t *testing.T) {
+	t.Parallel()
+	server := newHost(t, "n1", nil).start()
+	agent := newHost(t, "n2", server).start()
+	w := server.startWeb("n2", "")
+	old := agent.admin
+	agent.admin = machine.Addr()
+	agent.configure(old, agent.admin)
+
+	server.supnode("nodes", "restart", "--all")
+
+	w.unchanged()
+	w.expect("/checkpoint?1", "1")
+	if got := agent.node("n2").Admin; !strings.Contains(got, agent.admin) {
+		t.Errorf("the agent's admin address is %s, want %s", got, agent.admin)
+	}
+	if conn, err := net.Dial("tcp", old); err == nil {
+		conn.Close()
+		t.Error("the previous admin address is still open")
+	}
+}
+
+// An open request needs a new connection to another published port, which the next proxy accepts.
+func TestChainedPortsFailNoRequest(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	h := newHost(t, "n1", nil)
+	h.configure("exec:", "publish: {allow: [127.0.0.2]}\nexec:")
+	back := h.start().startWeb("n1", "")
+	front := h.publishWeb("front", "n1", strings.Replace(machine.Addr(), "127.0.0.1", "127.0.0.2", 1), "")
+	ctx, stop := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer stop()
+	for range 4 {
+		clients.Go(func() {
+			for ctx.Err() == nil && !t.Failed() {
+				front.expect("/via?"+back.published, back.identity)
+			}
+		})
+	}
+	for range 3 {
+		h.supnode("nodes", "restart", "n1")
+	}
+}
+
+func TestRestartAsPID1(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	unshare := []string{"unshare", "--pid", "--mount-proc", "--kill-child"}
+	if err := exec.Command(unshare[0], append(unshare[1:], "true")...).Run(); err != nil {
+		t.Skip("needs unshare and the privilege to create a PID namespace: ", err)
+	}
+	h := newHost(t, "n1", nil).start(unshare...)
+	w := h.startWeb("n1", "")
+	for range 2 {
+		h.supnode("nodes", "restart", "n1")
+		w.unchanged()
+	}
+	guardian := childrenNamed(children(h.PID())[0], proxyName, false)[0]
+	h.check(syscall.Kill(guardian, syscall.SIGKILL))
+	h.Says("guardian restarted")
+	await.True(t, "the command is replaced", func() bool { id, err := w.try("/"); return err == nil && id != w.identity })
+	await.True(t, "the orphans are reaped", func() bool { return len(children(children(h.PID())[0])) == 2 })
+}
+
+func children(pid int) (pids []int) {
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
+	for _, file := range files {
+		text, _ := os.ReadFile(file)
+		for field := range strings.FieldsSeq(string(text)) {
+			child, _ := strconv.Atoi(field)
+			pids = append(pids, child)
+		}
+	}
+	return pids
+}
+
+func TestRestartKeepsCgroups(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	root := machine.TempCgroup(t)
+	h := newHost(t, "n1", nil)
+	h.configure(`cgroup: "off"`, "cgroup: "+root)
+	limits := ""
+	if controllers, _ := os.ReadFile(root + "/cgroup.controllers"); strings.Contains(string(controllers), "pids") {
+		limits = "limits: {pids: 100}"
+	}
+	w := h.start().startWeb("n1", limits)
+	before, err := os.ReadFile("/proc/" + strings.Fields(w.identity)[0] + "/cgroup")
+	h.check(err)
+	h.supnode("nodes", "restart", "n1")
+	w.unchanged()
+	if after, _ := os.ReadFile("/proc/" + strings.Fields(w.identity)[0] + "/cgroup"); string(after) != string(before) || !strings.Contains(string(after), filepath.Base(root)) {
+		t.Errorf("the command was in\n%sand is in\n%s", before, after)
+	}
+	h.Leaves(syscall.SIGTERM)
+	if left, _ := filepath.Glob(root + "/supnode-*"); len(left) > 0 {
+		t.Errorf("the node left the cgroups %v", left)
+	}
+}
+
+func TestBesideStopsAndRunsAgain(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	h := newHost(t, "n1", nil)
+	h.install(machine.Program(t, "test/program/greeter"))
+	h.start("env", "GREETER_TASK=1").Says("task started")
+	h.supnode("nodes", "restart", "n1")
+	h.Await("the task's second run", func() error {
+		if events := regexp.MustCompile(`task \w+`).FindAllString(h.Said(), -1); strings.Join(events, ", ") != "task started, task stopped, task started" {
+			return fmt.Errorf("got %q", events)
+		}
+		return nil
+	})
+}
+
+func TestOtherChildProcessesAreReaped(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	h := newHost(t, "n1", nil)
+	h.start("sh", "-c", `sleep 600 & echo $! > "$0"; exec "$@"`, h.path("stray"))
+	stray, err := strconv.Atoi(strings.TrimSpace(h.read("stray")))
+	h.check(err)
+	kill := sync.OnceValue(func() error { return syscall.Kill(stray, syscall.SIGKILL) })
+	defer kill()
+	h.supnode("nodes", "restart", "n1")
+	h.check(kill())
+	await.True(t, "the child is reaped", func() bool { return !slices.Contains(children(h.PID()), stray) })
+}
+
+func TestServiceManagerSeesAReload(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	h := newHost(t, "n1", nil)
+	name := fmt.Sprint("@supnode-test-", h.rpc)
+	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Net: "unixgram", Name: name})
+	h.check(err)
+	defer manager.Close()
+	states := make(chan string, 100)
+	go func() {
+		defer close(states)
+		buffer := make([]byte, 1024)
+		for n, err := manager.Read(buffer); err == nil; n, err = manager.Read(buffer) {
+			states <- string(buffer[:n])
+		}
+	}()
+	untilReady := func() (all string) {
+		for !strings.Contains(all, "READY=1") {
+			select {
+			case state := <-states:
+				all += state + "\n"
+			case <-time.After(await.Patience):
+				t.Fatalf("the node is not ready after\n%s", all)
+			}
+		}
+		return all
+	}
+	h.start("env", "NOTIFY_SOCKET="+name, "FDSTORE=1")
+	untilReady()
+	h.supnode("nodes", "restart", "n1")
+	if got := untilReady(); !strings.HasPrefix(got, "RELOADING=1") || strings.Contains(got, "FDSTORE") {
+		t.Errorf("the restart sent\n%s", got)
+	}
+}
+
+// footprint is what a restart could leak.
+type footprint struct{ descriptors, guardianDescriptors, environment, children int }
+
+func (h *host) footprint() (f footprint, residentKiB int) {
+	count := func(pid int) int {
+		entries, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
+		return len(entries)
+	}
+	env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", h.PID()))
+	pids := childrenNamed(h.PID(), proxyName, false)
+	for _, pid := range []int{h.PID(), pids[0]} {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+		_, rest, _ := strings.Cut(string(status), "RssAnon:")
+		kib, _ := strconv.Atoi(strings.Fields(rest)[0])
+		residentKiB += kib
+	}
+	return footprint{count(h.PID()), count(pids[0]), strings.Count(string(env), "\x00"), len(pids)}, residentKiB
+}
+
+func TestTwentyRestartsLeakNothing(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	h := newHost(t, "n1", nil).start()
+	w := h.startWeb("n1", "")
+	h.supnode("run", "idle", "--count", "10", "--", "/bin/sleep", "1000")
+	h.supnode("nodes", "restart", "n1")
+	first, firstKiB := h.footprint()
+	for range 19 {
+		h.supnode("nodes", "restart", "n1")
+	}
+	w.unchanged()
+	// One leak per restart would add 19 descriptors. Log files and connections come and go.
+	const onDemand = 10
+	await.Nil(t, "the footprint of the first restart", func() error {
+		last, lastKiB := h.footprint()
+		if last.descriptors > first.descriptors+onDemand || last.guardianDescriptors > first.guardianDescriptors+onDemand ||
+			last.environment != first.environment || last.children != 1 || len(h.proxies()) != 1 || lastKiB > 2*firstKiB {
+			return fmt.Errorf("%+v and %d KiB, but at first %+v and %d KiB", last, lastKiB, first, firstKiB)
+		}
+		t.Logf("from %+v and %d KiB to %+v and %d KiB", first, firstKiB, last, lastKiB)
+		return nil
+	})
+	h.supnode("run", "fds", "--wait", "--", "/bin/sh", "-c", "[ $(ls /proc/self/fd | wc -l) -le 4 ]")
+}

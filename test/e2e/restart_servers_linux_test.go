@@ -1,0 +1,124 @@
+package e2e
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
+)
+
+// startServers starts n1, n2 and n3 from a program that has the behavior greeter.
+func startServers(t *testing.T) (hosts []*host) {
+	var servers []string
+	for _, name := range []string{"n1", "n2", "n3"} {
+		h := newHost(t, name, nil)
+		h.install(machine.Program(t, "test/program/greeter"))
+		hosts, servers = append(hosts, h), append(servers, fmt.Sprintf("{name: %s, addr: %q}", name, h.rpc))
+	}
+	for _, h := range hosts {
+		h.configure(fmt.Sprintf("{name: n1, addr: %q}", h.rpc), strings.Join(servers, ", "))
+		h.launch()
+	}
+	for _, h := range hosts {
+		h.Ready(h.admin)
+	}
+	return hosts
+}
+
+// D1: one command lowers the lease to a third. The leader accepts that only once every server reports a
+// shorter election timeout.
+func TestOneCommandLowersTheLease(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	hosts := startServers(t)
+	h := hosts[0]
+	var commands []*web
+	for _, on := range hosts {
+		commands = append(commands, h.publishWeb("on-"+on.name, on.name, machine.Addr(), ""))
+	}
+	if out := h.supnode("cluster", "set", "lease_ttl=5s", "--dry-run"); !strings.Contains(out, "would restart n1, n2 and n3") || h.node("n1").Restart != nil {
+		t.Errorf("the dry run must only name the servers:\n%s", out)
+	}
+
+	out := h.supnode("cluster", "set", "lease_ttl=5s")
+
+	if strings.Count(out, " restarted in ") != 3 || !regexp.MustCompile(`lease_ttl +15s +5s`).MatchString(out) {
+		t.Errorf("each server must restart once before the lease changes:\n%s", out)
+	}
+	for _, w := range commands {
+		w.unchanged()
+	}
+}
+
+func TestThreeServersRestartInTurn(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	hosts := startServers(t)
+	h := hosts[0]
+	var commands []*web
+	for _, on := range hosts {
+		commands = append(commands, h.publishWeb("on-"+on.name, on.name, machine.Addr(), ""))
+	}
+	h.write("actors.yaml", fmt.Sprintf(`name: actors
+children:
+  - {id: pinned, behavior: greeter, args: [{notes: %q}], selector: {node: n2}}
+  - {id: movable, behavior: greeter, args: [{notes: %q}]}
+`, h.path("pinned"), h.path("movable")))
+	h.supnode("apply", "actors.yaml")
+	leader := hosts[slices.IndexFunc(hosts, func(o *host) bool { return h.node(o.name).Role == "leader" })].name
+
+	out := h.supnode("nodes", "restart", "--all")
+
+	if done := regexp.MustCompile(`(?m)^(n\d) restarted`).FindAllStringSubmatch(out, -1); len(done) != 3 || done[2][1] != leader {
+		t.Errorf("the leader %s must restart last:\n%s", leader, out)
+	}
+	for _, w := range commands {
+		w.unchanged()
+	}
+	h.supnode("wait", "actors")
+	if starts := h.read("pinned"); strings.Count(starts, "n2 ") != 2 {
+		t.Errorf("the pinned actor must start once more on its node:\n%s", starts)
+	}
+	if starts := h.read("movable"); !regexp.MustCompile(`(?s)n1 .*n[23] |n2 .*n[13] |n3 .*n[12] `).MatchString(starts) {
+		t.Errorf("the other actor must move:\n%s", starts)
+	}
+	if info := h.supnode("sup", "show", "actors", "-o", "json"); !strings.Contains(info, `"total_restarts": 0`) {
+		t.Errorf("the moves were counted as crashes:\n%s", info)
+	}
+
+	hosts[2].Kill()
+	await.True(t, "n3 is down", func() bool {
+		out, err := h.try("nodes", "show", "n3")
+		return err == nil && strings.Contains(out, "down")
+	})
+	if out, err := h.try("nodes", "restart", "--all"); err == nil || !strings.Contains(out, "no quorum") {
+		t.Errorf("without n3, the restart must be refused: %v\n%s", err, out)
+	}
+	commands[0].unchanged()
+	commands[1].unchanged()
+}
+
+func TestFailedStartIsReportedAsLoss(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	server := newHost(t, "n1", nil).start()
+	agent := newHost(t, "n2", server).start()
+	w := server.startWeb("n2", "")
+	// This passes the check, which runs as a child of the node, but exits in place of the node.
+	agent.write("script", fmt.Sprintf("#!/bin/sh\n[ $$ != %d ] && exec %q \"$@\"\n", agent.PID(), machine.Program(t, "cmd/supnode")))
+	agent.install(agent.path("script"))
+
+	out, err := server.try("nodes", "restart", "--all")
+
+	if err == nil || !strings.Contains(out, "the node went down") || !strings.Contains(out, "stopped before restarting n1") {
+		t.Errorf("got %v:\n%s", err, out)
+	}
+	agent.Ends()
+	agent.install(machine.Program(t, "cmd/supnode"))
+	agent.start()
+	await.True(t, "the command is replaced", func() bool { id, err := w.try("/"); return err == nil && id != w.identity })
+}

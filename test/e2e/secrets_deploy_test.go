@@ -1,0 +1,226 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/process"
+)
+
+func TestMain(m *testing.M) {
+	machine.ExitIfShort()
+	os.Exit(machine.Run(m))
+}
+
+const shopManifest = `name: shop
+children:
+  - id: web
+    bundle: ./dist   # a directory, tar or zip archive, or one file
+    command: ./web
+    args: [--config, "${FILES_DIR}/web.conf"]
+    secrets: {DB_PASSWORD: shop-db}
+    files:
+      web.conf: {from: ./web.conf, expand: true}
+      motd: {content: hello}
+      key.pem: {secret: shop-tls-key}
+`
+
+// webProgram prints what it received, with hashes in place of secrets.
+const webProgram = `#!/bin/sh
+hash() { sha256sum | cut -c1-12; }
+echo "VERSION $(head -1 "$2") $(cat "$FILES_DIR/motd")" \
+  "env=$(printf %s "$DB_PASSWORD" | hash) config=$(tail -1 "$2" | hash) key=$(hash < "$FILES_DIR/key.pem")"
+exec sleep 1000
+`
+
+// isolate gives a host its own /run and its own directory at local, and hides the files of the
+// other hosts and of the client.
+const isolate = `set -e
+mount --bind "hosts/$1" local
+for dir in hosts client /run /dev/shm; do mount -t tmpfs none "$dir"; done
+exec "$2" start --config local/node.yaml
+`
+
+const hostConfig = `node: {name: %s, data_dir: data}
+cluster: {servers: [%s], lease_ttl: %s}
+admin: {listen: %s}
+exec: {enabled: true, uploads: uploads}
+secrets: {key_file: key}
+log: {level: debug}
+`
+
+// hosts are three servers that share no files, and their client.
+type hosts struct {
+	t         *testing.T
+	root, bin string
+	nodes     map[sup.NodeName]*process.Process
+	admins    map[sup.NodeName]string // of the hosts that are up
+	responses strings.Builder         // everything that the client has seen
+}
+
+func startHosts(t *testing.T) *hosts {
+	if out, err := exec.Command("unshare", "--mount", "mount", "-t", "tmpfs", "none", "/run").CombinedOutput(); err != nil {
+		t.Skipf("needs unshare and root (CAP_SYS_ADMIN) for mount namespaces: %v %s", err, out)
+	}
+	h := &hosts{t: t, root: t.TempDir(), bin: machine.Program(t, "cmd/supnode"),
+		nodes: map[sup.NodeName]*process.Process{}, admins: map[sup.NodeName]string{}}
+	h.write("local/.keep", "")
+	h.write("client/shop.yaml", shopManifest)
+	var servers []string
+	for i, addr := range machine.Addrs(3) {
+		servers = append(servers, fmt.Sprintf("{name: n%d, addr: %q}", i+1, addr))
+	}
+	for _, name := range []sup.NodeName{"n1", "n2", "n3"} {
+		dir := filepath.Join("hosts", string(name))
+		h.admins[name] = machine.Addr()
+		h.write(dir+"/node.yaml", fmt.Sprintf(hostConfig, name, strings.Join(servers, ", "), machine.Stretch(2*time.Second)+time.Second, h.admins[name]))
+		writeKeys(t, filepath.Join(h.root, dir, "key"), "shared")
+		cmd := exec.Command("unshare", "--mount", "sh", "-c", isolate, "sh", string(name), h.bin)
+		cmd.Dir = h.root
+		h.nodes[name] = process.Start(t, cmd)
+	}
+	for name, p := range h.nodes {
+		p.Ready(h.admins[name])
+	}
+	return h
+}
+
+func (h *hosts) write(name, text string) {
+	path := filepath.Join(h.root, name)
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		h.t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+// try runs a supnode command on the client.
+func (h *hosts) try(stdin, line string) (string, error) {
+	cmd := exec.CommandContext(h.t.Context(), h.bin, strings.Fields(line)...)
+	for _, addr := range h.admins {
+		cmd.Args = append(cmd.Args, "--addr", addr)
+	}
+	cmd.Dir, cmd.Stdin = filepath.Join(h.root, "client"), strings.NewReader(stdin)
+	out, err := cmd.CombinedOutput()
+	h.responses.Write(out)
+	return string(out), err
+}
+
+func (h *hosts) run(stdin, line string) string {
+	h.t.Helper()
+	out, err := h.try(stdin, line)
+	if err != nil {
+		h.t.Fatalf("supnode %s: %v\n%s", line, err, out)
+	}
+	h.t.Logf("supnode %s\n%s", line, out)
+	return out
+}
+
+const tlsKey = "-----BEGIN-----\nprivate-5eaf00d-key\n-----END-----\n"
+
+// awaitWeb waits until the app runs in a version with a password, and returns its host.
+func (h *hosts) awaitWeb(version, password string) sup.NodeName {
+	h.t.Helper()
+	var web sup.ChildInfo
+	await.Nil(h.t, version+" runs", func() error {
+		shown, _ := h.try("", "children show shop web -o json")
+		if json.Unmarshal([]byte(shown), &web) != nil || web.Status != sup.StatusRunning || h.admins[web.Node] == "" {
+			return fmt.Errorf("not running on a live host: %s", shown)
+		}
+		want := fmt.Sprintf("%s node=%s hello env=%s config=%s key=%s\n", version, web.Node,
+			fingerprint(password), fingerprint(password+"\n"), fingerprint(tlsKey))
+		if got, _ := h.try("", "logs shop/web --tail 1"); got != want {
+			return fmt.Errorf("printed %q, want %q", got, want)
+		}
+		return nil
+	})
+	return web.Node
+}
+
+// readEverything requests every documented GET route of a host.
+func (h *hosts) readEverything(addr string) {
+	client := http.Client{Timeout: await.Patience}
+	defer client.CloseIdleConnections()
+	get := func(path string) []byte {
+		response := must(client.Get("http://" + addr + path))
+		defer response.Body.Close()
+		body := must(io.ReadAll(response.Body))
+		h.responses.Write(body)
+		return body
+	}
+	var api struct{ Paths map[string]map[string]any }
+	if err := json.Unmarshal(get("/openapi.json"), &api); err != nil || api.Paths["/v1/secrets"] == nil {
+		h.t.Fatalf("the API has %d paths: %v", len(api.Paths), err)
+	}
+	for path, methods := range api.Paths {
+		if methods["get"] != nil {
+			get(strings.NewReplacer("{sup}", "shop", "{child}", "web", "{name}", "shop-db", "{node}", "n1").Replace(path))
+		}
+	}
+}
+
+// An app that exists only on the client survives the loss of a host, a rotation, a second version and
+// a rollback, and its secrets appear nowhere.
+func TestDeployFromTheClient(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	h := startHosts(t)
+	build := func(version string) { h.write("client/dist/web", strings.Replace(webProgram, "VERSION", version, 1)) }
+	build("v1")
+	h.write("client/web.conf", "node=${SUPNODE_NODE}\n${DB_PASSWORD}\n")
+	h.run(firstValue+"\n", "secrets put shop-db")
+	for _, line := range []string{"apply --dry-run shop.yaml", "apply shop.yaml"} {
+		if out, err := h.try("", line); err == nil || !strings.Contains(out, `secret "shop-tls-key" does not exist`) {
+			t.Errorf("%s without a secret: %v\n%s", line, err, out)
+		}
+	}
+	h.run(tlsKey, "secrets put shop-tls-key")
+	h.run("", "apply shop.yaml")
+	lost := h.awaitWeb("v1", firstValue)
+
+	h.nodes[lost].Kill()
+	delete(h.admins, lost)
+	h.awaitWeb("v1", firstValue)
+
+	h.run(secondValue+"\n", "secrets put shop-db --restart")
+	h.awaitWeb("v1", secondValue)
+
+	build("v2")
+	if plan, _ := h.try("", "apply --dry-run shop.yaml"); !strings.Contains(plan, "upload") || !strings.Contains(plan, "restart") {
+		t.Errorf("the dry run printed:\n%s", plan)
+	}
+	h.run("", "apply shop.yaml")
+	h.awaitWeb("v2", secondValue)
+
+	if err := os.RemoveAll(filepath.Join(h.root, "client", "dist")); err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range []string{"sup rollback shop 1", "sup history shop"} {
+		if out := h.run("", line); !strings.Contains(out, "bundle") || strings.Contains(out, "args") {
+			t.Errorf("%s does not name the changed field:\n%s", line, out)
+		}
+	}
+	h.awaitWeb("v1", secondValue)
+
+	h.run("", "snapshot save backup")
+	for _, addr := range h.admins {
+		h.readEverything(addr)
+	}
+	h.write("client/responses", h.responses.String())
+	for name, p := range h.nodes {
+		h.write("client/"+string(name)+".log", p.Said())
+	}
+	wantNowhere(t, h.root, firstValue, secondValue, "private-5eaf00d-key")
+}
