@@ -16,6 +16,7 @@ import (
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -27,16 +28,9 @@ func TestMain(m *testing.M) {
 func start(t *testing.T, n *node.Node, manifest string) {
 	t.Helper()
 	var spec sup.Spec
-	must(t, json.Unmarshal([]byte(manifest), &spec))
+	expect.NoError(t, json.Unmarshal([]byte(manifest), &spec))
 	_, err := n.StartSupervisor(t.Context(), spec)
-	must(t, err)
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, err)
 }
 
 var idle = actor.Func("idle", func(ctx context.Context, _ struct{}) error { <-ctx.Done(); return nil })
@@ -44,9 +38,9 @@ var idle = actor.Func("idle", func(ctx context.Context, _ struct{}) error { <-ct
 func TestWorkloadAlerts(t *testing.T) {
 	needPromtool(t)
 	ca, err := rpc.NewCA(t.TempDir(), 0)
-	must(t, err)
+	expect.NoError(t, err)
 	tls, err := ca.IssueNode(t.TempDir(), "n1", nil, 48*time.Hour)
-	must(t, err)
+	expect.NoError(t, err)
 	release := make(chan struct{})
 	defer close(release)
 	stuck := actor.Func("stuck", func(context.Context, struct{}) error { <-release; return nil })
@@ -66,7 +60,7 @@ func TestWorkloadAlerts(t *testing.T) {
 	start(t, n, `{"name": "loop", "restart_intensity": {"max_restarts": 100, "within": "1s"}, "children": [{`+crash+`}]}`)
 	start(t, n, `{"name": "tree", "children": [{"id": "sub", "supervisor": {"children": [{`+crash+`, "backoff": {"initial": "1h", "max": "1h"}}]}}]}`)
 	start(t, n, `{"name": "failed", "restart_intensity": {"max_restarts": 0, "within": "1s"}, "children": [{`+crash+`}]}`)
-	must(t, os.MkdirAll(filepath.Join(dataDir, "logs", "noisy", "w.log"), 0o700))
+	expect.NoError(t, os.MkdirAll(filepath.Join(dataDir, "logs", "noisy", "w.log"), 0o700))
 	start(t, n, `{"name": "noisy", "children": [{"id": "w", "command": "/bin/sh", "args": ["-c", "while echo x; do sleep 0.3; done"]}]}`)
 	start(t, n, `{"name": "stuck", "children": [{"id": "w", "behavior": "stuck", "shutdown_timeout": "1ms"}]}`)
 	start(t, n, `{"name": "jobs", "children": [{"id": "j", "command": "/bin/false", "schedule": {"every": "1s", "timeout": "1s"}}]}`)
@@ -99,7 +93,7 @@ func TestProblemAlertHasTheSeverityOfItsKind(t *testing.T) {
 		cfg.LeaseTTL, cfg.Exec = 20*time.Second, node.ExecConfig{Enabled: true, Uploads: filepath.Join(disk, "uploads")}
 	}))
 	before := scrape(t, c)
-	must(t, os.WriteFile(filepath.Join(disk, "other"), make([]byte, 7800<<10), 0o600))
+	expect.NoError(t, os.WriteFile(filepath.Join(disk, "other"), make([]byte, 7800<<10), 0o600))
 	expectAlerts(t, before, scrape(t, c), map[string]int{`alertname="SupnodeProblem", kind="disk_low", severity="warning"`: 1})
 }
 
@@ -157,5 +151,5 @@ func TestSlowCommitAlert(t *testing.T) {
 func terminate(t *testing.T, n *node.Node, k sup.Key) {
 	t.Helper()
 	_, err := n.DoCommitted(t.Context(), fsm.Command{TerminateChild: &fsm.TerminateChild{Key: k}}, "")
-	must(t, err)
+	expect.NoError(t, err)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/supnode/supnode/node/store"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
+	"github.com/supnode/supnode/test/expect"
 )
 
 // The leader replays an altered log, so its state differs from its peers', violates an invariant and
@@ -43,7 +44,7 @@ func TestIntegrityAlerts(t *testing.T) {
 		return c.Leader() == faulty
 	})
 	for n.Status().AppliedIndex < 64 { // the first digest
-		must(t, n.Upgrade(t.Context()))
+		expect.NoError(t, n.Upgrade(t.Context()))
 	}
 	damage(t, store.Path(dir), "MARKER")
 	c.Heal(lagging) // it needs the damaged entry
@@ -59,22 +60,22 @@ func TestIntegrityAlerts(t *testing.T) {
 // alterManifest rewrites the first manifest in a stopped server's log, with valid checksums.
 func alterManifest(t *testing.T, dir string, alter func(*sup.Spec)) {
 	disk, err := store.Open(store.Options{Dir: dir, Fatal: func(err error) { t.Error(err) }})
-	must(t, err)
+	expect.NoError(t, err)
 	defer disk.Close()
 	for index := uint64(1); ; index++ {
 		var e raft.Log
-		if must(t, disk.Log().GetLog(index, &e)); e.Type != raft.LogCommand {
+		if expect.NoError(t, disk.Log().GetLog(index, &e)); e.Type != raft.LogCommand {
 			continue
 		}
 		entry, err := fsm.Decode(e.Data)
-		must(t, err)
+		expect.NoError(t, err)
 		for _, cmd := range entry.Commands {
 			if cmd.StartSupervisor != nil {
 				alter(&cmd.StartSupervisor.Spec)
 				e.Extensions = nil
 				e.Data, err = fsm.Encode(entry, format.Version)
-				must(t, err)
-				must(t, disk.Log().StoreLog(&e))
+				expect.NoError(t, err)
+				expect.NoError(t, disk.Log().StoreLog(&e))
 				return
 			}
 		}
@@ -84,12 +85,12 @@ func alterManifest(t *testing.T, dir string, alter func(*sup.Spec)) {
 // damage changes a byte of every occurrence of marker in a file.
 func damage(t *testing.T, path, marker string) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	must(t, err)
+	expect.NoError(t, err)
 	defer f.Close()
 	b, err := io.ReadAll(f)
-	must(t, err)
+	expect.NoError(t, err)
 	for at := bytes.LastIndex(b, []byte(marker)); at >= 0; at = bytes.LastIndex(b[:at], []byte(marker)) {
 		_, err = f.WriteAt([]byte{b[at] ^ 1}, int64(at))
-		must(t, err)
+		expect.NoError(t, err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/process"
 )
@@ -21,18 +22,18 @@ import (
 func replaceIn(t *testing.T, file, pattern, with string) {
 	t.Helper()
 	text, err := os.ReadFile(file)
-	must(t, err)
+	expect.NoError(t, err)
 	re := regexp.MustCompile(pattern)
 	if !re.Match(text) {
 		t.Fatalf("%s has no %s", file, pattern)
 	}
-	must(t, os.WriteFile(file, re.ReplaceAll(text, []byte(with)), 0o600))
+	expect.NoError(t, os.WriteFile(file, re.ReplaceAll(text, []byte(with)), 0o600))
 }
 
 // documentedSetup returns the commands with which the manual prepares Prometheus.
 func documentedSetup(t *testing.T) string {
 	page, err := os.ReadFile("../../docs/operating/monitoring.md")
-	must(t, err)
+	expect.NoError(t, err)
 	block := regexp.MustCompile("(?s)```sh\n(supnode token new .*?)```").FindSubmatch(page)
 	if block == nil {
 		t.Fatal("monitoring.md does not create a token")
@@ -50,7 +51,7 @@ func TestPrometheusReportsAnOutageInAClusterFromInit(t *testing.T) {
 	binary, dir, addrs := machine.Program(t, "cmd/supnode"), t.TempDir(), machine.Addrs(5)
 	admins, web := addrs[2:4], addrs[4]
 	docs, err := filepath.Abs("../../docs")
-	must(t, err)
+	expect.NoError(t, err)
 	env := append(os.Environ(), "BINARY="+binary, "SUPNODE_CONFIG_DIR="+dir, "SUPNODE_ADDR=https://"+admins[0], "SUPNODE_CA_CERT=cluster/ca.pem")
 	sh := func(script string) (string, error) {
 		cmd := exec.Command("bash", "-ec", `supnode() { "$BINARY" "$@"; }; export SUPNODE_TOKEN=$(cat cluster/admin.token 2> /dev/null); `+script)
@@ -64,7 +65,7 @@ func TestPrometheusReportsAnOutageInAClusterFromInit(t *testing.T) {
 	run := func(script string) {
 		t.Helper()
 		_, err := sh(script)
-		must(t, err)
+		expect.NoError(t, err)
 	}
 
 	run(fmt.Sprintf("supnode init n1=%s n2=%s; mkdir prometheus", addrs[0], addrs[1]))
@@ -111,7 +112,7 @@ func TestPrometheusReportsAnOutageInAClusterFromInit(t *testing.T) {
 	})
 
 	// One service fails, while the other keeps its supervisor from looking dead.
-	must(t, os.WriteFile(filepath.Join(dir, "shop.yaml"), fmt.Appendf(nil, `{name: shop, restart_intensity: {exceeded: wait}, children: [
+	expect.NoError(t, os.WriteFile(filepath.Join(dir, "shop.yaml"), fmt.Appendf(nil, `{name: shop, restart_intensity: {exceeded: wait}, children: [
 	  {id: db, command: /bin/sleep, args: ["1000"]},
 	  {id: web, count: 2, command: /bin/sh, args: [-c, "while test ! -e %s/broken; do sleep 0.2; done; exit 3"], backoff: {initial: 1h, max: 1h}}]}`, dir), 0o600))
 	run("supnode apply --watch 0 shop.yaml; touch broken")

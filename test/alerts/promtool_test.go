@@ -15,7 +15,9 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
 	"github.com/supnode/supnode/supnodetest"
+	"github.com/supnode/supnode/test/expect"
 )
 
 func needPromtool(t *testing.T) {
@@ -40,7 +42,7 @@ func scrape(t *testing.T, c *supnodetest.Cluster) sample {
 		promhttp.HandlerFor(c.Node(name).Metrics(), promhttp.HandlerOpts{}).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
 		for _, m := range metricLine.FindAllStringSubmatch(w.Body.String(), -1) {
 			value, err := strconv.ParseFloat(m[3], 64)
-			must(t, err)
+			expect.NoError(t, err)
 			if strings.HasSuffix(m[1], "_timestamp_seconds") {
 				value -= float64(time.Now().Unix()) // promtool's clock starts at zero
 			}
@@ -76,7 +78,7 @@ func scrapeWhen(t *testing.T, c *supnodetest.Cluster, patterns ...string) (s sam
 func expectAlerts(t *testing.T, before, during sample, want map[string]int) {
 	t.Helper()
 	rules, err := filepath.Abs("../../docs/prometheus/alerts.yml")
-	must(t, err)
+	expect.NoError(t, err)
 	var b strings.Builder
 	fmt.Fprintf(&b, "rule_files: [%q]\ntests:\n- interval: 1m\n  input_series:\n", rules)
 	for series, value := range before {
@@ -96,7 +98,7 @@ func expectAlerts(t *testing.T, before, during sample, want map[string]int) {
 		fmt.Fprintf(&b, "  - {expr: 'count(ALERTS{alertstate=\"firing\", %s}) or vector(0)', eval_time: 30m, exp_samples: [{value: %d}]}\n", selector, n)
 	}
 	file := filepath.Join(t.TempDir(), "test.yml")
-	must(t, os.WriteFile(file, []byte(b.String()), 0o600))
+	expect.NoError(t, os.WriteFile(file, []byte(b.String()), 0o600))
 	if out, err := exec.Command("promtool", "test", "rules", file).CombinedOutput(); err != nil {
 		t.Errorf("promtool: %v\n%s", err, out)
 	}

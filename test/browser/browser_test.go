@@ -5,13 +5,12 @@ import (
 	"encoding/json"
 	"os"
 	"testing"
-	"time"
 
 	"github.com/supnode/supnode"
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/test/await"
-	"github.com/supnode/supnode/test/jepsen-lite/cluster"
-	"github.com/supnode/supnode/test/jepsen-lite/history"
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -24,17 +23,12 @@ func TestMain(m *testing.M) {
 		supnode.Main(actor.New("idle", func(*actor.Context, struct{}) (struct{}, error) { return struct{}{}, nil }))
 	}
 	os.Setenv(asSupnode, "1") // for the processes of clusters
-	machine.ExitIfShort()
-	machine.Parallel = 3 // tests that need the keyboard focus or measure frames run alone
-	os.Exit(machine.Run(m))
+	machine.Parallel = 3      // tests that need the keyboard focus or measure frames run alone
+	os.Exit(harness.Main(m))
 }
 
-// testCluster is a cluster of three nodes, each a process.
-type testCluster struct {
-	*cluster.Cluster
-	t      *testing.T
-	client *cluster.Client
-}
+// testCluster is a cluster whose nodes can run the behavior idle.
+type testCluster struct{ *harness.Cluster }
 
 func start(t *testing.T) *testCluster { return startNodes(t, 3) }
 
@@ -42,35 +36,19 @@ func startNodes(t *testing.T, nodes int) *testCluster {
 	t.Helper()
 	needBrowser(t)
 	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, err := cluster.New(cluster.Config{Binary: self, Dir: t.TempDir(), Nodes: nodes, FastFailover: "loopback", Allow: []string{"/**"}, Uploads: true, Volumes: true,
-		Timing: history.Timing{H: 500 * time.Millisecond, TTL: machine.Stretch(3 * time.Second)}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Error(err)
+	expect.NoError(t, err)
+	var c *harness.Cluster
+	dir := t.TempDir()
+	t.Cleanup(func() { // after the nodes have exited
+		if c == nil {
+			return
 		}
 		if trouble, err := c.Trouble(); err != nil || len(trouble) > 0 {
 			t.Error(trouble, err)
 		}
-		if t.Failed() {
-			for _, n := range c.Names() {
-				t.Logf("---- log of %s\n%s", n, c.Node(n).Tail(20))
-			}
-		}
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
-	defer cancel()
-	if err := c.Start(ctx); err != nil {
-		t.Fatal(err)
-	}
-	client := c.Client()
-	t.Cleanup(client.Close)
-	return &testCluster{c, t, client}
+	c = harness.Start(t, harness.Config{Binary: self, Dir: dir, Nodes: nodes, Uploads: true, Volumes: true})
+	return &testCluster{c}
 }
 
 // page is the address of a node's dashboard.
@@ -78,15 +56,15 @@ func (c *testCluster) page(node string) string { return "http://" + c.Node(node)
 
 // ask makes a request that must succeed; body is JSON.
 func (c *testCluster) ask(method, path, body string) {
-	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), await.Patience)
+	c.Helper()
+	ctx, cancel := context.WithTimeout(c.Context(), await.Patience)
 	defer cancel()
 	var sent any
 	if body != "" {
 		sent = json.RawMessage(body)
 	}
-	if _, err := c.client.Do(ctx, method, path, nil, sent, nil, ""); err != nil {
-		c.t.Fatalf("%s %s: %v", method, path, err)
+	if _, err := c.API.Do(ctx, method, path, nil, sent, nil, ""); err != nil {
+		c.Fatalf("%s %s: %v", method, path, err)
 	}
 }
 

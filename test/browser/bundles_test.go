@@ -19,7 +19,7 @@ func TestBundlesAreListedWithTheirUsers(t *testing.T) {
 	w := tar.NewWriter(&archive)
 	err := errors.Join(w.WriteHeader(&tar.Header{Name: "app", Mode: 0o755}), w.Close())
 	if err == nil {
-		_, err = c.client.Do(t.Context(), "POST", "/v1/bundles", nil, archive.Bytes(), &stored, "")
+		_, err = c.API.Do(t.Context(), "POST", "/v1/bundles", nil, archive.Bytes(), &stored, "")
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -13,18 +13,18 @@ import (
 
 // upload stores a bundle with one shell script, ./run, and returns its digest.
 func (c *testCluster) upload(script string) string {
-	c.t.Helper()
+	c.Helper()
 	script = "#!/bin/sh\n" + script
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
 	w.WriteHeader(&tar.Header{Name: "run", Mode: 0o755, Size: int64(len(script))})
 	w.Write([]byte(script))
 	w.Close()
-	ctx, cancel := context.WithTimeout(c.t.Context(), await.Patience)
+	ctx, cancel := context.WithTimeout(c.Context(), await.Patience)
 	defer cancel()
 	var stored struct{ Digest string }
-	if _, err := c.client.Do(ctx, "POST", "/v1/bundles", nil, archive.Bytes(), &stored, ""); err != nil {
-		c.t.Fatal(err)
+	if _, err := c.API.Do(ctx, "POST", "/v1/bundles", nil, archive.Bytes(), &stored, ""); err != nil {
+		c.Fatal(err)
 	}
 	return stored.Digest
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/leader"
 	"github.com/supnode/supnode/node/store"
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -19,8 +21,8 @@ import (
 // The large supervisor has more children than one log entry may affect. A small one runs next to
 // it.
 const (
-	large = 3 * leader.MaxPlacements
-	few   = 30
+	largePool = 3 * leader.MaxPlacements
+	smallPool = 30
 )
 
 // TestF1LargeOperationsDoNotDisturbCluster starts a large manifest on three nodes that share one
@@ -30,16 +32,10 @@ func TestF1LargeOperationsDoNotDisturbCluster(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	dir := t.TempDir()
-	c, err := actors.Start(ctx, actors.Config{Dir: dir, Slots: large + few, Cores: 1,
-		Lease: history.Timing{H: 500 * time.Millisecond, TTL: machine.Stretch(3 * time.Second)}})
-	check(err)
+	c, err := actors.Start(ctx, actors.Config{Dir: dir, Slots: largePool + smallPool, Cores: 1,
+		Lease: harness.Lease(500*time.Millisecond, machine.Stretch(3*time.Second))})
+	expect.NoError(t, err)
 	defer func() {
 		if err := c.Close(); err != nil {
 			t.Error(err)
@@ -53,25 +49,25 @@ func TestF1LargeOperationsDoNotDisturbCluster(t *testing.T) {
 		}
 	}()
 	first, err := c.Leader(ctx)
-	check(err)
+	expect.NoError(t, err)
 	elected, err := c.Lease(ctx, first) // the first election may have taken several terms
-	check(err)
+	expect.NoError(t, err)
 	victim := (first + 1) % 3
-	others, many := actors.Pool{Name: "others", First: large, N: few}, actors.Pool{Name: "many", N: large, Local: true}
+	others, many := actors.Pool{Name: "others", First: largePool, N: smallPool}, actors.Pool{Name: "many", N: largePool, Local: true}
 	began := history.Now()
 	_, err = c.StartPool(ctx, first, others)
-	check(err)
+	expect.NoError(t, err)
 	_, err = c.AwaitStarts(ctx, places(others), began)
-	check(err)
+	expect.NoError(t, err)
 	began = history.Now()
 	_, err = c.StartPool(ctx, victim, many)
-	check(err)
-	if hit := c.On(victim, many); len(hit) != large {
-		t.Fatalf("%d of %d children are on the node that is to be lost", len(hit), large)
+	expect.NoError(t, err)
+	if hit := c.On(victim, many); len(hit) != largePool {
+		t.Fatalf("%d of %d children are on the node that is to be lost", len(hit), largePool)
 	}
-	check(c.Signal(victim, syscall.SIGKILL))
+	expect.NoError(t, c.Signal(victim, syscall.SIGKILL))
 	_, err = c.AwaitStarts(ctx, places(many), history.Now())
-	check(err)
+	expect.NoError(t, err)
 
 	if n := c.Restarts(others, began, victim); n > 0 {
 		t.Errorf("%d other children restarted", n)
@@ -81,19 +77,19 @@ func TestF1LargeOperationsDoNotDisturbCluster(t *testing.T) {
 			continue
 		}
 		l, err := c.Lease(ctx, node)
-		check(err)
+		expect.NoError(t, err)
 		if l.Lapses > 0 || l.Term > elected.Term {
 			t.Errorf("node %d: %d leases expired, term %d", node+1, l.Lapses, l.Term)
 		}
 	}
 	log, err := store.ReadLog(filepath.Join(dir, "n"+string(rune('1'+first)), "raft"), 1, store.MaxRead)
-	check(err)
+	expect.NoError(t, err)
 	for _, logged := range log {
 		if logged.Data == nil {
 			continue
 		}
 		e, err := fsm.Decode(logged.Data)
-		check(err)
+		expect.NoError(t, err)
 		concerned := len(e.Placements)
 		for _, cmd := range e.Commands {
 			if cmd.Stage != nil {

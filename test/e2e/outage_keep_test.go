@@ -9,14 +9,14 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-func (h *harness) keep(id sup.ChildID, node sup.NodeName) sup.ChildSpec {
+func (h *outage) keep(id sup.ChildID, node sup.NodeName) sup.ChildSpec {
 	c := h.daemon(id, node, 0)
 	c.OnDisconnect = sup.DisconnectKeep
 	return c
 }
 
 func TestKeepSurvivesQuorumLoss(t *testing.T) {
-	h := start(t)
+	h := startOutage(t)
 	h.startSupervisor(sup.Spec{Name: "app", Intensity: &sup.Intensity{Within: sup.Of(time.Hour)}, Children: []sup.ChildSpec{
 		h.keep("db", "n1"), h.keep("web", "n4"), h.keep("crashes", "n4"), h.daemon("job1", "n1", 0), h.daemon("job4", "n4", 0),
 	}})
@@ -26,15 +26,15 @@ func TestKeepSurvivesQuorumLoss(t *testing.T) {
 	}
 	h.takeJournal()
 
-	h.check(h.Node("n2").Kill())
-	h.check(h.Node("n3").Kill())
+	h.Must(h.Node("n2").Kill())
+	h.Must(h.Node("n3").Kill())
 	h.awaitExit(before["job1"])
 	h.awaitExit(before["job4"])
-	h.check(syscall.Kill(before["crashes"].PID, syscall.SIGKILL))
+	h.Must(syscall.Kill(before["crashes"].PID, syscall.SIGKILL))
 	time.Sleep(h.ttl) // the outage outlasts every fence
 	h.expectJournal("")
 
-	h.check(h.Node("n2").Start())
+	h.Must(h.Node("n2").Start())
 	for _, id := range []string{"crashes", "job1", "job4"} { // uncounted: max_restarts is 0
 		h.awaitChild("app/"+id, sup.StatusRunning, before[id].Incarnation)
 	}
@@ -45,45 +45,45 @@ func TestKeepSurvivesQuorumLoss(t *testing.T) {
 	}
 
 	// A proof of death moves a keep command without a release.
-	h.check(h.Node("n4").Kill())
+	h.Must(h.Node("n4").Kill())
 	if h.awaitChild("app/web", sup.StatusRunning, before["web"].Incarnation); alive(before["web"]) {
 		t.Error("web runs twice")
 	}
 
 	// SIGTERM to a node without a lease still stops its commands gracefully.
-	h.expect(true, "children terminate app/web", "")
-	h.expect(true, "children terminate app/crashes", "")
-	h.expect(true, "children restart app/job1", "")
+	h.Run("supnode children terminate app/web")
+	h.Run("supnode children terminate app/crashes")
+	h.Run("supnode children restart app/job1")
 	job := h.awaitChild("app/job1", sup.StatusRunning, 0)
-	h.check(h.Node("n2").Kill())
+	h.Must(h.Node("n2").Kill())
 	h.awaitExit(job)
 	h.takeJournal()
-	h.check(h.Node("n1").Leave(h.ctx))
+	h.Must(h.Node("n1").Leave(h.Ctx))
 	h.expectJournal("stopping:db stopped:db")
 }
 
 func TestDisconnectedNode(t *testing.T) {
-	h := start(t)
+	h := startOutage(t)
 	replica := h.keep("web", "n4")
 	replica.ReplaceAfter = new(sup.Of(200 * time.Millisecond))
 	h.startSupervisor(sup.Spec{Name: "app", Children: []sup.ChildSpec{h.keep("db", "n4"), h.keep("cache", "n4"), replica}})
 	db, cache := h.awaitChild("app/db", sup.StatusRunning, 0), h.awaitChild("app/cache", sup.StatusRunning, 0)
 	web := h.awaitChild("app/web", sup.StatusRunning, 0)
-	h.expect(false, "nodes release n4", "it is up")
+	h.Refuses("supnode nodes release n4", "it is up")
 
-	h.check(h.Node("n4").Pause())
+	h.Must(h.Node("n4").Pause())
 	h.awaitChild("app/web", sup.StatusRunning, web.Incarnation)
-	h.expect(true, "ps --status disconnected", "db")
-	h.expect(true, "nodes show n4", "app/web (may still be running)")
-	h.expect(false, "nodes remove n4", "nodes release n4")
-	h.expect(false, "children stop app/cache", "continues when the node reconnects")
-	h.expect(true, "children terminate app/web", "may still be running on n4")
+	h.Run("supnode ps --status disconnected", "db")
+	h.Run("supnode nodes show n4", "app/web (may still be running)")
+	h.Refuses("supnode nodes remove n4", "nodes release n4")
+	h.Refuses("supnode children stop app/cache", "continues when the node reconnects")
+	h.Run("supnode children terminate app/web", "may still be running on n4")
 	if !alive(db) || !alive(cache) || !alive(web) {
 		t.Fatal("a keep command exited while its node was disconnected")
 	}
 
 	h.takeJournal()
-	h.check(h.Node("n4").Resume())
+	h.Must(h.Node("n4").Resume())
 	h.awaitExit(web)
 	h.awaitExit(cache)
 	if journal := h.takeJournal(); strings.Count(journal, "stopped:") != 2 {
@@ -94,14 +94,14 @@ func TestDisconnectedNode(t *testing.T) {
 	}
 
 	// A node that was released by mistake kills its copy when it returns.
-	h.check(h.Node("n4").Pause())
+	h.Must(h.Node("n4").Pause())
 	h.awaitChild("app/db", sup.StatusDisconnected, 0)
-	h.expect(true, "nodes release n4", "n4 released")
+	h.Run("supnode nodes release n4", "n4 released")
 	replacement := h.awaitChild("app/db", sup.StatusRunning, db.Incarnation)
-	h.check(h.Node("n4").Resume())
+	h.Must(h.Node("n4").Resume())
 	h.awaitExit(db)
-	if h.check(h.Ready(h.ctx)); !alive(replacement) {
+	if h.Must(h.Ready(h.Ctx)); !alive(replacement) {
 		t.Error("the replacement was stopped")
 	}
-	h.expect(true, "events", "child_reconnected")
+	h.Run("supnode events", "child_reconnected")
 }

@@ -14,7 +14,7 @@ const (
 )
 
 // startStack starts a tree across nodes. Its first child, on the agent, needs longer than a lease to stop.
-func (h *harness) startStack() (proxy sup.ChildInfo) {
+func (h *outage) startStack() (proxy sup.ChildInfo) {
 	const brief = 100 * time.Millisecond
 	h.startSupervisor(sup.Spec{Name: "app", Strategy: sup.RestForOne, Children: []sup.ChildSpec{
 		h.daemon("db", "n4", h.ttl*3/2),
@@ -27,31 +27,31 @@ func (h *harness) startStack() (proxy sup.ChildInfo) {
 	return h.awaitChild("app/proxy", sup.StatusRunning, 0)
 }
 
-func (h *harness) restartStack(proxy sup.ChildInfo) {
-	h.check(h.Start(h.ctx))
+func (h *outage) restartStack(proxy sup.ChildInfo) {
+	h.Must(h.Start(h.Ctx))
 	h.awaitChild("app/proxy", sup.StatusRunning, proxy.Incarnation)
 	h.expectJournal(startOrder)
 }
 
 func TestSIGTERMToAllNodesIsGraceful(t *testing.T) {
-	h := start(t)
+	h := startOutage(t)
 	proxy := h.startStack()
-	h.check(h.Stop(h.ctx))
+	h.Must(h.Stop(h.Ctx))
 	h.expectJournal(stopOrder)
 	h.restartStack(proxy)
 }
 
 func TestClusterShutdownThenHostsInTurn(t *testing.T) {
 	machine.SkipUnlessLong(t)
-	h := start(t)
+	h := startOutage(t)
 	proxy := h.startStack()
-	h.via = "n4"
-	h.expect(false, "cluster shutdown", "--yes")
-	h.expect(true, "cluster shutdown --yes", "all children have stopped")
+	h.talkTo("n4")
+	h.Refuses("supnode cluster shutdown", "--yes")
+	h.Run("supnode cluster shutdown --yes", "all children have stopped")
 	h.expectJournal(stopOrder)
-	h.expect(true, "nodes list", "left")
+	h.Run("supnode nodes list", "left")
 	for _, n := range h.Names() {
-		h.check(h.Node(n).Leave(h.ctx))
+		h.Must(h.Node(n).Leave(h.Ctx))
 	}
 	h.restartStack(proxy)
 }

@@ -1,10 +1,8 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -13,82 +11,36 @@ import (
 
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
-	"github.com/supnode/supnode/test/jepsen-lite/cluster"
-	"github.com/supnode/supnode/test/jepsen-lite/history"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"
 )
 
-func TestMain(m *testing.M) { os.Exit(machine.Run(m)) }
-
-// harness is a cluster of the servers n1 to n3 and the agent n4.
-type harness struct {
-	*cluster.Cluster
-	t       *testing.T
-	ctx     context.Context
+// outage is a cluster of the servers n1 to n3 and the agent n4.
+type outage struct {
+	*harness.Cluster
 	ttl     time.Duration
-	via     string // the node that the CLI talks to
+	via     string // the node that the test talks to
 	journal string // where daemons record their starts and stops
 }
 
-func start(t *testing.T) *harness {
-	if testing.Short() {
-		t.Skip("runs real processes")
-	}
+func startOutage(t *testing.T) *outage {
 	t.Parallel()
-	binary := machine.Program(t, "cmd/supnode")
-	ctx, cancel := context.WithTimeout(t.Context(), 3*await.Patience)
-	t.Cleanup(cancel)
-	h := &harness{t: t, ctx: ctx, via: "n1", journal: filepath.Join(t.TempDir(), "journal")}
-	h.ttl = min(machine.Stretch(2*time.Second), 6*time.Second).Round(time.Second)
-	var err error
-	h.Cluster, err = cluster.New(cluster.Config{
-		Binary: binary, Dir: t.TempDir(), Nodes: 4, Servers: 3, FastFailover: "loopback", Allow: []string{"/**"},
-		Timing: history.Timing{H: h.ttl / 6, TTL: h.ttl}, ShutdownTimeout: time.Minute,
-	})
-	h.check(err)
-	t.Cleanup(func() {
-		if t.Failed() {
-			for _, n := range h.Names() {
-				t.Logf("---- %s\n%s", n, h.Node(n).Tail(15))
-			}
-		}
-		h.check(h.Close())
-	})
-	h.check(h.Start(ctx))
+	ttl := min(machine.Stretch(2*time.Second), 6*time.Second).Round(time.Second)
+	h := &outage{ttl: ttl, journal: filepath.Join(t.TempDir(), "journal")}
+	h.Cluster = harness.Start(t, harness.Config{Nodes: 4, Servers: 3, Timing: harness.Lease(ttl/6, ttl), ShutdownTimeout: time.Minute})
+	h.talkTo("n1")
 	return h
 }
 
-func (h *harness) check(err error) {
-	h.t.Helper()
-	if err != nil {
-		h.t.Fatal(err)
-	}
-}
+func (h *outage) talkTo(node string) { h.via, h.Shell = node, h.Via(node) }
 
-func (h *harness) cli(args string) (string, error) {
-	cmd := exec.CommandContext(h.ctx, h.Binary, append(strings.Fields(args), "--addr", h.Node(h.via).Admin)...)
-	out, err := cmd.CombinedOutput()
-	return string(out), err
-}
-
-// expect runs the CLI and checks its success and output.
-func (h *harness) expect(success bool, args, want string) {
-	h.t.Helper()
-	out, err := h.cli(args)
-	if h.t.Logf("$ supnode %s\n%s", args, out); success != (err == nil) || !strings.Contains(out, want) {
-		h.t.Fatalf("error %v; want success=%t and %q", err, success, want)
-	}
-}
-
-func (h *harness) startSupervisor(spec sup.Spec) {
-	h.t.Helper()
-	client := h.Client()
-	defer client.Close()
-	h.check(client.StartSupervisor(h.ctx, spec, ""))
+func (h *outage) startSupervisor(spec sup.Spec) {
+	h.Helper()
+	h.Must(h.API.StartSupervisor(h.Ctx, spec, ""))
 }
 
 // daemon is a command that prefers a node and takes some time to stop.
-func (h *harness) daemon(id sup.ChildID, node sup.NodeName, stopTime time.Duration) sup.ChildSpec {
+func (h *outage) daemon(id sup.ChildID, node sup.NodeName, stopTime time.Duration) sup.ChildSpec {
 	script := fmt.Sprintf(`trap 'echo stopping:$0 >> $1; sleep %f; echo stopped:$0 >> $1; exit' TERM
 		sleep 1000 & echo started:$0 >> $1; touch $1.$0.$SUPNODE_INCARNATION; wait`, stopTime.Seconds())
 	return sup.ChildSpec{
@@ -102,29 +54,29 @@ func (h *harness) daemon(id sup.ChildID, node sup.NodeName, stopTime time.Durati
 }
 
 // expectJournal checks what the daemons have recorded since the last call.
-func (h *harness) expectJournal(want string) {
-	h.t.Helper()
+func (h *outage) expectJournal(want string) {
+	h.Helper()
 	if got := h.takeJournal(); got != want {
-		h.t.Fatalf("journal:\n got %s\nwant %s", got, want)
+		h.Fatalf("journal:\n got %s\nwant %s", got, want)
 	}
 }
 
-func (h *harness) takeJournal() string {
+func (h *outage) takeJournal() string {
 	text, err := os.ReadFile(h.journal)
-	h.check(err)
-	h.check(os.Truncate(h.journal, 0))
+	h.Must(err)
+	h.Must(os.Truncate(h.journal, 0))
 	return strings.Join(strings.Fields(string(text)), " ")
 }
 
 // awaitChild waits until a child has a status and an incarnation above after.
-func (h *harness) awaitChild(name string, status sup.Status, after uint64) (c sup.ChildInfo) {
-	h.t.Helper()
+func (h *outage) awaitChild(name string, status sup.Status, after uint64) (c sup.ChildInfo) {
+	h.Helper()
 	client := h.Client(h.via)
 	defer client.Close()
 	path := "/v1/supervisors/" + strings.Replace(name, "/", "/children/", 1)
-	await.Nil(h.t, name+" is "+string(status), func() error {
+	await.Nil(h, name+" is "+string(status), func() error {
 		c = sup.ChildInfo{}
-		if _, err := client.Do(h.ctx, "GET", path, nil, nil, &c, ""); err != nil || c.Status != status || c.Incarnation <= after {
+		if _, err := client.Do(h.Ctx, "GET", path, nil, nil, &c, ""); err != nil || c.Status != status || c.Incarnation <= after {
 			return fmt.Errorf("%s as %d (%v)", c.Status, c.Incarnation, err)
 		}
 		return nil
@@ -134,7 +86,7 @@ func (h *harness) awaitChild(name string, status sup.Status, after uint64) (c su
 
 func alive(c sup.ChildInfo) bool { return syscall.Kill(c.PID, 0) == nil }
 
-func (h *harness) awaitExit(c sup.ChildInfo) {
-	h.t.Helper()
-	await.True(h.t, string(c.ID)+" exits", func() bool { return !alive(c) })
+func (h *outage) awaitExit(c sup.ChildInfo) {
+	h.Helper()
+	await.True(h, string(c.ID)+" exits", func() bool { return !alive(c) })
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -20,17 +21,17 @@ func TestRestartEndsConsolesAndKeepsTheirChild(t *testing.T) {
 	w := h.startWeb("n1", "")
 	ended := make(chan error, 1)
 	go func() {
-		_, err := h.try("exec", "app/web", "--", "/bin/sh", "-c", `touch "$0"; sleep 999`, h.path("started"))
+		_, err := h.TryCLI("exec", "app/web", "--", "/bin/sh", "-c", `touch "$0"; sleep 999`, h.Path("started"))
 		ended <- err
 	}()
-	await.True(t, "the program runs", func() bool { _, err := os.Stat(h.path("started")); return err == nil })
+	await.True(t, "the program runs", func() bool { _, err := os.Stat(h.Path("started")); return err == nil })
 	h.Says("audit: exec started")
-	h.supnode("nodes", "restart", "n1")
+	h.CLI("nodes", "restart", "n1")
 	if <-ended == nil {
 		t.Error("the interrupted console succeeded")
 	}
 	w.expect("/?after", w.identity)
-	if out := h.supnode("exec", "app/web", "--", "/bin/sh", "-c", "echo $ROLE"); strings.TrimSpace(out) != "web" {
+	if out := h.CLI("exec", "app/web", "--", "/bin/sh", "-c", "echo $ROLE"); strings.TrimSpace(out) != "web" {
 		t.Errorf("got %q, want the child's variable", out)
 	}
 	h.Says("audit: exec ended")
@@ -41,16 +42,16 @@ func TestJobKeepsBothOutputsAcrossARestart(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, "n1", nil).start()
 	h.startWeb("n1", "")
-	job := exec.CommandContext(t.Context(), machine.Program(t, "cmd/supnode"), "run", "job", "--addr", h.admin, "--wait", "--", "/bin/sh", "-c",
-		`echo one >&2; echo two; until [ -e "$0" ]; do sleep 0.05; done; echo three >&2`, h.path("restarted"))
+	job := exec.CommandContext(t.Context(), harness.Supnode(t), "run", "job", "--addr", h.admin, "--wait", "--", "/bin/sh", "-c",
+		`echo one >&2; echo two; until [ -e "$0" ]; do sleep 0.05; done; echo three >&2`, h.Path("restarted"))
 	var errs strings.Builder
 	job.Stderr = &errs
 	pipe, err := job.StdoutPipe()
-	h.check(errors.Join(err, job.Start()))
+	h.Must(errors.Join(err, job.Start()))
 	out := bufio.NewReader(pipe)
 	first, _ := out.ReadString('\n')
-	h.supnode("nodes", "restart", "n1")
-	h.check(os.WriteFile(h.path("restarted"), nil, 0o600))
+	h.CLI("nodes", "restart", "n1")
+	h.Must(os.WriteFile(h.Path("restarted"), nil, 0o600))
 	rest, _ := io.ReadAll(out)
 	if err := job.Wait(); err != nil || first+string(rest) != "two\nthree\n" || !strings.HasPrefix(errs.String(), "one\nwarning: ") {
 		t.Errorf("got %v, %q and %q; want each line once, and the last from the log", err, first+string(rest), &errs)

@@ -11,12 +11,13 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"
 )
 
 func (h *host) refusesRestart(name, want string) {
 	h.t.Helper()
-	out, err := h.try("nodes", "restart", name)
+	out, err := h.TryCLI("nodes", "restart", name)
 	if h.t.Log(out); err == nil || !strings.Contains(out, want) {
 		h.t.Fatalf("want an error with %q, got %v", want, err)
 	}
@@ -24,15 +25,15 @@ func (h *host) refusesRestart(name, want string) {
 
 // flip damages every occurrence of a text in a file that is in use.
 func (h *host) flip(name, text string) (undo func()) {
-	f, err := os.OpenFile(h.path(name), os.O_WRONLY, 0)
-	h.check(err)
+	f, err := os.OpenFile(h.Path(name), os.O_WRONLY, 0)
+	h.Must(err)
 	h.t.Cleanup(func() { f.Close() })
 	replace := func(from, to string) {
-		content := []byte(h.read(name))
+		content := []byte(h.Read(name))
 		for at := bytes.Index(content, []byte(from)); at >= 0; at = bytes.Index(content, []byte(from)) {
 			copy(content[at:], to)
 			_, err := f.WriteAt([]byte(to), int64(at))
-			h.check(err)
+			h.Must(err)
 		}
 	}
 	replace(text, "#"+text[1:])
@@ -44,13 +45,13 @@ func TestDamagedDataRefusesTheRestart(t *testing.T) {
 	h := newHost(t, "n1", nil).start()
 	w := h.startWeb("n1", "args: [only-in-this-entry]")
 	rename := func(name string) func() {
-		h.check(os.Rename(h.path(name), h.path("moved")))
-		return func() { h.check(os.Rename(h.path("moved"), h.path(name))) }
+		h.Must(os.Rename(h.Path(name), h.Path("moved")))
+		return func() { h.Must(os.Rename(h.Path("moved"), h.Path(name))) }
 	}
 	create := func(name string) func() {
-		h.check(os.MkdirAll(filepath.Dir(h.path(name)), 0o700))
-		h.write(name, "{")
-		return func() { h.check(os.RemoveAll(h.path(strings.TrimSuffix(name, "/meta.json")))) }
+		h.Must(os.MkdirAll(filepath.Dir(h.Path(name)), 0o700))
+		h.Write(name, "{")
+		return func() { h.Must(os.RemoveAll(h.Path(strings.TrimSuffix(name, "/meta.json")))) }
 	}
 	for want, damage := range map[string]func() (undo func()){
 		"checksum mismatch":   func() func() { return h.flip("data/raft/raft.db", "only-in-this-entry") },
@@ -59,8 +60,8 @@ func TestDamagedDataRefusesTheRestart(t *testing.T) {
 		"newest snapshot":     func() func() { return create("data/raft/snapshots/9-9-9/meta.json") },
 		"bundle store":        func() func() { return create("data/bundles") },
 		"writable by other users": func() func() {
-			h.check(os.Chmod(h.path("data"), 0o777))
-			return func() { h.check(os.Chmod(h.path("data"), 0o700)) }
+			h.Must(os.Chmod(h.Path("data"), 0o777))
+			return func() { h.Must(os.Chmod(h.Path("data"), 0o700)) }
 		},
 	} {
 		undo := damage()
@@ -68,7 +69,7 @@ func TestDamagedDataRefusesTheRestart(t *testing.T) {
 		undo()
 		w.unchanged()
 	}
-	h.supnode("nodes", "restart", "n1")
+	h.CLI("nodes", "restart", "n1")
 	w.unchanged()
 }
 
@@ -77,18 +78,18 @@ func TestUnusableDiskRefusesTheRestart(t *testing.T) {
 	t.Parallel()
 	server := newHost(t, "n1", nil).start()
 	agent := newHost(t, "n2", server)
-	disk, err := machine.MountDisk(agent.path("data"))
+	disk, err := machine.MountDisk(agent.Path("data"))
 	if errors.Is(err, machine.ErrNoDisk) {
 		t.Skip(err)
 	}
-	agent.check(err)
-	t.Cleanup(func() { agent.check(disk.Close()) })
+	agent.Must(err)
+	t.Cleanup(func() { agent.Must(disk.Close()) })
 	defer disk.Thaw()
 	agent.start()
 	w := server.startWeb("n2", "")
 
-	ballast, err := os.Create(agent.path("data/ballast"))
-	agent.check(err)
+	ballast, err := os.Create(agent.Path("data/ballast"))
+	agent.Must(err)
 	for size, at := int64(256<<20), int64(0); size >= 4096; {
 		if syscall.Fallocate(int(ballast.Fd()), 0, at, size) == nil {
 			at += size
@@ -97,18 +98,18 @@ func TestUnusableDiskRefusesTheRestart(t *testing.T) {
 		}
 	}
 	server.refusesRestart("n2", "no space left")
-	agent.check(errors.Join(ballast.Close(), os.Remove(ballast.Name())))
+	agent.Must(errors.Join(ballast.Close(), os.Remove(ballast.Name())))
 
-	agent.check(disk.Freeze())
+	agent.Must(disk.Freeze())
 	server.refusesRestart("n2", "has not finished a write")
-	agent.check(disk.Thaw())
+	agent.Must(disk.Thaw())
 
-	config := agent.read("node.yaml")
-	agent.configure(fmt.Sprintf("name: n1, addr: %q", server.rpc), fmt.Sprintf("name: n2, addr: %q", agent.rpc))
+	config := agent.Read("node.yaml")
+	agent.configure("cluster: {servers: [{name: n2, addr: %q}]}", agent.rpc)
 	server.refusesRestart("n2", "lists only this node")
-	agent.write("node.yaml", config)
+	agent.Write("node.yaml", config)
 
-	server.supnode("nodes", "restart", "n2")
+	server.CLI("nodes", "restart", "n2")
 	w.unchanged()
 }
 
@@ -119,7 +120,7 @@ func TestLostAgentFailsTheRestartOfTheOnlyServer(t *testing.T) {
 	server := newHost(t, "n1", nil).start()
 	agent := newHost(t, "n2", server).start()
 	await.True(t, "the agent is up", func() bool { return server.node("n2").Status == "up" })
-	server.write("script", fmt.Sprintf("#!/bin/sh\ncase $* in *takeover) ;; *) kill -9 %d;; esac\nexec %q \"$@\"", agent.PID(), machine.Program(t, "cmd/supnode")))
-	server.install(server.path("script"))
+	server.Write("script", fmt.Sprintf("#!/bin/sh\ncase $* in *takeover) ;; *) kill -9 %d;; esac\nexec %q \"$@\"", agent.PID(), harness.Supnode(t)))
+	server.install(server.Path("script"))
 	server.refusesRestart("n1", "n2 lost its lease")
 }

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,17 +16,11 @@ import (
 
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
+	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/process"
 )
-
-func TestMain(m *testing.M) {
-	if os.Getenv("ROLE") == "web" {
-		serveWeb()
-	}
-	machine.ExitIfShort()
-	os.Exit(machine.Run(m))
-}
 
 // serveWeb is a command. It answers / with its identity, and passes /checkpoint to its child socket.
 func serveWeb() {
@@ -72,20 +65,23 @@ func serveWeb() {
 // host is a node whose binary is installed as a symbolic link.
 type host struct {
 	*process.Process
-	t                     *testing.T
-	name, dir, rpc, admin string
-	server                string // the address of n1, the only server
+	*harness.Shell
+	t                *testing.T
+	name, rpc, admin string
+	server           string // the address of n1, the only server
 }
 
 // newHost writes the config of a node. It is an agent if server is not nil.
 func newHost(t *testing.T, name string, server *host) *host {
-	h := &host{t: t, name: name, dir: t.TempDir(), rpc: machine.Addr(), admin: machine.Addr()}
+	h := &host{t: t, name: name, rpc: machine.Addr(), admin: machine.Addr()}
+	binary := harness.Supnode(t)
+	h.Shell = harness.NewShell(t, t.TempDir(), func() []string { return []string{"BINARY=" + binary, "SUPNODE_ADDR=" + h.admin} })
 	if h.server = h.rpc; server != nil {
 		h.server = server.rpc
 	}
-	h.install(machine.Program(t, "cmd/supnode"))
+	h.install(binary)
 	// The long lease keeps a busy machine from restarting the commands.
-	h.write("node.yaml", fmt.Sprintf(`node: {name: %s, data_dir: data}
+	h.Write("node.yaml", fmt.Sprintf(`node: {name: %s, data_dir: data}
 cluster: {servers: [{name: n1, addr: %q}], lease_ttl: 15s}
 rpc: {listen: %q}
 admin: {listen: %q}
@@ -94,30 +90,15 @@ exec: {enabled: true, allow: ["/**"], uploads: uploads, cgroup: "off"}
 	return h
 }
 
-func (h *host) check(err error) {
-	h.t.Helper()
-	if err != nil {
-		h.t.Fatal(err)
-	}
-}
-
-func (h *host) path(name string) string { return filepath.Join(h.dir, name) }
-
-func (h *host) write(name, text string) { h.check(os.WriteFile(h.path(name), []byte(text), 0o700)) }
-
-func (h *host) read(name string) string {
-	text, err := os.ReadFile(h.path(name))
-	h.check(err)
-	return string(text)
-}
-
-func (h *host) configure(oldnew ...string) {
-	h.write("node.yaml", strings.NewReplacer(oldnew...).Replace(h.read("node.yaml")))
+// configure merges settings, formatted like fmt.Sprintf, into the config file.
+func (h *host) configure(settings string, args ...any) {
+	h.Helper()
+	h.Must(cluster.Configure(h.Path("node.yaml"), fmt.Sprintf(settings, args...)))
 }
 
 func (h *host) install(binary string) {
-	os.Remove(h.path("supnode"))
-	h.check(os.Symlink(binary, h.path("supnode")))
+	os.Remove(h.Path("supnode"))
+	h.Must(os.Symlink(binary, h.Path("supnode")))
 }
 
 // start starts the node, with the words of prefix before its command line.
@@ -129,7 +110,7 @@ func (h *host) start(prefix ...string) *host {
 
 // launch is like start, but does not wait until the node is ready.
 func (h *host) launch(prefix ...string) {
-	args := append(prefix, h.path("supnode"), "start", "--config", h.path("node.yaml"))
+	args := append(prefix, h.Path("supnode"), "start", "--config", h.Path("node.yaml"))
 	h.Process = process.Start(h.t, exec.Command(args[0], args[1:]...))
 	h.t.Cleanup(func() {
 		if h.t.Failed() {
@@ -137,7 +118,7 @@ func (h *host) launch(prefix ...string) {
 		}
 		h.Kill()
 		await.Nil(h.t, "the guardian exits", func() error {
-			lock, err := os.Open(h.path("data/guardian.lock"))
+			lock, err := os.Open(h.Path("data/guardian.lock"))
 			if err != nil {
 				return nil
 			}
@@ -147,24 +128,8 @@ func (h *host) launch(prefix ...string) {
 	})
 }
 
-func (h *host) try(args ...string) (string, error) {
-	cmd := exec.Command(machine.Program(h.t, "cmd/supnode"), args...)
-	cmd.Dir, cmd.Env = h.dir, append(os.Environ(), "SUPNODE_ADDR="+h.admin, "SUPNODE_CONFIG_DIR="+h.dir)
-	out, err := cmd.CombinedOutput()
-	return string(out), err
-}
-
-func (h *host) supnode(args ...string) string {
-	h.t.Helper()
-	out, err := h.try(args...)
-	if err != nil {
-		h.t.Fatalf("supnode %s: %v\n%s", strings.Join(args, " "), err, out)
-	}
-	return out
-}
-
 func (h *host) node(name string) (info sup.NodeInfo) {
-	h.check(json.Unmarshal([]byte(h.supnode("nodes", "show", name, "-o", "json")), &info))
+	h.Must(json.Unmarshal([]byte(h.CLI("nodes", "show", name, "-o", "json")), &info))
 	return info
 }
 
@@ -183,15 +148,15 @@ func (h *host) startWeb(node, fields string) *web {
 func (h *host) publishWeb(supervisor, node, listen, fields string) *web {
 	w := &web{t: h.t, published: listen}
 	self, err := os.Executable()
-	h.check(err)
+	h.Must(err)
 	_, port, _ := net.SplitHostPort(machine.Addr())
-	h.write("app.yaml", fmt.Sprintf(`name: %s
+	h.Write("app.yaml", fmt.Sprintf(`name: %s
 restart_intensity: {exceeded: wait}
 children:
   - {id: web, command: %q, env: {ROLE: web}, selector: {node: %s}, init_timeout: 2m, port: %s,
      ready: {tcp: "127.0.0.1:${PORT}"}, publish: {listen: %q, nodes: [%s]}, %s}
 `, supervisor, self, node, port, w.published, h.name, fields))
-	h.supnode("apply", "app.yaml")
+	h.CLI("apply", "app.yaml")
 	await.Nil(h.t, "the published port", func() (err error) { w.identity, err = w.try("/"); return err })
 	return w
 }

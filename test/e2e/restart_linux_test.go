@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -25,11 +26,11 @@ func TestUpgradeKeepsCommands(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newHost(t, "n1", nil).start()
-	h.check(os.Mkdir(h.path("site"), 0o755))
-	h.write("site/page", "from the bundle")
+	h.Must(os.Mkdir(h.Path("site"), 0o755))
+	h.Write("site/page", "from the bundle")
 	w := h.startWeb("n1", `bundle: ./site, writable: true`)
 	copyDir, err := w.try("/dir")
-	h.check(err)
+	h.Must(err)
 	w.expect("/?before", w.identity)
 	for _, state := range []string{"1", "2", "3"} {
 		w.expect("/checkpoint?"+state, state)
@@ -37,8 +38,8 @@ func TestUpgradeKeepsCommands(t *testing.T) {
 	before := h.node("n1")
 
 	h.install(machine.Program(t, "test/program/greeter"))
-	h.configure(`allow: ["/**"]`, `allow: [/nowhere/*]`, "data_dir: data", "data_dir: data, tags: {zone: b}")
-	h.supnode("nodes", "restart", "n1")
+	h.configure("{exec: {allow: [/nowhere/*]}, node: {tags: {zone: b}}}")
+	h.CLI("nodes", "restart", "n1")
 
 	w.expect("/?after", w.identity)
 	w.expect("/checkpoint?4", "4")
@@ -48,18 +49,18 @@ func TestUpgradeKeepsCommands(t *testing.T) {
 	}
 	h.Says("the new config would not let it start again")
 	await.True(t, "the log has the output of both periods", func() bool {
-		return regexp.MustCompile(`(?s)request before\n.*request after\n`).MatchString(h.supnode("logs", "app/web"))
+		return regexp.MustCompile(`(?s)request before\n.*request after\n`).MatchString(h.CLI("logs", "app/web"))
 	})
-	if out, err := h.try("run", "forbidden", "--wait", "--", "/bin/true"); err == nil || !strings.Contains(out, "exec.allow") {
+	if out, err := h.TryCLI("run", "forbidden", "--wait", "--", "/bin/true"); err == nil || !strings.Contains(out, "exec.allow") {
 		t.Errorf("the new exec.allow does not apply: %v\n%s", err, out)
 	}
-	if out, err := h.try("start", "--config", "node.yaml"); err == nil {
+	if out, err := h.TryCLI("start", "--config", "node.yaml"); err == nil {
 		t.Errorf("a second node started: %s", out)
 	}
 
 	h.Signal(syscall.SIGHUP)
 	h.Says("SIGHUP: reloading")
-	h.supnode("stop", "app/web")
+	h.CLI("stop", "app/web")
 	await.True(t, "the writable copy is removed", func() bool { _, err := os.Stat(copyDir); return os.IsNotExist(err) })
 	h.Leaves(syscall.SIGTERM)
 }
@@ -69,43 +70,43 @@ func TestRefusedRestartKeepsServing(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, "n1", nil).start()
 	w := h.startWeb("n1", "")
-	config, binary := h.read("node.yaml"), machine.Program(t, "cmd/supnode")
+	config, binary := h.Read("node.yaml"), harness.Supnode(t)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	h.check(err)
+	h.Must(err)
 	defer taken.Close()
 	script := func(text string) func() {
 		return func() {
-			h.write("script", "#!/bin/sh\n"+text)
-			h.install(h.path("script"))
+			h.Write("script", "#!/bin/sh\n"+text)
+			h.install(h.Path("script"))
 		}
 	}
 	for _, c := range []struct {
 		change func()
 		want   string
 	}{
-		{func() { h.configure("allow:", "alow:") }, "alow"},
-		{func() { os.Remove(h.path("node.yaml")) }, "cannot read the config"},
-		{func() { h.configure("data_dir: data", "data_dir: other") }, "node.data_dir has changed"},
-		{func() { h.configure("enabled: true", "enabled: false") }, "exec.enabled has changed"},
-		{func() { h.configure(h.admin, taken.Addr().String()) }, "admin.listen"},
-		{func() { h.configure("admin: {", "admin: {socket: missing/admin.sock, ") }, "admin.socket"},
-		{func() { h.install(h.path("missing")) }, "cannot find the installed binary"},
-		{func() { h.install(h.path("data/state.db")) }, "cannot run the installed binary"},
+		{func() { h.configure("exec: {allow: null, alow: [/**]}") }, "alow"},
+		{func() { os.Remove(h.Path("node.yaml")) }, "cannot read the config"},
+		{func() { h.configure("node: {data_dir: other}") }, "node.data_dir has changed"},
+		{func() { h.configure("exec: {enabled: false}") }, "exec.enabled has changed"},
+		{func() { h.configure("admin: {listen: %q}", taken.Addr()) }, "admin.listen"},
+		{func() { h.configure("admin: {socket: missing/admin.sock}") }, "admin.socket"},
+		{func() { h.install(h.Path("missing")) }, "cannot find the installed binary"},
+		{func() { h.install(h.Path("data/state.db")) }, "cannot run the installed binary"},
 		{script(`echo "unknown flag: $4" >&2; exit 2`), "is not a version of supnode that can restart in place"},
 		{script(`exit 0`), "is not a version of supnode that can restart in place"},
 		// This passes the check, so the node cancels the restart after it has frozen.
-		{script(fmt.Sprintf(`%q "$@" && echo >> %q`, binary, h.path("node.yaml"))), "changed during the restart"},
+		{script(fmt.Sprintf(`%q "$@" && echo >> %q`, binary, h.Path("node.yaml"))), "changed during the restart"},
 	} {
 		c.change()
-		if out, err := h.try("nodes", "restart", "n1"); err == nil || !strings.Contains(out, c.want) {
+		if out, err := h.TryCLI("nodes", "restart", "n1"); err == nil || !strings.Contains(out, c.want) {
 			t.Errorf("want an error with %q, got %v:\n%s", c.want, err, out)
 		}
-		h.write("node.yaml", config)
+		h.Write("node.yaml", config)
 		h.install(binary)
 		w.unchanged()
 	}
 	w.expect("/checkpoint?thawed", "thawed")
-	h.supnode("nodes", "restart", "n1")
+	h.CLI("nodes", "restart", "n1")
 	w.unchanged()
 }
 
@@ -116,9 +117,9 @@ func TestAgentAndServerRestart(t *testing.T) {
 	w := server.startWeb("n2", "")
 	old := agent.admin
 	agent.admin = machine.Addr()
-	agent.configure(old, agent.admin)
+	agent.configure("admin: {listen: %q}", agent.admin)
 
-	server.supnode("nodes", "restart", "--all")
+	server.CLI("nodes", "restart", "--all")
 
 	w.unchanged()
 	w.expect("/checkpoint?1", "1")
@@ -136,7 +137,7 @@ func TestChainedPortsFailNoRequest(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newHost(t, "n1", nil)
-	h.configure("exec:", "publish: {allow: [127.0.0.2]}\nexec:")
+	h.configure("publish: {allow: [127.0.0.2]}")
 	back := h.start().startWeb("n1", "")
 	front := h.publishWeb("front", "n1", strings.Replace(machine.Addr(), "127.0.0.1", "127.0.0.2", 1), "")
 	ctx, stop := context.WithCancel(t.Context())
@@ -151,7 +152,7 @@ func TestChainedPortsFailNoRequest(t *testing.T) {
 		})
 	}
 	for range 3 {
-		h.supnode("nodes", "restart", "n1")
+		h.CLI("nodes", "restart", "n1")
 	}
 }
 
@@ -165,11 +166,11 @@ func TestRestartAsPID1(t *testing.T) {
 	h := newHost(t, "n1", nil).start(unshare...)
 	w := h.startWeb("n1", "")
 	for range 2 {
-		h.supnode("nodes", "restart", "n1")
+		h.CLI("nodes", "restart", "n1")
 		w.unchanged()
 	}
 	guardian := childrenNamed(children(h.PID())[0], proxyName, false)[0]
-	h.check(syscall.Kill(guardian, syscall.SIGKILL))
+	h.Must(syscall.Kill(guardian, syscall.SIGKILL))
 	h.Says("guardian restarted")
 	await.True(t, "the command is replaced", func() bool { id, err := w.try("/"); return err == nil && id != w.identity })
 	await.True(t, "the orphans are reaped", func() bool { return len(children(children(h.PID())[0])) == 2 })
@@ -192,15 +193,15 @@ func TestRestartKeepsCgroups(t *testing.T) {
 	t.Parallel()
 	root := machine.TempCgroup(t)
 	h := newHost(t, "n1", nil)
-	h.configure(`cgroup: "off"`, "cgroup: "+root)
+	h.configure("exec: {cgroup: %q}", root)
 	limits := ""
 	if controllers, _ := os.ReadFile(root + "/cgroup.controllers"); strings.Contains(string(controllers), "pids") {
 		limits = "limits: {pids: 100}"
 	}
 	w := h.start().startWeb("n1", limits)
 	before, err := os.ReadFile("/proc/" + strings.Fields(w.identity)[0] + "/cgroup")
-	h.check(err)
-	h.supnode("nodes", "restart", "n1")
+	h.Must(err)
+	h.CLI("nodes", "restart", "n1")
 	w.unchanged()
 	if after, _ := os.ReadFile("/proc/" + strings.Fields(w.identity)[0] + "/cgroup"); string(after) != string(before) || !strings.Contains(string(after), filepath.Base(root)) {
 		t.Errorf("the command was in\n%sand is in\n%s", before, after)
@@ -217,8 +218,8 @@ func TestBesideStopsAndRunsAgain(t *testing.T) {
 	h := newHost(t, "n1", nil)
 	h.install(machine.Program(t, "test/program/greeter"))
 	h.start("env", "GREETER_TASK=1").Says("task started")
-	h.supnode("nodes", "restart", "n1")
-	h.Await("the task's second run", func() error {
+	h.CLI("nodes", "restart", "n1")
+	h.Process.Await("the task's second run", func() error {
 		if events := regexp.MustCompile(`task \w+`).FindAllString(h.Said(), -1); strings.Join(events, ", ") != "task started, task stopped, task started" {
 			return fmt.Errorf("got %q", events)
 		}
@@ -230,13 +231,13 @@ func TestOtherChildProcessesAreReaped(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newHost(t, "n1", nil)
-	h.start("sh", "-c", `sleep 600 & echo $! > "$0"; exec "$@"`, h.path("stray"))
-	stray, err := strconv.Atoi(strings.TrimSpace(h.read("stray")))
-	h.check(err)
+	h.start("sh", "-c", `sleep 600 & echo $! > "$0"; exec "$@"`, h.Path("stray"))
+	stray, err := strconv.Atoi(strings.TrimSpace(h.Read("stray")))
+	h.Must(err)
 	kill := sync.OnceValue(func() error { return syscall.Kill(stray, syscall.SIGKILL) })
 	defer kill()
-	h.supnode("nodes", "restart", "n1")
-	h.check(kill())
+	h.CLI("nodes", "restart", "n1")
+	h.Must(kill())
 	await.True(t, "the child is reaped", func() bool { return !slices.Contains(children(h.PID()), stray) })
 }
 
@@ -246,7 +247,7 @@ func TestServiceManagerSeesAReload(t *testing.T) {
 	h := newHost(t, "n1", nil)
 	name := fmt.Sprint("@supnode-test-", h.rpc)
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Net: "unixgram", Name: name})
-	h.check(err)
+	h.Must(err)
 	defer manager.Close()
 	states := make(chan string, 100)
 	go func() {
@@ -269,7 +270,7 @@ func TestServiceManagerSeesAReload(t *testing.T) {
 	}
 	h.start("env", "NOTIFY_SOCKET="+name, "FDSTORE=1")
 	untilReady()
-	h.supnode("nodes", "restart", "n1")
+	h.CLI("nodes", "restart", "n1")
 	if got := untilReady(); !strings.HasPrefix(got, "RELOADING=1") || strings.Contains(got, "FDSTORE") {
 		t.Errorf("the restart sent\n%s", got)
 	}
@@ -299,11 +300,11 @@ func TestTwentyRestartsLeakNothing(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, "n1", nil).start()
 	w := h.startWeb("n1", "")
-	h.supnode("run", "idle", "--count", "10", "--", "/bin/sleep", "1000")
-	h.supnode("nodes", "restart", "n1")
+	h.CLI("run", "idle", "--count", "10", "--", "/bin/sleep", "1000")
+	h.CLI("nodes", "restart", "n1")
 	first, firstKiB := h.footprint()
 	for range 19 {
-		h.supnode("nodes", "restart", "n1")
+		h.CLI("nodes", "restart", "n1")
 	}
 	w.unchanged()
 	// One leak per restart would add 19 descriptors. Log files and connections come and go.
@@ -317,5 +318,5 @@ func TestTwentyRestartsLeakNothing(t *testing.T) {
 		t.Logf("from %+v and %d KiB to %+v and %d KiB", first, firstKiB, last, lastKiB)
 		return nil
 	})
-	h.supnode("run", "fds", "--wait", "--", "/bin/sh", "-c", "[ $(ls /proc/self/fd | wc -l) -le 4 ]")
+	h.CLI("run", "fds", "--wait", "--", "/bin/sh", "-c", "[ $(ls /proc/self/fd | wc -l) -le 4 ]")
 }

@@ -72,9 +72,9 @@ func TestRestartCutsNoPublishedConnection(t *testing.T) {
 	agent := newHost(t, "n2", server).start()
 	w := server.startWeb("n2", "")
 	first, queryFirst := w.pooled()
-	server.supnode("nodes", "restart", "--all")
+	server.CLI("nodes", "restart", "--all")
 	second, querySecond := w.pooled()
-	server.supnode("nodes", "restart", "--all")
+	server.CLI("nodes", "restart", "--all")
 	queryFirst()
 	querySecond()
 	w.unchanged()
@@ -102,7 +102,7 @@ func TestKilledProxyCostsNoCommand(t *testing.T) {
 	w := h.startWeb("n1", "")
 	for i := range 3 {
 		conn, _ := w.pooled()
-		h.check(syscall.Kill(h.proxies()[0], syscall.SIGKILL))
+		h.Must(syscall.Kill(h.proxies()[0], syscall.SIGKILL))
 		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
 			t.Errorf("the client got %v, so it could take a truncated response for a complete one", err)
 		}
@@ -111,7 +111,7 @@ func TestKilledProxyCostsNoCommand(t *testing.T) {
 	}
 	h.Says("signal: killed")
 	h.awaitMetric("supnode_lease_lapses_total 0")
-	h.supnode("stop", "app")
+	h.CLI("stop", "app")
 	h.awaitProxies(0)
 }
 
@@ -120,12 +120,12 @@ func TestSilentProxyIsReplaced(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, "n1", nil).start()
 	w := h.startWeb("n1", "")
-	h.check(syscall.Kill(h.proxies()[0], syscall.SIGSTOP))
+	h.Must(syscall.Kill(h.proxies()[0], syscall.SIGSTOP))
 	h.Says("it has not responded")
 	w.unchanged()
 
-	h.check(syscall.Kill(h.proxies()[0], syscall.SIGSTOP))
-	h.supnode("nodes", "restart", "n1")
+	h.Must(syscall.Kill(h.proxies()[0], syscall.SIGSTOP))
+	h.CLI("nodes", "restart", "n1")
 	w.unchanged()
 	h.awaitProxies(1)
 }
@@ -135,8 +135,8 @@ func TestFailingPortIsReported(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, "n1", nil).start()
 	w := &web{t: t, published: machine.Addr()}
-	h.write("app.yaml", fmt.Sprintf(`{name: app, children: [{id: web, command: /bin/sleep, args: ["1000"], port: 1, publish: %q}]}`, w.published))
-	h.supnode("apply", "app.yaml")
+	h.Write("app.yaml", fmt.Sprintf(`{name: app, children: [{id: web, command: /bin/sleep, args: ["1000"], port: 1, publish: %q}]}`, w.published))
+	h.CLI("apply", "app.yaml")
 	var err error
 	await.True(t, "the port is open", func() bool { _, err = w.try("/"); return !errors.Is(err, syscall.ECONNREFUSED) })
 	if err == nil {
@@ -155,7 +155,7 @@ func TestPortMetricsCountTraffic(t *testing.T) {
 		h.awaitMetric("supnode_port_" + fmt.Sprintf(metric, w.published))
 	}
 	metrics, err := (&web{published: h.admin}).try("/metrics")
-	h.check(err)
+	h.Must(err)
 	for _, direction := range []string{"received", "sent"} {
 		if _, rest, _ := strings.Cut(metrics, fmt.Sprintf("supnode_port_%s_bytes_total{listen=%q} ", direction, w.published)); rest == "" || rest[0] == '0' {
 			t.Errorf("no bytes were %s:\n%s", direction, metrics)

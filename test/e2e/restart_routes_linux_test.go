@@ -62,20 +62,20 @@ func TestRouteLosesNoRequestInPlannedChanges(t *testing.T) {
 		}
 		h := newHost(t, fmt.Sprint("n", i+1), server)
 		addrs = append(addrs, machine.Addr())
-		h.write("node.yaml", h.read("node.yaml")+fmt.Sprintf("routes: {http: %q, https: %q, acme: {directory: %q, ca: %q}}\n", plain, addrs[i], ca.Directory, ca.CA))
+		h.configure("routes: {http: %q, https: %q, acme: {directory: %q, ca: %q}}", plain, addrs[i], ca.Directory, ca.CA)
 		hosts = append(hosts, h.start())
 	}
 	n1 := hosts[0]
 	self, err := os.Executable()
-	n1.check(err)
+	n1.Must(err)
 	port := machine.Base(3) + 1
 	deploy := func(version int) string {
-		n1.write("app.yaml", fmt.Sprintf(`{name: shop, selector: spread, children: [{id: web, count: 3, command: %q, env: {ROLE: web, VERSION: v%d},
+		n1.Write("app.yaml", fmt.Sprintf(`{name: shop, selector: spread, children: [{id: web, count: 3, command: %q, env: {ROLE: web, VERSION: v%d},
   port: %d, init_timeout: 2m, shutdown_timeout: 40s, ready: {tcp: "127.0.0.1:${PORT}"}, route: shop.test}]}`, self, version, port))
-		return n1.supnode("apply", "app.yaml")
+		return n1.CLI("apply", "app.yaml")
 	}
 	url := "https://shop.test:" + strings.Split(addrs[0], ":")[1]
-	if applied, ps := deploy(1), n1.supnode("ps"); !strings.Contains(applied, url) || !strings.Contains(ps, url) {
+	if applied, ps := deploy(1), n1.CLI("ps"); !strings.Contains(applied, url) || !strings.Contains(ps, url) {
 		t.Errorf("%s is missing from\n%s%s", url, applied, ps)
 	}
 	config := &tls.Config{ServerName: "shop.test", RootCAs: ca.Roots}
@@ -83,7 +83,7 @@ func TestRouteLosesNoRequestInPlannedChanges(t *testing.T) {
 		await.Nil(t, "every node has the certificate", func() error {
 			conn, err := tls.Dial("tcp", addr, config)
 			if err != nil {
-				return fmt.Errorf("%w\n%s", err, n1.supnode("status"))
+				return fmt.Errorf("%w\n%s", err, n1.CLI("status"))
 			}
 			return conn.Close()
 		})
@@ -129,7 +129,7 @@ func TestRouteLosesNoRequestInPlannedChanges(t *testing.T) {
 	deploy(2)
 	spread("a deployment")
 	for _, args := range []string{"sup rollback shop 1", "nodes drain n2 --wait", "nodes restart --all"} {
-		n1.supnode(strings.Fields(args)...)
+		n1.CLI(strings.Fields(args)...)
 		spread(args)
 	}
 	if n := ca.Orders(); n != 1 {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -20,7 +21,7 @@ func startServers(t *testing.T) (hosts []*host) {
 		hosts, servers = append(hosts, h), append(servers, fmt.Sprintf("{name: %s, addr: %q}", name, h.rpc))
 	}
 	for _, h := range hosts {
-		h.configure(fmt.Sprintf("{name: n1, addr: %q}", h.rpc), strings.Join(servers, ", "))
+		h.configure("cluster: {servers: [%s]}", strings.Join(servers, ", "))
 		h.launch()
 	}
 	for _, h := range hosts {
@@ -40,11 +41,11 @@ func TestOneCommandLowersTheLease(t *testing.T) {
 	for _, on := range hosts {
 		commands = append(commands, h.publishWeb("on-"+on.name, on.name, machine.Addr(), ""))
 	}
-	if out := h.supnode("cluster", "set", "lease_ttl=5s", "--dry-run"); !strings.Contains(out, "would restart n1, n2 and n3") || h.node("n1").Restart != nil {
+	if out := h.CLI("cluster", "set", "lease_ttl=5s", "--dry-run"); !strings.Contains(out, "would restart n1, n2 and n3") || h.node("n1").Restart != nil {
 		t.Errorf("the dry run must only name the servers:\n%s", out)
 	}
 
-	out := h.supnode("cluster", "set", "lease_ttl=5s")
+	out := h.CLI("cluster", "set", "lease_ttl=5s")
 
 	if strings.Count(out, " restarted in ") != 3 || !regexp.MustCompile(`lease_ttl +15s +5s`).MatchString(out) {
 		t.Errorf("each server must restart once before the lease changes:\n%s", out)
@@ -63,15 +64,15 @@ func TestThreeServersRestartInTurn(t *testing.T) {
 	for _, on := range hosts {
 		commands = append(commands, h.publishWeb("on-"+on.name, on.name, machine.Addr(), ""))
 	}
-	h.write("actors.yaml", fmt.Sprintf(`name: actors
+	h.Write("actors.yaml", fmt.Sprintf(`name: actors
 children:
   - {id: pinned, behavior: greeter, args: [{notes: %q}], selector: {node: n2}}
   - {id: movable, behavior: greeter, args: [{notes: %q}]}
-`, h.path("pinned"), h.path("movable")))
-	h.supnode("apply", "actors.yaml")
+`, h.Path("pinned"), h.Path("movable")))
+	h.CLI("apply", "actors.yaml")
 	leader := hosts[slices.IndexFunc(hosts, func(o *host) bool { return h.node(o.name).Role == "leader" })].name
 
-	out := h.supnode("nodes", "restart", "--all")
+	out := h.CLI("nodes", "restart", "--all")
 
 	if done := regexp.MustCompile(`(?m)^(n\d) restarted`).FindAllStringSubmatch(out, -1); len(done) != 3 || done[2][1] != leader {
 		t.Errorf("the leader %s must restart last:\n%s", leader, out)
@@ -79,23 +80,23 @@ children:
 	for _, w := range commands {
 		w.unchanged()
 	}
-	h.supnode("wait", "actors")
-	if starts := h.read("pinned"); strings.Count(starts, "n2 ") != 2 {
+	h.CLI("wait", "actors")
+	if starts := h.Read("pinned"); strings.Count(starts, "n2 ") != 2 {
 		t.Errorf("the pinned actor must start once more on its node:\n%s", starts)
 	}
-	if starts := h.read("movable"); !regexp.MustCompile(`(?s)n1 .*n[23] |n2 .*n[13] |n3 .*n[12] `).MatchString(starts) {
+	if starts := h.Read("movable"); !regexp.MustCompile(`(?s)n1 .*n[23] |n2 .*n[13] |n3 .*n[12] `).MatchString(starts) {
 		t.Errorf("the other actor must move:\n%s", starts)
 	}
-	if info := h.supnode("sup", "show", "actors", "-o", "json"); !strings.Contains(info, `"total_restarts": 0`) {
+	if info := h.CLI("sup", "show", "actors", "-o", "json"); !strings.Contains(info, `"total_restarts": 0`) {
 		t.Errorf("the moves were counted as crashes:\n%s", info)
 	}
 
 	hosts[2].Kill()
 	await.True(t, "n3 is down", func() bool {
-		out, err := h.try("nodes", "show", "n3")
+		out, err := h.TryCLI("nodes", "show", "n3")
 		return err == nil && strings.Contains(out, "down")
 	})
-	if out, err := h.try("nodes", "restart", "--all"); err == nil || !strings.Contains(out, "no quorum") {
+	if out, err := h.TryCLI("nodes", "restart", "--all"); err == nil || !strings.Contains(out, "no quorum") {
 		t.Errorf("without n3, the restart must be refused: %v\n%s", err, out)
 	}
 	commands[0].unchanged()
@@ -109,16 +110,16 @@ func TestFailedStartIsReportedAsLoss(t *testing.T) {
 	agent := newHost(t, "n2", server).start()
 	w := server.startWeb("n2", "")
 	// This passes the check, which runs as a child of the node, but exits in place of the node.
-	agent.write("script", fmt.Sprintf("#!/bin/sh\n[ $$ != %d ] && exec %q \"$@\"\n", agent.PID(), machine.Program(t, "cmd/supnode")))
-	agent.install(agent.path("script"))
+	agent.Write("script", fmt.Sprintf("#!/bin/sh\n[ $$ != %d ] && exec %q \"$@\"\n", agent.PID(), harness.Supnode(t)))
+	agent.install(agent.Path("script"))
 
-	out, err := server.try("nodes", "restart", "--all")
+	out, err := server.TryCLI("nodes", "restart", "--all")
 
 	if err == nil || !strings.Contains(out, "the node went down") || !strings.Contains(out, "stopped before restarting n1") {
 		t.Errorf("got %v:\n%s", err, out)
 	}
 	agent.Ends()
-	agent.install(machine.Program(t, "cmd/supnode"))
+	agent.install(harness.Supnode(t))
 	agent.start()
 	await.True(t, "the command is replaced", func() bool { id, err := w.try("/"); return err == nil && id != w.identity })
 }

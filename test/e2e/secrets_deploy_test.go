@@ -4,24 +4,22 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/process"
 )
-
-func TestMain(m *testing.M) {
-	machine.ExitIfShort()
-	os.Exit(machine.Run(m))
-}
 
 const shopManifest = `name: shop
 children:
@@ -44,9 +42,9 @@ echo "VERSION $(head -1 "$2") $(cat "$FILES_DIR/motd")" \
 exec sleep 1000
 `
 
-// isolate gives a host its own /run and its own directory at local, and hides the files of the
+// isolateHost gives a host its own /run and its own directory at local, and hides the files of the
 // other hosts and of the client.
-const isolate = `set -e
+const isolateHost = `set -e
 mount --bind "hosts/$1" local
 for dir in hosts client /run /dev/shm; do mount -t tmpfs none "$dir"; done
 exec "$2" start --config local/node.yaml
@@ -60,23 +58,24 @@ secrets: {key_file: key}
 log: {level: debug}
 `
 
-// hosts are three servers that share no files, and their client.
-type hosts struct {
-	t         *testing.T
-	root, bin string
+// isolatedHosts are three servers that share no files, and their client.
+type isolatedHosts struct {
+	*harness.Shell
 	nodes     map[sup.NodeName]*process.Process
 	admins    map[sup.NodeName]string // of the hosts that are up
 	responses strings.Builder         // everything that the client has seen
 }
 
-func startHosts(t *testing.T) *hosts {
+func startIsolatedHosts(t *testing.T) *isolatedHosts {
 	if out, err := exec.Command("unshare", "--mount", "mount", "-t", "tmpfs", "none", "/run").CombinedOutput(); err != nil {
 		t.Skipf("needs unshare and root (CAP_SYS_ADMIN) for mount namespaces: %v %s", err, out)
 	}
-	h := &hosts{t: t, root: t.TempDir(), bin: machine.Program(t, "cmd/supnode"),
-		nodes: map[sup.NodeName]*process.Process{}, admins: map[sup.NodeName]string{}}
-	h.write("local/.keep", "")
-	h.write("client/shop.yaml", shopManifest)
+	h, bin := &isolatedHosts{nodes: map[sup.NodeName]*process.Process{}, admins: map[sup.NodeName]string{}}, harness.Supnode(t)
+	h.Shell = harness.NewShell(t, t.TempDir(), func() []string {
+		return []string{"BINARY=" + bin, "SUPNODE_ADDR=" + strings.Join(slices.Collect(maps.Values(h.admins)), ",")}
+	})
+	h.Write("local/.keep", "")
+	h.Write("client/shop.yaml", shopManifest)
 	var servers []string
 	for i, addr := range machine.Addrs(3) {
 		servers = append(servers, fmt.Sprintf("{name: n%d, addr: %q}", i+1, addr))
@@ -84,10 +83,10 @@ func startHosts(t *testing.T) *hosts {
 	for _, name := range []sup.NodeName{"n1", "n2", "n3"} {
 		dir := filepath.Join("hosts", string(name))
 		h.admins[name] = machine.Addr()
-		h.write(dir+"/node.yaml", fmt.Sprintf(hostConfig, name, strings.Join(servers, ", "), machine.Stretch(2*time.Second)+time.Second, h.admins[name]))
-		writeKeys(t, filepath.Join(h.root, dir, "key"), "shared")
-		cmd := exec.Command("unshare", "--mount", "sh", "-c", isolate, "sh", string(name), h.bin)
-		cmd.Dir = h.root
+		h.Write(dir+"/node.yaml", fmt.Sprintf(hostConfig, name, strings.Join(servers, ", "), machine.Stretch(2*time.Second)+time.Second, h.admins[name]))
+		writeKeys(t, h.Path(dir+"/key"), "shared")
+		cmd := exec.Command("unshare", "--mount", "sh", "-c", isolateHost, "sh", string(name), bin)
+		cmd.Dir = h.Path(".")
 		h.nodes[name] = process.Start(t, cmd)
 	}
 	for name, p := range h.nodes {
@@ -96,52 +95,37 @@ func startHosts(t *testing.T) *hosts {
 	return h
 }
 
-func (h *hosts) write(name, text string) {
-	path := filepath.Join(h.root, name)
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		h.t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
-		h.t.Fatal(err)
-	}
+// onClient runs a supnode command on the client and records its output.
+func (h *isolatedHosts) onClient(stdin, line string) (string, error) {
+	out, err := h.Try("cd client; printf %s '" + stdin + "' | supnode " + line)
+	h.responses.WriteString(out + "\n")
+	return out, err
 }
 
-// try runs a supnode command on the client.
-func (h *hosts) try(stdin, line string) (string, error) {
-	cmd := exec.CommandContext(h.t.Context(), h.bin, strings.Fields(line)...)
-	for _, addr := range h.admins {
-		cmd.Args = append(cmd.Args, "--addr", addr)
-	}
-	cmd.Dir, cmd.Stdin = filepath.Join(h.root, "client"), strings.NewReader(stdin)
-	out, err := cmd.CombinedOutput()
-	h.responses.Write(out)
-	return string(out), err
-}
-
-func (h *hosts) run(stdin, line string) string {
-	h.t.Helper()
-	out, err := h.try(stdin, line)
+func (h *isolatedHosts) run(stdin, line string) string {
+	h.Helper()
+	out, err := h.onClient(stdin, line)
 	if err != nil {
-		h.t.Fatalf("supnode %s: %v\n%s", line, err, out)
+		h.Fatalf("supnode %s: %v\n%s", line, err, out)
 	}
-	h.t.Logf("supnode %s\n%s", line, out)
+	h.Logf("supnode %s\n%s", line, out)
 	return out
 }
 
 const tlsKey = "-----BEGIN-----\nprivate-5eaf00d-key\n-----END-----\n"
 
 // awaitWeb waits until the app runs in a version with a password, and returns its host.
-func (h *hosts) awaitWeb(version, password string) sup.NodeName {
-	h.t.Helper()
+func (h *isolatedHosts) awaitWeb(version, password string) sup.NodeName {
+	h.Helper()
 	var web sup.ChildInfo
-	await.Nil(h.t, version+" runs", func() error {
-		shown, _ := h.try("", "children show shop web -o json")
+	await.Nil(h, version+" runs", func() error {
+		shown, _ := h.onClient("", "children show shop web -o json")
 		if json.Unmarshal([]byte(shown), &web) != nil || web.Status != sup.StatusRunning || h.admins[web.Node] == "" {
 			return fmt.Errorf("not running on a live host: %s", shown)
 		}
-		want := fmt.Sprintf("%s node=%s hello env=%s config=%s key=%s\n", version, web.Node,
+		want := fmt.Sprintf("%s node=%s hello env=%s config=%s key=%s", version, web.Node,
 			fingerprint(password), fingerprint(password+"\n"), fingerprint(tlsKey))
-		if got, _ := h.try("", "logs shop/web --tail 1"); got != want {
+		if got, _ := h.onClient("", "logs shop/web --tail 1"); got != want {
 			return fmt.Errorf("printed %q, want %q", got, want)
 		}
 		return nil
@@ -150,7 +134,7 @@ func (h *hosts) awaitWeb(version, password string) sup.NodeName {
 }
 
 // readEverything requests every documented GET route of a host.
-func (h *hosts) readEverything(addr string) {
+func (h *isolatedHosts) readEverything(addr string) {
 	client := http.Client{Timeout: await.Patience}
 	defer client.CloseIdleConnections()
 	get := func(path string) []byte {
@@ -162,7 +146,7 @@ func (h *hosts) readEverything(addr string) {
 	}
 	var api struct{ Paths map[string]map[string]any }
 	if err := json.Unmarshal(get("/openapi.json"), &api); err != nil || api.Paths["/v1/secrets"] == nil {
-		h.t.Fatalf("the API has %d paths: %v", len(api.Paths), err)
+		h.Fatalf("the API has %d paths: %v", len(api.Paths), err)
 	}
 	for path, methods := range api.Paths {
 		if methods["get"] != nil {
@@ -176,13 +160,13 @@ func (h *hosts) readEverything(addr string) {
 func TestDeployFromTheClient(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
-	h := startHosts(t)
-	build := func(version string) { h.write("client/dist/web", strings.Replace(webProgram, "VERSION", version, 1)) }
+	h := startIsolatedHosts(t)
+	build := func(version string) { h.Write("client/dist/web", strings.Replace(webProgram, "VERSION", version, 1)) }
 	build("v1")
-	h.write("client/web.conf", "node=${SUPNODE_NODE}\n${DB_PASSWORD}\n")
+	h.Write("client/web.conf", "node=${SUPNODE_NODE}\n${DB_PASSWORD}\n")
 	h.run(firstValue+"\n", "secrets put shop-db")
 	for _, line := range []string{"apply --dry-run shop.yaml", "apply shop.yaml"} {
-		if out, err := h.try("", line); err == nil || !strings.Contains(out, `secret "shop-tls-key" does not exist`) {
+		if out, err := h.onClient("", line); err == nil || !strings.Contains(out, `secret "shop-tls-key" does not exist`) {
 			t.Errorf("%s without a secret: %v\n%s", line, err, out)
 		}
 	}
@@ -198,13 +182,13 @@ func TestDeployFromTheClient(t *testing.T) {
 	h.awaitWeb("v1", secondValue)
 
 	build("v2")
-	if plan, _ := h.try("", "apply --dry-run shop.yaml"); !strings.Contains(plan, "upload") || !strings.Contains(plan, "restart") {
+	if plan, _ := h.onClient("", "apply --dry-run shop.yaml"); !strings.Contains(plan, "upload") || !strings.Contains(plan, "restart") {
 		t.Errorf("the dry run printed:\n%s", plan)
 	}
 	h.run("", "apply shop.yaml")
 	h.awaitWeb("v2", secondValue)
 
-	if err := os.RemoveAll(filepath.Join(h.root, "client", "dist")); err != nil {
+	if err := os.RemoveAll(h.Path("client/dist")); err != nil {
 		t.Fatal(err)
 	}
 	for _, line := range []string{"sup rollback shop 1", "sup history shop"} {
@@ -218,9 +202,9 @@ func TestDeployFromTheClient(t *testing.T) {
 	for _, addr := range h.admins {
 		h.readEverything(addr)
 	}
-	h.write("client/responses", h.responses.String())
+	h.Write("client/responses", h.responses.String())
 	for name, p := range h.nodes {
-		h.write("client/"+string(name)+".log", p.Said())
+		h.Write("client/"+string(name)+".log", p.Said())
 	}
-	wantNowhere(t, h.root, firstValue, secondValue, "private-5eaf00d-key")
+	wantNowhere(t, h.Path("."), firstValue, secondValue, "private-5eaf00d-key")
 }

@@ -16,13 +16,13 @@ import (
 )
 
 // set changes the lease settings, and returns the explanation if the change is refused.
-func (s *stage) set(settings map[string]any) (again string) {
-	s.t.Helper()
-	_, err := s.client.Do(s.ctx, http.MethodPatch, "/v1/cluster", nil, settings, nil, "")
+func (s *busyCluster) set(settings map[string]any) (again string) {
+	s.Helper()
+	_, err := s.API.Do(s.Ctx, http.MethodPatch, "/v1/cluster", nil, settings, nil, "")
 	if p := (*cluster.Problem)(nil); errors.As(err, &p) {
 		return p.Detail
 	}
-	s.check(err)
+	s.Must(err)
 	return ""
 }
 
@@ -31,24 +31,24 @@ func (s *stage) set(settings map[string]any) (again string) {
 func TestLeaseIsRaisedAndLowered(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
-	s := open(t)
+	s := startBusyCluster(t)
 	dir := t.TempDir()
 	var children []any
 	for _, node := range []string{"n4", "n5", "n6"} {
 		children = append(children, map[string]any{"id": node, "behavior": "exec", "selector": map[string]any{"node": node}, "args": []any{map[string]any{
 			"command": "/bin/sh", "args": []string{"-c", "while :; do date +%s%N; sleep 0.2; done > " + filepath.Join(dir, node)}}}})
 	}
-	s.check(s.client.StartSupervisor(s.ctx, map[string]any{"name": "journals", "children": children}, "journals"))
-	was, err := s.client.Children(s.ctx, "journals")
-	s.check(err)
+	s.Must(s.API.StartSupervisor(s.Ctx, map[string]any{"name": "journals", "children": children}, "journals"))
+	was, err := s.API.Children(s.Ctx, "journals")
+	s.Must(err)
 
-	if why := s.set(map[string]any{"lease_ttl": (5 * short).String()}); why != "" {
+	if why := s.set(map[string]any{"lease_ttl": (5 * shortLease).String()}); why != "" {
 		t.Fatalf("the lease is not raised at once: %s", why)
 	}
 	for _, name := range []string{"n1", "n2", "n3"} { // their Raft timeouts now derive from the new lease
 		s.restart(name)
 	}
-	want := map[string]any{"lease_ttl": short.String(), "heartbeat_interval": "200ms"}
+	want := map[string]any{"lease_ttl": shortLease.String(), "heartbeat_interval": "200ms"}
 	steps := 0
 	for why := s.set(want); why != ""; why = s.set(want) {
 		if steps++; steps > 6 {
@@ -76,13 +76,13 @@ func TestLeaseIsRaisedAndLowered(t *testing.T) {
 	}
 	s.killLeader()
 
-	now, err := s.client.Children(s.ctx, "journals")
-	s.check(err)
+	now, err := s.API.Children(s.Ctx, "journals")
+	s.Must(err)
 	for i, c := range now {
 		if c.Incarnation != was[i].Incarnation {
 			t.Errorf("the command on %s was started again: %+v", c.ID, c)
 		}
-		if gap := longestPause(t, filepath.Join(dir, c.ID)); gap > short {
+		if gap := longestPause(t, filepath.Join(dir, c.ID)); gap > shortLease {
 			t.Errorf("the command on %s wrote nothing for %s", c.ID, gap)
 		}
 	}
@@ -90,14 +90,14 @@ func TestLeaseIsRaisedAndLowered(t *testing.T) {
 }
 
 // restart restarts a node gracefully.
-func (s *stage) restart(name string) {
-	s.t.Helper()
+func (s *busyCluster) restart(name string) {
+	s.Helper()
 	n := s.Node(name)
-	s.check(n.Term())
-	_, err := n.Wait(s.ctx)
-	s.check(err)
-	s.check(n.Start())
-	s.check(s.Ready(s.ctx, name))
+	s.Must(n.Term())
+	_, err := n.Wait(s.Ctx)
+	s.Must(err)
+	s.Must(n.Start())
+	s.Must(s.Ready(s.Ctx, name))
 	s.awaitServers("n1", "n2", "n3")
 }
 

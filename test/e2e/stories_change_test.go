@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
@@ -24,7 +25,7 @@ func (d *scenario) apply(m map[string]any, dryRun bool, key string) (changes []s
 	if dryRun {
 		query.Set("dry_run", "true")
 	}
-	_, err = d.client.Do(d.ctx, "PUT", d.path(), query, m, &out, key)
+	_, err = d.API.Do(d.Ctx, "PUT", d.path(), query, m, &out, key)
 	for _, c := range out.Changes {
 		changes = append(changes, strings.TrimSpace(c.Action+" "+c.Child))
 	}
@@ -34,7 +35,7 @@ func (d *scenario) apply(m map[string]any, dryRun bool, key string) (changes []s
 func (d *scenario) changes(want []string, m map[string]any, dryRun bool) {
 	d.t.Helper()
 	got, err := d.apply(m, dryRun, "")
-	must(d.t, err)
+	expect.NoError(d.t, err)
 	if !slices.Equal(got, want) {
 		d.t.Errorf("changes = %q, want %q", got, want)
 	}
@@ -116,11 +117,11 @@ func changeOfATree(d *scenario) {
 // The leader dies during an apply, while a child is stopping. The next leader completes the apply
 // and answers the request.
 func changeSurvivesItsLeader(d *scenario) {
-	leader, err := d.Leader(d.ctx)
-	must(d.t, err)
+	leader, err := d.Leader(d.Ctx)
+	expect.NoError(d.t, err)
 	others := d.Others(leader)
 	d.begin("rest_for_one", nil, childDef{id: "a", node: others[0]},
-		childDef{id: "b", node: others[1], flags: []string{"-ignore-term"}, more: slow},
+		childDef{id: "b", node: others[1], flags: []string{"-ignore-term"}, more: slowStop},
 		childDef{id: "c", node: others[0]})
 	before := d.lives()
 	defs := []childDef{{id: "a", node: others[0]}, {id: "b", node: others[0]}, {id: "d", node: others[1]}}
@@ -137,7 +138,7 @@ func changeSurvivesItsLeader(d *scenario) {
 	d.until("b to stop", func() error { return d.is("b", "stopping") })
 	killed := d.killLeader()
 	got := <-answers
-	must(d.t, got.err)
+	expect.NoError(d.t, got.err)
 	if want := []string{"stop c", "restart b", "start d"}; !slices.Equal(got.changes, want) {
 		d.t.Errorf("changes = %q, want %q", fmt.Sprint(got.changes), want)
 	}
@@ -154,8 +155,8 @@ func changeSurvivesItsLeader(d *scenario) {
 // A group and its restarting subtree wait for an absent node without counting restarts. A new
 // manifest unblocks them immediately.
 func changeFreesAGroup(d *scenario) {
-	leader, err := d.Leader(d.ctx)
-	must(d.t, err)
+	leader, err := d.Leader(d.Ctx)
+	expect.NoError(d.t, err)
 	others := d.Others(leader)
 	away, here := others[0], others[1]
 	pinned := func(node string) childDef {
@@ -166,12 +167,12 @@ func changeFreesAGroup(d *scenario) {
 	}
 	d.begin("one_for_all", limit(1), defs(away)...)
 	before := d.lives()
-	must(d.t, d.Node(away).Kill())
+	expect.NoError(d.t, d.Node(away).Kill())
 	d.until("d1 to wait", func() error { return d.of("db").is("d1", "pending") })
 	d.crash("a")
 	d.awaitRestart(before, "a")
 	d.until("d1 to wait in its restart", func() error { return d.of("db").is("d1", "pending") })
-	op := d.client.Operate(d.ctx, history.OpRestart, history.Key{Supervisor: d.name + "/db", Child: "d1"}, nil, d.name+"-hand")
+	op := d.API.Operate(d.Ctx, history.OpRestart, history.Key{Supervisor: d.name + "/db", Child: "d1"}, nil, d.name+"-hand")
 	if op.Outcome != history.Refused || !strings.Contains(op.Detail, "no_available_node") {
 		d.t.Errorf("restart: %+v", op)
 	}
@@ -193,10 +194,10 @@ func changeByCommand(d *scenario) {
 	defs := []childDef{{id: "a"}, {id: "c"}}
 	file := filepath.Join(d.t.TempDir(), "pool.json")
 	manifest, err := json.Marshal(d.manifest("one_for_one", nil, defs...))
-	must(d.t, err)
-	must(d.t, os.WriteFile(file, manifest, 0o644))
+	expect.NoError(d.t, err)
+	expect.NoError(d.t, os.WriteFile(file, manifest, 0o644))
 	supnode := func(args ...string) []string {
-		cmd := exec.CommandContext(d.ctx, programs.supnode, args...)
+		cmd := exec.CommandContext(d.Ctx, d.Binary, args...)
 		cmd.Env = append(os.Environ(), "SUPNODE_ADDR=http://"+d.Node("n2").Admin)
 		var warnings strings.Builder
 		cmd.Stderr = &warnings
@@ -230,7 +231,7 @@ func changeWithoutOutage(d *scenario) {
 	}
 	d.begin("one_for_one", nil, before...)
 	_, err := d.apply(d.manifest("one_for_one", nil, after...), false, "")
-	must(d.t, err)
+	expect.NoError(d.t, err)
 	d.allRun(after)
 	type instant struct {
 		at     history.Instant

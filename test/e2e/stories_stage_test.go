@@ -15,77 +15,41 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/jepsen-lite/journal"
 	"github.com/supnode/supnode/test/machine"
 )
 
-var programs struct{ supnode, child string }
-
-func TestMain(m *testing.M) {
-	machine.ExitIfShort()
-	dir, err := os.MkdirTemp("", "stories-")
-	if err == nil {
-		if programs.supnode, err = cluster.Build(dir, false); err == nil {
-			programs.child, err = journal.Build(dir)
-		}
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	status := machine.Run(m)
-	os.RemoveAll(dir)
-	os.Exit(status)
+// journalingChild returns the program whose journals show when it started and stopped.
+func journalingChild(t testing.TB) string {
+	return machine.Program(t, "test/jepsen-lite/journal/child")
 }
 
-// slow makes a child stop slowly enough for a test to observe the stop and act during it.
-var slow = map[string]any{"shutdown_timeout": machine.Stretch(3 * time.Second).String()}
+// slowStop makes a child stop slowly enough for a test to observe the stop and act during it.
+var slowStop = map[string]any{"shutdown_timeout": machine.Stretch(3 * time.Second).String()}
 
-// stage is a cluster that scenarios share.
-type stage struct {
-	*cluster.Cluster
-	client *cluster.Client
-	ctx    context.Context
-}
+// storyCluster is a cluster that scenarios share.
+type storyCluster struct{ *harness.Cluster }
 
-// startCluster starts three nodes with the default lease. Failovers do not wait for it, and a
+// startStoryCluster starts three nodes with the default lease. Failovers do not wait for it, and a
 // shorter one could expire while several clusters start at once.
-func startCluster(t *testing.T) *stage {
+func startStoryCluster(t *testing.T) *storyCluster {
 	t.Helper()
-	return startClusterWith(t, history.Timing{H: 500 * time.Millisecond, TTL: machine.Stretch(3 * time.Second)})
+	return startStoryClusterWith(t, history.Timing{})
 }
 
-func startClusterWith(t *testing.T, timing history.Timing) *stage {
+func startStoryClusterWith(t *testing.T, timing history.Timing) *storyCluster {
 	t.Helper()
-	c, err := cluster.New(cluster.Config{
-		Binary: programs.supnode, Dir: t.TempDir(), Nodes: 3, Timing: timing, FastFailover: "loopback",
-		Allow: []string{programs.child}, Log: t.Logf,
-	})
-	must(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*await.Patience) // for all its stories
-	s := &stage{Cluster: c, client: c.Client(), ctx: ctx}
-	t.Cleanup(func() {
-		cancel()
-		s.client.Close()
-		if t.Failed() {
-			for _, n := range c.Names() {
-				t.Logf("---- log of %s\n%s", n, c.Node(n).Tail(40))
-			}
-		}
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	must(t, c.Start(ctx))
-	return s
+	return &storyCluster{harness.Start(t, harness.Config{Timing: timing, Allow: []string{journalingChild(t)}, Log: t.Logf})}
 }
 
-// scenario is one supervisor and its children's journals.
+// scenario is one supervisor and its children's journals. It may belong to a subtest, so it reports
+// to t and not to the cluster's test.
 type scenario struct {
-	*stage
+	*storyCluster
 	t      *testing.T
 	name   string
 	dir    string // of the journals
@@ -104,9 +68,9 @@ type childDef struct {
 }
 
 // newScenario returns a scenario whose supervisor is named after the test.
-func (s *stage) newScenario(t *testing.T) *scenario {
+func (s *storyCluster) newScenario(t *testing.T) *scenario {
 	t.Helper()
-	d := &scenario{stage: s, t: t, name: strings.ReplaceAll(t.Name()[strings.LastIndex(t.Name(), "/")+1:], " ", "_"), dir: t.TempDir(), orders: t.TempDir()}
+	d := &scenario{storyCluster: s, t: t, name: strings.ReplaceAll(t.Name()[strings.LastIndex(t.Name(), "/")+1:], " ", "_"), dir: t.TempDir(), orders: t.TempDir()}
 	d.reader = journal.NewReader(d.dir)
 	return d
 }
@@ -121,7 +85,7 @@ func (d *scenario) spec(k childDef) map[string]any {
 		return spec
 	}
 	args := append([]string{"-dir", d.dir, "-crash-file", d.trigger(k.id)}, k.flags...)
-	spec := map[string]any{"behavior": "exec", "args": []any{map[string]any{"command": programs.child, "args": args}}}
+	spec := map[string]any{"behavior": "exec", "args": []any{map[string]any{"command": journalingChild(d.t), "args": args}}}
 	if k.id != "" {
 		spec["id"] = k.id
 	}
@@ -142,7 +106,7 @@ func (d *scenario) specs(defs []childDef) (all []any) {
 // begin starts the supervisor.
 func (d *scenario) begin(strategy string, more map[string]any, defs ...childDef) {
 	d.t.Helper()
-	must(d.t, d.client.StartSupervisor(d.ctx, d.manifest(strategy, more, defs...), d.name))
+	expect.NoError(d.t, d.API.StartSupervisor(d.Ctx, d.manifest(strategy, more, defs...), d.name))
 	d.allRun(defs)
 }
 
@@ -187,14 +151,14 @@ func (d *scenario) trigger(id string) string { return filepath.Join(d.orders, "e
 // crash makes a child exit with its -exit-code, by default 1.
 func (d *scenario) crash(id string) {
 	d.t.Helper()
-	must(d.t, os.WriteFile(d.trigger(id), nil, 0o644))
+	expect.NoError(d.t, os.WriteFile(d.trigger(id), nil, 0o644))
 }
 
 // lives returns the journals by child, oldest first.
 func (d *scenario) lives() map[string][]history.Life {
 	d.t.Helper()
 	all, err := d.reader.Lives()
-	must(d.t, err)
+	expect.NoError(d.t, err)
 	by := map[string][]history.Life{}
 	for _, l := range all {
 		if l.Role == history.Main && l.Start != 0 {
@@ -219,7 +183,7 @@ func (d *scenario) newest(id string) (l history.Life) {
 // until waits until a condition returns nil.
 func (d *scenario) until(what string, ok func() error) {
 	d.t.Helper()
-	must(d.t, cluster.Until(d.ctx, what, func(context.Context) error { return ok() }))
+	expect.NoError(d.t, cluster.Until(d.Ctx, what, func(context.Context) error { return ok() }))
 }
 
 // running waits until exactly these children are listed in this order, and each has written to its
@@ -227,7 +191,7 @@ func (d *scenario) until(what string, ok func() error) {
 func (d *scenario) running(want ...string) {
 	d.t.Helper()
 	d.until("all to run", func() error {
-		children, err := d.client.Children(d.ctx, d.name)
+		children, err := d.API.Children(d.Ctx, d.name)
 		if err != nil {
 			return err
 		}
@@ -266,7 +230,7 @@ func (d *scenario) awaitRestart(before map[string][]history.Life, want ...string
 func (d *scenario) stopped(reason string) {
 	d.t.Helper()
 	d.until("the supervisor to stop", func() error {
-		s, err := d.client.Supervisor(d.ctx, d.name)
+		s, err := d.API.Supervisor(d.Ctx, d.name)
 		if err != nil || s.Status != "stopped" {
 			return errors.Join(err, fmt.Errorf("status is %s", s.Status))
 		}
@@ -322,31 +286,31 @@ func (d *scenario) checkStarts(before map[string][]history.Life, want map[string
 // supervisor is the supervisor as the API shows it.
 func (d *scenario) supervisor() cluster.Supervisor {
 	d.t.Helper()
-	s, err := d.client.Supervisor(d.ctx, d.name)
-	must(d.t, err)
+	s, err := d.API.Supervisor(d.Ctx, d.name)
+	expect.NoError(d.t, err)
 	return s
 }
 
 // end stops the supervisor.
 func (d *scenario) end() {
 	d.t.Helper()
-	must(d.t, d.client.StopSupervisor(d.ctx, d.name, d.name+"-end"))
+	expect.NoError(d.t, d.API.StopSupervisor(d.Ctx, d.name, d.name+"-end"))
 }
 
 // killLeader kills the leader and returns its name; it is not started again.
 func (d *scenario) killLeader() string {
 	d.t.Helper()
-	leader, err := d.Leader(d.ctx)
-	must(d.t, err)
-	must(d.t, d.Node(leader).Kill())
+	leader, err := d.Leader(d.Ctx)
+	expect.NoError(d.t, err)
+	expect.NoError(d.t, d.Node(leader).Kill())
 	return leader
 }
 
 // restartNode starts a node again and waits until it is ready.
 func (d *scenario) restartNode(node string) {
 	d.t.Helper()
-	must(d.t, d.Node(node).Start())
-	must(d.t, d.Ready(d.ctx, node))
+	expect.NoError(d.t, d.Node(node).Start())
+	expect.NoError(d.t, d.Ready(d.Ctx, node))
 }
 
 // events returns a summary of the supervisor's events.
@@ -357,25 +321,18 @@ func (d *scenario) events() (all []string) {
 			Events []json.RawMessage `json:"events"`
 			Next   uint64            `json:"next"`
 		}
-		_, err := d.client.Do(d.ctx, "GET", "/v1/events", map[string][]string{"since": {fmt.Sprint(since)}}, nil, &page, "")
-		must(d.t, err)
+		_, err := d.API.Do(d.Ctx, "GET", "/v1/events", map[string][]string{"since": {fmt.Sprint(since)}}, nil, &page, "")
+		expect.NoError(d.t, err)
 		if len(page.Events) == 0 {
 			return all
 		}
 		for _, raw := range page.Events {
 			var e struct{ Type, Supervisor, Child, Reason string }
-			must(d.t, json.Unmarshal(raw, &e))
+			expect.NoError(d.t, json.Unmarshal(raw, &e))
 			if e.Supervisor == d.name {
 				all = append(all, strings.TrimSpace(strings.Join([]string{e.Type, e.Child, e.Reason}, " ")))
 			}
 		}
 		since = page.Next
-	}
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/machine"
@@ -14,7 +15,7 @@ import (
 // Scenarios without node failures share one cluster, each with its own supervisor.
 func TestStories(t *testing.T) {
 	t.Parallel()
-	s := startCluster(t)
+	s := startStoryCluster(t)
 	for _, story := range []struct {
 		name string
 		run  func(*scenario)
@@ -110,7 +111,7 @@ func transientInAGroup(d *scenario) {
 
 // is returns an error unless a child has the given status.
 func (d *scenario) is(id, status string) error {
-	children, err := d.client.Children(d.ctx, d.name)
+	children, err := d.API.Children(d.Ctx, d.name)
 	if err != nil {
 		return err
 	}
@@ -181,18 +182,18 @@ func intensityOfAGroup(d *scenario) {
 	now := d.lives()
 	endedInOrder(d.t, now["b"][1], now["c"][1], now["a"][0])
 	d.checkStarts(before, map[string]int{"a": 0, "b": 0, "c": 0})
-	_, err := d.client.Do(d.ctx, "POST", "/v1/supervisors/"+d.name+"/children/a/restart", nil, nil, nil, d.name+"-late")
+	_, err := d.API.Do(d.Ctx, "POST", "/v1/supervisors/"+d.name+"/children/a/restart", nil, nil, nil, d.name+"-late")
 	if p, ok := err.(*cluster.Problem); !ok || p.Code != "max_restarts_exceeded" {
 		d.t.Errorf("S45: a restart returned %v", err)
 	}
 }
 
 func terminateDuringRestart(d *scenario) {
-	d.begin("one_for_all", nil, childDef{id: "a"}, childDef{id: "b", flags: []string{"-ignore-term"}, more: slow}, childDef{id: "c"})
+	d.begin("one_for_all", nil, childDef{id: "a"}, childDef{id: "b", flags: []string{"-ignore-term"}, more: slowStop}, childDef{id: "c"})
 	before := d.lives()
 	d.crash("c") // b is now asked to stop, and takes its time
 	d.until("b to stop", func() error { return d.is("b", "stopping") })
-	op := d.client.Operate(d.ctx, history.OpTerminate, history.Key{Supervisor: d.name, Child: "c"}, nil, d.name+"-cut")
+	op := d.API.Operate(d.Ctx, history.OpTerminate, history.Key{Supervisor: d.name, Child: "c"}, nil, d.name+"-cut")
 	if op.Outcome != history.OK {
 		d.t.Fatalf("terminate: %+v", op)
 	}
@@ -205,7 +206,7 @@ func terminateDuringRestart(d *scenario) {
 func manualRestart(d *scenario) {
 	d.begin("one_for_all", nil, childDef{id: "a"}, childDef{id: "b"}, childDef{id: "c"})
 	before := d.lives()
-	op := d.client.Operate(d.ctx, history.OpRestart, history.Key{Supervisor: d.name, Child: "b"}, nil, d.name+"-hand")
+	op := d.API.Operate(d.Ctx, history.OpRestart, history.Key{Supervisor: d.name, Child: "b"}, nil, d.name+"-hand")
 	if op.Outcome != history.OK {
 		d.t.Fatalf("restart: %+v", op)
 	}
@@ -218,25 +219,25 @@ func manualRestart(d *scenario) {
 }
 
 func simple(d *scenario) {
-	must(d.t, d.client.StartSupervisor(d.ctx, map[string]any{"name": d.name, "strategy": "simple_one_for_one", "selector": "round_robin",
+	expect.NoError(d.t, d.API.StartSupervisor(d.Ctx, map[string]any{"name": d.name, "strategy": "simple_one_for_one", "selector": "round_robin",
 		"child_template": d.spec(childDef{flags: []string{"-exit-code", "0"}, more: map[string]any{"restart": "transient"}}), "max_children": 3}, d.name))
 	children := "/v1/supervisors/" + d.name + "/children"
 	start := func(n int) error {
-		_, err := d.client.Do(d.ctx, "POST", children, nil, map[string]any{"args": []any{}}, nil, fmt.Sprint(d.name, n))
+		_, err := d.API.Do(d.Ctx, "POST", children, nil, map[string]any{"args": []any{}}, nil, fmt.Sprint(d.name, n))
 		return err
 	}
 	for n := range 3 {
-		must(d.t, start(n))
+		expect.NoError(d.t, start(n))
 	}
 	d.running("child_1", "child_2", "child_3")
 	if p, ok := start(3).(*cluster.Problem); !ok || p.Code != "quota_exceeded" {
 		d.t.Errorf("starting a child beyond the limit returned %v", p)
 	}
-	op := d.client.Operate(d.ctx, history.OpTerminate, history.Key{Supervisor: d.name, Child: "child_2"}, nil, d.name+"-2")
+	op := d.API.Operate(d.Ctx, history.OpTerminate, history.Key{Supervisor: d.name, Child: "child_2"}, nil, d.name+"-2")
 	if op.Outcome != history.OK {
 		d.t.Fatalf("terminate: %+v", op)
 	}
-	must(d.t, start(4))
+	expect.NoError(d.t, start(4))
 	d.running("child_1", "child_3", "child_4")
 	d.end()
 	if got := len(d.lives()["child_1"]); got != 1 {
@@ -293,16 +294,16 @@ func allSignificant(d *scenario) {
 func TestRule_S23_NodeLossIsOneGroupAction(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
-	s := startCluster(t)
+	s := startStoryCluster(t)
 	d := s.newScenario(t)
-	leader, err := s.Leader(s.ctx)
-	must(t, err)
+	leader, err := s.Leader(s.Ctx)
+	expect.NoError(t, err)
 	others := s.Others(leader)
 	victim, other := others[0], others[1]
 	d.begin("one_for_all", map[string]any{"restart_intensity": map[string]any{"max_restarts": 0, "within": "1m"}},
 		childDef{id: "a", node: other}, childDef{id: "b", node: victim}, childDef{id: "c", node: leader}, childDef{id: "d", node: victim})
 	before := d.lives()
-	must(t, s.Node(victim).Kill())
+	expect.NoError(t, s.Node(victim).Kill())
 	d.awaitRestart(before, "a", "b", "c", "d")
 	d.running("a", "b", "c", "d")
 	now := d.lives()
@@ -321,13 +322,13 @@ func TestRule_S23_NodeLossIsOneGroupAction(t *testing.T) {
 // one finishes it, in order, starting nothing twice and skipping nothing.
 func TestGroupRestartSurvivesItsLeader(t *testing.T) {
 	t.Parallel()
-	s := startCluster(t)
+	s := startStoryCluster(t)
 	d := s.newScenario(t)
-	leader, err := s.Leader(s.ctx)
-	must(t, err)
+	leader, err := s.Leader(s.Ctx)
+	expect.NoError(t, err)
 	others := s.Others(leader)
 	d.begin("one_for_all", limit(3), childDef{id: "a", node: others[0]},
-		childDef{id: "b", node: others[1], flags: []string{"-ignore-term"}, more: slow},
+		childDef{id: "b", node: others[1], flags: []string{"-ignore-term"}, more: slowStop},
 		childDef{id: "c", node: others[0]}, childDef{id: "d", node: others[1]})
 	before := d.lives()
 	d.crash("c")
@@ -351,10 +352,10 @@ func TestRule_S20_BackoffSurvivesLeader(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
 	timing := history.Timing{H: 100 * time.Millisecond, TTL: machine.Stretch(time.Second)} // for a tight upper bound
-	s := startClusterWith(t, timing)
+	s := startStoryClusterWith(t, timing)
 	d := s.newScenario(t)
-	leader, err := s.Leader(s.ctx)
-	must(t, err)
+	leader, err := s.Leader(s.Ctx)
+	expect.NoError(t, err)
 	const wait = 3 * time.Second
 	d.begin("one_for_one", nil, childDef{id: "a", node: s.Others(leader)[0], more: map[string]any{
 		"backoff": map[string]any{"initial": wait.String(), "max": "10s", "factor": 2, "jitter": 0, "reset_after": "1m"}}})

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/machine"
@@ -15,8 +16,8 @@ type counts struct{ Specs, Active, Supervisors, Workers int }
 func (d *scenario) counts(want counts) {
 	d.t.Helper()
 	var got counts
-	_, err := d.client.Do(d.ctx, "GET", d.path()+"/count", nil, nil, &got, "")
-	must(d.t, err)
+	_, err := d.API.Do(d.Ctx, "GET", d.path()+"/count", nil, nil, &got, "")
+	expect.NoError(d.t, err)
 	if got != want {
 		d.t.Errorf("the counts of %s are %+v, not %+v", d.name, got, want)
 	}
@@ -69,9 +70,9 @@ func subtreeInAGroup(d *scenario) {
 func treeRestarts(d *scenario) {
 	d.begin("one_for_one", limit(3), childDef{id: "a"}, childDef{id: "db", tree: limit(0), defs: []childDef{{id: "d1"}, {id: "d2"}}})
 	db := d.of("db")
-	_, err := d.client.Do(d.ctx, "POST", db.path()+"/children", nil, d.spec(childDef{id: "added"}), nil, d.name+"-add")
-	must(d.t, err)
-	op := d.client.Operate(d.ctx, history.OpTerminate, history.Key{Supervisor: db.name, Child: "d2"}, nil, d.name+"-d2")
+	_, err := d.API.Do(d.Ctx, "POST", db.path()+"/children", nil, d.spec(childDef{id: "added"}), nil, d.name+"-add")
+	expect.NoError(d.t, err)
+	op := d.API.Operate(d.Ctx, history.OpTerminate, history.Key{Supervisor: db.name, Child: "d2"}, nil, d.name+"-d2")
 	if op.Outcome != history.OK {
 		d.t.Fatalf("terminate: %+v", op)
 	}
@@ -103,11 +104,11 @@ func treeStaysDown(d *scenario) {
 	d.of("db").stopped("max_restarts_exceeded")
 	d.checkStarts(before, map[string]int{"a": 0, "d1": 0, "d2": 0})
 	d.counts(counts{Specs: 2, Active: 1, Supervisors: 1, Workers: 1})
-	_, err := d.client.Do(d.ctx, "POST", d.of("db").path()+"/children/d2/restart", nil, nil, nil, d.name+"-late")
+	_, err := d.API.Do(d.Ctx, "POST", d.of("db").path()+"/children/d2/restart", nil, nil, nil, d.name+"-late")
 	if p, ok := err.(*cluster.Problem); !ok || p.Code != "max_restarts_exceeded" {
 		d.t.Errorf("S45: a restart returned %v", err)
 	}
-	op := d.client.Operate(d.ctx, history.OpRestart, history.Key{Supervisor: d.name, Child: "db"}, nil, d.name+"-hand")
+	op := d.API.Operate(d.Ctx, history.OpRestart, history.Key{Supervisor: d.name, Child: "db"}, nil, d.name+"-hand")
 	if op.Outcome != history.OK {
 		d.t.Fatalf("restart: %+v", op)
 	}
@@ -142,14 +143,14 @@ func TestTreesThatLoseNodes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			run(startCluster(t).newScenario(t))
+			run(startStoryCluster(t).newScenario(t))
 		})
 	}
 }
 
 func lossAtTwoLevels(d *scenario) {
-	leader, err := d.Leader(d.ctx)
-	must(d.t, err)
+	leader, err := d.Leader(d.Ctx)
+	expect.NoError(d.t, err)
 	others := d.Others(leader)
 	victim, other := others[0], others[1]
 	none := limit(0)
@@ -157,7 +158,7 @@ func lossAtTwoLevels(d *scenario) {
 	d.begin("rest_for_one", limit(0), childDef{id: "a", node: other}, childDef{id: "b", node: victim},
 		childDef{id: "db", tree: none, defs: []childDef{{id: "d1", node: leader}, {id: "d2", node: victim}}}, childDef{id: "c", node: leader})
 	before := d.lives()
-	must(d.t, d.Node(victim).Kill())
+	expect.NoError(d.t, d.Node(victim).Kill())
 	d.awaitRestart(before, "b", "d1", "d2", "c")
 	d.running("a", "b", "db", "c")
 	d.of("db").running("d1", "d2")
@@ -182,14 +183,14 @@ func lossAtTwoLevels(d *scenario) {
 func TestSubtreeRestartSurvivesItsLeader(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
-	d := startCluster(t).newScenario(t)
-	leader, err := d.Leader(d.ctx)
-	must(d.t, err)
+	d := startStoryCluster(t).newScenario(t)
+	leader, err := d.Leader(d.Ctx)
+	expect.NoError(d.t, err)
 	others := d.Others(leader)
 	d.begin("rest_for_one", limit(3), childDef{id: "a", node: others[0]},
 		childDef{id: "db", tree: map[string]any{"strategy": "one_for_all", "restart_intensity": map[string]any{"max_restarts": 0, "within": "1m"}}, defs: []childDef{
 			{id: "d1", node: others[0]},
-			{id: "d2", node: others[1], flags: []string{"-ignore-term"}, more: slow},
+			{id: "d2", node: others[1], flags: []string{"-ignore-term"}, more: slowStop},
 			{id: "d3", node: others[1]}}},
 		childDef{id: "b", node: others[0]})
 	before := d.lives()

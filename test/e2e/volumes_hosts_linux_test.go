@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"encoding/json"
-	"os"
 	"testing"
 	"time"
 
@@ -10,27 +9,25 @@ import (
 	"github.com/supnode/supnode/test/harness"
 )
 
-func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
+// volumeHosts is a cluster whose children may have volumes.
+type volumeHosts struct{ *harness.Cluster }
 
-// hosts is a cluster whose children may have volumes.
-type hosts struct{ *harness.Cluster }
-
-// startHosts starts three nodes, of which some are servers. exec is added to that block of their config files.
-func startHosts(t *testing.T, servers int, exec string) *hosts {
-	h := newHosts(t, servers, exec)
+// startVolumeHosts starts three nodes, of which some are servers. exec is added to that block of their config files.
+func startVolumeHosts(t *testing.T, servers int, exec string) *volumeHosts {
+	h := newVolumeHosts(t, servers, exec)
 	h.StartNodes(h.Names()...)
 	return h
 }
 
-func newHosts(t *testing.T, servers int, exec string) *hosts {
+func newVolumeHosts(t *testing.T, servers int, exec string) *volumeHosts {
 	t.Parallel()
-	return &hosts{harness.New(t, harness.Config{
+	return &volumeHosts{harness.New(t, harness.Config{
 		Servers: servers, Volumes: true, Settings: "exec: {" + exec + "}",
 		Timing: harness.Lease(time.Second, 10*time.Second), ShutdownTimeout: time.Minute,
 	})}
 }
 
-func (h *hosts) volume(name sup.ChildID) sup.VolumeInfo {
+func (h *volumeHosts) volume(name sup.ChildID) sup.VolumeInfo {
 	h.Helper()
 	var list struct{ Volumes []sup.VolumeInfo }
 	out, err := h.Try("supnode volumes list -o json")

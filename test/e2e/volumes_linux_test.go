@@ -20,20 +20,20 @@ while :; do sleep 0.1 9>&-; done
 `
 
 // child returns a counter with a volume, as YAML.
-func (h *hosts) child(id, volume, more string) string {
+func (h *volumeHosts) child(id, volume, more string) string {
 	h.Write("counter", counter)
 	return fmt.Sprintf(`{id: %s, command: %s/counter, args: [%[2]s], dir: "${VOLUME:%s}", volumes: [%[3]s],
   ready: {command: [/bin/sh, -c, "test -e %[2]s/ready.$SUPNODE_INCARNATION"]}, %[4]s}`, id, h.Dir, volume, more)
 }
 
-func (h *hosts) manifest(children ...string) {
+func (h *volumeHosts) manifest(children ...string) {
 	h.Write("app.yaml", "{name: app, selector: round_robin, restart_intensity: {exceeded: wait}, children: ["+strings.Join(children, ",\n")+"]}")
 }
 
 const apply = "supnode apply --watch 0 app.yaml"
 
 func TestChildFollowsItsVolume(t *testing.T) {
-	h := startHosts(t, 1, "")
+	h := startVolumeHosts(t, 1, "")
 	const idle = `{id: idle, command: /bin/sh, args: [-c, "exec sleep 1000"]}`
 	h.manifest(idle, h.child("db", "data", ""))
 	h.Run(apply+" --dry-run", "volume app/data is new")
@@ -104,7 +104,7 @@ func TestChildFollowsItsVolume(t *testing.T) {
 }
 
 func TestChildrenThatShareVolumesRunOnOneNode(t *testing.T) {
-	h := startHosts(t, 1, "")
+	h := startVolumeHosts(t, 1, "")
 	user := func(id, volumes, more string) string {
 		return fmt.Sprintf(`{id: %s, command: /bin/sh, args: [-c, "exec sleep 1000"], volumes: [%s], %s}`, id, volumes, more)
 	}
@@ -125,7 +125,7 @@ func TestChildrenThatShareVolumesRunOnOneNode(t *testing.T) {
 
 func TestRestoredAndRebuiltClustersFindTheCurrentCopy(t *testing.T) {
 	machine.SkipUnlessLong(t)
-	h := startHosts(t, 1, "")
+	h := startVolumeHosts(t, 1, "")
 	restore := func(backup string) {
 		h.Kill("n1")
 		h.Run("rm -r n1; supnode raft recover n1 --node n1 --yes --from " + backup)
@@ -165,7 +165,7 @@ func TestRestoredAndRebuiltClustersFindTheCurrentCopy(t *testing.T) {
 }
 
 func TestNodesReportTheirCopiesWhenTheyRegister(t *testing.T) {
-	h := startHosts(t, 1, "")
+	h := startVolumeHosts(t, 1, "")
 	h.manifest(h.child("db", "data", "selector: {node: n2, fallback: round_robin}"))
 	h.Run(apply + "; supnode stop app/db; supnode volumes export app/data | gzip > data.tar.gz")
 	old := h.volume("data").Copy
@@ -193,7 +193,7 @@ func TestOwnersAndDevicesAreReported(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("requires root")
 	}
-	h := startHosts(t, 1, "users: [root, nobody, daemon]")
+	h := startVolumeHosts(t, 1, "users: [root, nobody, daemon]")
 	user := func(name string) {
 		h.manifest(`{id: db, command: /bin/sh, args: [-ec, "touch ${VOLUME:data}/x; echo wrote; exec sleep 1000"], volumes: [data], user: ` + name + "}")
 	}
@@ -214,7 +214,7 @@ func TestOwnersAndDevicesAreReported(t *testing.T) {
 
 func TestKeepChildHoldsItsVolumeUntilItsNodeIsReleased(t *testing.T) {
 	machine.SkipUnlessLong(t)
-	h := startHosts(t, 1, "")
+	h := startVolumeHosts(t, 1, "")
 	h.manifest(h.child("db", "data", "on_disconnect: keep, selector: {node: n2, fallback: round_robin}"))
 	h.Run(apply + "; supnode stop app/db; supnode volumes export app/data data.tar; supnode restart app/db")
 	h.Must(h.Node("n2").Pause())
@@ -229,7 +229,7 @@ func TestKeepChildHoldsItsVolumeUntilItsNodeIsReleased(t *testing.T) {
 }
 
 func TestScheduledRunsFollowTheirVolume(t *testing.T) {
-	h := startHosts(t, 1, "")
+	h := startVolumeHosts(t, 1, "")
 	h.manifest(`{id: dump, command: /bin/sh, args: [-c, "echo $SUPNODE_NODE >> ${VOLUME:data}/runs"], volumes: [data], schedule: {cron: "@yearly"}}`)
 	const run = "supnode schedules run app dump --wait"
 	h.Run(apply + "; " + run + "; " + run)

@@ -42,7 +42,7 @@ func TestPostgreSQLLosesNoRow(t *testing.T) {
 	if _, err := user.Lookup("nobody"); len(found) == 0 || err != nil {
 		t.Skip("needs Debian's postgresql and the user nobody")
 	}
-	h := startHosts(t, 3, users)
+	h := startVolumeHosts(t, 3, users)
 	bin := filepath.Dir(found[0])
 	_, port, _ := net.SplitHostPort(machine.Addr())
 	sql := func(statement string) string {

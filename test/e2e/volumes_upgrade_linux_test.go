@@ -18,7 +18,7 @@ func TestVolumesWaitForTheUpgradeOfAMixedCluster(t *testing.T) {
 	} else if err != nil {
 		t.Fatal(err)
 	}
-	h := newHosts(t, 1, "")
+	h := newVolumeHosts(t, 1, "")
 	for _, name := range []string{"n1", "n3"} {
 		h.Node(name).Binary = old
 		h.Must(h.Node(name).Configure("exec: {volumes: null}"))

@@ -86,6 +86,12 @@ func New(t testing.TB, cfg Config) *Cluster {
 	return c
 }
 
+// Log writes to the test's log. It hides Config.Log, so that a Cluster is a testing.TB.
+func (c *Cluster) Log(args ...any) {
+	c.Helper()
+	c.TB.Log(args...)
+}
+
 func (c *Cluster) runningEnv() []string {
 	var addrs []string
 	for _, name := range c.Names() {

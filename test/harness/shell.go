@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
@@ -109,7 +110,10 @@ func (s *Shell) Refuses(script string, words ...string) string {
 // it repeats the script until it succeeds. It returns the last output.
 func (s *Shell) Await(script string, words ...string) (out string) {
 	s.Helper()
+	var pause time.Duration
 	await.Nil(s.TB, script, func() (err error) {
+		time.Sleep(pause) // starting programs without a pause would slow down the nodes
+		pause = min(2*pause+10*time.Millisecond, 200*time.Millisecond)
 		if out, err = s.Try(script); len(words) == 0 && err != nil {
 			return fmt.Errorf("%w:\n%s", err, out)
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/jepsen-lite/nemesis"
 	"github.com/supnode/supnode/test/jepsen-lite/rounds"
@@ -96,7 +97,7 @@ func TestEveryFaultFamilyRunsBeforeRepeats(t *testing.T) {
 func TestProgressInFile(t *testing.T) {
 	t.Parallel()
 	out, err := os.Create(filepath.Join(t.TempDir(), "out"))
-	must(t, err)
+	expect.NoError(t, err)
 	s := newScreen(out)
 	s.now(rounds.Progress{Fault: "kill-leader", Nodes: 3, Running: 9, Restarts: 4})
 	s.printedAt = s.printedAt.Add(-progressInterval)
@@ -104,7 +105,7 @@ func TestProgressInFile(t *testing.T) {
 	s.done(history.Round{Fault: "kill-leader", Victims: []string{"n2"}, Taken: 1, TakeoverTime: time.Second, Converged: 2, RecoveryTime: time.Minute})
 	s.close()
 	b, err := os.ReadFile(out.Name())
-	must(t, err)
+	expect.NoError(t, err)
 	want := `0:00  kill-leader: 3 nodes, 9 children, 5 restarts
 0:00  kill-leader            n2; failover 1s; recovery 1m0s; 3 nodes, 9 children, 5 restarts
 `

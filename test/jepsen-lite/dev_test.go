@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/proc"
 	"github.com/supnode/supnode/test/machine"
@@ -23,14 +24,14 @@ func TestDevLeavesNothing(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	dir, err := filepath.EvalSymlinks(t.TempDir())
-	must(t, err)
+	expect.NoError(t, err)
 	base := machine.Base(3)
 	cmd := exec.CommandContext(ctx, programs.Binary, "dev", "--base-port", fmt.Sprint(base))
 	cmd.Env = append(os.Environ(), "TMPDIR="+dir)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	var out strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &out
-	must(t, cmd.Start())
+	expect.NoError(t, cmd.Start())
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
 	t.Cleanup(func() {
@@ -42,7 +43,7 @@ func TestDevLeavesNothing(t *testing.T) {
 
 	running := func() (commands int) {
 		all, err := proc.Of(dir)
-		must(t, err)
+		expect.NoError(t, err)
 		for _, p := range all {
 			if p.Exe != programs.Binary {
 				commands++
@@ -56,7 +57,7 @@ func TestDevLeavesNothing(t *testing.T) {
 		}
 		return nil
 	})
-	must(t, cmd.Process.Signal(os.Interrupt))
+	expect.NoError(t, cmd.Process.Signal(os.Interrupt))
 	if err := <-ended; err != nil {
 		t.Errorf("exited with %v and output\n%s", err, out.String())
 	}
@@ -64,7 +65,7 @@ func TestDevLeavesNothing(t *testing.T) {
 	err = cluster.Until(ctx, "leftovers to disappear", func(context.Context) error {
 		left = nil
 		all, err := proc.Of(dir)
-		must(t, err)
+		expect.NoError(t, err)
 		for _, p := range all {
 			left = append(left, "process "+p.String())
 		}
@@ -73,12 +74,12 @@ func TestDevLeavesNothing(t *testing.T) {
 			ports = append(ports, base+1+i, base+1001+i)
 		}
 		open, err := proc.Listening(ports...)
-		must(t, err)
+		expect.NoError(t, err)
 		for _, p := range open {
 			left = append(left, fmt.Sprintf("a listener on port %d", p))
 		}
 		entries, err := os.ReadDir(dir)
-		must(t, err)
+		expect.NoError(t, err)
 		for _, e := range entries {
 			left = append(left, "file "+e.Name())
 		}
@@ -87,5 +88,5 @@ func TestDevLeavesNothing(t *testing.T) {
 		}
 		return nil
 	})
-	must(t, err)
+	expect.NoError(t, err)
 }

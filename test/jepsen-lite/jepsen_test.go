@@ -12,12 +12,14 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
+
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/jepsen-lite/nemesis"
 	"github.com/supnode/supnode/test/jepsen-lite/rounds"
 	"github.com/supnode/supnode/test/machine"
-	"go.uber.org/goleak"
 )
 
 var (
@@ -203,7 +205,7 @@ func TestRollingUpgrade(t *testing.T) {
 	if programs.Released, err = cluster.BuildReleased(programs.Dir); errors.Is(err, cluster.ErrNoHistory) {
 		t.Skip(err)
 	}
-	must(t, err)
+	expect.NoError(t, err)
 	runFaults(t, "loopback", false, "upgrade")
 }
 
@@ -248,11 +250,4 @@ func verify(t *testing.T, ctx context.Context, s *rounds.Stage, invariants ...st
 		t.Logf("\n%s", res)
 	}
 	return res
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/jepsen-lite/nemesis"
@@ -33,10 +34,10 @@ func TestCrashLoopAcrossLeaderKills(t *testing.T) {
 		t.Run(failover, func(t *testing.T) {
 			s, ctx := stage(t, failover, false)
 			trigger := filepath.Join(t.TempDir(), "crash")
-			must(t, s.StartSupervisor(ctx, loop.Supervisor, &limit, s.Spec(loop.Child, "-crash-file", trigger)))
-			must(t, s.Settle(ctx, nil))
+			expect.NoError(t, s.StartSupervisor(ctx, loop.Supervisor, &limit, s.Spec(loop.Child, "-crash-file", trigger)))
+			expect.NoError(t, s.Settle(ctx, nil))
 			for crash := 1; crash <= limit.Max+1; crash++ {
-				must(t, os.WriteFile(trigger, nil, 0o644))
+				expect.NoError(t, os.WriteFile(trigger, nil, 0o644))
 				if crash > limit.Max {
 					break
 				}
@@ -54,12 +55,12 @@ func TestCrashLoopAcrossLeaderKills(t *testing.T) {
 					return nil
 				})
 				leader, err := s.Cluster.Leader(ctx)
-				must(t, err)
-				must(t, s.Cluster.Node(leader).Kill())
+				expect.NoError(t, err)
+				expect.NoError(t, s.Cluster.Node(leader).Kill())
 				_, err = s.Cluster.Leader(ctx, leader)
-				must(t, err)
-				must(t, s.Cluster.Node(leader).Start())
-				must(t, s.Settle(ctx, nil))
+				expect.NoError(t, err)
+				expect.NoError(t, s.Cluster.Node(leader).Start())
+				expect.NoError(t, s.Settle(ctx, nil))
 			}
 			stopped(t, ctx, s)
 			verifyCrashes(t, ctx, s)
@@ -73,7 +74,7 @@ func TestCrashLoopWhileLeaderIsKilled(t *testing.T) {
 	long(t)
 	t.Parallel()
 	s, ctx := stage(t, "off", false)
-	must(t, s.StartSupervisor(ctx, loop.Supervisor, &limit, s.Spec(loop.Child, "-exit-after", "300ms")))
+	expect.NoError(t, s.StartSupervisor(ctx, loop.Supervisor, &limit, s.Spec(loop.Child, "-exit-after", "300ms")))
 	await(t, ctx, "a crash", func() error {
 		if n := count(s.Events(), history.ChildStopped); n == 0 {
 			return fmt.Errorf("none")
@@ -81,11 +82,11 @@ func TestCrashLoopWhileLeaderIsKilled(t *testing.T) {
 		return nil
 	})
 	leader, err := s.Cluster.Leader(ctx)
-	must(t, err)
-	must(t, s.Cluster.Node(leader).Kill())
+	expect.NoError(t, err)
+	expect.NoError(t, s.Cluster.Node(leader).Kill())
 	_, err = s.Cluster.Leader(ctx, leader)
-	must(t, err)
-	must(t, s.Cluster.Node(leader).Start())
+	expect.NoError(t, err)
+	expect.NoError(t, s.Cluster.Node(leader).Start())
 	stopped(t, ctx, s)
 	verifyCrashes(t, ctx, s)
 }
@@ -138,7 +139,7 @@ func count(events []history.Event, kind string) (n int) {
 
 func await(t *testing.T, ctx context.Context, what string, ok func() error) {
 	t.Helper()
-	must(t, cluster.Until(ctx, what, func(context.Context) error { return ok() }))
+	expect.NoError(t, cluster.Until(ctx, what, func(context.Context) error { return ok() }))
 }
 
 // Without a quorum, writes fail promptly and children stop when their leases expire. Both resume
@@ -152,9 +153,9 @@ func TestNoQuorum(t *testing.T) {
 	}{{"two of three are killed", false}, {"all are cut off from each other", true}} {
 		t.Run(c.name, func(t *testing.T) {
 			s, ctx := stage(t, "off", c.proxied)
-			must(t, s.StartPool(ctx))
-			must(t, s.Settle(ctx, nil))
-			must(t, s.Spread(ctx))
+			expect.NoError(t, s.StartPool(ctx))
+			expect.NoError(t, s.Settle(ctx, nil))
+			expect.NoError(t, s.Spread(ctx))
 			minority := s.Cluster.Names()
 			at := history.Now()
 			if c.proxied {
@@ -164,10 +165,10 @@ func TestNoQuorum(t *testing.T) {
 				}
 			} else {
 				leader, err := s.Cluster.Leader(ctx)
-				must(t, err)
+				expect.NoError(t, err)
 				minority = []string{leader}
 				for _, n := range s.Cluster.Others(leader) {
-					must(t, s.Cluster.Node(n).Kill())
+					expect.NoError(t, s.Cluster.Node(n).Kill())
 				}
 			}
 			cutOff := history.Now()
@@ -180,13 +181,13 @@ func TestNoQuorum(t *testing.T) {
 				for _, n := range minority {
 					s.Cluster.Note(n, history.Joined, "to all others")
 				}
-				must(t, s.Cluster.Net.Join())
+				expect.NoError(t, s.Cluster.Net.Join())
 			} else {
 				for _, n := range s.Cluster.Others(minority...) {
-					must(t, s.Cluster.Node(n).Start())
+					expect.NoError(t, s.Cluster.Node(n).Start())
 				}
 			}
-			must(t, s.Settle(ctx, nil))
+			expect.NoError(t, s.Settle(ctx, nil))
 			verify(t, ctx, s, "I1", "I3a", "I8", "I8t", "F")
 		})
 	}
@@ -206,7 +207,7 @@ func refusesWrites(t *testing.T, ctx context.Context, s *rounds.Stage, node stri
 	})
 	await(t, ctx, node+" to refuse a write", func() error {
 		spec, err := json.Marshal(s.Spec("never"))
-		must(t, err)
+		expect.NoError(t, err)
 		began := time.Now()
 		resp, err := http.Post(fmt.Sprintf("http://%s/v1/supervisors/pool/children?timeout=%v", s.Cluster.Node(node).Admin, timeout),
 			"application/json", strings.NewReader(string(spec)))
@@ -247,7 +248,7 @@ func nothingRuns(s *rounds.Stage) error {
 func checkLeases(t *testing.T, s *rounds.Stage, at, cutOff history.Instant, nodes []string) {
 	t.Helper()
 	lives, err := s.Journals.Lives()
-	must(t, err)
+	expect.NoError(t, err)
 	checked := 0
 	for _, l := range lives {
 		if l.Start > at || l.Last() < at || !slices.Contains(nodes, l.Node) {
@@ -269,11 +270,11 @@ func TestDetachedCommandsDieWithTheirLeaseAndTheirNode(t *testing.T) {
 	t.Parallel()
 	s, ctx := stage(t, "off", false)
 	child := history.Key{Supervisor: "detached", Child: "d"}
-	must(t, s.StartSupervisor(ctx, child.Supervisor, nil, s.Spec(child.Child, "-detach", "-ignore-term")))
+	expect.NoError(t, s.StartSupervisor(ctx, child.Supervisor, nil, s.Spec(child.Child, "-detach", "-ignore-term")))
 	both := func() (lives []history.Life) {
 		await(t, ctx, "the command and its grandchild", func() error {
 			all, err := s.Journals.Lives()
-			must(t, err)
+			expect.NoError(t, err)
 			lives = slices.DeleteFunc(all, func(l history.Life) bool { return history.Now().Sub(l.Last()) > 100*time.Millisecond })
 			if len(lives) != 2 {
 				return fmt.Errorf("%v run", lives)
@@ -286,7 +287,7 @@ func TestDetachedCommandsDieWithTheirLeaseAndTheirNode(t *testing.T) {
 		t.Helper()
 		await(t, ctx, "both to exit", func() error {
 			all, err := s.Journals.Lives()
-			must(t, err)
+			expect.NoError(t, err)
 			for _, l := range all {
 				if slices.ContainsFunc(lives, func(o history.Life) bool { return o.PID == l.PID && o.Start == l.Start }) {
 					if last = max(last, l.Last()); history.Now().Sub(l.Last()) < 300*time.Millisecond {
@@ -299,26 +300,26 @@ func TestDetachedCommandsDieWithTheirLeaseAndTheirNode(t *testing.T) {
 		return last
 	}
 
-	must(t, s.Settle(ctx, nil))
+	expect.NoError(t, s.Settle(ctx, nil))
 	lives := both()
 	node := s.Cluster.Node(lives[0].Node)
 	at := history.Now()
-	must(t, node.Pause())
+	expect.NoError(t, node.Pause())
 	if after := gone(lives).Sub(at); after > s.Timing.Stopped() {
 		t.Errorf("they ran for %v after supnode was paused; the lease expires after %v", after, s.Timing.Stopped())
 	}
-	must(t, node.Resume())
-	must(t, s.Settle(ctx, map[history.Key]uint64{child: lives[0].Incarnation}))
+	expect.NoError(t, node.Resume())
+	expect.NoError(t, s.Settle(ctx, map[history.Key]uint64{child: lives[0].Incarnation}))
 
 	lives = both()
 	node = s.Cluster.Node(lives[0].Node)
 	at = history.Now()
-	must(t, node.Kill())
+	expect.NoError(t, node.Kill())
 	if after := gone(lives).Sub(at); after > s.Timing.Fence() {
 		t.Errorf("they ran for %v after supnode was killed; the limit is %v", after, s.Timing.Fence())
 	}
-	must(t, node.Start())
-	must(t, s.Settle(ctx, map[history.Key]uint64{child: lives[0].Incarnation}))
+	expect.NoError(t, node.Start())
+	expect.NoError(t, s.Settle(ctx, map[history.Key]uint64{child: lives[0].Incarnation}))
 	verify(t, ctx, s, "I1", "I3a", "I8", "I8t", "F")
 }
 
@@ -328,7 +329,7 @@ func TestAPIIsLinearizable(t *testing.T) {
 	long(t)
 	t.Parallel()
 	s, ctx := stage(t, "off", true)
-	must(t, s.StartSupervisor(ctx, rounds.Registers, &history.Limit{Max: 1000, Within: time.Minute}))
+	expect.NoError(t, s.StartSupervisor(ctx, rounds.Registers, &history.Limit{Max: 1000, Within: time.Minute}))
 	stop, called := make(chan struct{}), make(chan struct{})
 	go func() { defer close(called); s.CallRegisters(ctx, stop) }()
 	for _, f := range []string{"isolate-leader", "pause-leader", "kill-leader"} {
@@ -339,8 +340,8 @@ func TestAPIIsLinearizable(t *testing.T) {
 		if w.Heal != nil {
 			err = errors.Join(err, w.Heal(ctx))
 		}
-		must(t, err)
-		must(t, s.Ready(ctx))
+		expect.NoError(t, err)
+		expect.NoError(t, s.Ready(ctx))
 	}
 	close(stop)
 	<-called

@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -20,11 +21,7 @@ func TestDeployFromDirectory(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
 	l := newSingleServer(t, "")
-	config, err := os.ReadFile(l.file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	put(t, l.file, strings.Replace(string(config), "allow: [/**]", "uploads: ./uploads", 1))
+	configure(t, l.file, "exec: {allow: null, uploads: ./uploads}")
 	server := start(t, l.file)
 	server.Ready(l.admin)
 	run := func(status int, args ...string) string {
@@ -54,7 +51,7 @@ func TestDeployFromDirectory(t *testing.T) {
 	typo := filepath.Join(laptop, "typo.yaml")
 	put(t, typo, "name: shop\nchildren:\n  - {id: web, bundle: ./dist, command: ./wbe}\n")
 	wantOutput(t, run(1, "apply", "--dry-run", typo), "child shop/web cannot start: "+dist+" has no file ./wbe")
-	if out := run(0, "apply", "--dry-run", manifest); lacks(out, "would upload "+dist) != nil || strings.Contains(out, "warning") {
+	if out := run(0, "apply", "--dry-run", manifest); harness.Lacks(out, "would upload "+dist) != nil || strings.Contains(out, "warning") {
 		t.Errorf("dry run: %s", out)
 	}
 	if out := run(0, "bundles", "list"); strings.Contains(out, "sha256") {

@@ -20,8 +20,7 @@ import (
 func serverWithHistory(t *testing.T) singleServer {
 	t.Helper()
 	l := newSingleServer(t, "")
-	quick := fmt.Sprintf("cluster: {heartbeat_interval: 100ms, lease_ttl: %s, ", machine.Stretch(time.Second)) // quick elections
-	put(t, l.file, strings.Replace(mustRead(t, l.file), "cluster: {", quick, 1))
+	configure(t, l.file, "cluster: {heartbeat_interval: 100ms, lease_ttl: %s}", machine.Stretch(time.Second)) // quick elections
 	p := start(t, l.file)
 	p.Ready(l.admin)
 	url := "http://" + l.admin + "/v1/supervisors"

@@ -5,23 +5,20 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
 )
 
 // agentOf writes the config file of an agent for a cluster.
 func agentOf(t *testing.T, w *testCluster, name, data string) (file, admin string) {
 	t.Helper()
-	var servers []string
-	for _, n := range w.Names() {
-		servers = append(servers, fmt.Sprintf("{name: %s, addr: %q}", n, w.Node(n).RPC))
-	}
+	servers := w.serverList(func(n *cluster.Node) string { return n.RPC })
 	file, admin = filepath.Join(t.TempDir(), name+".yaml"), machine.Addr()
-	put(t, file, fmt.Sprintf("node: {name: %s, data_dir: %s}\ncluster: {servers: [%s]}\nrpc: {listen: %q}\nadmin: {listen: %q}\n",
-		name, data, strings.Join(servers, ", "), machine.Addr(), admin))
+	put(t, file, fmt.Sprintf("node: {name: %s, data_dir: %s}\ncluster: {servers: %s}\nrpc: {listen: %q}\nadmin: {listen: %q}\n",
+		name, data, servers, machine.Addr(), admin))
 	return file, admin
 }
 
@@ -40,12 +37,9 @@ func TestSecondProcessOnDataDir(t *testing.T) {
 	w := sharedCluster(t)
 	unharmed := w.undisturbed(t)
 	n1 := w.Node("n1")
-	text, err := os.ReadFile(n1.File)
-	if err != nil {
-		t.Fatal(err)
-	}
 	again := filepath.Join(t.TempDir(), "again.yaml")
-	put(t, again, strings.Replace(string(text), "listen: "+n1.Admin, "listen: "+machine.Addr(), 1))
+	put(t, again, mustRead(t, n1.File))
+	configure(t, again, "admin: {listen: %q}", machine.Addr())
 	pid, _ := n1.PID()
 	refused(t, again, 1, n1.Data, "in use", fmt.Sprint(pid))
 	unharmed()
@@ -91,7 +85,8 @@ func TestDataDirOfAnotherNode(t *testing.T) {
 
 	invalidValue := filepath.Join(l.dir, "file")
 	put(t, invalidValue, "")
-	put(t, file, strings.Replace(mustRead(t, l.file), l.data, invalidValue, 1))
+	put(t, file, mustRead(t, l.file))
+	configure(t, file, "node: {data_dir: %q}", invalidValue)
 	refused(t, file, 1, invalidValue+" is not a directory")
 
 	if err := os.Chmod(l.data, 0o777); err != nil {

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 )
 
 // mount mounts a file system of the given size in MiB on dir.
@@ -83,12 +84,11 @@ func TestUnwritableDisk(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
 			var disk string
-			w := startCluster(t, func(name, text string) string {
-				if name == "n3" {
-					disk = strings.TrimSpace(strings.SplitAfter(strings.SplitAfter(text, "data_dir: ")[1], "\n")[0])
+			w := startCluster(t, func(_ *testCluster, n *cluster.Node) {
+				if n.Name == "n3" {
+					disk = n.Data
 					mount(t, disk, 72)
 				}
-				return text
 			})
 			ctx := within(t)
 			n3 := w.Node("n3")

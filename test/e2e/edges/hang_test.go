@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -15,8 +16,8 @@ import (
 func startOnDisks(t *testing.T) (*testCluster, map[string]*machine.Disk) {
 	t.Helper()
 	disks := map[string]*machine.Disk{}
-	w := startCluster(t, func(name, text string) string {
-		disk, err := machine.MountDisk(strings.TrimSpace(strings.SplitAfter(strings.SplitAfter(text, "data_dir: ")[1], "\n")[0]))
+	w := startCluster(t, func(_ *testCluster, n *cluster.Node) {
+		disk, err := machine.MountDisk(n.Data)
 		if errors.Is(err, machine.ErrNoDisk) {
 			t.Skip(err)
 		} else if err != nil {
@@ -27,8 +28,7 @@ func startOnDisks(t *testing.T) (*testCluster, map[string]*machine.Disk) {
 				t.Error(err)
 			}
 		})
-		disks[name] = disk
-		return text
+		disks[n.Name] = disk
 	})
 	return w, disks
 }

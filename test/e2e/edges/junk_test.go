@@ -9,7 +9,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/supnode/supnode/rpc"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/relay"
 )
 
@@ -109,15 +109,14 @@ func TestJunkOnNodePort(t *testing.T) {
 func TestReplayedConnection(t *testing.T) {
 	t.Parallel()
 	relays := map[string]*relay.Relay{} // by the address of a node
-	address := regexp.MustCompile(`(addr: "|advertise: )([0-9.:]+)`)
-	w := startCluster(t, func(_, text string) string {
-		return address.ReplaceAllStringFunc(text, func(found string) string {
-			part := address.FindStringSubmatch(found)
-			if relays[part[2]] == nil {
-				relays[part[2]] = relay.New(t, part[2])
-			}
-			return part[1] + relays[part[2]].Addr
-		})
+	relayed := func(n *cluster.Node) string {
+		if relays[n.RPC] == nil {
+			relays[n.RPC] = relay.New(t, n.RPC)
+		}
+		return relays[n.RPC].Addr
+	}
+	w := startCluster(t, func(w *testCluster, n *cluster.Node) {
+		configure(t, n.File, "{cluster: {servers: %s}, rpc: {advertise: %q}}", w.serverList(relayed), relayed(n))
 	})
 	await.True(t, "heartbeats and renewals to be recorded", func() bool {
 		for _, r := range relays {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -75,7 +76,7 @@ func TestServerUnreachableFromLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	moved, addr := w.Node(w.Others(leader)[0]), machine.Addr()
-	restart := func(change ...string) {
+	restart := func(listen, advertise string) {
 		t.Helper()
 		if err := moved.Term(); err != nil {
 			t.Fatal(err)
@@ -83,21 +84,23 @@ func TestServerUnreachableFromLeader(t *testing.T) {
 		if _, err := moved.Wait(ctx); err != nil {
 			t.Fatal(err)
 		}
-		text, err := os.ReadFile(moved.File)
-		if err != nil {
-			t.Fatal(err)
-		}
-		put(t, moved.File, strings.NewReplacer(change...).Replace(string(text)))
+		servers := w.serverList(func(n *cluster.Node) string {
+			if n == moved {
+				return advertise
+			}
+			return n.RPC
+		})
+		configure(t, moved.File, "{cluster: {servers: %s}, rpc: {listen: %q, advertise: %q}}", servers, listen, advertise)
 		if err := moved.Start(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	restart(moved.RPC, addr)
+	restart(addr, addr)
 	if err := w.Ready(ctx, moved.Name); err != nil {
 		t.Fatal(err)
 	}
 	nowhere := machine.Addr()
-	restart("listen: "+addr, "listen: "+machine.Addr(), addr, nowhere)
+	restart(machine.Addr(), nowhere)
 	want := leader + " is the leader but cannot reach this node at " + nowhere
 	await.True(t, "the server to report that it is unreachable", func() bool {
 		a, err := try(ctx, "GET", w.url(moved.Name, "/readyz"), "")

@@ -46,18 +46,14 @@ func TestDeployShowsProgressOnATerminal(t *testing.T) {
 	t.Parallel()
 	screen, terminal := openTerminal(t)
 	l := newSingleServer(t, "")
-	config, err := os.ReadFile(l.file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	put(t, l.file, strings.Replace(string(config), "allow: [/**]", "allow: [/**], uploads: ./uploads", 1))
+	configure(t, l.file, "exec: {uploads: ./uploads}")
 	start(t, l.file).Ready(l.admin)
 	manifest, gate := filepath.Join(l.dir, "shop.yaml"), filepath.Join(l.dir, "gate")
 	put(t, filepath.Join(l.dir, "app"), "#!/bin/sh\nexec sleep 1000\n#"+strings.Repeat("x", 1<<20))
 	put(t, manifest, "{name: shop, children: [{id: web, bundle: ./app, command: ./app, init_timeout: 10m, ready: {command: [test, -e, "+gate+"]}}]}")
 	apply := exec.CommandContext(t.Context(), program, "--addr", l.admin, "apply", "--watch", "0", manifest)
 	apply.Stderr = terminal
-	err = apply.Start()
+	err := apply.Start()
 	if terminal.Close(); err != nil {
 		t.Fatal(err)
 	}

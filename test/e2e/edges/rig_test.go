@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/process"
@@ -74,20 +76,10 @@ func refused(t *testing.T, file string, status int, words ...string) string {
 	return output
 }
 
-// lacks returns an error if any of the words is missing.
-func lacks(output string, words ...string) error {
-	for _, w := range words {
-		if !strings.Contains(output, w) {
-			return fmt.Errorf("output does not contain %q:\n%s", w, output)
-		}
-	}
-	return nil
-}
-
 // wantOutput checks that output contains the words and no stack trace.
 func wantOutput(t *testing.T, output string, words ...string) {
 	t.Helper()
-	if err := lacks(output, words...); err != nil {
+	if err := harness.Lacks(output, words...); err != nil {
 		t.Error(err)
 	}
 	for _, w := range []string{"panic:", "goroutine ", "SIGSEGV", "SIGBUS", "fatal error:", "%!"} {
@@ -125,6 +117,12 @@ func (l singleServer) write(t *testing.T, file, more string) {
 	t.Helper()
 	put(t, file, fmt.Sprintf("node: {name: n1, data_dir: %s}\ncluster: {servers: [{name: n1, addr: %q}]}\nadmin: {listen: %q}\nexec: {enabled: true, allow: [/**]}\n%s",
 		l.data, l.rpc, l.admin, more))
+}
+
+// configure merges settings, formatted like fmt.Sprintf, into a config file.
+func configure(t *testing.T, file, settings string, args ...any) {
+	t.Helper()
+	expect.NoError(t, cluster.Configure(file, fmt.Sprintf(settings, args...)))
 }
 
 func put(t *testing.T, file, text string) {

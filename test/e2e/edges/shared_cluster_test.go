@@ -12,14 +12,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
-	"github.com/supnode/supnode/test/jepsen-lite/history"
-	"github.com/supnode/supnode/test/machine"
 )
 
 // testCluster is a three-node cluster whose supervisor "steady" has a child on each node: c1 on n1, and so
@@ -29,41 +27,19 @@ type testCluster struct {
 	client *cluster.Client
 }
 
-// newCluster starts a cluster with fast_failover. change may edit each node's config file first.
-func newCluster(dir string, change func(name, text string) string) (*testCluster, error) {
-	c, err := cluster.New(cluster.Config{Binary: program, Dir: dir, Nodes: 3, FastFailover: "loopback", Allow: []string{"/**"},
-		Timing: history.Timing{H: 500 * time.Millisecond, TTL: machine.Stretch(3 * time.Second)}})
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range c.Names() {
-		n := c.Node(name)
-		text, err := os.ReadFile(n.File)
-		if err != nil {
-			return nil, errors.Join(err, c.Close())
-		}
-		if change != nil {
-			text = []byte(change(name, string(text)))
-		}
-		if err := os.WriteFile(n.File, text, 0o600); err != nil {
-			return nil, errors.Join(err, c.Close())
-		}
-	}
+// start starts the nodes and the supervisor steady.
+func (w *testCluster) start() error {
 	ctx, cancel := context.WithTimeout(context.Background(), await.Patience)
 	defer cancel()
-	w := &testCluster{Cluster: c, client: c.Client()}
-	if err := c.Start(ctx); err != nil {
-		return nil, errors.Join(err, w.tails(), w.Close())
+	if err := w.Start(ctx); err != nil {
+		return errors.Join(err, w.tails())
 	}
 	children := []map[string]any{}
-	for _, name := range c.Names() {
+	for _, name := range w.Names() {
 		children = append(children, map[string]any{"id": "c" + name[1:], "behavior": "exec", "selector": map[string]any{"node": name},
 			"args": []any{map[string]any{"command": "/bin/sleep", "args": []string{"1000"}}}})
 	}
-	if err := w.client.StartSupervisor(ctx, map[string]any{"name": "steady", "children": children}, "steady"); err != nil {
-		return nil, errors.Join(err, w.Close())
-	}
-	return w, nil
+	return w.client.StartSupervisor(ctx, map[string]any{"name": "steady", "children": children}, "steady")
 }
 
 // tails is the end of each node's log, as an error.
@@ -75,15 +51,32 @@ func (w *testCluster) tails() error {
 	return errors.Join(errs...)
 }
 
-// startCluster starts a cluster for one test.
-func startCluster(t *testing.T, change func(name, text string) string) *testCluster {
+// startCluster starts a cluster for one test. prepare, unless nil, is called for each node first.
+func startCluster(t *testing.T, prepare func(*testCluster, *cluster.Node)) *testCluster {
 	t.Helper()
-	w, err := newCluster(t.TempDir(), change)
-	if err != nil {
-		t.Fatal(err)
+	c := harness.New(t, harness.Config{Binary: program})
+	w := &testCluster{c.Cluster, c.API}
+	if prepare != nil {
+		for _, name := range w.Names() {
+			prepare(w, w.Node(name))
+		}
+		t.Cleanup(func() { // before the disks that prepare has mounted are removed
+			for _, name := range w.Names() {
+				_ = w.Node(name).Kill() // it may have exited
+			}
+		})
 	}
-	t.Cleanup(func() { w.Close() })
+	c.Must(w.start())
 	return w
+}
+
+// serverList returns a value for cluster.servers, in which addr chooses each server's address.
+func (w *testCluster) serverList(addr func(*cluster.Node) string) string {
+	var servers []string
+	for _, name := range w.Names() {
+		servers = append(servers, fmt.Sprintf("{name: %s, addr: %q}", name, addr(w.Node(name))))
+	}
+	return "[" + strings.Join(servers, ", ") + "]"
 }
 
 // incarnations returns the incarnations of steady's children on the named nodes, or by default on all.
@@ -182,8 +175,13 @@ var (
 func sharedCluster(t *testing.T) *testCluster {
 	t.Helper()
 	build.Do(func() {
-		if sharedIn, broken = os.MkdirTemp("", "supnode-town-"); broken == nil {
-			shared, broken = newCluster(sharedIn, nil)
+		if sharedIn, broken = os.MkdirTemp("", "supnode-town-"); broken != nil {
+			return
+		}
+		var c *cluster.Cluster
+		if c, broken = cluster.New(harness.Defaults(harness.Config{Binary: program, Dir: sharedIn})); broken == nil {
+			shared = &testCluster{c, c.Client()}
+			broken = shared.start()
 		}
 	})
 	if broken != nil {

@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
+	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 )
 
 // certificates is a directory with the output of `supnode tls init` and some invalid certificates.
@@ -87,9 +89,7 @@ func parseKey(der []byte) (*ecdsa.PrivateKey, error) {
 func TestPeerWithWrongCertificate(t *testing.T) {
 	t.Parallel()
 	good, strangers := newCertificates(t, "n1", "n2", "n3", "a1", "a2"), newCertificates(t, "a1")
-	w := startCluster(t, func(name, text string) string {
-		return strings.Replace(text, "rpc:\n", "rpc:\n  "+good.block(name)+"\n", 1)
-	})
+	w := startCluster(t, func(_ *testCluster, n *cluster.Node) { configure(t, n.File, "rpc: {%s}", good.block(n.Name)) })
 	unharmed := w.undisturbed(t)
 	t.Cleanup(unharmed)
 	for what, c := range map[string]struct {
@@ -111,8 +111,7 @@ func TestPeerWithWrongCertificate(t *testing.T) {
 				name = "a2"
 				c.tls = good.block("a2")
 			}
-			text := strings.Replace(mustRead(t, file), "name: a1", "name: "+name, 1)
-			put(t, file, strings.Replace(text, "rpc: {", "rpc: {"+c.tls+", ", 1))
+			configure(t, file, "{node: {name: %s}, rpc: {%s}}", name, c.tls)
 			if what == "of another node" || what == "half a wrong one" { // seen before anything is sent
 				refused(t, file, 1, c.itself...)
 				return
@@ -135,7 +134,7 @@ func TestPeerWithWrongCertificate(t *testing.T) {
 				}
 				return nil
 			})
-			await.Nil(t, "the node to log the reason", func() error { return lacks(p.Said(), append(c.itself, "no leader is known")...) })
+			await.Nil(t, "the node to log the reason", func() error { return harness.Lacks(p.Said(), append(c.itself, "no leader is known")...) })
 			wantOutput(t, p.Said())
 			await.Nil(t, "the servers to log the reason twice", func() error {
 				logs := ""
@@ -216,10 +215,9 @@ func TestTLSFilesThatCannotBeUsed(t *testing.T) {
 	t.Run("HTTPS", func(t *testing.T) {
 		t.Parallel()
 		l := newSingleServer(t, "")
-		text := mustRead(t, l.file)
-		put(t, l.file, strings.Replace(text, "admin: {", fmt.Sprintf("admin: {tls: {cert: %s, key: %s}, ", good.file("n1.pem"), good.file("n2-key.pem")), 1))
+		configure(t, l.file, "admin: {tls: {cert: %s, key: %s}}", good.file("n1.pem"), good.file("n2-key.pem"))
 		refused(t, l.file, 2, "admin.tls: cert and key do not match", l.file+":3:")
-		put(t, l.file, strings.Replace(text, "admin: {", fmt.Sprintf("admin: {tls: {cert: %s, key: %s}, ", good.file("n1.pem"), good.file("n1-key.pem")), 1))
+		configure(t, l.file, "admin: {tls: {cert: %s, key: %s}}", good.file("n1.pem"), good.file("n1-key.pem"))
 		p := start(t, l.file)
 		await.Nil(t, "HTTPS", func() error {
 			if !strings.Contains(p.Said(), "node started") {

@@ -1,0 +1,27 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"testing"
+
+	"github.com/supnode/supnode/bench/actors"
+	"github.com/supnode/supnode/test/harness"
+	"github.com/supnode/supnode/test/machine"
+)
+
+// The test binary also runs as a web server and as a node with actors.
+func TestMain(m *testing.M) {
+	switch {
+	case os.Getenv("ROLE") == "web":
+		serveWeb()
+	case actors.IsNode():
+		if err := actors.Main(); err != nil {
+			fmt.Fprintln(os.Stderr, "a node of actors:", err)
+			os.Exit(1)
+		}
+	default:
+		machine.Parallel = 6 // nearly every test has its own cluster
+		os.Exit(harness.Main(m))
+	}
+}
