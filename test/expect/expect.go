@@ -13,6 +13,9 @@ import (
 
 var update = flag.Bool("update", false, "regenerate golden files")
 
+// Updating reports whether the flag -update asks to regenerate golden files.
+func Updating() bool { return *update }
+
 // NoError ends the test if err is not nil.
 func NoError(t testing.TB, err error) {
 	t.Helper()

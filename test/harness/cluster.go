@@ -105,7 +105,7 @@ func (c *Cluster) runningEnv() []string {
 // Via returns a shell whose supnode is the binary of one node and talks only to that node.
 func (c *Cluster) Via(name string) *Shell {
 	n, env := c.Node(name), c.env
-	return NewShell(c.TB, c.dir, func() []string { return append(env(), "BINARY="+n.Program(), "SUPNODE_ADDR="+n.Admin) })
+	return NewShell(c.TB, c.dir, func() []string { return append(env(), "BINARY="+n.Program(), "SUPNODE_ADDR=http://"+n.Admin) })
 }
 
 // StartNodes starts the named nodes and waits until they are ready.

@@ -4,17 +4,14 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
-	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"io/fs"
 	"maps"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -22,12 +19,11 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
-	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/machine"
 )
-
-var update = flag.Bool("update", false, "regenerate testdata/data_dir.vN.tar.gz with the released binaries; needs SUPNODE_TEST_LONG=1")
 
 // fixture is the data directory of a server that ran the release and was killed.
 func fixture(r cluster.Release) string { return fmt.Sprintf("testdata/data_dir.v%d.tar.gz", r.Format) }
@@ -83,16 +79,16 @@ func sleeper(id string) map[string]any {
 func TestReleasedDataOpens(t *testing.T) { eachRelease(t, testReleasedData) }
 
 func testReleasedData(t *testing.T, r cluster.Release) {
-	if *update {
+	if expect.Updating() { // needs SUPNODE_TEST_LONG=1, to build the release
 		writeFixture(t, r)
 	}
 	c := one(t, machine.Program(t, "cmd/supnode"), r)
 	ctx := deadline(t)
 	n := c.Node("n1")
 	unpack(t, fixture(r), n)
-	supnode := func(args ...string) string { return run(ctx, t, n, args...) }
+	supnode := c.Via("n1").CLI
 	supnode("node", "adopt", n.Data) // it was copied to another disk
-	check(t, c.Start(ctx))
+	expect.NoError(t, c.Start(ctx))
 	client := c.Client()
 	defer client.Close()
 	await.Nil(t, "the children to restart", func() error {
@@ -148,109 +144,84 @@ func testReleasedData(t *testing.T, r cluster.Release) {
 		}
 	}
 	if r.Format >= 4 {
-		awaitLog(ctx, t, n, "site/web", "from the bundle hunter2")
+		c.Via("n1").Await("supnode logs site/web", "from the bundle hunter2")
 	}
 	if r.Format >= 5 {
-		awaitLog(ctx, t, n, "store/db", "start start")
+		c.Via("n1").Await("supnode logs store/db", "start start")
 	}
 	if is := supnode("snapshot", "inspect", backup); !strings.Contains(is, fmt.Sprint("version      ", r.Format)) {
 		t.Errorf("the backup from before the upgrade:\n%s", is)
 	}
-	check(t, client.StartSupervisor(ctx, map[string]any{"name": "new", "stop_order": "together", "children": []any{sleeper("w")}}, "new"))
-}
-
-func awaitLog(ctx context.Context, t *testing.T, n *cluster.Node, child, text string) {
-	t.Helper()
-	await.True(t, fmt.Sprintf("%s to print %q", child, text), func() bool {
-		out, _ := try(ctx, n, "logs", child)
-		return strings.Contains(out, text)
-	})
-}
-
-// run runs a CLI command against a node, using that node's binary.
-func run(ctx context.Context, t *testing.T, n *cluster.Node, args ...string) string {
-	t.Helper()
-	out, err := try(ctx, n, args...)
-	if err != nil {
-		t.Fatalf("supnode %s: %v\n%s", strings.Join(args, " "), err, out)
-	}
-	return out
-}
-
-func try(ctx context.Context, n *cluster.Node, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, n.Program(), args...)
-	cmd.Env = append(os.Environ(), "SUPNODE_ADDR=http://"+n.Admin)
-	out, err := cmd.CombinedOutput()
-	return string(out), err
+	expect.NoError(t, client.StartSupervisor(ctx, map[string]any{"name": "new", "stop_order": "together", "children": []any{sleeper("w")}}, "new"))
 }
 
 func writeFixture(t *testing.T, r cluster.Release) {
 	c := one(t, buildReleased(t, r), r)
 	ctx := deadline(t)
-	check(t, c.Start(ctx))
+	expect.NoError(t, c.Start(ctx))
 	client := c.Client()
 	defer client.Close()
 	for _, m := range manifests {
-		check(t, client.StartSupervisor(ctx, m, m["name"].(string)))
+		expect.NoError(t, client.StartSupervisor(ctx, m, m["name"].(string)))
 	}
 	for range 2 {
 		_, err := client.Do(ctx, http.MethodPost, "/v1/supervisors/jobs/children", nil, map[string]any{"args": []any{}}, nil, "")
-		check(t, err)
+		expect.NoError(t, err)
 	}
-	check(t, client.StopSupervisor(ctx, "ended", ""))
+	expect.NoError(t, client.StopSupervisor(ctx, "ended", ""))
 	if r.Format >= 2 {
-		check(t, client.StartSupervisor(ctx, json.RawMessage(tree), "app"))
+		expect.NoError(t, client.StartSupervisor(ctx, json.RawMessage(tree), "app"))
 		state := filepath.Join(t.TempDir(), "state")
-		check(t, os.WriteFile(state, []byte("offset 42"), 0o600))
-		run(ctx, t, c.Node("n1"), "children", "checkpoint", "put", "app/tier/w.1", state)
-		run(ctx, t, c.Node("n1"), "children", "stop", "app/tier/w.2")
+		expect.NoError(t, os.WriteFile(state, []byte("offset 42"), 0o600))
+		c.Via("n1").CLI("children", "checkpoint", "put", "app/tier/w.1", state)
+		c.Via("n1").CLI("children", "stop", "app/tier/w.2")
 	}
 	if r.Format >= 3 {
-		check(t, client.StartSupervisor(ctx, json.RawMessage(scheduled), "cron"))
-		run(ctx, t, c.Node("n1"), "schedules", "run", "cron/report")
+		expect.NoError(t, client.StartSupervisor(ctx, json.RawMessage(scheduled), "cron"))
+		c.Via("n1").CLI("schedules", "run", "cron/report")
 		await.Nil(t, "the run to finish", func() error {
-			if runs := run(ctx, t, c.Node("n1"), "schedules", "history", "cron/report"); !strings.Contains(runs, "succeeded") {
+			if runs := c.Via("n1").CLI("schedules", "history", "cron/report"); !strings.Contains(runs, "succeeded") {
 				return errors.New(runs)
 			}
 			return nil
 		})
-		run(ctx, t, c.Node("n1"), "scale", "cron/w", "2")
+		c.Via("n1").CLI("scale", "cron/w", "2")
 	}
 	if r.Format >= 4 {
 		dir := t.TempDir()
-		check(t, os.CopyFS(dir, fstest.MapFS{"site.yaml": {Data: []byte(delivered)}, "dist/page": {Data: []byte("from the bundle")}}))
+		expect.NoError(t, os.CopyFS(dir, fstest.MapFS{"site.yaml": {Data: []byte(delivered)}, "dist/page": {Data: []byte("from the bundle")}}))
 		_, err := client.Do(ctx, http.MethodPut, "/v1/secrets/db", nil, []byte("hunter2"), nil, "")
-		check(t, err)
-		run(ctx, t, c.Node("n1"), "apply", filepath.Join(dir, "site.yaml"))
+		expect.NoError(t, err)
+		c.Via("n1").CLI("apply", filepath.Join(dir, "site.yaml"))
 	}
 	if r.Format >= 5 {
 		manifest := filepath.Join(t.TempDir(), "store.yaml")
-		check(t, os.WriteFile(manifest, []byte(stateful), 0o600))
-		run(ctx, t, c.Node("n1"), "apply", manifest)
-		awaitLog(ctx, t, c.Node("n1"), "store/db", "start")
+		expect.NoError(t, os.WriteFile(manifest, []byte(stateful), 0o600))
+		c.Via("n1").CLI("apply", manifest)
+		c.Via("n1").Await("supnode logs store/db", "start")
 	}
-	check(t, c.Node("n1").Kill())
+	expect.NoError(t, c.Node("n1").Kill())
 	var packed bytes.Buffer
 	z, err := gzip.NewWriterLevel(&packed, gzip.BestCompression)
-	check(t, err)
+	expect.NoError(t, err)
 	w := tar.NewWriter(z)
 	data := c.Node("n1").Data
 	archives, err := fs.Glob(os.DirFS(data), "bundles/*")
-	check(t, err)
+	expect.NoError(t, err)
 	names := append([]string{"state.db", "raft/raft.db"}, archives...)
 	inVolumes, err := fs.Glob(os.DirFS(c.Node("n1").Volumes()), "n1/store/data/*/*")
-	check(t, err)
+	expect.NoError(t, err)
 	for _, name := range inVolumes {
 		names = append(names, volumesPrefix+name)
 	}
 	for _, name := range names {
 		b, err := os.ReadFile(fixturePath(c.Node("n1"), name))
-		check(t, err)
-		check(t, w.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(b))}))
+		expect.NoError(t, err)
+		expect.NoError(t, w.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(b))}))
 		_, err = w.Write(b)
-		check(t, err)
+		expect.NoError(t, err)
 	}
-	check(t, errors.Join(w.Close(), z.Close(), os.WriteFile(fixture(r), packed.Bytes(), 0o644)))
+	expect.NoError(t, errors.Join(w.Close(), z.Close(), os.WriteFile(fixture(r), packed.Bytes(), 0o644)))
 }
 
 // volumesPrefix marks the files of a fixture that belong in exec.volumes instead of the data directory.
@@ -266,43 +237,26 @@ func fixturePath(n *cluster.Node, name string) string {
 func unpack(t *testing.T, file string, n *cluster.Node) {
 	t.Helper()
 	f, err := os.Open(file)
-	check(t, err)
+	expect.NoError(t, err)
 	defer f.Close()
 	z, err := gzip.NewReader(f)
-	check(t, err)
+	expect.NoError(t, err)
 	for r := tar.NewReader(z); ; {
 		h, err := r.Next()
 		if err == io.EOF {
 			return
 		}
-		check(t, err)
+		expect.NoError(t, err)
 		b, err := io.ReadAll(r)
-		check(t, err)
+		expect.NoError(t, err)
 		path := fixturePath(n, h.Name)
-		check(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, b, 0o600)))
+		expect.NoError(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, b, 0o600)))
 	}
 }
 
 // one prepares a one-node cluster for a release's data without starting it.
-func one(t *testing.T, binary string, r cluster.Release) *cluster.Cluster {
+func one(t *testing.T, binary string, r cluster.Release) *harness.Cluster {
 	t.Helper()
-	c, err := cluster.New(cluster.Config{Binary: binary, Dir: t.TempDir(), Nodes: 1, FastFailover: "loopback", Allow: []string{"/**"},
-		Uploads: r.Format >= 4, Secrets: r.Format >= 4, Volumes: r.Format >= 5, Timing: history.Timing{H: 500 * time.Millisecond, TTL: 3 * time.Second}})
-	check(t, err)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(c.Node("n1").Tail(15))
-		}
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	return c
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	return harness.New(t, harness.Config{Binary: binary, Nodes: 1, Timing: harness.Lease(500*time.Millisecond, 3*time.Second),
+		Uploads: r.Format >= 4, Secrets: r.Format >= 4, Volumes: r.Format >= 5})
 }

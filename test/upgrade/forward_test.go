@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -31,15 +32,15 @@ func TestForwardAcrossVersions(t *testing.T) {
 	t.Parallel()
 	ctx, c, now := startReleased(t, cluster.Releases[1])
 	n1 := c.Node("n1")
-	check(t, n1.Kill())
+	expect.NoError(t, n1.Kill())
 	n1.Binary = now
-	check(t, n1.Start())
-	check(t, c.Ready(ctx, "n1"))
+	expect.NoError(t, n1.Start())
+	expect.NoError(t, c.Ready(ctx, "n1"))
 	self, err := os.Executable()
-	check(t, err)
+	expect.NoError(t, err)
 	for _, target := range []string{"n1", "n2"} {
 		port := machine.Base(1) + 1
-		run(ctx, t, n1, "run", target, "--node", target, "--env", fmt.Sprintf("%s=127.0.0.1:%d", serveEnv, port), "--", self)
+		c.Via("n1").CLI("run", target, "--node", target, "--env", fmt.Sprintf("%s=127.0.0.1:%d", serveEnv, port), "--", self)
 		for _, binary := range []string{c.Binary, now} {
 			for _, entry := range []string{"n1", "n2"} {
 				if got := getThroughForward(ctx, t, binary, c.Node(entry), fmt.Sprintf("%s/main:%d", target, port)); got != target {
@@ -55,16 +56,16 @@ func getThroughForward(ctx context.Context, t *testing.T, binary string, entry *
 	cmd := exec.CommandContext(ctx, binary, "forward", "0", target, "--timeout", "1m", "--addr", "127.0.0.1:1,"+entry.Admin)
 	cmd.Stderr = t.Output()
 	out, err := cmd.StdoutPipe()
-	check(t, err)
-	check(t, cmd.Start())
+	expect.NoError(t, err)
+	expect.NoError(t, cmd.Start())
 	defer cmd.Wait()
 	defer cmd.Process.Kill()
 	addr, err := bufio.NewReader(out).ReadString(' ')
-	check(t, err)
+	expect.NoError(t, err)
 	res, err := http.Get("http://" + strings.TrimSpace(addr))
-	check(t, err)
+	expect.NoError(t, err)
 	defer res.Body.Close()
 	body, err := io.ReadAll(res.Body)
-	check(t, err)
+	expect.NoError(t, err)
 	return string(body)
 }

@@ -17,6 +17,8 @@ import (
 
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -31,17 +33,17 @@ func testUpgradeUnderTraffic(t *testing.T, r cluster.Release) {
 	}
 	old, now, dir := buildReleased(t, r), machine.Program(t, "cmd/supnode"), t.TempDir()
 	installed, manifest := filepath.Join(dir, "supnode"), filepath.Join(dir, "app.yaml")
-	check(t, os.Symlink(old, installed))
+	expect.NoError(t, os.Symlink(old, installed))
 	ctx := deadline(t)
-	n1 := startServers(ctx, t, installed).Node("n1")
+	c := harness.Start(t, harness.Config{Binary: installed})
 	self, err := os.Executable()
-	check(t, err)
+	expect.NoError(t, err)
 	server, ports := machine.Addr(), machine.Addrs(3)
 	_, port, _ := net.SplitHostPort(server)
-	check(t, os.WriteFile(manifest, fmt.Appendf(nil, `{name: app, children: [{id: web, selector: {node: n2}, command: %q, env: {%s: %q}, port: %s,
+	expect.NoError(t, os.WriteFile(manifest, fmt.Appendf(nil, `{name: app, children: [{id: web, selector: {node: n2}, command: %q, env: {%s: %q}, port: %s,
   ready: {tcp: %[3]q}, publish: [{listen: %[5]q, nodes: [n1]}, {listen: %q, nodes: [n2]}, {listen: %q, nodes: [n3]}]}]}`,
 		self, serveEnv, server, port, ports[0], ports[1], ports[2]), 0o600))
-	run(ctx, t, n1, "apply", manifest)
+	c.Via("n1").CLI("apply", manifest)
 
 	get := func(transport http.RoundTripper, addr string) error {
 		res, err := (&http.Client{Transport: transport, Timeout: await.Patience}).Get("http://" + addr)
@@ -74,7 +76,7 @@ func testUpgradeUnderTraffic(t *testing.T, r cluster.Release) {
 		}
 	}
 	restart := func(which string) {
-		run(ctx, t, n1, "nodes", "restart", which)
+		c.Via("n1").CLI("nodes", "restart", which)
 		for i := range served {
 			before := served[i].Load()
 			await.True(t, "more requests", func() bool { return served[i].Load() > before+10 || t.Failed() })
@@ -82,19 +84,19 @@ func testUpgradeUnderTraffic(t *testing.T, r cluster.Release) {
 	}
 
 	load(func(string) http.RoundTripper { return &http.Transport{DisableKeepAlives: true} })
-	check(t, os.Remove(installed))
-	check(t, os.Symlink(now, installed))
+	expect.NoError(t, os.Remove(installed))
+	expect.NoError(t, os.Symlink(now, installed))
 	for _, name := range []string{"n1", "n2", "n3"} {
 		restart(name)
 	}
 	load(func(addr string) http.RoundTripper {
 		conn, err := net.Dial("tcp", addr)
-		check(t, err)
+		expect.NoError(t, err)
 		t.Cleanup(func() { conn.Close() })
 		return oneConnection{conn, bufio.NewReader(conn)}
 	})
 	restart("--all")
-	run(ctx, t, n1, "cluster", "upgrade")
+	c.Via("n1").CLI("cluster", "upgrade")
 	restart("--all")
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 )
 
@@ -20,7 +21,7 @@ func TestClusterOfReleasedVersionIsRecovered(t *testing.T) {
 	ctx, c, now := startReleased(t, cluster.Releases[0])
 	client := c.Client()
 	defer client.Close()
-	check(t, client.StartSupervisor(ctx, manifests[0], "shop"))
+	expect.NoError(t, client.StartSupervisor(ctx, manifests[0], "shop"))
 	n1, n2, backup := c.Node("n1"), c.Node("n2"), filepath.Join(t.TempDir(), "backup")
 	replace := func() error {
 		_, err := client.Do(ctx, http.MethodPost, "/v1/servers/n2/replace", nil, nil, nil, "")
@@ -33,9 +34,9 @@ func TestClusterOfReleasedVersionIsRecovered(t *testing.T) {
 			}
 			n.Binary = now
 		}
-		check(t, os.RemoveAll(n2.Data))
-		run(ctx, t, n1, append([]string{"raft", "recover", n1.Data, "--yes"}, from...)...)
-		check(t, n1.Start())
+		expect.NoError(t, os.RemoveAll(n2.Data))
+		c.Via("n1").CLI(append([]string{"raft", "recover", n1.Data, "--yes"}, from...)...)
+		expect.NoError(t, n1.Start())
 		await.Nil(t, "n1 to serve alone", func() error {
 			s, err := client.Supervisor(ctx, "shop")
 			if err == nil && s.Status != "running" {
@@ -43,17 +44,17 @@ func TestClusterOfReleasedVersionIsRecovered(t *testing.T) {
 			}
 			return err
 		})
-		if is := run(ctx, t, n1, "cluster", "show"); !strings.Contains(is, "version             1 ") {
+		if is := c.Via("n1").CLI("cluster", "show"); !strings.Contains(is, "version             1 ") {
 			t.Errorf("%v: %s", from, is)
 		}
 		if p := (*cluster.Problem)(nil); !errors.As(replace(), &p) || p.Code != "older_nodes" || !strings.Contains(p.Detail, "`supnode cluster upgrade`") {
 			t.Errorf("%v: a server is replaced before the upgrade: %v", from, p)
 		}
 		if from[0] == "--lost" {
-			run(ctx, t, n1, "snapshot", "save", backup)
+			c.Via("n1").CLI("snapshot", "save", backup)
 		}
-		run(ctx, t, n1, "cluster", "upgrade")
-		check(t, n2.Start())
+		c.Via("n1").CLI("cluster", "upgrade")
+		expect.NoError(t, n2.Start())
 		await.Nil(t, "n2 to be replaced", replace)
 	}
 }
@@ -63,17 +64,17 @@ func TestDiskIsLostBeforeUpgrade(t *testing.T) {
 	t.Parallel()
 	ctx, c, now := startReleased(t, cluster.Releases[0])
 	n3 := c.Node("n3")
-	check(t, n3.Kill())
-	check(t, os.RemoveAll(n3.Data))
+	expect.NoError(t, n3.Kill())
+	expect.NoError(t, os.RemoveAll(n3.Data))
 	for _, name := range []string{"n1", "n2"} {
 		n := c.Node(name)
-		check(t, n.Term())
+		expect.NoError(t, n.Term())
 		if _, err := n.Wait(ctx); err != nil {
 			t.Fatal(err)
 		}
 		n.Binary = now
-		check(t, n.Start())
-		check(t, c.Ready(ctx, name))
+		expect.NoError(t, n.Start())
+		expect.NoError(t, c.Ready(ctx, name))
 	}
 	client := c.Client()
 	defer client.Close()
@@ -85,8 +86,8 @@ func TestDiskIsLostBeforeUpgrade(t *testing.T) {
 		t.Errorf("while n3's version is unknown: %v", p)
 	}
 	n3.Binary = now
-	check(t, n3.Start())
+	expect.NoError(t, n3.Start())
 	await.Nil(t, "the upgrade", func() error { return ask("/v1/cluster/upgrade") })
 	await.Nil(t, "n3 to be replaced", func() error { return ask("/v1/servers/n3/replace") })
-	check(t, c.Ready(ctx))
+	expect.NoError(t, c.Ready(ctx))
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -20,26 +22,26 @@ func testUpgradeInPlace(t *testing.T, r cluster.Release) {
 		t.Skip("this release cannot restart in place")
 	}
 	old, now, installed := buildReleased(t, r), machine.Program(t, "cmd/supnode"), filepath.Join(t.TempDir(), "supnode")
-	check(t, os.Symlink(old, installed))
+	expect.NoError(t, os.Symlink(old, installed))
 	ctx := deadline(t)
-	c := startServers(ctx, t, installed)
-	client, n1 := c.Client(), c.Node("n1")
+	c := harness.Start(t, harness.Config{Binary: installed})
+	client := c.Client()
 	defer client.Close()
-	check(t, client.StartSupervisor(ctx, map[string]any{"name": "app", "children": []any{sleeper("a"), sleeper("b"), sleeper("c")}}, "app"))
+	expect.NoError(t, client.StartSupervisor(ctx, map[string]any{"name": "app", "children": []any{sleeper("a"), sleeper("b"), sleeper("c")}}, "app"))
 	before, err := client.Children(ctx, "app")
-	check(t, err)
+	expect.NoError(t, err)
 
-	check(t, os.Remove(installed))
-	check(t, os.Symlink(now, installed))
-	run(ctx, t, n1, "nodes", "restart", "--all")
-	run(ctx, t, n1, "cluster", "upgrade")
-	run(ctx, t, n1, "nodes", "restart", "--all")
+	expect.NoError(t, os.Remove(installed))
+	expect.NoError(t, os.Symlink(now, installed))
+	c.Via("n1").CLI("nodes", "restart", "--all")
+	c.Via("n1").CLI("cluster", "upgrade")
+	c.Via("n1").CLI("nodes", "restart", "--all")
 
 	after, err := client.Children(ctx, "app")
-	check(t, err)
+	expect.NoError(t, err)
 	if !slices.EqualFunc(before, after, func(a, b cluster.Child) bool { return a.Incarnation == b.Incarnation && b.Status == "running" }) {
 		t.Errorf("the commands were %+v and are %+v", before, after)
 	}
-	run(ctx, t, n1, "children", "restart", "app/a") // the release's guardian starts it
-	run(ctx, t, n1, "wait", "app")
+	c.Via("n1").CLI("children", "restart", "app/a") // the release's guardian starts it
+	c.Via("n1").CLI("wait", "app")
 }

@@ -10,18 +10,15 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
-	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/machine"
 )
 
-func TestMain(m *testing.M) {
-	machine.ExitIfShort()
-	os.Exit(machine.Run(m))
-}
+func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
 // eachRelease runs a parallel subtest for every release.
 func eachRelease(t *testing.T, test func(*testing.T, cluster.Release)) {
@@ -56,30 +53,11 @@ func deadline(t *testing.T) context.Context {
 }
 
 // startReleased starts three servers of a release and builds the current version.
-func startReleased(t *testing.T, r cluster.Release) (ctx context.Context, c *cluster.Cluster, now string) {
+func startReleased(t *testing.T, r cluster.Release) (ctx context.Context, c *harness.Cluster, now string) {
 	t.Helper()
 	old, now := buildReleased(t, r), machine.Program(t, "cmd/supnode")
 	ctx = deadline(t)
-	return ctx, startServers(ctx, t, old), now
-}
-
-func startServers(ctx context.Context, t *testing.T, binary string) *cluster.Cluster {
-	t.Helper()
-	c, err := cluster.New(cluster.Config{Binary: binary, Dir: t.TempDir(), Nodes: 3, FastFailover: "loopback", Allow: []string{"/**"},
-		Timing: history.Timing{H: 500 * time.Millisecond, TTL: machine.Stretch(3 * time.Second)}})
-	check(t, err)
-	t.Cleanup(func() {
-		if t.Failed() {
-			for _, n := range c.Names() {
-				t.Logf("---- %s\n%s", n, c.Node(n).Tail(15))
-			}
-		}
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	check(t, c.Start(ctx))
-	return c
+	return ctx, harness.Start(t, harness.Config{Binary: old}), now
 }
 
 // A cluster upgrades node by node with commands running, and can downgrade until the upgrade is
@@ -95,7 +73,7 @@ func testRollingUpgrade(t *testing.T, r cluster.Release) {
 	start := func() { // through any node, and all that were started before must still run
 		t.Helper()
 		name := fmt.Sprintf("s%d", len(started))
-		check(t, client.StartSupervisor(ctx, map[string]any{"name": name, "children": []any{
+		expect.NoError(t, client.StartSupervisor(ctx, map[string]any{"name": name, "children": []any{
 			map[string]any{"id": "w", "behavior": "exec", "args": []any{map[string]any{"command": "/bin/sleep", "args": []string{"1000"}}}}}}, name))
 		started = append(started, name)
 		await.Nil(t, "all children to run", func() error {
@@ -122,8 +100,8 @@ func testRollingUpgrade(t *testing.T, r cluster.Release) {
 			t.Fatalf("%s exited with status %d, %v", name, status, err)
 		}
 		n.Binary = binary
-		check(t, n.Start())
-		check(t, c.Ready(ctx, name))
+		expect.NoError(t, n.Start())
+		expect.NoError(t, c.Ready(ctx, name))
 		start()
 	}
 	upgrade := func(at string) error {
@@ -145,7 +123,7 @@ func testRollingUpgrade(t *testing.T, r cluster.Release) {
 	var info struct {
 		Older []struct{ Node string } `json:"older_nodes"`
 	}
-	check(t, client.Once(ctx, w, http.MethodGet, "/v1/cluster", nil, nil, &info, "")) // also when an older server leads
+	expect.NoError(t, client.Once(ctx, w, http.MethodGet, "/v1/cluster", nil, nil, &info, "")) // also when an older server leads
 	if len(info.Older) != 1 || info.Older[0].Node != "n3" {
 		t.Errorf("nodes that block the upgrade: %+v", info)
 	}
@@ -158,16 +136,16 @@ func testRollingUpgrade(t *testing.T, r cluster.Release) {
 	put("n1", old)
 	put("n1", now)
 	put("n3", now)
-	check(t, upgrade("n2"))
+	expect.NoError(t, upgrade("n2"))
 	start()
 
 	n := c.Node("n3")
-	check(t, n.Term())
+	expect.NoError(t, n.Term())
 	if _, err := n.Wait(ctx); err != nil {
 		t.Fatal(err)
 	}
 	n.Binary = old
-	check(t, n.Start())
+	expect.NoError(t, n.Start())
 	if status, err := n.Wait(ctx); err != nil || status == 0 {
 		t.Errorf("the released version joined an upgraded cluster: status %d, %v", status, err)
 	}
@@ -176,7 +154,7 @@ func testRollingUpgrade(t *testing.T, r cluster.Release) {
 		t.Errorf("the node does not explain why it cannot join:\n%s", last)
 	}
 	n.Binary = now
-	check(t, n.Start())
-	check(t, c.Ready(ctx, "n3"))
+	expect.NoError(t, n.Start())
+	expect.NoError(t, c.Ready(ctx, "n3"))
 	start()
 }

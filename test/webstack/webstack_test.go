@@ -94,7 +94,7 @@ func TestPlannedChangesFailNoRequest(t *testing.T) {
 }
 
 func TestQuorumLossFailsNoRequest(t *testing.T) {
-	machine.SkipUnlessLong(t) // package outages tests shorter outages
+	machine.SkipUnlessLong(t) // package e2e tests shorter outages
 	const outage = time.Minute
 	s := start(t)
 	before := s.incarnations()
