@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
@@ -74,10 +75,12 @@ func (l leader) survey(ctx context.Context, n sup.Name) (*census, error) {
 		ctx, cancel := context.WithTimeout(ctx, 2*l.peers.CallTimeout())
 		defer cancel()
 		var reply surveyReply
-		if err := l.peers.Port.Call(ctx, n.Addr, n.Name, methodSurvey, q, &reply); err != nil && !peers.IsUnsupported(err) {
-			return nil
+		err := l.peers.Port.Call(ctx, n.Addr, n.Name, methodSurvey, q, &reply)
+		// An older release has no copies. A node that is starting lacks the method too, but may have some.
+		if err == nil || peers.IsUnsupported(err) && !feature.Volumes.In(int(n.Level)) {
+			return &reply
 		}
-		return &reply
+		return nil
 	})
 	c := newCensus(nodes, replies)
 	c.records = q.Volumes

@@ -1,14 +1,21 @@
 package volumes
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/service"
+	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -135,6 +142,33 @@ func TestStagedIDsAreValidated(t *testing.T) {
 		_, err := new(leader).openVolumes(t.Context(), openRequest{Staged: []fsm.Volume{{Key: data, Copy: id}}})
 		if !strings.Contains(fmt.Sprint(err), "is not the ID of a copy") {
 			t.Errorf("%q: %v", id, err)
+		}
+	}
+}
+
+// currentServer leads with a state that is always current.
+type currentServer struct {
+	service.Server
+	state *fsm.State
+}
+
+func (s currentServer) View(read func(*fsm.State))  { read(s.state) }
+func (currentServer) Barrier(context.Context) error { return nil }
+
+// A node opens its port before it registers its methods, and keeps its session in a restart in place.
+func TestStartingNodeDoesNotCountAsEmpty(t *testing.T) {
+	port, err := rpc.Open(rpc.Config{Node: "n1", Listen: "127.0.0.1:0", Logger: hclog.NewNullLogger()})
+	must(t, err)
+	defer port.Close()
+	for level, wantAnswer := range map[int]bool{format.Version: false, int(feature.Volumes) - 1: true} {
+		w := world{t, fsm.New()}
+		w.do(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: level, Settings: fsm.Settings{HeartbeatInterval: 500e6, LeaseTTL: 3e9}}},
+			fsm.Command{Register: &fsm.Register{Node: "n1", ID: "id", Addr: port.Advertise(), Voter: true, Level: uint64(level)}})
+		s := New(&service.Host{Peers: &peers.Client{Name: "n1", Port: port}, Log: hclog.NewNullLogger()}, "")
+		c, err := leader{s, currentServer{state: w.State}}.survey(t.Context(), "")
+		must(t, err)
+		if c.answered["n1"] != wantAnswer {
+			t.Errorf("a node of version %d counts as answering: %t", level, c.answered["n1"])
 		}
 	}
 }
