@@ -101,7 +101,7 @@ var faults = []fault{
 		"TestAnyColdStart"},
 	// Durability.
 	{"log_is_never_synced", "node/store/store.go",
-		"NoFreelistSync: true,", "NoFreelistSync: true, NoSync: true,",
+		"raftboltdb.Options{", "raftboltdb.Options{NoSync: true, ",
 		"TestAcknowledgedWritesSurvivePowerCut"},
 	{"volume_files_are_never_synced", "node/internal/volumes/archive.go",
 		"f.Chmod(mode), f.Sync())", "f.Chmod(mode))",
