@@ -25,6 +25,9 @@ func inCgroup(c *Config, dir string) { c.Cgroup = dir }
 
 // A command and its probes start in their own cgroup, which is removed after the exit.
 func TestCommandGetsOwnCgroup(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	dir := machine.TempCgroup(t)
 	r := newRig(t, func(c *Config) { inCgroup(c, dir) })
 	groups := func() []string {
@@ -65,6 +68,9 @@ func TestCommandGetsOwnCgroup(t *testing.T) {
 
 // A command without limits runs in the guardian's cgroup, which identifies its node.
 func TestCommandsRunInNodeCgroup(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	dir := machine.TempCgroup(t)
 	r := newRig(t, func(c *Config) { inCgroup(c, dir) })
 	daemon, file := ticker(r.dir, "daemon", "BARE")
@@ -86,6 +92,9 @@ func TestCommandsRunInNodeCgroup(t *testing.T) {
 
 // Limits that cannot be enforced are rejected with an explanation.
 func TestUnenforceableLimits(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	limits := &sup.Limits{Memory: 1 << 28, CPUs: 0.5, PIDs: 100}
 	for where, want := range map[string]string{
 		"off":       "cannot enforce limits on this node: exec.cgroup is off",
@@ -161,6 +170,9 @@ func confinedRig(t *testing.T) (r *rig, dir, enter string) {
 }
 
 func TestCommandMayCreateCgroups(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r, dir, enter := confinedRig(t)
 	s := r.shell(enter + `mkdir -p a/b; setsid sleep 1000 & echo $! > a/b/cgroup.procs; echo 1 > a/cgroup.freeze; exit 7`)
 	if e := r.waitEnd(s); e.Detail != "exit status 7" {
@@ -178,6 +190,9 @@ func TestCommandMayCreateCgroups(t *testing.T) {
 
 // A fork into a frozen cgroup, such as that of a command's probe, would block the guardian.
 func TestNothingStartsInFrozenCgroup(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r, dir, _ := confinedRig(t)
 	r.confine = func(*sup.Limits, sup.Incarnation) (*cgroup.Group, error) {
 		c, err := r.cgroups.Create("frozen", sup.Limits{})

@@ -72,6 +72,9 @@ func TestP0PortIsRefusedOnlyAfterLastCommandIsGone(t *testing.T) {
 }
 
 func TestGuardianIgnoresSignals(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	p, file := ticker(t.TempDir(), "tick")
 	l := startNodeProcess(t, nodeConfig{Programs: []Program{p}})
 	pid := waitTicks(t, file)
@@ -232,6 +235,9 @@ func TestCloseWithStoppedGuardian(t *testing.T) {
 }
 
 func TestCloseLeavesListenerUsable(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

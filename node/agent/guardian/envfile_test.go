@@ -13,6 +13,9 @@ import (
 
 // Precedence, highest first: env, later files, earlier files, supnode's environment.
 func TestEnvFileIsReadAtEachStart(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	t.Setenv("OWN", "own")
 	t.Setenv("SHARED", "own")
 	r := newRig(t)
@@ -42,6 +45,9 @@ func TestEnvFileIsReadAtEachStart(t *testing.T) {
 }
 
 func TestEnvFileErrorsSuggestRemedy(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	path := filepath.Join(r.dir, "env")
 	for text, want := range map[string]string{

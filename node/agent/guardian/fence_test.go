@@ -127,6 +127,9 @@ func TestRenewalsKeepCommandsAlive(t *testing.T) {
 }
 
 func TestFenceKillsEverythingAtOnce(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	p, file := ticker(r.dir, "daemon")
 	s := r.start(p)

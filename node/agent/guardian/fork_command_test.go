@@ -51,6 +51,9 @@ func TestInitialProcessAttributes(t *testing.T) {
 }
 
 func TestStopSignalToMainProcess(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	for to, want := range map[sup.StopTarget]string{sup.StopMain: "finished", sup.StopGroup: ""} {
 		up, done := filepath.Join(r.dir, "up"+string(to)), filepath.Join(r.dir, "done"+string(to))
@@ -68,6 +71,9 @@ func TestStopSignalToMainProcess(t *testing.T) {
 }
 
 func TestNormalExits(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	for _, c := range []struct {
 		status string

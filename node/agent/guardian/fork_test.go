@@ -12,6 +12,9 @@ import (
 
 // Commands and their descendants start with a neutral score, whatever the node's is.
 func TestOOMKillerPrefersCommands(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	const path = "/proc/self/oom_score_adj"
 	before, err := os.ReadFile(path)
 	if err != nil {
@@ -38,6 +41,9 @@ func TestOOMKillerPrefersCommands(t *testing.T) {
 
 // Commands receive signals even if supnode was started with them blocked.
 func TestCommandsBeginWithoutBlockedSignals(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	out := filepath.Join(t.TempDir(), "blocked")
 	// Not dash, which unblocks them itself.

@@ -272,6 +272,9 @@ func TestCommandsSurviveARestartInEveryPhase(t *testing.T) {
 }
 
 func TestGuardianLostInTheGapIsReported(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := startRestarting(t)
 	r.spawn("a", script("echo $$ > a; exec sleep 1000"))
 	r.read("a")
@@ -286,6 +289,9 @@ func TestGuardianLostInTheGapIsReported(t *testing.T) {
 }
 
 func TestGuardianFencesInTheGap(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := startRestarting(t)
 	r.spawn("a", script("echo $$ > a; exec sleep 1000"))
 	r.read("a")
@@ -297,6 +303,9 @@ func TestGuardianFencesInTheGap(t *testing.T) {
 }
 
 func TestThawedRunnerCatchesUp(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	gap := filepath.Join(r.dir, "gap")
 	s := r.start(Program{Command: "/bin/sh", Args: []string{"-c", untilGap + "echo last words; exit 3"}, Dir: r.dir})
@@ -324,6 +333,9 @@ func TestThawedRunnerCatchesUp(t *testing.T) {
 }
 
 func TestGuardianEndsIfACommandIsUnknown(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	s := r.shell("exec sleep 1000")
 	r.waitStarted(s)
@@ -334,6 +346,9 @@ func TestGuardianEndsIfACommandIsUnknown(t *testing.T) {
 }
 
 func TestOlderGuardianRefusesWhatItLacks(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	r.inLoop(func() { r.guardian.version = 2 })
 	keep := spawnOf(r.session, "keep", 100, script("exit 0"))

@@ -20,6 +20,9 @@ import (
 )
 
 func TestNotifySocketIsPathUntilExit(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	out := filepath.Join(r.dir, "path")
 	script := `test -S "$NOTIFY_SOCKET" && printf %s "$NOTIFY_SOCKET" > ` + out
@@ -35,6 +38,9 @@ func TestNotifySocketIsPathUntilExit(t *testing.T) {
 
 // Root lacks CAP_SYS_RESOURCE in most containers.
 func TestOpenFileLimitThatCannotBeSetFailsStart(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	runtime.LockOSThread() // the thread ends with the test, and the guardian inherits its bounding set
 	if os.Geteuid() != 0 || unix.Prctl(unix.PR_CAPBSET_DROP, unix.CAP_SYS_RESOURCE, 0, 0, 0) != nil {
 		t.Skip("needs root with CAP_SETPCAP")
@@ -50,6 +56,9 @@ func TestOpenFileLimitThatCannotBeSetFailsStart(t *testing.T) {
 }
 
 func TestProcessOutsideLimitsIsReported(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	dir := machine.TempCgroup(t)
 	r := newRig(t, func(c *Config) { inCgroup(c, dir) })
 	r.confine = func(*sup.Limits, sup.Incarnation) (*cgroup.Group, error) {

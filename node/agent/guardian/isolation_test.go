@@ -154,6 +154,9 @@ func TestPIDNamespaceIsOtherwiseLikeGroup(t *testing.T) {
 
 // Mounts made on the host after the guardian started propagate to commands.
 func TestPIDNamespaceSeesLaterMounts(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	needRoot(t)
 	dir := t.TempDir()
 	late := filepath.Join(dir, "late")

@@ -73,6 +73,9 @@ func TestKernelWithoutPidfdsAndCloseRange(t *testing.T) {
 }
 
 func TestLimitsOfOldKernel(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	l := startNodeProcess(t, nodeConfig{Cgroup: machine.TempCgroup(t), Old: true, Programs: []Program{{Command: "/bin/sleep", Args: []string{"1000"}}}})
 	await.True(t, "the command is refused", func() bool { return l.countEvents("its limits need Linux 5.7 or later") == 1 })
 }

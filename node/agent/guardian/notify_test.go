@@ -91,6 +91,9 @@ func TestNotifyExtendsTimeouts(t *testing.T) {
 
 // systemd-notify fails unless the descriptor of its BARRIER=1 is closed.
 func TestSystemdNotify(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	if _, err := exec.LookPath("systemd-notify"); err != nil {
 		t.Skip("systemd-notify is not installed")
 	}

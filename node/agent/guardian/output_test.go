@@ -17,6 +17,9 @@ import (
 )
 
 func TestOutputGoesToLog(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	s := r.shell("echo out; echo err >&2")
 	r.waitEnd(s)

@@ -80,6 +80,9 @@ func TestDaemonBelongsToItsCommand(t *testing.T) {
 
 // CLONE_PARENT makes a child of the guardian that is neither a main process nor an orphan.
 func TestSiblingDiesWithItsCommand(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r, file := newRig(t), filepath.Join(t.TempDir(), "pid")
 	s := r.perl(Program{}, fmt.Sprintf(`sleep if syscall %d, %d, 0, 0, 0, 0;
 		setsid; open F, ">", %q; print F syscall %d; close F; sleep`,

@@ -16,7 +16,14 @@ import (
 // envSubprocess is set in the test processes that ranInSubprocess starts.
 const envSubprocess = "SUPNODE_TEST_SUBPROCESS"
 
-// ranInSubprocess runs a slow top-level test in its own process, in parallel with other slow tests,
+// ranInParallel is like ranInSubprocess for a quick test, which -short runs in this process. Tests
+// that search the whole host for processes or depend on short delays use neither, and run first.
+func ranInParallel(t *testing.T) bool {
+	t.Helper()
+	return !testing.Short() && ranInSubprocess(t)
+}
+
+// ranInSubprocess runs a slow top-level test in its own process, in parallel with other such tests,
 // and returns true. In that process it returns false. With -short it skips the test.
 //
 // t.Parallel alone is unsafe here: a fork briefly holds the locks, listeners and executables of all

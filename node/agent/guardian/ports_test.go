@@ -48,6 +48,9 @@ func (r *rig) greet(s agent.Spawn, port int) error {
 }
 
 func TestDialReachesOnlyTheCommand(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r, port := newRig(t), machine.Base(1)+1
 	server := r.serve("0.0.0.0", port, "")
 	other := spawnOf(r.session, "other", r.index, Program{Command: "/bin/sleep", Args: []string{"1000"}})
@@ -105,6 +108,9 @@ func TestDialReachesEveryKindOfListener(t *testing.T) {
 }
 
 func TestDialSelectsAmongReusePortListeners(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r, port := newRig(t), machine.Base(1)+1
 	const reuse = "setsockopt L, SOL_SOCKET, SO_REUSEPORT, 1"
 	servers := []agent.Spawn{r.serve("0.0.0.0", port, reuse), r.serve("0.0.0.0", port, reuse)}

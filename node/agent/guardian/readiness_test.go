@@ -198,6 +198,9 @@ func TestReplacementWithoutReadiness(t *testing.T) {
 
 // Startable finds errors without starting the commands.
 func TestStartable(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	args := func(text string) []json.RawMessage { return []json.RawMessage{json.RawMessage(text)} }
 	commands, want := [][]json.RawMessage{}, []string{}

@@ -15,6 +15,9 @@ import (
 )
 
 func TestRouteOfConnectionLeadsToTheCommand(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r, port := newRig(t), machine.Base(1)+1
 	s := r.serve("0.0.0.0", port, "")
 	var route *Route

@@ -151,6 +151,9 @@ func TestStartErrorsSuggestRemedy(t *testing.T) {
 }
 
 func TestIdentityEnvironmentVariables(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	t.Setenv("SUPNODE_SECRET", "no")
 	t.Setenv("INHERITED", "yes")
 	t.Setenv("LATIN", "caf\xe9") // not valid UTF-8
@@ -255,6 +258,9 @@ func TestDescendantsAreKilledBeforeExitIsReported(t *testing.T) {
 }
 
 func TestStoppedBeforeItStarted(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	for range 50 {
 		s := r.shell("exec sleep 1000")
@@ -266,6 +272,9 @@ func TestStoppedBeforeItStarted(t *testing.T) {
 }
 
 func TestSpawnIsIdempotent(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	out := filepath.Join(t.TempDir(), "out")
 	s := r.start(Program{Command: "/bin/sh", Args: []string{"-c", `echo x >> $0; exec sleep 1000`, out}})
@@ -318,6 +327,9 @@ func TestEarliestStopDeadlineApplies(t *testing.T) {
 }
 
 func TestCommandsDoNotInheritPriority(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	out := filepath.Join(t.TempDir(), "nice")
 	r.waitEnd(r.start(Program{Command: "/bin/sh", Args: []string{"-c", "nice > $0", out}}))

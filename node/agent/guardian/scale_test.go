@@ -47,6 +47,9 @@ func TestForkDoesNotCopyDescriptorsOfOtherCommands(t *testing.T) {
 // The Go runtime throws if it polls on a thread that lacks its descriptors. A thread that kept the
 // lock would delay the node's next start.
 func TestForkThreadsHavePollerButNotLock(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	pid := r.guardianPID(0)
 	threads, err := proc.NumericEntries(proc.Path(pid, "task"))

@@ -30,6 +30,9 @@ func (r *rig) runWithSecret(p Program, value string) agent.Ended {
 func script(text string) Program { return Program{Command: "/bin/sh", Args: []string{"-c", text}} }
 
 func TestSecretsAreVariablesAndAreMasked(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	if e := r.runWithSecret(script(`echo "${#PASSWORD} <$PASSWORD>"; exit 1`), "hunter2\n"); e.Output != "7 <[redacted]>" {
 		t.Errorf("the output is %q", e.Output)
@@ -51,6 +54,9 @@ func TestSecretsAreVariablesAndAreMasked(t *testing.T) {
 }
 
 func TestSecretsObeyDenyEnv(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t, func(c *Config) { c.DenyEnv = Deny{"PASS*"} })
 	if e := r.runWithSecret(script("true"), "hunter2"); !e.InitFailed || !strings.Contains(e.Detail, "exec.deny_env: PASS*") {
 		t.Errorf("got %+v", e)
@@ -63,6 +69,9 @@ func TestSecretsObeyDenyEnv(t *testing.T) {
 }
 
 func TestFilesBelongToOneIncarnation(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	p := Program{Command: sup.FilesDir + "/run", Dir: sup.FilesDir, Files: map[string]sup.File{
 		"run":  {Content: new("#!/bin/sh\necho $FILES_DIR $(wc -c < key) $(cat conf); exit 1\n"), Mode: "700"},
 		"key":  {Secret: "db"},

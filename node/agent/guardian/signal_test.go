@@ -19,6 +19,9 @@ import (
 
 // A manual signal reaches only the main process, and a resulting exit counts as unrequested.
 func TestManualSignals(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	out := filepath.Join(t.TempDir(), "out")
 	said := func(want string) {
@@ -54,6 +57,9 @@ func TestManualSignals(t *testing.T) {
 
 // The reported PID is valid in the host's namespace.
 func TestReportedPIDIsHostPID(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	for _, isolation := range []Isolation{Group, PIDNamespace} {
 		t.Run(string(isolation), func(t *testing.T) {
 			if isolation == PIDNamespace {
@@ -82,6 +88,9 @@ func TestReportedPIDIsHostPID(t *testing.T) {
 
 // Only unrequested exits include the last output.
 func TestLastOutput(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	long := strings.Repeat("x", 1000)
 	for _, c := range []struct{ script, want string }{
@@ -133,6 +142,9 @@ func TestHostOutOfMemory(t *testing.T) {
 
 // The exit detail mentions shutdown_timeout only if that caused the immediate kill.
 func TestKilledAtOnce(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t)
 	for timeout, want := range map[time.Duration]string{time.Minute: "killed at once", 0: "killed at once, as its shutdown_timeout is 0s"} {
 		r.index++

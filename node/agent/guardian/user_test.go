@@ -13,6 +13,9 @@ import (
 )
 
 func TestCommandRunsAsItsUser(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	r := newRig(t, func(c *Config) { c.Users = Users{"nobody"} })
 	says := Program{Command: "/bin/sh", Args: []string{"-c", "echo $(id -un) $USER $HOME > /dev/stdout; exit 3"}, Ready: &sup.Ready{After: 3600e9}}
 	want := "ended before it was ready: exit status 3: nobody nobody /"
@@ -37,6 +40,9 @@ func TestCommandRunsAsItsUser(t *testing.T) {
 }
 
 func TestUsersAndGroupsFromNSS(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
 	if os.Geteuid() != 0 {
 		t.Skip("needs root")
 	}
