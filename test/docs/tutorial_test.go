@@ -1,6 +1,7 @@
 package docs
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -30,14 +32,21 @@ func TestTutorial(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Disabling cgo compiles the network packages a second time, so only a long run follows the page in that.
+	cgo := []byte("0")
+	if !machine.Long() {
+		cgo, err = exec.Command("go", "env", "CGO_ENABLED").Output()
+		expect.NoError(t, err)
+	}
+	useCgo := "CGO_ENABLED=" + string(bytes.TrimSpace(cgo))
 	// The page builds this too, which must not count against its deadline when the cache is empty.
 	compile := exec.Command("go", "build", "-o", os.DevNull, filepath.Join(root, "examples", "hello", "main.go"))
-	compile.Env = append(os.Environ(), "CGO_ENABLED=0")
+	compile.Env = append(os.Environ(), useCgo)
 	if out, err := compile.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	path := filepath.Join(root, "docs", "start", "tutorial.md")
-	page := read(t, path)
+	page := strings.ReplaceAll(read(t, path), "CGO_ENABLED=0", useCgo)
 	all := steps(page)
 
 	// The page asks for these steps in prose. Each precedes the first block after that text.
