@@ -13,9 +13,14 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
+
+	"github.com/supnode/supnode/test/machine"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	machine.CollectLessOften()
+	goleak.VerifyTestMain(m)
+}
 
 func commandLogs(t *testing.T, from uint64, entries ...[]byte) []*raft.Log {
 	t.Helper()

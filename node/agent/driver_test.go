@@ -12,14 +12,19 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"go.uber.org/goleak"
+
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/clock"
 	sup "github.com/supnode/supnode/supervisor"
-	"go.uber.org/goleak"
+	"github.com/supnode/supnode/test/machine"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	machine.CollectLessOften()
+	goleak.VerifyTestMain(m)
+}
 
 func TestDriverExecutesLeaderOrders(t *testing.T) {
 	bubble(t, func(t *testing.T, b *bench) {

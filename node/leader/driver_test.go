@@ -9,13 +9,18 @@ import (
 	"testing/synctest"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
 	sup "github.com/supnode/supnode/supervisor"
-	"go.uber.org/goleak"
+	"github.com/supnode/supnode/test/machine"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	machine.CollectLessOften()
+	goleak.VerifyTestMain(m)
+}
 
 var errLost = errors.New("leadership lost while committing log")
 

@@ -9,14 +9,19 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
-	"go.uber.org/goleak"
+	"github.com/supnode/supnode/test/machine"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	machine.CollectLessOften()
+	goleak.VerifyTestMain(m)
+}
 
 type none = struct{}
 

@@ -125,7 +125,7 @@ func TestWorkloadScenarios(t *testing.T) {
 	for _, sc := range rounds.Scenarios() {
 		t.Run(sc.Name, func(t *testing.T) {
 			if sc.Name == "rollout" || sc.Name == "quorum-loss" || sc.Name == "volume" {
-				long(t) // packages webstack, outages and volumes also run these features
+				long(t) // packages webstack and e2e also run these features
 			}
 			t.Parallel()
 			if res := sc.Run(t.Context(), setting(t, "loopback", false), *keep); !res.OK() {

@@ -28,8 +28,10 @@ const busy = 10
 // exits.
 func Alone() (release func()) { return hold(unix.LOCK_EX) }
 
-// Share acquires shared use of the machine until the process exits. Call it from TestMain.
+// Share acquires shared use of the machine until the process exits, and calls CollectLessOften. Call
+// it from TestMain.
 func Share() {
+	CollectLessOften()
 	setParallel()
 	hold(unix.LOCK_SH)
 }

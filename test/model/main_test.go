@@ -9,5 +9,6 @@ import (
 
 func TestMain(m *testing.M) {
 	machine.ExitIfShort() // the coverage checks need a full search
+	machine.CollectLessOften()
 	os.Exit(m.Run())
 }

@@ -15,6 +15,7 @@ import (
 
 func TestMain(m *testing.M) {
 	machine.KeepTempDirsInMemory()
+	machine.CollectLessOften()
 	os.Exit(m.Run())
 }
 
