@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 )
@@ -16,6 +17,7 @@ type latency struct {
 	ended   uint64        // completed writes
 	worst   time.Duration // slowest recent write
 	worstAt time.Time
+	recent  [5]time.Duration // of the last writes, as a ring
 }
 
 type write struct{ began time.Time }
@@ -32,6 +34,7 @@ func (p *latency) begin() (end func()) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		delete(p.open, w)
+		p.recent[p.ended%uint64(len(p.recent))] = took
 		p.ended++
 		if took >= p.worst || now.Sub(p.worstAt) > slowWindow {
 			p.worst, p.worstAt = took, now
@@ -51,6 +54,18 @@ func (p *latency) pending() (oldest time.Duration, ended uint64) {
 // Writing returns the age of the oldest pending log write, or 0, and the number of completed
 // writes.
 func (s *Store) Writing() (oldest time.Duration, ended uint64) { return s.log.latency.pending() }
+
+// WriteTime returns the median duration of the last few writes, which a single stall does not change.
+func (s *Store) WriteTime() time.Duration {
+	p := s.log.latency
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ended == 0 {
+		return 0
+	}
+	sorted := slices.Sorted(slices.Values(p.recent[:min(p.ended, uint64(len(p.recent)))]))
+	return sorted[(len(sorted)-1)/2]
+}
 
 // CheckWrite returns nil once a test write has reached the disk.
 func (s *Store) CheckWrite(ctx context.Context) error {

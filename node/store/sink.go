@@ -56,7 +56,7 @@ func (k *sink) commit() error {
 		k.store.rejected.Store(&err)
 		return errors.Join(err, k.Cancel())
 	}
-	if err := writeMetaSum(filepath.Join(snapshotDir(k.store.dir), k.ID()+".tmp"), &k.meta); err != nil {
+	if err := writeMetaSum(filepath.Join(snapshotDir(k.store.dir), k.ID()+unfinishedSuffix), &k.meta); err != nil {
 		return errors.Join(k.store.latch.check("finish a snapshot", err), k.Cancel())
 	}
 	err := k.SnapshotSink.Close()

@@ -19,6 +19,20 @@ import (
 // snapshotDir is where raft.FileSnapshotStore keeps its snapshots.
 func snapshotDir(dir string) string { return filepath.Join(dir, "snapshots") }
 
+// unfinishedSuffix ends the name of a snapshot that is being written.
+const unfinishedSuffix = ".tmp"
+
+// removeUnfinished deletes the snapshots that earlier processes did not complete.
+func removeUnfinished(dir string) error {
+	entries, err := os.ReadDir(snapshotDir(dir))
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), unfinishedSuffix) {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(snapshotDir(dir), e.Name())))
+		}
+	}
+	return err
+}
+
 // snapshots is a snapshot store that fails permanently after its first error.
 type snapshots struct {
 	inner    raft.SnapshotStore
@@ -155,7 +169,7 @@ type snapshotName struct {
 func parseSnapshotName(id string) (n snapshotName, ok bool) {
 	n.id = id
 	_, err := fmt.Sscanf(id, "%d-%d-%d", &n.term, &n.index, &n.made)
-	return n, err == nil && !strings.HasSuffix(id, ".tmp")
+	return n, err == nil && !strings.HasSuffix(id, unfinishedSuffix)
 }
 
 // snapshotNames lists the completed snapshots, newest first, including unreadable ones.

@@ -96,6 +96,11 @@ func open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot use the snapshot directory %s: %w", snapshotDir(o.Dir), Explain(err)), log.Close())
 	}
+	if !o.DryRun { // the lock on the log proves that no process is writing a snapshot
+		if err := removeUnfinished(o.Dir); err != nil {
+			o.Logger.Warn("cannot delete an unfinished snapshot", "error", err)
+		}
+	}
 	newest, err := verify(o, log, files)
 	if err != nil {
 		return nil, errors.Join(err, log.Close())

@@ -9,16 +9,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-type fullDisk struct{ raft.StableStore }
-
-func (fullDisk) SetUint64([]byte, uint64) error { return errors.New("no space left on device") }
-
 // A full disk stops the node but not the embedding program. Raft would panic, so it never sees the
 // error.
 func TestTermThatCannotBeSavedDoesNotPanic(t *testing.T) {
 	joined := make(chan struct{})
-	s := terms{fullDisk{}, joined, newSavedTerm()}
-	if err := s.SetUint64(nil, 1); err == nil {
+	s := terms{started: joined, saved: newSavedTerm(), save: func(uint64) error { return errors.New("no space left on device") }}
+	if err := s.SetUint64([]byte(termKey), 1); err == nil {
 		t.Error("during startup the error should be returned")
 	}
 	close(joined)
@@ -26,7 +22,7 @@ func TestTermThatCannotBeSavedDoesNotPanic(t *testing.T) {
 	returned := false
 	go func() {
 		defer close(ended)
-		_ = s.SetUint64(nil, 1)
+		_ = s.SetUint64([]byte(termKey), 1)
 		returned = true
 	}()
 	if <-ended; returned {
@@ -36,11 +32,10 @@ func TestTermThatCannotBeSavedDoesNotPanic(t *testing.T) {
 
 // frozenDisk blocks each write until it is released.
 type frozenDisk struct {
-	raft.StableStore
 	began, release chan struct{}
 }
 
-func (d frozenDisk) SetUint64([]byte, uint64) error {
+func (d frozenDisk) save(uint64) error {
 	d.began <- struct{}{}
 	<-d.release
 	return nil
@@ -49,7 +44,7 @@ func (d frozenDisk) SetUint64([]byte, uint64) error {
 func TestSavedTermOnlyRisesAndIsNotWrittenTwice(t *testing.T) {
 	disk, saved := frozenDisk{began: make(chan struct{}), release: make(chan struct{})}, newSavedTerm()
 	saved.highest.Store(5)
-	s, done := terms{disk, nil, saved}, make(chan error)
+	s, done := terms{saved: saved, save: disk.save}, make(chan error)
 	go func() { done <- s.SetUint64([]byte(termKey), 6) }()
 	<-disk.began
 	for _, term := range []uint64{5, 4} { // a write would block
@@ -63,62 +58,52 @@ func TestSavedTermOnlyRisesAndIsNotWrittenTwice(t *testing.T) {
 	}
 }
 
-// failingDisk accepts a number of writes.
-type failingDisk struct {
-	raft.StableStore
-	writes int
-}
-
-func (d *failingDisk) Set(key, value []byte) error {
-	if d.writes--; d.writes < 0 {
-		return errors.New("crashed")
+// askForVote starts a voter on stable, and returns a function that requests its vote.
+func askForVote(t *testing.T, s *Store, stable raft.StableStore) (ask func(candidate string, term uint64) bool, stop func()) {
+	conf := raft.DefaultConfig()
+	conf.LocalID, conf.Logger, conf.HeartbeatTimeout, conf.ElectionTimeout = "voter", hclog.NewNullLogger(), time.Hour, time.Hour
+	addr, link := raft.NewInmemTransportWithTimeout("", time.Minute)
+	link.Connect(addr, link)
+	r, err := raft.NewRaft(conf, &raft.MockFSM{}, s.Log(), stable, raft.NewInmemSnapshotStore(), link)
+	if err != nil {
+		t.Fatal(err)
 	}
-	return d.StableStore.Set(key, value)
-}
-
-func (d *failingDisk) SetUint64(key []byte, value uint64) error {
-	if d.writes--; d.writes < 0 {
-		return errors.New("crashed")
-	}
-	return d.StableStore.SetUint64(key, value)
-}
-
-// Raft grants a request that matches the saved vote without comparing logs.
-func TestCrashDuringVoteDoesNotElectPreviousCandidate(t *testing.T) {
-	for writes := range 3 {
-		disk := raft.NewInmemStore()
-		conf := raft.DefaultConfig()
-		conf.LocalID, conf.Logger, conf.HeartbeatTimeout, conf.ElectionTimeout = "voter", hclog.NewNullLogger(), time.Hour, time.Hour
-		if err := disk.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogNoop}); err != nil {
+	return func(candidate string, term uint64) bool {
+		var resp raft.RequestVoteResponse
+		if err := link.RequestVote("voter", addr, &raft.RequestVoteRequest{
+			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte(candidate)}, Term: term,
+		}, &resp); err != nil {
 			t.Fatal(err)
 		}
-		// ask starts the voter, requests its vote and stops it.
-		ask := func(stable raft.StableStore, candidate string, term, lastIndex uint64) bool {
-			addr, link := raft.NewInmemTransport("")
-			link.Connect(addr, link)
-			r, err := raft.NewRaft(conf, &raft.MockFSM{}, disk, terms{stable, nil, newSavedTerm()}, raft.NewInmemSnapshotStore(), link)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() { r.Shutdown().Error() }()
-			var resp raft.RequestVoteResponse
-			if err := link.RequestVote("voter", addr, &raft.RequestVoteRequest{
-				RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte(candidate)},
-				Term:      term, LastLogTerm: 1, LastLogIndex: lastIndex,
-			}, &resp); err != nil {
-				t.Fatal(err)
-			}
-			return resp.Granted
-		}
-		if !ask(disk, "a", 2, 1) {
-			t.Fatal("the first vote was refused")
-		}
-		if err := disk.StoreLog(&raft.Log{Index: 2, Term: 1, Type: raft.LogNoop}); err != nil {
+		return resp.Granted
+	}, func() { r.Shutdown().Error(); s.Close() }
+}
+
+func TestVoteTakesOneWriteAndIsNotRepeatedAfterRestart(t *testing.T) {
+	for name, restarted := range map[string]func(*Store) raft.StableStore{
+		"this release":       func(s *Store) raft.StableStore { return s.Terms(nil) },
+		"an earlier release": (*Store).Stable,
+	} {
+		o := Options{Dir: t.TempDir(), Fatal: func(err error) { t.Error(err) }}
+		s, err := Open(o)
+		if err != nil {
 			t.Fatal(err)
 		}
-		granted := ask(&failingDisk{disk, 2 + writes}, "b", 3, 2) // the term is saved at the start and for the request
-		if granted != (writes >= 2) || ask(disk, "a", 3, 1) || ask(disk, "c", 3, 2) == granted {
-			t.Errorf("a crash after %d writes of a vote (granted: %t) left the wrong vote", writes, granted)
+		ask, stop := askForVote(t, s, s.Terms(nil))
+		if !ask("a", 2) || ask("b", 2) || !ask("a", 2) {
+			t.Error("the vote of term 2 did not go to the first candidate alone")
 		}
+		if _, writes := s.Writing(); writes != 1 {
+			t.Errorf("the vote took %d writes", writes)
+		}
+		stop()
+		if s, err = Open(o); err != nil {
+			t.Fatal(err)
+		}
+		ask, stop = askForVote(t, s, restarted(s))
+		if ask("b", 2) || ask("b", 1) || !ask("b", 3) {
+			t.Errorf("after a restart with %s, the server does not vote in later terms only", name)
+		}
+		stop()
 	}
 }
