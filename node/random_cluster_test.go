@@ -29,6 +29,7 @@ type randomCluster struct {
 	hosts   []*host
 	stormy  atomic.Bool
 	lag     atomic.Int64              // added to the latency between servers
+	slow    atomic.Int64              // added to every disk write
 	stalled atomic.Pointer[[2]string] // writes from the first address to the second take 10 s
 
 	ctx    context.Context // ends with the schedule
@@ -52,6 +53,7 @@ type profile struct {
 type host struct {
 	name    sup.NodeName
 	addr    string
+	stall   atomic.Int64 // added to the next disk write
 	process atomic.Pointer[process]
 }
 
@@ -115,7 +117,7 @@ func (c *randomCluster) stop() {
 }
 
 func (c *randomCluster) runHost(h *host, cfg Config) {
-	disk := virtual.NewDisk(func() time.Duration { return c.delay(c.slowDisks) })
+	disk := virtual.NewDisk(func() time.Duration { return time.Duration(c.slow.Load()+h.stall.Swap(0)) + c.delay(c.slowDisks) })
 	for c.ctx.Err() == nil {
 		port := c.net.Start(h.addr)
 		p := &process{name: h.name}

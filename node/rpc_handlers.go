@@ -159,6 +159,7 @@ func (n *Node) whoIs(ctx context.Context, req peers.WhoRequest) peers.WhoReply {
 	r.Log, r.Applied, r.Timeout = s.replica.Raft.LastIndex(), s.replica.FSM.Index(), s.replica.Timeout
 	r.Digests = s.replica.Digests()
 	r.Writing, _ = s.replica.Store.Writing()
+	r.WriteTime = s.replica.Store.WriteTime()
 	if !r.New {
 		r.LeaseTTL = time.Duration(n.peers.Lease().TTL)
 	}

@@ -56,12 +56,14 @@ func (s *server) checkSettings(ctx context.Context, c *fsm.Set) *sup.Problem {
 	if next.Lease() == is.Lease() {
 		return nil
 	}
-	longest, slow, silent := s.members.ElectionTimeouts(ctx, next.Lease())
+	longest, slow, silent, slowDisk := s.members.ElectionTimeouts(ctx, next.Lease())
 	lower := next.LeaseTTL < is.LeaseTTL
 	var why string
 	switch least := next.Lease().Least(int64(longest)); {
 	case lower && len(silent) > 0: // its timeout is unknown
 		why = fmt.Sprintf("lowering it requires all servers, but %s did not answer: start it or run `supnode servers remove %s`, then retry", textutil.List(silent), silent[0])
+	case lower && slowDisk != "":
+		why, slow = slowDisk, nil // no restart helps
 	case len(slow) == 0:
 		return nil
 	case least < time.Duration(is.LeaseTTL):

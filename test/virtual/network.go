@@ -23,6 +23,7 @@ type Network struct {
 	mu        sync.Mutex // guards the fields below and those of all processes and streams
 	processes map[string]*Process
 	cut       map[link]chan struct{} // closed when the link heals
+	mtu       map[string]int         // by address
 }
 
 type link struct{ from, to string }
@@ -31,7 +32,7 @@ type link struct{ from, to string }
 func NewNetwork() *Network {
 	return &Network{
 		Latency:   func(string, string) time.Duration { return 100 * time.Microsecond },
-		processes: map[string]*Process{}, cut: map[link]chan struct{}{},
+		processes: map[string]*Process{}, cut: map[link]chan struct{}{}, mtu: map[string]int{},
 	}
 }
 
@@ -44,7 +45,15 @@ func (n *Network) Cut(from, to string) {
 	}
 }
 
-// Heal restores all links.
+// SetMTU makes larger writes from or to an address vanish. As with TCP, nothing that follows them on
+// their connection arrives either.
+func (n *Network) SetMTU(addr string, size int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.mtu[addr] = size
+}
+
+// Heal ends all cuts.
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -238,6 +247,11 @@ func (c *conn) Write(b []byte) (int, error) {
 	defer c.owner.net.mu.Unlock()
 	if c.out.ended {
 		return 0, net.ErrClosed
+	}
+	for _, addr := range []string{c.out.from, c.out.to} {
+		if mtu, ok := c.owner.net.mtu[addr]; ok && len(b) > mtu {
+			arrives = arrives.AddDate(1, 0, 0)
+		}
 	}
 	if len(b) > 0 {
 		c.out.segments = append(c.out.segments, segment{bytes.Clone(b), arrives})

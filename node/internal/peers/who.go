@@ -61,6 +61,8 @@ type WhoReply struct {
 	Wall int64 `cbor:"170,keyasint,omitempty" since:"3"`
 	// Writing is the age of the server's oldest pending disk write.
 	Writing time.Duration `cbor:"16,keyasint,omitempty" since:"4"`
+	// WriteTime is the typical duration of the server's recent disk writes.
+	WriteTime time.Duration `cbor:"17,keyasint,omitempty" since:"6"`
 	// SecretKeys are the IDs of the keys in secrets.key_file.
 	SecretKeys []string `cbor:"210,keyasint,omitempty" since:"4"`
 }

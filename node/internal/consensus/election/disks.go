@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/rpc"
 )
 
@@ -23,15 +25,40 @@ func (m *Manager) HandleWrite(ctx context.Context, req WriteRequest) (struct{}, 
 	if req.Server != m.peers.ID() {
 		return struct{}{}, fmt.Errorf("it is %s, not %s", m.peers.ID(), req.Server)
 	}
-	return struct{}{}, m.replica.Store.CheckWrite(ctx)
+	return struct{}{}, m.checkDisk(ctx)
 }
 
-// checkDisks returns nil once this server and enough others for a majority have completed a write. An
-// election that fails for lack of disks would depose a leader that still renews leases (L6).
+// MaxWrite returns the longest disk write with which the leases outlast an election. Five writes follow
+// each other until the new leader grants, and the lease allows five Raft timeouts for them.
+func MaxWrite(l fsm.Lease) time.Duration { return time.Duration(l.RaftTimeout()) }
+
+// checkDisk returns nil if the local disk is fast enough for an election.
+func (m *Manager) checkDisk(ctx context.Context) error {
+	return timeWrite(ctx, MaxWrite(m.peers.Lease()), m.replica.Store.CheckWrite)
+}
+
+// timeWrite returns nil if a write takes at most limit. It tries twice, because a write may have to wait
+// for others.
+func timeWrite(ctx context.Context, limit time.Duration, write func(context.Context) error) error {
+	var took time.Duration
+	for range 2 {
+		began := time.Now()
+		if err := write(ctx); err != nil {
+			return fmt.Errorf("its disk did not complete a write: %w", err)
+		}
+		if took = time.Since(began); took <= limit {
+			return nil
+		}
+	}
+	return fmt.Errorf("its disk is too slow for an election: a write took %s, and lease_ttl allows %s", took.Round(time.Millisecond), limit)
+}
+
+// checkDisks returns nil once this server and enough others for a majority have completed a write in time.
+// An election that fails or outlasts the leases would depose a leader that still renews leases (L6).
 func (m *Manager) checkDisks(ctx context.Context) error {
 	return writeMajority(ctx, m.peers.ID(), m.replica.VoterIDs(), func(ctx context.Context, id raft.ServerID) error {
 		if id == m.peers.ID() {
-			return m.replica.Store.CheckWrite(ctx)
+			return m.checkDisk(ctx)
 		}
 		s := m.peers.Server(rpc.NodeOf(id))
 		return m.peers.Port.Call(ctx, s.Addr, s.Name, MethodWrite, WriteRequest{Server: id}, nil)
@@ -52,15 +79,18 @@ func writeMajority(ctx context.Context, self raft.ServerID, voters []raft.Server
 	}
 	written, own := 0, false
 	for range voters {
-		if r := <-results; r.err == nil {
+		switch r := <-results; {
+		case r.err == nil:
 			written, own = written+1, own || r.id == self
+		case r.id == self:
+			return r.err
 		}
 		if own && 2*written > len(voters) {
 			return nil
 		}
 	}
 	if !own {
-		return errors.New("its disk did not complete a write")
+		return errors.New("it is not a voter")
 	}
-	return fmt.Errorf("only %d of %d voters completed a disk write", written, len(voters))
+	return fmt.Errorf("only %d of %d voters completed a disk write in time", written, len(voters))
 }

@@ -26,23 +26,29 @@ const fastElectionGap = 10
 type GoneRequest struct {
 	Leader sup.NodeName `cbor:"1,keyasint"`
 	Term   uint64       `cbor:"2,keyasint"`
+	// Padding is returned in the reply, to test whether the link carries large packets.
+	Padding []byte `cbor:"3,keyasint,omitempty" since:"6,optional"`
 }
 
 // GoneReply is the result of a probe.
 type GoneReply struct {
+	// Gone is set if the leader has exited, or if large packets do not reach it.
 	Gone bool `cbor:"1,keyasint,omitempty"`
 	// LastIndex is the last log index of the replying server.
 	LastIndex uint64 `cbor:"2,keyasint"`
 	// TimedOut is set if the server has already missed the leader, and the others have refused its
 	// pre-vote. It can vote, but Raft lets it campaign again only after another timeout.
-	TimedOut bool `cbor:"3,keyasint,omitempty" since:"5,optional"`
+	TimedOut bool   `cbor:"3,keyasint,omitempty" since:"5,optional"`
+	Padding  []byte `cbor:"4,keyasint,omitempty" since:"6,optional"`
 }
 
 // HandleGone serves MethodGone.
 func (m *Manager) HandleGone(ctx context.Context, req GoneRequest) (GoneReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.probeTimeout())
 	defer cancel()
-	return m.probeLeader(ctx, req), nil
+	r := m.probeLeader(ctx, req)
+	r.Padding = req.Padding
+	return r, nil
 }
 
 // probeTimeout bounds one attempt. After that, Raft's own timeout has fired.
@@ -71,9 +77,17 @@ func (m *Manager) watchSuspects(ctx context.Context) {
 
 // tryFastElection starts an election if a majority finds the leader gone and this server is next.
 func (m *Manager) tryFastElection(ctx context.Context, leader sup.NodeName) {
+	req := GoneRequest{Leader: leader, Term: m.replica.Raft.CurrentTerm()}
+	message := "leader process exited; starting election"
+	if m.blockedTerm.Load() == req.Term { // the leader still grants leases, so the election must not fail
+		req.Padding, message = padding, "large packets do not reach the leader; starting election"
+		if err := m.checkSuccessor(ctx); err != nil {
+			m.log.Debug("cannot replace the leader", "leader", leader, "error", err)
+			return
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, m.probeTimeout())
 	defer cancel()
-	req := GoneRequest{Leader: leader, Term: m.replica.Raft.CurrentTerm()}
 	if time.Since(m.lastFastElection) < fastElectionGap*m.probeTimeout()/2 {
 		return
 	}
@@ -83,7 +97,7 @@ func (m *Manager) tryFastElection(ctx context.Context, leader sup.NodeName) {
 	}
 	m.lastFastElection = time.Now() // only a rate limit, so the protocol clock is not needed
 	m.endedTerm.Store(req.Term)
-	m.log.Info("leader process exited; starting election", "leader", leader, "term", req.Term)
+	m.log.Info(message, "leader", leader, "term", req.Term)
 	if err := m.replica.TimeoutNow(ctx, m.peers.ID()); err != nil {
 		m.log.Warn("fast election failed; waiting for the election timeout", "error", err)
 	}
@@ -91,7 +105,7 @@ func (m *Manager) tryFastElection(ctx context.Context, leader sup.NodeName) {
 
 func (m *Manager) probeLeader(ctx context.Context, req GoneRequest) (r GoneReply) {
 	current := func() bool { return m.follows(req) || m.timedOut(req) }
-	r.Gone = current() && m.peers.Port.Probe(ctx, m.peers.Book.Addr(req.Leader)) && current()
+	r.Gone = current() && (m.blockedTerm.Load() == req.Term || m.peers.Port.Probe(ctx, m.peers.Book.Addr(req.Leader))) && current()
 	r.LastIndex, r.TimedOut = m.replica.Raft.LastIndex(), m.timedOut(req)
 	return r
 }

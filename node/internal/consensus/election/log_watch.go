@@ -10,7 +10,7 @@ import (
 const (
 	// hungSamples is how many samples must see the same pending write: 1/2 to 5/8 of T_stall.
 	hungSamples = 5
-	// maxIdle is how long the log may make no progress at all while Raft retries.
+	// maxIdle is how long nothing may be committed or applied while Raft retries.
 	maxIdle = 3 * replica.IOTimeout
 	// maxSettled replaces maxIdle while the whole log is applied. It exceeds the time between Ticks.
 	maxSettled = 2 * maxIdle
@@ -63,7 +63,8 @@ func (w logWatch) run(ctx context.Context) bool {
 		if !now.writing || now.written != last.written {
 			hung = 0
 		}
-		if now != last {
+		// The leader's own writes are no progress: they continue while it cannot replicate.
+		if now.committed != last.committed || now.applied != last.applied || now.settled != last.settled {
 			still = 0
 		}
 		last = now
@@ -80,7 +81,7 @@ func (w logWatch) run(ctx context.Context) bool {
 			}
 			hung = 0 // retry while the disk hangs
 		case still >= int(limit/period):
-			if w.handOver(ctx, "nothing was written, committed or applied for "+limit.String(), true) {
+			if w.handOver(ctx, "nothing was committed or applied for "+limit.String(), true) {
 				return true
 			}
 			still = 0

@@ -34,9 +34,9 @@ func TestL6HangingWriteTransfersLeadership(t *testing.T) {
 	const begins = 100*time.Second + 1
 	asked, lagging := watched(t, func(since time.Duration) logState {
 		if since >= begins {
-			return logState{writing: true, written: 100}
+			return logState{writing: true, written: 100, committed: 100}
 		}
-		return logState{writing: true, written: uint64(since / time.Second)}
+		return logState{writing: true, written: uint64(since / time.Second), committed: uint64(since / time.Second)}
 	})
 	if asked -= begins; asked < testStall/2-testStall/8 || asked > testStall*5/8 || lagging {
 		t.Errorf("another server was asked after %s, lagging %t", asked, lagging)
@@ -63,7 +63,8 @@ func TestL6SlowProgressIsNotStall(t *testing.T) {
 	const slowly = maxIdle - testStall/8
 	for name, tick := range map[string]func(since time.Duration) logState{
 		"slow writes": func(since time.Duration) logState {
-			return logState{writing: true, written: uint64(since / (testStall / 2))}
+			written := uint64(since / (testStall / 2))
+			return logState{writing: true, written: written, committed: written / 2}
 		},
 		"slow commits":       func(since time.Duration) logState { return logState{committed: uint64(since / slowly)} },
 		"slow state machine": func(since time.Duration) logState { return logState{committed: 9, applied: uint64(since / slowly)} },
@@ -85,9 +86,9 @@ func TestL6ProcessPauseIsNotStall(t *testing.T) {
 	asked, _ := watched(t, func(since time.Duration) logState {
 		if pauses++; pauses%4 == 0 {
 			time.Sleep(time.Minute)
-			return logState{writing: true, written: uint64(pauses)}
+			return logState{writing: true, written: uint64(pauses), committed: uint64(pauses)}
 		}
-		return logState{writing: true, written: uint64(pauses / 4 * 4)}
+		return logState{writing: true, written: uint64(pauses / 4 * 4), committed: uint64(pauses / 4 * 4)}
 	})
 	if asked > 0 {
 		t.Errorf("another server was asked after %s", asked)
@@ -98,6 +99,14 @@ func TestL6StalledLogEndsLeadership(t *testing.T) {
 	t.Parallel()
 	asked, lagging := watched(t, func(since time.Duration) logState { return logState{committed: uint64(min(since, time.Minute))} })
 	if asked < time.Minute+maxIdle || asked > time.Minute+maxIdle+testStall/4 || !lagging {
+		t.Errorf("another server was asked after %s, lagging %t", asked, lagging)
+	}
+}
+
+func TestL6LeaderThatWritesButCannotReplicateHandsOver(t *testing.T) {
+	t.Parallel()
+	asked, lagging := watched(t, func(since time.Duration) logState { return logState{committed: 9, applied: 9, written: uint64(since)} })
+	if asked < maxIdle || asked > maxIdle+testStall/4 || !lagging {
 		t.Errorf("another server was asked after %s, lagging %t", asked, lagging)
 	}
 }

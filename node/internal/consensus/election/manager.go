@@ -1,5 +1,5 @@
 // Package election runs the leader while this server holds Raft leadership. It also transfers
-// leadership and speeds up elections after the leader's process exits.
+// leadership and speeds up elections after the leader's process exits or its link drops large packets.
 package election
 
 import (
@@ -52,6 +52,7 @@ type Manager struct {
 	lastStallWarning time.Time     // owned by the log watch
 	lastFastElection time.Time     // owned by watchSuspects
 	endedTerm        atomic.Uint64 // the term in which this server last started a fast election
+	blockedTerm      atomic.Uint64 // the term whose leader large packets do not reach, or 0
 }
 
 // New returns a Manager. The replica must be started before Run is called.
@@ -63,6 +64,7 @@ func New(p *peers.Client, r *replica.Replica, log hclog.Logger, cfg Config) *Man
 func (m *Manager) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { m.watchSuspects(ctx) })
+	wg.Go(func() { m.watchLeaderLink(ctx) })
 	m.followLeadership(ctx)
 	wg.Wait()
 }

@@ -121,17 +121,27 @@ func (m *Manager) leadRequest(o offer, begin bool) LeadRequest {
 }
 
 // handOver transfers leadership to the first candidate that answers promptly with a complete log,
-// a fast disk and a majority of working disks. Proposals pause for at most T_stall/2; if the election
-// fails, this server remains leader. It bypasses the local Raft, which may be blocked on the disk.
+// a fast disk and a majority of working disks. The log is frozen meanwhile; if the election does not
+// start, this server remains leader. It bypasses the local Raft, which may be blocked on the disk.
 func (m *Manager) handOver(ctx context.Context, o offer) error {
 	next, err := m.pickCandidate(ctx, o)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, m.peers.Stall()/2)
+	limit, flush := m.peers.Stall()/2, m.peers.Stall()/8
+	if feature.ConfirmationRounds.In(m.replica.Version()) { // leases need no commit, so slow disks can have more time
+		limit = m.peers.Stall()
+		if !m.leadRequest(o, false).Hangs {
+			flush += 2 * min(m.replica.Store.WriteTime(), MaxWrite(m.peers.Lease()))
+		}
+	}
+	last, resume := m.replica.FreezeLog(flush)
+	defer resume()
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	defer m.replica.PauseProposals(m.peers.Stall() / 8)()
-	if err := m.peers.Port.Call(ctx, next.Addr, next.Name, MethodLead, m.leadRequest(o, true), nil); err != nil {
+	req := m.leadRequest(o, true)
+	req.Log = min(req.Log, last)
+	if err := m.peers.Port.Call(ctx, next.Addr, next.Name, MethodLead, req, nil); err != nil {
 		if !peers.IsUnsupported(err) {
 			return err
 		}
@@ -147,7 +157,7 @@ func (m *Manager) handOver(ctx context.Context, o offer) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%s was not elected within %s", next.Name, m.peers.Stall()/2)
+			return fmt.Errorf("%s was not elected within %s", next.Name, limit)
 		case <-tick.C:
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/textutil"
+	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -64,6 +65,24 @@ func updateHealth(info sup.ServerInfo, s probeResult, had, has uint64, at time.T
 	return info
 }
 
+// describeSlowDisk returns "" unless the lease is too short for an election with a split vote, which takes
+// about twice the writes.
+func describeSlowDisk(write time.Duration, l fsm.Lease) string {
+	if 2*write <= election.MaxWrite(l) {
+		return ""
+	}
+	advice := "use a faster disk"
+	if ttl := leaseForWrite(2 * write); ttl <= fsm.MaxLeaseTTL {
+		advice += fmt.Sprintf(" or run `supnode cluster set lease_ttl=%s`", sup.Of(ttl))
+	}
+	return fmt.Sprintf("its disk is slow (a write takes %s), so a leader failure can stop children: %s", write.Round(time.Millisecond), advice)
+}
+
+// leaseForWrite returns the shortest TTL in whole seconds whose election.MaxWrite is at least write.
+func leaseForWrite(write time.Duration) time.Duration {
+	return (write/election.MaxWrite(fsm.Lease{TTL: int64(time.Second)}) + 1) * time.Second
+}
+
 func (m *Manager) monitorHealth(ctx context.Context) {
 	tick := time.NewTicker(HealthInterval)
 	defer tick.Stop()
@@ -94,6 +113,9 @@ func (m *Manager) probeAll(ctx context.Context, had uint64) uint64 {
 	at := time.Now().UTC()
 	for i := range now {
 		now[i] = updateHealth(now[i], results[i], had, has, at)
+		if now[i].Why == "" {
+			now[i].Why = describeSlowDisk(results[i].WriteTime, m.peers.Lease())
+		}
 	}
 	m.health.mu.Lock()
 	defer m.health.mu.Unlock()
@@ -130,6 +152,7 @@ func (m *Manager) probe(ctx context.Context, info sup.ServerInfo) (s probeResult
 	if id == m.peers.ID() {
 		s.Log, s.Program = m.replica.Raft.LastIndex(), m.version
 		s.Writing, _ = m.replica.Store.Writing()
+		s.WriteTime = m.replica.Store.WriteTime()
 		return s
 	}
 	err := m.peers.Call(ctx, peers.Server{Name: info.Name, Addr: info.Addr}, peers.MethodWho, peers.WhoRequest{Node: m.peers.Name}, &s.WhoReply)
@@ -177,15 +200,15 @@ func OnePerName(all []sup.ServerInfo) (one []sup.ServerInfo) {
 func (m *Manager) Self() sup.ServerInfo { return m.health.get(m.peers.ID()) }
 
 // ElectionTimeouts returns the longest election timeout of any server, the servers whose timeout is
-// too long for l, and those that did not answer.
-func (m *Manager) ElectionTimeouts(ctx context.Context, l fsm.Lease) (longest time.Duration, slow, unreachable []string) {
+// too long for l, and those that did not answer. slowDisk describes a disk that is too slow for l.
+func (m *Manager) ElectionTimeouts(ctx context.Context, l fsm.Lease) (longest time.Duration, slow, unreachable []string, slowDisk string) {
 	conf := m.replica.Configuration()
 	replies, errs := make([]peers.WhoReply, len(conf)), make([]error, len(conf))
 	var wg sync.WaitGroup
 	for i, s := range conf {
 		wg.Go(func() {
 			if s.ID == m.peers.ID() {
-				replies[i] = peers.WhoReply{Raft: m.peers.ID(), Timeout: m.replica.Timeout}
+				replies[i] = peers.WhoReply{Raft: m.peers.ID(), Timeout: m.replica.Timeout, WriteTime: m.replica.Store.WriteTime()}
 				return
 			}
 			name := rpc.NodeOf(s.ID)
@@ -206,6 +229,10 @@ func (m *Manager) ElectionTimeouts(ctx context.Context, l fsm.Lease) (longest ti
 		} else if longest = max(longest, r.Timeout); !l.Outlasts(int64(r.Timeout)) {
 			slow = append(slow, name)
 		}
+		if write := replies[i].WriteTime; write > election.MaxWrite(l) {
+			slowDisk = fmt.Sprintf("a write to the disk of %s takes %s, so an election could outlast it: use at least %s, or a faster disk",
+				name, write.Round(time.Millisecond), sup.Of(leaseForWrite(write)))
+		}
 	}
-	return longest, slow, unreachable
+	return longest, slow, unreachable, slowDisk
 }

@@ -24,13 +24,14 @@ type followerTransport struct {
 	transport
 	r        *Replica
 	requests chan raft.RPC
+	received chan func() // installs a snapshot that has arrived in full
 	closed   chan struct{}
 	close    func()
 	done     sync.WaitGroup
 }
 
 func newFollowerTransport(inner transport, r *Replica) *followerTransport {
-	t := &followerTransport{transport: inner, r: r, requests: make(chan raft.RPC), closed: make(chan struct{})}
+	t := &followerTransport{transport: inner, r: r, requests: make(chan raft.RPC), received: make(chan func()), closed: make(chan struct{})}
 	t.close = sync.OnceFunc(func() { close(t.closed) })
 	return t
 }
@@ -56,6 +57,8 @@ func (t *followerTransport) start() {
 				return
 			case rpc := <-t.transport.Consumer():
 				t.handle(rpc)
+			case install := <-t.received:
+				install()
 			}
 		}
 	})
@@ -67,14 +70,21 @@ func (t *followerTransport) handle(rpc raft.RPC) {
 	}
 	switch req := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
+		// Raft does not count a request that it rejects as contact, so it would time out as soon as it
+		// learns of the leader and its timeout falls; see electionTimer.
+		if _, leader := t.r.Raft.LeaderWithID(); leader == "" {
+			t.call(raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term}})
+		}
 		if t.r.mutant != unguardedCatchUp {
 			rpc.Command = skipCompacted(*req, t.r.Store.Snapshot())
 		}
 	case *raft.InstallSnapshotRequest:
-		if t.r.mutant != unguardedCatchUp {
+		if t.r.mutant == blockingTransfers {
 			rpc.Respond(t.install(req, rpc.Reader))
-			return
+		} else {
+			t.done.Go(func() { rpc.Respond(t.receive(req, rpc.Reader)) })
 		}
+		return
 	case *raft.RequestVoteRequest:
 		if t.lacksLost(req.LastLogTerm, req.LastLogIndex) {
 			rpc.Respond(&raft.RequestVoteResponse{Term: t.r.Raft.CurrentTerm()}, nil)
@@ -109,18 +119,20 @@ func skipCompacted(req raft.AppendEntriesRequest, snapshot store.Position) *raft
 // install installs a snapshot unless the server already has its last entry. Installing clears the
 // log, which must not lose entries that the server has acknowledged.
 func (t *followerTransport) install(req *raft.InstallSnapshotRequest, content io.Reader) (any, error) {
+	if t.r.mutant == unguardedCatchUp {
+		reply := t.call(raft.RPC{Command: req, Reader: content})
+		return reply.Response, reply.Error
+	}
 	reply := t.call(raft.RPC{Command: &raft.AppendEntriesRequest{
 		RPCHeader: req.RPCHeader, Term: req.Term,
 		PrevLogEntry: req.LastLogIndex, PrevLogTerm: req.LastLogTerm, LeaderCommitIndex: req.LastLogIndex,
 	}})
 	if reply.Error != nil {
-		_, err := io.Copy(io.Discard, content)
-		return &raft.InstallSnapshotResponse{}, errors.Join(reply.Error, err)
+		return &raft.InstallSnapshotResponse{}, reply.Error
 	}
 	probe := reply.Response.(*raft.AppendEntriesResponse)
 	if stale := probe.Term > req.Term; stale || probe.Success || req.LastLogIndex <= t.r.Raft.AppliedIndex() {
-		_, err := io.Copy(io.Discard, content)
-		return &raft.InstallSnapshotResponse{RPCHeader: probe.RPCHeader, Term: probe.Term, Success: !stale}, err
+		return &raft.InstallSnapshotResponse{RPCHeader: probe.RPCHeader, Term: probe.Term, Success: !stale}, nil
 	}
 	if !t.r.snapshots.preempt(t.closed) {
 		return &raft.InstallSnapshotResponse{}, raft.ErrRaftShutdown

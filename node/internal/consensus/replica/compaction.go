@@ -145,9 +145,7 @@ func (r *Replica) compact(ctx context.Context) {
 // snapshot takes a snapshot, truncates the log to the trailing entries and returns the snapshot's size.
 // A repair does not pause, because a follower may be waiting for it.
 func (r *Replica) snapshot(ctx context.Context, trailing uint64, repair bool) (int64, error) {
-	conf := r.Raft.ReloadableConfig()
-	conf.TrailingLogs = trailing
-	if err := r.Raft.ReloadConfig(conf); err != nil {
+	if err := r.reconfigure(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
 		return 0, err
 	}
 	ctx, abandon := context.WithCancelCause(ctx)

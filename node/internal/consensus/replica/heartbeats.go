@@ -61,8 +61,8 @@ func (t *followerTransport) SetHeartbeatHandler(racy func(raft.RPC)) {
 	})
 }
 
-// passHeartbeats runs until Close. Heartbeats do not queue behind other requests, because receiving a
-// snapshot can take longer than the election timeout.
+// passHeartbeats runs until Close. Heartbeats do not queue behind other requests, because an install can
+// wait for a local snapshot for longer than the election timeout.
 func (t *followerTransport) passHeartbeats() {
 	for slot := &t.r.heartbeat; ; {
 		select {

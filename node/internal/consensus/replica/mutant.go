@@ -9,4 +9,6 @@ const (
 	candidateKeepsLeader mutant = "candidate_keeps_leader"
 	unguardedCatchUp     mutant = "unguarded_catch_up"
 	deposedLeaderSends   mutant = "deposed_leader_sends"
+	fixedTimeouts        mutant = "fixed_timeouts"
+	blockingTransfers    mutant = "blocking_transfers"
 )

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"syscall"
 
 	"github.com/hashicorp/raft"
@@ -26,20 +27,37 @@ func (t peerClosedTransport) AppendEntries(id raft.ServerID, addr raft.ServerAdd
 
 // RequestPreVote implements raft.WithPreVote.
 func (t peerClosedTransport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	return markPeerClosed(t.transport.RequestPreVote(id, addr, req, resp))
+	return retryClosed(func() error { return t.transport.RequestPreVote(id, addr, req, resp) })
 }
 
 // RequestVote implements raft.Transport.
 func (t peerClosedTransport) RequestVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	return markPeerClosed(t.transport.RequestVote(id, addr, req, resp))
+	return retryClosed(func() error { return t.transport.RequestVote(id, addr, req, resp) })
+}
+
+// retryClosed repeats a request until it has used up the closed connections in the pool, which a restart
+// of the peer or a change of route leaves there. Raft asks for each vote only once.
+func retryClosed(send func() error) (err error) {
+	for range maxPool + 1 {
+		err = markPeerClosed(send())
+		if !errors.Is(err, errPeerClosed) && !errors.Is(causeOf(err), net.ErrClosed) {
+			break
+		}
+	}
+	return err
+}
+
+// causeOf looks into msgpack's errors, which have no Unwrap.
+func causeOf(err error) error {
+	if codec, ok := err.(interface{ Cause() error }); ok {
+		return codec.Cause()
+	}
+	return err
 }
 
 // markPeerClosed returns err unchanged unless a closed connection caused it.
 func markPeerClosed(err error) error {
-	cause := err
-	if codec, ok := err.(interface{ Cause() error }); ok { // msgpack's errors have no Unwrap
-		cause = codec.Cause()
-	}
+	cause := causeOf(err)
 	for _, closed := range []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE} {
 		if errors.Is(cause, closed) {
 			return fmt.Errorf("%w: %w", errPeerClosed, cause)

@@ -76,3 +76,22 @@ func TestLeaderWarnsAboutAClosedConnection(t *testing.T) {
 		await.True(t, "the leader warns: "+msg, func() bool { return out.count("[WARN]", msg, errPeerClosed.Error()) > 0 })
 	}
 }
+
+func TestVoteRequestOutlastsClosedConnections(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		failure         error
+		failures, sends int
+	}{{io.EOF, maxPool, maxPool + 1}, {net.ErrClosed, 1, 2}, {io.EOF, 99, maxPool + 1}, {os.ErrDeadlineExceeded, 1, 1}} {
+		sends := 0
+		err := retryClosed(func() error {
+			if sends++; sends <= c.failures {
+				return c.failure
+			}
+			return nil
+		})
+		if sends != c.sends || (err == nil) != (sends > c.failures) {
+			t.Errorf("%d times %v: %d requests, %v", c.failures, c.failure, sends, err)
+		}
+	}
+}

@@ -29,13 +29,14 @@ const (
 	committedLost    violation = "a committed entry was lost"
 	acknowledgedLost violation = "an acknowledged entry was lost"
 	serverFailed     violation = "a server failed"
-	noLeader         violation = "no leader commits after healing"
+	noLeader         violation = "a connected majority does not commit"
 	noCatchUp        violation = "a server does not catch up after healing"
 	noConfirmation   violation = "a voter does not confirm the leader after healing"
 )
 
-// healingTime bounds the recovery after the faults end. Raft's own backoff reaches 10 s.
-const healingTime = 30 * time.Second
+// A connected majority must commit within healingTime plus healingWrites writes to the slowest disk. Raft's
+// own backoff reaches 10 s.
+const healingTime, healingWrites = 30 * time.Second, 30
 
 // checker tests Raft's safety properties. It ignores crashed processes, which only shut down.
 type checker struct {
@@ -125,6 +126,8 @@ func (c *checker) logger(server raft.ServerID, fatal func(error)) hclog.Logger {
 }
 
 func (l traceLogger) Named(string) hclog.Logger { return l }
+
+func (l traceLogger) Warn(message string, args ...any) { l.Log(hclog.Warn, message, args...) }
 
 func (l traceLogger) Log(_ hclog.Level, message string, args ...any) {
 	if !strings.HasPrefix(message, "failed to heartbeat") && !strings.HasPrefix(message, "cannot replicate") {
@@ -262,7 +265,7 @@ func (l *checkedLog) DeleteRange(first, last uint64) error {
 // confirm its leader.
 func (c *randomCluster) awaitProgress() {
 	v, detail, healed := noLeader, "", time.Now()
-	for time.Since(healed) < healingTime && !c.hasFailed() {
+	for time.Since(healed) < healingTime+healingWrites*c.slowestDisk() && !c.hasFailed() {
 		time.Sleep(randomElectionTimeout / 5)
 		if v, detail = c.checkProgress(); v == "" {
 			return
@@ -288,14 +291,14 @@ func (c *randomCluster) checkProgress() (v violation, detail string) {
 	if leader == nil {
 		return noLeader, ""
 	}
-	ctx, cancel := context.WithTimeout(leader.ctx, 2*randomElectionTimeout)
+	ctx, cancel := context.WithTimeout(leader.ctx, 2*randomElectionTimeout+8*c.slowestDisk())
 	defer cancel()
 	index := c.write(ctx, leader)
 	if index == 0 {
 		return noLeader, ""
 	}
 	for _, member := range leader.Configuration() {
-		if c.server(member.ID).down {
+		if c.server(member.ID).down || c.isHung(member.ID) {
 			continue
 		}
 		p := c.process(member.ID)

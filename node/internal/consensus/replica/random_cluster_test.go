@@ -32,9 +32,10 @@ type randomCluster struct {
 	net     *virtual.Network
 	servers []*randomServer
 	tasks   sync.WaitGroup
-	calm    atomic.Bool  // no message or write suffers a fault
-	voting  chan ballot  // signaled when a request for a vote arrives
-	serial  atomic.Int64 // distinguishes proposals and directories
+	calm    atomic.Bool             // no message or write suffers a fault
+	voting  chan ballot             // signaled when a request for a vote arrives
+	serial  atomic.Int64            // distinguishes proposals and directories
+	hung    atomic.Pointer[process] // exchanges no messages and keeps its connections open, until it crashes
 
 	mu      sync.Mutex // guards the fields below
 	rand    *rand.Rand
@@ -49,6 +50,7 @@ type randomServer struct {
 	disk    *virtual.Disk
 	down    bool                    // crashed, and no start has been requested since
 	hangs   atomic.Bool             // writes take a minute
+	slow    atomic.Int64            // the least duration of a write, even in calm periods
 	running atomic.Pointer[process] // nil until Raft has started
 }
 
@@ -150,7 +152,7 @@ func (c *randomCluster) lead(p *process) {
 	for leading := false; ; {
 		var next <-chan time.Time
 		if leading {
-			next = time.After(c.upTo(2 * c.writeGap))
+			next = time.After(c.upTo(2 * max(c.writeGap, 3*c.slowestDisk())))
 		}
 		select {
 		case <-p.ctx.Done():
@@ -195,6 +197,7 @@ func (c *randomCluster) crash(s *randomServer) {
 	}
 	p.crash()
 	p.host.Kill()
+	c.hung.CompareAndSwap(p, nil)
 	s.dir, s.disk, s.down = copied, s.disk.Crash(), true
 }
 
@@ -214,11 +217,25 @@ func (c *randomCluster) server(id raft.ServerID) *randomServer { return c.server
 // process returns nil unless the server is running.
 func (c *randomCluster) process(id raft.ServerID) *process { return c.server(id).running.Load() }
 
+// isHung reports whether a server has hung in the middle of a transfer.
+func (c *randomCluster) isHung(id raft.ServerID) bool {
+	p := c.hung.Load()
+	return p != nil && p.id == id
+}
+
+// slowestDisk returns the duration of a write to the slowest of the disks that stay slow.
+func (c *randomCluster) slowestDisk() (write time.Duration) {
+	for _, s := range c.servers {
+		write = max(write, time.Duration(s.slow.Load()))
+	}
+	return write
+}
+
 // leader returns the running leader with the highest term, or nil.
 func (c *randomCluster) leader() (leader *process) {
 	for _, s := range c.servers {
 		p := s.running.Load()
-		if p != nil && p.Raft.State() == raft.Leader && (leader == nil || p.Raft.CurrentTerm() > leader.Raft.CurrentTerm()) {
+		if p != nil && !c.isHung(p.id) && p.Raft.State() == raft.Leader && (leader == nil || p.Raft.CurrentTerm() > leader.Raft.CurrentTerm()) {
 			leader = p
 		}
 	}

@@ -20,10 +20,11 @@ func (c *randomCluster) writeDelay(s *randomServer) time.Duration {
 	if s.hangs.Load() {
 		return time.Minute
 	}
+	least := max(time.Millisecond, time.Duration(s.slow.Load()))
 	if c.strikes(c.slowWrites) {
-		return time.Millisecond + c.upTo(c.maxWrite)
+		return least + c.upTo(c.maxWrite)
 	}
-	return time.Millisecond + c.upTo(2*time.Millisecond)
+	return least + c.upTo(2*time.Millisecond)
 }
 
 // linkState says what happens to the messages from one server to another.
@@ -65,7 +66,7 @@ func (l randomLink) travel(from, to raft.ServerID, k kind) bool {
 		c.mu.Lock()
 		state, rewired := c.links[[2]raft.ServerID{from, to}], c.rewired
 		c.mu.Unlock()
-		if state != linkHolds {
+		if state != linkHolds && !c.isHung(from) && !c.isHung(to) {
 			return state == linkOpen && !c.strikes(c.drops)
 		}
 		select {
@@ -136,8 +137,30 @@ func (l randomLink) InstallSnapshot(
 		return err
 	}
 	return exchange(l, id, otherKind, resp, func(resp *raft.InstallSnapshotResponse) error {
-		return l.transport.InstallSnapshot(id, addr, req, resp, bytes.NewReader(content))
+		half := len(content) / 2
+		body := io.MultiReader(bytes.NewReader(content[:half]), midTransfer{l, id}, bytes.NewReader(content[half:]))
+		return l.transport.InstallSnapshot(id, addr, req, resp, body)
 	})
+}
+
+// midTransfer is an empty part of a transfer, at which the sender or the receiver may hang.
+type midTransfer struct {
+	randomLink
+	to raft.ServerID
+}
+
+func (m midTransfer) Read([]byte) (int, error) {
+	c := m.c
+	p := pick(c, []*process{m.p, m.p, c.process(m.to)})
+	if p == nil || p.ctx.Err() != nil || c.weights[membership] > 0 || !c.strikes(c.hangs) || !c.hung.CompareAndSwap(nil, p) {
+		return 0, io.EOF
+	}
+	c.note(p.id, "HANG", m.p.id, m.to)
+	select {
+	case <-p.ctx.Done():
+	case <-m.p.ctx.Done():
+	}
+	return 0, errMessageLost
 }
 
 func (l randomLink) RequestVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
@@ -202,6 +225,14 @@ func (c *randomCluster) injectFault(during ballot) {
 		}
 	case membership:
 		c.changeMembership(p)
+	case slowDisk:
+		write, shared := c.upTo(c.maxSlowDisk), c.chance(0.5)
+		for _, other := range c.servers {
+			if other == s || shared {
+				c.note(other.id, "SLOW DISK", write)
+				other.slow.Store(int64(write))
+			}
+		}
 	}
 }
 

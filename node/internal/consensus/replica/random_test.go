@@ -59,6 +59,8 @@ func TestRandomFaultsFindMutants(t *testing.T) {
 		{unguardedCatchUp, manySnapshots, noCatchUp},
 		{unguardedCatchUp, manySnapshots, acknowledgedLost},
 		{deposedLeaderSends, manySnapshots, foreignEntry},
+		{fixedTimeouts, slowDisks, noLeader},
+		{blockingTransfers, hungTransfers, noLeader},
 	} {
 		t.Run(fmt.Sprint(m.mutant, "/", m.want), func(t *testing.T) {
 			for seed := range uint64(maxSchedules) {
@@ -83,6 +85,7 @@ const (
 	snapshot
 	crash
 	membership
+	slowDisk // never ends
 )
 
 // profile holds the rates of one schedule. Rates that vary between schedules find more than fixed ones.
@@ -97,6 +100,8 @@ type profile struct {
 	atVotes            float64       // chance that a request for a vote brings the next action forward
 	storm              time.Duration // longest period of faults
 	shortTimeouts      float64       // chance that a server starts with the timeout of a sixth of the lease (D1)
+	maxSlowDisk        time.Duration // longest write of a disk that stays slow
+	hangs              float64       // chance that a server hangs for good in the middle of a transfer
 }
 
 const ms = time.Millisecond
@@ -112,10 +117,11 @@ func anyProfile(r *rand.Rand) profile {
 		weights: map[action]int{
 			isolation: oneOf(r, 0, 1), bridge: oneOf(r, 0, 3), oneWayCuts: oneOf(r, 1, 2),
 			election: oneOf(r, 1, 4), snapshot: oneOf(r, 0, 1, 4),
-			crash: oneOf(r, 0, 1, 2), membership: oneOf(r, 0, 0, 3),
+			crash: oneOf(r, 0, 1, 2), membership: oneOf(r, 0, 0, 3), slowDisk: oneOf(r, 0, 0, 1),
 		},
 		faultGap: oneOf(r, 50*ms, 150*ms, 400*ms), writeGap: oneOf(r, 50*ms, 200*ms),
 		atVotes: oneOf(r, 0, 0.5), storm: oneOf(r, 2*time.Second, 10*time.Second), shortTimeouts: oneOf(r, 0, 0, 0.4),
+		maxSlowDisk: oneOf(r, 400*ms, 1500*ms), hangs: oneOf(r, 0, 0.5),
 	}
 }
 
@@ -142,7 +148,15 @@ var (
 		weights:  map[action]int{isolation: 2, oneWayCuts: 1, election: 1, snapshot: 4, membership: 1},
 		faultGap: 100 * ms, writeGap: 50 * ms, storm: 10000 * ms,
 	}
-	biasedProfiles = []profile{lateMessages, slowVoters, lostCandidates, splitElections, manySnapshots}
+	slowDisks = profile{
+		size: 3, weights: map[action]int{slowDisk: 2, isolation: 1, election: 1, crash: 1}, maxSlowDisk: 2000 * ms,
+		faultGap: 300 * ms, writeGap: 200 * ms, storm: 4000 * ms,
+	}
+	hungTransfers = profile{
+		size: 3, weights: map[action]int{isolation: 1, oneWayCuts: 1, snapshot: 4, crash: 1}, hangs: 0.5,
+		faultGap: 100 * ms, writeGap: 50 * ms, storm: 10000 * ms,
+	}
+	biasedProfiles = []profile{lateMessages, slowVoters, lostCandidates, splitElections, manySnapshots, slowDisks, hungTransfers}
 )
 
 // scheduleLength is the virtual time after which a schedule begins no further storm.
@@ -185,10 +199,12 @@ func (c *randomCluster) runStorm() (candidate raft.ServerID) {
 	return ""
 }
 
-// heal ends the faults. One server may stay down, unless a membership change could need it (fact 12).
+// heal ends the faults, except that slow disks stay slow. One server may stay down or hung, unless a
+// membership change could need it (fact 12).
 func (c *randomCluster) heal(candidate raft.ServerID) {
+	c.calm.Store(true)
 	var lost *randomServer
-	if c.weights[membership] == 0 && c.chance(0.8) {
+	if c.hung.Load() == nil && c.weights[membership] == 0 && c.chance(0.8) {
 		lost = pick(c, c.servers)
 		if leader := c.leader(); candidate != "" {
 			lost = c.server(candidate)
@@ -198,7 +214,6 @@ func (c *randomCluster) heal(candidate raft.ServerID) {
 		c.crash(lost)
 	}
 	c.note("", "CALM")
-	c.calm.Store(true)
 	c.cutLinks(func(_, _ *randomServer) bool { return false })
 	for _, s := range c.servers {
 		if s.down && s != lost {

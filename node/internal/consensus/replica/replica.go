@@ -24,6 +24,8 @@ const (
 	// maxAppendEntries bounds a replication batch. Entries can be as large as requests, and a batch
 	// that exceeds IOTimeout is retried forever.
 	maxAppendEntries = 16
+	// maxPool is the number of idle connections that Raft keeps to a server.
+	maxPool = 4
 	// stopTimeout bounds the wait for Raft to shut down.
 	stopTimeout = 5 * time.Second
 	// IOTimeout bounds the transfer of one Raft message, unless the lease calls for more.
@@ -35,21 +37,24 @@ type Replica struct {
 	FSM     *fsm.FSM
 	Store   *store.Store
 	Raft    *raft.Raft    // nil before Start
-	Timeout time.Duration // election timeout, fixed at Start
+	Timeout time.Duration // election timeout, fixed at Start; see electionTimer for failed elections
 
-	id       raft.ServerID
-	dir      string
-	log      hclog.Logger
-	applier  *applier
-	proposer *proposer
-	trans    *raft.NetworkTransport
-	link     transport // trans with clearer errors, and the faults of a test
-	quiet    *quietTransport
-	layer    *rpc.Layer[raft.ServerAddress]
-	leaderCh chan bool
-	started  chan struct{}
-	onCommit CommitObserver
-	mutant   mutant
+	id        raft.ServerID
+	dir       string
+	log       hclog.Logger
+	applier   *applier
+	proposer  *proposer
+	trans     *raft.NetworkTransport
+	link      transport // trans with clearer errors, and the faults of a test
+	quiet     *quietTransport
+	retrying  *retryingTransport
+	layer     *rpc.Layer[raft.ServerAddress]
+	leaderCh  chan bool
+	started   chan struct{}
+	onCommit  CommitObserver
+	mutant    mutant
+	timer     *electionTimer
+	reloading sync.Mutex // held while Raft's configuration is changed
 
 	usage       *logUsage
 	snapshots   *snapshotLock
@@ -123,8 +128,13 @@ func (r *Replica) Start(o Options) error {
 	}
 	r.layer = layer
 	rlog := newDedupLogger(r.log.Named("raft"))
+	ioTimeout := max(IOTimeout, 5*r.Timeout)
+	var stream raft.StreamLayer = deadlineLayer{layer, stalledTransferTimeouts * ioTimeout}
+	if r.mutant == blockingTransfers {
+		stream = layer
+	}
 	r.trans = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: layer, MaxPool: 4, Timeout: max(IOTimeout, 5*r.Timeout), Logger: rlog,
+		Stream: stream, MaxPool: maxPool, Timeout: ioTimeout, Logger: rlog,
 		// In hashicorp/raft v1.8.0, a pipeline that sees a newer term can deadlock its replication
 		// goroutine, which then ignores Shutdown.
 		MaxRPCsInFlight: 1,
@@ -145,24 +155,36 @@ func (r *Replica) Start(o Options) error {
 		r.link = o.wrap(r.link)
 	}
 	r.quiet = newQuietTransport(r.link, r.Timeout)
-	retrying := &retryingTransport{transport: r.quiet, log: rlog, heard: &r.heartbeat, mutant: r.mutant}
-	follower := newFollowerTransport(retrying, r)
+	r.retrying = &retryingTransport{transport: r.quiet, log: rlog, heard: &r.heartbeat, mutant: r.mutant}
+	follower := newFollowerTransport(r.retrying, r)
 	resumeGC := func() {}
 	if size, _ := r.snapshotSize(); size >= largeSnapshot { // NewRaft reports an error
 		resumeGC = pauseGC(hostmem.Limit() / 2)
 	}
-	r.Raft, err = raft.NewRaft(rc, r.applier, followerLog{wakingLog{st.Log(), r.quiet}, st, r.mutant}, st.Terms(r.started), st.Snapshots(), follower)
+	r.timer = &electionTimer{r: r, limit: ioTimeout}
+	stable := timedTerms{st.Terms(r.started), r.timer}
+	r.Raft, err = raft.NewRaft(rc, r.applier, followerLog{wakingLog{st.Log(), r.quiet}, st, r.mutant}, stable, st.Snapshots(), follower)
 	r.applier.done.Go(resumeGC)
 	if err != nil {
 		r.applier.close()
 		return fmt.Errorf("start Raft on %s: %w", r.dir, err)
 	}
 	r.Raft.RegisterObserver(raft.NewObserver(nil, false, r.recordLeaderChange))
-	retrying.raft.Store(r.Raft)
+	r.Raft.RegisterObserver(raft.NewObserver(nil, false, r.timer.observe))
+	r.retrying.raft.Store(r.Raft)
 	follower.start()
 	close(r.started)
 	r.proposer = newProposer(r.Raft)
 	return nil
+}
+
+// reconfigure changes the settings of the running Raft.
+func (r *Replica) reconfigure(change func(*raft.ReloadableConfig)) error {
+	r.reloading.Lock()
+	defer r.reloading.Unlock()
+	conf := r.Raft.ReloadableConfig()
+	change(&conf)
+	return r.Raft.ReloadConfig(conf)
 }
 
 // Started reports whether Raft is running. The transport may call Options.Peers earlier.

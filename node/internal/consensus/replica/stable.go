@@ -18,6 +18,9 @@ type Membership struct {
 	Left bool          `json:"left,omitempty"` // removed; the node is an agent until a leader adds it again
 }
 
+// termKey is the key under which Raft saves its term.
+const termKey = "CurrentTerm"
+
 var membershipKey = []byte("Server")
 
 // storedMembership has a checksum, because a server with a damaged ID would wait for a leader forever.
@@ -80,5 +83,5 @@ func HasLog(st *store.Store) (bool, error) {
 	if err := errors.Join(err1, err2); err != nil || last > 0 || len(snapshots) > 0 {
 		return true, err
 	}
-	return false, st.Stable().SetUint64([]byte("CurrentTerm"), 0)
+	return false, st.Stable().SetUint64([]byte(termKey), 0)
 }

@@ -31,6 +31,7 @@ type retryingTransport struct {
 	log    hclog.Logger
 	raft   atomic.Pointer[raft.Raft] // nil until Raft has started
 	heard  *heartbeatSlot
+	frozen atomic.Pointer[freeze] // see FreezeLog
 	mutant mutant
 }
 
@@ -38,6 +39,12 @@ type retryingTransport struct {
 // replication outlives the leadership, and could mix the entries that the next leader has written into
 // a request. And while Raft waits for the disk, its heartbeats would keep the others from voting.
 func (t *retryingTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if f, n := t.frozen.Load(), len(req.Entries); f != nil && n > 0 && req.Entries[n-1].Index > f.last {
+		<-f.ended
+		if !t.replicatesTo(id, req.Term) { // Raft steps down before it adopts the candidate's term
+			return raft.ErrLeadershipLost
+		}
+	}
 	if r := t.raft.Load(); r != nil && t.mutant != deposedLeaderSends {
 		if term := max(t.heard.term(), r.CurrentTerm()); term > req.Term {
 			*resp = raft.AppendEntriesResponse{Term: term}
