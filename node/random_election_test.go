@@ -106,8 +106,9 @@ func TestSlowDiskIsNamedAndKeepsLeaseFromBeingLowered(t *testing.T) {
 func TestLeaderBehindMTUBlackHoleIsReplaced(t *testing.T) {
 	runElections(t, 3, func(c *randomCluster) {
 		old, followers := c.roles()
+		c.slow.Store(int64(pick(c, 0, 30*time.Millisecond, 100*time.Millisecond))) // the followers' logs often differ
 		c.net.SetMTU(old.addr, 1400)
-		time.Sleep(20 * time.Second)
+		time.Sleep(30 * time.Second)
 		if err := followers[0].set(fsm.Set{EventHistory: 1 << 20}); err != nil || old.raft().State() == raft.Leader {
 			c.fail("%s is %s, and a change returned %v", old.name, old.raft().State(), err)
 		}

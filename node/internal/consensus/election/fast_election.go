@@ -46,6 +46,7 @@ type GoneReply struct {
 func (m *Manager) HandleGone(ctx context.Context, req GoneRequest) (GoneReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.probeTimeout())
 	defer cancel()
+	m.refuseBlockedLeader(ctx, req)
 	r := m.probeLeader(ctx, req)
 	r.Padding = req.Padding
 	return r, nil
@@ -92,7 +93,14 @@ func (m *Manager) tryFastElection(ctx context.Context, leader sup.NodeName) {
 		return
 	}
 	own := m.probeLeader(ctx, req)
-	if !own.Gone || own.TimedOut || !nextToLead(m.peers.Name, own, m.pollVoters(ctx, req), len(m.replica.Voters())) || !m.follows(req) {
+	if !own.Gone || own.TimedOut {
+		return
+	}
+	others := m.pollVoters(ctx, req)
+	if len(others) > 0 && m.refuseBlockedLeader(ctx, req) {
+		own.LastIndex = m.replica.Raft.LastIndex()
+	}
+	if !nextToLead(m.peers.Name, own, others, len(m.replica.Voters())) || !m.follows(req) {
 		return
 	}
 	m.lastFastElection = time.Now() // only a rate limit, so the protocol clock is not needed

@@ -66,6 +66,16 @@ func (m *Manager) dropsLargePackets(ctx context.Context, req GoneRequest) bool {
 	return err != nil && !refused && !failed
 }
 
+// refuseBlockedLeader keeps the log from growing during the election that req prepares, because the
+// leader's small entries still arrive. It reports whether the leader is blocked.
+func (m *Manager) refuseBlockedLeader(ctx context.Context, req GoneRequest) bool {
+	blocked := len(req.Padding) > 0 && m.blockedTerm.Load() == req.Term
+	if blocked {
+		m.replica.RefuseEntries(ctx, req.Term, 2*m.probeTimeout())
+	}
+	return blocked
+}
+
 // checkSuccessor returns nil if this server could finish an election before the leases end.
 func (m *Manager) checkSuccessor(ctx context.Context) error {
 	if !slices.Contains(m.replica.VoterIDs(), m.peers.ID()) {

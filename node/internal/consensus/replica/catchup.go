@@ -70,6 +70,10 @@ func (t *followerTransport) handle(rpc raft.RPC) {
 	}
 	switch req := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
+		if t.r.refuses(req) {
+			rpc.Respond(&raft.AppendEntriesResponse{}, errReplacingLeader)
+			return
+		}
 		// Raft does not count a request that it rejects as contact, so it would time out as soon as it
 		// learns of the leader and its timeout falls; see electionTimer.
 		if _, leader := t.r.Raft.LeaderWithID(); leader == "" {

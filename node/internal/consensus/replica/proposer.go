@@ -8,7 +8,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/leader"
 )
 
@@ -50,38 +49,6 @@ func (p *proposer) run(ctx context.Context) {
 			close(next.taken)
 		}
 	}
-}
-
-// FreezeLog keeps the followers' logs from growing beyond the returned index until resume is called, so
-// that a candidate with that entry gets their votes. It holds back proposals, and waits at most timeout
-// for those that Raft has already taken. Any that reach the disk later are not replicated.
-func (r *Replica) FreezeLog(timeout time.Duration) (last uint64, resume func()) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	paused := false
-	select {
-	case r.proposer.turn <- struct{}{}:
-		paused = true
-	case <-ctx.Done():
-	}
-	for writing, _ := r.Store.Writing(); writing > 0 && poll.Sleep(ctx, time.Millisecond); {
-		writing, _ = r.Store.Writing()
-	}
-	f := &freeze{last: r.Raft.LastIndex(), ended: make(chan struct{})}
-	r.retrying.frozen.Store(f)
-	return f.last, func() {
-		r.retrying.frozen.CompareAndSwap(f, nil)
-		close(f.ended)
-		if paused {
-			<-r.proposer.turn
-		}
-	}
-}
-
-// freeze holds back the replication of entries after last.
-type freeze struct {
-	last  uint64
-	ended chan struct{}
 }
 
 // Propose appends an entry to the log without blocking.

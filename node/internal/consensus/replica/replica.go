@@ -63,6 +63,7 @@ type Replica struct {
 	lastDamaged atomic.Uint64 // index
 
 	heartbeat     heartbeatSlot
+	refusal       atomic.Pointer[refusal]
 	withdrawn     atomic.Bool
 	leaderChanged atomic.Pointer[time.Time]
 }
