@@ -3,7 +3,6 @@ package cli_test
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 )
 
 // In time, every cluster drops old events, revisions, runs, ended children and stopped supervisors.
@@ -19,9 +19,8 @@ func TestCommandsWorkWhenTheHistoriesAreFull(t *testing.T) {
 	t.Parallel()
 	h := newTestHost(t)
 	config := h.config(1, 1, "")
-	text, err := os.ReadFile(config)
-	h.must(err)
-	_, until := h.start(h.write("n1.yaml", strings.Replace(string(text), "cluster: {", "cluster: {event_history: 64KiB, lease_ttl: 10s, ", 1)))
+	h.must(cluster.Configure(config, "cluster: {event_history: 64KiB, lease_ttl: 10s}"))
+	_, until := h.start(config)
 	until("READY=1")
 	run := func(want, command string) error {
 		verb, program, found := strings.Cut(command, " -- ")

@@ -96,13 +96,9 @@ type contender struct {
 // configureRoutes gives each node its own addresses for routes.
 func (b *bench) configureRoutes() error {
 	for _, name := range b.Names() {
-		addrs, file := newWebAddrs(), b.Node(name).File
+		addrs := newWebAddrs()
 		b.web = append(b.web, addrs)
-		text, err := os.ReadFile(file)
-		if err == nil {
-			err = os.WriteFile(file, fmt.Appendf(text, "routes: {http: %q, https: %q}\n", addrs["http"], addrs["https"]), 0o600)
-		}
-		if err != nil {
+		if err := b.Node(name).Configure(fmt.Sprintf("routes: {http: %q, https: %q}", addrs["http"], addrs["https"])); err != nil {
 			return err
 		}
 	}

@@ -10,11 +10,13 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
+
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/jepsen-lite/proc"
 	"github.com/supnode/supnode/test/jepsen-lite/proxy"
 	"github.com/supnode/supnode/test/machine"
-	"go.uber.org/goleak"
 )
 
 var timing = history.Timing{H: 100 * time.Millisecond, TTL: machine.Stretch(time.Second)}
@@ -40,18 +42,11 @@ func start(t *testing.T, proxied bool) (*Cluster, context.Context) {
 	return c, ctx
 }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestCleanStopLeavesNothing(t *testing.T) {
 	c, ctx := start(t, false)
-	check(t, c.Stop(ctx))
+	expect.NoError(t, c.Stop(ctx))
 	left, err := c.Left()
-	check(t, err)
+	expect.NoError(t, err)
 	if len(left) > 0 {
 		t.Error("left behind:", left)
 	}
@@ -60,18 +55,18 @@ func TestCleanStopLeavesNothing(t *testing.T) {
 func TestLeftoversAreDetected(t *testing.T) {
 	c, ctx := start(t, false)
 	n := c.Node("n2")
-	check(t, os.WriteFile(filepath.Join(n.Temp, "forgotten"), nil, 0o644))
+	expect.NoError(t, os.WriteFile(filepath.Join(n.Temp, "forgotten"), nil, 0o644))
 	for _, other := range c.Others("n2") {
-		check(t, c.Node(other).Term())
+		expect.NoError(t, c.Node(other).Term())
 		_, err := c.Node(other).Wait(ctx)
-		check(t, err)
+		expect.NoError(t, err)
 	}
 	find := c.leftovers
 	if machine.Long() {
 		find = c.Left // also waits out the grace period
 	}
 	left, err := find() // n2 still runs
-	check(t, err)
+	expect.NoError(t, err)
 	text := strings.Join(left, "\n")
 	pid, _ := n.PID()
 	for _, want := range []string{"process " + regexp.QuoteMeta(mustGet(t, pid).String()), "listens on port", "temp file .*forgotten"} {
@@ -94,32 +89,32 @@ func TestSignalsAreRecorded(t *testing.T) {
 	c, ctx := start(t, false)
 	n := c.Node("n1")
 	g, err := n.Guardian()
-	check(t, err)
-	check(t, n.Pause())
+	expect.NoError(t, err)
+	expect.NoError(t, n.Pause())
 	if pid, _ := n.PID(); mustGet(t, pid).State != 'T' {
 		t.Error("a paused supnode is not stopped")
 	}
 	if err := n.IsReady(ctx); err == nil {
 		t.Error("a paused node says it is ready")
 	}
-	check(t, n.Resume())
-	check(t, c.Ready(ctx, "n1"))
+	expect.NoError(t, n.Resume())
+	expect.NoError(t, c.Ready(ctx, "n1"))
 	resume, err := n.PauseGuardian()
-	check(t, err)
+	expect.NoError(t, err)
 	if mustGet(t, g).State != 'T' {
 		t.Error("a paused guardian is not stopped")
 	}
-	check(t, resume())
-	check(t, n.KillGuardian())
-	check(t, n.Kill())
+	expect.NoError(t, resume())
+	expect.NoError(t, n.KillGuardian())
+	expect.NoError(t, n.Kill())
 	if n.Running() {
 		t.Error("a killed node runs")
 	}
 	if revived, err := c.Revive(); err != nil || len(revived) > 0 {
 		t.Errorf("a node that was killed on purpose was revived: %v %v", revived, err)
 	}
-	check(t, n.Start())
-	check(t, c.Ready(ctx, "n1"))
+	expect.NoError(t, n.Start())
+	expect.NoError(t, c.Ready(ctx, "n1"))
 	var got []string
 	for _, a := range c.Actions() {
 		if a.Node == "n1" {
@@ -137,25 +132,25 @@ func TestUnexpectedExitIsRecordedAndRestarted(t *testing.T) {
 	c, ctx := start(t, false)
 	pid, _ := c.Node("n2").PID()
 	p, err := os.FindProcess(pid)
-	check(t, err)
-	check(t, p.Kill()) // bypassing the harness
+	expect.NoError(t, err)
+	expect.NoError(t, p.Kill()) // bypassing the harness
 	_, err = c.Node("n2").Wait(ctx)
-	check(t, err)
+	expect.NoError(t, err)
 	if !slices.ContainsFunc(c.Actions(), func(a history.Action) bool { return a.Node == "n2" && a.What == history.Exited }) {
 		t.Error("not recorded:", c.Actions())
 	}
 	revived, err := c.Revive()
-	check(t, err)
+	expect.NoError(t, err)
 	if !slices.Equal(revived, []string{"n2"}) {
 		t.Error("revived", revived)
 	}
-	check(t, c.Ready(ctx, "n2"))
+	expect.NoError(t, c.Ready(ctx, "n2"))
 }
 
 func TestLeaderIsChosenByMajority(t *testing.T) {
 	c, ctx := start(t, false)
 	leader, err := c.Leader(ctx)
-	check(t, err)
+	expect.NoError(t, err)
 	if leader != "n1" {
 		t.Error("leader", leader)
 	}
@@ -190,7 +185,7 @@ func TestOperationsRetryUntilOutcomeIsKnown(t *testing.T) {
 func TestPeersAreFoundThroughLinks(t *testing.T) {
 	c, _ := start(t, true)
 	b, err := os.ReadFile(c.Node("n2").File)
-	check(t, err)
+	expect.NoError(t, err)
 	servers := regexp.MustCompile(`name: (n\d), addr: "([^"]+)"`).FindAllStringSubmatch(string(b), -1)
 	if len(servers) != 3 {
 		t.Fatalf("servers %q in\n%s", servers, b)
@@ -209,12 +204,12 @@ func TestPeersAreFoundThroughLinks(t *testing.T) {
 func TestLogErrorsAreDetected(t *testing.T) {
 	c, _ := start(t, false)
 	f, err := os.OpenFile(c.Node("n3").LogFile, os.O_APPEND|os.O_WRONLY, 0)
-	check(t, err)
+	expect.NoError(t, err)
 	_, err = f.WriteString("2026-01-01 [INFO] fine\npanic: oh\n")
-	check(t, err)
+	expect.NoError(t, err)
 	f.Close()
 	got, err := c.Trouble()
-	check(t, err)
+	expect.NoError(t, err)
 	if !slices.Equal(got, []string{"n3: panic: oh"}) {
 		t.Errorf("trouble %q", got)
 	}
