@@ -24,6 +24,9 @@ var _ = addFeature(combinedFeature{
 func setRoute(g *scenario, c *sup.ChildSpec) {
 	c.Behavior, c.Route = sup.ExecBehavior, &sup.Route{Hosts: []string{oneOf(g, "a.test", "b.test")}, Path: oneOf(g, "/", "/api"), Port: 8000,
 		TLS: oneOf(g, sup.TLSOff, sup.TLSACME, oneOf(g, scenarioSecrets...)), Nodes: oneOf(g, nil, scenarioNodes[:1])}
+	if g.s.version >= 6 && c.Route.Path == "/api" {
+		c.Route.ResponseTimeout = 30e9
+	}
 }
 
 // checkRoutes checks that a route belongs to one tree, that its secret exists, and that the table has
@@ -46,7 +49,7 @@ func checkRoutes(g *scenario) {
 			continue
 		}
 		r := routes[c.Spec.Route.Hosts[0]+c.Spec.Route.Path]
-		if topLevel(r.Owner.Supervisor) != topLevel(c.Key.Supervisor) ||
+		if topLevel(r.Owner.Supervisor) != topLevel(c.Key.Supervisor) || c.Phase == Stopping && !r.Draining ||
 			c.Phase == Running && !slices.ContainsFunc(r.Backends, func(b Backend) bool { return b.Key == c.Key }) {
 			g.Fatalf("%s is missing from its route %+v", c.Key, r)
 		}

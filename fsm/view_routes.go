@@ -26,6 +26,10 @@ type Route struct {
 	Owner    sup.Key        `cbor:"4,keyasint"`           // a child or replica set
 	Nodes    []sup.NodeName `cbor:"5,keyasint,omitempty"` // the members that serve it, sorted
 	Backends []Backend      `cbor:"6,keyasint,omitempty"`
+
+	ResponseTimeout sup.Duration `cbor:"640,keyasint,omitempty" since:"6"`
+	// Draining is set while a replica is stopping, which it may delay for its open requests.
+	Draining bool `cbor:"641,keyasint,omitempty" since:"6"`
 }
 
 // Name identifies the route.
@@ -47,7 +51,8 @@ func (s *State) addRoutes(t *Services) {
 	var previous *sup.Route // replicas repeat their set's route
 	for n, c := range s.declared(listening) {
 		r := c.Route
-		if r == nil || previous != nil && r.Path == previous.Path && slices.Equal(r.Hosts, previous.Hosts) && slices.Equal(r.Nodes, previous.Nodes) {
+		if r == nil || previous != nil && r.Path == previous.Path && r.ResponseTimeout == previous.ResponseTimeout &&
+			slices.Equal(r.Hosts, previous.Hosts) && slices.Equal(r.Nodes, previous.Nodes) {
 			continue
 		}
 		previous = r
@@ -61,6 +66,7 @@ func (s *State) addRoutes(t *Services) {
 			if routes[name] == nil {
 				routes[name] = &Route{Host: host, Path: r.Path, Secret: secrets[host], Owner: sup.Key{Supervisor: n, Child: c.ManifestID()}}
 			}
+			routes[name].ResponseTimeout = max(routes[name].ResponseTimeout, r.ResponseTimeout)
 			routes[name].Nodes = append(routes[name].Nodes, s.listeners(sup.PublishedPort{Nodes: r.Nodes})...)
 		}
 	}
@@ -98,7 +104,7 @@ func (sv *supervisor) addRouteBackends(routes map[string]*Route) {
 		return
 	}
 	for c := range sv.children.All() {
-		if c.Phase != Running || c.IsSupervisor() {
+		if c.Phase != Running && c.Phase != Stopping || c.IsSupervisor() {
 			continue
 		}
 		for _, r := range []*sup.Route{c.Spec.Route, next[c.Key.Child]} {
@@ -110,7 +116,9 @@ func (sv *supervisor) addRouteBackends(routes map[string]*Route) {
 				if route == nil { // no reachable state is known to lack it, but a panic here would end every server
 					continue
 				}
-				if n := len(route.Backends); n == 0 || route.Backends[n-1].Key != c.Key {
+				if c.Phase == Stopping {
+					route.Draining = true
+				} else if n := len(route.Backends); n == 0 || route.Backends[n-1].Key != c.Key {
 					route.Backends = append(route.Backends, Backend{Key: c.Key, Inc: c.Inc, Node: c.Node,
 						Port: cmp.Or(r.Port, c.Spec.Port), Ready: !c.Disconnected() && !c.Unready()})
 				}

@@ -26,7 +26,7 @@ const (
 )
 
 // RouteForms describes the JSON forms of Route.
-const RouteForms = "use a host name, or an object with a list of hosts and optionally path, port, tls and nodes"
+const RouteForms = "use a host name, or an object with a list of hosts and optionally path, port, tls, nodes and response_timeout"
 
 // Route sends the HTTP requests for host names to a command or replica set (docs/guides/https.md). In
 // JSON, a route with one host and no other field may be written as that host.
@@ -36,6 +36,8 @@ type Route struct {
 	Port  int        `json:"port,omitempty" doc:"Port at which the command serves HTTP. Default: its PORT." cbor:"3,keyasint,omitempty"`
 	TLS   string     `json:"tls,omitempty" doc:"Source of the certificate: acme (the default), off for plain HTTP, or a secret with a PEM certificate chain and key." cbor:"4,keyasint,omitempty"`
 	Nodes []NodeName `json:"nodes,omitempty" doc:"Nodes that serve the route and get its key. Default: all nodes with exec." cbor:"5,keyasint,omitempty"`
+
+	ResponseTimeout Duration `json:"response_timeout,omitempty" doc:"Time that a replica has to begin its response, after which the client gets 504. Default: no limit." cbor:"640,keyasint,omitempty" since:"6"`
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -67,6 +69,7 @@ func (r *Route) normalized() *Route {
 		return nil
 	}
 	out := &Route{Path: cmp.Or(strings.TrimSuffix(r.Path, "/"), "/"), Port: r.Port, TLS: cmp.Or(r.TLS, TLSACME), Nodes: append([]NodeName(nil), r.Nodes...)}
+	out.ResponseTimeout = r.ResponseTimeout
 	for _, host := range r.Hosts {
 		out.Hosts = append(out.Hosts, strings.ToLower(host))
 	}
@@ -110,6 +113,9 @@ func (v *validator) route(at string, c ChildSpec) {
 	if r.Port < 0 || r.Port > maxPort {
 		v.add(at+"route.port", "%d is not between 1 and %d", r.Port, maxPort)
 	}
+	if r.ResponseTimeout < 0 {
+		v.add(at+"route.response_timeout", "use a positive duration, such as 30s, or leave it out for no limit")
+	}
 	if name := r.Secret(); name != "" && WrongSecretName(name) != "" {
 		v.add(at+"route.tls", "use acme, off, or the name of a secret that holds a certificate and its key")
 	}
@@ -148,4 +154,9 @@ type RouteInfo struct {
 	Ready      int        `json:"ready" doc:"Number of replicas that get requests."`
 	Expires    *time.Time `json:"expires,omitempty" doc:"End of the certificate's validity. Omitted if there is no certificate."`
 	Problems   []string   `json:"problems,omitempty" doc:"Trouble with the certificate, and live nodes that cannot listen."`
+
+	Requests int      `json:"requests,omitempty" doc:"Requests that ended within the last minute, on all nodes."`
+	Failed   int      `json:"failed,omitempty" doc:"Those of them that failed."`
+	Latency  Duration `json:"latency,omitempty" doc:"Their mean time until the response began."`
+	Failure  string   `json:"failure,omitempty" doc:"The cause, if most of the recent requests have failed."`
 }
