@@ -7,6 +7,7 @@ type Budget struct {
 	mu             sync.Mutex // also guards the shares
 	limit, reserve int
 	used           int // in halves of a connection
+	refused        bool
 }
 
 // NewBudget returns a budget of limit connections, without reserves.
@@ -17,6 +18,14 @@ func (b *Budget) Set(limit, reserve int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.limit, b.reserve = limit, reserve
+}
+
+// Refused reports whether a user has found no room since the last call.
+func (b *Budget) Refused() (refused bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	refused, b.refused = b.refused, false
+	return refused
 }
 
 // NewShare adds a user.
@@ -46,6 +55,7 @@ func (s *Share) take(n int) (release func()) {
 	case s.reserved < b.reserve:
 		count, n = &s.reserved, 1
 	default:
+		b.refused = true
 		return nil
 	}
 	*count += n

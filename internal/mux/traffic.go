@@ -11,6 +11,10 @@ import (
 // DrainTimeout is how long Drain waits for connections that are idle.
 const DrainTimeout = 2 * time.Second
 
+// RequestDrain is how long the requests of a route delay the stop of a command that has the default
+// shutdown_timeout.
+const RequestDrain = 25 * time.Second
+
 // Volume counts the bytes that were received from clients and sent to them.
 type Volume struct{ Received, Sent atomic.Uint64 }
 

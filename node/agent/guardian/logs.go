@@ -3,6 +3,7 @@ package guardian
 import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/node/agent/guardian/internal/logstore"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 type (
@@ -32,3 +33,6 @@ const (
 func NewLogs(dir string, c LogConfig, logger hclog.Logger) *Logs {
 	return logstore.NewLogs(dir, c, logger)
 }
+
+// AppendLog writes whole lines to a log that no command writes. It waits for the disk.
+func AppendLog(l *Logs, k sup.Key, lines []byte) error { return logstore.Append(l, k, lines) }

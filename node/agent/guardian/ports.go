@@ -31,8 +31,6 @@ const (
 	maxSourcePorts = 1000
 	// maxDrain is the longest that open connections delay a stop signal.
 	maxDrain = time.Second
-	// maxRouteDrain is the same for a command that serves a route.
-	maxRouteDrain = 10 * time.Second
 )
 
 // route is an address at which a command accepts connections.
@@ -87,21 +85,13 @@ func (r *Runner) dial(ctx context.Context, name id, port int, connect func(conte
 		r.removeConn(c)
 		return nil, err
 	}
-	return &trackedConn{TCPConn: conn, release: sync.OnceFunc(func() { r.removeConn(c) })}, nil
-}
-
-// ExtendDrain lets the connections of an incarnation delay its stop signal by up to ten seconds. It is
-// meant for those of a route, which close as soon as their requests are done.
-func (r *Runner) ExtendDrain(k sup.Key, inc sup.Incarnation) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if c := r.tasks[id{k, inc}]; c != nil {
-		c.routed = true
-	}
+	return &trackedConn{TCPConn: conn, runner: r, task: c, release: sync.OnceFunc(func() { r.removeConn(c) })}, nil
 }
 
 type trackedConn struct {
 	*net.TCPConn
+	runner  *Runner
+	task    *task
 	release func()
 }
 

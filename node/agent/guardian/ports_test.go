@@ -179,6 +179,55 @@ func TestStopWaitsLongerForRoutes(t *testing.T) {
 	}
 }
 
+func TestStopWaitsForRequestsButNotForOtherConnections(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
+	r, port := newRig(t), machine.Base(1)+1
+	s := r.serve("127.0.0.1", port, "")
+	dial := func() *trackedConn {
+		conn, err := r.Dial(t.Context(), s.Key, s.Inc, port)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { conn.Close() })
+		return conn.(*trackedConn)
+	}
+	dial()
+	_, release := dial().DetachForRequests()
+	began, wait := time.Now(), maxDrain*3/2
+	stopIn(r, time.Hour)(s)
+	defer time.AfterFunc(wait, release).Stop()
+	if e := r.waitEnd(s); e.Reason != sup.ExitShutdown || time.Since(began) < wait {
+		t.Errorf("after %v: %+v", time.Since(began), e)
+	}
+}
+
+func TestDrainFollowsTheStopTimeout(t *testing.T) {
+	const s = int64(time.Second)
+	for _, x := range []struct {
+		timeout            int64
+		requests           int
+		leaving            bool
+		signalAt, killedAt int64
+	}{
+		{5 * s, 1, false, 25 * s, 30 * s},
+		{5 * s, 0, false, s, 5 * s},
+		{5 * s, 1, true, 5 * s * 3 / 4, 5 * s},
+		{4 * s, 1, false, 3 * s, 4 * s},
+		{300 * s, 1, false, 295 * s, 300 * s},
+		{-1, 1, false, never, never},
+	} {
+		r, c := &Runner{leaving: x.leaving}, &task{conns: 1, requests: x.requests}
+		c.spawn.ShutdownTimeout = x.timeout
+		r.scheduleStop(c, 0, x.timeout)
+		r.scheduleStop(c, s, x.timeout) // a repeated order postpones nothing
+		if c.drainDeadline() != x.signalAt || c.stopBy != x.killedAt {
+			t.Errorf("%+v: the signal is due at %d, and the kill at %d", x, c.drainDeadline(), c.stopBy)
+		}
+	}
+}
+
 func BenchmarkListenerCheck(b *testing.B) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

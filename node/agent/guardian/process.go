@@ -47,6 +47,9 @@ type task struct {
 	probed   []probed      // probes that have ended
 	isReady  bool          // READY=1 arrived or ready.after elapsed
 
+	requests   int           // the part of conns that belongs to routes
+	requestsBy agent.Instant // until when they delay the stop signal
+
 	// Owned by the runner's goroutine.
 	phase       phase
 	number      uint64     // ID in messages to the guardian
@@ -238,11 +241,15 @@ func (r *Runner) applyRequests(c *task) {
 // advanceStop takes the next step of a graceful stop: drain connections, send the stop signal, kill.
 func (r *Runner) advanceStop(c *task) {
 	r.mu.Lock()
-	next, timeout, drainBy, conns := max(c.stopBy, c.notify.stopBy), c.stopIn, c.drainBy, c.conns
+	drainBy := c.drainDeadline()
+	if !c.signalled && c.stopIn > 0 && boottime.Now() >= drainBy {
+		c.stopBy = min(c.stopBy, boottime.Now()+c.stopIn) // the drain has not used all the time that was added for it
+	}
+	next, timeout := max(c.stopBy, c.notify.stopBy), c.stopIn
 	r.mu.Unlock()
 	c.asked = true
 	switch {
-	case !c.signalled && conns > 0 && boottime.Now() < drainBy:
+	case !c.signalled && boottime.Now() < drainBy:
 		next = drainBy
 	case !c.signalled && c.isContainer() && boottime.Now() < next && c.containerMain() == 0: // init has yet to fork
 		next = min(next, boottime.Now()+int64(launchPoll))

@@ -83,6 +83,7 @@ type Runner struct {
 	lapsed     sup.Session   // expired session to report to the sink, if any
 	alarmAt    agent.Instant // next check of the second fence, or 0
 	overdue    bool          // the first step of the second fence is done
+	leaving    bool          // see BeginLeave
 	closing    bool
 	saved      bool               // Save has been called, and the runner is still frozen
 	preflights int                // Startable calls in progress
@@ -185,21 +186,8 @@ func (r *Runner) Spawn(s agent.Spawn) {
 // Stop sends the stop signal and kills the command after the timeout (S14). If it is called twice,
 // the earlier deadline applies.
 func (r *Runner) Stop(s agent.Stop) {
-	end, drainBy := never, boottime.Now()+int64(maxRouteDrain)
-	if s.Timeout >= 0 {
-		end, drainBy = boottime.Now()+s.Timeout, min(drainBy, boottime.Now()+s.Timeout/4)
-	}
-	r.touch(id{s.Key, s.Inc}, func(c *task) {
-		if !c.routed {
-			drainBy = min(drainBy, boottime.Now()+int64(maxDrain))
-		}
-		if !c.stop || drainBy < c.drainBy {
-			c.drainBy = drainBy
-		}
-		if !c.stop || end < c.stopBy || s.Timeout == 0 { // 0 also overrides EXTEND_TIMEOUT_USEC
-			c.stop, c.stopBy, c.stopIn = true, end, s.Timeout
-		}
-	})
+	now := boottime.Now()
+	r.touch(id{s.Key, s.Inc}, func(c *task) { r.scheduleStop(c, now, s.Timeout) })
 }
 
 // never is a deadline that does not expire.

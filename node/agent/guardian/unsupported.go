@@ -49,6 +49,9 @@ func (*Runner) Signal(sup.Key, sup.Incarnation, unix.Signal) bool { return false
 // Unready reports false.
 func (*Runner) Unready(sup.Key, sup.Incarnation) bool { return false }
 
+// BeginLeave does nothing.
+func (*Runner) BeginLeave() {}
+
 // ExtendDrain does nothing.
 func (*Runner) ExtendDrain(sup.Key, sup.Incarnation) {}
 

@@ -68,6 +68,23 @@ func newWriter(l *Logs, path string) *Writer {
 	return &Writer{logs: l, path: path, progress: make(chan struct{})}
 }
 
+// Append writes whole lines to a log that has no Writer, and rotates it only between them.
+func Append(l *Logs, k sup.Key, lines []byte) error {
+	c := newWriter(l, l.path(k))
+	defer c.close()
+	for len(lines) > 0 {
+		text := lines[:min(len(lines), pieceSize)]
+		if end := bytes.LastIndexByte(text, '\n'); end >= 0 {
+			text = text[:end+1]
+		}
+		if _, _, err := c.append(piece{at: time.Now(), text: text}, 0, nil); err != nil {
+			return err
+		}
+		lines = lines[len(text):]
+	}
+	return nil
+}
+
 // Begin marks the start of an incarnation's output.
 func (c *Writer) Begin(inc sup.Incarnation) { c.put(piece{begin: inc}) }
 
