@@ -130,6 +130,15 @@ var commandKinds = byPayload(
 		func(tx *txn, _ string, _ *ShutdownCluster) Result { return tx.shutdownCluster() },
 		func(*ShutdownCluster) summary { return summary{role: sup.RoleAdmin, reason: "shutdown_cluster"} },
 	),
+	clientCommand(immediate((*txn).changeTokens), func(c *ChangeTokens) summary {
+		switch {
+		case c.Create != nil:
+			return summary{role: sup.RoleAdmin, reason: "create_token"}
+		case c.Revoke != "":
+			return summary{role: sup.RoleAdmin, reason: "revoke_token"}
+		}
+		return summary{role: sup.RoleAdmin, reason: "import_tokens"}
+	}),
 	clientCommand(immediate((*txn).upgrade), func(*Upgrade) summary {
 		return summary{role: sup.RoleAdmin, reason: "upgrade"}
 	}),

@@ -37,7 +37,7 @@ func TestCommandRoles(t *testing.T) {
 		sup.RoleOperator: {{Activate: &Activate{Create: true}}, {Request: &Request{}, Drain: &Drain{}}},
 		sup.RoleAdmin: {
 			{ForgetNode: &ForgetNode{}}, {ReleaseNode: &ReleaseNode{}}, {ShutdownCluster: &ShutdownCluster{}},
-			{Upgrade: &Upgrade{}}, {Set: &Set{}},
+			{Upgrade: &Upgrade{}}, {Set: &Set{}}, {ChangeTokens: &ChangeTokens{}},
 		},
 	} {
 		for _, c := range commands {

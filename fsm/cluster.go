@@ -14,6 +14,7 @@ func (tx *txn) bootstrap(c *Bootstrap) Result {
 		return stale()
 	}
 	tx.cluster, tx.settings, tx.version = c.Cluster, c.Settings, max(c.Version, 1)
+	tx.adoptsTokens = tx.has(feature.StoredTokens)
 	return Result{Status: OK}
 }
 

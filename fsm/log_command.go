@@ -100,6 +100,8 @@ type Command struct {
 	DeleteSecret *DeleteSecret `json:"secrets rm" cbor:"212,keyasint,omitempty" since:"4"`
 	RekeySecret  *RekeySecret  `json:"secrets rekey" cbor:"213,keyasint,omitempty" since:"5"`
 
+	ChangeTokens *ChangeTokens `json:"stored tokens" cbor:"700,keyasint,omitempty" since:"6"`
+
 	RestartStep *RestartStep `cbor:"280,keyasint,omitempty" since:"4"`
 }
 

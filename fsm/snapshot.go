@@ -68,6 +68,9 @@ type snapshotHeader struct {
 	Orphans  []Orphan     `cbor:"120,keyasint,omitempty" since:"3"`
 	Bundles  []*Bundle    `cbor:"200,keyasint,omitempty" since:"4"`
 	Volumes  []*Volume    `cbor:"560,keyasint,omitempty" since:"5"`
+
+	Tokens       *TokenList `cbor:"700,keyasint,omitempty" since:"6"`
+	AdoptsTokens bool       `cbor:"701,keyasint,omitempty" since:"6"`
 }
 
 // Image is an immutable point-in-time copy of a State.
@@ -110,6 +113,7 @@ func (s *State) Capture() *Image {
 			Term: s.term, Leader: s.leader, Settings: s.settings, Retiring: s.retiring, Held: s.onHold, Once: s.once,
 			Newest: s.history.newest, Forgot: s.forgot, Revoked: s.revoked, Servers: s.servers, Former: s.former, Names: s.allNames(),
 			HeldAt: s.holdSince, Orphans: s.Orphans(""), Bundles: s.bundles, Volumes: s.volumes,
+			Tokens: s.tokens, AdoptsTokens: s.adoptsTokens,
 		},
 		nodes:       make([]*Node, 0, len(s.members)),
 		supervisors: make([]imageSupervisor, 0, s.supervisors.Len()),

@@ -104,6 +104,7 @@ func (b *builder) add(kind frameKind, body []byte) error {
 		tx.onHold, tx.holdSince, tx.once, tx.history.newest, tx.forgot = h.Held, h.HeldAt, h.Once, h.Newest, h.Forgot
 		tx.version, tx.revoked, tx.servers, tx.former = max(h.Version, 1), h.Revoked, h.Servers, h.Former
 		tx.bundles, tx.volumes = h.Bundles, h.Volumes
+		tx.tokens, tx.adoptsTokens = h.Tokens, h.AdoptsTokens
 		for _, o := range h.Orphans {
 			tx.orphans.add(o)
 		}

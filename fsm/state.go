@@ -61,6 +61,9 @@ type State struct {
 	secrets     ordered.Map[string, Secret]
 	secretBytes int // counts towards MaxSecretBytes
 
+	tokens       *TokenList // nil until the tokens are imported
+	adoptsTokens bool
+
 	rev uint64 // number of transactions so far; not replicated
 	// scratch is the *txn that Apply reuses. It is untyped so that readers cannot call its methods.
 	scratch any
@@ -277,6 +280,14 @@ func (s *State) Claim(key string) uint64 {
 		return r.Deliver.Claim
 	}
 	return 0
+}
+
+// Claimant returns the node whose Deliver is pending under a key and a claim, or "".
+func (s *State) Claimant(key string, claim uint64) sup.NodeName {
+	if r := s.requests.delivering.Get(key); r != nil && r.Deliver.Claim == claim {
+		return r.Deliver.Node
+	}
+	return ""
 }
 
 // Events returns at most limit events after since, oldest first, and the IDs of the oldest and

@@ -91,3 +91,8 @@ const (
 	SecretProbation  Feature = 5 // crashes after the rotation of a secret back off and do not stop the supervisor
 	Volumes          Feature = 5 // commands have named volumes, and a server that a recovery has lost can be removed
 )
+
+// The features of version 6.
+const (
+	StoredTokens Feature = 6 // the state can hold the tokens, and a new cluster needs no explicit import
+)
