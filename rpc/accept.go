@@ -75,7 +75,7 @@ func (p *Port) greeted(c *conn, ok bool) string {
 	if !ok {
 		return ""
 	}
-	if why := p.revocation(c); why != "" { // revoked during the handshake
+	if why := p.distrust(c); why != "" { // since the handshake began
 		return why
 	}
 	most := maxPeerConnections
@@ -86,7 +86,7 @@ func (p *Port) greeted(c *conn, ok bool) string {
 		return fmt.Sprintf("node %s has reached the limit of %d connections", c.peer, most)
 	}
 	p.peers[c.quotaKey()]++
-	c.counted = true
+	c.counted, c.trusted = true, true
 	return ""
 }
 

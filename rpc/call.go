@@ -66,7 +66,11 @@ const idleCaller = time.Minute
 // ErrOutcomeUnknown means that the request was sent and may have been executed. Any other local
 // error means that it was not sent.
 func (p *Port) Call(ctx context.Context, addr string, to sup.NodeName, method string, req, resp any) error {
-	return p.call(ctx, target{addr: addr, to: to}, method, req, resp)
+	t := target{addr: addr, to: to}
+	if f := p.intercept.Load(); f != nil && ClientOf(ctx) != nil {
+		return (*f)(ctx, to, func(ctx context.Context) error { return p.call(ctx, t, method, req, resp) })
+	}
+	return p.call(ctx, t, method, req, resp)
 }
 
 // CallNamesake is like a Call to this node, but dials addr. A copy or a replacement of the node may

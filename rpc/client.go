@@ -31,6 +31,13 @@ func ClientOf(ctx context.Context) *Client {
 	return c
 }
 
+// ClientInterceptor makes a Call whose context has a client. It decides what node to learns of that
+// client, by the context that it passes to call.
+type ClientInterceptor func(ctx context.Context, to sup.NodeName, call func(context.Context) error) error
+
+// InterceptClients sets the port's interceptor. Without one, every called node receives the client's token.
+func (p *Port) InterceptClients(f ClientInterceptor) { p.intercept.Store(&f) }
+
 // Caller describes the origin of a call that is being handled.
 type Caller struct {
 	Client *Client // nil if the node calls on its own behalf, or if Says is false

@@ -24,6 +24,7 @@ type conn struct {
 	accepted bool
 	tunnel   bool        // accepted, for a tunnel or as a relay
 	counted  bool        // counts toward its peer's quota; guarded by port.mu
+	trusted  bool        // its certificate has passed Port.distrust; guarded by port.mu
 	routed   atomic.Bool // a sync stream that may be in port.routes
 	once     sync.Once
 

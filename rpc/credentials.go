@@ -11,11 +11,13 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// credentials holds the current TLS identity. A reload affects only new connections.
+// credentials holds the current TLS identity.
 type credentials struct {
 	paths TLSFiles
 	files reload.Files
 	inUse atomic.Pointer[identity]
+
+	reloaded func() // if set, it is called after each reload
 }
 
 func openCredentials(f TLSFiles, node sup.NodeName, log hclog.Logger) (*credentials, error) {
@@ -23,10 +25,14 @@ func openCredentials(f TLSFiles, node sup.NodeName, log hclog.Logger) (*credenti
 	c.files = reload.Files{Name: "rpc.tls", Paths: []string{f.CA, f.Cert, f.Key}, Certificates: c.certificates, Log: log,
 		Read: func() error {
 			id, err := loadIdentity(f, node, time.Now())
-			if err == nil {
-				c.inUse.Store(id)
+			if err != nil {
+				return err
 			}
-			return err
+			c.inUse.Store(id)
+			if c.reloaded != nil {
+				c.reloaded()
+			}
+			return nil
 		}}
 	return c, c.files.Open()
 }

@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -211,5 +213,54 @@ func TestRenewedCertificateKeepsItsNamesAndKey(t *testing.T) {
 	}
 	if err := errors.Join(pair.Leaf.VerifyHostname("n1"), pair.Leaf.VerifyHostname("10.0.0.1"), pair.Leaf.VerifyHostname("n1.example.com")); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestConnectionsEndWhenTheirCAIsRemoved(t *testing.T) {
+	t.Parallel()
+	old, next := newCA(t), newCA(t)
+	own, outdated, current := issue(t, next, "n1"), issue(t, old, "n2"), issue(t, next, "n3")
+	oldPEM, err1 := os.ReadFile(outdated.CA)
+	nextPEM, err2 := os.ReadFile(own.CA)
+	expect.NoError(t, errors.Join(err1, err2))
+	for _, f := range []*rpc.TLSFiles{own, outdated, current} {
+		f.CA = f.Cert + ".ca"
+		expect.NoError(t, os.WriteFile(f.CA, slices.Concat(oldPEM, nextPEM), 0o600))
+	}
+	listen := func(name sup.NodeName, f *rpc.TLSFiles) *rpc.Port {
+		p := open(t, rpc.Config{Node: name, TLS: f})
+		p.OnTunnel(func(_ sup.NodeName, _ string, c net.Conn) { io.Copy(c, c) })
+		return p
+	}
+	dial := func(from, to *rpc.Port) (echoes func() bool) {
+		c, err := from.DialTunnel(t.Context(), to.Advertise(), to.Node(), "")
+		expect.NoError(t, err)
+		t.Cleanup(func() { c.Close() })
+		return func() bool {
+			c.Write([]byte{1})
+			_, err := c.Read(make([]byte, 1))
+			return err == nil
+		}
+	}
+	n1, n2, n3 := listen("n1", own), listen("n2", outdated), listen("n3", current)
+	inbound, outbound, keptIn, keptOut := dial(n2, n1), dial(n1, n2), dial(n3, n1), dial(n1, n3)
+	if !inbound() || !outbound() || !keptIn() || !keptOut() || n1.Trust().Digest != n3.Trust().Digest {
+		t.Fatal("the nodes do not trust each other at first")
+	}
+
+	expect.NoError(t, os.WriteFile(own.CA, oldPEM, 0o600)) // which has not signed its own certificate
+	n1.Reread()
+	expect.Error(t, n1.Trust().Stale, "is not signed by the CA")
+	expect.NoError(t, os.WriteFile(own.CA, nextPEM, 0o600))
+	n1.Reread()
+	if in, out := inbound(), outbound(); in || out || !keptIn() || !keptOut() {
+		t.Errorf("the connections of the old CA are open (in: %t, out: %t), or others were closed", in, out)
+	}
+	if trust := n1.Trust(); trust.Stale != nil || trust.Digest == n3.Trust().Digest {
+		t.Errorf("after the reload: %+v", trust)
+	}
+	n1.SetRevoked(map[sup.NodeName]time.Time{"n3": time.Now()})
+	if in, out := keptIn(), keptOut(); in || out {
+		t.Errorf("the connections of a revoked node are open (in: %t, out: %t)", in, out)
 	}
 }

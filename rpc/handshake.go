@@ -208,7 +208,7 @@ func (p *Port) acceptHandshake(c *conn) (greeting, bool) {
 // checkGreeting authenticates a greeting and returns the reply.
 func (p *Port) checkGreeting(c *conn, g greeting) reply {
 	p.mu.Lock()
-	cluster, cameFrom, leader, served, guarded, revoked, raft := p.cluster, p.cameFrom, p.leader, p.serves(g.Class), p.guarded, p.revocation(c), p.raft
+	cluster, cameFrom, leader, served, guarded, revoked, raft := p.cluster, p.cameFrom, p.leader, p.serves(g.Class), p.guarded, p.distrust(c), p.raft
 	p.mu.Unlock()
 	r := reply{From: p.cfg.Node, Version: p.cfg.Version, Reads: format.Version, Guarded: guarded, Parcels: p.parcels}
 	switch {
@@ -367,10 +367,11 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 		}
 	}
 	p.mu.Lock()
-	if why := p.revocation(c); why != "" {
+	if why := p.distrust(c); why != "" {
 		p.mu.Unlock()
 		return fmt.Errorf("node %s at %s: %s", to, addr, why)
 	}
+	c.trusted = true
 	g.Version, g.Cluster, g.From, g.To, g.Reads, g.Parcels = p.cfg.Version, p.cluster, p.cfg.Node, to, format.Version, p.parcels
 	p.mu.Unlock()
 	g.LeaseTTL, g.Detach = time.Duration(p.ttl.Load()), g.Class == classTunnel && c.direct()

@@ -87,6 +87,7 @@ type Port struct {
 	names     *hostDialer
 	lineage   atomic.Pointer[Lineage]
 	relaying  atomic.Pointer[Relaying]
+	intercept atomic.Pointer[ClientInterceptor]
 	ttl, rtt  atomic.Int64 // see SetTiming
 
 	ctx                      context.Context // ends with Close
@@ -158,7 +159,7 @@ func Open(cfg Config) (*Port, error) {
 		if err != nil {
 			return nil, err
 		}
-		p.tls = own
+		p.tls, own.reloaded = own, p.closeUntrusted
 	}
 	if cfg.Listener == nil {
 		if err := p.allowPlain("rpc.listen", cfg.Listen); err != nil {

@@ -1,7 +1,6 @@
 package rpc
 
 import (
-	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"time"
@@ -14,26 +13,8 @@ import (
 func (p *Port) SetRevoked(until map[sup.NodeName]time.Time) {
 	p.mu.Lock()
 	p.revoked = until
-	var over []*conn
-	for c := range p.conns {
-		if c.counted && p.revocation(c) != "" { // greeted checks connections that are still in their handshake
-			over = append(over, c)
-		}
-	}
 	p.mu.Unlock()
-	for _, c := range over {
-		c.Close()
-	}
-}
-
-// revocation returns the reason to reject the peer's certificate, or "". p.mu must be held and the
-// TLS handshake must be complete.
-func (p *Port) revocation(c *conn) string {
-	t, ok := c.Conn.(*tls.Conn)
-	if !ok || len(p.revoked) == 0 {
-		return ""
-	}
-	return revokedBy(p.revoked, t.ConnectionState().PeerCertificates[0])
+	p.closeUntrusted()
 }
 
 func revokedBy(until map[sup.NodeName]time.Time, cert *x509.Certificate) string {

@@ -22,6 +22,7 @@ type TLSFiles struct{ CA, Cert, Key string }
 type identity struct {
 	cert   tls.Certificate
 	roots  *x509.CertPool
+	trust  Trust
 	chains [][]*x509.Certificate // from its certificate to a CA
 	server *tls.Config
 }
@@ -85,7 +86,7 @@ func loadIdentity(f TLSFiles, node sup.NodeName, now time.Time) (*identity, erro
 	for _, c := range chain[1:] {
 		between.AddCert(c)
 	}
-	id := &identity{cert: pair, roots: roots}
+	id := &identity{cert: pair, roots: roots, trust: trustOf(cas)}
 	for _, use := range []struct {
 		usage x509.ExtKeyUsage
 		name  string

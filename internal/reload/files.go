@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -30,6 +31,8 @@ type Files struct {
 	wrong bool // the last reload failed
 	told  bool // the failure has been logged
 	due   notices
+
+	failure atomic.Pointer[error] // see Err
 }
 
 // Open reads the files for the first time.
@@ -59,6 +62,14 @@ func (f *Files) Run(ctx context.Context) {
 // Look checks the files now and logs any error, even if it was logged before.
 func (f *Files) Look() { f.poll(true) }
 
+// Err returns the reason why the previous contents of the files are still in use, or nil.
+func (f *Files) Err() error {
+	if err := f.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
 func (f *Files) poll(asked bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -73,12 +84,14 @@ func (f *Files) poll(asked bool) {
 		// A file may be partly written, so log only if the error persists until the next poll.
 		if asked || !changed && !f.told {
 			f.told = true
+			f.failure.Store(&err)
 			f.Log.Error(f.Name+" could not be reloaded; keeping the previous contents", "error", err)
 		}
 		f.wrong = true
 		return
 	}
 	f.wrong, f.told = false, false
+	f.failure.Store(nil)
 	f.Log.Info(f.Name + " reloaded")
 }
 
