@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"reflect"
 	"strconv"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/internal/redact"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -140,6 +142,7 @@ func register[I, O any](a *api, op huma.Operation, handle func(context.Context, 
 	if !given {
 		role = needed(op.Method)
 	}
+	policy, redacts := auditPolicyOf(op, role), role == Viewer && redact.Applies[O]()
 	op.Extensions = map[string]any{"x-supnode-role": role}
 	op.Security = []map[string][]string{{bearer: {}}, {}}
 	op.Metadata = map[string]any{ours: true}
@@ -151,9 +154,13 @@ func register[I, O any](a *api, op huma.Operation, handle func(context.Context, 
 		if err != nil {
 			return nil, problem{a.problem(ctx, op.Method, err)}
 		}
+		if redacts && out != nil && !a.isOperator(ctx) {
+			redact.Output(out)
+		}
 		return out, nil
 	})
 	to := routeOf(role, a.huma.OpenAPI(), op.Path, op.Method)
+	to.action, to.audit, to.response = op.OperationID, policy, reflect.TypeFor[O]()
 	to.own = op.OperationID == "status"
 	a.routes[op.Method+" "+op.Path] = to
 }
@@ -221,9 +228,6 @@ func (a *api) read(ctx context.Context, r Reading, q node.Query) (node.Answer, e
 	ans, err := a.node.Read(ctx, q)
 	if err != nil {
 		return ans, err
-	}
-	if (ans.Child != nil || len(ans.Children) > 0 || len(ans.Schedules) == 1) && !a.isOperator(ctx) {
-		ans.Discreet()
 	}
 	return ans, reserveResponse(ctx, ans)
 }

@@ -1,13 +1,14 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/danielgtaylor/huma/v2"
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
@@ -22,7 +23,30 @@ const (
 // maxLoggedPath bounds the logged length of a request's path, in bytes.
 const maxLoggedPath = 512
 
-// audit logs writes, by token name, and rejected requests.
+// audited is the operation metadata key for an auditPolicy. By default, changes and all operations that
+// need Admin are audited. A read that exports data must declare it.
+const audited = "audited"
+
+// auditPolicy says whose requests for an operation are logged.
+type auditPolicy int
+
+const (
+	auditNever  auditPolicy = iota
+	auditTokens             // for application traffic, such as messages to actors
+	auditAlways
+)
+
+func auditPolicyOf(op huma.Operation, role Role) auditPolicy {
+	if declared, ok := op.Metadata[audited].(auditPolicy); ok {
+		return declared
+	}
+	if role == Admin || role == Operator && op.Method != http.MethodGet {
+		return auditAlways
+	}
+	return auditNever
+}
+
+// audit logs audited operations and rejected requests.
 type audit struct {
 	log hclog.Logger
 
@@ -43,13 +67,48 @@ func admitted(r *http.Request, who *grant) *http.Request {
 // grantKey is the context key for a request's token.
 type grantKey struct{}
 
-// answered logs an attempted write.
-func (a *audit) answered(r *http.Request, who *grant, status int) {
-	if who == nil || needed(r.Method) == Viewer {
-		return
+// callerName names the client of a request in audit lines.
+func callerName(ctx context.Context) string {
+	if who, ok := ctx.Value(grantKey{}).(*grant); ok {
+		return who.Name
 	}
-	asked := r.URL.RequestURI()
-	a.log.Info("audit", "by", who.Name, "role", string(who.Role), "client", r.RemoteAddr, "method", r.Method, "path", asked[:min(len(asked), maxLoggedPath)], "status", cmp.Or(status, http.StatusOK))
+	if _, ok := ctx.Value(http.LocalAddrContextKey).(*net.UnixAddr); ok {
+		return "socket"
+	}
+	return "anonymous"
+}
+
+// objectKey is the context key of an *atomic.Value that holds the object of an audited request.
+type objectKey struct{}
+
+// auditObject adds an object that the path may not name to the request's audit line.
+func auditObject(ctx context.Context, name string) {
+	if object, ok := ctx.Value(objectKey{}).(*atomic.Value); ok && name != "" {
+		object.Store(name)
+	}
+}
+
+// begin prepares the audit line of a request, which the first call of log writes. That call must not
+// wait for the end of the response, because a console or a download can last for hours.
+func (a *audit) begin(r *http.Request, who *grant, to route) (_ *http.Request, log func(status int)) {
+	if to.audit == auditNever || to.audit == auditTokens && who == nil {
+		return r, func(int) {}
+	}
+	var object atomic.Value
+	var once sync.Once
+	return r.WithContext(context.WithValue(r.Context(), objectKey{}, &object)), func(status int) {
+		once.Do(func() {
+			kv, asked := []any{"by", callerName(r.Context())}, r.URL.RequestURI()
+			if who != nil {
+				kv = append(kv, "role", string(who.Role))
+			}
+			kv = append(kv, "client", r.RemoteAddr, "action", to.action)
+			if name, ok := object.Load().(string); ok {
+				kv = append(kv, "object", name[:min(len(name), maxLoggedPath)])
+			}
+			a.log.Info("audit", append(kv, "method", r.Method, "path", asked[:min(len(asked), maxLoggedPath)], "status", status)...)
+		})
+	}
 }
 
 // refused logs an authorization failure, rate-limited, with a count of the suppressed lines.

@@ -4,7 +4,9 @@ import (
 	"context"
 	"io"
 	"reflect"
+	"strings"
 
+	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -36,6 +38,21 @@ func (a adapter) otherLeader() (leader sup.NodeName) {
 		return ""
 	}
 	return leader
+}
+
+func (a adapter) Do(ctx context.Context, cmd fsm.Command, key string) (fsm.Outcome, error) {
+	auditCommand(ctx, cmd)
+	return a.Backend.Do(ctx, cmd, key)
+}
+
+func (a adapter) DoCommitted(ctx context.Context, cmd fsm.Command, key string) (fsm.Outcome, error) {
+	auditCommand(ctx, cmd)
+	return a.Backend.DoCommitted(ctx, cmd, key)
+}
+
+func auditCommand(ctx context.Context, cmd fsm.Command) {
+	k := cmd.Concerns()
+	auditObject(ctx, strings.TrimSuffix(string(k.Supervisor)+"/"+string(k.Child), "/"))
 }
 
 func (a adapter) Permit(ctx context.Context) error {

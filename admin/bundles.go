@@ -134,7 +134,7 @@ func (a *api) bundleRoutes() {
 	}))
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: one, OperationID: "download-bundle", Summary: "Download a bundle's archive", Tags: tags,
-		Metadata: map[string]any{needs: Operator}, Responses: refuses(asking, sup.CodeOlderNodes, sup.CodeNotRetained, sup.CodeNodeUnreachable),
+		Metadata: map[string]any{needs: Operator, audited: auditAlways}, Responses: refuses(asking, sup.CodeOlderNodes, sup.CodeNotRetained, sup.CodeNodeUnreachable),
 	}, withCapability(a, a.downloadBundle))
 	register(a, huma.Operation{
 		Method: http.MethodDelete, Path: one, OperationID: "delete-bundle", Summary: "Delete a bundle from every node", Tags: tags,

@@ -39,7 +39,7 @@ type checkpoint struct {
 func (a *api) checkpointRoutes() {
 	path, tags := "/v1/supervisors/{sup}/children/{child}/checkpoint", []string{"children"}
 	register(a, huma.Operation{
-		Method: http.MethodGet, Path: path, OperationID: "get-checkpoint", Summary: "Get a child's checkpoint", Tags: tags, Metadata: map[string]any{needs: Operator},
+		Method: http.MethodGet, Path: path, OperationID: "get-checkpoint", Summary: "Get a child's checkpoint", Tags: tags, Metadata: map[string]any{needs: Operator, audited: auditAlways},
 		Description: "Returns the bytes that the child saved; a Go behavior saves JSON. Returns 204 if there is no checkpoint.",
 		Responses:   refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound),
 	}, func(ctx context.Context, in *getChild) (*checkpoint, error) {

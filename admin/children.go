@@ -17,7 +17,7 @@ import (
 
 type childList struct {
 	Children []sup.ChildInfo `json:"children"`
-	Next     string          `json:"next" doc:"Pass as after to get the next page. Empty on the last page."`
+	Next     string          `json:"next" output:"none" doc:"Pass as after to get the next page. Empty on the last page."`
 }
 
 type listChildren struct {

@@ -41,7 +41,7 @@ func (a *api) execRoute() {
 			if err != nil {
 				return nil, err
 			}
-			return n.Console(ctx, in.key(), in.Body)
+			return n.Console(node.WithAsker(ctx, callerName(ctx)), in.key(), in.Body)
 		})
 	})
 }

@@ -128,12 +128,16 @@ func (a *api) stream(w http.ResponseWriter, r *http.Request) {
 		refuseStream(w, r, a.problem(ctx, http.MethodGet, err))
 		return
 	}
+	discreet := !a.isOperator(ctx)
 	beginStream(w)
 	out := eventStream{w: w, control: http.NewResponseController(w), patience: a.followers.patience}
 	if gap != nil {
 		err = out.writeGap(gap)
 	}
 	for err == nil {
+		if discreet {
+			ans.Discreet()
+		}
 		if err = out.write(ans.Events); err != nil {
 			break
 		}

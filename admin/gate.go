@@ -44,7 +44,7 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	began := time.Now()
 	r = g.restoreSlashes(r)
 	pattern := g.pattern(r)
-	out := &answer{ResponseWriter: w, node: g.node}
+	out := &answer{ResponseWriter: w, node: g.node, audit: func(int) {}}
 	defer func() { g.metrics.answered(pattern, out, time.Since(began)) }()
 	if !g.enter(r) {
 		writeProblem(out, &sup.Problem{Code: sup.CodeBusy, Bound: int64(cap(g.slots)),
@@ -71,8 +71,8 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeProblem(out, p)
 		return
 	}
-	r = admitted(r, who)
-	defer func() { g.audit.answered(r, who, out.code) }()
+	r, out.audit = g.audit.begin(admitted(r, who), who, g.routes[pattern])
+	defer out.audit(http.StatusOK) // if the handler wrote nothing
 	if pattern == "" {
 		g.refuse(out, r)
 		return
@@ -259,6 +259,7 @@ func (s *statusOnly) WriteHeader(status int)      { s.status = status }
 type answer struct {
 	http.ResponseWriter
 	node  adapter
+	audit func(status int)
 	begun bool
 	code  int // 0 until a response is written
 }
@@ -273,6 +274,7 @@ func (a *answer) begin() {
 func (a *answer) WriteHeader(status int) {
 	if !a.begun {
 		a.begun, a.code = true, status
+		a.audit(status)
 		if leader := a.node.otherLeader(); leader != "" {
 			a.Header().Set("X-Supnode-Leader", string(leader))
 		}
@@ -284,6 +286,7 @@ func (a *answer) WriteHeader(status int) {
 // Hijack implements http.Hijacker for protocol upgrades.
 func (a *answer) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	a.begun, a.code = true, http.StatusSwitchingProtocols
+	a.audit(a.code)
 	return http.NewResponseController(a.ResponseWriter).Hijack()
 }
 

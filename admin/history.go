@@ -96,7 +96,7 @@ func (a *api) historyRoutes() {
 		Summary: "Export a manifest",
 		Description: "The current specs include direct children that were added individually. If the replicas of " +
 			"a set differ, the set has the spec of one that matches the last revision.",
-		Responses: refuses(asking, missing, stopped, sup.CodeNotRetained, sup.CodeConflict), Metadata: map[string]any{needs: Operator},
+		Responses: refuses(asking, missing, stopped, sup.CodeNotRetained, sup.CodeConflict), Metadata: map[string]any{needs: Operator, audited: auditAlways},
 	}, a.exportManifest)
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: path + "/rollback", OperationID: "rollback-supervisor", Tags: tags,

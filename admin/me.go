@@ -11,7 +11,7 @@ import (
 // access describes a client's permissions.
 type access struct {
 	Role  Role   `json:"role" enum:"viewer,operator,admin" doc:"Each role includes the previous ones. x-supnode-role in /openapi.json gives the role that an operation requires."`
-	Token string `json:"token,omitempty" doc:"The token's name, if tokens are configured."`
+	Token string `json:"token,omitempty" output:"none" doc:"The token's name, if tokens are configured."`
 }
 
 func (a *api) meRoutes() {

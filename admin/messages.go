@@ -58,6 +58,7 @@ func (a *api) messageRoutes() {
 	tags := []string{"messages"}
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/call", OperationID: "call-child", Summary: "Call an actor child", Tags: tags,
+		Metadata:  map[string]any{audited: auditTokens},
 		Responses: refuses(delivering, stopped, sup.CodeCallTimeout),
 		Description: "Waits for the child to start and reply. A call is delivered at most once; after call_timeout or " +
 			"outcome_unknown it may or may not have been processed. Calls that share an Idempotency-Key are " +
@@ -67,6 +68,7 @@ func (a *api) messageRoutes() {
 	}, a.call)
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/cast", OperationID: "cast-to-child", Summary: "Cast to an actor child", Tags: tags,
+		Metadata:    map[string]any{audited: auditTokens},
 		Responses:   refuses(delivering, stopped),
 		Description: "Returns when the message is queued. Casts that share an Idempotency-Key queue one message.", DefaultStatus: http.StatusAccepted,
 	}, a.cast)

@@ -12,7 +12,7 @@ import (
 
 type nameList struct {
 	Names []sup.NameInfo `json:"names"`
-	Next  string         `json:"next" doc:"Pass as after to get the next page. Empty on the last page."`
+	Next  string         `json:"next" output:"none" doc:"Pass as after to get the next page. Empty on the last page."`
 }
 
 // OneName names a global name in a path.
@@ -91,6 +91,7 @@ func (a *api) nameRoutes() {
 func (a *api) namedMessageRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/names/{name}/call", OperationID: "call-name", Summary: "Call an actor by name", Tags: []string{"messages"},
+		Metadata:  map[string]any{audited: auditTokens},
 		Responses: refuses(delivering, stopped, sup.CodeCallTimeout, sup.CodeNameNotFound), Description: "Resolves the name, then calls that child.",
 	}, func(ctx context.Context, in *struct {
 		Writing
@@ -105,6 +106,7 @@ func (a *api) namedMessageRoutes() {
 	})
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/names/{name}/cast", OperationID: "cast-to-name", Summary: "Cast to an actor by name", Tags: []string{"messages"},
+		Metadata:  map[string]any{audited: auditTokens},
 		Responses: refuses(delivering, stopped, sup.CodeNameNotFound), Description: "Resolves the name, then casts to that child.", DefaultStatus: http.StatusAccepted,
 	}, func(ctx context.Context, in *struct {
 		Writing

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +20,9 @@ import (
 // rather than ignored: ?limt=10 would list everything.
 type route struct {
 	role     Role
+	action   string // the OperationID
+	audit    auditPolicy
+	response reflect.Type
 	query    []string // accepted parameters, sorted
 	text     []string // parameters that may be empty
 	keyed    bool     // it takes an Idempotency-Key

@@ -19,7 +19,7 @@ type listSchedules struct {
 
 type scheduleList struct {
 	Schedules []sup.ScheduleInfo `json:"schedules"`
-	Next      string             `json:"next,omitempty" doc:"Pass as after to get the next page. Omitted on the last page."`
+	Next      string             `json:"next,omitempty" output:"none" doc:"Pass as after to get the next page. Omitted on the last page."`
 }
 
 type controlSchedule struct {

@@ -14,7 +14,7 @@ import (
 
 type secretList struct {
 	Secrets []sup.SecretInfo `json:"secrets"`
-	Next    string           `json:"next,omitempty" doc:"Pass as after to get the next page. Omitted on the last page."`
+	Next    string           `json:"next,omitempty" output:"none" doc:"Pass as after to get the next page. Omitted on the last page."`
 }
 
 type changeSecret struct {

@@ -17,7 +17,7 @@ import (
 
 type supervisorList struct {
 	Supervisors []sup.Info `json:"supervisors"`
-	Next        string     `json:"next,omitempty" doc:"Pass as after to get the next page. Omitted on the last page."`
+	Next        string     `json:"next,omitempty" output:"none" doc:"Pass as after to get the next page. Omitted on the last page."`
 }
 
 type startSupervisor struct {

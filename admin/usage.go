@@ -40,11 +40,6 @@ func (a *api) usageRoutes() {
 			Supervisor: in.Supervisor, Child: in.Child, Node: in.Node, Sort: in.Sort, Limit: in.Limit, History: in.History,
 			HostsOnly: in.HostsOnly,
 		})
-		if !a.isOperator(ctx) { // the status is program output
-			for i := range usage.Commands {
-				usage.Commands[i].Status = ""
-			}
-		}
 		return &struct{ Body sup.Usage }{usage}, err
 	})
 }

@@ -17,8 +17,8 @@ type manifestSource struct {
 
 type parsedManifest struct {
 	Name sup.Name `json:"name" doc:"The supervisor's name."`
-	JSON string   `json:"json" doc:"The manifest as JSON text, for PUT /v1/supervisors/{sup}."`
-	YAML string   `json:"yaml" doc:"The manifest as YAML text, without comments."`
+	JSON string   `json:"json" output:"none" doc:"The manifest as JSON text, for PUT /v1/supervisors/{sup}."`
+	YAML string   `json:"yaml" output:"none" doc:"The manifest as YAML text, without comments."`
 }
 
 func (a *api) yamlRoutes() {

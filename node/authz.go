@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/redact"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -86,24 +87,7 @@ func (a adapter) AuthorizeStrictly(ctx context.Context, from sup.NodeName, needs
 }
 
 // Discreet redacts the fields that only operators may see.
-func (a *Answer) Discreet() {
-	for i := range a.Children {
-		a.Children[i].LastExit = a.Children[i].LastExit.Discreet()
-	}
-	if a.Place != nil && a.Place.Failure != "" {
-		a.Place.Failure = sup.ForOperators
-	}
-	if a.Child != nil {
-		a.Child.LastExit = a.Child.LastExit.Discreet()
-	}
-	for _, s := range a.Schedules {
-		for _, run := range s.Runs {
-			for i := range run.LoggedAttempts() {
-				run.LoggedAttempts()[i].Detail, run.LoggedAttempts()[i].Output = "", ""
-			}
-		}
-	}
-}
+func (a *Answer) Discreet() { redact.Output(a) }
 
 // version returns the format version of the replicated state.
 func (n *Node) version() int {

@@ -218,7 +218,7 @@ type Place struct {
 	// OnDemand means that a message activates the child if it is passive.
 	OnDemand bool `json:"on_demand,omitempty" since:"3"`
 	// Failure is the cause of the last exit, if it was a failure and the child is not running.
-	Failure string `json:"failure,omitempty" since:"4"`
+	Failure string `json:"failure,omitempty" output:"mask" since:"4"`
 }
 
 // String returns the status, with the reason if the child is pending or has failed.

@@ -23,9 +23,9 @@ import (
 type NodeProblem struct {
 	Node       sup.NodeName `json:"node,omitempty" cbor:"1,keyasint"`
 	Supervisor sup.Name     `json:"supervisor,omitempty" cbor:"5,keyasint,omitempty" doc:"The top-level supervisor that is affected."`
-	Kind       string       `json:"kind" cbor:"2,keyasint" doc:"A label of the metric supnode_problems, such as disk_full. Later releases may add kinds."`
+	Kind       string       `json:"kind" output:"none" cbor:"2,keyasint" doc:"A label of the metric supnode_problems, such as disk_full. Later releases may add kinds."`
 	Severity   string       `json:"severity" cbor:"3,keyasint" enum:"warning,critical"`
-	Detail     string       `json:"detail" cbor:"4,keyasint"`
+	Detail     string       `json:"detail" output:"none" cbor:"4,keyasint"`
 }
 
 const (

@@ -104,27 +104,27 @@ type Answer struct {
 // Status is a node's local view of the cluster (GET /v1/status).
 type Status struct {
 	Node         sup.NodeName `json:"node"`
-	Role         string       `json:"role"` // leader | follower | agent
+	Role         string       `json:"role" output:"none"` // leader | follower | agent
 	Leader       sup.NodeName `json:"leader"`
 	Term         uint64       `json:"term"`
 	CommitIndex  uint64       `json:"commit_index"`
 	AppliedIndex uint64       `json:"applied_index"`
 	Servers      []Server     `json:"servers"`
-	Version      string       `json:"version"`
-	Arch         string       `json:"arch,omitempty" doc:"The node's processor architecture, such as amd64 or arm64." since:"5"`
+	Version      string       `json:"version" output:"none"`
+	Arch         string       `json:"arch,omitempty" output:"none" doc:"The node's processor architecture, such as amd64 or arm64." since:"5"`
 	// Peers is the health of all servers as seen by this one. It is empty on agents.
 	Peers   []sup.ServerInfo `json:"peers"`
-	Apart   []string         `json:"apart,omitempty" doc:"Supervisors that differ from the node's config file, with the command that fixes the drift."`
-	Clocks  string           `json:"clocks,omitempty" doc:"On the leader, why there is no agreed time. No schedule fires meanwhile." since:"3"`
-	Bundles []string         `json:"bundles,omitempty" doc:"On a server, why it lacks bundles that the cluster lists." since:"4"`
-	Secrets string           `json:"secrets,omitempty" doc:"On a server, the keys in use that its key file lacks." since:"5"`
-	Hold    string           `json:"hold,omitempty" doc:"On a server, why no child starts after a recovery, and until when." since:"4"`
+	Apart   []string         `json:"apart,omitempty" output:"none" doc:"Supervisors that differ from the node's config file, with the command that fixes the drift."`
+	Clocks  string           `json:"clocks,omitempty" output:"none" doc:"On the leader, why there is no agreed time. No schedule fires meanwhile." since:"3"`
+	Bundles []string         `json:"bundles,omitempty" output:"none" doc:"On a server, why it lacks bundles that the cluster lists." since:"4"`
+	Secrets string           `json:"secrets,omitempty" output:"none" doc:"On a server, the keys in use that its key file lacks." since:"5"`
+	Hold    string           `json:"hold,omitempty" output:"none" doc:"On a server, why no child starts after a recovery, and until when." since:"4"`
 }
 
 // Server is a Raft voter.
 type Server struct {
 	Name sup.NodeName `json:"name"`
-	Addr string       `json:"addr"`
+	Addr string       `json:"addr" output:"none"`
 }
 
 // Ready is the result of the readiness checks (GET /readyz).

@@ -29,7 +29,7 @@ type BundleInfo struct {
 	Size       int64      `json:"size" doc:"Total size of the files, in bytes."`
 	Entries    int        `json:"entries" doc:"Number of files, directories and links."`
 	UploadedAt time.Time  `json:"uploaded_at" doc:"Time of the first upload, which is also the modification time of the files."`
-	Users      []string   `json:"users,omitempty" doc:"Up to 100 children, replica sets and templates that use the bundle."`
+	Users      []string   `json:"users,omitempty" output:"none" doc:"Up to 100 children, replica sets and templates that use the bundle."`
 	Servers    []NodeName `json:"servers,omitempty" doc:"Servers that are reachable and have the bundle."`
 	Unpacked   int        `json:"unpacked,omitempty" doc:"Number of nodes that have reported unpacking the bundle."`
 }

@@ -3,6 +3,7 @@ package supervisor
 import (
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // Hints that serve as the exit detail when a command unexpectedly exits with status 0.
@@ -65,6 +66,9 @@ func (e *Exit) Discreet() *Exit {
 	seen := *e
 	if seen.Output = ""; seen.Reason != ExitNodeDown && seen.Bare() != seen.Detail {
 		seen.Detail = ForOperators
+	}
+	if before, _, found := strings.Cut(seen.Detail, "panic: "); found { // of the node's process
+		seen.Detail = before + "panic: " + ForOperators
 	}
 	return &seen
 }

@@ -69,7 +69,7 @@ type ImageSource struct {
 // ImageInfo describes an image that is in use or is being pulled.
 type ImageInfo struct {
 	Image    Image        `json:"image"`
-	Users    []string     `json:"users,omitempty" doc:"Up to 100 children, replica sets and templates that use the image."`
+	Users    []string     `json:"users,omitempty" output:"none" doc:"Up to 100 children, replica sets and templates that use the image."`
 	Nodes    []NodeName   `json:"nodes,omitempty" doc:"Nodes that have the image."`
 	Pulling  []NodeName   `json:"pulling,omitempty" doc:"Nodes that are pulling the image."`
 	Failures []NodeReason `json:"failures,omitempty" doc:"Nodes whose last pull failed."`

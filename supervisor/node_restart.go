@@ -21,8 +21,8 @@ func (s RestartStatus) Finished() bool { return s == RestartDone || s == Restart
 type NodeRestart struct {
 	Attempt         uint64        `json:"attempt" doc:"Counts the restarts in place since the node's incarnation last changed."`
 	Status          RestartStatus `json:"status" enum:"moving_actors,executing,done,failed"`
-	Version         string        `json:"version,omitempty" doc:"Software version of the installed binary."`
-	Reason          string        `json:"reason,omitempty" doc:"Why the restart failed."`
+	Version         string        `json:"version,omitempty" output:"none" doc:"Software version of the installed binary."`
+	Reason          string        `json:"reason,omitempty" output:"none" doc:"Why the restart failed."`
 	GuardianVersion int           `json:"guardian_version,omitempty" doc:"Format version of the guardian, which keeps its binary until an ordinary restart."`
 }
 

@@ -71,7 +71,7 @@ const (
 // NodeReason explains why a node is not eligible for a child.
 type NodeReason struct {
 	Node   NodeName `json:"node" cbor:"1,keyasint"`
-	Reason string   `json:"reason" cbor:"2,keyasint"`
+	Reason string   `json:"reason" output:"none" cbor:"2,keyasint"`
 }
 
 // Problem is an error returned by the cluster. HTTP problem documents, CLI messages and Go errors

@@ -208,8 +208,8 @@ type Endpoint struct {
 	Child      ChildID           `json:"child"`
 	ReplicaOf  ChildID           `json:"replica_of,omitempty"`
 	Node       NodeName          `json:"node"`
-	Host       string            `json:"host" doc:"Host of the node's advertised address."`
+	Host       string            `json:"host" output:"none" doc:"Host of the node's advertised address."`
 	Port       int               `json:"port"`
 	Ready      bool              `json:"ready"`
-	Labels     map[string]string `json:"labels,omitempty"`
+	Labels     map[string]string `json:"labels,omitempty" output:"none"`
 }

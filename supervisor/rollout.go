@@ -65,7 +65,7 @@ type RolloutInfo struct {
 	Done      int           `json:"done" doc:"Number of those children that are finished."`
 	Skipped   int           `json:"skipped,omitempty" doc:"Number of those children that a restart skipped because they had stopped or no node was eligible."`
 	Current   []ChildID     `json:"current,omitempty" doc:"Children being replaced now; at most 16."`
-	Waiting   string        `json:"waiting,omitempty" doc:"Reason that the rollout cannot continue now." since:"4"`
+	Waiting   string        `json:"waiting,omitempty" output:"none" doc:"Reason that the rollout cannot continue now." since:"4"`
 	Failed    ChildID       `json:"failed_child,omitempty" doc:"Child that caused the rollout to fail."`
 	Code      Code          `json:"code,omitempty" doc:"Error code with which the rollout failed."`
 	StartedAt time.Time     `json:"started_at" doc:"Time at which the rollout began."`

@@ -148,15 +148,15 @@ const NoCertificateYet = "there is no certificate yet"
 
 // RouteInfo is the status of one host of a route.
 type RouteInfo struct {
-	URL        string     `json:"url" doc:"Has the port at which the responding node serves routes."`
+	URL        string     `json:"url" output:"none" doc:"Has the port at which the responding node serves routes."`
 	Supervisor Name       `json:"supervisor"`
 	Child      ChildID    `json:"child" doc:"The child or replica set."`
 	Ready      int        `json:"ready" doc:"Number of replicas that get requests."`
 	Expires    *time.Time `json:"expires,omitempty" doc:"End of the certificate's validity. Omitted if there is no certificate."`
-	Problems   []string   `json:"problems,omitempty" doc:"Trouble with the certificate, and live nodes that cannot listen."`
+	Problems   []string   `json:"problems,omitempty" output:"none" doc:"Trouble with the certificate, and live nodes that cannot listen."`
 
 	Requests int      `json:"requests,omitempty" doc:"Requests that ended within the last minute, on all nodes."`
 	Failed   int      `json:"failed,omitempty" doc:"Those of them that failed."`
 	Latency  Duration `json:"latency,omitempty" doc:"Their mean time until the response began."`
-	Failure  string   `json:"failure,omitempty" doc:"The cause, if most of the recent requests have failed."`
+	Failure  string   `json:"failure,omitempty" output:"none" doc:"The cause, if most of the recent requests have failed."`
 }

@@ -37,10 +37,10 @@ type Run struct {
 	EndedAt     *time.Time `json:"ended_at,omitempty"`
 	Attempts    int        `json:"attempts,omitempty"`
 	Node        NodeName   `json:"node,omitempty" doc:"Node of the last attempt."`
-	Exit        string     `json:"exit,omitempty" doc:"Exit status or signal of a failed run."`
+	Exit        string     `json:"exit,omitempty" output:"none" doc:"Exit status or signal of a failed run."`
 	Skipped     int        `json:"skipped,omitempty" doc:"Number of consecutive times that were skipped."`
 
-	Cause   string     `json:"cause,omitempty" doc:"Why the run did not start or was ended, if its attempts do not explain that." since:"4"`
+	Cause   string     `json:"cause,omitempty" output:"none" doc:"Why the run did not start or was ended, if its attempts do not explain that." since:"4"`
 	Through *time.Time `json:"through,omitempty" doc:"End of the period whose skipped or missed times this record covers." since:"4"`
 	// AttemptLog is a pointer so that Run stays comparable; see LoggedAttempts.
 	AttemptLog *[]RunAttempt `json:"attempt_log,omitempty" doc:"The attempts, oldest first. Omitted in lists." since:"4"`
@@ -61,9 +61,9 @@ type RunAttempt struct {
 	Node             NodeName   `json:"node"`
 	Incarnation      uint64     `json:"incarnation"`
 	EndedAt          *time.Time `json:"ended_at,omitempty"`
-	Cause            string     `json:"cause,omitempty" doc:"Why the attempt did not succeed, without any program output."`
-	Detail           string     `json:"detail,omitempty" doc:"The full error, if it says more than cause. Requires the operator role."`
-	Output           string     `json:"output,omitempty" doc:"Last output of the final attempt of a recent failure. Requires the operator role."`
+	Cause            string     `json:"cause,omitempty" output:"none" doc:"Why the attempt did not succeed, without any program output."`
+	Detail           string     `json:"detail,omitempty" output:"omit" doc:"The full error, if it says more than cause. Requires the operator role."`
+	Output           string     `json:"output,omitempty" output:"omit" doc:"Last output of the final attempt of a recent failure. Requires the operator role."`
 	BackgroundKilled bool       `json:"background_killed,omitempty" doc:"Processes that outlived the command were killed."`
 }
 
@@ -82,11 +82,11 @@ type ScheduleInfo struct {
 	LastRun     *Run       `json:"last_run,omitempty" doc:"The most recent run that has finished."`
 	LastSuccess *time.Time `json:"last_success,omitempty"`
 	Overdue     Duration   `json:"overdue,omitempty" doc:"How late the next success is. It is expected within the timeout, or an hour, of a scheduled time."`
-	Blocked     string     `json:"blocked,omitempty" doc:"Why no runs are being scheduled, such as clocks that disagree."`
+	Blocked     string     `json:"blocked,omitempty" output:"none" doc:"Why no runs are being scheduled, such as clocks that disagree."`
 	Runs        []Run      `json:"runs,omitempty" doc:"The active run and up to 50 records, newest first, including the last 20 failures. Omitted in lists."`
 
-	Failure string `json:"failure,omitempty" doc:"Why the last run did not succeed. Omitted if it did, was cancelled, or the schedule is paused." since:"4"`
-	Waiting string `json:"waiting,omitempty" doc:"Why the active run is not running: no node can take it, or a retry is delayed." since:"4"`
+	Failure string `json:"failure,omitempty" output:"none" doc:"Why the last run did not succeed. Omitted if it did, was cancelled, or the schedule is paused." since:"4"`
+	Waiting string `json:"waiting,omitempty" output:"none" doc:"Why the active run is not running: no node can take it, or a retry is delayed." since:"4"`
 }
 
 // ScheduleAction is an operation on a schedule.

@@ -27,14 +27,14 @@ func (SecretValue) MarshalJSON() ([]byte, error) { return []byte(`"[redacted]"`)
 
 // SecretInfo describes a secret without its value (docs/guides/secrets.md).
 type SecretInfo struct {
-	Name        string    `json:"name"`
+	Name        string    `json:"name" output:"none"`
 	Version     uint64    `json:"version" doc:"Number of the put that stored the current value."`
 	Previous    uint64    `json:"previous_version,omitempty" doc:"Version that a revert would restore, if any."`
 	UpdatedAt   time.Time `json:"updated_at" doc:"Time of the last put or revert."`
-	Key         string    `json:"key,omitempty" doc:"ID of the key that encrypts the value. Omitted if the value is not encrypted."`
-	PreviousKey string    `json:"previous_key,omitempty" doc:"ID of the key that encrypts the previous version, if any." since:"5"`
+	Key         string    `json:"key,omitempty" output:"none" doc:"ID of the key that encrypts the value. Omitted if the value is not encrypted."`
+	PreviousKey string    `json:"previous_key,omitempty" output:"none" doc:"ID of the key that encrypts the previous version, if any." since:"5"`
 	KeyMissing  bool      `json:"key_missing,omitempty" doc:"The responding server lacks the key. Children that use the secret cannot start while that server leads."`
-	Users       []string  `json:"users,omitempty" doc:"Up to 100 children, replica sets and templates (SUP/*) that name the secret."`
+	Users       []string  `json:"users,omitempty" output:"none" doc:"Up to 100 children, replica sets and templates (SUP/*) that name the secret."`
 	Supervisors []Name    `json:"supervisors,omitempty" doc:"Top-level supervisors of all users. Omitted in lists."`
 }
 

@@ -4,5 +4,5 @@ package supervisor
 type Staying struct {
 	Supervisor Name    `json:"supervisor"`
 	Child      ChildID `json:"child"`
-	Reason     string  `json:"reason"`
+	Reason     string  `json:"reason" output:"none"`
 }

@@ -81,7 +81,7 @@ type CommandUsage struct {
 	UsageSample
 	CPUSeconds    float64       `json:"cpu_seconds" doc:"CPU time used by this incarnation."`
 	Processes     int           `json:"processes"`
-	Status        string        `json:"status,omitempty" doc:"The last STATUS sent through sd_notify. Requires the operator role."`
+	Status        string        `json:"status,omitempty" output:"omit" doc:"The last STATUS sent through sd_notify. Requires the operator role."`
 	OutsideLimits int           `json:"outside_limits,omitempty" since:"4" doc:"Processes that have left the command's cgroup, so that its limits do not cover them."`
 	History       []UsageSample `json:"history,omitempty" doc:"Up to 120 samples of this incarnation, oldest first."`
 }
@@ -92,7 +92,7 @@ type NodeUsage struct {
 	Commands    int        `json:"commands"`
 	CPU         float64    `json:"cpu" doc:"Cores in use."`
 	MemoryBytes int64      `json:"memory_bytes"`
-	Error       string     `json:"error,omitempty" doc:"Why this node's commands are missing from the result."`
+	Error       string     `json:"error,omitempty" output:"none" doc:"Why this node's commands are missing from the result."`
 	Host        *HostUsage `json:"host,omitempty" doc:"Omitted for a node of an earlier release or without /proc." since:"5,optional"`
 }
 

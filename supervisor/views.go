@@ -33,7 +33,7 @@ type Info struct {
 	Name                Name             `json:"name"`
 	Strategy            Strategy         `json:"strategy"`
 	Status              Status           `json:"status"`
-	Reason              string           `json:"reason,omitempty" doc:"Reason the supervisor stopped."`
+	Reason              string           `json:"reason,omitempty" output:"none" doc:"Reason the supervisor stopped."`
 	Selector            *Selector        `json:"selector"`
 	Intensity           Intensity        `json:"restart_intensity"`
 	StopOrder           StopOrder        `json:"stop_order,omitempty" since:"2"`
@@ -49,10 +49,10 @@ type Info struct {
 	StartedAt           time.Time        `json:"started_at"`
 	UptimeMS            int64            `json:"uptime_ms"`
 	CreatedIndex        uint64           `json:"created_index" doc:"Index of the log entry that created the supervisor."`
-	Warnings            []string         `json:"warnings,omitempty" doc:"Manifest settings that may not work as intended. Present only in the response to a start."`
+	Warnings            []string         `json:"warnings,omitempty" output:"none" doc:"Manifest settings that may not work as intended. Present only in the response to a start."`
 	ChildTemplate       *ChildSpec       `json:"child_template,omitempty"` // of simple_one_for_one (S34)
 	MaxChildren         int              `json:"max_children,omitempty"`
-	Spread              string           `json:"spread,omitempty"`
+	Spread              string           `json:"spread,omitempty" output:"none"`
 	Rollout             *RolloutInfo     `json:"rollout,omitempty" doc:"Current or most recent rollout." since:"3"`
 	MixedVersions       bool             `json:"mixed_versions,omitempty" doc:"An apply that did not succeed has left children that differ from the last revision. Counts and manual changes are ignored." since:"4"`
 }
@@ -84,13 +84,13 @@ func (s Spec) Shown() Info {
 // Exit describes how an incarnation exited.
 type Exit struct {
 	Reason ExitReason `json:"reason"`
-	Detail string     `json:"detail,omitempty"`
+	Detail string     `json:"detail,omitempty" output:"exit"`
 	At     time.Time  `json:"at"`
-	Output string     `json:"output,omitempty" doc:"Last output of a command that exited on its own. Requires the operator role." since:"2"`
+	Output string     `json:"output,omitempty" output:"omit" doc:"Last output of a command that exited on its own. Requires the operator role." since:"2"`
 	// BeforeChange distinguishes an exit under a previous spec from one under the current spec.
 	BeforeChange bool `json:"before_change,omitempty" doc:"The child's spec has changed since this exit." since:"2"`
 	// Cause is empty if Reason explains the exit, and for exits from before cluster version 5.
-	Cause string `json:"cause,omitempty" doc:"Why it exited, without any program output." since:"5"`
+	Cause string `json:"cause,omitempty" output:"none" doc:"Why it exited, without any program output." since:"5"`
 	// ExitStatus is 0 if the node ended the command by force, or if Cause is empty.
 	ExitStatus int `json:"exit_status,omitempty" doc:"A command's exit status, or 128 plus the number of the signal that ended it." since:"5"`
 }
@@ -108,7 +108,7 @@ type ChildInfo struct {
 	InitTimeout     Duration          `json:"init_timeout,omitempty" since:"2"`
 	Significant     bool              `json:"significant"`
 	Status          Status            `json:"status"`
-	PendingReason   string            `json:"pending_reason,omitempty" doc:"Why the child waits: no node can take it, it starts after another child, or its start needs a download, a key or its ready condition."`
+	PendingReason   string            `json:"pending_reason,omitempty" output:"none" doc:"Why the child waits: no node can take it, it starts after another child, or its start needs a download, a key or its ready condition."`
 	Node            NodeName          `json:"node,omitempty" doc:"Node the child is assigned to."`
 	PID             int               `json:"pid,omitempty" doc:"PID of a running command's main process." since:"2"`
 	Incarnation     uint64            `json:"incarnation,omitempty" doc:"Fencing token, which increases with every start."`
@@ -117,7 +117,7 @@ type ChildInfo struct {
 	StartedAt       *time.Time        `json:"started_at,omitempty"`
 	LastExit        *Exit             `json:"last_exit,omitempty"`
 	Hanging         bool              `json:"hanging,omitempty" doc:"The child was stopped, but its code has not returned."`
-	Unready         string            `json:"unready,omitempty" doc:"Why a running command fails ready.recheck. It is out of rotation while this is set." since:"4"`
+	Unready         string            `json:"unready,omitempty" output:"mask" doc:"Why a running command fails ready.recheck. It is out of rotation while this is set." since:"4"`
 	Backoff         *Backoff          `json:"backoff,omitempty"`
 	RetryAt         *time.Time        `json:"retry_at,omitempty" doc:"Time of the next start attempt while in backoff, provided the cluster has a leader."`
 	Require         map[string]string `json:"require,omitempty"`
@@ -175,7 +175,7 @@ func (c ChildSpec) Shown() ChildInfo {
 
 // NameInfo is a global name and the child that has it (S43).
 type NameInfo struct {
-	Name       string   `json:"name"`
+	Name       string   `json:"name" output:"none"`
 	Supervisor Name     `json:"supervisor" doc:"Supervisor of the child that holds the name."`
 	Child      ChildID  `json:"child"`
 	Status     Status   `json:"status,omitempty" doc:"Status of the child. Omitted while its tree is being recreated."`
@@ -239,15 +239,15 @@ type Event struct {
 	ToNode           NodeName  `json:"to_node,omitempty" doc:"New node, for child_migrated." cbor:"9,keyasint,omitempty"`
 	Incarnation      uint64    `json:"incarnation,omitempty" doc:"Fencing token of the child's incarnation." cbor:"10,keyasint,omitempty"`
 	Attempt          uint64    `json:"attempt,omitempty" doc:"The child's restart_count, for child_restarted." cbor:"11,keyasint,omitempty"`
-	Reason           string    `json:"reason,omitempty" doc:"Cause of the event." cbor:"12,keyasint,omitempty"`
+	Reason           string    `json:"reason,omitempty" output:"panic" doc:"Cause of the event." cbor:"12,keyasint,omitempty"`
 	AffectedChildren []Key     `json:"affected_children,omitempty" doc:"Children that ran on the node, for node_failure_detected." cbor:"13,keyasint,omitempty"`
 	Leader           NodeName  `json:"leader,omitempty" doc:"New leader, for leader_changed." cbor:"14,keyasint,omitempty"`
 	Term             uint64    `json:"term,omitempty" doc:"Raft term, for leader_changed." cbor:"15,keyasint,omitempty"`
 	MaxRestarts      *int      `json:"max_restarts,omitempty" doc:"Restart limit, for restart_intensity_exceeded." cbor:"16,keyasint,omitempty"`
 	Within           *Duration `json:"within,omitempty" doc:"Restart window, for restart_intensity_exceeded." cbor:"17,keyasint,omitempty"`
-	Exit             string    `json:"exit,omitempty" doc:"Exit status or signal, such as exit status 78, for child_stopped." cbor:"19,keyasint,omitempty" since:"2"`
-	Cause            string    `json:"cause,omitempty" doc:"Why the child exited, for child_stopped, such as a failed probe or a move. Never contains program output." cbor:"160,keyasint,omitempty" since:"3"`
-	By               string    `json:"by,omitempty" doc:"Name of the token that made the request described in reason." cbor:"18,keyasint,omitempty" since:"2"`
+	Exit             string    `json:"exit,omitempty" output:"none" doc:"Exit status or signal, such as exit status 78, for child_stopped." cbor:"19,keyasint,omitempty" since:"2"`
+	Cause            string    `json:"cause,omitempty" output:"none" doc:"Why the child exited, for child_stopped, such as a failed probe or a move. Never contains program output." cbor:"160,keyasint,omitempty" since:"3"`
+	By               string    `json:"by,omitempty" output:"none" doc:"Name of the token that made the request described in reason." cbor:"18,keyasint,omitempty" since:"2"`
 
 	Run         uint64     `json:"run,omitempty" doc:"ID of the run of a scheduled child." cbor:"170,keyasint,omitempty" since:"3"`
 	ScheduledAt *time.Time `json:"scheduled_at,omitempty" doc:"Scheduled time of the run." cbor:"171,keyasint,omitempty" since:"3"`
@@ -256,25 +256,25 @@ type Event struct {
 // ServerInfo describes a Raft server. A joining server replicates the log but does not vote.
 type ServerInfo struct {
 	Name    NodeName  `json:"name"`
-	Addr    string    `json:"addr" doc:"Address that is tried first."`
-	ID      string    `json:"id" doc:"Raft server ID: the name and the UUID of the data_dir. Servers created by the first release use only the name."`
+	Addr    string    `json:"addr" output:"none" doc:"Address that is tried first."`
+	ID      string    `json:"id" output:"none" doc:"Raft server ID: the name and the UUID of the data_dir. Servers created by the first release use only the name."`
 	Role    string    `json:"role" enum:"leader,follower,joining"`
 	Up      bool      `json:"up" doc:"The server responds, and its log is at most one second behind."`
-	Why     string    `json:"why,omitempty" doc:"Reason the server is not up or not yet a voter."`
+	Why     string    `json:"why,omitempty" output:"none" doc:"Reason the server is not up or not yet a voter."`
 	Since   time.Time `json:"since" doc:"Time at which the responding node last saw the value of up change."`
 	Behind  uint64    `json:"behind" doc:"Number of log entries the server was missing at last contact."`
-	Version string    `json:"version" doc:"Software version at last contact."`
+	Version string    `json:"version" output:"none" doc:"Software version at last contact."`
 }
 
 // ClusterInfo holds the cluster's identity, version and settings.
 type ClusterInfo struct {
-	ID                string       `json:"id" doc:"UUID of the cluster."`
+	ID                string       `json:"id" output:"none" doc:"UUID of the cluster."`
 	Version           int          `json:"version" doc:"Format version in use. POST /v1/cluster/upgrade raises it."`
 	Latest            int          `json:"latest_version" doc:"Latest format version that the responding node supports."`
 	Older             []NodeReason `json:"older_nodes" doc:"Nodes that do not support latest_version and therefore block an upgrade."`
 	HeartbeatInterval Duration     `json:"heartbeat_interval"`
 	LeaseTTL          Duration     `json:"lease_ttl"`
-	FastFailover      string       `json:"fast_failover"`
+	FastFailover      string       `json:"fast_failover" output:"none"`
 	EventHistory      int64        `json:"event_history" doc:"Size limit of the event history, in bytes."`
 	RetainedBytes     int64        `json:"retained_bytes,omitempty" doc:"Size limit of old revisions and the data of stopped supervisors, in bytes." since:"3"`
 	RetainedInUse     int64        `json:"retained_in_use,omitempty" doc:"Bytes that count towards retained_bytes now." since:"3"`
@@ -291,11 +291,11 @@ type Revoked struct {
 // NodeInfo describes a cluster member.
 type NodeInfo struct {
 	Name           NodeName          `json:"name"`
-	Addr           string            `json:"addr" doc:"Address of the node port."`
-	Status         string            `json:"status"` // up | down | draining | left
-	Role           string            `json:"role"`   // leader | follower | agent
-	Tags           map[string]string `json:"tags"`
-	Behaviors      []string          `json:"behaviors"`
+	Addr           string            `json:"addr" output:"none" doc:"Address of the node port."`
+	Status         string            `json:"status" output:"none"` // up | down | draining | left
+	Role           string            `json:"role" output:"none"`   // leader | follower | agent
+	Tags           map[string]string `json:"tags" output:"none"`
+	Behaviors      []string          `json:"behaviors" output:"none"`
 	ChildCount     int               `json:"child_count" doc:"Number of children on the node."`
 	PerNodeCount   int               `json:"per_node_count,omitempty" doc:"On a drained node, the number of those children that stay because they have per_node." since:"4"`
 	LeaseExpiresIn *Duration         `json:"lease_expires_in" doc:"Remaining lease time according to the leader, or null if unknown."`
@@ -307,6 +307,6 @@ type NodeInfo struct {
 	Staying     []Staying  `json:"staying,omitempty"`
 	Orphans     []Orphan   `json:"orphans,omitempty" doc:"Commands that were given up after replace_after and may still be running on the node (the first 100)." since:"3"`
 	Since       *time.Time `json:"since,omitempty" doc:"Time of the last status change." since:"2"`
-	Admin       string     `json:"admin,omitempty" doc:"Address of the admin API." since:"2"`
+	Admin       string     `json:"admin,omitempty" output:"none" doc:"Address of the admin API." since:"2"`
 	Incarnation uint64     `json:"incarnation" doc:"Session number, which increases with every registration."`
 }

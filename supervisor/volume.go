@@ -44,20 +44,20 @@ type VolumeInfo struct {
 	Supervisor Name         `json:"supervisor" doc:"The top-level supervisor to which the name belongs."`
 	Name       ChildID      `json:"name"`
 	Node       NodeName     `json:"node,omitempty" doc:"The node that holds the bound copy. It is absent until the first user starts."`
-	Copy       string       `json:"copy,omitempty" doc:"The ID of the bound copy, on which users start."`
+	Copy       string       `json:"copy,omitempty" output:"none" doc:"The ID of the bound copy, on which users start."`
 	Version    uint64       `json:"version,omitempty" doc:"Increases when a user starts or the binding changes."`
 	Copies     []VolumeCopy `json:"copies,omitempty" doc:"The copies on the nodes that answered."`
-	Users      []string     `json:"users,omitempty" doc:"Up to 100 children that use the volume."`
+	Users      []string     `json:"users,omitempty" output:"none" doc:"Up to 100 children that use the volume."`
 	InUse      bool         `json:"in_use,omitempty" doc:"A user is placed on a node, so it may be running."`
-	Problem    string       `json:"problem,omitempty" doc:"The reason why no user can start."`
+	Problem    string       `json:"problem,omitempty" output:"none" doc:"The reason why no user can start."`
 }
 
 // VolumeCopy is a directory that holds the data of a volume, or once did.
 type VolumeCopy struct {
-	ID    string    `json:"id"`
+	ID    string    `json:"id" output:"none"`
 	Node  NodeName  `json:"node"`
 	State CopyState `json:"state" enum:"staged,active,retired" doc:"A staged copy is incomplete or not yet bound. A retired copy was replaced."`
-	Path  string    `json:"path" doc:"The directory on the node."`
+	Path  string    `json:"path" output:"none" doc:"The directory on the node."`
 }
 
 // CopyState is the state of a VolumeCopy.

@@ -50,7 +50,7 @@ var layers = [][]string{
 	{"client"},
 	{"internal/httpclient", "internal/msgrelay", "internal/yamlfile"},
 	{"internal/privatenet"},
-	{"internal/bundle", "internal/envfile", "internal/inplace", "internal/mux", "internal/podman", "internal/warning"},
+	{"internal/bundle", "internal/envfile", "internal/inplace", "internal/mux", "internal/podman", "internal/redact", "internal/warning"},
 	{"actor"},
 	{"supervisor", "internal/alarm"},
 	{"actor/ref", "actor/internal", "format", "internal"},
