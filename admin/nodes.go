@@ -72,18 +72,19 @@ func (a *api) nodeRoutes() {
 	}
 	register(a, huma.Operation{
 		Method: http.MethodDelete, Path: "/v1/nodes/{node}", OperationID: "remove-node", Responses: refuses(changing, sup.CodeNodeNotFound, sup.CodeNodeInUse), Summary: "Remove an agent that is down or has left", Tags: []string{"nodes"},
-		Description:   "Frees the node's name. Fails with node_in_use for servers and for nodes that are up or draining.",
+		Description:   "Frees the node's name. Fails with node_in_use for servers, for nodes that are up or draining, and for nodes with volumes unless with_volumes is set.",
 		DefaultStatus: http.StatusNoContent, Metadata: map[string]any{needs: Admin},
 	}, func(ctx context.Context, in *struct {
 		Writing
-		Node   sup.NodeName `path:"node"`
-		Revoke bool         `query:"revoke" doc:"Revoke the node's certificates, even if the node is already removed."`
+		Node        sup.NodeName `path:"node"`
+		Revoke      bool         `query:"revoke" doc:"Revoke the node's certificates, even if the node is already removed."`
+		WithVolumes bool         `query:"with_volumes" doc:"Remove the node even if it has the only current copy of a volume."`
 	}) (*struct{}, error) {
 		ctx, err := in.apply(ctx)
 		if err != nil {
 			return nil, err
 		}
-		_, err = a.node.Do(ctx, fsm.Command{ForgetNode: &fsm.ForgetNode{Node: in.Node, Revoke: in.Revoke}}, in.IdempotencyKey)
+		_, err = a.node.Do(ctx, fsm.Command{ForgetNode: &fsm.ForgetNode{Node: in.Node, Revoke: in.Revoke, WithVolumes: in.WithVolumes}}, in.IdempotencyKey)
 		return nil, err
 	})
 	register(a, huma.Operation{

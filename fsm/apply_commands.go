@@ -32,6 +32,7 @@ var commandKinds = byPayload(
 	systemCommand((*txn).listBundle),
 	systemCommand((*txn).unlistBundles),
 	systemCommand((*txn).openVolumes),
+	systemCommand((*txn).recordVolumeUse),
 	newCommandKind((*txn).stage),
 
 	startingCommand((*txn).startSupervisor, (*State).intentOfStart, func(c *StartSupervisor) summary {

@@ -52,7 +52,7 @@ func onNode(weight int, generate func(*scenario, *Node) *Command) action {
 			return generate(g, n)
 		}
 		if g.oneIn(6) {
-			return g.request(Command{ForgetNode: &ForgetNode{Node: name, Revoke: g.oneIn(2)}})
+			return g.request(Command{ForgetNode: &ForgetNode{Node: name, Revoke: g.oneIn(2), WithVolumes: g.s.index%2 == 0}})
 		}
 		return g.join(name)
 	}}

@@ -28,6 +28,14 @@ var _ = addFeature(combinedFeature{
 			}
 			return g.request(Command{BindVolume: &BindVolume{v}})
 		}},
+		{1, func(g *scenario) *Command {
+			if !g.s.has(feature.VolumeUse) {
+				return applyWithVolumes(g)
+			}
+			v := oneOf(g, g.replica, g.s).Volume(VolumeKey(appName, sup.ChildID(oneOf(g, scenarioVolumes...))))
+			v.Used = oneOf[int64](g, 1, 2, 3)
+			return &Command{RecordVolumeUse: &RecordVolumeUse{[]Volume{v}}}
+		}},
 	},
 	childOptions: []func(*scenario, *sup.ChildSpec){giveVolumes, giveVolumes, giveVolumes},
 	progress: func(g *scenario) *Command {
@@ -106,6 +114,11 @@ func volumesKeepTheirData(g *scenario, e Entry) func(Applied) {
 		for k, want := range current {
 			if v := g.s.Volume(k); v.Copy != want.Copy {
 				g.Fatalf("volume %s is bound to %q, not %q", k, v.Copy, want.Copy)
+			}
+		}
+		for _, was := range before {
+			if v := g.s.Volume(was.Key); v.Copy != "" && v.Copy == was.Copy && v.Node == was.Node && v.Used < was.Used {
+				g.Fatalf("the last use of volume %s went back from %d to %d", v.Key, was.Used, v.Used)
 			}
 		}
 		for _, u := range g.s.VolumeUsers(appName) {

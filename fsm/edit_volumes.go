@@ -1,9 +1,11 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -59,9 +61,36 @@ func (tx *txn) bindVolume(c *BindVolume) Result {
 		}
 	}
 	next.Retired = next.Retired[max(0, len(next.Retired)-maxRetired):]
+	next.Used, next.RetiredAt = 0, nil
+	if v.Copy == next.Copy && v.Node == next.Node {
+		next.Used = v.Used
+	}
+	if len(next.Retired) > 0 && tx.has(feature.VolumeUse) {
+		next.RetiredAt = map[string]uint64{}
+		for _, id := range next.Retired {
+			next.RetiredAt[id] = tx.volumeVersion()
+			if id != v.Copy && slices.Contains(v.Retired, id) {
+				next.RetiredAt[id] = cmp.Or(v.RetiredAt[id], v.Version)
+			}
+		}
+	}
 	tx.storeVolume(next)
 	return done(v.Key.Supervisor, "")
 }
+
+func (tx *txn) recordVolumeUse(c *RecordVolumeUse) Result {
+	tx.volumes = slices.Clone(tx.volumes)
+	for _, used := range c.Volumes {
+		i, exists := slices.BinarySearchFunc(tx.volumes, used.Key, compareVolume)
+		if v := tx.Volume(used.Key); exists && v.Copy != "" && v.Copy == used.Copy && v.Node == used.Node && v.Used < used.Used {
+			v.Used = used.Used
+			tx.volumes[i] = &v
+		}
+	}
+	return Result{Status: OK}
+}
+
+func (tx *txn) volumeVersion() uint64 { return sup.Incarnation{Gen: tx.gen, Index: tx.index}.Token() }
 
 // makeRoomForVolumes drops the records of unbound names if the new ones would exceed MaxBindings.
 func (tx *txn) makeRoomForVolumes(volumes ...Volume) *sup.Problem {
@@ -89,7 +118,7 @@ func (tx *txn) storeVolume(v Volume) {
 	if old := tx.Volume(v.Key); old.Node != v.Node && len(tx.members) > 0 {
 		tx.noteNode(tx.members[0].node.Name) // any node makes the leader look at the waiting children again
 	}
-	v.Version = sup.Incarnation{Gen: tx.gen, Index: tx.index}.Token()
+	v.Version = tx.volumeVersion()
 	i, exists := slices.BinarySearchFunc(tx.volumes, v.Key, compareVolume)
 	if tx.volumes = slices.Clone(tx.volumes); exists {
 		tx.volumes[i] = &v

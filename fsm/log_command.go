@@ -95,6 +95,8 @@ type Command struct {
 	OpenVolumes *OpenVolumes `cbor:"560,keyasint,omitempty" since:"5"`
 	BindVolume  *BindVolume  `json:"volumes" cbor:"561,keyasint,omitempty" since:"5"`
 
+	RecordVolumeUse *RecordVolumeUse `cbor:"620,keyasint,omitempty" since:"6"`
+
 	PutSecret    *PutSecret    `json:"secrets put" cbor:"210,keyasint,omitempty" since:"4"`
 	RevertSecret *RevertSecret `json:"secrets revert" cbor:"211,keyasint,omitempty" since:"4"`
 	DeleteSecret *DeleteSecret `json:"secrets rm" cbor:"212,keyasint,omitempty" since:"4"`
@@ -215,6 +217,8 @@ type ForgetNode struct {
 	// Revoke makes all nodes reject the node's existing certificates, even if it was already
 	// removed.
 	Revoke bool `json:"revoke" cbor:"2,keyasint,omitempty" since:"2"`
+	// WithVolumes confirms the removal of a node to which volumes are bound. They stay bound to its name.
+	WithVolumes bool `cbor:"620,keyasint,omitempty" since:"6,optional"`
 }
 
 // Rebalance moves children to even out the load. Max is the requested limit, or 0 for MaxMoves.

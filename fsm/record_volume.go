@@ -27,6 +27,12 @@ type Volume struct {
 	// Version increases when a user is about to start or the binding changes. It is 0 for a name that
 	// has no record.
 	Version uint64 `cbor:"5,keyasint,omitempty"`
+	// Used is the last use that the bound copy has recorded on its disk, in Unix ns. Files that record an
+	// earlier one are out of date. The disk is written first, so it may be ahead but never behind.
+	Used int64 `cbor:"620,keyasint,omitempty" since:"6"`
+	// RetiredAt has the Version at which each copy in Retired was retired. A copy that was bound at a later
+	// version outdates this record, which must then come from a backup.
+	RetiredAt map[string]uint64 `cbor:"621,keyasint,omitempty" since:"6"`
 }
 
 // OpenVolumes permits an incarnation to start on the given copies. A name that is unbound, and still
@@ -43,6 +49,11 @@ type OpenVolumes struct {
 // while a user is placed.
 type BindVolume struct {
 	Volume Volume `cbor:"1,keyasint"`
+}
+
+// RecordVolumeUse raises Used for each volume that is still bound to the given copy. It keeps their versions.
+type RecordVolumeUse struct {
+	Volumes []Volume `cbor:"1,keyasint"`
 }
 
 // VolumeKey returns the key of a volume that a child of supervisor n names.

@@ -33,6 +33,9 @@ func (tx *txn) revoke(n sup.NodeName) bool {
 func (tx *txn) forgetNode(c *ForgetNode) Result {
 	i, known := tx.memberAt(c.Node)
 	if !known && tx.has(feature.Volumes) && tx.WasServer(c.Node) && !c.Revoke { // see MayHideVolumes
+		if p := tx.protectVolumes(c); p != nil {
+			return refused(p)
+		}
 		tx.forgetLostServers(func(n sup.NodeName) bool { return n == c.Node })
 		return Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
 	}
@@ -60,6 +63,9 @@ func (tx *txn) forgetNode(c *ForgetNode) Result {
 	case tx.NeedsRelease(c.Node):
 		return refused(ReleaseRequired(c.Node))
 	}
+	if p := tx.protectVolumes(c); p != nil {
+		return refused(p)
+	}
 	if c.Revoke && !tx.revoke(c.Node) {
 		return refused(tx.quota("", "", "nodes with revoked certificates", MaxNodes))
 	}
@@ -80,6 +86,20 @@ func (tx *txn) forgetNode(c *ForgetNode) Result {
 	tx.reviewPerNodeSets(c.Node)
 	tx.noteNode(c.Node)
 	return Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
+}
+
+// protectVolumes refuses the unconfirmed removal of a node that has the current copy of a volume.
+func (tx *txn) protectVolumes(c *ForgetNode) *sup.Problem {
+	const maxNamed = 10
+	names := tx.VolumesOn(c.Node)
+	if len(names) == 0 || c.WithVolumes || !tx.has(feature.VolumeRemovalGuard) {
+		return nil
+	}
+	if len(names) > maxNamed {
+		names = append(names[:maxNamed], fmt.Sprintf("and %d more", len(names)-maxNamed))
+	}
+	return nodeInUse(c.Node, fmt.Sprintf("it has the only current copy of these volumes: %s; start it and run `supnode volumes move`, "+
+		"or add --yes to remove it anyway", strings.Join(names, ", ")))
 }
 
 // clearForgotten deletes the record of a removed node when its name registers again.

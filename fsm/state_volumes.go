@@ -28,6 +28,16 @@ func (s *State) Volumes(n sup.Name) (volumes []Volume) {
 	return volumes
 }
 
+// VolumesOn returns the volumes whose current copy is on a node, as SUPERVISOR/NAME.
+func (s *State) VolumesOn(n sup.NodeName) (names []string) {
+	for _, v := range s.volumes {
+		if v.Node == n && v.Copy != "" {
+			names = append(names, v.Key.String())
+		}
+	}
+	return names
+}
+
 // VolumeUser is a worker that has named volumes.
 type VolumeUser struct {
 	Key     sup.Key

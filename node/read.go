@@ -225,7 +225,7 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 			return a, &sup.Problem{Code: sup.CodeNodeNotFound, Node: q.Node, Detail: fmt.Sprintf("node %q not found", q.Node)}
 		}
 		info := s.nodeInfo(state, m, leader, state.Reserved()[m.Name])
-		info.Staying = state.Staying(m.Name, maxStaying)
+		info.Staying, info.Volumes = state.Staying(m.Name, maxStaying), state.VolumesOn(m.Name)
 		a.Node = &info
 	case QueryChanges:
 		if q.Manifest == nil {

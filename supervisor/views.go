@@ -309,4 +309,5 @@ type NodeInfo struct {
 	Since       *time.Time `json:"since,omitempty" doc:"Time of the last status change." since:"2"`
 	Admin       string     `json:"admin,omitempty" output:"none" doc:"Address of the admin API." since:"2"`
 	Incarnation uint64     `json:"incarnation" doc:"Session number, which increases with every registration."`
+	Volumes     []string   `json:"volumes,omitempty" output:"none" doc:"The volumes whose only current copy is on the node, as SUPERVISOR/NAME. Set only when a single node is requested." since:"6"`
 }

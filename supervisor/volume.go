@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Mount is an element of a command's volumes (docs/guides/volumes.md). Exactly one of Volume and
@@ -50,14 +51,17 @@ type VolumeInfo struct {
 	Users      []string     `json:"users,omitempty" output:"none" doc:"Up to 100 children that use the volume."`
 	InUse      bool         `json:"in_use,omitempty" doc:"A user is placed on a node, so it may be running."`
 	Problem    string       `json:"problem,omitempty" output:"none" doc:"The reason why no user can start."`
+	LastUsed   *time.Time   `json:"last_used,omitempty" doc:"The last use of the bound copy that the cluster has recorded." since:"6"`
 }
 
 // VolumeCopy is a directory that holds the data of a volume, or once did.
 type VolumeCopy struct {
-	ID    string    `json:"id" output:"none"`
-	Node  NodeName  `json:"node"`
-	State CopyState `json:"state" enum:"staged,active,retired" doc:"A staged copy is incomplete or not yet bound. A retired copy was replaced."`
-	Path  string    `json:"path" output:"none" doc:"The directory on the node."`
+	ID       string     `json:"id" output:"none"`
+	Node     NodeName   `json:"node"`
+	State    CopyState  `json:"state" enum:"staged,active,retired" doc:"A staged copy is incomplete or not yet bound. A retired copy was replaced."`
+	Path     string     `json:"path" output:"none" doc:"The directory on the node."`
+	Size     *int64     `json:"size,omitempty" doc:"The bytes that the copy takes on its disk. The size of a large copy is absent until it has been measured, and may lag." since:"6"`
+	LastUsed *time.Time `json:"last_used,omitempty" doc:"When the copy became the current one or a child last had it, to within a minute." since:"6"`
 }
 
 // CopyState is the state of a VolumeCopy.

@@ -38,7 +38,10 @@ func (c *command) drainAndWait(ctx context.Context, node supervisor.NodeName) er
 	if err != nil {
 		return err
 	}
+	var last supervisor.NodeInfo
+	defer func() { c.warnOfVolumes(last) }()
 	r, err := session.PollUntil(ctx, c.Session, c.Timeout, session.With((*api.Client).Node, node), func(n supervisor.NodeInfo) (string, error) {
+		last = n
 		if waiting, err := notEmpty(n); waiting != "" || err != nil {
 			return waiting, err
 		}
@@ -59,6 +62,14 @@ func (c *command) drainAndWait(ctx context.Context, node supervisor.NodeName) er
 		return err
 	}
 	return c.PrintAnswer(r.Pages[0], c.LinePrinter("%s is drained", node))
+}
+
+// warnOfVolumes names the data that a drain leaves on a node.
+func (c *command) warnOfVolumes(n supervisor.NodeInfo) {
+	if len(n.Volumes) > 0 {
+		fmt.Fprintf(c.Err, "warning: a drain does not move volumes, and %s has the only current copy of %s; run `supnode volumes move` before you give up the host\n",
+			n.Name, eventline.Printable(strings.Join(n.Volumes, ", ")))
+	}
 }
 
 // maxStaying is the number of unmovable children that the API lists for a node.

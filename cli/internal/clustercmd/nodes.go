@@ -64,6 +64,7 @@ func (c *command) nodes() *cobra.Command {
 					{"role", n.Role},
 					{"addr", n.Addr},
 					{"children", fmt.Sprint(n.ChildCount)},
+					{"volumes", strings.Join(n.Volumes, ", ")},
 					{"memory", describeMemory(n)},
 					{"lease", lease(n)},
 					{"incarnation", fmt.Sprint(n.Incarnation)},
@@ -79,6 +80,7 @@ func (c *command) nodes() *cobra.Command {
 			return err
 		}
 		fmt.Fprintf(c.Out, "%s is draining; to see progress: supnode nodes show %s\n", n.Name, n.Name)
+		c.warnOfVolumes(n)
 		return nil
 	})
 	c.waitsForDrain(drain)
@@ -94,13 +96,16 @@ func (c *command) nodes() *cobra.Command {
 		fmt.Fprintf(c.Out, "%s is %s and accepts children again; to move children back: supnode nodes rebalance\n", n.Name, n.Status)
 		return nil
 	})
-	revoke := false
+	var revoke, yes bool
 	remove := &cobra.Command{
 		Use: "remove NODE", Short: "Delete the record of an agent that is down or has left", Args: session.Takes("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query := url.Values{}
 			if revoke {
 				query.Set("revoke", "true")
+			}
+			if yes {
+				query.Set("with_volumes", "true")
 			}
 			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodDelete, Path: []string{"v1", "nodes", args[0]}, Query: query}, func(httpclient.Answer) error {
 				switch {
@@ -114,6 +119,7 @@ func (c *command) nodes() *cobra.Command {
 		},
 	}
 	remove.Flags().BoolVar(&revoke, "revoke", false, "revoke the node's certificate, even if the node is already removed")
+	remove.Flags().BoolVar(&yes, "yes", false, "confirm the removal of a node that has the only current copy of a volume")
 	rebalance, release, restart := c.rebalance(), c.releaseNode(), c.restartNodes()
 	c.AddClientFlags(list, show, restart, drain, undrain, release, remove, rebalance)
 	return session.Group("nodes", "Manage nodes", c.adopt(), list, show, restart, drain, undrain, release, remove, rebalance)
