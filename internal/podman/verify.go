@@ -7,6 +7,7 @@ import (
 	"regexp"
 
 	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/durable"
 )
 
 // Podman syncs its records but not the files of a layer, so after a power loss an image may exist
@@ -29,6 +30,15 @@ func (e *Engine) fetchIntact(ctx context.Context, p *pull) (Image, error) {
 		}
 	}
 	return Image{}, errors.New("it shares a damaged layer with another image; remove that one with podman rmi")
+}
+
+func syncFileSystem(dir string) error {
+	f, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return durable.SyncFileSystem(f)
 }
 
 // removeIfDamaged reports whether an image had to be removed. It reads every file, because even a

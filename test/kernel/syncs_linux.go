@@ -2,7 +2,9 @@ package kernel
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"testing"
@@ -31,8 +33,9 @@ func (s Synced) Content(path string) (content []byte, ok bool) {
 	return nil, false
 }
 
-// RecordSyncs runs work on a thread of its own, and records that thread's calls of fsync and fdatasync
-// in place of executing them. It does not see the goroutines that work starts.
+// RecordSyncs runs work on a thread of its own, and records that thread's calls of fsync, fdatasync and syncfs
+// in place of executing them. A syncfs covers only the tree of the directory that it is given.
+// It does not see the goroutines that work starts.
 func RecordSyncs(t *testing.T, work func() error) (synced Synced) {
 	t.Helper()
 	var listener int
@@ -56,10 +59,10 @@ func RecordSyncs(t *testing.T, work func() error) (synced Synced) {
 		if _, err := unix.Poll(ready, pollMilliseconds); err != nil || ready[0].Revents&unix.POLLIN == 0 {
 			continue
 		}
-		f, err := answerSync(listener)
+		files, err := answerSync(listener)
 		switch {
 		case err == nil:
-			synced = append(synced, f)
+			synced = append(synced, files...)
 		case err != unix.ENOENT && err != unix.EINTR: // after a signal, the thread repeats its call
 			t.Fatal(err)
 		}
@@ -75,6 +78,7 @@ func interceptSyncs() (listener int, err error) {
 	const equals = unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K
 	filter := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // the number of the system call
+		{Code: equals, K: unix.SYS_SYNCFS, Jt: 3},
 		{Code: equals, K: unix.SYS_FSYNC, Jt: 2},
 		{Code: equals, K: unix.SYS_FDATASYNC, Jt: 1},
 		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW},
@@ -91,24 +95,38 @@ func interceptSyncs() (listener int, err error) {
 	return int(fd), nil
 }
 
-// answerSync reads the file of a waiting sync, and lets the call succeed.
-func answerSync(listener int) (f syncedFile, err error) {
+// answerSync reads the files of a waiting sync, and lets the call succeed.
+func answerSync(listener int) (files Synced, err error) {
 	var call struct { // struct seccomp_notif
-		id   uint64
-		_    [24]byte
-		args [6]uint64
+		id     uint64
+		_      [8]byte
+		number int32
+		_      [12]byte
+		args   [6]uint64
 	}
 	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(listener), unix.SECCOMP_IOCTL_NOTIF_RECV, uintptr(unsafe.Pointer(&call))); errno != 0 {
-		return f, errno
+		return nil, errno
 	}
 	path := fmt.Sprint("/proc/self/fd/", call.args[0])
-	f.info, err = os.Stat(path)
-	if err == nil && f.info.Mode().IsRegular() {
-		f.content, err = os.ReadFile(path)
+	record := func(path string, _ fs.DirEntry, err error) error {
+		var f syncedFile
+		if err == nil {
+			f.info, err = os.Stat(path)
+		}
+		if err == nil && f.info.Mode().IsRegular() {
+			f.content, err = os.ReadFile(path)
+		}
+		files = append(files, f)
+		return err
+	}
+	if call.number == unix.SYS_SYNCFS {
+		err = filepath.WalkDir(path+"/", record)
+	} else {
+		err = record(path, nil, nil)
 	}
 	answer := [3]uint64{call.id} // struct seccomp_notif_resp
 	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(listener), unix.SECCOMP_IOCTL_NOTIF_SEND, uintptr(unsafe.Pointer(&answer))); errno != 0 {
-		return f, errno
+		return nil, errno
 	}
-	return f, err
+	return files, err
 }

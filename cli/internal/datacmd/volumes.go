@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
@@ -91,7 +92,7 @@ func onVolume(run func(context.Context, supervisor.Key, []string) error) func(*c
 }
 
 func (c *command) printVolumes(all []supervisor.VolumeInfo) error {
-	rows := [][]string{{"VOLUME", "COPY", "NODE", "STATE", "USED BY", "DETAIL"}}
+	rows := [][]string{{"VOLUME", "COPY", "NODE", "STATE", "USED BY", "SIZE", "LAST USED", "DETAIL"}}
 	for _, v := range all {
 		name, state := fmt.Sprintf("%s/%s", v.Supervisor, v.Name), "unused"
 		switch {
@@ -102,13 +103,17 @@ func (c *command) printVolumes(all []supervisor.VolumeInfo) error {
 		case v.InUse:
 			state = "in use"
 		}
-		current := []string{name, cmp.Or(v.Copy, "-"), cmp.Or(string(v.Node), "-"), state, strings.Join(v.Users, ", "), v.Problem}
+		current := []string{name, cmp.Or(v.Copy, "-"), cmp.Or(string(v.Node), "-"), state, strings.Join(v.Users, ", "), "", describe.WholeSeconds(v.LastUsed), v.Problem}
 		rows = append(rows, current)
 		for _, held := range v.Copies {
+			size, used := "", describe.WholeSeconds(held.LastUsed)
+			if held.Size != nil {
+				size = describe.Size(*held.Size)
+			}
 			if held.ID == v.Copy && held.Node == v.Node {
-				current[5] = cmp.Or(v.Problem, held.Path)
+				copy(current[5:], []string{size, used, cmp.Or(v.Problem, held.Path)})
 			} else {
-				rows = append(rows, []string{name, held.ID, string(held.Node), string(held.State), "", held.Path})
+				rows = append(rows, []string{name, held.ID, string(held.Node), string(held.State), "", size, used, held.Path})
 			}
 		}
 	}

@@ -83,7 +83,9 @@ func (c *command) checkVolumes(ctx context.Context, f *applied) error {
 	var missing yamlfile.Errors
 	for _, v := range f.project.Volumes {
 		if !slices.ContainsFunc(existing, func(e supervisor.VolumeInfo) bool {
-			return string(e.Supervisor) == f.Supervisor && e.Name == v.Name && (e.Copy != "" || len(e.Copies) > 0)
+			// A child never starts on a staged copy, such as an import in progress, or on a retired one.
+			adoptable := slices.ContainsFunc(e.Copies, func(held supervisor.VolumeCopy) bool { return held.State == supervisor.CopyActive })
+			return string(e.Supervisor) == f.Supervisor && e.Name == v.Name && (e.Copy != "" || adoptable)
 		}) {
 			missing = append(missing, v.Missing)
 		}

@@ -3,7 +3,7 @@
 import { get } from "./api.js";
 import { empty, errorMessage, pageHeader } from "./components.js";
 import { h } from "./dom.js";
-import { count } from "./format.js";
+import { bytes, clock, count } from "./format.js";
 import { resource } from "./poll.js";
 import { sorted, table } from "./table.js";
 
@@ -17,7 +17,9 @@ function stateOf(v) {
   return v.in_use ? "In use" : "Unused";
 }
 
-const otherCopies = (v) => (v.copies ?? []).filter((c) => c.id !== v.copy || c.node !== v.node);
+const isBound = (v, c) => c.id === v.copy && c.node === v.node;
+const otherCopies = (v) => (v.copies ?? []).filter((c) => !isBound(v, c));
+const sizeOf = (v) => v.copies?.find((c) => isBound(v, c))?.size;
 
 const columns = [
   { id: "volume", title: "Volume", value: nameOf, cell: nameOf },
@@ -25,6 +27,8 @@ const columns = [
   { title: "Copy", cell: (v) => v.copy && h("code", {}, v.copy) },
   { id: "state", title: "State", value: stateOf, cell: stateOf },
   { title: "Used by", cell: (v) => v.users?.join(", ") },
+  { id: "size", title: "Size", value: (v) => sizeOf(v) ?? -1, cell: (v) => (sizeOf(v) === undefined ? "" : bytes(sizeOf(v))) },
+  { id: "used", title: "Last used", value: (v) => v.last_used ?? "", cell: (v) => v.last_used && clock(v.last_used) },
   { title: "Other copies", cell: (v) => otherCopies(v).map((c) => `${c.id} on ${c.node} (${c.state})`).join(", ") },
 ];
 

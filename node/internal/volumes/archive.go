@@ -11,6 +11,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/durable"
 )
 
 const (
@@ -36,18 +38,26 @@ const (
 	attributeRecord = "SCHILY.xattr."
 	// hostLabel describes a file's place on its host, so it is not copied.
 	hostLabel = "security.selinux"
+	// maxSyncs is the number of files that an import syncs one by one. For more, one sync of the file system is
+	// much faster, although it also waits for the writes of other programs.
+	maxSyncs = 64
+	// spaceStep is how much an import writes between two checks of the free space. A file counts with at least fileSize.
+	spaceStep, fileSize = 256 << 10, 4 << 10
 )
 
-// pack writes a directory as a tar archive without its end marker, which the caller adds once it knows
-// that nothing has changed the files. Sockets and named pipes hold no data and are left out.
+// pack writes a directory as a tar archive with a checksum, but without its end marker, which the caller adds
+// once it knows that nothing has changed the files. Sockets and named pipes hold no data and are left out.
 func pack(dir string, w io.Writer) error {
 	type inode struct{ device, number uint64 }
+	var sum checksum
+	var root *tar.Header
+	w = io.MultiWriter(w, &sum)
 	archive, linked, buffer := tar.NewWriter(w), map[inode]string{}, make([]byte, maxAttribute)
 	dir, err := filepath.EvalSymlinks(dir)
 	if err != nil {
 		return err
 	}
-	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -84,8 +94,15 @@ func pack(dir string, w io.Writer) error {
 		if h.Typeflag == tar.TypeSymlink || h.Typeflag == tar.TypeLink {
 			return archive.WriteHeader(h)
 		}
+		if root == nil {
+			root, h.PAXRecords = h, map[string]string{commentRecord: checksumFollows}
+		}
 		return packFile(w, h, path, buffer)
 	})
+	if err != nil {
+		return err
+	}
+	return writeChecksum(w, *root, sum)
 }
 
 func packFile(w io.Writer, h *tar.Header, path string, buffer []byte) error {
@@ -94,9 +111,12 @@ func packFile(w io.Writer, h *tar.Header, path string, buffer []byte) error {
 		return err
 	}
 	defer f.Close()
-	if h.PAXRecords, err = readAttributes(int(f.Fd()), buffer); err != nil {
+	attributes, err := readAttributes(int(f.Fd()), buffer)
+	if err != nil {
 		return fmt.Errorf("read the extended attributes of %s: %w", path, err)
 	}
+	maps.Copy(attributes, h.PAXRecords)
+	h.PAXRecords = attributes
 	if data := dataExtents(f, h.Size); data != nil {
 		return packSparse(w, h, f, data, buffer)
 	}
@@ -111,13 +131,13 @@ func packFile(w io.Writer, h *tar.Header, path string, buffer []byte) error {
 }
 
 func readAttributes(fd int, buffer []byte) (map[string]string, error) {
+	records := map[string]string{}
 	n, err := unix.Flistxattr(fd, buffer)
 	if errors.Is(err, errors.ErrUnsupported) {
-		return nil, nil
+		return records, nil
 	} else if err != nil {
 		return nil, err
 	}
-	records := map[string]string{}
 	for name := range strings.SplitSeq(string(buffer[:n]), "\x00") {
 		if name == "" || name == hostLabel {
 			continue
@@ -160,6 +180,12 @@ type unpacker struct {
 	dirs     map[string]*tar.Header // nil for those that the archive only implies
 	held     int                    // the size of dirs
 	top      *tar.Header            // the root's header, if the archive has none
+
+	parent     *os.Root // of the last file, which spares the next one the walk from the root
+	parentName string
+	buffer     []byte
+	room       int64 // the bytes that may be written before the free space is checked again
+	syncs      int   // the files that may still be synced one by one; negative once one was not
 }
 
 // otherFormats are recognized only to name them in an error.
@@ -201,22 +227,39 @@ func truncated(err error) error {
 }
 
 func unpackTar(r io.Reader, dir string) (disowned bool, err error) {
-	u := unpacker{privileged: os.Geteuid() == 0, dirs: map[string]*tar.Header{".": nil}}
+	u := unpacker{privileged: os.Geteuid() == 0, dirs: map[string]*tar.Header{".": nil}, buffer: make([]byte, chunkSize), syncs: math.MaxInt}
 	if u.root, err = os.OpenRoot(dir); err != nil {
 		return false, err
 	}
 	defer u.root.Close()
-	input := &zeroCounter{Reader: r}
+	defer u.closeParent()
+	top, err := u.root.Open(".") // before any write, so that the sync reports every failed one
+	if err != nil {
+		return false, err
+	}
+	defer top.Close()
+	if durable.CanSyncFileSystem(top) {
+		u.syncs = maxSyncs
+	}
+	var v verifier
+	input := &zeroCounter{Reader: io.TeeReader(r, &v)}
 	archive := tar.NewReader(input)
 	for first := true; ; first = false {
 		input.zeros = 0
+		before := v.checksum
 		h, err := archive.Next()
+		skip := false
+		if err == nil {
+			skip, err = v.entry(h, before)
+		}
 		if err == io.EOF && input.zeros >= endMarker {
 			if first { // even the archive of an empty volume has its directory
 				return false, errors.New("the archive is empty")
+			} else if v.expected {
+				return false, errDamaged
 			}
 			break
-		} else if err == nil {
+		} else if err == nil && !skip {
 			err = u.extract(h, archive)
 		}
 		if err != nil {
@@ -231,11 +274,40 @@ func unpackTar(r io.Reader, dir string) (disowned bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if err := u.finish(f, name, u.dirs[name]); err != nil {
+		if err := u.finish(f, u.root, name, u.dirs[name]); err != nil {
 			return false, err
 		}
 	}
-	return u.disowned, nil
+	if u.syncs < 0 {
+		err = durable.SyncFileSystem(top)
+	}
+	return u.disowned, err
+}
+
+func (u *unpacker) closeParent() {
+	if u.parent != nil {
+		u.parent.Close()
+	}
+}
+
+func (u *unpacker) extractFile(name string, h *tar.Header, contents io.Reader) (err error) {
+	dir, base := filepath.Dir(name), filepath.Base(name)
+	if dir != u.parentName {
+		u.closeParent()
+		u.parentName = dir
+		if u.parent, err = u.root.OpenRoot(dir); err != nil {
+			return err
+		}
+	}
+	f, err := u.parent.OpenFile(base, os.O_WRONLY|os.O_CREATE|os.O_EXCL|syscall.O_NONBLOCK, 0o600) // the last flag saves four fcntl calls
+	if err != nil {
+		return fmt.Errorf("%.200q: %w", h.Name, err)
+	}
+	if err := u.fill(f, h, contents); err != nil {
+		f.Close()
+		return err
+	}
+	return u.finish(f, u.parent, base, h)
 }
 
 func (u *unpacker) extract(h *tar.Header, contents io.Reader) error {
@@ -279,15 +351,7 @@ func (u *unpacker) extract(h *tar.Header, contents io.Reader) error {
 		}
 		return u.root.Lchown(name, h.Uid, h.Gid)
 	case tar.TypeReg, tar.TypeGNUSparse:
-		f, err := u.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-		if err != nil {
-			return err
-		}
-		if err := u.fill(f, h, contents); err != nil {
-			f.Close()
-			return err
-		}
-		return u.finish(f, name, h)
+		return u.extractFile(name, h, contents)
 	}
 	return fmt.Errorf("%.200q is a device or another special file", h.Name)
 }
@@ -312,18 +376,29 @@ func (u *unpacker) fill(f *os.File, h *tar.Header, contents io.Reader) error {
 	if isSparse(h) {
 		return fillSparse(f, h, contents, u.root.Name())
 	}
-	if err := diskspace.Check(u.root.Name(), h.Size); err != nil {
-		return err
+	if u.room -= max(h.Size, fileSize); u.room < 0 {
+		if err := diskspace.Check(u.root.Name(), h.Size); err != nil {
+			return err
+		}
+		u.room = spaceStep
 	}
-	_, err := io.Copy(f, contents)
+	_, err := io.CopyBuffer(struct{ io.Writer }{f}, contents, u.buffer) // File.ReadFrom would allocate a buffer
 	return err
 }
 
+// sync syncs a file, or leaves that to the sync of the file system.
+func (u *unpacker) sync(f *os.File) error {
+	if u.syncs--; u.syncs < 0 {
+		return nil
+	}
+	return f.Sync()
+}
+
 // finish gives a file or directory the metadata of its header, which may be nil, then syncs and closes it.
-func (u *unpacker) finish(f *os.File, name string, h *tar.Header) error {
+func (u *unpacker) finish(f *os.File, in *os.Root, name string, h *tar.Header) error {
 	defer f.Close()
 	if h == nil {
-		return errors.Join(f.Chmod(0o755), f.Sync())
+		return errors.Join(f.Chmod(0o755), u.sync(f))
 	}
 	mode := h.FileInfo().Mode()
 	if u.privileged {
@@ -341,10 +416,10 @@ func (u *unpacker) finish(f *os.File, name string, h *tar.Header) error {
 		if err := unix.Fsetxattr(int(f.Fd()), attribute, []byte(value), 0); errors.Is(err, fs.ErrPermission) && !u.privileged {
 			u.disowned = true
 		} else if err != nil {
-			return fmt.Errorf("set the extended attribute %.100q of %.200q: %w", attribute, name, err)
+			return fmt.Errorf("set the extended attribute %.100q of %.200q: %w", attribute, f.Name(), err)
 		}
 	}
-	return errors.Join(u.root.Chtimes(name, time.Time{}, h.ModTime), f.Chmod(mode), f.Sync())
+	return errors.Join(in.Chtimes(name, time.Time{}, h.ModTime), f.Chmod(mode), u.sync(f))
 }
 
 // pipe connects a writer of a stream to its reader, and returns when both are done.

@@ -208,3 +208,52 @@ func FuzzUnpack(f *testing.F) {
 	f.Add(archiveOf(f, tar.Header{Typeflag: tar.TypeSymlink, Name: "up", Linkname: ".."}, tar.Header{Typeflag: tar.TypeDir, Name: "up"}))
 	f.Fuzz(func(t *testing.T, archive []byte) { _ = unpackInside(t, archive) })
 }
+
+// manyFiles returns a directory with small files, 100 to a subdirectory.
+func manyFiles(t testing.TB, n int) string {
+	dir := t.TempDir()
+	for i := range n {
+		path := filepath.Join(dir, fmt.Sprint(i/100), fmt.Sprint(i))
+		must(t, os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, bytes.Repeat([]byte(path[len(dir):]), 400), 0o644))
+	}
+	return dir
+}
+
+func TestDamagedArchivesAreRefused(t *testing.T) {
+	archive := packed(t, manyFiles(t, 2))
+	last := bytes.LastIndex(archive, []byte(checksumPrefix))
+	for name, at := range map[string]int{
+		"contents": bytes.Index(archive, []byte("/0/1/0/1")), "time": bytes.Index(archive, []byte("mtime=")) + len("mtime=1"),
+		"announcement": bytes.Index(archive, []byte(checksumFollows)), "label": last, "checksum": last + len(checksumPrefix),
+	} {
+		damaged := slices.Clone(archive)
+		damaged[at] ^= 1
+		if err := unpackInside(t, damaged); !errors.Is(err, errDamaged) {
+			t.Errorf("a flipped bit in the %s: %v", name, err)
+		}
+	}
+	clear(archive[last/tarBlock*tarBlock-tarBlock:]) // zeros look like the end marker
+	if err := unpackInside(t, archive); !errors.Is(err, errDamaged) {
+		t.Errorf("an archive whose end was lost: %v", err)
+	}
+}
+
+func TestOtherProgramsReadAnArchive(t *testing.T) {
+	archive := packed(t, manyFiles(t, 2))
+	for _, script := range []string{"tar -xf ../a.tar", "busybox tar -xf ../a.tar", "python3 -W ignore -m tarfile -e ../a.tar"} {
+		t.Run(script, func(t *testing.T) {
+			words, dir := strings.Fields(script), filepath.Join(t.TempDir(), "files")
+			if _, err := exec.LookPath(words[0]); err != nil {
+				t.Skip("requires ", words[0])
+			}
+			must(t, os.Mkdir(dir, 0o700), os.WriteFile(filepath.Join(dir, "../a.tar"), archive, 0o600))
+			extract := exec.Command(words[0], words[1:]...)
+			extract.Dir = dir
+			out, err := extract.CombinedOutput()
+			top, _ := os.ReadDir(dir)
+			if files, _ := os.ReadDir(filepath.Join(dir, "0")); err != nil || len(out) > 0 || len(top) != 1 || len(files) != 2 {
+				t.Errorf("got %v and %v, %v: %s", top, files, err, out)
+			}
+		})
+	}
+}

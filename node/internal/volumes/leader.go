@@ -47,7 +47,8 @@ type census struct {
 	silent   []sup.NodeName          // live nodes that did not answer
 	failures map[sup.NodeName]string // of nodes that could not read their copies
 	strays   map[sup.Key][]stray
-	records  []fsm.Volume // as they were before the nodes were asked
+	outlived map[string]bool // by ID; see localCopy
+	records  []fsm.Volume    // as they were before the nodes were asked
 }
 
 // A stray is a copy in the directory of one node that only another node has seen, as after a rename.
@@ -62,20 +63,16 @@ func (s stray) String() string {
 }
 
 // survey has the live nodes retire the copies that were replaced, and collects what they hold.
-func (l leader) survey(ctx context.Context, n sup.Name) (*census, error) {
+func (l leader) survey(ctx context.Context, q surveyRequest) (*census, error) {
 	if err := l.server.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	q := surveyRequest{Supervisor: n}
 	var nodes []*fsm.Node
 	l.server.View(func(s *fsm.State) {
-		q.Volumes, nodes = s.Volumes(n), slices.DeleteFunc(slices.Collect(s.Nodes()), func(n *fsm.Node) bool { return !n.Live() })
+		q.Volumes, nodes = s.Volumes(q.Supervisor), slices.DeleteFunc(slices.Collect(s.Nodes()), func(n *fsm.Node) bool { return !n.Live() })
 	})
 	replies := peers.FanOut(nodes, func(n *fsm.Node) *surveyReply {
-		ctx, cancel := context.WithTimeout(ctx, 2*l.peers.CallTimeout())
-		defer cancel()
-		var reply surveyReply
-		err := l.peers.Port.Call(ctx, n.Addr, n.Name, methodSurvey, q, &reply)
+		reply, err := l.ask(ctx, n, q)
 		// An older release has no copies. A node that is starting lacks the method too, but may have some.
 		if err == nil || peers.IsUnsupported(err) && !feature.Volumes.In(int(n.Level)) {
 			return &reply
@@ -87,10 +84,18 @@ func (l leader) survey(ctx context.Context, n sup.Name) (*census, error) {
 	return c, ctx.Err()
 }
 
+func (l leader) ask(ctx context.Context, n *fsm.Node, q surveyRequest) (reply surveyReply, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*l.peers.CallTimeout())
+	defer cancel()
+	err = l.peers.Port.Call(ctx, n.Addr, n.Name, methodSurvey, q, &reply)
+	return reply, err
+}
+
 // newCensus combines the replies of nodes. That of a silent node is nil.
 func newCensus(nodes []*fsm.Node, replies []*surveyReply) *census {
 	c := &census{
 		copies: map[sup.Key][]sup.VolumeCopy{}, answered: map[sup.NodeName]bool{}, failures: map[sup.NodeName]string{}, strays: map[sup.Key][]stray{},
+		outlived: map[string]bool{},
 	}
 	for i, reply := range replies {
 		name := nodes[i].Name
@@ -104,6 +109,9 @@ func newCensus(nodes []*fsm.Node, replies []*surveyReply) *census {
 		}
 		for _, local := range reply.Copies {
 			local.Copy.Node = name
+			if local.Outlived {
+				c.outlived[local.Copy.ID] = true
+			}
 			c.copies[local.Key] = append(c.copies[local.Key], local.Copy)
 		}
 		for _, other := range reply.Others {
@@ -134,7 +142,7 @@ func (c *census) blindSpot(s *fsm.State) string {
 // candidates returns the copies other than the bound one that may hold the volume's current data.
 func (c *census) candidates(v fsm.Volume) []sup.VolumeCopy {
 	return slices.DeleteFunc(slices.Clone(c.copies[v.Key]), func(held sup.VolumeCopy) bool {
-		return held.State != sup.CopyActive || held.ID == v.Copy && held.Node == v.Node || slices.Contains(v.Retired, held.ID)
+		return held.State != sup.CopyActive || held.ID == v.Copy && held.Node == v.Node || slices.Contains(v.Retired, held.ID) && !c.outlived[held.ID]
 	})
 }
 
@@ -143,6 +151,17 @@ func (c *census) candidates(v fsm.Volume) []sup.VolumeCopy {
 func (c *census) lacks(v fsm.Volume) bool {
 	return c.answered[v.Node] && slices.ContainsFunc(c.records, func(r fsm.Volume) bool { return r.Key == v.Key && r.Copy == v.Copy }) &&
 		!slices.ContainsFunc(c.copies[v.Key], func(held sup.VolumeCopy) bool { return held.ID == v.Copy && held.Node == v.Node })
+}
+
+// staleness explains why the files of a volume's bound copy are out of date, or returns "". It uses the record
+// from before the survey, because a later use may be newer than the node's answer.
+func (c *census) staleness(v fsm.Volume) string {
+	record := slices.IndexFunc(c.records, func(r fsm.Volume) bool { return r.Key == v.Key && r.Copy == v.Copy && r.Node == v.Node })
+	held := slices.IndexFunc(c.copies[v.Key], func(held sup.VolumeCopy) bool { return held.ID == v.Copy && held.Node == v.Node })
+	if record < 0 || held < 0 {
+		return ""
+	}
+	return staleness(c.records[record], c.copies[v.Key][held])
 }
 
 // ambiguity explains why an operator must choose a volume's copy, or returns "".
@@ -173,7 +192,7 @@ func (c *census) ambiguity(v fsm.Volume) string {
 			}
 		}
 	}
-	return ""
+	return c.staleness(v)
 }
 
 // openVolumes decides on the copies of a child's volumes and commits that. An unbound name adopts its only copy,
@@ -184,13 +203,20 @@ func (l leader) openVolumes(ctx context.Context, q openRequest) (openReply, erro
 			return openReply{}, err
 		}
 	}
-	c, err := l.survey(ctx, fsm.VolumeKey(q.User.Supervisor, "").Supervisor)
+	c, err := l.survey(ctx, surveyRequest{Supervisor: fsm.VolumeKey(q.User.Supervisor, "").Supervisor})
 	if err != nil {
 		return openReply{}, err
 	}
+	reply, err := l.commitOpen(ctx, c, q)
+	if err == nil {
+		l.recordUse(ctx, reply.Bound)
+	}
+	return reply, err
+}
+
+func (l leader) commitOpen(ctx context.Context, c *census, q openRequest) (reply openReply, err error) {
 	l.binding.Lock()
 	defer l.binding.Unlock()
-	var reply openReply
 	l.server.View(func(s *fsm.State) { reply, err = c.decide(s, q) })
 	if err != nil || len(reply.Bound) == 0 {
 		return reply, err
@@ -260,13 +286,14 @@ func (c *census) decide(s *fsm.State, q openRequest) (reply openReply, err error
 
 // listRequest selects one volume, or all if it is zero.
 type listRequest struct {
-	Only sup.Key `cbor:"1,keyasint"`
+	Only  sup.Key `cbor:"1,keyasint"`
+	Sizes bool    `cbor:"620,keyasint,omitempty" since:"6,optional"`
 }
 
 // listVolumes describes the volumes that have a binding, a copy or a user, or else the one that q selects.
 func (l leader) listVolumes(ctx context.Context, q listRequest) (list []sup.VolumeInfo, err error) {
 	n := q.Only.Supervisor
-	c, err := l.survey(ctx, n)
+	c, err := l.survey(ctx, surveyRequest{Supervisor: n, Sizes: q.Sizes})
 	if err != nil {
 		return nil, err
 	}
@@ -311,7 +338,7 @@ func (l leader) listVolumes(ctx context.Context, q listRequest) (list []sup.Volu
 func (c *census) describe(v fsm.Volume, users []fsm.VolumeUser) sup.VolumeInfo {
 	info := sup.VolumeInfo{
 		Supervisor: v.Key.Supervisor, Name: v.Key.Child, Node: v.Node, Copy: v.Copy, Version: v.Version,
-		Copies: c.copies[v.Key], Problem: c.ambiguity(v),
+		Copies: c.copies[v.Key], Problem: c.ambiguity(v), LastUsed: timeOf(v.Used),
 	}
 	for _, u := range users {
 		if info.InUse = info.InUse || u.Placed; len(info.Users) < maxUsers && !slices.Contains(info.Users, u.Key.String()) {

@@ -165,10 +165,21 @@ func TestStartingNodeDoesNotCountAsEmpty(t *testing.T) {
 		w.do(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: level, Settings: fsm.Settings{HeartbeatInterval: 500e6, LeaseTTL: 3e9}}},
 			fsm.Command{Register: &fsm.Register{Node: "n1", ID: "id", Addr: port.Advertise(), Voter: true, Level: uint64(level)}})
 		s := New(&service.Host{Peers: &peers.Client{Name: "n1", Port: port}, Log: hclog.NewNullLogger()}, "")
-		c, err := leader{s, currentServer{state: w.State}}.survey(t.Context(), "")
+		c, err := leader{s, currentServer{state: w.State}}.survey(t.Context(), surveyRequest{})
 		must(t, err)
 		if c.answered["n1"] != wantAnswer {
 			t.Errorf("a node of version %d counts as answering: %t", level, c.answered["n1"])
 		}
+	}
+}
+
+func TestOnlyVolumesOfPlacedChildrenAreInUse(t *testing.T) {
+	w := newWorld(t)
+	for _, k := range []sup.Key{data, {Supervisor: "app", Child: "spare"}, {Supervisor: "gone", Child: "data"}} {
+		w.do(fsm.Command{BindVolume: &fsm.BindVolume{Volume: fsm.Volume{Key: k, Node: "n1", Copy: "aaaaaaaaaaaa"}}})
+	}
+	w.apply("db")
+	if used := volumesInUse(w.State); len(used) != 1 || used[0].Key != data {
+		t.Errorf("got %+v", used)
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 // List describes the volumes that have a binding, a copy or a user.
 func (s *Service) List(ctx context.Context) ([]sup.VolumeInfo, error) {
-	return s.list.Call(ctx, listRequest{})
+	return s.list.Call(ctx, listRequest{Sizes: true})
 }
 
 func (s *Service) commitBinding(ctx context.Context, v fsm.Volume) error {
@@ -29,7 +29,7 @@ func (s *Service) lookUp(ctx context.Context, k sup.Key) (sup.VolumeInfo, error)
 	if err := checkKey(k); err != nil {
 		return sup.VolumeInfo{}, err
 	}
-	list, err := s.list.Call(ctx, listRequest{k})
+	list, err := s.list.Call(ctx, listRequest{Only: k})
 	if err != nil {
 		return sup.VolumeInfo{}, err
 	}
@@ -46,7 +46,9 @@ func (s *Service) lookUpUnused(ctx context.Context, k sup.Key) (sup.VolumeInfo, 
 }
 
 func recordOf(info sup.VolumeInfo) fsm.Volume {
-	return fsm.Volume{Key: sup.Key{Supervisor: info.Supervisor, Child: info.Name}, Node: info.Node, Copy: info.Copy, Version: info.Version}
+	return fsm.Volume{
+		Key: sup.Key{Supervisor: info.Supervisor, Child: info.Name}, Node: info.Node, Copy: info.Copy, Version: info.Version, Used: unixNano(info.LastUsed),
+	}
 }
 
 func notFound(k sup.Key, format string, args ...any) error {
@@ -65,9 +67,20 @@ func (s *Service) rebind(ctx context.Context, info sup.VolumeInfo, to sup.Volume
 	if err := s.commitBinding(ctx, v); err != nil {
 		return info, err
 	}
-	info, err := s.lookUp(ctx, v.Key) // its survey renames the copies
-	if held := findCopy(info, to.ID); err == nil && info.Copy == to.ID && held != nil && held.State == sup.CopyRetired {
-		if _, err = s.callHolder(ctx, to.Node, copyRequest{Volume: recordOf(info), Override: override{Revive: true}}); err == nil {
+	info, err := s.lookUp(ctx, v.Key)  // its survey renames the copies
+	for _, held := range info.Copies { // but only the operator's choice overrules what a disk has recorded
+		q := copyRequest{Volume: recordOf(info)}
+		switch {
+		case err != nil || info.Copy != to.ID:
+			continue
+		case held.ID == to.ID && held.Node == to.Node && (held.State == sup.CopyRetired || staleness(q.Volume, held) != ""):
+			q.Override.Revive = true
+		case held.ID != to.ID && held.State == sup.CopyActive && slices.Contains(v.Retired, held.ID):
+			q.Volume.Retired, q.Override.Retire = []string{held.ID}, held.ID
+		default:
+			continue
+		}
+		if _, err = s.callHolder(ctx, held.Node, q); err == nil {
 			info, err = s.lookUp(ctx, v.Key)
 		}
 	}

@@ -56,7 +56,8 @@ func TestInterruptedInitialFilesAreCompleted(t *testing.T) {
 		}
 	}
 	wantOwner(t, dir, os.Geteuid(), 0o700)
-	if left, _ := os.ReadDir(filepath.Dir(dir)); len(left) != 1 {
+	must(t, newStore(filepath.Join(dir, "../../../.."), "n1").emptyTrash())
+	if left, _ := os.ReadDir(filepath.Dir(dir)); len(left) != 2 { // the copy and its last use
 		t.Errorf("the volume's directory has %v", left)
 	}
 }

@@ -15,6 +15,7 @@ import (
 // Once a copy is staged, the leader binds the volume to it and retires the original.
 func TestStagedCopySurvivesPowerCut(t *testing.T) {
 	for name, archive := range map[string][]byte{
+		"many files":                  packed(t, manyFiles(t, 2*maxSyncs)),
 		"moved volume":                packed(t, sample(t)),
 		"archive without directories": archiveOf(t, tar.Header{Typeflag: tar.TypeReg, Name: "a/b/rows", Mode: 0o600}),
 	} {

@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
@@ -29,6 +30,8 @@ const methodSurvey = "volume.survey"
 type surveyRequest struct {
 	Supervisor sup.Name     `cbor:"1,keyasint,omitempty"` // empty for all
 	Volumes    []fsm.Volume `cbor:"2,keyasint,omitempty"`
+	Use        bool         `cbor:"620,keyasint,omitempty" since:"6"` // record a use of Volumes
+	Sizes      bool         `cbor:"621,keyasint,omitempty" since:"6,optional"`
 }
 
 type surveyReply struct {
@@ -43,6 +46,7 @@ type Service struct {
 	peers *peers.Client
 	log   hclog.Logger
 	store *store
+	sizes *sizes
 
 	open interface {
 		Serve()
@@ -54,7 +58,7 @@ type Service struct {
 
 // New returns a Service. root is exec.volumes, or "" if the node holds no volumes.
 func New(h *service.Host, root string) *Service {
-	s := &Service{host: h, peers: h.Peers, log: h.Log.Named("volumes"), store: newStore(root, h.Peers.Name)}
+	s := &Service{host: h, peers: h.Peers, log: h.Log.Named("volumes"), store: newStore(root, h.Peers.Name), sizes: newSizes()}
 	s.open = service.NewLeaderMethod(h, "volume.open", service.NamedNode(func(q openRequest) sup.NodeName { return q.Node }),
 		func(ctx context.Context, server service.Server, q openRequest) (openReply, error) {
 			return leader{s, server}.openVolumes(ctx, q)
@@ -69,21 +73,35 @@ func New(h *service.Host, root string) *Service {
 // Hooks returns the service's hooks.
 func (s *Service) Hooks() service.Hooks {
 	return service.Hooks{
-		Serve: s.serve, Run: s.emptyTrash,
-		Lead:     func(ctx context.Context, server service.Server) { leader{s, server}.watch(ctx) },
+		Serve: s.serve,
+		Run:   func(ctx context.Context) { runBoth(ctx, s.emptyTrash, s.sizes.run) },
+		Lead: func(ctx context.Context, server service.Server) {
+			runBoth(ctx, leader{s, server}.watch, leader{s, server}.recordUses)
+		},
 		Problems: []service.ProblemKind{{Kind: "volume", Severity: service.Critical, Scope: service.Surveyed, Find: s.blockedVolumes}},
 	}
 }
 
+func runBoth(ctx context.Context, a, b func(context.Context)) {
+	var wg sync.WaitGroup
+	wg.Go(func() { a(ctx) })
+	b(ctx)
+	wg.Wait()
+}
+
 func newStore(root string, node sup.NodeName) *store {
-	return &store{root: root, node: node, dirty: make(chan struct{}, 1), seen: map[sup.Key]uint64{}}
+	return &store{root: root, node: node, process: newID(), dirty: make(chan struct{}, 1), seen: map[sup.Key]uint64{}}
 }
 
 func (s *Service) serve() {
 	s.open.Serve()
 	s.list.Serve()
 	service.Handle(s.host, methodSurvey, service.ServersOnly, func(_ context.Context, _ sup.NodeName, q surveyRequest) (surveyReply, error) {
-		return s.store.survey(q), nil
+		reply := s.store.survey(q)
+		if q.Sizes {
+			s.sizes.fill(reply.Copies)
+		}
+		return reply, nil
 	})
 	service.Handle(s.host, methodCopy, service.StrictRole(sup.RoleAdmin), func(_ context.Context, from sup.NodeName, q copyRequest) (string, error) {
 		ticket, err := s.serveCopy(from, q)
@@ -96,11 +114,15 @@ func (s *store) survey(q surveyRequest) (reply surveyReply) {
 	if errors.Is(err, errDisabled) {
 		return reply
 	} else if err == nil {
+		records := map[sup.Key]fsm.Volume{}
 		for _, v := range q.Volumes {
-			_, failed := s.follow(v, override{})
-			err = errors.Join(err, failed)
+			_, failed := s.follow(v, override{use: q.Use})
+			records[v.Key], err = v, errors.Join(err, failed)
 		}
 		copies, failed := s.list(q.Supervisor)
+		for i, c := range copies {
+			copies[i].Outlived = slices.Contains(records[c.Key].Retired, c.Copy.ID) && c.outlives(records[c.Key])
+		}
 		reply.Copies, reply.Others, err = copies, s.listOthers(q.Supervisor), errors.Join(err, failed)
 	}
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/durable"
@@ -19,8 +20,8 @@ import (
 )
 
 const (
-	// trashDir holds the copies that are being deleted. No supervisor has this name.
-	trashDir = ".trash"
+	// trashSuffix ends the name of a directory that is being deleted. Release 0.5 moved it to trashDir instead.
+	trashSuffix, trashDir = ".trash", ".trash"
 	// parentMode lets every user pass through a directory.
 	parentMode = 0o711
 	// privateMode is that of the directory which holds a volume's copies, until a command of another user
@@ -30,8 +31,9 @@ const (
 )
 
 // copyName matches the directory of a copy: ID, ID.retired or ID.staged-VERSION. VERSION is that of
-// the volume when the staging began; the copy can be bound only while the volume still has it.
-var copyName = regexp.MustCompile(`^([a-z2-7]{12})(?:\.(retired)|\.staged-(\d+))?$`)
+// the volume when the staging began; the copy can be bound only while the volume still has it. Until a
+// staged copy is complete, its name ends with the ID of the process that fills it.
+var copyName = regexp.MustCompile(`^([a-z2-7]{12})(?:\.(retired)|\.staged-(\d+)(?:\.([a-z2-7]{12}))?)?$`)
 
 // checkID refuses the ID of a copy that no store can have made.
 func checkID(id string) error {
@@ -44,12 +46,13 @@ func checkID(id string) error {
 // errDisabled is returned by a store without a root.
 var errDisabled = errors.New("this node has no named volumes; set exec.volumes in its config file")
 
-// store holds the copies of one node, as ROOT/NODE/SUPERVISOR/NAME/COPY. The name of a directory is
-// all that is recorded about it, so each change of state is one rename.
+// store holds the copies of one node, as ROOT/NODE/SUPERVISOR/NAME/COPY. The name of a directory holds
+// its state, so each change of state is one rename.
 type store struct {
-	root  string // exec.volumes, or ""
-	node  sup.NodeName
-	dirty chan struct{} // requests that the trash is emptied
+	root    string // exec.volumes, or ""
+	node    sup.NodeName
+	dirty   chan struct{} // requests that the trash is emptied
+	process string        // tells the copies that are being filled from those that a crash has left
 
 	filling sync.Mutex // serializes initializeLate
 
@@ -61,8 +64,11 @@ type store struct {
 type localCopy struct {
 	Key  sup.Key        `cbor:"1,keyasint"`
 	Copy sup.VolumeCopy `cbor:"2,keyasint"`
+	// Outlived is set if the copy stays active although the volume's record has retired it.
+	Outlived bool `cbor:"620,keyasint,omitempty" since:"6"`
 
 	stagedAt uint64
+	use      lastUse
 }
 
 // check fails if the node cannot hold volumes. The root is never created, because its absence may
@@ -115,6 +121,9 @@ func (s *store) copiesOf(k sup.Key) (copies []localCopy, err error) {
 		m := copyName.FindStringSubmatch(e.Name())
 		if m == nil {
 			continue
+		} else if s.isAbandoned(m) {
+			s.requestCleanup()
+			continue
 		}
 		c := localCopy{Key: k, Copy: sup.VolumeCopy{ID: m[1], Node: s.node, State: sup.CopyActive, Path: filepath.Join(s.dir(k), e.Name())}}
 		if m[2] != "" {
@@ -123,10 +132,15 @@ func (s *store) copiesOf(k sup.Key) (copies []localCopy, err error) {
 			c.Copy.State = sup.CopyStaged
 			c.stagedAt, _ = strconv.ParseUint(m[3], 10, 64)
 		}
+		c.use = readUse(s.usePath(k, c.Copy.ID))
+		c.Copy.LastUsed = timeOf(c.use.at)
 		copies = append(copies, c)
 	}
 	return copies, err
 }
+
+// isAbandoned reports whether a match of copyName is a copy that an earlier process left incomplete.
+func (s *store) isAbandoned(m []string) bool { return m != nil && m[4] != "" && m[4] != s.process }
 
 // list returns the copies of a supervisor's volumes, or of all if n is empty.
 func (s *store) list(n sup.Name) (all []localCopy, err error) {
@@ -186,39 +200,58 @@ func (s *store) stage(v fsm.Volume, fill func(dir string) error) (id, dir string
 	}
 	id = newID()
 	dir = filepath.Join(s.dir(v.Key), fmt.Sprintf("%s.staged-%d", id, v.Version))
-	if err := os.Mkdir(dir, 0o700); err != nil {
+	partial := dir + "." + s.process
+	if err := os.Mkdir(partial, 0o700); err != nil {
 		return "", "", err
 	}
-	if err = fill(dir); err == nil {
-		err = durable.Sync(dir)
+	if err = fill(partial); err == nil {
+		err = durable.Sync(partial)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if v.Version < s.seen[v.Key] {
+		err = errChanged(v.Key)
+	} else if err == nil {
+		err = rename(partial, dir)
 	}
 	if err != nil {
-		_ = s.discard(dir) // otherwise the volume's next version does it
+		_ = s.discard(partial) // otherwise the volume's next version does it
 		return "", "", err
 	}
 	return id, dir, nil
 }
 
-// discard moves a copy to the trash, so that a partly deleted one is never used.
+func errChanged(k sup.Key) error {
+	return fmt.Errorf("volume %s was used or changed meanwhile; try again", k)
+}
+
+// discard renames a copy for emptyTrash, so that a partly deleted one is never used. The copy stays in its
+// directory, because a full disk has no room for another one.
 func (s *store) discard(dir string) error {
-	err := s.makeParents(trashDir)
-	if err == nil {
-		err = os.Rename(dir, s.path(trashDir, newID()))
-	}
-	if err == nil {
-		err = durable.Sync(filepath.Dir(dir))
-	}
-	select {
-	case s.dirty <- struct{}{}:
-	default:
+	defer s.requestCleanup()
+	err := rename(dir, filepath.Join(filepath.Dir(dir), newID()+trashSuffix))
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) { // some file systems need room even for that
+		return removeTree(dir)
 	}
 	return err
 }
 
+func (s *store) requestCleanup() {
+	select {
+	case s.dirty <- struct{}{}:
+	default:
+	}
+}
+
+// emptyTrash deletes the copies that were discarded or abandoned.
 func (s *store) emptyTrash() error {
-	entries, err := subdirs(s.path(trashDir))
-	for _, e := range entries {
-		err = errors.Join(err, removeTree(s.path(trashDir, e.Name())))
+	err := removeTree(s.path(trashDir))
+	names, _ := fs.Glob(os.DirFS(s.path()), "*/*/*.*") // the pattern is valid
+	for _, name := range names {
+		id, discarded := strings.CutSuffix(filepath.Base(name), trashSuffix)
+		if discarded && checkID(id) == nil || s.isAbandoned(copyName.FindStringSubmatch(filepath.Base(name))) {
+			err = errors.Join(err, removeTree(s.path(name)))
+		}
 	}
 	return err
 }
@@ -237,14 +270,17 @@ func removeTree(dir string) error {
 	return os.RemoveAll(dir)
 }
 
-// An override is what an operator may do to a retired copy.
+// An override is what follow does only on request.
 type override struct {
-	Revive bool   `cbor:"1,keyasint,omitempty"` // make the bound copy active
-	Delete string `cbor:"2,keyasint,omitempty"` // delete this copy
+	Revive bool   `cbor:"1,keyasint,omitempty"`             // make the bound copy active, and accept its files as current
+	Delete string `cbor:"2,keyasint,omitempty"`             // delete this copy
+	Retire string `cbor:"620,keyasint,omitempty" since:"6"` // retire this copy even if it has outlived the record
+
+	use bool // record a use of the bound copy
 }
 
 // follow brings the copies of a volume in line with its committed record. It returns the directory of
-// the bound copy, or "" if that is not active here.
+// the bound copy, or "" if that is not active here or is out of date.
 func (s *store) follow(v fsm.Volume, o override) (bound string, err error) {
 	if err := errors.Join(s.check(), checkKey(v.Key)); err != nil {
 		return "", err
@@ -256,21 +292,29 @@ func (s *store) follow(v fsm.Volume, o override) (bound string, err error) {
 		return "", err
 	}
 	outdated := v.Version < s.seen[v.Key]
-	if outdated && o != (override{}) {
-		return "", fmt.Errorf("volume %s was used or changed meanwhile; try again", v.Key)
+	if outdated && o != (override{use: o.use}) {
+		return "", errChanged(v.Key)
 	}
 	s.seen[v.Key] = max(v.Version, s.seen[v.Key])
 	for _, local := range copies {
 		c, active := local.Copy, filepath.Join(s.dir(v.Key), local.Copy.ID)
 		isBound, retired := c.ID == v.Copy && v.Node == s.node, slices.Contains(v.Retired, c.ID)
 		switch {
+		case isBound && local.use.at < v.Used && !o.Revive: // see staleness
 		case isBound && c.State == sup.CopyActive:
 			bound = active
+			if !outdated {
+				s.note(local, v, o.use || o.Revive)
+			}
 		case outdated:
 		case isBound && (c.State == sup.CopyStaged || o.Revive):
+			s.note(local, v, true)
 			bound, err = active, rename(c.Path, active)
 		case retired && c.ID == o.Delete:
-			err = s.discard(c.Path)
+			if err = s.discard(c.Path); err == nil {
+				_ = os.Remove(s.usePath(v.Key, c.ID)) // there may be none
+			}
+		case retired && local.outlives(v) && c.ID != o.Retire:
 		case retired && c.State != sup.CopyRetired:
 			err = rename(c.Path, active+".retired")
 		case c.State == sup.CopyStaged && local.stagedAt < v.Version:
@@ -294,7 +338,7 @@ func (s *store) isOutdated(v fsm.Volume) bool {
 func (s *store) locate(v fsm.Volume) (string, error) {
 	dir, err := s.follow(v, override{})
 	if err == nil && dir == "" {
-		err = fmt.Errorf("copy %s of volume %s is missing from %s or retired; mount its disk, or see `supnode volumes list`", v.Copy, v.Key, s.dir(v.Key))
+		err = fmt.Errorf("copy %s of volume %s is missing from %s, retired or out of date; mount its disk, or see `supnode volumes list`", v.Copy, v.Key, s.dir(v.Key))
 	}
 	if err != nil {
 		return "", err

@@ -53,7 +53,7 @@ func (l leader) watch(ctx context.Context) {
 // reconcile binds each name that has no record to its only copy. It returns the reasons why volumes need an
 // operator, and whether another survey of the same nodes could do no more.
 func (l leader) reconcile(ctx context.Context) (blocked []string, settled bool) {
-	c, err := l.survey(ctx, "")
+	c, err := l.survey(ctx, surveyRequest{})
 	if err != nil {
 		return nil, false
 	}
