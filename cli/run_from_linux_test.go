@@ -88,3 +88,21 @@ func TestOneOffCommandEndsWithItsOutputNotWithSIGPIPE(t *testing.T) {
 		t.Errorf("a command was left behind: %s", out)
 	}
 }
+
+func TestOneOffCommandWaitsForASlowPipe(t *testing.T) {
+	t.Parallel()
+	r := startConsoleRig(t)
+	r.expect(0, nil, "run shop --ready-after 1ms --stdin-open", "/bin/cat")
+	slow, producer := openPipe(t)
+	var out, errs transcript
+	ended := make(chan int, 1)
+	go func() {
+		ended <- cli.Run(t.Context(), r.args("run --from shop", "cat"), cli.IO{In: slow, Out: &out, Err: &errs})
+	}()
+	errs.await(t, "stdin")
+	io.WriteString(producer, "dump")
+	producer.Close()
+	if status := <-ended; status != 0 || out.String() != "dump" {
+		t.Errorf("got %d, %q and %q", status, &out, &errs)
+	}
+}

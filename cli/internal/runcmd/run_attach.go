@@ -72,7 +72,11 @@ func (c *command) attachJob(ctx context.Context, k supervisor.Key, input *jobInp
 	input.onIdle = func() {
 		mu.Lock()
 		defer mu.Unlock()
-		if !over {
+		switch {
+		case over:
+		case input.patient:
+			fmt.Fprintln(errs, "supnode: the job's stdin is open but has had no input yet; add < /dev/null if it needs none")
+		default:
 			fmt.Fprintf(errs, "supnode: closed the job's stdin after %s without input; -i keeps it open\n", inputPatience)
 		}
 	}

@@ -22,8 +22,10 @@ type jobInput struct {
 	empty  bool          // valid after peeked
 	// demanded is set by -i. The job then waits for the first byte indefinitely.
 	demanded bool
-	onIdle   func()      // called when the job is given EOF although from has not ended
-	passed   atomic.Bool // the job has been offered data
+	// patient is set by --from, whose input is often a dump that is slow to begin. It is never closed early.
+	patient bool
+	onIdle  func()      // called when from has neither data nor an end after inputPatience
+	passed  atomic.Bool // the job has been offered data
 }
 
 // newJobInput begins to read in, unless it is a terminal that was not asked for. As a read cannot be
@@ -63,7 +65,9 @@ func (j *jobInput) hasData(wait time.Duration) bool { return j.await(wait) && !j
 func (j *jobInput) Read(p []byte) (int, error) {
 	if !j.demanded && !j.await(inputPatience) {
 		j.onIdle()
-		return 0, io.EOF
+		if !j.patient {
+			return 0, io.EOF
+		}
 	}
 	if <-j.peeked; j.empty {
 		return 0, io.EOF
