@@ -80,7 +80,7 @@ func openCache(dir string, inUse bool, copies []string) (_ *Cache, err error) {
 	previous, _ := os.ReadFile(marker)
 	for _, d := range digests {
 		if (inUse || len(boot) > 0) && bytes.Equal(boot, previous) {
-			c.trees[d] = &tree{used: time.Now()}
+			c.trees[d] = &tree{used: modifiedAt(c.path(d) + listingSuffix)}
 		} else if err := errors.Join(removeAll(c.path(d)), os.RemoveAll(c.path(d)+listingSuffix)); err != nil {
 			return nil, err
 		}
@@ -148,6 +148,7 @@ func (c *Cache) Use(d sup.Digest) (release func()) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		t.users, t.used = t.users-1, time.Now()
+		_ = os.Chtimes(c.path(d)+listingSuffix, time.Time{}, t.used) // for the next process, which can unpack it again
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/supnode/supnode/internal/diskspace"
 	sup "github.com/supnode/supnode/supervisor"
@@ -87,6 +88,14 @@ func scanDir(dir string, keep ...string) (digests []sup.Digest, err error) {
 		}
 	}
 	return digests, err
+}
+
+// modifiedAt returns the modification time of a file, or the current time if that is unknown or in the future.
+func modifiedAt(path string) time.Time {
+	if info, err := os.Stat(path); err == nil && info.ModTime().Before(time.Now()) {
+		return info.ModTime()
+	}
+	return time.Now()
 }
 
 // removeAll also removes directories that a command has made read-only.

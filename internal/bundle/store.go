@@ -50,6 +50,30 @@ func OpenStore(dir string) (*Store, error) {
 	return s, err
 }
 
+// Resume restores when the archives were last written or offered, after a restart in place. After any other start
+// those times may not have been synced, and the state may have been restored from a backup.
+func (s *Store) Resume() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for d := range s.offered {
+		s.offered[d] = modifiedAt(s.path(d))
+	}
+}
+
+// touch records an offer for Resume, in a way that Unverified does not take for a change. It requires s.mu.
+func (s *Store) touch(d sup.Digest, before os.FileInfo) {
+	_ = os.Chtimes(s.path(d), time.Time{}, time.Now()) // at worst, the archive must be uploaded again
+	now, err := os.Stat(s.path(d))
+	if v, known := s.verified[d]; err == nil && known && v.matches(before) {
+		v.file = now
+		s.verified[d] = v
+	}
+}
+
+func (v verification) matches(file os.FileInfo) bool {
+	return file.Size() == v.file.Size() && file.ModTime().Equal(v.file.ModTime())
+}
+
 func (s *Store) path(d sup.Digest) string { return filepath.Join(s.dir, d.Hex()) }
 
 // Put verifies and syncs an archive, replacing any earlier copy. Unless want is empty, the archive
@@ -146,7 +170,7 @@ func (s *Store) Unverified(t time.Time) (digests []sup.Digest) {
 	defer s.mu.Unlock()
 	for d := range s.offered {
 		v, known := s.verified[d]
-		if now, err := os.Stat(s.path(d)); known && err == nil && (now.Size() != v.file.Size() || !now.ModTime().Equal(v.file.ModTime())) {
+		if now, err := os.Stat(s.path(d)); known && err == nil && !v.matches(now) {
 			digests = slices.Insert(digests, 0, d)
 		} else if err == nil && v.at.Before(t) {
 			digests = append(digests, d)
@@ -178,12 +202,14 @@ func (s *Store) Offer(d sup.Digest) bool { return s.check(d, true) }
 func (s *Store) check(d sup.Digest, offer bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, err := os.Stat(s.path(d)); err != nil || !d.Valid() {
+	info, err := os.Stat(s.path(d))
+	if err != nil || !d.Valid() {
 		s.forget(d)
 		return false
 	}
 	if _, known := s.offered[d]; offer || !known {
 		s.offered[d] = time.Now()
+		s.touch(d, info)
 	}
 	return true
 }

@@ -57,6 +57,12 @@ func CheckUrgent(dir string, size int64) error { return check(dir, size, 2) }
 // taken their half of the reserve by then, so it leaves only an eighth.
 func CheckStart(dir string, size int64) error { return check(dir, size, 8) }
 
+// IsShort reports whether less than twice the reserve is free, so that caches should make room.
+func IsShort(dir string) bool {
+	u, err := Measure(dir)
+	return err == nil && errors.Is(Check(dir, min(Reserve, u.Total/10)), ErrNoSpace)
+}
+
 func check(dir string, size, divisor int64) error {
 	u, err := Measure(dir)
 	switch reserve := min(Reserve, u.Total/10) / divisor; {

@@ -25,15 +25,15 @@ type inventory struct {
 
 type entry struct {
 	Image
-	used time.Time
+	Used time.Time `json:"used"`
 
 	tag     sup.Image // the key of the pull that found it last
 	digests []string  // all that Podman listed for it then, sorted
 }
 
 type pulled struct {
-	Names []string `json:"names"` // that the node's pulls have added
-	at    time.Time
+	Names []string  `json:"names"` // that the node's pulls have added
+	At    time.Time `json:"at"`
 }
 
 func (e *Engine) load() {
@@ -48,20 +48,28 @@ func (e *Engine) load() {
 	e.inventory = inventory{map[sup.Image]*entry{}, map[string]*pulled{}}
 	for key, x := range saved.Images {
 		if x != nil {
-			e.inventory.Images[key] = &entry{Image: x.Image, used: time.Now()}
+			e.inventory.Images[key] = &entry{Image: x.Image, Used: orNow(x.Used)}
 		}
 	}
 	for id, x := range saved.Pulled {
 		if x != nil {
-			e.inventory.Pulled[id] = &pulled{x.Names, time.Now()}
+			e.inventory.Pulled[id] = &pulled{x.Names, orNow(x.At)}
 		}
 	}
+}
+
+// orNow replaces a time that an earlier release did not save, or that a wrong clock has put in the future.
+func orNow(t time.Time) time.Time {
+	if now := time.Now(); t.IsZero() || t.After(now) {
+		return now
+	}
+	return t
 }
 
 // save requires e.mu.
 func (e *Engine) save() {
 	path := filepath.Join(e.config.DataDir, inventoryFile)
-	text, _ := json.Marshal(e.inventory) // it holds only strings
+	text, _ := json.Marshal(e.inventory) // it holds only strings and times
 	err := os.WriteFile(path+".new", text, 0o600)
 	if err == nil {
 		err = os.Rename(path+".new", path)
@@ -79,7 +87,7 @@ func (e *Engine) Stored(image sup.Image) (Image, bool) {
 	if x == nil {
 		return Image{}, false
 	}
-	x.used = time.Now()
+	x.Used = time.Now()
 	return x.Image, true
 }
 
@@ -165,7 +173,7 @@ func (e *Engine) pullAndRecord(ctx context.Context, by *pull, transport, name st
 		e.inventory.Pulled[found.ID] = &pulled{}
 	}
 	if p := e.inventory.Pulled[found.ID]; p != nil {
-		p.at = time.Now()
+		p.At = time.Now()
 		for _, added := range append(found.RepoTags, name) {
 			if !slices.Contains(old.Names, added) && !slices.Contains(p.Names, added) {
 				p.Names = append(p.Names, added)
@@ -179,18 +187,26 @@ func (e *Engine) pullAndRecord(ctx context.Context, by *pull, transport, name st
 // Collect removes the images that this node has pulled, unless they are in keep, were needed within
 // grace, or have been given a container or another name by someone else.
 func (e *Engine) Collect(ctx context.Context, keep []sup.Image, grace time.Duration) error {
+	_, err := e.collect(ctx, keep, grace, false)
+	return err
+}
+
+// collect returns how many images it has found to remove. Unless it is urgent, it removes none during a pull,
+// which may rely on their layers.
+func (e *Engine) collect(ctx context.Context, keep []sup.Image, grace time.Duration, urgent bool) (int, error) {
 	began := time.Now()
 	stored, err := listImages(ctx)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	for _, id := range e.expire(keep, stored, began, grace) {
+	unused := e.expire(keep, stored, began, grace, urgent)
+	for _, id := range unused {
 		failed := removeImage(ctx, id)
 		if err = errors.Join(err, failed); failed == nil {
 			e.config.Log.Info("removed unused image", "id", id)
 		}
 	}
-	return err
+	return len(unused), err
 }
 
 func removeImage(ctx context.Context, id string) error {
@@ -203,7 +219,7 @@ func removeImage(ctx context.Context, id string) error {
 
 // expire updates the inventory from a listing that began at the given time, and returns the IDs of
 // the images to remove.
-func (e *Engine) expire(keep []sup.Image, stored map[string]listed, began time.Time, grace time.Duration) (unused []string) {
+func (e *Engine) expire(keep []sup.Image, stored map[string]listed, began time.Time, grace time.Duration, urgent bool) (unused []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	maps.DeleteFunc(e.failures, func(key sup.Image, f failure) bool {
@@ -212,11 +228,11 @@ func (e *Engine) expire(keep []sup.Image, stored map[string]listed, began time.T
 	size, needed := len(e.inventory.Images)+len(e.inventory.Pulled), map[string]bool{}
 	for key, x := range e.inventory.Images {
 		switch _, exists := stored[x.ID]; {
-		case !exists && x.used.Before(began):
+		case !exists && x.Used.Before(began):
 			delete(e.inventory.Images, key)
 		case slices.Contains(keep, key):
-			x.used, needed[x.ID] = began, true
-		case began.Sub(x.used) < grace:
+			x.Used, needed[x.ID] = began, true
+		case began.Sub(x.Used) < grace:
 			needed[x.ID] = true
 		default:
 			delete(e.inventory.Images, key)
@@ -226,13 +242,13 @@ func (e *Engine) expire(keep []sup.Image, stored map[string]listed, began time.T
 		image, exists := stored[id]
 		foreign := slices.ContainsFunc(image.Names, func(name string) bool { return !slices.Contains(p.Names, name) })
 		switch {
-		case !exists && p.at.Before(began):
+		case !exists && p.At.Before(began):
 			delete(e.inventory.Pulled, id)
-		case exists && !needed[id] && began.Sub(p.at) >= grace && image.Containers == 0 && !foreign && len(e.pulls) == 0:
+		case exists && !needed[id] && began.Sub(p.At) >= grace && image.Containers == 0 && !foreign && (urgent || len(e.pulls) == 0):
 			unused = append(unused, id)
 		}
 	}
-	if size != len(e.inventory.Images)+len(e.inventory.Pulled) {
+	if size > 0 { // a restart must not begin the grace period again
 		e.save()
 	}
 	return unused

@@ -50,6 +50,8 @@ type Config struct {
 	// Unpack provides the tree of a bundle. It is nil if the node does not run uploaded files.
 	Unpack func(context.Context, sup.Digest) (dir string, release func(), err error)
 	Log    hclog.Logger
+	// Needed returns the keys of the images that must stay when a pull needs room. If it is nil, all stay.
+	Needed func(context.Context) ([]sup.Image, error)
 	// StallPoll shortens the detection of stalled pulls in tests.
 	StallPoll time.Duration
 }
@@ -66,6 +68,9 @@ type Engine struct {
 	work   sync.WaitGroup
 	slots  chan struct{} // semaphore for pulls
 	dirty  chan struct{} // requests a sweep
+
+	makingRoom sync.Mutex // serializes makeRoom, and guards madeRoom
+	madeRoom   time.Time  // when it last removed an image
 
 	mu        sync.Mutex // guards the fields below, and orders work.Go before Close
 	inventory inventory

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/supnode/supnode/internal/diskspace"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -43,6 +44,7 @@ type pullKey struct {
 // A pull is shared by all who need its image, and continues if they give up.
 type pull struct {
 	key     pullKey
+	began   time.Time
 	joined  atomic.Bool // by another request; see restartPolls
 	done    chan struct{}
 	added   bool     // Podman did not have the image
@@ -114,7 +116,7 @@ func (e *Engine) start(k pullKey, awaited bool) *pull {
 		p.joined.CompareAndSwap(false, awaited)
 		return p
 	}
-	p := &pull{key: k, done: make(chan struct{}), err: e.ctx.Err()}
+	p := &pull{key: k, began: time.Now(), done: make(chan struct{}), err: e.ctx.Err()}
 	if len(e.pulls) >= maxPulls {
 		p.err = fmt.Errorf("this node is already pulling %d images; try again", maxPulls)
 	}
@@ -127,7 +129,11 @@ func (e *Engine) start(k pullKey, awaited bool) *pull {
 		defer close(p.done)
 		ctx, cancel := context.WithTimeout(e.ctx, PullTimeout)
 		defer cancel()
-		if p.image, p.err = e.fetchIntact(ctx, p); p.err != nil {
+		p.image, p.err = e.fetchIntact(ctx, p)
+		if errors.Is(p.err, diskspace.ErrNoSpace) && e.makeRoom(ctx, p) {
+			p.image, p.err = e.fetchIntact(ctx, p)
+		}
+		if p.err != nil {
 			p.err = fmt.Errorf("cannot pull %s: %w", k.image.Short(), p.err)
 		}
 		e.finish(k, p)
@@ -152,7 +158,7 @@ func (e *Engine) finish(k pullKey, p *pull) {
 			}
 		}
 		delete(e.failures, key)
-		e.inventory.Images[key] = &entry{Image: p.image, used: time.Now(), tag: k.image, digests: p.digests}
+		e.inventory.Images[key] = &entry{Image: p.image, Used: time.Now(), tag: k.image, digests: p.digests}
 		e.save()
 	case key.Pinned() && e.ctx.Err() == nil && e.inventory.Images[key] == nil:
 		if e.failures[key].err == nil {

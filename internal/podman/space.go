@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/supnode/supnode/internal/diskspace"
 )
@@ -49,6 +50,44 @@ func (e *Engine) pullWithinReserve(ctx context.Context, p *pull, transport, name
 		}
 	}
 	return id, err
+}
+
+// makeRoom removes the unneeded images without a grace period, for a pull that has run out of space. It reports
+// whether any were removed since that pull began.
+func (e *Engine) makeRoom(ctx context.Context, p *pull) bool {
+	if e.config.Needed == nil {
+		return false
+	}
+	e.makingRoom.Lock()
+	defer e.makingRoom.Unlock()
+	oldest := p.began // what the current pulls have added is not needed by anyone yet
+	e.mu.Lock()
+	for _, other := range e.pulls {
+		if other.began.Before(oldest) {
+			oldest = other.began
+		}
+	}
+	e.mu.Unlock()
+	keep, err := e.config.Needed(ctx)
+	removed := 0
+	if err == nil {
+		removed, err = e.collect(ctx, keep, time.Since(oldest), true)
+	}
+	if err != nil {
+		e.config.Log.Warn("cannot remove unused images to make room", "error", err)
+	}
+	if removed > 0 {
+		e.madeRoom = time.Now()
+	}
+	return e.madeRoom.After(p.began)
+}
+
+// IsShortOfSpace reports whether the node has pulled images onto a disk that is now nearly full.
+func (e *Engine) IsShortOfSpace() bool {
+	e.mu.Lock()
+	pulled := len(e.inventory.Pulled)
+	e.mu.Unlock()
+	return pulled > 0 && diskspace.IsShort(e.storage().images)
 }
 
 // reserveWriter writes to a file unless that would take from the reserve of its disk.

@@ -373,13 +373,14 @@ func describe(b *fsm.Bundle) sup.BundleInfo {
 // collectUnused unlists unused bundles periodically until ctx is done.
 func (l *Leader) collectUnused(ctx context.Context) {
 	const scansPerGrace = 6
-	tick := time.NewTicker(l.local.grace / scansPerGrace)
+	tick := time.NewTicker(min(time.Minute, l.local.grace/scansPerGrace)) // a restart ends the leadership, so begin early
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+			tick.Reset(l.local.grace / scansPerGrace)
 		}
 		if err := l.collect(ctx); err != nil && !errors.Is(err, ctx.Err()) {
 			l.local.log.Debug("cannot collect bundles", "error", err)

@@ -92,6 +92,9 @@ func New(h *service.Host, c Config) (_ *Service, err error) {
 	if s.store, err = bundle.OpenStore(c.StoreDir); err != nil {
 		return nil, fmt.Errorf("open the bundle store: %w", err)
 	}
+	if c.Handover != nil {
+		s.store.Resume()
+	}
 	switch {
 	case c.CacheDir == "":
 	case c.Handover != nil:

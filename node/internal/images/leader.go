@@ -36,7 +36,8 @@ type Leader struct {
 
 // reports is what a leader remembers between calls.
 type reports struct {
-	usesMu sync.Mutex // guards uses and usesAt
+	usesMu sync.Mutex // guards the next three fields
+	held   []heldImage
 	uses   map[sup.ImageSource]*fsm.BundleUse
 	usesAt time.Time
 
@@ -50,6 +51,36 @@ type reports struct {
 type waitingPull struct {
 	node  sup.NodeName
 	image sup.Image
+}
+
+// heldImage is an image that no spec names yet, but that a request in progress has had pulled.
+type heldImage struct {
+	key     sup.Image
+	request context.Context
+	expires time.Time
+}
+
+// hold keeps nodes from removing an image to make room for another one, until the request of ctx has ended.
+func (l *Leader) hold(ctx context.Context, image sup.Image) {
+	l.usesMu.Lock()
+	defer l.usesMu.Unlock()
+	l.held = append(l.held[max(0, len(l.held)-maxReported):], heldImage{podman.Key(image), ctx, time.Now().Add(podman.PullTimeout)})
+	l.usesAt = time.Time{} // a node that runs out of space needs a current plan
+}
+
+// heldImages must be called before currentUses, which has an image by the time that it is no longer held.
+func (l *Leader) heldImages() (keys []sup.Image) {
+	l.usesMu.Lock()
+	defer l.usesMu.Unlock()
+	before := len(l.held)
+	l.held = slices.DeleteFunc(l.held, func(h heldImage) bool { return h.request.Err() != nil || time.Now().After(h.expires) })
+	if len(l.held) < before {
+		l.usesAt = time.Time{}
+	}
+	for _, h := range l.held {
+		keys = append(keys, h.key)
+	}
+	return keys
 }
 
 // Leader returns the service's part on a server.
@@ -79,12 +110,14 @@ func (l *Leader) Pin(ctx context.Context, spec sup.Spec) (sup.Spec, *sup.Problem
 		if len(nodes) == 0 { // a template, or a set without replicas
 			nodes = all
 		}
+		l.hold(ctx, source.Image)
 		reply, p := l.pullOnAny(ctx, source, nodes)
 		if p != nil {
 			return spec, p
 		}
 		if !source.Image.Pinned() {
 			pins[source.Image] = source.Image + "@" + sup.Image(reply.Digest)
+			l.hold(ctx, pins[source.Image])
 		}
 		if reply.Config != nil { // an earlier release sends none
 			l.remember(cmp.Or(pins[source.Image], source.Image), *reply.Config)
@@ -295,7 +328,7 @@ func (l *Leader) plan(q PlanRequest) (p Plan) {
 		l.mu.Unlock()
 	}
 	isServer := l.local.host.IsServer(q.Node)
-	p.Lacking = map[sup.Image][]sup.NodeName{}
+	p.Keep, p.Lacking = l.heldImages(), map[sup.Image][]sup.NodeName{}
 	for source, use := range l.currentUses(planInterval) {
 		key := podman.Key(source.Image)
 		if isServer {

@@ -1,6 +1,7 @@
 package images
 
 import (
+	"context"
 	"slices"
 	"testing"
 
@@ -23,5 +24,19 @@ func TestNewLeaderKnowsWhoLacksAnImage(t *testing.T) {
 	l.reported["n2"] = podman.Status{Stored: []sup.Image{key}}
 	if got := l.Lacking(image); len(got) > 0 {
 		t.Errorf("after n2 has reported the image, %v lack it", got)
+	}
+}
+
+func TestImagesAreHeldUntilTheirRequestEnds(t *testing.T) {
+	const image sup.Image = "registry.example.com/web@sha256:0"
+	l := New(&service.Host{Log: hclog.NewNullLogger()}, nil, 0, nil).Leader(nil)
+	ctx, end := context.WithCancel(t.Context())
+	l.hold(ctx, image)
+	if got := l.heldImages(); !slices.Equal(got, []sup.Image{podman.Key(image)}) {
+		t.Errorf("during the request, %v are held", got)
+	}
+	end()
+	if got := l.heldImages(); len(got) > 0 {
+		t.Errorf("after the request, %v are held", got)
 	}
 }

@@ -31,6 +31,8 @@ const (
 	planInterval = 3 * time.Second
 	// collectInterval is how often a node compares its images with Podman's.
 	collectInterval = time.Minute
+	// shortGrace replaces the grace period while the disk is nearly full.
+	shortGrace = 10 * time.Second
 )
 
 type pullRequest struct {
@@ -47,7 +49,7 @@ type pullReply struct {
 // Plan tells a node which images to pull and to keep.
 type Plan struct {
 	Pull []pullRequest `cbor:"1,keyasint,omitempty"` // images that the node may have to run, and lacks
-	Keep []sup.Image   `cbor:"2,keyasint,omitempty"` // the keys of current and previous images
+	Keep []sup.Image   `cbor:"2,keyasint,omitempty"` // the keys of current and previous images, and of those of requests
 	// Lacking has the nodes that lack each image in use, by key. Servers keep it for the moment at which they
 	// become the leader and have no reports yet.
 	Lacking map[sup.Image][]sup.NodeName `cbor:"3,keyasint,omitempty" since:"5,optional"`
@@ -129,6 +131,14 @@ func (s *Service) FetchPlan(ctx context.Context, q PlanRequest) (Plan, error) {
 	return s.plan.Poll(ctx, q)
 }
 
+// Needed implements podman.Config.Needed.
+func (s *Service) Needed(ctx context.Context) ([]sup.Image, error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*s.host.Peers.CallTimeout())
+	defer cancel()
+	plan, err := s.plan.Call(ctx, PlanRequest{s.host.Peers.Name, s.Engine.Status()})
+	return plan.Keep, err
+}
+
 func (s *Service) failedPulls() []string {
 	if s.Engine == nil {
 		return nil
@@ -167,8 +177,12 @@ func (s *Service) run(ctx context.Context) {
 		for _, q := range plan.Pull {
 			s.Engine.Prefetch(q.Image, q.Credentials)
 		}
-		if err == nil && time.Since(collected) >= min(collectInterval, s.grace) {
-			collected, err = time.Now(), s.Engine.Collect(ctx, plan.Keep, s.grace)
+		grace := s.grace
+		if s.Engine.IsShortOfSpace() {
+			grace = min(grace, shortGrace)
+		}
+		if err == nil && time.Since(collected) >= min(collectInterval, grace) {
+			collected, err = time.Now(), s.Engine.Collect(ctx, plan.Keep, grace)
 		}
 		if err != nil && ctx.Err() == nil {
 			s.log.Debug("cannot update images", "error", err)

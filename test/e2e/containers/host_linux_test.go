@@ -32,6 +32,25 @@ func TestImagesLeaveTheReserveOfTheDisk(t *testing.T) {
 	h.Run("supnode run small --wait --image " + registry + "/shop/small:1 -- true")
 }
 
+func TestUnusedImagesMakeRoomForADeploy(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	machine.MountTmpfs(t, "/var/lib/containers/n1", "size=60m") // for three images
+	s.Build("base", "")
+	s.RunOn("builder", "head -c 13M /dev/zero > root/zeros")
+	h := s.startHosts(1)
+	for _, tag := range []string{"1", "2", "3", "4", "5"} {
+		s.Push("v"+tag, "shop/web:"+tag, "")
+		s.Write("shop.yaml", "{name: shop, children: [{id: web, shutdown_timeout: 0s, image: "+registry+"/shop/web:"+tag+"}]}")
+		h.Run("supnode apply --watch 0 shop.yaml")
+	}
+	s.StopRegistry() // the previous revision has kept its image
+	h.Run("supnode rollback --watch 0 shop")
+}
+
 func TestOOMKillerPrefersContainers(t *testing.T) {
 	s := enter(t)
 	if s == nil {
