@@ -174,6 +174,18 @@ type Spawn struct {
 	AssignPort bool `cbor:"230,keyasint,omitempty" since:"5"`
 	// ProxyPorts are the command's ports that expect the PROXY protocol. 0 is its PORT.
 	ProxyPorts []int `cbor:"231,keyasint,omitempty" since:"5,optional"`
+	// Route is set if the command has a route, which its probes then imitate.
+	Route *Route `cbor:"660,keyasint,omitempty" since:"6,optional"`
+}
+
+// Route is what the node that runs a command knows about its route.
+type Route struct {
+	Host string `cbor:"1,keyasint"`           // one that the route matches
+	Port int    `cbor:"2,keyasint,omitempty"` // 0 is the command's PORT
+	TLS  bool   `cbor:"3,keyasint,omitempty"`
+	// Proven means that the command has run with this spec. If it is slow to listen, it is then unready
+	// instead of being killed, as a start that it has always passed must not begin to fail.
+	Proven bool `cbor:"4,keyasint,omitempty"`
 }
 
 // Stop orders an incarnation to stop gracefully. It is killed after the timeout (S14).

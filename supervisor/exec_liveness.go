@@ -3,6 +3,7 @@ package supervisor
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -18,6 +19,8 @@ type Liveness struct {
 	Failures     int      `json:"failures" required:"false" doc:"Number of consecutive failures after which the command is killed. Default: 3."`
 	InitialDelay Duration `json:"initial_delay" required:"false" doc:"Delay between readiness and the first probe. Default: the interval."`
 	Healthcheck  bool     `json:"healthcheck,omitempty" doc:"Run the image's HEALTHCHECK. The image's interval, timeout, retries and start period replace the defaults of the other fields." since:"5"`
+
+	Headers map[string]string `json:"headers,omitempty" doc:"Headers of an http probe. They replace those that it takes from the route, such as Host." since:"6"`
 }
 
 // The defaults of Liveness. InitialDelay defaults to Interval.
@@ -33,6 +36,8 @@ const (
 	minProbeTimeout  Duration = 1e7
 	maxProbeWait     Duration = 86_400e9
 	maxProbeFailures          = 1000
+	maxProbeHeaders           = 16
+	maxProbeHeader            = 4096 // bytes of a name and its value
 )
 
 // liveness reads the field of that name.
@@ -64,7 +69,32 @@ func (o *object) liveness(raw json.RawMessage) *Liveness {
 	if in.exactlyOne(in.probeKinds("command", "tcp", "http")...) {
 		in.probe(l.Healthcheck, l.Command, l.TCP, l.HTTP)
 	}
+	in.probeHeaders(l.Headers)
 	return l
+}
+
+var (
+	headerName = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
+	hostHeader = regexp.MustCompile(`^[A-Za-z0-9_.:\[\]-]+$`)
+)
+
+// probeHeaders validates the field headers.
+func (o *object) probeHeaders(headers map[string]string) {
+	if len(headers) > 0 && !o.given("http") {
+		o.wrong("headers", "applies only to http probes")
+	} else if len(headers) > maxProbeHeaders {
+		o.wrong("headers", "%d headers exceed the limit of %d", len(headers), maxProbeHeaders)
+	}
+	for _, name := range sortedKeys(headers) {
+		switch value := headers[name]; {
+		case !headerName.MatchString(name):
+			o.wrong("headers", "%.100q is not a header name; use letters, digits, - and _", name)
+		case len(name)+len(value) > maxProbeHeader || strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r == 0x7f }):
+			o.wrong("headers", "header %.100s must be one line of at most %d bytes", name, maxProbeHeader)
+		case strings.EqualFold(name, "Host") && !hostHeader.MatchString(value):
+			o.wrong("headers", "%.100q is not a host name, such as shop.example.com", value)
+		}
+	}
 }
 
 // probe validates the target of a probe.

@@ -13,10 +13,12 @@ type Ready struct {
 	Interval Duration `json:"interval,omitempty" doc:"Time between the starts of consecutive probes; the first runs immediately. Default: 250ms."`
 	Timeout  Duration `json:"timeout,omitempty" doc:"Timeout of each probe. Default: 1s."`
 	Exit     bool     `json:"exit,omitempty" doc:"Wait until the command exits normally, within init_timeout. Requires restart: transient." since:"3"`
-	Recheck  Duration `json:"recheck,omitempty" doc:"Repeat the probe at this interval after the start. A command that fails it keeps running but is taken out of rotation. Default: never." since:"4"`
+	Recheck  Duration `json:"recheck,omitempty" doc:"Repeat the probe at this interval after the start. A command that fails it keeps running but is taken out of rotation. Default: 5s with a route, and otherwise never." since:"4"`
 	Failures int      `json:"failures,omitempty" doc:"Number of consecutive failed rechecks after which the command is unready. Default: 3." since:"4"`
 
 	Healthcheck bool `json:"healthcheck,omitempty" doc:"Run the image's HEALTHCHECK as the probe. The image's timeout replaces the default." since:"5"`
+
+	Headers map[string]string `json:"headers,omitempty" doc:"Headers of an http probe. They replace those that it takes from the route, such as Host." since:"6"`
 }
 
 // The default and minimum readiness probe intervals. Timeout defaults to DefaultProbeTimeout.
@@ -38,6 +40,7 @@ func (o *object) ready(raw json.RawMessage) *Ready {
 	in.between("interval", r.Interval, minReadyInterval, maxProbeWait)
 	in.between("timeout", r.Timeout, minProbeTimeout, maxProbeWait)
 	in.between("recheck", r.Recheck, minProbeInterval, maxProbeWait)
+	in.probeHeaders(r.Headers)
 	if !in.exactlyOne(in.probeKinds("notify", "after", "exit", "command", "tcp", "http")...) {
 		return r
 	}

@@ -3,8 +3,10 @@ package leader
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/lease"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -251,7 +253,7 @@ func (m *Machine) sendTo(v *member) {
 			f.Spawns = append(f.Spawns, lease.Spawn{
 				State: state, Alarms: alarms,
 				Session: v.session, Key: o.key, Inc: o.inc, Behavior: c.Spec.Behavior, Args: spawnArgs(c.Spec),
-				AssignPort: c.Spec.AssignsPort(), ProxyPorts: proxyPorts(c.Spec),
+				AssignPort: c.Spec.AssignsPort(), ProxyPorts: proxyPorts(c.Spec), Route: m.routeOf(c),
 				InitTimeout: int64(c.InitTimeout()), ShutdownTimeout: int64(c.ShutdownTimeout()),
 				Keep:    c.Spec.SurvivesDisconnect(),
 				MayEnd:  c.Spec.Restart == sup.Transient || c.Spec.Restart == sup.Temporary || c.Schedule != nil,
@@ -280,6 +282,15 @@ func spawnArgs(c *sup.ChildSpec) []json.RawMessage {
 		return c.Args
 	}
 	return c.SpawnArgs()
+}
+
+func (m *Machine) routeOf(c *fsm.Child) *lease.Route {
+	r := c.Spec.Route
+	if r == nil || !feature.RouteProbes.In(m.st.Version()) {
+		return nil
+	}
+	host := r.Hosts[max(slices.IndexFunc(r.Hosts, func(host string) bool { return host[0] != '*' }), 0)]
+	return &lease.Route{Host: strings.Replace(host, "*", "www", 1), Port: r.Port, TLS: r.TLS != sup.TLSOff, Proven: c.Started() && c.Swap == nil}
 }
 
 func proxyPorts(c *sup.ChildSpec) (ports []int) {

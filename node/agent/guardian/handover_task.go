@@ -66,6 +66,7 @@ type savedProcess struct {
 type savedReadiness struct {
 	ProbeSpawn *wire.Spawn
 	Launching  bool
+	Listen     bool `cbor:",omitempty"`
 	Over       bool
 	Prior      []sockdiag.Inode
 }
@@ -130,7 +131,7 @@ func (c *task) save(h *inplace.Handover) (savedTask, error) {
 		}
 	}
 	if w := c.readiness; w != nil {
-		p.Readiness = &savedReadiness{ProbeSpawn: saveProbeSpawn(w.probeSpawn), Launching: w.launching, Over: w.over}
+		p.Readiness = &savedReadiness{ProbeSpawn: saveProbeSpawn(w.probeSpawn), Launching: w.launching, Listen: w.listen, Over: w.over}
 		for _, l := range w.prior {
 			p.Readiness.Prior = append(p.Readiness.Prior, l.Inode)
 		}
@@ -214,8 +215,10 @@ func (c *task) restoreProbes(p *savedProcess, gap int64) {
 		c.probeSpawn = *p.ProbeSpawn
 	}
 	if w := p.Readiness; w != nil {
-		c.readiness = &readiness{launching: w.Launching, over: w.Over}
-		if spec := c.program.ready(c.spawn); spec != nil { // a container may have none
+		c.readiness = &readiness{launching: w.Launching, listen: w.Listen, over: w.Over}
+		if w.Listen {
+			c.readiness.spec = *c.program.listenProbe(c.spawn)
+		} else if spec := c.program.ready(c.spawn); spec != nil { // a container may have none
 			c.readiness.spec = *spec
 		}
 		if w.ProbeSpawn != nil {
@@ -234,7 +237,7 @@ func (c *task) restoreProbes(p *savedProcess, gap int64) {
 		c.schedule.restore(p.Schedule, gap)
 	}
 	if p.Recheck != nil {
-		c.recheck = newRecheck(c.program.Ready, 0)
+		c.recheck = newRecheck(c.recheckSpec(), 0)
 		c.recheck.restore(p.Recheck, gap)
 		c.recheck.unready, c.recheck.mayRecover = p.Recheck.Unready, p.Recheck.MayRecover
 	}

@@ -49,7 +49,7 @@ func (r *Runner) startProbes(c *task) {
 	if l := c.program.Liveness; l != nil {
 		c.schedule = newProbeSchedule(*l, boottime.Now())
 	}
-	c.recheck = newRecheck(c.program.Ready, boottime.Now())
+	c.recheck = newRecheck(c.recheckSpec(), boottime.Now())
 	if c.schedule != nil || c.recheck != nil {
 		r.advanceProbes(c)
 	}
@@ -82,7 +82,7 @@ func (r *Runner) advanceProbes(c *task) {
 		p.schedule.result(p.n, p.why)
 	}
 	if c.starting() && c.schedule.answered {
-		r.markReady(c)
+		r.passReadiness(c)
 		return
 	}
 	if r.loop.freezing {
@@ -266,24 +266,33 @@ func probeTCP(ctx context.Context, dial dialing, addr string) error {
 	return conn.Close()
 }
 
-// probeHTTP sends one GET request. It neither follows redirects nor verifies certificates.
-func probeHTTP(ctx context.Context, dial dialing, url string) error {
+// probeHTTP sends one GET request. It neither follows redirects nor verifies certificates. Later
+// headers replace earlier ones.
+func probeHTTP(ctx context.Context, dial dialing, url string, headers ...map[string]string) (status int, _ error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	request.Header.Set("User-Agent", "supnode-liveness")
+	for _, set := range headers {
+		for name, value := range set {
+			request.Header.Set(name, value)
+		}
+	}
+	if host := request.Header.Get("Host"); host != "" {
+		request.Host, url = host, url+" for "+host
+	}
 	transport := &http.Transport{DialContext: dial, DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	defer transport.CloseIdleConnections()
 	answer, err := transport.RoundTrip(request)
 	if err != nil {
-		return fmt.Errorf("GET %s: %w", url, err)
+		return 0, fmt.Errorf("GET %s: %w", url, err)
 	}
 	answer.Body.Close()
 	if answer.StatusCode < 200 || answer.StatusCode > 399 {
-		return fmt.Errorf("GET %s: %s", url, answer.Status)
+		return answer.StatusCode, fmt.Errorf("GET %s: %s", url, answer.Status)
 	}
-	return nil
+	return answer.StatusCode, nil
 }
 
 // probeFailure describes a probe's error, or returns "" for nil.

@@ -6,7 +6,8 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"strings"
+	"net/http"
+	"sync/atomic"
 
 	proxyproto "github.com/pires/go-proxyproto"
 
@@ -16,11 +17,11 @@ import (
 // networkProbe returns the function that performs a TCP or HTTP probe of a task.
 func (r *Runner) networkProbe(c *task, l sup.Liveness) func(context.Context) error {
 	dial, url := new(net.Dialer).DialContext, l.HTTP
-	switch {
-	case strings.HasPrefix(url, "/"):
-		url = fmt.Sprintf("http://localhost:%d%s", c.program.port(0), url)
+	switch port := c.program.ownPort(l.TCP, l.HTTP); {
+	case port != 0:
+		url = fmt.Sprintf("http://localhost:%d%s", port, url)
 		dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
-			conn, err := r.dialService(ctx, c, c.program.port(0), 0)
+			conn, err := r.dialService(ctx, c, port, 0)
 			if err != nil {
 				return nil, err
 			}
@@ -34,7 +35,54 @@ func (r *Runner) networkProbe(c *task, l sup.Liveness) func(context.Context) err
 	if l.TCP != "" {
 		return func(ctx context.Context) error { return probeTCP(ctx, dial, l.TCP) }
 	}
-	return func(ctx context.Context) error { return probeHTTP(ctx, c.withProxyHeader(dial), url) }
+	routed := c.routeHeaders(l.HTTP)
+	return c.negotiateProxyHeader(dial, func(ctx context.Context, dial dialing) error {
+		status, err := probeHTTP(ctx, dial, url, routed, l.Headers)
+		if status == http.StatusNotFound && routed != nil { // a server may keep its health page from visitors
+			if _, err := probeHTTP(ctx, dial, url, l.Headers); err == nil {
+				return nil
+			}
+		}
+		return err
+	})
+}
+
+// proxyHeaderUse is what the probes of a command have learned about the PROXY protocol.
+type proxyHeaderUse struct{ omit, known atomic.Bool }
+
+// negotiateProxyHeader tries a probe with and without the PROXY header until one form has succeeded. The
+// manifest cannot tell which the command needs, because a port may be published in both ways.
+func (c *task) negotiateProxyHeader(dial dialing, probe func(context.Context, dialing) error) func(context.Context) error {
+	use := &c.proxyHeader
+	return func(ctx context.Context) (failure error) {
+		if len(c.spawn.ProxyPorts) == 0 {
+			return probe(ctx, dial)
+		}
+		first := use.omit.Load()
+		for _, omit := range []bool{first, !first} {
+			form, how := dial, "without"
+			if !omit {
+				form, how = c.withProxyHeader(dial), "with"
+			}
+			err := probe(ctx, form)
+			switch {
+			case use.known.Load():
+				return err
+			case err == nil:
+				use.omit.Store(omit)
+				use.known.Store(true)
+				return nil
+			case ctx.Err() != nil: // the next probe gives the other form its time
+				use.omit.Store(!omit)
+				return err
+			case failure == nil:
+				failure = err
+			case err.Error() != failure.Error():
+				failure = fmt.Errorf("%w; %s the PROXY header: %w", failure, how, err)
+			}
+		}
+		return failure
+	}
 }
 
 // withProxyHeader begins the connections to a local port with the header that its traffic has.

@@ -26,6 +26,8 @@ type task struct {
 	portLock chan struct{} // guards ports
 	ports    map[int]*portCache
 
+	proxyHeader proxyHeaderUse
+
 	// Guarded by Runner.mu.
 	touched  bool          // is among Runner.touched
 	stop     bool          // Stop was called
@@ -227,8 +229,8 @@ func (r *Runner) applyRequests(c *task) {
 			r.signal(c, unix.SIGKILL, false)
 		} else if stop && c.forced == "" {
 			r.advanceStop(c)
-		} else if c.starting() && c.forced == "" && isReady {
-			r.markReady(c)
+		} else if c.starting() && c.forced == "" && isReady && !c.readiness.listen {
+			r.passReadiness(c)
 		} else if c.starting() && c.forced == "" && tooSlow {
 			r.killUnready(c)
 		} else if c.schedule != nil || c.recheck != nil {

@@ -5,6 +5,7 @@ package guardian
 import (
 	"cmp"
 	"math"
+	"strings"
 	"syscall"
 	"time"
 
@@ -22,6 +23,7 @@ type readiness struct {
 	probeSpawn wire.Spawn          // its probe, if that is a command
 	timer      *time.Timer         // for ready.after
 	launching  bool                // podman has not started the container yet
+	listen     bool                // its own condition has held, and spec is now a listenProbe
 	over       bool                // the command is ready
 	prior      []sockdiag.Listener // see priorListeners
 	conflict   error               // describes a prior listener; guarded by task.portLock
@@ -33,6 +35,9 @@ const trialTime = time.Second
 
 // ready returns the command's readiness condition, or nil.
 func (p Program) ready(a agent.Spawn) *sup.Ready {
+	if p.Ready == nil && a.Route != nil {
+		return p.listenProbe(a)
+	}
 	if p.Ready != nil || !a.Trial {
 		return p.Ready
 	}
@@ -91,8 +96,19 @@ func (r *Runner) startReadyTimer(c *task) {
 }
 
 func (w *readiness) newSchedule() *probeSchedule {
-	return newProbeSchedule(sup.Liveness{Command: w.spec.Command, TCP: w.spec.TCP, HTTP: w.spec.HTTP,
+	return newProbeSchedule(sup.Liveness{Command: w.spec.Command, TCP: w.spec.TCP, HTTP: w.spec.HTTP, Headers: w.spec.Headers,
 		Interval: w.spec.Interval, Timeout: w.spec.Timeout, Failures: math.MaxInt}, boottime.Now())
+}
+
+// passReadiness handles a readiness condition that holds. A command with a route must also listen.
+func (r *Runner) passReadiness(c *task) {
+	if !c.mustStillListen() {
+		r.markReady(c)
+		return
+	}
+	r.stopProbes(c)
+	c.readiness.listen, c.readiness.spec = true, *c.program.listenProbe(c.spawn)
+	r.awaitReady(c)
 }
 
 // markReady completes the start of a command.
@@ -115,6 +131,14 @@ func (r *Runner) killUnready(c *task) {
 	if boottime.Now() < c.notify.initBy {
 		r.wakeAt(c, &c.slow, c.notify.initBy)
 		if c.schedule != nil {
+			r.advanceProbes(c)
+		}
+		return
+	}
+	if route := c.spawn.Route; route != nil && route.Proven && strings.HasPrefix(c.readiness.spec.TCP, ":") {
+		r.markReady(c)
+		if v := c.recheck; v != nil {
+			v.failed, v.why = v.spec.Failures, "the command is not listening on port "+c.readiness.spec.TCP[1:]
 			r.advanceProbes(c)
 		}
 		return

@@ -26,7 +26,7 @@ func newRecheck(ready *sup.Ready, now agent.Instant) *recheck {
 		return nil
 	}
 	return &recheck{probeSchedule: newProbeSchedule(sup.Liveness{
-		Command: ready.Command, TCP: ready.TCP, HTTP: ready.HTTP,
+		Command: ready.Command, TCP: ready.TCP, HTTP: ready.HTTP, Headers: ready.Headers,
 		Interval: ready.Recheck, InitialDelay: ready.Recheck, Timeout: ready.Timeout, Failures: max(ready.Failures, 1),
 	}, now)}
 }

@@ -1,0 +1,81 @@
+//go:build linux
+
+package guardian
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/supnode/supnode/node/agent"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const (
+	// routeRecheck is the default of ready.recheck for a command with a route.
+	routeRecheck sup.Duration = 5e9
+	// routeRecheckTimeout is the least timeout of those rechecks. The timeout of a start suits an idle
+	// command, but these probes queue behind requests.
+	routeRecheckTimeout sup.Duration = 5e9
+)
+
+// listenProbe passes once the command listens on the port of its route. Its address has no host, which
+// that of a manifest must have.
+func (p Program) listenProbe(a agent.Spawn) *sup.Ready {
+	return &sup.Ready{TCP: fmt.Sprint(":", p.port(a.Route.Port)), Interval: sup.DefaultReadyInterval, Timeout: sup.DefaultProbeTimeout}
+}
+
+// ownPort returns the port of a probe that connects to the command itself, as its traffic does, or 0.
+func (p Program) ownPort(tcp, http string) (port int) {
+	if strings.HasPrefix(http, "/") {
+		return p.port(0)
+	} else if number, ok := strings.CutPrefix(tcp, ":"); ok {
+		port, _ = strconv.Atoi(number) // from listenProbe
+	}
+	return port
+}
+
+// mustStillListen reports whether a starting command has a route, and its readiness check does not show
+// that it listens for that.
+func (c *task) mustStillListen() bool {
+	r, w := c.spawn.Route, c.readiness
+	return r != nil && c.program.ownPort(w.spec.TCP, w.spec.HTTP) != c.program.port(r.Port)
+}
+
+// recheckSpec returns the readiness check with the defaults for repeating it, or nil.
+func (c *task) recheckSpec() *sup.Ready {
+	ready := c.program.Ready
+	if c.spawn.Route == nil || ready != nil && ready.Recheck != 0 {
+		return ready
+	}
+	if ready == nil || ready.Notify || ready.After > 0 {
+		ready = c.program.listenProbe(c.spawn)
+	}
+	repeated := *ready
+	repeated.Recheck, repeated.Failures, repeated.Timeout = routeRecheck, sup.DefaultProbeFailures, max(ready.Timeout, routeRecheckTimeout)
+	return &repeated
+}
+
+// routeHeaders returns the headers that the route gives to requests, unless the probe is meant for
+// another server.
+func (c *task) routeHeaders(target string) map[string]string {
+	r := c.spawn.Route
+	if r == nil {
+		return nil
+	}
+	if u, err := url.Parse(target); err == nil && !strings.HasPrefix(target, "/") {
+		ip, _ := netip.ParseAddr(u.Hostname())
+		local := u.Hostname() == "localhost" || ip.IsLoopback() || ip.IsUnspecified()
+		if !local || cmp.Or(u.Port(), "80") != strconv.Itoa(c.program.port(r.Port)) {
+			return nil
+		}
+	}
+	headers := map[string]string{"Host": r.Host, "X-Forwarded-Proto": "http"}
+	if r.TLS {
+		headers["X-Forwarded-Proto"] = "https"
+	}
+	return headers
+}

@@ -1,0 +1,136 @@
+//go:build linux
+
+package guardian
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	proxyproto "github.com/pires/go-proxyproto"
+
+	"github.com/supnode/supnode/lease"
+	"github.com/supnode/supnode/node/agent"
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
+)
+
+// probedTask returns a task whose PORT is that of a server.
+func probedTask(s *httptest.Server, spawn lease.Spawn) *task {
+	c := newTask(agent.Spawn{Spawn: spawn})
+	c.program.Env = map[string]string{"PORT": strconv.Itoa(s.Listener.Addr().(*net.TCPAddr).Port)}
+	return c
+}
+
+func TestProbeSendsTheHeadersOfItsRoute(t *testing.T) {
+	seen := make(chan string, 2)
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		host, _, _ := strings.Cut(r.Host, ":")
+		seen <- strings.TrimSpace(host + " " + r.Header.Get("X-Forwarded-Proto") + " " + r.Header.Get("X-Token"))
+		if status, _ := strconv.Atoi(r.URL.Path[1:]); status != 0 && host == "shop.test" {
+			w.WriteHeader(status)
+		}
+	})
+	own, other := httptest.NewServer(handler), httptest.NewServer(handler)
+	defer own.Close()
+	defer other.Close()
+	routed := probedTask(own, lease.Spawn{Route: &lease.Route{Host: "shop.test", TLS: true}})
+	for _, c := range []struct {
+		probe sup.Liveness
+		want  string
+	}{
+		{sup.Liveness{HTTP: own.URL}, "<nil>, shop.test https"},
+		{sup.Liveness{HTTP: own.URL, Headers: map[string]string{"host": "other.test", "X-Token": "t"}}, "<nil>, other.test https t"},
+		{sup.Liveness{HTTP: other.URL}, "<nil>, 127.0.0.1"},
+		{sup.Liveness{HTTP: own.URL + "/400"}, "/400 for shop.test: 400 Bad Request, shop.test https"},
+		{sup.Liveness{HTTP: own.URL + "/404"}, "<nil>, shop.test https, 127.0.0.1"},
+	} {
+		got := fmt.Sprint(new(Runner).networkProbe(routed, c.probe)(t.Context()))
+		for len(seen) > 0 {
+			got += ", " + <-seen
+		}
+		if !strings.HasSuffix(got, c.want) {
+			t.Errorf("%+v: got %q, want %q", c.probe, got, c.want)
+		}
+	}
+}
+
+func TestProbeFindsOutWhetherToSendTheProxyHeader(t *testing.T) {
+	for _, required := range []bool{false, true} {
+		s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/sick" {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+		}))
+		if required {
+			s.Listener = &proxyproto.Listener{Listener: s.Listener,
+				ConnPolicy: func(proxyproto.ConnPolicyOptions) (proxyproto.Policy, error) { return proxyproto.REQUIRE, nil }}
+		}
+		s.Start()
+		defer s.Close()
+		c := probedTask(s, lease.Spawn{ProxyPorts: []int{0}})
+		probe := func(path string) string {
+			return fmt.Sprint(new(Runner).networkProbe(c, sup.Liveness{HTTP: s.URL + path})(t.Context()))
+		}
+		before, healthy, after := probe("/sick"), probe("/"), probe("/sick")
+		if !strings.Contains(before, "503") || healthy != "<nil>" || after != "GET "+s.URL+"/sick: 503 Service Unavailable" {
+			t.Errorf("with the header required: %t, got\n%s\n%s\n%s", required, before, healthy, after)
+		}
+	}
+}
+
+func TestRoutedCommandIsNotReadyBeforeItListens(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
+	r := newRig(t)
+	signal := filepath.Join(r.dir, "listen")
+	start := func(ready *sup.Ready, proven bool, within time.Duration) agent.Spawn {
+		_, port, _ := net.SplitHostPort(machine.Addr())
+		return r.perl(Program{Ready: ready, Env: map[string]string{"PORT": port}}, fmt.Sprintf(`
+			notify("READY=1") if $to; select(undef, undef, undef, 0.02) until -e %q;
+			socket L, AF_INET, SOCK_STREAM, 0; bind L, pack_sockaddr_in($ENV{PORT}, INADDR_LOOPBACK) or die $!; listen L, 16; sleep`, signal),
+			func(s *agent.Spawn) {
+				s.Route, s.InitTimeout = &lease.Route{Host: "shop.test", Proven: proven}, int64(within)
+			})
+	}
+	var patient []agent.Spawn
+	for _, ready := range []*sup.Ready{nil, {After: 1e6}, {Notify: true}, until(sup.Ready{Command: []string{"/bin/true"}})} {
+		patient = append(patient, start(ready, false, time.Minute))
+	}
+	within := machine.Stretch(time.Second)
+	proven, fresh := start(nil, true, within), start(nil, false, within)
+	if e := r.waitEnd(fresh); !e.InitFailed || !strings.Contains(e.Detail, "not listening on port") {
+		t.Errorf("a new command that does not listen ended with %+v", e)
+	}
+	await.True(t, "a command that has run before is unready", func() bool { return r.Unready(proven.Key, proven.Inc) })
+	for i, s := range patient {
+		if r.started(s) {
+			t.Errorf("command %d is ready although it does not listen", i)
+		}
+	}
+	if err := os.WriteFile(signal, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r.waitStarted(patient...)
+}
+
+func TestProbeOfRoutedCommandRepeatsByDefault(t *testing.T) {
+	for want, ready := range map[string]*sup.Ready{
+		":80 5s 5s": nil, "/ 5s 5s": {HTTP: "/", Timeout: 1e9}, "/ 2s 1s": {HTTP: "/", Timeout: 1e9, Recheck: 2e9},
+	} {
+		c := newTask(agent.Spawn{Spawn: lease.Spawn{Route: &lease.Route{Port: 80}}})
+		c.program.Ready = ready
+		if l := newRecheck(c.recheckSpec(), 0).spec; fmt.Sprint(l.TCP+l.HTTP, " ", l.Interval, " ", l.Timeout) != want {
+			t.Errorf("got %+v, want %s", l, want)
+		}
+	}
+}
