@@ -13,6 +13,9 @@ var _ = addFeature(combinedFeature{
 			c.Count, c.Update = new(2+g.rng.IntN(3)), &sup.Update{
 				MaxParallel: oneOf(g, nil, new(1), new(2)), MinHealthyTime: oneOf[sup.Duration](g, 0, 1e9, 5e9),
 			}
+			if g.s.version >= 6 {
+				c.Update.Monitor = oneOf(g, nil, new(sup.Duration(0)), new(sup.Duration(3e9)))
+			}
 		},
 		func(g *scenario, c *sup.ChildSpec) { c.Count, c.MaxPerNode = new(2), oneOf(g, 1, 2) },
 		func(g *scenario, c *sup.ChildSpec) { c.Port = oneOf(g, 80, 90) },

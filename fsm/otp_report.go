@@ -135,7 +135,7 @@ func (tx *txn) setReadiness(sv *supervisor, c *Child, r *Report) {
 		e.Type = sup.EventChildReady
 	}
 	tx.emit(e)
-	if why := c.Readiness.Unready; !was && (c.inStep(StepActive) || c.inStep(StepDone) && c.Spec.ReplicaOf != "") {
+	if why := c.Readiness.Unready; !was && (c.inStep(StepActive) || tx.isMonitored(c)) {
 		tx.failRollout(sv, &sup.Problem{
 			Code: sup.CodeInitFailed, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Reason: why,
 			Detail: fmt.Sprintf("child %s started and then became unready: %s", c.Key, why),

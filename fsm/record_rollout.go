@@ -33,6 +33,8 @@ type Rollout struct {
 	Secret string `cbor:"210,keyasint,omitempty" since:"4"`
 	// Force lets the rollout stop the last replica that serves (S52).
 	Force bool `cbor:"221,keyasint,omitempty" since:"4"`
+	// Monitoring is set once the steps wait only for update.monitor.
+	Monitoring bool `cbor:"660,keyasint,omitempty" since:"6"`
 }
 
 // StepState is the progress of one child in a rollout.
@@ -43,7 +45,7 @@ const (
 	StepQueued StepState = 1 // waits for its turn
 	StepActive StepState = 2 // holds a turn
 	StepNested StepState = 3 // holds a turn while the rollout continues in its own children
-	StepDone   StepState = 4 // is on the target version; if it is a replica, a crash fails the rollout
+	StepDone   StepState = 4 // is on the target version; a crash may still fail the rollout (isMonitored)
 )
 
 // Step is a child's share of a running rollout. It is immutable.

@@ -80,6 +80,12 @@ func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, sub
 // finishSteps runs when every step has succeeded. Only then does an apply remove scheduled and
 // passive children: they are in service even while down, so a failed apply must leave them alone.
 func (tx *txn) finishSteps(sv *supervisor) {
+	if tx.awaitsMonitor(sv) {
+		if !sv.record.Rollout.Monitoring {
+			tx.editRollout(sv).Monitoring = true
+		}
+		return
+	}
 	tx.editRollout(sv).Stepping = false
 	if !sv.inRollingUpdate() || sv.record.simple() {
 		return

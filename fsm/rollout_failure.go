@@ -17,7 +17,10 @@ func (tx *txn) failRolloutOnExit(sv *supervisor, c *Child, action exitAction, p 
 		return false
 	}
 	crashed := c.crashedLast()
-	if c.inStep(StepActive) && (crashed || action == exitCrash) || c.inStep(StepDone) && crashed && c.Spec.ReplicaOf != "" {
+	if action == exitCrash && tx.monitorTime(c) > 0 { // a permanent child that exits with status 0
+		crashed = true
+	}
+	if c.inStep(StepActive) && (crashed || action == exitCrash) || crashed && tx.isMonitored(c) {
 		if p == nil {
 			p = crashProblem(c)
 		}
@@ -89,7 +92,7 @@ func (tx *txn) haltRollout(sv *supervisor, p *sup.Problem) {
 		switch {
 		case step.Previous != nil && (c.Due && c.Part == PartStarts || c.PendingReason != "" && c.Spec.ReplicaOf != ""):
 			tx.restoreChild(sv, c, step.Previous, p) // it must not start the failed version later
-		case step.State == StepActive && c.Why != WhyChange, step.State == StepDone && c.Spec.ReplicaOf != "":
+		case step.State == StepActive && c.Why != WhyChange, step.State == StepDone && (c.Spec.ReplicaOf != "" || tx.monitorTime(c) > 0):
 			c.Probation = true
 		case step.State == StepActive && c.Disconnected(): // it still has its old spec, so do not await its node
 			tx.finishPart(sv, c, nil)

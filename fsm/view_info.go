@@ -154,7 +154,7 @@ func (s *State) Ended(n sup.Name) (infos []sup.ChildInfo) {
 func (r *Rollout) Info() sup.RolloutInfo {
 	i := sup.RolloutInfo{
 		ID: r.ID, Kind: r.Kind, Status: r.Status, Set: r.Set, Total: r.Total, Done: r.Done, Skipped: r.Skipped,
-		Failed: r.Failed, Code: r.Code, StartedAt: time.Unix(0, r.StartedAt).UTC(),
+		Failed: r.Failed, Code: r.Code, StartedAt: time.Unix(0, r.StartedAt).UTC(), Monitoring: r.Monitoring && r.Stepping,
 	}
 	if r.Status != sup.RolloutRunning {
 		i.EndedAt = new(time.Unix(0, r.EndedAt).UTC())
@@ -177,7 +177,9 @@ func (s *State) rolloutInfo(sv *supervisor) *sup.RolloutInfo {
 		switch {
 		case c == nil:
 		case c.inStep(StepNested) && s.subtree(c).record.rolling():
-			for _, id := range s.rolloutInfo(s.subtree(c)).Current {
+			nested := s.rolloutInfo(s.subtree(c))
+			i.Monitoring = i.Monitoring || nested.Monitoring
+			for _, id := range nested.Current {
 				i.Current = append(i.Current, nestedID(c.Key.Child, id))
 			}
 		case c.Part != 0 || c.inStep(StepActive):

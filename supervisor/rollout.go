@@ -17,6 +17,8 @@ const (
 type Update struct {
 	MaxParallel    *int     `json:"max_parallel,omitempty" doc:"Maximum number of replicas replaced at the same time. Default: a quarter of count, from 1 to 256." cbor:"1,keyasint,omitempty"`
 	MinHealthyTime Duration `json:"min_healthy_time,omitempty" doc:"Time that a replica must have been ready before it counts as available. Default: 0s." cbor:"2,keyasint,omitempty"`
+
+	Monitor *Duration `json:"monitor,omitempty" doc:"Time for which each replaced child must run before the rollout succeeds. The next replacement does not wait for it. Default: 10s with a route, and otherwise 0s." cbor:"660,keyasint,omitempty" since:"6"`
 }
 
 // Parallel returns the effective max_parallel for a set of the given size. u may be nil.
@@ -70,6 +72,8 @@ type RolloutInfo struct {
 	Code      Code          `json:"code,omitempty" doc:"Error code with which the rollout failed."`
 	StartedAt time.Time     `json:"started_at" doc:"Time at which the rollout began."`
 	EndedAt   *time.Time    `json:"ended_at,omitempty" doc:"Time at which the rollout ended."`
+
+	Monitoring bool `json:"monitoring,omitempty" doc:"The children are replaced, and have yet to run for update.monitor." since:"6"`
 }
 
 // ManifestID returns the ID under which a manifest lists the child: its set's ID, or its own.
@@ -82,6 +86,9 @@ func (v *validator) rollout(at string, c ChildSpec) {
 	}
 	if d := c.Update.Healthy(); d < 0 || d > MaxMinHealthyTime {
 		v.add(at+"update.min_healthy_time", "%s is not between 0s and %s", d, MaxMinHealthyTime)
+	}
+	if u := c.Update; u != nil && u.Monitor != nil && (*u.Monitor < 0 || *u.Monitor > MaxMinHealthyTime) {
+		v.add(at+"update.monitor", "%s is not between 0s and %s", *u.Monitor, MaxMinHealthyTime)
 	}
 	if len(c.After) > MaxAfter {
 		v.add(at+"after", "%d dependencies exceed the limit of %d", len(c.After), MaxAfter)

@@ -52,6 +52,7 @@ func Rollout(r *supervisor.RolloutInfo) string {
 	return fmt.Sprintf("%s %s: %d of %d done", r.Kind, r.Status, r.Done, r.Total) +
 		When(r.Skipped > 0, fmt.Sprintf(", %d skipped", r.Skipped)) +
 		When(len(r.Current) > 0, "; now "+IDs(r.Current)) +
+		When(r.Monitoring, "; watching for crashes") +
 		When(r.Waiting != "", "; waiting: "+r.Waiting) +
 		When(r.Code != "", "; "+string(r.Code)) + When(r.Failed != "", " at "+string(r.Failed))
 }
