@@ -27,6 +27,9 @@ func setRoute(g *scenario, c *sup.ChildSpec) {
 	if g.s.version >= 6 && c.Route.Path == "/api" {
 		c.Route.ResponseTimeout = 30e9
 	}
+	if g.s.version >= 6 && g.oneIn(3) {
+		c.Route.RedirectFrom = []string{oneOf(g, "a.test", "www.test")}
+	}
 }
 
 // checkRoutes checks that a route belongs to one tree, that its secret exists, and that the table has

@@ -18,7 +18,7 @@ func (s *State) mayRoute(n sup.Name, spec *sup.Spec, own sup.Name) *sup.Problem 
 		if name := c.Route.Secret(); name != "" && s.Secret(name) == nil {
 			return SecretNotFound(name)
 		}
-		for _, host := range c.Route.Hosts {
+		for _, host := range c.Route.AllHosts() {
 			owners[host+c.Route.Path], tls[host] = sup.Key{Supervisor: k.Supervisor, Child: c.ManifestID()}, c.Route.TLS
 		}
 	}
@@ -31,7 +31,7 @@ func (s *State) mayRoute(n sup.Name, spec *sup.Spec, own sup.Name) *sup.Problem 
 			continue
 		}
 		holder := sup.Key{Supervisor: of, Child: c.ManifestID()}
-		for _, host := range c.Route.Hosts {
+		for _, host := range c.Route.AllHosts() {
 			var p *sup.Problem
 			if k, taken := owners[host+c.Route.Path]; taken {
 				p = invalidField("route", "%s cannot have the route %s%s, because %s has it; choose another host or path", k, host, c.Route.Path, holder)

@@ -30,6 +30,8 @@ type Route struct {
 	ResponseTimeout sup.Duration `cbor:"640,keyasint,omitempty" since:"6"`
 	// Draining is set while a replica is stopping, which it may delay for its open requests.
 	Draining bool `cbor:"641,keyasint,omitempty" since:"6"`
+
+	Redirect string `cbor:"660,keyasint,omitempty" since:"6"` // the host to which its requests are redirected
 }
 
 // Name identifies the route.
@@ -52,11 +54,11 @@ func (s *State) addRoutes(t *Services) {
 	for n, c := range s.declared(listening) {
 		r := c.Route
 		if r == nil || previous != nil && r.Path == previous.Path && r.ResponseTimeout == previous.ResponseTimeout &&
-			slices.Equal(r.Hosts, previous.Hosts) && slices.Equal(r.Nodes, previous.Nodes) {
+			slices.Equal(r.AllHosts(), previous.AllHosts()) && slices.Equal(r.Nodes, previous.Nodes) {
 			continue
 		}
 		previous = r
-		for _, host := range r.Hosts {
+		for i, host := range r.AllHosts() {
 			if _, known := secrets[host]; !known && r.TLS == sup.TLSACME {
 				secrets[host] = ACMEPrefix + host
 			} else if !known {
@@ -65,6 +67,9 @@ func (s *State) addRoutes(t *Services) {
 			name := host + r.Path
 			if routes[name] == nil {
 				routes[name] = &Route{Host: host, Path: r.Path, Secret: secrets[host], Owner: sup.Key{Supervisor: n, Child: c.ManifestID()}}
+				if i >= len(r.Hosts) {
+					routes[name].Redirect = r.Hosts[0]
+				}
 			}
 			routes[name].ResponseTimeout = max(routes[name].ResponseTimeout, r.ResponseTimeout)
 			routes[name].Nodes = append(routes[name].Nodes, s.listeners(sup.PublishedPort{Nodes: r.Nodes})...)
@@ -111,7 +116,7 @@ func (sv *supervisor) addRouteBackends(routes map[string]*Route) {
 			if r == nil || r.Port == 0 && !c.Spec.HasPort() {
 				continue
 			}
-			for _, host := range r.Hosts {
+			for _, host := range r.AllHosts() {
 				route := routes[host+r.Path]
 				if route == nil { // no reachable state is known to lack it, but a panic here would end every server
 					continue

@@ -26,18 +26,20 @@ const (
 )
 
 // RouteForms describes the JSON forms of Route.
-const RouteForms = "use a host name, or an object with a list of hosts and optionally path, port, tls, nodes and response_timeout"
+const RouteForms = "use a host name, or an object with a list of hosts and optionally path, port, tls, nodes, redirect_from and response_timeout"
 
 // Route sends the HTTP requests for host names to a command or replica set (docs/guides/https.md). In
 // JSON, a route with one host and no other field may be written as that host.
 type Route struct {
-	Hosts []string   `json:"hosts" doc:"Host names whose HTTP requests go to the command." cbor:"1,keyasint"`
+	Hosts []string   `json:"hosts" doc:"Host names whose HTTP requests go to the command. *.example.com matches one label, and needs a tls other than acme." cbor:"1,keyasint"`
 	Path  string     `json:"path,omitempty" doc:"Prefix of the paths that go to the command, such as /api. The longest match wins. Default: /." cbor:"2,keyasint,omitempty"`
 	Port  int        `json:"port,omitempty" doc:"Port at which the command serves HTTP. Default: its PORT." cbor:"3,keyasint,omitempty"`
 	TLS   string     `json:"tls,omitempty" doc:"Source of the certificate: acme (the default), off for plain HTTP, or a secret with a PEM certificate chain and key." cbor:"4,keyasint,omitempty"`
 	Nodes []NodeName `json:"nodes,omitempty" doc:"Nodes that serve the route and get its key. Default: all nodes with exec." cbor:"5,keyasint,omitempty"`
 
 	ResponseTimeout Duration `json:"response_timeout,omitempty" doc:"Time that a replica has to begin its response, after which the client gets 504. Default: no limit." cbor:"640,keyasint,omitempty" since:"6"`
+
+	RedirectFrom []string `json:"redirect_from,omitempty" doc:"Host names whose requests are redirected to the first of hosts. They need a certificate too." cbor:"660,keyasint,omitempty" since:"6"`
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -63,6 +65,18 @@ func (r *Route) Secret() string {
 	return r.TLS
 }
 
+// AllHosts returns Hosts, followed by RedirectFrom.
+func (r *Route) AllHosts() []string { return append(slices.Clip(r.Hosts), r.RedirectFrom...) }
+
+// Held tells package format that wildcard hosts are new values of an old field.
+func (r Route) Held() (place string, v any) {
+	return "", struct {
+		Wildcard bool `json:"wildcard hosts" since:"6"`
+	}{slices.ContainsFunc(r.Hosts, isWildcard)}
+}
+
+func isWildcard(host string) bool { return strings.HasPrefix(host, "*.") }
+
 // normalized fills in the defaults and spells hosts and paths in one way, so that they can be compared.
 func (r *Route) normalized() *Route {
 	if r == nil {
@@ -73,12 +87,15 @@ func (r *Route) normalized() *Route {
 	for _, host := range r.Hosts {
 		out.Hosts = append(out.Hosts, strings.ToLower(host))
 	}
+	for _, host := range r.RedirectFrom {
+		out.RedirectFrom = append(out.RedirectFrom, strings.ToLower(host))
+	}
 	return out
 }
 
 var (
 	// The last label begins with a letter, which excludes IP addresses.
-	hostName  = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	hostName  = regexp.MustCompile(`^(\*\.)?([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
 	routePath = regexp.MustCompile(`^/[A-Za-z0-9._~@:+=,/-]*$`)
 )
 
@@ -102,6 +119,12 @@ func (v *validator) route(at string, c ChildSpec) {
 		return
 	case len(r.Hosts) == 0 || len(r.Hosts) > maxRouteHosts:
 		v.add(at+"route.hosts", "a route needs 1 to %d hosts, not %d", maxRouteHosts, len(r.Hosts))
+		return
+	case len(r.RedirectFrom) > maxRouteHosts:
+		v.add(at+"route.redirect_from", "%d hosts exceed the limit of %d", len(r.RedirectFrom), maxRouteHosts)
+		return
+	case len(r.RedirectFrom) > 0 && isWildcard(r.Hosts[0]):
+		v.add(at+"route.redirect_from", "redirects lead to the first of hosts, which must not be a wildcard")
 		return
 	case len(r.Nodes) > maxPublishedNodes:
 		v.add(at+"route.nodes", "%d nodes exceed the limit of %d", len(r.Nodes), maxPublishedNodes)
@@ -129,11 +152,14 @@ func (v *validator) route(at string, c ChildSpec) {
 	}
 	set, _ := c.ID.nthOf() // the export of a set whose replicas differ lists them one by one
 	own := publisher{location: at + "route", parent: at[:strings.LastIndexByte(at, '[')+1], set: set}
-	for i, host := range r.Hosts {
+	hosts := r.AllHosts()
+	for i, host := range hosts {
 		switch other, taken := v.routes.owners[host+r.Path]; {
 		case len(host) > maxHostBytes || !hostName.MatchString(host):
-			v.add(own.location, "%.100q is not a host name, such as shop.example.com; leave out the scheme, port and path, and use no wildcard or IP address", host)
-		case taken && (set == "" || other.set != set || other.parent != own.parent || slices.Contains(r.Hosts[:i], host)):
+			v.add(own.location, "%.100q is not a host name, such as shop.example.com; leave out the scheme, port and path, and use no IP address", host)
+		case isWildcard(host) && r.TLS == TLSACME:
+			v.add(own.location, "the cluster cannot obtain a certificate for the wildcard %s; set tls to a secret that holds one, or to off", host)
+		case taken && (set == "" || other.set != set || other.parent != own.parent || slices.Contains(hosts[:i], host)):
 			v.add(own.location, "%s%s is already routed at %s", host, r.Path, other.location)
 		case !taken && cmp.Or(v.routes.tls[host], r.TLS) != r.TLS:
 			v.add(own.location, "another route of %s has a different tls; all routes of a host need the same", host)
@@ -159,4 +185,6 @@ type RouteInfo struct {
 	Failed   int      `json:"failed,omitempty" doc:"Those of them that failed."`
 	Latency  Duration `json:"latency,omitempty" doc:"Their mean time until the response began."`
 	Failure  string   `json:"failure,omitempty" output:"none" doc:"The cause, if most of the recent requests have failed."`
+
+	RedirectsTo string `json:"redirects_to,omitempty" doc:"The host to which the requests are redirected."`
 }

@@ -121,6 +121,9 @@ func (c *command) describePorts(ctx context.Context) string {
 func describeRoutes(routes []supervisor.RouteInfo) (lines []string) {
 	for _, r := range routes {
 		line := fmt.Sprintf("%s to %s/%s, %d ready", r.URL, r.Supervisor, r.Child, r.Ready)
+		if r.RedirectsTo != "" {
+			line = r.URL + " redirects to " + r.RedirectsTo
+		}
 		if r.Expires != nil {
 			line += ", certificate valid until " + r.Expires.Format(time.DateOnly)
 		}

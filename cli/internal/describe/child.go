@@ -88,13 +88,17 @@ func onDisconnect(ch supervisor.ChildInfo) string {
 }
 
 func updatePolicy(u *supervisor.Update) string {
-	switch {
-	case u == nil:
+	if u == nil {
 		return ""
-	case u.MaxParallel == nil:
-		return fmt.Sprintf("available after %s", u.MinHealthyTime)
 	}
-	return fmt.Sprintf("%d at a time, available after %s", *u.MaxParallel, u.MinHealthyTime)
+	text := fmt.Sprintf("available after %s", u.MinHealthyTime)
+	if u.MaxParallel != nil {
+		text = fmt.Sprintf("%d at a time, %s", *u.MaxParallel, text)
+	}
+	if u.Monitor != nil {
+		text += fmt.Sprintf(", monitored for %s", *u.Monitor)
+	}
+	return text
 }
 
 func reserve(r *supervisor.Reserve) string {
@@ -118,7 +122,8 @@ func route(r *supervisor.Route) string {
 	if r == nil {
 		return ""
 	}
-	return strings.Join(r.Hosts, ", ") + When(r.Path != "/", " at "+r.Path) + When(r.Port != 0, fmt.Sprintf(" to port %d", r.Port)) + ", tls " + r.TLS
+	return strings.Join(r.Hosts, ", ") + When(r.Path != "/", " at "+r.Path) + When(r.Port != 0, fmt.Sprintf(" to port %d", r.Port)) + ", tls " + r.TLS +
+		When(len(r.RedirectFrom) > 0, ", redirects from "+strings.Join(r.RedirectFrom, ", "))
 }
 
 func publish(ports supervisor.Publish) string {

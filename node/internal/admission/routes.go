@@ -60,7 +60,7 @@ func (r *candidate) checkRoute(k sup.Key, route *sup.Route) (field, why string) 
 	if err != nil {
 		return "route.tls", err.Error()
 	}
-	cert, err := certs.Parse(value, route.Hosts...)
+	cert, err := certs.Parse(value, route.AllHosts()...)
 	if err != nil {
 		return "route.tls", fmt.Sprintf("secret %q is unusable: %s", stored.Name, err)
 	}

@@ -35,6 +35,19 @@ type Host struct {
 	Paths       []string
 	TLS, ACME   bool
 	Certificate func() *tls.Certificate // returns nil until there is one
+	Redirects   map[string]string       // by path, the host to which requests are redirected, if any
+}
+
+// wildcardLabel is the part of a host name that a wildcard stands for.
+var wildcardLabel = regexp.MustCompile(`^[a-z0-9_-]{1,63}\.`)
+
+// find returns the entry for a canonical host name, or else for its wildcard, and the key of that entry.
+func (t *Table) find(name string) (key string, h *Host) {
+	if h = t.Hosts[name]; h != nil {
+		return name, h
+	}
+	key = wildcardLabel.ReplaceAllLiteralString(name, "*.")
+	return key, t.Hosts[key]
 }
 
 // match returns the longest path of whole segments that is a prefix of a request's, or "".
@@ -95,7 +108,7 @@ func canonicalHost(host string) string {
 }
 
 func (p *Proxy) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	if h := p.cluster.Table().Hosts[canonicalHost(hello.ServerName)]; h != nil {
+	if _, h := p.cluster.Table().find(canonicalHost(hello.ServerName)); h != nil {
 		return h.Certificate(), nil
 	}
 	return nil, nil // the client gets the alert unrecognized_name
@@ -103,7 +116,7 @@ func (p *Proxy) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error
 
 func (p *Proxy) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	t, name := p.cluster.Table(), canonicalHost(r.Host)
-	host := t.Hosts[name]
+	key, host := t.find(name)
 	if host == nil || r.TLS != nil && !host.TLS {
 		http.Error(w, "no route has this host name", http.StatusNotFound)
 		return
@@ -121,8 +134,10 @@ func (p *Proxy) serveHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "no route has this path", http.StatusNotFound)
 	case (prefix != "/" || len(host.Paths) > 1) && parentSegment.MatchString(r.URL.Path):
 		http.Error(w, "the path has a .. segment", http.StatusBadRequest)
+	case host.Redirects[prefix] != "" && (secure || !host.TLS):
+		redirectToHost(w, r, host.Redirects[prefix], secure)
 	case secure || !host.TLS:
-		p.forward(w, r, name+prefix, trusted)
+		p.forward(w, r, key+prefix, trusted)
 	case host.Certificate() == nil:
 		http.Error(w, "this host has no certificate yet", http.StatusServiceUnavailable)
 	default:
@@ -131,6 +146,20 @@ func (p *Proxy) serveHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		http.Redirect(w, r, "https://"+name+"/"+strings.TrimPrefix(r.URL.RequestURI(), "/"), http.StatusPermanentRedirect)
 	}
+}
+
+// redirectToHost keeps the scheme and the port, which are those that the client used.
+func redirectToHost(w http.ResponseWriter, r *http.Request, host string, secure bool) {
+	if _, text, err := net.SplitHostPort(r.Host); err == nil {
+		if port, err := strconv.ParseUint(text, 10, 16); err == nil {
+			host = fmt.Sprint(host, ":", port)
+		}
+	}
+	scheme := "http://"
+	if secure {
+		scheme = "https://"
+	}
+	http.Redirect(w, r, scheme+host+"/"+strings.TrimPrefix(r.URL.RequestURI(), "/"), http.StatusPermanentRedirect)
 }
 
 func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, route string, trusted bool) {

@@ -279,3 +279,22 @@ func TestEarlyRefusalOfAnUploadReachesTheClient(t *testing.T) {
 		r.expect(r.do("PUT", "https://shop.test/api", body), "413")
 	}
 }
+
+func TestWildcardAndRedirectedHosts(t *testing.T) {
+	r := start(t, 1, echo)
+	bundle, _ := certs.SelfSign("*.shop.test")
+	r.table.Hosts["*.shop.test"] = &Host{Paths: []string{"/"}, TLS: true, Certificate: certs.Lazy(bundle)}
+	r.table.Hosts["www.shop.test"] = &Host{Paths: []string{"/"}, TLS: true, Certificate: certs.Lazy(bundle), Redirects: map[string]string{"/": "shop.test"}}
+	r.table.Hosts["old.test"] = &Host{Paths: []string{"/", "/api"}, Certificate: certs.Lazy(nil), Redirects: map[string]string{"/": "plain.test"}}
+	for url, want := range map[string]string{
+		"https://Anna.shop.test/x":    "200 Anna.shop.test/x",
+		"http://anna.shop.test/x":     "308 https://anna.shop.test",
+		"http://a.b.shop.test/":       "404 no route has this host name",
+		"https://a.b.shop.test/":      "unrecognized name",
+		"https://www.shop.test/x?y=1": "308 https://shop.test/x?y=1",
+		"http://old.test:8080//x":     "308 http://plain.test:8080//x",
+		"http://old.test/api":         "200 old.test/api",
+	} {
+		r.expect(r.do("GET", url, ""), want)
+	}
+}

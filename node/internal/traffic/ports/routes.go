@@ -276,7 +276,7 @@ func (r *Router) ClosedListeners(ctx context.Context) (closed []ClosedListener) 
 func (r *Router) Routes(ctx context.Context) (list []sup.RouteInfo) {
 	closed, certificates := r.ClosedListeners(ctx), r.held()
 	for _, route := range r.table.load().Routes {
-		info := sup.RouteInfo{URL: r.url(route), Supervisor: route.Owner.Supervisor, Child: route.Owner.Child}
+		info := sup.RouteInfo{URL: r.url(route), Supervisor: route.Owner.Supervisor, Child: route.Owner.Child, RedirectsTo: route.Redirect}
 		for _, b := range route.Backends {
 			if b.Ready {
 				info.Ready++

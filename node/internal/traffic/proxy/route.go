@@ -69,10 +69,10 @@ func newRouteTable(c *Config, account func(Listener) *account) routeTable {
 		}
 		host := t.web.Hosts[r.Host]
 		if host == nil {
-			host = &httpproxy.Host{TLS: r.Secret != "", ACME: r.UsesACME(), Certificate: certs.Lazy(c.Routes.Certificates[r.Secret])}
+			host = &httpproxy.Host{TLS: r.Secret != "", ACME: r.UsesACME(), Certificate: certs.Lazy(c.Routes.Certificates[r.Secret]), Redirects: map[string]string{}}
 			t.web.Hosts[r.Host] = host
 		}
-		host.Paths = append(host.Paths, r.Path)
+		host.Paths, host.Redirects[r.Path] = append(host.Paths, r.Path), r.Redirect
 	}
 	return t
 }
