@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"crypto/rand"
 	"slices"
 	"strings"
 	"testing"
@@ -127,6 +128,29 @@ func TestLeaderStaysIfAllLinksDropLargePackets(t *testing.T) {
 		time.Sleep(time.Minute)
 		if c.expectNoLapse(c.hosts...); old.raft().CurrentTerm() != term {
 			c.fail("an election was held")
+		}
+	})
+}
+
+// A follower that lacks committed entries cannot win. Its election would only restart the transfer that it
+// needs, so a snapshot that takes longer than the limit on an idle log would never arrive.
+func TestL6LeaderStaysWhileNeededFollowerLacksCommittedEntries(t *testing.T) {
+	runElections(t, 1, func(c *randomCluster) {
+		leader, followers := c.roles()
+		term := leader.raft().CurrentTerm()
+		c.net.SetMTU(followers[0].addr, 20_000) // holds back the following entry, but no test of the link
+		value := make([]byte, 40_000)
+		rand.Read(value) // entries are compressed
+		if _, err := leader.running().PutSecret(c.ctx, "large", value); err != nil {
+			c.fail("the large change returned %v", err)
+		}
+		c.isolate(followers[1])
+		time.Sleep(time.Minute)
+		if now := leader.raft().CurrentTerm(); now != term {
+			c.fail("%d elections were held", now-term)
+		}
+		if followers[0].raft().LastIndex() >= leader.raft().CommitIndex() {
+			c.fail("the follower was not held back")
 		}
 	})
 }

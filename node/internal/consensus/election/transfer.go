@@ -106,15 +106,18 @@ func (m *Manager) unfit(req LeadRequest, r LeadReply) string {
 // offer selects the candidates of a transfer.
 type offer struct {
 	candidates []peers.Server
-	// allowLag accepts a candidate whose log lags, because the missing entries are uncommitted and
-	// block all progress.
+	// allowLag accepts a candidate that lacks uncommitted entries, because they block all progress.
 	allowLag bool
 }
 
 func (m *Manager) leadRequest(o offer, begin bool) LeadRequest {
 	writing, _ := m.replica.Store.Writing()
 	r := LeadRequest{Leader: m.peers.Name, Term: m.replica.Raft.CurrentTerm(), Hangs: writing >= m.peers.Stall()/2, Begin: begin}
-	if !o.allowLag {
+	if o.allowLag {
+		// No candidate wins without the committed entries, and its new term would void a snapshot that it is
+		// receiving. After a restart, only the applied index shows that the local snapshot is committed.
+		r.Log = max(m.replica.Raft.CommitIndex(), m.replica.Raft.AppliedIndex())
+	} else {
 		r.Log, r.Applied = m.replica.Raft.LastIndex(), m.replica.FSM.Index()
 	}
 	return r
