@@ -74,8 +74,10 @@ func newCompactChild(c sup.ChildSpec) compactChild {
 	c = c.Flattened()
 	defaults := sup.ChildSpec{}.WithDefaults()
 	omitDefault(&c.Restart, defaults.Restart)
-	omitDefault(&c.ShutdownTimeout, defaults.ShutdownTimeout)
-	omitDefault(&c.InitTimeout, defaults.InitTimeout)
+	if !c.HasNamedVolume() { // otherwise it has other defaults, which the export has omitted
+		omitDefault(&c.ShutdownTimeout, defaults.ShutdownTimeout)
+		omitDefault(&c.InitTimeout, defaults.InitTimeout)
+	}
 	out := compactChild{ID: c.ID, Count: c.Count, ChildSpec: c}
 	if c.FlatCommand != nil {
 		out.Command = c.Command

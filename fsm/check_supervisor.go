@@ -114,7 +114,7 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 		return bad("a request waits for an idle slot")
 	}
 	if c.Disconnected() {
-		if n := s.Node(c.Node); n == nil || n.Status != MemberDown || n.Session != c.Session || !survivesDisconnect(c) {
+		if n := s.Node(c.Node); n == nil || n.Status != MemberDown || n.Session != c.Session || !c.SurvivesDisconnect() {
 			return bad("C2: only a keep slot on a down node can be disconnected")
 		}
 		return nil

@@ -10,8 +10,8 @@ import (
 var _ = addFeature(combinedFeature{
 	childOptions: []func(*scenario, *sup.ChildSpec){setKeep, setKeep},
 	actions: []action{
-		onChild(5, func(c *Child) bool { return placedChild(c) && survivesDisconnect(c) }, disconnectOrResume),
-		onChild(3, func(c *Child) bool { return placedChild(c) && survivesDisconnect(c) }, func(g *scenario, c *Child) *Command {
+		onChild(5, func(c *Child) bool { return placedChild(c) && c.SurvivesDisconnect() }, disconnectOrResume),
+		onChild(3, func(c *Child) bool { return placedChild(c) && c.SurvivesDisconnect() }, func(g *scenario, c *Child) *Command {
 			if !c.Disconnected() {
 				g.submit(0, &Command{NodeDown: &NodeDown{Node: c.Node, Session: c.Session}})
 			}
@@ -55,7 +55,7 @@ func disconnectOrResume(g *scenario, c *Child) *Command {
 // keepSlotsNeedEvidence checks that the state forgets a keep command only on evidence of its exit
 // (K2), and that a running command's mode never changes.
 func keepSlotsNeedEvidence(g *scenario, e Entry) func(Applied) {
-	held := g.slots(func(c *Child) bool { return placedChild(c) && survivesDisconnect(c) && !g.s.isLost(c) })
+	held := g.slots(func(c *Child) bool { return placedChild(c) && c.SurvivesDisconnect() && !g.s.isLost(c) })
 	return func(Applied) {
 		for _, c := range held {
 			evidence := func(x Command) bool {
@@ -70,7 +70,7 @@ func keepSlotsNeedEvidence(g *scenario, e Entry) func(Applied) {
 			case slices.ContainsFunc(e.Commands, evidence), orphan && c.Spec.ReplaceAfter != nil:
 			case now == nil || now.Inc != c.Inc || g.s.isLost(now):
 				g.Fatalf("keep slot %s was freed without evidence", c.Key)
-			case !survivesDisconnect(now) || (now.Spec.ReplaceAfter == nil) != (c.Spec.ReplaceAfter == nil):
+			case !now.SurvivesDisconnect() || (now.Spec.ReplaceAfter == nil) != (c.Spec.ReplaceAfter == nil):
 				g.Fatalf("%s changed its mode without a restart", c.Key)
 			}
 		}

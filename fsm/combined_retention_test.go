@@ -25,7 +25,8 @@ var _ = addFeature(combinedFeature{
 		}},
 		{2, func(g *scenario) *Command {
 			etag := oneOf(g, "", g.s.ETag(appName))
-			return g.request(Command{Rollback: &Rollback{Name: appName, Revision: 1 + g.rng.Uint64N(3), IfMatch: etag}})
+			return g.request(Command{Rollback: &Rollback{Name: appName, Revision: 1 + g.rng.Uint64N(3), IfMatch: etag,
+				AllowDataLoss: g.s.version >= 6}})
 		}},
 		{3, func(g *scenario) *Command { // an operator gives every worker a checkpoint
 			var all []*Command

@@ -60,7 +60,9 @@ func applyWithVolumes(g *scenario) *Command {
 	if len(next.WithDefaults().Validate()) == 0 {
 		g.file = next
 	}
-	return g.request(Command{ApplyManifest: &ApplyManifest{Spec: g.prepared(g.file), Home: "n2", NewVolumes: g.s.has(feature.Volumes)}})
+	apply := &ApplyManifest{Spec: g.prepared(g.file), Home: "n2", NewVolumes: g.s.has(feature.Volumes)}
+	apply.Pull, apply.AllowDataLoss = g.s.has(feature.VolumeDefaults), g.s.has(feature.VolumeDefaults)
+	return g.request(Command{ApplyManifest: apply})
 }
 
 func giveVolumes(g *scenario, c *sup.ChildSpec) {

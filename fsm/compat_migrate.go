@@ -23,6 +23,15 @@ func (tx *txn) migrate(from int) {
 	if !feature.DerivedVersions.In(from) && tx.has(feature.DerivedVersions) {
 		tx.migrateMixed()
 	}
+	if !feature.VolumeDefaults.In(from) && tx.has(feature.VolumeDefaults) {
+		for sv := range tx.supervisors.All() {
+			for c := range sv.children.All() {
+				if tx.isStateful(c.Spec) {
+					tx.editChild(sv, c).Stateful = true
+				}
+			}
+		}
+	}
 }
 
 // migrateMixed replaces Supervisor.Mixed by Attempted. The failed manifests are not known, so every

@@ -176,7 +176,7 @@ func (tx *txn) assignNode(sv *supervisor, c *Child, m *member) {
 	sv.wants--
 	c.Phase, c.Wants, c.NotBefore, c.PendingReason = Placed, false, 0, ""
 	c.Node, c.Session, c.Inc = m.node.Name, m.node.Session, sup.Incarnation{Gen: tx.gen, Index: tx.index}
-	c.Seat = tx.nextTicket()
+	c.Seat, c.Keep = tx.nextTicket(), c.keepsByDefault(sv.record)
 	tx.setMoveTarget(c, "")
 	m.slots.add(c)
 	sv.occupy(c.Node, 1)
@@ -218,10 +218,13 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 		e.Cause = tx.exitCause(c, reason, detail)
 	}
 	tx.emit(e)
+	if reason == sup.ExitKilled && c.Phase == Stopping && c.StopTimeout() != 0 && tx.has(feature.ReportedKills) {
+		tx.reportKill(Kill{Key: c.Key, Cause: e.Cause})
+	}
 	tx.recordRunTime(c)
 	tx.recordAttemptExit(c, reason, detail)
 	c.LastExit = exit
-	c.Unmovable, c.Readiness = false, nil
+	c.Unmovable, c.Readiness, c.Keep = false, nil, false
 	if c.Why != WhyMove {
 		tx.setMoveTarget(c, "")
 	}
@@ -351,7 +354,7 @@ func (tx *txn) emit(e sup.Event) {
 func (tx *txn) newChild(sv *supervisor, spec *sup.ChildSpec) *Child {
 	rec := tx.edit(sv)
 	rec.NextOrder++
-	c := &Child{Key: sup.Key{Supervisor: rec.Name, Child: spec.ID}, Spec: spec, Order: rec.NextOrder, rev: tx.rev}
+	c := &Child{Key: sup.Key{Supervisor: rec.Name, Child: spec.ID}, Spec: spec, Order: rec.NextOrder, Stateful: tx.isStateful(spec), rev: tx.rev}
 	if spec.Schedule != nil {
 		c.Schedule = &ScheduleState{}
 		tx.disarm(c.Schedule, gapCreated)

@@ -399,6 +399,10 @@ type ApplyManifest struct {
 	// KeepImages makes the leader give each tag the digest that the supervisor has recorded for it, if
 	// any. Apply ignores it.
 	KeepImages bool `json:"keep_images" cbor:"300,keyasint,omitempty" since:"5"`
+	// Pull makes the leader resolve the tags of children with a named volume too. Apply ignores it.
+	Pull bool `json:"pull" cbor:"600,keyasint,omitempty" since:"6,optional"`
+	// AllowDataLoss makes the leader accept a change that endangers the data of a child. Apply ignores it.
+	AllowDataLoss bool `json:"allow_data_loss" cbor:"601,keyasint,omitempty" since:"6,optional"`
 }
 
 // Placement proposes a node for a slot. Apply ignores it unless the slot awaits placement, Session
@@ -462,6 +466,8 @@ type Outcome struct {
 	Secret      string         `cbor:"600,keyasint,omitempty" since:"5"` // the name of a generated secret; not stored
 
 	Run uint64 `cbor:"170,keyasint,omitempty" since:"3"` // the run that a ControlSchedule began
+	// Kills lists the first children that were killed during the request because they did not stop in time.
+	Kills []Kill `cbor:"601,keyasint,omitempty" since:"6,optional"`
 }
 
 // Completion pairs a request's key with its outcome. A nil outcome means that the request had no

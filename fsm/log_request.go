@@ -85,6 +85,8 @@ type Rollback struct {
 	Revision uint64   `cbor:"2,keyasint"`
 	IfMatch  string   `cbor:"3,keyasint,omitempty"`                          // as in ApplyManifest
 	Force    bool     `json:"force" cbor:"221,keyasint,omitempty" since:"4"` // as in ApplyManifest
+	// AllowDataLoss is as in ApplyManifest.
+	AllowDataLoss bool `json:"allow_data_loss" cbor:"601,keyasint,omitempty" since:"6,optional"`
 }
 
 // CancelRollout ends a supervisor's running rollout and reverts its unfinished turns (S55).

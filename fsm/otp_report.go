@@ -27,7 +27,7 @@ func (tx *txn) report(r *Report) Result {
 	if c.Inc.Gen != tx.gen { // disconnected by a Bump: only a registration or a release frees it (K12)
 		return stale()
 	}
-	if r.Unleased && survivesDisconnect(c) {
+	if r.Unleased && c.SurvivesDisconnect() {
 		tx.unleased = c.Key
 		defer func() { tx.unleased = sup.Key{} }()
 	}

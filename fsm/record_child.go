@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -110,6 +111,11 @@ type Child struct {
 	Proven int64 `cbor:"104,keyasint,omitempty" since:"5"`
 	// Unmovable is set if no other node could start the command when a drain tried to move it.
 	Unmovable bool `cbor:"103,keyasint,omitempty" since:"3"`
+	// Stateful is set if the child has a named volume, and therefore the defaults of WithVolumeDefaults.
+	Stateful bool `cbor:"600,keyasint,omitempty" since:"6"`
+	// Keep is set if the incarnation was placed with on_disconnect: keep by default. Its node knows no
+	// later value, so the flag outlasts an upgrade or a change of the spec (K2).
+	Keep bool `cbor:"601,keyasint,omitempty" since:"6"`
 
 	noted bool   // this copy is listed in Applied.Changed
 	rev   uint64 // the transaction that made this copy and may still modify it
@@ -167,6 +173,9 @@ func (c *Child) ShutdownTimeout() sup.Duration {
 	if c.IsSupervisor() {
 		return sup.Infinity
 	}
+	if c.Stateful {
+		return *c.Spec.WithVolumeDefaults().ShutdownTimeout
+	}
 	if c.Spec.ShutdownTimeout == nil {
 		return sup.DefaultShutdownTimeout
 	}
@@ -183,6 +192,9 @@ func (c *Child) StopTimeout() sup.Duration {
 
 // InitTimeout bounds the child's init (S14a).
 func (c *Child) InitTimeout() sup.Duration {
+	if c.Stateful {
+		return *c.Spec.WithVolumeDefaults().InitTimeout
+	}
 	if c.Spec.InitTimeout == nil {
 		return sup.DefaultInitTimeout
 	}
@@ -254,7 +266,19 @@ func (c *Child) ReplaceAt() (at int64, ok bool) {
 	return c.DisconnectedAt + int64(*c.Spec.ReplaceAfter), true
 }
 
-func survivesDisconnect(c *Child) bool { return c.Spec.SurvivesDisconnect() }
+// SurvivesDisconnect reports whether the child's incarnation keeps running without a lease.
+func (c *Child) SurvivesDisconnect() bool { return c.Keep || c.Spec.SurvivesDisconnect() }
+
+// keepsByDefault reports whether the next incarnation of a child of rec gets Keep.
+func (c *Child) keepsByDefault(rec *Supervisor) bool {
+	return c.Stateful && c.Spec.OnDisconnect == "" && c.Spec.WithVolumeDefaults().OnDisconnect == sup.DisconnectKeep &&
+		rec.Spec.KeepConflict(rec.Name.Depth()) == ""
+}
+
+// isStateful returns Child.Stateful for a spec.
+func (s *State) isStateful(spec *sup.ChildSpec) bool {
+	return s.has(feature.VolumeDefaults) && spec.HasNamedVolume()
+}
 
 // passive reports whether the child is stopped until its next message.
 func (c *Child) passive() bool { return c.OnDemand && c.Halted && c.Why == 0 && c.Part == 0 }

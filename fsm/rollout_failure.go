@@ -177,7 +177,7 @@ func (tx *txn) revertDisconnected(sv *supervisor, c *Child) *Child {
 	}
 	// The spec decides when the slot is freed, so it must remain valid for the running command (K2).
 	old := c.Swap.Old
-	if old.ID != c.Key.Child || !old.SurvivesDisconnect() || (old.ReplaceAfter == nil) != (c.Spec.ReplaceAfter == nil) {
+	if old.ID != c.Key.Child || !c.Keep && !old.SurvivesDisconnect() || (old.ReplaceAfter == nil) != (c.Spec.ReplaceAfter == nil) {
 		return c
 	}
 	c = tx.setSpec(sv, c, old)

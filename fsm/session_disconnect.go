@@ -45,7 +45,7 @@ func (tx *txn) editSlots(m *member, match func(*Child) bool, edit func(*Child)) 
 
 // markDisconnected exempts a live member's keep slots from the end of its session, which must follow.
 func (tx *txn) markDisconnected(m *member) {
-	tx.editSlots(m, survivesDisconnect, func(c *Child) { c.DisconnectedAt = max(tx.clock, 1) })
+	tx.editSlots(m, (*Child).SurvivesDisconnect, func(c *Child) { c.DisconnectedAt = max(tx.clock, 1) })
 }
 
 // disconnect ends a live session without evidence that the node's processes are dead.

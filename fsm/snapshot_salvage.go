@@ -53,7 +53,7 @@ func (s *State) salvage() (next *State, losses []string, err error) {
 			children[top] = append(children[top], c)
 			// A command that outlives its lease must be stopped before another copy starts.
 			// A node that has left runs nothing, even if its slots have yet to be freed.
-			if n := next.Node(c.Node); c.Spec.SurvivesDisconnect() && n != nil && n.Status != MemberLeft {
+			if n := next.Node(c.Node); c.SurvivesDisconnect() && n != nil && n.Status != MemberLeft {
 				next.orphans.add(Orphan{Key: c.Key, Inc: c.Inc, Node: c.Node, ShutdownTimeout: c.StopTimeout()})
 			}
 		}

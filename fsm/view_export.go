@@ -26,7 +26,7 @@ func (s *State) Export(n sup.Name, number uint64) (sup.Spec, *sup.Problem) {
 	m = withoutSecondForms(m, &last)
 	for _, candidate := range []sup.Spec{m, withRevisionSpecs(m, last, t.attempted)} {
 		candidate, _ = candidate.Collapsed() // drops dependencies on children that were left out
-		if prepared, wrong := candidate.Prepared(); wrong == nil {
+		if prepared, wrong := candidate.WithoutVolumeDefaults().Prepared(); wrong == nil {
 			return prepared, nil
 		}
 	}

@@ -225,6 +225,12 @@ func (c *Child) info(now, wall int64, selector sup.Selector) sup.ChildInfo {
 	i.ID, i.Supervisor, i.Selector = c.Key.Child, c.Key.Supervisor, &selector
 	i.Status, i.Node, i.PID, i.RestartCount, i.Hanging = c.Status(now), c.Node, c.PID, c.RestartCount, c.Hanging
 	i.PlannedRestarts = c.PlannedRestarts
+	if c.Stateful {
+		i.ShutdownTimeout, i.InitTimeout = c.ShutdownTimeout(), c.InitTimeout()
+	}
+	if c.Keep {
+		i.OnDisconnect = sup.DisconnectKeep
+	}
 	if c.Unready() {
 		i.Unready = c.Readiness.Unready
 	}

@@ -271,7 +271,7 @@ func (s *State) withoutKept(prospects []Prospect, kept bool) []Prospect {
 	}
 	return slices.DeleteFunc(prospects, func(p Prospect) bool {
 		c := s.Child(p.Child.Key)
-		return c != nil && survivesDisconnect(c)
+		return c != nil && c.SurvivesDisconnect()
 	})
 }
 

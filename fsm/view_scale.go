@@ -100,7 +100,7 @@ func (c *Scale) Resize(current sup.Spec, last *sup.Spec) (sup.Spec, *sup.Problem
 	if alone.Supervisor != nil {
 		alone.Supervisor = new(withoutSecondForms(*alone.Supervisor, nil))
 	}
-	resized, wrong := sup.Spec{Children: []sup.ChildSpec{alone}}.Prepared()
+	resized, wrong := sup.Spec{Children: []sup.ChildSpec{alone}}.WithoutVolumeDefaults().Prepared()
 	if wrong != nil {
 		return m, sup.InvalidSpec(wrong)
 	}

@@ -66,7 +66,7 @@ func (a *Answer) Export() (sup.Export, error) {
 		return sup.Export{}, &sup.Problem{Code: sup.CodeConflict, Supervisor: m.Name,
 			Detail: fmt.Sprintf("cannot export the current specs of supervisor %q: %s", m.Name, err)}
 	}
-	return sup.Export{Manifest: m, ETag: a.ETag}, nil
+	return sup.Export{Manifest: m.WithoutVolumeDefaults(), ETag: a.ETag}, nil
 }
 
 var _ sup.HistoryCluster = (*Node)(nil)

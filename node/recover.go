@@ -255,7 +255,7 @@ func (r *Recovery) readDisk(ctx context.Context, warn func(string)) ([]peers.Ser
 
 func mayRunKeepCommands(state *fsm.State, n sup.NodeName) bool {
 	for c := range state.On(n) {
-		if c.Spec.SurvivesDisconnect() {
+		if c.SurvivesDisconnect() {
 			return true
 		}
 	}

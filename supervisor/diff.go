@@ -36,6 +36,9 @@ func (s Spec) Diff(next Spec) []Change {
 			continue
 		}
 		from, to := &s.Children[j], &next.Children[i]
+		if s.Name != "" || from.Explicit != 0 { // otherwise an upgrade could restart a sub-supervisor
+			changes = append(changes, explicitChanges(from, to)...)
+		}
 		for _, f := range adoptedFields {
 			a, b := reflect.ValueOf(from).Elem().Field(f.index), reflect.ValueOf(to).Elem().Field(f.index)
 			if key := [2]string{string(to.ManifestID()), f.name}; !sameValue(a, b) && !reported[key] {

@@ -58,7 +58,7 @@ type ExecArgs struct {
 
 	Init     *bool    `json:"init,omitempty" doc:"Run the container's program below an init process. Set it to false if the program must be PID 1, as s6-overlay must. Default: true." since:"5"`
 	ShmSize  Size     `json:"shm_size,omitempty" doc:"Size of the container's /dev/shm. Default: Podman's, about 64MiB." since:"5"`
-	Hostname string   `json:"hostname,omitempty" doc:"Host name in the container. Default: the node's on the host's network, and otherwise the container's ID." since:"5"`
+	Hostname string   `json:"hostname,omitempty" doc:"Host name in the container. Default: the node's on the host's network, and otherwise the child's ID with a fixed suffix. A named volume preserves it." since:"5"`
 	TTY      bool     `json:"tty,omitempty" doc:"Give the container a terminal." since:"5"`
 	Network  Network  `json:"network,omitempty" enum:"private" doc:"With private, the container has its own network, which is closed to the host and to other supervisors, and reaches its siblings by name. It excludes port." since:"5"`
 	Tmpfs    []string `json:"tmpfs,omitempty" doc:"Paths in the container at which to mount memory, as PATH[:OPTIONS], such as /tmp:size=64m,mode=1777." since:"5"`

@@ -26,7 +26,7 @@ func fieldsOf[T any]() (fields []specField) {
 // adoptedFields are the fields of a child that change without a restart. Apply stores the changes in
 // this order, in which released versions put update last.
 var adoptedFields = func() []specField {
-	fields := slices.DeleteFunc(slices.Clone(childFields), func(f specField) bool { return f.change != "set" })
+	fields := slices.DeleteFunc(slices.Clone(childFields), func(f specField) bool { return f.change != "set" || f.name == "-" })
 	i := slices.IndexFunc(fields, func(f specField) bool { return f.name == "update" })
 	return slices.Concat(fields[:i], fields[i+1:], fields[i:i+1])
 }()

@@ -73,10 +73,11 @@ func TestShownHasEveryField(t *testing.T) {
 	fill.All(&c, "1")
 	c.Supervisor, c.FlatCommand, c.Restart = nil, nil, Transient
 	c.Publish = c.Publish.normalized()
-	check(c, c.Shown(), "Count", "Supervisor", "FlatCommand")
+	check(c, c.Shown(), "Count", "Supervisor", "FlatCommand", "Explicit")
 
 	var s Spec
 	fill.All(&s, "1")
+	c.Explicit = 0 // a template has no named volumes
 	s.ChildTemplate = &c
 	check(s, s.Shown(), "Children", "EmptySets")
 }

@@ -118,15 +118,15 @@ type ChildSpec struct {
 	Args            []json.RawMessage `json:"args,omitempty" doc:"Arguments of the command or behavior. With behavior: exec, the first is a [Command](#command) and the others are appended to its arguments." cbor:"3,keyasint,omitempty"`
 	Restart         Restart           `json:"restart,omitempty" enum:"permanent,transient,temporary" doc:"Restart type: permanent (the default) restarts after any exit, transient only after a failure, temporary never." cbor:"4,keyasint,omitempty" sub:"true"`
 	Selector        *Selector         `json:"selector,omitempty" doc:"Node selector. Default: the supervisor's selector." cbor:"5,keyasint,omitempty"`
-	ShutdownTimeout *Duration         `json:"shutdown_timeout,omitempty" doc:"Time allowed for a graceful stop before the child is killed. Default: 5s." cbor:"6,keyasint,omitempty"`
-	InitTimeout     *Duration         `json:"init_timeout,omitempty" doc:"Time allowed for the child to start. Default: 30s." cbor:"7,keyasint,omitempty"`
+	ShutdownTimeout *Duration         `json:"shutdown_timeout,omitempty" doc:"Time allowed for a graceful stop before the child is killed. Default: 5s, or 1m with a named volume." cbor:"6,keyasint,omitempty"`
+	InitTimeout     *Duration         `json:"init_timeout,omitempty" doc:"Time allowed for the child to start. Default: 30s, or 1h with a named volume." cbor:"7,keyasint,omitempty"`
 	Significant     bool              `json:"significant,omitempty" doc:"Whether the child's exit counts towards the supervisor's auto_shutdown." cbor:"8,keyasint,omitempty" sub:"true"`
 	Backoff         *Backoff          `json:"backoff,omitempty" doc:"Delay before restarting after a crash. Default: restart immediately." cbor:"9,keyasint,omitempty"`
 	Require         map[string]string `json:"require,omitempty" doc:"Tags that the node must have." cbor:"12,keyasint,omitempty"`
 	MaxPerNode      int               `json:"max_per_node,omitempty" doc:"Maximum number of the supervisor's children on the chosen node, including this one. Default: unlimited." cbor:"13,keyasint,omitempty"`
 	Names           []string          `json:"names,omitempty" doc:"Global names that resolve to the child on any node." cbor:"21,keyasint,omitempty" since:"2" change:"-"`
 	Secrets         map[string]string `json:"secrets,omitempty" doc:"Secrets to deliver, as VARIABLE: SECRET. A command gets environment variables; a behavior calls Context.Secret." cbor:"210,keyasint,omitempty" since:"4"`
-	OnDisconnect    OnDisconnect      `json:"on_disconnect,omitempty" enum:"stop,keep" doc:"Action when the node loses its lease: stop (the default) kills the child and restarts it elsewhere; keep leaves a command running and waits for the node." cbor:"120,keyasint,omitempty" since:"3"`
+	OnDisconnect    OnDisconnect      `json:"on_disconnect,omitempty" enum:"stop,keep" doc:"Action when the node loses its lease: stop (the default) kills the child and restarts it elsewhere; keep leaves a command running and waits for the node. With a named volume, keep is the default where it is supported." cbor:"120,keyasint,omitempty" since:"3"`
 	ReplaceAfter    *Duration         `json:"replace_after,omitempty" doc:"With on_disconnect: keep, start a replacement once the node has been down this long. Two copies may then run. Default: never." cbor:"121,keyasint,omitempty" since:"3"`
 	After           []ChildID         `json:"after,omitempty" doc:"Earlier siblings that must be available before this child starts or is updated. Requires one_for_one." cbor:"101,keyasint,omitempty" since:"3" change:"set" sub:"true"`
 	Update          *Update           `json:"update,omitempty" doc:"Pace of rollouts, drains and rebalancing. Requires one_for_one." cbor:"102,keyasint,omitempty" since:"3" change:"set" sub:"true"`
@@ -143,6 +143,8 @@ type ChildSpec struct {
 
 	// ReplicaOf is the ID of the replica set that the child belongs to. Prepared sets it.
 	ReplicaOf ChildID `json:"-" cbor:"100,keyasint,omitempty" since:"3,optional" change:"-" sub:"true"`
+	// Explicit is set by WithDefaults.
+	Explicit Explicit `json:"-" cbor:"600,keyasint,omitempty" since:"6,optional" change:"set"`
 
 	*FlatCommand `cbor:"-"`
 }

@@ -277,6 +277,7 @@ func (v *validator) args(at string, c ChildSpec) {
 		v.probePorts(at+"args[0].", c, &a)
 		if a.hasNamedVolumes() {
 			v.volumeUser(at, c)
+			c = c.WithDefaults().WithVolumeDefaults()
 		}
 		within := DefaultInitTimeout
 		if c.InitTimeout != nil {

@@ -133,12 +133,17 @@ func Identify(cmd fsm.Command, key string) (*fsm.Request, error) {
 	if err := CheckDecodable(b); err != nil {
 		return nil, err
 	}
-	// Earlier releases expand count without recording sets, and may have seen this request.
-	if key != "" && (cmd.StartSupervisor != nil || cmd.ApplyManifest != nil) {
-		if needs, _ := format.Needs(cmd); !feature.ReplicaSets.In(needs) {
-			if b, err = rpc.Encode(format.For(cmd, int(feature.ReplicaSets)-1)); err != nil {
+	// Earlier releases record neither replica sets nor explicit defaults, and may have seen this request.
+	if key != "" && (cmd.StartSupervisor != nil || cmd.ApplyManifest != nil || cmd.StartChild != nil) {
+		needs, _ := format.Needs(cmd)
+		for _, f := range []feature.Feature{feature.ReplicaSets, feature.VolumeDefaults} {
+			if f.In(needs) || f == feature.ReplicaSets && cmd.StartChild != nil {
+				continue
+			}
+			if b, err = rpc.Encode(format.For(cmd, int(f)-1)); err != nil {
 				return nil, fmt.Errorf("encode the request: %w", err)
 			}
+			break
 		}
 	}
 	sum := sha256.Sum256(b)
