@@ -39,6 +39,8 @@ type Container struct {
 	Port    int      // on the host, if Program.ContainerPort is set without Program.Network
 	Hooks   string   // a directory of OCI hooks, for a private container
 	Hosts   string   // its hosts file
+	// ResolvesHostname maps Program.Hostname to the loopback address, for a container on the host's network.
+	ResolvesHostname bool
 }
 
 var (
@@ -93,6 +95,7 @@ func (e *Engine) RunArgs(ctx context.Context, c Container) ([]string, error) {
 		args = append(args, "--detach", "--log-driver=passthrough")
 	}
 	add(p.Hostname != "", "--hostname=%s", p.Hostname)
+	add(c.ResolvesHostname, "--add-host=%s:127.0.0.1", p.Hostname)
 	add(p.ShmSize > 0, "--shm-size=%db", int64(p.ShmSize))
 	for _, mount := range p.Tmpfs {
 		add(true, "--tmpfs=%s", mount)

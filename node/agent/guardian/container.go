@@ -148,8 +148,18 @@ func (r *Runner) containerize(t *preparedTask) error {
 		return err
 	}
 	p.StopSignal, p.StopSignalTo = cmp.Or(p.StopSignal, held.image.StopSignal), cmp.Or(p.StopSignalTo, sup.StopMain)
+	var foreignName bool
+	if p.Hostname == "" {
+		var dirs []string
+		for _, name := range slices.Sorted(maps.Keys(held.volumes)) {
+			dirs = append(dirs, held.volumes[name])
+		}
+		p.Hostname = r.defaultHostname(a.Key, *p, dirs)
+		own, _ := os.Hostname()
+		foreignName = !p.ownNetwork() && p.Hostname != own
+	}
 	c := podman.Container{
-		ID: r.containerID(a), Key: a.Key, Node: r.config.Node, Image: held.image, Program: sup.ExecArgs(*p),
+		ID: r.containerID(a), Key: a.Key, Node: r.config.Node, Image: held.image, Program: sup.ExecArgs(*p), ResolvesHostname: foreignName,
 		Env: slices.DeleteFunc(t.ready.Env, func(entry string) bool { return strings.HasPrefix(entry, envNotifySocket+"=") }),
 	}
 	c.EnvFile, c.Permit = r.launchFiles(a)

@@ -278,6 +278,7 @@ func (r *Runner) reattach(c *task) {
 	r.pump(c.output)
 	r.serveChildSocket(c)
 	r.serveNetwork(c)
+	r.adoptHostname(c)
 	if c.starting() {
 		if c.slowAt != 0 {
 			r.startInitTimer(c, c.slowAt)

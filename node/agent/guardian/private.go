@@ -68,10 +68,11 @@ func (r *Runner) prepareNetwork(a agent.Spawn, c *podman.Container) error {
 		return err
 	}
 	dir := r.networkDir(a)
-	c.Hooks, c.Hosts, c.Program.Hostname = string(dir), dir.Hosts(), r.hostname(a, p)
+	c.Hooks, c.Hosts = string(dir), dir.Hosts()
 	return dir.Create()
 }
 
+// hostname returns the host name of a private container, which an earlier release may have launched.
 func (r *Runner) hostname(a agent.Spawn, p Program) string {
 	return cmp.Or(p.Hostname, string(r.containerID(a)))
 }
