@@ -13,6 +13,9 @@ const (
 	sweepAttempts = 3
 	// sweepRetry is the pause before a failed sweep is repeated.
 	sweepRetry = 30 * time.Second
+	// sweepPatience is how long a start waits for a sweep. Another program can hold up a sweep with the
+	// lock of one of the node's containers, as podman export does.
+	sweepPatience = 10 * time.Second
 	// lastSweepTimeout bounds the sweep at shutdown. The next start does the rest.
 	lastSweepTimeout = 10 * time.Second
 )
@@ -30,8 +33,10 @@ func (e *Engine) RequestSweep() {
 	}
 }
 
-// AwaitSweep waits until the sweeps that have been requested so far are over.
+// AwaitSweep waits until the sweeps that have been requested so far are over, for at most sweepPatience.
 func (e *Engine) AwaitSweep(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, sweepPatience)
+	defer cancel()
 	e.mu.Lock()
 	pending := []chan struct{}{e.sweeping, e.swept}
 	e.mu.Unlock()
@@ -101,7 +106,8 @@ func (e *Engine) sweep(ctx context.Context, live func() map[ID]bool) (err error)
 	}
 	for range sweepAttempts {
 		// --external includes the storage of a container whose creation was interrupted.
-		err = errors.Join(removeDead("ps --all --external --format={{.Names}}", "rm --force --time=0 --volumes --ignore"),
+		// Without the filter, ps would wait for the lock of every container on the host.
+		err = errors.Join(removeDead("ps --all --external --format={{.Names}} --filter=name=^"+e.prefix, "rm --force --time=0 --volumes --ignore"),
 			removeDead("secret ls --format={{.Name}}", "secret rm"))
 		if err == nil {
 			break
