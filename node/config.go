@@ -20,6 +20,7 @@ import (
 	"github.com/supnode/supnode/internal/logbridge"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/clock"
+	"github.com/supnode/supnode/node/internal/admission/preflight"
 	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/node/leader"
 	"github.com/supnode/supnode/node/store"
@@ -28,7 +29,7 @@ import (
 
 // Default values of Config fields.
 const (
-	DefaultShutdownTimeout   = 30 * time.Second
+	DefaultShutdownTimeout   = preflight.DefaultStopLimit
 	DefaultHeartbeatInterval = 500 * time.Millisecond
 	DefaultLeaseTTL          = 3 * time.Second
 	DefaultFastFailover      = "loopback"

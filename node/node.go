@@ -196,8 +196,14 @@ const lockWait = 15 * time.Second
 // Name returns the node's name.
 func (n *Node) Name() sup.NodeName { return n.cfg.Name }
 
-// ShutdownTimeout returns the time limit of Leave.
-func (n *Node) ShutdownTimeout() time.Duration { return n.cfg.ShutdownTimeout }
+// ShutdownTimeout returns the time limit of Leave. At its default, it is extended by up to a minute for
+// the commands with a named volume.
+func (n *Node) ShutdownTimeout() time.Duration {
+	if n.exec == nil {
+		return n.cfg.ShutdownTimeout
+	}
+	return n.cfg.ShutdownTimeout + min(n.exec.VolumeStopTimeout(), preflight.VolumeGrace(n.cfg.ShutdownTimeout))
+}
 
 // Reread reloads the TLS files now. The node also checks them for changes every second.
 func (n *Node) Reread() { n.port.Reread() }
@@ -227,7 +233,7 @@ func (n *Node) Leave(ctx context.Context) error {
 		return n.Close()
 	}
 	n.restarts.close()
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.ShutdownTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.ShutdownTimeout())
 	defer cancel()
 	if s := n.server(); s != nil {
 		if lead := s.election.Leadership(); lead != nil {

@@ -193,7 +193,7 @@ func (m *Machine) ended(ev Ended) {
 		m.leave.stopped = append(m.leave.stopped, lease.Held{Key: ev.Key, Inc: ev.Inc})
 	}
 	if c.own || !m.tracks(c) {
-		m.noteStoppedInPlace(ev.Key)
+		m.noteStoppedInPlace(ev.Key, c.own && ev.Reason == sup.ExitKilled)
 		return
 	}
 	kind := fsm.ReportEnded

@@ -3,6 +3,7 @@ package agent
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
@@ -24,6 +25,7 @@ type leave struct {
 	done   bool // the last Goodbye had Done set
 
 	kept    []sup.Key
+	forced  []string     // the first children that were killed
 	stopped []lease.Held // in-place stops to confirm in this step
 }
 
@@ -195,7 +197,7 @@ func (m *Machine) goodbye() {
 	}
 	if len(m.children) == 0 && len(m.reports.open) == 0 && !l.done {
 		l.done = true
-		m.ask(lease.FromAgent{Goodbye: &lease.Goodbye{Session: m.session, Done: true, Why: fsm.KeptText(l.why)}})
+		m.ask(lease.FromAgent{Goodbye: &lease.Goodbye{Session: m.session, Done: true, Why: fsm.KeptText(l.explain())}})
 	}
 	m.due(l.sent + m.period())
 }
@@ -212,15 +214,30 @@ func (m *Machine) farewell(f lease.Farewell) {
 }
 
 // noteStoppedInPlace notes a child that was not handed over.
-func (m *Machine) noteStoppedInPlace(k sup.Key) {
-	if m.leave.on {
-		m.leave.kept = append(m.leave.kept, k)
+func (m *Machine) noteStoppedInPlace(k sup.Key, killed bool) {
+	if l := &m.leave; l.on {
+		l.kept = append(l.kept, k)
+		if killed && len(l.forced) < maxNamedKills {
+			l.forced = append(l.forced, k.String())
+		}
 	}
+}
+
+// maxNamedKills bounds the children that the reason of a node_left event names.
+const maxNamedKills = 5
+
+// explain says why children were stopped in place. It also names those that were killed, because their
+// exits are not reported.
+func (l *leave) explain() string {
+	if len(l.forced) == 0 {
+		return l.why
+	}
+	return strings.TrimSuffix("killed "+strings.Join(l.forced, ", ")+", which did not stop in time; "+l.why, "; ")
 }
 
 // gone completes the leave.
 func (m *Machine) gone() {
 	kept := append(m.leave.kept, m.keys()...)
 	slices.SortFunc(kept, compareKeys)
-	m.end(Left{Kept: slices.Compact(kept), Why: m.leave.why})
+	m.end(Left{Kept: slices.Compact(kept), Why: m.leave.explain()})
 }

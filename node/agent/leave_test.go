@@ -103,7 +103,7 @@ func TestP3_WithNoOtherNodeChildrenStopInPlace(t *testing.T) {
 	}
 	r.end("a", 10, sup.ExitShutdown)
 	r.wantSentReports() // no exit: Left frees its slot, uncounted
-	if got := goodbyes(r.end("b", 11, sup.ExitKilled)); len(got) != 1 || !got[0].Done || got[0].Why != "no eligible node" {
+	if got := goodbyes(r.end("b", 11, sup.ExitKilled)); len(got) != 1 || !got[0].Done || got[0].Why != "killed "+key("b").String()+", which did not stop in time; no eligible node" {
 		t.Fatalf("then %v", r.got)
 	}
 	r.frame(lease.ToAgent{Farewell: &lease.Farewell{Done: true}})

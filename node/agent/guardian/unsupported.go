@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net"
+	"time"
 
 	"github.com/supnode/supnode/internal/console"
 	"github.com/supnode/supnode/internal/inplace"
@@ -96,6 +97,9 @@ func (*Runner) Attach(context.Context, sup.Key, sup.Incarnation, console.Streams
 func (*Runner) Exec(context.Context, sup.Key, sup.Incarnation, console.ExecRequest, console.Streams) (status int, err error) {
 	return 0, errors.ErrUnsupported
 }
+
+// VolumeStopTimeout returns 0.
+func (*Runner) VolumeStopTimeout() time.Duration { return 0 }
 
 // Containers returns nil.
 func (*Runner) Containers() map[podman.ID]bool { return nil }

@@ -8,11 +8,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/node/agent"
@@ -145,4 +147,17 @@ func (b *taskBundles) allowVolumes(allow Allow) Allow {
 		}
 	}
 	return allow
+}
+
+// VolumeStopTimeout returns the longest finite shutdown timeout among the commands with a named volume.
+func (r *Runner) VolumeStopTimeout() (longest time.Duration) {
+	r.mu.Lock()
+	tasks := slices.Collect(maps.Values(r.tasks))
+	r.mu.Unlock()
+	for _, c := range tasks {
+		if spec := (sup.ChildSpec{Behavior: sup.ExecBehavior, Args: c.spawn.Args}); spec.HasNamedVolume() {
+			longest = max(longest, time.Duration(c.spawn.ShutdownTimeout))
+		}
+	}
+	return longest
 }

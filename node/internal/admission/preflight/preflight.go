@@ -121,6 +121,18 @@ func (c *Checker) Unfit(ctx context.Context, starts []fsm.Start) []bool {
 	return unfit
 }
 
+// DefaultStopLimit is the default of node.shutdown_timeout.
+const DefaultStopLimit = 30 * time.Second
+
+// VolumeGrace returns how much longer than its node.shutdown_timeout a node waits for commands with a
+// named volume. It is zero unless that setting has its default.
+func VolumeGrace(nodeTimeout time.Duration) time.Duration {
+	if nodeTimeout != DefaultStopLimit {
+		return 0
+	}
+	return time.Minute
+}
+
 // stopWarning names the first child that asks for more time to stop than one of its nodes allows.
 func stopWarning(starts []fsm.Start, limits map[sup.NodeName]time.Duration) string {
 	for _, st := range starts {
@@ -129,7 +141,11 @@ func stopWarning(starts []fsm.Start, limits map[sup.NodeName]time.Duration) stri
 			continue
 		}
 		for _, n := range st.Nodes {
-			if limit := limits[n.Name]; limit > 0 && wanted.Std() > limit {
+			limit := limits[n.Name]
+			if st.Spec.HasNamedVolume() {
+				limit += VolumeGrace(limit)
+			}
+			if limit > 0 && wanted.Std() > limit {
 				return fmt.Sprintf("child %s has shutdown_timeout %s, but %s kills its children after %s when it shuts down; "+
 					"raise node.shutdown_timeout there, or drain the node before you stop it", st.Key, *wanted, n.Name, limit)
 			}
