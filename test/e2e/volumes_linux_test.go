@@ -89,7 +89,9 @@ func TestChildFollowsItsVolume(t *testing.T) {
 
 	h.manifest(h.child("pg", "fresh", ""))
 	h.Run(apply + " --new-volumes")
-	h.Run("supnode rollback app", "gets volume app/data in place of fresh")
+	h.Refuses("supnode rollback app --dry-run", "would get volume app/data in place of fresh")
+	h.Refuses("supnode rollback app", "would get volume app/data in place of fresh")
+	h.Run("supnode rollback app --allow-data-loss", "warning", "volume app/data in place of fresh")
 	h.Run("supnode sup stop app; supnode sup purge app; supnode volumes rm app/fresh --yes")
 	h.manifest(h.child("pg", "data", ""))
 	h.Run(apply)

@@ -49,7 +49,7 @@ func TestNamedVolumesGetTheFilesOfTheImage(t *testing.T) {
 	s.Write("nested.yaml", s.Expand(strings.Replace(volumesManifest, `"own:/var/own"`, `"own:/var/own", "new:/var/own/sub"`, 1)))
 	h.Refuses("supnode apply nested.yaml", "in place of a directory of own")
 	s.Write("moved.yaml", s.Expand(strings.Replace(volumesManifest, `"own:/var/own"`, `"own:/var"`, 1)))
-	h.Contains(h.Run("supnode apply --dry-run moved.yaml"), "what it wrote to /var/own is no longer there")
+	h.Refuses("supnode apply --dry-run moved.yaml", "what it wrote to /var/own is no longer there")
 
 	// Users wait until all their volumes are on one node.
 	h.Run(`supnode stop shop/db; supnode stop shop/backup
