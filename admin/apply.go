@@ -17,12 +17,14 @@ import (
 type applyManifest struct {
 	Writing
 	Conditional
-	Supervisor sup.Name `path:"sup"`
-	DryRun     bool     `query:"dry_run" doc:"Return the changes without applying them."`
-	Force      bool     `query:"force" doc:"Stop a replica even if no other replica of its set serves."`
-	KeepImages bool     `query:"keep_images" doc:"Keep the digest that the supervisor has recorded for a tag, instead of asking the registry."`
-	NewVolumes bool     `query:"new_volumes" doc:"Allow a new, empty volume to replace an existing mount."`
-	Body       sup.Spec
+	Supervisor    sup.Name `path:"sup"`
+	DryRun        bool     `query:"dry_run" doc:"Return the changes without applying them."`
+	Force         bool     `query:"force" doc:"Stop a replica even if no other replica of its set serves."`
+	KeepImages    bool     `query:"keep_images" doc:"Keep the digest that the supervisor has recorded for a tag, instead of asking the registry."`
+	NewVolumes    bool     `query:"new_volumes" doc:"Allow a new, empty volume to replace an existing mount."`
+	Pull          bool     `query:"pull" doc:"Ask the registry also for the tags of children with a named volume, which otherwise keep their digests."`
+	AllowDataLoss bool     `query:"allow_data_loss" doc:"Proceed even if a child would lose sight of its data, or share it with a second copy of its program."`
+	Body          sup.Spec
 }
 
 type changeList struct {
@@ -73,11 +75,14 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 	if spec, err = manifest(ctx, spec, wrong...); err != nil {
 		return nil, err
 	}
+	in.NewVolumes = in.NewVolumes || in.AllowDataLoss // for a leader of an earlier release
 	warnings := append(warning.Of(&in.Body, &spec, time.Now()), a.spreadWarnings(ctx, spec.Name, &in.Body)...)
 	if in.DryRun {
-		return a.dryRun(ctx, node.Query{Manifest: &spec, KeepImages: in.KeepImages, NewVolumes: in.NewVolumes}, in.etag(), warnings)
+		q := node.Query{Manifest: &spec, KeepImages: in.KeepImages, Pull: in.Pull, NewVolumes: in.NewVolumes, AllowDataLoss: in.AllowDataLoss}
+		return a.dryRun(ctx, q, in.etag(), warnings)
 	}
 	apply := &fsm.ApplyManifest{Spec: spec, Home: a.node.Name(), IfMatch: in.etag(), Force: in.Force, KeepImages: in.KeepImages, NewVolumes: in.NewVolumes}
+	apply.Pull, apply.AllowDataLoss = in.Pull, in.AllowDataLoss
 	warnings = append(warnings, a.newVolumes(ctx, &spec)...)
 	done, err := a.node.Do(ctx, fsm.Command{ApplyManifest: apply}, in.IdempotencyKey)
 	if err != nil {

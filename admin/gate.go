@@ -85,6 +85,9 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		r = r.WithContext(context.WithValue(r.Context(), reservationKey{}, held))
+		if to.keyed {
+			r = r.WithContext(context.WithValue(r.Context(), killListKey{}, &out.kills))
+		}
 	}
 	g.mux.ServeHTTP(out, r)
 }
@@ -260,6 +263,7 @@ type answer struct {
 	http.ResponseWriter
 	node  adapter
 	audit func(status int)
+	kills killList
 	begun bool
 	code  int // 0 until a response is written
 }
@@ -275,6 +279,7 @@ func (a *answer) WriteHeader(status int) {
 	if !a.begun {
 		a.begun, a.code = true, status
 		a.audit(status)
+		a.kills.addTo(a.Header())
 		if leader := a.node.otherLeader(); leader != "" {
 			a.Header().Set("X-Supnode-Leader", string(leader))
 		}

@@ -46,10 +46,11 @@ type exported struct {
 type rollback struct {
 	Writing
 	Conditional
-	Supervisor sup.Name `path:"sup"`
-	DryRun     bool     `query:"dry_run" doc:"Return the changes without applying them."`
-	Force      bool     `query:"force" doc:"Stop a replica even if no other replica of its set serves."`
-	Body       rollbackTarget
+	Supervisor    sup.Name `path:"sup"`
+	DryRun        bool     `query:"dry_run" doc:"Return the changes without applying them."`
+	Force         bool     `query:"force" doc:"Stop a replica even if no other replica of its set serves."`
+	AllowDataLoss bool     `query:"allow_data_loss" doc:"Proceed even if a child would lose sight of its data, or share it with a second copy of its program."`
+	Body          rollbackTarget
 }
 
 type rollbackTarget struct {
@@ -141,7 +142,7 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 		if err != nil {
 			return nil, err
 		}
-		list, err := a.dryRun(ctx, node.Query{Manifest: target}, in.etag(), append(warnings, warning.List(warning.Setting, target.WarningsAt(time.Now())...)...))
+		list, err := a.dryRun(ctx, node.Query{Manifest: target, AllowDataLoss: in.AllowDataLoss}, in.etag(), append(warnings, warning.List(warning.Setting, target.WarningsAt(time.Now())...)...))
 		if err == nil {
 			list.Body.refuseMissingBundle()
 		}
@@ -154,7 +155,7 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 		warnings = append(warnings, a.newVolumes(ctx, target)...)
 	}
 	// Apply decides even if the revision could not be read, because a retry must get its recorded outcome.
-	cmd := &fsm.Rollback{Name: in.Supervisor, Revision: in.Body.Revision, IfMatch: in.etag(), Force: in.Force}
+	cmd := &fsm.Rollback{Name: in.Supervisor, Revision: in.Body.Revision, IfMatch: in.etag(), Force: in.Force, AllowDataLoss: in.AllowDataLoss}
 	done, err := a.node.Do(ctx, fsm.Command{Rollback: cmd}, in.IdempotencyKey)
 	if err == nil && target != nil {
 		warnings = append(warnings, a.drift(ctx, target)...)

@@ -41,7 +41,8 @@ func TestApplyIfMatchIsNotSentToNodesThatIgnoreIt(t *testing.T) {
 }
 
 func TestApplyWithSendsItsOptions(t *testing.T) {
-	for want, options := range map[string]client.ApplyOptions{"": {}, "keep_images=true": {KeepImages: true}, "new_volumes=true": {NewVolumes: true}} {
+	for want, options := range map[string]client.ApplyOptions{"": {}, "keep_images=true": {KeepImages: true}, "new_volumes=true": {NewVolumes: true},
+		"allow_data_loss=true&pull=true": {Pull: true, AllowDataLoss: true}} {
 		c := connect(t, client.Config{}, func(w http.ResponseWriter, r *http.Request) {
 			query := r.URL.Query()
 			if query.Del("timeout"); query.Encode() != want {

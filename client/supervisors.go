@@ -34,6 +34,9 @@ type ApplyOptions struct {
 	IfMatch    string // the ETag that the supervisor must have, if not empty
 	KeepImages bool   // keep the recorded digests of unchanged image tags instead of asking the registry
 	NewVolumes bool   // allow a new, empty volume to replace an existing mount
+	Pull       bool   // ask the registry also for the tags of children with a named volume
+	// AllowDataLoss proceeds even if a child would lose sight of its data, or share it with a second copy.
+	AllowDataLoss bool
 }
 
 // ApplyWith is like ApplyManifest, with the options of `supnode apply`.
@@ -45,6 +48,12 @@ func (c *Client) ApplyWith(ctx context.Context, s supervisor.Spec, o ApplyOption
 	}
 	if o.NewVolumes {
 		r = r.param("new_volumes", "true")
+	}
+	if o.Pull {
+		r = r.param("pull", "true")
+	}
+	if o.AllowDataLoss {
+		r = r.param("allow_data_loss", "true")
 	}
 	list, err := fetch[changeList](ctx, c, r)
 	return list.Changes, err

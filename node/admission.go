@@ -24,7 +24,8 @@ func (s *server) dryRun(ctx context.Context, q Query) (Answer, error) {
 	if q.PullImages {
 		mode = admission.DryRun
 	}
-	verdict := s.admission().Admit(ctx, fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: *q.Manifest, KeepImages: q.KeepImages, NewVolumes: q.NewVolumes}}, mode)
+	apply := &fsm.ApplyManifest{Spec: *q.Manifest, KeepImages: q.KeepImages, Pull: q.Pull, NewVolumes: q.NewVolumes, AllowDataLoss: q.AllowDataLoss}
+	verdict := s.admission().Admit(ctx, fsm.Command{ApplyManifest: apply}, mode)
 	q.Manifest = &verdict.Command.ApplyManifest.Spec
 	a, err := s.answer(q)
 	a.Fails, a.Images = verdict.Problem, verdict.Resolved

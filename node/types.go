@@ -62,6 +62,9 @@ type Query struct {
 	KeepImages bool `json:"keep_images" cbor:"301,keyasint,omitempty" since:"5"`
 	// NewVolumes is the field of the apply that a QueryChanges previews.
 	NewVolumes bool `json:"new_volumes" cbor:"302,keyasint,omitempty" since:"5,optional"`
+	// Pull and AllowDataLoss are fields of that apply too.
+	Pull          bool `json:"pull" cbor:"600,keyasint,omitempty" since:"6,optional"`
+	AllowDataLoss bool `json:"allow_data_loss" cbor:"601,keyasint,omitempty" since:"6,optional"`
 }
 
 // Answer is the result of a Query. Only the fields for its kind are set.

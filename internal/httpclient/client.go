@@ -48,6 +48,8 @@ type Client struct {
 	hedgeDelay     time.Duration
 	// Timeout is how long a node waits for a leader. 0 selects the node's default.
 	Timeout time.Duration
+	// OnKill, if set, is called with "CHILD: CAUSE" for each child that a request had to kill.
+	OnKill func(string)
 }
 
 // New returns a Client. An address is a URL such as http://127.0.0.1:8101, a host:port pair or
@@ -337,6 +339,11 @@ func (c *Client) ask(ctx context.Context, addr string, r Request) (Answer, error
 	}
 	if err != nil {
 		return Answer{}, unreachable(addr, causeOf(ctx, err))
+	}
+	if c.OnKill != nil {
+		for _, kill := range res.Header.Values("Supnode-Killed") {
+			c.OnKill(kill)
+		}
 	}
 	if res.StatusCode >= http.StatusMultipleChoices {
 		p := problemOf(addr, res, body)

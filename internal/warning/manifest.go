@@ -17,7 +17,8 @@ const maxWarningsOfKind = 5
 // Of returns the warnings of a valid manifest that need no cluster. written is the manifest without
 // its defaults, and prepared has them and the name.
 func Of(written, prepared *sup.Spec, now time.Time) []Warning {
-	warnings := List(Setting, slices.Concat(prepared.WarningsAt(now), intensityWarnings(prepared.Name, written), probeWarnings(prepared.Name, written))...)
+	warnings := List(Setting, slices.Concat(prepared.WarningsAt(now), intensityWarnings(prepared.Name, written), probeWarnings(prepared.Name, written),
+		keepWarnings(prepared.Name, written))...)
 	return append(warnings, List(DataLoss, hostPathWarnings(nil, prepared.Name, written, nil)...)...)
 }
 
@@ -55,6 +56,20 @@ func NeedsIntensity(s *sup.Spec) bool {
 // that is too short has a warning of its own.
 func restartsAtOnce(c sup.ChildSpec) bool {
 	return (c.FlatCommand != nil || c.Behavior == sup.ExecBehavior) && c.Restart != sup.Temporary && c.Schedule == nil && c.Backoff == nil
+}
+
+// keepWarnings names the children with a named volume that cannot have its default of on_disconnect: keep.
+func keepWarnings(name sup.Name, spec *sup.Spec) (warnings []string) {
+	eachSupervisor(name, spec, func(name sup.Name, s *sup.Spec) {
+		why := s.KeepConflict(name.Depth())
+		for _, c := range s.Children {
+			if why != "" && c.OnDisconnect == "" && c.Schedule == nil && len(warnings) < maxWarningsOfKind && c.HasNamedVolume() {
+				warnings = append(warnings, fmt.Sprintf("%s has a volume, but is killed when its node is cut off: %s, or set on_disconnect: stop to confirm",
+					name.Sub(c.ID), why))
+			}
+		}
+	})
+	return warnings
 }
 
 var composeProbe = regexp.MustCompile(`"command"\s*:\s*\[\s*"CMD(-SHELL)?"`)

@@ -39,19 +39,21 @@ type applied struct {
 	Images       []supervisor.ResolvedImage `json:"images,omitempty"`  // in a dry run
 	Uploads      []string                   `json:"uploads,omitempty"` // in a dry run
 
-	manifest   manifest
-	project    *project // nil unless the manifest is made from Compose files
-	ifMatch    string
-	sources    []*bundle.Source
-	force      bool
-	keepImages bool
-	newVolumes bool
+	manifest      manifest
+	project       *project // nil unless the manifest is made from Compose files
+	ifMatch       string
+	sources       []*bundle.Source
+	force         bool
+	keepImages    bool
+	pull          bool
+	newVolumes    bool
+	allowDataLoss bool
 }
 
 var etagSyntax = regexp.MustCompile(`^"?\d+\.\d+"?$`)
 
 func (c *command) apply() *cobra.Command {
-	var dryRun, force, keepImages, newVolumes, pull, build bool
+	var dryRun, force, keepImages, newVolumes, allowDataLoss, pull, build bool
 	var watch time.Duration
 	var config, ifMatch string
 	cmd := &cobra.Command{
@@ -65,6 +67,7 @@ func (c *command) apply() *cobra.Command {
 			"command does not stop the rollout; sup cancel does.\n\n" +
 			"A file may hold several manifests separated by ---. All differences are shown before\n" +
 			"anything changes; the manifests are then applied in order.\n\n" +
+			"A child with a named volume keeps its image until its tag changes or you pass --pull.\n\n" +
 			"A Compose file becomes one supervisor, and overrides earlier Compose files in its directory. Its\n" +
 			"services keep their images until --pull or --build.",
 		Example: "  supnode apply --dry-run pool.yaml\n  supnode apply pool.yaml jobs.yaml\n  supnode apply --config n1.yaml\n  supnode apply --build compose.yaml",
@@ -82,6 +85,7 @@ func (c *command) apply() *cobra.Command {
 			}
 			for i := range files {
 				files[i].keepImages, files[i].newVolumes = keepImages, newVolumes
+				files[i].pull, files[i].allowDataLoss = pull, allowDataLoss
 				if p := files[i].project; p != nil {
 					files[i].keepImages, p.rebuild = !pull, build
 				}
@@ -91,11 +95,12 @@ func (c *command) apply() *cobra.Command {
 	}
 	rollout.AddWatchFlag(cmd, &watch)
 	addForceFlag(cmd, &force)
+	addDataLossFlag(cmd, &allowDataLoss)
 	cmd.Flags().StringVar(&config, "config", "", "also apply the supervisors in this node config file")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences without applying them")
 	cmd.Flags().BoolVar(&keepImages, "keep-images", false, "keep the recorded digests of unchanged image tags instead of asking the registry")
-	cmd.Flags().BoolVar(&pull, "pull", false, "ask the registry for the current digests of a Compose project's image tags")
+	cmd.Flags().BoolVar(&pull, "pull", false, "ask the registry for the current digests of all image tags, also of children with a volume and of Compose services")
 	cmd.Flags().BoolVar(&build, "build", false, "build a Compose project's images again")
 	cmd.MarkFlagsMutuallyExclusive("pull", "keep-images")
 	c.addComposeFlags(cmd)
@@ -103,6 +108,10 @@ func (c *command) apply() *cobra.Command {
 	cmd.Flags().StringVar(&ifMatch, "if-match", "", "fail if the supervisor was edited after --dry-run or sup export printed this `etag`")
 	c.AddClientFlags(cmd)
 	return cmd
+}
+
+func addDataLossFlag(cmd *cobra.Command, allow *bool) {
+	cmd.Flags().BoolVar(allow, "allow-data-loss", false, "proceed even if a child would lose sight of its data, or share it with a second copy of its program")
 }
 
 // manifestFiles requires at least one file, unless the flag --config is set.
@@ -338,6 +347,12 @@ func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) e
 	if f.keepImages {
 		query.Set("keep_images", "true")
 	}
+	if f.pull {
+		query.Set("pull", "true")
+	}
+	if f.allowDataLoss {
+		query.Set("allow_data_loss", "true")
+	}
 	if f.force {
 		query.Set("force", "true")
 	}
@@ -345,6 +360,10 @@ func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) e
 		Method: http.MethodPut, Path: []string{"v1", "supervisors", f.Supervisor}, Query: query, Body: f.manifest.body(),
 		IfMatch: f.ifMatch,
 	})
+	if f.pull && session.NeedsUpgrade(err) { // an earlier release resolves all tags without being asked
+		f.pull = false
+		return f.ask(ctx, cl, dryRun)
+	}
 	if err != nil {
 		if err = session.LocateErrors(err, f.manifest.locate); session.IsRefusedFile(err) {
 			return err // the error includes the file name

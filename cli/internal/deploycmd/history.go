@@ -122,7 +122,7 @@ func (c *command) supExport() *cobra.Command {
 }
 
 func (c *command) supRollback() *cobra.Command {
-	var dryRun, force bool
+	var dryRun, force, allowDataLoss bool
 	var watch time.Duration
 	cmd := &cobra.Command{
 		Use: "rollback SUP [REVISION]", Short: "Apply an earlier revision of a manifest", Args: session.TakesOptional("SUP", "REVISION"),
@@ -139,6 +139,9 @@ func (c *command) supRollback() *cobra.Command {
 			r.Body, r.Query = fmt.Appendf(nil, `{"revision":%d}`, revision), url.Values{"dry_run": {fmt.Sprint(dryRun)}}
 			if force {
 				r.Query.Set("force", "true")
+			}
+			if allowDataLoss {
+				r.Query.Set("allow_data_loss", "true")
 			}
 			cl, err := c.HTTP()
 			if err != nil {
@@ -174,6 +177,7 @@ func (c *command) supRollback() *cobra.Command {
 	}
 	rollout.AddWatchFlag(cmd, &watch)
 	addForceFlag(cmd, &force)
+	addDataLossFlag(cmd, &allowDataLoss)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences without applying them")
 	return cmd
 }

@@ -107,6 +107,11 @@ func (s *Session) warnOfOrphans(ans httpclient.Answer) {
 	}
 }
 
+// warnOfKill tells the user that a child could not finish its work.
+func (s *Session) warnOfKill(kill string) {
+	fmt.Fprintf(s.Err, "warning: killed %s; it may have lost unsaved data, so check its stop_signal and shutdown_timeout\n", eventline.Printable(kill))
+}
+
 // WarnIfUnencrypted warns if the servers have stored a secret without encrypting it.
 func (s *Session) WarnIfUnencrypted(secret supervisor.SecretInfo) {
 	if secret.Key == "" && secret.Version != 0 {

@@ -142,6 +142,7 @@ func (s *Session) newClient() (*api.Client, error) {
 	if err != nil {
 		return nil, Usagef("%w", err)
 	}
+	cl.HTTP().OnKill = s.warnOfKill
 	return cl, nil
 }
 

@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -42,6 +43,8 @@ type world struct {
 	state   *fsm.State
 	fault   fault
 	fetched []fsm.Start
+	failing sup.ChildID // the child whose starts fail
+	pushes  int         // the digest of every tag
 }
 
 func (w *world) Lacks(string) bool { return w.fault == keyMissing }
@@ -69,7 +72,13 @@ func (w *world) Prefetch(_ context.Context, starts []fsm.Start) {
 }
 
 func (w *world) Pin(_ context.Context, spec sup.Spec) (sup.Spec, *sup.Problem) {
-	return spec, w.problem(pullFails)
+	pins := map[sup.Image]sup.Image{}
+	for _, source := range spec.Images() {
+		if !source.Image.Pinned() {
+			pins[source.Image] = source.Image + sup.Image(fmt.Sprintf("@sha256:%064d", w.pushes))
+		}
+	}
+	return spec.WithImages(pins), w.problem(pullFails)
 }
 
 func (w *world) Check(_ context.Context, starts []fsm.Start) preflight.Result {
@@ -106,7 +115,7 @@ func (w *world) do(commands ...fsm.Command) {
 	w.t.Helper()
 	for e := (fsm.Entry{Commands: commands}); len(e.Commands)+len(e.Placements) > 0; {
 		for _, result := range w.state.Apply(w.state.Index()+1, e).Results {
-			if result.Problem != nil {
+			if result.Problem != nil && w.failing == "" {
 				w.t.Fatal(result.Problem)
 			}
 		}
@@ -115,7 +124,9 @@ func (w *world) do(commands ...fsm.Command) {
 			e.Placements = append(e.Placements, fsm.Placement{Key: c.Key, Node: "n1", Session: w.state.Node("n1").Session})
 		}
 		for c := range w.state.On("n1") {
-			if c.Phase == fsm.Placed {
+			if c.Phase == fsm.Placed && c.Key.Child == w.failing {
+				e.Commands = append(e.Commands, fsm.Command{Report: &fsm.Report{Key: c.Key, Inc: c.Inc, Kind: fsm.ReportInitFailed, Reason: sup.ExitError}})
+			} else if c.Phase == fsm.Placed {
 				e.Commands = append(e.Commands, fsm.Command{Report: &fsm.Report{Key: c.Key, Inc: c.Inc, Kind: fsm.ReportRunning}})
 			} else if c.Phase == fsm.Stopping {
 				e.Commands = append(e.Commands, fsm.Command{Report: &fsm.Report{Key: c.Key, Inc: c.Inc, Kind: fsm.ReportEnded, Reason: sup.ExitShutdown}})
@@ -349,7 +360,10 @@ func TestCreationOnlyWarnsOfHostCommand(t *testing.T) {
 	}
 }
 
-func (w *world) Config(sup.Image) (sup.ImageConfig, bool) {
+func (w *world) Config(image sup.Image) (sup.ImageConfig, bool) {
+	if strings.HasPrefix(string(image), "postgres") {
+		return sup.ImageConfig{Volumes: []string{"/data"}}, true
+	}
 	return sup.ImageConfig{}, false
 }
 

@@ -37,6 +37,7 @@ var commandChecks = []check{
 	(*candidate).checkMemory,
 	(*candidate).pinImages,
 	(*candidate).describeImages,
+	(*candidate).guardData,
 	(*candidate).prefetch,
 }
 
@@ -152,8 +153,11 @@ func (r *candidate) pinImages(ctx context.Context) (p *sup.Problem) {
 	case r.Command.ApplyManifest != nil && r.Command.ApplyManifest.KeepImages:
 		r.View(func(s *fsm.State) { pinned = *images.AsRecorded(s, r.Spec) })
 		pinned, p = r.Images.Pin(ctx, pinned)
-	default:
+	case r.Command.ApplyManifest != nil && r.Command.ApplyManifest.Pull:
 		pinned, p = r.Images.Pin(ctx, *r.Spec)
+	default:
+		r.View(func(s *fsm.State) { pinned = *images.KeepForVolumes(s, r.Spec) })
+		pinned, p = r.Images.Pin(ctx, pinned)
 	}
 	r.Spec = &pinned
 	switch c := &r.Command; { // the other commands take their specs from the state

@@ -146,21 +146,6 @@ func (l *Leader) Config(image sup.Image) (sup.ImageConfig, bool) {
 	return c, known
 }
 
-// AsRecorded returns a manifest with the digests that the running supervisor has for its tags.
-func AsRecorded(s *fsm.State, spec *sup.Spec) *sup.Spec {
-	if !slices.ContainsFunc(spec.Images(), func(source sup.ImageSource) bool { return !source.Image.Pinned() }) {
-		return spec
-	}
-	current, _ := s.Manifest(spec.Name, 0) // empty if there is none
-	pins := map[sup.Image]sup.Image{}
-	for _, source := range current.Images() {
-		if _, _, digest := source.Image.Split(); digest != "" {
-			pins[source.Image[:len(source.Image)-len("@"+digest)]] = source.Image
-		}
-	}
-	return new(spec.WithImages(pins))
-}
-
 func nodesByImage(starts []fsm.Start) map[sup.ImageSource][]*fsm.Node {
 	nodes := map[sup.ImageSource][]*fsm.Node{}
 	for _, st := range starts {

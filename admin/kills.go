@@ -1,0 +1,41 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+
+	"github.com/supnode/supnode/fsm"
+)
+
+// killedHeader has one value for each child that a request killed because it did not stop in time.
+// It is a header because many operations stop children, and some of them fail or return no body.
+const killedHeader = "Supnode-Killed"
+
+// killList collects the kills of a request for its response.
+type killList struct {
+	mu    sync.Mutex
+	kills []fsm.Kill
+}
+
+type killListKey struct{}
+
+// Do implements Backend, and notes the kills of the command.
+func (a adapter) Do(ctx context.Context, cmd fsm.Command, key string) (fsm.Outcome, error) {
+	o, err := a.Backend.Do(ctx, cmd, key)
+	if list, ok := ctx.Value(killListKey{}).(*killList); ok {
+		list.mu.Lock()
+		defer list.mu.Unlock()
+		list.kills = append(list.kills, o.Kills...)
+	}
+	return o, err
+}
+
+func (l *killList) addTo(h http.Header) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, k := range l.kills {
+		h.Add(killedHeader, fmt.Sprintf("%s: %s", k.Key, k.Cause))
+	}
+}

@@ -1,0 +1,189 @@
+package admission
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/warning"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// workerOf parses "ID IMAGE MOUNT,… ARG…". An IMAGE that begins with a slash is a command, and an ARG of
+// the form NAME:=VALUE is a variable.
+func workerOf(line string) sup.ChildSpec {
+	words := strings.Fields(line)
+	a := sup.ExecArgs{Image: sup.Image(words[1])}
+	if words[1][0] == '/' {
+		a = sup.ExecArgs{Command: words[1]}
+	}
+	if words[2] != "-" {
+		a.Volumes = strings.Split(words[2], ",")
+	}
+	for _, word := range words[3:] {
+		if name, value, ok := strings.Cut(word, ":="); ok {
+			a.Env = map[string]string{name: value}
+		} else {
+			a.Args = append(a.Args, word)
+		}
+	}
+	return sup.ChildSpec{ID: sup.ChildID(words[0]), Behavior: sup.ExecBehavior, Args: sup.Args(a)}
+}
+
+func applyLines(lines string) fsm.Command {
+	var children []sup.ChildSpec
+	for line := range strings.SplitSeq(lines, ";") {
+		children = append(children, workerOf(line))
+	}
+	return apply(shop(children...))
+}
+
+// verdict returns the refusal of a request, or else its warnings about volumes.
+func (w *world) verdict(cmd fsm.Command, mode Mode) string {
+	cmd.Request = &fsm.Request{Key: "key"}
+	r := w.checker().Admit(w.t.Context(), cmd, mode)
+	if r.Problem != nil {
+		return "refused: " + r.Problem.Detail
+	}
+	for _, found := range r.Warnings {
+		if found.Kind == warning.NewVolume && !strings.Contains(found.Message, "is new") {
+			return "warned: " + found.Message
+		}
+	}
+	return ""
+}
+
+func TestGuardData(t *testing.T) {
+	const db = "db postgres a:/data"
+	// The volumes a and b have data.
+	for _, c := range []struct{ now, next, running, stopped string }{
+		{db, db + " -c x=1", "", ""},
+		{db, db + ",/etc/pg.conf:/data/pg.conf,new:/logs", "", ""},
+		{db, "db postgres new:/data", "refused: shop/db would get the new volume shop/new in place of a", "refused"},
+		{db, "pg postgres new:/data", "refused: shop/pg would get the new volume shop/new in place of a", "refused"},
+		{db, db + ",new:/data/base", "refused: shop/db would get the new volume shop/new in place of a directory of a", "refused"},
+		{db, "db postgres b:/data", "refused: shop/db would get volume shop/b in place of a", "warned"},
+		{db, "db postgres /srv:/data", "refused: shop/db would get /srv in place of volume a", "warned"},
+		{db, "db postgres a:/other", "refused: shop/db would get volume a at /other", "warned"},
+		{db, "db postgres -", "refused: shop/db would no longer have volume a", "warned"},
+		{db + ",b:/logs", "db postgres b:/data,a:/logs", "refused: shop/db would get volume shop/b in place of a", "warned"},
+		{db, "db /bin/postgres a", "", ""},
+		{db, "web nginx -", "", ""},
+		{"db /bin/db a", "db /bin/db b", "refused: shop/db would get volume shop/b in place of a", "warned"},
+		{"db /bin/db a", "db /bin/db a,new", "", ""},
+		{"db postgres /srv:/data", "db postgres new:/data", "refused: shop/db would get the new volume shop/new in place of /srv", "refused"},
+		{"db nginx /v1:/www", "db nginx /v2:/www", "", ""},
+		{"db nginx a:/www:ro", "db nginx -", "", ""},
+
+		{db, db + "; copy postgres a:/data", "refused: shop/db and shop/copy would run the same program on volume a", "refused"},
+		{db, db + "; copy postgres:18 a:/data -c fsync=off DB:=reports", "refused", "refused"},
+		{"db /bin/redis a", "db /bin/redis a; copy /bin/redis a --port 6380", "refused", "refused"},
+		{db, db + "; copy postgres b:/data", "", ""},
+		{db, db + "; copy postgres a:/data:ro", "", ""},
+		{db, db + "; dump postgres a:/data pg_dump", "", ""},
+		{db, db + "; x postgres a:/data sh -c x; y postgres a:/data sh -c y", "", ""},
+		{"db app a:/media", "db app a:/media; queue app a:/media ROLE:=queue", "warned: shop/db and shop/queue", "warned"},
+		{db + "; copy postgres a:/data", db + " -c x=1; copy postgres a:/data", "", ""},
+	} {
+		w := newWorld(t)
+		w.do(bind("a", "n1"), bind("b", "n1"))
+		w.do(applyLines(c.now))
+		check := func(want string) {
+			t.Helper()
+			next := applyLines(c.next)
+			for _, mode := range []Mode{Submit, DryRun} {
+				if got := w.verdict(next, mode); !strings.HasPrefix(got, want) || want == "" && got != "" {
+					t.Errorf("%s to %s: got %q, want %q", c.now, c.next, got, want)
+				}
+			}
+			next.ApplyManifest.AllowDataLoss = true
+			if got := w.verdict(next, Submit); want != "" && !strings.HasPrefix(got, "warned") {
+				t.Errorf("%s to %s with the override: got %q", c.now, c.next, got)
+			}
+		}
+		check(c.running)
+		w.do(fsm.Command{StopChild: &fsm.StopChild{Key: sup.Key{Supervisor: "shop", Child: "db"}}})
+		check(c.stopped)
+	}
+}
+
+func TestGuardSeesWhatAFailedApplyHasChanged(t *testing.T) {
+	w := newWorld(t)
+	w.do(bind("a", "n1"), bind("b", "n1"))
+	w.do(applyLines("db /bin/db a"))
+	next := applyLines("db /bin/db b; web /bin/web -")
+	next.ApplyManifest.Spec.Children[1].After = []sup.ChildID{"db"}
+	w.failing = "web"
+	w.do(next)
+	if db := w.state.Child(sup.Key{Supervisor: "shop", Child: "db"}); db.Spec.Mounts()[0].Volume != "b" || len(w.state.LastManifest("shop").Children) != 1 {
+		t.Fatalf("the apply did not fail halfway: db has %v", db.Spec.Mounts())
+	}
+	rollback := fsm.Command{Rollback: &fsm.Rollback{Name: "shop", Revision: 1}}
+	for _, cmd := range []fsm.Command{rollback, applyLines("db /bin/db a")} {
+		if got := w.verdict(cmd, Submit); !strings.HasPrefix(got, "refused: shop/db would get volume shop/a in place of b") {
+			t.Errorf("going back: got %q", got)
+		}
+	}
+	if got := w.verdict(next, Submit); got != "" {
+		t.Errorf("trying again: got %q", got)
+	}
+	rollback.Rollback.AllowDataLoss = true
+	if got := w.verdict(rollback, Submit); !strings.HasPrefix(got, "warned") {
+		t.Errorf("with the override: got %q", got)
+	}
+}
+
+func TestAddedChildIsNoSecondCopy(t *testing.T) {
+	w := newWorld(t)
+	w.do(applyLines("db postgres a:/data"))
+	add := fsm.Command{StartChild: &fsm.StartChild{Supervisor: "shop", Spec: new(workerOf("once postgres a:/data").WithDefaults())}}
+	if got := w.verdict(add, Submit); !strings.HasPrefix(got, "refused: shop/db and shop/once") {
+		t.Errorf("beside the running database: got %q", got)
+	}
+	w.do(fsm.Command{StopChild: &fsm.StopChild{Key: sup.Key{Supervisor: "shop", Child: "db"}}})
+	if got := w.verdict(add, Submit); got != "" {
+		t.Errorf("beside the stopped database: got %q", got)
+	}
+}
+
+func TestFirstDryRunOfComposeProjectMayLackAnonymousVolumes(t *testing.T) {
+	w := newWorld(t)
+	w.do(bind("db-data", "n1"))
+	w.do(applyLines("db postgres db-data:/data"))
+	next := applyLines("db postgres -")
+	if preview, real := w.verdict(next, DryRun), w.verdict(next, Submit); preview != "" || !strings.HasPrefix(real, "refused") {
+		t.Errorf("the dry run gets %q and the apply %q", preview, real)
+	}
+}
+
+func TestChildWithVolumeKeepsItsImage(t *testing.T) {
+	w := newWorld(t)
+	for _, step := range []struct {
+		manifest string
+		flags    fsm.ApplyManifest
+		want     []int // the push whose digest each child gets
+	}{
+		{manifest: "db app:1 a:/data; web app:1 - web", want: []int{1, 1}},
+		{manifest: "db app:1 a:/data; web app:1 - web", want: []int{1, 2}},
+		{manifest: "db app:1 a:/data; web app:1 - web", flags: fsm.ApplyManifest{KeepImages: true}, want: []int{1, 2}},
+		{manifest: "db app:1 a:/data -v; dump app:1 a:/data dump", want: []int{1, 1}},
+		{manifest: "db app:1 a:/data", flags: fsm.ApplyManifest{Pull: true}, want: []int{5}},
+		{manifest: "db app:2 a:/data", want: []int{6}},
+	} {
+		w.pushes++
+		step.flags.Spec = applyLines(step.manifest).ApplyManifest.Spec
+		r := w.checker().Admit(t.Context(), fsm.Command{ApplyManifest: &step.flags, Request: &fsm.Request{Key: fmt.Sprint(w.pushes)}}, Submit)
+		if r.Problem != nil {
+			t.Fatal(r.Problem)
+		}
+		children := r.Command.ApplyManifest.Spec.Children
+		if !slices.EqualFunc(children, step.want, func(c sup.ChildSpec, push int) bool {
+			return strings.HasSuffix(string(c.Images()[0].Image), fmt.Sprintf(":%064d", push))
+		}) {
+			t.Errorf("push %d: got %v, want %v", w.pushes, r.Command.ApplyManifest.Spec.Images(), step.want)
+		}
+		w.do(r.Command)
+	}
+}
