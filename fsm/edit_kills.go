@@ -1,19 +1,9 @@
 package fsm
 
-import (
-	"slices"
-
-	sup "github.com/supnode/supnode/supervisor"
-)
+import "slices"
 
 // maxKills bounds the kills that one request reports. The events have them all.
 const maxKills = 10
-
-// Kill is a child that was killed because a graceful stop did not end it.
-type Kill struct {
-	Key   sup.Key `cbor:"1,keyasint"`
-	Cause string  `cbor:"2,keyasint"` // as in its child_stopped event
-}
 
 // reportKill adds a kill to the outcomes of the requests that wait for the child, for one of its
 // ancestors or for an operation of their supervisors.

@@ -470,6 +470,12 @@ type Outcome struct {
 	Kills []Kill `cbor:"601,keyasint,omitempty" since:"6,optional"`
 }
 
+// Kill is a child that was killed because a graceful stop did not end it.
+type Kill struct {
+	Key   sup.Key `cbor:"1,keyasint"`
+	Cause string  `cbor:"2,keyasint"` // as in its child_stopped event
+}
+
 // Completion pairs a request's key with its outcome. A nil outcome means that the request had no
 // effect and may be retried.
 type Completion struct {

@@ -3,7 +3,6 @@ package fsm
 import (
 	"cmp"
 
-	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -273,11 +272,6 @@ func (c *Child) SurvivesDisconnect() bool { return c.Keep || c.Spec.SurvivesDisc
 func (c *Child) keepsByDefault(rec *Supervisor) bool {
 	return c.Stateful && c.Spec.OnDisconnect == "" && c.Spec.WithVolumeDefaults().OnDisconnect == sup.DisconnectKeep &&
 		rec.Spec.KeepConflict(rec.Name.Depth()) == ""
-}
-
-// isStateful returns Child.Stateful for a spec.
-func (s *State) isStateful(spec *sup.ChildSpec) bool {
-	return s.has(feature.VolumeDefaults) && spec.HasNamedVolume()
 }
 
 // passive reports whether the child is stopped until its next message.

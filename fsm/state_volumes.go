@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -36,6 +37,11 @@ func (s *State) VolumesOn(n sup.NodeName) (names []string) {
 		}
 	}
 	return names
+}
+
+// isStateful returns Child.Stateful for a spec.
+func (s *State) isStateful(spec *sup.ChildSpec) bool {
+	return s.has(feature.VolumeDefaults) && spec.HasNamedVolume()
 }
 
 // VolumeUser is a worker that has named volumes.

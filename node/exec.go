@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"net"
+	"time"
 
 	"github.com/supnode/supnode/node/childlog"
 	"github.com/supnode/supnode/node/internal/actors/delivery"
+	"github.com/supnode/supnode/node/internal/admission/preflight"
 	"github.com/supnode/supnode/node/internal/traffic/ports"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -93,4 +95,13 @@ func (n *Node) Forward(ctx context.Context, k sup.Key, name string, port int, ca
 	n.callbacks.Go(func() { n.ports.Forward(ctx, target, carrier) }, func() { close(done) })
 	<-done
 	carrier.Close()
+}
+
+// ShutdownTimeout returns the time limit of Leave. At its default, it is extended by up to a minute for
+// the commands with a named volume.
+func (n *Node) ShutdownTimeout() time.Duration {
+	if n.exec == nil {
+		return n.cfg.ShutdownTimeout
+	}
+	return n.cfg.ShutdownTimeout + min(n.exec.VolumeStopTimeout(), preflight.VolumeGrace(n.cfg.ShutdownTimeout))
 }

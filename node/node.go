@@ -196,15 +196,6 @@ const lockWait = 15 * time.Second
 // Name returns the node's name.
 func (n *Node) Name() sup.NodeName { return n.cfg.Name }
 
-// ShutdownTimeout returns the time limit of Leave. At its default, it is extended by up to a minute for
-// the commands with a named volume.
-func (n *Node) ShutdownTimeout() time.Duration {
-	if n.exec == nil {
-		return n.cfg.ShutdownTimeout
-	}
-	return n.cfg.ShutdownTimeout + min(n.exec.VolumeStopTimeout(), preflight.VolumeGrace(n.cfg.ShutdownTimeout))
-}
-
 // Reread reloads the TLS files now. The node also checks them for changes every second.
 func (n *Node) Reread() { n.port.Reread() }
 
