@@ -42,7 +42,9 @@ func (a adapter) otherLeader() (leader sup.NodeName) {
 
 func (a adapter) Do(ctx context.Context, cmd fsm.Command, key string) (fsm.Outcome, error) {
 	auditCommand(ctx, cmd)
-	return a.Backend.Do(ctx, cmd, key)
+	o, err := a.Backend.Do(ctx, cmd, key)
+	noteKills(ctx, o.Kills)
+	return o, err
 }
 
 func (a adapter) DoCommitted(ctx context.Context, cmd fsm.Command, key string) (fsm.Outcome, error) {

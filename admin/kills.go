@@ -21,15 +21,12 @@ type killList struct {
 
 type killListKey struct{}
 
-// Do implements Backend, and notes the kills of the command.
-func (a adapter) Do(ctx context.Context, cmd fsm.Command, key string) (fsm.Outcome, error) {
-	o, err := a.Backend.Do(ctx, cmd, key)
+func noteKills(ctx context.Context, kills []fsm.Kill) {
 	if list, ok := ctx.Value(killListKey{}).(*killList); ok {
 		list.mu.Lock()
 		defer list.mu.Unlock()
-		list.kills = append(list.kills, o.Kills...)
+		list.kills = append(list.kills, kills...)
 	}
-	return o, err
 }
 
 func (l *killList) addTo(h http.Header) {
