@@ -27,8 +27,8 @@ import (
 	"github.com/supnode/supnode/node/internal/admission/preflight"
 	"github.com/supnode/supnode/node/internal/consensus/bootstrap"
 	"github.com/supnode/supnode/node/internal/consensus/recovery"
+	"github.com/supnode/supnode/node/internal/consensus/wakeup"
 	"github.com/supnode/supnode/node/internal/lifetime"
-	"github.com/supnode/supnode/node/internal/notify"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/node/internal/service"
@@ -64,8 +64,8 @@ type Node struct {
 	checkpoints *checkpoint.Batcher
 	preflight   *preflight.Checker
 	metrics     *metrics
-	waiters     notify.Waiters
-	events      notify.Events
+	waiters     wakeup.Waiters
+	events      wakeup.Events
 
 	services
 	atLeader leaderMethods

@@ -34,7 +34,7 @@ var layers = [][]string{
 	{"node/internal/service"},
 	{"node/internal/routing"},
 	{"node/internal/consensus/replica"},
-	{"node/internal/consensus/agreedtime", "node/internal/traffic/certs", "node/internal/traffic/httpproxy", "node/internal/lifetime", "node/internal/notify", "node/internal/peers", "node/internal/request"},
+	{"node/internal/consensus/agreedtime", "node/internal/traffic/certs", "node/internal/traffic/httpproxy", "node/internal/lifetime", "node/internal/consensus/wakeup", "node/internal/peers", "node/internal/request"},
 	{"node/childlog", "node/internal/actors", "node/internal/consensus", "node/internal/traffic"},
 	{"node/agent/guardian", "node/agent/behaviors"},
 	{"node/agent/guardian/internal/daemon"},

@@ -8,8 +8,8 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
+	"github.com/supnode/supnode/node/internal/consensus/wakeup"
 	"github.com/supnode/supnode/node/internal/lifetime"
-	"github.com/supnode/supnode/node/internal/notify"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -24,7 +24,7 @@ func (agentNode) ReadPlace(context.Context, sup.Key, bool) (Place, uint64, error
 
 func TestAgentCacheInvalidation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := New(agentNode{}, peers.NewBook(nil, nil, nil), &notify.Events{}, lifetime.New("a1", nil))
+		l := New(agentNode{}, peers.NewBook(nil, nil, nil), &wakeup.Events{}, lifetime.New("a1", nil))
 		defer l.Close()
 		k := actor.RefTo("pool", "w").Key()
 		for name, c := range map[string]struct {

@@ -14,8 +14,8 @@ import (
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
+	"github.com/supnode/supnode/node/internal/consensus/wakeup"
 	"github.com/supnode/supnode/node/internal/lifetime"
-	"github.com/supnode/supnode/node/internal/notify"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -27,7 +27,7 @@ type follower struct {
 	Node
 	t         *testing.T
 	replica   *replica.Replica
-	events    notify.Events
+	events    wakeup.Events
 	leader    *fsm.State
 	unapplied []*raft.Log
 	placement fsm.Placement

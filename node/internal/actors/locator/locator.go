@@ -14,8 +14,8 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/courier"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
+	"github.com/supnode/supnode/node/internal/consensus/wakeup"
 	"github.com/supnode/supnode/node/internal/lifetime"
-	"github.com/supnode/supnode/node/internal/notify"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
@@ -54,7 +54,7 @@ type Node interface {
 type Locator struct {
 	node   Node
 	book   *peers.Book
-	events *notify.Events
+	events *wakeup.Events
 	life   *lifetime.Lifetime
 
 	ctx        context.Context // canceled by Close
@@ -74,7 +74,7 @@ type cached struct {
 }
 
 // New returns a Locator. The caller must call Close.
-func New(n Node, book *peers.Book, events *notify.Events, life *lifetime.Lifetime) *Locator {
+func New(n Node, book *peers.Book, events *wakeup.Events, life *lifetime.Lifetime) *Locator {
 	l := &Locator{node: n, book: book, events: events, life: life, cache: map[actor.Key]cached{}}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l

@@ -1,6 +1,6 @@
-// Package notify wakes goroutines that wait for the local replica to complete a request or record
+// Package wakeup wakes goroutines that wait for the local replica to complete a request or record
 // an event.
-package notify
+package wakeup
 
 import (
 	"sync"
