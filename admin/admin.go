@@ -76,6 +76,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	a.statusRoutes()
 	a.meRoutes()
 	a.clusterRoutes()
+	a.notifyRoutes()
 	a.nodeRoutes()
 	a.raftRoutes()
 	a.serverRoutes()

@@ -72,6 +72,7 @@ func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 	forAdmins := []string{"DELETE /v1/nodes/{node}", "PATCH /v1/cluster", "POST /v1/cluster/upgrade", "GET /v1/snapshot", "POST /v1/raft/transfer-leadership",
 		"POST /v1/servers", "DELETE /v1/servers/{server}", "POST /v1/servers/{server}/replace",
 		"POST /v1/cluster/shutdown", "POST /v1/nodes/{node}/release", "POST /v1/nodes/{node}/restart"}
+	forAdmins = append(forAdmins, "GET /v1/notify", "PUT /v1/notify")
 	ofItself := []string{"/v1/status", "/metrics", "/openapi.json"} // public on a node without tokens
 	walked := 0
 	for _, path := range slices.Sorted(maps.Keys(doc.Paths)) {

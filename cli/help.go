@@ -14,7 +14,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"Inspect workloads:", "status ps top logs events history"},
 	{"Manage resources:", "sup children schedules names bundles images volumes secrets"},
 	{"Set up nodes:", "dev init context start config tls token sweep"},
-	{"Operate the cluster:", "cluster nodes drain servers snapshot raft"},
+	{"Operate the cluster:", "cluster nodes drain servers snapshot raft notify"},
 }
 
 // flagGroups arranges long lists of flags by topic. A name also stands for the flags that it is a

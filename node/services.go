@@ -11,6 +11,7 @@ import (
 	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/exec"
 	"github.com/supnode/supnode/node/internal/images"
+	"github.com/supnode/supnode/node/internal/notify"
 	"github.com/supnode/supnode/node/internal/secrets"
 	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/node/internal/traffic/ports"
@@ -28,6 +29,7 @@ type services struct {
 	bundles   *bundles.Service
 	images    *images.Service
 	volumes   *volumes.Service
+	notify    *notify.Service
 	commands  *exec.Service
 	ports     *ports.Service
 	publisher *ports.Publisher
@@ -52,6 +54,7 @@ func (n *Node) openServices(h *inplace.Handover) (err error) {
 	}
 	n.images = images.New(n.host, engine, bundleGrace, n.secrets.Decrypt)
 	n.volumes = volumes.New(n.host, n.cfg.volumeRoot())
+	n.notify = notify.New(n.host, n.secrets.Value)
 	n.commands = exec.New(n.host, adapter{n}, n.logs, n.cfg.DataDir, n.publisher.Restarts())
 	n.preflight = preflight.New(n.commands, guardian.Deny(n.cfg.Exec.DenyEnv).Forbids, n.bundles.UnpackFailure, n.peers, n.log)
 	n.preflight.StopLimit = n.cfg.ShutdownTimeout
@@ -60,6 +63,7 @@ func (n *Node) openServices(h *inplace.Handover) (err error) {
 		{Prepare: resolveScale},
 		{Prepare: prepareSettings},
 		{Problems: n.ownProblemKinds()},
+		n.notify.Hooks(),
 		n.commands.Hooks(),
 		n.publisher.Hooks(),
 		n.routes.Hooks(), // before secrets, which encrypts the certificates that routes must check

@@ -101,4 +101,5 @@ const (
 	RouteProbes        Feature = 6 // a node knows the route of a command, and probes it like a visitor
 	ReportedKills      Feature = 6 // the outcome of a request lists the children that did not stop in time
 	VolumeDefaults     Feature = 6 // a child with a named volume has longer timeouts, and keeps running and its image
+	Notifications      Feature = 6 // every server posts problems to the stored webhook
 )

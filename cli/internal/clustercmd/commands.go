@@ -1,5 +1,5 @@
 // Package clustercmd implements the commands that inspect and operate the cluster itself: status,
-// cluster, nodes, servers and raft.
+// cluster, nodes, servers, raft and notify.
 package clustercmd
 
 import (
@@ -13,7 +13,7 @@ type command struct{ *session.Session }
 // Commands returns the top-level commands of this package.
 func Commands(s *session.Session) []*cobra.Command {
 	c := &command{s}
-	return []*cobra.Command{c.status(), c.clusterGroup(), c.nodes(), c.servers(), c.raft()}
+	return []*cobra.Command{c.status(), c.clusterGroup(), c.nodes(), c.servers(), c.raft(), c.notify()}
 }
 
 // Nodes returns another instance of the nodes group, from which to build shortcuts.
