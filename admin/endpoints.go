@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"reflect"
 	"strconv"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/supnode/supnode/node"
@@ -40,7 +41,28 @@ type portReader interface {
 	Routes(context.Context) []sup.RouteInfo
 }
 
+type certificateRenewer interface {
+	RenewCertificate(context.Context, string) (time.Time, error)
+}
+
+type renewCertificate struct {
+	Patience
+	Host string `path:"name" doc:"The host name."`
+}
+
+type renewedCertificate struct {
+	Expires time.Time `json:"expires" doc:"End of the new certificate's validity."`
+}
+
 func (a *api) endpointRoutes() {
+	register(a, huma.Operation{
+		Method: http.MethodPost, Path: "/v1/certificates/{name}/renew", OperationID: "renew-certificate", Tags: []string{"secrets"},
+		Summary: "Renew the certificate of a host now", Responses: refuses(asking, sup.CodeOlderNodes, sup.CodeConflict),
+		Description: "Returns once the authority has issued it. Fails with conflict if the host does not use ACME, or the order fails.",
+	}, withCapability(a, func(ctx context.Context, n certificateRenewer, in *renewCertificate) (*struct{ Body renewedCertificate }, error) {
+		expires, err := n.RenewCertificate(ctx, in.Host)
+		return &struct{ Body renewedCertificate }{renewedCertificate{expires}}, err
+	}))
 	responses := refuses(asking)
 	responses["200"] = &huma.Response{Description: "OK", Content: map[string]*huma.MediaType{
 		"application/json": {Schema: a.huma.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[endpointList](), true, "")},

@@ -45,6 +45,13 @@ func TestHTTPProbeSendsTheProxyHeader(t *testing.T) {
 	}
 }
 
+func TestPlainServerWithAProxyProtocolPortBecomesReady(t *testing.T) {
+	s := newShop(t, 1, 0)
+	s.apply(fmt.Sprintf(`{name: shop, children: [{id: web, command: %q, env: {%s: v1}, port: %d,
+  publish: [%d, {listen: %d, proxy_protocol: true}], ready: {http: "http://127.0.0.1:${PORT}/"}}]}`, s.program, asWeb, s.base, s.base+1, s.base+2))
+	s.awaitPage(s.url(1), "v1")
+}
+
 func TestPortsAreAssigned(t *testing.T) {
 	s := newShop(t, 1, 0)
 	manifest := func(name, fields string) string {

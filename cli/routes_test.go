@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -17,6 +18,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -79,8 +81,12 @@ func (s *site) expect(succeeds bool, text, stdin string, args ...string) {
 
 // selfSigned returns a PEM certificate and its key.
 func selfSigned(t *testing.T, host string) (cert, key string, roots *x509.CertPool) {
+	return selfSignedFor(t, host, time.Hour)
+}
+
+func selfSignedFor(t *testing.T, host string, life time.Duration) (cert, key string, roots *x509.CertPool) {
 	private, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	template := &x509.Certificate{DNSNames: []string{host}, NotAfter: time.Now().Add(time.Hour)}
+	template := &x509.Certificate{DNSNames: []string{host}, NotAfter: time.Now().Add(life)}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
 	if err != nil {
 		t.Fatal(err)
@@ -119,7 +125,7 @@ func TestRouteWithACertificateInASecret(t *testing.T) {
 	}
 
 	rival := func(flags string) []string { // s.run appends arguments, which the shell ignores
-		return append(strings.Fields("run rival --route-port 1 "+flags), "--addr", s.AdminURL("n1"), "--", "/bin/sh", "-c", "exec sleep 999")
+		return append(strings.Fields("run rival --env "+asWeb+"=1 "+flags), "--addr", s.AdminURL("n1"), "--", s.program)
 	}
 	s.expect(false, "because shop/web has it", "", rival("--route shop.test --route-tls cert")...)
 	s.expect(false, "all routes of a host need the same", "", rival("--route shop.test --route-path /api --route-tls off")...)
@@ -137,12 +143,101 @@ func TestRouteWithACertificateInASecret(t *testing.T) {
 	s.expect(false, "is used by shop/web", "", "secrets", "delete", "cert")
 	s.expect(false, "private key does not match", "", "secrets", "revert", "cert")
 	s.expect(false, "private key does not match", nextCert+key, "secrets", "put", "cert")
+	oldCert, oldKey, _ := selfSignedFor(t, "shop.test", -time.Hour)
+	s.expect(false, "has expired", oldCert+oldKey, "secrets", "put", "cert")
+	s.expect(true, "", oldCert+oldKey, "secrets", "put", "old")
+	s.expect(false, "cannot replace the valid certificate of shop.test", s.web("v1", "route: {hosts: [shop.test], tls: old}"), "apply", "-")
+	s.expect(false, "put its secret again", "", "certificates", "renew", "shop.test")
 	s.expect(true, "", nextCert+nextKey, "secrets", "put", "cert")
 	for _, name := range s.Names() {
 		s.Wait("each node serves the new certificate", func() bool { return s.serial(name, nextRoots) != "" })
 	}
 	s.apply(s.web("v1", "route: {hosts: [shop.test], tls: cert, nodes: [n1]}"))
 	s.Wait("only n1 serves the route", func() bool { return s.serial(s.Names()[1], nextRoots) == "" && s.serial("n1", nextRoots) != "" })
+}
+
+func TestSwitchToACMEKeepsTheCertificateWhileOrdersFail(t *testing.T) {
+	machine.SkipIfShort(t)
+	t.Parallel()
+	s := newSite(t, 1, 1, machine.Addr(), node.ACMEConfig{Directory: "https://" + machine.Addr()})
+	cert, key, roots := selfSigned(t, "shop.test")
+	s.expect(true, "", cert+key, "secrets", "put", "cert")
+	s.apply(s.web("v1", "route: {hosts: [shop.test], tls: cert}"))
+	s.Wait("the agent serves the certificate", func() bool { return s.serial("a1", roots) != "" })
+	s.apply(s.web("v1", "route: shop.test"))
+	if s.serial("a1", roots) == "" {
+		t.Error("the apply took the certificate away")
+	}
+	s.expect(true, "", "", "secrets", "rm", "cert")
+	s.expect(false, "cannot renew the certificate of shop.test", "", "certificates", "renew", "shop.test")
+	s.expect(true, "host shop.test: cannot obtain a certificate", "", "status")
+
+	s.Kill("a1")
+	s.Join("a1")
+	s.Wait("the restarted agent listens", func() bool {
+		conn, err := tls.Dial("tcp", s.https["a1"], &tls.Config{ServerName: "shop.test", RootCAs: roots})
+		if err != nil && !errors.Is(err, syscall.ECONNREFUSED) {
+			t.Fatalf("the agent listens without its certificate: %v", err)
+		}
+		return err == nil && conn.Close() == nil
+	})
+}
+
+func TestNodeDoesNotAcceptHTTPSWithoutACertificate(t *testing.T) {
+	machine.SkipIfShort(t)
+	t.Parallel()
+	s := newSite(t, 1, 0, machine.Addr(), node.ACMEConfig{})
+	s.expect(true, "routes.acme.directory is not set", s.web("v1", "route: shop.test"), "apply", "-")
+	if conn, err := net.Dial("tcp", s.https["n1"]); err == nil {
+		conn.Close()
+		t.Error("the node accepts a connection whose handshake must fail")
+	}
+}
+
+func TestServerWithAnotherAuthorityRenewsWithTheFormerOne(t *testing.T) {
+	machine.SkipIfShort(t)
+	t.Parallel()
+	s := newSite(t, 3, 0, machine.Addr(), node.ACMEConfig{Directory: "self-signed"})
+	s.apply(s.web("v1", "route: shop.test"))
+	stale := s.Follower()
+	s.Kill(stale)
+	s.Change(stale, func(cfg *node.Config) { cfg.Routes.ACME.Directory = "https://" + machine.Addr() })
+	s.Join(stale)
+	s.Wait("the server with the other authority leads", func() bool {
+		s.run("", "raft", "transfer-leadership", string(stale))
+		return s.Leader() == stale
+	})
+	s.expect(true, "shop.test: renewed, valid until", "", "certificates", "renew", "shop.test")
+	s.Wait("status reports the difference", func() bool {
+		out, _ := s.run("", "status")
+		return strings.Contains(out, "routes.acme.directory differs from that of the leader")
+	})
+}
+
+func TestSiteAnswersWhileAllProbesFail(t *testing.T) {
+	machine.SkipIfShort(t)
+	t.Parallel()
+	plain, healthy := machine.Addr(), filepath.Join(t.TempDir(), "healthy")
+	if err := os.WriteFile(healthy, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s := newSite(t, 1, 1, plain, node.ACMEConfig{})
+	s.apply(fmt.Sprintf(`{name: shop, selector: spread, children: [{id: web, count: 2, command: %q, env: {%s: v1},
+  ready: {command: [/usr/bin/test, -e, %q], recheck: 100ms}, route: {hosts: ["*.shop.test"], tls: off}}]}`, s.program, asWeb, healthy))
+	os.Remove(healthy)
+	s.Wait("no replica is ready", func() bool {
+		routes := s.Node("n1").Routes(t.Context())
+		return len(routes) == 1 && routes[0].Ready == 0
+	})
+	request, _ := http.NewRequest(http.MethodGet, "http://"+plain, nil)
+	request.Host, request.Close = "anna.shop.test", true
+	res, err := new(http.Transport).RoundTrip(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if res.Body.Close(); res.StatusCode != http.StatusOK {
+		t.Errorf("a visitor gets %s", res.Status)
+	}
 }
 
 func TestRoutesAndPublishedPortsShareNoAddress(t *testing.T) {
@@ -153,7 +248,7 @@ func TestRoutesAndPublishedPortsShareNoAddress(t *testing.T) {
 	const route = "route: {hosts: [shop.test], tls: off}"
 	publish := func(addr string) string { return fmt.Sprintf("publish: %q", addr) }
 	blog := func(fields string) string {
-		return `{name: blog, children: [{id: web, command: /bin/sleep, args: ["999"], ` + fields + "}]}"
+		return fmt.Sprintf("{name: blog, children: [{id: web, command: %q, env: {%s: v1}, update: {monitor: 0s}, %s}]}", s.program, asWeb, fields)
 	}
 	s.expect(false, "while blog/web publishes "+plain, blog(route+", "+publish(plain)), "apply", "-")
 	s.apply(blog(publish(plain)))
@@ -237,7 +332,7 @@ func TestDeployOfCommonServersFailsNoKeepAliveRequest(t *testing.T) {
 			s := newSite(t, 1, 1, plain, node.ACMEConfig{})
 			deploy := func(version string) {
 				s.apply(fmt.Sprintf(`{name: shop, selector: spread, children: [{id: web, count: 3, command: %s, dir: %s, %s, env: {VERSION: %s, PATH: %q},
-  ready: {http: /}, route: {hosts: [shop.test], tls: off}}]}`, command, dir, app.fields, version, os.Getenv("PATH")))
+  ready: {http: /}, update: {monitor: 0s}, route: {hosts: [shop.test], tls: off}}]}`, command, dir, app.fields, version, os.Getenv("PATH")))
 			}
 			deploy("v1")
 			ctx, stop := context.WithCancel(t.Context())

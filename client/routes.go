@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"time"
 
 	"github.com/supnode/supnode/supervisor"
 )
@@ -11,4 +12,13 @@ import (
 func (c *Client) Routes(ctx context.Context) ([]supervisor.RouteInfo, error) {
 	list, err := fetch[struct{ Routes []supervisor.RouteInfo }](ctx, c, get("ports"))
 	return list.Routes, err
+}
+
+// RenewCertificate orders a certificate for a host whose route uses ACME, and returns when that expires.
+// The current certificate is served until then, and after a failure.
+func (c *Client) RenewCertificate(ctx context.Context, host string) (expires time.Time, err error) {
+	r := post("certificates", host, "renew")
+	r.repeatable = true
+	renewed, err := fetch[struct{ Expires time.Time }](ctx, c, r)
+	return renewed.Expires, err
 }

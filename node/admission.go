@@ -14,7 +14,7 @@ func (s *server) admission() *admission.Checker {
 	return &admission.Checker{
 		Leader: n.cfg.Name, View: s.replica.FSM.View,
 		Keys: n.secrets, Ports: n.publisher, Bundles: n.bundles.Leader(s), Images: n.images.Leader(s), Nodes: n.preflight,
-		CheckRoutePorts: n.routes.CheckRoutePorts,
+		CheckRoutePorts: n.routes.CheckRoutePorts, HasValidCertificate: n.routes.HasValidCertificate,
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/supnode/supnode/node/internal/traffic/certs"
 	"github.com/supnode/supnode/node/internal/traffic/ports"
@@ -74,3 +75,9 @@ func (c ACMEConfig) roots() (*x509.CertPool, error) {
 // Routes returns the routes as this node knows them, and asks the live nodes whether they listen. It
 // works without a leader.
 func (n *Node) Routes(ctx context.Context) []sup.RouteInfo { return n.routes.Routes(ctx) }
+
+// RenewCertificate orders a certificate for a host whose route uses ACME, and returns when that expires.
+// The current certificate is served until then, and after a failure.
+func (n *Node) RenewCertificate(ctx context.Context, host string) (expires time.Time, err error) {
+	return n.routes.Renew(ctx, host)
+}

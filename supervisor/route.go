@@ -186,5 +186,5 @@ type RouteInfo struct {
 	Latency  Duration `json:"latency,omitempty" doc:"Their mean time until the response began."`
 	Failure  string   `json:"failure,omitempty" output:"none" doc:"The cause, if most of the recent requests have failed."`
 
-	RedirectsTo string `json:"redirects_to,omitempty" doc:"The host to which the requests are redirected."`
+	RedirectsTo string `json:"redirects_to,omitempty" output:"none" doc:"The host to which the requests are redirected."`
 }

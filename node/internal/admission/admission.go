@@ -29,6 +29,8 @@ type Checker struct {
 		CheckPorts(context.Context, fsm.Services) *sup.Problem
 	}
 	CheckRoutePorts func(context.Context, fsm.Services) *sup.Problem
+	// HasValidCertificate ignores the certificate in the secret named except.
+	HasValidCertificate func(host, except string) bool
 
 	Bundles interface {
 		Prefetch(context.Context, []fsm.Start)

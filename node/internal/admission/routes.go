@@ -3,7 +3,6 @@ package admission
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/warning"
@@ -64,8 +63,13 @@ func (r *candidate) checkRoute(k sup.Key, route *sup.Route) (field, why string) 
 	if err != nil {
 		return "route.tls", fmt.Sprintf("secret %q is unusable: %s", stored.Name, err)
 	}
-	if time.Now().After(cert.Leaf.NotAfter) { // an urgent deployment must still be possible
-		r.warn(warning.Start, fmt.Sprintf("%s: the certificate in secret %q has expired", k, stored.Name))
+	if err := certs.CheckDates(cert.Leaf); err != nil {
+		for _, host := range route.AllHosts() {
+			if r.HasValidCertificate(host, stored.Name) {
+				return "route.tls", fmt.Sprintf("secret %q cannot replace the valid certificate of %s: %s", stored.Name, host, err)
+			}
+		}
+		r.warn(warning.Start, fmt.Sprintf("%s: secret %q: %s", k, stored.Name, err)) // an urgent deployment must still be possible
 	}
 	return "", ""
 }

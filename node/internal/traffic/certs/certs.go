@@ -54,6 +54,11 @@ type Record struct {
 	Error    string    `json:"error,omitempty"`    // of the last attempt, unless that was interrupted
 	Order    string    `json:"order,omitempty"`    // the URL of an unfinished order
 	OrderKey []byte    `json:"order_key,omitempty"`
+
+	// Advised means that the authority has asked for an early renewal. Its advice on the successor is ignored
+	// until Settled, so that an authority that always asks cannot cause a stream of orders.
+	Advised bool      `json:"advised,omitempty"`
+	Settled time.Time `json:"settled,omitzero"`
 }
 
 // ParseRecord decodes a Record. An empty value is a host without any attempt.
@@ -97,7 +102,7 @@ func SelfSign(host string) ([]byte, error) {
 	key, _ := x509.ParseECPrivateKey(der) // it was just encoded
 	template := &x509.Certificate{DNSNames: []string{host}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(0, 0, 90),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
-	template.Subject.Organization = []string{"supnode self-signed"}
+	template.Subject.Organization = []string{selfSigner}
 	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	return encode([][]byte{cert}, der), err
 }

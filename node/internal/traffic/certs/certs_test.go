@@ -45,6 +45,7 @@ func TestParseExplainsWithoutQuotingTheSecret(t *testing.T) {
 type memory struct {
 	sync.Map
 	unrouted bool
+	former   []byte
 	puts     int
 	deposed  context.CancelFunc
 }
@@ -57,12 +58,15 @@ func (m *memory) Get(host string) ([]byte, error) {
 	return value, nil
 }
 
+func (m *memory) Former(string) []byte { return m.former }
+
 func (m *memory) Put(_ context.Context, host string, value []byte) error {
 	if m.puts--; m.puts == -1 && m.deposed != nil {
 		m.deposed()
 		return errors.New("not the leader")
 	}
 	m.Store(host, value)
+	m.former = nil
 	return nil
 }
 
@@ -79,7 +83,8 @@ func (m *memory) record() Record {
 
 func newIssuer(directory string, client *http.Client) (*Issuer, *memory) {
 	m := &memory{}
-	return &Issuer{Store: m, Directory: directory, Client: client, AwaitNodes: func(context.Context, string) {}, Log: hclog.NewNullLogger()}, m
+	return &Issuer{Store: m, Directory: directory, Client: client, AwaitNodes: func(context.Context, string) {}, Log: hclog.NewNullLogger(),
+		Agreed: func(context.Context) bool { return true }, asked: map[string]time.Time{}}, m
 }
 
 func visit(t *testing.T, i *Issuer, routed bool) {

@@ -20,7 +20,7 @@ const maxRetries = 5
 func (i *Issuer) order(ctx context.Context, accountKey []byte, host string, r *Record, save func() error) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	c, err := i.register(ctx, accountKey)
+	c, err := i.register(ctx, r.Directory, accountKey)
 	if err != nil {
 		return nil, err
 	}
@@ -54,15 +54,15 @@ func (i *Issuer) order(ctx context.Context, accountKey []byte, host string, r *R
 	return encode(chain, r.OrderKey), err
 }
 
-func (i *Issuer) register(ctx context.Context, accountKey []byte) (*acme.Client, error) {
+func (i *Issuer) register(ctx context.Context, directory string, accountKey []byte) (*acme.Client, error) {
 	key, err := x509.ParseECPrivateKey(accountKey)
 	if err != nil {
 		return nil, err
 	}
-	if i.Directory == "" { // the library would choose a public authority
-		return nil, errors.New("routes.acme.directory is not set in the leader's config file")
+	if directory == "" { // the library would choose a public authority
+		return nil, errors.New("routes.acme.directory is not set in the config file of every server")
 	}
-	c := &acme.Client{Key: key, DirectoryURL: i.Directory, HTTPClient: i.Client, UserAgent: "supnode",
+	c := &acme.Client{Key: key, DirectoryURL: directory, HTTPClient: i.Client, UserAgent: "supnode",
 		RetryBackoff: func(n int, _ *http.Request, res *http.Response) time.Duration {
 			if n > maxRetries || res != nil && (res.StatusCode == http.StatusTooManyRequests || res.Header.Get("Retry-After") != "") {
 				return 0 // the next attempt obeys Retry-After

@@ -1,6 +1,7 @@
 package ports
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/node/internal/traffic/certs"
 	"github.com/supnode/supnode/node/internal/traffic/proxy"
@@ -122,21 +124,62 @@ func (r *Router) held() map[string]certificate {
 	return r.certificates
 }
 
-func (r *Router) setCertificates(all map[string]certificate) {
-	config := proxy.RouteConfig{Certificates: map[string][]byte{}, Thumbprint: all[fsm.ACMEAccount].Thumbprint,
-		HTTPSPort: portOf(r.config.HTTPS), Trusted: r.config.Trusted}
-	for name, c := range all {
-		config.Certificates[name] = c.PEM
+// certificatesByHost returns what a node serves, given the secrets that it holds. A host keeps its previous
+// certificate while the one that its route now names is missing or has expired before it.
+func (t *table) certificatesByHost(node sup.NodeName, held, previous map[string]certificate) map[string]certificate {
+	serving := map[string]certificate{}
+	for i := range t.Routes {
+		if r := &t.Routes[i]; r.Secret != "" && r.ServedBy(node) {
+			c, old := held[r.Secret], previous[r.Host]
+			if c.PEM == nil || c.Expires < min(old.Expires, time.Now().Unix()) {
+				c = old
+			}
+			if c.PEM != nil {
+				serving[r.Host] = c
+			}
+		}
 	}
-	r.Proxy.Configure(func(c *proxy.Config) { c.Routes = config })
+	return serving
+}
+
+// setCertificates stores the secrets that the node holds, and gives the proxy those of a table. loaded
+// means that it is no use to wait for others.
+func (r *Router) setCertificates(t *table, all map[string]certificate, loaded bool) {
 	r.mu.Lock()
-	defer r.mu.Unlock()
+	serving, own := t.certificatesByHost(r.peers.Name, all, r.serving), map[string]string{}
+	for i := range t.Routes {
+		if route := &t.Routes[i]; !route.UsesACME() {
+			own[route.Host] = route.Secret
+		} else {
+			own[route.Host] = r.ownSecrets[route.Host]
+		}
+	}
+	same := r.serving != nil && all[fsm.ACMEAccount].Thumbprint == r.certificates[fsm.ACMEAccount].Thumbprint &&
+		maps.EqualFunc(serving, r.serving, func(a, b certificate) bool { return bytes.Equal(a.PEM, b.PEM) })
+	r.serving, r.ownSecrets = serving, own
+	r.mu.Unlock()
+	if !same {
+		config := proxy.RouteConfig{Certificates: map[string][]byte{}, Thumbprint: all[fsm.ACMEAccount].Thumbprint,
+			HTTPSPort: portOf(r.config.HTTPS), Trusted: r.config.Trusted}
+		for host, c := range serving {
+			config.Certificates[host] = c.PEM
+		}
+		r.Proxy.Configure(func(c *proxy.Config) { c.Routes = config })
+	}
+	r.mu.Lock()
 	r.certificates = all
+	r.mu.Unlock()
+	if ready := loaded && len(serving) > 0; r.hasCertificates.Swap(ready) != ready {
+		select {
+		case r.wake <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // followCertificates fetches the secrets that the table names, until ctx is done. It needs no leader.
 func (r *Router) followCertificates(ctx context.Context) {
-	for turn := rand.Uint(); ctx.Err() == nil; {
+	for turn, misses := rand.Uint(), 0; ctx.Err() == nil; {
 		t, held := r.table.load(), r.held()
 		served, next := t.servedSecrets(r.peers.Name), map[string]certificate{}
 		var stale []string
@@ -149,18 +192,23 @@ func (r *Router) followCertificates(ctx context.Context) {
 				stale = append(stale, name)
 			}
 		}
-		changed := len(next) != len(held)
+		if len(stale) > 0 { // a fetch may take a while
+			r.setCertificates(t, maps.Clone(next), false)
+		}
+		missing := len(stale)
 		for names := range slices.Chunk(stale, maxCertificatesAsked) {
-			turn++
-			for name, c := range r.fetchCertificates(ctx, names, turn) {
+			for name, c := range r.fetchCertificates(ctx, names, turn+uint(misses), misses == 0) {
 				if c.Version == t.Secrets[name] && c.Served == served[name] {
-					next[name], changed = c, true
+					next[name] = c
+					missing--
 				}
 			}
 		}
-		if changed {
-			r.setCertificates(next)
+		if misses++; missing == 0 {
+			misses = 0
 		}
+		// A secret that no server can decrypt must not keep the other hosts down.
+		r.setCertificates(t, next, missing == 0 || misses > len(r.peers.Book.All()))
 		var retry <-chan time.Time
 		if len(stale) > 0 {
 			retry = time.After(tableRetry/4 + r.peers.BackgroundPause())
@@ -173,14 +221,18 @@ func (r *Router) followCertificates(ctx context.Context) {
 	}
 }
 
-// fetchCertificates reads the local state, or asks the server whose turn it is.
-func (r *Router) fetchCertificates(ctx context.Context, names []string, turn uint) map[string]certificate {
+// fetchCertificates reads the local state, or asks the server whose turn it is. The first attempt goes to the
+// leader, which is the likeliest to answer.
+func (r *Router) fetchCertificates(ctx context.Context, names []string, turn uint, first bool) map[string]certificate {
 	found := r.readCertificates(r.peers.Name, names)
 	if len(found) < len(names) {
 		ctx, cancel := context.WithTimeout(ctx, r.peers.Port.Timeout(callTimeout))
 		defer cancel()
-		servers := r.peers.Book.All()
+		leader, servers := r.source.LeaderName(), r.peers.Book.All()
 		server := servers[turn%uint(len(servers))]
+		if i := slices.IndexFunc(servers, func(s peers.Server) bool { return s.Name == leader }); i >= 0 && first {
+			server = servers[i]
+		}
 		var reply map[string]certificate
 		if r.peers.Port.Call(ctx, server.Addr, server.Name, methodCertificates, names, &reply) == nil {
 			maps.Copy(found, reply)
@@ -197,6 +249,15 @@ func (r *Router) CertificateHosts(secret string) (hosts []string) {
 		}
 	}
 	return hosts
+}
+
+// HasValidCertificate reports whether a host has a route whose certificate has not expired, other than
+// from the given secret.
+func (r *Router) HasValidCertificate(host, except string) bool {
+	held := r.held()
+	return slices.ContainsFunc(r.table.load().Routes, func(route fsm.Route) bool {
+		return route.Host == host && route.Secret != except && held[route.Secret].Expires > time.Now().Unix()
+	})
 }
 
 // ACMEHosts returns the hosts for which the cluster obtains certificates.
@@ -248,7 +309,8 @@ func (r *Router) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// checkCertificate refuses a new value of a secret that a route could not serve.
+// checkCertificate refuses a new value of a secret that a route could not serve, or that is not valid now
+// although the current one is.
 func (r *Router) checkCertificate(_ context.Context, server service.Server, req *service.Request) *sup.Problem {
 	var name string
 	var value []byte
@@ -268,7 +330,11 @@ func (r *Router) checkCertificate(_ context.Context, server service.Server, req 
 		return nil
 	}
 	if hosts := r.CertificateHosts(name); len(hosts) > 0 {
-		if _, err := certs.Parse(value, hosts...); err != nil {
+		cert, err := certs.Parse(value, hosts...)
+		if current, _ := (certificateStore{r, server}).read(name); err == nil && certs.Valid(current, hosts[0]) {
+			err = certs.CheckDates(cert.Leaf)
+		}
+		if err != nil {
 			return &sup.Problem{Code: sup.CodeConflict, Name: name, Detail: fmt.Sprintf(
 				"the route of %s cannot use this value of secret %q: %s; nothing was changed", hosts[0], name, err)}
 		}

@@ -2,6 +2,7 @@ package ports
 
 import (
 	"testing"
+	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/traffic/certs"
@@ -17,5 +18,22 @@ func TestOnlyTheNodesOfARouteGetItsKey(t *testing.T) {
 		if c := found["cert"]; len(found) != 2 || c.Expires == 0 || (c.PEM != nil) != serves || found[fsm.ACMEAccount].PEM != nil {
 			t.Errorf("%s gets %+v", node, found)
 		}
+	}
+}
+
+func TestHostKeepsItsCertificateUntilTheSuccessorIsValid(t *testing.T) {
+	table := newTable(fsm.Services{Routes: []fsm.Route{{Host: "shop.test", Secret: "next", Nodes: []sup.NodeName{"n1"}}}})
+	now := time.Now().Unix()
+	previous := map[string]certificate{"shop.test": {PEM: []byte("old"), Expires: now + 900}}
+	for _, c := range []struct {
+		next certificate
+		want string
+	}{{certificate{}, "old"}, {certificate{PEM: []byte("new"), Expires: now - 60}, "old"}, {certificate{PEM: []byte("new"), Expires: now + 600}, "new"}} {
+		if got := table.certificatesByHost("n1", map[string]certificate{"next": c.next}, previous)["shop.test"].PEM; string(got) != c.want {
+			t.Errorf("with %+v, the node serves %q", c.next, got)
+		}
+	}
+	if got := table.certificatesByHost("n2", nil, previous); len(got) > 0 {
+		t.Error("a node keeps the key of a route that it no longer serves")
 	}
 }

@@ -11,10 +11,12 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -43,9 +45,16 @@ type Router struct {
 	config  RouteConfig
 	keys    *secrets.Keys
 	sockets [2]webSocket
+	renew   *service.LeaderMethod[string, int64]
+	issuer  atomic.Pointer[runningIssuer] // nil unless the node leads
+
+	hasCertificates atomic.Bool   // the node may begin to accept HTTPS
+	wake            chan struct{} // tells Run that hasCertificates has changed
 
 	mu           sync.Mutex             // also guards the errors of the sockets
 	certificates map[string]certificate // by secret; replaced by each change
+	serving      map[string]certificate // by host; likewise
+	ownSecrets   map[string]string      // by host, the secret that it had last, until ACME has taken over
 }
 
 // webSocket is the listener for HTTP or for HTTPS.
@@ -65,9 +74,11 @@ func (s *webSocket) neededBy(t *table, node sup.NodeName) bool {
 
 // Route returns the node's Router.
 func (p *Publisher) Route(config RouteConfig, keys *secrets.Keys) *Router {
-	r := &Router{Publisher: p, config: config, keys: keys,
+	r := &Router{Publisher: p, config: config, keys: keys, wake: make(chan struct{}, 1),
 		sockets: [2]webSocket{{Listener: proxy.HTTPListener, addr: config.HTTP}, {Listener: proxy.HTTPSListener, addr: config.HTTPS}}}
-	r.setCertificates(nil)
+	r.renew = service.NewLeaderMethod(p.host, "certificate.renew", service.Role(sup.RoleOperator), r.renewAtLeader).
+		Since(feature.CertificateRenewal, "renewing a certificate")
+	r.setCertificates(r.table.load(), nil, false)
 	return r
 }
 
@@ -78,12 +89,14 @@ func (r *Router) Hooks() service.Hooks {
 		Serve: r.serve, Run: r.Run, Lead: r.issueCertificates, Prepare: r.checkCertificate, Metrics: r,
 		Problems: []service.ProblemKind{
 			{Kind: "route_certificate", Severity: service.Warning, Scope: service.Cluster, Find: r.routeCertificates},
+			{Kind: "route_certificate", Severity: service.Warning, Scope: service.Surveyed, Find: r.differingAuthorities},
 			{Kind: "port", Severity: service.Critical, Scope: service.Surveyed, Find: r.closedRouteListeners},
 		},
 	}
 }
 
 func (r *Router) serve() {
+	r.renew.Serve()
 	// A node gets the private keys only of the routes that it serves.
 	service.Handle(r.host, methodCertificates, service.AnyMember, func(_ context.Context, from sup.NodeName, names []string) (any, error) {
 		return r.readCertificates(from, names), nil
@@ -105,7 +118,9 @@ func (r *Router) Run(ctx context.Context) {
 		var retry <-chan time.Time
 		for i := range r.sockets {
 			s := &r.sockets[i]
-			if r.updateSocket(s, !stop && s.neededBy(t, r.peers.Name)) != nil {
+			// A client whose connection is refused tries another node, but not one whose handshake fails.
+			early := s.Listener == proxy.HTTPSListener && s.remove == nil && s.inherited == nil && !r.hasCertificates.Load()
+			if r.updateSocket(s, !stop && !early && s.neededBy(t, r.peers.Name)) != nil {
 				retry = time.After(bindRetry)
 			}
 		}
@@ -115,6 +130,7 @@ func (r *Router) Run(ctx context.Context) {
 		select {
 		case <-t.outdated:
 		case <-retry:
+		case <-r.wake:
 		case <-stopping:
 		case <-ctx.Done():
 		}
@@ -171,7 +187,7 @@ func (r *Router) Restore(h *inplace.Handover) (err error) {
 	if err := h.Get(routesPart, &saved); err != nil {
 		return err
 	}
-	r.setCertificates(saved.Certificates)
+	r.setCertificates(r.table.load(), saved.Certificates, false)
 	for i := range r.sockets {
 		if s := &r.sockets[i]; s.addr == saved.Addrs[i] { // otherwise it is closed with the handover
 			if s.inherited, err = h.TakeListener(s.String()); err != nil {
@@ -187,6 +203,8 @@ type routeStatus struct {
 	Listeners [2]portStatus `cbor:"1,keyasint"`           // HTTP and HTTPS
 	Addrs     [2]string     `cbor:"2,keyasint"`           // likewise
 	Answers   bool          `cbor:"3,keyasint,omitempty"` // it knows the host and the ACME account
+
+	Directory *string `cbor:"660,keyasint,omitempty" since:"6"` // routes.acme.directory
 }
 
 func (r *Router) status(host string) (status routeStatus) {
@@ -202,6 +220,7 @@ func (r *Router) status(host string) (status routeStatus) {
 			status.Listeners[i].Problem = s.err.Error()
 		}
 	}
+	status.Directory = &r.config.ACME.Directory
 	account := r.certificates[fsm.ACMEAccount]
 	status.Answers = account.Thumbprint != "" && account.Version == t.Secrets[fsm.ACMEAccount] &&
 		slices.ContainsFunc(t.Routes, func(route fsm.Route) bool { return route.Host == host && route.UsesACME() })

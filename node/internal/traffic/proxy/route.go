@@ -30,7 +30,7 @@ var (
 
 // RouteConfig is what the proxy needs for routes, besides Services.
 type RouteConfig struct {
-	Certificates map[string][]byte // PEM, by the name of the secret
+	Certificates map[string][]byte // PEM, by host
 	Thumbprint   string
 	HTTPSPort    int
 	Trusted      []netip.Prefix
@@ -69,7 +69,7 @@ func newRouteTable(c *Config, account func(Listener) *account) routeTable {
 		}
 		host := t.web.Hosts[r.Host]
 		if host == nil {
-			host = &httpproxy.Host{TLS: r.Secret != "", ACME: r.UsesACME(), Certificate: certs.Lazy(c.Routes.Certificates[r.Secret]), Redirects: map[string]string{}}
+			host = &httpproxy.Host{TLS: r.Secret != "", ACME: r.UsesACME(), Certificate: certs.Lazy(c.Routes.Certificates[r.Host]), Redirects: map[string]string{}}
 			t.web.Hosts[r.Host] = host
 		}
 		host.Paths, host.Redirects[r.Path] = append(host.Paths, r.Path), r.Redirect
