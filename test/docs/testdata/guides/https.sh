@@ -1,9 +1,13 @@
 needs /usr/bin/gunicorn
+needs /usr/bin/django-admin
+needs /usr/bin/caddy
 mount -n -t tmpfs tmpfs /srv
-install -D /dev/stdin /srv/shop/shop.py << 'END'
-def app(environ, respond):
-    respond("200 OK", [])
-    return [f"{environ.get('HTTP_X_FORWARDED_PROTO')} for {environ.get('HTTP_X_FORWARDED_FOR')}".encode()]
+(cd /srv && /usr/bin/django-admin startproject shop)
+example 'ALLOWED_HOSTS' >> /srv/shop/shop/settings.py
+cat > /srv/shop/shop/urls.py << 'END'
+from django.http import HttpResponse
+from django.urls import path
+urlpatterns = [path("", lambda r: HttpResponse(f"{r.scheme} for {r.headers.get('X-Forwarded-For')}" + " " * 1000))]
 END
 # A public authority needs a real domain. Other tests order certificates from Pebble.
 start_node 1 "$(example 'acme:' | sed 's/"https:[^"]*"/self-signed/')"
@@ -11,6 +15,10 @@ example 'name: shop' > shop.yaml
 supnode apply shop.yaml | has https://shop.example.com
 get() { curl -sS --noproxy '*' --connect-to ::127.0.0.1: "$@"; }
 await 'get -kL http://shop.example.com | has "https for 127.0.0.1"'
+eval "$(example 'certificates renew')" | has 'renewed, valid until'
+
+{ grep -v route: shop.yaml; example 'redirect_from'; } | supnode apply -
+await 'get -kI "https://www.example.com/a?b" | has "https://shop.example.com/a?b"'
 
 supnode tls init --dir tls shop=shop.example.com
 cp tls/shop.pem fullchain.pem
@@ -22,3 +30,6 @@ await 'get --cacert tls/ca.pem https://shop.example.com | has "https for"'
 start_node 2 "$(example 'trusted_proxies')"
 sed 's/route: .*/route: {hosts: [shop.example.com], tls: off}/' shop.yaml | supnode apply -
 await 'get -H "X-Forwarded-For: 192.0.2.1" http://shop.example.com:8080 | has "for 192.0.2.1"'
+
+example 'Caddyfile' | supnode apply -
+await 'get -ki --compressed https://shop.example.com | has gzip | has "https for 127.0.0.1"'
