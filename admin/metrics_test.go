@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/process"
 )
 
 func TestRequestsAreCounted(t *testing.T) {
@@ -54,8 +56,10 @@ func TestRealNodeExportsMetrics(t *testing.T) {
 		cfg.RPC.TLS, cfg.Routes = (*node.TLSFiles)(&tls), node.RoutesConfig{HTTP: machine.Addr(), HTTPS: machine.Addr()}
 	})
 	f.untilReady()
+	command := process.Listener(t)
+	args, _ := json.Marshal(command[1:])
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors",
-		`{"name": "pool", "children": [{"id": "w1", "behavior": "exec", "args": [{"command": "/bin/sleep", "args": ["1000"]}], "port": 1, "publish": "`+machine.Addr()+`",
+		`{"name": "pool", "children": [{"id": "w1", "command": "`+command[0]+`", "args": `+string(args)+`, "publish": "`+machine.Addr()+`",
 			"route": "shop.test"}]}`)
 	f.must(http.StatusOK, http.MethodPost, "/v1/supervisors/pool/children/w1/restart", "")
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors/pool/children", `{"id": "job", "command": "/bin/sleep", "schedule": {"at": "2200-01-01T00:00:00Z"}}`)
@@ -63,7 +67,7 @@ func TestRealNodeExportsMetrics(t *testing.T) {
 	await.True(f.t, "the restart to be counted, and a lease to be renewed", func() bool {
 		got = f.ask(http.MethodGet, "/metrics", "").Body.String()
 		return strings.Contains(got, `supnode_events_total{type="child_restarted"} 1`) && strings.Contains(got, "\nsupnode_lease_margin_seconds ") &&
-			strings.Contains(got, "\nsupnode_port_errors_total{") && strings.Contains(got, `{scheme="https"}`)
+			strings.Contains(got, "\nsupnode_port_errors_total{") && strings.Contains(got, `{scheme="http"}`)
 	})
 	s := nodes[0].Status()
 	for _, want := range []string{

@@ -12,6 +12,7 @@ import (
 
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/process"
 )
 
 // sample is a field's value in a manifest and in table output.
@@ -76,6 +77,13 @@ func TestChildFieldsAreInEveryInterface(t *testing.T) {
 			if needsPort {
 				child["port"] = []byte("8123")
 			}
+			command := []string{"/bin/sleep", "1000"}
+			if name == "route" {
+				_, port, _ := strings.Cut(machine.Addr(), ":")
+				has = sample{strings.Replace(has.value, "8123", port, 1), strings.Replace(has.shown, "8123", port, 1)}
+				command = append([]string{"/usr/bin/env", "PORT=" + port}, process.Listener(t)...)
+				child["args"], _ = json.Marshal(supervisor.Args(supervisor.ExecArgs{Command: command[0], Args: command[1:]}))
+			}
 			child[name] = json.RawMessage(has.value)
 			manifest, err := json.Marshal(child)
 			if err != nil {
@@ -100,7 +108,7 @@ func TestChildFieldsAreInEveryInterface(t *testing.T) {
 				line = append(line, "--port=8123")
 			}
 			line = append(line, asFlags(name, f.Type, has.value)...)
-			is(t, name, has.value, s.run(0, append(line, "--", "/bin/sleep", "1000")...))
+			is(t, name, has.value, s.run(0, slices.Concat(line, []string{"--"}, command)...))
 			s.run(0, "children", "terminate", "pool", id)
 		})
 	}

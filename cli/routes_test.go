@@ -124,7 +124,7 @@ func TestRouteWithACertificateInASecret(t *testing.T) {
 		t.Errorf("the client got the routes %+v: %v", routes, err)
 	}
 
-	rival := func(flags string) []string { // s.run appends arguments, which the shell ignores
+	rival := func(flags string) []string { // s.run appends arguments, which the program ignores
 		return append(strings.Fields("run rival --env "+asWeb+"=1 "+flags), "--addr", s.AdminURL("n1"), "--", s.program)
 	}
 	s.expect(false, "because shop/web has it", "", rival("--route shop.test --route-tls cert")...)

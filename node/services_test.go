@@ -17,6 +17,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
+	testprocess "github.com/supnode/supnode/test/process"
 )
 
 // The table is the access control between nodes. Review a change of it as one of security.
@@ -138,8 +139,9 @@ func TestCertificateIsCheckedBeforeItIsEncrypted(t *testing.T) {
 	if _, err := put("shop.test"); err != nil {
 		t.Fatal(err)
 	}
-	web := sup.ChildSpec{ID: "web", Behavior: sup.ExecBehavior, Args: sup.Args(sup.ExecArgs{Command: "/bin/sleep", Args: []string{"600"}}),
-		Route: &sup.Route{Hosts: []string{"shop.test"}, Port: 8080, TLS: "tls"}}
+	command := testprocess.Listener(t)
+	web := sup.ChildSpec{ID: "web", Behavior: sup.ExecBehavior, Args: sup.Args(sup.ExecArgs{Command: command[0], Args: command[1:]}),
+		Route: &sup.Route{Hosts: []string{"shop.test"}, TLS: "tls"}}
 	if _, err := n.StartSupervisor(t.Context(), sup.Spec{Name: "shop", Children: []sup.ChildSpec{web}}); err != nil {
 		t.Fatal(err)
 	}
