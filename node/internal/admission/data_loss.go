@@ -61,14 +61,11 @@ func (r *candidate) guardData(context.Context) (p *sup.Problem) {
 	apply, rollback := cmp.Or(r.Command.ApplyManifest, &fsm.ApplyManifest{}), cmp.Or(r.Command.Rollback, &fsm.Rollback{})
 	allowed := apply.AllowDataLoss || rollback.AllowDataLoss || r.mode == Drift
 	for i, h := range append(lost, r.secondCopies(now, next)...) {
-		if h.anonymous && r.mode == DryRun {
-			continue
-		}
-		if h.remedy == "" || allowed || apply.NewVolumes && i < len(lost) {
+		if h.remedy == "" || allowed || apply.NewVolumes && i < len(lost) || h.anonymous && r.mode == DryRun {
 			r.warn(warning.NewVolume, h.what)
 			continue
 		}
-		if r.Kind != fsm.IntentAdd {
+		if r.Command.ApplyManifest != nil || r.Command.Rollback != nil {
 			h.remedy += ", or pass --allow-data-loss"
 		}
 		return &sup.Problem{Code: sup.CodeConflict, Supervisor: h.child.Supervisor, Child: h.child.Child, Detail: h.what + "; " + h.remedy}
@@ -253,7 +250,8 @@ func (r *candidate) secondCopies(now, next []worker) (hazards []hazard) {
 				}
 				found = hazard{child: w.key, what: fmt.Sprintf(
 					"%s and %s would run the same program on volume %s, which corrupts a database", other.key, w.key, as.volume)}
-				if sameSettings(w, other) || r.isImageData(w, as.volume) {
+				oneOffs := w.spec.Restart == sup.Temporary && other.spec.Restart == sup.Temporary // such as two consoles
+				if !oneOffs && (sameSettings(w, other) || r.isImageData(w, as.volume)) {
 					found.remedy = "give each its own volume"
 				}
 			}
@@ -274,7 +272,8 @@ func sameSettings(w, other worker) bool {
 	options := func(a sup.ExecArgs) string {
 		return portOption.ReplaceAllString(strings.Join(append([]string{""}, a.Args...), " "), "")
 	}
-	return options(a) == options(b) && a.Dir == b.Dir && a.Bundle == b.Bundle && a.EnvSecret == b.EnvSecret && maps.Equal(a.Env, b.Env)
+	return options(a) == options(b) && a.Dir == b.Dir && a.Bundle == b.Bundle && a.EnvSecret == b.EnvSecret &&
+		maps.Equal(a.Env, b.Env) && maps.Equal(w.spec.Secrets, other.spec.Secrets)
 }
 
 // isImageData reports whether a volume holds a path that the worker's image declares with VOLUME.

@@ -148,12 +148,49 @@ func TestAddedChildIsNoSecondCopy(t *testing.T) {
 	}
 }
 
+func TestOneOffCommandsMayRunSideBySide(t *testing.T) {
+	w := newWorld(t)
+	w.do(applyLines("db postgres a:/data"))
+	oneOff := func(line string) fsm.Command {
+		spec := workerOf(line)
+		spec.Restart = sup.Temporary
+		return fsm.Command{StartChild: &fsm.StartChild{Supervisor: "shop", Spec: new(spec.WithDefaults())}}
+	}
+	w.do(oneOff("first postgres a:/data psql"))
+	if got := w.verdict(oneOff("second postgres a:/data psql"), Submit); !strings.HasPrefix(got, "warned") {
+		t.Errorf("a second console: got %q", got)
+	}
+	if got := w.verdict(oneOff("server postgres a:/data"), Submit); !strings.HasPrefix(got, "refused") {
+		t.Errorf("a second server: got %q", got)
+	}
+}
+
+func TestRefusalNamesNoFlagThatItsCommandLacks(t *testing.T) {
+	w := newWorld(t)
+	twice := applyLines("db postgres a:/data; copy postgres a:/data")
+	if got := w.verdict(twice, Submit); !strings.Contains(got, "--allow-data-loss") {
+		t.Errorf("an apply: got %q", got)
+	}
+	start := fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: twice.ApplyManifest.Spec}}
+	if got := w.verdict(start, Submit); !strings.HasPrefix(got, "refused") || strings.Contains(got, "--allow-data-loss") {
+		t.Errorf("a start: got %q", got)
+	}
+}
+
+func TestSecretsGiveChildrenDifferentRoles(t *testing.T) {
+	server, queue := workerOf("server app a:/media"), workerOf("queue app a:/media")
+	queue.Secrets = map[string]string{"QUEUE_URL": "queue"}
+	if sameSettings(worker{spec: &server}, worker{spec: &queue}) {
+		t.Error("children with different secrets count as copies")
+	}
+}
+
 func TestFirstDryRunOfComposeProjectMayLackAnonymousVolumes(t *testing.T) {
 	w := newWorld(t)
 	w.do(bind("db-data", "n1"))
 	w.do(applyLines("db postgres db-data:/data"))
 	next := applyLines("db postgres -")
-	if preview, real := w.verdict(next, DryRun), w.verdict(next, Submit); preview != "" || !strings.HasPrefix(real, "refused") {
+	if preview, real := w.verdict(next, DryRun), w.verdict(next, Submit); !strings.HasPrefix(preview, "warned") || !strings.HasPrefix(real, "refused") {
 		t.Errorf("the dry run gets %q and the apply %q", preview, real)
 	}
 }
