@@ -132,6 +132,16 @@ func TestProblemIsPostedOnceAfterAMinuteAndWhenItEnds(t *testing.T) {
 	})
 }
 
+func TestProblemOfASilentNodeDoesNotEnd(t *testing.T) {
+	for _, kind := range []string{nodeDown, unreachable} {
+		inWorld(t, func(w *world) {
+			w.after(w.have(low), 2*time.Minute, "firing disk_low")
+			w.after(w.have(service.Problem{Node: low.Node, Kind: kind, Severity: service.Warning}), time.Hour, "firing "+kind)
+			w.after(w.have(), time.Hour, "resolved disk_low, resolved "+kind)
+		})
+	}
+}
+
 func TestFlappingProblemIsPostedOnce(t *testing.T) {
 	inWorld(t, func(w *world) {
 		for round := range 20 {

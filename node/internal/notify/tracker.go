@@ -51,6 +51,9 @@ type change struct {
 
 const firing, resolved = "firing", "resolved"
 
+// A node with one of these kinds of problem cannot list its other problems, so those have not ended.
+const nodeDown, unreachable = "node_down", "unreachable"
+
 type tracked struct {
 	change        // Status is empty until the problem has lasted for minDuration
 	misses int    // consecutive checks that did not list it
@@ -67,8 +70,11 @@ func (t *tracker) see(now time.Time, found []service.Problem, v view) {
 	if t.problems == nil {
 		t.problems = map[subject]*tracked{}
 	}
-	listed := map[subject]bool{}
+	listed, silent := map[subject]bool{}, map[sup.NodeName]bool{}
 	for _, p := range found {
+		if p.Kind == nodeDown || p.Kind == unreachable {
+			silent[p.Node] = true
+		}
 		k := subject{p.Severity, p.Kind, p.Supervisor, p.Node}
 		x := t.problems[k]
 		switch {
@@ -89,7 +95,7 @@ func (t *tracker) see(now time.Time, found []service.Problem, v view) {
 		}
 	}
 	for k, x := range t.problems {
-		if listed[k] || v == partialView {
+		if listed[k] || v == partialView || silent[k.node] && k.kind != nodeDown && k.kind != unreachable {
 			continue
 		}
 		if x.misses++; x.misses >= missesToEnd && x.Status == "" {

@@ -61,7 +61,7 @@ func (w *watcher) check(ctx context.Context, server service.Server, to Targets) 
 	server.View(func(state *fsm.State) {
 		for n := range state.Nodes() {
 			if nodes++; n.Status == fsm.MemberDown {
-				found = append(found, service.Problem{Node: n.Name, Kind: "node_down", Severity: service.Warning,
+				found = append(found, service.Problem{Node: n.Name, Kind: nodeDown, Severity: service.Warning,
 					Detail: "it is down; start it again, or remove it with `supnode nodes remove`"})
 			}
 		}
