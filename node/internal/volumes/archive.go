@@ -38,6 +38,8 @@ const (
 	attributeRecord = "SCHILY.xattr."
 	// hostLabel describes a file's place on its host, so it is not copied.
 	hostLabel = "security.selinux"
+	// ownAttributes begins the attributes that supnode adds. They must not keep a volume off a file system that has none.
+	ownAttributes = "trusted.supnode."
 	// maxSyncs is the number of files that an import syncs one by one. For more, one sync of the file system is
 	// much faster, although it also waits for the writes of other programs.
 	maxSyncs = 64
@@ -415,7 +417,7 @@ func (u *unpacker) finish(f *os.File, in *os.Root, name string, h *tar.Header) e
 		}
 		if err := unix.Fsetxattr(int(f.Fd()), attribute, []byte(value), 0); errors.Is(err, fs.ErrPermission) && !u.privileged {
 			u.disowned = true
-		} else if err != nil {
+		} else if err != nil && !(errors.Is(err, errors.ErrUnsupported) && strings.HasPrefix(attribute, ownAttributes)) {
 			return fmt.Errorf("set the extended attribute %.100q of %.200q: %w", attribute, f.Name(), err)
 		}
 	}
