@@ -224,6 +224,9 @@ func (n *Node) Leave(ctx context.Context) error {
 		return n.Close()
 	}
 	n.restarts.close()
+	if n.exec != nil {
+		n.exec.BeginLeave()
+	}
 	ctx, cancel := context.WithTimeout(ctx, n.ShutdownTimeout())
 	defer cancel()
 	if s := n.server(); s != nil {

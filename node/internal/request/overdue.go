@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/mux"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -46,6 +47,9 @@ func (d *HangDetector) Overdue(s *fsm.State, cmd fsm.Command, now time.Time) *su
 			return nil
 		}
 		limit += c.StopTimeout().Std()
+		if c.Spec.Route != nil && c.StopTimeout() == sup.DefaultShutdownTimeout {
+			limit += mux.RequestDrain
+		}
 		text = fmt.Sprintf("child %s on node %s has not stopped %s after it was killed; still waiting for it to exit", c.Key, c.Node, overdueAfter)
 	}
 	if now.Sub(d.since) < limit {

@@ -167,9 +167,10 @@ func (p *Publisher) DialChild(ctx context.Context, t proxy.Target) (socket *net.
 		return nil, nil, err
 	}
 	if t.Route {
-		p.runner.Load().ExtendDrain(t.Key, t.Inc)
+		socket, release = conn.(interface{ DetachForRequests() (*net.TCPConn, func()) }).DetachForRequests()
+	} else {
+		socket, release = conn.(interface{ Detach() (*net.TCPConn, func()) }).Detach()
 	}
-	socket, release = conn.(interface{ Detach() (*net.TCPConn, func()) }).Detach()
 	return socket, release, nil
 }
 
