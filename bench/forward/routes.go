@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/supnode/supnode/rpc"
@@ -33,7 +34,7 @@ http {
 }`
 
 // The peers' configurations take the application's address, their own two ports, a certificate and a key.
-// Like a route, they reuse connections and set X-Forwarded-*.
+// Like a route, they reuse connections and set X-Forwarded-*. Caddy also writes an access log.
 const (
 	nginxProxy = `upstream app { server %s; keepalive 256; keepalive_requests 1000000; }
   server {
@@ -49,7 +50,6 @@ const (
   admin off
   auto_https off
   ocsp_stapling off
-  persist_config off
   default_bind 127.0.0.1
   log {
     output discard
@@ -59,6 +59,9 @@ const (
   }
 }
 (app) {
+  log {
+    output file ACCESS_LOG
+  }
   reverse_proxy %s {
     transport http {
       keepalive_idle_conns_per_host 256
@@ -177,7 +180,7 @@ func (b *bench) startWebPeers(ctx context.Context, app string, cert rpc.TLSFiles
 		args               []string
 	}{
 		{"nginx", nginx, fmt.Sprintf(nginxConfig, nginx, "auto", nginxProxy), []string{"nginx", "-e", "stderr", "-c", nginx}},
-		{"Caddy", caddy, caddyProxy, []string{"caddy", "run", "--config", caddy}},
+		{"Caddy", caddy, strings.Replace(caddyProxy, "ACCESS_LOG", caddy+".log", 1), []string{"caddy", "run", "--config", caddy}},
 	} {
 		addrs := newWebAddrs()
 		config := fmt.Appendf(nil, peer.config, app, portOf(addrs["http"]), portOf(addrs["https"]), cert.Cert, cert.Key)
