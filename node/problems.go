@@ -53,6 +53,9 @@ func (n *Node) ownProblemKinds() []service.ProblemKind {
 		service.LocalProblem("guardian", service.Warning, n.outdatedGuardian),
 		service.LocalProblem("network", service.Warning, func() []string { return []string{n.networkWarning()} }),
 		service.StateProblem(n.host, "service_down", service.Critical, outages),
+		service.LocalProblem("no_leader", service.Critical, n.missingLeader),
+		service.StateProblem(n.host, "node_down", service.Warning, downNodes),
+		service.StateProblem(n.host, "crash_loop", service.Warning, func(s *fsm.State) []service.Problem { return crashLoops(s, time.Now()) }),
 		service.StateProblem(n.host, "alarm", service.Warning, failingAlarms),
 	}
 }
@@ -86,6 +89,13 @@ func (n *Node) lowDisks() (found []string) {
 		}
 	}
 	return found
+}
+
+func (n *Node) missingLeader() []string {
+	if n.router.LeaderName() != "" {
+		return nil
+	}
+	return []string{"it cannot reach a leader, because the cluster has lost its quorum or the node is cut off; start the missing servers or check the network"}
 }
 
 func (n *Node) outdatedGuardian() []string {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -19,6 +20,8 @@ const (
 	maxClusterProblems = 100
 	// failingAttempts is the number of failures after which an alarm is a problem.
 	failingAttempts = 3
+	// A child is in a crash loop after loopCrashes within loopWindow. Only the last loopEvents are searched.
+	loopCrashes, loopWindow, loopEvents = 3, 10 * time.Minute, 2000
 )
 
 func (s *server) handleClusterProblems(ctx context.Context, _ struct{}) ([]NodeProblem, error) {
@@ -55,6 +58,52 @@ func outages(state *fsm.State) (found []service.Problem) {
 		name := strings.TrimSuffix(fmt.Sprintf("%s/%s", o.Service.Supervisor, o.Service.Child), "/")
 		found = append(found, service.WorkloadProblem(o.Service.Supervisor, "%s is down: %s", name, o.Reason))
 	}
+	return found
+}
+
+func downNodes(state *fsm.State) (found []service.Problem) {
+	for n := range state.Nodes() {
+		if n.Status == fsm.MemberDown {
+			found = append(found, service.Problem{Node: n.Name, Detail: "it is down; restart it, or remove it if it will not return"})
+		}
+	}
+	return found
+}
+
+// crashLoops reads the events, because a child without a backoff does not count its crashes. A loop has ended
+// once the child has run for a minute and for twice as long as between its crashes, or its spec has changed.
+func crashLoops(state *fsm.State, now time.Time) (found []service.Problem) {
+	_, _, newest := state.Events(0, 0)
+	events, _ := state.EventsFrom(newest - min(newest, loopEvents))
+	crashes := map[sup.Key][]sup.Event{}
+	for e := range events {
+		if e.Type != sup.EventChildStopped && e.Type != sup.EventChildStarted || now.Sub(e.Time) > loopWindow {
+			continue
+		}
+		k := sup.Key{Supervisor: e.Supervisor, Child: e.Child}
+		switch c := state.Child(k); {
+		case c == nil || c.Schedule != nil:
+		case e.Type == sup.EventChildStarted: // earlier events belong to a previous child with this ID
+			delete(crashes, k)
+		case e.Reason == string(sup.ExitError) || e.Reason == string(sup.ExitNormal) && c.Spec.Restart == sup.Permanent:
+			crashes[k] = append(crashes[k], e)
+		case e.Reason == string(sup.ExitShutdown):
+			delete(crashes, k)
+		}
+	}
+	for k, list := range crashes {
+		c, last := state.Child(k), list[len(list)-1]
+		if len(list) < loopCrashes || c.LastExit == nil || c.LastExit.BeforeChange {
+			continue
+		}
+		span, status := last.Time.Sub(list[0].Time), c.Status(state.Clock())
+		recent := now.Sub(last.Time) < max(time.Minute, 2*span/time.Duration(len(list)-1))
+		if status == sup.StatusBackoff || recent && status != sup.StatusStopped && status != sup.StatusExited {
+			found = append(found, service.WorkloadProblem(k.Supervisor, "%s is in a crash loop: it crashed %d times within %s, last with: %s; see `supnode logs %s`",
+				k, len(list), max(time.Second, span.Round(time.Second)), cmp.Or(last.Cause, last.Exit, last.Reason), k))
+		}
+	}
+	slices.SortFunc(found, func(a, b service.Problem) int { return cmp.Compare(a.Detail, b.Detail) })
 	return found
 }
 
