@@ -34,6 +34,7 @@ type targetGroup struct {
 type portList struct {
 	Ports  []sup.PortInfo  `json:"ports"`
 	Routes []sup.RouteInfo `json:"routes,omitempty"`
+	Stale  bool            `json:"stale,omitempty" doc:"The node has no leader, so the replicas that it counts as ready may have stopped."`
 }
 
 type portReader interface {
@@ -86,7 +87,7 @@ func (a *api) endpointRoutes() {
 		if err != nil {
 			return nil, err
 		}
-		return &struct{ Body portList }{portList{n.Ports(ctx), n.Routes(ctx)}}, nil
+		return &struct{ Body portList }{portList{n.Ports(ctx), n.Routes(ctx), a.node.Status().Leader == ""}}, nil
 	})
 }
 

@@ -34,6 +34,15 @@ type readLogs struct {
 	All    bool         `query:"all_nodes" doc:"Merge the logs of all nodes by time. Ignored with node, run or after."`
 }
 
+type readAccessLog struct {
+	Patience
+	Supervisor sup.Name     `query:"supervisor" maxLength:"1024" doc:"Only the routes of this top-level supervisor. Without it, requests that matched no route are included."`
+	Lines      int          `query:"lines" minimum:"0" maximum:"1000000" default:"100" doc:"Number of lines to return from the end of the log."`
+	Follow     bool         `query:"follow" doc:"Wait for more requests."`
+	Node       sup.NodeName `query:"node" pattern:"^[a-z0-9-]{1,63}$" doc:"Only the requests that this node has accepted."`
+	After      string       `query:"after" maxLength:"1024" doc:"A record's after cursor. The log resumes at its end."`
+}
+
 // logRecord is one NDJSON record of a log. Exactly one of data, note and alive is set.
 type logRecord struct {
 	Data        []byte       `json:"data,omitempty" doc:"Base64-encoded output. A chunk may end in the middle of a character."`
@@ -54,11 +63,31 @@ func (a *api) logRoutes() {
 		Metadata:  map[string]any{needs: Operator},
 		Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound, sup.CodeNodeNotFound, sup.CodeNodeUnreachable, sup.CodeConflict),
 	}, a.readLogs)
+	accessPath := "/v1/access-log"
+	register(a, huma.Operation{
+		Method: http.MethodGet, Path: accessPath, OperationID: "read-access-log", Summary: "Read the access log of routes", Tags: []string{"children"},
+		Description: "Returns a line for each request, from all live nodes in order of time. Requires the operator role. " +
+			"The formats are those of a command's log.",
+		Metadata: map[string]any{needs: Operator}, Responses: refuses(asking, sup.CodeNodeNotFound),
+	}, a.readAccessLog)
 	record := a.huma.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[logRecord](), true, "LogRecord")
-	a.huma.OpenAPI().Paths[path].Get.Responses["200"] = &huma.Response{Description: "OK", Content: map[string]*huma.MediaType{
-		"text/plain": {Schema: &huma.Schema{Type: huma.TypeString}},
-		ndjson:       {Schema: record}, // a line
-	}}
+	for _, path := range []string{path, accessPath} {
+		a.huma.OpenAPI().Paths[path].Get.Responses["200"] = &huma.Response{Description: "OK", Content: map[string]*huma.MediaType{
+			"text/plain": {Schema: &huma.Schema{Type: huma.TypeString}},
+			ndjson:       {Schema: record}, // a line
+		}}
+	}
+}
+
+func (a *api) readAccessLog(ctx context.Context, in *readAccessLog) (*huma.StreamResponse, error) {
+	ctx, err := in.apply(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if _, nested := in.Supervisor.Parent(); nested || in.Supervisor != "" && !in.Supervisor.Valid() {
+		return nil, sup.InvalidSpec([]sup.FieldError{{Location: "query.supervisor", Message: "use the name of a top-level supervisor"}})
+	}
+	return a.streamLog(ctx, node.LogQuery{Access: true, Supervisor: in.Supervisor, Node: in.Node, Lines: in.Lines, After: in.After, Follow: in.Follow})
 }
 
 func (a *api) readLogs(ctx context.Context, in *readLogs) (*huma.StreamResponse, error) {
@@ -66,8 +95,13 @@ func (a *api) readLogs(ctx context.Context, in *readLogs) (*huma.StreamResponse,
 	if err != nil {
 		return nil, err
 	}
+	return a.streamLog(ctx, node.LogQuery{Supervisor: in.Supervisor, Child: in.Child, Node: in.Node, Lines: in.Lines, After: in.After,
+		Follow: in.Follow || in.Poll, NoWait: in.Poll, Times: in.Times, Run: in.Run, AllNodes: in.All})
+}
+
+func (a *api) streamLog(ctx context.Context, q node.LogQuery) (*huma.StreamResponse, error) {
 	leave, end := func() {}, context.CancelFunc(func() {})
-	if in.Follow || in.Poll {
+	if q.Follow {
 		if p := a.followers.enter(); p != nil {
 			return nil, p
 		}
@@ -78,8 +112,7 @@ func (a *api) readLogs(ctx context.Context, in *readLogs) (*huma.StreamResponse,
 		end()
 		leave()
 	}
-	log, err := a.node.Logs(ctx, node.LogQuery{Supervisor: in.Supervisor, Child: in.Child, Node: in.Node, Lines: in.Lines, After: in.After,
-		Follow: in.Follow || in.Poll, NoWait: in.Poll, Times: in.Times, Run: in.Run, AllNodes: in.All})
+	log, err := a.node.Logs(ctx, q)
 	var first node.LogPiece
 	if err == nil {
 		first, err = log.Next(ctx)
@@ -92,21 +125,21 @@ func (a *api) readLogs(ctx context.Context, in *readLogs) (*huma.StreamResponse,
 		defer over()
 		r, w := humago.Unwrap(c)
 		out := logWriter{w: w, control: http.NewResponseController(w), patience: a.followers.patience, heartbeat: a.followers.heartbeat, records: wantsRecords(r.Header.Get("Accept"))}
-		if in.Poll {
+		if q.NoWait {
 			out.heartbeat = 0
 		}
 		out.begin()
 		piece, err := first, err
 		for err == nil {
 			if err = out.write(piece); err == nil {
-				if in.Poll && len(piece.Data) == 0 && piece.Note == "" {
+				if q.NoWait && len(piece.Data) == 0 && piece.Note == "" {
 					return
 				}
 				piece, err = log.Next(ctx)
 			}
 		}
 		if !errors.Is(err, io.EOF) {
-			a.log.Debug("log stream closed", "client", r.RemoteAddr, "supervisor", in.Supervisor, "child", in.Child, "error", err)
+			a.log.Debug("log stream closed", "client", r.RemoteAddr, "supervisor", q.Supervisor, "child", q.Child, "error", err)
 			panic(http.ErrAbortHandler) // abort, so that the client sees a truncated response
 		}
 	}}, nil

@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -26,14 +27,15 @@ import (
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
+	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/pebble"
 )
 
-// site is a shop whose nodes share one address for HTTP, and have their own for HTTPS.
+// site is a shop whose nodes share one address for HTTP, unless that is empty, and have their own for HTTPS.
 type site struct {
 	*shop
-	https map[supervisor.NodeName]string
+	http, https map[supervisor.NodeName]string
 }
 
 func newSite(t *testing.T, servers, agents int, plain string, acme node.ACMEConfig) *site {
@@ -41,17 +43,17 @@ func newSite(t *testing.T, servers, agents int, plain string, acme node.ACMEConf
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &site{&shop{t: t, program: program, base: machine.Base(10) + 1}, map[supervisor.NodeName]string{}}
+	s := &site{&shop{t: t, program: program, base: machine.Base(10) + 1}, map[supervisor.NodeName]string{}, map[supervisor.NodeName]string{}}
 	keys := filepath.Join(t.TempDir(), "keys")
 	if err := os.WriteFile(keys, []byte(strings.Repeat("A", 43)+"=\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	s.Cluster = supnodetest.New(t, servers, supnodetest.Agents(agents))
 	for i, name := range s.Names() {
-		s.https[name] = machine.Addr()
+		s.http[name], s.https[name] = cmp.Or(plain, machine.Addr()), machine.Addr()
 		s.Change(name, func(cfg *node.Config) {
 			cfg.LeaseTTL, cfg.Exec = 5*time.Second, node.ExecConfig{Enabled: true, Allow: []string{"/**"}}
-			cfg.Routes = node.RoutesConfig{HTTP: plain, HTTPS: s.https[name], ACME: acme}
+			cfg.Routes = node.RoutesConfig{HTTP: s.http[name], HTTPS: s.https[name], ACME: acme}
 			if i < servers {
 				cfg.Secrets.KeyFile = keys
 			}
@@ -362,4 +364,142 @@ func TestDeployOfCommonServersFailsNoKeepAliveRequest(t *testing.T) {
 			deploy("v2")
 		})
 	}
+}
+
+// flakyApp serves /sick with 500, /events as an endless stream, and /slow after its file "finish" exists.
+const flakyApp = `
+import http.server, os, time
+class H(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        if self.path == "/slow":
+            open("began", "w").close()
+            while not os.path.exists("finish"): time.sleep(0.05)
+        self.send_response(500 if self.path.startswith("/sick") else 200)
+        self.send_header("Content-Type", "text/event-stream" if self.path == "/events" else "text/plain")
+        self.end_headers()
+        self.wfile.write(os.environ["VERSION"].encode())
+        if self.path == "/events": time.sleep(999)
+http.server.ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), H).serve_forever()
+`
+
+// newFlakySite returns a site whose nodes have their own addresses for HTTP, and the manifest of flakyApp.
+func newFlakySite(t *testing.T, servers, agents int) (s *site, dir string, manifest func(version string) string) {
+	machine.SkipIfShort(t)
+	python, err := exec.LookPath("python3")
+	if err != nil {
+		t.Skip("python3 is not installed")
+	}
+	t.Parallel()
+	dir = t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "app.py"), []byte(flakyApp), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return newSite(t, servers, agents, "", node.ACMEConfig{}), dir, func(version string) string {
+		return fmt.Sprintf(`{name: shop, children: [{id: web, command: %s, args: [app.py], dir: %s, env: {VERSION: %s}, selector: {node: n1},
+  ready: {http: /}, route: {hosts: [shop.test], tls: off}}]}`, python, dir, version)
+	}
+}
+
+// open requests a path of shop.test from a node.
+func (s *site) open(at supervisor.NodeName, path string) (*http.Response, error) {
+	q, _ := http.NewRequestWithContext(s.t.Context(), http.MethodGet, "http://"+s.http[at]+path, nil)
+	q.Host, q.Close = "shop.test", true
+	return http.DefaultTransport.RoundTrip(q)
+}
+
+// get returns the status and the body of a response, or the error.
+func (s *site) get(at supervisor.NodeName, path string) string {
+	res, err := s.open(at, path)
+	if err != nil {
+		return err.Error()
+	}
+	defer res.Body.Close()
+	body, _ := io.ReadAll(res.Body)
+	return fmt.Sprint(res.StatusCode, " ", string(body))
+}
+
+// awaitOutput waits until a command prints all the texts, and returns its output.
+func (s *site) awaitOutput(command string, texts ...string) (out string) {
+	s.t.Helper()
+	await.Nil(s.t, "the output of "+command, func() error {
+		out, _ = s.run("", strings.Fields(command)...)
+		for _, text := range texts {
+			if !strings.Contains(out, text) {
+				return fmt.Errorf("%q is missing from\n%s", text, out)
+			}
+		}
+		return nil
+	})
+	return out
+}
+
+func TestFailingRouteIsInStatusAndTheAccessLog(t *testing.T) {
+	s, _, manifest := newFlakySite(t, 1, 1)
+	s.apply(manifest("v1"))
+	for _, name := range s.Names() {
+		s.Wait("each node serves the route", func() bool { return s.get(name, "/") == "200 v1" })
+	}
+	for range 10 {
+		s.get("a1", "/sick?token=hidden")
+	}
+	s.awaitOutput("status", "critical: route shop.test/ is failing: on a1, ", "shop/web: the replica answered with status 500", "requests failed in the last minute")
+	if log := s.awaitOutput("logs shop --access --since 1h", "status=500 method=GET scheme=http host=shop.test path=/sick ", "node=n1 replica=shop/web", "node=a1"); strings.Contains(log, "hidden") {
+		t.Errorf("the log has a query:\n%s", log)
+	}
+	getOnce("http://" + s.http["n1"] + "/lost")
+	if log := s.awaitOutput("logs --access -n 2", "path=/sick", `path=/lost`, "no route has this host name"); strings.Count(log, "\n") != 2 {
+		t.Errorf("the last two lines are\n%s", log)
+	}
+	s.expect(false, "takes only a top-level supervisor", "", "logs", "shop/web", "--access")
+	s.Wait("status sees the recovery", func() bool {
+		s.get("a1", "/")
+		out, _ := s.run("", "status")
+		return !strings.Contains(out, "is failing")
+	})
+}
+
+func TestDeployWaitsForRequestsButNotForStreams(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	s, dir, manifest := newFlakySite(t, 1, 1)
+	s.apply(manifest("v1"))
+	s.Wait("the agent serves the route", func() bool { return s.get("a1", "/") == "200 v1" })
+	events, err := s.open("a1", "/events")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer events.Body.Close()
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	expectPage := func(path, want string) {
+		if got := s.get("a1", path); got != want {
+			t.Errorf("%s: got %q, want %q", path, got, want)
+		}
+	}
+	tasks.Go(func() { expectPage("/slow", "200 v1") })
+	s.Wait("the slow request has begun", func() bool { _, err := os.Stat(filepath.Join(dir, "began")); return err == nil })
+	tasks.Go(func() { s.expect(true, "", manifest("v2"), "apply", "-") })
+	if _, err := io.ReadAll(events.Body); err != nil {
+		t.Errorf("the stream did not end in order: %v", err)
+	}
+	tasks.Go(func() { expectPage("/", "200 v2") })
+	time.Sleep(20 * time.Second) // the duration that a request must survive
+	if err := os.WriteFile(filepath.Join(dir, "finish"), nil, 0o600); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestStatusReportsCrashLoopsAndKnowsNothingWithoutAQuorum(t *testing.T) {
+	s, _, manifest := newFlakySite(t, 3, 0)
+	s.apply(manifest("v1"))
+	s.run(`{name: mail, restart_intensity: {max_restarts: 1000}, children: [{id: send, command: /bin/sh, args: [-c, "sleep 0.3; exit 3"]}]}`,
+		"apply", "-") // it fails if it sees the first crash
+	s.awaitOutput("status", "warning: mail/send is in a crash loop", "last with: exit status 3", "to shop/web, 1 ready")
+	s.expect(true, "", "", "stop", "mail/send")
+	if out := s.awaitOutput("status"); strings.Contains(out, "crash loop") {
+		t.Errorf("a stopped child is in a crash loop:\n%s", out)
+	}
+	s.Kill("n3")
+	s.awaitOutput("status", "warning: n3: it is down")
+	s.Kill("n2")
+	s.awaitOutput("status", "critical: n1: it cannot reach a leader", "to shop/web, readiness unknown")
 }

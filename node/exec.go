@@ -23,6 +23,9 @@ type (
 // Logs returns a reader for the log of a command on any node. Its errors, and those of the reader,
 // are *supervisor.Problem or the context's error.
 func (n *Node) Logs(ctx context.Context, q LogQuery) (LogReader, error) {
+	if q.Access {
+		return n.commands.AccessLog(ctx, q, n.routes.Owners())
+	}
 	return n.commands.Logs(ctx, q)
 }
 

@@ -7,6 +7,8 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/exec"
 	"github.com/supnode/supnode/node/internal/traffic/ports"
 	"github.com/supnode/supnode/node/internal/traffic/proxy"
 	sup "github.com/supnode/supnode/supervisor"
@@ -41,6 +43,7 @@ func parsePrefixes(field string, texts []string) (list []netip.Prefix, wrong []*
 func (n *Node) openPorts(h *inplace.Handover) error {
 	// Only a node that can restart in place owns its process, and may start its binary again as the proxy.
 	n.proxy = proxy.NewManager(n.cfg.Name, n.process == nil || !inplace.Supported, n.log.Named("proxy"))
+	n.proxy.AppendLog = func(of sup.Name, lines []byte) error { return guardian.AppendLog(n.logs, exec.AccessLogKey(of), lines) }
 	allowed, _ := n.cfg.Publish.prefixes() // validated
 	routes, _ := n.cfg.Routes.parse()
 	if h != nil {

@@ -8,11 +8,13 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/supnode/supnode/node/internal/traffic/certs"
 	"github.com/supnode/supnode/node/internal/traffic/ports"
+	"github.com/supnode/supnode/node/internal/traffic/proxy"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -24,6 +26,14 @@ type RoutesConfig struct {
 	// TrustedProxies lists the IP addresses and CIDR prefixes of clients whose X-Forwarded-* headers are kept.
 	TrustedProxies []string
 	ACME           ACMEConfig
+
+	// ProxyProtocol lists the IP addresses and CIDR prefixes of load balancers, whose connections must begin
+	// with a header of the PROXY protocol.
+	ProxyProtocol []string
+	// PublicHTTPSPort is the port at which clients reach HTTPS, if a balancer translates it.
+	PublicHTTPSPort int
+	// AccessLog is "paths" (the default), "queries" to log query strings too, or "off".
+	AccessLog string
 }
 
 // ACMEConfig configures how the leader obtains certificates. Every server needs the same.
@@ -40,7 +50,7 @@ type ACMEConfig struct {
 func (c RoutesConfig) parse() (config ports.RouteConfig, wrong []*FieldError) {
 	config.HTTP, config.HTTPS = cmp.Or(c.HTTP, "127.0.0.1:80"), cmp.Or(c.HTTPS, "127.0.0.1:443")
 	config.ACME = ports.ACMEConfig{Directory: c.ACME.Directory, Email: c.ACME.Email, Roots: c.ACME.roots}
-	config.Trusted, wrong = parsePrefixes("routes.trusted_proxies", c.TrustedProxies)
+	config.Settings, wrong = c.settings()
 	for _, f := range [][2]string{{"routes.http", config.HTTP}, {"routes.https", config.HTTPS}} {
 		if _, _, err := net.SplitHostPort(f[1]); err != nil || sup.ListenAddr(strings.TrimPrefix(f[1], ":")).Port() == 0 {
 			wrong = append(wrong, &FieldError{f[0], fmt.Sprintf(`%q is not IP:PORT or :PORT, such as ":443"`, f[1])})
@@ -58,6 +68,20 @@ func (c RoutesConfig) parse() (config ports.RouteConfig, wrong []*FieldError) {
 		wrong = append(wrong, &FieldError{"routes.acme.ca", err.Error()})
 	}
 	return config, wrong
+}
+
+func (c RoutesConfig) settings() (proxy.RouteSettings, []*FieldError) {
+	trusted, wrong := parsePrefixes("routes.trusted_proxies", c.TrustedProxies)
+	balancers, more := parsePrefixes("routes.proxy_protocol", c.ProxyProtocol)
+	wrong = append(wrong, more...)
+	if c.PublicHTTPSPort < 0 || c.PublicHTTPSPort > 65535 {
+		wrong = append(wrong, &FieldError{"routes.public_https_port", fmt.Sprintf("%d is not between 1 and 65535", c.PublicHTTPSPort)})
+	}
+	if !slices.Contains([]string{"", "paths", "queries", "off"}, c.AccessLog) {
+		wrong = append(wrong, &FieldError{"routes.access_log", fmt.Sprintf("%q is not paths, queries or off", c.AccessLog)})
+	}
+	return proxy.RouteSettings{Trusted: trusted, Balancers: balancers, PublicPort: c.PublicHTTPSPort,
+		NoLog: c.AccessLog == "off", LogQueries: c.AccessLog == "queries"}, wrong
 }
 
 func (c ACMEConfig) roots() (*x509.CertPool, error) {

@@ -227,3 +227,17 @@ tests:
             exp_annotations:
               summary: "shop has the problem service_down"
               description: "`supnode status` gives the cause and the remedy."
+
+  - name: a failing route has an alert of its own
+    interval: 30s
+    input_series:
+      - {series: 'supnode_problems{job="c", instance="n1", kind="route_failing", severity="critical", supervisor="shop"}', values: 1x10}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: SupnodeProblem}
+      - eval_time: 1m
+        alertname: SupnodeRouteFailing
+        exp_alerts:
+          - exp_labels: {severity: critical, job: c, supervisor: shop}
+            exp_annotations:
+              summary: "Most requests for a route of shop fail"
+              description: "`supnode status` gives the cause, and `supnode logs shop --access` the requests."

@@ -37,6 +37,14 @@ groups:
           summary: "Connections to {{ $labels.listen }} on {{ $labels.instance }} reach no replica"
           description: "The node's log gives the reason. Check that a replica runs and listens on its port."
 
+      - alert: SupnodeRouteFailing
+        expr: max by (job, supervisor) (supnode_problems{kind="route_failing"}) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Most requests for a route of {{ $labels.supervisor }} fail"
+          description: "`supnode status` gives the cause, and `supnode logs {{ $labels.supervisor }} --access` the requests."
+
       - alert: SupnodeNodeLost
         expr: max by (job) (supnode_nodes{status="down"} and on (job, instance) supnode_leader == 1) > 0
         for: 2m
@@ -85,9 +93,9 @@ groups:
           summary: "{{ $value }} child(ren) of {{ $labels.supervisor }} are not ready"
           description: "Fewer children than desired have been ready for 15 minutes. See `supnode ps {{ $labels.supervisor }}`."
 
-      # These two cover every kind of problem that `supnode status` lists.
+      # These two cover every kind of problem that `supnode status` lists, unless it has an alert of its own.
       - alert: SupnodeProblem
-        expr: supnode_problems{severity="critical"} > 0
+        expr: supnode_problems{severity="critical", kind!~"no_leader|route_failing"} > 0
         for: 30s
         labels: {severity: critical}
         annotations: &problem
@@ -95,7 +103,7 @@ groups:
           description: "`supnode status` gives the cause and the remedy."
 
       - alert: SupnodeProblem
-        expr: supnode_problems{severity="warning", kind!="certificate"} > 0  # see SupnodeCertificateExpires
+        expr: supnode_problems{severity="warning", kind!~"certificate|node_down|crash_loop"} > 0
         for: 3m
         labels: {severity: warning}
         annotations: *problem

@@ -20,6 +20,7 @@ type LogQuery struct {
 	Timestamps        bool   // prefix each line with its time
 	Run               uint64 // only this run of a scheduled child
 	AllNodes          bool   // merge the logs of all nodes
+	Access            bool   // the access log of Supervisor, or of all routes
 }
 
 // LogRecord is a chunk of output, a note for the reader or a keepalive.
@@ -43,13 +44,18 @@ func (c *Client) Logs(ctx context.Context, q *LogQuery, take func(LogRecord) err
 
 func (q *LogQuery) request() Request {
 	query := url.Values{"lines": {strconv.Itoa(q.Lines)}, "follow": {strconv.FormatBool(q.Follow)}}
-	if q.Timestamps {
+	path := []string{"v1", "supervisors", q.Supervisor, "children", q.Child, "logs"}
+	if q.Access {
+		path = []string{"v1", "access-log"}
+		query.Set("supervisor", q.Supervisor)
+	}
+	if q.Timestamps && !q.Access {
 		query.Set("timestamps", "true")
 	}
 	if q.Run != 0 {
 		query.Set("run", strconv.FormatUint(q.Run, 10))
 	}
-	if q.AllNodes {
+	if q.AllNodes && !q.Access {
 		query.Set("all_nodes", "true")
 	}
 	for name, value := range map[string]string{"node": q.Node, "after": q.After} {
@@ -57,7 +63,7 @@ func (q *LogQuery) request() Request {
 			query.Set(name, value)
 		}
 	}
-	return Request{Method: http.MethodGet, Path: []string{"v1", "supervisors", q.Supervisor, "children", q.Child, "logs"}, Query: query}
+	return Request{Method: http.MethodGet, Path: path, Query: query}
 }
 
 // read decodes records and advances q.After.

@@ -22,6 +22,10 @@ type Query struct {
 	Times      bool         // prefix each line with its timestamp
 	Run        uint64       // read only this run of a scheduled child, on the nodes of its attempts
 	AllNodes   bool         // merge the logs of all nodes by time, unless Node, Run or After is set
+
+	// Access selects the access log of the routes in the top-level Supervisor, or of all requests if that is
+	// empty. Only Node, Lines, After and Follow apply to it.
+	Access bool
 }
 
 // Piece is output, a note about the child, or a keepalive.

@@ -63,7 +63,8 @@ func TestBundlesPortsAndReservationsAreShown(t *testing.T) {
 			if (String(url).includes("v1/children")) return new Response((await response.text()).replaceAll('"bundle":"', '"image":"example.com/web:2@'));
 			if (String(url).includes("v1/problems")) return Response.json({problems: [{node: "n2", supervisor: "shop", kind: "port", severity: "critical", detail: "cannot listen: address already in use"}]});
 			if (!String(url).includes("v1/ports")) return response;
-			const routes = [{url: "https://shop.test", supervisor: "shop", child: "web", problems: ["there is no certificate yet"]}];
+			const routes = [{url: "https://shop.test", supervisor: "shop", child: "web", problems: ["there is no certificate yet"],
+				requests: 20, failed: 12, latency: "12.5ms", failure: "12 of the last 20 requests failed"}];
 			return Response.json({routes, ports: (await response.json()).ports.map((p) => ({...p, problems}))});
 		};
 	} undefined`))
@@ -71,6 +72,7 @@ func TestBundlesPortsAndReservationsAreShown(t *testing.T) {
 	b.sees("h1", "Node n2: port")
 	b.sees(".problem .why", "address already in use")
 	b.sees("[aria-label=Routes] tr", "https://shop.test shop/web")
+	b.sees("[aria-label=Routes] tr", "20 requests, 12 failed, 13 ms on average")
 	b.visit("child/shop/web.1")
 	b.sees(".facts", "Image example.com/web:2@"+digest[:19]+" ")
 }

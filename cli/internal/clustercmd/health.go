@@ -54,22 +54,22 @@ func absentNodes(nodes []supervisor.NodeInfo) string {
 
 // describeWorkloads summarizes all supervisors and names the unhealthy ones. It reads through the
 // leader, because a node without quorum still lists children as running after they have stopped.
-func (c *command) describeWorkloads(ctx context.Context, hasLeader bool) string {
+func (c *command) describeWorkloads(ctx context.Context, hasLeader bool) (text string, known bool) {
 	if !hasLeader {
-		return "unknown: without a leader, children stop when their node's lease expires (except with on_disconnect: keep)"
+		return "unknown: without a leader, children stop when their node's lease expires (except with on_disconnect: keep)", false
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(workloadTimeout, c.Timeout))
 	defer cancel()
 	sups, err := session.Fetch(ctx, c.Session, (*api.Client).Supervisors)
 	if err != nil {
-		return "unknown: " + err.Error()
+		return "unknown: " + err.Error(), false
 	}
 	var ready, desired, stopped int
 	var unhealthy []string
 	for _, s := range sups {
 		h := s.Health
 		if h == nil {
-			return "unknown: the cluster runs an older version; see supnode ps"
+			return "unknown: the cluster runs an older version; see supnode ps", true
 		}
 		if _, nested := s.Name.Parent(); nested {
 			continue
@@ -85,7 +85,7 @@ func (c *command) describeWorkloads(ctx context.Context, hasLeader bool) string 
 		unhealthy = append(unhealthy[:maxUnhealthy], fmt.Sprintf("\nand %d more; see supnode sup list", more))
 	}
 	return fmt.Sprintf("%d/%d children ready", ready, desired) +
-		describe.When(stopped > 0, fmt.Sprintf(", %d stopped", stopped)) + strings.Join(unhealthy, "")
+		describe.When(stopped > 0, fmt.Sprintf(", %d stopped", stopped)) + strings.Join(unhealthy, ""), true
 }
 
 // describeJobs names the scheduled jobs that need attention, for supnode status.

@@ -61,13 +61,15 @@ func (c *command) printStatus(ctx context.Context, ans httpclient.Answer) error 
 			servers = append(servers, line)
 		}
 	}
+	problems := c.describeProblems(ctx, s)
+	workloads, known := c.describeWorkloads(ctx, s.Leader != "")
 	rows := [][2]string{
-		{"problems", c.describeProblems(ctx, s)},
+		{"problems", problems},
 		{"clocks", s.Clocks},
 		{"recovery", s.Hold},
-		{"workloads", c.describeWorkloads(ctx, s.Leader != "")},
+		{"workloads", workloads},
 		{"jobs", c.describeJobs(ctx, s.Leader != "")},
-		{"ports", c.describePorts(ctx)},
+		{"ports", c.describePorts(ctx, known)},
 		{"nodes", c.describeNodes(ctx, s.Leader != "")},
 		{"node", fmt.Sprintf("%s (%s)", s.Node, s.Role)},
 		{"leader", leader},
@@ -100,8 +102,9 @@ func (c *command) describeProblems(ctx context.Context, s node.Status) string {
 	return strings.Join(lines, "\n")
 }
 
-// describePorts returns a line for each route and published port.
-func (c *command) describePorts(ctx context.Context) string {
+// describePorts returns a line for each route and published port. The node's count of ready replicas
+// is outdated unless a leader is known to answer.
+func (c *command) describePorts(ctx context.Context, known bool) string {
 	var list struct {
 		Ports  []supervisor.PortInfo
 		Routes []supervisor.RouteInfo
@@ -110,17 +113,27 @@ func (c *command) describePorts(ctx context.Context) string {
 	if err != nil || cluster.Get(ctx, &list, nil, "v1", "ports") != nil {
 		return "" // an older node has no such route
 	}
-	lines := describeRoutes(list.Routes)
+	lines := describeRoutes(list.Routes, known)
 	for _, p := range list.Ports {
-		lines = append(lines, fmt.Sprintf("%s to %s/%s, %d ready", p.Listen, p.Supervisor, p.Child, p.Ready))
+		lines = append(lines, fmt.Sprintf("%s to %s/%s, %s", p.Listen, p.Supervisor, p.Child, describeReady(p.Ready, known)))
 	}
 	return strings.Join(lines, "\n")
 }
 
+func describeReady(n int, known bool) string {
+	if !known {
+		return "readiness unknown"
+	}
+	return fmt.Sprint(n, " ready")
+}
+
 // describeRoutes returns a line for each route.
-func describeRoutes(routes []supervisor.RouteInfo) (lines []string) {
+func describeRoutes(routes []supervisor.RouteInfo, known bool) (lines []string) {
 	for _, r := range routes {
-		line := fmt.Sprintf("%s to %s/%s, %d ready", r.URL, r.Supervisor, r.Child, r.Ready)
+		line := fmt.Sprintf("%s to %s/%s, %s", r.URL, r.Supervisor, r.Child, describeReady(r.Ready, known))
+		if r.Failed > 0 {
+			line += fmt.Sprintf(", %d of %d requests failed in the last minute", r.Failed, r.Requests)
+		}
 		if r.RedirectsTo != "" {
 			line = r.URL + " redirects to " + r.RedirectsTo
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -31,6 +32,8 @@ func (c *command) logs() *cobra.Command {
 			"-f, follow the log across restarts and moves until the child is removed; restarts, moves and\n" +
 			"gaps are reported on stderr. Requires the operator role, because logs may contain secrets.\n\n" +
 			"For a supervisor or a replica set, all its logs are printed, each line prefixed with its child.\n\n" +
+			"With --access, print the requests that the routes of SUP have answered on all nodes. Without\n" +
+			"SUP, print all requests, including those that matched no route.\n\n" +
 			"On a terminal, control characters are escaped unless --raw is given. Pipes and files receive\n" +
 			"the original bytes. With -o json, each record is one line.",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -79,9 +82,28 @@ func (c *command) logs() *cobra.Command {
 	cmd.Flags().Uint64Var(&q.Run, "run", 0, "only the output of this run of a scheduled job; see supnode schedules history")
 	cmd.Flags().BoolVar(&raw, "raw", false, "do not escape control characters, such as colors, on a terminal")
 	cmd.Flags().BoolVarP(&q.Timestamps, "timestamps", "t", false, "prefix each line with its time (UTC), if known")
+	cmd.Flags().BoolVar(&q.Access, "access", false, "print the access log of the supervisor's routes")
 	cmd.Flags().StringVar(&q.Node, "node", "", "read only the log on this node")
+	run := cmd.RunE
 	session.AcceptChildPath(cmd)
 	lookup.InferOnlyChild(c.Session, cmd)
+	checkChild, runChild := cmd.Args, cmd.RunE
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case !q.Access:
+			return checkChild(cmd, args)
+		case len(args) > 1 || len(args) == 1 && strings.Contains(args[0], "/"):
+			return session.Usagef("--access takes only a top-level supervisor, whose routes share one log; each line names its replica")
+		}
+		return session.TakesOptional("SUP")(cmd, args)
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !q.Access {
+			return runChild(cmd, args)
+		}
+		q.Timestamps = true // every line has its time
+		return run(cmd, append(args, "", ""))
+	}
 	c.AddClientFlags(cmd)
 	return cmd
 }

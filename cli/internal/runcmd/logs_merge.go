@@ -29,6 +29,9 @@ const (
 // printLogs prints the log of a command, or the logs of a replica set or tree. An empty q.Child
 // selects the whole supervisor.
 func (c *command) printLogs(ctx context.Context, cl *httpclient.Client, q httpclient.LogQuery) error {
+	if q.Access {
+		return c.printLog(ctx, cl, q, c.printRecord)
+	}
 	if q.Child != "" {
 		var ch supervisor.ChildInfo
 		err := cl.Get(ctx, &ch, url.Values{"consistency": {"stale"}}, session.ChildPath(q.Supervisor, q.Child)...)

@@ -106,8 +106,8 @@ function scheduleProblem(s) {
 /** Returns all problems, errors first, as {key, level, title, detail, href, node, since, times}. */
 export const problems = memo(() => {
   if (isUnreachable()) return [];
-  if (isLeaderless()) return [noLeader()];
-  return [...nodeProblems(), ...reportedProblems(), ...serverProblems(), ...supervisorProblems(), ...childProblems()]
+  if (isLeaderless()) return [noLeader(), ...reportedProblems((p) => p.kind !== "unreachable" && !outageKinds.includes(p.kind))];
+  return [...nodeProblems(), ...reportedProblems(needsOwnEntry), ...serverProblems(), ...supervisorProblems(), ...childProblems()]
     .sort((a, b) => (b.level === "error") - (a.level === "error"));
 });
 
@@ -134,8 +134,23 @@ function* nodeProblems() {
   }
 }
 
-/** Returns the problems that the cluster reports, except for nodes that have gone down since, and outages, which childProblems details. */
-const reportedProblems = () => store.problems.filter((p) => p.kind !== "service_down" && !["down", "left"].includes(store.nodes.get(p.node)?.status)).map((p, i) => ({
+// The dashboard finds these kinds by itself, sooner and in more detail.
+const derivedKinds = ["no_leader", "node_down"];
+const outageKinds = ["service_down", "crash_loop"];
+
+/** Reports whether a reported problem still applies and no entry of a child or supervisor describes it. */
+function needsOwnEntry({ kind, supervisor }) {
+  if (!outageKinds.includes(kind)) return true;
+  const s = store.supervisors.get(supervisor);
+  const children = workers().filter((c) => inTree(c.supervisor, supervisor));
+  if (!s || hasFailed(s) || children.some(problemOf)) return false;
+  if (kind === "service_down") return countsOf(s).ready < countsOf(s).desired;
+  return children.some((c) => c.status === "running" && c.last_exit && !c.last_exit.before_change && isCrash(c, c.last_exit));
+}
+
+/** Returns the problems that supnode status lists, except for those of nodes that have gone down since. */
+const reportedProblems = (keep) => store.problems.filter((p) => !derivedKinds.includes(p.kind) && keep(p)
+  && !["down", "left"].includes(store.nodes.get(p.node)?.status)).map((p, i) => ({
   key: `reported ${i}`, level: p.severity === "critical" ? "error" : "warn",
   title: `${p.node ? `Node ${p.node}` : p.supervisor}: ${humanize(p.kind)}`, detail: capitalize(p.detail),
   href: p.supervisor ? link.supervisor(p.supervisor) : link.node(p.node),

@@ -2,7 +2,7 @@
 
 import { badge, childLink, section } from "./components.js";
 import { h } from "./dom.js";
-import { count } from "./format.js";
+import { count, number, parseDuration } from "./format.js";
 import { isStale } from "./health.js";
 import { link } from "./routes.js";
 import { childrenOf, store } from "./store.js";
@@ -37,11 +37,15 @@ const columns = [
 export const portSection = (ports) => ports.length > 0
   && section("Published ports", "", table("Published ports", columns, ports, (p) => p.listen));
 
+const traffic = ({ requests = 0, failed, latency }) => [count(requests, "request"), failed && `${number(failed)} failed`,
+  latency && `${number(Math.ceil(parseDuration(latency)))} ms on average`].filter(Boolean).join(", ");
+
 const routeColumns = [
   { title: "URL", cell: (r) => h("a", { href: r.url, rel: "noreferrer", class: "name" }, r.url) },
   { title: "Target", cell: target },
-  { title: "Ready", cell: (r) => badge(readiness(r)) },
-  { title: "Problems", cell: (r) => r.problems?.join("; ") ?? "" },
+  { title: "Ready", cell: (r) => badge(r.failure ? { level: "error", label: "failing" } : readiness(r)) },
+  { title: "Last minute", cell: traffic },
+  { title: "Problems", cell: (r) => [r.failure ?? [], r.problems ?? []].flat().join("; ") },
 ];
 
 export const routeSection = (routes) => routes.length > 0 && section("Routes", "", table("Routes", routeColumns, routes, (r) => r.url));

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/supnode/supnode/internal/mux"
 )
 
 const (
@@ -31,6 +33,7 @@ const (
 var (
 	errUnavailable = errors.New("no replica is available")
 	errClosed      = errors.New("the replica closed the connection without a response")
+	errTimeout     = errors.New("the replica did not answer within the route's response_timeout")
 )
 
 // pool holds the connections to one replica.
@@ -39,15 +42,19 @@ type pool struct {
 	created time.Time
 }
 
-func (p *Proxy) pool(id any) *pool {
+func newTransport(responseTimeout time.Duration) *http.Transport {
+	return &http.Transport{DialContext: dial, Proxy: refuseRepeat, ExpectContinueTimeout: answerWait, ResponseHeaderTimeout: responseTimeout,
+		DisableCompression: true, IdleConnTimeout: idleReuse, MaxIdleConnsPerHost: maxIdle, MaxResponseHeaderBytes: 1 << 20}
+}
+
+func (p *Proxy) pool(id any, responseTimeout time.Duration) *pool {
 	p.mu.Lock()
 	old := p.pools[id]
-	if old != nil && time.Since(old.created) < maxReuse {
+	if old != nil && time.Since(old.created) < maxReuse && old.ResponseHeaderTimeout == responseTimeout {
 		p.mu.Unlock()
 		return old
 	}
-	next := &pool{created: time.Now(), Transport: &http.Transport{DialContext: dial, Proxy: refuseRepeat, ExpectContinueTimeout: answerWait,
-		DisableCompression: true, IdleConnTimeout: idleReuse, MaxIdleConnsPerHost: maxIdle, MaxResponseHeaderBytes: 1 << 20}}
+	next := &pool{created: time.Now(), Transport: newTransport(responseTimeout)}
 	p.pools[id] = next
 	p.mu.Unlock()
 	if old != nil {
@@ -56,28 +63,38 @@ func (p *Proxy) pool(id any) *pool {
 	return next
 }
 
-// Retain closes the connections to all other replicas as soon as they are idle, because a stop signal
-// waits for them.
+// Retain ends the streams of all other replicas, and closes their connections as soon as they are idle,
+// because a stop signal waits for them.
 func (p *Proxy) Retain(keep func(id any) bool) {
-	var dropped []*pool
+	var closers []func()
 	p.mu.Lock()
+	p.keep = keep
 	for id, pool := range p.pools {
 		if !keep(id) {
-			dropped = append(dropped, pool)
+			closers = append(closers, pool.CloseIdleConnections)
 			delete(p.pools, id)
 		}
 	}
+	for stream := range p.streams {
+		if !keep(stream.replica) {
+			closers = append(closers, stream.end)
+			delete(p.streams, stream)
+		}
+	}
 	p.mu.Unlock()
-	for _, pool := range dropped {
-		pool.CloseIdleConnections()
+	for _, end := range closers {
+		end()
 	}
 }
 
 // attempt is one call of Transport.RoundTrip.
 type attempt struct {
 	replica        Replica
-	deadline       time.Time // of the dial
+	deadline       time.Time     // of the dial
+	timeout        time.Duration // of the response
+	repeated       bool
 	begun          bool
+	conn           net.Conn
 	sent, answered atomic.Bool
 }
 
@@ -141,50 +158,73 @@ func refuseRepeat(r *http.Request) (*url.URL, error) {
 
 func (p *Proxy) send(r *http.Request, a *attempt) (*http.Response, error) {
 	r = r.WithContext(httptrace.WithClientTrace(context.WithValue(r.Context(), attemptKey{}, a), &httptrace.ClientTrace{
+		GotConn:              func(info httptrace.GotConnInfo) { a.conn = info.Conn },
 		WroteHeaders:         func() { a.sent.Store(true) },
 		GotFirstResponseByte: func() { a.answered.Store(true) },
 	}))
 	if r.Body != nil {
 		r.Body = io.NopCloser(r.Body) // a failed dial would close it
 	}
-	return p.pool(a.replica.ID).RoundTrip(r)
+	if a.repeated { // the other idle connections may be closed too
+		single := newTransport(a.timeout)
+		single.DisableKeepAlives = true
+		return single.RoundTrip(r)
+	}
+	return p.pool(a.replica.ID, a.timeout).RoundTrip(r)
 }
 
-// balancer sends requests to the replicas of a route.
+// balancer sends the request of an exchange to the replicas of its route.
 type balancer struct {
 	*Proxy
-	route string
+	x *exchange
 }
+
+func (b balancer) route() Route { return b.cluster.Table().Routes[b.x.Route] }
 
 // RoundTrip repeats a request that was sent only once, and only if that is safe.
 func (b balancer) RoundTrip(r *http.Request) (res *http.Response, err error) {
 	b.waiting.Add(1)
 	defer b.waiting.Add(-1)
-	ctx, cancel := context.WithTimeout(r.Context(), replicaWait)
-	defer cancel()
-	deadline, _ := ctx.Deadline()
-	repeatable := r.Body == nil && (r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions)
-	failure := b.cluster.Try(ctx, b.route, func(replica Replica) error {
-		a := &attempt{replica: replica, deadline: deadline}
+	safe := r.Body == nil && (r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions)
+	var deadline time.Time
+	var repeated bool
+	try := func(replica Replica) error {
+		a := &attempt{replica: replica, deadline: deadline, timeout: b.route().ResponseTimeout, repeated: repeated}
+		b.x.Replica = replica.Name
 		if res, err = b.send(r, a); err == nil {
+			b.follow(res, a)
 			return nil
 		}
 		if unconnected, ok := errors.AsType[dialError](err); ok {
 			return unconnected.error
 		}
 		switch {
-		case ctx.Err() != nil || a.answered.Load():
+		case a.timeout > 0 && errors.Is(err, context.DeadlineExceeded):
+			err = errTimeout
+			return nil
+		case r.Context().Err() != nil || time.Now().After(deadline) || a.answered.Load():
 			return nil
 		case !a.sent.Load() && errors.Is(err, errClosed):
-			return err
-		case repeatable:
-			repeatable = false
-			return err
+		case safe:
+			safe = false
+		default:
+			return nil
 		}
-		return nil
-	})
-	if failure != nil {
-		return nil, fmt.Errorf("%w: %w", errUnavailable, failure)
+		repeated = true
+		return errClosed
 	}
-	return res, err
+	for {
+		// The successor of a draining replica starts only after it, so the wait continues until then.
+		draining := b.route().Draining
+		ctx, cancel := context.WithTimeout(r.Context(), replicaWait)
+		deadline, _ = ctx.Deadline()
+		failure := b.cluster.Try(ctx, b.x.Route, try)
+		cancel()
+		if failure == nil {
+			return res, err
+		}
+		if r.Context().Err() != nil || !draining && !b.route().Draining || time.Since(b.x.began) > mux.RequestDrain+replicaWait {
+			return nil, fmt.Errorf("%w: %w", errUnavailable, failure)
+		}
+	}
 }

@@ -3,9 +3,9 @@
 package httpproxy
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -20,14 +20,34 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // Table lists the hosts that a node serves. It is immutable.
 type Table struct {
 	Hosts      map[string]*Host
-	Thumbprint string         // of the ACME account
-	HTTPSPort  int            // for redirects
-	Trusted    []netip.Prefix // clients whose X-Forwarded-* headers are kept
+	Thumbprint string // of the ACME account
+	Routes     map[string]Route
+	// The ports on which the node listens, and the one at which clients reach HTTPS, if that is configured.
+	HTTPPort, HTTPSPort, PublicPort int
+	Trusted                         []netip.Prefix // clients whose X-Forwarded-* headers are kept
+	Balancers                       []netip.Prefix // clients that begin with a header of the PROXY protocol
+}
+
+// Route is what a Proxy needs to know about a route, besides its replicas.
+type Route struct {
+	ResponseTimeout time.Duration // 0 is no limit
+	Draining        bool          // a replica is finishing its requests before it stops
+}
+
+// publicPort returns the port at which a client of HTTP reaches HTTPS. If the client used port 80 and the
+// node listens on another, a balancer translates the ports, presumably both.
+func (t *Table) publicPort(r *http.Request) int {
+	_, port, _ := net.SplitHostPort(r.Host)
+	if cmp.Or(port, "80") == "80" && t.HTTPPort != 80 {
+		return cmp.Or(t.PublicPort, 443)
+	}
+	return cmp.Or(t.PublicPort, t.HTTPSPort)
 }
 
 // Host is a host name with routes.
@@ -64,8 +84,10 @@ func (h *Host) match(requested string) (best string) {
 // Cluster connects a Proxy to the routes. A route is named by its host and path.
 type Cluster interface {
 	Table() *Table
-	// Begin admits a request, or returns nil if there is no room. end receives its failure, if any.
-	Begin(route string) (end func(error))
+	// Begin admits a request, or returns nil if there is no room.
+	Begin(route string) (end func())
+	// Record receives the outcome of every request. It must not block or keep the outcome.
+	Record(*Outcome)
 	// Try offers replicas in turn until attempt returns nil or ctx is done.
 	Try(ctx context.Context, route string, attempt func(Replica) error) error
 }
@@ -73,6 +95,7 @@ type Cluster interface {
 // Replica is an incarnation of a command.
 type Replica struct {
 	ID   any // comparable
+	Name string
 	Dial func(context.Context) (net.Conn, error)
 }
 
@@ -81,12 +104,18 @@ type Proxy struct {
 	cluster Cluster
 	waiting atomic.Int64 // requests without a response from a replica
 
-	mu    sync.Mutex
-	pools map[any]*pool // by Replica.ID
+	idle idleClients
+
+	mu      sync.Mutex
+	pools   map[any]*pool // by Replica.ID
+	streams map[*response]bool
+	keep    func(id any) bool // from the last call of Retain
 }
 
 // New returns a Proxy.
-func New(c Cluster) *Proxy { return &Proxy{cluster: c, pools: map[any]*pool{}} }
+func New(c Cluster) *Proxy {
+	return &Proxy{cluster: c, pools: map[any]*pool{}, streams: map[*response]bool{}, keep: func(any) bool { return true }}
+}
 
 // quiet discards the messages of net/http, most of which any client can provoke.
 var quiet = log.New(io.Discard, "", 0)
@@ -114,11 +143,13 @@ func (p *Proxy) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error
 	return nil, nil // the client gets the alert unrecognized_name
 }
 
-func (p *Proxy) serveHTTP(w http.ResponseWriter, r *http.Request) {
+func (p *Proxy) serveHTTP(w *exchange, r *http.Request) {
 	t, name := p.cluster.Table(), canonicalHost(r.Host)
+	client, trusted := t.clientOf(r)
+	w.Client = client
 	key, host := t.find(name)
 	if host == nil || r.TLS != nil && !host.TLS {
-		http.Error(w, "no route has this host name", http.StatusNotFound)
+		w.refuse(http.StatusNotFound, "no route has this host name")
 		return
 	}
 	if token := challengePath.FindStringSubmatch(r.URL.Path); token != nil && len(token[1]) <= maxToken && host.ACME && t.Thumbprint != "" {
@@ -126,23 +157,25 @@ func (p *Proxy) serveHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, token[1], ".", t.Thumbprint)
 		return
 	}
-	client, _ := netip.ParseAddrPort(r.RemoteAddr)
-	trusted := slices.ContainsFunc(t.Trusted, func(p netip.Prefix) bool { return p.Contains(client.Addr().Unmap()) })
 	secure := r.TLS != nil || trusted && r.Header.Get("X-Forwarded-Proto") == "https"
-	switch prefix := host.match(r.URL.Path); {
+	prefix := host.match(r.URL.Path)
+	if prefix != "" {
+		w.Route = key + prefix
+	}
+	switch {
 	case prefix == "" || r.Method == http.MethodConnect || r.URL.Opaque != "":
-		http.Error(w, "no route has this path", http.StatusNotFound)
+		w.refuse(http.StatusNotFound, "no route has this path")
 	case (prefix != "/" || len(host.Paths) > 1) && parentSegment.MatchString(r.URL.Path):
-		http.Error(w, "the path has a .. segment", http.StatusBadRequest)
+		w.refuse(http.StatusBadRequest, "the path has a .. segment")
 	case host.Redirects[prefix] != "" && (secure || !host.TLS):
 		redirectToHost(w, r, host.Redirects[prefix], secure)
 	case secure || !host.TLS:
-		p.forward(w, r, key+prefix, trusted)
+		p.forward(w, r, trusted)
 	case host.Certificate() == nil:
-		http.Error(w, "this host has no certificate yet", http.StatusServiceUnavailable)
+		w.refuse(http.StatusServiceUnavailable, "this host has no certificate yet")
 	default:
-		if t.HTTPSPort != 443 {
-			name += ":" + strconv.Itoa(t.HTTPSPort)
+		if port := t.publicPort(r); port != 443 {
+			name += ":" + strconv.Itoa(port)
 		}
 		http.Redirect(w, r, "https://"+name+"/"+strings.TrimPrefix(r.URL.RequestURI(), "/"), http.StatusPermanentRedirect)
 	}
@@ -162,28 +195,39 @@ func redirectToHost(w http.ResponseWriter, r *http.Request, host string, secure 
 	http.Redirect(w, r, scheme+host+"/"+strings.TrimPrefix(r.URL.RequestURI(), "/"), http.StatusPermanentRedirect)
 }
 
-func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, route string, trusted bool) {
-	end := p.cluster.Begin(route)
+func (p *Proxy) forward(x *exchange, r *http.Request, trusted bool) {
+	end := p.cluster.Begin(x.Route)
 	if end == nil {
-		http.Error(w, "too many requests are in progress", http.StatusServiceUnavailable)
+		x.refuse(http.StatusServiceUnavailable, "too many requests are in progress")
 		return
 	}
-	var failure error
-	defer func() { end(failure) }()
+	defer end()
 	(&httputil.ReverseProxy{
 		Rewrite:   func(pr *httputil.ProxyRequest) { rewrite(pr, trusted) },
-		Transport: balancer{p, route}, BufferPool: buffers{}, ErrorLog: quiet,
-		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
-			if r.Context().Err() == nil {
-				failure = err
-			}
-			if errors.Is(err, errUnavailable) { // the cause would show the cluster to the public
-				http.Error(w, errUnavailable.Error(), http.StatusServiceUnavailable)
-			} else {
-				http.Error(w, "the application did not answer", http.StatusBadGateway)
-			}
-		},
-	}).ServeHTTP(w, r)
+		Transport: balancer{p, x}, BufferPool: buffers{}, ErrorLog: quiet,
+		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) { x.fail(err) },
+	}).ServeHTTP(x, r)
+}
+
+func contains(prefixes []netip.Prefix, addr netip.Addr) bool {
+	return slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return p.Contains(addr.Unmap()) })
+}
+
+// clientOf returns the nearest sender of a request that is not a trusted proxy, and whether the peer is one.
+func (t *Table) clientOf(r *http.Request) (client netip.Addr, trusted bool) {
+	peer, _ := netip.ParseAddrPort(r.RemoteAddr)
+	client = peer.Addr()
+	if !contains(t.Trusted, client) {
+		return client, false
+	}
+	for _, hop := range slices.Backward(strings.Split(strings.Join(r.Header["X-Forwarded-For"], ","), ",")) {
+		addr, err := netip.ParseAddr(strings.TrimSpace(hop))
+		if err != nil || !contains(t.Trusted, client) {
+			break
+		}
+		client = addr.WithZone("") // a zone can be any text
+	}
+	return client, true
 }
 
 // rewrite keeps the request as it is, apart from the headers that describe the client.

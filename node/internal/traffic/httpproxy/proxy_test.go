@@ -31,24 +31,42 @@ type rig struct {
 	stop        context.CancelFunc
 	settled     sync.WaitGroup
 	client      *http.Client
+	proxy       *Proxy
+	outcomes    chan Outcome
+	room        atomic.Int64 // for more clients
 }
 
-func (r *rig) Table() *Table            { return &r.table }
-func (r *rig) Begin(string) func(error) { return func(error) {} }
+func (r *rig) Table() *Table       { return &r.table }
+func (r *rig) Begin(string) func() { return func() {} }
+
+func (r *rig) Record(o *Outcome) {
+	select {
+	case r.outcomes <- *o:
+	default:
+	}
+}
+
+func (r *rig) admit() func() {
+	if r.room.Add(-1) < 0 {
+		r.room.Add(1)
+		return nil
+	}
+	return func() { r.room.Add(1) }
+}
 
 func (r *rig) Try(_ context.Context, _ string, attempt func(Replica) error) (err error) {
 	for _, addr := range r.replicas {
 		dial := func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "tcp", addr) }
-		if err = attempt(Replica{ID: addr, Dial: dial}); err == nil {
+		if err = attempt(Replica{ID: addr, Name: "web", Dial: dial}); err == nil {
 			break
 		}
 	}
 	return err
 }
 
-func start(t *testing.T, replicas int, app http.HandlerFunc, trusted ...netip.Prefix) *rig {
+func start(t *testing.T, replicas int, app http.HandlerFunc, configure ...func(*Table)) *rig {
 	bundle, _ := certs.SelfSign("shop.test")
-	r := &rig{t: t, replicas: []string{machine.Addr()}, table: Table{Thumbprint: "thumb", HTTPSPort: 8443, Trusted: trusted, Hosts: map[string]*Host{
+	r := &rig{t: t, replicas: []string{machine.Addr()}, table: Table{Thumbprint: "thumb", HTTPPort: 80, HTTPSPort: 8443, Hosts: map[string]*Host{
 		"plain.test": {Paths: []string{"/"}, Certificate: certs.Lazy(nil)},
 		"shop.test":  {Paths: []string{"/api"}, TLS: true, Certificate: certs.Lazy(bundle)},
 		"new.test":   {Paths: []string{"/"}, TLS: true, ACME: true, Certificate: certs.Lazy(nil)},
@@ -58,7 +76,12 @@ func start(t *testing.T, replicas int, app http.HandlerFunc, trusted ...netip.Pr
 		t.Cleanup(s.Close)
 		r.replicas = append(r.replicas, s.Listener.Addr().String())
 	}
+	for _, f := range configure {
+		f(&r.table)
+	}
 	p := New(r)
+	r.proxy, r.outcomes = p, make(chan Outcome, 100)
+	r.room.Store(1000)
 	var stop context.Context
 	stop, r.stop = context.WithCancel(t.Context())
 	var serving sync.WaitGroup
@@ -72,7 +95,7 @@ func start(t *testing.T, replicas int, app http.HandlerFunc, trusted ...netip.Pr
 		r.settled.Add(1)
 		serving.Go(func() {
 			p.Serve(t.Context(), stop, Listener{Socket: socket, TLS: addr == &r.https, Volume: new(mux.Volume), Settled: r.settled.Done,
-				Admit: func() func() { return func() {} }})
+				Admit: r.admit})
 		})
 	}
 	r.client = &http.Client{Timeout: await.Patience, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -118,6 +141,8 @@ func (r *rig) dial() (net.Conn, *bufio.Reader) {
 	return conn, bufio.NewReader(conn)
 }
 
+var loopback = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
+
 func echo(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	h := r.Header.Get
@@ -153,7 +178,7 @@ func TestAnswers(t *testing.T) {
 	r.expect(r.do("GET", "http://plain.test/.well-known/acme-challenge/token", ""), "200 plain.test/.well-known")
 	r.expect(r.do("GET", "http://plain.test/", "", "Cookie", strings.Repeat("x", 2*maxHeaderBytes)), "431")
 
-	r = start(t, 1, echo, netip.MustParsePrefix("127.0.0.0/8"))
+	r = start(t, 1, echo, func(t *Table) { t.Trusted = loopback })
 	r.expect(r.do("GET", "http://shop.test/api", "", forged...), "200 shop.test/api [] https 192.0.2.1, 127.0.0.1|12|")
 	r = start(t, 0, nil)
 	r.expect(r.do("GET", "http://plain.test/", ""), "503 no replica is available\n")

@@ -1,15 +1,17 @@
 package httpproxy
 
 import (
+	"container/list"
 	"context"
 	"crypto/tls"
 	"errors"
-	"io"
 	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	proxyproto "github.com/pires/go-proxyproto"
 
 	"github.com/supnode/supnode/internal/mux"
 	"github.com/supnode/supnode/internal/poll"
@@ -34,7 +36,8 @@ const (
 type Listener struct {
 	Socket mux.Socket
 	TLS    bool
-	// Admit counts a client until release is called. While it returns nil, clients wait.
+	// Admit counts a client until release is called. While it returns nil, idle clients are
+	// disconnected, and new ones wait.
 	Admit  func() (release func())
 	Volume *mux.Volume
 	// Settled is called once the socket is closed and its clients need no more connections to replicas.
@@ -44,18 +47,14 @@ type Listener struct {
 // Serve accepts clients until stop is done, and returns when the last has gone. When ctx is done, it
 // disconnects them.
 func (p *Proxy) Serve(ctx, stop context.Context, l Listener) {
-	clients := &acceptor{Listener: l.Socket, config: l, ctx: ctx, stop: stop}
+	clients := &acceptor{Listener: l.Socket, proxy: p, config: l, ctx: ctx, stop: stop}
 	server := &http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			x := &exchange{ResponseWriter: w, stop: stop}
-			// The server then reads the rest of the body and flushes the response, and resets the deadlines.
-			defer func() { x.end(time.Now().Add(stallTimeout)) }()
-			if r.ContentLength != 0 {
-				r = r.WithContext(r.Context())
-				r.Body = watchedBody{r.Body, x}
-			}
+			x, r := newExchange(stop, w, r)
+			defer p.finish(x) // also after the panic that aborts a response
 			p.serveHTTP(x, r)
 		}),
+		ConnState:      p.idle.track,
 		BaseContext:    func(net.Listener) context.Context { return ctx },
 		MaxHeaderBytes: maxHeaderBytes, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, ErrorLog: quiet,
 	}
@@ -85,6 +84,7 @@ func (p *Proxy) Serve(ctx, stop context.Context, l Listener) {
 // acceptor limits and counts the clients of a Listener.
 type acceptor struct {
 	net.Listener
+	proxy     *Proxy
 	config    Listener
 	ctx, stop context.Context
 	open      atomic.Int64
@@ -101,24 +101,35 @@ func (a *acceptor) Accept() (net.Conn, error) {
 	}
 	release := a.config.Admit()
 	for ; release == nil; release = a.config.Admit() {
-		if !poll.Sleep(a.stop, pollInterval) {
+		if !a.proxy.idle.closeOldest() && !poll.Sleep(a.stop, pollInterval) {
 			conn.Close()
 			return nil, net.ErrClosed
 		}
 	}
 	a.open.Add(1)
 	unwatch := context.AfterFunc(a.ctx, func() { conn.Close() })
-	return &client{conn, a.config.Volume, sync.OnceFunc(func() {
+	c := &client{Conn: conn, socket: conn.(*net.TCPConn), volume: a.config.Volume, release: sync.OnceFunc(func() {
 		unwatch()
 		release()
 		a.open.Add(-1)
-	})}, nil
+	})}
+	if peer, ok := conn.RemoteAddr().(*net.TCPAddr); ok && contains(a.proxy.cluster.Table().Balancers, peer.AddrPort().Addr()) {
+		// The connection's own goroutine reads the header. If that were optional, a client could forge
+		// it through a balancer that sends none.
+		c.Conn = proxyproto.NewConn(conn, proxyproto.WithPolicy(proxyproto.REQUIRE), proxyproto.SetReadHeaderTimeout(headerTimeout))
+	}
+	return c, nil
 }
 
 type client struct {
 	net.Conn
+	socket  *net.TCPConn
 	volume  *mux.Volume
 	release func()
+
+	// They belong to idleClients.
+	place     *list.Element
+	idleSince time.Time
 }
 
 func (c *client) Read(b []byte) (int, error) {
@@ -134,69 +145,9 @@ func (c *client) Write(b []byte) (int, error) {
 }
 
 // CloseWrite lets an error response arrive although the request was not read.
-func (c *client) CloseWrite() error { return c.Conn.(*net.TCPConn).CloseWrite() }
+func (c *client) CloseWrite() error { return c.socket.CloseWrite() }
 
 func (c *client) Close() error {
 	defer c.release()
 	return c.Conn.Close()
 }
-
-// exchange is the response to one request. It disconnects a client that stalls, which would otherwise
-// occupy a worker of the replica.
-type exchange struct {
-	http.ResponseWriter
-	stop  context.Context
-	ended sync.Once
-}
-
-// end sets the deadline for all further I/O of the request. Only its first call counts.
-func (x *exchange) end(deadline time.Time) {
-	x.ended.Do(func() {
-		c := http.NewResponseController(x.ResponseWriter)
-		_, _ = c.SetReadDeadline(deadline), c.SetWriteDeadline(deadline) // they fail if the connection is closed
-	})
-}
-
-func (x *exchange) watch() *time.Timer {
-	return time.AfterFunc(stallTimeout, func() { x.end(time.Unix(1, 0)) })
-}
-
-func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
-
-func (x *exchange) WriteHeader(status int) {
-	if status == http.StatusContinue {
-		return // the server sends its own when the body is first read
-	}
-	if status >= http.StatusOK {
-		if x.stop.Err() != nil {
-			x.Header().Set("Connection", "close") // HTTP/2 sends GOAWAY instead
-		}
-		if x.Header()["Content-Type"] == nil {
-			x.Header()["Content-Type"] = nil // or the server would guess one
-		}
-	}
-	x.ResponseWriter.WriteHeader(status)
-}
-
-func (x *exchange) Write(b []byte) (int, error) {
-	defer x.watch().Stop()
-	return x.ResponseWriter.Write(b)
-}
-
-func (x *exchange) FlushError() error {
-	defer x.watch().Stop()
-	return http.NewResponseController(x.ResponseWriter).Flush()
-}
-
-type watchedBody struct {
-	io.ReadCloser
-	x *exchange
-}
-
-func (b watchedBody) Read(p []byte) (int, error) {
-	defer b.x.watch().Stop()
-	return b.ReadCloser.Read(p)
-}
-
-// Close leaves the body to the server, because closing it waits for the client to send the rest.
-func (watchedBody) Close() error { return nil }

@@ -160,7 +160,7 @@ func (r *Router) setCertificates(t *table, all map[string]certificate, loaded bo
 	r.mu.Unlock()
 	if !same {
 		config := proxy.RouteConfig{Certificates: map[string][]byte{}, Thumbprint: all[fsm.ACMEAccount].Thumbprint,
-			HTTPSPort: portOf(r.config.HTTPS), Trusted: r.config.Trusted}
+			RouteSettings: r.config.Settings}
 		for host, c := range serving {
 			config.Certificates[host] = c.PEM
 		}

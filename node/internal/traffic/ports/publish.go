@@ -61,6 +61,7 @@ func (p *Publisher) Hooks() service.Hooks {
 		Problems: []service.ProblemKind{
 			service.LocalProblem("proxy_down", service.Critical, func() []string { down, _ := p.Proxy.Problems(time.Now()); return []string{down} }),
 			service.LocalProblem("proxy_failed", service.Warning, func() []string { _, failed := p.Proxy.Problems(time.Now()); return []string{failed} }),
+			service.LocalProblem("connection_limit", service.Warning, func() []string { return []string{p.Proxy.LimitProblem(time.Now())} }),
 			service.StateProblem(p.host, "no_backend", service.Warning, idleListeners),
 			{Kind: "port", Severity: service.Critical, Scope: service.Surveyed, Find: p.closedPorts},
 		},

@@ -1,12 +1,12 @@
 package ports
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"net"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,8 +34,8 @@ const challengeWait = 10 * time.Second
 
 // RouteConfig is a node's configuration of routes.
 type RouteConfig struct {
-	HTTP, HTTPS string // HOST:PORT
-	Trusted     []netip.Prefix
+	HTTP, HTTPS string              // HOST:PORT
+	Settings    proxy.RouteSettings // Route fills in the ports of HTTP and HTTPS
 	ACME        ACMEConfig
 }
 
@@ -74,6 +74,7 @@ func (s *webSocket) neededBy(t *table, node sup.NodeName) bool {
 
 // Route returns the node's Router.
 func (p *Publisher) Route(config RouteConfig, keys *secrets.Keys) *Router {
+	config.Settings.HTTPPort, config.Settings.HTTPSPort = portOf(config.HTTP), portOf(config.HTTPS)
 	r := &Router{Publisher: p, config: config, keys: keys, wake: make(chan struct{}, 1),
 		sockets: [2]webSocket{{Listener: proxy.HTTPListener, addr: config.HTTP}, {Listener: proxy.HTTPSListener, addr: config.HTTPS}}}
 	r.renew = service.NewLeaderMethod(p.host, "certificate.renew", service.Role(sup.RoleOperator), r.renewAtLeader).
@@ -91,6 +92,7 @@ func (r *Router) Hooks() service.Hooks {
 			{Kind: "route_certificate", Severity: service.Warning, Scope: service.Cluster, Find: r.routeCertificates},
 			{Kind: "route_certificate", Severity: service.Warning, Scope: service.Surveyed, Find: r.differingAuthorities},
 			{Kind: "port", Severity: service.Critical, Scope: service.Surveyed, Find: r.closedRouteListeners},
+			{Kind: "route_failing", Severity: service.Critical, Scope: service.Surveyed, Find: r.failingRoutes},
 		},
 	}
 }
@@ -204,11 +206,13 @@ type routeStatus struct {
 	Addrs     [2]string     `cbor:"2,keyasint"`           // likewise
 	Answers   bool          `cbor:"3,keyasint,omitempty"` // it knows the host and the ACME account
 
-	Directory *string `cbor:"660,keyasint,omitempty" since:"6"` // routes.acme.directory
+	Health    map[string]proxy.RouteHealth `cbor:"640,keyasint,omitempty" since:"6"` // by route
+	Directory *string                      `cbor:"660,keyasint,omitempty" since:"6"` // routes.acme.directory
 }
 
 func (r *Router) status(host string) (status routeStatus) {
 	t := r.table.load()
+	status.Health = r.Proxy.RouteHealth(time.Now())
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := range r.sockets {
@@ -268,9 +272,12 @@ type ClosedListener struct {
 }
 
 // ClosedListeners asks the live nodes about their listeners for routes, and returns the closed ones by node.
-func (r *Router) ClosedListeners(ctx context.Context) (closed []ClosedListener) {
+func (r *Router) ClosedListeners(ctx context.Context) []ClosedListener {
 	t := r.table.load()
-	answers := r.surveyRoutes(ctx, t, "")
+	return closedListeners(t, r.surveyRoutes(ctx, t, ""))
+}
+
+func closedListeners(t *table, answers map[sup.NodeName]routeStatus) (closed []ClosedListener) {
 	type address struct{ host, listen string }
 	open := map[address]bool{} // nodes that share a host need only one listener
 	for node, status := range answers {
@@ -293,8 +300,10 @@ func (r *Router) ClosedListeners(ctx context.Context) (closed []ClosedListener) 
 
 // Routes returns the status of the routes in this node's table.
 func (r *Router) Routes(ctx context.Context) (list []sup.RouteInfo) {
-	closed, certificates := r.ClosedListeners(ctx), r.held()
-	for _, route := range r.table.load().Routes {
+	t := r.table.load()
+	answers := r.surveyRoutes(ctx, t, "")
+	closed, certificates := closedListeners(t, answers), r.held()
+	for _, route := range t.Routes {
 		info := sup.RouteInfo{URL: r.url(route), Supervisor: route.Owner.Supervisor, Child: route.Owner.Child, RedirectsTo: route.Redirect}
 		for _, b := range route.Backends {
 			if b.Ready {
@@ -309,13 +318,26 @@ func (r *Router) Routes(ctx context.Context) (list []sup.RouteInfo) {
 				info.Problems = append(info.Problems, fmt.Sprintf("node %s cannot listen on %s: %s", l.Node, l.Addr, l.Reason))
 			}
 		}
+		h := routeHealth(route, answers)
+		info.Requests, info.Failed, info.Failure = h.Requests, h.Failed, h.Failure
+		info.Latency = sup.Duration(time.Duration(h.Seconds / float64(max(1, h.Requests)) * 1e9).Round(100 * time.Microsecond))
 		list = append(list, info)
 	}
 	return list
 }
 
+// Owners returns the top-level supervisors that have routes, sorted.
+func (r *Router) Owners() (names []sup.Name) {
+	for _, route := range r.table.load().Routes {
+		top, _, _ := strings.Cut(string(route.Owner.Supervisor), "/")
+		names = append(names, sup.Name(top))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 func (r *Router) url(route fsm.Route) string {
-	scheme, port, usual := "https", portOf(r.config.HTTPS), 443
+	scheme, port, usual := "https", cmp.Or(r.config.Settings.PublicPort, portOf(r.config.HTTPS)), 443
 	if route.Secret == "" {
 		scheme, port, usual = "http", portOf(r.config.HTTP), 80
 	}

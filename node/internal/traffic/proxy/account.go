@@ -68,8 +68,10 @@ func (s *server) configure(c *Config) {
 
 // report is the proxy's sign of life.
 type report struct {
-	Open  int64 // connections, from clients and from other nodes
-	Stats []stats
+	Open     int64 // connections, from clients and from other nodes
+	Stats    []stats
+	Full     bool // a limit of connections was reached
+	Requests requests
 }
 
 // stats are the counters of an account since the last report.
@@ -83,7 +85,8 @@ type stats struct {
 func (s *server) report() *report {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := &report{Open: s.open.Load()}
+	r := &report{Open: s.open.Load(), Full: s.router.full.Swap(false), Requests: s.router.recorder.take()}
+	r.Full = s.budget.Refused() || r.Full
 	for l, a := range s.accounts {
 		next := stats{Listener: l, Open: a.open.Load(), Connections: a.connections.Swap(0), Errors: a.errors.Swap(0),
 			Received: a.volume.Received.Swap(0), Sent: a.volume.Sent.Swap(0)}

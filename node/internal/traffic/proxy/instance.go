@@ -144,6 +144,8 @@ func (p *instance) receiveAll() {
 		case opReport:
 			p.silent.Store(0)
 			p.manager.metrics.record(m.Report.Stats)
+			p.manager.metrics.recordRequests(m.Report, time.Now())
+			p.manager.queueLog(m.Report.Requests.Log)
 			select {
 			case p.reports <- m.Report.Open:
 			default:

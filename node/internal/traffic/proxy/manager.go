@@ -36,6 +36,11 @@ type Host interface {
 
 // Manager runs the proxy of a node.
 type Manager struct {
+	// AppendLog, if it is set before Run, stores lines of the access log of a top-level supervisor. The name is
+	// empty for requests that match no route.
+	AppendLog func(of sup.Name, lines []byte) error
+	logs      chan map[sup.Name][]byte // waiting for AppendLog
+
 	host     Host // set by Run
 	launch   func(socket *os.File) (process, error)
 	log      hclog.Logger
@@ -57,7 +62,7 @@ type Manager struct {
 // NewManager returns a manager whose proxy is a process, or a part of this one if embedded is set. The
 // caller must call Run.
 func NewManager(node sup.NodeName, embedded bool, log hclog.Logger) *Manager {
-	m := &Manager{launch: startProcess, log: log, metrics: newMetrics(log),
+	m := &Manager{launch: startProcess, log: log, metrics: newMetrics(log), logs: make(chan map[sup.Name][]byte, maxQueuedLogs),
 		changed: make(chan struct{}, 1), dials: make(chan struct{}, maxDials), carriers: make(chan *instance),
 		config: &Config{Node: node, Files: rpc.MaxFiles()}, listeners: map[*Listener]inplace.Socket{}, revoked: map[sup.NodeName]time.Time{}}
 	if embedded {
@@ -116,6 +121,10 @@ func (d desired) needed() bool { return len(d.listeners) > 0 || d.config.hasBack
 // proxies and their connections.
 func (m *Manager) Run(ctx context.Context, host Host) {
 	m.host = host
+	var writer sync.WaitGroup
+	writer.Go(m.writeLogs)
+	defer writer.Wait()
+	defer close(m.logs)
 	defer m.tasks.Wait()
 	defer m.closeRetired(0)
 	m.mu.Lock()

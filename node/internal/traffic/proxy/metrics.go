@@ -24,9 +24,12 @@ type metrics struct {
 	log      hclog.Logger
 	running  prometheus.Gauge
 	failures prometheus.Counter
+	unlogged prometheus.Counter
 
-	mu     sync.Mutex
-	totals map[Listener]*total
+	mu       sync.Mutex
+	totals   map[Listener]*total
+	unrouted outcomes  // of the requests that matched no route
+	fullAt   time.Time // when a limit of connections was last reached
 
 	failure  error // the latest
 	failedAt time.Time
@@ -38,12 +41,18 @@ type total struct {
 	stats
 	sockets int
 	warned  time.Time
+
+	// Only for a route.
+	outcomes outcomes
+	recent   window
 }
 
 func newMetrics(log hclog.Logger) *metrics {
 	return &metrics{log: log, totals: map[Listener]*total{},
 		running: prometheus.NewGauge(prometheus.GaugeOpts{Name: "supnode_proxy_running",
 			Help: "1 if the proxy is running. A node without traffic runs none."}),
+		unlogged: prometheus.NewCounter(prometheus.CounterOpts{Name: "supnode_route_unlogged_requests_total",
+			Help: "Requests that are missing from the access log, because its disk was full or too slow."}),
 		failures: prometheus.NewCounter(prometheus.CounterOpts{Name: "supnode_proxy_failures_total",
 			Help: "Times the proxy crashed, stopped responding or could not be started."}),
 	}
@@ -114,6 +123,18 @@ func (m *Manager) Problems(now time.Time) (down, failed string) {
 	return down, failed
 }
 
+// LimitProblem describes a limit of connections that was reached recently, or returns "".
+func (m *Manager) LimitProblem(now time.Time) string {
+	m.metrics.mu.Lock()
+	defer m.metrics.mu.Unlock()
+	age := now.Sub(m.metrics.fullAt)
+	if age > problemMemory {
+		return ""
+	}
+	return fmt.Sprintf("the proxy reached its limit of connections %s ago, so that clients had to wait or idle ones were disconnected; "+
+		"raise the node's limit of open files (LimitNOFILE), or add nodes", age.Round(time.Second))
+}
+
 func (m *metrics) stopped() {
 	m.running.Set(0)
 	m.record(nil)
@@ -138,8 +159,10 @@ func (m *Manager) Describe(chan<- *prometheus.Desc) {}
 func (m *Manager) Collect(out chan<- prometheus.Metric) {
 	out <- m.metrics.running
 	out <- m.metrics.failures
+	out <- m.metrics.unlogged
 	m.metrics.mu.Lock()
 	defer m.metrics.mu.Unlock()
+	m.metrics.unrouted.collectStatuses(out, "")
 	for l, t := range m.metrics.totals {
 		if l.Kind != KindPort {
 			collectRoute(out, l, t)

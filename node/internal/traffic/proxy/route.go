@@ -32,8 +32,14 @@ var (
 type RouteConfig struct {
 	Certificates map[string][]byte // PEM, by host
 	Thumbprint   string
-	HTTPSPort    int
-	Trusted      []netip.Prefix
+	RouteSettings
+}
+
+// RouteSettings come from the node's config file. See httpproxy.Table for most of them.
+type RouteSettings struct {
+	HTTPPort, HTTPSPort, PublicPort int
+	Trusted, Balancers              []netip.Prefix
+	NoLog, LogQueries               bool
 }
 
 // routeTable is the part of a table that concerns routes.
@@ -57,13 +63,15 @@ type routeReplica struct {
 
 func newRouteTable(c *Config, account func(Listener) *account) routeTable {
 	t := routeTable{routes: map[string]routePool{}, replicas: map[any]bool{}, web: httpproxy.Table{Hosts: map[string]*httpproxy.Host{},
-		Thumbprint: c.Routes.Thumbprint, HTTPSPort: c.Routes.HTTPSPort, Trusted: c.Routes.Trusted}}
+		Thumbprint: c.Routes.Thumbprint, Routes: map[string]httpproxy.Route{}, Trusted: c.Routes.Trusted, Balancers: c.Routes.Balancers,
+		HTTPPort: c.Routes.HTTPPort, HTTPSPort: c.Routes.HTTPSPort, PublicPort: c.Routes.PublicPort}}
 	for i := range c.Services.Routes {
 		r := &c.Services.Routes[i]
 		t.routes[r.Name()] = routePool{r, newPool(r.Backends, streamRequest{Route: r.Name()}, account(Listener{Kind: kindRoute, Name: r.Name()}))}
 		if !r.ServedBy(c.Node) {
 			continue
 		}
+		t.web.Routes[r.Name()] = httpproxy.Route{ResponseTimeout: time.Duration(r.ResponseTimeout), Draining: r.Draining}
 		for _, b := range r.Backends {
 			t.replicas[routeReplica{r.Name(), idOf(&b), b.Port}] = true
 		}
@@ -93,8 +101,10 @@ func (t *table) admitRoute(from sup.NodeName, q streamRequest) (*pool, *fsm.Back
 // router implements httpproxy.Cluster.
 type router struct {
 	*server
-	proxy   *httpproxy.Proxy
-	clients atomic.Int64
+	proxy    *httpproxy.Proxy
+	clients  atomic.Int64
+	full     atomic.Bool // a client has found no room since the last report
+	recorder recorder
 }
 
 func newRouter(s *server) *router {
@@ -110,6 +120,7 @@ func (r *router) serve(l *listener) {
 		Admit: func() func() {
 			// A client's request takes another slot, and published ports need some too.
 			if r.clients.Load() >= int64(min(maxShared, r.table.Load().Files/4)/2) {
+				r.full.Store(true)
 				return nil
 			}
 			release := a.slots.Take()
@@ -132,7 +143,7 @@ func (r *router) serve(l *listener) {
 
 func (r *router) Table() *httpproxy.Table { return &r.table.Load().web }
 
-func (r *router) Begin(route string) func(error) {
+func (r *router) Begin(route string) func() {
 	p := r.table.Load().routes[route].pool
 	if p == nil { // the route was just removed
 		return nil
@@ -140,14 +151,10 @@ func (r *router) Begin(route string) func(error) {
 	p.account.connections.Add(1)
 	release := p.account.slots.Take()
 	if release == nil {
-		p.account.fail(&sup.Problem{Code: sup.CodeBusy, Detail: "too many requests are in progress"})
 		return nil
 	}
 	done := r.traffic.Request()
-	return func(err error) {
-		if err != nil {
-			p.account.fail(err)
-		}
+	return func() {
 		done()
 		release()
 	}
@@ -155,7 +162,7 @@ func (r *router) Begin(route string) func(error) {
 
 func (r *router) Try(ctx context.Context, route string, attempt func(httpproxy.Replica) error) error {
 	return r.tryReplicas(ctx, func(t *table) *pool { return t.routes[route].pool }, func(p *pool, b *fsm.Backend, lastResort bool) error {
-		return attempt(httpproxy.Replica{ID: routeReplica{route, idOf(b), b.Port}, Dial: func(ctx context.Context) (net.Conn, error) {
+		return attempt(httpproxy.Replica{ID: routeReplica{route, idOf(b), b.Port}, Name: b.Key.String(), Dial: func(ctx context.Context) (net.Conn, error) {
 			conn, err := r.dial(ctx, p, b, lastResort)
 			if err == nil && b.Node != r.table.Load().Node {
 				conn = remoteConn{conn}

@@ -1,18 +1,24 @@
 package proxy
 
 import (
+	"net/http"
+	"strconv"
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/supnode/supnode/fsm"
 )
 
-func describeRoute(name, help, label string) *prometheus.Desc {
-	return prometheus.NewDesc("supnode_route_"+name, help, []string{label}, nil)
+func describeRoute(name, help string, labels ...string) *prometheus.Desc {
+	return prometheus.NewDesc("supnode_route_"+name, help, labels, nil)
 }
 
 var (
 	descRequests     = describeRoute("requests_total", "Requests that this node has accepted for a route.", "route")
-	descFailed       = describeRoute("errors_total", "Requests for a route that no replica answered.", "route")
+	descFailed       = describeRoute("errors_total", "Requests for a route that no replica answered in full.", "route")
+	descResponses    = describeRoute("responses_total", "Ended requests by status, which is 499 if the client left first. The route is empty if none matched.", "route", "status")
+	descLatency      = describeRoute("latency_seconds", "Time until the response to a request began.", "route")
 	descClients      = describeRoute("open_connections", "Open connections of the clients of routes, without those of retired proxies.", "scheme")
 	descWebReceived  = describeRoute("received_bytes_total", "Bytes received from the clients of routes.", "scheme")
 	descWebSentBytes = describeRoute("sent_bytes_total", "Bytes sent to the clients of routes.", "scheme")
@@ -28,6 +34,33 @@ func (m *metrics) setRoutes(old, next []fsm.Route) {
 	}
 }
 
+// recordRequests adds the outcomes in a report.
+func (m *metrics) recordRequests(r *report, now time.Time) {
+	m.unlogged.Add(float64(r.Requests.Unlogged))
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if r.Full {
+		m.fullAt = now
+	}
+	for route, o := range r.Requests.Routes {
+		if route == "" {
+			m.unrouted.add(o)
+		} else if t := m.totals[Listener{Kind: kindRoute, Name: route}]; t != nil {
+			t.outcomes.add(o)
+			t.recent.add(o, now)
+		}
+	}
+}
+
+func (o *outcomes) collectStatuses(out chan<- prometheus.Metric, route string) {
+	for status, n := range o.Statuses {
+		out <- prometheus.MustNewConstMetric(descResponses, prometheus.CounterValue, float64(n), route, strconv.Itoa(status))
+	}
+	if _, seen := o.Statuses[http.StatusOK]; !seen && route != "" { // so that a route without requests has a rate
+		out <- prometheus.MustNewConstMetric(descResponses, prometheus.CounterValue, 0, route, "200")
+	}
+}
+
 func collectRoute(out chan<- prometheus.Metric, l Listener, t *total) {
 	count := func(desc *prometheus.Desc, n uint64) {
 		out <- prometheus.MustNewConstMetric(desc, prometheus.CounterValue, float64(n), l.Name)
@@ -36,6 +69,13 @@ func collectRoute(out chan<- prometheus.Metric, l Listener, t *total) {
 	case kindRoute:
 		count(descRequests, t.Connections)
 		count(descFailed, t.Errors)
+		t.outcomes.collectStatuses(out, l.Name)
+		buckets, within := map[float64]uint64{}, uint64(0)
+		for i, bound := range latencyBounds {
+			within += t.outcomes.Buckets[i]
+			buckets[bound.Seconds()] = within
+		}
+		out <- prometheus.MustNewConstHistogram(descLatency, t.outcomes.Count, t.outcomes.Seconds, buckets, l.Name)
 	case KindWeb:
 		out <- prometheus.MustNewConstMetric(descClients, prometheus.GaugeValue, float64(t.Open), l.Name)
 		count(descWebReceived, t.Received)

@@ -72,7 +72,7 @@ func serve(conn *net.UnixConn) {
 	tasks.Go(s.node.sendReleases)
 	tasks.Go(func() {
 		for poll.Sleep(attached, reportInterval) {
-			s.tell(message{Op: opReport, Report: s.report()})
+			s.sendReport()
 		}
 	})
 	for {
@@ -102,6 +102,7 @@ func serve(conn *net.UnixConn) {
 			stopAccepting()
 			tasks.Go(func() {
 				s.traffic.Drain(ctx, func() bool { return s.open.Load()+s.unsettled.Load() > 0 })
+				s.sendReport()
 				s.tell(m)
 			})
 		case m.Op == opRetire:
@@ -113,6 +114,7 @@ func serve(conn *net.UnixConn) {
 				defer cancel()
 				inplace.Await(grace, func() bool { return s.unsettled.Load() == 0 })
 				detach()
+				s.sendReport()
 				s.tell(m)
 				s.serving.Wait()
 				s.remote.Flush(ctx)
@@ -123,6 +125,8 @@ func serve(conn *net.UnixConn) {
 
 // tell sends a message without a socket. The receiver notices a failure.
 func (s *server) tell(m message) { _ = s.node.send(s.ctx, m, nil) }
+
+func (s *server) sendReport() { s.tell(message{Op: opReport, Report: s.report()}) }
 
 // start runs the handler of a listener or carrier, whose context the node can cancel.
 func (s *server) start(ctx context.Context, id uint64, handler func(context.Context)) {

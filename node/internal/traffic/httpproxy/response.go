@@ -1,0 +1,80 @@
+package httpproxy
+
+import (
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// response is the body that a replica sends.
+type response struct {
+	io.ReadCloser
+	err error // of a read, other than io.EOF
+
+	// These are set for a stream.
+	proxy   *Proxy
+	replica any
+	conn    net.Conn
+	ended   atomic.Bool // by the proxy
+}
+
+// isStream reports whether a response has no end for which a stop could wait. The events that answer a POST,
+// such as generated text, do have one, and their client could not resume them.
+func isStream(res *http.Response) bool {
+	kind, _, _ := strings.Cut(res.Header.Get("Content-Type"), ";")
+	return res.StatusCode == http.StatusSwitchingProtocols || res.Request.Method == http.MethodGet && res.ContentLength < 0 &&
+		(strings.EqualFold(kind, "text/event-stream") || strings.EqualFold(kind, "multipart/x-mixed-replace"))
+}
+
+// follow observes the response to an attempt, and has Retain end it if it is a stream.
+func (b balancer) follow(res *http.Response, a *attempt) {
+	r := &response{ReadCloser: res.Body}
+	b.x.response = r
+	if res.StatusCode == http.StatusSwitchingProtocols {
+		b.x.Status, b.x.Latency = res.StatusCode, time.Since(b.x.began)
+	} else {
+		res.Body = r
+	}
+	if !isStream(res) {
+		return
+	}
+	r.proxy, r.replica, r.conn = b.Proxy, a.replica.ID, a.conn
+	b.mu.Lock()
+	b.streams[r] = true
+	kept := b.keep(r.replica)
+	b.mu.Unlock()
+	if !kept {
+		r.end()
+	}
+}
+
+// end makes a stream's client reconnect, and thereby reach another replica.
+func (r *response) end() {
+	r.ended.Store(true)
+	r.conn.Close()
+}
+
+// forget removes a stream from its proxy.
+func (r *response) forget() {
+	if p := r.proxy; p != nil {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(p.streams, r)
+	}
+}
+
+func (r *response) Read(b []byte) (int, error) {
+	n, err := r.ReadCloser.Read(b)
+	switch {
+	case err == nil:
+	case err == io.EOF || r.ended.Load():
+		r.forget() // another request may get the connection
+		return n, io.EOF
+	default:
+		r.err = err
+	}
+	return n, err
+}
