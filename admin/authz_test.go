@@ -82,7 +82,7 @@ func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 			switch {
 			case slices.Contains(forAdmins, method+" "+path), strings.HasPrefix(path, "/v1/volumes/"):
 				needs = Admin
-			case strings.HasSuffix(path, "/logs"), strings.HasSuffix(path, "/checkpoint"), strings.HasSuffix(path, "/alarms"),
+			case strings.HasSuffix(path, "/logs"), path == "/v1/access-log", strings.HasSuffix(path, "/checkpoint"), strings.HasSuffix(path, "/alarms"),
 				path == "/v1/bundles/{digest}", path == "/v1/supervisors/{sup}/history", path == "/v1/supervisors/{sup}/manifest":
 				needs = Operator
 			case path == "/v1/manifests/parse":
