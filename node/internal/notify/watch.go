@@ -57,13 +57,9 @@ func (s *Service) run(ctx context.Context) {
 // check updates the tracker, calls the targets that are due, and returns the number of nodes.
 func (w *watcher) check(ctx context.Context, server service.Server, to Targets) (nodes int) {
 	leads := server.IsLeader()
-	var found []service.Problem
 	server.View(func(state *fsm.State) {
-		for n := range state.Nodes() {
-			if nodes++; n.Status == fsm.MemberDown {
-				found = append(found, service.Problem{Node: n.Name, Kind: nodeDown, Severity: service.Warning,
-					Detail: "it is down; start it again, or remove it with `supnode nodes remove`"})
-			}
+		for range state.Nodes() {
+			nodes++
 		}
 	})
 	healthy := false
@@ -82,7 +78,7 @@ func (w *watcher) check(ctx context.Context, server service.Server, to Targets) 
 		if leads {
 			view = leaderView
 		}
-		w.tracker.see(time.Now(), append(listed, found...), view)
+		w.tracker.see(time.Now(), listed, view)
 		healthy = leads && !slices.ContainsFunc(listed, func(p service.Problem) bool { return p.Severity == service.Critical })
 	}
 
