@@ -17,7 +17,7 @@ get() { curl -sS --noproxy '*' --connect-to ::127.0.0.1: "$@"; }
 await 'get -kL http://shop.example.com | has "https for 127.0.0.1"'
 eval "$(example 'certificates renew')" | has 'renewed, valid until'
 
-{ grep -v route: shop.yaml; example 'redirect_from'; } | supnode apply -
+sed 's/route: .*/route: {hosts: [shop.example.com], redirect_from: [www.example.com]}/' shop.yaml | supnode apply -
 await 'get -kI "https://www.example.com/a?b" | has "https://shop.example.com/a?b"'
 
 supnode tls init --dir tls shop=shop.example.com
@@ -27,7 +27,7 @@ eval "$(example 'fullchain.pem')"
 sed 's/route: .*/route: {hosts: [shop.example.com], tls: shop-cert}/' shop.yaml | supnode apply -
 await 'get --cacert tls/ca.pem https://shop.example.com | has "https for"'
 
-start_node 2 "$(example 'trusted_proxies')"
+start_node 2 "$(example 'keep its X-Forwarded')"
 sed 's/route: .*/route: {hosts: [shop.example.com], tls: off}/' shop.yaml | supnode apply -
 await 'get -H "X-Forwarded-For: 192.0.2.1" http://shop.example.com:8080 | has "for 192.0.2.1"'
 
