@@ -213,23 +213,29 @@ func (p *instance) passNode(ctx context.Context, m message, node sup.NodeName) e
 		return err
 	}
 	defer conn.Close()
-	_, err = p.passTunnel(m, conn, func() {})
-	return err
+	return p.passCarrier(m, conn)
 }
 
-// serveCarrier passes on an accepted tunnel. Until that has ended, it counts towards the limits of the
-// node port, which may close it because of a revocation.
+// serveCarrier passes on an accepted tunnel.
 func (p *instance) serveCarrier(from sup.NodeName, conn net.Conn) {
-	id, ended, closed := p.nextID(), make(chan struct{}), make(chan struct{})
-	p.hold(id, func() { close(ended) })
-	defer p.release(id)
-	if detached, _ := p.passTunnel(message{Op: opCarrier, ID: id, Node: from}, conn, func() { close(closed) }); detached {
+	_ = p.passCarrier(message{Op: opCarrier, ID: p.nextID(), Node: from}, conn) // the dialer reports a failure
+}
+
+// passCarrier passes on a tunnel and waits for its end. Until then it counts towards the limits of the
+// node port, which closes it if its certificate is no longer trusted.
+func (p *instance) passCarrier(m message, conn net.Conn) error {
+	ended, closed := make(chan struct{}), make(chan struct{})
+	p.hold(m.ID, func() { close(ended) })
+	defer p.release(m.ID)
+	detached, err := p.passTunnel(m, conn, func() { close(closed) })
+	if detached {
 		select {
 		case <-ended:
 		case <-closed:
-			p.tell(message{Op: opCancel, ID: id})
+			p.tell(message{Op: opCancel, ID: m.ID})
 		}
 	}
+	return err
 }
 
 // detachable is a tunnel of package rpc.

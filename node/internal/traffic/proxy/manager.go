@@ -57,6 +57,7 @@ type Manager struct {
 	paused    bool
 	retired   []*net.UnixConn            // control sockets, oldest first
 	revoked   map[sup.NodeName]time.Time // every revocation seen so far
+	trusted   []string                   // see SetTrusted
 }
 
 // NewManager returns a manager whose proxy is a process, or a part of this one if embedded is set. The

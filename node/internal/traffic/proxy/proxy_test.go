@@ -238,6 +238,28 @@ func TestRevocationCutsCarriers(t *testing.T) {
 	expectOpen(t, local)
 }
 
+// The other node may be compromised, so the dialer cannot rely on it to close the carrier.
+func TestRevocationCutsDialedCarriers(t *testing.T) {
+	t.Parallel()
+	front, back := startPair(t)
+	remote := open(t, front.ports[0])
+	front.port.SetRevoked(map[sup.NodeName]time.Time{"back": time.Now()})
+	expectCut(t, remote)
+	open(t, back.ports[0])
+}
+
+func TestRemovedCAEndsRetiredProxies(t *testing.T) {
+	t.Parallel()
+	front, back := startPair(t)
+	back.SetTrusted([]string{"old"})
+	retired := open(t, front.ports[0])
+	back.Pause(t.Context())()
+	back.SetTrusted([]string{"old", "new"})
+	expectOpen(t, retired)
+	back.SetTrusted([]string{"new"})
+	expectCut(t, retired)
+}
+
 // A wrapped socket cannot be detached, like that of a relay or to an earlier release.
 func TestNodeCopiesCarrierThatItCannotDetach(t *testing.T) {
 	t.Parallel()

@@ -19,6 +19,8 @@ const (
 	retireTimeout = inplace.Grace + 3*time.Second
 	// handoverPart is the name of savedManager in a handover. Version 4 has none.
 	handoverPart = "proxy"
+	// trustedPart holds Manager.trusted. It is apart because version 5 rejects unknown fields.
+	trustedPart = "proxy.trusted"
 )
 
 type savedManager struct {
@@ -114,6 +116,18 @@ func (m *Manager) SetRevoked(until map[sup.NodeName]time.Time) {
 	}
 }
 
+// SetTrusted is given the keys of the trusted CAs. Like SetRevoked, it ends the retired proxies if one
+// has been removed.
+func (m *Manager) SetTrusted(keys []string) {
+	m.mu.Lock()
+	removed := slices.ContainsFunc(m.trusted, func(key string) bool { return !slices.Contains(keys, key) })
+	m.trusted = keys
+	m.mu.Unlock()
+	if removed {
+		m.closeRetired(0)
+	}
+}
+
 // Save adds the listeners and the retired proxies to a handover.
 func (m *Manager) Save(h *inplace.Handover) {
 	m.mu.Lock()
@@ -131,6 +145,7 @@ func (m *Manager) Save(h *inplace.Handover) {
 		saved.Revoked[node] = t.UnixNano()
 	}
 	h.Put(handoverPart, saved)
+	h.Put(trustedPart, m.trusted)
 }
 
 // Restore takes over the retired proxies. The owners of the listeners take those. Call it before Run.
@@ -152,5 +167,8 @@ func (m *Manager) Restore(h *inplace.Handover) error {
 	for node, t := range saved.Revoked {
 		m.revoked[node] = time.Unix(0, t)
 	}
-	return nil
+	if h.Parts[trustedPart] == nil {
+		return nil
+	}
+	return h.Get(trustedPart, &m.trusted)
 }

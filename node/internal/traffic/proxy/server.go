@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -86,6 +87,8 @@ func serve(conn *net.UnixConn) {
 		case m.Op == opCancel:
 			if cancel, ok := s.cancels.Load(m.ID); ok {
 				cancel.(context.CancelFunc)()
+			} else if socket, ok := s.node.carriers.Load(m.ID); ok {
+				socket.(io.Closer).Close()
 			}
 		case retiring.Err() != nil:
 			s.node.discard(m)
