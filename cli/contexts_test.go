@@ -10,11 +10,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/cli/internal/contexts"
 	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/expect"
 )
 
 // newUser gives the test an empty working directory and no contexts, on a machine without a node.
@@ -108,6 +111,7 @@ func TestInitSavesOneContextPerCluster(t *testing.T) {
 	supnode(0, "config check cluster/n2/supnode.yaml", "server 2 of 3")
 	supnode(0, "tls renew --dir cluster ca n1")
 	supnode(0, "init --server n4=10.0.0.4", "servers add n4")
+	supnode(0, "init a1=10.0.0.5", "an agent") // which must not receive the token
 	supnode(session.ExitUsage, "init --dir other/cluster n1=10.1.0.1", "belongs to another cluster")
 	if _, err := os.Stat("other"); err == nil {
 		t.Error("a refused init wrote files")
@@ -167,4 +171,45 @@ func TestLocalContextUsesTheSocketOfTheHost(t *testing.T) {
 	expect("unix:" + session.ServiceSocket)
 	expect(DefaultAddr, "--token=limited")
 	expect(DefaultAddr, "--addr="+DefaultAddr)
+}
+
+func TestNothingIsIssuedUnderAReplacedCA(t *testing.T) {
+	read := func(name string) string {
+		text, err := os.ReadFile(name)
+		expect.NoError(t, err)
+		return string(text)
+	}
+	write := func(name, text string) { expect.NoError(t, os.WriteFile(name, []byte(text), 0o600)) }
+	supnode := newUser(t)
+	supnode(0, "init n1=10.0.0.1")
+	created := time.Now().Unix()
+	await.True(t, "the next second, which is the resolution of certificates", func() bool { return time.Now().Unix() > created })
+	supnode(0, "tls init --dir new n1=10.0.0.1")
+	supnode(0, "context add other --addr https://10.0.0.1:8101 --ca-cert new/ca.pem")
+	supnode(0, "tls renew --dir cluster n1") // the context of this cluster still has its CA
+	refuses := func(evidence string) {
+		t.Helper()
+		for _, line := range []string{"init n2=10.0.0.2", "tls renew --dir cluster n1", "tls renew --dir cluster ca", "tls init --dir cluster n3"} {
+			supnode(1, line, "has been replaced", evidence)
+		}
+	}
+	for file, text := range map[string]string{
+		"cluster/ca.pem":    read("cluster/ca.pem") + read("new/ca.pem"),
+		"cluster/n1/ca.pem": read("new/ca.pem"),
+		"cluster/n1/n1.pem": read("new/n1.pem"),
+	} {
+		before := read(file)
+		write(file, text)
+		refuses(file)
+		write(file, before)
+	}
+	supnode(0, "context rm cluster")
+	refuses(`the context "other"`)
+
+	write("cluster/ca.pem", read("new/ca.pem"))
+	write("cluster/ca-key.pem", read("new/ca-key.pem"))
+	supnode(0, "init n2=10.0.0.2")
+	if read("cluster/n2/ca.pem") != read("new/ca.pem") {
+		t.Error("the new host does not trust the new CA")
+	}
 }

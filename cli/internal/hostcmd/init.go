@@ -47,6 +47,11 @@ func (c *command) initCluster() *cobra.Command {
 			if err != nil {
 				return session.Usagef("%w", err)
 			}
+			if len(plan.Added) > 0 {
+				if err := checkNotReplaced(dir); err != nil {
+					return err
+				}
+			}
 			return c.provision(plan, hosts, name)
 		},
 	}
@@ -79,9 +84,12 @@ func (c *command) provision(plan *provision.Plan, hosts []provision.Host, name s
 			useIfFirst(f, name)
 		}
 		for _, h := range hosts {
-			if !slices.Contains(saved.Addrs, h.URL()) {
+			if plan.IsServer(h.Name) && !slices.Contains(saved.Addrs, h.URL()) { // an agent must not receive the token
 				saved.Addrs = append(saved.Addrs, h.URL())
 			}
+		}
+		if len(saved.Addrs) == 0 {
+			saved.Addrs = plan.ServerURLs()
 		}
 		f.Contexts[name], current = saved, f.Current == name
 		return nil

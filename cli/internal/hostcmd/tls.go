@@ -10,7 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/supnode/supnode/cli/internal/contexts"
 	"github.com/supnode/supnode/cli/internal/daemon"
+	"github.com/supnode/supnode/cli/internal/provision"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -38,6 +40,9 @@ func (c *command) tls() *cobra.Command {
 				}
 			}
 			if err := os.MkdirAll(dir, 0o700); err != nil {
+				return err
+			}
+			if err := checkNotReplaced(dir); err != nil {
 				return err
 			}
 			ca, err := rpc.LoadCA(dir)
@@ -78,6 +83,9 @@ func (c *command) renew() *cobra.Command {
 			if len(args) == 0 {
 				return session.Usagef("NODE is missing; usage: %s", cmd.UseLine())
 			}
+			if err := checkNotReplaced(dir); err != nil {
+				return err
+			}
 			ca, err := rpc.LoadCA(dir)
 			if err != nil {
 				return err
@@ -100,4 +108,14 @@ func (c *command) renew() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&dir, "dir", dir, "directory that holds the certificates")
 	return cmd
+}
+
+// checkNotReplaced keeps commands from issuing certificates under a CA that the cluster has left behind.
+func checkNotReplaced(dir string) error {
+	f, _ := contexts.Load() // an unreadable file is no evidence
+	saved := map[string]provision.Connection{}
+	for name, c := range f.Contexts {
+		saved[name] = provision.Connection{Addrs: c.Addrs, CA: c.CA}
+	}
+	return provision.CheckNotReplaced(dir, saved)
 }

@@ -116,6 +116,23 @@ func (p *Plan) IsInitialServer(name sup.NodeName) bool {
 	return slices.ContainsFunc(p.servers, func(s server) bool { return s.Name == name })
 }
 
+// IsServer reports whether a node is an initial server, or is added as a future one.
+func (p *Plan) IsServer(name sup.NodeName) bool {
+	return p.IsInitialServer(name) || slices.ContainsFunc(p.Added, func(n Node) bool { return n.Name == name && n.Server })
+}
+
+// ServerURLs returns the admin URLs of the initial servers, at the addresses that nodes dial.
+func (p *Plan) ServerURLs() []string { return adminURLs(p.servers) }
+
+func adminURLs(servers []server) (urls []string) {
+	for _, s := range servers {
+		host, port, _ := net.SplitHostPort(s.Addr)
+		n, _ := strconv.Atoi(port)
+		urls = append(urls, Host{Address: host, Port: n}.URL())
+	}
+	return urls
+}
+
 func (p *Plan) path(elem ...string) string { return filepath.Join(p.Dir, filepath.Join(elem...)) }
 
 // knownHosts returns the initial servers and the hosts that have a directory.

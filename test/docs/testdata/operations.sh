@@ -85,6 +85,7 @@ on n1 supnode nodes rebalance --dry-run
 on n1 supnode nodes rebalance
 on n1 supnode tls renew --dir certs n1 n2 n3
 on n1 supnode tls renew --dir certs ca n1 n2 n3
+on n1 supnode tls init --dir new n1 n2 n3
 on n1 supnode cluster show
 on n1 supnode cluster set lease_ttl=10s --dry-run
 on n1 supnode cluster set lease_ttl=10s

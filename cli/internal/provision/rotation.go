@@ -1,0 +1,79 @@
+package provision
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/supnode/supnode/rpc"
+)
+
+// Connection is a saved context.
+type Connection struct {
+	Addrs []string
+	CA    string // PEM
+}
+
+// CheckNotReplaced returns an error if there is evidence that the CA in dir has been replaced: dir holds
+// a certificate from a newer CA, or the saved connections trust only a newer CA for its servers.
+func CheckNotReplaced(dir string, saved map[string]Connection) error {
+	cas := readCertificates(filepath.Join(dir, rpc.CAFile))
+	if len(cas) == 0 {
+		return nil
+	}
+	ca := cas[0] // the one that belongs to the key; see rpc.LoadCA
+	isNewer := func(c *x509.Certificate) bool {
+		return bytes.Equal(c.RawIssuer, ca.RawSubject) && c.NotBefore.After(ca.NotBefore) && c.CheckSignatureFrom(ca) != nil
+	}
+	replaced := func(evidence string) error {
+		return fmt.Errorf("the CA in %s has been replaced: %s; move the new %s and %s into that directory, or use the one that holds them",
+			dir, evidence, rpc.CAFile, rpc.CAKeyFile)
+	}
+	var servers []server
+	_ = readYAML(filepath.Join(dir, serversFile), &servers) // a directory from tls init has none
+	entries, _ := os.ReadDir(dir)
+	files := []string{rpc.CAFile}
+	for _, e := range entries {
+		if name := e.Name(); e.IsDir() && servers != nil && exists(filepath.Join(dir, name, ConfigFile)) {
+			files = append(files, filepath.Join(name, rpc.CAFile), filepath.Join(name, name+".pem"))
+		} else if node, ok := strings.CutSuffix(name, "-key.pem"); ok {
+			files = append(files, node+".pem")
+		}
+	}
+	for _, file := range files {
+		if slices.ContainsFunc(readCertificates(filepath.Join(dir, file)), isNewer) {
+			return replaced(filepath.Join(dir, file) + " comes from a newer CA")
+		}
+	}
+	var evidence error
+	for name, c := range saved {
+		trusted := parseCertificates([]byte(c.CA))
+		switch newer := slices.ContainsFunc(trusted, isNewer); {
+		case !newer && slices.ContainsFunc(trusted, func(o *x509.Certificate) bool { return o.CheckSignatureFrom(ca) == nil }):
+			return nil // the other connections may be those of another cluster at the same addresses
+		case newer && slices.ContainsFunc(c.Addrs, func(addr string) bool { return slices.Contains(adminURLs(servers), addr) }):
+			evidence = replaced(fmt.Sprintf("the context %q trusts a newer CA for its servers", name))
+		}
+	}
+	return evidence
+}
+
+func readCertificates(path string) []*x509.Certificate {
+	text, _ := os.ReadFile(path) // a missing file is no evidence
+	return parseCertificates(text)
+}
+
+// parseCertificates returns the valid certificates in PEM text.
+func parseCertificates(text []byte) (all []*x509.Certificate) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
+			all = append(all, c)
+		}
+	}
+	return all
+}
