@@ -14,6 +14,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/internal/auth"
 	"github.com/supnode/supnode/internal/redact"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/rpc"
@@ -46,8 +47,16 @@ func New(n Backend, o Options) (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	if guards, ok := n.(interface{ Guard(node.Judge) }); ok && g.requiresTokens() {
+	if guards, ok := n.(interface{ Guard(node.Judge) }); ok && !g.tokens.open {
 		guards.Guard(g.authorizeForwarded)
+	}
+	if g.authority, _ = g.node.authority(); g.authority != nil {
+		g.authority.Attach(auth.Files{Tokens: g.tokens.list, Certificates: o.Server.Certificates})
+		g.tokens.changed.Store(new(func() {
+			if g.stored() {
+				g.audit.log.Warn("admin.tokens_file has changed, but the cluster stores its tokens; use `supnode token create` and `supnode token revoke`")
+			}
+		}))
 	}
 	return g, nil
 }
@@ -66,7 +75,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 			OpenAPI: "3.1.0",
 			Info:    &huma.Info{Title: "supnode", Version: n.Status().Version, Description: "OTP-style supervision for a cluster."},
 			Components: &huma.Components{Schemas: schemas(), SecuritySchemes: map[string]*huma.SecurityScheme{
-				bearer: {Type: "http", Scheme: "bearer", Description: "A token from admin.tokens_file. Required if that file is configured."},
+				bearer: {Type: "http", Scheme: "bearer", Description: "A token that the cluster stores or, before their import, one from admin.tokens_file. Required if there are any."},
 			}},
 		},
 		Formats:       map[string]huma.Format{"application/json": strictJSON, "json": strictJSON},
@@ -95,6 +104,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	a.scheduleRoutes()
 	a.nameRoutes()
 	a.secretRoutes()
+	a.tokenRoutes()
 	a.connectRoutes()
 	a.endpointRoutes()
 	a.messageRoutes()
@@ -118,7 +128,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	mux.HandleFunc("GET /healthz", healthz)
 	mux.HandleFunc("GET /readyz", a.readyz)
 	m := newMetrics(o.Server)
-	mux.Handle("GET /metrics", m.handler(n.Metrics()))
+	mux.Handle(metricsPattern, m.handler(n.Metrics()))
 	return a, &gate{
 		node: n, mux: mux, origin: http.NewCrossOriginProtection(), slots: make(chan struct{}, maxInFlight()),
 		tokens: o.Live, audit: audit{log: o.Logger}, routes: a.routes, load: memoryBudget{validation: make(chan struct{}, 1)}, metrics: m,
@@ -136,6 +146,8 @@ func (a *api) describeProblems() {
 
 // bearer is the name of the security scheme.
 const bearer = "token"
+
+const metricsPattern = "GET /metrics"
 
 // register adds an operation. Its handler's errors become problems.
 func register[I, O any](a *api, op huma.Operation, handle func(context.Context, *I) (*O, error)) {
@@ -236,7 +248,7 @@ func (a *api) read(ctx context.Context, r Reading, q node.Query) (node.Answer, e
 // isOperator reports whether the client has the operator role. A node without tokens asks the
 // leader.
 func (a *api) isOperator(ctx context.Context) bool {
-	if who, ok := ctx.Value(grantKey{}).(*grant); ok {
+	if who, ok := ctx.Value(grantKey{}).(*Token); ok {
 		return who.Role.Includes(Operator)
 	}
 	client := rpc.ClientOf(ctx)

@@ -80,7 +80,7 @@ func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 			method = strings.ToUpper(method)
 			needs := needed(method)
 			switch {
-			case slices.Contains(forAdmins, method+" "+path), strings.HasPrefix(path, "/v1/volumes/"):
+			case slices.Contains(forAdmins, method+" "+path), strings.HasPrefix(path, "/v1/volumes/"), strings.HasPrefix(path, "/v1/tokens"):
 				needs = Admin
 			case strings.HasSuffix(path, "/logs"), path == "/v1/access-log", strings.HasSuffix(path, "/checkpoint"), strings.HasSuffix(path, "/alarms"),
 				path == "/v1/bundles/{digest}", path == "/v1/supervisors/{sup}/history", path == "/v1/supervisors/{sup}/manifest":

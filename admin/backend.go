@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/auth"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -55,6 +56,14 @@ func (a adapter) DoCommitted(ctx context.Context, cmd fsm.Command, key string) (
 func auditCommand(ctx context.Context, cmd fsm.Command) {
 	k := cmd.Concerns()
 	auditObject(ctx, strings.TrimSuffix(string(k.Supervisor)+"/"+string(k.Child), "/"))
+}
+
+func (a adapter) authority() (auth.Authority, error) {
+	b, err := optional[interface{ Authority() auth.Authority }](a.Backend)
+	if err != nil {
+		return nil, err
+	}
+	return b.Authority(), nil
 }
 
 func (a adapter) Permit(ctx context.Context) error {

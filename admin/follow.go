@@ -66,26 +66,35 @@ func wantsStream(accept string) bool {
 	return false
 }
 
-// following returns a context that is canceled when the server closes or the token is revoked.
+// recheckInterval is how often a stream checks that its token is still valid.
+const recheckInterval = 250 * time.Millisecond
+
+// following returns a context that is canceled when the server closes, or the token is revoked or expires.
 func following(ctx context.Context) (context.Context, context.CancelFunc) {
 	closing, _ := ctx.Value(closingKey{}).(<-chan struct{})
-	var gone, pausing <-chan struct{}
+	recheck, _ := ctx.Value(recheckKey{}).(func() *sup.Problem)
+	var pausing <-chan struct{}
 	if gate, ok := ctx.Value(gateKey{}).(*inplace.Gate); ok {
 		pausing = gate.Pausing()
 	}
-	if who, ok := ctx.Value(grantKey{}).(*grant); ok {
-		gone = who.gone
-	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() { // ends with the caller's cancel
-		select {
-		case <-closing:
-			cancel(sup.ShuttingDown(""))
-		case <-pausing:
-			cancel(sup.ShuttingDown(""))
-		case <-gone:
-			cancel(&sup.Problem{Code: sup.CodeUnauthorized, Detail: "the token has been revoked"})
-		case <-ctx.Done():
+		for ctx.Err() == nil {
+			var due <-chan time.Time
+			if recheck != nil {
+				due = time.After(recheckInterval)
+			}
+			select {
+			case <-closing:
+				cancel(sup.ShuttingDown(""))
+			case <-pausing:
+				cancel(sup.ShuttingDown(""))
+			case <-due:
+				if p := recheck(); p != nil {
+					cancel(p)
+				}
+			case <-ctx.Done():
+			}
 		}
 	}()
 	return ctx, func() { cancel(nil) }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/internal/auth"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -34,6 +35,8 @@ type gate struct {
 	tokens *Tokens
 	audit  audit
 	routes map[string]route // by the mux's pattern
+
+	authority auth.Authority // nil if the backend has none
 
 	load memoryBudget
 
@@ -60,7 +63,7 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeProblem(out, p)
 		return
 	}
-	who, p := g.authorize(r, pattern)
+	who, recheck, p := g.authorize(r, pattern)
 	if p != nil {
 		g.audit.refused(r, who, p, began)
 		writeProblem(out, p)
@@ -71,6 +74,7 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeProblem(out, p)
 		return
 	}
+	r, out.recheck = r.WithContext(context.WithValue(r.Context(), recheckKey{}, recheck)), recheck
 	r, out.audit = g.audit.begin(admitted(r, who), who, g.routes[pattern])
 	defer out.audit(http.StatusOK) // if the handler wrote nothing
 	if pattern == "" {
@@ -147,18 +151,6 @@ func (g *gate) leave(r *http.Request) {
 	if !probe(r) {
 		<-g.slots
 	}
-}
-
-// authorize checks the request's token. Probes, the Unix socket and static files need none.
-func (g *gate) authorize(r *http.Request, pattern string) (*grant, *sup.Problem) {
-	if probe(r) || onSocket(r) || pattern == dashboardPage || pattern == dashboardFiles {
-		return nil, nil
-	}
-	role := needed(r.Method)
-	if to, ok := g.routes[pattern]; ok {
-		role = to.role
-	}
-	return g.tokens.check(r, role)
 }
 
 func probe(r *http.Request) bool { return r.URL.Path == "/healthz" || r.URL.Path == "/readyz" }
@@ -261,11 +253,12 @@ func (s *statusOnly) WriteHeader(status int)      { s.status = status }
 // answer wraps a ResponseWriter to add the leader header and a write deadline.
 type answer struct {
 	http.ResponseWriter
-	node  adapter
-	audit func(status int)
-	kills killList
-	begun bool
-	code  int // 0 until a response is written
+	node    adapter
+	audit   func(status int)
+	recheck func() *sup.Problem // nil until the request is authorized
+	kills   killList
+	begun   bool
+	code    int // 0 until a response is written
 }
 
 func (a *answer) Unwrap() http.ResponseWriter { return a.ResponseWriter }
@@ -298,6 +291,11 @@ func (a *answer) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 func (a *answer) Write(b []byte) (int, error) {
 	if !a.begun {
 		a.WriteHeader(http.StatusOK)
+	}
+	if a.recheck != nil && a.Header().Get("Content-Type") == octets { // a download ends with its token
+		if p := a.recheck(); p != nil {
+			return 0, p
+		}
 	}
 	return a.ResponseWriter.Write(b)
 }

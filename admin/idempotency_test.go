@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -24,6 +25,8 @@ var sampleBodies = map[string]string{
 	"set-cluster":         `{"fast_failover": "off"}`,
 	"rollback-supervisor": `{"revision": 1}`,
 	"scale-set":           `{"count": 1}`,
+	"create-token":        `{"role": "viewer", "sha256": "` + strings.Repeat("a", 64) + `"}`,
+	"import-tokens":       `{"tokens": [{"name": "x", "role": "viewer", "sha256": "` + strings.Repeat("a", 64) + `"}]}`,
 	"add-server":          `{"name": "x"}`,
 }
 

@@ -28,7 +28,7 @@ func (a *api) meRoutes() {
 
 // accessOf returns the client's permissions. A node without tokens checks with the leader.
 func (a *api) accessOf(ctx context.Context) access {
-	if who, ok := ctx.Value(grantKey{}).(*grant); ok {
+	if who, ok := ctx.Value(grantKey{}).(*Token); ok {
 		return access{Role: who.Role, Token: who.Name}
 	}
 	client := rpc.ClientOf(ctx)

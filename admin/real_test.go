@@ -23,6 +23,7 @@ type TestCluster interface {
 	Change(sup.NodeName, func(*node.Config))
 	Join(...sup.NodeName)
 	CutOff(sup.NodeName)
+	Kill(sup.NodeName)
 }
 
 // NewTestCluster is set by the external test package, because supnodetest imports admin.

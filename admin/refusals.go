@@ -14,7 +14,7 @@ import (
 
 // The codes that operations have in common.
 var (
-	anybody  = []sup.Code{sup.CodeInvalidSpec, sup.CodeUnauthorized, sup.CodeForbidden, sup.CodePayloadTooLarge, sup.CodeBusy, codeInternal}
+	anybody  = []sup.Code{sup.CodeInvalidSpec, sup.CodeUnauthorized, sup.CodeForbidden, sup.CodeNotAServer, sup.CodePayloadTooLarge, sup.CodeBusy, codeInternal}
 	asking   = []sup.Code{sup.CodeNoLeader}
 	changing = []sup.Code{sup.CodeNoLeader, sup.CodeOutcomeUnknown, sup.CodeIdempotencyKeyReused, sup.CodeQuotaExceeded, sup.CodeOlderNodes}
 	stopped  = []sup.Code{sup.CodeSupervisorStopped, sup.CodeMaxRestartsExceeded}

@@ -2,11 +2,12 @@ package admin
 
 import (
 	"crypto/sha256"
-	"fmt"
+	"encoding/hex"
+	"maps"
 	"net/http"
-	"strings"
 	"sync/atomic"
 
+	"github.com/supnode/supnode/internal/auth"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -47,62 +48,48 @@ func NewToken(name string, role Role, text string) Token {
 	return Token{Name: name, Role: role, Digest: sha256.Sum256([]byte(text))}
 }
 
-// Tokens is a set of tokens that can be replaced while requests are being served.
+// Tokens is a set of tokens that can be replaced while requests are being served. It has no effect once
+// the cluster stores its tokens.
 type Tokens struct {
-	open  bool // authentication is disabled
-	inUse atomic.Pointer[map[[sha256.Size]byte]*grant]
-}
-
-// grant is an active token.
-type grant struct {
-	Token
-	gone chan struct{} // closed when the token is revoked or its role changes
+	open    bool // authentication is disabled
+	inUse   atomic.Pointer[map[[sha256.Size]byte]Token]
+	changed atomic.Pointer[func()] // optional; called by Set
 }
 
 // NewTokens returns a token set. An empty list disables authentication.
 func NewTokens(list []Token) *Tokens {
 	t := &Tokens{open: len(list) == 0}
-	t.inUse.Store(&map[[sha256.Size]byte]*grant{})
 	t.Set(list)
 	return t
 }
 
-// Set replaces the tokens and closes the streams of any that were removed or changed role. It must
-// not be called concurrently.
+// Set replaces the tokens. The streams of a token end if it was removed or has lost the role that they need.
 func (t *Tokens) Set(list []Token) {
-	before, next := *t.inUse.Load(), map[[sha256.Size]byte]*grant{}
+	next := map[[sha256.Size]byte]Token{}
 	for _, token := range list {
-		g := &grant{token, make(chan struct{})}
-		if was := before[token.Digest]; was != nil && was.Role == token.Role {
-			g.gone = was.gone
-		}
-		next[token.Digest] = g
+		next[token.Digest] = token
 	}
-	t.inUse.Store(&next)
-	for digest, was := range before {
-		if now := next[digest]; now == nil || now.gone != was.gone {
-			close(was.gone)
-		}
+	before := t.inUse.Swap(&next)
+	if changed := t.changed.Load(); changed != nil && !maps.Equal(*before, next) {
+		(*changed)()
 	}
 }
 
-// check returns the request's token if it has the needed role, and nil, nil if authentication is
-// disabled. Lookup is by digest, so its timing reveals nothing about a token.
-func (t *Tokens) check(r *http.Request, needed Role) (*grant, *sup.Problem) {
-	if t.open {
-		return nil, nil
+func (t *Tokens) list() (all []auth.Token) {
+	for digest, token := range *t.inUse.Load() {
+		all = append(all, auth.Token{Name: token.Name, Role: token.Role, SHA256: hex.EncodeToString(digest[:])})
 	}
-	scheme, text, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	if text = strings.TrimSpace(text); text == "" || !strings.EqualFold(scheme, "Bearer") {
+	return all
+}
+
+// authenticate looks a token up by its digest, so its timing reveals nothing about a token.
+func (t *Tokens) authenticate(secret string) (*Token, *sup.Problem) {
+	if secret == "" {
 		return nil, &sup.Problem{Code: sup.CodeUnauthorized, Detail: "missing header Authorization: Bearer TOKEN"}
 	}
-	token := (*t.inUse.Load())[sha256.Sum256([]byte(text))]
-	switch {
-	case token == nil:
+	token, known := (*t.inUse.Load())[sha256.Sum256([]byte(secret))]
+	if !known {
 		return nil, &sup.Problem{Code: sup.CodeUnauthorized, Detail: "unknown token"}
-	case !token.Role.Includes(needed):
-		return token, &sup.Problem{Code: sup.CodeForbidden, Detail: fmt.Sprintf("%s %s requires the %s role; token %q has the %s role",
-			r.Method, r.URL.Path, needed, token.Name, token.Role)}
 	}
-	return token, nil
+	return &token, nil
 }

@@ -2,7 +2,10 @@ package admin
 
 import (
 	"bytes"
+	"context"
+	"io"
 	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"strings"
 	"testing"
@@ -140,4 +143,35 @@ func TestCommandOutputRequiresOperator(t *testing.T) {
 			}
 		}
 	}
+}
+
+type slowBackup struct {
+	Backend
+	midway func()
+}
+
+func (b slowBackup) Backup(context.Context) (io.WriterTo, error) { return b, nil }
+
+func (b slowBackup) WriteTo(w io.Writer) (int64, error) {
+	w.Write([]byte("first part"))
+	b.midway()
+	_, err := w.Write([]byte("second part"))
+	return 0, err
+}
+
+func TestDownloadEndsWithItsToken(t *testing.T) {
+	t.Parallel()
+	tokens := NewTokens([]Token{NewToken("laptop", Admin, "a-secret")})
+	_, g, err := newAPI(slowBackup{newTestAPI(t).memory, func() { tokens.Set(nil) }}, Options{Live: tokens})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, w := httptest.NewRequest(http.MethodGet, "/v1/snapshot", nil), httptest.NewRecorder()
+	r.Header.Set("Authorization", "Bearer a-secret")
+	defer func() {
+		if aborted := recover(); aborted != http.ErrAbortHandler || w.Body.String() != "first part" {
+			t.Errorf("the client got %q, and the handler ended with %v", w.Body, aborted)
+		}
+	}()
+	g.ServeHTTP(w, r)
 }

@@ -164,6 +164,7 @@ func TestExec(t *testing.T) {
 	}
 	_, errs := r.expect(255, nil, "exec on-n3", "cat")
 	r.contains(errs, "exec.disable_console")
+	r.expect(4, nil, "run --from on-n3", "sh", "-c", "exit 4") // it starts a child, as the manual says
 	r.expect(255, nil, "exec on-n1/none", "cat")
 	r.expect(2, strings.NewReader(""), "exec on-n1 -t", "cat")
 	wait := r.daemon(t.Context(), "on-n2")

@@ -75,7 +75,8 @@ func (a adapter) Submit(ctx context.Context, req request.Envelope) (Outcome, err
 }
 
 func (a adapter) Record(ctx context.Context, d fsm.Delivered) (*Outcome, error) {
-	r, err := a.atLeader.delivered.Call(ctx, d)
+	// The outcome must be recorded even if the client's token has been revoked meanwhile.
+	r, err := a.atLeader.delivered.Call(rpc.SameClient(ctx, context.Background()), d)
 	return r.Outcome, err
 }
 
@@ -137,7 +138,7 @@ func (a adapter) NodeAddr(ctx context.Context, name sup.NodeName) (addr string, 
 	return r.Node.Addr, nil
 }
 
-func (a adapter) IsServer(name sup.NodeName) bool { return a.isServer(name) }
+func (a adapter) IsServer(name sup.NodeName) bool { return a.isServerOrLeader(name) }
 
 func (a adapter) LeaseIsLate() bool {
 	status, lease := a.agent.Status(), a.peers.Lease()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/supnode/supnode/internal/auth"
 	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/redact"
 	"github.com/supnode/supnode/rpc"
@@ -26,6 +27,20 @@ func (n *Node) Guard(judge Judge) {
 	n.port.SetGuarded()
 }
 
+// Authority returns the node's view of the tokens that its cluster stores. It exists for package admin.
+func (n *Node) Authority() auth.Authority { return n.access }
+
+// judge returns the node's authorizer, or nil if it has no tokens.
+func (n *Node) judge() Judge {
+	if n.access.Stored() {
+		return n.access.Check
+	}
+	if judge := n.authorizer.Load(); judge != nil {
+		return *judge
+	}
+	return nil
+}
+
 // deferAuthorization makes forwarded requests wait for Guard. After a restart in place, they and the
 // agents' handshakes are already in the listen queue, and a single server leads at once.
 func (n *Node) deferAuthorization() {
@@ -43,10 +58,10 @@ func (n *Node) deferAuthorization() {
 }
 
 // authorize checks that the caller of an RPC has a role. An agent's certificate proves its name but
-// does not make it an administrator.
+// does not make it an administrator. An agent trusts a server, which has authorized its own client.
 func (n *Node) authorize(ctx context.Context, from sup.NodeName, needs sup.Role) error {
-	judge := n.authorizer.Load()
-	if judge == nil {
+	judge := n.judge()
+	if judge == nil || n.server() == nil && n.isServerOrLeader(from) || n.access.IsVouchedFor(ctx, from, needs) {
 		return nil
 	}
 	caller := rpc.CallerOf(ctx)
@@ -55,7 +70,7 @@ func (n *Node) authorize(ctx context.Context, from sup.NodeName, needs sup.Role)
 		if caller.Client.Role.Includes(needs) {
 			needs = caller.Client.Role
 		}
-		if p := (*judge)(caller.Client.Token, needs); p != nil {
+		if p := judge(caller.Client.Token, needs); p != nil {
 			return p
 		}
 	case !caller.Says && !feature.AuditEvents.In(n.version()):
@@ -63,7 +78,7 @@ func (n *Node) authorize(ctx context.Context, from sup.NodeName, needs sup.Role)
 	case !caller.Says:
 		return &sup.Problem{Code: sup.CodeForbidden, Node: from,
 			Detail: fmt.Sprintf("node %s runs an older supnode that does not forward client identities: upgrade it", from)}
-	case !n.isServer(from) && !n.cfg.RPC.Agents.Includes(needs):
+	case !n.isServerOrLeader(from) && !n.cfg.RPC.Agents.Includes(needs):
 		return &sup.Problem{Code: sup.CodeForbidden, Node: from,
 			Detail: fmt.Sprintf("this request needs the role %s, but agent %s has the role %s (rpc.agents)", needs, from, n.cfg.RPC.Agents)}
 	}
@@ -75,15 +90,23 @@ func (n *Node) authorize(ctx context.Context, from sup.NodeName, needs sup.Role)
 func (a adapter) AuthorizeStrictly(ctx context.Context, from sup.NodeName, needs sup.Role) error {
 	client := rpc.CallerOf(ctx).Client
 	switch {
-	case a.authorizer.Load() != nil || !a.router.LeaderGuarded():
+	case a.judge() != nil || !a.router.LeaderGuarded() || a.access.IsVouchedFor(ctx, from, needs):
 		return a.authorize(ctx, from, needs)
 	case client != nil:
 		return a.Permit(rpc.ForClient(ctx, rpc.Client{Token: client.Token, Role: needs}))
-	case !a.isServer(from):
+	case !a.isServerOrLeader(from):
 		return &sup.Problem{Code: sup.CodeForbidden, Node: from,
 			Detail: fmt.Sprintf("this request needs the role %s, which agent %s lacks; use a token, or a server's admin socket", needs, from)}
 	}
 	return nil
+}
+
+// Reauthorize implements service.Node.
+func (a adapter) Reauthorize(client *rpc.Client) error {
+	if !a.access.Stored() {
+		return nil
+	}
+	return orNil(a.access.Check(client.Token, client.Role))
 }
 
 // Discreet redacts the fields that only operators may see.
@@ -101,7 +124,7 @@ func (n *Node) version() int {
 // Permit returns an error if the leader would reject the client in ctx, so that a node without
 // tokens cannot be used to bypass the cluster's. It returns nil on a node with its own tokens.
 func (n *Node) Permit(ctx context.Context) error {
-	if n.authorizer.Load() != nil || !n.router.LeaderGuarded() {
+	if n.judge() != nil || !n.router.LeaderGuarded() {
 		return nil
 	}
 	_, err := n.atLeader.permit.Call(ctx, struct{}{})

@@ -100,7 +100,8 @@ func (n *Node) clusterID(ctx context.Context) (id string) {
 	return ""
 }
 
-// learnServers keeps the address book, and whether the leader requires tokens, up to date until ctx is done.
+// learnServers keeps the address book, whether the leader requires tokens, and the CAs that the proxies
+// trust up to date until ctx is done.
 func (n *Node) learnServers(ctx context.Context) {
 	tick := time.NewTicker(membership.HealthInterval)
 	defer tick.Stop()
@@ -118,6 +119,7 @@ func (n *Node) learnServers(ctx context.Context) {
 			n.life.Fatal(err)
 			return
 		}
+		n.proxy.SetTrusted(n.port.Trust().Keys)
 		_ = n.id.SetKnownHosts(n.port.KnownHosts()) // only a hint; the next round tries again
 		if servers, differ := n.serversDiffer(); differ && fmt.Sprint(servers) != logged {
 			logged = fmt.Sprint(servers)
@@ -136,6 +138,9 @@ func (n *Node) fetchServers(ctx context.Context) []peers.Server {
 	for _, s := range n.peers.Book.All() {
 		if who, err := n.peers.Who(ctx, s); err == nil && who.Leader != "" && len(who.Servers) > 0 {
 			n.recovery.LearnAncestors(who)
+			if who.Tokens != nil {
+				n.access.Learn(*who.Tokens)
+			}
 			return who.Servers
 		}
 	}
@@ -160,6 +165,11 @@ func (n *Node) servers() (all []Server) {
 // isServer reports whether name is a server in this node's view.
 func (n *Node) isServer(name sup.NodeName) bool {
 	return slices.ContainsFunc(n.servers(), func(s Server) bool { return s.Name == name })
+}
+
+// isServerOrLeader also accepts a leader that this node's list of servers does not have yet.
+func (n *Node) isServerOrLeader(name sup.NodeName) bool {
+	return n.isServer(name) || name == n.router.LeaderName()
 }
 
 // serversDiffer returns the current servers and whether they differ from the configured ones.

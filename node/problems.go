@@ -49,7 +49,7 @@ func (n *Node) ownProblemKinds() []service.ProblemKind {
 	return []service.ProblemKind{
 		service.LocalProblem("disk_full", service.Critical, func() []string { return errorText(diskspace.CheckStart(n.cfg.DataDir, 0)) }),
 		service.LocalProblem("disk_low", service.Warning, n.lowDisks),
-		service.LocalProblem("certificate", service.Warning, func() []string { return reload.Endings(n.port.Certificates(), time.Now()) }),
+		service.LocalProblem("certificate", service.Warning, func() []string { return reload.Endings(n.access.Certificates(), time.Now()) }),
 		service.LocalProblem("guardian", service.Warning, n.outdatedGuardian),
 		service.LocalProblem("network", service.Warning, func() []string { return []string{n.networkWarning()} }),
 		service.StateProblem(n.host, "service_down", service.Critical, outages),

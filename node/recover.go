@@ -21,6 +21,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/node/identity"
+	"github.com/supnode/supnode/node/internal/access"
 	"github.com/supnode/supnode/node/internal/consensus/recovery"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -59,6 +60,7 @@ type Recovery struct {
 	Cluster     string         // the new cluster's UUID
 	Settled     time.Duration  // delay between the first start and the start of children
 	Losses      []string       // what Salvage could not keep, and the requests that Before discards
+	Tokens      []string       // the names of the stored tokens; nil if the state has no list of them
 
 	disk    identity.Options
 	id      *identity.Identity // nil for a new directory until Commit
@@ -139,6 +141,7 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 	r.fsm.View(func(s *fsm.State) {
 		r.gen = max(r.gen, s.Gen(), sup.IncarnationOf(o.AboveToken).Gen)
 		r.Time, r.next.Former = s.Wall(), s.Cluster()
+		r.noteTokens(s)
 		for i, l := range others {
 			if m := s.Node(l.Name); m != nil {
 				others[i].Addr = m.Addr
@@ -150,6 +153,19 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 			r.gen+1, maxGeneration)
 	}
 	return r, nil
+}
+
+// noteTokens records the tokens that the recovery keeps. They replace the server's copy at its next
+// start, because that belongs to the former cluster.
+func (r *Recovery) noteTokens(s *fsm.State) {
+	if list := s.Tokens(); list != nil {
+		r.Tokens = []string{}
+		for _, t := range list.Tokens {
+			r.Tokens = append(r.Tokens, t.Name)
+		}
+	} else if _, err := os.Stat(filepath.Join(r.disk.Dir, access.CopyFile)); err == nil {
+		r.Losses = append(r.Losses, "the stored tokens are lost, and every token in admin.tokens_file works again, even a revoked one")
+	}
 }
 
 func (r *Recovery) restore(snapshot io.ReadCloser) error {

@@ -1,14 +1,19 @@
 package node_test
 
 import (
+	"context"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // A removed node's revoked certificate is rejected, even after the server restarts.
@@ -60,4 +65,35 @@ func TestRemovedNodesCertificateIsRefused(t *testing.T) {
 		c.start("n1")
 		c.ready()
 	}
+}
+
+func TestAgentRefusesARevokedCertificate(t *testing.T) {
+	machine.SkipUnlessLong(t) // it polls every 30 seconds
+	t.Parallel()
+	ca, err := rpc.NewCA(t.TempDir(), 0)
+	expect.NoError(t, err)
+	files := map[sup.NodeName]rpc.TLSFiles{}
+	for _, name := range []sup.NodeName{"n1", "a1", "a2"} {
+		files[name], err = ca.IssueNode(t.TempDir(), name, nil, 0)
+		expect.NoError(t, err)
+	}
+	c := newCluster(t, 1, 2, func(cfg *node.Config) { cfg.RPC.TLS = new(node.TLSFiles(files[cfg.Name])) })
+	c.start("n1", "a1", "a2")
+	c.ready()
+	c.stop("a1")
+	await.Nil(t, "a1 to be removed", func() error {
+		_, err := c.nodes["n1"].Do(t.Context(), fsm.Command{ForgetNode: &fsm.ForgetNode{Node: "a1", Revoke: true}}, "")
+		return err
+	})
+	agent, err := c.nodes["n1"].Read(t.Context(), node.Query{Kind: node.QueryNode, Node: "a2"})
+	expect.NoError(t, err)
+	removed, err := rpc.Open(rpc.Config{Node: "a1", Listen: "127.0.0.1:0", TLS: new(files["a1"])})
+	expect.NoError(t, err)
+	defer removed.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second+await.Patience)
+	defer cancel()
+	expect.NoError(t, poll.Until(ctx, func() (bool, error) {
+		err := removed.Call(ctx, agent.Node.Addr, "a2", "problems", struct{}{}, nil)
+		return err != nil && strings.Contains(err.Error(), "the certificate of a1 was revoked"), nil
+	}))
 }

@@ -49,7 +49,7 @@ func (n *Node) newLeaderMethods() leaderMethods {
 		read:       onLeader(n, methodRead, n.readAccess(), (*server).handleRead),
 		transfer:   onLeader(n, methodTransfer, service.Role(sup.RoleAdmin), (*server).handleTransfer),
 		membership: onLeader(n, membership.MethodChange, service.Role(sup.RoleAdmin), (*server).handleMembership),
-		delivered:  onLeader(n, methodDelivered, service.AnyMember, (*server).handleDelivered),
+		delivered:  onLeader(n, methodDelivered, service.Custom("the node that has claimed the delivery", n.authorizeDelivered), (*server).handleDelivered),
 		checkpoint: onLeader(n, methodCheckpoint, service.Custom(ownChildren, n.authorizeCheckpoints), (*server).handleCheckpoints),
 		permit:     onLeader(n, methodPermit, service.Custom("the role that the client claims", n.authorizePermit), (*server).handlePermit),
 		problems:   onLeader(n, methodClusterProblems, service.Role(sup.RoleViewer), (*server).handleClusterProblems),
@@ -88,9 +88,9 @@ func (n *Node) registerHandlers() {
 	service.Handle(n.host, methodProblems, service.Role(sup.RoleViewer), func(ctx context.Context, _ sup.NodeName, _ struct{}) ([]NodeProblem, error) {
 		return n.localProblems(ctx), nil
 	})
-	serveElection(n, election.MethodLead, service.AnyMember, (*election.Manager).HandleLead)
-	serveElection(n, election.MethodWrite, service.AnyMember, (*election.Manager).HandleWrite)
-	serveElection(n, election.MethodGone, service.AnyMember, (*election.Manager).HandleGone)
+	serveElection(n, election.MethodLead, service.ServersOnly, (*election.Manager).HandleLead)
+	serveElection(n, election.MethodWrite, service.ServersOnly, (*election.Manager).HandleWrite)
+	serveElection(n, election.MethodGone, service.ServersOnly, (*election.Manager).HandleGone)
 	service.Handle(n.host, preflight.Method, service.Role(sup.RoleOperator), func(ctx context.Context, _ sup.NodeName, q preflight.Request) (any, error) {
 		return n.preflight.CheckLocal(ctx, q)
 	})
@@ -109,10 +109,25 @@ func (n *Node) authorizeDo(ctx context.Context, from sup.NodeName, req request.E
 	if err := n.authorize(ctx, from, request.RequiredRole(req.Command)); err != nil {
 		return err
 	}
+	if d := req.Command.Deliver; d != nil && d.Node != from {
+		return fmt.Errorf("node %s claimed a delivery for node %s", from, d.Node)
+	}
 	if p := req.Command.Passivate; p != nil { // as with checkpoints, a node speaks only for its own children
 		return n.authorizeCheckpoints(ctx, from, []fsm.Checkpoint{{Key: p.Key, Inc: p.Inc}})
 	}
 	_, err := request.Prepare(req.Command)
+	return err
+}
+
+// authorizeDelivered refuses the result of another node's delivery. Apply ignores one without a claim.
+func (n *Node) authorizeDelivered(_ context.Context, from sup.NodeName, d fsm.Delivered) (err error) {
+	if s := n.server(); s != nil {
+		s.replica.FSM.View(func(state *fsm.State) {
+			if claimant := state.Claimant(d.Request, d.Claim); claimant != "" && claimant != from {
+				err = fmt.Errorf("node %s reported a delivery of node %s", from, claimant)
+			}
+		})
+	}
 	return err
 }
 
@@ -169,6 +184,7 @@ func (n *Node) whoIs(ctx context.Context, req peers.WhoRequest) peers.WhoReply {
 		if s.Cluster() != "" { // empty until the first entry is applied
 			r.Cluster = s.Cluster()
 		}
+		r.Tokens = new(n.access.Describe(s))
 		if m := s.Node(req.Node); m != nil {
 			r.Known, r.ID = true, m.ID
 		}

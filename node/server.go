@@ -206,6 +206,7 @@ func (s *server) applied(a fsm.Applied) {
 	s.node.waiters.Complete(a.Completed)
 	s.node.events.Advance(a.LastEvent)
 	s.applyRevoked()
+	s.replica.FSM.View(s.node.access.Update)
 }
 
 // startRaft starts Raft, bootstrapping a cluster first if founders is not nil.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/access"
 	"github.com/supnode/supnode/node/internal/admission/preflight"
 	"github.com/supnode/supnode/node/internal/bundles"
 	"github.com/supnode/supnode/node/internal/consensus/election"
@@ -25,6 +26,7 @@ type services struct {
 	host  *service.Host
 	hooks []service.Hooks // the list of openServices
 
+	access    *access.Service
 	secrets   *secrets.Service
 	bundles   *bundles.Service
 	images    *images.Service
@@ -39,6 +41,7 @@ type services struct {
 
 // openServices constructs and lists the services. It must run before the node can become a server.
 func (n *Node) openServices(h *inplace.Handover) (err error) {
+	n.access = access.New(n.host, n.cfg.DataDir)
 	if n.secrets, err = secrets.New(n.host, n.cfg.Secrets.KeyFile); err != nil {
 		return err
 	}
@@ -64,6 +67,7 @@ func (n *Node) openServices(h *inplace.Handover) (err error) {
 		{Prepare: prepareSettings},
 		{Problems: n.ownProblemKinds()},
 		n.notify.Hooks(),
+		n.access.Hooks(),
 		n.commands.Hooks(),
 		n.publisher.Hooks(),
 		n.routes.Hooks(), // before secrets, which encrypts the certificates that routes must check

@@ -259,7 +259,11 @@ func TestConnectionsEndWhenTheirCAIsRemoved(t *testing.T) {
 	if trust := n1.Trust(); trust.Stale != nil || trust.Digest == n3.Trust().Digest {
 		t.Errorf("after the reload: %+v", trust)
 	}
-	n1.SetRevoked(map[sup.NodeName]time.Time{"n3": time.Now()})
+	n1.SetRevoked(map[sup.NodeName]time.Time{"n3": time.Now().Add(-61 * time.Minute)}) // certificates are backdated by an hour
+	if !keptIn() || !keptOut() {
+		t.Error("a certificate that became valid after the revocation is rejected")
+	}
+	n1.SetRevoked(map[sup.NodeName]time.Time{"n3": time.Now().Add(-59 * time.Minute)})
 	if in, out := keptIn(), keptOut(); in || out {
 		t.Errorf("the connections of a revoked node are open (in: %t, out: %t)", in, out)
 	}

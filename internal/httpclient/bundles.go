@@ -40,7 +40,7 @@ func (c *Client) PutBundle(ctx context.Context, source *bundle.Source, progress 
 
 // DownloadBundle passes a bundle's archive to take, which is called again after each failover.
 func (c *Client) DownloadBundle(ctx context.Context, digest string, take func(io.Reader) error) error {
-	return c.failover(ctx, Passing, func(addr string) error {
+	return c.failover(ctx, tryNext, func(addr string) error {
 		return c.listen(ctx, addr, "application/octet-stream", Request{Method: http.MethodGet, Path: []string{"v1", "bundles", digest}}, take)
 	})
 }

@@ -182,7 +182,7 @@ func (c *Client) doInTurn(ctx context.Context, r Request) (Answer, error) {
 		r.Key = rand.Text()
 	}
 	var ans Answer
-	next := func(err error) bool { return r.MayRepeat(err) && (Passing(err) || r.Key != "" && unknown(err)) }
+	next := func(err error) bool { return r.MayRepeat(err) && (tryNext(err) || r.Key != "" && unknown(err)) }
 	var uncertain error
 	err := c.failover(ctx, next, func(addr string) (err error) {
 		if ans, err = c.ask(ctx, addr, r); MayCommit(err) {
@@ -267,9 +267,12 @@ func (c *Client) failover(ctx context.Context, next func(error) bool, ask func(a
 // bestError picks the most informative of the errors from all addresses.
 func bestError(failed []error) error {
 	for _, err := range failed {
-		if p := (*Problem)(nil); errors.As(err, &p) {
+		if p := (*Problem)(nil); errors.As(err, &p) && p.Code != "not_a_server" {
 			return err // an API error says more than a refused connection
 		}
+	}
+	if !slices.ContainsFunc(failed, Passing) && len(failed) > 0 { // all are agents
+		return failed[0]
 	}
 	return errors.Join(failed...)
 }
@@ -297,6 +300,12 @@ func Passing(err error) bool {
 		return !errors.As(err, &callbackError{})
 	}
 	return p.Code == "no_leader" || p.Code == ""
+}
+
+// tryNext reports whether another address may succeed.
+func tryNext(err error) bool {
+	var p *Problem
+	return Passing(err) || errors.As(err, &p) && p.Code == "not_a_server"
 }
 
 // whileAlive returns a context that is canceled if the node stops responding. release must be

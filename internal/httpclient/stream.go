@@ -15,7 +15,7 @@ const silence = 15 * time.Second
 // retryStream reports whether to try the next node. Each node limits its number of streams.
 func retryStream(err error) bool {
 	var p *Problem
-	return Passing(err) || (errors.As(err, &p) && p.Code == "busy")
+	return tryNext(err) || (errors.As(err, &p) && p.Code == "busy")
 }
 
 // callbackError wraps an error from the stream's consumer, which must not cause a failover.

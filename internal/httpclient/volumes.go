@@ -12,7 +12,7 @@ import (
 
 // Download copies the response to a GET request to w. It fails over only until a response begins.
 func (c *Client) Download(ctx context.Context, path []string, w io.Writer) error {
-	return c.failover(ctx, Passing, func(addr string) error {
+	return c.failover(ctx, tryNext, func(addr string) error {
 		return c.listen(ctx, addr, "application/octet-stream", Request{Method: http.MethodGet, Path: path}, func(body io.Reader) error {
 			var end tail
 			_, err := io.Copy(w, io.TeeReader(body, &end))
@@ -47,7 +47,7 @@ func (c *Client) Upload(ctx context.Context, r Request, body io.Reader) (ans Ans
 		begun.Store(true)
 		return body.Read(p)
 	})
-	err = c.failover(ctx, func(err error) bool { return !begun.Load() && !MayCommit(err) && Passing(err) }, func(addr string) (err error) {
+	err = c.failover(ctx, func(err error) bool { return !begun.Load() && !MayCommit(err) && tryNext(err) }, func(addr string) (err error) {
 		ans, err = c.ask(ctx, addr, r)
 		return err
 	})

@@ -68,6 +68,9 @@ func (c *command) raftRecover() *cobra.Command {
 			for _, loss := range r.Losses {
 				fmt.Fprintf(c.Out, "  %s\n", loss)
 			}
+			if r.Tokens != nil {
+				fmt.Fprintf(c.Out, "The cluster keeps the API tokens %q.\nWarning: later revocations are lost. Revoke those tokens again.\n", r.Tokens)
+			}
 			if o.From != "" && !cmd.Flags().Changed("above-token") {
 				fmt.Fprint(c.Out, "Warning: if this cluster was already recovered since the backup, fencing tokens (SUPNODE_INCARNATION)\n"+
 					"may repeat. To prevent that, pass --above-token with the highest token your systems have seen.\n")

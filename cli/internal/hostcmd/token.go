@@ -24,7 +24,9 @@ func generateToken() string { return tokenPrefix + rand.Text() }
 
 var roles = []string{string(admin.Viewer), string(admin.Operator), string(admin.Admin)}
 
-// tokens returns the commands that manage admin.tokens_file.
+const roleUsage = "viewer (read-only), operator (manage workloads) or admin (full access)"
+
+// tokens returns the commands that manage stored tokens and admin.tokens_file.
 func (c *command) tokens() *cobra.Command {
 	var role, name, file string
 	cmd := &cobra.Command{
@@ -40,11 +42,11 @@ func (c *command) tokens() *cobra.Command {
 			return c.newToken(admin.Role(role), name, file)
 		},
 	}
-	session.AddChoiceFlag(cmd, &role, "role", "", "viewer (read-only), operator (manage workloads) or admin (full access)", roles...)
+	session.AddChoiceFlag(cmd, &role, "role", "", roleUsage, roles...)
 	cmd.Flags().StringVar(&name, "name", "", "name shown in logs and events (default: the role)")
 	cmd.Flags().StringVar(&file, "file", "", "tokens file to append to; created if missing")
 	c.AddOutputFlag(cmd)
-	return session.Group("token", "Create API tokens", cmd)
+	return session.Group("token", "Manage API tokens", append(c.storedTokens(), cmd)...)
 }
 
 // newToken prints a token and its entry, or adds the entry to a file.

@@ -105,3 +105,17 @@ func TestFilesBelongToOneIncarnation(t *testing.T) {
 		return err == nil && len(left) == 0
 	})
 }
+
+func TestDeniedVariablesAreRejected(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "env")
+	if err := os.WriteFile(file, []byte("LD_PRELOAD=x\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for where, p := range map[string]Program{"env": {Env: map[string]string{"LD_PRELOAD": "x"}}, "env_file": {EnvFile: []string{file}}} {
+		_, _, err := p.environ(Config{DenyEnv: Deny{"LD_*"}}, agent.Spawn{})
+		if err == nil || !strings.Contains(err.Error(), where+" sets the variable LD_PRELOAD") {
+			t.Errorf("%s: %v", where, err)
+		}
+	}
+}

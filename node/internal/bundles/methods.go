@@ -26,17 +26,23 @@ type leaderMethods struct {
 }
 
 // onLeader returns a LeaderMethod that calls a method of Leader.
-func onLeader[Q, A any](s *Service, name string, needs sup.Role, method func(*Leader, context.Context, Q) (A, error)) *service.LeaderMethod[Q, A] {
-	return service.NewLeaderMethod(s.host, name, service.Role(needs), func(ctx context.Context, server service.Server, q Q) (A, error) {
+func onLeader[Q, A any](s *Service, name string, access service.Access, method func(*Leader, context.Context, Q) (A, error)) *service.LeaderMethod[Q, A] {
+	return service.NewLeaderMethod(s.host, name, access, func(ctx context.Context, server service.Server, q Q) (A, error) {
 		return method(s.Leader(server), ctx, q)
 	}).Since(feature.Bundles, "bundles")
 }
 
 func (s *Service) initLeaderMethods() {
-	s.plan = onLeader(s, "bundle.plan", sup.RoleViewer, (*Leader).plan)
-	s.list = onLeader(s, "bundle.list", sup.RoleOperator, (*Leader).list)
-	s.describe = onLeader(s, "bundle.describe", sup.RoleViewer, (*Leader).describe)
-	s.delete = onLeader(s, "bundle.delete", sup.RoleOperator, (*Leader).delete)
+	ownPlan := service.Custom("the named node only, if any", func(_ context.Context, from sup.NodeName, q PlanRequest) error {
+		if q.Node != "" && q.Node != from {
+			return fmt.Errorf("node %s asked for the plan of node %s", from, q.Node)
+		}
+		return nil
+	})
+	s.plan = onLeader(s, "bundle.plan", ownPlan, (*Leader).plan)
+	s.list = onLeader(s, "bundle.list", service.Role(sup.RoleOperator), (*Leader).list)
+	s.describe = onLeader(s, "bundle.describe", service.Role(sup.RoleViewer), (*Leader).describe)
+	s.delete = onLeader(s, "bundle.delete", service.Role(sup.RoleOperator), (*Leader).delete)
 }
 
 func (s *Service) serve() {

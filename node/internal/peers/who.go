@@ -65,6 +65,15 @@ type WhoReply struct {
 	WriteTime time.Duration `cbor:"17,keyasint,omitempty" since:"6"`
 	// SecretKeys are the IDs of the keys in secrets.key_file.
 	SecretKeys []string `cbor:"210,keyasint,omitempty" since:"4"`
+	// Tokens is nil on an agent.
+	Tokens *TokenState `cbor:"700,keyasint,omitempty" since:"6"`
+}
+
+// TokenState tells agents whether the cluster stores its tokens.
+type TokenState struct {
+	Cluster string   `cbor:"1,keyasint,omitempty"`
+	Index   uint64   `cbor:"2,keyasint,omitempty"` // of the newest change; 0 while the tokens files apply
+	Servers []string `cbor:"3,keyasint,omitempty"` // their names and admin addresses, for messages
 }
 
 // Who asks s for its view of the cluster.

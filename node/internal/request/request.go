@@ -87,6 +87,8 @@ func Prepare(cmd fsm.Command) (fsm.Command, error) {
 		} else if v := string(cmd.PutSecret.Value); v == "\n" || v == "\r\n" { // echo "$UNSET"
 			errs = []sup.FieldError{{Location: "value", Message: "the value is an empty line"}}
 		}
+	case cmd.ChangeTokens != nil:
+		errs = validateTokens(cmd.ChangeTokens)
 	case cmd.SetName != nil:
 		if why := sup.WrongGlobalName(cmd.SetName.Name); why != "" {
 			errs = []sup.FieldError{{Location: "name", Message: why}}

@@ -142,10 +142,16 @@ func (m *LeaderMethod[Q, A]) Poll(ctx context.Context, q Q) (none A, err error) 
 // CallAt makes one attempt, for a caller that uses routing.Router.AtLeader itself.
 func (m *LeaderMethod[Q, A]) CallAt(ctx context.Context, at routing.Target, q Q) (a A, err error) {
 	if at.Local {
-		if s := m.host.Server(); s != nil && s.IsLeader() {
-			return m.handler(ctx, s, q)
+		s := m.host.Server()
+		if s == nil || !s.IsLeader() {
+			return a, m.host.Router.NotLeader()
 		}
-		return a, m.host.Router.NotLeader()
+		if client := rpc.ClientOf(ctx); client != nil {
+			if err := m.host.Reauthorize(client); err != nil {
+				return a, err
+			}
+		}
+		return m.handler(ctx, s, q)
 	}
 	var reply A // declared here so that a local call does not allocate it
 	err = m.host.Peers.Port.Call(ctx, at.Addr, at.Name, m.method.Name, q, &reply)

@@ -24,6 +24,7 @@ import (
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/node/voters"
+	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -97,6 +98,9 @@ type Node interface {
 	// Authorize and AuthorizeStrictly implement Role and StrictRole.
 	Authorize(ctx context.Context, from sup.NodeName, needs sup.Role) error
 	AuthorizeStrictly(ctx context.Context, from sup.NodeName, needs sup.Role) error
+	// Reauthorize checks a client of this node against the stored tokens, if there are any. Those of a
+	// server that has just started may have been out of date when it admitted the request.
+	Reauthorize(*rpc.Client) error
 }
 
 // Server is what a service may ask of a server. The methods that take a context fail unless the server

@@ -1,0 +1,153 @@
+package hostcmd
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/supnode/supnode/cli/config"
+	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/internal/auth"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// storedTokens returns the commands that manage the tokens that a cluster stores.
+func (c *command) storedTokens() []*cobra.Command {
+	var role, expires string
+	create := &cobra.Command{
+		Use: "create NAME --role ROLE", Short: "Create a token that the cluster stores", Args: session.Takes("NAME"),
+		Long:    "Print a new token. The cluster stores only its hash, so it cannot be shown again.",
+		Example: "  supnode token create ci --role operator --expires 90d",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if role == "" {
+				return session.Usagef("--role is required: %s", session.OneOf(roles))
+			}
+			secret := generateToken()
+			body := map[string]string{"role": role, "sha256": auth.Hash(secret)}
+			if cmd.Flags().Changed("expires") {
+				lifetime, err := parseLifetime(expires)
+				if err != nil {
+					return err
+				}
+				body["expires_in"] = lifetime.String()
+			}
+			return c.changeTokens(cmd.Context(), http.MethodPut, args[0], body, secret, map[string]any{"token": secret, "name": args[0], "role": role})
+		},
+	}
+	session.AddChoiceFlag(create, &role, "role", "", roleUsage, roles...)
+	create.Flags().StringVar(&expires, "expires", "", "`lifetime`, such as 12h or 90d (default: no expiry)")
+	list := &cobra.Command{
+		Use: "list", Short: "List tokens, without their secrets", Args: session.Takes(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "tokens"}}, c.printTokens)
+		},
+	}
+	revoke := &cobra.Command{
+		Use: "revoke NAME", Short: "Delete a token and end its streams and consoles", Args: session.Takes("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.changeTokens(cmd.Context(), http.MethodDelete, args[0], nil, fmt.Sprintf("token %s revoked", args[0]), map[string]any{})
+		},
+	}
+	importFile := &cobra.Command{
+		Use: "import FILE", Short: "Move the tokens of a tokens file into the cluster", Args: session.Takes("FILE"),
+		Long: "Store the hashes of a tokens file in the cluster. This is possible once and cannot be undone: from\n" +
+			"then on, admin.tokens_file grants nothing and only servers accept tokens.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			list, _, err := config.LoadTokens(args[0])
+			if err != nil {
+				return err
+			}
+			var tokens []auth.Token
+			for _, t := range list {
+				tokens = append(tokens, auth.Token{Name: t.Name, Role: t.Role, SHA256: hex.EncodeToString(t.Digest[:])})
+			}
+			return c.changeTokens(cmd.Context(), http.MethodPost, "import", map[string]any{"tokens": tokens}, fmt.Sprintf("tokens imported: %d", len(tokens)), map[string]any{})
+		},
+	}
+	all := []*cobra.Command{create, list, revoke, importFile}
+	c.AddClientFlags(all...)
+	return all
+}
+
+// parseLifetime parses a positive duration, which may be in days.
+func parseLifetime(text string) (time.Duration, error) {
+	d, err := time.ParseDuration(text)
+	if days, ok := strings.CutSuffix(text, "d"); ok {
+		var n uint64
+		n, err = strconv.ParseUint(days, 10, 16)
+		d = time.Duration(n) * 24 * time.Hour
+	}
+	if err != nil || d <= 0 {
+		return 0, session.Usagef("invalid --expires %q: expected a positive duration, such as 12h or 90d", text)
+	}
+	return d, nil
+}
+
+// changeTokens sends a change and prints line or, under -o json, the response together with fields.
+func (c *command) changeTokens(ctx context.Context, method, name string, body any, line string, fields map[string]any) error {
+	client, err := c.HTTP()
+	r := httpclient.Request{Method: method, Path: []string{"v1", "tokens", name}}
+	if err == nil && body != nil {
+		r.Body, err = json.Marshal(body)
+	}
+	if err != nil {
+		return err
+	}
+	answer, err := client.Do(ctx, r)
+	if err != nil {
+		return err
+	}
+	var result struct {
+		Imported bool
+		Behind   []string
+	}
+	if err := errors.Join(answer.Into(&result), answer.Into(&fields)); err != nil {
+		return err
+	}
+	if result.Imported {
+		fmt.Fprintln(c.Err, "The cluster now stores its tokens. admin.tokens_file no longer grants anything, and only servers accept tokens.")
+	}
+	for _, server := range result.Behind {
+		fmt.Fprintf(c.Err, "supnode: warning: server %s has not confirmed the change; it uses the previous tokens until it reaches the leader\n", server)
+	}
+	if !c.JSON() {
+		_, err = fmt.Fprintln(c.Out, line)
+		return err
+	}
+	text, err := json.Marshal(fields)
+	if err != nil {
+		return err
+	}
+	return session.WriteIndented(c.Out, text)
+}
+
+func (c *command) printTokens(answer httpclient.Answer) error {
+	var list struct{ Tokens []supervisor.TokenInfo }
+	if err := answer.Into(&list); err != nil {
+		return err
+	}
+	rows := [][]string{{"NAME", "ROLE", "CREATED", "EXPIRES"}}
+	for _, t := range list.Tokens {
+		created, expires := "in tokens_file", "never"
+		if t.CreatedAt != nil {
+			created = t.CreatedAt.Format(time.RFC3339)
+		}
+		if t.ExpiresAt != nil {
+			expires = t.ExpiresAt.Format(time.RFC3339)
+			if time.Now().After(*t.ExpiresAt) {
+				expires += " (expired)"
+			}
+		}
+		rows = append(rows, []string{t.Name, string(t.Role), created, expires})
+	}
+	return session.Table(c.Out, rows)
+}
