@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/supnode/supnode/internal/auth"
 	"github.com/supnode/supnode/node"
@@ -35,7 +34,7 @@ func startWithTokens(t *testing.T, servers, agents int) *tokenCluster {
 	c := &tokenCluster{T: t, files: map[sup.NodeName]*Tokens{}, handlers: map[sup.NodeName]http.Handler{}, dirs: map[sup.NodeName]string{}}
 	c.TestCluster = NewTestCluster(t, servers, agents, func(cfg *node.Config) {
 		commands(cfg)
-		cfg.LeaseTTL, cfg.RPC.Agents, cfg.Admin = 5*time.Second, Viewer, string(cfg.Name)+".example:8101"
+		cfg.RPC.Agents, cfg.Admin = Viewer, string(cfg.Name)+".example:8101"
 	})
 	for _, name := range c.Names() {
 		c.Change(name, func(cfg *node.Config) { c.dirs[name] = cfg.DataDir })
@@ -183,7 +182,7 @@ func TestDifferingTokensFilesAreReportedAndNotAdopted(t *testing.T) {
 	t.Parallel()
 	c := startWithTokens(t, 3, 1)
 	leader, odd := c.Leader(), c.Follower()
-	c.want(leader, "eyes", "GET /v1/problems", 200, `"problems":[]`)
+	c.await(leader, "eyes", "GET /v1/problems", 200, `"problems":[]`)
 	c.files[odd].Set(fileTokens[:1])
 	c.files["a1"].Set(fileTokens[:2])
 	c.await(leader, "eyes", "GET /v1/problems", 200, fmt.Sprintf(`"node":%q,"kind":"files_differ"`, odd), `"node":"a1","kind":"files_differ"`, "admin.tokens_file")
@@ -196,7 +195,7 @@ func TestDifferingTokensFilesAreReportedAndNotAdopted(t *testing.T) {
 	c.want(leader, "laptop", "GET /v1/status", 200)
 	c.want(leader, "root", `POST /v1/tokens/import {"tokens": [`+entry("root", "root")+"]}", 200)
 	c.want(leader, "laptop", "GET /v1/status", 401)
-	c.want(leader, "root", "GET /v1/problems", 200, `"problems":[]`)
+	c.await(leader, "root", "GET /v1/problems", 200, `"problems":[]`)
 }
 
 func TestImportNeedsATokensFileOnEveryServer(t *testing.T) {
