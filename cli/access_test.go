@@ -55,6 +55,11 @@ func (r initRig) read(name string) string {
 	return string(text)
 }
 
+// socket returns the flag that selects the admin socket of a node.
+func (r initRig) socket(name string) string {
+	return " --addr unix:" + filepath.Join(r.dir, "cluster", name, "admin.sock")
+}
+
 func (r initRig) start(name string) {
 	r.nodes[name] = process.Start(r.t, r.command("start --config cluster/"+name+"/supnode.yaml"))
 }
@@ -88,7 +93,7 @@ func (r initRig) refuses(line, want string) {
 
 func TestTokensOfAClusterFromInit(t *testing.T) {
 	r := newInitRig(t, "n1", "a1")
-	const socket = " --addr unix:cluster/n1/admin.sock"
+	socket := r.socket("n1")
 	r.run("token list", "in tokens_file")
 	out, err := r.command("token create ci --role operator --expires 90d").Output()
 	expect.NoError(t, err)
@@ -101,8 +106,8 @@ func TestTokensOfAClusterFromInit(t *testing.T) {
 	agent, server := fmt.Sprintf("https://127.0.0.1:%d", r.base+1002), fmt.Sprintf("https://127.0.0.1:%d", r.base+1001)
 	r.refuses("ps --ca-cert cluster/ca.pem --addr "+agent+ci, fmt.Sprintf("127.0.0.1:%d", r.base+1001))
 	r.run("nodes list --ca-cert cluster/ca.pem --addr "+agent+","+server+ci, "a1")
-	r.run("nodes list --addr unix:cluster/a1/admin.sock", "n1")
-	r.refuses("nodes drain n1 --addr unix:cluster/a1/admin.sock", "rpc.agents")
+	r.run("nodes list"+r.socket("a1"), "n1")
+	r.refuses("nodes drain n1"+r.socket("a1"), "rpc.agents")
 
 	r.run("snapshot save backup"+socket, "")
 	r.run("token revoke ci", "revoked")
@@ -138,6 +143,6 @@ func TestReplacedCAShutsOutANodeThatLacksIt(t *testing.T) {
 	r.write("cluster/n1/n1.pem", r.read("brief/n1.pem"))
 	r.write("cluster/n1/n1-key.pem", r.read("brief/n1-key.pem"))
 	r.nodes["n1"].Says("no longer trusted")
-	r.refuses("secrets list --timeout 1s --addr unix:cluster/a1/admin.sock", "leader")
-	r.await("status --addr unix:cluster/n1/admin.sock", "expires in 19 days")
+	r.refuses("secrets list --timeout 1s"+r.socket("a1"), "leader")
+	r.await("status"+r.socket("n1"), "expires in 19 days")
 }
