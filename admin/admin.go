@@ -93,6 +93,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	a.bundleRoutes()
 	a.imageRoutes()
 	a.volumeRoutes()
+	a.backupRoutes()
 	a.supervisorRoutes()
 	a.applyRoutes()
 	a.historyRoutes()

@@ -72,7 +72,7 @@ func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 	forAdmins := []string{"DELETE /v1/nodes/{node}", "PATCH /v1/cluster", "POST /v1/cluster/upgrade", "GET /v1/snapshot", "POST /v1/raft/transfer-leadership",
 		"POST /v1/servers", "DELETE /v1/servers/{server}", "POST /v1/servers/{server}/replace",
 		"POST /v1/cluster/shutdown", "POST /v1/nodes/{node}/release", "POST /v1/nodes/{node}/restart"}
-	forAdmins = append(forAdmins, "GET /v1/notify", "PUT /v1/notify")
+	forAdmins = append(forAdmins, "GET /v1/notify", "PUT /v1/notify", "POST /v1/backups/setup", "POST /v1/backups/restore")
 	ofItself := []string{"/v1/status", "/metrics", "/openapi.json"} // public on a node without tokens
 	walked := 0
 	for _, path := range slices.Sorted(maps.Keys(doc.Paths)) {
@@ -83,7 +83,7 @@ func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 			case slices.Contains(forAdmins, method+" "+path), strings.HasPrefix(path, "/v1/volumes/"), strings.HasPrefix(path, "/v1/tokens"):
 				needs = Admin
 			case strings.HasSuffix(path, "/logs"), path == "/v1/access-log", strings.HasSuffix(path, "/checkpoint"), strings.HasSuffix(path, "/alarms"),
-				path == "/v1/bundles/{digest}", path == "/v1/supervisors/{sup}/history", path == "/v1/supervisors/{sup}/manifest":
+				path == "/v1/backups/history", path == "/v1/bundles/{digest}", path == "/v1/supervisors/{sup}/history", path == "/v1/supervisors/{sup}/manifest":
 				needs = Operator
 			case path == "/v1/manifests/parse":
 				needs = Viewer

@@ -51,6 +51,9 @@ func TestEveryWriteHonoursIdempotencyKey(t *testing.T) {
 			if op.OperationID == "generate-secret" {
 				continue // idempotent by value; it answers a used key with a conflict
 			}
+			if slices.Contains(op.Tags, "backups") {
+				continue // a repeated setup or backup is harmless, and the plan of a restore is valid only once
+			}
 			if slices.Contains(op.Tags, "volumes") {
 				continue // they name their copy or node, and a repeated import or move deletes nothing
 			}

@@ -425,7 +425,7 @@ names another type.
 
 ## Retrying writes
 
-Requests that change state accept an ´Idempotency-Key´ header, except those for bundles and volumes.
+Requests that change state accept an ´Idempotency-Key´ header, except those for bundles, volumes and backups.
 If a request kills children that did not stop in time, its response has a ´Supnode-Killed: CHILD: CAUSE´ header for each of the first ten.
 Repeating the request with the same key within 24 hours, on any node, does not run it again.
 

@@ -19,6 +19,7 @@ func schemas() huma.Registry {
 	alias(reflect.TypeFor[sup.Publish](), reflect.TypeFor[publishSchema]())
 	alias(reflect.TypeFor[sup.Route](), reflect.TypeFor[routeSchema]())
 	alias(reflect.TypeFor[sup.ListenAddr](), reflect.TypeFor[listenSchema]())
+	alias(reflect.TypeFor[sup.BackupPolicy](), reflect.TypeFor[backupPolicySchema]())
 	describeCommands(r)
 	return r
 }

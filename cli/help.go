@@ -12,7 +12,7 @@ import (
 var helpGroups = []struct{ title, commands string }{
 	{"Run and change workloads:", "run exec apply rollback validate convert restart stop scale wait forward"},
 	{"Inspect workloads:", "status ps top logs events history"},
-	{"Manage resources:", "sup children schedules names bundles images volumes secrets certificates"},
+	{"Manage resources:", "sup children schedules names bundles images volumes backups secrets certificates"},
 	{"Set up nodes:", "dev init context start config tls token sweep"},
 	{"Operate the cluster:", "cluster nodes drain servers snapshot raft notify"},
 }

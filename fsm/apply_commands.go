@@ -33,6 +33,7 @@ var commandKinds = byPayload(
 	systemCommand((*txn).unlistBundles),
 	systemCommand((*txn).openVolumes),
 	systemCommand((*txn).recordVolumeUse),
+	systemCommand((*txn).recordBackup),
 	newCommandKind((*txn).stage),
 
 	startingCommand((*txn).startSupervisor, (*State).intentOfStart, func(c *StartSupervisor) summary {

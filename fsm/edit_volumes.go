@@ -25,6 +25,7 @@ func (tx *txn) openVolumes(c *OpenVolumes) Result {
 	}
 	for _, want := range c.Volumes {
 		v := tx.Volume(want.Key)
+		v.Created = v.Created || v.Copy == "" && tx.has(feature.Backups)
 		v.Node, v.Copy = want.Node, want.Copy
 		tx.storeVolume(v)
 	}
@@ -74,6 +75,7 @@ func (tx *txn) bindVolume(c *BindVolume) Result {
 			}
 		}
 	}
+	next.Created = v.Created && next.Copy == v.Copy
 	tx.storeVolume(next)
 	return done(v.Key.Supervisor, "")
 }

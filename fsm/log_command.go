@@ -96,6 +96,7 @@ type Command struct {
 	BindVolume  *BindVolume  `json:"volumes" cbor:"561,keyasint,omitempty" since:"5"`
 
 	RecordVolumeUse *RecordVolumeUse `cbor:"620,keyasint,omitempty" since:"6"`
+	RecordBackup    *RecordBackup    `json:"backups" cbor:"680,keyasint,omitempty" since:"6"`
 
 	PutSecret    *PutSecret    `json:"secrets put" cbor:"210,keyasint,omitempty" since:"4"`
 	RevertSecret *RevertSecret `json:"secrets revert" cbor:"211,keyasint,omitempty" since:"4"`

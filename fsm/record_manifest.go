@@ -230,6 +230,9 @@ func specSize(s *sup.Spec) int64 {
 	if s.ChildTemplate != nil {
 		n += childSize(s.ChildTemplate)
 	}
+	if len(s.Backups) > 0 { // variableSize allocates
+		n += int64(variableSize(reflect.ValueOf(s.Backups)))
+	}
 	for i := range s.EmptySets {
 		n += childSize(&s.EmptySets[i].Spec) + int64(len(s.EmptySets[i].Subtree))
 	}

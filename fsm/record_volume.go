@@ -33,6 +33,8 @@ type Volume struct {
 	// RetiredAt has the Version at which each copy in Retired was retired. A copy that was bound at a later
 	// version outdates this record, which must then come from a backup.
 	RetiredAt map[string]uint64 `cbor:"621,keyasint,omitempty" since:"6"`
+	// Created means that a start has bound the copy, and not an operator, so it may have begun empty.
+	Created bool `cbor:"680,keyasint,omitempty" since:"6,optional"`
 }
 
 // OpenVolumes permits an incarnation to start on the given copies. A name that is unbound, and still

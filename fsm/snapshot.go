@@ -69,8 +69,9 @@ type snapshotHeader struct {
 	Bundles  []*Bundle    `cbor:"200,keyasint,omitempty" since:"4"`
 	Volumes  []*Volume    `cbor:"560,keyasint,omitempty" since:"5"`
 
-	Tokens       *TokenList `cbor:"700,keyasint,omitempty" since:"6"`
-	AdoptsTokens bool       `cbor:"701,keyasint,omitempty" since:"6"`
+	Tokens       *TokenList      `cbor:"700,keyasint,omitempty" since:"6"`
+	AdoptsTokens bool            `cbor:"701,keyasint,omitempty" since:"6"`
+	Backups      []*BackupRecord `cbor:"680,keyasint,omitempty" since:"6"`
 }
 
 // Image is an immutable point-in-time copy of a State.
@@ -114,6 +115,7 @@ func (s *State) Capture() *Image {
 			Newest: s.history.newest, Forgot: s.forgot, Revoked: s.revoked, Servers: s.servers, Former: s.former, Names: s.allNames(),
 			HeldAt: s.holdSince, Orphans: s.Orphans(""), Bundles: s.bundles, Volumes: s.volumes,
 			Tokens: s.tokens, AdoptsTokens: s.adoptsTokens,
+			Backups: s.backups,
 		},
 		nodes:       make([]*Node, 0, len(s.members)),
 		supervisors: make([]imageSupervisor, 0, s.supervisors.Len()),

@@ -35,14 +35,15 @@ type State struct {
 	stopped     []sup.Name // stopped supervisors, in the order of their stops
 	running     int        // supervisors that are not stopped
 	wanting     slotIndex
-	aimed       int         // children that have a Toward
-	forgot      []forgotten // nodes that were removed, by name
-	revoked     []Revoked   // certificate revocations, sorted by node
-	servers     []Server    // Raft's configuration; if nil, nodes report their own roles
-	former      []Former    // clusters out of which this one was recovered
-	once        []sup.Name  // manifests created once, sorted
-	bundles     []*Bundle   // sorted by digest; replaced, never modified
-	volumes     []*Volume   // sorted by key; replaced, never modified
+	aimed       int             // children that have a Toward
+	forgot      []forgotten     // nodes that were removed, by name
+	revoked     []Revoked       // certificate revocations, sorted by node
+	servers     []Server        // Raft's configuration; if nil, nodes report their own roles
+	former      []Former        // clusters out of which this one was recovered
+	once        []sup.Name      // manifests created once, sorted
+	bundles     []*Bundle       // sorted by digest; replaced, never modified
+	volumes     []*Volume       // sorted by key; replaced, never modified
+	backups     []*BackupRecord // likewise
 	names       nametable.Table
 	orphans     orphans
 	requests    requests

@@ -18,6 +18,7 @@ import (
 	"github.com/supnode/supnode/node/internal/traffic/ports"
 	"github.com/supnode/supnode/node/internal/traffic/proxy"
 	"github.com/supnode/supnode/node/internal/volumes"
+	"github.com/supnode/supnode/node/internal/volumes/backup"
 	"github.com/supnode/supnode/node/voters"
 )
 
@@ -32,6 +33,7 @@ type services struct {
 	images    *images.Service
 	volumes   *volumes.Service
 	notify    *notify.Service
+	backups   *backup.Service
 	commands  *exec.Service
 	ports     *ports.Service
 	publisher *ports.Publisher
@@ -62,6 +64,8 @@ func (n *Node) openServices(h *inplace.Handover) (err error) {
 	n.preflight = preflight.New(n.commands, guardian.Deny(n.cfg.Exec.DenyEnv).Forbids, n.bundles.UnpackFailure, n.peers, n.log)
 	n.preflight.StopLimit = n.cfg.ShutdownTimeout
 
+	n.backups = n.newBackups()
+
 	n.hooks = []service.Hooks{
 		{Prepare: resolveScale},
 		{Prepare: prepareSettings},
@@ -75,6 +79,7 @@ func (n *Node) openServices(h *inplace.Handover) (err error) {
 		n.secrets.Hooks(),
 		n.images.Hooks(),
 		n.volumes.Hooks(),
+		n.backups.Hooks(),
 	}
 	if n.cfg.testService != nil {
 		n.hooks = append(n.hooks, n.cfg.testService(n.host))

@@ -9,8 +9,8 @@ description: |
 homepage: https://github.com/supnode/supnode
 # The install script needs useradd, and the unit reloads the node with kill.
 overrides:
-  deb: {depends: [passwd, procps], recommends: [ca-certificates]}
-  rpm: {depends: [/usr/sbin/useradd, /usr/bin/kill], recommends: [ca-certificates]}
+  deb: {depends: [passwd, procps], recommends: [ca-certificates, restic]}
+  rpm: {depends: [/usr/sbin/useradd, /usr/bin/kill], recommends: [ca-certificates, restic]}
 scripts:
   postinstall: packaging/installed
   preremove: packaging/removing

@@ -164,6 +164,8 @@ type Spec struct {
 	MaxChildren   int          `json:"max_children,omitempty" doc:"Maximum number of children of a simple_one_for_one supervisor. Default: unlimited." cbor:"8,keyasint,omitempty"`
 	Spread        string       `json:"spread,omitempty" doc:"Node tag across whose values the children are spread." cbor:"12,keyasint,omitempty"`
 
+	Backups map[ChildID]BackupPolicy `json:"backups,omitempty" doc:"How and how often each named volume is backed up, by its name. Default: daily, with the method pause." cbor:"680,keyasint,omitempty" since:"6"`
+
 	// EmptySets holds the children with count 0. Prepared sets it. The cluster also keeps the
 	// declarations of a running supervisor's per-node sets here.
 	EmptySets []EmptySet `json:"-" cbor:"100,keyasint,omitempty" since:"3,optional" change:"-"`

@@ -37,6 +37,7 @@ func (v *validator) spec(at string, s Spec) {
 	}
 	v.selector(at+"selector", s.Selector)
 	v.spread(at, s)
+	v.backups(at, s)
 	v.dependencies(at, s)
 	v.perNodeSets(at, s)
 	v.scheduleAllowed(at+"child_template.", s, s.ChildTemplate)

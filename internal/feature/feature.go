@@ -103,4 +103,5 @@ const (
 	ReportedKills      Feature = 6 // the outcome of a request lists the children that did not stop in time
 	VolumeDefaults     Feature = 6 // a child with a named volume has longer timeouts, and keeps running and its image
 	Notifications      Feature = 6 // every server posts problems to the stored webhook
+	Backups            Feature = 6 // the state records backups and which copies began empty, and the guardian can pause commands
 )

@@ -23,4 +23,6 @@ type Process struct {
 	// Terminal is the replica end of a pseudo-terminal, and replaces the streams. The program gets
 	// a terminal of the container, which is connected to this one.
 	Terminal *os.File
+	// Forked, if set, is called once the runtime has been started in its cgroup.
+	Forked func()
 }

@@ -52,7 +52,12 @@ func Exec(ctx context.Context, conmon int, cgroup *os.File, p Process) (status i
 	}
 	// The runtime is spared at first, so that it reaps the program.
 	cmd.Cancel, cmd.WaitDelay = func() error { killChildren(cmd.Process.Pid); return nil }, exitTimeout
-	err = cmd.Run()
+	if err = cmd.Start(); err == nil {
+		if p.Forked != nil {
+			p.Forked()
+		}
+		err = cmd.Wait()
+	}
 	switch {
 	case ctx.Err() != nil:
 		return 0, ctx.Err()

@@ -18,7 +18,7 @@ const maxWarningsOfKind = 5
 // its defaults, and prepared has them and the name.
 func Of(written, prepared *sup.Spec, now time.Time) []Warning {
 	warnings := List(Setting, slices.Concat(prepared.WarningsAt(now), intensityWarnings(prepared.Name, written), probeWarnings(prepared.Name, written),
-		keepWarnings(prepared.Name, written))...)
+		keepWarnings(prepared.Name, written), backupWarnings(prepared))...)
 	return append(warnings, List(DataLoss, hostPathWarnings(nil, prepared.Name, written, nil)...)...)
 }
 
@@ -121,4 +121,24 @@ func nodeTags(nodes func() ([]sup.NodeInfo, error)) (map[string]bool, error) {
 		}
 	}
 	return tags, err
+}
+
+// backupWarnings names the backup policies that apply to no volume of a prepared manifest. They are valid,
+// because a volume outlives its child.
+func backupWarnings(spec *sup.Spec) (warnings []string) {
+	if len(spec.Backups) == 0 {
+		return nil
+	}
+	unused := maps.Clone(spec.Backups)
+	eachSupervisor(spec.Name, spec, func(_ sup.Name, s *sup.Spec) {
+		for _, c := range s.Children {
+			for _, m := range c.Mounts() {
+				delete(unused, m.Volume)
+			}
+		}
+	})
+	for _, name := range slices.Sorted(maps.Keys(unused))[:min(len(unused), maxWarningsOfKind)] {
+		warnings = append(warnings, fmt.Sprintf("backups has a policy for %s, but no child of %s has a volume of that name", name, spec.Name))
+	}
+	return warnings
 }

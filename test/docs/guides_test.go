@@ -28,6 +28,22 @@ var otherExamples = map[string]map[string]string{
 		"func main()":              "TestReadmeActors",
 		"name: stats":              "TestReadmeActors",
 	},
+	"backups.md": {
+		"RESTIC_PASSWORD=": "TestVolumesAreRestoredWithEachMethod",
+		"backups setup":    "TestVolumesAreRestoredWithEachMethod",
+		"backups run":      "TestVolumesAreRestoredWithEachMethod",
+		"LAST SUCCESS":     "shows times and sizes that differ in each run",
+		"pg_basebackup":    "TestDatabasesSurviveLossOfTheirHost",
+		"mariadb-backup":   "TestDatabasesSurviveLossOfTheirHost",
+		"backups history":  "TestVolumesAreRestoredWithEachMethod, with the time of its own backup",
+		"restic dump":      "TestVolumesAreRestoredWithEachMethod",
+	},
+	"standby.md": {
+		"#!/bin/bash":         "TestStandbyTakesOverFromLostPrimary",
+		"name: shop":          "TestStandbyTakesOverFromLostPrimary",
+		"pg_stat_replication": "TestStandbyTakesOverFromLostPrimary",
+		"pg_promote":          "TestStandbyTakesOverFromLostPrimary",
+	},
 	"compose.md": {
 		"docker compose stop": "TestComposeProjectOnThreeHosts",
 		"apply --build":       "TestComposeProjectOnThreeHosts, with a second file for its sandbox",

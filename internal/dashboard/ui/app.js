@@ -4,6 +4,7 @@
 // route, and signal aborts when the user leaves the view.
 
 import { can, token } from "./api.js";
+import { backupsView } from "./backups.js";
 import { bundlesView } from "./bundles.js";
 import { childView } from "./child.js";
 import { childrenView } from "./children.js";
@@ -36,6 +37,7 @@ const tabs = [
     views: { children: childrenView, supervisor: supervisorView, child: childView, apply: editorView, history: historyView, logs: setLogView } },
   { label: "Schedules", href: link.schedules(), views: { schedules: schedulesView }, visible: () => store.schedules.size > 0 },
   { label: "Volumes", href: link.volumes(), views: { volumes: volumesView }, visible: () => can("list-volumes") && store.cluster.version >= 5 },
+  { label: "Backups", href: link.backups(), views: { backups: backupsView }, visible: () => can("list-backups") && store.cluster.version >= 6 },
   { label: "Bundles", href: link.bundles(), views: { bundles: bundlesView }, visible: () => can("list-bundles") && store.cluster.version >= 4 },
   { label: "Usage", href: link.usage(), views: { usage: usageView }, visible: () => can("get-usage") },
   { label: "Secrets", href: link.secrets(), views: { secrets: secretsView }, visible: () => can("list-secrets") && store.cluster.version >= 4 },

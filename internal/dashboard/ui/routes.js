@@ -15,6 +15,7 @@ export const link = {
   schedules: () => to("schedules"),
   bundles: () => to("bundles"),
   volumes: () => to("volumes"),
+  backups: () => to("backups"),
   usage: () => to("usage"),
   secrets: () => to("secrets"),
   events: () => to("events"),

@@ -2,6 +2,7 @@ package guardian
 
 import (
 	"context"
+	"errors"
 	"net"
 	"os"
 	"syscall"
@@ -128,3 +129,6 @@ type Health struct {
 	Fenced   bool // the session is over: nothing may run
 	Commands int  // commands that have not exited
 }
+
+// ErrPauseTooLong is returned by Runner.Pause if its work has not ended in time.
+var ErrPauseTooLong = errors.New("the pause has reached its limit")

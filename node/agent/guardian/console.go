@@ -54,6 +54,7 @@ func (r *Runner) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q con
 		if found == nil || found.phase != runs || found.launching() || r.loop.freezing {
 			return
 		}
+		r.interruptPause(found, "was entered with exec")
 		r.loop.last++
 		c, g.number = found, r.loop.last
 		r.loop.guests[g.number] = g
@@ -95,6 +96,7 @@ func (r *Runner) execOnHost(ctx context.Context, c *task, g *guest, command, env
 	err = errNotRunning
 	r.inLoop(func() {
 		if c.phase == runs && r.guardian != nil && !r.loop.leaving {
+			r.interruptPause(c, "was entered with exec")
 			spawn.ID, spawn.Of = g.number, c.number
 			g.spawn = wire.Spawn{Path: spawn.Path, Dir: spawn.Dir}
 			err = r.guardian.spawnWith(&spawn, s, c.cgroup)

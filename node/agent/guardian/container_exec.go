@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 
 	"github.com/supnode/supnode/internal/podman"
 	"golang.org/x/sys/unix"
@@ -16,7 +17,10 @@ import (
 func (c *task) prepareExec() func(context.Context, podman.Process) (int, error) {
 	conmon := c.pid
 	group, err := c.openCgroup()
+	c.entering.Add(1)
 	return func(ctx context.Context, p podman.Process) (int, error) {
+		p.Forked = sync.OnceFunc(func() { c.entering.Add(-1) })
+		defer p.Forked()
 		if err != nil {
 			return 0, err
 		}
@@ -25,7 +29,7 @@ func (c *task) prepareExec() func(context.Context, podman.Process) (int, error) 
 	}
 }
 
-// openCgroup returns a descriptor that outlives the task, or nil if it has no limits.
+// openCgroup returns a descriptor that outlives the task, or nil if it has no cgroup.
 func (c *task) openCgroup() (*os.File, error) {
 	switch {
 	case c.cgroup == nil:

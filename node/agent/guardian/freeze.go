@@ -94,6 +94,7 @@ func (r *Runner) background(f func()) {
 // detaches clients.
 func (r *Runner) beginFreeze() {
 	r.loop.freezing = true
+	r.endPause(errors.New("the node was restarted during the pause"))
 	for _, g := range r.loop.guests {
 		g.cancel(errRestarting)
 	}

@@ -39,6 +39,7 @@ type loop struct {
 	swept      chan struct{}
 	calls      chan func() // see inLoop
 	freezing   bool        // no commands or probes are started
+	pause      *pause      // nil unless commands are paused for a backup
 	relaunch   *time.Timer
 	tries      int
 	busy       bool // a result is pending on launched or swept
@@ -194,6 +195,9 @@ func (r *Runner) prepare(c *task) {
 			if p.ready, p.probeSpawn, p.readiness, p.err = p.program.order(config, c.spawn); p.err == nil {
 				p.cgroup, p.err = r.confine(p.program.Limits, c.spawn.Inc)
 			}
+			if p.err == nil && p.cgroup == nil && len(c.namedVolumes()) > 0 {
+				p.cgroup = r.cgroups.ForPausing()
+			}
 			if p.err == nil {
 				log := logstore.OpenWriter(r.logs, c.spawn.Key)
 				if c.spawn.Attempt != nil {
@@ -285,6 +289,7 @@ func (r *Runner) dispatch() {
 			r.finish(c, c.notStarted())
 			continue
 		}
+		r.interruptPause(c, "was started")
 		r.loop.last++
 		c.number, c.ready.ID = r.loop.last, r.loop.last
 		r.loop.numbers[c.number] = c
@@ -410,6 +415,7 @@ func (r *Runner) onStarted(s wire.Started) {
 // clear finishes a task after the guardian reported its exit. It first empties the task's cgroup
 // and, after an unexpected exit, collects the last output. The cgroup is removed afterwards.
 func (r *Runner) clear(c *task, status syscall.WaitStatus, fenced bool) {
+	r.interruptPause(c, "has exited")
 	r.untrack(c)
 	if c.starting() { // a failed start has no client
 		r.abandonAttachment(c)

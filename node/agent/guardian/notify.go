@@ -133,7 +133,7 @@ func (r *Runner) checkWatchdog(c *task) {
 	case s.aborted:
 		c.forced = c.hung
 		r.signal(c, unix.SIGKILL, false)
-	case !r.leases(c) || r.loop.freezing || boottime.Now() > s.deadline+int64(max(s.watchdog/2, time.Second)):
+	case !r.leases(c) || r.loop.freezing || r.loop.pause.covers(c) || boottime.Now() > s.deadline+int64(max(s.watchdog/2, time.Second)):
 		// Without a lease the command could not be restarted. Keepalives may be unread during a
 		// freeze, or if this check is late because supnode was paused.
 		r.resetWatchdog(c)

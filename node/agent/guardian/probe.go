@@ -85,7 +85,7 @@ func (r *Runner) advanceProbes(c *task) {
 		r.passReadiness(c)
 		return
 	}
-	if r.loop.freezing {
+	if r.loop.freezing || r.loop.pause.covers(c) {
 		return
 	}
 	schedules, next := c.schedules(), agent.Instant(math.MaxInt64)

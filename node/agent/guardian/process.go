@@ -62,7 +62,7 @@ type task struct {
 	late        *time.Timer   // fires at the next step of a stop
 	program     Program
 	bundles     *taskBundles       // nil = it has none
-	cgroup      *cgroup.Group      // nil = it has no limits
+	cgroup      *cgroup.Group      // nil unless it has limits or named volumes
 	status      syscall.WaitStatus // set in phase clearing
 	fenced      bool               // set in phase clearing
 	began       time.Time          // when it was started
@@ -78,6 +78,7 @@ type task struct {
 	probeTimer  *time.Timer        // fires when the schedule needs attention
 	recheck     *recheck           // nil unless ready.recheck is active
 	unready     atomic.Bool        // the verdict of recheck, for other goroutines
+	entering    atomic.Int32       // programs that are about to be forked into its container
 	hung        string             // exit detail if it was killed as unhealthy
 	hungCause   string             // hung without the output of probes; empty after a restart in place
 	asked       bool               // a stop is in progress
@@ -219,6 +220,7 @@ func (r *Runner) applyRequests(c *task) {
 			c.suspended = c.suspended || suspends(s)
 		}
 		if stop || kill != "" {
+			r.interruptPause(c, "was stopped")
 			r.stopProbes(c)
 		}
 		if kill == "" && r.awaitPodman(c, stop) {
@@ -282,6 +284,7 @@ func (r *Runner) wakeAt(c *task, timer **time.Timer, at agent.Instant) {
 
 // finish releases a task's resources and reports its exit.
 func (r *Runner) finish(c *task, e agent.Ended) {
+	r.interruptPause(c, "has exited")
 	for _, t := range []*time.Timer{c.slow, c.late, c.notify.timer} {
 		if t != nil {
 			t.Stop()

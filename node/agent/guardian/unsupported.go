@@ -35,6 +35,11 @@ func Resume(Config, *inplace.Handover, func(agent.Event)) (*Runner, error) {
 // Freeze always fails.
 func (*Runner) Freeze(context.Context) (thaw func(), err error) { return nil, errors.ErrUnsupported }
 
+// Pause always fails.
+func (*Runner) Pause(context.Context, []sup.Key, time.Duration, func(context.Context) error) error {
+	return errors.ErrUnsupported
+}
+
 // Save always fails.
 func (*Runner) Save(*inplace.Handover) error { return errors.ErrUnsupported }
 

@@ -88,6 +88,9 @@ func (s *Service) serve() {
 // SetRunner gives the service access to the local commands.
 func (s *Service) SetRunner(r *guardian.Runner) { s.runner.Store(r) }
 
+// Runner returns nil if the node runs no commands.
+func (s *Service) Runner() *guardian.Runner { return s.runner.Load() }
+
 // Startable implements preflight.Runner.
 func (s *Service) Startable(ctx context.Context, commands [][]json.RawMessage, variables map[int][]string, supervisors map[int]sup.Name) (reasons []string, ok bool) {
 	if r := s.runner.Load(); r != nil {

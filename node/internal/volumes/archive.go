@@ -49,7 +49,11 @@ const (
 
 // pack writes a directory as a tar archive with a checksum, but without its end marker, which the caller adds
 // once it knows that nothing has changed the files. Sockets and named pipes hold no data and are left out.
-func pack(dir string, w io.Writer) error {
+func pack(dir string, w io.Writer) error { return packTree(dir, w, false) }
+
+// packTree is pack for a directory that may be in use if live is set. It then leaves out the files that vanish,
+// and stores hard links as separate files, because their targets may be among those.
+func packTree(dir string, w io.Writer, live bool) error {
 	type inode struct{ device, number uint64 }
 	var sum checksum
 	var root *tar.Header
@@ -59,7 +63,12 @@ func pack(dir string, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) (failed error) {
+		defer func() {
+			if live && errors.Is(failed, fs.ErrNotExist) { // no part of its entry has been written
+				failed = nil
+			}
+		}()
 		if err != nil {
 			return err
 		}
@@ -86,7 +95,7 @@ func pack(dir string, w io.Writer) error {
 			h.Typeflag, h.Linkname = tar.TypeLink, linked[id]
 		default:
 			h.Typeflag, h.Size = tar.TypeReg, info.Size()
-			if stat.Nlink > 1 {
+			if stat.Nlink > 1 && !live {
 				linked[id] = h.Name
 			}
 		}
@@ -119,6 +128,9 @@ func packFile(w io.Writer, h *tar.Header, path string, buffer []byte) error {
 	}
 	maps.Copy(attributes, h.PAXRecords)
 	h.PAXRecords = attributes
+	if info, err := f.Stat(); err == nil && h.Typeflag == tar.TypeReg { // in a live directory, it may have been replaced
+		h.Size = info.Size()
+	}
 	if data := dataExtents(f, h.Size); data != nil {
 		return packSparse(w, h, f, data, buffer)
 	}

@@ -130,6 +130,10 @@ func (s *Service) serveCopy(from sup.NodeName, q copyRequest) (ticket string, er
 
 // callHolder sends a request to a node, and opens the tunnel if there is one.
 func (s *Service) callHolder(ctx context.Context, n sup.NodeName, q copyRequest) (net.Conn, error) {
+	return s.dialHolder(ctx, n, methodCopy, q)
+}
+
+func (s *Service) dialHolder(ctx context.Context, n sup.NodeName, method string, q any) (net.Conn, error) {
 	addr, err := s.host.NodeAddr(ctx, n)
 	if err != nil {
 		return nil, err
@@ -138,7 +142,7 @@ func (s *Service) callHolder(ctx context.Context, n sup.NodeName, q copyRequest)
 	defer cancel()
 	var ticket string
 	var conn net.Conn
-	if err = s.peers.Port.Call(ctx, addr, n, methodCopy, q, &ticket); err == nil && ticket != "" {
+	if err = s.peers.Port.Call(ctx, addr, n, method, q, &ticket); err == nil && ticket != "" {
 		conn, err = s.peers.Port.DialTunnel(ctx, addr, n, ticket)
 	}
 	if err != nil {

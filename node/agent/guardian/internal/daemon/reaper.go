@@ -40,6 +40,7 @@ type reaper struct {
 	score   oomScore
 
 	oomHistory oomHistory
+	freezer    freezer
 
 	session  sup.Session
 	fired    bool          // the timer fired: no spawn until another session
@@ -161,7 +162,7 @@ func sigchldEventFD() (int, error) {
 // watch runs the event loop until supnode exits or closes the control socket.
 func (w *reaper) watch() {
 	for {
-		ready := w.wait(w.pollTimeout())
+		ready := w.wait(w.freezer.thawIfDue(w.pollTimeout()))
 		if ready[wire.FDMain] {
 			return
 		}
@@ -258,6 +259,12 @@ func (w *reaper) audit(ids []uint64) error {
 func (w *reaper) handleOrder(o wire.Order, fds []int) {
 	if o.Session != nil {
 		w.enter(*o.Session)
+	}
+	if o.FreezeUntil != 0 {
+		w.freezer.freeze(o.FreezeUntil, fds)
+	}
+	if o.Thaw {
+		w.freezer.thaw()
 	}
 	if o.Spawn != nil {
 		w.spawn(o.Spawn, fds)

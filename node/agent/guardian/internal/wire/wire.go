@@ -33,6 +33,9 @@ type Order struct {
 	MemfdSize int64  `cbor:"5,keyasint,omitempty"`
 	Ping      bool   `cbor:"6,keyasint,omitempty"` // requests a Pong
 	Audit     *Audit `cbor:"7,keyasint,omitempty"`
+	// FreezeUntil freezes the cgroup that comes with the message, until Thaw or this instant of CLOCK_BOOTTIME.
+	FreezeUntil int64 `cbor:"680,keyasint,omitempty" since:"6"`
+	Thaw        bool  `cbor:"681,keyasint,omitempty" since:"6"`
 }
 
 // Audit lists the commands that a runner has taken over in a restart in place. If the guardian has

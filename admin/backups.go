@@ -1,0 +1,102 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"reflect"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// backupStore is the optional part of a Backend that makes and restores backups.
+type backupStore interface {
+	SetUpBackups(ctx context.Context, repository string, env map[string]string) (bool, error)
+	Backups(context.Context) (sup.BackupStatus, error)
+	RunBackup(context.Context, string) (sup.BackupStatus, error)
+	BackupHistory(context.Context, string) ([]sup.Backup, error)
+	RestoreVolumes(context.Context, sup.RestoreRequest) (sup.RestorePlan, error)
+}
+
+type backupSetup struct {
+	Repository string            `json:"repository" doc:"The location of a restic repository, such as s3:https://s3.example.com/shop."`
+	Env        map[string]string `json:"env" doc:"RESTIC_PASSWORD and the variables of the storage. They are stored as a secret."`
+}
+
+type backupSetupResult struct {
+	Initialized bool `json:"initialized" doc:"The repository did not exist and was created."`
+}
+
+type backupHistory struct {
+	Backups []sup.Backup `json:"backups"`
+}
+
+type setUpBackups struct {
+	Patience
+	Body backupSetup
+}
+
+type namedBackup struct {
+	Patience
+	Name string `query:"name" maxLength:"512" doc:"A name from GET /v1/backups. Default: all volumes and the state."`
+}
+
+type restoreVolumes struct {
+	Patience
+	Body sup.RestoreRequest
+}
+
+func (a *api) backupRoutes() {
+	const continues = " It continues if the client disconnects, and fails with conflict if the leader changes."
+	type status = struct{ Body sup.BackupStatus }
+	operation := func(method, path string, role Role, id, summary, description string) huma.Operation {
+		return huma.Operation{
+			Method: method, Path: "/v1/backups" + path, OperationID: id, Summary: summary, Description: description, Tags: []string{"backups"},
+			Metadata: map[string]any{needs: role}, Responses: refuses(asking, sup.CodeOlderNodes, sup.CodeConflict, sup.CodeVolumeNotFound),
+		}
+	}
+
+	register(a, operation(http.MethodGet, "", Viewer, "list-backups", "Describe the last backup of each volume and of the state", ""),
+		withCapability(a, func(ctx context.Context, store backupStore, _ *struct{ Patience }) (*status, error) {
+			all, err := store.Backups(ctx)
+			return &status{all}, err
+		}))
+
+	register(a, operation(http.MethodPost, "/setup", Admin, "set-up-backups", "Set the repository for backups",
+		"Initializes the repository if it does not exist. Fails with conflict unless every server can open it with restic."),
+		withCapability(a, func(ctx context.Context, store backupStore, in *setUpBackups) (*struct{ Body backupSetupResult }, error) {
+			initialized, err := store.SetUpBackups(ctx, in.Body.Repository, in.Body.Env)
+			return &struct{ Body backupSetupResult }{backupSetupResult{initialized}}, err
+		}))
+
+	register(a, operation(http.MethodPost, "/run", Operator, "run-backup", "Make a backup now", "Returns once the backup is complete."+continues),
+		withCapability(a, func(ctx context.Context, store backupStore, in *namedBackup) (*status, error) {
+			done, err := store.RunBackup(ctx, in.Name)
+			return &status{done}, err
+		}))
+
+	register(a, operation(http.MethodGet, "/history", Operator, "list-backup-history", "List the backups that can be restored",
+		"Reads the repository, and returns its newest 10,000 complete backups."),
+		withCapability(a, func(ctx context.Context, store backupStore, in *namedBackup) (*struct{ Body backupHistory }, error) {
+			list, err := store.BackupHistory(ctx, in.Name)
+			return &struct{ Body backupHistory }{backupHistory{append([]sup.Backup{}, list...)}}, err
+		}))
+
+	register(a, operation(http.MethodPost, "/restore", Admin, "restore-volumes", "Replace volumes with their backups",
+		"Stops the children that have the volumes, imports the backups, and starts the children again. After a failure they stay stopped."+continues),
+		withCapability(a, func(ctx context.Context, store backupStore, in *restoreVolumes) (*struct{ Body sup.RestorePlan }, error) {
+			plan, err := store.RestoreVolumes(ctx, in.Body)
+			return &struct{ Body sup.RestorePlan }{plan}, err
+		}))
+}
+
+// backupPolicySchema describes the two forms of sup.BackupPolicy.
+type backupPolicySchema struct{}
+
+type backupOptions sup.BackupPolicy
+
+// Schema implements huma.SchemaProvider.
+func (backupPolicySchema) Schema(r huma.Registry) *huma.Schema {
+	return &huma.Schema{OneOf: []*huma.Schema{oneOf("", sup.BackupPause, sup.BackupLive, sup.BackupOff), r.Schema(reflect.TypeFor[backupOptions](), true, "")}}
+}

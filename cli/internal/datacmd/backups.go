@@ -1,0 +1,141 @@
+package datacmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/describe"
+	"github.com/supnode/supnode/cli/internal/session"
+	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/envfile"
+	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// backups returns the commands that manage backups with restic.
+func (c *command) backups() *cobra.Command {
+	var envFile string
+	setup := &cobra.Command{
+		Use: "setup REPOSITORY --env-file FILE", Short: "Back up every volume and the cluster's state to a restic repository", Args: session.Takes("REPOSITORY"),
+		Long: "Check that every server can open REPOSITORY with restic, and initialize it if it does not exist. From then\n" +
+			"on, every volume and the cluster's state are saved daily. Requires the admin role.",
+		Example: "  supnode backups setup s3:https://s3.example.com/shop --env-file backup.env",
+		RunE:    func(cmd *cobra.Command, args []string) error { return c.setUpBackups(cmd.Context(), args[0], envFile) },
+	}
+	setup.Flags().StringVar(&envFile, "env-file", "", "`file` with RESTIC_PASSWORD and the storage's keys (- for standard input)")
+	list := &cobra.Command{
+		Use: "list", Short: "Show the last backup of each volume and of the state", Args: session.Takes(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return session.Display(cmd.Context(), c.Session, (*api.Client).Backups, c.printBackupStatus)
+		},
+	}
+	run := &cobra.Command{
+		Use: "run [SUP/NAME | state | prune]", Short: "Make a backup now, and wait for it", Args: cobra.MaximumNArgs(1),
+		Long: "Back up one volume or the cluster's state, or by default all of them. prune deletes the expired backups.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return session.Display(cmd.Context(), c.Session, session.With((*api.Client).RunBackup, append(args, "")[0]), c.printBackupStatus)
+		},
+	}
+	history := &cobra.Command{
+		Use: "history [SUP/NAME | state]", Short: "List the backups in the repository, newest first", Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return session.DisplayList(cmd.Context(), c.Session, session.With((*api.Client).BackupHistory, append(args, "")[0]), "backups", c.printBackupHistory)
+		},
+	}
+	c.AddClientFlags(setup, list, run, history)
+	return session.Group("backups", "Back up volumes and the cluster's state with restic", setup, list, run, history)
+}
+
+func (c *command) setUpBackups(ctx context.Context, repository, envFile string) error {
+	from := c.In
+	if envFile == "" {
+		return session.Usagef("pass --env-file with a file that sets RESTIC_PASSWORD and the storage's keys")
+	} else if envFile != "-" {
+		f, err := os.Open(envFile)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		from = f
+	}
+	text, err := io.ReadAll(io.LimitReader(from, envfile.MaxSize))
+	if err != nil {
+		return err
+	}
+	entries, err := envfile.Parse(text, func(line int, problem string) {
+		fmt.Fprintf(c.Err, "warning: %s, line %d: %s\n", envFile, line, problem)
+	})
+	if err != nil {
+		return fmt.Errorf("%s, %w", envFile, err)
+	}
+	env := map[string]string{}
+	for _, entry := range entries {
+		if name, value, _ := strings.Cut(entry, "="); name != "RESTIC_REPOSITORY" || value != repository { // the same file can serve restic itself
+			env[name] = value
+		}
+	}
+	initialized, err := session.Fetch(ctx, c.Session, func(cl *api.Client, ctx context.Context) (bool, error) {
+		return cl.SetUpBackups(ctx, repository, env)
+	})
+	if err != nil {
+		return err
+	}
+	if c.JSON() {
+		return c.printResult(map[string]bool{"initialized": initialized}, "")
+	}
+	if strings.HasPrefix(repository, "/") {
+		fmt.Fprintln(c.Err, "warning: a directory survives the loss of a host only if it is mounted from another machine")
+	}
+	_, err = fmt.Fprintf(c.Out, "%s repository. The first backups begin now; see `supnode backups list`.\n"+
+		"Keep RESTIC_PASSWORD, the storage's keys and the cluster's secrets key outside the cluster. A restore needs them once all hosts are lost.\n",
+		cmp.Or(describe.When(initialized, "Initialized a new"), "Using the existing"))
+	return err
+}
+
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+func formatBytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }
+
+func (c *command) printBackupStatus(ans httpclient.Answer) error {
+	var status supervisor.BackupStatus
+	if err := ans.Into(&status); err != nil {
+		return err
+	}
+	if status.Problem != "" {
+		fmt.Fprintln(c.Err, "warning:", eventline.Printable(status.Problem))
+	}
+	rows := [][]string{{"NAME", "METHOD", "EVERY", "LAST SUCCESS", "SIZE", "DURATION", "LAST ERROR"}}
+	for _, b := range status.Backups {
+		row := []string{b.Name, cmp.Or(string(b.Method), "-"), "-", "-", "-", "-", ""}
+		if b.Method != supervisor.BackupOff {
+			row[2] = strings.Replace(strings.Replace(b.Every.String(), "m0s", "m", 1), "h0m", "h", 1)
+		}
+		if !b.Last.IsZero() {
+			row[3], row[5] = formatTime(b.Last)+describe.When(b.Overdue, " (overdue)"), b.Duration.String()
+		}
+		if b.Size > 0 {
+			row[4] = formatBytes(b.Size)
+		}
+		if b.Failure != "" {
+			row[6] = formatTime(b.FailedAt) + ": " + b.Failure + describe.When(b.Output != "", ": "+b.Output)
+		}
+		rows = append(rows, row)
+	}
+	return session.Table(c.Out, rows)
+}
+
+func (c *command) printBackupHistory(all []supervisor.Backup) error {
+	rows := [][]string{{"NAME", "ID", "TIME", "SIZE", "COPY", "SNAPSHOT"}}
+	for _, b := range all {
+		rows = append(rows, []string{b.Name, b.ID, formatTime(b.Time), formatBytes(b.Size), fmt.Sprintf("%.12s", b.Copy), fmt.Sprintf("%.8s", b.Snapshot)})
+	}
+	return session.Table(c.Out, rows)
+}

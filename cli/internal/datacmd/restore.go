@@ -1,0 +1,93 @@
+package datacmd
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/session"
+	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// restore returns the command volumes restore.
+func (c *command) restore() *cobra.Command {
+	var q supervisor.RestoreRequest
+	var yes bool
+	cmd := &cobra.Command{
+		Use: "restore (SUP/NAME | --all)", Short: "Replace a volume with its backup", Args: cobra.MaximumNArgs(1),
+		Long: "Show the backup and ask for confirmation. Then stop the children that have the volume, import the backup as a\n" +
+			"new copy, and start them again. The former copy stays on its disk. Requires the admin role.",
+		Example: "  supnode volumes restore shop/pgdata --node n2\n  supnode volumes restore shop/pgdata --at 2026-01-31T12:00:00Z",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if q.Volume = append(args, "")[0]; q.All == (q.Volume != "") {
+				return session.Usagef("name one volume as SUP/NAME, or pass --all")
+			}
+			if at, err := session.ParseSince(q.At, time.Now()); err == nil { // otherwise it is an ID
+				q.At = formatTime(at)
+			}
+			return c.restoreVolumes(cmd.Context(), q, yes)
+		},
+	}
+	cmd.Flags().BoolVar(&q.All, "all", false, "restore every volume in the repository that has no usable copy")
+	cmd.Flags().StringVar(&q.At, "at", "", "the ID of a backup, or the newest one up to this `time`, such as 2026-01-31T12:00:00Z or 2h (ago)")
+	cmd.Flags().StringVar((*string)(&q.Node), "node", "", "the `node` that gets the new copy, if not the volume's own")
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation")
+	return cmd
+}
+
+func (c *command) restoreVolumes(ctx context.Context, q supervisor.RestoreRequest, yes bool) error {
+	q.DryRun = true
+	plan, err := session.Fetch(ctx, c.Session, session.With((*api.Client).RestoreVolumes, q))
+	if err != nil {
+		return err
+	} else if len(plan.Volumes) == 0 {
+		return c.printResult(plan, "nothing to restore: no volume in the repository lacks a usable copy")
+	}
+	say := func(format string, args ...any) {
+		fmt.Fprintln(c.Err, eventline.Printable(fmt.Sprintf(format, args...)))
+	}
+	var names []string
+	for _, v := range plan.Volumes {
+		b := v.Backup
+		names = append(names, b.Name)
+		say("%s: backup %s of %s (%s ago, %s) will be restored on %s.", b.Name, b.ID, formatTime(b.Time), time.Since(b.Time).Round(time.Second), formatBytes(b.Size), v.Node)
+	}
+	if len(plan.Children) > 0 {
+		say("%s will be stopped and started again.", strings.Join(plan.Children, ", "))
+	}
+	for _, warning := range plan.Warnings {
+		say("warning: %s", warning)
+	}
+	if !yes {
+		fmt.Fprint(c.Err, "The restored data lacks all later writes. Type yes to continue: ")
+		if line, _ := bufio.NewReader(c.In).ReadString('\n'); strings.TrimSpace(line) != "yes" {
+			return errors.New("nothing was changed")
+		}
+	}
+	q.DryRun, q.Plan = false, plan.ID
+	done, err := session.Fetch(ctx, c.Session, session.With((*api.Client).RestoreVolumes, q))
+	if err != nil {
+		return err
+	}
+	for _, warning := range done.Warnings {
+		if !slices.Contains(plan.Warnings, warning) {
+			say("warning: %s", warning)
+		}
+	}
+	return c.printResult(done, "restored "+strings.Join(names, ", "))
+}
+
+// wasReplacedByRestore reports whether a restore has retired a copy, which may then hold the only record of
+// later writes.
+func (c *command) wasReplacedByRestore(ctx context.Context, k supervisor.Key, id string) bool {
+	status, _ := session.Fetch(ctx, c.Session, (*api.Client).Backups) // an earlier release has no backups
+	return slices.ContainsFunc(status.Backups, func(b supervisor.BackupInfo) bool { return b.Name == k.String() && slices.Contains(b.Replaced, id) })
+}

@@ -1,0 +1,22 @@
+package fsm
+
+import "slices"
+
+// maxBackupText bounds each text of a record, so that the records of MaxBindings volumes fit in a snapshot's header.
+const maxBackupText = 512
+
+func (tx *txn) recordBackup(c *RecordBackup) Result {
+	obsolete := func(r *BackupRecord) bool {
+		return r.Key != StateBackup && r.Key != PruneBackup && tx.Volume(r.Key).Copy == ""
+	}
+	r := c.Record
+	if obsolete(&r) {
+		return stale()
+	}
+	r.Failure, r.Output = truncate(r.Failure, maxBackupText), truncate(r.Output, maxBackupText)
+	r.Replaced = r.Replaced[max(0, len(r.Replaced)-maxRetired):]
+	kept := slices.DeleteFunc(slices.Clone(tx.backups), func(old *BackupRecord) bool { return old.Key == r.Key || obsolete(old) })
+	i, _ := slices.BinarySearchFunc(kept, r.Key, compareBackup)
+	tx.backups = slices.Insert(kept, i, &r)
+	return Result{Status: OK}
+}

@@ -1,0 +1,86 @@
+// The last backup of each volume and of the cluster's state, with buttons to back up and restore.
+
+import { action } from "./actions.js";
+import { call, get } from "./api.js";
+import { badge, empty, errorMessage, muted, pageHeader, select } from "./components.js";
+import { h } from "./dom.js";
+import { bytes, clock, sanitize } from "./format.js";
+import { resource } from "./poll.js";
+import { notify, store } from "./store.js";
+import { sorted, table } from "./table.js";
+
+const maxRows = 200;
+
+function stateOf(b) {
+  if (b.method === "off") return muted("Off");
+  if (b.overdue) return badge({ level: "error", label: "Overdue" });
+  if (b.failure) return badge({ level: "warn", label: "Failed" });
+  return b.last ? badge({ level: "ok", label: "OK" }) : badge({ level: "warn", label: "None yet" });
+}
+
+const runAction = (b) => action({
+  op: "run-backup", label: b.name === "prune" ? "Prune" : "Back up", target: b.name === "prune" ? "old backups" : b.name, done: `${b.name} is done`,
+  text: b.method === "pause" ? "The children that have the volume are paused while it is copied." : "No child is interrupted.",
+  input: () => ({ options: () => ({ query: { name: b.name } }) }),
+});
+
+/** A form that chooses a backup and a node, and shows the plan for them. */
+function restoreInput(volume) {
+  const request = { volume, at: "", node: "" };
+  let backups = [];
+  let outcome = {};
+  const replan = (change) => {
+    const latest = (outcome = {});
+    call("restore-volumes", [], { body: JSON.stringify({ ...Object.assign(request, change), dry_run: true }) })
+      .then((plan) => (latest.plan = plan), (error) => (latest.error = error)).then(notify);
+    notify();
+  };
+  call("list-backup-history", [], { query: { name: volume } }).then((list) => (backups = list.backups.slice(0, maxRows)), () => {}).then(notify);
+  replan({});
+  const describe = (plan) => h("ul", {},
+    plan.volumes.map((v) => h("li", {}, `${v.backup.name}: backup of ${clock(v.backup.time)}, restored on ${v.node}`)),
+    plan.children && h("li", {}, `${plan.children.join(", ")} will be stopped and started again`),
+    plan.warnings?.map((warning) => h("li", {}, warning)));
+  return {
+    fields: () => [
+      select("Backup", [["", "Newest backup"], ...backups.map((b) => [b.id, `${clock(b.time)} (${bytes(b.size)})`])], request.at, (at) => replan({ at })),
+      select("Node", [["", "The volume's node"], ...[...store.nodes.keys()].map((name) => [name, name])], request.node, (node) => replan({ node })),
+      errorMessage(outcome.error) || (outcome.plan ? describe(outcome.plan) : h("p", {}, "Planning…")),
+    ],
+    ready: () => outcome.plan !== undefined,
+    options: () => ({ body: JSON.stringify({ ...request, plan: outcome.plan.id }) }),
+  };
+}
+
+const restoreAction = (b) => action({
+  op: "restore-volumes", label: "Restore", target: b.name, danger: true, done: `${b.name} was restored`, input: () => restoreInput(b.name),
+  text: "The restored data lacks all later writes. The former copy stays on its disk.",
+});
+
+const columns = (status) => [
+  { id: "name", title: "Name", value: (b) => b.name, cell: (b) => b.name },
+  { title: "State", cell: stateOf },
+  { title: "Method", cell: (b) => b.method },
+  { id: "last", title: "Last success", value: (b) => b.last ?? "", cell: (b) => b.last && clock(b.last) },
+  { id: "size", title: "Size", numeric: true, value: (b) => b.size ?? 0, cell: (b) => b.size && bytes(b.size) },
+  { title: "Last error", cell: (b) => b.failure && sanitize([b.failure, b.output].filter(Boolean).join(": ")) },
+  { title: "Actions", cell: (b) => [!status.problem && b.method !== "off" && runAction(b), status.repository && b.name.includes("/") && restoreAction(b)] },
+];
+
+export function backupsView(_names, signal) {
+  const latest = resource(5000, signal, () => get(["v1", "backups"]));
+  return {
+    title: "Backups",
+    render() {
+      const status = latest.value ?? { backups: [] };
+      const all = sorted(status.backups, columns(status));
+      return [
+        pageHeader("", "Backups"),
+        errorMessage(latest.error),
+        status.problem && h("p", { class: "failed" }, status.problem),
+        table("Backups", columns(status), all.slice(0, maxRows), (b) => b.name),
+        empty(all.length > maxRows && `Showing ${maxRows} of ${all.length}. `, status.repository && `Repository: ${status.repository}`),
+      ];
+    },
+  };
+}

@@ -1,0 +1,24 @@
+package backup
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"syscall"
+
+	"github.com/supnode/supnode/internal/hostmem"
+)
+
+// start starts restic, which is interrupted when the calling thread ends, as it does with the node. The kernel
+// prefers restic to the node if memory runs out.
+func start(cmd *exec.Cmd) error {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGINT}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	_, score := hostmem.OOMScores()
+	// This fails only if restic has exited.
+	_ = os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", cmd.Process.Pid), []byte(strconv.Itoa(score)), 0)
+	return nil
+}

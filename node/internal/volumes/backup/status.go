@@ -1,0 +1,112 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/node/internal/service"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+func (s *Service) describe(server service.Server) (status sup.BackupStatus) {
+	server.View(func(state *fsm.State) { status = s.statusOf(state) })
+	return status
+}
+
+func (s *Service) statusOf(state *fsm.State) sup.BackupStatus {
+	r, err := s.writable(state)
+	status := sup.BackupStatus{Repository: r.shown(), Backups: []sup.BackupInfo{}}
+	if err != nil {
+		status.Problem = err.Error()
+	}
+	at := func(ns int64) (t time.Time) {
+		if ns != 0 {
+			t = time.Unix(0, ns).UTC()
+		}
+		return t
+	}
+	for _, t := range targetsOf(state, r) {
+		rec := t.record
+		status.Backups = append(status.Backups, sup.BackupInfo{
+			Name: t.name(), Method: t.policy.Method, Every: t.policy.Every, Last: at(rec.Last), Size: rec.Size,
+			Duration: sup.Duration(rec.Duration).Round(time.Millisecond), Overdue: t.isOverdue(time.Now()),
+			FailedAt: at(rec.FailedAt), Failure: rec.Failure, Output: rec.Output, Replaced: rec.Replaced,
+		})
+	}
+	return status
+}
+
+// Status describes the last backup of each volume and of the state.
+func (s *Service) Status(ctx context.Context) (sup.BackupStatus, error) {
+	return s.status.Call(ctx, struct{}{})
+}
+
+// The kinds of problems.
+const (
+	kindMissing = "backup_missing"
+	kindFailed  = "backup_failed"
+	kindOverdue = "backup_overdue"
+	kindPrune   = "backup_prune"
+)
+
+func (s *Service) problemKinds() (kinds []service.ProblemKind) {
+	for _, k := range [][2]string{{kindOverdue, service.Critical}, {kindFailed, service.Warning}, {kindMissing, service.Warning}, {kindPrune, service.Warning}} {
+		kinds = append(kinds, service.StateProblem(s.host, k[0], k[1], func(state *fsm.State) []service.Problem {
+			if !feature.Backups.In(state.Version()) {
+				return nil
+			}
+			return problemsOf(s.statusOf(state))[k[0]]
+		}))
+	}
+	return kinds
+}
+
+// problemsOf returns problems by their kind. They contain no output of programs, and no text that changes as
+// time passes.
+func problemsOf(status sup.BackupStatus) map[string][]service.Problem {
+	found := map[string][]service.Problem{}
+	for _, b := range status.Backups {
+		k, what := keyOf(b.Name), "volume "+b.Name
+		add := func(kind, format string, args ...any) {
+			found[kind] = append(found[kind], service.WorkloadProblem(k.Supervisor, format, args...))
+		}
+		if k == fsm.StateBackup {
+			what = "the cluster's state"
+		}
+		switch {
+		case b.Method == sup.BackupOff:
+		case status.Problem == errNotSetUp.Error():
+			if k.Supervisor != "" {
+				add(kindMissing, "%s has no backup and would be lost with its host; run `supnode backups setup`, or set backups: {%s: off} in the manifest", what, k.Child)
+			}
+		case status.Problem != "":
+			if k == fsm.StateBackup {
+				add(kindMissing, "%s", status.Problem)
+			}
+		case k == fsm.PruneBackup:
+			if b.Failure != "" {
+				add(kindPrune, "old backups could not be deleted: %s; see `supnode backups list`", b.Failure)
+			}
+		default:
+			if b.Failure != "" {
+				add(kindFailed, "the last backup of %s failed: %s; see `supnode backups list`", what, b.Failure)
+			}
+			if b.Overdue {
+				add(kindOverdue, "the backup of %s is overdue: %s; try `supnode backups run %s`", what, lastSuccess(b), b.Name)
+			} else if b.Last.IsZero() && b.Failure == "" {
+				add(kindMissing, "%s has no backup yet; wait for it, or run `supnode backups run %s`", what, b.Name)
+			}
+		}
+	}
+	return found
+}
+
+func lastSuccess(b sup.BackupInfo) string {
+	if b.Last.IsZero() {
+		return "none has succeeded"
+	}
+	return fmt.Sprintf("the last one is from %s", b.Last.Format(time.RFC3339))
+}

@@ -1,0 +1,143 @@
+package volumes
+
+import (
+	"archive/tar"
+	"bytes"
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/agent/guardian"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// dumpOf returns an archive. An entry is NAME, NAME/, NAME->TARGET or, for a hard link, NAME=TARGET.
+func dumpOf(entries ...string) []byte {
+	var b bytes.Buffer
+	w := tar.NewWriter(&b)
+	for _, entry := range entries {
+		h := &tar.Header{Typeflag: tar.TypeReg, Name: entry, Mode: 0o777}
+		if name, target, ok := strings.Cut(entry, "->"); ok {
+			h.Typeflag, h.Name, h.Linkname = tar.TypeSymlink, name, target
+		} else if name, target, ok := strings.Cut(entry, "="); ok {
+			h.Typeflag, h.Name, h.Linkname = tar.TypeLink, name, target
+		} else if strings.HasSuffix(entry, "/") {
+			h.Typeflag = tar.TypeDir
+		}
+		_ = w.WriteHeader(h)
+	}
+	w.Close()
+	return b.Bytes()
+}
+
+func TestDumpGetsTheRealParentDirectories(t *testing.T) {
+	volume, restored := t.TempDir(), t.TempDir()
+	must(t, os.MkdirAll(volume+"/18/docker", 0o700))
+	must(t, os.Chmod(volume+"/18", 0o751))
+	var archive bytes.Buffer
+	must(t, rewriteDump(&archive, bytes.NewReader(dumpOf("./", "base/1/table", "link=base/1/table")), volume, "18/docker"))
+	_, err := unpack(&archive, restored)
+	must(t, err)
+	for name, want := range map[string]os.FileMode{"18": 0o751, "18/docker": 0o700, "18/docker/link": 0o777} {
+		if info, err := os.Stat(filepath.Join(restored, name)); err != nil || info.Mode().Perm() != want {
+			t.Errorf("%s: %v, %v", name, info, err)
+		}
+	}
+	if err := rewriteDump(&archive, bytes.NewReader(dumpOf("a")), volume, "17"); err == nil || !strings.Contains(err.Error(), "no directory 17") {
+		t.Errorf("a wrong path: got %v", err)
+	}
+}
+
+var refusedDumps = map[string][]byte{
+	"truncated":          dumpOf("a")[:tarBlock],
+	"has no files":       dumpOf("a/"),
+	"outside the volume": dumpOf("../a"),
+	"occurs twice":       dumpOf("a", "./a"),
+	"inside a file":      dumpOf("a->b", "a/c"),
+	"no earlier file":    dumpOf("a=b", "b"),
+	"too long":           dumpOf(strings.Repeat("a", 256)),
+	"more output":        append(dumpOf("a"), dumpOf("b")...),
+	"invalid tar header": bytes.Repeat([]byte("create table a;\n"), 100),
+}
+
+func TestDumpThatCannotBeRestoredIsRefused(t *testing.T) {
+	for want, archive := range refusedDumps {
+		if err := rewriteDump(new(bytes.Buffer), bytes.NewReader(archive), t.TempDir(), ""); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func FuzzAcceptedDumpCanBeImported(f *testing.F) {
+	f.Add("a/ a/b c->a d=a/b")
+	f.Fuzz(func(t *testing.T, entries string) {
+		var archive bytes.Buffer
+		if rewriteDump(&archive, bytes.NewReader(dumpOf(strings.Fields(entries)...)), t.TempDir(), "") == nil {
+			_, err := unpack(&archive, t.TempDir())
+			must(t, err)
+		}
+	})
+}
+
+// changingWriter calls change when it is given a text.
+type changingWriter struct {
+	bytes.Buffer
+	text   string
+	change func()
+}
+
+func (w *changingWriter) Write(p []byte) (int, error) {
+	if string(p) == w.text {
+		w.change()
+	}
+	return w.Buffer.Write(p)
+}
+
+func TestLiveArchiveSkipsFilesThatVanish(t *testing.T) {
+	for _, live := range []bool{false, true} {
+		dir, restored := t.TempDir(), t.TempDir()
+		for _, name := range []string{"a", "b", "d"} {
+			must(t, os.WriteFile(filepath.Join(dir, name), []byte("file "+name), 0o600))
+		}
+		must(t, os.Mkdir(dir+"/c", 0o700))
+		w := &changingWriter{text: "file a", change: func() { os.Remove(dir + "/b"); os.Remove(dir + "/c") }}
+		if err := packTree(dir, w, live); (err == nil) != live {
+			t.Fatalf("live is %t: got %v", live, err)
+		} else if !live {
+			continue
+		}
+		must(t, writeEndMarker(w))
+		_, err := unpack(w, restored)
+		if names, _ := filepath.Glob(restored + "/*"); err != nil || len(names) != 2 {
+			t.Errorf("got %v, %v", names, err)
+		}
+	}
+}
+
+// slowPause is a pause that reaches its limit.
+type slowPause struct{ Commands }
+
+func (slowPause) Pause(ctx context.Context, _ []sup.Key, _ time.Duration, work func(context.Context) error) error {
+	_ = work(ctx)
+	return guardian.ErrPauseTooLong
+}
+
+func TestClonesAreRemoved(t *testing.T) {
+	s, v := newStore(t.TempDir(), "n1"), fsm.Volume{Key: sup.Key{Supervisor: "shop", Child: "data"}}
+	_, dir, err := s.stage(v, func(string) error { return nil })
+	must(t, err)
+	_, remove, err := s.clone(t.Context(), Source{Volumes: []fsm.Volume{v}}, []string{dir}, slowPause{})
+	if err == nil || !strings.Contains(err.Error(), "use the method command or live") {
+		t.Errorf("got %v", err)
+	}
+	if copies, _ := s.list(""); len(copies) != 1 || len(s.staleClones()) != 1 {
+		t.Errorf("got the copies %v and the clones %v", copies, s.staleClones())
+	}
+	if remove(); len(s.staleClones()) > 0 {
+		t.Error("the clone is left")
+	}
+}

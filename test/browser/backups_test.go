@@ -1,0 +1,32 @@
+package browser
+
+import (
+	"fmt"
+	"os/exec"
+	"testing"
+
+	"github.com/supnode/supnode/test/machine"
+)
+
+func TestVolumeIsBackedUpAndRestored(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	if _, err := exec.LookPath("restic"); err != nil {
+		t.Skip("needs restic")
+	}
+	t.Parallel()
+	repository := t.TempDir()
+	c := startNodes(t, 1)
+	c.ask("POST", "/v1/supervisors", `{"name": "shop", "backups": {"data": "live"},
+		"children": [{"id": "db", "command": "/bin/sleep", "args": ["1000"], "volumes": ["data"]}]}`)
+	b := open(t, c.page("n1"))
+	b.press("Backups")
+	b.sees("main", "backups are not set up")
+	b.sees("table", "None yet")
+	c.ask("POST", "/v1/backups/setup", fmt.Sprintf(`{"repository": %q, "env": {"RESTIC_PASSWORD": "swordfish"}}`, repository))
+	b.sees("main", repository)
+	b.confirm("Back up", "shop/data is done")
+	b.press("Restore")
+	b.sees("dialog", "shop/db will be stopped and started again")
+	b.press("Restore")
+	b.sees("#toast", "shop/data was restored")
+}

@@ -1,0 +1,161 @@
+package e2e
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
+)
+
+// killRestic kills the run of restic that began last, if it is still running for this cluster.
+func (h *backupHosts) killRestic() {
+	text, _ := os.ReadFile(h.Path("restic.pid"))
+	pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
+	if env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid)); strings.Contains(string(env), "RESTIC_REPOSITORY="+h.repository) {
+		_ = syscall.Kill(pid, syscall.SIGKILL)
+	}
+}
+
+// fill uses up a file system until the returned function is called.
+func (h *backupHosts) fill(dir string) (free func()) {
+	_, _ = h.Try("cat /dev/zero > " + dir + "/filler") // it fails when the disk is full
+	return func() { h.Must(os.Remove(dir + "/filler")) }
+}
+
+// Each fault strikes at a random moment of a backup. The leader is the server that runs restic.
+func TestNoPartialBackupIsListedAfterFaults(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	for name, restic := range map[string]string{"debian": debianRestic, "conda": condaRestic} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h := newBackupHosts(t, 3, restic, "")
+			storage := machine.MountTmpfs(t, h.Path("storage"), "size=128m")
+			h.createRepository()
+			disk := machine.MountTmpfs(t, h.Node("n3").Volumes(), "size=128m")
+			h.injectBackupFaults(storage, disk)
+		})
+	}
+}
+
+func (h *backupHosts) injectBackupFaults(storage, disk string) {
+	h.StartNodes(h.Names()...)
+	h.deployFiles("uploads: off")
+	const rewrite = "head -c 4000000 /dev/urandom > blob; sha256sum blob > sum"
+	h.Run(inChild("db", rewrite))
+	h.setUp()
+	began := time.Now()
+	h.Run("supnode backups run shop/pgdata")
+	duration := time.Since(began)
+
+	crash := func(name string) func() {
+		h.Kill(name)
+		return func() { h.StartNodes(name) }
+	}
+	seed := rand.Uint64()
+	random := rand.New(rand.NewPCG(seed, 0))
+	h.Logf("seed %d", seed)
+	for _, fault := range []struct {
+		name   string
+		inject func() (repair func())
+	}{
+		{"restic is killed", func() func() { h.killRestic(); return func() {} }},
+		{"the source is killed", func() func() { return crash("n3") }},
+		{"the leader is killed", func() func() { return crash(h.AwaitLeader()) }},
+		{"the repository is full", func() func() { return h.fill(storage) }},
+		{"the source's disk is full", func() func() { return h.fill(disk) }},
+		{"the repository is gone", func() func() {
+			h.Must(os.Rename(h.repository, storage+"/away"))
+			return func() {
+				h.Await(fmt.Sprintf("rm -rf %s; mv -T %s/away %[1]s", h.repository, storage)) // restic may have created directories
+			}
+		}},
+		{"restic is killed again", func() func() { h.killRestic(); return func() {} }},
+	} {
+		h.Await(inChild("db", rewrite))
+		done := make(chan string)
+		go func() {
+			out, _ := h.Try("supnode backups run shop/pgdata")
+			done <- out
+		}()
+		time.Sleep(time.Duration(random.Int64N(int64(duration))))
+		repair := fault.inject()
+		var out string
+		select { // restic retries for a long time, so some backups end only after the repair
+		case out = <-done:
+			repair()
+		case <-time.After(duration):
+			repair()
+			out = <-done
+		}
+		h.Logf("%s: %s", fault.name, out)
+
+		h.Await(inChild("db", `n=$(wc -l < rows); sleep 0.2; test $(wc -l < rows) -gt $n`))
+		h.Await("supnode backups run shop/pgdata")
+	}
+
+	await.True(h, "no clone is left", func() bool { return h.Run("find "+disk+" -name '.clone-*'") == "" })
+	h.Run("supnode stop shop/db")
+	for _, b := range h.history("shop/pgdata") {
+		h.Run("supnode volumes restore shop/pgdata --yes --node n2 --at " + b.ID)
+		h.Run("cd volumes-n2/n2/shop/pgdata/" + h.volume("pgdata").Copy + "; sha256sum -c sum")
+	}
+}
+
+// A restore that fails leaves the volume as it was, and its children stopped.
+func TestDamagedBackupIsNotRestored(t *testing.T) {
+	t.Parallel()
+	h := newBackupHosts(t, 1, debianRestic, "")
+	h.StartNodes(h.Names()...)
+	h.deployFiles("pgdata: off, wal: off")
+	h.Run(inChild("web", "head -c 4000000 /dev/urandom > blob"))
+	h.setUp()
+	before := h.volume("uploads").Copy
+	h.Run(`pack=$(find storage/repository/data -size +1M); chmod u+w $pack; printf damage | dd of=$pack bs=1 seek=3000000 conv=notrunc`)
+	h.Refuses("supnode volumes restore shop/uploads --yes", "restic dump failed", "which stay stopped: shop/web")
+	if v := h.volume("uploads"); v.Copy != before || v.InUse {
+		t.Errorf("got %+v", v)
+	}
+}
+
+// BenchmarkBackupAndRestore compares a volume of 2 GiB with tar and restic alone. Run it with -benchtime 1x.
+func BenchmarkBackupAndRestore(b *testing.B) {
+	h := newBackupHosts(b, 1, debianRestic, "")
+	h.StartNodes(h.Names()...)
+	h.deployFiles("pgdata: off, wal: off, uploads: {max_pause: 5m}")
+	h.setUp()
+	peak := func() (most float64) {
+		for _, name := range h.Names() {
+			pid, _ := h.Node(name).PID()
+			kib, _ := strconv.ParseFloat(h.Run(fmt.Sprintf("awk '/VmHWM/ {print $2}' /proc/%d/status", pid)), 64)
+			most = max(most, kib/1024)
+		}
+		return most
+	}
+	idle := peak()
+	// measure gives every backup new data, so that restic finds no duplicates.
+	measure := func(fresh bool, script string) float64 {
+		dir := "volumes-n3/n3/shop/uploads/" + h.volume("uploads").Copy
+		if fresh {
+			h.Run("for i in $(seq 128); do head -c 16M /dev/urandom > " + dir + "/$i; done")
+		}
+		h.Run("sync")
+		began := time.Now()
+		h.Run(fmt.Sprintf("set -a; . ./backup.env; RESTIC_REPOSITORY=%s RESTIC_CACHE_DIR=cache PATH=$PWD/bin:$PATH DIR=%s; %s", h.repository, dir, script))
+		return time.Since(began).Seconds()
+	}
+	for b.Loop() {
+		plain := measure(true, "tar -cC $DIR . | restic backup -q --stdin --tag plain")
+		b.ReportMetric(measure(true, "supnode backups run shop/uploads")/plain, "backup/restic")
+		plain = measure(false, "mkdir -p out; restic dump --tag plain latest /stdin | tar -xC out; sync -f out")
+		b.ReportMetric(measure(false, "supnode volumes restore shop/uploads --yes")/plain, "restore/restic")
+	}
+	b.ReportMetric(peak()-idle, "MiB-growth")
+}

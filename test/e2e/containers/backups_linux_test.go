@@ -1,0 +1,54 @@
+package containers
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"testing"
+
+	"github.com/supnode/supnode/test/harness"
+	"github.com/supnode/supnode/test/machine"
+)
+
+// backupProject has a probe that keeps entering the container, which a pause must not block.
+const backupProject = `name: shop
+x-supnode:
+  backups:
+    files: {command: [tar, -cC, /files, .]}
+services:
+  db:
+    image: REGISTRY/shop/plain:1
+    command: [sh, -c, 'while :; do echo x >> /data/rows; usleep 20000; done']
+    stop_grace_period: 0s
+    volumes: ["data:/data", "files:/files"]
+    x-supnode: {liveness: {command: ["true"], interval: 100ms, timeout: 30s, failures: 1}}
+volumes: {data: {}, files: {}}
+`
+
+func TestComposeVolumesAreBackedUpAndRestored(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	if _, err := exec.LookPath("restic"); err != nil {
+		t.Skip("needs restic")
+	}
+	s.Push("plain", "shop/plain:1", "")
+	cgroup := machine.TempCgroup(t)
+	h := &hosts{s.StartHosts(harness.Config{Nodes: 1, Settings: fmt.Sprintf("exec: {cgroup: %q}", cgroup)})}
+	t.Cleanup(func() { // the cgroup can be removed only once it is empty
+		h.Kill("n1")
+		h.Await("cat "+cgroup+"/cgroup.events", "populated 0")
+	})
+	s.Must(os.CopyFS(s.Path("repository"), os.DirFS("../testdata/restic")))
+	s.Write("compose.yaml", s.Expand(backupProject))
+	h.Run("supnode apply --watch 0 compose.yaml; supnode exec shop/db -- sh -c 'echo first > /data/note; echo second > /files/note'")
+	const incarnation = "supnode exec shop/db -- sh -c 'echo $SUPNODE_INCARNATION'"
+	before := h.Run(incarnation)
+	h.Run("mkdir repository/data repository/index repository/locks repository/snapshots\n" +
+		"echo RESTIC_PASSWORD=choose-a-long-password | supnode backups setup $PWD/repository --env-file -")
+	h.Run("for i in 1 2 3 4; do supnode backups run shop/data; done; supnode backups run shop/files", "pause", "command")
+	h.Run(incarnation, before)
+	h.Run("supnode exec shop/db -- rm /data/note /files/note; supnode volumes restore shop/data --yes; supnode volumes restore shop/files --yes")
+	h.Run("supnode exec shop/db -- cat /data/note /files/note", "first\nsecond")
+}
