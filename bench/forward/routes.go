@@ -34,7 +34,8 @@ http {
 }`
 
 // The peers' configurations take the application's address, their own two ports, a certificate and a key.
-// Like a route, they reuse connections and set X-Forwarded-*. Caddy also writes an access log.
+// Like a route, they reuse connections and set X-Forwarded-*. Caddy also writes an access log. That goes to its
+// default logger, because version 2.6 does not choose that of a site for a Host without a port.
 const (
 	nginxProxy = `upstream app { server %s; keepalive 256; keepalive_requests 1000000; }
   server {
@@ -52,16 +53,14 @@ const (
   ocsp_stapling off
   default_bind 127.0.0.1
   log {
-    output discard
+    output file ACCESS_LOG
   }
   servers {
     protocols h1 h2
   }
 }
 (app) {
-  log {
-    output file ACCESS_LOG
-  }
+  log
   reverse_proxy %s {
     transport http {
       keepalive_idle_conns_per_host 256
