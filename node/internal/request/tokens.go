@@ -30,6 +30,8 @@ func validateTokens(c *fsm.ChangeTokens) (errs []sup.FieldError) {
 		switch {
 		case t.Name == "" || len(t.Name) > maxTokenName || strings.ContainsFunc(t.Name, func(r rune) bool { return !unicode.IsPrint(r) }):
 			wrong("name", "invalid token name %.140q: expected 1 to %d bytes of printable text", t.Name, maxTokenName)
+		case t.Name == "." || t.Name == "..": // no URL could name it for a revocation
+			wrong("name", "a token cannot be named %q", t.Name)
 		case !t.Role.Known():
 			wrong("role", "token %q has the role %.40q: expected viewer, operator or admin", t.Name, t.Role)
 		case len(t.SHA256) != 64 || strings.Trim(t.SHA256, "0123456789abcdef") != "":
