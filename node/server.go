@@ -206,7 +206,7 @@ func (s *server) applied(a fsm.Applied) {
 	s.node.waiters.Complete(a.Completed)
 	s.node.events.Advance(a.LastEvent)
 	s.applyRevoked()
-	s.replica.FSM.View(s.node.access.Update)
+	s.replica.FSM.View(func(state *fsm.State) { s.node.access.Update(state, a.Restored) })
 }
 
 // startRaft starts Raft, bootstrapping a cluster first if founders is not nil.

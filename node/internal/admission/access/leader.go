@@ -83,7 +83,7 @@ func (s *Service) Announce(ctx context.Context) ([]sup.NodeName, error) {
 func (s *Service) handleAnnounce(ctx context.Context, server service.Server, _ struct{}) (behind []sup.NodeName, err error) {
 	var index uint64
 	server.View(func(state *fsm.State) {
-		s.Update(state) // the apply goroutine may not have done so yet
+		s.Update(state, false) // the apply goroutine may not have done so yet
 		if state.Tokens() != nil {
 			index = state.Tokens().Index
 		}

@@ -28,6 +28,7 @@ const saveRetry = 10 * time.Second
 // stored is the content of CopyFile. It is immutable.
 type stored struct {
 	// Cluster changes with a recovery, whose state replaces the copy even though it may be older.
+	// It is empty if the copy was unreadable.
 	Cluster string
 	// List has no tokens on an agent. If that becomes a server, it admits nobody until its state
 	// has reached the index.
@@ -98,12 +99,14 @@ func (s *Service) save(now *stored) error {
 	return err
 }
 
-// Update takes the tokens from a server's state, unless the copy is newer. It does not block.
-func (s *Service) Update(state *fsm.State) {
+// Update takes the tokens from a server's state, unless the copy is newer. restored means that the state
+// has just been loaded from a snapshot. Update does not block.
+func (s *Service) Update(state *fsm.State, restored bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch now, next := s.stored.Load(), state.Tokens(); {
 	case state.Cluster() == "" || now == nil && next == nil:
+	case restored && now != nil && now.Cluster == "": // the unreadable copy may have been newer than the snapshot
 	case now != nil && now.Cluster == state.Cluster() && (next == nil || next == now.List || next.Index < now.List.Index):
 	case next == nil:
 		s.set(nil)
