@@ -35,7 +35,7 @@ func TestEveryTaskFieldIsSavedOrTransient(t *testing.T) {
 		transient string
 	}{
 		{reflect.TypeFor[task](), []any{savedTask{}, savedProcess{}},
-			"portLock ports proxyHeader conns routed unready " + // caches and connections
+			"portLock ports proxyHeader conns requests requestsBy routed unready " + // caches and connections
 				"touched slow late probeTimer " + // restore touches the task, which sets its timers
 				"probePID probed " + // probes are canceled and repeated
 				"cleared tail status fenced left " + // Freeze waits until an exit is reported
