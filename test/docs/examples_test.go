@@ -45,7 +45,7 @@ func TestYAMLExamplesAreValid(t *testing.T) {
 				case !isMap:
 					checkManifest(t, "children:"+indented)
 				case fields["services"] != nil, fields["x-supnode"] != nil, fields["scrape_configs"] != nil: // for Compose and Prometheus
-				case fields["children"] != nil, fields["child_template"] != nil:
+				case fields["children"] != nil, fields["child_template"] != nil, fields["backups"] != nil:
 					checkManifest(t, block[1])
 				case fields["command"] != nil, fields["image"] != nil:
 					checkManifest(t, "children:\n  - id: example"+indented)
