@@ -105,6 +105,14 @@ func (r repository) secrets() (all []string) {
 	return slices.DeleteFunc(all, func(secret string) bool { return secret == "" })
 }
 
+// refuseRevert keeps an operator, who may revert secrets, from sending backups to a repository that an admin has replaced.
+func refuseRevert(_ context.Context, _ service.Server, r *service.Request) *sup.Problem {
+	if c := r.Command.RevertSecret; c != nil && c.Name == secretName {
+		return &sup.Problem{Code: sup.CodeConflict, Detail: fmt.Sprintf("secret %q holds the repository for backups; use `supnode backups setup`", secretName)}
+	}
+	return nil
+}
+
 // repository returns the stored repository.
 func (s *Service) repository(state *fsm.State) (r repository, err error) {
 	stored := state.Secret(secretName)
