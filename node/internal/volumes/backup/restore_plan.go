@@ -61,7 +61,9 @@ func (p *planner) includes(k sup.Key) bool {
 }
 
 func (p *planner) warn(format string, args ...any) {
-	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
+	if text := fmt.Sprintf(format, args...); !slices.Contains(p.Warnings, text) {
+		p.Warnings = append(p.Warnings, text)
+	}
 }
 
 func (p *planner) plan(s *fsm.State) error {
@@ -76,7 +78,9 @@ func (p *planner) plan(s *fsm.State) error {
 		for _, a := range p.catalog.of("") {
 			if k := keyOf(a.Name); !tried[a.Name] && !p.includes(k) && !p.isUsable(k) {
 				tried[a.Name] = true
-				if err := p.addGroup(s, a.Name); err != nil {
+				if v := s.Volume(k); v.Copy == "" && v.Version != 0 {
+					p.warn("volume %s was deleted and is left out; to get it back, run `supnode volumes restore %[1]s`", k)
+				} else if err := p.addLost(s, k); err != nil {
 					skipped = append(skipped, err)
 					p.warn("volume %s is left out: %s", k, err)
 				}
@@ -90,12 +94,22 @@ func (p *planner) plan(s *fsm.State) error {
 	sum := sha256.New()
 	for _, v := range p.Volumes {
 		fmt.Fprintln(sum, v.Backup.Snapshot, v.Node, s.Volume(keyOf(v.Backup.Name)).Copy) // so that a plan is carried out only once
-		if err := p.addChildren(s, keyOf(v.Backup.Name), v.Node); err != nil {
+		if err := p.addChildren(s, keyOf(v.Backup.Name).Supervisor); err != nil {
 			return err
 		}
 	}
 	p.ID = fmt.Sprintf("%.8x", sum.Sum(nil))
 	return nil
+}
+
+// addLost adds a volume whose copy no node has reported, unless a running child shows that it may be intact.
+func (p *planner) addLost(s *fsm.State, k sup.Key) error {
+	for _, u := range groupOf(s, k) {
+		if c := s.Child(u.Key); c != nil && c.Phase == fsm.Running && !c.Disconnected() && slices.Contains(u.Volumes, k) {
+			return fmt.Errorf("%s is running on %s, which has not reported the copy of %s; try again, or restore that volume by its name", c.Key, c.Node, k)
+		}
+	}
+	return p.addGroup(s, k.String())
 }
 
 // addGroup adds a volume, those that were saved with it, and those without which its children could not start.
@@ -109,6 +123,7 @@ func (p *planner) addGroup(s *fsm.State, name string) error {
 	if err != nil {
 		return err
 	}
+	before := len(p.Volumes)
 	p.addRun(first, node)
 	at := p.request.At
 	if at == first.ID {
@@ -131,7 +146,7 @@ func (p *planner) addGroup(s *fsm.State, name string) error {
 				p.blocked = true
 				p.warn("the children also need volume %s; restore it, or let it start empty with `supnode volumes rm %[1]s --yes`", other)
 			} else if len(p.catalog.of(other.String())) > 0 { // the children would create it empty
-				p.Volumes = slices.DeleteFunc(p.Volumes, func(v sup.RestoredVolume) bool { return v.Backup.ID == first.ID })
+				p.Volumes = p.Volumes[:before]
 				return err
 			}
 		}
@@ -166,17 +181,19 @@ func (p *planner) chooseNode(s *fsm.State, k sup.Key) (sup.NodeName, error) {
 	}
 }
 
-// addChildren adds the children that have a volume.
-func (p *planner) addChildren(s *fsm.State, k sup.Key, node sup.NodeName) error {
-	for _, u := range s.VolumeUsers(k.Supervisor) {
+// addChildren adds the children of a manifest that have any of the volumes. It keeps their order, because each
+// start is awaited, and a child may not become ready without an earlier one.
+func (p *planner) addChildren(s *fsm.State, manifest sup.Name) error {
+	for _, u := range s.VolumeUsers(manifest) {
 		c := s.Child(u.Key)
-		if c == nil || !slices.Contains(u.Volumes, k) || slices.Contains(p.stop, u.Key) {
+		i := slices.IndexFunc(p.Volumes, func(v sup.RestoredVolume) bool { return slices.Contains(u.Volumes, keyOf(v.Backup.Name)) })
+		if c == nil || i < 0 || slices.Contains(p.stop, u.Key) {
 			continue
 		}
 		if n := s.Node(c.Node); c.Phase != fsm.Unplaced && (n == nil || !n.Live()) {
 			return fmt.Errorf("%s may still be running on %s, which is unreachable; once that host is off, run `supnode nodes release %[2]s`", c.Key, c.Node)
 		}
-		if u.Pin != "" && u.Pin != node {
+		if node := p.Volumes[i].Node; u.Pin != "" && u.Pin != node {
 			p.blocked = true
 			p.warn("%s is pinned to %s; after the restore, change its selector to %s and apply the manifest", c.Key, u.Pin, node)
 		}

@@ -1,0 +1,99 @@
+package backup
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// world is a state with the node n1, which reports no copies.
+type world struct {
+	*testing.T
+	*fsm.State
+}
+
+// newWorld starts the manifest shop. Each child is given as its ID, followed by its volumes.
+func newWorld(t *testing.T, children ...string) world {
+	spec := sup.Spec{Name: "shop"}
+	for _, child := range children {
+		words := strings.Fields(child)
+		spec.Children = append(spec.Children, sup.ChildSpec{
+			ID: sup.ChildID(words[0]), Behavior: sup.ExecBehavior, Args: sup.Args(sup.ExecArgs{Command: "run", Volumes: words[1:]}),
+		})
+	}
+	w := world{t, fsm.New()}
+	w.do(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version, Settings: fsm.Settings{HeartbeatInterval: 500e6, LeaseTTL: 3e9}}},
+		fsm.Command{Establish: &fsm.Establish{Term: 2, Leader: "n1"}},
+		fsm.Command{Register: &fsm.Register{Node: "n1", ID: "id", Addr: "127.0.0.1:7101", Voter: true, Level: format.Version, Behaviors: []string{"exec"}}},
+		fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: spec.WithDefaults()}})
+	return w
+}
+
+func (w world) do(commands ...fsm.Command) {
+	w.Helper()
+	for _, result := range w.Apply(w.Index()+1, fsm.Entry{Commands: commands}).Results {
+		if result.Problem != nil {
+			w.Fatal(result.Problem)
+		}
+	}
+}
+
+func (w world) bind(name string, node sup.NodeName, copyID string) {
+	v := w.Volume(keyOf(name))
+	v.Node, v.Copy = node, copyID
+	w.do(fsm.Command{BindVolume: &fsm.BindVolume{Volume: v}})
+}
+
+// restoreAll plans a restore of all volumes to n1, and returns their names too.
+func (w world) restoreAll(runs ...[]snapshot) (p *planner, names []string, err error) {
+	p = &planner{request: sup.RestoreRequest{All: true, Node: "n1"}, catalog: newCatalog(slices.Concat(runs...))}
+	err = p.plan(w.State)
+	for _, v := range p.Volumes {
+		names = append(names, v.Backup.Name)
+	}
+	return p, names, err
+}
+
+func TestRestoreStartsChildrenInManifestOrder(t *testing.T) {
+	p, _, err := newWorld(t, "db pgdata", "web media").restoreAll(saved(1, "a", "shop/media"), saved(2, "b", "shop/pgdata"))
+	if want := []string{"shop/db", "shop/web"}; err != nil || !slices.Equal(p.Children, want) {
+		t.Errorf("got %v, %v, want %v", p.Children, err, want)
+	}
+}
+
+// If one of the volumes were restored, db would be started with the others empty.
+func TestVolumesOfChildAreLeftOutTogether(t *testing.T) {
+	_, names, err := newWorld(t, "db a b c").restoreAll(saved(1, "a", "shop/a"), saved(2, "b", "shop/b"), saved(3, "empty", "shop/c"), saved(4, "c", "shop/c"))
+	if len(names) > 0 || !strings.Contains(fmt.Sprint(err), "began empty") {
+		t.Errorf("got %v, %v", names, err)
+	}
+}
+
+func TestRestoreOfAllLeavesOutDeletedVolumes(t *testing.T) {
+	w := newWorld(t, "db pgdata")
+	w.bind("shop/gone", "n1", "a")
+	w.bind("shop/gone", "", "")
+	p, names, err := w.restoreAll(saved(1, "a", "shop/gone"), saved(2, "b", "shop/pgdata"))
+	if err != nil || !slices.Equal(names, []string{"shop/pgdata"}) || !strings.Contains(fmt.Sprint(p.Warnings), "shop/gone was deleted") {
+		t.Errorf("got %v, %v, %v", names, p.Warnings, err)
+	}
+}
+
+// A node that is slow to list its copies has not lost them.
+func TestRestoreOfAllLeavesOutVolumesOfRunningChildren(t *testing.T) {
+	w, db := newWorld(t, "db pgdata"), keyOf("shop/db")
+	w.bind("shop/pgdata", "n1", "a")
+	w.Apply(w.Index()+1, fsm.Entry{Placements: []fsm.Placement{{Key: db, Node: "n1", Session: w.Node("n1").Session}}})
+	if _, names, err := w.restoreAll(saved(1, "a", "shop/pgdata")); len(names) != 1 || err != nil {
+		t.Errorf("while db is starting: got %v, %v", names, err)
+	}
+	w.do(fsm.Command{Report: &fsm.Report{Key: db, Inc: w.Child(db).Inc, Kind: fsm.ReportRunning}})
+	if _, names, err := w.restoreAll(saved(1, "a", "shop/pgdata")); len(names) > 0 || !strings.Contains(fmt.Sprint(err), "shop/db is running") {
+		t.Errorf("got %v, %v", names, err)
+	}
+}
