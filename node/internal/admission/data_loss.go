@@ -3,6 +3,7 @@ package admission
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"path"
@@ -221,7 +222,9 @@ func (w worker) writers() (writers []writer) {
 		words = words[:i]
 	}
 	for _, m := range w.mounts {
-		if m.Volume != "" && !m.ReadOnly {
+		// A command cannot find a volume to which it does not refer.
+		refers := func(arg json.RawMessage) bool { return strings.Contains(string(arg), "${VOLUME:"+string(m.Volume)+"}") }
+		if m.Volume != "" && !m.ReadOnly && (a.Image != "" || slices.ContainsFunc(w.spec.Args, refers)) {
 			writers = append(writers, writer{m.Volume, portOption.ReplaceAllString(strings.Join(words, " "), "")})
 		}
 	}

@@ -79,7 +79,8 @@ func TestGuardData(t *testing.T) {
 
 		{db, db + "; copy postgres a:/data", "refused: shop/db and shop/copy would run the same program on volume a", "refused"},
 		{db, db + "; copy postgres:18 a:/data -c fsync=off DB:=reports", "refused", "refused"},
-		{"db /bin/redis a", "db /bin/redis a; copy /bin/redis a --port 6380", "refused", "refused"},
+		{"db /bin/redis a --dir ${VOLUME:a}", "db /bin/redis a --dir ${VOLUME:a}; copy /bin/redis a --dir ${VOLUME:a} --port 6380", "refused", "refused"},
+		{"db /bin/sleep a", "db /bin/sleep a; copy /bin/sleep a", "", ""},
 		{db, db + "; copy postgres b:/data", "", ""},
 		{db, db + "; copy postgres a:/data:ro", "", ""},
 		{db, db + "; dump postgres a:/data pg_dump", "", ""},
