@@ -125,8 +125,8 @@ func About(e sup.Event) string {
 		return fmt.Sprintf("%s was lost with %s", e.Node, lost(e.AffectedChildren))
 	case sup.EventNodeRestarting, sup.EventNodeRestarted:
 		return strings.TrimSuffix(fmt.Sprintf("%s, version %s, by %s", e.Node, e.Reason, e.By), ", by ")
-	case sup.EventNodeRestartFailed:
-		return fmt.Sprintf("%s: %s", e.Node, e.Reason)
+	case sup.EventNodeRestartFailed, sup.EventNodeLeft:
+		return strings.TrimSuffix(fmt.Sprintf("%s: %s", e.Node, e.Reason), ": ")
 	case sup.EventChangeRequested:
 		return requested(e)
 	case sup.EventLeaderChanged:
