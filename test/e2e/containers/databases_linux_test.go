@@ -187,7 +187,7 @@ func TestContainerKeepsItsHostName(t *testing.T) {
 		return
 	}
 	s.Push("v1", "shop/db:1", "")
-	h := s.startHosts(2)
+	h := s.startHosts(3)
 	const script = `args: [sh, -c, 'hostname >> /data/names; exec sleep 1000'], image: REGISTRY/shop/db:1, shutdown_timeout: 0s`
 	s.Write("shop.yaml", s.Expand(`{name: shop, selector: {node: n1, fallback: random}, restart_intensity: {exceeded: wait}, children: [
   {id: private, network: private, volumes: ["a:/data"], `+script+`},
