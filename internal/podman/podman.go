@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -61,7 +62,8 @@ type Engine struct {
 	config Config
 	prefix string // of the names of the node's containers, secrets and credentials
 
-	storage func() storageDirs // calls findStorage once
+	storage      func() storageDirs // calls findStorage once
+	storageFound atomic.Bool        // storage no longer blocks
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc

@@ -91,8 +91,10 @@ func (e *Engine) Pull(ctx context.Context, image sup.Image, credentials []byte) 
 
 // exists reports whether Podman has an image, if possible without waiting for its lock.
 func (e *Engine) exists(ctx context.Context, id string) bool {
-	if _, err := os.Stat(e.configFile(id)); err == nil {
-		return true
+	if e.storageFound.Load() { // podman info waits for the lock of every container on the host
+		if _, err := os.Stat(e.configFile(id)); err == nil {
+			return true
+		}
 	}
 	_, err := run(ctx, "image", "exists", id)
 	_, missing := errors.AsType[*commandError](err)

@@ -25,6 +25,7 @@ func (e *Engine) findStorage() storageDirs {
 	dirs := storageDirs{images: cmp.Or(lines[0], "/var/lib/containers/storage"), temp: cmp.Or(lines[2], os.Getenv("TMPDIR"), "/var/tmp")}
 	dirs.records = filepath.Join(dirs.images, lines[1]+"-images")
 	e.removeStale(dirs.temp, "pull-")
+	e.storageFound.Store(true)
 	return dirs
 }
 

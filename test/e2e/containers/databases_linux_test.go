@@ -244,5 +244,8 @@ func TestLockedContainerDoesNotDelayRestart(t *testing.T) {
 	h.Kill("n1")
 	h.StartNodes("n1")
 	h.Await("supnode ps", "running")
+	if log := h.Node("n1").Tail(100); strings.Contains(log, "cannot find Podman's storage") {
+		t.Errorf("the start waited until podman info gave up:\n%s", log)
+	}
 	s.On("n1").Await("echo $(podman ps --all --quiet --filter name=^supnode | wc -l) left", "1 left")
 }
