@@ -81,7 +81,8 @@ func TestChildFieldsAreInEveryInterface(t *testing.T) {
 			if name == "route" {
 				_, port, _ := strings.Cut(machine.Addr(), ":")
 				has = sample{strings.Replace(has.value, "8123", port, 1), strings.Replace(has.shown, "8123", port, 1)}
-				command = append([]string{"/usr/bin/env", "PORT=" + port}, process.Listener(t)...)
+				command = process.Listener(t)
+				command[len(command)-1] = port
 				child["args"], _ = json.Marshal(supervisor.Args(supervisor.ExecArgs{Command: command[0], Args: command[1:]}))
 			}
 			child[name] = json.RawMessage(has.value)
