@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/http"
 	"sync/atomic"
 
 	proxyproto "github.com/pires/go-proxyproto"
@@ -38,7 +37,7 @@ func (r *Runner) networkProbe(c *task, l sup.Liveness) func(context.Context) err
 	routed := c.routeHeaders(l.HTTP)
 	return c.negotiateProxyHeader(dial, func(ctx context.Context, dial dialing) error {
 		status, err := probeHTTP(ctx, dial, url, routed, l.Headers)
-		if status == http.StatusNotFound && routed != nil { // a server may keep its health page from visitors
+		if routed != nil && c.hidesFromVisitors(status) {
 			if _, err := probeHTTP(ctx, dial, url, l.Headers); err == nil {
 				return nil
 			}

@@ -5,6 +5,7 @@ package guardian
 import (
 	"cmp"
 	"fmt"
+	"net/http"
 	"net/netip"
 	"net/url"
 	"strconv"
@@ -57,6 +58,12 @@ func (c *task) recheckSpec() *sup.Ready {
 	repeated := *ready
 	repeated.Recheck, repeated.Failures, repeated.Timeout = routeRecheck, sup.DefaultProbeFailures, max(ready.Timeout, routeRecheckTimeout)
 	return &repeated
+}
+
+// hidesFromVisitors reports whether a status may mean that the command shows its health page only to
+// localhost. Rails also answers 403 to an unknown host, so that status must still fail a new version.
+func (c *task) hidesFromVisitors(status int) bool {
+	return status == http.StatusNotFound || status == http.StatusUnauthorized || status == http.StatusForbidden && c.spawn.Route.Proven
 }
 
 // routeHeaders returns the headers that the route gives to requests, unless the probe is meant for

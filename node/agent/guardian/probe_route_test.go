@@ -51,6 +51,8 @@ func TestProbeSendsTheHeadersOfItsRoute(t *testing.T) {
 		{sup.Liveness{HTTP: own.URL, Headers: map[string]string{"host": "other.test", "X-Token": "t"}}, "<nil>, other.test https t"},
 		{sup.Liveness{HTTP: other.URL}, "<nil>, 127.0.0.1"},
 		{sup.Liveness{HTTP: own.URL + "/400"}, "/400 for shop.test: 400 Bad Request, shop.test https"},
+		{sup.Liveness{HTTP: own.URL + "/401"}, "<nil>, shop.test https, 127.0.0.1"},
+		{sup.Liveness{HTTP: own.URL + "/403"}, "403 Forbidden, shop.test https"},
 		{sup.Liveness{HTTP: own.URL + "/404"}, "<nil>, shop.test https, 127.0.0.1"},
 	} {
 		got := fmt.Sprint(new(Runner).networkProbe(routed, c.probe)(t.Context()))
@@ -60,6 +62,10 @@ func TestProbeSendsTheHeadersOfItsRoute(t *testing.T) {
 		if !strings.HasSuffix(got, c.want) {
 			t.Errorf("%+v: got %q, want %q", c.probe, got, c.want)
 		}
+	}
+	proven := probedTask(own, lease.Spawn{Route: &lease.Route{Host: "shop.test", Proven: true}})
+	if err := new(Runner).networkProbe(proven, sup.Liveness{HTTP: own.URL + "/403"})(t.Context()); err != nil {
+		t.Errorf("a command that has run before fails a probe that it has always passed: %v", err)
 	}
 }
 
