@@ -168,7 +168,7 @@ func register[I, O any](a *api, op huma.Operation, handle func(context.Context, 
 		if err != nil {
 			return nil, problem{a.problem(ctx, op.Method, err)}
 		}
-		if redacts && out != nil && !a.isOperator(ctx) {
+		if redacts && out != nil && !a.hasRole(ctx, Operator) {
 			redact.Output(out)
 		}
 		return out, nil
@@ -246,14 +246,13 @@ func (a *api) read(ctx context.Context, r Reading, q node.Query) (node.Answer, e
 	return ans, reserveResponse(ctx, ans)
 }
 
-// isOperator reports whether the client has the operator role. A node without tokens asks the
-// leader.
-func (a *api) isOperator(ctx context.Context) bool {
+// hasRole reports whether the client has a role. A node without tokens asks the leader.
+func (a *api) hasRole(ctx context.Context, role Role) bool {
 	if who, ok := ctx.Value(grantKey{}).(*Token); ok {
-		return who.Role.Includes(Operator)
+		return who.Role.Includes(role)
 	}
 	client := rpc.ClientOf(ctx)
-	return client == nil || a.node.Permit(rpc.ForClient(ctx, rpc.Client{Token: client.Token, Role: sup.RoleOperator})) == nil
+	return client == nil || a.node.Permit(rpc.ForClient(ctx, rpc.Client{Token: client.Token, Role: role})) == nil
 }
 
 func answered[T any](ans node.Answer, body T) *read[T] {

@@ -60,6 +60,15 @@ func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 		doors[door].ServeHTTP(w, r)
 		return w.Code, w.Body.String()
 	}
+	for door := range doors {
+		for _, request := range []string{"DELETE backup:repository", "POST backup:repository/revert", "DELETE notify:targets"} {
+			method, name, _ := strings.Cut(request, " ")
+			asOperator, _ := ask(door, method, "/v1/secrets/"+name, Operator)
+			if asAdmin, _ := ask(door, method, "/v1/secrets/"+name, Admin); asOperator != http.StatusForbidden || asAdmin != http.StatusNotFound {
+				t.Errorf("%s on the %s: an operator got %d, and an admin %d", request, door, asOperator, asAdmin)
+			}
+		}
+	}
 	var doc struct {
 		Paths map[string]map[string]struct {
 			Role Role `json:"x-supnode-role"`

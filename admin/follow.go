@@ -137,7 +137,7 @@ func (a *api) stream(w http.ResponseWriter, r *http.Request) {
 		refuseStream(w, r, a.problem(ctx, http.MethodGet, err))
 		return
 	}
-	discreet := !a.isOperator(ctx)
+	discreet := !a.hasRole(ctx, Operator)
 	beginStream(w)
 	out := eventStream{w: w, control: http.NewResponseController(w), patience: a.followers.patience}
 	if gap != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -76,6 +77,9 @@ func (a *api) secretRoutes() {
 		Method: http.MethodPost, Path: path + "/revert", OperationID: "revert-secret", Summary: "Undo the last put of a secret", Tags: tags,
 		Responses: refuses(changing, sup.CodeSecretNotFound, sup.CodeConflict),
 	}, func(ctx context.Context, in *changeSecret) (*struct{ Body sup.SecretInfo }, error) {
+		if err := a.mayRemoveValue(ctx, in.Name); err != nil {
+			return nil, err
+		}
 		return a.changeSecret(ctx, in.Writing, in.Name, fsm.Command{RevertSecret: &fsm.RevertSecret{Name: in.Name}})
 	})
 	register(a, huma.Operation{
@@ -91,11 +95,19 @@ func (a *api) secretRoutes() {
 		Responses:   refuses(changing, sup.CodeSecretNotFound, sup.CodeConflict), DefaultStatus: http.StatusNoContent,
 	}, func(ctx context.Context, in *changeSecret) (*struct{}, error) {
 		ctx, err := in.apply(ctx)
-		if err == nil {
+		if err = cmp.Or(err, a.mayRemoveValue(ctx, in.Name)); err == nil {
 			_, err = a.node.Do(ctx, fsm.Command{DeleteSecret: &fsm.DeleteSecret{Name: in.Name}}, in.IdempotencyKey)
 		}
 		return nil, err
 	})
+}
+
+// mayRemoveValue keeps an operator from ending or redirecting the backups and the notifications.
+func (a *api) mayRemoveValue(ctx context.Context, name string) error {
+	if secret.NeedsAdmin(name) && !a.hasRole(ctx, Admin) {
+		return &sup.Problem{Code: sup.CodeForbidden, Detail: fmt.Sprintf("changing secret %q requires the admin role", name)}
+	}
+	return nil
 }
 
 // changeSecret submits a command and describes the secret afterwards, if it still can.

@@ -41,7 +41,6 @@ func TestNotifyTargets(t *testing.T) {
 	c.Refuses("supnode notify set "+url+"/gone", "404")
 	c.Refuses("supnode notify set chat.test", "https://")
 	c.Refuses(`supnode notify set ""`, "empty")
-	c.Refuses("supnode secrets rm notify:targets", "supnode notify")
 	c.Run("supnode notify show", "heartbeat  "+url)
 	if seen := c.Run("supnode notify show -o json; supnode secrets list; supnode events") + c.Node("n1").Tail(1000); strings.Contains(seen, "t0ken") {
 		t.Errorf("the webhook's URL is visible:\n%s", seen)

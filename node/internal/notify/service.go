@@ -12,14 +12,15 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 const (
-	// secretName holds the Targets, because a webhook's URL is a credential. No manifest or put can use it.
-	secretName = "notify:targets"
+	// secretName holds the Targets, because a webhook's URL is a credential.
+	secretName = secret.NotifyTargets
 	maxURL     = 2048
 )
 
@@ -58,7 +59,7 @@ func New(h *service.Host, decrypt func(*fsm.Secret) ([]byte, error)) *Service {
 // Hooks returns the service's hooks.
 func (s *Service) Hooks() service.Hooks {
 	return service.Hooks{
-		Serve: func() { s.set.Serve(); s.get.Serve() }, Run: s.run, Prepare: guardSecret,
+		Serve: func() { s.set.Serve(); s.get.Serve() }, Run: s.run,
 		Problems: []service.ProblemKind{service.LocalProblem("notification", service.Warning, func() []string { return *s.failure.Load() })},
 	}
 }
@@ -100,7 +101,7 @@ func (s *Service) handleSet(ctx context.Context, server service.Server, q setReq
 		return Targets{}, err
 	}
 	cmd.Request.By = q.By
-	done, err := server.Execute(context.WithValue(ctx, ownCommand{}, true), request.Envelope{Command: cmd})
+	done, err := server.Execute(ctx, request.Envelope{Command: cmd})
 	if err == nil && done.Problem != nil && done.Problem.Code != sup.CodeSecretNotFound {
 		err = done.Problem
 	}
@@ -130,26 +131,13 @@ func (s *Service) try(ctx context.Context, to Targets) *sup.Problem {
 	return nil
 }
 
-// ownCommand is a context key that marks the commands of handleSet.
-type ownCommand struct{}
-
-// guardSecret keeps an operator, who may delete and revert secrets, from changing the targets.
-func guardSecret(ctx context.Context, _ service.Server, r *service.Request) *sup.Problem {
-	c := r.Command
-	if (c.DeleteSecret != nil && c.DeleteSecret.Name == secretName || c.RevertSecret != nil && c.RevertSecret.Name == secretName) &&
-		ctx.Value(ownCommand{}) == nil {
-		return &sup.Problem{Code: sup.CodeConflict, Detail: fmt.Sprintf("secret %q holds the URLs for notifications; use `supnode notify`", secretName)}
-	}
-	return nil
-}
-
 // stored reads the targets from the local replica, which works without a leader.
 func (s *Service) stored(server service.Server) (to Targets, err error) {
-	var secret *fsm.Secret
-	if server.View(func(state *fsm.State) { secret = state.Secret(secretName) }); secret == nil {
+	var x *fsm.Secret
+	if server.View(func(state *fsm.State) { x = state.Secret(secretName) }); x == nil {
 		return to, nil
 	}
-	value, err := s.decrypt(secret)
+	value, err := s.decrypt(x)
 	if err != nil {
 		return to, err
 	}

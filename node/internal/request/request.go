@@ -15,6 +15,7 @@ import (
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -42,7 +43,12 @@ func IsClaim(c fsm.Command) bool {
 }
 
 // RequiredRole returns the role needed to submit a client command or a claim.
-func RequiredRole(c fsm.Command) sup.Role { return cmp.Or(c.Role(), sup.RoleOperator) }
+func RequiredRole(c fsm.Command) sup.Role {
+	if c.DeleteSecret != nil && secret.NeedsAdmin(c.DeleteSecret.Name) || c.RevertSecret != nil && secret.NeedsAdmin(c.RevertSecret.Name) {
+		return sup.RoleAdmin
+	}
+	return cmp.Or(c.Role(), sup.RoleOperator)
+}
 
 // Prepare validates cmd and returns it with defaults filled in.
 func Prepare(cmd fsm.Command) (fsm.Command, error) {

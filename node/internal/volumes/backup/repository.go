@@ -14,6 +14,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/envfile"
+	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/node/internal/volumes"
@@ -21,7 +22,7 @@ import (
 )
 
 // secretName holds the repository. No manifest or put can use a name with a colon.
-const secretName = "backup:repository"
+const secretName = secret.BackupRepository
 
 // methodCheck asks a server to open a repository: repository → its ID.
 const methodCheck = "backup.check"
@@ -103,14 +104,6 @@ func (r repository) secrets() (all []string) {
 		}
 	}
 	return slices.DeleteFunc(all, func(secret string) bool { return secret == "" })
-}
-
-// refuseRevert keeps an operator, who may revert secrets, from sending backups to a repository that an admin has replaced.
-func refuseRevert(_ context.Context, _ service.Server, r *service.Request) *sup.Problem {
-	if c := r.Command.RevertSecret; c != nil && c.Name == secretName {
-		return &sup.Problem{Code: sup.CodeConflict, Detail: fmt.Sprintf("secret %q holds the repository for backups; use `supnode backups setup`", secretName)}
-	}
-	return nil
 }
 
 // repository returns the stored repository.

@@ -121,7 +121,7 @@ func New(h *service.Host, c Config) *Service {
 
 // Hooks returns the service's hooks.
 func (s *Service) Hooks() service.Hooks {
-	return service.Hooks{Serve: s.serve, Run: s.config.Volumes.RemoveStaleClones(), Lead: s.lead, Prepare: refuseRevert, Problems: s.problemKinds()}
+	return service.Hooks{Serve: s.serve, Run: s.config.Volumes.RemoveStaleClones(), Lead: s.lead, Problems: s.problemKinds()}
 }
 
 func (s *Service) serve() {
