@@ -114,8 +114,8 @@ func TestImageVolumesHideNoMountAndNameNoHostPath(t *testing.T) {
 func TestHealthchecksBecomeProbes(t *testing.T) {
 	for want, h := range map[string]*healthcheck{
 		"<nil>": {Test: []string{"NONE"}},
-		"&{[/bin/sh -c a | b]   30s 30s 3 30s false}": {Test: []string{"CMD-SHELL", "a | b"}},
-		"&{[a b]   100ms 2s 5 1m0s false}":            {Test: []string{"CMD", "a", "b"}, Interval: 1, Timeout: 2e9, StartPeriod: 60e9, Retries: 5},
+		"&{[/bin/sh -c a | b]   30s 30s 3 30s false map[]}": {Test: []string{"CMD-SHELL", "a | b"}},
+		"&{[a b]   100ms 2s 5 1m0s false map[]}":            {Test: []string{"CMD", "a", "b"}, Interval: 1, Timeout: 2e9, StartPeriod: 60e9, Retries: 5},
 	} {
 		if got := fmt.Sprint(h.probe()); got != want {
 			t.Errorf("got %s, want %s", got, want)
