@@ -56,7 +56,8 @@ func (c *task) hasRequests() bool { return c.requests > 0 || c.routed && c.conns
 func (r *Runner) scheduleStop(c *task, now agent.Instant, timeout int64) {
 	end, connsBy, requestsBy := never, now+int64(maxDrain), never
 	switch {
-	case timeout < 0:
+	case timeout < 0: // an endless response must not hold back the signal forever
+		requestsBy = now + int64(mux.RequestDrain)
 	case timeout == exitTime && timeout == c.spawn.ShutdownTimeout && !r.leaving && c.hasRequests():
 		// The default is too short for a slow request, so it begins only with the stop signal.
 		requestsBy = now + int64(mux.RequestDrain)

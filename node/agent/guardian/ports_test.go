@@ -216,7 +216,7 @@ func TestDrainFollowsTheStopTimeout(t *testing.T) {
 		{5 * s, 1, true, 5 * s * 3 / 4, 5 * s},
 		{4 * s, 1, false, 3 * s, 4 * s},
 		{300 * s, 1, false, 295 * s, 300 * s},
-		{-1, 1, false, never, never},
+		{-1, 1, false, 25 * s, never},
 	} {
 		r, c := &Runner{leaving: x.leaving}, &task{conns: 1, requests: x.requests}
 		c.spawn.ShutdownTimeout = x.timeout
