@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/node"
 )
 
@@ -32,10 +33,10 @@ func (a *api) notifyRoutes() {
 			"webhook and requests the heartbeat URL. If either call fails, nothing changes.",
 		Responses: refuses(changing), Metadata: map[string]any{needs: Admin},
 	}, withCapability(a, func(ctx context.Context, n notifier, in *struct {
-		Patience
+		Writing
 		Body node.NotifyTargets
 	}) (*notifyTargets, error) {
-		to, err := n.SetNotifyTargets(ctx, in.Body)
+		to, err := n.SetNotifyTargets(reqctx.WithIdempotencyKey(ctx, in.IdempotencyKey), in.Body)
 		return &notifyTargets{to}, err
 	}))
 }

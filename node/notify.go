@@ -16,7 +16,7 @@ type NotifyTargets struct {
 // value ends the notifications. The result is that of NotifyTargets.
 func (n *Node) SetNotifyTargets(ctx context.Context, to NotifyTargets) (NotifyTargets, error) {
 	by, _ := ctx.Value(askerKey{}).(string)
-	stored, err := n.notify.Set(ctx, notify.Targets(to), by)
+	stored, err := n.notify.Set(ctx, notify.Targets(to), by, idempotencyKey(ctx))
 	return NotifyTargets(stored), err
 }
 

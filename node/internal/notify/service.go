@@ -33,6 +33,7 @@ type Targets struct {
 type setRequest struct {
 	Targets Targets `cbor:"1,keyasint"`
 	By      string  `cbor:"2,keyasint,omitempty"`
+	Key     string  `cbor:"3,keyasint,omitempty"`
 }
 
 // Service is the notification service of one node.
@@ -65,9 +66,9 @@ func (s *Service) Hooks() service.Hooks {
 }
 
 // Set replaces the targets, after the leader has called each of them successfully. Empty targets end the
-// notifications. It returns what Get would. by names the caller.
-func (s *Service) Set(ctx context.Context, to Targets, by string) (Targets, error) {
-	return s.set.Call(ctx, setRequest{to, by})
+// notifications. It returns what Get would. by names the caller, and key is its idempotency key, if any.
+func (s *Service) Set(ctx context.Context, to Targets, by, key string) (Targets, error) {
+	return s.set.Call(ctx, setRequest{to, by, key})
 }
 
 // Get returns the scheme and host of each target. The rest of a URL is secret.
@@ -97,7 +98,7 @@ func (s *Service) handleSet(ctx context.Context, server service.Server, q setReq
 	if q.Targets == (Targets{}) {
 		cmd = fsm.Command{DeleteSecret: &fsm.DeleteSecret{Name: secretName}}
 	}
-	if cmd.Request, err = request.Identify(cmd, ""); err != nil {
+	if cmd.Request, err = request.Identify(cmd, q.Key); err != nil {
 		return Targets{}, err
 	}
 	cmd.Request.By = q.By
