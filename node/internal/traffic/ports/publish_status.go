@@ -103,6 +103,9 @@ func (p *Publisher) survey(ctx context.Context, t fsm.Services) map[sup.NodeName
 	}
 	nodes := slices.DeleteFunc(slices.Clone(t.Nodes), func(n fsm.ServiceNode) bool { return !n.Live || len(asked[n.Name]) == 0 })
 	lists := peers.FanOut(nodes, func(n fsm.ServiceNode) (list []portStatus) {
+		if n.Name == p.peers.Name {
+			return p.localStatus(asked[n.Name])
+		}
 		if p.peers.Port.Call(ctx, n.Addr, n.Name, methodPorts, asked[n.Name], &list) != nil {
 			return nil
 		}
