@@ -55,6 +55,8 @@ type Info struct {
 	Spread              string           `json:"spread,omitempty" output:"none"`
 	Rollout             *RolloutInfo     `json:"rollout,omitempty" doc:"Current or most recent rollout." since:"3"`
 	MixedVersions       bool             `json:"mixed_versions,omitempty" doc:"An apply that did not succeed has left children that differ from the last revision. Counts and manual changes are ignored." since:"4"`
+
+	Backups map[ChildID]BackupPolicy `json:"backups,omitempty" since:"6"`
 }
 
 // Shown returns the fields of Info that come from the manifest, with defaults filled in. The result
@@ -77,7 +79,7 @@ func (s Spec) Shown() Info {
 	return Info{
 		Name: s.Name, Strategy: s.Strategy, Selector: s.Selector, Intensity: *s.Intensity, AutoShutdown: s.AutoShutdown,
 		ChildTemplate: s.ChildTemplate, MaxChildren: s.MaxChildren, Spread: s.Spread,
-		StopOrder: s.StopOrder, EmptySets: empty,
+		StopOrder: s.StopOrder, EmptySets: empty, Backups: s.Backups,
 	}
 }
 
