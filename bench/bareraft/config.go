@@ -18,6 +18,7 @@ import (
 const (
 	maxAppendEntries = 1024
 	ioTimeout        = 5 * time.Second
+	maxPool          = 4
 )
 
 // raftConfig is Raft's configuration in a supnode cluster of this lease.
@@ -39,7 +40,7 @@ func raftConfig(l fsm.Lease, id string, notify chan<- bool, log hclog.Logger) *r
 // transportConfig is that of supnode's Raft transport, over bare TCP.
 func transportConfig(layer raft.StreamLayer, log hclog.Logger) *raft.NetworkTransportConfig {
 	return &raft.NetworkTransportConfig{
-		Stream: layer, MaxPool: 4, MaxRPCsInFlight: 1, Timeout: ioTimeout, Logger: log,
+		Stream: layer, MaxPool: maxPool, MaxRPCsInFlight: 1, Timeout: ioTimeout, Logger: log,
 	}
 }
 

@@ -79,7 +79,7 @@ func TestConfigMatchesProduct(t *testing.T) {
 		product[k] = v
 	}
 	for _, own := range []string{"rc.LocalID", "rc.NotifyCh", "rc.Logger", "maxAppendEntries", transport + ".Stream", transport + ".Logger", bolt + ".Timeout", bolt + ".OpenFile", "lockWait",
-		transport + ".Timeout", "IOTimeout", "ioTimeout"} {
+		transport + ".Timeout", "IOTimeout", "ioTimeout", "stream"} {
 		delete(product, own)
 		delete(bare, own)
 	}

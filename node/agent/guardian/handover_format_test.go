@@ -40,6 +40,7 @@ func TestEveryTaskFieldIsSavedOrTransient(t *testing.T) {
 				"probePID probed " + // probes are canceled and repeated
 				"cleared tail status fenced left " + // Freeze waits until an exit is reported
 				"podmanBy " + // the wait for Podman begins again
+				"entering " + // counts the programs of exec, which a restart ends
 				"hungCause " + // the agent then reports a general cause
 				"phase handed " + // follow from Running
 				"network " + // saved as Siblings
