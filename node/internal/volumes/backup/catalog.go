@@ -205,7 +205,7 @@ func (c catalog) expired(current map[string]target, cluster string, now time.Tim
 		keep := r.archives == nil && (r.cluster != cluster || now.Sub(r.time) < abandonedAfter)
 		for _, a := range r.archives {
 			t, h := current[a.Name], histories[a.Name]
-			if t.volume.Copy != a.Copy {
+			if t.volume.Copy != a.Copy || t.policy.Method == sup.BackupOff { // off has no keep that says how long
 				keep = true
 				continue
 			} else if h == nil {

@@ -59,14 +59,16 @@ func TestRetention(t *testing.T) {
 		"after a long outage":               {hourly(0, 1000, "a", "shop/data"), 10000 * time.Hour, usual},
 		"a volume of the run has keep: 9h":  {hourly(0, 12, "a", "shop/data", "shop/wal"), 0, "0 1 2 3 4 5 6 7 8"},
 		"a former copy":                     {append(hourly(0, 9, "a", "shop/data"), hourly(9, 12, "old", "shop/data")...), 0, "0 1 2 3 4 5 6 9 10 11"},
+		"a volume that is now off":          {hourly(0, 9, "a", "shop/cache"), 0, "0 1 2 3 4 5 6 7 8"},
 		"a deleted volume":                  {hourly(0, 9, "a", "shop/gone"), 0, "0 1 2 3 4 5 6 7 8"},
 		"incomplete runs":                   {slices.Concat(saved(1, "a", "shop/data")[:1], saved(30, "a", "shop/data")[:1], saved(40, "a", "shop/data")), 0, "1 40"},
 		"the snapshots of another program":  {[]snapshot{{"50:other", []string{tagOwn}}}, 0, "50"},
 		"another cluster's incomplete runs": {[]snapshot{{"50:other", []string{tagOwn, "run=x", "time=1", "cluster=d"}}}, 0, "50"},
 	} {
 		expired := newCatalog(c.snapshots).expired(map[string]target{
-			"shop/data": {volume: fsm.Volume{Copy: "a"}},
-			"shop/wal":  {volume: fsm.Volume{Copy: "a"}, policy: sup.BackupPolicy{Keep: sup.Of(9 * time.Hour)}},
+			"shop/cache": {volume: fsm.Volume{Copy: "a"}, policy: sup.BackupPolicy{Method: sup.BackupOff}},
+			"shop/data":  {volume: fsm.Volume{Copy: "a"}},
+			"shop/wal":   {volume: fsm.Volume{Copy: "a"}, policy: sup.BackupPolicy{Keep: sup.Of(9 * time.Hour)}},
 		}, "c", noon.Add(c.later))
 		var kept []string
 		for _, s := range c.snapshots {
