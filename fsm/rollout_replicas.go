@@ -103,7 +103,17 @@ func (s *State) MoveTurnsDuring(c *Child, unresponsive *Unresponsive) (free int,
 // so it does not wait for a sibling that is not going to start.
 func (s *State) holdsMove(sv *supervisor, c *Child, unresponsive *Unresponsive) bool {
 	sibling := s.awaitedSibling(sv, c, unresponsive)
-	return sibling != nil && (s.outlook(sibling) != outlookAbsent || c.Node == "" || !s.Node(c.Node).Leaving())
+	if sibling == nil {
+		return s.serves(c) && sv.growsAfterMonitor(c.Spec.ReplicaOf)
+	}
+	return s.outlook(sibling) != outlookAbsent || c.Node == "" || !s.Node(c.Node).Leaving()
+}
+
+// growsAfterMonitor reports whether a set has one replica, and gets its second once update.monitor has passed.
+func (sv *supervisor) growsAfterMonitor(set sup.ChildID) bool {
+	rec := sv.record
+	return rec.hasSteps() && rec.Rollout.Monitoring && sv.inRollingUpdate() && rec.Op.Next != nil &&
+		len(sv.replicas.members[set]) == 1 && sv.lists(replicaID(set, 2))
 }
 
 // ReplicasByNode counts the placed replicas of the set with the given key.
