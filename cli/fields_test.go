@@ -125,6 +125,7 @@ var supervisorSamples = map[string]struct{ value, shown, beside string }{
 	"child_template":    {`{"behavior":"exec","args":[{"command":"/bin/sleep"}],"restart":"transient","shutdown_timeout":"7s","init_timeout":"9s"}`, "/bin/sleep", `, "strategy": "simple_one_for_one"`},
 	"max_children":      {`77`, "77", `, "strategy": "simple_one_for_one", "child_template": {"behavior": "exec"}`},
 	"spread":            {`"zone"`, "zone", ""},
+	"backups":           {`{"data":{"method":"live"}}`, "data: live", ""},
 	"stop_order":        {`"together"`, "together", ""},
 }
 

@@ -1,6 +1,7 @@
 package deploycmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -158,11 +159,26 @@ func (c *command) describeSupervisor(ans httpclient.Answer, failed string) error
 		{"restarts", fmt.Sprintf("%d (%d after node loss); %d in the current window (limit %d in %s%s)", s.TotalRestarts, s.NodeFailureRestarts,
 			s.RestartsInWindow, s.Intensity.MaxRestarts, s.Intensity.Within, describe.When(s.Intensity.Exceeded == supervisor.ExceededWait, ", then restarts are delayed"))},
 		{"stop order", string(s.StopOrder)},
+		{"backups", backupPolicies(s.Backups)},
 		{"auto shutdown", string(s.AutoShutdown)},
 		{"started", describe.Time(s.StartedAt)},
 		{"uptime", uptime(s)},
 		{"failures", failed},
 	})
+}
+
+// backupPolicies returns a line for each volume whose backups the manifest changes.
+func backupPolicies(policies map[supervisor.ChildID]supervisor.BackupPolicy) string {
+	var lines []string
+	for _, volume := range slices.Sorted(maps.Keys(policies)) {
+		p := policies[volume]
+		if len(p.Command) > 0 {
+			p.Method = cmp.Or(p.Method, supervisor.BackupCommand)
+		}
+		lines = append(lines, fmt.Sprintf("%s: %s", volume, cmp.Or(p.Method, supervisor.BackupPause))+describe.When(p.Every != 0, ", every "+p.Every.String())+
+			describe.When(p.Keep != 0, ", keep "+p.Keep.String()))
+	}
+	return strings.Join(lines, "\n")
 }
 
 func uptime(s supervisor.Info) string {
