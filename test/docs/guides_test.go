@@ -55,10 +55,16 @@ var otherExamples = map[string]map[string]string{
 		"containers:":     "allows public registries; TestYAMLExamplesAreValid checks its keys",
 	},
 	"go-api.md": {"func main()": "TestReadmeActors"},
+	"https.md":  {"proxy_protocol: [": "needs a balancer; TestYAMLExamplesAreValid checks its keys, and package httpproxy tests the protocol"},
 	"names.md":  {"name: shop": "TestContainerExamples"},
 	"publish.md": {
 		"renew()":    "TestFloatingAddress",
 		"name: edge": "TestFloatingAddress",
+	},
+	"requests.md": {
+		"$ supnode status": "TestFailingRouteIsInStatusAndTheAccessLog",
+		"$ supnode logs":   "TestFailingRouteIsInStatusAndTheAccessLog",
+		"sum by (route)":   "are queries for the reader's Prometheus",
 	},
 	"volumes.md": {"name: shop": "TestContainerExamples"},
 }
