@@ -30,8 +30,8 @@ func (c *command) notify() *cobra.Command {
 			if len(args) > 0 {
 				to.Webhook = args[0]
 			}
-			if len(args) > 0 && to.Webhook == "" || cmd.Flags().Changed("heartbeat") && to.Heartbeat == "" {
-				return session.Usagef("a URL is empty")
+			if cmd.Flags().Changed("heartbeat") && to.Heartbeat == "" {
+				return session.Usagef("--heartbeat is empty")
 			} else if to == (node.NotifyTargets{}) {
 				return session.Usagef("pass a URL, --heartbeat or both; `supnode notify rm` ends the notifications")
 			}

@@ -5,6 +5,7 @@ package notify
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -103,8 +104,11 @@ func (s *Service) handleSet(ctx context.Context, server service.Server, q setReq
 	}
 	cmd.Request.By = q.By
 	done, err := server.Execute(ctx, request.Envelope{Command: cmd})
-	if err == nil && done.Problem != nil && done.Problem.Code != sup.CodeSecretNotFound {
+	if err == nil && done.Problem != nil {
 		err = done.Problem
+	}
+	if p, ok := errors.AsType[*sup.Problem](err); ok && p.Code == sup.CodeSecretNotFound { // there were no targets
+		err = nil
 	}
 	return q.Targets.redacted(), err
 }
