@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -97,8 +98,18 @@ func (h *backupHosts) useS3() {
 	log, err := os.Create(h.Path("s3/log"))
 	h.Must(err)
 	weed.Dir, weed.Stderr, weed.SysProcAttr = h.Path("s3"), log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	h.Must(weed.Start())
-	h.Cleanup(func() { cancel(); _ = weed.Wait(); log.Close() })
+	started, ended := make(chan error), make(chan struct{})
+	go func() {
+		defer close(ended)
+		// Pdeathsig is sent when the starting thread ends. Unless it is locked here, the launcher of
+		// another cluster can take that thread and end it.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		started <- weed.Start()
+		_ = weed.Wait()
+	}()
+	h.Cleanup(func() { cancel(); <-ended; log.Close() })
+	h.Must(<-started)
 	await.Nil(h, "SeaweedFS listens", func() error {
 		_, err := harness.Get(addr + "/status")
 		return err
