@@ -30,7 +30,7 @@ type stored struct {
 	// Cluster changes with a recovery, whose state replaces the copy even though it may be older.
 	// It is empty if the copy was unreadable.
 	Cluster string
-	// List has no tokens on an agent. If that becomes a server, it admits nobody until its state
+	// List has no tokens on an agent. If that becomes a server, it accepts no token until its state
 	// has reached the index.
 	List *fsm.TokenList
 	// Servers holds the admin addresses to which an agent refers clients.

@@ -85,7 +85,7 @@ type renewal struct {
 	err     error
 }
 
-// Renew has Run order a certificate for a routed host now, and returns its expiry. The order goes on
+// Renew has Run order a certificate for a routed host now, and returns its expiry. The order continues
 // after ctx is done, and calls that overlap share it.
 func (i *Issuer) Renew(ctx context.Context, host string) (expires time.Time, err error) {
 	i.mu.Lock()
