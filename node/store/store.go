@@ -159,6 +159,9 @@ func openLog(path string, dryRun bool) (Log, error) {
 	log, err := openFile(path, open)
 	switch {
 	case err == nil:
+		if err := databaseOf(log).View(verifyNames); err != nil {
+			return nil, errors.Join(fmt.Errorf("%s is damaged (%w): %s", path, err, ReplaceAdvice), log.Close())
+		}
 		return log, nil
 	case errors.Is(err, berrors.ErrTimeout):
 		return nil, fmt.Errorf("%s is locked by another process: stop that process first", path)
@@ -166,6 +169,20 @@ func openLog(path string, dryRun bool) (Log, error) {
 		return nil, fmt.Errorf("%s is damaged (%w): %s", path, err, ReplaceAdvice)
 	}
 	return nil, fmt.Errorf("cannot open the Raft log %s: %w", path, Explain(err))
+}
+
+// verifyNames detects damage to the name of a bucket or of the term. raft-boltdb creates a missing bucket
+// and Raft reads a missing term as zero, so the server would silently forget its entries or its vote.
+func verifyNames(tx *bbolt.Tx) error {
+	return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
+		switch {
+		case b == nil || string(name) != "logs" && string(name) != "conf":
+			return fmt.Errorf("it has the unknown bucket %q", name)
+		case b.Get([]byte(voteTermKey)) != nil && b.Get([]byte(termKey)) == nil:
+			return errors.New("it has a vote but no term")
+		}
+		return nil
+	})
 }
 
 func openFile(path string, open func(string, int, os.FileMode) (*os.File, error)) (Log, error) {

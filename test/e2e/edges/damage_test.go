@@ -42,12 +42,6 @@ func TestDamagedDataDir(t *testing.T) {
 	t.Parallel()
 	const minRefusals = 20
 	const shards = 5 // each successful start waits for an election
-	if !machine.Long() {
-		if n := damageDataDir(t, 0, shards); n < minRefusals/shards {
-			t.Errorf("only %d corruptions were detected", n)
-		}
-		return
-	}
 	var refusals atomic.Int64
 	var servers sync.WaitGroup
 	for shard := range shards {
