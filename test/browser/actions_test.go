@@ -178,7 +178,7 @@ func TestCrossOriginRequestsAreRejected(t *testing.T) {
 		t.Errorf("a cross-origin page received %q", tries)
 	}
 	b = open(t, url)
-	b.sees(".sups", "pool")
+	b.sees("[aria-label=Apps]", "pool")
 	b.sees("h1", "Cluster is healthy")
 	if b.has("taken") {
 		t.Error("a cross-origin page started a supervisor")
@@ -252,12 +252,12 @@ func TestAnotherClusterAtSameAddress(t *testing.T) {
 	at := machine.Addr()
 	url, _, end := singleAt(t, at, "previous")
 	b := open(t, url)
-	b.sees(".sups", "previous")
+	b.sees("[aria-label=Apps]", "previous")
 	b.sees("h1", "Cluster is healthy") // the page has received all events
 	end()
 	b.sees("h1", "n1 is unreachable")
 	singleAt(t, at, "present")
-	b.sees(".sups", "present")
+	b.sees("[aria-label=Apps]", "present")
 	b.sees(".recent", "Supervisor present started")
 	if b.has("previous") {
 		t.Error("the page still shows the previous cluster")

@@ -94,7 +94,7 @@ func TestOverviewShowsCrashLoop(t *testing.T) {
 	b.sees(".problem", "on n")
 	b.sees(".problem .why", "exit status 1. Last output: cannot reach smtp.example.com:25: <b>refused</b>")
 	b.sees(".problem .since", "since ")
-	b.sees(".sups li", "2/3 ready")
+	b.sees("[aria-label=Apps] tr", "2/3 ready")
 	b.sees(".intensity.full", "3/3")
 	b.sees(".recent li", "crashed on n") // similar events share a line
 	b.sees(".recent li", "exit status 1, 4 times since ")

@@ -40,7 +40,7 @@ func TestBundlesPortsAndReservationsAreShown(t *testing.T) {
 	b := open(t, c.page("n1"))
 	b.sees("h1", "Cluster is healthy")
 	b.sees(".node-card .memory", "64.0 MiB of ")
-	b.sees(".sups li", "host 3 scheduled")
+	b.sees("[aria-label=Apps] tr", "host 3 scheduled")
 	b.sees("[aria-label='Published ports'] tr", addr+" shop/web")
 	b.sees("[aria-label='Published ports'] .state.ok", "3")
 	for _, width := range []int64{390, 1280} {
@@ -71,6 +71,11 @@ func TestBundlesPortsAndReservationsAreShown(t *testing.T) {
 	b.press("Overview")
 	b.sees("h1", "Node n2: port")
 	b.sees(".problem .why", "address already in use")
+	b.sees("main section:first-of-type tr", "shop 3/3 ready https://shop.test "+addr+" web:2 web 20 requests, 12 failed")
+	b.visit("supervisor/shop")
+	for _, text := range []string{"Address https://shop.test", "Version example.com/web:2@" + digest[:19], "ago), revision 1", "20 requests, 12 failed"} {
+		b.sees("main > .facts", text)
+	}
 	b.sees("[aria-label=Routes] tr", "https://shop.test shop/web")
 	b.sees("[aria-label=Routes] tr", "20 requests, 12 failed, 13 ms on average")
 	b.visit("child/shop/web.1")

@@ -11,7 +11,7 @@ import { sorted, table } from "./table.js";
 
 const maxRows = 200;
 
-function stateOf(b) {
+export function backupState(b) {
   if (b.method === "off") return muted("Off");
   if (b.overdue) return badge({ level: "error", label: "Overdue" });
   if (b.failure) return badge({ level: "warn", label: "Failed" });
@@ -59,7 +59,7 @@ const restoreAction = (b) => action({
 
 const columns = (status) => [
   { id: "name", title: "Name", value: (b) => b.name, cell: (b) => b.name },
-  { title: "State", cell: stateOf },
+  { title: "State", cell: backupState },
   { title: "Method", cell: (b) => b.method },
   { id: "last", title: "Last success", value: (b) => b.last ?? "", cell: (b) => b.last && clock(b.last) },
   { id: "size", title: "Size", numeric: true, value: (b) => b.size ?? 0, cell: (b) => b.size && bytes(b.size) },

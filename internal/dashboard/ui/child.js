@@ -2,7 +2,7 @@
 
 import { childActions } from "./actions.js";
 import { can, send, stale } from "./api.js";
-import { badge, empty, facts, linkButton, muted, nodeLink, notFound, pageHeader, section, supervisorLink } from "./components.js";
+import { abbreviated, badge, empty, facts, linkButton, muted, nodeLink, notFound, pageHeader, section, supervisorLink } from "./components.js";
 import { h } from "./dom.js";
 import { eventSection } from "./events.js";
 import { age, clock, count, describeExit, duration, now, number, preciseDuration, prettyJSON, sanitize, since } from "./format.js";
@@ -88,8 +88,6 @@ function runList(all, c) {
     h("span", {}, r.start ? `${clock(r.start)}, ${isUpperBound(r) ? "up to " : ""}${preciseDuration(length(r))}` : clock(r.exit.time)),
     h("span", { class: r.exit?.reason === "error" ? "error" : "muted" }, describeExit(r.exit) || current)))));
 }
-
-const abbreviated = (name) => h("code", { title: name }, name.replace(/(sha256:\w{12})\w+/, "$1"));
 
 function delivered(c) {
   const { image, bundle, files = {}, volumes } = commandOf(c);

@@ -25,6 +25,7 @@ export const supervisorLink = (name) => h("a", { href: link.supervisor(name), cl
 export const button = (label, onclick, props) => h("button", { key: label, type: "button", onclick, ...props }, label);
 export const linkButton = (label, href) => h("a", { key: label, class: "button", href }, label);
 export const muted = (...text) => h("span", { class: "muted" }, text);
+export const abbreviated = (name) => h("code", { title: name }, name.replace(/(sha256:\w{12})\w+/, "$1"));
 export const empty = (...text) => h("p", { class: "empty" }, text);
 
 export const checkbox = (label, checked, onchange) => h("label", { class: "option" },

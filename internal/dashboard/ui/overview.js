@@ -1,16 +1,16 @@
-// The overview: overall status, problems, nodes, supervisors, ports and recent events.
+// The overview: overall status, problems, apps, nodes, ports and recent events.
 
 import { rebalanceAction } from "./actions.js";
-import { can } from "./api.js";
-import { badge, empty, icon, intensityMeter, muted, nodeLink, section, strategyIcon, supervisorLink } from "./components.js";
+import { appList } from "./apps.js";
+import { icon, muted, nodeLink, section } from "./components.js";
 import { h } from "./dom.js";
 import { summarize } from "./event-text.js";
 import { eventRow } from "./events.js";
 import { failovers } from "./failovers.js";
 import { childCount, clock, count, number, preciseDuration, since } from "./format.js";
-import { clusterCounts, describeCounts, hasFailed, headline, isStale, problems, supervisorStatusOf } from "./health.js";
+import { clusterCounts, describeCounts, headline, isStale, problems } from "./health.js";
 import { NodeCards } from "./node-cards.js";
-import { portSection, routeSection } from "./ports.js";
+import { portSection } from "./ports.js";
 import { link, onlyProblems } from "./routes.js";
 import { memo, store } from "./store.js";
 
@@ -27,8 +27,10 @@ export function overviewView(_, signal) {
         h("header", { class: `summary ${level}` }, h("h1", { tabindex: -1 }, icon(level), title), h("p", { class: "muted" }, totals())),
         problems().length > 0 && h("ul", { class: "problems", "aria-label": "Problems" }, problems().slice(0, limit).map(problemRow)),
         moreLink(problems(), onlyProblems(link.children())),
+        appList(),
         section("Nodes", rebalanceAction(), !isStale() && failoverSummary(), cards.render()),
-        h("div", { class: "columns" }, h("div", {}, supervisorList(), routeSection(store.routes.slice(0, limit)), portSection(store.ports.slice(0, limit))), recentEvents()),
+        portSection(store.ports.slice(0, limit)),
+        recentEvents(),
       ];
     },
     afterRender: (root) => cards.afterRender(root),
@@ -60,18 +62,6 @@ const problemRow = (p) => h("li", { key: p.key, class: `problem ${p.level}` }, i
     p.times > 1 && h("span", { class: "times" }, count(p.times, "crash", "crashes")),
     p.detail && h("p", { class: "why" }, p.detail)),
   h("p", { class: "since" }, since(p.since)));
-
-function supervisorList() {
-  const all = [...store.supervisors.values()].filter((s) => s.status !== "stopped" || hasFailed(s))
-    .sort((a, b) => (`${a.name}/` < `${b.name}/` ? -1 : 1)); // each subtree follows its parent
-  return section("Supervisors", h("a", { href: link.children() }, "All children"),
-    all.length === 0 && empty("No supervisors are running. ", can("apply-manifest") && h("a", { href: link.editor() }, "Apply a manifest")),
-    h("ul", { class: "sups" }, all.slice(0, limit).map((s) => h("li", { key: s.name, style: { "--depth": String(s.name.split("/").length - 1) } },
-      strategyIcon(s.strategy), supervisorLink(s.name), s.rollout?.status === "running" && muted("rolling out"),
-      s.mixed_versions && s.rollout?.status !== "running" && muted("mixed versions"),
-      badge(supervisorStatusOf(s)), intensityMeter(s)))),
-    moreLink(all, link.children()));
-}
 
 const recent = memo(() => summarize(store.events, limit), () => store.events);
 

@@ -37,11 +37,13 @@ const columns = [
 export const portSection = (ports) => ports.length > 0
   && section("Published ports", "", table("Published ports", columns, ports, (p) => p.listen));
 
-const traffic = ({ requests = 0, failed, latency }) => [count(requests, "request"), failed && `${number(failed)} failed`,
+export const routeLink = (r) => h("a", { href: r.url, rel: "noreferrer", class: "name" }, r.url);
+
+export const traffic = ({ requests = 0, failed, latency }) => [count(requests, "request"), failed && `${number(failed)} failed`,
   latency && `${number(Math.ceil(parseDuration(latency)))} ms on average`].filter(Boolean).join(", ");
 
 const routeColumns = [
-  { title: "URL", cell: (r) => h("a", { href: r.url, rel: "noreferrer", class: "name" }, r.url) },
+  { title: "URL", cell: routeLink },
   { title: "Target", cell: target },
   { title: "Ready", cell: (r) => badge(r.failure ? { level: "error", label: "failing" } : readiness(r)) },
   { title: "Last minute", cell: traffic },

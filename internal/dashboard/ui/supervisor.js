@@ -1,5 +1,6 @@
 import { childActions, hasVersion3, supervisorActions } from "./actions.js";
 import { can } from "./api.js";
+import { appSummary } from "./apps.js";
 import { badge, facts, intensityMeter, linkButton, muted, notFound, pageHeader, section, strategies, strategyIcon, supervisorLink } from "./components.js";
 import { h } from "./dom.js";
 import { eventSection } from "./events.js";
@@ -16,6 +17,7 @@ export function supervisorView([name], signal) {
   const table = new ChildTable({ root: name }, signal);
   const events = eventSection((e) => e.supervisor && inTree(e.supervisor, name));
   const usage = usageTotal({ supervisor: name }, signal);
+  const summary = isTopLevel({ name }) && appSummary(name, signal);
   return {
     title: name,
     render() {
@@ -26,14 +28,15 @@ export function supervisorView([name], signal) {
         h("p", { class: "status-line" }, badge(supervisorStatusOf(s)), s.reason && muted(` (${sanitize(humanize(s.reason))})`)),
         hasFailed(s) && h("p", {}, describeFailure(s)),
         rolloutPanel(s),
-        facts(
+        summary && summary(s),
+        s.status !== "stopped" && [replicaSets(s), routeSection(store.routes.filter((r) => inTree(r.supervisor, name))),
+          portSection(store.ports.filter((p) => inTree(p.supervisor, name))), section("Children", "", table.render())],
+        section("Supervision", "", facts(
           ["Strategy", [strategyIcon(s.strategy), h("code", {}, s.strategy), muted(strategies[s.strategy].text)]],
           ["Restart intensity", [intensityMeter(s), muted(describeIntensity(s.restart_intensity))]],
           ["Restarts", `${number(s.total_restarts)} (${number(s.node_failure_restarts)} after node failures)`],
           ["Usage", usage()],
-          ["Started", Date.parse(s.started_at) > 0 && clock(s.started_at)]),
-        s.status !== "stopped" && [replicaSets(s), routeSection(store.routes.filter((r) => inTree(r.supervisor, name))),
-          portSection(store.ports.filter((p) => inTree(p.supervisor, name))), section("Children", "", table.render())],
+          ["Started", Date.parse(s.started_at) > 0 && clock(s.started_at)])),
         events(),
       ];
     },
@@ -47,7 +50,7 @@ function header(s) {
     const asChild = store.children.get(s.name);
     return pageHeader(["Supervisor in ", supervisorLink(s.name.slice(0, s.name.lastIndexOf("/")))], s.name, logs, asChild && childActions(asChild));
   }
-  return pageHeader("Supervisor", s.name, logs,
+  return pageHeader("App", s.name, logs,
     can("apply-manifest") && [linkButton("Edit", link.editor(s.name)), hasVersion3() && linkButton("History", link.history(s.name))],
     supervisorActions(s));
 }

@@ -19,7 +19,7 @@ function stateOf(v) {
 
 const isBound = (v, c) => c.id === v.copy && c.node === v.node;
 const otherCopies = (v) => (v.copies ?? []).filter((c) => !isBound(v, c));
-const sizeOf = (v) => v.copies?.find((c) => isBound(v, c))?.size;
+export const sizeOf = (v) => v.copies?.find((c) => isBound(v, c))?.size;
 
 const columns = [
   { id: "volume", title: "Volume", value: nameOf, cell: nameOf },
