@@ -28,6 +28,9 @@ var _ = addFeature(combinedFeature{
 		}
 		if g.s.has(feature.Attach) && !args.TTY && !args.StdinOpen && g.oneIn(4) {
 			args.Attach = sup.AttachOptional
+			if g.s.has(feature.OneOffCommands) && args.ContainerPort == 0 {
+				args.Attach, args.Terminal, args.Replaces, args.Args = sup.AttachRequired, "80x24", "CMD", []string{"sh"}
+			}
 		}
 		c.Behavior, c.Args = sup.ExecBehavior, sup.Args(args)
 	}},

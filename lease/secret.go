@@ -20,6 +20,9 @@ type Secret struct {
 func (s Spawn) Mask() (m secret.Mask) {
 	for _, x := range s.Secrets {
 		m.Add(x.Value)
+		if len(x.Variables) > 0 { // env may have it in a URL
+			m.Add([]byte(secret.Escape(strings.TrimSuffix(string(x.Value), "\n"))))
+		}
 		// An env_secret also holds settings such as "1", which cannot all be hidden.
 		env, _ := envfile.ParseSecret(x.Value)
 		for _, entry := range env {

@@ -33,7 +33,7 @@ const MaxEnvFiles = 16
 type ExecArgs struct {
 	Command      string            `json:"command" required:"false" doc:"Absolute path of the program, a path in the bundle, or a name to look up in PATH. Outside the bundle, the node's exec.allow must permit it. With image, it is optional and replaces the entrypoint."`
 	Args         []string          `json:"args,omitempty" doc:"Command arguments."`
-	Env          map[string]string `json:"env,omitempty" doc:"Environment variables. They override env_file and the node's environment."`
+	Env          map[string]string `json:"env,omitempty" doc:"Environment variables. They override env_file and the node's environment. ${NAME} stands for the entry NAME of secrets, and is percent-encoded in the user, password or query of a URL."`
 	EnvFile      []string          `json:"env_file,omitempty" doc:"Absolute path of an environment file, or a list of paths, read on the node at each start. Later settings override earlier ones." want:"the path of a file, or a list of paths"`
 	Dir          string            `json:"dir,omitempty" doc:"Working directory: an absolute path or a path in the bundle. Default: the bundle, or /."`
 	StopSignal   StopSignal        `json:"stop_signal,omitempty" enum:"SIGTERM,SIGINT,SIGQUIT,SIGHUP,SIGABRT,SIGUSR1,SIGUSR2,SIGWINCH,SIGTSTP,SIGTTIN,SIGTTOU,SIGALRM,SIGPWR,SIGRTMIN+3" doc:"Signal that requests a graceful stop. Default: SIGTERM."`
@@ -65,6 +65,9 @@ type ExecArgs struct {
 
 	EnvSecret string `json:"env_secret,omitempty" doc:"Name of a secret that holds variables in the syntax of env_file. They override env_file; env and secrets override them." since:"5"`
 	Attach    Attach `json:"attach,omitempty" enum:"optional,required" doc:"Set by supnode run --wait: hold the command's streams for up to 15 seconds until a client attaches to them. Without a client, optional leaves stdin empty, and required kills the command." since:"5"`
+
+	Terminal string `json:"terminal,omitempty" doc:"Set by supnode run -it: the attached client gets a terminal of this initial size, as COLUMNSxROWS." since:"6"`
+	Replaces string `json:"replaces,omitempty" doc:"Set by supnode run --from: the first of the container's usual args, or CMD for those of the image. If it is not a program but the first of args is, args replace the entrypoint." since:"6"`
 }
 
 // Attach says whether a command waits for a client that supplies its input and reads its output.
@@ -147,6 +150,12 @@ func (v *validator) execValues(o *object, a *ExecArgs) {
 		o.wrong("attach", "unknown value %q; use optional or required", string(a.Attach))
 	} else if a.Attach != "" && (a.TTY || a.StdinOpen) {
 		o.wrong("attach", "attach cannot be combined with tty or stdin_open")
+	}
+	if _, err := fmt.Sscanf(a.Terminal, "%dx%d\n", new(uint16), new(uint16)); a.Terminal != "" && (err != nil || a.Attach != AttachRequired) {
+		o.wrong("terminal", "terminal must be a size such as 80x24, and needs attach: required")
+	}
+	if a.Replaces != "" && (!o.roots.image || len(a.Args) == 0) {
+		o.wrong("replaces", "replaces requires image and args")
 	}
 	if _, err := strconv.ParseUint(a.Umask, 8, 9); a.Umask != "" && err != nil {
 		o.wrong("umask", `%q is not a valid umask; use octal digits, such as "022"`, a.Umask)

@@ -46,6 +46,8 @@ type FlatCommand struct {
 
 	EnvSecret json.RawMessage `json:"env_secret,omitempty"`
 	Attach    json.RawMessage `json:"attach,omitempty"`
+	Terminal  json.RawMessage `json:"terminal,omitempty"`
+	Replaces  json.RawMessage `json:"replaces,omitempty"`
 }
 
 // unflattened converts a valid flat command. An invalid one is left for Validate, which can then

@@ -21,7 +21,8 @@ func (c ChildSpec) shellSyntaxWarning(name string) string {
 		return ""
 	}
 	warn := func(word, in string) string {
-		return fmt.Sprintf(`%s in %s of %q is passed literally because no shell is used; write the value itself, or use {command: /bin/sh, args: [-c, "exec ..."]}`, word, in, name)
+		return fmt.Sprintf(`%s in %s of %q is passed literally because no shell is used; env expands ${NAME} if secrets has the key NAME, `+
+			`and anything else needs {command: /bin/sh, args: [-c, "exec ..."]}`, word, in, name)
 	}
 	a, _ := c.spawned()
 	var expanded []string // by the node
@@ -42,6 +43,10 @@ func (c ChildSpec) shellSyntaxWarning(name string) string {
 			}
 		}
 	}
+	for _, variable := range sortedKeys(c.Secrets) {
+		expanded = append(expanded, "${"+variable+"}", "x")
+	}
+	expand = strings.NewReplacer(expanded...).Replace
 	for _, variable := range sortedKeys(a.Env) {
 		if found := shellVariable.FindStringSubmatch(expand(a.Env[variable])); found != nil {
 			return warn(found[1], "env."+variable)

@@ -24,6 +24,9 @@ var errClientGone = errors.New("the client has disconnected")
 type Streams struct {
 	Files    [3]*os.File
 	Terminal bool
+	// Resized yields the latest size of the client's terminal, for a program that has a terminal of its own.
+	// It is closed when the session ends.
+	Resized <-chan Size
 }
 
 // A Program runs until it exits, or kills itself when ctx is done. It does not close the streams.
@@ -87,10 +90,10 @@ func relay(ctx context.Context, s [streamCount]*yamux.Stream, t *Terminal, run P
 	output.Go(func() { sendOutput(s[stdout], ours[1]) })
 	if t == nil {
 		output.Go(func() { sendOutput(s[stderr], ours[2]) })
-	} else {
-		input.Go(func() { followSize(ours[0], s[control]) })
 	}
-	status, err := run(ctx, Streams{theirs, t != nil})
+	resized := make(chan Size, 1)
+	input.Go(func() { followSize(ours[0], s[control], resized) })
+	status, err := run(ctx, Streams{theirs, t != nil, resized})
 	closeAll(theirs)
 	for _, f := range ours[1:] {
 		_ = f.SetReadDeadline(time.Now())
@@ -102,9 +105,9 @@ func relay(ctx context.Context, s [streamCount]*yamux.Stream, t *Terminal, run P
 // openStreams returns both ends of the three streams. The caller closes them, even after an error.
 func openStreams(t *Terminal) (ours, theirs [3]*os.File, err error) {
 	if t != nil {
-		primary, replica, err := openTerminal()
+		primary, replica, err := OpenTerminal()
 		if err == nil {
-			resize(primary, t.Size)
+			Resize(primary, t.Size)
 		}
 		return [3]*os.File{primary, primary, primary}, [3]*os.File{replica, replica, replica}, err
 	}
@@ -140,17 +143,24 @@ func sendOutput(to io.Writer, from *os.File) {
 	}
 }
 
-func followSize(primary *os.File, from io.Reader) {
+func followSize(primary *os.File, from io.Reader, latest chan Size) {
+	defer close(latest)
 	for lines := bufio.NewScanner(from); lines.Scan(); {
 		var size Size
 		if json.Unmarshal(lines.Bytes(), &size) == nil {
-			resize(primary, size)
+			Resize(primary, size)
+			select {
+			case <-latest:
+			default:
+			}
+			latest <- size
 		}
 	}
 }
 
-func resize(primary *os.File, s Size) {
-	withFD(primary, func(fd int) {
+// Resize sets the size of a terminal. It has no effect on another kind of file.
+func Resize(terminal *os.File, s Size) {
+	withFD(terminal, func(fd int) {
 		_ = unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: s.Rows, Col: s.Columns})
 	})
 }

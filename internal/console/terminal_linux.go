@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// openTerminal creates a pseudo-terminal.
-func openTerminal() (primary, replica *os.File, err error) {
+// OpenTerminal creates a pseudo-terminal.
+func OpenTerminal() (primary, replica *os.File, err error) {
 	primary, err = os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	var n uint32
 	if err == nil {

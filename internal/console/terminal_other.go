@@ -7,5 +7,5 @@ import (
 	"os"
 )
 
-// openTerminal fails, because only Linux nodes run commands.
-func openTerminal() (primary, replica *os.File, err error) { return nil, nil, errors.ErrUnsupported }
+// OpenTerminal fails, because only Linux nodes run commands.
+func OpenTerminal() (primary, replica *os.File, err error) { return nil, nil, errors.ErrUnsupported }

@@ -96,6 +96,7 @@ const (
 const (
 	StoredTokens       Feature = 6 // the state can hold the tokens, and a new cluster needs no explicit import
 	VolumeRemovalGuard Feature = 6 // removing a node that has the current copy of a volume needs confirmation
+	OneOffCommands     Feature = 6 // a command may set terminal and replaces
 	VolumeUse          Feature = 6 // a volume records its last use, and when each copy was retired
 	CertificateRenewal Feature = 6 // the leader renews a certificate on request
 	MonitoredRollouts  Feature = 6 // a rollout succeeds only after its routed children have run for update.monitor

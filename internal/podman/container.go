@@ -89,7 +89,7 @@ func (e *Engine) RunArgs(ctx context.Context, c Container) ([]string, error) {
 		}
 	}
 	add(p.Init == nil || *p.Init, "--init") // the first process of a PID namespace ignores signals that it does not handle
-	if p.TTY {                              // conmon cannot pass a terminal's output through, so podman stays and copies it
+	if p.TTY || p.Terminal != "" {          // conmon cannot pass a terminal's output through, so podman stays and copies it
 		args = append(args, "--tty", "--log-driver=none", "--sig-proxy=false")
 	} else {
 		args = append(args, "--detach", "--log-driver=passthrough")
@@ -120,7 +120,8 @@ func (e *Engine) RunArgs(ctx context.Context, c Container) ([]string, error) {
 	add(p.User != "", "--user=%s", strings.TrimSuffix(p.User+":"+p.Group, ":"))
 	add(p.Dir != "", "--workdir=%s", p.Dir)
 	add(p.Umask != "", "--umask=%s", p.Umask)
-	add(p.StdinOpen, "--interactive")
+	add(p.StdinOpen || p.Terminal != "", "--interactive")
+	add(p.Terminal != "", "--detach-keys=") // otherwise Ctrl-P would not reach the program
 	if l := p.Limits; l != nil && l.OpenFiles > 0 {
 		// The flag replaces all configured limits, and the built-in one for processes may be too high to set.
 		var own unix.Rlimit

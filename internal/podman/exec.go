@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io"
 	"os"
+
+	"github.com/supnode/supnode/internal/console"
 )
 
 // ErrNotRunning means that a container has not started yet or has exited.
@@ -23,6 +25,8 @@ type Process struct {
 	// Terminal is the replica end of a pseudo-terminal, and replaces the streams. The program gets
 	// a terminal of the container, which is connected to this one.
 	Terminal *os.File
+	// Resized yields new sizes for the container's terminal. If it is set, the caller must close it.
+	Resized <-chan console.Size
 	// Forked, if set, is called once the runtime has been started in its cgroup.
 	Forked func()
 }

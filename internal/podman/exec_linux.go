@@ -16,6 +16,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/supnode/supnode/internal/console"
 )
 
 // Exec runs a program in the container that the process conmon monitors, and returns its exit status,
@@ -56,6 +58,9 @@ func Exec(ctx context.Context, conmon int, cgroup *os.File, p Process) (status i
 		if p.Forked != nil {
 			p.Forked()
 		}
+		if p.Resized != nil {
+			go followSize(cmd.Process, p.Resized)
+		}
 		err = cmd.Wait()
 	}
 	switch {
@@ -65,6 +70,26 @@ func Exec(ctx context.Context, conmon int, cgroup *os.File, p Process) (status i
 		return 0, fmt.Errorf("cannot enter the container: %w", err)
 	}
 	return cmd.ProcessState.ExitCode(), nil
+}
+
+// followSize resizes the terminal of the runtime's child until sizes is closed. crun 1.8.1, which
+// Debian 12 has, passes on SIGWINCH but not the size.
+func followSize(runtime *os.Process, sizes <-chan console.Size) {
+	for size := range sizes {
+		children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", runtime.Pid))
+		child, _, _ := strings.Cut(string(children), " ")
+		for fd := range 3 { // the program may have redirected some
+			path := fmt.Sprintf("/proc/%s/fd/%d", child, fd)
+			// Once the runtime has been reaped, its PID may belong to another process.
+			if target, _ := os.Readlink(path); !strings.HasPrefix(target, "/dev/pts/") || runtime.Signal(unix.Signal(0)) != nil {
+				continue
+			}
+			if terminal, err := os.OpenFile(path, unix.O_RDONLY|unix.O_NOCTTY|unix.O_NONBLOCK, 0); err == nil {
+				console.Resize(terminal, size)
+				terminal.Close()
+			}
+		}
+	}
 }
 
 // connect gives cmd a pipe for each stream. crun changes the owner of the streams to the container's

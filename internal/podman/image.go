@@ -46,9 +46,9 @@ type inspection struct {
 	Os, Architecture string
 	Healthcheck      *healthcheck
 	Config           struct {
-		StopSignal, User string
-		Entrypoint, Cmd  []string
-		Volumes          map[string]struct{}
+		StopSignal, User, WorkingDir string
+		Entrypoint, Cmd, Env         []string
+		Volumes                      map[string]struct{}
 	}
 }
 

@@ -23,6 +23,8 @@ import (
 // exitNotRun is the status of exec if the program did not start or did not end by itself.
 const exitNotRun = 255
 
+var errNoTerminal = session.Usagef("-t needs a terminal, but the input is not one; omit -t")
+
 func (c *command) exec() *cobra.Command {
 	var interactive, tty bool
 	cmd := &cobra.Command{
@@ -41,13 +43,13 @@ func (c *command) exec() *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if tty && !isTerminalInput(c.In) {
-				return session.Usagef("-t needs a terminal, but the input is not one; omit -t")
+				return errNoTerminal
 			}
 			k, err := c.childOrOnlyChild(cmd.Context(), args[0])
 			if err != nil {
 				return notRun(err)
 			}
-			return notRun(c.execIn(cmd.Context(), k, args[1:], interactive, tty))
+			return notRun(c.execIn(cmd.Context(), k, console.ExecRequest{Command: args[1:]}, interactive, tty))
 		},
 	}
 	cmd.Flags().BoolVarP(&interactive, "interactive", "i", false, "pass input from a terminal")
@@ -80,9 +82,9 @@ func isTerminalInput(in io.Reader) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// execIn runs a program beside a child, connected to this command's streams.
-func (c *command) execIn(ctx context.Context, k supervisor.Key, command []string, interactive, tty bool) error {
-	request, client := console.ExecRequest{Command: command}, console.Client{In: c.In, Out: c.Out, Err: c.Err}
+// execIn runs a program beside a child, or attaches to the child, with this command's streams.
+func (c *command) execIn(ctx context.Context, k supervisor.Key, request console.ExecRequest, interactive, tty bool) error {
+	client := console.Client{In: c.In, Out: c.Out, Err: c.Err}
 	if isTerminalInput(c.In) && !interactive && !tty {
 		client.In = nil
 	}
@@ -92,6 +94,8 @@ func (c *command) execIn(ctx context.Context, k supervisor.Key, command []string
 	if tty {
 		screen = int(c.In.(*os.File).Fd())
 		client.Resized = watchSize(ctx, screen)
+	}
+	if tty && !request.Attach {
 		request.Terminal = &console.Terminal{Type: os.Getenv("TERM"), Size: sizeOf(screen)}
 	}
 	carrier, err := c.OpenConsole(ctx, k, request)

@@ -21,7 +21,7 @@ import (
 type fields map[string]any
 
 // shorthands are the one-letter flags that docker run users expect.
-var shorthands = map[string]string{"env": "e", "user": "u", "dir": "w", "volumes": "v"}
+var shorthands = map[string]string{"env": "e", "user": "u", "dir": "w", "volumes": "v", "tty": "t"}
 
 // flags adds a flag for every struct field except those in but: ready.tcp becomes --ready-tcp.
 func (into fields) flags(cmd *cobra.Command, of reflect.Type, but ...string) {

@@ -39,10 +39,12 @@ func (c *command) run() *cobra.Command {
 			"With --image, the words after -- are optional and replace the image's arguments, as in docker run.\n" +
 			"--entrypoint replaces its entrypoint.\n\n" +
 			"With --from, the command runs once with the image or bundle, user, directory, variables, secrets\n" +
-			"and placement of a child, which need not be running. Its supervisor is removed afterwards.\n\n" +
+			"and placement of a child, which need not be running. Its supervisor is removed afterwards.\n" +
+			"Add -it for a terminal.\n\n" +
 			"With --cron, --every or --at, the command runs on a schedule instead; see supnode schedules.",
 		Example: "  supnode run web -- /usr/bin/python3 -m http.server 8000\n" +
 			"  supnode run api --bundle ./dist -- ./api --verbose\n" +
+			"  supnode run --from shop/web -it -- bash\n" +
 			"  supnode run www --image nginx:1.27 --port 8080 --container-port 80\n" +
 			"  supnode run backup --cron '30 2 * * *' --time-zone Europe/Berlin -- /opt/bin/backup\n" +
 			"  supnode run db --node n2 --ready-tcp 127.0.0.1:5432 -- /opt/db/bin/server",

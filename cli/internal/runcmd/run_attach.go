@@ -1,10 +1,13 @@
 package runcmd
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"sync"
 
 	"github.com/supnode/supnode/cli/eventline"
@@ -16,8 +19,9 @@ import (
 
 // jobStreams is how a job is connected to this command.
 type jobStreams struct {
-	input  *jobInput
-	attach bool // otherwise the job gets no input, and its output comes from its log
+	input    *jobInput
+	attach   bool // otherwise the job gets no input, and its output comes from its log
+	terminal bool // the job has a terminal, which is connected to ours instead of input
 }
 
 // planStreams makes the job of f wait for this command to attach, if it can. If it cannot, input is
@@ -31,11 +35,14 @@ func (c *command) planStreams(ctx context.Context, f *childFlags) (jobStreams, e
 	if err := cl.Get(ctx, &cluster, nil, "v1", "cluster"); err != nil && !session.NeedsUpgrade(err) {
 		return jobStreams{}, err
 	}
+	if f.interactive && f.exec["tty"] == true {
+		return jobStreams{input: newJobInput(nil, false), terminal: true}, c.planTerminal(f)
+	}
 	s := jobStreams{input: newJobInput(c.In, f.interactive)}
 	obstacle := ""
 	switch restart := f.spec["restart"]; {
 	case f.exec["tty"] == true || f.exec["stdin_open"] == true || restart != nil && restart != string(supervisor.Temporary):
-		obstacle = "a job with --tty, --stdin-open or --restart transient takes no input"
+		obstacle = "a job with --tty but no -i, --stdin-open or --restart transient takes no input"
 	case !feature.Attach.In(cluster.Version):
 		obstacle = "this cluster is too old to pass input to a job; upgrade all nodes and run supnode cluster upgrade"
 	}
@@ -49,6 +56,22 @@ func (c *command) planStreams(ctx context.Context, f *childFlags) (jobStreams, e
 		return s, session.Usagef("%s, or add < /dev/null if the input is not meant for the job", obstacle)
 	}
 	return s, nil
+}
+
+// planTerminal gives the job of f a terminal like ours.
+func (c *command) planTerminal(f *childFlags) error {
+	if !isTerminalInput(c.In) {
+		return errNoTerminal
+	}
+	if restart := f.spec["restart"]; c.JSON() || restart != nil && restart != string(supervisor.Temporary) {
+		return session.Usagef("-it cannot be combined with -o json or --restart transient")
+	}
+	size := sizeOf(int(c.In.(*os.File).Fd()))
+	delete(f.exec, "tty")
+	f.exec["attach"], f.exec["terminal"] = supervisor.AttachRequired, fmt.Sprintf("%dx%d", size.Columns, size.Rows)
+	env, err := json.Marshal(fields{"TERM": cmp.Or(os.Getenv("TERM"), "xterm")})
+	f.exec.fillFrom(map[string]json.RawMessage{"env": env})
+	return err
 }
 
 // attachJob connects this command's streams to a job that has started, and returns how many bytes of

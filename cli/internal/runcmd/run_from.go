@@ -29,7 +29,7 @@ const removeWithin = time.Minute
 var (
 	inheritedFields = []string{"secrets", "require", "selector"}
 	programFields   = []string{"command", "args", "ready", "liveness", "watchdog", "normal_exit", "stdin_open", "tty",
-		"stop_signal", "stop_signal_to", "container_port", "attach"}
+		"stop_signal", "stop_signal_to", "container_port", "attach", "terminal", "replaces"}
 )
 
 // runFrom runs a command once with the spec of the child at path, and then removes it.

@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/lookup"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/console"
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/node/childlog"
 	"github.com/supnode/supnode/supervisor"
@@ -47,8 +48,12 @@ func (c *command) runJob(ctx context.Context, j job, streams jobStreams, body []
 	if err != nil {
 		return err
 	}
-	seen, attached := 0, false
-	if streams.attach {
+	seen, attached := 0, streams.terminal
+	if streams.terminal {
+		if err := c.execIn(ctx, j.Key, console.ExecRequest{Attach: true}, true, true); err != nil {
+			return err
+		}
+	} else if streams.attach {
 		seen, err = c.attachJob(ctx, j.Key, streams.input)
 		if outputClosed(err) {
 			return err

@@ -5,6 +5,7 @@ package guardian
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/supnode/supnode/internal/console"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
+	"golang.org/x/sys/unix"
 )
 
 // attachWithin is how long the streams of a started command wait for their client.
@@ -39,19 +41,45 @@ type attachment struct {
 	detach  func()
 }
 
-// prepareAttachment gives a command pipes for stdin and stderr.
-func (r *Runner) prepareAttachment(o *output, mode sup.Attach) (err error) {
-	if o.stderr, err = newOutput(noLog{o}, o.tail.mask); err != nil {
-		return err
+// prepareAttachment gives a command a terminal, or pipes for stdin and stderr.
+func (r *Runner) prepareAttachment(o *output, p Program) (err error) {
+	var stdin, input *os.File
+	if p.Terminal != "" {
+		stdin, input, err = o.useTerminal(p.Terminal)
+	} else {
+		if o.stderr, err = newOutput(noLog{o}, o.tail.mask); err != nil {
+			return err
+		}
+		stdin, input, err = os.Pipe()
 	}
-	stdin, input, err := os.Pipe()
 	if err == nil {
 		o.client = &attachment{
-			required: mode == sup.AttachRequired, stdin: stdin, input: input, detach: func() {},
+			required: p.Attach == sup.AttachRequired, stdin: stdin, input: input, detach: func() {},
 			streams: make(chan console.Streams, 1), over: make(chan struct{}), quit: r.quit,
 		}
 	}
 	return err
+}
+
+// useTerminal replaces the pipe of an output by a terminal, and returns further descriptors of both ends.
+func (o *output) useTerminal(initialSize string) (replica, primary *os.File, err error) {
+	if primary, replica, err = console.OpenTerminal(); err != nil {
+		return nil, nil, err
+	}
+	var size console.Size
+	_, _ = fmt.Sscanf(initialSize, "%dx%d", &size.Columns, &size.Rows) // it has been validated
+	console.Resize(primary, size)
+	read, err := unix.FcntlInt(primary.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	if err == nil {
+		err = errors.Join(unix.SetNonblock(read, true), unix.Dup3(int(replica.Fd()), o.write, unix.O_CLOEXEC)) // Fd makes a file blocking
+		o.read.Close()
+		o.read = os.NewFile(uintptr(read), "terminal")
+	}
+	if err != nil {
+		primary.Close()
+		replica.Close()
+	}
+	return replica, primary, err
 }
 
 // streamsOf returns the descriptors that a spawn needs besides its output (see wire.Spawn.Streams).
@@ -64,7 +92,10 @@ func (r *Runner) streamsOf(c *task) []int {
 		r.abandonAttachment(c)
 		return nil
 	}
-	c.ready.Streams = true
+	c.ready.Streams, c.ready.Terminal = true, c.output.stderr == nil
+	if c.ready.Terminal {
+		return []int{c.output.write, c.output.write}
+	}
 	return []int{int(a.stdin.Fd()), c.output.stderr.write}
 }
 
@@ -149,6 +180,13 @@ func (r *Runner) Attach(ctx context.Context, k sup.Key, inc sup.Incarnation, s c
 		}
 		complete <- !errors.Is(err, os.ErrDeadlineExceeded) // the command need not read all its input
 	}()
+	if c.output.stderr == nil {
+		go func() { // it ends with the client's session
+			for size := range s.Resized {
+				console.Resize(a.input, size)
+			}
+		}()
+	}
 	for _, done := range []chan struct{}{a.over, c.output.ended} {
 		select {
 		case <-done:

@@ -28,6 +28,8 @@ type taskBundles struct {
 	image   podman.Image
 	volumes map[sup.ChildID]string // the directories of the named volumes
 	err     error
+
+	bypassesEntrypoint bool // see ExecArgs.Replaces
 }
 
 // awaitBundles reports whether a task must wait for its bundles, image or volumes. If so, it is prepared again when
@@ -55,6 +57,9 @@ func (r *Runner) awaitBundles(c *task) bool {
 			files := &podman.ImageFiles{Image: held.image}
 			held.image.Config.Volumes = files.AnonymousVolumes(ctx, sup.ExecArgs(p))
 			held.volumes, held.err = r.openVolumes(ctx, p, c.spawn, files)
+			if held.err == nil && p.Replaces != "" {
+				held.bypassesEntrypoint, held.err = files.BypassesEntrypoint(ctx, sup.ExecArgs(p))
+			}
 			files.Close()
 		}
 		r.mu.Lock()

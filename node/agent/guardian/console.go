@@ -73,7 +73,7 @@ func (r *Runner) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q con
 	if enter == nil {
 		status, err = r.execOnHost(ctx, c, g, q.Command, env, s)
 	} else if s.Terminal {
-		status, err = enter(ctx, podman.Process{Args: q.Command, Env: env, Terminal: s.Files[0]})
+		status, err = enter(ctx, podman.Process{Args: q.Command, Env: env, Terminal: s.Files[0], Resized: s.Resized})
 	} else {
 		status, err = enter(ctx, podman.Process{Args: q.Command, Pipes: s.Files[:]})
 	}

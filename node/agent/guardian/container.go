@@ -148,6 +148,9 @@ func (r *Runner) containerize(t *preparedTask) error {
 		return err
 	}
 	p.StopSignal, p.StopSignalTo = cmp.Or(p.StopSignal, held.image.StopSignal), cmp.Or(p.StopSignalTo, sup.StopMain)
+	if words := p.Args; held.bypassesEntrypoint {
+		p.Command, p.Args = words[0], words[1:]
+	}
 	var foreignName bool
 	if p.Hostname == "" {
 		var dirs []string

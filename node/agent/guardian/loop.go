@@ -208,7 +208,7 @@ func (r *Runner) prepare(c *task) {
 				p.output, p.err = newOutput(log, c.spawn.Mask())
 			}
 			if p.err == nil && p.program.Attach != "" {
-				p.err = r.prepareAttachment(p.output, p.program.Attach)
+				p.err = r.prepareAttachment(p.output, p.program)
 			}
 			if p.err == nil {
 				p.childSocket = r.openChildSocket(c, &p.ready)

@@ -9,16 +9,16 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/internal/envfile"
+	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/lease"
 )
 
-// withSecrets returns p with the child's secrets among its variables.
+// withSecrets returns p with the child's secrets among its variables, and expanded in the others.
 func (p Program) withSecrets(secrets []lease.Secret, deny Deny) (Program, error) {
 	if len(secrets) == 0 {
 		return p, nil
 	}
 	env := map[string]string{}
-	maps.Copy(env, p.Env)
 	for _, s := range secrets {
 		for _, name := range s.Variables {
 			if glob := deny.Forbids(name); glob != "" {
@@ -29,7 +29,16 @@ func (p Program) withSecrets(secrets []lease.Secret, deny Deny) (Program, error)
 			}
 		}
 	}
-	p.Env = env
+	expanded := map[string]string{}
+	for name, text := range p.Env {
+		value, err := secret.Expand(text, env)
+		if err != nil {
+			return p, fmt.Errorf("env.%s: %w", name, err)
+		}
+		expanded[name] = value
+	}
+	maps.Copy(expanded, env)
+	p.Env = expanded
 	return p, nil
 }
 

@@ -1,0 +1,47 @@
+package secret
+
+import (
+	"fmt"
+	"net/url"
+	"regexp"
+	"strings"
+)
+
+// maxExpanded is Linux's limit on the size of one variable.
+const maxExpanded = 128 << 10
+
+// urlValue matches the user and password of a URL, or a parameter of its query.
+var urlValue = regexp.MustCompile(`://[^/?\s]*@|[?&][\w.-]+=[^&\s]*`)
+
+// Escape percent-encodes a value for any part of a URL.
+func Escape(value string) string { return strings.ReplaceAll(url.QueryEscape(value), "+", "%20") }
+
+// Expand replaces ${NAME} in text by the value of that name, and $${NAME} by ${NAME}. It escapes a value
+// in the user, password or query of a URL. Other names are left alone, and values are not expanded again.
+func Expand(text string, values map[string]string) (string, error) {
+	var plain, escaped []string
+	size := len(text)
+	for name, value := range values {
+		reference := "${" + name + "}"
+		if n := strings.Count(text, reference); n > 0 {
+			size += n * len(value)
+			plain = append(plain, "$"+reference, reference, reference, value)
+			escaped = append(escaped, "$"+reference, reference, reference, Escape(value))
+		}
+	}
+	if plain == nil {
+		return text, nil
+	} else if size > maxExpanded {
+		return "", fmt.Errorf("the value exceeds %d KiB with its secrets; deliver them with files", maxExpanded>>10)
+	}
+	outside, inside := strings.NewReplacer(plain...), strings.NewReplacer(escaped...)
+	var out strings.Builder
+	done := 0
+	if strings.Contains(text, "://") {
+		for _, span := range urlValue.FindAllStringIndex(text, -1) {
+			out.WriteString(outside.Replace(text[done:span[0]]) + inside.Replace(text[span[0]:span[1]]))
+			done = span[1]
+		}
+	}
+	return out.String() + outside.Replace(text[done:]), nil
+}
