@@ -150,7 +150,7 @@ func TestRestartHonorsTimeout(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer s.Close()
 	status, _, errs := run(t, "children restart pool w1 --timeout 10ms --addr "+s.URL, "")
-	if want := "supnode: pool/w1 did not restart within 10ms; the restart may still complete: supnode children show pool w1\n"; status != 1 || errs != want {
+	if want := "supnode: pool/w1 did not restart within 10ms; the restart may still complete: supnode show pool w1\n"; status != 1 || errs != want {
 		t.Errorf("%d %s", status, errs)
 	}
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,14 +25,22 @@ func (c *command) completes(cmd *cobra.Command) {
 	if cmd.HasSubCommands() || cmd.ValidArgsFunction != nil {
 		return
 	}
-	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+	if cmd.Name() == "run" {
+		_ = cmd.RegisterFlagCompletionFunc("from", c.completePath)
+	}
+	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		word := ""
 		if i := len(args); i < len(words) {
 			word = strings.Trim(words[i], "([])…")
 		} else if n := len(words); n > 0 && strings.HasSuffix(words[n-1], "…") {
 			word = strings.TrimSuffix(words[n-1], "…")
 		}
+		if word == "SUP" && (strings.Contains(cmd.Use, "CHILD") || strings.Contains(cmd.Use, "SET")) {
+			word = "SUP/CHILD"
+		}
 		switch word {
+		case "SUP/CHILD", "SUP[/CHILD":
+			return c.completePath(cmd, args, typed)
 		case "SIGNAL":
 			names := make([]string, len(supervisor.Signals))
 			for i, s := range supervisor.Signals {
@@ -44,8 +53,8 @@ func (c *command) completes(cmd *cobra.Command) {
 			return nil, cobra.ShellCompDirectiveFilterDirs
 		case "SUP":
 			return c.named(cmd, "supervisors", "name", "v1", "supervisors"), cobra.ShellCompDirectiveNoFileComp
-		case "CHILD":
-			return c.named(cmd, "children", "id", "v1", "supervisors", args[len(args)-1], "children"), cobra.ShellCompDirectiveNoFileComp
+		case "CHILD", "SET":
+			return c.named(cmd, "children", "replica_of id", "v1", "supervisors", args[len(args)-1], "children"), cobra.ShellCompDirectiveNoFileComp
 		case "NAME":
 			if list := cmd.Parent().Name(); list == "names" || list == "secrets" { // other commands take a new name
 				return c.named(cmd, list, "name", "v1", list), cobra.ShellCompDirectiveNoFileComp
@@ -59,8 +68,21 @@ func (c *command) completes(cmd *cobra.Command) {
 	}
 }
 
-// named fetches a list and returns the names of its items.
-func (c *command) named(cmd *cobra.Command, list, name string, path ...string) (names []string) {
+// completePath offers supervisors, and after a slash their children and replica sets.
+func (c *command) completePath(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+	slash := strings.LastIndex(typed, "/")
+	if slash <= 0 {
+		return c.named(cmd, "supervisors", "name", "v1", "supervisors"), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+	}
+	paths := c.named(cmd, "children", "replica_of id", "v1", "supervisors", typed[:slash], "children")
+	for i, id := range paths {
+		paths[i] = typed[:slash+1] + id
+	}
+	return paths, cobra.ShellCompDirectiveNoFileComp
+}
+
+// named fetches a list and returns the distinct values that its items have for the space-separated keys.
+func (c *command) named(cmd *cobra.Command, list, keys string, path ...string) (names []string) {
 	cl, err := c.HTTP()
 	if err != nil {
 		return nil
@@ -73,8 +95,9 @@ func (c *command) named(cmd *cobra.Command, list, name string, path ...string) (
 	}
 	items, _ := answer[list].([]any)
 	for _, item := range items {
-		if fields, ok := item.(map[string]any); ok {
-			if n, ok := fields[name].(string); ok {
+		fields, _ := item.(map[string]any)
+		for key := range strings.FieldsSeq(keys) {
+			if n, ok := fields[key].(string); ok && !slices.Contains(names, n) {
 				names = append(names, n)
 			}
 		}

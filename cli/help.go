@@ -10,11 +10,11 @@ import (
 
 // helpGroups arranges the top-level commands by task. Others appear under "Additional Commands".
 var helpGroups = []struct{ title, commands string }{
-	{"Run and change workloads:", "run exec apply rollback validate convert restart stop scale wait forward"},
-	{"Inspect workloads:", "status ps top logs events history"},
+	{"Run and change workloads:", "run exec apply rollback validate convert restart stop rm scale wait forward"},
+	{"Inspect workloads:", "status show ps top logs events history"},
 	{"Manage resources:", "sup children schedules names bundles images volumes backups secrets certificates"},
 	{"Set up nodes:", "dev init context start config tls token sweep"},
-	{"Operate the cluster:", "cluster nodes drain servers snapshot raft notify"},
+	{"Operate the cluster:", "cluster nodes servers snapshot raft notify"},
 }
 
 // flagGroups arranges long lists of flags by topic. A name also stands for the flags that it is a
@@ -71,23 +71,28 @@ func init() { cobra.AddTemplateFunc("supnodeFlagUsages", flagUsages) }
 
 // examples are added to the help of the commands that define none themselves, by command path.
 var examples = map[string][]string{
-	"":                   {"run web -- python3 -m http.server 8000", "apply shop.yaml", "ps", "logs -f web"},
-	"ps":                 {"ps", "ps shop", "ps --node n2 --status running"},
-	"logs":               {"logs -f shop/db", "logs web --tail 20", "logs shop/db --since 1h"},
-	"stop":               {"stop shop/db", "stop shop"},
-	"restart":            {"restart shop/db", "restart shop"},
-	"events":             {"events --since 1h", "events -f -o json"},
-	"schema":             {"schema > manifest.schema.json"},
-	"dev":                {"dev", "dev shop.yaml", "dev --nodes 5 --chaos"},
-	"start":              {"start --config /etc/supnode/supnode.yaml"},
-	"children signal":    {"children signal shop/nginx HUP"},
-	"children terminate": {"children rm pool/w1"},
-	"nodes drain":        {"nodes drain n2", "nodes undrain n2"},
-	"snapshot save":      {"snapshot save backup.snap"},
+	"":                {"run web -- python3 -m http.server 8000", "apply shop.yaml", "ps", "logs -f web"},
+	"ps":              {"ps", "ps shop", "ps --node n2 --status running"},
+	"logs":            {"logs -f shop/db", "logs web --tail 20", "logs shop/db --since 1h"},
+	"stop":            {"stop shop/db", "stop shop"},
+	"restart":         {"restart shop/db", "restart shop"},
+	"events":          {"events --since 1h", "events shop -f -o json"},
+	"schema":          {"schema > manifest.schema.json"},
+	"dev":             {"dev", "dev shop.yaml", "dev --nodes 5 --chaos"},
+	"start":           {"start --config /etc/supnode/supnode.yaml"},
+	"children signal": {"children signal shop/nginx HUP"},
+	"rm":              {"rm --force shop", "rm pool/w1"},
+	"nodes drain":     {"nodes drain n2", "nodes undrain n2"},
+	"snapshot save":   {"snapshot save backup.snap"},
 }
 
 func organizeHelp(root *cobra.Command) {
-	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), ".LocalFlags.FlagUsages", "supnodeFlagUsages .LocalFlags", 1))
+	root.SetUsageTemplate(strings.NewReplacer(
+		".LocalFlags.FlagUsages", "supnodeFlagUsages .LocalFlags", "gt (len .Aliases) 0", "false",
+	).Replace(root.UsageTemplate()))
+	for _, path := range hiddenCommands {
+		subcommand(root, path).Hidden = true
+	}
 	for _, g := range helpGroups {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
 		for name := range strings.FieldsSeq(g.commands) {

@@ -106,3 +106,22 @@ func TestFlagsOfRunAreGrouped(t *testing.T) {
 		t.Errorf("the help has no groups:\n%s", run.UsageString())
 	}
 }
+
+func TestHelpShowsOneNameForEachTask(t *testing.T) {
+	t.Parallel()
+	root, seen := Program{}.Command(IO{}), map[string]string{}
+	for _, cmd := range leafCommands(root) {
+		if other := seen[cmd.Short]; other != "" && cmd.Parent().Name() != "names" { // those address a child by its name
+			t.Errorf("%s repeats %s", cmd.CommandPath(), other)
+		}
+		seen[cmd.Short] = cmd.CommandPath()
+		if slices.Contains(strings.Fields("remove delete purge terminate revoke"), cmd.Name()) || strings.Contains(cmd.UsageString(), "Aliases:") {
+			t.Errorf("%s shows an alias, or should be called rm", cmd.CommandPath())
+		}
+	}
+	for _, former := range []string{"nodes remove", "servers remove", "names delete", "token revoke", "children checkpoint delete", "children alarms cancel"} {
+		if cmd := subcommand(root, former); cmd == nil || cmd.Name() != "rm" {
+			t.Errorf("%s no longer works", former)
+		}
+	}
+}

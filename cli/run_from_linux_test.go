@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/cli"
+	"github.com/supnode/supnode/internal/console"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -105,4 +106,51 @@ func TestOneOffCommandWaitsForASlowPipe(t *testing.T) {
 	if status := <-ended; status != 0 || out.String() != "dump" {
 		t.Errorf("got %d, %q and %q", status, &out, &errs)
 	}
+}
+
+func TestAppWithASecretURLHasAConsoleAndIsRemoved(t *testing.T) {
+	t.Parallel()
+	r := startConsoleRig(t)
+	r.expect(0, strings.NewReader("p@ss/word\n"), "secrets put db")
+	_, warnings := r.expect(0, nil, "run shop --node n2 --volumes data --ready-after 1ms --stdin-open --secrets P=db --env URL=pg://u:${P}@db", "/bin/cat")
+	if strings.Contains(warnings, "literally") {
+		t.Errorf("an expanded variable got a warning: %s", warnings)
+	}
+	out, _ := r.expect(1, nil, "run --from shop", "sh", "-c", "echo $P $URL; exit 1")
+	r.contains(out, "p@ss/word pg://u:p%40ss%2Fword@db\n")
+	out, _ = r.expect(0, nil, "ps shop --status ended -o json")
+	r.contains(out, "[redacted] pg://u:[redacted]@db")
+
+	r.expect(2, strings.NewReader(""), "run --from shop -it", "sh")
+	screen, tty := openTerminal(t)
+	console.Resize(tty, console.Size{Rows: 33, Columns: 99})
+	client := exec.CommandContext(t.Context(), "/proc/self/exe", r.args("run --from shop -it", "sh", "-c", `trap 'exit 7' INT; echo $TERM $(stty size)
+		read line < /dev/tty; echo "[$line]"; until stty size | grep ^44; do sleep 0.05; done; while :; do sleep 0.05; done`)...)
+	client.Env = append(os.Environ(), asSupnode+"=1", "TERM=vt100")
+	client.Stdin, client.Stdout, client.Stderr = tty, tty, tty
+	client.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	if err := client.Start(); err != nil {
+		t.Fatal(err)
+	}
+	var shown transcript
+	go io.Copy(&shown, screen) // ends when tty is closed
+	shown.await(t, "vt100 33 99")
+	screen.WriteString("typed\r")
+	shown.await(t, "[typed]")
+	console.Resize(tty, console.Size{Rows: 44, Columns: 111})
+	shown.await(t, "44 111")
+	screen.WriteString("\x03")
+	if err := client.Wait(); client.ProcessState.ExitCode() != 7 {
+		t.Errorf("got %v, want status 7: %s", err, &shown)
+	}
+
+	out, _ = r.expect(0, nil, "show shop")
+	r.contains(out, "shop/main")
+	out, _ = r.expect(0, nil, "show shop/main")
+	r.contains(out, "pg://u:${P}@db")
+	r.expect(1, nil, "rm shop")
+	_, hint := r.expect(0, nil, "rm shop --force")
+	r.contains(hint, "volume shop/data is kept")
+	r.expect(1, nil, "show shop")
+	r.expect(0, nil, "volumes rm shop/data --yes")
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -18,21 +19,49 @@ import (
 
 // shortcuts returns the top-level forms of the most frequent commands.
 func (c *command) shortcuts() []*cobra.Command {
-	sup := deploycmd.Sup(c.Session)
+	sup, children := deploycmd.Sup(c.Session), childcmd.Children(c.Session)
+	both := func(verb, short string) *cobra.Command {
+		return supervisorOrChild(short, subcommand(sup, verb), subcommand(children, verb))
+	}
 	return []*cobra.Command{
 		detach(sup, "history"), detach(sup, "rollback"), detach(clustercmd.Nodes(c.Session), "drain"),
-		c.supervisorOrChild("stop", "Stop a supervisor or a child"),
-		c.restart(),
+		both("stop", "Stop a supervisor or a child"),
+		c.withChildren(both("show", "Show a supervisor with its children, or one child in detail"), subcommand(sup, "show")),
+		c.withResume(both("restart", "Restart a supervisor's children, a replica set or one child"), subcommand(sup, "resume")),
+		supervisorOrChild("Delete a supervisor or a child", deploycmd.Remove(c.Session), subcommand(children, "terminate")),
 	}
 }
 
-// restart undoes stop for a supervisor as it does for a child.
-func (c *command) restart() *cobra.Command {
-	cmd := c.supervisorOrChild("restart", "Restart a supervisor's children, a replica set or one child")
-	cmd.Long += "\n\nA stopped supervisor is resumed, as by \"sup resume\"."
-	restart, resume := cmd.RunE, subcommand(deploycmd.Sup(c.Session), "resume")
+func namesChild(args []string) bool {
+	return len(args) > 1 || len(args) == 1 && strings.Contains(args[0], "/")
+}
+
+// withChildren makes show list a supervisor's children, with their versions and URLs. A nested
+// supervisor is shown as a supervisor, which says more than its record as a child.
+func (c *command) withChildren(cmd, forSup *cobra.Command) *cobra.Command {
+	show := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if len(args) == 1 && !strings.Contains(args[0], "/") {
+		if len(args) > 1 {
+			return show(cmd, args)
+		}
+		switch err := forSup.RunE(cmd, args); {
+		case namesChild(args) && session.ProblemCode(err) != "":
+			return show(cmd, args)
+		case err != nil || c.JSON():
+			return err
+		}
+		fmt.Fprintln(c.Out)
+		return subcommand(cmd.Root(), "ps").RunE(cmd, args)
+	}
+	return cmd
+}
+
+// withResume makes restart undo stop for a supervisor as it does for a child.
+func (c *command) withResume(cmd, resume *cobra.Command) *cobra.Command {
+	cmd.Long += "\n\nWith a stopped SUP:\n" + resume.Long
+	restart := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !namesChild(args) {
 			s, err := session.Fetch(cmd.Context(), c.Session, session.With((*api.Client).Supervisor, supervisor.Name(args[0])))
 			if err != nil {
 				return err
@@ -55,27 +84,26 @@ func subcommand(parent *cobra.Command, path string) *cobra.Command {
 	return cmd
 }
 
-// supervisorOrChild returns a command that runs "sup VERB" or "children VERB", depending on
-// whether its arguments name a child. It accepts the flags of both.
-func (c *command) supervisorOrChild(verb, short string) *cobra.Command {
-	forSup, forChild := subcommand(deploycmd.Sup(c.Session), verb), subcommand(childcmd.Children(c.Session), verb)
+// supervisorOrChild returns a command that runs forSup or forChild, depending on whether its
+// arguments name a child. It accepts the flags of both.
+func supervisorOrChild(short string, forSup, forChild *cobra.Command) *cobra.Command {
 	target := func(args []string) *cobra.Command {
-		if len(args) > 1 || len(args) == 1 && strings.Contains(args[0], "/") {
+		if namesChild(args) {
 			return forChild
 		}
 		return forSup
 	}
 	cmd := &cobra.Command{
-		Use: verb + " SUP [CHILD]", Short: short,
-		Long: "With SUP, the same as \"sup " + verb + "\":\n" + cmp.Or(forSup.Long, forSup.Short+".") +
-			"\n\nWith SUP/CHILD, the same as \"children " + verb + "\":\n" + cmp.Or(forChild.Long, forChild.Short+"."),
+		Use: forSup.Name() + " SUP [CHILD]", Short: short,
+		Long: "With SUP:\n" + cmp.Or(forSup.Long, forSup.Short+".") +
+			"\n\nWith SUP/CHILD:\n" + cmp.Or(forChild.Long, forChild.Short+"."),
 		Args: func(cmd *cobra.Command, args []string) error { return target(args).Args(cmd, args) },
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			to := target(args)
 			cmd.Flags().Visit(func(given *pflag.Flag) {
 				switch own := to.Flags().Lookup(given.Name); {
 				case own == nil:
-					err = session.Usagef("--%s does not apply to \"%s\"", given.Name, to.CommandPath())
+					err = session.Usagef("--%s does not apply to %s", given.Name, strings.Join(args, "/"))
 				case own.Value.String() != given.Value.String():
 					err = cmp.Or(err, own.Value.Set(given.Value.String()))
 				}
@@ -91,21 +119,23 @@ func (c *command) supervisorOrChild(verb, short string) *cobra.Command {
 	return cmd
 }
 
-// aliases are alternative names, by a command's name. "sup" has no rm: stopping a supervisor and
-// purging its data are separate steps.
+// hiddenCommands work, but help and completion omit them. All but the last have another name.
+var hiddenCommands = []string{
+	"sup show", "sup start", "sup stop", "sup restart", "sup resume", "sup purge", "sup history", "sup rollback",
+	"children list", "children show", "children stop", "children restart", "children terminate", "children logs",
+	"drain", "config share",
+}
+
+// aliases are alternative names, by a command's name or by its group and name. Help omits them.
 var aliases = map[string][]string{
 	"list": {"ls"}, "ps": {"ls"}, "show": {"describe", "inspect"},
-	"terminate": {"rm", "remove", "delete"}, "remove": {"rm", "delete"}, "delete": {"rm", "remove"}, "rm": {"remove", "delete"},
+	"terminate": {"rm", "remove", "delete"}, "rm": {"remove", "delete"}, "token rm": {"revoke"}, "alarms rm": {"cancel"},
 	"sup": {"supervisor", "supervisors"}, "children": {"child"}, "nodes": {"node"}, "servers": {"server"},
 }
 
 func addAliases(parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
-		for _, alias := range aliases[cmd.Name()] {
-			if !slices.Contains(names(parent), alias) {
-				cmd.Aliases = append(cmd.Aliases, alias)
-			}
-		}
+		cmd.Aliases = slices.Concat(aliases[cmd.Name()], aliases[parent.Name()+" "+cmd.Name()])
 		addAliases(cmd)
 	}
 }
@@ -120,8 +150,8 @@ func hintFor(parent *cobra.Command, word string) string {
 	switch word {
 	case "list", "get", "ps":
 		return use + "ps"
-	case "show", "info", "describe":
-		return use + "sup show SUP, or children show SUP/CHILD"
+	case "info":
+		return use + "show SUP[/CHILD]"
 	case "log", "logs", "tail":
 		return use + "logs SUP/CHILD"
 	case "reload":
@@ -133,10 +163,7 @@ func hintFor(parent *cobra.Command, word string) string {
 	case "kill", "signal":
 		return use + "children signal SUP/CHILD SIGNAL"
 	case "rm", "remove", "delete", "down":
-		if parent.Name() == "children" {
-			return use + "children stop SUP/CHILD"
-		}
-		return use + "children terminate SUP/CHILD to delete one child, or sup stop SUP to stop a whole supervisor"
+		return use + "stop SUP[/CHILD] to stop it, or rm SUP[/CHILD] to delete it"
 	}
 	return ""
 }

@@ -35,7 +35,7 @@ func (c *command) alarms() *cobra.Command {
 	}
 	list.Flags().BoolVar(&failing, "failing", false, "list only those with a failed attempt")
 	cancel := &cobra.Command{
-		Use: "cancel SUP CHILD NAME", Short: "Permanently remove an alarm or an undelivered durable message", Args: session.Takes("SUP", "CHILD", "NAME"),
+		Use: "rm SUP CHILD NAME", Short: "Permanently remove an alarm or an undelivered durable message", Args: session.Takes("SUP", "CHILD", "NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return session.Display(cmd.Context(), c.Session, func(cl *api.Client, ctx context.Context) (any, error) {
 				return nil, cl.CancelAlarm(ctx, session.ChildKey(args[0], args[1]), args[2])

@@ -68,7 +68,7 @@ func (c *command) checkpoints() *cobra.Command {
 		},
 	}
 	remove := &cobra.Command{
-		Use: "delete SUP CHILD", Short: "Permanently delete a child's checkpoint", Args: session.Takes("SUP", "CHILD"),
+		Use: "rm SUP CHILD", Short: "Permanently delete a child's checkpoint", Args: session.Takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return session.Display(cmd.Context(), c.Session, store(args, nil), c.LinePrinter("%s/%s: checkpoint deleted", args[0], args[1]))
 		},

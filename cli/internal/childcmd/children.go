@@ -43,7 +43,7 @@ func (c *command) children() *cobra.Command {
 			defer cancel()
 			err := session.Display(session.AtOnce(ctx, now), c.Session, session.Action((*api.Client).RestartChild, session.ChildKey(args[0], args[1])), c.PrintChild)
 			if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return fmt.Errorf("%s/%s did not restart within %s; the restart may still complete: supnode children show %s %s", args[0], args[1], c.Timeout, args[0], args[1])
+				return fmt.Errorf("%s/%s did not restart within %s; the restart may still complete: supnode show %s %s", args[0], args[1], c.Timeout, args[0], args[1])
 			}
 			return err
 		},
@@ -54,7 +54,7 @@ func (c *command) children() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			op := session.Action((*api.Client).StopChild, session.ChildKey(args[0], args[1]))
 			return session.Display(session.AtOnce(cmd.Context(), now), c.Session, op, func(ans httpclient.Answer) error {
-				undo := "children restart"
+				undo := "restart"
 				if ch := new(supervisor.ChildInfo); ans.Into(ch) == nil && ch.Schedule != nil {
 					undo = "schedules resume"
 				}

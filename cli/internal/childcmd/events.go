@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -28,8 +30,12 @@ func (c *command) events() *cobra.Command {
 	var from string
 	var follow bool
 	cmd := &cobra.Command{
-		Use: "events", Short: "Print cluster events, one per line", Args: session.Takes(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		Use: "events [SUP[/CHILD]]", Short: "Print the events of the cluster, a supervisor or a child", Args: session.TakesOptional("SUP"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			path := strings.Join(args, "")
+			if err := session.CheckPath(path); err != nil {
+				return err
+			}
 			cl, err := c.Client()
 			if err != nil {
 				return err
@@ -39,9 +45,9 @@ func (c *command) events() *cobra.Command {
 				return err
 			}
 			if follow {
-				return c.followEvents(cmd.Context(), cl, since)
+				return c.followEvents(cmd.Context(), cl, since, path)
 			}
-			return c.printEvents(cmd.Context(), cl.HTTP(), since)
+			return c.printEvents(cmd.Context(), cl.HTTP(), since, path)
 		},
 	}
 	cmd.Flags().StringVar(&from, "since", "0", "only events after this event ID, age (such as 1h) or RFC 3339 time")
@@ -51,7 +57,7 @@ func (c *command) events() *cobra.Command {
 }
 
 // printEvents prints all events after since. Under -o json, each event is one line.
-func (c *command) printEvents(ctx context.Context, cl *httpclient.Client, since uint64) error {
+func (c *command) printEvents(ctx context.Context, cl *httpclient.Client, since uint64, path string) error {
 	lines := eventline.New(c.Out)
 	for {
 		var page eventPage
@@ -63,7 +69,7 @@ func (c *command) printEvents(ctx context.Context, cl *httpclient.Client, since 
 			return err
 		}
 		for _, raw := range page.Events {
-			if err := c.printEvent(lines, raw); err != nil {
+			if err := c.printEvent(lines, raw, path); err != nil {
 				return err
 			}
 		}
@@ -75,12 +81,12 @@ func (c *command) printEvents(ctx context.Context, cl *httpclient.Client, since 
 
 // followEvents streams events until ctx is done, resuming after the last event if the stream
 // breaks. Every node serves the same sequence, even without a leader.
-func (c *command) followEvents(ctx context.Context, cl *api.Client, since uint64) error {
+func (c *command) followEvents(ctx context.Context, cl *api.Client, since uint64, path string) error {
 	lines := eventline.New(c.Out)
 	warned := false
 	print := func(id uint64, event json.RawMessage) error {
 		since, warned = id, false
-		return c.printEvent(lines, event)
+		return c.printEvent(lines, event, path)
 	}
 	retry := func(err error) bool {
 		if session.FailedWith(err, supervisor.CodeBusy) {
@@ -115,13 +121,21 @@ func (c *command) passGap(err error, since *uint64) bool {
 	return true
 }
 
-func (c *command) printEvent(lines *eventline.Writer, raw json.RawMessage) error {
-	if c.JSON() {
+// printEvent prints an event if it concerns path, or if path is empty.
+func (c *command) printEvent(lines *eventline.Writer, raw json.RawMessage, path string) error {
+	var e supervisor.Event
+	err := json.Unmarshal(raw, &e)
+	concerned := func(k supervisor.Key) bool {
+		name := k.String() + "/"
+		return strings.HasPrefix(name, path+"/") || strings.Contains(path, "/") && strings.HasPrefix(name, path+".") // a replica
+	}
+	switch {
+	case path != "" && !concerned(supervisor.Key{Supervisor: e.Supervisor, Child: e.Child}) && !slices.ContainsFunc(e.AffectedChildren, concerned):
+		return nil
+	case c.JSON():
 		_, err := fmt.Fprintf(c.Out, "%s\n", raw)
 		return err
-	}
-	var e supervisor.Event
-	if err := json.Unmarshal(raw, &e); err != nil {
+	case err != nil:
 		return fmt.Errorf("decode event: %w", err)
 	}
 	return lines.Write(e)

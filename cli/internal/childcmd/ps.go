@@ -17,7 +17,7 @@ import (
 )
 
 func (c *command) ps() *cobra.Command {
-	cmd := &cobra.Command{Use: "ps [SUP]", Short: "List all children, or those in one supervisor's tree", Args: session.TakesOptional("SUP")}
+	cmd := &cobra.Command{Use: "ps [SUP[/CHILD]]", Short: "List all children, or those in one supervisor's tree", Args: session.TakesOptional("SUP")}
 	cmd.Long = cmd.Short + ".\n\n" +
 		"RESTARTS counts the restarts after a failure of the child or its node, but no deploys, moves or\n" +
 		"requested restarts. VERSION is the image or the bundle."
@@ -57,9 +57,9 @@ func (c *command) printAllChildren(ctx context.Context, root string, filter api.
 		switch { // a stopped supervisor has no children to list
 		case c.JSON():
 		case s.Reason == supervisor.ReasonMaxRestartsExceeded:
-			fmt.Fprintf(c.Err, "warning: %s stopped after too many restarts; see supnode sup show %[1]s\n", s.Name)
+			fmt.Fprintf(c.Err, "warning: %s stopped after too many restarts; see supnode show %[1]s\n", s.Name)
 		case s.Reason == supervisor.ReasonStepLimitExceeded:
-			fmt.Fprintf(c.Err, "warning: %s was stopped because a bug in supnode kept it in a loop; see supnode sup show %[1]s\n", s.Name)
+			fmt.Fprintf(c.Err, "warning: %s was stopped because a bug in supnode kept it in a loop; see supnode show %[1]s\n", s.Name)
 		case s.Status == supervisor.StatusStopped && string(s.Name) == root:
 			fmt.Fprintf(c.Err, "warning: %s is stopped\n", s.Name)
 		}

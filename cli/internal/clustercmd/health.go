@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -96,6 +97,7 @@ func (c *command) describeJobs(ctx context.Context, hasLeader bool) string {
 	ctx, cancel := context.WithTimeout(ctx, max(workloadTimeout, c.Timeout))
 	defer cancel()
 	all, _ := session.Fetch(ctx, c.Session, session.With((*api.Client).Schedules, "")) // describeWorkloads reports errors
+	all = slices.DeleteFunc(all, func(s supervisor.ScheduleInfo) bool { return c.omits(s.Supervisor) })
 	var lines []string
 	for _, s := range all {
 		problem := cmp.Or(describe.When(s.Waiting != "", "waiting: "+s.Waiting), describe.When(s.Failure != "", "last run "+s.Failure),

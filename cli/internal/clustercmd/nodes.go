@@ -98,7 +98,7 @@ func (c *command) nodes() *cobra.Command {
 	})
 	var revoke, yes bool
 	remove := &cobra.Command{
-		Use: "remove NODE", Short: "Delete the record of an agent that is down or has left", Args: session.Takes("NODE"),
+		Use: "rm NODE", Short: "Delete the record of an agent that is down or has left", Args: session.Takes("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query := url.Values{}
 			if revoke {

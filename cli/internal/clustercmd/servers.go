@@ -48,7 +48,7 @@ func (c *command) servers() *cobra.Command {
 		},
 	}
 	remove := &cobra.Command{
-		Use: "remove SERVER", Short: "Demote a server to an agent, or cancel its promotion", Args: session.Takes("SERVER"),
+		Use: "rm SERVER", Short: "Demote a server to an agent, or cancel its promotion", Args: session.Takes("SERVER"),
 		Long: "Demote a server to an agent. Its children keep running. The request is rejected if the\n" +
 			"remaining servers would not have quorum.",
 		RunE: func(cmd *cobra.Command, args []string) error {

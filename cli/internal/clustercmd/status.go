@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
@@ -19,8 +21,12 @@ import (
 
 func (c *command) status() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show the health of the cluster and its workloads", Args: session.Takes(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		Use: "status [SUP]", Short: "Show the health of the cluster and its workloads, or of one supervisor", Args: session.TakesOptional("SUP"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				c.app = supervisor.Name(args[0])
+				return c.printAppStatus(cmd.Context())
+			}
 			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "status"}}, func(ans httpclient.Answer) error {
 				return c.printStatus(cmd.Context(), ans)
 			})
@@ -28,6 +34,37 @@ func (c *command) status() *cobra.Command {
 	}
 	c.AddClientFlags(cmd)
 	return cmd
+}
+
+func (c *command) printAppStatus(ctx context.Context) error {
+	if _, nested := c.app.Parent(); nested {
+		return session.Usagef("status takes a top-level supervisor; use supnode show %s", c.app)
+	}
+	err := session.Display(ctx, c.Session, session.With((*api.Client).Supervisor, c.app), func(ans httpclient.Answer) error {
+		var s supervisor.Info
+		if err := ans.Into(&s); err != nil {
+			return err
+		}
+		return session.Pairs(c.Out, [][2]string{
+			{"problems", c.describeProblems(ctx, node.Status{})},
+			{"status", describe.Status(s)},
+			{"health", describe.Health(s.Health)},
+			{"ready", describe.ReadyCount(s.Health)},
+			{"rollout", describe.Rollout(s.Rollout)},
+			{"jobs", c.describeJobs(ctx, true)},
+			{"ports", c.describePorts(ctx, true)},
+		})
+	})
+	if session.ProblemCode(err) != "" && !c.JSON() { // they may give the reason, as after a failed first apply
+		_ = session.Pairs(c.Out, [][2]string{{"problems", c.describeProblems(ctx, node.Status{})}})
+	}
+	return err
+}
+
+// omits reports whether status was asked about another app than that of supervisor n. A problem
+// without a supervisor, such as a full disk, can affect any app.
+func (c *command) omits(n supervisor.Name) bool {
+	return c.app != "" && n != "" && !strings.HasPrefix(string(n)+"/", string(c.app)+"/")
 }
 
 func (c *command) printStatus(ctx context.Context, ans httpclient.Answer) error {
@@ -92,6 +129,7 @@ func (c *command) describeProblems(ctx context.Context, s node.Status) string {
 	if cluster, err := c.HTTP(); err != nil || cluster.Get(ctx, &list, url.Values{"timeout": {"2s"}}, "v1", "problems") != nil {
 		return strings.TrimSpace(strings.Join(append(s.Bundles, s.Secrets), "\n"))
 	}
+	list.Problems = slices.DeleteFunc(list.Problems, func(p node.NodeProblem) bool { return c.omits(p.Supervisor) })
 	var lines []string
 	for _, p := range list.Problems[:min(len(list.Problems), maxProblems)] {
 		lines = append(lines, p.Severity+": "+describe.When(p.Node != "", string(p.Node)+": ")+strings.ReplaceAll(p.Detail, "\n", " "))
@@ -113,6 +151,8 @@ func (c *command) describePorts(ctx context.Context, known bool) string {
 	if err != nil || cluster.Get(ctx, &list, nil, "v1", "ports") != nil {
 		return "" // an older node has no such route
 	}
+	list.Routes = slices.DeleteFunc(list.Routes, func(r supervisor.RouteInfo) bool { return c.omits(r.Supervisor) })
+	list.Ports = slices.DeleteFunc(list.Ports, func(p supervisor.PortInfo) bool { return c.omits(p.Supervisor) })
 	lines := describeRoutes(list.Routes, known)
 	for _, p := range list.Ports {
 		lines = append(lines, fmt.Sprintf("%s to %s/%s, %s", p.Listen, p.Supervisor, p.Child, describeReady(p.Ready, known)))

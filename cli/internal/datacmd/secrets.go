@@ -175,11 +175,8 @@ func (c *command) failedUsers(ctx context.Context, secret supervisor.SecretInfo)
 		if s.Health == nil || s.Health.Status != supervisor.HealthFailed {
 			continue
 		}
-		remedy := "sup resume"
 		uses := slices.ContainsFunc(secret.Users, func(user string) bool { return strings.HasPrefix(user, string(s.Name)+"/") })
-		if _, nested := s.Name.Parent(); nested {
-			remedy = "children restart"
-		} else { // the children of a stopped tree are not listed as users
+		if _, nested := s.Name.Parent(); !nested { // the children of a stopped tree are not listed as users
 			export, err := session.Fetch(ctx, c.Session, func(cl *api.Client, ctx context.Context) (supervisor.Export, error) { return cl.Export(ctx, s.Name, 0) })
 			if err != nil && !session.FailedWith(err, supervisor.CodeNotRetained) {
 				errs = append(errs, fmt.Errorf("check whether the stopped supervisor %s uses secret %s: %w", s.Name, secret.Name, err))
@@ -187,7 +184,7 @@ func (c *command) failedUsers(ctx context.Context, secret supervisor.SecretInfo)
 			uses = slices.Contains(export.Manifest.SecretNames(), secret.Name)
 		}
 		if uses {
-			errs = append(errs, fmt.Errorf("%s uses secret %s but has stopped after too many restarts; to start it, run: supnode %s %s", s.Name, secret.Name, remedy, s.Name))
+			errs = append(errs, fmt.Errorf("%s uses secret %s but has stopped after too many restarts; to start it, run: supnode restart %[1]s", s.Name, secret.Name))
 		}
 	}
 	return errors.Join(errs...)

@@ -56,6 +56,7 @@ func (c *command) apply() *cobra.Command {
 	var dryRun, force, keepImages, newVolumes, allowDataLoss, pull, build bool
 	var watch time.Duration
 	var config, ifMatch string
+	var images []string
 	cmd := &cobra.Command{
 		Use:   "apply FILE…",
 		Short: "Create or update supervisors from manifests or Compose files",
@@ -76,6 +77,11 @@ func (c *command) apply() *cobra.Command {
 			files, err := c.readAll(cmd.Context(), args, config)
 			if err != nil {
 				return err
+			}
+			for _, image := range images {
+				if err := setImage(files, image); err != nil {
+					return err
+				}
 			}
 			if cmd.Flags().Changed("if-match") {
 				if len(files) != 1 || !etagSyntax.MatchString(ifMatch) {
@@ -98,6 +104,7 @@ func (c *command) apply() *cobra.Command {
 	addDataLossFlag(cmd, &allowDataLoss)
 	cmd.Flags().StringVar(&config, "config", "", "also apply the supervisors in this node config file")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
+	cmd.Flags().StringArrayVar(&images, "image", nil, "use this `REPOSITORY:TAG` for every child with an image from that repository; repeatable")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences without applying them")
 	cmd.Flags().BoolVar(&keepImages, "keep-images", false, "keep the recorded digests of unchanged image tags instead of asking the registry")
 	cmd.Flags().BoolVar(&pull, "pull", false, "ask the registry for the current digests of all image tags, also of children with a volume and of Compose services")

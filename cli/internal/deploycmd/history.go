@@ -117,7 +117,7 @@ func (c *command) supExport() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().Uint64Var(&revision, "revision", 0, "revision `number` from sup history (default: the current specs)")
+	cmd.Flags().Uint64Var(&revision, "revision", 0, "revision `number` from history (default: the current specs)")
 	return cmd
 }
 
@@ -126,10 +126,10 @@ func (c *command) supRollback() *cobra.Command {
 	var watch time.Duration
 	cmd := &cobra.Command{
 		Use: "rollback SUP [REVISION]", Short: "Apply an earlier revision of a manifest", Args: session.TakesOptional("SUP", "REVISION"),
-		Long: "Apply a revision listed by sup history. Like any apply, this removes children that the\n" +
+		Long: "Apply a revision listed by history. Like any apply, this removes children that the\n" +
 			"revision does not declare, and restores its counts. Checkpoints are not rolled back.\n\n" +
 			"The default is the previous revision, or the last one if a later apply has failed.",
-		Example: "  supnode sup history shop\n  supnode sup rollback shop 3 --dry-run",
+		Example: "  supnode history shop\n  supnode rollback shop 3 --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			revision, err := c.rollbackTarget(cmd.Context(), supervisor.Name(args[0]), args[1:])
 			if err != nil {
@@ -187,7 +187,7 @@ func (c *command) rollbackTarget(ctx context.Context, name supervisor.Name, give
 	if len(given) > 0 {
 		revision, err := strconv.ParseUint(given[0], 10, 64)
 		if err != nil || revision == 0 {
-			return 0, session.Usagef("%q is not a revision number; see supnode sup history %s", given[0], name)
+			return 0, session.Usagef("%q is not a revision number; see supnode history %s", given[0], name)
 		}
 		return revision, nil
 	}

@@ -54,7 +54,7 @@ func (c *command) cancelRollout() *cobra.Command {
 		Use: "cancel SUP", Short: "Cancel the running apply or restart", Args: session.Takes("SUP"),
 		Long: "Stop a rollout. Children that are being replaced return to their previous spec, and running jobs\n" +
 			"may finish. Children that were already replaced keep the new spec; to revert those too, use\n" +
-			"sup rollback or apply the previous manifest.",
+			"rollback or apply the previous manifest.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return session.Display(cmd.Context(), c.Session, session.Action((*api.Client).CancelRollout, supervisor.Name(args[0])),
 				c.LinePrinter("%s: rollout cancelled", args[0]))

@@ -66,11 +66,10 @@ func (c *command) sup() *cobra.Command {
 	stop := &cobra.Command{
 		Use: "stop SUP", Short: "Stop a supervisor and its children, in reverse start order", Args: session.Takes("SUP"),
 		Long: "Stop a supervisor and all its children, and release their names. Temporary children are deleted.\n" +
-			"The other specs and their checkpoints are retained for \"sup resume\" until you run \"sup purge\",\n" +
+			"The other specs and their checkpoints are retained for \"restart\" until you run \"rm\",\n" +
 			"start or apply a manifest with the same name, or the retained_bytes limit evicts them.\n" +
 			"Before \"cluster upgrade\" to version 3, stopping deletes all specs and checkpoints.\n\n" +
-			"Stopping a nested supervisor removes it from its parent and deletes its checkpoints.\n" +
-			"To keep both, run \"children stop PARENT CHILD\" instead.",
+			"\"stop PARENT/CHILD\" keeps a nested supervisor and its checkpoints; \"sup stop\" deletes both.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return session.Display(session.AtOnce(cmd.Context(), now), c.Session, func(cl *api.Client, ctx context.Context) (any, error) {
 				return nil, cl.StopSupervisor(ctx, supervisor.Name(args[0]), reason)

@@ -90,7 +90,7 @@ func FieldChanges(values []supervisor.FieldChange, reveal bool) string {
 	parts := make([]string, len(values))
 	for i, v := range values {
 		parts[i] = v.Field
-		if reveal { // only on request, since deploy logs are often public
+		if reveal || v.Field == "image" { // other values only on request, since deploy logs are often public
 			parts[i] += fmt.Sprintf(": %s -> %s", show(v.From), show(v.To))
 		}
 	}

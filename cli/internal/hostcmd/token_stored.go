@@ -52,7 +52,7 @@ func (c *command) storedTokens() []*cobra.Command {
 		},
 	}
 	revoke := &cobra.Command{
-		Use: "revoke NAME", Short: "Delete a token and end its streams and consoles", Args: session.Takes("NAME"),
+		Use: "rm NAME", Short: "Delete a token and end its streams and consoles", Args: session.Takes("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.changeTokens(cmd.Context(), http.MethodDelete, args[0], nil, fmt.Sprintf("token %s revoked", args[0]), map[string]any{})
 		},

@@ -84,7 +84,7 @@ func failures(sup string, children []supervisor.ChildInfo, only []supervisor.Chi
 		if why == "" {
 			why = "exit status 0; a permanent command must stay in the foreground"
 		}
-		all = append(all, fmt.Errorf("%s/%s exited shortly after starting: %s; see supnode children logs %s %s", sup, child.ID, why, sup, child.ID))
+		all = append(all, fmt.Errorf("%s/%s exited shortly after starting: %s; see supnode logs %s %s", sup, child.ID, why, sup, child.ID))
 	}
 	return all
 }

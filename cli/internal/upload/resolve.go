@@ -36,7 +36,7 @@ type localPath struct {
 // Resolve returns a spec with its paths resolved relative to dir, and its bundles.
 func Resolve(spec []byte, dir string, omit ...fs.FileInfo) ([]byte, []*bundle.Source, error) {
 	u := resolver{dir: dir, omit: omit, opened: map[localPath]supervisor.Digest{}}
-	resolved, err := editObject(spec, u.spec)
+	resolved, err := EditCommands(spec, u.command)
 	if err != nil || len(u.sources) == 0 {
 		return spec, nil, err
 	}
@@ -70,22 +70,30 @@ func editList(fields map[string]json.RawMessage, name string, limit int, edit fu
 	return err
 }
 
-// spec resolves a supervisor or a child.
-func (u *resolver) spec(fields map[string]json.RawMessage) (err error) {
+// A CommandEditor changes the fields of a command.
+type CommandEditor func(map[string]json.RawMessage) error
+
+// EditCommands applies edit to each command of a manifest or child spec, and keeps the rest as written.
+func EditCommands(spec []byte, edit CommandEditor) ([]byte, error) {
+	return editObject(spec, edit.spec)
+}
+
+// spec edits a supervisor or a child.
+func (edit CommandEditor) spec(fields map[string]json.RawMessage) (err error) {
 	for _, name := range []string{"supervisor", "child_template"} {
 		if fields[name] != nil {
-			if fields[name], err = editObject(fields[name], u.spec); err != nil {
+			if fields[name], err = editObject(fields[name], edit.spec); err != nil {
 				return err
 			}
 		}
 	}
 	switch behavior := string(fields["behavior"]); {
 	case behavior == `"`+supervisor.ExecBehavior+`"`:
-		return editList(fields, "args", 1, u.command)
+		return editList(fields, "args", 1, edit)
 	case fields["command"] != nil || fields["image"] != nil:
-		return u.command(fields)
+		return edit(fields)
 	}
-	return editList(fields, "children", math.MaxInt, u.spec)
+	return editList(fields, "children", math.MaxInt, edit.spec)
 }
 
 // command resolves the fields of supervisor.ExecArgs.

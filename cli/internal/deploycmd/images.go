@@ -1,0 +1,41 @@
+package deploycmd
+
+import (
+	"encoding/json"
+	"path"
+	"strings"
+
+	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/cli/internal/upload"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// setImage implements --image: every child with an image from the same repository gets this image.
+func setImage(files []applied, image string) (err error) {
+	repository, _, _ := supervisor.Image(image).Split()
+	if repository == "" || !strings.Contains(path.Base(image), ":") { // an unset variable must not deploy latest
+		return session.Usagef("--image %q: expected an image with a tag or digest, such as registry.example.com/shop/web:2.2", image)
+	}
+	found := false
+	for i, f := range files {
+		if f.project != nil {
+			return session.Usagef("--image does not apply to Compose files; write the tag in %s as ${TAG}, and set that variable", f.File)
+		}
+		files[i].manifest.part, err = upload.EditCommands(f.manifest.body(), func(command map[string]json.RawMessage) (err error) {
+			var old supervisor.Image
+			_ = json.Unmarshal(command["image"], &old) // the cluster rejects an invalid image
+			if own, _, _ := old.Split(); own == repository {
+				found = true
+				command["image"], err = json.Marshal(image)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if !found {
+		return session.Usagef("--image %s: no child has an image from %s; the flag changes only the tag or digest", image, repository)
+	}
+	return nil
+}

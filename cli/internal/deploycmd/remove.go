@@ -1,0 +1,47 @@
+package deploycmd
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/supnode/supnode/cli/internal/session"
+	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/supervisor"
+)
+
+// Remove returns the form of rm that deletes a supervisor.
+func Remove(s *session.Session) *cobra.Command {
+	var force bool
+	cmd := &cobra.Command{
+		Use: "rm SUP", Args: session.Takes("SUP"),
+		Long: "Delete a stopped supervisor with its checkpoints and history. Its volumes and the secrets that\nyou stored are kept.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx, name := cmd.Context(), supervisor.Name(args[0])
+			info, err := session.Fetch(ctx, s, session.With((*api.Client).Supervisor, name))
+			if err == nil && info.Status != supervisor.StatusStopped {
+				if !force {
+					return fmt.Errorf("cannot remove %s: it is %s; run supnode stop %[1]s first, or pass --force", name, info.Status)
+				}
+				cl, _ := s.Client() // Fetch has used it
+				err = cl.StopSupervisor(ctx, name, "")
+			}
+			if err == nil || session.FailedWith(err, supervisor.CodeSupervisorNotFound) { // a failed first apply leaves records
+				err = session.Display(ctx, s, session.Action((*api.Client).PurgeSupervisor, name), s.LinePrinter("removed %s", name))
+			}
+			if err != nil {
+				return err
+			}
+			volumes, _ := session.Fetch(ctx, s, (*api.Client).Volumes) // only for the hint
+			for _, v := range volumes {
+				if v.Supervisor == name {
+					fmt.Fprintf(s.Err, "volume %s/%s is kept; to delete its data: supnode volumes rm %[1]s/%[2]s --yes\n", name, v.Name)
+				}
+			}
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&force, "force", false, "stop the supervisor first if it is running")
+	s.AddClientFlags(cmd)
+	return cmd
+}
