@@ -546,3 +546,28 @@ func TestReportsAddUp(t *testing.T) {
 		t.Error(err, string(b))
 	}
 }
+
+// A reported run may lack a journal only if it was stopped before it could write its first record.
+func TestRunWithoutJournal(t *testing.T) {
+	started, stopped := run(a, "n1", 10, history.ChildStarted, 100), stop(a, "n1", "shutdown", 2000)
+	started.ID, stopped.ID = 1, 2
+	for name, tt := range map[string]struct {
+		events []history.Event
+		call   string
+		end    history.Instant
+		valid  bool
+	}{
+		"terminated by a concurrent client": {[]history.Event{started, stopped}, history.OpTerminate, 9000 * ms, true},
+		"only read":                         {[]history.Event{started, stopped}, history.OpRead, 9000 * ms, false},
+		"started just before the shutdown":  {[]history.Event{started}, history.OpRead, 105 * ms, true},
+		"started long before the shutdown":  {[]history.Event{started}, history.OpRead, 9000 * ms, false},
+	} {
+		v := Truth(&history.History{
+			Clocks: good().Clocks, Heard: tt.end, Streams: []history.Stream{{Events: tt.events}},
+			Calls: []history.Call{{Op: history.Op{Key: a, Kind: tt.call, Invoked: 101 * ms, Returned: 2010 * ms}}},
+		})
+		if valid := v.Violated == 0; valid != tt.valid {
+			t.Errorf("%s: valid is %v, want %v", name, valid, tt.valid)
+		}
+	}
+}

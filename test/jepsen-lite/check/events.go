@@ -131,9 +131,18 @@ func (t *eventChecker) unseen(c *reportedRun, brief bool) {
 // leader change can delay the exit event.
 func (t *eventChecker) stopRequested(k history.Key, since time.Time) bool {
 	at, ok := t.mono(since)
-	return ok && slices.ContainsFunc(t.h.Ops, func(o history.Op) bool {
-		return o.Key == k && o.Kind != history.OpStart && o.Invoked <= at.Add(maxTickGap) && (o.Returned == 0 || o.Returned >= at)
-	})
+	stops := func(o history.Op) bool {
+		return o.Key == k && o.Kind != history.OpStart && o.Kind != history.OpRead &&
+			o.Invoked <= at.Add(maxTickGap) && (o.Returned == 0 || o.Returned >= at)
+	}
+	return ok && (slices.ContainsFunc(t.h.Ops, stops) || slices.ContainsFunc(t.h.Calls, func(c history.Call) bool { return stops(c.Op) }))
+}
+
+// shutDownAfter reports whether the harness began to stop the cluster before a command that started at
+// the given time could write a record. The consumers receive no events of that shutdown.
+func (t *eventChecker) shutDownAfter(started time.Time) bool {
+	at, ok := t.mono(started)
+	return ok && t.h.Heard != 0 && t.h.Heard <= at.Add(maxTickGap)
 }
 
 // nearFault reports whether a fault hit the event's node within one startup time of the event.
@@ -223,7 +232,7 @@ func (t *eventChecker) checkUnreported() {
 	}
 	for _, k := range sortedKeys(t.children) {
 		t.setSubject(0, k)
-		t.unseen(t.children[k], false)
+		t.unseen(t.children[k], t.shutDownAfter(t.children[k].unseen.Time))
 		if c := t.children[k]; c.from != "" {
 			t.violated("%s went from %s to %s without child_migrated", k, c.from, c.node)
 		} else if c.lost != "" {
