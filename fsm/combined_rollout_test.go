@@ -81,6 +81,7 @@ func turnsWithinLimit(g *scenario, e Entry) func(Applied) {
 	}
 	idle := g.slots(func(c *Child) bool { return c.Spec.ReplicaOf != "" && c.Turn == nil && g.s.available(c, 0) })
 	urgent, hadTurn := keySet{}, keySet{}
+	policies := g.policiesOf(idle)
 	for _, c := range g.slots(func(c *Child) bool { return c.Turn != nil }) {
 		hadTurn[c.Key] = true
 	}
@@ -100,7 +101,7 @@ func turnsWithinLimit(g *scenario, e Entry) func(Applied) {
 			if slices.ContainsFunc(e.Commands, func(x Command) bool { return stopsWithoutTurn(x, c) }) {
 				continue
 			}
-			limit := c.Spec.Update.Parallel(0)
+			limit := max(c.Spec.Update.Parallel(0), policies[c.Key].Parallel(0))
 			if c.Step != nil {
 				limit = max(limit, c.Step.Update.Parallel(0))
 			}
@@ -121,6 +122,16 @@ func turnsWithinLimit(g *scenario, e Entry) func(Applied) {
 			}
 		}
 	}
+}
+
+// policiesOf returns the update policies that pace the children now. A rollout that halts drops its
+// steps and their policies, possibly in the same entry that gave a child its turn.
+func (g *scenario) policiesOf(children []*Child) map[sup.Key]*sup.Update {
+	policies := map[sup.Key]*sup.Update{}
+	for _, c := range children {
+		policies[c.Key] = g.s.supervisors.Get(c.Key.Supervisor).policy(c)
+	}
+	return policies
 }
 
 // stopsWithoutTurn reports whether x stops c regardless of max_parallel. The rollout may then give

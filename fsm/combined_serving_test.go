@@ -75,7 +75,7 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 		})
 		return isReplica(c) && g.s.serves(c) && !c.Spec.IsJob() && c.Schedule == nil && !turnsUnready
 	})
-	requested := keySet{}
+	requested, policies := keySet{}, g.policiesOf(serving)
 	for _, c := range serving {
 		restarts := func(q Queued) bool { return q.RestartChild != nil && q.RestartChild.Key == c.Key || q.StopChild != nil }
 		requested[c.Key] = slices.ContainsFunc(g.s.Supervisor(c.Key.Supervisor).Queue, restarts) ||
@@ -103,7 +103,7 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 					(x.Step == nil || x.Step.Heir == "" || sv.named(replicaID(x.Spec.ReplicaOf, 1)) != nil)
 				return x == c || removed || x.passive() || leaving && (x.isDown() || g.s.lacksNode(x))
 			})
-			limit := max(c.Spec.Update.Parallel(len(set)), was.Spec.Update.Parallel(len(set)))
+			limit := max(c.Spec.Update.Parallel(len(set)), was.Spec.Update.Parallel(len(set)), policies[c.Key].Parallel(len(set)))
 			if c.Step != nil {
 				limit = max(limit, c.Step.Update.Parallel(len(set)))
 			}
