@@ -15,6 +15,7 @@ import (
 
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/process"
 )
@@ -52,25 +53,15 @@ func TestPrometheusReportsAnOutageInAClusterFromInit(t *testing.T) {
 	admins, web := addrs[2:4], addrs[4]
 	docs, err := filepath.Abs("../../docs")
 	expect.NoError(t, err)
-	env := append(os.Environ(), "BINARY="+binary, "SUPNODE_CONFIG_DIR="+dir, "SUPNODE_ADDR=https://"+admins[0], "SUPNODE_CA_CERT=cluster/ca.pem")
-	sh := func(script string) (string, error) {
-		cmd := exec.Command("bash", "-ec", `supnode() { "$BINARY" "$@"; }; export SUPNODE_TOKEN=$(cat cluster/admin.token 2> /dev/null); `+script)
-		cmd.Dir, cmd.Env = dir, env
-		out, err := cmd.CombinedOutput()
-		if err != nil {
-			err = fmt.Errorf("%s: %w\n%s", script, err, out)
-		}
-		return string(out), err
-	}
-	run := func(script string) {
-		t.Helper()
-		_, err := sh(script)
-		expect.NoError(t, err)
-	}
+	sh := harness.NewShell(t, dir, func() []string {
+		token, _ := os.ReadFile(filepath.Join(dir, "cluster", "admin.token")) // missing before init
+		return []string{"BINARY=" + binary, "SUPNODE_ADDR=https://" + admins[0], "SUPNODE_CA_CERT=cluster/ca.pem",
+			"SUPNODE_TOKEN=" + strings.TrimSpace(string(token))}
+	})
 
-	run(fmt.Sprintf("supnode init n1=%s n2=%s; mkdir prometheus", addrs[0], addrs[1]))
-	run(strings.NewReplacer("/usr/share/doc/supnode", docs, "/etc/prometheus", "prometheus").Replace(documentedSetup(t)))
-	run("cp cluster/tokens.yaml cluster/n1; cp cluster/tokens.yaml cluster/n2")
+	sh.Run(fmt.Sprintf("supnode init n1=%s n2=%s; mkdir prometheus", addrs[0], addrs[1]))
+	sh.Run(strings.NewReplacer("/usr/share/doc/supnode", docs, "/etc/prometheus", "prometheus").Replace(documentedSetup(t)))
+	sh.Run("cp cluster/tokens.yaml cluster/n1; cp cluster/tokens.yaml cluster/n2")
 	for i, admin := range admins {
 		config := filepath.Join(dir, "cluster", fmt.Sprint("n", i+1), "supnode.yaml")
 		replaceIn(t, config, `admin:\n  listen: .*`, "admin:\n  listen: "+admin)
@@ -79,10 +70,7 @@ func TestPrometheusReportsAnOutageInAClusterFromInit(t *testing.T) {
 		node := process.Start(t, exec.Command(binary, "start", "--config", config))
 		defer node.Leaves(syscall.SIGTERM)
 	}
-	await.Nil(t, "both nodes are up", func() error {
-		_, err := sh(`test "$(supnode nodes list | grep -cw up)" = 2`)
-		return err
-	})
+	sh.Await(`test "$(supnode nodes list | grep -cw up)" = 2`)
 
 	config := filepath.Join(dir, "prometheus", "prometheus.yml")
 	replaceIn(t, config, `targets: \[.*\]`, "targets: ["+strings.Join(admins, ", ")+"]")
@@ -115,7 +103,7 @@ func TestPrometheusReportsAnOutageInAClusterFromInit(t *testing.T) {
 	expect.NoError(t, os.WriteFile(filepath.Join(dir, "shop.yaml"), fmt.Appendf(nil, `{name: shop, restart_intensity: {exceeded: wait}, children: [
 	  {id: db, command: /bin/sleep, args: ["1000"]},
 	  {id: web, count: 2, command: /bin/sh, args: [-c, "while test ! -e %s/broken; do sleep 0.2; done; exit 3"], backoff: {initial: 1h, max: 1h}}]}`, dir), 0o600))
-	run("supnode apply --watch 0 shop.yaml; touch broken")
+	sh.Run("supnode apply --watch 0 shop.yaml; touch broken")
 	deadline := time.Now().Add(machine.Stretch(time.Minute))
 	const outage = `ALERTS{alertstate="firing", severity="critical", kind="service_down", supervisor="shop"}`
 	for tick := time.Tick(500 * time.Millisecond); len(query(outage)) == 0; <-tick {
@@ -126,5 +114,5 @@ func TestPrometheusReportsAnOutageInAClusterFromInit(t *testing.T) {
 	if others := query(`ALERTS{alertstate="firing", severity="critical"} unless ` + outage); len(others) > 0 {
 		t.Errorf("other critical alerts fire: %v", others)
 	}
-	run(`supnode status | grep "critical: shop/web is down: .*status 3"`)
+	sh.Run(`supnode status | grep "critical: shop/web is down: .*status 3"`)
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -14,8 +12,8 @@ import (
 	"github.com/supnode/supnode/client"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/process"
 )
 
 type bid struct {
@@ -31,31 +29,16 @@ var (
 
 // auctionHouse is three processes of the auction example, in either build.
 type auctionHouse struct {
-	t      *testing.T
-	dir    string
-	admins []string
-	nodes  [3]*process.Process
-	all    []*process.Process // including those that have exited
-	lots   *sup.Handle
-	round  int
+	*harness.Cluster
+	lots  *sup.Handle
+	round int
 }
 
 const lotCount = 6
 
 func startAuctionHouse(t *testing.T, program string) *auctionHouse {
-	h := &auctionHouse{t: t, dir: t.TempDir(), admins: machine.Addrs(3)}
-	var servers []string
-	for i, addr := range machine.Addrs(3) {
-		servers = append(servers, fmt.Sprintf("{name: n%d, addr: %q}", i, addr))
-	}
-	for i, admin := range h.admins {
-		config := fmt.Sprintf("node: {name: n%d, data_dir: n%[1]d}\ncluster: {servers: [%s]}\nadmin: {listen: %q}\n", i, strings.Join(servers, ", "), admin)
-		if err := os.WriteFile(filepath.Join(h.dir, fmt.Sprint(i, ".yaml")), []byte(config), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	h.start(program, 0, 1, 2)
-	c, err := client.New(client.Config{Addrs: h.admins})
+	h := &auctionHouse{Cluster: harness.Start(t, harness.Config{Binary: program, ShutdownTimeout: time.Minute})}
+	c, err := client.New(client.Config{Addrs: []string{h.Node("n1").Admin, h.Node("n2").Admin, h.Node("n3").Admin}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,21 +52,11 @@ func startAuctionHouse(t *testing.T, program string) *auctionHouse {
 	return h
 }
 
-func (h *auctionHouse) start(program string, nodes ...int) {
-	for _, i := range nodes {
-		h.nodes[i] = process.Start(h.t, exec.Command(program, "start", "--config", filepath.Join(h.dir, fmt.Sprint(i, ".yaml"))))
-		h.all = append(h.all, h.nodes[i])
-	}
-	for _, i := range nodes {
-		h.nodes[i].Ready(h.admins[i])
-	}
-}
-
 // forEachLot retries f until it has succeeded for every lot.
 func (h *auctionHouse) forEachLot(what string, f func(ctx context.Context, lot actor.Ref, i int) error) {
 	for i := range lotCount {
-		await.Nil(h.t, what, func() error {
-			ctx, cancel := context.WithTimeout(h.t.Context(), 10*time.Second)
+		await.Nil(h, what, func() error {
+			ctx, cancel := context.WithTimeout(h.Context(), 10*time.Second)
 			defer cancel()
 			lot, err := h.lots.GetOrStart(ctx, sup.ChildID(fmt.Sprint("lot-", i)))
 			if err != nil {
@@ -108,7 +81,7 @@ func (h *auctionHouse) bid() {
 	h.forEachLot("the last bid still leads", func(ctx context.Context, lot actor.Ref, i int) error {
 		leads, err := placeBid.Call(ctx, lot, bid{"cheapskate", h.best(i).Euros})
 		if leads && h.round > 0 {
-			h.t.Fatalf("lot %d has lost the bid of round %d", i, h.round)
+			h.Fatalf("lot %d has lost the bid of round %d", i, h.round)
 		}
 		return err
 	})
@@ -127,24 +100,25 @@ func TestAuctionsCloseThroughKillsAndUpgrade(t *testing.T) {
 	h := startAuctionHouse(t, earlier)
 	h.closeIn(time.Hour)
 	h.bid()
-	h.nodes[0].Kill()
+	h.Kill("n1")
 	h.bid()
-	h.start(earlier, 0)
-	for i := range h.nodes {
-		h.nodes[i].Leaves(os.Interrupt)
-		h.start(current, i)
+	h.StartNodes("n1")
+	for _, name := range h.Names() {
+		h.Must(h.Node(name).Leave(h.Ctx))
+		h.Node(name).Binary = current
+		h.StartNodes(name)
 		h.bid()
 	}
 	h.closeIn(2 * time.Second)
-	for _, p := range h.nodes {
-		p.Kill()
-	}
-	h.start(current, 0, 1, 2)
+	h.Kill(h.Names()...)
+	h.StartNodes(h.Names()...)
 	for i := range lotCount { // no message is sent, so only alarms can close the lots
 		prefix := fmt.Sprintf("lot-%d goes to ", i)
 		await.True(t, "the lot closes", func() (closed bool) {
-			for _, p := range h.all {
-				said := p.Said()
+			for _, name := range h.Names() {
+				log, err := os.ReadFile(h.Node(name).LogFile)
+				h.Must(err)
+				said := string(log)
 				for line := range strings.Lines(said[:strings.LastIndex(said, "\n")+1]) {
 					result, found := strings.CutPrefix(line, prefix)
 					if want := fmt.Sprintf("%s for %d euros\n", h.best(i).Bidder, h.best(i).Euros); found && result != want {

@@ -2,87 +2,49 @@ package program
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/process"
 )
 
 // bombers are three nodes of the program bomber, each a process.
 type bombers struct {
-	t     *testing.T
-	path  string
-	addr  string // of their admin addresses
-	nodes map[sup.NodeName]*process.Process
+	*harness.Cluster
+	addr string // the admin addresses
 }
 
 // startBombers starts the nodes, optionally through a wrapper command.
 func startBombers(t *testing.T, prefix ...string) *bombers {
 	t.Helper()
-	dir, base := t.TempDir(), machine.Base(3)
-	b := &bombers{t: t, path: machine.Program(t, "test/program/bomber"), nodes: map[sup.NodeName]*process.Process{}}
-	var servers, addrs []string
-	for i := 1; i <= 3; i++ {
-		servers = append(servers, fmt.Sprintf("{name: n%d, addr: \"127.0.0.1:%d\"}", i, base+i))
-		addrs = append(addrs, fmt.Sprintf("http://127.0.0.1:%d", base+1000+i))
+	b := &bombers{Cluster: harness.New(t, harness.Config{Binary: machine.Program(t, "test/program/bomber")})}
+	var addrs []string
+	for _, name := range b.Names() {
+		b.Node(name).Wrapper = prefix
+		addrs = append(addrs, b.Node(name).Admin)
 	}
 	b.addr = strings.Join(addrs, ",")
-	for i := 1; i <= 3; i++ {
-		name := fmt.Sprintf("n%d", i)
-		config := filepath.Join(dir, name+".yaml")
-		text := fmt.Sprintf("node: {name: %s, data_dir: ./%[1]s}\ncluster: {servers: [%s]}\nrpc: {listen: \"127.0.0.1:%d\"}\nadmin: {listen: \"127.0.0.1:%d\"}\nexec: {enabled: true}\n",
-			name, strings.Join(servers, ", "), base+i, base+1000+i)
-		if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		args := append(append([]string{}, prefix...), b.path, "start", "--config", config)
-		b.nodes[sup.NodeName(name)] = process.Start(t, exec.Command(args[0], args[1:]...))
-	}
-	await.Nil(t, "three nodes", func() error {
-		var list struct{ Nodes []sup.NodeInfo }
-		if err := ask(b.path, b.addr, &list, "nodes", "list"); err != nil {
-			return err
-		}
-		for _, n := range list.Nodes {
-			if n.Status != "up" {
-				return fmt.Errorf("%s is %s", n.Name, n.Status)
-			}
-		}
-		if len(list.Nodes) != 3 {
-			return errors.New("some nodes are missing")
-		}
-		return nil
-	})
+	b.StartNodes(b.Names()...)
 	return b
 }
 
 func (b *bombers) start(s sup.Spec) {
-	b.t.Helper()
+	b.Helper()
 	text, err := json.Marshal(s)
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	manifest := filepath.Join(b.t.TempDir(), "manifest.json")
-	if err := os.WriteFile(manifest, text, 0o600); err != nil {
-		b.t.Fatal(err)
-	}
-	if err := ask(b.path, b.addr, nil, "sup", "start", manifest); err != nil {
-		b.t.Fatal(err)
-	}
+	b.Must(err)
+	b.CLI("sup", "start", b.Write("manifest.json", string(text)))
 }
 
 // live returns the nodes that are still running.
 func (b *bombers) live() (n int) {
-	for _, p := range b.nodes {
-		if !p.Ended() {
+	for _, name := range b.Names() {
+		if b.Node(name).Running() {
 			n++
 		}
 	}
@@ -92,7 +54,7 @@ func (b *bombers) live() (n int) {
 // costsOneNode starts 30 children and one that crashes its node. It checks that only one node is
 // lost, that the given number of children run, and that the cause is reported.
 func (b *bombers) costsOneNode(bomb map[string]any, why string, others int) {
-	t := b.t
+	t := b.TB
 	t.Helper()
 	steady := sup.Spec{Name: "steady", Selector: sup.RoundRobin}
 	for i := range 30 {
@@ -102,14 +64,14 @@ func (b *bombers) costsOneNode(bomb map[string]any, why string, others int) {
 	b.start(sup.Spec{Name: "bombs", Selector: sup.RoundRobin, Children: []sup.ChildSpec{{ID: "b", Behavior: "bomb", Args: sup.Args(bomb)}}})
 	await.Nil(t, "only the bomb to be pending", func() error {
 		var child sup.ChildInfo
-		if err := ask(b.path, b.addr, &child, "children", "show", "bombs", "b"); err != nil {
+		if err := ask(b.Binary, b.addr, &child, "children", "show", "bombs", "b"); err != nil {
 			return err
 		}
 		if child.Status != sup.StatusPending || child.LastExit == nil || !strings.Contains(child.LastExit.Detail, why) {
 			return fmt.Errorf("the bomb is %+v", child)
 		}
 		var info sup.Info
-		if err := ask(b.path, b.addr, &info, "sup", "show", "steady"); err != nil {
+		if err := ask(b.Binary, b.addr, &info, "sup", "show", "steady"); err != nil {
 			return err
 		}
 		running := 0
@@ -139,13 +101,11 @@ func TestFatalExitReportsCause(t *testing.T) {
 	t.Parallel()
 	b := startBombers(t)
 	b.start(sup.Spec{Name: "deaf", Selector: sup.OnNode("n3"), Children: []sup.ChildSpec{{ID: "d", Behavior: "bomb", Args: sup.Args(map[string]any{"deaf": true})}}})
-	b.nodes["n1"].Kill()
-	b.nodes["n2"].Kill()
-	n3 := b.nodes["n3"]
-	if status := n3.Ends(); status != 70 {
-		t.Errorf("status %d", status)
+	b.Kill("n1", "n2")
+	if status, err := b.Node("n3").Wait(b.Ctx); status != 70 {
+		t.Errorf("status %d, error %v", status, err)
 	}
-	if said := n3.Said(); !strings.Contains(said, "terminating the process") || !strings.Contains(said, "did not stop within the fence budget") {
+	if said := b.Node("n3").Tail(1000); !strings.Contains(said, "terminating the process") || !strings.Contains(said, "did not stop within the fence budget") {
 		t.Errorf("last output: %s", said)
 	}
 }

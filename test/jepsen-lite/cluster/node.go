@@ -26,6 +26,7 @@ type Node struct {
 	LogFile    string
 	Binary     string   // the supnode to run; empty = the cluster's
 	Env        []string // more environment variables, as NAME=VALUE
+	Wrapper    []string // a command that executes the supnode command line that follows it
 
 	cluster  *Cluster
 	disk     *machine.Disk // nil without Config.Disks
@@ -70,7 +71,8 @@ func (n *Node) Start() error {
 		return err
 	}
 	defer log.Close()
-	cmd := exec.Command(n.Program(), "start", "--config", n.File)
+	args := slices.Concat(n.Wrapper, []string{n.Program(), "start", "--config", n.File})
+	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = slices.Concat(os.Environ(), n.Env, []string{"TMPDIR=" + n.Temp})
 	cmd.Dir, cmd.Stdout, cmd.Stderr = n.cluster.Dir, log, log
 	fmt.Fprintf(log, "---- started at %d\n", history.Now())
