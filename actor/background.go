@@ -16,7 +16,14 @@ import (
 // Terminate may run before f returns, so it can interrupt work that does not watch ctx.
 //
 // A panic in a goroutine started with a plain go statement crashes the whole node.
-func (c *Context) Go(f func(ctx context.Context) error) { c.cell.startBackground(f) }
+func (c *Context) Go(f func(ctx context.Context) error) {
+	c.cell.startBackground(func(ctx context.Context) error {
+		if c.span != nil {
+			ctx = tracedBackground{ctx, *c.span}
+		}
+		return f(ctx)
+	})
+}
 
 // startBackground reports false if the incarnation has already exited.
 func (c *cell) startBackground(f func(context.Context) error) bool {

@@ -35,6 +35,8 @@ type cell struct {
 	waiting  atomic.Pointer[chain] // callers blocked on the running handler
 	serving  atomic.Pointer[call]  // the call being handled; whoever swaps it out replies
 	phase    atomic.Uint32         // a phase; written under mu
+	// unfinished counts the messages of the current batch from the running handler on; see handlerSeen.
+	unfinished atomic.Uint32
 
 	mu   sync.Mutex // guards what follows
 	busy bool       // a goroutine is processing the mailbox
@@ -75,6 +77,7 @@ type cellExtra struct {
 
 	reservations map[*reservation]struct{}
 	drainTimers  []*time.Timer
+	handlerSeen  time.Time // when Busy first saw the running handler
 }
 
 // unused reports whether m can be discarded after init.
@@ -226,7 +229,10 @@ func (c *cell) batches() {
 // handle dispatches a batch and returns how many messages it consumed before the incarnation
 // stopped.
 func (c *cell) handle(batch []envelope) (done int) {
+	var began time.Time // of the last handler, if it is timed
 	defer func() {
+		c.unfinished.Store(0)
+		c.behavior.recordTime(&began)
 		if v := recover(); v != nil {
 			c.panicked(v, batch[done].Type())
 			done++
@@ -241,6 +247,11 @@ func (c *cell) handle(batch []envelope) (done int) {
 		if open != nil && !open() { // A2
 			c.kill(killedFor("node lease expired"))
 			return done
+		}
+		c.unfinished.Store(uint32(len(batch) - done))
+		c.behavior.recordTime(&began)
+		if len(c.behavior.times) < maxHandlerTimes {
+			began = time.Now()
 		}
 		e := &batch[done]
 		if e.def == timed.def {

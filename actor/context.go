@@ -19,11 +19,12 @@ import (
 // lasts for the whole timeout.
 type Context struct {
 	cell *cell
+	span *context.Context // from Tracer.Start, or nil; a pointer keeps cells small
 }
 
 // until returns the phase that cancels c. It is derived from c's address to keep cells small.
 func (c *Context) until() phase {
-	if c == &c.cell.ctx {
+	if c == &c.cell.ctx || c.span != nil {
 		return stopping
 	}
 	return killed
@@ -111,6 +112,9 @@ func (c *Context) Deadline() (time.Time, bool) { return c.cell.initDeadline() }
 func (c *Context) Value(key any) any {
 	if _, ok := key.(contextKey); ok {
 		return c
+	}
+	if c.span != nil {
+		return (*c.span).Value(key)
 	}
 	return c.cell.behavior.labels.Value(key)
 }

@@ -72,6 +72,8 @@ func (r *Room) took(more int) {
 
 // Type caches the decoder for one type of remote cast. It is not safe for concurrent use.
 type Type struct {
+	Trace string // of the next cast; see Message.Trace
+
 	name     string
 	behavior *behaviorInfo
 	def      *definition
@@ -140,7 +142,7 @@ func (r *Room) cast(inc Incarnation, t *Type, value []byte, raw json.RawMessage)
 	if r.wait == nil {
 		r.to, r.wait = c, c.slot.sys.buffers.getLarge()
 	}
-	r.wait.s = append(r.wait.s, envelope{Message: Message{t.def, v}})
+	r.wait.s = append(r.wait.s, envelope{Message: Message{t.def, v}.withTrace(t.Trace)})
 	return nil
 }
 

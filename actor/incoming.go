@@ -20,6 +20,7 @@ type Incoming struct {
 	Wire []byte
 	// Incarnation, if nonzero, pins a message that is addressed by key rather than by Ref.
 	Incarnation Incarnation
+	Trace       string // from Message.Trace
 }
 
 // CallJSON calls a local child with a JSON message and returns the JSON reply. It returns the same
@@ -258,7 +259,7 @@ func (s *System) decode(c *cell, in Incoming, isCall bool) (m Message, err error
 	if err != nil {
 		return m, c.messageError(in.Type, err)
 	}
-	return m, nil
+	return m.withTrace(in.Trace), nil
 }
 
 func (c *cell) messageError(typ string, err error) error {
@@ -288,7 +289,11 @@ func (c *cell) handles(typ string, call bool) (*definition, error) {
 	case call && typ == cancelAlarm.def.name:
 		return cancelAlarm.def, nil
 	}
-	t, ok := c.server.(interface {
+	server := c.server
+	if traced, ok := server.(tracedServer); ok {
+		server = traced.Server
+	}
+	t, ok := server.(interface {
 		handles(string, bool) (*definition, error)
 	})
 	if ok {

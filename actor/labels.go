@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime/pprof"
 	"strconv"
+	"time"
 )
 
 // Profiler labels on actor goroutines and their descendants. They appear in profiles and crash
@@ -17,6 +18,8 @@ const (
 // behaviorInfo is shared by all cells of a behavior.
 type behaviorInfo struct {
 	Mailbox
+	name   string
+	times  chan time.Duration // has spare room, so that slow handlers are not dropped
 	labels context.Context
 }
 
@@ -25,7 +28,7 @@ func newBehaviorInfo(b Behavior) *behaviorInfo {
 	if set.Size <= 0 {
 		set.Size = DefaultMailbox
 	}
-	return &behaviorInfo{set, pprof.WithLabels(context.Background(), pprof.Labels(LabelBehavior, b.Name()))}
+	return &behaviorInfo{set, b.Name(), make(chan time.Duration, 2*maxHandlerTimes), pprof.WithLabels(context.Background(), pprof.Labels(LabelBehavior, b.Name()))}
 }
 
 // label sets the child's profiler labels on the current goroutine.

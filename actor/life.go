@@ -83,6 +83,9 @@ func (c *cell) callInit(b Behavior, args Args) (cause string, err error) {
 	if c.server = b.New(); c.server == nil {
 		return "", fmt.Errorf("behavior %q returned a nil server", b.Name())
 	}
+	if t := tracer.Load(); t != nil {
+		c.server = tracedServer{c.server, *t}
+	}
 	return "", c.server.Init(&c.ctx, args)
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"unicode"
@@ -66,6 +67,9 @@ type definition struct {
 	decode func(json.RawMessage) (any, error)
 	read   func([]byte) (any, error)        // decodes the output of Append
 	reader func() func([]byte) (any, error) // optional; returns a faster read for one goroutine
+
+	internal bool   // this package sends it, and recognizes it by the address of its definition
+	trace    string // see withTrace
 }
 
 var definitions atomic.Int64 // number of definitions
@@ -96,6 +100,7 @@ func define[Q any](name string, call bool) *definition {
 	}
 	d := &definition{
 		name: name, id: int(definitions.Add(1)) - 1, call: call, value: reflect.TypeFor[Q](), codec: wire.Of(reflect.TypeFor[Q]()),
+		internal: strings.HasPrefix(name, "actor."),
 		decode: func(raw json.RawMessage) (any, error) {
 			var v Q
 			err := decodeStrict(raw, &v)
@@ -185,7 +190,7 @@ func (t CallMessage[Q, R]) Call(ctx context.Context, to Ref, q Q) (R, error) {
 		return none, err
 	}
 	_, inc := to.Aim()
-	m := Message{t.def, q}
+	m := Message{t.def, q}.withTrace(injectTrace(ctx))
 	if s.o.Encode {
 		if m, err = m.roundTrip(); err != nil {
 			return none, s.notSent(sl, m, err)
@@ -253,7 +258,7 @@ func (t CastMessage[Q]) Cast(ctx context.Context, to Ref, q Q) error {
 		return err
 	}
 	_, inc := to.Aim()
-	m := Message{t.def, q}
+	m := Message{t.def, q}.withTrace(injectTrace(ctx))
 	if s.o.Encode {
 		if m, err = m.roundTrip(); err != nil {
 			return s.notSent(sl, m, err)

@@ -19,7 +19,7 @@ func (s *System) sendOnce(ctx context.Context, sl *slot, inc Incarnation, from s
 	if err != nil {
 		return nil, s.notSent(sl, m, err)
 	}
-	in := Incoming{Type: m.def.name, Wire: value, Incarnation: inc, Chain: from.handler.chain().hops()}
+	in := Incoming{Type: m.def.name, Wire: value, Incarnation: inc, Chain: from.handler.chain().hops(), Trace: m.Trace()}
 	return s.o.SendOnce(ctx, from.keyed.Key, sl.key, in, !m.def.call)
 }
 

@@ -33,15 +33,22 @@ type castMessage struct {
 	Typed
 }
 
+// Traced holds the trace context of a message.
+type Traced struct {
+	Trace string `header:"Supnode-Trace" doc:"The trace context for the handler, URL-encoded like a query, such as traceparent=00-…-01."`
+}
+
 type call struct {
 	Writing
 	OneChild
+	Traced
 	Body callMessage
 }
 
 type cast struct {
 	Writing
 	OneChild
+	Traced
 	Body castMessage
 }
 
@@ -80,7 +87,7 @@ func (a *api) cast(ctx context.Context, in *cast) (*struct{}, error) {
 		return nil, err
 	}
 	endValidation(ctx)
-	return nil, a.node.CastChild(ctx, in.key(), in.Body.incoming(in.Body.Type, in.Body.Value), in.IdempotencyKey)
+	return nil, a.node.CastChild(ctx, in.key(), in.Body.incoming(in.Body.Type, in.Trace, in.Body.Value), in.IdempotencyKey)
 }
 
 func (a *api) call(ctx context.Context, in *call) (*struct{ Body reply }, error) {
@@ -96,7 +103,7 @@ func (a *api) call(ctx context.Context, in *call) (*struct{ Body reply }, error)
 		return nil, err
 	}
 	endValidation(ctx)
-	answer, err := a.node.CallChild(ctx, in.key(), in.Body.incoming(in.Body.Type, in.Body.Value), time.Duration(timeout), in.IdempotencyKey)
+	answer, err := a.node.CallChild(ctx, in.key(), in.Body.incoming(in.Body.Type, in.Trace, in.Body.Value), time.Duration(timeout), in.IdempotencyKey)
 	if err != nil {
 		return nil, err
 	}
@@ -106,6 +113,6 @@ func (a *api) call(ctx context.Context, in *call) (*struct{ Body reply }, error)
 	return &struct{ Body reply }{reply{Reply: answer}}, nil
 }
 
-func (t Typed) incoming(typ string, value json.RawMessage) actor.Incoming {
-	return actor.Incoming{Type: typ, Value: compact(value), Wire: t.Wire, Incarnation: actor.Incarnation(t.Incarnation)}
+func (t Typed) incoming(typ, trace string, value json.RawMessage) actor.Incoming {
+	return actor.Incoming{Type: typ, Value: compact(value), Wire: t.Wire, Incarnation: actor.Incarnation(t.Incarnation), Trace: trace}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/rpc"
 	"github.com/supnode/supnode/test/await"
@@ -53,6 +54,8 @@ func TestRealNodeExportsMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	f, nodes := startReal(t, 1, func(cfg *node.Config) {
+		cfg.Behaviors = actor.NewRegistry()
+		cfg.Behaviors.Register(actor.New("idle", func(*actor.Context, struct{}) (int, error) { return 0, nil }))
 		cfg.RPC.TLS, cfg.Routes = (*node.TLSFiles)(&tls), node.RoutesConfig{HTTP: machine.Addr(), HTTPS: machine.Addr()}
 	})
 	f.untilReady()

@@ -96,13 +96,14 @@ func (a *api) namedMessageRoutes() {
 	}, func(ctx context.Context, in *struct {
 		Writing
 		OneName
+		Traced
 		Body callMessage
 	}) (*struct{ Body reply }, error) {
 		who, err := a.named(ctx, in.Patience, in.Name)
 		if err != nil {
 			return nil, err
 		}
-		return a.call(ctx, &call{in.Writing, who, in.Body})
+		return a.call(ctx, &call{in.Writing, who, in.Traced, in.Body})
 	})
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/names/{name}/cast", OperationID: "cast-to-name", Summary: "Cast to an actor by name", Tags: []string{"messages"},
@@ -111,13 +112,14 @@ func (a *api) namedMessageRoutes() {
 	}, func(ctx context.Context, in *struct {
 		Writing
 		OneName
+		Traced
 		Body castMessage
 	}) (*struct{}, error) {
 		who, err := a.named(ctx, in.Patience, in.Name)
 		if err != nil {
 			return nil, err
 		}
-		return a.cast(ctx, &cast{in.Writing, who, in.Body})
+		return a.cast(ctx, &cast{in.Writing, who, in.Traced, in.Body})
 	})
 }
 

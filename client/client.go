@@ -127,6 +127,7 @@ type request struct {
 	query      url.Values
 	body       any // []byte is sent as is, anything else as JSON
 	ifMatch    string
+	trace      string
 	message    bool // outcome_unknown is the recorded result, so a retry cannot change it
 	repeatable bool // executing it twice is harmless, so it needs no key
 }
@@ -164,7 +165,7 @@ func (r request) encode(key string) (req httpclient.Request, err error) {
 	if slices.Contains(r.path, "") { // it would address a different resource
 		return req, supervisor.InvalidSpec([]supervisor.FieldError{{Location: "name", Message: "names and IDs must not be empty"}})
 	}
-	req = httpclient.Request{Method: r.method, Path: append([]string{"v1"}, r.path...), Query: r.query, Key: key, IfMatch: r.ifMatch}
+	req = httpclient.Request{Method: r.method, Path: append([]string{"v1"}, r.path...), Query: r.query, Key: key, IfMatch: r.ifMatch, Trace: r.trace}
 	req.Unkeyed, req.Repeatable = r.message || r.repeatable, r.repeatable
 	if key == "" && !req.Unkeyed {
 		req.Key = rand.Text()

@@ -59,7 +59,7 @@ func messageRequest(to actor.Ref, verb string, m actor.Message, timeout time.Dur
 		return request{}, &actor.MessageError{Node: "client", Key: to.Key(), Type: m.Type(), Err: err}
 	}
 	r := post(childPath(supervisor.KeyOf(to.Key()), verb)...)
-	r.message = true
+	r.message, r.trace = true, m.Trace()
 	return r.with(message{m.Type(), value, to.Incarnation(), supervisor.Of(timeout)}), nil
 }
 

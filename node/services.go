@@ -6,6 +6,7 @@ import (
 
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/actors/activity"
 	"github.com/supnode/supnode/node/internal/admission/access"
 	"github.com/supnode/supnode/node/internal/admission/preflight"
 	"github.com/supnode/supnode/node/internal/bundles"
@@ -70,6 +71,7 @@ func (n *Node) openServices(h *inplace.Handover) (err error) {
 		{Prepare: resolveScale},
 		{Prepare: prepareSettings},
 		{Problems: n.ownProblemKinds()},
+		activity.Hooks(n.host, n.cfg.Behaviors, n.Actors),
 		n.notify.Hooks(),
 		n.access.Hooks(),
 		n.commands.Hooks(),

@@ -13,8 +13,8 @@ import (
 // Any number of programs may call it concurrently. An existing supervisor is left unchanged even if
 // o differs; use [Handle.Apply] to update it.
 //
-// A supervisor that stopped after too many restarts is resumed, because starting it again would
-// discard its dynamic children and their checkpoints.
+// A stopped supervisor is resumed, even if an operator stopped it, because starting it again would
+// discard its dynamic children and all checkpoints. To start without them, call [Handle.Purge] first.
 func Ensure(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 	if o.Name == "" {
 		return nil, InvalidSpec([]FieldError{{Location: "name", Message: "Ensure requires a supervisor name"}})
@@ -27,8 +27,10 @@ func Ensure(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 		case errors.As(err, new(*SupervisorNotFoundError)):
 		case err != nil || info.Status != StatusStopped:
 			return info.Status == StatusRunning, err
-		case info.Reason == ReasonMaxRestartsExceeded, info.Reason == ReasonStepLimitExceeded:
+		default:
 			switch err := h.Resume(ctx); {
+			case err == nil && info.Reason != ReasonMaxRestartsExceeded && info.Reason != ReasonStepLimitExceeded:
+				return true, h.startTemporary(ctx, o)
 			case errors.As(err, new(*ConflictError)): // another caller was first
 				return false, nil
 			case !errors.As(err, new(*NotRetainedError)) && !errors.As(err, new(*OlderNodesError)):
@@ -44,6 +46,20 @@ func Ensure(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 		return nil, err
 	}
 	return h, nil
+}
+
+// startTemporary starts the temporary children of o, which a resume omits. After an orderly stop, they
+// run again as in the first start.
+func (h *Handle) startTemporary(ctx context.Context, o Options) error {
+	for _, c := range o.Children {
+		if c.Restart != Temporary || c.Count != nil || c.PerNode { // only an apply can add a replica set
+			continue
+		}
+		if _, err := h.StartChild(ctx, c); err != nil && !errors.As(err, new(*DuplicateChildError)) {
+			return err
+		}
+	}
+	return nil
 }
 
 // newHandle unwraps the Cluster that actors use, which would hide the optional methods.

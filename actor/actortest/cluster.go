@@ -201,6 +201,11 @@ func (f *Cluster) StopSupervisor(_ context.Context, n supervisor.Name, reason st
 	return nil
 }
 
+// ResumeSupervisor always fails, because the fake retains nothing. supervisor.Ensure then starts anew.
+func (f *Cluster) ResumeSupervisor(_ context.Context, n supervisor.Name) error {
+	return &supervisor.Problem{Code: supervisor.CodeNotRetained, Supervisor: n, Detail: "the fake cluster retains no stopped supervisors"}
+}
+
 // StartChild implements supervisor.Cluster.
 func (f *Cluster) StartChild(_ context.Context, n supervisor.Name, c supervisor.ChildSpec) (supervisor.ChildID, error) {
 	f.mu.Lock()

@@ -95,6 +95,7 @@ const (
 // The features of version 6.
 const (
 	StoredTokens       Feature = 6 // the state can hold the tokens, and a new cluster needs no explicit import
+	Traces             Feature = 6 // messages between nodes carry a trace context
 	VolumeRemovalGuard Feature = 6 // removing a node that has the current copy of a volume needs confirmation
 	OneOffCommands     Feature = 6 // a command may set terminal and replaces
 	VolumeUse          Feature = 6 // a volume records its last use, and when each copy was retired

@@ -135,6 +135,7 @@ type Request struct {
 	Key     string // idempotency key of a write; generated if empty
 	Light   bool   // generate a key only if there is another address to fail over to
 	IfMatch string // etag on which an apply is conditional
+	Trace   string // encoded trace context of a message
 	// Unkeyed sends a write without generating a key. It fails over only while no node can have acted
 	// on it, unless it is Repeatable.
 	Unkeyed    bool
@@ -423,6 +424,9 @@ func (c *Client) request(ctx context.Context, addr string, r Request) (*http.Req
 	}
 	if r.IfMatch != "" {
 		req.Header.Set("If-Match", `"`+strings.Trim(r.IfMatch, `"`)+`"`)
+	}
+	if r.Trace != "" {
+		req.Header.Set("Supnode-Trace", r.Trace)
 	}
 	if c.token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.token)

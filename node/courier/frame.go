@@ -21,6 +21,7 @@ const (
 	frameWindowRequest = 8  // requests a window update for a child
 	frameReserve       = 9  // child number; see reservation.go
 	frameRelease       = 10 // key, incarnation
+	frameTrace         = 11 // trace context of the next cast or call
 )
 
 // Frame types from receiver to sender.
@@ -111,6 +112,18 @@ func appendFrame(b []byte, body func([]byte) []byte) []byte {
 	return b
 }
 
+// withoutTraces removes the frames that would make an older peer close the stream.
+func withoutTraces(frames []byte) (kept []byte) {
+	for len(frames) > 0 {
+		body, rest := rpc.CutParcel(frames)
+		if body[0] != frameTrace {
+			kept = append(kept, frames[:len(frames)-len(rest)]...)
+		}
+		frames = rest
+	}
+	return kept
+}
+
 func appendText[T ~string | ~[]byte](b []byte, t T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(t))), t...)
 }
@@ -163,6 +176,7 @@ type request struct {
 	inc        actor.Incarnation
 	left       time.Duration // call timeout, relative to the start of the batch; 0 = none
 	chain      []actor.Hop
+	trace      string // from the preceding frameTrace
 	value
 }
 

@@ -60,6 +60,7 @@ type peerConn struct {
 	sent     uint64 // id of the newest call that may have left this node
 	conn     stream
 	reserves bool      // the peer supports reservations
+	traces   bool      // the peer supports frameTrace
 	stalled  bool      // a reservation timed out; casts do not wait until the peer responds
 	failed   time.Time // time of the last failed dial
 	why      error
@@ -208,6 +209,9 @@ func (l *peerConn) put(x *window, m *message, id uint64, deadline time.Time) err
 	}
 	post := request{id: id, child: x.number, typ: l.typeNumber(m.typ), inc: m.to.Incarnation(), chain: m.chain, value: m.value}
 	l.begin()
+	if m.trace != "" && (l.traces || l.conn == nil) { // open removes it if the peer turns out to be older
+		l.out = appendFrame(l.out, func(b []byte) []byte { return append(append(b, frameTrace), m.trace...) })
+	}
 	if !deadline.IsZero() {
 		post.left = max(deadline.Sub(l.began), time.Microsecond)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/rpc"
 )
 
@@ -61,6 +62,10 @@ func (l *peerConn) open(conn stream) error {
 	l.conn, l.failed, l.why = conn, time.Time{}, nil
 	modern, ok := conn.(*rpc.MessageConn)
 	l.reserves, l.stalled = ok && modern.PeerFormat() >= reservationFormat, false
+	l.traces = ok && feature.Traces.In(modern.PeerFormat())
+	if !l.traces {
+		l.out = withoutTraces(l.out)
+	}
 	l.wakeAll() // what senders wait for depends on the protocol
 	return nil
 }

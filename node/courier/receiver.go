@@ -33,6 +33,7 @@ type receiver struct {
 	children     []*child // by their numbers
 	types        []*kind
 	age          time.Duration
+	trace        string // of the next message
 	casting      *child // has buffered casts that are not in its mailbox yet
 	last         bool   // the current frame is the last of its batch
 	reservations map[actor.Key]*reservation
@@ -195,6 +196,7 @@ func (in *receiver) handleFrame(b []byte) error {
 			return errFrame
 		}
 		in.c.received.Add(1)
+		in.types[typ].casts.Trace, in.trace = in.trace, ""
 		return in.cast(in.children[child], in.types[typ], inc, wire, json)
 	case frameCall:
 		var m request
@@ -203,7 +205,10 @@ func (in *receiver) handleFrame(b []byte) error {
 			return errFrame
 		}
 		in.c.received.Add(1)
+		m.trace, in.trace = in.trace, ""
 		return in.call(&m)
+	case frameTrace:
+		in.trace, p.b = string(p.b), nil
 	case frameChild:
 		k := p.key()
 		x := &child{}
@@ -318,7 +323,7 @@ func (in *receiver) call(m *request) error {
 		deadline = now.Add(m.left - in.age)
 	}
 	d, turn, err := in.c.system.DeliverFor(in, m.id, deadline, x.Ref().PinnedTo(m.inc),
-		actor.Incoming{Type: in.types[m.typ].name, Wire: m.wire, Value: m.json, Chain: m.chain})
+		actor.Incoming{Type: in.types[m.typ].name, Wire: m.wire, Value: m.json, Chain: m.chain, Trace: m.trace})
 	if err != nil {
 		in.c.served.Add(-1)
 		in.answer(answered(m.id, value{}, err))

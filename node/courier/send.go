@@ -18,6 +18,7 @@ import (
 type message struct {
 	to    actor.Ref
 	typ   string
+	trace string
 	chain []actor.Hop
 	value
 	deadline time.Time // for calls; zero = only the context's
@@ -61,7 +62,7 @@ func (m *message) write(l *peerConn) (err error) {
 func (c *Courier) Cast(ctx context.Context, to actor.Ref, m actor.Message) error {
 	buffer := buffers.Get().(*[]byte)
 	_, inc := to.Aim()
-	if r := c.known(&to); r != nil && !c.refusing.Load() && r.peerConn.modern.Load() && (inc == 0 || inc == r.at.Incarnation) {
+	if r := c.known(&to); r != nil && m.Trace() == "" && !c.refusing.Load() && r.peerConn.modern.Load() && (inc == 0 || inc == r.at.Incarnation) {
 		value, err := m.Append((*buffer)[:0])
 		*buffer = value
 		if err == nil && r.peerConn.castFast(r, m.Type(), inc, value) {
@@ -69,7 +70,7 @@ func (c *Courier) Cast(ctx context.Context, to actor.Ref, m actor.Message) error
 			return nil
 		}
 	}
-	post := message{to: to, typ: m.Type(), of: m, buffer: buffer}
+	post := message{to: to, typ: m.Type(), trace: m.Trace(), of: m, buffer: buffer}
 	defer post.release()
 	return c.cast(ctx, &post)
 }
@@ -82,7 +83,7 @@ func (c *Courier) CastJSON(ctx context.Context, to actor.Ref, in actor.Incoming)
 		if !notHere(err) {
 			return err
 		}
-		err = c.cast(ctx, &message{to: c.system.Bind(to), typ: in.Type, value: valueOf(in)})
+		err = c.cast(ctx, &message{to: c.system.Bind(to), typ: in.Type, trace: in.Trace, value: valueOf(in)})
 		if !errors.Is(err, actor.ErrHere) {
 			return err
 		}
@@ -145,7 +146,7 @@ func (c *Courier) CallWithin(ctx context.Context, limit time.Duration, to actor.
 }
 
 func (c *Courier) call(ctx context.Context, deadline time.Time, to actor.Ref, m actor.Message, chain []actor.Hop, reply any) error {
-	post := message{to: to, typ: m.Type(), chain: chain, deadline: deadline, of: m, buffer: buffers.Get().(*[]byte)}
+	post := message{to: to, typ: m.Type(), trace: m.Trace(), chain: chain, deadline: deadline, of: m, buffer: buffers.Get().(*[]byte)}
 	defer post.release()
 	a, err := c.deliver(ctx, &post)
 	if err != nil {
@@ -177,7 +178,7 @@ func (c *Courier) CallJSON(ctx context.Context, to actor.Ref, in actor.Incoming)
 		} else if !notHere(err) {
 			return nil, err
 		}
-		m := &message{to: to, typ: in.Type, chain: in.Chain, deadline: deadline, value: valueOf(in)}
+		m := &message{to: to, typ: in.Type, trace: in.Trace, chain: in.Chain, deadline: deadline, value: valueOf(in)}
 		a, err := c.deliver(ctx, m)
 		switch {
 		case errors.Is(err, actor.ErrHere):

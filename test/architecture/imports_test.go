@@ -29,7 +29,7 @@ var layers = [][]string{
 	{"node"},
 	{"node/internal/admission"},
 	{"node/internal/images", "node/internal/volumes/backup", "node/internal/consensus/membership"},
-	{"node/internal/consensus/bootstrap", "node/internal/consensus/election", "node/internal/exec", "node/internal/actors/locator", "node/internal/traffic/ports", "node/internal/consensus/recovery"},
+	{"node/internal/consensus/bootstrap", "node/internal/consensus/election", "node/internal/exec", "node/internal/actors/activity", "node/internal/actors/locator", "node/internal/traffic/ports", "node/internal/consensus/recovery"},
 	{"node/internal/admission/access", "node/internal/bundles", "node/internal/actors/checkpoint", "node/internal/actors/delivery", "node/internal/actors/monitor", "node/internal/admission/preflight", "node/internal/traffic/proxy", "node/internal/secrets", "node/internal/volumes"},
 	{"node/internal/notify"},
 	{"node/internal/service"},
@@ -79,6 +79,7 @@ var only = map[string][]string{
 	"github.com/spf13/cobra":            {"cli", "test", "bench", "packaging"},
 	"go.yaml.in/yaml/v4":                {"cli/internal/compose", "internal/yamlfile", "test/jepsen-lite/cluster"},
 	"github.com/netresearch/go-cron":    {"internal/calendar"},
+	"go.opentelemetry.io/":              nil, // only tests; applications link it through actor.Tracer
 	"github.com/chromedp/":              {"test/browser"},
 }
 

@@ -38,6 +38,7 @@ var otherExamples = map[string]map[string]string{
 		"backups history":  "TestVolumesAreRestoredWithEachMethod, with the time of its own backup",
 		"restic dump":      "TestVolumesAreRestoredWithEachMethod",
 	},
+	"observe-actors.md": {"type tracer": "TestOneTraceCrossesNodes"},
 	"standby.md": {
 		"#!/bin/bash":         "TestStandbyTakesOverFromLostPrimary",
 		"name: shop":          "TestStandbyTakesOverFromLostPrimary",
