@@ -234,9 +234,7 @@ func (s *System) await(ctx context.Context, deadline time.Time, sl *slot) error 
 	defer release()
 	var late <-chan time.Time
 	if !deadline.IsZero() {
-		t := time.NewTimer(time.Until(deadline))
-		defer t.Stop()
-		late = t.C
+		late = time.After(time.Until(deadline))
 	}
 	select {
 	case <-woken:

@@ -157,12 +157,8 @@ type slot struct {
 
 // NewSystem returns an empty System.
 func NewSystem(o Options) *System {
-	if o.Registry == nil {
-		o.Registry = NewRegistry()
-	}
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
+	o.Registry = cmp.Or(o.Registry, NewRegistry())
+	o.Logger = cmp.Or(o.Logger, slog.Default())
 	if o.Now == nil {
 		o.Now = time.Now
 	}

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -61,19 +62,19 @@ func (p *plan) readTagged(r *reader, tag byte, v reflect.Value, depth int) (err 
 	case asInt:
 		n, ok, err := r.asInt(tag)
 		if err != nil || !ok || v.OverflowInt(n) {
-			return cmpErr(err, wrong)
+			return cmp.Or(err, wrong())
 		}
 		v.SetInt(n)
 	case asUint:
 		n, ok, err := r.asUint(tag)
 		if err != nil || !ok || v.OverflowUint(n) {
-			return cmpErr(err, wrong)
+			return cmp.Or(err, wrong())
 		}
 		v.SetUint(n)
 	case asFloat:
 		f, ok, err := r.asFloat(tag)
 		if err != nil || !ok || v.OverflowFloat(f) {
-			return cmpErr(err, wrong)
+			return cmp.Or(err, wrong())
 		}
 		v.SetFloat(f)
 	case asText:
@@ -166,14 +167,6 @@ func unmarshal(decode func([]byte, any) error, b []byte, into any) (err error) {
 		}
 	}()
 	return decode(b, into)
-}
-
-// cmpErr prefers a read error to a type mismatch.
-func cmpErr(err error, wrong func() error) error {
-	if err != nil {
-		return err
-	}
-	return wrong()
 }
 
 func (p *plan) readList(r *reader, v reflect.Value, depth int) error {

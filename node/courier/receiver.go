@@ -127,11 +127,9 @@ func (in *receiver) follow() {
 	if old == nil {
 		return
 	}
-	t := time.NewTimer(oldStreamTimeout)
-	defer t.Stop()
 	select {
 	case <-old.over:
-	case <-t.C: // the peer's end of it was lost
+	case <-time.After(oldStreamTimeout): // the peer's end of it was lost
 		old.conn.Close()
 		<-old.over
 	}

@@ -62,14 +62,13 @@ func (l *peerConn) requestWindow(ctx context.Context, x *window) error {
 		l.queueFrame(frameWindowRequest, x.number)
 	}
 	updated := x.updated
-	late := time.NewTimer(l.c.askTimeout() - time.Since(x.asked))
-	defer late.Stop()
+	late := time.After(l.c.askTimeout() - time.Since(x.asked))
 	l.mu.Unlock()
 	defer l.mu.Lock()
 	select {
 	case <-updated:
 		return nil
-	case <-late.C:
+	case <-late:
 	case <-ctx.Done():
 	}
 	return actor.ErrBusy
