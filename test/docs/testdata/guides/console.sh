@@ -13,5 +13,5 @@ END
 supnode apply --watch 0 shop.yaml
 supnode stop shop/web
 example 'supnode exec' > commands
-script -qec 'bash -e commands' /dev/null | has 'console with -U postgres' | has 'ran the fix' | has progress | has 'did migrate'
+script -qec 'bash -e commands' /dev/null | has 'console with -U postgres' | has 'ran the fix' | has progress | has 'did migrate' | has 'did shell'
 test "$(cat shop.sql)" = 'dump of shop'
