@@ -17,11 +17,11 @@ scripts:
   postremove: packaging/removed
 contents:
   - {src: "${BUILT}/supnode", dst: /usr/bin/supnode, expand: true}
-  - {src: packaging/supnode.service, dst: /usr/lib/systemd/system/supnode.service}
-  - {src: packaging/supnode.sysusers, dst: /usr/lib/sysusers.d/supnode.conf}
+  - {src: cli/internal/remote/files/supnode.service, dst: /usr/lib/systemd/system/supnode.service}
+  - {src: cli/internal/remote/files/supnode.sysusers, dst: /usr/lib/sysusers.d/supnode.conf}
   - {src: packaging/supnode.yaml, dst: /etc/supnode/supnode.yaml, type: config|noreplace}
-  - {src: packaging/needrestart.conf, dst: /etc/needrestart/conf.d/supnode.conf, type: config|noreplace, packager: deb}
-  - {src: packaging/containers.conf, dst: /usr/share/supnode/containers.conf}
+  - {src: cli/internal/remote/files/needrestart.conf, dst: /etc/needrestart/conf.d/supnode.conf, type: config|noreplace, packager: deb}
+  - {src: cli/internal/remote/files/containers.conf, dst: /usr/share/supnode/containers.conf}
   - {src: docs, dst: /usr/share/doc/supnode, type: tree}
   # Config files from earlier releases refer to this path.
   - {src: reference/config.md, dst: /usr/share/doc/supnode/config.md, type: symlink}
