@@ -33,7 +33,7 @@ func (c *command) restartNodes() *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all {
-				return c.restartAllNodes(cmd.Context())
+				return c.restartAllNodes(cmd.Context(), func(_ supervisor.NodeName, restart func() error) error { return restart() })
 			}
 			nodes, err := session.Fetch(cmd.Context(), c.Session, (*api.Client).Nodes)
 			if err != nil {
@@ -80,8 +80,9 @@ func (c *command) restartNode(ctx context.Context, name supervisor.NodeName, nod
 	return r, err
 }
 
-// restartAllNodes lists the nodes again before each restart, because the leader may change.
-func (c *command) restartAllNodes(ctx context.Context) error {
+// restartAllNodes lists the nodes again before each restart, because the leader may change. It leaves
+// each restart to around, which can prepare the host.
+func (c *command) restartAllNodes(ctx context.Context, around func(name supervisor.NodeName, restart func() error) error) error {
 	handled := map[supervisor.NodeName]bool{}
 	for {
 		r, err := session.Send(ctx, c.Session, (*api.Client).Nodes)
@@ -96,11 +97,15 @@ func (c *command) restartAllNodes(ctx context.Context) error {
 		slices.SortStableFunc(todo, func(a, b supervisor.NodeInfo) int { return slices.Index(order, a.Role) - slices.Index(order, b.Role) })
 		next := todo[0]
 		handled[next.Name] = true
-		if status := fsm.NodeStatus(next.Status); status == fsm.MemberDown || status == fsm.MemberLeft {
-			fmt.Fprintf(c.Err, "supnode: warning: skipped %s because its status is %s\n", next.Name, status)
+		if isAbsent(next) {
+			fmt.Fprintf(c.Err, "supnode: warning: skipped %s because its status is %s\n", next.Name, next.Status)
 			continue
 		}
-		if _, err := c.restartNode(ctx, next.Name, r.Value); err != nil {
+		err = around(next.Name, func() error {
+			_, err := c.restartNode(ctx, next.Name, r.Value)
+			return err
+		})
+		if err != nil {
 			var rest []supervisor.NodeName
 			for _, n := range todo[1:] {
 				rest = append(rest, n.Name)
@@ -111,6 +116,10 @@ func (c *command) restartAllNodes(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+func isAbsent(n supervisor.NodeInfo) bool {
+	return n.Status == string(fsm.MemberDown) || n.Status == string(fsm.MemberLeft)
 }
 
 // nodeStatus is the status of a node for display. The API reports a restart separately.

@@ -122,7 +122,7 @@ func (c *command) nodes() *cobra.Command {
 	remove.Flags().BoolVar(&yes, "yes", false, "confirm the removal of a node that has the only current copy of a volume")
 	rebalance, release, restart := c.rebalance(), c.releaseNode(), c.restartNodes()
 	c.AddClientFlags(list, show, restart, drain, undrain, release, remove, rebalance)
-	return session.Group("nodes", "Manage nodes", c.adopt(), list, show, restart, drain, undrain, release, remove, rebalance)
+	return session.Group("nodes", "Manage nodes", c.adopt(), c.upgradeNodes(), list, show, restart, drain, undrain, release, remove, rebalance)
 }
 
 // changeNode returns a command that calls method for one node.

@@ -13,7 +13,7 @@ const volumesDir = "volumes"
 const AdminSocket = "/run/supnode/admin.sock"
 
 // nodeConfig returns the config file of a node.
-func nodeConfig(n Node, servers []server) []byte {
+func nodeConfig(n Node, servers []server, containers bool) []byte {
 	data, uploads, volumes, listen := "/var/lib/supnode", "/var/cache/supnode", "/var/lib/supnode-volumes", "0.0.0.0"
 	if n.InPlace {
 		data, uploads, volumes = "./data", "./uploads", "./"+volumesDir
@@ -43,14 +43,19 @@ func nodeConfig(n Node, servers []server) []byte {
 	line("\nexec:  # whoever has an operator or admin token can run any program here")
 	line("  enabled: true\n  allow: [\"/**\"]\n  uploads: %s", uploads)
 	line("  volumes: %s  # the data of named volumes; the directory must exist", volumes)
-	line("  # containers: {images: [\"docker.io/library/*\"]}  # needs root and Podman; see docs/guides/containers.md")
+	if containers && !n.InPlace {
+		line("  users: [nobody]  # the node runs as root, but commands without an image do not")
+	}
+	if containers {
+		line("  containers: {images: [\"**\"]}  # any image; see docs/guides/containers.md")
+	} else {
+		line("  # containers: {images: [\"docker.io/library/*\"]}  # needs root and Podman; see docs/guides/containers.md")
+	}
 	line("\npublish:\n  allow: [0.0.0.0, \"::\"]  # manifests may open ports to the network")
 	line("\nroutes:  # used while a manifest has a route; see docs/guides/https.md\n  http: \":80\"\n  https: \":443\"")
 	if n.Server {
 		line("  # Asking Let's Encrypt for a certificate accepts its terms of service.")
 		line("  acme: {directory: \"https://acme-v02.api.letsencrypt.org/directory\"}")
-	}
-	if n.Server {
 		line("\nsecrets:\n  key_file: %s", secretsFile)
 	}
 	return []byte(b.String())

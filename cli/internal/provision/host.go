@@ -41,7 +41,7 @@ func ParseHost(arg string) (Host, error) {
 	case strings.Contains(list, "://"):
 		return h, fmt.Errorf("%s: write the address without a scheme, like %s=10.0.0.1", arg, name)
 	case strings.Contains(list, "@"):
-		return h, fmt.Errorf("%s: write the address without a user, like %s=10.0.0.1", arg, name)
+		return h, fmt.Errorf("%s: write the address without a user, like %s=10.0.0.1, and pass the user with --ssh-user", arg, name)
 	case strings.Contains(list, "="):
 		return h, fmt.Errorf("%s: separate hosts with spaces", arg)
 	}

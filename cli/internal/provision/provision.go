@@ -55,11 +55,12 @@ type server struct {
 
 // Plan describes what Write will do.
 type Plan struct {
-	Dir      string
-	First    bool   // the cluster is new
-	Added    []Node // nodes without a directory
-	Existing []Host // requested hosts that have one
-	servers  []server
+	Dir        string
+	First      bool   // the cluster is new
+	Added      []Node // nodes without a directory
+	Existing   []Host // requested hosts that have one
+	Containers bool   // added nodes may run containers
+	servers    []server
 }
 
 // NewPlan checks hosts, at least one, against each other and the cluster in dir. The first
@@ -119,6 +120,15 @@ func (p *Plan) IsInitialServer(name sup.NodeName) bool {
 // IsServer reports whether a node is an initial server, or is added as a future one.
 func (p *Plan) IsServer(name sup.NodeName) bool {
 	return p.IsInitialServer(name) || slices.ContainsFunc(p.Added, func(n Node) bool { return n.Name == name && n.Server })
+}
+
+// RunsContainers reports whether a node's config file allows containers, or will once it is written.
+func (p *Plan) RunsContainers(name sup.NodeName) bool {
+	var config struct{ Exec struct{ Containers any } }
+	if readYAML(p.path(string(name), ConfigFile), &config) != nil {
+		return p.Containers
+	}
+	return config.Exec.Containers != nil
 }
 
 // ServerURLs returns the admin URLs of the initial servers, at the addresses that nodes dial.
@@ -319,7 +329,7 @@ func (p *Plan) writeNode(n Node) error {
 		}
 	}
 	// A copy that preserves modes gives the directory's mode to /etc/supnode.
-	err = errors.Join(durable.WriteFile(filepath.Join(tmp, ConfigFile), nodeConfig(n, p.servers)), os.Chmod(tmp, 0o755),
+	err = errors.Join(durable.WriteFile(filepath.Join(tmp, ConfigFile), nodeConfig(n, p.servers, p.Containers)), os.Chmod(tmp, 0o755),
 		os.Chmod(filepath.Join(tmp, ConfigFile), 0o644), os.Chmod(filepath.Join(tmp, rpc.CAFile), 0o644))
 	if err != nil {
 		return err

@@ -50,6 +50,11 @@ func Local(std IO, addrs []string) *Session {
 	return &Session{IO: std, context: contexts.Local, addrs: addrs}
 }
 
+// ForContext returns a session for a saved context, which ignores the environment.
+func ForContext(std IO, name string, timeout time.Duration) *Session {
+	return &Session{IO: std, context: name, Timeout: timeout}
+}
+
 // AddClientFlags adds the flags shared by commands that call the HTTP API.
 func (s *Session) AddClientFlags(cmds ...*cobra.Command) {
 	for _, cmd := range cmds {
