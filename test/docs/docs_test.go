@@ -1,11 +1,13 @@
 package docs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,8 +23,11 @@ func TestMain(m *testing.M) {
 // patience limits the run time of a page.
 const patience = 12 * time.Minute
 
-// verbatimPages need nothing but their own sh blocks.
+// verbatimPages run as they are written, with the actions in testdata/pages.
 var verbatimPages = []string{"start/getting-started.md", "guides/files.md", "guides/schedules.md", "guides/secrets.md", "guides/deployments.md"}
+
+// afterTutorial lists the guides that continue with the tutorial's cluster.
+var afterTutorial = []string{"ci.md", "remove.md"}
 
 func TestDocumentedCommandsWork(t *testing.T) {
 	t.Parallel()
@@ -52,7 +57,7 @@ func shell(t *testing.T, bin, dir, script string) (printed string, err error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "unshare", append(unshareArgs(t), "bash", "-c", "ip link set lo up\n"+script)...)
+	cmd := exec.CommandContext(ctx, "unshare", append(unshareArgs(t), "bash", "-c", "ip link set lo up\n"+read(t, "testdata/functions.sh")+script)...)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
 	cmd.WaitDelay = 10 * time.Second
@@ -62,19 +67,34 @@ func shell(t *testing.T, bin, dir, script string) (printed string, err error) {
 
 // runPage runs a page in an empty directory, after starting the single node if it refers to that.
 func runPage(t *testing.T, path, bin string) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	all := steps(string(text))
-	if strings.Contains(string(text), "getting-started.md#start-a-single-node)") {
-		_, section, _ := strings.Cut(read(t, filepath.Join("..", "..", "docs", "start", "getting-started.md")), "## Start a single node")
-		all = append(steps(section)[:1], all...)
+	all := pageSteps(t, path)
+	if strings.Contains(read(t, path), "getting-started.md#start-a-single-node)") {
+		const start = "../../docs/start/getting-started.md"
+		before, _, _ := strings.Cut(read(t, start), "## Start a single node")
+		all = append(slices.DeleteFunc(pageSteps(t, start), func(s step) bool { return s.line < strings.Count(before, "\n") }), all...)
 	}
 	for i := range all { // keep leases from expiring on a busy machine
 		all[i].run = strings.Replace(all[i].run, "\ncluster:\n", "\ncluster:\n  lease_ttl: "+machine.Stretch(3*time.Second).String()+"\n", 1)
 	}
 	runSteps(t, path, bin, all)
+}
+
+// pageSteps returns the steps of a page with its actions, if it has any.
+func pageSteps(t *testing.T, path string) []step {
+	t.Helper()
+	page := read(t, path)
+	all := steps(page)
+	for i := range all {
+		all[i].path = path
+	}
+	actions, err := os.ReadFile("testdata/pages/" + strings.TrimSuffix(filepath.Base(path), ".md") + ".sh")
+	if err == nil {
+		err = addActions(all, page, string(actions))
+	}
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		t.Fatal(err)
+	}
+	return all
 }
 
 // runSteps runs steps of the page at path and compares their output.
@@ -85,6 +105,7 @@ func runSteps(t *testing.T, path, bin string, all []step) {
 	printed, err := shell(t, bin, t.TempDir(), script(all))
 	got := outputs(printed)
 	for i, s := range all {
+		path := cmp.Or(s.path, path)
 		switch {
 		case i >= len(got):
 			t.Fatalf("%s:%d was not reached: %v\n%s", path, s.line, err, printed)

@@ -21,9 +21,7 @@ var otherExamples = map[string]map[string]string{
 		"go run ./cmd/supnode dev": "the tests of cli/dev run the first command, and CI the others",
 		"was killed by signal 9":   "the tests of cli/dev compare it with the output",
 		"supnode init":             "TestReadmeClusterMatchesTutorial",
-		"bundle: ./hello":          "TestReadmeClusterMatchesTutorial",
-		"supnode apply shop.yaml":  "TestReadmeClusterMatchesTutorial",
-		"image: postgres:17":       "TestContainerExamples",
+		"image: postgres:17":       "TestReadmeClusterMatchesTutorial",
 		"supnode validate":         "TestComposeProjectOnThreeHosts applies and builds; compose.sh validates",
 		"func main()":              "TestReadmeActors",
 		"name: stats":              "TestReadmeActors",
@@ -52,8 +50,8 @@ var otherExamples = map[string]map[string]string{
 	"containers.md": {
 		"name: shop":      "TestContainerExamples",
 		"image: nginx":    "TestContainerExamples",
-		"apt-get install": "needs a package mirror and systemd on a real host",
-		"containers:":     "allows public registries; TestYAMLExamplesAreValid checks its keys",
+		"apt-get install": "TestHostsOverSSH",
+		"containers:":     "TestHostsOverSSH",
 	},
 	"go-api.md": {"func main()": "TestReadmeActors"},
 	"https.md":  {"proxy_protocol: [": "needs a balancer; TestYAMLExamplesAreValid checks its keys, and package httpproxy tests the protocol"},
@@ -70,11 +68,8 @@ var otherExamples = map[string]map[string]string{
 	"volumes.md": {"name: shop": "TestContainerExamples"},
 }
 
-var (
-	codeBlock = regexp.MustCompile("(?ms)^ *```(\\w*)\n(.*?)^ *```")
-	// In a guide's script, `example 'TEXT'` prints the first block of the guide that contains TEXT.
-	exampleCall = regexp.MustCompile(`\bexample '([^']+)'`)
-)
+// In a guide's script, `example 'TEXT'` prints the first block of the guide that contains TEXT.
+var exampleCall = regexp.MustCompile(`\bexample '([^']+)'`)
 
 // blockWith returns the index of the first block that contains text.
 func blockWith(t *testing.T, blocks [][]string, text string) int {
@@ -112,9 +107,10 @@ func TestGuideExamples(t *testing.T) {
 				covered[i] = true
 				return fmt.Sprintf("printf %%s '%s'", strings.ReplaceAll(blocks[i][2], "'", `'\''`))
 			})
-			verbatim := name == "recipes.md" || slices.Contains(verbatimPages, "guides/"+name)
+			verbatim := name == "recipes.md" || slices.Contains(afterTutorial, name) || slices.Contains(verbatimPages, "guides/"+name)
 			for i, block := range blocks {
-				if !covered[i] && !(verbatim && (block[1] == "sh" || block[1] == "output")) {
+				before, _, _ := strings.Cut(read(t, path), block[0])
+				if !covered[i] && !(verbatim && (block[1] == "sh" || block[1] == "output" || savedAs.MatchString(before))) {
 					t.Errorf("no test runs this example:\n%s", block[2])
 				}
 			}

@@ -3,36 +3,55 @@ package docs
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
 // step is an sh block, with the output block that follows it, if any.
 type step struct {
-	line   int // of the page
+	path   string
+	line   int
 	run    string
 	expect []string
 }
 
-// steps are the sh blocks of a page.
+var (
+	codeBlock = regexp.MustCompile("(?ms)^ *```(\\w*)\n(.*?)^ *```")
+	// savedAs matches the end of the text before a block that the reader saves as a file.
+	savedAs = regexp.MustCompile("\\bas\\s`([\\w./-]+)`:\n\n$")
+)
+
+// steps returns the sh blocks of a page, and a step that writes each of its files.
 func steps(page string) (all []step) {
-	kind, block, began := "", []string(nil), 0
-	for i, line := range strings.Split(page, "\n") {
-		switch {
-		case kind == "" && strings.HasPrefix(line, "```"):
-			kind, block, began = strings.TrimPrefix(line, "```")+" ", nil, i+1
-		case kind != "" && line == "```":
-			switch kind {
-			case "sh ":
-				all = append(all, step{line: began, run: strings.Join(block, "\n")})
-			case "output ":
-				all[len(all)-1].expect = block
-			}
-			kind = ""
-		case kind != "":
-			block = append(block, line)
+	for _, at := range codeBlock.FindAllStringSubmatchIndex(page, -1) {
+		before, kind, text := page[:at[0]], page[at[2]:at[3]], strings.TrimSuffix(page[at[4]:at[5]], "\n")
+		line := strings.Count(before, "\n") + 1
+		switch file := savedAs.FindStringSubmatch(before); {
+		case file != nil:
+			all = append(all, step{line: line, run: fmt.Sprintf("install -D -m 644 /dev/stdin %s << 'END'\n%s\nEND", file[1], text)})
+		case kind == "sh":
+			all = append(all, step{line: line, run: text})
+		case kind == "output":
+			all[len(all)-1].expect = strings.Split(text, "\n")
 		}
 	}
 	return all
+}
+
+// addActions adds what a reader does between the commands of a page, such as waiting or editing a
+// file. Each action begins with "## TEXT" and replaces the first step after that text of the page,
+// which it runs by calling the function "block".
+func addActions(all []step, page, actions string) error {
+	for _, action := range strings.Split("\n"+actions, "\n## ")[1:] {
+		text, commands, _ := strings.Cut(action, "\n")
+		at := strings.Index(strings.ReplaceAll(page, "\n", " "), text)
+		i := slices.IndexFunc(all, func(s step) bool { return at >= 0 && s.line > strings.Count(page[:at], "\n") })
+		if i < 0 {
+			return fmt.Errorf("no commands follow %q", text)
+		}
+		all[i].run = fmt.Sprintf("block() {\n%s\n}\n%s", all[i].run, commands)
+	}
+	return nil
 }
 
 const mark = "@@@ step"

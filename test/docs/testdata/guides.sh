@@ -9,18 +9,6 @@ mkdir bin
 # needs PROGRAM skips the test if the program is missing.
 needs() { command -v "$1" > /dev/null || { echo "$1 is not installed"; exit 77; }; }
 
-# has TEXT copies its input, and fails unless that contains the text.
-has() { local input; input=$(cat); echo "$input"; [[ $input == *"$1"* ]]; }
-
-# await SCRIPT repeats a script until it succeeds.
-await() {
-  local deadline=$((SECONDS + 120))
-  until eval "$1" > await.log 2>&1; do
-    ((SECONDS < deadline)) || { echo "timed out: $1"; return 1; }
-    sleep 0.1
-  done
-}
-
 # start_node NUMBER [CONFIG] starts the server n1 or an agent.
 start_node() {
   mkdir -p "volumes$1"

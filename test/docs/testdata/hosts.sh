@@ -1,53 +1,99 @@
-# Creates the tutorial's hosts, 10.0.0.1 to 10.0.0.3, as if the package were installed on them. Each has
-# its own network, mount and PID namespaces, and cannot see the working directory. scp and ssh are replaced
-# by functions. The test sets UNIT, the packaged systemd unit, and LEASE_TTL.
+# Boots the fresh hosts 10.0.0.1 to 10.0.0.3, each with systemd and sshd in its own namespaces. Their
+# network has no way out. Their files are in memory, over this machine's /usr, and they share /mnt, which
+# holds an APT repository. The test sets ROOT (the repository), CGROUP and LEASE_TTL.
 declare -A hosts
-mkdir logs
+mkdir bin disks
+mount -n -t tmpfs tmpfs disks
+mkdir -p disks/shared/apt
+ln -s "$ROOT/examples" .
+export SUPNODE_CONFIG_DIR=$PWD/config SHARED=$PWD/disks/shared LEASE_TTL no_proxy='*'
 [ ! -d /etc/supnode ] || mount -n -t tmpfs tmpfs /etc/supnode # init would not make its context current
-ip link add lan type bridge
+ip link add lan address 02:00:00:00:00:64 type bridge
 ip address add 10.0.0.100/24 dev lan
 ip link set lan up
-trap '[ $? = 0 ] || tail -n 20 logs/*' EXIT
 
-# on ADDRESS COMMAND... runs a command as root on a host.
-on() { nsenter --target "${hosts[$1]}" --net --mount --pid env PATH="/run/bin:$PATH" "${@:2}"; }
+# on NUMBER COMMAND... runs a command as root on a host.
+on() { nsenter --target "${hosts[$1]}" --net --mount --pid --uts --ipc env -i PATH=/usr/bin:/usr/sbin "${@:2}"; }
+trap '[ $? = 0 ] || { tail disks/*.log; for i in 1 2 3; do on $i journalctl -u supnode -n 20 -o cat; done; }' EXIT
+
+# ssh uses only the test's key, which is also the key of the hosts.
+ssh-keygen -q -t ed25519 -N '' -f "$SHARED/key"
+echo "10.0.0.* $(cat "$SHARED/key.pub")" > known_hosts
+printf '%s\n' "IdentityFile $SHARED/key" "UserKnownHostsFile $PWD/known_hosts" 'IdentityAgent none' 'BatchMode yes' \
+  'KexAlgorithms curve25519-sha256' > ssh_config
+printf '#!/bin/sh\nexec %s -F %s "$@"\n' "$(command -v ssh)" "$PWD/ssh_config" | install /dev/stdin bin/ssh
+PATH=$PWD/bin:$PATH
+
+# The hosts lack these programs. Each package holds a link to this machine's copy.
+export PACKAGES='restic podman crun catatonit iptables'
+for name in $PACKAGES; do
+  install -d -m 755 "disks/$name"/{DEBIAN,usr/bin}
+  ln -s "/opt$(readlink -f "$(command -v "$name")")" "disks/$name/usr/bin/$name"
+  printf 'Package: %s\nVersion: 1\nArchitecture: all\nMaintainer: test\nDescription: test\n' "$name" | tee "disks/$name/DEBIAN/control"
+  deb=$SHARED/apt/$name.deb
+  dpkg-deb -Znone --build "disks/$name" "$deb" > /dev/null
+  printf 'Filename: %s.deb\nSize: %s\nSHA256: %.64s\n\n' "$name" "$(stat -c %s "$deb")" "$(sha256sum "$deb")"
+done > "$SHARED/apt/Packages"
+
+cat > disks/boot << 'BOOT'
+umask 022
+mkdir -p "$1"/{upper,work,root}
+mount -n -t tmpfs -o mode=755 tmpfs "$1/root"
+cd "$1/root"
+mkdir -p usr opt/usr mnt proc sys dev run root old var/{lib/dpkg,log/apt,cache/apt} etc/{apt/{apt.conf,preferences}.d,systemd/system,ssl/certs}
+mkdir -m 1777 tmp var/tmp
+ln -s usr/{bin,sbin,lib,lib64} .
+ln -s /run var/run
+mount -n -t overlay overlay -o "lowerdir=/usr,upperdir=$1/upper,workdir=$1/work" usr
+mount -n --bind -o ro /usr opt/usr
+mount -n --bind "$SHARED" mnt
+mount -n -t proc proc proc
+mount -n -t sysfs -o ro sysfs sys
+mount -n -t cgroup2 cgroup2 sys/fs/cgroup
+mount -n -t tmpfs -o mode=755 tmpfs dev
+cp -a /dev/{null,zero,full,random,urandom,tty,fd,stdin,stdout,stderr} dev
+# systemd must not change this machine's kernel settings. Those of the network belong to the namespace.
+mount -n --bind proc/sys/net proc/sys/net
+mount -n --rbind proc/sys proc/sys
+mount -n -o remount,bind,ro proc/sys
+cp -a /etc/{alternatives,os-release} etc
+pivot_root . old
+umount -nl /old
+
+for name in $PACKAGES supnode; do rm -f /usr/{,local/}{bin,sbin}/$name; done
+rm -rf /usr/lib/systemd/{system/*.wants,system-generators} # start none of this machine's services
+printf '%s\n' root:*:0:0::/root:/bin/bash sshd:*:100:65534::/:/bin/false deploy:*:1000:65534::/:/bin/sh nobody:*:65534:65534::/:/bin/false > /etc/passwd
+printf '%s\n' root:x:0: nogroup:x:65534: > /etc/group
+printf '%s\n' '127.0.0.1 localhost' '10.0.0.100 registry.example.com' > /etc/hosts
+printf '%032d\n' "${1##*/}" > /etc/machine-id
+echo '# none' | tee /etc/resolv.conf > /etc/ssl/certs/ca-certificates.crt
+touch /var/lib/dpkg/status
+echo 'deb [trusted=yes] file:/mnt/apt ./' > /etc/apt/sources.list
+cat > /etc/systemd/system/login.service << 'END'
+[Unit]
+Wants=systemd-journald.service
+[Service]
+RuntimeDirectory=sshd
+ExecStart=/usr/sbin/sshd -De -f /dev/null -h /mnt/key -o AuthorizedKeysFile=/mnt/key.pub -o StrictModes=no
+END
+# Nodes get a lease for a busy machine, and the test's certificate authority instead of the public one.
+install -D -m 644 /dev/stdin /usr/lib/systemd/system/supnode.service.d/test.conf << END
+[Service]
+Environment=SSL_CERT_FILE=/mnt/tls/ca.pem
+ExecStartPre=+/bin/sed -i -e '/lease_ttl/d; s,https://acme.*directory,https://10.0.0.100:14000/dir,' -e '/^cluster:/a\\\\  lease_ttl: $LEASE_TTL' /etc/supnode/supnode.yaml
+END
+exec env -i container=test /usr/lib/systemd/systemd --unit=login.service
+BOOT
 
 for i in 1 2 3; do
-  unshare --net --mount --pid --fork --mount-proc sleep infinity &
-  until pid=$(pgrep -x -P $! sleep); do sleep 0.05; done
-  hosts[10.0.0.$i]=$pid
-  ip link add cable$i type veth peer name eth0 netns "$pid"
+  mkdir "$CGROUP/$i"
+  (
+    echo 0 > "$CGROUP/$i/cgroup.procs"
+    exec unshare --net --mount --pid --cgroup --uts --ipc --fork bash -eu disks/boot "$PWD/disks/$i"
+  ) > disks/$i.log 2>&1 &
+  await "hosts[$i]=\$(pgrep -P $!)"
+  ip link add cable$i type veth peer name eth0 netns "${hosts[$i]}"
   ip link set cable$i master lan up
-  on 10.0.0.$i bash -eus "$i" "$(command -v supnode)" "$PWD" << 'END'
-ip link set lo up
-ip address add "10.0.0.$1/24" dev eth0
-ip link set eth0 up
-exec 3< "$2"
-for dir in "$3" /run /var/lib /var/cache /etc; do mount -n -t tmpfs -o mode=755 tmpfs "$dir"; done
-printf 'root:x:0:0::/root:/bin/sh\nsupnode:x:999:999::/var/lib/supnode:/bin/false\n' > /etc/passwd
-printf 'root:x:0:\nsupnode:x:999:\n' > /etc/group
-install -d /run/bin /etc/supnode
-install -d -o 999 -g 999 /run/supnode /var/cache/supnode
-install -d -o 999 -g 999 -m 700 /var/lib/supnode
-cat <&3 > /run/bin/supnode
-chmod 755 /run/bin/supnode
-END
+  nsenter --target "${hosts[$i]}" --net sh -ec "ip address add 10.0.0.$i/24 dev eth0; ip link set eth0 up"
 done
-
-# scp FILE... root@ADDRESS:DIR keeps the files' modes, and makes root their owner.
-scp() {
-  local to=${*: -1} file
-  to=${to#root@}
-  for file in "${@:1:$#-1}"; do
-    on "${to%%:*}" install -m "$(stat -c %a "$file")" /dev/stdin "${to#*:}${file##*/}" < <(cat "$file")
-  done
-}
-
-# ssh can only start the node, with the commands of the packaged unit.
-ssh() {
-  local host=${1#root@} command
-  [ "${*:2}" = "systemctl enable --now supnode" ] || { echo "ssh: cannot simulate: $*"; return 1; }
-  on "$host" sed -i "s/^cluster:.*/&\n  lease_ttl: $LEASE_TTL/" /etc/supnode/supnode.yaml # for a busy machine
-  sed -n 's#^ExecStartPre=[-+]*/usr/bin/##p' "$UNIT" | while read -r command; do on "$host" $command; done
-  on "$host" setpriv --reuid 999 --regid 999 --clear-groups $(sed -n 's#^ExecStart=/usr/bin/##p' "$UNIT") > "logs/$host" 2>&1 &
-}
+for i in 1 2 3; do await "ssh root@10.0.0.$i true"; done

@@ -27,7 +27,7 @@ node: {name: $1, data_dir: /var/lib/supnode}
 cluster:
   servers: [{name: n1, addr: "10.0.$3.1:7101"}, {name: n2, addr: "10.0.$3.2:7101"}, {name: n3, addr: "10.0.$3.3:7101"}]
   fast_failover: refused
-rpc: {listen: "10.0.$3.$2:7101", tls: {ca: certs/ca.pem, cert: certs/$1.pem, key: certs/$1-key.pem}}
+rpc: {listen: "10.0.$3.$2:7101", tls: {ca: cluster/ca.pem, cert: cluster/$1.pem, key: cluster/$1-key.pem}}
 admin: {listen: "127.0.0.1:810$2"}
 exec: {enabled: true, allow: [/bin/*, /usr/bin/*]}
 END
@@ -43,7 +43,7 @@ until_says() { # WORDS COMMAND…
 }
 servers_up() { until_says "^$1$" bash -c 'supnode servers list | grep -cw up'; }
 
-supnode tls init --dir certs n1 n2 n3 n4 n5 a1
+supnode tls init --dir cluster n1 n2 n3 n4 n5 a1
 for i in 1 2 3 4 5; do host n$i $i 0; done
 host a1 6 0
 for h in n1 n2 n3; do on $h systemctl start supnode; done
@@ -83,15 +83,17 @@ on n2 systemctl restart supnode
 servers_up 3
 on n1 supnode nodes rebalance --dry-run
 on n1 supnode nodes rebalance
-on n1 supnode tls renew --dir certs n1 n2 n3
-on n1 supnode tls renew --dir certs ca n1 n2 n3
-on n1 supnode tls init --dir new n1 n2 n3
+on n1 supnode tls renew --dir cluster n1 n2 n3
+on n1 supnode tls renew --dir cluster ca n1 n2 n3
+on n1 supnode tls init --dir new n1=10.0.0.1,127.0.0.1 n2=10.0.0.2,127.0.0.1 n3=10.0.0.3,127.0.0.1
+supnode token new --role admin --file cluster/tokens.yaml > cluster/admin.token
+SUPNODE_CONFIG_DIR=$PWD/config on n1 supnode context add cluster --replace --ca-cert new/ca.pem --token-file cluster/admin.token --addr https://10.0.0.1:8101,https://10.0.0.2:8101,https://10.0.0.3:8101
 on n1 supnode cluster show
 on n1 supnode cluster set lease_ttl=10s --dry-run
 on n1 supnode cluster set lease_ttl=10s
 on a1 systemctl stop supnode
 until_says 'a1 *left' supnode nodes list
-on n1 supnode nodes remove a1
+on n1 supnode nodes rm a1
 on n1 supnode nodes restart --all
 on n1 supnode cluster upgrade
 on n1 supnode snapshot save backup
@@ -112,13 +114,13 @@ on n1 supnode servers add n4
 on n1 supnode servers add n5
 servers_up 5
 die n2
-on n1 supnode servers remove n2
-on n1 supnode servers remove n4
-on n1 supnode servers remove n5
+on n1 supnode servers rm n2
+on n1 supnode servers rm n4
+on n1 supnode servers rm n5
 on n4 systemctl stop supnode
 on n5 systemctl stop supnode
 until_says 'n2 *down' supnode nodes list
-on n1 supnode nodes remove n2
+on n1 supnode nodes rm n2
 empty n2
 on n2 systemctl start supnode
 on n1 supnode servers add n2

@@ -45,7 +45,7 @@ func TestContainerExamples(t *testing.T) {
 	}
 	readme, err := os.ReadFile("../../../README.md")
 	s.Must(err)
-	_, manifest, _ := strings.Cut(string(readme), "## Add a database and HTTPS")
+	_, manifest, _ := strings.Cut(string(readme), "## Deploy an app in five commands")
 	_, manifest, _ = strings.Cut(manifest, "```yaml\n")
 	manifest, _, _ = strings.Cut(manifest, "```")
 	s.Must(harness.Lacks(manifest, "route: shop.example.com"))

@@ -1,7 +1,7 @@
 program dist/web
 script_at dist/migrate 'echo migrated'
 start_node 1
-example 'name: shop' | sed 's/min_healthy_time: 10s/min_healthy_time: 100ms/' > shop.yaml
+example 'min_healthy_time' | sed 's/min_healthy_time: 10s/min_healthy_time: 100ms/' > shop.yaml
 supnode apply shop.yaml
 await 'supnode logs shop/migrate | has migrated'
 await 'supnode logs shop/web.2 | has "--port 8001"'

@@ -3,7 +3,7 @@ start_node 1
 echo example | supnode secrets put app-key
 # Limits need a delegated cgroup v2, which few test machines have. TestLimitsAreEnforced covers them.
 example 'name: app' | grep -v limits: > app.yaml
-supnode apply app.yaml
+eval "$(example 'supnode ps app')" | has running
 await 'supnode logs app/worker | has "--queue a"'
 supnode exec app/worker -- printenv API_KEY | has example
 supnode stop app
@@ -28,7 +28,7 @@ await 'supnode logs shop/reader | has "read []"'
 supnode restart shop/reader
 await 'supnode logs shop/reader | has "read [42]"'
 
-example 'children stop' > commands
+example 'supnode stop' > commands
 for line in 1 2; do
   eval "$(sed -n ${line}p commands)" | has stopped
   supnode children restart shop/db
