@@ -26,20 +26,13 @@ func (a *api) activateRoutes() {
 			"starts it if it is passive. Concurrent requests create one child. Returns when it is running.",
 		Responses: refuses(changing, stopped, placing, sup.CodeWrongStrategy, sup.CodeNotRunning, sup.CodeStopPending,
 			sup.CodeOlderNodes, sup.CodeSupervisorNotFound, sup.CodeChildNotFound),
-	}, func(ctx context.Context, in *struct {
+	}, withCapability(a, func(ctx context.Context, backend activator, in *struct {
 		Writing
 		OneChild
 		Body activation
 	}) (*struct{}, error) {
-		backend, err := capability[activator](a)
-		if err != nil {
-			return nil, err
-		}
-		if ctx, err = in.apply(ctx); err != nil {
-			return nil, err
-		}
 		compactArgs(sup.ChildSpec{Args: in.Body.Args})
 		endValidation(ctx)
 		return nil, backend.GetOrStartChild(node.WithIdempotencyKey(ctx, in.IdempotencyKey), in.key(), in.Body.Args)
-	})
+	}))
 }

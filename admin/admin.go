@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -63,9 +64,7 @@ func New(n Backend, o Options) (http.Handler, error) {
 
 func newAPI(b Backend, o Options) (*api, *gate, error) {
 	n := adapter{b}
-	if o.Logger == nil {
-		o.Logger = hclog.NewNullLogger()
-	}
+	o.Logger = cmp.Or(o.Logger, hclog.NewNullLogger())
 	if o.Live == nil {
 		o.Live = NewTokens(o.Tokens)
 	}
@@ -164,7 +163,7 @@ func register[I, O any](a *api, op huma.Operation, handle func(context.Context, 
 	op.BodyReadTimeout = -1       // the gate has read it
 	op.SkipValidateBody = true    // likewise
 	huma.Register(a.huma, op, func(ctx context.Context, in *I) (*O, error) {
-		out, err := handle(ctx, in)
+		out, err := withPatience(ctx, in, handle)
 		if err != nil {
 			return nil, problem{a.problem(ctx, op.Method, err)}
 		}
@@ -204,6 +203,18 @@ type Patience struct {
 	Timeout string `query:"timeout" default:"10s" doc:"How long to wait for a leader before failing with no_leader." example:"10s"`
 }
 
+// withPatience calls a handler with the timeout of its input, if that embeds Patience.
+func withPatience[I, O any](ctx context.Context, in *I, handle func(context.Context, *I) (*O, error)) (_ *O, err error) {
+	if p, ok := any(in).(interface {
+		apply(context.Context) (context.Context, error)
+	}); ok {
+		if ctx, err = p.apply(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return handle(ctx, in)
+}
+
 // MaxTimeout bounds ?timeout=.
 const MaxTimeout = 10 * time.Minute
 
@@ -234,10 +245,6 @@ type read[T any] struct {
 }
 
 func (a *api) read(ctx context.Context, r Reading, q node.Query) (node.Answer, error) {
-	ctx, err := r.apply(ctx)
-	if err != nil {
-		return node.Answer{}, err
-	}
 	q.Stale = r.Consistency == "stale"
 	ans, err := a.node.Read(ctx, q)
 	if err != nil {

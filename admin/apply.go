@@ -56,10 +56,6 @@ func (a *api) applyRoutes() {
 }
 
 func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Body changeList }, error) {
-	ctx, err := in.apply(ctx)
-	if err != nil {
-		return nil, err
-	}
 	if k, sub := in.Supervisor.Parent(); sub {
 		return nil, invalid(sup.FieldError{Location: "name", Message: fmt.Sprintf("%q is child %q of supervisor %q; apply the parent's manifest instead", in.Supervisor, k.Child, k.Supervisor)})
 	}
@@ -72,7 +68,8 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 	default:
 		wrong = append(wrong, sup.FieldError{Location: "name", Message: fmt.Sprintf("the path names supervisor %q, but the manifest names %q", in.Supervisor, spec.Name)})
 	}
-	if spec, err = manifest(ctx, spec, wrong...); err != nil {
+	spec, err := manifest(ctx, spec, wrong...)
+	if err != nil {
 		return nil, err
 	}
 	in.NewVolumes = in.NewVolumes || in.AllowDataLoss // for a leader of an earlier release

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"io"
 	"reflect"
 	"strings"
 
@@ -24,7 +23,7 @@ func optional[T any](b Backend) (T, error) {
 	return t, nil
 }
 
-// adapter implements Node for any Backend. A method that the backend lacks returns an error.
+// adapter adds auditing and optional methods to a Backend. A method that the backend lacks returns an error.
 type adapter struct{ Backend }
 
 // otherLeader returns the leader, or "" if it is unknown or is this node. Every response needs it, and
@@ -71,16 +70,6 @@ func (a adapter) Permit(ctx context.Context) error {
 		return b.Permit(ctx)
 	}
 	return nil // only the handler's own tokens apply
-}
-
-func (a adapter) SignalChild(ctx context.Context, k sup.Key, signal string) error {
-	b, err := optional[interface {
-		SignalChild(context.Context, sup.Key, string) error
-	}](a.Backend)
-	if err != nil {
-		return err
-	}
-	return b.SignalChild(ctx, k, signal)
 }
 
 func (a adapter) PutCheckpoint(ctx context.Context, child sup.Ref, state []byte) error {
@@ -131,14 +120,4 @@ func (a adapter) RemoveServer(ctx context.Context, name sup.NodeName) error {
 		return err
 	}
 	return b.RemoveServer(ctx, name)
-}
-
-func (a adapter) Backup(ctx context.Context) (io.WriterTo, error) {
-	b, err := optional[interface {
-		Backup(context.Context) (io.WriterTo, error)
-	}](a.Backend)
-	if err != nil {
-		return nil, err
-	}
-	return b.Backup(ctx)
 }

@@ -88,14 +88,8 @@ func (a *api) streamBody(path string) {
 }
 
 // withCapability adapts an operation on an optional part of the backend.
-func withCapability[T any, I interface {
-	apply(context.Context) (context.Context, error)
-}, O any](a *api, handle func(context.Context, T, I) (*O, error)) func(context.Context, I) (*O, error) {
+func withCapability[T, I, O any](a *api, handle func(context.Context, T, I) (*O, error)) func(context.Context, I) (*O, error) {
 	return func(ctx context.Context, in I) (*O, error) {
-		ctx, err := in.apply(ctx)
-		if err != nil {
-			return nil, err
-		}
 		store, err := capability[T](a)
 		if err != nil {
 			return nil, err

@@ -52,9 +52,7 @@ func (a *api) checkpointRoutes() {
 		}
 		return &checkpoint{Status: http.StatusOK, Type: octets, Body: ans.Checkpoint.State}, nil
 	})
-	a.huma.OpenAPI().Paths[path].Get.Responses["200"] = &huma.Response{Description: "OK", Content: map[string]*huma.MediaType{
-		octets: {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}},
-	}}
+	a.huma.OpenAPI().Paths[path].Get.Responses["200"] = &huma.Response{Description: "OK", Content: binaryContent()}
 	a.huma.OpenAPI().Paths[path].Get.Responses["204"] = &huma.Response{Description: "No checkpoint"}
 	changes := refuses(changing, sup.CodeNotAnActor, sup.CodeSupervisorNotFound, sup.CodeChildNotFound)
 	register(a, huma.Operation{

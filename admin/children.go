@@ -65,6 +65,10 @@ type Stopping struct {
 	Now bool `query:"now" doc:"Kill immediately, even if a graceful stop is in progress. A Go behavior's context is canceled and Terminate is skipped."`
 }
 
+type signaler interface {
+	SignalChild(context.Context, sup.Key, string) error
+}
+
 type signalChild struct {
 	Writing
 	OneChild
@@ -108,10 +112,6 @@ func (a *api) childRoutes() {
 		Method: http.MethodDelete, Path: "/v1/supervisors/{sup}/children/{child}", OperationID: "terminate-child", Responses: refuses(changing, stopped, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "Terminate and remove a child", Tags: tags,
 		Description: "Deletes the child's spec, names and checkpoint. Returns when the child has stopped.", DefaultStatus: http.StatusNoContent,
 	}, func(ctx context.Context, in *stopOneChild) (*terminateResponse, error) {
-		ctx, err := in.apply(ctx)
-		if err != nil {
-			return nil, err
-		}
 		done, err := a.node.Do(ctx, fsm.Command{TerminateChild: &fsm.TerminateChild{Key: in.key(), Now: in.Now}}, in.IdempotencyKey)
 		return &terminateResponse{orphanNodes(done)}, err
 	})
@@ -119,10 +119,6 @@ func (a *api) childRoutes() {
 		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/restart", OperationID: "restart-child", Responses: refuses(changing, stopped, placing, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "Restart a child", Tags: tags,
 		Description: "Does not count toward the restart intensity. Returns when the child is running.",
 	}, func(ctx context.Context, in *stopOneChild) (*struct{ Body sup.ChildInfo }, error) {
-		ctx, err := in.apply(ctx)
-		if err != nil {
-			return nil, err
-		}
 		done, err := a.node.Do(ctx, fsm.Command{RestartChild: &fsm.RestartChild{Key: in.key(), Now: in.Now}}, in.IdempotencyKey)
 		if err != nil {
 			return nil, err
@@ -134,10 +130,6 @@ func (a *api) childRoutes() {
 		Description: "The child stays stopped until it is restarted, its spec is changed by an apply, or its " +
 			"supervisor restarts. Returns when the child has stopped.",
 	}, func(ctx context.Context, in *stopOneChild) (*stopResponse[sup.ChildInfo], error) {
-		ctx, err := in.apply(ctx)
-		if err != nil {
-			return nil, err
-		}
 		done, err := a.node.Do(ctx, fsm.Command{StopChild: &fsm.StopChild{Key: in.key(), Now: in.Now}}, in.IdempotencyKey)
 		if err != nil {
 			return nil, err
@@ -152,14 +144,10 @@ func (a *api) childRoutes() {
 		Method: http.MethodPost, Path: "/v1/supervisors/{sup}/children/{child}/signal", OperationID: "signal-child", Summary: "Send a signal to a command", Tags: tags,
 		Responses:   refuses(asking, sup.CodeNotRunning, sup.CodeNodeUnreachable, sup.CodeOutcomeUnknown, sup.CodeIdempotencyKeyReused, sup.CodeOlderNodes, sup.CodeSupervisorNotFound, sup.CodeChildNotFound),
 		Description: "Signals the command's main process. An exit caused by the signal is handled like any other exit.", DefaultStatus: http.StatusNoContent,
-	}, func(ctx context.Context, in *signalChild) (*struct{}, error) {
-		ctx, err := in.apply(ctx)
-		if err != nil {
-			return nil, err
-		}
+	}, withCapability(a, func(ctx context.Context, n signaler, in *signalChild) (*struct{}, error) {
 		endValidation(ctx)
-		return nil, a.node.SignalChild(node.WithIdempotencyKey(ctx, in.IdempotencyKey), in.key(), in.Body.Signal)
-	})
+		return nil, n.SignalChild(node.WithIdempotencyKey(ctx, in.IdempotencyKey), in.key(), in.Body.Signal)
+	}))
 }
 
 // listChildren lists the children of one supervisor, or of all if the name is empty.
@@ -177,10 +165,6 @@ func (a *api) listChildren(ctx context.Context, r Reading, of sup.Name, in Choos
 }
 
 func (a *api) startChild(ctx context.Context, in *startChild) (*created[sup.ChildInfo], error) {
-	ctx, err := in.apply(ctx)
-	if err != nil {
-		return nil, err
-	}
 	cmd, shown, err := toStart(in.Supervisor, in.Body)
 	if err != nil {
 		return nil, err

@@ -35,10 +35,6 @@ func (a *api) clusterRoutes() {
 			"version.",
 		Metadata: map[string]any{needs: Admin},
 	}, func(ctx context.Context, in *struct{ Writing }) (*struct{ Body sup.ClusterInfo }, error) {
-		ctx, err := in.apply(ctx)
-		if err != nil {
-			return nil, err
-		}
 		done, err := a.node.Do(ctx, fsm.Command{Upgrade: &fsm.Upgrade{Version: format.Version}}, in.IdempotencyKey)
 		if err != nil {
 			return nil, err
@@ -77,10 +73,6 @@ type settingChange struct {
 }
 
 func (a *api) setCluster(ctx context.Context, in *setCluster) (*struct{ Body clusterSet }, error) {
-	ctx, err := in.apply(ctx)
-	if err != nil {
-		return nil, err
-	}
 	set, err := in.Body.command()
 	if err != nil {
 		return nil, err

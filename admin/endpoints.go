@@ -82,20 +82,12 @@ func (a *api) endpointRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: "/v1/ports", OperationID: "list-ports", Tags: []string{"children"}, Responses: refuses(asking),
 		Summary: "List published ports and routes", Description: "Asks the live nodes whether they listen. It works without a leader.",
-	}, func(ctx context.Context, _ *struct{}) (*struct{ Body portList }, error) {
-		n, err := capability[portReader](a)
-		if err != nil {
-			return nil, err
-		}
+	}, withCapability(a, func(ctx context.Context, n portReader, _ *struct{}) (*struct{ Body portList }, error) {
 		return &struct{ Body portList }{portList{n.Ports(ctx), n.Routes(ctx), a.node.Status().Leader == ""}}, nil
-	})
+	}))
 }
 
 func (a *api) endpoints(ctx context.Context, in *listEndpoints) ([]sup.Endpoint, error) {
-	ctx, err := in.apply(ctx)
-	if err != nil {
-		return nil, err
-	}
 	endpoints := []sup.Endpoint{}
 	for q := (node.Query{Kind: node.QueryChildren, Status: sup.StatusRunning, HasPort: true}); ; {
 		page, err := a.node.Read(ctx, q)

@@ -31,10 +31,6 @@ func (a *api) execRoute() {
 			"For a replica set, it chooses the first ready replica. `supnode exec` uses this route.",
 		Responses: responses, DefaultStatus: http.StatusSwitchingProtocols,
 	}, func(ctx context.Context, in *execChild) (*huma.StreamResponse, error) {
-		ctx, err := in.apply(ctx)
-		if err != nil {
-			return nil, err
-		}
 		endValidation(ctx)
 		return a.switchTo(ctx, in.Upgrade, []string{console.Protocol}, func() (tunnel, error) {
 			n, err := capability[consoleOpener](a)

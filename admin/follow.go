@@ -57,9 +57,11 @@ func (f *followers) enter() *sup.Problem {
 func (f *followers) leave() { <-f.places }
 
 // wantsStream reports whether a request asks for server-sent events.
-func wantsStream(accept string) bool {
+func wantsStream(accept string) bool { return accepts(accept, "text/event-stream") }
+
+func accepts(accept, mediaType string) bool {
 	for part := range strings.SplitSeq(accept, ",") {
-		if kind, _, err := mime.ParseMediaType(strings.TrimSpace(part)); err == nil && kind == "text/event-stream" {
+		if kind, _, err := mime.ParseMediaType(strings.TrimSpace(part)); err == nil && kind == mediaType {
 			return true
 		}
 	}

@@ -75,10 +75,7 @@ func (a *api) historyRoutes() {
 		Description: "Permanently deletes its record, checkpoints and manifest history.",
 		Responses:   refuses(changing, missing, sup.CodeConflict), DefaultStatus: http.StatusNoContent,
 	}, func(ctx context.Context, in *writeSupervisor) (*struct{}, error) {
-		ctx, err := in.apply(ctx)
-		if err == nil {
-			_, err = a.node.Do(ctx, fsm.Command{PurgeSupervisor: &fsm.PurgeSupervisor{Name: in.Supervisor}}, in.IdempotencyKey)
-		}
+		_, err := a.node.Do(ctx, fsm.Command{PurgeSupervisor: &fsm.PurgeSupervisor{Name: in.Supervisor}}, in.IdempotencyKey)
 		return nil, err
 	})
 	register(a, huma.Operation{
@@ -87,10 +84,7 @@ func (a *api) historyRoutes() {
 		Responses: refuses(asking, missing), Metadata: map[string]any{needs: Operator},
 	}, func(ctx context.Context, in *getSupervisor) (*read[revisionList], error) {
 		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryHistory, Supervisor: in.Supervisor, Revision: new(uint64)})
-		if err != nil {
-			return nil, err
-		}
-		return answered(ans, revisionList{append([]sup.Revision{}, ans.Revisions...)}), nil
+		return answered(ans, revisionList{append([]sup.Revision{}, ans.Revisions...)}), err
 	})
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: path + "/manifest", OperationID: "export-manifest", Tags: tags,
@@ -108,10 +102,6 @@ func (a *api) historyRoutes() {
 }
 
 func (a *api) resumeSupervisor(ctx context.Context, in *writeSupervisor) (*struct{ Body sup.Info }, error) {
-	ctx, err := in.apply(ctx)
-	if err != nil {
-		return nil, err
-	}
 	done, err := a.node.Do(ctx, fsm.Command{ResumeSupervisor: &fsm.ResumeSupervisor{Name: in.Supervisor}}, in.IdempotencyKey)
 	if err != nil {
 		return nil, err
@@ -133,10 +123,6 @@ func (a *api) exportManifest(ctx context.Context, in *exportManifest) (*exported
 }
 
 func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeList }, error) {
-	ctx, err := in.apply(ctx)
-	if err != nil {
-		return nil, err
-	}
 	target, warnings, err := a.rollbackTarget(ctx, in.Supervisor, in.Body.Revision)
 	if in.DryRun {
 		if err != nil {

@@ -12,9 +12,6 @@ type onceRunner interface {
 // once applies the timeout and Idempotency-Key to a write that is not a single command. request
 // holds the operation's name and arguments.
 func once[T any](ctx context.Context, a *api, w Writing, request []any, run func(context.Context) (T, error)) (result T, err error) {
-	if ctx, err = w.apply(ctx); err != nil {
-		return result, err
-	}
 	runner, ok := a.node.Backend.(onceRunner)
 	if !ok { // a backend written for an earlier release, which ignored the key here
 		return run(ctx)

@@ -23,16 +23,8 @@ func (a *api) imageRoutes() {
 		Method: http.MethodGet, Path: "/v1/images", OperationID: "list-images", Summary: "List container images", Tags: []string{"bundles"},
 		Description: "Lists the images of the current and previous revisions and those that are being pulled, with the nodes that have them.",
 		Responses:   refuses(asking, sup.CodeOlderNodes),
-	}, func(ctx context.Context, in *struct{ Patience }) (*struct{ Body imageList }, error) {
-		ctx, err := in.apply(ctx)
-		if err != nil {
-			return nil, err
-		}
-		lister, err := capability[imageLister](a)
-		if err != nil {
-			return nil, err
-		}
+	}, withCapability(a, func(ctx context.Context, lister imageLister, _ *struct{ Patience }) (*struct{ Body imageList }, error) {
 		list, err := lister.Images(ctx)
 		return &struct{ Body imageList }{imageList{append([]sup.ImageInfo{}, list...)}}, err
-	})
+	}))
 }

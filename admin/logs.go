@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"mime"
 	"net/http"
 	"reflect"
-	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -80,10 +78,6 @@ func (a *api) logRoutes() {
 }
 
 func (a *api) readAccessLog(ctx context.Context, in *readAccessLog) (*huma.StreamResponse, error) {
-	ctx, err := in.apply(ctx)
-	if err != nil {
-		return nil, err
-	}
 	if _, nested := in.Supervisor.Parent(); nested || in.Supervisor != "" && !in.Supervisor.Valid() {
 		return nil, sup.InvalidSpec([]sup.FieldError{{Location: "query.supervisor", Message: "use the name of a top-level supervisor"}})
 	}
@@ -91,10 +85,6 @@ func (a *api) readAccessLog(ctx context.Context, in *readAccessLog) (*huma.Strea
 }
 
 func (a *api) readLogs(ctx context.Context, in *readLogs) (*huma.StreamResponse, error) {
-	ctx, err := in.apply(ctx)
-	if err != nil {
-		return nil, err
-	}
 	return a.streamLog(ctx, node.LogQuery{Supervisor: in.Supervisor, Child: in.Child, Node: in.Node, Lines: in.Lines, After: in.After,
 		Follow: in.Follow || in.Poll, NoWait: in.Poll, Times: in.Times, Run: in.Run, AllNodes: in.All})
 }
@@ -124,7 +114,7 @@ func (a *api) streamLog(ctx context.Context, q node.LogQuery) (*huma.StreamRespo
 	return &huma.StreamResponse{Body: func(c huma.Context) {
 		defer over()
 		r, w := humago.Unwrap(c)
-		out := logWriter{w: w, control: http.NewResponseController(w), patience: a.followers.patience, heartbeat: a.followers.heartbeat, records: wantsRecords(r.Header.Get("Accept"))}
+		out := logWriter{w: w, control: http.NewResponseController(w), patience: a.followers.patience, heartbeat: a.followers.heartbeat, records: accepts(r.Header.Get("Accept"), ndjson)}
 		if q.NoWait {
 			out.heartbeat = 0
 		}
@@ -143,16 +133,6 @@ func (a *api) streamLog(ctx context.Context, q node.LogQuery) (*huma.StreamRespo
 			panic(http.ErrAbortHandler) // abort, so that the client sees a truncated response
 		}
 	}}, nil
-}
-
-// wantsRecords reports whether a request asks for records.
-func wantsRecords(accept string) bool {
-	for part := range strings.SplitSeq(accept, ",") {
-		if kind, _, err := mime.ParseMediaType(strings.TrimSpace(part)); err == nil && kind == ndjson {
-			return true
-		}
-	}
-	return false
 }
 
 // logWriter writes a log as text or records, one chunk at a time with a write timeout.

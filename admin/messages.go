@@ -82,10 +82,6 @@ func (a *api) messageRoutes() {
 }
 
 func (a *api) cast(ctx context.Context, in *cast) (*struct{}, error) {
-	ctx, err := in.apply(ctx)
-	if err != nil {
-		return nil, err
-	}
 	endValidation(ctx)
 	return nil, a.node.CastChild(ctx, in.key(), in.Body.incoming(in.Body.Type, in.Trace, in.Body.Value), in.IdempotencyKey)
 }
@@ -97,10 +93,6 @@ func (a *api) call(ctx context.Context, in *call) (*struct{ Body reply }, error)
 	}
 	if timeout <= 0 || timeout > sup.Duration(MaxTimeout) {
 		return nil, invalidAt("timeout", "invalid timeout %s: expected a positive duration up to %s, such as 5s", timeout, MaxTimeout)
-	}
-	ctx, err := in.apply(ctx)
-	if err != nil {
-		return nil, err
 	}
 	endValidation(ctx)
 	answer, err := a.node.CallChild(ctx, in.key(), in.Body.incoming(in.Body.Type, in.Trace, in.Body.Value), time.Duration(timeout), in.IdempotencyKey)

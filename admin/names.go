@@ -45,10 +45,7 @@ func (a *api) nameRoutes() {
 		After string `query:"after" doc:"The next value from the previous page."`
 	}) (*read[nameList], error) {
 		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryNames, Limit: in.Limit, After: in.After})
-		if err != nil {
-			return nil, err
-		}
-		return answered(ans, nameList{append([]sup.NameInfo{}, ans.Names...), ans.Next}), nil
+		return answered(ans, nameList{append([]sup.NameInfo{}, ans.Names...), ans.Next}), err
 	})
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: path, OperationID: "get-name", Responses: refuses(asking, sup.CodeNameNotFound), Summary: "Resolve a global name", Tags: tags,
@@ -99,7 +96,7 @@ func (a *api) namedMessageRoutes() {
 		Traced
 		Body callMessage
 	}) (*struct{ Body reply }, error) {
-		who, err := a.named(ctx, in.Patience, in.Name)
+		who, err := a.named(ctx, in.Name)
 		if err != nil {
 			return nil, err
 		}
@@ -115,7 +112,7 @@ func (a *api) namedMessageRoutes() {
 		Traced
 		Body castMessage
 	}) (*struct{}, error) {
-		who, err := a.named(ctx, in.Patience, in.Name)
+		who, err := a.named(ctx, in.Name)
 		if err != nil {
 			return nil, err
 		}
@@ -124,8 +121,8 @@ func (a *api) namedMessageRoutes() {
 }
 
 // named resolves a global name to its child.
-func (a *api) named(ctx context.Context, t Patience, name string) (OneChild, error) {
-	ans, err := a.read(ctx, Reading{Patience: t}, node.Query{Kind: node.QueryNames, Name: name})
+func (a *api) named(ctx context.Context, name string) (OneChild, error) {
+	ans, err := a.read(ctx, Reading{}, node.Query{Kind: node.QueryNames, Name: name})
 	if err != nil {
 		return OneChild{}, err
 	}
@@ -133,9 +130,5 @@ func (a *api) named(ctx context.Context, t Patience, name string) (OneChild, err
 }
 
 func (a *api) setName(ctx context.Context, w Writing, c fsm.SetName) (fsm.Outcome, error) {
-	ctx, err := w.apply(ctx)
-	if err != nil {
-		return fsm.Outcome{}, err
-	}
 	return a.node.Do(ctx, fsm.Command{SetName: &c}, w.IdempotencyKey)
 }

@@ -55,10 +55,6 @@ func (a *api) nodeRoutes() {
 			Method: http.MethodPost, Path: "/v1/nodes/{node}/" + op.name, OperationID: op.name + "-node", Responses: refuses(changing, sup.CodeNodeNotFound), Summary: op.summary, Tags: []string{"nodes"},
 			Description: op.description, DefaultStatus: http.StatusAccepted,
 		}, func(ctx context.Context, in *changeNode) (*struct{ Body sup.NodeInfo }, error) {
-			ctx, err := in.apply(ctx)
-			if err != nil {
-				return nil, err
-			}
 			done, err := a.node.Do(ctx, fsm.Command{Drain: &fsm.Drain{Node: in.Node, Undo: op.undo}}, in.IdempotencyKey)
 			if err != nil {
 				return nil, err
@@ -80,11 +76,7 @@ func (a *api) nodeRoutes() {
 		Revoke      bool         `query:"revoke" doc:"Revoke the node's certificates, even if the node is already removed."`
 		WithVolumes bool         `query:"with_volumes" doc:"Remove the node even if it has the only current copy of a volume."`
 	}) (*struct{}, error) {
-		ctx, err := in.apply(ctx)
-		if err != nil {
-			return nil, err
-		}
-		_, err = a.node.Do(ctx, fsm.Command{ForgetNode: &fsm.ForgetNode{Node: in.Node, Revoke: in.Revoke, WithVolumes: in.WithVolumes}}, in.IdempotencyKey)
+		_, err := a.node.Do(ctx, fsm.Command{ForgetNode: &fsm.ForgetNode{Node: in.Node, Revoke: in.Revoke, WithVolumes: in.WithVolumes}}, in.IdempotencyKey)
 		return nil, err
 	})
 	register(a, huma.Operation{
@@ -112,25 +104,12 @@ type moveList struct {
 }
 
 func (a *api) rebalance(ctx context.Context, in *rebalance) (*struct{ Body moveList }, error) {
-	ctx, err := in.apply(ctx)
-	if err != nil {
-		return nil, err
-	}
-	list := moveList{Moves: []sup.Move{}}
 	if in.DryRun {
 		ans, err := a.node.Read(ctx, node.Query{Kind: node.QueryRebalance, Limit: in.Max})
-		if err != nil {
-			return nil, err
-		}
-		list.Moves = append(list.Moves, ans.Moves...)
-	} else {
-		done, err := a.node.Do(ctx, fsm.Command{Rebalance: &fsm.Rebalance{Max: in.Max}}, in.IdempotencyKey)
-		if err != nil {
-			return nil, err
-		}
-		list.Moves = append(list.Moves, done.Moves...)
+		return &struct{ Body moveList }{moveList{append([]sup.Move{}, ans.Moves...)}}, err
 	}
-	return &struct{ Body moveList }{list}, nil
+	done, err := a.node.Do(ctx, fsm.Command{Rebalance: &fsm.Rebalance{Max: in.Max}}, in.IdempotencyKey)
+	return &struct{ Body moveList }{moveList{append([]sup.Move{}, done.Moves...)}}, err
 }
 
 // nodeView replaces nil lists and maps with empty ones.

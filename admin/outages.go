@@ -3,19 +3,16 @@ package admin
 import (
 	"context"
 	"net/http"
-	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/textutil"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 func (a *api) outageRoutes() {
 	submit := func(ctx context.Context, in Writing, cmd fsm.Command) (*struct{}, error) {
-		ctx, err := in.apply(ctx)
-		if err == nil {
-			_, err = a.node.Do(ctx, cmd, in.IdempotencyKey)
-		}
+		_, err := a.node.Do(ctx, cmd, in.IdempotencyKey)
 		return nil, err
 	}
 	register(a, huma.Operation{
@@ -53,9 +50,5 @@ type (
 )
 
 func orphanNodes(o fsm.Outcome) string {
-	names := make([]string, len(o.OrphanNodes))
-	for i, n := range o.OrphanNodes {
-		names[i] = string(n)
-	}
-	return strings.Join(names, ", ")
+	return textutil.Join(o.OrphanNodes, ", ")
 }

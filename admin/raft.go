@@ -28,9 +28,6 @@ func (a *api) raftRoutes() {
 		leader, err := once(ctx, a, in.Writing, []any{"transfer-leadership", in.To}, func(ctx context.Context) (sup.NodeName, error) {
 			return a.node.TransferLeadership(ctx, in.To)
 		})
-		if err != nil {
-			return nil, err
-		}
-		return &struct{ Body transferred }{transferred{leader}}, nil
+		return &struct{ Body transferred }{transferred{leader}}, err
 	})
 }

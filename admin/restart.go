@@ -30,14 +30,11 @@ func (a *api) nodeRestartRoute() {
 			"the progress. If `incarnation` changes, the node has lost its session and its commands.",
 		Responses:     refuses(changing, sup.CodeNodeNotFound, sup.CodeRestartFailed, sup.CodeNodeUnreachable),
 		DefaultStatus: http.StatusAccepted, Metadata: map[string]any{needs: Admin},
-	}, func(ctx context.Context, in *restartNode) (*struct{ Body sup.NodeInfo }, error) {
-		backend, err := capability[nodeRestarter](a)
-		if err != nil {
-			return nil, err
-		}
+	}, withCapability(a, func(ctx context.Context, backend nodeRestarter, in *restartNode) (*struct{ Body sup.NodeInfo }, error) {
 		var ttl time.Duration
 		request := []any{"restart-node", in.Node}
 		if in.LeaseTTL != "" {
+			var err error
 			ttl, err = time.ParseDuration(in.LeaseTTL)
 			if err != nil || ttl < fsm.MinLeaseTTL || ttl > fsm.MaxLeaseTTL {
 				return nil, invalidAt("query.lease_ttl", "invalid value %q: expected a duration from 500ms to 1m", in.LeaseTTL)
@@ -47,9 +44,6 @@ func (a *api) nodeRestartRoute() {
 		info, err := once(ctx, a, in.Writing, request, func(ctx context.Context) (sup.NodeInfo, error) {
 			return backend.StartRestart(reqctx.WithNextLease(ctx, ttl), in.Node)
 		})
-		if err != nil {
-			return nil, err
-		}
-		return &struct{ Body sup.NodeInfo }{nodeView(info)}, nil
-	})
+		return &struct{ Body sup.NodeInfo }{nodeView(info)}, err
+	}))
 }

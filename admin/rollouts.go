@@ -60,10 +60,6 @@ func (a *api) rolloutRoutes() {
 }
 
 func (a *api) rollingRestart(ctx context.Context, in *rollingRestart) (*struct{ Body sup.RolloutInfo }, error) {
-	ctx, err := in.apply(ctx)
-	if err != nil {
-		return nil, err
-	}
 	restart := &fsm.RollingRestart{Supervisor: in.Supervisor}
 	if in.Body != nil {
 		restart.Set, restart.Secret, restart.Healthy = in.Body.Set, in.Body.Secret, in.Body.MinHealthyTime
@@ -77,19 +73,12 @@ func (a *api) rollingRestart(ctx context.Context, in *rollingRestart) (*struct{ 
 }
 
 func (a *api) cancelRollout(ctx context.Context, in *cancelRollout) (*struct{}, error) {
-	ctx, err := in.apply(ctx)
-	if err == nil {
-		cancel := &fsm.CancelRollout{Supervisor: in.Supervisor, Request: in.Request}
-		_, err = a.node.Do(ctx, fsm.Command{CancelRollout: cancel}, in.IdempotencyKey)
-	}
+	cancel := &fsm.CancelRollout{Supervisor: in.Supervisor, Request: in.Request}
+	_, err := a.node.Do(ctx, fsm.Command{CancelRollout: cancel}, in.IdempotencyKey)
 	return nil, err
 }
 
 func (a *api) scaleSet(ctx context.Context, in *scaleSet) (*struct{ Body changeList }, error) {
-	ctx, err := in.apply(ctx)
-	if err != nil {
-		return nil, err
-	}
 	scale := fsm.Scale{Set: sup.Key{Supervisor: in.Supervisor, Child: in.Set}, Count: in.Body.Count, Force: in.Force}
 	done, err := a.node.Do(ctx, scale.Command(), in.IdempotencyKey)
 	return &struct{ Body changeList }{changeList{Changes: append([]sup.Change{}, done.Changes...)}}, err

@@ -40,10 +40,7 @@ func (a *api) scheduleRoutes() {
 		Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeOlderNodes),
 	}, func(ctx context.Context, in *listSchedules) (*read[scheduleList], error) {
 		ans, err := a.read(ctx, in.Reading, node.SchedulesQuery(sup.Key{Supervisor: in.Supervisor}, in.After))
-		if err != nil {
-			return nil, err
-		}
-		return answered(ans, scheduleList{append([]sup.ScheduleInfo{}, ans.Schedules...), ans.Next}), nil
+		return answered(ans, scheduleList{append([]sup.ScheduleInfo{}, ans.Schedules...), ans.Next}), err
 	})
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: path, OperationID: "get-schedule", Summary: "Get a schedule and its history", Tags: tags,
@@ -68,10 +65,6 @@ func (a *api) scheduleRoutes() {
 			Method: http.MethodPost, Path: path + "/" + string(op.action), OperationID: string(op.action) + "-schedule", Tags: tags,
 			Summary: op.summary, Description: op.description, Responses: refuses(changing, missing, stopped),
 		}, func(ctx context.Context, in *controlSchedule) (*struct{ Body scheduleResult }, error) {
-			ctx, err := in.apply(ctx)
-			if err != nil {
-				return nil, err
-			}
 			cmd := &fsm.ControlSchedule{Key: in.key(), Action: op.action}
 			done, err := a.node.Do(ctx, fsm.Command{ControlSchedule: cmd}, in.IdempotencyKey)
 			return &struct{ Body scheduleResult }{scheduleResult{done.Run}}, err

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,9 +55,7 @@ func Listen(addr, cert, key string, logger hclog.Logger) (*Server, error) {
 // ListenInPlace is Listen for the supnode command, which restarts in place. The server takes its
 // listeners from h if that has them, and pauses with gate.
 func ListenInPlace(gate *inplace.Gate, h *inplace.Handover, addr, cert, key string, logger hclog.Logger) (*Server, error) {
-	if logger == nil {
-		logger = hclog.NewNullLogger()
-	}
+	logger = cmp.Or(logger, hclog.NewNullLogger())
 	var l net.Listener
 	var err error
 	s := &Server{done: make(chan struct{}), gate: gate, inherited: h}

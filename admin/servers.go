@@ -32,10 +32,7 @@ func (a *api) serverRoutes() {
 		Description: "Returns the leader's view, or with consistency=stale this node's view, which needs no leader.",
 	}, func(ctx context.Context, in *struct{ Reading }) (*read[serverList], error) {
 		ans, err := a.read(ctx, in.Reading, node.Query{Kind: node.QueryServers})
-		if err != nil {
-			return nil, err
-		}
-		return answered(ans, serverList{append([]sup.ServerInfo{}, ans.Servers...)}), nil
+		return answered(ans, serverList{append([]sup.ServerInfo{}, ans.Servers...)}), err
 	})
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/servers", OperationID: "add-server", Tags: []string{"servers"}, Metadata: map[string]any{needs: Admin},

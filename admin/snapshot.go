@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"time"
 
@@ -11,6 +12,10 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 	sup "github.com/supnode/supnode/supervisor"
 )
+
+type snapshotter interface {
+	Backup(context.Context) (io.WriterTo, error)
+}
 
 func (a *api) snapshotRoutes() {
 	path := "/v1/snapshot"
@@ -21,12 +26,8 @@ func (a *api) snapshotRoutes() {
 			"`supnode snapshot inspect` and restore it with `supnode raft recover --from`. Agents respond " +
 			"with not_a_server.",
 		Metadata: map[string]any{needs: Admin}, Responses: refuses(asking, sup.CodeNotAServer),
-	}, func(ctx context.Context, in *struct{ Patience }) (*huma.StreamResponse, error) {
-		ctx, err := in.apply(ctx)
-		if err != nil {
-			return nil, err
-		}
-		state, err := a.node.Backup(ctx)
+	}, withCapability(a, func(ctx context.Context, n snapshotter, _ *struct{ Patience }) (*huma.StreamResponse, error) {
+		state, err := n.Backup(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -39,10 +40,8 @@ func (a *api) snapshotRoutes() {
 				panic(http.ErrAbortHandler) // abort, so that the client sees a truncated response
 			}
 		}}, nil
-	})
-	a.huma.OpenAPI().Paths[path].Get.Responses["200"] = &huma.Response{Description: "OK", Content: map[string]*huma.MediaType{
-		octets: {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}},
-	}}
+	}))
+	a.huma.OpenAPI().Paths[path].Get.Responses["200"] = &huma.Response{Description: "OK", Content: binaryContent()}
 }
 
 // deadlineWriter gives every write its own deadline.

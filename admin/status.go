@@ -15,10 +15,7 @@ func (a *api) statusRoutes() {
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: "/v1/status", OperationID: "status", Responses: refuses(), Summary: "Get this node's status", Tags: []string{"nodes"},
 		Description: "Returns local state without contacting the leader. The timeout and consistency parameters have no effect.",
-	}, func(ctx context.Context, in *struct{ Reading }) (*struct{ Body node.Status }, error) {
-		if _, err := in.apply(ctx); err != nil {
-			return nil, err
-		}
+	}, func(ctx context.Context, _ *struct{ Reading }) (*struct{ Body node.Status }, error) {
 		s := a.node.Status()
 		if s.Servers == nil {
 			s.Servers = []node.Server{}
@@ -32,17 +29,10 @@ func (a *api) statusRoutes() {
 		Method: http.MethodGet, Path: "/v1/problems", OperationID: "list-problems", Responses: refuses(asking), Tags: []string{"nodes"},
 		Summary:     "List the problems of all nodes and workloads",
 		Description: "Asks every live node. Without a leader, it lists only those that this node can find by itself.",
-	}, func(ctx context.Context, in *struct{ Patience }) (*struct{ Body nodeProblemList }, error) {
-		n, err := capability[problemLister](a)
-		if err == nil {
-			ctx, err = in.apply(ctx)
-		}
-		if err != nil {
-			return nil, err
-		}
+	}, withCapability(a, func(ctx context.Context, n problemLister, _ *struct{ Patience }) (*struct{ Body nodeProblemList }, error) {
 		problems, err := n.Problems(ctx)
 		return &struct{ Body nodeProblemList }{nodeProblemList{append([]node.NodeProblem{}, problems...)}}, err
-	})
+	}))
 }
 
 type problemLister interface {

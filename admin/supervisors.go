@@ -91,15 +91,12 @@ func (a *api) supervisorRoutes() {
 }
 
 func (a *api) startSupervisor(ctx context.Context, in *startSupervisor) (*created[sup.Info], error) {
-	ctx, err := in.apply(ctx)
-	if err != nil {
-		return nil, err
-	}
 	spec := in.Body
 	if spec.Name == "" {
 		spec.Name = node.MadeName(in.IdempotencyKey)
 	}
-	if spec, err = manifest(ctx, spec); err != nil {
+	spec, err := manifest(ctx, spec)
+	if err != nil {
 		return nil, err
 	}
 	warnings := append(warning.List(warning.Setting, spec.WarningsAt(time.Now())...), a.spreadWarnings(ctx, spec.Name, &in.Body)...)
@@ -131,19 +128,12 @@ func manifest(ctx context.Context, spec sup.Spec, wrong ...sup.FieldError) (sup.
 	if wrong = append(wrong, explained(spec, more)...); len(wrong) > 0 {
 		return spec, invalid(wrong...)
 	}
-	compactArgs(spec.Children...)
-	if spec.ChildTemplate != nil {
-		compactArgs(*spec.ChildTemplate)
-	}
+	compactArgs(sup.ChildSpec{Supervisor: &spec})
 	endValidation(ctx)
 	return spec, nil
 }
 
 func (a *api) stopSupervisor(ctx context.Context, in *stopSupervisor) (*stopResponse[sup.Info], error) {
-	ctx, err := in.apply(ctx)
-	if err != nil {
-		return nil, err
-	}
 	done, err := a.node.Do(ctx, fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: in.Supervisor, Reason: in.Reason, Now: in.Now}}, in.IdempotencyKey)
 	if err != nil {
 		return nil, err

@@ -44,10 +44,6 @@ func (a *api) tokenRoutes() {
 			Metadata: map[string]any{needs: Admin}, Responses: refuses(changing, sup.CodeConflict, codes)}
 	}
 	change := func(ctx context.Context, w Writing, c fsm.ChangeTokens) (*changed, error) {
-		ctx, err := w.apply(ctx)
-		if err != nil {
-			return nil, err
-		}
 		authority, err := a.node.authority()
 		if err != nil {
 			return nil, err
@@ -69,11 +65,8 @@ func (a *api) tokenRoutes() {
 		Method: http.MethodGet, Path: "/v1/tokens", OperationID: "list-tokens", Summary: "List tokens", Tags: []string{"tokens"},
 		Description: "Lists the stored tokens, including expired ones. Before the import, it lists those in the leader's tokens file.",
 		Metadata:    map[string]any{needs: Admin, audited: auditNever}, Responses: refuses(asking, sup.CodeOlderNodes),
-	}, func(ctx context.Context, in *struct{ Patience }) (*struct{ Body tokenList }, error) {
+	}, func(ctx context.Context, _ *struct{ Patience }) (*struct{ Body tokenList }, error) {
 		authority, err := a.node.authority()
-		if err == nil {
-			ctx, err = in.apply(ctx)
-		}
 		if err != nil {
 			return nil, err
 		}

@@ -28,18 +28,11 @@ func (a *api) usageRoutes() {
 		Method: http.MethodGet, Path: "/v1/usage", OperationID: "get-usage", Tags: []string{"children"},
 		Summary:   "Get the CPU and memory usage of commands and hosts",
 		Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound, sup.CodeNodeNotFound),
-	}, func(ctx context.Context, in *getUsage) (*struct{ Body sup.Usage }, error) {
-		n, err := capability[usageReader](a)
-		if err == nil {
-			ctx, err = in.apply(ctx)
-		}
-		if err != nil {
-			return nil, err
-		}
+	}, withCapability(a, func(ctx context.Context, n usageReader, in *getUsage) (*struct{ Body sup.Usage }, error) {
 		usage, err := n.Usage(ctx, sup.UsageQuery{
 			Supervisor: in.Supervisor, Child: in.Child, Node: in.Node, Sort: in.Sort, Limit: in.Limit, History: in.History,
 			HostsOnly: in.HostsOnly,
 		})
 		return &struct{ Body sup.Usage }{usage}, err
-	})
+	}))
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"regexp"
@@ -124,9 +125,7 @@ func portMappingHint(text string) string {
 	if m[4] == "/udp" {
 		return "only TCP ports can be published"
 	}
-	if ip == "" {
-		ip = "0.0.0.0" // Docker's default
-	}
+	ip = cmp.Or(ip, "0.0.0.0")        // Docker's default
 	if port == "" || port == listen { // the command and the node cannot listen on the same port
 		return fmt.Sprintf(`write publish: "%s:%s", and give the command another port with port (and container_port, for an image)`, ip, listen)
 	}

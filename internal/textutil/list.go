@@ -5,13 +5,22 @@ import (
 	"strings"
 )
 
+// Join is like strings.Join, but also accepts named types.
+func Join[S ~string](words []S, separator string) string {
+	texts := make([]string, len(words))
+	for i, word := range words {
+		texts[i] = string(word)
+	}
+	return strings.Join(texts, separator)
+}
+
 // List joins words as in "a, b and c".
-func List(words []string) string {
+func List[S ~string](words []S) string {
 	last := len(words) - 1
 	if last < 1 {
-		return strings.Join(words, "")
+		return Join(words, "")
 	}
-	return strings.Join(words[:last], ", ") + " and " + words[last]
+	return Join(words[:last], ", ") + " and " + string(words[last])
 }
 
 // Count formats n with the singular or plural noun: "1 entry", "2 entries".
