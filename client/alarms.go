@@ -10,9 +10,7 @@ import (
 // supervisor if k.Child is empty. If failing is set, it lists only those with a failed attempt.
 func (c *Client) Alarms(ctx context.Context, k supervisor.Key, failing bool) ([]supervisor.AlarmInfo, error) {
 	r := get("supervisors", string(k.Supervisor), "alarms").param("child", string(k.Child))
-	if failing {
-		r = r.param("failing", "true")
-	}
+	r = r.flag("failing", failing)
 	return fetchAll[supervisor.AlarmInfo](ctx, c, r)
 }
 

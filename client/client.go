@@ -153,13 +153,16 @@ func (r request) param(name, value string) request {
 	return r
 }
 
-// stopping applies AtOnce.
-func (r request) stopping(ctx context.Context) request {
-	if reqctx.AtOnce(ctx) {
-		return r.param("now", "true")
+// flag sets a query parameter to true if on is.
+func (r request) flag(name string, on bool) request {
+	if on {
+		return r.param(name, "true")
 	}
 	return r
 }
+
+// stopping applies AtOnce.
+func (r request) stopping(ctx context.Context) request { return r.flag("now", reqctx.AtOnce(ctx)) }
 
 func (r request) encode(key string) (req httpclient.Request, err error) {
 	if slices.Contains(r.path, "") { // it would address a different resource

@@ -43,18 +43,10 @@ type ApplyOptions struct {
 func (c *Client) ApplyWith(ctx context.Context, s supervisor.Spec, o ApplyOptions) ([]supervisor.Change, error) {
 	r := put("supervisors", string(s.Name)).with(explicit(s))
 	r.ifMatch = o.IfMatch
-	if o.KeepImages {
-		r = r.param("keep_images", "true")
-	}
-	if o.NewVolumes {
-		r = r.param("new_volumes", "true")
-	}
-	if o.Pull {
-		r = r.param("pull", "true")
-	}
-	if o.AllowDataLoss {
-		r = r.param("allow_data_loss", "true")
-	}
+	r = r.flag("keep_images", o.KeepImages)
+	r = r.flag("new_volumes", o.NewVolumes)
+	r = r.flag("pull", o.Pull)
+	r = r.flag("allow_data_loss", o.AllowDataLoss)
 	list, err := fetch[changeList](ctx, c, r)
 	return list.Changes, err
 }

@@ -66,25 +66,21 @@ func (n *Node) Follow(ctx context.Context, since uint64, f func(sup.Event) error
 func (n *Node) eventsAfter(ctx context.Context, since uint64) ([]sup.Event, error) {
 	q := Query{Kind: QueryEvents, Stale: true, Since: since, Limit: followPage}
 	for {
+		var a Answer
+		var err error
 		s := n.server()
-		if s == nil {
+		if s != nil {
+			a, err = s.answer(q)
+		} else {
 			q.Wait = MaxWait
-			a, err := n.readAtServer(ctx, q)
-			if retry := (*sup.NoLeaderError)(nil); errors.As(err, &retry) || errors.As(err, new(*sup.BusyError)) {
+			a, err = n.readAtServer(ctx, q)
+			if errors.As(err, new(*sup.NoLeaderError)) || errors.As(err, new(*sup.BusyError)) {
 				if err := n.life.Sleep(ctx, followAgain); err != nil {
 					return nil, err
 				}
 				continue
 			}
-			if err == nil && a.LastEvent < since {
-				err = OtherHistory(ctx, n, since)
-			}
-			if err != nil || len(a.Events) > 0 {
-				return a.Events, err
-			}
-			continue
 		}
-		a, err := s.answer(q)
 		if err == nil && a.LastEvent < since {
 			err = OtherHistory(ctx, n, since)
 		}
@@ -92,7 +88,7 @@ func (n *Node) eventsAfter(ctx context.Context, since uint64) ([]sup.Event, erro
 			return a.Events, err
 		}
 		moved := n.events.After(since)
-		if moved == nil {
+		if s == nil || moved == nil {
 			continue
 		}
 		select {

@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/bundle"
+	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/identity"
 	"github.com/supnode/supnode/node/internal/admission/access"
 	"github.com/supnode/supnode/node/internal/consensus/recovery"
@@ -201,13 +201,7 @@ func sameNames(own sup.NodeName, declared, others []sup.NodeName) error {
 		own, joinNames(others))
 }
 
-func joinNames(names []sup.NodeName) string {
-	var all []string
-	for _, n := range names {
-		all = append(all, string(n))
-	}
-	return strings.Join(all, ",")
-}
+func joinNames(names []sup.NodeName) string { return textutil.Join(names, ",") }
 
 // readDisk replays the snapshot and the log, including uncommitted entries. It returns the servers
 // that the operator must declare lost.

@@ -129,16 +129,13 @@ func (i *Identity) admit(name sup.NodeName) error {
 		return nil
 	}
 	i.rec.location = here // the device was renumbered, or an older version wrote the record
-	if err := save(i.db, i.rec); err != nil {
-		return fmt.Errorf("write %s: %w", filepath.Join(i.dir, File), store.Explain(err))
-	}
-	return nil
+	return i.writeError(save(i.db, i.rec))
 }
 
 // create writes the first record and syncs the directory entries.
 func (i *Identity) create() error {
 	if err := save(i.db, i.rec); err != nil {
-		return fmt.Errorf("write %s: %w", filepath.Join(i.dir, File), store.Explain(err))
+		return i.writeError(err)
 	}
 	for _, dir := range []string{i.dir, filepath.Dir(i.dir)} {
 		d, err := os.Open(dir)
@@ -268,7 +265,7 @@ func (i *Identity) update(change func(*record) error) error {
 	case refused != nil:
 		return refused
 	case err != nil:
-		return fmt.Errorf("write %s: %w", filepath.Join(i.dir, File), store.Explain(err))
+		return i.writeError(err)
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()

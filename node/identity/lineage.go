@@ -1,12 +1,8 @@
 package identity
 
 import (
-	"fmt"
-	"path/filepath"
-
-	"go.etcd.io/bbolt"
-
-	"github.com/supnode/supnode/node/store"
+	"maps"
+	"slices"
 )
 
 // formerBucket holds the IDs of the clusters that the node left or replaced through a recovery.
@@ -35,52 +31,23 @@ func (i *Identity) AddFormer(cluster string) error { return i.addTo(formerBucket
 
 // Former returns the clusters for which WasIn reports true.
 func (i *Identity) Former() (clusters []string) {
-	_ = i.db.View(func(tx *bbolt.Tx) error { // unreadable counts as unknown
-		b := tx.Bucket(formerBucket)
-		if b == nil {
-			return nil
-		}
-		return b.ForEach(func(cluster, _ []byte) error {
-			clusters = append(clusters, string(cluster))
-			return nil
-		})
-	})
-	return clusters
+	return slices.Sorted(maps.Keys(i.entries(formerBucket)))
 }
 
 // WasIn reports whether the node left or replaced cluster through a recovery.
-func (i *Identity) WasIn(cluster string) bool { return i.contains(formerBucket, cluster) }
+func (i *Identity) WasIn(cluster string) bool { return i.value(formerBucket, cluster) != "" }
 
 // AddAncestor records that the node's cluster descends from cluster by recovery.
 func (i *Identity) AddAncestor(cluster string) error { return i.addTo(ancestorsBucket, cluster) }
 
 // HasAncestor reports whether the node's cluster is known to descend from cluster.
 func (i *Identity) HasAncestor(cluster string) bool {
-	return i.WasIn(cluster) || i.contains(ancestorsBucket, cluster)
+	return i.WasIn(cluster) || i.value(ancestorsBucket, cluster) != ""
 }
 
 func (i *Identity) addTo(set []byte, cluster string) error {
-	if i.contains(set, cluster) {
+	if i.value(set, cluster) != "" {
 		return nil
 	}
-	err := i.db.Update(func(tx *bbolt.Tx) error {
-		b, err := tx.CreateBucketIfNotExists(set)
-		if err != nil {
-			return err
-		}
-		return b.Put([]byte(cluster), []byte("recovered"))
-	})
-	if err != nil {
-		return fmt.Errorf("write %s: %w", filepath.Join(i.dir, File), store.Explain(err))
-	}
-	return nil
-}
-
-func (i *Identity) contains(set []byte, cluster string) (ok bool) {
-	_ = i.db.View(func(tx *bbolt.Tx) error { // unreadable counts as unknown
-		b := tx.Bucket(set)
-		ok = b != nil && b.Get([]byte(cluster)) != nil
-		return nil
-	})
-	return ok
+	return i.put(set, cluster, "recovered")
 }

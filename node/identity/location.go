@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strings"
@@ -29,10 +30,7 @@ func (p location) same(now location) bool {
 }
 
 func (p location) String() string {
-	m := p.machine
-	if m == "" {
-		m = "without id"
-	}
+	m := cmp.Or(p.machine, "without id")
 	return fmt.Sprintf("inode %d of device %d:%d on machine %s", p.inode, unix.Major(p.device), unix.Minor(p.device), m)
 }
 

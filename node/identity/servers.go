@@ -1,11 +1,8 @@
 package identity
 
 import (
-	"fmt"
 	"maps"
-	"path/filepath"
 
-	"github.com/supnode/supnode/node/store"
 	sup "github.com/supnode/supnode/supervisor"
 	"go.etcd.io/bbolt"
 )
@@ -16,18 +13,8 @@ var serversBucket = []byte("servers")
 // Servers returns the saved server addresses, which are only hints for finding the cluster.
 func (i *Identity) Servers() map[sup.NodeName]string {
 	kept := map[sup.NodeName]string{}
-	err := i.db.View(func(tx *bbolt.Tx) error {
-		b := tx.Bucket(serversBucket)
-		if b == nil {
-			return nil
-		}
-		return b.ForEach(func(name, addr []byte) error {
-			kept[sup.NodeName(name)] = string(addr)
-			return nil
-		})
-	})
-	if err != nil {
-		return nil // the config file has some too
+	for name, addr := range i.entries(serversBucket) {
+		kept[sup.NodeName(name)] = addr
 	}
 	return kept
 }
@@ -51,8 +38,5 @@ func (i *Identity) SetServers(servers map[sup.NodeName]string) error {
 		}
 		return err
 	})
-	if err != nil {
-		return fmt.Errorf("write %s: %w", filepath.Join(i.dir, File), store.Explain(err))
-	}
-	return nil
+	return i.writeError(err)
 }

@@ -73,9 +73,12 @@ func (i *Identity) SetKnownHosts(hosts map[string]string) error {
 }
 
 // setting returns "" if the value is unknown or unreadable.
-func (i *Identity) setting(key string) (value string) {
+func (i *Identity) setting(key string) string { return i.value(settingsBucket, key) }
+
+// value returns "" for a key that is missing or unreadable.
+func (i *Identity) value(bucket []byte, key string) (value string) {
 	_ = i.db.View(func(tx *bbolt.Tx) error {
-		if b := tx.Bucket(settingsBucket); b != nil {
+		if b := tx.Bucket(bucket); b != nil {
 			value = string(b.Get([]byte(key)))
 		}
 		return nil
@@ -83,14 +86,36 @@ func (i *Identity) setting(key string) (value string) {
 	return value
 }
 
-func (i *Identity) saveSetting(key, value string) error {
+func (i *Identity) saveSetting(key, value string) error { return i.put(settingsBucket, key, value) }
+
+func (i *Identity) put(bucket []byte, key, value string) error {
 	err := i.db.Update(func(tx *bbolt.Tx) error {
-		b, err := tx.CreateBucketIfNotExists(settingsBucket)
+		b, err := tx.CreateBucketIfNotExists(bucket)
 		if err != nil {
 			return err
 		}
 		return b.Put([]byte(key), []byte(value))
 	})
+	return i.writeError(err)
+}
+
+// entries returns the contents of a bucket. An unreadable bucket counts as empty.
+func (i *Identity) entries(bucket []byte) map[string]string {
+	all := map[string]string{}
+	_ = i.db.View(func(tx *bbolt.Tx) error {
+		b := tx.Bucket(bucket)
+		if b == nil {
+			return nil
+		}
+		return b.ForEach(func(key, value []byte) error {
+			all[string(key)] = string(value)
+			return nil
+		})
+	})
+	return all
+}
+
+func (i *Identity) writeError(err error) error {
 	if err != nil {
 		return fmt.Errorf("write %s: %w", filepath.Join(i.dir, File), store.Explain(err))
 	}

@@ -138,10 +138,4 @@ func (c *command) confirm() bool {
 	return strings.TrimSpace(line) == "yes"
 }
 
-func nodeList(all []supervisor.NodeName) string {
-	var s []string
-	for _, n := range all {
-		s = append(s, string(n))
-	}
-	return textutil.List(s)
-}
+func nodeList(all []supervisor.NodeName) string { return textutil.List(all) }

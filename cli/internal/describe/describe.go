@@ -49,11 +49,7 @@ func Tags(t map[string]string) string {
 
 // IDs joins child IDs with commas.
 func IDs(ids []supervisor.ChildID) string {
-	names := make([]string, len(ids))
-	for i, id := range ids {
-		names[i] = string(id)
-	}
-	return strings.Join(names, ", ")
+	return textutil.Join(ids, ", ")
 }
 
 // Size formats a number of bytes with at most one decimal.
