@@ -165,9 +165,7 @@ func (c Config) WithDefaults() Config {
 	if c.Slog != nil {
 		c.Logger = logbridge.ToHCLog(c.Slog)
 	}
-	if c.Logger == nil {
-		c.Logger = hclog.NewNullLogger()
-	}
+	c.Logger = cmp.Or(c.Logger, hclog.NewNullLogger())
 	c.Version = cmp.Or(c.Version, "devel")
 	return c
 }

@@ -103,10 +103,8 @@ func (n *Node) clusterID(ctx context.Context) (id string) {
 // learnServers keeps the address book, whether the leader requires tokens, and the CAs that the proxies
 // trust up to date until ctx is done.
 func (n *Node) learnServers(ctx context.Context) {
-	tick := time.NewTicker(membership.HealthInterval)
-	defer tick.Stop()
 	logged, next := "", time.Time{}
-	for {
+	for range poll.Every(ctx, membership.HealthInterval) {
 		var now []peers.Server
 		if s := n.server(); s != nil {
 			now = s.replica.Advertised()
@@ -124,11 +122,6 @@ func (n *Node) learnServers(ctx context.Context) {
 		if servers, differ := n.serversDiffer(); differ && fmt.Sprint(servers) != logged {
 			logged = fmt.Sprint(servers)
 			n.log.Warn("cluster.servers in the config file is not up to date; using the cluster's current servers", "file", n.cfg.serverNames(), "now", servers)
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
 		}
 	}
 }

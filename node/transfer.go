@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/internal/routing"
 	sup "github.com/supnode/supnode/supervisor"
@@ -49,16 +49,10 @@ func (s *server) handleTransfer(ctx context.Context, req transferRequest) (sup.N
 		return "", &sup.Problem{Code: sup.CodeNodeUnreachable, Node: req.To,
 			Detail: fmt.Sprintf("leadership transfer failed; %s remains the leader: %s", s.node.cfg.Name, err)}
 	}
-	for tick := time.NewTicker(routing.RetryInterval); ; {
+	for range poll.Every(ctx, routing.RetryInterval) {
 		if leader := s.node.router.LeaderName(); leader != "" && leader != s.node.cfg.Name {
-			tick.Stop()
 			return leader, nil
 		}
-		select {
-		case <-ctx.Done():
-			tick.Stop()
-			return "", errors.Join(s.node.router.NotLeader(), ctx.Err())
-		case <-tick.C:
-		}
 	}
+	return "", errors.Join(s.node.router.NotLeader(), ctx.Err())
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/fastcbor"
+	"github.com/supnode/supnode/internal/poll"
 )
 
 const (
@@ -90,10 +91,8 @@ func newFramed(c *conn) *framed {
 
 // read decodes the next frame into v.
 func (f *framed) read(v any) error {
-	select {
-	case <-f.closed:
+	if poll.IsClosed(f.closed) {
 		return ErrClosed
-	default:
 	}
 	b, err := readFrame(f.r, &f.buf, f.limit)
 	if err != nil {
@@ -120,10 +119,8 @@ func (f *framed) write(frame []byte, cancelled <-chan struct{}) (begun bool, err
 // writeHeld is like write, but the caller holds the write lock. It releases the lock.
 func (f *framed) writeHeld(frame []byte) (begun bool, err error) {
 	defer func() { <-f.writing }()
-	select {
-	case <-f.closed:
+	if poll.IsClosed(f.closed) {
 		return false, ErrClosed
-	default:
 	}
 	for len(frame) > 0 {
 		n := min(len(frame), writeChunk)
@@ -148,12 +145,10 @@ func (f *framed) writeHeld(frame []byte) (begun bool, err error) {
 
 // closeCause returns the cause of the close in place of the ErrClosed that reads and writes report.
 func (f *framed) closeCause(err error) error {
-	select {
-	case <-f.closed:
+	if poll.IsClosed(f.closed) {
 		return ErrClosed
-	default:
-		return err
 	}
+	return err
 }
 
 func (f *framed) close() {

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/supnode/supnode/internal/poll"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -219,13 +221,8 @@ func (l *Layer[A]) Wait(ctx context.Context) error {
 // refuses returns the reason to reject a Raft connection, if any. The first release sends only node
 // names.
 func (l *Layer[A]) refuses(g greeting) string {
-	as, meant := g.As, g.Server
-	if as == "" {
-		as = string(g.From)
-	}
-	if meant == "" {
-		meant = string(g.To)
-	}
+	as := cmp.Or(g.As, string(g.From))
+	meant := cmp.Or(g.Server, string(g.To))
 	switch {
 	case A(meant) != l.peers.Own:
 		return fmt.Sprintf("this is server %s, not %s: a different data_dir makes it another server", l.peers.Own, meant)
@@ -240,10 +237,8 @@ func (l *Layer[A]) refuses(g greeting) string {
 func (l *Layer[A]) deliver(c *conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	select {
-	case <-l.done:
+	if poll.IsClosed(l.done) {
 		return false
-	default:
 	}
 	select {
 	case l.in <- c:

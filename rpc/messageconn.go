@@ -10,6 +10,7 @@ import (
 	"io"
 
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/poll"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -126,10 +127,8 @@ func (c *MessageConn) Over() bool {
 // Next waits for binary frames and returns all that have arrived, to be split with CutParcel. The
 // result is valid until the next call.
 func (c *MessageConn) Next() ([]byte, error) {
-	select {
-	case <-c.f.closed:
+	if poll.IsClosed(c.f.closed) {
 		return nil, ErrClosed
-	default:
 	}
 	b, err := c.next()
 	if err != nil {

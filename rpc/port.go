@@ -137,9 +137,7 @@ type Handler func(ctx context.Context, from sup.NodeName, body []byte) (any, err
 // Open validates the configuration, loads the TLS files and starts accepting connections. Traffic
 // classes are rejected until they have a handler.
 func Open(cfg Config) (*Port, error) {
-	if cfg.Logger == nil {
-		cfg.Logger = hclog.NewNullLogger()
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, hclog.NewNullLogger())
 	cfg.HandshakeTimeout = cmp.Or(cfg.HandshakeTimeout, DefaultHandshakeTimeout)
 	cfg.WriteTimeout = cmp.Or(cfg.WriteTimeout, DefaultWriteTimeout)
 	cfg.BindWait = cmp.Or(cfg.BindWait, DefaultBindWait)

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/clock"
 )
 
@@ -67,19 +68,15 @@ func (c *pausable) close() { c.boot.Close() }
 func (c *pausable) pause() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	select {
-	case <-c.resumed:
+	if poll.IsClosed(c.resumed) {
 		c.resumed = make(chan struct{})
-	default:
 	}
 }
 
 func (c *pausable) resume() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	select {
-	case <-c.resumed:
-	default:
+	if !poll.IsClosed(c.resumed) {
 		close(c.resumed)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -205,22 +206,15 @@ func (n *network) awaitReachable(ctx context.Context, hosts ...*host) error {
 func (n *network) isPartitioned(name supervisor.NodeName) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	select {
-	case <-n.byName[name].reachable:
-		return false
-	default:
-		return true
-	}
+	return !poll.IsClosed(n.byName[name].reachable)
 }
 
 func (n *network) partition(name supervisor.NodeName) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	h := n.byName[name]
-	select {
-	case <-h.reachable:
+	if poll.IsClosed(h.reachable) {
 		h.reachable = make(chan struct{})
-	default:
 	}
 }
 
@@ -228,9 +222,7 @@ func (n *network) heal(name supervisor.NodeName) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	h := n.byName[name]
-	select {
-	case <-h.reachable:
-	default:
+	if !poll.IsClosed(h.reachable) {
 		close(h.reachable)
 	}
 }

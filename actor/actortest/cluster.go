@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -80,10 +81,7 @@ func (f *Cluster) OnLifecycleEvent(callback func(supervisor.Event)) (stop func()
 func (f *Cluster) Follow(ctx context.Context, after uint64, callback func(supervisor.Event) error) error {
 	news := make(chan struct{}, 1)
 	defer f.OnLifecycleEvent(func(supervisor.Event) {
-		select {
-		case news <- struct{}{}:
-		default:
-		}
+		poll.Notify(news)
 	})()
 	for {
 		f.mu.Lock()

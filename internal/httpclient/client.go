@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptrace"
@@ -22,6 +23,8 @@ import (
 	"syscall"
 	"time"
 	"unicode"
+
+	"github.com/supnode/supnode/internal/poll"
 )
 
 // Request limits.
@@ -366,18 +369,12 @@ func (c *Client) ask(ctx context.Context, addr string, r Request) (Answer, error
 // untilDead returns an error when the node fails a health check, or nil when ctx is done. Requests
 // have no fixed timeout because they may wait for slow children, so this detects a paused node.
 func (c *Client) untilDead(ctx context.Context, addr string) error {
-	next := time.NewTicker(c.healthInterval)
-	defer next.Stop()
-	for {
+	for range poll.Every(ctx, c.healthInterval) {
 		if !c.healthy(ctx, addr, c.healthInterval) && ctx.Err() == nil {
 			return errors.New("the node accepts connections but does not respond, even to /healthz")
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-next.C:
-		}
 	}
+	return nil
 }
 
 func (c *Client) healthy(ctx context.Context, addr string, timeout time.Duration) bool {
@@ -401,9 +398,7 @@ func (c *Client) request(ctx context.Context, addr string, r Request) (*http.Req
 		u += "/" + element(p)
 	}
 	query := url.Values{}
-	for k, v := range r.Query {
-		query[k] = v
-	}
+	maps.Copy(query, r.Query)
 	if c.Timeout > 0 {
 		query.Set("timeout", c.Timeout.String())
 	}

@@ -113,10 +113,6 @@ func problemOf(addr string, res *http.Response, body []byte) *Problem {
 const maxShown = 200
 
 func firstLine(b []byte) string {
-	for i, c := range b {
-		if c == '\n' || i == maxShown {
-			return string(b[:i])
-		}
-	}
-	return string(b)
+	line, _, _ := strings.Cut(string(b[:min(len(b), maxShown)]), "\n")
+	return line
 }

@@ -67,10 +67,8 @@ func (g *Gate) Add(name string, s Socket) Socket {
 func (g *Gate) Watch(s *http.Server) {
 	handler, changed := s.Handler, s.ConnState
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		select {
-		case <-g.Pausing():
+		if poll.IsClosed(g.Pausing()) {
 			w.Header().Set("Connection", "close")
-		default:
 		}
 		handler.ServeHTTP(w, r)
 	})

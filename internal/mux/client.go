@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/supnode/supnode/internal/poll"
 )
 
 // idleTimeout is how long an unused carrier at least stays open.
@@ -86,12 +88,7 @@ func (c *Client[K]) Open(ctx context.Context, target K, request any) (net.Conn, 
 // Ready reports whether the target has a carrier. If not, one is connected in the background.
 func (c *Client[K]) Ready(target K) bool {
 	cr := c.carrier(target)
-	select {
-	case <-cr.ready:
-		return cr.err == nil
-	default:
-		return false
-	}
+	return poll.IsClosed(cr.ready) && cr.err == nil
 }
 
 // Flush waits until the servers have received everything that was written, or ctx is done.

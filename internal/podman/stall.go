@@ -7,6 +7,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"github.com/supnode/supnode/internal/poll"
 )
 
 const (
@@ -52,10 +54,8 @@ func (e *Engine) runPull(ctx context.Context, c command, joined *atomic.Bool) (o
 func (e *Engine) awaitStall(ctx context.Context, pid int, joined *atomic.Bool) error {
 	var last int64
 	for quiet := 0; quiet < stallPolls; {
-		select {
-		case <-ctx.Done():
+		if !poll.Sleep(ctx, e.config.StallPoll) {
 			return nil
-		case <-time.After(e.config.StallPoll):
 		}
 		var read int64
 		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"strings"
 	"time"
+
+	"github.com/supnode/supnode/internal/poll"
 )
 
 const (
@@ -27,10 +29,7 @@ func (e *Engine) RequestSweep() {
 	if e.swept == nil {
 		e.swept = make(chan struct{})
 	}
-	select {
-	case e.dirty <- struct{}{}:
-	default:
-	}
+	poll.Notify(e.dirty)
 }
 
 // AwaitSweep waits until the sweeps that have been requested so far are over, for at most sweepPatience.

@@ -1,4 +1,5 @@
-// Package poll waits for conditions that have no notification.
+// Package poll waits for conditions that have no notification, runs periodic loops, and uses channels
+// without blocking.
 package poll
 
 import (
@@ -27,5 +28,47 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 		return false
 	case <-time.After(d):
 		return true
+	}
+}
+
+// Tick yields after each period until ctx is done. Like a time.Ticker, it drops the ticks that a slow loop misses.
+func Tick(ctx context.Context, period time.Duration) func(yield func() bool) {
+	return ticks(ctx, period, false)
+}
+
+// Every is like Tick, but also yields at once.
+func Every(ctx context.Context, period time.Duration) func(yield func() bool) {
+	return ticks(ctx, period, true)
+}
+
+func ticks(ctx context.Context, period time.Duration, atOnce bool) func(yield func() bool) {
+	return func(yield func() bool) {
+		tick := time.NewTicker(period)
+		defer tick.Stop()
+		for due := atOnce; !due || yield(); due = true {
+			select {
+			case <-ctx.Done():
+				return
+			case <-tick.C:
+			}
+		}
+	}
+}
+
+// Notify wakes the reader of a channel with capacity one, unless a wake-up is already pending.
+func Notify(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}
+
+// IsClosed reports whether a channel that never carries values is closed.
+func IsClosed(done <-chan struct{}) bool {
+	select {
+	case <-done:
+		return true
+	default:
+		return false
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/supnode/supnode/internal/poll"
 )
 
 // lookEvery is the polling interval. Unlike file notifications, polling works through symbolic
@@ -45,17 +47,10 @@ func (f *Files) Open() error {
 
 // Run polls the files until ctx is done.
 func (f *Files) Run(ctx context.Context) {
-	t := time.NewTicker(lookEvery)
-	defer t.Stop()
 	f.warnExpiry(time.Now())
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.C:
-			f.poll(false)
-			f.warnExpiry(time.Now())
-		}
+	for range poll.Tick(ctx, lookEvery) {
+		f.poll(false)
+		f.warnExpiry(time.Now())
 	}
 }
 

@@ -1,6 +1,7 @@
 package yamlfile
 
 import (
+	"cmp"
 	"encoding"
 	"encoding/json"
 	"fmt"
@@ -200,10 +201,7 @@ func (d *decoder) decodeScalar(v *value, to reflect.Value, path string) {
 }
 
 func (d *decoder) mismatch(v *value, path, want string) {
-	what := path
-	if what == "" {
-		what = "the file"
-	}
+	what := cmp.Or(path, "the file")
 	d.refuse(v.at, path, "%s must be %s, not %s", what, want, v.describe())
 }
 

@@ -8,6 +8,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/agent/guardian"
 	sup "github.com/supnode/supnode/supervisor"
@@ -161,12 +162,7 @@ func (s *stream) rest(ctx context.Context) error {
 		return ctx.Err()
 	}
 	s.pause = false
-	t := time.NewTimer(pauseFor)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
-	}
+	poll.Sleep(ctx, pauseFor)
 	return ctx.Err()
 }
 

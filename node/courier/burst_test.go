@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/poll"
 )
 
 // recordingStream is a stream that reports each write and its size.
@@ -50,7 +51,7 @@ func TestBurstOfCastsIsBatched(t *testing.T) {
 				l.mu.Unlock()
 			}
 			held(false)
-			signal(l.kick)
+			poll.Notify(l.kick)
 		}
 		takes := func(what string, want time.Duration) {
 			t.Helper()

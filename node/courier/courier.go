@@ -1,6 +1,7 @@
 package courier
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -87,9 +88,7 @@ type target struct {
 
 // New returns a Courier. Call Use before sending or serving messages.
 func New(c Config) *Courier {
-	if c.Logger == nil {
-		c.Logger = hclog.NewNullLogger()
-	}
+	c.Logger = cmp.Or(c.Logger, hclog.NewNullLogger())
 	r := &Courier{node: c.Node, port: c.Port, dir: c.Directory, log: c.Logger, peers: map[target]*peerConn{}, routes: map[ref.Place]*route{}, receivers: map[sup.NodeName]*receiver{}}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.finding, r.stopFinding = context.WithCancel(context.Background())

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/rpc"
 )
 
@@ -116,7 +117,7 @@ func (l *peerConn) cast(ctx context.Context, r *route, m *message) error {
 			x.typ, x.inc = m.typ, m.to.Incarnation()
 			x.head = (&request{child: x.number, typ: l.typeNumber(m.typ), inc: x.inc}).appendTo(rpc.BeginParcel(x.head[:0]))
 			l.waits.casts++
-			signal(l.kick)
+			poll.Notify(l.kick)
 			return nil
 		}
 		if err := l.requestWindow(ctx, x); err != nil {
@@ -153,7 +154,7 @@ func (l *peerConn) castFast(r *route, typ string, inc actor.Incarnation, value [
 	now := len(l.out)
 	l.mu.Unlock()
 	if had == 0 || had < fullWrite && now >= fullWrite {
-		signal(l.kick)
+		poll.Notify(l.kick)
 	}
 	return true
 }
@@ -237,7 +238,7 @@ func (l *peerConn) ensureRunning() error {
 func (l *peerConn) flush(alone bool) {
 	l.urgent = true
 	if !alone || l.writing || l.conn == nil || len(l.out) > rpc.SmallWrite || !l.conn.Free() {
-		signal(l.kick)
+		poll.Notify(l.kick)
 		return
 	}
 	conn, out := l.conn, l.take()
@@ -249,7 +250,7 @@ func (l *peerConn) flush(alone bool) {
 	}
 	l.written(out)
 	if len(l.out) > 0 {
-		signal(l.kick)
+		poll.Notify(l.kick)
 	}
 }
 
@@ -267,5 +268,5 @@ func (l *peerConn) queueFrame(what byte, number uint64) {
 	l.begin()
 	l.out = appendFrame(l.out, func(b []byte) []byte { return binary.AppendUvarint(append(b, what), number) })
 	l.urgent = true
-	signal(l.kick)
+	poll.Notify(l.kick)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -369,13 +370,5 @@ func (in *receiver) sendWindow(x *child, asked bool) {
 		x.due = true
 		in.rooms = append(in.rooms, x)
 	}
-	signal(in.kick)
-}
-
-// signal does a non-blocking send on a channel of capacity one.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	poll.Notify(in.kick)
 }

@@ -4,19 +4,20 @@ import (
 	"encoding/binary"
 	"runtime"
 
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/rpc"
 )
 
 // queueFrame queues a frame for the peer. mu is held.
 func (in *receiver) queueFrame(what func([]byte) []byte) {
 	in.out = appendFrame(in.out, what)
-	signal(in.kick)
+	poll.Notify(in.kick)
 }
 
 // flush is like peerConn.flush. mu is held, and released while writing.
 func (in *receiver) flush(alone bool) {
 	if !alone || in.writes || len(in.out) > rpc.SmallWrite || !in.conn.Free() {
-		signal(in.kick)
+		poll.Notify(in.kick)
 		return
 	}
 	out := in.take()
@@ -73,7 +74,7 @@ func (in *receiver) take() (out []byte) {
 	in.rooms = in.rooms[:0]
 	out, in.out, in.spare = in.out, in.spare, nil
 	in.waits, in.writes = 0, len(out) > 0
-	signal(in.room)
+	poll.Notify(in.room)
 	if len(out) > 0 && !in.c.system.Open() {
 		out = withheld(out)
 	}
@@ -85,14 +86,14 @@ func (in *receiver) written(out []byte, err error) {
 	in.writes, in.broken = false, err != nil
 	if in.broken {
 		in.conn.Close()
-		signal(in.kick)
+		poll.Notify(in.kick)
 		return
 	}
 	if cap(out) <= keepBuffer {
 		in.spare = out[:0]
 	}
 	if len(in.out)+len(in.rooms) > 0 {
-		signal(in.kick)
+		poll.Notify(in.kick)
 	}
 }
 

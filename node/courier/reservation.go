@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/poll"
 )
 
 // Reservations keep a graceful stop from losing casts in transit. Before its first cast to an
@@ -105,7 +106,7 @@ func (l *peerConn) revoked(k actor.Key, inc actor.Incarnation) {
 	l.begin()
 	l.out = appendFrame(l.out, func(b []byte) []byte { return appendIncarnation(append(b, frameRelease), k, inc) })
 	l.urgent = true
-	signal(l.kick)
+	poll.Notify(l.kick)
 }
 
 func appendIncarnation(b []byte, k actor.Key, inc actor.Incarnation) []byte {

@@ -10,6 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+
+	"github.com/supnode/supnode/internal/poll"
 )
 
 // Raft saves a vote with three writes: the term, the vote's term and the candidate. Here only the term
@@ -86,10 +88,8 @@ func (t *terms) SetUint64(key []byte, value uint64) error {
 	case termKey:
 		err := t.raise(value)
 		if err != nil {
-			select {
-			case <-t.started:
+			if poll.IsClosed(t.started) {
 				runtime.Goexit()
-			default:
 			}
 		}
 		return err

@@ -55,6 +55,7 @@ var layers = [][]string{
 	{"actor"},
 	{"supervisor", "internal/alarm"},
 	{"actor/ref", "actor/internal", "format", "internal"},
+	{"internal/poll"},
 }
 
 // level returns the layer of a package. The longest matching prefix wins.

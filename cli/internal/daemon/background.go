@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/supnode/supnode/internal/poll"
 )
 
 // backgroundTask runs Options.Beside.
@@ -47,10 +49,8 @@ func (t *backgroundTask) pause(ctx context.Context) (resume func()) {
 	t.mu.Lock()
 	running, cancel, done := t.again != nil, t.cancel, t.done
 	t.mu.Unlock()
-	select {
-	case <-done:
+	if poll.IsClosed(done) {
 		running = false
-	default:
 	}
 	if !running {
 		return func() {}
@@ -76,12 +76,10 @@ func (t *backgroundTask) end(timeout time.Duration, now <-chan struct{}, log hcl
 	t.cancel()
 	done := t.done
 	t.mu.Unlock()
-	late := time.NewTimer(timeout)
-	defer late.Stop()
 	select {
 	case <-done:
 	case <-now:
-	case <-late.C:
+	case <-time.After(timeout):
 		log.Warn("background task did not stop in time", "waited", timeout)
 	}
 }

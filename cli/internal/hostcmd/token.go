@@ -1,6 +1,7 @@
 package hostcmd
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -52,9 +53,7 @@ func (c *command) tokens() *cobra.Command {
 // newToken prints a token and its entry, or adds the entry to a file.
 func (c *command) newToken(role admin.Role, name, file string) error {
 	text := generateToken()
-	if name == "" {
-		name = string(role)
-	}
+	name = cmp.Or(name, string(role))
 	entry := struct {
 		Token  string `json:"token,omitempty"`
 		Name   string `json:"name"`

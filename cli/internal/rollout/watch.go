@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,10 +81,7 @@ func failures(sup string, children []supervisor.ChildInfo, only []supervisor.Chi
 		if exit.Reason != supervisor.ExitError && !clean {
 			continue
 		}
-		why := eventline.Printable(exit.Detail)
-		if why == "" {
-			why = "exit status 0; a permanent command must stay in the foreground"
-		}
+		why := cmp.Or(eventline.Printable(exit.Detail), "exit status 0; a permanent command must stay in the foreground")
 		all = append(all, fmt.Errorf("%s/%s exited shortly after starting: %s; see supnode logs %s %s", sup, child.ID, why, sup, child.ID))
 	}
 	return all

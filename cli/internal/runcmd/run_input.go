@@ -5,6 +5,8 @@ import (
 	"io"
 	"sync/atomic"
 	"time"
+
+	"github.com/supnode/supnode/internal/poll"
 )
 
 const (
@@ -47,10 +49,8 @@ func newJobInput(in io.Reader, demanded bool) *jobInput {
 
 // await reports whether the input has data or has ended within wait.
 func (j *jobInput) await(wait time.Duration) bool {
-	select {
-	case <-j.peeked:
+	if poll.IsClosed(j.peeked) {
 		return true
-	default:
 	}
 	select {
 	case <-j.peeked:

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
 	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
@@ -159,10 +160,8 @@ func (s savedGuardian) restore(h *inplace.Handover, c Config) (*guardian, error)
 // warnForbidden logs the running commands that the node could not start again.
 func (r *Runner) warnForbidden(running []*task) {
 	for _, c := range running {
-		select {
-		case <-r.quit:
+		if poll.IsClosed(r.quit) {
 			return
-		default:
 		}
 		if err := r.startable(c.spawn.Args); err != nil {
 			r.config.Logger.Warn("command keeps running, but the new config would not let it start again",

@@ -271,10 +271,7 @@ func (p Program) prepare(c Config, a agent.Spawn) (runs, probeSpawn wire.Spawn, 
 	if err != nil {
 		return runs, probeSpawn, err
 	}
-	dir := p.Dir
-	if dir == "" {
-		dir = "/"
-	}
+	dir := cmp.Or(p.Dir, "/")
 	runs = wire.Spawn{
 		Session: a.Session, Keep: a.Keep, Key: a.Key, Inc: a.Inc, Path: file, Args: append([]string{p.Command}, p.Args...),
 		Env: env, Dir: dir, Umask: p.Umask, StdinOpen: p.StdinOpen, User: (*wire.User)(who),

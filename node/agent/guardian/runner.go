@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
 	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
@@ -33,9 +34,7 @@ func (c *Config) complete() error {
 	c.ping = cmp.Or(c.ping, pingInterval)
 	c.Isolation = cmp.Or(c.Isolation, Group)
 	c.Executable = cmp.Or(c.Executable, "/proc/self/exe")
-	if c.Logger == nil {
-		c.Logger = hclog.NewNullLogger()
-	}
+	c.Logger = cmp.Or(c.Logger, hclog.NewNullLogger())
 	if c.Logs == nil {
 		c.Logs = logstore.NewLogs(filepath.Join(c.DataDir, "logs"), logstore.LogConfig{}, c.Logger)
 	}
@@ -230,10 +229,7 @@ func (r *Runner) touch(name id, note func(*task)) {
 
 // wakeLoop wakes the event loop.
 func (r *Runner) wakeLoop() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	poll.Notify(r.wake)
 }
 
 // Close kills all commands and waits for the guardian to exit, which releases its copies of the

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -112,9 +113,7 @@ func (s *Service) held(digests []sup.Digest) heldReply {
 
 // run keeps the node's archives and trees in line with the leader's plan until ctx is done.
 func (s *Service) run(ctx context.Context) {
-	tick := time.NewTicker(min(planInterval, s.grace))
-	defer tick.Stop()
-	for {
+	for range poll.Every(ctx, min(planInterval, s.grace)) {
 		if listed, _ := s.listedBundles(); len(listed) > 0 || s.cache != nil || len(s.store.OfferedBefore(time.Now())) > 0 {
 			if err := s.follow(ctx); err != nil && ctx.Err() == nil {
 				s.log.Debug("cannot update bundles", "error", err)
@@ -122,11 +121,6 @@ func (s *Service) run(ctx context.Context) {
 		}
 		if unverified := s.store.Unverified(time.Now().Add(-verifyInterval)); len(unverified) > 0 {
 			s.verify(unverified[0]) // one at a time, to spread the load after a start
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/supnode/supnode/internal/poll"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -51,12 +52,7 @@ func (l *Lifetime) Failure() error {
 
 // IsClosing reports whether shutdown has begun.
 func (l *Lifetime) IsClosing() bool {
-	select {
-	case <-l.closing:
-		return true
-	default:
-		return false
-	}
+	return poll.IsClosed(l.closing)
 }
 
 // ClosingErr returns the error for requests that the shutdown interrupts.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/identity"
 	"github.com/supnode/supnode/node/voters"
 	"github.com/supnode/supnode/rpc"
@@ -24,16 +25,9 @@ const (
 // WatchLeaderless diagnoses a lasting absence of a leader for /readyz and the log, until ctx is
 // done. It shuts the node down if it never had a leader and its servers belong to another cluster.
 func (r *Router) WatchLeaderless(ctx context.Context, id *identity.Identity) {
-	tick := time.NewTicker(leaderlessInterval)
-	defer tick.Stop()
 	led, misses := false, 0
 	next, pause := time.Time{}, minWarnInterval
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range poll.Tick(ctx, leaderlessInterval) {
 		if r.LeaderName() != "" {
 			r.diagnosis.Store(nil)
 			led, misses, next, pause = true, 0, time.Time{}, minWarnInterval

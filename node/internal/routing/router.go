@@ -155,12 +155,8 @@ func (r *Router) AtLeader(ctx context.Context, try func(context.Context, Target)
 		if time.Since(lost) >= limit {
 			return &sup.Problem{Code: sup.CodeNoLeader, Node: r.peers.Name, Detail: fmt.Sprintf("no leader was reached in %s: %s", limit, r.Diagnosis())}
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-r.life.Closing():
-			return r.life.ClosingErr()
-		case <-time.After(RetryInterval + r.jitter()):
+		if err := r.life.Sleep(ctx, RetryInterval+r.jitter()); err != nil {
+			return err
 		}
 	}
 }

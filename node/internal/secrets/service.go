@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/node/voters"
 	"github.com/supnode/supnode/rpc"
@@ -78,10 +79,8 @@ const keyCheckInterval = time.Second
 
 // yieldWithoutKeys transfers leadership while this server lacks a key that another voter has.
 func (s *Service) yieldWithoutKeys(ctx context.Context, server service.Server) {
-	tick := time.NewTicker(keyCheckInterval)
-	defer tick.Stop()
 	var logged []string
-	for {
+	for range poll.Every(ctx, keyCheckInterval) {
 		inUse := keysInUse(server)
 		missing := Missing(inUse, s.IDs())
 		if len(missing) > 0 {
@@ -93,11 +92,6 @@ func (s *Service) yieldWithoutKeys(ctx context.Context, server service.Server) {
 			}
 		}
 		logged = missing
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/durable"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/agent/guardian"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -66,10 +67,8 @@ func (s *Service) Open(ctx context.Context, u guardian.VolumeUser) (map[sup.Chil
 			}
 		}
 		if reply.Wait != "" {
-			select {
-			case <-ctx.Done():
+			if !poll.Sleep(ctx, openRetry) {
 				return nil, ctx.Err()
-			case <-time.After(openRetry):
 			}
 		}
 	}

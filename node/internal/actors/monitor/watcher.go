@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/poll"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -25,10 +26,7 @@ type watcher struct {
 }
 
 func (w *watcher) signal() {
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
+	poll.Notify(w.wake)
 }
 
 // sync adopts the child's current record.

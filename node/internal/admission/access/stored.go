@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/auth"
 	"github.com/supnode/supnode/internal/durable"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -61,10 +62,7 @@ func (s *Service) set(next *stored) {
 	if next != nil {
 		s.host.Peers.Port.SetGuarded()
 	}
-	select {
-	case s.changed <- struct{}{}:
-	default:
-	}
+	poll.Notify(s.changed)
 }
 
 // run saves each change, so that the apply goroutine does not wait for the disk.

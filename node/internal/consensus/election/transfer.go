@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -71,9 +72,7 @@ func (m *Manager) catchUpWith(ctx context.Context, req LeadRequest) (r LeadReply
 		ctx, cancel = context.WithTimeout(ctx, time.Until(until)/2)
 		defer cancel()
 	}
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	for range poll.Every(ctx, 2*time.Millisecond) {
 		r = LeadReply{Server: m.peers.ID(), Log: m.replica.Raft.LastIndex(), Applied: m.replica.FSM.Index()}
 		if r.Write, _ = m.replica.Store.Writing(); req.Hangs {
 			r.Write = m.replica.Store.SlowestWrite()
@@ -82,12 +81,8 @@ func (m *Manager) catchUpWith(ctx context.Context, req LeadRequest) (r LeadReply
 		if r.Log >= req.Log && r.Applied >= req.Applied && r.Same {
 			return r
 		}
-		select {
-		case <-ctx.Done():
-			return r
-		case <-tick.C:
-		}
 	}
+	return r
 }
 
 // unfit returns the reason a follower cannot take over now, or "".

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -84,16 +85,9 @@ func leaseForWrite(write time.Duration) time.Duration {
 }
 
 func (m *Manager) monitorHealth(ctx context.Context) {
-	tick := time.NewTicker(HealthInterval)
-	defer tick.Stop()
 	var had uint64
-	for {
+	for range poll.Every(ctx, HealthInterval) {
 		had = m.probeAll(ctx, had)
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -86,17 +87,10 @@ func (m *Manager) Lead(ctx context.Context, lead *election.Leadership) {
 
 // reconcile completes pending joins, including those of earlier leaders, until ctx is done.
 func (m *Manager) reconcile(ctx context.Context, lead *election.Leadership) {
-	tick := time.NewTicker(ReconcileInterval)
-	defer tick.Stop()
-	for {
+	for range poll.Every(ctx, ReconcileInterval) {
 		m.recordServers(ctx, lead)
 		if conf := m.replica.Configuration(); slices.ContainsFunc(conf, func(s raft.Server) bool { return voters.Joins(conf, s) }) {
 			m.AdvanceJoins(ctx)
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
 		}
 	}
 }

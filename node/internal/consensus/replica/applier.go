@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/poll"
 )
 
 // maxUnapplied bounds the queue of committed batches. Raft blocks when it is full.
@@ -39,9 +40,7 @@ func newApplier(f *fsm.FSM, u *logUsage, d *digester) *applier {
 	}
 	a.done.Go(func() {
 		for do := range a.work {
-			select {
-			case <-a.quit:
-			default:
+			if !poll.IsClosed(a.quit) {
 				do()
 			}
 		}

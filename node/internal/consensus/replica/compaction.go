@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/poll"
 )
 
 const (
@@ -71,10 +72,7 @@ func (u *logUsage) markDamaged() {
 }
 
 func (u *logUsage) signal() {
-	select {
-	case u.wake <- struct{}{}:
-	default:
-	}
+	poll.Notify(u.wake)
 }
 
 // plan reports whether a snapshot is due, what it would cover and how many entries to keep behind it.

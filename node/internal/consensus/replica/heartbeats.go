@@ -4,6 +4,8 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/supnode/supnode/internal/poll"
 )
 
 // Only Raft's main goroutine may change the term or the state. The library's heartbeat handler changes
@@ -25,10 +27,7 @@ func (s *heartbeatSlot) put(req *raft.AppendEntriesRequest) {
 			break
 		}
 	}
-	select {
-	case s.filled <- struct{}{}:
-	default:
-	}
+	poll.Notify(s.filled)
 }
 
 // term returns the term of the pending heartbeat, or 0.

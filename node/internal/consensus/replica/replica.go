@@ -15,6 +15,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/hostmem"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/store"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -190,12 +191,7 @@ func (r *Replica) reconfigure(change func(*raft.ReloadableConfig)) error {
 
 // Started reports whether Raft is running. The transport may call Options.Peers earlier.
 func (r *Replica) Started() bool {
-	select {
-	case <-r.started:
-		return true
-	default:
-		return false
-	}
+	return poll.IsClosed(r.started)
 }
 
 // Run passes proposals to Raft, compacts the log and computes digests until ctx is done.

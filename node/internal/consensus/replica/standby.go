@@ -2,19 +2,15 @@ package replica
 
 import (
 	"context"
-	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/supnode/supnode/internal/poll"
 )
 
 // Preconnect keeps connections to the other voters ready for an election until ctx is done.
 func (r *Replica) Preconnect(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(3 * r.Timeout):
-		}
+	for poll.Sleep(ctx, 3*r.Timeout) {
 		if _, leader := r.Raft.LeaderWithID(); leader == "" {
 			continue // the configuration may be stale
 		}

@@ -84,12 +84,10 @@ func (l *Logs) Read(ctx context.Context, q LogRead) (LogPage, error) {
 	default:
 		return p, nil
 	}
-	patience := time.NewTimer(q.Wait)
-	defer patience.Stop()
 	select {
 	case <-ctx.Done():
 		return p, nil
-	case <-patience.C:
+	case <-time.After(q.Wait):
 	case <-more:
 	}
 	return l.read(path, q)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/poll"
 )
 
 // pruneInterval is how often retention is applied.
@@ -28,15 +29,8 @@ type oldLog struct {
 // Keep applies MaxAge and MaxTotal periodically until ctx ends. It never removes the log of a
 // running command.
 func (l *Logs) Keep(ctx context.Context) {
-	t := time.NewTicker(pruneInterval)
-	defer t.Stop()
-	for {
+	for range poll.Every(ctx, pruneInterval) {
 		l.prune(ctx, time.Now())
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.C:
-		}
 	}
 }
 
