@@ -111,6 +111,7 @@ func (a *api) poll(ctx context.Context, q node.Query) (node.Answer, error) {
 	ctx, cancel := following(ctx)
 	defer cancel()
 	q.Stale, q.Wait = true, longPoll
+	ctx = node.WithLeaderTimeout(ctx, node.DefaultLeaderTimeout) // a short ?timeout= would end the poll before its answer
 	ans, err := a.node.Read(ctx, q)
 	if p := (*sup.Problem)(nil); errors.Is(err, context.Canceled) && errors.As(context.Cause(ctx), &p) {
 		return ans, p
