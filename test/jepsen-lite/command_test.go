@@ -27,6 +27,12 @@ func TestCommandLine(t *testing.T) {
 		{"--nodes 4", "must be 3 or 5"},
 		{"--ttl 1ms", "--ttl 1ms: must be from"},
 		{"--failover maybe", "must be loopback, refused or off"},
+		{"--workload shop", "must be children, app or compose"},
+		{"--workload app --faults kill-leader", `unknown fault "kill-leader"`},
+		{"--workload app --faults drain,-drain", "selects nothing"},
+		{"--workload app --nodes 5", "--nodes does not apply"},
+		{"--workload app --hold 1h", "must be from 0s"},
+		{"--hold 1m", "needs --workload app"},
 		{"--speed 3", "not defined: -speed"},
 	} {
 		if _, err := parse(strings.Fields(c.line), io.Discard); err == nil || !strings.Contains(err.Error(), c.says) {

@@ -8,6 +8,7 @@ import (
 	"os/signal"
 	"syscall"
 
+	"github.com/supnode/supnode/test/jepsen-lite/app"
 	"github.com/supnode/supnode/test/jepsen-lite/check"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 )
@@ -19,7 +20,10 @@ const (
 	misuse = 2
 )
 
-func main() { os.Exit(run(os.Args[1:])) }
+func main() {
+	app.RunIfSandbox()
+	os.Exit(run(os.Args[1:]))
+}
 
 func run(args []string) (status int) {
 	o, err := parse(args, os.Stdout)
@@ -35,7 +39,9 @@ func run(args []string) (status int) {
 	defer stop()
 	context.AfterFunc(ctx, stop)
 	verdict := play
-	if len(o.kept) > 0 {
+	if o.app != nil {
+		verdict = playApp
+	} else if len(o.kept) > 0 {
 		verdict = recheck
 	}
 	ok, err := verdict(ctx, o)

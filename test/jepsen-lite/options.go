@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/test/jepsen-lite/app"
 	"github.com/supnode/supnode/test/jepsen-lite/nemesis"
 	"github.com/supnode/supnode/test/jepsen-lite/rounds"
 )
@@ -46,6 +47,8 @@ type options struct {
 	verbose   bool
 	again     string   // the command that reproduces the run
 	kept      []string // directories of histories to check again
+
+	app *app.Options // nil unless the workload is app or compose
 }
 
 // errHelp means that help was requested and printed.
@@ -53,9 +56,12 @@ var errHelp = errors.New("help")
 
 // parse parses and validates the command line.
 func parse(args []string, out io.Writer) (o options, err error) {
-	var faults, failover string
+	var workload, faults, failover string
+	var hold time.Duration
 	fs := flag.NewFlagSet("jepsen-lite", flag.ContinueOnError)
 	fs.SetOutput(io.Discard)
+	fs.StringVar(&workload, "workload", "children", "children, app (the README's web app and database) or compose (the same as a Compose project)")
+	fs.DurationVar(&hold, "hold", 0, "how long each fault of app or compose lasts (random)")
 	fs.DurationVar(&o.time, "time", defaultTime, "duration; scenarios and essential faults always run to the end")
 	fs.StringVar(&faults, "faults", "all", "comma-separated names, prefixes (pause) or patterns (*-leader)")
 	fs.Uint64Var(&o.seed, "seed", rand.Uint64()>>32, "seed for the order, timing and targets of faults (random)")
@@ -89,6 +95,12 @@ func parse(args []string, out io.Writer) (o options, err error) {
 		}
 	})
 	o.again += fmt.Sprintf(" --seed=%d", o.seed)
+	if workload != "children" {
+		err := o.chooseApp(workload, faults, hold, set)
+		return o, err
+	} else if set["hold"] {
+		return o, errors.New("--hold needs --workload app or compose")
+	}
 	o.failover = strings.Split(failover, ",")
 	for _, f := range o.failover {
 		if !slices.Contains([]string{"loopback", "refused", "off"}, f) {
@@ -177,6 +189,7 @@ func help(out io.Writer, fs *flag.FlagSet) {
   go run ./test/jepsen-lite --time 60s --faults all
   go run ./test/jepsen-lite --faults kill-leader,replace
   go run ./test/jepsen-lite --rounds 20                   run every fault 20 times (several hours)
+  go run ./test/jepsen-lite --workload app --time 30m     test the README's app from outside (needs root)
   go run ./test/jepsen-lite DIR…                          check saved evidence again
 
 The exit status is 1 for a violation or an inconclusive run, and 2 for a usage error.
@@ -196,5 +209,9 @@ The exit status is 1 for a violation or an inconclusive run, and 2 for a usage e
 	fmt.Fprint(out, "\nScenarios (also selected with --faults):\n")
 	for _, sc := range rounds.Scenarios() {
 		fmt.Fprintf(out, "  %-32s %s\n", sc.Name, sc.About)
+	}
+	fmt.Fprint(out, "\nFaults and actions of the workloads app and compose:\n")
+	for _, step := range app.Steps {
+		fmt.Fprintf(out, "  %-32s %s\n", step.Name, step.About)
 	}
 }

@@ -36,6 +36,20 @@ func (f fault) apply(t *testing.T) []byte {
 	return bytes.Replace(source, []byte(f.correct), []byte(f.wrong), 1)
 }
 
+// overlay returns the file for the flag -overlay of a go command that runs in root.
+func (f fault) overlay(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	source, overlay := filepath.Join(dir, "faulty.go"), filepath.Join(dir, "overlay.json")
+	replace, _ := json.Marshal(map[string]any{"Replace": map[string]string{f.file: source}})
+	for path, data := range map[string][]byte{source: f.apply(t), overlay: replace} {
+		if err := os.WriteFile(path, data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return overlay
+}
+
 func TestFaultsMatchTheSource(t *testing.T) {
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
@@ -57,15 +71,7 @@ func TestFaultsAreDetected(t *testing.T) {
 	}
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
-			dir := t.TempDir()
-			source, overlay := filepath.Join(dir, "faulty.go"), filepath.Join(dir, "overlay.json")
-			replace, _ := json.Marshal(map[string]any{"Replace": map[string]string{f.file: source}})
-			for path, data := range map[string][]byte{source: f.apply(t), overlay: replace} {
-				if err := os.WriteFile(path, data, 0o600); err != nil {
-					t.Fatal(err)
-				}
-			}
-			cmd := exec.CommandContext(t.Context(), "go", "test", "-overlay", overlay, "-vet=off", "-run", "^"+f.test+"$", "./"+filepath.Dir(f.file))
+			cmd := exec.CommandContext(t.Context(), "go", "test", "-overlay", f.overlay(t), "-vet=off", "-run", "^"+f.test+"$", "./"+filepath.Dir(f.file))
 			cmd.Dir, cmd.Env = root, append(os.Environ(), "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1s")
 			if out, _ := cmd.CombinedOutput(); !strings.Contains(string(out), "--- FAIL: "+f.test) {
 				t.Errorf("%s did not fail:\n%s", f.test, out)

@@ -4,6 +4,7 @@ package pebble
 import (
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -27,7 +28,9 @@ type Authority struct {
 	CA        string         // the file of the certificate that Directory presents
 	Client    *http.Client   // trusts CA
 	Roots     *x509.CertPool // sign the certificates that it issues
-	process   *process.Process
+
+	management string
+	process    *process.Process
 }
 
 // Start starts an authority that resolves every name to 127.0.0.1, and sends its challenges to the port
@@ -36,29 +39,13 @@ func Start(t *testing.T, web string, lifetime time.Duration) *Authority {
 	if _, err := exec.LookPath("pebble"); err != nil {
 		t.Skip("pebble is not installed")
 	}
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+	listen, dns := machine.Addr(), machine.Addr()
+	a, cmd, err := Prepare(t.TempDir(), listen, machine.Addr(), dns, web, lifetime)
+	if err != nil {
+		t.Fatal(err)
 	}
-	lender := httptest.NewTLSServer(nil) // of a certificate for 127.0.0.1
-	lender.Close()
-	key, err := x509.MarshalPKCS8PrivateKey(lender.TLS.Certificates[0].PrivateKey)
-	check(err)
-	dir, listen, management, dns := t.TempDir(), machine.Addr(), machine.Addr(), machine.Addr()
-	a := &Authority{Directory: "https://" + listen + "/dir", CA: filepath.Join(dir, "ca.pem"), Client: lender.Client(), Roots: x509.NewCertPool()}
-	check(os.WriteFile(a.CA, append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: lender.Certificate().Raw}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...), 0o600))
-	_, port, _ := net.SplitHostPort(web)
-	config := filepath.Join(dir, "pebble.json")
-	check(os.WriteFile(config, fmt.Appendf(nil, `{"pebble": {"listenAddress": %q, "managementListenAddress": %q, "certificate": %[3]q,
-		"privateKey": %[3]q, "httpPort": %s, "certificateValidityPeriod": %d}}`, listen, management, a.CA, port, lifetime/time.Second), 0o600))
-	resolver := process.Start(t, exec.Command("pebble-challtestsrv", "-dns01", dns, "-management", machine.Addr(),
-		"-defaultIPv6", "", "-http01", "", "-https01", "", "-tlsalpn01", ""))
+	resolver := process.Start(t, Resolver(dns, machine.Addr(), "127.0.0.1"))
 	t.Cleanup(resolver.Kill)
-	cmd := exec.Command("pebble", "-config", config, "-dnsserver", dns)
-	cmd.Env = append(os.Environ(), "PEBBLE_VA_NOSLEEP=1", "PEBBLE_AUTHZREUSE=0")
 	a.process = process.Start(t, cmd)
 	t.Cleanup(a.process.Kill)
 	await.Nil(t, "pebble starts", func() error {
@@ -69,16 +56,51 @@ func Start(t *testing.T, web string, lifetime time.Duration) *Authority {
 			}
 			conn.Close()
 		}
-		res, err := a.Client.Get("https://" + management + "/roots/0")
-		if err != nil {
-			return err
-		}
-		defer res.Body.Close()
-		root, err := io.ReadAll(res.Body)
-		a.Roots.AppendCertsFromPEM(root)
-		return err
+		return a.LoadRoots()
 	})
 	return a
+}
+
+// Resolver returns the command of a name server that answers every query with ip.
+func Resolver(listen, management, ip string) *exec.Cmd {
+	return exec.Command("pebble-challtestsrv", "-dns01", listen, "-management", management,
+		"-defaultIPv4", ip, "-defaultIPv6", "", "-http01", "", "-https01", "", "-tlsalpn01", "")
+}
+
+// Prepare writes the files of an authority to dir. The caller starts the command, and then calls LoadRoots.
+// The authority's own certificate is valid for 127.0.0.1 and example.com.
+func Prepare(dir, listen, management, dns, web string, lifetime time.Duration) (*Authority, *exec.Cmd, error) {
+	lender := httptest.NewTLSServer(nil) // of that certificate
+	lender.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(lender.TLS.Certificates[0].PrivateKey)
+	if err != nil {
+		return nil, nil, err
+	}
+	a := &Authority{
+		Directory: "https://" + listen + "/dir", CA: filepath.Join(dir, "ca.pem"),
+		Client: lender.Client(), Roots: x509.NewCertPool(), management: management,
+	}
+	pair := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: lender.Certificate().Raw}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	_, port, _ := net.SplitHostPort(web)
+	config := filepath.Join(dir, "pebble.json")
+	settings := fmt.Appendf(nil, `{"pebble": {"listenAddress": %q, "managementListenAddress": %q, "certificate": %[3]q,
+		"privateKey": %[3]q, "httpPort": %s, "certificateValidityPeriod": %d}}`, listen, management, a.CA, port, lifetime/time.Second)
+	cmd := exec.Command("pebble", "-config", config, "-dnsserver", dns)
+	cmd.Env = append(os.Environ(), "PEBBLE_VA_NOSLEEP=1", "PEBBLE_AUTHZREUSE=0")
+	return a, cmd, errors.Join(os.WriteFile(a.CA, pair, 0o600), os.WriteFile(config, settings, 0o600))
+}
+
+// LoadRoots fills Roots. It fails until the authority has started.
+func (a *Authority) LoadRoots() error {
+	res, err := a.Client.Get("https://" + a.management + "/roots/0")
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	root, err := io.ReadAll(res.Body)
+	a.Roots.AppendCertsFromPEM(root)
+	return err
 }
 
 // Orders returns how many orders the authority has received.

@@ -1,0 +1,95 @@
+package app
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/supnode/supnode/test/jepsen-lite/app/judge"
+	"github.com/supnode/supnode/test/jepsen-lite/proc"
+)
+
+// watchMachine records when the machine is short of CPU.
+func (w *world) watchMachine() {
+	const pause = 250 * time.Millisecond
+	stall := max(w.TTL, 3*time.Second) / 3 // enough to endanger a lease
+	last := w.now()
+	waited, _ := proc.Waited()
+	w.observe(pause, func() {
+		total, _ := proc.Waited()
+		w.record(func(h *judge.History, now judge.Time) {
+			s := judge.Span{Start: last, End: now}
+			if total-waited > (now-last)*9/10 {
+				h.Busy = append(h.Busy, s)
+			}
+			if now-last > pause+stall {
+				h.Stalls = append(h.Stalls, s)
+			}
+			last, waited = now, total
+		})
+	})
+}
+
+// watchCluster records the status of every host, and the database's processes.
+func (w *world) watchCluster() {
+	for _, at := range w.hosts {
+		w.observe(2*time.Second, func() {
+			problems, unready := w.readStatus(at)
+			w.record(func(h *judge.History, now judge.Time) {
+				h.Statuses = append(h.Statuses, judge.Status{At: now, Host: at.name, Problems: problems, Unready: errorText(unready)})
+			})
+		})
+	}
+	w.observe(time.Second, func() {
+		hosts := w.findDatabases()
+		w.record(func(h *judge.History, now judge.Time) {
+			h.Censuses = append(h.Censuses, judge.Census{At: now, Hosts: hosts})
+		})
+	})
+}
+
+func (w *world) get(h *host, path string, into any) error {
+	body, err := w.fetch(w.api, http.MethodGet, "https://"+h.addr+":8101/v1/"+path, "", http.Header{"Authorization": {"Bearer " + w.token}})
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(body, into)
+}
+
+// readStatus makes the queries of supnode status, which costs far less CPU than running it.
+func (w *world) readStatus(h *host) (problems []judge.Problem, unready error) {
+	var list struct{ Problems []judge.Problem }
+	if err := w.get(h, "problems?timeout=2s", &list); err != nil {
+		return nil, err
+	}
+	var shop struct {
+		Health struct{ Ready, Desired, Stopped int }
+	}
+	unready = w.get(h, "supervisors/shop?timeout=2s", &shop)
+	if n := shop.Health; unready == nil && (n.Ready == 0 || n.Ready < n.Desired+n.Stopped) {
+		unready = fmt.Errorf("%d of %d children are ready", n.Ready, n.Desired+n.Stopped)
+	}
+	return list.Problems, unready
+}
+
+// findDatabases returns the host of each container in which PostgreSQL runs.
+func (w *world) findDatabases() (hosts []string) {
+	found := map[int]string{}
+	for _, h := range w.hosts {
+		for _, pid := range h.processes(databaseProcess) {
+			found[pid] = h.name
+		}
+	}
+	// Processes that are still alive after the search have run at the same time.
+	seen := map[string]bool{}
+	for pid, name := range found {
+		if container, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/mnt", pid)); err == nil && !seen[container] {
+			seen[container], hosts = true, append(hosts, name)
+		}
+	}
+	slices.Sort(hosts)
+	return hosts
+}

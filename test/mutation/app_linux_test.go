@@ -1,0 +1,83 @@
+package mutation
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/jepsen-lite/app"
+	"github.com/supnode/supnode/test/jepsen-lite/app/judge"
+	"github.com/supnode/supnode/test/machine"
+)
+
+func TestMain(m *testing.M) {
+	app.RunIfSandbox()
+	os.Exit(m.Run())
+}
+
+// undoneFixes restores faults that supnode once had. The test of each is the promise of the workload app that
+// it breaks. A run with all steps includes these steps too, but takes half an hour.
+var undoneFixes = []struct {
+	fault
+	steps   string
+	hold    time.Duration
+	symptom string
+}{
+	{fault{"deploy_cuts_slow_requests", "node/agent/guardian/drain.go",
+		"return max(c.requestsBy, c.drainBy)", "return c.drainBy",
+		"planned"}, "deploy,rollback", 0, "502"},
+	{fault{"probe_lacks_host_of_route", "node/agent/guardian/probe_route.go",
+		`"Host": r.Host, `, "",
+		"planned"}, "deploy", 0, "400"},
+	{fault{"deploy_restarts_database", "node/internal/images/recorded.go",
+		"return &kept", "return spec",
+		"planned"}, "deploy", 0, "500"},
+	{fault{"failing_route_is_invisible", "node/internal/traffic/ports/problems.go",
+		`.Failure; failure != "" {`, ".Failure; false {",
+		"alerts"}, "site-fails,dead-registry", 140 * time.Second, "names no problem"},
+	{fault{"older_disk_is_accepted", "node/internal/volumes/use.go",
+		"&u.version, &u.at)", "&u.version)",
+		"current"}, "old-disk", 0, "rows, but had"},
+}
+
+func TestUndoneFixesMatchTheSource(t *testing.T) {
+	for _, f := range undoneFixes {
+		t.Run(f.name, func(t *testing.T) { f.apply(t) })
+	}
+}
+
+func TestAppFindsUndoneFixes(t *testing.T) {
+	if !*inject {
+		t.Skip("builds supnode and runs a cluster for each fault; run it with -inject")
+	}
+	if err := app.CheckMachine(); err != nil {
+		t.Skip(err)
+	}
+	for _, f := range undoneFixes {
+		t.Run(f.name, func(t *testing.T) {
+			steps, err := app.Select(f.steps)
+			expect.NoError(t, err)
+			dir := t.TempDir()
+			o := app.Options{Binary: filepath.Join(dir, "supnode"), Seed: 1, Steps: steps, Hold: f.hold, TTL: 10 * time.Second}
+			build := machine.Build("./cmd/supnode", o.Binary, "-overlay", f.overlay(t))
+			build.Dir, build.Stderr = root, t.Output()
+			expect.NoError(t, build.Run())
+			expect.NoError(t, app.Run(t.Context(), o, dir, t.Output()))
+			h, err := app.Load(dir)
+			expect.NoError(t, err)
+			report := judge.Check(h)
+			t.Log(report)
+			for _, v := range report.Verdicts {
+				for _, found := range v.Violations {
+					if v.Name == f.test && strings.Contains(found.Text, f.symptom) {
+						return
+					}
+				}
+			}
+			t.Errorf("no violation of %s mentions %q", f.test, f.symptom)
+		})
+	}
+}
