@@ -9,7 +9,6 @@ import (
 
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
-	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -24,7 +23,7 @@ func (c *command) names() *cobra.Command {
 	get := &cobra.Command{
 		Use: "get NAME", Short: "Resolve a name to its child and node", Args: session.Takes("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return session.Display(cmd.Context(), c.Session, session.With((*api.Client).Named, args[0]), c.printName)
+			return session.Display(cmd.Context(), c.Session, session.With((*api.Client).Named, args[0]), session.Decoded(c.printName))
 		},
 	}
 	put := &cobra.Command{
@@ -35,7 +34,7 @@ func (c *command) names() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return session.Display(cmd.Context(), c.Session, func(cl *api.Client, ctx context.Context) (any, error) {
 				return nil, cl.PutName(ctx, args[0], cl.Ref(supervisor.Name(args[1]), supervisor.ChildID(args[2])))
-			}, c.printName)
+			}, session.Decoded(c.printName))
 		},
 	}
 	remove := &cobra.Command{
@@ -58,11 +57,7 @@ func (c *command) printNames(names []supervisor.NameInfo) error {
 	return session.Table(c.Out, rows)
 }
 
-func (c *command) printName(ans httpclient.Answer) error {
-	var n supervisor.NameInfo
-	if err := ans.Into(&n); err != nil {
-		return err
-	}
+func (c *command) printName(n supervisor.NameInfo) error {
 	where := cmp.Or(string(n.Status), "not running")
 	if n.Node != "" {
 		where += " on " + string(n.Node)

@@ -27,7 +27,7 @@ func (c *command) top() *cobra.Command {
 				return session.Usagef("--limit must be between 1 and %d", supervisor.MaxUsageCommands)
 			}
 			query := url.Values{"supervisor": {strings.Join(args, "")}, "node": {node}, "sort": {order}, "limit": {fmt.Sprint(limit)}}
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "usage"}, Query: query}, c.printTop)
+			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "usage"}, Query: query}, session.Decoded(c.printTop))
 		},
 	}
 	cmd.Flags().StringVar(&node, "node", "", "only commands on this node")
@@ -37,11 +37,7 @@ func (c *command) top() *cobra.Command {
 	return cmd
 }
 
-func (c *command) printTop(ans httpclient.Answer) error {
-	var usage supervisor.Usage
-	if err := ans.Into(&usage); err != nil {
-		return err
-	}
+func (c *command) printTop(usage supervisor.Usage) error {
 	rows := [][]string{{"CHILD", "NODE", "CPU", "MEMORY", "TIME", "PROCESSES", "MESSAGE"}}
 	for _, u := range usage.Commands {
 		rows = append(rows, []string{

@@ -22,11 +22,7 @@ func (c *command) clusterGroup() *cobra.Command {
 	show := &cobra.Command{
 		Use: "show", Short: "Show the cluster's ID, version and settings", Args: session.Takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "cluster"}}, func(ans httpclient.Answer) error {
-				var i supervisor.ClusterInfo
-				if err := ans.Into(&i); err != nil {
-					return err
-				}
+			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "cluster"}}, session.Decoded(func(i supervisor.ClusterInfo) error {
 				return session.Pairs(c.Out, [][2]string{
 					{"id", i.ID},
 					{"version", fmt.Sprintf("%d%s", i.Version, upgradable(i))},
@@ -37,7 +33,7 @@ func (c *command) clusterGroup() *cobra.Command {
 					{"retained_bytes", describe.When(i.RetainedBytes > 0, fmt.Sprintf("%s (%d bytes in use)", supervisor.Size(i.RetainedBytes), i.RetainedInUse))},
 					{"node_lost_after", i.NodeLostAfter.String()},
 				})
-			})
+			}))
 		},
 	}
 	upgrade := &cobra.Command{
@@ -47,18 +43,14 @@ func (c *command) clusterGroup() *cobra.Command {
 			"longer join. This cannot be undone.",
 		Args: session.Takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "cluster", "upgrade"}}, func(ans httpclient.Answer) error {
-				var i supervisor.ClusterInfo
-				if err := ans.Into(&i); err != nil {
-					return err
-				}
+			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "cluster", "upgrade"}}, session.Decoded(func(i supervisor.ClusterInfo) error {
 				_, err := fmt.Fprintf(c.Out, "the cluster is at version %d\n", i.Version)
 				if i.Version < format.Version { // a node upgrades only to its own latest version
 					fmt.Fprintf(c.Err, "supnode: warning: this program supports cluster version %d, but the node that answered runs an "+
 						"older supnode; restart every node with the new binary, then run supnode cluster upgrade again\n", format.Version)
 				}
 				return err
-			})
+			}))
 		},
 	}
 	set, shutdown := c.clusterSet(), c.clusterShutdown()

@@ -26,11 +26,7 @@ func (c *command) nodes() *cobra.Command {
 		Long: "List nodes. CPU, MEMORY and DISK show the share in use and the total, for the whole host. DISK is\n" +
 			"the file system of data_dir. For these figures in JSON, use supnode top -o json.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return session.Display(cmd.Context(), c.Session, (*api.Client).Nodes, func(ans httpclient.Answer) error {
-				var l struct{ Nodes []supervisor.NodeInfo }
-				if err := ans.Into(&l); err != nil {
-					return err
-				}
+			return session.Display(cmd.Context(), c.Session, (*api.Client).Nodes, session.Decoded(func(l struct{ Nodes []supervisor.NodeInfo }) error {
 				rows := [][]string{{"NAME", "STATUS", "ROLE", "CHILDREN", "LEASE", "ADDR", "CPU", "MEMORY", "DISK", "TAGS"}}
 				hosts := c.hostUsage(cmd.Context())
 				for _, n := range l.Nodes {
@@ -44,17 +40,13 @@ func (c *command) nodes() *cobra.Command {
 					}
 				}
 				return session.Table(c.Out, rows)
-			})
+			}))
 		},
 	}
 	show := &cobra.Command{
 		Use: "show NODE", Short: "Show a node's status", Args: session.Takes("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return session.Display(cmd.Context(), c.Session, session.With((*api.Client).Node, supervisor.NodeName(args[0])), func(ans httpclient.Answer) error {
-				var n supervisor.NodeInfo
-				if err := ans.Into(&n); err != nil {
-					return err
-				}
+			return session.Display(cmd.Context(), c.Session, session.With((*api.Client).Node, supervisor.NodeName(args[0])), session.Decoded(func(n supervisor.NodeInfo) error {
 				return session.Pairs(c.Out, append([][2]string{
 					{"name", string(n.Name)},
 					{"status", nodeStatus(n)},
@@ -71,31 +63,23 @@ func (c *command) nodes() *cobra.Command {
 					{"tags", describe.Tags(n.Tags)},
 					{"behaviors", strings.Join(n.Behaviors, ", ")},
 				}, append(staying(n), orphans(n)...)...))
-			})
+			}))
 		},
 	}
-	drain := c.changeNode((*api.Client).StartDrain, "drain", "Move children off a node and stop placing new ones on it", func(ans httpclient.Answer) error {
-		var n supervisor.NodeInfo
-		if err := ans.Into(&n); err != nil {
-			return err
-		}
+	drain := c.changeNode((*api.Client).StartDrain, "drain", "Move children off a node and stop placing new ones on it", session.Decoded(func(n supervisor.NodeInfo) error {
 		fmt.Fprintf(c.Out, "%s is draining; to see progress: supnode nodes show %s\n", n.Name, n.Name)
 		c.warnOfVolumes(n)
 		return nil
-	})
+	}))
 	c.waitsForDrain(drain)
-	undrain := c.changeNode((*api.Client).Undrain, "undrain", "Allow children on a drained node again", func(ans httpclient.Answer) error {
-		var n supervisor.NodeInfo
-		if err := ans.Into(&n); err != nil {
-			return err
-		}
+	undrain := c.changeNode((*api.Client).Undrain, "undrain", "Allow children on a drained node again", session.Decoded(func(n supervisor.NodeInfo) error {
 		if n.Status != "up" {
 			fmt.Fprintf(c.Out, "%s is not drained, but its status is %s; it accepts children once it rejoins\n", n.Name, n.Status)
 			return nil
 		}
 		fmt.Fprintf(c.Out, "%s is %s and accepts children again; to move children back: supnode nodes rebalance\n", n.Name, n.Status)
 		return nil
-	})
+	}))
 	var revoke, yes bool
 	remove := &cobra.Command{
 		Use: "rm NODE", Short: "Delete the record of an agent that is down or has left", Args: session.Takes("NODE"),
@@ -153,11 +137,7 @@ func (c *command) rebalance() *cobra.Command {
 			if cmd.Flags().Changed("max") {
 				query.Set("max", fmt.Sprint(limit))
 			}
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "rebalance"}, Query: query}, func(ans httpclient.Answer) error {
-				var l struct{ Moves []supervisor.Move }
-				if err := ans.Into(&l); err != nil {
-					return err
-				}
+			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "rebalance"}, Query: query}, session.Decoded(func(l struct{ Moves []supervisor.Move }) error {
 				if len(l.Moves) == 0 {
 					fmt.Fprintln(c.Out, "already balanced; nothing to move")
 					return nil
@@ -167,7 +147,7 @@ func (c *command) rebalance() *cobra.Command {
 					rows = append(rows, []string{string(m.Supervisor) + "/" + string(m.Child), string(m.From), string(m.To)})
 				}
 				return session.Table(c.Out, rows)
-			})
+			}))
 		},
 	}
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "show the moves without making them")

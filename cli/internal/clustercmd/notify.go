@@ -17,7 +17,7 @@ func (c *command) notify() *cobra.Command {
 	path := []string{"v1", "notify"}
 	put := func(cmd *cobra.Command, to node.NotifyTargets) error {
 		body, _ := json.Marshal(to) // strings always encode
-		return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodPut, Path: path, Body: body}, c.printNotifyTargets)
+		return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodPut, Path: path, Body: body}, session.Decoded(c.printNotifyTargets))
 	}
 	var to node.NotifyTargets
 	set := &cobra.Command{
@@ -42,7 +42,7 @@ func (c *command) notify() *cobra.Command {
 	show := &cobra.Command{
 		Use: "show", Short: "Show the hosts that receive notifications", Args: session.Takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: path}, c.printNotifyTargets)
+			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: path}, session.Decoded(c.printNotifyTargets))
 		},
 	}
 	remove := &cobra.Command{
@@ -53,10 +53,6 @@ func (c *command) notify() *cobra.Command {
 	return session.Group("notify", "Get a message when there is a problem", set, show, remove)
 }
 
-func (c *command) printNotifyTargets(ans httpclient.Answer) error {
-	var to node.NotifyTargets
-	if err := ans.Into(&to); err != nil {
-		return err
-	}
+func (c *command) printNotifyTargets(to node.NotifyTargets) error {
 	return session.Pairs(c.Out, [][2]string{{"webhook", cmp.Or(to.Webhook, "none")}, {"heartbeat", cmp.Or(to.Heartbeat, "none")}})
 }

@@ -24,9 +24,9 @@ func (c *command) raft() *cobra.Command {
 	peers := &cobra.Command{
 		Use: "peers", Short: "List the servers as seen by the queried node", Args: session.Takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "status"}}, func(ans httpclient.Answer) error {
-				return c.printPeers(cmd, ans)
-			})
+			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "status"}}, session.Decoded(func(s node.Status) error {
+				return c.printPeers(cmd, s)
+			}))
 		},
 	}
 	transfer := &cobra.Command{
@@ -37,14 +37,10 @@ func (c *command) raft() *cobra.Command {
 			if len(args) == 1 {
 				query.Set("to", args[0])
 			}
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "raft", "transfer-leadership"}, Query: query}, func(ans httpclient.Answer) error {
-				var now struct{ Leader string }
-				if err := ans.Into(&now); err != nil {
-					return err
-				}
+			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "raft", "transfer-leadership"}, Query: query}, session.Decoded(func(now struct{ Leader string }) error {
 				_, err := fmt.Fprintf(c.Out, "%s is the leader\n", now.Leader)
 				return err
-			})
+			}))
 		},
 	}
 	c.AddClientFlags(peers, transfer)
@@ -52,11 +48,7 @@ func (c *command) raft() *cobra.Command {
 }
 
 // printPeers prints one node's view. Node statuses are optional, as there may be no quorum.
-func (c *command) printPeers(cmd *cobra.Command, ans httpclient.Answer) error {
-	var s node.Status
-	if err := ans.Into(&s); err != nil {
-		return err
-	}
+func (c *command) printPeers(cmd *cobra.Command, s node.Status) error {
 	if len(s.Peers) > 0 {
 		return session.Table(c.Out, serverRows(s.Peers))
 	}

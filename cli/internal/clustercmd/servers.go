@@ -18,13 +18,9 @@ func (c *command) servers() *cobra.Command {
 	list := &cobra.Command{
 		Use: "list", Short: "List servers and their health", Args: session.Takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "servers"}}, func(ans httpclient.Answer) error {
-				var l struct{ Servers []supervisor.ServerInfo }
-				if err := ans.Into(&l); err != nil {
-					return err
-				}
+			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "servers"}}, session.Decoded(func(l struct{ Servers []supervisor.ServerInfo }) error {
 				return session.Table(c.Out, serverRows(l.Servers))
-			})
+			}))
 		},
 	}
 	add := &cobra.Command{

@@ -40,11 +40,7 @@ func (c *command) printAppStatus(ctx context.Context) error {
 	if _, nested := c.app.Parent(); nested {
 		return session.Usagef("status takes a top-level supervisor; use supnode show %s", c.app)
 	}
-	err := session.Display(ctx, c.Session, session.With((*api.Client).Supervisor, c.app), func(ans httpclient.Answer) error {
-		var s supervisor.Info
-		if err := ans.Into(&s); err != nil {
-			return err
-		}
+	err := session.Display(ctx, c.Session, session.With((*api.Client).Supervisor, c.app), session.Decoded(func(s supervisor.Info) error {
 		return session.Pairs(c.Out, [][2]string{
 			{"problems", c.describeProblems(ctx, node.Status{})},
 			{"status", describe.Status(s)},
@@ -54,7 +50,7 @@ func (c *command) printAppStatus(ctx context.Context) error {
 			{"jobs", c.describeJobs(ctx, true)},
 			{"ports", c.describePorts(ctx, true)},
 		})
-	})
+	}))
 	if session.ProblemCode(err) != "" && !c.JSON() { // they may give the reason, as after a failed first apply
 		_ = session.Pairs(c.Out, [][2]string{{"problems", c.describeProblems(ctx, node.Status{})}})
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,7 +15,6 @@ import (
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/internal/bundle"
-	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -144,12 +142,8 @@ func (c *command) nodePlatform(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	ans, err := cl.Do(ctx, httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "status"}})
-	if err != nil {
-		return "", err
-	}
 	var status struct{ Arch string }
-	if err := ans.Into(&status); err != nil {
+	if err := cl.Get(ctx, &status, nil, "v1", "status"); err != nil {
 		return "", err
 	} else if status.Arch == "" {
 		return "", errNoCompose

@@ -48,7 +48,7 @@ func (c *command) historyCommands() []*cobra.Command {
 	history := &cobra.Command{
 		Use: "history SUP", Short: "List the last ten successful manifests", Args: session.Takes("SUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return session.Display(cmd.Context(), c.Session, session.With((*api.Client).History, supervisor.Name(args[0])), c.printRevisions)
+			return session.Display(cmd.Context(), c.Session, session.With((*api.Client).History, supervisor.Name(args[0])), session.Decoded(c.printRevisions))
 		},
 	}
 	all := []*cobra.Command{resume, purge, history, c.supExport(), c.supRollback()}
@@ -60,11 +60,7 @@ func supRequest(method, name, operation string) httpclient.Request {
 	return httpclient.Request{Method: method, Path: []string{"v1", "supervisors", name, operation}}
 }
 
-func (c *command) printRevisions(ans httpclient.Answer) error {
-	var list struct{ Revisions []supervisor.Revision }
-	if err := ans.Into(&list); err != nil {
-		return err
-	}
+func (c *command) printRevisions(list struct{ Revisions []supervisor.Revision }) error {
 	rows := [][]string{{"REVISION", "TIME", "CHILDREN", "BY", "CHANGES"}}
 	hasImages := slices.ContainsFunc(list.Revisions, func(r supervisor.Revision) bool { return len(r.Images) > 0 })
 	if hasImages {

@@ -15,7 +15,6 @@ import (
 	"github.com/supnode/supnode/cli/internal/lookup"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
-	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -31,7 +30,7 @@ func (c *command) schedules() *cobra.Command {
 		{
 			Use: "history SUP CHILD", Short: "List recent runs and why they failed, newest first", Args: session.Takes("SUP", "CHILD"),
 			RunE: func(cmd *cobra.Command, args []string) error {
-				return session.Display(cmd.Context(), c.Session, session.With((*api.Client).Schedule, session.ChildKey(args[0], args[1])), c.printRuns)
+				return session.Display(cmd.Context(), c.Session, session.With((*api.Client).Schedule, session.ChildKey(args[0], args[1])), session.Decoded(c.printRuns))
 			},
 		},
 		c.waitsForRun(c.scheduleAction(supervisor.ScheduleRun, "Begin a run now, even while paused", "run started")),
@@ -110,11 +109,7 @@ func (c *command) printSchedules(all []supervisor.ScheduleInfo) error {
 	return session.Table(c.Out, rows)
 }
 
-func (c *command) printRuns(ans httpclient.Answer) error {
-	var s supervisor.ScheduleInfo
-	if err := ans.Into(&s); err != nil {
-		return err
-	}
+func (c *command) printRuns(s supervisor.ScheduleInfo) error {
 	rows := [][]string{{"SCHEDULED", "STATUS", "ATTEMPTS", "NODE", "DURATION", "CAUSE", "RUN"}}
 	for _, r := range s.Runs {
 		duration := ""

@@ -118,3 +118,14 @@ func (s *Session) WarnIfUnencrypted(secret supervisor.SecretInfo) {
 		fmt.Fprintln(s.Err, "warning: the value is stored unencrypted on the servers and in backups; set secrets.key_file on every server")
 	}
 }
+
+// Decoded adapts a function that prints the decoded body of an answer.
+func Decoded[T any](print func(T) error) func(httpclient.Answer) error {
+	return func(ans httpclient.Answer) error {
+		var body T
+		if err := ans.Into(&body); err != nil {
+			return err
+		}
+		return print(body)
+	}
+}
