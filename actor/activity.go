@@ -6,6 +6,19 @@ import "time"
 // of them would cost about as much as a cast.
 const maxHandlerTimes = 1000
 
+// progressStride is how often a cell publishes its progress while it is neither timed nor watched by Busy.
+const progressStride = 32
+
+// beginHandler publishes the cell's progress, and reports whether the next handler is timed.
+func (c *cell) beginHandler(began *time.Time, unfinished int) bool {
+	c.unfinished.Store(uint32(unfinished))
+	c.behavior.recordTime(began)
+	if len(c.behavior.times) < maxHandlerTimes {
+		*began = time.Now()
+	}
+	return !began.IsZero()
+}
+
 // recordTime ends the measurement of a handler, if one has begun.
 func (b *behaviorInfo) recordTime(began *time.Time) {
 	if began.IsZero() {

@@ -230,6 +230,7 @@ func (c *cell) batches() {
 // stopped.
 func (c *cell) handle(batch []envelope) (done int) {
 	var began time.Time // of the last handler, if it is timed
+	timing := false
 	defer func() {
 		c.unfinished.Store(0)
 		c.behavior.recordTime(&began)
@@ -248,10 +249,8 @@ func (c *cell) handle(batch []envelope) (done int) {
 			c.kill(killedFor("node lease expired"))
 			return done
 		}
-		c.unfinished.Store(uint32(len(batch) - done))
-		c.behavior.recordTime(&began)
-		if len(c.behavior.times) < maxHandlerTimes {
-			began = time.Now()
+		if timing || done%progressStride == 0 || c.unfinished.Load()&handlerSeen != 0 {
+			timing = c.beginHandler(&began, len(batch)-done)
 		}
 		e := &batch[done]
 		if e.def == timed.def {
