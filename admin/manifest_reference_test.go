@@ -24,7 +24,7 @@ var childTopics = []struct{ title, guide, fields string }{
 	{"Containers", "[Containers](../guides/containers.md)", "image pull_secret container_port volumes network init hostname shm_size tmpfs tty"},
 	{"Ports and routes", "[Published ports](../guides/publish.md) and [HTTPS](../guides/https.md)", "port publish labels route aliases"},
 	{"Health checks", "[Health checks](../guides/health.md)", "init_timeout ready liveness watchdog"},
-	{"Restarts and stops", "[Supervision rules](supervision.md)", "restart normal_exit backoff significant shutdown_timeout stop_signal stop_signal_to"},
+	{"Restarts and stops", "[Supervision rules](supervision.md)", "restart normal_exit backoff max_retries significant shutdown_timeout stop_signal stop_signal_to"},
 	{"Order and rollouts", "[Deployments](../guides/deployments.md)", "after update"},
 	{"Placement and resources", "[Supervision rules](supervision.md)", "selector require max_per_node reserve limits on_disconnect replace_after"},
 	{"Schedules", "[Scheduled jobs](../guides/schedules.md)", "schedule"},

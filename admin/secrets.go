@@ -33,6 +33,7 @@ type generateSecret struct {
 	Writing
 	Supervisor sup.Name `path:"sup"`
 	DryRun     bool     `query:"dry_run" doc:"Store nothing. For a new value, return SUP.0, a name that the dry run of an apply accepts."`
+	Compare    string   `query:"compare" doc:"With dry_run, name the variables that differ from this env_secret, which was generated for the same supervisor."`
 	RawBody    []byte   `contentType:"application/octet-stream"`
 }
 
@@ -70,7 +71,7 @@ func (a *api) secretRoutes() {
 			"if necessary. The supervisor need not exist. The secret is deleted once it is an hour old and no revision names it.",
 		Responses: refuses(changing, sup.CodeConflict),
 	}, func(ctx context.Context, in *generateSecret) (*struct{ Body sup.SecretInfo }, error) {
-		put := &fsm.PutSecret{Owner: in.Supervisor, DryRun: in.DryRun, Value: append([]byte{}, in.RawBody...)}
+		put := &fsm.PutSecret{Owner: in.Supervisor, DryRun: in.DryRun, Compare: in.Compare, Value: append([]byte{}, in.RawBody...)}
 		return a.changeSecret(ctx, in.Writing, "", fsm.Command{PutSecret: put})
 	})
 	register(a, huma.Operation{
@@ -124,5 +125,6 @@ func (a *api) changeSecret(ctx context.Context, w Writing, name string, cmd fsm.
 	if now, ok := a.after(ctx, done, node.SecretsQuery(info.Name)); ok {
 		info = now.Secrets[0]
 	}
+	info.ChangedVariables = done.Variables
 	return &struct{ Body sup.SecretInfo }{info}, nil
 }

@@ -51,3 +51,34 @@ func TestValidateNeedsNoCluster(t *testing.T) {
 		})
 	}
 }
+
+func TestComposeFilesMergeUnlessTheyAreSeparateProjects(t *testing.T) {
+	t.Parallel()
+	const whole, partial = "services: {db: {image: x}}", "services: {db: {user: u}}"
+	for _, c := range []struct {
+		second, text, name string
+		projects           int
+	}{
+		{"shop/deploy/prod.yaml", whole, "", 1},
+		{"shop/prod/compose.yaml", whole, "", 1},
+		{"deploy/prod.yaml", whole, "", 1},
+		{"prod/compose.yaml", partial, "", 1},
+		{"blog/compose.yaml", whole, "", 2},
+		{"blog/prod.yaml", "name: blog\n" + whole, "", 2},
+		{"blog/compose.yaml", whole, "shop", 1},
+	} {
+		dir, args := t.TempDir(), []string{"validate", "--project-name=" + c.name}
+		for _, file := range [][2]string{{"shop/compose.yaml", whole}, {c.second, c.text}} {
+			name := filepath.Join(dir, file[0])
+			if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(file[1]), 0o644)); err != nil {
+				t.Fatal(err)
+			}
+			args = append(args, name)
+		}
+		var out strings.Builder
+		Program{Name: "supnode"}.Run(t.Context(), args, IO{Out: &out, Err: &out})
+		if strings.Count(out.String(), "is valid") != c.projects {
+			t.Errorf("%+v:\n%s", c, &out)
+		}
+	}
+}

@@ -39,7 +39,7 @@ func (tx *txn) advance(sv *supervisor) {
 			tx.stopNext(sv)
 		}
 	case !rec.Spec.Strategy.InOrder():
-		if rec.starting() && rec.Op.Left == 0 {
+		if rec.starting() && (rec.Op.Left == 0 || tx.endsStartEarly(sv)) {
 			tx.startDone(sv)
 			tx.runQueue(sv)
 		}

@@ -167,7 +167,7 @@ func mixedMatchesSpecs(g *scenario) {
 		return
 	}
 	differs, certain := false, false
-	for _, ch := range changes {
+	for _, ch := range slices.DeleteFunc(changes, isRetry) {
 		k, _ := appName.Sub(ch.Child).Parent()
 		c := g.s.Child(k)
 		switch ch.Action {

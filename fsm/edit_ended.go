@@ -25,3 +25,29 @@ func (tx *txn) recordRemoved(sv *supervisor, c *Child) {
 	all = append(all, ended)
 	tx.edit(sv).Ended = all[max(0, len(all)-MaxEnded):]
 }
+
+// maxFailedStarts bounds State.failedStarts.
+const maxFailedStarts = 32
+
+func (tx *txn) recordFailedStart(sv *supervisor, p *sup.Problem) {
+	f := failedStart{Name: sv.record.Name, At: tx.wall, Reason: string(p.Code)}
+	if p.Child != "" {
+		f.Reason = string(p.Child) + ": " + f.Reason
+	}
+	for c := range sv.children.All() {
+		if c.Spec.Behavior == sup.ExecBehavior && len(f.Commands) < MaxEnded {
+			f.Commands = append(f.Commands, c.Key.Child)
+		}
+	}
+	all := append(slices.Clone(tx.failedStarts), f)
+	tx.failedStarts = all[max(0, len(all)-maxFailedStarts):]
+}
+
+// forgetFailedStart reports whether the last start of n had failed.
+func (tx *txn) forgetFailedStart(n sup.Name) bool {
+	i := slices.IndexFunc(tx.failedStarts, func(f failedStart) bool { return f.Name == n })
+	if i >= 0 {
+		tx.failedStarts = slices.Concat(tx.failedStarts[:i], tx.failedStarts[i+1:])
+	}
+	return i >= 0
+}

@@ -467,6 +467,8 @@ type Outcome struct {
 	Secret      string         `cbor:"600,keyasint,omitempty" since:"5"` // the name of a generated secret; not stored
 
 	Run uint64 `cbor:"170,keyasint,omitempty" since:"3"` // the run that a ControlSchedule began
+	// Variables is the result of PutSecret.Compare. It is not stored.
+	Variables []string `cbor:"730,keyasint,omitempty" since:"6,optional"`
 	// Kills lists the first children that were killed during the request because they did not stop in time.
 	Kills []Kill `cbor:"601,keyasint,omitempty" since:"6,optional"`
 }

@@ -16,6 +16,15 @@ func (tx *txn) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
 		tx.queueRecovery(sv, c, avoid...)
 		return
 	}
+	if c.outOfRetries() {
+		if !c.Started() {
+			c = tx.editChild(sv, c)
+			c.Ran = true
+			tx.countInitDone(sv)
+		}
+		tx.significantEnds(sv, c)
+		return
+	}
 	if sv.crashIsUncounted(c) || tx.triesSecret(c) {
 		c = tx.queueRecovery(sv, c, avoid...)
 		tx.applyBackoff(c, c.backoff())
@@ -116,7 +125,7 @@ func (s *State) windowOf(sv *supervisor, c *Child) restartWindow {
 	w := restartWindow{Intensity: rec.intensity(), stamps: rec.Stamps}
 	_, alone := rec.Spec.Strategy.Reach(c.Order)
 	isolated := alone && s.hasIsolatedRestarts(sv, c)
-	w.waits = isolated || w.Waits() && !rec.starting() && !c.IsSupervisor()
+	w.waits = isolated || w.Waits() && (!rec.starting() || rec.Spec.Compose) && !c.IsSupervisor()
 	if isolated {
 		w.MaxRestarts = max(w.MaxRestarts, 1) // a window without room would never allow a restart
 	}

@@ -120,7 +120,10 @@ func (tx *txn) runExitAction(sv *supervisor, c *Child, f exitAction, avoid []sup
 	case exitCrash:
 		tx.handleCrash(sv, c, avoid)
 		if c = sv.children.Get(c.Key.Child); p != nil && c != nil && tx.has(feature.RestartFeedback) {
-			tx.answerStartWaiters(sv, c, explained(p, tx.text("; it will be retried like a crashed child")))
+			if !c.isDown() || !c.outOfRetries() {
+				p = explained(p, tx.text("; it will be retried like a crashed child"))
+			}
+			tx.answerStartWaiters(sv, c, p)
 		}
 	}
 }

@@ -35,7 +35,9 @@ func (tx *txn) unplaced(u Unplaceable) {
 		tx.failRollout(sv, new(p))
 	}
 	c = sv.children.Get(u.Key.Child)
-	if !c.Started() && !tx.restarts(sv) || c.Part == PartStarts && c.Swap != nil && !c.Swap.Down {
+	if sv.isService(c) && !c.Started() && c.Part == 0 {
+		c = tx.reportFailedService(sv, c, new(p))
+	} else if !c.Started() && !tx.restarts(sv) || c.Part == PartStarts && c.Swap != nil && !c.Swap.Down {
 		tx.abandonStart(sv, c, &p)
 		return
 	}

@@ -34,6 +34,9 @@ func (tx *txn) resumeSupervisor(key string, c *ResumeSupervisor) Result {
 }
 
 func (tx *txn) purgeSupervisor(c *PurgeSupervisor) Result {
+	if tx.forgetFailedStart(c.Name) && tx.Supervisor(c.Name) == nil {
+		return done(c.Name, "")
+	}
 	if p := tx.checkStopped("purge", c.Name); p != nil {
 		return refused(p)
 	}

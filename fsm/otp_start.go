@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -35,6 +36,7 @@ func (tx *txn) beginStart(spec sup.Spec, rec *Supervisor) {
 	sv.children.Reserve(len(children))
 	tx.supervisors.Add(sv)
 	tx.running++
+	tx.forgetFailedStart(rec.Name)
 	tx.touch(sv)
 	if len(children) > tx.room {
 		tx.growing = append(tx.growing, sv)
@@ -53,8 +55,12 @@ func (tx *txn) startDone(sv *supervisor) {
 		tx.once = slices.Insert(slices.Clone(tx.once), i, rec.Name)
 	}
 	tx.emit(sup.Event{Type: sup.EventSupervisorStarted, Supervisor: rec.Name})
+	p := op.Problem
+	if p == nil && op.Left > 0 && rec.Spec.Compose {
+		p = rolloutCancelled(rec.Name, " by a later request; its services go on starting")
+	}
 	for _, key := range op.Starters {
-		tx.complete(key, &Outcome{Supervisor: rec.Name, Changes: op.Changes})
+		tx.complete(key, &Outcome{Supervisor: rec.Name, Changes: op.Changes, Problem: p})
 	}
 	tx.noteSchedules(sv)
 	tx.treeStarted(rec.Name)
@@ -64,6 +70,9 @@ func (tx *txn) startDone(sv *supervisor) {
 // abandonStart abandons a child's first start. This fails the supervisor's start (S12) or the
 // start_child request (S31).
 func (tx *txn) abandonStart(sv *supervisor, c *Child, p *sup.Problem) {
+	if tx.keepService(sv, c, p) {
+		return
+	}
 	switch {
 	case sv.record.starting():
 		tx.undoStart(sv, p)
@@ -89,6 +98,9 @@ func (tx *txn) abandonStart(sv *supervisor, c *Child, p *sup.Problem) {
 // with p.
 func (tx *txn) undoStart(sv *supervisor, p *sup.Problem) {
 	op := sv.record.Op
+	if len(op.Changes) > 0 && tx.has(feature.FailedStarts) { // it is an apply
+		tx.recordFailedStart(sv, p)
+	}
 	tx.stopAll(sv, string(p.Code), &Op{Kind: OpStopping, Starters: op.Starters, Problem: p, Remove: true})
 }
 

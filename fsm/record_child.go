@@ -289,6 +289,13 @@ func (c *Child) crashedLast() bool {
 	return c.LastExit != nil && (c.LastExit.Reason == sup.ExitError || c.LastExit.Reason == sup.ExitKilled)
 }
 
+// lastExitFailed reports whether the child's last exit, under its current spec, was a crash.
+func (c *Child) lastExitFailed() bool {
+	e := c.LastExit
+	return e != nil && !e.BeforeChange &&
+		(e.Reason == sup.ExitError || e.Reason == sup.ExitNormal && c.Spec.Restart == sup.Permanent)
+}
+
 func byStartOrder(a, b *Child) int { return cmp.Compare(a.Order, b.Order) }
 
 // describeLoss converts the stored reason of a node loss into a message.
@@ -316,3 +323,8 @@ var defaultBackoff = sup.DefaultBackoff
 
 // backoff returns the child's backoff, or the default that rollouts impose (S54).
 func (c *Child) backoff() *sup.Backoff { return cmp.Or(c.Spec.Backoff, &defaultBackoff) }
+
+// outOfRetries reports whether max_retries keeps the child down after a crash.
+func (c *Child) outOfRetries() bool {
+	return c.Spec.MaxRetries != nil && c.Crashes >= uint64(*c.Spec.MaxRetries)
+}

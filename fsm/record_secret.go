@@ -18,6 +18,8 @@ type PutSecret struct {
 	// only if no secret of this top-level supervisor has the value and DryRun is not set.
 	Owner  sup.Name `json:"generated secrets" cbor:"600,keyasint,omitempty" since:"5"`
 	DryRun bool     `cbor:"601,keyasint,omitempty" since:"5"`
+	// Compare makes a dry run name the variables of Value that differ from this secret of Owner.
+	Compare string `cbor:"730,keyasint,omitempty" since:"6"`
 }
 
 // RevertSecret undoes the last PutSecret.

@@ -160,3 +160,11 @@ func (rec *Supervisor) stopsTogether() bool {
 func (rec *Supervisor) next(args [][]byte) sup.ChildSpec {
 	return rec.Spec.ChildTemplate.Make(sup.NthChild(rec.NextOrder+1), args)
 }
+
+// failedStart is what remains of an apply whose start was undone (S12). It is immutable.
+type failedStart struct {
+	Name     sup.Name      `cbor:"1,keyasint"`
+	At       int64         `cbor:"2,keyasint"`           // wall time, Unix ns
+	Reason   string        `cbor:"3,keyasint"`           // without program output, because viewers can read it
+	Commands []sup.ChildID `cbor:"4,keyasint,omitempty"` // the first MaxEnded, whose logs the nodes may have
+}

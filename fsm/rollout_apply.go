@@ -30,8 +30,12 @@ func (tx *txn) applyManifest(key string, c *ApplyManifest) Result {
 	if p := tx.mayApply(sv, tx.expanded(&c.Spec)); p != nil {
 		return refused(p)
 	}
-	if tx.revertsApply(sv, &c.Spec) {
-		tx.cancelTree(sv, rolloutCancelled(c.Spec.Name, " because the previous manifest was applied"))
+	if reverts := tx.revertsApply(sv, &c.Spec); reverts || c.Scaled == nil && tx.correctsRollout(sv, &c.Spec) {
+		why := " because a corrected project was applied"
+		if reverts {
+			why = " because the previous manifest was applied"
+		}
+		tx.cancelTree(sv, rolloutCancelled(c.Spec.Name, why))
 		if len(sv.record.Queue) == 0 { // the end of the cancelled apply changes the etag
 			c = new(*c)
 			c.IfMatch = ""
@@ -61,6 +65,7 @@ func (tx *txn) beginApply(sv *supervisor, key, by string, c *ApplyManifest) Resu
 	}
 	if tx.has(feature.Rollouts) && c.Scaled == nil { // scaling must not declare manually assigned names
 		tx.adoptMembership(sv, spec.Children)
+		changes = sv.withRetries(spec, changes)
 	}
 	tx.treeApplying(sv, c.Spec, by)
 	if len(changes) == 0 {

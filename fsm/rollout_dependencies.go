@@ -72,8 +72,12 @@ func (d dependencies) readiness(c *Child, job bool) readiness {
 		return depReady
 	case c.isDown() && !c.Halted && c.LastExit != nil && (c.LastExit.Reason == sup.ExitNormal || c.IsSupervisor()):
 		return depReady
+	case d.sv.isService(c) && !job && c.LastNode != "" && (c.isDown() || c.lastExitFailed() && c.Phase == Unplaced):
+		return depReady // as in Compose, it need only have started
 	case c.isDown(), c.NotBefore > d.s.clock, d.s.lacksNode(c), d.s.unreachable(c) && !d.s.isLost(c):
 		return depFailed
+	case c.Due && !c.Started() && c.Part == 0 && d.sv.isService(c) && !d.sv.record.starting():
+		return depFailed // a failed start has left it waiting, perhaps for good
 	case job:
 		return depSettling
 	case d.s.available(c, c.Spec.Update.Healthy()):
@@ -98,12 +102,13 @@ func (d dependencies) problem(id sup.ChildID, dep *Child) *sup.Problem {
 // waits only for dependencies that are about to run, so that it is not held up by a migration.
 func (d dependencies) gate(c *Child) (wait bool, p *sup.Problem) {
 	first := !c.Started() && c.Turn == nil // a turn was gated before it began
+	patient := d.s.restarts(d.sv) || d.sv.isService(c) && d.sv.record.starting()
 	for _, id := range c.Spec.After {
 		switch dep := d.get(id); {
 		case dep.state == depReady:
 		case dep.child.Key == c.Key: // version 3 accepts such a child, which would be released and held back forever
 		case dep.child.Due && dep.child.Order >= c.Order: // a failed apply can leave a cycle
-		case first && dep.state == depFailed && (dep.child.isDown() || !d.s.restarts(d.sv)):
+		case first && dep.state == depFailed && (dep.child.isDown() || !patient):
 			return false, d.problem(c.Key.Child, dep.child)
 		case first || dep.state == depStarting:
 			wait = true
@@ -124,6 +129,8 @@ func (tx *txn) gateStarts(sv *supervisor) {
 			continue
 		}
 		switch wait, p := deps.gate(c); {
+		case c.Due && p != nil && c.Part == 0 && sv.isService(c):
+			tx.reportFailedService(sv, c, p) // it starts once the dependency recovers
 		case c.Due && p != nil:
 			tx.abandonStart(sv, c, p)
 			if sv.record.applying() {

@@ -129,10 +129,6 @@ func (tx *txn) cancelRollout(c *CancelRollout) Result {
 	return done(c.Supervisor, "")
 }
 
-func rolloutCancelled(n sup.Name, why string) *sup.Problem {
-	return &sup.Problem{Code: sup.CodeRolloutCancelled, Supervisor: n, Detail: fmt.Sprintf("the rollout of %s was cancelled%s", n, why)}
-}
-
 // cancelTree cancels the rollout that sv takes part in, at every level.
 func (tx *txn) cancelTree(sv *supervisor, p *sup.Problem) {
 	for parent := sv; parent != nil; parent, _ = tx.rolloutParent(sv) {

@@ -25,7 +25,7 @@ func (tx *txn) advanceRollout(sv *supervisor) {
 	if sv.targetSpecs() != nil {
 		sv.named("") // builds the index that lists uses
 	}
-	if !sv.record.Spec.Strategy.InOrder() && !tx.fullScans && tx.advanceIndexed(sv) {
+	if !sv.record.Spec.Strategy.InOrder() && !tx.fullScans && !sv.record.placing().Compose && tx.advanceIndexed(sv) {
 		return
 	}
 	r := tx.scanRollout(sv)
@@ -90,6 +90,9 @@ func (tx *txn) scanRollout(sv *supervisor) *rolloutScan {
 			needed[id] = true
 		}
 	}
+	for _, id := range sv.servicesToAddFirst() {
+		needed[id] = true
+	}
 	gated := len(needed)+sv.replicas.dependents > 0
 	r.gated = gated
 	for c := range sv.children.All() {
@@ -127,6 +130,23 @@ func (tx *txn) scanRollout(sv *supervisor) *rolloutScan {
 		}
 	}
 	return r
+}
+
+// servicesToAddFirst returns the new services of a project that precede the next one to be replaced. Its
+// health check may need them, although it does not wait for theirs.
+func (sv *supervisor) servicesToAddFirst() (ids []sup.ChildID) {
+	if !sv.record.placing().Compose {
+		return nil
+	}
+	for _, spec := range sv.targetSpecs() {
+		switch c := sv.children.Get(spec.ID); {
+		case c != nil && c.inStep(StepQueued):
+			return ids
+		case c == nil && spec.Schedule == nil && spec.Restart != sup.Temporary && !spec.PerNode && len(sv.replicas.members[spec.ReplicaOf]) == 0:
+			ids = append(ids, spec.ManifestID())
+		}
+	}
+	return nil
 }
 
 // The order in which queued children get turns (S53).
@@ -186,7 +206,7 @@ func (r *rolloutScan) mayBegin(c *Child) bool {
 		return r.active+r.suspended+sv.busy()+sv.dues == 0 && sv.record.Op.Down == 0
 	}
 	switch {
-	case c.Phase == Placed && c.Spec.IsJob(): // jobs are allowed to finish
+	case c.Phase == Placed && c.Spec.IsJob() && (c.Started() || !sv.isService(c)): // a job may finish, unless a new project is stuck in it
 		return false
 	case s.unreachable(c):
 		return r.active+r.suspended == 0 && !s.isLost(c)

@@ -71,6 +71,7 @@ type snapshotHeader struct {
 
 	Tokens       *TokenList      `cbor:"700,keyasint,omitempty" since:"6"`
 	AdoptsTokens bool            `cbor:"701,keyasint,omitempty" since:"6"`
+	FailedStarts []failedStart   `cbor:"730,keyasint,omitempty" since:"6"`
 	Backups      []*BackupRecord `cbor:"680,keyasint,omitempty" since:"6"`
 }
 
@@ -115,7 +116,7 @@ func (s *State) Capture() *Image {
 			Newest: s.history.newest, Forgot: s.forgot, Revoked: s.revoked, Servers: s.servers, Former: s.former, Names: s.allNames(),
 			HeldAt: s.holdSince, Orphans: s.Orphans(""), Bundles: s.bundles, Volumes: s.volumes,
 			Tokens: s.tokens, AdoptsTokens: s.adoptsTokens,
-			Backups: s.backups,
+			Backups: s.backups, FailedStarts: s.failedStarts,
 		},
 		nodes:       make([]*Node, 0, len(s.members)),
 		supervisors: make([]imageSupervisor, 0, s.supervisors.Len()),

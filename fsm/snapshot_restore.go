@@ -105,7 +105,7 @@ func (b *builder) add(kind frameKind, body []byte) error {
 		tx.version, tx.revoked, tx.servers, tx.former = max(h.Version, 1), h.Revoked, h.Servers, h.Former
 		tx.bundles, tx.volumes = h.Bundles, h.Volumes
 		tx.tokens, tx.adoptsTokens = h.Tokens, h.AdoptsTokens
-		tx.backups = h.Backups
+		tx.backups, tx.failedStarts = h.Backups, h.FailedStarts
 		for _, o := range h.Orphans {
 			tx.orphans.add(o)
 		}

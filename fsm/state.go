@@ -44,10 +44,13 @@ type State struct {
 	bundles     []*Bundle       // sorted by digest; replaced, never modified
 	volumes     []*Volume       // sorted by key; replaced, never modified
 	backups     []*BackupRecord // likewise
-	names       nametable.Table
-	orphans     orphans
-	requests    requests
-	history     history
+
+	failedStarts []failedStart // oldest first; replaced, never modified
+
+	names    nametable.Table
+	orphans  orphans
+	requests requests
+	history  history
 
 	unfreed int           // slots of sessions that are over
 	growing []*supervisor // supervisors that may lack initial children, by creation

@@ -169,6 +169,8 @@ func (sv *supervisor) checkAfter(spec *sup.ChildSpec) *sup.Problem {
 	case strategy == sup.OneForOne:
 	case spec.Update != nil:
 		return invalid("update", "update requires strategy one_for_one; this supervisor is %s", strategy)
+	case spec.MaxRetries != nil:
+		return invalid("max_retries", "max_retries requires strategy one_for_one; this supervisor is %s", strategy)
 	case len(spec.After) > 0:
 		return invalid("after", "after requires strategy one_for_one; this supervisor is %s", strategy)
 	}

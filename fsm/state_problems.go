@@ -281,3 +281,7 @@ func (s *State) checkStopped(verb string, n sup.Name) *sup.Problem {
 	}
 	return nil
 }
+
+func rolloutCancelled(n sup.Name, why string) *sup.Problem {
+	return &sup.Problem{Code: sup.CodeRolloutCancelled, Supervisor: n, Detail: fmt.Sprintf("the rollout of %s was cancelled%s", n, why)}
+}

@@ -168,23 +168,46 @@ func (s *State) VolumeRestriction(c *Child, n *Node) string {
 	}
 	top := topLevel(c.Key.Supervisor)
 	var users []VolumeUser
+	var project bool
 	if t := s.trees.Get(top); t != nil && t.Pending != nil && !t.Resuming { // it has the users that are yet to be added
-		users = VolumeUsersOf(t.Pending)
-	} else {
-		users = s.VolumeUsers(top)
+		users, project = VolumeUsersOf(t.Pending), t.Pending.Compose
+	} else if rec := s.Supervisor(top); rec != nil {
+		users, project = s.VolumeUsers(top), rec.Spec.Compose
 	}
 	group := VolumeGroup(VolumeUser{Key: c.Key, Spec: c.Spec, Volumes: volumes}, users)
+	if project && c.Spec.Selector == nil && c.Phase == Unplaced && !s.Selector(c).Pinned() {
+		group = s.projectGroup(c, group, users)
+	}
 	if why := s.GroupRestriction(group, n); why != "" || c.Phase != Unplaced {
 		return why
 	}
 	for _, u := range group[1:] { // follow a peer that is about to bind, unless c has failed on its node
 		peer := s.Child(u.Key)
+		if project && peer != nil && peer.Phase == Placed && peer.Node == n.Name {
+			break // the peers may be on several nodes, so the first one decides
+		}
 		if peer != nil && peer.Phase == Placed && peer.Node != n.Name && !slices.Contains(c.Avoid, peer.Node) &&
 			len(VolumesOf(peer.Key.Supervisor, peer.Spec)) > 0 && s.GroupRestriction(group, s.Node(peer.Node)) == "" {
 			return fmt.Sprintf("%s, which has volume %s, is starting on %s", u.Key, u.Volumes[0].Child, peer.Node)
 		}
 	}
 	return ""
+}
+
+// projectGroup extends the group of c to the users in its Compose project, because each further node with a
+// volume is one whose loss stops the application. It leaves out a user if no node that is up would suit
+// them all, so the rule never keeps c from starting.
+func (s *State) projectGroup(c *Child, group, users []VolumeUser) []VolumeUser {
+	nodes := slices.DeleteFunc(slices.Collect(s.Nodes()), func(n *Node) bool {
+		return n.Status != MemberUp || slices.Contains(c.Avoid, n.Name) || s.GroupRestriction(group, n) != ""
+	})
+	for _, u := range users {
+		suitable := slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return s.GroupRestriction([]VolumeUser{u}, n) != "" })
+		if len(suitable) > 0 && u.Key != c.Key {
+			group, nodes = append(group, u), suitable
+		}
+	}
+	return group
 }
 
 var volumeConstraint = constraint{

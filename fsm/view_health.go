@@ -80,13 +80,6 @@ func (s *State) countHealth(sv *supervisor, h *sup.Health) {
 	}
 }
 
-// lastExitFailed reports whether the child's last exit, under its current spec, was a crash.
-func (c *Child) lastExitFailed() bool {
-	e := c.LastExit
-	return e != nil && !e.BeforeChange &&
-		(e.Reason == sup.ExitError || e.Reason == sup.ExitNormal && c.Spec.Restart == sup.Permanent)
-}
-
 // declaredWorkers counts the workers that a spec declares. An empty subtree counts as one, so that
 // its absence shows.
 func declaredWorkers(spec *sup.ChildSpec) (n int) {

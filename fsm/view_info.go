@@ -140,7 +140,12 @@ func (s *State) Counts(n sup.Name) sup.Counts {
 func (s *State) Ended(n sup.Name) (infos []sup.ChildInfo) {
 	sv := s.supervisors.Get(n)
 	if sv == nil {
-		return nil
+		if i := slices.IndexFunc(s.failedStarts, func(f failedStart) bool { return f.Name == n }); i >= 0 {
+			for _, id := range s.failedStarts[i].Commands {
+				infos = append(infos, sup.ChildInfo{ID: id, Supervisor: n, Behavior: sup.ExecBehavior, Status: sup.StatusEnded})
+			}
+		}
+		return infos
 	}
 	for _, c := range slices.Backward(sv.record.Ended) {
 		i := c.info(s.clock, s.wall, s.Selector(c))

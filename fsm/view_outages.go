@@ -12,6 +12,9 @@ import (
 // restartGrace is how long a planned restart may leave a service with nothing ready before it is an outage.
 const restartGrace = 10 * time.Second
 
+// failedStartMemory is how long an undone start is an outage. Its manifest may never be applied again.
+const failedStartMemory = time.Hour
+
 // maxExamined bounds the siblings that explain one child's wait, so that a listing takes linear time.
 const maxExamined = 100
 
@@ -25,6 +28,12 @@ type Outage struct {
 
 // Outages returns the outages at a wall time, in time linear in the number of children.
 func (s *State) Outages(now time.Time) (outages []Outage) {
+	for _, f := range s.failedStarts {
+		if now.Sub(time.Unix(0, f.At)) < failedStartMemory {
+			outages = append(outages, Outage{sup.Key{Supervisor: f.Name},
+				fmt.Sprintf("its start failed (%s); see `supnode logs %s`, then apply or remove it", f.Reason, f.Name)})
+		}
+	}
 	for sv := range s.supervisors.All() {
 		// The parent of a sub-supervisor restarts it, or stops too.
 		if rec := sv.record; rec.Status == sup.StatusStopped && rec.Exceeded && rec.Name == topLevel(rec.Name) {
@@ -70,14 +79,14 @@ func (s *State) Outages(now time.Time) (outages []Outage) {
 // a planned stop. A timeout bounds both.
 func (s *State) isFailing(c *Child, now time.Time) bool {
 	if c.Phase == Running && !c.Unready() || c.IsSupervisor() && c.Phase != Unplaced ||
-		c.Schedule != nil || c.Spec.Restart == sup.Temporary || s.awaitsOwnNode(c.Spec) || c.Spec.IsJob() {
+		c.Schedule != nil || c.Spec.Restart == sup.Temporary || s.awaitsOwnNode(c.Spec) || c.Spec.IsJob() && !s.Supervisor(c.Key.Supervisor).Spec.Compose {
 		return false
 	}
 	switch c.Status(s.clock) {
 	case sup.StatusRunning, sup.StatusPending, sup.StatusBackoff:
 		return true
 	case sup.StatusStarting, sup.StatusRestarting:
-		return c.lastExitFailed() || c.LastExit != nil && now.Sub(time.Unix(0, c.LastExit.At)) > restartGrace
+		return c.lastExitFailed() || c.LastExit != nil && !c.Spec.IsJob() && now.Sub(time.Unix(0, c.LastExit.At)) > restartGrace
 	case sup.StatusExited:
 		return c.lastExitFailed()
 	}

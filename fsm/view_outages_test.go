@@ -11,6 +11,7 @@ import (
 
 func TestOutages(t *testing.T) {
 	const shop = "start shop db web~1m/1m/1h | finish | "
+	const undone = "apply shop db web | initfailed shop/web password | finish"
 	for name, c := range map[string]struct {
 		script string
 		later  time.Duration
@@ -18,6 +19,9 @@ func TestOutages(t *testing.T) {
 	}{
 		"healthy":            {shop + "finish", time.Hour, "[]"},
 		"first start":        {"start shop web", time.Hour, "[]"},
+		"failed apply":       {undone, 0, "[{shop/ its start failed (web: init_failed); see `supnode logs shop`, then apply or remove it}]"},
+		"abandoned apply":    {undone, time.Hour, "[]"},
+		"corrected apply":    {undone + " | apply shop db | finish", 0, "[]"},
 		"stopped on purpose": {shop + "halt shop/web | finish", time.Hour, "[]"},
 		"stopped supervisor": {shop + "stop shop | finish", time.Hour, "[]"},
 		"gave up":            {"start shop web max=0/5s | finish | ended shop/web error | finish", 0, "[{shop/ it has stopped (max_restarts_exceeded); see `supnode logs shop`, then resume, apply or purge it}]"},

@@ -172,7 +172,7 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 			break // children of all supervisors
 		}
 		info, ok := state.InfoWithoutHealth(q.Supervisor)
-		if !ok {
+		if !ok && (q.Status != sup.StatusEnded || len(state.Ended(q.Supervisor)) == 0) { // a failed start leaves ended children
 			return a, &sup.Problem{Code: sup.CodeSupervisorNotFound, Supervisor: q.Supervisor,
 				Detail: fmt.Sprintf("supervisor %q not found", q.Supervisor)}
 		}

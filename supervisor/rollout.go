@@ -96,16 +96,22 @@ func (v *validator) rollout(at string, c ChildSpec) {
 	if i := slices.Index(c.After, c.ManifestID()); i >= 0 && c.ID != "" {
 		v.add(fmt.Sprintf("%safter[%d]", at, i), "%q cannot start after itself; give the child another id or remove the dependency", c.After[i])
 	}
+	if n := c.MaxRetries; n != nil && (*n < 0 || c.Restart != Transient || c.Backoff == nil || c.Schedule != nil) {
+		v.add(at+"max_retries", "must not be negative, and requires restart: transient, a backoff and no schedule")
+	}
 	if c.Restart != Transient && c.IsJob() {
 		v.add(at+"restart", "a job (ready.exit) requires restart: transient")
 	}
 }
 
-// dependencies validates update and after against the supervisor's strategy and child order.
+// dependencies validates update, max_retries and after against the supervisor's strategy and child order.
 func (v *validator) dependencies(at string, s Spec) {
 	unsupported := func(at string, c *ChildSpec) {
 		if c.Update != nil {
 			v.add(at+"update", "update requires strategy one_for_one; this supervisor is %s", s.Strategy)
+		}
+		if c.MaxRetries != nil {
+			v.add(at+"max_retries", "max_retries requires strategy one_for_one; this supervisor is %s", s.Strategy)
 		}
 		if len(c.After) > 0 {
 			v.add(at+"after", "after requires strategy one_for_one; this supervisor is %s", s.Strategy)
@@ -130,7 +136,7 @@ func (v *validator) dependencies(at string, s Spec) {
 	}
 	for i := range s.Children {
 		c := &s.Children[i]
-		if c.Update != nil || len(c.After) > 0 {
+		if c.Update != nil || c.MaxRetries != nil || len(c.After) > 0 {
 			in := fmt.Sprintf("%schildren[%d].", at, i)
 			if s.Strategy != "" && s.Strategy != OneForOne {
 				unsupported(in, c)

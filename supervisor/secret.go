@@ -36,6 +36,8 @@ type SecretInfo struct {
 	KeyMissing  bool      `json:"key_missing,omitempty" doc:"The responding server lacks the key. Children that use the secret cannot start while that server leads."`
 	Users       []string  `json:"users,omitempty" output:"none" doc:"Up to 100 children, replica sets and templates (SUP/*) that name the secret."`
 	Supervisors []Name    `json:"supervisors,omitempty" doc:"Top-level supervisors of all users. Omitted in lists."`
+
+	ChangedVariables []string `json:"changed_variables,omitempty" output:"none" doc:"In a dry run with compare: the variables that differ, marked + if added and - if removed." since:"6"`
 }
 
 // SecretNotFoundError means that no secret has the name.

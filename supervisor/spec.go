@@ -122,6 +122,7 @@ type ChildSpec struct {
 	InitTimeout     *Duration         `json:"init_timeout,omitempty" doc:"Time allowed for the child to start. Default: 30s, or 1h with a named volume." cbor:"7,keyasint,omitempty"`
 	Significant     bool              `json:"significant,omitempty" doc:"Whether the child's exit counts towards the supervisor's auto_shutdown." cbor:"8,keyasint,omitempty" sub:"true"`
 	Backoff         *Backoff          `json:"backoff,omitempty" doc:"Delay before restarting after a crash. Default: restart immediately." cbor:"9,keyasint,omitempty"`
+	MaxRetries      *int              `json:"max_retries,omitempty" doc:"Number of consecutive restarts after which a transient child that fails again stays down. Requires backoff and one_for_one. Default: unlimited." cbor:"730,keyasint,omitempty" since:"6" change:"set"`
 	Require         map[string]string `json:"require,omitempty" doc:"Tags that the node must have." cbor:"12,keyasint,omitempty"`
 	MaxPerNode      int               `json:"max_per_node,omitempty" doc:"Maximum number of the supervisor's children on the chosen node, including this one. Default: unlimited." cbor:"13,keyasint,omitempty"`
 	Names           []string          `json:"names,omitempty" doc:"Global names that resolve to the child on any node." cbor:"21,keyasint,omitempty" since:"2" change:"-"`
@@ -164,6 +165,7 @@ type Spec struct {
 	MaxChildren   int          `json:"max_children,omitempty" doc:"Maximum number of children of a simple_one_for_one supervisor. Default: unlimited." cbor:"8,keyasint,omitempty"`
 	Spread        string       `json:"spread,omitempty" doc:"Node tag across whose values the children are spread." cbor:"12,keyasint,omitempty"`
 
+	Compose bool                     `json:"compose,omitempty" doc:"Follow the rules of a Compose project: a child that cannot start leaves the others running, and new volumes go to one node. Requires a top-level one_for_one supervisor." cbor:"730,keyasint,omitempty" since:"6"`
 	Backups map[ChildID]BackupPolicy `json:"backups,omitempty" doc:"How and how often each named volume is backed up, by its name. Default: daily, with the method pause." cbor:"680,keyasint,omitempty" since:"6"`
 
 	// EmptySets holds the children with count 0. Prepared sets it. The cluster also keeps the

@@ -35,6 +35,9 @@ func (v *validator) spec(at string, s Spec) {
 	default:
 		v.add(at+"strategy", "%q is not a strategy; use one_for_one, one_for_all, rest_for_one or simple_one_for_one", s.Strategy)
 	}
+	if s.Compose && (v.depth > 1 || s.Strategy != "" && s.Strategy != OneForOne) {
+		v.add(at+"compose", "requires a top-level supervisor with strategy one_for_one")
+	}
 	v.selector(at+"selector", s.Selector)
 	v.spread(at, s)
 	v.backups(at, s)

@@ -56,6 +56,7 @@ type Info struct {
 	Rollout             *RolloutInfo     `json:"rollout,omitempty" doc:"Current or most recent rollout." since:"3"`
 	MixedVersions       bool             `json:"mixed_versions,omitempty" doc:"An apply that did not succeed has left children that differ from the last revision. Counts and manual changes are ignored." since:"4"`
 
+	Compose bool                     `json:"compose,omitempty" since:"6"`
 	Backups map[ChildID]BackupPolicy `json:"backups,omitempty" since:"6"`
 }
 
@@ -79,7 +80,7 @@ func (s Spec) Shown() Info {
 	return Info{
 		Name: s.Name, Strategy: s.Strategy, Selector: s.Selector, Intensity: *s.Intensity, AutoShutdown: s.AutoShutdown,
 		ChildTemplate: s.ChildTemplate, MaxChildren: s.MaxChildren, Spread: s.Spread,
-		StopOrder: s.StopOrder, EmptySets: empty, Backups: s.Backups,
+		StopOrder: s.StopOrder, EmptySets: empty, Backups: s.Backups, Compose: s.Compose,
 	}
 }
 
@@ -121,6 +122,7 @@ type ChildInfo struct {
 	Hanging         bool              `json:"hanging,omitempty" doc:"The child was stopped, but its code has not returned."`
 	Unready         string            `json:"unready,omitempty" output:"mask" doc:"Why a running command fails ready.recheck. It is out of rotation while this is set." since:"4"`
 	Backoff         *Backoff          `json:"backoff,omitempty"`
+	MaxRetries      *int              `json:"max_retries,omitempty" since:"6"`
 	RetryAt         *time.Time        `json:"retry_at,omitempty" doc:"Time of the next start attempt while in backoff, provided the cluster has a leader."`
 	Require         map[string]string `json:"require,omitempty"`
 	MaxPerNode      int               `json:"max_per_node,omitempty"`

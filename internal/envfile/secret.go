@@ -14,6 +14,10 @@ var (
 	// secretName also allows the names that only containers use, such as discovery.type.
 	secretName    = regexp.MustCompile(`^\w[\w.:/@\[\]-]*$`)
 	sensitiveName = regexp.MustCompile(`(?i)PASS|SECRET|TOKEN|KEY|_PWD?$`)
+	// harmlessWord matches the products and words that only contain a sensitive one.
+	harmlessWord = regexp.MustCompile(`(?i)KEY(CLOAK|DB|STONE|SPACE|BOARD)|(^|_)(VAL|MISS|MON)KEY|PASS(BOLT|ENGER|PORT|IVE)|(^|_)(BY|COM)PASS|TOKENIZER`)
+	// settingName matches a setting that concerns a credential without being one, such as TLS_KEY_FILE.
+	settingName = regexp.MustCompile(`(?i)_(VERSION|TAG|IMAGE|PORT|HOST|DIR|PATH|FILE)$`)
 	// innerPassword matches the password of a URL or of a connection string such as Host=db;Password=….
 	innerPassword = regexp.MustCompile(`://[^:/@\s]*:([^/\s]+)@|(?i:\b(?:password|pwd)=)([^;&\s]+)`)
 
@@ -44,7 +48,40 @@ func FormatSecret(env map[string]string) (text []byte, err error) {
 }
 
 // Sensitive reports whether the name of a variable suggests that it holds a credential.
-func Sensitive(name string) bool { return sensitiveName.MatchString(name) }
+func Sensitive(name string) bool {
+	return sensitiveName.MatchString(harmlessWord.ReplaceAllString(name, "")) && !settingName.MatchString(name)
+}
+
+// Changed returns the names of the variables that differ between two results of FormatSecret. Those that
+// were added begin with +, and those that were removed with -.
+func Changed(before, after []byte) (names []string) {
+	variables := func(text []byte) map[string]string {
+		values := map[string]string{}
+		entries, _ := ParseSecret(text)
+		for _, entry := range entries {
+			name, value, _ := strings.Cut(entry, "=")
+			values[name] = value
+		}
+		if formatted, _ := FormatSecret(values); !slices.Equal(formatted, text) {
+			return nil // a line of a key file could pass for a name
+		}
+		return values
+	}
+	old := variables(before)
+	for name, value := range variables(after) {
+		if was, known := old[name]; !known {
+			names = append(names, "+"+name)
+		} else if was != value {
+			names = append(names, name)
+		}
+		delete(old, name)
+	}
+	for name := range old {
+		names = append(names, "-"+name)
+	}
+	slices.Sort(names)
+	return names
+}
 
 // minCredential keeps settings such as USE_TOKENS=true from counting as credentials.
 const minCredential = 6

@@ -21,3 +21,14 @@ func FuzzSecretKeepsEveryValue(f *testing.F) {
 		}
 	})
 }
+
+func TestChangedNamesOnlyVariables(t *testing.T) {
+	after, _ := FormatSecret(map[string]string{"SAME": "1", "EDITED": "2", "NEW": ""})
+	before, _ := FormatSecret(map[string]string{"SAME": "1", "EDITED": "1", "OLD": ""})
+	if got := Changed(before, after); !slices.Equal(got, []string{"+NEW", "-OLD", "EDITED"}) {
+		t.Errorf("got %q", got)
+	}
+	if got := Changed([]byte("c2VjcmV0IGtleQ==\n"), nil); len(got) > 0 {
+		t.Errorf("a key was shown as %q", got)
+	}
+}

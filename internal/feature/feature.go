@@ -98,6 +98,7 @@ const (
 	Traces             Feature = 6 // messages between nodes carry a trace context
 	VolumeRemovalGuard Feature = 6 // removing a node that has the current copy of a volume needs confirmation
 	OneOffCommands     Feature = 6 // a command may set terminal and replaces
+	FailedStarts       Feature = 6 // the state remembers the applies whose start was undone
 	VolumeUse          Feature = 6 // a volume records its last use, and when each copy was retired
 	CertificateRenewal Feature = 6 // the leader renews a certificate on request
 	MonitoredRollouts  Feature = 6 // a rollout succeeds only after its routed children have run for update.monitor

@@ -43,7 +43,7 @@ func (s *service) build() *Build {
 	} else {
 		s.Builds = append(s.Builds, b)
 	}
-	b.Services, b.Always = append(b.Services, sup.ChildID(s.Name)), b.Always || s.config.PullPolicy == types.PullPolicyBuild
+	b.Services, b.Always = append(b.Services, sup.ChildID(s.Name)), b.Always || s.config.PullPolicy == types.PullPolicyBuild && !s.inactive
 	return b
 }
 

@@ -22,6 +22,8 @@ type Known struct {
 	Built   map[sup.ChildID]sup.Image // the archives of the services that are built
 	Images  []sup.ResolvedImage
 	Secrets map[string]string // the stored names, by their keys in Result.Secrets
+	// OldCluster leaves out what needs cluster version 6, and OmitInactive the services of inactive profiles.
+	OldCluster, OmitInactive bool
 }
 
 // Result is a converted project.
@@ -29,10 +31,12 @@ type Result struct {
 	Name     string
 	Manifest json.RawMessage // its local paths are relative to Project.Dir
 	Warnings []string
+	Notes    []string                   // for an apply; unlike warnings, they do not fail validate --strict
 	Secrets  map[string]sup.SecretValue // by the names that the manifest has unless Known replaces them
 	Builds   []*Build
 	Volumes  []ExpectedVolume
 	Checks   map[sup.ChildID]Check // of the services whose health checks are awaited
+	Inactive []sup.ChildID         // the services of inactive profiles that the manifest declares
 	// Unresolved lists the images whose volumes and health checks are not in Known.
 	Unresolved []sup.Image
 
@@ -44,6 +48,7 @@ type Result struct {
 type Check struct {
 	Command  []string
 	Patience time.Duration // after which Compose would report the service as unhealthy
+	Stateful bool          // the service has a volume, and may be recovering or migrating its data
 }
 
 // converter holds the state of one conversion.
@@ -73,10 +78,17 @@ func (p *Project) Convert(known Known) (*Result, error) {
 	if len(c.refusals) > 0 {
 		return nil, c.refusals.Sorted()
 	}
+	if !known.OmitInactive {
+		children = append(children, c.convertInactive()...)
+	}
 	if slices.Sort(c.exposed); len(c.exposed) > 0 {
 		c.Warnings = append(c.Warnings, "every viewer can read the values of these variables in the manifest: "+strings.Join(c.exposed, ", "))
 	}
 	manifest := object{{"name", c.Name}, {"selector", "spread"}, {"restart_intensity", object{{"exceeded", sup.ExceededWait}}}}
+	manifest.set("compose", !known.OldCluster)
+	if c.origins[hostPathsVolume] == hostPathsOrigin && !known.OldCluster {
+		manifest.put("backups", object{{hostPathsVolume, object{{"method", sup.BackupOff}}}})
+	}
 	manifest.merge(withoutAccept(p.model[extension]))
 	manifest.put("children", children)
 	var err error
@@ -84,6 +96,37 @@ func (p *Project) Convert(known Known) (*Result, error) {
 		return nil, yamlfile.Errors{p.at().error(err.Error())}
 	}
 	return &c.Result, nil
+}
+
+// convertInactive declares the services of inactive profiles with count 0, so that run --from finds them. It
+// leaves out a service that would make the apply fail or build another image.
+func (c *converter) convertInactive() (children []object) {
+	for _, name := range sortedKeys(c.config.DisabledServices) {
+		trial := *c
+		trial.Secrets, trial.origins = maps.Clone(c.Secrets), maps.Clone(c.origins)
+		s := trial.newService("services", c.config.DisabledServices[name])
+		s.inactive, s.config.Ports, s.config.Scale = true, nil, new(0)
+		trial.services = append(slices.Clip(c.services), s)
+		child := slices.DeleteFunc(s.convert(), func(f field) bool {
+			return slices.Contains([]string{"after", "aliases", "names", "per_node", "publish", "route", "schedule"}, f.name)
+		})
+		child.put("count", 0)
+		var why string
+		switch {
+		case len(trial.refusals) > 0:
+			why = trial.refusals[0].Message
+		case len(trial.Volumes) > len(c.Volumes):
+			why = trial.Volumes[len(c.Volumes)].Missing.Message
+		case len(trial.Builds) > len(c.Builds):
+			why = "no active service builds its image"
+		default:
+			c.Secrets, c.origins, c.exposed = trial.Secrets, trial.origins, trial.exposed
+			c.Inactive, children = append(c.Inactive, sup.ChildID(name)), append(children, child)
+			continue
+		}
+		c.Notes = append(c.Notes, fmt.Sprintf("run --from cannot use the inactive service %s: %s", name, why))
+	}
+	return children
 }
 
 // checkProject checks the top-level keys. Those of a volume, network or file are checked when a service uses it.

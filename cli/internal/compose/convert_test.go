@@ -46,7 +46,7 @@ func convertFile(t *testing.T, name string, known Known) (*Result, error) {
 func convertText(t *testing.T, text string, known Known, files ...string) (*Result, error) {
 	t.Chdir(t.TempDir())
 	for pair := range slices.Chunk(append(files, "compose.yaml", text), 2) {
-		if err := errors.Join(os.MkdirAll(filepath.Dir(pair[0]), 0o755), os.WriteFile(pair[0], []byte(pair[1]), 0o644)); err != nil {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(pair[0]), 0o755), os.WriteFile(pair[0], []byte(pair[1]), 0o644), os.Chmod(pair[0], 0o644)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -54,6 +54,11 @@ func convertText(t *testing.T, text string, known Known, files ...string) (*Resu
 }
 
 func TestShop(t *testing.T) {
+	golden := must(filepath.Abs("testdata/shop.golden"))
+	dir := t.TempDir() // the modes of a checkout depend on the umask
+	must(0, os.CopyFS(dir+"/testdata", os.DirFS("testdata")))
+	t.Chdir(dir)
+	must(0, errors.Join(os.Chmod("testdata/shop/base/redis.conf", 0o644), os.Chmod("testdata/shop/conf/shop.conf", 0o644), os.Chmod("testdata/shop/conf/init.sh", 0o755)))
 	r := must(convertFile(t, shopFile, Known{}))
 	if strings.Contains(string(r.Manifest), "w0rd") {
 		t.Error("the manifest has the password")
@@ -66,7 +71,6 @@ func TestShop(t *testing.T) {
 		got += strings.ReplaceAll(fmt.Sprintln("# build", b.Name, b.Services, b.Args), must(os.Getwd()), ".")
 	}
 	got += "# " + strings.Join(r.Warnings, "\n# ") + "\n"
-	const golden = "testdata/shop.golden"
 	if *update {
 		must(0, os.WriteFile(golden, []byte(got), 0o644))
 	}
@@ -117,7 +121,7 @@ func TestRefusals(t *testing.T) {
 		{text: "volumes: [vv:/v]\nvolumes:\n  vv:\n    driver_opts: {type: nfs}", want: "7:5: driver_opts is not"},
 		{text: "imgae: x", want: "4:5: services.a.imgae is not a key of the Compose specification"},
 		{text: "extends: {file: base.yaml, service: b}", files: []string{"base.yaml", "services:\n  b:\n    pid: host"}, want: "base.yaml:3:5: pid is not"},
-		{text: "environment: {A: $UNSET}", want: "4:19: the variable UNSET is not set"},
+		{text: "environment: {A: $UNSET}", want: "4:22: the variable UNSET is not set"},
 		{text: "ports: ['${UNSET}:${UNSET}']", want: "4:13: the variable UNSET is not set"},
 		{text: "user: ${UNSET:?choose one}", want: "4:11: the variable UNSET is required: choose one"},
 		{text: "env_file: a.env", files: []string{"a.env", "A=s3cret$word"}, want: "the value of A refers to a variable that is not set"},
@@ -137,7 +141,10 @@ func TestRefusals(t *testing.T) {
 		{text: "command: $DSN", files: []string{".env", "DSN=Host=db;Password=s3cret"}, want: "the value of DSN", accept: "DSN"},
 		{text: "volumes: [~/data:/data]", want: "4:15: ~ is a directory of this machine"},
 		{text: "volumes: [$PWD/data:/data]", want: "4:15: $PWD depends", accept: "PWD"},
-		{text: "volumes: [/srv:/data]", want: "4:15: a writes to /srv"},
+		{text: "volumes: [/srv:/data]\n    scale: 2", want: "4:15: the replicas of a write to /srv", accept: "host-paths"},
+		{text: "restart: on-failure:often", want: "is not a number of retries"},
+		{text: "volumes: ['./d:/d:ro']", files: []string{"d/supnode-cluster.yaml", "1"}, want: "holds a cluster's keys"},
+		{text: "command: $KEYCLOAK_PASSWORD", files: []string{".env", "KEYCLOAK_PASSWORD=s3cret"}, want: "the value of KEYCLOAK_PASSWORD"},
 		{text: "volumes: [./app.conf:/app.conf]", want: "4:15: app.conf does not exist"},
 		{text: "volumes: [./site:/site:ro]", want: "4:15: site does not exist"},
 		{text: "volumes: [./d:/a, ./d/e:/b]", want: "./d/e is inside ./d"},
@@ -178,7 +185,7 @@ func TestConversions(t *testing.T) {
 		files      []string
 	}{
 		{text: "a: {image: data, tmpfs: /cache}", want: `"volumes":["a-var-db:/var/db"]`},
-		{text: "a: {image: data, scale: 2}", want: `"private","count":2`},
+		{text: "a: {image: data, scale: 2}", want: `"private","shutdown_timeout":"10s","count":2`},
 		{text: "a: {image: x, volumes: ['./d:/d:ro']}\n  b: {image: x, volumes: [./d:/d]}", want: `"volumes":["d:/d:ro"]`},
 		{text: "a: {image: x, volumes: [./d:/d]}", files: []string{"d/row", "1"}, want: "./d has files, but would become the new, empty volume d"},
 		{text: "a: {image: x, volumes: [vv:/d]}\nvolumes: {vv: {external: true, name: old}}", want: "the external volume old does not exist"},
@@ -189,6 +196,23 @@ func TestConversions(t *testing.T) {
 		{text: "a: {image: x, volumes: ['./d:/d:ro']}", files: []string{"d/big", strings.Repeat("x", 1<<20)}, want: `"bundle":"d","volumes":["${BUNDLE_DIR}:/d:ro"]`},
 		{text: "a: {image: x, volumes: [./a.sql:/a]}", files: []string{"a.sql", strings.Repeat("x", 2<<20)}, want: `"${BUNDLE_DIR}/a.sql:/a:ro"`},
 		{text: "a: {image: x, volumes: [/srv:/d], deploy: {placement: {constraints: [node.hostname==n1]}}}", want: `"selector":{"node":"n1"}`},
+		{text: "a: {image: 'x:$KEYCLOAK_VERSION', user: $VALKEY_USER}", files: []string{".env", "KEYCLOAK_VERSION=26.0.1\nVALKEY_USER=u"}, want: `"x:26.0.1"`},
+		{text: "a: {image: x, restart: always, volumes: [vv:/d]}", want: `["vv:/d"],"backoff":{"max":"30s"},"on_disconnect":"keep"}`},
+		{text: "a: {image: x, restart: 'no'}", want: `"max_retries":0`},
+		{text: "a: {image: x, restart: 'on-failure:10'}", want: `"max_retries":10`},
+		{text: "a: {image: x, restart: on-failure}", want: `"transient","backoff"`},
+		{text: "a: {image: x, healthcheck: {test: [CMD, ok]}}", want: `"ready":{"command":["ok"]`},
+		{text: "a: {image: x}\n  b: {image: x, depends_on: [a], healthcheck: {test: ok}}\n  c: {image: x, depends_on: [b]}", want: `"after":["a"]}]`},
+		{text: "a: {image: x, volumes: [/srv:/d]}", want: `["/srv:/d","host-paths:`},
+		{text: "a: {image: x, volumes: ['/usr:/d:ro']}", want: `["/usr:/d:ro"]`},
+		{text: "a: {image: x, volumes: [/srv:/a], x-supnode: {selector: {node: n1}}}\n  b: {image: x, volumes: ['/srv/b:/b:ro']}", want: `["/srv:/a","host-paths:`},
+		{text: "a: {image: x, volumes: [./d:/d]}", files: []string{"d/row", "1"}, want: "local changes to ./d are not deployed"},
+		{text: "a: {image: x, volumes: ['./d:/d:ro']}", files: []string{"d/cert", "1", "d/key", key}, want: `"d/cert":{"from":"d/cert","mode":"0644"},"d/key":{"secret":`},
+		{text: "a: {image: x}\n  b: {image: x, profiles: [p], ports: ['80:80']}", want: `"private","shutdown_timeout":"10s","count":0`},
+		{text: "a: {image: x, depends_on: {b: {condition: service_healthy, required: false}}}\n  b: {image: x, profiles: [p]}", want: `"count":0`},
+		{text: "a: {image: x}\n  b: {image: x, profiles: [p], env_file: none}", want: "cannot use the inactive service b: env_file"},
+		{text: "a: {image: x}\n  b: {build: ., profiles: [p]}", want: "no active service builds its image"},
+		{text: "a: {build: .}\n  b: {build: ., profiles: [p]}", want: "built for [a b]"},
 		{text: "a: {image: x, command: []}", want: "the command of a is empty"},
 		{text: "a: {image: x, ulimits: {nofile: {soft: 100, hard: 200}}}", want: "is raised to its hard limit"},
 		{text: "a: {image: x, volumes: [{type: volume, target: /d, read_only: true}]}", want: `"volumes":["a-d:/d:ro"]`},
@@ -212,7 +236,7 @@ func TestConversions(t *testing.T) {
 			for _, v := range r.Volumes {
 				got += "\n" + v.Missing.Message
 			}
-			got += fmt.Sprint("\n", r.Warnings)
+			got += fmt.Sprint("\n", r.Warnings, r.Notes)
 			for _, b := range r.Builds {
 				got += fmt.Sprint("\nbuilt for ", b.Services)
 			}
@@ -300,5 +324,48 @@ func TestWarnsOfHostPathOnSeveralNodes(t *testing.T) {
 				t.Errorf("warnings: %q", r.Warnings)
 			}
 		})
+	}
+}
+
+func TestChecksSeeOnlyMergedValues(t *testing.T) {
+	for _, c := range []struct {
+		base, override string
+		refused        bool
+	}{
+		{"user: $UNSET", "user: u", false},
+		{"user: u", "user: $UNSET", true},
+		{"command: [a, $UNSET]", "command: [b]", false},
+		{"environment: [A=$UNSET]", "environment: {A: 1}", false},
+		{"environment: [A=$UNSET]", "environment: {B: 1}", true},
+		{"environment: {<<: {A: $UNSET}}", "environment: [B=1]", true},
+		{"environment: [A=$UNSET]", "environment: !override [B=1]", false},
+		{"volumes: [~/d:/d]", "volumes: [{type: volume, source: vv, target: /d}]", false},
+		{"volumes: [~/d:/d]", "volumes: [vv:/e]", true},
+		{"volumes: [~/d:/d], depends_on: [none]", "volumes: !reset [], depends_on: !reset []", false},
+		{"healthcheck: {test: a$UNSET}", "healthcheck: {retries: 1}", true},
+		{"tmpfs: /a$UNSET", "tmpfs: /b", true},
+		{"user: u", "extends: b, profiles: !reset []}, b: {image: x, user: $UNSET, profiles: [p]", true},
+	} {
+		file := func(name, text string) File { return File{name, []byte("services: {a: {image: x, " + text + "}}")} }
+		p, err := Load(t.Context(), Options{Files: []File{file("a.yaml", c.base), file("b.yaml", c.override)}})
+		if err == nil {
+			_, err = p.Convert(Known{})
+		}
+		if (err != nil) != c.refused {
+			t.Errorf("%s with the override %s: got the error %v", c.base, c.override, err)
+		}
+	}
+}
+
+func TestMountedFilesKeepTheirModes(t *testing.T) {
+	must(convertText(t, "{name: p, services: {a: {image: x, volumes: ['./d/key:/k:ro', './d:/d:ro']}}}", Known{}, "d/key", "1", "outside", "2"))
+	must(0, errors.Join(os.Chmod("d/key", 0o640), os.Symlink("key", "d/link")))
+	const want = `{"k":{"secret":"p.d-key","mode":"0640"},"d/key":{"secret":"p.d-key","mode":"0640"},"d/link":{"secret":"p.d-link","mode":"0640"}}`
+	if got := must(convertFile(t, "compose.yaml", Known{})).Manifest; !strings.Contains(string(got), want) {
+		t.Errorf("got %s", got)
+	}
+	must(0, os.Symlink("../outside", "d/out"))
+	if _, err := convertFile(t, "compose.yaml", Known{}); !strings.Contains(fmt.Sprint(err), "outside the bundle") {
+		t.Errorf("a link that leaves the directory: %v", err)
 	}
 }

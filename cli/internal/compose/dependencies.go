@@ -2,6 +2,7 @@ package compose
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -36,11 +37,13 @@ func (s *service) healthcheck() (h types.HealthCheckConfig, disabled bool) {
 }
 
 // awaitsHealth reports whether the health check becomes ready. That withholds traffic, which Compose does
-// not, so it needs a reason: a dependent service, or a rollout that must keep a replica serving.
+// not, so the image's own check needs a reason: a dependent service, or a rollout that must keep a replica
+// serving. A worker often has the image of a web server, whose check it would never pass.
 func (s *service) awaitsHealth() bool {
 	h, disabled := s.healthcheck()
-	return !disabled && !s.mustComplete() && !s.isScheduled() && s.extra["ready"] == nil &&
-		(s.awaitedAs(types.ServiceConditionHealthy) != nil || s.isReplicated() && (len(h.Test) > 0 || s.image.Healthcheck != nil))
+	return !disabled && !s.inactive && !s.mustComplete() && !s.isScheduled() && s.extra["ready"] == nil &&
+		(s.awaitedAs(types.ServiceConditionHealthy) != nil || len(h.Test) > 0 ||
+			s.image.Healthcheck != nil && (s.isReplicated() || s.config.HealthCheck != nil))
 }
 
 func (s *service) hasReady() bool {
@@ -48,7 +51,6 @@ func (s *service) hasReady() bool {
 }
 
 func (s *service) convertDependencies() {
-	var after []string
 	for _, name := range sortedKeys(s.config.DependsOn) {
 		switch other := s.byName[name]; {
 		case other == nil: // it is optional, and its profile is not active
@@ -56,21 +58,25 @@ func (s *service) convertDependencies() {
 			s.warn(s.place("depends_on"), "depends_on is ignored: a scheduled service runs at its times")
 		// A service that only has to be started may need this one to become ready.
 		case s.config.DependsOn[name].Condition != types.ServiceConditionStarted || !other.hasReady():
-			after = append(after, name)
+			s.after = append(s.after, name)
+		default: // the two start together
+			s.after = append(s.after, other.after...)
 		}
 	}
-	s.child.set("after", after)
+	slices.Sort(s.after)
+	s.after = slices.Compact(s.after)
+	s.child.set("after", s.after)
 
 	h, disabled := s.healthcheck()
 	switch waiter := s.awaitedAs(types.ServiceConditionHealthy); {
-	case waiter != nil && !s.awaitsHealth() && s.extra["ready"] == nil:
+	case waiter != nil && !s.inactive && !s.awaitsHealth() && s.extra["ready"] == nil:
 		s.refuse(waiter.place("depends_on", s.Name), "%s cannot become healthy: its health check is disabled, or it runs to completion", s.Name)
 	case s.mustComplete():
 		s.child.put("ready", object{{"exit", true}})
 	case s.awaitsHealth():
 		s.convertHealthcheck(h)
-	case s.config.HealthCheck != nil && !disabled && s.extra["ready"] == nil:
-		s.warn(s.place("healthcheck"), "the healthcheck of %s is ignored: nothing waits for it", s.Name)
+	case len(h.Test) > 0 && !disabled && s.extra["ready"] == nil:
+		s.warn(s.place("healthcheck"), "the healthcheck of %s is ignored: it runs on a schedule", s.Name)
 	}
 	if s.hasReady() {
 		s.child.put("init_timeout", startTimeout)
@@ -106,5 +112,5 @@ func (s *service) convertHealthcheck(h types.HealthCheckConfig) {
 		{"timeout", check.Timeout}, {"recheck", check.Interval}, {"failures", check.Failures},
 	}...))
 	patience := or(h.StartPeriod, check.InitialDelay) + sup.Duration(check.Failures)*check.Interval + check.Timeout
-	s.Checks[sup.ChildID(s.Name)] = Check{check.Command, patience.Std()}
+	s.Checks[sup.ChildID(s.Name)] = Check{check.Command, patience.Std(), s.hasVolume()}
 }

@@ -97,16 +97,19 @@ func (s *service) convertLimits(r types.Resources) {
 }
 
 func (s *service) convertRestart() {
-	policy, _, _ := strings.Cut(s.config.Restart, ":")
+	policy, limit, _ := strings.Cut(s.config.Restart, ":")
+	retries, err := strconv.ParseUint(cmp.Or(limit, "0"), 10, 31) // 0 means unlimited
 	backoff := object{{"max", sup.DefaultBackoff.Max}}
 	if p := s.deploy().RestartPolicy; p != nil {
-		policy = cmp.Or(p.Condition, "any")
+		policy, retries = cmp.Or(p.Condition, "any"), *cmp.Or(p.MaxAttempts, new(uint64))
 		if delay := durationOr(p.Delay, 0); delay > 0 {
 			backoff = object{{"initial", delay}, {"max", max(delay, sup.DefaultBackoff.Max)}}
 		}
 	}
 	always := slices.Contains([]string{"always", "unless-stopped", "any"}, policy)
 	switch {
+	case err != nil:
+		s.refuse(s.place("restart"), "%.40q is not a number of retries", limit)
 	case !always && !slices.Contains([]string{"", "no", "none", "false", "on-failure"}, policy):
 		s.refuse(s.place("restart"), "unknown restart policy %.40q; use always, unless-stopped, on-failure or no", policy)
 	case always && (s.isScheduled() || s.mustComplete()):
@@ -115,13 +118,18 @@ func (s *service) convertRestart() {
 		return
 	case !always: // a temporary child would vanish with its node
 		s.child.put("restart", sup.Transient)
-		if !s.mustComplete() && (policy != "on-failure" || strings.Contains(s.config.Restart, ":")) {
-			s.warn(s.place("restart"), "a service that fails is restarted without limit, whatever its restart policy is")
+		if policy != "on-failure" {
+			retries = 0
 		}
+		if (policy != "on-failure" || retries > 0) && !s.known.OldCluster && s.extra["restart"] == nil {
+			s.child.put("max_retries", retries)
+		}
+	case retries > 0:
+		s.warn(s.place("deploy", "restart_policy"), "max_attempts is ignored unless the condition is on-failure")
 	}
 	s.child.put("backoff", backoff)
 	// No other node could take over, so stopping it while its node is cut off would gain nothing.
-	if !s.mustComplete() && slices.ContainsFunc(s.mounts, func(m string) bool { return sup.ParseMount(m).Volume != "" }) {
+	if !s.mustComplete() && s.hasVolume() {
 		s.child.put("on_disconnect", sup.DisconnectKeep)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -57,9 +58,24 @@ func (s *service) convertEnvironment() {
 	if text, err := envfile.FormatSecret(env); err != nil {
 		s.refuse(s.place("environment"), "environment: %s", err)
 	} else if len(text) > 0 {
+		s.environment = text
 		s.child.put("env_secret", s.secret(s.place("environment"), s.Name+".env", "the environment of "+s.Name, text))
 	}
 }
+
+// Environment returns the value of the env_secret of a service or of one of its replicas.
+func (r *Result) Environment(id sup.ChildID) (text []byte) {
+	for _, s := range r.services {
+		if s.Name == string(id) {
+			return s.environment
+		} else if s.Name == replicaSuffix.ReplaceAllString(string(id), "") {
+			text = s.environment
+		}
+	}
+	return text
+}
+
+var replicaSuffix = regexp.MustCompile(`\.\d+$|@.*`)
 
 // convertFiles mounts the secrets and configs of the service.
 func (s *service) convertFiles() {
@@ -98,7 +114,7 @@ func (s *service) mountDeclared(section string, ref types.FileReferenceConfig, t
 	if err != nil {
 		s.refuse(at, "%s.%s: %s", section, ref.Source, err)
 	}
-	s.mountSecret(at, ref.Source, target, mode, value)
+	s.mountFile(target, s.secretFile(at, ref.Source, mode, value))
 }
 
 func readSecret(file string) ([]byte, error) {
@@ -110,24 +126,79 @@ func readSecret(file string) ([]byte, error) {
 	return os.ReadFile(file)
 }
 
-func (s *service) mountSecret(at entry, name, target, mode string, value []byte) {
+func (s *service) secretFile(at entry, name, mode string, value []byte) object {
 	if len(value) == 0 { // a secret cannot be empty
-		s.mountFile(target, object{{"content", ""}, {"mode", mode}})
-	} else {
-		s.mountFile(target, object{{"secret", s.secret(at, slug(name), name, value)}, {"mode", mode}})
+		return object{{"content", ""}, {"mode", mode}}
 	}
+	return object{{"secret", s.secret(at, slug(name), name, value)}, {"mode", mode}}
 }
 
-func (s *service) mountFile(target string, file object) {
+// mountName mounts a new name in the child's files, and returns it.
+func (s *service) mountName(target string) string {
 	name := slug(target)
-	for slices.ContainsFunc(s.files, func(f field) bool { return f.name == name }) {
+	for slices.ContainsFunc(s.files, func(f field) bool { return strings.HasPrefix(f.name+"/", name+"/") }) {
 		name += "_"
 	}
-	s.files.put(name, file)
 	s.mount(sup.FilesDir+"/"+name, target, true)
+	return name
 }
 
-// upload mounts a local file or directory read-only. mode applies to a file, and defaults to a public one.
+func (s *service) mountFile(target string, file object) { s.files.put(s.mountName(target), file) }
+
+// localFile returns the entry of files for a regular file. If the file looks private or has a private mode, it
+// becomes a secret, because every user of a node can read a bundle.
+func (s *service) localFile(at entry, source string, info fs.FileInfo, mode string) object {
+	if mode == "" && isPrivate(info) && s.config.User == "" {
+		s.Notes = append(s.Notes, fmt.Sprintf("%s keeps its mode %04o, so only the user as whom %s starts can read it", source, info.Mode().Perm(), s.Name))
+	}
+	mode = cmp.Or(mode, fmt.Sprintf("%04o", info.Mode().Perm()))
+	if _, err := bundle.OpenAs(s.local(source), "file"); err != nil || isPrivate(info) {
+		if value, unfit := readSecret(s.local(source)); unfit == nil {
+			return s.secretFile(at, source, mode, value)
+		} else if err != nil {
+			s.refuse(at, "%s", err)
+		}
+	}
+	return object{{"from", source}, {"mode", mode}}
+}
+
+func isPrivate(info fs.FileInfo) bool { return info.Mode()&0o004 == 0 }
+
+// mountEachFile mounts a directory as separate files, so that they keep their modes and keys become secrets.
+// It returns false if a bundle will do, or if the directory needs one. refused says that it cannot be a bundle.
+func (s *service) mountEachFile(at entry, source, target string, refused bool) bool {
+	root, err := os.OpenRoot(s.local(source)) // a link must not reach other files of this machine
+	if err != nil {
+		return false
+	}
+	defer root.Close()
+	files, size, private := map[string]fs.FileInfo{}, int64(0), refused
+	err = fs.WalkDir(root.FS(), ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		info, err := root.Stat(name)
+		if err != nil {
+			return err
+		}
+		files[name], size, private = info, size+info.Size(), private || isPrivate(info)
+		if !info.Mode().IsRegular() || name == bundle.IgnoreFile || d.Name() == bundle.ClusterMarker ||
+			len(s.files)+len(files) > sup.MaxFiles || size > maxFilesBytes {
+			return errors.ErrUnsupported
+		}
+		return nil
+	})
+	if err != nil || !private || len(files) == 0 {
+		return false
+	}
+	dir := s.mountName(target)
+	for _, name := range sortedKeys(files) {
+		s.files.put(dir+"/"+name, s.localFile(at, path.Join(source, name), files[name], ""))
+	}
+	return true
+}
+
+// upload mounts a local file or directory read-only. mode applies to a file, and defaults to its own.
 func (s *service) upload(at entry, source, target, mode string) {
 	local := s.local(source)
 	info, err := os.Stat(local)
@@ -138,17 +209,15 @@ func (s *service) upload(at entry, source, target, mode string) {
 		s.refuse(at, "%s", err)
 		return
 	}
-	if mode == "" && info.Mode()&0o100 != 0 {
-		mode = "0555"
+	if info.Mode().IsRegular() && info.Size() <= maxFilesBytes {
+		s.mountFile(target, s.localFile(at, source, info, mode))
+		return
 	}
-	mode = cmp.Or(mode, "0444")
 	packed, err := bundle.OpenAs(local, slug(target))
-	if err != nil { // a file that looks private, such as a key, must not be in a bundle
-		if value, unfit := readSecret(local); unfit == nil {
-			s.mountSecret(at, source, target, mode, value)
-		} else {
-			s.refuse(at, "%s", err)
-		}
+	if info.IsDir() && s.mountEachFile(at, source, target, err != nil) {
+		return
+	} else if err != nil {
+		s.refuse(at, "%s", err)
 		return
 	}
 	// With an entrypoint, a bundle would replace the image's working directory. An archive would be unpacked.
@@ -168,7 +237,7 @@ func (s *service) upload(at entry, source, target, mode string) {
 	case info.IsDir():
 		s.mountFile(target, object{{"from", source}})
 	default:
-		s.mountFile(target, object{{"from", source}, {"mode", mode}})
+		s.mountFile(target, s.localFile(at, source, info, mode))
 	}
 }
 

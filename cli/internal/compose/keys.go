@@ -99,12 +99,12 @@ var rules = func() map[string]rule {
 
 	add(converted, s+"deploy.", `mode replicas resources resources.limits resources.limits.cpus resources.limits.memory
 		resources.limits.pids resources.reservations resources.reservations.memory restart_policy restart_policy.condition
-		restart_policy.delay placement placement.constraints update_config update_config.parallelism update_config.delay
-		update_config.monitor`, "")
+		restart_policy.delay restart_policy.max_attempts placement placement.constraints update_config
+		update_config.parallelism update_config.delay update_config.monitor`, "")
 	add(cosmetic, s+"deploy.", "labels", "nothing reads labels")
 	add(cosmetic, s+"deploy.", "endpoint_mode", "connections are balanced over the replicas")
 	add(cosmetic, s+"deploy.", "resources.reservations.cpus", "only memory is reserved")
-	add(cosmetic, s+"deploy.", "restart_policy.max_attempts restart_policy.window", "failures are retried without limit")
+	add(cosmetic, s+"deploy.", "restart_policy.window", "a service that has run for a minute gets all its retries again")
 	add(cosmetic, s+"deploy.", "rollback_config update_config.failure_action update_config.max_failure_ratio update_config.order",
 		"a replica stops before its replacement starts, and the first failure is reverted and ends the rollout")
 	add(cosmetic, s+"deploy.", "placement.preferences", "replicas are spread over the nodes; x-supnode.spread names a tag")

@@ -19,6 +19,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/sirupsen/logrus"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/internal/yamlfile"
@@ -59,6 +60,25 @@ func Detect(text []byte) bool {
 	}
 	return len(docs) > 0 && has("services", "include", "jobs", "volumes", "networks", "secrets", "configs", extension) &&
 		!has("children", "child_template", "node", "command", "image")
+}
+
+var standardName = regexp.MustCompile(`^(docker-)?compose\.ya?ml$`)
+
+// IsProject reports whether a file looks like a whole project rather than an override: it has a standard file
+// name or sets the project's name, and it says what each of its services runs.
+func (f File) IsProject() bool {
+	var file struct {
+		Name     string
+		Services map[string]struct{ Image, Build, Extends any }
+	}
+	text, _ := textutil.Text(f.Content)
+	_ = yaml.Unmarshal(text, &file) // Load reports errors
+	for _, s := range file.Services {
+		if s.Image == nil && s.Build == nil && s.Extends == nil {
+			return false
+		}
+	}
+	return file.Name != "" || standardName.MatchString(filepath.Base(f.Name))
 }
 
 // Load reads, interpolates and merges the files of a project.

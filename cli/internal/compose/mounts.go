@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -51,6 +50,9 @@ func (s *service) convertMounts() {
 			s.mountRelative(at, v)
 		}
 	}
+	if slices.ContainsFunc(s.config.Volumes, s.staysWithHostPath) {
+		s.mountVolume(s.place("volumes"), hostPathsVolume, hostPathsOrigin, "/.supnode-"+hostPathsVolume, true)
+	}
 	s.convertFiles()
 	if s.keepsAnonymous() {
 		for _, target := range s.image.Uncovered(sup.ExecArgs{Volumes: s.mounts, Tmpfs: s.tmpfs}) {
@@ -66,6 +68,10 @@ func (s *service) convertMounts() {
 // migration that uses the image of its database should not be tied to a node.
 func (s *service) keepsAnonymous() bool {
 	return !s.isReplicated() && !s.mustComplete() && !s.isScheduled()
+}
+
+func (s *service) hasVolume() bool {
+	return slices.ContainsFunc(s.mounts, func(m string) bool { return sup.ParseMount(m).Volume != "" })
 }
 
 func (s *service) mount(source, target string, readOnly bool) {
@@ -130,27 +136,6 @@ func (s *service) mountTmpfs(v types.ServiceVolumeConfig) {
 	s.tmpfs = append(s.tmpfs, strings.TrimSuffix(v.Target+":"+strings.Join(options, ","), ":"))
 }
 
-// sameOnEveryNode lists the paths that hold no data, which files often mount without :ro.
-var sameOnEveryNode = []string{"/etc/localtime", "/etc/timezone", "/dev/null", "/dev/urandom", "/dev/random"}
-
-func (s *service) mountHostPath(at entry, v types.ServiceVolumeConfig) {
-	source := path.Clean(v.Source)
-	switch base := path.Base(source); {
-	case base == "docker.sock" || base == "podman.sock":
-		s.unsupported(at, base, noSocket)
-		return
-	case slices.Contains(sameOnEveryNode, source):
-		v.ReadOnly = true
-	case !v.ReadOnly && !s.isPinned():
-		s.refuse(at, "%s writes to %s, which differs between nodes; use a named volume, add :ro, or pin the service "+
-			"with x-supnode: {selector: {node: NODE}}", s.Name, source)
-	case !v.ReadOnly && !s.namesNode():
-		s.warn(at, "%s can move to another node that suits it, where %s has other data or none; unless that is shared storage, "+
-			"use a named volume or name one node", s.Name, source)
-	}
-	s.mount(source, v.Target, v.ReadOnly)
-}
-
 // fileName matches the names that are taken for files if they do not exist, such as app.conf and Caddyfile.
 var fileName = regexp.MustCompile(`(?i)[^.]\.[a-z]{2,10}$|[a-z]file$|^\.env`)
 
@@ -192,6 +177,8 @@ func (s *service) mountRelative(at entry, v types.ServiceVolumeConfig) {
 	}
 	name := cmp.Or(slug(source), "project")
 	if hasContent(s.local(source)) {
+		s.warn(at, "local changes to %s are not deployed, because a service can write to it and it is the volume %s; "+
+			"add :ro to deploy them, or use a named volume", v.Source, name)
 		s.expect(at, name, "%s has files, but would become the new, empty volume %s; add :ro to upload them, or copy them with "+
 			"`tar -cC %s . | supnode volumes import %s/%[2]s NODE`", v.Source, name, s.local(source), s.Result.Name)
 	}

@@ -15,25 +15,32 @@ import (
 // service converts a service or a scheduled job to a child.
 type service struct {
 	*converter
-	config  types.ServiceConfig
-	Name    string
-	section string         // services or jobs
-	values  map[string]any // its part of the model
-	extra   map[string]any // the fields of x-supnode
+	config   types.ServiceConfig
+	Name     string
+	section  string         // services or jobs
+	values   map[string]any // its part of the model
+	extra    map[string]any // the fields of x-supnode
+	inactive bool           // its profile is not active
 
-	child     object
-	image     sup.ImageConfig // zero until it is known
-	mounts    []string
-	tmpfs     []string
-	files     object
-	hasBundle bool
+	child       object
+	image       sup.ImageConfig // zero until it is known
+	after       []string
+	environment []byte
+	mounts      []string
+	tmpfs       []string
+	files       object
+	hasBundle   bool
+}
+
+func (c *converter) newService(section string, config types.ServiceConfig) *service {
+	values, _ := c.model[section].(map[string]any)[config.Name].(map[string]any)
+	return &service{converter: c, config: config, Name: config.Name, section: section, values: values, extra: withoutAccept(values[extension])}
 }
 
 // collectServices lists the active services, and the jobs that have a schedule, in dependency order.
 func (c *converter) collectServices() {
 	add := func(section string, config types.ServiceConfig) *service {
-		values, _ := c.model[section].(map[string]any)[config.Name].(map[string]any)
-		s := &service{converter: c, config: config, Name: config.Name, section: section, values: values, extra: withoutAccept(values[extension])}
+		s := c.newService(section, config)
 		for other := range c.byName {
 			if strings.EqualFold(other, s.Name) {
 				s.refuse(s.place(), "%s and %s are the same host name; rename one of them", other, s.Name)
@@ -104,6 +111,7 @@ func (s *service) convert() object {
 	s.convertEnvironment()
 	s.convertNetwork()
 	s.convertMounts()
+	s.convertStop()
 	s.convertDeploy()
 	s.convertRestart()
 	s.convertDependencies()
@@ -167,7 +175,13 @@ func (s *service) convertProcess() {
 	s.child.set("shm_size", sup.Size(c.ShmSize))
 	signal, _ := sup.ParseSignal(c.StopSignal) // validation explains an unknown one
 	s.child.set("stop_signal", cmp.Or(signal, sup.StopSignal(c.StopSignal)))
-	s.child.put("shutdown_timeout", durationOr(c.StopGracePeriod, defaultStopTimeout))
+}
+
+// convertStop leaves a service with a volume the cluster's defaults for a database.
+func (s *service) convertStop() {
+	if s.config.StopGracePeriod != nil || !s.hasVolume() || s.known.OldCluster {
+		s.child.put("shutdown_timeout", durationOr(s.config.StopGracePeriod, defaultStopTimeout))
+	}
 }
 
 func durationOr(d *types.Duration, otherwise time.Duration) sup.Duration {

@@ -3,6 +3,7 @@ package compose
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/supnode/supnode/cli/eventline"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/internal/yamlfile"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 // maxExtends bounds the chain of extends that is searched for a position.
@@ -159,6 +161,9 @@ func below(entries []entry, path ...string) []entry {
 		var next []entry
 		for _, e := range entries {
 			next = append(next, e.children(key)...)
+			if e.hidesEarlier() {
+				break
+			}
 		}
 		entries = next
 	}
@@ -180,7 +185,7 @@ func (s *sources) find(path ...string) []entry {
 				in, _ = s.open(file)
 			}
 			base := append(extends.children("service"), extends)[0]
-			found = append(found, below(in, "services", s.text(base))...)
+			found = slices.Insert(found, i+1, below(in, "services", s.text(base))...)
 		}
 	}
 	return below(found, path[2:]...)
@@ -196,12 +201,62 @@ func (s *sources) at(path ...string) entry {
 	return entry{}
 }
 
-// scalars returns the scalars at and below a path.
-func (s *sources) scalars(path ...string) (all []entry) {
-	for _, e := range s.find(path...) {
-		all = append(all, e.scalars()...)
+// scalars returns the scalars at and below a path, without those that are overridden.
+func (s *sources) scalars(path ...string) []entry {
+	return s.merged(path[len(path)-1], s.find(path...))
+}
+
+func (e entry) hidesEarlier() bool { return e.value.Tag == "!override" || e.value.Tag == "!reset" }
+
+// merged returns the scalars that remain when Compose merges the values of a key, which come with the
+// overriding one first. If in doubt it keeps a scalar, so that no check is skipped.
+func (s *sources) merged(key string, values []entry) (all []entry) {
+	parts := map[string][]entry{}
+	for i, e := range values {
+		switch {
+		case e.value.Tag == "!reset", e.value.Tag == "!!null":
+		case key == "env_file", key == "tmpfs", key == "build" && e.value.Kind == yaml.ScalarNode:
+			all = append(all, e.scalars()...)
+		case e.value.Kind == yaml.ScalarNode, key == "command", key == "entrypoint", key == "test":
+			if len(parts) == 0 {
+				return e.scalars()
+			}
+		case e.value.Kind == yaml.SequenceNode:
+			for j, n := range slices.Backward(e.value.Content) {
+				item := entry{file: e.file, value: cmp.Or(n.Alias, n)}
+				id := cmp.Or(s.identity(key, item), fmt.Sprint(i, " ", j))
+				parts[id] = append(parts[id], item)
+			}
+		default:
+			e.walk(func(field entry) bool {
+				if field.key == nil || field.key.Value == "<<" {
+					return true
+				}
+				parts[field.key.Value] = append(parts[field.key.Value], e.children(field.key.Value)[0])
+				return false
+			})
+		}
+		if e.hidesEarlier() {
+			break
+		}
+	}
+	for _, id := range sortedKeys(parts) {
+		all = append(all, s.merged(id, parts[id])...)
 	}
 	return all
+}
+
+// identity returns what an element of the list key shares with the elements that it replaces, or "".
+func (s *sources) identity(key string, item entry) (id string) {
+	switch target := item.children("target"); {
+	case key == "environment" || key == "args":
+		id, _, _ = strings.Cut(s.text(item), "=")
+	case key == "volumes" && len(target) > 0:
+		id = s.text(target[0])
+	case key == "volumes":
+		id = sup.ParseMount(s.text(item)).Target
+	}
+	return id
 }
 
 // item is like at for the element of a list that contains the text.

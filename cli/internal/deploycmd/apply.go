@@ -39,6 +39,8 @@ type applied struct {
 	Images       []supervisor.ResolvedImage `json:"images,omitempty"`  // in a dry run
 	Uploads      []string                   `json:"uploads,omitempty"` // in a dry run
 
+	Variables map[supervisor.ChildID][]string `json:"changed_variables,omitempty"` // of a Compose project
+
 	manifest      manifest
 	project       *project // nil unless the manifest is made from Compose files
 	ifMatch       string
@@ -69,8 +71,8 @@ func (c *command) apply() *cobra.Command {
 			"A file may hold several manifests separated by ---. All differences are shown before\n" +
 			"anything changes; the manifests are then applied in order.\n\n" +
 			"A child with a named volume keeps its image until its tag changes or you pass --pull.\n\n" +
-			"A Compose file becomes one supervisor, and overrides earlier Compose files in its directory. Its\n" +
-			"services keep their images until --pull or --build.",
+			"Compose files are merged into one supervisor, except whole projects in separate directories.\n" +
+			"Services keep their images until --pull or --build.",
 		Example: "  supnode apply --dry-run pool.yaml\n  supnode apply pool.yaml jobs.yaml\n  supnode apply --config n1.yaml\n  supnode apply --build compose.yaml",
 		Args:    manifestFiles(&config),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -186,7 +188,7 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 		watched, stopWatching := c.watchHealth(ctx, &files[i])
 		err := files[i].ask(watched, cl, false)
 		if cause, unhealthy := errors.AsType[unhealthyError](context.Cause(watched)); unhealthy && err != nil {
-			err = cause
+			err = c.revertUnhealthy(ctx, &files[i], cause)
 		}
 		stopWatching()
 		stopPulls()
@@ -430,6 +432,9 @@ func (c *command) printChanges(files []applied, values bool) error {
 			}
 			if len(ch.Values) > 0 {
 				what = describe.FieldChanges(ch.Values, values)
+			}
+			if names := f.Variables[ch.Child]; len(names) > 0 && len(ch.Values) > 0 {
+				what += "; variables: " + strings.Join(names, ", ")
 			}
 			rows = append(rows, []string{f.Supervisor, string(ch.Action), string(ch.Child), what})
 		}

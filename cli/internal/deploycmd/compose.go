@@ -26,8 +26,9 @@ type project struct {
 	known  compose.Known
 	*compose.Result
 
-	rebuild  bool
-	archives []*bundle.Source // of the images that this command has built
+	omissions []string // what the cluster has refused
+	rebuild   bool
+	archives  []*bundle.Source // of the images that this command has built
 }
 
 // addComposeFlags adds the flags that select a Compose project.
@@ -51,7 +52,7 @@ func (c *command) convert() *cobra.Command {
 				return err
 			}
 			if len(files) > 1 || files[0].project == nil {
-				return session.Usagef("convert takes the files of one Compose project, which are in one directory and have a services section")
+				return session.Usagef("convert takes the files of one Compose project; to merge files that look like separate projects, pass --project-name")
 			}
 			return c.printConverted(&files[0])
 		},
@@ -81,14 +82,14 @@ func (c *command) printConverted(f *applied) error {
 	return err
 }
 
-// input is a file that was named on the command line, or all the Compose files of one directory.
+// input is a file that was named on the command line, or all the files of one Compose project.
 type input struct {
 	files     []compose.File
 	isCompose bool
 	self      []fs.FileInfo // see manifest
 }
 
-// readInputs reads files once, since they may be pipes. Compose files override earlier ones in their directory.
+// readInputs reads files once, since they may be pipes.
 func (c *command) readInputs(names []string) (inputs []input, err error) {
 	for _, name := range names {
 		file := compose.File{}
@@ -96,14 +97,32 @@ func (c *command) readInputs(names []string) (inputs []input, err error) {
 			return nil, err
 		}
 		isCompose := compose.Detect(file.Content)
-		i := slices.IndexFunc(inputs, func(in input) bool { return in.isCompose && dirOf(in.files[0].Name) == dirOf(file.Name) })
-		if isCompose && i >= 0 {
+		if i := c.overridden(inputs, file); isCompose && i >= 0 {
 			inputs[i].files = append(inputs[i].files, file)
 		} else {
 			inputs = append(inputs, input{[]compose.File{file}, isCompose, c.StatManifest(name)})
 		}
 	}
 	return inputs, nil
+}
+
+// overridden returns the index of the project into which a Compose file is merged, or -1 if the file begins
+// another. That takes a whole project outside the directories of the earlier ones.
+func (c *command) overridden(inputs []input, file compose.File) int {
+	last := -1
+	for i, in := range slices.Backward(inputs) {
+		if !in.isCompose {
+			continue
+		}
+		if inner, _ := filepath.Rel(dirOf(in.files[0].Name), dirOf(file.Name)); filepath.IsLocal(inner) {
+			return i
+		}
+		last = max(last, i)
+	}
+	if c.compose.Name == "" && file.IsProject() {
+		return -1
+	}
+	return last
 }
 
 func dirOf(file string) string {
@@ -128,6 +147,11 @@ func (f *applied) convert() (err error) {
 	if p.Result, err = p.loaded.Convert(p.known); err != nil {
 		return err
 	}
+	defer func() {
+		if err != nil && p.omitInactive(err.Error()) {
+			err = f.convert()
+		}
+	}()
 	f.Supervisor = p.Name
 	f.manifest, f.sources, err = manifest{dir: p.loaded.Dir(), part: p.Manifest, converted: p.Result}.resolved()
 	if err != nil {
@@ -138,6 +162,16 @@ func (f *applied) convert() (err error) {
 		return f.manifest.locate(wrong)
 	}
 	return nil
+}
+
+// omitInactive reports whether a failure may be due to inactive services, and leaves them out from now on.
+func (p *project) omitInactive(why string) bool {
+	if p.Result == nil || len(p.Inactive) == 0 {
+		return false
+	}
+	p.known.OmitInactive = true
+	p.omissions = append(p.omissions, "run --from cannot use the services of inactive profiles: "+why)
+	return true
 }
 
 // projectWarnings returns the warnings of the conversion, if there was one.

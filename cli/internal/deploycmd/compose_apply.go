@@ -2,6 +2,7 @@ package deploycmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,6 +21,7 @@ import (
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/console"
+	"github.com/supnode/supnode/internal/envfile"
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/internal/yamlfile"
@@ -52,9 +54,40 @@ func (c *command) preview(ctx context.Context, cl *httpclient.Client, f *applied
 		}
 	}
 	defer upload.ShowPulls(ctx, c.Session, f.manifest.body())()
-	if err := f.ask(ctx, cl, true); err != nil || p == nil || f.Refused != "" {
+	if p == nil {
+		return f.ask(ctx, cl, true)
+	}
+	if err := f.previewProject(ctx, cl, dryRun); err != nil || f.Refused != "" {
 		return err
 	}
+	for _, note := range slices.Concat(p.omissions, p.Notes) {
+		fmt.Fprintf(c.Err, "note: %s: %s\n", f.File, eventline.Printable(note))
+	}
+	return f.nameVariables(ctx, cl)
+}
+
+// askWithFallback runs the dry run of a project, without the optional parts that the cluster refuses.
+func (f *applied) askWithFallback(ctx context.Context, cl *httpclient.Client) error {
+	p := f.project
+	switch err := f.ask(ctx, cl, true); {
+	case !p.known.OldCluster && (session.NeedsUpgrade(err) || session.FailedWith(err, supervisor.CodeOlderNodes)):
+		p.known.OldCluster = true
+		p.omissions = append(p.omissions, "until `supnode cluster upgrade`, a failed start is undone, every failure is retried, and volumes are spread over the nodes")
+	case err == nil && f.Refused == "", !p.omitInactive(cmp.Or(f.Refused, fmt.Sprint(err))):
+		return err
+	}
+	if err := f.convert(); err != nil {
+		return err
+	}
+	return f.askWithFallback(ctx, cl) // each fallback applies once
+}
+
+// previewProject runs a second dry run if the first has shown that the images add to the manifest.
+func (f *applied) previewProject(ctx context.Context, cl *httpclient.Client, dryRun bool) error {
+	if err := f.askWithFallback(ctx, cl); err != nil || f.Refused != "" {
+		return err
+	}
+	p := f.project
 	before := f.manifest.body()
 	p.known.Images = f.Images
 	switch err := f.convert(); {
@@ -66,9 +99,50 @@ func (c *command) preview(ctx context.Context, cl *httpclient.Client, f *applied
 		p.Warnings = append(p.Warnings, "the volumes and health check of a new build are unknown until apply uploads it, and are missing from the changes")
 	}
 	if len(p.Unresolved) > 0 || !bytes.Equal(before, f.manifest.body()) {
-		return f.ask(ctx, cl, true)
+		return f.askWithFallback(ctx, cl)
 	}
 	return nil
+}
+
+// nameVariables finds the variables behind each change of an env_secret. Only the leader can tell,
+// because no request returns the value of a secret.
+func (f *applied) nameVariables(ctx context.Context, cl *httpclient.Client) (err error) {
+	var changes []supervisor.Change
+	if err := json.Unmarshal(f.Changes, &changes); err != nil || f.project.known.OldCluster {
+		return err
+	}
+	f.Variables = map[supervisor.ChildID][]string{}
+	for _, ch := range changes {
+		i := slices.IndexFunc(ch.Values, func(v supervisor.FieldChange) bool { return v.Field == "env_secret" })
+		if i < 0 {
+			continue
+		}
+		value := f.project.Environment(ch.Child)
+		info := supervisor.SecretInfo{ChangedVariables: envfile.Changed(nil, value)}
+		if old := strings.Trim(string(ch.Values[i].From), `"`); old != "" {
+			// A secret cannot be empty.
+			if info, err = f.putSecret(ctx, cl, url.Values{"dry_run": {"true"}, "compare": {old}}, []byte(cmp.Or(string(value), "\n"))); err != nil {
+				return err
+			}
+		}
+		f.Variables[ch.Child] = info.ChangedVariables
+	}
+	return nil
+}
+
+// putSecret returns the generated secret that has a value.
+func (f *applied) putSecret(ctx context.Context, cl *httpclient.Client, query url.Values, value []byte) (info supervisor.SecretInfo, err error) {
+	ans, err := cl.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors", f.Supervisor, "secrets"}, Query: query, Body: value})
+	if problem, ok := errors.AsType[*httpclient.Problem](err); ok && (problem.Status == http.StatusNotFound || problem.Status == http.StatusMethodNotAllowed) {
+		err = errNoCompose
+	}
+	if err == nil {
+		err = ans.Into(&info)
+	}
+	if err != nil {
+		err = fmt.Errorf("%s: %w", f.File, err)
+	}
+	return info, err
 }
 
 // checkVolumes refuses a project whose data is expected in volumes that do not exist.
@@ -97,7 +171,7 @@ func (c *command) checkVolumes(ctx context.Context, f *applied) error {
 }
 
 // resolveSecrets has the cluster name the project's secrets. Unless it is a dry run, it stores the new ones.
-func (c *command) resolveSecrets(ctx context.Context, cl *httpclient.Client, f *applied, dryRun bool) error {
+func (c *command) resolveSecrets(ctx context.Context, cl *httpclient.Client, f *applied, dryRun bool) (err error) {
 	p, query := f.project, url.Values{}
 	if dryRun {
 		query.Set("dry_run", "true")
@@ -108,15 +182,8 @@ func (c *command) resolveSecrets(ctx context.Context, cl *httpclient.Client, f *
 		if !dryRun && p.known.Secrets[key] != fsm.PendingSecret(supervisor.Name(f.Supervisor)) {
 			continue
 		}
-		ans, err := cl.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors", f.Supervisor, "secrets"}, Query: query, Body: p.Secrets[key]})
-		if problem, ok := errors.AsType[*httpclient.Problem](err); ok && (problem.Status == http.StatusNotFound || problem.Status == http.StatusMethodNotAllowed) {
-			err = errNoCompose
-		}
-		if err == nil {
-			err = ans.Into(&last)
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", f.File, err)
+		if last, err = f.putSecret(ctx, cl, query, p.Secrets[key]); err != nil {
+			return err
 		}
 		p.known.Secrets[key] = last.Name
 	}
@@ -147,7 +214,7 @@ func (c *command) watchHealth(ctx context.Context, f *applied) (_ context.Contex
 					check, awaited = f.project.Checks[ch.ID]
 				}
 				switch start := fmt.Sprint(ch.ID, " ", ch.Incarnation); {
-				case !awaited || ch.Status != supervisor.StatusStarting:
+				case !awaited || ch.Incarnation == 0 || ch.Status != supervisor.StatusStarting && ch.Status != supervisor.StatusRestarting:
 				case since[start].IsZero():
 					since[start] = time.Now()
 				case time.Since(since[start]) > check.Patience:
@@ -156,7 +223,8 @@ func (c *command) watchHealth(ctx context.Context, f *applied) (_ context.Contex
 						failure = fmt.Sprintf("its health check cannot be shown (%s)", err)
 					}
 					if failure != "" {
-						cancel(f.unhealthy(ch.ID, check.Patience, failure))
+						cancel(unhealthyError{fmt.Errorf("%s: %s is not healthy after %s: %s; see `supnode logs %s/%[2]s`",
+							f.File, ch.ID, check.Patience, eventline.Printable(failure), f.Supervisor), check.Stateful})
 					}
 				}
 			}
@@ -168,17 +236,19 @@ func (c *command) watchHealth(ctx context.Context, f *applied) (_ context.Contex
 	}
 }
 
-// unhealthyError ends an apply whose start continues in the cluster.
-type unhealthyError struct{ error }
+// unhealthyError ends the wait for an apply.
+type unhealthyError struct {
+	error
+	stateful bool // see compose.Check
+}
 
-func (f *applied) unhealthy(id supervisor.ChildID, after time.Duration, output string) error {
-	end := "sup cancel"
-	var changes []supervisor.Change
-	if _ = json.Unmarshal(f.Changes, &changes); len(changes) > 0 && changes[0].Action == supervisor.ChangeCreate {
-		end = "sup stop"
+// revertUnhealthy cancels the rollout of an unhealthy service, unless that could interrupt work on its data. A
+// first start has no rollout.
+func (c *command) revertUnhealthy(ctx context.Context, f *applied, e unhealthyError) error {
+	if cl, err := c.Client(); err == nil && !e.stateful && cl.CancelRollout(ctx, supervisor.Name(f.Supervisor)) == nil {
+		return fmt.Errorf("%w. The rollout was cancelled, and the service returns to its previous version", e)
 	}
-	return unhealthyError{fmt.Errorf("%s: %s is not healthy after %s: %s; see `supnode logs %s/%[2]s`. The start continues until you run `supnode %[6]s %[5]s`",
-		f.File, id, after, eventline.Printable(output), f.Supervisor, end)}
+	return fmt.Errorf("%w. The start continues until you apply a correction or run `supnode stop %s`", e, f.Supervisor)
 }
 
 // runCheck runs a health check once more, because the node reports its output only when the start ends.

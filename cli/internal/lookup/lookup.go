@@ -72,11 +72,12 @@ func OnlyChild(ctx context.Context, sess *session.Session, sup string, sets bool
 		return "", err
 	}
 	var page struct{ Children []supervisor.ChildInfo } // the first page is enough
-	if err := cl.Get(ctx, &page, nil, "v1", "supervisors", sup, "children"); err != nil {
-		return "", err
-	}
-	if len(page.Children) == 0 {
+	err = cl.Get(ctx, &page, nil, "v1", "supervisors", sup, "children")
+	if len(page.Children) == 0 && (err == nil || session.FailedWith(err, supervisor.CodeSupervisorNotFound)) {
 		page.Children = FormerChildren(ctx, sess, sup)
+	}
+	if err != nil && len(page.Children) == 0 {
+		return "", err
 	}
 	var ids []string
 	for _, ch := range page.Children {

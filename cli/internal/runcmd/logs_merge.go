@@ -37,20 +37,20 @@ func (c *command) printLogs(ctx context.Context, cl *httpclient.Client, q httpcl
 		err := cl.Get(ctx, &ch, url.Values{"consistency": {"stale"}}, session.ChildPath(q.Supervisor, q.Child)...)
 		if ch.Type == supervisor.TypeSupervisor {
 			q.Supervisor, q.Child = q.Supervisor+"/"+q.Child, ""
-		} else if !session.IsChildNotFound(err) {
+		} else if !isGone(err) {
 			return c.printLog(ctx, cl, q, c.printRecord)
 		}
 	}
 	m := &logMerger{command: c, client: cl, query: q}
 	commands, err := m.commands(ctx, q.Supervisor, false)
-	if err == nil && len(commands) == 0 { // logs matter most after the supervisor has failed
+	if (err == nil || isGone(err)) && len(commands) == 0 { // logs matter most after the supervisor has failed
 		m.query.Follow = false
-		commands, err = m.commands(ctx, q.Supervisor, true)
+		commands, _ = m.commands(ctx, q.Supervisor, true) // only the current ones can fail
 	}
 	switch {
 	case len(commands) == 0 && q.Child != "":
 		return c.printLog(ctx, cl, q, c.printRecord)
-	case err != nil:
+	case err != nil && (len(commands) == 0 || !isGone(err)):
 		return err
 	case len(commands) == 0:
 		return fmt.Errorf("%s has no commands, and only commands have logs", q.Supervisor)
@@ -59,11 +59,16 @@ func (c *command) printLogs(ctx context.Context, cl *httpclient.Client, q httpcl
 	}
 	var errs []error
 	for _, k := range commands {
-		if err := m.print(ctx, k); !session.IsChildNotFound(err) { // it may not have run yet
+		if err := m.print(ctx, k); !isGone(err) { // it may not have run yet
 			errs = append(errs, err)
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// isGone reports whether a child or its supervisor does not exist, as after a failed start.
+func isGone(err error) bool {
+	return session.FailedWith(err, supervisor.CodeChildNotFound, supervisor.CodeSupervisorNotFound)
 }
 
 // logMerger prints whole lines from several commands, each prefixed with the command's path below

@@ -57,7 +57,7 @@ func (s *Service) findRun(ctx context.Context, k sup.Key, id uint64) (sup.Run, e
 // currentLog reads the log on the node where a command runs or last ran, or on q.Node.
 func (s *Service) currentLog(ctx context.Context, key sup.Key, q childlog.Query) (childlog.Reader, error) {
 	rec, err := logSource{s}.Child(ctx, key, false)
-	if p, ok := errors.AsType[*sup.Problem](err); ok && p.Code == sup.CodeChildNotFound {
+	if p, ok := errors.AsType[*sup.Problem](err); ok && (p.Code == sup.CodeChildNotFound || p.Code == sup.CodeSupervisorNotFound) {
 		return s.removedChildLogs(ctx, key, q, p)
 	}
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/envfile"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
@@ -33,17 +34,25 @@ func (s *Service) answer(ctx context.Context, server service.Server, req service
 	server.View(func(state *fsm.State) {
 		stored, put.Name = slices.Collect(state.Secrets()), state.NextSecret(put.Owner)
 	})
+	var changed []string
+	if i := slices.IndexFunc(stored, func(x *fsm.Secret) bool { return x.Name == put.Compare && x.Owner == put.Owner }); i >= 0 && put.DryRun {
+		value, err := s.Value(stored[i])
+		if err != nil {
+			return nil, err
+		}
+		changed = envfile.Changed(value, put.Value)
+	}
 	for _, x := range stored {
 		if x.Owner != put.Owner {
 			continue
 		}
 		if value, err := s.Value(x); err == nil && subtle.ConstantTimeCompare(value, put.Value) == 1 {
-			return &fsm.Outcome{Secret: x.Name}, nil
+			return &fsm.Outcome{Secret: x.Name, Variables: changed}, nil
 		}
 	}
 	switch {
 	case put.DryRun:
-		return &fsm.Outcome{Secret: fsm.PendingSecret(put.Owner)}, nil
+		return &fsm.Outcome{Secret: fsm.PendingSecret(put.Owner), Variables: changed}, nil
 	case req.Retry: // Apply would repeat an outcome that is not about put.Name
 		return nil, &sup.Problem{Code: sup.CodeConflict, Detail: fmt.Sprintf("no secret of %s has the value; try again with a new Idempotency-Key", put.Owner)}
 	}

@@ -192,6 +192,7 @@ func TestComposeProjectOnThreeHosts(t *testing.T) {
 	s.RunOn("builder", "echo RELEASE=2 >> shop/app.env")
 	secrets := h.Run("supnode secrets list")
 	told += h.Run(apply + " --dry-run")
+	h.Contains(told, "variables: +RELEASE")
 	if now := h.Run("supnode secrets list"); now != secrets {
 		t.Error("a dry run stored a secret")
 	}
@@ -258,6 +259,8 @@ func TestComposeFailures(t *testing.T) {
     command: sh -c 'echo "$$DB_PASSWORD was rejected"; exit 1'
   web: {image: "REGISTRY/shop/web:1", depends_on: {db: {condition: service_completed_successfully}}}`))
 	h.Contains(out, "[redacted] was rejected")
+	h.Contains(h.Run("supnode logs shop/db"), "was rejected")
+	h.Run("supnode sup stop shop")
 
 	s.Write("shop/data/row", "imported")
 	s.Write("shop/conf/init.sh", "#!/bin/sh\ncat /data/row\nexit 3\n")
@@ -267,7 +270,27 @@ func TestComposeFailures(t *testing.T) {
   web: {image: "REGISTRY/shop/web:1", depends_on: {db: {condition: service_healthy}}}`)
 	h.Refuses(apply, "compose.yaml:4:15: ./data has files", "volumes import shop/data")
 	h.Run("tar -cC shop/data . | supnode volumes import shop/data n1")
-	h.Refuses(apply, "db is not healthy", `status 3 and prints "imported"`, "sup stop shop")
+	h.Refuses(apply, "db is not healthy", `status 3 and prints "imported"`, "stop shop")
 	h.Await("supnode exec shop/admin -- wget -qO- db", "v1") // as in Compose, its name leads to it meanwhile
-	h.Run("supnode sup stop shop")
+
+	const corrected = `volumes: [./data:/data]
+    stop_grace_period: 0s
+  web: {image: "REGISTRY/shop/web:1", stop_grace_period: 0s, healthcheck: {%s}}
+  tool: {image: "REGISTRY/shop/web:1", profiles: [tools], environment: [ROLE=tool]}`
+	h.Contains(h.Run(project(fmt.Sprintf(corrected, `test: "true"`))), "local changes to ./data are not deployed")
+	h.Contains(h.Run("supnode run --from shop/tool --entrypoint sh -- -c env"), "ROLE=tool")
+	h.Refuses(project(fmt.Sprintf(corrected, `test: "false", interval: 1s, timeout: 1s, retries: 1`)), "web is not healthy", "previous version")
+	await.Nil(t, "the previous version of web", func() error {
+		if c := h.children("n1")["web"]; c.Status != sup.StatusRunning {
+			return fmt.Errorf("it is %s", c.Status)
+		}
+		return nil
+	})
+
+	// A manifest's start is undone, but can still be examined.
+	s.Write("job.yaml", s.Expand(`{name: job, children: [{id: a, image: "REGISTRY/shop/web:1", command: sh, args: [-c, "echo no table; exit 3"],
+  restart: transient, ready: {exit: true}}, {id: b, image: "REGISTRY/shop/web:1", after: [a]}]}`))
+	h.Refuses("supnode apply job.yaml", "no table")
+	h.Contains(h.Run("supnode logs job"), "a | no table")
+	h.Await("supnode status 2>&1 | grep -o 'its start failed' || true", "its start failed")
 }

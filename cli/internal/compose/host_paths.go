@@ -1,0 +1,63 @@
+package compose
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+)
+
+// The users of host paths share an empty volume. It keeps them on one node through failures, drains and the
+// removal of the project, and next to its other volumes.
+const hostPathsVolume, hostPathsOrigin = "host-paths", "the marker of the host paths"
+
+// sameOnEveryNode lists the paths that hold no data, which files often mount without :ro.
+var sameOnEveryNode = []string{"/etc/localtime", "/etc/timezone", "/dev/null", "/dev/urandom", "/dev/random"}
+
+var (
+	// systemPath matches the paths that a service may as well read on any node.
+	systemPath   = regexp.MustCompile(`^/(usr|lib|lib64|bin|sbin|proc|sys|dev|etc/(ssl/certs|passwd|group))(/|$)`)
+	engineSocket = regexp.MustCompile(`/(docker|podman)\.sock$`)
+)
+
+// isHostData reports whether a mount is a host path whose content differs between nodes.
+func isHostData(v types.ServiceVolumeConfig) bool {
+	source := path.Clean(v.Source)
+	return v.Type == types.VolumeTypeBind && path.IsAbs(source) && !engineSocket.MatchString(source) &&
+		!slices.Contains(sameOnEveryNode, source) && !(v.ReadOnly && systemPath.MatchString(source))
+}
+
+// staysWithHostPath reports whether a mount makes the service a user of hostPathsVolume. A pinned service is
+// one only to bring along those that share the path and are not pinned.
+func (s *service) staysWithHostPath(v types.ServiceVolumeConfig) bool {
+	overlaps := func(w types.ServiceVolumeConfig) bool {
+		a, b := path.Clean(v.Source)+"/", path.Clean(w.Source)+"/"
+		return isHostData(w) && (strings.HasPrefix(a, b) || strings.HasPrefix(b, a))
+	}
+	return isHostData(v) && !s.isReplicated() && !s.accepts(hostPathsVolume) && slices.ContainsFunc(s.services, func(other *service) bool {
+		return !other.isPinned() && slices.ContainsFunc(other.config.Volumes, overlaps)
+	})
+}
+
+func (s *service) mountHostPath(at entry, v types.ServiceVolumeConfig) {
+	source := path.Clean(v.Source)
+	switch {
+	case engineSocket.MatchString(source):
+		s.unsupported(at, path.Base(source), noSocket)
+		return
+	case !isHostData(v):
+		v.ReadOnly = true
+	case s.namesNode(), s.accepts(hostPathsVolume):
+	case s.staysWithHostPath(v):
+		s.Notes = append(s.Notes, s.Name+" stays on the node where it first finds "+source+"; to choose it, set x-supnode: {selector: {node: NODE}}")
+	case !v.ReadOnly && !s.isPinned():
+		s.refuse(at, "the replicas of %s write to %s, which differs between nodes; pin them with x-supnode: {selector: {node: NODE}}, "+
+			"or add %s to x-supnode.accept if it is shared storage", s.Name, source, hostPathsVolume)
+	default:
+		s.warn(at, "%s can move to another node that suits it, where %s has other data or none; unless that is shared storage, "+
+			"use a named volume or name one node", s.Name, source)
+	}
+	s.mount(source, v.Target, v.ReadOnly)
+}

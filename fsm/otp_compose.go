@@ -1,0 +1,86 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// The start of a Compose project is never undone (S12a). It ends at the first failure, and the services
+// that have yet to run go on like children that were added to a running supervisor.
+
+// startRetries is how often a service is retried before its failure is reported, because many exit until
+// their database is up. With the default backoff, that takes about 25 s.
+const startRetries = 8
+
+// isService reports whether c belongs to a Compose project, and so is kept if its first start fails.
+func (sv *supervisor) isService(c *Child) bool {
+	return sv.record.placing().Compose && !c.IsSupervisor() && c.Spec.Restart != sup.Temporary
+}
+
+// keepService handles a failed first start like a crash. It returns false if c is not a service, or if the
+// apply that waits for it must fail.
+func (tx *txn) keepService(sv *supervisor, c *Child, p *sup.Problem) bool {
+	patient := !c.outOfRetries() && c.Spec.Backoff != nil && c.Crashes < startRetries
+	if !sv.isService(c) || c.Started() || !c.isDown() || c.Part != 0 && !patient {
+		return false
+	}
+	if !patient {
+		c = tx.reportFailedService(sv, c, p)
+	}
+	tx.handleCrash(sv, c, nil)
+	return true
+}
+
+// reportFailedService fails the requests that wait for a service or for the start of its project.
+func (tx *txn) reportFailedService(sv *supervisor, c *Child, p *sup.Problem) *Child {
+	if rec := sv.record; rec.starting() && rec.Op.Problem == nil {
+		tx.editOp(sv).Problem = explained(p, fmt.Sprintf("; the other services keep running, so see `supnode logs %s` and apply a correction", rec.Name))
+	}
+	return tx.answerStartWaiters(sv, c, p)
+}
+
+// endsStartEarly reports whether the start of a project has failed, or holds up a request. That request may be
+// what the start needs, unless it only repeats the manifest.
+func (s *State) endsStartEarly(sv *supervisor) bool {
+	rec := sv.record
+	if !rec.Spec.Compose || rec.hasUnaddedChildren() {
+		return false
+	}
+	pending := s.trees.Get(rec.Name).Pending
+	return rec.Op.Problem != nil || slices.ContainsFunc(rec.Queue, func(q Queued) bool {
+		return q.ApplyManifest == nil || pending == nil || len(pending.Diff(q.ApplyManifest.Spec)) > 0
+	})
+}
+
+// correctsRollout reports whether spec changes a service that is starting in the rollout of a project.
+func (s *State) correctsRollout(sv *supervisor, spec *sup.Spec) bool {
+	t := s.trees.Get(spec.Name)
+	if !spec.Compose || s.onHold || !sv.record.rolling() || t.Pending == nil {
+		return false
+	}
+	return slices.ContainsFunc(t.Pending.Diff(*spec), func(ch sup.Change) bool {
+		c := sv.children.Get(ch.Child)
+		return ch.Action != sup.ChangeSet && c != nil && c.Phase == Placed
+	})
+}
+
+// withRetries adds the restarts of the unchanged services that have failed for good or wait for their first
+// start, since the apply may correct the cause in another service.
+func (sv *supervisor) withRetries(spec *sup.Spec, changes []sup.Change) []sup.Change {
+	if !spec.Compose {
+		return changes
+	}
+	changed := map[sup.ChildID]bool{}
+	for _, ch := range changes {
+		changed[ch.Child] = changed[ch.Child] || ch.Action != sup.ChangeSet
+	}
+	for c := range sv.children.All() {
+		failed := c.isDown() && !c.Halted && c.crashedLast() && c.Spec.MaxRetries != nil
+		if sv.isService(c) && !changed[c.Key.Child] && (failed || !c.Started() && (c.Due || c.Wants)) {
+			changes = append(changes, sup.Change{Action: sup.ChangeRestart, Child: c.Key.Child, Fields: []string{"status"}})
+		}
+	}
+	return changes
+}
