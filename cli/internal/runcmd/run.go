@@ -40,7 +40,8 @@ func (c *command) run() *cobra.Command {
 			"--entrypoint replaces its entrypoint.\n\n" +
 			"With --from, the command runs once with the image or bundle, user, directory, variables, secrets\n" +
 			"and placement of a child, which need not be running. Its supervisor is removed afterwards.\n" +
-			"Add -it for a terminal.\n\n" +
+			"Add -it for a terminal. For a Compose service, COMMAND is optional and is passed to the entrypoint,\n" +
+			"unless the entrypoint is the application itself and COMMAND is another program.\n\n" +
 			"With --cron, --every or --at, the command runs on a schedule instead; see supnode schedules.",
 		Example: "  supnode run web -- /usr/bin/python3 -m http.server 8000\n" +
 			"  supnode run api --bundle ./dist -- ./api --verbose\n" +
@@ -50,7 +51,7 @@ func (c *command) run() *cobra.Command {
 			"  supnode run db --node n2 --ready-tcp 127.0.0.1:5432 -- /opt/db/bin/server",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("from") {
-				if from == "" || cmd.ArgsLenAtDash() != 0 || len(args) == 0 {
+				if from == "" || (cmd.ArgsLenAtDash() == 0) != (len(args) > 0) { // both or neither
 					return session.Usagef("expected --from SUP/CHILD without a name, then -- and the command")
 				}
 				return session.CheckPath(from)

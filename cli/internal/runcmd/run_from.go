@@ -34,14 +34,32 @@ var (
 
 // runFrom runs a command once with the spec of the child at path, and then removes it.
 func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams, path string, command []string) error {
-	parent, source, err := c.declaredChild(ctx, path)
+	top, _, _ := strings.Cut(path, "/")
+	export, err := session.Fetch(ctx, c.Session, func(cl *api.Client, ctx context.Context) (supervisor.Export, error) {
+		return cl.Export(ctx, supervisor.Name(top), 0)
+	})
 	if err != nil {
 		return err
 	}
-	if err := f.inherit(source); err != nil {
+	parent, source, err := declaredChild(&export.Manifest, path)
+	if err != nil {
 		return err
 	}
-	if f.exec["image"] != nil && f.entrypoint == "" { // as with exec, the words are the whole command
+	usual, err := f.inherit(source)
+	if err != nil {
+		return err
+	}
+	isService, first := export.Manifest.Compose && usual.Image != "", append(usual.Args, "CMD")[0]
+	switch {
+	case len(command) == 0 && !isService:
+		return session.Usagef("expected -- and the command; only a Compose service can run without one")
+	case f.exec["image"] == nil || f.entrypoint != "":
+	case len(command) == 0:
+		f.entrypoint, command = usual.Command, usual.Args
+	// A spec does not say where a service's own entrypoint ends, and a path may be part of it, as in "sh /start".
+	case isService && (usual.Command == "" || first != "CMD" && !strings.Contains(first, "/")):
+		f.entrypoint, f.exec["replaces"] = usual.Command, first // the node decides, because it has the image
+	default: // as with exec, the words are the whole command
 		f.entrypoint, command = command[0], command[1:]
 	}
 	streams.input.patient = true
@@ -79,19 +97,11 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 }
 
 // declaredChild finds a child or set in the current manifest, whether or not it runs, and its supervisor.
-func (c *command) declaredChild(ctx context.Context, path string) (sup string, child supervisor.ChildSpec, err error) {
-	cl, err := c.Client()
-	if err != nil {
-		return "", child, err
-	}
+func declaredChild(manifest *supervisor.Spec, path string) (sup string, child supervisor.ChildSpec, err error) {
 	ids := strings.Split(path, "/")
-	export, err := cl.Export(ctx, supervisor.Name(ids[0]), 0)
-	if err != nil {
-		return "", child, err
-	}
-	child.Supervisor = &export.Manifest
-	if len(ids) == 1 && len(export.Manifest.Children) == 1 {
-		ids = append(ids, string(export.Manifest.Children[0].ID))
+	child.Supervisor = manifest
+	if len(ids) == 1 && len(manifest.Children) == 1 {
+		ids = append(ids, string(manifest.Children[0].ID))
 	}
 	for _, id := range ids[1:] {
 		parent := cmp.Or(child.Supervisor, new(supervisor.Spec))
@@ -110,16 +120,16 @@ func (c *command) declaredChild(ctx context.Context, path string) (sup string, c
 	return strings.Join(ids[:len(ids)-1], "/"), child, nil
 }
 
-// inherit fills in what the flags leave open. Maps, such as env, are merged.
-func (f *childFlags) inherit(source supervisor.ChildSpec) error {
+// inherit fills in what the flags leave open. Maps, such as env, are merged. It returns the source's command.
+func (f *childFlags) inherit(source supervisor.ChildSpec) (supervisor.ExecArgs, error) {
 	command, wrong := supervisor.ParseExecArgs(source.SpawnArgs())
 	if len(wrong) > 0 { // the cluster may be newer than this program
-		return fmt.Errorf("cannot read the spec of %s: %s: %s", source.ID, wrong[0].Location, wrong[0].Message)
+		return command, fmt.Errorf("cannot read the spec of %s: %s: %s", source.ID, wrong[0].Location, wrong[0].Message)
 	}
 	delete(command.Env, "SUPNODE_HOST_PORT") // no port is mapped
 	var spec, exec map[string]json.RawMessage
 	if err := errors.Join(reencode(source, &spec), reencode(command, &exec)); err != nil {
-		return err
+		return command, err
 	}
 	maps.DeleteFunc(spec, func(name string, _ json.RawMessage) bool { return !slices.Contains(inheritedFields, name) })
 	maps.DeleteFunc(exec, func(name string, _ json.RawMessage) bool { return slices.Contains(programFields, name) })
@@ -128,7 +138,7 @@ func (f *childFlags) inherit(source supervisor.ChildSpec) error {
 	}
 	f.spec.fillFrom(spec)
 	f.exec.fillFrom(exec)
-	return nil
+	return command, nil
 }
 
 func (f fields) fillFrom(defaults map[string]json.RawMessage) {

@@ -51,3 +51,33 @@ func TestConsolesFollowTheClientsTerminal(t *testing.T) {
 		}
 	}
 }
+
+func TestOneOffCommandOfAServiceUsesItsEntrypoint(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.Write("root/wrap", "#!/bin/sh\nprintf 'wrapped '; exec \"$@\"\n")
+	s.Push("v1", "shop/web:1", `--change 'ENTRYPOINT ["/wrap"]'`)
+	s.Push("v2", "shop/app:1", `--change 'ENTRYPOINT ["echo", "app"]'`)
+	h := s.startHosts(1)
+	s.Write("shop/compose.yaml", s.Expand(`services:
+  web: {image: "REGISTRY/shop/web:1"}
+  app: {image: "REGISTRY/shop/app:1", command: serve, profiles: [tools]}
+  own: {image: "REGISTRY/shop/app:1", entrypoint: /wrap, command: sleep 1, profiles: [tools]}
+  script: {image: "REGISTRY/shop/app:1", entrypoint: sh /server, profiles: [tools]}
+`))
+	h.Run("supnode apply --watch 0 shop/compose.yaml; supnode run plain --image " + registry + "/shop/web:1")
+	for words, want := range map[string]string{
+		"shop/web -- echo hi":    "wrapped hi",
+		"shop/own -- echo hi":    "wrapped hi",
+		"shop/app -- migrate":    "app migrate",
+		"shop/app":               "app serve",
+		"shop/app -- echo hi":    "hi",
+		"shop/script -- echo hi": "hi",
+		"plain -- echo hi":       "hi",
+	} {
+		s.Contains(h.Run(`echo "[$(supnode run --from `+words+` < /dev/null)]"`), "["+want+"]")
+	}
+	h.Refuses("supnode run --from plain", "expected --")
+}
