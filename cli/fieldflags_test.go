@@ -64,7 +64,8 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 	for i := range reflect.TypeFor[supervisor.ExecArgs]().NumField() {
 		field := reflect.TypeFor[supervisor.ExecArgs]().Field(i)
 		name := field.Tag.Get("json")
-		if name == "command" || name == "args,omitempty" || name == "attach,omitempty" { // --wait sets attach
+		if name == "command" || name == "args,omitempty" || name == "attach,omitempty" ||
+			name == "terminal,omitempty" || name == "replaces,omitempty" { // --wait, -it and --from set the last three
 			continue
 		}
 		name = name[:len(name)-len(",omitempty")]

@@ -431,7 +431,7 @@ func (c *command) printChanges(files []applied, values bool) error {
 				what = fmt.Sprintf("%s: %s -> %s", what, ch.From, ch.To)
 			}
 			if len(ch.Values) > 0 {
-				what = describe.FieldChanges(ch.Values, values)
+				what = describe.FieldChanges(ch.Values, values, "image")
 			}
 			if names := f.Variables[ch.Child]; len(names) > 0 && len(ch.Values) > 0 {
 				what += "; variables: " + strings.Join(names, ", ")

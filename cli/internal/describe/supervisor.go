@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/supnode/supnode/supervisor"
@@ -79,8 +80,8 @@ const MixedRemedy = "an apply has changed only some children; apply a manifest o
 // longDigest matches a digest and captures the part that Digest.Short keeps.
 var longDigest = regexp.MustCompile(`(sha256:[0-9a-f]{12})[0-9a-f]{52}\b`)
 
-// FieldChanges formats old and new values for a table cell.
-func FieldChanges(values []supervisor.FieldChange, reveal bool) string {
+// FieldChanges formats old and new values for a table cell. Without reveal, only public fields have them.
+func FieldChanges(values []supervisor.FieldChange, reveal bool, public ...string) string {
 	const maxValue = 120 // -o json has the whole value
 	show := func(value []byte) string {
 		value = longDigest.ReplaceAll(value, []byte("$1"))
@@ -90,7 +91,7 @@ func FieldChanges(values []supervisor.FieldChange, reveal bool) string {
 	parts := make([]string, len(values))
 	for i, v := range values {
 		parts[i] = v.Field
-		if reveal || v.Field == "image" { // other values only on request, since deploy logs are often public
+		if reveal || slices.Contains(public, v.Field) { // only on request, since deploy logs are often public
 			parts[i] += fmt.Sprintf(": %s -> %s", show(v.From), show(v.To))
 		}
 	}
