@@ -12,7 +12,7 @@ import (
 
 // backupStore is the optional part of a Backend that makes and restores backups.
 type backupStore interface {
-	SetUpBackups(ctx context.Context, repository string, env map[string]string) (bool, error)
+	SetUpBackups(ctx context.Context, repository string, env map[string]string, takeOver bool) (bool, error)
 	Backups(context.Context) (sup.BackupStatus, error)
 	RunBackup(context.Context, string) (sup.BackupStatus, error)
 	BackupHistory(context.Context, string) ([]sup.Backup, error)
@@ -22,6 +22,7 @@ type backupStore interface {
 type backupSetup struct {
 	Repository string            `json:"repository" doc:"The location of a restic repository, such as s3:https://s3.example.com/shop."`
 	Env        map[string]string `json:"env" doc:"RESTIC_PASSWORD and the variables of the storage. They are stored as a secret."`
+	TakeOver   bool              `json:"take_over,omitempty" doc:"Accept a repository with the backups of another cluster, which must be gone."`
 }
 
 type backupSetupResult struct {
@@ -66,7 +67,7 @@ func (a *api) backupRoutes() {
 	register(a, operation(http.MethodPost, "/setup", Admin, "set-up-backups", "Set the repository for backups",
 		"Initializes the repository if it does not exist. Fails with conflict unless every server can open it with restic."),
 		withCapability(a, func(ctx context.Context, store backupStore, in *setUpBackups) (*struct{ Body backupSetupResult }, error) {
-			initialized, err := store.SetUpBackups(ctx, in.Body.Repository, in.Body.Env)
+			initialized, err := store.SetUpBackups(ctx, in.Body.Repository, in.Body.Env, in.Body.TakeOver)
 			return &struct{ Body backupSetupResult }{backupSetupResult{initialized}}, err
 		}))
 

@@ -7,9 +7,10 @@ import (
 )
 
 // SetUpBackups makes the cluster save its volumes and its state to a restic repository. env holds RESTIC_PASSWORD
-// and the variables of the storage. initialized is set if the repository did not exist. It needs the admin role.
-func (c *Client) SetUpBackups(ctx context.Context, repository string, env map[string]string) (initialized bool, err error) {
-	r := post("backups", "setup").with(map[string]any{"repository": repository, "env": env})
+// and the variables of the storage. initialized is set if the repository did not exist. One with the backups of
+// another cluster is refused unless takeOver is set. It needs the admin role.
+func (c *Client) SetUpBackups(ctx context.Context, repository string, env map[string]string, takeOver bool) (initialized bool, err error) {
+	r := post("backups", "setup").with(map[string]any{"repository": repository, "env": env, "take_over": takeOver})
 	r.repeatable = true
 	result, err := fetch[struct{ Initialized bool }](ctx, c, r)
 	return result.Initialized, err

@@ -11,10 +11,10 @@ import (
 
 // SetUpBackups makes the cluster save its volumes and its state to a restic repository
 // (docs/guides/backups.md). env holds RESTIC_PASSWORD and the variables of the storage. initialized is set if
-// the repository did not exist.
-func (n *Node) SetUpBackups(ctx context.Context, repository string, env map[string]string) (initialized bool, err error) {
+// the repository did not exist. One with the backups of another cluster is refused unless takeOver is set.
+func (n *Node) SetUpBackups(ctx context.Context, repository string, env map[string]string, takeOver bool) (initialized bool, err error) {
 	by, _ := ctx.Value(askerKey{}).(string)
-	return n.backups.SetUp(ctx, repository, env, by)
+	return n.backups.SetUp(ctx, repository, env, takeOver, by)
 }
 
 // Backups describes the last backup of each volume and of the cluster's state.

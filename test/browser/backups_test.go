@@ -25,7 +25,7 @@ func TestVolumeIsBackedUpAndRestored(t *testing.T) {
 	b.press("Backups")
 	b.sees("main", "backups are not set up")
 	b.sees("table", "None yet")
-	c.ask("POST", "/v1/backups/setup", fmt.Sprintf(`{"repository": %q, "env": {"RESTIC_PASSWORD": "swordfish"}}`, repository))
+	c.Run(fmt.Sprintf("echo RESTIC_PASSWORD=swordfish | supnode backups setup %q --env-file -", repository))
 	b.sees("main", repository)
 	b.confirm("Back up", "shop/data is done")
 	b.visit("supervisor/shop")

@@ -1,9 +1,11 @@
 package e2e
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -12,6 +14,11 @@ import (
 
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
+)
+
+var (
+	backupSeed   = flag.Uint64("backups.seed", 1, "chooses the order and the moments of the faults during backups")
+	backupRounds = flag.Int("backups.rounds", 1, "how often each fault strikes a backup")
 )
 
 // killRestic kills the run of restic that began last, if it is still running for this cluster.
@@ -37,7 +44,7 @@ func TestNoPartialBackupIsListedAfterFaults(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := newBackupHosts(t, 3, restic, "")
-			storage := machine.MountTmpfs(t, h.Path("storage"), "size=128m")
+			storage := machine.MountTmpfs(t, h.Path("storage"), fmt.Sprintf("size=%dm", 64*(*backupRounds+1)))
 			h.createRepository()
 			disk := machine.MountTmpfs(t, h.Node("n3").Volumes(), "size=128m")
 			h.injectBackupFaults(storage, disk)
@@ -48,21 +55,25 @@ func TestNoPartialBackupIsListedAfterFaults(t *testing.T) {
 func (h *backupHosts) injectBackupFaults(storage, disk string) {
 	h.StartNodes(h.Names()...)
 	h.deployFiles("uploads: off")
-	const rewrite = "head -c 4000000 /dev/urandom > blob; sha256sum blob > sum"
+	noClones := func() bool { found, _ := filepath.Glob(disk + "/*/*/*/.clone-*"); return len(found) == 0 }
+	const rewrite = "head -c 4000000 /dev/urandom > new; sum=$(sha256sum < new); echo $sum >> new; mv new blob"
 	h.Run(inChild("db", rewrite))
 	h.setUp()
 	began := time.Now()
 	h.Run("supnode backups run shop/pgdata")
 	duration := time.Since(began)
 
+	// The source needs its disk only at the beginning, which a random moment would rarely hit.
+	await.True(h, "no clone is left", noClones)
+	free := h.fill(disk)
+	h.Refuses("supnode backups run shop/pgdata", "cannot make a temporary copy", "free some space")
+	free()
+
 	crash := func(name string) func() {
 		h.Kill(name)
 		return func() { h.StartNodes(name) }
 	}
-	seed := rand.Uint64()
-	random := rand.New(rand.NewPCG(seed, 0))
-	h.Logf("seed %d", seed)
-	for _, fault := range []struct {
+	faults := []struct {
 		name   string
 		inject func() (repair func())
 	}{
@@ -77,15 +88,18 @@ func (h *backupHosts) injectBackupFaults(storage, disk string) {
 				h.Await(fmt.Sprintf("rm -rf %s; mv -T %s/away %[1]s", h.repository, storage)) // restic may have created directories
 			}
 		}},
-		{"restic is killed again", func() func() { h.killRestic(); return func() {} }},
-	} {
+		{"a follower is killed", func() func() { return crash(h.Others(h.AwaitLeader())[0]) }},
+	}
+	random := rand.New(rand.NewPCG(*backupSeed, uint64(len(h.Name())))) // each build of restic gets another order
+	for _, i := range random.Perm(*backupRounds * len(faults)) {
+		fault := faults[i%len(faults)]
 		h.Await(inChild("db", rewrite))
 		done := make(chan string)
 		go func() {
 			out, _ := h.Try("supnode backups run shop/pgdata")
 			done <- out
 		}()
-		time.Sleep(time.Duration(random.Int64N(int64(duration))))
+		time.Sleep(time.Duration(random.Float64() * float64(duration)))
 		repair := fault.inject()
 		var out string
 		select { // restic retries for a long time, so some backups end only after the repair
@@ -101,28 +115,55 @@ func (h *backupHosts) injectBackupFaults(storage, disk string) {
 		h.Await("supnode backups run shop/pgdata")
 	}
 
-	await.True(h, "no clone is left", func() bool { return h.Run("find "+disk+" -name '.clone-*'") == "" })
+	await.True(h, "no clone is left", noClones)
 	h.Run("supnode stop shop/db")
 	for _, b := range h.history("shop/pgdata") {
 		h.Run("supnode volumes restore shop/pgdata --yes --node n2 --at " + b.ID)
-		h.Run("cd volumes-n2/n2/shop/pgdata/" + h.volume("pgdata").Copy + "; sha256sum -c sum")
+		h.Run("cd volumes-n2/n2/shop/pgdata/" + h.volume("pgdata").Copy + `; test "$(echo $(head -c 4000000 blob | sha256sum))" = "$(tail -c +4000001 blob)"`)
 	}
 }
 
-// A restore that fails leaves the volume as it was, and its children stopped.
+// A restore that fails leaves all its volumes as they were, and its children stopped.
 func TestDamagedBackupIsNotRestored(t *testing.T) {
 	t.Parallel()
 	h := newBackupHosts(t, 1, debianRestic, "")
 	h.StartNodes(h.Names()...)
-	h.deployFiles("pgdata: off, wal: off")
-	h.Run(inChild("web", "head -c 4000000 /dev/urandom > blob"))
+	h.deployFiles("uploads: off")
+	h.Run(inChild("db", "head -c 4000000 /dev/urandom > $WAL/blob")) // wal is restored after pgdata
 	h.setUp()
-	before := h.volume("uploads").Copy
+	before := h.volume("pgdata").Copy
 	h.Run(`pack=$(find storage/repository/data -size +1M); chmod u+w $pack; printf damage | dd of=$pack bs=1 seek=3000000 conv=notrunc`)
-	h.Refuses("supnode volumes restore shop/uploads --yes", "restic dump failed", "which stay stopped: shop/web")
-	if v := h.volume("uploads"); v.Copy != before || v.InUse {
+	h.Refuses("supnode volumes restore shop/pgdata --yes", "restic dump failed", "which stay stopped: shop/db")
+	if v := h.volume("pgdata"); v.Copy != before || v.InUse {
 		t.Errorf("got %+v", v)
 	}
+}
+
+// The nodes share a host name, so a script stands in for a lock that only its own host can tell to be stale.
+func TestLockOfCrashedPruneIsRemovedByItsServer(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	h := newBackupHosts(t, 3, debianRestic, "")
+	h.Write("bin/restic", fmt.Sprintf(`#!/bin/sh
+[ $1 != unlock ] || rm -f %s/lock.$PPID
+if [ $1 = backup ] && [ -e %[1]s/lock.* ]; then echo the unlock command can be used to remove stale locks >&2; exit 1; fi
+exec %s "$@"`, h.Dir, debianRestic))
+	h.StartNodes(h.Names()...)
+	h.setUp()
+	pid, _ := h.Node(h.Others(h.AwaitLeader())[0]).PID()
+	h.Write(fmt.Sprint("lock.", pid), "")
+	h.Await("supnode backups run state")
+}
+
+func TestRepositoryOfAnotherClusterMustBeTakenOver(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	t.Parallel()
+	h := newBackupHosts(t, 1, debianRestic, "")
+	h.Run("set -a; . ./backup.env; echo x | bin/restic backup --no-cache --stdin --tag supnode,run=a,time=1,cluster=other -r " + h.repository)
+	h.StartNodes("n1")
+	setup := "supnode backups setup --env-file backup.env " + h.repository
+	h.Refuses(setup, "backups of another cluster", "--take-over")
+	h.Run(setup + " --take-over; supnode backups run state; " + setup)
 }
 
 // BenchmarkBackupAndRestore compares a volume of 2 GiB with tar and restic alone. Run it with -benchtime 1x.

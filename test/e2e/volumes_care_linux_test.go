@@ -58,6 +58,18 @@ func TestNodeCommandsNameTheOnlyCopy(t *testing.T) {
 	h.Run("supnode nodes remove n2 --yes", "n2 removed")
 }
 
+func TestChildDoesNotStartEmptyDuringImport(t *testing.T) {
+	h := startVolumeHosts(t, 1, "")
+	h.manifest(`{id: db, command: /bin/sleep, args: [1000], dir: "${VOLUME:data}", volumes: [data]}`)
+	h.Run(`mkdir old; head -c 2M /dev/urandom > old/table; tar -cC old . > old.tar
+		( (head -c 1M old.tar; timeout 300 sh -c 'until test -e refused; do sleep 0.1; done'; tail -c +1048577 old.tar) |
+			supnode volumes import app/data n2) > imported 2>&1 &`)
+	h.Await("supnode volumes list", "staged")
+	h.Refuses(apply, "volume app/data is being imported")
+	h.Await("touch refused; cat imported", "is now copy")
+	h.Run(apply + "; supnode exec app/db -- test -s table")
+}
+
 func TestImportInProgressIsNoVolumeAndLeavesNothing(t *testing.T) {
 	h := startVolumeHosts(t, 1, "")
 	h.Write("compose.yaml", "{name: shop, services: {db: {image: db, volumes: [\"pgdata:/data\"]}}, volumes: {pgdata: {external: true}}}")

@@ -23,14 +23,18 @@ import (
 // backups returns the commands that manage backups with restic.
 func (c *command) backups() *cobra.Command {
 	var envFile string
+	var takeOver bool
 	setup := &cobra.Command{
 		Use: "setup REPOSITORY --env-file FILE", Short: "Back up every volume and the cluster's state to a restic repository", Args: session.Takes("REPOSITORY"),
 		Long: "Check that every server can open REPOSITORY with restic, and initialize it if it does not exist. From then\n" +
 			"on, every volume and the cluster's state are saved daily. Requires the admin role.",
 		Example: "  supnode backups setup s3:https://s3.example.com/shop --env-file backup.env",
-		RunE:    func(cmd *cobra.Command, args []string) error { return c.setUpBackups(cmd.Context(), args[0], envFile) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.setUpBackups(cmd.Context(), args[0], envFile, takeOver)
+		},
 	}
 	setup.Flags().StringVar(&envFile, "env-file", "", "`file` with RESTIC_PASSWORD and the storage's keys (- for standard input)")
+	setup.Flags().BoolVar(&takeOver, "take-over", false, "accept a repository with the backups of another cluster, which must be gone")
 	list := &cobra.Command{
 		Use: "list", Short: "Show the last backup of each volume and of the state", Args: session.Takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -54,7 +58,7 @@ func (c *command) backups() *cobra.Command {
 	return session.Group("backups", "Back up volumes and the cluster's state with restic", setup, list, run, history)
 }
 
-func (c *command) setUpBackups(ctx context.Context, repository, envFile string) error {
+func (c *command) setUpBackups(ctx context.Context, repository, envFile string, takeOver bool) error {
 	from := c.In
 	if envFile == "" {
 		return session.Usagef("pass --env-file with a file that sets RESTIC_PASSWORD and the storage's keys")
@@ -83,7 +87,7 @@ func (c *command) setUpBackups(ctx context.Context, repository, envFile string) 
 		}
 	}
 	initialized, err := session.Fetch(ctx, c.Session, func(cl *api.Client, ctx context.Context) (bool, error) {
-		return cl.SetUpBackups(ctx, repository, env)
+		return cl.SetUpBackups(ctx, repository, env, takeOver)
 	})
 	if err != nil {
 		return err

@@ -156,7 +156,7 @@ func (w pacedWriter) Write(p []byte) (int, error) {
 // that save receives writes the archive, and returns nil only if it is complete.
 func (s *Service) ReadArchives(ctx context.Context, q Source, save func(v fsm.Volume, write func(io.Writer) error) error) error {
 	n := q.Volumes[0].Node
-	conn, err := s.dialHolder(ctx, n, methodBackup, q)
+	conn, err := s.callHolder(ctx, n, methodBackup, q)
 	if err != nil {
 		return err
 	}
@@ -188,19 +188,22 @@ func (s *Service) ReadArchives(ctx context.Context, q Source, save func(v fsm.Vo
 	return nil
 }
 
-// ImportFrom is like Import, for an archive that a function writes.
-func (s *Service) ImportFrom(ctx context.Context, k sup.Key, to sup.NodeName, write func(io.Writer) error) (disowned bool, err error) {
+// Stage is like Import, for an archive that a function writes. The volume is unchanged until bind is called.
+func (s *Service) Stage(ctx context.Context, k sup.Key, to sup.NodeName, write func(io.Writer) error) (bind func() error, disowned bool, err error) {
 	info, err := s.lookUpUnused(ctx, k)
 	if err != nil {
-		return false, err
+		return nil, false, err
 	}
 	var source error
-	_, disowned, err = s.replace(ctx, info, to, func(w io.Writer) error {
+	staged, err := s.upload(ctx, recordOf(info), to, func(w io.Writer) error {
 		source = write(pacedWriter{w, s.host})
 		return source
 	})
 	if f, ok := errors.AsType[*Failure](source); ok {
-		return false, f
+		return nil, false, f
 	}
-	return disowned, err
+	return func() error {
+		_, err := s.rebind(ctx, info, sup.VolumeCopy{ID: staged.Copy, Node: to})
+		return err
+	}, staged.Disowned, err
 }

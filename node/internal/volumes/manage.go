@@ -80,7 +80,7 @@ func (s *Service) rebind(ctx context.Context, info sup.VolumeInfo, to sup.Volume
 		default:
 			continue
 		}
-		if _, err = s.callHolder(ctx, held.Node, q); err == nil {
+		if _, err = s.callHolder(ctx, held.Node, methodCopy, q); err == nil {
 			info, err = s.lookUp(ctx, v.Key)
 		}
 	}
@@ -133,7 +133,7 @@ func (s *Service) Remove(ctx context.Context, k sup.Key, id string) (remaining s
 	}
 	v = recordOf(info)
 	v.Retired = []string{id}
-	_, err = s.callHolder(ctx, held.Node, copyRequest{Volume: v, Override: override{Delete: id}})
+	_, err = s.callHolder(ctx, held.Node, methodCopy, copyRequest{Volume: v, Override: override{Delete: id}})
 	return "", err
 }
 

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http/httputil"
+	"path/filepath"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -120,6 +121,7 @@ func (s *Service) serveCopy(from sup.NodeName, q copyRequest) (ticket string, er
 		var err error
 		archive := httputil.NewChunkedReader(l.in)
 		r.Copy, _, err = s.store.stage(q.Volume, func(dir string) (err error) {
+			s.store.imports.Store(q.Volume.Key, filepath.Base(dir)[:idLength])
 			r.Disowned, err = unpack(archive, dir)
 			return err
 		})
@@ -129,11 +131,7 @@ func (s *Service) serveCopy(from sup.NodeName, q copyRequest) (ticket string, er
 }
 
 // callHolder sends a request to a node, and opens the tunnel if there is one.
-func (s *Service) callHolder(ctx context.Context, n sup.NodeName, q copyRequest) (net.Conn, error) {
-	return s.dialHolder(ctx, n, methodCopy, q)
-}
-
-func (s *Service) dialHolder(ctx context.Context, n sup.NodeName, method string, q any) (net.Conn, error) {
+func (s *Service) callHolder(ctx context.Context, n sup.NodeName, method string, q any) (net.Conn, error) {
 	addr, err := s.host.NodeAddr(ctx, n)
 	if err != nil {
 		return nil, err
@@ -153,7 +151,7 @@ func (s *Service) dialHolder(ctx context.Context, n sup.NodeName, method string,
 
 // download writes the archive of a volume's bound copy, without its end marker.
 func (s *Service) download(ctx context.Context, v fsm.Volume, w io.Writer) error {
-	conn, err := s.callHolder(ctx, v.Node, copyRequest{Volume: v, Export: true})
+	conn, err := s.callHolder(ctx, v.Node, methodCopy, copyRequest{Volume: v, Export: true})
 	if err != nil {
 		return err
 	}
@@ -169,7 +167,7 @@ func (s *Service) download(ctx context.Context, v fsm.Volume, w io.Writer) error
 
 // upload has a node stage the archive that write writes.
 func (s *Service) upload(ctx context.Context, v fsm.Volume, to sup.NodeName, write func(io.Writer) error) (transferResult, error) {
-	conn, err := s.callHolder(ctx, to, copyRequest{Volume: v, Import: true})
+	conn, err := s.callHolder(ctx, to, methodCopy, copyRequest{Volume: v, Import: true})
 	if err != nil {
 		return transferResult{}, err
 	}

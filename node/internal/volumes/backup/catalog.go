@@ -16,7 +16,7 @@ import (
 )
 
 // A run is stored as one snapshot for each archive, followed by a marker. All have the tags supnode, run=ID,
-// time=UNIX_MS and cluster=ID. An archive also has name=NAME and copy=ID. The marker has complete, and
+// time=UNIX_MS, cluster=ID and order=N. An archive also has name=NAME and copy=ID. The marker has complete, and
 // size:NAME=BYTES for each archive. Its file lists their snapshots and files.
 const (
 	tagOwn, tagMarker = "supnode", "complete"
@@ -56,6 +56,7 @@ type archive struct {
 type run struct {
 	cluster   string
 	time      time.Time
+	order     uint64 // the position of the cluster's log, which grows even if a clock goes back
 	snapshots []string
 	archives  []archive // nil unless the run is complete
 }
@@ -94,9 +95,10 @@ type runWriter struct {
 	sizes  map[sup.Key]int64
 }
 
-func newRunWriter(r restic, began time.Time) *runWriter {
+func newRunWriter(r restic, began time.Time, order uint64) *runWriter {
 	return &runWriter{restic: r, marker: []string{tagMarker}, sizes: map[sup.Key]int64{}, tags: []string{
 		tagOwn, "run=" + strings.ToLower(rand.Text()[:10]), fmt.Sprint("time=", began.UnixMilli()), "cluster=" + r.Cluster,
+		fmt.Sprint("order=", order),
 	}}
 }
 
@@ -132,7 +134,7 @@ func readCatalog(ctx context.Context, r restic) (catalog, error) {
 
 // newCatalog groups snapshots into runs. A run is complete if it has a marker and every archive that this names.
 func newCatalog(snapshots []snapshot) (c catalog) {
-	byRun := map[string][]snapshot{}
+	byRun, lastOf := map[string][]snapshot{}, map[string]run{}
 	for _, s := range snapshots {
 		byRun[s.tag("run")] = append(byRun[s.tag("run")], s)
 	}
@@ -142,6 +144,10 @@ func newCatalog(snapshots []snapshot) (c catalog) {
 			continue // another program uses our tag
 		}
 		r := run{cluster: parts[0].tag("cluster"), time: time.UnixMilli(ms).UTC()}
+		r.order, _ = strconv.ParseUint(parts[0].tag("order"), 10, 64) // without it, the time decides
+		if compareRuns(r, lastOf[r.cluster]) > 0 {
+			lastOf[r.cluster] = r
+		}
 		for _, s := range parts {
 			if r.snapshots = append(r.snapshots, s.ID); slices.Contains(s.Tags, tagMarker) {
 				r.archives = archivesOf(s, parts, sup.Backup{ID: id, Time: r.time})
@@ -149,9 +155,14 @@ func newCatalog(snapshots []snapshot) (c catalog) {
 		}
 		c = append(c, r)
 	}
-	slices.SortFunc(c, func(a, b run) int { return cmp.Or(b.time.Compare(a.time), cmp.Compare(a.snapshots[0], b.snapshots[0])) })
+	slices.SortFunc(c, func(a, b run) int {
+		return cmp.Or(lastOf[b.cluster].time.Compare(lastOf[a.cluster].time), compareRuns(b, a), cmp.Compare(a.snapshots[0], b.snapshots[0]))
+	})
 	return c
 }
+
+// compareRuns orders two runs of one cluster.
+func compareRuns(a, b run) int { return cmp.Or(cmp.Compare(a.order, b.order), a.time.Compare(b.time)) }
 
 // archivesOf returns the archives that a marker names, or nil if one is missing.
 func archivesOf(marker snapshot, parts []snapshot, b sup.Backup) (archives []archive) {

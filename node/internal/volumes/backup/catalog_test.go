@@ -105,6 +105,25 @@ func TestChoiceOfBackup(t *testing.T) {
 	}
 }
 
+func TestBackupFromClockThatWasAheadIsNotTheNewest(t *testing.T) {
+	all := saved(9, "a", "shop/data")
+	for i := range all {
+		all[i].Tags = append([]string{"cluster=former", "order=99"}, all[i].Tags...)
+	}
+	for order, hours := range []int{3, -1000, 1} {
+		for _, s := range saved(hours, "a", "shop/data") {
+			all = append(all, snapshot{s.ID, append(s.Tags, fmt.Sprint("order=", order))})
+		}
+	}
+	var got []string
+	for _, a := range newCatalog(all).of("") {
+		got = append(got, a.ID)
+	}
+	if want := []string{"h1", "h-1000", "h3", "h9"}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 // Anyone with the repository's password can add snapshots.
 func FuzzCatalog(f *testing.F) {
 	f.Add("run=a,time=1,name=s/v,copy=c;run=a,time=1,complete,size:s/v=1")

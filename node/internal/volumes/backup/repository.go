@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,17 +14,11 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/envfile"
 	"github.com/supnode/supnode/internal/secret"
-	"github.com/supnode/supnode/node/internal/peers"
-	"github.com/supnode/supnode/node/internal/service"
-	"github.com/supnode/supnode/node/internal/volumes"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // secretName holds the repository. No manifest or put can use a name with a colon.
 const secretName = secret.BackupRepository
-
-// methodCheck asks a server to open a repository: repository → its ID.
-const methodCheck = "backup.check"
 
 // maxSettings bounds the bytes of a repository's location and variables.
 const maxSettings = 32 << 10
@@ -126,52 +119,4 @@ func (s *Service) writable(state *fsm.State) (repository, error) {
 		err = errors.New("backups are suspended because the cluster was recovered; restore its volumes, then run `supnode backups setup` again")
 	}
 	return r, err
-}
-
-// setUp initializes the repository if it does not exist, checks that every server reaches it, and stores it.
-func (l leader) setUp(ctx context.Context, r repository, by string) (initialized bool, err error) {
-	tool, self := l.restic(r), l.host.Peers.Name
-	// restic init never overwrites a repository. It comes first because other commands retry while a bucket is missing.
-	err = tool.do(ctx, openTimeout, "init")
-	if initialized = err == nil; initialized || strings.Contains(volumes.FailureOf(err).Output, "already") {
-		r.ID, err = tool.identify(ctx)
-	}
-	if err != nil && strings.Contains(volumes.FailureOf(err).Output, "wrong password") {
-		return false, fmt.Errorf("RESTIC_PASSWORD is not the password of the repository %s", r.shown())
-	}
-	if err != nil {
-		return false, fmt.Errorf("server %s cannot open the repository %s: %s", self, r.shown(), err)
-	}
-	err = errors.Join(peers.FanOut(l.server.OtherVoters(), func(other peers.Server) error {
-		ctx, cancel := context.WithTimeout(ctx, 2*openTimeout)
-		defer cancel()
-		var id string
-		if err := l.host.Peers.Port.Call(ctx, other.Addr, other.Name, methodCheck, r, &id); err != nil {
-			return fmt.Errorf("server %s cannot open the repository, as every server must: %s", other.Name, volumes.FailureOf(err).Cause)
-		} else if id != r.ID {
-			return fmt.Errorf("servers %s and %s find different repositories at %s; use storage that they share", self, other.Name, r.shown())
-		}
-		return nil
-	})...)
-	if err != nil {
-		return false, err
-	}
-	l.server.View(func(s *fsm.State) { r.Cluster = s.Cluster() })
-	value, _ := json.Marshal(r) // it has only strings
-	return initialized, l.execute(ctx, by, false, fsm.Command{PutSecret: &fsm.PutSecret{Name: secretName, Value: value}})
-}
-
-func (s *Service) serveCheck() {
-	service.Handle(s.host, methodCheck, service.ServersOnly, func(ctx context.Context, _ sup.NodeName, r repository) (string, error) {
-		if err := r.validate(); err != nil {
-			return "", err
-		} else if s.host.Server() == nil {
-			return "", asProblem(errors.New("only servers run restic"))
-		}
-		id, err := s.restic(r).identify(ctx)
-		if err != nil {
-			return "", asProblem(err)
-		}
-		return id, nil
-	})
 }

@@ -115,6 +115,11 @@ func (r restic) run(ctx context.Context, c call) (int64, error) {
 	return input.bytes, inputErr
 }
 
+// printed reports whether restic has failed with a text. Before 0.17, its exit status tells no errors apart.
+func printed(err error, text string) bool {
+	return err != nil && strings.Contains(volumes.FailureOf(err).Output, text)
+}
+
 // answer collects output up to maxAnswer.
 type answer struct{ text []byte }
 

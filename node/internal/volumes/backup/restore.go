@@ -92,13 +92,28 @@ func (l leader) restore(ctx context.Context, q sup.RestoreRequest, by string) (s
 	return p.RestorePlan, errors.Join(failures...)
 }
 
+// replaceVolumes binds the new copies only once all are complete. A damaged backup therefore replaces nothing, and
+// a child that starts during the downloads, such as a finished job, finds the former data and fails the restore.
 func (l leader) replaceVolumes(ctx context.Context, tool restic, p *planner, by string) error {
 	for _, k := range slices.Backward(p.stop) {
 		if err := l.execute(ctx, by, false, fsm.Command{StopChild: &fsm.StopChild{Key: k}}); err != nil {
 			return fmt.Errorf("cannot stop %s: %s", k, volumes.FailureOf(err).Cause)
 		}
 	}
+	var binds []func() error
 	for _, v := range p.Volumes {
+		name := v.Backup.Name
+		bind, disowned, err := l.config.Volumes.Stage(ctx, keyOf(name), v.Node, func(w io.Writer) error {
+			return tool.dump(ctx, v.Backup.Snapshot, fileOf(name), w)
+		})
+		if err != nil {
+			return fmt.Errorf("cannot restore volume %s: %s", name, new(volumes.FailureOf(err)))
+		} else if disowned {
+			p.warn("node %s does not run as root, so its user now owns all the files of %s", v.Node, name)
+		}
+		binds = append(binds, bind)
+	}
+	for i, v := range p.Volumes {
 		k := keyOf(v.Backup.Name)
 		var rec fsm.BackupRecord
 		var former string
@@ -109,13 +124,8 @@ func (l leader) replaceVolumes(ctx context.Context, tool restic, p *planner, by 
 				return err
 			}
 		}
-		disowned, err := l.config.Volumes.ImportFrom(ctx, k, v.Node, func(w io.Writer) error {
-			return tool.dump(ctx, v.Backup.Snapshot, fileOf(v.Backup.Name), w)
-		})
-		if err != nil {
-			return fmt.Errorf("cannot restore volume %s: %s", k, new(volumes.FailureOf(err)))
-		} else if disowned {
-			p.warn("node %s does not run as root, so its user now owns all the files of %s", v.Node, k)
+		if err := binds[i](); err != nil {
+			return fmt.Errorf("cannot restore volume %s: %s", k, volumes.FailureOf(err).Cause)
 		}
 		l.log.Info("audit: volume restored", "by", by, "volume", k.String(), "backup", v.Backup.ID, "node", v.Node)
 	}

@@ -127,7 +127,7 @@ func (p *planner) addGroup(s *fsm.State, name string) error {
 	p.addRun(first, node)
 	at := p.request.At
 	if at == first.ID {
-		at = ""
+		at = first.Time.Format(time.RFC3339)
 	}
 	var others []sup.Key
 	for _, u := range groupOf(s, k) {

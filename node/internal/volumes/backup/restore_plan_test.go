@@ -97,3 +97,13 @@ func TestRestoreOfAllLeavesOutVolumesOfRunningChildren(t *testing.T) {
 		t.Errorf("got %v, %v", names, err)
 	}
 }
+
+func TestOtherVolumesAreNoNewerThanTheChosenBackup(t *testing.T) {
+	p := &planner{
+		request: sup.RestoreRequest{Volume: "shop/a", At: "h5", Node: "n1"},
+		catalog: newCatalog(slices.Concat(saved(1, "b", "shop/b"), saved(5, "a", "shop/a"), saved(6, "b", "shop/b"))),
+	}
+	if err := p.plan(newWorld(t, "db a b").State); err != nil || len(p.Volumes) != 2 || p.Volumes[1].Backup.ID != "h6" {
+		t.Errorf("got %+v, %v", p.Volumes, err)
+	}
+}

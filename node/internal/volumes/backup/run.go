@@ -25,13 +25,16 @@ const (
 	maxForget = 500
 )
 
+var errNotRecorded = errors.New("cannot record the result")
+
 // schedule runs the targets that are due, one at a time, until ctx is done.
 func (l leader) schedule(ctx context.Context) {
-	for poll.Sleep(ctx, scheduleInterval) {
+	for delay := scheduleInterval; poll.Sleep(ctx, delay); {
 		if _, b := l.nextDue(); b == nil {
+			delay = scheduleInterval
 			continue
 		}
-		_ = l.exclusively(ctx, false, func(ctx context.Context) error { // perform records and logs a failure
+		err := l.exclusively(ctx, false, func(ctx context.Context) error { // perform records and logs a failure
 			if err := l.server.CatchUp(ctx); err != nil {
 				return err
 			}
@@ -40,6 +43,11 @@ func (l leader) schedule(ctx context.Context) {
 			}
 			return nil
 		})
+		if errors.Is(err, errNotRecorded) { // the target is still due, and each attempt may pause a database
+			delay = min(max(2*delay, minRetry), maxRetry)
+		} else {
+			delay = scheduleInterval
+		}
 	}
 }
 
@@ -75,6 +83,9 @@ func (l leader) runNow(ctx context.Context, name string) (sup.BackupStatus, erro
 		var err error
 		l.server.View(func(s *fsm.State) {
 			r, err = l.writable(s)
+			if err == nil && s.Held() { // children of which the state knows nothing may still be writing
+				err = errors.New("no backup is made until the restored cluster has released its hold; try again shortly")
+			}
 			all := targetsOf(s, r)
 			if i := slices.IndexFunc(all, func(t target) bool {
 				return !done[t.name()] && t.policy.Method != sup.BackupOff && (t.name() == name || name == "" && t.volume.Key != fsm.PruneBackup)
@@ -106,7 +117,7 @@ func (l leader) runNow(ctx context.Context, name string) (sup.BackupStatus, erro
 // perform runs a batch and records its result. An interrupted run is not recorded, so it stays due.
 func (l leader) perform(ctx context.Context, r repository, b batch) error {
 	began, tool := time.Now(), l.restic(r)
-	w, err := newRunWriter(tool, began), b.err
+	w, err := newRunWriter(tool, began, b.order), b.err
 	if err == nil { // this also finds an unreachable repository before any child is paused
 		err = tool.do(ctx, openTimeout, "unlock")
 	}
@@ -114,6 +125,9 @@ func (l leader) perform(ctx context.Context, r repository, b batch) error {
 		err = l.prune(ctx, tool, b.targets[0].record.FailedAt != 0)
 	} else if err == nil {
 		err = l.save(ctx, w, b)
+	}
+	if printed(err, "stale locks") { // for 30 minutes, only the host of a lock can tell that its process has died
+		_ = l.checkServers(ctx, r) // the next attempt shows whether this has helped
 	}
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -131,7 +145,7 @@ func (l leader) perform(ctx context.Context, r repository, b batch) error {
 			l.log.Info("backup succeeded", "name", t.name(), "bytes", rec.Size, "duration", time.Since(began).Round(time.Millisecond))
 		}
 		if failed := l.record(ctx, rec); failed != nil {
-			return cmp.Or(err, failed)
+			return errors.Join(err, fmt.Errorf("%w: %w", errNotRecorded, failed))
 		}
 	}
 	return err

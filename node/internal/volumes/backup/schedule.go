@@ -106,6 +106,7 @@ func groupOf(s *fsm.State, k sup.Key) []fsm.VolumeUser {
 type batch struct {
 	targets []target
 	source  volumes.Source
+	order   uint64 // see run
 	// unsettled means that a child is starting or stopping, so the schedule should wait.
 	unsettled bool
 	err       error // why the run must fail
@@ -113,7 +114,7 @@ type batch struct {
 
 // batchOf returns the run that includes t. Volumes with the method pause that share a child are saved together.
 func batchOf(s *fsm.State, t target, all []target) batch {
-	b := batch{targets: []target{t}, source: volumes.Source{Policy: t.policy}}
+	b := batch{targets: []target{t}, source: volumes.Source{Policy: t.policy}, order: sup.Incarnation{Gen: s.Gen(), Index: s.Index()}.Token()}
 	if t.volume.Key.Supervisor == "" {
 		return b
 	}

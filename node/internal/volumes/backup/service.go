@@ -12,6 +12,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"os"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -60,6 +61,9 @@ type Service struct {
 	turn      chan struct{}                           // holds an element during a backup, a prune or a restore
 	interrupt atomic.Pointer[context.CancelCauseFunc] // ends that work, unless it is a restore
 
+	initializing sync.Mutex     // held while the node may run restic init
+	opening      sync.WaitGroup // the calls of open
+
 	mu      sync.Mutex      // guards the fields below
 	leading context.Context // nil unless the node leads
 	jobs    map[string]*job
@@ -74,10 +78,11 @@ type leader struct {
 
 // A job is a request that the leader carries out even if its client goes away.
 type job struct {
-	done   chan struct{}
-	result jobResult
-	err    error
-	ended  time.Time // guarded by Service.mu
+	request jobRequest
+	done    chan struct{}
+	result  jobResult
+	err     error
+	ended   time.Time // guarded by Service.mu
 }
 
 // jobRequest starts a job, or asks for its result. One of the pointers is set.
@@ -89,6 +94,8 @@ type jobRequest struct {
 	History *string             `cbor:"5,keyasint,omitempty"`
 	SetUp   *repository         `cbor:"6,keyasint,omitempty"`
 	Restore *sup.RestoreRequest `cbor:"7,keyasint,omitempty"`
+
+	TakeOver bool `cbor:"8,keyasint,omitempty"` // SetUp may have the backups of another cluster
 }
 
 type jobResult struct {
@@ -121,14 +128,14 @@ func New(h *service.Host, c Config) *Service {
 
 // Hooks returns the service's hooks.
 func (s *Service) Hooks() service.Hooks {
-	return service.Hooks{Serve: s.serve, Run: s.config.Volumes.RemoveStaleClones(), Lead: s.lead, Problems: s.problemKinds()}
+	return service.Hooks{Serve: s.serve, Run: s.config.Volumes.RemoveStaleClones(), Lead: s.lead, Problems: s.problemKinds(), Close: s.opening.Wait}
 }
 
 func (s *Service) serve() {
 	s.status.Serve()
 	s.run.Serve()
 	s.manage.Serve()
-	s.serveCheck()
+	service.Handle(s.host, methodCheck, service.ServersOnly, s.serveCheck)
 	s.config.Volumes.ServeBackups(s.config.Commands)
 }
 
@@ -146,12 +153,12 @@ func (s *Service) lead(ctx context.Context, server service.Server) {
 func (s *Service) restic(r repository) restic { return restic{r, s.config.Dir} }
 
 // SetUp stores the repository, after initializing it if it does not exist. by names the client.
-func (s *Service) SetUp(ctx context.Context, location string, env map[string]string, by string) (initialized bool, err error) {
+func (s *Service) SetUp(ctx context.Context, location string, env map[string]string, takeOver bool, by string) (initialized bool, err error) {
 	r := repository{Location: location, Env: env}
 	if err := r.validate(); err != nil {
 		return false, err
 	}
-	result, err := s.submit(ctx, s.manage, jobRequest{SetUp: &r, By: by})
+	result, err := s.submit(ctx, s.manage, jobRequest{SetUp: &r, TakeOver: takeOver, By: by})
 	return result.Initialized, err
 }
 
@@ -186,7 +193,7 @@ func (s *Service) submit(ctx context.Context, method *service.LeaderMethod[jobRe
 }
 
 // errInterrupted is the result of a job whose leader has changed. Clients do not repeat a conflict.
-var errInterrupted = asProblem(errors.New("the leader has changed, which interrupted the request; repeat it. After a restore, check `supnode ps` for stopped children"))
+var errInterrupted = errors.New("the leader has changed, which interrupted the request; repeat it. After a restore, check `supnode ps` for stopped children")
 
 func (l leader) awaitJob(ctx context.Context, q jobRequest) (jobResult, error) {
 	if err := l.server.CheckVersion(fsm.Command{RecordBackup: &fsm.RecordBackup{}}); err != nil {
@@ -210,12 +217,17 @@ func (l leader) awaitJob(ctx context.Context, q jobRequest) (jobResult, error) {
 func (l leader) findJob(q jobRequest) (*job, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	active := 0
+	active := map[*job]bool{}
 	for id, j := range l.jobs {
 		if j.ended.IsZero() {
-			active++
+			active[j] = true
 		} else if time.Since(j.ended) > resultAge {
 			delete(l.jobs, id)
+		}
+	}
+	for j := range active { // a client whose timeout is shorter than a setup repeats its request
+		if !q.Started && q.SetUp != nil && reflect.DeepEqual(q.SetUp, j.request.SetUp) && q.TakeOver == j.request.TakeOver {
+			l.jobs[q.ID] = j
 		}
 	}
 	j, ctx := l.jobs[q.ID], l.leading
@@ -223,21 +235,21 @@ func (l leader) findJob(q jobRequest) (*job, error) {
 	case j != nil:
 		return j, nil
 	case q.Started:
-		return nil, errInterrupted
+		return nil, asProblem(errInterrupted)
 	case ctx == nil:
 		return nil, l.host.Router.NotLeader()
-	case active >= maxJobs:
+	case len(active) >= maxJobs:
 		return nil, asProblem(errors.New("too many requests for backups are waiting; try again later"))
 	}
-	j = &job{done: make(chan struct{})}
+	j = &job{request: q, done: make(chan struct{})}
 	l.jobs[q.ID] = j
 	l.running.Go(func() {
 		defer close(j.done)
-		if j.result, j.err = l.work(ctx, q); j.err != nil && ctx.Err() != nil {
-			j.err = errInterrupted
-		} else if j.err != nil {
-			j.err = asProblem(j.err)
+		result, err := l.work(ctx, q)
+		if err != nil && ctx.Err() != nil {
+			err = errInterrupted
 		}
+		j.result, j.err = result, asProblem(err)
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		j.result.Done, j.ended = true, time.Now()
@@ -252,7 +264,7 @@ func (l leader) work(ctx context.Context, q jobRequest) (r jobResult, err error)
 	switch {
 	case q.SetUp != nil:
 		if err = q.SetUp.validate(); err == nil {
-			r.Initialized, err = l.setUp(ctx, *q.SetUp, q.By)
+			r.Initialized, err = l.setUp(ctx, *q.SetUp, q.TakeOver, q.By)
 		}
 	case q.History != nil:
 		r.History, err = l.history(ctx, *q.History)
@@ -318,8 +330,8 @@ func (l leader) execute(ctx context.Context, by string, committed bool, cmd fsm.
 
 // asProblem converts an error to one that reaches the client, and that nothing retries.
 func asProblem(err error) error {
-	if p, ok := err.(*sup.Problem); ok && (p.Code == sup.CodeInvalidSpec || p.Code == sup.CodeVolumeNotFound) {
-		return p
+	if p, ok := err.(*sup.Problem); err == nil || ok && (p.Code == sup.CodeInvalidSpec || p.Code == sup.CodeVolumeNotFound) {
+		return err
 	}
 	return &sup.Problem{Code: sup.CodeConflict, Detail: err.Error()}
 }
