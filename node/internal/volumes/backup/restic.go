@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"time"
@@ -33,7 +34,12 @@ const (
 	maxAnswer = 256 << 20
 )
 
-var errTimeout = errors.New("restic made no progress")
+var (
+	errTimeout  = errors.New("restic made no progress")
+	errNotSaved = errors.New("restic cannot write to the repository")
+	// saveFailed matches a write that restic has given up. restic 0.18 can then deadlock instead of exiting.
+	saveFailed = regexp.MustCompile(`Save\(<data/\w+>\) failed`)
+)
 
 // restic runs the program of that name on a repository.
 type restic struct {
@@ -65,6 +71,19 @@ func (p *progress) Write(b []byte) (n int, err error) {
 	return n, p.err
 }
 
+// errorOutput keeps the end of restic's errors, and interrupts it after saveFailed.
+type errorOutput struct {
+	volumes.Tail
+	cancel context.CancelCauseFunc
+}
+
+func (e *errorOutput) Write(p []byte) (int, error) {
+	if saveFailed.Match(p) {
+		e.cancel(errNotSaved)
+	}
+	return e.Tail.Write(p)
+}
+
 // run returns the size of the input. If the input fails, restic is interrupted before it sees the end, because
 // it would save what it has read.
 func (r restic) run(ctx context.Context, c call) (int64, error) {
@@ -76,7 +95,7 @@ func (r restic) run(ctx context.Context, c call) (int64, error) {
 	defer cancel(nil)
 	timer := time.AfterFunc(c.idle, func() { cancel(errTimeout) })
 	defer timer.Stop()
-	var stderr volumes.Tail
+	stderr := errorOutput{cancel: cancel}
 	cmd := exec.CommandContext(ctx, "restic", c.args...)
 	cmd.Dir, cmd.Env = "/", append(r.environ(), "RESTIC_CACHE_DIR="+filepath.Join(r.dir, "cache"), "TMPDIR="+tmp)
 	output := &progress{Writer: c.output, timer: timer, idle: c.idle}
@@ -107,6 +126,8 @@ func (r restic) run(ctx context.Context, c call) (int64, error) {
 	switch cause := context.Cause(ctx); {
 	case cause == errTimeout:
 		return 0, &volumes.Failure{Cause: fmt.Sprintf("restic %s made no progress for %s; is the repository reachable?", c.args[0], c.idle), Output: stderr.Line(r.secrets()...)}
+	case cause == errNotSaved:
+		return 0, &volumes.Failure{Cause: cause.Error(), Output: stderr.Line(r.secrets()...)}
 	case cause != nil || output.err != nil:
 		return 0, cmp.Or(cause, output.err)
 	case err != nil:

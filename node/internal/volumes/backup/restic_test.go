@@ -56,6 +56,13 @@ func TestStalledResticIsEnded(t *testing.T) {
 	}
 }
 
+func TestResticThatHangsAfterFailedWriteIsEnded(t *testing.T) {
+	r, _ := fakeRestic(t, `echo 'Save(<data/831c7024aa>) failed: no space left on device' >&2; exec sleep 1000`)
+	if err := r.do(t.Context(), await.Patience, "backup"); !printed(err, "no space left") || !strings.Contains(err.Error(), "cannot write") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestErrorsHideCredentialsAndStackTraces(t *testing.T) {
 	r, _ := fakeRestic(t, `echo "cannot open $RESTIC_REPOSITORY with $RESTIC_PASSWORD or open sesame" >&2
 printf 'main.main\n\trestic/main.go:98\n' >&2; exit 1`)
