@@ -100,7 +100,7 @@ func (n *Node) Forward(ctx context.Context, k sup.Key, name string, port int, ca
 	carrier.Close()
 }
 
-// ShutdownTimeout returns the time limit of Leave. At its default, it is extended by up to a minute for
+// ShutdownTimeout returns the time limit of Leave. Unless it was lowered, it is extended up to 90 s for
 // the commands with a named volume.
 func (n *Node) ShutdownTimeout() time.Duration {
 	if n.exec == nil {

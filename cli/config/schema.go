@@ -21,7 +21,7 @@ type nodeBlock struct {
 	DataDir         string            `yaml:"data_dir" doc:"Data directory. It is created with mode 0700 and locked while the node runs."`
 	Tags            map[string]string `yaml:"tags" doc:"TAG: VALUE pairs for selectors and placement constraints."`
 	Capacity        capacityBlock     `yaml:"capacity" doc:"Resources that commands can reserve on this node."`
-	ShutdownTimeout duration          `yaml:"shutdown_timeout" default:"30s" doc:"Time allowed for moving children to other nodes after SIGTERM. Remaining children are then stopped. At the default, commands with a named volume get up to a minute more."`
+	ShutdownTimeout duration          `yaml:"shutdown_timeout" default:"30s" doc:"Time allowed for moving children to other nodes after SIGTERM. Remaining children are then stopped. Unless you lower it, it is extended up to 90s for commands with a named volume."`
 }
 
 type capacityBlock struct {

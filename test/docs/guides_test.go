@@ -31,6 +31,7 @@ var otherExamples = map[string]map[string]string{
 		"backups setup":    "TestVolumesAreRestoredWithEachMethod",
 		"backups run":      "TestVolumesAreRestoredWithEachMethod",
 		"LAST SUCCESS":     "shows times and sizes that differ in each run",
+		"Type yes":         "shows times and sizes that differ in each run",
 		"pg_basebackup":    "TestDatabasesSurviveLossOfTheirHost",
 		"mariadb-backup":   "TestDatabasesSurviveLossOfTheirHost",
 		"backups history":  "TestVolumesAreRestoredWithEachMethod, with the time of its own backup",
@@ -38,10 +39,13 @@ var otherExamples = map[string]map[string]string{
 	},
 	"observe-actors.md": {"type tracer": "TestOneTraceCrossesNodes"},
 	"standby.md": {
-		"#!/bin/bash":         "TestStandbyTakesOverFromLostPrimary",
 		"name: shop":          "TestStandbyTakesOverFromLostPrimary",
+		"pg_hba.conf":         "TestStandbyTakesOverFromLostPrimary",
+		"- id: standby":       "TestStandbyTakesOverFromLostPrimary",
 		"pg_stat_replication": "TestStandbyTakesOverFromLostPrimary",
+		"nodes release":       "TestStandbyTakesOverFromLostPrimary",
 		"pg_promote":          "TestStandbyTakesOverFromLostPrimary",
+		"pg_is_in_recovery":   "TestStandbyTakesOverFromLostPrimary",
 	},
 	"compose.md": {
 		"docker compose stop": "TestComposeProjectOnThreeHosts",
@@ -65,7 +69,7 @@ var otherExamples = map[string]map[string]string{
 		"$ supnode logs":   "TestFailingRouteIsInStatusAndTheAccessLog",
 		"sum by (route)":   "are queries for the reader's Prometheus",
 	},
-	"volumes.md": {"name: shop": "TestContainerExamples"},
+	"volumes.md": {"LAST USED": "shows times and sizes that differ in each run", "name: shop": "TestContainerExamples"},
 }
 
 // In a guide's script, `example 'TEXT'` prints the first block of the guide that contains TEXT.

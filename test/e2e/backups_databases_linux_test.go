@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -167,39 +166,4 @@ func (h *backupHosts) loseDatabaseHost(bin string) {
 		h.Run("supnode volumes restore --yes shop/" + d.volume + " --at " + paused[d.child])
 		verify(d, 0)
 	}
-}
-
-func TestStandbyTakesOverFromLostPrimary(t *testing.T) {
-	machine.SkipUnlessLong(t)
-	t.Parallel()
-	const page = "guides/standby.md"
-	bin := postgresBin(t)
-	h := newBackupHosts(t, 3, debianRestic, databaseUser)
-	h.StartNodes(h.Names()...)
-	port := freePort()
-	publish := fmt.Sprintf(`publish: {listen: "127.0.0.1:%s", nodes: [n3]}`, port) // the nodes share one address
-	manifest := strings.NewReplacer("/opt/shop/postgres", h.Write("postgres", h.example(page, "#!/bin/bash")),
-		"/usr/lib/postgresql/15/bin", bin, "init_timeout: 1h", "init_timeout: 2m", "init_timeout: 5m", "init_timeout: 2m",
-		"publish: 5432", publish, "5432", port, "5433", freePort(), "5434", freePort()).Replace(h.example(page, "name: shop"))
-	h.Write("shop.yaml", manifest)
-	sql := func(statement string) string {
-		return fmt.Sprintf("PGPASSWORD=swordfish %s/psql -h 127.0.0.1 -p %s -U postgres -Atc %q", bin, port, statement)
-	}
-	h.Run("printf swordfish | supnode secrets put shop-db")
-	h.Run(h.step(page, "pg_stat_replication"))
-	h.Await(sql("select state from pg_stat_replication"), "streaming")
-	h.Run(sql("create table orders as select generate_series(1, 1000)"))
-	h.Await("supnode exec shop/standby -- psql -Atc 'select count(*) from orders'", "1000")
-	started := h.Run(inChild("standby", "echo $SUPNODE_INCARNATION"))
-
-	h.destroy("n1")
-	h.Await("supnode nodes release n1")
-	h.Run(h.step(page, "pg_promote"))
-	head, _, _ := strings.Cut(manifest, "  - id: db\n")
-	_, standby, _ := strings.Cut(manifest, "  - id: standby\n")
-	h.Must(os.WriteFile(h.Path("shop.yaml"), []byte(head+"  - id: standby\n"+strings.Replace(standby, "after: [db]", publish, 1)), 0o644))
-	h.Run("supnode apply --watch 0 shop.yaml")
-	h.Await(sql("insert into orders values (0)"))
-	h.Run(sql("select count(*) from orders"), "1001")
-	h.Run(inChild("standby", "echo $SUPNODE_INCARNATION"), started)
 }

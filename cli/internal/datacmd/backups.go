@@ -106,8 +106,6 @@ func (c *command) setUpBackups(ctx context.Context, repository, envFile string, 
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-func formatBytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }
-
 func (c *command) printBackupStatus(ans httpclient.Answer) error {
 	var status supervisor.BackupStatus
 	if err := ans.Into(&status); err != nil {
@@ -126,7 +124,7 @@ func (c *command) printBackupStatus(ans httpclient.Answer) error {
 			row[3], row[5] = formatTime(b.Last)+describe.When(b.Overdue, " (overdue)"), b.Duration.String()
 		}
 		if b.Size > 0 {
-			row[4] = formatBytes(b.Size)
+			row[4] = describe.Size(b.Size)
 		}
 		if b.Failure != "" {
 			row[6] = formatTime(b.FailedAt) + ": " + b.Failure + describe.When(b.Output != "", ": "+b.Output)
@@ -139,7 +137,7 @@ func (c *command) printBackupStatus(ans httpclient.Answer) error {
 func (c *command) printBackupHistory(all []supervisor.Backup) error {
 	rows := [][]string{{"NAME", "ID", "TIME", "SIZE", "COPY", "SNAPSHOT"}}
 	for _, b := range all {
-		rows = append(rows, []string{b.Name, b.ID, formatTime(b.Time), formatBytes(b.Size), fmt.Sprintf("%.12s", b.Copy), fmt.Sprintf("%.8s", b.Snapshot)})
+		rows = append(rows, []string{b.Name, b.ID, formatTime(b.Time), describe.Size(b.Size), fmt.Sprintf("%.12s", b.Copy), fmt.Sprintf("%.8s", b.Snapshot)})
 	}
 	return session.Table(c.Out, rows)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
@@ -58,7 +59,7 @@ func (c *command) restoreVolumes(ctx context.Context, q supervisor.RestoreReques
 	for _, v := range plan.Volumes {
 		b := v.Backup
 		names = append(names, b.Name)
-		say("%s: backup %s of %s (%s ago, %s) will be restored on %s.", b.Name, b.ID, formatTime(b.Time), time.Since(b.Time).Round(time.Second), formatBytes(b.Size), v.Node)
+		say("%s: backup %s of %s (%s ago, %s) will be restored on %s.", b.Name, b.ID, formatTime(b.Time), time.Since(b.Time).Round(time.Second), describe.Size(b.Size), v.Node)
 	}
 	if len(plan.Children) > 0 {
 		say("%s will be stopped and started again.", strings.Join(plan.Children, ", "))

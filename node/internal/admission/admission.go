@@ -10,6 +10,7 @@ import (
 	"context"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/internal/warning"
 	"github.com/supnode/supnode/node/internal/admission/preflight"
 	sup "github.com/supnode/supnode/supervisor"
@@ -37,7 +38,7 @@ type Checker struct {
 	}
 	Images interface {
 		Pin(context.Context, sup.Spec) (sup.Spec, *sup.Problem)
-		Config(sup.Image) (sup.ImageConfig, bool)
+		Inspect(sup.Image) (podman.Image, bool)
 		Prefetch(context.Context, []fsm.Start)
 	}
 	Nodes interface {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/internal/warning"
 	"github.com/supnode/supnode/node/internal/admission/preflight"
 	sup "github.com/supnode/supnode/supervisor"
@@ -360,11 +361,14 @@ func TestCreationOnlyWarnsOfHostCommand(t *testing.T) {
 	}
 }
 
-func (w *world) Config(image sup.Image) (sup.ImageConfig, bool) {
+func (w *world) Inspect(image sup.Image) (podman.Image, bool) {
 	if strings.HasPrefix(string(image), "postgres") {
-		return sup.ImageConfig{Volumes: []string{"/data"}}, true
+		return podman.Image{Entrypoint: "entrypoint.sh", Args: []string{"postgres"}, Config: sup.ImageConfig{Volumes: []string{"/data"}}}, true
 	}
-	return sup.ImageConfig{}, false
+	if strings.HasPrefix(string(image), "python") {
+		return podman.Image{Args: []string{"python", "app.py"}}, true
+	}
+	return podman.Image{}, false
 }
 
 // A client that loses its connection repeats a request while the first attempt is still being checked.

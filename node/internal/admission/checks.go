@@ -145,6 +145,7 @@ func (r *candidate) checkMemory(ctx context.Context) *sup.Problem {
 // pinImages refuses images that no node can pull, and records the digests of the others in the command.
 func (r *candidate) pinImages(ctx context.Context) (p *sup.Problem) {
 	var pinned sup.Spec
+	kept := false
 	switch {
 	case r.Kind == fsm.IntentRestart || r.Made: // the state has pinned them
 		return nil
@@ -157,9 +158,13 @@ func (r *candidate) pinImages(ctx context.Context) (p *sup.Problem) {
 		pinned, p = r.Images.Pin(ctx, *r.Spec)
 	default:
 		r.View(func(s *fsm.State) { pinned = *images.KeepForVolumes(s, r.Spec) })
+		kept = !slices.Equal(pinned.Images(), r.Spec.Images())
 		pinned, p = r.Images.Pin(ctx, pinned)
 	}
 	r.Spec = &pinned
+	if kept && r.mode == DryRun && len(r.intendedStarts()) == 0 { // the apply may be meant to deploy a moved tag
+		r.warn(warning.Setting, "children with a named volume keep their images even if a tag has moved; pass --pull to update them")
+	}
 	switch c := &r.Command; { // the other commands take their specs from the state
 	case c.StartSupervisor != nil:
 		c.StartSupervisor = new(*c.StartSupervisor)
@@ -186,12 +191,12 @@ func (r *candidate) describeImages(context.Context) *sup.Problem {
 		}
 		described[key] = true
 		for _, source := range child.Images() {
-			config, known := r.Images.Config(source.Image)
+			image, known := r.Images.Inspect(source.Image)
 			if known && !slices.ContainsFunc(r.Resolved, func(i sup.ResolvedImage) bool { return i.Image == source.Image }) {
-				r.Resolved = append(r.Resolved, sup.ResolvedImage{Image: source.Image, Config: config})
+				r.Resolved = append(r.Resolved, sup.ResolvedImage{Image: source.Image, Config: image.Config})
 			}
 			args, _ := sup.ParseExecArgs(child.SpawnArgs())
-			for _, path := range config.Uncovered(args) {
+			for _, path := range image.Config.Uncovered(args) {
 				r.warn(warning.DataLoss, fmt.Sprintf("%s: its image keeps data in %.200q (VOLUME), which is deleted whenever the "+
 					"container exits; mount it with volumes, or list it in tmpfs if that is intended", key, path))
 			}

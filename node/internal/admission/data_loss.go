@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/internal/warning"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -21,10 +22,11 @@ const maxCompared = 64
 
 // A worker is a child that has mounts, either now or in the request.
 type worker struct {
-	key     sup.Key
-	spec    *sup.ChildSpec
-	mounts  []sup.Mount
-	running bool // it runs, or will run without a further request
+	key      sup.Key
+	spec     *sup.ChildSpec
+	mounts   []sup.Mount
+	running  bool // it runs, or will run without a further request
+	declared bool // the last manifest that was applied has it
 }
 
 // A hazard is a way in which a request would harm the data of a child.
@@ -41,7 +43,7 @@ type hazard struct {
 // share it with a second copy of itself. It compares with the children as they are, because after a
 // failed apply they match no revision.
 func (r *candidate) guardData(context.Context) (p *sup.Problem) {
-	if r.Once || r.Kind == fsm.IntentRestart || r.Made {
+	if r.Once || r.Made {
 		return nil
 	}
 	var now, next []worker
@@ -53,10 +55,18 @@ func (r *candidate) guardData(context.Context) (p *sup.Problem) {
 		}
 		current, _ := s.Manifest(top, 0) // empty if there is none
 		now, next = workersOf(&current, s), workersOf(r.Spec, nil)
-		if r.Kind == fsm.IntentAdd {
-			next = append(slices.DeleteFunc(slices.Clone(now), func(w worker) bool { return !w.running }), next...)
-		} else {
+		requested, declared := keysOf(r.Spec), keysOf(cmp.Or(s.LastManifest(top), &sup.Spec{}))
+		for i := range now {
+			now[i].declared = declared[now[i].key]
+		}
+		switch others := slices.Clone(now); r.Kind {
+		case fsm.IntentAdd:
+			next = append(slices.DeleteFunc(others, func(w worker) bool { return !w.running }), next...)
+		case fsm.IntentRestart:
+			next = slices.DeleteFunc(others, func(w worker) bool { return !w.running && !requested[w.key] })
+		default: // a rollout may start a stopped child before it removes one that was added by hand
 			lost = lostMounts(s, now, next, r.Spec)
+			next = append(slices.DeleteFunc(others, func(w worker) bool { return !w.running || w.declared || requested[w.key] }), next...)
 		}
 	})
 	apply, rollback := cmp.Or(r.Command.ApplyManifest, &fsm.ApplyManifest{}), cmp.Or(r.Command.Rollback, &fsm.Rollback{})
@@ -72,6 +82,14 @@ func (r *candidate) guardData(context.Context) (p *sup.Problem) {
 		return &sup.Problem{Code: sup.CodeConflict, Supervisor: h.child.Supervisor, Child: h.child.Child, Detail: h.what + "; " + h.remedy}
 	}
 	return nil
+}
+
+func keysOf(manifest *sup.Spec) map[sup.Key]bool {
+	keys := map[sup.Key]bool{}
+	for k := range manifest.Workers(manifest.Name, sup.DeclaredWorkers) {
+		keys[k] = true
+	}
+	return keys
 }
 
 // workersOf returns the workers that have mounts, with one for each replica set. If s is not nil, its
@@ -209,15 +227,39 @@ func (w worker) command() sup.ExecArgs {
 	return a
 }
 
-func (w worker) writers() (writers []writer) {
+// programs holds the defaults of images by their repository, because only the requested versions are known.
+type programs map[string]podman.Image
+
+// words returns a worker's image repository, program and arguments, whether it names the program or leaves that to
+// the image. By convention, an entrypoint runs its arguments, or the default program if they begin with an option.
+func (p programs) words(w worker) []string {
+	a := w.command()
+	repository, _, _ := a.Image.Split()
+	image, words := p[repository], a.Args
+	switch {
+	case a.Command != "" && path.Base(a.Command) != path.Base(image.Entrypoint):
+		words = append([]string{a.Command}, words...)
+	case len(words) == 0:
+		words = image.Args
+	case isOption(words[0]) && len(image.Args) > 0 && !isOption(image.Args[0]):
+		words = append([]string{image.Args[0]}, words...)
+	}
+	words = append([]string{cmp.Or(repository, string(a.Image))}, words...)
+	if a.Image != "" && len(words) > 1 && strings.HasSuffix(path.Dir(words[1]), "bin") {
+		words[1] = path.Base(words[1])
+	}
+	return words
+}
+
+func isOption(word string) bool { return strings.HasPrefix(word, "-") }
+
+func (p programs) writers(w worker) (writers []writer) {
 	if !w.spec.HasNamedVolume() {
 		return nil
 	}
-	a := w.command()
-	repository, _, _ := a.Image.Split()
-	words := append([]string{cmp.Or(repository, string(a.Image)), a.Command}, a.Args...)
+	a, words := w.command(), p.words(w)
 	isShell := func(word string) bool { return slices.Contains([]string{"sh", "ash", "bash", "dash"}, path.Base(word)) }
-	i := slices.IndexFunc(words, func(word string) bool { return strings.HasPrefix(word, "-") })
+	i := slices.IndexFunc(words, isOption)
 	if i > 0 && !slices.ContainsFunc(words[:i], isShell) { // a shell's program is its script
 		words = words[:i]
 	}
@@ -238,24 +280,37 @@ func (r *candidate) secondCopies(now, next []worker) (hazards []hazard) {
 		child sup.Key
 		writer
 	}
-	existing, earlier := map[use]bool{}, map[writer][]worker{}
+	p := programs{}
+	for _, w := range next {
+		name := w.command().Image
+		if image, known := r.Images.Inspect(name); known {
+			repository, _, _ := name.Split()
+			p[repository] = image
+		}
+	}
+	existing, earlier := map[use]worker{}, map[writer][]worker{}
 	for _, w := range now {
-		for _, as := range w.writers() {
-			existing[use{w.key, as}] = true
+		for _, as := range p.writers(w) {
+			existing[use{w.key, as}] = w
 		}
 	}
 	for _, w := range next {
-		for _, as := range w.writers() {
+		for _, as := range p.writers(w) {
 			var found hazard
 			for _, other := range earlier[as] {
-				if found.remedy != "" || other.key == w.key || existing[use{w.key, as}] && existing[use{other.key, as}] {
+				a, b := existing[use{w.key, as}], existing[use{other.key, as}]
+				accepted := a.running && b.running || a.declared && b.declared
+				if found.remedy != "" || other.key == w.key || accepted {
 					continue
 				}
 				found = hazard{child: w.key, what: fmt.Sprintf(
 					"%s and %s would run the same program on volume %s, which corrupts a database", other.key, w.key, as.volume)}
 				oneOffs := w.spec.Restart == sup.Temporary && other.spec.Restart == sup.Temporary // such as two consoles
-				if !oneOffs && (sameSettings(w, other) || r.isImageData(w, as.volume)) {
+				if !oneOffs && (p.sameSettings(w, other) || r.isImageData(w, as.volume)) {
 					found.remedy = "give each its own volume"
+					if r.Kind == fsm.IntentAdd || r.Kind == fsm.IntentRestart {
+						found.remedy = "stop the one that is running first"
+					}
 				}
 			}
 			if found.what != "" {
@@ -270,19 +325,17 @@ func (r *candidate) secondCopies(now, next []worker) (hazards []hazard) {
 }
 
 // sameSettings reports whether nothing gives two workers different roles, such as server and queue worker.
-func sameSettings(w, other worker) bool {
+func (p programs) sameSettings(w, other worker) bool {
 	a, b := w.command(), other.command()
-	options := func(a sup.ExecArgs) string {
-		return portOption.ReplaceAllString(strings.Join(append([]string{""}, a.Args...), " "), "")
-	}
-	return options(a) == options(b) && a.Dir == b.Dir && a.Bundle == b.Bundle && a.EnvSecret == b.EnvSecret &&
+	options := func(w worker) string { return portOption.ReplaceAllString(strings.Join(p.words(w), " "), "") }
+	return options(w) == options(other) && a.Dir == b.Dir && a.Bundle == b.Bundle && a.EnvSecret == b.EnvSecret &&
 		maps.Equal(a.Env, b.Env) && maps.Equal(w.spec.Secrets, other.spec.Secrets)
 }
 
 // isImageData reports whether a volume holds a path that the worker's image declares with VOLUME.
 func (r *candidate) isImageData(w worker, volume sup.ChildID) bool {
-	config, _ := r.Images.Config(w.command().Image)
+	image, _ := r.Images.Inspect(w.command().Image)
 	return slices.ContainsFunc(w.mounts, func(m sup.Mount) bool {
-		return m.Volume == volume && len(config.Uncovered(sup.ExecArgs{Volumes: []string{":" + m.Target}})) < len(config.Volumes)
+		return m.Volume == volume && len(image.Config.Uncovered(sup.ExecArgs{Volumes: []string{":" + m.Target}})) < len(image.Config.Volumes)
 	})
 }

@@ -147,6 +147,50 @@ func TestAddedChildIsNoSecondCopy(t *testing.T) {
 	if got := w.verdict(add, Submit); got != "" {
 		t.Errorf("beside the stopped database: got %q", got)
 	}
+	restart := fsm.Command{RestartChild: &fsm.RestartChild{Key: sup.Key{Supervisor: "shop", Child: "db"}}}
+	if got := w.verdict(restart, Submit); got != "" {
+		t.Errorf("starting the database alone: got %q", got)
+	}
+	w.do(add)
+	for _, cmd := range []fsm.Command{restart, applyLines("db postgres a:/data")} {
+		if got := w.verdict(cmd, Submit); !strings.HasPrefix(got, "refused") {
+			t.Errorf("starting the database beside its copy: got %q", got)
+		}
+	}
+}
+
+func TestCopiesThatWereAllowedCanRestart(t *testing.T) {
+	w, db := newWorld(t), sup.Key{Supervisor: "shop", Child: "db"}
+	w.do(applyLines("db postgres a:/data; copy postgres a:/data"))
+	w.do(fsm.Command{StopChild: &fsm.StopChild{Key: db}})
+	if got := w.verdict(fsm.Command{RestartChild: &fsm.RestartChild{Key: db}}, Submit); got != "" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestDefaultProgramOfImageIsRecognized(t *testing.T) {
+	for _, c := range []struct {
+		running, added string
+		refused        bool
+	}{
+		{"db postgres a:/data", "postgres", true},
+		{"db postgres a:/data", "/usr/bin/postgres -p 5433", true},
+		{"db postgres a:/data", "entrypoint.sh postgres", true},
+		{"db postgres a:/data -c fsync=on", "postgres --single", true},
+		{"db postgres a:/data", "psql", false},
+		{"db python a:/data", "python app.py", true},
+		{"db python a:/data", "python", false},
+	} {
+		w, spec, words := newWorld(t), workerOf(c.running), strings.Fields(c.added)
+		w.do(applyLines(c.running))
+		a := worker{spec: &spec}.command()
+		a.Command, a.Args = words[0], words[1:]
+		spec.ID, spec.Restart, spec.Args = "once", sup.Temporary, sup.Args(a)
+		got := w.verdict(fsm.Command{StartChild: &fsm.StartChild{Supervisor: "shop", Spec: new(spec.WithDefaults())}}, Submit)
+		if strings.HasPrefix(got, "refused") != c.refused {
+			t.Errorf("%s beside %s: got %q", c.added, c.running, got)
+		}
+	}
 }
 
 func TestOneOffCommandsMayRunSideBySide(t *testing.T) {
@@ -181,7 +225,7 @@ func TestRefusalNamesNoFlagThatItsCommandLacks(t *testing.T) {
 func TestSecretsGiveChildrenDifferentRoles(t *testing.T) {
 	server, queue := workerOf("server app a:/media"), workerOf("queue app a:/media")
 	queue.Secrets = map[string]string{"QUEUE_URL": "queue"}
-	if sameSettings(worker{spec: &server}, worker{spec: &queue}) {
+	if (programs{}).sameSettings(worker{spec: &server}, worker{spec: &queue}) {
 		t.Error("children with different secrets count as copies")
 	}
 }
@@ -223,5 +267,15 @@ func TestChildWithVolumeKeepsItsImage(t *testing.T) {
 			t.Errorf("push %d: got %v, want %v", w.pushes, r.Command.ApplyManifest.Spec.Images(), step.want)
 		}
 		w.do(r.Command)
+	}
+}
+
+func TestApplyThatOnlyKeepsImagesMentionsPull(t *testing.T) {
+	w := newWorld(t)
+	w.do(applyLines(fmt.Sprintf("db app:1@sha256:%064d a:/data", 1)))
+	for manifest, want := range map[string]bool{"db app:1 a:/data": true, "db app:2 a:/data": false, "db app:1 a:/data; web app:1 -": false} {
+		if got := w.checker().Admit(t.Context(), applyLines(manifest), DryRun).Warnings; strings.Contains(fmt.Sprint(got), "--pull") != want {
+			t.Errorf("%s: got %v", manifest, got)
+		}
 	}
 }

@@ -44,7 +44,7 @@ type reports struct {
 	mu       sync.Mutex                     // guards the fields below; its holder must not begin a view
 	reported map[sup.NodeName]podman.Status // replaced as a whole, never modified
 	waiting  map[*waitingPull]bool
-	configs  map[sup.Image]sup.ImageConfig // of recent pulls, by key
+	configs  map[sup.Image]podman.Image // of recent pulls, by key
 }
 
 // waitingPull is a pull for which a request waits.
@@ -120,13 +120,13 @@ func (l *Leader) Pin(ctx context.Context, spec sup.Spec) (sup.Spec, *sup.Problem
 			l.hold(ctx, pins[source.Image])
 		}
 		if reply.Config != nil { // an earlier release sends none
-			l.remember(cmp.Or(pins[source.Image], source.Image), *reply.Config)
+			l.remember(cmp.Or(pins[source.Image], source.Image), podman.Image{Config: *reply.Config, Entrypoint: reply.Entrypoint, Args: reply.Args})
 		}
 	}
 	return spec.WithImages(pins), nil
 }
 
-func (l *Leader) remember(image sup.Image, c sup.ImageConfig) {
+func (l *Leader) remember(image sup.Image, c podman.Image) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for key := range l.configs { // any entry; the next Pin brings it back
@@ -138,8 +138,8 @@ func (l *Leader) remember(image sup.Image, c sup.ImageConfig) {
 	l.configs[podman.Key(image)] = c
 }
 
-// Config returns what a pinned image declares, if Pin has seen it on this server.
-func (l *Leader) Config(image sup.Image) (sup.ImageConfig, bool) {
+// Inspect returns what a pinned image declares, if Pin has seen it on this server.
+func (l *Leader) Inspect(image sup.Image) (podman.Image, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c, known := l.configs[podman.Key(image)]

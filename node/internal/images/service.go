@@ -44,6 +44,9 @@ type pullReply struct {
 	Digest  sup.Digest       `cbor:"1,keyasint,omitempty"`
 	Failure string           `cbor:"2,keyasint,omitempty"`
 	Config  *sup.ImageConfig `cbor:"3,keyasint,omitempty" since:"5"`
+
+	Entrypoint string   `cbor:"620,keyasint,omitempty" since:"6,optional"`
+	Args       []string `cbor:"621,keyasint,omitempty" since:"6,optional"`
 }
 
 // Plan tells a node which images to pull and to keep.
@@ -82,7 +85,7 @@ type Service struct {
 // New returns a Service that keeps unused images for grace, and reads pull secrets with decrypt.
 func New(h *service.Host, engine *podman.Engine, grace time.Duration, decrypt func(*fsm.Secret) ([]byte, bool)) *Service {
 	s := &Service{Engine: engine, host: h, log: h.Log.Named("images"), grace: grace, decrypt: decrypt, reports: reports{
-		reported: map[sup.NodeName]podman.Status{}, waiting: map[*waitingPull]bool{}, configs: map[sup.Image]sup.ImageConfig{},
+		reported: map[sup.NodeName]podman.Status{}, waiting: map[*waitingPull]bool{}, configs: map[sup.Image]podman.Image{},
 	}}
 	// A plan holds credentials.
 	s.plan = service.NewLeaderMethod(h, "image.plan", service.NamedNode(func(q PlanRequest) sup.NodeName { return q.Node }),
@@ -151,7 +154,7 @@ func (s *Service) pull(ctx context.Context, q pullRequest) pullReply {
 	if err != nil {
 		return pullReply{Failure: fsm.KeptText(err.Error())}
 	}
-	return pullReply{Digest: image.Digest, Config: &image.Config}
+	return pullReply{Digest: image.Digest, Config: &image.Config, Entrypoint: image.Entrypoint, Args: image.Args}
 }
 
 // run keeps the node's images in line with the leader's plan, and removes stray containers, until ctx is done.

@@ -358,7 +358,7 @@ func (c *census) describe(v fsm.Volume, users []fsm.VolumeUser) sup.VolumeInfo {
 	case strayed >= 0:
 		info.Problem = fmt.Sprintf("node %s does not provide its copy, but %s", v.Node, c.strays[v.Key][strayed])
 	case !c.answered[v.Node]:
-		info.Problem = fmt.Sprintf("node %s is down or does not answer", v.Node)
+		info.Problem = fmt.Sprintf("node %s is down or does not answer; if its disk is lost, run `supnode volumes restore %s --node NODE`", v.Node, v.Key)
 	default:
 		info.Problem = fmt.Sprintf("copy %s is missing on %s", v.Copy, v.Node)
 		if why := c.failures[v.Node]; why != "" {

@@ -125,12 +125,12 @@ func (c *Checker) Unfit(ctx context.Context, starts []fsm.Start) []bool {
 const DefaultStopLimit = 30 * time.Second
 
 // VolumeGrace returns how much longer than its node.shutdown_timeout a node waits for commands with a
-// named volume. It is zero unless that setting has its default.
+// named volume. Raising that setting never shortens the total, and a lowered one is taken literally.
 func VolumeGrace(nodeTimeout time.Duration) time.Duration {
-	if nodeTimeout != DefaultStopLimit {
+	if nodeTimeout < DefaultStopLimit {
 		return 0
 	}
-	return time.Minute
+	return max(0, DefaultStopLimit+time.Minute-nodeTimeout)
 }
 
 // stopWarning names the first child that asks for more time to stop than one of its nodes allows.

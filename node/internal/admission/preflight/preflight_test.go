@@ -74,3 +74,11 @@ func TestStopThatANodeWouldCutShortIsWarnedOf(t *testing.T) {
 		}
 	}
 }
+
+func TestRaisedNodeTimeoutDoesNotShortenFinalSave(t *testing.T) {
+	for setting, want := range map[time.Duration]time.Duration{10e9: 10e9, 30e9: 90e9, 45e9: 90e9, 120e9: 120e9} {
+		if got := setting + VolumeGrace(setting); got != want {
+			t.Errorf("with %s, the node waits for %s, want %s", setting, got, want)
+		}
+	}
+}
