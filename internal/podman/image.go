@@ -27,7 +27,7 @@ type Image struct {
 	StopSignal sup.StopSignal  `json:"stop_signal,omitempty"`
 	Entrypoint string          `json:"entrypoint,omitempty"` // the first word of each
 	Cmd        string          `json:"cmd,omitempty"`
-	Args       []string        `json:"args,omitempty"` // all words of CMD
+	CmdWords   []string        `json:"cmd_words,omitempty"`
 	User       string          `json:"user,omitempty"`
 	Config     sup.ImageConfig `json:"config"`
 }
@@ -68,7 +68,7 @@ func (e *Engine) describe(i inspection, d sup.Digest) (Image, error) {
 		return Image{}, fmt.Errorf("it was built for %s/%s, but this node is linux/%s", i.Os, i.Architecture, runtime.GOARCH)
 	}
 	image := Image{Digest: d, ID: i.ID, StopSignal: signalName(i.Config.StopSignal), Entrypoint: first(i.Config.Entrypoint), Cmd: first(i.Config.Cmd)}
-	image.User, image.Args = i.Config.User, i.Config.Cmd
+	image.User, image.CmdWords = i.Config.User, i.Config.Cmd
 	for volume := range i.Config.Volumes {
 		image.Config.Volumes = append(image.Config.Volumes, path.Join("/", volume))
 	}

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
-	"os"
 	"strings"
 	"time"
 
@@ -15,7 +13,6 @@ import (
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
-	"github.com/supnode/supnode/internal/envfile"
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -59,32 +56,14 @@ func (c *command) backups() *cobra.Command {
 }
 
 func (c *command) setUpBackups(ctx context.Context, repository, envFile string, takeOver bool) error {
-	from := c.In
 	if envFile == "" {
 		return session.Usagef("pass --env-file with a file that sets RESTIC_PASSWORD and the storage's keys")
-	} else if envFile != "-" {
-		f, err := os.Open(envFile)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		from = f
 	}
-	text, err := io.ReadAll(io.LimitReader(from, envfile.MaxSize))
+	env, err := c.readEnvFile(envFile, "")
 	if err != nil {
-		return err
-	}
-	entries, err := envfile.Parse(text, func(line int, problem string) {
-		fmt.Fprintf(c.Err, "warning: %s, line %d: %s\n", envFile, line, problem)
-	})
-	if err != nil {
-		return fmt.Errorf("%s, %w", envFile, err)
-	}
-	env := map[string]string{}
-	for _, entry := range entries {
-		if name, value, _ := strings.Cut(entry, "="); name != "RESTIC_REPOSITORY" || value != repository { // the same file can serve restic itself
-			env[name] = value
-		}
+		return fmt.Errorf("%s: %w", envFile, err)
+	} else if env["RESTIC_REPOSITORY"] == repository { // the same file can serve restic itself
+		delete(env, "RESTIC_REPOSITORY")
 	}
 	initialized, err := session.Fetch(ctx, c.Session, func(cl *api.Client, ctx context.Context) (bool, error) {
 		return cl.SetUpBackups(ctx, repository, env, takeOver)

@@ -73,9 +73,7 @@ func (c *command) volumes() *cobra.Command {
 	}
 	remove.Flags().BoolVar(&yes, "yes", false, "confirm the deletion of a copy that is not retired")
 	all := []*cobra.Command{list, export, load, move, bind, c.restore(), remove}
-	for _, cmd := range all {
-		c.AddClientFlags(cmd)
-	}
+	c.AddClientFlags(all...)
 	return session.Group("volumes", "Manage the named volumes in which commands keep data", all...)
 }
 

@@ -363,10 +363,10 @@ func TestCreationOnlyWarnsOfHostCommand(t *testing.T) {
 
 func (w *world) Inspect(image sup.Image) (podman.Image, bool) {
 	if strings.HasPrefix(string(image), "postgres") {
-		return podman.Image{Entrypoint: "entrypoint.sh", Args: []string{"postgres"}, Config: sup.ImageConfig{Volumes: []string{"/data"}}}, true
+		return podman.Image{Entrypoint: "entrypoint.sh", CmdWords: []string{"postgres"}, Config: sup.ImageConfig{Volumes: []string{"/data"}}}, true
 	}
 	if strings.HasPrefix(string(image), "python") {
-		return podman.Image{Args: []string{"python", "app.py"}}, true
+		return podman.Image{CmdWords: []string{"python", "app.py"}}, true
 	}
 	return podman.Image{}, false
 }

@@ -127,10 +127,7 @@ func (w worker) has(m sup.Mount) bool {
 
 // lostMounts returns the data that children have written and would no longer see.
 func lostMounts(s *fsm.State, now, next []worker, manifest *sup.Spec) (hazards []hazard) {
-	successors, mounted := map[sup.Key]worker{}, map[string]bool{}
-	for k := range manifest.Workers(manifest.Name, sup.DeclaredWorkers) {
-		successors[k] = worker{key: k}
-	}
+	stays, successors, mounted := keysOf(manifest), map[sup.Key]worker{}, map[string]bool{}
 	isEmpty := func(m sup.Mount) bool {
 		return m.Volume != "" && s.Volume(fsm.VolumeKey(manifest.Name, m.Volume)).Copy == ""
 	}
@@ -149,8 +146,8 @@ func lostMounts(s *fsm.State, now, next []worker, manifest *sup.Spec) (hazards [
 			if data.ReadOnly || isEmpty(data) || data.Volume == "" && !path.IsAbs(data.HostPath) {
 				continue
 			}
-			if w, stays := successors[old.key]; stays {
-				hazards = append(hazards, old.loses(data, w, isEmpty)...)
+			if stays[old.key] {
+				hazards = append(hazards, old.loses(data, successors[old.key], isEmpty)...)
 				continue
 			}
 			// Removing a child keeps its data, but a rename of both the child and its volume looks the same.
@@ -240,9 +237,9 @@ func (p programs) words(w worker) []string {
 	case a.Command != "" && path.Base(a.Command) != path.Base(image.Entrypoint):
 		words = append([]string{a.Command}, words...)
 	case len(words) == 0:
-		words = image.Args
-	case isOption(words[0]) && len(image.Args) > 0 && !isOption(image.Args[0]):
-		words = append([]string{image.Args[0]}, words...)
+		words = image.CmdWords
+	case isOption(words[0]) && len(image.CmdWords) > 0 && !isOption(image.CmdWords[0]):
+		words = append([]string{image.CmdWords[0]}, words...)
 	}
 	words = append([]string{cmp.Or(repository, string(a.Image))}, words...)
 	if a.Image != "" && len(words) > 1 && strings.HasSuffix(path.Dir(words[1]), "bin") {

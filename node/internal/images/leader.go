@@ -120,7 +120,7 @@ func (l *Leader) Pin(ctx context.Context, spec sup.Spec) (sup.Spec, *sup.Problem
 			l.hold(ctx, pins[source.Image])
 		}
 		if reply.Config != nil { // an earlier release sends none
-			l.remember(cmp.Or(pins[source.Image], source.Image), podman.Image{Config: *reply.Config, Entrypoint: reply.Entrypoint, Args: reply.Args})
+			l.remember(cmp.Or(pins[source.Image], source.Image), podman.Image{Config: *reply.Config, Entrypoint: reply.Entrypoint, CmdWords: reply.CmdWords})
 		}
 	}
 	return spec.WithImages(pins), nil

@@ -46,7 +46,7 @@ type pullReply struct {
 	Config  *sup.ImageConfig `cbor:"3,keyasint,omitempty" since:"5"`
 
 	Entrypoint string   `cbor:"620,keyasint,omitempty" since:"6,optional"`
-	Args       []string `cbor:"621,keyasint,omitempty" since:"6,optional"`
+	CmdWords   []string `cbor:"621,keyasint,omitempty" since:"6,optional"`
 }
 
 // Plan tells a node which images to pull and to keep.
@@ -154,7 +154,7 @@ func (s *Service) pull(ctx context.Context, q pullRequest) pullReply {
 	if err != nil {
 		return pullReply{Failure: fsm.KeptText(err.Error())}
 	}
-	return pullReply{Digest: image.Digest, Config: &image.Config, Entrypoint: image.Entrypoint, Args: image.Args}
+	return pullReply{Digest: image.Digest, Config: &image.Config, Entrypoint: image.Entrypoint, CmdWords: image.CmdWords}
 }
 
 // run keeps the node's images in line with the leader's plan, and removes stray containers, until ctx is done.

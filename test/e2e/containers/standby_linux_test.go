@@ -43,7 +43,9 @@ CMD ["postgres"]
 `)
 	s.RunOn("builder", s.Expand("BUILDAH_ISOLATION=chroot podman build -q -t pg pg; podman push -q pg REGISTRY/shop/postgres:17"))
 	h := s.startHosts(3)
-	adapt := strings.NewReplacer("postgres:17", registry+"/shop/postgres:17", "volumes: [", `volumes: ["/usr:/usr:ro", `, "supnode apply", "supnode apply --watch 0").Replace
+	// The commands go to n1, so the primary runs on n3.
+	adapt := strings.NewReplacer("n1", "n3", "n3", "n1", "postgres:17", registry+"/shop/postgres:17",
+		"volumes: [", `volumes: ["/usr:/usr:ro", `, "supnode apply", "supnode apply --watch 0").Replace
 	block := func(first string) string { return adapt(s.guideBlock("standby", first)) }
 	web := adapt(`  - {id: web, image: "postgres:17", selector: {node: n3}, network: private, args: [sleep, "1000"], secrets: {PGPASSWORD: shop-db}, volumes: []}` + "\n")
 	sql := func(host, statement string) string {
@@ -61,7 +63,7 @@ CMD ["postgres"]
 	const incarnations = "for id in web standby; do supnode exec shop/$id -- sh -c 'echo $SUPNODE_INCARNATION'; done"
 	before := h.Run(incarnations)
 
-	h.Kill("n1")
+	h.Kill("n3")
 	h.Await(block("supnode nodes release"))
 	h.Run(block("supnode stop"))
 	head, _, _ := strings.Cut(primary, "  - id: db\n")

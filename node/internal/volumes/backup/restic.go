@@ -35,7 +35,6 @@ const (
 )
 
 var (
-	errTimeout  = errors.New("restic made no progress")
 	errNotSaved = errors.New("restic cannot write to the repository")
 	// saveFailed matches a write that restic has given up. restic 0.18 can then deadlock instead of exiting.
 	saveFailed = regexp.MustCompile(`Save\(<data/\w+>\) failed`)
@@ -93,6 +92,7 @@ func (r restic) run(ctx context.Context, c call) (int64, error) {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	errTimeout := fmt.Errorf("restic %s made no progress for %s; is the repository reachable?", c.args[0], c.idle)
 	timer := time.AfterFunc(c.idle, func() { cancel(errTimeout) })
 	defer timer.Stop()
 	stderr := errorOutput{cancel: cancel}
@@ -124,9 +124,7 @@ func (r restic) run(ctx context.Context, c call) (int64, error) {
 	}
 	err = cmd.Wait()
 	switch cause := context.Cause(ctx); {
-	case cause == errTimeout:
-		return 0, &volumes.Failure{Cause: fmt.Sprintf("restic %s made no progress for %s; is the repository reachable?", c.args[0], c.idle), Output: stderr.Line(r.secrets()...)}
-	case cause == errNotSaved:
+	case cause == errTimeout, cause == errNotSaved:
 		return 0, &volumes.Failure{Cause: cause.Error(), Output: stderr.Line(r.secrets()...)}
 	case cause != nil || output.err != nil:
 		return 0, cmp.Or(cause, output.err)

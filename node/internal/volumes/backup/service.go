@@ -155,9 +155,6 @@ func (s *Service) restic(r repository) restic { return restic{r, s.config.Dir} }
 // SetUp stores the repository, after initializing it if it does not exist. by names the client.
 func (s *Service) SetUp(ctx context.Context, location string, env map[string]string, takeOver bool, by string) (initialized bool, err error) {
 	r := repository{Location: location, Env: env}
-	if err := r.validate(); err != nil {
-		return false, err
-	}
 	result, err := s.submit(ctx, s.manage, jobRequest{SetUp: &r, TakeOver: takeOver, By: by})
 	return result.Initialized, err
 }
@@ -221,13 +218,11 @@ func (l leader) findJob(q jobRequest) (*job, error) {
 	for id, j := range l.jobs {
 		if j.ended.IsZero() {
 			active[j] = true
+			if !q.Started && q.SetUp != nil && reflect.DeepEqual(q.SetUp, j.request.SetUp) && q.TakeOver == j.request.TakeOver {
+				l.jobs[q.ID] = j // a client whose timeout is shorter than a setup repeats its request
+			}
 		} else if time.Since(j.ended) > resultAge {
 			delete(l.jobs, id)
-		}
-	}
-	for j := range active { // a client whose timeout is shorter than a setup repeats its request
-		if !q.Started && q.SetUp != nil && reflect.DeepEqual(q.SetUp, j.request.SetUp) && q.TakeOver == j.request.TakeOver {
-			l.jobs[q.ID] = j
 		}
 	}
 	j, ctx := l.jobs[q.ID], l.leading
