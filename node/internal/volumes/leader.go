@@ -47,9 +47,9 @@ type census struct {
 	silent   []sup.NodeName          // live nodes that did not answer
 	failures map[sup.NodeName]string // of nodes that could not read their copies
 	strays   map[sup.Key][]stray
-	outlived map[string]bool    // by ID; see localCopy
-	imports  map[sup.Key]string // the copies that imports have yet to bind
-	records  []fsm.Volume       // as they were before the nodes were asked
+	outlived map[string]bool  // by ID; see localCopy
+	imports  map[sup.Key]bool // the volumes that are being imported
+	records  []fsm.Volume     // as they were before the nodes were asked
 }
 
 // A stray is a copy in the directory of one node that only another node has seen, as after a rename.
@@ -96,7 +96,7 @@ func (l leader) ask(ctx context.Context, n *fsm.Node, q surveyRequest) (reply su
 func newCensus(nodes []*fsm.Node, replies []*surveyReply) *census {
 	c := &census{
 		copies: map[sup.Key][]sup.VolumeCopy{}, answered: map[sup.NodeName]bool{}, failures: map[sup.NodeName]string{}, strays: map[sup.Key][]stray{},
-		outlived: map[string]bool{}, imports: map[sup.Key]string{},
+		outlived: map[string]bool{}, imports: map[sup.Key]bool{},
 	}
 	for i, reply := range replies {
 		name := nodes[i].Name
@@ -110,12 +110,8 @@ func newCensus(nodes []*fsm.Node, replies []*surveyReply) *census {
 		}
 		for _, local := range reply.Copies {
 			local.Copy.Node = name
-			if local.Importing {
-				c.imports[local.Key] = local.Copy.ID
-			}
-			if local.Outlived {
-				c.outlived[local.Copy.ID] = true
-			}
+			c.imports[local.Key] = c.imports[local.Key] || local.Importing
+			c.outlived[local.Copy.ID] = c.outlived[local.Copy.ID] || local.Outlived
 			c.copies[local.Key] = append(c.copies[local.Key], local.Copy)
 		}
 		for _, other := range reply.Others {
@@ -261,8 +257,8 @@ func (c *census) decide(s *fsm.State, q openRequest) (reply openReply, err error
 			reply.Bound = append(reply.Bound, v)
 			continue
 		}
-		if id := c.imports[k]; id != "" { // waiting would keep the child placed, which fails the import
-			return reply, conflict("volume %s is being imported; wait for the import, or abandon it with `supnode volumes rm %[1]s %s --yes`", k, id)
+		if c.imports[k] { // waiting would keep the child placed, which fails the import
+			return reply, conflict("volume %s is being imported; try again when the import has ended", k)
 		}
 		if why := c.blindSpot(s); why != "" {
 			return openReply{Wait: fmt.Sprintf("volume %s is not created or adopted while %s", k, why)}, nil

@@ -55,7 +55,7 @@ type store struct {
 	process string        // tells the copies that are being filled from those that a crash has left
 
 	filling sync.Mutex // serializes initializeLate
-	imports sync.Map   // the ID of the copy that was imported last, by sup.Key
+	imports sync.Map   // the directories that imports are filling
 
 	mu   sync.Mutex         // serializes renames
 	seen map[sup.Key]uint64 // the newest version that was applied, so that a delayed call changes nothing
@@ -67,7 +67,7 @@ type localCopy struct {
 	Copy sup.VolumeCopy `cbor:"2,keyasint"`
 	// Outlived is set if the copy stays active although the volume's record has retired it.
 	Outlived bool `cbor:"620,keyasint,omitempty" since:"6"`
-	// Importing is set if an import has staged the copy, or is filling it.
+	// Importing is set while an import fills the copy.
 	Importing bool `cbor:"621,keyasint,omitempty" since:"6,optional"`
 
 	stagedAt uint64
@@ -132,8 +132,8 @@ func (s *store) copiesOf(k sup.Key) (copies []localCopy, err error) {
 		if m[2] != "" {
 			c.Copy.State = sup.CopyRetired
 		} else if m[3] != "" {
-			imported, _ := s.imports.Load(k)
-			c.Copy.State, c.Importing = sup.CopyStaged, imported == c.Copy.ID
+			_, c.Importing = s.imports.Load(c.Copy.Path)
+			c.Copy.State = sup.CopyStaged
 			c.stagedAt, _ = strconv.ParseUint(m[3], 10, 64)
 		}
 		c.use = readUse(s.usePath(k, c.Copy.ID))

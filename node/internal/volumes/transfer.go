@@ -9,7 +9,6 @@ import (
 	"io"
 	"net"
 	"net/http/httputil"
-	"path/filepath"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -121,7 +120,8 @@ func (s *Service) serveCopy(from sup.NodeName, q copyRequest) (ticket string, er
 		var err error
 		archive := httputil.NewChunkedReader(l.in)
 		r.Copy, _, err = s.store.stage(q.Volume, func(dir string) (err error) {
-			s.store.imports.Store(q.Volume.Key, filepath.Base(dir)[:idLength])
+			s.store.imports.Store(dir, true)
+			defer s.store.imports.Delete(dir)
 			r.Disowned, err = unpack(archive, dir)
 			return err
 		})
