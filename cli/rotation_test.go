@@ -20,7 +20,7 @@ func TestRevertNamesUsersThatHaveStopped(t *testing.T) {
 	}
 
 	s.putSecret("db", "two")
-	s.prints(1, "secrets revert db --restart", "secret db reverted", "supnode sup resume shop", "supnode children restart site/tier")
+	s.prints(1, "secrets revert db --restart", "secret db reverted", "supnode restart shop", "supnode restart site/tier")
 	s.run(0, "sup", "resume", "shop")
 	s.run(0, "children", "restart", "site/tier")
 	s.putSecret("db", "two")
