@@ -63,11 +63,11 @@ func (c *cell) changeAlarms(changes ...AlarmChange) error {
 	s := c.store()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.change(nil, changes)
+	return s.change(nil, changes, "")
 }
 
 // changed returns the alarms that result from changes. mu is held.
-func (s *store) changed(changes []AlarmChange) ([]*alarm.Alarm, error) {
+func (s *store) changed(changes []AlarmChange, trace string) ([]*alarm.Alarm, error) {
 	next := slices.Clone(s.pending)
 	for _, change := range changes {
 		if change.to != nil {
@@ -75,6 +75,7 @@ func (s *store) changed(changes []AlarmChange) ([]*alarm.Alarm, error) {
 			if err != nil {
 				return nil, fmt.Errorf("cannot send a durable message to %s: %w", *change.to, err)
 			}
+			a.Trace = trace
 			next = append(next, a)
 			continue
 		}
@@ -111,7 +112,7 @@ func (c *cell) serveCancelAlarm(name string) (found bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	found = slices.ContainsFunc(s.pending, named(name))
-	return found, s.change(nil, []AlarmChange{CancelAlarm(name)})
+	return found, s.change(nil, []AlarmChange{CancelAlarm(name)}, "")
 }
 
 // ExpireAlarm makes a pending alarm of a local incarnation due, and reports whether there was one. It

@@ -21,8 +21,8 @@ const (
 	maxAlarmSleep = 10 * time.Minute
 )
 
-// alarmDue is the message of the timer.
-var alarmDue = DefineCast[struct{}]("actor.alarm")
+// alarmDue is the message of the timer or, with the value true, of an offer.
+var alarmDue = DefineCast[bool]("actor.alarm")
 
 // arm sends the durable messages that are due, and sets the timer for whatever comes next. mu is held.
 func (s *store) arm() {
@@ -47,7 +47,7 @@ func (s *store) arm() {
 	case !waits:
 	case wait <= maxAlarmSleep:
 		s.ringAt = time.Now().Add(max(wait, 0))
-		s.disarm = s.cell.sendIn(wait, 0, alarmDue.With(struct{}{}))
+		s.disarm = s.cell.sendIn(wait, 0, alarmDue.With(false))
 	default:
 		check := clockCheck{time.AfterFunc(maxAlarmSleep, s.rearm)}
 		s.disarm = func() {
@@ -71,13 +71,16 @@ type clockCheck struct{ *time.Timer }
 
 func (t clockCheck) end() { t.Stop() }
 
-// ring delivers one alarm if any is due, and commits the results of deliveries. It runs in place of a
-// handler.
-func (s *store) ring(ctx *Context) {
-	c, due := s.cell, s.nextDue()
+// ring delivers the offered message or one due alarm, and commits the results of deliveries. It runs in
+// place of a handler.
+func (s *store) ring(ctx *Context, offered bool) {
+	c := s.cell
+	var due *alarm.Alarm
 	var err error
-	if due != nil {
-		err = s.handle(ctx, due.Message, "")
+	if offered {
+		s.handleOffer(ctx)
+	} else if due = s.nextDue(); due != nil {
+		err = s.handle(ctx, due.Message, &receipt{})
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,7 +98,9 @@ func (s *store) ring(ctx *Context) {
 	if !s.sealed && !s.saveAt.IsZero() && s.save(AlarmWrite{}, s.pending) != nil {
 		s.saveAt = time.Now().Add(minAlarmRetry) // at worst, a later incarnation delivers again
 	}
-	s.ringAt = time.Time{}
+	if !offered {
+		s.ringAt = time.Time{}
+	}
 	s.arm()
 }
 
@@ -123,42 +128,40 @@ func (s *store) postponeAlarms() {
 	})
 }
 
-// handle runs the handler of an alarm, or of the durable message with the given ID. An error crashes the
-// actor only if its state cannot be trusted: after a panic or a failed checkpoint.
-func (s *store) handle(ctx *Context, packed alarm.Message, id string) (err error) {
+// handle runs the handler of an alarm, or of the durable message that r describes, and updates r. An error
+// crashes the actor only if its state cannot be trusted: after a panic or a failed checkpoint.
+func (s *store) handle(ctx *Context, packed alarm.Message, r *receipt) (err error) {
 	c := s.cell
 	m, err := c.unpack(packed)
 	if err != nil {
 		return err
 	}
 	s.mu.Lock()
-	s.diverged, s.receiving = false, receipt{id: id}
+	s.receiving = *r
 	s.mu.Unlock()
 	defer func() {
 		if v := recover(); v != nil {
 			c.stopAfterPanic(fmt.Sprintf("panic at %s: %s\n%s", m.Type(), clipped(c.mask(fmt.Sprint(v))), stackOfPanic()))
 		}
-		s.mu.Lock()
-		diverged, undo := s.diverged, s.receiving.undo
-		s.receiving = receipt{}
-		s.mu.Unlock()
-		if err != nil && diverged {
+		if unsaved := c.unsavedError(); unsaved != nil {
+			err = cmp.Or(err, unsaved)
 			c.castCrashed(m.Type(), err)
 		}
-		if err == nil {
-			err = c.failure()
-		}
-		if err == nil || undo == nil {
+		err = cmp.Or(err, c.failure())
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		*r, s.receiving = s.receiving, receipt{}
+		if err == nil || !r.accepted {
 			return
 		}
-		undo()
-		if diverged || c.failure() != nil { // Terminate would save the effect of a message that arrives again
-			s.mu.Lock()
-			defer s.mu.Unlock()
+		if r.undo != nil {
+			r.undo()
+		}
+		if c.failure() != nil { // Terminate would save the effect of a message that arrives again
 			s.sealed = true
 		}
 	}()
-	return c.server.HandleCast(ctx, m)
+	return c.server.HandleCast(ctx, m.withTrace(r.trace))
 }
 
 // record removes a delivered alarm, or schedules the retry of one that failed with err. It leaves the
@@ -166,12 +169,9 @@ func (s *store) handle(ctx *Context, packed alarm.Message, id string) (err error
 func (s *store) record(a *alarm.Alarm, err error) {
 	c, failed := s.cell, *a
 	if err != nil {
-		why, _, _ := strings.Cut(c.mask(text(err)), "\n")
 		delay := min(minAlarmRetry<<min(a.Attempts, 16), maxAlarmRetry)
 		failed.Attempts, failed.Retry = a.Attempts+1, c.ctx.Now().Add(delay).UTC()
-		failed.Error = strings.ToValidUTF8(why[:min(len(why), maxAlarmError)], "")
-		c.slot.sys.alarmFailures.Add(1)
-		c.ctx.Logger().Warn("alarm or durable message failed", "alarm", a.Name, "type", a.Type, "attempts", failed.Attempts, "error", why)
+		failed.Error = c.reportFailure(a, err)
 	}
 	switch i := slices.Index(s.pending, a); {
 	case i < 0: // it was replaced or canceled meanwhile
@@ -181,9 +181,22 @@ func (s *store) record(a *alarm.Alarm, err error) {
 	default:
 		s.pending[i] = &failed
 	}
+	s.saveSoon()
+}
+
+// saveSoon makes ring commit the results of deliveries. mu is held.
+func (s *store) saveSoon() {
 	if s.saveAt.IsZero() {
 		s.saveAt = time.Now()
 	}
+}
+
+// reportFailure counts and logs a failed delivery, and returns the error text to store.
+func (c *cell) reportFailure(a *alarm.Alarm, err error) string {
+	why, _, _ := strings.Cut(c.mask(text(err)), "\n")
+	c.slot.sys.alarmFailures.Add(1)
+	c.ctx.Logger().Warn("alarm or durable message failed", "alarm", a.Name, "type", a.Type, "error", why)
+	return strings.ToValidUTF8(why[:min(len(why), maxAlarmError)], "")
 }
 
 // failure returns the error with which the incarnation is exiting, or nil.

@@ -283,8 +283,6 @@ func TestAlarmMessageEvolvesLikeState(t *testing.T) {
 
 func TestInvalidAlarmChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newAlarmRig(t)
-		r.spawn("w", 1)
 		for text, change := range map[string]actor.AlarmChange{
 			"name is empty":     actor.SetAlarm("", in(0), note.With(1)),
 			"does not handle":   actor.SetAlarm("a", in(0), lost.With(1)),
@@ -292,14 +290,17 @@ func TestInvalidAlarmChangesNothing(t *testing.T) {
 			"year outside":      actor.SetAlarm("a", time.Unix(1<<40, 0), note.With(1)),
 			"the limit is":      actor.SetAlarm("a", in(0), note.With(1)),
 		} {
+			r := newAlarmRig(t)
+			r.spawn("w", 1)
 			err := r.do(func(c *actor.Context) error {
 				return c.CheckpointWith(strings.Repeat("x", actor.MaxCheckpoint-2), change)
 			})
 			if err == nil || !strings.Contains(err.Error(), text) {
 				t.Errorf("got %v, want %q", err, text)
 			}
+			w := r.saved()
+			want(t, "only the crash is written", w.Seq <= 1 && w.State == nil && w.Alarms == nil, true)
 		}
-		want(t, "writes", r.saved().Seq, 0)
 	})
 }
 

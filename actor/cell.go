@@ -37,15 +37,14 @@ type cell struct {
 	phase    atomic.Uint32         // a phase; written under mu
 	// unfinished counts the messages of the current batch from the running handler on; see handlerSeen.
 	unfinished atomic.Uint32
+	diverged   atomic.Bool // the last checkpoint failed, so memory may be ahead of the cluster; written under mu
 
-	mu   sync.Mutex // guards what follows
-	busy bool       // a goroutine is processing the mailbox
-	// preparesState is set if the value passed to Restored had its interfaces filled in.
-	preparesState bool
-	mayEnd        bool    // see Spec; immutable
-	grace         grace   // shutdown timeout when the actor stops itself; immutable
-	in            *buffer // nil = empty
-	more          *cellExtra
+	mu     sync.Mutex // guards what follows
+	busy   bool       // a goroutine is processing the mailbox
+	mayEnd bool       // see Spec; immutable
+	grace  grace      // shutdown timeout when the actor stops itself; immutable
+	in     *buffer    // nil = empty
+	more   *cellExtra
 }
 
 // envelope is a message in a mailbox.
@@ -74,6 +73,8 @@ type cellExtra struct {
 	restored []byte // the checkpoint at startup
 	secrets  map[string][]byte
 	store    *store
+	// preparesState is set if the value passed to Restored had its interfaces filled in.
+	preparesState bool
 
 	reservations map[*reservation]struct{}
 	drainTimers  []*time.Timer
@@ -82,7 +83,8 @@ type cellExtra struct {
 
 // unused reports whether m can be discarded after init.
 func (m *cellExtra) unused() bool {
-	return m.done == [len(m.done)]chan struct{}{} && m.idle == nil && m.secrets == nil && m.store == nil && m.background+len(m.owned)+len(m.callees) == 0
+	return m.done == [len(m.done)]chan struct{}{} && m.idle == nil && m.secrets == nil && m.store == nil && !m.preparesState &&
+		m.background+len(m.owned)+len(m.callees) == 0
 }
 
 // extra returns c.more, allocating it if necessary. mu is held.
@@ -240,9 +242,12 @@ func (c *cell) handle(batch []envelope) (done int) {
 		}
 	}()
 	open := c.slot.sys.o.Open
-	for done < len(batch) {
+	for {
+		if c.diverged.Load() {
+			c.discardUnsaved()
+		}
 		ctx := c.handlerContext()
-		if ctx == nil {
+		if ctx == nil || done == len(batch) {
 			return done
 		}
 		if open != nil && !open() { // A2
@@ -254,13 +259,14 @@ func (c *cell) handle(batch []envelope) (done int) {
 		}
 		e := &batch[done]
 		if e.def == timed.def {
+			c.label() // the next incarnation repeats this message, so a crash of the node must name the child (S46)
 			var due bool
 			if e.Message, due = e.Value.(*timer).take(); !due {
 				done++
 				continue
 			}
 			if e.def == alarmDue.def {
-				c.store().ring(ctx)
+				c.store().ring(ctx, e.Value.(bool))
 				done++
 				continue
 			}
@@ -272,7 +278,6 @@ func (c *cell) handle(batch []envelope) (done int) {
 		}
 		done++
 	}
-	return done
 }
 
 func (c *cell) castFailed(e *envelope, err error) {

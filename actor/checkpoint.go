@@ -24,25 +24,66 @@ var ErrNotKept = errors.New("checkpoints are not supported outside a node")
 // such as a nonzero struct without exported fields, or an error or an int in an interface. ErrStale
 // means that this incarnation was killed or replaced. After other cluster errors, the checkpoint may
 // or may not have been committed.
+//
+// If the last checkpoint of a handler has failed, its caller gets an error and the actor restarts from
+// what was committed, so that no caller reads unsaved state. After a failure in init or in a goroutine,
+// the actor restarts before its next handler, unless a checkpoint has succeeded by then.
 func (c *Context) Checkpoint(state any) error { return c.CheckpointWith(state) }
 
 // CheckpointWith is like [Context.Checkpoint], and changes alarms or sends durable messages in the same
 // commit. A handler that cancels its own alarm this way changes the state exactly once.
 func (c *Context) CheckpointWith(state any, changes ...AlarmChange) error {
 	b, err := c.cell.encodeState(state)
+	var trace string
+	if slices.ContainsFunc(changes, isSend) {
+		trace = injectTrace(c)
+	}
 	s := c.cell.store()
 	s.mu.Lock() // a write that overtook this one would make it stale
 	defer s.mu.Unlock()
 	if err == nil {
-		err = s.change(b, changes)
+		err = s.change(b, changes, trace)
 	}
-	s.diverged = err != nil
+	if s.sealed {
+		return err
+	}
+	c.cell.mu.Lock()
+	s.unsaved = err
+	c.cell.diverged.Store(err != nil && err != ErrNotKept)
+	c.cell.mu.Unlock()
 	if err == nil {
-		s.receiving.undo = nil
-	} else if !s.sealed && slices.ContainsFunc(changes, func(x AlarmChange) bool { return x.to != nil }) {
+		s.receiving.accepted = false
+	} else if s.receiving.accepted || slices.ContainsFunc(changes, isSend) {
 		s.abort(err)
 	}
 	return err
+}
+
+// unsavedError returns the error of the last checkpoint, or nil.
+func (c *cell) unsavedError() error {
+	if !c.diverged.Load() {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.more.store.unsaved
+}
+
+// discardUnsaved crashes an actor whose last checkpoint has failed. It runs between handlers. The crash
+// does not count, or a few oversized requests would stop the supervisor.
+func (c *cell) discardUnsaved() {
+	s := c.store()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	err := c.unsavedError()
+	if err == nil {
+		return
+	}
+	s.sealed = true
+	if c.handlerContext() != nil {
+		c.stopSelf(Error, "the state was not saved: "+text(err))
+		s.saveCrash()
+	}
 }
 
 func (c *cell) encodeState(state any) ([]byte, error) {
@@ -54,7 +95,7 @@ func (c *cell) encodeState(state any) ([]byte, error) {
 		return nil, fmt.Errorf("the checkpoint has %d bytes and the limit is %d; keep large state in an external store", len(b), MaxCheckpoint)
 	}
 	c.mu.Lock()
-	prepared := c.preparesState
+	prepared := c.extra().preparesState
 	c.mu.Unlock()
 	if prepared {
 		return b, nil
@@ -75,7 +116,9 @@ func (c *cell) encodeState(state any) ([]byte, error) {
 func (c *Context) Restored(state any) bool {
 	prepared := stored.Prepared(state)
 	c.cell.mu.Lock()
-	c.cell.preparesState = c.cell.preparesState || prepared
+	if prepared {
+		c.cell.extra().preparesState = true
+	}
 	var b []byte
 	if c.cell.more != nil {
 		b = c.cell.more.restored

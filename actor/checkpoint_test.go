@@ -20,13 +20,12 @@ func TestCheckpointRejectsStateThatWouldBeLost(t *testing.T) {
 		exported
 		cache int
 	}
-	r := newRig(t, withStore)
-	w := r.spawn("w", 1)
 	for value, rejected := range map[any]bool{
 		hidden{1}: true, new(&hidden{1}): true, struct{ hidden }{hidden{1}}: true,
 		hidden{}: false, mixed{cache: 1}: false, time.Now(): false, nil: false,
 	} {
-		_, err := r.run(w, func(c *actor.Context, _ *state) (int, error) { return 0, c.Checkpoint(value) })
+		r := newRig(t, withStore)
+		_, err := r.run(r.spawn("w", 1), func(c *actor.Context, _ *state) (int, error) { return 0, c.Checkpoint(value) })
 		if (err != nil) != rejected {
 			t.Errorf("%#v: %v", value, err)
 		}

@@ -12,8 +12,9 @@ import (
 // fail with ErrStale, so no acknowledged write is lost. Queued calls fail with ErrGone, or create the
 // key again if their ref was made with OrStart.
 //
-// Delete fails while a durable message of this child is undelivered; call it from an alarm to have it
-// retried. If the outcome is unknown, the actor crashes, and restarts unless it was deleted.
+// In the handler of a durable message, Delete also removes that message. The messages that the child has
+// sent are still delivered; before format 6, Delete fails until they have been. If the outcome is unknown,
+// the actor crashes, and restarts unless it was deleted.
 func (c *Context) Delete() error {
 	s := c.cell.store()
 	s.mu.Lock()
@@ -21,10 +22,15 @@ func (c *Context) Delete() error {
 	if s.sealed {
 		return ErrStale
 	}
-	if i := slices.IndexFunc(s.pending, (*alarm.Alarm).IsMessage); i >= 0 {
-		return fmt.Errorf("cannot delete %s: its durable message to %s is not delivered yet", c.cell.slot.key, s.pending[i].To)
+	w := AlarmWrite{Delete: true, Handled: s.receiving.queued}
+	rest, err := c.cell.handOver(&w, s.pending)
+	if err != nil {
+		return err
 	}
-	err := s.write(AlarmWrite{Delete: true}, nil)
+	if i := slices.IndexFunc(rest, (*alarm.Alarm).IsMessage); i >= 0 {
+		return fmt.Errorf("cannot delete %s: its durable message to %s is not delivered yet", c.cell.slot.key, rest[i].To)
+	}
+	err = s.write(w, nil)
 	if !isRejected(err) {
 		s.sealed, s.inDoubt = true, true
 		c.Stop(err)

@@ -4,14 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/supnode/supnode/internal/alarm"
 	"github.com/supnode/supnode/supervisor"
 )
 
-// deliveryTimeout bounds one attempt to deliver a durable message.
+// deliveryTimeout bounds one attempt of a sender to deliver a durable message.
 const deliveryTimeout = 30 * time.Second
 
 // Send returns the change that sends the cast m to an actor as a durable message. It commits with the
@@ -23,63 +23,42 @@ const deliveryTimeout = 30 * time.Second
 // If that fails, the sender crashes and restarts from whatever was committed, so that its memory never
 // holds a change without its message.
 //
-// The message is delivered, with the retries of an alarm, until the recipient's handler returns nil. It
-// can arrive more than once; see [Inbox]. The messages from one actor to another arrive in order. Until
-// then they are listed with the sender's alarms, and share the size limit of its checkpoint.
+// The message waits in the cluster, even if its sender is deleted, and is delivered with the retries of
+// an alarm until the recipient's handler returns nil; see [Context.Accept]. The messages from one actor
+// to another arrive in order. Until then they are listed with the sender's alarms. If those of its
+// supervisor would exceed 64 MiB, the commit fails with a *supervisor.QuotaExceededError.
 //
-// Only a running or passive sender delivers its messages, and they are deleted with it. A sender must
-// therefore be a permanent child. It can end with [Context.Delete], which refuses to lose a message.
+// A message stays in the sender's checkpoint until init has returned or, before format 6, until it is
+// delivered. In these cases the sender must be a permanent child.
 func Send(to Ref, m Message) AlarmChange { return AlarmChange{to: &to, message: &m} }
 
-// MessageID returns the ID of the durable message that is being handled, or "" in any other handler. It
-// is unique in the cluster, and the same in every attempt.
-func (c *Context) MessageID() string {
-	s := c.cell.store()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.receiving.id
+func isSend(x AlarmChange) bool { return x.to != nil }
+
+// clusterQueues reports whether the cluster queues durable messages. It may ask the leader.
+func (c *cell) clusterQueues() (bool, error) {
+	if queues := c.slot.sys.o.Queues; queues != nil {
+		return queues(backgroundContext{c, killed})
+	}
+	return false, nil
 }
 
-// An Inbox recognizes durable messages that arrive again. Make it a field of the checkpointed state. It
-// has one entry of about 50 bytes per sender, and its zero value is ready to use.
-//
-//	if !a.Inbox.Accept(c) {
-//		return nil
-//	}
-//	a.Balance += amount
-//	return c.Checkpoint(a)
-type Inbox map[string]string
-
-// Accept reports whether the message that is being handled is new, and records it. The record is taken
-// back if the handler returns an error before its next checkpoint. If the actor crashes before that
-// checkpoint, Terminate cannot save the state. A message that is not durable is always new.
-func (in *Inbox) Accept(c *Context) bool {
-	s := c.cell.store()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	name, sender, durable := strings.Cut(s.receiving.id, "@")
-	if !durable {
-		return true
+// handOver moves the durable messages among next into w if the cluster can queue them, and returns what
+// stays in the checkpoint. Those of init stay, because a first start that fails must send nothing.
+func (c *cell) handOver(w *AlarmWrite, next []*alarm.Alarm) (rest []*alarm.Alarm, err error) {
+	c.mu.Lock()
+	started := !c.is(starting) && !c.more.exit.InitFailed
+	c.mu.Unlock()
+	if !started || !slices.ContainsFunc(next, (*alarm.Alarm).IsMessage) {
+		return next, nil
 	}
-	last := (*in)[sender]
-	if name <= last {
-		return false
+	if queues, err := c.clusterQueues(); !queues {
+		return next, err
 	}
-	if *in == nil {
-		*in = Inbox{}
-	}
-	(*in)[sender] = name
-	s.receiving.undo = func() { (*in)[sender] = last }
-	return true
+	rest, w.Sends, err = alarm.Split(next)
+	return rest, err
 }
 
-// receipt describes the durable message that is being handled.
-type receipt struct {
-	id   string
-	undo func() // reverts an Inbox.Accept that is not committed; may be nil
-}
-
-// delivery is a durable message in transit.
+// delivery is a durable message that its sender delivers.
 type delivery struct {
 	ID      string // NAME@SENDER
 	Message alarm.Message
@@ -100,11 +79,8 @@ func (d delivery) Open() (m Message, err error) {
 // newMessage returns the next durable message. Incarnations increase even if a key is deleted and
 // created again, so the names of one sender's messages always do. mu is held.
 func (s *store) newMessage(to Ref, m Message) (*alarm.Alarm, error) {
-	if k := supervisor.KeyOf(to.Key()); k.Supervisor == "" || !k.Child.Valid() && !k.Child.IsMember() || to.Incarnation() != 0 {
-		return nil, errors.New("the ref must have a valid child ID and must not be pinned")
-	}
-	if s.cell.mayEnd {
-		return nil, errors.New("the sender must be a permanent child without a schedule, or its exit could lose the message")
+	if !isValidKey(supervisor.KeyOf(to.Key())) || to.Incarnation() != 0 {
+		return nil, errors.New("the ref must have a valid supervisor name and child ID, and must not be pinned")
 	}
 	packed, err := pack(m)
 	s.sent++
@@ -112,7 +88,15 @@ func (s *store) newMessage(to Ref, m Message) (*alarm.Alarm, error) {
 	return &alarm.Alarm{Name: name, At: s.cell.ctx.Now().UTC(), To: to, Message: packed}, err
 }
 
-// send makes one attempt to deliver a durable message, in the background. The size of a checkpoint
+func isValidKey(k supervisor.Key) bool {
+	if !k.Child.Valid() && !k.Child.IsMember() || k.Supervisor.Depth() > supervisor.MaxDepth {
+		return false
+	}
+	parent, nested := k.Supervisor.Parent()
+	return nested && isValidKey(parent) || k.Supervisor.Valid()
+}
+
+// send makes one attempt to queue or deliver a message of the checkpoint, in the background. Its size
 // bounds the number of recipients. mu is held.
 func (s *store) send(a *alarm.Alarm) {
 	c := s.cell
@@ -126,10 +110,16 @@ func (s *store) send(a *alarm.Alarm) {
 	c.startBackground(func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, deliveryTimeout)
 		defer cancel()
-		// A ref of a client would be bound to its connection, which the next incarnation lacks.
-		_, err := deliver.Call(ctx, c.slot.sys.Bind(a.To), delivery{a.Name + "@" + c.slot.key.String(), a.Message})
+		queues, err := c.clusterQueues()
+		if err == nil && !queues {
+			// A ref of a client would be bound to its connection, which the next incarnation lacks.
+			_, err = deliver.Call(ctx, c.slot.sys.Bind(a.To), delivery{a.Name + "@" + c.slot.key.String(), a.Message})
+		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
+		if queues {
+			err = s.queuePending()
+		}
 		delete(s.sending, a.To.Key())
 		if err == nil || !c.ending() {
 			s.record(a, err)
@@ -139,19 +129,26 @@ func (s *store) send(a *alarm.Alarm) {
 	})
 }
 
-// receive handles a durable message. The sender's backoff paces the crashes that it causes.
-func (s *store) receive(ctx *Context, d delivery) error {
-	err := s.handle(ctx, d.Message, d.ID)
-	if s.cell.failure() != nil {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.saveCrash()
+// queuePending moves the messages of the checkpoint to the cluster's queue. mu is held.
+func (s *store) queuePending() error {
+	if s.sealed {
+		return ErrStale
+	}
+	var w AlarmWrite
+	rest, err := s.cell.handOver(&w, s.pending)
+	if len(w.Sends) == 0 {
+		return err
+	}
+	err = s.save(w, rest)
+	if err != nil && !isRejected(err) { // another attempt could queue them twice
+		s.inDoubt = true
+		s.abort(err)
 	}
 	return err
 }
 
-// abort crashes a sender whose commit failed, and keeps it from saving a state without its messages.
-// mu is held.
+// abort crashes an actor whose commit failed, and keeps it from saving a state that does not match the
+// messages that it has sent and accepted. mu is held.
 func (s *store) abort(err error) {
 	c := s.cell
 	s.sealed = true

@@ -161,6 +161,9 @@ func (d Delivered) Wait(ctx context.Context) (json.RawMessage, error) {
 // state that the next handler modifies.
 func (c *cell) outgoing(form form, typ string, reply any, err error) (any, error) {
 	node, key := c.slot.sys.o.Node, c.slot.key
+	if err == nil {
+		err = c.unsavedError() // the reply may reveal state that is about to be discarded
+	}
 	if err != nil {
 		failed := &HandlerError{node, key, typ, c.mask(text(err)), err}
 		if form == asWire {

@@ -8,7 +8,8 @@ import (
 )
 
 // Profiler labels on actor goroutines and their descendants. They appear in profiles and crash
-// tracebacks. The behavior label is always set; the others are set in init and Context.Go.
+// tracebacks. The behavior label is always set; the others are set in init and Context.Go, and for
+// timers, alarms and durable messages.
 const (
 	LabelBehavior    = "supnode.behavior"
 	LabelChild       = "supnode.child"

@@ -1,6 +1,7 @@
 package actor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,21 +23,25 @@ type AlarmWrite struct {
 	Due         int64  // when a passive child must be activated, in Unix milliseconds
 	Crashing    bool   // the incarnation is crashing, and its restart is paced without the supervisor
 	Delete      bool   // delete the child instead
+
+	Sends   []alarm.Send  // durable messages to queue; see Options.Queues
+	Handled *alarm.Result // of an offered message, or nil
 }
 
-// store orders the durable writes of an incarnation and holds its alarms, which include its durable
-// messages. Only the incarnation changes them, so it fires them without asking the cluster, and a
-// canceled alarm cannot be in transit.
+// store orders the durable writes of an incarnation and holds its alarms, which include the durable
+// messages that the cluster has not queued. Only the incarnation changes them, so it fires them without
+// asking the cluster, and a canceled alarm cannot be in transit.
 type store struct {
-	cell *cell
+	cell    *cell
+	offer   *alarm.Offer // waits for its turn in the mailbox; guarded by cell.mu
+	unsaved error        // why cell.diverged was last set; guarded by cell.mu
 
 	mu      sync.Mutex     // guards what follows; held during commits, and acquired before cell.mu
 	pending []*alarm.Alarm // ordered by At; the elements are immutable
-	// saveAt is set while pending has results of deliveries that are not committed.
-	saveAt   time.Time
-	inDoubt  bool // a change failed, but the cluster may have committed it
-	diverged bool // the last checkpoint failed, so the actor's memory may be ahead of the cluster
-	sealed   bool // the actor may write nothing more
+	// saveAt is set while there are results of deliveries that are not committed.
+	saveAt  time.Time
+	inDoubt bool // a change failed, but the cluster may have committed it
+	sealed  bool // the actor may write nothing more
 
 	disarm func()    // cancels the timer; may be nil
 	ringAt time.Time // when the timer queues its message; zero if it does not
@@ -44,6 +49,8 @@ type store struct {
 	sent      uint64       // number of durable messages of this incarnation
 	sending   map[Key]bool // the recipients of the messages in transit
 	receiving receipt
+	result    *alarm.Result // of the last offered message; part of every write until it is committed
+	reported  uint64        // the Seq of the last write that committed a result
 }
 
 func (c *cell) store() *store {
@@ -56,23 +63,36 @@ func (c *cell) store() *store {
 	return m.store
 }
 
-// change commits changes and, if it is not nil, state. mu is held.
-func (s *store) change(state []byte, changes []AlarmChange) error {
+// change commits changes and, if it is not nil, state. New durable messages continue trace. mu is held.
+func (s *store) change(state []byte, changes []AlarmChange, trace string) error {
 	if s.sealed {
 		return ErrStale
 	}
-	if len(changes) == 0 {
+	w := AlarmWrite{State: state}
+	if state != nil && s.receiving.accepted {
+		w.Handled = s.receiving.queued
+	}
+	if len(changes) == 0 && w.Handled == nil && s.result == nil {
 		err := s.saveState(state)
 		if !isTooLarge(err) || len(s.pending) == 0 && s.saveAt.IsZero() { // otherwise the alarms may shrink
 			return err
 		}
 	}
-	next, err := s.changed(changes)
+	next, err := s.changed(changes, trace)
 	if err != nil || state == nil && !s.inDoubt && s.saveAt.IsZero() && slices.Equal(next, s.pending) {
 		return err
 	}
+	if slices.ContainsFunc(changes, isSend) {
+		if next, err = s.cell.handOver(&w, next); err != nil {
+			return err
+		}
+		if s.cell.mayEnd && len(w.Sends) == 0 {
+			return errors.New("cannot send a durable message: in init, and before `supnode cluster upgrade`, " +
+				"the sender must be a permanent child without a schedule, or its exit could lose the message")
+		}
+	}
 	defer s.arm()
-	err = s.save(AlarmWrite{State: state}, next)
+	err = s.save(w, next)
 	s.inDoubt = s.inDoubt || err != nil && !isRejected(err)
 	return err
 }
@@ -116,20 +136,29 @@ func edited(alarms []*alarm.Alarm, edit func(*alarm.Alarm)) []*alarm.Alarm {
 func (s *store) write(w AlarmWrite, alarms []*alarm.Alarm) (err error) {
 	c, keep := s.cell, s.cell.slot.sys.o.KeepAlarms
 	w.Alarms, err = alarm.Encode(alarms)
-	switch size := len(w.State) + len(w.Alarms); {
+	w.Handled = cmp.Or(w.Handled, s.result)
+	size := len(w.State) + len(w.Alarms)
+	for _, m := range w.Sends {
+		size += len(m.Data)
+	}
+	switch {
 	case err != nil:
 		return fmt.Errorf("cannot encode the alarms: %w", err)
 	case size > MaxCheckpoint:
 		return &supervisor.Problem{Code: supervisor.CodePayloadTooLarge, Bound: MaxCheckpoint, Detail: fmt.Sprintf(
 			"the checkpoint and its %d alarms and undelivered messages have %d bytes and the limit is %d; spread them over more actors",
-			len(alarms), size, MaxCheckpoint)}
+			len(alarms)+len(w.Sends), size, MaxCheckpoint)}
 	case keep == nil:
 		return ErrNotKept
 	}
-	return c.commit(func(ctx context.Context, seq uint64) error {
+	err = c.commit(func(ctx context.Context, seq uint64) error {
 		w.Key, w.Incarnation, w.Seq = c.slot.key, c.inc, seq
 		return keep(ctx, w)
 	})
+	if err == nil && w.Handled != nil {
+		s.result, s.receiving.queued, s.reported = nil, nil, w.Seq
+	}
+	return err
 }
 
 // saveCrash exempts the crash of the incarnation from the restart intensity, and commits the results of

@@ -43,6 +43,9 @@ type Options struct {
 	Keep func(ctx context.Context, k Key, inc Incarnation, seq uint64, state []byte) error
 	// KeepAlarms is like Keep, but stores alarms. If nil, alarms are unsupported.
 	KeepAlarms func(context.Context, AlarmWrite) error
+	// Queues reports whether the cluster queues durable messages, and passes them to [System.Offer]. Until
+	// it does, or if Queues is nil, each sender delivers its own.
+	Queues func(context.Context) (bool, error)
 	// SendOnce sends a wire-encoded message whose context has an idempotency key, and returns the reply
 	// to a call. If nil, such messages are sent like others.
 	SendOnce func(ctx context.Context, key string, to Key, in Incoming, cast bool) (reply []byte, err error)
@@ -105,7 +108,7 @@ type Spec struct {
 	// ShutdownTimeout applies when the actor stops itself, rounded up to 100 ms. 0 means
 	// DefaultTerminate, and a negative value means no timeout.
 	ShutdownTimeout time.Duration
-	// MayEnd is set if an exit can remove the child, as for a transient one. It then cannot use [Send].
+	// MayEnd is set if an exit can remove the child, as for a transient one. See [Send].
 	MayEnd bool
 }
 

@@ -40,6 +40,7 @@ import (
 //   - C15: Each global name belongs to one worker, which exists or returns when its subtree restarts.
 //   - C16: Retained data belongs to a top-level supervisor, matches its status and is counted correctly.
 //   - C17: A scheduled child has an active run exactly when it is not idle.
+//   - C18: Every recipient that is recorded has an undelivered message.
 //   - C20: Steps and turns match their rollout, and the replica index matches the children.
 func (s *State) Check() error {
 	// An invalid child record also breaks the indexes, so it is reported first. The remaining checks
@@ -91,7 +92,7 @@ func (s *State) checkRecords() error {
 		}
 		last = rec.Stopped
 	}
-	for _, check := range []func() error{s.checkMembers, s.checkOrphans, s.checkTrees, s.checkNames} {
+	for _, check := range []func() error{s.checkMembers, s.checkOrphans, s.checkTrees, s.checkNames, s.checkMessages} {
 		if err := check(); err != nil {
 			return err
 		}
@@ -262,6 +263,16 @@ func (s *State) checkSchedule(c *Child) error {
 	case st == nil:
 	case s.mayBeginRuns(c) && (st.Run == nil) != c.isDown(), st.Run == nil && (st.Queued != 0 || st.NextSpec != nil):
 		return fmt.Errorf("C17: child %s is %s with run %+v", c.Key, c.Status(s.clock), st.Run)
+	}
+	return nil
+}
+
+// checkMessages verifies invariant C18.
+func (s *State) checkMessages() error {
+	for k, count := range s.Recipients() {
+		if count == 0 {
+			return fmt.Errorf("C18: recipient %s has no messages", k)
+		}
 	}
 	return nil
 }

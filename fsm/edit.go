@@ -223,7 +223,8 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 	}
 	tx.recordRunTime(c)
 	tx.recordAttemptExit(c, reason, detail)
-	c.LastExit = exit
+	tx.pauseDeliveries(c, exit)
+	c.LastExit, c.Exchanged = exit, 0
 	c.Unmovable, c.Readiness, c.Keep = false, nil, false
 	if c.Why != WhyMove {
 		tx.setMoveTarget(c, "")

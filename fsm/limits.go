@@ -22,6 +22,7 @@ const (
 	MaxReplies      = 64 << 20  // bytes of all replies that are kept
 	MaxCheckpoint   = 64 << 10  // bytes of a child's checkpoint
 	MaxCheckpoints  = 64 << 20  // bytes of all checkpoints of a supervisor
+	MaxMessages     = 64 << 20  // bytes of the undelivered messages that a supervisor's children have sent
 	MaxNames        = 10_000    // global names of children
 	MaxMoves        = 1_000     // children that one Rebalance may move
 	MaxLostAtStart  = 3         // placements that a first start may lose to nodes (S12)

@@ -497,6 +497,8 @@ type Applied struct {
 	Restored  bool           // no entry: the whole state was replaced by a snapshot; everything may have changed
 	// AwaitsHeartbeat is set if a rollout is waiting for a node in the entry's Unresponsive.
 	AwaitsHeartbeat bool
+	// Recipients lists the keys whose next durable message may have changed.
+	Recipients []sup.Key
 }
 
 // stale is the result of a command whose precondition does not hold; it changed nothing.

@@ -21,6 +21,26 @@ type Checkpoint struct {
 	Delete bool `json:"deleting an actor" cbor:"253,keyasint,omitempty" since:"5"`
 	// IfAlarms makes a client's write stale unless the child has no incarnation and has these encoded alarms.
 	IfAlarms []byte `json:"canceling an alarm" cbor:"254,keyasint,omitempty" since:"5"`
+	// Sends queues durable messages from the child, and Handled reports on one to the child.
+	Sends   []Send   `json:"durable messages" cbor:"740,keyasint,omitempty" since:"6"`
+	Handled *Handled `cbor:"741,keyasint,omitempty" since:"6"`
+	// Cancel makes a client's write delete the child's undelivered message of this name instead.
+	Cancel string `cbor:"742,keyasint,omitempty" since:"6"`
+}
+
+// Send is a new durable message.
+type Send struct {
+	Name   string  `cbor:"1,keyasint"` // unique for its sender
+	To     sup.Key `cbor:"2,keyasint"`
+	Create bool    `cbor:"3,keyasint,omitempty"` // a missing recipient is created from its supervisor's template
+	Data   []byte  `cbor:"4,keyasint"`           // encoded by package actor
+}
+
+// Handled removes a durable message or, if Error is set, postpones it.
+type Handled struct {
+	From  sup.Key `cbor:"1,keyasint"`
+	Name  string  `cbor:"2,keyasint"`
+	Error string  `cbor:"3,keyasint,omitempty"`
 }
 
 // CarryOn continues work that did not fit into earlier entries: freeing lost slots, then adding

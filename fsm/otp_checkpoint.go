@@ -10,6 +10,9 @@ import (
 
 // checkpoint saves a child's state.
 func (tx *txn) checkpoint(k *Checkpoint) Result {
+	if k.Cancel != "" {
+		return tx.cancelMessage(k)
+	}
 	sv := tx.supervisors.Get(k.Key.Supervisor)
 	if sv == nil || sv.children.Get(k.Key.Child) == nil {
 		return tx.forgetDetached(k)
@@ -21,8 +24,17 @@ func (tx *txn) checkpoint(k *Checkpoint) Result {
 	if k.IfAlarms != nil && (c.Phase != Unplaced || c.Kept == nil || !bytes.Equal(c.Kept.Alarms.Bytes(), k.IfAlarms)) {
 		return stale()
 	}
+	switch {
+	case k.Inc.IsZero() && (k.Handled != nil || len(k.Sends) > 0), !k.Inc.IsZero() && k.Seq < c.Exchanged:
+		return stale()
+	case !k.Inc.IsZero() && k.Seq != 0 && k.Seq == c.Exchanged: // resent after a change of leader
+		return Result{Status: OK}
+	}
+	if p := tx.checkSends(k); p != nil {
+		return refused(p)
+	}
 	if k.Delete {
-		return tx.deleteActor(sv, c)
+		return tx.deleteActor(sv, k)
 	}
 	kept := k.after(c.Kept)
 	switch {
@@ -36,16 +48,18 @@ func (tx *txn) checkpoint(k *Checkpoint) Result {
 	}
 	sv.kept += kept.size() - c.Kept.size()
 	tx.editChild(sv, c).Kept = kept
+	tx.exchangeMessages(sv, k)
 	return Result{Status: OK}
 }
 
 // deleteActor terminates a child at its own request. It answers at once, because the child is waiting.
-func (tx *txn) deleteActor(sv *supervisor, c *Child) Result {
+func (tx *txn) deleteActor(sv *supervisor, k *Checkpoint) Result {
 	if !sv.record.simple() {
 		return refused(needsStrategy(sv.record, "only the children of simple_one_for_one can delete themselves"))
 	}
-	if res := tx.terminateChild("", &TerminateChild{Key: c.Key}); res.Status == Refused {
+	if res := tx.terminateChild("", &TerminateChild{Key: k.Key}); res.Status == Refused {
 		return res
 	}
+	tx.exchangeMessages(sv, k)
 	return Result{Status: OK}
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/supnode/supnode/internal/feature"
@@ -40,14 +41,35 @@ func (tx *txn) passivate(req *Passivate) Result {
 	}
 	c := sv.children.Get(req.Key.Child)
 	if c != nil && c.Phase == Running && c.isActor() && c.Inc == req.Inc && sv.idle() && !tx.isLost(c) {
-		c = tx.editChild(sv, c)
-		c.OnDemand = true
-		if sv.record.simple() {
-			c.Own = len(sv.ownArgs(c)) + 1 // the template may change while the child is passive
-		}
-		tx.stopSlot(sv, c, WhyHalt)
+		tx.stopSlot(sv, tx.markOnDemand(sv, c), WhyHalt)
 	}
 	return done(req.Key.Supervisor, req.Key.Child)
+}
+
+func (tx *txn) markOnDemand(sv *supervisor, c *Child) *Child {
+	c = tx.editChild(sv, c)
+	c.OnDemand = true
+	if sv.record.simple() {
+		c.Own = len(sv.ownArgs(c)) + 1 // the template may change while the child is passive
+	}
+	return c
+}
+
+// restAfter is the number of consecutive failures of its init after which a key becomes passive.
+const restAfter = 3
+
+// restKey counts a failed init of the editable child c, and reports whether c now rests until it is
+// needed. Otherwise all keys would keep trying to reach a database that is down.
+func (tx *txn) restKey(sv *supervisor, c *Child, p *sup.Problem) bool {
+	if !tx.has(feature.RestingKeys) || !tx.isIsolatedKey(sv, c) || !c.isActor() || sv.record.Spec.Strategy.InOrder() {
+		return false
+	}
+	c.InitRetry = new(tx.nextRetry(*cmp.Or(c.InitRetry, &Retry{}), ""))
+	if c.InitRetry.Attempts < restAfter || !sv.idle() || c.Step != nil {
+		return false
+	}
+	tx.halt(sv, tx.answerStartWaiters(sv, tx.markOnDemand(sv, c), p))
+	return true
 }
 
 // activate does not queue behind an apply, because the init of an updated child may be the sender.
@@ -70,6 +92,9 @@ func (tx *txn) activate(key string, req *Activate) Result {
 	case c.passive():
 		c = tx.queueStart(sv, c)
 		c.Probation = sv.triesTemplate()
+		if c.InitRetry != nil && c.Wants && !c.InitRetry.IsDue(tx.clock, tx.agreed) {
+			c.NotBefore = tx.clock + minRetry // a caller need not wait for the backoff, but must not cause a busy loop
+		}
 	case c.OnDemand && c.Why == WhyHalt:
 		c = tx.editChild(sv, c)
 		c.Why = WhyRestart

@@ -96,7 +96,7 @@ func (tx *txn) markRunning(sv *supervisor, c *Child, pid int) {
 	}
 	c.Ran = c.IsSupervisor()
 	c.Phase, c.LastNode, c.Lost, c.Avoid, c.StartedAt = Running, c.Node, 0, nil, tx.wall
-	c.PID = pid
+	c.PID, c.InitRetry = pid, nil
 	if c.Spec.Backoff != nil || tx.has(feature.StatusTimes) {
 		c.Since = tx.clock
 	}
@@ -166,7 +166,7 @@ func (tx *txn) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, s
 		tx.freeLost(sv, []*Child{c}, detail, true, nil)
 		return
 	}
-	f, announced, since := sv.exitActionOf(c, reason, false), c.announcedCrash(), c.Since
+	f, announced, since := sv.exitActionOf(c, reason, false), c.announcedCrash() || tx.hasDueMessage(c.Key, tx.agreed), c.Since
 	c = tx.free(sv, c, reason, detail)
 	c.LastExit.Output = said
 	if stopped { // notify the requests that wait for the stop
@@ -241,7 +241,7 @@ func (sv *supervisor) waitsForFitNode(c *Child) bool {
 func (tx *txn) startFailed(sv *supervisor, c *Child, p *sup.Problem, detail string) {
 	f, tried := sv.exitActionOf(c, sup.ExitError, true), tx.tried(c)
 	c = tx.free(sv, c, sup.ExitError, detail)
-	if !tx.failRolloutOnExit(sv, c, f, p) {
+	if !tx.failRolloutOnExit(sv, c, f, p) && (f != exitCrash || !tx.restKey(sv, c, p)) {
 		tx.runExitAction(sv, c, f, tried, p)
 	}
 }
@@ -304,6 +304,7 @@ func (tx *txn) freeLost(sv *supervisor, slots []*Child, why string, failed bool,
 		if guilty {
 			c = tx.suspect(sv, c, c.Inc)
 		}
+		delayed := guilty || failed && tx.staysSuspect(c)
 		c = tx.free(sv, c, sup.ExitNodeDown, why)
 		switch {
 		case stopped && tx.onHold:
@@ -318,7 +319,7 @@ func (tx *txn) freeLost(sv *supervisor, slots []*Child, why string, failed bool,
 			} else {
 				c = tx.queueRestart(sv, c, node)
 			}
-			if guilty {
+			if delayed {
 				tx.delaySuspect(c)
 			}
 			if f == exitRestart {

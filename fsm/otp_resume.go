@@ -41,6 +41,7 @@ func (tx *txn) purgeSupervisor(c *PurgeSupervisor) Result {
 		return refused(p)
 	}
 	tx.dropTree(c.Name)
+	tx.purgeMessages(c.Name)
 	for _, n := range slices.Clone(tx.stopped) {
 		if within(n, c.Name) {
 			tx.forget(tx.supervisors.Get(n))

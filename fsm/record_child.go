@@ -62,6 +62,12 @@ type Child struct {
 	// Kept is the child's checkpoint (S60); nil = none.
 	Kept *Kept `cbor:"65,keyasint,omitempty" since:"2"`
 
+	// Exchanged is the Seq of the incarnation's last checkpoint that sent or handled a durable message.
+	// It is not part of Kept, which an operator can overwrite.
+	Exchanged uint64 `cbor:"740,keyasint,omitempty" since:"6"`
+	// InitRetry counts the consecutive failures of a key's init, and delays its activation by an alarm.
+	InitRetry *Retry `cbor:"741,keyasint,omitempty" since:"6"`
+
 	// DisconnectedAt is the cluster time since which a keep slot's node has been down, or 0.
 	DisconnectedAt int64 `cbor:"120,keyasint,omitempty" since:"3"`
 

@@ -40,6 +40,10 @@ const (
 	frameShelved  frameKind = 83
 
 	frameSecret frameKind = 210 // before frameEvents; since version 4
+
+	// Durable messages, before frameEvents; since version 6.
+	frameRecipient frameKind = 240
+	frameMessage   frameKind = 241
 )
 
 // snapshotHeader holds the parts of a state that are not records.
@@ -83,6 +87,8 @@ type Image struct {
 	requests    []*request
 	staged      []*staged
 	secrets     []*Secret
+	recipients  []*recipient
+	messages    []*Message
 	trees       []treeImage
 	events      []chunk
 }
@@ -134,6 +140,7 @@ func (s *State) Capture() *Image {
 	m.requests = slices.Concat(s.requests.pending.Copy(), s.requests.delivering.Copy(), s.requests.own.Copy(), s.requests.client.Copy())
 	m.staged = s.staged.Copy()
 	m.secrets = s.secrets.Copy()
+	m.recipients, m.messages = s.messages.capture()
 	for t := range s.trees.All() {
 		m.trees = append(m.trees, t.capture())
 	}
@@ -163,6 +170,8 @@ func (m *Image) WriteTo(w io.Writer) (int64, error) {
 		m.trees[i].write(f)
 	}
 	writeFrames(f, frameSecret, m.secrets)
+	writeFrames(f, frameRecipient, m.recipients)
+	writeFrames(f, frameMessage, m.messages)
 	for i := range m.events {
 		f.frame(frameEvents, &m.events[i])
 	}

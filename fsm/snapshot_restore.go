@@ -172,6 +172,18 @@ func (b *builder) add(kind frameKind, body []byte) error {
 			return err
 		}
 		tx.storeSecret(secret)
+	case frameRecipient:
+		var r recipient
+		if err := decMode.Unmarshal(body, &r); err != nil {
+			return err
+		}
+		tx.messages.ensureInbox(r.Key).recipient = r
+	case frameMessage:
+		m := new(Message)
+		if err := decMode.Unmarshal(body, m); err != nil {
+			return err
+		}
+		tx.messages.add(m)
 	case frameEvents:
 		var c chunk
 		if err := decMode.Unmarshal(body, &c); err != nil {

@@ -79,10 +79,10 @@ func (s *State) salvage() (next *State, losses []string, err error) {
 	return next, losses, next.Check()
 }
 
-// withoutSupervisors returns a copy of the settings, nodes, secrets and events.
+// withoutSupervisors returns a copy of the settings, nodes, secrets, durable messages and events.
 func (s *State) withoutSupervisors() (*State, error) {
 	old := s.Capture()
-	m := &Image{head: old.head, secrets: old.secrets, events: old.events}
+	m := &Image{head: old.head, secrets: old.secrets, messages: old.messages, events: old.events}
 	m.head.Names, m.head.Version = nil, format.Version
 	for _, n := range old.nodes {
 		n = new(*n)

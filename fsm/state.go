@@ -51,6 +51,7 @@ type State struct {
 	orphans  orphans
 	requests requests
 	history  history
+	messages messageTable
 
 	unfreed int           // slots of sessions that are over
 	growing []*supervisor // supervisors that may lack initial children, by creation
@@ -84,6 +85,7 @@ func New() *State {
 		supervisors: ordered.NewMap(func(sv *supervisor) sup.Name { return sv.record.Name }),
 		trees:       ordered.NewMap(func(t *tree) sup.Name { return t.Name }),
 		requests:    newRequests(),
+		messages:    newMessageTable(),
 		secrets:     ordered.NewMap(func(x *Secret) string { return x.Name }),
 		staged:      ordered.NewMap(func(g *staged) string { return g.Key }),
 	}

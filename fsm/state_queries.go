@@ -119,6 +119,10 @@ func (s *State) onTrial(c *Child) bool { return c.Phase != Running || s.clock-c.
 // risky reports whether a child is suspected of crashing nodes.
 func (s *State) risky(c *Child) bool { return c.Suspect != nil && s.onTrial(c) }
 
+// staysSuspect reports whether the loss of a child's node delays its restart without a crash report. A
+// node without a guardian sends that report only after it has restarted.
+func (s *State) staysSuspect(c *Child) bool { return s.has(feature.LateSuspects) && s.risky(c) }
+
 // blames reports whether a node crash is attributed to the child.
 func (s *State) blames(x *sup.Crash, c *Child) bool {
 	switch {

@@ -185,7 +185,8 @@ func (s *State) prospectsOfExit(r *Report, c *Child) []Prospect {
 		return sv.prospectOfReplacement(c)
 	case f == exitRestart:
 		avoid = nil
-	case f != exitCrash, c.Spec.Backoff != nil, sv.crashIsUncounted(c), c.announcedCrash(), s.triesSecret(c), c.Crashes >= relocateAfter, !s.restartsNow(sv, c):
+	case f != exitCrash, c.Spec.Backoff != nil, sv.crashIsUncounted(c), c.announcedCrash(), s.hasDueMessage(c.Key, 0),
+		c.InitRetry != nil, s.triesSecret(c), c.Crashes >= relocateAfter, !s.restartsNow(sv, c):
 		return nil
 	}
 	return sv.prospectsOfChild(c, avoid)
@@ -227,7 +228,7 @@ func (s *State) prospectsOfSlots(slots []*Child, x *sup.Crash) []Prospect {
 	prospects := make([]Prospect, 0, len(slots))
 	for _, c := range slots {
 		sv := s.supervisors.Get(c.Key.Supervisor)
-		if sv.record.Spec.Strategy.InOrder() || s.blames(x, c) {
+		if sv.record.Spec.Strategy.InOrder() || s.blames(x, c) || s.staysSuspect(c) {
 			continue
 		}
 		var avoid []sup.NodeName

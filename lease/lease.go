@@ -89,6 +89,18 @@ type ToAgent struct {
 	Extend *sup.Session `cbor:"281,keyasint,omitempty" since:"4"`
 	// Retract says that the only server has canceled its restart.
 	Retract bool `cbor:"282,keyasint,omitempty" since:"4"`
+	// Offers carries durable messages to running actors.
+	Offers []Offer `cbor:"740,keyasint,omitempty" since:"6"`
+}
+
+// Offer asks an incarnation to handle a durable message. The incarnation ignores it if it has reported
+// on a message in a checkpoint whose Seq is above After.
+type Offer struct {
+	Key   sup.Key         `cbor:"1,keyasint"`
+	Inc   sup.Incarnation `cbor:"2,keyasint"`
+	After uint64          `cbor:"3,keyasint,omitempty"`
+	From  sup.Key         `cbor:"4,keyasint"`
+	Data  []byte          `cbor:"5,keyasint"`
 }
 
 // RestartReply reports that a RestartStep was applied or refused.

@@ -22,7 +22,7 @@ func (n *Node) useBehaviors() {
 	}
 	r := behaviors.Start(behaviors.Config{
 		Node: n.cfg.Name, Registry: registry, Clock: n.clock, Router: n.courier, ActorLogger: log,
-		Monitor: monitors.Monitor, Observe: monitors.Observe, Passivate: n.passivate,
+		Monitor: monitors.Monitor, Observe: monitors.Observe, Passivate: n.passivate, Queues: n.queuesMessages,
 		Keep: n.saveActorCheckpoint, KeepAlarms: n.saveActorAlarms, SendOnce: n.sendOnce, Cluster: n, Now: n.now, Encode: n.cfg.EncodeMessages,
 		Logger: n.log.Named("actors"),
 	}, n.agent.Sink)

@@ -84,7 +84,7 @@ func (s *server) proposeCheckpoint(ctx context.Context, lead *election.Leadershi
 }
 
 // authorizeCheckpoints lets a node save the checkpoints of its own children. Other writes need the
-// operator role.
+// operator role. So does creating a key; without it, a message waits until its recipient exists.
 func (n *Node) authorizeCheckpoints(ctx context.Context, from sup.NodeName, all []fsm.Checkpoint) error {
 	for _, c := range all {
 		if c.Inc.IsZero() {
@@ -92,6 +92,9 @@ func (n *Node) authorizeCheckpoints(ctx context.Context, from sup.NodeName, all 
 		}
 		if at := n.runsAt(c.Key, c.Inc); at != "" && at != from {
 			return &sup.Problem{Code: sup.CodeForbidden, Node: from, Detail: fmt.Sprintf("child %s does not run on node %s", c.Key, from)}
+		}
+		for i, m := range c.Sends {
+			c.Sends[i].Create = m.Create && n.authorize(ctx, from, sup.RoleOperator) == nil
 		}
 	}
 	return nil
@@ -116,10 +119,17 @@ func (n *Node) saveActorCheckpoint(ctx context.Context, k actor.Key, inc actor.I
 
 // saveActorAlarms implements actor.Options.KeepAlarms.
 func (n *Node) saveActorAlarms(ctx context.Context, w actor.AlarmWrite) error {
-	return n.saveForActor(ctx, fsm.Checkpoint{
+	c := fsm.Checkpoint{
 		Key: sup.KeyOf(w.Key), Inc: sup.IncarnationOf(uint64(w.Incarnation)), Seq: w.Seq, State: w.State,
 		Alarms: &fsm.Alarms{Due: w.Due, Data: w.Alarms}, OnlyAlarms: w.State == nil, Crashing: w.Crashing, Delete: w.Delete,
-	})
+	}
+	for _, m := range w.Sends {
+		c.Sends = append(c.Sends, fsm.Send{Name: m.Name, To: sup.KeyOf(m.To.Key()), Create: m.To.Starts(), Data: m.Data})
+	}
+	if r := w.Handled; r != nil {
+		c.Handled = &fsm.Handled{From: sup.KeyOf(r.From), Name: r.Name, Error: r.Error}
+	}
+	return n.saveForActor(ctx, c)
 }
 
 func (n *Node) saveForActor(ctx context.Context, c fsm.Checkpoint) error {

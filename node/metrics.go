@@ -279,6 +279,7 @@ func (s *server) measureReplica(gauge func(*prometheus.Desc, float64, ...string)
 	}
 	s.collectHealth(gauge)
 	s.collectSchedules(gauge)
+	s.collectUndelivered(gauge)
 	gauge(descOrphans, float64(c.Orphans))
 	gauge(descMoving, float64(c.Moving))
 	gauge(descToMove, float64(c.ToMove))

@@ -62,6 +62,7 @@ type Node struct {
 	recovery    *recovery.Tracker
 	deliveries  *delivery.Service
 	checkpoints *checkpoint.Batcher
+	hasQueues   atomic.Bool // caches queuesMessages
 	preflight   *preflight.Checker
 	metrics     *metrics
 	waiters     wakeup.Waiters

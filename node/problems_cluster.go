@@ -107,16 +107,31 @@ func crashLoops(state *fsm.State, now time.Time) (found []service.Problem) {
 	return found
 }
 
-// failingAlarms finds the first failing alarm of each supervisor. Only operators may see its name and error.
+// failingAlarms finds the first failing alarm or durable message of each supervisor. Only operators may see
+// its name and error.
 func failingAlarms(state *fsm.State) (found []service.Problem) {
+	reported := map[sup.Name]bool{}
+	report := func(k sup.Key, fault string) {
+		reported[k.Supervisor] = true
+		found = append(found, service.WorkloadProblem(k.Supervisor,
+			"an alarm or durable message of %s %s; see `supnode children alarms list %s --failing`", k, fault, k.Supervisor))
+	}
 	for rec := range state.Supervisors() {
 		for c := range state.WithAlarms(rec.Name, 0) {
 			if a := alarm.Failing(c.Kept.Alarms.Data, failingAttempts); a != nil {
-				found = append(found, service.WorkloadProblem(rec.Name,
-					"an alarm or durable message of %s has failed %d times; see `supnode children alarms list %s --failing`",
-					c.Key, a.Attempts, rec.Name))
+				report(c.Key, fmt.Sprintf("has failed %d times", a.Attempts))
 				break
 			}
+		}
+	}
+	for m := range state.Messages("") {
+		if reported[m.From.Supervisor] {
+			continue
+		}
+		if status := state.StatusOf(m); status.Stranded {
+			report(m.From, "cannot reach its recipient")
+		} else if status.Attempts >= failingAttempts {
+			report(m.From, fmt.Sprintf("has failed %d times", status.Attempts))
 		}
 	}
 	return found

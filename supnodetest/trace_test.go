@@ -68,7 +68,11 @@ func TestOneTraceCrossesNodes(t *testing.T) {
 		defer cancel()
 		return n, paid.Cast(ctx, c.Ref("shop", "orders"), n)
 	})
-	actor.OnCast(b, paid, func(*actor.Context, int, int) error { return nil })
+	book := actor.DefineCast[int]("book")
+	actor.OnCast(b, paid, func(c *actor.Context, _, n int) error {
+		return c.CheckpointWith(n, actor.Send(c.Ref("shop", "bank"), book.With(n)))
+	})
+	actor.OnCast(b, book, func(*actor.Context, int, int) error { return nil })
 	c := supnodetest.Start(t, 1, supnodetest.Agents(1), supnodetest.Behaviors(b))
 	_, err := supervisor.Start(patient(t), c.Node("n1"), supervisor.Options{Name: "shop", Children: []supervisor.ChildSpec{
 		{ID: "orders", Behavior: "shop", Selector: &supervisor.Selector{Kind: supervisor.SelectNode, Node: "a1"}},
@@ -78,7 +82,7 @@ func TestOneTraceCrossesNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	want := []string{"order on a1", "pay on n1", "paid on a1"}
+	want := []string{"order on a1", "pay on n1", "paid on a1", "book on n1"}
 	for name, from := range map[string]supervisor.Cluster{"local": c.Node("a1"), "remote": c.Node("n1"), "client": c.Client("n1")} {
 		for _, key := range []string{"", name} {
 			spans.Reset()

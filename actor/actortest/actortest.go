@@ -21,6 +21,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/actor/internal/stored"
+	"github.com/supnode/supnode/internal/alarm"
 )
 
 // The identity of the actor under test.
@@ -60,6 +61,7 @@ type Actor struct {
 	sent    []Sent
 	kept    []byte
 	alarms  []byte
+	handled alarm.Result  // of the last durable message
 	written chan struct{} // closed and replaced when alarms is written
 	answer  func(Sent) (any, error)
 	watched []*watching

@@ -2,7 +2,12 @@ package actortest
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/supnode/supnode/actor"
@@ -87,6 +92,9 @@ func (a *Actor) keepAlarms(_ context.Context, w actor.AlarmWrite) error {
 	if a.alarms = w.Alarms; w.State != nil {
 		a.kept = w.State
 	}
+	if w.Handled != nil {
+		a.handled = *w.Handled
+	}
 	if w.Delete {
 		a.kept, a.restored = nil, nil
 	}
@@ -94,3 +102,30 @@ func (a *Actor) keepAlarms(_ context.Context, w actor.AlarmWrite) error {
 	a.written = make(chan struct{})
 	return nil
 }
+
+// Deliver hands the actor a new durable message, as if another actor had used [actor.Send], and waits
+// until it is handled. It returns nil if the message was removed, and otherwise the reason why a cluster
+// would deliver it again.
+func Deliver[Q any](a *Actor, m actor.CastMessage[Q], q Q) error {
+	a.t.Helper()
+	value, err := m.With(q).Append([]byte{})
+	if err != nil {
+		return err
+	}
+	name := fmt.Sprintf("%024x", deliveries.Add(1))
+	data, _ := json.Marshal(alarm.Alarm{Name: name, Message: alarm.Message{Type: m.Name(), Value: value}}) // these types cannot fail
+	a.system.Offer(a.ref.Key(), 1, alarm.Offer{After: math.MaxUint64, From: actor.Key{Supervisor: Supervisor, Child: "sender"}, Data: data})
+	a.settle(2)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch {
+	case a.handled.Name != name:
+		return actor.ErrGone
+	case a.handled.Error != "":
+		return errors.New(a.handled.Error)
+	}
+	return nil
+}
+
+// deliveries numbers the messages of Deliver, so that their IDs stay unique after a Restart.
+var deliveries atomic.Uint64

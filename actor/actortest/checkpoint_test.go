@@ -52,6 +52,7 @@ func TestInvalidCheckpoints(t *testing.T) {
 		if _, err := actortest.Call(a, keep, n); err == nil || !strings.Contains(err.Error(), words) {
 			t.Errorf("%d: %v", n, err)
 		}
+		a = a.Restart() // a failed checkpoint ends the incarnation
 	}
 	if _, err := actortest.Call(a, keep, actor.MaxCheckpoint-2); err != nil {
 		t.Error(err)

@@ -32,7 +32,6 @@ var accounts = supervisor.Options{
 
 type account struct {
 	Cents int
-	Inbox actor.Inbox
 }
 
 func accountBehavior(idle time.Duration) actor.Behavior {
@@ -48,11 +47,7 @@ func accountBehavior(idle time.Duration) actor.Behavior {
 			return a.Cents, ErrRejected
 		}
 		a.Cents += cents
-		err := c.Checkpoint(a)
-		if err != nil {
-			c.Stop(err) // restart from whatever was committed
-		}
-		return a.Cents, err
+		return a.Cents, c.Checkpoint(a)
 	})
 	actor.OnCall(b, Pay, func(c *actor.Context, a *account, p Payment) (int, error) {
 		if p.Cents <= 0 || p.Cents > a.Cents || !p.To.Valid() || p.To.IsGenerated() {
@@ -63,9 +58,7 @@ func accountBehavior(idle time.Duration) actor.Behavior {
 		return a.Cents, c.CheckpointWith(a, actor.Send(payee, credit.With(p.Cents)))
 	})
 	actor.OnCast(b, credit, func(c *actor.Context, a *account, cents int) error {
-		if !a.Inbox.Accept(c) {
-			return nil
-		}
+		c.Accept()
 		a.Cents += cents
 		return c.Checkpoint(a)
 	})

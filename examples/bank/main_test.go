@@ -21,6 +21,18 @@ func TestPaymentSendsCredit(t *testing.T) {
 	}
 }
 
+func TestCreditIsSaved(t *testing.T) {
+	a := actortest.Resume(t, accountBehavior(time.Hour), account{Cents: 100})
+	var saved account
+	if err := actortest.Deliver(a, credit, 30); err != nil || !a.Kept(&saved) || saved.Cents != 130 {
+		t.Errorf("saved %+v: %v", saved, err)
+	}
+	a.Stop()
+	if actortest.Deliver(a, credit, 30) == nil {
+		t.Error("a stopped account took a credit")
+	}
+}
+
 func TestTotalSurvivesNodeKills(t *testing.T) {
 	if testing.Short() {
 		t.Skip("kills nodes")

@@ -1,10 +1,11 @@
-// Package alarm defines how the alarms and durable messages of an actor are stored in its checkpoint.
+// Package alarm defines how the alarms and durable messages of an actor are stored.
 package alarm
 
 import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +18,7 @@ type Alarm struct {
 	At   time.Time `json:"at"`
 	To   ref.Ref   `json:"-"`
 	Message
+	Trace string `json:"trace,omitempty"` // the sender's trace context, which package actor bounds
 
 	Attempts int       `json:"attempts,omitempty"` // failed deliveries
 	Error    string    `json:"error,omitempty"`    // of the last one
@@ -31,6 +33,46 @@ type Message struct {
 	Version *int `json:"version,omitempty"`
 	// JSON is the value for a program whose type has changed. It is set only if Value cannot be converted.
 	JSON json.RawMessage `json:"json,omitempty"`
+}
+
+// Send is a durable message for the cluster's queue.
+type Send struct {
+	Name string
+	To   ref.Ref
+	Data []byte // the Alarm as JSON
+}
+
+// Offer is a durable message from the cluster's queue; see lease.Offer.
+type Offer struct {
+	After uint64
+	From  ref.Key
+	Data  []byte
+}
+
+// Result removes a durable message from the cluster's queue or, if Error is set, postpones it.
+type Result struct {
+	From  ref.Key
+	Name  string
+	Error string
+}
+
+// Split separates the durable messages, in the order of sending, from the alarms.
+func Split(all []*Alarm) (alarms []*Alarm, sends []Send, err error) {
+	for _, a := range all {
+		if !a.IsMessage() {
+			alarms = append(alarms, a)
+			continue
+		}
+		fresh := *a
+		fresh.Attempts, fresh.Error, fresh.Retry = 0, "", time.Time{}
+		data, err := json.Marshal(&fresh)
+		if err != nil {
+			return nil, nil, err
+		}
+		sends = append(sends, Send{a.Name, a.To, data})
+	}
+	slices.SortFunc(sends, func(a, b Send) int { return strings.Compare(a.Name, b.Name) })
+	return alarms, sends, nil
 }
 
 // IsMessage reports whether a is a durable message.

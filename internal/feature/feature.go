@@ -99,6 +99,9 @@ const (
 	VolumeRemovalGuard Feature = 6 // removing a node that has the current copy of a volume needs confirmation
 	OneOffCommands     Feature = 6 // a command may set terminal and replaces
 	FailedStarts       Feature = 6 // the state remembers the applies whose start was undone
+	MessageQueues      Feature = 6 // durable messages wait in the state until their recipient's checkpoint removes them
+	LateSuspects       Feature = 6 // a suspect backs off even if its node fails without a crash report
+	RestingKeys        Feature = 6 // a key whose init keeps failing becomes passive
 	VolumeUse          Feature = 6 // a volume records its last use, and when each copy was retired
 	CertificateRenewal Feature = 6 // the leader renews a certificate on request
 	MonitoredRollouts  Feature = 6 // a rollout succeeds only after its routed children have run for update.monitor

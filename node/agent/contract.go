@@ -103,6 +103,8 @@ type (
 		Inc     sup.Incarnation
 		Timeout int64
 	}
+	// Offer passes a durable message to the runner of actors.
+	Offer lease.Offer
 	// Kill kills an incarnation at once. Ended follows.
 	Kill struct {
 		Key sup.Key
@@ -143,6 +145,7 @@ func (Send) agentAction()     {}
 func (Hangup) agentAction()   {}
 func (Spawn) agentAction()    {}
 func (Stop) agentAction()     {}
+func (Offer) agentAction()    {}
 func (Kill) agentAction()     {}
 func (Lease) agentAction()    {}
 func (Fence) agentAction()    {}

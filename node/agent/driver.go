@@ -375,6 +375,12 @@ func (d *Driver) do(a Action) {
 		for _, r := range d.gate.runners {
 			r.Kill(a)
 		}
+	case Offer:
+		for _, r := range d.gate.runners {
+			if actors, ok := r.(interface{ Offer(Offer) }); ok {
+				actors.Offer(a)
+			}
+		}
 	case Lease:
 		if !d.gate.lease(a) {
 			d.inbox.put(GuardianLapsed{Session: a.Session})

@@ -151,6 +151,9 @@ func (m *Machine) received(id uint64, f lease.ToAgent) {
 			m.spawn(sp)
 		}
 	}
+	for _, o := range f.Offers {
+		m.emit(Offer(o))
+	}
 	for _, a := range f.Acks {
 		m.reports.ack(a)
 	}

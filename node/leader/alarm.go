@@ -43,6 +43,9 @@ func (m *Machine) examineAlarm(c *fsm.Child) {
 	if m.mutant(AlarmsNotInherited) && !s.used { // only startScheduler has seen c
 		return
 	}
+	if c.InitRetry != nil && m.awaitsRetry(c.Key, *c.InitRetry) {
+		return
+	}
 	at, _ := c.WakeAt()
 	if at > m.wallTime() || m.now >= s.time.Until {
 		s.due.set(c.Key, max(at, 0)) // the distant past does not fit into nanoseconds
@@ -77,7 +80,7 @@ func (m *Machine) wakeChildren() {
 		k, _ := a.overdue.first()
 		a.overdue.remove(k)
 		a.waking.set(k, m.now+wakeTimeout)
-		m.proposeFor(k, fsm.Command{Activate: &fsm.Activate{Key: k}})
+		m.proposeFor(k, fsm.Command{Activate: &fsm.Activate{Key: k, Create: m.st.CreatesRecipient(k)}})
 	}
 }
 
@@ -86,7 +89,7 @@ func (m *Machine) wakeCommitted(k sup.Key, res fsm.Result) {
 	s := &m.scheduler
 	delay := min(max(2*s.alarms.retry[k], minWakeRetry), maxWakeRetry)
 	m.scheduleCommitted(k)
-	if c := m.st.Child(k); res.Status == fsm.Refused && c != nil && hasWakeTime(c) {
+	if c := m.st.Child(k); res.Status == fsm.Refused && (c != nil && hasWakeTime(c) || m.hasMessage(k)) {
 		s.alarms.waking.remove(k)
 		s.alarms.retry[k] = delay
 		s.review.set(k, m.now+delay)

@@ -158,6 +158,7 @@ func (m *Machine) sendOrders() {
 		if len(v.fresh) > 0 || len(v.strays) > 0 {
 			m.sendTo(v)
 		}
+		m.sendOffers(v)
 	}
 	m.orders.unsent = m.orders.unsent[:0]
 }

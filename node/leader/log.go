@@ -123,6 +123,9 @@ func (m *Machine) committed(ev Committed) {
 		m.moved(k)
 		m.scheduleChanged(k)
 	}
+	for _, k := range ev.Applied.Recipients {
+		m.scheduleChanged(k)
+	}
 	if len(ev.Applied.Changed) > 0 {
 		m.departuresWait()
 	}

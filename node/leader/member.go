@@ -55,10 +55,11 @@ type member struct {
 	proof   Instant    // when a refused connection becomes proof of death (P2), or 0
 	redial  Instant    // when to retry the probe, or 0
 
-	fresh, sent []*order // unsent and sent orders, oldest first
-	unsent      bool     // it is listed in orders.unsent
-	strays      []*order // incarnations that it holds without an assignment
-	quiet       Instant  // end of the pause after a full frame of repeated orders
+	fresh, sent []*order      // unsent and sent orders, oldest first
+	offers      []lease.Offer // unsent
+	unsent      bool          // it is listed in orders.unsent
+	strays      []*order      // incarnations that it holds without an assignment
+	quiet       Instant       // end of the pause after a full frame of repeated orders
 }
 
 // know updates a node's cached state from its record.
@@ -243,6 +244,7 @@ func (m *Machine) welcome(s *stream) {
 				m.orderPending(v)
 			}
 		}
+		m.repeatOffers(v)
 		m.placer.rescan = true // children that are pinned to the node can be placed now
 	}
 }

@@ -57,10 +57,11 @@ const (
 	AgentsNotExtended  Mutant = "agents_not_extended"  // U4: a single server does not wait for its agents
 )
 
-// The mutants of alarms.
+// The mutants of alarms and durable messages.
 const (
-	AlarmsNotInherited Mutant = "alarms_not_inherited"  // a new leader ignores the alarms of passive children
-	WakeSlotNeverFreed Mutant = "wake_slot_never_freed" // an activated child counts towards maxWaking forever
+	AlarmsNotInherited   Mutant = "alarms_not_inherited"   // a new leader ignores the alarms of passive children
+	MessagesNotInherited Mutant = "messages_not_inherited" // a new leader ignores the queued messages
+	WakeSlotNeverFreed   Mutant = "wake_slot_never_freed"  // an activated child counts towards maxWaking forever
 )
 
 // mutant reports whether mutant x is enabled.

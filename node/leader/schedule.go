@@ -50,6 +50,11 @@ func (m *Machine) startScheduler() {
 	for c := range m.st.Sleeping() {
 		m.scheduler.review.set(c.Key, m.now)
 	}
+	for k := range m.st.Recipients() {
+		if !m.mutant(MessagesNotInherited) {
+			m.scheduleChanged(k)
+		}
+	}
 }
 
 // agreedTime returns the Agreed field of the next entry.
@@ -68,7 +73,7 @@ func (m *Machine) wallTime() int64 { return (m.now + m.scheduler.time.Offset) / 
 func (m *Machine) scheduleChanged(k sup.Key) {
 	s := &m.scheduler
 	s.alarms.overdue.remove(k)
-	if c := m.st.Child(k); c != nil && (c.Schedule != nil || hasWakeTime(c)) {
+	if c := m.st.Child(k); c != nil && (c.Schedule != nil || hasWakeTime(c)) || m.hasMessage(k) {
 		s.review.set(k, m.now)
 		s.used = true
 	} else {
@@ -114,7 +119,9 @@ func (m *Machine) runSchedules() {
 		s.review.remove(k)
 		s.due.remove(k)
 		switch c := m.st.Child(k); {
-		case c == nil || s.proposed[k]:
+		case s.proposed[k]:
+			continue
+		case c == nil:
 		case c.Schedule != nil:
 			if cmd := m.examineSchedule(c); cmd != nil {
 				m.proposeFor(k, *cmd)
@@ -122,6 +129,7 @@ func (m *Machine) runSchedules() {
 		case hasWakeTime(c):
 			m.examineAlarm(c)
 		}
+		m.examineMessages(k)
 	}
 }
 

@@ -37,6 +37,13 @@ func (h *timerHeap) set(k sup.Key, at int64) {
 	heap.Push(&h.queue, h.byKey[k])
 }
 
+// setEarlier is like set, but keeps an earlier time.
+func (h *timerHeap) setEarlier(k sup.Key, at int64) {
+	if t := h.byKey[k]; t == nil || at < t.at {
+		h.set(k, at)
+	}
+}
+
 func (h *timerHeap) remove(k sup.Key) {
 	if t := h.byKey[k]; t != nil {
 		heap.Remove(&h.queue, t.index)

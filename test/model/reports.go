@@ -248,6 +248,7 @@ func (s *Sup) lost(children []*Child, node sup.NodeName, failure bool, x *sup.Cr
 		if guilty[ch] = ch.blamed(x); guilty[ch] {
 			ch.suspected(ch.Inc)
 		}
+		guilty[ch] = guilty[ch] || failure && ch.ends > 0 && ch.onTrial() // the crash report may be late
 		ch.ended(sup.ExitNodeDown)
 		ch.State, ch.then = was, followed // the next action is decided below, for all of them together
 	}

@@ -100,6 +100,8 @@ func (a *agentDriver) do(act agent.Action) {
 			w.ledger.moves(act.Key, act.Inc)
 		}
 		a.p.runner.stop(act)
+	case agent.Offer:
+		w.offer(a.p.runner.find(act.Key, act.Inc), act)
 	case agent.Kill:
 		a.p.runner.kill(act)
 	case agent.Lease:

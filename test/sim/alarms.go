@@ -49,7 +49,9 @@ func (w *World) beginAlarms() {
 			l.operate(fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: spec}})
 		}
 		for _, s := range w.sleepers {
-			if st.Child(s.key) == nil && (!s.started || w.raft.epoch > 0) {
+			c := st.Child(s.key)
+			rests := c != nil && c.Halted && c.InitRetry != nil && c.Kept == nil // its init kept failing before its first alarm
+			if rests || c == nil && (!s.started || w.raft.epoch > 0) {
 				l.operate(fsm.Command{Activate: &fsm.Activate{Key: s.key, Create: true}})
 			}
 		}
@@ -91,6 +93,7 @@ func (w *World) runSleeper(l *life, saved []byte) {
 // checkAlarms records committed starts and alarms, and checks that no activation is early (I13).
 func (w *World) checkAlarms(c fsm.Command, r fsm.Result) {
 	switch {
+	case w.plan.Sleepers == 0:
 	case c.Report != nil && r.Status == fsm.OK && c.Report.Kind == fsm.ReportRunning && c.Report.Key.Supervisor == alarmSupervisor:
 		w.sleeper(c.Report.Key).started = true
 	case c.Checkpoint != nil && r.Status == fsm.OK && c.Checkpoint.Alarms.Due != 0:

@@ -23,6 +23,8 @@ const (
 
 // life is one run of a child, from its fork or goroutine start until it has fully exited.
 type life struct {
+	trader *trader // nil for other children
+
 	w         *World
 	h         *host
 	p         *process // that spawned it

@@ -50,16 +50,16 @@ var (
 		"grant_any_session", "proof_after_restore", "smaller_wait", "read_without_index", "spawns_not_resent", "leftovers_forgotten",
 		"orphan_waits_for_running", "schedule_ignores_local_time", "schedule_never_expires", "stop_before_turn", "move_without_turn",
 		"unresponsive_ignored", "extend_before_commit", "extension_ignored", "agents_not_extended",
-		"alarms_not_inherited", "wake_slot_never_freed", "copy_takes_stream", "wait_from_earlier_renewal"}
+		"alarms_not_inherited", "messages_not_inherited", "wake_slot_never_freed", "copy_takes_stream", "wait_from_earlier_renewal"}
 	CoreMutants = []string{"exit_applied_twice", "terminate_without_tombstone", "node_down_any_session", "register_any_replaced",
 		"report_any_incarnation", "slot_guard_off", "window_lost", "group_forgotten", "start_before_init", "stops_not_awaited",
 		"own_clock", "bounds_ignored", "choice_ignored", "suspects_trusted",
 		"cursor_follows_clock", "restore_catches_up", "failed_start_is_free", "members_expanded_once", "restart_steps_replayed",
-		"instance_not_recorded"}
+		"instance_not_recorded", "repeated_send_applied"}
 	WorldMutants = []string{"guardian_no_deadline", "p0_off", "p1_off", "restore_without_bump", "refusals_lost", "probe_any_session",
 		"stops_at_once", "levels_at_once", "tags_of_others", "hung_leader_stays", "leader_clock_trusted",
 		"term_saved_after_vote", "transfer_without_disks", "grant_beside_before_commit", "no_relay", "no_early_search", "relay_loss_is_proof", "relay_grants",
-		"restart_refusal_ignored", "instance_ignores_boot"}
+		"restart_refusal_ignored", "instance_ignores_boot", "stale_offer_handled"}
 	ServerMutants = []string{"emptied_disk_votes", "begins_again", "file_counts", "vote_at_once", "new_disk_is_the_former", "removed_though_needed",
 		"former_servers_go_on", "restored_by_raft", "version_of_the_program", "upgraded_too_early", "older_server_added",
 		"sibling_taken_for_own", "bootstrap_ignores_leases", "bootstrap_ignores_keeps"}
@@ -70,6 +70,8 @@ var (
 func (m *mutation) entry(s *fsm.State, e fsm.Entry) fsm.Entry {
 	for _, name := range m.names {
 		switch name {
+		case "repeated_send_applied":
+			e = forgetRepeats(s, e)
 		case "exit_applied_twice":
 			e = twice(s, e)
 		case "terminate_without_tombstone":

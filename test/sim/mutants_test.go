@@ -141,6 +141,10 @@ var mutants = []struct {
 	{"restore_catches_up", rough(every{faultRestore: 4000}, addSchedules(oneWrongClock)), 40, []string{"I12"}},
 	{"failed_start_is_free", rough(nil, func(p *Plan) { p.Clocks, p.InitFails = oneWrongClock, 20 }), 10, []string{"I12"}},
 	{"schedule_never_expires", rough(nil, addSchedules(oneWrongClock)), 2, []string{"I4"}},
+	// Durable messages.
+	{"repeated_send_applied", rough(nil, addMessages), 3, []string{"I14"}},
+	{"stale_offer_handled", rough(nil, addMessages), 2, []string{"I14"}},
+	{"messages_not_inherited", rough(every{faultElect: 700}, addMessages), 10, []string{"I4"}},
 	// Alarms.
 	{"alarms_not_inherited", rough(every{faultElect: 700}, addAlarms), 5, []string{"I4"}},
 	{"wake_slot_never_freed", rough(nil, addAlarms), 2, []string{"I4"}},

@@ -42,6 +42,7 @@ type Plan struct {
 	Keep        keepPlan
 	Lineage     lineagePlan
 	Rollouts    rolloutPlan
+	Traders     bool  // on-demand actors exchange durable messages
 	Sleepers    int   // on-demand actors with alarms
 	PerNode     bool  // adds a per-node set
 	Relay       bool  // servers relay streams

@@ -140,6 +140,7 @@ func (r *runner) fork(s lease.Spawn, kind lifeKind) {
 			w.mayPanic(l)
 			w.ledger.inited(l)
 			w.runSleeper(l, s.Alarms)
+			w.runTrader(l, s.State)
 			if !r.p.dead {
 				r.report(w.upTo(500*microsecond), agent.Started{Key: l.key, Inc: l.inc})
 			}

@@ -112,7 +112,7 @@ const sampleError = 50 * millisecond
 // histories are short.
 func (l *leadership) sampleClocks() {
 	w, s := l.w, &l.w.schedules
-	if l.over || w.plan.Clocks == noSchedules && w.plan.Sleepers == 0 {
+	if l.over || w.plan.Clocks == noSchedules && w.plan.Sleepers == 0 && !w.plan.Traders {
 		return
 	}
 	var voters []*host

@@ -70,6 +70,9 @@ func (w *World) convergenceBound(l fsm.Lease) int64 {
 	if w.plan.Clocks != noSchedules { // two more runs of each, then a stop
 		t += 10 * second
 	}
+	if w.plan.Traders { // retries that have backed off, and the backlog behind them
+		t += 60 * second
+	}
 	if w.plan.Rules.Custom > 0 { // a selector that refused is retried after 5 s
 		t += 6 * second
 	}
@@ -84,7 +87,7 @@ func (w *World) unsettled() string {
 	if w.schedules.pending != "" {
 		return w.schedules.pending
 	}
-	if why := cmp.Or(w.unsettledMembers(), w.unsettledAlarms()); why != "" {
+	if why := cmp.Or(w.unsettledMembers(), w.unsettledAlarms(), w.unsettledMessages()); why != "" {
 		return why
 	}
 	for _, c := range w.people {

@@ -45,6 +45,7 @@ type Stats struct {
 	Groups, Resumed, Ordered                          int // counted group restarts, operations inherited by a new leader, starts and stops whose order was checked
 	Resumes, Abandons, Releases                       int // of keep commands
 	Runs, NightlyRuns                                 int // of scheduled children
+	Messages                                          int // durable messages handled
 	Wakes                                             int // activations by alarms
 	Rollouts, Turns                                   int // of services
 	Execs                                             int // restarts in place
@@ -81,6 +82,7 @@ func (s *Stats) add(t Stats) {
 	s.Runs += t.Runs
 	s.NightlyRuns += t.NightlyRuns
 	s.Wakes += t.Wakes
+	s.Messages += t.Messages
 	s.Execs += t.Execs
 	s.CopiesRefused += t.CopiesRefused
 	s.Panics += t.Panics
@@ -234,6 +236,7 @@ func (w *World) begin() {
 	w.beginKeep()
 	w.beginSchedules()
 	w.beginAlarms()
+	w.beginMessages()
 	w.beginRollouts()
 	w.planShutdown()
 	w.planLineage()

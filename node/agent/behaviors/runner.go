@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/alarm"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/clock"
 	sup "github.com/supnode/supnode/supervisor"
@@ -23,6 +24,8 @@ type Config struct {
 	// Keep and KeepAlarms save checkpoints; see actor.Options. They may be nil.
 	Keep       func(ctx context.Context, k actor.Key, inc actor.Incarnation, seq uint64, state []byte) error
 	KeepAlarms func(context.Context, actor.AlarmWrite) error
+	// Queues reports whether the cluster queues durable messages; see actor.Options. It may be nil.
+	Queues func(context.Context) (bool, error)
 	// Cluster is the node API that behaviors can use.
 	Cluster actor.Cluster
 	// Now, SendOnce, Observe, Passivate and ActorLogger are optional; see actor.Options.
@@ -51,7 +54,7 @@ func Start(c Config, sink func(agent.Event)) *Runner {
 	r := &Runner{lease: newLease(c.Clock), sink: sink, log: c.Logger}
 	r.system = actor.NewSystem(actor.Options{
 		Node: string(c.Node), Registry: c.Registry, Watch: watch{r}, Open: r.lease.open, Router: c.Router, Monitor: c.Monitor, Keep: c.Keep, Cluster: c.Cluster, Encode: c.Encode,
-		KeepAlarms: c.KeepAlarms, SendOnce: c.SendOnce, Observe: c.Observe, Passivate: c.Passivate, Logger: c.ActorLogger, Now: c.Now,
+		KeepAlarms: c.KeepAlarms, Queues: c.Queues, SendOnce: c.SendOnce, Observe: c.Observe, Passivate: c.Passivate, Logger: c.ActorLogger, Now: c.Now,
 	})
 	return r
 }
@@ -79,6 +82,11 @@ func (r *Runner) Stop(st agent.Stop) {
 // Kill implements agent.Runner.
 func (r *Runner) Kill(k agent.Kill) {
 	r.system.Kill(keyOf(k.Key), actor.Incarnation(k.Inc.Token()))
+}
+
+// Offer passes a durable message to its recipient.
+func (r *Runner) Offer(o agent.Offer) {
+	r.system.Offer(keyOf(o.Key), actor.Incarnation(o.Inc.Token()), alarm.Offer{After: o.After, From: keyOf(o.From), Data: o.Data})
 }
 
 // Lease implements agent.Runner.

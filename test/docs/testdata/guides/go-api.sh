@@ -5,6 +5,7 @@ package main
 
 import (
 	"context"
+	"database/sql"
 	"encoding/json"
 	"errors"
 	"log/slog"
@@ -22,7 +23,6 @@ import (
 type wallet struct {
 	Cents int
 	Ends  time.Time
-	Inbox actor.Inbox
 }
 
 var (
@@ -47,6 +47,10 @@ func use(...any) {}
 func singleton(ctx context.Context, behaviors *actor.Registry, config node.Config, syncForever func(context.Context) error) {
 	$(example 'actor.Func')
 	use(err)
+}
+
+func fence(ctx context.Context, tx *sql.Tx) error {
+	$(example 'UPDATE jobs')
 }
 
 func embed(ctx context.Context, dir, addr string, servers []node.Server) {

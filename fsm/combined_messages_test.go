@@ -1,0 +1,60 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+var _ = addFeature(combinedFeature{actions: []action{
+	onChild(4, placedChild, func(g *scenario, c *Child) *Command {
+		k := &Checkpoint{Key: c.Key, Inc: c.Inc, Seq: g.s.index, OnlyAlarms: true}
+		for i := range g.rng.IntN(3) {
+			to := oneOf(g, c.Key, key(appName, "alice"), oneOf(g, g.slots(anyChild)...).Key)
+			k.Sends = append(k.Sends, Send{Name: fmt.Sprint(g.s.index, ".", i), To: to, Create: g.oneIn(2), Data: []byte("message")})
+		}
+		if m, _ := g.s.NextMessage(c.Key); m != nil {
+			k.Handled = &Handled{From: m.From, Name: m.Send.Name, Error: oneOf(g, "", "declined")}
+		}
+		return &Command{Checkpoint: k}
+	}),
+	{1, func(g *scenario) *Command {
+		all := slices.Collect(g.s.Messages(""))
+		if len(all) == 0 {
+			return nil
+		}
+		m := oneOf(g, all...)
+		return &Command{Checkpoint: &Checkpoint{Key: m.From, Cancel: m.Send.Name}}
+	}},
+}, invariant: messagesSurvive})
+
+// messagesSurvive checks that only its recipient or an operator removes a message, and that the next
+// message of a recipient is the oldest from its sender.
+func messagesSurvive(g *scenario, e Entry) func(Applied) {
+	before := slices.Collect(g.s.Messages(""))
+	return func(Applied) {
+		for _, m := range before {
+			removes := func(c Command) bool {
+				k := c.Checkpoint
+				return c.PurgeSupervisor != nil || k != nil && (k.Key == m.From && k.Cancel == m.Send.Name ||
+					k.Key == m.Send.To && k.Handled != nil && *k.Handled == Handled{From: m.From, Name: m.Send.Name})
+			}
+			if g.s.messages.get(m.From, m.Send.Name) == nil && !slices.ContainsFunc(e.Commands, removes) {
+				g.Fatalf("message %s of %s is lost", m.Send.Name, m.From)
+			}
+		}
+		counts := map[sup.Key]int{}
+		for m := range g.s.Messages("") {
+			counts[m.Send.To]++
+			if next, _ := g.s.NextMessage(m.Send.To); next.From == m.From && (next.Seq > m.Seq || g.s.StatusOf(m).Next.IsZero() == (next == m)) {
+				g.Fatalf("messages %s and %s of %s are out of order", next.Send.Name, m.Send.Name, m.From)
+			}
+		}
+		for k, count := range g.s.Recipients() {
+			if count != counts[k] {
+				g.Fatalf("%s has %d messages; counted %d", k, counts[k], count)
+			}
+		}
+	}
+}

@@ -1,0 +1,112 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"time"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Recipients yields each key that has undelivered messages, and their number.
+func (s *State) Recipients() iter.Seq2[sup.Key, int] {
+	return func(yield func(sup.Key, int) bool) {
+		for in := range s.messages.inboxes.All() {
+			if !yield(in.Key, in.count) {
+				return
+			}
+		}
+	}
+}
+
+// Messages yields the undelivered messages that the children of a supervisor have sent, in order. An
+// empty name selects one supervisor after another.
+func (s *State) Messages(from sup.Name) iter.Seq[*Message] {
+	return func(yield func(*Message) bool) {
+		for out := range s.messages.outboxes.All() {
+			if from != "" && from != out.name {
+				continue
+			}
+			for m := range out.messages.All() {
+				if !yield(m) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// NextMessage returns the message that a child is to handle next and when, or nil. While a message is
+// due, it remains the next one until it is removed or has failed.
+func (s *State) NextMessage(to sup.Key) (*Message, Retry) {
+	in := s.messages.inboxes.Get(to)
+	if in == nil {
+		return nil, Retry{}
+	}
+	m := in.queues[0].messages[0]
+	return m, in.retryOf(m)
+}
+
+func (in *inbox) retryOf(m *Message) Retry {
+	if in.Pause.Due > m.Retry.Due {
+		return in.Pause
+	}
+	return m.Retry
+}
+
+// hasDueMessage reports whether a child may be handling a message.
+func (s *State) hasDueMessage(k sup.Key, agreed int64) bool {
+	m, retry := s.NextMessage(k)
+	return m != nil && retry.IsDue(s.clock, agreed)
+}
+
+// CreatesRecipient reports whether a key is missing and one of its messages may create it.
+func (s *State) CreatesRecipient(k sup.Key) bool {
+	in, rec := s.messages.inboxes.Get(k), s.Supervisor(k.Supervisor)
+	if in == nil || in.creators == 0 || rec == nil || rec.Status != sup.StatusRunning || !rec.simple() || s.Child(k) != nil {
+		return false
+	}
+	return (&Child{Spec: rec.placing().ChildTemplate}).isActor() // a command would have to pass admission
+}
+
+// recipientPatience is how long a due message may wait for its recipient to start.
+const recipientPatience = int64(10 * time.Second)
+
+// MessageStatus describes the delivery of a message.
+type MessageStatus struct {
+	Attempts int // an unavailable recipient counts as one failed attempt
+	Error    string
+	Next     time.Time // zero if the message waits for an earlier one
+	Stranded bool      // the recipient is unavailable, and the message is long overdue
+}
+
+// StatusOf returns the status of an undelivered message.
+func (s *State) StatusOf(m *Message) MessageStatus {
+	to, in := m.Send.To, s.messages.inboxes.Get(m.Send.To)
+	if in.bySender[m.From].messages[0] != m {
+		return MessageStatus{}
+	}
+	retry := in.retryOf(m)
+	status := MessageStatus{
+		Attempts: max(m.Retry.Attempts, retry.Attempts), Error: retry.Error,
+		Next: time.UnixMilli(cmp.Or(retry.Wall, (s.wall+retry.Due-s.clock)/1e6)).UTC(),
+	}
+	overdue := s.clock-retry.Due > recipientPatience
+	switch c := s.Child(to); {
+	case c == nil && !s.CreatesRecipient(to):
+		status.Error = s.NoChild(to).Detail
+	case c == nil && overdue:
+		status.Error = fmt.Sprintf("child %s has not been created; check its ID and the supervisor's max_children", to)
+	case c == nil:
+		return status
+	case !c.isActor():
+		status.Error = fmt.Sprintf("child %s is not an actor", to)
+	case c.isDown() && !c.passive(), c.Wants && overdue:
+		status.Error = fmt.Sprintf("child %s is %s", to, c.Status(s.clock))
+	default:
+		return status
+	}
+	status.Attempts, status.Stranded = max(status.Attempts, 1), overdue
+	return status
+}

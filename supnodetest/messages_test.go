@@ -1,0 +1,269 @@
+package supnodetest_test
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/supnodetest"
+)
+
+var (
+	shortLived = flag.Int("messages.senders", 120, "number of short-lived senders in TestMessageSoak and BenchmarkMessages")
+	pairs      = flag.Int("messages.pairs", 1000, "number of concurrent senders in BenchmarkMessages")
+)
+
+type payment struct {
+	To    actor.Ref
+	Order int
+}
+
+var (
+	pay       = actor.DefineCall[payment, bool]("purse.pay")
+	payOnce   = actor.DefineCall[payment, bool]("purse.pay_once") // safe to repeat
+	closeKey  = actor.DefineCall[int, bool]("purse.close")
+	savePurse = actor.DefineCall[int, bool]("purse.save")
+	readPurse = actor.DefineCall[int, purse]("purse.read")
+	credit    = actor.DefineCast[int]("purse.credit") // negative orders fail
+)
+
+// purse sums the squares of the orders too, so that a duplicate cannot make up for a loss.
+type purse struct {
+	Paid           bool
+	Count, Squares int64
+}
+
+// startPurses starts the supervisors "orders" and "shops". credited is called after each credit's commit.
+func startPurses(t testing.TB, servers int, credited func(), with ...supnodetest.Option) *supnodetest.Cluster {
+	if testing.Short() {
+		t.Skip("starts a cluster")
+	}
+	b := actor.New("purse", func(c *actor.Context, _ struct{}) (*purse, error) {
+		p := &purse{}
+		c.Restored(p)
+		return p, nil
+	})
+	send := func(c *actor.Context, p *purse, q payment) (bool, error) {
+		p.Paid = true
+		return true, c.CheckpointWith(p, actor.Send(q.To, credit.With(q.Order)))
+	}
+	actor.OnCall(b, pay, send)
+	actor.OnCall(b, payOnce, func(c *actor.Context, p *purse, q payment) (bool, error) {
+		if p.Paid {
+			return true, nil
+		}
+		return send(c, p, q)
+	})
+	actor.OnCall(b, closeKey, func(c *actor.Context, _ *purse, _ int) (bool, error) { return true, c.Delete() })
+	actor.OnCall(b, savePurse, func(c *actor.Context, p *purse, _ int) (bool, error) { return true, c.Checkpoint(p) })
+	actor.OnCall(b, readPurse, func(_ *actor.Context, p *purse, _ int) (purse, error) { return *p, nil })
+	actor.OnCast(b, credit, func(c *actor.Context, p *purse, order int) error {
+		if order < 0 {
+			return errors.New("declined")
+		}
+		c.Accept()
+		p.Count++
+		p.Squares += int64(order) * int64(order)
+		defer credited()
+		return c.Checkpoint(p)
+	})
+	c := supnodetest.Start(t, servers, append(with, supnodetest.Behaviors(b))...)
+	for _, name := range []supervisor.Name{"orders", "shops"} {
+		if _, err := supervisor.Start(t.Context(), c.Client(), supervisor.Options{
+			Name: name, Strategy: supervisor.SimpleOneForOne, Selector: supervisor.RoundRobin, ChildTemplate: &supervisor.ChildSpec{Behavior: "purse"},
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return c
+}
+
+// inParallel calls f with the numbers below count, from the given number of goroutines.
+func inParallel(workers, count int, f func(i int)) {
+	var next atomic.Int64
+	var all sync.WaitGroup
+	for range workers {
+		all.Go(func() {
+			for i := int(next.Add(1)); i <= count; i = int(next.Add(1)) {
+				f(i - 1)
+			}
+		})
+	}
+	all.Wait()
+}
+
+// placeOrder creates a key that pays and deletes itself. It retries until ctx is done.
+func placeOrder(ctx context.Context, n *node.Node, q payment) {
+	order := n.Ref("orders", supervisor.ChildID(fmt.Sprint("order-", q.Order)))
+	for ctx.Err() == nil && errorOf(payOnce.Call(ctx, order.OrStart(), q)) != nil {
+		time.Sleep(10 * time.Millisecond)
+	}
+	for ctx.Err() == nil && errorOf(closeKey.Call(ctx, order.OrStart(), 0)) != nil {
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// awaitCount gives each step towards want the patience of Wait.
+func awaitCount(c *supnodetest.Cluster, what string, count *atomic.Int64, want int) {
+	for last := count.Load(); last < int64(want); last = count.Load() {
+		c.Wait(what, func() bool { return count.Load() > last })
+	}
+}
+
+// Run the full size with -messages.senders=100000 -timeout=1h.
+func TestMessageSoak(t *testing.T) {
+	t.Parallel()
+	var placed, credited atomic.Int64
+	c := startPurses(t, 3, func() { credited.Add(1) }, supnodetest.Agents(1))
+	ctx, n, total := t.Context(), c.Node(c.Names()[3]), *shortLived
+	shop := n.Ref("shops", "only").OrStart()
+	var orders sync.WaitGroup
+	t.Cleanup(orders.Wait)
+	const perFault = 5000
+	rounds := max(2, total/perFault)
+	for round := range rounds {
+		first, end := total*round/rounds, total*(round+1)/rounds
+		orders.Go(func() {
+			inParallel(32, end-first, func(i int) { placeOrder(ctx, n, payment{shop, first + i}); placed.Add(1) })
+		})
+		awaitCount(c, "credits arrive", &credited, first+(end-first)/4)
+		victim, harm, repair := c.Leader(), c.Kill, func(name supervisor.NodeName) { c.Join(name) }
+		if at, err := n.Child(ctx, supervisor.KeyOf(shop.Key())); round%3 == 1 && err == nil && slices.Contains(c.Names()[:3], at.Node) {
+			victim = at.Node
+		}
+		if round%2 == 1 {
+			harm, repair = c.CutOff, c.Heal
+		}
+		harm(victim)
+		awaitCount(c, "orders are placed", &placed, end)
+		awaitCount(c, "credits arrive", &credited, end)
+		repair(victim)
+	}
+	var got, want purse
+	c.Wait("no message and no sender is left", func() bool {
+		left, err := n.Read(ctx, node.AlarmsQuery(supervisor.Key{Supervisor: "orders"}, ""))
+		senders, err2 := n.Read(ctx, node.Query{Kind: node.QueryChildren, Supervisor: "orders"})
+		if err != nil || err2 != nil || len(left.Alarms)+len(senders.Children) > 0 {
+			return false
+		}
+		got, err = readPurse.Call(ctx, shop, 0)
+		return err == nil
+	})
+	for i := range int64(total) {
+		want.Count, want.Squares = want.Count+1, want.Squares+i*i
+	}
+	if got != want {
+		t.Errorf("the shop has %+v, want %+v", got, want)
+	}
+}
+
+func TestFailingMessagesAreReportedAndCanceled(t *testing.T) {
+	t.Parallel()
+	c := startPurses(t, 1, func() {})
+	ctx, n, cl := within(t, 3*supnodetest.Patience), c.Node("n1"), c.Client()
+	shop, sender := n.Ref("shops", "open").OrStart(), n.Ref("orders", "a").OrStart()
+	for _, q := range []payment{{shop, -1}, {shop, 3}, {n.Ref("shops", "missing"), 4}} {
+		check(t, errorOf(pay.Call(ctx, sender, q)))
+	}
+	check(t, errorOf(closeKey.Call(ctx, sender, 0)))
+	c.Wait("a problem is reported", func() bool {
+		c.Advance(time.Hour)
+		problems, _ := n.Problems(ctx)
+		return slices.ContainsFunc(problems, func(p node.NodeProblem) bool { return p.Kind == "alarm" && strings.Contains(p.Detail, "has failed") })
+	})
+	k := supervisor.KeyOf(sender.Key())
+	failing, err := cl.Alarms(ctx, k, true)
+	if len(failing) != 2 || failing[0].Type != credit.Name() || failing[0].LastError != "declined" || !strings.Contains(failing[1].LastError, "missing") {
+		t.Fatalf("failing: %+v, %v", failing, err)
+	}
+	families, err := n.Metrics().Gather()
+	check(t, err)
+	var undelivered string
+	for _, f := range families {
+		if f.GetName() == "supnode_messages_undelivered" {
+			last := f.Metric[len(f.Metric)-1]
+			undelivered = fmt.Sprint(last.Label[0].GetValue(), " ", last.Gauge.GetValue())
+		}
+	}
+	if undelivered != "purse 3" {
+		t.Errorf("undelivered: %q", undelivered)
+	}
+	if err := n.CancelAlarm(ctx, k, "\xff"); !errors.As(err, new(*supervisor.NameNotFoundError)) {
+		t.Errorf("canceling an unknown message: %v", err)
+	}
+	check(t, cl.CancelAlarm(ctx, k, failing[0].Name))
+	for id, want := range map[supervisor.ChildID]purse{"open": {Count: 1, Squares: 9}, "missing": {Count: 1, Squares: 16}} {
+		c.Wait("the credit arrives", func() bool { got, _ := readPurse.Call(ctx, n.Ref("shops", id).OrStart(), 0); return got == want })
+	}
+}
+
+func TestMessageListHasPages(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a cluster")
+	}
+	t.Parallel()
+	const calls, each = 12, 200
+	b := actor.New("billing", func(*actor.Context, struct{}) (int, error) { return 0, nil })
+	actor.OnCall(b, setAlarm, func(c *actor.Context, _ int, _ string) (bool, error) {
+		sends := slices.Repeat([]actor.AlarmChange{actor.Send(c.Ref("missing", "a"), charge.With(""))}, each)
+		return true, c.CheckpointWith(0, append(sends, actor.SetAlarm("a", c.Now().Add(month), charge.With("")))...)
+	})
+	actor.OnCast(b, charge, func(*actor.Context, int, string) error { return nil })
+	ctx, cl := within(t, supnodetest.Patience), supnodetest.Start(t, 1, supnodetest.Behaviors(b)).Client()
+	check(t, errorOf(supervisor.Start(ctx, cl, customers)))
+	for range calls {
+		check(t, errorOf(setAlarm.Call(ctx, cl.Ref("customers", "alice").OrStart(), "")))
+	}
+	for _, id := range []supervisor.ChildID{"", "alice"} {
+		if all, err := cl.Alarms(ctx, supervisor.Key{Supervisor: "customers", Child: id}, false); len(all) != calls*each+1 {
+			t.Errorf("listed %d for child %q: %v", len(all), id, err)
+		}
+	}
+}
+
+// BenchmarkMessages compares the rate of durable messages, from sending to the recipient's commit, with
+// that of plain checkpoints. Each sender has its own recipient. It measures again after the short-lived
+// senders have paid the same recipients.
+func BenchmarkMessages(b *testing.B) {
+	const each = 100
+	var credited atomic.Int64
+	c := startPurses(b, 3, func() { credited.Add(1) }, supnodetest.Config(func(c *node.Config) { c.LeaseTTL = 10 * time.Second }))
+	ctx, n := within(b, time.Hour), c.Node(c.Leader())
+	ref := func(of supervisor.Name, i int) actor.Ref {
+		return n.Ref(of, supervisor.ChildID(fmt.Sprint("k", i%*pairs))).OrStart()
+	}
+	rate := func(credits int, call func(from, to actor.Ref) (bool, error)) float64 {
+		began, before := time.Now(), int(credited.Load())
+		inParallel(*pairs, *pairs, func(i int) {
+			from, to := ref("orders", i), ref("shops", i)
+			for range each {
+				if _, err := call(from, to); err != nil {
+					b.Error(err)
+				}
+			}
+		})
+		awaitCount(c, "credits arrive", &credited, before+credits)
+		return float64(each**pairs) / time.Since(began).Seconds()
+	}
+	send := func(from, to actor.Ref) (bool, error) { return pay.Call(ctx, from, payment{to, 1}) }
+	rate(each**pairs, send) // creates the keys
+	plain := rate(0, func(from, _ actor.Ref) (bool, error) { return savePurse.Call(ctx, from, 0) })
+	fresh := rate(each**pairs, send)
+	want := int(credited.Load()) + *shortLived
+	inParallel(256, *shortLived, func(i int) { placeOrder(ctx, n, payment{ref("shops", i), i}) })
+	awaitCount(c, "credits arrive", &credited, want)
+	b.ReportMetric(plain, "checkpoints/s")
+	b.ReportMetric(fresh, "messages/s")
+	b.ReportMetric(fresh/plain, "ratio")
+	b.ReportMetric(rate(each**pairs, send), "later-messages/s")
+}

@@ -1,0 +1,23 @@
+package sim
+
+import (
+	"testing"
+	"time"
+)
+
+func addMessages(p *Plan) {
+	p.Traders, p.Most, p.Clients = true, 2, 1
+	p.Mixed, p.Every[faultInstall] = false, 0
+}
+
+func TestMessagesUnderAllFaults(t *testing.T) {
+	o := Options{Tune: addMessages}
+	if *withTrace {
+		o.Trace = t.Output()
+	}
+	stats, _, n := swarm(t, keepSeeds(budget(3, 10, 100)), o, time.Time{})
+	t.Logf("%d messages; %d elections, %d nodes declared down", stats.Messages, stats.Elections, stats.NodeDowns)
+	if stats.Messages < 10*n {
+		t.Error("too few messages to test the rules")
+	}
+}
