@@ -36,5 +36,8 @@ echo '{version: 0.1, log: {level: error}, storage: {filesystem: {rootdirectory: 
 
 ip link set lo up
 ip address add 10.0.0.254/32 dev lo
-ip route add blackhole 10.0.0.0/24 # a host without power sends no answer
+# Packets for a host without power vanish. A blackhole route would fail a connect at once.
+ip link add void up arp off type veth peer name void-end
+ip link set void-end up
+ip route add 10.0.0.0/24 dev void src 10.0.0.254
 echo 1 > /proc/sys/net/ipv4/ip_forward
