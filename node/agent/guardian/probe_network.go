@@ -35,14 +35,9 @@ func (r *Runner) networkProbe(c *task, l sup.Liveness) func(context.Context) err
 		return func(ctx context.Context) error { return probeTCP(ctx, dial, l.TCP) }
 	}
 	routed := c.routeHeaders(l.HTTP)
+	newVersion := routed != nil && c.starting() && !c.spawn.Route.Proven
 	return c.negotiateProxyHeader(dial, func(ctx context.Context, dial dialing) error {
-		status, err := probeHTTP(ctx, dial, url, routed, l.Headers)
-		if routed != nil && c.hidesFromVisitors(status) {
-			if _, err := probeHTTP(ctx, dial, url, l.Headers); err == nil {
-				return nil
-			}
-		}
-		return err
+		return probeAsVisitor(ctx, dial, url, routed, l.Headers, newVersion)
 	})
 }
 

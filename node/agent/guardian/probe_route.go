@@ -4,6 +4,7 @@ package guardian
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"net/netip"
@@ -60,10 +61,27 @@ func (c *task) recheckSpec() *sup.Ready {
 	return &repeated
 }
 
-// hidesFromVisitors reports whether a status may mean that the command shows its health page only to
-// localhost. Rails also answers 403 to an unknown host, so that status must still fail a new version.
-func (c *task) hidesFromVisitors(status int) bool {
-	return status == http.StatusNotFound || status == http.StatusUnauthorized || status == http.StatusForbidden && c.spawn.Route.Proven
+// probeAsVisitor sends a probe with the headers of a route. Some servers show their health page only to
+// localhost, so a refused probe is repeated without them. If checkHost is set, that does not excuse a
+// server that refuses the host on other pages too, as Django (400) and Rails (403) do with an unknown one.
+func probeAsVisitor(ctx context.Context, dial dialing, target string, routed, own map[string]string, checkHost bool) error {
+	status, err := probeHTTP(ctx, dial, target, routed, own)
+	if routed == nil || status/100 != 4 {
+		return err
+	}
+	if _, failed := probeHTTP(ctx, dial, target, own); failed != nil {
+		return err
+	}
+	if checkHost && (status == http.StatusBadRequest || status == http.StatusForbidden) {
+		other, _ := url.Parse(target) // it has just been requested
+		other.Path, other.RawQuery = "/robots.txt", ""
+		visitor, _ := probeHTTP(ctx, dial, other.String(), routed, own)
+		local, _ := probeHTTP(ctx, dial, other.String(), own)
+		if visitor == 0 || visitor == status && local != status {
+			return fmt.Errorf("%w, although localhost is served; allow the host in the application, or give the probe headers: {Host: localhost}", err)
+		}
+	}
+	return nil
 }
 
 // routeHeaders returns the headers that the route gives to requests, unless the probe is meant for

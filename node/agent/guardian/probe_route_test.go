@@ -50,9 +50,9 @@ func TestProbeSendsTheHeadersOfItsRoute(t *testing.T) {
 		{sup.Liveness{HTTP: own.URL}, "<nil>, shop.test https"},
 		{sup.Liveness{HTTP: own.URL, Headers: map[string]string{"host": "other.test", "X-Token": "t"}}, "<nil>, other.test https t"},
 		{sup.Liveness{HTTP: other.URL}, "<nil>, 127.0.0.1"},
-		{sup.Liveness{HTTP: own.URL + "/400"}, "/400 for shop.test: 400 Bad Request, shop.test https"},
+		{sup.Liveness{HTTP: own.URL + "/400"}, "<nil>, shop.test https, 127.0.0.1"},
 		{sup.Liveness{HTTP: own.URL + "/401"}, "<nil>, shop.test https, 127.0.0.1"},
-		{sup.Liveness{HTTP: own.URL + "/403"}, "403 Forbidden, shop.test https"},
+		{sup.Liveness{HTTP: own.URL + "/502"}, "/502 for shop.test: 502 Bad Gateway, shop.test https"},
 		{sup.Liveness{HTTP: own.URL + "/404"}, "<nil>, shop.test https, 127.0.0.1"},
 	} {
 		got := fmt.Sprint(new(Runner).networkProbe(routed, c.probe)(t.Context()))
@@ -63,9 +63,31 @@ func TestProbeSendsTheHeadersOfItsRoute(t *testing.T) {
 			t.Errorf("%+v: got %q, want %q", c.probe, got, c.want)
 		}
 	}
-	proven := probedTask(own, lease.Spawn{Route: &lease.Route{Host: "shop.test", Proven: true}})
-	if err := new(Runner).networkProbe(proven, sup.Liveness{HTTP: own.URL + "/403"})(t.Context()); err != nil {
-		t.Errorf("a command that has run before fails a probe that it has always passed: %v", err)
+}
+
+func TestOnlyANewVersionFailsForRefusingItsHost(t *testing.T) {
+	for _, status := range []int{http.StatusBadRequest, http.StatusForbidden} {
+		for name, c := range map[string]struct {
+			refuses func(visitor, health bool) bool
+			fails   bool
+		}{
+			"the health page is private": {func(visitor, health bool) bool { return visitor && health }, false},
+			"other pages need a token":   {func(visitor, health bool) bool { return visitor || !health }, false},
+			"the host is unknown":        {func(visitor, _ bool) bool { return visitor }, true},
+		} {
+			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if c.refuses(r.Host == "shop.test", r.URL.Path == "/health") {
+					w.WriteHeader(status)
+				}
+			}))
+			defer s.Close()
+			for _, isNew := range []bool{true, false} {
+				err := probeAsVisitor(t.Context(), new(net.Dialer).DialContext, s.URL+"/health", map[string]string{"Host": "shop.test"}, nil, isNew)
+				if (err != nil) != (c.fails && isNew) {
+					t.Errorf("%s, status %d, new version %t: got %v", name, status, isNew, err)
+				}
+			}
+		}
 	}
 }
 

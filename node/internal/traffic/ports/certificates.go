@@ -177,6 +177,9 @@ func (r *Router) setCertificates(t *table, all map[string]certificate, loaded bo
 	}
 }
 
+// toleratedMisses is how often a fetch may fail before that is reported, since servers learn of a secret in turn.
+const toleratedMisses = 4
+
 // followCertificates fetches the secrets that the table names, until ctx is done. It needs no leader.
 func (r *Router) followCertificates(ctx context.Context) {
 	for turn, misses := rand.Uint(), 0; ctx.Err() == nil; {
@@ -207,6 +210,7 @@ func (r *Router) followCertificates(ctx context.Context) {
 		if misses++; missing == 0 {
 			misses = 0
 		}
+		r.unloadable.Store(misses > toleratedMisses)
 		// A secret that no server can decrypt must not keep the other hosts down.
 		r.setCertificates(t, next, missing == 0 || misses > len(r.peers.Book.All()))
 		var retry <-chan time.Time

@@ -4,8 +4,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/node/internal/traffic/certs"
+	"github.com/supnode/supnode/node/internal/traffic/proxy"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -35,5 +40,17 @@ func TestHostKeepsItsCertificateUntilTheSuccessorIsValid(t *testing.T) {
 	}
 	if got := table.certificatesByHost("n2", nil, previous); len(got) > 0 {
 		t.Error("a node keeps the key of a route that it no longer serves")
+	}
+}
+
+func TestHTTPSIsNotReportedOpenWithoutCertificates(t *testing.T) {
+	s := New(&service.Host{Peers: &peers.Client{Name: "n1"}}, nil)
+	r := &Router{Publisher: s.Publish(nil, nil, proxy.NewManager("n1", true, hclog.NewNullLogger()))}
+	r.table.update(fsm.Services{Routes: []fsm.Route{{Host: "shop.test", Secret: "cert", Nodes: []sup.NodeName{"n1"}}}}, tableVersion{})
+	for _, unloadable := range []bool{false, true} {
+		r.unloadable.Store(unloadable)
+		if got := r.status("").Listeners[1]; got.Open || (got.Problem != "") != unloadable {
+			t.Errorf("with failed fetches: %t, got %+v", unloadable, got)
+		}
 	}
 }

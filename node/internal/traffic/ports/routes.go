@@ -49,9 +49,10 @@ type Router struct {
 	issuer  atomic.Pointer[runningIssuer] // nil unless the node leads
 
 	hasCertificates atomic.Bool   // the node may begin to accept HTTPS
+	unloadable      atomic.Bool   // it has failed to fetch some for a while
 	wake            chan struct{} // tells Run that hasCertificates has changed
 
-	mu           sync.Mutex             // also guards the errors of the sockets
+	mu           sync.Mutex             // also guards open and err of the sockets
 	certificates map[string]certificate // by secret; replaced by each change
 	serving      map[string]certificate // by host; likewise
 	ownSecrets   map[string]string      // by host, the secret that it had last, until ACME has taken over
@@ -63,7 +64,8 @@ type webSocket struct {
 	addr      string
 	inherited inplace.Socket // from Restore
 	remove    func()         // set while it is open
-	err       error          // of the latest attempt to listen
+	open      bool
+	err       error // of the latest attempt to listen
 }
 
 func (s *webSocket) neededBy(t *table, node sup.NodeName) bool {
@@ -163,7 +165,7 @@ func (r *Router) updateSocket(s *webSocket, needed bool) (err error) {
 	if err != nil && s.err == nil {
 		r.log.Info("cannot listen for routes; retrying", "listen", s.addr, "error", err)
 	}
-	s.err = err
+	s.open, s.err = s.remove != nil, err
 	return err
 }
 
@@ -217,11 +219,13 @@ func (r *Router) status(host string) (status routeStatus) {
 	defer r.mu.Unlock()
 	for i := range r.sockets {
 		s := &r.sockets[i]
-		status.Addrs[i], status.Listeners[i] = s.addr, portStatus{Open: s.err == nil && s.neededBy(t, r.peers.Name), InUse: errors.Is(s.err, syscall.EADDRINUSE)}
+		status.Addrs[i], status.Listeners[i] = s.addr, portStatus{Open: s.open, InUse: errors.Is(s.err, syscall.EADDRINUSE)}
 		if errno, ok := errors.AsType[syscall.Errno](s.err); ok {
 			status.Listeners[i].Problem = errno.Error()
 		} else if s.err != nil {
 			status.Listeners[i].Problem = s.err.Error()
+		} else if !s.open && s.neededBy(t, r.peers.Name) && r.unloadable.Load() {
+			status.Listeners[i].Problem = "no server has provided its certificates"
 		}
 	}
 	status.Directory = &r.config.ACME.Directory

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +21,7 @@ var latencyBounds = [...]time.Duration{5e6, 10e6, 25e6, 50e6, 100e6, 250e6, 500e
 type outcomes struct {
 	Count, Failed uint64
 	Neutral       uint64 // those that tell nothing about the replicas, such as redirects to HTTPS
+	Rejected      uint64 // those that a replica has answered with 400
 	Statuses      map[int]uint64
 	Buckets       [len(latencyBounds) + 1]uint64
 	Seconds       float64 // the sum of the latencies
@@ -93,6 +95,8 @@ func (r *recorder) add(o *httpproxy.Outcome, cause string, owner sup.Name, line 
 		sum.Failed, sum.Cause = sum.Failed+1, cause
 	} else if o.Replica == "" || o.Status == httpproxy.StatusClientLeft {
 		sum.Neutral++
+	} else if o.Status == http.StatusBadRequest && o.Cause == "" {
+		sum.Rejected++
 	}
 	if r.logged+len(line) > maxPendingLog {
 		r.pending.Unlogged++

@@ -3,6 +3,7 @@ package proxy
 import (
 	"net/http/httptest"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -89,5 +90,18 @@ func TestReachedLimitIsAProblemForAWhile(t *testing.T) {
 	})
 	if p := front.LimitProblem(time.Now().Add(2 * problemMemory)); p != "" {
 		t.Error(p)
+	}
+}
+
+func TestRouteFailsIfItRejectsEveryRequest(t *testing.T) {
+	var w window
+	var r recorder
+	now := time.Unix(0, 0)
+	for i, status := range append(slices.Repeat([]int{400}, judgedRequests), 200, 400) {
+		r.add(&httpproxy.Outcome{Replica: "shop/web", Status: status}, "", "shop", nil)
+		w.add(r.take().Routes[""], now)
+		if h := w.health(now); (h.Failure != "") != (i+1 == judgedRequests) {
+			t.Errorf("after %d requests: %+v", i+1, h)
+		}
 	}
 }

@@ -22,7 +22,7 @@ type RouteHealth struct {
 	Requests int     `cbor:"1,keyasint,omitempty"`
 	Failed   int     `cbor:"2,keyasint,omitempty"`
 	Seconds  float64 `cbor:"3,keyasint,omitempty"`
-	// Failure is set if at least half of the latest requests have failed.
+	// Failure is set if at least half of the latest requests have failed, or all were rejected.
 	Failure string `cbor:"4,keyasint,omitempty"`
 }
 
@@ -32,6 +32,7 @@ type window []sample
 type sample struct {
 	at            time.Time
 	count, failed int
+	rejected      int
 	seconds       float64
 	cause         string
 }
@@ -40,7 +41,7 @@ func (w *window) add(o *outcomes, now time.Time) {
 	if o.Count == o.Neutral {
 		return
 	}
-	*w = append(*w, sample{now, int(o.Count - o.Neutral), int(o.Failed), o.Seconds, o.Cause})
+	*w = append(*w, sample{now, int(o.Count - o.Neutral), int(o.Failed), int(o.Rejected), o.Seconds, o.Cause})
 	for len(*w) > judgedRequests && now.Sub((*w)[0].at) > time.Minute {
 		*w = (*w)[1:]
 	}
@@ -53,13 +54,16 @@ func (w window) health(now time.Time) (h RouteHealth) {
 		if age <= time.Minute {
 			h.Requests, h.Failed, h.Seconds = h.Requests+s.count, h.Failed+s.failed, h.Seconds+s.seconds
 		}
-		recovered := judged.failed == 0 && judged.count >= minFailures
+		recovered := judged.failed == 0 && judged.count-judged.rejected >= minFailures
 		if !recovered && age <= problemMemory && (age <= judgedTime || judged.count < judgedRequests) {
 			judged.count, judged.failed, judged.cause = judged.count+s.count, judged.failed+s.failed, cmp.Or(judged.cause, s.cause)
+			judged.rejected += s.rejected
 		}
 	}
 	if judged.failed >= minFailures && 2*judged.failed >= judged.count {
 		h.Failure = fmt.Sprintf("%d of the last %d requests failed, the latest with: %s", judged.failed, judged.count, judged.cause)
+	} else if judged.rejected >= judgedRequests && judged.rejected == judged.count {
+		h.Failure = fmt.Sprintf("all of the last %d requests got status 400; check that the application allows this host", judged.count)
 	}
 	return h
 }
