@@ -16,7 +16,8 @@ func TestDisconnectedChildAndQuorumLoss(t *testing.T) {
 	if err := c.Node("n3").Pause(); err != nil {
 		t.Fatal(err)
 	}
-	b.sees(".problem", "app/db is disconnected on n3 It may still be running")
+	b.sees("[aria-label=Problems]", "Node n3 is down")
+	b.sees("[aria-label=Notices] .problem", "app/db is disconnected on n3 It may still be running")
 	b.sees(".summary", "0/1 children ready")
 	b.visit("node/n3")
 	b.confirm("Release", "n3 released")

@@ -103,8 +103,14 @@ function scheduleProblem(s) {
   return s.overdue && { label: "overdue", level: "warn", detail: `A successful run is ${duration(parseDuration(s.overdue))} late.` };
 }
 
-/** Returns all problems, errors first, as {key, level, title, detail, href, node, since, times}. */
-export const problems = memo(() => {
+/** Returns the problems that supnode status lists too. */
+export const problems = () => findings().filter((p) => p.listed);
+
+/** Returns what else needs attention, such as a drained node or one unready replica. */
+export const notices = () => findings().filter((p) => !p.listed);
+
+/** Returns both, errors first, as {key, level, listed, title, detail, href, node, since, times}. */
+const findings = memo(() => {
   if (isUnreachable()) return [];
   if (isLeaderless()) return [noLeader(), ...reportedProblems((p) => p.kind !== "unreachable" && !outageKinds.includes(p.kind))];
   return [...nodeProblems(), ...reportedProblems(needsOwnEntry), ...serverProblems(), ...supervisorProblems(), ...childProblems()]
@@ -112,7 +118,7 @@ export const problems = memo(() => {
 });
 
 const noLeader = () => ({
-  key: "leader", level: "error", title: `${store.status.node} cannot reach a leader`, href: link.servers(),
+  key: "leader", listed: true, level: "error", title: `${store.status.node} cannot reach a leader`, href: link.servers(),
   detail: "The cluster has lost quorum, or this node is partitioned. On nodes without a leader, children stop within "
     + `${store.cluster.lease_ttl} unless they use on_disconnect: keep.`,
 });
@@ -123,7 +129,7 @@ function* nodeProblems() {
     if (n.status === "down") {
       const failure = store.events.findLast((e) => e.type === "node_failure_detected" && e.node === n.name);
       const orphans = n.orphans?.length && `${count(n.orphans.length, "replaced command")} may still be running there.`;
-      yield { ...common, level: "error", title: `Node ${n.name} is down`, detail: [capitalize(failureReason(failure)), orphans].filter(Boolean).join(". ") };
+      yield { ...common, listed: true, level: "error", title: `Node ${n.name} is down`, detail: [capitalize(failureReason(failure)), orphans].filter(Boolean).join(". ") };
     } else if (n.status === "left" && n.role !== "agent") {
       yield { ...common, level: "warn", title: `Server ${n.name} has left`, detail: "The cluster tolerates fewer failures until it is restarted." };
     } else if (n.status === "draining") {
@@ -138,12 +144,19 @@ function* nodeProblems() {
 const derivedKinds = ["no_leader", "node_down"];
 const outageKinds = ["service_down", "crash_loop"];
 
+/** Reports whether a reported outage begins with the name of a child, of its replica set or of its template. */
+const concerns = (p, c) => outageKinds.includes(p.kind)
+  && [keyOf(c), `${c.supervisor}/${c.replica_of}`, c.supervisor].some((name) => p.detail.startsWith(`${name} is `));
+
+const isListed = (c) => store.problems.some((p) => concerns(p, c));
+
 /** Reports whether a reported problem still applies and no entry of a child or supervisor describes it. */
-function needsOwnEntry({ kind, supervisor }) {
+function needsOwnEntry(p) {
+  const { kind, supervisor } = p;
   if (!outageKinds.includes(kind)) return true;
   const s = store.supervisors.get(supervisor);
   const children = workers().filter((c) => inTree(c.supervisor, supervisor));
-  if (!s || hasFailed(s) || children.some(problemOf)) return false;
+  if (!s || hasFailed(s) || children.some((c) => concerns(p, c) && problemOf(c))) return false;
   if (kind === "service_down") return countsOf(s).ready < countsOf(s).desired;
   return children.some((c) => c.status === "running" && c.last_exit && !c.last_exit.before_change && isCrash(c, c.last_exit));
 }
@@ -151,7 +164,7 @@ function needsOwnEntry({ kind, supervisor }) {
 /** Returns the problems that supnode status lists, except for those of nodes that have gone down since. */
 const reportedProblems = (keep) => store.problems.filter((p) => !derivedKinds.includes(p.kind) && keep(p)
   && !["down", "left"].includes(store.nodes.get(p.node)?.status)).map((p, i) => ({
-  key: `reported ${i}`, level: p.severity === "critical" ? "error" : "warn",
+  key: `reported ${i}`, listed: true, level: p.severity === "critical" ? "error" : "warn",
   title: `${p.node ? `Node ${p.node}` : p.supervisor}: ${humanize(p.kind)}`, detail: capitalize(p.detail),
   href: p.supervisor ? link.supervisor(p.supervisor) : link.node(p.node),
 }));
@@ -174,7 +187,7 @@ function* supervisorProblems() {
   for (const s of store.supervisors.values()) {
     const common = { key: `supervisor ${s.name}`, href: link.supervisor(s.name) };
     if (hasFailed(s)) {
-      yield { ...common, level: "error", title: `Supervisor ${s.name} failed`, detail: describeFailure(s), since: store.lastFailures.get(s.name)?.child?.last_exit.at };
+      yield { ...common, listed: isTopLevel(s), level: "error", title: `Supervisor ${s.name} failed`, detail: describeFailure(s), since: store.lastFailures.get(s.name)?.child?.last_exit.at };
     } else if (s.rollout?.waiting) {
       yield { ...common, level: "warn", title: `The rollout of ${s.name} is waiting`, detail: `${s.rollout.waiting}.`, since: s.rollout.started_at };
     } else if (s.mixed_versions && !["running", "failed"].includes(s.rollout?.status)) {
@@ -204,12 +217,12 @@ function* childProblems() {
   for (const [key, group] of Map.groupBy(affected, ([c, p]) => `${c.supervisor} ${p.label} ${p.detail}`)) {
     if (group.length >= groupFrom) {
       const [[c, { level, label, detail }]] = group;
-      yield { key, level, detail, title: `${childCount(group.length)} of ${c.supervisor} ${predicate(label, "are")}`,
+      yield { key, level, detail, listed: group.some(([child]) => isListed(child)), title: `${childCount(group.length)} of ${c.supervisor} ${predicate(label, "are")}`,
         since: group.map(([, p]) => p.since).sort()[0], href: onlyProblems(link.supervisor(c.supervisor)) };
       continue;
     }
     for (const [c, p] of group) {
-      yield { ...p, key: keyOf(c), title: `${keyOf(c)} ${predicate(p.label, "is")}`, detail: [p.detail, lastOutput(p)],
+      yield { ...p, key: keyOf(c), listed: isListed(c), title: `${keyOf(c)} ${predicate(p.label, "is")}`, detail: [p.detail, lastOutput(p)],
         node: c.status !== "pending" && lastNodeOf(c), href: link.child(c.supervisor, c.id) };
     }
   }
@@ -221,8 +234,9 @@ const predicate = (label, verb) => (label === "failed" ? label : `${verb} ${labe
 export function headline() {
   if (isUnreachable()) return { level: "warn", title: `${store.status.node ?? "The node"} is ${store.error.problem?.code ? "unavailable" : "unreachable"}` };
   if (!store.loaded) return { level: "idle", title: "Not connected" };
-  const all = problems();
-  if (all.length > 0) return { level: all[0].level, title: all.length === 1 ? all[0].title : count(all.length, "problem") };
+  const all = findings();
+  const counts = [[problems().length, "problem"], [notices().length, "notice"]].filter(([n]) => n > 0).map((args) => count(...args));
+  if (all.length > 0) return { level: all[0].level, title: all.length === 1 ? all[0].title : counts.join(", ") };
   const { ready, desired } = clusterCounts();
   return ready < desired ? { level: "busy", title: `${childCount(desired - ready)} not ready` } : { level: "ok", title: "Cluster is healthy" };
 }

@@ -8,7 +8,7 @@ import { summarize } from "./event-text.js";
 import { eventRow } from "./events.js";
 import { failovers } from "./failovers.js";
 import { childCount, clock, count, number, preciseDuration, since } from "./format.js";
-import { clusterCounts, describeCounts, headline, isStale, problems } from "./health.js";
+import { clusterCounts, describeCounts, headline, isStale, notices, problems } from "./health.js";
 import { NodeCards } from "./node-cards.js";
 import { portSection } from "./ports.js";
 import { link, onlyProblems } from "./routes.js";
@@ -25,8 +25,8 @@ export function overviewView(_, signal) {
       const { title, level } = headline();
       return [
         h("header", { class: `summary ${level}` }, h("h1", { tabindex: -1 }, icon(level), title), h("p", { class: "muted" }, totals())),
-        problems().length > 0 && h("ul", { class: "problems", "aria-label": "Problems" }, problems().slice(0, limit).map(problemRow)),
-        moreLink(problems(), onlyProblems(link.children())),
+        problemList("Problems", problems()),
+        notices().length > 0 && section("Notices", "", problemList("Notices", notices())),
         appList(),
         section("Nodes", rebalanceAction(), !isStale() && failoverSummary(), cards.render()),
         portSection(store.ports.slice(0, limit)),
@@ -55,6 +55,9 @@ function failoverSummary() {
     duplicates > 0 ? h("b", { class: "shortfall" }, `${count(duplicates, "duplicate")} recorded!`)
       : !allowsDuplicates && `No duplicates recorded in ${count(starts, "start")}.`);
 }
+
+const problemList = (label, list) => list.length > 0 && [
+  h("ul", { class: "problems", "aria-label": label }, list.slice(0, limit).map(problemRow)), moreLink(list, onlyProblems(link.children()))];
 
 const problemRow = (p) => h("li", { key: p.key, class: `problem ${p.level}` }, icon(p.level),
   h("div", {},
