@@ -120,7 +120,7 @@ func (n *Node) startAgent(h *inplace.Handover) (err error) {
 	n.commands.SetRunner(exec)
 	n.commands.ServeConsoles(n.cfg.Exec.DisableConsole)
 	n.ports.SetRunner(exec)
-	n.images.Containers = exec.Containers
+	n.images.Containers, n.images.Bridged = exec.Containers, exec.BridgedContainers
 	n.agent.Use(exec, sup.ExecBehavior)
 	return nil
 }

@@ -98,12 +98,18 @@ func (h *Handover) KeepFD(fd int) FD {
 
 // Keep is like KeepFD for a file or a socket.
 func (h *Handover) Keep(c syscall.Conn) (kept FD) {
-	raw, err := c.SyscallConn()
-	if err == nil {
-		err = raw.Control(func(fd uintptr) { kept = h.KeepFD(int(fd)) })
-	}
-	h.fail(err)
+	h.fail(WithFD(c, func(fd int) error { kept = h.KeepFD(fd); return nil }))
 	return kept
+}
+
+// WithFD calls use with the descriptor of a file or a socket, unless that is closed.
+func WithFD(c syscall.Conn, use func(fd int) error) error {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return err
+	}
+	failed := raw.Control(func(fd uintptr) { err = use(int(fd)) })
+	return errors.Join(failed, err)
 }
 
 // KeepListener adds a listening socket under a name.

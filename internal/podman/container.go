@@ -51,8 +51,9 @@ var (
 // maxEnvLine is below the longest line that Podman reads from an environment file.
 const maxEnvLine = 32 << 10
 
-func (e *Engine) name(c Container) string {
-	return fmt.Sprintf("%s%.64s-%s", e.prefix, notInName.ReplaceAllString(c.Key.String(), "-"), c.ID)
+// Name returns Podman's name of a container.
+func (e *Engine) Name(k sup.Key, id ID) string {
+	return fmt.Sprintf("%s%.64s-%s", e.prefix, notInName.ReplaceAllString(k.String(), "-"), id)
 }
 
 // CheckVariables returns an error if Podman cannot pass one of the variables to a container.
@@ -72,7 +73,7 @@ func CheckVariables(env []string) error {
 func (e *Engine) RunArgs(ctx context.Context, c Container) ([]string, error) {
 	p := c.Program
 	args := []string{
-		"podman", local, "run", "--rm", "--pull=never", "--name=" + e.name(c),
+		"podman", local, "run", "--rm", "--pull=never", "--name=" + e.Name(c.Key, c.ID),
 		"--label=supnode.node=" + string(c.Node), "--label=supnode.child=" + c.Key.String(),
 		"--cgroups=disabled",    // stay in the command's cgroup
 		"--cap-drop=MKNOD",      // no cgroup restricts devices

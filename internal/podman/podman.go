@@ -70,6 +70,7 @@ type Engine struct {
 	work   sync.WaitGroup
 	slots  chan struct{} // semaphore for pulls
 	dirty  chan struct{} // requests a sweep
+	egress atomic.Value  // the result of EgressProblems
 
 	makingRoom sync.Mutex // serializes makeRoom, and guards madeRoom
 	madeRoom   time.Time  // when it last removed an image

@@ -6,6 +6,7 @@
 package privatenet
 
 import (
+	"context"
 	"crypto/sha256"
 	"net/netip"
 	"strings"
@@ -19,4 +20,21 @@ const addresses = "240.0.0.0/5"
 func AddressOf(name string) netip.Addr {
 	sum := sha256.Sum256([]byte(strings.ToLower(name)))
 	return netip.AddrFrom4([4]byte{240 | sum[0]&7, sum[1], sum[2], sum[3]})
+}
+
+type clientKey struct{}
+
+// WithClient returns the context of a connection that is made on behalf of a client. A client on loopback
+// is left out, because images such as PostgreSQL's would ask it for no password.
+func WithClient(ctx context.Context, client netip.Addr) context.Context {
+	if !client.IsGlobalUnicast() {
+		client = netip.Addr{}
+	}
+	return context.WithValue(ctx, clientKey{}, client.Unmap())
+}
+
+// ClientOf returns the address from WithClient, or the zero address.
+func ClientOf(ctx context.Context) netip.Addr {
+	client, _ := ctx.Value(clientKey{}).(netip.Addr)
+	return client
 }

@@ -30,7 +30,14 @@ const (
 -A INPUT -i lo -j ACCEPT
 -A INPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
 `
-	ipv4Rules = filterRules + "COMMIT\n*nat\n-A OUTPUT -p tcp -d " + addresses + " -j REDIRECT --to-ports 1\nCOMMIT\n"
+	resolverAddr = "127.0.0.11:1" // not port 53, so that the container can run a name server of its own
+	ipv4Rules    = filterRules + `COMMIT
+*nat
+-A OUTPUT -p tcp -d ` + addresses + ` -j REDIRECT --to-ports 1
+-A OUTPUT -p udp -d 127.0.0.11 --dport 53 -j DNAT --to-destination ` + resolverAddr + `
+-A OUTPUT -p tcp -d 127.0.0.11 --dport 53 -j DNAT --to-destination ` + resolverAddr + `
+COMMIT
+`
 	ipv6Rules = filterRules + "-A INPUT -p ipv6-icmp -j ACCEPT\nCOMMIT\n" // for neighbor discovery
 )
 
@@ -47,8 +54,6 @@ func Check() error {
 // SetUp installs the rules, writes the hosts file and returns the listener for the siblings' addresses.
 // The calling thread must be in the network of the container, whose address and names are addr and own.
 func (d Dir) SetUp(ctx context.Context, addr netip.Addr, own, siblings []string) (inplace.Socket, error) {
-	ctx, cancel := context.WithTimeout(ctx, rulesTimeout)
-	defer cancel()
 	if err := restore(ctx, "iptables-restore", ipv4Rules); err != nil {
 		return nil, err
 	}
@@ -74,7 +79,9 @@ func (d Dir) SetUp(ctx context.Context, addr netip.Addr, own, siblings []string)
 }
 
 func restore(ctx context.Context, program, rules string) error {
-	cmd := exec.CommandContext(ctx, program, "--wait")
+	ctx, cancel := context.WithTimeout(ctx, rulesTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, program, "--wait", "--noflush")
 	cmd.Stdin = strings.NewReader(rules)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w: %.300s", program, err, bytes.TrimSpace(out))
@@ -96,13 +103,12 @@ func gateway() (netip.Addr, bool) {
 
 // Destination returns the address that a client of the listener has dialed.
 func Destination(client *net.TCPConn) (netip.AddrPort, error) {
-	raw, err := client.SyscallConn()
-	if err != nil {
-		return netip.AddrPort{}, err
-	}
 	var value *unix.IPv6Mreq // a buffer that is large enough for a sockaddr_in
-	failed := raw.Control(func(fd uintptr) { value, err = unix.GetsockoptIPv6Mreq(int(fd), unix.SOL_IP, unix.SO_ORIGINAL_DST) })
-	if err = cmp.Or(failed, err); err != nil {
+	err := inplace.WithFD(client, func(fd int) (err error) {
+		value, err = unix.GetsockoptIPv6Mreq(fd, unix.SOL_IP, unix.SO_ORIGINAL_DST)
+		return err
+	})
+	if err != nil {
 		return netip.AddrPort{}, fmt.Errorf("read the original destination: %w", err)
 	}
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte(value.Multiaddr[4:8])), binary.BigEndian.Uint16(value.Multiaddr[2:4])), nil

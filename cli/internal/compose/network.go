@@ -96,7 +96,7 @@ func (s *service) convertPorts() {
 		case isRange:
 			s.warn(at, "port %d of %s is published only at %s, which reaches all replicas", p.Target, s.Name, first)
 		}
-		publish = append(publish, object{{"listen", net.JoinHostPort(cmp.Or(p.HostIP, "0.0.0.0"), first)}, {"port", p.Target}})
+		publish = append(publish, object{{"listen", net.JoinHostPort(cmp.Or(p.HostIP, "::"), first)}, {"port", p.Target}})
 	}
 	s.child.set("publish", publish)
 }

@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -250,4 +252,20 @@ func (r *Runner) Containers() map[podman.ID]bool {
 		live[podman.IDOf(r.config.NodeID, name.key, name.inc)] = true
 	}
 	return live
+}
+
+// BridgedContainers returns Podman's names of the running containers on its bridge, by their addresses.
+func (r *Runner) BridgedContainers() map[netip.Addr]string {
+	r.mu.Lock()
+	tasks := slices.DeleteFunc(slices.Collect(maps.Values(r.byPID)), func(c *task) bool { return c.stop || !c.program.ownNetwork() })
+	r.mu.Unlock()
+	names := map[netip.Addr]string{}
+	for _, c := range tasks {
+		_, _ = r.inContainer(c, func() (*net.TCPConn, error) { // it fails unless the container runs
+			addr, err := bridgeAddr() // a failed reload may have left it without one
+			names[addr] = r.config.Containers.Name(c.spawn.Key, r.containerID(c.spawn))
+			return nil, err
+		})
+	}
+	return names
 }

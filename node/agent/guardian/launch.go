@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
 	"github.com/supnode/supnode/node/agent/guardian/internal/daemon"
 	"github.com/supnode/supnode/node/agent/guardian/internal/mark"
@@ -156,15 +157,12 @@ func guardianEnvironment(i Isolation, n *runrecord.Record) []string {
 // dupOf duplicates a descriptor without touching its mode: File and Fd would make a shared listener blocking, and its owner's
 // Close would hang.
 func dupOf(c syscall.Conn) (int, error) {
-	raw, err := c.SyscallConn()
-	if err != nil {
-		return -1, err
-	}
-	duplicate, failed := -1, error(nil)
-	err = raw.Control(func(fd uintptr) {
-		duplicate, failed = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, wire.FDEnd)
+	duplicate := -1
+	err := inplace.WithFD(c, func(fd int) (err error) {
+		duplicate, err = unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, wire.FDEnd)
+		return err
 	})
-	return duplicate, errors.Join(err, failed)
+	return duplicate, err
 }
 
 // unixConn wraps a socket and takes ownership of it.

@@ -89,14 +89,30 @@ func (r *Runner) serveNetwork(c *task) {
 	socket := c.network.socket
 	r.work.Go(func() {
 		if socket == nil {
-			if socket = r.setUpNetwork(ctx, c); socket == nil {
+			if r.setUpNetwork(ctx, c) == nil {
 				return
 			}
+		} else if err := r.serveSockets(ctx, c, socket); err != nil {
+			r.config.Logger.Warn("cannot resume a private network; restart the container", "child", c.spawn.Key.String(), "error", err)
 		}
-		// The listener holds the namespace, so it must close when the container exits.
-		defer r.config.Network.ServeSiblings(c.spawn.Key.Supervisor, socket)()
 		r.followSiblings(ctx, c.spawn)
 	})
+}
+
+// serveSockets serves a container's listener and its resolver until ctx is done, when they must release
+// the namespace. It routes replies after a restart in place too, because earlier releases did not.
+func (r *Runner) serveSockets(ctx context.Context, c *task, socket inplace.Socket) error {
+	remove := r.config.Network.ServeSiblings(c.spawn.Key.Supervisor, socket)
+	r.work.Go(func() { <-ctx.Done(); remove() })
+	namespace, err := privatenet.NamespaceOf(socket)
+	if err != nil {
+		return err
+	}
+	defer namespace.Close()
+	failed := inNetwork(namespace, func() {
+		err = cmp.Or(privatenet.RouteReplies(), r.networkDir(c.spawn).StartResolver(ctx, &r.work, privatenet.HostNameServers))
+	})
+	return cmp.Or(failed, err)
 }
 
 // followSiblings adds new siblings to a container's hosts file until ctx is done.
@@ -203,6 +219,13 @@ func (r *Runner) enterNetwork(ctx context.Context, c *task, dir privatenet.Dir, 
 		if addr, err = bridgeAddr(); err == nil {
 			socket, err = dir.SetUp(ctx, addr, own, names)
 		}
+		if err != nil {
+			return
+		}
+		err = r.serveSockets(ctx, c, socket)
+		if err := privatenet.InstallGate(ctx); err != nil { // the kernel may lack NFQUEUE
+			r.config.Logger.Warn("connections to siblings may succeed before those listen", "child", c.spawn.Key.String(), "error", err)
+		}
 	})
 	return socket, cmp.Or(failed, err)
 }
@@ -231,7 +254,7 @@ func (r *Runner) dialService(ctx context.Context, c *task, port int, maxAge time
 		if err != nil {
 			return nil, err
 		}
-		return route{to: netip.AddrPortFrom(addr, uint16(port))}.connect(ctx) // on the calling thread
+		return privatenet.Dial(ctx, netip.AddrPortFrom(addr, uint16(port)))
 	})
 	if errors.Is(err, unix.ECONNREFUSED) {
 		err = fmt.Errorf("the command is not listening on 0.0.0.0:%d in its container", port)

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/supnode/supnode/internal/podman"
+	"github.com/supnode/supnode/internal/privatenet"
 	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	"github.com/supnode/supnode/node/agent/guardian/internal/sockdiag"
 	sup "github.com/supnode/supnode/supervisor"
@@ -34,7 +35,8 @@ func (r *Runner) RouteOf(ctx context.Context, k sup.Key, inc sup.Incarnation, co
 	to := remote.AddrPort()
 	if c.program.isPrivate() {
 		var network unix.Stat_t
-		if init := containerInit(conmon); unix.Stat(proc.Path(init, "ns/net"), &network) == nil {
+		// An IPv6 address would not serve the next client.
+		if init := containerInit(conmon); to.Addr().Is4() && unix.Stat(proc.Path(init, "ns/net"), &network) == nil {
 			return &Route{To: to, Init: init, Network: network.Ino, Valid: routeTTL}
 		}
 		return nil
@@ -72,6 +74,6 @@ func (r *Route) dialPrivate(ctx context.Context) (conn *net.TCPConn, err error) 
 	if unix.Fstat(fd, &network) != nil || network.Ino != r.Network { // the PID was reused
 		return nil, podman.ErrNotRunning
 	}
-	failed := inNetwork(namespace, func() { conn, err = route{to: r.To}.connect(ctx) })
+	failed := inNetwork(namespace, func() { conn, err = privatenet.Dial(ctx, r.To) })
 	return conn, cmp.Or(failed, err)
 }

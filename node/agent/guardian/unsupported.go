@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net"
+	"net/netip"
 	"time"
 
 	"github.com/supnode/supnode/internal/console"
@@ -108,6 +109,9 @@ func (*Runner) VolumeStopTimeout() time.Duration { return 0 }
 
 // Containers returns nil.
 func (*Runner) Containers() map[podman.ID]bool { return nil }
+
+// BridgedContainers returns nil.
+func (*Runner) BridgedContainers() map[netip.Addr]string { return nil }
 
 // Snapshot returns nil.
 func (*Runner) Snapshot() []CommandSnapshot { return nil }

@@ -9,6 +9,7 @@ package images
 import (
 	"context"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -70,6 +71,7 @@ type Service struct {
 	// Containers returns the containers of the running commands. The node sets it once its runner knows those
 	// that it has taken over.
 	Containers func() map[podman.ID]bool
+	Bridged    func() map[netip.Addr]string // likewise, for Engine.WatchEgress
 
 	host    *service.Host
 	log     hclog.Logger
@@ -104,6 +106,7 @@ func (s *Service) Hooks() service.Hooks {
 	hooks := service.Hooks{Serve: s.serve, Problems: []service.ProblemKind{service.LocalProblem("image", service.Warning, s.failedPulls)}}
 	if s.Engine != nil {
 		hooks.Run, hooks.Close = s.run, s.close
+		hooks.Problems = append(hooks.Problems, service.LocalProblem("container_network", service.Warning, s.Engine.EgressProblems))
 	}
 	return hooks
 }
@@ -162,9 +165,10 @@ func (s *Service) run(ctx context.Context) {
 	if _, err := s.Engine.Path(); err != nil {
 		s.host.Log.Warn("exec.containers is set, but containers cannot run", "reason", err)
 	}
-	var sweeper sync.WaitGroup
-	defer sweeper.Wait()
-	sweeper.Go(func() { s.Engine.RunSweeper(ctx, s.Containers) })
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	tasks.Go(func() { s.Engine.RunSweeper(ctx, s.Containers) })
+	tasks.Go(func() { s.Engine.WatchEgress(ctx, s.Bridged) })
 	tick := time.NewTicker(planInterval)
 	defer tick.Stop()
 	for collected := time.Now(); ; {

@@ -150,6 +150,7 @@ node: {name: %s, data_dir: ./%[1]s}
 cluster: {lease_ttl: 20s, servers: [{name: n1, addr: "10.99.0.1:7100"}, {name: n2, addr: "10.99.0.2:7100"}, {name: n3, addr: "10.99.0.3:7100"}]}
 rpc: {tls: {ca: ca.pem, cert: %[1]s.pem, key: %[1]s-key.pem}}
 admin: {listen: "10.99.0.%[2]d:8100", insecure: true}
+publish: {allow: ["::"]}
 exec: {enabled: true, cgroup: "off", containers: {images: [uploaded], volumes: [%q]}, uploads: %q}
 `, name, i, s.Path("volumes/**"), s.Path(name+".uploads")))
 		s.Must(os.Chmod(config, 0o600))

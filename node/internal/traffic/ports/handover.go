@@ -54,14 +54,17 @@ func (p *Publisher) Restore(h *inplace.Handover) error {
 	p.table.update(*s.Table.Services, s.Table.Version)
 	p.inherited = map[sup.ListenAddr]inplace.Socket{}
 	for listen := range p.table.load().ports {
-		if !p.allows(listen) {
+		addr, ok := p.allowed(listen)
+		if !ok {
 			continue // its socket is closed with the handover
 		}
 		socket, err := h.TakeListener(proxy.PortListener(listen).String())
 		if err != nil {
 			return err
 		}
-		if socket != nil {
+		if socket != nil && addr.Addr().Is4() && socket.Addr().String() != addr.String() {
+			socket.Close() // IPv6 is no longer allowed
+		} else if socket != nil {
 			p.inherited[listen] = socket
 		}
 	}

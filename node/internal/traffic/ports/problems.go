@@ -40,7 +40,8 @@ func (p *Publisher) closedPorts(ctx context.Context) (found []service.Problem) {
 }
 
 func (r *Router) closedRouteListeners(ctx context.Context) (found []service.Problem) {
-	for _, l := range r.ClosedListeners(ctx) {
+	t := r.table.load()
+	for _, l := range closedListeners(t, r.surveyRoutes(ctx, t, "")) {
 		found = append(found, service.Problem{Node: l.Node, Detail: fmt.Sprintf("cannot listen on %s for routes: %s", l.Addr, l.Reason)})
 	}
 	return found

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -129,23 +130,32 @@ func (p *Publisher) listen(ctx, stop context.Context, listen sup.ListenAddr, soc
 	}
 }
 
-// allows reports whether publish.allow permits an address.
-func (p *Publisher) allows(listen sup.ListenAddr) bool {
-	ip := listen.AddrPort().Addr()
-	return ip == defaultAddr || slices.ContainsFunc(p.allow, func(allowed netip.Prefix) bool { return allowed.Contains(ip) })
+// allowed returns the address to bind, and whether publish.allow permits it. :: includes IPv4, and stands
+// for IPv4 alone on a node that allows only that.
+func (p *Publisher) allowed(listen sup.ListenAddr) (netip.AddrPort, bool) {
+	allows := func(ip netip.Addr) bool {
+		return ip == defaultAddr || slices.ContainsFunc(p.allow, func(allowed netip.Prefix) bool { return allowed.Contains(ip) })
+	}
+	addr := listen.AddrPort()
+	if addr.Addr().IsUnspecified() && !allows(addr.Addr()) {
+		addr = netip.AddrPortFrom(netip.IPv4Unspecified(), addr.Port())
+	}
+	return addr, allows(addr.Addr())
 }
 
 var errNotAllowed = errors.New("the address is not in the node's publish.allow")
 
 func (p *Publisher) bind(listen sup.ListenAddr, config net.ListenConfig) (net.Listener, error) {
-	if !p.allows(listen) {
+	addr, ok := p.allowed(listen)
+	if !ok {
 		return nil, errNotAllowed
 	}
 	network := "tcp"
-	if listen.AddrPort().Addr().Is4() {
+	if addr.Addr().Is4() {
 		network = "tcp4" // or 0.0.0.0 would include IPv6
 	}
-	return config.Listen(context.Background(), network, string(listen))
+	// Unlike [::]:PORT, :PORT also works on a kernel without IPv6.
+	return config.Listen(context.Background(), network, strings.TrimPrefix(addr.String(), "[::]"))
 }
 
 func (p *Publisher) recordBind(listen sup.ListenAddr, err error) {
@@ -173,6 +183,11 @@ func (p *Publisher) DialChild(ctx context.Context, t proxy.Target) (socket *net.
 		socket, release = conn.(interface{ Detach() (*net.TCPConn, func()) }).Detach()
 	}
 	return socket, release, nil
+}
+
+// RouteOf implements proxy.Host.
+func (p *Publisher) RouteOf(ctx context.Context, t proxy.Target, socket *net.TCPConn) *guardian.Route {
+	return p.runner.Load().RouteOf(ctx, t.Key, t.Inc, socket) // DialChild has needed the runner
 }
 
 // DialNode implements proxy.Host.

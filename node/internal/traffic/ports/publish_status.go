@@ -53,15 +53,18 @@ func (p *Publisher) localStatus(addrs []sup.ListenAddr) []portStatus {
 		if tried = tried && t.listens(listen, p.peers.Name); !tried {
 			err = p.probe(listen)
 		}
-		list[i] = portStatus{Open: tried && err == nil, InUse: errors.Is(err, syscall.EADDRINUSE)}
-		if errno, ok := errors.AsType[syscall.Errno](err); ok {
-			err = errno
-		}
-		if err != nil {
-			list[i].Problem = err.Error()
-		}
+		list[i] = statusOf(tried, err)
 	}
 	return list
+}
+
+func statusOf(listening bool, err error) portStatus {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
+		return portStatus{Problem: errno.Error(), InUse: errno == syscall.EADDRINUSE}
+	} else if err != nil {
+		return portStatus{Problem: err.Error()}
+	}
+	return portStatus{Open: listening}
 }
 
 var errBound = errors.New("bound")
@@ -72,11 +75,12 @@ func (p *Publisher) probe(listen sup.ListenAddr) error {
 	if !addr.IsValid() {
 		return errors.New("invalid address")
 	}
-	var to syscall.Sockaddr = &syscall.SockaddrInet6{Port: int(addr.Port()), Addr: addr.Addr().As16()}
-	if addr.Addr().Is4() {
-		to = &syscall.SockaddrInet4{Port: int(addr.Port()), Addr: addr.Addr().As4()}
-	}
-	_, err := p.bind(listen, net.ListenConfig{Control: func(_, _ string, socket syscall.RawConn) error {
+	_, err := p.bind(listen, net.ListenConfig{Control: func(network, _ string, socket syscall.RawConn) error {
+		ip := addr.Addr().As16()
+		var to syscall.Sockaddr = &syscall.SockaddrInet6{Port: int(addr.Port()), Addr: ip}
+		if network == "tcp4" {
+			to = &syscall.SockaddrInet4{Port: int(addr.Port()), Addr: [4]byte(ip[12:])}
+		}
 		result := errBound
 		_ = socket.Control(func(fd uintptr) { // it was just created
 			if err := syscall.Bind(int(fd), to); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"net/netip"
 	"strings"
 	"sync"
 	"testing"
@@ -121,5 +122,17 @@ func TestDrainWaitsForOpenRequests(t *testing.T) {
 				t.Errorf("with a response after %s, the drain took %s, want %s", response, took, want)
 			}
 		})
+	}
+}
+
+func TestAllAddressesMeansThoseThatTheNodeAllows(t *testing.T) {
+	for _, c := range []struct{ allow, listen, want string }{
+		{"::/128", "[::]:80", "[::]:80"}, {"0.0.0.0/32", "[::]:80", "0.0.0.0:80"},
+		{"10.0.0.0/8", "[::]:80", ""}, {"::/128", "0.0.0.0:80", ""}, {"0.0.0.0/32", "[::1]:80", ""},
+	} {
+		p := Publisher{allow: []netip.Prefix{netip.MustParsePrefix(c.allow)}}
+		if addr, ok := p.allowed(sup.ListenAddr(c.listen)); ok != (c.want != "") || ok && addr.String() != c.want {
+			t.Errorf("%+v: got %s, %t", c, addr, ok)
+		}
 	}
 }

@@ -3,7 +3,6 @@ package ports
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -12,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -219,12 +217,8 @@ func (r *Router) status(host string) (status routeStatus) {
 	defer r.mu.Unlock()
 	for i := range r.sockets {
 		s := &r.sockets[i]
-		status.Addrs[i], status.Listeners[i] = s.addr, portStatus{Open: s.open, InUse: errors.Is(s.err, syscall.EADDRINUSE)}
-		if errno, ok := errors.AsType[syscall.Errno](s.err); ok {
-			status.Listeners[i].Problem = errno.Error()
-		} else if s.err != nil {
-			status.Listeners[i].Problem = s.err.Error()
-		} else if !s.open && s.neededBy(t, r.peers.Name) && r.unloadable.Load() {
+		status.Addrs[i], status.Listeners[i] = s.addr, statusOf(s.open, s.err)
+		if s.err == nil && !s.open && s.neededBy(t, r.peers.Name) && r.unloadable.Load() {
 			status.Listeners[i].Problem = "no server has provided its certificates"
 		}
 	}
@@ -268,20 +262,14 @@ func (r *Router) AwaitChallenge(ctx context.Context, host string) {
 	}
 }
 
-// ClosedListener is an address on which a node should serve routes, but cannot listen.
-type ClosedListener struct {
+// closedListener is an address on which a node should serve routes, but cannot listen.
+type closedListener struct {
 	sup.NodeReason
 	Addr string
 	TLS  bool
 }
 
-// ClosedListeners asks the live nodes about their listeners for routes, and returns the closed ones by node.
-func (r *Router) ClosedListeners(ctx context.Context) []ClosedListener {
-	t := r.table.load()
-	return closedListeners(t, r.surveyRoutes(ctx, t, ""))
-}
-
-func closedListeners(t *table, answers map[sup.NodeName]routeStatus) (closed []ClosedListener) {
+func closedListeners(t *table, answers map[sup.NodeName]routeStatus) (closed []closedListener) {
 	type address struct{ host, listen string }
 	open := map[address]bool{} // nodes that share a host need only one listener
 	for node, status := range answers {
@@ -295,7 +283,7 @@ func closedListeners(t *table, answers map[sup.NodeName]routeStatus) (closed []C
 		status := answers[node]
 		for i, l := range status.Listeners {
 			if l.Problem != "" && !(l.InUse && open[address{hostOf(t.addrs[node]), status.Addrs[i]}]) {
-				closed = append(closed, ClosedListener{sup.NodeReason{Node: node, Reason: l.Problem}, status.Addrs[i], i == 1})
+				closed = append(closed, closedListener{sup.NodeReason{Node: node, Reason: l.Problem}, status.Addrs[i], i == 1})
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/privatenet"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -115,7 +116,7 @@ func (s *server) serveStream(ctx context.Context, from sup.NodeName, q streamReq
 	}
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	conn, err := s.dialLocal(ctx, p, b, q.LastResort)
+	conn, err := s.dialLocal(privatenet.WithClient(ctx, q.Client), p, b, q.LastResort)
 	if err != nil {
 		done()
 		return nil, err

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/privatenet"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -95,7 +97,7 @@ func (s *server) dial(ctx context.Context, p *pool, b *fsm.Backend, lastResort b
 		return s.dialLocal(ctx, p, b, lastResort)
 	}
 	q := p.request
-	q.Run, q.LastResort = idOf(b), lastResort
+	q.Run, q.LastResort, q.Client = idOf(b), lastResort, privatenet.ClientOf(ctx)
 	conn, err := s.remote.Open(ctx, b.Node, q)
 	if r, refused := errors.AsType[*mux.Refusal](err); refused {
 		return nil, ProblemOf(r)
@@ -110,6 +112,9 @@ func (s *server) dialLocal(ctx context.Context, p *pool, b *fsm.Backend, lastRes
 		return nil, err
 	}
 	defer func() { <-p.account.localDials }()
+	if b.Proxy { // servers accept the header only from addresses that they trust
+		ctx = privatenet.WithClient(ctx, netip.Addr{})
+	}
 	conn, _, err := s.node.dial(ctx, message{Target: &Target{Key: b.Key, Inc: b.Inc, Port: b.Port, LastResort: lastResort, Route: p.request.Route != ""}})
 	if err != nil {
 		return nil, err

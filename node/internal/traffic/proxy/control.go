@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"syscall"
 	"time"
@@ -33,7 +34,7 @@ const (
 	opRetire              // the proxy repeats it as its last message
 
 	// From the proxy.
-	opDial    // ID, Timeout, and Target or Node
+	opDial    // ID, Timeout, and Target with Client, or Node
 	opRelease // the IDs of dialed connections and carriers that have ended
 	opReport  // Report
 )
@@ -53,6 +54,7 @@ type message struct {
 	Report    *report         `cbor:"11,keyasint,omitempty"`
 	HasSocket bool            `cbor:"12,keyasint,omitempty"`
 	Route     *guardian.Route `cbor:"13,keyasint,omitempty"`
+	Client    netip.Addr      `cbor:"14,keyasint,omitempty"`
 
 	socket *os.File // as received; nil if the receiver had no descriptor left
 }

@@ -10,7 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/privatenet"
 )
 
 const (
@@ -43,6 +45,7 @@ func (d *dialer) dial(ctx context.Context, request message) (net.Conn, []byte, e
 			return conn, nil, nil
 		}
 	}
+	request.Client = privatenet.ClientOf(ctx)
 	answer := make(chan message, 1)
 	d.mu.Lock()
 	d.lastID += 2
@@ -163,7 +166,7 @@ func (c *passedConn) Close() error {
 }
 
 func (c *passedConn) CloseWrite() error {
-	return c.control(func(fd int) error { return unix.Shutdown(fd, unix.SHUT_WR) })
+	return inplace.WithFD(c, func(fd int) error { return unix.Shutdown(fd, unix.SHUT_WR) })
 }
 
 // SetLinger is like that of net.TCPConn.
@@ -172,16 +175,7 @@ func (c *passedConn) SetLinger(seconds int) error {
 	if seconds >= 0 {
 		linger = unix.Linger{Onoff: 1, Linger: int32(seconds)}
 	}
-	return c.control(func(fd int) error { return unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &linger) })
-}
-
-func (c *passedConn) control(f func(fd int) error) error {
-	raw, err := c.SyscallConn()
-	if err != nil {
-		return err
-	}
-	failed := raw.Control(func(fd uintptr) { err = f(int(fd)) })
-	return errors.Join(failed, err)
+	return inplace.WithFD(c, func(fd int) error { return unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &linger) })
 }
 
 func (*passedConn) LocalAddr() net.Addr  { return &net.TCPAddr{} }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/internal/privatenet"
 	"github.com/supnode/supnode/internal/tunnel"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -179,7 +180,7 @@ func (p *instance) serveDial(q message) {
 	answer := message{Op: opDialed, ID: q.ID}
 	var err error
 	if q.Target != nil {
-		err = p.passChild(ctx, answer, *q.Target)
+		err = p.passChild(privatenet.WithClient(ctx, q.Client), answer, *q.Target)
 	} else {
 		err = p.passNode(ctx, answer, q.Node)
 	}

@@ -8,9 +8,13 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
+	"syscall"
+	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/mux"
 	"github.com/supnode/supnode/internal/privatenet"
 	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
@@ -121,11 +125,7 @@ func (t *table) admitSibling(from sup.NodeName, q streamRequest) (*pool, *fsm.Ba
 
 // serveNames serves the connections of a private container to its siblings.
 func (s *server) serveNames(l *listener) {
-	s.forward(l, func(ctx context.Context, client net.Conn) (net.Conn, error) {
-		to, err := privatenet.Destination(client.(*net.TCPConn))
-		if err != nil {
-			return nil, err
-		}
+	g := &gate{listener: l, connect: func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
 		var missing error
 		conn, _, err := s.connect(ctx, func(t *table) (p *pool) {
 			p, missing = t.siblingPool(siblingRequest{sup.Name(l.Name), to})
@@ -135,5 +135,65 @@ func (s *server) serveNames(l *listener) {
 			err = missing
 		}
 		return conn, err
+	}}
+	s.unsettled.Add(1) // the next proxy cannot serve the gate before this one has left it
+	s.serving.Go(func() {
+		defer s.unsettled.Add(-1)
+		if err := privatenet.ServeGate(l.stop, l.socket.(syscall.Conn), g.admit); err != nil {
+			l.account.fail(err)
+		}
 	})
+	s.forward(l, func(ctx context.Context, client net.Conn) (net.Conn, error) {
+		to, err := privatenet.Destination(client.(*net.TCPConn))
+		if err != nil {
+			return nil, err
+		}
+		return g.claim(ctx, to)
+	})
+}
+
+// claimTimeout is how long a connection to a sibling waits for its client, which may have given up.
+const claimTimeout = time.Second
+
+// gate connects to a sibling before the client's handshake completes, and keeps that connection for the
+// client. A separate probe would show up in the sibling's log, and MySQL blocks hosts that send many.
+type gate struct {
+	listener  *listener
+	connect   func(context.Context, netip.AddrPort) (net.Conn, error)
+	unclaimed sync.Map // *net.Conn → its destination
+}
+
+// admit reports whether a client's handshake may complete. At the limit of connections, and when the
+// listener stops, clients are let into its backlog to wait there.
+func (g *gate) admit(to netip.AddrPort) bool {
+	stop, account := g.listener.stop, g.listener.account
+	release := account.slots.Take()
+	if release == nil {
+		return true
+	}
+	defer release()
+	ctx, cancel := context.WithTimeout(stop, connectTimeout)
+	defer cancel()
+	conn, err := g.connect(ctx, to)
+	if err != nil {
+		account.fail(err)
+		return stop.Err() != nil
+	}
+	g.unclaimed.Store(&conn, to)
+	time.AfterFunc(claimTimeout, func() {
+		if g.unclaimed.CompareAndDelete(&conn, to) {
+			mux.Reset(conn)
+		}
+	})
+	return true
+}
+
+// claim returns a connection for an accepted client. It ignores the client's port, which NAT can change.
+func (g *gate) claim(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+	for conn := range g.unclaimed.Range {
+		if g.unclaimed.CompareAndDelete(conn, to) {
+			return *conn.(*net.Conn), nil
+		}
+	}
+	return g.connect(ctx, to)
 }

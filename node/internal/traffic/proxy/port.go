@@ -7,12 +7,14 @@ import (
 	proxyproto "github.com/pires/go-proxyproto"
 
 	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/privatenet"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // servePort serves a published port.
 func (s *server) servePort(l *listener) {
 	s.forward(l, func(ctx context.Context, client net.Conn) (net.Conn, error) {
+		ctx = privatenet.WithClient(ctx, client.RemoteAddr().(*net.TCPAddr).AddrPort().Addr())
 		conn, b, err := s.connect(ctx, func(t *table) *pool { return t.ports[sup.ListenAddr(l.Name)] })
 		if err == nil && b.Proxy {
 			if _, err = proxyproto.HeaderProxyFromAddrs(1, client.RemoteAddr(), client.LocalAddr()).WriteTo(conn); err != nil {

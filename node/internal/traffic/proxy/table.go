@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 
@@ -40,6 +41,7 @@ type streamRequest struct {
 	LastResort bool            `json:"last_resort,omitempty"` // see Target
 	Sibling    *siblingRequest `json:"sibling,omitempty"`     // replaces Listen
 	Route      string          `json:"route,omitempty"`       // in place of Listen
+	Client     netip.Addr      `json:"client,omitzero"`       // of a published port
 }
 
 // admit returns the backend that a node asks for, if that node serves the port.
