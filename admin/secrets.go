@@ -51,10 +51,7 @@ func (a *api) secretRoutes() {
 		q := node.SecretsQuery("")
 		q.Limit, q.After = in.Limit, in.After
 		ans, err := a.read(ctx, in.Reading, q)
-		if err != nil {
-			return nil, err
-		}
-		return answered(ans, secretList{append([]sup.SecretInfo{}, ans.Secrets...), ans.Next}), nil
+		return answered(ans, secretList{append([]sup.SecretInfo{}, ans.Secrets...), ans.Next}), err
 	})
 	register(a, huma.Operation{
 		Method: http.MethodPut, Path: path, OperationID: "put-secret", Summary: "Create a secret or replace its value", Tags: tags,
@@ -113,10 +110,6 @@ func (a *api) mayRemoveValue(ctx context.Context, name string) error {
 
 // changeSecret submits a command and describes the secret afterwards, if it still can.
 func (a *api) changeSecret(ctx context.Context, w Writing, name string, cmd fsm.Command) (*struct{ Body sup.SecretInfo }, error) {
-	ctx, err := w.apply(ctx)
-	if err != nil {
-		return nil, err
-	}
 	done, err := a.node.Do(ctx, cmd, w.IdempotencyKey)
 	if err != nil {
 		return nil, err
