@@ -41,6 +41,9 @@ var undoneFixes = []struct {
 	{fault{"older_disk_is_accepted", "node/internal/volumes/use.go",
 		"&u.version, &u.at)", "&u.version)",
 		"current"}, "old-disk", 0, "rows, but had"},
+	{fault{"firewall_reload_cuts_containers_off", "internal/podman/firewall.go",
+		"if len(lost) > 0 && !futile {", "if false {",
+		"recovery"}, "firewall-reload,dead-registry", 0, "a request to"},
 }
 
 func TestUndoneFixesMatchTheSource(t *testing.T) {
