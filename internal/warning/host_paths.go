@@ -16,7 +16,7 @@ func hostPathWarnings(warnings []string, name sup.Name, spec *sup.Spec, inherite
 		if c.Supervisor != nil {
 			warnings = hostPathWarnings(warnings, name.Sub(c.ID), c.Supervisor, selector)
 		}
-		if c.PerNode || selector != nil && selector.Pinned() {
+		if c.PerNode || c.HasNamedVolume() || selector != nil && selector.Pinned() {
 			continue
 		}
 		for _, m := range c.Mounts() {

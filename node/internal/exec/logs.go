@@ -71,6 +71,11 @@ func (s *Service) currentLog(ctx context.Context, key sup.Key, q childlog.Query)
 			return nil, err
 		}
 	}
+	if rec.Node == "" && rec.Last == "" && rec.Exit != "" { // only a successful start records its node
+		if at := (logSource{s}).Others(ctx, key, ""); len(at) > 0 {
+			rec.Last = sup.NodeName(at[0])
+		}
+	}
 	return childlog.New(logSource{s}, key, q, rec)
 }
 
