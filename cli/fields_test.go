@@ -35,6 +35,7 @@ var childSamples = map[string]sample{
 	"on_disconnect":    {`"keep"`, "keep"},
 	"replace_after":    {`"17s"`, "replace after 17s"},
 	"max_per_node":     {`77`, "77"},
+	"max_retries":      {`7`, "7 in a row"},
 	"reserve":          {`{"memory":"7MiB"}`, "7MiB of memory"},
 	"after":            {`["first"]`, "first"},
 	"update":           {`{"max_parallel":3,"min_healthy_time":"7s"}`, "3 at a time, available after 7s"},
@@ -73,6 +74,9 @@ func TestChildFieldsAreInEveryInterface(t *testing.T) {
 			if name == "replace_after" {
 				child["on_disconnect"] = []byte(`"keep"`)
 			}
+			if name == "max_retries" {
+				child["restart"], child["backoff"] = []byte(`"transient"`), []byte(`{"initial":"1s"}`)
+			}
 			needsPort := name == "aliases" || name == "publish" || name == "labels"
 			if needsPort {
 				child["port"] = []byte("8123")
@@ -105,6 +109,9 @@ func TestChildFieldsAreInEveryInterface(t *testing.T) {
 			if name == "replace_after" {
 				line = append(line, "--on-disconnect=keep")
 			}
+			if name == "max_retries" {
+				line = append(line, "--restart=transient", "--backoff-initial=1s")
+			}
 			if needsPort {
 				line = append(line, "--port=8123")
 			}
@@ -126,6 +133,7 @@ var supervisorSamples = map[string]struct{ value, shown, beside string }{
 	"max_children":      {`77`, "77", `, "strategy": "simple_one_for_one", "child_template": {"behavior": "exec"}`},
 	"spread":            {`"zone"`, "zone", ""},
 	"backups":           {`{"data":{"method":"live"}}`, "data: live", ""},
+	"compose":           {`true`, "Compose project", ""},
 	"stop_order":        {`"together"`, "together", ""},
 }
 

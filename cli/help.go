@@ -24,7 +24,7 @@ var flagGroups = []struct{ title, flags string }{
 	{"Containers", "image entrypoint pull-secret network container-port volumes tmpfs shm-size hostname tty init"},
 	{"Ports and names", "port publish route aliases labels names"},
 	{"Health checks", "ready liveness watchdog init-timeout"},
-	{"Restarts and stops", "restart backoff normal-exit significant stop-signal shutdown-timeout update after"},
+	{"Restarts and stops", "restart backoff max-retries normal-exit significant stop-signal shutdown-timeout update after"},
 	{"Placement and resources", "node selector require max-per-node on-disconnect replace-after limits reserve"},
 	{"Schedules", "cron every at time-zone jitter missed overlap retries start-deadline schedule-timeout"},
 	{"Connection and output", "addr token ca-cert context timeout output"},

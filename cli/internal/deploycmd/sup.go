@@ -158,6 +158,7 @@ func (c *command) describeSupervisor(ans httpclient.Answer, failed string) error
 		{"restarts", fmt.Sprintf("%d (%d after node loss); %d in the current window (limit %d in %s%s)", s.TotalRestarts, s.NodeFailureRestarts,
 			s.RestartsInWindow, s.Intensity.MaxRestarts, s.Intensity.Within, describe.When(s.Intensity.Exceeded == supervisor.ExceededWait, ", then restarts are delayed"))},
 		{"stop order", string(s.StopOrder)},
+		{"rules", describe.When(s.Compose, "Compose project")},
 		{"backups", backupPolicies(s.Backups)},
 		{"auto shutdown", string(s.AutoShutdown)},
 		{"started", describe.Time(s.StartedAt)},

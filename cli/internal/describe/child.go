@@ -58,11 +58,19 @@ func Child(ch supervisor.ChildInfo) [][2]string {
 		{"shutdown timeout", ch.ShutdownTimeout.String()},
 		{"init timeout", When(ch.InitTimeout != 0, ch.InitTimeout.String())},
 		{"backoff", backoff(ch.Backoff)},
+		{"max retries", maxRetries(ch.MaxRetries)},
 		{"restarts", fmt.Sprint(ch.RestartCount) + When(ch.PlannedRestarts > 0, fmt.Sprintf(" (%d planned)", ch.PlannedRestarts))},
 		{"started", started},
 		{"last exit", exit},
 		{"last output", output},
 	}
+}
+
+func maxRetries(n *int) string {
+	if n == nil {
+		return ""
+	}
+	return fmt.Sprintf("%d in a row", *n)
 }
 
 func backoff(b *supervisor.Backoff) string {
