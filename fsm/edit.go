@@ -121,7 +121,8 @@ func (tx *txn) requestPlacement(sv *supervisor, c *Child) *Child {
 		c.Due = false
 		sv.dues--
 	}
-	c.Spec, c.Halted = sv.currentSpec(c), false
+	sv.adoptCurrentSpec(c)
+	c.Halted = false
 	if c.IsSupervisor() {
 		tx.startSub(sv, c)
 		return c
@@ -130,6 +131,15 @@ func (tx *txn) requestPlacement(sv *supervisor, c *Child) *Child {
 	sv.wants++
 	tx.wanting.add(c)
 	return c
+}
+
+// adoptCurrentSpec gives a child that is being edited its currentSpec.
+func (sv *supervisor) adoptCurrentSpec(c *Child) {
+	if spec := sv.currentSpec(c); spec != c.Spec {
+		sv.replicas.remove(c)
+		c.Spec = spec
+		sv.replicas.add(c)
+	}
 }
 
 // queueStart queues an unplaced child to start: immediately, or after its siblings if the strategy orders

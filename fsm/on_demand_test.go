@@ -215,3 +215,20 @@ func TestClientReplacesAlarmsOnlyWithoutIncarnation(t *testing.T) {
 	p.want("after another write", cancel("y"), "x")
 	p.want("while stopped", cancel("x"), "")
 }
+
+// A passive key adopts a changed template later than its siblings, and must then be indexed like them.
+func TestPassiveKeyAdoptsPublishedPortOfTemplate(t *testing.T) {
+	alice := key("app", "alice")
+	for _, adopt := range []Command{{Activate: &Activate{Key: alice}}, {StopChild: &StopChild{Key: alice}}} {
+		p := newAccounts(t, 6, "template=:permanent!job")
+		p.passivate(alice)
+		next := *p.s.Supervisor("app").Spec
+		next.ChildTemplate = new(*next.ChildTemplate)
+		next.ChildTemplate.Behavior = sup.ExecBehavior
+		next.ChildTemplate.Publish = sup.Publish{{Listen: "127.0.0.1:82", Port: 8082}}
+		p.ask(Command{ApplyManifest: &ApplyManifest{Spec: next}})
+		p.run("finish")
+		p.ask(adopt)
+		p.want("children that publish", p.s.supervisors.Get("app").replicas.publishers, "2")
+	}
+}

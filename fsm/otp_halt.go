@@ -32,7 +32,8 @@ func (tx *txn) haltChild(sv *supervisor, key string, c *StopChild) Result {
 	child = tx.answerStartWaiters(sv, child, tx.stoppedManually(c.Key))
 	if child.OnDemand { // messages must not undo an operator's stop
 		child = tx.editChild(sv, child)
-		child.Spec, child.OnDemand = sv.currentSpec(child), false
+		sv.adoptCurrentSpec(child)
+		child.OnDemand = false
 	}
 	switch {
 	case child.Phase != Unplaced:
