@@ -60,7 +60,8 @@ func TestPrometheusReportsAnOutageInAClusterFromInit(t *testing.T) {
 	})
 
 	sh.Run(fmt.Sprintf("supnode init n1=%s n2=%s; mkdir prometheus", addrs[0], addrs[1]))
-	sh.Run(strings.NewReplacer("/usr/share/doc/supnode", docs, "/etc/prometheus", "prometheus").Replace(documentedSetup(t)))
+	sh.Write("setup", strings.NewReplacer("/usr/share/doc/supnode", docs, "/etc/prometheus", "prometheus").Replace(documentedSetup(t)))
+	sh.Run(`PATH=${BINARY%/*}:$PATH bash -e setup`)
 	sh.Run("cp cluster/tokens.yaml cluster/n1; cp cluster/tokens.yaml cluster/n2")
 	for i, admin := range admins {
 		config := filepath.Join(dir, "cluster", fmt.Sprint("n", i+1), "supnode.yaml")
