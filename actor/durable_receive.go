@@ -26,7 +26,9 @@ func (c *Context) Accept() {
 	s := c.cell.store()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.receiving.accepted = s.receiving.queued != nil
+	if s.receiving.queued != nil {
+		s.receiving.accepted = true
+	}
 }
 
 // MessageID returns the ID of the durable message that is being handled, or "" in any other handler. It

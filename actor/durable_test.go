@@ -19,6 +19,7 @@ func (r *alarmRig) spawnPayee(id string, got *[]int, before func(*actor.Context)
 		if !inbox.Accept(c) {
 			return nil
 		}
+		c.Accept() // a program that is migrating calls both, and this must not cancel the Inbox's undo
 		if err := before(c); err != nil {
 			return err
 		}
