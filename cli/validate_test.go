@@ -60,7 +60,8 @@ func TestComposeFilesMergeUnlessTheyAreSeparateProjects(t *testing.T) {
 		projects           int
 	}{
 		{"shop/deploy/prod.yaml", whole, "", 1},
-		{"shop/prod/compose.yaml", whole, "", 1},
+		{"shop/prod/compose.yaml", partial, "", 1},
+		{"shop/monitoring/compose.yaml", whole, "", 2},
 		{"deploy/prod.yaml", whole, "", 1},
 		{"prod/compose.yaml", partial, "", 1},
 		{"blog/compose.yaml", whole, "", 2},

@@ -49,6 +49,9 @@ func FormatSecret(env map[string]string) (text []byte, err error) {
 
 // Sensitive reports whether the name of a variable suggests that it holds a credential.
 func Sensitive(name string) bool {
+	if strings.HasSuffix(strings.ToUpper(name), "SECRET_PATH") { // often the secret part of a URL
+		return true
+	}
 	return sensitiveName.MatchString(harmlessWord.ReplaceAllString(name, "")) && !settingName.MatchString(name)
 }
 

@@ -144,6 +144,7 @@ func TestRefusals(t *testing.T) {
 		{text: "volumes: [/srv:/data]\n    scale: 2", want: "4:15: the replicas of a write to /srv", accept: "host-paths"},
 		{text: "restart: on-failure:often", want: "is not a number of retries"},
 		{text: "volumes: ['./d:/d:ro']", files: []string{"d/supnode-cluster.yaml", "1"}, want: "holds a cluster's keys"},
+		{text: "command: $HOOK_SECRET_PATH", files: []string{".env", "HOOK_SECRET_PATH=s3cret"}, want: "the value of HOOK_SECRET_PATH"},
 		{text: "command: $KEYCLOAK_PASSWORD", files: []string{".env", "KEYCLOAK_PASSWORD=s3cret"}, want: "the value of KEYCLOAK_PASSWORD"},
 		{text: "volumes: [./app.conf:/app.conf]", want: "4:15: app.conf does not exist"},
 		{text: "volumes: [./site:/site:ro]", want: "4:15: site does not exist"},
@@ -367,5 +368,24 @@ func TestMountedFilesKeepTheirModes(t *testing.T) {
 	must(0, os.Symlink("../outside", "d/out"))
 	if _, err := convertFile(t, "compose.yaml", Known{}); !strings.Contains(fmt.Sprint(err), "outside the bundle") {
 		t.Errorf("a link that leaves the directory: %v", err)
+	}
+}
+
+func TestUnneededHealthcheckWithCredentialIsOmitted(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, ".env"), []byte("DB_PASSWORD=s3cret"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	text := "services: {db: {image: x, healthcheck: {test: mysqladmin ping -p$DB_PASSWORD}}}"
+	p, err := Load(t.Context(), Options{Files: []File{{filepath.Join(dir, "compose.yaml"), []byte(text)}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := p.Convert(Known{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if strings.Contains(string(r.Manifest), "s3cret") {
+		t.Errorf("the manifest has the password:\n%s", r.Manifest)
 	}
 }

@@ -41,7 +41,7 @@ func (s *service) healthcheck() (h types.HealthCheckConfig, disabled bool) {
 // serving. A worker often has the image of a web server, whose check it would never pass.
 func (s *service) awaitsHealth() bool {
 	h, disabled := s.healthcheck()
-	return !disabled && !s.inactive && !s.mustComplete() && !s.isScheduled() && s.extra["ready"] == nil &&
+	return !disabled && !s.secretCheck && !s.inactive && !s.mustComplete() && !s.isScheduled() && s.extra["ready"] == nil &&
 		(s.awaitedAs(types.ServiceConditionHealthy) != nil || len(h.Test) > 0 ||
 			s.image.Healthcheck != nil && (s.isReplicated() || s.config.HealthCheck != nil))
 }
@@ -75,6 +75,9 @@ func (s *service) convertDependencies() {
 		s.child.put("ready", object{{"exit", true}})
 	case s.awaitsHealth():
 		s.convertHealthcheck(h)
+	case s.secretCheck:
+		s.warn(s.place("healthcheck"), "the healthcheck of %s is ignored, because every viewer could read the credential in it; "+
+			"set the variable in environment and let a shell expand $$NAME", s.Name)
 	case len(h.Test) > 0 && !disabled && s.extra["ready"] == nil:
 		s.warn(s.place("healthcheck"), "the healthcheck of %s is ignored: it runs on a schedule", s.Name)
 	}

@@ -22,6 +22,7 @@ type service struct {
 	extra    map[string]any // the fields of x-supnode
 	inactive bool           // its profile is not active
 
+	secretCheck bool // its health check contains a credential, and is therefore omitted
 	child       object
 	image       sup.ImageConfig // zero until it is known
 	after       []string

@@ -111,6 +111,10 @@ func (s *service) expose(at entry, key, name, value string) {
 		s.refuse(at, `$PWD depends on where the command is run; write "." for the project's directory, or add PWD to x-supnode.accept to mean that`)
 	case key == "environment" || key == "env_file" || key == "build", key == "healthcheck" && !s.awaitsHealth():
 	case envfile.Sensitive(name) || len(envfile.Credentials(name, value)) > 0:
+		if key == "healthcheck" && !s.isReplicated() && s.awaitedAs(types.ServiceConditionHealthy) == nil {
+			s.secretCheck = true // nothing depends on the check, and earlier releases accept this file
+			return
+		}
 		s.refuse(at, "%s would put the value of %s into the manifest, which every viewer can read; set the variable in "+
 			"environment and let a shell expand $$%[2]s, or add it to x-supnode.accept if it is not secret", key, name)
 	case value != "" && !slices.Contains(s.exposed, name):

@@ -107,19 +107,19 @@ func (c *command) readInputs(names []string) (inputs []input, err error) {
 }
 
 // overridden returns the index of the project into which a Compose file is merged, or -1 if the file begins
-// another. That takes a whole project outside the directories of the earlier ones.
+// another. That takes a whole project in a directory of its own.
 func (c *command) overridden(inputs []input, file compose.File) int {
-	last := -1
+	last, separate := -1, c.compose.Name == "" && file.IsProject()
 	for i, in := range slices.Backward(inputs) {
 		if !in.isCompose {
 			continue
 		}
-		if inner, _ := filepath.Rel(dirOf(in.files[0].Name), dirOf(file.Name)); filepath.IsLocal(inner) {
+		if inner, _ := filepath.Rel(dirOf(in.files[0].Name), dirOf(file.Name)); inner == "." || filepath.IsLocal(inner) && !separate {
 			return i
 		}
 		last = max(last, i)
 	}
-	if c.compose.Name == "" && file.IsProject() {
+	if separate {
 		return -1
 	}
 	return last
