@@ -48,6 +48,9 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		"pull_secret":    {"--pull-secret=login"},
 		"container_port": {"--container-port=80"},
 		"volumes":        {"--volumes=/a:/b", "-v", "/c,d:/e:ro"},
+
+		"read_only":         {"--read-only"},
+		"no_new_privileges": {"--no-new-privileges"},
 	}
 	want := supervisor.ExecArgs{Command: "/x", Args: []string{"-a"},
 		Env: map[string]string{"A": "b=c", "D": ""}, EnvFile: []string{"/a b", "/c"}, Dir: "/d", StopSignal: "SIGINT",
@@ -55,7 +58,7 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		Limits:   &supervisor.Limits{Memory: 256 << 20, CPUs: 0.5, PIDs: 7, OpenFiles: 99},
 		Ready:    &supervisor.Ready{TCP: "127.0.0.1:80", Interval: 2e9, Timeout: 3e9},
 		User:     "1000", Umask: "022", StdinOpen: true, StopSignalTo: supervisor.StopMain, NormalExit: []int{0, 3, 5},
-		Group: "www", Network: supervisor.NetworkPrivate, Watchdog: 30e9, Bundle: digest, Writable: true,
+		Group: "www", Network: supervisor.NetworkPrivate, Watchdog: 30e9, Bundle: digest, Writable: true, ReadOnly: true, NoNewPrivileges: true,
 		Image: "nginx:1", PullSecret: "login", ContainerPort: 80, Volumes: []string{"/a:/b", "/c,d:/e:ro"},
 		Init: new(false), ShmSize: 1 << 30, Hostname: "db", TTY: true, Tmpfs: []string{"/a:size=1m,ro", "/t"}, EnvSecret: "vars",
 		Files: map[string]supervisor.File{"a": {From: digest}, "b": {Secret: "db"}, "c": {Content: new("x=y")}, "d": {Content: new(""), Expand: true}},

@@ -24,6 +24,9 @@ var _ = addFeature(combinedFeature{
 		}
 		if g.s.has(feature.ContainerOptions) && g.oneIn(2) {
 			args.Init, args.ShmSize, args.Hostname, args.TTY, args.Tmpfs = new(g.oneIn(2)), 1<<20, "db", true, []string{"/tmp:size=1m"}
+			if g.s.has(feature.OneOffCommands) { // the same version has these fields
+				args.ReadOnly, args.NoNewPrivileges = true, true
+			}
 			args.Liveness, args.Ready = &sup.Liveness{Healthcheck: true}, &sup.Ready{Healthcheck: true}
 		}
 		if g.s.has(feature.Attach) && !args.TTY && !args.StdinOpen && g.oneIn(4) {

@@ -63,6 +63,9 @@ type ExecArgs struct {
 	Network  Network  `json:"network,omitempty" enum:"private" doc:"With private, the container has its own network, which is closed to the host and to other supervisors, and reaches its siblings by name. It excludes port." since:"5"`
 	Tmpfs    []string `json:"tmpfs,omitempty" doc:"Paths in the container at which to mount memory, as PATH[:OPTIONS], such as /tmp:size=64m,mode=1777." since:"5"`
 
+	ReadOnly        bool `json:"read_only,omitempty" doc:"Make the files of the container's image read-only. Volumes stay writable, and /run, /tmp and /var/tmp are in memory." since:"6"`
+	NoNewPrivileges bool `json:"no_new_privileges,omitempty" doc:"Keep the container's processes from gaining privileges through setuid programs or file capabilities." since:"6"`
+
 	EnvSecret string `json:"env_secret,omitempty" doc:"Name of a secret that holds variables in the syntax of env_file. They override env_file; env and secrets override them." since:"5"`
 	Attach    Attach `json:"attach,omitempty" enum:"optional,required" doc:"Set by supnode run --wait: hold the command's streams for up to 15 seconds until a client attaches to them. Without a client, optional leaves stdin empty, and required kills the command." since:"5"`
 

@@ -44,6 +44,9 @@ type FlatCommand struct {
 	Network  json.RawMessage `json:"network,omitempty"`
 	Tmpfs    json.RawMessage `json:"tmpfs,omitempty"`
 
+	ReadOnly        json.RawMessage `json:"read_only,omitempty"`
+	NoNewPrivileges json.RawMessage `json:"no_new_privileges,omitempty"`
+
 	EnvSecret json.RawMessage `json:"env_secret,omitempty"`
 	Attach    json.RawMessage `json:"attach,omitempty"`
 	Terminal  json.RawMessage `json:"terminal,omitempty"`

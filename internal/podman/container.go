@@ -97,6 +97,8 @@ func (e *Engine) RunArgs(ctx context.Context, c Container) ([]string, error) {
 	}
 	add(p.Hostname != "", "--hostname=%s", p.Hostname)
 	add(c.ResolvesHostname, "--add-host=%s:127.0.0.1", p.Hostname)
+	add(p.ReadOnly, "--read-only")
+	add(p.NoNewPrivileges, "--security-opt=no-new-privileges")
 	add(p.ShmSize > 0, "--shm-size=%db", int64(p.ShmSize))
 	for _, mount := range p.Tmpfs {
 		add(true, "--tmpfs=%s", mount)
