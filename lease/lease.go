@@ -188,6 +188,8 @@ type Spawn struct {
 	ProxyPorts []int `cbor:"231,keyasint,omitempty" since:"5,optional"`
 	// Route is set if the command has a route, which its probes then imitate.
 	Route *Route `cbor:"660,keyasint,omitempty" since:"6,optional"`
+	// ExpandSecrets has the node replace references to Secrets in the command's env.
+	ExpandSecrets bool `cbor:"661,keyasint,omitempty" since:"6,optional"`
 }
 
 // Route is what the node that runs a command knows about its route.

@@ -108,6 +108,7 @@ const (
 	RouteProbes        Feature = 6 // a node knows the route of a command, and probes it like a visitor
 	ReportedKills      Feature = 6 // the outcome of a request lists the children that did not stop in time
 	VolumeDefaults     Feature = 6 // a child with a named volume has longer timeouts, and keeps running and its image
+	ExpandedSecrets    Feature = 6 // ${NAME} in env stands for a secret of the child
 	Notifications      Feature = 6 // every server posts problems to the stored webhook
 	Backups            Feature = 6 // the state records backups and which copies began empty, and the guardian can pause commands
 )
