@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -163,6 +164,16 @@ func (t *tree) retainedSpec() sup.Spec {
 		spec.Children[i] = *c.Spec
 	}
 	return spec
+}
+
+// hasData reports whether a resume restores more than a start from the last manifest would.
+func (t *tree) hasData() bool {
+	declared := map[sup.ChildID]bool{}
+	for _, c := range cmp.Or(t.manifest(), &sup.Spec{}).Children {
+		declared[c.ManifestID()] = true
+	}
+	return t.detached.Len() > 0 ||
+		slices.ContainsFunc(t.retained, func(c *Child) bool { return c.Schedule != nil || !declared[c.Spec.ManifestID()] })
 }
 
 // inherits reports whether the start in progress continues with the retained checkpoints.

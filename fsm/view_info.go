@@ -27,6 +27,9 @@ func (s *State) InfoWithoutHealth(n sup.Name) (sup.Info, bool) {
 	}
 	info := sv.info(s.clock, s.wall)
 	info.Rollout, info.MixedVersions = s.rolloutInfo(sv), s.mixedVersions(sv)
+	if t := s.trees.Get(n); t != nil && info.Status == sup.StatusStopped {
+		info.HasData = new(t.hasData())
+	}
 	return info, true
 }
 

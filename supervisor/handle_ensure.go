@@ -1,36 +1,41 @@
 package supervisor
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/internal/reqctx"
 )
 
 // Ensure returns a handle to the supervisor o.Name once it is running, starting it if necessary.
-// Any number of programs may call it concurrently. An existing supervisor is left unchanged even if
+// Any number of programs may call it concurrently. A running supervisor is left unchanged even if
 // o differs; use [Handle.Apply] to update it.
 //
-// A stopped supervisor is resumed, even if an operator stopped it, because starting it again would
-// discard its dynamic children and all checkpoints. To start without them, call [Handle.Purge] first.
+// A stopped supervisor that has data is resumed, even if an operator stopped it. Unless it had exceeded
+// its restart intensity, o is then applied without removing any child. To start empty, call
+// [Handle.Purge] first.
 func Ensure(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 	if o.Name == "" {
 		return nil, InvalidSpec([]FieldError{{Location: "name", Message: "Ensure requires a supervisor name"}})
 	}
 	ctx = reqctx.WithIdempotencyKey(ctx, "") // it makes several requests, and is idempotent itself
 	h := newHandle(at, o.Name)
+	_, resumable := h.at.(HistoryCluster)
 	err := poll.Until(ctx, func() (bool, error) {
 		info, err := h.Stats(ctx)
+		crashed := info.Reason == ReasonMaxRestartsExceeded || info.Reason == ReasonStepLimitExceeded
 		switch {
 		case errors.As(err, new(*SupervisorNotFoundError)):
 		case err != nil || info.Status != StatusStopped:
 			return info.Status == StatusRunning, err
-		default:
+		case crashed, *cmp.Or(info.HasData, &resumable): // fakes and older leaders do not set HasData
 			switch err := h.Resume(ctx); {
-			case err == nil && info.Reason != ReasonMaxRestartsExceeded && info.Reason != ReasonStepLimitExceeded:
-				return true, h.startTemporary(ctx, o)
+			case err == nil && !crashed:
+				return true, h.applyKeepingChildren(ctx, o)
 			case errors.As(err, new(*ConflictError)): // another caller was first
 				return false, nil
 			case !errors.As(err, new(*NotRetainedError)) && !errors.As(err, new(*OlderNodesError)):
@@ -48,18 +53,44 @@ func Ensure(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 	return h, nil
 }
 
-// startTemporary starts the temporary children of o, which a resume omits. After an orderly stop, they
-// run again as in the first start.
-func (h *Handle) startTemporary(ctx context.Context, o Options) error {
-	for _, c := range o.Children {
-		if c.Restart != Temporary || c.Count != nil || c.PerNode { // only an apply can add a replica set
+// applyKeepingChildren applies o unless the supervisor has stopped again, when an apply would erase it.
+func (h *Handle) applyKeepingChildren(ctx context.Context, o Options) error {
+	return poll.Until(ctx, func() (bool, error) {
+		current, err := h.Export(ctx, 0)
+		if running, statusErr := h.IsRunning(ctx); !running {
+			return true, statusErr
+		}
+		if err == nil {
+			_, err = h.ApplyIfMatch(ctx, keepChildren(o, current.Manifest), current.ETag)
+		}
+		if errors.As(err, new(*ETagMismatchError)) {
+			return false, nil
+		}
+		return true, err
+	})
+}
+
+// keepChildren returns next with the children of current whose checkpoints it would delete.
+func keepChildren(next, current Spec) Spec {
+	children, places := slices.Clone(next.Children), next.positions(current)
+	for i, old := range current.Children {
+		if places[i] < 0 {
+			children = append(children, old)
 			continue
 		}
-		if _, err := h.StartChild(ctx, c); err != nil && !errors.As(err, new(*DuplicateChildError)) {
-			return err
+		c := &children[places[i]]
+		if c.PerNode != old.PerNode || (c.Count == nil) != (old.Count == nil) || (c.Supervisor == nil) != (old.Supervisor == nil) {
+			*c = old
+		}
+		if c.Count != nil {
+			c.Count = new(max(*c.Count, *old.Count))
+		}
+		if c.Supervisor != nil {
+			c.Supervisor = new(keepChildren(*c.Supervisor, *old.Supervisor))
 		}
 	}
-	return nil
+	next.Children = children
+	return next
 }
 
 // newHandle unwraps the Cluster that actors use, which would hide the optional methods.

@@ -30,10 +30,7 @@ func extension[T any](h *Handle) (T, error) {
 // Resume starts a stopped top-level supervisor with the children and checkpoints that it had,
 // including dynamic children but not temporary ones. If it fails, the data remains retained.
 func (h *Handle) Resume(ctx context.Context) error {
-	type ResumeSupervisor interface { // all that Ensure needs of a fake
-		ResumeSupervisor(context.Context, Name) error
-	}
-	at, err := extension[ResumeSupervisor](h)
+	at, err := extension[HistoryCluster](h)
 	if err != nil {
 		return err
 	}

@@ -37,6 +37,54 @@ func TestEnsureKeepsTheDataOfAStoppedSupervisor(t *testing.T) {
 	}
 }
 
+func TestEnsureGivesAStoppedSupervisorItsManifest(t *testing.T) {
+	t.Parallel()
+	c := supnodetest.Start(t, 1, supnodetest.Behaviors(oldWallet()))
+	type children = []supervisor.ChildSpec
+	ensure := func(at supervisor.Cluster, specs children) *supervisor.Handle {
+		t.Helper()
+		h, err := supervisor.Ensure(patient(t), at, supervisor.Options{Name: "app", Children: specs})
+		check(t, err)
+		return h
+	}
+	tree := func(id supervisor.ChildID) supervisor.ChildSpec {
+		return supervisor.ChildSpec{ID: "sub", Supervisor: &supervisor.Spec{Children: children{{ID: id, Behavior: "wallet"}}}}
+	}
+	n := c.Node("n1")
+	check(t, ensure(n, children{{ID: "gone", Behavior: "wallet", Count: new(2)}, {ID: "each", Behavior: "wallet", PerNode: true}}).Stop(patient(t), ""))
+
+	// Without data, it is replaced, even through a wrapper that cannot resume it.
+	h := ensure(struct{ supervisor.Cluster }{c.Client()}, children{
+		{ID: "set", Behavior: "wallet", Count: new(2)}, {ID: "single", Behavior: "wallet"}, {ID: "omitted", Behavior: "wallet"}, tree("a"),
+	})
+	if _, err := h.Child(patient(t), "gone.1"); err == nil {
+		t.Error("a child of the previous manifest is back")
+	}
+
+	// A dynamic child is data, even without a checkpoint.
+	check(t, errorOf(h.StartChild(patient(t), supervisor.ChildSpec{ID: "dynamic", Behavior: "wallet"})))
+	check(t, h.Stop(patient(t), ""))
+	ensure(n, nil)
+	saved := []supervisor.Ref{n.Ref("app", "set.2"), n.Ref("app", "single"), n.Ref("app", "omitted"), n.Ref("app/sub", "a"), n.Ref("app", "dynamic")}
+	for _, ref := range saved {
+		wantBalance(t, patient(t), ref, 5, 5)
+	}
+	check(t, h.Stop(patient(t), ""))
+
+	ensure(c.Client(), children{
+		{ID: "set", Behavior: "wallet", Count: new(1), Restart: supervisor.Transient}, {ID: "single", Behavior: "wallet", Count: new(1)},
+		tree("b"), {ID: "jobs", Behavior: "wallet", Count: new(2), Restart: supervisor.Temporary},
+	})
+	for _, ref := range saved {
+		wantBalance(t, patient(t), ref, 0, 5)
+	}
+	wantBalance(t, patient(t), n.Ref("app", "jobs.2"), 0, 0)
+	wantBalance(t, patient(t), n.Ref("app/sub", "b"), 0, 0)
+	if got, err := h.Child(patient(t), "set.1"); got.Restart != supervisor.Transient {
+		t.Errorf("a changed child is %s: %v", got.Restart, err)
+	}
+}
+
 func TestNearlyFullCheckpointIsAProblem(t *testing.T) {
 	t.Parallel()
 	b := wallet(func(s *euros, kib int) int { s.Owner = strings.Repeat("x", kib<<10); return 0 })

@@ -80,9 +80,7 @@ func (f *Cluster) OnLifecycleEvent(callback func(supervisor.Event)) (stop func()
 // Follow implements actor.Cluster.
 func (f *Cluster) Follow(ctx context.Context, after uint64, callback func(supervisor.Event) error) error {
 	news := make(chan struct{}, 1)
-	defer f.OnLifecycleEvent(func(supervisor.Event) {
-		poll.Notify(news)
-	})()
+	defer f.OnLifecycleEvent(func(supervisor.Event) { poll.Notify(news) })()
 	for {
 		f.mu.Lock()
 		next := slices.Clone(f.events[min(after, uint64(len(f.events))):])
@@ -199,11 +197,6 @@ func (f *Cluster) StopSupervisor(_ context.Context, n supervisor.Name, reason st
 	return nil
 }
 
-// ResumeSupervisor always fails, because the fake retains nothing. supervisor.Ensure then starts anew.
-func (f *Cluster) ResumeSupervisor(_ context.Context, n supervisor.Name) error {
-	return &supervisor.Problem{Code: supervisor.CodeNotRetained, Supervisor: n, Detail: "the fake cluster retains no stopped supervisors"}
-}
-
 // StartChild implements supervisor.Cluster.
 func (f *Cluster) StartChild(_ context.Context, n supervisor.Name, c supervisor.ChildSpec) (supervisor.ChildID, error) {
 	f.mu.Lock()
@@ -235,12 +228,9 @@ func (f *Cluster) StartChildArgs(_ context.Context, n supervisor.Name, args []js
 	if p.spec.Strategy != supervisor.SimpleOneForOne {
 		return "", wrongStrategy(p)
 	}
-	own := make([][]byte, len(args))
-	for i, a := range args {
-		own[i] = a
-	}
 	p.numbered++
-	c := p.spec.ChildTemplate.Make(supervisor.NthChild(p.numbered), own)
+	c := p.spec.ChildTemplate.Make(supervisor.NthChild(p.numbered), nil)
+	c.Args = append(c.Args, args...)
 	f.run(p, c)
 	return c.ID, nil
 }
