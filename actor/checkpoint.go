@@ -26,16 +26,17 @@ var ErrNotKept = errors.New("checkpoints are not supported outside a node")
 // or may not have been committed.
 //
 // If the last checkpoint of a handler has failed, its caller gets an error and the actor restarts from
-// what was committed, so that no caller reads unsaved state. After a failure in init or in a goroutine,
-// the actor restarts before its next handler, unless a checkpoint has succeeded by then.
+// what was committed, so that no caller reads unsaved state. After a failure in a goroutine, the actor
+// restarts before its next handler, unless a checkpoint has succeeded by then. An init that ignores the
+// error keeps running, because a restart would only repeat it.
 func (c *Context) Checkpoint(state any) error { return c.CheckpointWith(state) }
 
 // CheckpointWith is like [Context.Checkpoint], and changes alarms or sends durable messages in the same
 // commit. A handler that cancels its own alarm this way changes the state exactly once.
 func (c *Context) CheckpointWith(state any, changes ...AlarmChange) error {
 	b, err := c.cell.encodeState(state)
-	var trace string
-	if slices.ContainsFunc(changes, isSend) {
+	trace, sends := "", slices.ContainsFunc(changes, isSend)
+	if sends {
 		trace = injectTrace(c)
 	}
 	s := c.cell.store()
@@ -49,11 +50,11 @@ func (c *Context) CheckpointWith(state any, changes ...AlarmChange) error {
 	}
 	c.cell.mu.Lock()
 	s.unsaved = err
-	c.cell.diverged.Store(err != nil && err != ErrNotKept)
+	c.cell.diverged.Store(err != nil && err != ErrNotKept && !c.cell.is(starting))
 	c.cell.mu.Unlock()
 	if err == nil {
 		s.receiving.accepted = false
-	} else if s.receiving.accepted || slices.ContainsFunc(changes, isSend) {
+	} else if s.receiving.accepted || sends {
 		s.abort(err)
 	}
 	return err

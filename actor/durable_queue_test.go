@@ -178,3 +178,18 @@ func TestCallersNeverReadUnsavedState(t *testing.T) {
 		})
 	}
 }
+
+func TestInitMayIgnoreFailedCheckpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newAlarmRig(t, withStore)
+		b := actor.New("careless", func(c *actor.Context, _ struct{}) (int, error) {
+			want(t, "the checkpoint fails", c.Checkpoint(hidden{1}) != nil, true)
+			return 0, nil
+		})
+		actor.OnCall(b, add, func(_ *actor.Context, _, n int) (int, error) { return n, nil })
+		r.registry.Register(b)
+		r.respawn(1, "careless")
+		_, err := add.Call(t.Context(), r.s.Ref("s", "w"), 1)
+		wantErr(t, err, nil)
+	})
+}
