@@ -1,10 +1,13 @@
 package supnodetest_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
+	"io"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +16,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
@@ -120,11 +124,35 @@ func awaitCount(c *supnodetest.Cluster, what string, count *atomic.Int64, want i
 	}
 }
 
+// concurrentOrders is high because a busy node holds a key's first checkpoint for up to 100 ms to fill
+// a batch, so each goroutine places only about ten orders a second.
+const concurrentOrders = 512
+
+// lastingBytes returns the size that a snapshot will have in an hour, when the results of the requests that
+// created keys have expired.
+func lastingBytes(t *testing.T, c *supnodetest.Cluster) int64 {
+	var backup io.WriterTo
+	var err error
+	c.Wait("a backup", func() bool { backup, err = c.Node(c.Leader()).Backup(t.Context()); return err == nil })
+	var snapshot bytes.Buffer
+	check(t, errorOf(backup.WriteTo(&snapshot)))
+	now := snapshot.Len()
+	state, err := fsm.Restore(&snapshot)
+	check(t, err)
+	state.Apply(state.Index()+1, fsm.Entry{Clock: state.Clock() + int64(time.Hour)})
+	later, err := state.Capture().WriteTo(io.Discard)
+	check(t, err)
+	t.Logf("a snapshot has %d bytes now and %d in an hour", now, later)
+	return later
+}
+
 // Run the full size with -messages.senders=100000 -timeout=1h.
 func TestMessageSoak(t *testing.T) {
 	t.Parallel()
 	var placed, credited atomic.Int64
-	c := startPurses(t, 3, func() { credited.Add(1) }, supnodetest.Agents(1))
+	c := startPurses(t, 3, func() { credited.Add(1) }, supnodetest.Agents(1),
+		supnodetest.Config(func(c *node.Config) { c.EventHistory = fsm.MinEventHistory }))
+	empty := lastingBytes(t, c)
 	ctx, n, total := t.Context(), c.Node(c.Names()[3]), *shortLived
 	shop := n.Ref("shops", "only").OrStart()
 	var orders sync.WaitGroup
@@ -132,9 +160,9 @@ func TestMessageSoak(t *testing.T) {
 	const perFault = 5000
 	rounds := max(2, total/perFault)
 	for round := range rounds {
-		first, end := total*round/rounds, total*(round+1)/rounds
+		first, end, began := total*round/rounds, total*(round+1)/rounds, time.Now()
 		orders.Go(func() {
-			inParallel(32, end-first, func(i int) { placeOrder(ctx, n, payment{shop, first + i}); placed.Add(1) })
+			inParallel(min(concurrentOrders, 1+total/8), end-first, func(i int) { placeOrder(ctx, n, payment{shop, first + i}); placed.Add(1) })
 		})
 		awaitCount(c, "credits arrive", &credited, first+(end-first)/4)
 		victim, harm, repair := c.Leader(), c.Kill, func(name supervisor.NodeName) { c.Join(name) }
@@ -148,6 +176,7 @@ func TestMessageSoak(t *testing.T) {
 		awaitCount(c, "orders are placed", &placed, end)
 		awaitCount(c, "credits arrive", &credited, end)
 		repair(victim)
+		t.Logf("orders %d to %d took %v", first, end, time.Since(began).Round(time.Millisecond))
 	}
 	var got, want purse
 	c.Wait("no message and no sender is left", func() bool {
@@ -164,6 +193,32 @@ func TestMessageSoak(t *testing.T) {
 	}
 	if got != want {
 		t.Errorf("the shop has %+v, want %+v", got, want)
+	}
+	const bounded = 2*fsm.MinEventHistory + 300*fsm.MaxEnded // the latest events and exits
+	if grown := lastingBytes(t, c) - empty; grown > bounded {
+		t.Errorf("the state has grown by %d bytes", grown)
+	}
+}
+
+func TestOnlyOperatorsMessageCreatesRecipient(t *testing.T) {
+	t.Parallel()
+	for role, creates := range map[supervisor.Role]bool{supervisor.RoleViewer: false, supervisor.RoleOperator: true} {
+		c := startPurses(t, 1, func() {}, supnodetest.Agents(1), supnodetest.Config(func(c *node.Config) { c.RPC.Agents = role }))
+		ctx, n := patient(t), c.Node("n1")
+		n.Guard(func(string, supervisor.Role) *supervisor.Problem { return nil }) // roles apply only with tokens
+		check(t, errorOf(supervisor.Start(ctx, n, supervisor.Options{
+			Name: "edge", Selector: supervisor.OnNode("a1"), Children: []supervisor.ChildSpec{{ID: "a", Behavior: "purse"}},
+		})))
+		shop := n.Ref("shops", "new")
+		check(t, errorOf(pay.Call(ctx, n.Ref("edge", "a"), payment{shop.OrStart(), 3})))
+		if !creates {
+			waiting, err := n.Read(ctx, node.AlarmsQuery(supervisor.Key{Supervisor: "edge"}, ""))
+			if len(waiting.Alarms) != 1 || waiting.Alarms[0].LastError == "" {
+				t.Fatalf("the message of a viewer does not wait for its recipient: %+v, %v", waiting.Alarms, err)
+			}
+			shop = shop.OrStart()
+		}
+		c.Wait("the credit arrives", func() bool { got, _ := readPurse.Call(ctx, shop, 0); return got.Count == 1 })
 	}
 }
 
@@ -233,9 +288,9 @@ func TestMessageListHasPages(t *testing.T) {
 
 // BenchmarkMessages compares the rate of durable messages, from sending to the recipient's commit, with
 // that of plain checkpoints. Each sender has its own recipient. It measures again after the short-lived
-// senders have paid the same recipients.
+// senders have paid the same recipients. Rates are medians of alternating runs, because single ones vary widely.
 func BenchmarkMessages(b *testing.B) {
-	const each = 100
+	const each, runs = 20, 5
 	var credited atomic.Int64
 	c := startPurses(b, 3, func() { credited.Add(1) }, supnodetest.Config(func(c *node.Config) { c.LeaseTTL = 10 * time.Second }))
 	ctx, n := within(b, time.Hour), c.Node(c.Leader())
@@ -243,6 +298,7 @@ func BenchmarkMessages(b *testing.B) {
 		return n.Ref(of, supervisor.ChildID(fmt.Sprint("k", i%*pairs))).OrStart()
 	}
 	rate := func(credits int, call func(from, to actor.Ref) (bool, error)) float64 {
+		runtime.GC()
 		began, before := time.Now(), int(credited.Load())
 		inParallel(*pairs, *pairs, func(i int) {
 			from, to := ref("orders", i), ref("shops", i)
@@ -257,13 +313,22 @@ func BenchmarkMessages(b *testing.B) {
 	}
 	send := func(from, to actor.Ref) (bool, error) { return pay.Call(ctx, from, payment{to, 1}) }
 	rate(each**pairs, send) // creates the keys
-	plain := rate(0, func(from, _ actor.Ref) (bool, error) { return savePurse.Call(ctx, from, 0) })
-	fresh := rate(each**pairs, send)
+	measure := func(label string) float64 {
+		var plain, durable [runs]float64
+		for i := range runs {
+			plain[i] = rate(0, func(from, _ actor.Ref) (bool, error) { return savePurse.Call(ctx, from, 0) })
+			durable[i] = rate(each**pairs, send)
+		}
+		slices.Sort(plain[:])
+		slices.Sort(durable[:])
+		b.ReportMetric(plain[runs/2], label+"checkpoints/s")
+		b.ReportMetric(durable[runs/2], label+"messages/s")
+		b.ReportMetric(durable[runs/2]/plain[runs/2], label+"messages/checkpoint")
+		return durable[runs/2]
+	}
+	fresh := measure("")
 	want := int(credited.Load()) + *shortLived
-	inParallel(256, *shortLived, func(i int) { placeOrder(ctx, n, payment{ref("shops", i), i}) })
+	inParallel(concurrentOrders, *shortLived, func(i int) { placeOrder(ctx, n, payment{ref("shops", i), i}) })
 	awaitCount(c, "credits arrive", &credited, want)
-	b.ReportMetric(plain, "checkpoints/s")
-	b.ReportMetric(fresh, "messages/s")
-	b.ReportMetric(fresh/plain, "ratio")
-	b.ReportMetric(rate(each**pairs, send), "later-messages/s")
+	b.ReportMetric(measure("later-")/fresh, "later/fresh")
 }
