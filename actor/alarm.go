@@ -107,14 +107,6 @@ func (c *cell) newAlarm(change AlarmChange) (*alarm.Alarm, error) {
 // the alarm existed.
 var cancelAlarm = DefineCall[string, bool](alarm.CancelType)
 
-func (c *cell) serveCancelAlarm(name string) (found bool, err error) {
-	s := c.store()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	found = slices.ContainsFunc(s.pending, named(name))
-	return found, s.change(nil, []AlarmChange{CancelAlarm(name)}, "")
-}
-
 // ExpireAlarm makes a pending alarm of a local incarnation due, and reports whether there was one. It
 // is for tests.
 func (s *System) ExpireAlarm(k Key, inc Incarnation, name string) bool {

@@ -321,7 +321,8 @@ func (c *cell) serve(ctx *Context, e *envelope) {
 	case deliver.def:
 		reply, err = struct{}{}, c.store().receive(ctx, e.Value.(delivery))
 	case cancelAlarm.def:
-		reply, err = c.serveCancelAlarm(e.Value.(string))
+		_, reply = ctx.Alarm(e.Value.(string))
+		err = ctx.CancelAlarm(e.Value.(string))
 	default:
 		reply, err = c.server.HandleCall(ctx, e.Message)
 	}

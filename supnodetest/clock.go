@@ -1,10 +1,10 @@
 package supnodetest
 
 import (
+	"context"
 	"sync"
 	"time"
 
-	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/clock"
 )
 
@@ -48,44 +48,15 @@ func (w *wall) WallOffset() (time.Duration, <-chan struct{}) {
 type pausable struct {
 	boot *clock.BootClock
 	*wall
-
-	mu      sync.Mutex    // guards resumed
-	resumed chan struct{} // closed while the clock runs
+	gate
 }
 
 func newPausable(w *wall) (*pausable, error) {
 	boot, err := clock.Boot()
-	if err != nil {
-		return nil, err
-	}
-	resumed := make(chan struct{})
-	close(resumed)
-	return &pausable{boot: boot, wall: w, resumed: resumed}, nil
+	return &pausable{boot: boot, wall: w}, err
 }
 
 func (c *pausable) close() { c.boot.Close() }
-
-func (c *pausable) pause() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if poll.IsClosed(c.resumed) {
-		c.resumed = make(chan struct{})
-	}
-}
-
-func (c *pausable) resume() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !poll.IsClosed(c.resumed) {
-		close(c.resumed)
-	}
-}
-
-func (c *pausable) running() <-chan struct{} {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.resumed
-}
 
 // Now implements clock.Clock.
 func (c *pausable) Now() int64 { return c.boot.Now() }
@@ -93,16 +64,16 @@ func (c *pausable) Now() int64 { return c.boot.Now() }
 // After implements clock.Clock.
 func (c *pausable) After(at int64) (<-chan struct{}, func()) {
 	due, stop := c.boot.After(at)
-	rang, stopped := make(chan struct{}, 1), make(chan struct{})
+	rang := make(chan struct{}, 1)
+	ctx, cancel := context.WithCancel(context.Background())
 	go func() { // ends with the alarm, or when it is stopped
-		for _, wait := range []func() <-chan struct{}{func() <-chan struct{} { return due }, c.running} {
-			select {
-			case <-wait():
-			case <-stopped:
-				return
+		select {
+		case <-due:
+			if c.wait(ctx) == nil {
+				rang <- struct{}{}
 			}
+		case <-ctx.Done():
 		}
-		rang <- struct{}{}
 	}()
-	return rang, sync.OnceFunc(func() { stop(); close(stopped) })
+	return rang, sync.OnceFunc(func() { stop(); cancel() })
 }

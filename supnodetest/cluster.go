@@ -225,7 +225,7 @@ func (c *Cluster) Leader() (name supervisor.NodeName) {
 	c.t.Helper()
 	c.Wait("a leader", func() bool {
 		for n, x := range c.nodes {
-			if s := x.Status(); s.Role == "leader" && s.Leader == n && c.runs(n) && !c.net.isPartitioned(n) {
+			if s := x.Status(); s.Role == "leader" && s.Leader == n && c.runs(n) && !c.net.traffic(n).paused() {
 				name = n
 				return true
 			}
@@ -240,7 +240,7 @@ func (c *Cluster) Follower() supervisor.NodeName {
 	c.t.Helper()
 	leader := c.Leader()
 	for _, s := range c.servers {
-		if c.runs(s) && s != leader && !c.net.isPartitioned(s) {
+		if c.runs(s) && s != leader && !c.net.traffic(s).paused() {
 			return s
 		}
 	}
@@ -267,16 +267,16 @@ func (r *running) end() error {
 }
 
 // CutOff partitions a node from all others until Heal. Traffic stalls without errors.
-func (c *Cluster) CutOff(name supervisor.NodeName) { c.Node(name); c.net.partition(name) }
+func (c *Cluster) CutOff(name supervisor.NodeName) { c.Node(name); c.net.traffic(name).pause() }
 
 // Heal ends a CutOff.
-func (c *Cluster) Heal(name supervisor.NodeName) { c.net.heal(name) }
+func (c *Cluster) Heal(name supervisor.NodeName) { c.net.traffic(name).resume() }
 
 // Pause freezes a node's lease timers and network until Resume, like SIGSTOP. Handlers that are
 // already running continue.
 func (c *Cluster) Pause(name supervisor.NodeName) {
 	c.Node(name)
-	c.net.partition(name)
+	c.net.traffic(name).pause()
 	c.nodes[name].clock.pause()
 }
 
@@ -284,7 +284,7 @@ func (c *Cluster) Pause(name supervisor.NodeName) {
 func (c *Cluster) Resume(name supervisor.NodeName) {
 	c.Node(name)
 	c.nodes[name].clock.resume()
-	c.net.heal(name)
+	c.net.traffic(name).resume()
 }
 
 // Wait polls until holds returns true, and fails the test after Patience.
@@ -307,7 +307,7 @@ func (c *Cluster) close() {
 			events, _ := json.MarshalIndent(a.Events, "", " ")
 			c.t.Logf("events on %s: %s", name, events)
 		}
-		c.net.heal(name)
+		c.net.traffic(name).resume()
 		if !c.runs(name) {
 			continue
 		}

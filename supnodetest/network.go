@@ -1,6 +1,7 @@
 package supnodetest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -9,7 +10,6 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -26,9 +26,9 @@ type network struct {
 
 // host is a node's network endpoint.
 type host struct {
-	addr      string
-	listener  *listener     // nil while the node is down
-	reachable chan struct{} // closed unless the node is partitioned
+	addr     string
+	listener *listener // nil while the node is down
+	traffic  gate      // paused while the node is partitioned
 }
 
 // link is a connection between two nodes.
@@ -48,8 +48,7 @@ func (n *network) addr(name supervisor.NodeName) string {
 	defer n.mu.Unlock()
 	h := n.byName[name]
 	if h == nil {
-		h = &host{addr: fmt.Sprintf("127.0.0.1:%d", 1+len(n.hosts)), reachable: make(chan struct{})}
-		close(h.reachable)
+		h = &host{addr: fmt.Sprintf("127.0.0.1:%d", 1+len(n.hosts))}
 		n.hosts[h.addr], n.byName[name] = h, h
 	}
 	return h.addr
@@ -107,7 +106,7 @@ func (n *network) dialFrom(name supervisor.NodeName) func(ctx context.Context, n
 		if !runs {
 			return nil, net.ErrClosed
 		}
-		if err := n.awaitReachable(ctx, from, to); err != nil {
+		if err := awaitReachable(ctx, from, to); err != nil {
 			return nil, err
 		}
 		n.mu.Lock()
@@ -157,11 +156,7 @@ func (n *network) connect(l *link) {
 	n.open[l] = true
 	var both sync.WaitGroup
 	for i := range l.ends {
-		both.Add(1)
-		n.links.Go(func() {
-			defer both.Done()
-			n.relay(l, l.ends[i], l.ends[1-i])
-		})
+		both.Go(func() { n.relay(l, l.ends[i], l.ends[1-i]) })
 	}
 	n.links.Go(func() {
 		both.Wait()
@@ -176,7 +171,7 @@ func (n *network) relay(l *link, from, to net.Conn) {
 	b := make([]byte, 32<<10)
 	for {
 		k, err := from.Read(b)
-		_ = n.awaitReachable(context.Background(), l.from, l.to)
+		_ = awaitReachable(context.Background(), l.from, l.to)
 		if err == nil {
 			_, err = to.Write(b[:k])
 		}
@@ -188,48 +183,20 @@ func (n *network) relay(l *link, from, to net.Conn) {
 	}
 }
 
-// awaitReachable waits until none of the hosts is partitioned.
-func (n *network) awaitReachable(ctx context.Context, hosts ...*host) error {
-	for _, h := range hosts {
-		n.mu.Lock()
-		reachable := h.reachable
-		n.mu.Unlock()
-		select {
-		case <-reachable:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
+// awaitReachable waits for the end of a partition of either host.
+func awaitReachable(ctx context.Context, from, to *host) error {
+	return cmp.Or(from.traffic.wait(ctx), to.traffic.wait(ctx))
 }
 
-func (n *network) isPartitioned(name supervisor.NodeName) bool {
+func (n *network) traffic(name supervisor.NodeName) *gate {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return !poll.IsClosed(n.byName[name].reachable)
-}
-
-func (n *network) partition(name supervisor.NodeName) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	h := n.byName[name]
-	if poll.IsClosed(h.reachable) {
-		h.reachable = make(chan struct{})
-	}
-}
-
-func (n *network) heal(name supervisor.NodeName) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	h := n.byName[name]
-	if !poll.IsClosed(h.reachable) {
-		close(h.reachable)
-	}
+	return &n.byName[name].traffic
 }
 
 // disconnect closes a node's connections and its listener.
 func (n *network) disconnect(name supervisor.NodeName) {
-	n.heal(name)
+	n.traffic(name).resume()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	h := n.byName[name]

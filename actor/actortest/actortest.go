@@ -15,7 +15,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"sync"
 	"testing"
 
@@ -47,7 +46,8 @@ type Actor struct {
 	system  *actor.System
 	ref     actor.Ref
 	started chan struct{}
-	over    chan struct{} // closed when exit is set
+	alive   context.Context // canceled when exit is set
+	cancel  context.CancelFunc
 	exit    actor.Exit
 	cluster *Cluster
 
@@ -118,7 +118,8 @@ type saved struct{ state, alarms []byte }
 
 func begin(t testing.TB, b actor.Behavior, o actor.Options, from saved, args []any) (*Actor, error) {
 	t.Helper()
-	a := &Actor{t: t, started: make(chan struct{}), over: make(chan struct{}), written: make(chan struct{}), cluster: &Cluster{}}
+	a := &Actor{t: t, started: make(chan struct{}), written: make(chan struct{}), cluster: &Cluster{}}
+	a.alive, a.cancel = context.WithCancel(context.Background())
 	a.behavior, a.args, a.encode, a.restored, a.alarms = b, args, o.Encode, from.state, from.alarms
 	registry := actor.NewRegistry()
 	registry.Register(watched{b})
@@ -149,7 +150,7 @@ func begin(t testing.TB, b actor.Behavior, o actor.Options, from saved, args []a
 	select {
 	case <-a.started:
 		return a, nil
-	case <-a.over:
+	case <-a.alive.Done():
 		return nil, errors.New(a.exit.Detail)
 	}
 }
@@ -160,9 +161,7 @@ func (a *Actor) Ref() actor.Ref { return a.ref }
 // Call calls the actor and returns its reply. If the call stops the actor, Call waits for the exit.
 func Call[Q, R any](a *Actor, m actor.CallMessage[Q, R], q Q) (R, error) {
 	a.t.Helper()
-	ctx, done := a.untilExit()
-	defer done()
-	r, err := m.Call(ctx, a.ref, q)
+	r, err := m.Call(a.alive, a.ref, q)
 	a.settle(1)
 	return r, err
 }
@@ -182,29 +181,10 @@ var settled = actor.DefineCall[struct{}, struct{}]("actortest.settled")
 
 // settle waits for the queued messages. Each extra round also covers what they sent to Self.
 func (a *Actor) settle(times int) {
-	ctx, done := a.untilExit()
-	defer done()
 	for range times {
-		settled.Call(ctx, a.ref, struct{}{})
+		settled.Call(a.alive, a.ref, struct{}{})
 	}
 	a.awaitDeliveries()
-}
-
-// untilExit returns a context that is canceled when the actor exits.
-func (a *Actor) untilExit() (ctx context.Context, done func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		select {
-		case <-a.over:
-			cancel()
-		case <-ctx.Done():
-		}
-	})
-	return ctx, func() {
-		cancel()
-		watching.Wait()
-	}
 }
 
 // Sent returns the messages sent to other children since the previous call, in order. Messages that
@@ -212,7 +192,7 @@ func (a *Actor) untilExit() (ctx context.Context, done func()) {
 func (a *Actor) Sent() []Sent {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	sent := slices.Clone(a.sent)
+	sent := a.sent
 	a.sent = nil
 	return sent
 }
@@ -250,18 +230,16 @@ func (a *Actor) Answer(f func(Sent) (any, error)) {
 // Stop stops the actor gracefully and returns its exit.
 func (a *Actor) Stop() actor.Exit {
 	a.system.Stop(a.ref.Key(), 1, -1)
-	<-a.over
+	<-a.alive.Done()
 	return a.exit
 }
 
 // Exit returns the actor's exit, or false if it is still running.
 func (a *Actor) Exit() (actor.Exit, bool) {
-	select {
-	case <-a.over:
-		return a.exit, true
-	default:
+	if a.alive.Err() == nil {
 		return actor.Exit{}, false
 	}
+	return a.exit, true
 }
 
 // watched wraps the behavior under test to handle the settled barrier.
@@ -284,7 +262,7 @@ func (w watch) Started(actor.Key, actor.Incarnation) { close(w.a.started) }
 
 func (w watch) Ended(e actor.Exit) {
 	w.a.exit = e
-	close(w.a.over)
+	w.a.cancel()
 }
 
 func (w watch) Unhandled(actor.Key, string) {}

@@ -48,7 +48,7 @@ func (a *Actor) awaitDeliveries() {
 		}
 		select {
 		case <-written:
-		case <-a.over:
+		case <-a.alive.Done():
 			return
 		}
 	}
