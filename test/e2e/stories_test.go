@@ -13,8 +13,9 @@ import (
 )
 
 // Scenarios without node failures share one cluster, each with its own supervisor.
+// The test is not parallel, because its subtests would wait behind all other tests of the package
+// while the cluster's deadline runs, and would then share the machine with the databases.
 func TestStories(t *testing.T) {
-	t.Parallel()
 	s := startStoryCluster(t)
 	for _, story := range []struct {
 		name string
@@ -160,7 +161,8 @@ func ignoresTerm(d *scenario) {
 	d.end()
 	now := d.lives()
 	endedInOrder(d.t, now["c"][0], now["b"][0], now["a"][0])
-	if took := now["b"][0].Last().Sub(asked); took < 280*time.Millisecond {
+	// The last record of b may be long before its kill, but a is stopped right after that.
+	if took := now["a"][0].Last().Sub(asked); took < 300*time.Millisecond {
 		d.t.Errorf("b was killed %v after the stop request, before its timeout", took)
 	}
 	for _, want := range []string{"child_stopped c killed", "child_stopped b killed", "child_stopped a shutdown"} {
@@ -350,7 +352,7 @@ func TestGroupRestartSurvivesItsLeader(t *testing.T) {
 // S20: the wait is replicated: a new leader neither forgets nor restarts it.
 func TestRule_S20_BackoffSurvivesLeader(t *testing.T) {
 	machine.SkipUnlessLong(t)
-	t.Parallel()
+	// The test is not parallel, because its short lease would not survive the builds and backups of others.
 	timing := history.Timing{H: 100 * time.Millisecond, TTL: machine.Stretch(time.Second)} // for a tight upper bound
 	s := startStoryClusterWith(t, timing)
 	d := s.newScenario(t)

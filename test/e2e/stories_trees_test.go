@@ -132,10 +132,9 @@ func treeGivesUp(d *scenario) {
 	d.of("db").of("deep").stopped("max_restarts_exceeded")
 }
 
-// Scenarios with node failures need a cluster each.
+// Scenarios with node failures need a cluster each. Like TestStories, they run before the parallel tests.
 func TestTreesThatLoseNodes(t *testing.T) {
 	machine.SkipUnlessLong(t)
-	t.Parallel()
 	for name, run := range map[string]func(*scenario){
 		"S23 one decision at each level of a tree":     lossAtTwoLevels,
 		"a change frees a group that waits for a node": changeFreesAGroup,
