@@ -14,13 +14,14 @@ import (
 )
 
 // databasesManifest has three databases on n3, each with a client that writes only on that node.
+// All hosts share their process IDs and the user, so the ID in a restored postmaster.pid may be in use again.
 const databasesManifest = `name: shop
 selector: {node: n3, fallback: round_robin}
 restart_intensity: {exceeded: wait}
 children:
   - id: db
     command: /bin/sh
-    args: [-ec, '[ -e "$PGDATA/PG_VERSION" ] || initdb -N -A trust -U postgres; exec postgres -h 127.0.0.1 -k ""']
+    args: [-ec, '[ -e "$PGDATA/PG_VERSION" ] || initdb -N -A trust -U postgres; rm -f "$PGDATA/postmaster.pid"; exec postgres -h 127.0.0.1 -k ""']
     env: {PATH: "PG_BIN:/usr/bin:/bin", PGDATA: "${VOLUME:pgdata}", PGHOST: 127.0.0.1, PGPORT: "PG_PORT", PGUSER: postgres}
     volumes: [pgdata]
     ready: {command: [PG_BIN/pg_isready]}
@@ -46,10 +47,11 @@ children:
 // A database has a client that reads SQL from its input, and a command that checks its files.
 type database struct{ child, volume, client, check, healthy string }
 
+// The first backup of a restored volume runs during its check, so the check must wait for locks too.
 var databases = []database{
 	{"db", "pgdata", "psql -qAt", "pg_amcheck --install-missing --heapallindexed --all && echo checked", "checked"},
 	{"maria", "mariadb", "mariadb -N test", `mariadb -N test -e "check table entries, total extended" | grep -c OK`, "2"},
-	{"lite", "sqlite", `sqlite3 -cmd ".timeout 10000" app.db`, `sqlite3 app.db "pragma integrity_check"`, "ok"},
+	{"lite", "sqlite", `sqlite3 -cmd ".timeout 10000" app.db`, `sqlite3 -cmd ".timeout 10000" app.db "pragma integrity_check"`, "ok"},
 }
 
 const (

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -83,10 +85,12 @@ func (h *backupHosts) injectBackupFaults(storage, disk string) {
 		{"the repository is full", func() func() { return h.fill(storage) }},
 		{"the source's disk is full", func() func() { return h.fill(disk) }},
 		{"the repository is gone", func() func() {
-			h.Must(os.Rename(h.repository, storage+"/away"))
-			return func() {
-				h.Await(fmt.Sprintf("rm -rf %s; mv -T %s/away %[1]s", h.repository, storage)) // restic may have created directories
-			}
+			// A file takes its place. Otherwise restic would create the directories again, and the repair
+			// would delete data that a running backup has saved in them.
+			away := h.Write("storage/away", "")
+			swap := func() { h.Must(unix.Renameat2(unix.AT_FDCWD, h.repository, unix.AT_FDCWD, away, unix.RENAME_EXCHANGE)) }
+			swap()
+			return swap
 		}},
 		{"a follower is killed", func() func() { return crash(h.Others(h.AwaitLeader())[0]) }},
 	}

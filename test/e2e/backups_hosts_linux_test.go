@@ -51,6 +51,7 @@ func requirePrograms(t testing.TB, names ...string) {
 // in restic.pid.
 func newBackupHosts(t testing.TB, servers int, restic, settings string) *backupHosts {
 	requirePrograms(t, restic)
+	t.TempDir() // the first call registers the removal of all directories, which must follow the exit of the commands
 	cgroup := machine.TempCgroup(t)
 	t.Cleanup(func() { // after the nodes are killed
 		_ = os.WriteFile(cgroup+"/cgroup.kill", []byte("1"), 0) // since Linux 5.14

@@ -39,7 +39,7 @@ func TestBackupSetupExplainsFailures(t *testing.T) {
 	h := newBackupHosts(t, 3, debianRestic, "")
 	h.StartNodes(h.Names()...)
 	h.Contains(h.deployFiles("wal: off, typo: live"), "backups has a policy for typo")
-	if out := h.Run("supnode status", "volume shop/pgdata has no backup", "supnode backups setup"); strings.Contains(out, "shop/wal") {
+	if out := h.Await("supnode status", "volume shop/pgdata has no backup", "supnode backups setup"); strings.Contains(out, "shop/wal") {
 		t.Error("a volume whose backups are off is reported")
 	}
 	h.Refuses("supnode backups run", "backups are not set up")
@@ -93,7 +93,7 @@ func TestVolumesAreRestoredWithEachMethod(t *testing.T) {
 	h.Run("supnode stop shop/db")
 	h.deployFiles(`pgdata: off, wal: off, uploads: {path: img, command: [/bin/sh, -ec, "cd img; test ! -e silent || exit 0; tar -c a; cat input >&2"]}`)
 	h.Refuses("supnode backups run shop/uploads", "exit status 1", "input: No such file")
-	if out := h.Run("supnode status", "the last backup of volume shop/uploads failed"); strings.Contains(out, "No such file") {
+	if out := h.Await("supnode status", "the last backup of volume shop/uploads failed"); strings.Contains(out, "No such file") {
 		t.Error("status shows the command's output")
 	}
 	h.Refuses(inChild("web", "touch img/silent")+"; supnode backups run shop/uploads", "did not print a complete")
@@ -104,7 +104,8 @@ func TestVolumesAreRestoredWithEachMethod(t *testing.T) {
 	// A child that is pinned to another node does not hold up the restore.
 	h.Write("pinned.yaml", "{name: pinned, children: [{id: db, command: /bin/sleep, args: [1000], volumes: [data], selector: {node: n3}}]}")
 	h.Run("supnode apply --watch 0 pinned.yaml; supnode backups run pinned/data; supnode volumes restore pinned/data --yes --node n2", "pinned/db is pinned to n3")
-	h.Run("sed s/n3/n2/ pinned.yaml | supnode apply --watch 0 -; supnode exec pinned/db -- printenv SUPNODE_NODE", "n2")
+	h.Run("sed s/n3/n2/ pinned.yaml | supnode apply --watch 0 -; supnode wait pinned")
+	h.Run("supnode exec pinned/db -- printenv SUPNODE_NODE", "n2")
 
 	// The backup of a volume that began empty is not restored by default.
 	h.deployFiles("pgdata: off, wal: off")
@@ -158,7 +159,7 @@ func TestClusterIsRebuiltFromRepository(t *testing.T) {
 	h.Run(h.step(page, "restore --all"), "nothing to restore")
 
 	h.Refuses("supnode backups run", "backups are suspended")
-	if h.Run("supnode status", "backups are suspended"); h.Run("ls storage/repository/snapshots") != files {
+	if h.Await("supnode status", "backups are suspended"); h.Run("ls storage/repository/snapshots") != files {
 		t.Error("the recovered cluster has written to the repository")
 	}
 	h.Run(h.step(page, "backups setup"), "Using the existing repository")

@@ -137,12 +137,18 @@ func (c *Cluster) Close() error {
 		c.Net.Close()
 	}
 	// A guardian that was paused when its node was killed would survive with its commands.
-	left, err := proc.Of(c.Dir)
-	for _, p := range left {
-		if proc, err := os.FindProcess(p.PID); err == nil {
-			proc.Kill()
+	// Until they and restic have exited, they can create files in a directory that the caller removes.
+	var err error
+	_ = await("leftovers to exit", func() bool { // one that waits for a frozen disk exits later
+		var left []proc.Process
+		left, err = proc.Of(c.Dir)
+		for _, p := range left {
+			if proc, err := os.FindProcess(p.PID); err == nil {
+				proc.Kill()
+			}
 		}
-	}
+		return len(left) == 0
+	})
 	return errors.Join(err, unmounted)
 }
 
