@@ -66,14 +66,9 @@ func TestRealNodeExportsMetrics(t *testing.T) {
 			"route": "shop.test"}]}`)
 	f.must(http.StatusOK, http.MethodPost, "/v1/supervisors/pool/children/w1/restart", "")
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors/pool/children", `{"id": "job", "command": "/bin/sleep", "schedule": {"at": "2200-01-01T00:00:00Z"}}`)
-	var got string
-	await.True(f.t, "the restart to be counted, and a lease to be renewed", func() bool {
-		got = f.ask(http.MethodGet, "/metrics", "").Body.String()
-		return strings.Contains(got, `supnode_events_total{type="child_restarted"} 1`) && strings.Contains(got, "\nsupnode_lease_margin_seconds ") &&
-			strings.Contains(got, "\nsupnode_port_errors_total{") && strings.Contains(got, `{scheme="http"}`)
-	})
 	s := nodes[0].Status()
-	for _, want := range []string{
+	samples := []string{
+		`supnode_events_total{type="child_restarted"} 1`,
 		"supnode_leader 1", "supnode_has_leader 1", fmt.Sprintf("supnode_raft_term %d", s.Term),
 		`supnode_info{node="n1",role="leader",version="test"} 1`,
 		`supnode_children{status="running"} 1`, `supnode_children{status="pending"} 0`, `supnode_children{status="stopped"} 0`,
@@ -84,11 +79,22 @@ func TestRealNodeExportsMetrics(t *testing.T) {
 		"supnode_guardian_up 1", "supnode_guardian_fenced 0", "supnode_guardian_commands 1",
 		`supnode_queue_length{queue="wanting"} 0`, `supnode_queue_length{queue="raft_apply"} 0`,
 		`supnode_failover_seconds_count{phase="restart"} 0`, "supnode_commit_failures_total 0",
-	} {
-		if !strings.Contains(got, want+"\n") {
-			t.Errorf("there is no %s", want)
-		}
 	}
+	var got string
+	await.Nil(t, "the metrics to settle", func() error { // the agent, the proxy and the queues change in the background
+		got = f.ask(http.MethodGet, "/metrics", "").Body.String()
+		for _, want := range samples {
+			if !strings.Contains(got, want+"\n") {
+				return fmt.Errorf("there is no %s in:\n%s", want, got)
+			}
+		}
+		for _, want := range []string{"\nsupnode_lease_margin_seconds ", "\nsupnode_port_errors_total{", `{scheme="http"}`} {
+			if !strings.Contains(got, want) {
+				return fmt.Errorf("there is no %q in:\n%s", want, got)
+			}
+		}
+		return nil
+	})
 	for _, positive := range []string{"supnode_raft_commit_index ", "supnode_raft_applied_index ", "supnode_commit_seconds_count ",
 		"supnode_commit_commands_sum ", "supnode_lease_remaining_seconds ", "go_goroutines "} {
 		_, rest, found := strings.Cut(got, "\n"+positive)

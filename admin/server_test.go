@@ -24,6 +24,7 @@ import (
 func TestMain(m *testing.M) {
 	guardian.RunIfGuardian()
 	machine.Share()
+	machine.KeepTempDirsInMemory() // a slow write fails a leadership transfer, or reports a server as behind
 	goleak.VerifyTestMain(m)
 }
 

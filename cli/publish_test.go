@@ -132,9 +132,10 @@ func TestPublishedPortServesThroughChanges(t *testing.T) {
 	if out, _ := s.run("", "ps"); !strings.Contains(out, fmt.Sprint("published at 127.0.0.1:", s.base+5)) {
 		t.Errorf("ps:\n%s", out)
 	}
-	if out, _ := s.run("", "status"); !strings.Contains(out, fmt.Sprintf("127.0.0.1:%d to shop/web, 3 ready", s.base+5)) {
-		t.Errorf("status:\n%s", out)
-	}
+	s.Wait("status shows the ready replicas", func() bool { // n1 may be a follower
+		out, _ := s.run("", "status")
+		return strings.Contains(out, fmt.Sprintf("127.0.0.1:%d to shop/web, 3 ready", s.base+5))
+	})
 
 	stop := s.load(s.url(5))
 	defer stop()

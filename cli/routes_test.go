@@ -52,7 +52,7 @@ func newSite(t *testing.T, servers, agents int, plain string, acme node.ACMEConf
 	for i, name := range s.Names() {
 		s.http[name], s.https[name] = cmp.Or(plain, machine.Addr()), machine.Addr()
 		s.Change(name, func(cfg *node.Config) {
-			cfg.LeaseTTL, cfg.Exec = 5*time.Second, node.ExecConfig{Enabled: true, Allow: []string{"/**"}}
+			cfg.LeaseTTL, cfg.Exec = 10*time.Second, node.ExecConfig{Enabled: true, Allow: []string{"/**"}}
 			cfg.Routes = node.RoutesConfig{HTTP: s.http[name], HTTPS: s.https[name], ACME: acme}
 			if i < servers {
 				cfg.Secrets.KeyFile = keys
@@ -201,6 +201,7 @@ func TestServerWithAnotherAuthorityRenewsWithTheFormerOne(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 3, 0, machine.Addr(), node.ACMEConfig{Directory: "self-signed"})
 	s.apply(s.web("v1", "route: shop.test"))
+	s.awaitOutput("status", "certificate valid until") // apply waits only for a while
 	stale := s.Follower()
 	s.Kill(stale)
 	s.Change(stale, func(cfg *node.Config) { cfg.Routes.ACME.Directory = "https://" + machine.Addr() })
@@ -209,11 +210,9 @@ func TestServerWithAnotherAuthorityRenewsWithTheFormerOne(t *testing.T) {
 		s.run("", "raft", "transfer-leadership", string(stale))
 		return s.Leader() == stale
 	})
+	s.awaitOutput("status", "routes.acme.directory differs from that of the leader "+string(stale)) // it now knows the route
 	s.expect(true, "shop.test: renewed, valid until", "", "certificates", "renew", "shop.test")
-	s.Wait("status reports the difference", func() bool {
-		out, _ := s.run("", "status")
-		return strings.Contains(out, "routes.acme.directory differs from that of the leader")
-	})
+	s.awaitOutput("status", "routes.acme.directory differs from that of the leader")
 }
 
 func TestSiteAnswersWhileAllProbesFail(t *testing.T) {
@@ -226,6 +225,8 @@ func TestSiteAnswersWhileAllProbesFail(t *testing.T) {
 	s := newSite(t, 1, 1, plain, node.ACMEConfig{})
 	s.apply(fmt.Sprintf(`{name: shop, selector: spread, children: [{id: web, count: 2, command: %q, env: {%s: v1},
   ready: {command: [/usr/bin/test, -e, %q], recheck: 100ms}, route: {hosts: ["*.shop.test"], tls: off}}]}`, s.program, asWeb, healthy))
+	s.awaitOutput("status", "to shop/web, 2 ready")
+	s.awaitPage("http://"+plain, "no route has this host name") // a node listens
 	os.Remove(healthy)
 	s.Wait("no replica is ready", func() bool {
 		routes := s.Node("n1").Routes(t.Context())
@@ -337,6 +338,7 @@ func TestDeployOfCommonServersFailsNoKeepAliveRequest(t *testing.T) {
   ready: {http: /}, update: {monitor: 0s}, route: {hosts: [shop.test], tls: off}}]}`, command, dir, app.fields, version, os.Getenv("PATH")))
 			}
 			deploy("v1")
+			s.Wait("the route is served", func() bool { return s.get("n1", "/") == "200 ok" })
 			ctx, stop := context.WithCancel(t.Context())
 			var clients sync.WaitGroup
 			defer clients.Wait()

@@ -266,6 +266,7 @@ func (s *pool) drain(node string) { s.CLI("nodes", "drain", node) }
 // undrain checks the result of a drain and undoes it.
 func (s *pool) undrain(node string) {
 	s.Helper()
+	s.AwaitLeader(node) // the transfer does not depend on the moves, and may have to wait for the disks
 	if m := s.member(node); m.Status != "draining" || m.ChildCount != 0 || m.Role == "leader" {
 		s.Errorf("drained: %+v", m)
 	}
@@ -310,6 +311,7 @@ func TestRollingRestartLosesAndCountsNothing(t *testing.T) {
 	if in.Status != "running" || in.ChildCount != poolSize || in.TotalRestarts != 0 || in.NodeFailures != 0 || in.RestartsInWindow != 0 {
 		t.Errorf("%+v", in)
 	}
+	s.CLI("wait", "pool") // a child writes its journal before the cluster knows that it runs
 	all, err := s.API.Children(s.Ctx, "pool")
 	s.Must(err)
 	now := s.now()

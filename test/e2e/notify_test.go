@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -26,7 +27,9 @@ func receiver(t *testing.T, c *harness.Cluster) string {
 		mu.Lock()
 		defer mu.Unlock()
 		fmt.Fprintf(&log, "%s %s %s\n", r.Method, r.URL.Path, body)
-		c.Write("received", log.String())
+		if err := os.Rename(c.Write("received.new", log.String()), c.Path("received")); err != nil { // a script may be reading it
+			t.Error(err)
+		}
 	}))
 	t.Cleanup(server.Close)
 	return server.URL

@@ -48,6 +48,21 @@ func freeze(t *testing.T, disk *machine.Disk) (thaw func()) {
 	return thaw
 }
 
+// transferLeadership makes a server the leader. The cluster declines while the machine's disk is slow.
+func (w *testCluster) transferLeadership(t *testing.T, to, through string) {
+	t.Helper()
+	await.Nil(t, "the disks to allow an election", func() error {
+		status, out, output := supnode(t, "raft", "transfer-leadership", to, "--addr", w.url(through, ""))
+		if status == 1 && strings.Contains(output, "leadership transfer failed") && (strings.Contains(output, "disk") || strings.Contains(output, " within ")) {
+			return errors.New(output)
+		}
+		if status != 0 || out != to+" is the leader\n" {
+			t.Fatalf("status %d: %s%s", status, out, output)
+		}
+		return nil
+	})
+}
+
 // outlast keeps querying the cluster for two lease periods.
 func (w *testCluster) outlast(t *testing.T, through string) {
 	t.Helper()
@@ -64,9 +79,7 @@ func TestLeaderWithHungDiskIsReplaced(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
 	w, disks := startOnDisks(t)
-	if status, _, output := supnode(t, "raft", "transfer-leadership", "n1", "--addr", w.url("n2", "")); status != 0 {
-		t.Fatal(output)
-	}
+	w.transferLeadership(t, "n1", "n2")
 	unharmed := w.undisturbed(t)
 	thaw := freeze(t, disks["n1"])
 	await.True(t, "another server to lead", func() bool {

@@ -24,16 +24,14 @@ func TestClientViewOfLeaderChanges(t *testing.T) {
 	unharmed := w.undisturbed(t)
 
 	// Leadership can be transferred through any node without affecting children.
-	status, out, output := supnode(t, "raft", "transfer-leadership", others[0], "--addr", w.url(others[1], ""))
-	if status != 0 || out != others[0]+" is the leader\n" {
-		t.Fatalf("status %d: %s%s", status, out, output)
-	}
+	w.transferLeadership(t, others[0], others[1])
 	leader, others = others[0], []string{leader, others[1]}
 	if now, err := w.Leader(ctx); err != nil || now != leader {
 		t.Fatalf("%s leads, %v", now, err)
 	}
-	if status, _, output = supnode(t, "raft", "transfer-leadership", "n9", "--addr", w.url(others[1], "")); status != 1 {
-		t.Errorf("status %d", status)
+	status, out, output := supnode(t, "raft", "transfer-leadership", "n9", "--addr", w.url(others[1], ""))
+	if status != 1 {
+		t.Errorf("status %d: %s", status, out)
 	}
 	wantOutput(t, output, "n9 is not a server: choose one of n1, n2, n3")
 	if _, out, output = supnode(t, "raft", "peers", "--addr", w.url(others[1], "")); strings.Count(out, "\n") != 4 || strings.Count(out, "leader") != 1 {
