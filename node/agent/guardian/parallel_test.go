@@ -11,10 +11,21 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/supnode/supnode/test/machine"
 )
 
 // envSubprocess is set in the test processes that ranInSubprocess starts.
 const envSubprocess = "SUPNODE_TEST_SUBPROCESS"
+
+// startAllowance returns a timeout for a test that waits for it to expire, and must start or freeze a
+// process before that. Each parallel test's guardian gets as much CPU time as all tests together.
+func startAllowance() time.Duration {
+	if testing.Short() {
+		return machine.Stretch(time.Second)
+	}
+	return machine.Stretch(4 * time.Second)
+}
 
 // ranInParallel is like ranInSubprocess for a quick test, which -short runs in this process. Tests
 // that search the whole host for processes or depend on short delays use neither, and run first.

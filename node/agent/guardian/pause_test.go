@@ -64,14 +64,15 @@ func TestPauseStopsEveryProcessAndSuspendsProbes(t *testing.T) {
 	if ranInParallel(t) {
 		return
 	}
+	timeout := startAllowance()
 	r := newWriterRig(t, machine.TempCgroup(t), func(p *Program) {
-		p.Liveness = &sup.Liveness{Command: []string{"/bin/sleep", "0.05"}, Interval: 100e6, Timeout: sup.Of(machine.Stretch(time.Second)), Failures: 1}
+		p.Liveness = &sup.Liveness{Command: []string{"/bin/sleep", "0.05"}, Interval: 100e6, Timeout: sup.Of(timeout), Failures: 1}
 	})
 	other := filepath.Join(r.dir, "other")
 	failOn(t, r.Pause(t.Context(), dataVolume, time.Minute, func(context.Context) error {
 		before := r.written()
-		r.waitEnd(r.shell("touch " + other))                     // commands without the volume are not affected
-		time.Sleep(machine.Stretch(time.Second) + time.Second/5) // longer than the probe's timeout
+		r.waitEnd(r.shell("touch " + other)) // commands without the volume are not affected
+		time.Sleep(timeout + time.Second/5)
 		if r.written() != before {
 			t.Error("a process has written during the pause")
 		}
@@ -91,7 +92,7 @@ func TestGuardianEndsPauseWhileRunnerHangs(t *testing.T) {
 	}
 	r := newWriterRig(t, machine.TempCgroup(t), nil)
 	worked := false
-	err := r.Pause(t.Context(), dataVolume, machine.Stretch(time.Second), func(context.Context) error {
+	err := r.Pause(t.Context(), dataVolume, startAllowance(), func(context.Context) error {
 		release := make(chan struct{})
 		defer close(release)
 		r.loop.calls <- func() { <-release }

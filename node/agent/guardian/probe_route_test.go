@@ -125,7 +125,8 @@ func TestRoutedCommandIsNotReadyBeforeItListens(t *testing.T) {
 		_, port, _ := net.SplitHostPort(machine.Addr())
 		return r.perl(Program{Ready: ready, Env: map[string]string{"PORT": port}}, fmt.Sprintf(`
 			notify("READY=1") if $to; select(undef, undef, undef, 0.02) until -e %q;
-			socket L, AF_INET, SOCK_STREAM, 0; bind L, pack_sockaddr_in($ENV{PORT}, INADDR_LOOPBACK) or die $!; listen L, 16; sleep`, signal),
+			socket L, AF_INET, SOCK_STREAM, 0; setsockopt L, SOL_SOCKET, SO_REUSEADDR, 1;
+			bind L, pack_sockaddr_in($ENV{PORT}, INADDR_LOOPBACK) or die $!; listen L, 16; sleep`, signal),
 			func(s *agent.Spawn) {
 				s.Route, s.InitTimeout = &lease.Route{Host: "shop.test", Proven: proven}, int64(within)
 			})
@@ -134,7 +135,7 @@ func TestRoutedCommandIsNotReadyBeforeItListens(t *testing.T) {
 	for _, ready := range []*sup.Ready{nil, {After: 1e6}, {Notify: true}, until(sup.Ready{Command: []string{"/bin/true"}})} {
 		patient = append(patient, start(ready, false, time.Minute))
 	}
-	within := machine.Stretch(time.Second)
+	within := startAllowance()
 	proven, fresh := start(nil, true, within), start(nil, false, within)
 	if e := r.waitEnd(fresh); !e.InitFailed || !strings.Contains(e.Detail, "not listening on port") {
 		t.Errorf("a new command that does not listen ended with %+v", e)
