@@ -29,7 +29,11 @@ func TestLeaseReductionLimit(t *testing.T) {
 	ctx := bounded(t, supnodetest.Patience)
 	set := func(ttl, h time.Duration, refusal ...string) {
 		t.Helper()
-		_, err := c.Node("a1").Do(ctx, fsm.Command{Set: &fsm.Set{LeaseTTL: int64(ttl), HeartbeatInterval: int64(h)}}, "")
+		var err error
+		c.Wait("the disks are fast enough for the lease", func() bool {
+			_, err = c.Node("a1").Do(ctx, fsm.Command{Set: &fsm.Set{LeaseTTL: int64(ttl), HeartbeatInterval: int64(h)}}, "")
+			return err == nil || !strings.Contains(err.Error(), "a write to the disk of")
+		})
 		if (err != nil) != (len(refusal) > 0) || err != nil && code(err) != sup.CodeInvalidSpec {
 			t.Fatalf("lease_ttl %s: %v", ttl, err)
 		}
