@@ -157,3 +157,15 @@ func (d Deny) Forbids(name string) string {
 	}
 	return ""
 }
+
+// checkEntries returns an error if a field of a command sets a forbidden variable. An entry is NAME or
+// NAME=VALUE.
+func (d Deny) checkEntries(field string, entries ...string) error {
+	for _, entry := range entries {
+		name, _, _ := strings.Cut(entry, "=")
+		if glob := d.Forbids(name); glob != "" {
+			return fmt.Errorf("%s sets the variable %s, which this node forbids (exec.deny_env: %s); remove it", field, name, glob)
+		}
+	}
+	return nil
+}

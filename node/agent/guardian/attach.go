@@ -152,9 +152,7 @@ func (r *Runner) Attach(ctx context.Context, k sup.Key, inc sup.Incarnation, s c
 	var c *task
 	var number uint64
 	r.inLoop(func() {
-		r.mu.Lock()
-		found := r.tasks[id{k, inc}]
-		r.mu.Unlock()
+		found := r.findTask(k, inc)
 		if found == nil || found.phase < runs || found.output.client == nil || found.output.client.decided {
 			return
 		}

@@ -104,10 +104,7 @@ func (p Program) acquire(ctx context.Context, c Config) (dir string, release fun
 			return "", release, err
 		}
 	}
-	uid, gid := -1, -1
-	if who != nil {
-		uid, gid = int(who.UID), int(who.GID)
-	}
+	uid, gid := who.Owner()
 	dir, remove, err := c.Bundles.Copy(ctx, p.Bundle, uid, gid)
 	if err != nil {
 		return "", release, fmt.Errorf("cannot copy bundle %s: %w", p.Bundle.Short(), err)

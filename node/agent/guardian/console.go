@@ -48,9 +48,7 @@ func (r *Runner) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q con
 	var c *task
 	var enter func(context.Context, podman.Process) (int, error)
 	r.inLoop(func() {
-		r.mu.Lock()
-		found := r.tasks[id{k, inc}]
-		r.mu.Unlock()
+		found := r.findTask(k, inc)
 		if found == nil || found.phase != runs || found.launching() || r.loop.freezing {
 			return
 		}

@@ -244,12 +244,9 @@ func (r *Runner) removeLaunchFiles(a agent.Spawn) {
 
 // Containers returns a set that includes every container that runs or is about to.
 func (r *Runner) Containers() map[podman.ID]bool {
-	r.mu.Lock()
-	names := slices.Collect(maps.Keys(r.tasks))
-	r.mu.Unlock()
 	live := map[podman.ID]bool{}
-	for _, name := range names {
-		live[podman.IDOf(r.config.NodeID, name.key, name.inc)] = true
+	for _, c := range r.allTasks() {
+		live[r.containerID(c.spawn)] = true
 	}
 	return live
 }

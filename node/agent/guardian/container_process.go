@@ -31,13 +31,18 @@ func containerInit(conmon int) int {
 	return 0
 }
 
-// containerEnded reports whether a container has lost conmon or its first process. The kernel marks
-// that process as exiting before it kills the others, so this is known before the guardian reports it.
-func (r *Runner) containerEnded(c *task) bool {
+// initOf is containerInit for callers outside the event loop.
+func (r *Runner) initOf(c *task) int {
 	r.mu.Lock()
 	conmon := c.pid
 	r.mu.Unlock()
-	init, found := proc.ReadStat(containerInit(conmon))
+	return containerInit(conmon)
+}
+
+// containerEnded reports whether a container has lost conmon or its first process. The kernel marks
+// that process as exiting before it kills the others, so this is known before the guardian reports it.
+func (r *Runner) containerEnded(c *task) bool {
+	init, found := proc.ReadStat(r.initOf(c))
 	return !found || init.Exiting()
 }
 
@@ -55,11 +60,8 @@ func (r *Runner) owns(c *task, pid int) bool {
 	if owner := r.owner(pid); owner != nil {
 		return owner == c
 	}
-	r.mu.Lock()
-	conmon := c.pid
-	r.mu.Unlock()
 	theirs, err := os.Readlink(proc.Path(pid, "ns/pid"))
-	ours, _ := os.Readlink(proc.Path(containerInit(conmon), "ns/pid"))
+	ours, _ := os.Readlink(proc.Path(r.initOf(c), "ns/pid"))
 	return err == nil && theirs == ours && c.isContainer()
 }
 
@@ -101,10 +103,7 @@ func (c *task) explainExecFailure(status syscall.WaitStatus) (syscall.WaitStatus
 
 // inContainer calls dial in the network namespace of a container that has its own.
 func (r *Runner) inContainer(c *task, dial func() (*net.TCPConn, error)) (conn *net.TCPConn, err error) {
-	r.mu.Lock()
-	conmon := c.pid
-	r.mu.Unlock()
-	namespace, err := os.Open(proc.Path(containerInit(conmon), "ns/net"))
+	namespace, err := os.Open(proc.Path(r.initOf(c), "ns/net"))
 	if err != nil {
 		return nil, podman.ErrNotRunning
 	}

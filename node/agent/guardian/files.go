@@ -47,23 +47,26 @@ func (r *Runner) writeFiles(p Program, c Config, a agent.Spawn) (_ Program, dir 
 	if err != nil {
 		return p, "", err
 	}
-	from := childfiles.Sources{Secrets: map[string][]byte{}, Env: map[string]string{}, Bundle: func(d sup.Digest) fs.FS {
-		tree, _ := c.Bundles.Dir(d) // awaitBundles holds it
-		return os.DirFS(tree)
-	}}
+	from := fileSources(c.Bundles, env) // awaitBundles holds the bundles
 	for _, s := range a.Secrets {
 		from.Secrets[s.Name] = s.Value
 	}
+	uid, gid := who.Owner()
+	from.Listable, from.Readable = p.Image != "", p.Image != "" && p.User == "" // the entrypoint may drop root
+	return p, dir, childfiles.Write(dir, p.Files, from, uid, gid)
+}
+
+// fileSources returns the sources of files, without any secrets.
+func fileSources(bundles Bundles, env []string) childfiles.Sources {
+	from := childfiles.Sources{Secrets: map[string][]byte{}, Env: map[string]string{}, Bundle: func(d sup.Digest) fs.FS {
+		tree, _ := bundles.Dir(d)
+		return os.DirFS(tree)
+	}}
 	for _, entry := range env {
 		name, value, _ := strings.Cut(entry, "=")
 		from.Env[name] = value
 	}
-	uid, gid := -1, -1
-	if who != nil {
-		uid, gid = int(who.UID), int(who.GID)
-	}
-	from.Listable, from.Readable = p.Image != "", p.Image != "" && p.User == "" // the entrypoint may drop root
-	return p, dir, childfiles.Write(dir, p.Files, from, uid, gid)
+	return from
 }
 
 // removeFiles removes an incarnation's files, if it has any, in the background: the command may have

@@ -158,9 +158,7 @@ func (r *Runner) unsettled() error {
 	case len(r.loop.queue) > 0 || len(r.guardian.reports) > 0 || r.pending.Load() > 0:
 		return errors.New("commands are still being started or cleaned up")
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, c := range r.tasks {
+	for _, c := range r.allTasks() {
 		if c.phase == clearing {
 			return fmt.Errorf("%s is still being cleaned up", c.spawn.Key)
 		}

@@ -145,11 +145,10 @@ func (r *Runner) killGroups() {
 		if c.spawn.Keep {
 			continue
 		}
-		if s, alive := proc.ReadStat(c.pid); c.pid != 0 && alive && s.Parent == r.guardian.process.Pid {
-			_ = unix.Kill(-c.pid, unix.SIGKILL)
-		}
-		if s, alive := proc.ReadStat(c.probePID); c.probePID != 0 && alive && s.Parent == r.guardian.process.Pid {
-			_ = unix.Kill(-c.probePID, unix.SIGKILL)
+		for _, pid := range []int{c.pid, c.probePID} {
+			if s, alive := proc.ReadStat(pid); pid != 0 && alive && s.Parent == r.guardian.process.Pid {
+				_ = unix.Kill(-pid, unix.SIGKILL)
+			}
 		}
 	}
 }

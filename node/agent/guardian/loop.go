@@ -3,6 +3,7 @@
 package guardian
 
 import (
+	"slices"
 	"syscall"
 	"time"
 
@@ -325,15 +326,8 @@ func (r *Runner) killIfHung(c *task) {
 }
 
 // unsent returns the tasks that have not been sent to the guardian.
-func (r *Runner) unsent() (list []*task) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, c := range r.tasks {
-		if c.phase == preparation || c.phase == waiting {
-			list = append(list, c)
-		}
-	}
-	return list
+func (r *Runner) unsent() []*task {
+	return slices.DeleteFunc(r.allTasks(), func(c *task) bool { return c.phase >= sent })
 }
 
 func (r *Runner) send(o wire.Order, fd int) {

@@ -165,8 +165,7 @@ func (r *Runner) beginProbe(c *task, v *probeSchedule) {
 
 // ended passes a probe's result to the event loop.
 func (r *Runner) ended(p *probe, why string) {
-	s := p.task.spawn
-	r.touch(id{s.Key, s.Inc}, func(c *task) { c.probed = append(c.probed, probed{p, why}) })
+	r.touch(p.task.id(), func(c *task) { c.probed = append(c.probed, probed{p, why}) })
 }
 
 // endProbe cancels a probe that timed out or is no longer needed.

@@ -100,24 +100,7 @@ func (p Program) environment(s lease.Spawn, node, nodeID string, files, own []st
 
 // denied checks env and env_file against exec.deny_env. Inherited variables are exempt.
 func (p Program) denied(deny Deny, files []string) error {
-	refuse := func(where, name string) error {
-		if glob := deny.Forbids(name); glob != "" {
-			return fmt.Errorf("%s sets the variable %s, which this node forbids (exec.deny_env: %s); remove it", where, name, glob)
-		}
-		return nil
-	}
-	for _, name := range slices.Sorted(maps.Keys(p.Env)) {
-		if err := refuse("env", name); err != nil {
-			return err
-		}
-	}
-	for _, entry := range files {
-		name, _, _ := strings.Cut(entry, "=")
-		if err := refuse("env_file", name); err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(deny.checkEntries("env", slices.Sorted(maps.Keys(p.Env))...), deny.checkEntries("env_file", files...))
 }
 
 // resolve finds the program's file: absolute, without symbolic links, and allowed.

@@ -33,9 +33,7 @@ func newRecheck(ready *sup.Ready, now agent.Instant) *recheck {
 
 // Unready reports whether an incarnation is failing its ready.recheck.
 func (r *Runner) Unready(k sup.Key, inc sup.Incarnation) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	c := r.tasks[id{k, inc}]
+	c := r.findTask(k, inc)
 	return c != nil && c.unready.Load()
 }
 

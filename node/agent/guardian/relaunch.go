@@ -119,10 +119,7 @@ func (r *Runner) beginClose() (gone bool) {
 
 // leave releases the runner's resources after the event loop ends.
 func (r *Runner) leave() {
-	r.mu.Lock()
-	tasks := slices.Collect(maps.Values(r.tasks))
-	r.mu.Unlock()
-	for _, c := range tasks {
+	for _, c := range r.allTasks() {
 		r.finish(c, c.killedBy(leaseOver))
 	}
 	r.loseProbes()

@@ -22,12 +22,7 @@ import (
 // The runner knows nothing of the connections that use the route. To delay the command's stop signal,
 // keep the first connection counted until they have ended and the route has expired.
 func (r *Runner) RouteOf(ctx context.Context, k sup.Key, inc sup.Incarnation, conn *net.TCPConn) (found *Route) {
-	r.mu.Lock()
-	c, conmon := r.tasks[id{k, inc}], 0
-	if c != nil {
-		conmon = c.pid
-	}
-	r.mu.Unlock()
+	c := r.findTask(k, inc)
 	remote, ok := conn.RemoteAddr().(*net.TCPAddr)
 	if c == nil || !ok {
 		return nil
@@ -36,7 +31,7 @@ func (r *Runner) RouteOf(ctx context.Context, k sup.Key, inc sup.Incarnation, co
 	if c.program.isPrivate() {
 		var network unix.Stat_t
 		// An IPv6 address would not serve the next client.
-		if init := containerInit(conmon); to.Addr().Is4() && unix.Stat(proc.Path(init, "ns/net"), &network) == nil {
+		if init := r.initOf(c); to.Addr().Is4() && unix.Stat(proc.Path(init, "ns/net"), &network) == nil {
 			return &Route{To: to, Init: init, Network: network.Ino, Valid: routeTTL}
 		}
 		return nil

@@ -7,7 +7,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -209,6 +211,20 @@ func (r *Runner) Signal(k sup.Key, inc sup.Incarnation, s unix.Signal) (sent boo
 		}
 	})
 	return sent
+}
+
+// findTask returns the task of an incarnation, or nil.
+func (r *Runner) findTask(k sup.Key, inc sup.Incarnation) *task {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.tasks[id{k, inc}]
+}
+
+// allTasks returns the tasks in no particular order.
+func (r *Runner) allTasks() []*task {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Collect(maps.Values(r.tasks))
 }
 
 // touch updates a task under the lock, if it exists, and queues it for the event loop.

@@ -21,8 +21,8 @@ func (p Program) withSecrets(secrets []lease.Secret, deny Deny) (Program, error)
 	env := map[string]string{}
 	for _, s := range secrets {
 		for _, name := range s.Variables {
-			if glob := deny.Forbids(name); glob != "" {
-				return p, fmt.Errorf("secrets sets the variable %s, which this node forbids (exec.deny_env: %s); remove it", name, glob)
+			if err := deny.checkEntries("secrets", name); err != nil {
+				return p, err
 			}
 			if env[name] = strings.TrimSuffix(string(s.Value), "\n"); strings.Contains(env[name], "\x00") {
 				return p, fmt.Errorf("secret %q contains a NUL byte, which the variable %s cannot hold; deliver it with files", s.Name, name)
@@ -52,10 +52,5 @@ func (p Program) secretEnv(secrets []lease.Secret, deny Deny) ([]string, error) 
 	if err != nil {
 		return nil, fmt.Errorf("env_secret %s, %w", p.EnvSecret, err)
 	}
-	for _, entry := range env {
-		if name, _, _ := strings.Cut(entry, "="); deny.Forbids(name) != "" {
-			return nil, fmt.Errorf("env_secret sets the variable %s, which this node forbids (exec.deny_env: %s); remove it", name, deny.Forbids(name))
-		}
-	}
-	return env, nil
+	return env, deny.checkEntries("env_secret", env...)
 }

@@ -5,9 +5,6 @@ package guardian
 import (
 	"context"
 	"encoding/json"
-	"io/fs"
-	"os"
-	"strings"
 
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/agent"
@@ -109,16 +106,8 @@ func checkFiles(args []json.RawMessage, c Config, secretVariables []string) erro
 	if err != nil {
 		return nil // startable reports it, unless a path depends on a bundle that is not unpacked
 	}
-	from := childfiles.Sources{Env: map[string]string{}, Bundle: func(d sup.Digest) fs.FS {
-		tree, _ := c.Bundles.Dir(d)
-		return os.DirFS(tree)
-	}}
 	if env = append(env, "FILES_DIR"); p.Bundle != "" {
 		env = append(env, "BUNDLE_DIR")
-	}
-	for _, entry := range append(env, secretVariables...) {
-		name, value, _ := strings.Cut(entry, "=")
-		from.Env[name] = value
 	}
 	files := map[string]sup.File{}
 	for name, f := range p.Files {
@@ -130,5 +119,5 @@ func checkFiles(args []json.RawMessage, c Config, secretVariables []string) erro
 			files[name] = f
 		}
 	}
-	return childfiles.Check(files, from)
+	return childfiles.Check(files, fileSources(c.Bundles, append(env, secretVariables...)))
 }

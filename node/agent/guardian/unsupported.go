@@ -115,3 +115,9 @@ func (*Runner) BridgedContainers() map[netip.Addr]string { return nil }
 
 // Snapshot returns nil.
 func (*Runner) Snapshot() []CommandSnapshot { return nil }
+
+// RouteOf returns nil.
+func (*Runner) RouteOf(context.Context, sup.Key, sup.Incarnation, *net.TCPConn) *Route { return nil }
+
+// Dial fails.
+func (*Route) Dial(context.Context) (*net.TCPConn, error) { return nil, errors.ErrUnsupported }

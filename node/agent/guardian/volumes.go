@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -75,9 +74,7 @@ func (r *Runner) openVolumes(ctx context.Context, p Program, a agent.Spawn, file
 	if err != nil {
 		return nil, err
 	}
-	if who != nil {
-		u.UID, u.GID = int(who.UID), int(who.GID)
-	}
+	u.UID, u.GID = who.Owner()
 	dirs, err := r.config.NamedVolumes.Open(ctx, u)
 	for _, m := range mounts {
 		if err == nil {
@@ -94,10 +91,7 @@ func checkOwners(args []json.RawMessage, c Config, n sup.Name) error {
 		return err
 	}
 	who, _, err := account.Allowed(c.Users).Resolve(p.User, p.Group)
-	uid := -1
-	if who != nil {
-		uid = int(who.UID)
-	}
+	uid, _ := who.Owner()
 	for _, m := range p.namedVolumes() {
 		if dir := c.NamedVolumes.Current(sup.Key{Supervisor: n, Child: m.Volume}); err == nil && dir != "" {
 			err = checkOwner(m.Volume, dir, uid)
@@ -151,10 +145,7 @@ func (b *taskBundles) allowVolumes(allow Allow) Allow {
 
 // VolumeStopTimeout returns the longest finite shutdown timeout among the commands with a named volume.
 func (r *Runner) VolumeStopTimeout() (longest time.Duration) {
-	r.mu.Lock()
-	tasks := slices.Collect(maps.Values(r.tasks))
-	r.mu.Unlock()
-	for _, c := range tasks {
+	for _, c := range r.allTasks() {
 		if spec := (sup.ChildSpec{Behavior: sup.ExecBehavior, Args: c.spawn.Args}); spec.HasNamedVolume() {
 			longest = max(longest, time.Duration(c.spawn.ShutdownTimeout))
 		}

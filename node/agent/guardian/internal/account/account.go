@@ -19,6 +19,14 @@ type Credentials struct {
 	Groups   []uint32
 }
 
+// Owner returns the arguments of chown for the command's files. If c is nil, both are -1.
+func (c *Credentials) Owner() (uid, gid int) {
+	if c == nil {
+		return -1, -1
+	}
+	return int(c.UID), int(c.GID)
+}
+
 // Allowed lists the users that commands may run as. The first is the default.
 type Allowed []string
 
