@@ -154,6 +154,7 @@ var mutants = []struct {
 	{"max_parallel_ignored", withRollouts(nil), 10, []string{"S51"}},
 	{"min_healthy_time_ignored", withRollouts(nil), 10, []string{"S51"}},
 	{"after_ignored", withRollouts(nil), 10, []string{"S57"}},
+	{"compose_ignored", withProjects, 5, []string{"S12a", "I4"}},
 	{"last_replica_ignored", withPair, 20, []string{"S52"}},
 	{"unresponsive_ignored", withPair, 20, []string{"S52"}},
 	{"members_expanded_once", withChangingHosts, 20, []string{"I4"}},

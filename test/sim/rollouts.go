@@ -20,6 +20,8 @@ type rolloutPlan struct {
 	LoseLeader bool
 	// Pair adds a set of two that is changed while the host of one is cut off (S52).
 	Pair bool
+	// Projects adds Compose projects whose first start needs a correction (S12a). No lease may expire.
+	Projects bool
 }
 
 // coreReplicas is the smallest count. Replicas beyond it may be scaled down, which is exempt from S51.
@@ -47,6 +49,9 @@ const (
 func (w *World) beginRollouts() {
 	if w.plan.PerNode {
 		w.after(second, tagClient, w.operatePerNode)
+	}
+	if w.plan.Rollouts.Projects {
+		w.after(2*second, tagClient, w.operateProject)
 	}
 	if w.plan.Rollouts.Pair {
 		w.after(second, tagClient, w.operatePair)
@@ -210,7 +215,7 @@ func (w *World) losesLeaderAt(data []byte) bool {
 }
 
 // RolloutMutants each make the state machine ignore one rule of rollouts.
-var RolloutMutants = []string{"max_parallel_ignored", "min_healthy_time_ignored", "after_ignored", "last_replica_ignored"}
+var RolloutMutants = []string{"max_parallel_ignored", "min_healthy_time_ignored", "after_ignored", "last_replica_ignored", "compose_ignored"}
 
 func mutateRollouts(name string, e fsm.Entry) {
 	for _, c := range e.Commands {
@@ -218,6 +223,9 @@ func mutateRollouts(name string, e fsm.Entry) {
 			continue
 		}
 		c.ApplyManifest.Force = name == "last_replica_ignored"
+		if name == "compose_ignored" {
+			c.ApplyManifest.Spec.Compose = false
+		}
 		for i := range c.ApplyManifest.Spec.Children {
 			switch child := &c.ApplyManifest.Spec.Children[i]; {
 			case child.Update == nil:

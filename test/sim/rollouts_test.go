@@ -27,6 +27,12 @@ func withMovingReplicas(p *Plan) {
 // withPair changes a set of two while the host of one replica is cut off.
 var withPair = rough(every{faultElect: 1500}, func(p *Plan) { p.Rollouts.Pair, p.Clients, p.Plain, p.Until = true, 1, 1, 12*second })
 
+// withProjects corrects the starts of Compose projects while leaders change and streams break.
+var withProjects = rough(every{faultElect: 700, faultBreak: 700}, func(p *Plan) {
+	p.Rollouts.Projects, p.Clients, p.Stale, p.AtCommit = true, 1, 10, 4
+	p.Settings.LeaseTTL, p.Rules = 10*second, rules{Reads: 100}
+})
+
 func addPerNode(p *Plan) {
 	p.PerNode, p.Clients, p.GoShare = true, 1, min(p.GoShare, 50)
 	p.Mixed, p.Every[faultInstall] = false, 0
@@ -41,6 +47,7 @@ var withChangingHosts = rough(every{faultReboot: 1500, faultForget: 300, faultDr
 func TestRollouts(t *testing.T) {
 	for name, tune := range map[string]func(*Plan){
 		"progress under all faults": addRollouts,
+		"Compose projects":          withProjects,
 		"last replica":              withPair,
 		"budget under moves":        withMovingReplicas,
 		"budget under faults":       withRollouts(every{faultDrain: 1000, faultRebalance: 1500, faultElect: 1000, faultBreak: 700, faultKill: 4000}),
