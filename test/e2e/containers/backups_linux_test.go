@@ -50,5 +50,5 @@ func TestComposeVolumesAreBackedUpAndRestored(t *testing.T) {
 	h.Run("for i in 1 2 3 4; do supnode backups run shop/data; done; supnode backups run shop/files", "pause", "command")
 	h.Run(incarnation, before)
 	h.Run("supnode exec shop/db -- rm /data/note /files/note; supnode volumes restore shop/data --yes; supnode volumes restore shop/files --yes")
-	h.Run("supnode exec shop/db -- cat /data/note /files/note", "first\nsecond")
+	h.Await("supnode exec shop/db -- cat /data/note /files/note", "first\nsecond")
 }

@@ -48,7 +48,8 @@ func databases() []*database {
 	}, {
 		name: "redis", port: 6379, client: "redis-cli -e eval", ready: "return redis.call('zcard', 't')",
 		insert: "return redis.call('zadd', 't', %d, %[1]d)", count: "return redis.call('zcount', 't', 1, %d)",
-		start: "exec redis-server --dir /data --appendonly yes --protected-mode no",
+		// By default, Redis acknowledges rows that it has not written while a sync is slow.
+		start: "exec redis-server --dir /data --appendonly yes --appendfsync always --protected-mode no",
 	}}
 }
 
@@ -150,8 +151,8 @@ func TestDatabasesSurviveOutageAndStop(t *testing.T) {
 		s.Must(h.Node(name).Resume())
 	}
 	h.AwaitReady()
-	h.Await("supnode ps | grep -cw running", "3")
-	if after := h.Run(incarnations); after != before {
+	h.Await(`test "$(supnode ps | grep -cw running)" = 3`)
+	if after := h.Await(incarnations); after != before {
 		t.Errorf("the outage changed the incarnations from %s to %s", before, after)
 	}
 
