@@ -22,8 +22,10 @@ type Known struct {
 	Built   map[sup.ChildID]sup.Image // the archives of the services that are built
 	Images  []sup.ResolvedImage
 	Secrets map[string]string // the stored names, by their keys in Result.Secrets
-	// OldCluster leaves out what needs cluster version 6, and OmitInactive the services of inactive profiles.
-	OldCluster, OmitInactive bool
+	// Legacy selects the conversion of cluster version 5, so that the services of an older project do not change.
+	// The field compose of x-supnode overrides it.
+	Legacy       bool
+	OmitInactive bool // leave out the services of inactive profiles
 }
 
 // Result is a converted project.
@@ -68,6 +70,12 @@ func (p *Project) Convert(known Known) (*Result, error) {
 	defer silenceLibrary()()
 	c := &converter{Project: p, known: known, byName: map[string]*service{}, origins: map[string]string{}, warned: map[string]bool{}}
 	c.Result = Result{Name: p.config.Name, Secrets: map[string]sup.SecretValue{}, Checks: map[sup.ChildID]Check{}, sources: p.sources}
+	if current, chosen := withoutAccept(p.model[extension])["compose"].(bool); chosen {
+		c.known.Legacy = !current
+	} else if known.Legacy {
+		c.Notes = append(c.Notes, "the project keeps the rules of cluster version 5 for starts, retries, health checks and file modes; "+
+			"at version 6, add x-supnode: {compose: true} to follow Docker's, which restarts some services once")
+	}
 	c.collectServices()
 	c.checkProject()
 	c.checkNetworks()
@@ -85,8 +93,8 @@ func (p *Project) Convert(known Known) (*Result, error) {
 		c.Warnings = append(c.Warnings, "every viewer can read the values of these variables in the manifest: "+strings.Join(c.exposed, ", "))
 	}
 	manifest := object{{"name", c.Name}, {"selector", "spread"}, {"restart_intensity", object{{"exceeded", sup.ExceededWait}}}}
-	manifest.set("compose", !known.OldCluster)
-	if c.origins[hostPathsVolume] == hostPathsOrigin && !known.OldCluster {
+	manifest.set("compose", !c.known.Legacy)
+	if c.origins[hostPathsVolume] == hostPathsOrigin && !c.known.Legacy {
 		manifest.put("backups", object{{hostPathsVolume, object{{"method", sup.BackupOff}}}})
 	}
 	manifest.merge(withoutAccept(p.model[extension]))

@@ -119,6 +119,9 @@ func TestRefusals(t *testing.T) {
 		{text: "ports:\n    - 80:80\n    - 53:53/udp", want: "6:7: udp is not supported", accept: "udp"},
 		{text: "volumes: [/run/docker.sock:/s:ro]", want: "4:15: docker.sock is not", accept: "docker.sock"},
 		{text: "volumes: [vv:/v]\nvolumes:\n  vv:\n    driver_opts: {type: nfs}", want: "7:5: driver_opts is not"},
+		{text: "security_opt: [no-new-privileges, 'seccomp=p.json']", want: "4:39: security_opt is not", accept: "security_opt"},
+		{text: "volumes: [vv:/v]\n  b: {image: x, volumes: [vv:/v]}\nvolumes: {vv: {driver_opts: {type: tmpfs}}}", want: "driver_opts is not"},
+		{text: "volumes: [vv:/v]\nvolumes: {vv: {driver_opts: {type: tmpfs, o: noexec}}}", want: "driver_opts is not"},
 		{text: "imgae: x", want: "4:5: services.a.imgae is not a key of the Compose specification"},
 		{text: "extends: {file: base.yaml, service: b}", files: []string{"base.yaml", "services:\n  b:\n    pid: host"}, want: "base.yaml:3:5: pid is not"},
 		{text: "environment: {A: $UNSET}", want: "4:22: the variable UNSET is not set"},
@@ -199,6 +202,11 @@ func TestConversions(t *testing.T) {
 		{text: "a: {image: x, volumes: [/srv:/d], deploy: {placement: {constraints: [node.hostname==n1]}}}", want: `"selector":{"node":"n1"}`},
 		{text: "a: {image: 'x:$KEYCLOAK_VERSION', user: $VALKEY_USER}", files: []string{".env", "KEYCLOAK_VERSION=26.0.1\nVALKEY_USER=u"}, want: `"x:26.0.1"`},
 		{text: "a: {image: x, restart: always, volumes: [vv:/d]}", want: `["vv:/d"],"backoff":{"max":"30s"},"on_disconnect":"keep"}`},
+		{text: "a: {image: x, read_only: true, security_opt: ['no-new-privileges=true']}", want: `"read_only":true,"no_new_privileges":true`},
+		{text: "a: {image: x, read_only: true, x-supnode: {accept: [read_only]}}", want: `"init":false,"network"`},
+		{text: "a: {image: x, volumes: [vv:/d]}\nvolumes: {vv: {driver_opts: {type: tmpfs, device: tmpfs}}}", want: `"private","tmpfs":["/d:mode=1777"]`},
+		{text: "a: {image: x}", want: `"transient","backoff"`},
+		{text: "a: {image: x}\n  b: {image: x, depends_on: {a: {condition: service_completed_successfully}}}", want: `"max_retries":0`},
 		{text: "a: {image: x, restart: 'no'}", want: `"max_retries":0`},
 		{text: "a: {image: x, restart: 'on-failure:10'}", want: `"max_retries":10`},
 		{text: "a: {image: x, restart: on-failure}", want: `"transient","backoff"`},
@@ -368,6 +376,25 @@ func TestMountedFilesKeepTheirModes(t *testing.T) {
 	must(0, os.Symlink("../outside", "d/out"))
 	if _, err := convertFile(t, "compose.yaml", Known{}); !strings.Contains(fmt.Sprint(err), "outside the bundle") {
 		t.Errorf("a link that leaves the directory: %v", err)
+	}
+}
+
+// The expected manifest is the output of the last release.
+func TestLegacyProjectKeepsItsManifest(t *testing.T) {
+	text, released := must(os.ReadFile("testdata/legacy.yaml")), must(os.ReadFile("testdata/legacy.json"))
+	must(convertText(t, string(text), Known{}, "conf/app.ini", "1", "start.sh", "2"))
+	must(0, errors.Join(os.Chmod("conf/app.ini", 0o600), os.Chmod("start.sh", 0o700)))
+	var want, got any
+	r := must(convertFile(t, "compose.yaml", Known{Legacy: true}))
+	must(0, errors.Join(json.Unmarshal(released, &want), json.Unmarshal(r.Manifest, &got)))
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+
+	current := must(convertFile(t, "compose.yaml", Known{}))
+	must(0, os.WriteFile("compose.yaml", append(text, "x-supnode: {compose: true}"...), 0o644))
+	if r := must(convertFile(t, "compose.yaml", Known{Legacy: true})); !slices.Equal(r.Manifest, current.Manifest) {
+		t.Errorf("with compose: true, got %s, want %s", r.Manifest, current.Manifest)
 	}
 }
 

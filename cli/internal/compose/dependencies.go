@@ -41,9 +41,9 @@ func (s *service) healthcheck() (h types.HealthCheckConfig, disabled bool) {
 // serving. A worker often has the image of a web server, whose check it would never pass.
 func (s *service) awaitsHealth() bool {
 	h, disabled := s.healthcheck()
+	judgesRollout := s.isReplicated() || s.config.HealthCheck != nil && !s.known.Legacy
 	return !disabled && !s.secretCheck && !s.inactive && !s.mustComplete() && !s.isScheduled() && s.extra["ready"] == nil &&
-		(s.awaitedAs(types.ServiceConditionHealthy) != nil || len(h.Test) > 0 ||
-			s.image.Healthcheck != nil && (s.isReplicated() || s.config.HealthCheck != nil))
+		(s.awaitedAs(types.ServiceConditionHealthy) != nil || judgesRollout && (len(h.Test) > 0 || s.image.Healthcheck != nil))
 }
 
 func (s *service) hasReady() bool {
@@ -79,7 +79,7 @@ func (s *service) convertDependencies() {
 		s.warn(s.place("healthcheck"), "the healthcheck of %s is ignored, because every viewer could read the credential in it; "+
 			"set the variable in environment and let a shell expand $$NAME", s.Name)
 	case len(h.Test) > 0 && !disabled && s.extra["ready"] == nil:
-		s.warn(s.place("healthcheck"), "the healthcheck of %s is ignored: it runs on a schedule", s.Name)
+		s.warn(s.place("healthcheck"), "the healthcheck of %s is ignored: nothing waits for it", s.Name)
 	}
 	if s.hasReady() {
 		s.child.put("init_timeout", startTimeout)

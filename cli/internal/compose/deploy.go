@@ -118,10 +118,12 @@ func (s *service) convertRestart() {
 		return
 	case !always: // a temporary child would vanish with its node
 		s.child.put("restart", sup.Transient)
-		if policy != "on-failure" {
+		// Unlike Docker, the cluster retries a service that has no policy, unless it is a job.
+		once := policy != "on-failure" && (policy != "" || s.mustComplete())
+		if once {
 			retries = 0
 		}
-		if (policy != "on-failure" || retries > 0) && !s.known.OldCluster && s.extra["restart"] == nil {
+		if (once || retries > 0) && !s.known.Legacy && s.extra["restart"] == nil {
 			s.child.put("max_retries", retries)
 		}
 	case retries > 0:

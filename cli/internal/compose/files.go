@@ -148,11 +148,12 @@ func (s *service) mountFile(target string, file object) { s.files.put(s.mountNam
 // localFile returns the entry of files for a regular file. If the file looks private or has a private mode, it
 // becomes a secret, because every user of a node can read a bundle.
 func (s *service) localFile(at entry, source string, info fs.FileInfo, mode string) object {
-	if mode == "" && isPrivate(info) && s.config.User == "" {
+	private := isPrivate(info) && (mode == "" || !s.known.Legacy)
+	if mode == "" && private && s.config.User == "" {
 		s.Notes = append(s.Notes, fmt.Sprintf("%s keeps its mode %04o, so only the user as whom %s starts can read it", source, info.Mode().Perm(), s.Name))
 	}
 	mode = cmp.Or(mode, fmt.Sprintf("%04o", info.Mode().Perm()))
-	if _, err := bundle.OpenAs(s.local(source), "file"); err != nil || isPrivate(info) {
+	if _, err := bundle.OpenAs(s.local(source), "file"); err != nil || private {
 		if value, unfit := readSecret(s.local(source)); unfit == nil {
 			return s.secretFile(at, source, mode, value)
 		} else if err != nil {
@@ -181,7 +182,7 @@ func (s *service) mountEachFile(at entry, source, target string, refused bool) b
 		if err != nil {
 			return err
 		}
-		files[name], size, private = info, size+info.Size(), private || isPrivate(info)
+		files[name], size, private = info, size+info.Size(), private || isPrivate(info) && !s.known.Legacy
 		if !info.Mode().IsRegular() || name == bundle.IgnoreFile || d.Name() == bundle.ClusterMarker ||
 			len(s.files)+len(files) > sup.MaxFiles || size > maxFilesBytes {
 			return errors.ErrUnsupported
@@ -208,6 +209,12 @@ func (s *service) upload(at entry, source, target, mode string) {
 	} else if err != nil {
 		s.refuse(at, "%s", err)
 		return
+	}
+	if mode == "" && s.known.Legacy {
+		mode = "0444"
+		if info.Mode()&0o100 != 0 {
+			mode = "0555"
+		}
 	}
 	if info.Mode().IsRegular() && info.Size() <= maxFilesBytes {
 		s.mountFile(target, s.localFile(at, source, info, mode))

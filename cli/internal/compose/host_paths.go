@@ -34,7 +34,7 @@ func isHostData(v types.ServiceVolumeConfig) bool {
 func (s *service) staysWithHostPath(v types.ServiceVolumeConfig) bool {
 	overlaps := func(w types.ServiceVolumeConfig) bool {
 		a, b := path.Clean(v.Source)+"/", path.Clean(w.Source)+"/"
-		return isHostData(w) && (strings.HasPrefix(a, b) || strings.HasPrefix(b, a))
+		return isHostData(w) && !(w.ReadOnly && s.known.Legacy) && (strings.HasPrefix(a, b) || strings.HasPrefix(b, a))
 	}
 	return isHostData(v) && !s.isReplicated() && !s.accepts(hostPathsVolume) && slices.ContainsFunc(s.services, func(other *service) bool {
 		return !other.isPinned() && slices.ContainsFunc(other.config.Volumes, overlaps)

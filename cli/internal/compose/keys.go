@@ -41,7 +41,7 @@ var rules = func() map[string]rule {
 	add(converted, s, `image build command entrypoint environment env_file working_dir user umask init hostname tty stdin_open
 		stop_signal stop_grace_period shm_size tmpfs volumes secrets configs ports expose networks network_mode links
 		container_name depends_on healthcheck restart deploy scale profiles extends cpus mem_limit mem_reservation
-		pids_limit ulimits pull_policy platform triggers`, "")
+		pids_limit ulimits pull_policy platform triggers read_only security_opt`, "")
 	add(converted, s, `env_file.path env_file.format env_file.required extends.service extends.file
 		depends_on.* depends_on.*.condition depends_on.*.required ulimits.nofile ulimits.nofile.soft ulimits.nofile.hard`, "")
 	add(converted, s+"healthcheck.", "test disable interval retries timeout start_period start_interval", "")
@@ -52,7 +52,7 @@ var rules = func() map[string]rule {
 	add(cosmetic, s, "attach develop", "it applies only to docker compose")
 	add(cosmetic, s, "pull_refresh_after", "apply --pull updates images")
 	add(cosmetic, s, "cpu_shares mem_swappiness memswap_limit oom_score_adj", "the node's defaults apply")
-	add(refused, s, "privileged cap_add cap_drop security_opt read_only group_add userns_mode credential_spec isolation runtime",
+	add(refused, s, "privileged cap_add cap_drop group_add userns_mode credential_spec isolation runtime",
 		"all containers run with the same privileges")
 	add(refused, s, "devices device_cgroup_rules gpus", "containers get no devices")
 	add(refused, s, "use_api_socket", noSocket)

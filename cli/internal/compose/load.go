@@ -54,9 +54,9 @@ func (p *Project) Dir() string { return p.dir }
 // Detect reports whether text is a Compose file rather than a manifest or a node's config file.
 func Detect(text []byte) bool {
 	text, _ = textutil.Text(text) // the parser of manifests explains an error
-	docs := parse(text)
+	docs := documents("", text)
 	has := func(keys ...string) bool {
-		return slices.ContainsFunc(keys, func(key string) bool { return len(entry{value: docs[0]}.children(key)) > 0 })
+		return slices.ContainsFunc(keys, func(key string) bool { return len(docs[0].children(key)) > 0 })
 	}
 	return len(docs) > 0 && has("services", "include", "jobs", "volumes", "networks", "secrets", "configs", extension) &&
 		!has("children", "child_template", "node", "command", "image")

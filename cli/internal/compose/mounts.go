@@ -35,6 +35,8 @@ func (s *service) convertMounts() {
 		switch {
 		case v.Type == types.VolumeTypeTmpfs:
 			s.mountTmpfs(v)
+		case v.Type == types.VolumeTypeVolume && !v.ReadOnly && s.isOwnTmpfs(v.Source):
+			s.tmpfs = append(s.tmpfs, v.Target+":mode=1777")
 		case v.Type == types.VolumeTypeVolume && v.Source != "":
 			s.mountNamed(at, v)
 		case v.Type == types.VolumeTypeVolume && !s.keepsAnonymous():
@@ -110,6 +112,22 @@ func (s *service) mountNamed(at entry, v types.ServiceVolumeConfig) {
 		s.expect(s.at("volumes", v.Source, "external"), name, "the external volume %s does not exist; create it with `supnode volumes import %s/%[1]s NODE ARCHIVE`", name, s.Result.Name)
 	}
 	s.mountVolume(at, name, "the volume "+inDocker, v.Target, v.ReadOnly)
+}
+
+// isOwnTmpfs reports whether a named volume is plain memory that only one container mounts. Docker, too,
+// discards its content when that container stops.
+func (s *service) isOwnTmpfs(name string) bool {
+	mounts := 0
+	for _, other := range s.Project.config.AllServices() {
+		for _, v := range other.Volumes {
+			if v.Source == name {
+				mounts++
+			}
+		}
+	}
+	v := s.Project.config.Volumes[name]
+	return v.DriverOpts["type"] == "tmpfs" && v.DriverOpts["o"] == "" && cmp.Or(v.Driver, "local") == "local" &&
+		mounts == 1 && !s.isReplicated() && !s.isScheduled() && !s.accepts("driver_opts")
 }
 
 func (s *service) expect(at entry, name, format string, args ...any) {

@@ -83,6 +83,10 @@ func (s *service) aliases() []string {
 
 func (s *service) convertPorts() {
 	var publish []object
+	anyAddress := "::"
+	if s.known.Legacy { // the host's firewall may not cover IPv6
+		anyAddress = "0.0.0.0"
+	}
 	for _, p := range s.config.Ports {
 		at := s.item(fmt.Sprint(p.Target), s.path("ports")...)
 		first, _, isRange := strings.Cut(p.Published, "-")
@@ -96,7 +100,7 @@ func (s *service) convertPorts() {
 		case isRange:
 			s.warn(at, "port %d of %s is published only at %s, which reaches all replicas", p.Target, s.Name, first)
 		}
-		publish = append(publish, object{{"listen", net.JoinHostPort(cmp.Or(p.HostIP, "::"), first)}, {"port", p.Target}})
+		publish = append(publish, object{{"listen", net.JoinHostPort(cmp.Or(p.HostIP, anyAddress), first)}, {"port", p.Target}})
 	}
 	s.child.set("publish", publish)
 }

@@ -33,24 +33,18 @@ func (o *object) set(name string, value any) {
 // merge puts the fields of an extension. Objects are merged, and null removes a field.
 func (o *object) merge(fields map[string]any) {
 	for _, name := range sortedKeys(fields) {
-		i := slices.IndexFunc(*o, func(f field) bool { return f.name == name })
-		inner, isObject := fields[name].(map[string]any)
-		if fields[name] == nil {
-			*o = slices.DeleteFunc(*o, func(f field) bool { return f.name == name })
-		} else if old, ok := o.at(i).(object); ok && isObject {
+		var old object
+		if i := slices.IndexFunc(*o, func(f field) bool { return f.name == name }); i >= 0 {
+			old, _ = (*o)[i].value.(object)
+		}
+		if inner, isObject := fields[name].(map[string]any); isObject && old != nil {
 			old.merge(inner)
 			o.put(name, old)
 		} else {
 			o.put(name, fields[name])
 		}
 	}
-}
-
-func (o object) at(i int) any {
-	if i < 0 {
-		return nil
-	}
-	return o[i].value
+	*o = slices.DeleteFunc(*o, func(f field) bool { return f.value == nil })
 }
 
 // MarshalJSON implements json.Marshaler.

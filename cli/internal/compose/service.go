@@ -109,6 +109,7 @@ func (s *service) convert() object {
 	s.checkVariables()
 	s.convertImage()
 	s.convertProcess()
+	s.convertSecurity()
 	s.convertEnvironment()
 	s.convertNetwork()
 	s.convertMounts()
@@ -178,9 +179,23 @@ func (s *service) convertProcess() {
 	s.child.set("stop_signal", cmp.Or(signal, sup.StopSignal(c.StopSignal)))
 }
 
+// convertSecurity applies the restrictions that x-supnode does not waive.
+func (s *service) convertSecurity() {
+	s.child.set("read_only", s.config.ReadOnly && !s.accepts("read_only"))
+	for _, option := range s.config.SecurityOpt {
+		switch strings.Replace(option, "=", ":", 1) {
+		case "no-new-privileges", "no-new-privileges:true":
+			s.child.set("no_new_privileges", !s.accepts("security_opt"))
+		case "no-new-privileges:false", "label:disable": // the defaults
+		default:
+			s.unsupported(s.item(option, s.path("security_opt")...), "security_opt", "the only option is no-new-privileges")
+		}
+	}
+}
+
 // convertStop leaves a service with a volume the cluster's defaults for a database.
 func (s *service) convertStop() {
-	if s.config.StopGracePeriod != nil || !s.hasVolume() || s.known.OldCluster {
+	if s.config.StopGracePeriod != nil || !s.hasVolume() || s.known.Legacy {
 		s.child.put("shutdown_timeout", durationOr(s.config.StopGracePeriod, defaultStopTimeout))
 	}
 }

@@ -33,22 +33,17 @@ type entry struct {
 	key, value *yaml.Node
 }
 
-// parse returns the documents of text, up to the first error.
-func parse(text []byte) (docs []*yaml.Node) {
+// documents returns the documents of text, up to the first error.
+func documents(file string, text []byte) (docs []entry) {
 	for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var doc yaml.Node
 		if decoder.Decode(&doc) != nil {
 			return docs
 		}
-		docs = append(docs, doc.Content...)
+		for _, root := range doc.Content {
+			docs = append(docs, entry{file: file, value: root})
+		}
 	}
-}
-
-func documents(file string, text []byte) (docs []entry) {
-	for _, root := range parse(text) {
-		docs = append(docs, entry{file: file, value: root})
-	}
-	return docs
 }
 
 // add adds documents and those that they include.
@@ -270,11 +265,6 @@ func (s *sources) item(text string, path ...string) entry {
 }
 
 func (e entry) error(message string) *yamlfile.Error {
-	at := &yaml.Node{Line: 1, Column: 1}
-	if e.key != nil {
-		at = e.key
-	} else if e.value != nil {
-		at = e.value
-	}
+	at := cmp.Or(e.key, e.value, &yaml.Node{Line: 1, Column: 1})
 	return &yamlfile.Error{File: e.file, Line: at.Line, Column: at.Column, Message: eventline.Printable(message)}
 }

@@ -134,14 +134,11 @@ func readVariables(file, format string, scopes ...types.Mapping) (map[string]str
 	if text, err = textutil.Text(text); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	lookup := func(name string) (string, bool) {
-		for _, scope := range scopes {
-			if value, set := scope[name]; set {
-				return value, true
-			}
-		}
-		return "", false
+	visible := types.Mapping{}
+	for _, scope := range scopes {
+		visible.Merge(scope) // the first value of a name wins
 	}
+	lookup := visible.Resolve
 	if format == "raw" {
 		return rawVariables(string(text), lookup), nil
 	} else if format != "" {

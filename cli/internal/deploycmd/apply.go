@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,6 +24,7 @@ import (
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/warning"
+	"github.com/supnode/supnode/internal/yamlfile"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -30,7 +32,7 @@ import (
 type applied struct {
 	Supervisor   string                     `json:"supervisor"`
 	File         string                     `json:"file"`
-	Changes      json.RawMessage            `json:"changes"`
+	Changes      changeList                 `json:"changes"`
 	Refused      string                     `json:"refused,omitempty"`
 	Warnings     []string                   `json:"warnings,omitempty"`
 	WarningKinds []string                   `json:"warning_kinds,omitempty"`
@@ -45,11 +47,23 @@ type applied struct {
 	project       *project // nil unless the manifest is made from Compose files
 	ifMatch       string
 	sources       []*bundle.Source
+	buildDirs     []string // temporary; they hold the archives of built images
 	force         bool
 	keepImages    bool
 	pull          bool
 	newVolumes    bool
 	allowDataLoss bool
+}
+
+// changeList also keeps the node's JSON, which can have fields that this program does not know.
+type changeList struct {
+	json.RawMessage
+	list []supervisor.Change
+}
+
+func (l *changeList) UnmarshalJSON(text []byte) error {
+	l.RawMessage = slices.Clone(text)
+	return json.Unmarshal(text, &l.list)
 }
 
 var etagSyntax = regexp.MustCompile(`^"?\d+\.\d+"?$`)
@@ -139,10 +153,9 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 	if err != nil {
 		return err
 	}
-	var scratch scratchDir
-	defer scratch.remove()
 	for i := range files {
-		if err := c.preview(ctx, cl, &files[i], dryRun, &scratch); err != nil {
+		defer files[i].removeBuilds()
+		if err := c.preview(ctx, cl, &files[i], dryRun); err != nil {
 			return err
 		}
 		if dryRun && files[i].Refused == "" {
@@ -165,7 +178,7 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 		if len(files) == 1 && files[0].ETag != "" && !c.JSON() {
 			fmt.Fprintln(c.Err, "etag:", files[0].ETag)
 		}
-		return errors.Join(c.reportApplied(files), err)
+		return errors.Join(c.reportResults(files), err)
 	} else if err != nil {
 		return err
 	}
@@ -197,16 +210,12 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 			return c.stoppedAt(files, i, session.MarkPending(files[i].Supervisor, err))
 		}
 		c.warn(&files[i], told)
-		but := ""
-		if len(files[i].Warnings) > 0 {
-			but = " with warnings"
-		}
 		if !c.JSON() {
-			fmt.Fprintf(c.Out, "%s: applied %s%s\n", files[i].Supervisor, files[i].File, but)
+			fmt.Fprintf(c.Out, "%s: applied %s%s\n", files[i].Supervisor, files[i].File, describe.When(len(files[i].Warnings) > 0, " with warnings"))
 		}
 		rollout.PrintURLs(ctx, c.Session, files[i].Supervisor, files[i].manifest.body())
 	}
-	if err := c.reportApplied(files); err != nil {
+	if err := c.reportResults(files); err != nil {
 		return err
 	}
 	return c.watchApplied(ctx, files, watch)
@@ -228,11 +237,7 @@ func (c *command) watchApplied(ctx context.Context, files []applied, d time.Dura
 	var all []error
 	end := time.Now().Add(d) // for all of them together
 	for _, f := range files {
-		var changes []supervisor.Change
-		if err := json.Unmarshal(f.Changes, &changes); err != nil {
-			return fmt.Errorf("decode response: %w", err)
-		}
-		all = append(all, c.watchStarted(ctx, f.Supervisor, changes, min(d, max(time.Until(end), 1))))
+		all = append(all, c.watchStarted(ctx, f.Supervisor, f.Changes.list, min(d, max(time.Until(end), 1))))
 	}
 	return errors.Join(all...)
 }
@@ -266,7 +271,7 @@ func (c *command) stoppedAt(files []applied, at int, err error) error {
 	if at == 0 {
 		return err
 	}
-	return errors.Join(err, c.reportApplied(files[:at]))
+	return errors.Join(err, c.reportResults(files[:at]))
 }
 
 // warn prints the file's warnings, except those already printed.
@@ -306,12 +311,13 @@ func (c *command) readAll(ctx context.Context, names []string, config string) ([
 			files = append(files, f)
 			continue
 		}
-		all, err := in.manifests()
+		name := in.files[0].Name
+		docs, err := yamlfile.ParseAll(name, in.files[0].Content)
 		if err != nil {
 			return nil, err
 		}
-		for _, m := range all {
-			if err := add(m, in.files[0].Name); err != nil {
+		for _, doc := range docs {
+			if err := add(manifest{file: doc, dir: filepath.Dir(name), self: in.self}, name); err != nil {
 				return nil, err
 			}
 		}
@@ -344,27 +350,23 @@ func distinctSupervisors(files []applied) error {
 	return nil
 }
 
+// switches returns a query with only the parameters that are on, because an older node refuses unknown ones.
+func switches(all map[string]bool) url.Values {
+	query := url.Values{}
+	for name, on := range all {
+		if on {
+			query.Set(name, "true")
+		}
+	}
+	return query
+}
+
 // ask sends the apply request, or its dry run.
 func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) error {
-	query := url.Values{}
-	if dryRun {
-		query.Set("dry_run", "true")
-	}
-	if f.newVolumes {
-		query.Set("new_volumes", "true")
-	}
-	if f.keepImages {
-		query.Set("keep_images", "true")
-	}
-	if f.pull {
-		query.Set("pull", "true")
-	}
-	if f.allowDataLoss {
-		query.Set("allow_data_loss", "true")
-	}
-	if f.force {
-		query.Set("force", "true")
-	}
+	query := switches(map[string]bool{
+		"dry_run": dryRun, "new_volumes": f.newVolumes, "keep_images": f.keepImages,
+		"pull": f.pull, "allow_data_loss": f.allowDataLoss, "force": f.force,
+	})
 	ans, err := cl.Do(ctx, httpclient.Request{
 		Method: http.MethodPut, Path: []string{"v1", "supervisors", f.Supervisor}, Query: query, Body: f.manifest.body(),
 		IfMatch: f.ifMatch,
@@ -379,20 +381,12 @@ func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) e
 		}
 		return fmt.Errorf("%s: %w", f.File, err)
 	}
-	var list struct {
-		Changes   json.RawMessage
-		Refused   string
-		Images    []supervisor.ResolvedImage
-		Schedules []schedulePreview
-		ETag      string
-		Warnings  []string
-		Kinds     []string `json:"warning_kinds"`
-	}
+	var list applied // the answer has some of its fields
 	if err := ans.Into(&list); err != nil {
 		return err
 	}
 	f.Changes, f.Refused, f.ETag, f.Schedules, f.Images = list.Changes, list.Refused, list.ETag, list.Schedules, list.Images
-	warnings := slices.DeleteFunc(warning.Join(list.Warnings, list.Kinds), f.awaitsUpload)
+	warnings := slices.DeleteFunc(warning.Join(list.Warnings, list.WarningKinds), f.awaitsUpload)
 	f.Warnings, f.WarningKinds = warning.Split(append(warning.List(warning.Setting, f.projectWarnings()...), warnings...))
 	return nil
 }
@@ -403,8 +397,8 @@ func (f *applied) awaitsUpload(w warning.Warning) bool {
 		slices.ContainsFunc(f.sources, func(s *bundle.Source) bool { return strings.Contains(w.Message, string(s.Digest)) })
 }
 
-// reportApplied prints the changes under -o json.
-func (c *command) reportApplied(files []applied) error {
+// reportResults prints the results of the files under -o json.
+func (c *command) reportResults(files any) error {
 	if !c.JSON() {
 		return nil
 	}
@@ -418,14 +412,10 @@ func (c *command) reportApplied(files []applied) error {
 func (c *command) printChanges(files []applied, values bool) error {
 	rows := [][]string{{"SUPERVISOR", "ACTION", "CHILD", "WHAT"}}
 	for _, f := range files {
-		var changes []supervisor.Change
-		if err := json.Unmarshal(f.Changes, &changes); err != nil {
-			return fmt.Errorf("decode response: %w", err)
-		}
-		if len(changes) == 0 {
+		if len(f.Changes.list) == 0 {
 			rows = append(rows, []string{f.Supervisor, "none", "", ""})
 		}
-		for _, ch := range changes {
+		for _, ch := range f.Changes.list {
 			what := strings.Join(ch.Fields, ", ")
 			if len(ch.From) > 0 {
 				what = fmt.Sprintf("%s: %s -> %s", what, ch.From, ch.To)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -32,32 +31,36 @@ var errNoCompose = errors.New("the node is too old for Compose projects; upgrade
 
 // preview runs the dry run of a file. For a Compose project it first completes the manifest, which
 // changes nothing in the cluster except that a real apply uploads the images that it builds.
-func (c *command) preview(ctx context.Context, cl *httpclient.Client, f *applied, dryRun bool, scratch *scratchDir) error {
+func (c *command) preview(ctx context.Context, cl *httpclient.Client, f *applied, dryRun bool) error {
 	p := f.project
-	if p != nil {
-		if !c.JSON() {
-			fmt.Fprintf(c.Err, "%s is the Compose project %s\n", f.File, f.Supervisor)
-		}
-		if err := c.checkVolumes(ctx, f); err != nil {
+	if p == nil {
+		defer upload.ShowPulls(ctx, c.Session, f.manifest.body())()
+		return f.ask(ctx, cl, true)
+	}
+	if !c.JSON() {
+		fmt.Fprintf(c.Err, "%s is the Compose project %s\n", f.File, f.Supervisor)
+	}
+	current, err := session.Fetch(ctx, c.Session, session.With((*api.Client).Supervisor, supervisor.Name(f.Supervisor)))
+	if err != nil && !session.FailedWith(err, supervisor.CodeSupervisorNotFound) {
+		return err
+	}
+	p.known.Legacy = err == nil && !current.Compose
+	if err := c.checkVolumes(ctx, f); err != nil {
+		return err
+	}
+	if err := c.resolveSecrets(ctx, cl, f, true); err != nil {
+		return err
+	}
+	if err := c.resolveBuilds(ctx, f); err != nil {
+		return err
+	}
+	if !dryRun { // only a node can say what an image declares
+		if err := upload.Bundles(ctx, c.Session, p.archives); err != nil {
 			return err
-		}
-		if err := c.resolveSecrets(ctx, cl, f, true); err != nil {
-			return err
-		}
-		if err := c.resolveBuilds(ctx, f, scratch); err != nil {
-			return err
-		}
-		if !dryRun { // only a node can say what an image declares
-			if err := upload.Bundles(ctx, c.Session, p.archives); err != nil {
-				return err
-			}
 		}
 	}
 	defer upload.ShowPulls(ctx, c.Session, f.manifest.body())()
-	if p == nil {
-		return f.ask(ctx, cl, true)
-	}
-	if err := f.previewProject(ctx, cl, dryRun); err != nil || f.Refused != "" {
+	if err := c.previewProject(ctx, cl, f, dryRun); err != nil || f.Refused != "" {
 		return err
 	}
 	for _, note := range slices.Concat(p.omissions, p.Notes) {
@@ -66,25 +69,28 @@ func (c *command) preview(ctx context.Context, cl *httpclient.Client, f *applied
 	return f.nameVariables(ctx, cl)
 }
 
+func isTooOld(err error) bool {
+	return session.NeedsUpgrade(err) || session.FailedWith(err, supervisor.CodeOlderNodes)
+}
+
 // askWithFallback runs the dry run of a project, without the optional parts that the cluster refuses.
-func (f *applied) askWithFallback(ctx context.Context, cl *httpclient.Client) error {
+func (c *command) askWithFallback(ctx context.Context, cl *httpclient.Client, f *applied) error {
 	p := f.project
 	switch err := f.ask(ctx, cl, true); {
-	case !p.known.OldCluster && (session.NeedsUpgrade(err) || session.FailedWith(err, supervisor.CodeOlderNodes)):
-		p.known.OldCluster = true
-		p.omissions = append(p.omissions, "until `supnode cluster upgrade`, a failed start is undone, every failure is retried, and volumes are spread over the nodes")
+	case !p.known.Legacy && isTooOld(err):
+		p.known.Legacy = true
 	case err == nil && f.Refused == "", !p.omitInactive(cmp.Or(f.Refused, fmt.Sprint(err))):
 		return err
 	}
-	if err := f.convert(); err != nil {
+	if err := c.resolveSecrets(ctx, cl, f, true); err != nil {
 		return err
 	}
-	return f.askWithFallback(ctx, cl) // each fallback applies once
+	return c.askWithFallback(ctx, cl, f) // each fallback applies once
 }
 
 // previewProject runs a second dry run if the first has shown that the images add to the manifest.
-func (f *applied) previewProject(ctx context.Context, cl *httpclient.Client, dryRun bool) error {
-	if err := f.askWithFallback(ctx, cl); err != nil || f.Refused != "" {
+func (c *command) previewProject(ctx context.Context, cl *httpclient.Client, f *applied, dryRun bool) error {
+	if err := c.askWithFallback(ctx, cl, f); err != nil || f.Refused != "" {
 		return err
 	}
 	p := f.project
@@ -99,7 +105,7 @@ func (f *applied) previewProject(ctx context.Context, cl *httpclient.Client, dry
 		p.Warnings = append(p.Warnings, "the volumes and health check of a new build are unknown until apply uploads it, and are missing from the changes")
 	}
 	if len(p.Unresolved) > 0 || !bytes.Equal(before, f.manifest.body()) {
-		return f.askWithFallback(ctx, cl)
+		return c.askWithFallback(ctx, cl, f)
 	}
 	return nil
 }
@@ -107,12 +113,8 @@ func (f *applied) previewProject(ctx context.Context, cl *httpclient.Client, dry
 // nameVariables finds the variables behind each change of an env_secret. Only the leader can tell,
 // because no request returns the value of a secret.
 func (f *applied) nameVariables(ctx context.Context, cl *httpclient.Client) (err error) {
-	var changes []supervisor.Change
-	if err := json.Unmarshal(f.Changes, &changes); err != nil || f.project.known.OldCluster {
-		return err
-	}
 	f.Variables = map[supervisor.ChildID][]string{}
-	for _, ch := range changes {
+	for _, ch := range f.Changes.list {
 		i := slices.IndexFunc(ch.Values, func(v supervisor.FieldChange) bool { return v.Field == "env_secret" })
 		if i < 0 {
 			continue
@@ -121,7 +123,8 @@ func (f *applied) nameVariables(ctx context.Context, cl *httpclient.Client) (err
 		info := supervisor.SecretInfo{ChangedVariables: envfile.Changed(nil, value)}
 		if old := strings.Trim(string(ch.Values[i].From), `"`); old != "" {
 			// A secret cannot be empty.
-			if info, err = f.putSecret(ctx, cl, url.Values{"dry_run": {"true"}, "compare": {old}}, []byte(cmp.Or(string(value), "\n"))); err != nil {
+			info, err = f.putSecret(ctx, cl, url.Values{"dry_run": {"true"}, "compare": {old}}, []byte(cmp.Or(string(value), "\n")))
+			if err != nil && !isTooOld(err) {
 				return err
 			}
 		}
@@ -172,10 +175,12 @@ func (c *command) checkVolumes(ctx context.Context, f *applied) error {
 
 // resolveSecrets has the cluster name the project's secrets. Unless it is a dry run, it stores the new ones.
 func (c *command) resolveSecrets(ctx context.Context, cl *httpclient.Client, f *applied, dryRun bool) (err error) {
-	p, query := f.project, url.Values{}
+	p, query := f.project, switches(map[string]bool{"dry_run": dryRun})
 	if dryRun {
-		query.Set("dry_run", "true")
 		p.known.Secrets = map[string]string{}
+		if err := f.convert(); err != nil { // the secrets depend on what is known
+			return err
+		}
 	}
 	var last supervisor.SecretInfo
 	for _, key := range slices.Sorted(maps.Keys(p.Secrets)) {
@@ -209,10 +214,7 @@ func (c *command) watchHealth(ctx context.Context, f *applied) (_ context.Contex
 		for poll.Sleep(ctx, time.Second) && ctx.Err() == nil {
 			children, _ := session.Fetch(ctx, c.Session, session.With((*api.Client).Children, supervisor.Name(f.Supervisor))) // the apply reports errors
 			for _, ch := range children {
-				check, awaited := f.project.Checks[ch.ReplicaOf]
-				if ch.ReplicaOf == "" {
-					check, awaited = f.project.Checks[ch.ID]
-				}
+				check, awaited := f.project.Checks[cmp.Or(ch.ReplicaOf, ch.ID)]
 				switch start := fmt.Sprint(ch.ID, " ", ch.Incarnation); {
 				case !awaited || ch.Incarnation == 0 || ch.Status != supervisor.StatusStarting && ch.Status != supervisor.StatusRestarting:
 				case since[start].IsZero():

@@ -14,26 +14,13 @@ import (
 	"github.com/supnode/supnode/cli/internal/compose"
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/supervisor"
 )
 
-// scratchDir is a temporary directory that is created when it is first needed.
-type scratchDir struct{ path string }
-
-func (d *scratchDir) newDir() (_ string, err error) {
-	if d.path == "" {
-		if d.path, err = os.MkdirTemp("", "supnode-build-"); err != nil {
-			return "", err
-		}
-	}
-	return os.MkdirTemp(d.path, "")
-}
-
-func (d *scratchDir) remove() { _ = os.RemoveAll(d.path) } // "" removes nothing
-
 // resolveBuilds gives each built service an archive: the one that it runs, unless a build is requested.
-func (c *command) resolveBuilds(ctx context.Context, f *applied, scratch *scratchDir) error {
+func (c *command) resolveBuilds(ctx context.Context, f *applied) error {
 	p := f.project
 	if len(p.Builds) == 0 {
 		return nil
@@ -52,7 +39,7 @@ func (c *command) resolveBuilds(ctx context.Context, f *applied, scratch *scratc
 			}
 			continue
 		}
-		archive, err := c.build(ctx, b, scratch)
+		archive, err := c.build(ctx, f, b)
 		if err != nil {
 			return fmt.Errorf("%s: build the image of %s: %w; nothing was changed", f.File, describe.IDs(b.Services), err)
 		}
@@ -66,11 +53,9 @@ func (c *command) resolveBuilds(ctx context.Context, f *applied, scratch *scratc
 
 // recordedArchives returns the uploaded images in a supervisor's current manifest.
 func (c *command) recordedArchives(ctx context.Context, name supervisor.Name) (map[supervisor.ChildID]supervisor.Image, error) {
-	cl, err := c.Client()
-	if err != nil {
-		return nil, err
-	}
-	export, err := cl.Export(ctx, name, 0)
+	export, err := session.Fetch(ctx, c.Session, func(cl *api.Client, ctx context.Context) (supervisor.Export, error) {
+		return cl.Export(ctx, name, 0)
+	})
 	if err != nil && !session.FailedWith(err, supervisor.CodeSupervisorNotFound, supervisor.CodeNotRetained, supervisor.CodeSupervisorStopped) {
 		return nil, err
 	}
@@ -85,7 +70,7 @@ func (c *command) recordedArchives(ctx context.Context, name supervisor.Name) (m
 
 // build builds an image with the client's Docker or Podman, and saves it by its ID. The archive thus has
 // no tags and, as a bundle, no times, so an unchanged image keeps its digest.
-func (c *command) build(ctx context.Context, b *compose.Build, scratch *scratchDir) (*bundle.Source, error) {
+func (c *command) build(ctx context.Context, f *applied, b *compose.Build) (*bundle.Source, error) {
 	program, err := builder()
 	if err != nil {
 		return nil, err
@@ -94,10 +79,11 @@ func (c *command) build(ctx context.Context, b *compose.Build, scratch *scratchD
 	if err != nil {
 		return nil, err
 	}
-	dir, err := scratch.newDir()
+	dir, err := os.MkdirTemp("", "supnode-build-")
 	if err != nil {
 		return nil, err
 	}
+	f.buildDirs = append(f.buildDirs, dir)
 	run := func(args ...string) error {
 		cmd := exec.CommandContext(ctx, program, args...)
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(b.Inline), c.Err, c.Err
@@ -122,16 +108,22 @@ func (c *command) build(ctx context.Context, b *compose.Build, scratch *scratchD
 	return bundle.Open(archive)
 }
 
+// removeBuilds deletes the archives that were built for a file.
+func (f *applied) removeBuilds() {
+	for _, dir := range f.buildDirs {
+		_ = os.RemoveAll(dir) // it is temporary
+	}
+}
+
 // builder returns the path of the program that builds images.
 func builder() (string, error) {
 	if name := os.Getenv("SUPNODE_BUILDER"); name != "" {
 		return exec.LookPath(name)
 	}
-	if path, err := exec.LookPath("docker"); err == nil {
-		return path, nil
-	}
-	if path, err := exec.LookPath("podman"); err == nil {
-		return path, nil
+	for _, name := range []string{"docker", "podman"} {
+		if path, err := exec.LookPath(name); err == nil {
+			return path, nil
+		}
 	}
 	return "", errors.New("neither docker nor podman is in PATH; install one of them, or replace build with image")
 }

@@ -2,7 +2,6 @@ package deploycmd
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -20,11 +19,10 @@ import (
 // missingProgram describes a command that its local bundle lacks, or returns "". A dry run uploads
 // nothing, so the nodes cannot look for it.
 func (f *applied) missingProgram() string {
-	var spec supervisor.Spec
-	if len(f.sources) == 0 || json.Unmarshal(f.manifest.body(), &spec) != nil {
+	if len(f.sources) == 0 {
 		return ""
 	}
-	spec = spec.WithDefaults()
+	spec := f.spec()
 	seen := map[string]bool{} // each lookup reads the bundle again
 	for k, c := range spec.Workers(supervisor.Name(f.Supervisor), supervisor.ListedWorkers) {
 		if len(c.Bundles()) == 0 {

@@ -3,7 +3,6 @@ package deploycmd
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -132,13 +131,8 @@ func (c *command) supRollback() *cobra.Command {
 				return err
 			}
 			r := supRequest(http.MethodPost, args[0], "rollback")
-			r.Body, r.Query = fmt.Appendf(nil, `{"revision":%d}`, revision), url.Values{"dry_run": {fmt.Sprint(dryRun)}}
-			if force {
-				r.Query.Set("force", "true")
-			}
-			if allowDataLoss {
-				r.Query.Set("allow_data_loss", "true")
-			}
+			r.Body, r.Query = fmt.Appendf(nil, `{"revision":%d}`, revision), switches(map[string]bool{"force": force, "allow_data_loss": allowDataLoss})
+			r.Query.Set("dry_run", fmt.Sprint(dryRun))
 			cl, err := c.HTTP()
 			if err != nil {
 				return err
@@ -220,16 +214,12 @@ func plannedChanges(ctx context.Context, cl *httpclient.Client, r httpclient.Req
 
 // addValues names the changed fields of commands, which only a dry run reports.
 func (f *applied) addValues(planned []supervisor.Change) {
-	var changes []supervisor.Change
-	if len(planned) == 0 || json.Unmarshal(f.Changes, &changes) != nil {
-		return
-	}
+	changes := f.Changes.list
 	for i := range min(len(changes), len(planned)) {
 		if p := planned[i]; p.Child == changes[i].Child && p.Action == changes[i].Action {
 			changes[i].Values = p.Values
 		}
 	}
-	f.Changes, _ = json.Marshal(changes) // they came from JSON
 }
 
 // warnIfMixed warns that an export does not describe every replica.

@@ -50,16 +50,6 @@ func (c *command) readManifest(name string) (manifest, error) {
 	return manifest{file: f, dir: filepath.Dir(name), self: self}, err
 }
 
-// manifests parses every document of a file.
-func (in input) manifests() (all []manifest, err error) {
-	file := in.files[0]
-	docs, err := yamlfile.ParseAll(file.Name, file.Content)
-	for _, f := range docs {
-		all = append(all, manifest{file: f, dir: filepath.Dir(file.Name), self: in.self})
-	}
-	return all, err
-}
-
 // name returns the supervisor's name, or explains why the file is not a manifest.
 func (m manifest) name(file string) (string, error) {
 	var named map[string]json.RawMessage

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -96,10 +95,7 @@ func (c *command) scale() *cobra.Command {
 			}
 			r := httpclient.Request{
 				Method: http.MethodPost, Path: []string{"v1", "supervisors", sup, "sets", set, "scale"},
-				Body: fmt.Appendf(nil, `{"count":%d}`, count),
-			}
-			if force {
-				r.Query = url.Values{"force": {"true"}}
+				Body: fmt.Appendf(nil, `{"count":%d}`, count), Query: switches(map[string]bool{"force": force}),
 			}
 			cl, err := c.HTTP()
 			if err != nil {

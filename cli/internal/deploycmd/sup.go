@@ -135,12 +135,9 @@ func (c *command) describeSupervisor(ans httpclient.Answer, failed string) error
 	if len(nodes) > 0 {
 		children += " (" + strings.Join(nodes, ", ") + ")"
 	}
-	template, limit := "", ""
+	template := ""
 	if s.ChildTemplate != nil {
 		template = strings.TrimSpace(s.ChildTemplate.Behavior + " " + describe.Args(s.ChildTemplate.Args))
-	}
-	if s.MaxChildren > 0 {
-		limit = fmt.Sprint(s.MaxChildren)
 	}
 	return session.Pairs(c.Out, [][2]string{
 		{"name", string(s.Name)},
@@ -153,7 +150,7 @@ func (c *command) describeSupervisor(ans httpclient.Answer, failed string) error
 		{"selector", describe.Selector(s.Selector)},
 		{"spread over", s.Spread},
 		{"children", children},
-		{"max children", limit},
+		{"max children", describe.When(s.MaxChildren > 0, fmt.Sprint(s.MaxChildren))},
 		{"template", template},
 		{"restarts", fmt.Sprintf("%d (%d after node loss); %d in the current window (limit %d in %s%s)", s.TotalRestarts, s.NodeFailureRestarts,
 			s.RestartsInWindow, s.Intensity.MaxRestarts, s.Intensity.Within, describe.When(s.Intensity.Exceeded == supervisor.ExceededWait, ", then restarts are delayed"))},

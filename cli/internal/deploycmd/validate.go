@@ -1,7 +1,6 @@
 package deploycmd
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -9,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/admin"
-	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/internal/yamlfile"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -74,11 +72,8 @@ func (c *command) validateAll(files []applied, strict bool) error {
 	if wrong != nil {
 		return wrong
 	}
-	if c.JSON() {
-		body, _ := json.Marshal(map[string]any{"supervisors": valid}) // strings always encode
-		if err := session.WriteIndented(c.Out, body); err != nil {
-			return err
-		}
+	if err := c.reportResults(valid); err != nil {
+		return err
 	}
 	if strict && warnings > 0 {
 		return errors.New("the manifests have warnings, which --strict does not allow")

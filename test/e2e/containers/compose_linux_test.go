@@ -259,7 +259,7 @@ func TestComposeFailures(t *testing.T) {
     command: sh -c 'echo "$$DB_PASSWORD was rejected"; exit 1'
   web: {image: "REGISTRY/shop/web:1", depends_on: {db: {condition: service_completed_successfully}}}`))
 	h.Contains(out, "[redacted] was rejected")
-	h.Contains(h.Run("supnode logs shop/db"), "was rejected")
+	h.Await("supnode logs shop/db", "was rejected")
 	h.Run("supnode sup stop shop")
 
 	s.Write("shop/data/row", "imported")
@@ -291,6 +291,13 @@ func TestComposeFailures(t *testing.T) {
 	s.Write("job.yaml", s.Expand(`{name: job, children: [{id: a, image: "REGISTRY/shop/web:1", command: sh, args: [-c, "echo no table; exit 3"],
   restart: transient, ready: {exit: true}}, {id: b, image: "REGISTRY/shop/web:1", after: [a]}]}`))
 	h.Refuses("supnode apply job.yaml", "no table")
-	h.Contains(h.Run("supnode logs job"), "a | no table")
+	h.Await("supnode logs job", "a | no table")
 	h.Await("supnode status 2>&1 | grep -o 'its start failed' || true", "its start failed")
+
+	// A project that exists without compose: true keeps its conversion.
+	const old = `services: {a: {image: "REGISTRY/shop/web:1", volumes: ["data:/data"], healthcheck: {test: "true"}}}`
+	s.Write("old/compose.yaml", s.Expand(old))
+	s.Write("old/legacy.yaml", "x-supnode: {compose: false}")
+	h.Run("supnode apply --watch 0 old/compose.yaml old/legacy.yaml")
+	h.Run("supnode apply --dry-run -o json old/compose.yaml", `"changes": []`, "keeps the rules of cluster version 5")
 }

@@ -12,6 +12,8 @@ children:
   - id: db
     image: ./db.tar
     init: false
+    read_only: true
+    no_new_privileges: true
     hostname: db.test
     shm_size: 2MiB
     tmpfs: ["/scratch:size=1m"]
@@ -26,6 +28,7 @@ children:
       - |
         echo "pid=$$ host=$(hostname) $(su app -c 'cat /seed/*') $(test -f /dev/stdin && echo private stdin)"
         grep -e /dev/shm -e /scratch /proc/mounts
+        touch /file; echo $(grep NoNewPrivs /proc/self/status)
         mkdir -p /db/data; echo row > /db/data/rows; exec sleep 1000
 `
 
@@ -44,7 +47,7 @@ func TestContainerOptions(t *testing.T) {
 	if s.Contains(out, `shop/db: its image keeps data in "/cache"`); harness.Lacks(out, "/db/data") == nil {
 		t.Error("the apply warned about a volume below a mount")
 	}
-	h.Await("supnode logs shop/db", "pid=1 host=db.test seeded private stdin", "size=2048k", "size=1024k")
+	h.Await("supnode logs shop/db", "pid=1 host=db.test seeded private stdin", "size=2048k", "size=1024k", "/file: Read-only", "NoNewPrivs: 1")
 	for _, name := range []string{"volumes/data/rows", "volumes/probed"} {
 		if text, err := os.ReadFile(s.Path(name)); string(text) != "row\n" {
 			t.Errorf("%s has %q, %v", name, text, err)
