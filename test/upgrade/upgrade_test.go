@@ -9,6 +9,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/supnode/supnode/test/await"
@@ -31,11 +32,19 @@ func eachRelease(t *testing.T, test func(*testing.T, cluster.Release)) {
 	}
 }
 
+// buildingRelease makes the builds take turns. Together they would compile their common dependencies
+// several times, and starve the clusters of other tests.
+var buildingRelease sync.Mutex
+
 // buildReleased compiles a release, which takes minutes with an empty build cache.
 func buildReleased(t *testing.T, r cluster.Release) string {
 	t.Helper()
 	machine.SkipUnlessLong(t)
-	path, err := machine.BuildOnce(r.Commit, r.Build)
+	path, err := machine.BuildOnce(r.Commit, func(dir string) (string, error) {
+		buildingRelease.Lock()
+		defer buildingRelease.Unlock()
+		return r.Build(dir)
+	})
 	if errors.Is(err, cluster.ErrNoHistory) {
 		t.Skip(err)
 	}
