@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -308,13 +309,18 @@ func (c *Cluster) close() {
 			c.t.Logf("events on %s: %s", name, events)
 		}
 		c.net.traffic(name).resume()
-		if !c.runs(name) {
-			continue
-		}
-		if err := n.end(); err != nil {
-			c.t.Errorf("close %s: %v", name, err)
+	}
+	var closing sync.WaitGroup // in turn, the last nodes would lose their leases while they close
+	for name, n := range c.nodes {
+		if c.runs(name) {
+			closing.Go(func() {
+				if err := n.end(); err != nil {
+					c.t.Errorf("close %s: %v", name, err)
+				}
+			})
 		}
 	}
+	closing.Wait()
 	c.net.close()
 	if c.t.Failed() {
 		for name, s := range c.logTail {
