@@ -83,14 +83,10 @@ func (c *command) completePath(cmd *cobra.Command, _ []string, typed string) ([]
 
 // named fetches a list and returns the distinct values that its items have for the space-separated keys.
 func (c *command) named(cmd *cobra.Command, list, keys string, path ...string) (names []string) {
-	cl, err := c.HTTP()
-	if err != nil {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), completeWithin)
 	defer cancel()
 	var answer map[string]any
-	if cl.Get(ctx, &answer, url.Values{"consistency": {"stale"}}, path...) != nil {
+	if c.Get(ctx, &answer, url.Values{"consistency": {"stale"}}, path...) != nil {
 		return nil
 	}
 	items, _ := answer[list].([]any)

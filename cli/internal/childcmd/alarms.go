@@ -16,12 +16,7 @@ func (c *command) alarms() *cobra.Command {
 	failing := false
 	list := &cobra.Command{
 		Use: "list SUP [CHILD]", Short: "List alarms and undelivered durable messages, with their last errors",
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 1 {
-				return session.Takes("SUP")(cmd, args)
-			}
-			return session.Takes("SUP", "CHILD")(cmd, args)
-		},
+		Args: session.TakesOptional("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			k := session.ChildKey(args[0], append(args, "")[1])
 			return session.DisplayList(cmd.Context(), c.Session, func(cl *api.Client, ctx context.Context) ([]supervisor.AlarmInfo, error) {

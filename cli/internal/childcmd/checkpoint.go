@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -51,16 +49,7 @@ func (c *command) checkpoints() *cobra.Command {
 	put := &cobra.Command{
 		Use: "put SUP CHILD FILE", Short: "Replace a child's checkpoint (- reads stdin)", Args: session.Takes("SUP", "CHILD", "FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			from := c.In
-			if args[2] != "-" {
-				f, err := os.Open(args[2])
-				if err != nil {
-					return session.Usagef("%w", err)
-				}
-				defer f.Close()
-				from = f
-			}
-			state, err := io.ReadAll(io.LimitReader(from, fsm.MaxCheckpoint+1))
+			state, err := c.ReadFile(args[2], fsm.MaxCheckpoint)
 			if err != nil {
 				return session.Usagef("read checkpoint: %w", err)
 			}

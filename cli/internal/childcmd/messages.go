@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -48,15 +47,9 @@ func (c *command) call(to addressee) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.Show(cmd.Context(), request, func(ans httpclient.Answer) error {
-				var is struct {
-					Reply json.RawMessage `json:"reply"`
-				}
-				if err := ans.Into(&is); err != nil {
-					return err
-				}
-				return session.WriteIndented(c.Out, is.Reply)
-			})
+			return c.Show(cmd.Context(), request, session.Decoded(func(answer struct{ Reply json.RawMessage }) error {
+				return session.WriteIndented(c.Out, answer.Reply)
+			}))
 		},
 	}
 	cmd.Flags().StringVar(&timeout, "timeout", "", "how long to wait for the actor to start and reply (default 5s)")
@@ -73,13 +66,8 @@ func (c *command) cast(to addressee) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.Show(cmd.Context(), request, func(httpclient.Answer) error {
-				if !c.JSON() {
-					n := len(to.words)
-					fmt.Fprintf(c.Out, "%s is queued for %s\n", args[n], strings.Join(args[:n], "/"))
-				}
-				return nil
-			})
+			n := len(to.words)
+			return c.Show(cmd.Context(), request, c.LinePrinter("%s is queued for %s", args[n], strings.Join(args[:n], "/")))
 		},
 	}
 }
@@ -102,7 +90,7 @@ func (c *command) message(to addressee, kind string, args []string, body map[str
 		value := []byte(args[1])
 		if args[1] == "-" {
 			var err error
-			if value, err = io.ReadAll(io.LimitReader(c.In, maxMessage+1)); err != nil {
+			if value, err = c.ReadFile("-", maxMessage); err != nil {
 				return request, session.Usagef("read the value: %w", err)
 			}
 			if len(value) > maxMessage {

@@ -86,7 +86,7 @@ func (c *command) clusterSet() *cobra.Command {
 				query.Set("dry_run", "true")
 			}
 			set := httpclient.Request{Method: http.MethodPatch, Path: []string{"v1", "cluster"}, Query: query, Body: body}
-			refusal := c.Show(cmd.Context(), set, c.printSettingChanges)
+			refusal := c.Show(cmd.Context(), set, session.Decoded(c.printSettingChanges))
 			servers := serversToRestart(refusal)
 			switch {
 			case len(servers) == 0 || dry && c.JSON():
@@ -99,7 +99,7 @@ func (c *command) clusterSet() *cobra.Command {
 				session.PrintError(c.Err, refusal) // it has the steps for servers that cannot restart in place
 				return err
 			}
-			return c.Show(cmd.Context(), set, c.printSettingChanges)
+			return c.Show(cmd.Context(), set, session.Decoded(c.printSettingChanges))
 		},
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 			names := make([]string, len(settings))
@@ -113,13 +113,9 @@ func (c *command) clusterSet() *cobra.Command {
 	return cmd
 }
 
-func (c *command) printSettingChanges(ans httpclient.Answer) error {
-	var l struct {
-		Changes []struct{ Name, From, To string }
-	}
-	if err := ans.Into(&l); err != nil {
-		return err
-	}
+type settingChange struct{ Name, From, To string }
+
+func (c *command) printSettingChanges(l struct{ Changes []settingChange }) error {
 	if len(l.Changes) == 0 {
 		_, err := fmt.Fprintln(c.Out, "no changes")
 		return err

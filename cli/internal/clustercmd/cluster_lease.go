@@ -36,10 +36,6 @@ func (c *command) restartForLease(ctx context.Context, servers []supervisor.Node
 	if err := json.Unmarshal(settings, &next); err != nil {
 		return err
 	}
-	cl, err := c.HTTP()
-	if err != nil {
-		return err
-	}
 	nodes, err := session.Fetch(ctx, c.Session, (*api.Client).Nodes)
 	if err != nil {
 		return err
@@ -57,7 +53,7 @@ func (c *command) restartForLease(ctx context.Context, servers []supervisor.Node
 		if i == 0 && leader >= 0 && len(servers) > 1 {
 			// The old leader's heartbeats are too far apart for a restarted server, which keeps calling
 			// for an election. If the transfer fails, the leader's own restart ends that.
-			_, _ = cl.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "raft", "transfer-leadership"},
+			_, _ = c.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "raft", "transfer-leadership"},
 				Query: url.Values{"to": {string(name)}}})
 		}
 	}

@@ -52,7 +52,7 @@ func (c *command) nodes() *cobra.Command {
 					{"status", nodeStatus(n)},
 					{"restart", describeRestart(n)},
 					{"guardian", describeGuardian(n)},
-					{"drained", drained(n)},
+					{"drained", describe.When(n.Drained, "yes (accepts no children until undrained)")},
 					{"role", n.Role},
 					{"addr", n.Addr},
 					{"children", fmt.Sprint(n.ChildCount)},
@@ -91,15 +91,8 @@ func (c *command) nodes() *cobra.Command {
 			if yes {
 				query.Set("with_volumes", "true")
 			}
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodDelete, Path: []string{"v1", "nodes", args[0]}, Query: query}, func(httpclient.Answer) error {
-				switch {
-				case !c.JSON() && revoke:
-					fmt.Fprintf(c.Out, "%s removed and its certificate revoked\n", args[0])
-				case !c.JSON():
-					fmt.Fprintf(c.Out, "%s removed\n", args[0])
-				}
-				return nil
-			})
+			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodDelete, Path: []string{"v1", "nodes", args[0]}, Query: query},
+				c.LinePrinter("%s removed%s", args[0], describe.When(revoke, " and its certificate revoked")))
 		},
 	}
 	remove.Flags().BoolVar(&revoke, "revoke", false, "revoke the node's certificate, even if the node is already removed")
@@ -153,13 +146,6 @@ func (c *command) rebalance() *cobra.Command {
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "show the moves without making them")
 	cmd.Flags().IntVar(&limit, "max", fsm.MaxMoves, "maximum number of children to move")
 	return cmd
-}
-
-func drained(n supervisor.NodeInfo) string {
-	if n.Drained {
-		return "yes (accepts no children until undrained)"
-	}
-	return ""
 }
 
 func staying(n supervisor.NodeInfo) (lines [][2]string) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -42,11 +41,7 @@ func (c *command) clusterShutdown() *cobra.Command {
 			if !yes {
 				return session.Usagef("this stops every child in the cluster until supnode is restarted; add --yes to confirm")
 			}
-			cl, err := c.HTTP()
-			if err != nil {
-				return err
-			}
-			_, err = cl.Do(cmd.Context(), httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "cluster", "shutdown"}})
+			_, err := c.Do(cmd.Context(), httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "cluster", "shutdown"}})
 			if err != nil {
 				return err
 			}
@@ -80,15 +75,12 @@ func (c *command) awaitShutdown(ctx context.Context) error {
 			return fmt.Errorf("all reachable children have stopped, but commands with on_disconnect: keep may still be "+
 				"running on %s; stop supnode there", nodeList(unreachable))
 		case len(leaving) == 0:
-			return c.PrintAnswer(r.Pages[0], func(httpclient.Answer) error {
-				_, err := fmt.Fprintln(c.Out, "all children have stopped; you can now stop the hosts in any order")
-				return err
-			})
+			return c.PrintAnswer(r.Pages[0], c.LinePrinter("all children have stopped; you can now stop the hosts in any order"))
 		case len(leaving) != shown:
 			shown = len(leaving)
 			fmt.Fprintf(c.Err, "waiting for %s\n", nodeList(leaving))
 		}
-		if !poll.Sleep(ctx, 200*time.Millisecond) {
+		if !poll.Sleep(ctx, session.PollInterval) {
 			return ctx.Err()
 		}
 	}

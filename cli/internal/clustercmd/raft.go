@@ -53,13 +53,10 @@ func (c *command) printPeers(cmd *cobra.Command, s node.Status) error {
 		return session.Table(c.Out, serverRows(s.Peers))
 	}
 	states := map[supervisor.NodeName]string{} // agents do not monitor the servers
-	if cl, err := c.HTTP(); err == nil {
-		var l struct{ Nodes []supervisor.NodeInfo }
-		if cl.Get(cmd.Context(), &l, url.Values{"consistency": {"stale"}}, "v1", "nodes") == nil {
-			for _, n := range l.Nodes {
-				states[n.Name] = n.Status
-			}
-		}
+	var l struct{ Nodes []supervisor.NodeInfo }
+	_ = c.Get(cmd.Context(), &l, url.Values{"consistency": {"stale"}}, "v1", "nodes")
+	for _, n := range l.Nodes {
+		states[n.Name] = n.Status
 	}
 	rows := [][]string{{"NAME", "ADDR", "ROLE", "STATUS"}}
 	for _, p := range s.Servers {
@@ -115,7 +112,7 @@ func (c *command) raftLog() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.printEntries(entries, c.JSON())
+			return c.printEntries(entries)
 		},
 	}
 	cmd.Flags().Uint64Var(&from, "from", 0, "index of the first entry (default: show the newest entries)")
@@ -124,16 +121,12 @@ func (c *command) raftLog() *cobra.Command {
 	return cmd
 }
 
-func (c *command) printEntries(entries []store.Entry, asJSON bool) error {
+func (c *command) printEntries(entries []store.Entry) error {
 	rows := [][]string{{"INDEX", "TERM", "TIME", "KIND", "WHAT"}}
 	for _, e := range entries {
 		l := logLineOf(e)
-		if asJSON {
-			b, err := json.Marshal(l)
-			if err == nil {
-				_, err = fmt.Fprintf(c.Out, "%s\n", b)
-			}
-			if err != nil {
+		if c.JSON() {
+			if err := json.NewEncoder(c.Out).Encode(l); err != nil {
 				return err
 			}
 			continue
@@ -144,7 +137,7 @@ func (c *command) printEntries(entries []store.Entry, asJSON bool) error {
 		}
 		rows = append(rows, []string{fmt.Sprint(l.Index), fmt.Sprint(l.Term), at, l.Kind, cmp.Or(strings.Join(l.What, ", "), l.Wrong)})
 	}
-	if asJSON {
+	if c.JSON() {
 		return nil
 	}
 	return session.Table(c.Out, rows)

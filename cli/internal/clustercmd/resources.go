@@ -13,14 +13,10 @@ import (
 // in time are missing, because a list of nodes matters most when some have failed.
 func (c *command) hostUsage(ctx context.Context) map[supervisor.NodeName]*supervisor.HostUsage {
 	hosts := map[supervisor.NodeName]*supervisor.HostUsage{}
-	cl, err := c.HTTP()
-	if err != nil {
-		return hosts
-	}
 	ctx, cancel := context.WithTimeout(ctx, workloadTimeout)
 	defer cancel()
 	var usage supervisor.Usage
-	_ = cl.Get(ctx, &usage, url.Values{"hosts_only": {"true"}}, "v1", "usage")
+	_ = c.Get(ctx, &usage, url.Values{"hosts_only": {"true"}}, "v1", "usage")
 	for _, n := range usage.Nodes {
 		hosts[n.Node] = n.Host
 	}

@@ -48,12 +48,8 @@ func (c *command) servers() *cobra.Command {
 		Long: "Demote a server to an agent. Its children keep running. The request is rejected if the\n" +
 			"remaining servers would not have quorum.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodDelete, Path: []string{"v1", "servers", args[0]}}, func(httpclient.Answer) error {
-				if !c.JSON() {
-					fmt.Fprintf(c.Out, "%s is no longer a server; stop it or keep it as an agent\n", args[0])
-				}
-				return nil
-			})
+			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodDelete, Path: []string{"v1", "servers", args[0]}},
+				c.LinePrinter("%s is no longer a server; stop it or keep it as an agent", args[0]))
 		},
 	}
 	c.AddClientFlags(list, add, replace, remove)

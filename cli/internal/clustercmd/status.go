@@ -27,9 +27,9 @@ func (c *command) status() *cobra.Command {
 				c.app = supervisor.Name(args[0])
 				return c.printAppStatus(cmd.Context())
 			}
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "status"}}, func(ans httpclient.Answer) error {
-				return c.printStatus(cmd.Context(), ans)
-			})
+			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "status"}}, session.Decoded(func(s node.Status) error {
+				return c.printStatus(cmd.Context(), s)
+			}))
 		},
 	}
 	c.AddClientFlags(cmd)
@@ -63,11 +63,7 @@ func (c *command) omits(n supervisor.Name) bool {
 	return c.app != "" && n != "" && !strings.HasPrefix(string(n)+"/", string(c.app)+"/")
 }
 
-func (c *command) printStatus(ctx context.Context, ans httpclient.Answer) error {
-	var s node.Status
-	if err := ans.Into(&s); err != nil {
-		return err
-	}
+func (c *command) printStatus(ctx context.Context, s node.Status) error {
 	leader, log := "none", fmt.Sprintf("committed %d, applied %d", s.CommitIndex, s.AppliedIndex)
 	switch {
 	case s.Leader == "":
@@ -122,7 +118,7 @@ const maxProblems = 20
 // describeProblems falls back to those in s if the node is too old or too busy to list them.
 func (c *command) describeProblems(ctx context.Context, s node.Status) string {
 	var list struct{ Problems []node.NodeProblem }
-	if cluster, err := c.HTTP(); err != nil || cluster.Get(ctx, &list, url.Values{"timeout": {"2s"}}, "v1", "problems") != nil {
+	if c.Get(ctx, &list, url.Values{"timeout": {"2s"}}, "v1", "problems") != nil {
 		return strings.TrimSpace(strings.Join(append(s.Bundles, s.Secrets), "\n"))
 	}
 	list.Problems = slices.DeleteFunc(list.Problems, func(p node.NodeProblem) bool { return c.omits(p.Supervisor) })
@@ -143,8 +139,7 @@ func (c *command) describePorts(ctx context.Context, known bool) string {
 		Ports  []supervisor.PortInfo
 		Routes []supervisor.RouteInfo
 	}
-	cluster, err := c.HTTP()
-	if err != nil || cluster.Get(ctx, &list, nil, "v1", "ports") != nil {
+	if c.Get(ctx, &list, nil, "v1", "ports") != nil {
 		return "" // an older node has no such route
 	}
 	list.Routes = slices.DeleteFunc(list.Routes, func(r supervisor.RouteInfo) bool { return c.omits(r.Supervisor) })

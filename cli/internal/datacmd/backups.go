@@ -13,7 +13,6 @@ import (
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
-	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -35,14 +34,14 @@ func (c *command) backups() *cobra.Command {
 	list := &cobra.Command{
 		Use: "list", Short: "Show the last backup of each volume and of the state", Args: session.Takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return session.Display(cmd.Context(), c.Session, (*api.Client).Backups, c.printBackupStatus)
+			return session.Display(cmd.Context(), c.Session, (*api.Client).Backups, session.Decoded(c.printBackupStatus))
 		},
 	}
 	run := &cobra.Command{
 		Use: "run [SUP/NAME | state | prune]", Short: "Make a backup now, and wait for it", Args: cobra.MaximumNArgs(1),
 		Long: "Back up one volume or the cluster's state, or by default all of them. prune deletes the expired backups.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return session.Display(cmd.Context(), c.Session, session.With((*api.Client).RunBackup, append(args, "")[0]), c.printBackupStatus)
+			return session.Display(cmd.Context(), c.Session, session.With((*api.Client).RunBackup, append(args, "")[0]), session.Decoded(c.printBackupStatus))
 		},
 	}
 	history := &cobra.Command{
@@ -72,7 +71,7 @@ func (c *command) setUpBackups(ctx context.Context, repository, envFile string, 
 		return err
 	}
 	if c.JSON() {
-		return c.printResult(map[string]bool{"initialized": initialized}, "")
+		return session.WriteJSON(c.Out, map[string]bool{"initialized": initialized})
 	}
 	if strings.HasPrefix(repository, "/") {
 		fmt.Fprintln(c.Err, "warning: a directory survives the loss of a host only if it is mounted from another machine")
@@ -85,11 +84,7 @@ func (c *command) setUpBackups(ctx context.Context, repository, envFile string, 
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-func (c *command) printBackupStatus(ans httpclient.Answer) error {
-	var status supervisor.BackupStatus
-	if err := ans.Into(&status); err != nil {
-		return err
-	}
+func (c *command) printBackupStatus(status supervisor.BackupStatus) error {
 	if status.Problem != "" {
 		fmt.Fprintln(c.Err, "warning:", eventline.Printable(status.Problem))
 	}

@@ -22,7 +22,7 @@ func (c *command) certificates() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.printResult(map[string]time.Time{"expires": expires}, args[0]+": renewed, valid until "+expires.Format(time.DateOnly))
+			return c.PrintResult(map[string]time.Time{"expires": expires}, args[0]+": renewed, valid until "+expires.Format(time.DateOnly))
 		},
 	}
 	c.AddClientFlags(renew)

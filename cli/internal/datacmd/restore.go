@@ -50,7 +50,7 @@ func (c *command) restoreVolumes(ctx context.Context, q supervisor.RestoreReques
 	if err != nil {
 		return err
 	} else if len(plan.Volumes) == 0 {
-		return c.printResult(plan, "nothing to restore: no volume in the repository lacks a usable copy")
+		return c.PrintResult(plan, "nothing to restore: no volume in the repository lacks a usable copy")
 	}
 	say := func(format string, args ...any) {
 		fmt.Fprintln(c.Err, eventline.Printable(fmt.Sprintf(format, args...)))
@@ -83,7 +83,7 @@ func (c *command) restoreVolumes(ctx context.Context, q supervisor.RestoreReques
 			say("warning: %s", warning)
 		}
 	}
-	return c.printResult(done, "restored "+strings.Join(names, ", "))
+	return c.PrintResult(done, "restored "+strings.Join(names, ", "))
 }
 
 // wasReplacedByRestore reports whether a restore has retired a copy, which may then hold the only record of

@@ -1,13 +1,12 @@
 package datacmd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
@@ -42,18 +41,9 @@ func (c *command) secretsImport() *cobra.Command {
 // readEnvFile returns the variables that have a value. It refuses the lines about which env_file only
 // warns, because nobody can read a secret back to check it.
 func (c *command) readEnvFile(name, prefix string) (map[string]string, error) {
-	in := c.In
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return nil, errors.Unwrap(err) // the caller names the file
-		}
-		defer f.Close()
-		in = f
-	}
-	text, err := io.ReadAll(io.LimitReader(in, envfile.MaxSize+1))
+	text, err := c.ReadFile(name, envfile.MaxSize)
 	if err != nil {
-		return nil, err
+		return nil, cmp.Or(errors.Unwrap(err), err) // the caller names the file
 	} else if len(text) > envfile.MaxSize {
 		return nil, fmt.Errorf("it exceeds %s", supervisor.Size(envfile.MaxSize))
 	}

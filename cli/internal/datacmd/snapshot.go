@@ -2,7 +2,6 @@ package datacmd
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -67,15 +66,11 @@ func (c *command) snapshot() *cobra.Command {
 		Use: "inspect FILE", Short: "Verify a backup and summarize its contents", Args: session.Takes("FILE"),
 		Long: "Verify a backup and summarize its contents. If FILE is -, read standard input.",
 		RunE: func(_ *cobra.Command, args []string) error {
-			from := c.In
-			if args[0] != "-" {
-				f, err := os.Open(args[0])
-				if err != nil {
-					return err
-				}
-				defer f.Close()
-				from = f
+			from, err := c.Open(args[0])
+			if err != nil {
+				return err
 			}
+			defer from.Close()
 			is, err := inspectBackup(from)
 			if err != nil {
 				return fmt.Errorf("invalid backup %s: %w", args[0], err)
@@ -135,11 +130,7 @@ func readBackup(r io.Reader) (b backup, err error) {
 
 func (c *command) printBackup(out io.Writer, b backup) error {
 	if c.JSON() {
-		body, err := json.Marshal(b)
-		if err != nil {
-			return err
-		}
-		return session.WriteIndented(out, body)
+		return session.WriteJSON(out, b)
 	}
 	var servers []string
 	for _, s := range b.Servers {

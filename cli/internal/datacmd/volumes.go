@@ -7,10 +7,8 @@ import (
 	"cmp"
 	"compress/gzip"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 
@@ -127,7 +125,7 @@ func (c *command) changeVolume(ctx context.Context, op session.Operation[api.Vol
 		fmt.Fprintln(c.Err, "warning:", eventline.Printable(warning))
 	}
 	v := change.Volume
-	return c.printResult(change, fmt.Sprintf("volume %s/%s is now copy %s on %s", v.Supervisor, v.Name, v.Copy, v.Node))
+	return c.PrintResult(change, fmt.Sprintf("volume %s/%s is now copy %s on %s", v.Supervisor, v.Name, v.Copy, v.Node))
 }
 
 func (c *command) exportVolume(ctx context.Context, k supervisor.Key, args []string) error {
@@ -140,15 +138,11 @@ func (c *command) exportVolume(ctx context.Context, k supervisor.Key, args []str
 }
 
 func (c *command) importVolume(ctx context.Context, k supervisor.Key, args []string) error {
-	archive := c.In
-	if len(args) > 1 && args[1] != "-" {
-		f, err := os.Open(args[1])
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		archive = f
+	archive, err := c.Open(append(args, "-")[1])
+	if err != nil {
+		return err
 	}
+	defer archive.Close()
 	input := bufio.NewReaderSize(archive, 64<<10)
 	start, err := input.Peek(input.Size())
 	if err != nil && err != io.EOF {
@@ -206,17 +200,7 @@ func (c *command) removeVolume(ctx context.Context, k supervisor.Key, id string,
 	if remaining != "" {
 		line = fmt.Sprintf("unbound volume %s; its copy on %s could not be reached, so remove it when `supnode volumes list` shows it again", k, remaining)
 	}
-	return c.printResult(struct {
+	return c.PrintResult(struct {
 		Remaining supervisor.NodeName `json:"remaining,omitempty"`
 	}{remaining}, line)
-}
-
-// printResult prints a value under -o json, and otherwise a line.
-func (c *command) printResult(value any, line string) error {
-	if c.JSON() {
-		body, _ := json.Marshal(value)
-		return session.WriteIndented(c.Out, body)
-	}
-	_, err := fmt.Fprintln(c.Out, eventline.Printable(line))
-	return err
 }

@@ -2,10 +2,8 @@ package hostcmd
 
 import (
 	"cmp"
-	"encoding/json"
 	"encoding/pem"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 
@@ -112,11 +110,7 @@ func (c *command) listContexts() *cobra.Command {
 			if !c.JSON() {
 				return session.Table(c.Out, rows)
 			}
-			body, err := json.Marshal(map[string]any{"contexts": items})
-			if err != nil {
-				return err
-			}
-			return session.WriteIndented(c.Out, body)
+			return session.WriteJSON(c.Out, map[string]any{"contexts": items})
 		},
 	}
 	c.AddOutputFlag(cmd)
@@ -170,16 +164,7 @@ func (c *command) addContext() *cobra.Command {
 // readToken reads a token from a file, or from standard input if the name is -.
 func (c *command) readToken(name string) (string, error) {
 	const maxToken = 8 << 10
-	in := c.In
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return "", fmt.Errorf("read the token: %w", err)
-		}
-		defer f.Close()
-		in = f
-	}
-	text, err := io.ReadAll(io.LimitReader(in, maxToken+1))
+	text, err := c.ReadFile(name, maxToken)
 	token := strings.TrimSpace(string(text))
 	if err != nil {
 		return "", fmt.Errorf("read the token: %w", err)

@@ -71,11 +71,7 @@ func (c *command) newToken(role admin.Role, name, file string) error {
 	}
 	switch entry.Token = text; {
 	case c.JSON():
-		body, err := json.Marshal(entry)
-		if err != nil {
-			return err
-		}
-		return session.WriteIndented(c.Out, body)
+		return session.WriteJSON(c.Out, entry)
 	case file != "":
 		_, err = fmt.Fprintln(c.Out, text)
 	default:

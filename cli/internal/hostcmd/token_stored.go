@@ -48,7 +48,7 @@ func (c *command) storedTokens() []*cobra.Command {
 	list := &cobra.Command{
 		Use: "list", Short: "List tokens, without their secrets", Args: session.Takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "tokens"}}, c.printTokens)
+			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "tokens"}}, session.Decoded(c.printTokens))
 		},
 	}
 	revoke := &cobra.Command{
@@ -94,15 +94,11 @@ func parseLifetime(text string) (time.Duration, error) {
 
 // changeTokens sends a change and prints line or, under -o json, the response together with fields.
 func (c *command) changeTokens(ctx context.Context, method, name string, body any, line string, fields map[string]any) error {
-	client, err := c.HTTP()
 	r := httpclient.Request{Method: method, Path: []string{"v1", "tokens", name}}
-	if err == nil && body != nil {
-		r.Body, err = json.Marshal(body)
+	if body != nil {
+		r.Body, _ = json.Marshal(body) // strings always encode
 	}
-	if err != nil {
-		return err
-	}
-	answer, err := client.Do(ctx, r)
+	answer, err := c.Do(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -119,22 +115,12 @@ func (c *command) changeTokens(ctx context.Context, method, name string, body an
 	for _, server := range result.Behind {
 		fmt.Fprintf(c.Err, "supnode: warning: server %s has not confirmed the change; it uses the previous tokens until it reaches the leader\n", server)
 	}
-	if !c.JSON() {
-		_, err = fmt.Fprintln(c.Out, line)
-		return err
-	}
-	text, err := json.Marshal(fields)
-	if err != nil {
-		return err
-	}
-	return session.WriteIndented(c.Out, text)
+	return c.PrintResult(fields, line)
 }
 
-func (c *command) printTokens(answer httpclient.Answer) error {
-	var list struct{ Tokens []supervisor.TokenInfo }
-	if err := answer.Into(&list); err != nil {
-		return err
-	}
+type tokenList struct{ Tokens []supervisor.TokenInfo }
+
+func (c *command) printTokens(list tokenList) error {
 	rows := [][]string{{"NAME", "ROLE", "CREATED", "EXPIRES"}}
 	for _, t := range list.Tokens {
 		created, expires := "in tokens_file", "never"

@@ -67,12 +67,8 @@ var errSeveralChildren = errors.New("several children")
 // OnlyChild returns the supervisor's single current or ended child. If sets is true, a replica
 // set counts as one child.
 func OnlyChild(ctx context.Context, sess *session.Session, sup string, sets bool) (string, error) {
-	cl, err := sess.HTTP()
-	if err != nil {
-		return "", err
-	}
 	var page struct{ Children []supervisor.ChildInfo } // the first page is enough
-	err = cl.Get(ctx, &page, nil, "v1", "supervisors", sup, "children")
+	err := sess.Get(ctx, &page, nil, "v1", "supervisors", sup, "children")
 	if len(page.Children) == 0 && (err == nil || session.FailedWith(err, supervisor.CodeSupervisorNotFound)) {
 		page.Children = FormerChildren(ctx, sess, sup)
 	}
@@ -133,9 +129,7 @@ func EndedChild(ctx context.Context, sess *session.Session, sup, child string) (
 // Routes returns the status of the cluster's routes. It only adds to other output, so it reports no error.
 func Routes(ctx context.Context, sess *session.Session) []supervisor.RouteInfo {
 	var list struct{ Routes []supervisor.RouteInfo }
-	if cluster, err := sess.HTTP(); err == nil {
-		_ = cluster.Get(ctx, &list, nil, "v1", "ports")
-	}
+	_ = sess.Get(ctx, &list, nil, "v1", "ports")
 	return list.Routes
 }
 

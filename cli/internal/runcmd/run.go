@@ -156,11 +156,7 @@ func (f *childFlags) manifest(name string, command []string, job bool) ([]byte, 
 // startSupervisor starts a supervisor and prints where its child runs.
 func (c *command) startSupervisor(cmd *cobra.Command, name string, manifest []byte, replicated bool) error {
 	ctx := cmd.Context()
-	cl, err := c.HTTP()
-	if err != nil {
-		return err
-	}
-	ans, err := cl.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: manifest})
+	ans, err := c.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: manifest})
 	if err != nil {
 		return err
 	}
@@ -181,18 +177,14 @@ func (c *command) startSupervisor(cmd *cobra.Command, name string, manifest []by
 	if err != nil {
 		return fmt.Errorf("%s was started, but its status could not be read: %w", name, err)
 	}
-	return c.PrintAnswer(ans, func(ans httpclient.Answer) error {
-		var ch supervisor.ChildInfo
-		if err := ans.Into(&ch); err != nil {
-			return err
-		}
+	return c.PrintAnswer(ans, session.Decoded(func(ch supervisor.ChildInfo) error {
 		if ch.Status == supervisor.StatusEnded {
 			_, err := fmt.Fprintf(c.Out, "%s ran on %s and exited: %s\n", name, ch.Node, describe.LastExit(ch))
 			return err
 		}
 		_, err := fmt.Fprintf(c.Out, "%s is %s on %s, pid %d\n", name, ch.Status, ch.Node, ch.PID)
 		return err
-	})
+	}))
 }
 
 // runScheduled implements supnode run with --cron, --every or --at.

@@ -27,12 +27,8 @@ type jobStreams struct {
 // planStreams makes the job of f wait for this command to attach, if it can. If it cannot, input is
 // refused before anything starts.
 func (c *command) planStreams(ctx context.Context, f *childFlags) (jobStreams, error) {
-	cl, err := c.HTTP()
-	if err != nil {
-		return jobStreams{}, err
-	}
 	var cluster struct{ Version int }
-	if err := cl.Get(ctx, &cluster, nil, "v1", "cluster"); err != nil && !session.NeedsUpgrade(err) {
+	if err := c.Get(ctx, &cluster, nil, "v1", "cluster"); err != nil && !session.NeedsUpgrade(err) {
 		return jobStreams{}, err
 	}
 	if f.interactive && f.exec["tty"] == true {

@@ -24,6 +24,15 @@ func WriteIndented(w io.Writer, body []byte) error {
 	return err
 }
 
+// WriteJSON writes a value as indented JSON.
+func WriteJSON(w io.Writer, value any) error {
+	body, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return WriteIndented(w, body)
+}
+
 // Table prints rows in columns; the first is the heading.
 func Table(w io.Writer, rows [][]string) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
@@ -63,11 +72,16 @@ func (s *Session) PrintJSONList(field string, items []json.RawMessage) error {
 	if field == "children" || field == "names" { // the other lists omit an empty cursor
 		page["next"] = ""
 	}
-	body, err := json.Marshal(page)
-	if err != nil {
-		return err
+	return WriteJSON(s.Out, page)
+}
+
+// PrintResult prints a value under -o json, and otherwise a line.
+func (s *Session) PrintResult(value any, line string) error {
+	if s.JSON() {
+		return WriteJSON(s.Out, value)
 	}
-	return WriteIndented(s.Out, body)
+	_, err := fmt.Fprintln(s.Out, eventline.Printable(line))
+	return err
 }
 
 // PrintAnswer prints a response: verbatim under -o json, otherwise with print.

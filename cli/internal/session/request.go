@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"time"
 
@@ -105,14 +106,28 @@ func DisplayList[T any](ctx context.Context, s *Session, op Operation[[]T], fiel
 	return print(r.Value)
 }
 
-// Show is like Display for a request that has no typed method. That includes manifests, which are
-// sent as written so that the node validates them and errors map back to lines.
-func (s *Session) Show(ctx context.Context, r httpclient.Request, print func(httpclient.Answer) error) error {
+// Do sends a request that has no typed method.
+func (s *Session) Do(ctx context.Context, r httpclient.Request) (httpclient.Answer, error) {
+	cl, err := s.HTTP()
+	if err != nil {
+		return httpclient.Answer{}, err
+	}
+	return cl.Do(ctx, r)
+}
+
+// Get decodes the resource at a path into v.
+func (s *Session) Get(ctx context.Context, v any, query url.Values, path ...string) error {
 	cl, err := s.HTTP()
 	if err != nil {
 		return err
 	}
-	ans, err := cl.Do(ctx, r)
+	return cl.Get(ctx, v, query, path...)
+}
+
+// Show is like Display for a request that has no typed method. That includes manifests, which are
+// sent as written so that the node validates them and errors map back to lines.
+func (s *Session) Show(ctx context.Context, r httpclient.Request, print func(httpclient.Answer) error) error {
+	ans, err := s.Do(ctx, r)
 	if err != nil {
 		return err
 	}

@@ -28,6 +28,24 @@ type IO struct {
 	Out, Err io.Writer
 }
 
+// Open opens a file, or standard input if the name is -.
+func (std IO) Open(name string) (io.ReadCloser, error) {
+	if name == "-" {
+		return io.NopCloser(std.In), nil
+	}
+	return os.Open(name)
+}
+
+// ReadFile reads from Open. It returns up to limit+1 bytes, so that the caller can tell if there are too many.
+func (std IO) ReadFile(name string, limit int64) ([]byte, error) {
+	f, err := std.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, limit+1))
+}
+
 // Session holds the state of one invocation, which its commands share. A new one needs only IO.
 type Session struct {
 	IO
