@@ -55,7 +55,7 @@ func New(n Backend, o Options) (http.Handler, error) {
 		g.authority.Attach(auth.Files{Tokens: g.tokens.list, Certificates: o.Server.Certificates})
 		g.tokens.changed.Store(new(func() {
 			if g.stored() {
-				g.audit.log.Warn("admin.tokens_file has changed, but the cluster stores its tokens; use `supnode token create` and `supnode token revoke`")
+				g.audit.log.Warn("admin.tokens_file has changed, but the cluster stores its tokens; use `supnode token create` and `supnode token rm`")
 			}
 		}))
 	}

@@ -108,7 +108,7 @@ var translations = map[string][]translation{
 		{names: "delay stagger minReadySeconds", write: "min_healthy_time: 10s"},
 		{names: "healthy_deadline progress_deadline", note: "set init_timeout on the child"},
 		{names: "order maxSurge canary auto_promote", note: "a replica always stops before its replacement starts"},
-		{names: "auto_revert failure_action", note: "a failed replica reverts and the rollout stops; `supnode sup rollback` reverts the others"},
+		{names: "auto_revert failure_action", note: "a failed replica reverts and the rollout stops; `supnode rollback` reverts the others"},
 	},
 	"schedule": {
 		{names: "crons spec expression", write: `cron: "*/5 * * * *"`},

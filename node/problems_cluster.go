@@ -64,7 +64,7 @@ func outages(state *fsm.State) (found []service.Problem) {
 func downNodes(state *fsm.State) (found []service.Problem) {
 	for n := range state.Nodes() {
 		if n.Status == fsm.MemberDown {
-			found = append(found, service.Problem{Node: n.Name, Detail: "it is down; start it again, or remove it with `supnode nodes remove`"})
+			found = append(found, service.Problem{Node: n.Name, Detail: "it is down; start it again, or remove it with `supnode nodes rm`"})
 		}
 	}
 	return found

@@ -61,7 +61,7 @@ func (s *server) checkSettings(ctx context.Context, c *fsm.Set) *sup.Problem {
 	var why string
 	switch least := next.Lease().Least(int64(longest)); {
 	case lower && len(silent) > 0: // its timeout is unknown
-		why = fmt.Sprintf("lowering it requires all servers, but %s did not answer: start it or run `supnode servers remove %s`, then retry", textutil.List(silent), silent[0])
+		why = fmt.Sprintf("lowering it requires all servers, but %s did not answer: start it or run `supnode servers rm %s`, then retry", textutil.List(silent), silent[0])
 	case lower && slowDisk != "":
 		why, slow = slowDisk, nil // no restart helps
 	case len(slow) == 0:

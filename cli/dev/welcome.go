@@ -81,7 +81,7 @@ func (c *cluster) welcome(ctx context.Context, cl *api.Client, urls []string) er
 		fmt.Fprintf(c.Out, "  kill -9 %-8d   kill the leader, %s: a new one is elected and the commands move\n", c.processes[leader].pid(), leader)
 	}
 	addr := c.addrFlag()
-	fmt.Fprintf(c.Out, "  %s children list %s%s\n", c.Command, demoName, addr)
+	fmt.Fprintf(c.Out, "  %s ps %s%s\n", c.Command, demoName, addr)
 	fmt.Fprintf(c.Out, "  curl -s %s/v1/supervisors/%s\n", c.members[0].url(), demoName)
 	fmt.Fprintf(c.Out, "\nNodes that exit are restarted after %s. Ctrl-C stops everything.\n\n", restartAfter)
 	return nil

@@ -112,7 +112,7 @@ tests:
           - exp_labels: {job: a, severity: critical}
             exp_annotations:
               summary: "a exceeded its restart intensity"
-              description: "The supervisor and all its children have stopped. See `supnode sup show `, fix the cause and run `supnode sup resume`."
+              description: "The supervisor and all its children have stopped. See `supnode show `, fix the cause and run `supnode restart`."
 
   - name: a crash every four minutes is a loop; one crash or a long rollout is not
     interval: 1m

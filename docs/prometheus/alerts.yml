@@ -51,7 +51,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} node(s) of {{ $labels.job }} are down"
-          description: "See `supnode nodes list`. Restart them, or run `supnode nodes remove` for an agent that will not return."
+          description: "See `supnode nodes list`. Restart them, or run `supnode nodes rm` for an agent that will not return."
 
       - alert: SupnodeServerBehind
         expr: min by (job, server) (supnode_server_up and on (job, instance) supnode_leader == 1) == 0
@@ -115,7 +115,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ or $labels.supervisor $labels.job }} exceeded its restart intensity"
-          description: "The supervisor and all its children have stopped. See `supnode sup show {{ $labels.supervisor }}`, fix the cause and run `supnode sup resume`."
+          description: "The supervisor and all its children have stopped. See `supnode show {{ $labels.supervisor }}`, fix the cause and run `supnode restart`."
 
       - alert: SupnodeChildrenDisconnected
         expr: max by (job, supervisor) (supnode_supervisor_children{state="disconnected"} and on (job, instance) supnode_leader == 1) > 0

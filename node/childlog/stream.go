@@ -228,7 +228,7 @@ func (s *stream) noteOtherNodes(ctx context.Context) {
 	}
 	s.wanted = 0
 	if others := s.from.Others(ctx, s.key, s.place.Node); len(others) > 0 {
-		s.note("%s also ran on %s; for earlier output run: supnode children logs %s %s --node %s", s.key, textutil.List(others), s.key.Supervisor, s.key.Child, others[0])
+		s.note("%s also ran on %s; for earlier output run: supnode logs %s %s --node %s", s.key, textutil.List(others), s.key.Supervisor, s.key.Child, others[0])
 	}
 }
 

@@ -137,7 +137,7 @@ func TestLogOnAnotherNodeIsReported(t *testing.T) {
 	l.write("n1", 5, "panic\n")
 	l.write("n2", 7, "a\nb\n")
 	l.runs("n2", 7)
-	const where = "[pool/w1 also ran on n1; for earlier output run: supnode children logs pool w1 --node n1]\n"
+	const where = "[pool/w1 also ran on n1; for earlier output run: supnode logs pool w1 --node n1]\n"
 	for _, c := range []struct {
 		q    Query
 		want string

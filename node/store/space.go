@@ -29,7 +29,7 @@ func Explain(err error) error {
 		{unix.EROFS, "remount the file system read-write and restart the node; check the " +
 			"disk, because errors often cause a read-only remount"},
 		{unix.EIO, "the disk is failing: replace it, start the node with an empty data directory and run " +
-			"`supnode servers replace` (`supnode nodes remove` for an agent)"},
+			"`supnode servers replace` (`supnode nodes rm` for an agent)"},
 		{unix.EACCES, "give the node's user read and write access to the data directory and its contents"},
 	} {
 		if errors.Is(err, known.cause) {
