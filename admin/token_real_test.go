@@ -125,6 +125,8 @@ func TestStoredTokensAreCreatedListedExpiredAndRevoked(t *testing.T) {
 
 	for request, status := range map[string]int{
 		createToken("new", Viewer, ""):                     409,
+		createToken("socket", Viewer, ""):                  400,
+		createToken("anonymous", Viewer, ""):               400,
 		createToken("a%0Ab", Viewer, ""):                   400,
 		createToken("x", Viewer, `, "expires_in": "-1s"`):  400,
 		`PUT /v1/tokens/x {"role": "admin", "sha256": ""}`: 400,

@@ -112,7 +112,7 @@ func TestTokensOfAClusterFromInit(t *testing.T) {
 	r.run("snapshot save backup"+socket, "")
 	r.run("token revoke ci", "revoked")
 	r.refuses("ps"+ci, "token")
-	r.run("token revoke admin", "revoked")
+	r.run("token revoke admin", "revoked\nsupnode: warning: that was the last admin token")
 	r.refuses("ps", "token")
 	r.run("token create rescue --role admin -o json"+socket, `"token": "supnode_`)
 	for _, line := range []string{"by=admin role=admin", "action=create-token object=\"ci (operator)\"", "action=revoke-token", "by=socket", "action=save-snapshot"} {

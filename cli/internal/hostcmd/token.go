@@ -31,7 +31,7 @@ const roleUsage = "viewer (read-only), operator (manage workloads) or admin (ful
 func (c *command) tokens() *cobra.Command {
 	var role, name, file string
 	cmd := &cobra.Command{
-		Use: "new --role ROLE", Short: "Create a bearer token for the HTTP API", Args: session.Takes(),
+		Use: "new --role ROLE", Short: "Create a token for a tokens file, until the cluster stores its tokens", Args: session.Takes(),
 		Long: "Print a new token and the entry to add to every node's tokens file. The entry contains only\n" +
 			"a hash, so the token cannot be shown again. With --file, append the entry to that file and\n" +
 			"print only the token.",

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/cli/config"
+	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/internal/auth"
 	"github.com/supnode/supnode/internal/httpclient"
@@ -53,9 +55,7 @@ func (c *command) storedTokens() []*cobra.Command {
 	}
 	revoke := &cobra.Command{
 		Use: "rm NAME", Short: "Delete a token and end its streams and consoles", Args: session.Takes("NAME"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.changeTokens(cmd.Context(), http.MethodDelete, args[0], nil, fmt.Sprintf("token %s revoked", args[0]), map[string]any{})
-		},
+		RunE: func(cmd *cobra.Command, args []string) error { return c.revokeToken(cmd.Context(), args[0]) },
 	}
 	importFile := &cobra.Command{
 		Use: "import FILE", Short: "Move the tokens of a tokens file into the cluster", Args: session.Takes("FILE"),
@@ -76,6 +76,21 @@ func (c *command) storedTokens() []*cobra.Command {
 	all := []*cobra.Command{create, list, revoke, importFile}
 	c.AddClientFlags(all...)
 	return all
+}
+
+func (c *command) revokeToken(ctx context.Context, name string) error {
+	var before tokenList                         // afterwards, the caller may no longer have access
+	_ = c.Get(ctx, &before, nil, "v1", "tokens") // only the warning needs it
+	admins := slices.DeleteFunc(before.Tokens, func(t supervisor.TokenInfo) bool { return t.Role != supervisor.RoleAdmin || hasExpired(t) })
+	err := c.changeTokens(ctx, http.MethodDelete, name, nil, fmt.Sprintf("token %s revoked", name), map[string]any{})
+	if err == nil && len(admins) == 1 && admins[0].Name == name {
+		fmt.Fprintln(c.Err, "supnode: warning: that was the last admin token; to get another, run `supnode token create NAME --role admin` as root on a server")
+	}
+	return err
+}
+
+func hasExpired(t supervisor.TokenInfo) bool {
+	return t.ExpiresAt != nil && time.Now().After(*t.ExpiresAt)
 }
 
 // parseLifetime parses a positive duration, which may be in days.
@@ -128,10 +143,7 @@ func (c *command) printTokens(list tokenList) error {
 			created = t.CreatedAt.Format(time.RFC3339)
 		}
 		if t.ExpiresAt != nil {
-			expires = t.ExpiresAt.Format(time.RFC3339)
-			if time.Now().After(*t.ExpiresAt) {
-				expires += " (expired)"
-			}
+			expires = t.ExpiresAt.Format(time.RFC3339) + describe.When(hasExpired(t), " (expired)")
 		}
 		rows = append(rows, []string{t.Name, string(t.Role), created, expires})
 	}

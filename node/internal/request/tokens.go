@@ -25,6 +25,9 @@ func validateTokens(c *fsm.ChangeTokens) (errs []sup.FieldError) {
 	tokens := slices.Clone(c.Import)
 	if c.Create != nil {
 		tokens = append(tokens, *c.Create)
+		if name := c.Create.Name; name == "socket" || name == "anonymous" { // an import must accept existing names
+			wrong("name", "the audit log uses the name %q for callers without a token; choose another", name)
+		}
 	}
 	for _, t := range tokens {
 		switch {
