@@ -60,7 +60,9 @@ func (c *command) initCluster() *cobra.Command {
 					return err
 				}
 			}
-			plan.Containers = containers
+			if cmd.Flags().Changed("containers") {
+				plan.Containers = containers
+			}
 			for _, h := range plan.Existing {
 				if containers && !plan.RunsContainers(h.Name) {
 					return session.Usagef("%s was set up without --containers, and init changes no config file; see docs/guides/containers.md", h.Name)
@@ -78,7 +80,7 @@ func (c *command) initCluster() *cobra.Command {
 	cmd.Flags().StringVar(&dir, "dir", "cluster", "directory for the cluster's files")
 	cmd.Flags().StringVar(&name, "name", "", "name of the saved context (default: the name of the directory)")
 	cmd.Flags().BoolVar(&asServers, "server", false, "give added hosts the secrets key, which they need to become servers")
-	cmd.Flags().BoolVar(&containers, "containers", false, "let added hosts run any image with Podman; their nodes run as root")
+	cmd.Flags().BoolVar(&containers, "containers", false, "let added hosts run any image with Podman; their nodes run as root (default: as for the first hosts)")
 	cmd.Flags().BoolVar(&useSSH, "ssh", false, "install and start the nodes over SSH")
 	ssh.AddFlags(cmd)
 	return cmd

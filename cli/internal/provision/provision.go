@@ -7,10 +7,8 @@ package provision
 import (
 	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -59,7 +57,7 @@ type Plan struct {
 	First      bool   // the cluster is new
 	Added      []Node // nodes without a directory
 	Existing   []Host // requested hosts that have one
-	Containers bool   // added nodes may run containers
+	Containers bool   // added nodes may run containers; NewPlan takes it from the initial servers
 	servers    []server
 }
 
@@ -81,6 +79,8 @@ func NewPlan(dir string, hosts []Host, asServers bool) (*Plan, error) {
 	} else if len(p.servers) == 0 {
 		return nil, fmt.Errorf("%s lists no servers; copy cluster.servers from a node's config file into it", p.path(serversFile))
 	}
+	// A narrower list of images is the user's own edit, which an added host must not widen.
+	p.Containers = slices.ContainsFunc(p.servers, func(s server) bool { return slices.Contains(p.allowedImages(s.Name), "**") })
 	known, err := p.knownHosts()
 	if err != nil {
 		return nil, err
@@ -124,11 +124,15 @@ func (p *Plan) IsServer(name sup.NodeName) bool {
 
 // RunsContainers reports whether a node's config file allows containers, or will once it is written.
 func (p *Plan) RunsContainers(name sup.NodeName) bool {
-	var config struct{ Exec struct{ Containers any } }
-	if readYAML(p.path(string(name), ConfigFile), &config) != nil {
-		return p.Containers
+	return len(p.allowedImages(name)) > 0 || p.Containers && !exists(p.path(string(name)))
+}
+
+func (p *Plan) allowedImages(name sup.NodeName) []string {
+	var config struct {
+		Exec struct{ Containers struct{ Images []string } }
 	}
-	return config.Exec.Containers != nil
+	_ = readYAML(p.path(string(name), ConfigFile), &config) // a new node has no file
+	return config.Exec.Containers.Images
 }
 
 // ServerURLs returns the admin URLs of the initial servers, at the addresses that nodes dial.
@@ -358,20 +362,8 @@ func (p *Plan) CA() string {
 
 // SignedBy reports whether a PEM certificate has the key of the cluster's CA, as a renewed one does.
 func (p *Plan) SignedBy(ca string) bool {
-	key := publicKey(ca)
-	return key != "" && key == publicKey(p.CA())
-}
-
-func publicKey(certificate string) string {
-	block, _ := pem.Decode([]byte(certificate))
-	if block == nil {
-		return ""
-	}
-	cert, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
-		return ""
-	}
-	return string(cert.RawSubjectPublicKeyInfo)
+	given, own := parseCertificates([]byte(ca)), readCertificates(p.path(rpc.CAFile))
+	return len(given) > 0 && len(own) > 0 && slices.Equal(given[0].RawSubjectPublicKeyInfo, own[0].RawSubjectPublicKeyInfo)
 }
 
 // NodeHasRun reports whether a config file belongs to a node that has run on this machine. The file

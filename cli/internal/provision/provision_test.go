@@ -69,6 +69,21 @@ func copied(t *testing.T, dir, name string) *config.Config {
 	return cfg
 }
 
+func TestAddedHostInheritsContainers(t *testing.T) {
+	for images, want := range map[string]bool{`"**"`: true, `"docker.io/library/*"`: false, "": false} {
+		dir := t.TempDir()
+		mustInit(t, dir, "n1=10.0.0.1", false)
+		config := nodeConfig(Node{Host: Host{Name: "n1", Address: "10.0.0.1", Port: defaultPort}}, nil, images != "")
+		if err := os.WriteFile(filepath.Join(dir, "n1", ConfigFile), []byte(strings.Replace(string(config), `"**"`, images, 1)), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		mustInit(t, dir, "n2=10.0.0.2", false)
+		if got := (&Plan{Dir: dir}).RunsContainers("n2"); got != want {
+			t.Errorf("n1 allows the images [%s], and n2 runs containers: %v", images, got)
+		}
+	}
+}
+
 func TestHostDirectoriesAreComplete(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "cluster")
 	mustInit(t, dir, "n1=10.0.0.1,N1.example.com. 010=[fd00::2]:7200 null=db.example.com a1=fd00::4", false)
