@@ -13,6 +13,7 @@ has() { command -v "$1" > /dev/null; }
 listening() { [ -n "$(ss -Hltn "sport = :$1")" ]; }
 packaged() { dpkg -S $bin || rpm -qf $bin; } > /dev/null 2>&1
 has_key() { [ "$(sha256sum < "$etc/$node-key.pem")" = "$digest  -" ]; } 2> /dev/null
+is_new() { [ "$(sha256sum < "$1")" = "$(sha256sum < supnode)" ]; }
 configured() { has_key && grep -qsF -- "$node-key.pem" $etc/supnode.yaml; }
 needs_supnode() { ! packaged && ! { configured && [ -x $bin ]; }; }
 
@@ -100,7 +101,12 @@ inspect_upgrade() {
 }
 
 upgrade() {
-  ln -f $bin $bin.previous
+  # A repeated upgrade must not overwrite the previous version, or return a node to it that has left it.
+  if ! is_new $bin; then
+    ln -f $bin $bin.previous
+  elif is_new "/proc/$(systemctl show supnode -p MainPID --value)/exe"; then
+    report current
+  fi
   install_supnode config check --quiet $etc/supnode.yaml
   systemctl daemon-reload
 }

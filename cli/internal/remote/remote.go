@@ -164,12 +164,13 @@ func (t *Target) dial(ctx context.Context, port int) error {
 // Upgrade replaces the host's binary and calls restart. If that fails, it restores the previous
 // binary, so that the node can still start after a reboot.
 func (t *Target) Upgrade(ctx context.Context, restart func() error) error {
-	if _, err := t.run(ctx, "upgrade", map[string]string{"supnode": t.binary}); err != nil {
+	reports, err := t.run(ctx, "upgrade", map[string]string{"supnode": t.binary})
+	if err != nil {
 		return err
 	}
-	err := restart()
-	if err == nil {
-		return nil
+	err = restart()
+	if err == nil || reports["@current"] != nil {
+		return err
 	}
 	if _, failed := t.run(ctx, "revert", nil); failed != nil {
 		return fmt.Errorf("%w\nThe previous binary is still at /usr/bin/supnode.previous on %v", err, failed)

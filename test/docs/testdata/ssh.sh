@@ -72,4 +72,10 @@ for i in 1 2 3; do test "$(on $i sh -c 'sha256sum < /usr/bin/supnode')" = "$old"
 supnode nodes upgrade
 for i in 1 2 3; do test "$(running $i)" = "$(sha256sum < disks/new/supnode)"; done
 test "$(pids)" = "$before"
+
+# Repeating it, even without success, keeps both the new binary and the way back.
+on 2 sed -i 's,/var/cache/supnode,&/moved,' /etc/supnode/supnode.yaml
+exits 1 supnode nodes upgrade | has 'stopped before restarting'
+test "$(on 2 sh -c 'sha256sum < /usr/bin/supnode')" = "$(running 2)"
+test "$(on 2 sh -c 'sha256sum < /usr/bin/supnode.previous')" = "$old"
 echo passed
