@@ -69,6 +69,10 @@ func shell(t *testing.T, bin, dir, script string) (printed string, err error) {
 func runPage(t *testing.T, path, bin string) {
 	all := pageSteps(t, path)
 	if strings.Contains(read(t, path), "getting-started.md#start-a-single-node)") {
+		for i := range all {
+			// The children of these pages are shells that print something and then exit or become sleep.
+			all[i].run = strings.ReplaceAll(all[i].run, "\nsupnode logs ", "\nawait \"! pgrep -x 'sh|dash'\"; supnode logs ")
+		}
 		const start = "../../docs/start/getting-started.md"
 		before, _, _ := strings.Cut(read(t, start), "## Start a single node")
 		all = append(slices.DeleteFunc(pageSteps(t, start), func(s step) bool { return s.line < strings.Count(before, "\n") }), all...)

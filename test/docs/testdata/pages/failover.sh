@@ -1,3 +1,6 @@
+## Every host now answers
+await 'curl -f 10.0.0.1:8080 && curl -f 10.0.0.2:8080 && curl -f 10.0.0.3:8080'
+block
 ## Change `GREETING`
 sed -i 's/GREETING: hello/GREETING: welcome/' hello.yaml
 block
@@ -13,8 +16,10 @@ block
 ## Start or reconnect both
 ip link set cable2 master lan
 ip link set cable3 master lan
-await "supnode nodes list | grep 'n3 *up'"
+# A rebalance plans only once, so it needs all nodes and replicas, and n3 must have stopped its replaced copy.
+await '[ "$(supnode nodes list | grep -cw up)" = 3 ] && n3=$(supnode nodes show n3) && [[ $n3 != *orphan* ]] && supnode wait hello'
 block
 ## After a few seconds, n3
 await "supnode ps | grep 'running *n3'"
 block
+await 'curl -f --cacert cluster/ca.pem https://10.0.0.1:8101/readyz' # monitoring.md follows

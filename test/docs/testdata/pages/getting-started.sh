@@ -4,6 +4,11 @@ dev=$!
 await 'has Ctrl-C < dev.log'
 await 'supnode cluster set lease_ttl=20s' # for a busy machine
 await '[ "$(supnode nodes list | grep -cw up)" = 3 ]'
+## shows its output
+(
+  supnode() { [ "$1" != logs ] || await 'command supnode logs web | has hello'; command supnode "$@"; }
+  block
+)
 ## with the PID of `pool/w1`
 kill -9 "$(supnode ps | awk '$1 == "pool/w1" {print $4}')"
 await 'supnode events pool | has child_restarted'
