@@ -259,8 +259,8 @@ func (m *Machine) sendTo(v *member) {
 				Keep:    c.SurvivesDisconnect(),
 				MayEnd:  c.Spec.Restart == sup.Transient || c.Spec.Restart == sup.Temporary || c.Schedule != nil,
 				Attempt: attemptOf(c),
-				Secrets: secrets,
-				Trial:   c.Swap != nil && !m.st.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder(), // a group is down meanwhile
+				Secrets: secrets, ExpandSecrets: len(secrets) > 0 && feature.ExpandedSecrets.In(m.st.Version()),
+				Trial: c.Swap != nil && !m.st.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder(), // a group is down meanwhile
 			})
 			size += sizeOf(&f.Spawns[len(f.Spawns)-1])
 		}

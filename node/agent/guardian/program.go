@@ -227,7 +227,7 @@ func (p Program) environ(c Config, a agent.Spawn) (_ []string, _ *account.Creden
 		return nil, nil, err
 	}
 	files = append(files, more...)
-	if p, err = p.withSecrets(a.Secrets, c.DenyEnv); err != nil {
+	if p, err = p.withSecrets(a.Secrets, a.ExpandSecrets, c.DenyEnv); err != nil {
 		return nil, nil, err
 	}
 	if p.Image != "" { // it has its own users and inherits nothing

@@ -13,8 +13,8 @@ import (
 	"github.com/supnode/supnode/lease"
 )
 
-// withSecrets returns p with the child's secrets among its variables, and expanded in the others.
-func (p Program) withSecrets(secrets []lease.Secret, deny Deny) (Program, error) {
+// withSecrets returns p with the child's secrets among its variables and, if expand is set, inside the others.
+func (p Program) withSecrets(secrets []lease.Secret, expand bool, deny Deny) (Program, error) {
 	if len(secrets) == 0 {
 		return p, nil
 	}
@@ -32,7 +32,9 @@ func (p Program) withSecrets(secrets []lease.Secret, deny Deny) (Program, error)
 	expanded := map[string]string{}
 	for name, text := range p.Env {
 		value, err := secret.Expand(text, env)
-		if err != nil {
+		if !expand {
+			value = text
+		} else if err != nil {
 			return p, fmt.Errorf("env.%s: %w", name, err)
 		}
 		expanded[name] = value

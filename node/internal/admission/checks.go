@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/envfile"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/warning"
 	"github.com/supnode/supnode/node/internal/images"
 	"github.com/supnode/supnode/node/internal/request"
@@ -33,6 +35,7 @@ var commandChecks = []check{
 	(*candidate).checkPublishedPorts,
 	(*candidate).checkRoutes,
 	(*candidate).warnOfFixedPorts,
+	(*candidate).warnOfLiteralSecrets,
 	(*candidate).checkVolumes,
 	(*candidate).checkMemory,
 	(*candidate).pinImages,
@@ -104,6 +107,26 @@ func (c *Checker) unusableSecret(s *fsm.State, spec *sup.Spec) *sup.Problem {
 			if name := child.Secrets[variable]; binary[name] && child.Behavior == sup.ExecBehavior {
 				return &sup.Problem{Code: sup.CodeConflict, Name: name, Detail: fmt.Sprintf(
 					"secret %q contains a NUL byte, which the variable %s cannot hold; put another value, or deliver it with files", name, variable)}
+			}
+		}
+	}
+	return nil
+}
+
+// warnOfLiteralSecrets only warns, because a manifest for an earlier release may intend the literal text.
+func (r *candidate) warnOfLiteralSecrets(context.Context) *sup.Problem {
+	var expands bool
+	r.View(func(s *fsm.State) { expands = feature.ExpandedSecrets.In(s.Version()) })
+	if expands || r.mode == Submit {
+		return nil
+	}
+	for key, child := range r.Spec.Workers(r.Spec.Name, sup.DeclaredWorkers) {
+		args, _ := sup.ParseExecArgs(child.SpawnArgs())
+		for _, name := range slices.Sorted(maps.Keys(child.Secrets)) {
+			if strings.Contains(fmt.Sprint(args.Env), "${"+name+"}") {
+				r.warn(warning.Setting, fmt.Sprintf("%s: ${%s} in env is passed literally until you run `supnode cluster upgrade`; "+
+					"later starts get the secret in its place", key, name))
+				return nil
 			}
 		}
 	}
