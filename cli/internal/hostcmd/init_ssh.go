@@ -42,7 +42,9 @@ func (c *command) setUpHosts(ctx context.Context, plan *provision.Plan, targets 
 		}
 		return "", nil
 	})
-	if err != nil {
+	if session.FailedWith(err, supervisor.CodeUnauthorized) {
+		return fmt.Errorf("the nodes have started, but refuse the saved token; save a valid one with \"supnode context add %s --replace\"", contextName)
+	} else if err != nil {
 		return fmt.Errorf("%w; \"systemctl status supnode\" on a host shows what its node waits for", err)
 	}
 	fmt.Fprintln(c.Out, "All nodes are up.")

@@ -78,4 +78,8 @@ on 2 sed -i 's,/var/cache/supnode,&/moved,' /etc/supnode/supnode.yaml
 exits 1 supnode nodes upgrade | has 'stopped before restarting'
 test "$(on 2 sh -c 'sha256sum < /usr/bin/supnode')" = "$(running 2)"
 test "$(on 2 sh -c 'sha256sum < /usr/bin/supnode.previous')" = "$old"
+
+# init has no flag for a token, so it must point to the context.
+supnode token rm admin
+exits 1 init | has 'context add cluster --replace'
 echo passed
