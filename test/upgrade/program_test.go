@@ -3,6 +3,7 @@ package upgrade
 import (
 	"errors"
 	"os/exec"
+	"sync"
 	"testing"
 
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
@@ -11,6 +12,11 @@ import (
 
 // The examples and behavior tests of each release compile and pass as an outside module.
 func TestReleasedProgramsRunUnchanged(t *testing.T) { eachRelease(t, testReleasedPrograms) }
+
+// compiling makes the releases take turns, so that the first compiles the current module and the
+// others find it in the build cache. With -trimpath, a build of the main module would not fill the
+// cache for them, because the paths of a dependency include its version.
+var compiling sync.Mutex
 
 func testReleasedPrograms(t *testing.T, r cluster.Release) {
 	if !machine.Long() {
@@ -25,11 +31,18 @@ func testReleasedPrograms(t *testing.T, r cluster.Release) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const script = `module=github.com/supnode/supnode here=$(go list -m -f '{{.Dir}}'); cd "$1"
+	const compile = `module=github.com/supnode/supnode here=$(go list -m -f '{{.Dir}}'); cd "$1"
 go mod edit -module example.com/program -require $module@v0.0.0 -replace "$module=$here"
-mkdir tmp; export TMPDIR=$1/tmp # where the lock of the machine is, which this test holds
-go vet -mod=mod ./...; go test -mod=mod . ./actor/...`
-	if out, err := exec.Command("sh", "-ec", script, "build", dir).CombinedOutput(); err != nil {
+go vet -mod=mod ./...`
+	compiling.Lock()
+	out, err := exec.Command("sh", "-ec", compile, "compile", dir).CombinedOutput()
+	compiling.Unlock()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	const test = `cd "$1"; mkdir tmp; export TMPDIR=$1/tmp # where the lock of the machine is, which this test holds
+go test -mod=mod . ./actor/...`
+	if out, err := exec.Command("sh", "-ec", test, "test", dir).CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
