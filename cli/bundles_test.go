@@ -11,7 +11,6 @@ import (
 func TestBundlesRmTakesAnAbbreviatedDigest(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	s.Ready(s.admin)
 	path := filepath.Join(t.TempDir(), "database.yaml")
 	if err := os.WriteFile(path, []byte("password: x"), 0o600); err != nil {
 		t.Fatal(err)
@@ -29,7 +28,6 @@ func TestBundlesRmTakesAnAbbreviatedDigest(t *testing.T) {
 func TestDryRunRefusesARollbackToADeletedBundle(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	s.Ready(s.admin)
 	dir := t.TempDir()
 	write := func(name, text string) string {
 		t.Helper()

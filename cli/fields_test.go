@@ -54,7 +54,6 @@ var childSamples = map[string]sample{
 func TestChildFieldsAreInEveryInterface(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "routes: {http: "+machine.Addr()+"}\n")
-	s.Ready(s.admin)
 	s.run(0, "sup", "start", "--watch", "0", s.write("pool.json", `{"name": "pool", "children": [{"id": "first", "command": "/bin/sleep", "args": [1000]}]}`))
 	s.putSecret("shop-db", "hunter2")
 	for i := range reflect.TypeFor[supervisor.ChildSpec]().NumField() {
@@ -141,7 +140,6 @@ var supervisorSamples = map[string]struct{ value, shown, beside string }{
 func TestSupervisorFieldsAreInEveryInterface(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	s.Ready(s.admin)
 	for i := range reflect.TypeFor[supervisor.Spec]().NumField() {
 		f := reflect.TypeFor[supervisor.Spec]().Field(i)
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
@@ -174,7 +172,6 @@ func TestSupervisorFieldsAreInEveryInterface(t *testing.T) {
 func TestAppliedCounts(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	s.Ready(s.admin)
 	for _, c := range []struct {
 		count int
 		says  string

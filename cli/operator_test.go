@@ -17,7 +17,6 @@ import (
 func TestNestedReplicaSetCommands(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	s.Ready(s.admin)
 	manifest := func(script, ready string) string {
 		return s.write("shop.yaml", fmt.Sprintf(`name: shop
 children:
@@ -74,7 +73,6 @@ children:
 func TestHintsForManifestMistakes(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	s.Ready(s.admin)
 	for field, want := range map[string]string{
 		`replicas: 3`:                       `did you mean "count"?`,
 		`depends_on: [db]`:                  `did you mean "after"?`,

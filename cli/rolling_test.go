@@ -13,7 +13,6 @@ import (
 func TestRollingRestartIsBatched(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	s.Ready(s.admin)
 	program := s.write("app", "exec sleep 1000")
 	s.run(0, "apply", "--watch", "0", s.write("pool.yaml", fmt.Sprintf(`name: pool
 restart_intensity: {exceeded: wait}

@@ -41,7 +41,6 @@ func (s *server) background(ctx context.Context, line string) func() string {
 func TestReplicaSetCommands(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	s.Ready(s.admin)
 	manifest := func(version, ready string) string {
 		return s.write(version+".yaml", fmt.Sprintf(`name: shop
 children:
@@ -106,7 +105,6 @@ children:
 func TestFailedRolloutIsReportedAndBlocksNothing(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	s.Ready(s.admin)
 	manifest := func(version string) string {
 		return s.write(version+".yaml", fmt.Sprintf(`name: shop
 restart_intensity: {exceeded: wait}

@@ -5,7 +5,6 @@ import "testing"
 func TestRevertNamesUsersThatHaveStopped(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	s.Ready(s.admin)
 	s.putSecret("db", "one")
 	const (
 		intensity = "restart_intensity: {max_restarts: 0, exceeded: stop}"

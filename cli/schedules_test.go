@@ -9,7 +9,6 @@ import (
 func TestJobCommands(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	s.Ready(s.admin)
 	s.prints(0, "apply --watch 0 "+s.write("cron.yaml", `name: cron
 children:
   - {id: etl, command: /bin/sh, args: [-c, "echo output of $SUPNODE_RUN; sleep 100 & exit 3"], schedule: {cron: "0 0 29 2 *"}}

@@ -20,7 +20,6 @@ func (s *server) putSecret(name, value string, flags ...string) (status int, pri
 func TestSecretsCommands(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	s.Ready(s.admin)
 	put := func(wantStatus int, value, want string, flags ...string) {
 		t.Helper()
 		if status, printed := s.putSecret("db", value, flags...); status != wantStatus || !strings.Contains(printed, want) || strings.Contains(printed, "hunter") {
@@ -56,7 +55,6 @@ func TestSecretsCommands(t *testing.T) {
 func TestSecretsImport(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	s.Ready(s.admin)
 	load := func(wantStatus int, text, want string) {
 		t.Helper()
 		var out bytes.Buffer

@@ -40,7 +40,7 @@ exec: {enabled: true, allow: [/bin/*, /usr/bin/*]}
 	}
 	cmd := exec.Command(self, "start", "--config", file)
 	cmd.Env = append(os.Environ(), asSupnode+"=1")
-	s := &server{Process: process.Start(t, cmd), t: t, admin: "unix:" + socket, dir: dir}
+	s := &launchedServer{process.Start(t, cmd), server{t, "unix:" + socket, dir}}
 	s.Says("node started")
 	if info, err := os.Stat(socket); err != nil || info.Mode().Perm() != 0o660 {
 		t.Errorf("the socket: %v, %v", info, err)

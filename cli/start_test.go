@@ -1,8 +1,6 @@
 package cli_test
 
 import (
-	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,30 +15,28 @@ import (
 	"testing"
 	"time"
 
-	"github.com/supnode/supnode/cli"
 	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/process"
 	"golang.org/x/sys/unix"
 )
 
-// server is a real supnode process with one node.
-type server struct {
+// launchedServer is a node that runs without the harness, for tests of supnode start itself: its
+// signals, terminal, output and exit status.
+type launchedServer struct {
 	*process.Process
-	t     *testing.T
-	admin string
-	dir   string
+	server
 }
 
-// startServer starts a cluster of one.
-func startServer(t *testing.T, more string, change ...func(*exec.Cmd)) *server {
+// launchServer starts a cluster of one.
+func launchServer(t *testing.T, more string, change ...func(*exec.Cmd)) *launchedServer {
 	t.Helper()
 	return newServer(t, machine.Addr(), fmt.Sprintf("[{name: n1, addr: %q}]", machine.Addr()), more, change...)
 }
 
 // newServer writes a config file for n1 and starts it.
-func newServer(t *testing.T, admin, servers, more string, change ...func(*exec.Cmd)) *server {
+func newServer(t *testing.T, admin, servers, more string, change ...func(*exec.Cmd)) *launchedServer {
 	t.Helper()
-	s := &server{t: t, admin: admin, dir: t.TempDir()}
+	s := &launchedServer{server: server{t, admin, t.TempDir()}}
 	file := filepath.Join(s.dir, "n1.yaml")
 	text := fmt.Sprintf("node: {name: n1, data_dir: data, tags: {zone: a}}\ncluster:\n  servers: %s\nadmin: {listen: %q}\nexec: {enabled: true, allow: [/bin/*, /usr/bin/*]}\n%s", servers, admin, more)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -56,29 +52,12 @@ func newServer(t *testing.T, admin, servers, more string, change ...func(*exec.C
 		f(cmd)
 	}
 	s.Process = process.Start(t, cmd)
+	t.Cleanup(func() { t.Log(s.Said()) })
 	return s
 }
 
-// run runs a command against the server and returns its output.
-func (s *server) run(want int, args ...string) string {
-	s.t.Helper()
-	var out, errs bytes.Buffer
-	dash := len(args)
-	for i, a := range args {
-		if a == "--" {
-			dash = i
-			break
-		}
-	}
-	line := append(append(append([]string{}, args[:dash]...), "--addr", s.admin), args[dash:]...)
-	if got := cli.Run(context.Background(), line, cli.IO{In: strings.NewReader(""), Out: &out, Err: &errs}); got != want {
-		s.t.Fatalf("supnode %s: status %d, want %d\n%s%s\n%s", strings.Join(line, " "), got, want, &out, &errs, s.Said())
-	}
-	return out.String() + errs.String()
-}
-
 // pidOf returns the PID that a child wrote to a file.
-func (s *server) pidOf(file string) int {
+func (s *launchedServer) pidOf(file string) int {
 	s.t.Helper()
 	var pid int
 	s.Await("the pid of the command", func() error {
@@ -97,7 +76,7 @@ func TestNodeRunsUntilSignaled(t *testing.T) {
 	t.Parallel()
 	for _, sig := range []os.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		t.Run(sig.String(), func(t *testing.T) {
-			s := startServer(t, "log: {format: json}\n")
+			s := launchServer(t, "log: {format: json}\n")
 			s.Ready(s.admin)
 			var first struct {
 				Message  string `json:"@message"`
@@ -176,7 +155,7 @@ func TestSIGHUPLeavesOnlyAfterTerminalCloses(t *testing.T) {
 	daemon := func(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} }
 	for what, how := range map[string]func(*exec.Cmd){"a terminal": at, "no terminal": daemon} {
 		t.Run(what, func(t *testing.T) {
-			s := startServer(t, "", how)
+			s := launchServer(t, "", how)
 			s.Ready(s.admin)
 			s.Signal(syscall.SIGHUP)
 			s.Says("SIGHUP: reloading certificates, tokens and log level")
@@ -199,7 +178,7 @@ func TestSIGHUPLeavesOnlyAfterTerminalCloses(t *testing.T) {
 // A child that does not stop delays a graceful leave. A second signal skips the wait.
 func TestSecondSignalStopsAtOnce(t *testing.T) {
 	t.Parallel()
-	s := startServer(t, "")
+	s := launchServer(t, "")
 	s.Ready(s.admin)
 	pidFile := filepath.Join(s.dir, "pid")
 	manifest := filepath.Join(s.dir, "pool.json")

@@ -27,7 +27,6 @@ func (s *server) firstLine(line string) string {
 func TestTargetsThatAreNotRunningChildren(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	s.Ready(s.admin)
 	s.prints(0, "apply --watch 0 "+s.write("shop.yaml", `name: shop
 children:
   - {id: web, count: 0, port: 8000, command: /bin/sleep, args: [1000]}

@@ -5,7 +5,6 @@ import "testing"
 func TestEveryWayToStartCommandWarnsAboutHandoff(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, "")
-	s.Ready(s.admin)
 	const child = `{id: box, command: /bin/sh, args: [-c, "sleep 1000; docker run nginx"]}`
 	manifest := s.write("shop.yaml", "{name: shop, children: ["+child+"]}")
 	s.prints(0, "apply "+s.write("pool.yaml", "name: pool"))

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -49,27 +48,28 @@ func TestPrometheusReportsAnOutageInAClusterFromInit(t *testing.T) {
 		t.Skip("prometheus is not installed")
 	}
 	t.Parallel()
-	binary, dir, addrs := machine.Program(t, "cmd/supnode"), t.TempDir(), machine.Addrs(5)
-	admins, web := addrs[2:4], addrs[4]
+	c := harness.New(t, harness.Config{Nodes: 2})
+	n1, n2 := c.Node("n1"), c.Node("n2")
+	dir, admins, web := c.Dir, []string{n1.Admin, n2.Admin}, machine.Addr()
 	docs, err := filepath.Abs("../../docs")
 	expect.NoError(t, err)
 	sh := harness.NewShell(t, dir, func() []string {
 		token, _ := os.ReadFile(filepath.Join(dir, "cluster", "admin.token")) // missing before init
-		return []string{"BINARY=" + binary, "SUPNODE_ADDR=https://" + admins[0], "SUPNODE_CA_CERT=cluster/ca.pem",
+		return []string{"BINARY=" + c.Binary, "SUPNODE_ADDR=https://" + admins[0], "SUPNODE_CA_CERT=cluster/ca.pem",
 			"SUPNODE_TOKEN=" + strings.TrimSpace(string(token))}
 	})
 
-	sh.Run(fmt.Sprintf("supnode init n1=%s n2=%s; mkdir prometheus", addrs[0], addrs[1]))
+	sh.Run(fmt.Sprintf("supnode init n1=%s n2=%s; mkdir prometheus", n1.RPC, n2.RPC))
 	sh.Write("setup", strings.NewReplacer("/usr/share/doc/supnode", docs, "/etc/prometheus", "prometheus").Replace(documentedSetup(t)))
 	sh.Run(`PATH=${BINARY%/*}:$PATH bash -e setup`)
 	sh.Run("cp cluster/tokens.yaml cluster/n1; cp cluster/tokens.yaml cluster/n2")
-	for i, admin := range admins {
-		config := filepath.Join(dir, "cluster", fmt.Sprint("n", i+1), "supnode.yaml")
-		replaceIn(t, config, `admin:\n  listen: .*`, "admin:\n  listen: "+admin)
-		replaceIn(t, config, `\ncluster:`, "$0\n  lease_ttl: 20s")
-		replaceIn(t, config, `(?s)\nroutes:.*?(\n\n|$)`, "\n") // it names a public authority
-		node := process.Start(t, exec.Command(binary, "start", "--config", config))
-		defer node.Leaves(syscall.SIGTERM)
+	for _, name := range c.Names() {
+		n := c.Node(name)
+		n.File = filepath.Join(dir, "cluster", name, "supnode.yaml")
+		// The routes that init writes name a public authority.
+		c.Must(n.Configure(fmt.Sprintf("{admin: {listen: %q}, cluster: {lease_ttl: 20s}, routes: null}", n.Admin)))
+		c.Must(n.Start())
+		defer c.Terminate(name)
 	}
 	sh.Await(`test "$(supnode nodes list | grep -cw up)" = 2`)
 

@@ -25,7 +25,7 @@ func TestRestartEndsConsolesAndKeepsTheirChild(t *testing.T) {
 		ended <- err
 	}()
 	await.True(t, "the program runs", func() bool { _, err := os.Stat(h.Path("started")); return err == nil })
-	h.Says("audit: exec started")
+	h.awaitLog("audit: exec started")
 	h.CLI("nodes", "restart", "n1")
 	if <-ended == nil {
 		t.Error("the interrupted console succeeded")
@@ -34,7 +34,7 @@ func TestRestartEndsConsolesAndKeepsTheirChild(t *testing.T) {
 	if out := h.CLI("exec", "app/web", "--", "/bin/sh", "-c", "echo $ROLE"); strings.TrimSpace(out) != "web" {
 		t.Errorf("got %q, want the child's variable", out)
 	}
-	h.Says("audit: exec ended")
+	h.awaitLog("audit: exec ended")
 }
 
 func TestJobKeepsBothOutputsAcrossARestart(t *testing.T) {
@@ -42,7 +42,7 @@ func TestJobKeepsBothOutputsAcrossARestart(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, "n1", nil).start()
 	h.startWeb("n1", "")
-	job := exec.CommandContext(t.Context(), harness.Supnode(t), "run", "job", "--addr", h.admin, "--wait", "--", "/bin/sh", "-c",
+	job := exec.CommandContext(t.Context(), harness.Supnode(t), "run", "job", "--addr", h.Admin, "--wait", "--", "/bin/sh", "-c",
 		`echo one >&2; echo two; until [ -e "$0" ]; do sleep 0.05; done; echo three >&2`, h.Path("restarted"))
 	var errs strings.Builder
 	job.Stderr = &errs

@@ -54,14 +54,14 @@ func TestDamagedDataRefusesTheRestart(t *testing.T) {
 		return func() { h.Must(os.RemoveAll(h.Path(strings.TrimSuffix(name, "/meta.json")))) }
 	}
 	for want, damage := range map[string]func() (undo func()){
-		"checksum mismatch":   func() func() { return h.flip("data/raft/raft.db", "only-in-this-entry") },
-		"state.db is damaged": func() func() { return h.flip("data/state.db", "generation") },
-		"raft.db is missing":  func() func() { return rename("data/raft/raft.db") },
-		"newest snapshot":     func() func() { return create("data/raft/snapshots/9-9-9/meta.json") },
-		"bundle store":        func() func() { return create("data/bundles") },
+		"checksum mismatch":   func() func() { return h.flip("n1/raft/raft.db", "only-in-this-entry") },
+		"state.db is damaged": func() func() { return h.flip("n1/state.db", "generation") },
+		"raft.db is missing":  func() func() { return rename("n1/raft/raft.db") },
+		"newest snapshot":     func() func() { return create("n1/raft/snapshots/9-9-9/meta.json") },
+		"bundle store":        func() func() { return create("n1/bundles") },
 		"writable by other users": func() func() {
-			h.Must(os.Chmod(h.Path("data"), 0o777))
-			return func() { h.Must(os.Chmod(h.Path("data"), 0o700)) }
+			h.Must(os.Chmod(h.Data, 0o777))
+			return func() { h.Must(os.Chmod(h.Data, 0o700)) }
 		},
 	} {
 		undo := damage()
@@ -78,7 +78,7 @@ func TestUnusableDiskRefusesTheRestart(t *testing.T) {
 	t.Parallel()
 	server := newHost(t, "n1", nil).start()
 	agent := newHost(t, "n2", server)
-	disk, err := machine.MountDisk(agent.Path("data"))
+	disk, err := machine.MountDisk(agent.Data)
 	if errors.Is(err, machine.ErrNoDisk) {
 		t.Skip(err)
 	}
@@ -88,7 +88,7 @@ func TestUnusableDiskRefusesTheRestart(t *testing.T) {
 	agent.start()
 	w := server.startWeb("n2", "")
 
-	ballast, err := os.Create(agent.Path("data/ballast"))
+	ballast, err := os.Create(agent.Path("n2/ballast"))
 	agent.Must(err)
 	for size, at := int64(256<<20), int64(0); size >= 4096; {
 		if syscall.Fallocate(int(ballast.Fd()), 0, at, size) == nil {
@@ -104,10 +104,10 @@ func TestUnusableDiskRefusesTheRestart(t *testing.T) {
 	server.refusesRestart("n2", "has not finished a write")
 	agent.Must(disk.Thaw())
 
-	config := agent.Read("node.yaml")
-	agent.configure("cluster: {servers: [{name: n2, addr: %q}]}", agent.rpc)
+	config := agent.Read("n2.yaml")
+	agent.configure("cluster: {servers: [{name: n2, addr: %q}]}", agent.RPC)
 	server.refusesRestart("n2", "lists only this node")
-	agent.Write("node.yaml", config)
+	agent.Write("n2.yaml", config)
 
 	server.CLI("nodes", "restart", "n2")
 	w.unchanged()
@@ -120,7 +120,7 @@ func TestLostAgentFailsTheRestartOfTheOnlyServer(t *testing.T) {
 	server := newHost(t, "n1", nil).start()
 	agent := newHost(t, "n2", server).start()
 	await.True(t, "the agent is up", func() bool { return server.node("n2").Status == "up" })
-	server.Write("script", fmt.Sprintf("#!/bin/sh\ncase $* in *takeover) ;; *) kill -9 %d;; esac\nexec %q \"$@\"", agent.PID(), harness.Supnode(t)))
+	server.Write("script", fmt.Sprintf("#!/bin/sh\ncase $* in *takeover) ;; *) kill -9 %d;; esac\nexec %q \"$@\"", agent.pid(), harness.Supnode(t)))
 	server.install(server.Path("script"))
 	server.refusesRestart("n1", "n2 lost its lease")
 }

@@ -8,7 +8,7 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,7 +19,6 @@ import (
 	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/process"
 )
 
 // serveWeb is a command. It answers / with its identity, and passes /checkpoint to its child socket.
@@ -62,70 +61,82 @@ func serveWeb() {
 	panic(http.ListenAndServe("127.0.0.1:"+os.Getenv("PORT"), nil))
 }
 
-// host is a node whose binary is installed as a symbolic link.
+// host is a node whose binary is installed as a symbolic link. Its scripts talk only to that node.
 type host struct {
-	*process.Process
+	*cluster.Node
 	*harness.Shell
-	t                *testing.T
-	name, rpc, admin string
-	server           string // the address of n1, the only server
+	t       *testing.T
+	cluster *harness.Cluster
+	name    string
 }
 
-// newHost writes the config of a node. It is an agent if server is not nil.
+// newHost prepares n1 as the only server of a new cluster, or n2 or n3 as an agent of server.
 func newHost(t *testing.T, name string, server *host) *host {
-	h := &host{t: t, name: name, rpc: machine.Addr(), admin: machine.Addr()}
-	binary := harness.Supnode(t)
-	h.Shell = harness.NewShell(t, t.TempDir(), func() []string { return []string{"BINARY=" + binary, "SUPNODE_ADDR=" + h.admin} })
-	if h.server = h.rpc; server != nil {
-		h.server = server.rpc
+	if server != nil {
+		return hostOf(t, server.cluster, name)
 	}
-	h.install(binary)
-	// The long lease keeps a busy machine from restarting the commands.
-	h.Write("node.yaml", fmt.Sprintf(`node: {name: %s, data_dir: data}
-cluster: {servers: [{name: n1, addr: %q}], lease_ttl: 15s}
-rpc: {listen: %q}
-admin: {listen: %q}
-exec: {enabled: true, allow: ["/**"], uploads: uploads, cgroup: "off"}
-`, name, h.server, h.rpc, h.admin))
+	return hostOf(t, newRestartCluster(t, 1), name)
+}
+
+// newRestartCluster prepares three nodes. The long lease keeps a busy machine from restarting the commands.
+func newRestartCluster(t *testing.T, servers int) *harness.Cluster {
+	return harness.New(t, harness.Config{Servers: servers, Timing: harness.Lease(500*time.Millisecond, 15*time.Second),
+		ShutdownTimeout: 30 * time.Second, Settings: `exec: {cgroup: "off"}`})
+}
+
+func hostOf(t *testing.T, c *harness.Cluster, name string) *host {
+	h := &host{Node: c.Node(name), t: t, cluster: c, name: name}
+	h.Shell = harness.NewShell(t, c.Dir, func() []string { return []string{"BINARY=" + c.Binary, "SUPNODE_ADDR=" + h.Admin} })
+	h.Binary = filepath.Join(t.TempDir(), "supnode")
+	h.install(c.Binary)
+	h.configure("exec: {uploads: uploads-%s}", name)
 	return h
 }
 
 // configure merges settings, formatted like fmt.Sprintf, into the config file.
 func (h *host) configure(settings string, args ...any) {
 	h.Helper()
-	h.Must(cluster.Configure(h.Path("node.yaml"), fmt.Sprintf(settings, args...)))
+	h.Must(h.Configure(fmt.Sprintf(settings, args...)))
 }
 
 func (h *host) install(binary string) {
-	os.Remove(h.Path("supnode"))
-	h.Must(os.Symlink(binary, h.Path("supnode")))
+	os.Remove(h.Binary)
+	h.Must(os.Symlink(binary, h.Binary))
 }
 
-// start starts the node, with the words of prefix before its command line.
-func (h *host) start(prefix ...string) *host {
-	h.launch(prefix...)
-	h.Ready(h.admin)
+// start starts the node, with the words of wrapper before its command line.
+func (h *host) start(wrapper ...string) *host {
+	h.Wrapper = wrapper
+	h.Cleanup(h.killAndAwaitGuardian)
+	h.cluster.StartNodes(h.name)
 	return h
 }
 
-// launch is like start, but does not wait until the node is ready.
-func (h *host) launch(prefix ...string) {
-	args := append(prefix, h.Path("supnode"), "start", "--config", h.Path("node.yaml"))
-	h.Process = process.Start(h.t, exec.Command(args[0], args[1:]...))
-	h.t.Cleanup(func() {
-		if h.t.Failed() {
-			h.t.Logf("the log of %s:\n%s", h.name, h.Said())
+// killAndAwaitGuardian checks that the guardian exits with its node, also after restarts in place.
+func (h *host) killAndAwaitGuardian() {
+	_ = h.Kill() // the node may have exited
+	await.Nil(h.t, "the guardian exits", func() error {
+		lock, err := os.Open(filepath.Join(h.Data, "guardian.lock"))
+		if err != nil {
+			return nil
 		}
-		h.Kill()
-		await.Nil(h.t, "the guardian exits", func() error {
-			lock, err := os.Open(h.Path("data/guardian.lock"))
-			if err != nil {
-				return nil
-			}
-			defer lock.Close()
-			return syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-		})
+		defer lock.Close()
+		return syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	})
+}
+
+func (h *host) pid() int {
+	h.Helper()
+	pid, running := h.PID()
+	if !running {
+		h.Fatalf("%s is not running", h.name)
+	}
+	return pid
+}
+
+func (h *host) awaitLog(words string) {
+	h.Helper()
+	await.Nil(h.t, "the log of "+h.name, func() error { return harness.Lacks(h.cluster.NodeLog(h.name), words) })
 }
 
 func (h *host) node(name string) (info sup.NodeInfo) {

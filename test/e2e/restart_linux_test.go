@@ -47,22 +47,22 @@ func TestUpgradeKeepsCommands(t *testing.T) {
 	if after := h.node("n1"); after.Incarnation != before.Incarnation || after.Tags["zone"] != "b" || !slices.Contains(after.Behaviors, "greeter") {
 		t.Errorf("the node was %+v and is %+v", before, after)
 	}
-	h.Says("the new config would not let it start again")
+	h.awaitLog("the new config would not let it start again")
 	await.True(t, "the log has the output of both periods", func() bool {
 		return regexp.MustCompile(`(?s)request before\n.*request after\n`).MatchString(h.CLI("logs", "app/web"))
 	})
 	if out, err := h.TryCLI("run", "forbidden", "--wait", "--", "/bin/true"); err == nil || !strings.Contains(out, "exec.allow") {
 		t.Errorf("the new exec.allow does not apply: %v\n%s", err, out)
 	}
-	if out, err := h.TryCLI("start", "--config", "node.yaml"); err == nil {
+	if out, err := h.TryCLI("start", "--config", "n1.yaml"); err == nil {
 		t.Errorf("a second node started: %s", out)
 	}
 
-	h.Signal(syscall.SIGHUP)
-	h.Says("SIGHUP: reloading")
+	h.Must(syscall.Kill(h.pid(), syscall.SIGHUP))
+	h.awaitLog("SIGHUP: reloading")
 	h.CLI("stop", "app/web")
 	await.True(t, "the writable copy is removed", func() bool { _, err := os.Stat(copyDir); return os.IsNotExist(err) })
-	h.Leaves(syscall.SIGTERM)
+	h.cluster.Terminate("n1")
 }
 
 func TestRefusedRestartKeepsServing(t *testing.T) {
@@ -70,7 +70,7 @@ func TestRefusedRestartKeepsServing(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, "n1", nil).start()
 	w := h.startWeb("n1", "")
-	config, binary := h.Read("node.yaml"), harness.Supnode(t)
+	config, binary := h.Read("n1.yaml"), harness.Supnode(t)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	h.Must(err)
 	defer taken.Close()
@@ -85,23 +85,23 @@ func TestRefusedRestartKeepsServing(t *testing.T) {
 		want   string
 	}{
 		{func() { h.configure("exec: {allow: null, alow: [/**]}") }, "alow"},
-		{func() { os.Remove(h.Path("node.yaml")) }, "cannot read the config"},
+		{func() { os.Remove(h.File) }, "cannot read the config"},
 		{func() { h.configure("node: {data_dir: other}") }, "node.data_dir has changed"},
 		{func() { h.configure("exec: {enabled: false}") }, "exec.enabled has changed"},
 		{func() { h.configure("admin: {listen: %q}", taken.Addr()) }, "admin.listen"},
 		{func() { h.configure("admin: {socket: missing/admin.sock}") }, "admin.socket"},
 		{func() { h.install(h.Path("missing")) }, "cannot find the installed binary"},
-		{func() { h.install(h.Path("data/state.db")) }, "cannot run the installed binary"},
+		{func() { h.install(h.Path("n1/state.db")) }, "cannot run the installed binary"},
 		{script(`echo "unknown flag: $4" >&2; exit 2`), "is not a version of supnode that can restart in place"},
 		{script(`exit 0`), "is not a version of supnode that can restart in place"},
 		// This passes the check, so the node cancels the restart after it has frozen.
-		{script(fmt.Sprintf(`%q "$@" && echo >> %q`, binary, h.Path("node.yaml"))), "changed during the restart"},
+		{script(fmt.Sprintf(`%q "$@" && echo >> %q`, binary, h.File)), "changed during the restart"},
 	} {
 		c.change()
 		if out, err := h.TryCLI("nodes", "restart", "n1"); err == nil || !strings.Contains(out, c.want) {
 			t.Errorf("want an error with %q, got %v:\n%s", c.want, err, out)
 		}
-		h.Write("node.yaml", config)
+		h.Write("n1.yaml", config)
 		h.install(binary)
 		w.unchanged()
 	}
@@ -115,16 +115,16 @@ func TestAgentAndServerRestart(t *testing.T) {
 	server := newHost(t, "n1", nil).start()
 	agent := newHost(t, "n2", server).start()
 	w := server.startWeb("n2", "")
-	old := agent.admin
-	agent.admin = machine.Addr()
-	agent.configure("admin: {listen: %q}", agent.admin)
+	old := agent.Admin
+	agent.Admin = machine.Addr()
+	agent.configure("admin: {listen: %q}", agent.Admin)
 
 	server.CLI("nodes", "restart", "--all")
 
 	w.unchanged()
 	w.expect("/checkpoint?1", "1")
-	if got := agent.node("n2").Admin; !strings.Contains(got, agent.admin) {
-		t.Errorf("the agent's admin address is %s, want %s", got, agent.admin)
+	if got := agent.node("n2").Admin; !strings.Contains(got, agent.Admin) {
+		t.Errorf("the agent's admin address is %s, want %s", got, agent.Admin)
 	}
 	if conn, err := net.Dial("tcp", old); err == nil {
 		conn.Close()
@@ -169,11 +169,11 @@ func TestRestartAsPID1(t *testing.T) {
 		h.CLI("nodes", "restart", "n1")
 		w.unchanged()
 	}
-	guardian := childrenNamed(children(h.PID())[0], proxyName, false)[0]
+	guardian := childrenNamed(children(h.pid())[0], proxyName, false)[0]
 	h.Must(syscall.Kill(guardian, syscall.SIGKILL))
-	h.Says("guardian restarted")
+	h.awaitLog("guardian restarted")
 	await.True(t, "the command is replaced", func() bool { id, err := w.try("/"); return err == nil && id != w.identity })
-	await.True(t, "the orphans are reaped", func() bool { return len(children(children(h.PID())[0])) == 2 })
+	await.True(t, "the orphans are reaped", func() bool { return len(children(children(h.pid())[0])) == 2 })
 }
 
 func children(pid int) (pids []int) {
@@ -206,7 +206,7 @@ func TestRestartKeepsCgroups(t *testing.T) {
 	if after, _ := os.ReadFile("/proc/" + strings.Fields(w.identity)[0] + "/cgroup"); string(after) != string(before) || !strings.Contains(string(after), filepath.Base(root)) {
 		t.Errorf("the command was in\n%sand is in\n%s", before, after)
 	}
-	h.Leaves(syscall.SIGTERM)
+	h.cluster.Terminate("n1")
 	if left, _ := filepath.Glob(root + "/supnode-*"); len(left) > 0 {
 		t.Errorf("the node left the cgroups %v", left)
 	}
@@ -217,10 +217,10 @@ func TestBesideStopsAndRunsAgain(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, "n1", nil)
 	h.install(machine.Program(t, "test/program/greeter"))
-	h.start("env", "GREETER_TASK=1").Says("task started")
+	h.start("env", "GREETER_TASK=1").awaitLog("task started")
 	h.CLI("nodes", "restart", "n1")
-	h.Process.Await("the task's second run", func() error {
-		if events := regexp.MustCompile(`task \w+`).FindAllString(h.Said(), -1); strings.Join(events, ", ") != "task started, task stopped, task started" {
+	await.Nil(t, "the task's second run", func() error {
+		if events := regexp.MustCompile(`task \w+`).FindAllString(h.cluster.NodeLog("n1"), -1); strings.Join(events, ", ") != "task started, task stopped, task started" {
 			return fmt.Errorf("got %q", events)
 		}
 		return nil
@@ -238,14 +238,14 @@ func TestOtherChildProcessesAreReaped(t *testing.T) {
 	defer kill()
 	h.CLI("nodes", "restart", "n1")
 	h.Must(kill())
-	await.True(t, "the child is reaped", func() bool { return !slices.Contains(children(h.PID()), stray) })
+	await.True(t, "the child is reaped", func() bool { return !slices.Contains(children(h.pid()), stray) })
 }
 
 func TestServiceManagerSeesAReload(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newHost(t, "n1", nil)
-	name := fmt.Sprint("@supnode-test-", h.rpc)
+	name := fmt.Sprint("@supnode-test-", h.RPC)
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Net: "unixgram", Name: name})
 	h.Must(err)
 	defer manager.Close()
@@ -284,15 +284,15 @@ func (h *host) footprint() (f footprint, residentKiB int) {
 		entries, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
 		return len(entries)
 	}
-	env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", h.PID()))
-	pids := childrenNamed(h.PID(), proxyName, false)
-	for _, pid := range []int{h.PID(), pids[0]} {
+	env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", h.pid()))
+	pids := childrenNamed(h.pid(), proxyName, false)
+	for _, pid := range []int{h.pid(), pids[0]} {
 		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 		_, rest, _ := strings.Cut(string(status), "RssAnon:")
 		kib, _ := strconv.Atoi(strings.Fields(rest)[0])
 		residentKiB += kib
 	}
-	return footprint{count(h.PID()), count(pids[0]), strings.Count(string(env), "\x00"), len(pids)}, residentKiB
+	return footprint{count(h.pid()), count(pids[0]), strings.Count(string(env), "\x00"), len(pids)}, residentKiB
 }
 
 func TestTwentyRestartsLeakNothing(t *testing.T) {

@@ -28,7 +28,7 @@ func childrenNamed(pid int, name string, want bool) []int {
 
 const proxyName = "supnode-proxy"
 
-func (h *host) proxies() []int { return childrenNamed(h.PID(), proxyName, true) }
+func (h *host) proxies() []int { return childrenNamed(h.pid(), proxyName, true) }
 
 func (h *host) awaitProxies(n int) {
 	h.t.Helper()
@@ -38,7 +38,7 @@ func (h *host) awaitProxies(n int) {
 func (h *host) awaitMetric(line string) {
 	h.t.Helper()
 	await.True(h.t, "the metric "+line, func() bool {
-		metrics, _ := (&web{published: h.admin}).try("/metrics")
+		metrics, _ := (&web{published: h.Admin}).try("/metrics")
 		return strings.Contains(metrics, "\n"+line+"\n")
 	})
 }
@@ -86,7 +86,7 @@ func TestRestartCutsNoPublishedConnection(t *testing.T) {
 
 	// No proxy outlives its node.
 	proxies := server.proxies()
-	server.Kill()
+	server.Must(server.Kill())
 	if _, err := second.Read(make([]byte, 1)); err == nil || os.IsTimeout(err) {
 		t.Errorf("a connection outlived its node: %v", err)
 	}
@@ -109,7 +109,7 @@ func TestKilledProxyCostsNoCommand(t *testing.T) {
 		h.awaitMetric(fmt.Sprint("supnode_proxy_failures_total ", i+1))
 		w.unchanged()
 	}
-	h.Says("signal: killed")
+	h.awaitLog("signal: killed")
 	h.awaitMetric("supnode_lease_lapses_total 0")
 	h.CLI("stop", "app")
 	h.awaitProxies(0)
@@ -121,7 +121,7 @@ func TestSilentProxyIsReplaced(t *testing.T) {
 	h := newHost(t, "n1", nil).start()
 	w := h.startWeb("n1", "")
 	h.Must(syscall.Kill(h.proxies()[0], syscall.SIGSTOP))
-	h.Says("it has not responded")
+	h.awaitLog("it has not responded")
 	w.unchanged()
 
 	h.Must(syscall.Kill(h.proxies()[0], syscall.SIGSTOP))
@@ -143,7 +143,7 @@ func TestFailingPortIsReported(t *testing.T) {
 		t.Fatal("a command that does not listen has answered")
 	}
 	h.awaitMetric(fmt.Sprintf("supnode_port_errors_total{listen=%q} 1", w.published))
-	h.Says("the command is not listening on port 1")
+	h.awaitLog("the command is not listening on port 1")
 }
 
 func TestPortMetricsCountTraffic(t *testing.T) {
@@ -154,7 +154,7 @@ func TestPortMetricsCountTraffic(t *testing.T) {
 	for _, metric := range []string{"connections_total{listen=%q} 2", "open_connections{listen=%q} 1", "errors_total{listen=%q} 0"} {
 		h.awaitMetric("supnode_port_" + fmt.Sprintf(metric, w.published))
 	}
-	metrics, err := (&web{published: h.admin}).try("/metrics")
+	metrics, err := (&web{published: h.Admin}).try("/metrics")
 	h.Must(err)
 	for _, direction := range []string{"received", "sent"} {
 		if _, rest, _ := strings.Cut(metrics, fmt.Sprintf("supnode_port_%s_bytes_total{listen=%q} ", direction, w.published)); rest == "" || rest[0] == '0' {

@@ -14,19 +14,15 @@ import (
 
 // startServers starts n1, n2 and n3 from a program that has the behavior greeter.
 func startServers(t *testing.T) (hosts []*host) {
-	var servers []string
-	for _, name := range []string{"n1", "n2", "n3"} {
-		h := newHost(t, name, nil)
-		h.install(machine.Program(t, "test/program/greeter"))
-		hosts, servers = append(hosts, h), append(servers, fmt.Sprintf("{name: %s, addr: %q}", name, h.rpc))
+	greeter := machine.Program(t, "test/program/greeter")
+	c := newRestartCluster(t, 3)
+	for _, name := range c.Names() {
+		h := hostOf(t, c, name)
+		h.install(greeter)
+		t.Cleanup(h.killAndAwaitGuardian)
+		hosts = append(hosts, h)
 	}
-	for _, h := range hosts {
-		h.configure("cluster: {servers: [%s]}", strings.Join(servers, ", "))
-		h.launch()
-	}
-	for _, h := range hosts {
-		h.Ready(h.admin)
-	}
+	c.StartNodes(c.Names()...)
 	return hosts
 }
 
@@ -91,7 +87,7 @@ children:
 		t.Errorf("the moves were counted as crashes:\n%s", info)
 	}
 
-	hosts[2].Kill()
+	h.Must(hosts[2].Kill())
 	await.True(t, "n3 is down", func() bool {
 		out, err := h.TryCLI("nodes", "show", "n3")
 		return err == nil && strings.Contains(out, "down")
@@ -110,7 +106,7 @@ func TestFailedStartIsReportedAsLoss(t *testing.T) {
 	agent := newHost(t, "n2", server).start()
 	w := server.startWeb("n2", "")
 	// This passes the check, which runs as a child of the node, but exits in place of the node.
-	agent.Write("script", fmt.Sprintf("#!/bin/sh\n[ $$ != %d ] && exec %q \"$@\"\n", agent.PID(), harness.Supnode(t)))
+	agent.Write("script", fmt.Sprintf("#!/bin/sh\n[ $$ != %d ] && exec %q \"$@\"\n", agent.pid(), harness.Supnode(t)))
 	agent.install(agent.Path("script"))
 
 	out, err := server.TryCLI("nodes", "restart", "--all")
@@ -118,7 +114,7 @@ func TestFailedStartIsReportedAsLoss(t *testing.T) {
 	if err == nil || !strings.Contains(out, "the node went down") || !strings.Contains(out, "stopped before restarting n1") {
 		t.Errorf("got %v:\n%s", err, out)
 	}
-	agent.Ends()
+	await.True(t, "the agent exits", func() bool { return !agent.Running() })
 	agent.install(harness.Supnode(t))
 	agent.start()
 	await.True(t, "the command is replaced", func() bool { id, err := w.try("/"); return err == nil && id != w.identity })

@@ -4,21 +4,16 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/process"
 )
 
 const shopManifest = `name: shop
@@ -47,51 +42,34 @@ exec sleep 1000
 const isolateHost = `set -e
 mount --bind "hosts/$1" local
 for dir in hosts client /run /dev/shm; do mount -t tmpfs none "$dir"; done
-exec "$2" start --config local/node.yaml
+shift; exec "$@"
 `
 
-const hostConfig = `node: {name: %s, data_dir: data}
-cluster: {servers: [%s], lease_ttl: %s}
-admin: {listen: %s}
-exec: {enabled: true, uploads: uploads}
-secrets: {key_file: key}
-log: {level: debug}
+const isolatedSettings = `node: {data_dir: local/data}
+exec: {allow: null, uploads: local/uploads}
+secrets: {key_file: local/key}
 `
 
-// isolatedHosts are three servers that share no files, and their client.
+// isolatedHosts are three servers that share no data, and their client.
 type isolatedHosts struct {
-	*harness.Shell
-	nodes     map[sup.NodeName]*process.Process
-	admins    map[sup.NodeName]string // of the hosts that are up
-	responses strings.Builder         // everything that the client has seen
+	*harness.Cluster
+	responses strings.Builder // everything that the client has seen
 }
 
 func startIsolatedHosts(t *testing.T) *isolatedHosts {
 	if out, err := exec.Command("unshare", "--mount", "mount", "-t", "tmpfs", "none", "/run").CombinedOutput(); err != nil {
 		t.Skipf("needs unshare and root (CAP_SYS_ADMIN) for mount namespaces: %v %s", err, out)
 	}
-	h, bin := &isolatedHosts{nodes: map[sup.NodeName]*process.Process{}, admins: map[sup.NodeName]string{}}, harness.Supnode(t)
-	h.Shell = harness.NewShell(t, t.TempDir(), func() []string {
-		return []string{"BINARY=" + bin, "SUPNODE_ADDR=" + strings.Join(slices.Collect(maps.Values(h.admins)), ",")}
-	})
+	h := &isolatedHosts{Cluster: harness.New(t, harness.Config{LogLevel: "debug", Settings: isolatedSettings})}
 	h.Write("local/.keep", "")
 	h.Write("client/shop.yaml", shopManifest)
-	var servers []string
-	for i, addr := range machine.Addrs(3) {
-		servers = append(servers, fmt.Sprintf("{name: n%d, addr: %q}", i+1, addr))
+	for _, name := range h.Names() {
+		dir := h.Path("hosts/" + name)
+		h.Must(os.MkdirAll(dir, 0o755))
+		writeKeys(t, dir+"/key", "shared")
+		h.Node(name).Wrapper = []string{"unshare", "--mount", "sh", "-c", isolateHost, "sh", name}
 	}
-	for _, name := range []sup.NodeName{"n1", "n2", "n3"} {
-		dir := filepath.Join("hosts", string(name))
-		h.admins[name] = machine.Addr()
-		h.Write(dir+"/node.yaml", fmt.Sprintf(hostConfig, name, strings.Join(servers, ", "), machine.Stretch(2*time.Second)+time.Second, h.admins[name]))
-		writeKeys(t, h.Path(dir+"/key"), "shared")
-		cmd := exec.Command("unshare", "--mount", "sh", "-c", isolateHost, "sh", string(name), bin)
-		cmd.Dir = h.Path(".")
-		h.nodes[name] = process.Start(t, cmd)
-	}
-	for name, p := range h.nodes {
-		p.Ready(h.admins[name])
-	}
+	h.StartNodes(h.Names()...)
 	return h
 }
 
@@ -115,12 +93,12 @@ func (h *isolatedHosts) run(stdin, line string) string {
 const tlsKey = "-----BEGIN-----\nprivate-5eaf00d-key\n-----END-----\n"
 
 // awaitWeb waits until the app runs in a version with a password, and returns its host.
-func (h *isolatedHosts) awaitWeb(version, password string) sup.NodeName {
+func (h *isolatedHosts) awaitWeb(version, password string) string {
 	h.Helper()
 	var web sup.ChildInfo
 	await.Nil(h, version+" runs", func() error {
 		shown, _ := h.onClient("", "children show shop web -o json")
-		if json.Unmarshal([]byte(shown), &web) != nil || web.Status != sup.StatusRunning || h.admins[web.Node] == "" {
+		if json.Unmarshal([]byte(shown), &web) != nil || web.Status != sup.StatusRunning || !h.Node(string(web.Node)).Running() {
 			return fmt.Errorf("not running on a live host: %s", shown)
 		}
 		want := fmt.Sprintf("%s node=%s hello env=%s config=%s key=%s", version, web.Node,
@@ -130,7 +108,7 @@ func (h *isolatedHosts) awaitWeb(version, password string) sup.NodeName {
 		}
 		return nil
 	})
-	return web.Node
+	return string(web.Node)
 }
 
 // readEverything requests every documented GET route of a host.
@@ -174,8 +152,7 @@ func TestDeployFromTheClient(t *testing.T) {
 	h.run("", "apply shop.yaml")
 	lost := h.awaitWeb("v1", firstValue)
 
-	h.nodes[lost].Kill()
-	delete(h.admins, lost)
+	h.Kill(lost)
 	h.awaitWeb("v1", firstValue)
 
 	h.run(secondValue+"\n", "secrets put shop-db --restart")
@@ -199,12 +176,9 @@ func TestDeployFromTheClient(t *testing.T) {
 	h.awaitWeb("v1", secondValue)
 
 	h.run("", "snapshot save backup")
-	for _, addr := range h.admins {
-		h.readEverything(addr)
+	for _, name := range h.Others(lost) {
+		h.readEverything(h.Node(name).Admin)
 	}
 	h.Write("client/responses", h.responses.String())
-	for name, p := range h.nodes {
-		h.Write("client/"+string(name)+".log", p.Said())
-	}
-	wantNowhere(t, h.Path("."), firstValue, secondValue, "private-5eaf00d-key")
+	wantNowhere(t, h.Path("."), firstValue, secondValue, "private-5eaf00d-key") // includes the logs of the nodes
 }

@@ -140,3 +140,22 @@ func (c *Cluster) Kill(names ...string) {
 		c.Must(c.Node(name).Kill())
 	}
 }
+
+// Terminate sends SIGTERM to a node and expects it to exit with status 0.
+func (c *Cluster) Terminate(name string) {
+	c.Helper()
+	c.Must(c.Node(name).Term())
+	ctx, cancel := context.WithTimeout(c.Context(), await.Patience)
+	defer cancel()
+	if status, err := c.Node(name).Wait(ctx); status != 0 || err != nil {
+		c.Fatalf("%s exited with status %d: %v", name, status, err)
+	}
+}
+
+// NodeLog returns everything that a node has logged, including its earlier runs.
+func (c *Cluster) NodeLog(name string) string {
+	c.Helper()
+	text, err := os.ReadFile(c.Node(name).LogFile)
+	c.Must(err)
+	return string(text)
+}

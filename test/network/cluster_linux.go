@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
+	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/jepsen-lite/proc"
 )
 
@@ -26,15 +27,13 @@ const (
 	children = 8
 )
 
-var names = []string{"n1", "n2", "n3", "a1"}
+var names = []string{"n1", "n2", "n3", "n4"}
 
-const configFile = `node: {name: %[1]s, data_dir: ./%[1]s}
-cluster:
-  lease_ttl: %[2]s
-  servers: [{name: n1, addr: "%[4]s:7101"}, {name: n2, addr: "%[5]s:7101"}, {name: n3, addr: "%[6]s:7101"}]
-rpc: {listen: "%[3]s:7101", tls: {ca: ca.pem, cert: %[1]s.pem, key: %[1]s-key.pem}}
+// settings move a node from loopback to the emulated network.
+const settings = `cluster:
+  servers: [{name: n1, addr: "%[3]s:7101"}, {name: n2, addr: "%[4]s:7101"}, {name: n3, addr: "%[5]s:7101"}]
+rpc: {listen: "%[2]s:7101", advertise: null, tls: {ca: ca.pem, cert: %[1]s.pem, key: %[1]s-key.pem}}
 admin: {listen: "off", socket: ./%[1]s.sock}
-exec: {enabled: true, allow: [/bin/sh]}
 `
 
 // testbed is a cluster on an emulated network. It is controlled through Unix sockets, which the
@@ -43,27 +42,28 @@ type testbed struct {
 	*network
 	dir   string
 	ttl   time.Duration
-	nodes []*exec.Cmd
+	nodes *cluster.Cluster
 	lost  string // the node whose children are expected to stop
 }
 
-func (t *testbed) start(ctx context.Context, binary string) error {
+func (t *testbed) start(ctx context.Context, binary string) (err error) {
 	if out, err := exec.Command(binary, append([]string{"tls", "init", "--dir", t.dir}, names...)...).CombinedOutput(); err != nil {
 		return fmt.Errorf("create certificates: %w: %s", err, out)
 	}
+	t.nodes, err = cluster.New(cluster.Config{Binary: binary, Dir: t.dir, Nodes: len(names), Allow: []string{"/bin/sh"},
+		Timing: history.Timing{H: 500 * time.Millisecond, TTL: t.ttl}, FastFailover: "loopback"})
+	if err != nil {
+		return err
+	}
 	for i, name := range names {
-		base := filepath.Join(t.dir, name)
-		config := fmt.Appendf(nil, configFile, name, t.ttl, address(i), address(0), address(1), address(2))
-		log, err := os.Create(base + ".log")
-		if err := errors.Join(err, os.WriteFile(base+".yaml", config, 0o600)); err != nil {
+		n := t.nodes.Node(name)
+		n.Wrapper = []string{"nsenter", "--net=" + t.hosts[i].namespace}
+		if err := n.Configure(fmt.Sprintf(settings, name, address(i), address(0), address(1), address(2))); err != nil {
 			return err
 		}
-		cmd := exec.Command(binary, "start", "--config", base+".yaml")
-		cmd.Dir, cmd.Stdout, cmd.Stderr = t.dir, log, log
-		if err := errors.Join(t.hosts[i].start(cmd), log.Close()); err != nil {
+		if err := n.Start(); err != nil {
 			return err
 		}
-		t.nodes = append(t.nodes, cmd)
 	}
 	if err := t.ready(ctx); err != nil {
 		return err
@@ -81,9 +81,8 @@ func (t *testbed) start(ctx context.Context, binary string) error {
 }
 
 func (t *testbed) stop() {
-	for _, cmd := range t.nodes {
-		_ = cmd.Process.Kill() // its guardian kills the children
-		_ = cmd.Wait()
+	if t.nodes != nil {
+		_ = t.nodes.Close() // fails only if /proc is unreadable
 	}
 	t.close()
 }

@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"runtime"
 	"sync"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -33,13 +32,17 @@ type network struct {
 
 // host is a network namespace, owned by one thread.
 type host struct {
-	tun  *os.File
-	work chan func()
+	namespace string // its path in /proc
+	tun       *os.File
+	work      chan func()
 }
 
 func address(host int) string { return fmt.Sprintf("10.77.0.%d", host+1) }
 
 func newNetwork(hosts int) (*network, error) {
+	if _, err := exec.LookPath("nsenter"); err != nil { // starts the nodes in the namespaces
+		return nil, err
+	}
 	n := &network{cut: map[[2]int]bool{}}
 	for i := range hosts {
 		h := &host{work: make(chan func())}
@@ -68,16 +71,11 @@ func (h *host) do(f func() error) error {
 	return <-done
 }
 
-// start starts a process that cannot outlive the host.
-func (h *host) start(cmd *exec.Cmd) error {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	return h.do(cmd.Start)
-}
-
 func (h *host) setUp(addr string) error {
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		return err
 	}
+	h.namespace = fmt.Sprintf("/proc/%d/task/%d/ns/net", os.Getpid(), unix.Gettid())
 	req, err := unix.NewIfreq("tun0")
 	if err != nil {
 		return err

@@ -3,9 +3,6 @@ package program
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -14,9 +11,9 @@ import (
 	"github.com/supnode/supnode/client"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/machine"
-	"github.com/supnode/supnode/test/process"
 )
 
 type payment struct {
@@ -43,7 +40,7 @@ func TestMessagesOfReleasedProgramArrive(t *testing.T) {
 			t.Fatalf("%v: %s", err, result)
 		}
 	}
-	dir, source, addrs := t.TempDir(), t.TempDir(), machine.Addrs(2)
+	dir, source := t.TempDir(), t.TempDir()
 	must(nil, cluster.Release{Commit: "8828d402"}.Extract(source))
 	released := machine.Build("./examples/bank", filepath.Join(dir, "released"), "-trimpath")
 	released.Dir = source
@@ -51,16 +48,9 @@ func TestMessagesOfReleasedProgramArrive(t *testing.T) {
 	bank := filepath.Join(source, "examples/bank")
 	must(machine.Build(filepath.Join(bank, "main.go"), filepath.Join(dir, "rebuilt"), filepath.Join(bank, "account.go")).CombinedOutput())
 
-	config := filepath.Join(dir, "n1.yaml")
-	must(nil, os.WriteFile(config, fmt.Appendf(nil,
-		"node: {name: n1, data_dir: n1}\ncluster: {lease_ttl: 10s, servers: [{name: n1, addr: %q}]}\nadmin: {listen: %q}\n", addrs[0], addrs[1]), 0o600))
-	start := func(program string) *process.Process {
-		p := process.Start(t, exec.Command(filepath.Join(dir, program), "start", "--config", config))
-		p.Ready(addrs[1])
-		return p
-	}
-	node := start("released")
-	c, err := client.New(client.Config{Addrs: addrs[1:]})
+	nodes := harness.Start(t, harness.Config{Binary: filepath.Join(dir, "released"), Nodes: 1,
+		Timing: harness.Lease(500*time.Millisecond, 10*time.Second), Settings: "exec: null"})
+	c, err := client.New(client.Config{Addrs: []string{nodes.Node("n1").Admin}})
 	must(nil, err)
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -75,7 +65,7 @@ func TestMessagesOfReleasedProgramArrive(t *testing.T) {
 		must(pay.Call(ctx, alice, payment{id, 1}))
 		must(pay.Call(ctx, alice, payment{id, 10}))
 	}
-	node.Kill()
+	nodes.Kill("n1")
 
 	receives := func(id sup.ChildID, left int) {
 		t.Helper()
@@ -88,10 +78,10 @@ func TestMessagesOfReleasedProgramArrive(t *testing.T) {
 			t.Fatalf("%s has %d cents: %v", id, got, err)
 		}
 	}
-	start("rebuilt")
+	nodes.Binary = filepath.Join(dir, "rebuilt")
+	nodes.StartNodes("n1")
 	receives("bob", 2)
-	upgrade := exec.Command(filepath.Join(dir, "rebuilt"), "cluster", "upgrade", "--addr", addrs[1])
-	must(upgrade.CombinedOutput())
+	nodes.CLI("cluster", "upgrade")
 	receives("carol", 0)
 	if state, _, err := c.Checkpoint(ctx, c.Ref("accounts", "carol")); string(state) != `{"Cents":11,"Inbox":null}` {
 		t.Errorf("after the upgrade, carol has saved %s: %v", state, err)

@@ -3,7 +3,6 @@ package containers
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"testing"
 
 	"github.com/supnode/supnode/test/await"
@@ -136,36 +135,27 @@ func TestPrivateContainerStartsAcrossARestartInPlace(t *testing.T) {
 
 // startSeparateHosts starts three servers, each in its own network, which run the binary ./supnode.
 func (s *sandbox) startSeparateHosts() {
-	s.RunOn("builder", `mkdir -p volumes/trace; cp $BINARY supnode; ./supnode tls init n1 n2 n3
+	s.RunOn("builder", `mkdir -p cluster volumes/trace; cp $BINARY supnode; ./supnode tls init --dir cluster n1 n2 n3
 		ip link add lan type bridge; ip addr add 10.99.0.254/24 dev lan; ip link set lan up
 		for i in 1 2 3; do
 			touch /run/net$i; unshare --net=/run/net$i true
 			ip link add lan$i type veth peer name eth0 netns /run/net$i; ip link set lan$i master lan up
 			nsenter --net=/run/net$i sh -ec "ip link set lo up; ip addr add 10.99.0.$i/24 dev eth0; ip link set eth0 up"
 		done`)
-	for i := 1; i <= 3; i++ {
-		name := fmt.Sprint("n", i)
-		config := s.Write(name+".yaml", fmt.Sprintf(`
-node: {name: %s, data_dir: ./%[1]s}
+	c := harness.New(s.TB, harness.Config{Binary: s.Path("supnode"), Dir: s.Path("cluster"), Uploads: true, Allow: []string{}})
+	for i, name := range c.Names() {
+		n := c.Node(name)
+		n.Wrapper = []string{"nsenter", fmt.Sprint("--net=/run/net", i+1)}
+		s.Must(n.Configure(fmt.Sprintf(`
+node: {shutdown_timeout: null}
 cluster: {lease_ttl: 20s, servers: [{name: n1, addr: "10.99.0.1:7100"}, {name: n2, addr: "10.99.0.2:7100"}, {name: n3, addr: "10.99.0.3:7100"}]}
-rpc: {tls: {ca: ca.pem, cert: %[1]s.pem, key: %[1]s-key.pem}}
+rpc: {listen: null, advertise: null, tls: {ca: ca.pem, cert: %[1]s.pem, key: %[1]s-key.pem}}
 admin: {listen: "10.99.0.%[2]d:8100", insecure: true}
 publish: {allow: ["::"]}
-exec: {enabled: true, cgroup: "off", containers: {images: [uploaded], volumes: [%q]}, uploads: %q}
-`, name, i, s.Path("volumes/**"), s.Path(name+".uploads")))
-		s.Must(os.Chmod(config, 0o600))
-		log, err := os.Create(s.Path(name + ".log"))
-		s.Must(err)
+exec: {cgroup: "off", containers: {images: [uploaded], volumes: [%q]}}
+`, name, i+1, s.Path("volumes/**"))))
 		s.UseStorage(name)
-		node := exec.Command("nsenter", fmt.Sprint("--net=/run/net", i), s.Path("supnode"), "start", "--config", config)
-		node.Stderr = log
-		s.Must(node.Start())
-		s.Cleanup(func() {
-			_, _, _ = node.Process.Kill(), node.Wait(), log.Close()
-			if s.Failed() {
-				s.Log(s.RunOn("builder", "tail -40 "+name+".log"))
-			}
-		})
+		s.Must(n.Start())
 	}
 	await.Nil(s.TB, "three nodes", func() error {
 		_, err := s.Try(separateCLI + `test "$(./supnode nodes list | grep -cw up)" = 3`)

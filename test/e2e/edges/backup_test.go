@@ -10,22 +10,19 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/format"
-	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
 )
 
 // A backup is a single file with an integrity check. `raft last` reports the end of a server's log.
 func TestBackupIsVerified(t *testing.T) {
 	t.Parallel()
-	l := newSingleServer(t, "")
-	start(t, l.file)
-	file := filepath.Join(l.dir, "backup")
-	put(t, filepath.Join(l.dir, "pool.json"), `{"name": "pool", "children": [{"id": "w", "behavior": "exec", "args": [{"command": "/bin/sleep", "args": ["1001"]}]}]}`)
-	await.True(t, "the supervisor to start", func() bool {
-		status, _, _ := supnode(t, "sup", "start", filepath.Join(l.dir, "pool.json"), "--addr", l.admin)
-		return status == 0
-	})
+	h := harness.Start(t, harness.Config{Binary: program, Nodes: 1})
+	n1 := h.Node("n1")
+	file := h.Path("backup")
+	put(t, h.Path("pool.json"), `{"name": "pool", "children": [{"id": "w", "behavior": "exec", "args": [{"command": "/bin/sleep", "args": ["1001"]}]}]}`)
+	h.CLI("sup", "start", "pool.json")
 	put(t, file, "what was there before")
-	status, out, output := supnode(t, "snapshot", "save", file, "--addr", l.admin)
+	status, out, output := supnode(t, "snapshot", "save", file, "--addr", n1.Admin)
 	if status != 0 || !strings.Contains(out, "supervisors  1\nchildren     1\nservers      n1\n") {
 		t.Fatalf("status %d: %s%s", status, out, output)
 	}
@@ -35,8 +32,8 @@ func TestBackupIsVerified(t *testing.T) {
 	if _, again, output := supnode(t, "snapshot", "inspect", file); again != out {
 		t.Errorf("got %s%s, want\n%s", again, output, out)
 	}
-	nowhere := filepath.Join(l.dir, "nowhere", "backup")
-	if status, _, output = supnode(t, "snapshot", "save", nowhere, "--addr", l.admin); status != 1 {
+	nowhere := filepath.Join(h.Dir, "nowhere", "backup")
+	if status, _, output = supnode(t, "snapshot", "save", nowhere, "--addr", n1.Admin); status != 1 {
 		t.Errorf("status %d", status)
 	}
 	wantOutput(t, output, "cannot write "+nowhere+": no such file or directory")
@@ -62,15 +59,15 @@ func TestBackupIsVerified(t *testing.T) {
 		t.Errorf("a backup of a later version: status %d", status)
 	}
 	wantOutput(t, output, fmt.Sprintf("has format %d, but this supnode supports at most %d", format.Version+1, format.Version), "run the version that wrote it")
-	if status, out, _ := supnode(t, "raft", "last", l.data); status != 0 || !regexp.MustCompile(`^term   [2-9]\nindex  `).MatchString(out) {
+	if status, out, _ := supnode(t, "raft", "last", n1.Data); status != 0 || !regexp.MustCompile(`^term   [2-9]\nindex  `).MatchString(out) {
 		t.Errorf("status %d: %s", status, out)
 	}
-	status, _, output = supnode(t, "raft", "last", l.dir)
+	status, _, output = supnode(t, "raft", "last", h.Dir)
 	if status != 1 {
 		t.Errorf("status %d", status)
 	}
 	wantOutput(t, output, "there is no Raft log", "node.data_dir of a server")
-	if left, err := filepath.Glob(filepath.Join(l.dir, ".backup-*")); len(left) > 0 || err != nil {
+	if left, err := filepath.Glob(h.Path(".backup-*")); len(left) > 0 || err != nil {
 		t.Errorf("%v is left, %v", left, err)
 	}
 }

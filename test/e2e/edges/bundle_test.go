@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/supnode/supnode/client"
@@ -20,19 +19,17 @@ import (
 func TestDeployFromDirectory(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
-	l := newSingleServer(t, "")
-	configure(t, l.file, "exec: {allow: null, uploads: ./uploads}")
-	server := start(t, l.file)
-	server.Ready(l.admin)
+	h := harness.Start(t, harness.Config{Binary: program, Nodes: 1, Settings: "exec: {allow: null, uploads: ./uploads}"})
+	n1 := h.Node("n1")
 	run := func(status int, args ...string) string {
 		t.Helper()
-		got, stdout, stderr := supnode(t, append([]string{"--addr", l.admin}, args...)...)
+		got, stdout, stderr := supnode(t, append([]string{"--addr", n1.Admin}, args...)...)
 		if got != status {
 			t.Fatalf("%v: exit status %d: %s%s", args, got, stdout, stderr)
 		}
 		return stdout + stderr
 	}
-	laptop, seen := t.TempDir(), filepath.Join(l.dir, "seen")
+	laptop, seen := t.TempDir(), h.Path("seen")
 	dist, manifest := filepath.Join(laptop, "dist"), filepath.Join(laptop, "shop.yaml")
 	build := func(version string) {
 		script := fmt.Sprintf("#!/bin/sh\necho %s >%s\nexec sleep ${1:-1000}\n", version, seen)
@@ -75,7 +72,7 @@ func TestDeployFromDirectory(t *testing.T) {
 	runs("cron")
 	run(0, "sup", "stop", "cron")
 
-	c, err := client.New(client.Config{Addrs: []string{l.admin}})
+	c, err := client.New(client.Config{Addrs: []string{n1.Admin}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +87,7 @@ func TestDeployFromDirectory(t *testing.T) {
 		"interrupted":    "Content-Length: 9999\r\n\r\npart",
 		"not a tar file": "Content-Length: 600\r\n\r\n" + strings.Repeat("x", 600),
 	} {
-		conn, err := net.Dial("tcp", l.admin)
+		conn, err := net.Dial("tcp", n1.Admin)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -100,7 +97,7 @@ func TestDeployFromDirectory(t *testing.T) {
 		conn.Close()
 		wantOutput(t, string(response), "400 Bad Request", want)
 	}
-	if files, _ := os.ReadDir(filepath.Join(l.data, "bundles")); len(files) != 4 || run(0, "bundles", "list") != listed {
+	if files, _ := os.ReadDir(filepath.Join(n1.Data, "bundles")); len(files) != 4 || run(0, "bundles", "list") != listed {
 		t.Errorf("bad uploads changed the store: %v", files)
 	}
 
@@ -111,20 +108,20 @@ func TestDeployFromDirectory(t *testing.T) {
 	if _, inspected, _ := supnode(t, "snapshot", "inspect", full); inspected != saved {
 		t.Errorf("inspect printed\n%s\nbut save printed\n%s", inspected, saved)
 	}
-	server.Leaves(syscall.SIGTERM)
+	h.Terminate("n1")
 	whole, _ := os.ReadFile(full)
 	wantOutput(t, saved, supervisor.Size(len(whole)).String())
 	put(t, full+".cut", string(whole[:len(whole)-1024]))
 	for _, restore := range []struct{ backup, want string }{{full + ".cut", "truncated"}, {bare, digest.Hex()}, {full, "only server"}} {
-		os.RemoveAll(l.data)
-		_, stdout, stderr := supnode(t, "raft", "recover", l.data, "--node", "n1", "--from", restore.backup, "--yes")
+		os.RemoveAll(n1.Data)
+		_, stdout, stderr := supnode(t, "raft", "recover", n1.Data, "--node", "n1", "--from", restore.backup, "--yes")
 		wantOutput(t, stdout+stderr, restore.want)
 	}
-	os.RemoveAll(filepath.Join(l.dir, "uploads"))
-	start(t, l.file).Ready(l.admin)
+	os.RemoveAll(h.Path("uploads"))
+	h.StartNodes("n1")
 	wantOutput(t, run(0, "status"), "held after a recovery")
 	await.True(t, "the restored bundle is unpacked", func() bool {
-		trees, _ := filepath.Glob(filepath.Join(l.dir, "uploads", "n1", "*", "web"))
+		trees, _ := filepath.Glob(filepath.Join(h.Dir, "uploads", "n1", "*", "web"))
 		return len(trees) > 0
 	})
 }

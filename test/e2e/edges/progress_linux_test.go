@@ -5,7 +5,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/harness"
 )
 
 // openTerminal returns both ends of a pseudo-terminal.
@@ -45,13 +45,11 @@ func openTerminal(t *testing.T) (screen, terminal *os.File) {
 func TestDeployShowsProgressOnATerminal(t *testing.T) {
 	t.Parallel()
 	screen, terminal := openTerminal(t)
-	l := newSingleServer(t, "")
-	configure(t, l.file, "exec: {uploads: ./uploads}")
-	start(t, l.file).Ready(l.admin)
-	manifest, gate := filepath.Join(l.dir, "shop.yaml"), filepath.Join(l.dir, "gate")
-	put(t, filepath.Join(l.dir, "app"), "#!/bin/sh\nexec sleep 1000\n#"+strings.Repeat("x", 1<<20))
+	h := harness.Start(t, harness.Config{Binary: program, Nodes: 1, Uploads: true})
+	manifest, gate := h.Path("shop.yaml"), h.Path("gate")
+	put(t, h.Path("app"), "#!/bin/sh\nexec sleep 1000\n#"+strings.Repeat("x", 1<<20))
 	put(t, manifest, "{name: shop, children: [{id: web, bundle: ./app, command: ./app, init_timeout: 10m, ready: {command: [test, -e, "+gate+"]}}]}")
-	apply := exec.CommandContext(t.Context(), program, "--addr", l.admin, "apply", "--watch", "0", manifest)
+	apply := exec.CommandContext(t.Context(), program, "--addr", h.Node("n1").Admin, "apply", "--watch", "0", manifest)
 	apply.Stderr = terminal
 	err := apply.Start()
 	if terminal.Close(); err != nil {

@@ -89,7 +89,8 @@ func wantOutput(t *testing.T, output string, words ...string) {
 	}
 }
 
-// start starts a node; it is killed at the test's end.
+// start launches a node for a test of its startup checks, and kills it at the test's end. Other
+// tests use the harness.
 func start(t *testing.T, file string) *process.Process {
 	t.Helper()
 	return process.Start(t, exec.Command(program, "start", "--config", file))
