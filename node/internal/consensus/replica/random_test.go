@@ -44,6 +44,7 @@ func TestRandomFaults(t *testing.T) {
 
 func TestRandomFaultsFindMutants(t *testing.T) {
 	machine.SkipIfShort(t)
+	machine.SkipUnlessLong(t) // it tests the search, which TestRandomFaults applies to the product
 	t.Parallel()
 	// The rarest violation occurs in about 4% of the schedules.
 	const maxSchedules = 2000
