@@ -149,15 +149,19 @@ func lastingBytes(t *testing.T, c *supnodetest.Cluster) int64 {
 // Run the full size with -messages.senders=100000 -timeout=1h.
 func TestMessageSoak(t *testing.T) {
 	t.Parallel()
+	const perFault = 5000
 	var placed, credited atomic.Int64
-	c := startPurses(t, 3, func() { credited.Add(1) }, supnodetest.Agents(1),
-		supnodetest.Config(func(c *node.Config) { c.EventHistory = fsm.MinEventHistory }))
+	c := startPurses(t, 3, func() { credited.Add(1) }, supnodetest.Agents(1), supnodetest.Config(func(c *node.Config) {
+		c.EventHistory = fsm.MinEventHistory
+		if *shortLived > perFault { // four nodes at full load in one process can starve each other of a short lease
+			c.LeaseTTL = 10 * time.Second
+		}
+	}))
 	empty := lastingBytes(t, c)
 	ctx, n, total := t.Context(), c.Node(c.Names()[3]), *shortLived
 	shop := n.Ref("shops", "only").OrStart()
 	var orders sync.WaitGroup
 	t.Cleanup(orders.Wait)
-	const perFault = 5000
 	rounds := max(2, total/perFault)
 	for round := range rounds {
 		first, end, began := total*round/rounds, total*(round+1)/rounds, time.Now()
