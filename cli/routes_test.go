@@ -81,6 +81,15 @@ func (s *site) expect(succeeds bool, text, stdin string, args ...string) {
 	}
 }
 
+// awaitStatus waits until status succeeds and prints a text. Nodes load certificates after the commit.
+func (s *site) awaitStatus(text string) {
+	s.t.Helper()
+	s.Wait("status prints "+text, func() bool {
+		out, ok := s.run("", "status")
+		return ok && strings.Contains(out, text)
+	})
+}
+
 // selfSigned returns a PEM certificate and its key.
 func selfSigned(t *testing.T, host string) (cert, key string, roots *x509.CertPool) {
 	return selfSignedFor(t, host, time.Hour)
@@ -133,7 +142,7 @@ func TestRouteWithACertificateInASecret(t *testing.T) {
 	s.expect(false, "all routes of a host need the same", "", rival("--route shop.test --route-path /api --route-tls off")...)
 	s.expect(true, "routes.acme.directory is not set", "", rival("--route new.test")...)
 	s.expect(true, "warning: host shop.test: the certificate expires on", "", "status")
-	s.expect(true, "warning: host new.test: cannot obtain a certificate", "", "status")
+	s.awaitStatus("warning: host new.test: cannot obtain a certificate")
 	s.expect(true, "", "", "stop", "rival/main")
 	s.Wait("status reports the route without a backend", func() bool {
 		out, _ := s.run("", "status")
@@ -172,7 +181,7 @@ func TestSwitchToACMEKeepsTheCertificateWhileOrdersFail(t *testing.T) {
 	}
 	s.expect(true, "", "", "secrets", "rm", "cert")
 	s.expect(false, "cannot renew the certificate of shop.test", "", "certificates", "renew", "shop.test")
-	s.expect(true, "host shop.test: cannot obtain a certificate", "", "status")
+	s.awaitStatus("host shop.test: cannot obtain a certificate")
 
 	s.Kill("a1")
 	s.Join("a1")

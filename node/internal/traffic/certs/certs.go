@@ -2,6 +2,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -52,6 +53,7 @@ type Record struct {
 	Attempts int       `json:"attempts,omitempty"` // since the last success
 	Next     time.Time `json:"next"`               // of the renewal, or of the next attempt
 	Error    string    `json:"error,omitempty"`    // of the last attempt, unless that was interrupted
+	Earlier  string    `json:"earlier,omitempty"`  // the error before the last attempt
 	Order    string    `json:"order,omitempty"`    // the URL of an unfinished order
 	OrderKey []byte    `json:"order_key,omitempty"`
 
@@ -60,6 +62,9 @@ type Record struct {
 	Advised bool      `json:"advised,omitempty"`
 	Settled time.Time `json:"settled,omitzero"`
 }
+
+// Failure returns the error of the last attempt that has ended, so a problem stays listed during a retry.
+func (r Record) Failure() string { return cmp.Or(r.Error, r.Earlier) }
 
 // ParseRecord decodes a Record. An empty value is a host without any attempt.
 func ParseRecord(value []byte) (r Record, err error) {

@@ -120,6 +120,26 @@ func TestSuccessorResumesTheOrder(t *testing.T) {
 	}
 }
 
+func TestFailureIsReportedUntilAnAttemptSucceeds(t *testing.T) {
+	i, m := newIssuer("", nil)
+	var during atomic.Value
+	ca := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		during.Store(m.record().Failure())
+		w.WriteHeader(http.StatusNotFound)
+	}))
+	defer ca.Close()
+	i.Directory, i.Client = ca.URL, ca.Client()
+	m.Store(host, fmt.Appendf(nil, `{"directory": %q, "attempts": 1, "error": "refused"}`, ca.URL))
+	if visit(t, i, true); during.Load() != "refused" {
+		t.Errorf("during the retry, the failure is %q", during.Load())
+	}
+	r := m.record()
+	bundle, _ := SelfSign(host)
+	if err := i.adopt(host, &r, bundle); err != nil || r.Failure() != "" {
+		t.Errorf("after a success, the failure is %q: %v", r.Failure(), err)
+	}
+}
+
 func TestFailedAttemptsPause(t *testing.T) {
 	var requests atomic.Int64
 	ca := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

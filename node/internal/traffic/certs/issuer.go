@@ -242,7 +242,7 @@ func (i *Issuer) attempt(ctx context.Context, host string, r *Record) error {
 			return nil // a failed apply has removed the route
 		}
 		// Commit the pause first, so that no series of crashes or elections can exceed the authority's limits.
-		r.Next, r.Error = time.Now().Add(r.pause()), ""
+		r.Next, r.Earlier, r.Error = time.Now().Add(r.pause()), r.Failure(), ""
 		r.Attempts++
 		if err := save(); err != nil {
 			return err

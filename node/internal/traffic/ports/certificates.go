@@ -103,8 +103,8 @@ func newCertificate(name string, value []byte) (c certificate) {
 	}
 	if _, managed := fsm.ACMEHost(name); managed {
 		record, _ := certs.ParseRecord(value) // likewise
-		if record.Error != "" {
-			c.Problem = fmt.Sprintf("cannot obtain a certificate: %s; the next attempt is at %s", record.Error, record.Next.UTC().Format(time.RFC3339))
+		if failure := record.Failure(); failure != "" {
+			c.Problem = fmt.Sprintf("cannot obtain a certificate: %s; the next attempt is at %s", failure, record.Next.UTC().Format(time.RFC3339))
 		}
 		if value = record.PEM; value == nil {
 			return c
