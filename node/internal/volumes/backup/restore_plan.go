@@ -32,9 +32,9 @@ func (c catalog) choose(name, at string) (archive, error) {
 			"the repository has no backup of volume %.300s; see `supnode backups history`", name)}
 	}
 	if at == "" {
-		if i := slices.IndexFunc(all, func(a archive) bool { return a.Copy != all[0].Copy }); i >= 0 && all[0].created {
+		if full, ok := c.beforeEmptyStart(all[0]); ok {
 			return archive{}, fmt.Errorf("the newest backup of %s (%s) is of a copy that began empty, and the last one of the previous copy is %s, from %s; "+
-				"choose with --at ID", name, all[0].ID, all[i].ID, all[i].Time.Format(time.RFC3339))
+				"choose with --at ID", name, all[0].ID, full.ID, full.Time.Format(time.RFC3339))
 		}
 		return all[0], nil
 	}
@@ -45,6 +45,17 @@ func (c catalog) choose(name, at string) (archive, error) {
 		}
 	}
 	return archive{}, fmt.Errorf("no backup of %s has the ID %.100q or is as old as that time; see `supnode backups history %[1]s`", name, at)
+}
+
+// beforeEmptyStart returns the last backup of a volume's previous copy, if a is of a copy that began empty.
+func (c catalog) beforeEmptyStart(a archive) (archive, bool) {
+	all := c.of(a.Name)
+	for _, earlier := range all[slices.IndexFunc(all, func(b archive) bool { return b.ID == a.ID })+1:] {
+		if a.created && earlier.Copy != a.Copy {
+			return earlier, true
+		}
+	}
+	return archive{}, false
 }
 
 // isUsable reports whether a volume's bound copy is on a node that answers.
@@ -158,6 +169,9 @@ func (p *planner) addRun(of archive, node sup.NodeName) {
 	for _, a := range p.catalog.of("") {
 		if a.ID == of.ID && !p.includes(keyOf(a.Name)) {
 			p.Volumes = append(p.Volumes, sup.RestoredVolume{Backup: a.Backup, Node: node})
+			if full, ok := p.catalog.beforeEmptyStart(a); ok {
+				p.warn("backup %s of %s is of a copy that began empty; the last one of the previous copy is %s", a.ID, a.Name, full.ID)
+			}
 		}
 	}
 }

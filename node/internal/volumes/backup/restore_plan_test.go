@@ -107,3 +107,18 @@ func TestOtherVolumesAreNoNewerThanTheChosenBackup(t *testing.T) {
 		t.Errorf("got %+v, %v", p.Volumes, err)
 	}
 }
+
+func TestRestoreWarnsOfEveryCopyThatBeganEmpty(t *testing.T) {
+	for at, want := range map[string]string{
+		"h2": "[backup h3 of shop/b is of a copy that began empty; the last one of the previous copy is h6]",
+		"h5": "[]",
+	} {
+		p := &planner{
+			request: sup.RestoreRequest{Volume: "shop/a", At: at, Node: "n1"},
+			catalog: newCatalog(slices.Concat(saved(2, "a", "shop/a"), saved(3, "empty", "shop/b"), saved(5, "a", "shop/a"), saved(6, "b", "shop/b"))),
+		}
+		if err := p.plan(newWorld(t, "db a b").State); err != nil || fmt.Sprint(p.Warnings) != want {
+			t.Errorf("at %s: got %q, %v", at, p.Warnings, err)
+		}
+	}
+}
