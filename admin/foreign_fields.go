@@ -92,7 +92,7 @@ var translations = map[string][]translation{
 		{names: "dns extra_hosts", note: "it has no equivalent; a container with network: private reaches its siblings by their IDs and aliases"},
 		{names: "logging logs stdout_logfile stderr_logfile out_file error_file", note: "output is always kept; read it with `supnode logs`, and limit it with exec.logs in the node's config"},
 		{names: "extends", note: "use a YAML anchor, as in <<: *common"},
-		{names: "privileged cap_add cap_drop devices sysctls profiles platform read_only autostart watch", note: "it has no equivalent"},
+		{names: "privileged cap_add cap_drop devices sysctls profiles platform autostart watch", note: "it has no equivalent"},
 	},
 	"liveness": append([]translation{{names: "start_period initialDelaySeconds grace", write: "initial_delay: 30s"}}, probeTranslations...),
 	"ready":    append([]translation{{names: "start_period initialDelaySeconds initial_delay", note: "the probe is repeated until the child's init_timeout"}}, probeTranslations...),
