@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/supnode/supnode/internal/poll"
@@ -33,6 +34,11 @@ func Ensure(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 		case err != nil || info.Status != StatusStopped:
 			return info.Status == StatusRunning, err
 		case crashed, *cmp.Or(info.HasData, &resumable): // fakes and older leaders do not set HasData
+			if !crashed {
+				if err := h.checkKeepingChildren(ctx, o); err != nil {
+					return true, err
+				}
+			}
 			switch err := h.Resume(ctx); {
 			case err == nil && !crashed:
 				return true, h.applyKeepingChildren(ctx, o)
@@ -51,6 +57,24 @@ func Ensure(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 		return nil, err
 	}
 	return h, nil
+}
+
+// checkKeepingChildren refuses options that applyKeepingChildren could not apply. Once the supervisor has
+// resumed, a repeated Ensure would report success without them.
+func (h *Handle) checkKeepingChildren(ctx context.Context, o Options) error {
+	current, err := h.Export(ctx, 0)
+	if err != nil {
+		return nil // Resume reports the cause
+	}
+	next := keepChildren(o, current.Manifest).WithDefaults()
+	wrong := next.Validate()
+	if next.Strategy != current.Manifest.WithDefaults().Strategy {
+		wrong = []FieldError{{Location: "strategy", Message: "differs from that of the stopped supervisor"}}
+	}
+	if len(wrong) == 0 {
+		return nil
+	}
+	return fmt.Errorf("cannot combine the options with the stopped supervisor %s, so Resume or Purge it first: %w", h.name, InvalidSpec(wrong))
 }
 
 // applyKeepingChildren applies o unless the supervisor has stopped again, when an apply would erase it.

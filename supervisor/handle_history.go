@@ -21,7 +21,7 @@ type HistoryCluster interface {
 func extension[T any](h *Handle) (T, error) {
 	at, ok := h.at.(T)
 	if !ok {
-		message := "this Cluster does not implement " + reflect.TypeFor[T]().Name()
+		message := "this Cluster does not implement " + reflect.TypeFor[T]().Name() + "; a wrapper needs the method Unwrap() Cluster"
 		return at, InvalidSpec([]FieldError{{Location: "cluster", Message: message}})
 	}
 	return at, nil

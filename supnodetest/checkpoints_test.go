@@ -1,6 +1,7 @@
 package supnodetest_test
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -83,6 +84,25 @@ func TestEnsureGivesAStoppedSupervisorItsManifest(t *testing.T) {
 	if got, err := h.Child(patient(t), "set.1"); got.Restart != supervisor.Transient {
 		t.Errorf("a changed child is %s: %v", got.Restart, err)
 	}
+}
+
+func TestEnsureKeepsRefusingOptionsThatConflictWithTheData(t *testing.T) {
+	t.Parallel()
+	n := supnodetest.Start(t, 1, supnodetest.Behaviors(oldWallet())).Node("n1")
+	options := func(id supervisor.ChildID, s supervisor.Strategy) supervisor.Options {
+		return supervisor.Options{Name: "app", Strategy: s, Children: []supervisor.ChildSpec{{ID: id, Behavior: "wallet", Names: []string{"bank"}}}}
+	}
+	h, err := supervisor.Ensure(patient(t), n, options("a", ""))
+	check(t, err)
+	wantBalance(t, patient(t), n.Ref("app", "a"), 5, 5)
+	check(t, h.Stop(patient(t), ""))
+	for _, o := range slices.Repeat([]supervisor.Options{options("renamed", ""), options("a", supervisor.OneForAll)}, 2) {
+		if _, err := supervisor.Ensure(patient(t), n, o); !errors.As(err, new(*supervisor.InvalidSpecError)) {
+			t.Errorf("child %s, strategy %q: %v", o.Children[0].ID, o.Strategy, err)
+		}
+	}
+	check(t, errorOf(supervisor.Ensure(patient(t), n, options("a", ""))))
+	wantBalance(t, patient(t), n.Ref("app", "a"), 0, 5)
 }
 
 func TestNearlyFullCheckpointIsAProblem(t *testing.T) {
