@@ -213,6 +213,7 @@ func TestConversions(t *testing.T) {
 		{text: "a: {image: x, healthcheck: {test: [CMD, ok]}}", want: `"ready":{"command":["ok"]`},
 		{text: "a: {image: x}\n  b: {image: x, depends_on: [a], healthcheck: {test: ok}}\n  c: {image: x, depends_on: [b]}", want: `"after":["a"]}]`},
 		{text: "a: {image: x, volumes: [/srv:/d]}", want: `["/srv:/d","host-paths:`},
+		{text: "a: {image: x, volumes: ['/srv:/d:ro'], x-supnode: {on_disconnect: keep, replace_after: 1m}}", want: `["/srv:/d:ro"]`},
 		{text: "a: {image: x, volumes: ['/usr:/d:ro']}", want: `["/usr:/d:ro"]`},
 		{text: "a: {image: x, volumes: [/srv:/a], x-supnode: {selector: {node: n1}}}\n  b: {image: x, volumes: ['/srv/b:/b:ro']}", want: `["/srv:/a","host-paths:`},
 		{text: "a: {image: x, volumes: [./d:/d]}", files: []string{"d/row", "1"}, want: "local changes to ./d are not deployed"},
@@ -395,6 +396,16 @@ func TestLegacyProjectKeepsItsManifest(t *testing.T) {
 	must(0, os.WriteFile("compose.yaml", append(text, "x-supnode: {compose: true}"...), 0o644))
 	if r := must(convertFile(t, "compose.yaml", Known{Legacy: true})); !slices.Equal(r.Manifest, current.Manifest) {
 		t.Errorf("with compose: true, got %s, want %s", r.Manifest, current.Manifest)
+	}
+}
+
+func TestLegacyProjectGetsNoFurtherDependencies(t *testing.T) {
+	r := must(convertText(t, `services:
+  a: {image: x}
+  b: {image: x, scale: 2, depends_on: [a], healthcheck: {test: ok}}
+  c: {image: x, depends_on: [b]}`, Known{Legacy: true}))
+	if strings.Count(string(r.Manifest), `"after"`) != 1 {
+		t.Errorf("only b should wait: %s", r.Manifest)
 	}
 }
 

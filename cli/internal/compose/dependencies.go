@@ -59,7 +59,7 @@ func (s *service) convertDependencies() {
 		// A service that only has to be started may need this one to become ready.
 		case s.config.DependsOn[name].Condition != types.ServiceConditionStarted || !other.hasReady():
 			s.after = append(s.after, name)
-		default: // the two start together
+		case !s.known.Legacy: // the two start together
 			s.after = append(s.after, other.after...)
 		}
 	}

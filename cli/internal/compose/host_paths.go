@@ -36,7 +36,8 @@ func (s *service) staysWithHostPath(v types.ServiceVolumeConfig) bool {
 		a, b := path.Clean(v.Source)+"/", path.Clean(w.Source)+"/"
 		return isHostData(w) && !(w.ReadOnly && s.known.Legacy) && (strings.HasPrefix(a, b) || strings.HasPrefix(b, a))
 	}
-	return isHostData(v) && !s.isReplicated() && !s.accepts(hostPathsVolume) && slices.ContainsFunc(s.services, func(other *service) bool {
+	single := !s.isReplicated() && s.extra["replace_after"] == nil
+	return isHostData(v) && single && !s.accepts(hostPathsVolume) && slices.ContainsFunc(s.services, func(other *service) bool {
 		return !other.isPinned() && slices.ContainsFunc(other.config.Volumes, overlaps)
 	})
 }
