@@ -80,7 +80,9 @@ func (c *command) children() *cobra.Command {
 	cast.Example = "  supnode children cast pool w1 pool.reset"
 	all := []*cobra.Command{list, show, stop, restart, terminate, signal, call, cast}
 	c.AddClientFlags(all...)
-	return session.Group("children", "Manage children", append(all, c.checkpoints(), c.alarms())...)
+	group := session.Group("children", "Manage children", append(all, c.checkpoints(), c.alarms())...)
+	group.Long = "Manage children.\nThe everyday commands are at the top level: ps, show, logs, stop, restart and rm."
+	return group
 }
 
 func (c *command) terminateChild(ctx context.Context, sup, id string) error {

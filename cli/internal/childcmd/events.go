@@ -59,7 +59,7 @@ func (c *command) events() *cobra.Command {
 // printEvents prints all events after since. Under -o json, each event is one line.
 func (c *command) printEvents(ctx context.Context, cl *httpclient.Client, since uint64, path string) error {
 	lines := eventline.New(c.Out)
-	for {
+	for found := false; ; {
 		var page eventPage
 		err := cl.Get(ctx, &page, url.Values{"since": {strconv.FormatUint(since, 10)}}, "v1", "events")
 		if c.passGap(err, &since) {
@@ -69,11 +69,16 @@ func (c *command) printEvents(ctx context.Context, cl *httpclient.Client, since 
 			return err
 		}
 		for _, raw := range page.Events {
-			if err := c.printEvent(lines, raw, path); err != nil {
+			printed, err := c.printEvent(lines, raw, path)
+			if err != nil {
 				return err
 			}
+			found = found || printed
 		}
 		if since = page.Next; since >= page.LastID {
+			if !found && path != "" {
+				fmt.Fprintf(c.Err, "supnode: no events found for %s; supnode ps lists the names\n", path)
+			}
 			return nil
 		}
 	}
@@ -86,7 +91,8 @@ func (c *command) followEvents(ctx context.Context, cl *api.Client, since uint64
 	warned := false
 	print := func(id uint64, event json.RawMessage) error {
 		since, warned = id, false
-		return c.printEvent(lines, event, path)
+		_, err := c.printEvent(lines, event, path)
+		return err
 	}
 	retry := func(err error) bool {
 		if session.FailedWith(err, supervisor.CodeBusy) {
@@ -122,23 +128,23 @@ func (c *command) passGap(err error, since *uint64) bool {
 }
 
 // printEvent prints an event if it concerns path, or if path is empty.
-func (c *command) printEvent(lines *eventline.Writer, raw json.RawMessage, path string) error {
+func (c *command) printEvent(lines *eventline.Writer, raw json.RawMessage, path string) (printed bool, err error) {
 	var e supervisor.Event
-	err := json.Unmarshal(raw, &e)
+	err = json.Unmarshal(raw, &e)
 	concerned := func(k supervisor.Key) bool {
 		name := k.String() + "/"
 		return strings.HasPrefix(name, path+"/") || strings.Contains(path, "/") && strings.HasPrefix(name, path+".") // a replica
 	}
 	switch {
 	case path != "" && !concerned(supervisor.Key{Supervisor: e.Supervisor, Child: e.Child}) && !slices.ContainsFunc(e.AffectedChildren, concerned):
-		return nil
+		return false, nil
 	case c.JSON():
 		_, err := fmt.Fprintf(c.Out, "%s\n", raw)
-		return err
+		return true, err
 	case err != nil:
-		return fmt.Errorf("decode event: %w", err)
+		return false, fmt.Errorf("decode event: %w", err)
 	}
-	return lines.Write(e)
+	return true, lines.Write(e)
 }
 
 // eventCursor converts a --since value, an event ID or a time, to the ID after which to start.
