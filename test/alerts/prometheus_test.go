@@ -115,5 +115,5 @@ func TestPrometheusReportsAnOutageInAClusterFromInit(t *testing.T) {
 	if others := query(`ALERTS{alertstate="firing", severity="critical"} unless ` + outage); len(others) > 0 {
 		t.Errorf("other critical alerts fire: %v", others)
 	}
-	sh.Run(`supnode status | grep "critical: shop/web is down: .*status 3"`)
+	sh.Await(`supnode status | grep "critical: shop/web is down: .*status 3"`)
 }
