@@ -35,8 +35,17 @@ func (n *Node) Read(ctx context.Context, q Query) (Answer, error) {
 	}
 	s := n.server()
 	aboutCluster := q.Kind == QueryCluster && q.Set == nil
-	if s != nil && (aboutCluster || q.Kind == QueryServers) && !feature.VersionedCluster.In(s.replica.Version()) {
-		q.Stale = true // the leader may run the first release, which lacks these queries
+	if s != nil && !q.Stale && (aboutCluster || q.Kind == QueryServers) && !feature.VersionedCluster.In(s.replica.Version()) {
+		// The leader may run the first release, which lacks these queries. But a replica also has version 1
+		// until it has replayed its log, so it catches up first.
+		a, err := n.atLeader.read.Call(ctx, Query{Kind: QuerySupervisors, Limit: 1})
+		if err == nil {
+			err = s.awaitIndex(ctx, a.Index)
+		}
+		if err != nil {
+			return Answer{}, err
+		}
+		q.Stale = !feature.VersionedCluster.In(s.replica.Version())
 	}
 	if !q.Stale {
 		a, err := n.atLeader.read.Call(ctx, q)
@@ -44,9 +53,7 @@ func (n *Node) Read(ctx context.Context, q Query) (Answer, error) {
 			return a, err
 		}
 		// An older leader cannot tell which nodes need an upgrade, so catch up and answer locally.
-		wait, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
-		defer cancel()
-		if err := s.replica.FSM.WaitIndex(wait, a.Index); err != nil {
+		if err := s.awaitIndex(ctx, a.Index); err != nil {
 			return Answer{}, err
 		}
 	}
@@ -54,6 +61,13 @@ func (n *Node) Read(ctx context.Context, q Query) (Answer, error) {
 		return s.readReplica(ctx, q)
 	}
 	return n.readAtServer(ctx, q)
+}
+
+// awaitIndex waits until the replica has applied the entry that the leader has reported.
+func (s *server) awaitIndex(ctx context.Context, index uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
+	defer cancel()
+	return s.replica.FSM.WaitIndex(ctx, index)
 }
 
 // readAtServer asks the servers in turn for a stale read.
