@@ -27,14 +27,15 @@ var ErrNotKept = errors.New("checkpoints are not supported outside a node")
 //
 // If the last checkpoint of a handler has failed, its caller gets an error and the actor restarts from
 // what was committed, so that no caller reads unsaved state. After a failure in a goroutine, the actor
-// restarts before its next handler, unless a checkpoint has succeeded by then. An init that ignores the
-// error keeps running, because a restart would only repeat it.
+// restarts before its next handler, unless a checkpoint has succeeded by then. An init fails if its last
+// checkpoint has failed, unless the child starts without a checkpoint and its state cannot be encoded.
 func (c *Context) Checkpoint(state any) error { return c.CheckpointWith(state) }
 
 // CheckpointWith is like [Context.Checkpoint], and changes alarms or sends durable messages in the same
 // commit. A handler that cancels its own alarm this way changes the state exactly once.
 func (c *Context) CheckpointWith(state any, changes ...AlarmChange) error {
 	b, err := c.cell.encodeState(state)
+	unencodable := err != nil
 	trace, sends := "", slices.ContainsFunc(changes, isSend)
 	if sends {
 		trace = injectTrace(c)
@@ -50,7 +51,9 @@ func (c *Context) CheckpointWith(state any, changes ...AlarmChange) error {
 	}
 	c.cell.mu.Lock()
 	s.unsaved = err
-	c.cell.diverged.Store(err != nil && err != ErrNotKept && !c.cell.is(starting))
+	// Such an actor has no saved state to diverge from, and a restart would only repeat the error.
+	volatile := err == ErrNotKept || unencodable && c.cell.is(starting) && c.cell.more.restored == nil
+	c.cell.diverged.Store(err != nil && !volatile)
 	c.cell.mu.Unlock()
 	if err == nil {
 		s.receiving.accepted = false

@@ -179,7 +179,26 @@ func TestCallersNeverReadUnsavedState(t *testing.T) {
 	}
 }
 
-func TestInitMayIgnoreFailedCheckpoint(t *testing.T) {
+func TestInitThatIgnoresFailedCheckpointServesNobody(t *testing.T) {
+	for name, state := range map[string]any{"not committed": 2, "outgrows the restored state": strings.Repeat("x", actor.MaxCheckpoint)} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t, func(o *actor.Options) {
+				o.Keep = func(context.Context, actor.Key, actor.Incarnation, uint64, []byte) error { return errors.New("no leader") }
+			})
+			b := actor.New("careless", func(c *actor.Context, _ struct{}) (int, error) {
+				want(t, "the checkpoint fails", c.Checkpoint(state) != nil, true)
+				return 2, nil
+			})
+			r.registry.Register(b)
+			spec := r.spec("w", 1)
+			spec.Behavior, spec.State = "careless", []byte("1")
+			wantErr(t, r.s.Spawn(spec), nil)
+			want(t, name, strings.HasPrefix(r.exit("w", 1).Detail, "the state was not saved: "), true)
+		})
+	}
+}
+
+func TestFirstInitMayIgnoreUnencodableState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newAlarmRig(t, withStore)
 		b := actor.New("careless", func(c *actor.Context, _ struct{}) (int, error) {

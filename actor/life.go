@@ -86,7 +86,13 @@ func (c *cell) callInit(b Behavior, args Args) (cause string, err error) {
 	if t := tracer.Load(); t != nil {
 		c.server = tracedServer{c.server, *t}
 	}
-	return "", c.server.Init(&c.ctx, args)
+	if err := c.server.Init(&c.ctx, args); err != nil {
+		return "", err
+	}
+	if err := c.unsavedError(); err != nil {
+		return "", fmt.Errorf("the state was not saved: %w", err)
+	}
+	return "", nil
 }
 
 // exited handles runtime.Goexit in application code by finishing on a new goroutine.
