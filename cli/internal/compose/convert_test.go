@@ -144,7 +144,7 @@ func TestRefusals(t *testing.T) {
 		{text: "command: $DSN", files: []string{".env", "DSN=Host=db;Password=s3cret"}, want: "the value of DSN", accept: "DSN"},
 		{text: "volumes: [~/data:/data]", want: "4:15: ~ is a directory of this machine"},
 		{text: "volumes: [$PWD/data:/data]", want: "4:15: $PWD depends", accept: "PWD"},
-		{text: "volumes: [/srv:/data]\n    scale: 2", want: "4:15: the replicas of a write to /srv", accept: "host-paths"},
+		{text: "volumes: [/srv:/data]\n    scale: 2", want: "4:15: a can run on several nodes and writes to /srv", accept: "host-paths"},
 		{text: "restart: on-failure:often", want: "is not a number of retries"},
 		{text: "volumes: ['./d:/d:ro']", files: []string{"d/supnode-cluster.yaml", "1"}, want: "holds a cluster's keys"},
 		{text: "command: $HOOK_SECRET_PATH", files: []string{".env", "HOOK_SECRET_PATH=s3cret"}, want: "the value of HOOK_SECRET_PATH"},

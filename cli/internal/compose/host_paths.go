@@ -54,7 +54,7 @@ func (s *service) mountHostPath(at entry, v types.ServiceVolumeConfig) {
 	case s.staysWithHostPath(v):
 		s.Notes = append(s.Notes, s.Name+" stays on the node where it first finds "+source+"; to choose it, set x-supnode: {selector: {node: NODE}}")
 	case !v.ReadOnly && !s.isPinned():
-		s.refuse(at, "the replicas of %s write to %s, which differs between nodes; pin them with x-supnode: {selector: {node: NODE}}, "+
+		s.refuse(at, "%s can run on several nodes and writes to %s, which differs between them; pin it with x-supnode: {selector: {node: NODE}}, "+
 			"or add %s to x-supnode.accept if it is shared storage", s.Name, source, hostPathsVolume)
 	default:
 		s.warn(at, "%s can move to another node that suits it, where %s has other data or none; unless that is shared storage, "+
