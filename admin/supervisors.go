@@ -22,7 +22,8 @@ type supervisorList struct {
 
 type startSupervisor struct {
 	Writing
-	Body sup.Spec
+	KeepData bool `query:"keep_data" doc:"Keep the checkpoints and dynamic children of a stopped supervisor of this name."`
+	Body     sup.Spec
 }
 
 type stopSupervisor struct {
@@ -103,7 +104,8 @@ func (a *api) startSupervisor(ctx context.Context, in *startSupervisor) (*create
 	if slices.ContainsFunc(spec.Children, failsLater) {
 		warnings = append(warnings, a.drift(ctx, &spec)...)
 	}
-	done, err := a.node.Do(ctx, fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: spec, Home: a.node.Name()}}, in.IdempotencyKey)
+	start := &fsm.StartSupervisor{Spec: spec, Home: a.node.Name(), KeepData: in.KeepData}
+	done, err := a.node.Do(ctx, fsm.Command{StartSupervisor: start}, in.IdempotencyKey)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -15,7 +16,7 @@ type changeList struct{ Changes []supervisor.Change }
 // StartSupervisor implements [supervisor.Start]. The node that receives the request becomes the
 // supervisor's home.
 func (c *Client) StartSupervisor(ctx context.Context, s supervisor.Spec) (supervisor.Name, error) {
-	info, err := fetch[supervisor.Info](ctx, c, post("supervisors").with(explicit(s)))
+	info, err := fetch[supervisor.Info](ctx, c, post("supervisors").with(explicit(s)).flag("keep_data", reqctx.KeepData(ctx)))
 	return info.Name, err
 }
 

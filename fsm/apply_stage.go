@@ -109,7 +109,8 @@ func (s *State) withStaged(c *Command) *Command {
 		spec.Children, _ = nest(g.Children, g.Levels, 0)
 	}
 	if start := c.StartSupervisor; start != nil {
-		w.StartSupervisor = &StartSupervisor{Spec: spec, Home: start.Home, Once: start.Once}
+		w.StartSupervisor = new(*start)
+		w.StartSupervisor.Spec, w.StartSupervisor.Staged = spec, 0
 	} else {
 		a := c.ApplyManifest
 		w.ApplyManifest = &ApplyManifest{Spec: spec, Home: a.Home, IfMatch: a.IfMatch, Scaled: a.Scaled, Force: a.Force}

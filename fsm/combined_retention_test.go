@@ -12,6 +12,7 @@ var _ = addFeature(combinedFeature{
 		{4, func(g *scenario) *Command {
 			return g.request(Command{ResumeSupervisor: &ResumeSupervisor{Name: appName}})
 		}},
+		{3, (*scenario).startKeepingData},
 		{1, func(g *scenario) *Command {
 			if g.oneIn(2) {
 				return g.request(Command{Set: &Set{RetainedBytes: oneOf[int64](g, 1, 2000, 1<<20)}})
@@ -40,6 +41,28 @@ var _ = addFeature(combinedFeature{
 	invariant: checkpointsSurvive,
 })
 
+// startKeepingData starts the stopped app from the next manifest, and checks that this deletes nothing.
+func (g *scenario) startKeepingData() *Command {
+	if g.s.version < 6 {
+		return nil
+	}
+	if g.oneIn(4) {
+		g.submit(0, g.request(Command{StopSupervisor: &StopSupervisor{Name: appName}}))
+		for n := 0; n < 20 && g.makeProgress(); n++ {
+		}
+	}
+	start := &StartSupervisor{Spec: g.nextManifest(), Home: "n1", KeepData: true}
+	if g.s.CheckKeptChildren(start) != nil {
+		return nil
+	}
+	t := g.s.keptTree(start)
+	g.submit(0, g.request(Command{StartSupervisor: start}))
+	if t != nil && t.shelved.Len() > 0 {
+		g.Fatalf("the start will delete %d checkpoints", t.shelved.Len())
+	}
+	return nil
+}
+
 // checkpointsSurvive checks that the checkpoint of a declared child disappears only for one of the
 // reasons in docs/reference/live-change.md, and that a worker is never placed without its stored checkpoint.
 func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
@@ -65,6 +88,7 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 	for _, set := range g.scaledSets(e) {
 		maps.DeleteFunc(protected, func(k sup.Key, _ bool) bool { return belongsToSet(k, set) })
 	}
+	keeping := t.Keeping && len(rec.Queue) == 0 && len(e.Commands) == 1 // no apply follows in this entry
 	last, pending := t.Revisions[len(t.Revisions)-1].Number, t.Pending
 	return func(Applied) {
 		now, after := g.s.trees.Get(appName), storedCheckpoints(g.s)
@@ -87,7 +111,7 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 			case slices.ContainsFunc(e.Commands, func(c Command) bool { return c.PurgeSupervisor != nil }):
 			case (resets || live) && emitted(sup.EventSupervisorStarted):
 			// t has the entry's revisions even if the entry went on to evict the tree.
-			case slices.ContainsFunc(t.Revisions, omits), t.Revisions[0].Number > last+1:
+			case !keeping && slices.ContainsFunc(t.Revisions, omits), t.Revisions[0].Number > last+1:
 			case g.exitedAsTemporary(k, e, pending, t.Pending):
 			default:
 				g.Fatalf("%s lost its checkpoint", k)

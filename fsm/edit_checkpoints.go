@@ -54,7 +54,7 @@ func (tx *txn) markFinal(sv *supervisor) {
 	nested := sv.record.Name != t.Name
 	declared := tx.declaredBy(t, sv)
 	for c := range sv.children.All() {
-		if c.Why == WhyTerminate || (nested || c.Spec.Restart == sup.Temporary) && !declared(c.Key) {
+		if c.Why == WhyTerminate || (nested || c.Spec.Restart == sup.Temporary && !t.Keeping) && !declared(c.Key) {
 			tx.editChild(sv, c).Final = true
 		}
 	}

@@ -345,6 +345,8 @@ type StartSupervisor struct {
 	Once bool `cbor:"3,keyasint,omitempty"`
 	// Staged is the number of children sent ahead with Stage. If it is set, Spec has no children.
 	Staged int `cbor:"4,keyasint,omitempty" since:"2"`
+	// KeepData keeps the checkpoints and the dynamic children of a stopped supervisor of this name.
+	KeepData bool `json:"keep_data" cbor:"740,keyasint,omitempty" since:"6"`
 }
 
 // StopSupervisor stops a supervisor and its children in reverse start order (S13).

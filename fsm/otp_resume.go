@@ -11,24 +11,13 @@ func (tx *txn) resumeSupervisor(key string, c *ResumeSupervisor) Result {
 		return refused(notRetained(c.Name))
 	}
 	spec, old := t.retainedSpec(), t.Stopped
-	if tx.running+spec.Supervisors() > MaxSupervisors {
-		return refused(tx.quota(c.Name, "", "supervisors", MaxSupervisors))
-	}
-	if p := tx.mayName(c.Name, spec.Children, ""); p != nil {
-		return refused(p)
-	}
-	if p := tx.checkSecrets(spec.SecretNames()); p != nil {
-		return refused(p)
-	}
-	if p := tx.mayPublish(c.Name, &spec, ""); p != nil {
+	if p := tx.mayClaim(&spec); p != nil {
 		return refused(p)
 	}
 	t.Resuming = true
 	tx.markEdited(c.Name)
 	tx.forget(tx.supervisors.Get(c.Name))
-	// Adding the children brings the counter back to its old value, so no id is reused (S34).
-	next := old.NextOrder - min(old.NextOrder, uint64(len(spec.Children)))
-	tx.beginStart(spec, &Supervisor{Name: c.Name, Home: old.Home, Once: old.Once, NextOrder: next, Op: &Op{Starters: keys(key)}})
+	tx.beginStart(spec, &Supervisor{Name: c.Name, Home: old.Home, Once: old.Once, NextOrder: t.firstOrder(&spec), Op: &Op{Starters: keys(key)}})
 	tx.markUnsynced(tx.supervisors.Get(c.Name))
 	return Result{Status: Pending}
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/supnode/supnode/internal/feature"
@@ -18,11 +19,23 @@ func (tx *txn) startSupervisor(key string, c *StartSupervisor) Result {
 	if p := tx.mayStart(spec); p != nil {
 		return refused(p)
 	}
+	rec := &Supervisor{Name: name, Home: c.Home, Once: c.Once, Op: &Op{Starters: keys(key)}}
+	if t := tx.keptTree(c); t != nil {
+		all, p := t.withDynamicChildren(c.Spec)
+		if p != nil {
+			return refused(p)
+		}
+		spec = tx.expanded(all)
+		if p := cmp.Or(tx.mayClaim(spec), tx.mayHave(name, spec)); p != nil {
+			return refused(p)
+		}
+		t.Keeping, rec.NextOrder = true, t.firstOrder(spec)
+	}
 	if sv := tx.supervisors.Get(name); sv != nil {
 		tx.forget(sv)
 	}
 	tx.treeStarting(c.Spec)
-	tx.beginStart(*spec, &Supervisor{Name: name, Home: c.Home, Once: c.Once, Op: &Op{Starters: keys(key)}})
+	tx.beginStart(*spec, rec)
 	return Result{Status: Pending}
 }
 
@@ -131,21 +144,20 @@ func (tx *txn) addInitialChildren(sv *supervisor) {
 		op.Rest = nil
 	}
 	tx.room -= n
-	schedules := tx.retainedSchedules(sv.record.Name)
+	schedules, returning := tx.retainedSchedules(sv.record.Name), tx.trees.Get(sv.record.Name).returningChildren()
 	for i := range now { // the records share their specs with the manifest history
-		tx.addInitialChild(sv, &now[i], len(op.Rest)+n-i)
+		c := tx.newChild(sv, &now[i])
+		if remaining := len(op.Rest) + n - i; remaining <= len(returning) {
+			tx.resumeChild(sv, c, returning[len(returning)-remaining])
+			continue
+		}
+		tx.queueStart(sv, c)
 		tx.inheritSchedule(sv.children.Get(now[i].ID), schedules[now[i].ID])
 	}
 }
 
-// addInitialChild adds a child of a starting supervisor. remaining counts it and those after it.
-func (tx *txn) addInitialChild(sv *supervisor, spec *sup.ChildSpec, remaining int) {
-	t := tx.trees.Get(sv.record.Name)
-	if t == nil || !t.Resuming {
-		tx.queueStart(sv, tx.newChild(sv, spec))
-		return
-	}
-	old, c := t.retained[len(t.retained)-remaining], tx.newChild(sv, spec)
+// resumeChild starts the new record c of a starting supervisor as the retained child old.
+func (tx *txn) resumeChild(sv *supervisor, c, old *Child) {
 	if old.Schedule != nil {
 		c.Schedule = old.Schedule.clone()
 		tx.disarm(c.Schedule, gapStopped)

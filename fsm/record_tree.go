@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -40,6 +39,7 @@ type treeHeader struct {
 	// mixedVersions.
 	Attempted []sup.ChildID `cbor:"9,keyasint,omitempty" since:"5"`
 	By        string        `cbor:"590,keyasint,omitempty" since:"5"` // who requested the latest start or apply
+	Keeping   bool          `cbor:"740,keyasint,omitempty" since:"6"` // the start in progress has KeepData
 }
 
 // attempted reports whether Attempted has id.
@@ -166,18 +166,19 @@ func (t *tree) retainedSpec() sup.Spec {
 	return spec
 }
 
-// hasData reports whether a resume restores more than a start from the last manifest would.
-func (t *tree) hasData() bool {
-	declared := map[sup.ChildID]bool{}
-	for _, c := range cmp.Or(t.manifest(), &sup.Spec{}).Children {
-		declared[c.ManifestID()] = true
-	}
-	return t.detached.Len() > 0 ||
-		slices.ContainsFunc(t.retained, func(c *Child) bool { return c.Schedule != nil || !declared[c.Spec.ManifestID()] })
+// firstOrder returns the NextOrder with which the stopped supervisor starts again. Adding the children
+// of spec brings the counter back to its old value, so no id is reused (S34).
+func (t *tree) firstOrder(spec *sup.Spec) uint64 {
+	return t.Stopped.NextOrder - min(t.Stopped.NextOrder, uint64(len(spec.Children)))
 }
 
+// hasData reports whether a start from a manifest would delete anything without KeepData.
+func (t *tree) hasData() bool { return t.detached.Len() > 0 || len(t.dynamicChildren(&sup.Spec{})) > 0 }
+
 // inherits reports whether the start in progress continues with the retained checkpoints.
-func (t *tree) inherits() bool { return t.Resuming || t.Stopped != nil && t.Stopped.Exceeded }
+func (t *tree) inherits() bool {
+	return t.Resuming || t.Keeping || t.Stopped != nil && t.Stopped.Exceeded
+}
 
 // inherited returns the children of spec that would continue with their retained checkpoints.
 func (t *tree) inherited(spec *sup.Spec) keySet {

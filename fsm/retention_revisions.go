@@ -146,7 +146,7 @@ func (tx *txn) finishManifest(t *tree, succeeded bool) {
 		t.Attempted = nil
 	}
 	tx.orphanUnexpected(t)
-	if succeeded && t.detached.orphanBytes > 0 {
+	if succeeded && !t.Keeping && t.detached.orphanBytes > 0 {
 		declared := keySet{}.add(t.Name, t.Pending) // may include a child whose start_child has failed
 		t.detached.takeIf(func(d *detachedCheckpoint) bool { return d.Orphan && (!declared[d.Key] || tx.Child(d.Key) != nil) })
 	}

@@ -99,6 +99,14 @@ func TestCheckpointLifetime(t *testing.T) {
 		"stop, failed resume":       {stop + "resume app | initfailed app/a no", both},
 		"stop, delete one":          {stop + "keep app/a by=hand | resume app", "app/sub/x=2"},
 		"stop, stale write":         {stop + "keep app/a 9 inc=1.3 | keep app/a inc=1.3", both},
+		"keep_data":                 {stop + "start app z keep_data=1 | reboot", both},
+		"keep_data, staged":         {stop + "stage 0 a z key=big | start app key=big staged=2 keep_data=1", both},
+		"keep_data, twice":          {stop + "start app z keep_data=1 | finish | " + stop + "start app a keep_data=1", both},
+		"keep_data, failed start":   {stop + "start app a z keep_data=1 | initfailed app/z no", both},
+		"...and a plain start":      {stop + "start app a z keep_data=1 | initfailed app/z no | finish | start app a", ""},
+		"keep_data, failed apply":   {rename + stop + "start app z keep_data=1", both},
+		"keep_data, temporary":      {"apply app a:temporary sub{;x} | finish | " + stop + "start app z keep_data=1", both},
+		"keep_data, apply omits":    {stop + "start app z keep_data=1 | finish | apply app a", "app/a=1"},
 		"stop, purge":               {stop + "purge app", ""},
 		"intensity, start":          {crash + "start " + manifest, both},
 		"intensity, apply omits":    {crash + "apply app a", "app/a=1"},
@@ -110,6 +118,26 @@ func TestCheckpointLifetime(t *testing.T) {
 			p.wantCheckpoints(c.want)
 		})
 	}
+}
+
+func TestKeepDataGivesDynamicChildrenTheNewTemplate(t *testing.T) {
+	const start = "start jobs strategy=simple_one_for_one keep_data=1 template=:"
+	p := newPlayer(t, format.Version)
+	p.run("nodes n1 | " + start + `permanent | spawn jobs 1 | spawn jobs 2 | spawn jobs 3 | finish | keep jobs/child_1 one |
+		name jobs/child_1 main | halt jobs/child_2 | terminate jobs/child_3 | finish | stop jobs | finish | start jobs a keep_data=1`)
+	p.wantOutcome(sup.CodeInvalidSpec)
+	p.run(start + "temporary | stop jobs | finish")
+	p.run("most 1 | " + start + "transient | reboot | carryon | finish")
+	p.wantOutcome("")
+	p.run("spawn jobs 4 | finish")
+	var got []string
+	children, _ := p.s.Children("jobs", "", 10, nil)
+	for _, c := range children {
+		got = append(got, fmt.Sprintf("%s%s:%s%s", c.ID, c.Args, c.Status, c.Names))
+		p.want("restart", c.Restart, "transient")
+	}
+	p.want("children", got, "[child_1[1]:running[main] child_2[2]:stopped[] child_4[4]:running[]]")
+	p.wantCheckpoints("jobs/child_1=one")
 }
 
 func TestResumeRestoresDynamicChildren(t *testing.T) {

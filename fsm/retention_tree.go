@@ -16,6 +16,9 @@ func (tx *txn) treeStarting(spec sup.Spec) {
 	}
 	t.Pending, t.By = &spec, tx.by
 	tx.markEdited(t.Name)
+	if t.Keeping {
+		return
+	}
 	inherited := t.inherited(tx.expanded(&spec))
 	for _, d := range t.detached.takeIf(func(d *detachedCheckpoint) bool { return !inherited[d.Key] }) {
 		t.shelved.put(d)
@@ -48,7 +51,7 @@ func (tx *txn) treeStarted(n sup.Name) {
 		return
 	}
 	tx.finishManifest(t, !t.Resuming)
-	t.Stopped, t.Retains, t.Resuming = nil, false, false
+	t.Stopped, t.Retains, t.Resuming, t.Keeping = nil, false, false, false
 	t.retained, t.retainedBytes, t.shelved = nil, 0, checkpointSet{}
 }
 
@@ -111,7 +114,7 @@ func (tx *txn) treeStopped(rec *Supervisor, failedStart bool) {
 	for d := range t.shelved.All() {
 		t.detached.put(d)
 	}
-	t.shelved, t.Resuming = checkpointSet{}, false
+	t.shelved, t.Resuming, t.Keeping = checkpointSet{}, false, false
 	if failedStart {
 		previous := *t.Stopped
 		previous.Stopped = tx.nextTicket()

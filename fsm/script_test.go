@@ -277,7 +277,7 @@ func (p *player) command(words []string) Command {
 		n := sup.NodeName(words[1])
 		return Command{Left: &Left{Node: n, Session: p.session(n, opts), Why: opts["why"]}}
 	case "start":
-		c := &StartSupervisor{Spec: p.manifest(words, opts), Home: sup.NodeName(opts["home"]), Once: opts["once"] != ""}
+		c := &StartSupervisor{Spec: p.manifest(words, opts), Home: sup.NodeName(opts["home"]), Once: opts["once"] != "", KeepData: opts["keep_data"] != ""}
 		c.Staged, _ = strconv.Atoi(opts["staged"])
 		return request(Command{StartSupervisor: c})
 	case "apply":

@@ -103,7 +103,7 @@ func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, drop
 	old := cmp.Or(s.trees.Get(rec.Name), &tree{})
 	t = &tree{treeHeader: treeHeader{Name: rec.Name, Revisions: old.Revisions, Attempted: old.Attempted, Retains: true}}
 	checkpoints := slices.Collect(old.detached.All())
-	if old.Retains && (old.Resuming || !rec.starting()) {
+	if old.Retains && (old.Resuming || old.Keeping || !rec.starting()) {
 		rec, t.retained, t.retainedBytes = cmp.Or(old.Stopped, rec), old.retained, old.retainedBytes
 		checkpoints = slices.AppendSeq(checkpoints, old.shelved.All())
 	} else {

@@ -33,6 +33,14 @@ func (s *State) mayStart(spec *sup.Spec, assumed ...string) *sup.Problem {
 	if sv := s.supervisors.Get(spec.Name); sv != nil && sv.record.Status != sup.StatusStopped {
 		return s.duplicateSupervisor(sv.record)
 	}
+	if p := s.mayClaim(spec, assumed...); p != nil {
+		return p
+	}
+	return s.mayHave(spec.Name, spec)
+}
+
+// mayClaim checks that the quota, names, secrets, ports and routes that a new supervisor needs are available.
+func (s *State) mayClaim(spec *sup.Spec, assumed ...string) *sup.Problem {
 	if s.running+spec.Supervisors() > MaxSupervisors {
 		return s.quota(spec.Name, "", "supervisors", MaxSupervisors)
 	}
@@ -42,10 +50,7 @@ func (s *State) mayStart(spec *sup.Spec, assumed ...string) *sup.Problem {
 	if p := s.checkSecrets(spec.SecretNames(), assumed...); p != nil {
 		return p
 	}
-	if p := s.mayPublish(spec.Name, spec, ""); p != nil {
-		return p
-	}
-	return s.mayHave(spec.Name, spec)
+	return s.mayPublish(spec.Name, spec, "")
 }
 
 // mayApply returns the problem that prevents applying a manifest to an existing supervisor, or nil.

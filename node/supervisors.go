@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/internal/warning"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -20,7 +21,8 @@ func (n *Node) StartSupervisor(ctx context.Context, s sup.Spec) (sup.Name, error
 		s.Name = MadeName(idempotencyKey(ctx))
 	}
 	n.warn(ctx, s)
-	_, err := n.Do(ctx, fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: s, Home: n.cfg.Name}}, idempotencyKey(ctx))
+	start := &fsm.StartSupervisor{Spec: s, Home: n.cfg.Name, KeepData: reqctx.KeepData(ctx)}
+	_, err := n.Do(ctx, fsm.Command{StartSupervisor: start}, idempotencyKey(ctx))
 	return s.Name, err
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/supnode/supnode/internal/poll"
@@ -16,39 +15,27 @@ import (
 // Any number of programs may call it concurrently. A running supervisor is left unchanged even if
 // o differs; use [Handle.Apply] to update it.
 //
-// A stopped supervisor that has data is resumed, even if an operator stopped it. Unless it had exceeded
-// its restart intensity, o is then applied without removing any child. To start empty, call
-// [Handle.Purge] first.
+// Ensure never deletes data. A stopped supervisor starts from o, even if an operator stopped it, and
+// keeps its checkpoints and dynamic children. To start empty, call [Handle.Purge] first. If the
+// supervisor had exceeded its restart intensity, or the cluster's version is below 6, it resumes with
+// its previous manifest instead.
 func Ensure(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 	if o.Name == "" {
 		return nil, InvalidSpec([]FieldError{{Location: "name", Message: "Ensure requires a supervisor name"}})
 	}
 	ctx = reqctx.WithIdempotencyKey(ctx, "") // it makes several requests, and is idempotent itself
 	h := newHandle(at, o.Name)
-	_, resumable := h.at.(HistoryCluster)
 	err := poll.Until(ctx, func() (bool, error) {
 		info, err := h.Stats(ctx)
-		crashed := info.Reason == ReasonMaxRestartsExceeded || info.Reason == ReasonStepLimitExceeded
 		switch {
 		case errors.As(err, new(*SupervisorNotFoundError)):
+			_, err = at.StartSupervisor(ctx, o)
 		case err != nil || info.Status != StatusStopped:
 			return info.Status == StatusRunning, err
-		case crashed, *cmp.Or(info.HasData, &resumable): // fakes and older leaders do not set HasData
-			if !crashed {
-				if err := h.checkKeepingChildren(ctx, o); err != nil {
-					return true, err
-				}
-			}
-			switch err := h.Resume(ctx); {
-			case err == nil && !crashed:
-				return true, h.applyKeepingChildren(ctx, o)
-			case errors.As(err, new(*ConflictError)): // another caller was first
-				return false, nil
-			case !errors.As(err, new(*NotRetainedError)) && !errors.As(err, new(*OlderNodesError)):
-				return true, err
-			}
+		default:
+			err = h.startAgain(ctx, at, o, info)
 		}
-		if _, err = at.StartSupervisor(ctx, o); errors.As(err, new(*DuplicateSupervisorError)) {
+		if errors.As(err, new(*DuplicateSupervisorError)) { // another caller was first
 			return false, nil
 		}
 		return true, err
@@ -59,62 +46,34 @@ func Ensure(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 	return h, nil
 }
 
-// checkKeepingChildren refuses options that applyKeepingChildren could not apply. Once the supervisor has
-// resumed, a repeated Ensure would report success without them.
-func (h *Handle) checkKeepingChildren(ctx context.Context, o Options) error {
-	current, err := h.Export(ctx, 0)
-	if err != nil {
-		return nil // Resume reports the cause
+// startAgain starts a stopped supervisor without deleting its data.
+func (h *Handle) startAgain(ctx context.Context, at Cluster, o Options, stopped Info) error {
+	resume := stopped.Reason == ReasonMaxRestartsExceeded || stopped.Reason == ReasonStepLimitExceeded
+	if !resume {
+		if _, err := at.StartSupervisor(reqctx.WithKeepData(ctx), o); !needsUpgrade(err) {
+			return err
+		}
+		_, resumable := h.at.(HistoryCluster)
+		resume = *cmp.Or(stopped.HasData, &resumable) // older leaders do not set it
 	}
-	next := keepChildren(o, current.Manifest).WithDefaults()
-	wrong := next.Validate()
-	if next.Strategy != current.Manifest.WithDefaults().Strategy {
-		wrong = []FieldError{{Location: "strategy", Message: "differs from that of the stopped supervisor"}}
+	if resume {
+		switch err := h.Resume(ctx); {
+		case errors.As(err, new(*ConflictError)):
+			return &DuplicateSupervisorError{}
+		case !errors.As(err, new(*NotRetainedError)) && !needsUpgrade(err):
+			return err
+		}
 	}
-	if len(wrong) == 0 {
-		return nil
-	}
-	return fmt.Errorf("cannot combine the options with the stopped supervisor %s, so Resume or Purge it first: %w", h.name, InvalidSpec(wrong))
+	_, err := at.StartSupervisor(ctx, o)
+	return err
 }
 
-// applyKeepingChildren applies o unless the supervisor has stopped again, when an apply would erase it.
-func (h *Handle) applyKeepingChildren(ctx context.Context, o Options) error {
-	return poll.Until(ctx, func() (bool, error) {
-		current, err := h.Export(ctx, 0)
-		if running, statusErr := h.IsRunning(ctx); !running {
-			return true, statusErr
-		}
-		if err == nil {
-			_, err = h.ApplyIfMatch(ctx, keepChildren(o, current.Manifest), current.ETag)
-		}
-		if errors.As(err, new(*ETagMismatchError)) {
-			return false, nil
-		}
-		return true, err
-	})
-}
-
-// keepChildren returns next with the children of current whose checkpoints it would delete.
-func keepChildren(next, current Spec) Spec {
-	children, places := slices.Clone(next.Children), next.positions(current)
-	for i, old := range current.Children {
-		if places[i] < 0 {
-			children = append(children, old)
-			continue
-		}
-		c := &children[places[i]]
-		if c.PerNode != old.PerNode || (c.Count == nil) != (old.Count == nil) || (c.Supervisor == nil) != (old.Supervisor == nil) {
-			*c = old
-		}
-		if c.Count != nil {
-			c.Count = new(max(*c.Count, *old.Count))
-		}
-		if c.Supervisor != nil {
-			c.Supervisor = new(keepChildren(*c.Supervisor, *old.Supervisor))
-		}
+// needsUpgrade reports whether a request was refused because the cluster or the node is too old for it.
+func needsUpgrade(err error) bool {
+	if invalid, ok := errors.AsType[*InvalidSpecError](err); ok {
+		return slices.ContainsFunc(invalid.Errors, func(e FieldError) bool { return e.Location == "query.keep_data" })
 	}
-	next.Children = children
-	return next
+	return errors.As(err, new(*OlderNodesError))
 }
 
 // newHandle unwraps the Cluster that actors use, which would hide the optional methods.

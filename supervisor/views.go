@@ -58,7 +58,7 @@ type Info struct {
 
 	Compose bool                     `json:"compose,omitempty" since:"6"`
 	Backups map[ChildID]BackupPolicy `json:"backups,omitempty" since:"6"`
-	HasData *bool                    `json:"has_data,omitempty" doc:"Whether a stopped supervisor retains checkpoints, schedules or dynamic children for a resume." since:"6"`
+	HasData *bool                    `json:"has_data,omitempty" doc:"Whether a stopped supervisor retains checkpoints or dynamic children." since:"6"`
 }
 
 // Shown returns the fields of Info that come from the manifest, with defaults filled in. The result

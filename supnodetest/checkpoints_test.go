@@ -19,7 +19,7 @@ func TestEnsureKeepsTheDataOfAStoppedSupervisor(t *testing.T) {
 		{Name: "declared", Children: []supervisor.ChildSpec{{ID: "a", Behavior: "wallet"}}},
 		{Name: "temporary", Children: []supervisor.ChildSpec{{ID: "a", Behavior: "wallet"}, {ID: "job", Behavior: "wallet", Restart: supervisor.Temporary}}},
 	} {
-		for i, at := range []supervisor.Cluster{c.Node("n1"), c.Node("n1"), c.Client()} {
+		for i, at := range []supervisor.Cluster{c.Node("n1"), c.Node("n1"), c.Client(), struct{ supervisor.Cluster }{c.Client()}} {
 			h, err := supervisor.Ensure(patient(t), at, o)
 			if err != nil {
 				t.Fatal(o.Name, err)
@@ -31,9 +31,6 @@ func TestEnsureKeepsTheDataOfAStoppedSupervisor(t *testing.T) {
 			if err := h.Stop(patient(t), "maintenance"); err != nil {
 				t.Fatal(err)
 			}
-		}
-		if _, err := supervisor.Ensure(patient(t), struct{ supervisor.Cluster }{c.Client()}, o); err == nil {
-			t.Error("Ensure replaced a supervisor that it could not resume")
 		}
 	}
 }
@@ -52,56 +49,55 @@ func TestEnsureGivesAStoppedSupervisorItsManifest(t *testing.T) {
 		return supervisor.ChildSpec{ID: "sub", Supervisor: &supervisor.Spec{Children: children{{ID: id, Behavior: "wallet"}}}}
 	}
 	n := c.Node("n1")
-	check(t, ensure(n, children{{ID: "gone", Behavior: "wallet", Count: new(2)}, {ID: "each", Behavior: "wallet", PerNode: true}}).Stop(patient(t), ""))
-
-	// Without data, it is replaced, even through a wrapper that cannot resume it.
-	h := ensure(struct{ supervisor.Cluster }{c.Client()}, children{
-		{ID: "set", Behavior: "wallet", Count: new(2)}, {ID: "single", Behavior: "wallet"}, {ID: "omitted", Behavior: "wallet"}, tree("a"),
-	})
-	if _, err := h.Child(patient(t), "gone.1"); err == nil {
-		t.Error("a child of the previous manifest is back")
+	first := children{
+		{ID: "set", Behavior: "wallet", Count: new(2)}, {ID: "single", Behavior: "wallet"},
+		{ID: "job", Behavior: "wallet", Restart: supervisor.Temporary}, tree("a"),
 	}
+	h := ensure(n, first)
 
 	// A dynamic child is data, even without a checkpoint.
 	check(t, errorOf(h.StartChild(patient(t), supervisor.ChildSpec{ID: "dynamic", Behavior: "wallet"})))
 	check(t, h.Stop(patient(t), ""))
-	ensure(n, nil)
-	saved := []supervisor.Ref{n.Ref("app", "set.2"), n.Ref("app", "single"), n.Ref("app", "omitted"), n.Ref("app/sub", "a"), n.Ref("app", "dynamic")}
+	ensure(n, first)
+	saved := []supervisor.Ref{n.Ref("app", "set.2"), n.Ref("app", "single"), n.Ref("app", "job"), n.Ref("app/sub", "a"), n.Ref("app", "dynamic")}
 	for _, ref := range saved {
 		wantBalance(t, patient(t), ref, 5, 5)
 	}
 	check(t, h.Stop(patient(t), ""))
 
-	ensure(c.Client(), children{
-		{ID: "set", Behavior: "wallet", Count: new(1), Restart: supervisor.Transient}, {ID: "single", Behavior: "wallet", Count: new(1)},
-		tree("b"), {ID: "jobs", Behavior: "wallet", Count: new(2), Restart: supervisor.Temporary},
-	})
+	ensure(c.Client(), children{{ID: "set", Behavior: "wallet", Count: new(1)}, {ID: "single", Behavior: "wallet", PerNode: true}, tree("b")})
+	wantBalance(t, patient(t), n.Ref("app/sub", "b"), 0, 0)
+	wantBalance(t, patient(t), n.Ref("app", "dynamic"), 0, 5)
+	for _, id := range []supervisor.ChildID{"set.2", "job"} {
+		if _, err := h.Child(patient(t), id); !errors.As(err, new(*supervisor.ChildNotFoundError)) {
+			t.Errorf("the omitted child %s: %v", id, err)
+		}
+	}
+	check(t, h.Stop(patient(t), ""))
+
+	ensure(n, first)
 	for _, ref := range saved {
 		wantBalance(t, patient(t), ref, 0, 5)
-	}
-	wantBalance(t, patient(t), n.Ref("app", "jobs.2"), 0, 0)
-	wantBalance(t, patient(t), n.Ref("app/sub", "b"), 0, 0)
-	if got, err := h.Child(patient(t), "set.1"); got.Restart != supervisor.Transient {
-		t.Errorf("a changed child is %s: %v", got.Restart, err)
 	}
 }
 
 func TestEnsureKeepsRefusingOptionsThatConflictWithTheData(t *testing.T) {
 	t.Parallel()
 	n := supnodetest.Start(t, 1, supnodetest.Behaviors(oldWallet())).Node("n1")
-	options := func(id supervisor.ChildID, s supervisor.Strategy) supervisor.Options {
-		return supervisor.Options{Name: "app", Strategy: s, Children: []supervisor.ChildSpec{{ID: id, Behavior: "wallet", Names: []string{"bank"}}}}
-	}
-	h, err := supervisor.Ensure(patient(t), n, options("a", ""))
+	h, err := supervisor.Ensure(patient(t), n, supervisor.Options{Name: "app"})
 	check(t, err)
+	check(t, errorOf(h.StartChild(patient(t), supervisor.ChildSpec{ID: "a", Behavior: "wallet", Names: []string{"bank"}})))
 	wantBalance(t, patient(t), n.Ref("app", "a"), 5, 5)
 	check(t, h.Stop(patient(t), ""))
-	for _, o := range slices.Repeat([]supervisor.Options{options("renamed", ""), options("a", supervisor.OneForAll)}, 2) {
+	for _, o := range slices.Repeat([]supervisor.Options{
+		{Name: "app", Children: []supervisor.ChildSpec{{ID: "b", Behavior: "wallet", Names: []string{"bank"}}}},
+		{Name: "app", Strategy: supervisor.SimpleOneForOne, ChildTemplate: &supervisor.ChildSpec{Behavior: "wallet"}},
+	}, 2) {
 		if _, err := supervisor.Ensure(patient(t), n, o); !errors.As(err, new(*supervisor.InvalidSpecError)) {
-			t.Errorf("child %s, strategy %q: %v", o.Children[0].ID, o.Strategy, err)
+			t.Errorf("strategy %q: %v", o.Strategy, err)
 		}
 	}
-	check(t, errorOf(supervisor.Ensure(patient(t), n, options("a", ""))))
+	check(t, errorOf(supervisor.Ensure(patient(t), n, supervisor.Options{Name: "app", Strategy: supervisor.OneForAll})))
 	wantBalance(t, patient(t), n.Ref("app", "a"), 0, 5)
 }
 

@@ -9,6 +9,7 @@ import (
 
 type (
 	atOnceKey    struct{}
+	keepDataKey  struct{}
 	nextLeaseKey struct{}
 )
 
@@ -46,6 +47,14 @@ func WithAtOnce(ctx context.Context) context.Context {
 
 // AtOnce reports whether ctx was marked by WithAtOnce.
 func AtOnce(ctx context.Context) bool { return ctx.Value(atOnceKey{}) != nil }
+
+// WithKeepData makes a start requested with ctx keep the data of the stopped supervisor that it replaces.
+func WithKeepData(ctx context.Context) context.Context {
+	return context.WithValue(ctx, keepDataKey{}, true)
+}
+
+// KeepData reports whether ctx was marked by WithKeepData.
+func KeepData(ctx context.Context) bool { return ctx.Value(keepDataKey{}) != nil }
 
 // WithNextLease has a server that restarts in place derive its election timeout from a lease_ttl that
 // is about to be set.
