@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -170,6 +171,20 @@ func (t *tree) retainedSpec() sup.Spec {
 // of spec brings the counter back to its old value, so no id is reused (S34).
 func (t *tree) firstOrder(spec *sup.Spec) uint64 {
 	return t.Stopped.NextOrder - min(t.Stopped.NextOrder, uint64(len(spec.Children)))
+}
+
+// dynamicChildren returns the retained children that neither the last manifest nor next
+// declares. A start with KeepData runs them after the children of next.
+func (t *tree) dynamicChildren(next *sup.Spec) []*Child {
+	declared := map[sup.ChildID]bool{}
+	for _, m := range []*sup.Spec{cmp.Or(t.manifest(), next), next} {
+		for i := range m.Children {
+			declared[m.Children[i].ID] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(t.retained), func(c *Child) bool {
+		return declared[c.Spec.ID] || c.Spec.ReplicaOf != ""
+	})
 }
 
 // hasData reports whether a start from a manifest would delete anything without KeepData.

@@ -1,26 +1,11 @@
 package fsm
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
 	sup "github.com/supnode/supnode/supervisor"
 )
-
-// dynamicChildren returns the retained children that neither the last manifest nor next
-// declares. A start with KeepData runs them after the children of next.
-func (t *tree) dynamicChildren(next *sup.Spec) []*Child {
-	declared := map[sup.ChildID]bool{}
-	for _, m := range []*sup.Spec{cmp.Or(t.manifest(), next), next} {
-		for i := range m.Children {
-			declared[m.Children[i].ID] = true
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(t.retained), func(c *Child) bool {
-		return declared[c.Spec.ID] || c.Spec.ReplicaOf != ""
-	})
-}
 
 // returningChildren returns the retained records of the last children of the start in progress.
 func (t *tree) returningChildren() []*Child {
