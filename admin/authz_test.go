@@ -107,6 +107,9 @@ func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 			if strings.HasSuffix(path, "transfer-leadership") {
 				asked += "?to=none"
 			}
+			if method == http.MethodPut && path == "/v1/secrets/{name}" {
+				asked += "-else" // it creates the secret, whose rekey would wait for a key
+			}
 			if path == "/v1/cluster/shutdown" {
 				asked += "?timeout=invalid"
 			}

@@ -91,7 +91,18 @@ type source struct {
 	file *ast.File
 }
 
-func sources(t *testing.T) ([]source, *token.FileSet) { return sourcesIn(t, filepath.Join("..", "..")) }
+// parsed holds the repository's files for all tests, which run one at a time.
+var parsed struct {
+	all  []source
+	fset *token.FileSet
+}
+
+func sources(t *testing.T) ([]source, *token.FileSet) {
+	if parsed.all == nil {
+		parsed.all, parsed.fset = sourcesIn(t, filepath.Join("..", ".."))
+	}
+	return slices.Clone(parsed.all), parsed.fset
+}
 
 func sourcesIn(t *testing.T, root string) (all []source, fset *token.FileSet) {
 	t.Helper()
