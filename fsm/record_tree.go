@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -173,17 +172,23 @@ func (t *tree) firstOrder(spec *sup.Spec) uint64 {
 	return t.Stopped.NextOrder - min(t.Stopped.NextOrder, uint64(len(spec.Children)))
 }
 
-// dynamicChildren returns the retained children that neither the last manifest nor next
-// declares. A start with KeepData runs them after the children of next.
+// dynamicChildren returns the retained children that came from no manifest, not even from that of a
+// failed apply, and that next does not declare. A start with KeepData runs them after the children of next.
 func (t *tree) dynamicChildren(next *sup.Spec) []*Child {
+	switch {
+	case t.Stopped.simple():
+		return t.retained
+	case len(t.Revisions) == 0: // the first start was interrupted
+		return nil
+	}
 	declared := map[sup.ChildID]bool{}
-	for _, m := range []*sup.Spec{cmp.Or(t.manifest(), next), next} {
+	for _, m := range []*sup.Spec{t.manifest(), next} {
 		for i := range m.Children {
 			declared[m.Children[i].ID] = true
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(t.retained), func(c *Child) bool {
-		return declared[c.Spec.ID] || c.Spec.ReplicaOf != ""
+		return declared[c.Spec.ID] || c.Spec.ReplicaOf != "" || t.attempted(c.Spec.ID)
 	})
 }
 
