@@ -3,6 +3,7 @@ package fsm
 import (
 	"iter"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -31,7 +32,11 @@ func (s *State) declared(scope portScope) iter.Seq2[sup.Name, *sup.ChildSpec] {
 			if rec := sv.record; rec.Status == sup.StatusStopped || scope != allSpecs && rec.simple() {
 				continue
 			}
-			for held := range sv.specs(sv.declaredFields(scope)) {
+			fields := sv.declaredFields(scope)
+			if scope == publishing && sv.record.applying() && s.has(feature.HeldPorts) {
+				fields |= stepSpecs // a replacement that has started can still be reverted
+			}
+			for held := range sv.specs(fields) {
 				for k, c := range held.workers(sup.DeclaredWorkers) {
 					if !yield(k.Supervisor, c) {
 						return

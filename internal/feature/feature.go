@@ -105,6 +105,7 @@ const (
 	VolumeUse          Feature = 6 // a volume records its last use, and when each copy was retired
 	CertificateRenewal Feature = 6 // the leader renews a certificate on request
 	MonitoredRollouts  Feature = 6 // a rollout succeeds only after its routed children have run for update.monitor
+	HeldPorts          Feature = 6 // the ports and routes of a replaced child stay taken until its rollout ends
 	RouteProbes        Feature = 6 // a node knows the route of a command, and probes it like a visitor
 	ReportedKills      Feature = 6 // the outcome of a request lists the children that did not stop in time
 	VolumeDefaults     Feature = 6 // a child with a named volume has longer timeouts, and keeps running and its image
