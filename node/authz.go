@@ -73,8 +73,9 @@ func (n *Node) authorize(ctx context.Context, from sup.NodeName, needs sup.Role)
 		if p := judge(caller.Client.Token, needs); p != nil {
 			return p
 		}
-	case !caller.Says && !feature.AuditEvents.In(n.version()):
-		// The first release forwards no identity, and the cluster may still be downgraded to it.
+	case !caller.Says && !feature.AuditEvents.In(n.version()) && !n.access.Stored():
+		// The first release forwards no identity, and the cluster may still be downgraded to it. Stored
+		// tokens rule that out, even if the node does not know the version.
 	case !caller.Says:
 		return &sup.Problem{Code: sup.CodeForbidden, Node: from,
 			Detail: fmt.Sprintf("node %s runs an older supnode that does not forward client identities: upgrade it", from)}
