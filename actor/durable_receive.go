@@ -19,6 +19,7 @@ import (
 //
 // If that checkpoint fails, or the handler panics before it, the actor saves nothing more and restarts.
 // If the handler returns an error before it, the message is retried and the actor keeps its memory.
+// No goroutine of the actor may save a checkpoint in between, because that would remove the message.
 //
 // Accept does nothing in other handlers. It also does nothing in a cluster that has yet to be upgraded to
 // format 6, where only an [Inbox] recognizes duplicates.
