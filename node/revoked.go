@@ -12,12 +12,13 @@ import (
 // revokedEvery is how often an agent polls for revoked certificates.
 const revokedEvery = 30 * time.Second
 
-// applyRevoked passes changes in the revocation list to the port. It runs on the apply goroutine.
-func (s *server) applyRevoked() {
+// applyRevoked passes changes in the revocation list to the port, and reports whether there were any. It
+// runs on the apply goroutine.
+func (s *server) applyRevoked() bool {
 	var now []fsm.Revoked
 	s.replica.FSM.View(func(state *fsm.State) { now = state.Revoked() })
 	if len(now) == len(s.revoked) && (len(now) == 0 || &now[0] == &s.revoked[0]) { // the list is copy-on-write
-		return
+		return false
 	}
 	s.revoked = now
 	until := map[sup.NodeName]time.Time{}
@@ -25,6 +26,7 @@ func (s *server) applyRevoked() {
 		until[r.Node] = time.Unix(0, r.Wall)
 	}
 	s.node.setRevoked(until)
+	return true
 }
 
 func (n *Node) setRevoked(until map[sup.NodeName]time.Time) {

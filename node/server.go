@@ -15,6 +15,7 @@ import (
 	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/consensus/membership"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
+	"github.com/supnode/supnode/node/internal/notify"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/store"
 )
@@ -27,8 +28,9 @@ type server struct {
 	members  *membership.Manager
 	time     *agreedtime.Sampler
 
-	revoked []fsm.Revoked // last list given to the port; owned by the apply goroutine
-	applies atomic.Uint64 // number of applied entries
+	revoked []fsm.Revoked   // last list given to the port; owned by the apply goroutine
+	targets notify.Observer // owned by the apply goroutine
+	applies atomic.Uint64   // number of applied entries
 
 	ctx    context.Context // canceled at shutdown or retirement
 	cancel context.CancelFunc
@@ -205,7 +207,10 @@ func (s *server) applied(a fsm.Applied) {
 	}
 	s.node.waiters.Complete(a.Completed)
 	s.node.events.Advance(a.LastEvent)
-	s.applyRevoked()
+	revoked, targets := s.applyRevoked(), s.targets.Changed(s)
+	if (revoked || targets) && !a.Restored {
+		s.replica.RequestSnapshot() // both are needed after a restart without a quorum
+	}
 	s.replica.FSM.View(func(state *fsm.State) { s.node.access.Update(state, a.Restored) })
 }
 

@@ -150,6 +150,16 @@ func (s *Service) stored(server service.Server) (to Targets, err error) {
 	return to, err
 }
 
+// An Observer notices changes of the stored targets.
+type Observer struct{ last *fsm.Secret }
+
+// Changed reports whether the targets in the local replica have changed since the previous call.
+func (o *Observer) Changed(server service.Server) bool {
+	last := o.last
+	server.View(func(state *fsm.State) { o.last = state.Secret(secretName) })
+	return o.last != last // the record is copy-on-write
+}
+
 func (t Targets) redacted() Targets { return Targets{origin(t.Webhook), origin(t.Heartbeat)} }
 
 // origin returns the scheme and host of a target, or "" if it is invalid.
