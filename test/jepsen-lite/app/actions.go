@@ -174,5 +174,6 @@ func (w *world) loseHost(h *host, hold time.Duration) error {
 	if err := h.install(w.ctx); err != nil {
 		return err
 	}
-	return w.insist("supnode servers replace %s", h.name)
+	// An attempt that times out continues in the background, and the next one is refused.
+	return w.insist(`supnode servers replace %[1]s || supnode servers list | grep -E '^%[1]s .* (follower|leader) +up'`, h.name)
 }

@@ -2,8 +2,10 @@ package app
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"slices"
 	"time"
@@ -39,7 +41,9 @@ func (w *world) watchCluster() {
 		w.observe(2*time.Second, func() {
 			problems, unready := w.readStatus(at)
 			w.record(func(h *judge.History, now judge.Time) {
-				h.Statuses = append(h.Statuses, judge.Status{At: now, Host: at.name, Problems: problems, Unready: errorText(unready)})
+				h.Statuses = append(h.Statuses, judge.Status{
+					At: now, Host: at.name, Problems: problems, Unready: errorText(unready), Silent: errors.As(unready, new(*url.Error)),
+				})
 			})
 		})
 	}

@@ -235,7 +235,9 @@ func (h *History) checkAlerts(v *Verdict) {
 	for _, outage := range h.outages() {
 		v.Checked++
 		starved := covered(h.Stalls, outage) > outageStep
-		if !h.reported(outage, Problem.current) {
+		settled := Span{outage.Start + outageStep, outage.End} // the outage began within its first step
+		answers := slices.ContainsFunc(h.Statuses, func(s Status) bool { return settled.contains(s.At) && !s.Silent })
+		if answers && !h.reported(outage, Problem.current) { // without any host, supnode status itself fails
 			v.violateUnless(starved, outage.End, "most requests have failed for %v, and the status names no problem", outageBound)
 		}
 		trouble := Span{End: outage.End} // an alert counts unless the cluster has recovered since

@@ -85,6 +85,7 @@ type Status struct {
 	Host     string
 	Problems []Problem `json:",omitempty"`
 	Unready  string    `json:",omitempty"` // why the app is not known to be complete
+	Silent   bool      `json:",omitempty"` // the host did not answer
 }
 
 // A Problem is a line of supnode status.

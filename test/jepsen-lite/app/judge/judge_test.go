@@ -59,6 +59,10 @@ func problem(kind string, from, to int) change {
 	return during(from, to, func(h *History, n int) { h.Statuses[n].Problems = []Problem{{Kind: kind}} })
 }
 
+func silent(from, to int) change {
+	return during(from, to, func(h *History, n int) { h.Statuses[n].Silent = true })
+}
+
 func event(kind Kind, from, to int) change {
 	return func(h *History) { h.Events = append(h.Events, Event{Span: span(from, to), Kind: kind, Name: "step"}) }
 }
@@ -93,6 +97,9 @@ func TestCheck(t *testing.T) {
 		{"action during a fault", "", []change{event(Action, 100, 110), fail(105, 106)}},
 		{"short outage", "", []change{fail(100, 210)}},
 		{"outage without a problem", "alerts", []change{outage, alert(170)}},
+		{"outage of all hosts", "", []change{outage, silent(100, 600), func(h *History) { h.Heartbeats = h.Heartbeats[:2] }}},
+		{"outage of all hosts without a call", "alerts", []change{outage, silent(100, 600)}},
+		{"hosts return without a problem", "alerts", []change{outage, silent(100, 150), alert(170)}},
 		{"outage without a call", "alerts", []change{outage, named}},
 		{"outage with an alert", "", []change{outage, named, alert(170)}},
 		{"outage with a late alert", "alerts", []change{outage, named, alert(225)}},
