@@ -183,7 +183,9 @@ func TestInitThatIgnoresFailedCheckpointServesNobody(t *testing.T) {
 	for name, state := range map[string]any{"not committed": 2, "outgrows the restored state": strings.Repeat("x", actor.MaxCheckpoint)} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, func(o *actor.Options) {
-				o.Keep = func(context.Context, actor.Key, actor.Incarnation, uint64, []byte) error { return errors.New("no leader") }
+				o.Keep = func(context.Context, actor.Key, actor.Incarnation, uint64, []byte) error {
+					return errors.New("no leader")
+				}
 			})
 			b := actor.New("careless", func(c *actor.Context, _ struct{}) (int, error) {
 				want(t, "the checkpoint fails", c.Checkpoint(state) != nil, true)
