@@ -62,6 +62,17 @@ func (p *player) wantCheckpoints(want string) {
 	p.want("checkpoints", strings.Join(all, " "), want)
 }
 
+// wantChildren checks the ID, args, status and names of each child.
+func (p *player) wantChildren(n sup.Name, want string) {
+	p.t.Helper()
+	var got []string
+	children, _ := p.s.Children(n, "", 10, nil)
+	for _, c := range children {
+		got = append(got, fmt.Sprintf("%s%s:%s%s", c.ID, c.Args, c.Status, c.Names))
+	}
+	p.want("children", got, want)
+}
+
 func (p *player) revisions(n sup.Name) (numbers []uint64) {
 	list, _ := p.s.History(n)
 	for _, r := range list {
@@ -130,13 +141,10 @@ func TestKeepDataGivesDynamicChildrenTheNewTemplate(t *testing.T) {
 	p.run("most 1 | " + start + "transient | reboot | carryon | finish")
 	p.wantOutcome("")
 	p.run("spawn jobs 4 | finish")
-	var got []string
-	children, _ := p.s.Children("jobs", "", 10, nil)
-	for _, c := range children {
-		got = append(got, fmt.Sprintf("%s%s:%s%s", c.ID, c.Args, c.Status, c.Names))
-		p.want("restart", c.Restart, "transient")
+	p.wantChildren("jobs", "[child_1[1]:running[main] child_2[2]:stopped[] child_4[4]:running[]]")
+	for _, id := range []sup.ChildID{"child_1", "child_2", "child_4"} {
+		p.want("restart", p.s.Child(sup.Key{Supervisor: "jobs", Child: id}).Spec.Restart, "transient")
 	}
-	p.want("children", got, "[child_1[1]:running[main] child_2[2]:stopped[] child_4[4]:running[]]")
 	p.wantCheckpoints("jobs/child_1=one")
 }
 
@@ -151,12 +159,7 @@ func TestResumeRestoresDynamicChildren(t *testing.T) {
 	p.run("unname main | most 1 | resume jobs | reboot | carryon | finish")
 	p.wantOutcome("")
 	p.run("spawn jobs 4 | finish")
-	var got []string
-	children, _ := p.s.Children("jobs", "", 10, nil)
-	for _, c := range children {
-		got = append(got, fmt.Sprintf("%s%s:%s%s", c.ID, c.Args, c.Status, c.Names))
-	}
-	p.want("children", got, "[child_1[1]:running[main] child_2[2]:stopped[] child_4[4]:running[]]")
+	p.wantChildren("jobs", "[child_1[1]:running[main] child_2[2]:stopped[] child_4[4]:running[]]")
 	p.wantCheckpoints("jobs/child_1=one")
 
 	p.run("ended jobs/child_1 error | finish | " + start + " | spawn jobs 5 | finish")
