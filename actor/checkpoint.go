@@ -51,7 +51,8 @@ func (c *Context) CheckpointWith(state any, changes ...AlarmChange) error {
 	}
 	c.cell.mu.Lock()
 	s.unsaved = err
-	// Such an actor has no saved state to diverge from, and a restart would only repeat the error.
+	// An actor without a store, or whose initial state cannot be encoded, has no saved state to return to.
+	// A restart would only repeat the error.
 	volatile := err == ErrNotKept || unencodable && c.cell.is(starting) && c.cell.more.restored == nil
 	c.cell.diverged.Store(err != nil && !volatile)
 	c.cell.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-// Actors that are told an older version deliver durable messages themselves, possibly twice.
+// If a node reports a version below 6, its actors bypass the message queue and can apply a message twice.
 func TestRestartedServerDoesNotReportTheVersionOfItsEmptyReplica(t *testing.T) {
 	t.Parallel()
 	c, ctx := newCluster(t, 3, 0, nil), bounded(t, 2*await.Patience)

@@ -19,7 +19,7 @@ func TestMain(m *testing.M) {
 }
 
 // undoneFixes restores faults that supnode once had. The test of each is the promise of the workload app that
-// it breaks. A run with all steps includes these steps too, but takes half an hour.
+// it breaks. A run with all steps takes half an hour, and finds some of them only with certain seeds.
 var undoneFixes = []struct {
 	fault
 	steps   string
