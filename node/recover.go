@@ -21,7 +21,7 @@ import (
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/identity"
-	"github.com/supnode/supnode/node/internal/admission/access"
+	"github.com/supnode/supnode/node/internal/access"
 	"github.com/supnode/supnode/node/internal/consensus/recovery"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/peers"

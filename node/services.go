@@ -6,8 +6,8 @@ import (
 
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/access"
 	"github.com/supnode/supnode/node/internal/actors/activity"
-	"github.com/supnode/supnode/node/internal/admission/access"
 	"github.com/supnode/supnode/node/internal/admission/preflight"
 	"github.com/supnode/supnode/node/internal/bundles"
 	"github.com/supnode/supnode/node/internal/consensus/election"

@@ -30,7 +30,7 @@ var layers = [][]string{
 	{"node/internal/admission"},
 	{"node/internal/images", "node/internal/volumes/backup", "node/internal/consensus/membership"},
 	{"node/internal/consensus/bootstrap", "node/internal/consensus/election", "node/internal/exec", "node/internal/actors/activity", "node/internal/actors/locator", "node/internal/traffic/ports", "node/internal/consensus/recovery"},
-	{"node/internal/admission/access", "node/internal/bundles", "node/internal/actors/checkpoint", "node/internal/actors/delivery", "node/internal/actors/monitor", "node/internal/admission/preflight", "node/internal/traffic/proxy", "node/internal/secrets", "node/internal/volumes"},
+	{"node/internal/access", "node/internal/bundles", "node/internal/actors/checkpoint", "node/internal/actors/delivery", "node/internal/actors/monitor", "node/internal/admission/preflight", "node/internal/traffic/proxy", "node/internal/secrets", "node/internal/volumes"},
 	{"node/internal/notify"},
 	{"node/internal/service"},
 	{"node/internal/routing"},

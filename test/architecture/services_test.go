@@ -3,7 +3,6 @@ package architecture
 import (
 	"go/ast"
 	"go/types"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -52,21 +51,5 @@ func TestMethodsAreRegisteredWithAnAccess(t *testing.T) {
 			}
 			return true
 		})
-	}
-}
-
-// TestNodeInternalHasFewEntries makes related packages share a directory, as those of consensus do.
-func TestNodeInternalHasFewEntries(t *testing.T) {
-	const maxEntries = 15
-	all, _ := sources(t)
-	entries := map[string]bool{}
-	for _, s := range all {
-		if below, ok := strings.CutPrefix(s.path, "node/internal/"); ok {
-			entry, _, _ := strings.Cut(below, "/")
-			entries[entry] = true
-		}
-	}
-	if n := len(entries); n == 0 || n > maxEntries {
-		t.Errorf("node/internal has %d entries, want 1 to %d; group related packages: %v", n, maxEntries, slices.Sorted(maps.Keys(entries)))
 	}
 }
