@@ -15,11 +15,7 @@ import (
 
 // leaderMethods are the calls to the Leader.
 type leaderMethods struct {
-	plan interface {
-		Serve()
-		Call(context.Context, PlanRequest) (Plan, error)
-		Poll(context.Context, PlanRequest) (Plan, error)
-	}
+	plan     *service.LeaderMethod[PlanRequest, Plan]
 	list     *service.LeaderMethod[listRequest, sup.BundleInfo]
 	describe *service.LeaderMethod[struct{}, []sup.BundleInfo]
 	delete   *service.LeaderMethod[sup.Digest, []sup.NodeName]

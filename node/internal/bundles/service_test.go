@@ -16,7 +16,6 @@ import (
 
 // fixedPlan answers every request for a plan alike.
 type fixedPlan struct {
-	*service.LeaderMethod[PlanRequest, Plan]
 	plan Plan
 	err  error
 }
@@ -37,7 +36,7 @@ func TestOnlyAMissingBundleIsNotRetained(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.plan = c.leader
+		s.plan.Call = c.leader.Call
 		_, err = s.Open(t.Context(), d)
 		s.Close()
 		if p, ok := errors.AsType[*sup.Problem](err); !ok || p.Code != c.want {

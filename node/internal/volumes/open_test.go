@@ -88,8 +88,6 @@ type scriptedLeader struct {
 	record fsm.Volume
 }
 
-func (*scriptedLeader) Serve() {}
-
 func (l *scriptedLeader) Call(context.Context, openRequest) (openReply, error) {
 	if l.record.Copy == "" {
 		return openReply{Stage: []fsm.Volume{l.record}}, nil
@@ -100,7 +98,7 @@ func (l *scriptedLeader) Call(context.Context, openRequest) (openReply, error) {
 func TestSlowerOfTwoFirstUsersGetsTheCopyOfTheFaster(t *testing.T) {
 	leader := &scriptedLeader{record: fsm.Volume{Key: data}}
 	s := New(&service.Host{Peers: &peers.Client{Name: "n1"}, Log: hclog.NewNullLogger()}, t.TempDir())
-	s.open = leader
+	s.open.Call = leader.Call
 	s.peers.SetLease(fsm.Lease{})
 	faster := stageAt(t, s.store, 0)
 	slower := guardian.VolumeUser{Initial: func(sup.ChildID) (string, int, int, error) {

@@ -48,10 +48,7 @@ type Service struct {
 	store *store
 	sizes *sizes
 
-	open interface {
-		Serve()
-		Call(context.Context, openRequest) (openReply, error)
-	}
+	open    *service.LeaderMethod[openRequest, openReply]
 	list    *service.LeaderMethod[listRequest, []sup.VolumeInfo]
 	binding sync.Mutex // held by the leader from a decision to its commit, so that a group is not bound on two nodes
 }
