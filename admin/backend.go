@@ -18,7 +18,7 @@ func optional[T any](b Backend) (T, error) {
 	t, ok := b.(T)
 	if !ok {
 		return t, &sup.Problem{Code: sup.CodeOlderNodes, Node: b.Name(),
-			Detail: "this node does not support the operation: its backend has no method " + reflect.TypeFor[T]().Method(0).Name}
+			Detail: "this node does not support the operation: its backend does not implement " + reflect.TypeFor[T]().String()}
 	}
 	return t, nil
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -66,8 +67,46 @@ func flagUsages(flags *pflag.FlagSet) string {
 	return text
 }
 
-// Cobra's template functions are global, and commands are built concurrently in tests.
-func init() { cobra.AddTemplateFunc("supnodeFlagUsages", flagUsages) }
+// printUsage prints the usage of a command. A template for Cobra would call methods by reflection, which
+// makes the linker keep every exported method of the program.
+func printUsage(cmd *cobra.Command) error {
+	var sections []string
+	add := func(title, body string) {
+		if body != "" {
+			sections = append(sections, title+"\n"+strings.TrimRight(body, " \n"))
+		}
+	}
+	line := cmd.UseLine()
+	if cmd.HasAvailableSubCommands() {
+		line = cmd.CommandPath() + " [command]"
+	}
+	add("Usage:", "  "+line)
+	add("Examples:", cmd.Example)
+	ungrouped := "Available Commands:"
+	for _, g := range cmd.Groups() {
+		add(g.Title, commandList(cmd, g.ID))
+		ungrouped = "Additional Commands:"
+	}
+	add(ungrouped, commandList(cmd, ""))
+	add("Flags:", flagUsages(cmd.LocalFlags()))
+	add("Global Flags:", cmd.InheritedFlags().FlagUsages())
+	if cmd.HasAvailableSubCommands() {
+		sections = append(sections, `Use "`+line+` --help" for more information about a command.`)
+	}
+	cmd.Println(strings.Join(sections, "\n\n"))
+	return nil
+}
+
+// commandList formats the visible subcommands in one group of parent.
+func commandList(parent *cobra.Command, groupID string) string {
+	var list strings.Builder
+	for _, cmd := range parent.Commands() {
+		if cmd.GroupID == groupID && (cmd.IsAvailableCommand() || cmd.Name() == "help") {
+			fmt.Fprintf(&list, "  %-*s %s\n", cmd.NamePadding(), cmd.Name(), cmd.Short)
+		}
+	}
+	return list.String()
+}
 
 // examples are added to the help of the commands that define none themselves, by command path.
 var examples = map[string][]string{
@@ -87,9 +126,7 @@ var examples = map[string][]string{
 }
 
 func organizeHelp(root *cobra.Command) {
-	root.SetUsageTemplate(strings.NewReplacer(
-		".LocalFlags.FlagUsages", "supnodeFlagUsages .LocalFlags", "gt (len .Aliases) 0", "false",
-	).Replace(root.UsageTemplate()))
+	root.SetUsageFunc(printUsage)
 	for _, path := range hiddenCommands {
 		subcommand(root, path).Hidden = true
 	}

@@ -35,13 +35,20 @@ type command struct {
 }
 
 func (c *command) root() *cobra.Command {
+	var showVersion bool
 	root := &cobra.Command{
 		Use:   c.program.name(),
 		Short: "OTP-style supervision for a cluster: keeps commands running on exactly one node each",
 		Long: "supnode keeps commands running across a cluster. It restarts them when they fail and moves them\n" +
 			"when a node is lost, without ever running two copies.\nAn app is a supervisor (SUP) with its children.\n\nGet started: " + c.program.name() + " dev",
 		SilenceUsage: true, SilenceErrors: true,
-		RunE: func(cmd *cobra.Command, args []string) error { return cmd.Help() },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if showVersion {
+				cmd.Println(versionLine())
+				return nil
+			}
+			return cmd.Help()
+		},
 		Args: unknownCommand,
 	}
 	root.SetIn(c.In)
@@ -58,8 +65,6 @@ func (c *command) root() *cobra.Command {
 		}
 		return flagError(cmd, err)
 	})
-	// A command group requires a subcommand.
-	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), "{{if .Runnable}}\n  {{.UseLine}}", "{{if not .HasAvailableSubCommands}}\n  {{.UseLine}}", 1))
 	s, p := c.Session, c.program
 	host := hostcmd.Program{Name: p.name(), Version: build(), Behaviors: p.Behaviors, Selectors: p.Selectors, Beside: p.Beside}
 	root.AddCommand(slices.Concat(
@@ -68,8 +73,8 @@ func (c *command) root() *cobra.Command {
 	)...)
 	root.AddCommand(c.version())
 	subcommand(root, "children").AddCommand(runcmd.ChildCommands(s)...)
-	root.Version = versionLine()
-	root.SetVersionTemplate("{{.Version}}\n")
+	// Cobra's own flag would need a template; see printUsage.
+	root.Flags().BoolVarP(&showVersion, "version", "v", false, "version for "+root.Name())
 	root.SuggestionsMinimumDistance = 2
 	root.SetHelpCommand(c.help(root))
 	root.InitDefaultCompletionCmd()
