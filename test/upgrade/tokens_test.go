@@ -11,10 +11,10 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// The tokens files of the last release keep working during and after the upgrade, until they are imported.
+// The tokens files of release 0.5 keep working during and after the upgrade, until they are imported.
 func TestUpgradeKeepsTokensFiles(t *testing.T) {
 	t.Parallel()
-	old, now := buildReleased(t, cluster.Releases[len(cluster.Releases)-1]), machine.Program(t, "cmd/supnode")
+	old, now := buildReleased(t, cluster.Releases[4]), machine.Program(t, "cmd/supnode")
 	dir := t.TempDir()
 	tokens := filepath.Join(dir, "tokens.yaml")
 	expect.NoError(t, os.WriteFile(tokens, []byte("[{name: root, role: admin, token: the-admin-secret}, {name: ci, role: operator, token: the-secret-of-ci}]"), 0o600))
