@@ -113,3 +113,9 @@ const (
 	Notifications      Feature = 6 // every server posts problems to the stored webhook
 	Backups            Feature = 6 // the state records backups and which copies began empty, and the guardian can pause commands
 )
+
+// The features of version 7.
+const (
+	View              Feature = 7 // nodes save their view of the cluster only in its own file
+	ForwardedTimeouts Feature = 7 // a forwarded request carries the timeout of its client
+)
