@@ -118,4 +118,6 @@ const (
 const (
 	View              Feature = 7 // nodes save their view of the cluster only in its own file
 	ForwardedTimeouts Feature = 7 // a forwarded request carries the timeout of its client
+	PatientStarts     Feature = 7 // a route's port gets an hour, nodes report slow starts, and an apply corrects them
+	LegacyDefaults    Feature = 7 // an upgrade that skips version 6 protects the meaning of stored specs
 )
