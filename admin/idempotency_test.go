@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // sampleBodies holds a valid body for each write that rejects {}, by operation ID.
@@ -105,6 +106,7 @@ func TestRepeatedWriteReturnsFirstOutcome(t *testing.T) {
 }
 
 func TestNoLeaderReportsWhetherWriteMayCommit(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := NewTestCluster(t, 3, 0, commands)
 	c.Join(c.Names()...)

@@ -17,6 +17,7 @@ import (
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 const logPath = "/v1/supervisors/pool/children/w1/logs"
@@ -132,6 +133,7 @@ func TestStalledLogReaderIsDropped(t *testing.T) {
 
 // A log is read through every node, and followed through one while its command is restarted, moved, and terminated.
 func TestLogOfRealCommand(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	f, nodes := startReal(t, 3)
 	f.untilReady()

@@ -10,6 +10,7 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // tills are the behavior of these tests.
@@ -38,6 +39,7 @@ func tills() *actor.Registry {
 
 // Calls and casts work through any node, and every response matches the OpenAPI document.
 func TestActorsAreCalledThroughAnyNode(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	f, nodes := startReal(t, 3, func(c *node.Config) { c.Behaviors = tills() })
 	f.untilReady()

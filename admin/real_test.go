@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // TestCluster is the part of supnodetest.Cluster that these tests use.
@@ -119,6 +120,7 @@ func TestAPIWithRealNode(t *testing.T) {
 
 // A minority returns no_leader at the client's timeout, and serves reads from its local state.
 func TestTimeoutAppliesWithoutQuorum(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	f, nodes := startReal(t, 3, func(cfg *node.Config) { cfg.LeaseTTL = 3 * time.Second })
 	if err := errors.Join(nodes[1].Close(), nodes[2].Close()); err != nil {

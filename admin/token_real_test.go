@@ -17,6 +17,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // tokenCluster is a cluster whose nodes serve the API with a tokens file. A token's secret is its name.
@@ -84,6 +85,7 @@ func createToken(name string, role Role, more string) string {
 }
 
 func TestStoredTokensAreCreatedListedExpiredAndRevoked(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := startWithTokens(t, 3, 1)
 	follower, servers := c.Follower(), c.Names()[:3]
@@ -143,6 +145,7 @@ func TestStoredTokensAreCreatedListedExpiredAndRevoked(t *testing.T) {
 }
 
 func TestRevokedTokenStaysRevokedOnServersThatWereOff(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := startWithTokens(t, 3, 0)
 	leader, off := c.Leader(), c.Follower()
@@ -171,6 +174,7 @@ func TestRevokedTokenStaysRevokedOnServersThatWereOff(t *testing.T) {
 
 // The request stands for one that a server admitted with outdated tokens, and that waited until it led.
 func TestLeaderChecksItsOwnClientsAgain(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := startWithTokens(t, 1, 0)
 	c.want("n1", "root", "DELETE /v1/tokens/laptop", 200)
@@ -181,6 +185,7 @@ func TestLeaderChecksItsOwnClientsAgain(t *testing.T) {
 }
 
 func TestDifferingTokensFilesAreReportedAndNotAdopted(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := startWithTokens(t, 3, 1)
 	leader, odd := c.Leader(), c.Follower()
@@ -201,6 +206,7 @@ func TestDifferingTokensFilesAreReportedAndNotAdopted(t *testing.T) {
 }
 
 func TestImportNeedsATokensFileOnEveryServer(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	f, _ := startReal(t, 1)
 	body := fmt.Sprintf(`{"tokens": [{"name": "root", "role": "admin", "sha256": %q}]}`, auth.Hash("root"))

@@ -170,6 +170,7 @@ func TestSupervisorFieldsAreInEveryInterface(t *testing.T) {
 // A count appears as that many children in every interface. Changing it affects only the last
 // replicas.
 func TestAppliedCounts(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	s := startServer(t, "")
 	for _, c := range []struct {

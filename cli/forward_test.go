@@ -50,6 +50,7 @@ func echo(addr string) {
 // The forwarded address stays valid while the command moves. New connections wait instead of being
 // refused.
 func TestForwardFollowsCommand(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	program, err := os.Executable()
 	if err != nil {

@@ -12,9 +12,11 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/cli"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func TestNestedReplicaSetCommands(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	s := startServer(t, "")
 	manifest := func(script, ready string) string {

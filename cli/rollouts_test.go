@@ -9,6 +9,7 @@ import (
 
 	"github.com/supnode/supnode/cli"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // prints runs a command line and checks its status and output.
@@ -39,6 +40,7 @@ func (s *server) background(ctx context.Context, line string) func() string {
 }
 
 func TestReplicaSetCommands(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	s := startServer(t, "")
 	manifest := func(version, ready string) string {
@@ -103,6 +105,7 @@ children:
 }
 
 func TestFailedRolloutIsReportedAndBlocksNothing(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	s := startServer(t, "")
 	manifest := func(version string) string {

@@ -73,6 +73,7 @@ func (s *launchedServer) pidOf(file string) int {
 func alive(pid int) bool { return syscall.Kill(pid, 0) == nil }
 
 func TestNodeRunsUntilSignaled(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	for _, sig := range []os.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		t.Run(sig.String(), func(t *testing.T) {

@@ -22,6 +22,7 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 	"go.uber.org/goleak"
 )
 
@@ -224,6 +225,7 @@ func TestUntrustedCertificateIsNotRetried(t *testing.T) {
 }
 
 func TestCallThatNeverConnectedIsSafeToResend(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // the TLS handshake never ends
 	if err != nil {
 		t.Fatal(err)

@@ -104,6 +104,7 @@ func TestBundleThatNoNodeCanUnpackIsRefused(t *testing.T) {
 }
 
 func TestResumeChecksPublishedPorts(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c, ctx := newCluster(t, 1, 0, nil), bounded(t, await.Patience)
 	c.start("n1")

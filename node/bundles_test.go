@@ -66,6 +66,7 @@ func fileExists(path string) bool {
 const sleepingApp = "#!/bin/sh\nexec sleep 1000\n"
 
 func TestBundleIsUnpackedEverywhereBeforeItRuns(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c, ctx := newCluster(t, 3, 2, withUploads(t)), bounded(t, 2*await.Patience)
 	c.start("n1", "n2", "n3", "a1")
@@ -206,6 +207,7 @@ func TestBundlesFollowServerChanges(t *testing.T) {
 }
 
 func TestDamagedArchiveIsFetchedAgain(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c, ctx := newCluster(t, 3, 0, nil), bounded(t, 2*await.Patience)
 	c.start("n1", "n2", "n3")

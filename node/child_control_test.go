@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // shell is a child that runs a script on a node.
@@ -27,6 +28,7 @@ func shell(id, on, script string) sup.ChildSpec {
 // A command that exists on one of four nodes is placed there, at first and after each crash, and only
 // the crashes are counted. The child waits while that node is down.
 func TestRule_S18_StartFindsCapableNode(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newCluster(t, 1, 3, func(cfg *node.Config) {
 		if cfg.Name != "a3" {
@@ -72,6 +74,7 @@ func TestRule_S18_StartFindsCapableNode(t *testing.T) {
 // A manually stopped child stays stopped across a node loss and a leader change, until it is
 // restarted.
 func TestRule_S47_StoppedChildStaysDown(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")

@@ -133,3 +133,21 @@ func threeRun(ctx context.Context, n *node.Node) func() bool {
 		return err == nil && a.Count.Active == 3
 	}
 }
+
+// labelled is the value of a metric with a label; "" = none.
+func labelled(t *testing.T, n *node.Node, name, label string) float64 {
+	t.Helper()
+	families, err := n.Metrics().Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range families {
+		for _, m := range f.GetMetric() {
+			if f.GetName() == name && (label == "" || m.GetLabel()[0].GetValue() == label) {
+				return m.GetGauge().GetValue()
+			}
+		}
+	}
+	t.Fatalf("there is no metric %s", name)
+	return 0
+}

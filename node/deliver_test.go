@@ -11,6 +11,7 @@ import (
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // callResult is the result of an API call.
@@ -51,6 +52,7 @@ func (c *cluster) leaderAndOthers() (leader *node.Node, others []*node.Node) {
 // Calls with the same key have one effect and one reply, through any node, at any time and across a
 // leader change.
 func TestRule_S36_CallsWithSameKeyExecuteOnce(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	o := newOffice()
 	c := o.cluster(t, 3, 1)
@@ -119,6 +121,7 @@ func (c *cluster) lost(but sup.NodeName) (names []sup.NodeName) {
 // If the delivering node is lost during a call, every retry immediately gets an unknown outcome. If
 // only the client disconnects, the node completes the call.
 func TestRule_S36_CallWhoseNodeIsLostIsNotRepeated(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	o := newOffice()
 	c := o.cluster(t, 3, 2)

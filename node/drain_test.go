@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // on counts the running children of pool by node, as reported by a live node.
@@ -121,6 +122,7 @@ func TestDrainedNodeStaysDrainedUntilItIsUndrained(t *testing.T) {
 
 // A drained server transfers leadership if it can, and remains a voter.
 func TestDrainedLeaderHandsLeadershipOver(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
@@ -138,6 +140,7 @@ func TestDrainedLeaderHandsLeadershipOver(t *testing.T) {
 
 // A leaving node stops the children that it cannot move, and node_left lists them with the reason.
 func TestLeaveReportsUnmovedChildren(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newCluster(t, 3, 0, func(cfg *node.Config) { cfg.ShutdownTimeout = time.Minute })
 	c.start("n1", "n2", "n3")
@@ -172,6 +175,7 @@ func TestLeaveReportsUnmovedChildren(t *testing.T) {
 
 // Children that take too long to stop are stopped in place when the shutdown timeout is nearly over, and run elsewhere after.
 func TestLeaveIsBoundedByShutdownTimeout(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newCluster(t, 3, 0, func(cfg *node.Config) { cfg.ShutdownTimeout = 3 * time.Second })
 	c.start("n1", "n2", "n3")
@@ -196,6 +200,7 @@ func TestLeaveIsBoundedByShutdownTimeout(t *testing.T) {
 
 // The last node has no peer to move children to, so it stops them immediately.
 func TestLastNodeStopsInPlace(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newCluster(t, 1, 0, func(cfg *node.Config) { cfg.ShutdownTimeout = time.Minute })
 	c.start("n1")
@@ -217,6 +222,7 @@ func TestLastNodeStopsInPlace(t *testing.T) {
 
 // Forgetting an agent that has left frees its name. Servers and live nodes are rejected as in use.
 func TestRemovedNodeNameIsReusable(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newCluster(t, 3, 1, nil)
 	c.start("n1", "n2", "n3", "a1")

@@ -40,6 +40,7 @@ func startAlone(ctx context.Context, t *testing.T, addr string) *Node {
 // E2: a node that does not support the cluster's version cannot become a server, because the log
 // would crash it.
 func TestOlderServerIsNotAdded(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	addrs := machine.Addrs(2)
 	ctx, cancel := context.WithTimeout(context.Background(), await.Patience)

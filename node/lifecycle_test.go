@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // eventRecorder collects the events passed to a callback.
@@ -115,6 +116,7 @@ func TestEventsStayOrderedAcrossLeaders(t *testing.T) {
 // A slow subscriber delays neither the cluster nor other subscribers. If unseen events are evicted, a
 // follower gets an error and a subscription continues with the remaining events.
 func TestSlowSubscriberDelaysOnlyItself(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newCluster(t, 1, 0, func(cfg *node.Config) {
 		cfg.Exec.Enabled = false

@@ -9,6 +9,7 @@ import (
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func sleeping(command string) sup.Spec {
@@ -19,6 +20,7 @@ func sleeping(command string) sup.Spec {
 // A supervisor that differs from the config file is left alone and reported, with the command that
 // fixes it, until it is fixed. An apply that fails preflight stops nothing.
 func TestConfigDriftIsReported(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newCluster(t, 1, 0, func(cfg *node.Config) {
 		cfg.Manifests, cfg.File = []sup.Spec{sleeping("/bin/sleep")}, "/etc/supnode/n1.yaml"

@@ -16,6 +16,7 @@ import (
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // Messages for the desk behavior.
@@ -264,6 +265,7 @@ func TestPanicOnAnotherNodeIsNamed(t *testing.T) {
 
 // A call waits within its deadline for the child to run, wherever that will be; a cast does not.
 func TestRule_S40_CallWaitsForItsChild(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newOffice().cluster(t, 3, 1)
 	c.start("n1", "n2", "n3", "a1")
@@ -376,6 +378,7 @@ func TestRule_S41_OutcomeOfCallToLostNodeIsUnknown(t *testing.T) {
 
 // Under any node failure, a call takes effect at most once, and exactly once if it was answered.
 func TestRule_S41_NoCallExecutesTwice(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	// Not parallel: its callers never pause and would starve the other clusters in this process.
 	o := newOffice()
 	c := o.cluster(t, 3, 1)

@@ -6,6 +6,7 @@ import (
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // observed is how often a histogram with a phase was observed at a node.
@@ -27,6 +28,7 @@ func observed(t *testing.T, n *node.Node, name, phase string) uint64 {
 }
 
 func TestFailoversAreTimedByPhase(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newCluster(t, 3, 1, nil)
 	c.start("n1", "n2", "n3", "a1")

@@ -93,6 +93,7 @@ func TestRemovedLogIsReported(t *testing.T) {
 
 // The same key and body take effect once, through any node and under any leader (S36).
 func TestRule_S36_KeyAcrossLeaders(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
@@ -133,6 +134,7 @@ func withDefaults(c sup.ChildSpec) *sup.ChildSpec {
 // Without a quorum, a write returns no_leader on time and the minority's children stop when the lease
 // expires. Everything resumes with the quorum (S27).
 func TestNoQuorum(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
@@ -156,6 +158,7 @@ func TestNoQuorum(t *testing.T) {
 
 // A node that leaves hands its children over: they run elsewhere when Leave returns, and nothing is counted (P3, S16).
 func TestRule_P3_Leave(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
@@ -183,6 +186,7 @@ func TestRule_P3_Leave(t *testing.T) {
 
 // A whole cluster that was down runs every child again, once, with a larger incarnation (S27).
 func TestRule_S27_WholeClusterDown(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
@@ -220,6 +224,7 @@ func incarnations(t *testing.T, ctx context.Context, n *node.Node) map[sup.Child
 
 // The cluster also works with mutual TLS.
 func TestClusterUnderTLS(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	dir := t.TempDir()
 	ca, err := rpc.NewCA(dir, 24*time.Hour)
@@ -289,6 +294,7 @@ func startUnadmitted(t *testing.T, cfg node.Config, words string) {
 // A leaderless server may lag, so it proves nothing by not knowing a node. A server with an emptied
 // data_dir must not vote on that basis.
 func TestLaggingServerRejectsWipedDataDir(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
@@ -313,6 +319,7 @@ func TestLaggingServerRejectsWipedDataDir(t *testing.T) {
 // Servers whose files name different voters could elect two leaders: they refuse to bootstrap, and
 // each reports why.
 func TestDifferentServerListsPreventBootstrap(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	ctx, enough := context.WithCancel(bounded(t, await.Patience))
 	var told sync.Map
@@ -372,6 +379,7 @@ func TestBootstrapRequiresAllServers(t *testing.T) {
 
 // A supervisor of the config file is started once in the cluster's life, and never again after a stop.
 func TestManifestsStartOnce(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newCluster(t, 1, 0, func(cfg *node.Config) {
 		two := sleeper("w")
@@ -429,6 +437,7 @@ func (l *lines) say(words ...string) bool {
 // B2: the Raft configuration defines the voters. A server whose config file differs logs a warning
 // and still participates.
 func TestDifferentServerListWarns(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")

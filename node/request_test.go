@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // Requests are validated before they reach the log. An invalid spec or undecodable text is rejected
@@ -121,6 +122,7 @@ func TestRule_S36_HandlesTakeKey(t *testing.T) {
 
 // A request that times out in the queue reports what it was waiting for.
 func TestTimedOutRequestReportsWaitReason(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := newCluster(t, 3, 1, func(cfg *node.Config) { cfg.Exec.Enabled = false; cfg.Behaviors = greeters() })
 	c.start("n1", "n2", "n3", "a1")

@@ -28,6 +28,7 @@ func TestP2_RefusedIsProof(t *testing.T) {
 
 // TestP2_NothingElseIsProof: a backlog that accepts, a live node, a reset and an address that does not answer.
 func TestP2_NothingElseIsProof(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // the backlog accepts, but nothing answers: a stopped process
 	if err != nil {

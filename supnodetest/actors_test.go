@@ -82,6 +82,7 @@ func wantBalance(t testing.TB, ctx context.Context, of actor.Ref, add, want int)
 }
 
 func TestChildWaitsForNodeThatUnderstandsItsState(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := supnodetest.New(t, 1, supnodetest.Agents(1), supnodetest.Behaviors(oldWallet()))
 	c.Change("a1", func(cfg *node.Config) {

@@ -41,7 +41,7 @@ func TestMain(m *testing.M) { os.Exit(machine.Run(m)) }
 
 // All children recover after each kind of node failure.
 func TestInProcessCluster(t *testing.T) {
-	machine.SkipIfShort(t)
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	began := time.Now()
 	c := supnodetest.Start(t, 3, supnodetest.Behaviors(resident()), supnodetest.Agents(1))
@@ -243,6 +243,7 @@ func TestFailurePrintsNodeLogs(t *testing.T) {
 
 // The supervisor may exist by now, and only the new leader would know.
 func TestCutOffLeaderRefusesNothingFromItsOwnState(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := supnodetest.Start(t, 3)
 	leader := c.Leader()

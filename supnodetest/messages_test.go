@@ -20,6 +20,7 @@ import (
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
+	"github.com/supnode/supnode/test/machine"
 )
 
 var (
@@ -148,6 +149,7 @@ func lastingBytes(t *testing.T, c *supnodetest.Cluster) int64 {
 
 // Run the full size with -messages.senders=100000 -timeout=1h.
 func TestMessageSoak(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	const perFault = 5000
 	var placed, credited atomic.Int64
@@ -205,6 +207,7 @@ func TestMessageSoak(t *testing.T) {
 }
 
 func TestOnlyOperatorsMessageCreatesRecipient(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	for role, creates := range map[supervisor.Role]bool{supervisor.RoleViewer: false, supervisor.RoleOperator: true} {
 		c := startPurses(t, 1, func() {}, supnodetest.Agents(1), supnodetest.Config(func(c *node.Config) { c.RPC.Agents = role }))

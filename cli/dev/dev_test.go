@@ -138,6 +138,7 @@ func alive(pid int) bool {
 }
 
 func TestLostNodeIsRestartedAndCleanedUp(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	base := machine.Base(3)
 	s := begin(t, dev.Options{Nodes: 3, BasePort: base})
@@ -222,6 +223,7 @@ func readme(t *testing.T) (lines []string) {
 }
 
 func TestPausedNodeDoesNotBlockShutdown(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	s := begin(t, dev.Options{Nodes: 3, BasePort: machine.Base(3)})
 	s.await(`supervisor_started +demo`)

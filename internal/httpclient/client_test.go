@@ -55,7 +55,7 @@ func TestFailoverTriesNodesInOrder(t *testing.T) {
 // A paused node accepts connections but never responds, so the client fails over. It waits for a
 // node that is only slow.
 func TestPausedNodeIsSkipped(t *testing.T) {
-	machine.SkipIfShort(t)
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	paused := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body) // otherwise the server does not notice a disconnect

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/supnode/supnode/test/machine"
 )
 
 // listenWithOneSlot serves a listener whose target greets and then ignores its clients. If stuck is
@@ -41,6 +43,7 @@ func listenWithOneSlot(t *testing.T, stuck bool) (dial func() *net.TCPConn, conn
 }
 
 func TestClientThatIsGoneFreesItsSlot(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		stuck bool
@@ -64,6 +67,7 @@ func TestClientThatIsGoneFreesItsSlot(t *testing.T) {
 }
 
 func TestResetAfterEOFEndsTheConnectionAtTheServer(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	near, far := net.Pipe()
 	target, ignored := net.Pipe()

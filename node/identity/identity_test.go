@@ -163,7 +163,7 @@ func TestP1_SecondProcessIsRefusedByName(t *testing.T) {
 }
 
 func TestStartWaitsForPreviousProcess(t *testing.T) {
-	machine.SkipIfShort(t)
+	machine.SkipUnlessIntegration(t)
 	dir := filepath.Join(t.TempDir(), "n1")
 	former := hold(t, dir)
 	time.AfterFunc(200*time.Millisecond, func() { former.stdin.Close() })

@@ -325,7 +325,7 @@ func TestCanceledSnapshotIsNotFatal(t *testing.T) {
 }
 
 func TestLogIsLockedAgainstSecondProcess(t *testing.T) {
-	machine.SkipIfShort(t)
+	machine.SkipUnlessIntegration(t)
 	dir := t.TempDir()
 	var d fatalRecorder
 	s := open(t, dir, &d)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package alerts
 
 import (
@@ -98,7 +100,6 @@ func TestProblemAlertHasTheSeverityOfItsKind(t *testing.T) {
 }
 
 func TestClusterAlerts(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	needPromtool(t)
 	c := supnodetest.Start(t, 3, supnodetest.Behaviors(idle), supnodetest.Config(func(cfg *node.Config) {
 		cfg.Exec = node.ExecConfig{Enabled: true, Allow: []string{"/**"}}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package alerts
 
 import (
@@ -43,7 +45,6 @@ func documentedSetup(t *testing.T) string {
 
 // The test changes only the addresses and directories in the manual's commands and in prometheus.yml.
 func TestPrometheusReportsAnOutageInAClusterFromInit(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	if _, err := exec.LookPath("prometheus"); err != nil {
 		t.Skip("prometheus is not installed")
 	}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package browser
 
 import (
@@ -30,7 +32,6 @@ const axeFaults = `axe.run({ runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa
 	.then(({ violations }) => violations.flatMap((v) => v.nodes.map((n) => "axe: " + v.help + ": " + n.html.slice(0, 200))))`
 
 func TestAccessibility(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	c := start(t)
 	long := strings.Repeat("W", 60) // must fit a phone
 	c.ask("POST", "/v1/supervisors", `{"name": "`+strings.ToLower(long)+`", "children": [{"id": "job", "command": "/bin/true", "schedule": {"cron": "@yearly"}}]}`)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package browser
 
 import (
@@ -20,7 +22,6 @@ import (
 )
 
 func TestChildAndNodeActions(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	c := start(t)
 	c.ask("POST", "/v1/supervisors", `{"name": "pool", "selector": "round_robin", "children": [`+command("a", works)+`, `+command("b", works)+`, `+command("c", works)+`]}`)
 	b := open(t, c.page("n1"))
@@ -186,7 +187,6 @@ func TestCrossOriginRequestsAreRejected(t *testing.T) {
 }
 
 func TestFailoverSummary(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	url, _ := single(t)
 	b := open(t, url)
@@ -230,7 +230,6 @@ func TestDownNodeIsNotLabeledLeader(t *testing.T) {
 }
 
 func TestCrashLoopStatusDoesNotFlap(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	url, _ := single(t)
 	b := open(t, url)
@@ -248,7 +247,6 @@ func TestCrashLoopStatusDoesNotFlap(t *testing.T) {
 }
 
 func TestAnotherClusterAtSameAddress(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	at := machine.Addr()
 	url, _, end := singleAt(t, at, "previous")
 	b := open(t, url)
@@ -265,7 +263,6 @@ func TestAnotherClusterAtSameAddress(t *testing.T) {
 }
 
 func TestSchedulePages(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	c := startNodes(t, 1)
 	c.ask("POST", "/v1/supervisors", `{"name": "jobs", "children": [{"id": "backup", "command": "/bin/false", "schedule": {"cron": "0 0 29 2 *"}}]}`)
 	b := open(t, c.page("n1"))

@@ -1,15 +1,14 @@
+//go:build integration
+
 package browser
 
 import (
 	"fmt"
 	"os/exec"
 	"testing"
-
-	"github.com/supnode/supnode/test/machine"
 )
 
 func TestVolumeIsBackedUpAndRestored(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	if _, err := exec.LookPath("restic"); err != nil {
 		t.Skip("needs restic")
 	}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package browser
 
 import (
@@ -80,7 +82,6 @@ const (
 )
 
 func TestOverviewShowsCrashLoop(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	c := start(t)
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "selector": "round_robin", "restart_intensity": {"max_restarts": 3, "within": "1m", "exceeded": "wait"},
@@ -112,7 +113,6 @@ func TestOverviewShowsCrashLoop(t *testing.T) {
 }
 
 func TestFailedSupervisorShowsCause(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	c := start(t)
 	b := open(t, c.page("n1"))
@@ -131,7 +131,6 @@ func TestFailedSupervisorShowsCause(t *testing.T) {
 }
 
 func TestNodeFailureAndRecovery(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	c := start(t)
 	c.ask("POST", "/v1/supervisors", `{"name": "pool", "selector": "round_robin", "children": [`+command("a", works)+`, `+command("b", works)+`, `+command("c", works)+`]}`)
 	b, own := open(t, c.page("n1")), open(t, c.page("n3"))

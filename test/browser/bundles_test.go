@@ -1,3 +1,5 @@
+//go:build integration
+
 package browser
 
 import (
@@ -7,11 +9,9 @@ import (
 	"testing"
 
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/machine"
 )
 
 func TestBundlesAreListedWithTheirUsers(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	c := startNodes(t, 1)
 	var archive bytes.Buffer

@@ -1,3 +1,5 @@
+//go:build integration
+
 package browser
 
 import (
@@ -8,13 +10,11 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/check"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/jepsen-lite/page"
-	"github.com/supnode/supnode/test/machine"
 )
 
 // The jepsen-lite report opens from a file, fits any screen, and shows each violation with its time
 // and fault.
 func TestChaosReportPage(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h, err := history.Load(filepath.Join("..", "jepsen-lite", "page", "testdata", "twice"))
 	if err != nil {

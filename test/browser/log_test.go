@@ -1,3 +1,5 @@
+//go:build integration
+
 package browser
 
 import (
@@ -58,7 +60,6 @@ func TestLogOfASet(t *testing.T) {
 }
 
 func TestLogFloodKeepsPageResponsive(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	c := start(t)
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "children": [`+
 		command("chatty", `n=0; while :; do n=$((n+1)); yes "GET /item/$n 200" | head -n 3000; sleep 0.1; done`)+`]}`)
@@ -80,7 +81,6 @@ func TestLogFloodKeepsPageResponsive(t *testing.T) {
 }
 
 func TestLogPaneInManyWindows(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	c := startNodes(t, 1)
 	c.ask("POST", "/v1/supervisors", `{"name": "app", "children": [`+
 		command("w", `for i in $(seq 9999); do echo "line $i."; printf '%0600d\n' 0; [ $i -lt 20 ] || sleep 0.5; done`)+`]}`)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package browser
 
 import (
@@ -7,8 +9,6 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-
-	"github.com/supnode/supnode/test/machine"
 )
 
 // manifest waits for the editor to load and returns its text.
@@ -36,7 +36,6 @@ func proxied(t *testing.T, target string, intercept func(http.ResponseWriter, *h
 }
 
 func TestEditRollBackAndResumeBehindProxy(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	c := startNodes(t, 1)
 	c.ask("POST", "/v1/supervisors", `{"name": "app", "children": [{"id": "db", "names": ["primary"], "command": "/bin/sleep", "args": ["777"]},
@@ -114,7 +113,6 @@ func TestScaleAndCancelRollout(t *testing.T) {
 }
 
 func TestFailedWriteIsRetriedOnlyOnRequest(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	target, _ := single(t)
 	keys := make(chan string, 100)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package browser
 
 import (
@@ -10,7 +12,6 @@ import (
 	"github.com/chromedp/cdproto/performance"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
-	"github.com/supnode/supnode/test/machine"
 )
 
 // scrolls scrolls through a list by one screen per frame.
@@ -53,7 +54,6 @@ func (b *tab) frame() float64 {
 }
 
 func TestTenThousandChildrenScroll(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	c := start(t)
 	const each, supervisors = 2500, 4
 	for i := range supervisors {
@@ -88,7 +88,6 @@ func TestTenThousandChildrenScroll(t *testing.T) {
 }
 
 func TestSortAndFilterSurviveReload(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	c := startNodes(t, 1)
 	c.ask("POST", "/v1/supervisors", `{"name": "app", "children": [`+command("w10", works)+`, `+command("db", works)+`, `+command("w9", works)+`]}`)

@@ -1,13 +1,12 @@
+//go:build integration
+
 package browser
 
 import (
 	"testing"
-
-	"github.com/supnode/supnode/test/machine"
 )
 
 func TestDisconnectedChildAndQuorumLoss(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	c := start(t)
 	c.ask("POST", "/v1/supervisors", `{"name": "app", "children": [{"id": "db", "on_disconnect": "keep",
 		"selector": {"node": "n3", "fallback": "least_loaded"}, "command": "/bin/sleep", "args": ["1000"]}]}`)

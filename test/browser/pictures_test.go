@@ -1,3 +1,5 @@
+//go:build integration
+
 package browser
 
 import (
@@ -27,9 +29,6 @@ const (
 
 // TestScreenshots checks the documentation's screenshots, or regenerates them with -pictures.
 func TestScreenshots(t *testing.T) {
-	if !*pictures && !machine.Long() {
-		t.Skip("long test")
-	}
 	c := start(t)
 	const serves = `for i in $(seq 999); do echo "GET /items/$i 200"; seq $((i % 7 * 90000)) | cksum >/dev/null; sleep 2; done`
 	published := machine.Addr()

@@ -1,13 +1,12 @@
+//go:build integration
+
 package browser
 
 import (
 	"testing"
-
-	"github.com/supnode/supnode/test/machine"
 )
 
 func TestSecretsAreListedWithoutValues(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	c := start(t)
 	c.ask("PUT", "/v1/secrets/shop-db", `"hunter2"`)
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "children": [{"id": "web", "command": "/bin/sleep", "args": [1000], "secrets": {"PASSWORD": "shop-db"}}]}`)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package browser
 
 import (
@@ -30,7 +32,6 @@ func (c *testCluster) upload(script string) string {
 }
 
 func TestBundlesPortsAndReservationsAreShown(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	c := start(t)
 	digest, addr := c.upload(works), machine.Addr()

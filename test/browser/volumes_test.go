@@ -1,13 +1,12 @@
+//go:build integration
+
 package browser
 
 import (
 	"testing"
-
-	"github.com/supnode/supnode/test/machine"
 )
 
 func TestVolumesAreListedWithTheirUsers(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	c := startNodes(t, 1)
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "children": [{"id": "db", "command": "/bin/sleep", "args": ["1000"], "volumes": ["data"]}]}`)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package docs
 
 import (
@@ -10,13 +12,11 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/machine"
 )
 
 // Each row of the page maps another tool's feature to supnode. Its fields are validated as part of
 // the page's manifest, and its commands are run.
 func TestComingFrom(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	page := read(t, filepath.Join("..", "..", "docs", "start", "coming-from.md"))
 	bin, dir := build(t), t.TempDir()

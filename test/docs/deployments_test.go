@@ -1,3 +1,5 @@
+//go:build integration
+
 package docs
 
 import (
@@ -9,7 +11,6 @@ import (
 
 	"github.com/supnode/supnode/internal/yamlfile"
 	"github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/machine"
 )
 
 // uploaded matches the paths that the CLI replaces with digests.
@@ -33,7 +34,6 @@ func checkManifest(t *testing.T, manifest string) {
 func TestFloatingAddress(t *testing.T) {
 	t.Parallel()
 	page := read(t, filepath.Join("..", "..", "docs", "guides", "publish.md"))
-	machine.SkipUnlessLong(t) // waits for an address to expire
 	_, recipe, _ := strings.Cut(page, "## A floating IP address")
 	dir := t.TempDir()
 	for name, text := range map[string]string{

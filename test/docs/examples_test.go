@@ -1,3 +1,5 @@
+//go:build integration
+
 package docs
 
 import (
@@ -10,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/cli"
-	"github.com/supnode/supnode/test/machine"
 	"go.yaml.in/yaml/v4"
 )
 
@@ -139,7 +140,6 @@ func TestReadmeActors(t *testing.T) {
 	if guide := first(read(t, "../../docs/guides/go-api.md"), "go"); program == "" || guide != program {
 		t.Errorf("the guide's program differs from the README's:\n%s", guide)
 	}
-	machine.SkipUnlessLong(t) // links a binary
 	bin, dir := build(t), t.TempDir()
 	for name, text := range map[string]string{
 		"main.go":    "package main\nimport (\"github.com/supnode/supnode\"; \"github.com/supnode/supnode/actor\")\n" + program,

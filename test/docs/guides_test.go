@@ -1,3 +1,5 @@
+//go:build integration
+
 package docs
 
 import (
@@ -10,8 +12,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/supnode/supnode/test/machine"
 )
 
 // otherExamples lists the blocks that neither run verbatim nor are used by their guide's script. It
@@ -118,7 +118,7 @@ func TestGuideExamples(t *testing.T) {
 					t.Errorf("no test runs this example:\n%s", block[2])
 				}
 			}
-			if script != "" && machine.Long() {
+			if script != "" {
 				runGuideScript(t, script)
 			}
 		})

@@ -1,3 +1,5 @@
+//go:build integration
+
 package docs
 
 import (
@@ -5,8 +7,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/supnode/supnode/test/machine"
 )
 
 // Every command in the operations guide runs verbatim in the situation that it is meant for.
@@ -35,9 +35,6 @@ func TestOperations(t *testing.T) {
 		if !run[command] && !strings.Contains(install, command) {
 			t.Errorf("the page has `%s`, which neither operations.sh nor packaging/check runs", command)
 		}
-	}
-	if !machine.Long() {
-		t.Skip("running the commands takes about a minute; set SUPNODE_TEST_LONG")
 	}
 	bin := build(t)
 	if printed, err := shell(t, bin, t.TempDir(), story); err != nil {

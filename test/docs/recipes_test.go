@@ -1,3 +1,5 @@
+//go:build integration
+
 package docs
 
 import (
@@ -5,12 +7,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
-
-	"github.com/supnode/supnode/test/machine"
 )
 
 func TestRecipes(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	for _, tool := range []string{"go", "curl", "/usr/bin/python3", "/usr/bin/node", "/usr/sbin/nginx"} {
 		if _, err := exec.LookPath(tool); err != nil {

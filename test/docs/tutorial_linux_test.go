@@ -1,7 +1,8 @@
+//go:build integration
+
 package docs
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
@@ -35,7 +36,6 @@ func freshHosts(t *testing.T, lease time.Duration, programs ...string) step {
 
 // The tutorial runs with Podman, PostgreSQL, restic, a registry and the ACME server Pebble.
 func TestTutorial(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	hosts := freshHosts(t, 10*time.Second, "podman", "crun", "catatonit", "iptables", "docker-registry", "pebble", "pebble-challtestsrv", "pg_createcluster")
 	if exec.Command("/usr/bin/python3", "-c", "import psycopg2").Run() != nil {
@@ -56,19 +56,9 @@ func TestFailoverLesson(t *testing.T) {
 	const path = "../../docs/start/failover.md"
 	// The first example of monitoring.md is meant for such a cluster.
 	all := slices.Concat([]step{freshHosts(t, 3*time.Second)}, pageSteps(t, path), steps(read(t, "../../docs/operating/monitoring.md"))[:1])
-	// Disabling cgo compiles the network packages a second time, so only a long run follows the page in that.
-	useCgo := "CGO_ENABLED=0"
-	if !machine.Long() {
-		cgo, err := exec.Command("go", "env", "CGO_ENABLED").Output()
-		expect.NoError(t, err)
-		useCgo = "CGO_ENABLED=" + string(bytes.TrimSpace(cgo))
-	}
-	for i := range all {
-		all[i].run = strings.ReplaceAll(all[i].run, "CGO_ENABLED=0", useCgo)
-	}
 	// The page builds this too, which must not count against its deadline when the cache is empty.
 	compile := exec.Command("go", "build", "-o", os.DevNull, "../../examples/hello/main.go")
-	compile.Env = append(os.Environ(), useCgo)
+	compile.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := compile.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -77,7 +67,6 @@ func TestFailoverLesson(t *testing.T) {
 
 // init --ssh and nodes upgrade meet mistakes, firewalls and hosts that are already set up.
 func TestHostsOverSSH(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	_, setup, _ := strings.Cut(read(t, "../../docs/guides/containers.md"), "## Set up a node")
 	runSteps(t, "testdata/ssh.sh", build(t), []step{

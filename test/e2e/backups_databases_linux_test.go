@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -91,7 +93,6 @@ func freePort() string {
 }
 
 func TestDatabasesSurviveLossOfTheirHost(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name, restic string

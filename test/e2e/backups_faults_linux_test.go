@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -40,7 +42,6 @@ func (h *backupHosts) fill(dir string) (free func()) {
 
 // Each fault strikes at a random moment of a backup. The leader is the server that runs restic.
 func TestNoPartialBackupIsListedAfterFaults(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	for name, restic := range map[string]string{"debian": debianRestic, "conda": condaRestic} {
 		t.Run(name, func(t *testing.T) {
@@ -145,7 +146,6 @@ func TestDamagedBackupIsNotRestored(t *testing.T) {
 
 // The nodes share a host name, so a script stands in for a lock that only its own host can tell to be stale.
 func TestLockOfCrashedPruneIsRemovedByItsServer(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newBackupHosts(t, 3, debianRestic, "")
 	h.Write("bin/restic", fmt.Sprintf(`#!/bin/sh
@@ -160,7 +160,6 @@ exec %s "$@"`, h.Dir, debianRestic))
 }
 
 func TestRepositoryOfAnotherClusterMustBeTakenOver(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newBackupHosts(t, 1, debianRestic, "")
 	h.Run("set -a; . ./backup.env; echo x | bin/restic backup --no-cache --stdin --tag supnode,run=a,time=1,cluster=other -r " + h.repository)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -5,8 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/supnode/supnode/test/machine"
 )
 
 // filesManifest has a child that keeps two volumes equal, and one that serves uploads from a third.
@@ -114,7 +114,6 @@ func TestVolumesAreRestoredWithEachMethod(t *testing.T) {
 }
 
 func TestOldBackupsArePruned(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newBackupHosts(t, 1, condaRestic, "")
 	h.StartNodes(h.Names()...)
@@ -129,7 +128,6 @@ func TestOldBackupsArePruned(t *testing.T) {
 }
 
 func TestClusterIsRebuiltFromRepository(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	const page = "operating/lost-cluster.md"
 	h := newBackupHosts(t, 3, debianRestic, "")

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -29,7 +31,6 @@ const (
 // core, and kills the node that has all its children. No lease expires, the leader stays, no other
 // child restarts and no log entry is large.
 func TestF1LargeOperationsDoNotDisturbCluster(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	dir := t.TempDir()

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/jepsen-lite/journal"
-	"github.com/supnode/supnode/test/machine"
 )
 
 const (
@@ -297,7 +298,6 @@ func TestMovesAreBatched(t *testing.T) {
 
 // A rolling restart: every node gets a TERM in turn and is started again. Nothing is lost, nothing is counted.
 func TestRollingRestartLosesAndCountsNothing(t *testing.T) {
-	machine.SkipUnlessLong(t) // TestMovesAreBatched also restarts a follower and the leader
 	t.Parallel()
 	s := startPool(t)
 	s.fill()

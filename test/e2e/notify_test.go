@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -12,7 +14,6 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/harness"
-	"github.com/supnode/supnode/test/machine"
 )
 
 // receiver is a webhook and a heartbeat service, which writes each request to a file in a test's directory.
@@ -53,7 +54,6 @@ func TestNotifyTargets(t *testing.T) {
 
 // The test takes the real minute. Package notify tests the other timings on virtual time.
 func TestOutageIsPostedByTheNextLeader(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	c := harness.Start(t, harness.Config{Secrets: true})
 	lost := c.AwaitLeader()

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -5,7 +7,6 @@ import (
 	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/machine"
 )
 
 const (
@@ -42,7 +43,6 @@ func TestSIGTERMToAllNodesIsGraceful(t *testing.T) {
 }
 
 func TestClusterShutdownThenHostsInTurn(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	h := startOutage(t)
 	proxy := h.startStack()
 	h.talkTo("n4")

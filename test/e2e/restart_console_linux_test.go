@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -11,11 +13,9 @@ import (
 
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
-	"github.com/supnode/supnode/test/machine"
 )
 
 func TestRestartEndsConsolesAndKeepsTheirChild(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newHost(t, "n1", nil).start()
 	w := h.startWeb("n1", "")
@@ -38,7 +38,6 @@ func TestRestartEndsConsolesAndKeepsTheirChild(t *testing.T) {
 }
 
 func TestJobKeepsBothOutputsAcrossARestart(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newHost(t, "n1", nil).start()
 	h.startWeb("n1", "")

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -74,7 +76,6 @@ func TestDamagedDataRefusesTheRestart(t *testing.T) {
 }
 
 func TestUnusableDiskRefusesTheRestart(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	server := newHost(t, "n1", nil).start()
 	agent := newHost(t, "n2", server)
@@ -115,7 +116,6 @@ func TestUnusableDiskRefusesTheRestart(t *testing.T) {
 
 // The server's own commands survive, but the agent has missed the end of its extended lease.
 func TestLostAgentFailsTheRestartOfTheOnlyServer(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	server := newHost(t, "n1", nil).start()
 	agent := newHost(t, "n2", server).start()

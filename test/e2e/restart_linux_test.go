@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -23,7 +25,6 @@ import (
 
 // The second build is an application, which has a behavior that the first lacks.
 func TestUpgradeKeepsCommands(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newHost(t, "n1", nil).start()
 	h.Must(os.Mkdir(h.Path("site"), 0o755))
@@ -66,7 +67,6 @@ func TestUpgradeKeepsCommands(t *testing.T) {
 }
 
 func TestRefusedRestartKeepsServing(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newHost(t, "n1", nil).start()
 	w := h.startWeb("n1", "")
@@ -134,7 +134,6 @@ func TestAgentAndServerRestart(t *testing.T) {
 
 // An open request needs a new connection to another published port, which the next proxy accepts.
 func TestChainedPortsFailNoRequest(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newHost(t, "n1", nil)
 	h.configure("publish: {allow: [127.0.0.2]}")
@@ -157,7 +156,6 @@ func TestChainedPortsFailNoRequest(t *testing.T) {
 }
 
 func TestRestartAsPID1(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	unshare := []string{"unshare", "--pid", "--mount-proc", "--kill-child"}
 	if err := exec.Command(unshare[0], append(unshare[1:], "true")...).Run(); err != nil {
@@ -189,7 +187,6 @@ func children(pid int) (pids []int) {
 }
 
 func TestRestartKeepsCgroups(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	root := machine.TempCgroup(t)
 	h := newHost(t, "n1", nil)
@@ -213,7 +210,6 @@ func TestRestartKeepsCgroups(t *testing.T) {
 }
 
 func TestBesideStopsAndRunsAgain(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newHost(t, "n1", nil)
 	h.install(machine.Program(t, "test/program/greeter"))
@@ -228,7 +224,6 @@ func TestBesideStopsAndRunsAgain(t *testing.T) {
 }
 
 func TestOtherChildProcessesAreReaped(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newHost(t, "n1", nil)
 	h.start("sh", "-c", `sleep 600 & echo $! > "$0"; exec "$@"`, h.Path("stray"))
@@ -242,7 +237,6 @@ func TestOtherChildProcessesAreReaped(t *testing.T) {
 }
 
 func TestServiceManagerSeesAReload(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newHost(t, "n1", nil)
 	name := fmt.Sprint("@supnode-test-", h.RPC)
@@ -296,7 +290,6 @@ func (h *host) footprint() (f footprint, residentKiB int) {
 }
 
 func TestTwentyRestartsLeakNothing(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newHost(t, "n1", nil).start()
 	w := h.startWeb("n1", "")

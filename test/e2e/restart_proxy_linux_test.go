@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -116,7 +118,6 @@ func TestKilledProxyCostsNoCommand(t *testing.T) {
 }
 
 func TestSilentProxyIsReplaced(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newHost(t, "n1", nil).start()
 	w := h.startWeb("n1", "")
@@ -131,7 +132,6 @@ func TestSilentProxyIsReplaced(t *testing.T) {
 }
 
 func TestFailingPortIsReported(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := newHost(t, "n1", nil).start()
 	w := &web{t: t, published: machine.Addr()}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -29,7 +31,6 @@ func startServers(t *testing.T) (hosts []*host) {
 // D1: one command lowers the lease to a third. The leader accepts that only once every server reports a
 // shorter election timeout.
 func TestOneCommandLowersTheLease(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	hosts := startServers(t)
 	h := hosts[0]
@@ -52,7 +53,6 @@ func TestOneCommandLowersTheLease(t *testing.T) {
 }
 
 func TestThreeServersRestartInTurn(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	hosts := startServers(t)
 	h := hosts[0]
@@ -100,7 +100,6 @@ children:
 }
 
 func TestFailedStartIsReportedAsLoss(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	server := newHost(t, "n1", nil).start()
 	agent := newHost(t, "n2", server).start()

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -13,7 +15,6 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
-	"github.com/supnode/supnode/test/machine"
 )
 
 const shopManifest = `name: shop
@@ -136,7 +137,6 @@ func (h *isolatedHosts) readEverything(addr string) {
 // An app that exists only on the client survives the loss of a host, a rotation, a second version and
 // a rollback, and its secrets appear nowhere.
 func TestDeployFromTheClient(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := startIsolatedHosts(t)
 	build := func(version string) { h.Write("client/dist/web", strings.Replace(webProgram, "VERSION", version, 1)) }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -12,7 +14,6 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
-	"github.com/supnode/supnode/test/machine"
 )
 
 // set changes the lease settings, and returns the explanation if the change is refused.
@@ -29,7 +30,6 @@ func (s *busyCluster) set(settings map[string]any) (again string) {
 // The lease is raised in one step, and lowered in the steps that the errors suggest, with rolling
 // restarts in between (D1). No node loses its lease, as shown by commands that write every 200 ms.
 func TestLeaseIsRaisedAndLowered(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	s := startBusyCluster(t)
 	dir := t.TempDir()

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -172,7 +174,6 @@ func TestServerIsExchanged(t *testing.T) {
 // The cluster grows to five servers and shrinks to a different three (B3, B6). The leader is killed
 // after each request, and one of the removed servers is the leader.
 func TestGrowToFiveAndShrinkToThree(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	s := startBusyCluster(t)
 	s.ask(http.MethodPost, "/v1/servers", map[string]string{"name": "n4"})
@@ -202,7 +203,6 @@ func TestGrowToFiveAndShrinkToThree(t *testing.T) {
 
 // B0, B4: each server in turn is reinstalled under its old name; the leader is killed while the second one joins.
 func TestEveryServerIsReinstalled(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	s := startBusyCluster(t)
 	for i, name := range []string{"n1", "n2", "n3"} {

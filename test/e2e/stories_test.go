@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -294,7 +296,6 @@ func allSignificant(d *scenario) {
 
 // S23: the loss of a node is one group action, not one per child, and counts nothing in the window.
 func TestRule_S23_NodeLossIsOneGroupAction(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	s := startStoryCluster(t)
 	d := s.newScenario(t)
@@ -351,7 +352,6 @@ func TestGroupRestartSurvivesItsLeader(t *testing.T) {
 
 // S20: the wait is replicated: a new leader neither forgets nor restarts it.
 func TestRule_S20_BackoffSurvivesLeader(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	// The test is not parallel, because its short lease would not survive the builds and backups of others.
 	timing := history.Timing{H: 100 * time.Millisecond, TTL: machine.Stretch(time.Second)} // for a tight upper bound
 	s := startStoryClusterWith(t, timing)

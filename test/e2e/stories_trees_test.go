@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -7,7 +9,6 @@ import (
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
-	"github.com/supnode/supnode/test/machine"
 )
 
 // counts is the result of count_children.
@@ -134,7 +135,6 @@ func treeGivesUp(d *scenario) {
 
 // Scenarios with node failures need a cluster each. Like TestStories, they run before the parallel tests.
 func TestTreesThatLoseNodes(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	for name, run := range map[string]func(*scenario){
 		"S23 one decision at each level of a tree":     lossAtTwoLevels,
 		"a change frees a group that waits for a node": changeFreesAGroup,
@@ -180,7 +180,6 @@ func lossAtTwoLevels(d *scenario) {
 }
 
 func TestSubtreeRestartSurvivesItsLeader(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	d := startStoryCluster(t).newScenario(t)
 	leader, err := d.Leader(d.Ctx)

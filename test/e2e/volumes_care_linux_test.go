@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -7,7 +9,6 @@ import (
 
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
-	"github.com/supnode/supnode/test/machine"
 )
 
 func TestOlderImageOfADiskStartsNoChild(t *testing.T) {
@@ -31,7 +32,6 @@ func TestOlderImageOfADiskStartsNoChild(t *testing.T) {
 }
 
 func TestRestoreKeepsACopyThatWasBoundAgain(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	h := startVolumeHosts(t, 1, "")
 	h.Run("mkdir old; touch old/order; tar -cC old . | supnode volumes import app/data n2")
 	first := h.volume("data").Copy

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -7,7 +9,6 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/harness"
-	"github.com/supnode/supnode/test/machine"
 )
 
 // saver returns a child with a volume that takes some seconds to save when it is stopped.
@@ -35,7 +36,6 @@ func TestForcedKillIsReported(t *testing.T) {
 }
 
 func TestFinalSaveOutlastsShutdownOfNode(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := &volumeHosts{harness.Start(t, harness.Config{
 		Nodes: 1, Volumes: true, Timing: harness.Lease(time.Second, 10*time.Second), ShutdownTimeout: 30 * time.Second, // the default

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -7,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/test/await"
-	"github.com/supnode/supnode/test/machine"
 )
 
 // counter prints how often it has started on its volume, and fails if another copy has the volume.
@@ -126,7 +127,6 @@ func TestChildrenThatShareVolumesRunOnOneNode(t *testing.T) {
 }
 
 func TestRestoredAndRebuiltClustersFindTheCurrentCopy(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	h := startVolumeHosts(t, 1, "")
 	restore := func(backup string) {
 		h.Kill("n1")
@@ -215,7 +215,6 @@ func TestOwnersAndDevicesAreReported(t *testing.T) {
 }
 
 func TestKeepChildHoldsItsVolumeUntilItsNodeIsReleased(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	h := startVolumeHosts(t, 1, "")
 	h.manifest(h.child("db", "data", "on_disconnect: keep, selector: {node: n2, fallback: round_robin}"))
 	h.Run(apply + "; supnode stop app/db; supnode volumes export app/data data.tar; supnode restart app/db")

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -33,7 +35,6 @@ restart_intensity: {exceeded: wait}
 `
 
 func TestPostgreSQLLosesNoRow(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	users := ""
 	if os.Geteuid() == 0 { // PostgreSQL refuses to run as root

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -10,7 +12,6 @@ import (
 )
 
 func TestVolumesWaitForTheUpgradeOfAMixedCluster(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	release := cluster.Releases[3] // the last one without volumes
 	old, err := machine.BuildOnce(release.Commit, release.Build)
 	if errors.Is(err, cluster.ErrNoHistory) {

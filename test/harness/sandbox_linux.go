@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/supnode/supnode/test/machine"
 )
 
 // isolate prepares the namespaces. crun needs cgroup v2, even with cgroups disabled.
@@ -43,7 +41,6 @@ type Sandbox struct {
 // It skips the test unless the long tests are enabled.
 func EnterSandbox(t testing.TB) *Sandbox {
 	t.Helper()
-	machine.SkipUnlessLong(t)
 	return EnterSandboxAlways(t)
 }
 

@@ -14,7 +14,6 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/jepsen-lite/nemesis"
@@ -72,7 +71,7 @@ func setting(t *testing.T, failover string, proxied bool) rounds.Options {
 	return rounds.Options{
 		Binary: programs.Binary, Child: programs.Child, Seed: *seed, Timing: history.Timing{H: ttl / 10, TTL: ttl}, FastFailover: failover,
 		Proxied: proxied, Quiet: quiet, Log: t.Logf,
-		Rerun: fmt.Sprintf("go test ./test/jepsen-lite -run '^%s$' -seed %d -ttl %v", t.Name(), *seed, ttl),
+		Rerun: fmt.Sprintf("go test -tags integration ./test/jepsen-lite -run '^%s$' -seed %d -ttl %v", t.Name(), *seed, ttl),
 	}
 }
 
@@ -108,114 +107,13 @@ func needsProcesses(t *testing.T) {
 	}
 }
 
-func long(t *testing.T) {
-	t.Helper()
-	if needsProcesses(t); !machine.Long() {
-		t.Skip("set SUPNODE_TEST_LONG")
-	}
-}
-
 func TestEssentialFaults(t *testing.T) {
 	t.Parallel()
 	runFaults(t, "off", true, essential...)
 }
 
-func TestWorkloadScenarios(t *testing.T) {
-	t.Parallel()
-	for _, sc := range rounds.Scenarios() {
-		t.Run(sc.Name, func(t *testing.T) {
-			if sc.Name == "rollout" || sc.Name == "quorum-loss" || sc.Name == "volume" {
-				long(t) // packages webstack and e2e also run these features
-			}
-			t.Parallel()
-			if res := sc.Run(t.Context(), setting(t, "loopback", false), *keep); !res.OK() {
-				t.Errorf("\n%s", res)
-			}
-		})
-	}
-}
-
-func TestNetworkFaultsStopNoChild(t *testing.T) {
-	long(t)
-	t.Parallel()
-	runFaults(t, "loopback", true, "latency", "loss", "cut-link", "cut-link-one-way")
-}
-
-func TestDiskStalls(t *testing.T) {
-	long(t)
-	t.Parallel()
-	runFaults(t, "off", true, "stall-disks", "stall-disk-leader", "stall-disk-follower", "stall-disk-isolate-leader", "stall-disks-isolate-follower")
-}
-
 // Kills, with refused connections as proof of death, and with leases alone.
 var kills = []string{"kill-follower", "kill-leader", "kill-leader-and-successor", "kill-all", "restart-any", "kill-guardian-any", "term-follower", "term-leader"}
-
-func TestKillsWithFastFailover(t *testing.T) {
-	long(t)
-	t.Parallel()
-	runFaults(t, "loopback", false, append(kills, "kill-both-follower")...)
-}
-func TestKillsWithoutFastFailover(t *testing.T) {
-	long(t)
-	runFaults(t, "off", false, kills...)
-}
-
-// Pauses and partitions. The command runs each with both settings.
-func TestPausesWithFastFailover(t *testing.T) {
-	long(t)
-	t.Parallel()
-	runFaults(t, "loopback", false, "pause-follower", "pause-both-leader", "freeze-follower")
-}
-
-func TestPausesWithoutFastFailover(t *testing.T) {
-	long(t)
-	t.Parallel()
-	runFaults(t, "off", false, "pause-leader", "pause-both-follower", "freeze-leader")
-}
-
-func TestPartitionsWithFastFailover(t *testing.T) {
-	long(t)
-	t.Parallel()
-	runFaults(t, "loopback", true, "isolate-leader", "mute-follower", "deafen-leader")
-}
-
-func TestPartitionsWithoutFastFailover(t *testing.T) {
-	long(t)
-	t.Parallel()
-	runFaults(t, "off", true, "isolate-follower", "mute-leader", "deafen-follower")
-}
-
-func TestRestartsInPlace(t *testing.T) {
-	long(t)
-	t.Parallel()
-	runFaults(t, "off", true, "reexec-all", "reexec-kill-leader", "reexec-pause-follower", "reexec-isolate-leader")
-}
-
-// After servers are replaced, added and removed, the cluster still survives the loss of its leader.
-func TestMembershipChanges(t *testing.T) {
-	long(t)
-	t.Parallel()
-	runFaults(t, "off", false, "replace", "grow", "shrink", "kill-leader")
-}
-
-func TestRollingUpgrade(t *testing.T) {
-	long(t)
-	t.Parallel()
-	var err error
-	if programs.Released, err = cluster.BuildReleased(programs.Dir); errors.Is(err, cluster.ErrNoHistory) {
-		t.Skip(err)
-	}
-	expect.NoError(t, err)
-	runFaults(t, "loopback", false, "upgrade")
-}
-
-// A recovery may lose only what the lost servers acknowledged. No child starts until all previous
-// leases have expired.
-func TestQuorumRecovery(t *testing.T) {
-	long(t)
-	t.Parallel()
-	runFaults(t, "off", false, "recover")
-}
 
 // stage starts a cluster for one test.
 func stage(t *testing.T, failover string, proxied bool) (*rounds.Stage, context.Context) {

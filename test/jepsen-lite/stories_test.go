@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -28,7 +30,7 @@ var (
 // The window is replicated: the leader is killed between the crashes, and the fourth crash stops the supervisor, not the
 // third and not the fifth.
 func TestCrashLoopAcrossLeaderKills(t *testing.T) {
-	long(t)
+	needsProcesses(t)
 	t.Parallel()
 	for _, failover := range []string{"loopback", "off"} {
 		t.Run(failover, func(t *testing.T) {
@@ -71,7 +73,7 @@ func TestCrashLoopAcrossLeaderKills(t *testing.T) {
 // The same with a command that crashes continuously. Only reported crashes count, because a crash
 // whose report is lost with its node is a node failure.
 func TestCrashLoopWhileLeaderIsKilled(t *testing.T) {
-	long(t)
+	needsProcesses(t)
 	t.Parallel()
 	s, ctx := stage(t, "off", false)
 	expect.NoError(t, s.StartSupervisor(ctx, loop.Supervisor, &limit, s.Spec(loop.Child, "-exit-after", "300ms")))
@@ -145,7 +147,7 @@ func await(t *testing.T, ctx context.Context, what string, ok func() error) {
 // Without a quorum, writes fail promptly and children stop when their leases expire. Both resume
 // when the quorum returns.
 func TestNoQuorum(t *testing.T) {
-	long(t)
+	needsProcesses(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name    string
@@ -266,7 +268,7 @@ func checkLeases(t *testing.T, s *rounds.Stage, at, cutOff history.Instant, node
 
 // A command that daemonizes still dies with its lease and with its node.
 func TestDetachedCommandsDieWithTheirLeaseAndTheirNode(t *testing.T) {
-	long(t)
+	needsProcesses(t)
 	t.Parallel()
 	s, ctx := stage(t, "off", false)
 	child := history.Key{Supervisor: "detached", Child: "d"}
@@ -326,7 +328,7 @@ func TestDetachedCommandsDieWithTheirLeaseAndTheirNode(t *testing.T) {
 // Many clients start, restart, terminate and read a few children through all nodes, while leaders
 // are partitioned, paused and killed. The responses must be linearizable.
 func TestAPIIsLinearizable(t *testing.T) {
-	long(t)
+	needsProcesses(t)
 	t.Parallel()
 	s, ctx := stage(t, "off", true)
 	expect.NoError(t, s.StartSupervisor(ctx, rounds.Registers, &history.Limit{Max: 1000, Within: time.Minute}))

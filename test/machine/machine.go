@@ -54,14 +54,14 @@ func Run(m *testing.M) (code int) {
 	return m.Run()
 }
 
-// RunAlone is like Run, but waits until no package shares the machine. With -short it shares the
-// machine like Run. A test binary that a test has executed again takes no lock.
+// RunAlone is like Run, but waits until no package shares the machine. In the default tier, it shares
+// the machine like Run. A test binary that a test has executed again takes no lock.
 func RunAlone(m *testing.M) (code int) {
 	const held = "SUPNODE_TEST_ALONE"
 	flag.Parse()
 	if setParallel(); os.Getenv(held) == "" {
 		os.Setenv(held, "1")
-		if testing.Short() {
+		if !Integration {
 			hold(unix.LOCK_SH)
 		} else {
 			defer Alone()()

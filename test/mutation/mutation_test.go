@@ -2,7 +2,7 @@
 // running twice and changes from being lost. Each fault is a substitution in a source file, compiled
 // with go test -overlay:
 //
-//	go test ./test/mutation -inject -v -timeout 30m [-run TestFaultsAreDetected/NAME]
+//	go test -tags integration ./test/mutation -inject -v -timeout 30m [-run TestFaultsAreDetected/NAME]
 package mutation
 
 import (
@@ -71,7 +71,7 @@ func TestFaultsAreDetected(t *testing.T) {
 	}
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
-			cmd := exec.CommandContext(t.Context(), "go", "test", "-overlay", f.overlay(t), "-vet=off", "-run", "^"+f.test+"$", "./"+filepath.Dir(f.file))
+			cmd := exec.CommandContext(t.Context(), "go", "test", "-tags", "integration", "-overlay", f.overlay(t), "-vet=off", "-run", "^"+f.test+"$", "./"+filepath.Dir(f.file))
 			cmd.Dir, cmd.Env = root, append(os.Environ(), "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1s")
 			if out, _ := cmd.CombinedOutput(); !strings.Contains(string(out), "--- FAIL: "+f.test) {
 				t.Errorf("%s did not fail:\n%s", f.test, out)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -17,7 +19,6 @@ func TestMain(m *testing.M) {
 }
 
 func TestScenarios(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	probe, err := newNetwork(1)
 	if err != nil {
 		t.Skip(err)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package program
 
 import (
@@ -94,7 +96,6 @@ func (h *auctionHouse) bid() {
 
 // The two builds store a lot differently, so an old node that ran an upgraded lot would erase its bid.
 func TestAuctionsCloseThroughKillsAndUpgrade(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	earlier, current := machine.Program(t, "examples/auction/testdata/v0"), machine.Program(t, "examples/auction")
 	h := startAuctionHouse(t, earlier)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package program
 
 import (
@@ -30,7 +32,6 @@ var (
 
 // The bank of the last release without message queues is built with its own library and with this one.
 func TestMessagesOfReleasedProgramArrive(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	must := func(result any, err error) {
 		t.Helper()

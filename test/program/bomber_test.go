@@ -1,3 +1,5 @@
+//go:build integration
+
 package program
 
 import (
@@ -97,7 +99,6 @@ func TestPanickingChildCrashesOnlyOneNode(t *testing.T) {
 // If a behavior does not return, its node exits with an explanation when the lease expires (S14,
 // A3).
 func TestFatalExitReportsCause(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	b := startBombers(t)
 	b.start(sup.Spec{Name: "deaf", Selector: sup.OnNode("n3"), Children: []sup.ChildSpec{{ID: "d", Behavior: "bomb", Args: sup.Args(map[string]any{"deaf": true})}}})
@@ -113,7 +114,6 @@ func TestFatalExitReportsCause(t *testing.T) {
 // When a behavior exhausts memory, the kernel kills its node and the guardian reports the cause.
 // The culprit is unknown, so all recently started children wait for a third server.
 func TestOOMChildCrashesOnlyOneNode(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	startBombers(t, withMemory(t, 256<<20)...).costsOneNode(map[string]any{"after": "300ms", "memory": true}, "no memory left", 20)
 }

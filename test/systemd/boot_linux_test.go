@@ -1,3 +1,5 @@
+//go:build integration
+
 package systemd
 
 import (
@@ -38,7 +40,7 @@ func TestInGuest(t *testing.T) {
 	sh(t, `cd ../..
 		packaging/build 0.0.0 amd64
 		cp dist/supnode_0.0.0_amd64.deb "$1/supnode.deb"
-		GOARCH=amd64 CGO_ENABLED=0 go test -c -vet=off -trimpath -o "$1/tests" ./test/systemd
+		GOARCH=amd64 CGO_ENABLED=0 go test -tags integration -c -vet=off -trimpath -o "$1/tests" ./test/systemd
 		cd "$1" && tar cf payload.tar run tests supnode.deb`, dir)
 
 	console := filepath.Join(dir, "console")

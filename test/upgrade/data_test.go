@@ -1,9 +1,12 @@
+//go:build integration
+
 package upgrade
 
 import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +14,7 @@ import (
 	"io/fs"
 	"maps"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,6 +22,7 @@ import (
 	"testing/fstest"
 	"time"
 
+	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/harness"
@@ -60,6 +65,16 @@ children:
     volumes: [data]
 `
 
+// expanded uses features of format 6. It prints a variable that contains a secret.
+const expanded = `name: expanded
+children:
+  - id: app
+    command: /bin/sh
+    args: [-c, 'echo "$URL"; exec sleep 1000']
+    secrets: {PASSWORD: db}
+    env: {URL: "postgres://app:${PASSWORD}@db"}
+`
+
 // manifests were started in every fixture; "ended" was stopped.
 var manifests = []map[string]any{
 	{"name": "shop", "strategy": "one_for_all", "restart_intensity": map[string]any{"max_restarts": 7, "within": "1m"}, "children": []any{sleeper("web"), sleeper("mail")}},
@@ -79,7 +94,7 @@ func sleeper(id string) map[string]any {
 func TestReleasedDataOpens(t *testing.T) { eachRelease(t, testReleasedData) }
 
 func testReleasedData(t *testing.T, r cluster.Release) {
-	if expect.Updating() { // needs SUPNODE_TEST_LONG=1, to build the release
+	if expect.Updating() {
 		writeFixture(t, r)
 	}
 	c := one(t, machine.Program(t, "cmd/supnode"), r)
@@ -90,6 +105,31 @@ func testReleasedData(t *testing.T, r cluster.Release) {
 	supnode("node", "adopt", n.Data) // it was copied to another disk
 	expect.NoError(t, c.Start(ctx))
 	client := c.Client()
+	defer client.Close()
+	checkFixture(ctx, t, c, r, 2)
+
+	backup := filepath.Join(t.TempDir(), "backup")
+	supnode("snapshot", "save", backup)
+	supnode("cluster", "upgrade")
+	c.Via("n1").Run("supnode cluster show -o json", fmt.Sprintf(`"version": %d`, format.Version))
+	checkFixture(ctx, t, c, r, 2)
+
+	// The next start reads entries of both formats.
+	expect.NoError(t, n.Kill())
+	_, _ = n.Wait(ctx) // it reports the kill
+	expect.NoError(t, c.Start(ctx))
+	checkFixture(ctx, t, c, r, 3)
+
+	if is := supnode("snapshot", "inspect", backup); !strings.Contains(is, fmt.Sprint("version      ", r.Format)) {
+		t.Errorf("the backup from before the upgrade:\n%s", is)
+	}
+	expect.NoError(t, client.StartSupervisor(ctx, map[string]any{"name": "new", "stop_order": "together", "children": []any{sleeper("w")}}, "new"))
+}
+
+// checkFixture checks everything that writeFixture stored. starts is how often the node has started.
+func checkFixture(ctx context.Context, t *testing.T, c *harness.Cluster, r cluster.Release, starts int) {
+	t.Helper()
+	supnode, client := c.Via("n1").CLI, c.Client()
 	defer client.Close()
 	await.Nil(t, "the children to restart", func() error {
 		now := map[string]int{}
@@ -120,9 +160,6 @@ func testReleasedData(t *testing.T, r cluster.Release) {
 			t.Errorf("retry of a request that the release executed: %v", err)
 		}
 	}
-	backup := filepath.Join(t.TempDir(), "backup")
-	supnode("snapshot", "save", backup)
-	supnode("cluster", "upgrade")
 	if r.Format >= 2 {
 		for command, want := range map[string]string{
 			"children checkpoint get app/tier/w.1": "offset 42", "children show app/tier/w.2": "stopped", "names list": "primary",
@@ -147,12 +184,12 @@ func testReleasedData(t *testing.T, r cluster.Release) {
 		c.Via("n1").Await("supnode logs site/web", "from the bundle hunter2")
 	}
 	if r.Format >= 5 {
-		c.Via("n1").Await("supnode logs store/db", "start start")
+		c.Via("n1").Await("supnode logs store/db", "start"+strings.Repeat(" start", starts-1))
 	}
-	if is := supnode("snapshot", "inspect", backup); !strings.Contains(is, fmt.Sprint("version      ", r.Format)) {
-		t.Errorf("the backup from before the upgrade:\n%s", is)
+	if r.Format >= 6 {
+		c.Via("n1").Await("supnode logs expanded/app", "postgres://app:hunter2@db")
+		c.Via("n1").Run("supnode notify show", "http://127.0.0.1")
 	}
-	expect.NoError(t, client.StartSupervisor(ctx, map[string]any{"name": "new", "stop_order": "together", "children": []any{sleeper("w")}}, "new"))
 }
 
 func writeFixture(t *testing.T, r cluster.Release) {
@@ -199,6 +236,14 @@ func writeFixture(t *testing.T, r cluster.Release) {
 		expect.NoError(t, os.WriteFile(manifest, []byte(stateful), 0o600))
 		c.Via("n1").CLI("apply", manifest)
 		c.Via("n1").Await("supnode logs store/db", "start")
+	}
+	if r.Format >= 6 {
+		manifest := filepath.Join(t.TempDir(), "expanded.yaml")
+		expect.NoError(t, os.WriteFile(manifest, []byte(expanded), 0o600))
+		c.Via("n1").CLI("apply", manifest)
+		webhook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		defer webhook.Close()
+		c.Via("n1").CLI("notify", "set", webhook.URL)
 	}
 	expect.NoError(t, c.Node("n1").Kill())
 	var packed bytes.Buffer

@@ -1,3 +1,5 @@
+//go:build integration
+
 package upgrade
 
 import (
@@ -7,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
-	"github.com/supnode/supnode/test/machine"
 )
 
 // The examples and behavior tests of each release compile and pass as an outside module.
@@ -19,9 +20,6 @@ func TestReleasedProgramsRunUnchanged(t *testing.T) { eachRelease(t, testRelease
 var compiling sync.Mutex
 
 func testReleasedPrograms(t *testing.T, r cluster.Release) {
-	if !machine.Long() {
-		t.Skip("compiles two modules; set SUPNODE_TEST_LONG=1")
-	}
 	dir := t.TempDir()
 	err := r.Extract(dir, "go.mod", "go.sum", "main_test.go", ":(glob)*example_test.go", "actor/example_test.go",
 		"actor/actortest/actortest_test.go", "node/example_test.go", "supervisor/example_test.go", "test/program/greeter")

@@ -1,3 +1,5 @@
+//go:build integration
+
 package upgrade
 
 import (
@@ -39,7 +41,6 @@ var buildingRelease sync.Mutex
 // buildReleased compiles a release, which takes minutes with an empty build cache.
 func buildReleased(t *testing.T, r cluster.Release) string {
 	t.Helper()
-	machine.SkipUnlessLong(t)
 	path, err := machine.BuildOnce(r.Commit, func(dir string) (string, error) {
 		buildingRelease.Lock()
 		defer buildingRelease.Unlock()

@@ -1,3 +1,5 @@
+//go:build integration
+
 package webstack
 
 import (
@@ -7,11 +9,9 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/test/await"
-	"github.com/supnode/supnode/test/machine"
 )
 
 func TestAddingHostFailsNoRequest(t *testing.T) {
-	machine.SkipUnlessLong(t) // package cli tests published ports with an agent
 	s := start(t)
 	load := s.startLoad(nginxPort, balancerPort)
 	defer load.stop()

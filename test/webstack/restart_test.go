@@ -1,3 +1,5 @@
+//go:build integration
+
 package webstack
 
 import (
@@ -11,7 +13,6 @@ import (
 )
 
 func TestRestartInPlaceFailsNoRequest(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	application := machine.Program(t, "test/program/greeter")
 	s := start(t)
 	s.supnode("wait shop")

@@ -1,3 +1,5 @@
+//go:build integration
+
 package webstack
 
 import (
@@ -10,7 +12,6 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/await"
-	"github.com/supnode/supnode/test/machine"
 )
 
 const (
@@ -20,7 +21,6 @@ const (
 )
 
 func TestPlannedChangesFailNoRequest(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	s := start(t)
 	before := s.incarnations()
 
@@ -46,19 +46,16 @@ func TestPlannedChangesFailNoRequest(t *testing.T) {
 	s.supnode("apply shop.yaml")
 	load.await("v2", 4, 3)
 
-	version := "v2"
-	if machine.Long() { // packages stories and docs also revert and roll back
-		s.edit("app/app.py", `VERSION = "v2"`, `VERSION = "broken"`)
-		s.edit("shop.yaml", "count: 4", "count: 4\n    init_timeout: 2s")
-		if out, err := s.command("apply shop.yaml").CombinedOutput(); err == nil {
-			t.Fatalf("a version that never becomes ready was deployed:\n%s", out)
-		}
-		load.await("v2", 4, anyNodes)
-
-		s.supnode("sup rollback shop 1")
-		version = "v1"
-		load.await(version, 4, 3)
+	s.edit("app/app.py", `VERSION = "v2"`, `VERSION = "broken"`)
+	s.edit("shop.yaml", "count: 4", "count: 4\n    init_timeout: 2s")
+	if out, err := s.command("apply shop.yaml").CombinedOutput(); err == nil {
+		t.Fatalf("a version that never becomes ready was deployed:\n%s", out)
 	}
+	load.await("v2", 4, anyNodes)
+
+	s.supnode("sup rollback shop 1")
+	const version = "v1"
+	load.await(version, 4, 3)
 
 	s.supnode("scale shop/web 6")
 	load.await(version, 6, 3)
@@ -94,7 +91,6 @@ func TestPlannedChangesFailNoRequest(t *testing.T) {
 }
 
 func TestQuorumLossFailsNoRequest(t *testing.T) {
-	machine.SkipUnlessLong(t) // package e2e tests shorter outages
 	const outage = time.Minute
 	s := start(t)
 	before := s.incarnations()

@@ -21,21 +21,21 @@ const envSubprocess = "SUPNODE_TEST_SUBPROCESS"
 // startAllowance returns a timeout for a test that waits for it to expire, and must start or freeze a
 // process before that. Each parallel test's guardian gets as much CPU time as all tests together.
 func startAllowance() time.Duration {
-	if testing.Short() {
+	if !machine.Integration {
 		return machine.Stretch(time.Second)
 	}
 	return machine.Stretch(4 * time.Second)
 }
 
-// ranInParallel is like ranInSubprocess for a quick test, which -short runs in this process. Tests
-// that search the whole host for processes or depend on short delays use neither, and run first.
+// ranInParallel is like ranInSubprocess for a quick test, which the default tier runs in this process.
+// Tests that search the whole host for processes or depend on short delays use neither, and run first.
 func ranInParallel(t *testing.T) bool {
 	t.Helper()
-	return !testing.Short() && ranInSubprocess(t)
+	return machine.Integration && ranInSubprocess(t)
 }
 
 // ranInSubprocess runs a slow top-level test in its own process, in parallel with other such tests,
-// and returns true. In that process it returns false. With -short it skips the test.
+// and returns true. In that process it returns false. The default tier skips the test.
 //
 // t.Parallel alone is unsafe here: a fork briefly holds the locks, listeners and executables of all
 // tests in the process, and the goroutine leak check cannot tell tests apart.
@@ -44,9 +44,7 @@ func ranInSubprocess(t *testing.T) bool {
 	if os.Getenv(envSubprocess) != "" {
 		return false
 	}
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	_, subtests, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
 	c := exec.Command(testBinary(), "-test.v", "-test.run=^"+t.Name()+"$/"+subtests,

@@ -61,6 +61,7 @@ func (r *writerRig) awaitWrite() {
 }
 
 func TestPauseStopsEveryProcessAndSuspendsProbes(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	if ranInParallel(t) {
 		return
 	}
@@ -87,6 +88,7 @@ func TestPauseStopsEveryProcessAndSuspendsProbes(t *testing.T) {
 }
 
 func TestGuardianEndsPauseWhileRunnerHangs(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	if ranInParallel(t) {
 		return
 	}

@@ -180,6 +180,7 @@ func TestStopWaitsLongerForRoutes(t *testing.T) {
 }
 
 func TestStopWaitsForRequestsButNotForOtherConnections(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	if ranInParallel(t) {
 		return
 	}

@@ -116,6 +116,7 @@ func TestProbeFindsOutWhetherToSendTheProxyHeader(t *testing.T) {
 }
 
 func TestRoutedCommandIsNotReadyBeforeItListens(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	if ranInParallel(t) {
 		return
 	}

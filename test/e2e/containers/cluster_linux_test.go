@@ -1,3 +1,5 @@
+//go:build integration
+
 package containers
 
 import (
@@ -14,7 +16,6 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
-	"github.com/supnode/supnode/test/machine"
 )
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
@@ -29,7 +30,6 @@ type (
 
 // enter runs a long test in a sandbox. It returns nil outside of the sandbox.
 func enter(t testing.TB) *sandbox {
-	machine.SkipUnlessLong(t)
 	return enterQuickly(t)
 }
 

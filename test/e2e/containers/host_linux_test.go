@@ -1,3 +1,5 @@
+//go:build integration
+
 package containers
 
 import (
@@ -33,7 +35,6 @@ func TestImagesLeaveTheReserveOfTheDisk(t *testing.T) {
 }
 
 func TestUnusedImagesMakeRoomForADeploy(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	s := enter(t)
 	if s == nil {
 		return

@@ -1,3 +1,5 @@
+//go:build integration
+
 package edges
 
 import (
@@ -13,11 +15,9 @@ import (
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
-	"github.com/supnode/supnode/test/machine"
 )
 
 func TestDeployFromDirectory(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	h := harness.Start(t, harness.Config{Binary: program, Nodes: 1, Settings: "exec: {allow: null, uploads: ./uploads}"})
 	n1 := h.Node("n1")

@@ -1,3 +1,5 @@
+//go:build integration
+
 package edges
 
 import (
@@ -38,7 +40,6 @@ func serverWithHistory(t *testing.T) singleServer {
 // exit, naming the file and the remedy, or start with all its data because the bytes were unused.
 // It must never crash or return wrong data.
 func TestDamagedDataDir(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	const minRefusals = 20
 	const shards = 5 // each successful start waits for an election

@@ -1,3 +1,5 @@
+//go:build integration
+
 package edges
 
 import (
@@ -32,7 +34,6 @@ func copyDir(t *testing.T, from, to string) {
 // A second process waits for a data_dir's lock and then reports its holder. The first keeps
 // running.
 func TestSecondProcessOnDataDir(t *testing.T) {
-	machine.SkipUnlessLong(t) // waits 15 s; package identity tests the lock with a shorter wait
 	t.Parallel()
 	w := sharedCluster(t)
 	unharmed := w.undisturbed(t)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package edges
 
 import (
@@ -76,7 +78,6 @@ func (w *testCluster) outlast(t *testing.T, through string) {
 // A leader with a hung disk transfers leadership. No child stops, and the server catches up when
 // its disk recovers.
 func TestLeaderWithHungDiskIsReplaced(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	w, disks := startOnDisks(t)
 	w.transferLeadership(t, "n1", "n2")
@@ -109,7 +110,6 @@ func TestLeaderWithHungDiskIsReplaced(t *testing.T) {
 
 // Leases and linearizable reads need no disk, and every server reports the stall.
 func TestStallOfAllDisksStopsNoChild(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	w, disks := startOnDisks(t)
 	unharmed := w.undisturbed(t)
@@ -136,7 +136,6 @@ func TestStallOfAllDisksStopsNoChild(t *testing.T) {
 
 // Leadership is never transferred to a hung server, even after repeated requests.
 func TestLeadershipIsNotOfferedToServerThatHangs(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	w := startCluster(t, nil)
 	leader, err := w.Leader(within(t))

@@ -1,3 +1,5 @@
+//go:build integration
+
 package edges
 
 import (
@@ -67,7 +69,6 @@ func TestAddressOfAnotherHost(t *testing.T) {
 // A server that has moved is found at its advertised address, although the other config files have
 // the old one. A server that advertises an unreachable address reports that.
 func TestServerUnreachableFromLeader(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	w := startCluster(t, nil)
 	ctx := within(t)

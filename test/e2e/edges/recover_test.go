@@ -1,3 +1,5 @@
+//go:build integration
+
 package edges
 
 import (
@@ -11,7 +13,6 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/test/await"
-	"github.com/supnode/supnode/test/machine"
 )
 
 // recovered runs a recovery that must succeed, and returns its output.
@@ -98,7 +99,6 @@ func (w *testCluster) killAll(t *testing.T, names ...string) {
 // reachable, and can then be undone. The lost servers' old disks are refused permanently, but they
 // can rejoin with empty ones.
 func TestPermanentQuorumLoss(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	w := startCluster(t, nil)
 	data := w.Node("n1").Data

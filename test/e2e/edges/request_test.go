@@ -1,3 +1,5 @@
+//go:build integration
+
 package edges
 
 import (
@@ -7,8 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/supnode/supnode/test/machine"
 )
 
 // schema is the subset of JSON Schema that is needed to generate invalid values.
@@ -100,7 +100,6 @@ func (o openapi) invalidBodies(s schema, at string, wrap func(string) string, de
 // Each body field and parameter in the OpenAPI description is made invalid in turn. The request
 // must fail with 400, name the field and have no effect.
 func TestEachInvalidRequestField(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	w := sharedCluster(t)
 	var doc openapi
@@ -179,7 +178,6 @@ func count(t *testing.T, supervisors answer) (n int) {
 // A body of 1 MiB is accepted and one more byte is rejected as too large, with or without
 // Content-Length.
 func TestBodyOneByteOverLimit(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	w := sharedCluster(t)
 	body := func(n int) string {

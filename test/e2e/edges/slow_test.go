@@ -1,3 +1,5 @@
+//go:build integration
+
 package edges
 
 import (
@@ -17,7 +19,6 @@ import (
 
 // Clients that send or read too slowly are disconnected in time and do not delay others.
 func TestSlowClients(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	t.Parallel()
 	w := sharedCluster(t)
 	unharmed := w.undisturbed(t)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package app
 
 import (
@@ -12,7 +14,6 @@ import (
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/app/judge"
-	"github.com/supnode/supnode/test/machine"
 )
 
 func TestMain(m *testing.M) {
@@ -22,7 +23,6 @@ func TestMain(m *testing.M) {
 
 // The steps are fixed instead of the time, so that a slow machine checks as much as a fast one.
 func TestAppUnderFaults(t *testing.T) {
-	machine.SkipUnlessLong(t)
 	if err := CheckMachine(); err != nil {
 		t.Skip(err)
 	}

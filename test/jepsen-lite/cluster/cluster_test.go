@@ -1,3 +1,5 @@
+//go:build integration
+
 package cluster
 
 import (
@@ -61,11 +63,7 @@ func TestLeftoversAreDetected(t *testing.T) {
 		_, err := c.Node(other).Wait(ctx)
 		expect.NoError(t, err)
 	}
-	find := c.leftovers
-	if machine.Long() {
-		find = c.Left // also waits out the grace period
-	}
-	left, err := find() // n2 still runs
+	left, err := c.Left() // n2 still runs
 	expect.NoError(t, err)
 	text := strings.Join(left, "\n")
 	pid, _ := n.PID()

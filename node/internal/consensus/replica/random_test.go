@@ -23,9 +23,12 @@ func TestMain(m *testing.M) {
 func TestRandomFaults(t *testing.T) {
 	machine.SkipIfShort(t)
 	t.Parallel()
-	schedules := uint64(40)
-	if machine.Long() {
+	schedules := uint64(12)
+	switch {
+	case machine.Long():
 		schedules = 800
+	case machine.Integration:
+		schedules = 40
 	}
 	var commits, leaders int
 	for seed := range schedules {

@@ -22,6 +22,7 @@ import (
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -200,6 +201,7 @@ func TestRetiringProxiesDeliverAllData(t *testing.T) {
 }
 
 func TestOldestRetiredProxyIsEnded(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	_, back := startPair(t)
 	var conns []net.Conn
@@ -262,6 +264,7 @@ func TestRemovedCAEndsRetiredProxies(t *testing.T) {
 
 // A wrapped socket cannot be detached, like that of a relay or to an earlier release.
 func TestNodeCopiesCarrierThatItCannotDetach(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	front, back := startPair(t, func(c *rpc.Config) {
 		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // fakeRestic puts a script into PATH. Its variable $0 is the beginning of the paths of its files.
@@ -23,6 +24,7 @@ func fakeRestic(t *testing.T, script string) (r restic, files string) {
 }
 
 func TestResticNeverSeesTheEndOfFailedInput(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	r, files := fakeRestic(t, `trap '' INT; touch "$0.started"; while read -r line; do :; done; touch "$0.saved"`)
 	broken := errors.New("the source has died")
 	_, _, err := r.save(t.Context(), "data", nil, func(w io.Writer) error {
