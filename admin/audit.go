@@ -2,14 +2,17 @@ package admin
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -20,8 +23,8 @@ const (
 	refusedNext  = time.Second
 )
 
-// maxLoggedPath bounds the logged length of a request's path, in bytes.
-const maxLoggedPath = 512
+// These bound the logged length of a request's path and of a command line, in bytes.
+const maxLoggedPath, maxLoggedCommand = 512, 4096
 
 // audited is the operation metadata key for an auditPolicy. By default, changes and all operations that
 // need Admin are audited. A read that exports data must declare it.
@@ -78,14 +81,34 @@ func callerName(ctx context.Context) string {
 	return "anonymous"
 }
 
-// objectKey is the context key of an *atomic.Value that holds the object of an audited request.
-type objectKey struct{}
+// auditFields holds what a handler adds to the audit line of its request. It is in the request's context.
+type auditFields struct{ object, command atomic.Value }
+
+type auditFieldsKey struct{}
 
 // auditObject adds an object that the path may not name to the request's audit line.
 func auditObject(ctx context.Context, name string) {
-	if object, ok := ctx.Value(objectKey{}).(*atomic.Value); ok && name != "" {
-		object.Store(name)
+	if fields, ok := ctx.Value(auditFieldsKey{}).(*auditFields); ok && name != "" {
+		fields.object.Store(name)
 	}
+}
+
+// auditProgram adds the command line of a request that starts a single child. A one-off command is removed
+// when it ends, so that nothing else would record it.
+func auditProgram(ctx context.Context, cmd fsm.Command) {
+	var child *sup.ChildSpec
+	if c := cmd.StartChild; c != nil {
+		child = c.Spec
+	} else if c := cmd.StartSupervisor; c != nil && len(c.Spec.Children) == 1 {
+		child = &c.Spec.Children[0]
+	}
+	fields, ok := ctx.Value(auditFieldsKey{}).(*auditFields)
+	if !ok || child == nil || child.Behavior != sup.ExecBehavior {
+		return
+	}
+	program, _ := sup.ParseExecArgs(child.SpawnArgs()) // an invalid one is refused
+	words := slices.DeleteFunc([]string{string(program.Image), program.Command}, func(word string) bool { return word == "" })
+	fields.command.Store(fmt.Sprintf("%q", append(words, program.Args...)))
 }
 
 // begin prepares the audit line of a request, which the first call of log writes. That call must not
@@ -94,17 +117,20 @@ func (a *audit) begin(r *http.Request, who *Token, to route) (_ *http.Request, l
 	if to.audit == auditNever || to.audit == auditTokens && who == nil {
 		return r, func(int) {}
 	}
-	var object atomic.Value
+	var fields auditFields
 	var once sync.Once
-	return r.WithContext(context.WithValue(r.Context(), objectKey{}, &object)), func(status int) {
+	return r.WithContext(context.WithValue(r.Context(), auditFieldsKey{}, &fields)), func(status int) {
 		once.Do(func() {
 			kv, asked := []any{"by", callerName(r.Context())}, r.URL.RequestURI()
 			if who != nil {
 				kv = append(kv, "role", string(who.Role))
 			}
 			kv = append(kv, "client", r.RemoteAddr, "action", to.action)
-			if name, ok := object.Load().(string); ok {
+			if name, ok := fields.object.Load().(string); ok {
 				kv = append(kv, "object", name[:min(len(name), maxLoggedPath)])
+			}
+			if command, ok := fields.command.Load().(string); ok {
+				kv = append(kv, "command", command[:min(len(command), maxLoggedCommand)])
 			}
 			a.log.Info("audit", append(kv, "method", r.Method, "path", asked[:min(len(asked), maxLoggedPath)], "status", status)...)
 		})

@@ -34,6 +34,7 @@ func TestAuditedRoutes(t *testing.T) {
 
 func TestAuditLineNamesCallerActionAndObject(t *testing.T) {
 	t.Parallel()
+	const oneOff = `{"id": "run", "command": "/bin/printenv", "args": ["PASSWORD"], "env": {"KEY": "a-secret"}}`
 	var log bytes.Buffer
 	_, g, err := newAPI(newTestAPI(t).memory, Options{Tokens: []Token{NewToken("alice", Admin, "a-secret")}, Logger: hclog.New(&hclog.LoggerOptions{Output: &log})})
 	if err != nil {
@@ -45,6 +46,8 @@ func TestAuditLineNamesCallerActionAndObject(t *testing.T) {
 		want          []string
 	}{
 		{"POST /v1/supervisors", pool, true, []string{"by=socket", "action=start-supervisor", "object=pool", "status=201"}},
+		{"POST /v1/supervisors", `{"name": "once", "children": [` + oneOff + `]}`, false, []string{"by=alice", "/bin/printenv", "PASSWORD"}},
+		{"POST /v1/supervisors/pool/children", oneOff, false, []string{"by=alice", "/bin/printenv", "PASSWORD"}},
 		{"GET /v1/snapshot", "", false, []string{"by=alice", "role=admin", "action=save-snapshot"}},
 		{"GET /v1/snapshot", "", true, []string{"by=socket", "action=save-snapshot"}},
 		{"GET /v1/volumes/shop/data/export", "", false, []string{"by=alice", "action=export-volume", "/shop/data/"}},

@@ -55,6 +55,7 @@ func (a adapter) DoCommitted(ctx context.Context, cmd fsm.Command, key string) (
 func auditCommand(ctx context.Context, cmd fsm.Command) {
 	k := cmd.Concerns()
 	auditObject(ctx, strings.TrimSuffix(string(k.Supervisor)+"/"+string(k.Child), "/"))
+	auditProgram(ctx, cmd)
 }
 
 func (a adapter) authority() (auth.Authority, error) {
