@@ -52,7 +52,7 @@ func New(n Backend, o Options) (http.Handler, error) {
 		guards.Guard(g.authorizeForwarded)
 	}
 	if g.authority, _ = g.node.authority(); g.authority != nil {
-		g.authority.Attach(auth.Files{Tokens: g.tokens.list, Certificates: o.Server.Certificates})
+		g.authority.Attach(auth.Files{Tokens: g.tokens.list, Certificates: o.Server.Certificates, TLSError: o.Server.reloadError})
 		g.tokens.changed.Store(new(func() {
 			if g.stored() {
 				g.audit.log.Warn("admin.tokens_file has changed, but the cluster stores its tokens; use `supnode token create` and `supnode token rm`")

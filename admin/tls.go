@@ -74,6 +74,13 @@ func (s *Server) Certificates() []reload.Certificate {
 	return s.pair.certificates()
 }
 
+func (s *Server) reloadError() error {
+	if s == nil || s.pair == nil {
+		return nil
+	}
+	return s.pair.files.Err()
+}
+
 // Reread reloads the certificate now. The server also checks for changes every second.
 func (s *Server) Reread() {
 	if s.pair != nil {

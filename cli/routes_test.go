@@ -452,10 +452,13 @@ func TestFailingRouteIsInStatusAndTheAccessLog(t *testing.T) {
 	for _, name := range s.Names() {
 		s.Wait("each node serves the route", func() bool { return s.get(name, "/") == "200 v1" })
 	}
-	for range 10 {
+	s.Wait("status sees the failures", func() bool {
+		s.get("n1", "/sick?token=hidden")
 		s.get("a1", "/sick?token=hidden")
-	}
-	s.awaitOutput("status", "critical: route shop.test/ is failing: on a1, ", "shop/web: the replica answered with status 500", "requests failed in the last minute")
+		out, _ := s.run("", "status")
+		return strings.Contains(out, "is failing")
+	})
+	s.awaitOutput("status", "critical: route shop.test/ is failing: ", "shop/web: the replica answered with status 500", "requests failed in the last minute")
 	if log := s.awaitOutput("logs shop --access --since 1h", "status=500 method=GET scheme=http host=shop.test path=/sick ", "node=n1 replica=shop/web", "node=a1"); strings.Contains(log, "hidden") {
 		t.Errorf("the log has a query:\n%s", log)
 	}

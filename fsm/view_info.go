@@ -1,12 +1,15 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/supnode/supnode/internal/textutil"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -264,6 +267,10 @@ func (c *Child) info(now, wall int64, selector sup.Selector) sup.ChildInfo {
 		i.LastExit = &sup.Exit{
 			Reason: e.Reason, Detail: describeLoss(e.Detail), Cause: e.Cause, ExitStatus: e.ExitStatus,
 			At: time.Unix(0, e.At).UTC(), Output: e.Output, BeforeChange: e.BeforeChange,
+		}
+		output := cmp.Or(e.Output, strings.TrimPrefix(e.Detail, e.Cause+": ")) // a failed start has it in the detail
+		if c.Spec.Behavior == sup.ExecBehavior && strings.Contains(output, "\n") {
+			i.LastExit.ErrorLine = textutil.ErrorLine(output)
 		}
 	}
 	return i

@@ -18,7 +18,7 @@ const failedStartMemory = time.Hour
 // maxExamined bounds the siblings that explain one child's wait, so that a listing takes linear time.
 const maxExamined = 100
 
-// Outage is a service that should be running and has no ready child.
+// Outage is a service that lacks some or all of its children.
 type Outage struct {
 	// Service is a child or replica set. Its Child is empty for the children of a template, and
 	// for a supervisor that has given up.
@@ -26,53 +26,98 @@ type Outage struct {
 	Reason  string
 }
 
-// Outages returns the outages at a wall time, in time linear in the number of children.
-func (s *State) Outages(now time.Time) (outages []Outage) {
+// Extent says how much is left of a service that has a failing or disconnected child.
+type Extent uint8
+
+// The values of Extent.
+const (
+	NoneReady     Extent = iota
+	NoneReachable        // none is ready, but a disconnected child may be running
+	SomeReady
+)
+
+// Outages returns the services that have no ready child at a wall time.
+func (s *State) Outages(now time.Time) []Outage { return s.Shortfalls(now, NoneReady) }
+
+// Shortfalls returns the services that lack children to the given extent. It visits every child.
+func (s *State) Shortfalls(now time.Time, extent Extent) (outages []Outage) {
 	for _, f := range s.failedStarts {
-		if now.Sub(time.Unix(0, f.At)) < failedStartMemory {
+		if extent == NoneReady && now.Sub(time.Unix(0, f.At)) < failedStartMemory {
 			outages = append(outages, Outage{sup.Key{Supervisor: f.Name},
 				fmt.Sprintf("its start failed (%s); see `supnode logs %s`, then apply or remove it", f.Reason, f.Name)})
 		}
 	}
 	for sv := range s.supervisors.All() {
 		// The parent of a sub-supervisor restarts it, or stops too.
-		if rec := sv.record; rec.Status == sup.StatusStopped && rec.Exceeded && rec.Name == topLevel(rec.Name) {
+		if rec := sv.record; extent == NoneReady && rec.Status == sup.StatusStopped && rec.Exceeded && rec.Name == topLevel(rec.Name) {
 			outages = append(outages, Outage{sup.Key{Supervisor: rec.Name},
 				fmt.Sprintf("it has stopped (%s); see `supnode logs %s`, then resume, apply or purge it", rec.Reason, rec.Name)})
 		}
-		if sv.record.Status == sup.StatusStopped || sv.record.stopping() {
-			continue
-		}
-		service := func(c *Child) sup.ChildID {
-			if sv.record.simple() {
-				return ""
-			}
-			return c.Spec.ManifestID()
-		}
-		var failing []*Child
-		for c := range sv.children.All() {
-			if s.isFailing(c, now) {
-				failing = append(failing, c)
-			}
-		}
-		if len(failing) == 0 {
-			continue
-		}
-		settled := map[sup.ChildID]bool{} // the service is available, or already listed
-		for c := range sv.children.All() {
-			// A disconnected child may be running, and a message starts a passive one.
-			if c.Phase == Running && !c.Unready() || c.Disconnected() || c.passive() {
-				settled[service(c)] = true
-			}
-		}
-		for _, c := range failing {
-			if id := service(c); !settled[id] {
-				settled[id] = true
-				outages = append(outages, Outage{sup.Key{Supervisor: sv.record.Name, Child: id}, s.describeFailing(c)})
-			}
+		if sv.record.Status != sup.StatusStopped && !sv.record.stopping() {
+			outages = append(outages, s.shortfallsOf(sv, now, extent)...)
 		}
 	}
 	return outages
+}
+
+func (s *State) shortfallsOf(sv *supervisor, now time.Time, extent Extent) (outages []Outage) {
+	service := func(c *Child) sup.ChildID {
+		if sv.record.simple() {
+			return ""
+		}
+		return c.Spec.ManifestID()
+	}
+	var lacking []*Child
+	for c := range sv.children.All() {
+		if s.isLacking(c, now, extent) {
+			lacking = append(lacking, c)
+		}
+	}
+	if len(lacking) == 0 {
+		return nil
+	}
+	left := map[sup.ChildID]Extent{}
+	for c := range sv.children.All() {
+		if id := service(c); c.Disconnected() {
+			left[id] = max(left[id], NoneReachable)
+		} else if c.Phase == Running && !c.Unready() || c.passive() { // a message starts a passive child
+			left[id] = SomeReady
+		}
+	}
+	slices.SortStableFunc(lacking, func(a, b *Child) int { return cmp.Compare(s.dependence(a), s.dependence(b)) })
+	listed := map[sup.ChildID]bool{}
+	for _, c := range lacking {
+		if id := service(c); left[id] == extent && !listed[id] {
+			listed[id] = true
+			outages = append(outages, Outage{sup.Key{Supervisor: sv.record.Name, Child: id}, s.describeFailing(c)})
+		}
+	}
+	return outages
+}
+
+// isLacking reports whether a child explains a shortfall. A planned restart may take its time while other
+// replicas are ready.
+func (s *State) isLacking(c *Child, now time.Time, extent Extent) bool {
+	switch {
+	case c.Disconnected():
+		return !s.awaitsOwnNode(c.Spec)
+	case extent == NoneReachable || !s.isFailing(c, now):
+		return false
+	}
+	return extent == NoneReady || c.Unready() || c.lastExitFailed() || c.Status(s.clock) == sup.StatusPending
+}
+
+// dependence ranks a failing child by how likely it is that a sibling's failure has caused its own.
+func (s *State) dependence(c *Child) int {
+	switch {
+	case c.Due: // it waits for a sibling
+		return 3
+	case c.Status(s.clock) == sup.StatusPending:
+		return 0
+	case c.Unready() || len(c.Spec.After) > 0:
+		return 2
+	}
+	return 1
 }
 
 // isFailing reports whether a child of a service is not ready for another reason than its first start or
@@ -96,6 +141,8 @@ func (s *State) isFailing(c *Child, now time.Time) bool {
 // describeFailing quotes no output of a program or a probe, because viewers can read the result.
 func (s *State) describeFailing(c *Child) string {
 	switch why := s.whyWaiting(c); {
+	case c.Disconnected():
+		return fmt.Sprintf("%s may still be running on %s; bring that node back, or run `supnode nodes release %[2]s` once it is off", c.Key.Child, c.Node)
 	case c.Unready():
 		return fmt.Sprintf("%s is failing its readiness probe", c.Key.Child)
 	case c.Hanging:

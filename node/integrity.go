@@ -1,10 +1,20 @@
 package node
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/supnode/supnode/internal/health"
+	"github.com/supnode/supnode/node/store"
 )
+
+// These are the limits of the alerts SupnodeDiskStalled and SupnodeDiskCorruption too.
+const stalledAfter, corruptionMemory = 5 * time.Second, time.Hour
 
 var (
 	descSnapshotInvalid = describe("raft_snapshot_invalid", "1 if the last snapshot would not load and was discarded, so the Raft log keeps growing.")
@@ -24,13 +34,49 @@ func (s *server) collectIntegrity(to chan<- prometheus.Metric) {
 // checkIntegrity adds a failed check for each integrity problem. Only an outvoted replica becomes
 // unready: the other problems show on all servers at once, while the cluster still works.
 func (s *server) checkIntegrity(r *Ready) {
+	if fault := s.invalidSnapshot(); fault != "" {
+		r.Checks = append(r.Checks, Check{Name: "snapshot", Detail: fault + ": " + health.SnapshotInvalid.Remedy})
+	}
+	if fault := s.divergence(); fault != "" {
+		r.Ready = r.Ready && !s.members.Divergence().Outvoted
+		r.Checks = append(r.Checks, Check{Name: "consistency", Detail: fault + ": " + health.ReplicasDiverged.Remedy})
+	}
+}
+
+// The following methods describe a fault for both Ready and Problems, or return "".
+
+func (s *server) invalidSnapshot() string {
 	if err := s.replica.Store.SnapshotError(); err != nil {
-		r.Checks = append(r.Checks, Check{Name: "snapshot", Detail: fmt.Sprintf(
-			"%s; the log is kept and will grow: see \"Invalid state\" in docs/operating/integrity.md", err)})
+		return fmt.Sprintf("%s; the log is kept and will grow", err)
 	}
+	return ""
+}
+
+func (s *server) divergence() string {
 	if d := s.members.Divergence(); len(d.From) > 0 {
-		r.Ready = r.Ready && !d.Outvoted
-		r.Checks = append(r.Checks, Check{Name: "consistency", Detail: fmt.Sprintf(
-			"the replicated state differs from that of %s: replace the server that differs from the majority", joinNames(d.From))})
+		return "the replicated state differs from that of " + joinNames(d.From)
 	}
+	return ""
+}
+
+func (s *server) missingLog() string {
+	log := store.Path(s.node.id.RaftDir())
+	if _, err := os.Lstat(log); errors.Is(err, fs.ErrNotExist) {
+		return fmt.Sprintf("%s was removed while in use and will be lost when the process exits: copy it from /proc/%d/fd first", log, os.Getpid())
+	}
+	return ""
+}
+
+func (s *server) stalledWrite(limit time.Duration) string {
+	if writing, _ := s.replica.Store.Writing(); writing >= limit {
+		return fmt.Sprintf("stalled: a write to %s has been pending for %s", store.Path(s.node.id.RaftDir()), writing.Round(time.Millisecond))
+	}
+	return ""
+}
+
+func (s *server) recentCorruption() string {
+	if at := s.replica.LastCorruption(); time.Since(at) < corruptionMemory {
+		return fmt.Sprintf("it found damaged Raft data at %s, which it replaces with a snapshot", at.UTC().Format(time.RFC3339))
+	}
+	return ""
 }

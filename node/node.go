@@ -15,6 +15,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/internal/fdtable"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian"
@@ -111,7 +112,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.deliveries = delivery.New(cfg.Name, adapter{n})
 	n.checkpoints = checkpoint.New(n.life, n.commitCheckpoints)
 	n.metrics = newMetrics(n)
-	run, cancel := context.WithCancel(context.Background())
+	n.failures = cmp.Or(health.TasksOf(ctx), new(health.Tasks)) // package daemon has loops too
+	run, cancel := context.WithCancel(health.WithTasks(context.Background(), n.failures))
 	n.cancel = cancel
 	defer func() {
 		if err != nil {

@@ -9,7 +9,7 @@ import (
 // NotifyTargets are the URLs through which the servers report problems (docs/operating/notifications.md).
 type NotifyTargets struct {
 	Webhook   string `json:"webhook,omitempty" doc:"Receives a POST when a problem has lasted for a minute, and when it ends."`
-	Heartbeat string `json:"heartbeat,omitempty" doc:"Receives a GET every minute while there is no critical problem."`
+	Heartbeat string `json:"heartbeat,omitempty" doc:"Receives a GET twice a minute while there is no critical problem."`
 }
 
 // SetNotifyTargets replaces both targets, after the leader has called each of them successfully. The zero

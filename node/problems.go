@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,10 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/diskspace"
-	"github.com/supnode/supnode/internal/reload"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
@@ -26,6 +23,8 @@ type NodeProblem struct {
 	Kind       string       `json:"kind" output:"none" cbor:"2,keyasint" doc:"A label of the metric supnode_problems, such as disk_full. Later releases may add kinds."`
 	Severity   string       `json:"severity" cbor:"3,keyasint" enum:"warning,critical"`
 	Detail     string       `json:"detail" output:"none" cbor:"4,keyasint"`
+	Subject    string       `json:"subject,omitempty" output:"none" cbor:"860,keyasint,omitempty" since:"7,optional" doc:"The child, volume, route or task that is affected."`
+	Title      string       `json:"title,omitempty" output:"none" cbor:"-" since:"7,optional" doc:"A headline for the problem."`
 }
 
 const (
@@ -34,31 +33,12 @@ const (
 	// methodClusterProblems asks the leader for the problems of the whole cluster, likewise.
 	methodClusterProblems = "problems.cluster"
 
-	// kindUnreachable is found by asking the nodes for their problems.
-	kindUnreachable = "unreachable"
-
 	maxProblemsPerKind = 10
 	problemTimeout     = time.Second     // of the call to one node
 	problemsTimeout    = 4 * time.Second // after which no further node is asked
 	// surveyInterval is how often scrapes make the leader call the other nodes, per 20 of them.
 	surveyInterval = 15 * time.Second
 )
-
-// ownProblemKinds lists the kinds of problems that belong to no service.
-func (n *Node) ownProblemKinds() []service.ProblemKind {
-	return []service.ProblemKind{
-		service.LocalProblem("disk_full", service.Critical, func() []string { return errorText(diskspace.CheckStart(n.cfg.DataDir, 0)) }),
-		service.LocalProblem("disk_low", service.Warning, n.lowDisks),
-		service.LocalProblem("certificate", service.Warning, func() []string { return reload.Endings(n.access.Certificates(), time.Now()) }),
-		service.LocalProblem("guardian", service.Warning, n.outdatedGuardian),
-		service.LocalProblem("network", service.Warning, func() []string { return []string{n.networkWarning()} }),
-		service.StateProblem(n.host, "service_down", service.Critical, outages),
-		service.LocalProblem("no_leader", service.Critical, n.missingLeader),
-		service.StateProblem(n.host, "node_down", service.Warning, downNodes),
-		service.StateProblem(n.host, "crash_loop", service.Warning, func(s *fsm.State) []service.Problem { return crashLoops(s, time.Now()) }),
-		service.StateProblem(n.host, "alarm", service.Warning, failingAlarms),
-	}
-}
 
 // problemKinds returns the kinds of all services that have one of the scopes.
 func (n *Node) problemKinds(scopes ...service.Scope) (kinds []service.ProblemKind) {
@@ -72,54 +52,25 @@ func (n *Node) problemKinds(scopes ...service.Scope) (kinds []service.ProblemKin
 	return kinds
 }
 
-func errorText(err error) []string {
-	if err == nil {
-		return nil
-	}
-	return []string{err.Error()}
-}
-
-func (n *Node) lowDisks() (found []string) {
-	if diskspace.CheckStart(n.cfg.DataDir, 0) == nil { // otherwise it is full
-		found = errorText(diskspace.Check(n.cfg.DataDir, 0))
-	}
-	for _, dir := range []string{n.cfg.Exec.Uploads, n.cfg.Exec.Volumes} {
-		if dir != "" {
-			found = append(found, errorText(diskspace.Check(dir, 0))...)
-		}
-	}
-	return found
-}
-
-func (n *Node) missingLeader() []string {
-	if n.router.LeaderName() != "" {
-		return nil
-	}
-	return []string{"it cannot reach a leader, because the cluster has lost its quorum or the node is cut off; start the missing servers or check the network"}
-}
-
-func (n *Node) outdatedGuardian() []string {
-	if n.exec == nil {
-		return nil
-	}
-	if v := n.exec.GuardianVersion(); v == 0 || v >= format.Version {
-		return nil
-	}
-	return []string{"the guardian still runs an earlier release; drain the node and restart its service to replace it"}
+func completeProblem(kind *health.Kind, p health.Problem) NodeProblem {
+	p.Detail = fsm.KeptText(p.Detail)
+	return NodeProblem(kind.Complete(p))
 }
 
 func (n *Node) localProblems(ctx context.Context) (all []NodeProblem) {
 	for _, k := range n.problemKinds(service.Local) {
 		found := k.Find(ctx)
 		for _, p := range found[:min(len(found), maxProblemsPerKind)] {
-			all = append(all, NodeProblem{Node: n.cfg.Name, Kind: k.Kind, Severity: k.Severity, Detail: fsm.KeptText(p.Detail)})
+			p.Node = n.cfg.Name
+			all = append(all, completeProblem(k.Kind, p))
 		}
 	}
 	return all
 }
 
-// Problems returns the problems of the workloads and of every live node, critical ones first. A node that
-// does not answer is a problem too. Without a leader, it returns only what this node can tell.
+// Problems returns the problems of the workloads and of every live node, first the critical ones and their
+// causes. A node that does not answer is a problem too. Without a leader, it returns only what this
+// node can tell.
 func (n *Node) Problems(ctx context.Context) ([]NodeProblem, error) {
 	var nodes []sup.NodeInfo
 	if n.router.LeaderName() != "" {
@@ -131,12 +82,16 @@ func (n *Node) Problems(ctx context.Context) ([]NodeProblem, error) {
 	var remote []NodeProblem
 	var asking sync.WaitGroup
 	asking.Go(func() { remote = n.remoteProblems(ctx, nodes) })
-	all := append(n.askClusterProblems(ctx), n.localProblems(ctx)...)
+	cluster, err := n.askClusterProblems(ctx)
 	asking.Wait()
-	all = append(all, remote...)
-	slices.SortStableFunc(all, func(a, b NodeProblem) int {
-		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Node, b.Node))
-	})
+	if err != nil {
+		return nil, err
+	}
+	all := slices.Concat(cluster, n.localProblems(ctx), remote)
+	for i, p := range all {
+		all[i].Title = health.Title(health.Problem(p))
+	}
+	slices.SortStableFunc(all, func(a, b NodeProblem) int { return health.Compare(health.Problem(a), health.Problem(b)) })
 	return all, nil
 }
 
@@ -150,8 +105,8 @@ func (n *Node) remoteProblems(ctx context.Context, nodes []sup.NodeInfo) []NodeP
 		defer cancel()
 		err := n.port.Call(call, m.Addr, m.Name, methodProblems, struct{}{}, &found)
 		if err != nil && !peers.IsUnsupported(err) && ctx.Err() == nil {
-			return []NodeProblem{{Node: m.Name, Kind: kindUnreachable, Severity: service.Warning, Detail: fsm.KeptText(fmt.Sprintf(
-				"it does not answer %s at %s, so its ports and logs may be unavailable; check rpc.advertise and firewalls: %v", n.cfg.Name, m.Addr, err))}}
+			return []NodeProblem{completeProblem(health.Unreachable, health.Problem{Node: m.Name, Detail: fmt.Sprintf(
+				"it does not answer %s at %s, so its ports and logs may be unavailable; check rpc.advertise and firewalls: %v", n.cfg.Name, m.Addr, err)})}
 		}
 		found = found[:min(len(found), 10*maxProblemsPerKind)]
 		for i := range found {
@@ -178,7 +133,7 @@ func (*problemCollector) Describe(to chan<- *prometheus.Desc) { to <- descProble
 func (c *problemCollector) Collect(to chan<- prometheus.Metric) {
 	counts := map[NodeProblem]int{} // by their labels
 	for _, k := range c.node.problemKinds(service.Local) {
-		counts[NodeProblem{Kind: k.Kind, Severity: k.Severity}] = 0
+		counts[NodeProblem{Kind: k.Kind.Name, Severity: k.Kind.Severity}] = 0
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), problemsTimeout)
 	defer cancel()
@@ -201,7 +156,7 @@ func (c *problemCollector) survey(ctx context.Context) []NodeProblem {
 	if time.Now().After(c.next) {
 		if nodes, err := c.node.Nodes(ctx); err == nil {
 			c.surveyed = append(c.node.clusterProblems(ctx, service.Surveyed),
-				slices.DeleteFunc(c.node.remoteProblems(ctx, nodes), func(p NodeProblem) bool { return p.Kind != kindUnreachable })...)
+				slices.DeleteFunc(c.node.remoteProblems(ctx, nodes), func(p NodeProblem) bool { return p.Kind != health.Unreachable.Name })...)
 			c.next = time.Now().Add(surveyInterval * time.Duration(1+len(nodes)/20))
 		}
 	}

@@ -1,43 +1,33 @@
 package node
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"slices"
-	"strings"
-	"time"
 
-	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/alarm"
+	"github.com/supnode/supnode/node/internal/consensus/membership"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-const (
-	// maxClusterProblems bounds the problems of one kind, and so the series of the metric.
-	maxClusterProblems = 100
-	// failingAttempts is the number of failures after which an alarm is a problem.
-	failingAttempts = 3
-	// A child is in a crash loop after loopCrashes within loopWindow. Only the last loopEvents are searched.
-	loopCrashes, loopWindow, loopEvents = 3, 10 * time.Minute, 2000
-)
+// maxClusterProblems bounds the problems of one kind, and so the series of the metric.
+const maxClusterProblems = 100
 
 func (s *server) handleClusterProblems(ctx context.Context, _ struct{}) ([]NodeProblem, error) {
 	return s.node.clusterProblems(ctx, service.Cluster, service.Surveyed), nil
 }
 
 // askClusterProblems falls back to what this node knows if there is no leader, or that is too old.
-func (n *Node) askClusterProblems(ctx context.Context) []NodeProblem {
+func (n *Node) askClusterProblems(ctx context.Context) ([]NodeProblem, error) {
 	if n.router.LeaderName() != "" {
 		call, cancel := context.WithTimeout(ctx, n.port.Timeout(problemsTimeout))
 		defer cancel()
-		if found, err := n.atLeader.problems.Call(call, struct{}{}); err == nil {
-			return found
+		found, err := n.atLeader.problems.Call(call, struct{}{})
+		if err == nil || !peers.IsUnsupported(err) && n.router.LeaderName() != "" {
+			return found, err
 		}
 	}
-	return n.clusterProblems(ctx, service.Cluster, service.Surveyed)
+	return n.clusterProblems(ctx, service.Cluster, service.Surveyed), nil
 }
 
 func (n *Node) clusterProblems(ctx context.Context, scopes ...service.Scope) []NodeProblem {
@@ -46,93 +36,24 @@ func (n *Node) clusterProblems(ctx context.Context, scopes ...service.Scope) []N
 	return slices.Concat(peers.FanOut(n.problemKinds(scopes...), func(k service.ProblemKind) (all []NodeProblem) {
 		found := k.Find(ctx)
 		for _, p := range found[:min(len(found), maxClusterProblems)] {
-			top, _, _ := strings.Cut(string(p.Supervisor), "/")
-			all = append(all, NodeProblem{p.Node, sup.Name(top), k.Kind, k.Severity, fsm.KeptText(p.Detail)})
+			all = append(all, completeProblem(k.Kind, p))
 		}
 		return all
 	})...)
 }
 
-func outages(state *fsm.State) (found []service.Problem) {
-	for _, o := range state.Outages(time.Now()) {
-		name := strings.TrimSuffix(fmt.Sprintf("%s/%s", o.Service.Supervisor, o.Service.Child), "/")
-		found = append(found, service.WorkloadProblem(o.Service.Supervisor, "%s is down: %s", name, o.Reason))
+// leaderServers implements findings.Leader.Servers.
+func (n *Node) leaderServers() []sup.ServerInfo {
+	if s := n.server(); s != nil && s.IsLeader() {
+		return membership.OnePerName(s.members.Servers())
 	}
-	return found
+	return nil
 }
 
-func downNodes(state *fsm.State) (found []service.Problem) {
-	for n := range state.Nodes() {
-		if n.Status == fsm.MemberDown {
-			found = append(found, service.Problem{Node: n.Name, Detail: "it is down; start it again, or remove it with `supnode nodes rm`"})
-		}
+// leaderSchedules implements findings.Leader.Schedules.
+func (n *Node) leaderSchedules() []sup.ScheduleInfo {
+	if s := n.server(); s != nil && s.IsLeader() {
+		return s.allSchedules()
 	}
-	return found
-}
-
-// crashLoops reads the events, because a child without a backoff does not count its crashes. A loop has ended
-// once the child has run for a minute and for twice as long as between its crashes, or its spec has changed.
-func crashLoops(state *fsm.State, now time.Time) (found []service.Problem) {
-	_, _, newest := state.Events(0, 0)
-	events, _ := state.EventsFrom(newest - min(newest, loopEvents))
-	crashes := map[sup.Key][]sup.Event{}
-	for e := range events {
-		if e.Type != sup.EventChildStopped && e.Type != sup.EventChildStarted || now.Sub(e.Time) > loopWindow {
-			continue
-		}
-		k := sup.Key{Supervisor: e.Supervisor, Child: e.Child}
-		switch c := state.Child(k); {
-		case c == nil || c.Schedule != nil:
-		case e.Type == sup.EventChildStarted: // earlier events belong to a previous child with this ID
-			delete(crashes, k)
-		case e.Reason == string(sup.ExitError) || e.Reason == string(sup.ExitNormal) && c.Spec.Restart == sup.Permanent:
-			crashes[k] = append(crashes[k], e)
-		case e.Reason == string(sup.ExitShutdown):
-			delete(crashes, k)
-		}
-	}
-	for k, list := range crashes {
-		c, last := state.Child(k), list[len(list)-1]
-		if len(list) < loopCrashes || c.LastExit == nil || c.LastExit.BeforeChange {
-			continue
-		}
-		span, status := last.Time.Sub(list[0].Time), c.Status(state.Clock())
-		recent := now.Sub(last.Time) < max(time.Minute, 2*span/time.Duration(len(list)-1))
-		if status == sup.StatusBackoff || recent && status != sup.StatusStopped && status != sup.StatusExited {
-			found = append(found, service.WorkloadProblem(k.Supervisor, "%s is in a crash loop: it crashed %d times within %s, last with: %s; see `supnode logs %s`",
-				k, len(list), max(time.Second, span.Round(time.Second)), cmp.Or(last.Cause, last.Exit, last.Reason), k))
-		}
-	}
-	slices.SortFunc(found, func(a, b service.Problem) int { return cmp.Compare(a.Detail, b.Detail) })
-	return found
-}
-
-// failingAlarms finds the first failing alarm or durable message of each supervisor. Only operators may see
-// its name and error.
-func failingAlarms(state *fsm.State) (found []service.Problem) {
-	reported := map[sup.Name]bool{}
-	report := func(k sup.Key, fault string) {
-		reported[k.Supervisor] = true
-		found = append(found, service.WorkloadProblem(k.Supervisor,
-			"an alarm or durable message of %s %s; see `supnode children alarms list %s --failing`", k, fault, k.Supervisor))
-	}
-	for rec := range state.Supervisors() {
-		for c := range state.WithAlarms(rec.Name, 0) {
-			if a := alarm.Failing(c.Kept.Alarms.Data, failingAttempts); a != nil {
-				report(c.Key, fmt.Sprintf("has failed %d times", a.Attempts))
-				break
-			}
-		}
-	}
-	for m := range state.Messages("") {
-		if reported[m.From.Supervisor] {
-			continue
-		}
-		if status := state.StatusOf(m); status.Stranded {
-			report(m.From, "cannot reach its recipient")
-		} else if status.Attempts >= failingAttempts {
-			report(m.From, fmt.Sprintf("has failed %d times", status.Attempts))
-		}
-	}
-	return found
+	return nil
 }

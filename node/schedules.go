@@ -118,6 +118,16 @@ func (s *server) scheduleInfo(c *fsm.Child, clock int64) sup.ScheduleInfo {
 	return info
 }
 
+func (s *server) allSchedules() (infos []sup.ScheduleInfo) {
+	var children []*fsm.Child
+	var clock int64
+	s.replica.FSM.View(func(state *fsm.State) { children, clock = slices.Collect(state.Scheduled()), state.Clock() })
+	for _, c := range children {
+		infos = append(infos, s.scheduleInfo(c, clock))
+	}
+	return infos
+}
+
 // maxScheduleSeries bounds the series of each metric that is labelled by child.
 const (
 	maxScheduleSeries = 1000
@@ -141,16 +151,13 @@ func (s *server) collectSchedules(gauge func(*prometheus.Desc, float64, ...strin
 	if s.election.Leadership() == nil {
 		return
 	}
-	var children []*fsm.Child
-	var clock int64
-	s.replica.FSM.View(func(state *fsm.State) { children, clock = slices.Collect(state.Scheduled()), state.Clock() })
-	infos := make([]sup.ScheduleInfo, len(children))
+	infos := s.allSchedules()
 	states := map[string]float64{"enabled": 0, "paused": 0, "blocked": 0}
-	for i, c := range children {
-		switch infos[i] = s.scheduleInfo(c, clock); {
-		case infos[i].Paused:
+	for _, info := range infos {
+		switch {
+		case info.Paused:
 			states["paused"]++
-		case infos[i].Blocked != "":
+		case info.Blocked != "":
 			states["blocked"]++
 		default:
 			states["enabled"]++

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/consensus/agreedtime"
 	"github.com/supnode/supnode/node/internal/consensus/bootstrap"
 	"github.com/supnode/supnode/node/internal/consensus/election"
@@ -57,7 +58,7 @@ func (n *Node) openServer() (*server, error) {
 	s.members = membership.New(n.peers, r, s.election, n.router, n.cfg.Version, n.log)
 	s.members.Blocks = s.blocks
 	s.replica.FSM.OnApplied(s.applied)
-	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.ctx, s.cancel = context.WithCancel(health.WithTasks(context.Background(), n.failures))
 	return s, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/internal/access"
@@ -12,6 +13,7 @@ import (
 	"github.com/supnode/supnode/node/internal/bundles"
 	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/exec"
+	"github.com/supnode/supnode/node/internal/findings"
 	"github.com/supnode/supnode/node/internal/images"
 	"github.com/supnode/supnode/node/internal/notify"
 	"github.com/supnode/supnode/node/internal/secrets"
@@ -27,6 +29,8 @@ import (
 type services struct {
 	host  *service.Host
 	hooks []service.Hooks // the list of openServices
+
+	failures *health.Tasks // of the background loops
 
 	access    *access.Service
 	secrets   *secrets.Service
@@ -71,6 +75,7 @@ func (n *Node) openServices(h *inplace.Handover) (err error) {
 		{Prepare: resolveScale},
 		{Prepare: prepareSettings},
 		{Problems: n.ownProblemKinds()},
+		findings.Hooks(n.host, findings.Leader{Servers: n.leaderServers, Schedules: n.leaderSchedules}),
 		activity.Hooks(n.host, n.cfg.Behaviors, n.Actors),
 		n.notify.Hooks(),
 		n.access.Hooks(),
@@ -133,6 +138,7 @@ func (n *Node) closeServices() {
 
 // whileLeader runs the background work of a leader until ctx is done.
 func (s *server) whileLeader(ctx context.Context, lead *election.Leadership) {
+	ctx = health.WithTasks(ctx, s.node.failures)
 	var wg sync.WaitGroup
 	wg.Go(func() { s.time.Run(ctx, lead.Driver.SetTime) })
 	for _, hooks := range s.node.hooks {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/node/internal/traffic/certs"
@@ -76,7 +77,7 @@ func (g *greeter) open(h *service.Host) service.Hooks {
 		Run:   func(ctx context.Context) { during(ctx, &g.runs) },
 		Lead:  func(ctx context.Context, _ service.Server) { during(ctx, &g.leads) },
 		Close: func() { g.closed.Store(!g.runs.Load() && !g.leads.Load()) },
-		Problems: []service.ProblemKind{service.LocalProblem("greeter_idle", service.Warning, func() []string {
+		Problems: []service.ProblemKind{service.LocalProblem(&health.Kind{Name: "greeter_idle", Severity: health.Warning, Remedy: "call it"}, func() []string {
 			if g.leads.Load() {
 				return nil
 			}
@@ -106,7 +107,7 @@ func TestServiceNeedsOnlyTheContract(t *testing.T) {
 	_, err = onAgent.greet.CallAt(t.Context(), routing.Target{Name: "n1", Addr: server.port.Advertise()}, "a2")
 	expect.Error(t, err, "node a1 made a request on behalf of node a2")
 
-	want := []service.Problem{{Node: "a1", Kind: "greeter_idle", Severity: service.Warning, Detail: "it greets nobody"}}
+	want := []service.Problem{{Node: "a1", Kind: "greeter_idle", Severity: health.Warning, Detail: "it greets nobody; call it", Title: "a1: greeter_idle"}}
 	await.Nil(t, "the server's service sees the agent's problem", func() error {
 		got, err := onServer.host.Problems(t.Context())
 		if got = slices.DeleteFunc(got, func(p service.Problem) bool { return p.Kind != "greeter_idle" }); !slices.Equal(got, want) {

@@ -2,10 +2,7 @@ package node
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -83,17 +80,12 @@ func (n *Node) Ready() Ready {
 		if why := n.recovery.BootstrapDelay(); why != "" {
 			check("bootstrap", false, "%s", why)
 		}
-		writing, _ := s.replica.Store.Writing()
 		free, _, err := store.FreeSpace(n.cfg.DataDir)
-		log := store.Path(n.id.RaftDir())
-		_, gone := os.Lstat(log)
-		switch {
-		case errors.Is(gone, fs.ErrNotExist):
-			check("disk", false, "%s was removed while in use and will be lost when the process exits: copy it from /proc/%d/fd first", log, os.Getpid())
+		switch fault := cmp.Or(s.missingLog(), s.stalledWrite(n.peers.Stall()/2)); {
+		case fault != "":
+			check("disk", false, "%s", fault)
 		case err != nil:
 			check("disk", false, "%v", err)
-		case writing >= n.peers.Stall()/2:
-			check("disk", false, "stalled: a write to %s has been pending for %s", log, writing.Round(time.Millisecond))
 		default:
 			check("disk", free >= minFree, "%d MiB free in %s (at least %d are needed)", free>>20, n.cfg.DataDir, minFree>>20)
 		}

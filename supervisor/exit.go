@@ -64,7 +64,8 @@ func (e *Exit) Discreet() *Exit {
 		return nil
 	}
 	seen := *e
-	if seen.Output = ""; seen.Reason != ExitNodeDown && seen.Bare() != seen.Detail {
+	seen.Output, seen.ErrorLine = "", ""
+	if seen.Reason != ExitNodeDown && seen.Bare() != seen.Detail {
 		seen.Detail = ForOperators
 	}
 	if before, _, found := strings.Cut(seen.Detail, "panic: "); found { // of the node's process

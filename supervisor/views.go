@@ -97,6 +97,8 @@ type Exit struct {
 	Cause string `json:"cause,omitempty" output:"none" doc:"Why it exited, without any program output." since:"5"`
 	// ExitStatus is 0 if the node ended the command by force, or if Cause is empty.
 	ExitStatus int `json:"exit_status,omitempty" doc:"A command's exit status, or 128 plus the number of the signal that ended it." since:"5"`
+	// ErrorLine is set if Output, or the Detail of a command that failed to start, has several lines.
+	ErrorLine string `json:"error_line,omitempty" output:"omit" doc:"The line that best explains the exit, if a command's last output has several. Requires the operator role." since:"7"`
 }
 
 // ChildInfo is a child's spec and current status. See ChildSpec for the spec fields.

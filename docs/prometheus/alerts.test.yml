@@ -239,5 +239,5 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: c, supervisor: shop}
             exp_annotations:
-              summary: "Most requests for a route of shop fail"
+              summary: "Many requests for a route of shop fail"
               description: "`supnode status` gives the cause, and `supnode logs shop --access` the requests."

@@ -42,7 +42,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "Most requests for a route of {{ $labels.supervisor }} fail"
+          summary: "Many requests for a route of {{ $labels.supervisor }} fail"
           description: "`supnode status` gives the cause, and `supnode logs {{ $labels.supervisor }} --access` the requests."
 
       - alert: SupnodeNodeLost
@@ -95,7 +95,7 @@ groups:
 
       # These two cover every kind of problem that `supnode status` lists, unless it has an alert of its own.
       - alert: SupnodeProblem
-        expr: supnode_problems{severity="critical", kind!~"no_leader|route_failing"} > 0
+        expr: supnode_problems{severity="critical", kind!~"disk_stalled|no_leader|replicas_diverged|snapshot_invalid|disconnected|port_failing|route_failing|job_blocked"} > 0
         for: 30s
         labels: {severity: critical}
         annotations: &problem
@@ -103,7 +103,7 @@ groups:
           description: "`supnode status` gives the cause and the remedy."
 
       - alert: SupnodeProblem
-        expr: supnode_problems{severity="warning", kind!~"certificate|node_down|crash_loop"} > 0
+        expr: supnode_problems{severity="warning", kind!~"node_down|server_down|disk_corrupt|logs_lost|certificate|child_hanging|crash_loop|degraded|job_waiting|job_failed|job_overdue"} > 0
         for: 3m
         labels: {severity: warning}
         annotations: *problem

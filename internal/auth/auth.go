@@ -28,6 +28,8 @@ func Hash(secret string) string {
 type Files struct {
 	Tokens       func() []Token
 	Certificates func() []reload.Certificate
+	// TLSError returns the reason why the previous certificate is still in use, or nil.
+	TLSError func() error
 }
 
 // Authority is a node's view of the stored tokens.

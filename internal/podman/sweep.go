@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/poll"
 )
 
@@ -66,7 +67,9 @@ func (e *Engine) RunSweeper(ctx context.Context, live func() map[ID]bool) {
 		e.sweeping, e.swept = done, nil
 		e.mu.Unlock()
 		retry = nil
-		if err := e.sweep(ctx, live); err != nil && ctx.Err() == nil {
+		err := e.sweep(ctx, live)
+		health.Report(ctx, "remove dead containers", err)
+		if err != nil && ctx.Err() == nil {
 			e.config.Log.Warn("cannot remove dead containers; retrying", "error", err)
 			retry = time.After(sweepRetry)
 		}

@@ -3,6 +3,7 @@ package reload
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"os"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/poll"
 )
 
@@ -50,6 +52,11 @@ func (f *Files) Run(ctx context.Context) {
 	f.warnExpiry(time.Now())
 	for range poll.Tick(ctx, lookEvery) {
 		f.poll(false)
+		if f.Err() == nil {
+			health.Report(ctx, "reload "+f.Name, nil)
+		} else { // the error may quote the file
+			health.Report(ctx, "reload "+f.Name, errors.New("it is unreadable or invalid, so its previous contents are still in use"))
+		}
 		f.warnExpiry(time.Now())
 	}
 }

@@ -72,7 +72,7 @@ func TestWorkloadAlerts(t *testing.T) {
 	// Scrape while the crash-looping child is running, when its alert is most likely to be missed.
 	during := scrapeWhen(t, c, `state="crashing",supervisor="loop"`, `state="ready",supervisor="loop"`,
 		`state="crashing",supervisor="tree"`, `failed\{.*supervisor="failed"`, `actors_hanging`, `exec_logs_blocked`, `schedule_overdue`, `schedule_failed`,
-		`kind="alarm"`, `kind="service_down".*supervisor="tree"`)
+		`kind="child_hanging"`, `kind="logs_lost"`, `kind="job_failed"`, `kind="alarm"`, `kind="service_down".*supervisor="tree"`)
 	expectAlerts(t, before, during, map[string]int{
 		`alertname="SupnodeCrashLoop", supervisor=~"loop|tree"`:    2,
 		`alertname="SupnodeSupervisorDegraded", supervisor="tree"`: 1,

@@ -51,7 +51,8 @@ func TestIntegrityAlerts(t *testing.T) {
 	damage(t, store.Path(dir), "MARKER")
 	c.Heal(lagging) // it needs the damaged entry
 
-	during := scrapeWhen(t, c, `diverged_peers.*"`+string(faulty), `snapshot_invalid`, `corruptions_total`, `state="blocked"`)
+	during := scrapeWhen(t, c, `diverged_peers.*"`+string(faulty), `snapshot_invalid`, `corruptions_total`, `state="blocked"`,
+		`kind="replicas_diverged"`, `kind="snapshot_invalid"`, `kind="disk_corrupt"`, `kind="job_blocked"`)
 	want := map[string]int{`alertname="SupnodeSchedulesBlocked"`: 1}
 	for _, alert := range []string{"ReplicasDiverged", "SnapshotInvalid", "DiskCorruption"} {
 		want[fmt.Sprintf(`alertname="Supnode%s", instance=%q`, alert, faulty)] = 1

@@ -1,7 +1,6 @@
 package clustercmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -19,8 +18,8 @@ const (
 	maxUnhealthy    = 10              // supervisors or nodes that status names
 )
 
-// describeNodes names the nodes that accept no children, such as agents that are down, and warns
-// about reserved memory. It leaves reporting an unreachable leader to describeWorkloads.
+// describeNodes names the nodes that accept no children, such as agents that are down.
+// It leaves reporting an unreachable leader to describeWorkloads.
 func (c *command) describeNodes(ctx context.Context, hasLeader bool) string {
 	if !hasLeader {
 		return ""
@@ -28,7 +27,7 @@ func (c *command) describeNodes(ctx context.Context, hasLeader bool) string {
 	ctx, cancel := context.WithTimeout(ctx, max(workloadTimeout, c.Timeout))
 	defer cancel()
 	nodes, _ := session.Fetch(ctx, c.Session, (*api.Client).Nodes)
-	return strings.TrimSpace(absentNodes(nodes) + "\n" + strings.Join(memoryWarnings(nodes), "\n"))
+	return absentNodes(nodes)
 }
 
 func absentNodes(nodes []supervisor.NodeInfo) string {
@@ -89,7 +88,7 @@ func (c *command) describeWorkloads(ctx context.Context, hasLeader bool) (text s
 		describe.When(stopped > 0, fmt.Sprintf(", %d stopped", stopped)) + strings.Join(unhealthy, ""), true
 }
 
-// describeJobs names the scheduled jobs that need attention, for supnode status.
+// describeJobs counts the scheduled jobs.
 func (c *command) describeJobs(ctx context.Context, hasLeader bool) string {
 	if !hasLeader {
 		return ""
@@ -98,14 +97,5 @@ func (c *command) describeJobs(ctx context.Context, hasLeader bool) string {
 	defer cancel()
 	all, _ := session.Fetch(ctx, c.Session, session.With((*api.Client).Schedules, "")) // describeWorkloads reports errors
 	all = slices.DeleteFunc(all, func(s supervisor.ScheduleInfo) bool { return c.omits(s.Supervisor) })
-	var lines []string
-	for _, s := range all {
-		problem := cmp.Or(describe.When(s.Waiting != "", "waiting: "+s.Waiting), describe.When(s.Failure != "", "last run "+s.Failure),
-			describe.When(s.Blocked != "", "blocked"), describe.When(s.Overdue > 0, "overdue by "+s.Overdue.String()))
-		if problem != "" {
-			lines = append(lines, fmt.Sprintf("\n%s/%s: %s", s.Supervisor, s.Child, problem))
-		}
-	}
-	summary := fmt.Sprint(len(all), " scheduled") + describe.When(len(lines) > 0, fmt.Sprintf(", %d with problems; see supnode schedules history SUP/CHILD", len(lines)))
-	return describe.When(len(all) > 0, summary+strings.Join(lines[:min(len(lines), maxUnhealthy)], "")+describe.When(len(lines) > maxUnhealthy, "\n…"))
+	return describe.When(len(all) > 0, fmt.Sprint(len(all), " scheduled"))
 }

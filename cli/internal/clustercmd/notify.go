@@ -23,8 +23,8 @@ func (c *command) notify() *cobra.Command {
 	set := &cobra.Command{
 		Use: "set [URL]", Short: "Post problems to a webhook, and send a heartbeat", Args: session.TakesOptional("URL"),
 		Long: "Post each problem to URL when it has lasted for a minute, and when it ends. The message suits the\n" +
-			"incoming webhooks of Slack and Mattermost. The leader tests both URLs before it stores them. They\n" +
-			"replace the previous ones, so always pass all that you need.",
+			"incoming webhooks of Slack, Mattermost, Discord and ntfy. The leader tests both URLs before it stores\n" +
+			"them. They replace the previous ones, so always pass all that you need.",
 		Example: "  supnode notify set https://chat.example.com/hooks/TOKEN --heartbeat https://monitor.example.com/ping/TOKEN",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -38,7 +38,7 @@ func (c *command) notify() *cobra.Command {
 			return put(cmd, to)
 		},
 	}
-	set.Flags().StringVar(&to.Heartbeat, "heartbeat", "", "request this `URL` every minute while there is no critical problem")
+	set.Flags().StringVar(&to.Heartbeat, "heartbeat", "", "request this `URL` twice a minute while there is no critical problem")
 	show := &cobra.Command{
 		Use: "show", Short: "Show the hosts that receive notifications", Args: session.Takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {

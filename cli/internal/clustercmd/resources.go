@@ -62,32 +62,3 @@ func describeMemory(n supervisor.NodeInfo) string {
 }
 
 func mebibytes(bytes int64) string { return fmt.Sprintf("%dMiB", bytes>>20) }
-
-// memoryWarnings names overcommitted nodes, and says if the other nodes could not hold all
-// reservations after the loss of the largest.
-func memoryWarnings(nodes []supervisor.NodeInfo) (warnings []string) {
-	var reserved, capacity, largest int64
-	var largestName supervisor.NodeName
-	for _, n := range nodes {
-		m := n.Memory
-		if m == nil {
-			continue
-		}
-		if m.ReservedBytes > m.CapacityBytes && len(warnings) < maxUnhealthy {
-			warnings = append(warnings, fmt.Sprintf("%s is overcommitted: %s reserved of %s", n.Name, mebibytes(m.ReservedBytes), mebibytes(m.CapacityBytes)))
-		}
-		reserved += m.ReservedBytes
-		if n.Status != "up" {
-			continue
-		}
-		capacity += m.CapacityBytes
-		if m.CapacityBytes > largest {
-			largest, largestName = m.CapacityBytes, n.Name
-		}
-	}
-	if left := capacity - largest; left > 0 && reserved > left {
-		warnings = append(warnings, fmt.Sprintf("the cluster cannot absorb the loss of %s: %s reserved, and the other nodes have %s",
-			largestName, mebibytes(reserved), mebibytes(left)))
-	}
-	return warnings
-}

@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
@@ -118,15 +119,15 @@ const maxProblems = 20
 // describeProblems falls back to those in s if the node is too old or too busy to list them.
 func (c *command) describeProblems(ctx context.Context, s node.Status) string {
 	var list struct{ Problems []node.NodeProblem }
-	if c.Get(ctx, &list, url.Values{"timeout": {"2s"}}, "v1", "problems") != nil {
-		return strings.TrimSpace(strings.Join(append(s.Bundles, s.Secrets), "\n"))
+	if err := c.Get(ctx, &list, url.Values{"timeout": {"2s"}}, "v1", "problems"); err != nil {
+		return strings.TrimSpace(describeUnknown(err) + "\n" + strings.Join(append(s.Bundles, s.Secrets), "\n"))
 	}
 	list.Problems = slices.DeleteFunc(list.Problems, func(p node.NodeProblem) bool { return c.omits(p.Supervisor) })
 	var lines []string
-	for _, p := range list.Problems[:min(len(list.Problems), maxProblems)] {
-		lines = append(lines, p.Severity+": "+describe.When(p.Node != "", string(p.Node)+": ")+strings.ReplaceAll(p.Detail, "\n", " "))
+	for _, p := range health.Shorten(list.Problems, maxProblems, func(p node.NodeProblem) string { return p.Kind }) {
+		lines = append(lines, p.Severity+": "+health.Problem(p).String())
 	}
-	if more := len(list.Problems) - maxProblems; more > 0 {
+	if more := len(list.Problems) - len(lines); more > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more; see GET /v1/problems", more))
 	}
 	return strings.Join(lines, "\n")
@@ -139,8 +140,8 @@ func (c *command) describePorts(ctx context.Context, known bool) string {
 		Ports  []supervisor.PortInfo
 		Routes []supervisor.RouteInfo
 	}
-	if c.Get(ctx, &list, nil, "v1", "ports") != nil {
-		return "" // an older node has no such route
+	if err := c.Get(ctx, &list, nil, "v1", "ports"); err != nil {
+		return describeUnknown(err)
 	}
 	list.Routes = slices.DeleteFunc(list.Routes, func(r supervisor.RouteInfo) bool { return c.omits(r.Supervisor) })
 	list.Ports = slices.DeleteFunc(list.Ports, func(p supervisor.PortInfo) bool { return c.omits(p.Supervisor) })
@@ -149,6 +150,11 @@ func (c *command) describePorts(ctx context.Context, known bool) string {
 		lines = append(lines, fmt.Sprintf("%s to %s/%s, %s", p.Listen, p.Supervisor, p.Child, describeReady(p.Ready, known)))
 	}
 	return strings.Join(lines, "\n")
+}
+
+// describeUnknown explains why a row could not be read, unless the node is too old to have it.
+func describeUnknown(err error) string {
+	return describe.When(!session.NeedsUpgrade(err), "unknown: "+err.Error())
 }
 
 func describeReady(n int, known bool) string {

@@ -15,6 +15,7 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/config"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/rpc"
@@ -114,7 +115,7 @@ func (p *process) runNode(ctx context.Context) error {
 		manager.status("waiting: " + why)
 		manager.ready() // the other servers may be installed much later
 	}
-	n, err := startUnlessSignalled(inplace.NewContext(ctx, p), cfg.Node, interrupts)
+	n, err := startUnlessSignalled(health.WithTasks(inplace.NewContext(ctx, p), &reload.failures), cfg.Node, interrupts)
 	p.inherited.Close()
 	if n == nil {
 		return errors.Join(err, server.Close(0))

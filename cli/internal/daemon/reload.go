@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/config"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/reload"
 )
 
@@ -21,12 +22,13 @@ const hangupGrace = time.Second
 // reloader reloads tokens and certificates when their files change, and these plus the log level
 // on SIGHUP. A SIGHUP caused by a closing terminal shuts the node down instead.
 type reloader struct {
-	file    string
-	log     hclog.Logger
-	manager *service
-	tokens  *admin.Tokens
-	hangups chan os.Signal
-	leave   chan<- os.Signal
+	file     string
+	log      hclog.Logger
+	manager  *service
+	tokens   *admin.Tokens
+	failures health.Tasks
+	hangups  chan os.Signal
+	leave    chan<- os.Signal
 
 	mu    sync.Mutex // guards files
 	files []func()   // called on SIGHUP
@@ -36,7 +38,7 @@ type reloader struct {
 func startReloader(file string, cfg *config.Config, log hclog.Logger, leave chan<- os.Signal, manager *service, attached bool) (r *reloader, end func()) {
 	r = &reloader{file: file, log: log, manager: manager, tokens: admin.NewTokens(cfg.Admin.Tokens), hangups: make(chan os.Signal, 1), leave: leave}
 	signal.Notify(r.hangups, syscall.SIGHUP)
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(health.WithTasks(context.Background(), &r.failures))
 	var tasks sync.WaitGroup
 	tasks.Go(func() { r.run(ctx, attached) })
 	if path := cfg.Admin.TokensFile; path != "" {

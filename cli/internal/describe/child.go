@@ -248,12 +248,16 @@ func exitIsNotable(ch supervisor.ChildInfo) bool {
 	return ch.LastExit != nil && (ch.Status != supervisor.StatusRunning || ch.LastExit.Reason != supervisor.ExitShutdown)
 }
 
-// exitLine is LastExit for a table. The last lines of a command's output must stay visible.
+// exitLine is LastExit for a table. It reduces a long output to its error line.
 func exitLine(ch supervisor.ChildInfo) string {
 	if ch.Behavior != supervisor.ExecBehavior {
 		return LastExit(ch)
 	}
-	return strings.ReplaceAll(LastExit(ch), "\n", "; ")
+	line := strings.ReplaceAll(LastExit(ch), "\n", "; ")
+	if e := ch.LastExit; elide(line) != line && e.ErrorLine != "" && e.Cause != "" {
+		return fmt.Sprintf("%s (%s: %s)", e.Reason, e.Cause, e.ErrorLine)
+	}
+	return line
 }
 
 // elide shortens an exit detail for a table. The status is at its start, and the program's last

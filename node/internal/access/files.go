@@ -76,11 +76,16 @@ func (s *Service) differingFiles(ctx context.Context) (found []service.Problem) 
 	return found
 }
 
-func (s *Service) failedReload() []string {
+func (s *Service) failedReload() (found []string) {
 	if err := s.host.Peers.Port.Trust().Stale; err != nil {
-		return []string{"the previous files of rpc.tls are still in use: " + err.Error()}
+		found = append(found, "the previous files of rpc.tls are still in use: "+err.Error())
 	}
-	return nil
+	if f := s.files.Load(); f != nil {
+		if err := f.TLSError(); err != nil {
+			found = append(found, "the previous files of admin.tls are still in use: "+err.Error())
+		}
+	}
+	return found
 }
 
 // Certificates returns the certificates of the node port and of the admin API, each file once.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/supnode/supnode/internal/auth"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
@@ -47,8 +48,8 @@ func (s *Service) Hooks() service.Hooks {
 	return service.Hooks{
 		Serve: s.serve, Run: s.run, Prepare: s.prepare,
 		Problems: []service.ProblemKind{
-			{Kind: "files_differ", Severity: service.Warning, Scope: service.Surveyed, Find: s.differingFiles},
-			service.LocalProblem("tls_reload", service.Warning, s.failedReload),
+			{Kind: health.FilesDiffer, Scope: service.Surveyed, Find: s.differingFiles},
+			service.LocalProblem(health.TLSReload, s.failedReload),
 		},
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
@@ -169,6 +170,7 @@ func (s *Service) follow(ctx context.Context) error {
 			err = errors.Join(err, s.store.Remove(d, cutoff))
 		}
 	}
+	health.Report(ctx, "delete unused bundles", err)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.failures, func(t task, _ failure) bool { return plan.bundle(t.digest) == nil })

@@ -21,6 +21,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
@@ -120,7 +121,7 @@ func (s *Service) Hooks() service.Hooks {
 		Blocks: func(ctx context.Context, server service.Server, m voters.Move) string {
 			return s.Leader(server).blocks(ctx, m)
 		},
-		Problems: []service.ProblemKind{service.LocalProblem("bundle", service.Warning, s.Problems)},
+		Problems: []service.ProblemKind{service.LocalProblem(health.Bundle, s.Problems)},
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
@@ -103,10 +104,10 @@ func New(h *service.Host, engine *podman.Engine, grace time.Duration, decrypt fu
 
 // Hooks returns the service's hooks.
 func (s *Service) Hooks() service.Hooks {
-	hooks := service.Hooks{Serve: s.serve, Problems: []service.ProblemKind{service.LocalProblem("image", service.Warning, s.failedPulls)}}
+	hooks := service.Hooks{Serve: s.serve, Problems: []service.ProblemKind{service.LocalProblem(health.Image, s.failedPulls)}}
 	if s.Engine != nil {
 		hooks.Run, hooks.Close = s.run, s.close
-		hooks.Problems = append(hooks.Problems, service.LocalProblem("container_network", service.Warning, s.Engine.EgressProblems))
+		hooks.Problems = append(hooks.Problems, service.LocalProblem(health.ContainerNetwork, s.Engine.EgressProblems))
 	}
 	return hooks
 }
@@ -190,6 +191,9 @@ func (s *Service) run(ctx context.Context) {
 		}
 		if err == nil && time.Since(collected) >= min(collectInterval, grace) {
 			collected, err = time.Now(), s.Engine.Collect(ctx, plan.Keep, grace)
+			if _, missing := s.Engine.Path(); missing == nil { // a start reports that Podman is missing
+				health.Report(ctx, "remove unused images", err)
+			}
 		}
 		if err != nil && ctx.Err() == nil {
 			s.log.Debug("cannot update images", "error", err)

@@ -9,21 +9,28 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/internal/health"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 const (
-	callTimeout = 5 * time.Second
-	// Slack splits a text of more than 4,000 characters.
-	maxLines, maxDetail = 8, 300
+	callTimeout         = 5 * time.Second
+	maxLines, maxDetail = 8, 400
+	// maxText is Discord's limit, the lowest of the receivers. It counts characters, of which there are no more than bytes.
+	maxText = 2000
+	// maxBody is below the 16 KiB of JSON that every version of ntfy accepts.
+	maxBody = 15 << 10
 )
 
-// message is the body of a post. Slack and Mattermost show Text and ignore the rest.
+// message is the body of a post. Slack and Mattermost show Text, and Discord and ntfy show Content, which lacks
+// Slack's escapes.
 type message struct {
 	Text     string       `json:"text"`
+	Content  string       `json:"content"`
 	From     sup.NodeName `json:"from"`
 	Problems []change     `json:"problems"`
 }
@@ -31,35 +38,54 @@ type message struct {
 var (
 	// markup are the characters with which Slack writes links and mentions.
 	markup = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
-	// mention matches the words with which Mattermost alerts users, but not the digest of an image.
+	// mention matches the words with which Mattermost and Discord alert users, but not the digest of an image.
 	mention = regexp.MustCompile(`(^|\W)@`)
 )
 
-// compose returns the message for some changes, or the test message if there are none.
+// compose returns a message for as many of the changes as fit, or the test message if there are none.
 func (s *Service) compose(changes []change) message {
-	m := message{From: s.host.Peers.Name, Problems: append([]change{}, changes...)}
+	for limit := len(changes); ; limit /= 2 {
+		m := message{From: s.host.Peers.Name, Problems: append([]change{}, health.Shorten(changes, limit, change.kind)...)}
+		for lines := maxLines; m.Text == "" || len(m.Text) > maxText; lines-- {
+			m.Content = mention.ReplaceAllString(m.describe(lines), "$1@\u200b")
+			m.Text = markup.Replace(m.Content)
+		}
+		if body, _ := json.Marshal(m); len(body) <= maxBody || limit <= 1 { // plain data always encodes
+			return m
+		}
+	}
+}
+
+// describe returns the text for at most limit of the message's problems.
+func (m message) describe(limit int) string {
 	lines := []string{fmt.Sprintf("supnode on %s reports:", m.From)}
-	for _, c := range changes[:min(len(changes), maxLines)] {
-		line := c.Severity + ": "
+	shown := health.Shorten(m.Problems, limit, change.kind)
+	for _, c := range shown {
+		label := c.Severity
 		if c.Status == resolved {
-			line = "resolved: "
+			label = resolved
 		}
-		if c.Node != "" {
-			line += string(c.Node) + ": "
-		}
-		line += fmt.Sprintf("%.*s", maxDetail, strings.Join(strings.Fields(c.Detail), " "))
+		line := fmt.Sprintf("%s: %.*s", label, maxDetail, c.problem())
 		if c.Others > 0 {
 			line += fmt.Sprintf(" (and %d more of this kind)", c.Others)
 		}
 		lines = append(lines, line)
 	}
-	if len(changes) == 0 {
+	if len(m.Problems) == 0 {
 		lines = append(lines, "This is a test. Problems will be posted here.")
-	} else if more := len(changes) - maxLines; more > 0 {
+	} else if more := len(m.Problems) - len(shown); more > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more; run `supnode status`", more))
 	}
-	m.Text = mention.ReplaceAllString(markup.Replace(strings.Join(lines, "\n")), "$1@\u200b")
-	return m
+	return strings.Join(lines, "\n")
+}
+
+// setNtfyTemplate makes ntfy show the text instead of the JSON, unless the URL has a template or a message of its
+// own. ntfy can have any address, and other receivers ignore these headers.
+func setNtfyTemplate(req *http.Request) {
+	if !slices.ContainsFunc([]string{"x-template", "template", "tpl", "x-message", "message", "m"}, req.URL.Query().Has) {
+		req.Header.Set("X-Template", "yes")
+		req.Header.Set("X-Message", "{{.content}}")
+	}
 }
 
 // newClient returns a client that follows no redirects, because those turn a POST into a GET.
@@ -87,6 +113,7 @@ func (s *Service) call(ctx context.Context, method, target string, body []byte) 
 	}
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
+		setNtfyTemplate(req)
 	}
 	resp, err := s.client.Do(req)
 	if failed, ok := errors.AsType[*url.Error](err); ok {

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,10 +14,12 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"text/template"
 	"time"
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
@@ -36,6 +39,7 @@ type world struct {
 	broken   bool
 	posts    []string
 	beats    int
+	delay    time.Duration // of a check
 }
 
 type fakeServer struct {
@@ -55,8 +59,10 @@ func (w *world) leaderName() sup.NodeName {
 
 func (w *world) Problems(context.Context) ([]service.Problem, error) {
 	w.mu.Lock()
-	defer w.mu.Unlock()
-	return slices.Clone(w.problems), nil
+	problems, delay := slices.Clone(w.problems), w.delay
+	w.mu.Unlock()
+	time.Sleep(delay)
+	return problems, nil
 }
 
 func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -115,8 +121,8 @@ func (w *world) after(change func(), d time.Duration, posts ...string) int {
 func (w *world) have(problems ...service.Problem) func() { return func() { w.problems = problems } }
 
 var (
-	down = service.Problem{Supervisor: "shop", Kind: "service_down", Severity: service.Critical, Detail: "shop/web is down"}
-	low  = service.Problem{Node: "n2", Kind: "disk_low", Severity: service.Warning, Detail: "900 MiB are free"}
+	down = service.Problem{Supervisor: "shop", Kind: "service_down", Severity: health.Critical, Detail: "shop/web is down"}
+	low  = service.Problem{Node: "n2", Kind: "disk_low", Severity: health.Warning, Detail: "900 MiB are free"}
 )
 
 func TestProblemIsPostedOnceAfterAMinuteAndWhenItEnds(t *testing.T) {
@@ -133,11 +139,11 @@ func TestProblemIsPostedOnceAfterAMinuteAndWhenItEnds(t *testing.T) {
 }
 
 func TestProblemOfASilentNodeDoesNotEnd(t *testing.T) {
-	for _, kind := range []string{nodeDown, unreachable} {
+	for _, kind := range []string{"node_down", "server_down", "unreachable"} {
 		inWorld(t, func(w *world) {
 			w.after(w.have(low), 2*time.Minute, "firing disk_low")
-			w.after(w.have(service.Problem{Node: low.Node, Kind: kind, Severity: service.Warning}), time.Hour, "firing "+kind)
-			w.after(w.have(), time.Hour, "resolved disk_low, resolved "+kind)
+			w.after(w.have(service.Problem{Node: low.Node, Kind: kind, Severity: health.Warning}), time.Hour, "firing "+kind)
+			w.after(w.have(), time.Hour, "resolved "+kind+", resolved disk_low")
 		})
 	}
 }
@@ -164,7 +170,7 @@ func TestHeartbeatNeedsALeaderWithoutCriticalProblems(t *testing.T) {
 			w.after(func() { w.leader = "n2" }, 10*time.Minute),
 			w.after(func() { w.leader = "" }, 10*time.Minute, "firing no_leader"),
 		}
-		if want := []int{10, 0, 10, 0, 0}; !slices.Equal(got, want) {
+		if want := []int{20, 0, 20, 0, 0}; !slices.Equal(got, want) {
 			w.t.Errorf("heartbeats: %v, want %v", got, want)
 		}
 	})
@@ -197,13 +203,14 @@ func TestMessagesAreBoundedAndMentionNoUser(t *testing.T) {
 	var tr tracker
 	var many []service.Problem
 	for i := range 10 * maxTracked {
-		many = append(many, service.Problem{Supervisor: sup.Name(fmt.Sprint("s", i)), Severity: service.Warning,
+		many = append(many, service.Problem{Supervisor: sup.Name(fmt.Sprint("s", i)), Severity: health.Warning,
 			Detail: "<!channel> @all web@sha256:1\n" + strings.Repeat("é", 1000)})
 	}
 	tr.see(time.Unix(0, 0), many, leaderView)
 	tr.see(time.Unix(60, 0), many, leaderView)
 	m := New(&service.Host{Peers: &peers.Client{Name: "n1"}}, nil).compose(tr.changes())
-	if n := len([]rune(m.Text)); n > 4000 || len(m.Problems) != maxChanges || len(tr.problems) != maxTracked {
+	body, _ := json.Marshal(m)
+	if n := len([]rune(m.Text)); n > 2000 || len(body) > 16<<10 || len(m.Problems) == 0 || len(tr.problems) != maxTracked {
 		t.Errorf("%d characters, %d changes, %d tracked problems", n, len(m.Problems), len(tr.problems))
 	}
 	if !strings.Contains(m.Text, "\nwarning: &lt;!channel&gt; @\u200ball web@sha256:1 é") {
@@ -236,5 +243,51 @@ func TestWrongTargetsAreRefused(t *testing.T) {
 			t.Fatalf("%s: got %v", want, p)
 		}
 		expect.Error(t, p, want)
+	}
+}
+
+func TestSecondOutageOfAnAppIsPostedAfterItsCause(t *testing.T) {
+	inWorld(t, func(w *world) {
+		mailer, db := down.About("shop/mailer"), down.About("shop/db")
+		lost := health.NodeDown.Complete(health.Problem{Node: "n3"})
+		route := health.RouteFailing.Complete(health.Problem{Supervisor: "shop"})
+		w.after(w.have(mailer), time.Hour, "firing service_down")
+		w.after(w.have(low, route, mailer, db, lost), time.Hour, "firing node_down, firing service_down, firing route_failing, firing disk_low")
+		w.after(w.have(low, mailer), time.Hour, "resolved node_down, resolved service_down, resolved route_failing")
+	})
+}
+
+func TestEveryMinuteHasAHeartbeatDespiteSlowChecks(t *testing.T) {
+	for _, delay := range []time.Duration{300 * time.Millisecond, 3 * time.Second, checkTimeout} {
+		inWorld(t, func(w *world) {
+			for minute := range 100 {
+				if w.after(func() { w.delay = delay }, time.Minute) == 0 {
+					w.t.Errorf("with checks of %s, minute %d has no heartbeat", delay, minute)
+				}
+			}
+			w.after(func() { w.delay = 0 }, time.Minute)
+		})
+	}
+}
+
+func TestNtfyGetsATemplateUnlessTheURLHasOne(t *testing.T) {
+	shown := make(chan string, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		var body any
+		var text strings.Builder
+		message := template.Must(template.New("").Parse(cmp.Or(r.Header.Get("X-Message"), r.URL.Query().Get("m"))))
+		if err := errors.Join(json.NewDecoder(r.Body).Decode(&body), message.Execute(&text, &body)); err != nil {
+			t.Error(err)
+		}
+		shown <- text.String()
+	}))
+	defer server.Close()
+	s := New(&service.Host{Peers: &peers.Client{Name: "n1"}}, nil)
+	s.client.Transport = server.Client().Transport
+	for path, want := range map[string]string{"/ops": "supnode on n1 reports:\nwarning: a < b", "/ops?tpl=1&m={{.from}}": "n1"} {
+		expect.NoError(t, s.post(t.Context(), server.URL+path, s.compose([]change{{Severity: health.Warning, Detail: "a < b"}})))
+		if got := <-shown; got != want {
+			t.Errorf("%s shows %q, want %q", path, got, want)
+		}
 	}
 }

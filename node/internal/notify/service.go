@@ -13,6 +13,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/internal/service"
@@ -62,7 +63,7 @@ func New(h *service.Host, decrypt func(*fsm.Secret) ([]byte, error)) *Service {
 func (s *Service) Hooks() service.Hooks {
 	return service.Hooks{
 		Serve: func() { s.set.Serve(); s.get.Serve() }, Run: s.run,
-		Problems: []service.ProblemKind{service.LocalProblem("notification", service.Warning, func() []string { return *s.failure.Load() })},
+		Problems: []service.ProblemKind{service.LocalProblem(health.Notification, func() []string { return *s.failure.Load() })},
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -35,6 +36,7 @@ type subject struct {
 	severity, kind string
 	supervisor     sup.Name
 	node           sup.NodeName
+	name           string
 }
 
 // change is the beginning or the end of a problem. It is part of the webhook's body.
@@ -44,15 +46,27 @@ type change struct {
 	Severity   string       `json:"severity"`
 	Supervisor sup.Name     `json:"supervisor,omitempty"`
 	Node       sup.NodeName `json:"node,omitempty"`
+	Subject    string       `json:"subject,omitempty"`
 	Detail     string       `json:"detail"`
 	Others     int          `json:"others,omitempty"` // further problems with the same subject
 	Since      time.Time    `json:"since"`
+
+	position int // in the last list that had it
 }
+
+func (c change) problem() health.Problem {
+	return health.Problem{Node: c.Node, Kind: c.Kind, Severity: c.Severity, Detail: c.Detail}
+}
+
+func (c change) kind() string { return c.Kind }
 
 const firing, resolved = "firing", "resolved"
 
-// A node with one of these kinds of problem cannot list its other problems, so those have not ended.
-const nodeDown, unreachable = "node_down", "unreachable"
+// silences reports whether a node with this kind of problem may be unable to list its other problems, so that
+// those have not ended.
+func silences(kind string) bool {
+	return kind == health.NodeDown.Name || kind == health.ServerDown.Name || kind == health.Unreachable.Name
+}
 
 type tracked struct {
 	change        // Status is empty until the problem has lasted for minDuration
@@ -71,11 +85,11 @@ func (t *tracker) see(now time.Time, found []service.Problem, v view) {
 		t.problems = map[subject]*tracked{}
 	}
 	listed, silent := map[subject]bool{}, map[sup.NodeName]bool{}
-	for _, p := range found {
-		if p.Kind == nodeDown || p.Kind == unreachable {
+	for i, p := range found {
+		if silences(p.Kind) {
 			silent[p.Node] = true
 		}
-		k := subject{p.Severity, p.Kind, p.Supervisor, p.Node}
+		k := subject{p.Severity, p.Kind, p.Supervisor, p.Node, p.Subject}
 		x := t.problems[k]
 		switch {
 		case listed[k]:
@@ -86,16 +100,17 @@ func (t *tracker) see(now time.Time, found []service.Problem, v view) {
 		case x == nil && len(t.problems) >= maxTracked:
 			continue
 		case x == nil:
-			x = &tracked{change: change{Kind: p.Kind, Severity: p.Severity, Supervisor: p.Supervisor, Node: p.Node, Since: now}}
+			x = &tracked{change: change{Kind: p.Kind, Severity: p.Severity, Supervisor: p.Supervisor, Node: p.Node, Subject: p.Subject, Since: now}}
 			t.problems[k] = x
 		}
 		listed[k], x.misses, x.Detail, x.Others = true, 0, p.Detail, 0
+		x.position = i
 		if now.Sub(x.Since) >= minDuration {
 			x.Status = firing
 		}
 	}
 	for k, x := range t.problems {
-		if listed[k] || v == partialView || silent[k.node] && k.kind != nodeDown && k.kind != unreachable {
+		if listed[k] || v == partialView || silent[k.node] && !silences(k.kind) {
 			continue
 		}
 		if x.misses++; x.misses >= missesToEnd && x.Status == "" {
@@ -106,7 +121,7 @@ func (t *tracker) see(now time.Time, found []service.Problem, v view) {
 	}
 }
 
-// changes returns what has yet to be posted, with current critical problems first.
+// changes returns what has yet to be posted, with the current problems first and in their order.
 func (t *tracker) changes() (changes []change) {
 	for x := range maps.Values(t.problems) {
 		if x.Status != x.posted {
@@ -114,16 +129,15 @@ func (t *tracker) changes() (changes []change) {
 		}
 	}
 	slices.SortFunc(changes, func(a, b change) int {
-		return cmp.Or(cmp.Compare(a.Status, b.Status), cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Supervisor, b.Supervisor),
-			cmp.Compare(a.Node, b.Node), cmp.Compare(a.Kind, b.Kind))
+		return cmp.Or(cmp.Compare(a.Status, b.Status), health.Compare(a.problem(), b.problem()), cmp.Compare(a.position, b.position))
 	})
-	return changes[:min(len(changes), maxChanges)]
+	return health.Shorten(changes, maxChanges, change.kind)
 }
 
 // posted records that the webhook has accepted the changes.
 func (t *tracker) posted(changes []change) {
 	for _, c := range changes {
-		k := subject{c.Severity, c.Kind, c.Supervisor, c.Node}
+		k := subject{c.Severity, c.Kind, c.Supervisor, c.Node, c.Subject}
 		if t.problems[k].posted = c.Status; c.Status == resolved {
 			delete(t.problems, k)
 		}

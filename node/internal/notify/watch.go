@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/service"
 )
@@ -15,10 +16,14 @@ import (
 const (
 	// checkInterval is the pause between two checks. A check calls every node, so a large cluster adds
 	// intervalPerNode for each.
-	checkInterval     = 10 * time.Second
-	intervalPerNode   = 100 * time.Millisecond
-	checkTimeout      = 10 * time.Second
-	heartbeatInterval = time.Minute
+	checkInterval   = 10 * time.Second
+	intervalPerNode = 100 * time.Millisecond
+	checkTimeout    = 10 * time.Second
+	// heartbeatInterval leaves room for a slow check and a retry within a monitor's period of one minute. Uptime
+	// Kuma allows only one second more.
+	heartbeatInterval = 30 * time.Second
+	// maxPause keeps the heartbeat of the largest cluster within that period.
+	maxPause = 40 * time.Second
 )
 
 // watcher holds what one server remembers between its checks.
@@ -41,11 +46,12 @@ func (s *Service) run(ctx context.Context) {
 		if to == (Targets{}) {
 			w, pause = &watcher{Service: s}, checkInterval
 		} else {
-			pause = checkInterval + time.Duration(w.check(ctx, server, to))*intervalPerNode
+			nodes := w.check(ctx, server, to)
+			pause = min(checkInterval+time.Duration(nodes)*intervalPerNode, maxPause)
 		}
 		var failures []string
 		if w.postErr != nil {
-			failures = append(failures, fmt.Sprintf("cannot post to the webhook: %v; check it, or run `supnode notify set`", w.postErr))
+			failures = append(failures, fmt.Sprintf("cannot post to the webhook: %v", w.postErr))
 		}
 		if w.heartbeatErr != nil {
 			failures = append(failures, fmt.Sprintf("cannot request the heartbeat URL: %v", w.heartbeatErr))
@@ -65,8 +71,8 @@ func (w *watcher) check(ctx context.Context, server service.Server, to Targets) 
 	healthy := false
 	switch {
 	case !leads && w.leader() == "":
-		w.tracker.see(time.Now(), []service.Problem{{Node: w.host.Peers.Name, Kind: "no_leader", Severity: service.Critical,
-			Detail: "it has no leader, so nothing can start or change; a majority of the servers must be up and connected"}}, partialView)
+		p := health.Problem{Node: w.host.Peers.Name, Detail: "it has no leader, so nothing can start or change"}
+		w.tracker.see(time.Now(), []health.Problem{health.NoLeader.Complete(p)}, partialView)
 	case leads || w.tracker.any():
 		// A follower only waits for the end of the problems that it has posted itself.
 		call, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -79,7 +85,7 @@ func (w *watcher) check(ctx context.Context, server service.Server, to Targets) 
 			view = leaderView
 		}
 		w.tracker.see(time.Now(), listed, view)
-		healthy = leads && !slices.ContainsFunc(listed, func(p service.Problem) bool { return p.Severity == service.Critical })
+		healthy = leads && !slices.ContainsFunc(listed, func(p service.Problem) bool { return p.Severity == health.Critical })
 	}
 
 	if !leads || to.Heartbeat == "" {
@@ -92,7 +98,8 @@ func (w *watcher) check(ctx context.Context, server service.Server, to Targets) 
 	w.postErr = nil
 	changes := w.tracker.changes()
 	if len(changes) > 0 && to.Webhook != "" {
-		w.postErr = w.post(ctx, to.Webhook, w.compose(changes))
+		m := w.compose(changes)
+		changes, w.postErr = m.Problems, w.post(ctx, to.Webhook, m)
 	}
 	if w.postErr == nil { // otherwise the next check retries
 		w.tracker.posted(changes)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/node/voters"
@@ -33,7 +34,7 @@ func (s *Service) Hooks() service.Hooks {
 	return service.Hooks{
 		Run: s.Run, Lead: s.lead, Answer: s.answer, Prepare: s.prepare, Blocks: s.blocks,
 		Problems: []service.ProblemKind{
-			service.LocalProblem("secrets_key", service.Critical, func() []string { return []string{s.MissingKeys()} }),
+			service.LocalProblem(health.SecretsKey, func() []string { return []string{s.MissingKeys()} }),
 		},
 	}
 }

@@ -3,26 +3,16 @@ package service
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/health"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The severities of problems.
-const (
-	Warning  = "warning"
-	Critical = "critical"
-)
-
-// Problem is a fault of a node, or of a workload if Supervisor is set. Package node exports it as
-// NodeProblem.
-type Problem struct {
-	Node       sup.NodeName
-	Supervisor sup.Name
-	Kind       string
-	Severity   string
-	Detail     string
-}
+// Problem is a fault of a node or of a workload.
+type Problem = health.Problem
 
 // Scope says which node looks for a kind of problem, and how often.
 type Scope uint8
@@ -39,17 +29,17 @@ const (
 	Surveyed
 )
 
-// ProblemKind feeds status, the dashboard, the metric supnode_problems and its alerts.
+// ProblemKind joins a kind of problem with a function that finds it.
 type ProblemKind struct {
-	Kind, Severity string
-	Scope          Scope
-	// Find leaves Kind and Severity empty. Viewers can read the details.
+	Kind  *health.Kind
+	Scope Scope
+	// Find leaves Kind, Severity and Title empty. Viewers can read the details.
 	Find func(context.Context) []Problem
 }
 
 // LocalProblem returns a kind of Local problem. find must be quick, and may return empty strings.
-func LocalProblem(kind, severity string, find func() []string) ProblemKind {
-	return ProblemKind{Kind: kind, Severity: severity, Find: func(context.Context) (found []Problem) {
+func LocalProblem(kind *health.Kind, find func() []string) ProblemKind {
+	return ProblemKind{Kind: kind, Find: func(context.Context) (found []Problem) {
 		for _, detail := range find() {
 			if detail != "" {
 				found = append(found, Problem{Detail: detail})
@@ -61,8 +51,8 @@ func LocalProblem(kind, severity string, find func() []string) ProblemKind {
 
 // StateProblem returns a kind of Cluster problem that find reads from the state. It runs on the leader
 // only, because the state of another server may be stale.
-func StateProblem(h *Host, kind, severity string, find func(*fsm.State) []Problem) ProblemKind {
-	return ProblemKind{Kind: kind, Severity: severity, Scope: Cluster, Find: func(context.Context) (found []Problem) {
+func StateProblem(h *Host, kind *health.Kind, find func(*fsm.State) []Problem) ProblemKind {
+	return ProblemKind{Kind: kind, Scope: Cluster, Find: func(context.Context) (found []Problem) {
 		if s := h.Server(); s != nil && s.IsLeader() {
 			s.View(func(state *fsm.State) { found = find(state) })
 		}
@@ -73,4 +63,22 @@ func StateProblem(h *Host, kind, severity string, find func(*fsm.State) []Proble
 // WorkloadProblem returns a problem of a supervisor.
 func WorkloadProblem(of sup.Name, format string, args ...any) Problem {
 	return Problem{Supervisor: of, Detail: fmt.Sprintf(format, args...)}
+}
+
+// RemovalCommands returns the commands that remove a stopped node, in the order in which they are accepted.
+func RemovalCommands(state *fsm.State, name sup.NodeName) string {
+	var steps []string
+	if state.NeedsRelease(name) {
+		steps = append(steps, fmt.Sprintf("`supnode nodes release %s`", name))
+	}
+	isServer := func(s fsm.Server) bool { return s.Node == name }
+	if n := state.Node(name); n != nil && n.Voter || slices.ContainsFunc(state.Servers(), isServer) {
+		steps = append(steps, fmt.Sprintf("`supnode servers rm %s`", name))
+	}
+	if len(state.VolumesOn(name)) > 0 {
+		steps = append(steps, fmt.Sprintf("`supnode nodes rm %s --yes`, which gives up its volumes", name))
+	} else {
+		steps = append(steps, fmt.Sprintf("`supnode nodes rm %s`", name))
+	}
+	return strings.Join(steps, ", then ")
 }

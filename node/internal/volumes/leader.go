@@ -134,7 +134,8 @@ func (c *census) blindSpot(s *fsm.State) string {
 		return fmt.Sprintf("node %s may have a copy that it cannot read: %s", failed[0], c.failures[failed[0]])
 	}
 	if absent := append(s.MayHideVolumes(), c.silent...); len(absent) > 0 {
-		return fmt.Sprintf("node %s may have a copy of it and does not answer; start or repair that node, or stop it and run `supnode nodes rm %[1]s`", absent[0])
+		return fmt.Sprintf("node %s may have a copy of it and does not answer; start or repair that node, or stop it and run %s",
+			absent[0], service.RemovalCommands(s, absent[0]))
 	}
 	return ""
 }

@@ -13,11 +13,13 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
@@ -75,7 +77,7 @@ func (s *Service) Hooks() service.Hooks {
 		Lead: func(ctx context.Context, server service.Server) {
 			runBoth(ctx, leader{s, server}.watch, leader{s, server}.recordUses)
 		},
-		Problems: []service.ProblemKind{{Kind: "volume", Severity: service.Critical, Scope: service.Surveyed, Find: s.blockedVolumes}},
+		Problems: []service.ProblemKind{{Kind: health.Volume, Scope: service.Surveyed, Find: s.blockedVolumes}},
 	}
 }
 
@@ -128,15 +130,22 @@ func (s *store) survey(q surveyRequest) (reply surveyReply) {
 	return reply
 }
 
+const trashRetry = time.Minute
+
 // emptyTrash deletes discarded copies until ctx is done.
 func (s *Service) emptyTrash(ctx context.Context) {
 	for s.store.root != "" {
-		if err := s.store.emptyTrash(); err != nil {
+		var retry <-chan time.Time
+		err := s.store.emptyTrash()
+		health.Report(ctx, "delete discarded copies of volumes", err)
+		if err != nil {
+			retry = time.After(trashRetry)
 			s.log.Warn("cannot delete a discarded copy of a volume", "error", err)
 		}
 		select {
 		case <-ctx.Done():
 			return
+		case <-retry:
 		case <-s.store.dirty:
 		}
 	}

@@ -93,7 +93,8 @@ func (s *Service) blockedVolumes(ctx context.Context) (found []service.Problem) 
 	list, _ := leader{s, server}.listVolumes(ctx, listRequest{}) // a node that does not answer in time is reported as unreachable
 	for _, v := range list {
 		if name := fmt.Sprintf("volume %s/%s", v.Supervisor, v.Name); v.Problem != "" && len(v.Users) > 0 {
-			found = append(found, service.WorkloadProblem(v.Supervisor, "%s: %s", name, strings.Replace(v.Problem, name, "it", 1)))
+			p := service.WorkloadProblem(v.Supervisor, "%s: %s", name, strings.Replace(v.Problem, name, "it", 1))
+			found = append(found, p.About(fmt.Sprintf("%s/%s", v.Supervisor, v.Name)))
 		}
 	}
 	return found

@@ -14,6 +14,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/service"
 )
@@ -43,8 +44,8 @@ func Hooks(h *service.Host, behaviors *actor.Registry, system func() *actor.Syst
 		Help: "Duration of the first 1,000 handlers in each second.", Buckets: prometheus.ExponentialBuckets(.0001, 2, 20)}, labels)
 	o.stuck.Store(new([]string))
 	return service.Hooks{Run: o.run, Metrics: o, Problems: []service.ProblemKind{
-		service.LocalProblem("handler_stuck", service.Warning, func() []string { return *o.stuck.Load() }),
-		service.StateProblem(h, "checkpoint_quota", service.Warning, fullCheckpoints),
+		service.LocalProblem(health.HandlerStuck, func() []string { return *o.stuck.Load() }),
+		service.StateProblem(h, health.CheckpointQuota, fullCheckpoints),
 	}}
 }
 
@@ -88,11 +89,11 @@ func fullCheckpoints(state *fsm.State) (found []service.Problem) {
 		total, large := state.CheckpointUsage(rec.Name, fsm.MaxCheckpoint/100*fullPercent)
 		if percent := total / (fsm.MaxCheckpoints / 100); percent >= fullPercent {
 			found = append(found, service.WorkloadProblem(rec.Name, "the checkpoints of %s use %d%% of their limit of %d MiB; "+
-				"delete finished keys, or divide the keys among several supervisors", rec.Name, percent, fsm.MaxCheckpoints>>20))
+				"delete finished keys, or divide the keys among several supervisors", rec.Name, percent, fsm.MaxCheckpoints>>20).About(string(rec.Name)))
 		}
 		if large != nil {
 			found = append(found, service.WorkloadProblem(rec.Name, "the checkpoint of %s uses at least %d%% of its limit of %d KiB; "+
-				"keep less state or fewer alarms in this actor", large.Key, fullPercent, fsm.MaxCheckpoint>>10))
+				"keep less state or fewer alarms in this actor", large.Key, fullPercent, fsm.MaxCheckpoint>>10).About(large.Key.String()))
 		}
 	}
 	return found

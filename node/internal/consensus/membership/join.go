@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/voters"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -30,6 +31,8 @@ type JoinReply struct {
 	ID    raft.ServerID `cbor:"1,keyasint"`
 	Reads int           `cbor:"2,keyasint"`
 }
+
+const joinTask = "complete a change of the servers"
 
 // AdvanceJoins performs the next step of the pending joins.
 func (m *Manager) AdvanceJoins(ctx context.Context) {
@@ -59,6 +62,7 @@ func (m *Manager) AdvanceJoins(ctx context.Context) {
 	if err != nil && ctx.Err() == nil {
 		m.log.Warn("membership change failed; will retry", "error", err)
 	}
+	health.Report(ctx, joinTask, err)
 }
 
 // invite tells a newly configured server to start Raft.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
@@ -91,6 +92,8 @@ func (m *Manager) reconcile(ctx context.Context, lead *election.Leadership) {
 		m.recordServers(ctx, lead)
 		if conf := m.replica.Configuration(); slices.ContainsFunc(conf, func(s raft.Server) bool { return voters.Joins(conf, s) }) {
 			m.AdvanceJoins(ctx)
+		} else {
+			health.Report(ctx, joinTask, nil)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/poll"
 )
 
@@ -145,8 +146,10 @@ func (r *Replica) compact(ctx context.Context) {
 		}
 		if size, err := r.snapshot(ctx, trailing, span.damaged > 0); err == nil {
 			r.usage.compacted(span, nextLimit(size))
+			health.Report(ctx, "take a snapshot", nil)
 		} else if ctx.Err() == nil && !errors.Is(err, errPreempted) {
 			r.log.Error("snapshot failed; the Raft log is kept and will grow", "error", err)
+			health.Report(ctx, "take a snapshot", err)
 			wake = nil // back off until the next tick
 		}
 	}
@@ -211,6 +214,7 @@ func (r *Replica) repair(index uint64, err error) bool {
 	}
 	if r.lastDamaged.Swap(index) != index { // Raft retries the read until the snapshot is done
 		r.corruptions.Add(1)
+		r.corruptedAt.Store(time.Now().Unix())
 		r.log.Error("Raft data on disk is damaged; replacing it with a snapshot. Check the disk", "dir", r.dir, "error", err)
 	}
 	r.usage.markDamaged()
@@ -219,3 +223,6 @@ func (r *Replica) repair(index uint64, err error) bool {
 
 // Corruptions returns the number of damaged entries and snapshots found since Start.
 func (r *Replica) Corruptions() uint64 { return r.corruptions.Load() }
+
+// LastCorruption returns when the last of them was found, or the start of 1970.
+func (r *Replica) LastCorruption() time.Time { return time.Unix(r.corruptedAt.Load(), 0) }

@@ -61,6 +61,7 @@ type Replica struct {
 	snapshots   *snapshotLock
 	digester    *digester
 	corruptions atomic.Uint64
+	corruptedAt atomic.Int64  // in Unix seconds
 	lastDamaged atomic.Uint64 // index
 
 	heartbeat     heartbeatSlot

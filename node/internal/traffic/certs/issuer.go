@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/crypto/acme"
 
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/poll"
 )
 
@@ -126,17 +127,29 @@ func (i *Issuer) serveRenewals(ctx context.Context) {
 	}
 }
 
+// lastVisit is the result of Run's latest work for a host.
+type lastVisit struct {
+	Entry
+	next time.Time
+	err  error
+}
+
+func firstFailure(visits map[string]lastVisit) error {
+	for _, host := range slices.Sorted(maps.Keys(visits)) {
+		if err := visits[host].err; err != nil {
+			return fmt.Errorf("%s: %w", host, err)
+		}
+	}
+	return nil
+}
+
 // Run returns when ctx is done.
 func (i *Issuer) Run(ctx context.Context) {
-	type visit struct {
-		Entry
-		next time.Time
-	}
 	i.asked = map[string]time.Time{}
-	for visits := map[string]visit{}; poll.Sleep(ctx, checkInterval); {
+	for visits := map[string]lastVisit{}; poll.Sleep(ctx, checkInterval); {
 		i.serveRenewals(ctx)
 		hosts := i.Store.Hosts()
-		maps.DeleteFunc(visits, func(host string, v visit) bool { return hosts[host] != v.Entry })
+		maps.DeleteFunc(visits, func(host string, v lastVisit) bool { return hosts[host] != v.Entry })
 		maps.DeleteFunc(i.asked, func(_ string, until time.Time) bool { return time.Now().After(until) })
 		for _, host := range slices.Sorted(maps.Keys(hosts)) {
 			if time.Now().Before(visits[host].next) {
@@ -149,8 +162,9 @@ func (i *Issuer) Run(ctx context.Context) {
 				i.Log.Error("cannot read or store a certificate", "host", host, "error", err)
 				next = time.Now().Add(storeRetry)
 			}
-			visits[host] = visit{hosts[host], next}
+			visits[host] = lastVisit{hosts[host], next, err}
 		}
+		health.Report(ctx, "read or store certificates", firstFailure(visits))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/internal/request"
@@ -60,11 +61,12 @@ func (p *Publisher) Hooks() service.Hooks {
 		},
 		Run: p.Run, Metrics: p.Proxy,
 		Problems: []service.ProblemKind{
-			service.LocalProblem("proxy_down", service.Critical, func() []string { down, _ := p.Proxy.Problems(time.Now()); return []string{down} }),
-			service.LocalProblem("proxy_failed", service.Warning, func() []string { _, failed := p.Proxy.Problems(time.Now()); return []string{failed} }),
-			service.LocalProblem("connection_limit", service.Warning, func() []string { return []string{p.Proxy.LimitProblem(time.Now())} }),
-			service.StateProblem(p.host, "no_backend", service.Warning, idleListeners),
-			{Kind: "port", Severity: service.Critical, Scope: service.Surveyed, Find: p.closedPorts},
+			service.LocalProblem(health.ProxyDown, func() []string { down, _ := p.Proxy.Problems(time.Now()); return []string{down} }),
+			service.LocalProblem(health.ProxyFailed, func() []string { _, failed := p.Proxy.Problems(time.Now()); return []string{failed} }),
+			service.LocalProblem(health.ConnectionLimit, func() []string { return []string{p.Proxy.LimitProblem(time.Now())} }),
+			service.StateProblem(p.host, health.NoBackend, idleListeners),
+			{Kind: health.Port, Scope: service.Surveyed, Find: p.closedPorts},
+			{Kind: health.PortFailing, Scope: service.Surveyed, Find: p.failingPorts},
 		},
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
+	"github.com/supnode/supnode/node/internal/traffic/proxy"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -30,6 +31,8 @@ type portStatus struct {
 	Open    bool   `cbor:"1,keyasint,omitempty"`
 	Problem string `cbor:"2,keyasint,omitempty"`
 	InUse   bool   `cbor:"3,keyasint,omitempty"` // the problem is another listener
+
+	Samples []proxy.Sample `cbor:"860,keyasint,omitempty" since:"7"`
 }
 
 func (p *Publisher) registerHandlers() {
@@ -54,6 +57,7 @@ func (p *Publisher) localStatus(addrs []sup.ListenAddr) []portStatus {
 			err = p.probe(listen)
 		}
 		list[i] = statusOf(tried, err)
+		list[i].Samples = p.Proxy.PortSamples(string(listen), time.Now())
 	}
 	return list
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -89,10 +90,10 @@ func (r *Router) Hooks() service.Hooks {
 	return service.Hooks{
 		Serve: r.serve, Run: r.Run, Lead: r.issueCertificates, Prepare: r.checkCertificate, Metrics: r,
 		Problems: []service.ProblemKind{
-			{Kind: "route_certificate", Severity: service.Warning, Scope: service.Cluster, Find: r.routeCertificates},
-			{Kind: "route_certificate", Severity: service.Warning, Scope: service.Surveyed, Find: r.differingAuthorities},
-			{Kind: "port", Severity: service.Critical, Scope: service.Surveyed, Find: r.closedRouteListeners},
-			{Kind: "route_failing", Severity: service.Critical, Scope: service.Surveyed, Find: r.failingRoutes},
+			{Kind: health.RouteCertificate, Scope: service.Cluster, Find: r.routeCertificates},
+			{Kind: health.RouteCertificate, Scope: service.Surveyed, Find: r.differingAuthorities},
+			{Kind: health.Port, Scope: service.Surveyed, Find: r.closedRouteListeners},
+			{Kind: health.RouteFailing, Scope: service.Surveyed, Find: r.failingRoutes},
 		},
 	}
 }

@@ -41,10 +41,9 @@ type total struct {
 	stats
 	sockets int
 	warned  time.Time
+	recent  window
 
-	// Only for a route.
-	outcomes outcomes
-	recent   window
+	outcomes outcomes // only of a route
 }
 
 func newMetrics(log hclog.Logger) *metrics {
@@ -92,6 +91,9 @@ func (m *metrics) record(report []stats) {
 		t.Errors += s.Errors
 		t.Received += s.Received
 		t.Sent += s.Sent
+		if s.Listener.Kind == KindPort { // a connection can fail after the report that has counted it
+			t.recent.add(timedSample{Sample: Sample{Count: int(max(s.Connections, s.Errors)), Failed: int(s.Errors), Cause: s.LastError}, at: time.Now()})
+		}
 		if s.Errors > 0 && time.Since(t.warned) >= warnInterval {
 			t.warned = time.Now()
 			m.log.Warn("cannot serve connections", "listen", s.Listener.Name, "failed", t.Errors, "error", s.LastError)

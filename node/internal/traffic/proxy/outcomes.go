@@ -22,6 +22,7 @@ type outcomes struct {
 	Count, Failed uint64
 	Neutral       uint64 // those that tell nothing about the replicas, such as redirects to HTTPS
 	Rejected      uint64 // those that a replica has answered with 400
+	Abandoned     uint64 // the failed ones whose clients gave up waiting
 	Statuses      map[int]uint64
 	Buckets       [len(latencyBounds) + 1]uint64
 	Seconds       float64 // the sum of the latencies
@@ -93,6 +94,9 @@ func (r *recorder) add(o *httpproxy.Outcome, cause string, owner sup.Name, line 
 	sum.Seconds += o.Latency.Seconds()
 	if o.Failed {
 		sum.Failed, sum.Cause = sum.Failed+1, cause
+		if o.Status == httpproxy.StatusClientLeft {
+			sum.Abandoned++
+		}
 	} else if o.Replica == "" || o.Status == httpproxy.StatusClientLeft {
 		sum.Neutral++
 	} else if o.Status == http.StatusBadRequest && o.Cause == "" {

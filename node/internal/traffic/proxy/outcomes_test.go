@@ -3,9 +3,9 @@ package proxy
 import (
 	"net/http/httptest"
 	"net/netip"
-	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -15,36 +15,79 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
-func TestRouteFailsWhileMostRecentRequestsDo(t *testing.T) {
+func TestRouteIsJudgedByTheSumOfAllNodes(t *testing.T) {
+	const ok, broken, rejected, abandoned, second = 200, 500, 400, httpproxy.StatusClientLeft, time.Second
+	type statuses map[int]int
+	// In a phase, the nodes take turns to report requests.
 	type phase struct {
-		reports       int
-		every         time.Duration
-		count, failed uint64
+		reports int
+		every   time.Duration
+		each    statuses
 	}
 	for name, c := range map[string]struct {
-		phases  []phase
-		failing bool
+		phases []phase
+		want   string // never, ended or failing
 	}{
-		"a busy route breaks":      {[]phase{{60, time.Second, 100, 0}, {6, time.Second, 100, 100}}, true},
-		"a quiet route is broken":  {[]phase{{5, time.Minute, 1, 1}}, true},
-		"a few errors":             {[]phase{{4, time.Second, 1, 1}}, false},
-		"a minority fails":         {[]phase{{60, time.Second, 100, 20}}, false},
-		"it has recovered":         {[]phase{{60, time.Second, 100, 100}, {5, time.Second, 1, 0}}, false},
-		"the failures are too old": {[]phase{{60, time.Second, 100, 100}, {1, problemMemory + time.Second, 1, 1}}, false},
+		"a busy route breaks":       {[]phase{{60, second, statuses{ok: 20}}, {20, second, statuses{broken: 20}}}, "failing"},
+		"a brief outage":            {[]phase{{60, second, statuses{ok: 20}}, {8, second, statuses{broken: 20}}, {60, second, statuses{ok: 20}}}, "never"},
+		"twelve of twelve":          {[]phase{{12, 3 * second, statuses{broken: 1}}}, "failing"},
+		"a quiet route is broken":   {[]phase{{10, 30 * second, statuses{broken: 1}}}, "failing"},
+		"one replica of three":      {[]phase{{30, second, statuses{ok: 2, broken: 1}}}, "failing"},
+		"a fifth fails":             {[]phase{{60, second, statuses{ok: 8, broken: 2}}}, "never"},
+		"five errors of one client": {[]phase{{5, 5 * second, statuses{broken: 1}}, {60, second, nil}}, "never"},
+		"a burst":                   {[]phase{{3, second, statuses{broken: 50}}, {60, second, nil}}, "never"},
+		"five abandoned polls":      {[]phase{{5, 5 * second, statuses{abandoned: 1}}, {60, second, nil}}, "never"},
+		"polls on a working site":   {[]phase{{60, second, statuses{ok: 1, abandoned: 5}}}, "never"},
+		"the application hangs":     {[]phase{{30, second, statuses{abandoned: 1}}}, "failing"},
+		"the host is not allowed":   {[]phase{{30, second, statuses{rejected: 1}}}, "failing"},
+		"bad clients":               {[]phase{{60, second, statuses{ok: 1, rejected: 5}}}, "never"},
+		"it has recovered":          {[]phase{{60, second, statuses{broken: 20}}, {15, second, statuses{ok: 1}}}, "ended"},
+		"the visitors have left":    {[]phase{{60, second, statuses{broken: 20}}, {1, 3 * time.Minute, nil}}, "failing"},
+		"the failures are too old":  {[]phase{{60, second, statuses{broken: 20}}, {1, problemMemory, nil}}, "ended"},
 	} {
-		var w window
-		now := time.Unix(0, 0)
-		for _, p := range c.phases {
-			for range p.reports {
-				now = now.Add(p.every)
-				w.add(&outcomes{Count: p.count, Failed: p.failed, Cause: "web.1: broken"}, now)
-				w.add(&outcomes{Count: 50, Neutral: 50}, now)
+		for _, nodes := range []int{1, 3} {
+			windows, now, got := make([]window, nodes), time.Unix(0, 0), "never"
+			for _, p := range c.phases {
+				for i := range p.reports {
+					now = now.Add(p.every)
+					var r recorder
+					r.add(&httpproxy.Outcome{Status: 308}, "", "shop", nil) // a redirect counts for nothing
+					for status, n := range p.each {
+						for range n {
+							r.add(&httpproxy.Outcome{Replica: "shop/web", Status: status, Failed: status >= abandoned}, "broken", "shop", nil)
+						}
+					}
+					windows[i%nodes].addRequests(r.take().Routes[""], now)
+					var samples []Sample
+					for _, w := range windows {
+						samples = append(samples, w.samples(now)...)
+					}
+					if Judge(samples, "requests") != "" {
+						got = "failing"
+					} else if got == "failing" {
+						got = "ended"
+					}
+				}
+			}
+			if got != c.want || len(windows[0]) > 61 {
+				t.Errorf("%s on %d nodes: got %s from %d samples, want %s", name, nodes, got, len(windows[0]), c.want)
 			}
 		}
-		if h := w.health(now); strings.HasSuffix(h.Failure, "web.1: broken") != c.failing || len(w) > 61 {
-			t.Errorf("%s: %+v from %d samples", name, h, len(w))
-		}
 	}
+}
+
+func TestFailedConnectionsToAPortAreJudged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, port := NewManager("n1", true, hclog.NewNullLogger()), Listener{Kind: KindPort, Name: ":5432"}
+		m.metrics.add(port)
+		for range 20 {
+			time.Sleep(time.Second)
+			m.metrics.record([]stats{{Listener: port, Connections: 2, Errors: 1, LastError: "refused"}})
+		}
+		if got := Judge(m.PortSamples(port.Name, time.Now()), "connections"); got != "20 of the last 40 connections failed, the latest with: refused" {
+			t.Errorf("got %q", got)
+		}
+	})
 }
 
 func TestLogLineHidesQueriesAndQuotesUserText(t *testing.T) {
@@ -90,18 +133,5 @@ func TestReachedLimitIsAProblemForAWhile(t *testing.T) {
 	})
 	if p := front.LimitProblem(time.Now().Add(2 * problemMemory)); p != "" {
 		t.Error(p)
-	}
-}
-
-func TestRouteFailsIfItRejectsEveryRequest(t *testing.T) {
-	var w window
-	var r recorder
-	now := time.Unix(0, 0)
-	for i, status := range append(slices.Repeat([]int{400}, judgedRequests), 200, 400) {
-		r.add(&httpproxy.Outcome{Replica: "shop/web", Status: status}, "", "shop", nil)
-		w.add(r.take().Routes[""], now)
-		if h := w.health(now); (h.Failure != "") != (i+1 == judgedRequests) {
-			t.Errorf("after %d requests: %+v", i+1, h)
-		}
 	}
 }

@@ -47,7 +47,7 @@ func (m *metrics) recordRequests(r *report, now time.Time) {
 			m.unrouted.add(o)
 		} else if t := m.totals[Listener{Kind: kindRoute, Name: route}]; t != nil {
 			t.outcomes.add(o)
-			t.recent.add(o, now)
+			t.recent.addRequests(o, now)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -44,19 +43,24 @@ func TestProblems(t *testing.T) {
 		backup  sup.BackupInfo
 		want    string
 	}{
-		{errNotSetUp.Error(), sup.BackupInfo{Name: "shop/data"}, kindMissing},
+		{errNotSetUp.Error(), sup.BackupInfo{Name: "shop/data"}, "backup_missing"},
 		{errNotSetUp.Error(), sup.BackupInfo{Name: "shop/data", Method: sup.BackupOff}, ""},
 		{errNotSetUp.Error(), sup.BackupInfo{Name: "state"}, ""},
-		{"suspended", sup.BackupInfo{Name: "state"}, kindMissing},
-		{"", sup.BackupInfo{Name: "shop/data"}, kindMissing},
+		{"suspended", sup.BackupInfo{Name: "state"}, "backup_missing"},
+		{"", sup.BackupInfo{Name: "shop/data"}, "backup_missing"},
 		{"", sup.BackupInfo{Name: "shop/data", Last: noon}, ""},
-		{"", sup.BackupInfo{Name: "shop/data", Last: noon, Overdue: true}, kindOverdue},
-		{"", sup.BackupInfo{Name: "state", Failure: "failed", Output: "private", Overdue: true}, kindFailed + " " + kindOverdue},
+		{"", sup.BackupInfo{Name: "shop/data", Last: noon, Overdue: true}, "backup_overdue"},
+		{"", sup.BackupInfo{Name: "state", Failure: "failed", Output: "private", Overdue: true}, "backup_failed backup_overdue"},
 		{"", sup.BackupInfo{Name: "prune"}, ""},
-		{"", sup.BackupInfo{Name: "prune", Failure: "failed", Output: "private", Overdue: true}, kindPrune},
+		{"", sup.BackupInfo{Name: "prune", Failure: "failed", Output: "private", Overdue: true}, "backup_prune"},
 	} {
 		found := problemsOf(sup.BackupStatus{Problem: c.problem, Backups: []sup.BackupInfo{c.backup}})
-		if got := strings.Join(slices.Sorted(maps.Keys(found)), " "); got != c.want {
+		var kinds []string
+		for k := range found {
+			kinds = append(kinds, k.Name)
+		}
+		slices.Sort(kinds)
+		if got := strings.Join(kinds, " "); got != c.want {
 			t.Errorf("%q, %+v: got %q", c.problem, c.backup, got)
 		}
 		for _, list := range found {

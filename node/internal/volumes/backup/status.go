@@ -7,6 +7,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -44,21 +45,13 @@ func (s *Service) Status(ctx context.Context) (sup.BackupStatus, error) {
 	return s.status.Call(ctx, struct{}{})
 }
 
-// The kinds of problems.
-const (
-	kindMissing = "backup_missing"
-	kindFailed  = "backup_failed"
-	kindOverdue = "backup_overdue"
-	kindPrune   = "backup_prune"
-)
-
 func (s *Service) problemKinds() (kinds []service.ProblemKind) {
-	for _, k := range [][2]string{{kindOverdue, service.Critical}, {kindFailed, service.Warning}, {kindMissing, service.Warning}, {kindPrune, service.Warning}} {
-		kinds = append(kinds, service.StateProblem(s.host, k[0], k[1], func(state *fsm.State) []service.Problem {
+	for _, k := range []*health.Kind{health.BackupOverdue, health.BackupFailed, health.BackupMissing, health.BackupPrune} {
+		kinds = append(kinds, service.StateProblem(s.host, k, func(state *fsm.State) []service.Problem {
 			if !feature.Backups.In(state.Version()) {
 				return nil
 			}
-			return problemsOf(s.statusOf(state))[k[0]]
+			return problemsOf(s.statusOf(state))[k]
 		}))
 	}
 	return kinds
@@ -66,12 +59,12 @@ func (s *Service) problemKinds() (kinds []service.ProblemKind) {
 
 // problemsOf returns problems by their kind. They contain no output of programs, and no text that changes as
 // time passes.
-func problemsOf(status sup.BackupStatus) map[string][]service.Problem {
-	found := map[string][]service.Problem{}
+func problemsOf(status sup.BackupStatus) map[*health.Kind][]service.Problem {
+	found := map[*health.Kind][]service.Problem{}
 	for _, b := range status.Backups {
 		k, what := keyOf(b.Name), "volume "+b.Name
-		add := func(kind, format string, args ...any) {
-			found[kind] = append(found[kind], service.WorkloadProblem(k.Supervisor, format, args...))
+		add := func(kind *health.Kind, format string, args ...any) {
+			found[kind] = append(found[kind], service.WorkloadProblem(k.Supervisor, format, args...).About(b.Name))
 		}
 		if k == fsm.StateBackup {
 			what = "the cluster's state"
@@ -80,24 +73,24 @@ func problemsOf(status sup.BackupStatus) map[string][]service.Problem {
 		case b.Method == sup.BackupOff:
 		case status.Problem == errNotSetUp.Error():
 			if k.Supervisor != "" {
-				add(kindMissing, "%s has no backup and would be lost with its host; run `supnode backups setup`, or set backups: {%s: off} in the manifest", what, k.Child)
+				add(health.BackupMissing, "%s has no backup and would be lost with its host; run `supnode backups setup`, or set backups: {%s: off} in the manifest", what, k.Child)
 			}
 		case status.Problem != "":
 			if k == fsm.StateBackup {
-				add(kindMissing, "%s", status.Problem)
+				add(health.BackupMissing, "%s", status.Problem)
 			}
 		case k == fsm.PruneBackup:
 			if b.Failure != "" {
-				add(kindPrune, "old backups could not be deleted: %s; see `supnode backups list`", b.Failure)
+				add(health.BackupPrune, "old backups could not be deleted: %s; see `supnode backups list`", b.Failure)
 			}
 		default:
 			if b.Failure != "" {
-				add(kindFailed, "the last backup of %s failed: %s; see `supnode backups list`", what, b.Failure)
+				add(health.BackupFailed, "the last backup of %s failed: %s; see `supnode backups list`", what, b.Failure)
 			}
 			if b.Overdue {
-				add(kindOverdue, "the backup of %s is overdue: %s; try `supnode backups run %s`", what, lastSuccess(b), b.Name)
+				add(health.BackupOverdue, "the backup of %s is overdue: %s; try `supnode backups run %s`", what, lastSuccess(b), b.Name)
 			} else if b.Last.IsZero() && b.Failure == "" {
-				add(kindMissing, "%s has no backup yet; wait for it, or run `supnode backups run %s`", what, b.Name)
+				add(health.BackupMissing, "%s has no backup yet; wait for it, or run `supnode backups run %s`", what, b.Name)
 			}
 		}
 	}

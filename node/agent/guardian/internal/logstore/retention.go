@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/poll"
 )
 
@@ -52,9 +54,12 @@ func (l *Logs) prune(ctx context.Context, now time.Time) {
 		total -= old.size
 		l.logger.Info("removed an old log", "log", old.path, "bytes", old.size, "last_written", old.last.UTC().Format(time.RFC3339), "too_old", aged)
 	}
+	var excess error
 	if total > most {
+		excess = errors.New("their commands are running, or their files cannot be deleted; lower exec.logs.max_size or max_files")
 		l.logger.Warn("logs of running commands exceed exec.logs.max_total; lower exec.logs.max_size or max_files", "bytes", total, "max_total", most)
 	}
+	health.Report(ctx, "keep the logs within exec.logs.max_total", cmp.Or(excess, err))
 }
 
 // maxTotal returns the size limit for all logs together.
@@ -92,16 +97,17 @@ func (l *Logs) remove(old *oldLog) bool {
 var partOfLog = regexp.MustCompile(`^(?:(.+\.log)|\.(.+\.log)\.(?:times|index))(?:\.[0-9]+)?$`)
 
 // all returns all logs and their total size.
-func (l *Logs) all(ctx context.Context) (logs []*oldLog, total int64, err error) {
+func (l *Logs) all(ctx context.Context) (logs []*oldLog, total int64, failed error) {
 	byPath := map[string]*oldLog{}
-	err = filepath.WalkDir(l.dir, func(path string, d fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(l.dir, func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case ctx.Err() != nil:
 			return fs.SkipAll
 		case errors.Is(err, fs.ErrNotExist): // rotated meanwhile, or nothing was ever written
 			return nil
 		case err != nil || d.IsDir():
-			return err
+			failed = cmp.Or(failed, err) // an unreadable directory must not hide the later ones
+			return nil
 		}
 		name := partOfLog.FindStringSubmatch(d.Name())
 		info, err := d.Info()
@@ -121,5 +127,5 @@ func (l *Logs) all(ctx context.Context) (logs []*oldLog, total int64, err error)
 		}
 		return nil
 	})
-	return logs, total, err
+	return logs, total, failed
 }

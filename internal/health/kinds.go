@@ -1,0 +1,299 @@
+package health
+
+// The faults of nodes that can cause an outage. Problems are listed in the order of these declarations.
+var (
+	NodeDown = declare(Kind{
+		Name: "node_down", Severity: Warning, Cause: true, Title: "Node NODE is down",
+		Meaning: "A node has lost its lease.",
+		Remedy:  "start the node again, or remove it", OwnRemedy: true,
+		Alerts: []string{"SupnodeNodeLost"},
+	})
+	ServerDown = declare(Kind{
+		Name: "server_down", Severity: Warning, Cause: true, Title: "Server NODE is unavailable",
+		Meaning: "A server has left, or has not kept up with the leader for ten seconds.",
+		Remedy:  "start or repair the server, because the cluster tolerates fewer failures without it", OwnRemedy: true,
+		Alerts: []string{"SupnodeServerBehind"},
+	})
+	Unreachable = declare(Kind{
+		Name: "unreachable", Severity: Warning, Cause: true, Title: "Node NODE does not answer",
+		Meaning: "A node has a lease, but does not answer at its advertised address.",
+		Remedy:  "check `rpc.advertise` and the firewalls", OwnRemedy: true,
+	})
+	DiskFull = declare(Kind{
+		Name: "disk_full", Severity: Critical, Title: "The disk of NODE is full",
+		Meaning: "The disk of `data_dir` has less than an eighth of its [reserve](integrity.md#disk-usage).",
+		Remedy:  "free some space", OwnRemedy: true,
+	})
+	DiskStalled = declare(Kind{
+		Name: "disk_stalled", Severity: Critical, Title: "The disk of NODE has stalled",
+		Meaning: "A server's write to its Raft log has been pending for five seconds.",
+		Remedy:  "check the disk and its load",
+		Alerts:  []string{"SupnodeDiskStalled"},
+	})
+	RaftLogMissing = declare(Kind{
+		Name: "raft_log_missing", Severity: Critical, Title: "The Raft log of NODE was removed",
+		Meaning: "A server's Raft log was deleted while it was in use.",
+		Remedy:  "copy the open file back before the process exits", OwnRemedy: true,
+	})
+	NoLeader = declare(Kind{
+		Name: "no_leader", Severity: Critical, Title: "NODE cannot reach a leader",
+		Meaning: "The node cannot reach a leader, so it does not know which children are ready.",
+		Remedy:  "start the missing servers or check the network",
+		Alerts:  []string{"SupnodeNoLeader", "SupnodeNodeCutOff"},
+	})
+	ReplicasDiverged = declare(Kind{
+		Name: "replicas_diverged", Severity: Critical, Title: "The state of NODE differs from another server's",
+		Meaning: "The servers' [replicated states](integrity.md) differ.",
+		Remedy:  "replace the server that differs from the majority",
+		Alerts:  []string{"SupnodeReplicasDiverged"},
+	})
+	SnapshotInvalid = declare(Kind{
+		Name: "snapshot_invalid", Severity: Critical, Title: "NODE cannot take a valid snapshot",
+		Meaning: "A server's last snapshot would not load, so its Raft log keeps growing.",
+		Remedy:  `see "Invalid state" in docs/operating/integrity.md`,
+		Alerts:  []string{"SupnodeSnapshotInvalid"},
+	})
+	SecretsKey = declare(Kind{
+		Name: "secrets_key", Severity: Critical, Title: "NODE lacks a key for secrets",
+		Meaning: "A server lacks the key of a secret, so the children that need it may be unable to restart.",
+		Remedy:  "copy `secrets.key_file` from another server", OwnRemedy: true,
+	})
+	ProxyDown = declare(Kind{
+		Name: "proxy_down", Severity: Critical, Title: "The proxy of NODE is down",
+		Meaning: "A node's proxy keeps failing, so the node serves no ports or routes.",
+		Remedy:  "see the log of NODE",
+	})
+	Port = declare(Kind{
+		Name: "port", Severity: Critical, Title: "NODE cannot listen on a port",
+		Meaning: "A node cannot listen on a published port, or on its address for routes.",
+		Remedy:  "free the address or choose another",
+	})
+)
+
+// Outages, from the data to the visitors.
+var (
+	Volume = declare(Kind{
+		Name: "volume", Severity: Critical, Title: "Volume SUBJECT is unavailable",
+		Meaning: "The children that have a [volume](../guides/volumes.md) cannot start, because its copy is missing, its node is " +
+			"down or it has several copies.",
+		Remedy: "bring back its node, choose a copy or restore a backup", OwnRemedy: true,
+	})
+	Disconnected = declare(Kind{
+		Name: "disconnected", Severity: Critical, Title: "SUBJECT is disconnected",
+		Meaning: "No replica of a child is ready, but one with [`on_disconnect: keep`](outages.md) may still run on a node that is" +
+			" down.",
+		Remedy: "bring back the node, or release it once its commands are dead", OwnRemedy: true,
+		Alerts: []string{"SupnodeChildrenDisconnected"},
+	})
+	ServiceDown = declare(Kind{
+		Name: "service_down", Severity: Critical, Title: "SUBJECT is down",
+		Meaning: "No replica of a child is ready, or a supervisor has stopped after too many restarts. A planned restart gets 10 " +
+			"seconds. Jobs, stopped children and first starts do not count.",
+		Remedy: "see `supnode ps APP` and `supnode logs APP`", OwnRemedy: true,
+	})
+	PortFailing = declare(Kind{
+		Name: "port_failing", Severity: Critical, Title: "Port SUBJECT is failing",
+		Meaning: "Connections to a published port reach none of its replicas, by the same rule as for a route.",
+		Remedy:  "check that the replicas listen on their port",
+		Alerts:  []string{"SupnodePortFailing"},
+	})
+	RouteFailing = declare(Kind{
+		Name: "route_failing", Severity: Critical, Title: "Route SUBJECT is failing",
+		Meaning: "A quarter of the [requests of a route](../guides/requests.md), summed over all nodes, have failed in two " +
+			"successive periods.",
+		Remedy: "see `supnode logs APP --access`",
+		Alerts: []string{"SupnodeRouteFailing"},
+	})
+	JobBlocked = declare(Kind{
+		Name: "job_blocked", Severity: Critical, Title: "Job SUBJECT is blocked",
+		Meaning: "A [schedule](../guides/schedules.md) cannot begin runs.",
+		Remedy:  "correct the clocks, or install the time zone", OwnRemedy: true,
+		Alerts: []string{"SupnodeSchedulesBlocked"},
+	})
+)
+
+// Warnings about nodes.
+var (
+	DiskCorrupt = declare(Kind{
+		Name: "disk_corrupt", Severity: Warning, Title: "The disk of NODE has damaged data",
+		Meaning: "A server has found damaged Raft data within the last hour.",
+		Remedy:  "check or replace the disk",
+		Alerts:  []string{"SupnodeDiskCorruption"},
+	})
+	DiskLow = declare(Kind{
+		Name: "disk_low", Severity: Warning, Title: "A disk of NODE is nearly full",
+		Meaning: "A disk has reached its reserve, so it takes no new bundles or images.",
+		Remedy:  "free some space", OwnRemedy: true,
+	})
+	Network = declare(Kind{
+		Name: "network", Severity: Warning, Title: "The network of NODE is too slow",
+		Meaning: "The network is [too slow](network.md) for the lease.",
+		Remedy:  "raise `lease_ttl`", OwnRemedy: true,
+	})
+	ContainerNetwork = declare(Kind{
+		Name: "container_network", Severity: Warning, Title: "Containers on NODE cannot reach other hosts",
+		Meaning: "A node's containers [cannot reach other hosts](../guides/names.md#the-private-network).",
+		Remedy:  "repair the host's firewall rules", OwnRemedy: true,
+	})
+	Memory = declare(Kind{
+		Name: "memory", Severity: Warning, Title: "Too much memory is reserved",
+		Meaning: "The reservations exceed a node's memory, or would not fit on the other nodes if the largest were lost.",
+		Remedy:  "add a node, or lower `reserve.memory`",
+	})
+	TaskFailing = declare(Kind{
+		Name: "task_failing", Severity: Warning, Title: "NODE cannot SUBJECT",
+		Meaning: "A background task has failed and has not succeeded in the 15 seconds since. Examples are starting a supervisor " +
+			"of the config file, reloading a file and deleting unused data.",
+		Remedy: "see the log of NODE",
+	})
+	Bundle = declare(Kind{
+		Name: "bundle", Severity: Warning, Title: "NODE lacks a bundle",
+		Meaning: "A node cannot unpack a bundle, or cannot replace a missing or damaged archive.",
+		Remedy:  "repair the node's disk, or upload the bundle again", OwnRemedy: true,
+	})
+	Image = declare(Kind{
+		Name: "image", Severity: Warning, Title: "NODE cannot pull an image",
+		Meaning: "A node's pull of an image has failed, or has stalled for a minute.",
+		Remedy:  "check the registry and the credentials", OwnRemedy: true,
+	})
+	LogsLost = declare(Kind{
+		Name: "logs_lost", Severity: Warning, Title: "NODE cannot write logs",
+		Meaning: "A node drops the output of commands.",
+		Remedy:  "free some space, or repair the path",
+		Alerts:  []string{"SupnodeLogsAreLost"},
+	})
+	ProxyFailed = declare(Kind{
+		Name: "proxy_failed", Severity: Warning, Title: "The proxy of NODE was replaced",
+		Meaning: "A node's proxy was replaced within the last ten minutes, which reset its connections.",
+		Remedy:  "see the log of NODE",
+	})
+	ConnectionLimit = declare(Kind{
+		Name: "connection_limit", Severity: Warning, Title: "NODE has reached its limit of connections",
+		Meaning: "A node's proxy has reached its [limit of connections](../guides/publish.md#limits) within the last five minutes.",
+		Remedy:  "raise the limit of open files, or add nodes", OwnRemedy: true,
+	})
+	Certificate = declare(Kind{
+		Name: "certificate", Severity: Warning, Title: "A certificate of NODE expires",
+		Meaning: "A node's certificate, its admin certificate or its CA expires within 30 days.",
+		Remedy:  "run `supnode tls renew`", OwnRemedy: true,
+		Alerts: []string{"SupnodeCertificateExpires"},
+	})
+	TLSReload = declare(Kind{
+		Name: "tls_reload", Severity: Warning, Title: "NODE has rejected its TLS files",
+		Meaning: "A node has rejected its changed `rpc.tls` or `admin.tls` files, and still uses the previous ones.",
+		Remedy:  "correct the files",
+	})
+	FilesDiffer = declare(Kind{
+		Name: "files_differ", Severity: Warning, Title: "The files of NODE differ from the leader's",
+		Meaning: "A node's CA file differs from the leader's, or its tokens file does while the cluster does not [store its " +
+			"tokens](tokens.md).",
+		Remedy: "copy the same file to every host", OwnRemedy: true,
+	})
+	Guardian = declare(Kind{
+		Name: "guardian", Severity: Warning, Title: "The guardian of NODE is outdated",
+		Meaning: "The guardian has kept an earlier release across a [restart in place](restart.md).",
+		Remedy:  "drain the node and restart its service",
+	})
+	Notification = declare(Kind{
+		Name: "notification", Severity: Warning, Title: "NODE cannot send notifications",
+		Meaning: "A server cannot post to the [webhook](notifications.md), or cannot request the heartbeat URL.",
+		Remedy:  "check the receiver, or run `supnode notify set` again",
+	})
+)
+
+// Warnings about workloads.
+var (
+	ChildHanging = declare(Kind{
+		Name: "child_hanging", Severity: Warning, Title: "SUBJECT is hanging",
+		Meaning: "A Go behavior was stopped but has not returned, so it cannot be replaced.",
+		Remedy:  "restart supnode on NODE if it does not return",
+		Alerts:  []string{"SupnodeChildHangs"},
+	})
+	CrashLoop = declare(Kind{
+		Name: "crash_loop", Severity: Warning, Title: "SUBJECT is crashing",
+		Meaning: "A child has crashed three times within ten minutes, and has not stayed up since.",
+		Remedy:  "see `supnode logs SUBJECT`",
+		Alerts:  []string{"SupnodeCrashLoop"},
+	})
+	Degraded = declare(Kind{
+		Name: "degraded", Severity: Warning, Title: "SUBJECT is degraded",
+		Meaning: "Some replicas of a child are ready, but another has crashed, fails its probe, has no node or is disconnected.",
+		Remedy:  "see `supnode ps APP`", OwnRemedy: true,
+		Alerts: []string{"SupnodeSupervisorDegraded"},
+	})
+	Rollout = declare(Kind{
+		Name: "rollout", Severity: Warning, Title: "The rollout of SUBJECT is incomplete",
+		Meaning: "A rollout cannot continue, or has ended after it changed only some children.",
+		Remedy:  "bring back the node for which it waits, apply a manifest or roll back", OwnRemedy: true,
+	})
+	NoBackend = declare(Kind{
+		Name: "no_backend", Severity: Warning, Title: "The SUBJECT has no backend",
+		Meaning: "The children behind a route or a published port are stopped or scaled to zero.",
+		Remedy:  "start the children or scale them up", OwnRemedy: true,
+	})
+	RouteCertificate = declare(Kind{
+		Name: "route_certificate", Severity: Warning, Title: "The certificate for SUBJECT needs attention",
+		Meaning: "The certificate of a route is missing, has expired or was not renewed, or is in a secret and expires within 30 " +
+			"days. Also reported for a server that names another ACME authority than the leader.",
+		Remedy: "check the host's DNS records, or replace the secret", OwnRemedy: true,
+	})
+	JobWaiting = declare(Kind{
+		Name: "job_waiting", Severity: Warning, Title: "Job SUBJECT is waiting",
+		Meaning: "No node can take the current run of a scheduled job.",
+		Remedy:  "start a node that can run it",
+		Alerts:  []string{"SupnodeJobWaiting"},
+	})
+	JobFailed = declare(Kind{
+		Name: "job_failed", Severity: Warning, Title: "Job SUBJECT has failed",
+		Meaning: "The last run of a scheduled job failed, timed out, was lost or missed its deadline.",
+		Remedy:  "see `supnode schedules history SUBJECT`",
+		Alerts:  []string{"SupnodeJobFailed"},
+	})
+	JobOverdue = declare(Kind{
+		Name: "job_overdue", Severity: Warning, Title: "Job SUBJECT is overdue",
+		Meaning: "A scheduled time was not followed by a success within the job's `timeout`, or an hour.",
+		Remedy:  "see `supnode schedules history SUBJECT`",
+		Alerts:  []string{"SupnodeJobOverdue"},
+	})
+	HandlerStuck = declare(Kind{
+		Name: "handler_stuck", Severity: Warning, Title: "A handler on NODE is stuck",
+		Meaning: "One [handler of an actor](../guides/observe-actors.md#fix-a-stuck-handler) has run for at least 30 seconds.",
+		Remedy:  "restart the actor", OwnRemedy: true,
+	})
+	CheckpointQuota = declare(Kind{
+		Name: "checkpoint_quota", Severity: Warning, Title: "The checkpoints of SUBJECT are nearly full",
+		Meaning: "The [checkpoints](../guides/observe-actors.md#make-room-for-checkpoints) of an actor or of a supervisor use 80% " +
+			"of their limit.",
+		Remedy: "keep less state", OwnRemedy: true,
+	})
+	Alarm = declare(Kind{
+		Name: "alarm", Severity: Warning, Title: "An alarm or message of SUBJECT is failing",
+		Meaning: "An alarm or a durable message of an actor has failed three times, or a message has waited 10 s for a recipient " +
+			"that is unavailable.",
+		Remedy: "see `supnode children alarms list SUBJECT --failing`",
+	})
+)
+
+// The problems of backups.
+var (
+	BackupOverdue = declare(Kind{
+		Name: "backup_overdue", Severity: Critical, Title: "The backup of SUBJECT is overdue",
+		Meaning: "No [backup](../guides/backups.md#know-when-backups-fail) of a volume or of the state has succeeded for too long.",
+		Remedy:  "try `supnode backups run`", OwnRemedy: true,
+	})
+	BackupFailed = declare(Kind{
+		Name: "backup_failed", Severity: Warning, Title: "The backup of SUBJECT has failed",
+		Meaning: "The last backup of a volume or of the state failed.",
+		Remedy:  "see `supnode backups list`", OwnRemedy: true,
+	})
+	BackupMissing = declare(Kind{
+		Name: "backup_missing", Severity: Warning, Title: "There is no backup of SUBJECT",
+		Meaning: "A volume has no backup, or a recovery has suspended backups.",
+		Remedy:  "run `supnode backups setup`", OwnRemedy: true,
+	})
+	BackupPrune = declare(Kind{
+		Name: "backup_prune", Severity: Warning, Title: "Old backups cannot be deleted",
+		Meaning: "Old backups could not be deleted.",
+		Remedy:  "see `supnode backups list`", OwnRemedy: true,
+	})
+)
