@@ -67,6 +67,8 @@ func refuses(codes ...any) map[string]*huma.Response {
 
 // describeRest adds the routes and constraints that huma cannot derive.
 func (a *api) describeRest() {
+	// huma omits the schemas that the document does not refer to.
+	a.huma.OpenAPI().Extensions = map[string]any{"x-supnode-command": &huma.Schema{Ref: "#/components/schemas/Command"}}
 	node := a.huma.OpenAPI().Components.Schemas.Map()["Node"]
 	lease := *node.Properties["lease_expires_in"]
 	lease.Nullable, lease.Description = true, "Remaining lease time according to the leader; null if unknown."

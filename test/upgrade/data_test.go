@@ -256,7 +256,9 @@ func writeFixture(t *testing.T, r cluster.Release) {
 	names := append([]string{"state.db", "raft/raft.db"}, archives...)
 	inVolumes, err := fs.Glob(os.DirFS(c.Node("n1").Volumes()), "n1/store/data/*/*")
 	expect.NoError(t, err)
-	for _, name := range inVolumes {
+	lastUses, err := fs.Glob(os.DirFS(c.Node("n1").Volumes()), "n1/store/data/*.used")
+	expect.NoError(t, err)
+	for _, name := range append(inVolumes, lastUses...) {
 		names = append(names, volumesPrefix+name)
 	}
 	for _, name := range names {
