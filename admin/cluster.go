@@ -34,8 +34,8 @@ func (a *api) clusterRoutes() {
 			"downgraded afterwards. Fails with older_nodes if any server or live agent does not support that " +
 			"version.",
 		Metadata: map[string]any{needs: Admin},
-	}, func(ctx context.Context, in *struct{ Writing }) (*struct{ Body sup.ClusterInfo }, error) {
-		done, err := a.node.Do(ctx, fsm.Command{Upgrade: &fsm.Upgrade{Version: format.Version}}, in.IdempotencyKey)
+	}, func(ctx context.Context, in *upgradeCluster) (*struct{ Body sup.ClusterInfo }, error) {
+		done, err := a.node.Do(ctx, fsm.Command{Upgrade: &fsm.Upgrade{Version: format.Version, ExpandSecrets: in.ExpandSecrets}}, in.IdempotencyKey)
 		if err != nil {
 			return nil, err
 		}
@@ -45,6 +45,11 @@ func (a *api) clusterRoutes() {
 		}
 		return &struct{ Body sup.ClusterInfo }{info}, nil
 	})
+}
+
+type upgradeCluster struct {
+	Writing
+	ExpandSecrets bool `query:"expand_secrets" doc:"From version 5 or earlier, accept that references to secrets in a stored env are no longer passed literally."`
 }
 
 type setCluster struct {

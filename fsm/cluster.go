@@ -33,7 +33,10 @@ func (tx *txn) upgrade(c *Upgrade) Result {
 // Upgradable returns the problem that prevents an upgrade, or nil. A server that has not joined
 // yet prevents it, because its version is unknown.
 func (s *State) Upgradable(to *Upgrade, servers ...sup.NodeName) *sup.Problem {
-	return s.forDisplay().checkUpgrade(to, servers)
+	if p := s.forDisplay().checkUpgrade(to, servers); p != nil {
+		return p
+	}
+	return s.checkLiteralSecrets(to) // not in Apply, because even a refused entry would rule out a downgrade
 }
 
 func (s *State) checkUpgrade(to *Upgrade, servers []sup.NodeName) *sup.Problem {

@@ -23,6 +23,9 @@ func (tx *txn) migrate(from int) {
 	if !feature.DerivedVersions.In(from) && tx.has(feature.DerivedVersions) {
 		tx.migrateMixed()
 	}
+	if !feature.VolumeDefaults.In(from) && tx.has(feature.LegacyDefaults) {
+		tx.markLegacyDefaults()
+	}
 	if !feature.VolumeDefaults.In(from) && tx.has(feature.VolumeDefaults) {
 		for sv := range tx.supervisors.All() {
 			for c := range sv.children.All() {
@@ -30,6 +33,18 @@ func (tx *txn) migrate(from int) {
 					tx.editChild(sv, c).Stateful = true
 				}
 			}
+		}
+	}
+}
+
+// markLegacyDefaults marks the web servers that the defaults of version 6 would treat as databases.
+func (tx *txn) markLegacyDefaults() {
+	for k, spec := range tx.startableWorkers {
+		if !hasRouteAndVolume(spec) {
+			continue
+		}
+		if t := tx.editTree(topLevel(k.Supervisor)); t != nil && !slices.Contains(t.LegacyDefaults, k) {
+			t.LegacyDefaults = append(slices.Clip(t.LegacyDefaults), k)
 		}
 	}
 }

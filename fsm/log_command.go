@@ -129,6 +129,8 @@ type Upgrade struct {
 	// Emptied lists servers that lost their data and await replacement. Their recorded versions are
 	// ignored.
 	Emptied []sup.NodeName `cbor:"2,keyasint,omitempty"`
+	// ExpandSecrets accepts that references to secrets in a stored env are no longer passed literally.
+	ExpandSecrets bool `cbor:"830,keyasint,omitempty" since:"7,optional"`
 }
 
 // Servers records the Raft configuration. If a name occurs twice, the later server replaces the
@@ -282,6 +284,8 @@ type Report struct {
 	LeftProcesses bool `cbor:"542,keyasint,omitempty" since:"5,optional"`
 	// ExitStatus accompanies a Cause; see supervisor.Exit.
 	ExitStatus int `cbor:"543,keyasint,omitempty" since:"5,optional"`
+	// Start is set in a Readiness report about a command that is still starting.
+	Start *StartProgress `cbor:"830,keyasint,omitempty" since:"7"`
 }
 
 // ReportKind is the type of a Report.

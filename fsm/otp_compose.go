@@ -72,13 +72,22 @@ func (sv *supervisor) withRetries(spec *sup.Spec, changes []sup.Change) []sup.Ch
 	if !spec.Compose {
 		return changes
 	}
+	return sv.withRestarts(changes, func(c *Child) bool {
+		failed := c.isDown() && !c.Halted && c.crashedLast() && c.Spec.MaxRetries != nil
+		return sv.isService(c) && (failed || c.awaitsFirstStart())
+	})
+}
+
+func (c *Child) awaitsFirstStart() bool { return !c.Started() && (c.Due || c.Wants) }
+
+// withRestarts adds a restart for each selected child that changes does not replace.
+func (sv *supervisor) withRestarts(changes []sup.Change, selected func(*Child) bool) []sup.Change {
 	changed := map[sup.ChildID]bool{}
 	for _, ch := range changes {
 		changed[ch.Child] = changed[ch.Child] || ch.Action != sup.ChangeSet
 	}
 	for c := range sv.children.All() {
-		failed := c.isDown() && !c.Halted && c.crashedLast() && c.Spec.MaxRetries != nil
-		if sv.isService(c) && !changed[c.Key.Child] && (failed || !c.Started() && (c.Due || c.Wants)) {
+		if !changed[c.Key.Child] && selected(c) {
 			changes = append(changes, sup.Change{Action: sup.ChangeRestart, Child: c.Key.Child, Fields: []string{"status"}})
 		}
 	}

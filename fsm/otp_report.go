@@ -66,10 +66,13 @@ func (tx *txn) report(r *Report) Result {
 		}
 		tx.markHanging(sv, c)
 	case ReportReadiness:
-		if c.Readiness != nil && r.Seq <= c.Readiness.Seq {
+		if c.Readiness != nil && r.Seq <= c.Readiness.Seq || r.Start != nil && c.Phase != Placed {
 			return stale()
 		}
 		tx.setReadiness(sv, c, r)
+		if r.Start != nil { // a correction may have been queued before this start began
+			tx.correctStart(tx.supervisors.Get(topLevel(c.Key.Supervisor)))
+		}
 	default:
 		panic("fsm: report: unknown kind")
 	}
@@ -127,6 +130,10 @@ func (tx *txn) setReadiness(sv *supervisor, c *Child, r *Report) {
 	was := c.Unready()
 	c = tx.editSlot(sv, c)
 	c.Readiness = &Readiness{Seq: r.Seq, Unready: truncate(r.Detail, MaxDetail)}
+	if r.Start != nil {
+		c.Readiness.Start = new(*r.Start)
+		c.Readiness.Start.LastProbe = truncate(r.Start.LastProbe, MaxDetail)
+	}
 	if c.Unready() == was {
 		return
 	}

@@ -136,6 +136,16 @@ type Window struct {
 type Readiness struct {
 	Seq     uint64 `cbor:"1,keyasint"`
 	Unready string `cbor:"2,keyasint,omitempty"` // the last failure, or empty if the probe passes
+	// Start is set instead of Unready by a report from before the command was ready.
+	Start *StartProgress `cbor:"3,keyasint,omitempty" since:"7"`
+}
+
+// StartProgress is a node's report about a command that is still starting. It is immutable.
+type StartProgress struct {
+	Elapsed   sup.Duration `cbor:"1,keyasint"`
+	Left      sup.Duration `cbor:"2,keyasint"`
+	Port      int          `cbor:"3,keyasint,omitempty"` // set if the start waits only for the port of its route
+	LastProbe string       `cbor:"4,keyasint,omitempty"` // at most MaxDetail bytes; it may quote a program
 }
 
 // Unready reports whether the child is running but fails ready.recheck.
@@ -195,7 +205,7 @@ func (c *Child) StopTimeout() sup.Duration {
 	return c.ShutdownTimeout()
 }
 
-// InitTimeout bounds the child's init (S14a).
+// InitTimeout is the child's init_timeout (S14a), from which State.StartLimits derives the limits of a start.
 func (c *Child) InitTimeout() sup.Duration {
 	if c.Stateful {
 		return *c.Spec.WithVolumeDefaults().InitTimeout

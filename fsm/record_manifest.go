@@ -241,3 +241,11 @@ func specSize(s *sup.Spec) int64 {
 	}
 	return n
 }
+
+func specsByID(spec *sup.Spec) map[sup.ChildID]*sup.ChildSpec {
+	specs := make(map[sup.ChildID]*sup.ChildSpec, len(spec.Children))
+	for i := range spec.Children {
+		specs[spec.Children[i].ID] = &spec.Children[i]
+	}
+	return specs
+}

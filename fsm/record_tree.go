@@ -40,6 +40,8 @@ type treeHeader struct {
 	Attempted []sup.ChildID `cbor:"9,keyasint,omitempty" since:"5"`
 	By        string        `cbor:"590,keyasint,omitempty" since:"5"` // who requested the latest start or apply
 	Keeping   bool          `cbor:"740,keyasint,omitempty" since:"6"` // the start in progress has KeepData
+	// LegacyDefaults has the children of State.HasLegacyDefaults. They outlive their records.
+	LegacyDefaults []sup.Key `cbor:"830,keyasint,omitempty" since:"7"`
 }
 
 // attempted reports whether Attempted has id.

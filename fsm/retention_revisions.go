@@ -143,6 +143,7 @@ func belongsToSet(k, set sup.Key) bool {
 func (tx *txn) finishManifest(t *tree, succeeded bool) {
 	if succeeded && t.Pending != nil { // nil if the operation began before the upgrade to version 3
 		tx.addRevision(t, t.Pending)
+		tx.pruneLegacyDefaults(t)
 		t.Attempted = nil
 	}
 	tx.orphanUnexpected(t)
@@ -197,4 +198,19 @@ func (s *State) Manifest(n sup.Name, number uint64) (sup.Spec, *sup.Problem) {
 		return *t.Stopped.Spec, nil
 	}
 	return unexpanded(t.retainedSpec()), nil
+}
+
+// pruneLegacyDefaults drops the marks that a successful manifest has no use for, so that a later child
+// with the same ID gets the current defaults.
+func (tx *txn) pruneLegacyDefaults(t *tree) {
+	if len(t.LegacyDefaults) == 0 {
+		return
+	}
+	var kept []sup.Key
+	for k, spec := range t.Pending.Workers(t.Name, sup.DeclaredWorkers) {
+		if hasRouteAndVolume(spec) && slices.Contains(t.LegacyDefaults, k) {
+			kept = append(kept, k)
+		}
+	}
+	t.LegacyDefaults = kept
 }

@@ -36,12 +36,19 @@ func (tx *txn) applyManifest(key string, c *ApplyManifest) Result {
 			why = " because the previous manifest was applied"
 		}
 		tx.cancelTree(sv, rolloutCancelled(c.Spec.Name, why))
+		if tx.has(feature.PatientStarts) {
+			tx.cancelQueuedApplies(sv, key)
+		}
 		if len(sv.record.Queue) == 0 { // the end of the cancelled apply changes the etag
 			c = new(*c)
 			c.IfMatch = ""
 		}
 	}
-	return tx.enqueue(sv, Queued{Key: key, ApplyManifest: c, By: tx.by})
+	res := tx.enqueue(sv, Queued{Key: key, ApplyManifest: c, By: tx.by})
+	if res.Status == Pending {
+		tx.correctStart(sv)
+	}
+	return res
 }
 
 // revertsApply reports whether spec is the last successful manifest and another is being applied.
@@ -65,7 +72,7 @@ func (tx *txn) beginApply(sv *supervisor, key, by string, c *ApplyManifest) Resu
 	}
 	if tx.has(feature.Rollouts) && c.Scaled == nil { // scaling must not declare manually assigned names
 		tx.adoptMembership(sv, spec.Children)
-		changes = sv.withRetries(spec, changes)
+		changes = tx.withCorrections(sv, spec, sv.withRetries(spec, changes))
 	}
 	tx.treeApplying(sv, c.Spec, by)
 	if len(changes) == 0 {

@@ -22,7 +22,7 @@ func (s *State) Changes(spec *sup.Spec) ([]sup.Change, *sup.Problem) {
 		return nil, p
 	}
 	changes, p := s.changes(sv, spec)
-	changes = sv.withRetries(spec, changes)
+	changes = s.withCorrections(sv, spec, sv.withRetries(spec, changes))
 	return s.withSubtreeChanges(sv, spec, changes, s.subtreesToRoll(sv, spec, changes)), p
 }
 

@@ -18,6 +18,7 @@ func (s *State) Info(n sup.Name) (sup.Info, bool) {
 	info, ok := s.InfoWithoutHealth(n)
 	if ok {
 		info.Health = new(s.Health(n))
+		info.SlowStarts = s.appendSlowStarts(nil, s.supervisors.Get(n))
 	}
 	return info, ok
 }
@@ -59,6 +60,7 @@ func (s *State) info(c *Child) sup.ChildInfo {
 	i := c.info(s.clock, s.wall, s.Selector(c))
 	i.Names = slices.Clone(s.names.Of(c.Key))
 	i.PendingReason = s.whyWaiting(c)
+	i.LegacyDefaults = s.HasLegacyDefaults(c.Key.Supervisor, c.Spec)
 	return i
 }
 

@@ -98,11 +98,3 @@ func (s *State) hasOtherTemplate(n sup.Name, template *sup.ChildSpec) bool {
 	}
 	return false
 }
-
-func specsByID(spec *sup.Spec) map[sup.ChildID]*sup.ChildSpec {
-	specs := make(map[sup.ChildID]*sup.ChildSpec, len(spec.Children))
-	for i := range spec.Children {
-		specs[spec.Children[i].ID] = &spec.Children[i]
-	}
-	return specs
-}

@@ -190,6 +190,8 @@ type Spawn struct {
 	Route *Route `cbor:"660,keyasint,omitempty" since:"6,optional"`
 	// ExpandSecrets has the node replace references to Secrets in the command's env.
 	ExpandSecrets bool `cbor:"661,keyasint,omitempty" since:"6,optional"`
+	// ReportInterval is the time, in ns, between the reports about a command that is still starting, or 0 for none.
+	ReportInterval int64 `cbor:"830,keyasint,omitempty" since:"7,optional"`
 }
 
 // Route is what the node that runs a command knows about its route.
@@ -200,6 +202,8 @@ type Route struct {
 	// Proven means that the command has run with this spec. If it is slow to listen, it is then unready
 	// instead of being killed, as a start that it has always passed must not begin to fail.
 	Proven bool `cbor:"4,keyasint,omitempty"`
+	// ListenTimeout, in ns, replaces a shorter InitTimeout while the start waits only for Port.
+	ListenTimeout int64 `cbor:"5,keyasint,omitempty" since:"7,optional"`
 }
 
 // Stop orders an incarnation to stop gracefully. It is killed after the timeout (S14).

@@ -139,7 +139,8 @@ func (s *server) Execute(ctx context.Context, req request.Envelope) (Outcome, er
 		return Outcome{}, s.node.router.NotLeader()
 	}
 	if up := req.Command.Upgrade; up != nil {
-		req.Command.Upgrade = &fsm.Upgrade{Version: up.Version, Emptied: s.members.Wiped(ctx, up.Version)}
+		req.Command.Upgrade = new(*up)
+		req.Command.Upgrade.Emptied = s.members.Wiped(ctx, up.Version)
 	}
 	if err := s.CheckVersion(req.Command); err != nil {
 		return Outcome{}, err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -66,7 +67,10 @@ func (a *Answer) Export() (sup.Export, error) {
 		return sup.Export{}, &sup.Problem{Code: sup.CodeConflict, Supervisor: m.Name,
 			Detail: fmt.Sprintf("cannot export the current specs of supervisor %q: %s", m.Name, err)}
 	}
-	return sup.Export{Manifest: m.WithoutVolumeDefaults(), ETag: a.ETag}, nil
+	if a.Cluster == nil || feature.VolumeDefaults.In(a.Cluster.Version) { // until then, the stored timeouts apply
+		m = m.WithoutVolumeDefaults()
+	}
+	return sup.Export{Manifest: m, ETag: a.ETag}, nil
 }
 
 var _ sup.HistoryCluster = (*Node)(nil)

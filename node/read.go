@@ -30,6 +30,16 @@ const MaxPage = 1000
 // its own replica and an agent asks any server. The caller owns the answer. Errors are
 // *supervisor.Problem or the context's error.
 func (n *Node) Read(ctx context.Context, q Query) (Answer, error) {
+	a, err := n.read(ctx, q)
+	if err != nil || a.Manifest == nil || len(fsm.VolumeUsersOf(a.Manifest)) == 0 {
+		return a, err
+	}
+	about, err := n.read(ctx, Query{Kind: QueryCluster, Stale: q.Stale}) // Answer.Export needs the version
+	a.Cluster = about.Cluster
+	return a, err
+}
+
+func (n *Node) read(ctx context.Context, q Query) (Answer, error) {
 	if !utf8.ValidString(string(q.Supervisor) + string(q.Child+q.ReplicaOf) + string(q.Node) + string(q.Status) + q.After + q.Name) {
 		return Answer{}, sup.InvalidSpec([]sup.FieldError{{Location: "request", Message: "contains text that is not UTF-8"}})
 	}

@@ -19,24 +19,21 @@ func (s *server) explainStart(c *sup.ChildInfo) {
 	if c.Behavior == sup.ExecBehavior {
 		command, _ = sup.ParseExecArgs(c.Args) // an invalid command does not start
 	}
-	image, ready := command.Image, command.Ready
+	image, key := command.Image, sup.Key{Supervisor: c.Supervisor, Child: c.ID}
 	command.Image = "" // the bundle of an uploaded image is needed only until it is loaded
 	switch {
-	case s.lacksKeyFor(sup.Key{Supervisor: c.Supervisor, Child: c.ID}):
+	case s.lacksKeyFor(key):
 		c.PendingReason = "waiting for the key of a secret; see `supnode secrets list`"
 	case slices.ContainsFunc(command.Bundles(), func(d sup.Digest) bool { return !s.node.bundles.Leader(s).Has(c.Node, d) }):
 		c.PendingReason = fmt.Sprintf("waiting for %s to download its bundle", c.Node)
 	case image != "" && !s.node.images.Leader(s).Has(c.Node, image):
 		c.PendingReason = fmt.Sprintf("waiting for %s to pull its image", c.Node)
-	case ready == nil:
-	case ready.Exit:
-		c.PendingReason = "waiting for it to finish"
-	case ready.Notify:
-		c.PendingReason = "waiting for it to send READY=1"
-	case ready.After > 0:
-		c.PendingReason = fmt.Sprintf("waiting until it has run for %s", ready.After)
 	default:
-		c.PendingReason = "waiting for its readiness probe to pass"
+		s.replica.FSM.View(func(state *fsm.State) {
+			if child := state.Child(key); child != nil {
+				c.PendingReason = child.StartCondition()
+			}
+		})
 	}
 }
 

@@ -75,6 +75,7 @@ func clusterInfo(s *fsm.State, change *fsm.Set) *sup.ClusterInfo {
 	if feature.RetainedTrees.In(s.Version()) {
 		c.RetainedBytes, c.RetainedInUse = set.RetentionLimit(), s.RetainedBytes()
 	}
+	c.LegacyDefaults = s.LegacyDefaults()
 	if c.Older == nil {
 		c.Older = []sup.NodeReason{}
 	}

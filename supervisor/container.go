@@ -99,6 +99,7 @@ func (c ImageConfig) Uncovered(a ExecArgs) []string {
 
 // ResolvedImage describes an image that a dry run has pulled.
 type ResolvedImage struct {
-	Image  Image       `json:"image" doc:"The image as an apply records it, with its digest."`
-	Config ImageConfig `json:"config"`
+	Image   Image       `json:"image" doc:"The image as an apply records it, with its digest."`
+	Config  ImageConfig `json:"config"`
+	KeptFor []ChildID   `json:"kept_for,omitempty" doc:"Children that keep this digest, even if its tag has moved." since:"7"`
 }

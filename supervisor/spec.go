@@ -119,7 +119,7 @@ type ChildSpec struct {
 	Restart         Restart           `json:"restart,omitempty" enum:"permanent,transient,temporary" doc:"Restart type: permanent (the default) restarts after any exit, transient only after a failure, temporary never." cbor:"4,keyasint,omitempty" sub:"true"`
 	Selector        *Selector         `json:"selector,omitempty" doc:"Node selector. Default: the supervisor's selector." cbor:"5,keyasint,omitempty"`
 	ShutdownTimeout *Duration         `json:"shutdown_timeout,omitempty" doc:"Time allowed for a graceful stop before the child is killed. Default: 5s, or 1m with a named volume." cbor:"6,keyasint,omitempty"`
-	InitTimeout     *Duration         `json:"init_timeout,omitempty" doc:"Time allowed for the child to start. Default: 30s, or 1h with a named volume." cbor:"7,keyasint,omitempty"`
+	InitTimeout     *Duration         `json:"init_timeout,omitempty" doc:"Time allowed for the child to start. Default: 30s, or 1h with a named volume or while a new version has yet to listen for its route." cbor:"7,keyasint,omitempty"`
 	Significant     bool              `json:"significant,omitempty" doc:"Whether the child's exit counts towards the supervisor's auto_shutdown." cbor:"8,keyasint,omitempty" sub:"true"`
 	Backoff         *Backoff          `json:"backoff,omitempty" doc:"Delay before restarting after a crash. Default: restart immediately." cbor:"9,keyasint,omitempty"`
 	MaxRetries      *int              `json:"max_retries,omitempty" doc:"Number of consecutive restarts after which a transient child that fails again stays down. Requires backoff and one_for_one. Default: unlimited." cbor:"730,keyasint,omitempty" since:"6" change:"set"`

@@ -59,6 +59,20 @@ type Info struct {
 	Compose bool                     `json:"compose,omitempty" since:"6"`
 	Backups map[ChildID]BackupPolicy `json:"backups,omitempty" since:"6"`
 	HasData *bool                    `json:"has_data,omitempty" doc:"Whether a stopped supervisor retains checkpoints or dynamic children." since:"6"`
+
+	SlowStarts []SlowStart `json:"slow_starts,omitempty" doc:"Up to 16 commands in the tree that have been starting for 30s or more." since:"7"`
+}
+
+// SlowStart describes a command that is still starting. Its node updates it every 30 seconds.
+type SlowStart struct {
+	Supervisor  Name     `json:"supervisor"`
+	Child       ChildID  `json:"child"`
+	Incarnation uint64   `json:"incarnation"`
+	Reason      string   `json:"reason" output:"none" doc:"What the start waits for."`
+	LastProbe   string   `json:"last_probe,omitempty" output:"omit" doc:"Why the last probe failed. Requires the operator role."`
+	Elapsed     Duration `json:"elapsed" doc:"How long the command had run at its node's last report."`
+	Left        Duration `json:"left" doc:"Time that was then left until the limit of the start."`
+	Overdue     bool     `json:"overdue,omitempty" doc:"The command has neither an init_timeout nor a volume, and has not listened for two minutes."`
 }
 
 // Shown returns the fields of Info that come from the manifest, with defaults filled in. The result
@@ -124,6 +138,7 @@ type ChildInfo struct {
 	LastExit        *Exit             `json:"last_exit,omitempty"`
 	Hanging         bool              `json:"hanging,omitempty" doc:"The child was stopped, but its code has not returned."`
 	Unready         string            `json:"unready,omitempty" output:"mask" doc:"Why a running command fails ready.recheck. It is out of rotation while this is set." since:"4"`
+	LegacyDefaults  bool              `json:"legacy_defaults,omitempty" doc:"The child had a route and a volume before cluster version 6. It follows a moved tag, and its ready condition has 30s in an update." since:"7"`
 	Backoff         *Backoff          `json:"backoff,omitempty"`
 	MaxRetries      *int              `json:"max_retries,omitempty" since:"6"`
 	RetryAt         *time.Time        `json:"retry_at,omitempty" doc:"Time of the next start attempt while in backoff, provided the cluster has a leader."`
@@ -287,6 +302,7 @@ type ClusterInfo struct {
 	RetainedInUse     int64        `json:"retained_in_use,omitempty" doc:"Bytes that count towards retained_bytes now." since:"3"`
 	NodeLostAfter     Duration     `json:"node_lost_after" doc:"Time a node must be unreachable before its children are replaced, unless a refused connection proves that it has exited. Derived from lease_ttl."`
 	Revoked           []Revoked    `json:"revoked,omitempty" doc:"Removed nodes whose certificates are revoked." since:"2"`
+	LegacyDefaults    []Key        `json:"legacy_defaults,omitempty" doc:"Children that keep two defaults of cluster version 5." since:"7"`
 }
 
 // Revoked records that a node's certificates are rejected unless their validity starts after Until.

@@ -229,13 +229,13 @@ func (m *Machine) hangs(ev Hanging) {
 // rechecked reports a change of readiness. It supersedes an earlier one that is unacknowledged.
 func (m *Machine) rechecked(ev Rechecked) {
 	c := m.children[ev.Key]
-	if c == nil || c.inc != ev.Inc || c.phase != running || !m.tracks(c) {
+	if c == nil || c.inc != ev.Inc || c.phase != running && ev.Start == nil || !m.tracks(c) {
 		return
 	}
 	c.rechecks++
 	m.reports.remove(reportID{ev.Key, ev.Inc, fsm.ReportReadiness})
 	m.reports.compact()
-	m.report(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportReadiness, Seq: c.rechecks, Detail: fsm.KeptText(ev.Unready)})
+	m.report(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportReadiness, Seq: c.rechecks, Detail: fsm.KeptText(ev.Unready), Start: ev.Start})
 }
 
 // drop forgets a child that has exited.

@@ -55,6 +55,7 @@ type (
 		Key     sup.Key
 		Inc     sup.Incarnation
 		Unready string
+		Start   *fsm.StartProgress // set instead if the command is still starting
 	}
 	// GuardianLapsed reports that the guardian's timer fired before a renewal reached it (A6).
 	// Session is the affected session, or zero if unknown.

@@ -251,11 +251,12 @@ func (m *Machine) sendTo(v *member) {
 			if c.Kept != nil {
 				state, alarms = c.Kept.State, c.Kept.Alarms.Bytes()
 			}
+			limits := m.st.StartLimits(c)
 			f.Spawns = append(f.Spawns, lease.Spawn{
 				State: state, Alarms: alarms,
 				Session: v.session, Key: o.key, Inc: o.inc, Behavior: c.Spec.Behavior, Args: spawnArgs(c.Spec),
-				AssignPort: c.Spec.AssignsPort(), ProxyPorts: proxyPorts(c.Spec), Route: m.routeOf(c),
-				InitTimeout: int64(c.InitTimeout()), ShutdownTimeout: int64(c.ShutdownTimeout()),
+				AssignPort: c.Spec.AssignsPort(), ProxyPorts: proxyPorts(c.Spec), Route: m.routeOf(c, limits),
+				InitTimeout: int64(limits.Ready), ReportInterval: int64(limits.Report), ShutdownTimeout: int64(c.ShutdownTimeout()),
 				Keep:    c.SurvivesDisconnect(),
 				MayEnd:  c.Spec.Restart == sup.Transient || c.Spec.Restart == sup.Temporary || c.Schedule != nil,
 				Attempt: attemptOf(c),
@@ -285,13 +286,14 @@ func spawnArgs(c *sup.ChildSpec) []json.RawMessage {
 	return c.SpawnArgs()
 }
 
-func (m *Machine) routeOf(c *fsm.Child) *lease.Route {
+func (m *Machine) routeOf(c *fsm.Child, limits fsm.StartLimits) *lease.Route {
 	r := c.Spec.Route
 	if r == nil || !feature.RouteProbes.In(m.st.Version()) {
 		return nil
 	}
 	host := r.Hosts[max(slices.IndexFunc(r.Hosts, func(host string) bool { return host[0] != '*' }), 0)]
-	return &lease.Route{Host: strings.Replace(host, "*", "www", 1), Port: r.Port, TLS: r.TLS != sup.TLSOff, Proven: c.Started() && c.Swap == nil}
+	return &lease.Route{Host: strings.Replace(host, "*", "www", 1), Port: r.Port, TLS: r.TLS != sup.TLSOff,
+		Proven: limits.Proven, ListenTimeout: int64(limits.Listen)}
 }
 
 func proxyPorts(c *sup.ChildSpec) (ports []int) {

@@ -52,6 +52,7 @@ func (w *World) beginRollouts() {
 	}
 	if w.plan.Rollouts.Projects {
 		w.after(2*second, tagClient, w.operateProject)
+		w.after(2*second, tagClient, w.operateSite)
 	}
 	if w.plan.Rollouts.Pair {
 		w.after(second, tagClient, w.operatePair)

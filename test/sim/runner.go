@@ -134,7 +134,7 @@ func (r *runner) fork(s lease.Spawn, kind lifeKind) {
 		case l.dead || l.stopping || l.cancelled:
 		case fails:
 			l.end(sup.ExitError)
-		case w.initService(l), w.initMigration(l):
+		case w.initService(l), w.initMigration(l), r.initDeaf(l):
 		default:
 			l.inited = true
 			w.mayPanic(l)

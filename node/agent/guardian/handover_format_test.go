@@ -35,10 +35,11 @@ func TestEveryTaskFieldIsSavedOrTransient(t *testing.T) {
 		transient string
 	}{
 		{reflect.TypeFor[task](), []any{savedTask{}, savedProcess{}},
-			"portLock ports proxyHeader conns requests requestsBy routed unready " + // caches and connections
+			"portLock ports proxyHeader webSockets conns requests requestsBy routed unready " + // caches and connections
 				"touched slow late probeTimer " + // restore touches the task, which sets its timers
 				"probePID probed " + // probes are canceled and repeated
 				"cleared tail status fenced left " + // Freeze waits until an exit is reported
+				"reportTimer reported " + // a slow start is reported once more
 				"podmanBy " + // the wait for Podman begins again
 				"entering " + // counts the programs of exec, which a restart ends
 				"hungCause " + // the agent then reports a general cause
@@ -47,7 +48,7 @@ func TestEveryTaskFieldIsSavedOrTransient(t *testing.T) {
 				"ready began bundles"}, // saved as Path and Dir, Ran and BundleDir
 		{reflect.TypeFor[notifyState](), []any{savedNotify{}}, "timer"},
 		{reflect.TypeFor[readiness](), []any{savedReadiness{}}, "spec timer conflict"},
-		{reflect.TypeFor[probeSchedule](), []any{savedSchedule{}}, "spec n underway late repeat until probe"},
+		{reflect.TypeFor[probeSchedule](), []any{savedSchedule{}}, "spec oneTimeout n underway late repeat until probe"},
 		{reflect.TypeFor[recheck](), []any{savedSchedule{}}, "probeSchedule"},
 	} {
 		for f := range c.live.Fields() {

@@ -237,7 +237,7 @@ func (c *task) restoreProbes(p *savedProcess, gap int64) {
 		c.schedule.restore(p.Schedule, gap)
 	}
 	if p.Recheck != nil {
-		c.recheck = newRecheck(c.recheckSpec(), 0)
+		c.recheck = c.newRecheck(0)
 		c.recheck.restore(p.Recheck, gap)
 		c.recheck.unready, c.recheck.mayRecover = p.Recheck.Unready, p.Recheck.MayRecover
 	}

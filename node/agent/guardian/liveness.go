@@ -24,6 +24,8 @@ type probeSchedule struct {
 	why      string // of the last failure
 	probe    *probe // the last one
 	answered bool   // a probe has succeeded
+
+	oneTimeout bool // a single timeout reaches the failure threshold
 }
 
 func newProbeSchedule(spec sup.Liveness, now agent.Instant) *probeSchedule {
@@ -89,7 +91,12 @@ func (v *probeSchedule) result(n uint64, why string) {
 
 func noAnswer(timeout time.Duration) string { return "no answer within " + timeout.String() }
 
-func (v *probeSchedule) fail(why string) { v.failed, v.why = v.failed+1, why }
+func (v *probeSchedule) fail(why string) {
+	v.failed, v.why = v.failed+1, why
+	if v.oneTimeout && why == noAnswer(v.spec.Timeout.Std()) {
+		v.failed = max(v.failed, v.spec.Failures)
+	}
+}
 
 // verdict returns the exit detail once the failure threshold is reached, and "" before.
 func (v *probeSchedule) verdict() string {

@@ -49,7 +49,7 @@ func (r *Runner) startProbes(c *task) {
 	if l := c.program.Liveness; l != nil {
 		c.schedule = newProbeSchedule(*l, boottime.Now())
 	}
-	c.recheck = newRecheck(c.recheckSpec(), boottime.Now())
+	c.recheck = c.newRecheck(boottime.Now())
 	if c.schedule != nil || c.recheck != nil {
 		r.advanceProbes(c)
 	}
@@ -268,6 +268,8 @@ func probeTCP(ctx context.Context, dial dialing, addr string) error {
 // probeHTTP sends one GET request. It neither follows redirects nor verifies certificates. Later
 // headers replace earlier ones.
 func probeHTTP(ctx context.Context, dial dialing, url string, headers ...map[string]string) (status int, _ error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return 0, err
@@ -287,11 +289,24 @@ func probeHTTP(ctx context.Context, dial dialing, url string, headers ...map[str
 	if err != nil {
 		return 0, fmt.Errorf("GET %s: %w", url, err)
 	}
-	answer.Body.Close()
+	discardBody(ctx, cancel, answer.Body)
 	if answer.StatusCode < 200 || answer.StatusCode > 399 {
 		return answer.StatusCode, fmt.Errorf("GET %s: %s", url, answer.Status)
 	}
 	return answer.StatusCode, nil
+}
+
+// discardBody reads a response, because a server logs an error if its client leaves early. Only the
+// status decides, so a body that is slow or endless must not use up the probe's time.
+func discardBody(ctx context.Context, cancel context.CancelFunc, body io.ReadCloser) {
+	const maxSize = 16 << 20
+	wait := time.Second
+	if deadline, ok := ctx.Deadline(); ok {
+		wait = min(wait, time.Until(deadline)/2)
+	}
+	defer time.AfterFunc(wait, cancel).Stop()
+	_, _ = io.CopyN(io.Discard, body, maxSize)
+	body.Close()
 }
 
 // probeFailure describes a probe's error, or returns "" for nil.

@@ -20,8 +20,8 @@ const (
 	// routeRecheck is the default of ready.recheck for a command with a route.
 	routeRecheck sup.Duration = 5e9
 	// routeRecheckTimeout is the least timeout of those rechecks. The timeout of a start suits an idle
-	// command, but these probes queue behind requests.
-	routeRecheckTimeout sup.Duration = 5e9
+	// command, but these probes queue behind requests. A command that exceeds it even once is hung.
+	routeRecheckTimeout sup.Duration = 30e9
 )
 
 // listenProbe passes once the command listens on the port of its route. Its address has no host, which
@@ -47,18 +47,20 @@ func (c *task) mustStillListen() bool {
 	return r != nil && c.program.ownPort(w.spec.TCP, w.spec.HTTP) != c.program.port(r.Port)
 }
 
-// recheckSpec returns the readiness check with the defaults for repeating it, or nil.
-func (c *task) recheckSpec() *sup.Ready {
+// newRecheck returns the repeated readiness check of a command, or nil.
+func (c *task) newRecheck(now agent.Instant) *recheck {
 	ready := c.program.Ready
 	if c.spawn.Route == nil || ready != nil && ready.Recheck != 0 {
-		return ready
+		return newRecheck(ready, now)
 	}
 	if ready == nil || ready.Notify || ready.After > 0 {
 		ready = c.program.listenProbe(c.spawn)
 	}
 	repeated := *ready
 	repeated.Recheck, repeated.Failures, repeated.Timeout = routeRecheck, sup.DefaultProbeFailures, max(ready.Timeout, routeRecheckTimeout)
-	return &repeated
+	v := newRecheck(&repeated, now)
+	v.oneTimeout = true
+	return v
 }
 
 // probeAsVisitor sends a probe with the headers of a route. Some servers show their health page only to

@@ -155,11 +155,12 @@ func TestRoutedCommandIsNotReadyBeforeItListens(t *testing.T) {
 
 func TestProbeOfRoutedCommandRepeatsByDefault(t *testing.T) {
 	for want, ready := range map[string]*sup.Ready{
-		":80 5s 5s": nil, "/ 5s 5s": {HTTP: "/", Timeout: 1e9}, "/ 2s 1s": {HTTP: "/", Timeout: 1e9, Recheck: 2e9},
+		":80 5s 30s": nil, "/ 5s 40s": {HTTP: "/", Timeout: 40e9},
+		"/ 5s 30s": {HTTP: "/", Timeout: 1e9}, "/ 2s 1s": {HTTP: "/", Timeout: 1e9, Recheck: 2e9},
 	} {
 		c := newTask(agent.Spawn{Spawn: lease.Spawn{Route: &lease.Route{Port: 80}}})
 		c.program.Ready = ready
-		if l := newRecheck(c.recheckSpec(), 0).spec; fmt.Sprint(l.TCP+l.HTTP, " ", l.Interval, " ", l.Timeout) != want {
+		if l := c.newRecheck(0).spec; fmt.Sprint(l.TCP+l.HTTP, " ", l.Interval, " ", l.Timeout) != want {
 			t.Errorf("got %+v, want %s", l, want)
 		}
 	}

@@ -3,6 +3,7 @@
 package guardian
 
 import (
+	"context"
 	"fmt"
 	"sync/atomic"
 	"syscall"
@@ -27,6 +28,7 @@ type task struct {
 	ports    map[int]*portCache
 
 	proxyHeader proxyHeaderUse
+	webSockets  webSockets
 
 	// Guarded by Runner.mu.
 	touched  bool          // is among Runner.touched
@@ -59,6 +61,8 @@ type task struct {
 	output      *output
 	slow        *time.Timer   // fires at init_timeout
 	slowAt      agent.Instant // when that is, or 0
+	reportTimer *time.Timer   // fires when a slow start is due to be reported
+	reported    time.Duration // the run time at the last such report
 	late        *time.Timer   // fires at the next step of a stop
 	program     Program
 	bundles     *taskBundles       // nil = it has none
@@ -89,7 +93,11 @@ type task struct {
 	forced      string        // exit detail, set once SIGKILL is sent
 }
 
-func newTask(s agent.Spawn) *task { return &task{spawn: s, portLock: make(chan struct{}, 1)} }
+func newTask(s agent.Spawn) *task {
+	c := &task{spawn: s, portLock: make(chan struct{}, 1)}
+	c.webSockets.open, c.webSockets.close = context.WithCancel(context.Background())
+	return c
+}
 
 func (c *task) id() id { return id{c.spawn.Key, c.spawn.Inc} }
 
@@ -238,6 +246,7 @@ func (r *Runner) applyRequests(c *task) {
 		} else if c.schedule != nil || c.recheck != nil {
 			r.advanceProbes(c)
 		}
+		r.reportSlowStart(c)
 		r.checkWatchdog(c)
 	}
 }
@@ -259,6 +268,7 @@ func (r *Runner) advanceStop(c *task) {
 		next = min(next, boottime.Now()+int64(launchPoll))
 	case !c.signalled:
 		c.signalled = true
+		c.webSockets.closeWithin(time.Duration(next - boottime.Now()))
 		if c.suspended {
 			r.signal(c, unix.SIGCONT, true)
 		}
@@ -285,7 +295,7 @@ func (r *Runner) wakeAt(c *task, timer **time.Timer, at agent.Instant) {
 // finish releases a task's resources and reports its exit.
 func (r *Runner) finish(c *task, e agent.Ended) {
 	r.interruptPause(c, "has exited")
-	for _, t := range []*time.Timer{c.slow, c.late, c.notify.timer} {
+	for _, t := range []*time.Timer{c.slow, c.late, c.notify.timer, c.webSockets.timer, c.reportTimer} {
 		if t != nil {
 			t.Stop()
 		}

@@ -5,7 +5,6 @@ package guardian
 import (
 	"cmp"
 	"math"
-	"strings"
 	"syscall"
 	"time"
 
@@ -76,6 +75,7 @@ func (p *probe) order() *wire.Spawn {
 
 // awaitReady starts the readiness check of a running command.
 func (r *Runner) awaitReady(c *task) {
+	r.reportSlowStart(c)
 	switch w := c.readiness; {
 	case w.spec.Notify, w.spec.Exit: // see onNotified and exit
 	case w.spec.After > 0:
@@ -128,14 +128,14 @@ func (r *Runner) markReady(c *task) {
 
 // killUnready kills a command that was not ready in time.
 func (r *Runner) killUnready(c *task) {
-	if boottime.Now() < c.notify.initBy {
-		r.wakeAt(c, &c.slow, c.notify.initBy)
+	if deadline := c.startDeadline(); boottime.Now() < deadline {
+		r.wakeAt(c, &c.slow, deadline)
 		if c.schedule != nil {
 			r.advanceProbes(c)
 		}
 		return
 	}
-	if route := c.spawn.Route; route != nil && route.Proven && strings.HasPrefix(c.readiness.spec.TCP, ":") {
+	if c.awaitedPort() != 0 && c.spawn.Route.Proven {
 		r.markReady(c)
 		if v := c.recheck; v != nil {
 			v.failed, v.why = v.spec.Failures, "the command is not listening on port "+c.readiness.spec.TCP[1:]
@@ -143,7 +143,7 @@ func (r *Runner) killUnready(c *task) {
 		}
 		return
 	}
-	c.hungCause = "was not ready within " + time.Duration(c.spawn.InitTimeout).String()
+	c.hungCause = "was not ready within " + time.Duration(c.startLimit()).String()
 	why := c.hungCause + " (init_timeout)"
 	switch {
 	case c.schedule != nil && c.schedule.why != "":

@@ -59,6 +59,11 @@ func (*Runner) Unready(sup.Key, sup.Incarnation) bool { return false }
 // BeginLeave does nothing.
 func (*Runner) BeginLeave() {}
 
+// WebSocketContext returns a context that never ends.
+func (*Runner) WebSocketContext(sup.Key, sup.Incarnation) context.Context {
+	return context.Background()
+}
+
 // ExtendDrain does nothing.
 func (*Runner) ExtendDrain(sup.Key, sup.Incarnation) {}
 

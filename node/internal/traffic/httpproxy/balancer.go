@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -93,12 +94,17 @@ type attempt struct {
 	deadline       time.Time     // of the dial
 	timeout        time.Duration // of the response
 	repeated       bool
+	webSocket      bool
 	begun          bool
 	conn           net.Conn
 	sent, answered atomic.Bool
 }
 
 type attemptKey struct{}
+
+// DialsWebSocket reports whether the context of Replica.Dial is that of a WebSocket. Such a connection
+// carries no other request, and Retain leaves it open, so that the replica can send its close frame.
+func DialsWebSocket(ctx context.Context) bool { return ctx.Value(attemptKey{}).(*attempt).webSocket }
 
 // dialError means that an attempt got no connection.
 type dialError struct{ error }
@@ -165,7 +171,7 @@ func (p *Proxy) send(r *http.Request, a *attempt) (*http.Response, error) {
 	if r.Body != nil {
 		r.Body = io.NopCloser(r.Body) // a failed dial would close it
 	}
-	if a.repeated { // the other idle connections may be closed too
+	if a.webSocket || a.repeated { // after a failure, the other idle connections may be closed too
 		single := newTransport(a.timeout)
 		single.DisableKeepAlives = true
 		return single.RoundTrip(r)
@@ -190,6 +196,7 @@ func (b balancer) RoundTrip(r *http.Request) (res *http.Response, err error) {
 	var repeated bool
 	try := func(replica Replica) error {
 		a := &attempt{replica: replica, deadline: deadline, timeout: b.route().ResponseTimeout, repeated: repeated}
+		a.webSocket = strings.EqualFold(r.Header.Get("Upgrade"), "websocket")
 		b.x.Replica = replica.Name
 		if res, err = b.send(r, a); err == nil {
 			b.follow(res, a)

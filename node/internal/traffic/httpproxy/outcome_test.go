@@ -159,14 +159,15 @@ func TestRepeatedRequestUsesANewConnection(t *testing.T) {
 	r.expect(r.do("GET", "http://plain.test/", ""), "200")
 }
 
-func TestStreamsOfAStoppingReplicaEndButItsRequestsFinish(t *testing.T) {
+func TestStreamsOfAStoppingReplicaEndButItsRequestsAndWebSocketsFinish(t *testing.T) {
 	finish := make(chan bool)
 	r := start(t, 1, func(w http.ResponseWriter, q *http.Request) {
 		if q.Header.Get("Upgrade") != "" {
 			conn, _, _ := http.NewResponseController(w).Hijack()
 			defer conn.Close()
 			io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
-			io.Copy(conn, conn)
+			<-finish
+			io.WriteString(conn, "close frame")
 			return
 		}
 		w.Header().Set("Content-Type", "text/event-stream; charset=utf-8")
@@ -185,13 +186,13 @@ func TestStreamsOfAStoppingReplicaEndButItsRequestsFinish(t *testing.T) {
 	generated := r.send(conn, answers, "POST / HTTP/1.1\r\nHost: plain.test\r\nContent-Length: 0\r\n\r\n")
 
 	r.proxy.Retain(func(any) bool { return false })
-	for _, stream := range []io.Reader{events.Body, frames} {
-		if _, err := io.ReadAll(stream); err != nil {
-			t.Errorf("a stream did not end in order: %v", err)
-		}
-		r.expect(r.outcome(), "failed=false 127.0.0.1 plain.test/ web: the stream was closed")
+	if _, err := io.ReadAll(events.Body); err != nil {
+		t.Errorf("a stream did not end in order: %v", err)
 	}
+	r.expect(r.outcome(), "failed=false 127.0.0.1 plain.test/ web: the stream was closed")
 	close(finish)
+	last, _ := io.ReadAll(frames)
+	r.expect(string(last), "close frame")
 	body, _ := io.ReadAll(generated.Body)
 	r.expect(string(body), "done")
 }

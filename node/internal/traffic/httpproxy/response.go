@@ -38,7 +38,7 @@ func (b balancer) follow(res *http.Response, a *attempt) {
 	} else {
 		res.Body = r
 	}
-	if !isStream(res) {
+	if !isStream(res) || a.webSocket {
 		return
 	}
 	r.proxy, r.replica, r.conn = b.Proxy, a.replica.ID, a.conn

@@ -192,6 +192,11 @@ func (p *Publisher) RouteOf(ctx context.Context, t proxy.Target, socket *net.TCP
 	return p.runner.Load().RouteOf(ctx, t.Key, t.Inc, socket) // DialChild has needed the runner
 }
 
+// WebSocketContext implements proxy.Host.
+func (p *Publisher) WebSocketContext(t proxy.Target) context.Context {
+	return p.runner.Load().WebSocketContext(t.Key, t.Inc)
+}
+
 // DialNode implements proxy.Host.
 func (p *Publisher) DialNode(ctx context.Context, node sup.NodeName) (net.Conn, error) {
 	return p.peers.Port.DialTunnel(ctx, cmp.Or(p.table.load().addrs[node], p.peers.Book.Addr(node)), node, publishTicket)

@@ -59,6 +59,8 @@ type Target struct {
 	LastResort bool
 	// Route marks a connection that carries the requests of a route, for which a stop waits longer.
 	Route bool
+	// WebSocket marks a connection that the node closes if a stopping command does not.
+	WebSocket bool
 }
 
 // RefusalOf converts an error for a stream's status.

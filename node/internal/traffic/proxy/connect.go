@@ -45,6 +45,7 @@ func (s *server) tryReplicas(ctx context.Context, find func(*table) *pool, try f
 			failed, retrying := map[sup.NodeName]bool{}, pause > MinRetry
 			if retrying { // or every second attempt could begin with the same backend
 				p.turn.Add(uint64(rand.Uint32()))
+				p.fallback.Add(uint64(rand.Uint32()))
 			}
 			for b := range p.candidates(s.avoids) {
 				if failed[b.Node] {
@@ -115,7 +116,9 @@ func (s *server) dialLocal(ctx context.Context, p *pool, b *fsm.Backend, lastRes
 	if b.Proxy { // servers accept the header only from addresses that they trust
 		ctx = privatenet.WithClient(ctx, netip.Addr{})
 	}
-	conn, _, err := s.node.dial(ctx, message{Target: &Target{Key: b.Key, Inc: b.Inc, Port: b.Port, LastResort: lastResort, Route: p.request.Route != ""}})
+	target := Target{Key: b.Key, Inc: b.Inc, Port: b.Port, LastResort: lastResort, WebSocket: p.request.WebSocket}
+	target.Route = p.request.Route != "" && !target.WebSocket
+	conn, _, err := s.node.dial(ctx, message{Target: &target})
 	if err != nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ type dialer struct {
 	attached  context.Context // done once the proxy may send no more messages
 	ended     chan struct{}   // signals that released is not empty
 	shortcuts shortcuts
-	carriers  sync.Map // the sockets of dialed carriers with TLS, by ID, so that the node can close them
+	closable  sync.Map // WebSockets and dialed carriers with TLS, by ID, so that the node can close them
 
 	mu       sync.Mutex
 	lastID   uint64
@@ -91,8 +91,8 @@ func (d *dialer) dial(ctx context.Context, request message) (net.Conn, []byte, e
 
 // deliver passes an answer to the dial that waits for it.
 func (d *dialer) deliver(m message) {
-	if m.Secret != nil && m.socket != nil {
-		d.carriers.Store(m.ID, m.socket)
+	if (m.Secret != nil || m.Target != nil) && m.socket != nil {
+		d.closable.Store(m.ID, m.socket)
 	}
 	d.mu.Lock()
 	answer := d.waiting[m.ID]
@@ -123,7 +123,7 @@ func (d *dialer) connOf(m message) (*passedConn, error) {
 
 // release tells the node that a connection has ended.
 func (d *dialer) release(id uint64) {
-	d.carriers.Delete(id)
+	d.closable.Delete(id)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.released = append(d.released, id)

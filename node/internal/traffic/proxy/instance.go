@@ -200,8 +200,17 @@ func (p *instance) passChild(ctx context.Context, m message, t Target) error {
 		return err
 	}
 	defer socket.Close()
-	p.hold(m.ID, release)
-	m.Route = p.manager.host.RouteOf(ctx, t, socket)
+	if t.WebSocket { // it gets no shortcut, because the node must know each one
+		m.Target = &t
+		stop := context.AfterFunc(p.manager.host.WebSocketContext(t), func() { p.tell(message{Op: opCancel, ID: m.ID}) })
+		p.hold(m.ID, func() {
+			stop()
+			release()
+		})
+	} else {
+		p.hold(m.ID, release)
+		m.Route = p.manager.host.RouteOf(ctx, t, socket)
+	}
 	if err = p.send(ctx, m, socket); err != nil {
 		p.release(m.ID)
 	}

@@ -28,6 +28,8 @@ type Host interface {
 	DialChild(context.Context, Target) (socket *net.TCPConn, release func(), err error)
 	// RouteOf returns the route of such a socket, or nil if the proxy cannot use it.
 	RouteOf(context.Context, Target, *net.TCPConn) *guardian.Route
+	// WebSocketContext returns a context that ends when the WebSockets of a stopping command must be closed.
+	WebSocketContext(Target) context.Context
 	// DialNode opens a tunnel, which the other node passes to its ServeCarrier.
 	DialNode(context.Context, sup.NodeName) (net.Conn, error)
 	// Latency returns the network's share of a timeout.

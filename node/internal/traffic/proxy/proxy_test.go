@@ -41,7 +41,12 @@ type testNode struct {
 	peer  *testNode
 	held  atomic.Int64 // connections to commands that have not been released
 	ports []string     // published addresses
+
+	webSockets      context.Context
+	closeWebSockets context.CancelFunc
 }
+
+func (n *testNode) WebSocketContext(Target) context.Context { return n.webSockets }
 
 func (n *testNode) DialChild(ctx context.Context, t Target) (*net.TCPConn, func(), error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:"+strconv.Itoa(t.Port))
@@ -100,6 +105,7 @@ func startPair(t *testing.T, configure ...func(*rpc.Config)) (front, back *testN
 			f(&cfg)
 		}
 		n := &testNode{Manager: NewManager(name, true, hclog.NewNullLogger()), port: must(rpc.Open(cfg))}
+		n.webSockets, n.closeWebSockets = context.WithCancel(t.Context())
 		t.Cleanup(func() { n.port.Close() })
 		n.port.OnTunnel(func(from sup.NodeName, _ string, c net.Conn) { n.ServeCarrier(t.Context(), from, c) })
 		n.Configure(func(c *Config) { c.Services = services })

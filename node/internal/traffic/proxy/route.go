@@ -95,6 +95,9 @@ func (t *table) admitRoute(from sup.NodeName, q streamRequest) (*pool, *fsm.Back
 	if b == nil || b.Node != t.Node {
 		return nil, nil, request.NotRunning(q.Run.Key, "is not running behind "+q.Route)
 	}
+	if q.WebSocket {
+		return r.pool.forWebSocket(), b, nil
+	}
 	return r.pool, b, nil
 }
 
@@ -163,7 +166,11 @@ func (r *router) Begin(route string) func() {
 func (r *router) Try(ctx context.Context, route string, attempt func(httpproxy.Replica) error) error {
 	return r.tryReplicas(ctx, func(t *table) *pool { return t.routes[route].pool }, func(p *pool, b *fsm.Backend, lastResort bool) error {
 		return attempt(httpproxy.Replica{ID: routeReplica{route, idOf(b), b.Port}, Name: b.Key.String(), Dial: func(ctx context.Context) (net.Conn, error) {
-			conn, err := r.dial(ctx, p, b, lastResort)
+			via := p
+			if httpproxy.DialsWebSocket(ctx) {
+				via = p.forWebSocket()
+			}
+			conn, err := r.dial(ctx, via, b, lastResort)
 			if err == nil && b.Node != r.table.Load().Node {
 				conn = remoteConn{conn}
 			}

@@ -87,7 +87,7 @@ func serve(conn *net.UnixConn) {
 		case m.Op == opCancel:
 			if cancel, ok := s.cancels.Load(m.ID); ok {
 				cancel.(context.CancelFunc)()
-			} else if socket, ok := s.node.carriers.Load(m.ID); ok {
+			} else if socket, ok := s.node.closable.Load(m.ID); ok {
 				socket.(io.Closer).Close()
 			}
 		case retiring.Err() != nil:

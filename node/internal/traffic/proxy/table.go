@@ -42,6 +42,7 @@ type streamRequest struct {
 	Sibling    *siblingRequest `json:"sibling,omitempty"`     // replaces Listen
 	Route      string          `json:"route,omitempty"`       // in place of Listen
 	Client     netip.Addr      `json:"client,omitzero"`       // of a published port
+	WebSocket  bool            `json:"websocket,omitempty"`   // see Target
 }
 
 // admit returns the backend that a node asks for, if that node serves the port.
@@ -71,6 +72,7 @@ type pool struct {
 	byID     map[backendID]*fsm.Backend
 	spread   bool // the backends are on several nodes
 	turn     *atomic.Uint64
+	fallback *atomic.Uint64 // the turn among the backends that are not ready
 }
 
 type backendID struct {
@@ -81,7 +83,9 @@ type backendID struct {
 func idOf(b *fsm.Backend) backendID { return backendID{b.Key, b.Inc.Token()} }
 
 func newPool(backends []fsm.Backend, q streamRequest, a *account) *pool {
-	p := &pool{backends: backends, request: q, account: a, turn: new(atomic.Uint64), byID: map[backendID]*fsm.Backend{}}
+	p := &pool{backends: backends, request: q, account: a, byID: map[backendID]*fsm.Backend{}}
+	p.turn, p.fallback = new(atomic.Uint64), new(atomic.Uint64)
+	p.fallback.Store(uint64(rand.Uint32()))
 	p.turn.Store(uint64(rand.Uint32()))
 	for i := range backends {
 		b := &backends[i]
@@ -90,23 +94,31 @@ func newPool(backends []fsm.Backend, q streamRequest, a *account) *pool {
 	return p
 }
 
+// forWebSocket returns a copy of the pool whose connections are marked as WebSockets.
+func (p pool) forWebSocket() *pool {
+	p.request.WebSocket = true
+	return &p
+}
+
 // candidates yields the backends in the order in which to try them: the ready ones in rotation, then
 // the others and those on avoided nodes.
 func (p *pool) candidates(avoid func(sup.NodeName) bool) iter.Seq[*fsm.Backend] {
 	return func(yield func(*fsm.Backend) bool) {
-		var doubtful []*fsm.Backend
+		var doubtful []uint64
 		first, n := p.turn.Add(1), uint64(len(p.backends))
 		for i := range n {
 			b := &p.backends[(first+i)%n]
 			if !b.Ready || avoid(b.Node) {
-				doubtful = append(doubtful, b)
+				doubtful = append(doubtful, (first+i)%n)
 				p.turn.Add(1) // or the next backend would get this one's share
 			} else if !yield(b) {
 				return
 			}
 		}
-		for i := range doubtful {
-			if !yield(doubtful[(int(first/(n+1))+i)%len(doubtful)]) {
+		slices.Sort(doubtful) // or the two rotations could cancel each other
+		first, n = p.fallback.Add(1), uint64(len(doubtful))
+		for i := range n {
+			if !yield(&p.backends[doubtful[(first+i)%n]]) {
 				return
 			}
 		}

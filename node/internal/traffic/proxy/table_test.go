@@ -41,6 +41,23 @@ func TestReadyBackendsShareConnectionsEvenly(t *testing.T) {
 	}
 }
 
+func TestUnreadyBackendsShareConnectionsEvenly(t *testing.T) {
+	var backends []fsm.Backend
+	for _, id := range []sup.ChildID{"a", "b", "c", "d"} {
+		backends = append(backends, backendOn("n1", id, false))
+		port, first := tableOf(backends...).ports["127.0.0.1:80"], map[sup.ChildID]int{}
+		for range backends {
+			for b := range port.candidates(func(sup.NodeName) bool { return false }) {
+				first[b.Key.Child]++
+				break
+			}
+		}
+		if len(first) != len(backends) {
+			t.Errorf("%d backends got %v", len(backends), first)
+		}
+	}
+}
+
 func TestDestinationAdmitsOnlyPublishedBackends(t *testing.T) {
 	b := backendOn("n2", "a", true)
 	table, previous := tableOf(b), backendID{b.Key, b.Inc.Token() - 1}

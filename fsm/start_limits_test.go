@@ -1,0 +1,210 @@
+package fsm
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+var _ = addFeature(combinedFeature{actions: []action{
+	onChild(2, placedChild, func(g *scenario, c *Child) *Command {
+		if !g.s.has(feature.PatientStarts) {
+			return nil
+		}
+		return new(slowStartReport(c, g.s.index, 30e9))
+	}),
+	onChild(4, func(c *Child) bool { return c.Phase == Placed && c.Spec.Route != nil }, correctRoutes),
+	{1, func(g *scenario) *Command {
+		if g.s.version < 5 {
+			return nil
+		}
+		return g.request(Command{Upgrade: &Upgrade{Version: format.Version, ExpandSecrets: true}})
+	}},
+}})
+
+// correctRoutes applies the manifest in progress with other ports.
+func correctRoutes(g *scenario, c *Child) *Command {
+	t := g.s.trees.Get(topLevel(c.Key.Supervisor))
+	if t == nil || t.Pending == nil {
+		return nil
+	}
+	next := t.Pending.Clone()
+	for _, w := range next.Workers(next.Name, sup.DeclaredWorkers) {
+		if w.Route != nil {
+			w.Route.Port++
+		}
+	}
+	return g.request(Command{ApplyManifest: &ApplyManifest{Spec: next}})
+}
+
+func slowStartReport(c *Child, seq uint64, elapsed sup.Duration) Command {
+	progress := &StartProgress{Elapsed: elapsed, Left: listenTimeout - elapsed, Port: 80, LastProbe: "refused"}
+	return Command{Report: &Report{Key: c.Key, Inc: c.Inc, Kind: ReportReadiness, Seq: seq, Start: progress}}
+}
+
+const (
+	withRoute  = `, "route": {"hosts": ["shop.test"], "port": 80}, "update": {"monitor": "0s"}`
+	withVolume = `, "volumes": ["uploads"]`
+)
+
+func webManifest(settings string) string {
+	return `{"children": [{"id": "web", "command": "/bin/web"` + settings + `}]}`
+}
+
+func TestStartLimits(t *testing.T) {
+	const usual, patient, long = "30s 0s 0s", "30s 1h0m0s 2m0s", "1h0m0s 0s 0s" // Ready, Listen and Patience
+	for _, c := range []struct {
+		created                int // the cluster's version before its upgrade
+		settings               string
+		first, update, restart string
+	}{
+		{7, "", usual, usual, usual},
+		{7, withRoute, patient, patient, usual},
+		{7, withRoute + `, "init_timeout": "30s"`, patient, patient, usual},
+		{7, withRoute + `, "init_timeout": "9s"`, "9s 0s 0s", "9s 0s 0s", "9s 0s 0s"},
+		{7, withRoute + withVolume, long, long, long},
+		{7, withRoute + withVolume + `, "init_timeout": "30s"`, usual, usual, usual},
+		{6, withRoute + withVolume, long, long, long},
+		{5, withRoute, patient, patient, usual},
+		{5, withVolume, long, long, long},
+		{5, withRoute + withVolume, long, "30s 1h0m0s 0s", long},
+		{5, withRoute + withVolume + `, "init_timeout": "1h"`, long, long, long},
+		{5, withRoute + withVolume + `, "ready": {"after": "40s"}`, long, long, long},
+	} {
+		w := newWorldOf(t, c.created)
+		w.register("n1")
+		applyJSON(w, webManifest(c.settings))
+		inc := w.s.Child(key("shop", "web")).Inc
+		w.ask(Command{Upgrade: &Upgrade{Version: format.Version}})
+		applyJSON(w, webManifest(c.settings))
+		restart := *w.s.Child(key("shop", "web"))
+		if restart.Inc != inc {
+			t.Errorf("%s: the upgrade from version %d has restarted the child", c.settings, c.created)
+		}
+		first, update := restart, restart
+		first.LastNode, update.Swap = "", &Swap{}
+		var got []string
+		for _, child := range []*Child{&first, &update, &restart} {
+			l := w.s.StartLimits(child)
+			got = append(got, fmt.Sprint(l.Ready.Std(), l.Listen.Std(), l.Patience.Std()))
+		}
+		if [3]string(got) != [3]string{c.first, c.update, c.restart} {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestLegacyDefaultsLastAsLongAsTheirChild(t *testing.T) {
+	w := newWorldOf(t, 5)
+	w.register("n1")
+	check := func(when string, want bool) {
+		t.Helper()
+		w.reboot()
+		if info, _ := w.s.ChildInfo(key("shop", "web")); info.LegacyDefaults != want || len(w.s.LegacyDefaults()) != countIf(want) {
+			t.Errorf("%s, the mark is %t and the list is %v", when, info.LegacyDefaults, w.s.LegacyDefaults())
+		}
+	}
+	applyJSON(w, webManifest(withRoute+withVolume))
+	w.ask(Command{StopSupervisor: &StopSupervisor{Name: "shop"}})
+	w.settle()
+	w.ask(Command{Upgrade: &Upgrade{Version: format.Version}})
+	w.ask(Command{ResumeSupervisor: &ResumeSupervisor{Name: "shop"}})
+	w.settle()
+	check("after a resume", true)
+	applyJSON(w, webManifest(withRoute+withVolume+`, "args": ["v2"]`))
+	check("after an update", true)
+	applyJSON(w, webManifest(withVolume))
+	applyJSON(w, webManifest(withRoute+withVolume))
+	check("after a time without a route", false)
+}
+
+func TestUpgradeRefusesToChangeAStoredEnv(t *testing.T) {
+	for _, c := range []struct {
+		version           int
+		value             string
+		accepted, refused bool
+	}{
+		{5, "db://app:${PW}@db", false, true},
+		{5, "$${PW}", false, true},
+		{5, "${PW}", true, false},
+		{5, "${OTHER} $PW", false, false},
+		{6, "${PW}", false, false},
+	} {
+		w := newWorldOf(t, c.version)
+		w.register("n1")
+		w.ask(Command{PutSecret: &PutSecret{Name: "db", Value: []byte("p")}})
+		applyJSON(w, webManifest(`, "secrets": {"PW": "db"}, "env": {"URL": "`+c.value+`"}`))
+		p := w.s.Upgradable(&Upgrade{Version: format.Version, ExpandSecrets: c.accepted})
+		if (p != nil) != c.refused || c.refused && !strings.Contains(p.Detail, "URL of shop/web") {
+			t.Errorf("%+v: got %v", c, p)
+		}
+	}
+}
+
+// TestCorrectionsOfRoutedStarts plays scripts like those of TestProjectStarts.
+func TestCorrectionsOfRoutedStarts(t *testing.T) {
+	const (
+		web      = `{"id": "web", "command": "/$V"` + withRoute + `}`
+		db       = `{"id": "db", "command": "/v1"},`
+		later    = `, {"id": "later", "command": "/v1", "after": ["web"]}`
+		stopped  = "ended app/web shutdown | leader | "
+		updating = "deploy v1 | finish | deploy v2 | " + stopped
+	)
+	for name, c := range map[string]struct{ children, script string }{
+		"a first start": {db + web + later, "deploy v1 | running app/db | deploy v2 | = v1 v1:stopping v1:starting | " + stopped +
+			"running app/web | outcome pending | finish | = v1 v2 v1 | outcome"},
+		"a sibling goes on starting": {db + web, "deploy v1 | deploy v2 | = v1:restarting v1:stopping | initfailed app/db refused | finish | = v1 v2"},
+		"a start in order": {db + web + `, {"id": "later", "command": "/v1"}`,
+			"ordered | deploy v1 | running app/db | leader | deploy v2 | = v1 v1:stopping v1:starting | finish | = v1 v2 v1 | outcome"},
+		"a sub-supervisor":        {`{"id": "sub", "supervisor": {"children": [` + web + `]}}`, "deploy v1 | deploy v2 | stopping app/sub | finish | outcome"},
+		"an update":               {web, updating + "deploy v3 | = v2:stopping | finish | = v3 | outcome"},
+		"an update in order":      {web, "ordered | " + updating + "deploy v3 | = v2:stopping | finish | = v3 | outcome"},
+		"the port of a start":     {web, "deploy v1 | port 81 | deploy v1 | = v1:stopping | finish | = v1 | outcome"},
+		"the port of an update":   {web, updating + "port 81 | deploy v2 | = v2:stopping | finish | = v2 | outcome"},
+		"the same file waits":     {web, updating + "deploy v2 | slow 1 | = v2:restarting | finish | = v2 | outcome"},
+		"a repetition is dropped": {web, updating + "deploy v2 | deploy v3 | " + stopped + "= v3:restarting | finish | = v3 | outcome"},
+		"an early correction":     {web, "deploy v1 | finish | deploy v2 | deploy v3 | " + stopped + "= v2:restarting | slow 1 | = v2:stopping | finish | = v3"},
+		"no route":                {`{"id": "web", "command": "/$V"}`, "deploy v1 | deploy v2 | = v1:starting"},
+		"reports": {web, "deploy v1 | overdue [] | slow 3 | overdue [false] | slow 4 | slow 2 | overdue [true] | " +
+			"running app/web | slow 5 | overdue [] | = v1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p, strategy := newPlayer(t, format.Version), sup.OneForOne
+			for order := range strings.SplitSeq("nodes n1 | "+c.script, " | ") {
+				switch verb, rest, _ := strings.Cut(order, " "); verb {
+				case "ordered":
+					strategy = sup.RestForOne
+				case "port":
+					c.children = strings.Replace(c.children, "80", rest, 1)
+				case "deploy":
+					spec := deployment(t, c.children, rest)
+					spec.Strategy = strategy
+					p.ask(Command{ApplyManifest: &ApplyManifest{Spec: spec}})
+				case "slow": // the report with that number
+					n := rest[0] - '0'
+					p.apply(slowStartReport(p.s.Child(key("app", "web")), uint64(n), sup.Duration(n)*slowStartInterval))
+				case "overdue":
+					info, _ := p.s.Info("app")
+					var overdue []bool
+					for _, start := range info.SlowStarts {
+						overdue = append(overdue, start.Overdue)
+					}
+					p.want("overdue", overdue, rest)
+				case "stopping":
+					p.want("status", p.s.Supervisor(sup.Name(rest)).Status, verb)
+				case "outcome":
+					p.wantOutcome(sup.Code(rest))
+				case "=":
+					p.want("children", strings.Join(p.versions("app"), " "), rest)
+				default:
+					p.do(order)
+				}
+				p.reboot()
+			}
+		})
+	}
+}

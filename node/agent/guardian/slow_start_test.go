@@ -1,0 +1,123 @@
+//go:build linux
+
+package guardian
+
+import (
+	"bufio"
+	"context"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/supnode/supnode/lease"
+	"github.com/supnode/supnode/node/agent"
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
+)
+
+func TestOnlyTheWaitForThePortOutlastsInitTimeout(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
+	r, within, port := newRig(t), startAllowance(), machine.Base(1)+1
+	start := func(ready *sup.Ready, listen time.Duration) agent.Spawn {
+		return r.perl(Program{Ready: ready}, "sleep", func(s *agent.Spawn) {
+			s.InitTimeout, s.ReportInterval = int64(within), int64(within/4)
+			s.Route = &lease.Route{Host: "shop.test", Port: port, ListenTimeout: int64(listen)}
+		})
+	}
+	patient := []agent.Spawn{start(nil, time.Hour), start(&sup.Ready{After: 1e6}, time.Hour)}
+	silent, deaf := start(&sup.Ready{Notify: true}, time.Hour), start(nil, within*5/4)
+	for s, limit := range map[*agent.Spawn]time.Duration{&silent: within, &deaf: within * 5 / 4} {
+		if e := r.waitEnd(*s); !e.InitFailed || !strings.Contains(e.Detail, "within "+limit.String()) {
+			t.Errorf("a start with a limit of %s ended with %+v", limit, e)
+		}
+	}
+	for _, s := range patient {
+		await.True(t, "a report after init_timeout", func() bool {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			return slices.ContainsFunc(r.events, func(event agent.Event) bool {
+				e, _ := event.(agent.Rechecked)
+				p := e.Start
+				return e.Key == s.Key && p.Elapsed.Std() > within && p.Left.Std() > time.Hour/2 && p.Port == port && p.LastProbe != ""
+			})
+		})
+	}
+}
+
+func TestDefaultRecheckTellsBusyFromHung(t *testing.T) {
+	for _, c := range []struct {
+		ready     sup.Ready
+		takes     time.Duration
+		failure   string
+		unreadyAt time.Duration // 0 for never
+	}{
+		{sup.Ready{HTTP: "/", Timeout: 1e9}, 29 * time.Second, "", 0},
+		{sup.Ready{HTTP: "/", Timeout: 1e9}, time.Hour, "", 35 * time.Second},
+		{sup.Ready{HTTP: "/", Timeout: 1e9}, 0, "503", 15 * time.Second},
+		{sup.Ready{HTTP: "/", Timeout: 1e9, Recheck: 5e9, Failures: 3}, time.Hour, "", 15 * time.Second},
+	} {
+		task := newTask(agent.Spawn{Spawn: lease.Spawn{Route: &lease.Route{}}})
+		task.program.Ready = &c.ready
+		v := task.newRecheck(0)
+		var began, unreadyAt time.Duration
+		for now := time.Second; now < 5*time.Minute && unreadyAt == 0; now += time.Second {
+			if act, _ := v.turn(int64(now)); act == probeStart {
+				began = now
+			}
+			if now == began+c.takes {
+				v.result(v.n, c.failure)
+			}
+			if _, changed := v.change(int64(now)); changed {
+				unreadyAt = now
+			}
+		}
+		if unreadyAt != c.unreadyAt {
+			t.Errorf("%+v: unready after %s", c, unreadyAt)
+		}
+	}
+}
+
+func TestProbeReadsTheResponseButDoesNotWaitForAnEndlessOne(t *testing.T) {
+	for lasts, wantRead := range map[time.Duration]bool{100 * time.Millisecond: true, time.Hour: false} {
+		synctest.Test(t, func(t *testing.T) {
+			client, server := net.Pipe()
+			written := make(chan error)
+			go func() {
+				http.ReadRequest(bufio.NewReader(server))
+				server.Write([]byte("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n"))
+				time.Sleep(lasts)
+				_, err := server.Write([]byte("ok"))
+				written <- err
+			}()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			dial := func(context.Context, string, string) (net.Conn, error) { return client, nil }
+			if _, err := probeHTTP(ctx, dial, "http://localhost/"); err != nil || ctx.Err() != nil {
+				t.Errorf("a body after %s: the probe returns %v, and its context has %v", lasts, err, ctx.Err())
+			}
+			if err := <-written; (err == nil) != wantRead {
+				t.Errorf("a body after %s: the server gets %v", lasts, err)
+			}
+		})
+	}
+}
+
+func TestWebSocketsAreClosedBeforeTheKill(t *testing.T) {
+	for left, limit := range map[time.Duration]time.Duration{4 * time.Second: 3 * time.Second, time.Hour: maxWebSocketGrace} {
+		synctest.Test(t, func(t *testing.T) {
+			sockets, began := &newTask(agent.Spawn{}).webSockets, time.Now()
+			sockets.closeWithin(left)
+			<-sockets.open.Done()
+			if got := time.Since(began); got != limit {
+				t.Errorf("with %s left, they are closed after %s", left, got)
+			}
+		})
+	}
+}
