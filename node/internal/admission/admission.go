@@ -74,6 +74,7 @@ type candidate struct {
 
 	starts    []fsm.Start
 	hasStarts bool
+	keptFor   map[sup.Image][]sup.ChildID // in a dry run, the children that keep each recorded image
 }
 
 // Admit runs the checks in order until one refuses the request. It does not modify what cmd points to.

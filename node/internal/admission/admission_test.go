@@ -100,9 +100,11 @@ func (w *world) checker() *Checker {
 	return &Checker{Leader: "n1", View: func(read func(*fsm.State)) { read(w.state) }, Keys: w, Ports: w, Bundles: w, Images: w, Nodes: w}
 }
 
-func newWorld(t *testing.T) *world {
+func newWorld(t *testing.T) *world { return newWorldOf(t, format.Version) }
+
+func newWorldOf(t *testing.T, version int) *world {
 	w := &world{t: t, state: fsm.New()}
-	w.do(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version, Settings: fsm.Settings{HeartbeatInterval: 500e6, LeaseTTL: 3e9}}},
+	w.do(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: version, Settings: fsm.Settings{HeartbeatInterval: 500e6, LeaseTTL: 3e9}}},
 		fsm.Command{Establish: &fsm.Establish{Term: 2, Leader: "n1"}},
 		fsm.Command{Register: &fsm.Register{Node: "n1", ID: "id", Addr: "127.0.0.1:7101", Voter: true, Level: format.Version,
 			Behaviors: []string{"actor", "exec"}, Tags: []fsm.Tag{{Key: fsm.CapacityTag, Value: "1073741824"}}}},

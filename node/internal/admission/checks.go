@@ -2,6 +2,7 @@ package admission
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -176,25 +177,26 @@ func (r *candidate) checkMemory(ctx context.Context) *sup.Problem {
 
 // pinImages refuses images that no node can pull, and records the digests of the others in the command.
 func (r *candidate) pinImages(ctx context.Context) (p *sup.Problem) {
-	var pinned sup.Spec
-	kept := false
-	switch {
-	case r.Kind == fsm.IntentRestart || r.Made: // the state has pinned them
+	if r.Kind == fsm.IntentRestart || r.Made { // the state has pinned them
 		return nil
-	case r.mode == Drift:
-		r.View(func(s *fsm.State) { pinned = *images.AsRecorded(s, r.Spec) })
-	case r.Command.ApplyManifest != nil && r.Command.ApplyManifest.KeepImages:
-		r.View(func(s *fsm.State) { pinned = *images.AsRecorded(s, r.Spec) })
-		pinned, p = r.Images.Pin(ctx, pinned)
-	case r.Command.ApplyManifest != nil && r.Command.ApplyManifest.Pull:
-		pinned, p = r.Images.Pin(ctx, *r.Spec)
-	default:
-		r.View(func(s *fsm.State) { pinned = *images.KeepForVolumes(s, r.Spec) })
-		kept = !slices.Equal(pinned.Images(), r.Spec.Images())
+	}
+	requested, recorded := r.Spec, r.Spec
+	apply := cmp.Or(r.Command.ApplyManifest, &fsm.ApplyManifest{})
+	switch {
+	case r.mode == Drift || apply.KeepImages:
+		r.View(func(s *fsm.State) { recorded = images.AsRecorded(s, requested) })
+	case !apply.Pull:
+		r.View(func(s *fsm.State) { recorded = images.KeepForVolumes(s, requested) })
+	}
+	pinned := *recorded
+	if r.mode != Drift {
 		pinned, p = r.Images.Pin(ctx, pinned)
 	}
 	r.Spec = &pinned
-	if kept && r.mode == DryRun && len(r.intendedStarts()) == 0 { // the apply may be meant to deploy a moved tag
+	if r.mode == DryRun && p == nil && recorded != requested {
+		r.noteKeptImages(requested, recorded)
+	}
+	if len(r.keptFor) > 0 && !apply.KeepImages && len(r.intendedStarts()) == 0 { // the apply may be meant to deploy a moved tag
 		r.warn(warning.Setting, "children with a named volume keep their images even if a tag has moved; pass --pull to update them")
 	}
 	switch c := &r.Command; { // the other commands take their specs from the state
@@ -225,7 +227,7 @@ func (r *candidate) describeImages(context.Context) *sup.Problem {
 		for _, source := range child.Images() {
 			image, known := r.Images.Inspect(source.Image)
 			if known && !slices.ContainsFunc(r.Resolved, func(i sup.ResolvedImage) bool { return i.Image == source.Image }) {
-				r.Resolved = append(r.Resolved, sup.ResolvedImage{Image: source.Image, Config: image.Config})
+				r.Resolved = append(r.Resolved, sup.ResolvedImage{Image: source.Image, Config: image.Config, KeptFor: r.keptFor[source.Image]})
 			}
 			args, _ := sup.ParseExecArgs(child.SpawnArgs())
 			for _, path := range image.Config.Uncovered(args) {

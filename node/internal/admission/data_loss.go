@@ -274,8 +274,12 @@ func (p programs) writers(w worker) (writers []writer) {
 // Lock files that hold a PID do not work across containers.
 func (r *candidate) secondCopies(now, next []worker) (hazards []hazard) {
 	type use struct {
-		child sup.Key
-		writer
+		child  sup.Key
+		volume sup.ChildID
+	}
+	type run struct {
+		worker
+		program string
 	}
 	p := programs{}
 	for _, w := range next {
@@ -285,18 +289,19 @@ func (r *candidate) secondCopies(now, next []worker) (hazards []hazard) {
 			p[repository] = image
 		}
 	}
-	existing, earlier := map[use]worker{}, map[writer][]worker{}
+	existing, earlier := map[use]run{}, map[writer][]worker{}
 	for _, w := range now {
 		for _, as := range p.writers(w) {
-			existing[use{w.key, as}] = w
+			existing[use{w.key, as.volume}] = run{w, as.program}
 		}
 	}
 	for _, w := range next {
 		for _, as := range p.writers(w) {
 			var found hazard
 			for _, other := range earlier[as] {
-				a, b := existing[use{w.key, as}], existing[use{other.key, as}]
-				accepted := a.running && b.running || a.declared && b.declared
+				a, b := existing[use{w.key, as.volume}], existing[use{other.key, as.volume}]
+				// The two are compared with each other, because every uploaded build looks like another program.
+				accepted := a.program == b.program && (a.running && b.running || a.declared && b.declared)
 				if found.remedy != "" || other.key == w.key || accepted {
 					continue
 				}

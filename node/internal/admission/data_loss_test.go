@@ -6,8 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/warning"
+	"github.com/supnode/supnode/node/internal/images"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -87,6 +89,8 @@ func TestGuardData(t *testing.T) {
 		{db, db + "; x postgres a:/data sh -c x; y postgres a:/data sh -c y", "", ""},
 		{"db app a:/media", "db app a:/media; queue app a:/media ROLE:=queue", "warned: shop/db and shop/queue", "warned"},
 		{db + "; copy postgres a:/data", db + " -c x=1; copy postgres a:/data", "", ""},
+		{"db build1 a:/media; copy build1 a:/media", "db build2 a:/media; copy build2 a:/media", "", ""},
+		{"db build1 a:/media; copy other a:/media", "db build2 a:/media; copy build2 a:/media", "refused", "refused"},
 	} {
 		w := newWorld(t)
 		w.do(bind("a", "n1"), bind("b", "n1"))
@@ -274,8 +278,45 @@ func TestApplyThatOnlyKeepsImagesMentionsPull(t *testing.T) {
 	w := newWorld(t)
 	w.do(applyLines(fmt.Sprintf("db app:1@sha256:%064d a:/data", 1)))
 	for manifest, want := range map[string]bool{"db app:1 a:/data": true, "db app:2 a:/data": false, "db app:1 a:/data; web app:1 -": false} {
-		if got := w.checker().Admit(t.Context(), applyLines(manifest), DryRun).Warnings; strings.Contains(fmt.Sprint(got), "--pull") != want {
+		if got := w.checker().Admit(t.Context(), applyLines(manifest), DryRun).Warnings; strings.Contains(fmt.Sprint(got), "--pull to update them") != want {
 			t.Errorf("%s: got %v", manifest, got)
+		}
+	}
+}
+
+func TestApplyNamesKeptImagesAndWarnsOfTwoVersions(t *testing.T) {
+	w := newWorld(t)
+	w.do(applyLines(fmt.Sprintf("db postgres:1@sha256:%064d a:/data", 1)))
+	for w.pushes = 1; w.pushes <= 2; w.pushes++ {
+		r := w.checker().Admit(t.Context(), applyLines("db postgres:1 a:/data; web postgres:1 -"), DryRun)
+		if len(r.Resolved) != w.pushes || fmt.Sprint(r.Resolved[0].KeptFor) != "[db]" {
+			t.Errorf("push %d: the images are %v", w.pushes, r.Resolved)
+		}
+		if warned := strings.Contains(fmt.Sprint(r.Warnings), "postgres:1 will run in two versions"); warned != (w.pushes == 2) {
+			t.Errorf("push %d: the warnings are %v", w.pushes, r.Warnings)
+		}
+	}
+}
+
+func TestWebServerOfVersion5FollowsItsTagWithItsSiblings(t *testing.T) {
+	manifest := func(digest string) fsm.Command {
+		cmd := applyLines(fmt.Sprintf("web app:1%s a:/media; queue app:1%[1]s a:/media queue; db pg:1%[1]s b:/data", digest))
+		cmd.ApplyManifest.Spec.Children[0].Route = &sup.Route{Hosts: []string{"shop.test"}, Path: "/", Port: 80, TLS: sup.TLSOff}
+		return cmd
+	}
+	for version, want := range map[int]string{5: "[false false true]", 6: "[true true true]"} {
+		w := newWorldOf(t, version)
+		w.do(manifest(fmt.Sprintf("@sha256:%064d", 1)))
+		w.do(fsm.Command{Upgrade: &fsm.Upgrade{Version: format.Version}})
+		kept := func(pin func(*fsm.State, *sup.Spec) *sup.Spec) string {
+			var pinned []bool
+			for _, c := range pin(w.state, &manifest("").ApplyManifest.Spec).Children {
+				pinned = append(pinned, c.Images()[0].Image.Pinned())
+			}
+			return fmt.Sprint(pinned)
+		}
+		if usual, all := kept(images.KeepForVolumes), kept(images.AsRecorded); usual != want || all != "[true true true]" {
+			t.Errorf("from version %d, an apply keeps %s, and with --keep-images %s", version, usual, all)
 		}
 	}
 }

@@ -20,13 +20,23 @@ func AsRecorded(s *fsm.State, spec *sup.Spec) *sup.Spec {
 			addPins(pins, c.Images())
 		}
 	}
-	return new(KeepForVolumes(s, spec).WithImages(pins))
+	return new(keepForVolumes(s, spec, nil).WithImages(pins))
 }
 
 // KeepForVolumes is AsRecorded for the children with a named volume, so that a deploy of another child
 // does not replace a database whose tag has moved. A child that is new or renamed gets the digest with
-// which another child uses its volume.
+// which another child uses its volume. All users of a tag follow it if a child with legacy defaults does.
 func KeepForVolumes(s *fsm.State, spec *sup.Spec) *sup.Spec {
+	var followed []sup.ImageSource
+	for k, c := range spec.Workers(spec.Name, sup.DeclaredWorkers) {
+		if !spec.Compose && s.HasLegacyDefaults(k.Supervisor, c) {
+			followed = append(followed, c.Images()...)
+		}
+	}
+	return keepForVolumes(s, spec, followed)
+}
+
+func keepForVolumes(s *fsm.State, spec *sup.Spec, except []sup.ImageSource) *sup.Spec {
 	if !feature.VolumeDefaults.In(s.Version()) || len(fsm.VolumeUsersOf(spec)) == 0 {
 		return spec
 	}
@@ -50,6 +60,9 @@ func KeepForVolumes(s *fsm.State, spec *sup.Spec) *sup.Spec {
 			for _, volume := range fsm.VolumesOf(k.Supervisor, c) {
 				addPins(pins, byVolume[volume])
 			}
+		}
+		for _, source := range except {
+			delete(pins, source.Image)
 		}
 		*c = sup.Spec{Children: []sup.ChildSpec{*c}}.WithImages(pins).Children[0]
 	}
