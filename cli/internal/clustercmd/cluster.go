@@ -36,26 +36,41 @@ func (c *command) clusterGroup() *cobra.Command {
 			}))
 		},
 	}
-	upgrade := &cobra.Command{
+	set, shutdown, upgrade := c.clusterSet(), c.clusterShutdown(), c.clusterUpgrade()
+	c.AddClientFlags(show, set, shutdown, upgrade)
+	return session.Group("cluster", "Manage cluster-wide settings and upgrades", show, set, shutdown, upgrade)
+}
+
+func (c *command) clusterUpgrade() *cobra.Command {
+	var expandSecrets bool
+	cmd := &cobra.Command{
 		Use: "upgrade", Short: "Finalize a cluster upgrade",
 		Long: "Enable the features of a new version after installing it on every node. Until this command\n" +
 			"runs, any node can be downgraded. Afterwards, nodes running the previous version can no\n" +
 			"longer join. This cannot be undone.",
 		Args: session.Takes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "cluster", "upgrade"}}, session.Decoded(func(i supervisor.ClusterInfo) error {
-				_, err := fmt.Fprintf(c.Out, "the cluster is at version %d\n", i.Version)
-				if i.Version < format.Version { // a node upgrades only to its own latest version
-					fmt.Fprintf(c.Err, "supnode: warning: this program supports cluster version %d, but the node that answered runs an "+
-						"older supnode; restart every node with the new binary, then run supnode cluster upgrade again\n", format.Version)
-				}
-				return err
-			}))
+			upgrade := httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "cluster", "upgrade"}}
+			if expandSecrets {
+				upgrade.Query = url.Values{"expand_secrets": {"true"}}
+			}
+			return c.Show(cmd.Context(), upgrade, session.Decoded(c.printUpgrade))
 		},
 	}
-	set, shutdown := c.clusterSet(), c.clusterShutdown()
-	c.AddClientFlags(show, set, shutdown, upgrade)
-	return session.Group("cluster", "Manage cluster-wide settings and upgrades", show, set, shutdown, upgrade)
+	cmd.Flags().BoolVar(&expandSecrets, "expand-secrets", false, "accept that ${NAME} in a stored env is replaced by the child's secret of that name")
+	return cmd
+}
+
+func (c *command) printUpgrade(i supervisor.ClusterInfo) error {
+	_, err := fmt.Fprintf(c.Out, "the cluster is at version %d\n", i.Version)
+	for _, child := range i.LegacyDefaults {
+		fmt.Fprintf(c.Out, "%s has a route and a volume, and keeps its previous defaults: %s\n", child, describe.LegacyDefaults)
+	}
+	if i.Version < format.Version { // a node upgrades only to its own latest version
+		fmt.Fprintf(c.Err, "supnode: warning: this program supports cluster version %d, but the node that answered runs an "+
+			"older supnode; restart every node with the new binary, then run supnode cluster upgrade again\n", format.Version)
+	}
+	return err
 }
 
 // settings lists the settings that can be changed.

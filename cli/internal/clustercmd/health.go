@@ -79,6 +79,9 @@ func (c *command) describeWorkloads(ctx context.Context, hasLeader bool) (text s
 		if h.Status != supervisor.HealthHealthy && h.Status != supervisor.HealthStopped || trouble != "" {
 			unhealthy = append(unhealthy, fmt.Sprintf("\n%s: %s", s.Name, describe.Health(h))+
 				describe.When(h.Desired > 0, ", "+describe.ReadyCount(h)+" ready")+describe.When(trouble != "", "; "+trouble))
+			for _, line := range describe.SlowStarts(s) {
+				unhealthy[len(unhealthy)-1] += "\n" + line
+			}
 		}
 	}
 	if more := len(unhealthy) - maxUnhealthy; more > 0 {

@@ -50,7 +50,6 @@ type Result struct {
 type Check struct {
 	Command  []string
 	Patience time.Duration // after which Compose would report the service as unhealthy
-	Stateful bool          // the service has a volume, and may be recovering or migrating its data
 }
 
 // converter holds the state of one conversion.

@@ -115,5 +115,5 @@ func (s *service) convertHealthcheck(h types.HealthCheckConfig) {
 		{"timeout", check.Timeout}, {"recheck", check.Interval}, {"failures", check.Failures},
 	}...))
 	patience := or(h.StartPeriod, check.InitialDelay) + sup.Duration(check.Failures)*check.Interval + check.Timeout
-	s.Checks[sup.ChildID(s.Name)] = Check{check.Command, patience.Std(), s.hasVolume()}
+	s.Checks[sup.ChildID(s.Name)] = Check{check.Command, patience.Std()}
 }

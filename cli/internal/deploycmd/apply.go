@@ -162,6 +162,7 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 			files[i].Refused = files[i].missingProgram()
 		}
 		c.warn(&files[i], nil)
+		c.noteKeptImages(&files[i])
 	}
 	if !c.JSON() {
 		if err := c.printChanges(files, dryRun); err != nil {
@@ -195,18 +196,19 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 	for i := range files {
 		told := files[i].Warnings
 		files[i].force = force
-		stopProgress := rollout.ShowProgress(ctx, c.Session, files[i].Supervisor)
 		stopDistribution := upload.ShowDistribution(ctx, c.Session, files[i].sources)
 		stopPulls := upload.ShowPulls(ctx, c.Session, files[i].manifest.body())
 		watched, stopWatching := c.watchHealth(ctx, &files[i])
-		err := files[i].ask(watched, cl, false)
+		err := rollout.Await(watched, c.Session, files[i].Supervisor, rollout.NotReady, func(ctx context.Context) error {
+			return files[i].ask(ctx, cl, false)
+		})
 		if cause, unhealthy := errors.AsType[unhealthyError](context.Cause(watched)); unhealthy && err != nil {
-			err = c.revertUnhealthy(ctx, &files[i], cause)
+			err = c.explainUnhealthy(ctx, &files[i], cause)
 		}
 		stopWatching()
 		stopPulls()
 		stopDistribution()
-		if stopProgress(); err != nil {
+		if err != nil {
 			return c.stoppedAt(files, i, session.MarkPending(files[i].Supervisor, err))
 		}
 		c.warn(&files[i], told)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/cli/internal/upload"
 	api "github.com/supnode/supnode/client"
@@ -226,7 +227,7 @@ func (c *command) watchHealth(ctx context.Context, f *applied) (_ context.Contex
 					}
 					if failure != "" {
 						cancel(unhealthyError{fmt.Errorf("%s: %s is not healthy after %s: %s; see `supnode logs %s/%[2]s`",
-							f.File, ch.ID, check.Patience, eventline.Printable(failure), f.Supervisor), check.Stateful})
+							f.File, ch.ID, check.Patience, eventline.Printable(failure), f.Supervisor), ch.ID})
 					}
 				}
 			}
@@ -241,19 +242,18 @@ func (c *command) watchHealth(ctx context.Context, f *applied) (_ context.Contex
 // unhealthyError ends the wait for an apply.
 type unhealthyError struct {
 	error
-	stateful bool // see compose.Check
+	service supervisor.ChildID
 }
 
-// revertUnhealthy cancels the rollout of an unhealthy service, unless that could interrupt work on its data. A
-// first start has no rollout.
-func (c *command) revertUnhealthy(ctx context.Context, f *applied, e unhealthyError) error {
-	if cl, err := c.Client(); err == nil && !e.stateful && cl.CancelRollout(ctx, supervisor.Name(f.Supervisor)) == nil {
-		return fmt.Errorf("%w. The rollout was cancelled, and the service returns to its previous version", e)
-	}
-	return fmt.Errorf("%w. The start continues until you apply a correction or run `supnode stop %s`", e, f.Supervisor)
+// explainUnhealthy leaves the decision to the user, because the service may be migrating a database.
+func (c *command) explainUnhealthy(ctx context.Context, f *applied, e unhealthyError) error {
+	name := supervisor.Name(f.Supervisor)
+	info, _ := session.Fetch(ctx, c.Session, session.With((*api.Client).Supervisor, name)) // it only refines the advice
+	return fmt.Errorf("%w. The start continues; follow it with `supnode wait %s`, apply a correction, or %s",
+		e, name, describe.EndStart(info, name.Sub(e.service)))
 }
 
-// runCheck runs a health check once more, because the node reports its output only when the start ends.
+// runCheck runs a health check once more, because the node reports its output only every 30 seconds.
 // failure is empty if the check passes.
 func (c *command) runCheck(ctx context.Context, k supervisor.Key, command []string) (failure string, err error) {
 	const timeout = 30 * time.Second

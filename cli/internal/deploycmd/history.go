@@ -35,7 +35,11 @@ func (c *command) historyCommands() []*cobra.Command {
 			"children that were added individually, but not temporary ones. If a child fails to start, the\n" +
 			"supervisor stays stopped and nothing is lost.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return session.Display(cmd.Context(), c.Session, session.Action((*api.Client).ResumeSupervisor, supervisor.Name(args[0])), c.printSupervisor)
+			ans, err := rollout.Send(cmd.Context(), c.Session, args[0], rollout.SlowStarts, supRequest(http.MethodPost, args[0], "resume"))
+			if err != nil {
+				return err
+			}
+			return c.PrintAnswer(ans, c.printSupervisor)
 		},
 	}
 	purge := &cobra.Command{
@@ -141,9 +145,8 @@ func (c *command) supRollback() *cobra.Command {
 			if !dryRun && !c.JSON() {
 				planned = plannedChanges(cmd.Context(), cl, r)
 			}
-			stopProgress := rollout.ShowProgress(cmd.Context(), c.Session, args[0])
-			ans, err := cl.Do(cmd.Context(), r)
-			if stopProgress(); !dryRun {
+			ans, err := rollout.Send(cmd.Context(), c.Session, args[0], rollout.NotReady, r)
+			if !dryRun {
 				err = session.MarkPending(args[0], err)
 			}
 			result := []applied{{Supervisor: args[0], File: fmt.Sprint("revision ", revision)}}

@@ -2,9 +2,11 @@ package deploycmd
 
 import (
 	"encoding/json"
+	"fmt"
 	"path"
 	"strings"
 
+	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/cli/internal/upload"
 	"github.com/supnode/supnode/supervisor"
@@ -38,4 +40,14 @@ func setImage(files []applied, image string) (err error) {
 		return session.Usagef("--image %s: no child has an image from %s; the flag changes only the tag or digest", image, repository)
 	}
 	return nil
+}
+
+// noteKeptImages names the children for which a preview has not asked the registry.
+func (c *command) noteKeptImages(f *applied) {
+	for _, image := range f.Images {
+		if len(image.KeptFor) > 0 {
+			fmt.Fprintf(c.Err, "note: %s: keeping the image %s for %s; pass --pull to follow its tag\n",
+				f.File, image.Image.Short(), describe.IDs(image.KeptFor))
+		}
+	}
 }

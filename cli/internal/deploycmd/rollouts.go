@@ -97,14 +97,8 @@ func (c *command) scale() *cobra.Command {
 				Method: http.MethodPost, Path: []string{"v1", "supervisors", sup, "sets", set, "scale"},
 				Body: fmt.Appendf(nil, `{"count":%d}`, count), Query: switches(map[string]bool{"force": force}),
 			}
-			cl, err := c.HTTP()
-			if err != nil {
-				return err
-			}
 			top, _, _ := strings.Cut(sup, "/")
-			stopProgress := rollout.ShowProgress(cmd.Context(), c.Session, top)
-			ans, err := cl.Do(cmd.Context(), r)
-			stopProgress()
+			ans, err := rollout.Send(cmd.Context(), c.Session, top, rollout.NotReady, r)
 			var list struct{ Changes []supervisor.Change }
 			if err == nil {
 				err = cmp.Or(ans.Into(&list), c.PrintAnswer(ans, c.LinePrinter("%s/%s: scaled to %d", sup, set, count)))

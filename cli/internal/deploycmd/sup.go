@@ -52,9 +52,11 @@ func (c *command) sup() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			err = c.Show(cmd.Context(), httpclient.Request{
-				Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: m.body(),
-			}, c.printStarted)
+			request := httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: m.body()}
+			ans, err := rollout.Send(cmd.Context(), c.Session, name, rollout.SlowStarts, request)
+			if err == nil {
+				err = c.PrintAnswer(ans, c.printStarted)
+			}
 			if err != nil {
 				return session.LocateErrors(err, m.locate)
 			}

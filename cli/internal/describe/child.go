@@ -57,6 +57,7 @@ func Child(ch supervisor.ChildInfo) [][2]string {
 		{"significant", When(ch.Significant, "yes")},
 		{"shutdown timeout", ch.ShutdownTimeout.String()},
 		{"init timeout", When(ch.InitTimeout != 0, ch.InitTimeout.String())},
+		{"old defaults", When(ch.LegacyDefaults, LegacyDefaults)},
 		{"backoff", backoff(ch.Backoff)},
 		{"max retries", maxRetries(ch.MaxRetries)},
 		{"restarts", fmt.Sprint(ch.RestartCount) + When(ch.PlannedRestarts > 0, fmt.Sprintf(" (%d planned)", ch.PlannedRestarts))},

@@ -6,41 +6,18 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/supnode/supnode/cli/eventline"
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/lookup"
 	"github.com/supnode/supnode/cli/internal/session"
-	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
 
-// ShowProgress prints the progress of a supervisor's rollout to stderr until stop is called. Quick
-// operations print nothing.
-func ShowProgress(ctx context.Context, sess *session.Session, sup string) (stop func()) {
-	const delay, interval = 2 * time.Second, 500 * time.Millisecond
-	ctx, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		shown := ""
-		for poll.Sleep(ctx, delay); ctx.Err() == nil && !sess.JSON(); poll.Sleep(ctx, interval) {
-			s, err := session.Fetch(ctx, sess, session.With((*api.Client).Supervisor, supervisor.Name(sup)))
-			if err != nil {
-				continue
-			}
-			if line, _ := NotReady(s); line != "" && line != shown {
-				fmt.Fprintln(sess.Err, line)
-				shown = line
-			}
-		}
-	})
-	return func() {
-		cancel()
-		wg.Wait()
-	}
+func withSlowStarts(line string, s supervisor.Info) string {
+	return strings.Join(append([]string{line}, describe.SlowStarts(s)...), "\n")
 }
 
 // NotReady says what a supervisor still waits for. It returns "" once the supervisor is ready,
@@ -56,7 +33,7 @@ func NotReady(s supervisor.Info) (string, error) {
 	case s.Health.Status == supervisor.HealthStopped:
 		return "", fmt.Errorf("all children of %s are stopped", s.Name)
 	case s.Status != supervisor.StatusRunning || s.Health.Ready < s.Health.Desired:
-		return fmt.Sprintf("%s: %d of %d ready", s.Name, s.Health.Ready, s.Health.Desired), nil
+		return withSlowStarts(fmt.Sprintf("%s: %d of %d ready", s.Name, s.Health.Ready, s.Health.Desired), s), nil
 	}
 	return "", nil
 }
@@ -66,7 +43,7 @@ func Unfinished(s supervisor.Info) (string, error) {
 	switch r := s.Rollout; {
 	case s.Status == supervisor.StatusStopped:
 	case r != nil && r.Status == supervisor.RolloutRunning:
-		return fmt.Sprintf("%s: %s", s.Name, describe.Rollout(r)), nil
+		return withSlowStarts(fmt.Sprintf("%s: %s", s.Name, describe.Rollout(r)), s), nil
 	case r != nil && r.Status != supervisor.RolloutSucceeded:
 		return "", fmt.Errorf("%s: %s", s.Name, describe.Rollout(r))
 	case s.MixedVersions:

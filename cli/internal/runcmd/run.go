@@ -156,7 +156,8 @@ func (f *childFlags) manifest(name string, command []string, job bool) ([]byte, 
 // startSupervisor starts a supervisor and prints where its child runs.
 func (c *command) startSupervisor(cmd *cobra.Command, name string, manifest []byte, replicated bool) error {
 	ctx := cmd.Context()
-	ans, err := c.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: manifest})
+	start := httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: manifest}
+	ans, err := rollout.Send(ctx, c.Session, name, rollout.SlowStarts, start)
 	if err != nil {
 		return err
 	}

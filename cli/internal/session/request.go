@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/supnode/supnode/cli/eventline"
@@ -187,7 +188,9 @@ func PollUntil[T any](
 			return r, err
 		}
 		if waiting != shown && !s.JSON() {
-			fmt.Fprintln(s.Err, eventline.Printable(waiting))
+			for line := range strings.SplitSeq(waiting, "\n") {
+				fmt.Fprintln(s.Err, eventline.Printable(line))
+			}
 		}
 		reached, shown = time.Now(), waiting
 	}

@@ -281,7 +281,8 @@ func TestComposeFailures(t *testing.T) {
   tool: {image: "REGISTRY/shop/web:1", profiles: [tools], environment: [ROLE=tool]}`
 	h.Contains(h.Run(project(fmt.Sprintf(corrected, `test: "true"`))), "local changes to ./data are not deployed")
 	h.Contains(h.Run("supnode run --from shop/tool --entrypoint sh -- -c env"), "ROLE=tool")
-	h.Refuses(project(fmt.Sprintf(corrected, `test: "false", interval: 1s, timeout: 1s, retries: 1`)), "web is not healthy", "previous version")
+	h.Refuses(project(fmt.Sprintf(corrected, `test: "false", interval: 1s, timeout: 1s, retries: 1`)), "web is not healthy", "sup cancel shop")
+	h.Run("supnode sup cancel shop")
 	await.Nil(t, "the previous version of web", func() error {
 		if c := h.children("n1")["web"]; c.Status != sup.StatusRunning {
 			return fmt.Errorf("it is %s", c.Status)
