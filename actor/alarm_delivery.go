@@ -129,7 +129,7 @@ func (s *store) postponeAlarms() {
 }
 
 // handle runs the handler of an alarm, or of the durable message that r describes, and updates r. An error
-// crashes the actor only if its state cannot be trusted: after a panic or a failed checkpoint.
+// ends the incarnation only if its state cannot be trusted: after a panic, a failed checkpoint or Accept.
 func (s *store) handle(ctx *Context, packed alarm.Message, r *receipt) (err error) {
 	c := s.cell
 	m, err := c.unpack(packed)
@@ -142,6 +142,9 @@ func (s *store) handle(ctx *Context, packed alarm.Message, r *receipt) (err erro
 	defer func() {
 		if v := recover(); v != nil {
 			c.stopAfterPanic(fmt.Sprintf("panic at %s: %s\n%s", m.Type(), clipped(c.mask(fmt.Sprint(v))), stackOfPanic()))
+		}
+		if err != nil && s.rollsBackOnError() {
+			c.setUnsaved(err)
 		}
 		if unsaved := c.unsavedError(); unsaved != nil {
 			err = cmp.Or(err, unsaved)

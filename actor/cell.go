@@ -37,7 +37,7 @@ type cell struct {
 	phase    atomic.Uint32         // a phase; written under mu
 	// unfinished counts the messages of the current batch from the running handler on; see handlerSeen.
 	unfinished atomic.Uint32
-	diverged   atomic.Bool // the last checkpoint failed, so memory may be ahead of the cluster; written under mu
+	diverged   atomic.Bool // memory may be ahead of the cluster, so the actor must roll back; written under mu
 
 	mu     sync.Mutex // guards what follows
 	busy   bool       // a goroutine is processing the mailbox
@@ -244,7 +244,7 @@ func (c *cell) handle(batch []envelope) (done int) {
 	open := c.slot.sys.o.Open
 	for {
 		if c.diverged.Load() {
-			c.discardUnsaved()
+			c.rollBack()
 		}
 		ctx := c.handlerContext()
 		if ctx == nil || done == len(batch) {

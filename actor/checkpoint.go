@@ -25,9 +25,10 @@ var ErrNotKept = errors.New("checkpoints are not supported outside a node")
 // means that this incarnation was killed or replaced. After other cluster errors, the checkpoint may
 // or may not have been committed.
 //
-// If the last checkpoint of a handler has failed, its caller gets an error and the actor restarts from
-// what was committed, so that no caller reads unsaved state. After a failure in a goroutine, the actor
-// restarts before its next handler, unless a checkpoint has succeeded by then. An init fails if its last
+// If the last checkpoint of a handler has failed, the actor rolls back: it saves nothing more, and restarts
+// alone from what was committed, even if it is temporary. That does not count as a crash. The caller gets
+// the handler's error, or else that of the checkpoint. After a failure in a goroutine, the actor rolls
+// back before its next handler, unless a checkpoint has succeeded by then. An init fails if its last
 // checkpoint has failed, unless the child starts without a checkpoint and its state cannot be encoded.
 func (c *Context) Checkpoint(state any) error { return c.CheckpointWith(state) }
 
@@ -64,7 +65,7 @@ func (c *Context) CheckpointWith(state any, changes ...AlarmChange) error {
 	return err
 }
 
-// unsavedError returns the error of the last checkpoint, or nil.
+// unsavedError returns the reason why the actor must roll back, or nil.
 func (c *cell) unsavedError() error {
 	if !c.diverged.Load() {
 		return nil
@@ -74,9 +75,9 @@ func (c *cell) unsavedError() error {
 	return c.more.store.unsaved
 }
 
-// discardUnsaved crashes an actor whose last checkpoint has failed. It runs between handlers. The crash
-// does not count, or a few oversized requests would stop the supervisor.
-func (c *cell) discardUnsaved() {
+// rollBack ends an incarnation whose memory is ahead of what it has committed. It runs between handlers.
+// Reloading the state would not do, because only a new incarnation fences a write of unknown outcome.
+func (c *cell) rollBack() {
 	s := c.store()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,8 +88,20 @@ func (c *cell) discardUnsaved() {
 	s.sealed = true
 	if c.handlerContext() != nil {
 		c.stopSelf(Error, "the state was not saved: "+text(err))
-		s.saveCrash()
+		s.saveCrash() // a cluster before format 7 ignores RolledBack
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	exit := &c.more.exit
+	exit.RolledBack = exit.Reason == Error && exit.Cause != causePanic
+}
+
+// setUnsaved records why the actor's memory is ahead of the cluster. The store exists.
+func (c *cell) setUnsaved(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.more.store.unsaved = err
+	c.diverged.Store(true)
 }
 
 func (c *cell) encodeState(state any) ([]byte, error) {

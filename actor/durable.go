@@ -20,7 +20,7 @@ const deliveryTimeout = 30 * time.Second
 //	a.Balance -= amount
 //	return c.CheckpointWith(a, actor.Send(to, Credit.With(amount)))
 //
-// If that fails, the sender crashes and restarts from whatever was committed, so that its memory never
+// If that fails, the sender rolls back to whatever was committed, so that its memory never
 // holds a change without its message.
 //
 // The message waits in the cluster, even if its sender is deleted, and is delivered with the retries of

@@ -53,7 +53,8 @@ func TestWhatRemovesQueuedMessage(t *testing.T) {
 		"delete":              {(*actor.Context).Delete, "removed, state= delete=true"},
 		"save and fail":       {func(c *actor.Context) error { c.Checkpoint(7); return no }, "failed, crashing=false"},
 		"empty error":         {func(*actor.Context) error { return errors.New("") }, "failed, crashing=false"},
-		"accept and alarm":    {func(c *actor.Context) error { c.Accept(); c.SetAlarm("a", in(time.Hour), note.With(1)); return no }, "failed, crashing=false"},
+		"accept and alarm":    {func(c *actor.Context) error { c.Accept(); c.SetAlarm("a", in(time.Hour), note.With(1)); return no }, "failed, crashing=true"},
+		"inbox and fail":      {func(c *actor.Context) error { new(actor.Inbox).Accept(c); return no }, "failed, crashing=false"},
 		"accept and panic":    {func(c *actor.Context) error { c.Accept(); panic(no) }, "failed, crashing=true"},
 		"ignore a failure":    {func(c *actor.Context) error { c.Checkpoint(hidden{1}); return nil }, "failed, crashing=true"},
 		"retry after failure": {func(c *actor.Context) error { c.Accept(); c.Checkpoint(hidden{1}); c.Checkpoint(7); return nil }, "failed, crashing=true"},
@@ -63,6 +64,27 @@ func TestWhatRemovesQueuedMessage(t *testing.T) {
 			r.spawnHandler(0, c.handle)
 			r.offer("1", 0)
 			want(t, name, r.outcome(), c.want)
+		})
+	}
+}
+
+func TestWhichFailuresRollBack(t *testing.T) {
+	no := errors.New("no")
+	for name, c := range map[string]struct {
+		handle func(*actor.Context) error
+		want   bool
+	}{
+		"error after Accept": {func(c *actor.Context) error { c.Accept(); return no }, true},
+		"failed checkpoint":  {func(c *actor.Context) error { return c.Checkpoint(hidden{1}) }, true},
+		"both":               {func(c *actor.Context) error { c.Accept(); return c.Checkpoint(hidden{1}) }, true},
+		"panic":              {func(c *actor.Context) error { c.Accept(); panic(no) }, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newAlarmRig(t, withQueues)
+			r.spawnHandler(0, c.handle)
+			r.offer("1", 0)
+			want(t, name, r.exit("w", 1).RolledBack, c.want)
+			want(t, name+": state", string(r.saved().State), "")
 		})
 	}
 }
@@ -173,7 +195,8 @@ func TestCallersNeverReadUnsavedState(t *testing.T) {
 			r := newAlarmRig(t, withStore)
 			r.spawn("w", 1)
 			want(t, name+": the call fails", r.do(handle) != nil, true)
-			want(t, name+": exit", strings.Contains(r.exit("w", 1).Detail, "the state was not saved"), true)
+			exit := r.exit("w", 1)
+			want(t, name+": exit", strings.Contains(exit.Detail, "the state was not saved") && exit.RolledBack, true)
 			want(t, name+": uncounted", r.saved().Crashing, true)
 		})
 	}

@@ -17,8 +17,8 @@ import (
 //	a.Balance += amount
 //	return c.Checkpoint(a)
 //
-// If that checkpoint fails, or the handler panics before it, the actor saves nothing more and restarts.
-// If the handler returns an error before it, the message is retried and the actor keeps its memory.
+// If that checkpoint fails, or the handler returns an error or panics before it, the actor saves nothing
+// more and restarts from what was committed, and the message is retried.
 // No goroutine of the actor may save a checkpoint in between, because that would remove the message.
 //
 // Accept does nothing in other handlers. It also does nothing in a cluster that has yet to be upgraded to
@@ -28,8 +28,18 @@ func (c *Context) Accept() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.receiving.queued != nil {
-		s.receiving.accepted = true
+		s.receiving.accepted, s.receiving.rollsBack = true, true
 	}
+}
+
+// rollsBackOnError reports whether the handler is between Context.Accept and the removal of its message.
+func (s *store) rollsBackOnError() bool {
+	if supported := s.cell.slot.sys.o.Rollbacks; s.cell.mayEnd && supported != nil && !supported() {
+		return false // the cluster could remove the child with its state
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.receiving.rollsBack && s.receiving.queued != nil
 }
 
 // MessageID returns the ID of the durable message that is being handled, or "" in any other handler. It
@@ -47,7 +57,8 @@ func (c *Context) MessageID() string {
 type Inbox map[string]string
 
 // Accept reports whether the message that is being handled is new, and if so acts like [Context.Accept].
-// A message that is not durable is always new.
+// However, if the handler then returns an error, the actor keeps its memory. A message that is not durable
+// is always new.
 func (in *Inbox) Accept(c *Context) bool {
 	s := c.cell.store()
 	s.mu.Lock()
@@ -74,12 +85,13 @@ func (in *Inbox) Accept(c *Context) bool {
 
 // receipt describes the durable message that is being handled.
 type receipt struct {
-	id       string
-	trace    string
-	direct   bool          // the sender delivers it, rather than the cluster
-	queued   *alarm.Result // removes it from the cluster's queue; nil once it is not there
-	accepted bool          // Accept was called, and no checkpoint has followed
-	undo     func()        // reverts Inbox.Accept; may be nil
+	id        string
+	trace     string
+	direct    bool          // the sender delivers it, rather than the cluster
+	queued    *alarm.Result // removes it from the cluster's queue; nil once it is not there
+	accepted  bool          // Accept was called, and no checkpoint has followed
+	rollsBack bool          // it was Context.Accept rather than Inbox.Accept
+	undo      func()        // reverts Inbox.Accept; may be nil
 }
 
 // Offer passes a durable message from the cluster's queue to a local incarnation, without blocking.

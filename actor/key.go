@@ -37,6 +37,7 @@ type Exit struct {
 	Detail      string // the error, or the panic and its stack
 	InitFailed  bool   // init did not succeed
 	Unfit       bool   // this program cannot read the child's stored data, but another may
+	RolledBack  bool   // the actor discarded unsaved changes, and restarts without counting as a crash
 	// Cause is set for a Watch if the runtime ended the incarnation, as after a panic or a timeout.
 	// Unlike Detail, it has no text from the application.
 	Cause string

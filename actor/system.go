@@ -46,6 +46,8 @@ type Options struct {
 	// Queues reports whether the cluster queues durable messages, and passes them to [System.Offer]. Until
 	// it does, or if Queues is nil, each sender delivers its own.
 	Queues func(context.Context) (bool, error)
+	// Rollbacks reports whether the cluster honors Exit.RolledBack. If nil, it does.
+	Rollbacks func() bool
 	// SendOnce sends a wire-encoded message whose context has an idempotency key, and returns the reply
 	// to a call. If nil, such messages are sent like others.
 	SendOnce func(ctx context.Context, key string, to Key, in Incoming, cast bool) (reply []byte, err error)

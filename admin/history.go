@@ -57,6 +57,11 @@ type rollbackTarget struct {
 	Revision uint64 `json:"revision" minimum:"1" doc:"The revision to apply."`
 }
 
+type purged struct {
+	Deleted int `header:"Supnode-Messages-Deleted" doc:"Durable messages that the purge deleted."`
+	Waiting int `header:"Supnode-Messages-Waiting" doc:"Durable messages from other supervisors that still wait for this name."`
+}
+
 func (a *api) historyRoutes() {
 	const path = "/v1/supervisors/{sup}"
 	tags := []string{"supervisors"}
@@ -66,17 +71,21 @@ func (a *api) historyRoutes() {
 		Method: http.MethodPost, Path: path + "/resume", OperationID: "resume-supervisor", Tags: tags,
 		Summary: "Resume a stopped supervisor",
 		Description: "Starts the children that the supervisor had when it stopped, except temporary ones, with their " +
-			"checkpoints. If a child fails to start, the supervisor stays stopped and its data remains retained.",
+			"checkpoints. If a declared child fails to start, the supervisor stays stopped and its data remains retained.",
 		Responses: refuses(changing, missing, starting, stopped, placing, sup.CodeConflict),
 	}, a.resumeSupervisor)
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: path + "/purge", OperationID: "purge-supervisor", Tags: tags,
-		Summary:     "Delete a stopped supervisor",
-		Description: "Permanently deletes its record, checkpoints and manifest history.",
-		Responses:   refuses(changing, missing, sup.CodeConflict), DefaultStatus: http.StatusNoContent,
-	}, func(ctx context.Context, in *writeSupervisor) (*struct{}, error) {
-		_, err := a.node.Do(ctx, fsm.Command{PurgeSupervisor: &fsm.PurgeSupervisor{Name: in.Supervisor}}, in.IdempotencyKey)
-		return nil, err
+		Summary: "Delete a stopped supervisor",
+		Description: "Permanently deletes its record, checkpoints and manifest history, and the durable messages that it sent " +
+			"and that nobody can receive.",
+		Responses: refuses(changing, missing, sup.CodeConflict), DefaultStatus: http.StatusNoContent,
+	}, func(ctx context.Context, in *writeSupervisor) (*purged, error) {
+		o, err := a.node.Do(ctx, fsm.Command{PurgeSupervisor: &fsm.PurgeSupervisor{Name: in.Supervisor}}, in.IdempotencyKey)
+		if err != nil {
+			return nil, err
+		}
+		return &purged{Deleted: o.DeletedMessages, Waiting: o.WaitingMessages}, nil
 	})
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: path + "/history", OperationID: "list-revisions", Tags: tags,

@@ -39,6 +39,18 @@ func (s *State) Intent(c *Command) Intent {
 	return kind.intent(s, payload)
 }
 
+// WithReturningChildren returns the manifest of an IntentCreate together with the dynamic children that
+// the command brings back, or nil if there are none. It refuses a manifest that conflicts with them.
+func (s *State) WithReturningChildren(c *Command, manifest *sup.Spec) (*sup.Spec, *sup.Problem) {
+	switch {
+	case c.StartSupervisor != nil:
+		return s.withReturning(c.StartSupervisor.mode(), manifest)
+	case c.ApplyManifest != nil, c.Rollback != nil:
+		return s.withReturning(startApply, manifest)
+	}
+	return nil, nil
+}
+
 func (s *State) intentOfManifest(spec *sup.Spec) Intent {
 	if rec := s.Supervisor(spec.Name); rec != nil && rec.Status != sup.StatusStopped {
 		return Intent{Kind: IntentUpdate, Spec: spec}
@@ -66,7 +78,7 @@ func (s *State) intentOfRollback(c *Rollback) Intent {
 
 func (s *State) intentOfResume(c *ResumeSupervisor) Intent {
 	if t := s.trees.Get(c.Name); t != nil && t.Stopped != nil && s.checkStopped("resume", c.Name) == nil {
-		return Intent{Kind: IntentCreate, Spec: new(t.retainedSpec())}
+		return Intent{Kind: IntentCreate, Spec: t.withNestedSubtrees(c.Name, new(t.retainedSpec()))}
 	}
 	return Intent{}
 }
@@ -74,6 +86,7 @@ func (s *State) intentOfResume(c *ResumeSupervisor) Intent {
 func (s *State) intentOfStartChild(c *StartChild) Intent {
 	rec := s.Supervisor(c.Supervisor)
 	switch {
+	case s.repeatedChild(c) != nil:
 	case c.Spec != nil:
 		return s.intentToAdd(c.Supervisor, *c.Spec, false)
 	case rec != nil && rec.simple():

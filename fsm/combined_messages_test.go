@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -37,7 +38,9 @@ func messagesSurvive(g *scenario, e Entry) func(Applied) {
 		for _, m := range before {
 			removes := func(c Command) bool {
 				k := c.Checkpoint
-				return c.PurgeSupervisor != nil || k != nil && (k.Key == m.From && k.Cancel == m.Send.Name ||
+				receivable := g.s.Child(m.Send.To) != nil && !g.s.Child(m.Send.To).IsSupervisor() && len(e.Commands) == 1 && g.s.has(feature.SavedState)
+				purges := c.PurgeSupervisor != nil && within(m.From.Supervisor, c.PurgeSupervisor.Name) && !receivable
+				return purges || k != nil && (k.Key == m.From && k.Cancel == m.Send.Name ||
 					k.Key == m.Send.To && k.Handled != nil && *k.Handled == Handled{From: m.From, Name: m.Send.Name})
 			}
 			if g.s.messages.get(m.From, m.Send.Name) == nil && !slices.ContainsFunc(e.Commands, removes) {

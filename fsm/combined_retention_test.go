@@ -47,15 +47,13 @@ func (g *scenario) startKeepingData() *Command {
 		return nil
 	}
 	if g.oneIn(4) {
-		g.submit(0, g.request(Command{StopSupervisor: &StopSupervisor{Name: appName}}))
-		for n := 0; n < 20 && g.makeProgress(); n++ {
-		}
+		g.complete(Command{StopSupervisor: &StopSupervisor{Name: appName}})
 	}
 	start := &StartSupervisor{Spec: g.nextManifest(), Home: "n1", KeepData: true}
 	if g.s.CheckKeptChildren(start) != nil {
 		return nil
 	}
-	t := g.s.keptTree(start)
+	t := g.s.keptTree(startKeep, appName)
 	g.submit(0, g.request(Command{StartSupervisor: start}))
 	if t != nil && t.shelved.Len() > 0 {
 		g.Fatalf("the start will delete %d checkpoints", t.shelved.Len())
@@ -64,7 +62,7 @@ func (g *scenario) startKeepingData() *Command {
 }
 
 // checkpointsSurvive checks that the checkpoint of a declared child disappears only for one of the
-// reasons in docs/reference/live-change.md, and that a worker is never placed without its stored checkpoint.
+// reasons in docs/reference/saved-state.md, and that a worker is never placed without its stored checkpoint.
 func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 	g.trackTerminations(e)
 	t := g.s.trees.Get(appName)
@@ -80,7 +78,7 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 	}
 	rec, since := g.s.Supervisor(appName), g.s.history.newest
 	live := rec.Status == sup.StatusRunning
-	resets := !live && !t.inherits() && !rec.Exceeded // a start from a manifest begins without checkpoints
+	resets := !live && (!t.inherits() && !rec.Exceeded || t.Completed) // a start from a manifest begins without checkpoints
 	if !t.inherits() && (rec.starting() || rec.stopping() && rec.Op.Problem != nil) {
 		// A start that fails discards the checkpoints that it saved, and restores the shelved ones.
 		maps.DeleteFunc(protected, func(k sup.Key, _ bool) bool { return t.shelved.Get(k) == nil })
@@ -149,7 +147,9 @@ func storedCheckpoints(s *State) keySet {
 	}
 	for t := range s.trees.All() {
 		for _, d := range slices.AppendSeq(slices.Collect(t.detached.All()), t.shelved.All()) {
-			all[d.Key] = true
+			if d.Kept != nil {
+				all[d.Key] = true
+			}
 		}
 	}
 	return all
@@ -185,6 +185,8 @@ func (g *scenario) trackTerminations(e Entry) {
 	for _, c := range e.Commands {
 		if c.TerminateChild != nil {
 			g.terminating[c.TerminateChild.Key] = true
+		} else if c.Checkpoint != nil && c.Checkpoint.Delete {
+			g.terminating[c.Checkpoint.Key] = true
 		} else if c.StopSupervisor != nil {
 			if k, nested := c.StopSupervisor.Name.Parent(); nested {
 				g.terminating[k] = true

@@ -112,7 +112,7 @@ func turnsWithinLimit(g *scenario, e Entry) func(Applied) {
 			if slices.ContainsFunc(e.Commands, moves) { // failing replicas may exceed the limit afterwards (S53)
 				holders = slices.DeleteFunc(holders, func(x *Child) bool { return urgent[x.Key] })
 			}
-			if was.Unready() { // it is offered a turn among the failing replicas, in start order
+			if was.Unready() || c.Readiness != nil && c.Readiness.Unready != "" { // it is offered a turn among the failing replicas, in start order
 				holders = slices.DeleteFunc(holders, func(x *Child) bool {
 					return x.Order > c.Order && !hadTurn[x.Key] && x.Step != nil && (x.Step.Urgent || urgent[x.Key])
 				})

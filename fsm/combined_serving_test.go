@@ -81,6 +81,10 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 		requested[c.Key] = slices.ContainsFunc(g.s.Supervisor(c.Key.Supervisor).Queue, restarts) ||
 			slices.ContainsFunc(e.Commands, func(x Command) bool { return stopsWithoutTurn(x, c) || x.Move != nil && x.Move.Force })
 	}
+	pending := keySet{} // the entry may place them after its command
+	for _, c := range g.slots(g.s.lacksNode) {
+		pending[c.Key] = true
+	}
 	return func(Applied) {
 		for _, was := range serving {
 			c, sv := g.s.Child(was.Key), g.s.supervisors.Get(was.Key.Supervisor)
@@ -101,7 +105,7 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 			siblings := slices.DeleteFunc(slices.Clone(set), func(x *Child) bool {
 				removed := sv.inRollingUpdate() && sv.record.Op.Next != nil && sv.named(x.Key.Child) == nil &&
 					(x.Step == nil || x.Step.Heir == "" || sv.named(replicaID(x.Spec.ReplicaOf, 1)) != nil)
-				return x == c || removed || x.passive() || leaving && (x.isDown() || g.s.lacksNode(x))
+				return x == c || removed || x.passive() || leaving && (x.isDown() || g.s.lacksNode(x) || pending[x.Key])
 			})
 			limit := max(c.Spec.Update.Parallel(len(set)), was.Spec.Update.Parallel(len(set)), policies[c.Key].Parallel(len(set)))
 			if c.Step != nil {

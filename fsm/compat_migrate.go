@@ -26,6 +26,9 @@ func (tx *txn) migrate(from int) {
 	if !feature.VolumeDefaults.In(from) && tx.has(feature.LegacyDefaults) {
 		tx.markLegacyDefaults()
 	}
+	if !feature.SavedState.In(from) && tx.has(feature.SavedState) {
+		tx.migrateSavedState()
+	}
 	if !feature.VolumeDefaults.In(from) && tx.has(feature.VolumeDefaults) {
 		for sv := range tx.supervisors.All() {
 			for c := range sv.children.All() {
@@ -46,6 +49,18 @@ func (tx *txn) markLegacyDefaults() {
 		if t := tx.editTree(topLevel(k.Supervisor)); t != nil && !slices.Contains(t.LegacyDefaults, k) {
 			t.LegacyDefaults = append(slices.Clip(t.LegacyDefaults), k)
 		}
+	}
+}
+
+// migrateSavedState fills in Op.Returning and Completed. Earlier versions do not tell an auto-shutdown
+// from a deliberate stop, and an apply runs a batch again after either.
+func (tx *txn) migrateSavedState() {
+	for t := range tx.trees.All() {
+		sv := tx.supervisors.Get(t.Name)
+		if sv.record.hasUnaddedChildren() {
+			tx.editOp(sv).Returning = t.legacyReturning()
+		}
+		t.Completed = sv.record.Reason == sup.ReasonShutdown && sv.record.Spec.AutoShutdown.Stops(false)
 	}
 }
 

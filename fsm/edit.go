@@ -283,7 +283,7 @@ func (tx *txn) drop(sv *supervisor, c *Child, p *sup.Problem) {
 		sv.subs--
 	}
 	tx.detachCheckpoint(sv, c)
-	if c.Final {
+	if c.Final || c.Undeclared && !tx.detachRecord(sv, c) {
 		tx.deleteCheckpoints(c)
 	}
 	sv.kept -= c.Kept.size()

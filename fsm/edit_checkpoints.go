@@ -21,11 +21,25 @@ func (tx *txn) detachCheckpoint(sv *supervisor, c *Child) {
 	}
 }
 
+// detachRecord keeps the record of a dropped dynamic child if it returns with its sub-supervisor, and
+// reports whether it does.
+func (tx *txn) detachRecord(sv *supervisor, c *Child) bool {
+	t := tx.editTree(topLevel(c.Key.Supervisor))
+	if !tx.returns(t, startNested, sv.record, c) {
+		return false
+	}
+	t.detached.setRecord(c.Key, tx.detachedRecord(sv, c))
+	return true
+}
+
 // attachCheckpoint gives the editable child c the checkpoint stored at its path. A supervisor has
 // none: if it replaces a worker, the worker's checkpoint is detached in case the apply is reverted.
 func (tx *txn) attachCheckpoint(sv *supervisor, c *Child) {
 	if c.IsSupervisor() {
 		tx.detachCheckpoint(sv, c)
+		if t := tx.trees.Get(topLevel(c.Key.Supervisor)); t != nil && t.detached.records[c.Key.Supervisor][c.Key.Child] != nil {
+			tx.editTree(t.Name).detached.setRecord(c.Key, nil)
+		}
 	} else if t := tx.editTree(topLevel(c.Key.Supervisor)); t != nil && c.Kept == nil {
 		c.Kept = t.detached.take(c.Key)
 		sv.kept += c.Kept.size()
@@ -45,7 +59,8 @@ func (tx *txn) deleteCheckpoints(c *Child) {
 	}
 }
 
-// markFinal flags the children of a stopping supervisor that no restart or resume brings back.
+// markFinal flags the children of a stopping supervisor that no restart or resume brings back, and
+// those for which detachRecord decides.
 func (tx *txn) markFinal(sv *supervisor) {
 	t := tx.trees.Get(topLevel(sv.record.Name))
 	if t == nil {
@@ -54,7 +69,13 @@ func (tx *txn) markFinal(sv *supervisor) {
 	nested := sv.record.Name != t.Name
 	declared := tx.declaredBy(t, sv)
 	for c := range sv.children.All() {
-		if c.Why == WhyTerminate || (nested || c.Spec.Restart == sup.Temporary && !t.Keeping) && !declared(c.Key) {
+		// A start that is undone restores the retained children, even if it has made them temporary.
+		temporary := c.Spec.Restart == sup.Temporary && !t.Keeping && !t.Applying
+		switch {
+		case c.Why != WhyTerminate && (!nested && !temporary || declared(c.Key)):
+		case c.isRetainable() && tx.has(feature.SavedState):
+			tx.editChild(sv, c).Undeclared = true
+		default:
 			tx.editChild(sv, c).Final = true
 		}
 	}
@@ -76,11 +97,8 @@ func (s *State) declaredBy(t *tree, sv *supervisor) func(sup.Key) bool {
 	}
 }
 
-// takeUnexpected removes and returns the detached checkpoints that no subtree restart would attach.
-func (tx *txn) takeUnexpected(t *tree) []*detachedCheckpoint {
-	if t.detached.Len() == 0 {
-		return nil
-	}
+// expectedInSubtrees returns the children that restarts of the sub-supervisors of t would create.
+func (s *State) expectedInSubtrees(t *tree) keySet {
 	expected := keySet{}
 	var visit func(*supervisor)
 	visit = func(sv *supervisor) {
@@ -89,21 +107,31 @@ func (tx *txn) takeUnexpected(t *tree) []*detachedCheckpoint {
 				continue
 			}
 			name := c.Key.Supervisor.Sub(c.Key.Child)
-			expected.add(name, c.Spec.Supervisor)
+			t.addExpected(expected, name, c.Spec.Supervisor)
 			if c.Phase != Unplaced {
-				visit(tx.supervisors.Get(name))
+				visit(s.supervisors.Get(name))
 			}
 		}
 	}
-	visit(tx.supervisors.Get(t.Name))
-	return t.detached.takeIf(func(d *detachedCheckpoint) bool { return !expected[d.Key] || tx.Child(d.Key) != nil })
+	visit(s.supervisors.Get(t.Name))
+	return expected
 }
 
 // orphanUnexpected keeps the checkpoints of children that a failed operation left out, as evictable.
 func (tx *txn) orphanUnexpected(t *tree) {
-	for _, d := range tx.takeUnexpected(t) {
-		t.detached.put(&detachedCheckpoint{Key: d.Key, Kept: d.Kept, Orphan: true})
-		t.Failed = tx.index
+	if t.detached.Len() == 0 {
+		return
+	}
+	expected := tx.expectedInSubtrees(t)
+	for _, d := range t.detached.Copy() {
+		next := *d
+		next.Orphan = !expected[d.Key] || tx.Child(d.Key) != nil
+		if next.Orphan {
+			t.Failed = tx.index
+		}
+		if next.Orphan || d.Orphan && tx.has(feature.SavedState) {
+			t.detached.put(&next)
+		}
 	}
 }
 
@@ -148,8 +176,8 @@ func (tx *txn) forgetDetached(k *Checkpoint) Result {
 		return refused(p)
 	}
 	t := tx.editTree(topLevel(k.Key.Supervisor))
-	t.detached.take(k.Key)
-	t.shelved.take(k.Key)
+	t.detached.forget(k.Key)
+	t.shelved.forget(k.Key)
 	return Result{Status: OK}
 }
 

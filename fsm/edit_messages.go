@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -85,7 +84,7 @@ func (tx *txn) exchangeMessages(sv *supervisor, k *Checkpoint) {
 		}
 		m := &Message{Send: send, From: k.Key, Seq: tx.nextTicket(), Retry: Retry{Due: tx.clock}}
 		tx.messages.add(m)
-		if next, _ := tx.NextMessage(send.To); next == m {
+		if next, _ := tx.NextMessage(send.To); next == m || send.Create && tx.Child(send.To) == nil {
 			tx.noteRecipient(send.To)
 		}
 	}
@@ -111,15 +110,6 @@ func (tx *txn) cancelMessage(k *Checkpoint) Result {
 	}
 	tx.removeMessage(m)
 	return Result{Status: OK}
-}
-
-// purgeMessages deletes the messages that the children of a tree have sent.
-func (tx *txn) purgeMessages(top sup.Name) {
-	for _, m := range slices.Collect(tx.Messages("")) {
-		if within(m.From.Supervisor, top) {
-			tx.removeMessage(m)
-		}
-	}
 }
 
 // pauseDeliveries handles an incarnation that has failed without reporting on its due message, which may

@@ -60,11 +60,10 @@ func (tx *txn) changeTiming(c *Child, from, to *sup.Schedule) {
 	}
 }
 
-// retainedSchedules returns the scheduled children that a supervisor had before it stopped, if it is
-// now starting from a manifest.
+// retainedSchedules returns the scheduled children that a supervisor had before it stopped.
 func (s *State) retainedSchedules(n sup.Name) map[sup.ChildID]*Child {
 	t := s.trees.Get(n)
-	if t == nil || t.Resuming || !s.has(feature.RunRecords) {
+	if t == nil || t.Stopped == nil || t.Stopped.simple() {
 		return nil
 	}
 	found := map[sup.ChildID]*Child{}
@@ -78,7 +77,7 @@ func (s *State) retainedSchedules(n sup.Name) map[sup.ChildID]*Child {
 
 // inheritSchedule gives a new child the cursor, pause and history of its predecessor, which may be nil.
 func (tx *txn) inheritSchedule(c, old *Child) {
-	if old == nil || c.Schedule == nil {
+	if old == nil || c.Schedule == nil || !tx.has(feature.RunRecords) {
 		return
 	}
 	c = tx.editSchedule(c)

@@ -286,6 +286,8 @@ type Report struct {
 	ExitStatus int `cbor:"543,keyasint,omitempty" since:"5,optional"`
 	// Start is set in a Readiness report about a command that is still starting.
 	Start *StartProgress `cbor:"830,keyasint,omitempty" since:"7"`
+	// RolledBack marks the exit of an actor that has discarded unsaved changes of its state.
+	RolledBack bool `cbor:"840,keyasint,omitempty" since:"7,optional"`
 }
 
 // ReportKind is the type of a Report.
@@ -477,6 +479,9 @@ type Outcome struct {
 	Variables []string `cbor:"730,keyasint,omitempty" since:"6,optional"`
 	// Kills lists the first children that were killed during the request because they did not stop in time.
 	Kills []Kill `cbor:"601,keyasint,omitempty" since:"6,optional"`
+	// A purge counts the durable messages that it deleted, and those that still wait for the purged name.
+	DeletedMessages int `cbor:"840,keyasint,omitempty" since:"7,optional"`
+	WaitingMessages int `cbor:"841,keyasint,omitempty" since:"7,optional"`
 }
 
 // Kill is a child that was killed because a graceful stop did not end it.

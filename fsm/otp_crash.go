@@ -26,10 +26,7 @@ func (tx *txn) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
 		return
 	}
 	if sv.crashIsUncounted(c) || tx.triesSecret(c) {
-		c = tx.queueRecovery(sv, c, avoid...)
-		tx.applyBackoff(c, c.backoff())
-		tx.avoidFailingNode(c)
-		tx.restartGroup(sv, c)
+		tx.restartGroup(sv, tx.retryUncounted(sv, c, avoid))
 		return
 	}
 	room, ok := tx.countCrash(sv, c)
@@ -71,14 +68,14 @@ func (s *State) triesSecret(c *Child) bool {
 // cannot pace itself if its init sets the alarm again.
 const announcedRestartInterval = int64(time.Second)
 
-// restartAnnounced restarts a child and its group after a crash that does not count. The incarnation
+// restartPaced restarts a child alone after a crash or rollback that does not count. The incarnation
 // had started at cluster time since.
-func (tx *txn) restartAnnounced(sv *supervisor, c *Child, since int64) {
+func (tx *txn) restartPaced(sv *supervisor, c *Child, since int64) *Child {
 	c = tx.queueRecovery(sv, c)
 	if earliest := since + announcedRestartInterval; earliest > tx.clock {
 		c.NotBefore = earliest
 	}
-	tx.restartGroup(sv, c)
+	return c
 }
 
 // countCrash records a crash in its restart window (S15). If the window is full, either ok is false and

@@ -134,6 +134,9 @@ func (tx *txn) significantEnds(sv *supervisor, c *Child) {
 	if !c.Spec.Significant || sv.awaitsApply(c) || sv.record.stopping() || !sv.record.Spec.AutoShutdown.Stops(sv.significant()) {
 		return
 	}
+	if t := tx.trees.Get(sv.record.Name); t != nil && tx.has(feature.SavedState) {
+		t.Completed = true
+	}
 	tx.stop(sv, sup.ReasonShutdown, nil)
 }
 

@@ -52,6 +52,9 @@ func (tx *txn) startChild(sv *supervisor, key string, c *StartChild) Result {
 	if rec.simple() {
 		return tx.startFromTemplate(sv, key, c)
 	}
+	if returned := tx.repeatedChild(c); returned != nil {
+		return tx.claimReturned(sv, key, returned)
+	}
 	switch {
 	case c.Spec == nil || len(c.Args) > 0:
 		return refused(tx.wrongStrategy(rec))
@@ -80,8 +83,8 @@ func (tx *txn) startChild(sv *supervisor, key string, c *StartChild) Result {
 			return refused(p)
 		}
 	}
-	if why := rec.Spec.ScheduleConflict(rec.Name.Depth()); why != "" && c.Spec.Schedule != nil {
-		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "schedule", Message: why}}))
+	if p := maySchedule(rec, c.Spec); p != nil {
+		return refused(p)
 	}
 	tx.markEdited(rec.Name)
 	if c.Spec.Schedule != nil {

@@ -53,6 +53,12 @@ func (tx *txn) report(r *Report) Result {
 				break
 			}
 		}
+		if r.Kind == ReportEnded && r.RolledBack && tx.has(feature.Rollbacks) {
+			c = tx.inferRunning(sv, c)
+			if tx.rollBack(sv, c, r.Detail) {
+				break
+			}
+		}
 		if r.Kind == ReportMoved && c.Phase != Stopping {
 			tx.stopSlot(sv, c, WhyMove) // the report has overtaken the Move, or the Move was lost with its leader
 			c = sv.children.Get(c.Key.Child)
@@ -99,7 +105,7 @@ func (tx *txn) markRunning(sv *supervisor, c *Child, pid int) {
 	}
 	c.Ran = c.IsSupervisor()
 	c.Phase, c.LastNode, c.Lost, c.Avoid, c.StartedAt = Running, c.Node, 0, nil, tx.wall
-	c.PID, c.InitRetry = pid, nil
+	c.PID, c.InitRetry, c.Recovering = pid, nil, false
 	if c.Spec.Backoff != nil || tx.has(feature.StatusTimes) {
 		c.Since = tx.clock
 	}
@@ -183,7 +189,7 @@ func (tx *txn) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, s
 	switch {
 	case tx.failRolloutOnExit(sv, c, f, nil):
 	case announced && f == exitCrash:
-		tx.restartAnnounced(sv, c, since)
+		tx.restartGroup(sv, tx.restartPaced(sv, c, since))
 	default:
 		tx.runExitAction(sv, c, f, nil, nil)
 	}
@@ -247,8 +253,17 @@ func (sv *supervisor) waitsForFitNode(c *Child) bool {
 // startFailed frees a slot whose start failed with p.
 func (tx *txn) startFailed(sv *supervisor, c *Child, p *sup.Problem, detail string) {
 	f, tried := sv.exitActionOf(c, sup.ExitError, true), tx.tried(c)
+	recovers := c.Recovering && !c.IsSupervisor() && (f == exitCrash || f == exitRemove)
+	if recovers {
+		f = exitCrash
+	}
 	c = tx.free(sv, c, sup.ExitError, detail)
-	if !tx.failRolloutOnExit(sv, c, f, p) && (f != exitCrash || !tx.restKey(sv, c, p)) {
+	switch {
+	case tx.failRolloutOnExit(sv, c, f, p):
+	case f == exitCrash && tx.restKey(sv, c, p):
+	case recovers:
+		tx.answerStartWaiters(sv, tx.retryUncounted(sv, c, tried), explained(p, "; it will be retried"))
+	default:
 		tx.runExitAction(sv, c, f, tried, p)
 	}
 }

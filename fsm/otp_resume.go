@@ -10,31 +10,34 @@ func (tx *txn) resumeSupervisor(key string, c *ResumeSupervisor) Result {
 	if t == nil {
 		return refused(notRetained(c.Name))
 	}
-	spec, old := t.retainedSpec(), t.Stopped
-	if p := tx.mayClaim(&spec); p != nil {
+	plan, old := t.planResume(), t.Stopped
+	if p := tx.mayClaim(t.withNestedSubtrees(c.Name, &plan.spec)); p != nil {
 		return refused(p)
 	}
 	t.Resuming = true
 	tx.markEdited(c.Name)
 	tx.forget(tx.supervisors.Get(c.Name))
-	tx.beginStart(spec, &Supervisor{Name: c.Name, Home: old.Home, Once: old.Once, NextOrder: t.firstOrder(&spec), Op: &Op{Starters: keys(key)}})
+	tx.beginStart(plan, &Supervisor{Name: c.Name, Home: old.Home, Once: old.Once, NextOrder: t.firstOrder(&plan.spec), Op: &Op{Starters: keys(key)}})
 	tx.markUnsynced(tx.supervisors.Get(c.Name))
 	return Result{Status: Pending}
 }
 
 func (tx *txn) purgeSupervisor(c *PurgeSupervisor) Result {
-	if tx.forgetFailedStart(c.Name) && tx.Supervisor(c.Name) == nil {
+	failed := tx.forgetFailedStart(c.Name)
+	if tx.hasLeftMessages(c.Name) { // their recipients may have gone since the first purge
+		return tx.purgeMessages(c.Name)
+	}
+	if failed && tx.Supervisor(c.Name) == nil {
 		return done(c.Name, "")
 	}
 	if p := tx.checkStopped("purge", c.Name); p != nil {
 		return refused(p)
 	}
 	tx.dropTree(c.Name)
-	tx.purgeMessages(c.Name)
 	for _, n := range slices.Clone(tx.stopped) {
 		if within(n, c.Name) {
 			tx.forget(tx.supervisors.Get(n))
 		}
 	}
-	return done(c.Name, "")
+	return tx.purgeMessages(c.Name)
 }

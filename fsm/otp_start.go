@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/supnode/supnode/internal/feature"
@@ -11,6 +10,10 @@ import (
 // startSupervisor creates a supervisor and makes its children start, all at once or in order (S10). The request is done when
 // the last init has returned (S12).
 func (tx *txn) startSupervisor(key string, c *StartSupervisor) Result {
+	return tx.startFromManifest(key, c.mode(), c)
+}
+
+func (tx *txn) startFromManifest(key string, mode startMode, c *StartSupervisor) Result {
 	name := c.Spec.Name
 	if tx.createdOnce(c) {
 		return stale()
@@ -20,29 +23,33 @@ func (tx *txn) startSupervisor(key string, c *StartSupervisor) Result {
 		return refused(p)
 	}
 	rec := &Supervisor{Name: name, Home: c.Home, Once: c.Once, Op: &Op{Starters: keys(key)}}
-	if t := tx.keptTree(c); t != nil {
-		all, p := t.withDynamicChildren(c.Spec)
-		if p != nil {
+	plan := startPlan{spec: *spec}
+	if t := tx.keptTree(mode, name); t == nil {
+		mode = startNew
+	} else {
+		var p *sup.Problem
+		if plan, p = tx.admitStart(t, mode, &c.Spec); p != nil {
 			return refused(p)
 		}
-		spec = tx.expanded(all)
-		if p := cmp.Or(tx.mayClaim(spec), tx.mayHave(name, spec)); p != nil {
-			return refused(p)
+		if len(plan.returning) > 0 || !tx.has(feature.SavedState) { // otherwise generated IDs begin at child_1
+			rec.NextOrder = t.firstOrder(&plan.spec)
 		}
-		t.Keeping, rec.NextOrder = true, t.firstOrder(spec)
 	}
 	if sv := tx.supervisors.Get(name); sv != nil {
 		tx.forget(sv)
 	}
-	tx.treeStarting(c.Spec)
-	tx.beginStart(*spec, rec)
+	tx.treeStarting(mode, c.Spec, &plan.spec)
+	tx.beginStart(plan, rec)
 	return Result{Status: Pending}
 }
 
 // beginStart begins a supervisor's start.
-func (tx *txn) beginStart(spec sup.Spec, rec *Supervisor) {
-	children := spec.Children
+func (tx *txn) beginStart(plan startPlan, rec *Supervisor) {
+	spec, children := plan.spec, plan.spec.Children
 	spec.Children = nil
+	if tx.has(feature.SavedState) {
+		rec.Op.Returning = plan.returning
+	}
 	rec.Spec, rec.Created, rec.Status, rec.StartedAt, rec.rev = &spec, tx.index, sup.StatusStarting, tx.wall, tx.rev
 	rec.Op.Kind, rec.Op.Left, rec.Op.Rest = OpStarting, len(children), children
 	sv := newSupervisor(rec)
@@ -83,7 +90,7 @@ func (tx *txn) startDone(sv *supervisor) {
 // abandonStart abandons a child's first start. This fails the supervisor's start (S12) or the
 // start_child request (S31).
 func (tx *txn) abandonStart(sv *supervisor, c *Child, p *sup.Problem) {
-	if tx.keepService(sv, c, p) {
+	if tx.keepReturning(sv, c, p) || tx.keepService(sv, c, p) {
 		return
 	}
 	switch {
@@ -140,36 +147,26 @@ func (tx *txn) addInitialChildren(sv *supervisor) {
 	n := max(min(len(op.Rest), tx.room), 0)
 	now := op.Rest[:n]
 	op.Rest = op.Rest[n:]
+	returning := op.Returning
+	if !tx.has(feature.SavedState) {
+		returning = tx.trees.Get(sv.record.Name).legacyReturning()
+	}
 	if len(op.Rest) == 0 {
-		op.Rest = nil
+		op.Rest, op.Returning = nil, nil
 	}
 	tx.room -= n
-	schedules, returning := tx.retainedSchedules(sv.record.Name), tx.trees.Get(sv.record.Name).returningChildren()
+	schedules := tx.retainedSchedules(sv.record.Name)
 	for i := range now { // the records share their specs with the manifest history
 		c := tx.newChild(sv, &now[i])
 		if remaining := len(op.Rest) + n - i; remaining <= len(returning) {
-			tx.resumeChild(sv, c, returning[len(returning)-remaining])
+			if old := schedules[now[i].ID]; old != nil {
+				c.Schedule = old.Schedule.clone()
+				tx.disarm(c.Schedule, gapStopped)
+			}
+			tx.returnChild(sv, c, returning[len(returning)-remaining])
 			continue
 		}
 		tx.queueStart(sv, c)
 		tx.inheritSchedule(sv.children.Get(now[i].ID), schedules[now[i].ID])
-	}
-}
-
-// resumeChild starts the new record c of a starting supervisor as the retained child old.
-func (tx *txn) resumeChild(sv *supervisor, c, old *Child) {
-	if old.Schedule != nil {
-		c.Schedule = old.Schedule.clone()
-		tx.disarm(c.Schedule, gapStopped)
-	}
-	c.Own, c.OnDemand = old.Own, old.OnDemand
-	switch {
-	case old.Halted:
-		tx.halt(sv, c)
-	case tx.isIsolatedKey(sv, c): // it restarts on its own, so the resume neither waits for it nor fails with it
-		tx.queueStart(sv, c).Ran = true
-		tx.countInitDone(sv)
-	default:
-		tx.queueStart(sv, c)
 	}
 }

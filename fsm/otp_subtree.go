@@ -6,7 +6,7 @@ import sup "github.com/supnode/supnode/supervisor"
 // no node. Each level has its own strategy, restart window and operation. startSub and stopSub
 // propagate down the tree; subStarted and subStopped propagate up.
 
-// startSub starts a sub-supervisor with its initial children. c must be the current entry's copy.
+// startSub starts a sub-supervisor with its initial and returning children. c must be the current entry's copy.
 func (tx *txn) startSub(sv *supervisor, c *Child) {
 	name := c.Key.Supervisor.Sub(c.Key.Child)
 	if old := tx.supervisors.Get(name); old != nil { // the record of an earlier run under this name
@@ -19,7 +19,7 @@ func (tx *txn) startSub(sv *supervisor, c *Child) {
 		sel := sv.record.selector()
 		spec.Selector = &sel
 	}
-	tx.beginStart(spec, &Supervisor{Name: name, Home: sv.record.Home, Op: &Op{}})
+	tx.beginStart(tx.planNested(name, &spec), &Supervisor{Name: name, Home: sv.record.Home, Op: &Op{}})
 }
 
 // passSelector propagates a changed selector to pending children and to sub-supervisors that

@@ -121,6 +121,15 @@ type Child struct {
 	// Keep is set if the incarnation was placed with on_disconnect: keep by default. Its node knows no
 	// later value, so the flag outlasts an upgrade or a change of the spec (K2).
 	Keep bool `cbor:"601,keyasint,omitempty" since:"6"`
+	// Undeclared is set on a dynamic child of a stopping sub-supervisor. Whether it returns is decided
+	// once it has stopped, because it may yet save state.
+	Undeclared bool `cbor:"840,keyasint,omitempty" since:"7"`
+	// Finished is set on a retained child that had exited for good.
+	Finished bool `cbor:"841,keyasint,omitempty" since:"7"`
+	// Returned is set on a dynamic child that has returned, until a start_child repeats it.
+	Returned bool `cbor:"842,keyasint,omitempty" since:"7"`
+	// Recovering is set from a child's return or rollback until it runs (otp_recovery.go).
+	Recovering bool `cbor:"843,keyasint,omitempty" since:"7"`
 
 	noted bool   // this copy is listed in Applied.Changed
 	rev   uint64 // the transaction that made this copy and may still modify it
@@ -164,6 +173,8 @@ type Exit struct {
 	// Cause and ExitStatus are those of the Report, if it had a Cause.
 	Cause      string `cbor:"541,keyasint,omitempty" since:"5"`
 	ExitStatus int    `cbor:"543,keyasint,omitempty" since:"5"`
+	// RolledBack marks an error that rollouts do not treat as a crash.
+	RolledBack bool `cbor:"840,keyasint,omitempty" since:"7"`
 }
 
 // Waiter is a request that waits for a child.
@@ -298,11 +309,38 @@ func (c *Child) isActor() bool { return !c.IsSupervisor() && c.Spec.Behavior != 
 // isDown reports whether a child has exited or was stopped, and is not going to start by itself.
 func (c *Child) isDown() bool { return c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 }
 
+// hasFinished reports whether a child has exited and its restart policy leaves it down.
+func (c *Child) hasFinished() bool {
+	if !c.isDown() || c.Halted || c.Schedule != nil || c.LastExit == nil {
+		return false
+	}
+	return c.Spec.Restart.OnExit(c.LastExit.Reason) == sup.StayDown || c.outOfRetries()
+}
+
+// isRetainable reports whether a child can return after a stop of its supervisor.
+func (c *Child) isRetainable() bool {
+	return !c.Final && c.Why != WhyTerminate && c.Spec.Restart != sup.Temporary
+}
+
+// returnFlags are the fields of a retained child that its next record takes over.
+type returnFlags struct {
+	Own      int  `cbor:"1,keyasint,omitempty"`
+	OnDemand bool `cbor:"2,keyasint,omitempty"`
+	Halted   bool `cbor:"3,keyasint,omitempty"`
+	Dynamic  bool `cbor:"4,keyasint,omitempty"` // no manifest declares the child
+}
+
+func (c *Child) returnFlags() returnFlags {
+	return returnFlags{Own: c.Own, OnDemand: c.OnDemand, Halted: c.Halted}
+}
+
 // stoppedByApply reports whether the current apply stops the child.
 func (c *Child) stoppedByApply() bool { return c.Part == PartGone || c.Part == PartReplaced }
 
+func (c *Child) rolledBackLast() bool { return c.LastExit != nil && c.LastExit.RolledBack }
+
 func (c *Child) crashedLast() bool {
-	return c.LastExit != nil && (c.LastExit.Reason == sup.ExitError || c.LastExit.Reason == sup.ExitKilled)
+	return c.LastExit != nil && !c.rolledBackLast() && (c.LastExit.Reason == sup.ExitError || c.LastExit.Reason == sup.ExitKilled)
 }
 
 // lastExitFailed reports whether the child's last exit, under its current spec, was a crash.

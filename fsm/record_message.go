@@ -56,6 +56,7 @@ type recipient struct {
 type messageTable struct {
 	outboxes ordered.Map[sup.Name, outbox]
 	inboxes  ordered.Map[sup.Key, inbox]
+	toTree   map[sup.Name]int // messages by the top-level supervisor of their recipient
 }
 
 type outbox struct {
@@ -82,6 +83,7 @@ func newMessageTable() messageTable {
 	return messageTable{
 		outboxes: ordered.NewMap(func(o *outbox) sup.Name { return o.name }),
 		inboxes:  ordered.NewMap(func(in *inbox) sup.Key { return in.Key }),
+		toTree:   map[sup.Name]int{},
 	}
 }
 
@@ -106,7 +108,7 @@ func (t *messageTable) add(m *Message) {
 		t.outboxes.Add(out)
 	}
 	out.messages.Add(m)
-	m.count(out, in, 1)
+	t.count(m, out, in, 1)
 	if q := in.bySender[m.From]; q != nil {
 		q.messages = append(q.messages, m)
 		return
@@ -118,7 +120,7 @@ func (t *messageTable) add(m *Message) {
 func (t *messageTable) remove(m *Message) {
 	out, in := t.outboxes.Get(m.From.Supervisor), t.inboxes.Get(m.Send.To)
 	out.messages.Delete(m.id())
-	m.count(out, in, -1)
+	t.count(m, out, in, -1)
 	q := in.bySender[m.From]
 	copy(q.messages[1:], q.messages[:slices.Index(q.messages, m)]) // takes constant time for the first
 	q.messages[0], q.messages = nil, q.messages[1:]
@@ -136,7 +138,12 @@ func (t *messageTable) remove(m *Message) {
 	}
 }
 
-func (m *Message) count(out *outbox, in *inbox, by int) {
+func (t *messageTable) count(m *Message, out *outbox, in *inbox, by int) {
+	top := topLevel(m.Send.To.Supervisor)
+	t.toTree[top] += by
+	if t.toTree[top] == 0 {
+		delete(t.toTree, top)
+	}
 	out.bytes += by * m.Send.size()
 	in.count += by
 	if m.Send.Create {

@@ -93,6 +93,9 @@ type Op struct {
 	Early  bool `cbor:"21,keyasint,omitempty" since:"2"`
 	// Rest are the initial children of an OpStarting that CarryOn has yet to add.
 	Rest []sup.ChildSpec `cbor:"22,keyasint,omitempty" since:"2"`
+	// Returning describes the last initial children, which the supervisor had before it stopped. It is
+	// kept until Rest is empty.
+	Returning []returnFlags `cbor:"840,keyasint,omitempty" since:"7"`
 	// Scaled is ApplyManifest.Scaled.
 	Scaled *sup.Key `cbor:"220,keyasint,omitempty" since:"4"`
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -42,6 +43,8 @@ type treeHeader struct {
 	Keeping   bool          `cbor:"740,keyasint,omitempty" since:"6"` // the start in progress has KeepData
 	// LegacyDefaults has the children of State.HasLegacyDefaults. They outlive their records.
 	LegacyDefaults []sup.Key `cbor:"830,keyasint,omitempty" since:"7"`
+	Applying       bool      `cbor:"840,keyasint,omitempty" since:"7"` // the start in progress is an apply
+	Completed      bool      `cbor:"841,keyasint,omitempty" since:"7"` // the last stop was an auto-shutdown
 }
 
 // attempted reports whether Attempted has id.
@@ -67,21 +70,67 @@ type detachedCheckpoint struct {
 	Kept *Kept   `cbor:"2,keyasint"`
 	// Orphan is set if only another apply can bring the child back. Orphans may be evicted.
 	Orphan bool `cbor:"3,keyasint,omitempty"`
+	// Record is set for a dynamic child that returns with its sub-supervisor. Kept may then be nil.
+	Record *Child `cbor:"840,keyasint,omitempty" since:"7"`
 }
 
 // checkpointSet holds detached checkpoints in a deterministic order. The zero value is empty.
 type checkpointSet struct {
 	ordered.Map[sup.Key, detachedCheckpoint]
 	bytes, orphanBytes int64
+	records            map[sup.Name]map[sup.ChildID]*Child // has no empty maps
 }
 
 func (m *checkpointSet) put(d *detachedCheckpoint) {
 	if m.Len() == 0 {
 		m.Map = ordered.NewMap(func(d *detachedCheckpoint) sup.Key { return d.Key })
+		m.records = map[sup.Name]map[sup.ChildID]*Child{}
 	}
 	m.take(d.Key)
 	m.Add(d)
 	m.count(d, 1)
+	if n := d.Key.Supervisor; d.Record != nil {
+		if m.records[n] == nil {
+			m.records[n] = map[sup.ChildID]*Child{}
+		}
+		m.records[n][d.Key.Child] = d.Record
+	}
+}
+
+// setRecord replaces the Record at k, and keeps the checkpoint. record may be nil.
+func (m *checkpointSet) setRecord(k sup.Key, record *Child) {
+	if kept := m.take(k); kept != nil || record != nil {
+		m.put(&detachedCheckpoint{Key: k, Kept: kept, Record: record})
+	}
+}
+
+// forget deletes the checkpoint at k, and keeps the Record.
+func (m *checkpointSet) forget(k sup.Key) {
+	d := m.Get(k)
+	m.take(k)
+	if d != nil && d.Record != nil {
+		m.put(&detachedCheckpoint{Key: k, Orphan: d.Orphan, Record: d.Record})
+	}
+}
+
+// recordsOf returns the records of the children of n, in their start order.
+func (m *checkpointSet) recordsOf(n sup.Name) (records []*Child) {
+	for _, c := range m.records[n] { // any order: they are sorted below
+		records = append(records, c)
+	}
+	return slices.SortedFunc(slices.Values(records), func(a, b *Child) int {
+		return cmp.Or(byStartOrder(a, b), cmp.Compare(a.Spec.ID, b.Spec.ID))
+	})
+}
+
+// hasRecordsWithin reports whether the set has the record of a descendant of n.
+func (m *checkpointSet) hasRecordsWithin(n sup.Name) bool {
+	for of := range m.records { // any order: the result is the same
+		if within(of, n) {
+			return true
+		}
+	}
+	return false
 }
 
 // take removes and returns a checkpoint, or returns nil.
@@ -92,6 +141,10 @@ func (m *checkpointSet) take(k sup.Key) *Kept {
 	}
 	m.Delete(k)
 	m.count(d, -1)
+	delete(m.records[k.Supervisor], k.Child)
+	if len(m.records[k.Supervisor]) == 0 {
+		delete(m.records, k.Supervisor)
+	}
 	return d.Kept
 }
 
@@ -110,6 +163,9 @@ func (m *checkpointSet) takeIf(match func(*detachedCheckpoint) bool) (taken []*d
 
 func (m *checkpointSet) count(d *detachedCheckpoint, sign int64) {
 	size := sign * int64(recordOverhead+d.Kept.size())
+	if d.Record != nil {
+		size += sign * childSize(d.Record.Spec)
+	}
 	m.bytes += size
 	if d.Orphan {
 		m.orphanBytes += size
@@ -175,7 +231,7 @@ func (t *tree) firstOrder(spec *sup.Spec) uint64 {
 }
 
 // dynamicChildren returns the retained children that came from no manifest, not even from that of a
-// failed apply, and that next does not declare. A start with KeepData runs them after the children of next.
+// failed apply, and that next does not declare.
 func (t *tree) dynamicChildren(next *sup.Spec) []*Child {
 	switch {
 	case t.Stopped.simple():
@@ -199,13 +255,5 @@ func (t *tree) hasData() bool { return t.detached.Len() > 0 || len(t.dynamicChil
 
 // inherits reports whether the start in progress continues with the retained checkpoints.
 func (t *tree) inherits() bool {
-	return t.Resuming || t.Keeping || t.Stopped != nil && t.Stopped.Exceeded
-}
-
-// inherited returns the children of spec that would continue with their retained checkpoints.
-func (t *tree) inherited(spec *sup.Spec) keySet {
-	if !t.inherits() || t.detached.Len() == 0 {
-		return nil
-	}
-	return keySet{}.add(t.Name, spec)
+	return t.Resuming || t.Keeping || t.Applying || t.Stopped != nil && t.Stopped.Exceeded
 }

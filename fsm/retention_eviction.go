@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -101,14 +102,34 @@ func (tx *txn) evictOrphans() {
 	}
 }
 
-// limitStopped forgets the oldest stopped supervisor beyond MaxStopped (S37). Those stopped by their
-// restart intensity go last, so that short jobs cannot displace a crashed service.
+// limitStopped forgets a stopped supervisor beyond MaxStopped (S37): the oldest of the lowest priority.
 func (tx *txn) limitStopped() {
-	if len(tx.stopped) > MaxStopped {
-		n := tx.stopped[max(0, slices.IndexFunc(tx.stopped, func(n sup.Name) bool { return !tx.stoppedByIntensity(n) }))]
-		tx.evictTree(n, "the limit on stopped supervisors")
-		tx.forget(tx.supervisors.Get(n))
+	if len(tx.stopped) <= MaxStopped {
+		return
 	}
+	candidates := tx.stopped
+	if tx.has(feature.SavedState) { // a client may be about to read the newest
+		candidates = candidates[:len(candidates)-1]
+	}
+	n := candidates[0]
+	for i, lowest := 1, tx.retentionPriority(n); i < len(candidates) && lowest > 0; i++ {
+		if priority := tx.retentionPriority(candidates[i]); priority < lowest {
+			n, lowest = candidates[i], priority
+		}
+	}
+	tx.evictTree(n, "the limit on stopped supervisors")
+	tx.forget(tx.supervisors.Get(n))
+}
+
+// retentionPriority keeps short jobs from displacing a crashed service or a supervisor with state.
+func (s *State) retentionPriority(n sup.Name) (priority int) {
+	if s.stoppedByIntensity(n) {
+		priority = 2
+	}
+	if t := s.trees.Get(n); t != nil && s.has(feature.SavedState) && (t.detached.Len() > 0 || s.messages.toTree[n] > 0) {
+		priority++
+	}
+	return priority
 }
 
 func (tx *txn) evictTree(n sup.Name, limit string) {

@@ -134,18 +134,18 @@ func TestCheckpointLifetime(t *testing.T) {
 func TestKeepDataGivesDynamicChildrenTheNewTemplate(t *testing.T) {
 	const start = "start jobs strategy=simple_one_for_one keep_data=1 template=:"
 	p := newPlayer(t, format.Version)
-	p.run("nodes n1 | " + start + `permanent | spawn jobs 1 | spawn jobs 2 | spawn jobs 3 | finish | keep jobs/child_1 one |
+	p.run("nodes n1 | " + start + `permanent | spawn jobs 1 | spawn jobs 2 | spawn jobs 3 | finish | keep jobs/child_1 one | keep jobs/child_2 two |
 		name jobs/child_1 main | halt jobs/child_2 | terminate jobs/child_3 | finish | stop jobs | finish | start jobs a keep_data=1`)
 	p.wantOutcome(sup.CodeInvalidSpec)
-	p.run(start + "temporary | stop jobs | finish")
-	p.run("most 1 | " + start + "transient | reboot | carryon | finish")
+	p.run("most 1 | " + start + "temporary | stop jobs | finish") // the stop interrupts the start
+	p.run(start + "transient | reboot | carryon | finish")
 	p.wantOutcome("")
 	p.run("spawn jobs 4 | finish")
 	p.wantChildren("jobs", "[child_1[1]:running[main] child_2[2]:stopped[] child_4[4]:running[]]")
 	for _, id := range []sup.ChildID{"child_1", "child_2", "child_4"} {
 		p.want("restart", p.s.Child(sup.Key{Supervisor: "jobs", Child: id}).Spec.Restart, "transient")
 	}
-	p.wantCheckpoints("jobs/child_1=one")
+	p.wantCheckpoints("jobs/child_1=one jobs/child_2=two")
 }
 
 func TestResumeRestoresDynamicChildren(t *testing.T) {
@@ -252,7 +252,7 @@ func TestShortJobsDoNotDisplaceACrashedSupervisor(t *testing.T) {
 func TestDryRunWarnsAboutDiscardedCheckpoints(t *testing.T) {
 	for script, want := range map[string]string{
 		"finish":            "",
-		"stop app":          "deletes 2 of its checkpoints",
+		"stop app":          "deletes 1 of its checkpoints",
 		"ended app/a error": "deletes 1 of its checkpoints", // the new manifest omits b
 	} {
 		p := newPlayer(t, format.Version)

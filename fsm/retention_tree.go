@@ -7,36 +7,55 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// treeStarting prepares the tree for a start from a manifest. Declared children inherit their
-// checkpoints after an intensity stop; all others are shelved until the outcome is known.
-func (tx *txn) treeStarting(spec sup.Spec) {
-	t := tx.ensureTree(spec.Name)
+// treeStarting prepares the tree for a start from a manifest, with the children of spec. The checkpoints
+// that they do not inherit are shelved until the outcome is known.
+func (tx *txn) treeStarting(mode startMode, manifest sup.Spec, spec *sup.Spec) {
+	t := tx.ensureTree(manifest.Name)
 	if t == nil {
 		return
 	}
-	t.Pending, t.By = &spec, tx.by
+	t.Pending, t.By = &manifest, tx.by
+	t.Keeping, t.Applying = mode == startKeep, mode == startApply
 	tx.markEdited(t.Name)
-	if t.Keeping {
-		return
-	}
-	inherited := t.inherited(tx.expanded(&spec))
-	for _, d := range t.detached.takeIf(func(d *detachedCheckpoint) bool { return !inherited[d.Key] }) {
+	for _, d := range t.discardedBy(mode, spec) {
+		t.detached.take(d.Key)
 		t.shelved.put(d)
 	}
 }
 
-// CheckpointWarnings reports the retained checkpoints that treeStarting would discard for spec.
+// discardedBy returns the checkpoints that a successful start with the children of spec deletes.
+func (t *tree) discardedBy(mode startMode, spec *sup.Spec) (discarded []*detachedCheckpoint) {
+	if mode == startKeep || t.detached.Len() == 0 {
+		return nil
+	}
+	exceeded := t.Stopped != nil && t.Stopped.Exceeded
+	inherited := keySet{}
+	if mode == startApply {
+		t.addExpected(inherited, t.Name, spec)
+	} else if exceeded {
+		inherited.add(t.Name, spec)
+	}
+	reruns := t.Completed && !exceeded && spec.Strategy != sup.SimpleOneForOne // a batch keeps only its keys
+	for d := range t.detached.All() {
+		if !inherited[d.Key] || reruns && d.Record == nil {
+			discarded = append(discarded, d)
+		}
+	}
+	return discarded
+}
+
+// CheckpointWarnings reports the retained checkpoints that an apply of spec would delete.
 func (s *State) CheckpointWarnings(spec *sup.Spec) []string {
-	t, lost := s.trees.Get(spec.Name), 0
+	t := s.trees.Get(spec.Name)
 	if t == nil || s.Supervisor(spec.Name).Status != sup.StatusStopped {
 		return nil
 	}
-	inherited := t.inherited(s.expanded(spec))
-	for d := range t.detached.All() {
-		if !inherited[d.Key] {
-			lost++
-		}
+	mode := startNew
+	if s.has(feature.SavedState) {
+		plan, _ := s.planStart(t, startApply, spec) // admission reports the problem
+		mode, spec = startApply, &plan.spec
 	}
+	lost := len(t.discardedBy(mode, s.expanded(spec)))
 	if lost == 0 {
 		return nil
 	}
@@ -51,7 +70,8 @@ func (tx *txn) treeStarted(n sup.Name) {
 		return
 	}
 	tx.finishManifest(t, !t.Resuming)
-	t.Stopped, t.Retains, t.Resuming, t.Keeping = nil, false, false, false
+	t.Stopped, t.Retains, t.Completed = nil, false, false
+	t.Resuming, t.Keeping, t.Applying = false, false, false
 	t.retained, t.retainedBytes, t.shelved = nil, 0, checkpointSet{}
 }
 
@@ -78,10 +98,10 @@ func (tx *txn) treeStopping(sv *supervisor) {
 // childrenToRetain returns copies of the children of sv that a resume would start.
 func (s *State) childrenToRetain(sv *supervisor) (children []*Child) {
 	for c := range sv.children.All() {
-		if !c.Final && c.Why != WhyTerminate && c.Spec.Restart != sup.Temporary {
+		if c.isRetainable() {
 			children = append(children, &Child{
 				Spec: s.asNamed(c), Own: c.Own, OnDemand: c.OnDemand, Halted: c.Halted || c.Why == WhyHalt,
-				Schedule: s.retainedSchedule(c),
+				Schedule: s.retainedSchedule(c), Finished: c.hasFinished() && s.has(feature.SavedState),
 			})
 		}
 	}
@@ -114,7 +134,7 @@ func (tx *txn) treeStopped(rec *Supervisor, failedStart bool) {
 	for d := range t.shelved.All() {
 		t.detached.put(d)
 	}
-	t.shelved, t.Resuming, t.Keeping = checkpointSet{}, false, false
+	t.shelved, t.Resuming, t.Keeping, t.Applying = checkpointSet{}, false, false, false
 	if failedStart {
 		previous := *t.Stopped
 		previous.Stopped = tx.nextTicket()

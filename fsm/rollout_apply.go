@@ -20,7 +20,7 @@ func (tx *txn) applyManifest(key string, c *ApplyManifest) Result {
 	}
 	sv := tx.supervisors.Get(c.Spec.Name)
 	if sv == nil || sv.record.Status == sup.StatusStopped {
-		res := tx.startSupervisor(key, &StartSupervisor{Spec: c.Spec, Home: c.Home})
+		res := tx.startFromManifest(key, startApply, &StartSupervisor{Spec: c.Spec, Home: c.Home})
 		if res.Status == Pending {
 			sv = tx.supervisors.Get(c.Spec.Name)
 			tx.editOp(sv).Changes = tx.expanded(&c.Spec).Creation()

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
@@ -33,7 +35,7 @@ func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Prob
 	if !s.has(feature.Rollouts) {
 		diff, differing = sup.Spec.Changes, sup.ChildSpec.Differing
 	}
-	if p := sv.checkScheduleChanges(spec); p != nil {
+	if p := cmp.Or(sv.checkScheduleChanges(spec), s.checkNestedStrategies(sv.record.Name, spec)); p != nil {
 		return nil, p
 	}
 	now := *sv.record.Spec

@@ -74,7 +74,7 @@ func (d dependencies) readiness(c *Child, job bool) readiness {
 		return depReady
 	case d.sv.isService(c) && !job && c.LastNode != "" && (c.isDown() || c.lastExitFailed() && c.Phase == Unplaced):
 		return depReady // as in Compose, it need only have started
-	case c.isDown(), c.NotBefore > d.s.clock, d.s.lacksNode(c), d.s.unreachable(c) && !d.s.isLost(c):
+	case c.isDown(), c.NotBefore > d.s.clock && !c.rolledBackLast(), d.s.lacksNode(c), d.s.unreachable(c) && !d.s.isLost(c):
 		return depFailed
 	case c.Due && !c.Started() && c.Part == 0 && d.sv.isService(c) && !d.sv.record.starting():
 		return depFailed // a failed start has left it waiting, perhaps for good

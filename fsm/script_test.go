@@ -33,7 +33,7 @@ import (
 //	      strategy=S auto=any_significant
 //	add SUP CHILD                     start_child; CHILD is [*]ID[:RESTART][@NODE|@SELECTOR|@custom/NAME][!BEHAVIOR][~INITIAL/MAX/RESET][#ARG]
 //	                                  [^MAX_PER_NODE][?TAG/VALUE][&NAME…], significant with *; a supervisor is [*]ID[:RESTART]{[FLAG,…];CHILD,…} with a strategy,
-//	                                  an intensity like 1/5s, a selector, and any_significant or all_significant as flags
+//	                                  an intensity like 1/5s, a selector, template, and any_significant or all_significant as flags
 //	terminate SUP/ID · restart SUP/ID · stop SUP [REASON] · halt SUP/ID    halt is stop_child; with now=y all of them kill at once
 //	running SUP/ID · moved SUP/ID REASON · ended SUP/ID REASON [DETAIL] [said=WORD] · initfailed SUP/ID DETAIL · unfit SUP/ID DETAIL   reports; "inc=G.E" names another incarnation
 //
@@ -527,6 +527,8 @@ func treeOf(w string) (s sup.Spec) {
 		case f == "":
 		case sup.Strategy(f).Valid():
 			s.Strategy = sup.Strategy(f)
+		case f == "template":
+			s.Strategy, s.ChildTemplate = sup.SimpleOneForOne, new(childOf(""))
 		case sup.AutoShutdown(f).Valid():
 			s.AutoShutdown = sup.AutoShutdown(f)
 		case intensity:

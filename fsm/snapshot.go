@@ -107,7 +107,7 @@ func (m *Image) specs(scope specScope) iter.Seq[heldSpec] {
 			w.supervisor(sv.record, slices.Values(sv.children))
 		}
 		for _, t := range m.trees {
-			w.tree(&t.header, t.retained)
+			w.tree(&t.header, t.retained, slices.Values(t.detached), slices.Values(t.shelved))
 		}
 	}
 }

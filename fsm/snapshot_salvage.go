@@ -101,9 +101,9 @@ func (s *State) withoutSupervisors() (*State, error) {
 func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, dropped []sup.Key) {
 	rec := sv.record
 	old := cmp.Or(s.trees.Get(rec.Name), &tree{})
-	t = &tree{treeHeader: treeHeader{Name: rec.Name, Revisions: old.Revisions, Attempted: old.Attempted, Retains: true}}
+	t = &tree{treeHeader: treeHeader{Name: rec.Name, Revisions: old.Revisions, Attempted: old.Attempted, Retains: true, Completed: old.Completed}}
 	checkpoints := slices.Collect(old.detached.All())
-	if old.Retains && (old.Resuming || old.Keeping || !rec.starting()) {
+	if old.Retains && (old.Resuming || old.Keeping || old.Applying && old.Stopped.simple() || !rec.starting()) {
 		rec, t.retained, t.retainedBytes = cmp.Or(old.Stopped, rec), old.retained, old.retainedBytes
 		checkpoints = slices.AppendSeq(checkpoints, old.shelved.All())
 	} else {
@@ -113,17 +113,28 @@ func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, drop
 		Name: rec.Name, Spec: rec.Spec, Created: sv.record.Created, Home: rec.Home, Once: rec.Once, NextOrder: rec.NextOrder,
 		Status: sup.StatusStopped, Reason: cmp.Or(rec.Reason, sup.ReasonShutdown), Exceeded: rec.Exceeded,
 	}
-	returning := keySet{}.add(t.Name, new(t.retainedSpec()))
+	for _, d := range checkpoints {
+		if t.detached.Get(d.Key) == nil {
+			t.detached.put(d)
+		}
+	}
+	spec, declared := t.retainedSpec(), keySet{}
+	declared.add(t.Name, &spec)
+	for _, c := range descendants {
+		declared.add(c.Key.Supervisor.Sub(c.Key.Child), c.Spec.Supervisor)
+	}
+	for _, c := range slices.Backward(descendants) { // keys before the sub-supervisors that hold them
+		parent := s.supervisors.Get(c.Key.Supervisor)
+		if parent != sv && !declared[c.Key] && c.isRetainable() && s.returns(t, startNested, parent.record, c) {
+			t.detached.setRecord(c.Key, s.detachedRecord(parent, c))
+		}
+	}
+	returning := t.addExpected(keySet{}, t.Name, &spec)
 	for _, c := range descendants {
 		if !returning[c.Key] {
 			dropped = append(dropped, c.Key)
 		} else if c.Kept != nil {
-			t.detached.put(&detachedCheckpoint{Key: c.Key, Kept: c.Kept})
-		}
-	}
-	for _, d := range checkpoints {
-		if t.detached.Get(d.Key) == nil {
-			t.detached.put(d)
+			t.detached.put(&detachedCheckpoint{Key: c.Key, Kept: c.Kept, Record: t.detached.records[c.Key.Supervisor][c.Key.Child]})
 		}
 	}
 	return t, dropped

@@ -165,28 +165,33 @@ func (s *State) mayName(n sup.Name, children []sup.ChildSpec, own sup.Name) *sup
 	return nil
 }
 
-// checkAfter validates update and after of a child that start_child adds.
-func (sv *supervisor) checkAfter(spec *sup.ChildSpec) *sup.Problem {
-	invalid := func(field, format string, args ...any) *sup.Problem {
-		return sup.InvalidSpec([]sup.FieldError{{Location: field, Message: fmt.Sprintf(format, args...)}})
-	}
-	switch strategy := sv.record.Spec.Strategy; {
+// checkStrategyFields rejects the fields of a dynamic child that require one_for_one.
+func checkStrategyFields(strategy sup.Strategy, spec *sup.ChildSpec) *sup.Problem {
+	switch {
 	case strategy == sup.OneForOne:
 	case spec.Update != nil:
-		return invalid("update", "update requires strategy one_for_one; this supervisor is %s", strategy)
+		return invalidField("update", "update requires strategy one_for_one; this supervisor is %s", strategy)
 	case spec.MaxRetries != nil:
-		return invalid("max_retries", "max_retries requires strategy one_for_one; this supervisor is %s", strategy)
+		return invalidField("max_retries", "max_retries requires strategy one_for_one; this supervisor is %s", strategy)
 	case len(spec.After) > 0:
-		return invalid("after", "after requires strategy one_for_one; this supervisor is %s", strategy)
+		return invalidField("after", "after requires strategy one_for_one; this supervisor is %s", strategy)
+	}
+	return nil
+}
+
+// checkAfter validates update and after of a child that start_child adds.
+func (sv *supervisor) checkAfter(spec *sup.ChildSpec) *sup.Problem {
+	if p := checkStrategyFields(sv.record.Spec.Strategy, spec); p != nil {
+		return p
 	}
 	for _, id := range spec.After {
 		switch dep := sv.children.Get(id); {
 		case dep == nil && sv.replicas.members[id] == nil:
-			return invalid("after", "supervisor %q has no child or replica set %q", sv.record.Name, id)
+			return invalidField("after", "supervisor %q has no child or replica set %q", sv.record.Name, id)
 		case dep != nil && dep.Schedule != nil:
-			return invalid("after", "%q is scheduled and cannot be a dependency", id)
+			return invalidField("after", "%q is scheduled and cannot be a dependency", id)
 		case dep != nil && dep.Spec.Restart == sup.Temporary:
-			return invalid("after", "%q is temporary and is removed when it exits", id)
+			return invalidField("after", "%q is temporary and is removed when it exits", id)
 		}
 	}
 	return nil
@@ -196,6 +201,14 @@ func (sv *supervisor) checkAfter(spec *sup.ChildSpec) *sup.Problem {
 func mayKeep(rec *Supervisor, c *sup.ChildSpec) *sup.Problem {
 	if why := rec.Spec.KeepConflict(rec.Name.Depth()); why != "" && c.SurvivesDisconnect() {
 		return sup.InvalidSpec([]sup.FieldError{{Location: "on_disconnect", Message: why}})
+	}
+	return nil
+}
+
+// maySchedule checks the schedule of a dynamic child.
+func maySchedule(rec *Supervisor, c *sup.ChildSpec) *sup.Problem {
+	if why := rec.Spec.ScheduleConflict(rec.Name.Depth()); why != "" && c.Schedule != nil {
+		return invalidField("schedule", "%s", why)
 	}
 	return nil
 }

@@ -63,11 +63,29 @@ func (s *State) hasDueMessage(k sup.Key, agreed int64) bool {
 
 // CreatesRecipient reports whether a key is missing and one of its messages may create it.
 func (s *State) CreatesRecipient(k sup.Key) bool {
-	in, rec := s.messages.inboxes.Get(k), s.Supervisor(k.Supervisor)
-	if in == nil || in.creators == 0 || rec == nil || rec.Status != sup.StatusRunning || !rec.simple() || s.Child(k) != nil {
-		return false
+	return s.AwaitsCreation(k) && s.createsActors(k.Supervisor)
+}
+
+// AwaitsCreation reports whether a key is missing and one of its messages asks to create it.
+func (s *State) AwaitsCreation(k sup.Key) bool {
+	in := s.messages.inboxes.Get(k)
+	return in != nil && in.creators > 0 && s.Child(k) == nil
+}
+
+// RoomForKeys returns how many keys durable messages can create in supervisor n now.
+func (s *State) RoomForKeys(n sup.Name) int {
+	if !s.createsActors(n) {
+		return 0
 	}
-	return (&Child{Spec: rec.placing().ChildTemplate}).isActor() // a command would have to pass admission
+	sv := s.supervisors.Get(n)
+	return max(cmp.Or(sv.record.Spec.MaxChildren, MaxChildren)-sv.children.Len(), 0)
+}
+
+// createsActors reports whether n is running and its template is an actor. A command would have to pass
+// admission.
+func (s *State) createsActors(n sup.Name) bool {
+	rec := s.Supervisor(n)
+	return rec != nil && rec.Status == sup.StatusRunning && rec.simple() && (&Child{Spec: rec.placing().ChildTemplate}).isActor()
 }
 
 // recipientPatience is how long a due message may wait for its recipient to start.

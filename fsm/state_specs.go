@@ -29,7 +29,7 @@ const (
 
 	// The fields of a tree.
 	pendingManifest // the manifest of the start or apply in progress
-	retainedSpecs   // all specs that a resume of a stopped tree would use
+	retainedSpecs   // all specs that a resume, or the start of a sub-supervisor, would bring back
 	olderRevisions  // the revisions before previousRevision
 	previousRevision
 	lastRevision
@@ -74,7 +74,7 @@ func (sv *supervisor) specs(scope specScope) iter.Seq[heldSpec] {
 func (t *tree) specs(scope specScope) iter.Seq[heldSpec] {
 	return func(yield func(heldSpec) bool) {
 		if w := (specWalk{scope: scope, yield: yield}); t != nil {
-			w.tree(&t.treeHeader, t.retained)
+			w.tree(&t.treeHeader, t.retained, t.detached.All(), t.shelved.All())
 		}
 	}
 }
@@ -149,10 +149,17 @@ func (w *specWalk) children(n sup.Name, children iter.Seq[*Child]) {
 	}
 }
 
-func (w *specWalk) tree(t *treeHeader, retained []*Child) {
+func (w *specWalk) tree(t *treeHeader, retained []*Child, detached ...iter.Seq[*detachedCheckpoint]) {
 	w.visit(pendingManifest, heldSpec{of: t.Name, manifest: t.Pending})
 	w.all(retainedSpecs, func() {
 		w.children(t.Name, slices.Values(retained))
+		for _, set := range detached {
+			for d := range set {
+				if d.Record != nil {
+					w.children(d.Key.Supervisor, slices.Values([]*Child{d.Record}))
+				}
+			}
+		}
 		if t.Stopped != nil {
 			w.supervisor(t.Stopped, slices.Values([]*Child{}))
 		}

@@ -186,7 +186,7 @@ func (s *State) prospectsOfExit(r *Report, c *Child) []Prospect {
 	case f == exitRestart:
 		avoid = nil
 	case f != exitCrash, c.Spec.Backoff != nil, sv.crashIsUncounted(c), c.announcedCrash(), s.hasDueMessage(c.Key, 0),
-		c.InitRetry != nil, s.triesSecret(c), c.Crashes >= relocateAfter, !s.restartsNow(sv, c):
+		r.RolledBack, c.Recovering, c.InitRetry != nil, s.triesSecret(c), c.Crashes >= relocateAfter, !s.restartsNow(sv, c):
 		return nil
 	}
 	return sv.prospectsOfChild(c, avoid)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/logbridge"
 	"github.com/supnode/supnode/node/agent/behaviors"
 	"github.com/supnode/supnode/node/internal/actors/monitor"
@@ -24,7 +25,7 @@ func (n *Node) useBehaviors() {
 		Node: n.cfg.Name, Registry: registry, Clock: n.clock, Router: n.courier, ActorLogger: log,
 		Monitor: monitors.Monitor, Observe: monitors.Observe, Passivate: n.passivate, Queues: n.queuesMessages,
 		Keep: n.saveActorCheckpoint, KeepAlarms: n.saveActorAlarms, SendOnce: n.sendOnce, Cluster: n, Now: n.now, Encode: n.cfg.EncodeMessages,
-		Logger: n.log.Named("actors"),
+		Logger: n.log.Named("actors"), Rollbacks: func() bool { return feature.Rollbacks.In(n.version()) },
 	}, n.agent.Sink)
 	n.actors = r.System()
 	n.courier.Use(n.actors)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 )
 
 // FieldChange is the old and new value of one field of a child.
@@ -58,6 +59,17 @@ func (s Spec) Diff(next Spec) []Change {
 func (e EmptySet) equal(other EmptySet) bool {
 	return slices.Equal(e.Subtree, other.Subtree) &&
 		len(Spec{Children: []ChildSpec{e.Spec}}.Diff(Spec{Children: []ChildSpec{other.Spec}})) == 0
+}
+
+// Matches reports whether the manifest s, as a cluster has recorded it, is the one that was submitted.
+// Both must be prepared. An image tag matches the digest to which the cluster has pinned it.
+func (s Spec) Matches(submitted Spec) bool {
+	pins := map[Image]Image{}
+	for _, source := range s.Images() {
+		tag, _, _ := strings.Cut(string(source.Image), "@")
+		pins[Image(tag)] = source.Image
+	}
+	return s.Strategy == submitted.Strategy && len(s.Diff(submitted.WithImages(pins))) == 0
 }
 
 // RestartFields is like Differing, but ignores differences that do not change what runs, such as

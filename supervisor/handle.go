@@ -62,6 +62,9 @@ type Child struct {
 // Start starts a supervisor and returns when all its children are running. If a child fails to
 // start, the others are stopped, the supervisor is removed, and that child's error is returned
 // (S12). The node logs o.Warnings.
+//
+// Start asks for a new supervisor, so it deletes the saved state of a stopped one with the same name.
+// [Ensure] keeps that state.
 func Start(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 	name, err := at.StartSupervisor(ctx, o)
 	if err != nil {
@@ -81,7 +84,10 @@ func Find(ctx context.Context, at Cluster, name Name) (*Handle, error) {
 }
 
 // Apply updates the supervisor to match o and returns the changes. It starts new children, stops
-// removed ones and restarts changed ones. A stopped supervisor is started. o.Name may be empty.
+// removed ones and restarts changed ones. o.Name may be empty.
+//
+// A stopped supervisor is started. It keeps its keys that have state, and the checkpoints of the children
+// that o declares, unless it had stopped by auto-shutdown.
 func (h *Handle) Apply(ctx context.Context, o Options) ([]Change, error) {
 	if err := h.setName(&o); err != nil {
 		return nil, err
@@ -94,6 +100,8 @@ func (h *Handle) Name() Name { return h.name }
 
 // StartChild appends a child to the start order and returns when it has started (S31). A child that
 // fails to start is removed. For simple_one_for_one, use StartChildArgs.
+//
+// If the child has returned with its supervisor, the first call with the same spec succeeds.
 func (h *Handle) StartChild(ctx context.Context, c ChildSpec) (Ref, error) {
 	id, err := h.at.StartChild(ctx, h.name, c)
 	if err != nil {

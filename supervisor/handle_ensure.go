@@ -16,9 +16,13 @@ import (
 // o differs; use [Handle.Apply] to update it.
 //
 // Ensure never deletes data. A stopped supervisor starts from o, even if an operator stopped it, and
-// keeps its checkpoints and dynamic children. To start empty, call [Handle.Purge] first. If the
-// supervisor had exceeded its restart intensity, or the cluster's version is below 6, it resumes with
-// its previous manifest instead.
+// keeps its checkpoints and its keys, also those of sub-supervisors. Its other dynamic children return
+// too, except finished ones and workers from [Handle.StartChildArgs] that have no state. Ensure does not
+// wait for returning children. To start empty, call [Handle.Purge] first.
+//
+// A supervisor that had exceeded its restart intensity gets all of its workers back. If o matches one of
+// its revisions, it resumes with the manifest that it had, so that an old program does not undo an
+// update. If the cluster's version is below 6, a supervisor with data always resumes.
 func Ensure(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 	if o.Name == "" {
 		return nil, InvalidSpec([]FieldError{{Location: "name", Message: "Ensure requires a supervisor name"}})
@@ -48,15 +52,15 @@ func Ensure(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 
 // startAgain starts a stopped supervisor without deleting its data.
 func (h *Handle) startAgain(ctx context.Context, at Cluster, o Options, stopped Info) error {
-	resume := stopped.Reason == ReasonMaxRestartsExceeded || stopped.Reason == ReasonStepLimitExceeded
-	if !resume {
-		if _, err := at.StartSupervisor(reqctx.WithKeepData(ctx), o); !needsUpgrade(err) {
-			return err
-		}
-		_, resumable := h.at.(HistoryCluster)
-		resume = *cmp.Or(stopped.HasData, &resumable) // older leaders do not set it
+	exceeded := stopped.Reason == ReasonMaxRestartsExceeded || stopped.Reason == ReasonStepLimitExceeded
+	if exceeded && !h.isNewManifest(ctx, o) && h.Resume(ctx) == nil {
+		return nil
 	}
-	if resume {
+	if _, err := at.StartSupervisor(reqctx.WithKeepData(ctx), o); !needsUpgrade(err) {
+		return err
+	}
+	_, resumable := h.at.(HistoryCluster)
+	if exceeded || *cmp.Or(stopped.HasData, &resumable) { // older leaders do not set HasData
 		switch err := h.Resume(ctx); {
 		case errors.As(err, new(*ConflictError)):
 			return &DuplicateSupervisorError{}
@@ -66,6 +70,25 @@ func (h *Handle) startAgain(ctx context.Context, at Cluster, o Options, stopped 
 	}
 	_, err := at.StartSupervisor(ctx, o)
 	return err
+}
+
+// isNewManifest reports whether o is known to be valid and to differ from all recorded revisions.
+func (h *Handle) isNewManifest(ctx context.Context, o Options) bool {
+	o, invalid := o.Prepared()
+	revisions, err := h.History(ctx)
+	if err != nil || len(invalid) > 0 {
+		return false
+	}
+	for _, r := range slices.Backward(revisions) {
+		export, err := h.Export(ctx, r.Revision)
+		if err != nil {
+			return false
+		}
+		if recorded, _ := export.Manifest.Prepared(); recorded.Matches(o) {
+			return false
+		}
+	}
+	return true
 }
 
 // needsUpgrade reports whether a request was refused because the cluster or the node is too old for it.

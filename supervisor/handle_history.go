@@ -29,6 +29,7 @@ func extension[T any](h *Handle) (T, error) {
 
 // Resume starts a stopped top-level supervisor with the children and checkpoints that it had,
 // including dynamic children but not temporary ones. If it fails, the data remains retained.
+// Outside group strategies, a dynamic child that cannot start is retried and does not make it fail.
 func (h *Handle) Resume(ctx context.Context) error {
 	at, err := extension[HistoryCluster](h)
 	if err != nil {
@@ -37,7 +38,8 @@ func (h *Handle) Resume(ctx context.Context) error {
 	return at.ResumeSupervisor(ctx, h.name)
 }
 
-// Purge deletes a stopped top-level supervisor with its checkpoints and manifest history.
+// Purge deletes a stopped top-level supervisor with its checkpoints and manifest history. The durable
+// messages that it has sent are still delivered, unless nobody can receive them.
 func (h *Handle) Purge(ctx context.Context) error {
 	at, err := extension[HistoryCluster](h)
 	if err != nil {

@@ -120,4 +120,6 @@ const (
 	ForwardedTimeouts Feature = 7 // a forwarded request carries the timeout of its client
 	PatientStarts     Feature = 7 // a route's port gets an hour, nodes report slow starts, and an apply corrects them
 	LegacyDefaults    Feature = 7 // an upgrade that skips version 6 protects the meaning of stored specs
+	SavedState        Feature = 7 // keys return after every start but a new one, and a purge keeps deliverable messages
+	Rollbacks         Feature = 7 // an actor that has rolled back restarts alone and uncounted
 )

@@ -210,7 +210,7 @@ func (m *Machine) ended(ev Ended) {
 		}
 	}
 	exit := fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: kind, Reason: ev.Reason, Detail: fsm.KeptText(ev.Detail), Output: fsm.KeptText(ev.Output),
-		Cause: fsm.KeptText(ev.Cause), ExitStatus: ev.ExitStatus, LeftProcesses: ev.LeftProcesses,
+		Cause: fsm.KeptText(ev.Cause), ExitStatus: ev.ExitStatus, LeftProcesses: ev.LeftProcesses, RolledBack: ev.RolledBack,
 		Unfit: ev.Unfit && kind != fsm.ReportMoved, Unleased: c.keep && !m.live()}
 	if !c.actor || !m.actorEnded(c, exit) {
 		m.reports.add(exit, c.keep)

@@ -42,6 +42,7 @@ type (
 		LeftProcesses bool
 		InitFailed    bool
 		Unfit         bool // the node could not start it at all, or cannot read its state
+		RolledBack    bool // see fsm.Report
 	}
 	// Hanging reports that a stopped incarnation's code has not returned (S14). Ended follows if it
 	// does.

@@ -12,8 +12,8 @@ const (
 	// offerAgain is the interval at which a message is offered until its result commits. It is only a
 	// safeguard, because an offer is lost only with its stream, and a new stream repeats it.
 	offerAgain = int64(30 * time.Second)
-	// recipientRecheck is the interval at which a missing recipient is examined. Its supervisor may have
-	// become able to create it.
+	// recipientRecheck is the interval at which a supervisor is examined while it cannot create the keys that
+	// messages ask for.
 	recipientRecheck = int64(2 * time.Second)
 )
 
@@ -30,16 +30,46 @@ func (m *Machine) examineMessages(k sup.Key) {
 	}
 	s := &m.scheduler
 	switch c := m.st.Child(k); {
-	case m.st.CreatesRecipient(k), c != nil && c.Status(0) == sup.StatusPassive:
+	case c == nil && (!m.st.AwaitsCreation(k) || k.Child.IsGenerated()): // it is examined again if it appears
+	case c == nil && m.st.RoomForKeys(k.Supervisor) == 0:
+		m.awaitSupervisor(k)
+	case c == nil, c.Status(0) == sup.StatusPassive:
 		s.alarms.overdue.set(k, m.wallTime())
-	case c == nil:
-		s.review.setEarlier(k, m.now+recipientRecheck)
 	case c.Phase == fsm.Running:
 		s.review.setEarlier(k, m.now+offerAgain)
 		if v := m.members[c.Node]; v != nil && v.connected() {
 			v.offers = append(v.offers, lease.Offer{Key: k, Inc: c.Inc, After: c.Exchanged, From: next.From, Data: next.Send.Data})
 			m.unsent(v)
 		}
+	}
+}
+
+// awaitSupervisor sets a missing key aside until its supervisor can create it. All such keys share the
+// supervisor's timer, whose key has no child ID.
+func (m *Machine) awaitSupervisor(k sup.Key) {
+	s := &m.scheduler
+	if s.uncreated[k.Supervisor] == nil {
+		s.uncreated[k.Supervisor] = new(timerHeap)
+	}
+	s.uncreated[k.Supervisor].set(k, m.now)
+	s.review.setEarlier(sup.Key{Supervisor: k.Supervisor}, m.now+recipientRecheck)
+}
+
+// examineSupervisor has as many of the keys that wait for n examined as n can create.
+func (m *Machine) examineSupervisor(n sup.Name) {
+	s := &m.scheduler
+	keys, room, next := s.uncreated[n], m.st.RoomForKeys(n), m.now+recipientRecheck
+	if room >= keys.len() {
+		next = m.now + 1 // only the bound on one step holds back the rest
+	}
+	for range min(room, keys.len(), maxScheduleCommands) {
+		k, _ := keys.first()
+		m.scheduleChanged(k)
+	}
+	if keys.len() == 0 {
+		delete(s.uncreated, n)
+	} else {
+		s.review.set(sup.Key{Supervisor: n}, next)
 	}
 }
 

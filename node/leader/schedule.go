@@ -40,10 +40,13 @@ type scheduler struct {
 	proposed map[sup.Key]bool
 	used     bool // there is or was a schedule in this term
 	alarms   alarms
+	// uncreated holds the missing recipients that wait for their supervisor, oldest first.
+	uncreated map[sup.Name]*timerHeap
 }
 
 func (m *Machine) startScheduler() {
 	m.scheduler.proposed, m.scheduler.alarms.retry = map[sup.Key]bool{}, map[sup.Key]int64{}
+	m.scheduler.uncreated = map[sup.Name]*timerHeap{}
 	for c := range m.st.Scheduled() {
 		m.scheduleChanged(c.Key)
 	}
@@ -73,6 +76,9 @@ func (m *Machine) wallTime() int64 { return (m.now + m.scheduler.time.Offset) / 
 func (m *Machine) scheduleChanged(k sup.Key) {
 	s := &m.scheduler
 	s.alarms.overdue.remove(k)
+	if keys := s.uncreated[k.Supervisor]; keys != nil {
+		keys.remove(k)
+	}
 	if c := m.st.Child(k); c != nil && (c.Schedule != nil || hasWakeTime(c)) || m.hasMessage(k) {
 		s.review.set(k, m.now)
 		s.used = true
@@ -119,6 +125,9 @@ func (m *Machine) runSchedules() {
 		s.review.remove(k)
 		s.due.remove(k)
 		switch c := m.st.Child(k); {
+		case k.Child == "" && s.uncreated[k.Supervisor] != nil:
+			m.examineSupervisor(k.Supervisor)
+			continue
 		case s.proposed[k]:
 			continue
 		case c == nil:

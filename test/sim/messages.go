@@ -10,13 +10,23 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-const traderSupervisor sup.Name = "traders"
+// market is the top-level supervisor of the traders.
+const market sup.Name = "traders"
+
+func (w *World) traderSupervisor() sup.Name {
+	if w.plan.NestedTraders {
+		return market.Sub("keys")
+	}
+	return market
+}
 
 // traderIDs are on-demand actors that send each other numbered durable messages. Only the first is
 // created by a client; messages must create and activate the others.
 var traderIDs = [...]sup.ChildID{"t0", "t1", "t2", "t3"}
 
-func traderKey(i int) sup.Key { return sup.Key{Supervisor: traderSupervisor, Child: traderIDs[i]} }
+func (w *World) traderKey(i int) sup.Key {
+	return sup.Key{Supervisor: w.traderSupervisor(), Child: traderIDs[i]}
+}
 
 // tally is the checkpoint of a trader: the number of messages to and from each of the others.
 type tally struct{ Sent, Received [len(traderIDs)]int }
@@ -38,17 +48,49 @@ func (w *World) beginMessages() {
 	if !w.plan.Traders {
 		return
 	}
-	spec := sup.Spec{Name: traderSupervisor, Strategy: sup.SimpleOneForOne, Selector: sup.Random, Intensity: &sup.Intensity{MaxRestarts: 1_000_000},
-		ChildTemplate: &sup.ChildSpec{Behavior: behaviorGo, ShutdownTimeout: new(sup.Duration(200 * millisecond))}}.WithDefaults()
+	spec := sup.Spec{Strategy: sup.SimpleOneForOne, Selector: sup.Random, Intensity: &sup.Intensity{MaxRestarts: 1_000_000},
+		ChildTemplate: &sup.ChildSpec{Behavior: behaviorGo, ShutdownTimeout: new(sup.Duration(200 * millisecond))}}
+	if w.plan.NestedTraders {
+		spec = sup.Spec{Children: []sup.ChildSpec{{ID: "keys", Supervisor: new(spec)}}}
+	}
+	spec.Name = market
+	spec = spec.WithDefaults()
+	if w.plan.StopsTraders {
+		w.every(300*millisecond, tagClient, func() bool { w.stopOrStartTraders(spec); return true })
+	}
 	w.every(300*millisecond, tagClient, func() bool {
 		if l := w.raft.leads(); l != nil && !w.calm {
-			if l.p.rep.state.Supervisor(traderSupervisor) == nil {
-				l.operate(fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: spec}})
+			if l.p.rep.state.Supervisor(market) == nil {
+				l.operate(fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: spec, KeepData: true}})
 			}
-			l.operate(fsm.Command{Activate: &fsm.Activate{Key: traderKey(0), Create: true}})
+			l.operate(fsm.Command{Activate: &fsm.Activate{Key: w.traderKey(0), Create: true}})
 		}
 		return !w.calm
 	})
+}
+
+// stopOrStartTraders sometimes stops the traders, and starts them in every way that must keep their state.
+func (w *World) stopOrStartTraders(spec sup.Spec) {
+	l := w.raft.leads()
+	if l == nil {
+		return
+	}
+	switch rec := l.p.rep.state.Supervisor(market); {
+	case rec == nil:
+	case rec.Status == sup.StatusStopped:
+		starts := []fsm.Command{
+			{ResumeSupervisor: &fsm.ResumeSupervisor{Name: market}},
+			{StartSupervisor: &fsm.StartSupervisor{Spec: spec, KeepData: !w.mutant.is("start_drops_keys")}},
+			{ApplyManifest: &fsm.ApplyManifest{Spec: spec}},
+			{Rollback: &fsm.Rollback{Name: market, Revision: 1}},
+		}
+		l.operate(starts[w.rng.IntN(len(starts))])
+	case w.calm || !w.percent(20):
+	case w.plan.NestedTraders && w.percent(50):
+		l.operate(fsm.Command{RestartChild: &fsm.RestartChild{Key: sup.Key{Supervisor: market, Child: "keys"}}})
+	default:
+		l.operate(fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: market}})
+	}
 }
 
 // offer passes a message to its incarnation, and sometimes again later, as a deposed leader would.
@@ -66,7 +108,7 @@ func (w *World) offer(l *life, o agent.Offer) {
 
 // runTrader runs after an init.
 func (w *World) runTrader(l *life, saved []byte) {
-	if l.key.Supervisor != traderSupervisor {
+	if l.key.Supervisor != w.traderSupervisor() {
 		return
 	}
 	t := &trader{tally: tallyOf(saved)}
@@ -114,7 +156,7 @@ func (w *World) trade(l *life) *fsm.Checkpoint {
 		to := w.rng.IntN(len(traderIDs))
 		t.Sent[to]++
 		name := fmt.Sprint(traderIDs[to], "#", t.Sent[to])
-		k.Sends = []fsm.Send{{Name: name, To: traderKey(to), Create: true, Data: []byte(name)}}
+		k.Sends = []fsm.Send{{Name: name, To: w.traderKey(to), Create: true, Data: []byte(name)}}
 	}
 	if k.Handled == nil && k.Sends == nil {
 		return nil
@@ -144,14 +186,14 @@ func (w *World) unsettledMessages() string {
 	}
 	var tallies [len(traderIDs)]tally
 	for i := range tallies {
-		if kept, _ := l.p.rep.state.Checkpoint(traderKey(i)); kept != nil {
+		if kept, _ := l.p.rep.state.Checkpoint(w.traderKey(i)); kept != nil {
 			tallies[i] = tallyOf(kept.State)
 		}
 	}
 	for from := range tallies {
 		for to, sent := range tallies[from].Sent {
 			if got := tallies[to].Received[from]; got != sent {
-				return fmt.Sprintf("%s has received %d of %d messages from %s", traderKey(to), got, sent, traderKey(from))
+				return fmt.Sprintf("%s has received %d of %d messages from %s", w.traderKey(to), got, sent, w.traderKey(from))
 			}
 		}
 	}

@@ -21,3 +21,17 @@ func TestMessagesUnderAllFaults(t *testing.T) {
 		t.Error("too few messages to test the rules")
 	}
 }
+
+func addTraderStops(p *Plan) {
+	addMessages(p)
+	p.StopsTraders = true
+}
+
+func TestKeysSurviveEveryStart(t *testing.T) {
+	for _, nested := range []bool{false, true} {
+		o := Options{Tune: func(p *Plan) { addTraderStops(p); p.NestedTraders = nested }}
+		if stats, _, n := swarm(t, keepSeeds(budget(2, 4, 20)), o, time.Time{}); stats.Messages < 5*n {
+			t.Errorf("only %d messages were delivered", stats.Messages)
+		}
+	}
+}

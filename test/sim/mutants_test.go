@@ -143,6 +143,7 @@ var mutants = []struct {
 	{"schedule_never_expires", rough(nil, addSchedules(oneWrongClock)), 2, []string{"I4"}},
 	// Durable messages.
 	{"repeated_send_applied", rough(nil, addMessages), 3, []string{"I14"}},
+	{"start_drops_keys", rough(nil, addTraderStops), 10, []string{"I14", "I4"}},
 	{"stale_offer_handled", rough(nil, addMessages), 2, []string{"I14"}},
 	{"messages_not_inherited", rough(every{faultElect: 700}, addMessages), 10, []string{"I4"}},
 	// Alarms.

@@ -18,31 +18,35 @@ type Plan struct {
 
 	Every [faultKinds]int64 // mean time between two faults of a kind; 0 = never
 
-	GoShare     int       // percent of children that live inside the process; 100: hosts have no guardian
-	Crash       int64     // mean run time before a child exits on its own; 0 = never
-	InitFails   int       // percent of inits that fail
-	Stubborn    int       // percent of children that ignore a stop until they are killed
-	SlowKill    bool      // killing takes up to 300 ms instead of a few
-	Delay       int64     // of a frame, at most
-	Spike       int       // percent of frames that take up to ten times as long
-	Answers     int64     // maximum extra delay of frames from a leader
-	Asks        int64     // maximum extra delay of frames from an agent
-	Commit      int64     // how long a commit takes, at most
-	Stale       int       // percent of frames that come a second time, later, on whatever stream is up then
-	AtCommit    int       // percent of commits around which the leader changes
-	Jitter      int64     // of timers, at most
-	Skew        bool      // clocks run at the extremes of ρ
-	Lag         int64     // of a follower's apply, at most
-	Busy        int64     // how long a leader's events wait for its driver, at most
-	Long        int64     // approximate duration of a pause or cut; 0 = random
-	Edge        bool      // partitions cut off hosts without a replica only
-	Belief      int64     // maximum time until a deposed leader notices
-	Rules       rules     // of supervision that the clients use
-	Clocks      clockPlan // adds scheduled children
-	Keep        keepPlan
-	Lineage     lineagePlan
-	Rollouts    rolloutPlan
-	Traders     bool  // on-demand actors exchange durable messages
+	GoShare   int       // percent of children that live inside the process; 100: hosts have no guardian
+	Crash     int64     // mean run time before a child exits on its own; 0 = never
+	InitFails int       // percent of inits that fail
+	Stubborn  int       // percent of children that ignore a stop until they are killed
+	SlowKill  bool      // killing takes up to 300 ms instead of a few
+	Delay     int64     // of a frame, at most
+	Spike     int       // percent of frames that take up to ten times as long
+	Answers   int64     // maximum extra delay of frames from a leader
+	Asks      int64     // maximum extra delay of frames from an agent
+	Commit    int64     // how long a commit takes, at most
+	Stale     int       // percent of frames that come a second time, later, on whatever stream is up then
+	AtCommit  int       // percent of commits around which the leader changes
+	Jitter    int64     // of timers, at most
+	Skew      bool      // clocks run at the extremes of ρ
+	Lag       int64     // of a follower's apply, at most
+	Busy      int64     // how long a leader's events wait for its driver, at most
+	Long      int64     // approximate duration of a pause or cut; 0 = random
+	Edge      bool      // partitions cut off hosts without a replica only
+	Belief    int64     // maximum time until a deposed leader notices
+	Rules     rules     // of supervision that the clients use
+	Clocks    clockPlan // adds scheduled children
+	Keep      keepPlan
+	Lineage   lineagePlan
+	Rollouts  rolloutPlan
+	Traders   bool // on-demand actors exchange durable messages
+
+	NestedTraders bool // they are the keys of a sub-supervisor
+	StopsTraders  bool // their supervisor is stopped and started again
+
 	Sleepers    int   // on-demand actors with alarms
 	PerNode     bool  // adds a per-node set
 	Relay       bool  // servers relay streams

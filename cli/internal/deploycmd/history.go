@@ -32,7 +32,7 @@ func (c *command) historyCommands() []*cobra.Command {
 	resume := &cobra.Command{
 		Use: "resume SUP", Short: "Restart a stopped supervisor with its children and checkpoints", Args: session.Takes("SUP"),
 		Long: "Start the children that a supervisor had when it stopped, with their checkpoints. This includes\n" +
-			"children that were added individually, but not temporary ones. If a child fails to start, the\n" +
+			"children that were added individually, but not temporary ones. If a declared child fails to start, the\n" +
 			"supervisor stays stopped and nothing is lost.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ans, err := rollout.Send(cmd.Context(), c.Session, args[0], rollout.SlowStarts, supRequest(http.MethodPost, args[0], "resume"))
@@ -45,7 +45,7 @@ func (c *command) historyCommands() []*cobra.Command {
 	purge := &cobra.Command{
 		Use: "purge SUP", Short: "Delete a stopped supervisor with its checkpoints and history", Args: session.Takes("SUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return session.Display(cmd.Context(), c.Session, session.Action((*api.Client).PurgeSupervisor, supervisor.Name(args[0])), c.LinePrinter("purged %s", args[0]))
+			return purgeSupervisor(cmd.Context(), c.Session, supervisor.Name(args[0]), "purged")
 		},
 	}
 	history := &cobra.Command{

@@ -1,7 +1,9 @@
 package deploycmd
 
 import (
+	"context"
 	"fmt"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -27,7 +29,7 @@ func Remove(s *session.Session) *cobra.Command {
 				err = cl.StopSupervisor(ctx, name, "")
 			}
 			if err == nil || session.FailedWith(err, supervisor.CodeSupervisorNotFound) { // a failed first apply leaves records
-				err = session.Display(ctx, s, session.Action((*api.Client).PurgeSupervisor, name), s.LinePrinter("removed %s", name))
+				err = purgeSupervisor(ctx, s, name, "removed")
 			}
 			if err != nil {
 				return err
@@ -44,4 +46,20 @@ func Remove(s *session.Session) *cobra.Command {
 	cmd.Flags().BoolVar(&force, "force", false, "stop the supervisor first if it is running")
 	s.AddClientFlags(cmd)
 	return cmd
+}
+
+// purgeSupervisor deletes a stopped supervisor, and reports what became of its durable messages.
+func purgeSupervisor(ctx context.Context, s *session.Session, name supervisor.Name, verb string) error {
+	r, err := session.Send(ctx, s, session.Action((*api.Client).PurgeSupervisor, name))
+	if err != nil {
+		return err
+	}
+	answer := r.Pages[0]
+	if n, _ := strconv.Atoi(answer.Header.Get("Supnode-Messages-Deleted")); n > 0 {
+		fmt.Fprintf(s.Err, "durable messages deleted because nobody can receive them: %d\n", n)
+	}
+	if n, _ := strconv.Atoi(answer.Header.Get("Supnode-Messages-Waiting")); n > 0 {
+		fmt.Fprintf(s.Err, "durable messages that still wait for %s: %d; a new supervisor of that name will receive them\n", name, n)
+	}
+	return s.PrintAnswer(answer, s.LinePrinter("%s %s", verb, name))
 }

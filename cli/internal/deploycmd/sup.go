@@ -69,7 +69,7 @@ func (c *command) sup() *cobra.Command {
 		Use: "stop SUP", Short: "Stop a supervisor and its children, in reverse start order", Args: session.Takes("SUP"),
 		Long: "Stop a supervisor and all its children, and release their names. Temporary children are deleted.\n" +
 			"The other specs and their checkpoints are retained for \"restart\" until you run \"rm\",\n" +
-			"start or apply a manifest with the same name, or the retained_bytes limit evicts them.\n" +
+			"create a new supervisor with the same name, or the retained_bytes limit evicts them.\n" +
 			"Before \"cluster upgrade\" to version 3, stopping deletes all specs and checkpoints.\n\n" +
 			"\"stop PARENT/CHILD\" keeps a nested supervisor and its checkpoints; \"sup stop\" deletes both.",
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -26,6 +26,8 @@ type Config struct {
 	KeepAlarms func(context.Context, actor.AlarmWrite) error
 	// Queues reports whether the cluster queues durable messages; see actor.Options. It may be nil.
 	Queues func(context.Context) (bool, error)
+	// Rollbacks is optional; see actor.Options.
+	Rollbacks func() bool
 	// Cluster is the node API that behaviors can use.
 	Cluster actor.Cluster
 	// Now, SendOnce, Observe, Passivate and ActorLogger are optional; see actor.Options.
@@ -54,6 +56,7 @@ func Start(c Config, sink func(agent.Event)) *Runner {
 	r := &Runner{lease: newLease(c.Clock), sink: sink, log: c.Logger}
 	r.system = actor.NewSystem(actor.Options{
 		Node: string(c.Node), Registry: c.Registry, Watch: watch{r}, Open: r.lease.open, Router: c.Router, Monitor: c.Monitor, Keep: c.Keep, Cluster: c.Cluster, Encode: c.Encode,
+		Rollbacks:  c.Rollbacks,
 		KeepAlarms: c.KeepAlarms, Queues: c.Queues, SendOnce: c.SendOnce, Observe: c.Observe, Passivate: c.Passivate, Logger: c.ActorLogger, Now: c.Now,
 	})
 	return r
@@ -114,7 +117,7 @@ func (w watch) Started(k actor.Key, inc actor.Incarnation) {
 func (w watch) Ended(e actor.Exit) {
 	w.r.sink(agent.Ended{
 		Key: sup.KeyOf(e.Key), Inc: incOf(e.Incarnation), Reason: sup.ExitReason(e.Reason),
-		Detail: e.Detail, Cause: e.Cause, InitFailed: e.InitFailed, Unfit: e.Unfit,
+		Detail: e.Detail, Cause: e.Cause, InitFailed: e.InitFailed, Unfit: e.Unfit, RolledBack: e.RolledBack,
 	})
 }
 

@@ -84,10 +84,24 @@ func (c *Checker) Admit(ctx context.Context, cmd fsm.Command, mode Mode) Result 
 	if r.Kind != 0 {
 		r.Problem = r.run(ctx, checks)
 	}
+	if r.Kind == fsm.IntentCreate && r.Problem == nil {
+		r.Problem = r.checkReturningChildren(ctx)
+	}
 	if r.Problem != nil && c.recorded(cmd.Request) {
 		return Result{Command: cmd}
 	}
 	return r.Result
+}
+
+// checkReturningChildren repeats the checks with the dynamic children that a start brings back. It uses
+// another candidate, because these children must not become part of the command's manifest.
+func (r *candidate) checkReturningChildren(ctx context.Context) (p *sup.Problem) {
+	whole := &candidate{Checker: r.Checker, Intent: r.Intent, Result: Result{Command: r.Command}, mode: r.mode}
+	r.View(func(s *fsm.State) { whole.Spec, p = s.WithReturningChildren(&r.Command, r.Spec) })
+	if whole.Spec == nil {
+		return p
+	}
+	return whole.run(ctx, checks)
 }
 
 // recorded reports whether a request has been applied. An earlier attempt may have been applied during

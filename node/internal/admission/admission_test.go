@@ -192,6 +192,8 @@ func routes() map[string]route {
 		"recreate": {before: append(running, stop), request: apply(shop(web()))},
 		"resume":   {before: append(running, stop), request: fsm.Command{ResumeSupervisor: &fsm.ResumeSupervisor{Name: "shop"}}},
 		"rollback": {before: append(running, apply(shop(command("web")))), request: fsm.Command{Rollback: &fsm.Rollback{Name: "shop", Revision: 1}}},
+		"return": {before: []fsm.Command{apply(shop()), {StartChild: &fsm.StartChild{Supervisor: "shop", Spec: &shop(web()).Children[0]}}, stop},
+			request: fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: shop(), KeepData: true}}},
 		"config file": {request: fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: shop(web()), Once: true}},
 			exempt: []fault{portInUse, memoryFull, volumesApart}}, // its nodes may not have joined
 		"add": {before: []fsm.Command{apply(shop())}, request: fsm.Command{StartChild: &fsm.StartChild{Supervisor: "shop", Spec: &shop(web()).Children[0]}},

@@ -25,7 +25,6 @@ type check func(*candidate, context.Context) *sup.Problem
 // checks lists the checks in the order in which they run.
 var checks = []check{
 	(*candidate).checkTemplate,
-	(*candidate).checkKeptChildren,
 	(*candidate).checkSecrets,
 	(*candidate).checkFieldsOfCommands,
 	(*candidate).checkCommands,
@@ -72,14 +71,6 @@ func (r *candidate) checkTemplate(context.Context) *sup.Problem {
 		return nil
 	}
 	return request.CheckTemplate(r.Command, r.View)
-}
-
-// checkKeptChildren validates a manifest together with the dynamic children that its start keeps.
-func (r *candidate) checkKeptChildren(context.Context) (p *sup.Problem) {
-	if start := r.Command.StartSupervisor; start != nil && start.KeepData {
-		r.View(func(s *fsm.State) { p = s.CheckKeptChildren(start) })
-	}
-	return p
 }
 
 // checkSecrets refuses secrets that the children could not receive.

@@ -1,0 +1,76 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// purgeMessages deletes the messages that the purged tree top has sent and that nobody can receive. It
+// returns the result of the purge.
+func (tx *txn) purgeMessages(top sup.Name) Result {
+	receivers, deleted := map[sup.Name]keySet{}, 0
+	for _, m := range slices.Collect(tx.Messages("")) {
+		if !within(m.From.Supervisor, top) {
+			continue
+		}
+		to, tree := m.Send.To, topLevel(m.Send.To.Supervisor)
+		if receivers[tree] == nil && tx.has(feature.SavedState) {
+			receivers[tree] = tx.possibleRecipients(tree)
+		}
+		if template := (sup.Key{Supervisor: to.Supervisor}); !receivers[tree][to] && !receivers[tree][template] {
+			tx.removeMessage(m)
+			deleted++
+		}
+	}
+	res := done(top, "")
+	if tx.has(feature.SavedState) {
+		res.Outcome.DeletedMessages, res.Outcome.WaitingMessages = deleted, tx.messages.toTree[top]
+	}
+	return res
+}
+
+// possibleRecipients returns the workers that a running or stopped tree has, retains or can create. A
+// key without a child ID stands for all children of a template.
+func (s *State) possibleRecipients(top sup.Name) keySet {
+	set, t := keySet{}, s.trees.Get(top)
+	if t == nil {
+		return set
+	}
+	add := func(held heldSpec) {
+		for k, spec := range held.workers(sup.DeclaredWorkers) {
+			set[sup.Key{Supervisor: k.Supervisor, Child: spec.ID}] = true
+		}
+	}
+	if manifest := t.manifest(); manifest != nil {
+		add(heldSpec{of: top, manifest: manifest})
+	}
+	for held := range t.specs(pendingManifest | retainedSpecs) {
+		add(held)
+	}
+	for d := range t.detached.All() {
+		set[d.Key] = true
+	}
+	for sv := range s.supervisors.All() {
+		if sv.record.Status != sup.StatusStopped && topLevel(sv.record.Name) == top {
+			for held := range sv.specs(everySpec &^ endedSpecs) {
+				add(held)
+			}
+		}
+	}
+	return set
+}
+
+// hasLeftMessages reports whether messages of a tree that no longer exists are still waiting.
+func (s *State) hasLeftMessages(top sup.Name) bool {
+	if !s.has(feature.SavedState) || s.Supervisor(top) != nil {
+		return false
+	}
+	for out := range s.messages.outboxes.All() {
+		if topLevel(out.name) == top {
+			return true
+		}
+	}
+	return false
+}
