@@ -1,4 +1,5 @@
-// Package supnode builds a supnode binary that can run your Go actors.
+// Package supnode builds a supnode binary that can run your Go actors. Most programs need only [Main],
+// or [MainWith] and a [Program] to add selectors or code that runs with each node.
 //
 //	func main() { supnode.Main(poolWorker, scheduler) }
 //
@@ -15,5 +16,5 @@
 //   - client connects to a cluster without joining it.
 //   - supnodetest runs a cluster inside a test.
 //
-// See docs/guides/go-api.md for a guide.
+// See docs/guides/go-api.md and docs/guides/durable-actors.md for guides.
 package supnode

@@ -1,5 +1,13 @@
 // Package actor provides behaviors that supervisors run as children, typed messages, and refs that
-// address a child on any node.
+// address a child on any node. Most programs need only these names:
+//
+//   - Define messages with [DefineCall] and [DefineCast], and send them to a [Ref].
+//   - Write a behavior with [New], [OnCall] and [OnCast], or run a function with [Func].
+//   - Keep state with [Context.Checkpoint] and [Context.Restored].
+//   - Act later with [Context.SetAlarm], and reliably on another actor with [Send] and [Context.Accept].
+//   - Run one actor per key with Ref.OrStart, [Context.PassivateAfter] and [Context.Delete].
+//
+// For example:
 //
 //	var Process = actor.DefineCall[Task, Result]("pool.process")
 //	var Reset = actor.DefineCast[struct{}]("pool.reset")
@@ -13,14 +21,6 @@
 //
 //	res, err := Process.Call(ctx, ref, Task{…})
 //
-// # The names that applications need
-//
-//   - Define messages with [DefineCall] and [DefineCast], and send them to a [Ref].
-//   - Write a behavior with [New], [OnCall] and [OnCast], or run a function with [Func].
-//   - Keep state with [Context.Checkpoint] and [Context.Restored].
-//   - Act later with [Context.SetAlarm], and reliably on another actor with [Send] and [Context.Accept].
-//   - Run one actor per key with Ref.OrStart, [Context.PassivateAfter] and [Context.Delete].
-//
 // # Guarantees
 //
 //   - An incarnation (one start of a child) handles one message at a time, only after its init has
@@ -31,6 +31,8 @@
 //   - A call returns a reply or an error. A cast is queued or rejected. Casts that are dropped
 //     after being queued are counted.
 //   - A graceful stop or move handles the accepted messages first, within the shutdown timeout.
+//   - A stop, a restart or a deploy never deletes the saved state of a key that is not temporary, even
+//     in a sub-supervisor. See docs/reference/saved-state.md.
 //   - An idle actor holds no goroutine and no buffer.
 //
 // # Message values

@@ -2,7 +2,8 @@
 // OpenAPI document at /openapi.json. It is stateless. Each request becomes a command or a query
 // of the [Node], which forwards it to the leader if necessary.
 //
-// To serve the API from your own program:
+// A program that embeds a node needs only [New] and [Options], and [Listen] unless it has its own HTTP
+// server:
 //
 //	server, err := admin.Listen("127.0.0.1:8101", "", "", logger)
 //	server.Handle(admin.Starting())

@@ -1,5 +1,9 @@
 // Package client connects a program to a supnode cluster without joining it. It uses the HTTP API
-// and does not depend on Raft.
+// and does not depend on Raft. Most programs need only these names:
+//
+//   - [New] creates a [Client] from a [Config], and [Client.Close] releases it.
+//   - [Client.Ref] addresses a child, and [WithIdempotencyKey] makes a message safe to repeat.
+//   - [Client.OnLifecycleEvent] follows the cluster's events.
 //
 // A [Client] can be used wherever package supervisor accepts a node, and its refs work with the
 // typed messages of package actor:

@@ -6,6 +6,7 @@
 //   - [Handle] starts, stops and lists its children.
 //   - [ChildSpec] describes a child, with [Args] for its arguments or [ExecArgs] for a command.
 //   - [Strategy] and [Restart] decide what restarts after an exit.
+//   - [Selector] chooses a node, and [Selectors] registers custom rules.
 //   - [Event] reports a change, such as a restart.
 //   - [Problem] is the error of a request that the cluster refuses.
 //

@@ -1,12 +1,17 @@
 // Package actortest runs a single actor in a test, without a cluster. Each message is handled
-// before the function that sends it returns, and messages to other children are recorded.
+// before the function that sends it returns, and messages to other children are recorded. Most tests need
+// only these names:
+//
+//   - [Start] starts an [Actor], and [Secret] supplies a secret to it.
+//   - [Call], [Cast] and [Deliver] send it messages, and [Actor.Sent] lists those that it has sent.
+//   - [Actor.FireAlarm] or testing/synctest drives a behavior that depends on time.
+//   - [Actor.Restart] tests what it saves, and continues after a rollback.
+//
+// For example:
 //
 //	a := actortest.Start(t, worker, Args{Size: 3})
 //	res, err := actortest.Call(a, Process, Task{ID: "t1"})
 //	for _, m := range a.Sent() { … }
-//
-// Use [Actor.FireAlarm] or testing/synctest for behaviors that depend on time, [Actor.Restart] to test
-// what they save, and [Secret] to supply a secret.
 package actortest
 
 import (

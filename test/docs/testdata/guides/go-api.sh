@@ -1,4 +1,4 @@
-# Every fragment is compiled. The one for alarms also runs, to give the commands an alarm that fails.
+# Every fragment is compiled. Those that build the pool also run.
 needs go
 cat > main.go << END
 package main
@@ -6,9 +6,10 @@ package main
 import (
 	"context"
 	"database/sql"
-	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
+	"os"
 	"testing"
 	"time"
 
@@ -20,26 +21,30 @@ import (
 	"github.com/supnode/supnode/supnodetest"
 )
 
-type wallet struct {
-	Cents int
-	Ends  time.Time
-}
-
 var (
 	Process = actor.DefineCall[string, string]("process")
 	Deposit = actor.DefineCall[int, int]("deposit")
-	Credit  = actor.DefineCast[int]("credit")
-	Close   = actor.DefineCast[string]("close")
 
-	worker = actor.New("account", func(c *actor.Context, _ struct{}) (*wallet, error) {
-		lot := &wallet{Ends: c.Now()}
-		return lot, alarms(c, lot, "lot")
-	})
+	worker = actor.New("worker", func(_ *actor.Context, queue string) (string, error) { return queue, nil })
 )
 
 func main() {
-	actor.OnCast(worker, Close, func(*actor.Context, *wallet, string) error { return errors.New("cannot close") })
-	supnode.Main(worker)
+	actor.OnCall(worker, Process, func(_ *actor.Context, queue, task string) (string, error) { return queue + "/" + task, nil })
+	$(example 'NewSelectors')
+	$(example 'MainWith')
+}
+
+func run(ctx context.Context, n *node.Node) error {
+	$(example 'OnLifecycleEvent')
+	$(example 'supervisor.OneForOne')
+	$(example 'pool.Stats')
+	$(example 'TerminateChild')
+	err = errors.Join(err, add(ctx, pool, supervisor.ChildSpec{ID: "w1", Behavior: "worker"}))
+	return os.WriteFile("$PWD/result", fmt.Appendln(nil, len(children), result, err), 0o600)
+}
+
+func add(ctx context.Context, pool *supervisor.Handle, spec supervisor.ChildSpec) error {
+	$(example 'DuplicateChildError')
 }
 
 func use(...any) {}
@@ -54,7 +59,7 @@ func fence(ctx context.Context, tx *sql.Tx) error {
 }
 
 func embed(ctx context.Context, dir, addr string, servers []node.Server) {
-	$(example 'actor.NewRegistry')
+	$(example 'node.Config{')
 	use(err)
 }
 
@@ -68,22 +73,6 @@ func once(ctx context.Context, alice actor.Ref) {
 	use(balance, err)
 }
 
-$(example 'MigrateState')
-
-func alarms(c *actor.Context, lot *wallet, id string) error {
-	$(example 'c.SetAlarm')
-	return err
-}
-
-func transfer(c *actor.Context, a *wallet, amount int) error {
-	$(example 'actor.Send')
-}
-
-func onDemand(ctx context.Context, c *actor.Context, n *node.Node, state *wallet) {
-	$(example 'PassivateAfter')
-	use(balance, err)
-}
-
 func test(t *testing.T, workers []supervisor.ChildSpec) {
 	$(example 'supnodetest.Start' | sed 's/…/return true/')
 	use(pool, err)
@@ -91,8 +80,4 @@ func test(t *testing.T, workers []supervisor.ChildSpec) {
 END
 go build -C "$ROOT" -o "$PWD/program" "$PWD/main.go"
 SUPNODE=./program start_node 1
-echo '{name: accounts, children: [{id: alice, behavior: account}]}' | supnode apply --watch 0 -
-example 'alarms list' > commands
-await 'eval "$(sed -n 1p commands)" | has "cannot close"'
-eval "$(sed -n 2p commands)"
-test "$(supnode children alarms list accounts | grep -c alice)" = 0
+await 'has "2 audio/song.wav <nil>" < result'
