@@ -10,11 +10,11 @@ import (
 	"reflect"
 	"strconv"
 	"sync"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 	"github.com/hashicorp/go-hclog"
+
 	"github.com/supnode/supnode/internal/auth"
 	"github.com/supnode/supnode/internal/redact"
 	"github.com/supnode/supnode/node"
@@ -163,7 +163,7 @@ func register[I, O any](a *api, op huma.Operation, handle func(context.Context, 
 	op.BodyReadTimeout = -1       // the gate has read it
 	op.SkipValidateBody = true    // likewise
 	huma.Register(a.huma, op, func(ctx context.Context, in *I) (*O, error) {
-		out, err := withPatience(ctx, in, handle)
+		out, err := handle(ctx, in)
 		if err != nil {
 			return nil, problem{a.problem(ctx, op.Method, err)}
 		}
@@ -196,34 +196,6 @@ func (a *api) problem(ctx context.Context, method string, err error) *sup.Proble
 		p = &sup.Problem{Code: codeInternal, Detail: err.Error()}
 	}
 	return p
-}
-
-// Patience is the timeout parameter of requests that need the leader.
-type Patience struct {
-	Timeout string `query:"timeout" default:"10s" doc:"How long to wait for a leader before failing with no_leader." example:"10s"`
-}
-
-// withPatience calls a handler with the timeout of its input, if that embeds Patience.
-func withPatience[I, O any](ctx context.Context, in *I, handle func(context.Context, *I) (*O, error)) (_ *O, err error) {
-	if p, ok := any(in).(interface {
-		apply(context.Context) (context.Context, error)
-	}); ok {
-		if ctx, err = p.apply(ctx); err != nil {
-			return nil, err
-		}
-	}
-	return handle(ctx, in)
-}
-
-// MaxTimeout bounds ?timeout=.
-const MaxTimeout = 10 * time.Minute
-
-func (p Patience) apply(ctx context.Context) (context.Context, error) {
-	d, err := time.ParseDuration(p.Timeout)
-	if err != nil || d <= 0 || d > MaxTimeout {
-		return ctx, invalidAt("query.timeout", "invalid timeout %q: expected a positive duration up to %s, such as 10s", p.Timeout, MaxTimeout)
-	}
-	return node.WithLeaderTimeout(ctx, d), nil
 }
 
 // Reading holds the parameters common to all reads.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/supnode/supnode/internal/auth"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -31,6 +32,9 @@ func (g *gate) authorize(r *http.Request, pattern string) (who *Token, recheck f
 	if to, ok := g.routes[pattern]; ok {
 		role = to.role
 	}
+	if p := g.awaitTokens(r.Context(), secret, pattern); p != nil {
+		return nil, valid, p
+	}
 	who, p = g.check(secret, role, request)
 	if p != nil && p.Code == sup.CodeNotAServer && pattern == metricsPattern {
 		return nil, valid, g.authorizeAtServer(r.Context(), secret)
@@ -39,6 +43,22 @@ func (g *gate) authorize(r *http.Request, pattern string) (who *Token, recheck f
 		_, p := g.check(secret, role, request)
 		return p
 	}, p
+}
+
+// awaitTokens holds a request until the node knows whether its tokens file applies. A node that has never
+// joined uses that file for diagnostics, which explain why it cannot join.
+func (g *gate) awaitTokens(ctx context.Context, secret, pattern string) (p *sup.Problem) {
+	learner, ok := g.authority.(auth.Learner)
+	if !ok || secret == "" || !g.requiresTokens() {
+		return nil
+	}
+	if diagnostic := g.routes[pattern].own || pattern == metricsPattern; diagnostic && learner.IsNew() {
+		return nil
+	}
+	if err := learner.AwaitTokens(ctx); err != nil && !errors.As(err, &p) {
+		p = &sup.Problem{Code: sup.CodeNoLeader, Detail: err.Error()}
+	}
+	return p
 }
 
 // check returns the token with the given secret, and a problem unless it has the needed role. It returns

@@ -57,10 +57,6 @@ func (a *api) connectRoutes() {
 }
 
 func (a *api) connect(ctx context.Context, in Connecting, k sup.Key, name string) (*huma.StreamResponse, error) {
-	ctx, err := Patience{in.Timeout}.apply(ctx)
-	if err != nil {
-		return nil, err
-	}
 	return a.switchTo(ctx, in.Upgrade, []string{TunnelProtocol, mux.Protocol}, func() (tunnel, error) { return a.openTunnel(ctx, in, k, name) })
 }
 
@@ -108,7 +104,7 @@ func (a *api) openTunnel(ctx context.Context, in Connecting, k sup.Key, name str
 		f, err := capability[forwarder](a)
 		return muxTunnel{f, a.node.Permit, k, name, in.Port}, err
 	}
-	timeout, _ := time.ParseDuration(in.Timeout) // validated by the caller
+	timeout, _ := time.ParseDuration(in.Timeout) // validated by the gate
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return a.node.Connect(ctx, k, name, in.Port)

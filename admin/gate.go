@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,6 +64,7 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeProblem(out, p)
 		return
 	}
+	r, badTimeout := withTimeout(r) // authorization may wait for a leader too
 	who, recheck, p := g.authorize(r, pattern)
 	if p != nil {
 		g.audit.refused(r, who, p, began)
@@ -84,7 +86,7 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if to, ok := g.routes[pattern]; ok {
 		held := &reservation{of: &g.load}
 		defer held.release()
-		if p := g.admit(out, r, to, held); p != nil {
+		if p := cmp.Or(g.admit(out, r, to, held), badTimeout); p != nil {
 			writeProblem(out, p)
 			return
 		}

@@ -40,6 +40,7 @@ const keyHeader = "Idempotency-Key"
 func routeOf(role Role, api *huma.OpenAPI, at, method string) route {
 	path := api.Paths[at]
 	op := map[string]*huma.Operation{http.MethodGet: path.Get, http.MethodPost: path.Post, http.MethodPut: path.Put, http.MethodPatch: path.Patch, http.MethodDelete: path.Delete}[method]
+	declareTimeout(op, api.Components.Schemas)
 	r := route{role: role, schemas: api.Components.Schemas}
 	if op.RequestBody != nil {
 		if r.raw = op.RequestBody.Content[octets] != nil; !r.raw {
@@ -69,8 +70,6 @@ func (to route) check(r *http.Request) *sup.Problem {
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		at := sup.FieldError{Location: "query." + name}
 		switch {
-		case !slices.Contains(to.query, name) && len(to.query) == 0:
-			at.Kind, at.Message = sup.UnknownParameter, fmt.Sprintf("unknown parameter %q; this operation takes none", name)
 		case !slices.Contains(to.query, name):
 			at.Kind, at.Message = sup.UnknownParameter, fmt.Sprintf("unknown parameter %q; valid parameters: %s", name, strings.Join(to.query, ", "))
 		case len(given[name]) > 1:

@@ -92,8 +92,8 @@ func (a *api) secretRoutes() {
 		Description: "Fails with conflict while a running supervisor or a queued request names the secret.",
 		Responses:   refuses(changing, sup.CodeSecretNotFound, sup.CodeConflict), DefaultStatus: http.StatusNoContent,
 	}, func(ctx context.Context, in *changeSecret) (*struct{}, error) {
-		ctx, err := in.apply(ctx)
-		if err = cmp.Or(err, a.mayRemoveValue(ctx, in.Name)); err == nil {
+		err := a.mayRemoveValue(ctx, in.Name)
+		if err == nil {
 			_, err = a.node.Do(ctx, fsm.Command{DeleteSecret: &fsm.DeleteSecret{Name: in.Name}}, in.IdempotencyKey)
 		}
 		return nil, err

@@ -165,11 +165,25 @@ func TestRevokedTokenStaysRevokedOnServersThatWereOff(t *testing.T) {
 
 	// Nor does the file apply if the copy is damaged.
 	c.Kill(leader)
-	expect.NoError(t, os.WriteFile(filepath.Join(c.dirs[leader], "stored-tokens.json"), []byte("{"), 0o600))
+	expect.NoError(t, os.WriteFile(filepath.Join(c.dirs[leader], "view"), []byte("{"), 0o600))
 	c.start(leader)
-	c.want(leader, "laptop", "GET /v1/status", 401)
+	c.want(leader, "laptop", "GET /v1/status?timeout=10ms", 503, "which tokens are valid")
 	c.start(off)
 	c.await(leader, "root", "GET /v1/status", 200)
+}
+
+func TestNodeThatHasNeverJoinedAcceptsFileTokensOnlyForDiagnostics(t *testing.T) {
+	t.Parallel()
+	c := startWithTokens(t, 1, 1)
+	c.want("n1", "root", "DELETE /v1/tokens/laptop", 200)
+	c.Kill("a1")
+	c.Kill("n1")
+	expect.NoError(t, os.RemoveAll(c.dirs["a1"]))
+	c.start("a1")
+	c.want("a1", "eyes", "GET /v1/status", 200)
+	c.want("a1", "eyes", "GET /metrics", 200)
+	c.want("a1", "guess", "GET /v1/status", 401)
+	c.want("a1", "laptop", "GET /v1/ports?timeout=10ms", 503, "which tokens are valid")
 }
 
 // The request stands for one that a server admitted with outdated tokens, and that waited until it led.

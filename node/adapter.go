@@ -57,9 +57,13 @@ func (a adapter) Version() int                              { return a.version()
 func (a adapter) IsLeader() bool                            { return a.isLeader() }
 func (a adapter) HasSession() bool                          { return a.agent.Status().Live }
 func (a adapter) HasKeepCommands() bool                     { return a.agent.Status().Keeps > 0 }
-func (a adapter) ClusterChanged()                           { a.agent.ClusterChanged() }
 func (a adapter) MaybeRetire(ctx context.Context) bool      { return a.maybeRetire(ctx) }
 func (a adapter) ForeignCluster(e *rpc.RefusedError) string { return a.recovery.ForeignCluster(e) }
+
+func (a adapter) ClusterChanged() {
+	a.view.SetCluster(a.id.Cluster())
+	a.agent.ClusterChanged()
+}
 
 func (a adapter) LeaseLeft() time.Duration {
 	return time.Duration(a.agent.Status().Deadline - a.clock.Now())
@@ -120,15 +124,8 @@ func (a adapter) SaveCheckpoint(ctx context.Context, c fsm.Checkpoint) error {
 	return a.checkpoints.Save(ctx, c)
 }
 
-func (a adapter) NodeAddr(ctx context.Context, name sup.NodeName) (addr string, err error) {
-	if s := a.server(); s != nil {
-		s.replica.FSM.View(func(s *fsm.State) {
-			if m := s.Node(name); m != nil {
-				addr = m.Addr
-			}
-		})
-	}
-	if addr != "" {
+func (a adapter) NodeAddr(ctx context.Context, name sup.NodeName) (string, error) {
+	if addr := a.knownAddr(name); addr != "" {
 		return addr, nil
 	}
 	r, err := a.Read(ctx, Query{Kind: QueryNode, Node: name, Stale: !a.HasLeader()})

@@ -26,6 +26,9 @@ func (s *server) dryRun(ctx context.Context, q Query) (Answer, error) {
 	}
 	apply := &fsm.ApplyManifest{Spec: *q.Manifest, KeepImages: q.KeepImages, Pull: q.Pull, NewVolumes: q.NewVolumes, AllowDataLoss: q.AllowDataLoss}
 	verdict := s.admission().Admit(ctx, fsm.Command{ApplyManifest: apply}, mode)
+	if err := ctx.Err(); err != nil { // an interrupted check has no verdict
+		return Answer{}, err
+	}
 	q.Manifest = &verdict.Command.ApplyManifest.Spec
 	a, err := s.answer(q)
 	a.Fails, a.Images = verdict.Problem, verdict.Resolved

@@ -41,10 +41,11 @@ func (n *Node) clearLeftovers(ctx context.Context) error {
 	return nil
 }
 
-func (n *Node) openPort(ctx context.Context) (*rpc.Port, error) {
+func (n *Node) openPort(ctx context.Context, registered <-chan struct{}) (*rpc.Port, error) {
 	c := rpc.Config{
 		Node: n.cfg.Name, Version: n.cfg.Version, Listen: n.cfg.RPC.Listen, Listener: n.cfg.RPC.Listener, Advertise: n.cfg.RPC.Advertise,
 		Insecure: n.cfg.RPC.Insecure, Dial: n.cfg.RPC.Dial, Stop: ctx.Done(), Logger: n.log.Named("rpc"), KnownHosts: n.id.KnownHosts(),
+		Registered: registered,
 	}
 	if t := n.cfg.RPC.TLS; t != nil {
 		c.TLS = &rpc.TLSFiles{CA: t.CA, Cert: t.Cert, Key: t.Key}

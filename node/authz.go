@@ -67,23 +67,38 @@ func (n *Node) authorize(ctx context.Context, from sup.NodeName, needs sup.Role)
 	caller := rpc.CallerOf(ctx)
 	switch {
 	case caller.Client != nil:
+		if err := n.access.AwaitTokens(ctx); err != nil {
+			return err
+		}
+		if n.access.Stored() { // the node may have learned that only now
+			judge = n.access.Check
+		}
 		if caller.Client.Role.Includes(needs) {
 			needs = caller.Client.Role
 		}
 		if p := judge(caller.Client.Token, needs); p != nil {
 			return p
 		}
-	case !caller.Says && !feature.AuditEvents.In(n.version()) && !n.access.Stored():
-		// The first release forwards no identity, and the cluster may still be downgraded to it. Stored
-		// tokens rule that out, even if the node does not know the version.
 	case !caller.Says:
-		return &sup.Problem{Code: sup.CodeForbidden, Node: from,
-			Detail: fmt.Sprintf("node %s runs an older supnode that does not forward client identities: upgrade it", from)}
+		return n.authorizeFirstRelease(ctx, from)
 	case !n.isServerOrLeader(from) && !n.cfg.RPC.Agents.Includes(needs):
 		return &sup.Problem{Code: sup.CodeForbidden, Node: from,
 			Detail: fmt.Sprintf("this request needs the role %s, but agent %s has the role %s (rpc.agents)", needs, from, n.cfg.RPC.Agents)}
 	}
 	return nil
+}
+
+// authorizeFirstRelease admits a caller that forwards no identity only if the cluster is known to allow
+// nodes of the first release.
+func (n *Node) authorizeFirstRelease(ctx context.Context, from sup.NodeName) error {
+	if !n.access.Stored() {
+		version, err := n.awaitVersion(ctx)
+		if err != nil || !feature.ForwardedClients.In(version) {
+			return err
+		}
+	}
+	return &sup.Problem{Code: sup.CodeForbidden, Node: from,
+		Detail: fmt.Sprintf("node %s runs an older supnode that does not forward client identities: upgrade it", from)}
 }
 
 // AuthorizeStrictly is like authorize for a request that reads a volume or runs a program, and does not
@@ -112,15 +127,6 @@ func (a adapter) Reauthorize(client *rpc.Client) error {
 
 // Discreet redacts the fields that only operators may see.
 func (a *Answer) Discreet() { redact.Output(a) }
-
-// version returns the format version of the replicated state.
-func (n *Node) version() int {
-	s := n.server()
-	if s == nil {
-		return 1 // agents do not know the version
-	}
-	return s.replica.Version()
-}
 
 // Permit returns an error if the leader would reject the client in ctx, so that a node without
 // tokens cannot be used to bypass the cluster's. It returns nil on a node with its own tokens.

@@ -63,7 +63,7 @@ func TestStoredTokensEndTheExemptionOfTheFirstRelease(t *testing.T) {
 	agent, err := Start(t.Context(), Config{Name: "a1", DataDir: t.TempDir(), Servers: []Server{{Name: "n1", Addr: addrs[0]}}, RPC: RPCConfig{Listen: addrs[1]}})
 	expect.NoError(t, err)
 	defer agent.Close()
-	agent.access.Learn(peers.TokenState{Cluster: "c", Index: 1})
+	agent.view.MergeTokenState(peers.TokenState{Cluster: "c", Index: 1})
 	if err := agent.authorize(t.Context(), "a2", sup.RoleAdmin); !hasCode(err, sup.CodeForbidden) {
 		t.Errorf("a caller that forwards no identity got %v", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -24,7 +25,7 @@ func (n *Node) Backup(ctx context.Context) (io.WriterTo, error) {
 		var servers []string
 		for _, m := range now.Nodes {
 			if m.Role != "agent" && m.Admin != "" {
-				servers = append(servers, fmt.Sprintf("%s at %s", m.Name, m.Admin))
+				servers = append(servers, peers.Referral(m.Name, m.Admin, m.Addr))
 			}
 		}
 		return nil, &sup.Problem{Code: sup.CodeNotAServer, Node: n.cfg.Name,

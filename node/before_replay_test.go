@@ -3,15 +3,17 @@
 package node_test
 
 import (
+	"bytes"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/node/internal/consensus/view"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 )
@@ -40,38 +42,52 @@ func TestRestartWithoutQuorumKeepsRevocationsAndNotifyTargets(t *testing.T) {
 	t.Parallel()
 	webhook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(webhook.Close)
-	for name, change := range map[string]func(*node.Node) error{
-		"revocation": func(n *node.Node) error {
-			_, err := n.Do(t.Context(), fsm.Command{ForgetNode: &fsm.ForgetNode{Node: "a1", Revoke: true}}, "")
-			return err
-		},
-		"targets": func(n *node.Node) error {
-			_, err := n.SetNotifyTargets(t.Context(), node.NotifyTargets{Webhook: webhook.URL})
-			return err
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			dir := t.TempDir()
-			c := newCluster(t, 3, 1, func(cfg *node.Config) { cfg.DataDir = filepath.Join(dir, string(cfg.Name)) })
-			c.start("n1", "n2", "n3", "a1")
-			c.ready()
-			c.stop("a1")
-			before, err := c.nodes["n1"].Read(t.Context(), node.Query{Kind: node.QueryCluster})
-			succeed(t, err)
-			await.Nil(t, "the change", func() error { return change(c.nodes["n1"]) })
-			await.True(t, "a snapshot", func() bool {
-				found, _ := filepath.Glob(filepath.Join(dir, "n1/raft/snapshots/*[0-9]"))
-				return len(found) > 0
-			})
-			for _, name := range []sup.NodeName{"n1", "n2", "n3"} {
-				c.stop(name)
-			}
-			c.start("n1")
-			await.True(t, "the change in the replica", func() bool {
-				a, _ := c.nodes["n1"].Read(t.Context(), node.Query{Kind: node.QueryCluster, Stale: true})
-				return a.Index > before.Index
-			})
-		})
+	c := newCluster(t, 3, 1, nil)
+	c.start("n1", "n2", "n3", "a1")
+	c.ready()
+	c.stop("a1")
+	await.Nil(t, "the revocation", func() error {
+		_, err := c.nodes["n1"].Do(t.Context(), fsm.Command{ForgetNode: &fsm.ForgetNode{Node: "a1", Revoke: true}}, "")
+		return err
+	})
+	_, err := c.nodes["n1"].SetNotifyTargets(t.Context(), node.NotifyTargets{Webhook: webhook.URL})
+	succeed(t, err)
+	hasBoth := func() bool {
+		saved, _ := view.Read(c.configs["n1"].DataDir) // the file is replaced atomically
+		return len(saved.Revoked.Content) == 1 && saved.Records.Content[secret.NotifyTargets] != nil
 	}
+	await.True(t, "the saved view", hasBoth)
+	for _, name := range []sup.NodeName{"n1", "n2", "n3"} {
+		c.stop(name)
+	}
+	c.start("n1")
+	c.stop("n1")
+	if !hasBoth() {
+		t.Error("the empty replica has replaced the view")
+	}
+}
+
+func TestLogsWorkWithoutALeader(t *testing.T) {
+	t.Parallel()
+	c, ctx := newCluster(t, 3, 0, nil), bounded(t, 2*await.Patience)
+	c.start("n1", "n2", "n3")
+	c.ready()
+	_, err := c.nodes["n1"].Do(ctx, startSupervisor(sup.ChildSpec{ID: "w", Behavior: sup.ExecBehavior, Selector: sup.OnNode("n1"),
+		Args: sup.Args(sup.ExecArgs{Command: "/bin/sh", Args: []string{"-c", "echo hello; exec sleep 999"}})}), "")
+	succeed(t, err)
+	read := func() error {
+		log, err := c.nodes["n1"].Logs(node.WithLeaderTimeout(ctx, 100*time.Millisecond), node.LogQuery{Supervisor: "pool", Child: "w", Lines: 10})
+		for piece := (node.LogPiece{}); err == nil && !bytes.Contains(piece.Data, []byte("hello")); {
+			piece, err = log.Next(ctx)
+		}
+		return err
+	}
+	await.Nil(t, "the output", read)
+	c.stop("n2")
+	c.stop("n3")
+	await.True(t, "the loss of the leader", func() bool { return c.nodes["n1"].Leader() == "" })
+	succeed(t, read())
+	c.stop("n1")
+	c.start("n1")
+	succeed(t, read())
 }

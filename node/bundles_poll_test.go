@@ -11,6 +11,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/bundles"
+	"github.com/supnode/supnode/node/internal/consensus/view"
 	"github.com/supnode/supnode/node/internal/images"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -23,7 +24,7 @@ import (
 // leaderlessAgent returns an agent that knows no server, and so never finds a leader.
 func leaderlessAgent(t *testing.T, stagger time.Duration) *Node {
 	log := hclog.NewNullLogger()
-	n := &Node{life: lifetime.New("a1", log), peers: peers.NewClient("a1", new(rpc.Port), peers.NewBook(nil, nil, nil), fsm.Lease{})}
+	n := &Node{view: view.New(view.View{}), life: lifetime.New("a1", log), peers: peers.NewClient("a1", new(rpc.Port), peers.NewBook(nil, nil), fsm.Lease{})}
 	n.peers.Stagger.Store(int64(stagger))
 	n.router = routing.New(adapter{n}, n.peers, n.life, log)
 	n.host = &service.Host{Node: adapter{n}, Peers: n.peers, Router: n.router, Life: n.life, Log: log}

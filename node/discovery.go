@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/consensus/membership"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -26,6 +26,7 @@ func (n *Node) learnCluster(ctx context.Context) {
 				return
 			}
 			n.port.SetCluster(id)
+			n.view.SetCluster(id)
 			n.checkConfiguredServers(ctx)
 			return
 		}
@@ -100,20 +101,15 @@ func (n *Node) clusterID(ctx context.Context) (id string) {
 	return ""
 }
 
-// learnServers keeps the address book, whether the leader requires tokens, and the CAs that the proxies
-// trust up to date until ctx is done.
-func (n *Node) learnServers(ctx context.Context) {
-	logged, next := "", time.Time{}
+// recordPeers keeps the node's record of its peers, and the CAs that the proxies trust, up to date until
+// ctx is done.
+func (n *Node) recordPeers(ctx context.Context) {
+	logged := ""
 	for range poll.Every(ctx, membership.HealthInterval) {
-		var now []peers.Server
-		if s := n.server(); s != nil {
-			now = s.replica.Advertised()
-		} else if time.Now().After(next) {
-			if now = n.fetchServers(ctx); now != nil {
-				next = time.Now().Add(revokedEvery)
-			}
+		if v := n.view.Load(); n.server() == nil {
+			n.recovery.LearnAncestors(peers.WhoReply{Cluster: v.Cluster, Ancestors: v.Ancestors.Content})
 		}
-		if err := errors.Join(n.peers.Book.Update(now), n.id.SetRequiresTokens(n.router.LeaderGuarded())); err != nil {
+		if err := errors.Join(n.saveServersForDowngrade(), n.id.SetRequiresTokens(n.router.LeaderGuarded())); err != nil {
 			n.life.Fatal(err)
 			return
 		}
@@ -126,18 +122,19 @@ func (n *Node) learnServers(ctx context.Context) {
 	}
 }
 
-// fetchServers asks the known servers for the current list.
-func (n *Node) fetchServers(ctx context.Context) []peers.Server {
-	for _, s := range n.peers.Book.All() {
-		if who, err := n.peers.Who(ctx, s); err == nil && who.Leader != "" && len(who.Servers) > 0 {
-			n.recovery.LearnAncestors(who)
-			if who.Tokens != nil {
-				n.access.Learn(*who.Tokens)
-			}
-			return who.Servers
+// saveServersForDowngrade copies the servers to where earlier releases look for them, until the cluster
+// can no longer be downgraded.
+func (n *Node) saveServersForDowngrade() error {
+	saved, addrs := n.view.Saved(), map[sup.NodeName]string{}
+	if !saved.Servers.Known() {
+		return nil
+	}
+	if !feature.View.In(saved.Version.Content) {
+		for _, s := range saved.Servers.Content {
+			addrs[s.Name] = s.Addr
 		}
 	}
-	return nil
+	return n.id.SetServers(addrs)
 }
 
 // servers returns the Raft voters or, failing that, the servers in the address book.
@@ -145,6 +142,10 @@ func (n *Node) servers() (all []Server) {
 	var names []sup.NodeName
 	if s := n.server(); s != nil {
 		names = s.replica.Voters()
+		if s.replica.Raft.LastIndex() < n.view.Load().Servers.Head.Stamp.Index { // the log may lack a removal
+			current := n.peers.Book.Names()
+			names = slices.DeleteFunc(names, func(name sup.NodeName) bool { return !slices.Contains(current, name) })
+		}
 	}
 	if len(names) == 0 { // an agent, or a server with an empty log
 		names = n.peers.Book.Names()

@@ -157,6 +157,9 @@ func (s *server) Execute(ctx context.Context, req request.Envelope) (Outcome, er
 		}
 	}
 	prepared, p := s.prepare(ctx, r)
+	if err := ctx.Err(); err != nil { // an interrupted check has no verdict
+		return Outcome{}, err
+	}
 	if p != nil {
 		if !r.Retry && s.isRetry(req.Command) { // an earlier attempt was applied meanwhile, and may have caused the refusal
 			return s.Execute(ctx, req)

@@ -73,7 +73,7 @@ func (n *Node) eventsAfter(ctx context.Context, since uint64) ([]sup.Event, erro
 			a, err = s.answer(q)
 		} else {
 			q.Wait = MaxWait
-			a, err = n.readAtServer(ctx, q)
+			a, err = n.readStale(ctx, q)
 			if errors.As(err, new(*sup.NoLeaderError)) || errors.As(err, new(*sup.BusyError)) {
 				if err := n.life.Sleep(ctx, followAgain); err != nil {
 					return nil, err

@@ -20,9 +20,10 @@ type (
 	LogReader = childlog.Reader
 )
 
-// Logs returns a reader for the log of a command on any node. Its errors, and those of the reader,
-// are *supervisor.Problem or the context's error.
+// Logs returns a reader for the log of a command on any node. It works without a leader. Its errors, and
+// those of the reader, are *supervisor.Problem or the context's error.
 func (n *Node) Logs(ctx context.Context, q LogQuery) (LogReader, error) {
+	ctx = withOutageReads(ctx)
 	if q.Access {
 		return n.commands.AccessLog(ctx, q, n.routes.Owners())
 	}

@@ -13,14 +13,30 @@ import (
 // memberAddr returns the RPC address of a server or, on a server, of any member. It returns "" for
 // other names.
 func (n *Node) memberAddr(name sup.NodeName) (addr string) {
-	if s := n.server(); s != nil && !slices.Contains(n.peers.Book.Names(), name) {
+	if n.server() != nil && !slices.Contains(n.peers.Book.Names(), name) {
+		addr = n.knownAddr(name)
+	}
+	return cmp.Or(addr, n.peers.Book.Addr(name))
+}
+
+// knownAddr returns the advertised address of a node, or "". A follower falls back to its replica,
+// because the view lists the agents only if the cluster serves traffic.
+func (n *Node) knownAddr(name sup.NodeName) (addr string) {
+	if !n.isLeader() {
+		for known, addr := range n.view.Load().Addrs {
+			if known == name {
+				return addr
+			}
+		}
+	}
+	if s := n.server(); s != nil {
 		s.replica.FSM.View(func(state *fsm.State) {
 			if m := state.Node(name); m != nil {
 				addr = m.Addr
 			}
 		})
 	}
-	return cmp.Or(addr, n.peers.Book.Addr(name))
+	return addr
 }
 
 // allowsRelay requires a server at one end. An agent chooses its own advertised address, so relaying

@@ -8,7 +8,7 @@ import (
 )
 
 func TestRelayNeedsAServerAtOneEnd(t *testing.T) {
-	book := peers.NewBook([]peers.Server{{Name: "n1"}, {Name: "n2"}}, nil, nil)
+	book := peers.NewBook([]peers.Server{{Name: "n1"}, {Name: "n2"}}, nil)
 	n := &Node{peers: peers.NewClient("n2", nil, book, fsm.Lease{})}
 	if n.allowsRelay("a1", "n1") {
 		t.Error("an agent acts as a relay")

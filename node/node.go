@@ -28,6 +28,7 @@ import (
 	"github.com/supnode/supnode/node/internal/admission/preflight"
 	"github.com/supnode/supnode/node/internal/consensus/bootstrap"
 	"github.com/supnode/supnode/node/internal/consensus/recovery"
+	"github.com/supnode/supnode/node/internal/consensus/view"
 	"github.com/supnode/supnode/node/internal/consensus/wakeup"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -57,6 +58,7 @@ type Node struct {
 	process inplace.Process // nil if the node is embedded
 
 	life        *lifetime.Lifetime
+	view        *view.Holder
 	peers       *peers.Client
 	router      *routing.Router
 	bootstrap   *bootstrap.Bootstrapper
@@ -144,7 +146,11 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 			return nil, err
 		}
 	}
-	if n.port, err = n.openPort(ctx); err != nil {
+	if n.view, err = view.Open(cfg.DataDir, n.id.Cluster(), n.log); err != nil {
+		return nil, err
+	}
+	registered := make(chan struct{})
+	if n.port, err = n.openPort(ctx, registered); err != nil {
 		return nil, err
 	}
 	if n.process != nil && n.process.RequiresTokens() {
@@ -162,6 +168,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 	n.serving.Store(s)
+	n.view.SetServer(s != nil)
 	n.registerHandlers()
 	release := n.host.HoldCalls() // a call must not act on files or ports before the runner has claimed those of its commands
 	n.serveServices()
@@ -170,6 +177,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 	release()
+	close(registered)
 	if s != nil {
 		s.run()
 	}
@@ -177,14 +185,13 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		s.tasks.Go(s.leadIfAlone)
 	}
 	n.tasks.Go(fdtable.Grow)
-	n.tasks.Go(func() { n.pollRevoked(run) })
 	n.tasks.Go(func() { n.router.Run(run) })
 	n.tasks.Go(func() { n.runAgent(run) })
 	n.tasks.Go(func() { n.logs.Keep(run) })
 	n.runServices(run)
 	n.tasks.Go(func() { n.startManifests(run) })
 	n.tasks.Go(func() { n.learnCluster(run) })
-	n.tasks.Go(func() { n.learnServers(run) })
+	n.tasks.Go(func() { n.recordPeers(run) })
 	n.tasks.Go(func() { n.recovery.Run(run) })
 	n.tasks.Go(func() { n.router.WatchLeaderless(run, n.id) })
 	n.tasks.Go(func() { n.checkpoints.Run(run) })
@@ -316,10 +323,16 @@ func (n *Node) initNetworking() {
 	terms := n.cfg.settings().Lease()
 	terms.TTL = cmp.Or(int64(n.id.LeaseTTL()), terms.TTL)
 	terms.H = cmp.Or(int64(n.id.HeartbeatInterval()), terms.H)
-	book := peers.NewBook(servers, n.id.Servers(), n.id.SetServers)
+	book := peers.NewBook(servers, n.id.Servers())
 	n.peers = peers.NewClient(peers.ServerID(n.cfg.Name, n.id.ID()), n.port, book, terms)
+	n.view.Watch(n.configurePort)
+	for name, addr := range n.id.Servers() { // after a downgrade, they can be newer than the view
+		if addr != book.Advertised(name) {
+			book.AddHint(name, addr)
+		}
+	}
 	n.router = routing.New(adapter{n}, n.peers, n.life, n.log)
-	n.host = &service.Host{Node: adapter{n}, Peers: n.peers, Router: n.router, Life: n.life, Log: n.log}
+	n.host = &service.Host{Node: adapter{n}, View: n.view, Peers: n.peers, Router: n.router, Life: n.life, Log: n.log}
 	n.atLeader = n.newLeaderMethods()
 	n.router.SetLeaderGuarded(n.id.RequiresTokens())
 	n.recovery = recovery.New(adapter{n}, n.id, n.peers, n.life, n.log)

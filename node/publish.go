@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/internal/exec"
@@ -52,7 +51,7 @@ func (n *Node) openPorts(h *inplace.Handover) error {
 		}
 	}
 	n.ports = ports.New(n.host, adapter{n})
-	n.publisher = n.ports.Publish(adapter{n}, allowed, n.proxy)
+	n.publisher = n.ports.Publish(allowed, n.proxy)
 	n.routes = n.publisher.Route(routes, n.secrets.Keys)
 	if h == nil {
 		return nil
@@ -66,12 +65,3 @@ func (n *Node) openPorts(h *inplace.Handover) error {
 // Ports returns the published ports as this node knows them, and asks the live nodes whether they
 // listen. It works without a leader.
 func (n *Node) Ports(ctx context.Context) []sup.PortInfo { return n.publisher.Ports(ctx) }
-
-func (a adapter) FSM() *fsm.FSM {
-	if s := a.server(); s != nil {
-		return s.replica.FSM
-	}
-	return nil
-}
-
-func (a adapter) LeaderName() sup.NodeName { return a.router.LeaderName() }

@@ -28,6 +28,7 @@ type randomCluster struct {
 	net     *virtual.Network
 	hosts   []*host
 	stormy  atomic.Bool
+	sites   atomic.Int64              // counts the calls of deployRoute
 	lag     atomic.Int64              // added to the latency between servers
 	slow    atomic.Int64              // added to every disk write
 	stalled atomic.Pointer[[2]string] // writes from the first address to the second take 10 s
@@ -98,6 +99,7 @@ func newRandomCluster(dir string, seed uint64, mutant leader.Mutant, tune func(*
 		}
 	}
 	for _, h := range c.hosts {
+		c.tasks.Go(func() { c.watchSavedStamps(filepath.Join(dir, string(h.name))) })
 		c.tasks.Go(func() {
 			c.runHost(h, Config{
 				Name: h.name, DataDir: filepath.Join(dir, string(h.name)), Servers: servers, ShutdownTimeout: 3 * time.Second,

@@ -62,11 +62,15 @@ func runSchedule(t *testing.T, seed uint64, mutant leader.Mutant) *ledger {
 			time.Sleep(c.upTo(2 * c.faultGap))
 			c.injectFault()
 			c.tasks.Go(c.request)
+			if c.chance(0.3) {
+				c.tasks.Go(func() { c.deployRoute() })
+			}
 		}
 		c.stormy.Store(false)
 		c.net.Heal()
 		c.note("faults end")
 		c.awaitRecovery()
+		c.deployWithStalledDisk()
 	})
 }
 

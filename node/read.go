@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -27,7 +26,8 @@ const maxStaying = 100
 const MaxPage = 1000
 
 // Read runs a query. Reads are linearizable unless Query.Stale is set, in which case a server reads
-// its own replica and an agent asks any server. The caller owns the answer. Errors are
+// its own replica and an agent asks any server. So does a server that has not caught up, instead of
+// returning a list of workloads or "not found". The caller owns the answer. Errors are
 // *supervisor.Problem or the context's error.
 func (n *Node) Read(ctx context.Context, q Query) (Answer, error) {
 	a, err := n.read(ctx, q)
@@ -43,34 +43,37 @@ func (n *Node) read(ctx context.Context, q Query) (Answer, error) {
 	if !utf8.ValidString(string(q.Supervisor) + string(q.Child+q.ReplicaOf) + string(q.Node) + string(q.Status) + q.After + q.Name) {
 		return Answer{}, sup.InvalidSpec([]sup.FieldError{{Location: "request", Message: "contains text that is not UTF-8"}})
 	}
-	s := n.server()
-	aboutCluster := q.Kind == QueryCluster && q.Set == nil
-	if s != nil && !q.Stale && (aboutCluster || q.Kind == QueryServers) && !feature.VersionedCluster.In(s.replica.Version()) {
-		// The leader may run the first release, which lacks these queries. But a replica also has version 1
-		// until it has replayed its log, so it catches up first.
-		a, err := n.atLeader.read.Call(ctx, Query{Kind: QuerySupervisors, Limit: 1})
-		if err == nil {
-			err = s.awaitIndex(ctx, a.Index)
-		}
-		if err != nil {
-			return Answer{}, err
-		}
-		q.Stale = !feature.VersionedCluster.In(s.replica.Version())
+	switch s := n.server(); {
+	case q.Stale:
+		return n.readStale(ctx, q)
+	case ctx.Value(outageReadsKey{}) != nil:
+		return n.readDespiteOutage(ctx, q)
+	case s != nil && (q.Kind == QueryCluster && q.Set == nil || q.Kind == QueryServers):
+		return s.readAboutCluster(ctx, q)
 	}
-	if !q.Stale {
-		a, err := n.atLeader.read.Call(ctx, q)
-		if err != nil || !aboutCluster || s == nil || a.Cluster.Latest >= format.Version {
-			return a, err
-		}
-		// An older leader cannot tell which nodes need an upgrade, so catch up and answer locally.
-		if err := s.awaitIndex(ctx, a.Index); err != nil {
-			return Answer{}, err
-		}
+	return n.atLeader.read.Call(ctx, q)
+}
+
+// readAboutCluster catches up and answers in place of a leader of an earlier release. That cannot tell
+// which nodes need an upgrade, and the first release lacks these queries.
+func (s *server) readAboutCluster(ctx context.Context, q Query) (Answer, error) {
+	n, asked := s.node, q
+	version, err := n.awaitVersion(ctx)
+	if err != nil {
+		return Answer{}, err
 	}
-	if s != nil {
-		return s.readReplica(ctx, q)
+	if !feature.VersionedCluster.In(version) {
+		asked = Query{Kind: QuerySupervisors, Limit: 1}
 	}
-	return n.readAtServer(ctx, q)
+	a, err := n.atLeader.read.Call(ctx, asked)
+	leaderIsOlder := asked.Kind != q.Kind || a.Cluster != nil && a.Cluster.Latest < format.Version
+	if err != nil || !leaderIsOlder {
+		return a, err
+	}
+	if err := s.awaitIndex(ctx, a.Index); err != nil {
+		return Answer{}, err
+	}
+	return s.answer(q)
 }
 
 // awaitIndex waits until the replica has applied the entry that the leader has reported.
@@ -78,37 +81,6 @@ func (s *server) awaitIndex(ctx context.Context, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
 	defer cancel()
 	return s.replica.FSM.WaitIndex(ctx, index)
-}
-
-// readAtServer asks the servers in turn for a stale read.
-func (n *Node) readAtServer(ctx context.Context, q Query) (Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx)+q.Wait)
-	defer cancel()
-	for _, s := range n.peers.Book.All() {
-		a, err := n.readAt(ctx, s, q)
-		if p := (*sup.Problem)(nil); err == nil || errors.As(err, &p) {
-			return a, err
-		}
-	}
-	return Answer{}, &sup.Problem{Code: sup.CodeNoLeader, Node: n.cfg.Name, Detail: "this agent cannot reach any server"}
-}
-
-// readAt queries one server, with a timeout so that a paused server does not block the others.
-func (n *Node) readAt(ctx context.Context, s peers.Server, q Query) (a Answer, err error) {
-	ctx, cancel := context.WithTimeout(ctx, n.port.Timeout(staleReadTimeout)+q.Wait)
-	defer cancel()
-	err = n.port.Call(ctx, s.Addr, s.Name, methodRead, q, &a)
-	return a, err
-}
-
-// readReplica answers from this node's replica.
-func (s *server) readReplica(ctx context.Context, q Query) (Answer, error) {
-	if q.Kind == QueryEvents && q.Wait > 0 {
-		if err := s.node.awaitEvents(ctx, q.Since, q.Wait); err != nil {
-			return Answer{}, err
-		}
-	}
-	return s.answer(q)
 }
 
 // handleRead is a linearizable read at the leader.
@@ -316,7 +288,7 @@ func (s *server) nodeInfo(state *fsm.State, m *fsm.Node, leader sup.NodeName, re
 	info := sup.NodeInfo{
 		Name: m.Name, Addr: m.Addr, Status: string(m.Status), Role: "agent", Tags: m.ConfiguredTags(),
 		Behaviors: slices.Clone(m.Behaviors), ChildCount: state.CountOn(m.Name), Incarnation: m.Session.Gen<<40 + m.Session.Seq,
-		Drained: m.Drained, Admin: m.Admin, Orphans: listOrphans(state, m.Name), Restart: m.RestartInfo(),
+		Drained: m.Drained, Admin: peers.AdminAddr(m.Admin, m.Addr), Orphans: listOrphans(state, m.Name), Restart: m.RestartInfo(),
 	}
 	if m.Drained {
 		info.PerNodeCount = state.PerNodeCountOn(m.Name)

@@ -21,9 +21,9 @@ import (
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/identity"
-	"github.com/supnode/supnode/node/internal/access"
 	"github.com/supnode/supnode/node/internal/consensus/recovery"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
+	"github.com/supnode/supnode/node/internal/consensus/view"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/store"
 	"github.com/supnode/supnode/rpc"
@@ -155,7 +155,7 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 	return r, nil
 }
 
-// noteTokens records the tokens that the recovery keeps. They replace the server's copy at its next
+// noteTokens records the tokens that the recovery keeps. They replace the server's view at its next
 // start, because that belongs to the former cluster.
 func (r *Recovery) noteTokens(s *fsm.State) {
 	if list := s.Tokens(); list != nil {
@@ -163,7 +163,7 @@ func (r *Recovery) noteTokens(s *fsm.State) {
 		for _, t := range list.Tokens {
 			r.Tokens = append(r.Tokens, t.Name)
 		}
-	} else if _, err := os.Stat(filepath.Join(r.disk.Dir, access.CopyFile)); err == nil {
+	} else if _, err := os.Stat(filepath.Join(r.disk.Dir, view.TokenFile)); err == nil {
 		r.Losses = append(r.Losses, "the stored tokens are lost, and every token in admin.tokens_file works again, even a revoked one")
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/poll"
@@ -15,7 +14,6 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
-	"github.com/supnode/supnode/test/machine"
 )
 
 // A removed node's revoked certificate is rejected, even after the server restarts.
@@ -70,7 +68,6 @@ func TestRemovedNodesCertificateIsRefused(t *testing.T) {
 }
 
 func TestAgentRefusesARevokedCertificate(t *testing.T) {
-	machine.SkipUnlessLong(t) // it polls every 30 seconds
 	t.Parallel()
 	ca, err := rpc.NewCA(t.TempDir(), 0)
 	expect.NoError(t, err)
@@ -92,7 +89,7 @@ func TestAgentRefusesARevokedCertificate(t *testing.T) {
 	removed, err := rpc.Open(rpc.Config{Node: "a1", Listen: "127.0.0.1:0", TLS: new(files["a1"])})
 	expect.NoError(t, err)
 	defer removed.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second+await.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
 	defer cancel()
 	expect.NoError(t, poll.Until(ctx, func() (bool, error) {
 		err := removed.Call(ctx, agent.Node.Addr, "a2", "problems", struct{}{}, nil)

@@ -172,6 +172,7 @@ func (n *Node) whoIs(ctx context.Context, req peers.WhoRequest) peers.WhoReply {
 		r.Servers = append(r.Servers, peers.Server{Name: peer.Name, Addr: n.peers.Book.Advertised(peer.Name)})
 	}
 	r.Log, r.Applied, r.Timeout = s.replica.Raft.LastIndex(), s.replica.FSM.Index(), s.replica.Timeout
+	r.Tokens = new(n.view.Load().TokenState())
 	r.Digests = s.replica.Digests()
 	r.Writing, _ = s.replica.Store.Writing()
 	r.WriteTime = s.replica.Store.WriteTime()
@@ -184,7 +185,6 @@ func (n *Node) whoIs(ctx context.Context, req peers.WhoRequest) peers.WhoReply {
 		if s.Cluster() != "" { // empty until the first entry is applied
 			r.Cluster = s.Cluster()
 		}
-		r.Tokens = new(n.access.Describe(s))
 		if m := s.Node(req.Node); m != nil {
 			r.Known, r.ID = true, m.ID
 		}

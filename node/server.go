@@ -16,7 +16,7 @@ import (
 	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/consensus/membership"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
-	"github.com/supnode/supnode/node/internal/notify"
+	"github.com/supnode/supnode/node/internal/consensus/view"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/store"
 )
@@ -28,10 +28,9 @@ type server struct {
 	election *election.Manager
 	members  *membership.Manager
 	time     *agreedtime.Sampler
+	source   *view.Source
 
-	revoked []fsm.Revoked   // last list given to the port; owned by the apply goroutine
-	targets notify.Observer // owned by the apply goroutine
-	applies atomic.Uint64   // number of applied entries
+	applies atomic.Uint64 // number of applied entries
 
 	ctx    context.Context // canceled at shutdown or retirement
 	cancel context.CancelFunc
@@ -56,6 +55,7 @@ func (n *Node) openServer() (*server, error) {
 	s.election = election.New(n.peers, r, n.log, s.electionConfig())
 	s.time = &agreedtime.Sampler{Clock: n.clock, Voters: r.Voters, Read: n.readClock}
 	s.members = membership.New(n.peers, r, s.election, n.router, n.cfg.Version, n.log)
+	s.source = view.NewSource(n.view, s)
 	s.members.Blocks = s.blocks
 	s.replica.FSM.OnApplied(s.applied)
 	s.ctx, s.cancel = context.WithCancel(health.WithTasks(context.Background(), n.failures))
@@ -113,6 +113,13 @@ func (n *Node) startServer(ctx context.Context) (_ *server, err error) {
 	if err := n.recovery.CheckStart(ctx, s.replica.Store.Stable()); err != nil {
 		return nil, err
 	}
+	n.view.SetCluster(n.id.Cluster()) // a recovery may have changed it
+	if initial == nil {
+		n.view.MarkJoined()
+	}
+	if err := n.bootstrap.RememberVersion(s.replica.Store.Stable()); err != nil {
+		return nil, err
+	}
 	n.bootstrap.Finish(initial)
 	if member.Left {
 		return nil, nil
@@ -149,6 +156,7 @@ func (n *Node) becomeServer() error {
 		return err
 	}
 	n.log.Info("promoted to server", "id", n.peers.ID())
+	n.view.SetServer(true)
 	n.serving.Store(s)
 	s.run()
 	return nil
@@ -178,6 +186,7 @@ func (s *server) retire(lastIndex uint64) error {
 	for _, c := range s.node.metrics.serverCollectors() {
 		s.node.metrics.registry.Unregister(c)
 	}
+	s.node.view.SetServer(false)
 	s.node.events.Wake()
 	s.shutdown()
 	return nil
@@ -186,7 +195,7 @@ func (s *server) retire(lastIndex uint64) error {
 // run starts the server's background loops.
 func (s *server) run() {
 	s.node.metrics.registry.MustRegister(s.node.metrics.serverCollectors()...)
-	for _, task := range []func(context.Context){s.replica.Run, s.replica.Preconnect, s.election.Run, s.members.Run, s.observeEvents} {
+	for _, task := range []func(context.Context){s.replica.Run, s.replica.Preconnect, s.election.Run, s.members.Run, s.source.Run, s.observeEvents} {
 		s.tasks.Go(func() { task(s.ctx) })
 	}
 }
@@ -206,13 +215,9 @@ func (s *server) applied(a fsm.Applied) {
 	if s.node.id.Cluster() == "" { // reject other clusters' agents before the first leader serves any
 		s.replica.FSM.View(func(state *fsm.State) { s.node.port.SetCluster(state.Cluster()) })
 	}
+	s.source.Applied()
 	s.node.waiters.Complete(a.Completed)
 	s.node.events.Advance(a.LastEvent)
-	revoked, targets := s.applyRevoked(), s.targets.Changed(s)
-	if (revoked || targets) && !a.Restored {
-		s.replica.RequestSnapshot() // both are needed after a restart without a quorum
-	}
-	s.replica.FSM.View(func(state *fsm.State) { s.node.access.Update(state, a.Restored) })
 }
 
 // startRaft starts Raft, bootstrapping a cluster first if founders is not nil.

@@ -48,7 +48,7 @@ type services struct {
 
 // openServices constructs and lists the services. It must run before the node can become a server.
 func (n *Node) openServices(h *inplace.Handover) (err error) {
-	n.access = access.New(n.host, n.cfg.DataDir)
+	n.access = access.New(n.host)
 	if n.secrets, err = secrets.New(n.host, n.cfg.Secrets.KeyFile); err != nil {
 		return err
 	}
@@ -72,6 +72,7 @@ func (n *Node) openServices(h *inplace.Handover) (err error) {
 	n.backups = n.newBackups()
 
 	n.hooks = []service.Hooks{
+		n.viewHooks(),
 		{Prepare: resolveScale},
 		{Prepare: prepareSettings},
 		{Problems: n.ownProblemKinds()},
@@ -100,6 +101,7 @@ func (s *server) electionConfig() election.Config {
 	return election.Config{
 		Clock: n.clock, CheckStarts: n.unfitStarts, Selectors: n.cfg.Selectors, Settings: n.cfg.settings(), Exit: n.cfg.Exit,
 		BeforeBootstrap: n.recovery.AwaitForeignLeases,
+		FoundingVersion: n.bootstrap.Version,
 		WhileLeader:     s.whileLeader,
 		Decrypt:         n.secrets.Decrypt,
 		LackImage:       n.images.Leader(s).Lacking,

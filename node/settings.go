@@ -25,7 +25,7 @@ func (n *Node) remember(learned agent.Remember) error {
 	if err := n.id.SetGen(learned.Gen); err != nil {
 		return err
 	}
-	// learnServers saves the requirement for tokens too, but up to a second later. It must, because a
+	// recordPeers saves the requirement for tokens too, but up to a second later. It must, because a
 	// new leader can change the requirement while the generation and the lease stay the same.
 	return errors.Join(
 		n.id.SetLeaseTTL(time.Duration(learned.Lease.TTL)),

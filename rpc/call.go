@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
+
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/reqctx"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -27,7 +29,12 @@ type request struct {
 	Left   int64           `cbor:"2,keyasint"` // ns until the caller gives up; clocks are not compared
 	Body   cbor.RawMessage `cbor:"3,keyasint,omitempty"`
 	Client *Client         `cbor:"4,keyasint,omitempty"` // only to nodes that know it
+
+	LeaderTimeout time.Duration `cbor:"5,keyasint,omitempty"` // of a forwarded request; likewise
 }
+
+// noDeadline is the value of request.Left for a forwarded request without a deadline.
+const noDeadline = int64(100 * 365 * 24 * time.Hour)
 
 type response struct {
 	Body      cbor.RawMessage `cbor:"1,keyasint,omitempty"`
@@ -87,11 +94,10 @@ func (p *Port) call(ctx context.Context, t target, method string, req, resp any)
 	default:
 		return busy(p.cfg.Node, "outgoing RPCs", MaxCalls)
 	}
-	deadline, ok := ctx.Deadline()
-	if !ok {
-		deadline = time.Now().Add(DefaultCallTimeout)
+	forwarding := reqctx.Forwarding(ctx)
+	if _, ok := ctx.Deadline(); !ok && !forwarding {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, deadline)
+		ctx, cancel = context.WithTimeout(ctx, DefaultCallTimeout)
 		defer cancel()
 	}
 	if err := ctx.Err(); err != nil {
@@ -107,7 +113,13 @@ func (p *Port) call(ctx context.Context, t target, method string, req, resp any)
 		if err != nil {
 			return fmt.Errorf("call %s: %w", method, err)
 		}
-		ask := &request{Method: method, Left: int64(time.Until(deadline)), Body: body}
+		ask := &request{Method: method, Left: noDeadline, Body: body}
+		if deadline, ok := ctx.Deadline(); ok {
+			ask.Left = int64(time.Until(deadline))
+		}
+		if forwarding && feature.ForwardedTimeouts.In(cl.f.conn.reads) {
+			ask.LeaderTimeout, _ = reqctx.LeaderTimeout(ctx)
+		}
 		if feature.ForwardedClients.In(cl.f.conn.reads) {
 			ask.Client = ClientOf(ctx)
 		}
@@ -289,13 +301,14 @@ func (cl *caller) roundTrip(ctx context.Context, req *request) (*response, error
 		if silent {
 			cl.retire()
 		}
-		cl.abandon(id)
+		cl.abandon(id, req.Left == noDeadline)
 		return nil, fmt.Errorf("%w: timed out waiting for the response: %w", ErrOutcomeUnknown, ctx.Err())
 	}
 }
 
-// abandon removes a call and sends a cancellation, if that is possible without blocking.
-func (cl *caller) abandon(id uint64) {
+// abandon removes a call and sends a cancellation, if that is possible without blocking. If the handler
+// has no deadline, the cancellation waits for its turn in the background, which the write timeout bounds.
+func (cl *caller) abandon(id uint64, unlimited bool) {
 	defer cl.drop(id)
 	frame, err := encodeFrame(callFrame{ID: id, Cancel: true}, maxGreeting)
 	if err != nil {
@@ -304,6 +317,9 @@ func (cl *caller) abandon(id uint64) {
 	select {
 	case cl.f.writing <- struct{}{}: // limits these goroutines to one per connection
 	default:
+		if unlimited {
+			cl.port.start(func() { _, _ = cl.f.write(frame, nil) })
+		}
 		return
 	}
 	if !cl.port.start(func() { _, _ = cl.f.writeHeld(frame) }) { // a broken connection also cancels the call

@@ -67,6 +67,10 @@ type Config struct {
 	// OldMessages selects the first release's message encoding, for compatibility tests.
 	OldMessages bool
 
+	// Registered, if set, is closed once all methods are registered. Until then, the error for an unknown
+	// method does not suggest an earlier release.
+	Registered <-chan struct{}
+
 	// Dial replaces TCP, for in-memory tests.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 

@@ -9,6 +9,8 @@ import (
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/internal/reqctx"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -65,9 +67,13 @@ type callServer struct {
 // connection.
 func (s *callServer) begin(ctx context.Context, id uint64, req *request) error {
 	p := s.port
+	starting := p.cfg.Registered != nil && !poll.IsClosed(p.cfg.Registered)
 	p.mu.Lock()
 	m := p.methods[req.Method]
 	p.mu.Unlock()
+	if m.handle == nil && starting {
+		return s.respond(id, failure(errors.New("the node is still starting")))
+	}
 	if m.handle == nil {
 		return s.respond(id, failure(fmt.Errorf("method %q %s %s (supnode %s)", req.Method, unserved, p.cfg.Node, p.cfg.Version)))
 	}
@@ -81,7 +87,7 @@ func (s *callServer) begin(ctx context.Context, id uint64, req *request) error {
 		return s.respond(id, &response{Problem: busy(p.cfg.Node, "incoming RPCs", cap(slots))})
 	}
 	ctx = context.WithValue(ctx, callerKey{}, Caller{Client: req.Client, Says: feature.ForwardedClients.In(s.f.conn.reads)})
-	hctx, cancel := context.WithTimeout(ctx, time.Duration(req.Left))
+	hctx, cancel := req.handlerContext(ctx)
 	s.mu.Lock()
 	_, twice := s.running[id]
 	if !twice {
@@ -106,8 +112,22 @@ func (s *callServer) begin(ctx context.Context, id uint64, req *request) error {
 	return nil
 }
 
+// handlerContext returns a context with the limits of the caller's.
+func (r *request) handlerContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	if r.LeaderTimeout > 0 {
+		ctx = reqctx.WithLeaderTimeout(ctx, r.LeaderTimeout)
+	}
+	if r.Left == noDeadline {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, time.Duration(r.Left))
+}
+
 func (s *callServer) handle(ctx context.Context, h Handler, body []byte) *response {
 	v, err := h(ctx, s.from, body)
+	if ctx.Err() != nil { // the result may only describe the interruption
+		err = ctx.Err()
+	}
 	if err != nil {
 		return failure(err)
 	}

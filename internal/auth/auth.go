@@ -45,3 +45,11 @@ type Authority interface {
 	// Announce waits briefly until the nodes know of the latest change. It returns the servers that do not.
 	Announce(context.Context) ([]sup.NodeName, error)
 }
+
+// Learner is an Authority that may not know yet whether the cluster stores its tokens.
+type Learner interface {
+	// AwaitTokens waits until the node knows which tokens are valid. Until then, it must accept none.
+	AwaitTokens(context.Context) error
+	// IsNew reports whether the node has never joined a cluster.
+	IsNew() bool
+}

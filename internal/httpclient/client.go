@@ -144,7 +144,8 @@ type Request struct {
 	Unkeyed    bool
 	Repeatable bool // executing it twice is harmless
 
-	stream io.Reader // a body of raw bytes, in place of Body
+	stream      io.Reader // a body of raw bytes, in place of Body
+	omitTimeout bool      // see rejectsTimeout
 }
 
 // MayRepeat reports whether sending r again after err cannot execute it twice.
@@ -170,6 +171,18 @@ func (a Answer) Into(v any) error {
 // Do sends r to each address in turn, skipping nodes that are unreachable or have no leader. API
 // errors are returned as *Problem. A read may reach several nodes at once; see hedge.
 func (c *Client) Do(ctx context.Context, r Request) (Answer, error) {
+	if outage, ok := ctx.Value(outageKey{}).(*atomic.Bool); ok && r.Method == http.MethodGet && !r.Query.Has("consistency") {
+		return c.readDespiteOutage(ctx, r, outage)
+	}
+	ans, err := c.doOnce(ctx, r)
+	if rejectsTimeout(err) && r.stream == nil {
+		r.omitTimeout = true
+		return c.doOnce(ctx, r)
+	}
+	return ans, err
+}
+
+func (c *Client) doOnce(ctx context.Context, r Request) (Answer, error) {
 	if r.Method == http.MethodGet && len(c.addrs) > 1 {
 		return c.hedge(ctx, r)
 	}
@@ -399,7 +412,9 @@ func (c *Client) request(ctx context.Context, addr string, r Request) (*http.Req
 	}
 	query := url.Values{}
 	maps.Copy(query, r.Query)
-	if c.Timeout > 0 {
+	if r.omitTimeout {
+		query.Del("timeout")
+	} else if c.Timeout > 0 {
 		query.Set("timeout", c.Timeout.String())
 	}
 	if len(query) > 0 {

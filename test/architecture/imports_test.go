@@ -34,7 +34,7 @@ var layers = [][]string{
 	{"node/internal/findings", "node/internal/notify"},
 	{"node/internal/service"},
 	{"node/internal/routing"},
-	{"node/internal/consensus/replica"},
+	{"node/internal/consensus/replica", "node/internal/consensus/view"},
 	{"node/internal/consensus/agreedtime", "node/internal/traffic/certs", "node/internal/traffic/httpproxy", "node/internal/lifetime", "node/internal/consensus/wakeup", "node/internal/peers", "node/internal/request"},
 	{"node/childlog", "node/internal/actors", "node/internal/consensus", "node/internal/traffic"},
 	{"node/agent/guardian", "node/agent/behaviors"},

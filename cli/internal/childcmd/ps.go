@@ -109,7 +109,8 @@ func explainNoChildren(sups []supervisor.Info, path string) error {
 func (c *command) urlsOf(ctx context.Context, children []supervisor.ChildInfo) func(supervisor.ChildInfo) string {
 	urls := map[supervisor.Key]string{}
 	if slices.ContainsFunc(children, func(ch supervisor.ChildInfo) bool { return ch.Route != nil }) {
-		for _, r := range slices.Backward(lookup.Routes(ctx, c.Session)) {
+		routes, _ := lookup.Routes(ctx, c.Session)
+		for _, r := range slices.Backward(routes) {
 			urls[supervisor.Key{Supervisor: r.Supervisor, Child: r.Child}] = r.URL
 		}
 	}

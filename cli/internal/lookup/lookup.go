@@ -126,11 +126,15 @@ func EndedChild(ctx context.Context, sess *session.Session, sup, child string) (
 	return ans, false
 }
 
-// Routes returns the status of the cluster's routes. It only adds to other output, so it reports no error.
-func Routes(ctx context.Context, sess *session.Session) []supervisor.RouteInfo {
+// Routes returns the status of the cluster's routes. It only adds to other output, so it prints a failure
+// as a warning, and then returns false.
+func Routes(ctx context.Context, sess *session.Session) (routes []supervisor.RouteInfo, ok bool) {
 	var list struct{ Routes []supervisor.RouteInfo }
-	_ = sess.Get(ctx, &list, nil, "v1", "ports")
-	return list.Routes
+	err := sess.Get(ctx, &list, nil, "v1", "ports")
+	if session.UnlessOlder(err) != nil && ctx.Err() == nil {
+		fmt.Fprintf(sess.Err, "warning: cannot list the routes: %s\n", err)
+	}
+	return list.Routes, err == nil
 }
 
 // Members returns the child with the given key, or the replicas of the set with that key.

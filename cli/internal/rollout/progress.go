@@ -88,7 +88,11 @@ func PrintURLs(ctx context.Context, sess *session.Session, top string, manifest 
 	wait, cancel := context.WithTimeout(ctx, routeWait)
 	defer cancel()
 	for done := false; !done && poll.Sleep(wait, 100*time.Millisecond); { // the node's table follows the apply
-		routes = slices.DeleteFunc(lookup.Routes(ctx, sess), func(r supervisor.RouteInfo) bool {
+		all, ok := lookup.Routes(ctx, sess)
+		if !ok {
+			break
+		}
+		routes = slices.DeleteFunc(all, func(r supervisor.RouteInfo) bool {
 			return !strings.HasPrefix(string(r.Supervisor)+"/", top+"/")
 		})
 		done = len(routes) > 0 && !slices.ContainsFunc(routes, pending)

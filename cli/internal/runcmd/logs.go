@@ -98,6 +98,7 @@ func (c *command) logs() *cobra.Command {
 		return session.TakesOptional("SUP")(cmd, args)
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		cmd.SetContext(httpclient.WithOutageReads(cmd.Context()))
 		if !q.Access {
 			return runChild(cmd, args)
 		}

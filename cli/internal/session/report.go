@@ -151,6 +151,14 @@ func NeedsUpgrade(err error) bool {
 	})
 }
 
+// UnlessOlder returns nil if err only shows that the node's release lacks an optional feature.
+func UnlessOlder(err error) error {
+	if NeedsUpgrade(err) || FailedWith(err, supervisor.CodeOlderNodes) {
+		return nil
+	}
+	return err
+}
+
 // hasField reports whether a JSON path such as children[0].count exists in t, which tells a new
 // field from a typo.
 func hasField(t reflect.Type, path string) bool {

@@ -17,14 +17,19 @@ const methodState = "access.state"
 
 // state is what the leader compares between nodes.
 type state struct {
-	Saved      uint64 `cbor:"1,keyasint,omitempty"` // the index of the tokens in CopyFile
+	Saved      uint64 `cbor:"1,keyasint,omitempty"` // the index of the tokens in the saved view
 	HasAdmin   bool   `cbor:"2,keyasint,omitempty"` // the node serves the admin API, so TokensFile is known
 	TokensFile string `cbor:"3,keyasint,omitempty"` // a digest; empty without tokens
 	CAs        string `cbor:"4,keyasint,omitempty"` // a digest; empty without TLS
 }
 
 func (s *Service) ownState() state {
-	return state{s.saved.Load(), s.files.Load() != nil, digestOf(s.fileTokens()), s.host.Peers.Port.Trust().Digest}
+	saved := s.host.View.Saved()
+	index := saved.TokenMode.Content
+	if s.host.Server() != nil {
+		index = min(index, saved.Tokens.Content.Index)
+	}
+	return state{index, s.files.Load() != nil, digestOf(s.fileTokens()), s.host.Peers.Port.Trust().Digest}
 }
 
 // fileTokens returns the tokens in the node's file, sorted by name.

@@ -83,7 +83,6 @@ func (s *Service) Announce(ctx context.Context) ([]sup.NodeName, error) {
 func (s *Service) handleAnnounce(ctx context.Context, server service.Server, _ struct{}) (behind []sup.NodeName, err error) {
 	var index uint64
 	server.View(func(state *fsm.State) {
-		s.Update(state, false) // the apply goroutine may not have done so yet
 		if state.Tokens() != nil {
 			index = state.Tokens().Index
 		}
@@ -106,9 +105,7 @@ type answer struct {
 // survey asks the selected nodes for their state, and repeats that until they have saved the tokens of index.
 func (s *Service) survey(ctx context.Context, server service.Server, selected func(*fsm.Node) bool, index uint64) []answer {
 	var servers, agents []*fsm.Node
-	var known peers.TokenState
 	server.View(func(state *fsm.State) {
-		known = s.Describe(state)
 		for m := range state.Nodes() {
 			if selected(m) && m.Voter {
 				servers = append(servers, m)
@@ -122,7 +119,7 @@ func (s *Service) survey(ctx context.Context, server service.Server, selected fu
 	return peers.FanOut(slices.Concat(servers, agents), func(m *fsm.Node) answer {
 		a := answer{node: m}
 		a.err = poll.Until(ctx, func() (bool, error) {
-			err := s.host.Peers.Port.Call(ctx, m.Addr, m.Name, methodState, known, &a.state)
+			err := s.host.Peers.Port.Call(ctx, m.Addr, m.Name, methodState, s.host.View.Load().TokenState(), &a.state)
 			return a.Saved >= index, err
 		})
 		return a

@@ -1,10 +1,9 @@
-// Package access keeps a node's view of the stored tokens, keeps the tokens of clients from agents, and
+// Package access checks the stored tokens, keeps the tokens of clients from agents, and
 // compares the files that must be equal on all nodes.
 package access
 
 import (
 	"context"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,25 +19,19 @@ import (
 // Service is the access service of one node. It implements auth.Authority.
 type Service struct {
 	host     *service.Host
-	path     string // of the saved copy
 	files    atomic.Pointer[auth.Files]
 	list     *service.LeaderMethod[struct{}, []sup.TokenInfo]
 	announce *service.LeaderMethod[struct{}, []sup.NodeName]
-
-	stored  atomic.Pointer[stored] // nil while the tokens file applies; changed under mu
-	saved   atomic.Uint64          // the index of the saved copy
-	changed chan struct{}          // wakes run
 
 	mu      sync.Mutex
 	vouched map[voucher]time.Time // until when
 }
 
-// New reads the node's copy of the stored tokens, if it has one.
-func New(h *service.Host, dataDir string) *Service {
-	s := &Service{host: h, path: filepath.Join(dataDir, CopyFile), changed: make(chan struct{}, 1), vouched: map[voucher]time.Time{}}
+// New returns the service.
+func New(h *service.Host) *Service {
+	s := &Service{host: h, vouched: map[voucher]time.Time{}}
 	s.list = service.NewLeaderMethod(h, "token.list", service.Role(sup.RoleAdmin), s.handleList).Since(feature.StoredTokens, "listing tokens")
 	s.announce = service.NewLeaderMethod(h, "token.announce", service.Role(sup.RoleViewer), s.handleAnnounce)
-	s.load()
 	h.Peers.Port.InterceptClients(s.callForClient)
 	return s
 }
@@ -46,7 +39,7 @@ func New(h *service.Host, dataDir string) *Service {
 // Hooks returns the service's hooks.
 func (s *Service) Hooks() service.Hooks {
 	return service.Hooks{
-		Serve: s.serve, Run: s.run, Prepare: s.prepare,
+		Serve: s.serve, Prepare: s.prepare,
 		Problems: []service.ProblemKind{
 			{Kind: health.FilesDiffer, Scope: service.Surveyed, Find: s.differingFiles},
 			service.LocalProblem(health.TLSReload, s.failedReload),
@@ -58,7 +51,9 @@ func (s *Service) serve() {
 	s.list.Serve()
 	s.announce.Serve()
 	service.Handle(s.host, methodState, service.ServersOnly, func(_ context.Context, _ sup.NodeName, q peers.TokenState) (state, error) {
-		s.Learn(q)
+		if s.host.Server() == nil { // a server gets the mode together with the hashes
+			s.host.View.MergeTokenState(q)
+		}
 		return s.ownState(), nil
 	})
 	service.Handle(s.host, methodVouch, service.Custom("the role that the client claims", s.authorizeVouch), s.handleVouch)

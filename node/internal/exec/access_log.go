@@ -63,7 +63,7 @@ func (s *Service) AccessLog(ctx context.Context, q childlog.Query, owners []sup.
 	}
 	nodes, err := []sup.NodeInfo{{Name: q.Node}}, error(nil)
 	if q.Node == "" {
-		nodes, err = s.cluster.Nodes(ctx)
+		nodes, err = s.logNodes(ctx)
 	} else {
 		_, err = s.cluster.NodeAddr(ctx, q.Node)
 	}

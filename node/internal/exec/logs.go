@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/childlog"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -57,8 +58,11 @@ func (s *Service) findRun(ctx context.Context, k sup.Key, id uint64) (sup.Run, e
 // currentLog reads the log on the node where a command runs or last ran, or on q.Node.
 func (s *Service) currentLog(ctx context.Context, key sup.Key, q childlog.Query) (childlog.Reader, error) {
 	rec, err := logSource{s}.Child(ctx, key, false)
-	if p, ok := errors.AsType[*sup.Problem](err); ok && (p.Code == sup.CodeChildNotFound || p.Code == sup.CodeSupervisorNotFound) {
-		return s.removedChildLogs(ctx, key, q, p)
+	if p, ok := errors.AsType[*sup.Problem](err); ok {
+		removed := p.Code == sup.CodeChildNotFound || p.Code == sup.CodeSupervisorNotFound
+		if removed || p.Code == sup.CodeNoLeader && !q.Follow {
+			return s.searchLogs(ctx, key, q, p)
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -79,9 +83,9 @@ func (s *Service) currentLog(ctx context.Context, key sup.Key, q childlog.Query)
 	return childlog.New(logSource{s}, key, q, rec)
 }
 
-// removedChildLogs reads the most recently written log of a child that no longer exists. It returns
-// gone if no node has one.
-func (s *Service) removedChildLogs(ctx context.Context, k sup.Key, q childlog.Query, gone *sup.Problem) (childlog.Reader, error) {
+// searchLogs reads the most recently written log of a child that no longer exists, or that no reachable
+// server knows. It returns gone if no node has one.
+func (s *Service) searchLogs(ctx context.Context, k sup.Key, q childlog.Query, gone *sup.Problem) (childlog.Reader, error) {
 	if q.After == "" {
 		at, unreachable, err := s.findLog(ctx, k, q.Node)
 		if err != nil {
@@ -104,7 +108,7 @@ func (s *Service) removedChildLogs(ctx context.Context, k sup.Key, q childlog.Qu
 func (s *Service) findLog(ctx context.Context, k sup.Key, only sup.NodeName) (at, unreachable []string, err error) {
 	nodes := []sup.NodeInfo{{Name: only}}
 	if only == "" {
-		nodes, err = s.cluster.Nodes(ctx)
+		nodes, err = s.logNodes(ctx)
 	} else {
 		_, err = s.cluster.NodeAddr(ctx, only)
 	}
@@ -137,6 +141,24 @@ func (s *Service) findLog(ctx context.Context, k sup.Key, only sup.NodeName) (at
 	}
 	slices.SortStableFunc(at, func(a, b string) int { return cmp.Compare(written[b], written[a]) })
 	return at, unreachable, ctx.Err()
+}
+
+// logNodes returns the nodes that may have logs. Without a leader, the view can know more than a replica.
+func (s *Service) logNodes(ctx context.Context) ([]sup.NodeInfo, error) {
+	nodes, err := s.cluster.Nodes(ctx)
+	if ctx.Err() != nil || s.node.Router.LeaderName() != "" {
+		return nodes, err
+	}
+	add := func(name sup.NodeName, addr string) {
+		if !slices.ContainsFunc(nodes, func(n sup.NodeInfo) bool { return n.Name == name }) {
+			nodes = append(nodes, sup.NodeInfo{Name: name, Addr: addr, Status: string(fsm.MemberUp)})
+		}
+	}
+	add(s.peers.Name, s.peers.Port.Advertise())
+	for name, addr := range s.node.View.Load().Addrs {
+		add(name, addr)
+	}
+	return nodes, nil
 }
 
 // logSource supplies package childlog with child records and log pages.

@@ -20,6 +20,7 @@ import (
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/health"
+	clusterview "github.com/supnode/supnode/node/internal/consensus/view"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
@@ -94,6 +95,9 @@ func inWorld(t *testing.T, test func(*world)) {
 		}})
 		w.Service = New(&service.Host{Node: w, Peers: &peers.Client{Name: "n1"}}, func(x *fsm.Secret) ([]byte, error) { return x.Current.Value, nil })
 		w.client.Transport, w.Service.leader = w, w.leaderName
+		var known clusterview.View
+		known.Records.Content = map[string]*fsm.Secret{secretName: w.state.Secret(secretName)}
+		w.host.View = clusterview.New(known)
 		go w.run(t.Context())
 		time.Sleep(time.Second) // so that changes fall between the checks
 		test(w)

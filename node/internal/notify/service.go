@@ -137,10 +137,13 @@ func (s *Service) try(ctx context.Context, to Targets) *sup.Problem {
 	return nil
 }
 
-// stored reads the targets from the local replica, which works without a leader.
+// stored reads the targets from the leader's replica or, on another server, from the view.
 func (s *Service) stored(server service.Server) (to Targets, err error) {
-	var x *fsm.Secret
-	if server.View(func(state *fsm.State) { x = state.Secret(secretName) }); x == nil {
+	x := s.host.View.Record(secretName)
+	if server.IsLeader() {
+		server.View(func(state *fsm.State) { x = state.Secret(secretName) })
+	}
+	if x == nil {
 		return to, nil
 	}
 	value, err := s.decrypt(x)
@@ -149,16 +152,6 @@ func (s *Service) stored(server service.Server) (to Targets, err error) {
 	}
 	err = json.Unmarshal(value, &to)
 	return to, err
-}
-
-// An Observer notices changes of the stored targets.
-type Observer struct{ last *fsm.Secret }
-
-// Changed reports whether the targets in the local replica have changed since the previous call.
-func (o *Observer) Changed(server service.Server) bool {
-	last := o.last
-	server.View(func(state *fsm.State) { o.last = state.Secret(secretName) })
-	return o.last != last // the record is copy-on-write
 }
 
 func (t Targets) redacted() Targets { return Targets{origin(t.Webhook), origin(t.Heartbeat)} }

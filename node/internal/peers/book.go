@@ -8,11 +8,10 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Book holds the addresses of the servers. It starts from the config file and persists what the
-// cluster reports, because servers added later are not in that file.
+// Book holds the addresses of the servers. It starts from the config file and follows the view,
+// because servers added later are not in that file.
 type Book struct {
-	file []Server                            // in the order of the config file
-	save func(map[sup.NodeName]string) error // persists advertised
+	file []Server // in the order of the config file
 
 	mu         sync.Mutex              // guards what follows
 	advertised map[sup.NodeName]string // all servers as last reported by the cluster; nil until then
@@ -21,8 +20,8 @@ type Book struct {
 }
 
 // NewBook returns a Book with the configured servers and the addresses saved earlier.
-func NewBook(file []Server, saved map[sup.NodeName]string, save func(map[sup.NodeName]string) error) *Book {
-	b := &Book{file: file, save: save, reachable: map[sup.NodeName]string{}, hints: map[sup.NodeName]string{}}
+func NewBook(file []Server, saved map[sup.NodeName]string) *Book {
+	b := &Book{file: file, reachable: map[sup.NodeName]string{}, hints: map[sup.NodeName]string{}}
 	if len(saved) > 0 {
 		b.advertised = saved
 	}
@@ -30,31 +29,26 @@ func NewBook(file []Server, saved map[sup.NodeName]string, save func(map[sup.Nod
 }
 
 // Update replaces the set of servers and their advertised addresses.
-func (b *Book) Update(servers []Server) error {
+func (b *Book) Update(servers []Server) {
 	now := map[sup.NodeName]string{}
 	for _, s := range servers {
 		now[s.Name] = s.Addr
 	}
 	b.mu.Lock()
+	defer b.mu.Unlock()
 	for name, addr := range now {
 		if addr == "" { // currently unknown
 			now[name] = b.advertised[name]
 		}
 	}
-	same := len(now) == 0 || maps.Equal(now, b.advertised)
-	if !same {
-		for name, addr := range now {
-			if addr != b.advertised[name] {
-				delete(b.reachable, name)
-			}
+	for name, addr := range now {
+		if addr != b.advertised[name] {
+			delete(b.reachable, name)
 		}
+	}
+	if len(now) > 0 {
 		b.advertised = now
 	}
-	b.mu.Unlock()
-	if same {
-		return nil
-	}
-	return b.save(now)
 }
 
 // MarkReachable records that a server answered at addr.

@@ -1,6 +1,8 @@
 package peers
 
 import (
+	"fmt"
+	"net"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -38,4 +40,23 @@ func ServerID(name sup.NodeName, disk string) raft.ServerID {
 func DiskOf(id raft.ServerID) string {
 	name := rpc.NodeOf(id)
 	return string(id)[min(len(name)+1, len(id)):]
+}
+
+// AdminAddr returns the address at which clients reach a node's admin API. If that listens on all
+// addresses, it takes the host of the advertised RPC address.
+func AdminAddr(listen, advertised string) string {
+	host, port, err := net.SplitHostPort(listen)
+	if err != nil || host != "" && !net.ParseIP(host).IsUnspecified() {
+		return listen
+	}
+	host, _, err = net.SplitHostPort(advertised)
+	if err != nil {
+		return listen
+	}
+	return net.JoinHostPort(host, port)
+}
+
+// Referral names a server and its admin address, for a message to a client.
+func Referral(name sup.NodeName, listen, advertised string) string {
+	return fmt.Sprintf("%s at %s", name, AdminAddr(listen, advertised))
 }

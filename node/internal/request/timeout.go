@@ -3,21 +3,21 @@ package request
 import (
 	"context"
 	"time"
+
+	"github.com/supnode/supnode/internal/reqctx"
 )
 
 // DefaultLeaderTimeout is how long a request waits for a leader unless its context says otherwise.
 const DefaultLeaderTimeout = 10 * time.Second
 
-type leaderTimeoutKey struct{}
-
 // WithLeaderTimeout sets how long requests made with ctx wait for a leader.
 func WithLeaderTimeout(ctx context.Context, d time.Duration) context.Context {
-	return context.WithValue(ctx, leaderTimeoutKey{}, d)
+	return reqctx.WithLeaderTimeout(ctx, d)
 }
 
 // LeaderTimeout returns how long requests made with ctx wait for a leader.
 func LeaderTimeout(ctx context.Context) time.Duration {
-	if d, ok := ctx.Value(leaderTimeoutKey{}).(time.Duration); ok {
+	if d, ok := reqctx.LeaderTimeout(ctx); ok {
 		return d
 	}
 	return DefaultLeaderTimeout

@@ -37,7 +37,7 @@ func (r *Router) Run(ctx context.Context) {
 			if stagger := time.Duration(r.peers.Stagger.Load()); stagger > 0 { // one dial instead of one for each server
 				hint = cmp.Or(r.successor(ctx, hint, stagger/4), hint)
 			}
-			if conn = r.search(ctx, hint, func() { r.stream.Store(nil) }); conn == nil {
+			if conn = r.search(ctx, hint, func() { r.setStream(nil) }); conn == nil {
 				return
 			}
 		}
@@ -49,7 +49,7 @@ func (r *Router) Run(ctx context.Context) {
 		via = conn.Via()
 		s := r.newStream(ctx, conn)
 		r.guarded.Store(conn.Guarded())
-		r.stream.Store(s)
+		r.setStream(s)
 		select {
 		case r.streams <- s:
 		case <-time.After(time.Duration(r.peers.Lease().TTL)):
@@ -59,6 +59,35 @@ func (r *Router) Run(ctx context.Context) {
 		conn = r.watch(s)
 		s.Close()
 		delay = s.reconnectDelay()
+	}
+}
+
+// connection is the time during which one stream, or none, is the latest.
+type connection struct {
+	leader sup.NodeName
+	ctx    context.Context
+	end    context.CancelFunc
+}
+
+func newConnection(leader sup.NodeName) *connection {
+	ctx, end := context.WithCancel(context.Background())
+	return &connection{leader, ctx, end}
+}
+
+// Connection returns the leader from which the node gets its lease, or "". The context is done when the
+// node has connected again, or has failed to.
+func (r *Router) Connection() (sup.NodeName, context.Context) {
+	c := r.connection.Load()
+	return c.leader, c.ctx
+}
+
+func (r *Router) setStream(s *stream) {
+	var leader sup.NodeName
+	if s != nil {
+		leader = s.Peer()
+	}
+	if r.stream.Swap(s) != s {
+		r.connection.Swap(newConnection(leader)).end()
 	}
 }
 
@@ -98,7 +127,7 @@ func (r *Router) watch(s *stream) *rpc.SyncConn {
 		ctx, cancel := context.WithTimeout(s.parent, ttl)
 		conn := r.search(ctx, hint, func() {
 			if s.ctx.Err() != nil {
-				r.stream.Store(nil)
+				r.setStream(nil)
 			} else if s.Via() == "" && s.untilOverdue() > 0 {
 				cancel() // the grant has arrived
 			}

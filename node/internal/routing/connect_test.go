@@ -86,7 +86,7 @@ func TestStaggeredAgentDialsOnlyTheSuccessor(t *testing.T) {
 	// A grant is overdue after a second. The successor then has 5 s to answer. The stagger outlasts
 	// the test, so it must not delay the first check of a new stream.
 	terms := fsm.Lease{TTL: int64(20 * time.Second), H: int64(2 * await.Patience)}
-	client := peers.NewClient("a1", port, peers.NewBook(servers, nil, nil), terms)
+	client := peers.NewClient("a1", port, peers.NewBook(servers, nil), terms)
 	client.Stagger.Store(terms.H)
 	r := New(agentRole{}, client, nil, hclog.NewNullLogger())
 	var running sync.WaitGroup
@@ -125,7 +125,7 @@ func TestStaggeredAgentKeepsRelayWhileGrantIsLate(t *testing.T) {
 	})
 	port := openPort(t, rpc.Config{Node: "a1"})
 	port.SetRelaying(relaying)
-	client := peers.NewClient("a1", port, peers.NewBook(servers, nil, nil), fsm.Lease{TTL: int64(time.Hour)})
+	client := peers.NewClient("a1", port, peers.NewBook(servers, nil), fsm.Lease{TTL: int64(time.Hour)})
 	client.Stagger.Store(int64(10 * time.Millisecond))
 	r := New(agentRole{}, client, nil, hclog.NewNullLogger())
 	conn, err := port.DialSyncWith(ctx, "", "n1", rpc.SyncOptions{Via: "n2"})
@@ -209,7 +209,7 @@ func TestStaggeredAgentAsksForSuccessorOfExitedLeader(t *testing.T) {
 		}
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	}})
-	client := peers.NewClient("a1", port, peers.NewBook(servers, nil, nil), fsm.Lease{TTL: int64(time.Hour), H: int64(time.Minute)})
+	client := peers.NewClient("a1", port, peers.NewBook(servers, nil), fsm.Lease{TTL: int64(time.Hour), H: int64(time.Minute)})
 	r := New(agentRole{}, client, nil, hclog.NewNullLogger())
 	first, err := port.DialSync(ctx, servers[0].Addr, "n1")
 	if err != nil {
@@ -263,7 +263,7 @@ func searchDuringElection(t *testing.T, election time.Duration, named sup.NodeNa
 		var agents sync.WaitGroup
 		for i := range 30 {
 			name := sup.NodeName(fmt.Sprint("a", i))
-			book := peers.NewBook([]peers.Server{{Name: "n1", Addr: "n1"}, {Name: "n2", Addr: "n2"}}, nil, nil)
+			book := peers.NewBook([]peers.Server{{Name: "n1", Addr: "n1"}, {Name: "n2", Addr: "n2"}}, nil)
 			client := peers.NewClient(raft.ServerID(name), open(name), book, fsm.Lease{TTL: int64(6 * stagger), H: int64(stagger)})
 			client.Stagger.Store(int64(stagger))
 			agents.Go(func() {

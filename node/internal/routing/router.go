@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -43,15 +44,18 @@ type Router struct {
 	life  *lifetime.Lifetime
 	log   hclog.Logger
 
-	streams   chan *stream           // from Run to Connect
-	stream    atomic.Pointer[stream] // the latest; nil once a search for the next one fails
-	guarded   atomic.Bool
-	diagnosis atomic.Pointer[string] // why no leader is known
+	streams    chan *stream               // from Run to Connect
+	stream     atomic.Pointer[stream]     // the latest; nil once a search for the next one fails
+	connection atomic.Pointer[connection] // changes with stream
+	guarded    atomic.Bool
+	diagnosis  atomic.Pointer[string] // why no leader is known
 }
 
 // New returns a Router.
 func New(n Node, p *peers.Client, life *lifetime.Lifetime, log hclog.Logger) *Router {
-	return &Router{node: n, peers: p, life: life, log: log, streams: make(chan *stream)}
+	r := &Router{node: n, peers: p, life: life, log: log, streams: make(chan *stream)}
+	r.connection.Store(newConnection(""))
+	return r
 }
 
 // LeaderGuarded reports whether the last known leader requires client tokens.
@@ -134,9 +138,15 @@ func (r *Router) AtLeader(ctx context.Context, try func(context.Context, Target)
 	lost := time.Now()
 	for {
 		if at, ok := r.findLeader(ctx); ok {
-			callCtx, release := whileLeads(ctx, at.Name, r.LeaderName)
+			callCtx, release := whileLeads(ctx, at.Name, r.LeaderName, r.lostContact(ctx, at))
+			if !at.Local {
+				callCtx = reqctx.WithForwarding(callCtx)
+			}
 			began := time.Now()
 			err := try(callCtx, at)
+			if callCtx.Err() != nil && errors.As(err, new(*sup.Problem)) { // the interruption may have caused it
+				err = fmt.Errorf("%w: %w", rpc.ErrOutcomeUnknown, callCtx.Err())
+			}
 			release()
 			var p *sup.Problem
 			var other *rpc.NotLeader
@@ -161,12 +171,27 @@ func (r *Router) AtLeader(ctx context.Context, try func(context.Context, Target)
 	}
 }
 
+// lostContact returns the condition under which a forwarded call without a deadline ends. It may last as
+// long as a local one, but only while the lease's connection shows that the same leader is alive.
+func (r *Router) lostContact(ctx context.Context, at Target) func() bool {
+	if _, limited := ctx.Deadline(); limited || at.Local {
+		return func() bool { return false }
+	}
+	began := time.Now()
+	leader, connection := r.Connection()
+	return func() bool {
+		connected := leader == at.Name && connection.Err() == nil && r.LeaderName() != ""
+		return !connected && time.Since(began) >= rpc.DefaultCallTimeout
+	}
+}
+
 // leaderCheckInterval is how often a pending request checks for a leader change.
 const leaderCheckInterval = 500 * time.Millisecond
 
-// whileLeads returns a context that is canceled once a node other than name is leader. If that host
-// failed silently, the connection would notice much later. The caller must call release.
-func whileLeads(ctx context.Context, name sup.NodeName, leader func() sup.NodeName) (callCtx context.Context, release func()) {
+// whileLeads returns a context that is canceled once a node other than name is leader, or once
+// abandon returns true. If that host failed silently, the connection would notice much later. The caller
+// must call release.
+func whileLeads(ctx context.Context, name sup.NodeName, leader func() sup.NodeName, abandon func() bool) (callCtx context.Context, release func()) {
 	callCtx, cancel := context.WithCancel(ctx)
 	var timer *time.Timer
 	var mu sync.Mutex // guards timer until it is set
@@ -176,7 +201,7 @@ func whileLeads(ctx context.Context, name sup.NodeName, leader func() sup.NodeNa
 		defer mu.Unlock()
 		switch now := leader(); {
 		case callCtx.Err() != nil:
-		case now != "" && now != name:
+		case now != "" && now != name, abandon():
 			cancel()
 		default:
 			timer.Reset(leaderCheckInterval)

@@ -23,14 +23,14 @@ func TestRequestAbandonsDeposedLeader(t *testing.T) {
 			}
 			return "n2"
 		}
-		asked, release := whileLeads(t.Context(), "n1", leader)
+		asked, release := whileLeads(t.Context(), "n1", leader, func() bool { return false })
 		defer release()
 		<-asked.Done()
 		if d := time.Since(begin); d < 4*time.Second || d > 4*time.Second+leaderCheckInterval {
 			t.Errorf("left after %s", d)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		asked, release = whileLeads(ctx, "n2", leader)
+		asked, release = whileLeads(ctx, "n2", leader, func() bool { return false })
 		defer release()
 		time.Sleep(time.Minute) // of the bubble
 		if asked.Err() != nil {

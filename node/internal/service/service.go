@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/consensus/view"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
@@ -65,6 +66,7 @@ type Request struct {
 // Host is the node on which a service runs.
 type Host struct {
 	Node
+	View   *view.Holder
 	Peers  *peers.Client
 	Router *routing.Router
 	Life   *lifetime.Lifetime
@@ -79,7 +81,7 @@ type Host struct {
 type Node interface {
 	// Server returns nil on an agent.
 	Server() Server
-	// Version returns the cluster's format version, or 1 on an agent, which does not know it.
+	// Version returns the cluster's format version, or view.UnknownVersion.
 	Version() int
 	IsServer(sup.NodeName) bool
 	NodeAddr(context.Context, sup.NodeName) (string, error)
@@ -106,7 +108,8 @@ type Node interface {
 // Server is what a service may ask of a server. The methods that take a context fail unless the server
 // leads; they are never forwarded, so a former leader cannot overwrite the work of its successor.
 type Server interface {
-	// View reads the local replica, which may be stale. read must not block.
+	// View reads the local replica, which is current only on the leader; other nodes act on Host.View.
+	// read must not block.
 	View(read func(*fsm.State))
 	IsLeader() bool
 	VoterIDs() []raft.ServerID

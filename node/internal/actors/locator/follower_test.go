@@ -40,7 +40,7 @@ func newFollower(t *testing.T) (*follower, *Locator) {
 	f.commit(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version}})
 	host := fsm.Register{Node: "n2", ID: "2", Addr: "n2:1", Behaviors: []string{"worker"}, Level: format.Version}
 	f.placement = fsm.Placement{Key: sup.KeyOf(worker), Node: "n2", Session: f.commit(fsm.Command{Register: &host}).Session}
-	l := New(f, peers.NewBook(nil, nil, nil), &f.events, lifetime.New("n1", nil))
+	l := New(f, peers.NewBook(nil, nil), &f.events, lifetime.New("n1", nil))
 	t.Cleanup(l.Close)
 	return f, l
 }

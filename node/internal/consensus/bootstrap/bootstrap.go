@@ -8,7 +8,6 @@ package bootstrap
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -20,7 +19,6 @@ import (
 
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
-	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -52,6 +50,7 @@ type Bootstrapper struct {
 
 	mu       sync.Mutex // guards the fields below
 	done     bool
+	version  int                     // see Version
 	voters   Founders                // nil if an older version bootstrapped the cluster
 	failures map[sup.NodeName]string // errors of the last poll; nil before the first
 }
@@ -75,6 +74,8 @@ type Reply struct {
 	Not string `cbor:"4,keyasint,omitempty"`
 	// IDs lists the admitted servers after bootstrap.
 	IDs []raft.ServerID `cbor:"5,keyasint,omitempty"`
+	// Version is the result of Bootstrapper.Version.
+	Version int `cbor:"6,keyasint,omitempty" since:"7"`
 }
 
 // CheckServers rejects an empty server that is configured with a different list of servers.
@@ -108,7 +109,7 @@ func (b *Bootstrapper) Reply(id string, to peers.Server, who peers.WhoReply) Rep
 	r := Reply{Who: who}
 	switch why := b.failures[to.Name]; {
 	case b.done || !who.New:
-		r.Founders = b.voters
+		r.Founders, r.Version = b.voters, b.version
 		return r
 	case b.failures == nil:
 		r.Not = "it has not contacted the other servers yet"
@@ -129,8 +130,12 @@ func (b *Bootstrapper) Run(ctx context.Context) (*Decision, error) {
 	var reported string
 	pause := minRetry
 	for next := time.Now().Add(logInterval / 2); ; pause = min(pause*5/4, MaxRetry) {
-		p, reason := decide(b.cfg, b.disk, b.poll(ctx))
+		answers := b.poll(ctx)
+		p, reason := decide(b.cfg, b.disk, answers)
 		if p != nil {
+			b.mu.Lock()
+			b.version = foundingVersion(p.Founders, answers)
+			b.mu.Unlock()
 			return p, nil
 		}
 		if reason != reported && b.cfg.Waits != nil {
@@ -156,7 +161,7 @@ func (b *Bootstrapper) poll(ctx context.Context) map[sup.NodeName]answer {
 	ask := func(s peers.Server) {
 		var a answer
 		err := b.peers.Call(ctx, s, Method, q, &a.Reply)
-		if errors.As(err, new(*rpc.RemoteError)) { // an earlier version
+		if peers.IsUnsupported(err) { // the first release
 			err = b.peers.Call(ctx, s, peers.MethodWho, q, &a.Who)
 		}
 		mu.Lock()

@@ -44,7 +44,7 @@ func newOnlyServer(t *testing.T, cfg Config) *Manager {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return New(peers.NewClient("n1", port, peers.NewBook(nil, nil, nil), cfg.Settings.Lease()), r, log, cfg)
+	return New(peers.NewClient("n1", port, peers.NewBook(nil, nil), cfg.Settings.Lease()), r, log, cfg)
 }
 
 // A leader whose state lacks the entries of earlier terms would grant leases to sessions that have ended.

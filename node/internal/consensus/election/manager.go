@@ -17,6 +17,8 @@ import (
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/clock"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -36,6 +38,8 @@ type Config struct {
 	Exit        func(reason string)                       // terminates the process
 	// BeforeBootstrap may delay the first leader of a new cluster until ctx is done.
 	BeforeBootstrap func(ctx context.Context)
+	// FoundingVersion returns the format version that all initial servers have reported, or 0.
+	FoundingVersion func() int
 	// WhileLeader runs during each term as leader and must return when ctx is done.
 	WhileLeader func(ctx context.Context, lead *Leadership)
 }
@@ -218,7 +222,11 @@ func (m *Manager) leadOnce(ctx context.Context) error {
 		version, isNew = s.Version(), s.Cluster() == ""
 	})
 	if isNew { // ignored if an earlier leader's uncommitted Bootstrap precedes it
-		boot := fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: uuid.NewString(), Settings: m.cfg.Settings, Version: m.initialVersion(ctx)}}
+		initial, err := m.initialVersion(ctx)
+		if err != nil {
+			return err
+		}
+		boot := fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: uuid.NewString(), Settings: m.cfg.Settings, Version: initial}}
 		establish.Commands = append([]fsm.Command{boot}, establish.Commands...)
 	}
 	b, err := fsm.Encode(establish, version)
@@ -258,15 +266,32 @@ func (m *Manager) leadOnce(ctx context.Context) error {
 }
 
 // initialVersion returns the highest format version that all servers of a new cluster support.
-// Unreachable servers count as old.
-func (m *Manager) initialVersion(ctx context.Context) int {
-	version, least := format.Version, 1
-	if peers.DiskOf(m.peers.ID()) != "" { // the first release has no such IDs
-		least = 2
-	}
+func (m *Manager) initialVersion(ctx context.Context) (int, error) {
+	version := format.Version
 	for _, s := range m.OtherVoters() {
-		who, _ := m.peers.Who(ctx, s)
-		version = min(version, max(who.Reads, least))
+		reads := m.versionOf(ctx, s)
+		if reads == 0 {
+			m.log.Warn("delaying bootstrap", "reason", fmt.Sprintf("server %s has not reported its version", s.Name))
+		}
+		for reads == 0 && poll.Sleep(ctx, m.replica.Timeout) {
+			reads = m.versionOf(ctx, s)
+		}
+		version = min(version, reads)
 	}
-	return version
+	return version, ctx.Err()
+}
+
+// versionOf returns a format version that a server supports, or 0 if none is known.
+func (m *Manager) versionOf(ctx context.Context, s peers.Server) int {
+	switch who, err := m.peers.Who(ctx, s); {
+	case err == nil:
+		return max(who.Reads, 1)
+	case m.cfg.FoundingVersion() != 0:
+		return m.cfg.FoundingVersion()
+	case peers.DiskOf(m.peers.ID()) == "": // a founder ran the first release
+		return 1
+	case m.replica.HasCommands(): // the cluster has restarted, and its log already has the version
+		return int(feature.ServerReports)
+	}
+	return 0
 }

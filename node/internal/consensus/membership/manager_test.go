@@ -24,7 +24,7 @@ func TestNewServerFindsOthersInState(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.ApplyBatch([]*raft.Log{{Index: 1, Term: 1, Type: raft.LogCommand, Data: b}})
-	book := peers.NewBook([]peers.Server{{Name: "n1", Addr: "10.0.0.1:7101"}}, nil, nil)
+	book := peers.NewBook([]peers.Server{{Name: "n1", Addr: "10.0.0.1:7101"}}, nil)
 	m := &Manager{peers: peers.NewClient("a1/disk", nil, book, fsm.Lease{}), replica: &replica.Replica{FSM: f}}
 	for server, want := range map[raft.ServerAddress][]string{"n1": {"10.0.0.1:7101"}, "n2": {"10.0.0.2:7101"}, "n3": nil} {
 		if got := m.resolve(server); !slices.Equal(got, want) {

@@ -61,7 +61,7 @@ func TestAgentFollowsOnlyLaterSiblings(t *testing.T) {
 		defer id.Close()
 		a, log := &fakeAgent{}, hclog.NewNullLogger()
 		a.session.Store(c.session)
-		book := peers.NewBook([]peers.Server{{Name: "n1", Addr: "n1:1"}}, nil, nil)
+		book := peers.NewBook([]peers.Server{{Name: "n1", Addr: "n1:1"}}, nil)
 		tracker := New(a, id, &peers.Client{Port: &rpc.Port{}, Book: book}, lifetime.New("a1", log), log)
 		tracker.LearnAncestors(peers.WhoReply{Cluster: own, Ancestors: []string{"origin"}})
 		tracker.OtherCluster("n1", c.addr, c.cluster, []string{c.ancestor})

@@ -46,7 +46,6 @@ type logUsage struct {
 type logSpan struct {
 	entries, bytes int64
 	damaged        int // failed reads
-	requested      int // calls of RequestSnapshot
 }
 
 func newLogUsage() *logUsage { return &logUsage{wake: make(chan struct{}, 1), limit: snapshotBytes} }
@@ -95,7 +94,7 @@ func (u *logUsage) plan(periodic bool) (span logSpan, trailing uint64, due bool)
 	if periodic && !slices.ContainsFunc(newest, func(size int) bool { return size >= quietBytes }) {
 		limit /= quietDivisor
 	}
-	due = periodic && u.pending.entries >= snapshotEntries || u.pending.bytes >= limit || u.pending.requested > 0
+	due = periodic && u.pending.entries >= snapshotEntries || u.pending.bytes >= limit
 	return u.pending, trailing, due
 }
 
@@ -113,17 +112,7 @@ func (u *logUsage) compacted(span logSpan, limit int64) {
 	u.pending.entries -= span.entries
 	u.pending.bytes -= span.bytes
 	u.pending.damaged -= span.damaged
-	u.pending.requested -= span.requested
 	u.limit = limit
-}
-
-// RequestSnapshot has the applied state saved soon. It does not block. A restarted server knows only its
-// snapshot until a leader commits an entry.
-func (r *Replica) RequestSnapshot() {
-	r.usage.mu.Lock()
-	defer r.usage.mu.Unlock()
-	r.usage.pending.requested++
-	r.usage.signal()
 }
 
 // compact takes snapshots and truncates the log until ctx is done.

@@ -63,13 +63,11 @@ func (t *table) servedSecrets(node sup.NodeName) map[string]bool {
 	return served
 }
 
-// readCertificates answers a node from this server's state. It omits the secrets that it cannot decrypt.
+// readCertificates answers a node from this server's view. It omits the secrets that it cannot decrypt.
 func (r *Router) readCertificates(from sup.NodeName, names []string) map[string]certificate {
-	return r.table.load().certificates(from, names, func(name string, version int64) (value []byte) {
-		var stored *fsm.Secret
-		if state := r.source.FSM(); state != nil {
-			state.View(func(s *fsm.State) { stored = s.Secret(name) })
-		}
+	v := r.host.View.Load()
+	return newTable(v.Services.Content).certificates(from, names, func(name string, version int64) (value []byte) {
+		stored := v.Records.Content[name]
 		if stored != nil && stored.UpdatedAt == version { // a table that is behind cannot tell who may have the key
 			value, _ = r.keys.Value(stored) // the node asks another server
 		}
@@ -177,6 +175,9 @@ func (r *Router) setCertificates(t *table, all map[string]certificate, loaded bo
 	}
 }
 
+// certificateRetry is the pause after a failed fetch.
+const certificateRetry = 250 * time.Millisecond
+
 // toleratedMisses is how often a fetch may fail before that is reported, since servers learn of a secret in turn.
 const toleratedMisses = 4
 
@@ -215,7 +216,7 @@ func (r *Router) followCertificates(ctx context.Context) {
 		r.setCertificates(t, next, missing == 0 || misses > len(r.peers.Book.All()))
 		var retry <-chan time.Time
 		if len(stale) > 0 {
-			retry = time.After(tableRetry/4 + r.peers.BackgroundPause())
+			retry = time.After(certificateRetry + r.peers.BackgroundPause())
 		}
 		select {
 		case <-t.outdated:
@@ -225,14 +226,14 @@ func (r *Router) followCertificates(ctx context.Context) {
 	}
 }
 
-// fetchCertificates reads the local state, or asks the server whose turn it is. The first attempt goes to the
+// fetchCertificates reads the local view, or asks the server whose turn it is. The first attempt goes to the
 // leader, which is the likeliest to answer.
 func (r *Router) fetchCertificates(ctx context.Context, names []string, turn uint, first bool) map[string]certificate {
 	found := r.readCertificates(r.peers.Name, names)
 	if len(found) < len(names) {
 		ctx, cancel := context.WithTimeout(ctx, r.peers.Port.Timeout(callTimeout))
 		defer cancel()
-		leader, servers := r.source.LeaderName(), r.peers.Book.All()
+		leader, servers := r.host.Router.LeaderName(), r.peers.Book.All()
 		server := servers[turn%uint(len(servers))]
 		if i := slices.IndexFunc(servers, func(s peers.Server) bool { return s.Name == leader }); i >= 0 && first {
 			server = servers[i]

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/consensus/view"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/node/internal/traffic/certs"
@@ -44,9 +45,9 @@ func TestHostKeepsItsCertificateUntilTheSuccessorIsValid(t *testing.T) {
 }
 
 func TestHTTPSIsNotReportedOpenWithoutCertificates(t *testing.T) {
-	s := New(&service.Host{Peers: &peers.Client{Name: "n1"}}, nil)
-	r := &Router{Publisher: s.Publish(nil, nil, proxy.NewManager("n1", true, hclog.NewNullLogger()))}
-	r.table.update(fsm.Services{Routes: []fsm.Route{{Host: "shop.test", Secret: "cert", Nodes: []sup.NodeName{"n1"}}}}, tableVersion{})
+	s := New(&service.Host{View: view.New(view.View{}), Peers: &peers.Client{Name: "n1"}}, nil)
+	r := &Router{Publisher: s.Publish(nil, proxy.NewManager("n1", true, hclog.NewNullLogger()))}
+	r.table.update(fsm.Services{Routes: []fsm.Route{{Host: "shop.test", Secret: "cert", Nodes: []sup.NodeName{"n1"}}}})
 	for _, unloadable := range []bool{false, true} {
 		r.unloadable.Store(unloadable)
 		if got := r.status("").Listeners[1]; got.Open || (got.Problem != "") != unloadable {

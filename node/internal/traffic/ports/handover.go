@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/node/internal/consensus/view"
 	"github.com/supnode/supnode/node/internal/traffic/proxy"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -14,7 +15,7 @@ const handoverPart = "execsvc"
 
 type savedService struct {
 	Restarts uint64
-	Table    tableReply // so that published ports work before the node has caught up
+	Table    view.Table // so that published ports work before the node has caught up
 }
 
 // Pause prepares for a restart in place. It retires the proxy, whose connections continue. Those of
@@ -39,8 +40,7 @@ func (p *Publisher) Pause(ctx context.Context) (resume func()) {
 
 // Save adds the published ports to a handover. The runner saves the child sockets.
 func (p *Publisher) Save(h *inplace.Handover) {
-	t, version := p.table.versioned()
-	h.Put(handoverPart, savedService{Restarts: p.restarts + 1, Table: tableReply{Version: version, Services: &t.Services}})
+	h.Put(handoverPart, savedService{Restarts: p.restarts + 1, Table: p.host.View.Load().Table()})
 	p.Proxy.Save(h)
 }
 
@@ -51,7 +51,7 @@ func (p *Publisher) Restore(h *inplace.Handover) error {
 		return err
 	}
 	p.restarts = s.Restarts
-	p.table.update(*s.Table.Services, s.Table.Version)
+	p.host.View.MergeTable(s.Table)
 	p.inherited = map[sup.ListenAddr]inplace.Socket{}
 	for listen := range p.table.load().ports {
 		addr, ok := p.allowed(listen)

@@ -33,10 +33,9 @@ var defaultAddr = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 // Publisher opens the published ports of one node, and is the host of the proxy that serves them.
 type Publisher struct {
 	*Service
-	Proxy  *proxy.Manager
-	source Source
-	allow  []netip.Prefix
-	table  tableHolder
+	Proxy *proxy.Manager
+	allow []netip.Prefix
+	table tableHolder
 
 	inherited map[sup.ListenAddr]inplace.Socket // from Restore until Run serves them
 
@@ -45,9 +44,10 @@ type Publisher struct {
 }
 
 // Publish returns the node's Publisher. Besides loopback, ports may listen on the addresses in allow.
-func (s *Service) Publish(source Source, allow []netip.Prefix, m *proxy.Manager) *Publisher {
-	p := &Publisher{Service: s, Proxy: m, source: source, allow: allow, binds: map[sup.ListenAddr]error{}}
+func (s *Service) Publish(allow []netip.Prefix, m *proxy.Manager) *Publisher {
+	p := &Publisher{Service: s, Proxy: m, allow: allow, binds: map[sup.ListenAddr]error{}}
 	p.table.init()
+	s.host.View.Watch(p.followView)
 	s.publisher.Store(p)
 	return p
 }
@@ -71,11 +71,10 @@ func (p *Publisher) Hooks() service.Hooks {
 	}
 }
 
-// Run keeps the table of services, the listeners and the proxy up to date until ctx is done.
+// Run keeps the listeners and the proxy up to date until ctx is done.
 func (p *Publisher) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
-	tasks.Go(func() { p.followTable(ctx) })
 	tasks.Go(func() { p.Proxy.Run(ctx, p) })
 	listeners := map[sup.ListenAddr]context.CancelFunc{}
 	for {

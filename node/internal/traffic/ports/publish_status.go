@@ -36,12 +36,6 @@ type portStatus struct {
 }
 
 func (p *Publisher) registerHandlers() {
-	// Every member needs the table in order to serve ports, whatever its role.
-	service.HandleLongPoll(p.host, methodServices, service.AnyMember, func(ctx context.Context, _ sup.NodeName, known tableVersion) (any, error) {
-		ctx, cancel := context.WithTimeout(ctx, tableWait)
-		defer cancel()
-		return p.table.await(ctx, known), nil
-	})
 	service.Handle(p.host, methodPorts, service.Role(sup.RoleViewer), func(_ context.Context, _ sup.NodeName, addrs []sup.ListenAddr) (any, error) {
 		return p.localStatus(addrs[:min(len(addrs), maxPortsAsked)]), nil
 	})

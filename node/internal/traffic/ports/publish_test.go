@@ -6,13 +6,13 @@ import (
 	"net"
 	"net/netip"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/node/internal/consensus/view"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
@@ -21,57 +21,17 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-func servicesOf(backends ...fsm.Backend) fsm.Services {
-	return fsm.Services{Ports: []fsm.Service{{Listen: "127.0.0.1:80", Nodes: []sup.NodeName{"n1"}, Backends: backends}}}
-}
-
-func backendOn(node sup.NodeName, id sup.ChildID, ready bool) fsm.Backend {
-	return fsm.Backend{Key: sup.Key{Supervisor: "shop", Child: id}, Inc: sup.Incarnation{Gen: 1, Index: 5}, Node: node, Ready: ready}
-}
-
-func TestTableNeverGoesBack(t *testing.T) {
-	var h tableHolder
-	h.init()
-	h.update(servicesOf(), tableVersion{Gen: 1, Index: 9})
-	h.update(fsm.Services{}, tableVersion{Gen: 1, Index: 8})
-	table, v := h.versioned()
-	if len(table.Ports) != 1 {
-		t.Error("an older table replaced a newer one")
+func TestSavedPortsOpenOnlyOnceTheViewHasSettled(t *testing.T) {
+	saved := view.New(view.View{Cluster: "c"})
+	saved.MergeTable(view.Table{Version: view.TableVersion{Index: 9}, Services: &fsm.Services{Ports: []fsm.Service{{Listen: "127.0.0.1:80"}}}})
+	holder := view.New(saved.Load().View)
+	p := New(&service.Host{View: holder}, nil).Publish(nil, nil)
+	if len(p.table.load().Ports) != 0 {
+		t.Error("the node acts on its saved services before any server has answered")
 	}
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if h.await(ctx, v).Services != nil || h.await(ctx, tableVersion{Gen: 1, Index: 10}).Services != nil || h.await(ctx, tableVersion{}).Services == nil {
-		t.Error("the table must be sent exactly to callers that have a different, older one")
-	}
-	h.update(fsm.Services{}, tableVersion{Gen: 2, Index: 1})
-	if len(h.load().Ports) != 0 {
-		t.Error("the table of a recovered cluster was ignored")
-	}
-}
-
-func TestAgentsWaitingForTableLeaveRoomForOtherCalls(t *testing.T) {
-	server := openPort(t, "n1")
-	p := &Publisher{Service: New(&service.Host{Peers: &peers.Client{Name: "n1", Port: server}}, nil)}
-	p.table.init()
-	p.registerHandlers()
-	started, release := make(chan struct{}), make(chan struct{})
-	server.Handle("slow", func(context.Context, sup.NodeName, []byte) (any, error) {
-		started <- struct{}{}
-		<-release
-		return nil, nil
-	})
-	agent := openPort(t, "a1")
-	var calls sync.WaitGroup
-	defer calls.Wait()
-	defer close(release)
-	for range rpc.MaxHandlers {
-		calls.Go(func() { agent.Call(t.Context(), server.Advertise(), "n1", "slow", nil, nil) })
-		<-started
-	}
-	p.table.update(servicesOf(backendOn("n1", "web", true)), tableVersion{Index: 1})
-	var reply tableReply
-	if err := agent.Call(t.Context(), server.Advertise(), "n1", methodServices, tableVersion{}, &reply); err != nil || reply.Services == nil {
-		t.Errorf("the table shares the limit of other calls: %+v, %v", reply, err)
+	holder.MergeTable(view.Table{Version: view.TableVersion{Index: 8}, Services: &fsm.Services{}})
+	if len(p.table.load().Ports) != 1 {
+		t.Error("after an older answer, the node does not act on its saved services")
 	}
 }
 

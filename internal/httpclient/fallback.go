@@ -1,0 +1,53 @@
+package httpclient
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/url"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/supnode/supnode/supervisor"
+)
+
+// rejectsTimeout reports whether a route lacks the parameter timeout, as some do in earlier releases.
+func rejectsTimeout(err error) bool {
+	p, ok := errors.AsType[*Problem](err)
+	return ok && slices.ContainsFunc(p.Errors, func(e Wrong) bool {
+		return e.Kind == supervisor.UnknownParameter && e.Location == "query.timeout"
+	})
+}
+
+// leaderWait is how long a read that may be stale waits for the leader's answer.
+const leaderWait = 2 * time.Second
+
+type outageKey struct{}
+
+// WithOutageReads lets the reads of a context return stale data once a leader has failed to answer one.
+func WithOutageReads(ctx context.Context) context.Context {
+	return context.WithValue(ctx, outageKey{}, new(atomic.Bool))
+}
+
+func (c *Client) readDespiteOutage(ctx context.Context, r Request, outage *atomic.Bool) (Answer, error) {
+	if !outage.Load() {
+		brief, cancel := context.WithTimeout(ctx, leaderWait)
+		defer cancel()
+		ans, err := c.doOnce(brief, r)
+		p, _ := errors.AsType[*Problem](err)
+		leaderless := p != nil && p.Code == string(supervisor.CodeNoLeader) || err != nil && brief.Err() != nil
+		if !leaderless {
+			return ans, err
+		}
+		outage.Store(true)
+	}
+	stale := r
+	stale.Query = url.Values{"consistency": {"stale"}}
+	maps.Copy(stale.Query, r.Query)
+	ans, err := c.doOnce(ctx, stale)
+	if err != nil && Passing(err) { // no server has the data, so only a new leader can help
+		return c.doOnce(ctx, r)
+	}
+	return ans, err
+}

@@ -1,0 +1,216 @@
+package view
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/internal/secret"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const (
+	// After a computation, a server pauses for computeDuty times as long as it took, within these bounds.
+	minComputePause, maxComputePause = 10 * time.Millisecond, time.Second
+	computeDuty                      = 20
+)
+
+// Replica is the local server.
+type Replica interface {
+	View(read func(*fsm.State))
+	// Members returns the latest Raft configuration.
+	Members() []fsm.Server
+	// Barrier fails unless the server leads and has applied a new entry.
+	Barrier(context.Context) error
+}
+
+// Source computes the view from a server's replica, and serves it to other nodes.
+type Source struct {
+	holder  *Holder
+	replica Replica
+	applied accessKey // owned by the apply goroutine
+}
+
+// NewSource returns the Source of a server.
+func NewSource(h *Holder, r Replica) *Source { return &Source{holder: h, replica: r} }
+
+// accessKey changes whenever the result of accessOf does, because the state's lists are copy-on-write.
+type accessKey struct {
+	version     int
+	tokens      *fsm.TokenList
+	lastRevoked *fsm.Revoked
+}
+
+// Applied must be called after each entry. It updates the sections that decide about access at once, so
+// that a revocation is in effect when it is acknowledged. It does not block.
+func (s *Source) Applied() {
+	var computed *View
+	s.replica.View(func(state *fsm.State) {
+		key := accessKey{version: state.Version(), tokens: state.Tokens()}
+		if revoked := state.Revoked(); len(revoked) > 0 {
+			key.lastRevoked = &revoked[len(revoked)-1]
+		}
+		if key != s.applied {
+			s.applied, computed = key, accessOf(state, &s.holder.Load().View)
+		}
+	})
+	if computed != nil {
+		s.holder.merge(computed, false)
+	}
+	poll.Notify(s.holder.recompute)
+}
+
+// accessOf computes the sections that decide about access. It reuses the digests of previous.
+func accessOf(state *fsm.State, previous *View) *View {
+	var tokens fsm.TokenList
+	if list := state.Tokens(); list != nil {
+		tokens = *list
+	}
+	at, listed := Stamp{Index: state.Index()}, Stamp{Index: tokens.Index}
+	return &View{
+		Cluster:   state.Cluster(),
+		Version:   previous.Version.with(at, state.Version()),
+		Revoked:   previous.Revoked.with(at, state.Revoked()),
+		TokenMode: previous.TokenMode.with(listed, tokens.Index),
+		Tokens:    previous.Tokens.with(listed, tokens),
+	}
+}
+
+// compute returns all sections, and the index of the state.
+func (s *Source) compute() (v *View, index uint64) {
+	previous, members := &s.holder.Load().View, s.replica.Members()
+	var gen uint64
+	var services fsm.Services
+	var records map[string]*fsm.Secret
+	s.replica.View(func(state *fsm.State) {
+		gen, index = state.Gen(), state.Index()
+		v = accessOf(state, previous)
+		v.Ancestors = previous.Ancestors.with(Stamp{Index: index}, state.Ancestors())
+		v.Servers = previous.Servers.with(Stamp{Index: index}, serversOf(state, members))
+		services = state.Services()
+		records = recordsOf(state, services)
+	})
+	// These sections can be large, so they are compared without delaying Apply.
+	v.Services = previous.Services.with(Stamp{gen, index}, services)
+	v.Records = previous.Records.with(Stamp{Index: index}, records)
+	return v, index
+}
+
+// serversOf uses the Raft configuration only until the state records the servers, because it has no stamp.
+func serversOf(state *fsm.State, members []fsm.Server) (servers []Server) {
+	if recorded := state.Servers(); len(recorded) > 0 {
+		members = recorded
+	}
+	for _, member := range members {
+		server := Server{Name: member.Node}
+		if n := state.Node(member.Node); n != nil {
+			server.Addr, server.Admin = n.Addr, n.Admin
+		}
+		if !slices.Contains(servers, server) { // a server has two IDs while it is replaced
+			servers = append(servers, server)
+		}
+	}
+	return servers
+}
+
+func recordsOf(state *fsm.State, services fsm.Services) map[string]*fsm.Secret {
+	records := map[string]*fsm.Secret{}
+	add := func(name string) {
+		if x := state.Secret(name); x != nil {
+			records[name] = &fsm.Secret{Name: name, Current: x.Current, UpdatedAt: x.UpdatedAt}
+		}
+	}
+	add(secret.NotifyTargets)
+	for name := range services.Secrets {
+		add(name)
+	}
+	return records
+}
+
+// Run offers the replica's view to the holder after each change, until ctx is done.
+func (s *Source) Run(ctx context.Context) {
+	for {
+		began := time.Now()
+		computed, index := s.compute()
+		leader := s.holder.olderLeader.Load()
+		s.holder.merge(computed, leader != nil && index >= *leader)
+		poll.Sleep(ctx, min(max(minComputePause, computeDuty*time.Since(began)), maxComputePause))
+		select {
+		case <-s.holder.recompute:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Lead marks the view as that of an established leader until ctx is done.
+func (s *Source) Lead(ctx context.Context) {
+	rewound := s.lacks(ctx, s.holder.Load().Heads())
+	computed, _ := s.compute()
+	if rewound {
+		s.holder.rewind(computed)
+	}
+	s.holder.update(func(now *Snapshot) bool {
+		now.merge(computed, exchange{current: true, toServer: !now.agent})
+		now.leads, now.Settled = true, true
+		return true
+	})
+	poll.Notify(s.holder.recompute) // a later state may have been offered while its sections were unknown
+	<-ctx.Done()
+	s.holder.update(func(now *Snapshot) bool {
+		now.leads = false
+		return false
+	})
+}
+
+// lacks reports whether this server leads although its log ends before one of the heads. That happens only
+// if the servers' files were replaced with older copies. The heads would then hide every later change.
+func (s *Source) lacks(ctx context.Context, heads map[string]Head) bool {
+	var newest uint64
+	for _, head := range heads {
+		newest = max(newest, head.Stamp.Index)
+	}
+	isBehind := func() (behind bool) {
+		s.replica.View(func(state *fsm.State) { behind = state.Index() < newest })
+		return behind
+	}
+	return isBehind() && s.replica.Barrier(ctx) == nil && isBehind()
+}
+
+// Method asks a server for the sections that are newer than the caller's: Request → Reply.
+const Method = "view"
+
+// maxWait bounds how long a server holds a call while nothing changes.
+const maxWait = 10 * time.Second
+
+// Request describes the caller's view.
+type Request struct {
+	Heads  map[string]Head `cbor:"1,keyasint,omitempty"`
+	Server bool            `cbor:"2,keyasint,omitempty"` // the caller wants the sections of servers
+	Wait   time.Duration   `cbor:"3,keyasint,omitempty"`
+}
+
+// Reply holds the sections that the caller lacks.
+type Reply struct {
+	View    View `cbor:"1,keyasint"`
+	Leads   bool `cbor:"2,keyasint,omitempty"`
+	Rewound bool `cbor:"3,keyasint,omitempty"` // View is complete, and replaces the caller's
+}
+
+// Serve answers Method as soon as the caller lacks some content, or after its wait.
+func (s *Source) Serve(ctx context.Context, from sup.NodeName, q Request) (r Reply) {
+	if s.holder.Load().leads && s.lacks(ctx, q.Heads) {
+		r.Rewound, q.Heads = true, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, min(q.Wait, maxWait))
+	defer cancel()
+	s.holder.Await(ctx, func(now *Snapshot) (hasContent bool) {
+		isServer := slices.ContainsFunc(now.Servers.Content, func(s Server) bool { return s.Name == from })
+		r.View, hasContent = now.newerThan(q.Heads, exchange{current: now.leads, toServer: q.Server && isServer})
+		r.Leads = now.leads
+		return hasContent
+	})
+	return r
+}

@@ -1,0 +1,60 @@
+package architecture
+
+import (
+	"go/ast"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// replicaReaders lists the code below node/ that may read the replica's state, as prefixes of paths. The
+// state is current only on an established leader, so all other code must use the view.
+var replicaReaders = map[string][]string{
+	"maintains the replica or the view": {
+		"internal/consensus/", "discovery.go", "recover", "server.go",
+	},
+	"runs on the leader": {
+		"leader", "checkpoint.go", "disconnect.go", "do.go", "messages.go", "rollouts.go", "rpc_handlers.go", "settings.go", "upgrade.go",
+		"internal/access/leader.go", "internal/admission/", "internal/bundles/", "internal/images/", "internal/notify/", "internal/secrets/",
+		"internal/traffic/ports/acme.go", "internal/traffic/ports/certificates.go", "internal/volumes/",
+	},
+	"answers reads, or reports metrics and problems": {
+		"alarms.go", "backup.go", "events.go", "manifests.go", "metrics", "problems", "read", "schedules.go", "status.go", "internal/service/problem.go",
+	},
+	"takes only hints from it": {
+		"leave.go", "network.go", "internal/actors/locator/",
+	},
+}
+
+func TestOnlyLeadersReadsAndMetricsUseTheReplica(t *testing.T) {
+	all, fset := sources(t)
+	allowed, calls := slices.Concat(slices.Collect(maps.Values(replicaReaders))...), 0
+	for _, s := range all {
+		path, inNode := strings.CutPrefix(s.path, "node/")
+		if !inNode || s.test || !slices.Contains(imports(s.file), module+"/fsm") {
+			continue
+		}
+		for n := range ast.Preorder(s.file) {
+			if !callsView(n) {
+				continue
+			}
+			calls++
+			if !slices.ContainsFunc(allowed, func(prefix string) bool { return strings.HasPrefix(path, prefix) }) {
+				t.Errorf("%s reads the replica, which may be old; use the view, or add the file to replicaReaders", fset.Position(n.Pos()))
+			}
+		}
+	}
+	if calls < 50 {
+		t.Fatalf("only %d reads of the replica were found", calls)
+	}
+}
+
+func callsView(n ast.Node) bool {
+	call, ok := n.(*ast.CallExpr)
+	if !ok {
+		return false
+	}
+	method, ok := call.Fun.(*ast.SelectorExpr)
+	return ok && method.Sel.Name == "View"
+}
