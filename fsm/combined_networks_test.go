@@ -49,6 +49,9 @@ func checkNetworks(g *scenario) {
 			for _, b := range sibling.Backends {
 				c := g.s.Child(b.Backend.Key)
 				backends[c.Key] = true
+				if c.Phase == Placed && c.LastExit == nil && !c.Disconnected() && !c.Hanging && c.Why == 0 && sibling.Settled {
+					g.Fatalf("clients do not wait for the first start of %s", c.Key)
+				}
 				if c.Key.Supervisor != n.Supervisor || c.Inc != b.Backend.Inc || c.Phase == Stopping ||
 					slices.ContainsFunc(c.Spec.Aliases, func(alias string) bool { return !slices.Contains(sibling.Names(), alias) }) {
 					g.Fatalf("%s/%s has the backend %+v", n.Supervisor, sibling.ID, b)

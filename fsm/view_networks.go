@@ -19,6 +19,11 @@ type Sibling struct {
 	ID       sup.ChildID      `cbor:"1,keyasint"`
 	Aliases  []string         `cbor:"2,keyasint,omitempty"` // sorted
 	Backends []SiblingBackend `cbor:"3,keyasint,omitempty"`
+	// Settled is set if no replica is being started or replaced, so that clients have nothing to wait for.
+	Settled bool `cbor:"4,keyasint,omitempty" since:"7"`
+	// LaunchedAt is the latest wall time at which a replica began to run, unless that followed a crash. The
+	// replica may not listen yet.
+	LaunchedAt int64 `cbor:"5,keyasint,omitempty" since:"7"`
 }
 
 // Names returns the sibling's host names.
@@ -60,7 +65,7 @@ func (sv *supervisor) network() Network {
 		}
 		id := c.ManifestID()
 		if siblings[id] == nil {
-			siblings[id] = &Sibling{ID: id}
+			siblings[id] = &Sibling{ID: id, Settled: true}
 		}
 		aliases := slices.Concat(siblings[id].Aliases, c.Aliases)
 		slices.Sort(aliases)
@@ -72,7 +77,15 @@ func (sv *supervisor) network() Network {
 		if c.Phase != Unplaced && c.Spec.IsPrivate() {
 			n.Clients = append(n.Clients, b)
 		}
-		if sibling := declare(c.Spec); sibling != nil && (c.Phase == Placed || c.Phase == Running) {
+		sibling := declare(c.Spec)
+		if sibling == nil {
+			continue
+		}
+		sibling.Settled = sibling.Settled && !c.isAboutToRun(rec)
+		if c.Phase == Running && !c.lastExitFailed() {
+			sibling.LaunchedAt = max(sibling.LaunchedAt, c.StartedAt)
+		}
+		if c.Phase == Placed || c.Phase == Running {
 			b.Ready = c.Phase == Running && !c.Disconnected() && !c.Unready()
 			declared := b.Port
 			if declared != 0 && c.Spec.ReplicaOf != "" && !c.Spec.PerNode {
@@ -98,6 +111,24 @@ func (sv *supervisor) network() Network {
 		n.Siblings = append(n.Siblings, *siblings[id])
 	}
 	return n
+}
+
+// isAboutToRun reports whether a child of rec is being started or replaced. A restart after a crash does not
+// count, because it can repeat without end.
+func (c *Child) isAboutToRun(rec *Supervisor) bool {
+	switch {
+	case c.Phase == Running, c.Disconnected(), c.Hanging:
+		return false
+	case c.Why != 0:
+		return c.Why == WhyRestart || c.Why == WhyMove || c.Why == WhyGroup || c.Why == WhyChange && c.Part != PartGone
+	case c.Part == PartReplaced:
+		return true
+	case c.lastExitFailed():
+		return false
+	case c.Due: // once the operation has ended, it waits for a dependency that has failed
+		return rec.Op != nil
+	}
+	return c.Phase == Placed || c.Wants && c.PendingReason == ""
 }
 
 // reservedPorts returns the ports that a node must not assign, because a spec names them.

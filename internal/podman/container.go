@@ -118,7 +118,7 @@ func (e *Engine) RunArgs(ctx context.Context, c Container) ([]string, error) {
 	add(bridge, "--sysctl=net.ipv4.ip_unprivileged_port_start=0") // as Docker does, for images without root
 	add(bridge && !private, "--publish=%d:%d", c.Port, p.ContainerPort)
 	if private {
-		args = append(args, "--hooks-dir="+c.Hooks, "--no-hosts", "--volume="+c.Hosts+":/etc/hosts:ro")
+		args = append(args, "--hooks-dir="+c.Hooks, "--no-hosts", "--volume="+c.Hosts+":/etc/hosts:ro", "--dns=127.0.0.11")
 	}
 	add(p.User != "", "--user=%s", strings.TrimSuffix(p.User+":"+p.Group, ":"))
 	add(p.Dir != "", "--workdir=%s", p.Dir)

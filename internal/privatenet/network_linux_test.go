@@ -21,13 +21,6 @@ import (
 
 var container = netip.MustParseAddr("10.88.0.2")
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // enterNetwork moves the test's goroutine into a new network like that of a container with the sibling db.
 func enterNetwork(t *testing.T) (Dir, inplace.Socket) {
 	runtime.LockOSThread() // the thread ends with the test
@@ -141,7 +134,14 @@ func TestResolverAnswersSiblingsAndForwardsOtherNames(t *testing.T) {
 	}
 	servers := []string{upstream(dns.RcodeRefused), upstream(dns.RcodeNameError)}
 	dir, _ := enterNetwork(t)
-	check(t, dir.StartResolver(t.Context(), &tasks, func() []string { return servers }))
+	udpFile, tcpFile, err := ListenDNS()
+	check(t, err)
+	udp, udpErr := net.FilePacketConn(udpFile)
+	tcp, tcpErr := net.FileListener(tcpFile)
+	check(t, errors.Join(udpErr, tcpErr, udpFile.Close(), tcpFile.Close()))
+	r := NewResolver(func() []string { return servers }, maxSockets)
+	tasks.Go(func() { r.ServeUDP(t.Context(), t.Context(), udp, dir.Hosts()) })
+	tasks.Go(func() { r.ServeTCP(t.Context(), t.Context(), tcp, dir.Hosts()) })
 	own, err := net.ListenPacket("udp", ":53") // the container's own name server
 	check(t, err)
 	defer own.Close()

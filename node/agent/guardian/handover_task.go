@@ -46,9 +46,10 @@ type savedProcess struct {
 	BundleDir   *string // nil if it has no bundles
 	Cgroup      *cgroup.SavedGroup
 	ChildSocket inplace.FD
-	Siblings    inplace.FD // the listener of a private network that is set up
-	Output      inplace.FD // none if the command has closed it
-	Stderr      inplace.FD `cbor:",omitempty"` // the same, for a command with attach
+	Siblings    inplace.FD   // the listener of a private network that is set up
+	DNS         []inplace.FD `cbor:",omitempty"` // the UDP and TCP sockets of its name server
+	Output      inplace.FD   // none if the command has closed it
+	Stderr      inplace.FD   `cbor:",omitempty"` // the same, for a command with attach
 	Tail        []byte
 	Signals     []unix.Signal
 
@@ -123,6 +124,9 @@ func (c *task) save(h *inplace.Handover) (savedTask, error) {
 	}
 	if c.network != nil && c.network.socket != nil {
 		p.Siblings = h.Keep(c.network.socket)
+		if c.network.dnsUDP != nil {
+			p.DNS = []inplace.FD{h.Keep(c.network.dnsUDP), h.Keep(c.network.dnsTCP)}
+		}
 	}
 	if c.bundles != nil {
 		p.BundleDir = &c.bundles.dir
@@ -257,6 +261,9 @@ func (r *Runner) restoreDescriptors(c *task, p *savedProcess, h *inplace.Handove
 	c.output.tail.text = p.Tail
 	if p.Siblings != 0 {
 		c.network = &privateNetwork{}
+		if len(p.DNS) == 2 {
+			c.network.dnsUDP, c.network.dnsTCP = h.TakeFile(p.DNS[0], "dns"), h.TakeFile(p.DNS[1], "dns")
+		}
 		if c.network.socket, err = h.TakeSocket(p.Siblings); err != nil {
 			return err
 		}

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/supnode/supnode/internal/privatenet"
 	"github.com/supnode/supnode/node/agent/guardian/internal/sockdiag"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
@@ -145,7 +146,7 @@ func (r *Runner) dialPort(ctx context.Context, c *task, port int, maxAge time.Du
 	if err != nil {
 		return nil, err
 	}
-	err = fmt.Errorf("the command is not listening on port %d", port)
+	err = &privatenet.ClosedPortError{Message: fmt.Sprintf("the command is not listening on port %d", port)}
 	for i, route := range routes {
 		// Leave time for the other routes in case a firewall drops this one.
 		attempt, cancel := context.WithTimeout(ctx, dialTimeout/time.Duration(min(len(routes)-i, 3)))

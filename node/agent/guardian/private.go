@@ -35,11 +35,19 @@ const (
 	hostsRetry = time.Second
 )
 
-// privateNetwork is the network of a private container. Its socket and failed are guarded by Runner.mu.
+// privateNetwork is the network of a private container. Its sockets and failed are guarded by Runner.mu.
 type privateNetwork struct {
 	cancel context.CancelFunc
 	socket inplace.Socket // nil until the network is set up
 	failed error          // why the setup failed
+
+	// The sockets of its name server. They are nil if a release before format 7 has set it up.
+	dnsUDP, dnsTCP *os.File
+}
+
+// nameServer is the part of a Network that answers lookups. It is separate because Network is released API.
+type nameServer interface {
+	ServeDNS(hosts string, udp, tcp *os.File) (remove func())
 }
 
 func (p Program) isPrivate() bool { return p.Network == sup.NetworkPrivate }
@@ -48,10 +56,10 @@ func (p Program) ownNetwork() bool { return p.ContainerPort != 0 || p.isPrivate(
 
 // checkNetwork returns an error if the node cannot give a container its network.
 func (p Program) checkNetwork(c Config) error {
-	switch {
+	switch _, resolves := c.Network.(nameServer); {
 	case !p.isPrivate():
 		return nil
-	case c.Network == nil:
+	case !resolves:
 		return errors.New("this node does not support network: private")
 	}
 	return privatenet.Check()
@@ -92,11 +100,18 @@ func (r *Runner) serveNetwork(c *task) {
 			if r.setUpNetwork(ctx, c) == nil {
 				return
 			}
-		} else if err := r.serveSockets(ctx, c, socket); err != nil {
+		} else if err := r.resumeSockets(ctx, c, socket); err != nil {
 			r.config.Logger.Warn("cannot resume a private network; restart the container", "child", c.spawn.Key.String(), "error", err)
 		}
 		r.followSiblings(ctx, c.spawn)
 	})
+}
+
+// resumeSockets is serveSockets after a restart in place.
+func (r *Runner) resumeSockets(ctx context.Context, c *task, socket inplace.Socket) error {
+	r.networkGate.RLock()
+	defer r.networkGate.RUnlock()
+	return r.serveSockets(ctx, c, socket)
 }
 
 // serveSockets serves a container's listener and its resolver until ctx is done, when they must release
@@ -109,9 +124,20 @@ func (r *Runner) serveSockets(ctx context.Context, c *task, socket inplace.Socke
 		return err
 	}
 	defer namespace.Close()
+	udp, tcp := c.network.dnsUDP, c.network.dnsTCP // only this goroutine sets them
 	failed := inNetwork(namespace, func() {
-		err = cmp.Or(privatenet.RouteReplies(), r.networkDir(c.spawn).StartResolver(ctx, &r.work, privatenet.HostNameServers))
+		if udp == nil {
+			udp, tcp, err = privatenet.ListenDNS()
+		}
+		err = cmp.Or(err, privatenet.RouteReplies())
 	})
+	if udp != nil {
+		r.mu.Lock()
+		c.network.dnsUDP, c.network.dnsTCP = udp, tcp
+		r.mu.Unlock()
+		remove := r.config.Network.(nameServer).ServeDNS(r.networkDir(c.spawn).Hosts(), udp, tcp)
+		r.work.Go(func() { <-ctx.Done(); remove() })
+	}
 	return cmp.Or(failed, err)
 }
 
@@ -249,15 +275,21 @@ func (r *Runner) dialService(ctx context.Context, c *task, port int, maxAge time
 	if !c.program.isPrivate() {
 		return r.dialPort(ctx, c, port, maxAge)
 	}
+	var to netip.AddrPort
 	conn, err := r.inContainer(c, func() (*net.TCPConn, error) {
 		addr, err := bridgeAddr()
 		if err != nil {
 			return nil, err
 		}
-		return privatenet.Dial(ctx, netip.AddrPortFrom(addr, uint16(port)))
+		to = netip.AddrPortFrom(addr, uint16(port))
+		return privatenet.Dial(ctx, to)
 	})
-	if errors.Is(err, unix.ECONNREFUSED) {
-		err = fmt.Errorf("the command is not listening on 0.0.0.0:%d in its container", port)
+	if !errors.Is(err, unix.ECONNREFUSED) {
+		return conn, err
 	}
-	return conn, err
+	closed := &privatenet.ClosedPortError{Message: fmt.Sprintf("the command is not listening on 0.0.0.0:%d in its container", port)}
+	if route := r.privateRoute(c, to); route != nil {
+		closed.To, closed.Init, closed.Network = route.To, route.Init, route.Network
+	}
+	return nil, closed
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"net/netip"
 	"os"
 	"time"
 
@@ -29,12 +30,7 @@ func (r *Runner) RouteOf(ctx context.Context, k sup.Key, inc sup.Incarnation, co
 	}
 	to := remote.AddrPort()
 	if c.program.isPrivate() {
-		var network unix.Stat_t
-		// An IPv6 address would not serve the next client.
-		if init := r.initOf(c); to.Addr().Is4() && unix.Stat(proc.Path(init, "ns/net"), &network) == nil {
-			return &Route{To: to, Init: init, Network: network.Ino, Valid: routeTTL}
-		}
-		return nil
+		return r.privateRoute(c, to)
 	}
 	_ = c.withPort(ctx, remote.Port, func(p *portCache) error { // only ctx can fail it
 		for _, route := range p.routes {
@@ -45,6 +41,16 @@ func (r *Runner) RouteOf(ctx context.Context, k sup.Key, inc sup.Incarnation, co
 		return nil
 	})
 	return found
+}
+
+// privateRoute returns the route to an address of a private container, or nil.
+func (r *Runner) privateRoute(c *task, to netip.AddrPort) *Route {
+	var network unix.Stat_t
+	// An IPv6 address would not serve the next client.
+	if init := r.initOf(c); to.Addr().Is4() && unix.Stat(proc.Path(init, "ns/net"), &network) == nil {
+		return &Route{To: to, Init: init, Network: network.Ino, Valid: routeTTL}
+	}
+	return nil
 }
 
 // Dial connects to the command. It fails if the address now leads to another socket.

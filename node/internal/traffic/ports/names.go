@@ -1,6 +1,7 @@
 package ports
 
 import (
+	"os"
 	"slices"
 
 	"github.com/supnode/supnode/fsm"
@@ -25,6 +26,16 @@ func (p *Publisher) Siblings(k sup.Key, inc sup.Incarnation) (names []string, li
 // ServeSiblings implements guardian.Network.
 func (p *Publisher) ServeSiblings(n sup.Name, socket inplace.Socket) (remove func()) {
 	return p.Proxy.Listen(proxy.NamesListener(n), socket)
+}
+
+// ServeDNS serves the name server of a private container for the guardian, until remove closes its sockets.
+func (p *Publisher) ServeDNS(hosts string, udp, tcp *os.File) (remove func()) {
+	removeUDP := p.Proxy.Listen(proxy.Listener{Kind: proxy.KindDNSOverUDP, Name: hosts}, udp)
+	removeTCP := p.Proxy.Listen(proxy.Listener{Kind: proxy.KindDNSOverTCP, Name: hosts}, tcp)
+	return func() {
+		removeUDP()
+		removeTCP()
+	}
 }
 
 // Reserves implements guardian.Network.

@@ -174,9 +174,14 @@ func (p *Publisher) DialChild(ctx context.Context, t proxy.Target) (socket *net.
 	if r := p.runner.Load(); !t.LastResort && r != nil && r.Unready(t.Key, t.Inc) {
 		return nil, nil, request.NotRunning(t.Key, "is unready")
 	}
-	conn, err := p.dialCommand(ctx, (*guardian.Runner).DialService, connectRequest{t.Key, t.Inc, t.Port})
+	var cause error // tells the proxy a closed port from a command that does not run
+	dial := func(r *guardian.Runner, ctx context.Context, k sup.Key, inc sup.Incarnation, port int) (conn net.Conn, _ error) {
+		conn, cause = r.DialService(ctx, k, inc, port)
+		return conn, cause
+	}
+	conn, err := p.dialCommand(ctx, dial, connectRequest{t.Key, t.Inc, t.Port})
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, errors.Join(err, cause)
 	}
 	if t.Route {
 		socket, release = conn.(interface{ DetachForRequests() (*net.TCPConn, func()) }).DetachForRequests()

@@ -3,7 +3,9 @@ package proxy
 import (
 	"cmp"
 	"errors"
+	"io"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -36,6 +38,12 @@ type Kind string
 // KindPort is a published port, whose name is its listen address.
 const KindPort Kind = "publish"
 
+// Socket is a listening TCP socket or a bound UDP socket.
+type Socket interface {
+	syscall.Conn
+	io.Closer
+}
+
 // Listener describes a listening socket.
 type Listener struct {
 	Kind Kind
@@ -61,6 +69,8 @@ type Target struct {
 	Route bool
 	// WebSocket marks a connection that the node closes if a stopping command does not.
 	WebSocket bool
+	// Sibling marks a connection from a private container.
+	Sibling bool
 }
 
 // RefusalOf converts an error for a stream's status.

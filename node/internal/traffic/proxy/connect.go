@@ -118,6 +118,7 @@ func (s *server) dialLocal(ctx context.Context, p *pool, b *fsm.Backend, lastRes
 	}
 	target := Target{Key: b.Key, Inc: b.Inc, Port: b.Port, LastResort: lastResort, WebSocket: p.request.WebSocket}
 	target.Route = p.request.Route != "" && !target.WebSocket
+	target.Sibling = p.request.Sibling != nil
 	conn, _, err := s.node.dial(ctx, message{Target: &target})
 	if err != nil {
 		return nil, err

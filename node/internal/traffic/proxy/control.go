@@ -29,7 +29,7 @@ const (
 	opListen              // ID, Listener and a socket
 	opCarrier             // ID, Node, Secret and a socket that the node has accepted
 	opCancel              // the ID of a listener to stop or a carrier or WebSocket to close
-	opDialed              // the ID of a dial, and either Refusal or a socket with its Secret, its Route or a WebSocket's Target
+	opDialed              // the ID of a dial, Refusal or a socket, and its Secret, its Route or a WebSocket's Target
 	opDrain               // the proxy repeats it when its connections are closed or idle
 	opRetire              // the proxy repeats it as its last message
 

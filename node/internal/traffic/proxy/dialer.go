@@ -30,6 +30,7 @@ type dialer struct {
 	attached  context.Context // done once the proxy may send no more messages
 	ended     chan struct{}   // signals that released is not empty
 	shortcuts shortcuts
+	closed    closedPorts
 	closable  sync.Map // WebSockets and dialed carriers with TLS, by ID, so that the node can close them
 
 	mu       sync.Mutex
@@ -43,6 +44,9 @@ func (d *dialer) dial(ctx context.Context, request message) (net.Conn, []byte, e
 	if request.Target != nil {
 		if conn := d.shortcuts.dial(ctx, *request.Target); conn != nil {
 			return conn, nil, nil
+		}
+		if conn, err := d.closed.dial(ctx, *request.Target); conn != nil || err != nil {
+			return conn, nil, err
 		}
 	}
 	request.Client = privatenet.ClientOf(ctx)
@@ -72,6 +76,9 @@ func (d *dialer) dial(ctx context.Context, request message) (net.Conn, []byte, e
 	select {
 	case m := <-answer:
 		if m.Refusal != nil {
+			if m.Route != nil {
+				d.closed.add(*request.Target, &closedPort{m.Route, m.Refusal})
+			}
 			return nil, nil, ProblemOf(m.Refusal)
 		}
 		conn, err := d.connOf(m)

@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/internal/privatenet"
 	"github.com/supnode/supnode/internal/tunnel"
+	"github.com/supnode/supnode/node/agent/guardian"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -186,6 +187,12 @@ func (p *instance) serveDial(q message) {
 	}
 	if err != nil {
 		answer.Refusal = RefusalOf(err)
+		if closed, ok := errors.AsType[*privatenet.ClosedPortError](err); ok && q.Target.Sibling {
+			answer.Refusal.Code = string(codePortClosed)
+			if closed.Init != 0 {
+				answer.Route = &guardian.Route{To: closed.To, Init: closed.Init, Network: closed.Network}
+			}
+		}
 		_ = p.send(ctx, answer, nil) // by the deadline, the proxy has stopped waiting
 	}
 }

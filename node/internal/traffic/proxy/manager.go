@@ -10,7 +10,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/rpc"
@@ -54,7 +53,7 @@ type Manager struct {
 
 	mu        sync.Mutex // guards the rest; never held during I/O
 	config    *Config    // replaced by each change
-	listeners map[*Listener]inplace.Socket
+	listeners map[*Listener]Socket
 	current   *instance
 	paused    bool
 	retired   []*net.UnixConn            // control sockets, oldest first
@@ -67,7 +66,7 @@ type Manager struct {
 func NewManager(node sup.NodeName, embedded bool, log hclog.Logger) *Manager {
 	m := &Manager{launch: startProcess, log: log, metrics: newMetrics(log), logs: make(chan map[sup.Name][]byte, maxQueuedLogs),
 		changed: make(chan struct{}, 1), dials: make(chan struct{}, maxDials), carriers: make(chan *instance),
-		config: &Config{Node: node, Files: rpc.MaxFiles()}, listeners: map[*Listener]inplace.Socket{}, revoked: map[sup.NodeName]time.Time{}}
+		config: &Config{Node: node, Files: rpc.MaxFiles()}, listeners: map[*Listener]Socket{}, revoked: map[sup.NodeName]time.Time{}}
 	if embedded {
 		m.launch = startEmbedded
 		m.config.Files /= 2
@@ -95,7 +94,7 @@ func (m *Manager) Configure(change func(*Config)) {
 
 // Listen takes ownership of a socket, and has every proxy serve it until remove is called. Clients wait
 // in its queue while there is no proxy.
-func (m *Manager) Listen(l Listener, socket inplace.Socket) (remove func()) {
+func (m *Manager) Listen(l Listener, socket Socket) (remove func()) {
 	m.metrics.add(l)
 	m.update(func() { m.listeners[&l] = socket })
 	return func() {
@@ -108,7 +107,7 @@ func (m *Manager) Listen(l Listener, socket inplace.Socket) (remove func()) {
 // desired is what the proxy should be doing.
 type desired struct {
 	config    *Config
-	listeners map[*Listener]inplace.Socket
+	listeners map[*Listener]Socket
 	paused    bool
 }
 

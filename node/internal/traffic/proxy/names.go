@@ -45,6 +45,10 @@ type name struct {
 	rival    string // another name with the same address
 	backends []fsm.SiblingBackend
 	turn     atomic.Uint64
+
+	// See fsm.Sibling.
+	starting   bool
+	launchedAt int64
 }
 
 func newNetworks(networks []fsm.Network, account func(Listener) *account) map[sup.Name]*network {
@@ -64,6 +68,8 @@ func newNetworks(networks []fsm.Network, account func(Listener) *account) map[su
 				}
 				host := n.names[addr]
 				host.backends = append(host.backends, sibling.Backends...)
+				host.starting = host.starting || !sibling.Settled
+				host.launchedAt = max(host.launchedAt, sibling.LaunchedAt)
 				if !strings.EqualFold(host.text, text) {
 					host.rival = text
 				}
@@ -126,15 +132,7 @@ func (t *table) admitSibling(from sup.NodeName, q streamRequest) (*pool, *fsm.Ba
 // serveNames serves the connections of a private container to its siblings.
 func (s *server) serveNames(l *listener) {
 	g := &gate{listener: l, connect: func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
-		var missing error
-		conn, _, err := s.connect(ctx, func(t *table) (p *pool) {
-			p, missing = t.siblingPool(siblingRequest{sup.Name(l.Name), to})
-			return p
-		})
-		if err != nil && missing != nil {
-			err = missing
-		}
-		return conn, err
+		return s.connectSibling(ctx, siblingRequest{sup.Name(l.Name), to})
 	}}
 	s.unsettled.Add(1) // the next proxy cannot serve the gate before this one has left it
 	s.serving.Go(func() {

@@ -11,6 +11,7 @@ import (
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/mux"
 	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/internal/privatenet"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -25,6 +26,7 @@ type server struct {
 
 	node     *dialer
 	router   *router
+	resolver *privatenet.Resolver // nil until the first container needs it
 	table    atomic.Pointer[table]
 	remote   *mux.Client[sup.NodeName]
 	silent   Penalties
@@ -148,6 +150,9 @@ func (s *server) listen(m message) bool {
 		return false
 	}
 	defer m.socket.Close()
+	if kind := m.Listener.Kind; kind == KindDNSOverUDP || kind == KindDNSOverTCP {
+		return s.listenDNS(m)
+	}
 	socket, err := net.FileListener(m.socket)
 	if err != nil {
 		return false
