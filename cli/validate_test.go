@@ -32,6 +32,17 @@ func TestValidateNeedsNoCluster(t *testing.T) {
 		{"compose warning", "services:\n  a: {image: x, labels: [b]}\n", []string{"--strict"}, 1, []string{"line 2: labels is ignored"}},
 		{"compose errors in the manifest", "services:\n  a:\n    image: x\n    x-supnode: {cuont: 2}\n", nil, 2,
 			[]string{`m.yaml:4:17: a: cuont: unknown field`}},
+		{"missing program", "name: a\nchildren: [{id: w, bundle: ./dist, command: ./x}]\n", nil, 2, []string{"has no file ./x"}},
+		{"one volume on two nodes", "services:\n  a: {image: x, volumes: [vv:/v], x-supnode: {selector: {node: n1}}}\n" +
+			"  b: {image: z, volumes: [vv:/v], x-supnode: {selector: {node: n2}}}\n", nil, 2, []string{"pinned to n1 and n2"}},
+		{"directory with data", "services: {a: {image: x, volumes: [./dist:/d]}}\n", []string{"--strict"}, 0, []string{"apply will refuse", "./dist has files"}},
+		{"missing Dockerfile", "services: {a: {build: dist}}\n", []string{"--strict"}, 0, []string{"apply will refuse", "Dockerfile"}},
+		{"second copy", "services: {a: &a {image: x, environment: [A=1], volumes: [./d:/d]}, b: *a}\n", []string{"--strict"}, 0, []string{"the same program"}},
+		{"one port twice", "name: a\nchildren: [{id: w, command: /w, publish: 80}]\n---\nname: b\nchildren: [{id: w, command: /w, publish: 80}]\n",
+			[]string{"--strict"}, 0, []string{"also has the published port 80"}},
+		{"advice on a host path", "services: {a: {image: x, scale: 2, volumes: ['/srv:/d:ro']}}\n", []string{"--strict"}, 0, []string{"can move"}},
+		{"advice on an inactive service", "services: {a: {image: x}, b: {image: x, profiles: [p], command: [$PATH]}}\n", []string{"--strict"}, 0, []string{"PATH"}},
+		{"advice on keep", "name: a\nstrategy: one_for_all\nchildren: [{id: w, image: x, volumes: ['vv:/v']}]\n", []string{"--strict"}, 0, []string{"is cut off"}},
 		{"compose flag for a manifest", "name: a\n", []string{"--profile", "b"}, 2, []string{"only to Compose files"}},
 		{"config", "node: {name: n1}\nsupervisors:\n  - {name: a, childen: []}\n", []string{"--config"}, 2, []string{`m.yaml:3:15: unknown field "childen"`}},
 	} {

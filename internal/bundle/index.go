@@ -31,7 +31,14 @@ const (
 var (
 	ErrInvalid  = errors.New("invalid bundle")
 	ErrTooLarge = errors.New("bundle is too large")
+	ErrEmpty    = invalidf("it is empty")
 )
+
+// MaxFileEntries bounds the files, directories and links that a command receives through its field files.
+const MaxFileEntries = 1024
+
+// ErrFilesTooLarge reports that a command's files exceed that limit or supervisor.MaxFileBytes.
+var ErrFilesTooLarge = fmt.Errorf("a command's files are limited to %s and %d entries; use bundle for more", sup.Size(sup.MaxFileBytes), MaxFileEntries)
 
 func invalidf(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrInvalid, fmt.Sprintf(format, args...))
@@ -115,7 +122,7 @@ func (x *index) read(walk walker, visit visitor) (Summary, error) {
 		return Summary{}, err
 	}
 	if len(x.entries) == 0 {
-		return Summary{}, invalidf("it is empty")
+		return Summary{}, ErrEmpty
 	}
 	return Summary{Size: x.size, Entries: len(x.entries)}, nil
 }

@@ -131,8 +131,20 @@ func (r *review) verdict(allowed func(name string) bool, remedy func(name string
 	if slices.ContainsFunc(private, func(s suspect) bool { return s.audience > 0 }) {
 		how += "; if only the mode is wrong, use chmod a+rX"
 	}
-	return invalidf("%s may be private, and %s; %s", textutil.List(list), exposure, how)
+	refusal := &PrivateError{error: invalidf("%s may be private, and %s; %s", textutil.List(list), exposure, how)}
+	for _, s := range private {
+		refusal.Names = append(refusal.Names, s.name)
+	}
+	return refusal
 }
+
+// PrivateError refuses a source because of entries that look private.
+type PrivateError struct {
+	error
+	Names []string
+}
+
+func (e *PrivateError) Unwrap() error { return e.error }
 
 // warning is for files whose modes are all narrow, so that verdict cannot tell which are private.
 func (r *review) warning() string {

@@ -59,7 +59,7 @@ func OpenAs(path, name string, omit ...fs.FileInfo) (*Source, error) {
 	case err != nil:
 		return nil, err
 	case info.IsDir():
-		return openDir(path, omit)
+		return openDir(path, omit, Mount{})
 	case !info.Mode().IsRegular():
 		return nil, fmt.Errorf("%s is not a regular file or a directory", path)
 	}
@@ -83,13 +83,14 @@ func openArchive(path string, walk walker) (s *Source, err error) {
 	})
 }
 
-func openDir(dir string, omit []fs.FileInfo) (s *Source, err error) {
+func openDir(dir string, omit []fs.FileInfo, m Mount) (s *Source, err error) {
 	var r review
 	if r.root, err = filepath.Abs(dir); err != nil {
 		return nil, err
 	}
-	s = &Source{Path: dir, walk: walkDir(dir, omit)}
-	s.Summary, err = summarize(r.watch(s.walk), nil)
+	files := walkDir(dir, omit, m)
+	s = &Source{Path: dir, walk: m.withPoints(files)}
+	s.Summary, err = summarize(m.withPoints(r.watch(files)), nil)
 	return s.reviewed(err, &r, dir, func(name string) string {
 		return fmt.Sprintf("for each, add a line such as %q to %s to leave it out, or %q to upload it", name, IgnoreFile, "!"+name)
 	})
@@ -211,7 +212,7 @@ func holdsCluster(dir string) bool {
 }
 
 // walkDir visits a user's directory, without the files that are ignored.
-func walkDir(dir string, omit []fs.FileInfo) walker {
+func walkDir(dir string, omit []fs.FileInfo, m Mount) walker {
 	return func(visit visitor) error {
 		rules, err := readIgnoreFile(dir)
 		if err != nil {
@@ -221,7 +222,8 @@ func walkDir(dir string, omit []fs.FileInfo) walker {
 			return fmt.Errorf("%s holds a cluster's keys, and %s; move the application to a directory of its own", dir, exposure)
 		}
 		return walkTree(dir, func(name string, d fs.DirEntry) (bool, error) {
-			always := d.Name() == ".git" || d.Name() == ".DS_Store" || name == IgnoreFile || d.IsDir() && holdsCluster(filepath.Join(dir, name))
+			always := d.Name() == ".git" || d.Name() == ".DS_Store" || name == IgnoreFile || m.Hides(name) ||
+				d.IsDir() && holdsCluster(filepath.Join(dir, name))
 			skip, err := rules.MatchesOrParentMatches(name)
 			switch {
 			case err != nil:

@@ -3,6 +3,7 @@ package compose
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -23,6 +24,18 @@ type Build struct {
 	Args     []string // the flags of docker build or podman build, and the context
 	Env      []string // variables that hold the values of secrets
 	Inline   string   // the Dockerfile, if it is to be read from stdin
+}
+
+// Check returns an error if the context or the Dockerfile is missing.
+func (b *Build) Check() error {
+	for _, arg := range b.Args {
+		if local := strings.TrimPrefix(arg, "--file="); filepath.IsAbs(local) {
+			if _, err := os.Stat(local); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 var remoteContext = regexp.MustCompile(`^[a-z][a-z0-9+-]*://|^git@|^github\.com/`)

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/yamlfile"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -22,6 +23,7 @@ type Known struct {
 	Built   map[sup.ChildID]sup.Image // the archives of the services that are built
 	Images  []sup.ResolvedImage
 	Secrets map[string]string // the stored names, by their keys in Result.Secrets
+	Volumes []sup.ChildID     // those of the project that exist
 	// Legacy selects the conversion of cluster version 5, so that the services of an older project do not change.
 	// The field compose of x-supnode overrides it.
 	Legacy       bool
@@ -33,9 +35,11 @@ type Result struct {
 	Name     string
 	Manifest json.RawMessage // its local paths are relative to Project.Dir
 	Warnings []string
-	Notes    []string                   // for an apply; unlike warnings, they do not fail validate --strict
+	Advice   []string                   // the warnings that do not fail validate --strict, because an earlier release had none
+	Notes    []string                   // only for an apply
 	Secrets  map[string]sup.SecretValue // by the names that the manifest has unless Known replaces them
 	Builds   []*Build
+	Bundles  []*bundle.Source // those that the manifest names by digest
 	Volumes  []ExpectedVolume
 	Checks   map[sup.ChildID]Check // of the services whose health checks are awaited
 	Inactive []sup.ChildID         // the services of inactive profiles that the manifest declares
@@ -62,12 +66,24 @@ type converter struct {
 	origins  map[string]string // what each volume was named after
 	refusals yamlfile.Errors
 	warned   map[string]bool
+	unfit    map[string]error // why directories that Git tracks cannot be uploaded
 }
 
 // Convert returns the manifest of the project. Its error is a yamlfile.Errors with all refusals.
 func (p *Project) Convert(known Known) (*Result, error) {
 	defer silenceLibrary()()
-	c := &converter{Project: p, known: known, byName: map[string]*service{}, origins: map[string]string{}, warned: map[string]bool{}}
+	// A directory that cannot be uploaded is converted again as a volume, which the cluster may have.
+	unfit := map[string]error{}
+	for {
+		before := len(unfit)
+		if r, err := p.convert(known, unfit); len(unfit) == before {
+			return r, err
+		}
+	}
+}
+
+func (p *Project) convert(known Known, unfit map[string]error) (*Result, error) {
+	c := &converter{Project: p, known: known, unfit: unfit, byName: map[string]*service{}, origins: map[string]string{}, warned: map[string]bool{}}
 	c.Result = Result{Name: p.config.Name, Secrets: map[string]sup.SecretValue{}, Checks: map[sup.ChildID]Check{}, sources: p.sources}
 	if current, chosen := withoutAccept(p.model[extension])["compose"].(bool); chosen {
 		c.known.Legacy = !current
@@ -127,7 +143,7 @@ func (c *converter) convertInactive() (children []object) {
 		case len(trial.Builds) > len(c.Builds):
 			why = "no active service builds its image"
 		default:
-			c.Secrets, c.origins, c.exposed = trial.Secrets, trial.origins, trial.exposed
+			c.Secrets, c.origins, c.exposed, c.Bundles = trial.Secrets, trial.origins, trial.exposed, trial.Bundles
 			c.Inactive, children = append(c.Inactive, sup.ChildID(name)), append(children, child)
 			continue
 		}
@@ -218,6 +234,13 @@ func (c *converter) warn(at entry, format string, args ...any) {
 		}
 		c.Warnings = append(c.Warnings, place+": "+e.Message)
 	}
+}
+
+// advise is like warn, and also lists the warning in Advice.
+func (c *converter) advise(at entry, format string, args ...any) {
+	before := len(c.Warnings)
+	c.warn(at, format, args...)
+	c.Advice = append(c.Advice, c.Warnings[before:]...)
 }
 
 // local returns the path on this machine of a path in the project.

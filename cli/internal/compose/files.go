@@ -133,17 +133,25 @@ func (s *service) secretFile(at entry, name, mode string, value []byte) object {
 	return object{{"secret", s.secret(at, slug(name), name, value)}, {"mode", mode}}
 }
 
-// mountName mounts a new name in the child's files, and returns it.
-func (s *service) mountName(target string) string {
-	name := slug(target)
+// unusedName returns a name in the child's files.
+func (s *service) unusedName(name string) string {
 	for slices.ContainsFunc(s.files, func(f field) bool { return strings.HasPrefix(f.name+"/", name+"/") }) {
 		name += "_"
 	}
+	return name
+}
+
+// mountName mounts a new name in the child's files, and returns it.
+func (s *service) mountName(name, target string) string {
+	name = s.unusedName(name)
 	s.mount(sup.FilesDir+"/"+name, target, true)
 	return name
 }
 
-func (s *service) mountFile(target string, file object) { s.files.put(s.mountName(target), file) }
+func (s *service) mountFile(target string, file object) {
+	s.fileTargets = append(s.fileTargets, path.Clean(target))
+	s.files.put(s.mountName(slug(target), target), file)
+}
 
 // localFile returns the entry of files for a regular file. If the file looks private or has a private mode, it
 // becomes a secret, because every user of a node can read a bundle.
@@ -192,7 +200,7 @@ func (s *service) mountEachFile(at entry, source, target string, refused bool) b
 	if err != nil || !private || len(files) == 0 {
 		return false
 	}
-	dir := s.mountName(target)
+	dir := s.mountName(slug(target), target)
 	for _, name := range sortedKeys(files) {
 		s.files.put(dir+"/"+name, s.localFile(at, path.Join(source, name), files[name], ""))
 	}
@@ -221,31 +229,83 @@ func (s *service) upload(at entry, source, target, mode string) {
 		return
 	}
 	packed, err := bundle.OpenAs(local, slug(target))
-	if info.IsDir() && s.mountEachFile(at, source, target, err != nil) {
+	switch {
+	case errors.Is(err, bundle.ErrEmpty):
+		err = s.mountEmpty(local, target)
+	case info.IsDir() && s.mountEachFile(at, source, target, err != nil):
 		return
-	} else if err != nil {
-		s.refuse(at, "%s", err)
-		return
-	}
-	// With an entrypoint, a bundle would replace the image's working directory. An archive would be unpacked.
-	canBundle := !s.hasBundle && (s.config.Entrypoint == nil || s.config.WorkingDir != "") && (info.IsDir() || !archiveName.MatchString(source))
-	switch large := packed.Size > maxFilesBytes || packed.Entries > maxFilesEntries; {
-	case large && canBundle:
-		s.hasBundle = true
-		s.child.put("bundle", source)
-		if info.IsDir() {
-			s.mount("${BUNDLE_DIR}", target, true)
-		} else {
-			s.mount("${BUNDLE_DIR}/"+path.Base(source), target, true)
-		}
-	case packed.Size > sup.MaxFileBytes:
-		s.refuse(at, "%s is too large; a service can mount one large directory or file that is not an archive, and then needs "+
-			"working_dir if it has an entrypoint; put the files in the image or in a volume", source)
+	case err != nil:
 	case info.IsDir():
-		s.mountFile(target, object{{"from", source}})
+		err = s.mountPacked(packed, source, target)
+	case s.canBundle() && !archiveName.MatchString(source): // an archive would be unpacked
+		s.fileTargets = append(s.fileTargets, path.Clean(target))
+		s.mountBundle(source, path.Base(source), target)
+	case packed.Size > sup.MaxFileBytes:
+		err = tooLarge(packed)
 	default:
 		s.mountFile(target, s.localFile(at, source, info, mode))
 	}
+	if err != nil {
+		s.refuse(at, "%s", err)
+	}
+}
+
+// canBundle reports whether a mount can be the child's bundle. With an entrypoint, a bundle would replace the
+// image's working directory.
+func (s *service) canBundle() bool {
+	return !s.hasBundle && (s.config.Entrypoint == nil || s.config.WorkingDir != "")
+}
+
+func (s *service) mountBundle(from, name, target string) {
+	s.hasBundle = true
+	s.child.put("bundle", from)
+	s.mount(path.Join("${BUNDLE_DIR}", name), target, true)
+}
+
+func tooLarge(packed *bundle.Source) error {
+	return fmt.Errorf("%s is too large; a service can mount one large directory or file that is not an archive, and then needs "+
+		"working_dir if it has an entrypoint; put the files in the image or in a volume", packed.Path)
+}
+
+// mountPacked mounts a directory. from is its path or digest.
+func (s *service) mountPacked(packed *bundle.Source, from, target string) error {
+	total := bundle.Summary{Size: s.uploaded.Size + packed.Size, Entries: s.uploaded.Entries + packed.Entries}
+	fits := total.Size <= sup.MaxFileBytes && total.Entries < bundle.MaxFileEntries
+	large := packed.Size > maxFilesBytes || packed.Entries > maxFilesEntries
+	if (large || !fits) && s.canBundle() {
+		s.mountBundle(from, "", target)
+		return nil
+	} else if !fits {
+		return tooLarge(packed)
+	}
+	name := slug(target)
+	if only, err := os.Lstat(path.Join(packed.Path, name)); err == nil && only.Mode().IsRegular() && packed.Entries == 1 {
+		name += "_" // or the node would take the directory for that file
+	}
+	s.uploaded = total
+	s.files.put(s.mountName(name, target), object{{"from", from}})
+	return nil
+}
+
+// mountEmpty mounts a directory without files. A bundle cannot be empty, so it holds that directory.
+func (s *service) mountEmpty(local, target string) error {
+	const inner = "empty"
+	packed, err := bundle.OpenMount(local, bundle.Mount{Points: map[string]bool{inner: true}})
+	if err != nil {
+		return err
+	}
+	name := s.unusedName(slug(target))
+	s.files.put(name, object{{"from", s.addSource(packed)}})
+	s.mount(path.Join(sup.FilesDir, name, inner), target, true)
+	return nil
+}
+
+// addSource returns the digest of a bundle that no path describes, and has it uploaded.
+func (c *converter) addSource(packed *bundle.Source) string {
+	if !slices.ContainsFunc(c.Bundles, func(other *bundle.Source) bool { return other.Digest == packed.Digest }) {
+		c.Bundles = append(c.Bundles, packed)
+	}
+	return string(packed.Digest)
 }
 
 var archiveName = regexp.MustCompile(`(?i)\.(zip|tar|tgz|tzst|txz|tbz2?|7z|rar|tar\.\w+)$`)

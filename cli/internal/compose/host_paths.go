@@ -57,8 +57,15 @@ func (s *service) mountHostPath(at entry, v types.ServiceVolumeConfig) {
 		s.refuse(at, "%s can run on several nodes and writes to %s, which differs between them; pin it with x-supnode: {selector: {node: NODE}}, "+
 			"or add %s to x-supnode.accept if it is shared storage", s.Name, source, hostPathsVolume)
 	default:
-		s.warn(at, "%s can move to another node that suits it, where %s has other data or none; unless that is shared storage, "+
+		report := s.warn
+		if v.ReadOnly {
+			report = s.advise
+		}
+		report(at, "%s can move to another node that suits it, where %s has other data or none; unless that is shared storage, "+
 			"use a named volume or name one node", s.Name, source)
+	}
+	if fileName.MatchString(path.Base(source)) { // only the nodes know for sure
+		s.fileTargets = append(s.fileTargets, path.Clean(v.Target))
 	}
 	s.mount(source, v.Target, v.ReadOnly)
 }

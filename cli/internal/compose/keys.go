@@ -156,6 +156,7 @@ func (s *service) checkKeys(value any, pattern string, path []string) {
 		case !known && strings.HasPrefix(key, "x-"), r.kind != converted && isDefault(fields[key]):
 		case !known:
 			s.refuse(s.at(path...), "%s is not supported", name)
+		case name == "extra_hosts" && s.onlyNamesGateway():
 		case r.kind == refused:
 			s.unsupported(s.at(path...), name, r.reason)
 		case r.kind == cosmetic && len(s.find(path...)) > 0: // otherwise compose-go has added it

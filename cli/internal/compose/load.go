@@ -19,7 +19,6 @@ import (
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/sirupsen/logrus"
-	"go.yaml.in/yaml/v4"
 
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/internal/yamlfile"
@@ -46,6 +45,9 @@ type Project struct {
 	dir    string // the base of relative paths, as the user wrote it
 	config *types.Project
 	model  map[string]any // the same as YAML values, in which unknown keys show
+
+	envFiles  []string            // .env, or the files in its place
+	checkouts map[string]checkout // by local directory
 }
 
 // Dir returns the directory that the paths of the manifest are relative to.
@@ -62,29 +64,11 @@ func Detect(text []byte) bool {
 		!has("children", "child_template", "node", "command", "image")
 }
 
-var standardName = regexp.MustCompile(`^(docker-)?compose\.ya?ml$`)
-
-// IsProject reports whether a file looks like a whole project rather than an override: it has a standard file
-// name or sets the project's name, and it says what each of its services runs.
-func (f File) IsProject() bool {
-	var file struct {
-		Name     string
-		Services map[string]struct{ Image, Build, Extends any }
-	}
-	text, _ := textutil.Text(f.Content)
-	_ = yaml.Unmarshal(text, &file) // Load reports errors
-	for _, s := range file.Services {
-		if s.Image == nil && s.Build == nil && s.Extends == nil {
-			return false
-		}
-	}
-	return file.Name != "" || standardName.MatchString(filepath.Base(f.Name))
-}
-
 // Load reads, interpolates and merges the files of a project.
 func Load(ctx context.Context, o Options) (*Project, error) {
 	defer silenceLibrary()()
 	p := &Project{dir: filepath.Dir(o.Files[0].Name), sources: &sources{uses: map[string]*use{}, opened: map[string][]entry{}, bases: map[string]string{}}}
+	p.checkouts = map[string]checkout{}
 	dir, err := filepath.Abs(p.dir)
 	if err != nil {
 		return nil, err
@@ -136,6 +120,7 @@ func (p *Project) readDotEnv(files []string, env types.Mapping) error {
 	if info, err := os.Stat(standard); len(files) == 0 && !errors.Is(err, fs.ErrNotExist) && (err != nil || !info.IsDir()) {
 		files = []string{standard}
 	}
+	p.envFiles = files
 	all := types.Mapping{}
 	for _, file := range files {
 		values, err := readVariables(file, "", env, all)

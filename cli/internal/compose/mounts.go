@@ -2,10 +2,7 @@ package compose
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -56,6 +53,9 @@ func (s *service) convertMounts() {
 		s.mountVolume(s.place("volumes"), hostPathsVolume, hostPathsOrigin, "/.supnode-"+hostPathsVolume, true)
 	}
 	s.convertFiles()
+	for _, v := range s.sourceDirs {
+		s.mountSource(v)
+	}
 	if s.keepsAnonymous() {
 		for _, target := range s.image.Uncovered(sup.ExecArgs{Volumes: s.mounts, Tmpfs: s.tmpfs}) {
 			s.mountAnonymous(s.place("image"), target, false)
@@ -152,63 +152,6 @@ func (s *service) mountTmpfs(v types.ServiceVolumeConfig) {
 		options = append(options, "ro")
 	}
 	s.tmpfs = append(s.tmpfs, strings.TrimSuffix(v.Target+":"+strings.Join(options, ","), ":"))
-}
-
-// fileName matches the names that are taken for files if they do not exist, such as app.conf and Caddyfile.
-var fileName = regexp.MustCompile(`(?i)[^.]\.[a-z]{2,10}$|[a-z]file$|^\.env`)
-
-// isDataDir reports whether a mount is a relative directory that its service can write to.
-func (c *converter) isDataDir(v types.ServiceVolumeConfig) bool {
-	if v.Type != types.VolumeTypeBind || v.ReadOnly || filepath.IsAbs(v.Source) {
-		return false
-	}
-	info, err := os.Stat(c.local(v.Source))
-	if errors.Is(err, fs.ErrNotExist) { // Docker would create a directory
-		return !fileName.MatchString(filepath.Base(v.Source)) && (v.Bind == nil || bool(v.Bind.CreateHostPath))
-	}
-	return err != nil || info.IsDir()
-}
-
-// mountRelative converts a path of the client. A directory is a volume if any service writes to it.
-func (s *service) mountRelative(at entry, v types.ServiceVolumeConfig) {
-	source, written := filepath.Clean(v.Source), false
-	info, err := os.Stat(s.local(source))
-	for _, other := range s.services {
-		for _, w := range other.config.Volumes {
-			inner, _ := filepath.Rel(filepath.Clean(w.Source), source)
-			switch {
-			case !s.isDataDir(w) || !filepath.IsLocal(inner):
-			case inner == ".":
-				written = true
-			case err != nil || info.IsDir():
-				s.refuse(at, "%s is inside %s, which %s writes to, but each would become a volume of its own; mount only one of them, or add :ro", v.Source, w.Source, other.Name)
-				return
-			}
-		}
-	}
-	if !written {
-		if !v.ReadOnly && err == nil {
-			s.warn(at, "%s is uploaded and mounted read-only; if %s writes to it, put it in a volume", v.Source, s.Name)
-		}
-		s.upload(at, source, v.Target, "")
-		return
-	}
-	name := cmp.Or(slug(source), "project")
-	if hasContent(s.local(source)) {
-		s.warn(at, "local changes to %s are not deployed, because a service can write to it and it is the volume %s; "+
-			"add :ro to deploy them, or use a named volume", v.Source, name)
-		s.expect(at, name, "%s has files, but would become the new, empty volume %s; add :ro to upload them, or copy them with "+
-			"`tar -cC %s . | supnode volumes import %s/%[2]s NODE`", v.Source, name, s.local(source), s.Result.Name)
-	}
-	s.mountVolume(at, name, "the directory "+source, v.Target, v.ReadOnly)
-}
-
-// hasContent reports whether a directory may hold anything but the placeholders of Git.
-func hasContent(dir string) bool {
-	entries, err := os.ReadDir(dir)
-	return err != nil && !errors.Is(err, fs.ErrNotExist) || slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
-		return !slices.Contains([]string{".gitkeep", ".keep", ".gitignore", ".DS_Store"}, e.Name())
-	})
 }
 
 var notInName = regexp.MustCompile(`[^\w.-]+`)

@@ -56,6 +56,11 @@ func (s *service) convertNetwork() {
 	}
 }
 
+// onlyNamesGateway reports whether extra_hosts asks only for a name that every private container has.
+func (s *service) onlyNamesGateway() bool {
+	return s.config.NetworkMode != "host" && slices.Equal(s.config.ExtraHosts.AsList(":"), []string{"host.docker.internal:host-gateway"})
+}
+
 // aliases returns the other names under which Docker's resolver would know the service.
 func (s *service) aliases() []string {
 	names := []string{s.config.ContainerName}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/supnode/supnode/internal/bundle"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -31,6 +32,9 @@ type service struct {
 	tmpfs       []string
 	files       object
 	hasBundle   bool
+	uploaded    bundle.Summary // the total of the directories in files
+	fileTargets []string       // the mounts that are not directories
+	sourceDirs  []types.ServiceVolumeConfig
 }
 
 func (c *converter) newService(section string, config types.ServiceConfig) *service {

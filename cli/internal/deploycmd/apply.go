@@ -90,6 +90,9 @@ func (c *command) apply() *cobra.Command {
 		Example: "  supnode apply --dry-run pool.yaml\n  supnode apply pool.yaml jobs.yaml\n  supnode apply --config n1.yaml\n  supnode apply --build compose.yaml",
 		Args:    manifestFiles(&config),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			c.deployed = func(name string, services []string) (bool, error) {
+				return c.isDeployed(cmd.Context(), supervisor.Name(name), services)
+			}
 			files, err := c.readAll(cmd.Context(), args, config)
 			if err != nil {
 				return err
@@ -304,10 +307,13 @@ func (c *command) readAll(ctx context.Context, names []string, config string) ([
 	if err != nil {
 		return nil, err
 	}
+	var wrong yamlfile.Errors // of all projects
 	for _, in := range inputs {
 		if in.isCompose {
 			f, err := c.readProject(ctx, in.files)
-			if err != nil {
+			if refused, ok := errors.AsType[yamlfile.Errors](err); ok {
+				wrong = append(wrong, refused...)
+			} else if err != nil {
 				return nil, err
 			}
 			files = append(files, f)
@@ -324,7 +330,10 @@ func (c *command) readAll(ctx context.Context, names []string, config string) ([
 			}
 		}
 	}
-	if o := c.compose; o.Name+strings.Join(slices.Concat(o.EnvFiles, o.Profiles), "") != "" && !slices.ContainsFunc(inputs, func(in input) bool { return in.isCompose }) {
+	if wrong != nil {
+		return nil, wrong
+	}
+	if o := c.compose; o.Name+strings.Join(slices.Concat(o.EnvFiles, o.Profiles), "") != "" && !slices.ContainsFunc(inputs, func(in *input) bool { return in.isCompose }) {
 		return nil, session.Usagef("--project-name, --env-file and --profile apply only to Compose files")
 	}
 	if config == "" {

@@ -11,7 +11,8 @@ import (
 
 type command struct {
 	*session.Session
-	compose compose.Options // from the flags
+	compose  compose.Options  // from the flags
+	deployed compose.Deployed // nil unless the command uses a cluster
 }
 
 // Commands returns the top-level commands of this package.

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -26,6 +25,7 @@ type project struct {
 	known  compose.Known
 	*compose.Result
 
+	overrides []string // the files after the first
 	omissions []string // what the cluster has refused
 	rebuild   bool
 	archives  []*bundle.Source // of the images that this command has built
@@ -68,6 +68,9 @@ func (c *command) printConverted(f *applied) error {
 	for _, b := range p.Builds {
 		f.Warnings = append(f.Warnings, fmt.Sprintf("%s stands for an image that apply builds for %s", b.Name, describe.IDs(b.Services)))
 	}
+	for _, b := range p.Bundles {
+		f.Warnings = append(f.Warnings, fmt.Sprintf("%s stands for a bundle that apply makes of %s", b.Digest.Short(), b.Path))
+	}
 	if len(p.Secrets) > 0 {
 		f.Warnings = append(f.Warnings, "these names stand for secrets that apply generates: "+strings.Join(slices.Sorted(maps.Keys(p.Secrets)), ", "))
 	}
@@ -90,44 +93,31 @@ type input struct {
 }
 
 // readInputs reads files once, since they may be pipes.
-func (c *command) readInputs(names []string) (inputs []input, err error) {
+func (c *command) readInputs(names []string) (inputs []*input, err error) {
+	var projects []*input
+	var firsts []compose.File
 	for _, name := range names {
 		file := compose.File{}
 		if file.Name, file.Content, err = c.ReadManifest(name); err != nil {
 			return nil, err
 		}
-		isCompose := compose.Detect(file.Content)
-		if i := c.overridden(inputs, file); isCompose && i >= 0 {
-			inputs[i].files = append(inputs[i].files, file)
-		} else {
-			inputs = append(inputs, input{[]compose.File{file}, isCompose, c.StatManifest(name)})
+		in := &input{[]compose.File{file}, compose.Detect(file.Content), c.StatManifest(name)}
+		if in.isCompose {
+			i := len(projects) - 1
+			if c.compose.Name == "" {
+				if i, err = file.Overrides(firsts, c.deployed); err != nil {
+					return nil, err
+				}
+			}
+			if i >= 0 {
+				projects[i].files = append(projects[i].files, file)
+				continue
+			}
+			projects, firsts = append(projects, in), append(firsts, file)
 		}
+		inputs = append(inputs, in)
 	}
 	return inputs, nil
-}
-
-// overridden returns the index of the project into which a Compose file is merged, or -1 if the file begins
-// another. That takes a whole project in a directory of its own.
-func (c *command) overridden(inputs []input, file compose.File) int {
-	last, separate := -1, c.compose.Name == "" && file.IsProject()
-	for i, in := range slices.Backward(inputs) {
-		if !in.isCompose {
-			continue
-		}
-		if inner, _ := filepath.Rel(dirOf(in.files[0].Name), dirOf(file.Name)); inner == "." || filepath.IsLocal(inner) && !separate {
-			return i
-		}
-		last = max(last, i)
-	}
-	if separate {
-		return -1
-	}
-	return last
-}
-
-func dirOf(file string) string {
-	dir, _ := filepath.Abs(filepath.Dir(file)) // Load reports the error
-	return dir
 }
 
 // readProject converts a Compose project without a cluster.
@@ -135,6 +125,9 @@ func (c *command) readProject(ctx context.Context, files []compose.File) (f appl
 	o := c.compose
 	o.Files, o.Environ = files, os.Environ()
 	f = applied{File: files[0].Name, keepImages: true, project: &project{}}
+	for _, file := range files[1:] {
+		f.project.overrides = append(f.project.overrides, file.Name)
+	}
 	if f.project.loaded, err = compose.Load(ctx, o); err != nil {
 		return f, session.Usagef("%w", err)
 	}
@@ -157,7 +150,7 @@ func (f *applied) convert() (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", f.File, err)
 	}
-	f.sources = append(f.sources, p.archives...)
+	f.sources = slices.Concat(f.sources, p.Bundles, p.archives)
 	if _, wrong := admin.ParseManifest(f.manifest.body()); len(wrong) > 0 {
 		return f.manifest.locate(wrong)
 	}

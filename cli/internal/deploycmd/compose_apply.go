@@ -40,6 +40,9 @@ func (c *command) preview(ctx context.Context, cl *httpclient.Client, f *applied
 	}
 	if !c.JSON() {
 		fmt.Fprintf(c.Err, "%s is the Compose project %s\n", f.File, f.Supervisor)
+		for _, file := range p.overrides {
+			fmt.Fprintf(c.Err, "%s is merged into it\n", file)
+		}
 	}
 	current, err := session.Fetch(ctx, c.Session, session.With((*api.Client).Supervisor, supervisor.Name(f.Supervisor)))
 	if err != nil && !session.FailedWith(err, supervisor.CodeSupervisorNotFound) {
@@ -149,22 +152,21 @@ func (f *applied) putSecret(ctx context.Context, cl *httpclient.Client, query ur
 	return info, err
 }
 
-// checkVolumes refuses a project whose data is expected in volumes that do not exist.
-func (c *command) checkVolumes(ctx context.Context, f *applied) error {
-	if len(f.project.Volumes) == 0 || f.newVolumes {
+// checkVolumes tells the conversion which volumes exist, and refuses a project whose data is expected in others.
+func (c *command) checkVolumes(ctx context.Context, f *applied) (err error) {
+	p := f.project
+	if len(p.Volumes) == 0 && !p.loaded.HasWritableDirs() {
 		return nil
 	}
-	existing, err := session.Fetch(ctx, c.Session, (*api.Client).Volumes)
-	if err != nil {
+	if p.known.Volumes, err = c.volumesOf(ctx, supervisor.Name(f.Supervisor)); err != nil {
+		return err
+	}
+	if err := f.convert(); err != nil || f.newVolumes {
 		return err
 	}
 	var missing yamlfile.Errors
-	for _, v := range f.project.Volumes {
-		if !slices.ContainsFunc(existing, func(e supervisor.VolumeInfo) bool {
-			// A child never starts on a staged copy, such as an import in progress, or on a retired one.
-			adoptable := slices.ContainsFunc(e.Copies, func(held supervisor.VolumeCopy) bool { return held.State == supervisor.CopyActive })
-			return string(e.Supervisor) == f.Supervisor && e.Name == v.Name && (e.Copy != "" || adoptable)
-		}) {
+	for _, v := range p.Volumes {
+		if !slices.Contains(p.known.Volumes, v.Name) {
 			missing = append(missing, v.Missing)
 		}
 	}
@@ -172,6 +174,41 @@ func (c *command) checkVolumes(ctx context.Context, f *applied) error {
 		return fmt.Errorf("%w\nnothing was changed; to start with empty volumes, pass --new-volumes", missing.Sorted())
 	}
 	return nil
+}
+
+// volumesOf returns the volumes of a project that exist.
+func (c *command) volumesOf(ctx context.Context, project supervisor.Name) (names []supervisor.ChildID, err error) {
+	all, err := session.Fetch(ctx, c.Session, (*api.Client).Volumes)
+	for _, v := range all {
+		// A child never starts on a staged copy, such as an import in progress, or on a retired one.
+		adoptable := slices.ContainsFunc(v.Copies, func(held supervisor.VolumeCopy) bool { return held.State == supervisor.CopyActive })
+		if v.Supervisor == project && (v.Copy != "" || adoptable) {
+			names = append(names, v.Name)
+		}
+	}
+	return names, err
+}
+
+// isDeployed implements compose.Deployed.
+func (c *command) isDeployed(ctx context.Context, name supervisor.Name, services []string) (bool, error) {
+	if !supervisor.ChildID(name).Valid() {
+		return false, nil
+	}
+	info, err := session.Fetch(ctx, c.Session, session.With((*api.Client).Supervisor, name))
+	switch {
+	case info.Compose:
+		return true, nil
+	case session.FailedWith(err, supervisor.CodeSupervisorNotFound), info.Status == supervisor.StatusStopped:
+		volumes, err := c.volumesOf(ctx, name) // they outlive their project
+		return len(volumes) > 0, err
+	case err != nil:
+		return false, err
+	}
+	// A project of cluster version 5 has no mark.
+	children, err := session.Fetch(ctx, c.Session, session.With((*api.Client).Children, name))
+	return slices.ContainsFunc(children, func(ch supervisor.ChildInfo) bool {
+		return slices.Contains(services, string(cmp.Or(ch.ReplicaOf, ch.ID)))
+	}), err
 }
 
 // resolveSecrets has the cluster name the project's secrets. Unless it is a dry run, it stores the new ones.

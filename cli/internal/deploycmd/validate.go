@@ -3,11 +3,13 @@ package deploycmd
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/admin"
+	"github.com/supnode/supnode/internal/warning"
 	"github.com/supnode/supnode/internal/yamlfile"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -34,7 +36,7 @@ func (c *command) validate() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&config, "config", "", "also check the supervisors in this node config file")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
-	cmd.Flags().BoolVar(&strict, "strict", false, "fail if there are warnings")
+	cmd.Flags().BoolVar(&strict, "strict", false, "fail if there are warnings, other than advice")
 	c.addComposeFlags(cmd)
 	c.AddOutputFlag(cmd)
 	return cmd
@@ -49,21 +51,26 @@ func (c *command) validateAll(files []applied, strict bool) error {
 	}
 	var valid []validated
 	var wrong yamlfile.Errors
-	warnings := 0
-	for _, f := range files {
+	failed := false
+	for i, f := range files {
 		body := f.manifest.body()
 		if len(body) > admin.MaxBody {
 			wrong = append(wrong, f.manifest.locate([]supervisor.FieldError{{Location: "body", Message: fmt.Sprintf("the manifest exceeds %d bytes as JSON", admin.MaxBody)}})...)
 			continue
 		}
 		spec, fields := admin.ParseManifest(body)
+		if len(fields) == 0 {
+			for _, refusal := range f.certainRefusals() {
+				fields = append(fields, supervisor.FieldError{Location: "children", Message: refusal})
+			}
+		}
 		if len(fields) > 0 {
 			wrong = append(wrong, f.manifest.locate(fields)...)
 			continue
 		}
-		f.Warnings = append(f.projectWarnings(), admin.ManifestWarnings(spec, time.Now())...)
+		f.Warnings = slices.Concat(f.projectWarnings(), admin.ManifestWarnings(spec, time.Now()), f.likelyRefusals(files[:i]))
 		c.warn(&f, nil)
-		warnings += len(f.Warnings)
+		failed = failed || strict && f.failsStrict()
 		valid = append(valid, validated{f.Supervisor, f.File, f.Warnings})
 		if !c.JSON() {
 			fmt.Fprintf(c.Out, "%s: supervisor %s is valid\n", f.File, f.Supervisor)
@@ -75,8 +82,22 @@ func (c *command) validateAll(files []applied, strict bool) error {
 	if err := c.reportResults(valid); err != nil {
 		return err
 	}
-	if strict && warnings > 0 {
+	if failed {
 		return errors.New("the manifests have warnings, which --strict does not allow")
 	}
 	return nil
+}
+
+// failsStrict reports whether a valid file has a warning that is more than advice. Pipelines rely on --strict, so
+// it must keep accepting what it has accepted.
+func (f applied) failsStrict() bool {
+	if f.project != nil {
+		f.project = new(*f.project)
+		f.project.known.OmitInactive = true // such services do not run
+		if f.convert() != nil || len(f.project.Warnings) > len(f.project.Advice) {
+			return true
+		}
+	}
+	spec, _ := admin.ParseManifest(f.manifest.body())
+	return len(warning.Strict(&spec, new(spec.WithDefaults()), time.Now())) > 0
 }

@@ -12,13 +12,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/supnode/supnode/internal/bundle"
 	sup "github.com/supnode/supnode/supervisor"
 )
-
-// maxEntries bounds the files, directories and links that an incarnation receives.
-const maxEntries = 1024
-
-var errTooLarge = fmt.Errorf("a command's files are limited to %s and %d entries; use bundle for more", sup.Size(sup.MaxFileBytes), maxEntries)
 
 // Sources provides the contents of files.
 type Sources struct {
@@ -139,7 +135,7 @@ func (w *writer) file(name string, f sup.File, data []byte, perm fs.FileMode) (e
 		}
 	}
 	if w.room -= len(data); w.room < 0 {
-		return errTooLarge
+		return bundle.ErrFilesTooLarge
 	}
 	if mode, ok := f.Perm(); ok {
 		perm = mode
@@ -167,8 +163,8 @@ func (w *writer) create(name string, write func(at string) error) error {
 	if err := w.mkdir(path.Dir(name)); err != nil {
 		return err
 	}
-	if len(w.created) == maxEntries {
-		return errTooLarge
+	if len(w.created) == bundle.MaxFileEntries {
+		return bundle.ErrFilesTooLarge
 	}
 	at := filepath.Join(w.dir, name)
 	w.created = append(w.created, at)

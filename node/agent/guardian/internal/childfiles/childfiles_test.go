@@ -10,6 +10,7 @@ import (
 	"testing/fstest"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/supnode/supnode/internal/bundle"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -83,7 +84,7 @@ func TestWrite(t *testing.T) {
 
 func TestLimits(t *testing.T) {
 	many := fstest.MapFS{}
-	for i := range maxEntries {
+	for i := range bundle.MaxFileEntries {
 		many[fmt.Sprint(i)] = &fstest.MapFile{}
 	}
 	bundles := map[sup.Digest]fstest.MapFS{"full": {"a": {Data: make([]byte, sup.MaxFileBytes)}}, "many": many}

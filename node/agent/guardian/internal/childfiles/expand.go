@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"strings"
+
+	"github.com/supnode/supnode/internal/bundle"
 )
 
 // expand replaces ${NAME} by a variable and $${ by ${. Values are not expanded again. The result has
@@ -13,7 +15,7 @@ func expand(text []byte, env map[string]string, limit int, secret bool) (out []b
 		before, after, found := bytes.Cut(rest, []byte("${"))
 		switch out = append(out, before...); {
 		case len(out) > limit:
-			return nil, errTooLarge
+			return nil, bundle.ErrFilesTooLarge
 		case !found:
 			return out, nil
 		case bytes.HasSuffix(before, []byte("$")):

@@ -1,0 +1,92 @@
+package compose
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/compose-spec/compose-go/v2/consts"
+	"github.com/compose-spec/compose-go/v2/loader"
+	"go.yaml.in/yaml/v4"
+
+	"github.com/supnode/supnode/internal/textutil"
+)
+
+var standardNames = []string{"compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"}
+
+// Deployed reports whether the cluster has a project of that name. services are those that it would have.
+type Deployed func(name string, services []string) (bool, error)
+
+// Overrides returns the index of the project into which the file is merged, or -1 if it begins another.
+// firsts holds the first file of each earlier project. deployed is nil if there is no cluster to ask.
+func (f File) Overrides(firsts []File, deployed Deployed) (int, error) {
+	target := len(firsts) - 1
+	for i, first := range firsts {
+		if first.dir() == f.dir() {
+			return i, nil
+		} else if _, inside := within(first.dir(), f.dir()); inside {
+			target = i
+		}
+	}
+	o := f.outline()
+	if target < 0 || !o.isComplete() {
+		return target, nil
+	}
+	sameFileName := slices.ContainsFunc(firsts, func(first File) bool { return filepath.Base(first.Name) == filepath.Base(f.Name) })
+	hasStandardFile := slices.ContainsFunc(standardNames, func(name string) bool {
+		_, err := os.Stat(filepath.Join(f.dir(), name))
+		return err == nil
+	})
+	if sameFileName || o.Name != "" || slices.Contains(standardNames, filepath.Base(f.Name)) {
+		return -1, nil
+	}
+	// A pipe has no directory, and a directory such as overrides/shop only repeats the project's name.
+	if info, err := os.Stat(f.Name); err != nil || !info.Mode().IsRegular() || f.projectName() == firsts[target].projectName() {
+		return target, nil
+	}
+	if hasStandardFile || f.nameInDotEnv() != "" {
+		return -1, nil
+	}
+	if deployed != nil {
+		if separate, err := deployed(f.projectName(), sortedKeys(o.Services)); separate || err != nil {
+			return -1, err
+		}
+	}
+	return target, nil
+}
+
+func (f File) dir() string { return absolute(filepath.Dir(f.Name)) }
+
+// projectName returns the name of the project that would begin with the file.
+func (f File) projectName() string {
+	return cmp.Or(f.nameInDotEnv(), f.outline().Name, loader.NormalizeProjectName(filepath.Base(f.dir())))
+}
+
+func (f File) nameInDotEnv() string {
+	values, _ := readVariables(filepath.Join(f.dir(), ".env"), "") // Load reports errors
+	return values[consts.ComposeProjectName]
+}
+
+// outline is the part of a file that tells a project from an override.
+type outline struct {
+	Name     string
+	Include  []any
+	Services map[string]struct{ Image, Build, Extends any }
+}
+
+func (f File) outline() (o outline) {
+	text, _ := textutil.Text(f.Content)
+	_ = yaml.Unmarshal(text, &o) // Load reports errors
+	return o
+}
+
+// isComplete reports whether a file has services, and says what each of them runs.
+func (o outline) isComplete() bool {
+	for _, s := range o.Services {
+		if s.Image == nil && s.Build == nil && s.Extends == nil {
+			return false
+		}
+	}
+	return len(o.Services)+len(o.Include) > 0
+}
