@@ -41,7 +41,7 @@ func NewResolver(upstream func() []string, sockets int) *Resolver {
 }
 
 // share is how many queries of one container are forwarded at once, so that it leaves room for others.
-func (r *Resolver) share() int { return max(1, cap(r.sockets)/2) }
+func (r *Resolver) share() int { return max(1, cap(r.sockets)*3/4) }
 
 // ServeUDP reads queries until stop is done, and closes conn once it has answered them or ctx is done.
 func (r *Resolver) ServeUDP(ctx, stop context.Context, conn net.PacketConn, hosts string) {
