@@ -2,7 +2,6 @@ package compose
 
 import (
 	"cmp"
-	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/supnode/supnode/cli/internal/compose/buildflags"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -37,8 +37,6 @@ func (b *Build) Check() error {
 	}
 	return nil
 }
-
-var remoteContext = regexp.MustCompile(`^[a-z][a-z0-9+-]*://|^git@|^github\.com/`)
 
 // build returns the build that produces the service's image, which may be another service's, or nil.
 func (s *service) build() *Build {
@@ -66,68 +64,15 @@ func (s *service) describeBuild() *Build {
 	for slices.ContainsFunc(s.Builds, func(other *Build) bool { return other.Name == b.Name }) {
 		b.Name += "0"
 	}
-	flag := func(name, value string) {
-		if value != "" {
-			b.Args = append(b.Args, "--"+name+"="+value)
-		}
-	}
-	resolve := func(context string) string {
-		if remoteContext.MatchString(context) {
-			return context
-		}
-		dir, _ := filepath.Abs(s.local(context)) // Load has found the working directory
-		return dir
-	}
-	switch context := resolve(c.Context); {
-	case b.Inline != "":
-		flag("file", "-")
-	case filepath.IsAbs(context) && !filepath.IsAbs(c.Dockerfile):
-		flag("file", filepath.Join(context, c.Dockerfile))
-	default:
-		flag("file", c.Dockerfile)
-	}
-	flag("target", c.Target)
-	flag("network", c.Network)
-	for name, set := range map[string]bool{"--no-cache": c.NoCache, "--pull": c.Pull} {
-		if set {
-			b.Args = append(b.Args, name)
-		}
-	}
-	if c.ShmSize > 0 {
-		flag("shm-size", fmt.Sprint(int64(c.ShmSize)))
-	}
-	for name, value := range c.Args {
-		if value != nil {
-			flag("build-arg", name+"="+*value)
-		}
-	}
-	for name, value := range c.Labels {
-		flag("label", name+"="+value)
-	}
-	for _, host := range c.ExtraHosts.AsList(":") {
-		flag("add-host", host)
-	}
-	for _, key := range c.SSH {
-		flag("ssh", strings.TrimSuffix(key.ID+"="+key.Path, "="))
-	}
-	for name, context := range c.AdditionalContexts {
+	for _, context := range c.AdditionalContexts {
 		if strings.HasPrefix(context, types.ServicePrefix) {
 			s.refuse(s.place("build", "additional_contexts"), "a build cannot use another service's image; use a stage of the same Dockerfile")
 		}
-		flag("build-context", name+"="+resolve(context))
 	}
-	for i, ref := range c.Secrets {
+	for _, ref := range c.Secrets {
 		s.declared("secrets", ref.Source)
-		id := "id=" + cmp.Or(ref.Target, ref.Source)
-		if secret := s.Project.config.Secrets[ref.Source]; secret.File != "" {
-			flag("secret", id+",src="+resolve(secret.File))
-		} else {
-			flag("secret", fmt.Sprintf("%s,env=SUPNODE_BUILD_SECRET_%d", id, i))
-			b.Env = append(b.Env, fmt.Sprintf("SUPNODE_BUILD_SECRET_%d=%s", i, secret.Content))
-		}
 	}
-	slices.Sort(b.Args)
-	b.Args = append(b.Args, resolve(c.Context))
+	b.Args, b.Env = buildflags.Of(c, s.Project.config.Secrets, s.local)
 	return b
 }
 

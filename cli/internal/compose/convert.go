@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/cli/internal/compose/keys"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/yamlfile"
 	sup "github.com/supnode/supnode/supervisor"
@@ -158,10 +159,10 @@ func (c *converter) checkProject() {
 		c.checkUnset(c.scalars(key))
 	}
 	if found := c.find("version"); len(found) > 0 {
-		c.warn(found[0], "version is ignored: %s", rules["version"].reason)
+		c.warn(found[0], "version is ignored: %s", keys.Rules["version"].Reason)
 	}
 	if !isDefault(c.model["models"]) {
-		c.refuse(c.at("models"), "models is not supported: %s", rules["models"].reason)
+		c.refuse(c.at("models"), "models is not supported: %s", keys.Rules["models"].Reason)
 	}
 	if len(c.services) == 0 { // applying it would remove every service
 		c.refuse(c.at("services"), "the project has no active service; add one, or select a profile with --profile")

@@ -16,6 +16,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/schema"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/supnode/supnode/cli/internal/compose/keys"
 	"github.com/supnode/supnode/internal/envfile"
 	"github.com/supnode/supnode/internal/yamlfile"
 	sup "github.com/supnode/supnode/supervisor"
@@ -88,15 +89,15 @@ func TestEveryKeyOfTheSpecificationHasARule(t *testing.T) {
 		}
 		pattern := ""
 		for i, key := range parts {
-			below, r, known := ruleOf(pattern, key)
+			below, r, known := keys.RuleOf(pattern, key)
 			if key == "*" && i == len(parts)-1 && !known { // the user's own names, as in environment
 				break
 			}
 			if used[below] = true; !known {
 				t.Errorf("%s is neither converted, refused nor cosmetic", path)
 			}
-			if pattern = below; r.kind != converted {
-				if known && r.reason == "" {
+			if pattern = below; r.Kind != keys.Converted {
+				if known && r.Reason == "" {
 					t.Errorf("%s has no reason", below)
 				}
 				break

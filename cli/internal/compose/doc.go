@@ -4,7 +4,7 @@
 // reads local files, but never contacts a cluster: a caller that has learned about images and stored
 // secrets passes that to Convert again.
 //
-// No key is ignored silently. The table in keys.go says for each whether it is converted, refused or
+// No key is ignored silently. The table in package keys says for each whether it is converted, refused or
 // cosmetic. Refusals are collected and returned together as yamlfile.Errors. They have no excerpts,
 // because a line of a Compose file can hold a password.
 package compose

@@ -10,10 +10,10 @@ import (
 	"path"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/supnode/supnode/cli/internal/compose/vars"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/envfile"
 	sup "github.com/supnode/supnode/supervisor"
@@ -45,7 +45,7 @@ func (s *service) convertEnvironment() {
 		}
 	}
 	for _, file := range s.config.EnvFiles {
-		values, err := readVariables(s.local(file.Path), file.Format, s.Project.config.Environment, own, env)
+		values, err := vars.Read(s.local(file.Path), file.Format, s.Project.config.Environment, own, env)
 		if err != nil && (bool(file.Required) || !errors.Is(err, fs.ErrNotExist)) {
 			s.refuse(s.item(path.Base(file.Path), s.path("env_file")...), "env_file: %s", err)
 		}
@@ -126,31 +126,11 @@ func readSecret(file string) ([]byte, error) {
 	return os.ReadFile(file)
 }
 
-func (s *service) secretFile(at entry, name, mode string, value []byte) object {
+func (c *converter) secretFile(at entry, name, mode string, value []byte) object {
 	if len(value) == 0 { // a secret cannot be empty
 		return object{{"content", ""}, {"mode", mode}}
 	}
-	return object{{"secret", s.secret(at, slug(name), name, value)}, {"mode", mode}}
-}
-
-// unusedName returns a name in the child's files.
-func (s *service) unusedName(name string) string {
-	for slices.ContainsFunc(s.files, func(f field) bool { return strings.HasPrefix(f.name+"/", name+"/") }) {
-		name += "_"
-	}
-	return name
-}
-
-// mountName mounts a new name in the child's files, and returns it.
-func (s *service) mountName(name, target string) string {
-	name = s.unusedName(name)
-	s.mount(sup.FilesDir+"/"+name, target, true)
-	return name
-}
-
-func (s *service) mountFile(target string, file object) {
-	s.fileTargets = append(s.fileTargets, path.Clean(target))
-	s.files.put(s.mountName(slug(target), target), file)
+	return object{{"secret", c.secret(at, slug(name), name, value)}, {"mode", mode}}
 }
 
 // localFile returns the entry of files for a regular file. If the file looks private or has a private mode, it

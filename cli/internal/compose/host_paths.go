@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/supnode/supnode/cli/internal/compose/keys"
 )
 
 // The users of host paths share an empty volume. It keeps them on one node through failures, drains and the
@@ -46,7 +48,7 @@ func (s *service) mountHostPath(at entry, v types.ServiceVolumeConfig) {
 	source := path.Clean(v.Source)
 	switch {
 	case engineSocket.MatchString(source):
-		s.unsupported(at, path.Base(source), noSocket)
+		s.unsupported(at, path.Base(source), keys.NoSocket)
 		return
 	case !isHostData(v):
 		v.ReadOnly = true

@@ -20,6 +20,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/sirupsen/logrus"
 
+	"github.com/supnode/supnode/cli/internal/compose/localdir"
+	"github.com/supnode/supnode/cli/internal/compose/vars"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/internal/yamlfile"
 )
@@ -46,8 +48,8 @@ type Project struct {
 	config *types.Project
 	model  map[string]any // the same as YAML values, in which unknown keys show
 
-	envFiles  []string            // .env, or the files in its place
-	checkouts map[string]checkout // by local directory
+	envFiles []string // .env, or the files in its place
+	git      localdir.Git
 }
 
 // Dir returns the directory that the paths of the manifest are relative to.
@@ -68,7 +70,7 @@ func Detect(text []byte) bool {
 func Load(ctx context.Context, o Options) (*Project, error) {
 	defer silenceLibrary()()
 	p := &Project{dir: filepath.Dir(o.Files[0].Name), sources: &sources{uses: map[string]*use{}, opened: map[string][]entry{}, bases: map[string]string{}}}
-	p.checkouts = map[string]checkout{}
+	p.git = localdir.Git{}
 	dir, err := filepath.Abs(p.dir)
 	if err != nil {
 		return nil, err
@@ -123,7 +125,7 @@ func (p *Project) readDotEnv(files []string, env types.Mapping) error {
 	p.envFiles = files
 	all := types.Mapping{}
 	for _, file := range files {
-		values, err := readVariables(file, "", env, all)
+		values, err := vars.Read(file, "", env, all)
 		if err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/supnode/supnode/cli/internal/compose/keys"
 	"github.com/supnode/supnode/internal/yamlfile"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -53,8 +54,8 @@ func (s *service) convertMounts() {
 		s.mountVolume(s.place("volumes"), hostPathsVolume, hostPathsOrigin, "/.supnode-"+hostPathsVolume, true)
 	}
 	s.convertFiles()
-	for _, v := range s.sourceDirs {
-		s.mountSource(v)
+	for _, dir := range s.sourceDirs {
+		dir.convert()
 	}
 	if s.keepsAnonymous() {
 		for _, target := range s.image.Uncovered(sup.ExecArgs{Volumes: s.mounts, Tmpfs: s.tmpfs}) {
@@ -70,17 +71,6 @@ func (s *service) convertMounts() {
 // migration that uses the image of its database should not be tied to a node.
 func (s *service) keepsAnonymous() bool {
 	return !s.isReplicated() && !s.mustComplete() && !s.isScheduled()
-}
-
-func (s *service) hasVolume() bool {
-	return slices.ContainsFunc(s.mounts, func(m string) bool { return sup.ParseMount(m).Volume != "" })
-}
-
-func (s *service) mount(source, target string, readOnly bool) {
-	if readOnly {
-		target += ":ro"
-	}
-	s.mounts = append(s.mounts, source+":"+target)
 }
 
 // mountVolume mounts a named volume. origin says what it stands for, so that no two things share a name.
@@ -106,7 +96,7 @@ func (s *service) mountNamed(at entry, v types.ServiceVolumeConfig) {
 	inDocker := cmp.Or(declared.Name, s.Result.Name+"_"+v.Source) // it decides which mounts share their data
 	name := strings.TrimPrefix(inDocker, s.Result.Name+"_")
 	if declared.Driver != "" && declared.Driver != "local" {
-		s.refuse(s.at("volumes", v.Source, "driver"), "the volume driver %.40q is not supported: %s", declared.Driver, rules["volumes.*.driver_opts"].reason)
+		s.refuse(s.at("volumes", v.Source, "driver"), "the volume driver %.40q is not supported: %s", declared.Driver, keys.Rules["volumes.*.driver_opts"].Reason)
 	}
 	if declared.External {
 		s.expect(s.at("volumes", v.Source, "external"), name, "the external volume %s does not exist; create it with `supnode volumes import %s/%[1]s NODE ARCHIVE`", name, s.Result.Name)

@@ -7,11 +7,15 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/supnode/supnode/cli/internal/compose/keys"
 )
 
 // checkNetworks refuses networks whose isolation would be lost, unless the project accepts that.
 func (c *converter) checkNetworks() {
-	const remedy = oneNetwork + ", with access to the internet; to accept that, add networks to x-supnode.accept"
+	const remedy = keys.OneNetwork + ", with access to the internet; to accept that, add networks to x-supnode.accept"
 	waived := slices.ContainsFunc(c.services, func(s *service) bool { return s.accepts("networks") })
 	separated := false
 	for i, s := range c.services {
@@ -19,7 +23,7 @@ func (c *converter) checkNetworks() {
 			s.declared("networks", name)
 			switch n := c.Project.config.Networks[name]; {
 			case n.Driver != "" && n.Driver != "bridge" && n.Driver != "overlay":
-				c.refuse(c.at("networks", name, "driver"), "the network driver %.40q is not supported: %s", n.Driver, oneNetwork)
+				c.refuse(c.at("networks", name, "driver"), "the network driver %.40q is not supported: %s", n.Driver, keys.OneNetwork)
 			case waived:
 			case n.Internal:
 				c.refuse(c.at("networks", name, "internal"), "network %s is internal, but %s", name, remedy)
@@ -57,8 +61,8 @@ func (s *service) convertNetwork() {
 }
 
 // onlyNamesGateway reports whether extra_hosts asks only for a name that every private container has.
-func (s *service) onlyNamesGateway() bool {
-	return s.config.NetworkMode != "host" && slices.Equal(s.config.ExtraHosts.AsList(":"), []string{"host.docker.internal:host-gateway"})
+func onlyNamesGateway(config types.ServiceConfig) bool {
+	return config.NetworkMode != "host" && slices.Equal(config.ExtraHosts.AsList(":"), []string{"host.docker.internal:host-gateway"})
 }
 
 // aliases returns the other names under which Docker's resolver would know the service.

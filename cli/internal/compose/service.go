@@ -9,7 +9,6 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/supnode/supnode/internal/bundle"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -28,13 +27,8 @@ type service struct {
 	image       sup.ImageConfig // zero until it is known
 	after       []string
 	environment []byte
-	mounts      []string
-	tmpfs       []string
-	files       object
-	hasBundle   bool
-	uploaded    bundle.Summary // the total of the directories in files
-	fileTargets []string       // the mounts that are not directories
-	sourceDirs  []types.ServiceVolumeConfig
+	sourceDirs  []*sourceDir
+	mountList
 }
 
 func (c *converter) newService(section string, config types.ServiceConfig) *service {

@@ -6,13 +6,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/cli/internal/compose"
+	"github.com/supnode/supnode/cli/internal/compose/grouping"
 	"github.com/supnode/supnode/cli/internal/session"
 )
 
 type command struct {
 	*session.Session
-	compose  compose.Options  // from the flags
-	deployed compose.Deployed // nil unless the command uses a cluster
+	compose  compose.Options   // from the flags
+	deployed grouping.Deployed // nil unless the command uses a cluster
 }
 
 // Commands returns the top-level commands of this package.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/internal/compose"
+	"github.com/supnode/supnode/cli/internal/compose/grouping"
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/internal/bundle"
@@ -105,7 +106,7 @@ func (c *command) readInputs(names []string) (inputs []*input, err error) {
 		if in.isCompose {
 			i := len(projects) - 1
 			if c.compose.Name == "" {
-				if i, err = file.Overrides(firsts, c.deployed); err != nil {
+				if i, err = grouping.Overrides(file, firsts, c.deployed); err != nil {
 					return nil, err
 				}
 			}

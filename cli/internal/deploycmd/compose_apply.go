@@ -189,7 +189,7 @@ func (c *command) volumesOf(ctx context.Context, project supervisor.Name) (names
 	return names, err
 }
 
-// isDeployed implements compose.Deployed.
+// isDeployed implements grouping.Deployed.
 func (c *command) isDeployed(ctx context.Context, name supervisor.Name, services []string) (bool, error) {
 	if !supervisor.ChildID(name).Valid() {
 		return false, nil

@@ -1,20 +1,24 @@
-package compose
+package grouping
 
 import (
 	"errors"
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/supnode/supnode/cli/internal/compose"
 )
 
 func TestFilesMergeUnlessTheyBeginAProject(t *testing.T) {
 	const whole, partial, separate = "services: {db: {image: x}}", "services: {db: {user: u}}", -1
 	t.Chdir(t.TempDir())
-	write := func(name, text string) File {
-		must(0, errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(text), 0o644)))
-		return File{name, []byte(text)}
+	write := func(name, text string) compose.File {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(text), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+		return compose.File{Name: name, Content: []byte(text)}
 	}
-	firsts := []File{write("wiki/wiki.yml", whole), write("shop/prod.yml", whole)}
+	firsts := []compose.File{write("wiki/wiki.yml", whole), write("shop/prod.yml", whole)}
 	write("standard/compose.yaml", whole)
 	write("named/.env", "COMPOSE_PROJECT_NAME=blog")
 	failure := errors.New("no leader")
@@ -43,11 +47,11 @@ func TestFilesMergeUnlessTheyBeginAProject(t *testing.T) {
 		{"wiki/prod.yml", whole, 0},
 		{"wiki/deploy/live.yml", whole, 0},
 	} {
-		if got, err := write(c.name, c.text).Overrides(firsts, deployed); got != c.want || err != nil {
+		if got, err := Overrides(write(c.name, c.text), firsts, deployed); got != c.want || err != nil {
 			t.Errorf("%+v: got %d, %v", c, got, err)
 		}
 	}
-	if _, err := write("unknown/live.yml", whole).Overrides(firsts, deployed); err != failure {
+	if _, err := Overrides(write("unknown/live.yml", whole), firsts, deployed); err != failure {
 		t.Errorf("without an answer from the cluster, got %v", err)
 	}
 }

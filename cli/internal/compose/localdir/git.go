@@ -1,4 +1,4 @@
-package compose
+package localdir
 
 import (
 	"context"
@@ -14,33 +14,30 @@ import (
 // gitTimeout bounds one run of git.
 const gitTimeout = time.Minute
 
-// placeholder matches the files that only keep a directory in a repository, or describe it.
-var placeholder = regexp.MustCompile(`(?i)^(\.(git-?|hg)?keep(me)?|\.?placeholder|\.empty|\.git(ignore|attributes)|\.DS_Store|readme(\.(md|txt|rst))?)$`)
-
-// checkout is what Git knows about a directory.
-type checkout struct {
-	tracked bool     // it has a tracked file that is not a placeholder
-	ignored []string // relative paths of files and whole directories
+// Checkout is what Git knows about a directory.
+type Checkout struct {
+	Tracked bool     // it has a tracked file that is not a placeholder
+	Ignored []string // relative paths of files and whole directories
 }
 
-// HasWritableDirs reports whether a conversion has met a directory whose mount depends on Known.Volumes.
-func (p *Project) HasWritableDirs() bool { return len(p.checkouts) > 0 }
+// Git holds the answers of Git by directory.
+type Git map[string]Checkout
 
-// checkoutOf asks Git about a directory once. Without Git or a repository, nothing is tracked.
-func (p *Project) checkoutOf(dir string) checkout {
-	if c, known := p.checkouts[dir]; known {
+// Checkout asks Git about a directory once. Without Git or a repository, nothing is tracked.
+func (g Git) Checkout(dir string) Checkout {
+	if c, known := g[dir]; known {
 		return c
 	}
-	var c checkout
+	var c Checkout
 	files, _ := listFiles(dir, "--recurse-submodules")
 	if slices.ContainsFunc(files, func(name string) bool {
 		_, err := os.Lstat(filepath.Join(dir, name))
-		return err == nil && name != "." && !placeholder.MatchString(filepath.Base(name))
+		return err == nil && name != "." && !IsPlaceholder(name)
 	}) {
 		ignored, err := listFiles(dir, "--others", "--ignored", "--exclude-standard", "--directory")
-		c = checkout{err == nil, ignored}
+		c = Checkout{err == nil, ignored}
 	}
-	p.checkouts[dir] = c
+	g[dir] = c
 	return c
 }
 

@@ -1,7 +1,9 @@
-package compose
+// Package grouping decides which of the Compose files on a command line belong to one project.
+package grouping
 
 import (
 	"cmp"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +12,9 @@ import (
 	"github.com/compose-spec/compose-go/v2/loader"
 	"go.yaml.in/yaml/v4"
 
+	"github.com/supnode/supnode/cli/internal/compose"
+	"github.com/supnode/supnode/cli/internal/compose/localdir"
+	"github.com/supnode/supnode/cli/internal/compose/vars"
 	"github.com/supnode/supnode/internal/textutil"
 )
 
@@ -18,53 +23,53 @@ var standardNames = []string{"compose.yaml", "compose.yml", "docker-compose.yaml
 // Deployed reports whether the cluster has a project of that name. services are those that it would have.
 type Deployed func(name string, services []string) (bool, error)
 
-// Overrides returns the index of the project into which the file is merged, or -1 if it begins another.
+// Overrides returns the index of the project into which f is merged, or -1 if it begins another.
 // firsts holds the first file of each earlier project. deployed is nil if there is no cluster to ask.
-func (f File) Overrides(firsts []File, deployed Deployed) (int, error) {
+func Overrides(f compose.File, firsts []compose.File, deployed Deployed) (int, error) {
 	target := len(firsts) - 1
 	for i, first := range firsts {
-		if first.dir() == f.dir() {
+		if dirOf(first) == dirOf(f) {
 			return i, nil
-		} else if _, inside := within(first.dir(), f.dir()); inside {
+		} else if _, inside := localdir.Within(dirOf(first), dirOf(f)); inside {
 			target = i
 		}
 	}
-	o := f.outline()
+	o := outlineOf(f)
 	if target < 0 || !o.isComplete() {
 		return target, nil
 	}
-	sameFileName := slices.ContainsFunc(firsts, func(first File) bool { return filepath.Base(first.Name) == filepath.Base(f.Name) })
+	sameFileName := slices.ContainsFunc(firsts, func(first compose.File) bool { return filepath.Base(first.Name) == filepath.Base(f.Name) })
 	hasStandardFile := slices.ContainsFunc(standardNames, func(name string) bool {
-		_, err := os.Stat(filepath.Join(f.dir(), name))
+		_, err := os.Stat(filepath.Join(dirOf(f), name))
 		return err == nil
 	})
 	if sameFileName || o.Name != "" || slices.Contains(standardNames, filepath.Base(f.Name)) {
 		return -1, nil
 	}
 	// A pipe has no directory, and a directory such as overrides/shop only repeats the project's name.
-	if info, err := os.Stat(f.Name); err != nil || !info.Mode().IsRegular() || f.projectName() == firsts[target].projectName() {
+	if info, err := os.Stat(f.Name); err != nil || !info.Mode().IsRegular() || projectName(f) == projectName(firsts[target]) {
 		return target, nil
 	}
-	if hasStandardFile || f.nameInDotEnv() != "" {
+	if hasStandardFile || nameInDotEnv(f) != "" {
 		return -1, nil
 	}
 	if deployed != nil {
-		if separate, err := deployed(f.projectName(), sortedKeys(o.Services)); separate || err != nil {
+		if separate, err := deployed(projectName(f), slices.Sorted(maps.Keys(o.Services))); separate || err != nil {
 			return -1, err
 		}
 	}
 	return target, nil
 }
 
-func (f File) dir() string { return absolute(filepath.Dir(f.Name)) }
+func dirOf(f compose.File) string { return localdir.Absolute(filepath.Dir(f.Name)) }
 
 // projectName returns the name of the project that would begin with the file.
-func (f File) projectName() string {
-	return cmp.Or(f.nameInDotEnv(), f.outline().Name, loader.NormalizeProjectName(filepath.Base(f.dir())))
+func projectName(f compose.File) string {
+	return cmp.Or(nameInDotEnv(f), outlineOf(f).Name, loader.NormalizeProjectName(filepath.Base(dirOf(f))))
 }
 
-func (f File) nameInDotEnv() string {
-	values, _ := readVariables(filepath.Join(f.dir(), ".env"), "") // Load reports errors
+func nameInDotEnv(f compose.File) string {
+	values, _ := vars.Read(filepath.Join(dirOf(f), ".env"), "") // Load reports errors
 	return values[consts.ComposeProjectName]
 }
 
@@ -75,7 +80,7 @@ type outline struct {
 	Services map[string]struct{ Image, Build, Extends any }
 }
 
-func (f File) outline() (o outline) {
+func outlineOf(f compose.File) (o outline) {
 	text, _ := textutil.Text(f.Content)
 	_ = yaml.Unmarshal(text, &o) // Load reports errors
 	return o

@@ -1,0 +1,51 @@
+package compose
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/supnode/supnode/internal/bundle"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// mountList collects the mounts of a child, and the files behind them.
+type mountList struct {
+	mounts      []string
+	tmpfs       []string
+	files       object
+	fileTargets []string       // the mounts that are not directories
+	uploaded    bundle.Summary // the total of the directories in files
+	hasBundle   bool
+}
+
+func (l *mountList) hasVolume() bool {
+	return slices.ContainsFunc(l.mounts, func(m string) bool { return sup.ParseMount(m).Volume != "" })
+}
+
+func (l *mountList) mount(source, target string, readOnly bool) {
+	if readOnly {
+		target += ":ro"
+	}
+	l.mounts = append(l.mounts, source+":"+target)
+}
+
+// unusedName returns a name in the child's files.
+func (l *mountList) unusedName(name string) string {
+	for slices.ContainsFunc(l.files, func(f field) bool { return strings.HasPrefix(f.name+"/", name+"/") }) {
+		name += "_"
+	}
+	return name
+}
+
+// mountName mounts a new name in the child's files, and returns it.
+func (l *mountList) mountName(name, target string) string {
+	name = l.unusedName(name)
+	l.mount(sup.FilesDir+"/"+name, target, true)
+	return name
+}
+
+func (l *mountList) mountFile(target string, file object) {
+	l.fileTargets = append(l.fileTargets, path.Clean(target))
+	l.files.put(l.mountName(slug(target), target), file)
+}
