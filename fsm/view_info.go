@@ -18,7 +18,7 @@ func (s *State) Info(n sup.Name) (sup.Info, bool) {
 	info, ok := s.InfoWithoutHealth(n)
 	if ok {
 		info.Health = new(s.Health(n))
-		info.SlowStarts = s.appendSlowStarts(nil, s.supervisors.Get(n))
+		info.SlowStarts = s.SlowStarts(n)
 	}
 	return info, ok
 }

@@ -10,7 +10,11 @@ import (
 // maxSlowStarts bounds Info.SlowStarts.
 const maxSlowStarts = 16
 
-// appendSlowStarts appends the starts in a supervisor's tree that their nodes have reported as slow.
+// SlowStarts returns the starts in a supervisor's tree that their nodes have reported as slow.
+func (s *State) SlowStarts(n sup.Name) []sup.SlowStart {
+	return s.appendSlowStarts(nil, s.supervisors.Get(n))
+}
+
 func (s *State) appendSlowStarts(list []sup.SlowStart, sv *supervisor) []sup.SlowStart {
 	if sv == nil || sv.busy()+sv.subs == 0 {
 		return list
