@@ -53,7 +53,7 @@ func TestAccessibility(t *testing.T) {
 		b.do(chromedp.Evaluate[chromedp.Void](axe() + "; undefined"))
 	}
 	views := map[string]string{
-		"": "Node n2 is drained", "children": "web-1", "child/shop/mail": "exit status 1", "supervisor/shop": "Replica sets", "node/n3": "down since",
+		"": "shop/mail is down", "children": "web-1", "child/shop/mail": "exit status 1", "supervisor/shop": "Replica sets", "node/n3": "down since",
 		"events": "Node n3 failed", "servers": "Quorum requires", "apply": "YAML or JSON", "nothing": "Page not found",
 		"history/shop": "Roll back", "schedules": "@yearly", "usage": "MiB", "child/shop/" + long + ".1": "peak",
 		"logs/shop": "mail | ", "node/n1": "Disk", "bundles": "sha256:", "secrets": "shop-database-password",

@@ -237,7 +237,7 @@ func TestCrashLoopStatusDoesNotFlap(t *testing.T) {
 	for status, want := range map[string]string{"running": "crashing", "restarting": "crashing", "backoff": "crashing", "exited": "failed", "stopped": "stopped"} {
 		got := eval[string](b, `Promise.all([import("/ui/health.js"), import("/ui/store.js")]).then(([{ statusOf }, { store }]) => {
 			const time = new Date().toISOString();
-			store.events = [1, 2].map((id) => ({ id, time, type: "child_stopped", supervisor: "pool", child: "a", reason: "error" }));
+			store.problems = [{ kind: "crash_loop", severity: "warning", supervisor: "pool", subject: "pool/a", title: "", detail: "" }];
 			return statusOf({ supervisor: "pool", id: "a", status: "`+status+`", last_exit: { reason: "error", at: time } }).label;
 		})`)
 		if got != want {
@@ -272,12 +272,12 @@ func TestSchedulePages(t *testing.T) {
 	b.press("jobs/backup")
 	b.confirm("Run", "Started a run")
 	b.sees(".grid", "(manual) failed exit status 1")
-	b.sees(".status-line", "failing")
+	b.sees(".status-line", "job failed")
 	b.press("Output")
 	b.sees(".log", "attempt 1 on node n1 ended: exit status 1")
 	b.confirm("Pause", "paused")
 	b.sees(".facts", "Next run paused")
 	b.confirm("Resume", "resumed")
 	b.press("Overview")
-	b.sees("h1", "jobs/backup is failing")
+	b.sees("h1", "Job jobs/backup has failed")
 }

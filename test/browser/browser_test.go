@@ -91,15 +91,14 @@ func TestOverviewShowsCrashLoop(t *testing.T) {
 	b.sees(".summary", "3/3 nodes up, 2/2 children ready")
 
 	c.ask("POST", "/v1/supervisors/shop/children", command("mail", fails))
-	b.sees("h1", "shop/mail is crashing")
+	b.sees("h1", "shop/mail is down, and 1 more problem")
 	b.sees(".problem", "on n")
 	b.sees(".problem .why", "exit status 1. Last output: cannot reach smtp.example.com:25: <b>refused</b>")
-	b.sees(".problem .since", "since ")
 	b.sees("[aria-label=Apps] tr", "2/3 ready")
 	b.sees(".intensity.full", "3/3")
 	b.sees(".recent li", "crashed on n") // similar events share a line
 	b.sees(".recent li", "exit status 1, 4 times since ")
-	b.until("the tab's title to show the problem", `document.title.includes("shop/mail is crashing") && document.getElementById("icon").dataset.level === "error"`)
+	b.until("the tab's title to show the problem", `document.title.includes("shop/mail is down") && document.getElementById("icon").dataset.level === "error"`)
 
 	// One click opens the child, and another removes it.
 	b.press("shop/mail is crashing")
@@ -117,10 +116,10 @@ func TestFailedSupervisorShowsCause(t *testing.T) {
 	c := start(t)
 	b := open(t, c.page("n1"))
 	c.ask("POST", "/v1/supervisors", `{"name": "shop", "restart_intensity": {"max_restarts": 1, "within": "1m"}, "children": [`+command("web", works)+`, `+command("mail", "sleep 0.5; "+fails)+`]}`)
-	b.sees("h1", "Supervisor shop failed")
+	b.sees("h1", "shop is down")
 	b.sees(".problem .why", "More than 1 restart in 1 min")
 	b.sees(".problem .why", "shop/mail crashed: exit status 1. Last output: cannot reach smtp.example.com:25: <b>refused</b>")
-	b.press("Supervisor shop failed")
+	b.press("shop is down")
 	b.press("Edit")
 	b.sees("main", "shop is stopped. Applying may discard its checkpoints")
 	b.press("Overview")
@@ -142,6 +141,7 @@ func TestNodeFailureAndRecovery(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.sees("h1", "Node n3 is down")
+	b.sees(".problem .since", "since ")
 	b.sees(".node-card.down", "n3 down since ")
 	b.until("all children on the others", `document.querySelectorAll('.node-card:not(.down) .chip.ok').length === 3 && !document.querySelector('.node-card.down .chip')`)
 	b.sees(".recent", "Node n3 failed with 1 child")

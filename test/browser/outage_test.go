@@ -16,7 +16,7 @@ func TestDisconnectedChildAndQuorumLoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.sees("[aria-label=Problems]", "Node n3 is down")
-	b.sees("[aria-label=Notices] .problem", "app/db is disconnected on n3 It may still be running")
+	b.sees(".problem.error", "app/db is disconnected: db may still be running on n3")
 	b.sees(".summary", "0/1 children ready")
 	b.visit("node/n3")
 	b.confirm("Release", "n3 released")
@@ -28,7 +28,7 @@ func TestDisconnectedChildAndQuorumLoss(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	b.sees(".problem", "children stop within")
+	b.sees(".problem", "n1 cannot reach a leader")
 	for _, route := range []string{"children", "supervisor/app", "child/app/db", "node/n2", ""} {
 		b.visit(route)
 		b.sees("main", "unknown")

@@ -61,7 +61,7 @@ func TestScreenshots(t *testing.T) {
 	b.sees("main", "Node n3 is down")
 	b.until("its children to run elsewhere", `document.querySelectorAll('.chip.ok').length === 8`)
 	b.sees(".lost-nodes", "Slowest recovery")
-	b.sees("h1", "2 problems") // the exporter of n3 is neither a problem nor expected to move
+	b.sees("h1", "shop/mail is down, and 2 more problems") // the exporter of n3 is neither a problem nor expected to move
 	b.picture("lost")
 
 	b.visit("apply/shop")

@@ -62,7 +62,7 @@ func TestBundlesPortsAndReservationsAreShown(t *testing.T) {
 		window.fetch = async (url, options) => {
 			const response = await real(url, options);
 			if (String(url).includes("v1/children")) return new Response((await response.text()).replaceAll('"bundle":"', '"image":"example.com/web:2@'));
-			if (String(url).includes("v1/problems")) return Response.json({problems: [{node: "n2", supervisor: "shop", kind: "port", severity: "critical", detail: "cannot listen: address already in use"}]});
+			if (String(url).includes("v1/problems")) return Response.json({problems: [{node: "n2", supervisor: "shop", kind: "port", title: "n2 cannot listen", severity: "critical", detail: "cannot listen: address already in use"}]});
 			if (!String(url).includes("v1/ports")) return response;
 			const routes = [{url: "https://shop.test", supervisor: "shop", child: "web", problems: ["there is no certificate yet"],
 				requests: 20, failed: 12, latency: "12.5ms", failure: "12 of the last 20 requests failed"}];
@@ -70,7 +70,7 @@ func TestBundlesPortsAndReservationsAreShown(t *testing.T) {
 		};
 	} undefined`))
 	b.press("Overview")
-	b.sees("h1", "Node n2: port")
+	b.sees("h1", "n2 cannot listen")
 	b.sees(".problem .why", "address already in use")
 	b.sees("main section:first-of-type tr", "shop 3/3 ready https://shop.test "+addr+" web:2 web 20 requests, 12 failed")
 	b.visit("supervisor/shop")

@@ -50,13 +50,13 @@ export async function get(path, query, timeout = readTimeout) {
   return (await request(path, { query, signal: AbortSignal.timeout(timeout) })).json();
 }
 
-/** Fetches every page of a list such as "children". */
-export async function getAll(list) {
+/** Fetches every page of a list such as ["children"]. */
+export async function getAll(path, query) {
   const items = [];
   let page = {};
   do {
-    page = await get(["v1", list], { ...stale, after: page.next });
-    items.push(...page[list]);
+    page = await get(["v1", ...path], { ...stale, ...query, after: page.next });
+    items.push(...page[path.at(-1)]);
   } while (page.next);
   return items;
 }

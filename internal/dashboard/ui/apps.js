@@ -38,9 +38,14 @@ function requests(s) {
   return routes.length > 0 && (routes.some((r) => r.failure) ? badge({ level: "error", label }) : label);
 }
 
+function rolloutNote({ rollout, mixed_versions: mixed }) {
+  if (rollout?.status === "running") return muted(" rolling out");
+  return mixed ? muted(" mixed versions") : rollout?.status === "failed" && muted(` last ${rollout.kind} failed`);
+}
+
 const columns = [
   { title: "App", cell: (s) => supervisorLink(s.name) },
-  { title: "Status", cell: (s) => [badge(supervisorStatusOf(s)), s.rollout?.status === "running" ? muted(" rolling out") : s.mixed_versions && muted(" mixed versions")] },
+  { title: "Status", cell: (s) => [badge(supervisorStatusOf(s)), rolloutNote(s)] },
   { title: "Address", cell: (s) => lines(addresses(s), maxInCell) },
   { title: "Version", cell: (s) => lines(versions(s, nameAndTag), maxInCell) },
   { title: "Last minute", cell: requests },

@@ -63,8 +63,12 @@ export const sanitize = (text) => text.replace(ansiEscapes, "")
 
 export const exitVerbs = { normal: "exited", shutdown: "stopped", killed: "killed", error: "crashed", node_down: "lost with its node" };
 
-/** Returns the first line of the cause in a last_exit or a child_stopped event. */
-export const exitCause = (exit) => (exit.reason === "node_down" ? "" : sanitize(exit.detail ?? exit.cause ?? exit.exit ?? "").split("\n", 1)[0]);
+/** Returns the cause in a last_exit or a child_stopped event, on one line. */
+export function exitCause(exit) {
+  if (exit.reason === "node_down") return "";
+  if (exit.error_line && !exit.output) return sanitize([exit.cause, exit.error_line].filter(Boolean).join(": "));
+  return sanitize(exit.detail ?? exit.cause ?? exit.exit ?? "").split("\n", 1)[0];
+}
 
 export const describeExit = (exit) => (exit ? [exitVerbs[exit.reason] ?? exit.reason, exitCause(exit)].filter(Boolean).join(": ") : "");
 

@@ -2,21 +2,19 @@
 
 import { rebalanceAction } from "./actions.js";
 import { appList } from "./apps.js";
-import { icon, muted, nodeLink, section } from "./components.js";
+import { icon, muted, section } from "./components.js";
 import { h } from "./dom.js";
 import { summarize } from "./event-text.js";
 import { eventRow } from "./events.js";
 import { failovers } from "./failovers.js";
-import { childCount, clock, count, number, preciseDuration, since } from "./format.js";
-import { clusterCounts, describeCounts, headline, isStale, notices, problems } from "./health.js";
+import { childCount, clock, count, number, preciseDuration, sanitize, since } from "./format.js";
+import { clusterCounts, describeCounts, headline, isStale, problems } from "./health.js";
 import { NodeCards } from "./node-cards.js";
 import { portSection } from "./ports.js";
-import { link, onlyProblems } from "./routes.js";
+import { link } from "./routes.js";
 import { memo, store } from "./store.js";
 
 const limit = 12; // rows in each list
-
-const moreLink = (list, href) => list.length > limit && h("p", { class: "more" }, h("a", { href }, `and ${list.length - limit} more`));
 
 export function overviewView(_, signal) {
   const cards = new NodeCards(signal);
@@ -25,8 +23,7 @@ export function overviewView(_, signal) {
       const { title, level } = headline();
       return [
         h("header", { class: `summary ${level}` }, h("h1", { tabindex: -1 }, icon(level), title), h("p", { class: "muted" }, totals())),
-        problemList("Problems", problems()),
-        notices().length > 0 && section("Notices", "", problemList("Notices", notices())),
+        problemList(problems()),
         appList(),
         section("Nodes", rebalanceAction(), !isStale() && failoverSummary(), cards.render()),
         portSection(store.ports.slice(0, limit)),
@@ -56,14 +53,13 @@ function failoverSummary() {
       : !allowsDuplicates && `No duplicates recorded in ${count(starts, "start")}.`);
 }
 
-const problemList = (label, list) => list.length > 0 && [
-  h("ul", { class: "problems", "aria-label": label }, list.slice(0, limit).map(problemRow)), moreLink(list, onlyProblems(link.children()))];
+const problemList = (list) => list.length > 0 && h("ul", { class: "problems", "aria-label": "Problems" }, list.map(problemRow));
 
 const problemRow = (p) => h("li", { key: p.key, class: `problem ${p.level}` }, icon(p.level),
   h("div", {},
-    h("a", { href: p.href, class: "what" }, p.title), p.node && [" on ", nodeLink(p.node)],
-    p.times > 1 && h("span", { class: "times" }, count(p.times, "crash", "crashes")),
-    p.detail && h("p", { class: "why" }, p.detail)),
+    h("a", { href: p.href, class: "what" }, p.title),
+    h("p", { class: "why" }, sanitize(p.detail)),
+    p.crash && h("p", { class: "why" }, p.crash)),
   h("p", { class: "since" }, since(p.since)));
 
 const recent = memo(() => summarize(store.events, limit), () => store.events);

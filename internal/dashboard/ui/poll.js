@@ -1,13 +1,16 @@
 // Periodic requests that never overlap and that back off for hidden tabs and slow responses.
 
-import { notify } from "./store.js";
+import { notify, store } from "./store.js";
 
 const hiddenInterval = 10_000;
 const maxBackoff = 3000;
 const sleepers = new Set();
 
 /** Runs every poll now, for example after a write. */
-export const refreshNow = () => [...sleepers].forEach((wake) => wake());
+export function refreshNow() {
+  store.refreshes++;
+  for (const wake of [...sleepers]) wake();
+}
 
 document.addEventListener("visibilitychange", () => document.hidden || refreshNow());
 

@@ -25,7 +25,7 @@ const columns = [
 ];
 
 export function secretsView(_names, signal) {
-  const latest = resource(5000, signal, () => getAll("secrets"));
+  const latest = resource(5000, signal, () => getAll(["secrets"]));
   return {
     title: "Secrets",
     render() {

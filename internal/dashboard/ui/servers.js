@@ -13,7 +13,7 @@ import { table } from "./table.js";
 
 function serverStatus(s) {
   if (isUnreachable()) return { level: "idle", label: "unknown" };
-  return s.up || s.role === "joining" ? { level: s.up ? "ok" : "busy", label: s.role } : { level: "error", label: "unhealthy" };
+  return s.up || s.role === "joining" ? { level: s.up ? "ok" : "busy", label: s.role } : { level: "warn", label: "unhealthy" };
 }
 
 function replication(s) {

@@ -26,6 +26,8 @@ export function reset(connection = "connecting") {
     ports: [],
     routes: [],
     problems: [],
+    problemsKnown: false, // the last request for them has succeeded
+    refreshes: 0, // counts the calls of refreshNow
     lastFailures: new Map(), // of supervisors that exceeded their restart intensity
     events: [],
     memos: new Map(),

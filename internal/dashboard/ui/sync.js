@@ -1,26 +1,32 @@
-// Keeps the store current. It polls rather than streams: a browser allows six connections per host
-// for all its windows together, and proxies may buffer streams.
+// Keeps the store current by reading the events, and then the supervisors that they name. It polls rather than
+// streams: a browser allows six connections per host for all its windows together, and proxies may buffer streams.
 
 import { get, getAll, stale } from "./api.js";
+import { age } from "./format.js";
 import { hasFailed } from "./health.js";
 import { poll } from "./poll.js";
-import { eventKey, inTree, keyOf, notify, reset, store, workers } from "./store.js";
+import { childrenOf, eventKey, inTree, keyOf, notify, reset, store, workers } from "./store.js";
 
 const statusTimeout = 4000;
 const eventPage = 1000;
 const initialEvents = 10_000;
 const maxEvents = 20_000;
-const smallCluster = 300; // up to this many children are listed on every poll
-const maxSingleReads = 12; // in a larger cluster, this many changed children are read individually
-const relistInterval = 15_000; // some transitions have no event
-const portsInterval = 5000; // the node asks all others
-const problemsInterval = 15_000; // likewise
+const maxSingleReads = 12; // of supervisors in one poll, and of children in one supervisor
+const smallSupervisor = 50; // up to this many children are listed whenever one has changed
+const problemsInterval = 10_000; // without events
+const askInterval = 100; // per node, between two requests that make the node ask all others
+
+/** Returns how often a whole list is read. Some changes have no event. */
+const relistInterval = (length) => Math.min(60_000, Math.max(5000, 100 * length));
 
 /** Discards the store's content and starts to load it again. */
 export function connect() {
   reset();
   const { signal } = store.session;
-  const progress = { lastEvent: undefined, listedAt: 0, listDuration: 0, dirty: new Set(), backfilled: false };
+  const progress = {
+    lastEvent: undefined, listedAt: 0, listDuration: 0, backfilled: false, changedAt: 0, refreshes: 0, turn: 0,
+    dirty: new Map(), // by supervisor, the IDs of the children that events have named
+  };
   poll(1000, signal, async () => {
     try {
       await refresh(progress);
@@ -34,9 +40,20 @@ export function connect() {
     notify();
   });
   watchPorts(signal);
-  poll(problemsInterval, signal, async () => {
+  watchProblems(progress, signal);
+}
+
+/** Polls the problems separately, because the answer waits for unresponsive nodes. */
+function watchProblems(progress, signal) {
+  let askedAt = 0;
+  poll(1000, signal, async () => {
+    const outdated = progress.changedAt >= askedAt || !store.problemsKnown;
+    if (Date.now() - askedAt < askInterval * store.nodes.size + (outdated ? 0 : problemsInterval)) return;
+    askedAt = Date.now();
     const list = await get(["v1", "problems"]).catch(() => undefined); // refresh reports a lost connection
-    if (list && !signal.aborted) store.problems = list.problems;
+    if (signal.aborted) return;
+    Object.assign(store, { problems: list?.problems ?? store.problems, problemsKnown: list !== undefined });
+    notify();
   });
 }
 
@@ -45,7 +62,7 @@ function watchPorts(signal) {
   let listedAt = 0;
   poll(1000, signal, async () => {
     if (!workers().some((c) => c.publish || c.route)) [store.ports, store.routes] = [[], []];
-    else if (Date.now() - listedAt >= portsInterval) {
+    else if (Date.now() - listedAt >= relistInterval(store.ports.length + store.routes.length)) {
       const list = await get(["v1", "ports"]).catch(() => undefined); // refresh reports a lost connection
       if (list && !signal.aborted) [store.ports, store.routes, listedAt] = [list.ports ?? [], list.routes ?? [], Date.now()];
     }
@@ -55,20 +72,19 @@ function watchPorts(signal) {
 const byName = (list) => new Map(list.map((item) => [item.name, item]));
 
 async function refresh(progress) {
+  const { leader } = store.status;
   store.status = await get(["v1", "status"], {}, statusTimeout);
+  if (store.status.leader !== leader || store.refreshes !== progress.refreshes || store.connection !== "live") {
+    Object.assign(progress, { listedAt: 0, changedAt: Date.now(), refreshes: store.refreshes });
+  }
   if (store.status.leader) store.leaderSeenAt = Date.now();
   const cluster = await get(["v1", "cluster"], stale);
   if (store.cluster.id && cluster.id !== store.cluster.id) return connect(); // its event IDs mean nothing here
   store.cluster = cluster;
   if (store.connection !== "live") await loadAccess();
   await loadEvents(progress);
-  const [{ nodes }, supervisors, children] = await Promise.all([
-    get(["v1", "nodes"], stale), getAll("supervisors"), loadChildren(progress),
-  ]);
-  const schedules = [...children.values()].some((c) => c.schedule) ? await getAll("schedules") : [];
-  Object.assign(store, {
-    nodes: byName(nodes), supervisors: byName(supervisors), children, schedules: new Map(schedules.map((s) => [eventKey(s), s])),
-  });
+  const [{ nodes }, workloads] = await Promise.all([get(["v1", "nodes"], stale), loadWorkloads(progress)]);
+  Object.assign(store, { nodes: byName(nodes) }, workloads);
   await loadLastFailures();
   if (store.loaded && !progress.backfilled) {
     progress.backfilled = store.events.length >= initialEvents || await loadOlderEvents() === 0;
@@ -106,7 +122,7 @@ async function loadEvents(progress) {
       return;
     }
     progress.lastEvent = page.next;
-    for (const e of page.events) if (e.child) progress.dirty.add(eventKey(e));
+    for (const e of page.events) noteEvent(progress, e);
     if (page.events.length > 0) store.events = [...store.events, ...page.events].slice(-Math.max(maxEvents, store.events.length));
   } while (page.next < page.last_id);
 }
@@ -121,32 +137,82 @@ export async function loadOlderEvents() {
   return older.length;
 }
 
-async function loadChildren(progress) {
-  const { dirty } = progress;
-  for (const [key, c] of store.children) if (["starting", "restarting", "stopping"].includes(c.status)) dirty.add(key);
-  let { children } = store;
-  const start = Date.now();
-  const [small, listAge] = [children.size <= smallCluster, start - progress.listedAt];
-  if (small || dirty.size > maxSingleReads || listAge > Math.max(relistInterval, 20 * progress.listDuration)) {
-    if (!small && listAge < 2 * progress.listDuration) return children; // limit the load on the node
-    children = new Map((await getAll("children")).map((c) => [keyOf(c), c]));
-    Object.assign(progress, { listedAt: Date.now(), listDuration: Date.now() - start });
-  } else if (dirty.size > 0) {
-    children = new Map(children);
-    await Promise.all([...dirty].map((key) => reloadChild(children, key)));
-  }
-  dirty.clear();
-  return children;
+/** Marks a supervisor for reloading, and its ancestors, whose counts include its children. */
+function markDirty(dirty, name, ids) {
+  if (!dirty.has(name)) dirty.set(name, new Set());
+  for (const id of ids) dirty.get(name).add(id);
+  const slash = name.lastIndexOf("/");
+  if (slash > 0) markDirty(dirty, name.slice(0, slash), [name.slice(slash + 1)]);
 }
 
-async function reloadChild(children, key) {
-  const slash = key.lastIndexOf("/");
-  try {
-    children.set(key, await get(["v1", "supervisors", key.slice(0, slash), "children", key.slice(slash + 1)], stale));
-  } catch (error) {
-    if (error.status !== 404) throw error;
-    children.delete(key);
+function noteEvent(progress, e) {
+  progress.changedAt = Date.now();
+  if (e.supervisor) markDirty(progress.dirty, e.supervisor, [e.child]); // without a child, any may have changed
+  else if (e.node) progress.listedAt = 0;
+}
+
+/** Reports whether a supervisor or child is about to change, which it may do without an event. */
+const isUnsettled = (item) => ["starting", "restarting", "stopping"].includes(item.status) || item.rollout?.status === "running"
+  || (item.status === "backoff" && age(item.retry_at) > 0);
+
+/** Marks the unsettled supervisors for which this poll has room. They take turns. */
+function markUnsettled(progress) {
+  const all = [...store.supervisors.values()].filter((s) => isUnsettled(s) || childrenOf(s.name).some(isUnsettled));
+  for (let room = Math.min(all.length, maxSingleReads - progress.dirty.size); room > 0; room--) {
+    const { name } = all[progress.turn++ % all.length];
+    markDirty(progress.dirty, name, childrenOf(name).filter(isUnsettled).map((c) => c.id));
   }
+}
+
+/** Returns the store's supervisors, children and schedules if they may have changed. */
+async function loadWorkloads(progress) {
+  const start = Date.now();
+  const interval = Math.max(relistInterval(store.supervisors.size + store.children.size), 20 * progress.listDuration);
+  let lists;
+  if (progress.dirty.size > maxSingleReads || start - progress.listedAt > interval) {
+    if (start - progress.listedAt < 2 * progress.listDuration) return {}; // limit the load on the node
+    const [supervisors, children] = await Promise.all([getAll(["supervisors"]), getAll(["children"])]);
+    lists = { supervisors, children, schedules: children.some((c) => c.schedule) ? await getAll(["schedules"]) : [] };
+    Object.assign(progress, { listedAt: Date.now(), listDuration: Date.now() - start });
+  } else {
+    markUnsettled(progress);
+    if (progress.dirty.size === 0) return {};
+    lists = await reloadDirty(progress.dirty);
+  }
+  progress.dirty.clear();
+  return {
+    supervisors: byName(lists.supervisors),
+    children: new Map(lists.children.map((c) => [keyOf(c), c])),
+    schedules: new Map(lists.schedules.map((s) => [eventKey(s), s])),
+  };
+}
+
+function unlessMissing(error) {
+  if (error.status !== 404) throw error;
+}
+
+/** Returns the store's lists, in which the entries of the dirty supervisors are replaced. */
+async function reloadDirty(dirty) {
+  const schedules = Map.groupBy(store.schedules.values(), (s) => s.supervisor);
+  const names = [...new Set([...store.supervisors.keys(), ...dirty.keys()])].sort();
+  const parts = await Promise.all(names.map((name) => (dirty.has(name) ? reloadSupervisor(name, dirty.get(name)).catch(unlessMissing)
+    : { supervisors: [store.supervisors.get(name)], children: childrenOf(name), schedules: schedules.get(name) })));
+  return Object.fromEntries(["supervisors", "children", "schedules"].map((list) => [list, parts.flatMap((part) => part?.[list] ?? [])]));
+}
+
+async function reloadSupervisor(name, ids) {
+  const s = await get(["v1", "supervisors", name], stale);
+  const children = s.status === "stopped" ? [] : await reloadChildren(name, ids);
+  const scheduled = children.some((c) => c.schedule);
+  return { supervisors: [s], children, schedules: scheduled ? await getAll(["schedules"], { supervisor: name }) : [] };
+}
+
+async function reloadChildren(name, ids) {
+  const known = childrenOf(name);
+  if (known.length <= smallSupervisor || ids.size > maxSingleReads || ids.has(undefined)) return getAll(["supervisors", name, "children"]);
+  const children = new Map(known.map((c) => [c.id, c]));
+  await Promise.all([...ids].map(async (id) => children.set(id, await get(["v1", "supervisors", name, "children", id], stale).catch(unlessMissing))));
+  return [...children.values()].filter(Boolean);
 }
 
 /** Finds the crash that stopped each failed supervisor, whose children are no longer listed. */
