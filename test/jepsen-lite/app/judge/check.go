@@ -15,7 +15,9 @@ const (
 	ClearBound = 6 * time.Minute
 	// An outage must be reported once most requests have failed in each outageStep of outageBound.
 	outageBound, outageStep = 2 * time.Minute, 10 * time.Second
-	// heartbeatGap is the silence that shows that the heartbeat, which is due every minute, has stopped.
+	// alarmLag is how long a critical problem may outlast a recovery or a failed request.
+	alarmLag = 15 * time.Second
+	// heartbeatGap is the silence that shows that the heartbeat, which is due twice a minute, has stopped.
 	heartbeatGap = 75 * time.Second
 )
 
@@ -65,6 +67,7 @@ func Check(h *History) Report {
 		{"current", "The database never serves empty or older data unasked", h.checkCurrent},
 		{"planned", "A planned action on a healthy cluster works and fails no request", h.checkPlanned},
 		{"alerts", "An outage of two minutes is in the status, and the operator is told", h.checkAlerts},
+		{"quiet", "No critical problem is listed while nothing is wrong", h.checkQuiet},
 		{"recovery", "After the faults, the site recovers and the problems clear with no operator", h.checkRecovery},
 	} {
 		v := Verdict{Name: c.name, Promise: c.promise}
@@ -251,6 +254,39 @@ func (h *History) checkAlerts(v *Verdict) {
 			v.violateUnless(starved, outage.End, "most requests have failed for %v, the webhook was not called and the heartbeat continues", outageBound)
 		}
 	}
+}
+
+// checkQuiet finds false alarms. A planned action is no excuse for one.
+func (h *History) checkQuiet(v *Verdict) {
+	var troubles []Span
+	for i, e := range h.Events {
+		planned := e.Kind == Planned || e.Kind == Recovery && i > 0 && h.Events[i-1].Kind == Planned
+		if !planned {
+			troubles = append(troubles, e.Span)
+		}
+	}
+	for _, r := range h.requests(func(r Request) bool { return !r.acknowledged() }) {
+		troubles = append(troubles, r.Span)
+	}
+	known := map[string]bool{}
+	for _, s := range h.Statuses {
+		recent := Span{s.At - alarmLag, s.At}
+		if slices.ContainsFunc(troubles, recent.overlaps) {
+			continue
+		}
+		v.Checked++
+		for _, p := range s.Problems {
+			if p.Severity == "critical" && !known[p.Kind] && !h.isElection(p, s) {
+				known[p.Kind] = true
+				v.violateUnless(h.starved(recent), s.At, "nothing is wrong, but %s reports %v", s.Host, p)
+			}
+		}
+	}
+}
+
+// isElection reports whether a host lacks a leader during a planned action, which may restart or replace it.
+func (h *History) isElection(p Problem, s Status) bool {
+	return p.Kind == "no_leader" && slices.ContainsFunc(h.Events, func(e Event) bool { return e.overlaps(Span{s.At - alarmLag, s.At}) })
 }
 
 // Overdue returns an error if a recovery that has lasted for the period s has missed a bound.

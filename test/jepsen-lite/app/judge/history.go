@@ -89,7 +89,7 @@ type Status struct {
 }
 
 // A Problem is a line of supnode status.
-type Problem struct{ Kind, Node, Detail string }
+type Problem struct{ Kind, Severity, Node, Detail string }
 
 // current is false for a notice that stays for ten minutes after its cause has ended.
 func (p Problem) current() bool { return p.Kind != "proxy_failed" }

@@ -59,6 +59,12 @@ func problem(kind string, from, to int) change {
 	return during(from, to, func(h *History, n int) { h.Statuses[n].Problems = []Problem{{Kind: kind}} })
 }
 
+func critical(from, to int) change {
+	return during(from, to, func(h *History, n int) {
+		h.Statuses[n].Problems = []Problem{{Kind: "route_failing", Severity: "critical"}}
+	})
+}
+
 func silent(from, to int) change {
 	return during(from, to, func(h *History, n int) { h.Statuses[n].Silent = true })
 }
@@ -95,6 +101,11 @@ func TestCheck(t *testing.T) {
 		{"busy machine loses a node", "planned?", []change{planned, fail(105, 106), problem("node_down", 105, 108), busy}},
 		{"action during a stall", "planned?", []change{planned, fail(105, 106), stall}},
 		{"action during a fault", "", []change{event(Action, 100, 110), fail(105, 106)}},
+		{"false alarm", "quiet", []change{critical(100, 130)}},
+		{"false alarm during an action", "quiet", []change{planned, critical(105, 106)}},
+		{"alarm during a fault", "", []change{event(Fault, 100, 120), critical(100, 130)}},
+		{"alarm after failed requests", "", []change{fail(100, 120), critical(110, 130)}},
+		{"alarm long after failed requests", "quiet", []change{fail(100, 120), critical(110, 150)}},
 		{"short outage", "", []change{fail(100, 210)}},
 		{"outage without a problem", "alerts", []change{outage, alert(170)}},
 		{"outage of all hosts", "", []change{outage, silent(100, 600), func(h *History) { h.Heartbeats = h.Heartbeats[:2] }}},
