@@ -129,6 +129,12 @@ func TestTokensOfAClusterFromInit(t *testing.T) {
 	r.await("token list", "ci ")
 }
 
+func TestRejectedTokensFileIsAProblem(t *testing.T) {
+	r := newInitRig(t, "n1", "a1")
+	r.write("cluster/n1/tokens.yaml", "{")
+	r.await("status", "warning: n1: cannot reload admin.tokens_file")
+}
+
 func TestReplacedCAShutsOutANodeThatLacksIt(t *testing.T) {
 	r := newInitRig(t, "n1", "a1")
 	r.run("tls init --dir new n1=127.0.0.1", "")

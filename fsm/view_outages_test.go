@@ -39,6 +39,27 @@ func TestOutages(t *testing.T) {
 	}
 }
 
+func TestShortfallsByExtentWithCausesFirst(t *testing.T) {
+	const pool = "start pool strategy=simple_one_for_one template=w~1m/1m/1h | spawn pool 1 | spawn pool 2 | finish | "
+	for script, want := range map[string]string{
+		pool + "finish":                   "[[] [] []]",
+		pool + "ended pool/child_1 error": "[[] [] [pool/]]",
+		pool + "restart pool/child_1 | ended pool/child_1 shutdown":         "[[] [] []]",
+		pool + "ended pool/child_1 error | ended pool/child_2 error":        "[[pool/] [] []]",
+		"start shop web@n1 db@n2 | finish | ended shop/web error | down n2": "[[shop/db shop/web] [] []]",
+	} {
+		p := newPlayer(t, format.Version)
+		p.run("nodes n1 n2 | " + script)
+		var got [SomeReady + 1][]sup.Key
+		for extent := range SomeReady + 1 {
+			for _, o := range p.s.Shortfalls(time.Unix(0, p.s.wall).Add(time.Minute), extent) {
+				got[extent] = append(got[extent], o.Service)
+			}
+		}
+		p.want(script, got, want)
+	}
+}
+
 func TestWaitingChildShowsWhy(t *testing.T) {
 	p := newPlayer(t, format.Version)
 	expect := func(child sup.Name, want string) {

@@ -20,7 +20,7 @@ func (n *Node) ownProblemKinds() []service.ProblemKind {
 		service.LocalProblem(health.DiskFull, func() []string { return errorText(diskspace.CheckStart(n.cfg.DataDir, 0)) }),
 		service.LocalProblem(health.DiskLow, n.lowDisks),
 		service.LocalProblem(health.Certificate, func() []string { return reload.Endings(n.access.Certificates(), time.Now()) }),
-		service.LocalProblem(health.Guardian, n.outdatedGuardian),
+		service.LocalProblem(health.Guardian, n.guardianFault),
 		service.LocalProblem(health.Network, func() []string { return []string{n.networkWarning()} }),
 		service.LocalProblem(health.NoLeader, n.missingLeader),
 		service.LocalProblem(health.LogsLost, n.blockedLogs),
@@ -60,9 +60,12 @@ func (n *Node) missingLeader() []string {
 	return []string{"it cannot reach a leader, because the cluster has lost its quorum or the node is cut off"}
 }
 
-func (n *Node) outdatedGuardian() []string {
+func (n *Node) guardianFault() []string {
 	if n.exec == nil {
 		return nil
+	}
+	if !n.exec.Health().Alive {
+		return []string{"the guardian has exited and has yet to restart, so no command can start"}
 	}
 	if v := n.exec.GuardianVersion(); v == 0 || v >= format.Version {
 		return nil

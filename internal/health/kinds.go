@@ -190,8 +190,8 @@ var (
 		Remedy: "copy the same file to every host", OwnRemedy: true,
 	})
 	Guardian = declare(Kind{
-		Name: "guardian", Severity: Warning, Title: "The guardian of NODE is outdated",
-		Meaning: "The guardian has kept an earlier release across a [restart in place](restart.md).",
+		Name: "guardian", Severity: Warning, Title: "The guardian of NODE needs a restart",
+		Meaning: "The guardian is not running, or has kept an earlier release across a [restart in place](restart.md).",
 		Remedy:  "drain the node and restart its service",
 	})
 	Notification = declare(Kind{

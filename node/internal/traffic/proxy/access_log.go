@@ -2,10 +2,12 @@ package proxy
 
 import (
 	"bytes"
+	"context"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/traffic/httpproxy"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -74,19 +76,22 @@ func (m *metrics) countUnlogged(lines []byte) {
 }
 
 // writeLogs runs until the queue is closed.
-func (m *Manager) writeLogs() {
+func (m *Manager) writeLogs(ctx context.Context) {
 	var warned time.Time
 	for logs := range m.logs {
+		var failure error
 		for owner, lines := range logs {
 			err := m.AppendLog(owner, lines)
 			if err == nil {
 				continue
 			}
+			failure = err
 			m.metrics.countUnlogged(lines)
 			if time.Since(warned) >= warnInterval {
 				warned = time.Now()
 				m.log.Warn("cannot write the access log", "supervisor", owner, "error", err)
 			}
 		}
+		health.Report(ctx, "write the access log", failure)
 	}
 }

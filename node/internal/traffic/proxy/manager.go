@@ -124,7 +124,7 @@ func (d desired) needed() bool { return len(d.listeners) > 0 || d.config.hasBack
 func (m *Manager) Run(ctx context.Context, host Host) {
 	m.host = host
 	var writer sync.WaitGroup
-	writer.Go(m.writeLogs)
+	writer.Go(func() { m.writeLogs(ctx) })
 	defer writer.Wait()
 	defer close(m.logs)
 	defer m.tasks.Wait()
