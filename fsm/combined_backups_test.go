@@ -12,11 +12,17 @@ var _ = addFeature(combinedFeature{
 		if !feature.Backups.In(g.s.Version()) {
 			return nil
 		}
-		k := oneOf(g, StateBackup, PruneBackup, VolumeKey(appName, "x"), VolumeKey(appName, "y"))
-		return &Command{RecordBackup: &RecordBackup{BackupRecord{
+		k := oneOf(g, StateBackup, PruneBackup, RestoreBackup, VolumeKey(appName, "x"), VolumeKey(appName, "y"))
+		r := BackupRecord{
 			Key: k, Repository: "r", Copy: g.s.Volume(k).Copy, First: 1, Last: 2, Size: 3, Duration: 4,
 			FailingSince: 5, FailedAt: 6, Failure: "restic failed", Output: "no space", Replaced: []string{"old"},
-		}}}
+		}
+		if g.s.has(feature.SafeRestores) {
+			r.Final, r.Mismatch, r.Contents, r.FailedPolicy, r.LongPauses = 7, true, "contents", "policy", 2
+			r.Damaged, r.Broken, r.RepairedAt = true, []string{"0a1b2c3d"}, 8
+			r.Stopped = []sup.Key{{Supervisor: appName, Child: "a"}}
+		}
+		return &Command{RecordBackup: &RecordBackup{r}}
 	}}},
 	specOptions: []func(*scenario, *sup.Spec){func(g *scenario, s *sup.Spec) {
 		if feature.Backups.In(g.s.Version()) {

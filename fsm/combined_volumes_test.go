@@ -26,7 +26,13 @@ var _ = addFeature(combinedFeature{
 			if g.oneIn(4) {
 				v.Node, v.Copy = "", ""
 			}
-			return g.request(Command{BindVolume: &BindVolume{v}})
+			bind := &BindVolume{Volume: v}
+			other := oneOf(g, g.replica, g.s).Volume(VolumeKey(appName, sup.ChildID(oneOf(g, scenarioVolumes...))))
+			if g.s.has(feature.SafeRestores) && other.Key != v.Key {
+				other.Node, other.Copy = v.Node, v.Copy
+				bind.With = []Volume{other}
+			}
+			return g.request(Command{BindVolume: bind})
 		}},
 		{1, func(g *scenario) *Command {
 			if !g.s.has(feature.VolumeUse) {
@@ -111,6 +117,12 @@ func volumesKeepTheirData(g *scenario, e Entry) func(Applied) {
 				}
 			case c.BindVolume != nil && c.BindVolume.Volume.Version == current[c.BindVolume.Volume.Key].Version: // else it is a retry
 				current[c.BindVolume.Volume.Key] = Volume{Copy: c.BindVolume.Volume.Copy, Version: 1}
+				for _, v := range c.BindVolume.With {
+					if v.Version != current[v.Key].Version {
+						g.Fatalf("volume %s was bound although it had changed", v.Key)
+					}
+					current[v.Key] = Volume{Copy: v.Copy, Version: 1}
+				}
 			}
 		}
 		for k, want := range current {

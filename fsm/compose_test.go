@@ -90,7 +90,7 @@ func TestProjectKeepsNewVolumesTogether(t *testing.T) {
 			p.run("nodes n1 n2 n3" + c.script)
 			for binding := range strings.FieldsSeq(c.bound) {
 				id, node, _ := strings.Cut(binding, "=")
-				p.ask(Command{BindVolume: &BindVolume{Volume{Key: VolumeKey("app", sup.ChildID(id)), Node: sup.NodeName(node), Copy: id}}})
+				p.ask(Command{BindVolume: &BindVolume{Volume: Volume{Key: VolumeKey("app", sup.ChildID(id)), Node: sup.NodeName(node), Copy: id}}})
 			}
 			p.applyProject(t, `{"id": "a", "command": "/a", "volumes": ["a"]}, {"id": "b", "command": "/b", "volumes": ["b"]},
 				{"id": "c", "command": "/c", "volumes": ["c"]`+c.last+`}`, "")

@@ -1,12 +1,19 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/supnode/supnode/internal/feature"
+)
 
 // maxBackupText bounds each text of a record, so that the records of MaxBindings volumes fit in a snapshot's header.
 const maxBackupText = 512
 
 func (tx *txn) recordBackup(c *RecordBackup) Result {
 	obsolete := func(r *BackupRecord) bool {
+		if r.Key == RestoreBackup {
+			return !tx.has(feature.SafeRestores)
+		}
 		return r.Key != StateBackup && r.Key != PruneBackup && tx.Volume(r.Key).Copy == ""
 	}
 	r := c.Record

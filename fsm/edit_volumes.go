@@ -33,10 +33,25 @@ func (tx *txn) openVolumes(c *OpenVolumes) Result {
 }
 
 func (tx *txn) bindVolume(c *BindVolume) Result {
-	next := c.Volume
+	all := append([]Volume{c.Volume}, c.With...)
+	for _, next := range all {
+		if p := tx.checkBinding(next); p != nil {
+			return refused(p)
+		}
+	}
+	if p := tx.makeRoomForVolumes(all...); p != nil {
+		return refused(p)
+	}
+	for _, next := range all {
+		tx.storeBinding(next)
+	}
+	return done(c.Volume.Key.Supervisor, "")
+}
+
+func (tx *txn) checkBinding(next Volume) *sup.Problem {
 	v := tx.Volume(next.Key)
-	conflict := func(format string, args ...any) Result {
-		return refused(&sup.Problem{Code: sup.CodeConflict, Supervisor: v.Key.Supervisor, Detail: fmt.Sprintf(format, args...)})
+	conflict := func(format string, args ...any) *sup.Problem {
+		return &sup.Problem{Code: sup.CodeConflict, Supervisor: v.Key.Supervisor, Detail: fmt.Sprintf(format, args...)}
 	}
 	if v.Version != next.Version {
 		return conflict("volume %s was used or changed meanwhile, so nothing was done; stop its users and try again", v.Key)
@@ -51,9 +66,11 @@ func (tx *txn) bindVolume(c *BindVolume) Result {
 			}
 		}
 	}
-	if p := tx.makeRoomForVolumes(v); p != nil {
-		return refused(p)
-	}
+	return nil
+}
+
+func (tx *txn) storeBinding(next Volume) {
+	v := tx.Volume(next.Key)
 	retired := slices.Concat(v.Retired, next.Retired, []string{v.Copy})
 	next.Retired = nil
 	for _, id := range retired {
@@ -77,7 +94,6 @@ func (tx *txn) bindVolume(c *BindVolume) Result {
 	}
 	next.Created = v.Created && next.Copy == v.Copy
 	tx.storeVolume(next)
-	return done(v.Key.Supervisor, "")
 }
 
 func (tx *txn) recordVolumeUse(c *RecordVolumeUse) Result {

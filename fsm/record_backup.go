@@ -8,8 +8,9 @@ import (
 
 // The keys of the BackupRecords that belong to no volume.
 var (
-	StateBackup = sup.Key{Child: "state"} // the backups of the cluster's state
-	PruneBackup = sup.Key{Child: "prune"} // the deletion of old backups
+	StateBackup   = sup.Key{Child: "state"}   // the backups of the cluster's state
+	PruneBackup   = sup.Key{Child: "prune"}   // the check of the repository, and the deletion of old backups
+	RestoreBackup = sup.Key{Child: "restore"} // the restore in progress
 )
 
 // BackupRecord holds the last success and the last failure of a volume's backups. It is immutable. The
@@ -33,6 +34,23 @@ type BackupRecord struct {
 	Output       string `cbor:"11,keyasint,omitempty"`
 
 	Replaced []string `cbor:"12,keyasint,omitempty"` // the copies that restores have retired, oldest first
+
+	// These describe the last success.
+	Final    uint64 `cbor:"13,keyasint,omitempty" since:"7,optional"` // the volume's Version, if no manifest named it
+	Mismatch bool   `cbor:"14,keyasint,omitempty" since:"7,optional"` // the archive lacks the volume's layout
+	Contents string `cbor:"15,keyasint,omitempty" since:"7,optional"` // for StateBackup, a digest of what a rebuild needs
+
+	// These describe the last failure.
+	FailedPolicy string `cbor:"16,keyasint,omitempty" since:"7,optional"` // a digest of the policy
+	LongPauses   int    `cbor:"17,keyasint,omitempty" since:"7,optional"` // consecutive pauses that reached its max_pause
+
+	// These belong to PruneBackup.
+	Damaged    bool     `cbor:"18,keyasint,omitempty" since:"7,optional"` // the last check has found errors
+	Broken     []string `cbor:"19,keyasint,omitempty" since:"7,optional"` // the short IDs of the snapshots with errors
+	RepairedAt int64    `cbor:"20,keyasint,omitempty" since:"7,optional"` // earlier backups must be made again
+
+	// Stopped, for RestoreBackup, lists the children that must be started again, also by another leader.
+	Stopped []sup.Key `cbor:"21,keyasint,omitempty" since:"7"`
 }
 
 // RecordBackup stores a record, and drops those of volumes that are no longer bound. It is stale for such a

@@ -51,6 +51,8 @@ type OpenVolumes struct {
 // while a user is placed.
 type BindVolume struct {
 	Volume Volume `cbor:"1,keyasint"`
+	// With lists other volumes that are bound in the same way. Either all bindings change or none does.
+	With []Volume `cbor:"2,keyasint,omitempty" since:"7"`
 }
 
 // RecordVolumeUse raises Used for each volume that is still bound to the given copy. It keeps their versions.

@@ -22,7 +22,7 @@ func TestVolumeRecordsTheUseAndRetirementOfCopies(t *testing.T) {
 	s, k := newWorldOf(t, format.Version).s, VolumeKey("app", "data")
 	bind := func(id string, retired ...string) uint64 {
 		v := Volume{Key: k, Node: "n1", Copy: id, Retired: retired, Version: s.Volume(k).Version, Used: 99}
-		s.Apply(s.index+1, Entry{Commands: []Command{{BindVolume: &BindVolume{v}}}})
+		s.Apply(s.index+1, Entry{Commands: []Command{{BindVolume: &BindVolume{Volume: v}}}})
 		return s.Volume(k).Version
 	}
 	use := func(id string, at, want int64) {
@@ -50,7 +50,7 @@ func TestNodeWithVolumeIsRemovedOnlyWhenConfirmed(t *testing.T) {
 		s := newWorldOf(t, version).s
 		s.former = []Former{{Cluster: "old", Lost: []sup.NodeName{"n8"}}}
 		results := s.Apply(s.index+1, Entry{Commands: []Command{
-			{BindVolume: &BindVolume{Volume{Key: VolumeKey("app", "data"), Node: "n8", Copy: "a"}}},
+			{BindVolume: &BindVolume{Volume: Volume{Key: VolumeKey("app", "data"), Node: "n8", Copy: "a"}}},
 			{ForgetNode: &ForgetNode{Node: "n8"}},
 			{ForgetNode: &ForgetNode{Node: "n8", WithVolumes: true}},
 		}}).Results

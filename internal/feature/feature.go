@@ -116,6 +116,9 @@ const (
 
 // The features of version 7.
 const (
+	SafeRestores Feature = 7 // a restore downloads first, binds its volumes together, and records the children that it stops
+	FinalBackups Feature = 7 // a volume that no manifest names gets only one more backup
+
 	View              Feature = 7 // nodes save their view of the cluster only in its own file
 	ForwardedTimeouts Feature = 7 // a forwarded request carries the timeout of its client
 	PatientStarts     Feature = 7 // a route's port gets an hour, nodes report slow starts, and an apply corrects them
