@@ -85,7 +85,7 @@ func (a *api) backupRoutes() {
 		}))
 
 	register(a, operation(http.MethodPost, "/restore", Admin, "restore-volumes", "Replace volumes with their backups",
-		"Stops the children that have the volumes, imports the backups, and starts the children again. After a failure they stay stopped."+continues),
+		"Downloads the backups, stops the children that have the volumes, and starts them on the new copies. After a failure they run as before."+continues),
 		withCapability(a, func(ctx context.Context, store backupStore, in *restoreVolumes) (*struct{ Body sup.RestorePlan }, error) {
 			plan, err := store.RestoreVolumes(ctx, in.Body)
 			return &struct{ Body sup.RestorePlan }{plan}, err
@@ -99,5 +99,5 @@ type backupOptions sup.BackupPolicy
 
 // Schema implements huma.SchemaProvider.
 func (backupPolicySchema) Schema(r huma.Registry) *huma.Schema {
-	return &huma.Schema{OneOf: []*huma.Schema{oneOf("", sup.BackupPause, sup.BackupLive, sup.BackupOff), r.Schema(reflect.TypeFor[backupOptions](), true, "")}}
+	return &huma.Schema{OneOf: []*huma.Schema{oneOf("", sup.BackupPause, sup.BackupPostgres, sup.BackupLive, sup.BackupOff), r.Schema(reflect.TypeFor[backupOptions](), true, "")}}
 }

@@ -36,8 +36,8 @@ func (c *Client) BackupHistory(ctx context.Context, name string) ([]supervisor.B
 	return result.Backups, err
 }
 
-// RestoreVolumes stops the children that have some volumes, replaces these with backups, and starts the children
-// again. It needs the admin role, and is not repeated once a node may have acted on it.
+// RestoreVolumes downloads backups, stops the children that have their volumes, and starts them on the new
+// copies. It needs the admin role, and is not repeated once a node may have acted on it.
 func (c *Client) RestoreVolumes(ctx context.Context, q supervisor.RestoreRequest) (supervisor.RestorePlan, error) {
 	r := post("backups", "restore").with(q)
 	r.message, r.repeatable = !q.DryRun, q.DryRun

@@ -34,8 +34,8 @@ func (n *Node) BackupHistory(ctx context.Context, name string) ([]sup.Backup, er
 	return n.backups.History(ctx, name)
 }
 
-// RestoreVolumes stops the children that have some volumes, replaces these with backups, and starts the children
-// again. The restore continues if ctx ends.
+// RestoreVolumes downloads backups, stops the children that have their volumes, and starts them on the new
+// copies. The restore continues if ctx ends.
 func (n *Node) RestoreVolumes(ctx context.Context, q sup.RestoreRequest) (sup.RestorePlan, error) {
 	by, _ := ctx.Value(askerKey{}).(string)
 	return n.backups.Restore(ctx, q, by)

@@ -16,10 +16,11 @@ type BackupMethod string
 
 // The BackupMethods.
 const (
-	BackupPause   BackupMethod = "pause"   // copy the directory while the children that use it are frozen
-	BackupCommand BackupMethod = "command" // run a command in a child, which prints a tar archive
-	BackupLive    BackupMethod = "live"    // read the directory while it is in use
-	BackupOff     BackupMethod = "off"     // make no backups
+	BackupPause    BackupMethod = "pause"    // copy the directory while the children that use it are frozen
+	BackupPostgres BackupMethod = "postgres" // take a base backup of a running PostgreSQL
+	BackupCommand  BackupMethod = "command"  // run a command in a child, which prints a tar archive
+	BackupLive     BackupMethod = "live"     // read the directory while it is in use
+	BackupOff      BackupMethod = "off"      // make no backups
 )
 
 // Limits on Spec.Backups.
@@ -34,13 +35,13 @@ const (
 // BackupPolicy says how and how often a volume is backed up. In JSON, a policy with only a method may be
 // written as that method.
 type BackupPolicy struct {
-	Method   BackupMethod `json:"method,omitempty" enum:"pause,command,live,off" doc:"How the archive is made. Default: command if that field is set, and otherwise pause." cbor:"1,keyasint,omitempty"`
+	Method   BackupMethod `json:"method,omitempty" enum:"pause,postgres,command,live,off" doc:"How the archive is made. Default: command if that field is set, and otherwise pause." cbor:"1,keyasint,omitempty"`
 	Every    Duration     `json:"every,omitempty" doc:"Time between backups, at least 1m. Default: 24h." cbor:"2,keyasint,omitempty"`
-	Keep     Duration     `json:"keep,omitempty" doc:"Keep every backup for this long, in addition to the newest 7, 7 daily and 4 weekly ones." cbor:"3,keyasint,omitempty"`
+	Keep     Duration     `json:"keep,omitempty" doc:"Keep every backup for this long, in addition to the newest 7, 7 daily and 4 weekly ones. Lowering it affects only later backups. Default: 48h." cbor:"3,keyasint,omitempty"`
 	MaxPause Duration     `json:"max_pause,omitempty" doc:"Longest time for which the method pause freezes the children, at most 10m. Default: 10s." cbor:"4,keyasint,omitempty"`
 	Command  []string     `json:"command,omitempty" doc:"Program and arguments that print a tar archive of the volume. They run in the child, as with supnode exec." cbor:"5,keyasint,omitempty"`
-	Child    string       `json:"child,omitempty" doc:"Child in which the command runs, such as db or storage/db. Default: the only child that has the volume." cbor:"6,keyasint,omitempty"`
-	Path     string       `json:"path,omitempty" doc:"Directory within the volume that the command's archive holds, such as 18/docker. Default: the whole volume." cbor:"7,keyasint,omitempty"`
+	Child    string       `json:"child,omitempty" doc:"Child in which the command or PostgreSQL runs, such as db or storage/db. Default: the only child that has the volume." cbor:"6,keyasint,omitempty"`
+	Path     string       `json:"path,omitempty" doc:"Directory within the volume that the command's archive holds, such as 18/docker. Default: the whole volume, or the data directory for the method postgres." cbor:"7,keyasint,omitempty"`
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -55,6 +56,13 @@ func (p *BackupPolicy) UnmarshalJSON(b []byte) error {
 		return fmt.Errorf("invalid backup policy %.100s: %w", b, err)
 	}
 	return nil
+}
+
+// Held tells package format that the method postgres requires version 7.
+func (p BackupPolicy) Held() (place string, v any) {
+	return "", struct {
+		Postgres bool `json:"postgres" since:"7"`
+	}{p.Method == BackupPostgres}
 }
 
 func (v *validator) backups(at string, s Spec) {
@@ -77,12 +85,13 @@ func (v *validator) backups(at string, s Spec) {
 func (v *validator) backupPolicy(at string, p BackupPolicy) {
 	command := strings.Join(p.Command, " ")
 	switch {
-	case !slices.Contains([]BackupMethod{"", BackupPause, BackupCommand, BackupLive, BackupOff}, p.Method):
-		v.add(at+"method", "%.100q is not a method; use pause, command, live or off", p.Method)
+	case !slices.Contains([]BackupMethod{"", BackupPause, BackupPostgres, BackupCommand, BackupLive, BackupOff}, p.Method):
+		v.add(at+"method", "%.100q is not a method; use pause, postgres, command, live or off", p.Method)
+	case len(p.Command) == 0 && p.Method == BackupPostgres:
 	case len(p.Command) == 0 && (p.Method == BackupCommand || p.Child != "" || p.Path != ""):
 		v.add(at+"command", "give the program that prints a tar archive; the method command, child and path require it")
 	case len(p.Command) == 0:
-	case p.Method == BackupPause || p.Method == BackupLive:
+	case p.Method == BackupPause || p.Method == BackupPostgres || p.Method == BackupLive:
 		v.add(at+"command", "the method %s runs no command; remove one of the two", p.Method)
 	case p.Command[0] == "" || len(p.Command) > MaxArgs || len(command) > maxBackupCommand || strings.Contains(command, "\x00"):
 		v.add(at+"command", "use a program and its arguments: at most %d words and %d bytes, without NUL", MaxArgs, maxBackupCommand)
@@ -109,12 +118,23 @@ type BackupStatus struct {
 	Repository string       `json:"repository,omitempty" doc:"The restic repository, without credentials. It is absent until backups are set up." output:"none"`
 	Problem    string       `json:"problem,omitempty" doc:"The reason why no backups are made." output:"none"`
 	Backups    []BackupInfo `json:"backups"`
+
+	Damage  string           `json:"damage,omitempty" doc:"What the last check of the repository has found, if it failed." output:"none" since:"7"`
+	Warning string           `json:"warning,omitempty" doc:"The reason why the last list of the repository's backups was incomplete." output:"none" since:"7"`
+	Restore *RestoreProgress `json:"restore,omitempty" doc:"The restore that is running." since:"7"`
+}
+
+// RestoreProgress describes a running restore.
+type RestoreProgress struct {
+	Step  string `json:"step" enum:"downloading,stopping,starting" output:"none"`
+	Bytes int64  `json:"bytes" doc:"Bytes that have been downloaded."`
+	Total int64  `json:"total" doc:"Bytes of all archives."`
 }
 
 // BackupInfo describes the backups of a volume or of the cluster's state, or the pruning of old backups.
 type BackupInfo struct {
 	Name     string       `json:"name" doc:"SUP/NAME for a volume, state for the cluster's state, or prune for the deletion of old backups." output:"none"`
-	Method   BackupMethod `json:"method,omitempty" enum:"pause,command,live,off"`
+	Method   BackupMethod `json:"method,omitempty" enum:"pause,postgres,command,live,off"`
 	Every    Duration     `json:"every,omitempty"`
 	Last     time.Time    `json:"last,omitzero" doc:"When the last successful run began. Backups of a volume's former copies do not count."`
 	Size     int64        `json:"size,omitempty" doc:"Bytes of that run's archive, before deduplication and compression."`
@@ -124,23 +144,27 @@ type BackupInfo struct {
 	Failure  string       `json:"failure,omitempty" output:"none"`
 	Output   string       `json:"output,omitempty" doc:"The last output of the program that failed. Requires the operator role." output:"omit"`
 	Replaced []string     `json:"replaced,omitempty" doc:"Copies of the volume that a restore has retired. They may hold writes that no backup has." output:"none"`
+	Final    bool         `json:"final,omitempty" doc:"No manifest names the volume, and it has had its final backup." since:"7"`
+	Mismatch bool         `json:"mismatch,omitempty" doc:"The last archive lacks the layout of the volume, so a restore starts no child on it." since:"7"`
 }
 
 // Backup is a complete backup in the repository.
 type Backup struct {
 	Name     string    `json:"name" doc:"SUP/NAME for a volume, or state for the cluster's state."`
 	ID       string    `json:"id" doc:"Volumes that were saved together share it."`
-	Time     time.Time `json:"time"`
+	Time     time.Time `json:"time" doc:"The backup has no later writes."`
+	Began    time.Time `json:"began,omitzero" doc:"The backup has all earlier writes." since:"7"`
 	Size     int64     `json:"size" doc:"Bytes of the archive."`
 	Copy     string    `json:"copy" doc:"The copy of the volume, or the ID of the cluster."`
 	Snapshot string    `json:"snapshot" doc:"The ID of restic's snapshot."`
+	Damaged  bool      `json:"damaged,omitempty" doc:"The last check of the repository found data of this backup missing." since:"7"`
 }
 
 // RestoreRequest selects the backups that replace volumes.
 type RestoreRequest struct {
 	Volume string   `json:"volume,omitempty" doc:"The volume, as SUP/NAME."`
 	All    bool     `json:"all,omitempty" doc:"In place of volume: every volume in the repository that has no usable copy."`
-	At     string   `json:"at,omitempty" doc:"The ID of a backup, or an RFC 3339 time for the newest backup that is not later. Default: the newest backup."`
+	At     string   `json:"at,omitempty" doc:"The ID of a backup, or an RFC 3339 time for the newest backup without later writes. Default: the newest backup."`
 	Node   NodeName `json:"node,omitempty" doc:"The node that gets the new copies. Default: the volume's node. With all, only for volumes whose node is unavailable."`
 	DryRun bool     `json:"dry_run,omitempty" doc:"Only return the plan."`
 	Plan   string   `json:"plan,omitempty" doc:"Fail unless the plan is still the one that a dry run returned with this ID."`

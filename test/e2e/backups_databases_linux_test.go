@@ -142,7 +142,7 @@ func (h *backupHosts) loseDatabaseHost(bin string) {
 	for _, d := range databases {
 		paused[d.child] = h.history("shop/" + d.volume)[0].ID
 	}
-	pgPolicy := regexp.MustCompile(`(?m)^  pgdata: .*\n`).FindString(h.example("guides/backups.md", "pg_basebackup"))
+	pgPolicy := regexp.MustCompile(`(?m)^  pgdata: .*\n`).FindString(h.example("guides/backups.md", "method: postgres"))
 	h.Write("shop.yaml", manifest+h.example("guides/backups.md", "mariadb-backup")+pgPolicy)
 	h.Run("supnode apply --watch 0 shop.yaml")
 	count()

@@ -128,7 +128,7 @@ func (h *backupHosts) injectBackupFaults(storage, disk string) {
 	}
 }
 
-// A restore that fails leaves all its volumes as they were, and its children stopped.
+// A restore that fails leaves all its volumes as they were, and its children running.
 func TestDamagedBackupIsNotRestored(t *testing.T) {
 	t.Parallel()
 	h := newBackupHosts(t, 1, debianRestic, "")
@@ -136,10 +136,11 @@ func TestDamagedBackupIsNotRestored(t *testing.T) {
 	h.deployFiles("uploads: off")
 	h.Run(inChild("db", "head -c 4000000 /dev/urandom > $WAL/blob")) // wal is restored after pgdata
 	h.setUp()
-	before := h.volume("pgdata").Copy
+	before, incarnation := h.volume("pgdata").Copy, h.Run(inChild("db", "echo $SUPNODE_INCARNATION"))
 	h.Run(`pack=$(find storage/repository/data -size +1M); chmod u+w $pack; printf damage | dd of=$pack bs=1 seek=3000000 conv=notrunc`)
-	h.Refuses("supnode volumes restore shop/pgdata --yes", "restic dump failed", "which stay stopped: shop/db")
-	if v := h.volume("pgdata"); v.Copy != before || v.InUse {
+	h.Refuses("supnode volumes restore shop/pgdata --yes", "restic dump failed", "no volume was replaced")
+	h.Run(inChild("db", "echo $SUPNODE_INCARNATION"), incarnation)
+	if v := h.volume("pgdata"); v.Copy != before || !v.InUse {
 		t.Errorf("got %+v", v)
 	}
 }

@@ -144,6 +144,11 @@ func (h *backupHosts) step(page, text string) string {
 	).Replace(h.example(page, text))
 }
 
+// pasteVariables returns a script that answers a page's prompts with the values of backup.env.
+func (h *backupHosts) pasteVariables(page string) string {
+	return "cut -d= -f2- backup.env > values; { " + h.step(page, "read -r") + "} < values\n"
+}
+
 // setUp sets up backups and waits for the first ones.
 func (h *backupHosts) setUp() {
 	h.Helper()

@@ -74,7 +74,7 @@ func TestVolumesAreRestoredWithEachMethod(t *testing.T) {
 	}
 	first := h.history("shop/pgdata")[0]
 	h.Run(inChild("db", "echo second > note") + "; " + h.step("guides/backups.md", "backups run"))
-	h.Run(fmt.Sprintf("set -a; . ./backup.env; RESTIC_REPOSITORY=%s\n%s\ntar -xOf pgdata.tar ./note", h.repository,
+	h.Run(fmt.Sprintf("%s%s\ntar -xOf pgdata.tar ./note", h.pasteVariables("guides/backups.md"),
 		strings.Replace(h.step("guides/backups.md", "restic dump"), "SNAPSHOT", first.Snapshot, 1)), "first")
 
 	// The volumes of one child are saved at one moment, and restored together.
@@ -84,7 +84,7 @@ func TestVolumesAreRestoredWithEachMethod(t *testing.T) {
 	data, wal := "volumes-n3/n3/shop/pgdata/"+h.volume("pgdata").Copy, "volumes-n3/n3/shop/wal/"+h.volume("wal").Copy
 	h.Run(fmt.Sprintf("test $((($(wc -l < %s/log) - $(wc -l < %s/rows)) / 2)) = 0; cat %[2]s/note; supnode restart shop/db", wal, data), "first")
 	h.Refuses("supnode volumes rm shop/pgdata "+former, "may hold writes that no backup has")
-	h.Run(strings.Replace(h.step("guides/backups.md", "backups history"), "2026-01-31T12:00:00Z", first.Time.Format(time.RFC3339), 1), "restored shop/pgdata")
+	h.Run(strings.Replace(h.step("guides/backups.md", "backups history"), "2026-01-31T12:00:00Z", first.Time.Format(time.RFC3339Nano), 1), "restored shop/pgdata")
 
 	h.Run(inChild("web", "rm -r img")+"; supnode volumes restore shop/uploads --yes --node n2", "restored shop/uploads")
 	h.Run(inChild("web", "cat img/a; echo on $SUPNODE_NODE"), "cat", "on n2")
@@ -117,7 +117,7 @@ func TestOldBackupsArePruned(t *testing.T) {
 	t.Parallel()
 	h := newBackupHosts(t, 1, condaRestic, "")
 	h.StartNodes(h.Names()...)
-	h.deployFiles("pgdata: off, wal: off")
+	h.deployFiles("pgdata: off, wal: off, uploads: {keep: 1ms}")
 	h.setUp()
 	h.Run(inChild("web", "echo kept > note") + "; for i in 1 2 3 4 5 6 7 8 9; do supnode backups run shop/uploads; done; supnode backups run prune")
 	all := h.history("shop/uploads")
@@ -142,7 +142,7 @@ func TestClusterIsRebuiltFromRepository(t *testing.T) {
 
 	h.destroy(h.Names()...)
 	files := h.Run("ls storage/repository/snapshots")
-	h.Run(h.step(page, "set -a")+h.step(page, "raft recover"), "n1 is the only server")
+	h.Run(h.pasteVariables(page)+h.step(page, "raft recover"), "n1 is the only server")
 	h.Must(h.Node("n1").Start())
 	h.Await("supnode backups list", "backups are suspended")
 	h.Must(h.Node("n2").Start())

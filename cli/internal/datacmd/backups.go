@@ -39,7 +39,7 @@ func (c *command) backups() *cobra.Command {
 	}
 	run := &cobra.Command{
 		Use: "run [SUP/NAME | state | prune]", Short: "Make a backup now, and wait for it", Args: cobra.MaximumNArgs(1),
-		Long: "Back up one volume or the cluster's state, or by default all of them. prune deletes the expired backups.",
+		Long: "Back up one volume or the cluster's state, or by default all of them. prune checks the repository\nand deletes the expired backups.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return session.Display(cmd.Context(), c.Session, session.With((*api.Client).RunBackup, append(args, "")[0]), session.Decoded(c.printBackupStatus))
 		},
@@ -47,7 +47,12 @@ func (c *command) backups() *cobra.Command {
 	history := &cobra.Command{
 		Use: "history [SUP/NAME | state]", Short: "List the backups in the repository, newest first", Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return session.DisplayList(cmd.Context(), c.Session, session.With((*api.Client).BackupHistory, append(args, "")[0]), "backups", c.printBackupHistory)
+			err := session.DisplayList(cmd.Context(), c.Session, session.With((*api.Client).BackupHistory, append(args, "")[0]), "backups", c.printBackupHistory)
+			if err == nil {
+				status, _ := session.Fetch(cmd.Context(), c.Session, (*api.Client).Backups) // the list has been printed
+				c.printBackupWarnings(status.Warning)
+			}
+			return err
 		},
 	}
 	c.AddClientFlags(setup, list, run, history)
@@ -84,18 +89,32 @@ func (c *command) setUpBackups(ctx context.Context, repository, envFile string, 
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-func (c *command) printBackupStatus(status supervisor.BackupStatus) error {
-	if status.Problem != "" {
-		fmt.Fprintln(c.Err, "warning:", eventline.Printable(status.Problem))
+// formatBackupTime rounds up, so that --at with the result selects the backup.
+func formatBackupTime(b supervisor.Backup) string { return formatTime(b.Time.Add(time.Second - 1)) }
+
+// printBackupWarnings prints the warnings that are not empty.
+func (c *command) printBackupWarnings(warnings ...string) {
+	for _, warning := range warnings {
+		if warning != "" {
+			fmt.Fprintln(c.Err, "warning:", eventline.Printable(warning))
+		}
 	}
+}
+
+func (c *command) printBackupStatus(status supervisor.BackupStatus) error {
+	c.printBackupWarnings(status.Problem, status.Damage, status.Warning)
 	rows := [][]string{{"NAME", "METHOD", "EVERY", "LAST SUCCESS", "SIZE", "DURATION", "LAST ERROR"}}
 	for _, b := range status.Backups {
 		row := []string{b.Name, cmp.Or(string(b.Method), "-"), "-", "-", "-", "-", ""}
-		if b.Method != supervisor.BackupOff {
+		if b.Mismatch {
+			c.printBackupWarnings("the last archive of " + b.Name + " does not match the volume's layout, so a restore starts no child on it; " +
+				"unless it is an SQL dump, correct the path of its policy")
+		}
+		if b.Method != supervisor.BackupOff && !b.Final {
 			row[2] = strings.Replace(strings.Replace(b.Every.String(), "m0s", "m", 1), "h0m", "h", 1)
 		}
 		if !b.Last.IsZero() {
-			row[3], row[5] = formatTime(b.Last)+describe.When(b.Overdue, " (overdue)"), b.Duration.String()
+			row[3], row[5] = formatTime(b.Last)+describe.When(b.Overdue, " (overdue)")+describe.When(b.Final, " (final)"), b.Duration.String()
 		}
 		if b.Size > 0 {
 			row[4] = describe.Size(b.Size)
@@ -111,7 +130,8 @@ func (c *command) printBackupStatus(status supervisor.BackupStatus) error {
 func (c *command) printBackupHistory(all []supervisor.Backup) error {
 	rows := [][]string{{"NAME", "ID", "TIME", "SIZE", "COPY", "SNAPSHOT"}}
 	for _, b := range all {
-		rows = append(rows, []string{b.Name, b.ID, formatTime(b.Time), describe.Size(b.Size), fmt.Sprintf("%.12s", b.Copy), fmt.Sprintf("%.8s", b.Snapshot)})
+		snapshot := fmt.Sprintf("%.8s", b.Snapshot) + describe.When(b.Damaged, " (damaged)")
+		rows = append(rows, []string{b.Name, b.ID, formatBackupTime(b), describe.Size(b.Size), fmt.Sprintf("%.12s", b.Copy), snapshot})
 	}
 	return session.Table(c.Out, rows)
 }

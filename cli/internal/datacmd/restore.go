@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,8 +16,12 @@ import (
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
+
+// progressInterval is the time between the lines that show the progress of a restore.
+const progressInterval = 3 * time.Second
 
 // restore returns the command volumes restore.
 func (c *command) restore() *cobra.Command {
@@ -24,15 +29,15 @@ func (c *command) restore() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use: "restore (SUP/NAME | --all)", Short: "Replace a volume with its backup", Args: cobra.MaximumNArgs(1),
-		Long: "Show the backup and ask for confirmation. Then stop the children that have the volume, import the backup as a\n" +
-			"new copy, and start them again. The former copy stays on its disk. Requires the admin role.",
+		Long: "Show the backup and ask for confirmation. Then download it as a new copy, and restart the children that\n" +
+			"have the volume on that copy. The former copy stays on its disk. Requires the admin role.",
 		Example: "  supnode volumes restore shop/pgdata --node n2\n  supnode volumes restore shop/pgdata --at 2026-01-31T12:00:00Z",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if q.Volume = append(args, "")[0]; q.All == (q.Volume != "") {
 				return session.Usagef("name one volume as SUP/NAME, or pass --all")
 			}
 			if at, err := session.ParseSince(q.At, time.Now()); err == nil { // otherwise it is an ID
-				q.At = formatTime(at)
+				q.At = at.UTC().Format(time.RFC3339Nano)
 			}
 			return c.restoreVolumes(cmd.Context(), q, yes)
 		},
@@ -59,7 +64,7 @@ func (c *command) restoreVolumes(ctx context.Context, q supervisor.RestoreReques
 	for _, v := range plan.Volumes {
 		b := v.Backup
 		names = append(names, b.Name)
-		say("%s: backup %s of %s (%s ago, %s) will be restored on %s.", b.Name, b.ID, formatTime(b.Time), time.Since(b.Time).Round(time.Second), describe.Size(b.Size), v.Node)
+		say("%s: backup %s of %s (%s ago, %s) will be restored on %s.", b.Name, b.ID, formatBackupTime(b), time.Since(b.Time).Round(time.Second), describe.Size(b.Size), v.Node)
 	}
 	if len(plan.Children) > 0 {
 		say("%s will be stopped and started again.", strings.Join(plan.Children, ", "))
@@ -74,7 +79,9 @@ func (c *command) restoreVolumes(ctx context.Context, q supervisor.RestoreReques
 		}
 	}
 	q.DryRun, q.Plan = false, plan.ID
+	stopProgress := c.showRestoreProgress(ctx)
 	done, err := session.Fetch(ctx, c.Session, session.With((*api.Client).RestoreVolumes, q))
+	stopProgress()
 	if err != nil {
 		return err
 	}
@@ -86,9 +93,41 @@ func (c *command) restoreVolumes(ctx context.Context, q supervisor.RestoreReques
 	return c.PrintResult(done, "restored "+strings.Join(names, ", "))
 }
 
-// wasReplacedByRestore reports whether a restore has retired a copy, which may then hold the only record of
-// later writes.
-func (c *command) wasReplacedByRestore(ctx context.Context, k supervisor.Key, id string) bool {
-	status, _ := session.Fetch(ctx, c.Session, (*api.Client).Backups) // an earlier release has no backups
-	return slices.ContainsFunc(status.Backups, func(b supervisor.BackupInfo) bool { return b.Name == k.String() && slices.Contains(b.Replaced, id) })
+// showRestoreProgress prints each change of the running restore until stop is called.
+func (c *command) showRestoreProgress(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var showing sync.WaitGroup
+	showing.Go(func() {
+		var last supervisor.RestoreProgress
+		for !c.JSON() && poll.Sleep(ctx, progressInterval) {
+			status, _ := session.Fetch(ctx, c.Session, (*api.Client).Backups) // the restore reports a lost connection
+			if status.Restore == nil || *status.Restore == last {
+				continue
+			}
+			last = *status.Restore
+			if last.Step == "downloading" {
+				fmt.Fprintf(c.Err, "downloaded %s of %s\n", describe.Size(last.Bytes), describe.Size(last.Total))
+			} else {
+				fmt.Fprintln(c.Err, eventline.Printable(last.Step), "the children")
+			}
+		}
+	})
+	return func() {
+		cancel()
+		showing.Wait()
+	}
+}
+
+// checkNotReplaced fails if a restore has retired a copy, which may then hold the only record of later writes.
+func (c *command) checkNotReplaced(ctx context.Context, k supervisor.Key, id string) error {
+	status, err := session.Fetch(ctx, c.Session, (*api.Client).Backups)
+	if session.NeedsUpgrade(err) || session.FailedWith(err, supervisor.CodeOlderNodes) { // an earlier release has no backups
+		return nil
+	}
+	for _, b := range status.Backups {
+		if b.Name == k.String() && slices.Contains(b.Replaced, id) {
+			return session.Usagef("a restore has replaced copy %s, so it may hold writes that no backup has; add --yes to delete it", id)
+		}
+	}
+	return err
 }

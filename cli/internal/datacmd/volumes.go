@@ -187,8 +187,10 @@ func (c *command) removeVolume(ctx context.Context, k supervisor.Key, id string,
 		return fmt.Errorf("volume %s has no current copy; see `supnode volumes list` for its other copies", k)
 	case !confirmed && (active || id == v.Copy):
 		return session.Usagef("copy %s may hold the current data of volume %s, and deleting it cannot be undone; add --yes to confirm", id, k)
-	case !confirmed && c.wasReplacedByRestore(ctx, k, id):
-		return session.Usagef("a restore has replaced copy %s, so it may hold writes that no backup has; add --yes to delete it", id)
+	case !confirmed:
+		if err := c.checkNotReplaced(ctx, k, id); err != nil {
+			return err
+		}
 	}
 	remaining, err := session.Fetch(ctx, c.Session, func(cl *api.Client, ctx context.Context) (supervisor.NodeName, error) {
 		return cl.RemoveVolume(ctx, k, id)

@@ -13,6 +13,7 @@ const maxRows = 200;
 
 export function backupState(b) {
   if (b.method === "off") return muted("Off");
+  if (b.final) return muted("Final");
   if (b.overdue) return badge({ level: "error", label: "Overdue" });
   if (b.failure) return badge({ level: "warn", label: "Failed" });
   return b.last ? badge({ level: "ok", label: "OK" }) : badge({ level: "warn", label: "None yet" });
@@ -78,6 +79,7 @@ export function backupsView(_names, signal) {
         pageHeader("", "Backups"),
         errorMessage(latest.error),
         status.problem && h("p", { class: "failed" }, status.problem),
+        status.restore && h("p", {}, `A restore is ${status.restore.step}: ${bytes(status.restore.bytes)} of ${bytes(status.restore.total)} downloaded`),
         table("Backups", columns(status), all.slice(0, maxRows), (b) => b.name),
         empty(all.length > maxRows && `Showing ${maxRows} of ${all.length}. `, status.repository && `Repository: ${status.repository}`),
       ];

@@ -18,7 +18,7 @@ import (
 const clonePattern = ".clone-*"
 
 // otherMethods is the remedy for a volume that is too large for the method pause.
-const otherMethods = "use the method command or live, or a file system with reflinks, such as XFS"
+const otherMethods = "use the method postgres, command or live, or a file system with reflinks, such as XFS"
 
 // clone copies the directories of volumes while their commands are paused. The caller must call remove, even
 // after an error.
@@ -55,7 +55,8 @@ func (s *store) clone(ctx context.Context, q Source, dirs []string, commands Com
 		})
 	})
 	if errors.Is(err, guardian.ErrPauseTooLong) {
-		err = fmt.Errorf("the volume was not copied within max_pause (%s); raise it, or %s", q.Policy.MaxPause, otherMethods)
+		cause := fmt.Sprintf("the volume was not copied within max_pause (%s); raise it, or %s", q.Policy.MaxPause, otherMethods)
+		err = &Failure{Cause: cause, LongPause: true}
 	}
 	return clones, remove, err
 }
@@ -65,7 +66,7 @@ func runCopy(ctx context.Context, args ...string) error {
 	cp := exec.CommandContext(ctx, "cp", args...)
 	cp.Stderr = &output
 	if err := cp.Run(); err != nil {
-		return &Failure{fmt.Sprintf("cannot copy the volume with cp (%s)", err), output.Line()}
+		return &Failure{Cause: fmt.Sprintf("cannot copy the volume with cp (%s)", err), Output: output.Line()}
 	}
 	return nil
 }

@@ -12,73 +12,39 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/supnode/supnode/internal/console"
 )
 
-// outputWait bounds the wait for the rest of a dump's error output, which a process that it left may hold open.
-const outputWait = time.Second
-
 // dump runs the command of a backup policy, and writes what it prints as an archive of the volume in dir.
-func dump(ctx context.Context, q Source, dir string, commands Commands, w io.Writer) error {
-	var ours [3]*os.File
-	var streams console.Streams
-	closeAll := func(files *[3]*os.File) {
-		for _, f := range files {
-			f.Close()
-		}
+func dump(ctx context.Context, q Source, dir string, commands Commands, w io.Writer) (mismatch bool, err error) {
+	g, err := startGuest(ctx, q, commands, q.Policy.Command)
+	if err != nil {
+		return false, err
 	}
-	defer closeAll(&ours)
-	defer closeAll(&streams.Files)
-	for i := range ours {
-		var err error
-		if ours[i], streams.Files[i], err = os.Pipe(); err != nil {
-			return err
-		}
-	}
-	ours[0], streams.Files[0] = streams.Files[0], ours[0]
-	ours[0].Close() // its input is empty
-
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var status int
-	var failed error
-	var output Tail
-	var running sync.WaitGroup
-	running.Go(func() { _, _ = io.Copy(&output, ours[2]) })
-	running.Go(func() {
-		status, failed = commands.Exec(ctx, q.Child, q.Inc, console.ExecRequest{Command: q.Policy.Command}, streams)
-		closeAll(&streams.Files)
-		_ = ours[2].SetReadDeadline(time.Now().Add(outputWait))
-	})
-	stop := context.AfterFunc(ctx, func() { _ = ours[1].SetReadDeadline(time.Now()) })
-	defer stop()
-	err := rewriteDump(w, ours[1], dir, q.Policy.Path)
+	g.stdin.Close()
+	mismatch, err = rewriteDump(w, g.stdout, dir, q.Policy.Path)
 	if err != nil && err != errTruncated { // otherwise its output has ended, and its status is the better reason
-		cancel()
+		g.kill()
 	}
-	running.Wait()
-	switch what := fmt.Sprintf("the backup command in %s", q.Child); {
-	case failed != nil && !errors.Is(failed, context.Canceled):
-		return &Failure{what + " could not run to its end", failed.Error()}
-	case failed == nil && status != 0:
-		return &Failure{fmt.Sprintf("%s failed with exit status %d", what, status), output.Line()}
-	case err != nil:
-		return &Failure{what + " did not print a complete, uncompressed tar archive", strings.TrimSpace(err.Error() + " " + output.Line())}
+	what := fmt.Sprintf("the backup command in %s", q.Child)
+	failed := g.wait(what)
+	if err != nil && (failed == nil || errors.Is(failed, context.Canceled)) {
+		return false, &Failure{
+			Cause:  what + " did not print a complete, uncompressed tar archive",
+			Output: strings.TrimSpace(err.Error() + " " + g.stderr.Line()),
+		}
 	}
-	return failed
+	return mismatch, failed
 }
 
 // rewriteDump copies a tar archive so that its entries are under a path of the volume in dir. It adds the
 // directories that lead there with their real owners and modes, and refuses what an import would refuse.
-func rewriteDump(w io.Writer, r io.Reader, dir, under string) error {
+// mismatch is set if the archive lacks the layout of the volume.
+func rewriteDump(w io.Writer, r io.Reader, dir, under string) (mismatch bool, err error) {
 	out := dumpWriter{Writer: tar.NewWriter(w), under: filepath.Clean(under), types: map[string]byte{}}
 	if err := out.addParents(dir); err != nil {
-		return err
+		return false, err
 	}
 	buffered := bufio.NewReaderSize(r, chunkSize)
 	input := &zeroCounter{Reader: buffered}
@@ -96,20 +62,24 @@ func rewriteDump(w io.Writer, r io.Reader, dir, under string) error {
 			_, err = io.CopyBuffer(out.Writer, struct{ io.Reader }{in}, buffer)
 		}
 		if err != nil {
-			return truncated(err)
+			return false, truncated(err)
 		}
 	}
 	for padding := 0; ; padding++ {
 		if b, err := buffered.ReadByte(); err == io.EOF {
 			break
 		} else if err != nil || b != 0 || padding > maxPadding {
-			return errors.Join(errors.New("more output follows the archive"), err)
+			return false, errors.Join(errors.New("more output follows the archive"), err)
 		}
 	}
 	if files == 0 {
-		return errors.New("the archive has no files")
+		return false, errors.New("the archive has no files")
 	}
-	return out.Close()
+	difference := Layout{CompareNames: true}.compare(dir, out.under, func(path string) bool {
+		_, has := out.types[path]
+		return has
+	})
+	return difference != "", out.Close()
 }
 
 // dumpWriter writes the headers of rewriteDump.

@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -12,16 +13,18 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/console"
+	"github.com/supnode/supnode/internal/diskspace"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // methodBackup asks a node for the archives of volumes that may be in use: Source → the ticket of a tunnel.
-// Each archive travels as in an export, followed by a line with a Failure, which is empty after a success.
+// Each archive travels as in an export, followed by a line with an archiveResult.
 const methodBackup = "volume.backup"
 
 const (
@@ -42,20 +45,28 @@ type Source struct {
 	Volumes []fsm.Volume `cbor:"1,keyasint"` // all on one node
 	// Policy has its defaults filled in. Without a method, the volumes are not in use.
 	Policy sup.BackupPolicy `cbor:"2,keyasint"`
-	// Child and Inc identify the incarnation in which the policy's command runs.
+	// Child and Inc identify the incarnation in which the policy's command or PostgreSQL runs.
 	Child sup.Key         `cbor:"3,keyasint"`
 	Inc   sup.Incarnation `cbor:"4,keyasint"`
 }
 
 // Failure is an error with the last output of the program that caused it, which viewers must not see.
-type Failure struct{ Cause, Output string }
+type Failure struct {
+	Cause, Output string
+	LongPause     bool // the children were paused until max_pause
+}
+
+type archiveResult struct {
+	Failure       // it is empty after a success
+	Mismatch bool // the archive lacks the volume's layout
+}
 
 func (f *Failure) Error() string { return strings.TrimSuffix(f.Cause+": "+f.Output, ": ") }
 
 // FailureOf converts any error to a Failure.
 func FailureOf(err error) Failure {
 	if f, ok := errors.AsType[*Failure](err); ok {
-		return Failure{fsm.KeptText(f.Cause), fsm.KeptText(f.Output)}
+		return Failure{Cause: fsm.KeptText(f.Cause), Output: fsm.KeptText(f.Output), LongPause: f.LongPause}
 	} else if p, ok := errors.AsType[*sup.Problem](err); ok {
 		return Failure{Cause: fsm.KeptText(p.Detail)}
 	}
@@ -108,35 +119,97 @@ func (s *Service) sendArchives(conn net.Conn, q Source, dirs []string, commands 
 		defer cancel()
 		_, _ = conn.Read(make([]byte, 1))
 	}()
-	var err error
-	if q.Policy.Method == sup.BackupPause {
-		var remove func()
-		dirs, remove, err = s.store.clone(ctx, q, dirs, commands)
-		defer remove()
+	// The pipes let makeArchives end, and free its disk space, while the tunnel is stalled.
+	readers, writers := make([]*io.PipeReader, len(dirs)), make([]*io.PipeWriter, len(dirs))
+	for i := range dirs {
+		readers[i], writers[i] = io.Pipe()
 	}
+	var mismatch bool
+	var failed error
+	var making sync.WaitGroup
+	making.Go(func() {
+		defer abortPipes(writers)
+		mismatch, failed = s.store.makeArchives(ctx, q, dirs, commands, writers)
+	})
 	l := newLink(conn)
-	for _, dir := range dirs {
-		err = l.send(func(w io.Writer) error {
-			switch w = (pacedWriter{w, s.host}); {
-			case err != nil:
-				return err
-			case q.Policy.Method == sup.BackupCommand:
-				return dump(ctx, q, dir, commands, w)
-			}
-			if err := packTree(dir, w, q.Policy.Method == sup.BackupLive); err != nil {
-				return err
-			}
-			_, err := os.Stat(dir) // a live archive would be empty if the copy was retired meanwhile
-			return cmp.Or(err, writeEndMarker(w))
+	for i, r := range readers {
+		err := l.send(func(w io.Writer) error {
+			_, err := io.CopyBuffer(pacedWriter{w, s.host}, r, make([]byte, chunkSize))
+			return err
 		})
-		var result Failure
-		if err != nil {
-			result = FailureOf(err)
+		var result archiveResult
+		if err != nil || i == len(readers)-1 {
+			abortPipes(writers)
+			making.Wait()
+			result.Mismatch = mismatch
 		}
-		if json.NewEncoder(l).Encode(result) != nil || err != nil {
+		if err != nil {
+			result.Failure = FailureOf(cmp.Or(failed, err))
+		}
+		_ = json.NewEncoder(l).Encode(result) // if this fails, so does the next archive
+		if err != nil {
 			return
 		}
 	}
+}
+
+// abortPipes fails the pipes that are still open.
+func abortPipes(pipes []*io.PipeWriter) {
+	for _, w := range pipes {
+		w.CloseWithError(context.Canceled)
+	}
+}
+
+// makeArchives writes the archive of each directory to its pipe, which it closes only if the archive is complete.
+func (s *store) makeArchives(ctx context.Context, q Source, dirs []string, commands Commands, pipes []*io.PipeWriter) (mismatch bool, err error) {
+	var watched []string // the directories in which the backup takes more space as the children write
+	switch q.Policy.Method {
+	case sup.BackupPostgres:
+		watched = dirs
+	case sup.BackupPause:
+		clones, remove, err := s.clone(ctx, q, dirs, commands)
+		defer remove()
+		if err != nil {
+			return false, err
+		}
+		watched, dirs = dirs, clones
+	}
+	err = diskspace.Watch(ctx, watched, func(ctx context.Context) (err error) {
+		defer context.AfterFunc(ctx, func() { abortPipes(pipes) })()
+		for i, dir := range dirs {
+			w := bufio.NewWriterSize(pipes[i], chunkSize)
+			mismatch, err = writeArchive(ctx, q, dir, commands, w)
+			if err == nil {
+				err = w.Flush()
+			}
+			if err != nil {
+				return err
+			}
+			pipes[i].Close()
+		}
+		return nil
+	})
+	if errors.Is(err, diskspace.ErrNoSpace) {
+		err = fmt.Errorf("the backup was ended so that it does not fill the volume's disk: %w; free some space", err)
+	}
+	return mismatch, err
+}
+
+// writeArchive writes the archive of one directory. mismatch is set if it lacks the directory's layout.
+func writeArchive(ctx context.Context, q Source, dir string, commands Commands, w io.Writer) (mismatch bool, err error) {
+	switch q.Policy.Method {
+	case sup.BackupCommand:
+		return dump(ctx, q, dir, commands, w)
+	case sup.BackupPostgres:
+		return false, dumpPostgres(ctx, q, dir, commands, w)
+	case "", sup.BackupPause, sup.BackupLive:
+		if err := packTree(dir, w, q.Policy.Method == sup.BackupLive); err != nil {
+			return false, err
+		}
+		_, err := os.Stat(dir) // a live archive would be empty if the copy was retired meanwhile
+		return false, cmp.Or(err, writeEndMarker(w))
+	}
+	return false, fmt.Errorf("this node does not know the backup method %.100q; upgrade it", q.Policy.Method)
 }
 
 // pacedWriter slows a transfer while the node's lease is late.
@@ -153,19 +226,20 @@ func (w pacedWriter) Write(p []byte) (int, error) {
 }
 
 // ReadArchives has the node of some volumes make their archives, and calls save for each in turn. The function
-// that save receives writes the archive, and returns nil only if it is complete.
-func (s *Service) ReadArchives(ctx context.Context, q Source, save func(v fsm.Volume, write func(io.Writer) error) error) error {
+// that save receives writes the archive, and returns nil only if it is complete. mismatch is set if an archive
+// lacks the layout of its volume.
+func (s *Service) ReadArchives(ctx context.Context, q Source, save func(i int, write func(io.Writer) error) error) (mismatch bool, err error) {
 	n := q.Volumes[0].Node
 	conn, err := s.callHolder(ctx, n, methodBackup, q)
 	if err != nil {
-		return err
+		return false, err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	l := newLink(conn)
 	read := func(w io.Writer) error {
 		var line []byte
-		var result Failure
+		var result archiveResult
 		_, err := io.CopyBuffer(pacedWriter{w, s.host}, httputil.NewChunkedReader(l.in), make([]byte, chunkSize))
 		if err == nil {
 			line, err = l.in.ReadSlice('\n')
@@ -176,34 +250,16 @@ func (s *Service) ReadArchives(ctx context.Context, q Source, save func(v fsm.Vo
 		if err != nil {
 			return unreachable(n, err)
 		} else if result.Cause != "" {
-			return &Failure{fmt.Sprintf("node %s: %s", n, result.Cause), result.Output}
+			result.Cause = fmt.Sprintf("node %s: %s", n, result.Cause)
+			return &result.Failure
 		}
+		mismatch = mismatch || result.Mismatch
 		return nil
 	}
-	for _, v := range q.Volumes {
-		if err := save(v, read); err != nil {
-			return err
+	for i := range q.Volumes {
+		if err := save(i, read); err != nil {
+			return false, err
 		}
 	}
-	return nil
-}
-
-// Stage is like Import, for an archive that a function writes. The volume is unchanged until bind is called.
-func (s *Service) Stage(ctx context.Context, k sup.Key, to sup.NodeName, write func(io.Writer) error) (bind func() error, disowned bool, err error) {
-	info, err := s.lookUpUnused(ctx, k)
-	if err != nil {
-		return nil, false, err
-	}
-	var source error
-	staged, err := s.upload(ctx, recordOf(info), to, func(w io.Writer) error {
-		source = write(pacedWriter{w, s.host})
-		return source
-	})
-	if f, ok := errors.AsType[*Failure](source); ok {
-		return nil, false, f
-	}
-	return func() error {
-		_, err := s.rebind(ctx, info, sup.VolumeCopy{ID: staged.Copy, Node: to})
-		return err
-	}, staged.Disowned, err
+	return mismatch, nil
 }

@@ -39,15 +39,16 @@ func TestDumpGetsTheRealParentDirectories(t *testing.T) {
 	must(t, os.MkdirAll(volume+"/18/docker", 0o700))
 	must(t, os.Chmod(volume+"/18", 0o751))
 	var archive bytes.Buffer
-	must(t, rewriteDump(&archive, bytes.NewReader(dumpOf("./", "base/1/table", "link=base/1/table")), volume, "18/docker"))
-	_, err := unpack(&archive, restored)
+	_, err := rewriteDump(&archive, bytes.NewReader(dumpOf("./", "base/1/table", "link=base/1/table")), volume, "18/docker")
+	must(t, err)
+	_, err = unpack(&archive, restored)
 	must(t, err)
 	for name, want := range map[string]os.FileMode{"18": 0o751, "18/docker": 0o700, "18/docker/link": 0o777} {
 		if info, err := os.Stat(filepath.Join(restored, name)); err != nil || info.Mode().Perm() != want {
 			t.Errorf("%s: %v, %v", name, info, err)
 		}
 	}
-	if err := rewriteDump(&archive, bytes.NewReader(dumpOf("a")), volume, "17"); err == nil || !strings.Contains(err.Error(), "no directory 17") {
+	if _, err := rewriteDump(&archive, bytes.NewReader(dumpOf("a")), volume, "17"); err == nil || !strings.Contains(err.Error(), "no directory 17") {
 		t.Errorf("a wrong path: got %v", err)
 	}
 }
@@ -66,7 +67,7 @@ var refusedDumps = map[string][]byte{
 
 func TestDumpThatCannotBeRestoredIsRefused(t *testing.T) {
 	for want, archive := range refusedDumps {
-		if err := rewriteDump(new(bytes.Buffer), bytes.NewReader(archive), t.TempDir(), ""); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := rewriteDump(new(bytes.Buffer), bytes.NewReader(archive), t.TempDir(), ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
@@ -76,7 +77,7 @@ func FuzzAcceptedDumpCanBeImported(f *testing.F) {
 	f.Add("a/ a/b c->a d=a/b")
 	f.Fuzz(func(t *testing.T, entries string) {
 		var archive bytes.Buffer
-		if rewriteDump(&archive, bytes.NewReader(dumpOf(strings.Fields(entries)...)), t.TempDir(), "") == nil {
+		if _, err := rewriteDump(&archive, bytes.NewReader(dumpOf(strings.Fields(entries)...)), t.TempDir(), ""); err == nil {
 			_, err := unpack(&archive, t.TempDir())
 			must(t, err)
 		}
@@ -131,7 +132,7 @@ func TestClonesAreRemoved(t *testing.T) {
 	_, dir, err := s.stage(v, func(string) error { return nil })
 	must(t, err)
 	_, remove, err := s.clone(t.Context(), Source{Volumes: []fsm.Volume{v}}, []string{dir}, slowPause{})
-	if err == nil || !strings.Contains(err.Error(), "use the method command or live") {
+	if err == nil || !strings.Contains(err.Error(), otherMethods) || !FailureOf(err).LongPause {
 		t.Errorf("got %v", err)
 	}
 	if copies, _ := s.list(""); len(copies) != 1 || len(s.staleClones()) != 1 {

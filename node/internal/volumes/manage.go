@@ -19,8 +19,8 @@ func (s *Service) List(ctx context.Context) ([]sup.VolumeInfo, error) {
 	return s.list.Call(ctx, listRequest{Sizes: true})
 }
 
-func (s *Service) commitBinding(ctx context.Context, v fsm.Volume) error {
-	_, err := s.host.Do(ctx, fsm.Command{BindVolume: &fsm.BindVolume{Volume: v}}, "")
+func (s *Service) commitBinding(ctx context.Context, v fsm.Volume, with ...fsm.Volume) error {
+	_, err := s.host.Do(ctx, fsm.Command{BindVolume: &fsm.BindVolume{Volume: v, With: with}}, "")
 	return err
 }
 
@@ -57,6 +57,15 @@ func notFound(k sup.Key, format string, args ...any) error {
 
 // rebind binds a volume to a copy and retires the others. It returns once the copy is active.
 func (s *Service) rebind(ctx context.Context, info sup.VolumeInfo, to sup.VolumeCopy) (sup.VolumeInfo, error) {
+	v := bindingOf(info, to)
+	if err := s.commitBinding(ctx, v); err != nil {
+		return info, err
+	}
+	return s.activate(ctx, v)
+}
+
+// bindingOf returns the record that binds a volume to a copy and retires the others.
+func bindingOf(info sup.VolumeInfo, to sup.VolumeCopy) fsm.Volume {
 	v := recordOf(info)
 	v.Node, v.Copy = to.Node, to.ID
 	for _, held := range info.Copies {
@@ -64,18 +73,20 @@ func (s *Service) rebind(ctx context.Context, info sup.VolumeInfo, to sup.Volume
 			v.Retired = append(v.Retired, held.ID)
 		}
 	}
-	if err := s.commitBinding(ctx, v); err != nil {
-		return info, err
-	}
+	return v
+}
+
+// activate makes the copies of a volume follow a binding that was just committed.
+func (s *Service) activate(ctx context.Context, v fsm.Volume) (sup.VolumeInfo, error) {
 	info, err := s.lookUp(ctx, v.Key)  // its survey renames the copies
 	for _, held := range info.Copies { // but only the operator's choice overrules what a disk has recorded
 		q := copyRequest{Volume: recordOf(info)}
 		switch {
-		case err != nil || info.Copy != to.ID:
+		case err != nil || info.Copy != v.Copy:
 			continue
-		case held.ID == to.ID && held.Node == to.Node && (held.State == sup.CopyRetired || staleness(q.Volume, held) != ""):
+		case held.ID == v.Copy && held.Node == v.Node && (held.State == sup.CopyRetired || staleness(q.Volume, held) != ""):
 			q.Override.Revive = true
-		case held.ID != to.ID && held.State == sup.CopyActive && slices.Contains(v.Retired, held.ID):
+		case held.ID != v.Copy && held.State == sup.CopyActive && slices.Contains(v.Retired, held.ID):
 			q.Volume.Retired, q.Override.Retire = []string{held.ID}, held.ID
 		default:
 			continue
@@ -85,7 +96,7 @@ func (s *Service) rebind(ctx context.Context, info sup.VolumeInfo, to sup.Volume
 		}
 	}
 	if err == nil && info.Problem != "" {
-		err = conflict("volume %s is now bound to copy %s on %s, but %s", v.Key, to.ID, to.Node, info.Problem)
+		err = conflict("volume %s is now bound to copy %s on %s, but %s", v.Key, v.Copy, v.Node, info.Problem)
 	}
 	return info, err
 }

@@ -199,30 +199,39 @@ func newID() string { return strings.ToLower(rand.Text()[:idLength]) }
 
 // stage creates a copy of a volume, which fill completes and syncs. It is discarded if that fails.
 func (s *store) stage(v fsm.Volume, fill func(dir string) error) (id, dir string, err error) {
+	return s.stageUntil(v, func(dir string) (uint64, error) { return v.Version, fill(dir) })
+}
+
+// stageUntil is like stage, but fill returns the version of the volume at which the copy can be bound. Until
+// then, only a version above that of v discards the copy.
+func (s *store) stageUntil(v fsm.Volume, fill func(dir string) (version uint64, err error)) (id, dir string, err error) {
 	if err := s.makeParents(string(v.Key.Supervisor), string(v.Key.Child)); err != nil {
 		return "", "", err
 	}
 	id = newID()
-	dir = filepath.Join(s.dir(v.Key), fmt.Sprintf("%s.staged-%d", id, v.Version))
-	partial := dir + "." + s.process
+	pathAt := func(version uint64) string {
+		return filepath.Join(s.dir(v.Key), fmt.Sprintf("%s.staged-%d", id, version))
+	}
+	partial := pathAt(v.Version) + "." + s.process
 	if err := os.Mkdir(partial, 0o700); err != nil {
 		return "", "", err
 	}
-	if err = fill(partial); err == nil {
+	version, err := fill(partial)
+	if err == nil {
 		err = durable.Sync(partial)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if v.Version < s.seen[v.Key] {
+	if version < s.seen[v.Key] {
 		err = errChanged(v.Key)
 	} else if err == nil {
-		err = rename(partial, dir)
+		err = rename(partial, pathAt(version))
 	}
 	if err != nil {
-		_ = s.discard(partial) // otherwise the volume's next version does it
+		_ = s.discard(partial) // otherwise the node's next start does it
 		return "", "", err
 	}
-	return id, dir, nil
+	return id, pathAt(version), nil
 }
 
 func errChanged(k sup.Key) error {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http/httputil"
+	"sync/atomic"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -34,12 +35,17 @@ type copyRequest struct {
 	Export   bool       `cbor:"2,keyasint,omitempty"`
 	Import   bool       `cbor:"3,keyasint,omitempty"`
 	Override override   `cbor:"4,keyasint"`
+	// Restore turns an import into the exchange of restore.go.
+	Restore *Layout `cbor:"5,keyasint,omitempty" since:"7"`
+	// Room makes the request fail unless the node has the space for these downloads.
+	Room []Download `cbor:"6,keyasint,omitempty" since:"7,optional"`
 }
 
 type transferResult struct {
 	Failure  string `json:"failure,omitempty"`
 	Copy     string `json:"copy,omitempty"` // the copy that an import has staged
 	Disowned bool   `json:"disowned,omitempty"`
+	Mismatch string `json:"mismatch,omitempty"` // how a restored copy differs from the volume's layout
 }
 
 // link is a tunnel on which every read and write has a deadline.
@@ -47,6 +53,8 @@ type link struct {
 	conn   net.Conn
 	in     *bufio.Reader
 	broken bool // a write has failed
+
+	interrupted atomic.Bool
 }
 
 func newLink(conn net.Conn) *link {
@@ -57,7 +65,16 @@ func newLink(conn net.Conn) *link {
 
 func (l *link) Read(p []byte) (int, error) {
 	_ = l.conn.SetReadDeadline(time.Now().Add(idleTimeout))
+	if l.interrupted.Load() {
+		return 0, context.Canceled
+	}
 	return l.conn.Read(p)
+}
+
+// interrupt fails the current read and all later ones. Writes still work.
+func (l *link) interrupt() {
+	l.interrupted.Store(true)
+	_ = l.conn.SetReadDeadline(time.Now())
 }
 
 func (l *link) Write(p []byte) (int, error) {
@@ -106,6 +123,9 @@ func (s *Service) serveCopy(from sup.NodeName, q copyRequest) (ticket string, er
 	if q.Export && err == nil {
 		dir, err = s.store.locate(q.Volume)
 	}
+	if err == nil {
+		err = s.store.checkRoom(q.Room)
+	}
 	if err != nil || !q.Export && !q.Import {
 		return "", err
 	}
@@ -114,6 +134,10 @@ func (s *Service) serveCopy(from sup.NodeName, q copyRequest) (ticket string, er
 		l := newLink(conn)
 		if q.Export {
 			l.sendResult(transferResult{}, l.send(func(w io.Writer) error { return pack(dir, w) }))
+			return
+		}
+		if q.Restore != nil {
+			s.store.receiveRestore(l, q.Volume.Key, dir, *q.Restore)
 			return
 		}
 		var r transferResult
@@ -173,7 +197,16 @@ func (s *Service) upload(ctx context.Context, v fsm.Volume, to sup.NodeName, wri
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	l := newLink(conn)
+	result, err := newLink(conn).sendArchive(to, write)
+	if err != nil {
+		return result, err
+	}
+	return result, checkID(result.Copy)
+}
+
+// sendArchive sends what write writes to a node, and returns the node's answer.
+func (l *link) sendArchive(to sup.NodeName, write func(io.Writer) error) (transferResult, error) {
+	conn := l.conn
 	var result transferResult
 	var refusal error
 	answered := make(chan struct{})
@@ -190,8 +223,5 @@ func (s *Service) upload(ctx context.Context, v fsm.Volume, to sup.NodeName, wri
 	if sent != nil && (refusal == nil || !l.broken) { // the source has failed
 		return result, unreachable(to, sent)
 	}
-	if refusal != nil {
-		return result, refusal
-	}
-	return result, checkID(result.Copy)
+	return result, refusal
 }

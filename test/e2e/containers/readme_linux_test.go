@@ -38,6 +38,17 @@ func (s *sandbox) writeExampleCertificate(name, addr string) *http.Client {
 	}}
 }
 
+// readmeManifest returns the README's shop.yaml.
+func (s *sandbox) readmeManifest() string {
+	readme, err := os.ReadFile("../../../README.md")
+	s.Must(err)
+	_, manifest, _ := strings.Cut(string(readme), "## Deploy an app in five commands")
+	_, manifest, _ = strings.Cut(manifest, "```yaml\n")
+	manifest, _, _ = strings.Cut(manifest, "```")
+	s.Must(harness.Lacks(manifest, "route: shop.example.com"))
+	return manifest
+}
+
 // The manifests of the README and the guides run with images that are made from busybox. The database is a
 // web server that keeps its password in the volume.
 func TestContainerExamples(t *testing.T) {
@@ -45,12 +56,7 @@ func TestContainerExamples(t *testing.T) {
 	if s == nil {
 		return
 	}
-	readme, err := os.ReadFile("../../../README.md")
-	s.Must(err)
-	_, manifest, _ := strings.Cut(string(readme), "## Deploy an app in five commands")
-	_, manifest, _ = strings.Cut(manifest, "```yaml\n")
-	manifest, _, _ = strings.Cut(manifest, "```")
-	s.Must(harness.Lacks(manifest, "route: shop.example.com"))
+	manifest := s.readmeManifest()
 	local := strings.NewReplacer("postgres:17", registry+"/shop/postgres:17", "nginx:1.27", registry+"/shop/web:2.1", "registry.example.com", registry,
 		"route: shop.example.com", "route: {hosts: [shop.example.com], tls: shop-cert}")
 	s.Write("shop.yaml", local.Replace(manifest))

@@ -21,14 +21,11 @@ fi
 exec "$@"
 `
 
-func TestStandbyTakesOverFromLostPrimary(t *testing.T) {
-	s := enter(t)
-	if s == nil {
-		return
-	}
+// pushPostgres pushes shop/postgres:17, whose containers must mount /usr.
+func (s *sandbox) pushPostgres() {
 	bin, _ := filepath.Glob("/usr/lib/postgresql/*/bin")
 	if len(bin) == 0 {
-		t.Skip("needs Debian's postgresql")
+		s.Skip("needs Debian's postgresql")
 	}
 	s.Build("busybox", "")
 	s.Write("pg/entrypoint", postgresEntrypoint)
@@ -44,6 +41,14 @@ ENTRYPOINT ["/entrypoint"]
 CMD ["postgres"]
 `)
 	s.RunOn("builder", s.Expand("BUILDAH_ISOLATION=chroot podman build -q -t pg pg; podman push -q pg REGISTRY/shop/postgres:17"))
+}
+
+func TestStandbyTakesOverFromLostPrimary(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.pushPostgres()
 	h := s.startHosts(3)
 	// The commands go to n1, so the primary runs on n3.
 	adapt := strings.NewReplacer("n1", "n3", "n3", "n1", "postgres:17", registry+"/shop/postgres:17",

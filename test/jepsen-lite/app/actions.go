@@ -125,11 +125,11 @@ func (w *world) restoreInPlace(h *host, hold time.Duration) error {
 // restore restores the newest backup on a host, and records which rows the operator has given up.
 func (w *world) restore(to *host) error {
 	out, err := shell(w.ctx, "supnode backups history shop/pgdata -o json 2> /dev/null")
-	var list struct{ Backups []struct{ Time time.Time } }
+	var list struct{ Backups []struct{ Began time.Time } }
 	if err != nil || json.Unmarshal([]byte(out), &list) != nil || len(list.Backups) == 0 {
 		return errors.Join(fmt.Errorf("no backup is listed: %s", out), err)
 	}
-	r := judge.Restore{Span: judge.Span{Start: w.now()}, Backup: max(w.lastBackup, list.Backups[0].Time.Sub(w.began))}
+	r := judge.Restore{Span: judge.Span{Start: w.now()}, Backup: max(w.lastBackup, list.Backups[0].Began.Sub(w.began))}
 	err = w.operate("supnode volumes restore shop/pgdata --yes --node %s", to.name)
 	w.record(func(h *judge.History, now judge.Time) {
 		r.End = now

@@ -16,25 +16,22 @@ import (
 )
 
 // A run is stored as one snapshot for each archive, followed by a marker. All have the tags supnode, run=ID,
-// time=UNIX_MS, cluster=ID and order=N. An archive also has name=NAME and copy=ID. The marker has complete, and
-// size:NAME=BYTES for each archive. Its file lists their snapshots and files.
+// time=UNIX_MS, cluster=ID and order=N. An archive also has name=NAME, copy=ID and keep=DURATION. The marker has
+// complete, until=UNIX_MS, and size:NAME=BYTES for each archive. Its file lists their snapshots and files.
+// Format 6 wrote neither keep nor until.
 const (
 	tagOwn, tagMarker = "supnode", "complete"
-	tagCreated        = "created" // see fsm.Volume.Created
-	tagState          = "state"   // on the marker of the cluster's state, so that restic alone can find it
-)
-
-// Retention, which applies to the backups of the current copy.
-const (
-	keepNewest, keepDays, keepWeeks = 7, 7, 4
-	// abandonedAfter is the age at which an incomplete run is forgotten. A former leader may be finishing a newer one.
-	abandonedAfter = 24 * time.Hour
+	tagCreated        = "created"  // see fsm.Volume.Created
+	tagState          = "state"    // on the marker of the cluster's state, so that restic alone can find it
+	tagMismatch       = "mismatch" // on the marker of an archive that lacks its volume's layout
 )
 
 // snapshot is an element of restic's list.
 type snapshot struct {
-	ID   string   `json:"id"`
-	Tags []string `json:"tags"`
+	ID   string    `json:"id"`
+	Tags []string  `json:"tags"`
+	Tree string    `json:"tree"`
+	Time time.Time `json:"time"`
 }
 
 func (s snapshot) tag(name string) string {
@@ -49,12 +46,19 @@ func (s snapshot) tag(name string) string {
 // archive is a backup of one volume or of the state.
 type archive struct {
 	sup.Backup
-	created bool
+	created  bool
+	foreign  bool // see run
+	mismatch bool
+	keep     time.Duration
 }
+
+// isLegacy reports whether the archive is from before retention and layouts were recorded.
+func (a archive) isLegacy() bool { return a.keep == 0 }
 
 // run is what the repository has of one run.
 type run struct {
 	cluster   string
+	foreign   bool // that cluster is neither this one nor an ancestor
 	time      time.Time
 	order     uint64 // the position of the cluster's log, which grows even if a clock goes back
 	snapshots []string
@@ -93,6 +97,9 @@ type runWriter struct {
 	marker []string // its further tags
 	index  string   // its file
 	sizes  map[sup.Key]int64
+
+	until    time.Time // the archives have no later writes
+	mismatch bool
 }
 
 func newRunWriter(r restic, began time.Time, order uint64) *runWriter {
@@ -102,13 +109,19 @@ func newRunWriter(r restic, began time.Time, order uint64) *runWriter {
 	}}
 }
 
-func (w *runWriter) add(ctx context.Context, v fsm.Volume, write func(io.Writer) error) error {
-	name := nameOf(v.Key)
-	tags := append(slices.Clone(w.tags), "name="+name, "copy="+v.Copy)
+func (w *runWriter) add(ctx context.Context, t target, write func(io.Writer) error) error {
+	v, name := t.volume, t.name()
+	tags := append(slices.Clone(w.tags), "name="+name, "copy="+v.Copy, "keep="+t.policy.Keep.Std().String())
 	if v.Created {
 		tags = append(tags, tagCreated)
 	}
-	id, size, err := w.restic.save(ctx, fileOf(name), tags, write)
+	id, size, err := w.restic.save(ctx, fileOf(name), tags, func(to io.Writer) error {
+		return write(observedWriter{to, func(int) {
+			if w.until.IsZero() || t.policy.Method != sup.BackupPause { // a pause has ended before the first byte
+				w.until = time.Now()
+			}
+		}})
+	})
 	w.marker, w.sizes[v.Key] = append(w.marker, fmt.Sprintf("size:%s=%d", name, size)), size
 	w.index += fmt.Sprintf("%s /%s\n", id, fileOf(name))
 	if v.Key == fsm.StateBackup {
@@ -117,19 +130,28 @@ func (w *runWriter) add(ctx context.Context, v fsm.Volume, write func(io.Writer)
 	return err
 }
 
+// observedWriter calls a function before each write.
+type observedWriter struct {
+	io.Writer
+	observe func(bytes int)
+}
+
+func (w observedWriter) Write(p []byte) (int, error) {
+	w.observe(len(p))
+	return w.Writer.Write(p)
+}
+
 // commit marks the run as complete. restic tag would take an exclusive lock and change the snapshots' IDs.
 func (w *runWriter) commit(ctx context.Context) error {
-	_, _, err := w.restic.save(ctx, tagMarker, slices.Concat(w.tags, w.marker), func(to io.Writer) error {
+	tags := append(slices.Concat(w.tags, w.marker), fmt.Sprint("until=", w.until.UnixMilli()+1))
+	if w.mismatch {
+		tags = append(tags, tagMismatch)
+	}
+	_, _, err := w.restic.save(ctx, tagMarker, tags, func(to io.Writer) error {
 		_, err := io.WriteString(to, w.index)
 		return err
 	})
 	return err
-}
-
-func readCatalog(ctx context.Context, r restic) (catalog, error) {
-	var snapshots []snapshot
-	err := r.query(ctx, idleTimeout, &snapshots, "snapshots", "--tag", tagOwn)
-	return newCatalog(snapshots), err
 }
 
 // newCatalog groups snapshots into runs. A run is complete if it has a marker and every archive that this names.
@@ -140,8 +162,8 @@ func newCatalog(snapshots []snapshot) (c catalog) {
 	}
 	for id, parts := range byRun {
 		ms, err := strconv.ParseInt(parts[0].tag("time"), 10, 64)
-		if id == "" || err != nil {
-			continue // another program uses our tag
+		if id == "" || err != nil || !slices.Contains(parts[0].Tags, tagOwn) {
+			continue // it belongs to another program
 		}
 		r := run{cluster: parts[0].tag("cluster"), time: time.UnixMilli(ms).UTC()}
 		r.order, _ = strconv.ParseUint(parts[0].tag("order"), 10, 64) // without it, the time decides
@@ -150,7 +172,7 @@ func newCatalog(snapshots []snapshot) (c catalog) {
 		}
 		for _, s := range parts {
 			if r.snapshots = append(r.snapshots, s.ID); slices.Contains(s.Tags, tagMarker) {
-				r.archives = archivesOf(s, parts, sup.Backup{ID: id, Time: r.time})
+				r.archives = archivesOf(s, parts, sup.Backup{ID: id, Began: r.time, Time: untilOf(s)})
 			}
 		}
 		c = append(c, r)
@@ -159,6 +181,31 @@ func newCatalog(snapshots []snapshot) (c catalog) {
 		return cmp.Or(lastOf[b.cluster].time.Compare(lastOf[a.cluster].time), compareRuns(b, a), cmp.Compare(a.snapshots[0], b.snapshots[0]))
 	})
 	return c
+}
+
+// untilOf returns the time after which the archives of a marker have no writes.
+func untilOf(marker snapshot) time.Time {
+	if ms, err := strconv.ParseInt(marker.tag("until"), 10, 64); err == nil {
+		return time.UnixMilli(ms).UTC()
+	}
+	return marker.Time.UTC()
+}
+
+// seenBy returns the runs of a cluster, followed by those of its ancestors and then those of other clusters.
+func (c catalog) seenBy(cluster string, ancestors []string) catalog {
+	var own, inherited, foreign catalog
+	for _, r := range c {
+		switch {
+		case r.cluster == cluster:
+			own = append(own, r)
+		case slices.Contains(ancestors, r.cluster):
+			inherited = append(inherited, r)
+		default:
+			r.foreign = true
+			foreign = append(foreign, r)
+		}
+	}
+	return slices.Concat(own, inherited, foreign)
 }
 
 // compareRuns orders two runs of one cluster.
@@ -177,8 +224,10 @@ func archivesOf(marker snapshot, parts []snapshot, b sup.Backup) (archives []arc
 			return nil
 		}
 		b.Name, b.Copy, b.Snapshot = name, parts[i].tag("copy"), parts[i].ID
-		b.Size, _ = strconv.ParseInt(size, 10, 64) // it is only shown
-		archives = append(archives, archive{b, slices.Contains(parts[i].Tags, tagCreated)})
+		b.Size, _ = strconv.ParseInt(size, 10, 64) // a download checks the space again
+		a := archive{Backup: b, created: slices.Contains(parts[i].Tags, tagCreated), mismatch: slices.Contains(marker.Tags, tagMismatch)}
+		a.keep, _ = time.ParseDuration(parts[i].tag("keep")) // see isLegacy
+		archives = append(archives, a)
 	}
 	return archives
 }
@@ -188,49 +237,10 @@ func (c catalog) of(name string) (archives []archive) {
 	for _, r := range c {
 		for _, a := range r.archives {
 			if name == "" || a.Name == name {
+				a.foreign = r.foreign
 				archives = append(archives, a)
 			}
 		}
 	}
 	return archives
-}
-
-// expired returns the snapshots that retention does not keep. Only backups of current copies expire, so those
-// of an empty copy never push out the last ones with data. Days and weeks count only if they have a backup, so
-// an outage does not either. A run stays while any of its archives is kept.
-func (c catalog) expired(current map[string]target, cluster string, now time.Time) (snapshots []string) {
-	type history struct {
-		count       int
-		days, weeks map[int]bool
-	}
-	histories := map[string]*history{}
-	// isFirst reports whether a period is new and among the first few.
-	isFirst := func(periods map[int]bool, period, most int) bool {
-		first := !periods[period] && len(periods) < most
-		if first {
-			periods[period] = true
-		}
-		return first
-	}
-	for _, r := range c {
-		keep := r.archives == nil && (r.cluster != cluster || now.Sub(r.time) < abandonedAfter)
-		for _, a := range r.archives {
-			t, h := current[a.Name], histories[a.Name]
-			if t.volume.Copy != a.Copy || t.policy.Method == sup.BackupOff { // off has no keep that says how long
-				keep = true
-				continue
-			} else if h == nil {
-				h = &history{days: map[int]bool{}, weeks: map[int]bool{}}
-				histories[a.Name] = h
-			}
-			h.count++
-			year, week := r.time.ISOWeek()
-			daily, weekly := isFirst(h.days, r.time.Year()*400+r.time.YearDay(), keepDays), isFirst(h.weeks, year*100+week, keepWeeks)
-			keep = keep || daily || weekly || h.count <= keepNewest || now.Sub(r.time) < t.policy.Keep.Std()
-		}
-		if !keep {
-			snapshots = append(snapshots, r.snapshots...)
-		}
-	}
-	return snapshots
 }

@@ -22,15 +22,23 @@ func saved(hours int, copyID string, names ...string) (all []snapshot) {
 		if copyID == "empty" {
 			tags = append(tags, tagCreated)
 		}
-		all, marker = append(all, snapshot{fmt.Sprintf("%d:%s", hours, name), tags}), append(marker, "size:"+name+"=10")
+		all, marker = append(all, snapshot{ID: fmt.Sprintf("%d:%s", hours, name), Tags: tags}), append(marker, "size:"+name+"=10")
 	}
-	return append(all, snapshot{fmt.Sprint(hours, ":marker"), marker})
+	return append(all, snapshot{ID: fmt.Sprint(hours, ":marker"), Tags: marker, Time: noon.Add(-time.Duration(hours) * time.Hour)})
+}
+
+// tagged gives snapshots a tag, which takes precedence over their own.
+func tagged(tag string, all []snapshot) []snapshot {
+	for i := range all {
+		all[i].Tags = append([]string{tag}, all[i].Tags...)
+	}
+	return all
 }
 
 func TestOnlyCompleteRunsAreListed(t *testing.T) {
 	whole := saved(1, "a", "shop/data", "shop/wal")
 	if got := newCatalog(whole).of(""); len(got) != 2 || got[1].Backup != (sup.Backup{
-		Name: "shop/wal", ID: "h1", Time: noon.Add(-time.Hour), Size: 10, Copy: "a", Snapshot: "1:shop/wal",
+		Name: "shop/wal", ID: "h1", Time: noon.Add(-time.Hour), Began: noon.Add(-time.Hour), Size: 10, Copy: "a", Snapshot: "1:shop/wal",
 	}) {
 		t.Errorf("got %+v", got)
 	}
@@ -62,10 +70,20 @@ func TestRetention(t *testing.T) {
 		"a volume that is now off":          {hourly(0, 9, "a", "shop/cache"), 0, "0 1 2 3 4 5 6 7 8"},
 		"a deleted volume":                  {hourly(0, 9, "a", "shop/gone"), 0, "0 1 2 3 4 5 6 7 8"},
 		"incomplete runs":                   {slices.Concat(saved(1, "a", "shop/data")[:1], saved(30, "a", "shop/data")[:1], saved(40, "a", "shop/data")), 0, "1 40"},
-		"the snapshots of another program":  {[]snapshot{{"50:other", []string{tagOwn}}}, 0, "50"},
-		"another cluster's incomplete runs": {[]snapshot{{"50:other", []string{tagOwn, "run=x", "time=1", "cluster=d"}}}, 0, "50"},
+		"the snapshots of another program":  {[]snapshot{{ID: "50:other", Tags: []string{tagOwn}}}, 0, "50"},
+		"another cluster's incomplete runs": {[]snapshot{{ID: "50:other", Tags: []string{tagOwn, "run=x", "time=1", "cluster=d"}}}, 0, "50"},
+
+		"keep was lowered":           {tagged("keep=9h", hourly(0, 12, "a", "shop/data")), 0, "0 1 2 3 4 5 6 7 8"},
+		"keep was raised":            {tagged("keep=1h", hourly(0, 12, "a", "shop/wal")), 0, "0 1 2 3 4 5 6 7 8"},
+		"a removed app":              {tagged("keep=8h", hourly(0, 12, "a", "old/data")), 0, "0 1 2 3 4 5 6 7"},
+		"a removed app of format 6":  {hourly(0, 9, "a", "old/data"), 0, "0 1 2 3 4 5 6 7 8"},
+		"format 6 before a rollback": {append(tagged("keep=8h", saved(0, "a", "shop/data")), hourly(1, 12, "a", "shop/data")...), 0, "0 1 2 3 4 5 6 7"},
+		"another cluster":            {tagged("cluster=d", hourly(0, 9, "a", "shop/data")), 0, "0 1 2 3 4 5 6 7 8"},
+		"the states of a backup":     {slices.Concat(hourly(0, 10, "c", "state"), saved(10, "a", "shop/data"), hourly(11, 13, "c", "state")), 0, "0 1 2 3 4 5 6 9 10 11"},
 	} {
-		expired := newCatalog(c.snapshots).expired(map[string]target{
+		expired := newCatalog(c.snapshots).seenBy("c", nil).expired(map[string]target{
+			"state":      {volume: fsm.Volume{Copy: "c"}},
+			"old/data":   {volume: fsm.Volume{Copy: "a"}, orphaned: true},
 			"shop/cache": {volume: fsm.Volume{Copy: "a"}, policy: sup.BackupPolicy{Method: sup.BackupOff}},
 			"shop/data":  {volume: fsm.Volume{Copy: "a"}},
 			"shop/wal":   {volume: fsm.Volume{Copy: "a"}, policy: sup.BackupPolicy{Keep: sup.Of(9 * time.Hour)}},
@@ -112,7 +130,7 @@ func TestBackupFromClockThatWasAheadIsNotTheNewest(t *testing.T) {
 	}
 	for order, hours := range []int{3, -1000, 1} {
 		for _, s := range saved(hours, "a", "shop/data") {
-			all = append(all, snapshot{s.ID, append(s.Tags, fmt.Sprint("order=", order))})
+			all = append(all, snapshot{ID: s.ID, Tags: append(s.Tags, fmt.Sprint("order=", order))})
 		}
 	}
 	var got []string
@@ -130,7 +148,7 @@ func FuzzCatalog(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		var snapshots []snapshot
 		for i, tags := range strings.Split(text, ";") {
-			snapshots = append(snapshots, snapshot{fmt.Sprint(i), strings.Split(tags, ",")})
+			snapshots = append(snapshots, snapshot{ID: fmt.Sprint(i), Tags: append(strings.Split(tags, ","), tagOwn)})
 		}
 		c := newCatalog(snapshots)
 		c.expired(nil, "c", noon)

@@ -14,9 +14,12 @@ import (
 	"regexp"
 	"runtime"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/volumes"
 )
 
@@ -26,7 +29,11 @@ const (
 	openTimeout = 30 * time.Second
 	// idleTimeout bounds the time in which restic neither reads nor writes.
 	idleTimeout = 10 * time.Minute
-	// pruneTimeout bounds a prune, which reports no progress.
+	// A download that receives less than minDownload within silenceTimeout is given up.
+	silenceTimeout, minDownload = 90 * time.Second, 64 << 10
+	// stallChecks is how often the progress is checked within each of these limits.
+	stallChecks = 10
+	// pruneTimeout bounds a check, a repair or a prune, which report no progress.
 	pruneTimeout = 6 * time.Hour
 	// exitTimeout lets an interrupted restic remove its lock.
 	exitTimeout = 3 * time.Second
@@ -52,22 +59,42 @@ type call struct {
 	idle   time.Duration
 	input  func(io.Writer) error // may be nil
 	output io.Writer
+	errors io.Writer // may be nil
+	// downloads counts what restic reads as progress, because a slow link can delay its output for minutes.
+	downloads bool
 }
 
-// progress postpones a timer at each write.
+// progress reports the writes to or from restic.
 type progress struct {
 	io.Writer
-	timer *time.Timer
-	idle  time.Duration
-	bytes int64
-	err   error // of the last write
+	bytes atomic.Int64
+	busy  atomic.Bool // a write has not returned yet
+	err   error       // of the last write
 }
 
 func (p *progress) Write(b []byte) (n int, err error) {
+	p.busy.Store(true)
+	defer p.busy.Store(false)
 	n, p.err = p.Writer.Write(b)
-	p.timer.Reset(p.idle)
-	p.bytes += int64(n)
+	p.bytes.Add(int64(n))
 	return n, p.err
+}
+
+// awaitStall returns true once a call has made no progress for its limit, or false when ctx is done.
+func (c call) awaitStall(ctx context.Context, pid int, input, output *progress) bool {
+	var moved, received int64
+	for since := time.Now(); poll.Sleep(ctx, c.idle/stallChecks); {
+		nowMoved, nowReceived := input.bytes.Load()+output.bytes.Load(), int64(0)
+		if c.downloads {
+			nowReceived = bytesRead(pid)
+		}
+		if nowMoved > moved || nowReceived > received+minDownload || output.busy.Load() { // a receiver has its own limit
+			since, moved, received = time.Now(), nowMoved, nowReceived
+		} else if time.Since(since) >= c.idle {
+			return true
+		}
+	}
+	return false
 }
 
 // errorOutput keeps the end of restic's errors, and interrupts it after saveFailed.
@@ -93,13 +120,11 @@ func (r restic) run(ctx context.Context, c call) (int64, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	errTimeout := fmt.Errorf("restic %s made no progress for %s; is the repository reachable?", c.args[0], c.idle)
-	timer := time.AfterFunc(c.idle, func() { cancel(errTimeout) })
-	defer timer.Stop()
 	stderr := errorOutput{cancel: cancel}
 	cmd := exec.CommandContext(ctx, "restic", c.args...)
 	cmd.Dir, cmd.Env = "/", append(r.environ(), "RESTIC_CACHE_DIR="+filepath.Join(r.dir, "cache"), "TMPDIR="+tmp)
-	output := &progress{Writer: c.output, timer: timer, idle: c.idle}
-	cmd.Stdout, cmd.Stderr = output, &stderr
+	output := &progress{Writer: c.output}
+	cmd.Stdout, cmd.Stderr = output, io.MultiWriter(&stderr, cmp.Or(c.errors, io.Discard))
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(os.Interrupt) }, exitTimeout
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
@@ -112,7 +137,14 @@ func (r restic) run(ctx context.Context, c call) (int64, error) {
 	} else if err != nil {
 		return 0, fmt.Errorf("cannot start restic: %w", err)
 	}
-	input := &progress{Writer: stdin, timer: timer, idle: c.idle}
+	input := &progress{Writer: stdin}
+	var watchdog sync.WaitGroup
+	defer func() { cancel(nil); watchdog.Wait() }()
+	watchdog.Go(func() {
+		if c.awaitStall(ctx, cmd.Process.Pid, input, output) {
+			cancel(errTimeout)
+		}
+	})
 	var inputErr error
 	if c.input != nil {
 		inputErr = c.input(input)
@@ -131,7 +163,7 @@ func (r restic) run(ctx context.Context, c call) (int64, error) {
 	case err != nil:
 		return 0, &volumes.Failure{Cause: fmt.Sprintf("restic %s failed (%s)", c.args[0], err), Output: stderr.Line(r.secrets()...)}
 	}
-	return input.bytes, inputErr
+	return input.bytes.Load(), inputErr
 }
 
 // printed reports whether restic has failed with a text. Before 0.17, its exit status tells no errors apart.
@@ -159,13 +191,20 @@ func (r restic) do(ctx context.Context, limit time.Duration, args ...string) err
 // query decodes the output of a command that only reads. It takes no lock, so a stale one cannot stop a restore.
 func (r restic) query(ctx context.Context, limit time.Duration, into any, args ...string) error {
 	var out answer
-	if _, err := r.run(ctx, call{args: append(args, "--no-lock", "--json"), idle: limit, output: &out}); err != nil {
+	if _, err := r.run(ctx, call{args: append(args, "--no-lock", "--json"), idle: limit, downloads: true, output: &out}); err != nil {
 		return err
 	}
 	if err := json.Unmarshal(out.text, into); err != nil {
 		return fmt.Errorf("cannot parse the output of restic %s: %w", args[0], err)
 	}
 	return nil
+}
+
+// list returns the IDs of the repository's keys or snapshots, without reading them.
+func (r restic) list(ctx context.Context, kind string) ([]string, error) {
+	var out answer
+	_, err := r.run(ctx, call{args: []string{"list", kind, "--no-lock", "--no-cache", "--quiet"}, idle: openTimeout, output: &out})
+	return strings.Fields(string(out.text)), err
 }
 
 // identify returns the ID of the repository.
@@ -198,6 +237,7 @@ func (r restic) save(ctx context.Context, file string, tags []string, write func
 
 // dump writes the file of a snapshot.
 func (r restic) dump(ctx context.Context, snapshot, file string, w io.Writer) error {
-	_, err := r.run(ctx, call{args: []string{"dump", "--no-lock", "--quiet", snapshot, "/" + file}, idle: idleTimeout, output: w})
+	args := []string{"dump", "--no-lock", "--quiet", snapshot, "/" + file}
+	_, err := r.run(ctx, call{args: args, idle: silenceTimeout, downloads: true, output: w})
 	return err
 }

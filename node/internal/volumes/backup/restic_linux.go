@@ -22,3 +22,10 @@ func start(cmd *exec.Cmd) error {
 	_ = os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", cmd.Process.Pid), []byte(strconv.Itoa(score)), 0)
 	return nil
 }
+
+// bytesRead returns how much a process has read from files and sockets, or 0 if that is unknown.
+func bytesRead(pid int) (n int64) {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+	_, _ = fmt.Sscanf(string(text), "rchar: %d", &n)
+	return n
+}

@@ -22,21 +22,22 @@ const (
 	holdInterval = 200 * time.Millisecond
 )
 
-// readable returns restic for the stored repository, and its catalog.
-func (l leader) readable(ctx context.Context) (tool restic, c catalog, err error) {
+// The steps of sup.RestoreProgress.
+const stepDownloading, stepStopping, stepStarting = "downloading", "stopping", "starting"
+
+// readable returns restic for the stored repository.
+func (l leader) readable() (tool restic, err error) {
 	var r repository
-	if l.server.View(func(s *fsm.State) { r, err = l.repository(s) }); err != nil {
-		return tool, nil, err
-	}
-	tool = l.restic(r)
-	if _, err = tool.identify(ctx); err == nil { // it gives up sooner on an unreachable repository
-		c, err = readCatalog(ctx, tool)
-	}
-	return tool, c, err
+	l.server.View(func(s *fsm.State) { r, err = l.repository(s) })
+	return l.restic(r), err
 }
 
 func (l leader) history(ctx context.Context, name string) (list []sup.Backup, err error) {
-	_, c, err := l.readable(ctx)
+	tool, err := l.readable()
+	if err != nil {
+		return nil, err
+	}
+	c, _, err := l.readCatalog(ctx, tool) // the status has the warning
 	for _, a := range c.of(name) {
 		list = append(list, a.Backup)
 	}
@@ -45,8 +46,11 @@ func (l leader) history(ctx context.Context, name string) (list []sup.Backup, er
 
 func (l leader) planRestore(ctx context.Context, q sup.RestoreRequest) (restic, *planner, error) {
 	p := &planner{request: q, RestorePlan: sup.RestorePlan{Volumes: []sup.RestoredVolume{}}}
-	tool, c, err := l.readable(ctx)
-	if p.catalog = c; err == nil {
+	tool, err := l.readable()
+	if err == nil {
+		p.catalog, p.incomplete, err = l.readCatalog(ctx, tool)
+	}
+	if err == nil {
 		p.volumes, err = l.config.Volumes.List(ctx)
 	}
 	if err == nil {
@@ -54,6 +58,9 @@ func (l leader) planRestore(ctx context.Context, q sup.RestoreRequest) (restic, 
 	}
 	if err == nil && q.Plan != "" && q.Plan != p.ID {
 		err = errors.New("the backups, the volumes or the nodes have changed since the plan was made, so nothing was done; try again")
+	}
+	if err == nil {
+		err = l.config.Volumes.CheckRoom(ctx, p.downloads)
 	}
 	return tool, p, err
 }
@@ -63,71 +70,133 @@ func (l leader) isHeld() (held bool) {
 	return held
 }
 
-// restore stops the children that have some volumes, replaces these, and starts the children again. After a
-// failure they stay stopped, because only some of their volumes may have been replaced.
+// restore downloads backups while the children run, and only then restarts them on the new copies.
 func (l leader) restore(ctx context.Context, q sup.RestoreRequest, by string) (sup.RestorePlan, error) {
 	for l.isHeld() && poll.Sleep(ctx, holdInterval) {
 	}
 	tool, p, err := l.planRestore(ctx, q)
-	if err != nil {
+	if err != nil || len(p.Volumes) == 0 {
 		return p.RestorePlan, err
 	}
-	if err := l.replaceVolumes(ctx, tool, p, by); err != nil {
-		f := volumes.FailureOf(err)
-		if len(p.Children) == 0 {
-			return p.RestorePlan, &f
-		}
-		return p.RestorePlan, fmt.Errorf("%s. Repeat the restore, then start these children, which stay stopped: %s", &f, strings.Join(p.Children, ", "))
+	r := &restoration{leader: l, plan: p, tool: tool, by: by}
+	defer r.close()
+	if !slices.ContainsFunc(p.downloads, func(d volumes.Download) bool { return d.AsImport }) {
+		err = r.download(ctx)
 	}
-	var failures []error
-	for _, c := range p.start {
-		start := fsm.Command{RestartChild: &fsm.RestartChild{Key: c.Key}}
-		if c.Schedule != nil {
-			start = fsm.Command{ControlSchedule: &fsm.ControlSchedule{Key: c.Key, Action: sup.ScheduleResume}}
-		}
-		if err := l.execute(ctx, by, p.blocked, start); err != nil {
-			failures = append(failures, fmt.Errorf("the volumes were restored, but %s has not started: %s", c.Key, volumes.FailureOf(err).Cause))
-		}
+	if err == nil {
+		err = r.switchChildren(ctx)
 	}
-	return p.RestorePlan, errors.Join(failures...)
+	if err != nil { // its client may be gone
+		l.log.Warn("restore failed", "by", by, "error", err)
+	}
+	return p.RestorePlan, err
 }
 
-// replaceVolumes binds the new copies only once all are complete. A damaged backup therefore replaces nothing, and
-// a child that starts during the downloads, such as a finished job, finds the former data and fails the restore.
-func (l leader) replaceVolumes(ctx context.Context, tool restic, p *planner, by string) error {
-	for _, k := range slices.Backward(p.stop) {
-		if err := l.execute(ctx, by, false, fsm.Command{StopChild: &fsm.StopChild{Key: k}}); err != nil {
-			return fmt.Errorf("cannot stop %s: %s", k, volumes.FailureOf(err).Cause)
-		}
+// A restoration carries out a plan.
+type restoration struct {
+	leader
+	plan   *planner
+	tool   restic
+	by     string
+	staged []*volumes.Staged
+	bytes  int64 // downloaded so far
+}
+
+func (r *restoration) close() {
+	for _, c := range r.staged {
+		c.Close()
 	}
-	var binds []func() error
-	for _, v := range p.Volumes {
-		name := v.Backup.Name
-		bind, disowned, err := l.config.Volumes.Stage(ctx, keyOf(name), v.Node, func(w io.Writer) error {
-			return tool.dump(ctx, v.Backup.Snapshot, fileOf(name), w)
+	r.progress.Store(nil)
+}
+
+func (r *restoration) report(step string) {
+	progress := sup.RestoreProgress{Step: step, Bytes: r.bytes}
+	for _, d := range r.plan.downloads {
+		progress.Total += d.Size
+	}
+	r.progress.Store(&progress)
+}
+
+// download stages the backups that are not staged yet.
+func (r *restoration) download(ctx context.Context) error {
+	count := func(bytes int) {
+		r.bytes += int64(bytes)
+		r.report(stepDownloading)
+	}
+	for i := len(r.staged); i < len(r.plan.Volumes); i++ {
+		b, d := r.plan.Volumes[i].Backup, r.plan.downloads[i]
+		r.report(stepDownloading)
+		c, err := r.config.Volumes.Stage(ctx, d, func(w io.Writer) error {
+			return r.tool.dump(ctx, b.Snapshot, fileOf(b.Name), observedWriter{w, count})
 		})
-		if err != nil {
-			return fmt.Errorf("cannot restore volume %s: %s", name, new(volumes.FailureOf(err)))
-		} else if disowned {
-			p.warn("node %s does not run as root, so its user now owns all the files of %s", v.Node, name)
+		if _, isRestic := errors.AsType[*volumes.Failure](err); isRestic {
+			r.suspect.Store(true)
 		}
-		binds = append(binds, bind)
+		if err != nil {
+			return fmt.Errorf("cannot download backup %s of %s, so no volume was replaced: %s", b.ID, b.Name, new(volumes.FailureOf(err)))
+		}
+		r.staged = append(r.staged, c)
+		if c.Disowned {
+			r.plan.warn("node %s does not run as root, so its user now owns all the files of %s", d.Node, b.Name)
+		}
+		if c.Mismatch != "" {
+			r.plan.mismatches[d.Key] = c.Mismatch
+		}
 	}
-	for i, v := range p.Volumes {
-		k := keyOf(v.Backup.Name)
+	return nil
+}
+
+// switchChildren stops the children, binds the new copies, and starts the children whether or not that worked.
+func (r *restoration) switchChildren(ctx context.Context) (err error) {
+	r.switching.Lock()
+	defer r.switching.Unlock()
+	r.server.View(func(s *fsm.State) { err = r.plan.planChildren(s) }) // they may have changed during the download
+	if err == nil {
+		err = r.recordStopped(ctx, r.plan.start, nil)
+	}
+	if err != nil {
+		return err
+	}
+	err = r.replaceVolumes(ctx)
+	if errors.Is(err, volumes.ErrPartlyBound) {
+		return fmt.Errorf("%s. Repeat the restore, then start these children, which stay stopped: %s", err, strings.Join(r.plan.Children, ", "))
+	}
+	r.report(stepStarting)
+	notStarted := r.startChildren(ctx, r.plan.start, r.by, err == nil && !r.plan.blocked)
+	if err != nil {
+		return errors.Join(new(volumes.FailureOf(err)), notStarted)
+	} else if notStarted != nil {
+		return fmt.Errorf("the volumes were restored, but %w; `supnode volumes bind` returns to the former copies", notStarted)
+	}
+	return nil
+}
+
+func (r *restoration) replaceVolumes(ctx context.Context) error {
+	r.report(stepStopping)
+	for _, k := range slices.Backward(r.plan.stop) {
+		if err := r.execute(ctx, r.by, false, fsm.Command{StopChild: &fsm.StopChild{Key: k}}); err != nil {
+			return fmt.Errorf("cannot stop %s, so no volume was replaced: %s", k, volumes.FailureOf(err).Cause)
+		}
+	}
+	if err := r.download(ctx); err != nil { // see AsImport
+		return err
+	}
+	for _, d := range r.plan.downloads {
 		var rec fsm.BackupRecord
 		var former string
-		l.server.View(func(s *fsm.State) { rec, former = s.Backup(k), s.Volume(k).Copy })
+		r.server.View(func(s *fsm.State) { rec, former = s.Backup(d.Key), s.Volume(d.Key).Copy })
 		if former != "" && !slices.Contains(rec.Replaced, former) {
 			rec.Replaced = append(slices.Clone(rec.Replaced), former)
-			if err := l.record(ctx, rec); err != nil {
+			if err := r.record(ctx, rec); err != nil {
 				return err
 			}
 		}
-		if err := binds[i](); err != nil {
-			return fmt.Errorf("cannot restore volume %s: %s", k, volumes.FailureOf(err).Cause)
-		}
-		l.log.Info("audit: volume restored", "by", by, "volume", k.String(), "backup", v.Backup.ID, "node", v.Node)
+	}
+	if err := r.config.Volumes.BindStaged(ctx, r.staged); err != nil {
+		return err
+	}
+	for _, v := range r.plan.Volumes {
+		r.log.Info("audit: volume restored", "by", r.by, "volume", v.Backup.Name, "backup", v.Backup.ID, "node", v.Node)
 	}
 	return nil
 }

@@ -9,18 +9,23 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/volumes"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // planner decides what a restore does, from what the repository and the nodes hold.
 type planner struct {
 	sup.RestorePlan
-	request sup.RestoreRequest
-	catalog catalog
-	volumes []sup.VolumeInfo
+	request    sup.RestoreRequest
+	catalog    catalog
+	incomplete string // why the catalog may lack backups
+	volumes    []sup.VolumeInfo
+
+	downloads  []volumes.Download // one for each of Volumes
+	mismatches map[sup.Key]string // how archives differ from the layouts of their volumes
 
 	stop    []sup.Key // the children that have the volumes, in the order of their manifests
-	start   []*fsm.Child
+	start   []sup.Key
 	blocked bool // some of them cannot start until the operator has acted on a warning
 }
 
@@ -40,18 +45,25 @@ func (c catalog) choose(name, at string) (archive, error) {
 	}
 	limit, err := time.Parse(time.RFC3339, at)
 	for _, a := range all {
-		if a.ID == at || err == nil && !a.Time.Truncate(time.Second).After(limit) { // times are shown in seconds
+		if a.ID == at || err == nil && !a.Time.After(limit) && (!a.foreign || a.predates(all)) {
 			return a, nil
 		}
 	}
 	return archive{}, fmt.Errorf("no backup of %s has the ID %.100q or is as old as that time; see `supnode backups history %[1]s`", name, at)
 }
 
+// predates reports whether the backup of another cluster is older than all that are not, as after a take-over.
+// Otherwise that cluster has run beside this one. all is in the order of the catalog.
+func (a archive) predates(all []archive) bool {
+	own := slices.IndexFunc(all, func(b archive) bool { return b.foreign })
+	return own == 0 || a.Time.Before(all[own-1].Time)
+}
+
 // beforeEmptyStart returns the last backup of a volume's previous copy, if a is of a copy that began empty.
 func (c catalog) beforeEmptyStart(a archive) (archive, bool) {
 	all := c.of(a.Name)
 	for _, earlier := range all[slices.IndexFunc(all, func(b archive) bool { return b.ID == a.ID })+1:] {
-		if a.created && earlier.Copy != a.Copy {
+		if a.created && earlier.Copy != a.Copy && (!earlier.foreign || earlier.predates(all)) {
 			return earlier, true
 		}
 	}
@@ -79,6 +91,12 @@ func (p *planner) warn(format string, args ...any) {
 
 func (p *planner) plan(s *fsm.State) error {
 	q := p.request
+	if p.incomplete != "" {
+		if !slices.ContainsFunc(p.catalog.of(q.Volume), func(a archive) bool { return a.ID == q.At }) {
+			return fmt.Errorf("%s; try again, or choose one from `supnode backups history` with --at ID", p.incomplete)
+		}
+		p.warn("%s", p.incomplete)
+	}
 	if !q.All {
 		if err := p.addGroup(s, q.Volume); err != nil {
 			return err
@@ -103,13 +121,26 @@ func (p *planner) plan(s *fsm.State) error {
 	}
 	slices.SortFunc(p.Volumes, func(a, b sup.RestoredVolume) int { return cmp.Compare(a.Backup.Name, b.Backup.Name) })
 	sum := sha256.New()
+	p.mismatches = map[sup.Key]string{}
 	for _, v := range p.Volumes {
 		fmt.Fprintln(sum, v.Backup.Snapshot, v.Node, s.Volume(keyOf(v.Backup.Name)).Copy) // so that a plan is carried out only once
+		p.addDownload(s, v)
+	}
+	p.ID = fmt.Sprintf("%.8x", sum.Sum(nil))
+	return p.planChildren(s)
+}
+
+// planChildren decides which children are stopped and started, in place of any earlier decision.
+func (p *planner) planChildren(s *fsm.State) error {
+	p.stop, p.start, p.Children = nil, nil, nil
+	for _, v := range p.Volumes {
 		if err := p.addChildren(s, keyOf(v.Backup.Name).Supervisor); err != nil {
 			return err
 		}
+		if err := p.checkLayout(s, v.Backup); err != nil {
+			return err
+		}
 	}
-	p.ID = fmt.Sprintf("%.8x", sum.Sum(nil))
 	return nil
 }
 
@@ -138,7 +169,7 @@ func (p *planner) addGroup(s *fsm.State, name string) error {
 	p.addRun(first, node)
 	at := p.request.At
 	if at == first.ID {
-		at = first.Time.Format(time.RFC3339)
+		at = first.Time.Format(time.RFC3339Nano)
 	}
 	var others []sup.Key
 	for _, u := range groupOf(s, k) {
@@ -212,14 +243,17 @@ func (p *planner) addChildren(s *fsm.State, manifest sup.Name) error {
 			p.warn("%s is pinned to %s; after the restore, change its selector to %s and apply the manifest", c.Key, u.Pin, node)
 		}
 		p.stop = append(p.stop, c.Key)
+		interrupted := slices.Contains(s.Backup(fsm.RestoreBackup).Stopped, c.Key)
 		switch {
+		case interrupted:
+			p.start, p.Children = append(p.start, c.Key), append(p.Children, c.Key.String())
 		case c.Schedule != nil && c.Schedule.Paused:
 		case c.Schedule == nil && c.Halted:
 			p.warn("%s is stopped and stays so; start it with `supnode restart %[1]s`", c.Key)
 		case c.Schedule == nil && c.Phase == fsm.Unplaced && !c.Wants && !c.Due && c.Why == 0: // a job that has finished must not run again
 			p.stop = p.stop[:len(p.stop)-1]
 		default:
-			p.start, p.Children = append(p.start, c), append(p.Children, c.Key.String())
+			p.start, p.Children = append(p.start, c.Key), append(p.Children, c.Key.String())
 		}
 	}
 	return nil

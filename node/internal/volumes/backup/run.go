@@ -18,12 +18,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-const (
-	// scheduleInterval is how often the leader looks for a backup that is due.
-	scheduleInterval = time.Second
-	// maxForget bounds the snapshots in the arguments of one call of restic.
-	maxForget = 500
-)
+// scheduleInterval is how often the leader looks for a backup that is due.
+const scheduleInterval = time.Second
 
 var errNotRecorded = errors.New("cannot record the result")
 
@@ -59,7 +55,10 @@ func (l leader) nextDue() (r repository, next *batch) {
 			return
 		}
 		all := targetsOf(s, r)
-		due := slices.DeleteFunc(slices.Clone(all), func(t target) bool { return !t.isDue(time.Now()) })
+		due := slices.DeleteFunc(slices.Clone(all), func(t target) bool {
+			requested := t.volume.Key == fsm.PruneBackup && l.suspect.Load()
+			return !requested && !t.isDue(time.Now()) && !t.lagsBehind(s, time.Now())
+		})
 		slices.SortStableFunc(due, func(a, b target) int {
 			return cmp.Compare(max(a.record.Last, a.record.FailedAt), max(b.record.Last, b.record.FailedAt))
 		})
@@ -88,7 +87,8 @@ func (l leader) runNow(ctx context.Context, name string) (sup.BackupStatus, erro
 			}
 			all := targetsOf(s, r)
 			if i := slices.IndexFunc(all, func(t target) bool {
-				return !done[t.name()] && t.policy.Method != sup.BackupOff && (t.name() == name || name == "" && t.volume.Key != fsm.PruneBackup)
+				routine := t.volume.Key != fsm.PruneBackup && !t.isFinal()
+				return !done[t.name()] && t.policy.Method != sup.BackupOff && (t.name() == name || name == "" && routine)
 			}); i >= 0 {
 				b = new(batchOf(s, all[i], all))
 			}
@@ -109,20 +109,43 @@ func (l leader) runNow(ctx context.Context, name string) (sup.BackupStatus, erro
 		return sup.BackupStatus{}, &sup.Problem{Code: sup.CodeVolumeNotFound, Name: name, Detail: fmt.Sprintf(
 			"volume %.300s does not exist, or its backups are off; see `supnode backups list`", name)}
 	}
+	l.catchUpState(ctx)
 	status := l.describe(l.server)
 	status.Backups = slices.DeleteFunc(status.Backups, func(b sup.BackupInfo) bool { return !done[b.Name] })
 	return status, errors.Join(failures...)
+}
+
+// catchUpState saves the state if it lags behind the volumes, so that a manual backup suffices for a rebuild.
+func (l leader) catchUpState(ctx context.Context) {
+	var r repository
+	var b *batch
+	l.server.View(func(s *fsm.State) {
+		var err error
+		r, err = l.writable(s)
+		for _, t := range targetsOf(s, r) {
+			if err == nil && t.lagsBehind(s, time.Now()) {
+				b = new(batchOf(s, t, nil))
+			}
+		}
+	})
+	if b != nil {
+		_ = l.perform(ctx, r, *b) // it records and logs a failure
+	}
 }
 
 // perform runs a batch and records its result. An interrupted run is not recorded, so it stays due.
 func (l leader) perform(ctx context.Context, r repository, b batch) error {
 	began, tool := time.Now(), l.restic(r)
 	w, err := newRunWriter(tool, began, b.order), b.err
+	isPrune := b.targets[0].volume.Key == fsm.PruneBackup
+	if isPrune {
+		l.suspect.Store(false)
+	}
 	if err == nil { // this also finds an unreachable repository before any child is paused
 		err = tool.do(ctx, openTimeout, "unlock")
 	}
-	if err == nil && b.targets[0].volume.Key == fsm.PruneBackup {
-		err = l.prune(ctx, tool, b.targets[0].record.FailedAt != 0)
+	if err == nil && isPrune {
+		err = l.prune(ctx, tool, &b.targets[0].record)
 	} else if err == nil {
 		err = l.save(ctx, w, b)
 	}
@@ -133,15 +156,14 @@ func (l leader) perform(ctx context.Context, r repository, b batch) error {
 		return context.Cause(ctx)
 	}
 	for _, t := range b.targets {
-		rec := t.record
+		var rec fsm.BackupRecord
 		if err != nil {
 			f := volumes.FailureOf(err)
-			rec.FailedAt, rec.Failure, rec.Output = time.Now().UnixNano(), f.Cause, f.Output
-			rec.FailingSince = cmp.Or(rec.FailingSince, rec.FailedAt)
+			rec = t.failed(f, time.Now())
 			l.log.Warn("backup failed", "name", t.name(), "error", &f)
 		} else {
-			rec.Last, rec.Size, rec.Duration = began.UnixNano(), w.sizes[rec.Key], int64(time.Since(began))
-			rec.First, rec.FailingSince, rec.FailedAt, rec.Failure, rec.Output = cmp.Or(rec.First, rec.Last), 0, 0, "", ""
+			rec = t.succeeded(began, time.Now())
+			rec.Size, rec.Mismatch, rec.Contents = w.sizes[rec.Key], w.mismatch, b.contents
 			l.log.Info("backup succeeded", "name", t.name(), "bytes", rec.Size, "duration", time.Since(began).Round(time.Millisecond))
 		}
 		if failed := l.record(ctx, rec); failed != nil {
@@ -159,9 +181,11 @@ func (l leader) record(ctx context.Context, rec fsm.BackupRecord) error {
 // save stores the archives of a batch and marks them as complete.
 func (l leader) save(ctx context.Context, w *runWriter, b batch) (err error) {
 	if len(b.source.Volumes) == 0 {
-		err = w.add(ctx, b.targets[0].volume, func(to io.Writer) error { return l.writeState(ctx, to) })
+		err = w.add(ctx, b.targets[0], func(to io.Writer) error { return l.writeState(ctx, to) })
 	} else {
-		err = l.config.Volumes.ReadArchives(ctx, b.source, func(v fsm.Volume, write func(io.Writer) error) error { return w.add(ctx, v, write) })
+		w.mismatch, err = l.config.Volumes.ReadArchives(ctx, b.source, func(i int, write func(io.Writer) error) error {
+			return w.add(ctx, b.targets[i], write)
+		})
 	}
 	if err == nil {
 		err = l.server.CatchUp(ctx)
@@ -218,28 +242,4 @@ func (l leader) addBundle(ctx context.Context, w *bundle.BackupWriter, d sup.Dig
 		return err
 	}
 	return w.Add(d, size, io.NewSectionReader(f, 0, size))
-}
-
-// prune forgets the expired runs and deletes their data. always also deletes what an earlier attempt has left.
-func (l leader) prune(ctx context.Context, tool restic, always bool) error {
-	c, err := readCatalog(ctx, tool)
-	if err != nil {
-		return err
-	}
-	current := map[string]target{}
-	l.server.View(func(s *fsm.State) {
-		for _, t := range targetsOf(s, tool.repository) {
-			current[t.name()] = t
-		}
-	})
-	expired := c.expired(current, tool.Cluster, time.Now())
-	for ids := range slices.Chunk(expired, maxForget) {
-		if err := tool.do(ctx, idleTimeout, append([]string{"forget", "--quiet"}, ids...)...); err != nil {
-			return err
-		}
-	}
-	if len(expired) == 0 && !always {
-		return nil
-	}
-	return tool.do(ctx, pruneTimeout, "prune", "--quiet")
 }

@@ -2,12 +2,13 @@ package backup
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/json"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/node/internal/volumes"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -17,6 +18,8 @@ const (
 	defaultMaxPause = 10 * time.Second
 	// The delay after a failure doubles from minRetry to maxRetry, because each attempt may pause a database.
 	minRetry, maxRetry = time.Minute, 6 * time.Hour
+	// longPauseRetry lets a burst of load pass before the only retry of a pause that was too long.
+	longPauseRetry = 3 * time.Minute
 	// minGrace is the least time by which a backup must be late to be overdue.
 	minGrace = 15 * time.Minute
 	// maxSkew is how far a record may be in the future before the clock that wrote it is taken to be wrong.
@@ -28,34 +31,75 @@ type target struct {
 	volume fsm.Volume       // for the state, Copy is the ID of the cluster
 	policy sup.BackupPolicy // with its defaults
 	record fsm.BackupRecord // of this copy and repository
-	// after, for the state, is the newest first backup of a copy. A cluster that is recovered from an earlier
-	// state would not know of that copy, and would start on an empty volume.
+	// orphaned means that no manifest names the volume, which then gets one final backup.
+	orphaned bool
+	// after is a time that the last backup must not precede: that of the last repair and, for the state, of the
+	// newest first backup of a copy. A cluster that is recovered from an earlier state would not know of that copy.
 	after int64
+	// newestData, for the state, is the time of the last backup of any volume.
+	newestData int64
 }
 
 func (t target) name() string { return nameOf(t.volume.Key) }
 
 // targetsOf returns the bound volumes, followed by the state and pruning.
 func targetsOf(s *fsm.State, r repository) (all []target) {
-	var newest int64
-	for _, v := range append(s.Volumes(""), fsm.Volume{Key: fsm.StateBackup, Copy: s.Cluster()}, fsm.Volume{Key: fsm.PruneBackup, Copy: s.Cluster()}) {
-		if v.Copy == "" {
-			continue
-		}
-		t := target{volume: v, record: s.Backup(v.Key)}
+	newTarget := func(v fsm.Volume, policy sup.BackupPolicy) target {
+		policy.Every = cmp.Or(policy.Every, sup.Of(defaultEvery))
+		policy.Keep = cmp.Or(policy.Keep, sup.Of(defaultKeep))
+		t := target{volume: v, policy: policy, record: s.Backup(v.Key)}
 		if t.record.Repository != r.ID || t.record.Copy != v.Copy {
 			t.record = fsm.BackupRecord{Key: v.Key, Repository: r.ID, Copy: v.Copy, Replaced: t.record.Replaced}
 		}
-		if v.Key.Supervisor != "" {
-			t.policy, newest = policyOf(s, v.Key), max(newest, t.record.First)
-		}
-		t.policy.Every = cmp.Or(t.policy.Every, sup.Of(defaultEvery))
-		if v.Key == fsm.StateBackup {
-			t.after = newest
-		}
-		all = append(all, t)
+		return t
 	}
-	return all
+	if s.Cluster() == "" {
+		return nil
+	}
+	prune := newTarget(fsm.Volume{Key: fsm.PruneBackup, Copy: s.Cluster()}, sup.BackupPolicy{})
+	state := newTarget(fsm.Volume{Key: fsm.StateBackup, Copy: s.Cluster()}, sup.BackupPolicy{})
+	state.after = prune.record.RepairedAt
+	orphans := orphansOf(s)
+	for _, v := range s.Volumes("") {
+		if v.Copy == "" {
+			continue
+		}
+		t := newTarget(v, policyOf(s, v.Key))
+		t.orphaned, t.after = orphans[v.Key], prune.record.RepairedAt
+		all = append(all, t)
+		state.after = max(state.after, t.record.First)
+		state.newestData = max(state.newestData, t.record.Last)
+		state.policy.Keep = max(state.policy.Keep, t.policy.Keep)
+	}
+	return append(all, state, prune)
+}
+
+// orphansOf returns the bound volumes that no manifest names and no child has.
+func orphansOf(s *fsm.State) map[sup.Key]bool {
+	if !feature.FinalBackups.In(s.Version()) {
+		return nil
+	}
+	orphans, supervisors := map[sup.Key]bool{}, map[sup.Name]bool{}
+	for _, v := range s.Volumes("") {
+		if v.Copy != "" {
+			orphans[v.Key], supervisors[v.Key.Supervisor] = true, true
+		}
+	}
+	for n := range supervisors {
+		users := s.VolumeUsers(n)
+		if last := s.LastManifest(n); last != nil {
+			users = append(users, fsm.VolumeUsersOf(last)...)
+			for name := range last.Backups {
+				delete(orphans, fsm.VolumeKey(n, name))
+			}
+		}
+		for _, u := range users {
+			for _, k := range u.Volumes {
+				delete(orphans, k)
+			}
+		}
+	}
+	return orphans
 }
 
 func policyOf(s *fsm.State, k sup.Key) (p sup.BackupPolicy) {
@@ -71,98 +115,121 @@ func policyOf(s *fsm.State, k sup.Key) (p sup.BackupPolicy) {
 	return p
 }
 
+// isFinal reports whether an orphaned volume has been saved since its last use.
+func (t target) isFinal() bool { return t.orphaned && t.record.Final == t.volume.Version }
+
+// precedes reports whether the last success began before a time. One in the future is from a wrong clock.
+func (t target) precedes(event int64, now time.Time) bool {
+	return t.record.Last < event && event < now.UnixNano()
+}
+
 // isDue reports whether the target should run now.
 func (t target) isDue(now time.Time) bool {
-	r, every := t.record, t.policy.Every.Std()
-	last, wait := r.Last, every
-	switch {
-	case t.policy.Method == sup.BackupOff:
+	r := t.record
+	last, wait := r.Last, t.policy.Every.Std()
+	switch outdated := last == 0 || t.precedes(t.after, now); {
+	case t.policy.Method == sup.BackupOff, t.isFinal() && !outdated:
 		return false
 	case r.FailedAt != 0:
-		last, wait = r.FailedAt, min(max(time.Duration(r.FailedAt-r.FailingSince), minRetry), maxRetry, every)
-	case last == 0 || last < t.after && t.after < now.UnixNano():
+		last, wait = r.FailedAt, t.retryDelay()
+	case outdated, t.orphaned:
 		return true
 	}
 	age := now.Sub(time.Unix(0, last))
 	return age >= wait || age < -maxSkew
 }
 
-// isOverdue reports whether half an interval has passed since a backup should have succeeded.
-func (t target) isOverdue(now time.Time) bool {
-	since, every := cmp.Or(t.record.Last, t.record.FailingSince), t.policy.Every.Std()
-	return t.policy.Method != sup.BackupOff && since != 0 && now.Sub(time.Unix(0, since)) > every+max(every/2, minGrace)
-}
-
-// groupOf returns the children that have a volume, or share volumes with those, in the order of the manifest.
-func groupOf(s *fsm.State, k sup.Key) []fsm.VolumeUser {
-	users := s.VolumeUsers(k.Supervisor)
-	group := fsm.VolumeGroup(fsm.VolumeUser{Volumes: []sup.Key{k}}, users)
-	return slices.DeleteFunc(users, func(u fsm.VolumeUser) bool {
-		return !slices.ContainsFunc(group, func(member fsm.VolumeUser) bool { return member.Key == u.Key })
-	})
-}
-
-// batch is the work of one run.
-type batch struct {
-	targets []target
-	source  volumes.Source
-	order   uint64 // see run
-	// unsettled means that a child is starting or stopping, so the schedule should wait.
-	unsettled bool
-	err       error // why the run must fail
-}
-
-// batchOf returns the run that includes t. Volumes with the method pause that share a child are saved together.
-func batchOf(s *fsm.State, t target, all []target) batch {
-	b := batch{targets: []target{t}, source: volumes.Source{Policy: t.policy}, order: sup.Incarnation{Gen: s.Gen(), Index: s.Index()}.Token()}
-	if t.volume.Key.Supervisor == "" {
-		return b
+// retryDelay returns the time between the last failure and the next attempt.
+func (t target) retryDelay() time.Duration {
+	r, every := t.record, t.policy.Every.Std()
+	least := minRetry
+	switch {
+	case r.FailedPolicy != "" && r.FailedPolicy != t.policyDigest():
+		return 0
+	case r.LongPauses > 1:
+		return every
+	case r.LongPauses == 1:
+		least = longPauseRetry
 	}
-	group := groupOf(s, t.volume.Key)
-	has := func(u fsm.VolumeUser, t target) bool { return slices.Contains(u.Volumes, t.volume.Key) }
-	if t.policy.Method == sup.BackupPause {
-		for _, other := range all {
-			if other.volume.Key != t.volume.Key && other.policy.Method == sup.BackupPause && other.volume.Node == t.volume.Node &&
-				slices.ContainsFunc(group, func(u fsm.VolumeUser) bool { return has(u, other) }) {
-				b.targets, b.source.Policy.MaxPause = append(b.targets, other), max(b.source.Policy.MaxPause, other.policy.MaxPause)
+	return min(max(time.Duration(r.FailedAt-r.FailingSince), least), maxRetry, every)
+}
+
+func (t target) policyDigest() string {
+	text, _ := json.Marshal(t.policy) // all its fields can be encoded
+	return fmt.Sprintf("%.8x", sha256.Sum256(text))
+}
+
+// lagsBehind reports whether the target is the state, has changed, and was saved before the newest data. After a
+// failure, isDue decides.
+func (t target) lagsBehind(s *fsm.State, now time.Time) bool {
+	return t.record.FailedAt == 0 && t.precedes(t.newestData, now) && t.record.Contents != contentsOf(s)
+}
+
+// contentsOf returns a digest of the parts of the state that must match the data of a rebuilt cluster.
+func contentsOf(s *fsm.State) string {
+	sum := sha256.New()
+	for rec := range s.Supervisors() {
+		if rec.Name.Depth() > 1 {
+			continue
+		}
+		fmt.Fprintln(sum, rec.Name, s.ETag(rec.Name), rec.Status == sup.StatusStopped)
+		if len(s.Volumes(rec.Name)) == 0 {
+			continue
+		}
+		for _, u := range s.VolumeUsers(rec.Name) {
+			if c := s.Child(u.Key); c != nil && c.Halted { // such as a former primary
+				fmt.Fprintln(sum, c.Key)
 			}
 		}
 	}
-	for _, member := range b.targets {
-		b.source.Volumes = append(b.source.Volumes, member.volume)
+	for secret := range s.Secrets() {
+		fmt.Fprintln(sum, secret.Name, secret.Current.Number, secret.Current.KeyID, secret.UpdatedAt)
 	}
-	group = slices.DeleteFunc(group, func(u fsm.VolumeUser) bool {
-		return !slices.ContainsFunc(b.targets, func(t target) bool { return has(u, t) })
-	})
-	inUse := false
-	for _, u := range group {
-		if c := s.Child(u.Key); c != nil && c.Phase != fsm.Unplaced {
-			inUse, b.unsettled = true, b.unsettled || c.Phase != fsm.Running && t.policy.Method != sup.BackupLive
-		}
+	if tokens := s.Tokens(); tokens != nil {
+		fmt.Fprintln(sum, tokens.Index)
 	}
-	switch {
-	case !inUse && t.policy.Method != sup.BackupLive:
-		b.source.Policy = sup.BackupPolicy{}
-	case t.policy.Method == sup.BackupCommand:
-		b.source.Child, b.source.Inc, b.err = commandChild(s, t, group)
+	for _, v := range s.Volumes("") {
+		fmt.Fprintln(sum, v.Key, v.Node, v.Copy)
 	}
-	return b
+	return fmt.Sprintf("%.16x", sum.Sum(nil))
 }
 
-// commandChild returns the incarnation in which the command of a volume runs.
-func commandChild(s *fsm.State, t target, users []fsm.VolumeUser) (k sup.Key, inc sup.Incarnation, err error) {
-	if name := t.policy.Child; name != "" {
-		users = slices.DeleteFunc(users, func(u fsm.VolumeUser) bool {
-			_, parents, _ := strings.Cut(string(u.Key.Supervisor)+"/", "/")
-			return parents+string(u.Key.Child) != name && parents+string(u.Spec.ManifestID()) != name
-		})
+// isOverdue reports whether half an interval has passed since a backup should have succeeded.
+func (t target) isOverdue(now time.Time) bool {
+	since, every := cmp.Or(t.record.Last, t.record.FailingSince), t.policy.Every.Std()
+	if t.orphaned || t.record.Final != 0 { // it has had no schedule to keep
+		since = t.record.FailingSince
 	}
-	if len(users) != 1 {
-		return k, inc, fmt.Errorf("set backups.%s.child to the child with this volume in which the command should run", t.volume.Key.Child)
+	if t.policy.Method == sup.BackupOff || t.isFinal() || since == 0 {
+		return false
 	}
-	c := s.Child(users[0].Key)
-	if c == nil || c.Phase != fsm.Running {
-		return k, inc, fmt.Errorf("%s is not running, so the backup command cannot run in it", users[0].Key)
+	return now.Sub(time.Unix(0, since)) > every+max(every/2, minGrace)
+}
+
+// failed returns the target's record after a failure.
+func (t target) failed(f volumes.Failure, now time.Time) fsm.BackupRecord {
+	r := t.record
+	if !f.LongPause || r.FailedPolicy != t.policyDigest() {
+		r.LongPauses = 0
 	}
-	return c.Key, c.Inc, nil
+	if f.LongPause {
+		r.LongPauses++
+	}
+	r.FailedAt, r.FailedPolicy = now.UnixNano(), t.policyDigest()
+	r.Failure, r.Output = f.Cause, f.Output
+	r.FailingSince = cmp.Or(r.FailingSince, r.FailedAt)
+	return r
+}
+
+// succeeded returns the target's record after a success.
+func (t target) succeeded(began, now time.Time) fsm.BackupRecord {
+	was := t.record
+	r := fsm.BackupRecord{
+		Key: was.Key, Repository: was.Repository, Copy: was.Copy, Replaced: was.Replaced, RepairedAt: was.RepairedAt,
+		First: cmp.Or(was.First, began.UnixNano()), Last: began.UnixNano(), Duration: int64(now.Sub(began)),
+	}
+	if t.orphaned {
+		r.Final = t.volume.Version
+	}
+	return r
 }

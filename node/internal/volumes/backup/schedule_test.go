@@ -51,6 +51,7 @@ func TestProblems(t *testing.T) {
 		{"", sup.BackupInfo{Name: "shop/data", Last: noon}, ""},
 		{"", sup.BackupInfo{Name: "shop/data", Last: noon, Overdue: true}, "backup_overdue"},
 		{"", sup.BackupInfo{Name: "state", Failure: "failed", Output: "private", Overdue: true}, "backup_failed backup_overdue"},
+		{"", sup.BackupInfo{Name: "shop/data", Last: noon, Final: true, Failure: "failed"}, ""},
 		{"", sup.BackupInfo{Name: "prune"}, ""},
 		{"", sup.BackupInfo{Name: "prune", Failure: "failed", Output: "private", Overdue: true}, "backup_prune"},
 	} {

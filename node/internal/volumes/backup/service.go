@@ -61,13 +61,20 @@ type Service struct {
 	turn      chan struct{}                           // holds an element during a backup, a prune or a restore
 	interrupt atomic.Pointer[context.CancelCauseFunc] // ends that work, unless it is a restore
 
+	// These end with the leadership.
+	progress   atomic.Pointer[sup.RestoreProgress]
+	incomplete atomic.Pointer[string] // the warning of the last listing
+	suspect    atomic.Bool            // a read has failed, so the check of the repository is due
+
+	switching sync.Mutex // held while the children of a restore are stopped or started
+
 	initializing sync.Mutex     // held while the node may run restic init
 	opening      sync.WaitGroup // the calls of open
 
 	mu      sync.Mutex      // guards the fields below
 	leading context.Context // nil unless the node leads
 	jobs    map[string]*job
-	running sync.WaitGroup // the jobs
+	running sync.WaitGroup // the jobs and finishRestores
 }
 
 // leader is the part of the service that runs on the leader.
@@ -143,11 +150,14 @@ func (s *Service) lead(ctx context.Context, server service.Server) {
 	s.mu.Lock()
 	s.leading = ctx
 	s.mu.Unlock()
+	s.running.Go(func() { leader{s, server}.finishRestores(ctx) })
 	leader{s, server}.schedule(ctx)
 	s.mu.Lock()
 	s.leading = nil
 	s.mu.Unlock()
 	s.running.Wait()
+	s.incomplete.Store(nil)
+	s.suspect.Store(false)
 }
 
 func (s *Service) restic(r repository) restic { return restic{r, s.config.Dir} }
@@ -190,7 +200,7 @@ func (s *Service) submit(ctx context.Context, method *service.LeaderMethod[jobRe
 }
 
 // errInterrupted is the result of a job whose leader has changed. Clients do not repeat a conflict.
-var errInterrupted = errors.New("the leader has changed, which interrupted the request; repeat it. After a restore, check `supnode ps` for stopped children")
+var errInterrupted = errors.New("the leader has changed, which interrupted the request; repeat it. After a restore, first see `supnode volumes list` and `supnode ps`")
 
 func (l leader) awaitJob(ctx context.Context, q jobRequest) (jobResult, error) {
 	if err := l.server.CheckVersion(fsm.Command{RecordBackup: &fsm.RecordBackup{}}); err != nil {
@@ -199,6 +209,9 @@ func (l leader) awaitJob(ctx context.Context, q jobRequest) (jobResult, error) {
 	j, err := l.findJob(q)
 	if err != nil {
 		return jobResult{}, err
+	}
+	if q.Restore != nil && !q.Restore.DryRun && !q.Started { // until the caller knows, it would ask the next leader too
+		return jobResult{}, nil
 	}
 	select {
 	case <-j.done:

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/peers"
@@ -41,10 +40,11 @@ func (l leader) setUp(ctx context.Context, r repository, takeOver bool, by strin
 	if err != nil {
 		return false, err
 	}
-	var c catalog
+	var found listing
 	if !initialized && !takeOver {
-		c, err = readCatalog(ctx, l.restic(r))
+		found, err = l.restic(r).snapshots(ctx)
 	}
+	c := newCatalog(found.snapshots)
 	l.server.View(func(s *fsm.State) {
 		r.Cluster = s.Cluster()
 		if len(c) > 0 && c[0].cluster != r.Cluster && !s.CameFrom(c[0].cluster) {
@@ -93,9 +93,7 @@ func (s *Service) open(ctx context.Context, r repository) (id string, initialize
 
 // checkKeys fails if the password opens a key that does not decrypt the repository.
 func (r restic) checkKeys(ctx context.Context) error {
-	var out answer
-	_, err := r.run(ctx, call{args: []string{"list", "keys", "--no-lock", "--no-cache", "--quiet"}, idle: openTimeout, output: &out})
-	keys := strings.Fields(string(out.text))
+	keys, err := r.list(ctx, "keys")
 	for i := 0; err == nil && len(keys) > 1 && i < len(keys); i++ {
 		err = r.do(ctx, openTimeout, "cat", "config", "--no-lock", "--no-cache", "--key-hint="+keys[i])
 	}

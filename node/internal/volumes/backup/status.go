@@ -19,7 +19,10 @@ func (s *Service) describe(server service.Server) (status sup.BackupStatus) {
 
 func (s *Service) statusOf(state *fsm.State) sup.BackupStatus {
 	r, err := s.writable(state)
-	status := sup.BackupStatus{Repository: r.shown(), Backups: []sup.BackupInfo{}}
+	status := sup.BackupStatus{Repository: r.shown(), Backups: []sup.BackupInfo{}, Restore: s.progress.Load()}
+	if warning := s.incomplete.Load(); warning != nil {
+		status.Warning = *warning
+	}
 	if err != nil {
 		status.Problem = err.Error()
 	}
@@ -31,13 +34,27 @@ func (s *Service) statusOf(state *fsm.State) sup.BackupStatus {
 	}
 	for _, t := range targetsOf(state, r) {
 		rec := t.record
+		if rec.Damaged {
+			status.Damage = describeDamage(rec)
+		}
 		status.Backups = append(status.Backups, sup.BackupInfo{
 			Name: t.name(), Method: t.policy.Method, Every: t.policy.Every, Last: at(rec.Last), Size: rec.Size,
 			Duration: sup.Duration(rec.Duration).Round(time.Millisecond), Overdue: t.isOverdue(time.Now()),
 			FailedAt: at(rec.FailedAt), Failure: rec.Failure, Output: rec.Output, Replaced: rec.Replaced,
+			Final: t.isFinal(), Mismatch: rec.Mismatch,
 		})
 	}
 	return status
+}
+
+func describeDamage(rec fsm.BackupRecord) string {
+	switch {
+	case rec.RepairedAt == 0:
+		return "the backup repository is damaged, and its index is not repaired yet"
+	case len(rec.Broken) == 0:
+		return "the backup repository is damaged, but its index was repaired and no snapshot is known to be broken"
+	}
+	return "the backup repository is damaged, and these snapshots are broken: " + nameSnapshots(rec.Broken)
 }
 
 // Status describes the last backup of each volume and of the state.
@@ -46,7 +63,7 @@ func (s *Service) Status(ctx context.Context) (sup.BackupStatus, error) {
 }
 
 func (s *Service) problemKinds() (kinds []service.ProblemKind) {
-	for _, k := range []*health.Kind{health.BackupOverdue, health.BackupFailed, health.BackupMissing, health.BackupPrune} {
+	for _, k := range []*health.Kind{health.BackupDamaged, health.BackupOverdue, health.BackupFailed, health.BackupMissing, health.BackupPrune} {
 		kinds = append(kinds, service.StateProblem(s.host, k, func(state *fsm.State) []service.Problem {
 			if !feature.Backups.In(state.Version()) {
 				return nil
@@ -70,7 +87,7 @@ func problemsOf(status sup.BackupStatus) map[*health.Kind][]service.Problem {
 			what = "the cluster's state"
 		}
 		switch {
-		case b.Method == sup.BackupOff:
+		case b.Method == sup.BackupOff, b.Final:
 		case status.Problem == errNotSetUp.Error():
 			if k.Supervisor != "" {
 				add(health.BackupMissing, "%s has no backup and would be lost with its host; run `supnode backups setup`, or set backups: {%s: off} in the manifest", what, k.Child)
@@ -80,7 +97,9 @@ func problemsOf(status sup.BackupStatus) map[*health.Kind][]service.Problem {
 				add(health.BackupMissing, "%s", status.Problem)
 			}
 		case k == fsm.PruneBackup:
-			if b.Failure != "" {
+			if status.Damage != "" {
+				add(health.BackupDamaged, "%s", status.Damage)
+			} else if b.Failure != "" {
 				add(health.BackupPrune, "old backups could not be deleted: %s; see `supnode backups list`", b.Failure)
 			}
 		default:

@@ -20,7 +20,7 @@ push() {
 pg=$(ls -dv /usr/lib/postgresql/*/bin/postgres | tail -n 1)
 pg=${pg%/bin/postgres}
 data=/var/lib/postgresql/data
-populate db "$pg"/bin/{postgres,initdb,pg_isready,pg_basebackup} "$pg"/lib/{plpgsql,dict_snowball}.so
+populate db "$pg"/bin/{postgres,initdb,pg_isready,pg_basebackup,psql} "$pg"/lib/{plpgsql,dict_snowball}.so
 cp -r --parents "${pg/lib/share}" db
 mkdir -p db/usr/share/zoneinfo
 echo 'postgres:x:999:999::/:/bin/sh' > db/etc/passwd
