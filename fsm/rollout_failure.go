@@ -176,6 +176,9 @@ func (tx *txn) revertDisconnected(sv *supervisor, c *Child) *Child {
 	if old.ID != c.Key.Child || !c.Keep && !old.SurvivesDisconnect() || (old.ReplaceAfter == nil) != (c.Spec.ReplaceAfter == nil) {
 		return c
 	}
+	if old.Supervisor != nil && tx.has(feature.SubtreeReverts) { // a supervisor cannot hold the slot of a command
+		return c
+	}
 	c = tx.setSpec(sv, c, old)
 	tx.finishPart(sv, c, nil)
 	c.Why = WhyRestart

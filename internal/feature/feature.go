@@ -124,5 +124,6 @@ const (
 	PatientStarts     Feature = 7 // a route's port gets an hour, nodes report slow starts, and an apply corrects them
 	LegacyDefaults    Feature = 7 // an upgrade that skips version 6 protects the meaning of stored specs
 	SavedState        Feature = 7 // keys return after every start but a new one, and a purge keeps deliverable messages
+	SubtreeReverts    Feature = 7 // a disconnected command is reverted to a sub-supervisor only once it has stopped
 	Rollbacks         Feature = 7 // an actor that has rolled back restarts alone and uncounted
 )
