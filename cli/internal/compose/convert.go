@@ -25,6 +25,8 @@ type Known struct {
 	Images  []sup.ResolvedImage
 	Secrets map[string]string // the stored names, by their keys in Result.Secrets
 	Volumes []sup.ChildID     // those of the project that exist
+	// NewVolumes makes every writable directory a volume, even if Git tracks it.
+	NewVolumes bool
 	// Legacy selects the conversion of cluster version 5, so that the services of an older project do not change.
 	// The field compose of x-supnode overrides it.
 	Legacy       bool

@@ -52,7 +52,7 @@ func volumeOfDir(source string) string { return cmp.Or(slug(source), "project") 
 // isSource reports whether a writable directory is uploaded. One that already is a volume stays one.
 func (c *converter) isSource(dir string) bool {
 	name := volumeOfDir(dir)
-	isVolume := slices.Contains(c.known.Volumes, sup.ChildID(name)) && !c.mountsNamed(name)
+	isVolume := c.known.NewVolumes || slices.Contains(c.known.Volumes, sup.ChildID(name)) && !c.mountsNamed(name)
 	return !isVolume && c.unfit[dir] == nil && c.git.Checkout(c.local(dir)).Tracked
 }
 
@@ -102,6 +102,9 @@ func asWritten(dir string) string {
 }
 
 func (c *converter) whyUnfit(dir string) string {
+	if err := c.git.Checkout(c.local(dir)).Err; err != nil {
+		return fmt.Sprintf(" (%s would be uploaded if Git tracked it, but Git failed: %s)", asWritten(dir), err)
+	}
 	if c.unfit[dir] == nil {
 		return ""
 	}

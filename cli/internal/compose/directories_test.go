@@ -22,6 +22,7 @@ func TestWritableDirectories(t *testing.T) {
 	)
 	for name, c := range map[string]struct {
 		script, service string
+		newVolumes      bool
 		existing        []sup.ChildID
 		want            []string // a leading ! negates; has:NAME is an entry of a bundle that no path describes
 	}{
@@ -31,6 +32,11 @@ func TestWritableDirectories(t *testing.T) {
 		"placeholders":        {script: "touch d/.gitkeep d/README.md; git add .", want: []string{volume, "only placeholders", "!" + refused}},
 		"placeholder of data": {script: "mkdir d/e; touch d/e/.keep; git add .; echo 1 > d/rows", want: []string{volume, refused}},
 		"existing volume":     {script: source, existing: []sup.ChildID{"d"}, want: []string{volume, "not deployed"}},
+		"new volumes":         {script: source, newVolumes: true, want: []string{volume}},
+		"failure of Git":      {script: source + "echo damaged > .git/index", want: []string{refused, "Git failed"}},
+		"submodule": {script: `git init -q d/s; cd d/s; echo rows > .gitignore; touch app rows; git add .
+			git -c user.name=a -c user.email=a@a.test commit -qm a; cd ../..; git submodule -q add ./d/s d/s`,
+			want: []string{uploaded, "Git ignores (s/rows)"}},
 		"namesake": {script: source + "git mv d dd", service: "volumes: [./dd:/d, dd:/e]", existing: []sup.ChildID{"dd"},
 			want: []string{uploaded, `"dd:/e"`}},
 		"replicas":       {script: source, service: "volumes: [./d:/d], scale: 2", want: []string{uploaded}},
@@ -61,7 +67,7 @@ func TestWritableDirectories(t *testing.T) {
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
-			r, err := convertFile(t, "compose.yaml", Known{Volumes: c.existing})
+			r, err := convertFile(t, "compose.yaml", Known{Volumes: c.existing, NewVolumes: c.newVolumes})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -49,6 +49,7 @@ func (c *command) preview(ctx context.Context, cl *httpclient.Client, f *applied
 		return err
 	}
 	p.known.Legacy = err == nil && !current.Compose
+	p.known.NewVolumes = f.newVolumes && err != nil // a deployed project keeps its uploads
 	if err := c.checkVolumes(ctx, f); err != nil {
 		return err
 	}

@@ -46,11 +46,14 @@ func Overrides(f compose.File, firsts []compose.File, deployed Deployed) (int, e
 	if sameFileName || o.Name != "" || slices.Contains(standardNames, filepath.Base(f.Name)) {
 		return -1, nil
 	}
-	// A pipe has no directory, and a directory such as overrides/shop only repeats the project's name.
-	if info, err := os.Stat(f.Name); err != nil || !info.Mode().IsRegular() || projectName(f) == projectName(firsts[target]) {
+	switch info, err := os.Stat(f.Name); {
+	case err != nil || !info.Mode().IsRegular(): // a pipe has no directory
 		return target, nil
-	}
-	if hasStandardFile || nameInDotEnv(f) != "" {
+	case hasStandardFile:
+		return -1, nil
+	case projectName(f) == projectName(firsts[target]): // as in overrides/shop
+		return target, nil
+	case nameInDotEnv(f) != "":
 		return -1, nil
 	}
 	if deployed != nil {

@@ -20,6 +20,7 @@ func TestFilesMergeUnlessTheyBeginAProject(t *testing.T) {
 	}
 	firsts := []compose.File{write("wiki/wiki.yml", whole), write("shop/prod.yml", whole)}
 	write("standard/compose.yaml", whole)
+	write("other/shop/compose.yml", whole)
 	write("named/.env", "COMPOSE_PROJECT_NAME=blog")
 	failure := errors.New("no leader")
 	deployed := func(name string, _ []string) (bool, error) {
@@ -36,6 +37,7 @@ func TestFilesMergeUnlessTheyBeginAProject(t *testing.T) {
 		{"shop/blog/prod.yml", whole, separate},
 		{"blog/prod.yml", "include: [a.yml]", separate},
 		{"standard/live.yml", whole, separate},
+		{"other/shop/live.yml", whole, separate},
 		{"named/live.yml", whole, separate},
 		{"running/live.yml", whole, separate},
 		{"blog/live.yml", "name: blog\n" + whole, separate},

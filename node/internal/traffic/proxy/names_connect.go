@@ -77,6 +77,10 @@ func (s *server) connectSibling(ctx context.Context, q siblingRequest) (net.Conn
 		}
 		if h.retry {
 			wait = min(wait, pause)
+		} else {
+			// A replica can listen before it is ready, and an earlier release does not report a closed port as
+			// such. Doubling the time covers both with a few attempts.
+			wait = min(wait, max(MaxRetry, time.Since(began)))
 		}
 		select {
 		case <-t.outdated:
