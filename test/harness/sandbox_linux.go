@@ -47,6 +47,12 @@ func EnterSandbox(t testing.TB) *Sandbox {
 // EnterSandboxAlways is EnterSandbox for a test of the standard suite.
 func EnterSandboxAlways(t testing.TB) *Sandbox {
 	t.Helper()
+	return EnterSandboxWith(t, "")
+}
+
+// EnterSandboxWith is EnterSandbox with another supnode than the current one, unless binary is empty.
+func EnterSandboxWith(t testing.TB, binary string) *Sandbox {
+	t.Helper()
 	if os.Getenv(envSandbox) != "" {
 		p := startPodman(t)
 		return &Sandbox{p.builder, p}
@@ -65,8 +71,11 @@ func EnterSandboxAlways(t testing.TB) *Sandbox {
 	if isBenchmark {
 		args = append(args, "-test.bench=^"+t.Name()+"$", "-test.benchtime=1x")
 	}
+	if binary == "" {
+		binary = Supnode(t)
+	}
 	cmd := exec.Command("unshare", append(unshare, args...)...)
-	cmd.Env = append(os.Environ(), envSandbox+"="+Supnode(t))
+	cmd.Env = append(os.Environ(), envSandbox+"="+binary)
 	out, err := cmd.CombinedOutput()
 	switch {
 	case err != nil:

@@ -1,0 +1,10 @@
+// Package deploys records what users see when they deploy ordinary kinds of app with default settings.
+//
+// The directory testdata has one table for the current version and one for each recorded release.
+// reasons.txt explains every cell that differs from a release, so that no default changes by accident.
+//
+//	go test -tags integration ./test/deploys                             # check the current version
+//	go test -tags integration ./test/deploys -rows hangs -v              # only some rows, with their output
+//	go test -tags integration ./test/deploys -release 8828d402 -update   # record a release
+//	go test -tags integration ./test/deploys -run Django -django 90s     # the guide's files with a real app
+package deploys
