@@ -94,9 +94,9 @@ func (r *Runner) beginPause(p *pause, commands []CommandSnapshot) error {
 			return fmt.Errorf("%s is starting or stopping", k)
 		case c.cgroup == nil:
 			return fmt.Errorf("%s has no cgroup of its own; delegate a cgroup v2 to supnode (systemd: Delegate=yes) or set exec.cgroup, "+
-				"then restart the child, or use the method command or live", k)
+				"then restart the child, or use the method postgres, command or live", k)
 		case slices.ContainsFunc(commands, escaped):
-			return fmt.Errorf("a process of %s has left its cgroup; use the method command or live", k)
+			return fmt.Errorf("a process of %s has left its cgroup; use the method postgres, command or live", k)
 		}
 		p.tasks = append(p.tasks, c)
 	}

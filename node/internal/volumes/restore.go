@@ -106,10 +106,11 @@ func (s *store) receiveRestore(l *link, k sup.Key, current string, layout Layout
 	_, _ = io.Copy(io.Discard, newLink(l.conn)) // closing with unread input could lose the result
 }
 
-// Staged is a downloaded copy that is not bound yet.
+// Staged is a downloaded copy that waits for BindStaged.
 type Staged struct {
 	Disowned bool   // the node could not keep the owners of the files
 	Mismatch string // how the copy differs from the volume's layout, if it does
+	Bound    bool   // BindStaged has committed its binding, even if it then failed
 
 	info      sup.VolumeInfo
 	copy      sup.VolumeCopy // it has no ID while it belongs to the link
@@ -196,18 +197,21 @@ func (s *Service) BindStaged(ctx context.Context, all []*Staged) error {
 		}
 		bindings = append(bindings, v)
 	}
-	together, begun := 1, false
+	together, bound := 1, 0
 	if feature.SafeRestores.In(s.host.Version()) {
 		together = fsm.MaxBindings
 	}
 	for part := range slices.Chunk(bindings, together) {
 		err := s.commitBinding(ctx, part[0], append([]fsm.Volume(nil), part[1:]...)...) // even an empty With needs the feature
-		if err != nil && begun {
+		if err != nil && bound > 0 {
 			return fmt.Errorf("%w: %s", ErrPartlyBound, FailureOf(err).Cause)
 		} else if err != nil {
 			return err
 		}
-		begun = true
+		for range part {
+			all[bound].Bound = true
+			bound++
+		}
 	}
 	var failures []error
 	for _, v := range bindings {

@@ -191,6 +191,18 @@ func TestDamageIsRepairedAndStopsTheDeletion(t *testing.T) {
 	}
 }
 
+func TestInterruptedCheckStaysDue(t *testing.T) {
+	w := newWorld(t)
+	l := w.workingLeader()
+	w.succeed("state", "prune")
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	err := l.perform(ctx, repository{}, batchOf(w.State, w.target("prune"), nil))
+	if _, b := l.nextDue(); err == nil || b == nil || b.targets[0].name() != "prune" {
+		t.Errorf("got %v, and %+v is due", err, b)
+	}
+}
+
 func TestListingSurvivesResticThatFailsAtASnapshot(t *testing.T) {
 	r, _ := fakeRestic(t, `case $* in
 list*) echo aaaaaaaa bbbbbbbb;;

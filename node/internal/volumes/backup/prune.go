@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"regexp"
 	"slices"
 	"time"
@@ -107,7 +108,11 @@ func (r restic) findBroken(ctx context.Context) ([]string, error) {
 // would block all backups if the leader died.
 func (r restic) check(ctx context.Context) (brokenTrees map[string]bool, damage *volumes.Failure, err error) {
 	found := treeErrors{trees: map[string]bool{}}
-	_, err = r.run(ctx, call{args: []string{"check", "--no-lock", "--quiet"}, idle: pruneTimeout, output: io.Discard, errors: &found})
+	c := call{args: []string{"check", "--no-lock", "--quiet"}, idle: pruneTimeout, output: io.Discard, errors: &found}
+	if bytesRead(os.Getpid()) > 0 { // this system shows the progress of reads
+		c.idle, c.downloads = idleTimeout, true
+	}
+	_, err = r.run(ctx, c)
 	if printed(err, "repository contains errors") || printed(err, "LoadIndex returned errors") {
 		return found.trees, &volumes.Failure{Cause: "the repository is damaged", Output: volumes.FailureOf(err).Output}, nil
 	}

@@ -192,11 +192,11 @@ func (r *restoration) replaceVolumes(ctx context.Context) error {
 			}
 		}
 	}
-	if err := r.config.Volumes.BindStaged(ctx, r.staged); err != nil {
-		return err
+	err := r.config.Volumes.BindStaged(ctx, r.staged)
+	for i, v := range r.plan.Volumes {
+		if r.staged[i].Bound {
+			r.log.Info("audit: volume restored", "by", r.by, "volume", v.Backup.Name, "backup", v.Backup.ID, "node", v.Node)
+		}
 	}
-	for _, v := range r.plan.Volumes {
-		r.log.Info("audit: volume restored", "by", r.by, "volume", v.Backup.Name, "backup", v.Backup.ID, "node", v.Node)
-	}
-	return nil
+	return err
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
@@ -27,6 +28,13 @@ func (p *planner) addDownload(s *fsm.State, v sup.RestoredVolume) {
 	}
 	if a.Damaged {
 		p.warn("the last check found backup %s of %s damaged; if its download fails, choose another with --at ID", a.ID, k)
+	}
+	if at, err := time.Parse(time.RFC3339, p.request.At); err == nil {
+		for _, b := range all {
+			if !b.foreign && !b.Began.Truncate(time.Second).After(at) && b.Time.After(at) {
+				p.warn("backup %s of %s was being made at that time and may have later writes; to restore that one, pass --at %[1]s", b.ID, k)
+			}
+		}
 	}
 	newer := slices.IndexFunc(all, func(b archive) bool { return b.foreign && b.Time.After(a.Time) })
 	if a.foreign {

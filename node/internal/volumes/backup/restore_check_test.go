@@ -24,8 +24,8 @@ func TestRestoreChoosesTheRightDataOrSaysWhy(t *testing.T) {
 		stopped        bool
 		chosen, says   string
 	}{
-		"a backup that ended later":     {snapshots: append(slow, by("c", 3)...), at: eleven, chosen: "h3"},
-		"one of format 6 that did":      {snapshots: append(legacy, by("c", 3)...), at: eleven, chosen: "h3"},
+		"a backup that ended later":     {snapshots: append(slow, by("c", 3)...), at: eleven, chosen: "h3", says: "--at h2"},
+		"one of format 6 that did":      {snapshots: append(legacy, by("c", 3)...), at: eleven, chosen: "h3", says: "--at h2"},
 		"an unreadable snapshot":        {snapshots: by("c", 2), incomplete: "unreadable", says: "with --at ID"},
 		"one with a time":               {snapshots: by("c", 2), incomplete: "unreadable", at: eleven, says: "with --at ID"},
 		"one with an ID":                {snapshots: by("c", 2), incomplete: "unreadable", at: "h2", chosen: "h2", says: "unreadable"},

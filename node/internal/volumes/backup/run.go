@@ -153,6 +153,9 @@ func (l leader) perform(ctx context.Context, r repository, b batch) error {
 		_ = l.checkServers(ctx, r) // the next attempt shows whether this has helped
 	}
 	if err != nil && ctx.Err() != nil {
+		if isPrune {
+			l.suspect.Store(true)
+		}
 		return context.Cause(ctx)
 	}
 	for _, t := range b.targets {

@@ -132,7 +132,7 @@ func (t target) isDue(now time.Time) bool {
 		return false
 	case r.FailedAt != 0:
 		last, wait = r.FailedAt, t.retryDelay()
-	case outdated, t.orphaned:
+	case outdated, t.orphaned, r.Damaged && r.RepairedAt == 0: // the last is an interrupted repair
 		return true
 	}
 	age := now.Sub(time.Unix(0, last))

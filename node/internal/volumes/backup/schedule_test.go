@@ -18,6 +18,7 @@ func TestScheduleAndRetries(t *testing.T) {
 		due, overdue bool
 	}{
 		"never":                        {fsm.BackupRecord{}, true, false},
+		"an interrupted repair":        {fsm.BackupRecord{Last: ago(h), Damaged: true}, true, false},
 		"recent":                       {fsm.BackupRecord{Last: ago(23 * h)}, false, false},
 		"a day ago":                    {fsm.BackupRecord{Last: ago(24 * h)}, true, false},
 		"late":                         {fsm.BackupRecord{Last: ago(37 * h)}, true, true},

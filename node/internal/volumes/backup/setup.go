@@ -44,6 +44,9 @@ func (l leader) setUp(ctx context.Context, r repository, takeOver bool, by strin
 	if !initialized && !takeOver {
 		found, err = l.restic(r).snapshots(ctx)
 	}
+	if warning := found.warning(); warning != "" {
+		return false, fmt.Errorf("%s; try again, or pass --take-over if no other cluster uses the repository", warning)
+	}
 	c := newCatalog(found.snapshots)
 	l.server.View(func(s *fsm.State) {
 		r.Cluster = s.Cluster()
