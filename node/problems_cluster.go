@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/supnode/supnode/node/internal/consensus/membership"
@@ -23,7 +24,9 @@ func (n *Node) askClusterProblems(ctx context.Context) ([]NodeProblem, error) {
 		call, cancel := context.WithTimeout(ctx, n.port.Timeout(problemsTimeout))
 		defer cancel()
 		found, err := n.atLeader.problems.Call(call, struct{}{})
-		if err == nil || !peers.IsUnsupported(err) && n.router.LeaderName() != "" {
+		p, refused := errors.AsType[*sup.Problem](err)
+		tooOld := refused && p.Code == sup.CodeOlderNodes
+		if err == nil || !tooOld && n.router.LeaderName() != "" {
 			return found, err
 		}
 	}

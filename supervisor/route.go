@@ -184,7 +184,7 @@ type RouteInfo struct {
 	Requests int      `json:"requests,omitempty" doc:"Requests that ended within the last minute, on all nodes."`
 	Failed   int      `json:"failed,omitempty" doc:"Those of them that failed."`
 	Latency  Duration `json:"latency,omitempty" doc:"Their mean time until the response began."`
-	Failure  string   `json:"failure,omitempty" output:"none" doc:"The cause, if most of the recent requests have failed."`
+	Failure  string   `json:"failure,omitempty" output:"none" doc:"The cause, if a quarter of the recent requests have failed."`
 
 	RedirectsTo string `json:"redirects_to,omitempty" output:"none" doc:"The host to which the requests are redirected."`
 }

@@ -83,12 +83,17 @@ async function refresh(progress) {
   store.cluster = cluster;
   if (store.connection !== "live") await loadAccess();
   await loadEvents(progress);
-  const [{ nodes }, workloads] = await Promise.all([get(["v1", "nodes"], stale), loadWorkloads(progress)]);
+  const [{ nodes }, workloads] = await Promise.all([get(["v1", "nodes"], stale), loadWorkloads(progress).catch(unlessLeaderless)]);
   Object.assign(store, { nodes: byName(nodes) }, workloads);
-  await loadLastFailures();
+  await loadLastFailures().catch(unlessLeaderless);
   if (store.loaded && !progress.backfilled) {
     progress.backfilled = store.events.length >= initialEvents || await loadOlderEvents() === 0;
   }
+}
+
+/** A server that has restarted without a quorum cannot list workloads, but must still show its problems. */
+function unlessLeaderless(error) {
+  if (error.code !== "no_leader") throw error;
 }
 
 async function loadAccess() {

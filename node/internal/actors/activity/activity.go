@@ -93,7 +93,7 @@ func fullCheckpoints(state *fsm.State) (found []service.Problem) {
 		}
 		if large != nil {
 			found = append(found, service.WorkloadProblem(rec.Name, "the checkpoint of %s uses at least %d%% of its limit of %d KiB; "+
-				"keep less state or fewer alarms in this actor", large.Key, fullPercent, fsm.MaxCheckpoint>>10).About(large.Key.String()))
+				"keep less state or fewer alarms in this actor", large.Key, fullPercent, fsm.MaxCheckpoint>>10).About(string(rec.Name)))
 		}
 	}
 	return found

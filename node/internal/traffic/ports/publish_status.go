@@ -51,7 +51,9 @@ func (p *Publisher) localStatus(addrs []sup.ListenAddr) []portStatus {
 			err = p.probe(listen)
 		}
 		list[i] = statusOf(tried, err)
-		list[i].Samples = p.Proxy.PortSamples(string(listen), time.Now())
+		if list[i].Open {
+			list[i].Samples = p.Proxy.PortSamples(string(listen), time.Now())
+		}
 	}
 	return list
 }

@@ -48,13 +48,21 @@ type period struct {
 	count, failed, doubtful int
 }
 
+// isFull reports whether a period has enough requests to be judged. It needs twice as many if all are doubtful.
+func (p period) isFull() bool {
+	if p.doubtful == p.count {
+		return p.count >= 2*periodRequests
+	}
+	return p.count >= periodRequests
+}
+
 // lastPeriods divides the newest samples into two periods. samples must be ordered by age.
 func lastPeriods(samples []Sample) (periods [2]period) {
 	var end time.Duration
 	for i := range periods {
 		p := &periods[i]
 		end += periodLength
-		for len(samples) > 0 && (samples[0].Age < end || p.count < periodRequests) {
+		for len(samples) > 0 && (samples[0].Age < end || !p.isFull()) {
 			s := samples[0]
 			samples, end = samples[1:], max(end, s.Age)
 			p.samples = append(p.samples, s)
@@ -80,7 +88,7 @@ func Judge(samples []Sample, unit string) string {
 	var failed, count int
 	for _, p := range lastPeriods(samples) {
 		n, in := p.failures()
-		if p.count < periodRequests || n < minFailures || 4*n < p.count {
+		if !p.isFull() || n < minFailures || 4*n < p.count {
 			return ""
 		}
 		failing, failed, count = append(failing, in...), failed+n, count+p.count
