@@ -67,7 +67,10 @@ func (tx *txn) beginStart(plan startPlan, rec *Supervisor) {
 }
 
 // startDone ends a start.
-func (tx *txn) startDone(sv *supervisor) {
+func (tx *txn) startDone(sv *supervisor) { tx.endStart(sv, false) }
+
+// endStart makes a starting supervisor run. corrected means that an apply takes over from its manifest.
+func (tx *txn) endStart(sv *supervisor, corrected bool) {
 	rec := tx.edit(sv)
 	op := rec.Op
 	rec.Op, rec.Status, rec.StartedAt = nil, sup.StatusRunning, tx.wall
@@ -83,7 +86,7 @@ func (tx *txn) startDone(sv *supervisor) {
 		tx.complete(key, &Outcome{Supervisor: rec.Name, Changes: op.Changes, Problem: p})
 	}
 	tx.noteSchedules(sv)
-	tx.treeStarted(rec.Name)
+	tx.treeStarted(rec.Name, corrected)
 	tx.subStarted(sv)
 }
 

@@ -63,13 +63,19 @@ func (s *State) CheckpointWarnings(spec *sup.Spec) []string {
 		"`supnode sup resume %[1]s` keeps them", spec.Name, lost)}
 }
 
-// treeStarted discards the retained data after a successful start.
-func (tx *txn) treeStarted(n sup.Name) {
+// treeStarted discards the retained data after a start. If the start was corrected, its manifest has failed,
+// so it becomes no revision and deletes no checkpoints.
+func (tx *txn) treeStarted(n sup.Name, corrected bool) {
 	t := tx.editTree(n)
 	if t == nil {
 		return
 	}
-	tx.finishManifest(t, !t.Resuming)
+	for d := range t.shelved.All() {
+		if corrected && tx.Child(d.Key) == nil && t.detached.Get(d.Key) == nil {
+			t.detached.put(d)
+		}
+	}
+	tx.finishManifest(t, !t.Resuming && !corrected)
 	t.Stopped, t.Retains, t.Completed = nil, false, false
 	t.Resuming, t.Keeping, t.Applying = false, false, false
 	t.retained, t.retainedBytes, t.shelved = nil, 0, checkpointSet{}

@@ -9,7 +9,7 @@ import (
 
 // A routed child may take an hour to start, so an apply that changes it does not wait for it (S55).
 
-const correctedManifest = " because a corrected manifest was applied"
+const correctedManifest = " because a newer manifest was applied"
 
 // correctStart ends the start or the rollout of a top-level supervisor, if the newest queued apply changes a
 // routed child that is still starting.
@@ -28,10 +28,13 @@ func (tx *txn) correctStart(sv *supervisor) {
 		return
 	}
 	tx.editOp(sv).Problem = p
-	tx.startDone(sv)
+	tx.endStart(sv, true)
+	t := tx.editTree(sv.record.Name)
+	revisions := t.Revisions
 	if res := tx.runQueued(sv, correction); res.Status != Pending {
 		tx.settle(correction.Key, res)
 	}
+	t.Revisions = revisions // an apply that finds none records the current specs, which have never worked
 	for _, c := range slices.Collect(sv.children.All()) {
 		unaffected := c.Phase == Placed && c.Part == 0 && c.Step == nil
 		if unaffected && !c.Started() && !sv.isService(c) {

@@ -208,3 +208,27 @@ func TestCorrectionsOfRoutedStarts(t *testing.T) {
 		})
 	}
 }
+
+func TestCorrectedStartLeavesNoRevisionAndDeletesNoCheckpoint(t *testing.T) {
+	const web, counter = `{"id": "web", "command": "/$V"` + withRoute + `}`, `, {"id": "counter", "command": "/v1"}`
+	p, k := newPlayer(t, format.Version), key("app", "counter")
+	p.run("nodes n1")
+	correct := func(version string, revisions int) {
+		p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, web, "bad")}})
+		p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, web+counter, version)}})
+		p.reboot()
+		p.run("finish")
+		p.wantOutcome("")
+		if history, _ := p.s.History("app"); len(history) != revisions {
+			t.Errorf("after %s, the history is %+v", version, history)
+		}
+	}
+	correct("v1", 1)
+	p.apply(Command{Checkpoint: &Checkpoint{Key: k, Inc: p.s.Child(k).Inc, Seq: 1, State: []byte("7")}})
+	p.ask(Command{StopSupervisor: &StopSupervisor{Name: "app"}})
+	p.run("finish")
+	correct("v2", 2)
+	if p.s.Child(k).Kept == nil {
+		t.Error("the manifest that failed has deleted a checkpoint")
+	}
+}
