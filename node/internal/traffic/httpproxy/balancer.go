@@ -78,7 +78,7 @@ func (p *Proxy) Retain(keep func(id any) bool) {
 	}
 	for stream := range p.streams {
 		if !keep(stream.replica) {
-			closers = append(closers, stream.end)
+			closers = append(closers, stream.retire)
 			delete(p.streams, stream)
 		}
 	}
@@ -103,7 +103,7 @@ type attempt struct {
 type attemptKey struct{}
 
 // DialsWebSocket reports whether the context of Replica.Dial is that of a WebSocket. Such a connection
-// carries no other request, and Retain leaves it open, so that the replica can send its close frame.
+// carries no other request, and Retain leaves it open for a while, so that the replica can send its close frame.
 func DialsWebSocket(ctx context.Context) bool { return ctx.Value(attemptKey{}).(*attempt).webSocket }
 
 // dialError means that an attempt got no connection.

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/supnode/supnode/internal/mux"
 )
 
 // response is the body that a replica sends.
@@ -15,10 +17,11 @@ type response struct {
 	err error // of a read, other than io.EOF
 
 	// These are set for a stream.
-	proxy   *Proxy
-	replica any
-	conn    net.Conn
-	ended   atomic.Bool // by the proxy
+	proxy     *Proxy
+	replica   any
+	conn      net.Conn
+	webSocket bool
+	ended     atomic.Bool // by the proxy
 }
 
 // isStream reports whether a response has no end for which a stop could wait. The events that answer a POST,
@@ -38,17 +41,30 @@ func (b balancer) follow(res *http.Response, a *attempt) {
 	} else {
 		res.Body = r
 	}
-	if !isStream(res) || a.webSocket {
+	if !isStream(res) {
 		return
 	}
-	r.proxy, r.replica, r.conn = b.Proxy, a.replica.ID, a.conn
+	r.proxy, r.replica, r.conn, r.webSocket = b.Proxy, a.replica.ID, a.conn, a.webSocket
 	b.mu.Lock()
 	b.streams[r] = true
 	kept := b.keep(r.replica)
 	b.mu.Unlock()
 	if !kept {
-		r.end()
+		r.retire()
 	}
+}
+
+// webSocketLinger is how long a WebSocket outlasts its replica's place in a route. A stopping replica or its
+// node closes it sooner, but neither does if only the route was removed.
+const webSocketLinger = mux.RequestDrain + 10*time.Second
+
+// retire ends a stream whose replica has left the route.
+func (r *response) retire() {
+	if r.webSocket {
+		time.AfterFunc(webSocketLinger, r.end)
+		return
+	}
+	r.end()
 }
 
 // end makes a stream's client reconnect, and thereby reach another replica.
