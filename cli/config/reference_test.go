@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -18,10 +19,17 @@ import (
 
 // docs/reference/config.md is generated from the field tags.
 func TestReferenceMatchesSchema(t *testing.T) {
+	example, err := os.ReadFile("testdata/example.yaml") // test/docs validates it
+	expect.NoError(t, err)
 	var b strings.Builder
-	b.WriteString(`# The config file
-
-` + "`supnode config check FILE`" + ` validates a file and reports each error with its line and column. Unknown keys are errors.
+	b.WriteString("# The config file\n\n" +
+		"Each node reads one YAML file: `supnode start --config FILE`. [`supnode init`](../start/install.md#set-up-a-cluster) writes\n" +
+		"the files for you. This is a complete file for the first of three servers:\n\n" +
+		"```yaml\n" + string(example) + "```\n\n" +
+		"Create its certificates in the same directory:\n\n" +
+		"```sh\nsupnode tls init --dir . n1 n2 n3\n```\n\n" +
+		"## Keys\n\n")
+	b.WriteString("`supnode config check FILE`" + ` validates a file and reports each error with its line and column. Unknown keys are errors.
 Durations are written as ` + "`500ms`, `3s`, `1m30s`, sizes as `512KiB`, `64MiB`" + `. Paths are relative to the file. Cluster-wide settings are read from the file only when the cluster is first created; afterwards, a differing value only logs a warning.
 
 | Field | Type | Default | Description |

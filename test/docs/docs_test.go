@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 const patience = 12 * time.Minute
 
 // verbatimPages run as they are written, with the actions in testdata/pages.
-var verbatimPages = []string{"start/getting-started.md", "guides/files.md", "guides/schedules.md", "guides/secrets.md", "guides/deployments.md"}
+var verbatimPages = []string{"start/getting-started.md", "guides/files.md", "guides/schedules.md", "guides/secrets.md", "guides/deployments.md", "guides/http-api.md"}
 
 // afterTutorial lists the guides that continue with the tutorial's cluster.
 var afterTutorial = []string{"ci.md", "remove.md"}
@@ -45,9 +45,9 @@ func TestDocumentedCommandsWork(t *testing.T) {
 // build builds supnode and returns its directory.
 func build(t *testing.T) string {
 	t.Helper()
-	for _, tool := range []string{"unshare", "ip", "pkill"} {
+	for _, tool := range []string{"unshare", "ip", "pkill", "curl", "jq"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("%s is not installed (util-linux, iproute2 and procps have what the pages use)", tool)
+			t.Skipf("%s is not installed (util-linux, iproute2, procps, curl and jq have what the pages use)", tool)
 		}
 	}
 	return filepath.Dir(machine.Program(t, "cmd/supnode"))

@@ -165,3 +165,16 @@ test "$(supnode children call stats/shards/shard.4 add 3)" = 5
 		t.Errorf("%v\n%s", err, out)
 	}
 }
+
+func TestConfigExampleIsComplete(t *testing.T) {
+	t.Parallel()
+	page, dir := read(t, "../../docs/reference/config.md"), t.TempDir()
+	// The reader's data directory may belong to another user.
+	config := strings.Replace(first(page, "yaml"), "/var/lib/supnode", "data", 1)
+	if err := os.WriteFile(filepath.Join(dir, "n1.yaml"), []byte(config), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := shell(t, build(t), dir, "set -e\n"+first(page, "sh")+"supnode config check n1.yaml"); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}

@@ -96,10 +96,10 @@ until_says 'a1 *left' supnode nodes list
 on n1 supnode nodes rm a1
 on n1 supnode nodes restart --all
 on n1 supnode cluster upgrade
-on n1 supnode snapshot save backup
-on n1 supnode snapshot inspect backup
-on n1 supnode snapshot save - | gzip > backup.gz
-gunzip < backup.gz | on n1 supnode snapshot inspect -
+on n1 supnode snapshot save state.snap
+on n1 supnode snapshot inspect state.snap
+on n1 supnode snapshot save - | gzip > state.snap.gz
+gunzip < state.snap.gz | on n1 supnode snapshot inspect -
 
 # Servers: replace a disk and a host, grow to five and shrink to three.
 die n2
@@ -151,13 +151,13 @@ done
 servers_up 3
 supnode sup show pool
 
-# Restore the backup after losing all disks.
+# Restore the snapshot after losing all disks.
 for h in n1 n2 n3; do on $h systemctl stop supnode; done
 echo yes | on n1 supnode raft recover /var/lib/supnode --lost n2,n3 --salvage
-gunzip < backup.gz | on n1 supnode raft recover /var/lib/supnode --from - --yes --above-token 5497558138880
-echo yes | on n1 supnode raft recover /var/lib/supnode --from backup
+gunzip < state.snap.gz | on n1 supnode raft recover /var/lib/supnode --from - --yes --above-token 5497558138880
+echo yes | on n1 supnode raft recover /var/lib/supnode --from state.snap
 empty n1
-echo yes | on n1 supnode raft recover /var/lib/supnode --from backup --node n1
+echo yes | on n1 supnode raft recover /var/lib/supnode --from state.snap --node n1
 on n1 systemctl start supnode
 servers_up 1
 supnode sup show pool
