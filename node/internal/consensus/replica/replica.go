@@ -33,6 +33,13 @@ const (
 	IOTimeout = 5 * time.Second
 )
 
+// connections is an rpc.Layer. A field of that generic type would make every package that can reach a
+// Replica compile its methods again.
+type connections interface {
+	Preconnect(context.Context, []raft.ServerAddress)
+	Wait(context.Context) error
+}
+
 // Replica is the Raft instance, store and state machine of a server.
 type Replica struct {
 	FSM     *fsm.FSM
@@ -49,7 +56,7 @@ type Replica struct {
 	link      transport // trans with clearer errors, and the faults of a test
 	quiet     *quietTransport
 	retrying  *retryingTransport
-	layer     *rpc.Layer[raft.ServerAddress]
+	layer     connections
 	leaderCh  chan bool
 	started   chan struct{}
 	onCommit  CommitObserver
