@@ -16,7 +16,7 @@ func TestAlarmsUnderAllFaults(t *testing.T) {
 	if *withTrace {
 		o.Trace = t.Output()
 	}
-	stats, _, n := swarm(t, keepSeeds(budget(3, 10, 300)), o, time.Time{})
+	stats, _, n := swarm(t, keepSeeds(budget(3, 300)), o, time.Time{})
 	t.Logf("%d activations by alarms; %d elections, %d nodes declared down", stats.Wakes, stats.Elections, stats.NodeDowns)
 	if stats.Wakes < 6*n {
 		t.Error("too few activations to test the rules")

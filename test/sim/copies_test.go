@@ -29,7 +29,7 @@ func TestP5CopiesAreRefused(t *testing.T) {
 		if *withTrace {
 			o.Trace = t.Output()
 		}
-		if stats, _, n := swarm(t, keepSeeds(budget(2, 4, 60)), o, time.Time{}); stats.CopiesRefused < n {
+		if stats, _, n := swarm(t, keepSeeds(budget(2, 60)), o, time.Time{}); stats.CopiesRefused < n {
 			t.Errorf("%d copies were refused in %d histories: too few to test the rule", stats.CopiesRefused, n)
 		}
 	}

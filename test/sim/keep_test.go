@@ -43,7 +43,7 @@ func TestKeepUnderAllFaults(t *testing.T) {
 	if *withTrace {
 		o.Trace = t.Output()
 	}
-	stats, _, n := swarm(t, keepSeeds(budget(10, 15, 1000)), o, time.Time{})
+	stats, _, n := swarm(t, keepSeeds(budget(10, 1000)), o, time.Time{})
 	t.Logf("%d resumes, %d abandons, %d releases", stats.Resumes, stats.Abandons, stats.Releases)
 	if n >= 100 && min(stats.Resumes, stats.Abandons, stats.Releases) == 0 {
 		t.Error("too little happened to test the rules")
@@ -55,7 +55,7 @@ func TestOutagesDoNotDisturbKeepCommands(t *testing.T) {
 		addKeep(p)
 		p.Keep.Static, p.Keep.Undisturbed, p.GoShare, p.Stale = true, true, 0, 10
 	})
-	if stats, _, n := swarm(t, keepSeeds(budget(5, 20, 200)), Options{Tune: outages}, time.Time{}); stats.Resumes < n {
+	if stats, _, n := swarm(t, keepSeeds(budget(5, 200)), Options{Tune: outages}, time.Time{}); stats.Resumes < n {
 		t.Errorf("%d resumed sessions in %d histories: too few to test the rule", stats.Resumes, n)
 	}
 }

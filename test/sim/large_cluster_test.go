@@ -9,7 +9,7 @@ import (
 func TestLargeClusterProtocolUnderAllFaults(t *testing.T) {
 	for name, tune := range map[string]func(*Plan){"fenced": func(*Plan) {}, "keep": addKeep} {
 		t.Run(name, func(t *testing.T) {
-			swarm(t, keepSeeds(budget(2, 15, 200)), Options{Tune: func(p *Plan) {
+			swarm(t, keepSeeds(budget(2, 200)), Options{Tune: func(p *Plan) {
 				tune(p)
 				p.Plain, p.Stagger = max(p.Plain, 2), 50*millisecond
 			}}, time.Time{})

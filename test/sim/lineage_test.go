@@ -13,14 +13,14 @@ func withLineage(l lineagePlan) func(*Plan) {
 }
 
 func TestAgentRejoinsAfterSecondRestore(t *testing.T) {
-	stats, _, n := swarm(t, keepSeeds(budget(5, 20, 200)), Options{Tune: withLineage(restoreTwice)}, time.Time{})
+	stats, _, n := swarm(t, keepSeeds(budget(5, 200)), Options{Tune: withLineage(restoreTwice)}, time.Time{})
 	if stats.Recoveries != 2*n || stats.Spawns < 3*n {
 		t.Errorf("%d recoveries and %d starts in %d histories", stats.Recoveries, stats.Spawns, n)
 	}
 }
 
 func TestRebuildStartsNoSecondCopy(t *testing.T) {
-	stats, _, n := swarm(t, keepSeeds(budget(5, 20, 200)), Options{Tune: withLineage(rebuildServers)}, time.Time{})
+	stats, _, n := swarm(t, keepSeeds(budget(5, 200)), Options{Tune: withLineage(rebuildServers)}, time.Time{})
 	if stats.Spawns < 2*n {
 		t.Errorf("%d starts in %d histories, want one in each cluster", stats.Spawns, n)
 	}

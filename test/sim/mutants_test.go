@@ -225,18 +225,18 @@ var (
 )
 
 func TestL1SilenceWithinTheLeaseCostsNone(t *testing.T) {
-	seeds := keepSeeds(budget(3, 5, 50))
+	seeds := keepSeeds(budget(3, 50))
 	if stats, _, _ := swarm(t, seeds, Options{Tune: silentAgents}, time.Time{}); stats.Faults[faultPause] < len(seeds) {
 		t.Errorf("%d pauses in %d histories: too few to test the rule", stats.Faults[faultPause], len(seeds))
 	}
 }
 
 func TestL1WaitFromArrivalIsLongEnough(t *testing.T) {
-	swarm(t, keepSeeds(budget(3, 10, 100)), Options{Tune: slowConfirmations}, time.Time{})
+	swarm(t, keepSeeds(budget(3, 100)), Options{Tune: slowConfirmations}, time.Time{})
 }
 
 func TestL8FrozenDisksCostNoLease(t *testing.T) {
-	seeds := make([]uint64, budget(3, 10, 100))
+	seeds := make([]uint64, budget(3, 100))
 	for i := range seeds {
 		seeds[i] = uint64(i + 1)
 	}
@@ -250,7 +250,7 @@ var withNodeCrasher = rough(nil, func(p *Plan) { p.Deadly, p.GoShare, p.Settings
 
 // This searches more histories than are needed to detect the mutant.
 func TestS46NodeCrashingChildPreservesQuorum(t *testing.T) {
-	seeds := make([]uint64, budget(5, 30, 100))
+	seeds := make([]uint64, budget(5, 100))
 	for i := range seeds {
 		seeds[i] = uint64(i + 1)
 	}

@@ -18,7 +18,7 @@ var slowCutLinks = rough(nil, func(p *Plan) {
 })
 
 func TestCutLinkCostsNoLease(t *testing.T) {
-	seeds := make([]uint64, budget(5, 20, 500))
+	seeds := make([]uint64, budget(5, 500))
 	for i := range seeds {
 		seeds[i] = uint64(i + 1)
 	}

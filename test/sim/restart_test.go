@@ -29,7 +29,7 @@ func TestRestartsInPlaceCostNoLease(t *testing.T) {
 		if *withTrace {
 			o.Trace = t.Output()
 		}
-		if stats, _, n := swarm(t, keepSeeds(budget(3, 4, 30)), o, time.Time{}); stats.Execs < 2*n {
+		if stats, _, n := swarm(t, keepSeeds(budget(3, 30)), o, time.Time{}); stats.Execs < 2*n {
 			t.Errorf("%d restarts in %d histories: too few to test the rules", stats.Execs, n)
 		}
 	}
@@ -40,7 +40,7 @@ func TestRestartsInPlaceUnderAllFaults(t *testing.T) {
 	if *withTrace {
 		o.Trace = t.Output()
 	}
-	if stats, _, n := swarm(t, keepSeeds(budget(5, 8, 80)), o, time.Time{}); stats.Execs < n {
+	if stats, _, n := swarm(t, keepSeeds(budget(5, 80)), o, time.Time{}); stats.Execs < n {
 		t.Errorf("%d restarts in %d histories: too few to test the rules", stats.Execs, n)
 	}
 }

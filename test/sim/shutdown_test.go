@@ -14,7 +14,7 @@ func TestShutdownKeepsStopOrder(t *testing.T) {
 	if *withTrace {
 		o.Trace = t.Output()
 	}
-	if stats, _, n := swarm(t, keepSeeds(budget(5, 30, 300)), o, time.Time{}); stats.ShutdownStops < 7*n {
+	if stats, _, n := swarm(t, keepSeeds(budget(5, 300)), o, time.Time{}); stats.ShutdownStops < 7*n {
 		t.Errorf("%d ordered stops in %d shutdowns of 8 children", stats.ShutdownStops, n)
 	}
 }

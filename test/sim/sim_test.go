@@ -20,21 +20,18 @@ import (
 var (
 	oneSeed   = flag.Uint64("seed", 0, "the seed that TestSeed runs, or that another test runs first")
 	withTrace = flag.Bool("history", false, "print the trace")
-	seedCount = flag.Int("seeds", 0, "number of seeds for TestShare (default 50; 20 with -short; 1500 in a long run)")
+	seedCount = flag.Int("seeds", 0, "number of seeds for TestShare (default 20; 1500 with -tags integration)")
 	firstSeed = flag.Uint64("from", 1, "the first seed")
 	timeLimit = flag.Duration("time", 100*time.Second, "stop TestShare after this time")
 	mutant    = flag.String("mutant", "", "the rule that TestSeed disables")
 )
 
-// budget selects an amount of work for a -short, default or long run.
-func budget(short, normal, long int) int {
-	switch {
-	case testing.Short():
-		return short
-	case machine.Long():
+// budget selects an amount of work for the default or the integration tier.
+func budget(quick, long int) int {
+	if machine.Long() {
 		return long
 	}
-	return normal
+	return quick
 }
 
 // TestSeed runs one seed.
@@ -61,7 +58,7 @@ func replaySeed(t *testing.T, o Options) {
 
 // A history's fingerprint depends only on its seed, with or without tracing.
 func TestSameSeedSameHistory(t *testing.T) {
-	for seed := uint64(1); seed <= uint64(budget(2, 3, 20)); seed++ {
+	for seed := uint64(1); seed <= uint64(budget(2, 20)); seed++ {
 		a, b := Run(seed, Options{}), Run(seed, Options{Trace: io.Discard})
 		if a.Sum != b.Sum || a.Stats != b.Stats {
 			t.Errorf("seed %d: %016x, then %016x", seed, a.Sum, b.Sum)
@@ -93,7 +90,7 @@ func TestRegressionSeeds(t *testing.T) {
 
 // TestShare runs consecutive seeds. All invariants must hold, and every feature must be covered.
 func TestShare(t *testing.T) {
-	seeds := make([]uint64, cmp.Or(*seedCount, budget(20, 50, 1500)))
+	seeds := make([]uint64, cmp.Or(*seedCount, budget(20, 1500)))
 	for i := range seeds {
 		seeds[i] = *firstSeed + uint64(i)
 	}
