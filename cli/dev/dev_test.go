@@ -176,7 +176,7 @@ func TestLostNodeIsRestartedAndCleanedUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.await(`(?s)restarted, pid.*node_joined +n2`)
-	for _, line := range readme(t) {
+	for _, line := range lessonOutput(t) {
 		s.await(line)
 	}
 	processes = append(processes, family(again)...)
@@ -202,17 +202,17 @@ func TestLostNodeIsRestartedAndCleanedUp(t *testing.T) {
 	}
 }
 
-// readme returns a pattern for each line of the README's session in which a node is killed.
-func readme(t *testing.T) (lines []string) {
+// lessonOutput returns a pattern for each line that the first lesson shows when a node is killed.
+func lessonOutput(t *testing.T) (lines []string) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", "README.md"))
+	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "start", "getting-started.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rest, _ := strings.Cut(string(text), "watch its children move:\n\n```\n")
+	_, rest, _ := strings.Cut(string(text), "the first terminal would show:\n\n```\n")
 	block, _, ok := strings.Cut(rest, "```")
 	if !ok {
-		t.Fatal("the README shows no session")
+		t.Fatal("the lesson shows no output of dev")
 	}
 	differs := strings.NewReplacer("follower", "(follower|leader)", "leader", "(follower|leader)", "/tmp/", `\S+/`)
 	for line := range strings.FieldsFuncSeq(block, func(r rune) bool { return r == '\n' }) {

@@ -19,10 +19,16 @@ import (
 var otherExamples = map[string]map[string]string{
 	"README.md": {
 		"go run ./cmd/supnode dev": "the tests of cli/dev run the first command, and CI the others",
-		"was killed by signal 9":   "the tests of cli/dev compare it with the output",
+		"data_dir: n1":             "TestReadmeServers",
+		"for i in 2 3":             "TestReadmeServers",
+		"curl -sS":                 "TestReadmeServers",
+		`"id":"w.1"`:               "TestReadmeServers",
+		"pkill":                    "TestReadmeServers",
+		"child_migrated":           "TestReadmeServers",
+		"./test/jepsen-lite":       "TestReadmeChaosRun",
+		"No violations":            "TestReadmeChaosRun",
 		"supnode init":             "TestReadmeClusterMatchesTutorial",
 		"image: postgres:17":       "TestReadmeClusterMatchesTutorial",
-		"supnode validate":         "TestComposeProjectOnThreeHosts applies and builds; compose.sh validates",
 		"func main()":              "TestReadmeActors",
 		"name: stats":              "TestReadmeActors",
 	},
