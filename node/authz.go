@@ -60,6 +60,11 @@ func (n *Node) deferAuthorization() {
 // authorize checks that the caller of an RPC has a role. An agent's certificate proves its name but
 // does not make it an administrator. An agent trusts a server, which has authorized its own client.
 func (n *Node) authorize(ctx context.Context, from sup.NodeName, needs sup.Role) error {
+	if n.mayNeedStoredTokens(ctx, from) {
+		if err := n.access.AwaitTokens(ctx); err != nil {
+			return err
+		}
+	}
 	judge := n.judge()
 	if judge == nil || n.server() == nil && n.isServerOrLeader(from) || n.access.IsVouchedFor(ctx, from, needs) {
 		return nil
@@ -86,6 +91,15 @@ func (n *Node) authorize(ctx context.Context, from sup.NodeName, needs sup.Role)
 			Detail: fmt.Sprintf("this request needs the role %s, but agent %s has the role %s (rpc.agents)", needs, from, n.cfg.RPC.Agents)}
 	}
 	return nil
+}
+
+// mayNeedStoredTokens reports whether a node without a tokens file must not admit a call before it knows
+// if the cluster stores its tokens. A server's own calls never wait.
+func (n *Node) mayNeedStoredTokens(ctx context.Context, from sup.NodeName) bool {
+	if n.view.Load().TokenMode.Known() || n.judge() != nil || !n.router.LeaderGuarded() {
+		return false
+	}
+	return !n.isServerOrLeader(from) || n.server() != nil && rpc.CallerOf(ctx).Client != nil
 }
 
 // authorizeFirstRelease admits a caller that forwards no identity only if the cluster is known to allow

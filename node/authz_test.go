@@ -69,6 +69,18 @@ func TestStoredTokensEndTheExemptionOfTheFirstRelease(t *testing.T) {
 	}
 }
 
+func TestUnknownTokenModeDoesNotOpenANodeWithoutATokensFile(t *testing.T) {
+	t.Parallel()
+	addrs := machine.Addrs(2)
+	agent, err := Start(t.Context(), Config{Name: "a1", DataDir: t.TempDir(), Servers: []Server{{Name: "n1", Addr: addrs[0]}}, RPC: RPCConfig{Listen: addrs[1]}})
+	expect.NoError(t, err)
+	defer agent.Close()
+	agent.router.SetLeaderGuarded(true) // as after a restart with a damaged view
+	ctx := WithLeaderTimeout(t.Context(), time.Millisecond)
+	expect.Error(t, agent.authorize(ctx, "a2", sup.RoleAdmin), "which tokens are valid")
+	expect.NoError(t, agent.authorize(ctx, "n1", sup.RoleAdmin))
+}
+
 func TestDaemonIsGuardedFromItsFirstHandshake(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs a real node")

@@ -69,7 +69,7 @@ func (n *Node) configurePort(before, now *view.Snapshot) {
 	}
 }
 
-// version returns the format version of the replicated state, or view.UnknownVersion.
+// version returns the format version of the replicated state, or 0 if it is unknown.
 func (n *Node) version() int {
 	if s := n.server(); s != nil && s.IsLeader() {
 		return s.replica.Version()

@@ -171,7 +171,7 @@ func (a Answer) Into(v any) error {
 // Do sends r to each address in turn, skipping nodes that are unreachable or have no leader. API
 // errors are returned as *Problem. A read may reach several nodes at once; see hedge.
 func (c *Client) Do(ctx context.Context, r Request) (Answer, error) {
-	if outage, ok := ctx.Value(outageKey{}).(*atomic.Bool); ok && r.Method == http.MethodGet && !r.Query.Has("consistency") {
+	if outage, ok := ctx.Value(outageKey{}).(*atomic.Pointer[time.Time]); ok && r.Method == http.MethodGet && !r.Query.Has("consistency") {
 		return c.readDespiteOutage(ctx, r, outage)
 	}
 	ans, err := c.doOnce(ctx, r)

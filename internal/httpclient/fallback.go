@@ -23,16 +23,19 @@ func rejectsTimeout(err error) bool {
 // leaderWait is how long a read that may be stale waits for the leader's answer.
 const leaderWait = 2 * time.Second
 
+// outageMemory is how long later reads then skip that wait.
+const outageMemory = 10 * time.Second
+
 type outageKey struct{}
 
 // WithOutageReads lets the reads of a context return stale data once a leader has failed to answer one.
 func WithOutageReads(ctx context.Context) context.Context {
-	return context.WithValue(ctx, outageKey{}, new(atomic.Bool))
+	return context.WithValue(ctx, outageKey{}, new(atomic.Pointer[time.Time]))
 }
 
-func (c *Client) readDespiteOutage(ctx context.Context, r Request, outage *atomic.Bool) (Answer, error) {
-	if !outage.Load() {
-		brief, cancel := context.WithTimeout(ctx, leaderWait)
+func (c *Client) readDespiteOutage(ctx context.Context, r Request, outage *atomic.Pointer[time.Time]) (Answer, error) {
+	if noticed := outage.Load(); noticed == nil || time.Since(*noticed) > outageMemory {
+		brief, cancel := context.WithTimeout(ctx, max(leaderWait, c.Timeout))
 		defer cancel()
 		ans, err := c.doOnce(brief, r)
 		p, _ := errors.AsType[*Problem](err)
@@ -40,7 +43,7 @@ func (c *Client) readDespiteOutage(ctx context.Context, r Request, outage *atomi
 		if !leaderless {
 			return ans, err
 		}
-		outage.Store(true)
+		outage.Store(new(time.Now()))
 	}
 	stale := r
 	stale.Query = url.Values{"consistency": {"stale"}}

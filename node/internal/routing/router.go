@@ -172,16 +172,18 @@ func (r *Router) AtLeader(ctx context.Context, try func(context.Context, Target)
 }
 
 // lostContact returns the condition under which a forwarded call without a deadline ends. It may last as
-// long as a local one, but only while the lease's connection shows that the same leader is alive.
+// long as a local one, but only while the lease's connection shows that the same leader is alive. TCP
+// keepalive ends a call whose own connection has died.
 func (r *Router) lostContact(ctx context.Context, at Target) func() bool {
 	if _, limited := ctx.Deadline(); limited || at.Local {
 		return func() bool { return false }
 	}
-	began := time.Now()
-	leader, connection := r.Connection()
+	lastContact := time.Now()
 	return func() bool {
-		connected := leader == at.Name && connection.Err() == nil && r.LeaderName() != ""
-		return !connected && time.Since(began) >= rpc.DefaultCallTimeout
+		if leader, _ := r.Connection(); leader == at.Name && r.LeaderName() != "" {
+			lastContact = time.Now()
+		}
+		return time.Since(lastContact) >= rpc.DefaultCallTimeout
 	}
 }
 

@@ -92,9 +92,6 @@ func newSection[T any](at Stamp, content T) Section[T] {
 	return Section[T]{Head: Head{at, hex.EncodeToString(sum[:16])}, Content: content}
 }
 
-// UnknownVersion is the content of an unknown version section.
-const UnknownVersion = 0
-
 // StoresTokens reports whether the cluster is known to store its tokens.
 func (v *View) StoresTokens() bool { return v.TokenMode.Content > 0 }
 
