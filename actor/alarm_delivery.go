@@ -143,8 +143,8 @@ func (s *store) handle(ctx *Context, packed alarm.Message, r *receipt) (err erro
 		if v := recover(); v != nil {
 			c.stopAfterPanic(fmt.Sprintf("panic at %s: %s\n%s", m.Type(), clipped(c.mask(fmt.Sprint(v))), stackOfPanic()))
 		}
-		if err != nil && s.rollsBackOnError() {
-			c.setUnsaved(err)
+		if err != nil {
+			s.sealIfAccepted(err)
 		}
 		if unsaved := c.unsavedError(); unsaved != nil {
 			err = cmp.Or(err, unsaved)

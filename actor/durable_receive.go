@@ -32,14 +32,18 @@ func (c *Context) Accept() {
 	}
 }
 
-// rollsBackOnError reports whether the handler is between Context.Accept and the removal of its message.
-func (s *store) rollsBackOnError() bool {
+// sealIfAccepted begins a rollback if the handler has failed with err between Context.Accept and the removal
+// of its message. It seals the store at once, because a checkpoint from a goroutine would cancel the rollback.
+func (s *store) sealIfAccepted(err error) {
 	if supported := s.cell.slot.sys.o.Rollbacks; s.cell.mayEnd && supported != nil && !supported() {
-		return false // the cluster could remove the child with its state
+		return // the cluster could remove the child with its state
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.receiving.rollsBack && s.receiving.queued != nil
+	if s.receiving.rollsBack && s.receiving.queued != nil {
+		s.sealed = true
+		s.cell.setUnsaved(err)
+	}
 }
 
 // MessageID returns the ID of the durable message that is being handled, or "" in any other handler. It

@@ -50,7 +50,7 @@ func (g *scenario) startKeepingData() *Command {
 		g.complete(Command{StopSupervisor: &StopSupervisor{Name: appName}})
 	}
 	start := &StartSupervisor{Spec: g.nextManifest(), Home: "n1", KeepData: true}
-	if g.s.CheckKeptChildren(start) != nil {
+	if _, p := g.s.WithReturningChildren(&Command{StartSupervisor: start}, &start.Spec); p != nil {
 		return nil
 	}
 	t := g.s.keptTree(startKeep, appName)

@@ -73,7 +73,7 @@ func (tx *txn) markFinal(sv *supervisor) {
 		temporary := c.Spec.Restart == sup.Temporary && !t.Keeping && !t.Applying
 		switch {
 		case c.Why != WhyTerminate && (!nested && !temporary || declared(c.Key)):
-		case c.isRetainable() && tx.has(feature.SavedState):
+		case c.Why != WhyTerminate && !temporary && tx.has(feature.SavedState):
 			tx.editChild(sv, c).Undeclared = true
 		default:
 			tx.editChild(sv, c).Final = true

@@ -162,7 +162,8 @@ func portsOf(spec *sup.ChildSpec) (ports []int) {
 	return ports
 }
 
-// CheckKeptChildren refuses a manifest that conflicts with the dynamic children that c keeps.
+// CheckKeptChildren refuses a manifest that conflicts with the dynamic children that c keeps. It remains
+// for compatibility; admission uses WithReturningChildren.
 func (s *State) CheckKeptChildren(c *StartSupervisor) *sup.Problem {
 	_, p := s.withReturning(c.mode(), &c.Spec)
 	return p

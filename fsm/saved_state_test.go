@@ -112,6 +112,19 @@ func TestWhichAddedChildrenReturn(t *testing.T) {
 	}
 }
 
+func TestFailedStartWithTemporaryTemplateKeepsKeys(t *testing.T) {
+	p := newPlayer(t, format.Version)
+	p.run("nodes n1 | start app a keys{template;} | finish")
+	p.fill("app/keys")
+	p.run("stop app | finish")
+	c := p.command(strings.Fields("apply app a keys{template;}"))
+	c.ApplyManifest.Spec.Children[1].Supervisor.ChildTemplate.Restart = sup.Temporary
+	p.ask(c)
+	p.run("initfailed app/a no | finish | resume app | finish")
+	p.want("keys", p.ids("app/keys"), "saved alarm mail")
+	p.wantCheckpoints("app/keys/alarm= app/keys/saved=1")
+}
+
 func TestApplyRerunsBatchOnlyAfterAutoShutdown(t *testing.T) {
 	const batch = "app *job:transient keys{template;} auto=any_significant"
 	for end, want := range map[string]string{"stop app": "app/job=9 ", "ended app/job normal": ""} {
