@@ -64,14 +64,14 @@ func (s *State) CheckpointWarnings(spec *sup.Spec) []string {
 }
 
 // treeStarted discards the retained data after a start. If the start was corrected, its manifest has failed,
-// so it becomes no revision and deletes no checkpoints.
+// so it becomes no revision, and deletes checkpoints only if the start asked for a new supervisor.
 func (tx *txn) treeStarted(n sup.Name, corrected bool) {
 	t := tx.editTree(n)
 	if t == nil {
 		return
 	}
 	for d := range t.shelved.All() {
-		if corrected && tx.Child(d.Key) == nil && t.detached.Get(d.Key) == nil {
+		if corrected && t.Applying && tx.Child(d.Key) == nil && t.detached.Get(d.Key) == nil {
 			t.detached.put(d)
 		}
 	}
