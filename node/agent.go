@@ -12,11 +12,13 @@ import (
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/hostmem"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/crash"
+	"github.com/supnode/supnode/node/internal/traffic/ports"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -104,7 +106,7 @@ func (n *Node) startAgent(h *inplace.Handover) (err error) {
 	c := guardian.Config{
 		Node: n.cfg.Name, NodeID: n.id.ID(), DataDir: n.cfg.DataDir, Logs: n.logs, Lock: n.guard, Listener: n.port.Socket(), Crash: n.crash,
 		Allow: n.cfg.Exec.Allow, DenyEnv: n.cfg.Exec.DenyEnv, Users: n.cfg.Exec.Users, Isolation: guardian.Isolation(n.cfg.Exec.Isolation), Cgroup: n.cfg.Exec.Cgroup,
-		Containers: n.images.Engine, Volumes: n.cfg.Exec.Containers.Volumes, Network: n.publisher, NamedVolumes: n.volumes,
+		Containers: n.images.Engine, Volumes: n.cfg.Exec.Containers.Volumes, Network: guardianNetwork{n.publisher, n.failures}, NamedVolumes: n.volumes,
 		Bundles: n.guardianBundles(), Door: n.commands.ServeChildSocket, Logger: n.log.Named("exec"),
 	}
 	var exec *guardian.Runner
@@ -139,3 +141,11 @@ func (n *Node) runAgent(ctx context.Context) {
 		n.life.Fatal(fmt.Errorf("agent: %w", err))
 	}
 }
+
+// guardianNetwork lets the loops of private networks report their failures, since a runner has no context.
+type guardianNetwork struct {
+	*ports.Publisher
+	failures *health.Tasks
+}
+
+func (g guardianNetwork) Tasks() *health.Tasks { return g.failures }

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/internal/poll"
@@ -48,6 +49,11 @@ type privateNetwork struct {
 // nameServer is the part of a Network that answers lookups. It is separate because Network is released API.
 type nameServer interface {
 	ServeDNS(hosts string, udp, tcp *os.File) (remove func())
+}
+
+// taskHolder is the part of a Network that collects the failures of its loops. It is separate for the same reason.
+type taskHolder interface {
+	Tasks() *health.Tasks
 }
 
 func (p Program) isPrivate() bool { return p.Network == sup.NetworkPrivate }
@@ -143,12 +149,16 @@ func (r *Runner) serveSockets(ctx context.Context, c *task, socket inplace.Socke
 
 // followSiblings adds new siblings to a container's hosts file until ctx is done.
 func (r *Runner) followSiblings(ctx context.Context, a agent.Spawn) {
+	if holder, ok := r.config.Network.(taskHolder); ok {
+		ctx = health.WithTasks(ctx, holder.Tasks())
+	}
 	var written []string
 	for warned := false; ctx.Err() == nil; {
 		names, _, outdated := r.config.Network.Siblings(a.Key, a.Inc)
 		var retry <-chan time.Time
+		var err error
 		if !slices.Equal(names, written) {
-			err := r.networkDir(a).AddHosts(names)
+			err = r.networkDir(a).AddHosts(names)
 			if err == nil {
 				written = names
 			} else if retry = time.After(hostsRetry); !warned && ctx.Err() == nil {
@@ -156,6 +166,7 @@ func (r *Runner) followSiblings(ctx context.Context, a agent.Spawn) {
 			}
 			warned = err != nil
 		}
+		health.Report(ctx, "update the hosts file of "+a.Key.String(), err)
 		select {
 		case <-outdated:
 		case <-retry:

@@ -3,12 +3,14 @@ package secrets
 import (
 	"context"
 	"crypto/subtle"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/envfile"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
@@ -65,23 +67,33 @@ func (s *Service) answer(ctx context.Context, server service.Server, req service
 // expire deletes the generated secrets that nothing names, until ctx is done.
 func (s *Service) expire(ctx context.Context, server service.Server) {
 	for poll.Sleep(ctx, secretSweepInterval) && ctx.Err() == nil {
-		var image *fsm.Image
-		server.View(func(state *fsm.State) {
-			for x := range state.Secrets() {
-				if x.Owner != "" {
-					image = state.Capture()
-					return
-				}
+		health.Report(ctx, "delete unused secrets", s.deleteUnused(ctx, server))
+	}
+}
+
+// deleteUnused tries every unused secret, and returns the last failure.
+func (s *Service) deleteUnused(ctx context.Context, server service.Server) (failure error) {
+	var image *fsm.Image
+	server.View(func(state *fsm.State) {
+		for x := range state.Secrets() {
+			if x.Owner != "" {
+				image = state.Capture()
+				return
 			}
-		})
-		if image == nil {
-			continue
 		}
-		for _, name := range image.UnusedSecrets(time.Now().Add(-secretGrace).UnixNano()) {
-			// Apply refuses if a supervisor has named the secret since.
-			if _, err := s.host.Do(ctx, fsm.Command{DeleteSecret: &fsm.DeleteSecret{Name: name}}, ""); err != nil {
-				s.host.Log.Debug("cannot delete an unused secret", "secret", name, "error", err)
-			}
+	})
+	if image == nil {
+		return nil
+	}
+	for _, name := range image.UnusedSecrets(time.Now().Add(-secretGrace).UnixNano()) {
+		_, err := s.host.Do(ctx, fsm.Command{DeleteSecret: &fsm.DeleteSecret{Name: name}}, "")
+		if p, ok := errors.AsType[*sup.Problem](err); ok && (p.Code == sup.CodeConflict || p.Code == sup.CodeSecretNotFound) {
+			continue // the secret has been named or deleted since
+		}
+		if err != nil && ctx.Err() == nil {
+			s.host.Log.Warn("cannot delete an unused secret", "secret", name, "error", err)
+			failure = err
 		}
 	}
+	return failure
 }

@@ -210,7 +210,7 @@ func (l leader) openVolumes(ctx context.Context, q openRequest) (openReply, erro
 	}
 	reply, err := l.commitOpen(ctx, c, q)
 	if err == nil {
-		l.recordUse(ctx, reply.Bound)
+		_ = l.recordUse(ctx, reply.Bound) // recordUses reports a failure that lasts
 	}
 	return reply, err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/durable"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
@@ -106,7 +107,7 @@ func unixNano(t *time.Time) int64 {
 
 // recordUse has the nodes of bound volumes record a use, and then commits what they report. The volumes must
 // be sorted by supervisor. The next call makes up for a failure.
-func (l leader) recordUse(ctx context.Context, volumes []fsm.Volume) {
+func (l leader) recordUse(ctx context.Context, volumes []fsm.Volume) error {
 	byNode := map[*fsm.Node][]fsm.Volume{}
 	l.server.View(func(s *fsm.State) {
 		for _, v := range volumes {
@@ -115,22 +116,46 @@ func (l leader) recordUse(ctx context.Context, volumes []fsm.Volume) {
 			}
 		}
 	})
-	used := slices.Concat(peers.FanOut(slices.Collect(maps.Keys(byNode)), func(n *fsm.Node) (used []fsm.Volume) {
+	reports := peers.FanOut(slices.Collect(maps.Keys(byNode)), func(n *fsm.Node) useReport {
 		q := surveyRequest{Volumes: byNode[n], Use: true}
 		if first := q.Volumes[0].Key.Supervisor; first == q.Volumes[len(q.Volumes)-1].Key.Supervisor {
 			q.Supervisor = first
 		}
-		reply, _ := l.ask(ctx, n, q)
-		for _, v := range byNode[n] {
-			if i := slices.IndexFunc(reply.Copies, func(c localCopy) bool { return c.Key == v.Key && c.Copy.ID == v.Copy }); i >= 0 {
-				used = append(used, fsm.Volume{Key: v.Key, Node: v.Node, Copy: v.Copy, Used: unixNano(reply.Copies[i].Copy.LastUsed)})
-			}
-		}
-		return used
-	})...)
-	if len(used) > 0 {
-		_, _ = l.server.Propose(ctx, service.Proposal{Command: fsm.Command{RecordVolumeUse: &fsm.RecordVolumeUse{Volumes: used}}})
+		reply, _ := l.ask(ctx, n, q) // a silent node is a problem of another kind
+		return newUseReport(q.Volumes, reply)
+	})
+	var used []fsm.Volume
+	var failure error
+	for _, r := range reports {
+		used, failure = append(used, r.used...), cmp.Or(failure, r.failure)
 	}
+	if len(used) == 0 {
+		return nil
+	}
+	_, err := l.server.Propose(ctx, service.Proposal{Command: fsm.Command{RecordVolumeUse: &fsm.RecordVolumeUse{Volumes: used}}})
+	return cmp.Or(err, failure)
+}
+
+// useReport is the result of asking one node to record a use.
+type useReport struct {
+	used    []fsm.Volume
+	failure error
+}
+
+func newUseReport(volumes []fsm.Volume, reply surveyReply) (r useReport) {
+	for _, v := range volumes {
+		i := slices.IndexFunc(reply.Copies, func(c localCopy) bool { return c.Key == v.Key && c.Copy.ID == v.Copy })
+		if i < 0 {
+			continue
+		}
+		held := reply.Copies[i].Copy
+		at := unixNano(held.LastUsed)
+		r.used = append(r.used, fsm.Volume{Key: v.Key, Node: v.Node, Copy: v.Copy, Used: at})
+		if held.State == sup.CopyActive && at == v.Used { // every write advances it; for an earlier time, see staleness
+			r.failure = fmt.Errorf("%s cannot write beside its copy of %s; check the disk of exec.volumes there", v.Node, v.Key)
+		}
+	}
+	return r
 }
 
 // recordUses calls recordUse for the volumes of running children until ctx is done.
@@ -138,7 +163,7 @@ func (l leader) recordUses(ctx context.Context) {
 	for poll.Sleep(ctx, useInterval) && ctx.Err() == nil {
 		var used []fsm.Volume
 		l.server.View(func(s *fsm.State) { used = volumesInUse(s) })
-		l.recordUse(ctx, used)
+		health.Report(ctx, "record the use of volumes", l.recordUse(ctx, used))
 	}
 }
 
