@@ -132,6 +132,27 @@ func TestForwardedRequestBehavesLikeADirectOne(t *testing.T) {
 	})
 }
 
+func TestForwardedRequestKeepsItsDeadline(t *testing.T) {
+	runScenario(t, func(c *randomCluster, leader, follower, agent *host) {
+		report := func(ctx context.Context, _ service.Server, _ struct{}) (int64, error) {
+			deadline, _ := ctx.Deadline()
+			return deadline.Unix(), nil
+		}
+		service.NewLeaderMethod(leader.running().host, "deadline", service.AnyMember, report).Serve()
+		for _, h := range []*host{leader, follower, agent} {
+			method := service.NewLeaderMethod(h.running().host, "deadline", service.AnyMember, report)
+			for _, limit := range []time.Duration{5 * time.Second, 2 * rpc.DefaultCallTimeout, time.Hour} {
+				want := time.Now().Add(limit)
+				ctx, cancel := context.WithDeadline(c.ctx, want)
+				if got, err := method.Call(ctx, struct{}{}); err != nil || got < want.Unix() {
+					c.fail("through %s, a limit of %s lost %d s: %v", h.name, limit, want.Unix()-got, err)
+				}
+				cancel()
+			}
+		}
+	})
+}
+
 func TestViewIsServedAsALongPoll(t *testing.T) {
 	runScenario(t, func(c *randomCluster, leader, _, _ *host) {
 		for _, m := range leader.running().host.Methods() {
