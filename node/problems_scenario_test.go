@@ -1,0 +1,82 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/health"
+	"github.com/supnode/supnode/node/internal/routing"
+	"github.com/supnode/supnode/node/internal/service"
+	"github.com/supnode/supnode/node/store"
+)
+
+// awaitProblem waits until asked lists a problem of the node faulty or, if want is false, does not list it.
+func (c *randomCluster) awaitProblem(asked, faulty *host, kind *health.Kind, want bool) {
+	c.await(func() string {
+		all, err := asked.running().Problems(c.ctx)
+		listed := slices.ContainsFunc(all, func(p NodeProblem) bool { return p.Node == faulty.name && p.Kind == kind.Name })
+		if err != nil || listed != want {
+			return fmt.Sprintf("%s of %s is listed: %t, want %t; got %+v, %v", kind.Name, faulty.name, listed, want, all, err)
+		}
+		return ""
+	})
+}
+
+// hideLog moves a server's Raft log away until restore is called.
+func (c *randomCluster) hideLog(h *host) (restore func()) {
+	move := func(from, to string) {
+		if err := os.Rename(from, to); err != nil {
+			c.fail("%v", err)
+		}
+	}
+	log := store.Path(h.running().id.RaftDir())
+	move(log, log+".moved")
+	return func() { move(log+".moved", log) }
+}
+
+func TestStalledDiskIsAProblem(t *testing.T) {
+	runScenario(t, func(c *randomCluster, _, follower, agent *host) {
+		began := time.Now()
+		follower.stall.Store(int64(2 * stalledAfter))
+		c.await(c.deployRoute)
+		c.awaitProblem(agent, follower, health.DiskStalled, true)
+		if took := time.Since(began); took < stalledAfter {
+			c.fail("a write is a problem after only %s", took)
+		}
+		c.awaitProblem(agent, follower, health.DiskStalled, false)
+	})
+}
+
+func TestMissingRaftLogIsAProblem(t *testing.T) {
+	runScenario(t, func(c *randomCluster, _, follower, agent *host) {
+		restore := c.hideLog(follower)
+		c.awaitProblem(agent, follower, health.RaftLogMissing, true)
+		restore()
+		c.awaitProblem(agent, follower, health.RaftLogMissing, false)
+	})
+}
+
+// inOldCluster is a node whose cluster is older than methodClusterProblems.
+type inOldCluster struct{ service.Node }
+
+func (inOldCluster) Version() int { return int(feature.ReportedCauses) - 1 }
+
+func TestProblemsAreListedUnderAnOldLeader(t *testing.T) {
+	runScenario(t, func(c *randomCluster, _, follower, agent *host) {
+		n := agent.running()
+		old := new(Node)
+		old.host = &service.Host{Node: inOldCluster{}, Router: n.router}
+		method := old.newLeaderMethods().problems
+		method.CallAt = func(ctx context.Context, at routing.Target, q struct{}) ([]NodeProblem, error) {
+			return nil, n.port.Call(ctx, at.Addr, at.Name, "problems.unknown", q, nil)
+		}
+		n.atLeader.problems = method
+		defer c.hideLog(follower)()
+		c.awaitProblem(agent, follower, health.RaftLogMissing, true)
+	})
+}
