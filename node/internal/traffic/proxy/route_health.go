@@ -81,22 +81,54 @@ func (p period) failures() (int, []Sample) {
 }
 
 // Judge is the rule for a failing route or port. It takes the samples of all nodes, and describes their
-// failures if both of the last two periods were bad. unit names what the samples count.
+// failures if these have lasted. unit names what the samples count.
 func Judge(samples []Sample, unit string) string {
 	samples = slices.SortedFunc(slices.Values(samples), func(a, b Sample) int { return cmp.Compare(a.Age, b.Age) })
+	v := cmp.Or(twoBadPeriods(samples), unbrokenFailures(samples))
+	if v.failed == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d of the last %d %s failed, the latest with: %s", v.failed, v.count, unit, v.cause)
+}
+
+// verdict is zero unless failures have lasted.
+type verdict struct {
+	failed, count int
+	cause         string
+}
+
+// twoBadPeriods returns the failures of the last two periods if both were bad.
+func twoBadPeriods(samples []Sample) verdict {
 	var failing []Sample
 	var failed, count int
 	for _, p := range lastPeriods(samples) {
 		n, in := p.failures()
 		if !p.isFull() || n < minFailures || 4*n < p.count {
-			return ""
+			return verdict{}
 		}
 		failing, failed, count = append(failing, in...), failed+n, count+p.count
 	}
 	if failing[len(failing)-1].Age-failing[0].Age < minSpan {
-		return ""
+		return verdict{}
 	}
-	return fmt.Sprintf("%d of the last %d %s failed, the latest with: %s", failed, count, unit, failing[0].Cause)
+	return verdict{failed, count, failing[0].Cause}
+}
+
+// unbrokenFailures returns the failures since the last success, if they would fill two periods and
+// began over a period ago. The visitors of a quiet route may give up before a second period begins.
+func unbrokenFailures(samples []Sample) verdict {
+	var failed int
+	var since time.Duration
+	for _, s := range samples {
+		if s.Failed < s.Count {
+			break
+		}
+		failed, since = failed+s.Failed, s.Age
+	}
+	if failed < 2*periodRequests || since < periodLength {
+		return verdict{}
+	}
+	return verdict{failed, failed, samples[0].Cause}
 }
 
 // window holds the reports about a route or a port, oldest first.
@@ -130,7 +162,7 @@ func (w *window) add(s timedSample) {
 func (w window) samples(now time.Time) (all []Sample) {
 	for _, s := range slices.Backward(w) {
 		s.Age = now.Sub(s.at)
-		if s.Age <= problemMemory {
+		if s.Age < problemMemory {
 			all = append(all, s.Sample)
 		}
 	}
