@@ -149,6 +149,8 @@ func (s *State) describeFailing(c *Child) string {
 		return fmt.Sprintf("%s was stopped, but its code is still running", c.Key.Child)
 	case why != "":
 		return fmt.Sprintf("%s is %s: %s", c.Key.Child, c.Status(s.clock), why)
+	case c.Phase == Placed && !c.lastExitFailed(): // a planned stop is not the cause
+		return fmt.Sprintf("%s is still starting; `supnode ps %s` shows what it waits for", c.Key.Child, c.Key.Supervisor)
 	case c.LastExit != nil:
 		exit := sup.Exit{Reason: c.LastExit.Reason, Detail: describeLoss(c.LastExit.Detail), Cause: c.LastExit.Cause}
 		if exit.Discreet().Detail != exit.Detail {
