@@ -44,11 +44,20 @@ func (t *tree) discardedBy(mode startMode, spec *sup.Spec) (discarded []*detache
 	return discarded
 }
 
-// CheckpointWarnings reports the retained checkpoints that an apply of spec would delete.
+// CheckpointWarnings reports the retained checkpoints and the keys that an apply of spec would delete.
 func (s *State) CheckpointWarnings(spec *sup.Spec) []string {
 	t := s.trees.Get(spec.Name)
-	if t == nil || s.Supervisor(spec.Name).Status != sup.StatusStopped {
+	if t == nil {
 		return nil
+	}
+	if s.Supervisor(spec.Name).Status != sup.StatusStopped {
+		var subtrees []sup.ChildSpec
+		for c := range s.supervisors.Get(spec.Name).children.All() {
+			if c.IsSupervisor() {
+				subtrees = append(subtrees, *c.Spec)
+			}
+		}
+		return s.removedKeyWarnings(spec.Name, subtrees, spec.Children)
 	}
 	mode := startNew
 	if s.has(feature.SavedState) {
@@ -61,6 +70,31 @@ func (s *State) CheckpointWarnings(spec *sup.Spec) []string {
 	}
 	return []string{fmt.Sprintf("starting the stopped supervisor %s from a manifest deletes %d of its checkpoints; "+
 		"`supnode sup resume %[1]s` keeps them", spec.Name, lost)}
+}
+
+// removedKeyWarnings names the sub-supervisors in old that next omits although their keys have state.
+// The plan of an apply lists no keys, so renaming a sub-supervisor would otherwise look harmless.
+func (s *State) removedKeyWarnings(n sup.Name, old, next []sup.ChildSpec) (warnings []string) {
+	remaining := map[sup.ChildID][]sup.ChildSpec{}
+	for i := range next {
+		if c := &next[i]; c.Supervisor != nil {
+			remaining[c.ID] = c.Supervisor.Children
+		}
+	}
+	for i := range old {
+		c := &old[i]
+		if c.Supervisor == nil {
+			continue
+		}
+		sub := n.Sub(c.ID)
+		children, remains := remaining[c.ID]
+		if !remains && s.hasKeysWithState(sub) {
+			warnings = append(warnings, fmt.Sprintf(
+				"removing the supervisor %s deletes the saved state of its keys, which a rollback does not restore", sub))
+		}
+		warnings = append(warnings, s.removedKeyWarnings(sub, c.Supervisor.Children, children)...)
+	}
+	return warnings
 }
 
 // treeStarted discards the retained data after a start. If the start was corrected, its manifest has failed,

@@ -246,3 +246,18 @@ func TestStoppedSupervisorsWithoutStateAreEvictedFirst(t *testing.T) {
 		p.want(step[1], p.s.Supervisor(sup.Name(step[1])), "<nil>")
 	}
 }
+
+func TestDryRunWarnsBeforeKeysAreRemoved(t *testing.T) {
+	p := newPlayer(t, format.Version)
+	p.run("nodes n1 | start app a keys{template,0/5s;} | finish")
+	warnings := func(id sup.ChildID) string {
+		child := sup.ChildSpec{ID: id, Supervisor: &sup.Spec{Strategy: sup.SimpleOneForOne}}
+		return strings.Join(p.s.CheckpointWarnings(&sup.Spec{Name: "app", Children: []sup.ChildSpec{child}}), "\n")
+	}
+	p.want("the warnings without keys", warnings("renamed"), "")
+	p.fill("app/keys")
+	p.want("the warnings for the same ID", warnings("keys"), "")
+	if got := warnings("renamed"); !strings.Contains(got, "app/keys deletes the saved state") {
+		t.Errorf("renaming the supervisor gives the warnings %q", got)
+	}
+}
