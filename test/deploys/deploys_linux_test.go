@@ -28,7 +28,7 @@ var (
 	release = flag.String("release", current, "test the release with this commit")
 	binary  = flag.String("binary", "", "use this supnode instead of building it")
 	only    = flag.String("rows", "", "run only the rows that match this regular expression")
-	django  = flag.Duration("django", 0, "run TestGuideMigratesDjango with a migration of this length")
+	django  = flag.Duration("django", 2*time.Second, "length of the migration in TestGuideMigratesDjango")
 	program = flag.String("app", "", "use this build of ./app")
 )
 

@@ -44,9 +44,6 @@ const migratesInEntrypoint = `services:
 
 func TestGuideMigratesDjango(t *testing.T) {
 	shareFlags(t)
-	if *django == 0 {
-		t.Skip("needs the flag -django")
-	}
 	if exec.Command("/usr/bin/python3", "-c", "import django, gunicorn").Run() != nil {
 		t.Skip("needs python3-django and gunicorn")
 	}

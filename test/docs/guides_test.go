@@ -47,6 +47,10 @@ var otherExamples = map[string]map[string]string{
 		"backups history":  "TestVolumesAreRestoredWithEachMethod, with the time of its own backup",
 		"restic dump":      "TestVolumesAreRestoredWithEachMethod",
 	},
+	"deployments.md": {
+		"manage.py, migrate": "TestGuideMigratesDjango",
+		"manage.py migrate":  "TestGuideMigratesDjango",
+	},
 	"observe-actors.md": {"type tracer": "TestOneTraceCrossesNodes"},
 	"standby.md": {
 		"name: shop":          "TestStandbyTakesOverFromLostPrimary",

@@ -19,6 +19,8 @@ func TestOperations(t *testing.T) {
 	}
 	upgrade, _, _ := strings.Cut(read(t, filepath.Join("..", "..", "docs", "operating", "upgrading.md")), "\n## ")
 	page += upgrade
+	// The remedies in the generated table of problems are templates. TestCommandLinesAreValid checks them.
+	page = regexp.MustCompile(`(?m)^\| \S+ \| (critical|warning) \|.*$`).ReplaceAllString(page, "")
 	story := read(t, filepath.Join("testdata", "operations.sh"))
 	install := read(t, filepath.Join("..", "..", "packaging", "check"))
 	run := map[string]bool{}
