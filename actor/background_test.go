@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func TestBackgroundFailureCrashesTheActor(t *testing.T) {
@@ -66,6 +67,7 @@ func TestExitWaitsForBackgroundWork(t *testing.T) {
 
 // Background work that ignores a kill is reported as hanging (S14), even if no handler is running.
 func TestRule_S14_HungBackgroundWorkIsReported(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	r := newRig(t)
 	w := r.spawn("w", 1)
 	done := make(chan struct{})

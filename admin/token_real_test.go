@@ -173,6 +173,7 @@ func TestRevokedTokenStaysRevokedOnServersThatWereOff(t *testing.T) {
 }
 
 func TestNodeThatHasNeverJoinedAcceptsFileTokensOnlyForDiagnostics(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	c := startWithTokens(t, 1, 1)
 	c.want("n1", "root", "DELETE /v1/tokens/laptop", 200)

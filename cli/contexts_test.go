@@ -18,6 +18,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // newUser gives the test an empty working directory and no contexts, on a machine without a node.
@@ -174,6 +175,7 @@ func TestLocalContextUsesTheSocketOfTheHost(t *testing.T) {
 }
 
 func TestNothingIsIssuedUnderAReplacedCA(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	read := func(name string) string {
 		text, err := os.ReadFile(name)
 		expect.NoError(t, err)

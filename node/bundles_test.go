@@ -226,6 +226,7 @@ func TestDamagedArchiveIsFetchedAgain(t *testing.T) {
 }
 
 func TestUnusedBundlesAreCollected(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	node.SetBundleGrace(t, 500*time.Millisecond)
 	c, ctx := newCluster(t, 1, 0, withUploads(t)), bounded(t, 2*await.Patience)
 	c.start("n1")

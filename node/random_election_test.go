@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // runElections runs a scenario on three servers and an agent with the default lease.
@@ -49,6 +50,7 @@ func (c *randomCluster) expectNoLapse(hosts ...*host) {
 }
 
 func TestL6TransferOnSlowDisksKeepsLeases(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	for write, transfers := range map[time.Duration]bool{220 * time.Millisecond: true, 320 * time.Millisecond: false} {
 		runElections(t, 3, func(c *randomCluster) {
 			old, followers := c.roles()

@@ -110,6 +110,7 @@ func TestFastElectionAfterFollowerHasTimedOut(t *testing.T) {
 
 // A server that has started the election is a candidate of the old term until it has saved the new one.
 func TestFastElectionHasOneCandidate(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	for seed := range uint64(30) { // about one in ten has that order
 		l := runVirtual(t, seed, "", withDefaultLease, func(c *randomCluster) {
 			old, followers := c.roles()

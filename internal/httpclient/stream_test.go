@@ -27,6 +27,7 @@ func streaming(t *testing.T, text string) *httptest.Server {
 }
 
 func TestStreamResumesOnNextNode(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	full, _ := answering(t, 429, `{"title": "Too many requests", "status": 429, "detail": "", "code": "busy"}`)
 	first, _ := answering(t, 200, "id: 1\ndata: {\"a\":1}\n\nid: 2\ndata: {}\n\nid: 3\ndata: cut")

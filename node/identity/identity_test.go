@@ -136,7 +136,7 @@ func TestUpdatesFromManyGoroutinesKeepHighestGeneration(t *testing.T) {
 }
 
 func TestP1_SecondProcessIsRefusedByName(t *testing.T) {
-	machine.SkipIfShort(t)
+	machine.SkipUnlessIntegration(t)
 	dir := filepath.Join(t.TempDir(), "n1")
 	first := hold(t, dir)
 	if first.says != "held\n" {

@@ -7,6 +7,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // moved returns the children that an entry starts moving.
@@ -494,6 +495,7 @@ func TestRebalanceUsesTargetNode(t *testing.T) {
 
 // Scanning a node's children costs more than changing one, so scans of large nodes are rate-limited.
 func TestDrainThrottlesScansOfLargeNodes(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	w := commanders(t)
 	w.startOn("n2", "pool", "job", unthrottledScanSize+500, sup.OneForAll)
 	w.drain("n2", false)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+	"github.com/supnode/supnode/test/machine"
 	"go.etcd.io/bbolt"
 )
 
@@ -49,6 +50,7 @@ func (r *interruptedReader) ReadAt(p []byte, at int64) (int, error) {
 }
 
 func TestAppendsBetweenAnyTwoReadsLeaveTheCopyComplete(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	o, live, write := openLive(t)
 	path := Path(o.Dir)
 	in, err := os.Open(path)
@@ -82,6 +84,7 @@ func TestAppendsBetweenAnyTwoReadsLeaveTheCopyComplete(t *testing.T) {
 }
 
 func TestDryRunLoadsALogThatIsBeingWritten(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	o, live, write := openLive(t)
 	write(4000)
 	ctx, stop := context.WithCancel(t.Context())

@@ -10,6 +10,7 @@ import (
 	"github.com/supnode/supnode/node/store"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // server is a Raft server whose log lies on disk. Connections are made in memory.
@@ -101,6 +102,7 @@ func (uncleaned) DeleteRange(_, _ uint64) error { return errDisk }
 // TestRestartAfterSnapshotInstall: Raft leaves the end of the old log before a gap, and a crash may
 // leave all of it.
 func TestRestartAfterSnapshotInstall(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	for name, c := range map[string]struct {
 		see   func(raft.LogStore) raft.LogStore
 		wrap  func(store.Log) store.Log // breaks the clean-up

@@ -20,6 +20,7 @@ import (
 	"github.com/supnode/supnode/internal/envfile"
 	"github.com/supnode/supnode/internal/yamlfile"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
@@ -262,6 +263,7 @@ func TestConversions(t *testing.T) {
 
 // TestAgreesWithDockerCompose compares the variables, commands and mounts of each service.
 func TestAgreesWithDockerCompose(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	if version, err := exec.Command("docker-compose", "version", "--short").Output(); err != nil || strings.HasPrefix(string(version), "1.") {
 		t.Skip("needs docker-compose 2.24 or later")
 	}

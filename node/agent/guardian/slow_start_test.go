@@ -21,6 +21,7 @@ import (
 )
 
 func TestOnlyTheWaitForThePortOutlastsInitTimeout(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	if ranInParallel(t) {
 		return
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/childlog"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // nodeLogs is a cluster of which only the logs exist.
@@ -29,6 +30,7 @@ func (n nodeLogs) Read(ctx context.Context, at sup.NodeName, q guardian.LogRead)
 }
 
 func TestAccessLogsAreMergedAcrossPagesAndRotations(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	const total, wanted = 9000, 7000
 	key, nodes := AccessLogKey("shop"), []sup.NodeName{"n1", "n2"}
 	source := nodeLogs{of: map[sup.NodeName]*guardian.Logs{}}

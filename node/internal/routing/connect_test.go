@@ -19,6 +19,7 @@ import (
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/virtual"
 )
 
@@ -66,6 +67,7 @@ func startServers(t *testing.T, leader func(server sup.NodeName) sup.NodeName, a
 
 // The agents of a large cluster have little lease left when they notice that the leader is silent.
 func TestStaggeredAgentDialsOnlyTheSuccessor(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
 	defer cancel()

@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/supnode/supnode/test/machine"
 )
 
 func must(t testing.TB, errs ...error) {
@@ -131,6 +133,7 @@ func TestCompressedAndEmptyArchives(t *testing.T) {
 }
 
 func TestImportBoundsTheHeadersThatItHolds(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	const size = 512 << 10
 	records := map[string]string{attributeRecord + "user.large": strings.Repeat("x", size)}
 	err := pipe(func(w io.Writer) (err error) {

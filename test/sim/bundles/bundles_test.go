@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/voters"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 const (
@@ -253,6 +254,7 @@ func TestListedBundlesAreNeverLost(t *testing.T) {
 }
 
 func TestMutantsAreCaught(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	for _, m := range mutants {
 		if err := search(m); err == nil {
 			t.Errorf("%s: not caught", m)

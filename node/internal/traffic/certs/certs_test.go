@@ -95,7 +95,7 @@ func visit(t *testing.T, i *Issuer, routed bool) {
 }
 
 func TestSuccessorResumesTheOrder(t *testing.T) {
-	machine.SkipIfShort(t)
+	machine.SkipUnlessIntegration(t)
 	i, m := newIssuer("", nil)
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		key, _ := m.Get(Account)

@@ -17,6 +17,7 @@ import (
 	proxyproto "github.com/pires/go-proxyproto"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // outcome returns the next recorded outcome as text.
@@ -97,6 +98,7 @@ func TestClientThatGivesUpCountsAsAFailure(t *testing.T) {
 }
 
 func TestResponseTimeoutEndsOnlyTheWaitForHeaders(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	const timeout = 300 * time.Millisecond
 	r := start(t, 2, func(w http.ResponseWriter, q *http.Request) {
 		if q.URL.Path == "/hang" {
@@ -198,6 +200,7 @@ func TestStreamsOfAStoppingReplicaEndButItsRequestsAndWebSocketsFinish(t *testin
 }
 
 func TestIdleClientsGiveWayToNewOnes(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	busy, finish := make(chan bool), make(chan bool)
 	r := start(t, 1, func(_ http.ResponseWriter, q *http.Request) {
 		if q.URL.Path == "/slow" {

@@ -205,6 +205,7 @@ func TestOnlySafeRequestsAreRepeatedOnce(t *testing.T) {
 }
 
 func TestStoppingListenerTellsClientsToReconnectAndKeepsWebSockets(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	r := start(t, 1, func(w http.ResponseWriter, q *http.Request) {
 		if q.Header.Get("Upgrade") != "" {
 			conn, _, _ := http.NewResponseController(w).Hijack()

@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/node/internal/traffic/httpproxy"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func TestRouteIsJudgedByTheSumOfAllNodes(t *testing.T) {
@@ -133,6 +134,7 @@ func TestAccessLogIsBoundedAndNeverWaits(t *testing.T) {
 }
 
 func TestReachedLimitIsAProblemForAWhile(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	front, _ := startPair(t)
 	front.Configure(func(c *Config) { c.Files = 4 })
 	if p := front.LimitProblem(time.Now()); p != "" {

@@ -152,6 +152,7 @@ func TestBlockedLogIsReported(t *testing.T) {
 
 // A FIFO that is never read stands in for a hung disk.
 func TestBlockedLogStallsWriterOnlyOnce(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	dir := t.TempDir()
 	l := NewLogs(dir, LogConfig{}, hclog.NewNullLogger())

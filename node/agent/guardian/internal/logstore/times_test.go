@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 var stamps = regexp.MustCompile(`(?m)^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z) `)
@@ -114,6 +115,7 @@ func TestTimestampFileIsBounded(t *testing.T) {
 
 // With lines and writes of random length, each line gets a timestamp and the text is unchanged.
 func TestTimestampsPreserveText(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	for seed := range uint64(4) {
 		random := rand.New(rand.NewPCG(seed, 0))
