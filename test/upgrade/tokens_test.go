@@ -46,7 +46,8 @@ func TestUpgradeKeepsTokensFiles(t *testing.T) {
 	const manifest = `{name: env, children: [{id: a, command: /bin/sh, args: [-c, "echo $TEXT; exec sleep 999"], secrets: {PW: pw}, env: {TEXT: "${PW}:${OTHER}"}}]}`
 	server.Run(ci+"echo hunter2 | supnode secrets put pw; echo '"+manifest+"' | supnode apply --watch 0 - 2>&1", "passed literally until")
 	server.Await(ci+"supnode logs env", "${PW}:${OTHER}")
-	server.Run(root + "supnode cluster upgrade; supnode restart env/a")
+	server.Refuses(root+"supnode cluster upgrade", "TEXT of env/a")
+	server.Run(root + "supnode cluster upgrade --expand-secrets; supnode restart env/a")
 	server.Await(ci+"supnode logs env", "hunter2:${OTHER}")
 	server.Refuses(root+"supnode token create new --role viewer", "token import")
 	agent.Run(ci+"supnode logs app", "hello")
