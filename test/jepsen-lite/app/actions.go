@@ -48,9 +48,11 @@ func (w *world) otherImage() string {
 	return w.manifest.webImage
 }
 
-func (w *world) apply(image string) error {
+func (w *world) apply(image string) error { return w.applyText(w.manifest.text, image) }
+
+func (w *world) applyText(text, image string) error {
 	m := w.manifest
-	if err := os.WriteFile(m.file, []byte(strings.ReplaceAll(m.text, m.webImage, image)), 0o644); err != nil {
+	if err := os.WriteFile(m.file, []byte(strings.ReplaceAll(text, m.webImage, image)), 0o644); err != nil {
 		return err
 	}
 	return w.operate("supnode apply %s # with %s", m.file, image)
@@ -86,7 +88,11 @@ func (w *world) drain(h *host, _ time.Duration) error {
 	if hasDatabase && strings.Contains(errorText(err), "shop/db") {
 		err = nil // the database stays with its volume, as documented
 	}
-	return errors.Join(err, w.insist("supnode nodes undrain %s", h.name), w.operate("supnode nodes rebalance; supnode wait shop --timeout 4m"))
+	return errors.Join(err, w.undrain(h))
+}
+
+func (w *world) undrain(h *host) error {
+	return errors.Join(w.insist("supnode nodes undrain %s", h.name), w.operate("supnode nodes rebalance; supnode wait shop --timeout 4m"))
 }
 
 func (w *world) backUp(*host, time.Duration) error {

@@ -52,6 +52,11 @@ func TestREADMEHasTheManifest(t *testing.T) {
 	m, err := findManifest("shop.yaml", string(readme))
 	expect.NoError(t, err)
 	expect.NoError(t, harness.Lacks(m.text, "name: shop", "route: "+site, "shop-db", "pgdata:/var/lib/postgresql/data", "3000"))
+	for _, text := range []string{m.text, file("compose.yaml")} {
+		if probes := webProbe.FindAllString(text, -1); len(probes) != 1 {
+			t.Errorf("want one probe of the web app, found %q", probes)
+		}
+	}
 }
 
 func TestPlanFollowsItsSeedAndTakesEveryStep(t *testing.T) {

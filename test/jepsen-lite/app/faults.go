@@ -95,8 +95,12 @@ func (w *world) cutPower(h *host, hold time.Duration) error {
 }
 
 func (w *world) slowDisk(h *host, hold time.Duration) error {
+	pause := func() error {
+		w.sleep(300 * time.Millisecond)
+		return nil
+	}
 	for end := w.now() + hold; w.now() < end && w.sleep(20*time.Millisecond); {
-		if err := h.stallDisk(300 * time.Millisecond); err != nil {
+		if err := h.stallDisk(pause); err != nil {
 			return err
 		}
 	}

@@ -13,7 +13,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -120,14 +119,14 @@ func (h *host) setPaused(state string) error {
 	return h.ifOn(func() error { return os.WriteFile("/sys/fs/cgroup/"+h.name+"/cgroup.freeze", []byte(state), 0) })
 }
 
-// stallDisk blocks all writes for a short time.
-func (h *host) stallDisk(d time.Duration) error {
+// stallDisk blocks all writes while f runs.
+func (h *host) stallDisk(f func() error) error {
 	return h.ifOn(func() error {
 		if err := unix.IoctlSetInt(int(h.disk.Fd()), fifreeze, 0); err != nil {
 			return err
 		}
-		time.Sleep(d)
-		return unix.IoctlSetInt(int(h.disk.Fd()), fithaw, 0)
+		err := f()
+		return errors.Join(err, unix.IoctlSetInt(int(h.disk.Fd()), fithaw, 0))
 	})
 }
 

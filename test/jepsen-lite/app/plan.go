@@ -15,6 +15,7 @@ type class int
 const (
 	fault      class = iota // overlaps with other faults
 	seamless                // an action that must fail no request on a healthy cluster; also taken during faults
+	isolated                // like seamless, but taken only on a healthy cluster
 	disruptive              // a procedure with documented downtime, which begins on a healthy cluster and must succeed
 )
 
@@ -25,6 +26,7 @@ const (
 	noHost scope = iota
 	oneHost
 	databaseHost
+	spareHost // neither the leader nor the database's host
 	allHosts
 )
 
@@ -38,7 +40,7 @@ type Step struct {
 }
 
 // Steps lists all faults and actions.
-var Steps = slices.Concat(faults, actions)
+var Steps = slices.Concat(faults, actions, drills)
 
 // Select returns the names of the steps in a comma-separated list of names, prefixes and patterns. An entry
 // that begins with - removes its steps.
@@ -78,6 +80,7 @@ const (
 	// lastingHold outlasts the time within which an outage must be reported.
 	lastingHold = 140 * time.Second
 	// One storm in lastingEvery lasts that long, and one round in disruptEvery has a disruptive procedure.
+	// Another has an isolated one.
 	lastingEvery, disruptEvery = 6, 3
 )
 
@@ -138,8 +141,11 @@ func (p *planner) next() round {
 	if p.Time != 0 && len(r.calm) > 0 && len(r.storm) > 0 && p.random.IntN(2) == 0 {
 		r.storm = append(r.storm, p.choose(r.calm[0].Step))
 	}
-	if p.rounds%disruptEvery == 0 {
+	switch p.rounds % disruptEvery {
+	case 0:
 		r.calm = append(r.calm, p.deal(disruptive, 1)...)
+	case 1:
+		r.calm = append(r.calm, p.deal(isolated, 1)...)
 	}
 	return r
 }

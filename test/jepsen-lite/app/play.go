@@ -38,7 +38,7 @@ func (w *world) run() (result judge.History) {
 // play begins and ends with a healthy cluster. It returns an error only if the run cannot continue.
 func (w *world) play(r round) error {
 	for _, m := range r.calm {
-		if m.class == seamless {
+		if m.class != disruptive {
 			_ = w.take(judge.Planned, m, w.aim(m)) // the checker judges a failure
 		} else if err := w.take(judge.Action, m, w.aim(m)); err != nil {
 			return err
@@ -86,12 +86,17 @@ func (w *world) aim(m move) []*host {
 		return []*host{nil}
 	case m.scope == allHosts:
 		return w.hosts
+	case m.scope == spareHost:
+		taken := append(w.findDatabases(), w.findLeader())
+		for _, h := range w.hosts {
+			if !slices.Contains(taken, h.name) {
+				preferred = append(preferred, h.name)
+			}
+		}
 	case m.scope == databaseHost || m.target == 0:
 		preferred = w.findDatabases()
 	case m.target == 1:
-		var status struct{ Leader string }
-		_ = w.get(w.hosts[0], "status", &status) // any host will do otherwise
-		preferred = []string{status.Leader}
+		preferred = []string{w.findLeader()}
 	}
 	i := slices.IndexFunc(w.hosts, func(h *host) bool { return slices.Contains(preferred, h.name) })
 	if i < 0 {
@@ -102,7 +107,7 @@ func (w *world) aim(m move) []*host {
 
 func (w *world) take(kind judge.Kind, m move, hosts []*host) error {
 	name := m.Name
-	if m.scope == oneHost || m.scope == databaseHost {
+	if m.scope != noHost && m.scope != allHosts {
 		name += " " + hosts[0].name
 	}
 	return w.event(kind, name, func() error {

@@ -79,6 +79,13 @@ func (w *world) readStatus(h *host) (problems []judge.Problem, unready error) {
 	return list.Problems, unready
 }
 
+// findLeader returns the name of the leader, or "" if the first host does not know it.
+func (w *world) findLeader() string {
+	var status struct{ Leader string }
+	_ = w.get(w.hosts[0], "status", &status)
+	return status.Leader
+}
+
 // findDatabases returns the host of each container in which PostgreSQL runs.
 func (w *world) findDatabases() (hosts []string) {
 	found := map[int]string{}

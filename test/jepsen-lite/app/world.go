@@ -89,11 +89,13 @@ func (w *world) sleep(d time.Duration) bool {
 }
 
 // retry calls f until it succeeds or the patience is used up.
-func (w *world) retry(f func() error) error {
+func (w *world) retry(f func() error) error { return w.retryFor(patience, f) }
+
+func (w *world) retryFor(limit time.Duration, f func() error) error {
 	for start := w.now(); ; {
 		err := f()
 		waited := w.now() - start
-		if err == nil || waited > patience || !w.sleep(250*time.Millisecond+min(waited/10, 5*time.Second)) {
+		if err == nil || waited > limit || !w.sleep(250*time.Millisecond+min(waited/10, 5*time.Second)) {
 			return err
 		}
 	}

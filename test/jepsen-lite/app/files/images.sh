@@ -40,7 +40,7 @@ push db "library/$1" 'USER postgres' "VOLUME $data" "ENV PGDATA=$data" "ENV PATH
 
 populate web /mnt/bin/web
 name=${2#*/}
-for version in "${name#*:}" next crashing failing; do
+for version in "${name#*:}" next crashing failing migrating; do
   push web "${name%:*}:$version" "ENV VERSION=$version" 'ENV PGSSLMODE=disable' 'ENV PROVIDER=http://10.0.0.254/pay' 'CMD ["/mnt/bin/web"]'
 done
 rm -r db web

@@ -43,6 +43,11 @@ func main() {
 	db = sql.OpenDB(connector)
 	db.SetMaxOpenConns(10)
 	db.SetConnMaxIdleTime(3 * time.Second) // a connection that a fault has broken must not fail a much later request
+	if os.Getenv("VERSION") == "migrating" {
+		if err := migrate(); err != nil {
+			log.Fatal(err)
+		}
+	}
 
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGHUP)
@@ -50,6 +55,17 @@ func main() {
 	for s := range signals {
 		lastSignal.Store(s)
 	}
+}
+
+// migrate takes longer than a probe's default limit, unless another replica has already migrated.
+func migrate() error {
+	var done bool
+	if err := db.QueryRow("select to_regclass('migrated') is not null").Scan(&done); err != nil || done {
+		return err
+	}
+	time.Sleep(45 * time.Second)
+	_, err := db.Exec("create table if not exists migrated ()")
+	return err
 }
 
 func serve(w http.ResponseWriter, r *http.Request) {

@@ -1,0 +1,96 @@
+package app
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/supnode/supnode/test/jepsen-lite/app/judge"
+)
+
+// drills are procedures that bring their own fault, at the moment when it matters. Random faults rarely hit it.
+var drills = []Step{
+	{"deploy-stalled", "deploy while the disk of a follower is stalled", isolated, spareHost, (*world).deployWithStalledDisk},
+	{"deploy-migrating", "deploy a version that migrates for 45 s before it listens", isolated, noHost, (*world).deployMigration},
+	{"restore-failing", "restore a backup whose data the repository has lost", isolated, noHost, (*world).restoreLostBackup},
+	{"boot-alone", "cut the power of all hosts, and boot one long before the others", disruptive, oneHost, (*world).bootAlone},
+}
+
+// deployWithStalledDisk expects a server whose Raft log is behind to send its visitors to the new replicas.
+// The server is drained first, because no container can start or stop on it.
+func (w *world) deployWithStalledDisk(h *host, _ time.Duration) error {
+	if err := w.operate("supnode drain --wait --timeout 4m %s", h.name); err != nil {
+		return errors.Join(err, w.undrain(h))
+	}
+	err := w.event(judge.Fault, "disk-stalled "+h.name, func() error {
+		return h.stallDisk(func() error { return w.deploy(nil, 0) })
+	})
+	return errors.Join(err, w.undrain(h))
+}
+
+// webProbe matches the line with the web app's probe, in the manifest and in the Compose file.
+var webProbe = regexp.MustCompile(`(?m)^ +(ready: \{http|healthcheck: \{test: wget).*\n`)
+
+// deployMigration omits the probe, which has its own time limit, so that only the defaults of a route apply.
+func (w *world) deployMigration(*host, time.Duration) error {
+	err := w.applyText(webProbe.ReplaceAllString(w.manifest.text, ""), w.tagged("migrating"))
+	if err == nil {
+		// The table exists only if the migration has finished. Without it, the next deploy migrates again.
+		err = w.operate("supnode exec shop/db -- psql -c 'drop table migrated'")
+	}
+	return errors.Join(err, w.apply(w.image))
+}
+
+// restoreLostBackup expects the restore to fail before it has stopped the database.
+func (w *world) restoreLostBackup(*host, time.Duration) error {
+	if err := w.backUp(nil, 0); err != nil {
+		return err
+	}
+	if err := w.operate("mv backups/data lost; mkdir backups/data"); err != nil {
+		return err
+	}
+	var err error
+	if w.operate("supnode volumes restore shop/pgdata --yes") == nil {
+		err = errors.New("the restore of a lost backup succeeded")
+	}
+	return errors.Join(err, w.operate("cp -aT lost backups/data; rm -r lost"))
+}
+
+// bootAlone expects a server that starts without a quorum to remember the app.
+func (w *world) bootAlone(first *host, hold time.Duration) error {
+	const bootTime = time.Minute
+	if err := together(w.hosts, func(_ int, h *host) error { return h.powerOff(w.ctx) }); err != nil {
+		return err
+	}
+	if err := first.powerOn(w.ctx); err != nil {
+		return err
+	}
+	if err := w.retryFor(bootTime, func() error { return w.checkRemembersApp(first) }); err != nil {
+		return err
+	}
+	w.sleep(hold)
+	return together(w.hosts, func(_ int, h *host) error {
+		if h == first {
+			return nil
+		}
+		return h.powerOn(w.ctx)
+	})
+}
+
+// checkRemembersApp returns nil if a host without a leader calls the app unavailable, as opposed to unknown.
+// To answer at all, it needs the site's certificate and the operator's token.
+func (w *world) checkRemembersApp(h *host) error {
+	unavailable := func(err error) bool { return strings.HasPrefix(errorText(err), "503 ") }
+	_, err := w.fetch(w.browser(h, false, false), http.MethodGet, "https://"+site, "", http.Header{})
+	if !unavailable(err) {
+		return fmt.Errorf("a visitor should get status 503, but got: %v", err)
+	}
+	err = w.get(h, "supervisors/shop?consistency=stale&timeout=5s", new(any))
+	if err != nil && !unavailable(err) {
+		return fmt.Errorf("the operator should get the app or status 503, but got: %w", err)
+	}
+	return nil
+}
