@@ -3,6 +3,7 @@ package proxy
 import (
 	"net/http/httptest"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -37,7 +38,17 @@ func TestRouteIsJudgedByTheSumOfAllNodes(t *testing.T) {
 		"twelve after successes":    {[]phase{{60, second, statuses{ok: 20}}, {12, 3 * second, statuses{broken: 1}}}, "failing"},
 		"six pages with an icon":    {[]phase{{6, 5 * second, statuses{broken: 2}}}, "failing"},
 		"twelve at once":            {[]phase{{3, 0, statuses{broken: 4}}, {60, second, nil}}, "failing"},
-		"twelve, one a minute":      {[]phase{{12, time.Minute, statuses{broken: 1}}}, "never"},
+		"twelve, one a minute":      {[]phase{{12, time.Minute, statuses{broken: 1}}}, "failing"},
+		"nine, one a minute":        {[]phase{{9, time.Minute, statuses{broken: 1}}}, "never"},
+		"a quiet route breaks":      {[]phase{{60, time.Minute, statuses{ok: 1}}, {10, time.Minute, statuses{broken: 1}}}, "failing"},
+		"a quiet route recovers":    {[]phase{{12, time.Minute, statuses{broken: 1}}, {5, 10 * second, statuses{ok: 1}}}, "ended"},
+		"a third of a quiet route":  {slices.Repeat([]phase{{1, time.Minute, statuses{broken: 1}}, {2, time.Minute, statuses{ok: 1}}}, 12), "failing"},
+		"a fifth of a quiet route":  {slices.Repeat([]phase{{1, 30 * second, statuses{broken: 1}}, {4, 30 * second, statuses{ok: 1}}}, 20), "never"},
+		"rare errors":               {[]phase{{20, problemMemory, statuses{broken: 1}}}, "never"},
+		"the visitors give up":      {[]phase{{60, second, statuses{ok: 20}}, {12, second, statuses{broken: 1}}, {60, second, nil}}, "failing"},
+		"a blip among stray errors": {[]phase{{60, second, statuses{ok: 19, broken: 1}}, {8, second, statuses{broken: 20}}, {60, second, statuses{ok: 19, broken: 1}}}, "never"},
+		"five errors at once":       {[]phase{{5, second, statuses{ok: 1}}, {1, second, statuses{broken: 5}}, {3, 15 * second, statuses{ok: 1}}}, "never"},
+		"many polls end at once":    {[]phase{{1, second, statuses{abandoned: 50}}, {60, second, nil}}, "never"},
 		"three batches of four":     {[]phase{{3, 10 * second, statuses{broken: 4}}, {60, second, nil}}, "failing"},
 		"four batches of four":      {[]phase{{4, 10 * second, statuses{broken: 4}}}, "failing"},
 		"a quiet route is broken":   {[]phase{{10, 30 * second, statuses{broken: 1}}}, "failing"},
@@ -96,7 +107,7 @@ func TestFailedConnectionsToAPortAreJudged(t *testing.T) {
 			time.Sleep(time.Second)
 			m.metrics.record([]stats{{Listener: port, Connections: 2, Errors: 1, LastError: "refused"}})
 		}
-		if got := Judge(m.PortSamples(port.Name, time.Now()), "connections"); got != "20 of the last 40 connections failed, the latest with: refused" {
+		if got := Judge(m.PortSamples(port.Name, time.Now()), "connections"); got != "16 of the last 32 connections failed, the latest with: refused" {
 			t.Errorf("got %q", got)
 		}
 	})

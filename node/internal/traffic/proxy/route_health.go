@@ -8,16 +8,14 @@ import (
 )
 
 const (
-	// A period lasts for periodLength, or for as much longer as it takes to hold periodRequests.
-	periodLength, periodRequests = 15 * time.Second, 5
-	// A period is bad if a quarter of its requests have failed, and at least minFailures.
-	minFailures = 3
-	// minSpan is the least time from the first failure to the last. A burst can straddle two periods.
-	minSpan = 10 * time.Second
-	// problemMemory is how long a problem lasts if nothing shows that it has ended. Its alert needs three minutes.
+	// A route is failing after minFailures that have lasted for minDuration; see Judge.
+	minFailures, minDuration = 10, 15 * time.Second
+	// minSuccesses are needed to show that a quiet route works.
+	minSuccesses = 5
+	// problemMemory is the time without a failure after which the earlier failures no longer count.
 	problemMemory = 5 * time.Minute
-	// keptSamples is enough for two periods of a quiet route.
-	keptSamples = 50
+	// keptSamples holds minFailures if a quarter of the requests fail and each sample has one request.
+	keptSamples = 4 * minFailures
 )
 
 // RouteHealth describes the recent requests of a route on one node.
@@ -37,98 +35,82 @@ type Sample struct {
 	Count  int           `cbor:"2,keyasint,omitempty"`
 	Failed int           `cbor:"3,keyasint,omitempty"`
 	// Doubtful requests got status 400, or their clients gave up waiting. Bad clients and long polls cause
-	// that too, so they are failures only in a period without any success.
+	// that too, so they are failures only if no request has succeeded since.
 	Doubtful int    `cbor:"4,keyasint,omitempty"`
 	Cause    string `cbor:"5,keyasint,omitempty"`
 }
 
-// period sums up successive samples.
-type period struct {
-	samples                 []Sample // newest first
+// tally sums up samples, from the newest back to some age.
+type tally struct {
 	count, failed, doubtful int
+	newest, oldest          *Sample
+	// The same among the samples of which a quarter failed. A stray error does not prolong a brief outage.
+	newestBad, oldestBad *Sample
 }
 
-// isFull reports whether a period has enough requests to be judged. It needs twice as many if all are doubtful.
-func (p period) isFull() bool {
-	if p.doubtful == p.count {
-		return p.count >= 2*periodRequests
+func isQuarter(part, whole int) bool { return 4*part >= whole }
+
+func (t *tally) add(s *Sample) {
+	t.count, t.failed, t.doubtful = t.count+s.Count, t.failed+s.Failed, t.doubtful+s.Doubtful
+	t.newest, t.oldest = cmp.Or(t.newest, s), s
+	if isQuarter(s.Failed, s.Count) {
+		t.newestBad, t.oldestBad = cmp.Or(t.newestBad, s), s
 	}
-	return p.count >= periodRequests
 }
 
-// lastPeriods divides the newest samples into two periods. samples must be ordered by age.
-func lastPeriods(samples []Sample) (periods [2]period) {
-	var end time.Duration
-	for i := range periods {
-		p := &periods[i]
-		end += periodLength
-		for len(samples) > 0 && (samples[0].Age < end || !p.isFull()) {
-			s := samples[0]
-			samples, end = samples[1:], max(end, s.Age)
-			p.samples = append(p.samples, s)
-			p.count, p.failed, p.doubtful = p.count+s.Count, p.failed+s.Failed, p.doubtful+s.Doubtful
-		}
+// failures describes the failed requests of a tally.
+type failures struct {
+	count  int
+	weight int // a doubtful request weighs half as much as a failed one
+	lasted time.Duration
+	cause  string
+}
+
+func (t *tally) failures() failures {
+	switch {
+	case t.count == 0:
+	case t.failed == t.count: // they last until now, even if the visitors have given up
+		return failures{t.count, t.failed, t.oldest.Age, t.newest.Cause}
+	case t.failed+t.doubtful == t.count:
+		return failures{t.count, t.failed + t.doubtful/2, t.oldest.Age - t.newest.Age, t.newest.Cause}
+	case t.newestBad != nil:
+		return failures{t.failed, t.failed, t.oldestBad.Age - t.newestBad.Age, t.newestBad.Cause}
 	}
-	return periods
+	return failures{count: t.failed}
 }
 
-// failures returns the number of a period's failures, and the samples that have them.
-func (p period) failures() (int, []Sample) {
-	if p.failed+p.doubtful == p.count {
-		return p.count, p.samples
-	}
-	return p.failed, slices.DeleteFunc(slices.Clone(p.samples), func(s Sample) bool { return s.Failed == 0 })
+func (t *tally) isFailing() bool {
+	f := t.failures()
+	return isQuarter(f.count, t.count) && f.weight >= minFailures && f.lasted >= minDuration
 }
 
-// Judge is the rule for a failing route or port. It takes the samples of all nodes, and describes their
-// failures if these have lasted. unit names what the samples count.
+func (t *tally) isWorking() bool {
+	f := t.failures()
+	return !isQuarter(f.count, t.count) && t.count-f.count >= minSuccesses
+}
+
+// Judge is the rule for a failing route or port. It sums up the samples of all nodes for the last minDuration, and
+// then looks further back until the sum shows either that the route works or that it is failing. A quiet route is
+// thus judged like a busy one, over a longer time. The result describes the failures, or is empty. unit names what
+// the samples count.
 func Judge(samples []Sample, unit string) string {
 	samples = slices.SortedFunc(slices.Values(samples), func(a, b Sample) int { return cmp.Compare(a.Age, b.Age) })
-	v := cmp.Or(twoBadPeriods(samples), unbrokenFailures(samples))
-	if v.failed == 0 {
-		return ""
-	}
-	return fmt.Sprintf("%d of the last %d %s failed, the latest with: %s", v.failed, v.count, unit, v.cause)
-}
-
-// verdict is zero unless failures have lasted.
-type verdict struct {
-	failed, count int
-	cause         string
-}
-
-// twoBadPeriods returns the failures of the last two periods if both were bad.
-func twoBadPeriods(samples []Sample) verdict {
-	var failing []Sample
-	var failed, count int
-	for _, p := range lastPeriods(samples) {
-		n, in := p.failures()
-		if !p.isFull() || n < minFailures || 4*n < p.count {
-			return verdict{}
-		}
-		failing, failed, count = append(failing, in...), failed+n, count+p.count
-	}
-	if failing[len(failing)-1].Age-failing[0].Age < minSpan {
-		return verdict{}
-	}
-	return verdict{failed, count, failing[0].Cause}
-}
-
-// unbrokenFailures returns the failures since the last success, if they would fill two periods and
-// began over a period ago. The visitors of a quiet route may give up before a second period begins.
-func unbrokenFailures(samples []Sample) verdict {
-	var failed int
-	var since time.Duration
-	for _, s := range samples {
-		if s.Failed < s.Count {
+	var t tally
+	horizon := problemMemory
+	for i, s := range samples {
+		if s.Age >= horizon || s.Age >= minDuration && t.isWorking() {
 			break
 		}
-		failed, since = failed+s.Failed, s.Age
+		t.add(&samples[i])
+		if t.isFailing() {
+			f := t.failures()
+			return fmt.Sprintf("%d of the last %d %s failed, the latest with: %s", f.count, t.count, unit, f.cause)
+		}
+		if s.Failed+s.Doubtful > 0 {
+			horizon = s.Age + problemMemory
+		}
 	}
-	if failed < 2*periodRequests || since < periodLength {
-		return verdict{}
-	}
-	return verdict{failed, failed, samples[0].Cause}
+	return ""
 }
 
 // window holds the reports about a route or a port, oldest first.
@@ -158,16 +140,18 @@ func (w *window) add(s timedSample) {
 	}
 }
 
-// samples returns those of the node's last two periods. The periods of the whole cluster reach no further back.
+// samples returns the newest samples, up to those that cover enough requests and enough time for Judge.
 func (w window) samples(now time.Time) (all []Sample) {
+	count := 0
 	for _, s := range slices.Backward(w) {
 		s.Age = now.Sub(s.at)
-		if s.Age < problemMemory {
-			all = append(all, s.Sample)
+		enough := count >= keptSamples && s.Age-all[0].Age > 2*minDuration
+		if enough || s.Age >= minFailures*problemMemory {
+			break
 		}
+		all, count = append(all, s.Sample), count+s.Count
 	}
-	periods := lastPeriods(all)
-	return slices.Concat(periods[0].samples, periods[1].samples)
+	return all
 }
 
 func (w window) health(now time.Time) RouteHealth {
