@@ -65,20 +65,41 @@ func WorkloadProblem(of sup.Name, format string, args ...any) Problem {
 	return Problem{Supervisor: of, Detail: fmt.Sprintf(format, args...)}
 }
 
-// RemovalCommands returns the commands that remove a stopped node, in the order in which they are accepted.
+// RemovalCommands returns the commands that remove a stopped node, in the order in which they are accepted. Its
+// volumes are restored first, so that the node can still return with them if that fails.
 func RemovalCommands(state *fsm.State, name sup.NodeName) string {
 	var steps []string
 	if state.NeedsRelease(name) {
 		steps = append(steps, fmt.Sprintf("`supnode nodes release %s`", name))
 	}
+	saved, unsaved := volumesByBackup(state, name)
+	if len(saved) == 1 {
+		steps = append(steps, fmt.Sprintf("`supnode volumes restore %s --node NODE`", saved[0]))
+	} else if len(saved) > 1 {
+		steps = append(steps, "`supnode volumes restore --all --node NODE`")
+	}
 	isServer := func(s fsm.Server) bool { return s.Node == name }
 	if n := state.Node(name); n != nil && n.Voter || slices.ContainsFunc(state.Servers(), isServer) {
 		steps = append(steps, fmt.Sprintf("`supnode servers rm %s`", name))
 	}
-	if len(state.VolumesOn(name)) > 0 {
-		steps = append(steps, fmt.Sprintf("`supnode nodes rm %s --yes`, which gives up its volumes", name))
+	if len(unsaved) > 0 {
+		steps = append(steps, fmt.Sprintf("`supnode nodes rm %s --yes`, which gives up its volumes that have no backup", name))
 	} else {
 		steps = append(steps, fmt.Sprintf("`supnode nodes rm %s`", name))
 	}
 	return strings.Join(steps, ", then ")
+}
+
+// volumesByBackup divides the volumes of a node into those with a backup and those without.
+func volumesByBackup(state *fsm.State, node sup.NodeName) (saved, unsaved []sup.Key) {
+	for _, v := range state.Volumes("") {
+		switch {
+		case v.Node != node || v.Copy == "":
+		case state.Backup(v.Key).Last != 0:
+			saved = append(saved, v.Key)
+		default:
+			unsaved = append(unsaved, v.Key)
+		}
+	}
+	return saved, unsaved
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -121,4 +122,33 @@ func TestRestoreWarnsOfEveryCopyThatBeganEmpty(t *testing.T) {
 			t.Errorf("at %s: got %q, %v", at, p.Warnings, err)
 		}
 	}
+}
+
+func TestAdviceForALostHostRemovesItAfterTheRestore(t *testing.T) {
+	w := newWorld(t, "db pgdata")
+	advises := func(want string) {
+		t.Helper()
+		if got := service.RemovalCommands(w.State, "a1"); got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+	}
+	w.do(fsm.Command{Register: &fsm.Register{Node: "a1", ID: "id2", Addr: "127.0.0.1:7102", Level: format.Version, Behaviors: []string{"exec"}}})
+	w.bind("shop/pgdata", "a1", "a")
+	w.bind("shop/media", "a1", "b")
+	w.do(fsm.Command{NodeDown: &fsm.NodeDown{Node: "a1", Session: w.Node("a1").Session}})
+	const giveUp = "`supnode nodes rm a1 --yes`, which gives up its volumes that have no backup"
+	advises(giveUp)
+	w.do(fsm.Command{RecordBackup: &fsm.RecordBackup{Record: fsm.BackupRecord{Key: keyOf("shop/pgdata"), Last: 1}}})
+	advises("`supnode volumes restore shop/pgdata --node NODE`, then " + giveUp)
+	w.do(fsm.Command{RecordBackup: &fsm.RecordBackup{Record: fsm.BackupRecord{Key: keyOf("shop/media"), Last: 1}}})
+	advises("`supnode volumes restore --all --node NODE`, then `supnode nodes rm a1`")
+
+	_, names, err := w.restoreAll(saved(1, "a", "shop/pgdata"), saved(2, "b", "shop/media"))
+	if err != nil || len(names) != 2 {
+		t.Fatalf("got %v, %v", names, err)
+	}
+	for i, name := range names {
+		w.bind(name, "n1", fmt.Sprint(i))
+	}
+	w.do(fsm.Command{ForgetNode: &fsm.ForgetNode{Node: "a1"}})
 }
