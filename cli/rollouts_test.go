@@ -122,7 +122,7 @@ children:
 	}
 	s.prints(0, "apply --watch 0 "+manifest("v1"))
 	s.prints(1, "apply "+manifest("v2"), "web.2")
-	s.prints(0, "status", "shop: ", "apply failed, mixed versions")
+	s.prints(0, "status", "warning: shop has mixed versions")
 	s.prints(0, "sup list", "apply failed, mixed versions")
 	s.prints(0, "sup export shop", "V: v1")
 

@@ -24,7 +24,8 @@ children:
 	}
 	s.prints(1, "logs cron/etl --run 1", "not in the history")
 	s.prints(0, "logs cron/etl --since 1h", first[0]+"\noutput of")
-	s.prints(0, "schedules history cron/etl", "failed (exit status 3) (background processes killed)")
+	s.prints(0, "schedules history cron/etl", "failed (exit status 3) (background processes killed)", "output: "+first[0])
+	s.prints(0, "ps cron", "output: output of")
 	s.prints(124, "schedules run cron/slow --wait", "timed_out")
 	s.prints(0, "status", "cron/etl: last run failed (exit status 3)", "cron/slow: last run timed_out")
 	s.prints(0, "schedules pause cron", "etl: paused", "slow: paused")

@@ -15,10 +15,15 @@ import (
 
 func TestOutputExplainsItself(t *testing.T) {
 	t.Parallel()
+	const starting = `{"name": "shop", "health": {}, "slow_starts": [{"supervisor": "shop", "child": "web", "last_probe": "status 503"}]}`
 	for _, c := range []struct{ command, response, want string }{
 		{"bundles list", `{"bundles": [{"digest": "sha256:0"}]}`, "USED BY omits earlier revisions"},
 		{"status", `{"peers": [{"name": "n2", "up": true, "since": "2026-01-02T03:04:05Z"}]}`, "up since at least 2026-01-02"},
 		{"status", `{"hold": "held after a recovery"}`, "recovery   held after a recovery"},
+		{"status shop", starting, "last probe of shop/web: status 503"},
+		{"status", `{"leader": "n1", "supervisors": [` + starting + `]}`, "last probe of shop/web: status 503"},
+		{"schedules history shop/mail", `{"runs": [{"attempt_log": [{"cause": "exit status 1", "output": "KeyError: to\n  ^^^"}]}]}`,
+			"exit status 1; output: KeyError: to"},
 		{"nodes show n1", `{"name": "n1", "restart": {"guardian_version": 4}}`, "keeps running across restarts in place"},
 	} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, c.response) }))

@@ -22,6 +22,7 @@ func (n *Node) ownProblemKinds() []service.ProblemKind {
 		service.LocalProblem(health.Certificate, func() []string { return reload.Endings(n.access.Certificates(), time.Now()) }),
 		service.LocalProblem(health.Guardian, n.guardianFault),
 		service.LocalProblem(health.Network, func() []string { return []string{n.networkWarning()} }),
+		n.serverProblem(health.Clocks, (*server).clockDisagreement),
 		service.LocalProblem(health.NoLeader, n.missingLeader),
 		service.LocalProblem(health.LogsLost, n.blockedLogs),
 		{Kind: health.ChildHanging, Find: n.hangingChildren},

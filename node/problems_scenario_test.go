@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,7 +13,9 @@ import (
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/node/internal/service"
+	"github.com/supnode/supnode/node/leader"
 	"github.com/supnode/supnode/node/store"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 // awaitProblem waits until asked lists a problem of the node faulty or, if want is false, does not list it.
@@ -58,6 +61,20 @@ func TestMissingRaftLogIsAProblem(t *testing.T) {
 		c.awaitProblem(agent, follower, health.RaftLogMissing, true)
 		restore()
 		c.awaitProblem(agent, follower, health.RaftLogMissing, false)
+	})
+}
+
+func TestDisagreeingClocksAreAProblem(t *testing.T) {
+	runScenario(t, func(c *randomCluster, _, follower, agent *host) {
+		sampler := follower.running().server().time // only the leader's is in use
+		var wall atomic.Int64
+		sampler.Read = func(context.Context, sup.NodeName) int64 { return wall.Add(int64(time.Hour)) }
+		ctx, stop := context.WithCancel(c.ctx)
+		defer stop()
+		go sampler.Run(ctx, func(leader.TimeAgreed) {})
+		c.awaitProblem(agent, follower, health.Clocks, true)
+		stop()
+		c.awaitProblem(agent, follower, health.Clocks, false)
 	})
 }
 

@@ -37,11 +37,16 @@ func (n *Node) Status() Status {
 				s.Hold = state.WhyHeld()
 			}
 		})
-		if feature.ClockReports.In(server.replica.Version()) { // older servers do not report their clocks
-			s.Clocks = server.time.Problem()
-		}
+		s.Clocks = server.clockDisagreement()
 	}
 	return s
+}
+
+func (s *server) clockDisagreement() string {
+	if !feature.ClockReports.In(s.replica.Version()) { // older servers do not report their clocks
+		return ""
+	}
+	return s.time.Problem()
 }
 
 // Leader returns the leader in this node's view, or "". It is much cheaper than Status.

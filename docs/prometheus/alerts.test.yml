@@ -6,19 +6,17 @@ tests:
   - name: failing traffic
     interval: 30s
     input_series:
-      - {series: 'supnode_port_connections_total{instance="n1", listen="0.0.0.0:80"}', values: 0+100x20}
-      - {series: 'supnode_port_errors_total{instance="n1", listen="0.0.0.0:80"}', values: 0+50x20}
-      - {series: 'supnode_port_connections_total{instance="n2", listen="0.0.0.0:80"}', values: 0+100x20}
-      - {series: 'supnode_port_errors_total{instance="n2", listen="0.0.0.0:80"}', values: 0+1x20} # rare
+      - {series: 'supnode_problems{job="a", instance="n1", kind="port_failing", severity="critical", supervisor="shop"}', values: _x4 1x16}
     alert_rule_test:
       - {eval_time: 2m, alertname: SupnodePortFailing}
+      - {eval_time: 6m, alertname: SupnodeProblem}
       - eval_time: 6m
         alertname: SupnodePortFailing
         exp_alerts:
-          - exp_labels: {severity: critical, instance: n1, listen: "0.0.0.0:80"}
+          - exp_labels: {severity: critical, job: a, supervisor: shop}
             exp_annotations:
-              summary: "Connections to 0.0.0.0:80 on n1 reach no replica"
-              description: "The node's log gives the reason. Check that a replica runs and listens on its port."
+              summary: "Many connections to a port of shop reach no replica"
+              description: "`supnode status` gives the port and the cause. Check that the replicas listen on their port."
 
   - name: healthy cluster
     interval: 30s
@@ -95,7 +93,7 @@ tests:
       - eval_time: 5m
         alertname: SupnodeServerBehind
         exp_alerts:
-          - exp_labels: {job: a, server: n2, severity: critical}
+          - exp_labels: {job: a, server: n2, severity: warning}
             exp_annotations:
               summary: "Server n2 is down or lagging"
               description: "Another server failure may cost the quorum. `supnode servers list` gives the reason."

@@ -30,12 +30,12 @@ groups:
           description: "The node's children are moved to other nodes where possible. Check its network; its /readyz lists the unreachable servers."
 
       - alert: SupnodePortFailing
-        expr: rate(supnode_port_errors_total[2m]) > 0.1 * rate(supnode_port_connections_total[2m])
-        for: 3m
+        expr: max by (job, supervisor) (supnode_problems{kind="port_failing"}) > 0
+        for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "Connections to {{ $labels.listen }} on {{ $labels.instance }} reach no replica"
-          description: "The node's log gives the reason. Check that a replica runs and listens on its port."
+          summary: "Many connections to a port of {{ $labels.supervisor }} reach no replica"
+          description: "`supnode status` gives the port and the cause. Check that the replicas listen on their port."
 
       - alert: SupnodeRouteFailing
         expr: max by (job, supervisor) (supnode_problems{kind="route_failing"}) > 0
@@ -51,12 +51,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} node(s) of {{ $labels.job }} are down"
-          description: "See `supnode nodes list`. Restart them, or run `supnode nodes rm` for an agent that will not return."
+          description: "See `supnode nodes list`. Restart them. For a node that will not return, `supnode status` gives the steps."
 
       - alert: SupnodeServerBehind
         expr: min by (job, server) (supnode_server_up and on (job, instance) supnode_leader == 1) == 0
         for: 2m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: "Server {{ $labels.server }} is down or lagging"
           description: "Another server failure may cost the quorum. `supnode servers list` gives the reason."

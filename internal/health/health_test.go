@@ -48,10 +48,6 @@ func TestEveryAlertHasAKind(t *testing.T) {
 		"SupnodeLeaseLapsed":          NodeDown,
 		"SupnodeSlowCommits":          Network,
 	}
-	otherSeverity := map[string]string{
-		"SupnodeNodeCutOff":   "Prometheus can see that the other nodes have a leader",
-		"SupnodeServerBehind": "the heartbeat must continue while the cluster has a quorum",
-	}
 	covered := map[string][]string{} // by severity
 	for _, k := range kinds {
 		for _, alert := range k.Alerts {
@@ -70,7 +66,7 @@ func TestEveryAlertHasAKind(t *testing.T) {
 			}
 		case k == nil:
 			t.Errorf("%s has no kind", name)
-		case (k.Severity == severity) != (otherSeverity[name] == ""):
+		case k.Severity != severity:
 			t.Errorf("%s is %s, and %s is %s", name, severity, k.Name, k.Severity)
 		}
 		delete(kindOf, name)

@@ -6,7 +6,7 @@ var (
 		Name: "node_down", Severity: Warning, Cause: true, Title: "Node NODE is down",
 		Meaning: "A node has lost its lease.",
 		Remedy:  "start the node again, or remove it", OwnRemedy: true,
-		Alerts: []string{"SupnodeNodeLost"},
+		Alerts: []string{"SupnodeNodeLost", "SupnodeNodeCutOff"},
 	})
 	ServerDown = declare(Kind{
 		Name: "server_down", Severity: Warning, Cause: true, Title: "Server NODE is unavailable",
@@ -39,7 +39,7 @@ var (
 		Name: "no_leader", Severity: Critical, Title: "NODE cannot reach a leader",
 		Meaning: "The node cannot reach a leader, so it does not know which children are ready.",
 		Remedy:  "start the missing servers or check the network",
-		Alerts:  []string{"SupnodeNoLeader", "SupnodeNodeCutOff"},
+		Alerts:  []string{"SupnodeNoLeader"},
 	})
 	ReplicasDiverged = declare(Kind{
 		Name: "replicas_diverged", Severity: Critical, Title: "The state of NODE differs from another server's",
@@ -99,8 +99,8 @@ var (
 	})
 	RouteFailing = declare(Kind{
 		Name: "route_failing", Severity: Critical, Title: "Route SUBJECT is failing",
-		Meaning: "A quarter of the [requests of a route](../guides/requests.md), summed over all nodes, have failed in two " +
-			"successive periods.",
+		Meaning: "A quarter of the [requests of a route](../guides/requests.md), summed over all nodes, have been failing for " +
+			"15 seconds, and at least ten have failed.",
 		Remedy: "see `supnode logs APP --access`",
 		Alerts: []string{"SupnodeRouteFailing"},
 	})
@@ -129,6 +129,11 @@ var (
 		Name: "network", Severity: Warning, Title: "The network of NODE is too slow",
 		Meaning: "The network is [too slow](network.md) for the lease.",
 		Remedy:  "raise `lease_ttl`", OwnRemedy: true,
+	})
+	Clocks = declare(Kind{
+		Name: "clocks", Severity: Warning, Title: "The clocks of the servers disagree",
+		Meaning: "No majority of the servers agrees on the time, which schedules and alarms need.",
+		Remedy:  "check the time synchronization of the servers", OwnRemedy: true,
 	})
 	ContainerNetwork = declare(Kind{
 		Name: "container_network", Severity: Warning, Title: "Containers on NODE cannot reach other hosts",
@@ -220,6 +225,11 @@ var (
 		Meaning: "Some replicas of a child are ready, but another has crashed, fails its probe, has no node or is disconnected.",
 		Remedy:  "see `supnode ps APP`", OwnRemedy: true,
 		Alerts: []string{"SupnodeSupervisorDegraded"},
+	})
+	SlowStart = declare(Kind{
+		Name: "slow_start", Severity: Warning, Title: "SUBJECT is slow to start",
+		Meaning: "A command has been [starting](../guides/health.md) for 30 seconds or more.",
+		Remedy:  "see `supnode logs SUBJECT`, then wait or end the start", OwnRemedy: true,
 	})
 	Rollout = declare(Kind{
 		Name: "rollout", Severity: Warning, Title: "The rollout of SUBJECT is incomplete",

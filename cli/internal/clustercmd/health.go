@@ -7,15 +7,17 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/cli/eventline"
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/supervisor"
 )
 
 const (
 	workloadTimeout = 2 * time.Second // status must stay quick when the cluster is down
-	maxUnhealthy    = 10              // supervisors or nodes that status names
+	maxUnhealthy    = 10              // nodes or slow starts that status names
 )
 
 // describeNodes names the nodes that accept no children, such as agents that are down.
@@ -52,7 +54,7 @@ func absentNodes(nodes []supervisor.NodeInfo) string {
 		describe.When(left == len(nodes), "\nthe cluster is shut down; restart supnode on each node to run children again")
 }
 
-// describeWorkloads summarizes all supervisors and names the unhealthy ones. It reads through the
+// describeWorkloads adds up the counts of all apps; the problems name them. It reads through the
 // leader, because a node without quorum still lists children as running after they have stopped.
 func (c *command) describeWorkloads(ctx context.Context, hasLeader bool) (text string, known bool) {
 	if !hasLeader {
@@ -64,8 +66,9 @@ func (c *command) describeWorkloads(ctx context.Context, hasLeader bool) (text s
 	if err != nil {
 		return "unknown: " + err.Error(), false
 	}
-	var ready, desired, stopped int
-	var unhealthy []string
+	var sum supervisor.Health
+	var starts []supervisor.SlowStart
+	failed := 0
 	for _, s := range sups {
 		h := s.Health
 		if h == nil {
@@ -74,21 +77,31 @@ func (c *command) describeWorkloads(ctx context.Context, hasLeader bool) (text s
 		if _, nested := s.Name.Parent(); nested {
 			continue
 		}
-		ready, desired, stopped = ready+h.Ready, desired+h.Desired, stopped+h.Stopped
-		trouble := describe.RolloutTrouble(s)
-		if h.Status != supervisor.HealthHealthy && h.Status != supervisor.HealthStopped || trouble != "" {
-			unhealthy = append(unhealthy, fmt.Sprintf("\n%s: %s", s.Name, describe.Health(h))+
-				describe.When(h.Desired > 0, ", "+describe.ReadyCount(h)+" ready")+describe.When(trouble != "", "; "+trouble))
-			for _, line := range describe.SlowStarts(s) {
-				unhealthy[len(unhealthy)-1] += "\n" + line
-			}
+		starts = append(starts, s.SlowStarts...)
+		sum.Ready += h.Ready
+		sum.Desired += h.Desired
+		sum.Crashing += h.Crashing
+		sum.Unready += h.Unready
+		sum.Pending += h.Pending
+		sum.Disconnected += h.Disconnected
+		sum.Stopped += h.Stopped
+		if h.Status == supervisor.HealthFailed { // its children are in none of the counts
+			failed++
 		}
 	}
-	if more := len(unhealthy) - maxUnhealthy; more > 0 {
-		unhealthy = append(unhealthy[:maxUnhealthy], fmt.Sprintf("\nand %d more; see supnode sup list", more))
+	counts := append([]string{fmt.Sprintf("%d/%d children ready", sum.Ready, sum.Desired)}, describe.UnusualCounts(&sum)...)
+	text = strings.Join(counts, ", ") + describe.When(failed > 0, "; "+textutil.Count(failed, "app has", "apps have")+" failed")
+	return text + lastProbes(starts), true
+}
+
+// lastProbes returns further lines for a row. They add what only operators may read to the problems of slow starts.
+func lastProbes(starts []supervisor.SlowStart) (lines string) {
+	for _, start := range starts[:min(len(starts), maxUnhealthy)] {
+		if start.LastProbe != "" {
+			lines += fmt.Sprintf("\nlast probe of %s/%s: %s", start.Supervisor, start.Child, eventline.Printable(start.LastProbe))
+		}
 	}
-	return fmt.Sprintf("%d/%d children ready", ready, desired) +
-		describe.When(stopped > 0, fmt.Sprintf(", %d stopped", stopped)) + strings.Join(unhealthy, ""), true
+	return lines
 }
 
 // describeJobs counts the scheduled jobs.

@@ -45,7 +45,7 @@ func (c *command) printAppStatus(ctx context.Context) error {
 		return session.Pairs(c.Out, [][2]string{
 			{"problems", c.describeProblems(ctx, node.Status{})},
 			{"status", describe.Status(s)},
-			{"health", describe.Health(s.Health)},
+			{"health", describe.Health(s.Health) + lastProbes(s.SlowStarts)},
 			{"ready", describe.ReadyCount(s.Health)},
 			{"rollout", describe.Rollout(s.Rollout)},
 			{"jobs", c.describeJobs(ctx, true)},
@@ -95,7 +95,6 @@ func (c *command) printStatus(ctx context.Context, s node.Status) error {
 	workloads, known := c.describeWorkloads(ctx, s.Leader != "")
 	rows := [][2]string{
 		{"problems", problems},
-		{"clocks", s.Clocks},
 		{"recovery", s.Hold},
 		{"workloads", workloads},
 		{"jobs", c.describeJobs(ctx, s.Leader != "")},
@@ -120,7 +119,7 @@ const maxProblems = 20
 func (c *command) describeProblems(ctx context.Context, s node.Status) string {
 	var list struct{ Problems []node.NodeProblem }
 	if err := c.Get(ctx, &list, url.Values{"timeout": {"2s"}}, "v1", "problems"); err != nil {
-		return strings.TrimSpace(describeUnknown(err) + "\n" + strings.Join(append(s.Bundles, s.Secrets), "\n"))
+		return strings.TrimSpace(describeUnknown(err) + "\n" + strings.Join(append(s.Bundles, s.Secrets, s.Clocks), "\n"))
 	}
 	list.Problems = slices.DeleteFunc(list.Problems, func(p node.NodeProblem) bool { return c.omits(p.Supervisor) })
 	var lines []string

@@ -15,13 +15,13 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/cli/eventline"
-	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/cli/internal/upload"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/console"
 	"github.com/supnode/supnode/internal/envfile"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/internal/yamlfile"
@@ -288,7 +288,7 @@ func (c *command) explainUnhealthy(ctx context.Context, f *applied, e unhealthyE
 	name := supervisor.Name(f.Supervisor)
 	info, _ := session.Fetch(ctx, c.Session, session.With((*api.Client).Supervisor, name)) // it only refines the advice
 	return fmt.Errorf("%w. The start continues; follow it with `supnode wait %s`, apply a correction, or %s",
-		e, name, describe.EndStart(info, name.Sub(e.service)))
+		e, name, health.EndStart(info, name.Sub(e.service)))
 }
 
 // runCheck runs a health check once more, because the node reports its output only every 30 seconds.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -257,8 +258,19 @@ func exitLine(ch supervisor.ChildInfo) string {
 	line := strings.ReplaceAll(LastExit(ch), "\n", "; ")
 	if e := ch.LastExit; elide(line) != line && e.ErrorLine != "" && e.Cause != "" {
 		return fmt.Sprintf("%s (%s: %s)", e.Reason, e.Cause, e.ErrorLine)
+	} else if e != nil && e.Reason == supervisor.ExitError {
+		return WithErrorLine(line, e.Output)
 	}
 	return line
+}
+
+// WithErrorLine adds the error line of a command's last output to the description of its failure.
+func WithErrorLine(failure, output string) string {
+	line := textutil.ErrorLine(output)
+	if strings.Contains(failure, line) {
+		return failure
+	}
+	return failure + When(failure != "", "; ") + "output: " + elide(line)
 }
 
 // elide shortens an exit detail for a table. The status is at its start, and the program's last

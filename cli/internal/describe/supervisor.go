@@ -31,10 +31,15 @@ func Health(h *supervisor.Health) string {
 	if h == nil {
 		return ""
 	}
-	var causes []string
+	causes := UnusualCounts(h)
+	return string(h.Status) + When(len(causes) > 0, " ("+strings.Join(causes, ", ")+")")
+}
+
+// UnusualCounts lists how many children are crashing, unready, pending, disconnected or stopped.
+func UnusualCounts(h *supervisor.Health) (counts []string) {
 	add := func(n int, label string) {
 		if n > 0 {
-			causes = append(causes, fmt.Sprintf("%d %s", n, label))
+			counts = append(counts, fmt.Sprintf("%d %s", n, label))
 		}
 	}
 	add(h.Crashing, "crashing")
@@ -42,7 +47,7 @@ func Health(h *supervisor.Health) string {
 	add(h.Pending, "pending")
 	add(h.Disconnected, "disconnected")
 	add(h.Stopped, "stopped")
-	return string(h.Status) + When(len(causes) > 0, " ("+strings.Join(causes, ", ")+")")
+	return counts
 }
 
 // Rollout formats the progress or the outcome of a rollout.

@@ -11,6 +11,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
@@ -74,7 +75,7 @@ func (w startWatch) overdue(s supervisor.Info) error {
 		if start.Overdue && start.Elapsed-w[id] >= minWatched {
 			return fmt.Errorf("%s has not started after %s: still %s; see `supnode logs %[1]s`. The start continues for at most %[4]s. "+
 				"If it needs that time, follow it with `supnode wait %s`, and set init_timeout for later deploys. Otherwise apply a correction, or %s",
-				child, start.Elapsed, start.Reason, start.Left, s.Name, describe.EndStart(s, child))
+				child, start.Elapsed, start.Reason, start.Left, s.Name, health.EndStart(s, child))
 		}
 	}
 	return nil

@@ -120,15 +120,23 @@ func (c *command) printRuns(s supervisor.ScheduleInfo) error {
 			describe.WholeSeconds(&r.ScheduledAt) + describe.When(r.Manual, " (manual)"),
 			string(r.Status) + describe.When(r.Exit != "", " ("+r.Exit+")") + describe.When(r.Skipped > 1, fmt.Sprintf(" (%d times)", r.Skipped)) +
 				describe.When(slices.ContainsFunc(r.LoggedAttempts(), func(a supervisor.RunAttempt) bool { return a.BackgroundKilled }), " (background processes killed)"),
-			fmt.Sprint(r.Attempts), string(r.Node), duration, describeCause(r), describe.When(r.ID != 0, fmt.Sprint(r.ID)),
+			fmt.Sprint(r.Attempts), string(r.Node), duration, causeWithOutput(r), describe.When(r.ID != 0, fmt.Sprint(r.ID)),
 		})
 	}
-	if !slices.ContainsFunc(s.Runs, func(r supervisor.Run) bool { return describeCause(r) != "" }) {
+	if !slices.ContainsFunc(s.Runs, func(r supervisor.Run) bool { return causeWithOutput(r) != "" }) {
 		for i, row := range rows {
 			rows[i] = slices.Delete(row, len(row)-2, len(row)-1)
 		}
 	}
 	return session.Table(c.Out, rows)
+}
+
+func causeWithOutput(r supervisor.Run) string {
+	attempts := r.LoggedAttempts()
+	if len(attempts) == 0 {
+		return describeCause(r)
+	}
+	return describe.WithErrorLine(describeCause(r), attempts[len(attempts)-1].Output)
 }
 
 // describeCause lists the causes of a run's attempts without repetitions, and then its own.

@@ -5,7 +5,7 @@ import { backupState } from "./backups.js";
 import { abbreviated, badge, empty, facts, intensityMeter, muted, nodeLink, section, supervisorLink } from "./components.js";
 import { h } from "./dom.js";
 import { age, bytes, clock, duration } from "./format.js";
-import { hasFailed, isStale, supervisorStatusOf } from "./health.js";
+import { hasFailed, isStale, kindLevel, supervisorStatusOf } from "./health.js";
 import { resource } from "./poll.js";
 import { routeLink, traffic } from "./ports.js";
 import { link } from "./routes.js";
@@ -35,7 +35,7 @@ function requests(s) {
   const routes = ownedBy(s, store.routes);
   const sum = (field) => routes.reduce((n, r) => n + (r[field] ?? 0), 0);
   const label = isStale() ? "unknown" : traffic({ requests: sum("requests"), failed: sum("failed") });
-  return routes.length > 0 && (routes.some((r) => r.failure) ? badge({ level: "error", label }) : label);
+  return routes.length > 0 && (routes.some((r) => r.failure) ? badge({ level: kindLevel("route_failing"), label }) : label);
 }
 
 function rolloutNote({ rollout, mixed_versions: mixed }) {

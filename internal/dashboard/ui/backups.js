@@ -5,6 +5,7 @@ import { call, get } from "./api.js";
 import { badge, empty, errorMessage, muted, pageHeader, select } from "./components.js";
 import { h } from "./dom.js";
 import { bytes, clock, sanitize } from "./format.js";
+import { kindLevel } from "./health.js";
 import { resource } from "./poll.js";
 import { notify, store } from "./store.js";
 import { sorted, table } from "./table.js";
@@ -14,9 +15,9 @@ const maxRows = 200;
 export function backupState(b) {
   if (b.method === "off") return muted("Off");
   if (b.final) return muted("Final");
-  if (b.overdue) return badge({ level: "error", label: "Overdue" });
-  if (b.failure) return badge({ level: "warn", label: "Failed" });
-  return b.last ? badge({ level: "ok", label: "OK" }) : badge({ level: "warn", label: "None yet" });
+  if (b.overdue) return badge({ level: kindLevel("backup_overdue"), label: "Overdue" });
+  if (b.failure) return badge({ level: kindLevel("backup_failed"), label: "Failed" });
+  return b.last ? badge({ level: "ok", label: "OK" }) : badge({ level: kindLevel("backup_missing"), label: "None yet" });
 }
 
 const runAction = (b) => action({

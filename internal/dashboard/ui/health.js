@@ -27,13 +27,16 @@ export const awaitsOwnNode = (c) => c.per_node && c.status === "pending" && ["do
 export const statusOf = (c) => (isStale() ? unknown : problemOf(c) ?? { label: c.status, level: levels[awaitsOwnNode(c) ? "idle" : c.status] ?? "busy" });
 
 const problemsBy = (field) => memo(() => Map.groupBy(store.problems, (p) => p[field]), () => store.problems);
-const [byNode, byApp, bySubject] = ["node", "supervisor", "subject"].map(problemsBy);
+const [byNode, byApp, bySubject, byKind] = ["node", "supervisor", "subject", "kind"].map(problemsBy);
 
 /** Returns the level of the worst of some problems, or undefined if there are none. */
 function worstLevel(list = []) {
   if (list.length === 0) return undefined;
   return list.some((p) => p.severity === "critical") ? "error" : "warn";
 }
+
+/** Returns the level for a badge that repeats a problem of the given kind. */
+export const kindLevel = (kind) => worstLevel(byKind().get(kind)) ?? "warn";
 
 export const nodeStatusOf = (n) => (isStale() ? unknown
   : { label: n.status, level: worstLevel(byNode().get(n.name)) ?? (n.status === "up" ? "ok" : "idle") });

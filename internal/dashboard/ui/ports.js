@@ -3,7 +3,7 @@
 import { badge, childLink, section } from "./components.js";
 import { h } from "./dom.js";
 import { count, number, parseDuration } from "./format.js";
-import { isStale } from "./health.js";
+import { isStale, kindLevel } from "./health.js";
 import { link } from "./routes.js";
 import { childrenOf, store } from "./store.js";
 import { table } from "./table.js";
@@ -45,7 +45,7 @@ export const traffic = ({ requests = 0, failed, latency }) => [count(requests, "
 const routeColumns = [
   { title: "URL", cell: routeLink },
   { title: "Target", cell: target },
-  { title: "Ready", cell: (r) => badge(r.failure ? { level: "error", label: "failing" } : readiness(r)) },
+  { title: "Ready", cell: (r) => badge(r.failure ? { level: kindLevel("route_failing"), label: "failing" } : readiness(r)) },
   { title: "Last minute", cell: traffic },
   { title: "Problems", cell: (r) => [r.failure ?? [], r.problems ?? []].flat().join("; ") },
 ];

@@ -4,6 +4,7 @@ import { getAll } from "./api.js";
 import { badge, empty, errorMessage, muted, pageHeader, searchField } from "./components.js";
 import { h } from "./dom.js";
 import { clock, count } from "./format.js";
+import { kindLevel } from "./health.js";
 import { resource } from "./poll.js";
 import { param } from "./routes.js";
 import { sorted, table } from "./table.js";
@@ -11,7 +12,7 @@ import { sorted, table } from "./table.js";
 const maxRows = 200;
 
 function encryption({ key, previous_key: previous, key_missing: missing }) {
-  if (missing) return badge({ level: "error", label: `Key ${key} is missing` });
+  if (missing) return badge({ level: kindLevel("secrets_key"), label: `Key ${key} is missing` });
   if (key && previous && previous !== key) return h("code", {}, `${key}, previous ${previous}`);
   return key ? h("code", {}, key) : muted("Not encrypted");
 }

@@ -32,6 +32,7 @@ func Hooks(h *service.Host, leader Leader) service.Hooks {
 		service.StateProblem(h, health.Disconnected, shortfalls(fsm.NoneReachable, "disconnected")),
 		service.StateProblem(h, health.Degraded, shortfalls(fsm.SomeReady, "degraded")),
 		service.StateProblem(h, health.CrashLoop, func(s *fsm.State) []service.Problem { return crashLoops(s, time.Now()) }),
+		service.StateProblem(h, health.SlowStart, slowStarts),
 		service.StateProblem(h, health.Rollout, incompleteRollouts),
 		service.StateProblem(h, health.Alarm, failingAlarms),
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
@@ -91,4 +92,24 @@ func TestRolloutIsAProblemOnlyIfItNeedsAnOperator(t *testing.T) {
 			t.Errorf("%+v: got %q", c, got)
 		}
 	}
+}
+
+func TestSlowStartIsAProblemWithoutItsProbe(t *testing.T) {
+	s, web := fsm.New(), sup.Key{Supervisor: "shop", Child: "web"}
+	do := func(commands ...fsm.Command) { s.Apply(s.Index()+1, fsm.Entry{Commands: commands}) }
+	spec := sup.Spec{Name: "shop", Children: []sup.ChildSpec{{ID: "web", Behavior: sup.ExecBehavior, Args: sup.Args(sup.ExecArgs{Command: "run"})}}}
+	do(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version, Settings: fsm.Settings{HeartbeatInterval: 500e6, LeaseTTL: 3e9}}},
+		fsm.Command{Establish: &fsm.Establish{Term: 2, Leader: "n1"}},
+		fsm.Command{Register: &fsm.Register{Node: "n1", ID: "id", Addr: "127.0.0.1:7101", Level: format.Version, Behaviors: []string{"exec"}}},
+		fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: spec.WithDefaults()}})
+	s.Apply(s.Index()+1, fsm.Entry{Placements: []fsm.Placement{{Key: web, Node: "n1", Session: s.Node("n1").Session}}})
+	expectOne(t, slowStarts(s), "")
+
+	progress := &fsm.StartProgress{Elapsed: 30e9, Left: 10e9, Port: 80, LastProbe: "private"}
+	do(fsm.Command{Report: &fsm.Report{Key: web, Inc: s.Child(web).Inc, Kind: fsm.ReportReadiness, Seq: 1, Start: progress}})
+	expectOne(t, slowStarts(s), "shop/web is still starting after 30s, with at most 10s left: "+
+		"waiting for it to listen on port 80; to end it, run `supnode stop shop`")
+
+	do(fsm.Command{Report: &fsm.Report{Key: web, Inc: s.Child(web).Inc, Kind: fsm.ReportRunning}})
+	expectOne(t, slowStarts(s), "")
 }

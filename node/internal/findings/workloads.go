@@ -9,6 +9,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/alarm"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -29,6 +30,22 @@ func shortfalls(extent fsm.Extent, adjective string) func(*fsm.State) []service.
 		}
 		return found
 	}
+}
+
+func slowStarts(state *fsm.State) (found []service.Problem) {
+	for rec := range state.Supervisors() {
+		if _, nested := rec.Name.Parent(); nested {
+			continue
+		}
+		for _, start := range state.SlowStarts(rec.Name) {
+			start.LastProbe = "" // only operators may read it
+			info, _ := state.InfoWithoutHealth(rec.Name)
+			found = append(found, service.Problem{
+				Supervisor: rec.Name, Subject: string(start.Supervisor.Sub(start.Child)), Detail: health.DescribeSlowStart(info, start),
+			})
+		}
+	}
+	return found
 }
 
 // incompleteRollouts omits a rollout that has failed without changing a child, because its request has said so and
