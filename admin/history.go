@@ -78,7 +78,7 @@ func (a *api) historyRoutes() {
 		Method: http.MethodPost, Path: path + "/purge", OperationID: "purge-supervisor", Tags: tags,
 		Summary: "Delete a stopped supervisor",
 		Description: "Permanently deletes its record, checkpoints and manifest history, and the durable messages that it sent " +
-			"and that nobody can receive.",
+			"and that are undeliverable.",
 		Responses: refuses(changing, missing, sup.CodeConflict), DefaultStatus: http.StatusNoContent,
 	}, func(ctx context.Context, in *writeSupervisor) (*purged, error) {
 		o, err := a.node.Do(ctx, fsm.Command{PurgeSupervisor: &fsm.PurgeSupervisor{Name: in.Supervisor}}, in.IdempotencyKey)

@@ -26,7 +26,7 @@ func (tx *txn) returnChild(sv *supervisor, c *Child, old returnFlags) {
 }
 
 // keepReturning retries the failed first start of a returning child, or of a worker of a returning
-// sub-supervisor, and lets the supervisor's start go on without it. It reports false for other children.
+// sub-supervisor, and lets the supervisor's start continue without it. It reports false for other children.
 func (tx *txn) keepReturning(sv *supervisor, c *Child, p *sup.Problem) bool {
 	if !c.Recovering && (c.IsSupervisor() || c.Due) { // no retry of c alone can help
 		return false

@@ -7,7 +7,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// purgeMessages deletes the messages that the purged tree top has sent and that nobody can receive. It
+// purgeMessages deletes the messages that the purged tree top has sent and that are undeliverable. It
 // returns the result of the purge.
 func (tx *txn) purgeMessages(top sup.Name) Result {
 	receivers, deleted := map[sup.Name]keySet{}, 0

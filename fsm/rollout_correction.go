@@ -113,7 +113,7 @@ func (s *State) corrects(next *sup.ChildSpec, c *Child) bool {
 	if c.Phase != Placed || c.Spec.Route == nil || c.hasRunItsSpec() {
 		return false
 	}
-	// A running child adopts a new route, but a start would go on waiting for the old port.
+	// A running child adopts a new route, but a start would keep waiting for the old port.
 	return next.Route == nil || next.Route.Port != c.Spec.Route.Port || len(c.Spec.RestartFields(*next)) > 0
 }
 

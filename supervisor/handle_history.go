@@ -39,7 +39,7 @@ func (h *Handle) Resume(ctx context.Context) error {
 }
 
 // Purge deletes a stopped top-level supervisor with its checkpoints and manifest history. The durable
-// messages that it has sent are still delivered, unless nobody can receive them.
+// messages that it has sent are still delivered, unless their recipient is gone and cannot be created.
 func (h *Handle) Purge(ctx context.Context) error {
 	at, err := extension[HistoryCluster](h)
 	if err != nil {

@@ -60,7 +60,7 @@ func applySite(name sup.Name, version string) fsm.Command {
 	return fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: spec}}
 }
 
-// initDeaf runs when a process would become ready. It reports whether the process goes on starting instead.
+// initDeaf runs when a process would become ready. It reports whether the process keeps starting instead.
 func (r *runner) initDeaf(l *life) bool {
 	if !strings.HasPrefix(string(l.key.Supervisor), sitePrefix) || string(l.args[1]) != `"`+versionDeaf+`"` {
 		return false

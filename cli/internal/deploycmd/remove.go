@@ -56,7 +56,7 @@ func purgeSupervisor(ctx context.Context, s *session.Session, name supervisor.Na
 	}
 	answer := r.Pages[0]
 	if n, _ := strconv.Atoi(answer.Header.Get("Supnode-Messages-Deleted")); n > 0 {
-		fmt.Fprintf(s.Err, "durable messages deleted because nobody can receive them: %d\n", n)
+		fmt.Fprintf(s.Err, "undeliverable durable messages deleted: %d\n", n)
 	}
 	if n, _ := strconv.Atoi(answer.Header.Get("Supnode-Messages-Waiting")); n > 0 {
 		fmt.Fprintf(s.Err, "durable messages that still wait for %s: %d; a new supervisor of that name will receive them\n", name, n)

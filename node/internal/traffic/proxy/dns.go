@@ -20,7 +20,7 @@ const (
 	filesPerLookup = 12
 )
 
-// listenDNS is listen for a name server. It goes on while the node drains, because containers still run then.
+// listenDNS is listen for a name server. It continues while the node drains, because containers still run then.
 func (s *server) listenDNS(m message) bool {
 	if s.resolver == nil {
 		s.resolver = privatenet.NewResolver(privatenet.HostNameServers, s.table.Load().Files/filesPerLookup)

@@ -67,4 +67,4 @@ test "$(supnode children alarms list accounts | grep -c alice)" = 0
 echo '{name: payroll, children: [{id: payer, behavior: payer, restart: transient}]}' | supnode apply --watch 0 -
 await 'supnode children alarms list payroll | has accounts/bob'
 supnode rm --force accounts 2>&1 | has 'still wait for accounts: 1'
-supnode rm --force payroll 2>&1 | has 'nobody can receive them: 1'
+supnode rm --force payroll 2>&1 | has 'undeliverable durable messages deleted: 1'
