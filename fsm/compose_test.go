@@ -14,6 +14,24 @@ func (p *player) applyProject(t *testing.T, children, version string) {
 	p.ask(Command{ApplyManifest: &ApplyManifest{Spec: spec}})
 }
 
+// playDeploys is like run, but restores the state from a snapshot after each order. It adds the given verbs,
+// "outcome CODE" and "= VERSIONS".
+func (p *player) playDeploys(script string, verbs map[string]func(rest string)) {
+	for order := range strings.SplitSeq(script, " | ") {
+		switch verb, rest, _ := strings.Cut(order, " "); {
+		case verbs[verb] != nil:
+			verbs[verb](rest)
+		case verb == "outcome":
+			p.wantOutcome(sup.Code(rest))
+		case verb == "=":
+			p.want("children", strings.Join(p.versions("app"), " "), rest)
+		default:
+			p.do(order)
+		}
+		p.reboot()
+	}
+}
+
 // TestProjectStarts applies v1 and plays a script, as TestRolloutRules does.
 func TestProjectStarts(t *testing.T) {
 	const (
@@ -47,19 +65,9 @@ func TestProjectStarts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPlayer(t, format.Version)
-			for order := range strings.SplitSeq("nodes n1 n2 | deploy v1 | "+c.script, " | ") {
-				switch verb, rest, _ := strings.Cut(order, " "); verb {
-				case "deploy":
-					p.applyProject(t, c.children, rest)
-				case "outcome":
-					p.wantOutcome(sup.Code(rest))
-				case "=":
-					p.want("children", strings.Join(p.versions("app"), " "), rest)
-				default:
-					p.do(order)
-				}
-				p.reboot()
-			}
+			p.playDeploys("nodes n1 n2 | deploy v1 | "+c.script, map[string]func(string){
+				"deploy": func(version string) { p.applyProject(t, c.children, version) },
+			})
 		})
 	}
 }
@@ -115,4 +123,19 @@ func TestUndoneStartListsItsCommandsUntilItIsPurged(t *testing.T) {
 	p.run("purge app")
 	p.wantOutcome("")
 	p.want("ended", len(p.s.Ended("app")), "0")
+}
+
+func TestFailedProjectStartDeletesNoCheckpoint(t *testing.T) {
+	const web = `{"id": "web", "command": "/$V"}`
+	p := newPlayer(t, format.Version)
+	p.run("nodes n1")
+	p.applyProject(t, web+`, {"id": "counter", "command": "/v1"}`, "v1")
+	p.run("finish | keep app/counter 7 | stop app | finish")
+	p.applyProject(t, web, "v2")
+	p.run("initfailed app/web no | finish | reboot")
+	p.wantOutcome(sup.CodeInitFailed)
+	p.wantCheckpoints("app/counter=7")
+	p.applyProject(t, web, "v3")
+	p.run("finish")
+	p.wantCheckpoints("")
 }

@@ -86,7 +86,7 @@ func (tx *txn) endStart(sv *supervisor, corrected bool) {
 		tx.complete(key, &Outcome{Supervisor: rec.Name, Changes: op.Changes, Problem: p})
 	}
 	tx.noteSchedules(sv)
-	tx.treeStarted(rec.Name, corrected)
+	tx.treeStarted(rec.Name, p != nil && tx.has(feature.SavedState), corrected)
 	tx.subStarted(sv)
 }
 

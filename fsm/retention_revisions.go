@@ -149,7 +149,10 @@ func (tx *txn) finishManifest(t *tree, succeeded bool) {
 	tx.orphanUnexpected(t)
 	if succeeded && !t.Keeping && t.detached.orphanBytes > 0 {
 		declared := t.addExpected(keySet{}, t.Name, t.Pending) // may include a child whose start_child has failed
-		t.detached.takeIf(func(d *detachedCheckpoint) bool { return d.Orphan && (!declared[d.Key] || tx.Child(d.Key) != nil) })
+		t.detached.takeIf(func(d *detachedCheckpoint) bool {
+			remains := declared[d.Key] || d.isKeyOf(t.Pending)
+			return d.Orphan && (!remains || tx.Child(d.Key) != nil)
+		})
 	}
 	t.Pending = nil
 }

@@ -37,11 +37,20 @@ func (t *tree) discardedBy(mode startMode, spec *sup.Spec) (discarded []*detache
 	}
 	reruns := t.Completed && !exceeded && spec.Strategy != sup.SimpleOneForOne // a batch keeps only its keys
 	for d := range t.detached.All() {
+		if mode == startApply && d.isKeyOf(spec) {
+			continue
+		}
 		if !inherited[d.Key] || reruns && d.Record == nil {
 			discarded = append(discarded, d)
 		}
 	}
 	return discarded
+}
+
+// isKeyOf reports whether d is a key of a sub-supervisor that the manifest declares. That supervisor may have lost
+// its template, because a key can save its first state after checkNestedStrategies.
+func (d *detachedCheckpoint) isKeyOf(manifest *sup.Spec) bool {
+	return d.Record != nil && !d.Record.IsSupervisor() && nestedSpec(manifest, d.Key.Supervisor) != nil
 }
 
 // CheckpointWarnings reports the retained checkpoints and the keys that an apply of spec would delete.
@@ -97,18 +106,19 @@ func (s *State) removedKeyWarnings(n sup.Name, old, next []sup.ChildSpec) (warni
 	return warnings
 }
 
-// treeStarted discards the retained data after a start. If the start was corrected, its manifest has failed,
-// so it becomes no revision, and deletes checkpoints only if the start asked for a new supervisor.
-func (tx *txn) treeStarted(n sup.Name, corrected bool) {
+// treeStarted discards the retained data after a start. A start that has failed without being undone deletes
+// checkpoints only if it asked for a new supervisor. If it was corrected, its manifest becomes no revision.
+func (tx *txn) treeStarted(n sup.Name, failed, corrected bool) {
 	t := tx.editTree(n)
 	if t == nil {
 		return
 	}
 	for d := range t.shelved.All() {
-		if corrected && t.Applying && tx.Child(d.Key) == nil && t.detached.Get(d.Key) == nil {
+		if failed && t.Applying && tx.Child(d.Key) == nil && t.detached.Get(d.Key) == nil {
 			t.detached.put(d)
 		}
 	}
+	t.Keeping = t.Keeping || failed
 	tx.finishManifest(t, !t.Resuming && !corrected)
 	t.Stopped, t.Retains, t.Completed = nil, false, false
 	t.Resuming, t.Keeping, t.Applying = false, false, false

@@ -261,3 +261,32 @@ func TestDryRunWarnsBeforeKeysAreRemoved(t *testing.T) {
 		t.Errorf("renaming the supervisor gives the warnings %q", got)
 	}
 }
+
+func TestKeyThatSavesDuringAChangeOfStrategyKeepsItsState(t *testing.T) {
+	const changed = "apply app keys{;x} | finish"
+	for script, want := range map[string]string{
+		changed:                          "alice",
+		"stop app | finish | " + changed: "alice",
+		"apply app a | finish":           "",
+	} {
+		p := newPlayer(t, format.Version)
+		p.run("nodes n1 | start app keys{template;} | finish")
+		p.ask(Command{Activate: &Activate{Key: key("app/keys", "alice"), Create: true}})
+		p.run("finish | apply app keys{;x} | keep app/keys/alice 1 | finish | reboot")
+		p.want("children", p.ids("app/keys"), "x")
+		p.wantCheckpoints("app/keys/alice=1")
+		p.run(script + " | apply app keys{template;} | finish")
+		p.want(script, p.ids("app/keys"), want)
+	}
+}
+
+func TestReturningKeysAreNoDrift(t *testing.T) {
+	for n, manifest := range map[sup.Name]string{"app": "app strategy=simple_one_for_one template=:permanent", "app/keys": "app keys{template;}"} {
+		p := newPlayer(t, format.Version)
+		p.run("nodes n1 | start " + manifest + " | finish")
+		p.fill(n)
+		p.run("stop app | finish | apply " + manifest)
+		p.wantOutcome("")
+		p.want("drift", p.s.Apart("app", nil), "[]")
+	}
+}

@@ -157,7 +157,7 @@ func TestCorrectionsOfRoutedStarts(t *testing.T) {
 	for name, c := range map[string]struct{ children, script string }{
 		"a first start": {db + web + later, "deploy v1 | running app/db | deploy v2 | = v1 v1:stopping v1:starting | " + stopped +
 			"running app/web | outcome pending | finish | = v1 v2 v1 | outcome"},
-		"a sibling goes on starting": {db + web, "deploy v1 | deploy v2 | = v1:restarting v1:stopping | initfailed app/db refused | finish | = v1 v2"},
+		"a sibling keeps starting": {db + web, "deploy v1 | deploy v2 | = v1:restarting v1:stopping | initfailed app/db refused | finish | = v1 v2"},
 		"a start in order": {db + web + `, {"id": "later", "command": "/v1"}`,
 			"ordered | deploy v1 | running app/db | leader | deploy v2 | = v1 v1:stopping v1:starting | finish | = v1 v2 v1 | outcome"},
 		"a sub-supervisor":        {`{"id": "sub", "supervisor": {"children": [` + web + `]}}`, "deploy v1 | deploy v2 | stopping app/sub | finish | outcome"},
@@ -174,37 +174,28 @@ func TestCorrectionsOfRoutedStarts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, strategy := newPlayer(t, format.Version), sup.OneForOne
-			for order := range strings.SplitSeq("nodes n1 | "+c.script, " | ") {
-				switch verb, rest, _ := strings.Cut(order, " "); verb {
-				case "ordered":
-					strategy = sup.RestForOne
-				case "port":
-					c.children = strings.Replace(c.children, "80", rest, 1)
-				case "deploy":
-					spec := deployment(t, c.children, rest)
+			p.playDeploys("nodes n1 | "+c.script, map[string]func(string){
+				"ordered": func(string) { strategy = sup.RestForOne },
+				"port":    func(port string) { c.children = strings.Replace(c.children, "80", port, 1) },
+				"deploy": func(version string) {
+					spec := deployment(t, c.children, version)
 					spec.Strategy = strategy
 					p.ask(Command{ApplyManifest: &ApplyManifest{Spec: spec}})
-				case "slow": // the report with that number
-					n := rest[0] - '0'
+				},
+				"slow": func(number string) {
+					n := number[0] - '0'
 					p.apply(slowStartReport(p.s.Child(key("app", "web")), uint64(n), sup.Duration(n)*slowStartInterval))
-				case "overdue":
+				},
+				"overdue": func(want string) {
 					info, _ := p.s.Info("app")
 					var overdue []bool
 					for _, start := range info.SlowStarts {
 						overdue = append(overdue, start.Overdue)
 					}
-					p.want("overdue", overdue, rest)
-				case "stopping":
-					p.want("status", p.s.Supervisor(sup.Name(rest)).Status, verb)
-				case "outcome":
-					p.wantOutcome(sup.Code(rest))
-				case "=":
-					p.want("children", strings.Join(p.versions("app"), " "), rest)
-				default:
-					p.do(order)
-				}
-				p.reboot()
-			}
+					p.want("overdue", overdue, want)
+				},
+				"stopping": func(name string) { p.want("status", p.s.Supervisor(sup.Name(name)).Status, "stopping") },
+			})
 		})
 	}
 }

@@ -107,17 +107,18 @@ func TestMixedVersionsFollowSpecs(t *testing.T) {
 	})
 }
 
+func commandPool(version string) sup.Spec {
+	template := sup.ChildSpec{Behavior: sup.ExecBehavior, Args: sup.Args(sup.ExecArgs{Command: version})}
+	return sup.Spec{Name: "app", Strategy: sup.SimpleOneForOne, ChildTemplate: &template}.WithDefaults()
+}
+
 // An apply that restarts no child still gives its template to the keys that are activated meanwhile.
 func TestTemplateOfAnInterruptedApplyMakesVersionsMixed(t *testing.T) {
-	pool := func(version string) sup.Spec {
-		template := sup.ChildSpec{Behavior: sup.ExecBehavior, Args: sup.Args(sup.ExecArgs{Command: version})}
-		return sup.Spec{Name: "app", Strategy: sup.SimpleOneForOne, ChildTemplate: &template}.WithDefaults()
-	}
 	p := newPlayer(t, format.Version)
 	p.run("nodes n1")
-	p.ask(Command{StartSupervisor: &StartSupervisor{Spec: pool("v1"), Home: "n1"}})
+	p.ask(Command{StartSupervisor: &StartSupervisor{Spec: commandPool("v1"), Home: "n1"}})
 	p.apply(Command{Bump: &Bump{Gen: 2}}) // holds the apply
-	p.ask(Command{ApplyManifest: &ApplyManifest{Spec: pool("v2")}})
+	p.ask(Command{ApplyManifest: &ApplyManifest{Spec: commandPool("v2")}})
 	p.ask(Command{Activate: &Activate{Key: key("app", "alice"), Create: true}})
 	p.run("stop app")
 	p.register("n1", sup.ExecBehavior)
@@ -175,4 +176,21 @@ func TestScaleBringsBackRemovedReplicaOfSubtree(t *testing.T) {
 	p.scale(key("app/outer/tier", "web"), 2)
 	p.want("replicas", p.versions("app"), "[v1 v1]")
 	p.want("web.2 was left alone", p.s.Child(key("app/outer/tier", "web.2")).Inc == survivor, "true")
+}
+
+func TestDeletingTheOnlyUpdatedChildEndsMixedVersions(t *testing.T) {
+	p := newPlayer(t, format.Version)
+	p.run("nodes n1")
+	p.ask(Command{ApplyManifest: &ApplyManifest{Spec: commandPool("/v1")}})
+	p.run("spawn app | spawn app | spawn app | finish")
+	p.ask(Command{ApplyManifest: &ApplyManifest{Spec: commandPool("/v2")}})
+	p.run("ended app/child_1 shutdown | leader | running app/child_1")
+	p.ask(Command{CancelRollout: &CancelRollout{Supervisor: "app"}})
+	p.run("finish")
+	p.want("children", p.versions("app"), "[v2 v1 v1]")
+	p.wantMixed("true")
+	p.run("terminate app/child_1")
+	p.wantMixed("false")
+	p.run("finish")
+	p.wantMixed("false")
 }

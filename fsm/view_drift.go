@@ -35,6 +35,9 @@ func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, words []st
 			continue
 		}
 		i := c.info(s.clock, s.wall, s.Selector(c))
+		if i.Status == sup.StatusRestarting && c.LastExit == nil { // it has returned with its supervisor
+			continue
+		}
 		switch i.Status {
 		case sup.StatusRunning, sup.StatusStarting, sup.StatusPassive, sup.StatusExited: // a clean exit is not drift (S2)
 		case sup.StatusPending:

@@ -24,7 +24,9 @@ func (s *State) mixedVersions(sv *supervisor) bool {
 	last, _ := t.manifest().Collapsed() // the replicas in a revision are equal
 	current := *rec.Spec
 	for c := range sv.children.All() {
-		current.Children = append(current.Children, *c.LatestSpec())
+		if c.Why != WhyTerminate { // an apply counts it as absent too
+			current.Children = append(current.Children, *c.LatestSpec())
+		}
 	}
 	if rec.starting() {
 		current.Children = append(current.Children, rec.Op.Rest...)
@@ -92,7 +94,10 @@ func (s *State) hasOtherTemplate(n sup.Name, template *sup.ChildSpec) bool {
 		return false
 	}
 	for c := range sv.children.All() {
-		if !c.passive() && len(c.Spec.RestartFields(template.Make(c.Key.Child, sv.ownArgs(c)))) > 0 {
+		if c.passive() || c.Why == WhyTerminate {
+			continue
+		}
+		if len(c.Spec.RestartFields(template.Make(c.Key.Child, sv.ownArgs(c)))) > 0 {
 			return true
 		}
 	}
