@@ -44,8 +44,7 @@ const (
 func (v *probeSchedule) turn(now agent.Instant) (act probeAction, again agent.Instant) {
 	switch {
 	case v.underway && !v.late && now >= v.until:
-		v.late = true
-		v.fail(noAnswer(v.spec.Timeout.Std()))
+		v.expire(v.n)
 		return probeCancel, v.due
 	case v.underway && !v.late:
 		return probeWait, v.until
@@ -91,9 +90,16 @@ func (v *probeSchedule) result(n uint64, why string) {
 
 func noAnswer(timeout time.Duration) string { return "no answer within " + timeout.String() }
 
-func (v *probeSchedule) fail(why string) {
-	v.failed, v.why = v.failed+1, why
-	if v.oneTimeout && why == noAnswer(v.spec.Timeout.Std()) {
+func (v *probeSchedule) fail(why string) { v.failed, v.why = v.failed+1, why }
+
+// expire counts the timeout of probe n once, whether the schedule or the probe notices it first.
+func (v *probeSchedule) expire(n uint64) {
+	if n != v.n || !v.underway || v.late {
+		return
+	}
+	v.late = true
+	v.fail(noAnswer(v.spec.Timeout.Std()))
+	if v.oneTimeout {
 		v.failed = max(v.failed, v.spec.Failures)
 	}
 }

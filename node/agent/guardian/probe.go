@@ -41,7 +41,16 @@ type probe struct {
 // probed is the result of a probe.
 type probed struct {
 	*probe
-	why string
+	why      string
+	timedOut bool
+}
+
+// record passes the result to the probe's schedule.
+func (p probed) record() {
+	if p.timedOut {
+		p.schedule.expire(p.n)
+	}
+	p.schedule.result(p.n, p.why)
 }
 
 // startProbes schedules the liveness probes and rechecks of a command that is ready.
@@ -79,7 +88,7 @@ func (r *Runner) advanceProbes(c *task) {
 	c.probed = nil
 	r.mu.Unlock()
 	for _, p := range results {
-		p.schedule.result(p.n, p.why)
+		p.record()
 	}
 	if c.starting() && c.schedule.answered {
 		r.passReadiness(c)
@@ -158,14 +167,17 @@ func (r *Runner) beginProbe(c *task, v *probeSchedule) {
 		r.work.Go(func() {
 			defer r.probes.Add(-1)
 			defer cancel()
-			r.ended(p, c.spawn.Mask().Apply(probeFailure(check(ctx), l.Timeout.Std())))
+			r.queueResult(p.resultOf(check(ctx)))
 		})
 	}
 }
 
-// ended passes a probe's result to the event loop.
-func (r *Runner) ended(p *probe, why string) {
-	r.touch(p.task.id(), func(c *task) { c.probed = append(c.probed, probed{p, why}) })
+// ended reports the result of a probe that ran a command.
+func (r *Runner) ended(p *probe, why string) { r.queueResult(probed{probe: p, why: why}) }
+
+// queueResult passes a probe's result to the event loop.
+func (r *Runner) queueResult(p probed) {
+	r.touch(p.task.id(), func(c *task) { c.probed = append(c.probed, p) })
 }
 
 // endProbe cancels a probe that timed out or is no longer needed.
@@ -309,16 +321,13 @@ func discardBody(ctx context.Context, cancel context.CancelFunc, body io.ReadClo
 	body.Close()
 }
 
-// probeFailure describes a probe's error, or returns "" for nil.
-func probeFailure(err error, timeout time.Duration) string {
-	var late net.Error
-	switch {
-	case err == nil:
-		return ""
-	case errors.As(err, &late) && late.Timeout():
-		return noAnswer(timeout)
+// resultOf returns the result of a network probe that has ended with err.
+func (p *probe) resultOf(err error) probed {
+	if err == nil {
+		return probed{probe: p}
 	}
-	return err.Error()
+	late, ok := errors.AsType[net.Error](err)
+	return probed{probe: p, why: p.task.spawn.Mask().Apply(err.Error()), timedOut: ok && late.Timeout()}
 }
 
 // probing returns the context of a task's probes, which ends when the task is fenced.

@@ -5,8 +5,10 @@ package guardian
 import (
 	"bufio"
 	"context"
+	"errors"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -120,5 +122,18 @@ func TestWebSocketsAreClosedBeforeTheKill(t *testing.T) {
 				t.Errorf("with %s left, they are closed after %s", left, got)
 			}
 		})
+	}
+}
+
+func TestProbeTimeoutIsRecognizedByItsType(t *testing.T) {
+	for err, want := range map[error]int{os.ErrDeadlineExceeded: sup.DefaultProbeFailures, errors.New(noAnswer(routeRecheckTimeout.Std())): 1} {
+		task := newTask(agent.Spawn{Spawn: lease.Spawn{Route: &lease.Route{}}})
+		v := task.newRecheck(0)
+		v.turn(int64(routeRecheck))
+		p := &probe{n: v.n, task: task, schedule: v.probeSchedule}
+		p.resultOf(err).record()
+		if v.failed != want || v.underway {
+			t.Errorf("%v counts as %d failures, want %d; still under way: %t", err, v.failed, want, v.underway)
+		}
 	}
 }
