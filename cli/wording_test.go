@@ -24,6 +24,7 @@ func TestOutputExplainsItself(t *testing.T) {
 		{"status", `{"leader": "n1", "supervisors": [` + starting + `]}`, "last probe of shop/web: status 503"},
 		{"schedules history shop/mail", `{"runs": [{"attempt_log": [{"cause": "exit status 1", "output": "KeyError: to\n  ^^^"}]}]}`,
 			"exit status 1; output: KeyError: to"},
+		{"backups list", `{"repository": "/r", "backups": [{"name": "shop/data", "last": "2026-01-02T03:04:05Z", "duration": "20.5s"}]}`, "03:04:26Z"},
 		{"nodes show n1", `{"name": "n1", "restart": {"guardian_version": 4}}`, "keeps running across restarts in place"},
 	} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, c.response) }))

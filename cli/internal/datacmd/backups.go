@@ -114,7 +114,8 @@ func (c *command) printBackupStatus(status supervisor.BackupStatus) error {
 			row[2] = strings.Replace(strings.Replace(b.Every.String(), "m0s", "m", 1), "h0m", "h", 1)
 		}
 		if !b.Last.IsZero() {
-			row[3], row[5] = formatTime(b.Last)+describe.When(b.Overdue, " (overdue)")+describe.When(b.Final, " (final)"), b.Duration.String()
+			ended := formatBackupTime(supervisor.Backup{Time: b.Last.Add(b.Duration.Std())})
+			row[3], row[5] = ended+describe.When(b.Overdue, " (overdue)")+describe.When(b.Final, " (final)"), b.Duration.String()
 		}
 		if b.Size > 0 {
 			row[4] = describe.Size(b.Size)

@@ -76,6 +76,9 @@ func FailureOf(err error) Failure {
 // stackFrame matches a part of the stack trace that restic 0.14 prints after its reason.
 var stackFrame = regexp.MustCompile(`(?m)^\S+\n\t\S+:\d+$`)
 
+// repeatedRetries matches successive lines about restic's retries. Its group is the last one.
+var repeatedRetries = regexp.MustCompile(`(?m)(^.* returned error, retrying after .*\n)+`)
+
 // Tail keeps the end of a program's output.
 type Tail struct{ text []byte }
 
@@ -88,11 +91,16 @@ func (t *Tail) Write(p []byte) (int, error) {
 // Line returns the output as one line, without the given secrets.
 func (t *Tail) Line(secrets ...string) string {
 	text := stackFrame.ReplaceAllString(string(t.text), "")
+	text = repeatedRetries.ReplaceAllString(text, "$1")
 	for _, secret := range secrets {
 		text = strings.ReplaceAll(text, secret, "***")
 	}
 	text = strings.Join(strings.Fields(text), " ")
-	return strings.ToValidUTF8(text[max(0, len(text)-maxOutput):], "")
+	if len(text) > maxOutput {
+		const mark = "…"
+		text = mark + text[len(text)-maxOutput+len(mark):]
+	}
+	return strings.ToValidUTF8(text, "")
 }
 
 // ServeBackups registers the method that ReadArchives calls. commands returns nil if the node runs none.

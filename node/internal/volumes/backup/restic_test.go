@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
@@ -83,4 +84,15 @@ func TestRepositoryLocations(t *testing.T) {
 			t.Errorf("%q: got %v", location, err)
 		}
 	}
+}
+
+// The output is that of restic 0.14.
+func TestMissingPackIsExplained(t *testing.T) {
+	missing := "open /mnt/backups/data/21/" + strings.Repeat("21", 32) + ": no such file or directory"
+	retry := "Load(<data/2121212121>, 1051654, 0) returned error, retrying after 1.080381816s: " + missing
+	last := "cannot dump file: ReadFull(<data/2121212121>): " + missing
+	r, _ := fakeRestic(t, "echo '"+strings.Repeat(retry+"\n", 10)+last+"' >&2; exit 1")
+	err := new(Service).downloadFailed(sup.Backup{Name: "shop/data"}, r.dump(t.Context(), "abcd", "data", io.Discard))
+	expect.Error(t, err, "restic dump failed (exit status 1): "+retry+" "+last)
+	expect.Error(t, err, "`supnode backups history shop/data` with --at ID")
 }

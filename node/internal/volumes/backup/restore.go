@@ -129,11 +129,8 @@ func (r *restoration) download(ctx context.Context) error {
 		c, err := r.config.Volumes.Stage(ctx, d, func(w io.Writer) error {
 			return r.tool.dump(ctx, b.Snapshot, fileOf(b.Name), observedWriter{w, count})
 		})
-		if _, isRestic := errors.AsType[*volumes.Failure](err); isRestic {
-			r.suspect.Store(true)
-		}
 		if err != nil {
-			return fmt.Errorf("cannot download backup %s of %s, so no volume was replaced: %s", b.ID, b.Name, new(volumes.FailureOf(err)))
+			return r.downloadFailed(b, err)
 		}
 		r.staged = append(r.staged, c)
 		if c.Disowned {
@@ -144,6 +141,17 @@ func (r *restoration) download(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// downloadFailed explains a failed download. If restic has failed, it also asks for a check of the repository.
+func (s *Service) downloadFailed(b sup.Backup, err error) error {
+	summary := fmt.Sprintf("cannot download backup %s of %s, so no volume was replaced", b.ID, b.Name)
+	if _, isRestic := errors.AsType[*volumes.Failure](err); isRestic {
+		s.suspect.Store(true)
+		summary += fmt.Sprintf(". If the repository has lost data, choose another backup from `supnode backups history %s` "+
+			"with --at ID; otherwise try again. Cause", b.Name)
+	}
+	return fmt.Errorf("%s: %s", summary, new(volumes.FailureOf(err)))
 }
 
 // switchChildren stops the children, binds the new copies, and starts the children whether or not that worked.
