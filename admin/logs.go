@@ -41,6 +41,15 @@ type readAccessLog struct {
 	After      string       `query:"after" maxLength:"1024" doc:"A record's after cursor. The log resumes at its end."`
 }
 
+type listLogs struct {
+	Patience
+	Supervisor sup.Name `path:"sup"`
+}
+
+type logList struct {
+	Commands []sup.Name `json:"commands" doc:"The paths of up to 1,000 current or former commands in the tree that have a log."`
+}
+
 // logRecord is one NDJSON record of a log. Exactly one of data, note and alive is set.
 type logRecord struct {
 	Data        []byte       `json:"data,omitempty" doc:"Base64-encoded output. A chunk may end in the middle of a character."`
@@ -61,6 +70,11 @@ func (a *api) logRoutes() {
 		Metadata:  map[string]any{needs: Operator},
 		Responses: refuses(asking, sup.CodeSupervisorNotFound, sup.CodeChildNotFound, sup.CodeNodeNotFound, sup.CodeNodeUnreachable, sup.CodeConflict),
 	}, a.readLogs)
+	register(a, huma.Operation{
+		Method: http.MethodGet, Path: "/v1/supervisors/{sup}/logs", OperationID: "list-logs", Summary: "List a supervisor's logs", Tags: []string{"children"},
+		Description: "Searches the reachable nodes, so it works even if no server knows the supervisor. Requires the operator role.",
+		Metadata:    map[string]any{needs: Operator}, Responses: refuses(asking),
+	}, a.listLogs)
 	accessPath := "/v1/access-log"
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: accessPath, OperationID: "read-access-log", Summary: "Read the access log of routes", Tags: []string{"children"},
@@ -75,6 +89,21 @@ func (a *api) logRoutes() {
 			ndjson:       {Schema: record}, // a line
 		}}
 	}
+}
+
+func (a *api) listLogs(ctx context.Context, in *listLogs) (*struct{ Body logList }, error) {
+	b, err := capability[interface {
+		ListLogs(context.Context, sup.Name) ([]sup.Key, error)
+	}](a)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := b.ListLogs(ctx, in.Supervisor)
+	list := logList{Commands: []sup.Name{}}
+	for _, k := range keys {
+		list.Commands = append(list.Commands, k.Supervisor.Sub(k.Child))
+	}
+	return &struct{ Body logList }{list}, err
 }
 
 func (a *api) readAccessLog(ctx context.Context, in *readAccessLog) (*huma.StreamResponse, error) {

@@ -30,6 +30,12 @@ func (n *Node) Logs(ctx context.Context, q LogQuery) (LogReader, error) {
 	return n.commands.Logs(ctx, q)
 }
 
+// ListLogs returns up to 1,000 current or former commands in a supervisor's tree that have a log on a reachable
+// node. It works even if no server knows the supervisor.
+func (n *Node) ListLogs(ctx context.Context, name sup.Name) ([]sup.Key, error) {
+	return n.commands.ListLogs(withOutageReads(ctx), name)
+}
+
 // SignalChild sends one of supervisor.Signals to the main process of a command on any node. If the
 // command exits as a result, its restart policy applies as for any other exit. With an idempotency
 // key in ctx, the signal is sent at most once. Errors are *supervisor.Problem or the context's

@@ -20,7 +20,9 @@ const catchUpWait = 250 * time.Millisecond
 // readStale asks the local replica, and then the other servers in turn, until one can answer.
 func (n *Node) readStale(ctx context.Context, q Query) (a Answer, err error) {
 	err = &sup.Problem{Code: sup.CodeNoLeader, Node: n.cfg.Name, Detail: "this agent cannot reach any server"}
+	var silent []sup.NodeName
 	if s := n.server(); s != nil {
+		silent, _ = n.router.Outage() // an agent has no other source, so it always tries them
 		a, err = s.readReplica(ctx, q)
 		if !hasCode(err, sup.CodeNoLeader) {
 			return a, err
@@ -29,7 +31,7 @@ func (n *Node) readStale(ctx context.Context, q Query) (a Answer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx)+q.Wait)
 	defer cancel()
 	for _, s := range n.peers.Book.All() {
-		if s.Name == n.cfg.Name {
+		if s.Name == n.cfg.Name || slices.Contains(silent, s.Name) {
 			continue
 		}
 		switch a, failure := n.readAt(ctx, s, q); {
@@ -107,8 +109,9 @@ func (n *Node) readDespiteOutage(ctx context.Context, q Query) (Answer, error) {
 	stale := q
 	stale.Stale = true
 	if n.router.LeaderName() == "" {
-		if a, err := n.readStale(ctx, stale); err == nil {
-			return a, nil
+		a, err := n.readStale(ctx, stale)
+		if _, lasting := n.router.Outage(); err == nil || lasting {
+			return a, err
 		}
 		return n.atLeader.read.Call(ctx, q)
 	}

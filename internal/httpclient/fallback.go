@@ -33,13 +33,17 @@ func WithOutageReads(ctx context.Context) context.Context {
 	return context.WithValue(ctx, outageKey{}, new(atomic.Pointer[time.Time]))
 }
 
+// WithoutOutageReads undoes WithOutageReads, for an operation that needs no leader and has no stale form.
+func WithoutOutageReads(ctx context.Context) context.Context {
+	return context.WithValue(ctx, outageKey{}, nil)
+}
+
 func (c *Client) readDespiteOutage(ctx context.Context, r Request, outage *atomic.Pointer[time.Time]) (Answer, error) {
 	if noticed := outage.Load(); noticed == nil || time.Since(*noticed) > outageMemory {
 		brief, cancel := context.WithTimeout(ctx, max(leaderWait, c.Timeout))
 		defer cancel()
 		ans, err := c.doOnce(brief, r)
-		p, _ := errors.AsType[*Problem](err)
-		leaderless := p != nil && p.Code == string(supervisor.CodeNoLeader) || err != nil && brief.Err() != nil
+		leaderless := isNoLeader(err) || err != nil && brief.Err() != nil
 		if !leaderless {
 			return ans, err
 		}
@@ -49,8 +53,13 @@ func (c *Client) readDespiteOutage(ctx context.Context, r Request, outage *atomi
 	stale.Query = url.Values{"consistency": {"stale"}}
 	maps.Copy(stale.Query, r.Query)
 	ans, err := c.doOnce(ctx, stale)
-	if err != nil && Passing(err) { // no server has the data, so only a new leader can help
+	if err != nil && Passing(err) && !isNoLeader(err) { // the leader may only have been slow
 		return c.doOnce(ctx, r)
 	}
 	return ans, err
+}
+
+func isNoLeader(err error) bool {
+	p, ok := errors.AsType[*Problem](err)
+	return ok && p.Code == string(supervisor.CodeNoLeader)
 }

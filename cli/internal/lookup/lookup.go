@@ -49,7 +49,8 @@ func InferOnlyChild(sess *session.Session, cmds ...*cobra.Command) {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 && !strings.Contains(args[0], "/") {
 				child, err := OnlyChild(cmd.Context(), sess, args[0], cmd.Name() == "logs" || cmd.Name() == "show")
-				if errors.Is(err, errSeveralChildren) && cmd.Name() == "logs" {
+				undecided := errors.Is(err, errSeveralChildren) || session.FailedWith(err, supervisor.CodeNoLeader)
+				if undecided && cmd.Name() == "logs" {
 					err = nil // the empty ID selects all of them
 				}
 				if err != nil {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -37,6 +38,8 @@ func (c *command) printLogs(ctx context.Context, cl *httpclient.Client, q httpcl
 		err := cl.Get(ctx, &ch, url.Values{"consistency": {"stale"}}, session.ChildPath(q.Supervisor, q.Child)...)
 		if ch.Type == supervisor.TypeSupervisor {
 			q.Supervisor, q.Child = q.Supervisor+"/"+q.Child, ""
+		} else if needsSearch(q, err) {
+			return c.printFoundLogs(ctx, cl, q, err)
 		} else if !isGone(err) {
 			return c.printLog(ctx, cl, q, c.printRecord)
 		}
@@ -48,6 +51,8 @@ func (c *command) printLogs(ctx context.Context, cl *httpclient.Client, q httpcl
 		commands, _ = m.commands(ctx, q.Supervisor, true) // only the current ones can fail
 	}
 	switch {
+	case needsSearch(q, err):
+		return c.printFoundLogs(ctx, cl, q, err)
 	case len(commands) == 0 && q.Child != "":
 		return c.printLog(ctx, cl, q, c.printRecord)
 	case err != nil && (len(commands) == 0 || !isGone(err)):
@@ -57,6 +62,39 @@ func (c *command) printLogs(ctx context.Context, cl *httpclient.Client, q httpcl
 	case m.query.Follow:
 		return m.follow(ctx, commands)
 	}
+	return m.printAll(ctx, commands)
+}
+
+// needsSearch reports whether no server knows the children, so that only their files can show which logs exist.
+func needsSearch(q httpclient.LogQuery, err error) bool {
+	return !q.Follow && session.FailedWith(err, supervisor.CodeNoLeader)
+}
+
+// printFoundLogs prints the selected logs that the reachable nodes have. It returns noLeader if there are none.
+func (c *command) printFoundLogs(ctx context.Context, cl *httpclient.Client, q httpclient.LogQuery, noLeader error) error {
+	var list struct{ Commands []supervisor.Name }
+	err := cl.Get(httpclient.WithoutOutageReads(ctx), &list, nil, "v1", "supervisors", q.Supervisor, "logs")
+	if session.UnlessOlder(err) != nil {
+		return err
+	}
+	named := q.Supervisor + "/" + q.Child
+	var commands []supervisor.Key
+	for _, path := range list.Commands {
+		if q.Child == "" || strings.HasPrefix(string(path), named+".") || strings.HasPrefix(string(path), named+"/") {
+			k, _ := path.Parent()
+			commands = append(commands, k)
+		}
+	}
+	switch {
+	case len(commands) > 0 && !slices.Contains(list.Commands, supervisor.Name(named)):
+		return (&logMerger{command: c, client: cl, query: q}).printAll(ctx, commands)
+	case q.Child != "":
+		return c.printLog(ctx, cl, q, c.printRecord)
+	}
+	return noLeader
+}
+
+func (m *logMerger) printAll(ctx context.Context, commands []supervisor.Key) error {
 	var errs []error
 	for _, k := range commands {
 		if err := m.print(ctx, k); !isGone(err) { // it may not have run yet

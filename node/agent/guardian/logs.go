@@ -36,3 +36,6 @@ func NewLogs(dir string, c LogConfig, logger hclog.Logger) *Logs {
 
 // AppendLog writes whole lines to a log that no command writes. It waits for the disk.
 func AppendLog(l *Logs, k sup.Key, lines []byte) error { return logstore.Append(l, k, lines) }
+
+// ListLogs returns up to limit commands in the tree of a supervisor that have a log.
+func ListLogs(l *Logs, n sup.Name, limit int) []sup.Key { return logstore.List(l, n, limit) }

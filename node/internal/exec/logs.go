@@ -75,32 +75,74 @@ func (s *Service) currentLog(ctx context.Context, key sup.Key, q childlog.Query)
 			return nil, err
 		}
 	}
-	if rec.Node == "" && rec.Last == "" && rec.Exit != "" { // only a successful start records its node
-		if at := (logSource{s}).Others(ctx, key, ""); len(at) > 0 {
-			rec.Last = sup.NodeName(at[0])
-		}
+	// Only a successful start records its node, and the record may be old if there is no leader.
+	uncertain := rec.Node == "" && rec.Exit != "" || s.node.Router.LeaderName() == ""
+	if !uncertain || q.Node != "" || q.After != "" {
+		return childlog.New(logSource{s}, key, q, rec)
 	}
-	return childlog.New(logSource{s}, key, q, rec)
+	at, unreachable, _ := s.findLog(ctx, key, "") // the record is still the best guess
+	if rec.Last == "" && len(at) > 0 {
+		rec.Last = sup.NodeName(at[0])
+	}
+	r, err := childlog.New(logSource{s}, key, q, rec)
+	if err != nil {
+		return nil, err
+	}
+	return warnOfNewerOutput(r, q, cmp.Or(rec.Node, rec.Last), at, unreachable), nil
+}
+
+// warnOfNewerOutput begins r, which reads the log on one node, with a note if the command may have run on
+// another since. at and unreachable are the results of findLog.
+func warnOfNewerOutput(r childlog.Reader, q childlog.Query, node sup.NodeName, at, unreachable []string) childlog.Reader {
+	switch {
+	case q.AllNodes || !slices.Contains(at, string(node)): // a merge has its own notes
+		return r
+	case at[0] != string(node):
+		return &notedLog{r, fmt.Sprintf("this is the log on node %s; for newer output, add --node %s", node, at[0])}
+	case len(unreachable) > 0:
+		return &notedLog{r, fmt.Sprintf("this is the log on node %s; newer output may be on %s, which cannot be reached",
+			node, strings.Join(unreachable, ", "))}
+	}
+	return r
+}
+
+// notedLog is a log that begins with a note.
+type notedLog struct {
+	childlog.Reader
+	note string
+}
+
+func (l *notedLog) Next(ctx context.Context) (childlog.Piece, error) {
+	if note := l.note; note != "" {
+		l.note = ""
+		return childlog.Piece{Note: note}, nil
+	}
+	return l.Reader.Next(ctx)
 }
 
 // searchLogs reads the most recently written log of a child that no longer exists, or that no reachable
 // server knows. It returns gone if no node has one.
 func (s *Service) searchLogs(ctx context.Context, k sup.Key, q childlog.Query, gone *sup.Problem) (childlog.Reader, error) {
-	if q.After == "" {
-		at, unreachable, err := s.findLog(ctx, k, q.Node)
-		if err != nil {
-			return nil, err
-		}
-		if len(at) == 0 {
-			p := *gone
-			if len(unreachable) > 0 {
-				p.Detail += fmt.Sprintf("; its log may be on %s, which cannot be reached", strings.Join(unreachable, ", "))
-			}
-			return nil, &p
-		}
-		q.Node = sup.NodeName(at[0])
+	if q.After != "" {
+		return childlog.Ended(logSource{s}, k, q)
 	}
-	return childlog.Ended(logSource{s}, k, q)
+	at, unreachable, err := s.findLog(ctx, k, q.Node)
+	if err != nil {
+		return nil, err
+	}
+	if len(at) == 0 {
+		p := *gone
+		if len(unreachable) > 0 {
+			p.Detail += fmt.Sprintf("; its log may be on %s, which cannot be reached", strings.Join(unreachable, ", "))
+		}
+		return nil, &p
+	}
+	q.Node = sup.NodeName(at[0])
+	r, err := childlog.Ended(logSource{s}, k, q)
+	if err != nil {
+		return nil, err
+	}
+	return warnOfNewerOutput(r, q, q.Node, at, unreachable), nil
 }
 
 // findLog returns the nodes that have a log of k, most recently written first, and the nodes that
@@ -116,7 +158,7 @@ func (s *Service) findLog(ctx context.Context, k sup.Key, only sup.NodeName) (at
 		return nil, nil, err
 	}
 	pages := peers.FanOut(nodes, func(node sup.NodeInfo) *guardian.LogPage {
-		if node.Status == "down" || node.Status == "left" {
+		if s.isAbsent(node) {
 			return nil
 		}
 		page, err := logSource{s}.Read(ctx, node.Name, guardian.LogRead{Key: k})
@@ -141,6 +183,12 @@ func (s *Service) findLog(ctx context.Context, k sup.Key, only sup.NodeName) (at
 	}
 	slices.SortStableFunc(at, func(a, b string) int { return cmp.Compare(written[b], written[a]) })
 	return at, unreachable, ctx.Err()
+}
+
+// isAbsent reports whether a call to a node would only delay the result.
+func (s *Service) isAbsent(node sup.NodeInfo) bool {
+	silent, _ := s.node.Router.Outage()
+	return node.Status == "down" || node.Status == "left" || slices.Contains(silent, node.Name)
 }
 
 // logNodes returns the nodes that may have logs. Without a leader, the view can know more than a replica.

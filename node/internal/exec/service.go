@@ -77,6 +77,9 @@ func (s *Service) serve() {
 		q.Wait = min(q.Wait, childlog.Wait)
 		return s.logs.Read(ctx, q)
 	})
+	service.Handle(s.node, methodListLogs, service.Role(sup.RoleOperator), func(_ context.Context, _ sup.NodeName, n sup.Name) ([]sup.Key, error) {
+		return guardian.ListLogs(s.logs, n, maxListedLogs), nil
+	})
 	service.Handle(s.node, methodSignal, service.Role(sup.RoleOperator), func(_ context.Context, _ sup.NodeName, q signalRequest) (any, error) {
 		return nil, s.signalLocal(q)
 	})

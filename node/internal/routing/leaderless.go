@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/supnode/supnode/node/identity"
 	"github.com/supnode/supnode/node/voters"
 	"github.com/supnode/supnode/rpc"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 const (
@@ -21,6 +23,12 @@ const (
 	minWarnInterval    = 5 * time.Second
 	maxWarnInterval    = 5 * time.Minute
 )
+
+// diagnosis describes the other servers while no leader is known.
+type diagnosis struct {
+	text   string
+	silent []sup.NodeName // the servers that did not answer
+}
 
 // WatchLeaderless diagnoses a lasting absence of a leader for /readyz and the log, until ctx is
 // done. It shuts the node down if it never had a leader and its servers belong to another cluster.
@@ -39,7 +47,7 @@ func (r *Router) WatchLeaderless(ctx context.Context, id *identity.Identity) {
 		if r.node.Replica() != nil && r.node.MaybeRetire(ctx) {
 			continue
 		}
-		why, foreign := r.diagnose(ctx)
+		found, foreign := r.diagnose(ctx)
 		if ctx.Err() != nil {
 			return
 		}
@@ -49,9 +57,9 @@ func (r *Router) WatchLeaderless(ctx context.Context, id *identity.Identity) {
 				return
 			}
 		}
-		r.diagnosis.Store(&why)
+		r.diagnosis.Store(&found)
 		if now := time.Now(); now.After(next) {
-			r.log.Warn("no leader is known", "servers", why)
+			r.log.Warn("no leader is known", "servers", found.text)
 			next, pause = now.Add(pause), min(2*pause, maxWarnInterval)
 		}
 	}
@@ -61,14 +69,23 @@ func (r *Router) WatchLeaderless(ctx context.Context, id *identity.Identity) {
 func (r *Router) Diagnosis() string {
 	why := "a majority of the servers must be up and connected"
 	if found := r.diagnosis.Load(); found != nil {
-		why += "; " + *found
+		why += "; " + found.text
 	}
 	return why
 }
 
+// Outage reports whether the leader has been absent for longer than an election takes, and which servers did not
+// answer when they were last asked.
+func (r *Router) Outage() (silent []sup.NodeName, lasting bool) {
+	if found := r.diagnosis.Load(); found != nil && r.LeaderName() == "" {
+		return found.silent, true
+	}
+	return nil, false
+}
+
 // diagnose describes the state of each other server. If no server accepts this node and one belongs
 // to an unrelated cluster, foreign is that cluster's ID.
-func (r *Router) diagnose(ctx context.Context) (why, foreign string) {
+func (r *Router) diagnose(ctx context.Context) (found diagnosis, foreign string) {
 	var findings []string
 	accepted, server := false, r.node.Replica()
 	lost := map[raft.ServerID]bool{} // servers with a different data directory
@@ -89,7 +106,9 @@ func (r *Router) diagnose(ctx context.Context) (why, foreign string) {
 				foreign = other
 			}
 		case err != nil:
-			findings = append(findings, fmt.Sprintf("%s: %s", s.Name, err))
+			found.silent = append(found.silent, s.Name)
+			cause := cmp.Or(errors.Unwrap(err), err) // without the name of the method
+			findings = append(findings, fmt.Sprintf("%s: %s", s.Name, cause))
 		case who.Leader == "" && was != "" && who.Reports() && who.Raft != was:
 			accepted, lost[was] = true, true
 			findings = append(findings, fmt.Sprintf("%s is reachable but has lost its data_dir", s.Name))
@@ -112,5 +131,6 @@ func (r *Router) diagnose(ctx context.Context) (why, foreign string) {
 		findings = append(findings, "most servers have lost their data_dir: restore the directories, or run "+
 			"`supnode raft recover` on a server that has its data")
 	}
-	return strings.Join(findings, "; "), foreign
+	found.text = strings.Join(findings, "; ")
+	return found, foreign
 }

@@ -48,7 +48,7 @@ type Router struct {
 	stream     atomic.Pointer[stream]     // the latest; nil once a search for the next one fails
 	connection atomic.Pointer[connection] // changes with stream
 	guarded    atomic.Bool
-	diagnosis  atomic.Pointer[string] // why no leader is known
+	diagnosis  atomic.Pointer[diagnosis] // nil unless the leader has been absent for a while
 }
 
 // New returns a Router.

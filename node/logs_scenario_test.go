@@ -1,0 +1,56 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/exec"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+func (c *randomCluster) writeLogs(h *host, keys ...sup.Key) {
+	for _, k := range keys {
+		if err := guardian.AppendLog(h.running().logs, k, []byte("hello\n")); err != nil {
+			c.fail("%v", err)
+		}
+	}
+}
+
+func TestServerThatRestartsWithoutQuorumFindsLogsAtOnce(t *testing.T) {
+	runScenario(t, func(c *randomCluster, _, follower, agent *host) {
+		expectList := func(want string) {
+			if keys, err := follower.running().ListLogs(c.ctx, "shop"); err != nil || fmt.Sprint(keys) != want {
+				c.fail("the logs are %v, want %s: %v", keys, want, err)
+			}
+		}
+		web := sup.Key{Supervisor: "shop", Child: "web"}
+		c.writeLogs(follower, web, exec.AccessLogKey("shop"), sup.Key{Supervisor: "shopping", Child: "web"})
+		c.writeLogs(agent, web, sup.Key{Supervisor: "shop/a.log", Child: "mail"})
+		expectList("[shop/a.log/mail shop/web]")
+
+		c.isolate(follower)
+		follower.process.Load().crash()
+		time.Sleep(10 * c.ttl)
+		n, began := follower.running(), time.Now()
+		expectList("[shop/web]")
+		log, err := n.Logs(c.ctx, LogQuery{Supervisor: "shop", Child: "web", Lines: 1})
+		if err != nil {
+			c.fail("%v", err)
+			return
+		}
+		warning, _ := log.Next(c.ctx)
+		output, _ := log.Next(c.ctx)
+		if !strings.Contains(warning.Note, "newer output may be on") || string(output.Data) != "hello\n" {
+			c.fail("got the note %q and the output %q", warning.Note, output.Data)
+		}
+		if took := time.Since(began); took > time.Second {
+			c.fail("it took %s", took)
+		}
+		if why := n.router.Diagnosis(); strings.Contains(why, "call who") {
+			c.fail("the diagnosis names a method: %s", why)
+		}
+	})
+}
