@@ -94,7 +94,7 @@ func (e *Engine) WatchEgress(ctx context.Context, bridged func() map[netip.Addr]
 	for futile := false; poll.Sleep(ctx, egressInterval); {
 		var problems []string
 		if all := bridged(); len(all) > 0 {
-			problems = hostEgressProblems()
+			problems = append(hostEgressProblems(), forwardProblems(ctx)...)
 			lost := unmasqueraded(all, natRules(ctx))
 			futile = futile && len(lost) == len(all)
 			if len(lost) > 0 && !futile {

@@ -182,6 +182,9 @@ func (r *Runner) containerize(t *preparedTask) error {
 	if err := r.prepareNetwork(a, &c); err != nil {
 		return err
 	}
+	if p.ownNetwork() {
+		_ = podman.AllowEgress(context.Background()) // WatchEgress tries again, and reports a failure
+	}
 	args, err := engine.RunArgs(context.Background(), c)
 	if err != nil {
 		return err
