@@ -21,7 +21,7 @@ func (c *command) upgradeNodes() *cobra.Command {
 		Long: "Copy this program to one host at a time, and restart its node in place, so that its commands keep\n" +
 			"running. The first failure stops the upgrade. Afterwards, run `supnode cluster upgrade`.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx, text := cmd.Context(), session.IO{Out: c.Err, Err: c.Err} // stdout may be for JSON
+			ctx := cmd.Context()
 			nodes, err := session.Fetch(ctx, c.Session, (*api.Client).Nodes)
 			if err != nil {
 				return err
@@ -38,7 +38,7 @@ func (c *command) upgradeNodes() *cobra.Command {
 				}
 				hosts = append(hosts, h)
 			}
-			targets, err := ssh.Inspect(ctx, text, plan, hosts, true)
+			targets, err := ssh.InspectUpgrade(ctx, c.Err, plan, hosts) // stdout may be for JSON
 			if err != nil || ssh.DryRun {
 				return err
 			}

@@ -2,7 +2,6 @@ package hostcmd
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -19,16 +18,26 @@ import (
 	"github.com/supnode/supnode/cli/internal/session"
 )
 
+// initOptions holds the command line of init.
+type initOptions struct {
+	hosts      []provision.Host
+	dir        string
+	context    string
+	asServers  bool
+	containers *bool // nil without the flag
+	ssh        remote.Options
+}
+
 func (c *command) initCluster() *cobra.Command {
-	var dir, name string
-	var asServers, containers, useSSH bool
-	var ssh remote.Options
+	var o initOptions
+	var containers, useSSH bool
 	cmd := &cobra.Command{
-		Use: "init NAME=ADDR…", Short: "Set up a cluster, or add hosts to it",
-		Long: "Write one directory per host, ready to copy to /etc/supnode, and save the connection as a\n" +
-			"context. Run it again with new names to add hosts. Existing files are never changed.\n\n" +
-			"With --ssh, also install supnode and restic on the hosts, copy their files, start the nodes and\n" +
-			"check their ports. The command prints its plan first, and can be repeated after a failure.\n\n" +
+		Use: "init NAME=ADDR…", Short: "Set up a cluster, or add, change and replace its hosts",
+		Long: "With --ssh, inspect the hosts, print a plan, install and start their nodes, and save the connection\n" +
+			"as a context. Run it again to add a host, correct an address, promote agents or replace a lost\n" +
+			"host, or after a failure. It never removes a host that you leave out.\n\n" +
+			"Without --ssh, only save the context and write a directory for each new host, ready to copy to\n" +
+			"/etc/supnode.\n\n" +
 			"ADDR is HOST[:PORT][,HOST…]. Nodes dial the first HOST, on port 7101 by default. This machine\n" +
 			"dials the last, on that port + 1000. The first one, three or five hosts become servers, and\n" +
 			"the others agents.",
@@ -37,60 +46,81 @@ func (c *command) initCluster() *cobra.Command {
 			if len(args) == 0 {
 				return session.Usagef("no hosts given; for example: %s n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3", cmd.CommandPath())
 			}
-			if dir == "" {
+			if o.dir == "" {
 				return session.Usagef("--dir is empty")
 			}
-			if !useSSH && (ssh.DryRun || ssh.User != "" || ssh.Binaries != nil) {
+			if !useSSH && (o.ssh.DryRun || o.ssh.User != "" || o.ssh.Binaries != nil) {
 				return session.Usagef("--dry-run, --ssh-user and --binary need --ssh")
 			}
-			hosts := make([]provision.Host, len(args))
+			o.hosts = make([]provision.Host, len(args))
 			for i, arg := range args {
 				h, err := provision.ParseHost(arg)
 				if err != nil {
 					return session.Usagef("%w", err)
 				}
-				hosts[i] = h
-			}
-			plan, err := provision.NewPlan(dir, hosts, asServers)
-			if err != nil {
-				return session.Usagef("%w", err)
-			}
-			if len(plan.Added) > 0 {
-				if err := checkNotReplaced(dir); err != nil {
-					return err
-				}
+				o.hosts[i] = h
 			}
 			if cmd.Flags().Changed("containers") {
-				plan.Containers = containers
+				o.containers = &containers
 			}
-			for _, h := range plan.Existing {
-				if containers && !plan.RunsContainers(h.Name) {
-					return session.Usagef("%s was set up without --containers, and init changes no config file; see docs/guides/containers.md", h.Name)
-				}
+			if useSSH {
+				return c.initOverSSH(cmd.Context(), o)
 			}
-			var targets []*remote.Target
-			if useSSH { // before anything is written, so that a mistyped address is not recorded
-				if targets, err = ssh.Inspect(cmd.Context(), c.IO, plan, hosts, false); err != nil || ssh.DryRun {
-					return err
-				}
-			}
-			return c.provision(cmd.Context(), plan, hosts, targets, name)
+			return c.initFiles(o)
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", "cluster", "directory for the cluster's files")
-	cmd.Flags().StringVar(&name, "name", "", "name of the saved context (default: the name of the directory)")
-	cmd.Flags().BoolVar(&asServers, "server", false, "give added hosts the secrets key, which they need to become servers")
+	cmd.Flags().StringVar(&o.dir, "dir", "cluster", "directory for the cluster's files")
+	cmd.Flags().StringVar(&o.context, "name", "", "name of the saved context (default: the name of the directory)")
+	cmd.Flags().BoolVar(&o.asServers, "server", false, "make the listed hosts servers; without --ssh, only give added hosts the secrets key")
 	cmd.Flags().BoolVar(&containers, "containers", false, "let added hosts run any image with Podman; their nodes run as root (default: as for the first hosts)")
 	cmd.Flags().BoolVar(&useSSH, "ssh", false, "install and start the nodes over SSH")
-	ssh.AddFlags(cmd)
+	o.ssh.AddFlags(cmd)
 	return cmd
 }
 
-// provision writes a plan, saves the connection and sets up the targets, if any. It writes nothing if
+// initFiles writes the directories of new hosts, and contacts neither them nor the cluster.
+func (c *command) initFiles(o initOptions) error {
+	plan, err := provision.NewPlan(o.dir, o.hosts, o.asServers)
+	if err != nil {
+		return session.Usagef("%w", err)
+	}
+	if len(plan.Added) > 0 {
+		if err := checkNotReplaced(o.dir); err != nil {
+			return err
+		}
+	}
+	if o.containers != nil {
+		plan.Containers = *o.containers
+	}
+	for _, h := range plan.Existing {
+		if o.containers != nil && plan.Containers && !plan.RunsContainers(h.Name) {
+			return session.Usagef("%s was set up without --containers; to allow them, see docs/guides/containers.md", h.Name)
+		}
+	}
+	name, current, err := c.writePlan(plan, o.context, func(urls []string) []string {
+		for _, h := range o.hosts {
+			if plan.IsServer(h.Name) && !slices.Contains(urls, h.URL()) { // an agent must not receive the token
+				urls = append(urls, h.URL())
+			}
+		}
+		return urls
+	})
+	if err != nil {
+		return err
+	}
+	if len(plan.Added) > 0 {
+		c.printInstallSteps(plan)
+		c.printNextSteps(plan, name, current, o.hosts[0])
+	}
+	c.warnOfOverrides()
+	return nil
+}
+
+// writePlan writes a plan and saves the connection, whose addresses updateURLs changes. It writes nothing if
 // the context cannot be saved under its name.
-func (c *command) provision(ctx context.Context, plan *provision.Plan, hosts []provision.Host, targets []*remote.Target, name string) error {
-	var current bool
-	err := contexts.Update(func(f *contexts.File) (err error) {
+func (c *command) writePlan(plan *provision.Plan, name string, updateURLs func([]string) []string) (context string, current bool, err error) {
+	added := plan.NewNodes()
+	err = contexts.Update(func(f *contexts.File) (err error) {
 		if name, err = contextName(*f, plan, name); err != nil {
 			return session.Usagef("%w; choose a name with --name", err)
 		}
@@ -108,31 +138,17 @@ func (c *command) provision(ctx context.Context, plan *provision.Plan, hosts []p
 			saved.CA = plan.CA()
 			useIfFirst(f, name)
 		}
-		for _, h := range hosts {
-			if plan.IsServer(h.Name) && !slices.Contains(saved.Addrs, h.URL()) { // an agent must not receive the token
-				saved.Addrs = append(saved.Addrs, h.URL())
-			}
-		}
+		saved.Addrs = updateURLs(saved.Addrs)
 		if len(saved.Addrs) == 0 {
 			saved.Addrs = plan.ServerURLs()
 		}
 		f.Contexts[name], current = saved, f.Current == name
 		return nil
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		c.printWritten(plan, added, name)
 	}
-	c.printWritten(plan, name)
-	if len(targets) > 0 {
-		if err := c.setUpHosts(ctx, plan, targets, name); err != nil {
-			return fmt.Errorf("%w\nCorrect this, and run the same command again", err)
-		}
-	}
-	if len(plan.Added)+len(targets) > 0 {
-		c.printNextSteps(plan, name, current, len(targets) > 0)
-	}
-	c.warnOfOverrides()
-	return nil
+	return name, current, err
 }
 
 // contextName returns the name of the context for a plan's cluster, which is known by its CA.
@@ -152,11 +168,11 @@ func contextName(f contexts.File, plan *provision.Plan, name string) (string, er
 	return name, contexts.CheckName(name)
 }
 
-func (c *command) printWritten(plan *provision.Plan, context string) {
+func (c *command) printWritten(plan *provision.Plan, added []provision.Node, context string) {
 	for _, h := range plan.Existing {
 		fmt.Fprintf(c.Out, "%s exists and was not changed.\n", filepath.Join(plan.Dir, string(h.Name)))
 	}
-	for _, n := range plan.Added {
+	for _, n := range added {
 		role := "an agent"
 		if n.Server {
 			role = "a server"
@@ -166,18 +182,18 @@ func (c *command) printWritten(plan *provision.Plan, context string) {
 	fmt.Fprintf(c.Out, "Saved the connection as the context %q.\n", context)
 	if plan.First {
 		fmt.Fprintf(c.Out, "Back up %s and keep it private: it holds the CA key, the secrets key and the admin token.\n", plan.Dir)
-		if len(plan.Added) < 3 {
+		if len(added) < 3 {
 			fmt.Fprintln(c.Out, "With one server, the cluster does not survive the loss of that host; that takes three.")
+			fmt.Fprintln(c.Out, "To grow, run init again with --server and three hosts.")
 		}
 	}
 }
 
-func (c *command) printNextSteps(plan *provision.Plan, context string, current, started bool) {
+func (c *command) printInstallSteps(plan *provision.Plan) {
 	printf := func(format string, args ...any) { fmt.Fprintf(c.Out, format, args...) }
 	program := c.program.Name
 	path := func(elem ...string) string { return filepath.Join(plan.Dir, filepath.Join(elem...)) }
 	switch {
-	case started:
 	case plan.Added[0].InPlace:
 		printf("\nStart each node in a terminal of its own:\n\n")
 		for _, n := range plan.Added {
@@ -203,6 +219,11 @@ func (c *command) printNextSteps(plan *provision.Plan, context string, current, 
 			printf("  ssh root@%s systemctl enable --now supnode\n", n.Public())
 		}
 	}
+}
+
+func (c *command) printNextSteps(plan *provision.Plan, context string, current bool, first provision.Host) {
+	printf := func(format string, args ...any) { fmt.Fprintf(c.Out, format, args...) }
+	program := c.program.Name
 	printf("\nThen, on this machine:\n\n")
 	if !current {
 		printf("  %s context use %s\n", program, context)
@@ -214,7 +235,7 @@ func (c *command) printNextSteps(plan *provision.Plan, context string, current, 
 	}
 	printf("  %s status\n", program)
 	if plan.First {
-		printf("\nThe dashboard is at %s; sign in with the token in %s.\n", plan.Added[0].URL(), path(provision.TokenFile))
+		printf("\nThe dashboard is at %s; sign in with the token in %s.\n", first.URL(), filepath.Join(plan.Dir, provision.TokenFile))
 	}
 }
 

@@ -2,51 +2,252 @@ package hostcmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/supnode/supnode/cli/internal/contexts"
 	"github.com/supnode/supnode/cli/internal/provision"
 	"github.com/supnode/supnode/cli/internal/remote"
 	"github.com/supnode/supnode/cli/internal/session"
-	api "github.com/supnode/supnode/client"
-	"github.com/supnode/supnode/supervisor"
 )
 
-// joinTimeout limits the wait for started nodes to join the cluster.
-const joinTimeout = 2 * time.Minute
+// lossTimeout limits the wait for the lease of a host that is being replaced. The longest lease ends within 77 s.
+const lossTimeout = 90 * time.Second
 
-// setUpHosts starts the nodes of a written plan, and waits until the cluster of a context lists them.
-func (c *command) setUpHosts(ctx context.Context, plan *provision.Plan, targets []*remote.Target, contextName string) error {
-	fmt.Fprintln(c.Out, "Setting up the hosts.")
-	if err := remote.Each(targets, func(t *remote.Target) error { return t.Setup(ctx) }); err != nil {
+// setup is one round of init --ssh, which inspects, decides and applies.
+type setup struct {
+	*command
+	options  initOptions
+	plan     *provision.Plan
+	decision *provision.Decision
+	targets  []*remote.Target // those with a change
+
+	context   string
+	current   bool
+	probeURLs []string
+}
+
+// initOverSSH takes a second round if the first could only bring up a cluster that did not answer.
+func (c *command) initOverSSH(ctx context.Context, o initOptions) error {
+	if err := provision.CheckHosts(o.hosts, nil); err != nil {
+		return session.Usagef("%w", err)
+	}
+	for round := range 2 {
+		s := &setup{command: c, options: o}
+		err := s.prepare(ctx)
+		if errors.As(err, &provision.UsageError{}) {
+			return session.Usagef("%w", err)
+		}
+		if err != nil && round == 0 {
+			return fmt.Errorf("%w\nNo host was changed", err)
+		}
+		if err != nil || o.ssh.DryRun {
+			return err
+		}
+		if err := s.apply(ctx); err != nil {
+			return fmt.Errorf("%w\nCorrect this, and run the same command again", err)
+		}
+		if !s.decision.Partial {
+			fmt.Fprintln(c.Out, "All nodes are up.")
+			c.printNextSteps(s.plan, s.context, s.current, s.targets[0].Host)
+			c.warnOfOverrides()
+			return nil
+		}
+	}
+	return errors.New("the cluster answers only at times; check `supnode status`, and run the same command again")
+}
+
+func (s *setup) warn(warning any) { fmt.Fprintf(s.Err, "supnode: warning: %v\n", warning) }
+
+// prepare prints the plan, and changes nothing.
+func (s *setup) prepare(ctx context.Context) (err error) {
+	s.plan, err = provision.Open(s.options.dir)
+	if err != nil {
+		return session.Usagef("%w", err)
+	}
+	saved, err := contexts.Load()
+	if err != nil {
 		return err
 	}
-	fmt.Fprintln(c.Out, "Checking their ports.")
-	if err := remote.Each(targets, func(t *remote.Target) error { return t.CheckPorts(ctx, targets, plan.IsServer(t.Name)) }); err != nil {
+	s.context, err = contextName(saved, s.plan, s.options.context)
+	if err != nil {
+		return session.Usagef("%w; choose a name with --name", err)
+	}
+	if err := checkNotReplaced(s.options.dir); err != nil {
 		return err
 	}
-	if err := remote.Each(targets, func(t *remote.Target) error { return t.CheckWebPorts(ctx) }); err != nil {
-		fmt.Fprintf(c.Err, "supnode: warning: %v\n", err)
+	targets, hosts, err := s.options.ssh.Inspect(ctx, s.plan, s.options.hosts)
+	if err != nil {
+		return err
 	}
-	cluster := session.ForContext(c.IO, contextName, joinTimeout)
-	defer cluster.Close()
-	_, err := session.PollUntil(ctx, cluster, joinTimeout, (*api.Client).Nodes, func(nodes []supervisor.NodeInfo) (string, error) {
-		for _, t := range targets {
-			joined := func(n supervisor.NodeInfo) bool {
-				return n.Name == t.Name && (n.Status == "up" || n.Status == "draining")
+	situation, err := s.plan.Situation(hosts)
+	if err != nil {
+		return err
+	}
+	situation.URLs = saved.Contexts[s.context].Addrs
+	situation.AsServers, situation.Containers = s.options.asServers, s.options.containers
+	s.decision, err = s.decide(ctx, situation)
+	if err != nil {
+		return err
+	}
+	if err := s.plan.Adopt(s.decision); err != nil {
+		return session.Usagef("%w", err)
+	}
+	return s.assignChanges(targets)
+}
+
+// decide completes the situation with the members of the cluster, if it answers.
+func (s *setup) decide(ctx context.Context, situation provision.Situation) (*provision.Decision, error) {
+	if s.plan.First {
+		return provision.Decide(situation)
+	}
+	s.probeURLs = situation.ProbeURLs()
+	cluster, err := s.connect(s.probeURLs)
+	if err != nil {
+		return nil, err
+	}
+	defer cluster.client.Close()
+	situation.Members, err = cluster.members(ctx)
+	if refusal := cluster.refusedToken(err); refusal != nil {
+		return nil, refusal
+	}
+	if err != nil {
+		fmt.Fprintln(s.Out, "The cluster does not answer, so this plan only starts it. Another plan follows when it answers.")
+	}
+	decision, err := provision.Decide(situation)
+	if errors.Is(err, provision.ErrStillUp) {
+		_ = cluster.await(ctx, lossTimeout, func(now members) error { // after a timeout, err has the reason
+			situation.Members = now
+			decision, err = provision.Decide(situation)
+			if errors.Is(err, provision.ErrStillUp) {
+				return fmt.Errorf("%w (waiting in case its host has just been lost)", err)
 			}
-			if !slices.ContainsFunc(nodes, joined) {
-				return fmt.Sprintf("waiting for %s to join", t.Name), nil
+			return nil
+		})
+	}
+	return decision, err
+}
+
+func (s *setup) assignChanges(targets []*remote.Target) error {
+	fmt.Fprintln(s.Out, "Plan:")
+	for _, t := range targets {
+		i := slices.IndexFunc(s.decision.Changes, func(c provision.Change) bool { return c.Name == t.Name })
+		if i < 0 {
+			fmt.Fprintf(s.Out, "  %s: set it up when the cluster answers\n", t)
+			continue
+		}
+		if err := t.Assign(s.decision.Changes[i]); err != nil {
+			return err
+		}
+		fmt.Fprintf(s.Out, "  %s: %s\n", t, t.Change())
+		s.targets = append(s.targets, t)
+	}
+	for _, warning := range s.decision.Warnings {
+		s.warn(warning)
+	}
+	return nil
+}
+
+// apply takes the steps that can fail without harm first: programs, then files, then processes and members.
+func (s *setup) apply(ctx context.Context) (err error) {
+	fmt.Fprintln(s.Out, "Setting up the hosts.")
+	if err := remote.Each(s.targets, func(t *remote.Target) error { return t.Install(ctx) }); err != nil {
+		return err
+	}
+	for _, t := range s.targets {
+		for _, warning := range t.Warnings {
+			s.warn(fmt.Sprintf("%s: %s", t.Name, warning))
+		}
+	}
+	s.context, s.current, err = s.writePlan(s.plan, s.context, func([]string) []string { return s.decision.URLs })
+	if err != nil {
+		return err
+	}
+	if err := remote.Each(s.targets, func(t *remote.Target) error { return t.Configure(ctx) }); err != nil {
+		return err
+	}
+	cluster, err := s.connect(slices.Concat(s.probeURLs, s.decision.URLs))
+	if err != nil {
+		return err
+	}
+	defer cluster.client.Close()
+	if err := s.startNodes(ctx, cluster); err != nil {
+		return err
+	}
+	fmt.Fprintln(s.Out, "Checking their ports.")
+	if err := remote.Each(s.targets, func(t *remote.Target) error { return t.CheckPorts(ctx, s.targets) }); err != nil {
+		return err
+	}
+	if s.decision.Partial {
+		if err := cluster.awaitNodes(ctx); err != nil {
+			return fmt.Errorf("%w\nIf most servers are lost, see docs/operating/recovery.md", err)
+		}
+		return nil
+	}
+	if err := remote.Each(s.targets, func(t *remote.Target) error { return t.CheckWebPorts(ctx) }); err != nil {
+		s.warn(err)
+	}
+	return s.completeMembership(ctx, cluster)
+}
+
+// startNodes restarts the nodes of a working cluster last and one at a time, so that it keeps its quorum.
+func (s *setup) startNodes(ctx context.Context, cluster *runningCluster) error {
+	var together, inTurn []*remote.Target
+	for _, t := range s.targets {
+		if t.Change().Forget {
+			if err := cluster.forget(ctx, t.Name); err != nil {
+				return err
 			}
 		}
-		return "", nil
-	})
-	if session.FailedWith(err, supervisor.CodeUnauthorized) {
-		return fmt.Errorf("the nodes have started, but refuse the saved token; save a valid one with \"supnode context add %s --replace\"", contextName)
-	} else if err != nil {
-		return fmt.Errorf("%w; \"systemctl status supnode\" on a host shows what its node waits for", err)
+		if t.Change().InTurn {
+			inTurn = append(inTurn, t)
+		} else {
+			together = append(together, t)
+		}
 	}
-	fmt.Fprintln(c.Out, "All nodes are up.")
+	if err := remote.Each(together, func(t *remote.Target) error { return t.Start(ctx) }); err != nil {
+		return err
+	}
+	awaited := slices.DeleteFunc(slices.Clone(s.decision.Changes), func(c provision.Change) bool { return !c.Readmit })
+	for _, t := range inTurn {
+		if err := cluster.awaitNodes(ctx, awaited...); err != nil {
+			return err
+		}
+		if err := t.Start(ctx); err != nil {
+			return err
+		}
+		awaited = append(awaited, t.Change())
+	}
 	return nil
+}
+
+// completeMembership waits for the nodes, promotes those that become servers, and has the others load their files.
+func (s *setup) completeMembership(ctx context.Context, cluster *runningCluster) error {
+	if err := cluster.awaitNodes(ctx, s.decision.Changes...); err != nil {
+		return err
+	}
+	promoted := slices.DeleteFunc(slices.Clone(s.decision.Changes), func(c provision.Change) bool { return !c.Promote })
+	for _, c := range promoted { // all of them first, so that a failure does not leave two servers
+		if err := cluster.reload(ctx, c); err != nil {
+			return err
+		}
+	}
+	for _, c := range promoted {
+		if err := cluster.promote(ctx, c.Name); err != nil {
+			return err
+		}
+		fmt.Fprintf(s.Out, "%s is a server.\n", c.Name)
+	}
+	for _, c := range s.decision.Changes {
+		if c.Promote {
+			continue
+		}
+		if err := cluster.reload(ctx, c); err != nil { // the nodes also learn the servers from the cluster
+			s.warn(fmt.Sprintf("%v; run `supnode nodes restart --all` later", err))
+			break
+		}
+	}
+	return cluster.awaitNodes(ctx, s.decision.Changes...)
 }

@@ -2,9 +2,11 @@ package provision
 
 import (
 	"fmt"
-	"net/netip"
 	"strings"
 )
+
+// dataDir is node.data_dir of a node on a host of its own.
+const dataDir = "/var/lib/supnode"
 
 // volumesDir is exec.volumes of a node that runs in its directory.
 const volumesDir = "volumes"
@@ -12,16 +14,22 @@ const volumesDir = "volumes"
 // AdminSocket is the admin.socket of a host that init has set up.
 const AdminSocket = "/run/supnode/admin.sock"
 
+// defaultACME is routes.acme of a server.
+const defaultACME = `{directory: "https://acme-v02.api.letsencrypt.org/directory"}`
+
+// formatServers returns the lines of a YAML list.
+func formatServers(servers []server, indent string) (list string) {
+	for _, s := range servers {
+		list += fmt.Sprintf("%s- {name: %q, addr: %q}\n", indent, s.Name, s.Addr)
+	}
+	return list
+}
+
 // nodeConfig returns the config file of a node.
 func nodeConfig(n Node, servers []server, containers bool) []byte {
-	data, uploads, volumes, listen := "/var/lib/supnode", "/var/cache/supnode", "/var/lib/supnode-volumes", "0.0.0.0"
+	data, uploads, volumes, listen := dataDir, "/var/cache/supnode", "/var/lib/supnode-volumes", n.listenAddress()
 	if n.InPlace {
 		data, uploads, volumes = "./data", "./uploads", "./"+volumesDir
-	}
-	if n.loopback() {
-		listen = n.Address
-	} else if ip, err := netip.ParseAddr(n.Address); err == nil && ip.Is6() {
-		listen = "::"
 	}
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
@@ -29,9 +37,7 @@ func nodeConfig(n Node, servers []server, containers bool) []byte {
 	line("# Reference: /usr/share/doc/supnode/reference/config.md")
 	line("\nnode:\n  name: %q\n  data_dir: %s", n.Name, data)
 	line("\ncluster:\n  servers:")
-	for _, s := range servers {
-		line("    - {name: %q, addr: %q}", s.Name, s.Addr)
-	}
+	b.WriteString(formatServers(servers, "    "))
 	line("\nrpc:\n  listen: %q\n  advertise: %q", hostPort(listen, n.Port), n.NodeAddr())
 	line("  tls: {ca: ca.pem, cert: %[1]s.pem, key: %[1]s-key.pem}", n.Name)
 	line("  agents: viewer  # an agent's certificate alone cannot change the cluster")
@@ -55,7 +61,7 @@ func nodeConfig(n Node, servers []server, containers bool) []byte {
 	line("\nroutes:  # used while a manifest has a route; see docs/guides/https.md\n  http: \":80\"\n  https: \":443\"")
 	if n.Server {
 		line("  # Asking Let's Encrypt for a certificate accepts its terms of service.")
-		line("  acme: {directory: \"https://acme-v02.api.letsencrypt.org/directory\"}")
+		line("  acme: %s", defaultACME)
 		line("\nsecrets:\n  key_file: %s", secretsFile)
 	}
 	return []byte(b.String())

@@ -101,6 +101,82 @@ func (h Host) URL() string { return "https://" + hostPort(h.Public(), h.AdminPor
 
 func (h Host) loopback() bool { return textutil.IsLoopback(h.Address) }
 
+func (h Host) listenAddress() string {
+	switch {
+	case h.loopback():
+		return h.Address
+	case strings.Contains(h.Address, ":"):
+		return "::"
+	}
+	return "0.0.0.0"
+}
+
+func (h Host) addresses() []string { return append([]string{h.Address}, h.Aliases...) }
+
+// certified returns the addresses for the node's certificate. 127.0.0.1 is for SSH tunnels and local health checks.
+func (h Host) certified() []string {
+	return slices.Compact(slices.Sorted(slices.Values(append(h.addresses(), "127.0.0.1"))))
+}
+
+// WithPublic returns the host with another result of Public.
+func (h Host) WithPublic(addr string) (Host, error) {
+	canonical, err := parseAddress(addr)
+	addrs := h.addresses()
+	addrs[len(addrs)-1] = canonical
+	h.Address, h.Aliases = addrs[0], addrs[1:]
+	return h, err
+}
+
+// hostAt returns the host of a node with the given HOST:PORT. Its address is empty if that is invalid.
+func hostAt(name sup.NodeName, nodeAddr string) Host {
+	address, port, _ := net.SplitHostPort(nodeAddr)
+	address, _ = parseAddress(address)
+	n, _ := strconv.Atoi(port)
+	return Host{Name: name, Address: address, Port: n}
+}
+
+func hostsOf(servers []server) (hosts []Host) {
+	for _, s := range servers {
+		hosts = append(hosts, hostAt(s.Name, s.Addr))
+	}
+	return hosts
+}
+
+// listable returns how many of n servers fit into cluster.servers, which has one, three or five entries.
+func listable(n int) int { return max(0, min(5, n-1+n%2)) }
+
+// founders returns the servers of a new cluster.
+func founders(hosts []Host) (servers []server) {
+	for _, h := range hosts[:listable(len(hosts))] {
+		servers = append(servers, server{h.Name, h.NodeAddr()})
+	}
+	return servers
+}
+
+// CheckHosts returns an error unless hosts can be in one cluster with each other, and with the known hosts of other names.
+func CheckHosts(hosts, known []Host) error {
+	if len(hosts) > MaxHosts {
+		return fmt.Errorf("%d hosts exceed the limit of %d per run", len(hosts), MaxHosts)
+	}
+	listed := map[sup.NodeName]bool{}
+	for _, h := range hosts {
+		if listed[h.Name] {
+			return fmt.Errorf("%s is listed twice", h.Name)
+		}
+		listed[h.Name] = true
+	}
+	others := slices.DeleteFunc(slices.Clone(known), func(o Host) bool { return listed[o.Name] || o.Address == "" })
+	for _, h := range hosts {
+		for _, o := range others {
+			if err := conflict(o, h); err != nil {
+				return err
+			}
+		}
+		others = append(others, h)
+	}
+	return nil
+}
+
 // conflict returns the reason that two different nodes cannot be in one cluster, or nil.
 func conflict(a, b Host) error {
 	same := func(addr string) string { return strings.Replace(addr, "localhost", "127.0.0.1", 1) }

@@ -1,22 +1,21 @@
-// Package provision writes the files of a new cluster: a directory that stays on the user's machine,
-// with the CA and the shared credentials, and in it one directory to copy to each host.
+// Package provision decides what supnode init does, and writes its files: a directory that stays on the
+// user's machine, with the CA and the shared credentials, and in it one directory for each host.
 //
-// It never changes an existing file, and an interrupted run can be repeated.
+// NewPlan sees only that directory, so its plans add hosts and change none. Decide also sees the hosts and
+// the running cluster, which is the record of the members. An interrupted run of either can be repeated.
 package provision
 
 import (
 	"crypto/rand"
-	"crypto/tls"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/supnode/supnode/internal/bundle"
@@ -59,44 +58,51 @@ type Plan struct {
 	Existing   []Host // requested hosts that have one
 	Containers bool   // added nodes may run containers; NewPlan takes it from the initial servers
 	servers    []server
+	changes    []Change // see Adopt
+}
+
+// Open returns a plan that adds nothing to the directory dir, which need not exist.
+func Open(dir string) (*Plan, error) {
+	p := &Plan{Dir: dir}
+	switch err := readYAML(p.path(serversFile), &p.servers); {
+	case errors.Is(err, fs.ErrNotExist):
+		p.First = true
+	case err != nil:
+		return nil, err
+	case len(p.servers) == 0:
+		return nil, fmt.Errorf("%s lists no servers; copy cluster.servers from a node's config file into it", p.path(serversFile))
+	}
+	return p, nil
 }
 
 // NewPlan checks hosts, at least one, against each other and the cluster in dir. The first
 // one, three or five hosts of a new cluster are its servers. asServers prepares added hosts to
 // become servers too.
 func NewPlan(dir string, hosts []Host, asServers bool) (*Plan, error) {
-	if len(hosts) > MaxHosts {
-		return nil, fmt.Errorf("%d hosts exceed the limit of %d per run", len(hosts), MaxHosts)
-	}
-	p := &Plan{Dir: dir}
-	err := readYAML(p.path(serversFile), &p.servers)
-	if p.First = errors.Is(err, fs.ErrNotExist); p.First {
-		for _, h := range hosts[:min(5, len(hosts)-1+len(hosts)%2)] {
-			p.servers = append(p.servers, server{h.Name, h.NodeAddr()})
-		}
-	} else if err != nil {
-		return nil, err
-	} else if len(p.servers) == 0 {
-		return nil, fmt.Errorf("%s lists no servers; copy cluster.servers from a node's config file into it", p.path(serversFile))
-	}
-	// A narrower list of images is the user's own edit, which an added host must not widen.
-	p.Containers = slices.ContainsFunc(p.servers, func(s server) bool { return slices.Contains(p.allowedImages(s.Name), "**") })
-	known, err := p.knownHosts()
+	p, err := Open(dir)
 	if err != nil {
 		return nil, err
 	}
-	for i, h := range hosts {
-		if slices.ContainsFunc(hosts[:i], func(o Host) bool { return o.Name == h.Name }) {
-			return nil, fmt.Errorf("%s is listed twice", h.Name)
-		}
-		for _, o := range slices.Concat(known, hosts[:i]) {
-			if o.Name != h.Name {
-				err = conflict(o, h)
-			} else if o.NodeAddr() != h.NodeAddr() {
-				err = fmt.Errorf("%s already has the address %s in %s; choose another name, or another --dir for a new cluster", h.Name, o.NodeAddr(), dir)
-			}
-			if err != nil {
-				return nil, err
+	copies, err := p.readCopies()
+	if err != nil {
+		return nil, err
+	}
+	known := hostsOf(p.servers)
+	for _, name := range slices.Sorted(maps.Keys(copies)) {
+		known = append(known, hostAt(name, copies[name].settings().RPC.Advertise))
+	}
+	if err := CheckHosts(hosts, known); err != nil {
+		return nil, err
+	}
+	if p.First {
+		p.servers = founders(hosts)
+	}
+	p.Containers = slices.ContainsFunc(p.servers, func(s server) bool { return copies[s.Name].settings().allowsAnyImage() })
+	for _, h := range hosts {
+		for _, o := range known {
+			if o.Name == h.Name && o.Address != "" && o.NodeAddr() != h.NodeAddr() {
+				return nil, fmt.Errorf("%s already has the address %s in %s; add --ssh to change it, or choose another --dir for a new cluster",
+					h.Name, o.NodeAddr(), dir)
 			}
 		}
 		if exists(p.path(string(h.Name))) {
@@ -122,17 +128,9 @@ func (p *Plan) IsServer(name sup.NodeName) bool {
 	return p.IsInitialServer(name) || slices.ContainsFunc(p.Added, func(n Node) bool { return n.Name == name && n.Server })
 }
 
-// RunsContainers reports whether a node's config file allows containers, or will once it is written.
+// RunsContainers reports whether the config file in a node's directory allows containers.
 func (p *Plan) RunsContainers(name sup.NodeName) bool {
-	return len(p.allowedImages(name)) > 0 || p.Containers && !exists(p.path(string(name)))
-}
-
-func (p *Plan) allowedImages(name sup.NodeName) []string {
-	var config struct {
-		Exec struct{ Containers struct{ Images []string } }
-	}
-	_ = readYAML(p.path(string(name), ConfigFile), &config) // a new node has no file
-	return config.Exec.Containers.Images
+	return p.readCopy(name).settings().runsContainers()
 }
 
 // ServerURLs returns the admin URLs of the initial servers, at the addresses that nodes dial.
@@ -140,39 +138,12 @@ func (p *Plan) ServerURLs() []string { return adminURLs(p.servers) }
 
 func adminURLs(servers []server) (urls []string) {
 	for _, s := range servers {
-		host, port, _ := net.SplitHostPort(s.Addr)
-		n, _ := strconv.Atoi(port)
-		urls = append(urls, Host{Address: host, Port: n}.URL())
+		urls = append(urls, hostAt(s.Name, s.Addr).URL())
 	}
 	return urls
 }
 
 func (p *Plan) path(elem ...string) string { return filepath.Join(p.Dir, filepath.Join(elem...)) }
-
-// knownHosts returns the initial servers and the hosts that have a directory.
-func (p *Plan) knownHosts() (known []Host, err error) {
-	entries, err := os.ReadDir(p.Dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	var all []server
-	if !p.First {
-		all = slices.Clone(p.servers)
-	}
-	for _, e := range entries {
-		var config struct{ RPC struct{ Advertise string } }
-		if name := sup.NodeName(e.Name()); name.Valid() && readYAML(p.path(e.Name(), ConfigFile), &config) == nil {
-			all = append(all, server{name, config.RPC.Advertise})
-		}
-	}
-	for _, s := range all {
-		if host, port, err := net.SplitHostPort(s.Addr); err == nil {
-			n, _ := strconv.Atoi(port)
-			known = append(known, Host{Name: s.Name, Address: host, Port: n})
-		}
-	}
-	return known, nil
-}
 
 // checkExisting returns an error unless the directory of a host already is what was asked for.
 func (p *Plan) checkExisting(h Host) error {
@@ -180,17 +151,29 @@ func (p *Plan) checkExisting(h Host) error {
 	if p.First || !exists(filepath.Join(dir, ConfigFile)) {
 		return fmt.Errorf("%s exists and is not part of a cluster in %s; move it, or choose another --dir", dir, p.Dir)
 	}
-	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, string(h.Name)+".pem"), filepath.Join(dir, string(h.Name)+"-key.pem"))
+	files := p.readCopy(h.Name)
 	for _, alias := range h.Aliases {
-		if err == nil && pair.Leaf.VerifyHostname(alias) != nil {
-			return fmt.Errorf("the certificate in %s is not valid for %s; to issue a new one, move that directory away", dir, alias)
+		if files.Certificate != nil && !slices.Contains(files.addresses(), alias) {
+			return fmt.Errorf("the certificate in %s is not valid for %s; to issue a new one, add --ssh or move that directory away", dir, alias)
 		}
 	}
 	return nil
 }
 
+// NewNodes returns the nodes for which Write issues a certificate.
+func (p *Plan) NewNodes() []Node {
+	nodes := slices.Clone(p.Added)
+	for _, c := range p.changes {
+		if c.Certify != nil {
+			nodes = append(nodes, c.Node)
+		}
+	}
+	return nodes
+}
+
 // checkCredentials returns an error if new nodes would get other credentials than earlier ones.
 func (p *Plan) checkCredentials() error {
+	nodes := p.NewNodes()
 	if p.First {
 		if exists(p.path(tokensFile)) && !exists(p.path(TokenFile)) {
 			return fmt.Errorf("%s exists and was not written by supnode init; choose another --dir", p.path(tokensFile))
@@ -198,14 +181,14 @@ func (p *Plan) checkCredentials() error {
 		if !exists(p.path(rpc.CAFile)) && !exists(p.path(rpc.CAKeyFile)) {
 			return nil
 		}
-	} else if len(p.Added) == 0 {
+	} else if len(nodes) == 0 {
 		return nil
 	}
 	if _, err := rpc.LoadCA(p.Dir); err != nil || p.First {
 		return err
 	}
 	needed := []string{tokensFile}
-	if slices.ContainsFunc(p.Added, func(n Node) bool { return n.Server }) {
+	if slices.ContainsFunc(nodes, func(n Node) bool { return n.Server }) {
 		needed = append(needed, secretsFile)
 	}
 	for _, name := range needed {
@@ -236,11 +219,11 @@ func (p *Plan) Write(newToken func() string, tokenEntry func(token string) strin
 		}
 	}
 	for _, n := range p.Added {
-		if err := p.writeNode(n); err != nil {
+		if err := p.writeNode(n, nodeConfig(n, p.servers, p.Containers)); err != nil {
 			return fmt.Errorf("write the files of %s: %w", n.Name, err)
 		}
 	}
-	return nil
+	return p.writeChanges()
 }
 
 // writeShared writes the files that stay on the user's machine. The list of servers comes last and
@@ -266,11 +249,12 @@ func (p *Plan) writeShared(newToken func() string, tokenEntry func(string) strin
 	if err != nil {
 		return err
 	}
-	list := "# The initial servers. supnode init gives this list to the hosts that it adds.\n"
-	for _, s := range p.servers {
-		list += fmt.Sprintf("- {name: %q, addr: %q}\n", s.Name, s.Addr)
-	}
-	return p.create(serversFile, list)
+	return p.writeServers()
+}
+
+func (p *Plan) writeServers() error {
+	list := "# Where added hosts look for the cluster. supnode init --ssh updates this list from the running cluster.\n"
+	return durable.WriteFile(p.path(serversFile), []byte(list+formatServers(p.servers, "")))
 }
 
 // hideFromGit makes Git ignore a new directory, or only the keys and tokens if it has other files.
@@ -296,7 +280,7 @@ func (p *Plan) create(name, text string) error {
 }
 
 // writeNode fills a temporary directory and renames it, so that a host's directory is never partial.
-func (p *Plan) writeNode(n Node) error {
+func (p *Plan) writeNode(n Node, config []byte) error {
 	ca, err := rpc.LoadCA(p.Dir)
 	if err != nil {
 		return err
@@ -307,11 +291,7 @@ func (p *Plan) writeNode(n Node) error {
 		return err
 	}
 	defer os.RemoveAll(tmp)
-	addrs := append([]string{n.Address}, n.Aliases...)
-	if !slices.Contains(addrs, "127.0.0.1") {
-		addrs = append(addrs, "127.0.0.1") // for SSH tunnels and local health checks
-	}
-	if _, err := ca.IssueNode(tmp, n.Name, addrs, 0); err != nil {
+	if _, err := ca.IssueNode(tmp, n.Name, n.certified(), 0); err != nil {
 		return err
 	}
 	shared := []string{rpc.CAFile, tokensFile}
@@ -333,7 +313,7 @@ func (p *Plan) writeNode(n Node) error {
 		}
 	}
 	// A copy that preserves modes gives the directory's mode to /etc/supnode.
-	err = errors.Join(durable.WriteFile(filepath.Join(tmp, ConfigFile), nodeConfig(n, p.servers, p.Containers)), os.Chmod(tmp, 0o755),
+	err = errors.Join(durable.WriteFile(filepath.Join(tmp, ConfigFile), config), os.Chmod(tmp, 0o755),
 		os.Chmod(filepath.Join(tmp, ConfigFile), 0o644), os.Chmod(filepath.Join(tmp, rpc.CAFile), 0o644))
 	if err != nil {
 		return err
@@ -396,6 +376,10 @@ func readYAML(path string, into any) error {
 	if err != nil {
 		return err
 	}
+	return parseYAML(path, src, into)
+}
+
+func parseYAML(path string, src []byte, into any) error {
 	f, err := yamlfile.Parse(path, src)
 	if err != nil {
 		return err

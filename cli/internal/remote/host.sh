@@ -1,74 +1,151 @@
-# Usage: sh host.sh NODE KEY_DIGEST CONTAINERS ACTION [ARGUMENT...]
+# Usage: sh host.sh NODE ACTION [ARGUMENT...]
 # Runs as root, in a temporary directory with the files that the CLI has sent. Every action can be
 # repeated. A login script may print anything, so the lines for the CLI begin with "@".
 set -eu
 umask 022
 export PATH="$PATH:/usr/sbin:/sbin:/usr/libexec/podman" DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
-node=$1 digest=$2 containers=$3 etc=/etc/supnode bin=/usr/bin/supnode
-shift 3
+export LC_ALL=C
+node=$1 etc=/etc/supnode bin=/usr/bin/supnode restart_marker=/run/supnode-restart-pending
+shift
 
 fail() { echo "$*" >&2; exit 1; }
 report() { printf '\n@%s\n' "$*"; }
+report_file() { [ ! -f "$2" ] || base64 "$2" | sed "s/^/@$1 /"; }
 has() { command -v "$1" > /dev/null; }
+same() { [ "$(sha256sum < "$1")" = "$(sha256sum < "$2")" ]; }
 listening() { [ -n "$(ss -Hltn "sport = :$1")" ]; }
-packaged() { dpkg -S $bin || rpm -qf $bin; } > /dev/null 2>&1
-has_key() { [ "$(sha256sum < "$etc/$node-key.pem")" = "$digest  -" ]; } 2> /dev/null
-is_new() { [ "$(sha256sum < "$1")" = "$(sha256sum < supnode)" ]; }
-configured() { has_key && grep -qsF -- "$node-key.pem" $etc/supnode.yaml; }
-needs_supnode() { ! packaged && ! { configured && [ -x $bin ]; }; }
 
-missing_packages() {
-  has restic || echo restic
-  [ -x /bin/kill ] || echo procps
-  [ -d /etc/pki/tls ] || [ -s /etc/ssl/certs/ca-certificates.crt ] || echo ca-certificates
-  if $containers; then
-    for program in podman crun catatonit iptables; do has $program || echo $program; done
+can_install() { has apt-get || has dnf; }
+packaged() { dpkg -S $bin || rpm -qf $bin; } > /dev/null 2>&1
+has_program() { [ -x $bin ]; }
+has_certificates() { ls $etc/*-key.pem; } > /dev/null 2>&1
+has_data() { ls -A /var/lib/supnode 2> /dev/null | grep -qvx lost+found; }
+running() { systemctl is-active --quiet supnode; }
+bootstrapping() { running && systemctl show supnode -p StatusText | grep -qi '=waiting'; }
+restart_pending() { [ -e $restart_marker ]; }
+
+apt_candidate() { apt-cache policy "$@" | sed -n 's/^ *Candidate: \([0-9]*:\)\?\([0-9]\)/\2/p' | grep .; }
+
+# offered PACKAGE prints the version that the host can install, "none", or nothing if it cannot tell.
+offered() {
+  if has apt-get; then
+    ! apt_candidate "$1" || return 0
+    # A new host has no package lists. They go into the temporary directory, which needs no lock and changes nothing.
+    private="-o Dir::State::Lists=$PWD/lists -o Dir::Cache=$PWD/lists"
+    [ -d lists ] || { mkdir -p lists/partial; apt-get update -qq $private >&2 || true; }
+    apt_candidate $private "$1" || echo none
+  elif has dnf; then
+    versions=$(dnf -qy repoquery --queryformat '%{version}\n' "$1") || return 0
+    echo "${versions:-none}" | sort -V | tail -n 1
+  else
+    echo none
   fi
 }
 
-# inspect PORT... reports what setup would do, and fails if that would harm the host.
+# version_of PROGRAM ARGUMENT prints the version that the host has or can install.
+version_of() {
+  if has "$1"; then "$@" | grep -o '[0-9][0-9.]*' | head -n 1; else offered "$1"; fi
+}
+
+# inspect NODE_PORT ADMIN_PORT NAME... reports facts, from which the CLI decides what to do.
 inspect() {
   [ -d /run/systemd/system ] || fail "the host does not run systemd; see docs/start/install.md for other ways to install"
-  report "arch $(uname -m)"
-  packages=$(missing_packages)
-  [ -z "$packages" ] || has apt-get || has dnf || fail "the host has neither apt-get nor dnf; first install" $packages
-  [ -z "$packages" ] || report step install $packages
-  if needs_supnode; then report "step install supnode"; fi
-  if ! configured; then
-    if [ -n "$(ls -A /var/lib/supnode 2> /dev/null)" ] || { ! has_key && ls $etc/*-key.pem 2> /dev/null; }; then
-      fail "the host has the keys or data of another node; pass the --dir of its cluster, or see docs/guides/remove.md"
-    fi
-    for port; do ! listening "$port" || fail "port $port is in use; free it, or choose another with $node=ADDRESS:PORT"; done
-    for port in 80 443; do ! listening $port || report "warning port $port is in use, so the node cannot serve routes"; done
-    report "step copy its files to $etc"
-    if $containers; then report "step let it run containers as root"; fi
-  fi
-  systemctl is-active --quiet supnode || report "step start the node"
+  report machine "$(cat /proc/sys/kernel/random/boot_id)" "$(readlink /proc/self/ns/net)" # clones share /etc/machine-id
+  report_file config $etc/supnode.yaml
+  report_file certificate "$etc/$node.pem"
+  for fact in can_install packaged has_program has_certificates has_data running bootstrapping restart_pending; do
+    if $fact; then report is $fact; fi
+  done
+  ip -o address show scope global | sed -n 's/.* inet6\? \([0-9a-f.:]*\).*/@ip \1/p'
+  for port in "$1" "$2" 80 443; do ! listening "$port" || report busy "$port"; done
+  shift 2
+  for name; do getent ahosts "$name" > /dev/null || report unresolved "$name"; done
+  for program in restic podman crun catatonit iptables; do has $program || report missing $program; done
+  has nft || report missing nftables
+  [ -x /bin/kill ] || report missing procps
+  [ -d /etc/pki/tls ] || [ -s /etc/ssl/certs/ca-certificates.crt ] || report missing ca-certificates
+  report podman "$(version_of podman --version)"
+  report restic "$(version_of restic version)"
 }
 
-setup() {
-  inspect "$@" # again, because two of the addresses may lead to one host
-  if [ -n "$packages" ] && has apt-get; then
+install_packages() {
+  if [ $# = 0 ]; then
+    return 0
+  elif has apt-get; then
+    apt-get install -qy --no-install-recommends --no-remove -o DPkg::Lock::Timeout=600 -o DPkg::Options::=--force-confold "$@"
+  else
+    dnf install -qy "$@"
+  fi
+}
+
+# install_programs [restic] PACKAGE... also installs supnode if the CLI has sent it.
+install_programs() {
+  if [ $# != 0 ] && has apt-get; then
     # A new cloud host often updates itself first, and "apt-get update" cannot wait for the lock.
     for _ in $(seq 12); do apt-get update -q && break; sleep 5; done
-    apt-get install -qy --no-install-recommends --no-remove -o DPkg::Lock::Timeout=600 $packages
-  elif [ -n "$packages" ]; then
-    dnf install -qy $packages
   fi
-  if $containers; then
-    printf 'podman version 4.3\n%s\n' "$(podman --version)" | sort -CV || fail "containers need Podman 4.3 or later; upgrade the host"
+  if ! install_packages "$@"; then
+    [ "$1" = restic ] || exit 1
+    shift
+    install_packages "$@"
+    report "warning cannot install restic, which backups need; install it yourself (the RHEL family has it in EPEL)"
   fi
-  if needs_supnode; then install_supnode version; fi
-  if ! configured; then
-    if $containers; then install -D -m 644 -t /etc/systemd/system/supnode.service.d files/containers.conf; fi
-    install -d -m 711 -o supnode -g supnode /var/lib/supnode-volumes
-    mv etc/supnode.yaml .
-    install -D -m 600 -t $etc etc/*
-    sync $etc/*
-    install -b -m 644 supnode.yaml $etc # comes last, and marks the files as complete
+  if [ -e supnode ]; then install_supnode version; fi
+}
+
+check_unchanged() {
+  [ ! -e $etc/supnode.yaml ] || same $etc/supnode.yaml inspected.yaml || fail "$etc/supnode.yaml has changed since it was inspected"
+}
+
+# copy_files CONTAINERS sets up a new node.
+copy_files() {
+  check_unchanged
+  if $1; then install -D -m 644 -t /etc/systemd/system/supnode.service.d files/containers.conf; fi
+  install -d -m 711 -o supnode -g supnode /var/lib/supnode-volumes
+  mv etc/supnode.yaml .
+  install -D -m 600 -t $etc "etc/$node.pem" # comes first, and tells the next run whose files these are
+  install -m 600 -t $etc etc/*
+  sync $etc/*
+  install --backup=numbered -m 644 supnode.yaml $etc # comes last, and marks the files as complete
+}
+
+# stage FILE MODEL writes FILE.new with the owner and the mode of another file, so that the running node can read it.
+stage() {
+  install -m 600 "etc/$1" "$etc/$1.new"
+  chown --reference="$etc/$2" "$etc/$1.new"
+  chmod --reference="$etc/$2" "$etc/$1.new"
+  sync "$etc/$1.new"
+}
+
+# commit FILE... puts staged files in place, and keeps the previous ones as FILE.~N~.
+commit() { for file; do mv --backup=numbered "$etc/$file.new" "$etc/$file"; done; }
+
+# update_files RESTART changes the files of an existing node.
+update_files() {
+  check_unchanged
+  if [ -e etc/secrets.key ] && [ ! -e $etc/secrets.key ]; then
+    stage secrets.key "$node-key.pem"
+    commit secrets.key
   fi
-  systemctl daemon-reload
-  systemctl enable --quiet --now supnode || fail "the node did not start: $(journalctl -u supnode -n 10 -o cat)"
+  if [ -e "etc/$node.pem" ]; then
+    stage "$node-key.pem" "$node-key.pem"
+    stage "$node.pem" "$node.pem"
+    commit "$node-key.pem" "$node.pem"
+  fi
+  if [ -e etc/supnode.yaml ]; then
+    stage supnode.yaml supnode.yaml
+    $bin config check $etc/supnode.yaml.new || fail "the changed config file is invalid, so the node keeps its previous one"
+    if $1; then touch $restart_marker; fi
+    commit supnode.yaml
+  fi
+}
+
+start() {
+  verb=start
+  if restart_pending; then verb=restart; fi
+  systemctl enable --quiet supnode # also reloads the units
+  systemctl $verb supnode || fail "the node did not start: $(journalctl -u supnode -n 10 -o cat)"
+  rm -f $restart_marker
 }
 
 # install_supnode ARGUMENT... replaces the binary only if the new one succeeds with these arguments.
@@ -93,18 +170,16 @@ connect() {
 }
 
 inspect_upgrade() {
-  configured || fail "the host does not have this node's key; pass the --dir from which it was set up"
   ! packaged || fail "supnode was installed from a package; install the new package, then run supnode nodes restart --all"
-  report "arch $(uname -m)"
-  report "step replace $($bin version)"
-  report "step restart the node in place"
+  report_file certificate "$etc/$node.pem"
+  report version "$($bin version)"
 }
 
 upgrade() {
   # A repeated upgrade must not overwrite the previous version, or return a node to it that has left it.
-  if ! is_new $bin; then
+  if ! same supnode $bin; then
     ln -f $bin $bin.previous
-  elif is_new "/proc/$(systemctl show supnode -p MainPID --value)/exe"; then
+  elif same supnode "/proc/$(systemctl show supnode -p MainPID --value)/exe"; then
     report current
   fi
   install_supnode config check --quiet $etc/supnode.yaml
@@ -113,6 +188,7 @@ upgrade() {
 
 revert() { mv $bin.previous $bin; }
 
+report arch "$(uname -m)"
 exec 9> /run/supnode-setup.lock
 flock -w 600 9 || fail "another supnode command is changing this host"
 "$@" 9>&-

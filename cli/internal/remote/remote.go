@@ -8,9 +8,9 @@ import (
 	"debug/buildinfo"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
-	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"strconv"
@@ -22,13 +22,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/cli/internal/provision"
-	"github.com/supnode/supnode/cli/internal/session"
 )
 
 const (
 	maxParallel = 8 // at least five, because the initial servers wait for each other
 	dialTimeout = 10 * time.Second
-	loginSuffix = ".ssh" // of the file beside a node's directory that remembers USER@HOST
 )
 
 // Options holds the flags of the commands that use SSH.
@@ -40,7 +38,7 @@ type Options struct {
 
 // AddFlags adds the options to a command.
 func (o *Options) AddFlags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&o.User, "ssh-user", "", "root, or a user with sudo and no password (default: the user that set up the host, or root)")
+	cmd.Flags().StringVar(&o.User, "ssh-user", "", "root, or a user with sudo and no password (default: the user that set up the host, User in the SSH config, or root)")
 	cmd.Flags().StringArrayVar(&o.Binaries, "binary", nil, "`file` to install instead of this program; repeat it for each architecture")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "inspect the hosts and print the plan, but change nothing")
 }
@@ -48,40 +46,40 @@ func (o *Options) AddFlags(cmd *cobra.Command) {
 // Target is a host that has been inspected.
 type Target struct {
 	provision.Host
-	dir, login string
-	containers bool
-	binary     string // the file to install, if the host needs one
+	Warnings []string // of Install
+
+	plan    *provision.Plan
+	options Options
+
+	user, destination           string // for ssh
+	savedUser, savedDestination string // from an earlier run
+	machine                     string // the output of uname -m
+	inspectedConfig             []byte
+	binary                      string // the file to install, if the host needs one
+	change                      provision.Change
 }
 
-func (t *Target) String() string { return fmt.Sprintf("%s (%s)", t.Name, t.login) }
+func (t *Target) login() string { return t.user + "@" + t.destination }
 
-// Inspect prints what Setup or Upgrade would do on each host, and changes nothing. It takes one host
-// at a time, because ssh may ask about each host's key.
-func (o Options) Inspect(ctx context.Context, std session.IO, plan *provision.Plan, hosts []provision.Host, upgrade bool) (targets []*Target, err error) {
-	fmt.Fprintln(std.Out, "Plan:")
+func (t *Target) String() string { return fmt.Sprintf("%s (%s)", t.Name, t.login()) }
+
+// InspectUpgrade prints what Upgrade would do on each host, and changes nothing.
+func (o Options) InspectUpgrade(ctx context.Context, out io.Writer, plan *provision.Plan, hosts []provision.Host) (targets []*Target, err error) {
+	fmt.Fprintln(out, "Plan:")
 	for _, h := range hosts {
-		t := &Target{Host: h, dir: filepath.Join(plan.Dir, string(h.Name)), containers: plan.RunsContainers(h.Name)}
-		saved, _ := os.ReadFile(t.dir + loginSuffix) // a new host has none
-		at := strings.LastIndex(string(saved), "@")
-		action, addr := fmt.Sprint("inspect ", h.Port, h.AdminPort()), h.Public()
-		if upgrade { // the cluster knows only the address that nodes dial
-			action, addr = "inspect_upgrade", cmp.Or(strings.TrimSpace(string(saved[at+1:])), addr)
+		t := o.newTarget(plan, h)
+		t.destination = cmp.Or(t.savedDestination, h.Address) // the cluster knows only the address that nodes dial
+		found, err := t.logIn(ctx, "inspect_upgrade")
+		if err == nil && plan.Issued(found.file("@certificate")) == nil {
+			err = fmt.Errorf("%s: the host does not have this node's certificate; pass the --dir from which it was set up", t)
 		}
-		t.login = cmp.Or(o.User, string(saved[:max(at, 0)]), "root") + "@" + addr
-		reports, err := t.run(ctx, action, nil)
-		if err == nil && len(reports["@arch"]) == 0 {
-			err = fmt.Errorf("%s: the login does not run commands; choose another --ssh-user", t)
-		}
-		if err == nil && (upgrade || slices.Contains(reports["@step"], "install supnode")) {
-			t.binary, err = o.binaryFor(h, reports["@arch"][0])
+		if err == nil {
+			t.binary, err = o.binaryFor(h, t.machine)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%w\nNo host was changed", err)
 		}
-		fmt.Fprintf(std.Out, "  %s: %s\n", t, cmp.Or(strings.Join(reports["@step"], ", "), "nothing to change"))
-		for _, warning := range reports["@warning"] {
-			fmt.Fprintf(std.Err, "supnode: warning: %s: %s\n", h.Name, warning)
-		}
+		fmt.Fprintf(out, "  %s: replace %s, restart the node in place\n", t, found.first("@version"))
 		targets = append(targets, t)
 	}
 	return targets, nil
@@ -108,32 +106,77 @@ func (o Options) binaryFor(h provision.Host, machine string) (string, error) {
 		"and add --binary supnode-%[2]s", h.Name, arch)
 }
 
-// Setup installs what the host lacks and starts its node. A host that has its files keeps them.
-func (t *Target) Setup(ctx context.Context) error {
-	entries, err := os.ReadDir(t.dir)
-	if err = errors.Join(err, os.WriteFile(t.dir+loginSuffix, []byte(t.login+"\n"), 0o600)); err != nil {
-		return err
+// Assign sets the change that Install, Configure and Start carry out. It fails if no binary suits the host.
+func (t *Target) Assign(c provision.Change) (err error) {
+	t.Host, t.change = c.Host, c
+	if c.InstallProgram {
+		t.binary, err = t.options.binaryFor(t.Host, t.machine)
 	}
-	files := map[string]string{}
-	for _, e := range entries {
-		files["etc/"+e.Name()] = filepath.Join(t.dir, e.Name())
-	}
-	if t.binary != "" {
-		files["supnode"] = t.binary
-	}
-	_, err = t.run(ctx, fmt.Sprint("setup ", t.Port, t.AdminPort()), files)
 	return err
 }
 
+// Change returns the argument of Assign.
+func (t *Target) Change() provision.Change { return t.change }
+
+// Install installs the programs that the host lacks.
+func (t *Target) Install(ctx context.Context) error {
+	if len(t.change.Packages) == 0 && t.binary == "" {
+		return nil
+	}
+	found, err := t.runWithBinary(ctx, "install_programs "+strings.Join(t.change.Packages, " "))
+	t.Warnings = found["@warning"]
+	return err
+}
+
+func (t *Target) runWithBinary(ctx context.Context, action string) (reports, error) {
+	if t.binary == "" {
+		return t.run(ctx, action, nil)
+	}
+	data, err := os.ReadFile(t.binary)
+	if err != nil {
+		return nil, err
+	}
+	return t.run(ctx, action, map[string][]byte{"supnode": data})
+}
+
+// Configure puts the new and the changed files on the host.
+func (t *Target) Configure(ctx context.Context) error {
+	uploads, err := t.plan.Uploads(t.change)
+	if err != nil {
+		return err
+	}
+	files := map[string][]byte{"inspected.yaml": t.inspectedConfig}
+	for name, data := range uploads {
+		files["etc/"+name] = data
+	}
+	if t.change.Fresh {
+		_, err = t.run(ctx, fmt.Sprint("copy_files ", t.change.Containers), files)
+	} else if len(uploads) > 0 {
+		_, err = t.run(ctx, fmt.Sprint("update_files ", t.change.Restart), files)
+	}
+	if err != nil {
+		return err
+	}
+	return t.plan.UpdateCopy(t.change)
+}
+
+// Start starts or restarts the node if that is needed, and remembers the login.
+func (t *Target) Start(ctx context.Context) error {
+	if _, err := t.run(ctx, "start", nil); err != nil {
+		return err
+	}
+	return os.WriteFile(provision.LoginFile(t.plan.Dir, t.Name), []byte(t.login()+"\n"), 0o600)
+}
+
 // CheckPorts checks that the host reaches the other nodes, and that this machine reaches a server's API.
-func (t *Target) CheckPorts(ctx context.Context, all []*Target, server bool) error {
+func (t *Target) CheckPorts(ctx context.Context, all []*Target) error {
 	action := "connect"
 	for _, peer := range all {
 		if peer != t {
 			action += fmt.Sprintf(" %s/%d", peer.Address, peer.Port)
 		}
 	}
-	if _, err := t.run(ctx, action, nil); err != nil || !server {
+	if _, err := t.run(ctx, action, nil); err != nil || !t.change.Server {
 		return err
 	}
 	if err := t.dial(ctx, t.AdminPort()); err != nil {
@@ -164,7 +207,7 @@ func (t *Target) dial(ctx context.Context, port int) error {
 // Upgrade replaces the host's binary and calls restart. If that fails, it restores the previous
 // binary, so that the node can still start after a reboot.
 func (t *Target) Upgrade(ctx context.Context, restart func() error) error {
-	reports, err := t.run(ctx, "upgrade", map[string]string{"supnode": t.binary})
+	reports, err := t.runWithBinary(ctx, "upgrade")
 	if err != nil {
 		return err
 	}

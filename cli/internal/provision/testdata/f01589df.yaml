@@ -1,0 +1,30 @@
+# Written by supnode init. Paths are relative to this file.
+
+node:
+  name: "n2"
+  data_dir: /var/lib/supnode
+
+cluster:
+  servers:
+    - {name: "n1", addr: "10.0.0.1:7101"}
+
+rpc:
+  listen: "0.0.0.0:7101"
+  advertise: "10.0.0.2:7101"
+  tls: {ca: ca.pem, cert: n2.pem, key: n2-key.pem}
+  agents: viewer  # an agent's certificate alone cannot change the cluster
+
+admin:
+  listen: "0.0.0.0:8101"
+  tls: {cert: n2.pem, key: n2-key.pem}
+  tokens_file: tokens.yaml
+  socket: /run/supnode/admin.sock  # on this host: supnode status --addr unix:/run/supnode/admin.sock
+
+exec:  # whoever has an operator or admin token can run any program here
+  enabled: true
+  allow: ["/**"]
+  uploads: /var/cache/supnode
+  # containers: {images: ["docker.io/library/*"]}  # needs root and Podman; see containers.md
+
+publish:
+  allow: [0.0.0.0, "::"]  # manifests may open ports to the network
