@@ -137,8 +137,13 @@ var (
 	})
 	ContainerNetwork = declare(Kind{
 		Name: "container_network", Severity: Warning, Title: "Containers on NODE cannot reach other hosts",
-		Meaning: "A node's containers [cannot reach other hosts](../guides/names.md#the-private-network).",
+		Meaning: "A node's containers [cannot reach other hosts](../guides/names.md#firewalls).",
 		Remedy:  "repair the host's firewall rules", OwnRemedy: true,
+	})
+	SingleServer = declare(Kind{
+		Name: "single_server", Severity: Warning, Title: "NODE is the only server",
+		Meaning: "A cluster of three or more hosts has [one server](servers.md#add-servers), and cannot survive its loss.",
+		Remedy:  "make three hosts servers with `supnode init --ssh --server NAME=ADDR…`",
 	})
 	Memory = declare(Kind{
 		Name: "memory", Severity: Warning, Title: "Too much memory is reserved",

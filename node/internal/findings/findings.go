@@ -27,6 +27,7 @@ func Hooks(h *service.Host, leader Leader) service.Hooks {
 			find := func(s *fsm.State) []service.Problem { return unavailableServers(servers, s.Node, time.Now()) }
 			return service.StateProblem(h, health.ServerDown, find).Find(ctx)
 		}},
+		service.StateProblem(h, health.SingleServer, func(s *fsm.State) []service.Problem { return singleServer(s.ServerCount(), s.Nodes()) }),
 		service.StateProblem(h, health.Memory, func(s *fsm.State) []service.Problem { return memoryShortages(reservations(s)) }),
 		service.StateProblem(h, health.ServiceDown, shortfalls(fsm.NoneReady, "down")),
 		service.StateProblem(h, health.Disconnected, shortfalls(fsm.NoneReachable, "disconnected")),

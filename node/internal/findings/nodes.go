@@ -2,9 +2,12 @@ package findings
 
 import (
 	"fmt"
+	"iter"
+	"net"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -36,6 +39,24 @@ func unavailableServers(servers []sup.ServerInfo, node func(sup.NodeName) *fsm.N
 		case lasting && !s.Up:
 			add(fmt.Sprintf("this server does not keep up with the leader: %s; check its process, disk and network", s.Why))
 		}
+	}
+	return found
+}
+
+// singleServer finds the only server of a cluster that has enough hosts for three. More servers on one machine
+// would not survive its loss either.
+func singleServer(servers int, nodes iter.Seq[*fsm.Node]) (found []service.Problem) {
+	hosts := map[string]bool{}
+	for n := range nodes {
+		if host, _, err := net.SplitHostPort(n.Addr); err == nil && n.Status != fsm.MemberLeft && !textutil.IsLoopback(host) {
+			hosts[host] = true
+		}
+		if n.Voter {
+			found = append(found, service.Problem{Node: n.Name, Detail: "it is the only server, so the cluster cannot survive its loss"})
+		}
+	}
+	if servers != 1 || len(hosts) < 3 {
+		return nil
 	}
 	return found
 }
