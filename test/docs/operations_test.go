@@ -10,11 +10,11 @@ import (
 )
 
 // Every command in the operations guide runs verbatim in the situation that it is meant for.
-// packaging/check runs the installation commands.
+// packaging/check and members.sh run the commands that need systemd.
 func TestOperations(t *testing.T) {
 	t.Parallel()
 	var page string
-	for _, name := range []string{"operations", "servers", "certificates", "maintenance", "recovery", "integrity", "monitoring"} {
+	for _, name := range []string{"operations", "servers", "replace-host", "certificates", "maintenance", "recovery", "integrity", "monitoring"} {
 		page += read(t, filepath.Join("..", "..", "docs", "operating", name+".md"))
 	}
 	upgrade, _, _ := strings.Cut(read(t, filepath.Join("..", "..", "docs", "operating", "upgrading.md")), "\n## ")
@@ -22,7 +22,7 @@ func TestOperations(t *testing.T) {
 	// The remedies in the generated table of problems are templates. TestCommandLinesAreValid checks them.
 	page = regexp.MustCompile(`(?m)^\| \S+ \| (critical|warning) \|.*$`).ReplaceAllString(page, "")
 	story := read(t, filepath.Join("testdata", "operations.sh"))
-	install := read(t, filepath.Join("..", "..", "packaging", "check"))
+	install := read(t, filepath.Join("..", "..", "packaging", "check")) + read(t, filepath.Join("testdata", "members.sh"))
 	run := map[string]bool{}
 	for _, line := range regexp.MustCompile(`(?m)\bon \S+ ((?:supnode|systemctl|curl) .*)$`).FindAllStringSubmatch(story, -1) {
 		command, _, _ := strings.Cut(line[1], " | ")
@@ -35,7 +35,7 @@ func TestOperations(t *testing.T) {
 	for _, command := range of {
 		command, _, _ = strings.Cut(command, " | ")
 		if !run[command] && !strings.Contains(install, command) {
-			t.Errorf("the page has `%s`, which neither operations.sh nor packaging/check runs", command)
+			t.Errorf("the page has `%s`, which none of operations.sh, members.sh and packaging/check runs", command)
 		}
 	}
 	bin := build(t)

@@ -20,6 +20,21 @@ const tutorial = "../../docs/start/tutorial.md"
 
 // freshHosts returns a step that boots three hosts with systemd and sshd in namespaces.
 func freshHosts(t *testing.T, lease time.Duration, programs ...string) step {
+	return bootHosts(t, "", "1 2 3", lease, programs...)
+}
+
+// debian13 returns the directory of the system that .ci/run builds.
+func debian13(t *testing.T) string {
+	cache, _ := os.UserCacheDir() // without one, the system is not found
+	system := filepath.Join(cache, "supnode-debian13")
+	if packages, _ := os.ReadFile(system + ".apt/Packages"); !strings.Contains(string(packages), "Package: ufw\n") {
+		t.Skipf("Debian 13 has not been built; install mmdebstrap and dpkg-dev, and run testdata/build-debian13 %s as root", system)
+	}
+	return system
+}
+
+// bootHosts is like freshHosts for the hosts with the given numbers. An empty system means that of this machine.
+func bootHosts(t *testing.T, system, numbers string, lease time.Duration, programs ...string) step {
 	for _, name := range append(programs, "/usr/sbin/sshd", "/usr/lib/systemd/systemd", "ssh", "apt-get", "restic", "curl", "nsenter") {
 		if _, err := exec.LookPath(name); err != nil {
 			t.Skipf("%s is not installed", name)
@@ -30,18 +45,26 @@ func freshHosts(t *testing.T, lease time.Duration, programs ...string) step {
 	}
 	root, err := filepath.Abs("../..")
 	expect.NoError(t, err)
-	return step{run: fmt.Sprintf("ROOT=%q CGROUP=%q LEASE_TTL=%s\n%s",
-		root, machine.TempCgroup(t), machine.Stretch(lease), read(t, "testdata/hosts.sh"))}
+	return step{run: fmt.Sprintf("SYSTEM=%q HOSTS=%q ROOT=%q CGROUP=%q LEASE_TTL=%s\n%s",
+		system, numbers, root, machine.TempCgroup(t), min(machine.Stretch(lease), time.Minute), read(t, "testdata/hosts.sh"))}
 }
 
 // The tutorial runs with Podman, PostgreSQL, restic, a registry and the ACME server Pebble.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
-	hosts := freshHosts(t, 10*time.Second, "podman", "crun", "catatonit", "iptables", "docker-registry", "pebble", "pebble-challtestsrv", "pg_createcluster")
+	t.Run("this system", func(t *testing.T) { runTutorial(t, "", "") })
+	t.Run("Debian 13 with ufw", func(t *testing.T) { runTutorial(t, debian13(t), read(t, "testdata/ufw.sh")) })
+}
+
+func runTutorial(t *testing.T, system, prepareHosts string) {
+	hosts := bootHosts(t, system, "1 2 3", 10*time.Second,
+		"podman", "crun", "catatonit", "iptables", "docker-registry", "pebble", "pebble-challtestsrv", "pg_createcluster")
 	if exec.Command("/usr/bin/python3", "-c", "import psycopg2").Run() != nil {
 		t.Skip("python3-psycopg2 is not installed")
 	}
-	all := append([]step{hosts}, pageSteps(t, tutorial)...)
+	all := append([]step{hosts, {run: prepareHosts}}, pageSteps(t, tutorial)...)
+	const connectOut = `supnode exec shop/web.1 -- /usr/bin/python3 -c 'import socket; socket.create_connection(("10.0.0.100", 5000), 10)'`
+	all = append(all, step{run: connectOut})
 	for _, guide := range afterTutorial {
 		all = append(all, pageSteps(t, "../../docs/guides/"+guide)...)
 	}
@@ -73,6 +96,23 @@ func TestHostsOverSSH(t *testing.T) {
 		freshHosts(t, 10*time.Second, "podman", "crun", "catatonit", "iptables"),
 		{run: fmt.Sprintf("GUIDE_COMMANDS='%s' GUIDE_CONFIG='%s'", first(setup, "sh"), first(setup, "yaml"))},
 		{run: read(t, "testdata/ssh.sh"), expect: []string{"…", "passed"}},
+	})
+}
+
+// init --ssh grows a cluster, corrects addresses and replaces lost hosts, with the commands of the manual.
+func TestInitChangesMembers(t *testing.T) {
+	t.Parallel()
+	runSteps(t, "testdata/members.sh", build(t), []step{
+		freshHosts(t, 10*time.Second),
+		{run: read(t, "testdata/members.sh"), expect: []string{"…", "passed"}},
+	})
+}
+
+func TestContainersPassFirewalls(t *testing.T) {
+	t.Parallel()
+	runSteps(t, "testdata/firewalls.sh", build(t), []step{
+		bootHosts(t, debian13(t), "1", 10*time.Second, "busybox"),
+		{run: read(t, "testdata/firewalls.sh"), expect: []string{"…", "passed"}},
 	})
 }
 

@@ -18,6 +18,14 @@ exits 1 init n2=10.0.0.2:22 | has 'port 22 is in use'
 on 3 sh -c 'echo "PATH=/root:\$PATH" > /root/.bashrc; echo "echo s390x" > /root/uname; chmod +x /root/uname'
 exits 1 init n3=10.0.0.3 | has 'add --binary supnode-s390x'
 on 3 rm /root/uname
+exits 1 init n2=10.0.0.9,10.0.0.2 | has 'does not have the address 10.0.0.9'
+exits 1 init n2=n2.invalid,10.0.0.2 | has 'cannot resolve n2.invalid'
+exits 1 init n2=10.0.0.2 n3=10.0.0.22 | has 'lead to the same host'
+cp "$SHARED/apt/Packages" current # Ubuntu 22.04 has these versions
+sed -i '/^Package: podman/{n; s/ .*/ 3.4.4+ds1-1ubuntu1/}; /^Package: restic/{n; s/ .*/ 0.12.1-2/}' "$SHARED/apt/Packages"
+exits 1 init --containers | has 'need Podman 4.3 or later, but the host has or can install 3.4.4'
+init --dry-run 2>&1 | has 'warning: n1: backups need restic 0.14' | has '): install supnode'
+cp current "$SHARED/apt/Packages"
 test ! -e cluster
 on 1 test ! -e /etc/supnode -a ! -e /usr/bin/supnode -a ! -e /usr/bin/restic
 
