@@ -18,6 +18,10 @@ func (l Lease) Margin(rtt time.Duration) time.Duration {
 // AllowsBatching reports whether the margin lets the leader delay a renewal by H to batch it.
 func (l Lease) AllowsBatching(rtt time.Duration) bool { return l.Margin(rtt) >= time.Duration(l.H) }
 
+// LateBelow returns the remaining lease time below which a renewal is late, and bulk work slows down (F3).
+// It allows for the round trip of any network that leaves a Margin.
+func (l Lease) LateBelow() int64 { return l.TTL - l.H - l.TTL/failoverRoundTrips }
+
 // RecommendedTTL returns the TTL if it is long enough for the round-trip time. Otherwise it returns
 // the shortest sufficient TTL in whole seconds, at most MaxLeaseTTL.
 func (l Lease) RecommendedTTL(rtt time.Duration) time.Duration {

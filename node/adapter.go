@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/node/internal/actors/locator"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/request"
@@ -139,8 +140,11 @@ func (a adapter) IsServer(name sup.NodeName) bool { return a.isServerOrLeader(na
 
 func (a adapter) LeaseIsLate() bool {
 	status, lease := a.agent.Status(), a.peers.Lease()
-	// Renewals are sent every H, and an idle leader delays them by up to H more (L1).
-	return status.Live && status.Deadline-a.clock.Now() < min(lease.TTL/2, lease.TTL-lease.H*5/2)
+	limit := lease.LateBelow()
+	if !feature.ConfirmationRounds.In(a.Version()) { // an idle leader delays a grant by up to H (L1)
+		limit -= lease.H
+	}
+	return status.Live && status.Deadline-a.clock.Now() < limit
 }
 
 func (a adapter) IssueTicket(owner sup.NodeName, serve func(net.Conn)) (string, error) {

@@ -21,6 +21,8 @@ type order struct {
 	stop bool
 	now  bool    // kill the child without a grace period
 	at   Instant // when it was sent last
+
+	admitted bool // the node's startPacer has let it pass
 }
 
 // orders holds the outstanding orders of all agents, at most one per slot.
@@ -117,7 +119,10 @@ func (m *Machine) forgetOrders(v *member) {
 	for _, o := range v.sent {
 		m.forget(o)
 	}
-	v.fresh, v.sent, v.strays = nil, nil, nil
+	for _, o := range v.pacer.held {
+		m.forget(o)
+	}
+	v.fresh, v.sent, v.strays, v.pacer.held = nil, nil, nil, nil
 }
 
 func (m *Machine) forget(o *order) {
@@ -241,6 +246,9 @@ func (m *Machine) sendTo(v *member) {
 			continue
 		}
 		c := m.st.Child(o.key)
+		if !o.stop && m.holdStart(v, o, c) {
+			continue
+		}
 		if o.stop {
 			f.Stops = append(f.Stops, lease.Stop{Session: v.session, Key: o.key, Inc: o.inc, Timeout: int64(c.StopTimeout())})
 		} else if secrets, ok := m.secretsOf(c); ok { // otherwise it is repeated like a lost order

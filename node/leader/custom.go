@@ -101,6 +101,7 @@ func (m *Machine) askSelector(t target, eligible []sup.Candidate) {
 	ask := Select{ID: q.id, Selector: t.sel.Custom, Key: q.key, Child: sup.SelectorChild{
 		Supervisor: q.key.Supervisor, Spec: t.child.Spec.Clone(), LastNode: t.child.LastNode, RestartCount: t.child.RestartCount,
 	}}
+	ask.Child.Spec.ID = q.key.Child // a spec that replicas share has none
 	for _, c := range eligible {
 		q.given = append(q.given, c.Name)
 		ask.Nodes = append(ask.Nodes, selectorNode(m.st.Node(c.Name), c.Children))

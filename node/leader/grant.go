@@ -58,6 +58,7 @@ func (m *Machine) renew(s *stream, r *lease.Renew) {
 		if v.stream == s {
 			v.renewed = m.now
 			m.hear(v)
+			m.paceStarts(v, r)
 		}
 		if r.Left == 0 && !v.granted {
 			v.leaseless = true

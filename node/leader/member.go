@@ -60,6 +60,7 @@ type member struct {
 	unsent      bool          // it is listed in orders.unsent
 	strays      []*order      // incarnations that it holds without an assignment
 	quiet       Instant       // end of the pause after a full frame of repeated orders
+	pacer       startPacer
 }
 
 // know updates a node's cached state from its record.

@@ -20,6 +20,7 @@ type agentDriver struct {
 	wake    uint64 // the newest timer
 	over    bool
 
+	busyUntil      int64 // see bulkPlan
 	changedCluster bool
 	restarting     bool             // in place
 	restartStep    *fsm.RestartStep // the newest
@@ -92,6 +93,7 @@ func (a *agentDriver) do(act agent.Action) {
 		}
 	case agent.Spawn:
 		w.stats.Spawns++
+		a.chargeStart()
 		a.p.runner.spawn(act)
 	case agent.RestartProgress:
 		a.restartProgress(act)

@@ -49,7 +49,7 @@ var (
 	LeaderMutants = []string{"answer_before_commit", "no_wait", "grant_before_commit", "wait_one_short", "no_l3", "no_l4",
 		"grant_any_session", "proof_after_restore", "smaller_wait", "read_without_index", "spawns_not_resent", "leftovers_forgotten",
 		"orphan_waits_for_running", "schedule_ignores_local_time", "schedule_never_expires", "stop_before_turn", "move_without_turn",
-		"unresponsive_ignored", "extend_before_commit", "extension_ignored", "agents_not_extended",
+		"unresponsive_ignored", "extend_before_commit", "extension_ignored", "agents_not_extended", "starts_not_paced", "late_node_is_starved",
 		"alarms_not_inherited", "messages_not_inherited", "wake_slot_never_freed", "copy_takes_stream", "wait_from_earlier_renewal"}
 	CoreMutants = []string{"exit_applied_twice", "terminate_without_tombstone", "node_down_any_session", "register_any_replaced",
 		"report_any_incarnation", "slot_guard_off", "window_lost", "group_forgotten", "start_before_init", "stops_not_awaited",
@@ -208,7 +208,7 @@ func emptied(s *fsm.State) (do []fsm.Command) {
 		spec := *h.Spec
 		if spec.Strategy != sup.SimpleOneForOne {
 			for _, c := range children(s, h.Name) {
-				spec.Children = append(spec.Children, *c.Spec)
+				spec.Children = append(spec.Children, *c.LatestSpec())
 			}
 		}
 		none := spec

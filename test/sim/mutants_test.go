@@ -102,6 +102,9 @@ var mutants = []struct {
 	{"read_before_apply", rough(nil, func(p *Plan) { p.Voters, p.Rules = 1, rules{Reads: 60} }), 60, []string{"R1"}},
 	{"rounds_batched_like_entries", silentAgents, 10, []string{"L8"}},
 	{"no_ticks", rough(nil, nil), 5, []string{"L9"}},
+	// Bulk starts.
+	{"starts_not_paced", overloadedHosts, 2, []string{"L8"}},
+	{"late_node_is_starved", lateGrants, 2, []string{"F3"}},
 	// The core.
 	{"own_clock", rough(nil, nil), 5, []string{"I9"}},
 	{"exit_applied_twice", rough(every{faultBreak: 500}, func(p *Plan) { p.Stale, p.Crash = 20, 500*millisecond }), 40, safety},

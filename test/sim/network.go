@@ -235,7 +235,7 @@ func (s *stream) order(f lease.ToAgent) {
 	if w.mutant.is("refusals_lost") {
 		f.Refused = nil
 	}
-	s.toAgent.send(w.upTo(w.plan.Answers), func() {
+	s.toAgent.send(w.upTo(w.plan.Answers)+s.agent.agent.backlog(), func() {
 		s.agent.post(0, tagFrame, s.id, func() {
 			if s.agentUp {
 				s.agent.agent.received(s.id, f)

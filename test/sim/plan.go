@@ -42,6 +42,7 @@ type Plan struct {
 	Keep      keepPlan
 	Lineage   lineagePlan
 	Rollouts  rolloutPlan
+	Bulk      bulkPlan
 	Traders   bool // on-demand actors exchange durable messages
 
 	NestedTraders bool // they are the keys of a sub-supervisor

@@ -47,6 +47,9 @@ const (
 )
 
 func (w *World) beginRollouts() {
+	if w.plan.Bulk.Sets > 0 {
+		w.after(2*second, tagClient, w.operateBulk)
+	}
 	if w.plan.PerNode {
 		w.after(second, tagClient, w.operatePerNode)
 	}

@@ -22,14 +22,8 @@ import (
 // it. Any node may ask, since any node may have to run the bundle.
 const methodOpen = "bundle.open"
 
-const (
-	// lateDelay is the pause after each read while the lease is late.
-	lateDelay = 250 * time.Millisecond
-	// pacedBytes is how much is read between two checks of the lease.
-	pacedBytes = 128 << 10
-	// maxReasons bounds the sources that an error lists.
-	maxReasons = 5
-)
+// maxReasons bounds the sources that an error lists.
+const maxReasons = 5
 
 var errNotHeld = errors.New("it does not have the bundle")
 
@@ -253,16 +247,11 @@ func (s *Service) count(n int) error {
 	return s.ctx.Err()
 }
 
-// paced slows a transfer while the lease is late, since the transfer may be the cause.
+// paced slows a transfer while the lease is late, and fails it once the service is closed.
 func (s *Service) paced(r io.Reader) io.Reader {
-	unchecked := 0
+	pace := s.host.Pacer()
 	return bundle.Metered(r, func(n int) error {
-		if unchecked += n; unchecked < pacedBytes {
-			return nil
-		}
-		if unchecked = 0; s.host.LeaseIsLate() {
-			time.Sleep(lateDelay)
-		}
+		pace(n)
 		return s.ctx.Err()
 	})
 }

@@ -90,8 +90,7 @@ type Node interface {
 	Do(ctx context.Context, cmd fsm.Command, key string) (fsm.Outcome, error)
 	// IssueTicket returns a ticket with which owner can open one stream to serve (rpc.Port.DialTunnel).
 	IssueTicket(owner sup.NodeName, serve func(net.Conn)) (string, error)
-	// LeaseIsLate reports whether a renewal of the node's lease is overdue. Bulk transfers should then
-	// slow down.
+	// LeaseIsLate reports whether a renewal of the node's lease is overdue. Transfers use it through Host.Pacer.
 	LeaseIsLate() bool
 	// Problems returns the problems of the workloads and of every live node. Without a leader, it
 	// returns only what this node can tell.

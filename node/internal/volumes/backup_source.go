@@ -27,12 +27,8 @@ import (
 // Each archive travels as in an export, followed by a line with an archiveResult.
 const methodBackup = "volume.backup"
 
-const (
-	// maxOutput is how much of a failed program's last output is kept.
-	maxOutput = 500
-	// lateDelay is the pause after each chunk while a node's lease is late, which the transfer may be causing.
-	lateDelay = 20 * time.Millisecond
-)
+// maxOutput is how much of a failed program's last output is kept.
+const maxOutput = 500
 
 // Commands gives access to the commands of this node; see guardian.Runner.
 type Commands interface {
@@ -116,7 +112,7 @@ func (s *Service) ServeBackups(commands func() Commands) {
 				return "", s.localProblem(err)
 			}
 		}
-		return s.host.IssueTicket(from, func(conn net.Conn) { s.sendArchives(conn, q, dirs, local) })
+		return s.issueTicket(from, func(conn net.Conn) { s.sendArchives(conn, q, dirs, local) })
 	})
 }
 
@@ -142,7 +138,7 @@ func (s *Service) sendArchives(conn net.Conn, q Source, dirs []string, commands 
 	l := newLink(conn)
 	for i, r := range readers {
 		err := l.send(func(w io.Writer) error {
-			_, err := io.CopyBuffer(pacedWriter{w, s.host}, r, make([]byte, chunkSize))
+			_, err := io.CopyBuffer(w, r, make([]byte, chunkSize))
 			return err
 		})
 		var result archiveResult
@@ -220,19 +216,6 @@ func writeArchive(ctx context.Context, q Source, dir string, commands Commands, 
 	return false, fmt.Errorf("this node does not know the backup method %.100q; upgrade it", q.Policy.Method)
 }
 
-// pacedWriter slows a transfer while the node's lease is late.
-type pacedWriter struct {
-	io.Writer
-	host *service.Host
-}
-
-func (w pacedWriter) Write(p []byte) (int, error) {
-	if len(p) > tarBlock && w.host.LeaseIsLate() {
-		time.Sleep(lateDelay)
-	}
-	return w.Writer.Write(p)
-}
-
 // ReadArchives has the node of some volumes make their archives, and calls save for each in turn. The function
 // that save receives writes the archive, and returns nil only if it is complete. mismatch is set if an archive
 // lacks the layout of its volume.
@@ -248,7 +231,7 @@ func (s *Service) ReadArchives(ctx context.Context, q Source, save func(i int, w
 	read := func(w io.Writer) error {
 		var line []byte
 		var result archiveResult
-		_, err := io.CopyBuffer(pacedWriter{w, s.host}, httputil.NewChunkedReader(l.in), make([]byte, chunkSize))
+		_, err := io.CopyBuffer(w, httputil.NewChunkedReader(l.in), make([]byte, chunkSize))
 		if err == nil {
 			line, err = l.in.ReadSlice('\n')
 		}

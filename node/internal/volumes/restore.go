@@ -144,7 +144,7 @@ func (s *Service) Stage(ctx context.Context, d Download, write func(io.Writer) e
 	c := &Staged{info: info, link: newLink(conn), cancel: cancel}
 	var source error
 	result, err := c.link.sendArchive(d.Node, func(w io.Writer) error {
-		source = write(pacedWriter{w, s.host})
+		source = write(w)
 		return source
 	})
 	if f, ok := errors.AsType[*Failure](source); ok {

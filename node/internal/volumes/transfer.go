@@ -129,7 +129,7 @@ func (s *Service) serveCopy(from sup.NodeName, q copyRequest) (ticket string, er
 	if err != nil || !q.Export && !q.Import {
 		return "", err
 	}
-	return s.host.IssueTicket(from, func(conn net.Conn) {
+	return s.issueTicket(from, func(conn net.Conn) {
 		defer conn.Close()
 		l := newLink(conn)
 		if q.Export {
@@ -154,7 +154,12 @@ func (s *Service) serveCopy(from sup.NodeName, q copyRequest) (ticket string, er
 	})
 }
 
-// callHolder sends a request to a node, and opens the tunnel if there is one.
+// issueTicket lets a node open a tunnel, which is paced at this end.
+func (s *Service) issueTicket(to sup.NodeName, serve func(net.Conn)) (string, error) {
+	return s.host.IssueTicket(to, func(conn net.Conn) { serve(s.host.Paced(conn)) })
+}
+
+// callHolder sends a request to a node, and opens a paced tunnel if there is one.
 func (s *Service) callHolder(ctx context.Context, n sup.NodeName, method string, q any) (net.Conn, error) {
 	addr, err := s.host.NodeAddr(ctx, n)
 	if err != nil {
@@ -170,7 +175,10 @@ func (s *Service) callHolder(ctx context.Context, n sup.NodeName, method string,
 	if err != nil {
 		return nil, unreachable(n, err)
 	}
-	return conn, nil
+	if conn == nil {
+		return nil, nil
+	}
+	return s.host.Paced(conn), nil
 }
 
 // download writes the archive of a volume's bound copy, without its end marker.

@@ -1,0 +1,25 @@
+package sim
+
+import (
+	"testing"
+	"time"
+)
+
+var (
+	// Each host is asked for 40 starts a second, and can do 20.
+	overloadedHosts = rough(nil, func(p *Plan) {
+		p.Bulk = bulkPlan{Sets: 40, Cost: 50 * millisecond}
+		p.Clients, p.Most, p.Until, p.KeepsLeases = 1, 16, 25*second, true
+	})
+	// Every grant is late, whatever the load.
+	lateGrants = rough(nil, func(p *Plan) {
+		p.Bulk = bulkPlan{Sets: 4, Delay: 150 * millisecond}
+		p.Clients, p.Most, p.Until, p.KeepsLeases = 1, 64, 15*second, true
+	})
+)
+
+func TestF3BulkStartEndsAndCostsNoLease(t *testing.T) {
+	for name, tune := range map[string]func(*Plan){"overloaded hosts": overloadedHosts, "late grants": lateGrants} {
+		t.Run(name, func(t *testing.T) { swarm(t, keepSeeds(budget(1, 20)), Options{Tune: tune}, time.Time{}) })
+	}
+}
