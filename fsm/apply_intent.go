@@ -108,7 +108,8 @@ func (s *State) intentOfActivate(c *Activate) Intent {
 	case child == nil && c.Create && rec != nil && rec.simple():
 		return s.intentToAdd(rec.Name, rec.placing().ChildTemplate.Make(c.Key.Child, c.Args), true)
 	case child != nil && child.passive():
-		return intentToRun(rec.Name, s.supervisors.Get(rec.Name).currentSpec(child))
+		next := Child{Key: child.Key, Spec: s.supervisors.Get(rec.Name).currentSpec(child)}
+		return intentToRun(rec.Name, next.ownSpec())
 	}
 	return Intent{}
 }
@@ -159,7 +160,7 @@ func intentToRestart(n sup.Name, children []*Child) Intent {
 	specs := make([]sup.ChildSpec, 0, len(children))
 	var stopped []*Child
 	for _, c := range children {
-		specs = append(specs, *c.Spec)
+		specs = append(specs, *c.ownSpec())
 		if c.Phase == Running && !c.Disconnected() {
 			stopped = append(stopped, c)
 		}

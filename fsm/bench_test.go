@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"runtime"
@@ -129,9 +128,9 @@ func BenchmarkMemory(b *testing.B) {
 // BenchmarkRestoreReplicas restores 300 replica sets of 1,000 children.
 func BenchmarkRestoreReplicas(b *testing.B) {
 	w := newWorld(b)
-	w.register("n1")
+	w.register("n1", "go")
 	for i := range 300 {
-		spec, _ := sup.Spec{Name: sup.Name(fmt.Sprint("pool", i)), Children: []sup.ChildSpec{{ID: "w", Behavior: "exec", Args: []json.RawMessage{[]byte(`{"command":"/w"}`)}, Count: new(1000)}}}.Prepared()
+		spec, _ := sup.Spec{Name: sup.Name(fmt.Sprint("pool", i)), Children: []sup.ChildSpec{{ID: "w", Behavior: "go", Count: new(1000)}}}.Prepared()
 		start, reports := Entry{Commands: []Command{{StartSupervisor: &StartSupervisor{Spec: spec}}}}, Entry{}
 		for _, c := range spec.Children {
 			k := sup.Key{Supervisor: spec.Name, Child: c.ID}
@@ -147,7 +146,7 @@ func BenchmarkRestoreReplicas(b *testing.B) {
 	image := snapshot(b, w.s)
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := Restore(bytes.NewReader(image)); err != nil {
+		if _, err := restore(bytes.NewReader(image), restoreOptions{decoders: maxDecoders}); err != nil {
 			b.Fatal(err)
 		}
 	}

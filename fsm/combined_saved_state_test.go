@@ -19,7 +19,7 @@ var _ = addFeature(combinedFeature{
 			return &Command{Report: &Report{Key: c.Key, Inc: c.Inc, Kind: ReportEnded, Reason: sup.ExitError, RolledBack: true}}
 		}),
 		onChild(2, func(c *Child) bool { return c.Returned }, func(g *scenario, c *Child) *Command {
-			g.submit(0, g.request(Command{StartChild: &StartChild{Supervisor: c.Key.Supervisor, Spec: c.Spec}}))
+			g.submit(0, g.request(Command{StartChild: &StartChild{Supervisor: c.Key.Supervisor, Spec: c.ownSpec()}}))
 			return nil
 		}),
 	},

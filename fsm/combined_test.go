@@ -251,12 +251,15 @@ func (g *scenario) submit(delay time.Duration, commands ...*Command) {
 func (g *scenario) replayOn(replica *State) {
 	for _, b := range g.log[replica.index:] {
 		e, _ := Decode(b) // commit has decoded it before
+		if replica.fullScans {
+			unshareSpecs(replica)
+		}
 		replica.Apply(replica.index+1, e)
 	}
 }
 
 // compareReplica replays the log on the replica, compares it, and restarts it from a snapshot.
-// About half of the replays run without the rollout index.
+// About half of the replays run without the rollout index and without shared specs.
 func (g *scenario) compareReplica() {
 	g.replica.fullScans = g.s.index%2 == 0
 	g.replayOn(g.replica)

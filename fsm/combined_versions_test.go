@@ -92,7 +92,7 @@ func exportApplies(g *scenario, rec *Supervisor) {
 // setsScale checks that every set can shrink and grow, and that this stops nothing else.
 func setsScale(g *scenario) {
 	for _, c := range g.slots(func(c *Child) bool { return isReplica(c) && c.Why != WhyTerminate }) {
-		set, n := replicaSet(c), replicaNumber(c.Spec)
+		set, n := replicaSet(c), replicaNumber(c.ownSpec())
 		if !scalable(g, set.Supervisor) {
 			continue
 		}

@@ -17,7 +17,7 @@ func (tx *txn) recordRemoved(sv *supervisor, c *Child) {
 	if len(rec.Ended) >= MaxEnded && rec.stopping() && c.LastExit.Reason == sup.ExitShutdown {
 		return // a shutdown must not displace the records of failures
 	}
-	spec, exit := *c.Spec, *c.LastExit
+	spec, exit := *c.ownSpec(), *c.LastExit
 	spec.Args, spec.Names, exit.Detail = nil, nil, truncate(exit.Detail, MaxReason)
 	ended := &Child{Key: c.Key, Spec: &spec, LastNode: c.LastNode, StartedAt: c.StartedAt, LastExit: &exit}
 	ended.RestartCount, ended.PlannedRestarts = c.RestartCount, c.PlannedRestarts

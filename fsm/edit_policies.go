@@ -22,7 +22,7 @@ func (tx *txn) adoptPolicies(sv *supervisor, specs []sup.ChildSpec) {
 		if !slices.ContainsFunc(policyFields, func(f int) bool { return !current.Field(f).IsZero() || !next.Field(f).IsZero() }) {
 			continue
 		}
-		spec := *c.Spec
+		spec := *c.ownSpec()
 		for _, f := range policyFields {
 			reflect.ValueOf(&spec).Elem().Field(f).Set(next.Field(f))
 		}

@@ -106,7 +106,7 @@ func (tx *txn) restartChild(sv *supervisor, key string, ask *RestartChild) Resul
 	case c.Why == WhyTerminate:
 		return refused(tx.terminated(k))
 	case tx.has(feature.RestartFeedback) && c.Phase == Running:
-		if p := tx.checkPlaceable(sv, c, c.Spec, "now"); p != nil && !(tx.has(feature.DrainedRestarts) && tx.fitsInPlace(c, c.Spec)) {
+		if p := tx.checkPlaceable(sv, c, c.ownSpec(), "now"); p != nil && !(tx.has(feature.DrainedRestarts) && tx.fitsInPlace(c, c.Spec)) {
 			return refused(p)
 		}
 	}

@@ -54,6 +54,9 @@ func (tx *txn) beginStart(plan startPlan, rec *Supervisor) {
 	rec.Op.Kind, rec.Op.Left, rec.Op.Rest = OpStarting, len(children), children
 	sv := newSupervisor(rec)
 	sv.children.Reserve(len(children))
+	for i := range children {
+		sv.expectSpec(&children[i])
+	}
 	tx.supervisors.Add(sv)
 	tx.running++
 	tx.forgetFailedStart(rec.Name)
@@ -159,7 +162,7 @@ func (tx *txn) addInitialChildren(sv *supervisor) {
 	}
 	tx.room -= n
 	schedules := tx.retainedSchedules(sv.record.Name)
-	for i := range now { // the records share their specs with the manifest history
+	for i := range now { // without replicas, the records share their specs with the manifest history
 		c := tx.newChild(sv, &now[i])
 		if remaining := len(op.Rest) + n - i; remaining <= len(returning) {
 			if old := schedules[now[i].ID]; old != nil {

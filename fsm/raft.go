@@ -182,7 +182,7 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore implements raft.FSM: the state is replaced as a whole, or not at all.
 func (f *FSM) Restore(r io.ReadCloser) error {
-	state, err := Restore(r)
+	state, err := restore(r, restoreOptions{decoders: maxDecoders})
 	if cerr := r.Close(); err == nil && cerr != nil {
 		err = fmt.Errorf("close a snapshot: %w", cerr)
 	}

@@ -26,9 +26,10 @@ type supervisor struct {
 	names     map[sup.ChildID]int  // positions of the children in the manifest namedBy
 	namedBy   *sup.Spec
 	replicas  replicaIndex
-	steps     *stepIndex // index of the running rollout, or nil
-	paced     bool       // listed in State.paced
-	touched   bool       // changed by this entry and not yet advanced
+	sharer    *specSharer // nil until a child has a shared spec
+	steps     *stepIndex  // index of the running rollout, or nil
+	paced     bool        // listed in State.paced
+	touched   bool        // changed by this entry and not yet advanced
 }
 
 func newSupervisor(head *Supervisor) *supervisor {

@@ -127,7 +127,7 @@ func (c *Child) LatestSpec() *sup.ChildSpec {
 	if c.Schedule != nil && c.Schedule.NextSpec != nil {
 		return c.Schedule.NextSpec
 	}
-	return c.Spec
+	return c.ownSpec()
 }
 
 // RunDeadline returns the cluster time at which the active run of c times out, or 0. c may be nil.

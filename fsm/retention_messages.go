@@ -39,6 +39,9 @@ func (s *State) possibleRecipients(top sup.Name) keySet {
 		return set
 	}
 	add := func(held heldSpec) {
+		if held.child != nil && isShared(held.spec) {
+			held.spec = held.child.ownSpec()
+		}
 		for k, spec := range held.workers(sup.DeclaredWorkers) {
 			set[sup.Key{Supervisor: k.Supervisor, Child: spec.ID}] = true
 		}

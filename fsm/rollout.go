@@ -105,7 +105,7 @@ func (tx *txn) adoptMembership(sv *supervisor, specs []sup.ChildSpec) {
 		if c == nil || c.Spec.ReplicaOf == next.ReplicaOf && next.Supervisor == nil {
 			continue
 		}
-		spec := *c.Spec
+		spec := *c.ownSpec()
 		spec.ReplicaOf = next.ReplicaOf
 		if c.IsSupervisor() && !slices.Contains(tx.asCompared(c, next.Supervisor).RestartFields(*next), "supervisor") {
 			spec.Supervisor = next.Supervisor

@@ -83,13 +83,13 @@ func (tx *txn) syncPerNodeSets(sv *supervisor) {
 		switch {
 		case wanted[c.Key.Child]:
 		case c.Why == WhyTerminate:
-			specs = append(specs, *c.Spec)
+			specs = append(specs, *c.ownSpec())
 		case c.Phase == Unplaced:
 			tx.remove(sv, c, tx.terminated(c.Key))
 		default:
 			tx.stopSlot(sv, c, WhyTerminate)
 			tx.answerStartWaiters(sv, sv.children.Get(c.Key.Child), tx.terminated(c.Key))
-			specs = append(specs, *c.Spec)
+			specs = append(specs, *c.ownSpec())
 		}
 	}
 	if added {

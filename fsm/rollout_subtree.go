@@ -197,7 +197,7 @@ func (sv *supervisor) partialManifest(old, target *sup.Spec) *sup.Spec {
 	current := map[sup.ChildID]*sup.ChildSpec{}
 	for c := range sv.children.All() {
 		if c.Part != PartStarts {
-			current[c.Key.Child] = c.Spec
+			current[c.Key.Child] = c.ownSpec()
 		} else if c.Swap != nil {
 			current[c.Swap.Old.ID] = c.Swap.Old
 		}

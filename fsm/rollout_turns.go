@@ -245,7 +245,7 @@ func (r *rolloutScan) atOverallLimit(c *Child) bool {
 func (sv *supervisor) stepTarget(c *Child) *sup.ChildSpec {
 	switch {
 	case sv.record.restarting():
-		return c.Spec
+		return c.ownSpec()
 	case c.Step.Subtree != nil:
 		return c.Step.Subtree
 	case sv.record.simple():

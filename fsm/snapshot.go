@@ -158,11 +158,7 @@ func (m *Image) WriteTo(w io.Writer) (int64, error) {
 	}
 	for _, x := range m.supervisors {
 		f.frame(frameSupervisor, x.record)
-		if feature.Compression.In(m.head.Version) {
-			f.children(x.children)
-		} else {
-			writeFrames(f, frameChild, x.children)
-		}
+		f.children(x.children, feature.Compression.In(m.head.Version))
 	}
 	writeFrames(f, frameRequest, m.requests)
 	writeFrames(f, frameStaged, m.staged)
@@ -188,19 +184,27 @@ func writeFrames[R any](f *frameWriter, kind frameKind, records []*R) {
 	}
 }
 
-// children writes the children of a supervisor, omitting each spec that equals the previous one
-// except for its ID.
-func (f *frameWriter) children(records []*Child) {
+// children writes the children of a supervisor. If compress is set, it omits each spec that equals the
+// previous one except for its ID.
+func (f *frameWriter) children(records []*Child, compress bool) {
 	var specs specComparer
-	var previous sup.ChildSpec
-	var record Child
-	for _, c := range records {
-		first := record.Key == sup.Key{}
-		record, previous.ID = *c, c.Key.Child
-		if !first && specs.equal(&previous, c.Spec) {
-			record.Spec = nil
+	var renamed sup.ChildSpec
+	repeats := func(previous, c *Child) bool {
+		if previous.Spec == c.Spec {
+			return true
 		}
-		previous = *c.Spec
+		renamed = *previous.Spec
+		renamed.ID = c.Key.Child
+		return specs.equal(&renamed, c.ownSpec())
+	}
+	var record Child
+	for i, c := range records {
+		record = *c
+		if compress && i > 0 && repeats(records[i-1], c) {
+			record.Spec = nil
+		} else {
+			record.Spec = c.ownSpec()
+		}
 		f.frame(frameChild, &record)
 	}
 }

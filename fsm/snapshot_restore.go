@@ -22,15 +22,19 @@ func (compressedError) Error() string { return "the file is compressed with gzip
 func (compressedError) Unwrap() error { return ErrCorrupt }
 
 // Restore reads the state that a snapshot holds. The error is ErrCorrupt, ErrUnknownVersion or the reader's.
-func Restore(r io.Reader) (*State, error) { return restore(r, true) }
+// It uses one core, because a running server calls it to verify each of its snapshots.
+func Restore(r io.Reader) (*State, error) { return restore(r, restoreOptions{}) }
 
-// restore reads a snapshot. Unless strict is set, it accepts records that violate invariants.
-func restore(r io.Reader, strict bool) (_ *State, err error) {
-	defer func() { // a malformed snapshot can panic despite a valid checksum
-		if wrong := recover(); wrong != nil {
-			err = fmt.Errorf("snapshot is inconsistent: %v: %w", wrong, ErrCorrupt)
-		}
-	}()
+type restoreOptions struct {
+	lenient  bool // accept records that violate invariants
+	decoders int  // goroutines that decode ahead of the caller
+}
+
+// maxDecoders is enough to keep the goroutine that builds the state busy.
+const maxDecoders = 4
+
+func restore(r io.Reader, o restoreOptions) (_ *State, err error) {
+	defer recoverAsCorrupt(&err)
 	f := &frameReader{r: bufio.NewReaderSize(r, 1<<16), sum: crc32.New(castagnoli)}
 	magic := make([]byte, len(snapshotMagic)+1)
 	if err := f.read(magic); err != nil {
@@ -47,32 +51,23 @@ func restore(r io.Reader, strict bool) (_ *State, err error) {
 	}
 	s := New()
 	b := builder{tx: s.begin()}
-	for {
-		sum := f.sum.Sum32()
-		kind, body, err := f.frame()
-		if err != nil {
-			return nil, err
+	for frame := range f.frames(o.decoders) {
+		if frame.err != nil {
+			return nil, frame.err
 		}
-		if kind != frameChild {
+		if frame.kind != frameChild {
 			if err := b.addChildren(); err != nil {
 				return nil, err
 			}
 		}
-		if kind == frameEnd {
-			var want uint32
-			if err := decMode.Unmarshal(body, &want); err != nil || want != sum {
-				return nil, fmt.Errorf("snapshot has checksum %08x instead of %08x: %w", sum, want, ErrCorrupt)
-			}
-			break
-		}
-		if err := b.add(kind, body); err != nil {
+		if err := b.add(frame); err != nil {
 			return nil, fmt.Errorf("snapshot: %w (%w)", ErrCorrupt, err)
 		}
 	}
 	if _, err := f.r.ReadByte(); err != io.EOF {
 		return nil, fmt.Errorf("snapshot has trailing data: %w", ErrCorrupt)
 	}
-	if err := b.index(); !strict {
+	if err := b.index(); o.lenient {
 		return s, nil
 	} else if err != nil {
 		return nil, err
@@ -91,8 +86,8 @@ type builder struct {
 	seats    int      // children that have a Seat
 }
 
-func (b *builder) add(kind frameKind, body []byte) error {
-	tx := b.tx
+func (b *builder) add(frame decodedFrame) error {
+	tx, kind, body := b.tx, frame.kind, frame.body
 	switch kind {
 	case frameHead:
 		var h snapshotHeader
@@ -129,19 +124,7 @@ func (b *builder) add(kind frameKind, body []byte) error {
 		b.sv = newSupervisor(rec)
 		tx.supervisors.Add(b.sv)
 	case frameChild:
-		c := new(Child)
-		// Unmarshal would first check that c is zero, which doubles the page faults of fresh memory.
-		if err := decMode.UnmarshalReusing(body, c); err != nil {
-			return err
-		}
-		if n := len(b.children); c.Spec == nil && n > 0 { // see frameWriter.children
-			c.Spec = new(*b.children[n-1].Spec)
-			c.Spec.ID = c.Key.Child
-		}
-		if b.sv == nil || c.Spec == nil || c.Key.Supervisor != b.sv.record.Name {
-			return fmt.Errorf("child %s has no spec or belongs to another supervisor", c.Key)
-		}
-		b.children = append(b.children, c)
+		return b.queueChild(frame.child)
 	case frameRequest:
 		r := new(request)
 		if err := decMode.Unmarshal(body, r); err != nil {
@@ -191,9 +174,28 @@ func (b *builder) add(kind frameKind, body []byte) error {
 		}
 		tx.history.chunks = append(tx.history.chunks, c)
 		tx.history.size += int64(len(c.Data))
+	case frameEnd:
 	default:
 		return fmt.Errorf("frame of unknown kind %d", kind)
 	}
+	return nil
+}
+
+// queueChild gives a child its spec, which frameWriter.children may have omitted, and leaves it for addChildren.
+func (b *builder) queueChild(c *Child) error {
+	n := len(b.children)
+	switch {
+	case b.sv == nil || c.Spec == nil && n == 0 || c.Key.Supervisor != b.sv.record.Name:
+		return fmt.Errorf("child %s has no spec or belongs to another supervisor", c.Key)
+	case c.Spec != nil:
+		c.Spec = b.sv.storedSpec(c.Spec)
+	case isShared(b.children[n-1].Spec):
+		c.Spec = b.children[n-1].Spec
+	default:
+		c.Spec = new(*b.children[n-1].Spec)
+		c.Spec.ID = c.Key.Child
+	}
+	b.children = append(b.children, c)
 	return nil
 }
 

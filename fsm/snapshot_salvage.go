@@ -19,7 +19,7 @@ import (
 // verified. It is for offline use before Salvage.
 func (f *FSM) RestoreUnchecked(r io.ReadCloser) error {
 	defer r.Close()
-	state, err := restore(r, false)
+	state, err := restore(r, restoreOptions{lenient: true})
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (s *State) withoutSupervisors() (*State, error) {
 	if _, err := m.WriteTo(&b); err != nil {
 		return nil, err
 	}
-	return restore(&b, false)
+	return restore(&b, restoreOptions{lenient: true})
 }
 
 // salvageTree returns the data that a stop of the top-level supervisor sv would retain, and the keys of

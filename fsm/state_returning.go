@@ -31,7 +31,7 @@ func (s *State) returns(t *tree, mode startMode, rec *Supervisor, c *Child) bool
 	if !s.has(feature.SavedState) {
 		return mode == startResume || mode == startKeep
 	}
-	k := sup.Key{Supervisor: rec.Name, Child: c.Spec.ID}
+	k := sup.Key{Supervisor: rec.Name, Child: c.ownSpec().ID}
 	isKey := rec.simple() && !k.Child.IsGenerated()
 	holdsKeys := c.IsSupervisor() && t.detached.hasRecordsWithin(rec.Name.Sub(k.Child))
 	switch mode {

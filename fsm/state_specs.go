@@ -42,7 +42,7 @@ const (
 type heldSpec struct {
 	of       sup.Name       // the supervisor that the manifest describes, or that has the child
 	manifest *sup.Spec      // nil for a child
-	spec     *sup.ChildSpec // nil for a manifest
+	spec     *sup.ChildSpec // nil for a manifest; see ownSpec for its ID
 	child    *Child         // the record that holds spec, if any
 }
 

@@ -50,7 +50,7 @@ func (s *State) ScaleBase(c *Scale) (*ApplyManifest, *sup.Problem) {
 // replicas that do not serve.
 func (s *State) checkScaleDown(c *Scale) *sup.Problem {
 	sv, replicas := s.supervisors.Get(c.Set.Supervisor), s.Replicas(c.Set)
-	removed := func(r *Child) bool { return replicaNumber(r.Spec) > c.Count }
+	removed := func(r *Child) bool { return replicaNumber(r.ownSpec()) > c.Count }
 	i := slices.IndexFunc(replicas, func(r *Child) bool { return removed(r) && s.serves(r) })
 	if c.Force || i < 0 || !sv.pacesMoves(replicas[i]) {
 		return nil

@@ -1,0 +1,68 @@
+package fsm
+
+import (
+	"bytes"
+
+	"github.com/supnode/supnode/internal/fastcbor"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// A spec is as large as the rest of a child's record, so the replicas of an actor share one, which has no
+// ID. Only the Spec of a supervisor's current children is shared, and only in memory. Code that reads the
+// ID, or that stores or passes on the whole spec, must use ownSpec.
+
+// isShareable reports whether a spec differs from those of its siblings only in its ID. Commands are left
+// out: their ports and volumes depend on the ID, and a spec is small beside a process.
+func isShareable(spec *sup.ChildSpec) bool {
+	isActor := spec.Supervisor == nil && spec.Behavior != sup.ExecBehavior
+	return isActor && spec.ReplicaOf != "" && !spec.PerNode && spec.Port == 0 && !mayListen(spec)
+}
+
+func isShared(spec *sup.ChildSpec) bool { return spec.ID == "" && spec.ReplicaOf != "" }
+
+// ownSpec returns the child's spec with its ID.
+func (c *Child) ownSpec() *sup.ChildSpec {
+	if !isShared(c.Spec) {
+		return c.Spec
+	}
+	spec := *c.Spec
+	spec.ID = c.Key.Child
+	return &spec
+}
+
+// specSharer remembers only the last spec, because the replicas of a set are added and replaced in a row.
+type specSharer struct {
+	last, next               *sup.ChildSpec
+	lastEncoded, nextEncoded []byte // see specComparer
+}
+
+// storedSpec returns the value for the Spec of a child of sv.
+func (sv *supervisor) storedSpec(spec *sup.ChildSpec) *sup.ChildSpec {
+	sv.expectSpec(spec)
+	switch {
+	case sv.sharer == nil:
+		return spec
+	case isShareable(spec):
+		return sv.sharer.share(spec)
+	}
+	return new(*spec) // a pointer into the manifest would keep the specs of all its replicas in memory
+}
+
+// expectSpec notes a spec that a child of sv is going to have.
+func (sv *supervisor) expectSpec(spec *sup.ChildSpec) {
+	if sv.sharer == nil && isShareable(spec) {
+		sv.sharer = &specSharer{next: new(sup.ChildSpec)}
+	}
+}
+
+func (s *specSharer) share(spec *sup.ChildSpec) *sup.ChildSpec {
+	*s.next = *spec
+	s.next.ID = ""
+	var err error
+	s.nextEncoded, err = fastcbor.Append(s.nextEncoded[:0], s.next)
+	if err != nil || !bytes.Equal(s.nextEncoded, s.lastEncoded) {
+		s.last = new(*s.next)
+		s.lastEncoded, s.nextEncoded = s.nextEncoded, s.lastEncoded
+	}
+	return s.last
+}
