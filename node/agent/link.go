@@ -90,7 +90,11 @@ func (d *Driver) links(ctx context.Context) {
 		if err != nil {
 			d.log.Debug("no leader found", "error", err)
 		} else {
+			opened := time.Now()
 			d.serve(ctx, &link{id: id, conn: conn, out: make(chan lease.FromAgent, outboxFrames), done: make(chan struct{})})
+			if time.Since(opened) > maxRetry { // only repeated failures need a pause, which would delay a failover
+				continue
+			}
 		}
 		wait := time.NewTimer(minRetry + rand.N(maxRetry-minRetry))
 		select {

@@ -52,11 +52,12 @@ func (r *Router) search(ctx context.Context, hint sup.NodeName, stalled func()) 
 	defer dials.Wait()
 	defer cancel()
 	stagger, opened := time.Duration(r.peers.Stagger.Load()), time.Now()
-	tick := time.NewTicker(searchTick + stagger/10)
-	defer tick.Stop()
 	results := make(chan attempt)
 	began := time.Now()
 	plan := newDialPlan(r.LeaderName(), stagger)
+	plan.eager = r.node.Replica() != nil
+	tick := time.NewTicker(plan.tick() + stagger/10)
+	defer tick.Stop()
 	for {
 		now, interval := time.Now(), r.redialInterval()
 		for _, rt := range plan.routes(r.directRoutes()) {
@@ -71,6 +72,7 @@ func (r *Router) search(ctx context.Context, hint sup.NodeName, stalled func()) 
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
+			tick.Reset(plan.tick() + stagger/10)
 			if now.Sub(began) > interval {
 				stalled()
 			}
@@ -115,6 +117,7 @@ type dialPlan struct {
 	offered  map[route]bool        // relayed routes offered since their last attempt
 	failing  map[sup.NodeName]bool // the previous leader, and servers whose dial returned an error
 	accepted bool                  // some server accepts this node's credentials
+	eager    bool                  // see tick
 }
 
 func newDialPlan(previous sup.NodeName, stagger time.Duration) *dialPlan {
@@ -122,6 +125,15 @@ func newDialPlan(previous sup.NodeName, stagger time.Duration) *dialPlan {
 		began: time.Now(), stagger: stagger,
 		next: map[route]time.Time{}, offered: map[route]bool{}, failing: map[sup.NodeName]bool{previous: true},
 	}
+}
+
+// tick returns the time until the search next starts attempts. A fast election takes only milliseconds, so
+// the servers, which are few, begin at a faster rate.
+func (p *dialPlan) tick() time.Duration {
+	if p.eager {
+		return min(time.Millisecond+time.Since(p.began)/10, searchTick)
+	}
+	return searchTick
 }
 
 func (p *dialPlan) routes(direct []route) []route {
@@ -163,7 +175,7 @@ func (p *dialPlan) failed(a attempt, self sup.NodeName, interval time.Duration) 
 	}
 	if now.Sub(a.began) < interval { // otherwise a newer attempt has started
 		backoff := min(now.Sub(p.began), interval) / 4
-		p.next[a.route] = now.Add(max(backoff, searchTick+rand.N(3*searchTick)))
+		p.next[a.route] = now.Add(max(backoff, p.tick()+rand.N(3*p.tick())))
 	}
 }
 
