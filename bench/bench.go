@@ -32,6 +32,7 @@ type bench struct {
 	lease    history.Timing
 	agents   int
 	actors   int
+	cpu      float64 // first limit of the goal overload
 	profiles string
 	keep     bool
 	rounds   uint // of each experiment, or 0
@@ -94,6 +95,7 @@ func (b *bench) experiments() []experiment {
 		{"in-place", "restarts in place", 1, false, b.withCommands("loopback", (*c).restartsInPlace)},
 		{"short-lease", "shortest lease", 1, false, b.shortestLease},
 		{"large", "large cluster", 1, true, b.largeCluster},
+		{"overload", "bulk start under a CPU limit", 1, true, b.withActors(0, (*a).overload)},
 	}
 }
 
@@ -104,7 +106,7 @@ var codes = map[string][]string{
 }
 
 // stressGoals take ten minutes or saturate the machine, so they run only on request.
-var stressGoals = []string{"nomad-silence", "short-lease", "large"}
+var stressGoals = []string{"nomad-silence", "short-lease", "large", "overload"}
 
 func (b *bench) selected(goals string) bool {
 	return slices.ContainsFunc(strings.Fields(goals), func(goal string) bool {

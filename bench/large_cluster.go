@@ -32,6 +32,21 @@ func (b *bench) largeCluster(ctx context.Context, v *version) error {
 	return err
 }
 
+func (c *actorCluster) addAgents(ctx context.Context, agents int) (*largeCluster, error) {
+	l, sizes := &largeCluster{actorCluster: c}, []int{1}
+	for i := range agentProcesses {
+		sizes = append(sizes, (agents-1+i)/agentProcesses)
+	}
+	for _, n := range sizes {
+		process, err := c.StartAgents(ctx, n)
+		if err != nil {
+			return nil, err
+		}
+		l.agents = append(l.agents, process)
+	}
+	return l, nil
+}
+
 func (c *actorCluster) largePhases(ctx context.Context) (err error) {
 	defer func() {
 		if err != nil { // a process that exits after losing its leases cannot report them
@@ -40,16 +55,9 @@ func (c *actorCluster) largePhases(ctx context.Context) (err error) {
 			delete(c.samples, largeOtherLapses)
 		}
 	}()
-	l, sizes := &largeCluster{actorCluster: c}, []int{1}
-	for i := range agentProcesses {
-		sizes = append(sizes, (c.bench.agents-1+i)/agentProcesses)
-	}
-	for _, n := range sizes {
-		process, err := c.StartAgents(ctx, n)
-		if err != nil {
-			return err
-		}
-		l.agents = append(l.agents, process)
+	l, err := c.addAgents(ctx, c.bench.agents)
+	if err != nil {
+		return err
 	}
 	c.count(largeAgents, c.bench.agents)
 	c.count(largeActors, c.bench.actors)
@@ -104,13 +112,16 @@ func (c *actorCluster) largePhases(ctx context.Context) (err error) {
 
 // startActors starts all replica sets except the last.
 func (l *largeCluster) startActors(ctx context.Context) error {
-	began := time.Now()
+	servers := serversExcept(noNode)
+	began, serverCPU, agentCPU := time.Now(), l.CPU(servers...), l.CPU(l.agents...)
 	for rest := l.bench.actors - sup.MaxCount; rest > 0; rest -= sup.MaxCount {
 		if err := l.startSet(ctx, l.leader, rest); err != nil {
 			return err
 		}
 	}
 	l.time(largeStart, time.Since(began))
+	l.time(largeServerCPU, l.CPU(servers...)-serverCPU)
+	l.time(largeAgentCPU, l.CPU(l.agents...)-agentCPU)
 	return nil
 }
 
@@ -132,7 +143,15 @@ func (l *largeCluster) idle(ctx context.Context) (err error) {
 	if l.leader, err = l.Leader(ctx); err != nil {
 		return err
 	}
-	return errors.Join(l.cpuShare(ctx, largeIdle, l.leader), l.resident(largeMemory, l.leader), l.agentMemory(ctx))
+	return errors.Join(l.cpuShare(ctx, largeIdle, l.leader), l.leaderMemory(), l.agentMemory(ctx))
+}
+
+func (l *largeCluster) leaderMemory() error {
+	bytes, err := l.Resident(l.leader)
+	if err == nil {
+		l.add(largeMemory, float64(bytes>>10)/float64(l.bench.actors))
+	}
+	return err
 }
 
 // agentMemory includes the fixed costs of the agents and their process.

@@ -33,7 +33,7 @@ var (
 
 // Actors.
 var (
-	crash         = define("restart", "Actor restart, back to back", "s", ratio(1.2, "commit", sum(commit)))
+	crash         = define("restart", "Actor restart, back to back", "s", ratio(1.1, "2 commits", sum(commit, commit)))
 	crashIsolated = define("restart", "Actor restart, isolated", "s", ratio(1.2, "commit", sum(commitIsolated)))
 
 	startRate    = define("start", "Actor starts, 1 caller", "/s", ratio(0.45, "1 writer", sum(commitRate)))
@@ -56,7 +56,7 @@ var (
 	followerHeap   = define("memory", "Follower's live heap, 130,000 actors", "MiB", nil)
 	followerMemory = define("memory", "Follower memory, 130,000 actors", "MiB", ratio(1.5, "live heap", sum(followerHeap)))
 
-	serverRestart = define("large", "Server restart after a bulk start", "s", atMost(3))
+	serverRestart = define("large", "Server restart after a bulk start", "s", ratio(0.65, lastRelease.Commit, released))
 	quietRestart  = define("large", "Server restart when idle", "s", atMost(3))
 
 	localCast    = define("messages", "Local cast", "s", ratio(1, "protoactor", sum(protoCast)))
@@ -69,8 +69,10 @@ var (
 	largeAgents       = define("large", "Large cluster: agents", "", nil)
 	largeActors       = define("large", "Large cluster: actors", "", nil)
 	largeStart        = define("large", "Start all but 10,000 actors", "s", nil)
+	largeServerCPU    = define("large", "CPU time of that start, servers", "s", nil)
+	largeAgentCPU     = define("large", "CPU time of that start, agents", "s", nil)
 	largeIdle         = define("large", "Idle leader, share of one core", "%", atMost(10))
-	largeMemory       = define("large", "Leader memory", "MiB", nil)
+	largeMemory       = define("large", "Leader memory per actor", "KiB", atMost(1.5))
 	largeAgentMemory  = define("large", "Agent memory per actor", "KiB", nil)
 	largeLoseOne      = define("large", "Failover of one agent", "s", nil)
 	largeLoseThird    = define("large", "Failover of a third of the agents", "s", nil)
@@ -78,6 +80,8 @@ var (
 	largeFreezeLapses = define("large", "Leases lost when the leader is frozen", "", atMost(0))
 	largeOtherLapses  = define("large", "Leases lost in all other phases", "", atMost(0))
 	largeLeaseUsed    = define("large", "Most of a lease used before a renewal", "%", atMost(50))
+
+	overloadLimit = define("overload", "Lowest CPU limit without a lost lease", "%", ratio(0.95, lastRelease.Commit, released))
 
 	bulkAllCores  = defineBulk("")
 	bulkHalfCores = defineBulk(", half CPU")

@@ -37,6 +37,9 @@ func sum(parts ...*metric) reference {
 	}
 }
 
+// released refers to the same metric of the last release.
+func released(b *bench, m *metric) float64 { return b.release.median(m) }
+
 // ratio requires a rate to be at least, and any other metric at most, factor times the reference.
 func ratio(factor float64, name string, ref reference) target {
 	return func(b *bench, m *metric) *report.Target {
