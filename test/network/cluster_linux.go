@@ -34,6 +34,7 @@ const settings = `cluster:
   servers: [{name: n1, addr: "%[3]s:7101"}, {name: n2, addr: "%[4]s:7101"}, {name: n3, addr: "%[5]s:7101"}]
 rpc: {listen: "%[2]s:7101", advertise: null, tls: {ca: ca.pem, cert: %[1]s.pem, key: %[1]s-key.pem}}
 admin: {listen: "off", socket: ./%[1]s.sock}
+exec: {volumes: ./%[1]s-volumes}
 `
 
 // testbed is a cluster on an emulated network. It is controlled through Unix sockets, which the
@@ -58,6 +59,9 @@ func (t *testbed) start(ctx context.Context, binary string) (err error) {
 	for i, name := range names {
 		n := t.nodes.Node(name)
 		n.Wrapper = []string{"nsenter", "--net=" + t.hosts[i].namespace}
+		if err := os.Mkdir(filepath.Join(t.dir, name+"-volumes"), 0o755); err != nil {
+			return err
+		}
 		if err := n.Configure(fmt.Sprintf(settings, name, address(i), address(0), address(1), address(2))); err != nil {
 			return err
 		}

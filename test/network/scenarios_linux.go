@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"strings"
 	"time"
 
@@ -38,6 +39,7 @@ var scenarios = []scenario{
 	{"cut-server", 0, defaultTTL, cutServer},
 	{"cut-server", 100 * time.Millisecond, defaultTTL, cutServer},
 	{"bundle-20Mbit", 10 * time.Millisecond, defaultTTL, uploadBundle},
+	{"volume-20Mbit", 10 * time.Millisecond, defaultTTL, moveVolume},
 }
 
 func (s scenario) String() string { return fmt.Sprintf("%s,rtt=%s,ttl=%s", s.name, s.rtt, s.ttl) }
@@ -75,6 +77,28 @@ func uploadBundle(ctx context.Context, t *testbed, leader int) error {
 	t.limit(20e6 / 8)
 	defer t.limit(0)
 	_, err = t.request(ctx, leader, "POST", "/v1/bundles", archive.String())
+	return err
+}
+
+// moveVolume saturates the agent's link with the move of a volume to the leader.
+func moveVolume(ctx context.Context, t *testbed, leader int) error {
+	manifest := fmt.Sprintf(`{"name": "data", "selector": {"node": %q}, "children": [{"id": "fill", "restart": "transient",
+		"command": "/bin/sh", "args": ["-c", "head -c 32M /dev/urandom > ${VOLUME:v}/f"], "volumes": ["v"],
+		"ready": {"exit": true}}]}`, names[agent])
+	if _, err := t.request(ctx, leader, "POST", "/v1/supervisors", manifest); err != nil {
+		return err
+	}
+	if _, err := t.request(ctx, leader, "DELETE", "/v1/supervisors/data", ""); err != nil {
+		return err
+	}
+	// Reno fills the link's queue, unlike BBR, which is the default of some kernels.
+	reno := fmt.Sprintf(`ip route add $(ip -o route get %s | cut -d" " -f1-3) congctl reno`, address(leader))
+	if out, err := exec.CommandContext(ctx, "nsenter", "--net="+t.hosts[agent].namespace, "sh", "-c", reno).CombinedOutput(); err != nil {
+		return fmt.Errorf("select the congestion control: %w: %s", err, out)
+	}
+	t.limit(20e6 / 8)
+	defer t.limit(0)
+	_, err := t.request(ctx, leader, "POST", "/v1/volumes/data/v/move?node="+names[leader], "")
 	return err
 }
 
