@@ -33,7 +33,7 @@ func (m *Machine) holdStart(v *member, o *order, c *fsm.Child) bool {
 		return false
 	}
 	if len(p.held) == 0 {
-		p.batch, p.since = 1, m.now
+		p.batch, p.since = 0, m.now
 	}
 	p.held = append(p.held, o)
 	return true
@@ -60,11 +60,11 @@ func (m *Machine) paceStarts(v *member, r *lease.Renew) {
 	case r.Left == 0: // a new session
 	case spare >= 0:
 		p.lateAt = m.now + l.H + spare
-		m.releaseStarts(v, max(2*p.batch, m.bulkOrders()))
+		m.releaseStarts(v, p.batch+m.bulkOrders()) // doubling would outrun the renewals that show its effect
 	default:
-		p.lateAt = m.now
+		p.lateAt, p.batch = m.now, min(p.batch, m.bulkOrders())
 		if m.now >= p.since+l.TTL && !m.mutant(LateNodeIsStarved) {
-			m.releaseStarts(v, min(2*p.batch, m.bulkOrders()))
+			m.releaseStarts(v, min(max(2*p.batch, 2), m.bulkOrders()))
 		}
 	}
 }
@@ -75,7 +75,7 @@ func (m *Machine) releaseStarts(v *member, n int) {
 	if len(p.held) == 0 {
 		return
 	}
-	p.batch, p.since = min(n, len(p.held)), m.now
+	p.batch, p.since = n, m.now
 	for ; n > 0 && len(p.held) > 0; p.held = p.held[1:] {
 		o := p.held[0]
 		p.held[0], o.admitted = nil, true

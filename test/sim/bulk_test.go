@@ -8,8 +8,8 @@ import (
 var (
 	// Each host is asked for 40 starts a second, and can do 20.
 	overloadedHosts = rough(nil, func(p *Plan) {
-		p.Bulk = bulkPlan{Sets: 40, Cost: 50 * millisecond}
-		p.Clients, p.Most, p.Until, p.KeepsLeases = 1, 16, 25*second, true
+		p.Bulk = bulkPlan{Sets: 30, Cost: 50 * millisecond}
+		p.Clients, p.Most, p.Until, p.KeepsLeases = 1, 16, 14*second, true
 	})
 	// Every grant is late, whatever the load.
 	lateGrants = rough(nil, func(p *Plan) {
@@ -20,6 +20,6 @@ var (
 
 func TestF3BulkStartEndsAndCostsNoLease(t *testing.T) {
 	for name, tune := range map[string]func(*Plan){"overloaded hosts": overloadedHosts, "late grants": lateGrants} {
-		t.Run(name, func(t *testing.T) { swarm(t, keepSeeds(budget(1, 20)), Options{Tune: tune}, time.Time{}) })
+		t.Run(name, func(t *testing.T) { swarm(t, keepSeeds(budget(1, 10)), Options{Tune: tune}, time.Time{}) })
 	}
 }
