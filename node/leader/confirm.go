@@ -10,7 +10,7 @@ const (
 	// idleTick is the longest time between two entries, in ns. Each one writes at least four pages on
 	// every server. A leader that writes nothing for 30 s is replaced (L6).
 	idleTick = 20e9
-	// idleDivisor relates the time between Ticks to the time since the last other entry. A leader
+	// idleDivisor relates the time between Ticks to the time since the last activity. A leader
 	// change loses the cluster time since the last entry, which is thus a small part of any timer.
 	idleDivisor = 4
 )
@@ -22,7 +22,7 @@ type confirmations struct {
 	waiting []ReadAsked    // for the next round
 	applies []ReadAsked    // confirmed, until their commit index is applied
 
-	lastEntry, lastChange Instant // when an entry was last proposed, and one other than a Tick
+	lastEntry, lastChange Instant // when an entry was last proposed, and one that is activity
 }
 
 type confirmation struct {

@@ -73,7 +73,8 @@ func (m *Machine) buildEntry() (*proposal, fsm.Entry) {
 			return nil, e
 		}
 		e.Commands = []fsm.Command{{Tick: &fsm.Tick{}}}
-	} else {
+	}
+	if isActivity(&e) {
 		m.confirms.lastChange = m.now
 	}
 	m.confirms.lastEntry = m.now

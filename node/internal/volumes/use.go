@@ -28,8 +28,9 @@ const (
 	// useSuffix ends the name of the file beside a copy that holds its lastUse.
 	useSuffix = ".used"
 	// useInterval is how often a use is recorded while a child has the volume. An image of the disk that is
-	// younger than this may pass for the current files.
-	useInterval = time.Minute
+	// younger than this may pass for the current files. It is just below three intervals of an idle leader's
+	// Ticks, so that its log entry replaces the third.
+	useInterval = 59 * time.Second
 )
 
 // lastUse is zero for a copy that has recorded none.
