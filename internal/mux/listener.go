@@ -50,7 +50,7 @@ func (f Listener) Serve(ctx, stop context.Context, l Socket) {
 	var clients clientSet
 	sweeping, cancel := context.WithCancel(ctx)
 	sweeper.Go(func() {
-		for poll.Sleep(sweeping, sweepInterval) {
+		for poll.Next(sweeping, sweepInterval) {
 			clients.sweep()
 		}
 	})

@@ -31,30 +31,6 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Tick yields after each period until ctx is done. Like a time.Ticker, it drops the ticks that a slow loop misses.
-func Tick(ctx context.Context, period time.Duration) func(yield func() bool) {
-	return ticks(ctx, period, false)
-}
-
-// Every is like Tick, but also yields at once.
-func Every(ctx context.Context, period time.Duration) func(yield func() bool) {
-	return ticks(ctx, period, true)
-}
-
-func ticks(ctx context.Context, period time.Duration, atOnce bool) func(yield func() bool) {
-	return func(yield func() bool) {
-		tick := time.NewTicker(period)
-		defer tick.Stop()
-		for due := atOnce; !due || yield(); due = true {
-			select {
-			case <-ctx.Done():
-				return
-			case <-tick.C:
-			}
-		}
-	}
-}
-
 // Notify wakes the reader of a channel with capacity one, unless a wake-up is already pending.
 func Notify(wake chan<- struct{}) {
 	select {

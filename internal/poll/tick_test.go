@@ -25,3 +25,28 @@ func TestLoopsKeepTheirPeriodUntilCanceled(t *testing.T) {
 		})
 	}
 }
+
+func TestLoopsThatBeginApartShareTheirTicks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		time.Sleep(130 * time.Millisecond)
+		Next(t.Context(), 500*time.Millisecond)
+		got := []time.Duration{time.Since(began)}
+		for range Tick(t.Context(), time.Second) {
+			if got = append(got, time.Since(began)); len(got) == 2 {
+				time.Sleep(2300 * time.Millisecond) // a slow round
+			} else if len(got) == 4 {
+				break
+			}
+		}
+		if want := "[500ms 1s 3.3s 4s]"; fmt.Sprint(got) != want {
+			t.Errorf("the loops ran at %v, want %s", got, want)
+		}
+	})
+}
+
+func TestTicksCountFromTheStartOfTheProcess(t *testing.T) {
+	if got := NextTick(origin.Add(1300*time.Millisecond), time.Second).Sub(origin); got != 2*time.Second {
+		t.Errorf("the tick is %s after the start, want 2s", got)
+	}
+}

@@ -21,6 +21,7 @@ import (
 	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/podman"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -170,14 +171,7 @@ func (s *Service) run(ctx context.Context) {
 	defer tasks.Wait()
 	tasks.Go(func() { s.Engine.RunSweeper(ctx, s.Containers) })
 	tasks.Go(func() { s.Engine.WatchEgress(ctx, s.Bridged) })
-	tick := time.NewTicker(planInterval)
-	defer tick.Stop()
-	for collected := time.Now(); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for collected := time.Now(); poll.Next(ctx, planInterval); {
 		plan, err := s.FetchPlan(ctx, PlanRequest{s.host.Peers.Name, s.Engine.Status()})
 		if err == nil {
 			s.lastPlan.Store(&Plan{Lacking: plan.Lacking})

@@ -26,7 +26,7 @@ const (
 func (l leader) watch(ctx context.Context) {
 	var surveyed []fsm.Node
 	var retry time.Time
-	for poll.Sleep(ctx, watchInterval) {
+	for poll.Next(ctx, watchInterval) {
 		var live []fsm.Node
 		l.server.View(func(s *fsm.State) {
 			for n := range s.Nodes() {

@@ -50,7 +50,7 @@ func Hooks(h *service.Host, behaviors *actor.Registry, system func() *actor.Syst
 }
 
 func (o *observer) run(ctx context.Context) {
-	for second := 1; poll.Sleep(ctx, time.Second); second++ {
+	for second := 1; poll.Next(ctx, time.Second); second++ {
 		o.system().HandlerTimes(func(behavior string, d time.Duration) { o.handlers.WithLabelValues(behavior).Observe(d.Seconds()) })
 		if second%10 == 0 { // a sweep visits every actor
 			o.stuck.Store(new(o.stuckHandlers()))

@@ -4,12 +4,15 @@ import (
 	"context"
 	"time"
 
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
 )
 
 const (
-	// hungSamples is how many samples must see the same pending write: 1/2 to 5/8 of T_stall.
-	hungSamples = 5
+	// stallSamples is the number of samples in T_stall. They fall on the ticks of an idle leader's heartbeats.
+	stallSamples = 10
+	// hungSamples is how many samples must see the same pending write: 1/2 to 3/5 of T_stall.
+	hungSamples = stallSamples/2 + 1
 	// maxIdle is how long nothing may be committed or applied while Raft retries.
 	maxIdle = 3 * replica.IOTimeout
 	// maxSettled replaces maxIdle while the whole log is applied. It exceeds the time between Ticks.
@@ -36,27 +39,19 @@ func (m *Manager) sampleLog() logState {
 // continue while the disk hangs. Slow progress is not a stall. It counts samples, not time, so that
 // a paused process does not blame its disk.
 type logWatch struct {
-	period   func() time.Duration // an eighth of T_stall, which may change
+	period   func() time.Duration // T_stall / stallSamples, which may change
 	sample   func() logState
 	handOver func(ctx context.Context, why string, lagging bool) bool // reports success
 }
 
 // run returns true after a transfer or once another server has a higher term, or false when ctx is done.
 func (w logWatch) run(ctx context.Context) bool {
-	period := w.period()
-	tick := time.NewTicker(period)
-	defer tick.Stop()
 	var last logState
 	hung, still := 0, 0
 	for {
-		select {
-		case <-ctx.Done():
+		period := w.period()
+		if !poll.Next(ctx, period) {
 			return false
-		case <-tick.C:
-		}
-		if next := w.period(); next != period {
-			period = next
-			tick.Reset(period)
 		}
 		now := w.sample()
 		hung, still = hung+1, still+1

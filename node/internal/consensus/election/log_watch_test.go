@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-const testStall = 8 * time.Second
+const testStall = 10 * time.Second
 
 // watched runs a log watch in virtual time and returns when it asked another server to lead, at most
 // once.
@@ -17,7 +17,7 @@ func watched(t *testing.T, tick func(since time.Duration) logState) (asked time.
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 		defer cancel()
-		w := logWatch{period: func() time.Duration { return testStall / 8 }, sample: func() logState { return tick(time.Since(began)) },
+		w := logWatch{period: func() time.Duration { return testStall / stallSamples }, sample: func() logState { return tick(time.Since(began)) },
 			handOver: func(_ context.Context, _ string, behind bool) bool {
 				asked, lagging = time.Since(began), behind
 				return true
@@ -48,7 +48,7 @@ func TestL8HigherTermEndsLeadershipWithoutTransfer(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), testStall/4)
 		defer cancel()
 		w := logWatch{
-			period: func() time.Duration { return testStall / 8 },
+			period: func() time.Duration { return testStall / stallSamples },
 			sample: func() logState { return logState{writing: true, superseded: true} },
 		}
 		if !w.run(ctx) {

@@ -177,7 +177,7 @@ func (m *Manager) leadWatched(ctx context.Context) error {
 	defer watch.Wait()
 	defer end(nil)
 	watch.Go(func() {
-		w := logWatch{period: func() time.Duration { return m.peers.Stall() / 8 }, sample: m.sampleLog, handOver: m.transferStalled}
+		w := logWatch{period: func() time.Duration { return m.peers.Stall() / stallSamples }, sample: m.sampleLog, handOver: m.transferStalled}
 		if w.run(ctx) {
 			end(errReplaced)
 		}

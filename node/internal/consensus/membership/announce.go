@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
 )
 
@@ -26,14 +27,7 @@ const (
 // announce sends the server addresses to nodes without a session until ctx is done. Otherwise an
 // agent could never reconnect after all servers have moved.
 func (m *Manager) announce(ctx context.Context) {
-	tick := time.NewTicker(announceInterval)
-	defer tick.Stop()
-	for turn := 0; ; turn++ {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for turn := 0; poll.Next(ctx, announceInterval); turn++ {
 		var away []peers.Server
 		m.replica.FSM.View(func(s *fsm.State) {
 			for member := range s.Nodes() {

@@ -27,7 +27,7 @@ import (
 
 const (
 	// ReconcileInterval is how often the leader tries to advance a pending join.
-	ReconcileInterval = 250 * time.Millisecond
+	ReconcileInterval = 200 * time.Millisecond
 	// changeTimeout bounds one Raft configuration change.
 	changeTimeout = 10 * time.Second
 	// findInterval is the pause between attempts to reach a node that is being added.

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/supnode/supnode/internal/poll"
 )
 
 const (
@@ -16,14 +18,15 @@ const (
 )
 
 // quietTransport lowers the CPU time of an idle leader, which would contact each follower about ten
-// times per election timeout. It answers a heartbeat itself shortly after a successful request, and holds
-// back requests that only repeat the commit index, until the log grows or commitRefresh has passed.
-//
-// Raft counts these answers as contact, so an isolated leader may step down a little later. Leases do
-// not depend on that. Slowing Raft's own heartbeats would instead make a busy leader step down sooner.
+// times per election timeout, at random moments. It holds a heartbeat until the first tick after the last
+// successful request, so that all followers share one wake-up. It also holds requests that only repeat the
+// commit index, until the log grows or the next tick of commitRefresh.
 type quietTransport struct {
 	transport
-	interval time.Duration // during which a successful request makes a heartbeat redundant
+	interval time.Duration // between the ticks of heartbeats, which are not held unless it is positive
+	leads    func() bool
+	stopped  chan struct{}
+	stop     func() // ends the holding of requests, which would delay Raft's shutdown
 
 	mu      sync.Mutex // guards the fields below
 	last    uint64     // index of the last entry stored by this process
@@ -37,14 +40,16 @@ type contact struct {
 	sent         time.Time
 }
 
-func newQuietTransport(inner transport, electionTimeout time.Duration) *quietTransport {
+func newQuietTransport(inner transport, electionTimeout time.Duration, leads func() bool) *quietTransport {
+	stopped := make(chan struct{})
 	return &quietTransport{
-		transport: inner, interval: min(electionTimeout/4, electionTimeout-minSlack),
+		transport: inner, interval: min(electionTimeout/3, electionTimeout-minSlack), leads: leads,
+		stopped: stopped, stop: sync.OnceFunc(func() { close(stopped) }),
 		changed: make(chan struct{}), peers: map[raft.ServerID]contact{},
 	}
 }
 
-// wake releases the held requests because the log now ends at last. Zero holds no further request.
+// wake releases the requests that repeat the commit index, because the log now ends at last.
 func (t *quietTransport) wake(last uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -79,8 +84,7 @@ func (t *quietTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress
 	return nil
 }
 
-// skips reports whether a request need not be sent, after holding it if it only repeats that the whole
-// log is committed. New entries then do not wait for its round trip.
+// skips holds a redundant request, and reports whether it has become obsolete meanwhile.
 func (t *quietTransport) skips(id raft.ServerID, req *raft.AppendEntriesRequest) bool {
 	t.mu.Lock()
 	c, last, changed := t.peers[id], t.last, t.changed
@@ -89,15 +93,21 @@ func (t *quietTransport) skips(id raft.ServerID, req *raft.AppendEntriesRequest)
 	case c.term != req.Term || len(req.Entries) > 0:
 		return false
 	case isHeartbeat(req):
-		return time.Since(c.sent) < t.interval
+		return t.interval > 0 && t.hold(poll.NextTick(c.sent, t.interval), nil)
 	case req.PrevLogEntry != last || c.commit != last:
 		return false
 	}
+	return t.hold(poll.NextTick(time.Now(), commitRefresh), changed) // new entries must not wait for its round trip
+}
+
+func (t *quietTransport) hold(until time.Time, changed <-chan struct{}) (obsolete bool) {
 	select {
 	case <-changed:
 		return true
-	case <-time.After(commitRefresh):
-		return false
+	case <-t.stopped:
+		return true
+	case <-time.After(time.Until(until)):
+		return !t.leads() // a former leader's request would keep the follower from voting
 	}
 }
 

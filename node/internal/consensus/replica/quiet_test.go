@@ -26,8 +26,8 @@ func (l *countingLink) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, _ *r
 
 func TestOnlyRedundantRequestsAreSkipped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		link := &countingLink{}
-		quiet := newQuietTransport(link, 300*time.Millisecond)
+		link, leads := &countingLink{}, true
+		quiet := newQuietTransport(link, 300*time.Millisecond, func() bool { return leads })
 		expect := func(what string, req raft.AppendEntriesRequest, sent int, wait time.Duration) {
 			t.Helper()
 			began := time.Now()
@@ -45,11 +45,13 @@ func TestOnlyRedundantRequestsAreSkipped(t *testing.T) {
 		expect("an uncommitted log", uncommitted, 1, 0)
 		expect("an uncommitted log again", uncommitted, 1, 0)
 		expect("a new commit index", commit, 1, 0)
-		expect("a heartbeat right after it", heartbeat, 0, 0)
+		time.Sleep(30 * time.Millisecond)
+		expect("an entry between two ticks", entry, 1, 0)
+		expect("a heartbeat right after it", heartbeat, 1, 70*time.Millisecond)
 		time.Sleep(quiet.interval)
 		expect("a later heartbeat", heartbeat, 1, 0)
 		expect("an entry", entry, 1, 0)
-		expect("the same commit index", commit, 1, commitRefresh)
+		expect("the same commit index", commit, 1, commitRefresh-2*quiet.interval)
 		time.Sleep(quiet.interval)
 		link.broken = true
 		expect("a failing heartbeat", heartbeat, 1, 0)
@@ -58,9 +60,14 @@ func TestOnlyRedundantRequestsAreSkipped(t *testing.T) {
 		time.AfterFunc(time.Millisecond, func() { quiet.wake(6) })
 		expect("the commit index until the log grows", commit, 0, time.Millisecond)
 		expect("the commit index after the log grew", commit, 1, 0)
+		leads = false
+		expect("a heartbeat that outlasts the leadership", heartbeat, 0, quiet.interval-time.Millisecond)
+		expect("another entry", entry, 1, 0)
+		time.AfterFunc(time.Millisecond, quiet.stop)
+		expect("a heartbeat during a shutdown", heartbeat, 0, time.Millisecond)
 		expect("a heartbeat of the next term", raft.AppendEntriesRequest{Term: 2}, 1, 0)
 
-		quiet = newQuietTransport(link, minSlack)
+		quiet = newQuietTransport(link, minSlack, quiet.leads)
 		expect("with a short timeout, the first heartbeat", heartbeat, 1, 0)
 		expect("with a short timeout, the next heartbeat", heartbeat, 1, 0)
 	})

@@ -164,7 +164,7 @@ func (r *Replica) Start(o Options) error {
 	if o.wrap != nil {
 		r.link = o.wrap(r.link)
 	}
-	r.quiet = newQuietTransport(r.link, r.Timeout)
+	r.quiet = newQuietTransport(r.link, r.Timeout, func() bool { return r.Started() && r.Leads() })
 	r.retrying = &retryingTransport{transport: r.quiet, log: rlog, heard: &r.heartbeat, mutant: r.mutant}
 	follower := newFollowerTransport(r.retrying, r)
 	resumeGC := func() {}
@@ -228,7 +228,7 @@ func (r *Replica) Stop() bool {
 	done := make(chan error, 1)
 	go func() {
 		stopping := r.Raft.Shutdown()
-		r.quiet.wake(0)
+		r.quiet.stop()
 		err := stopping.Error()
 		close(r.proposer.stopped)
 		r.applier.close()

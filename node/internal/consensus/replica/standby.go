@@ -10,7 +10,7 @@ import (
 
 // Preconnect keeps connections to the other voters ready for an election until ctx is done.
 func (r *Replica) Preconnect(ctx context.Context) {
-	for poll.Sleep(ctx, 3*r.Timeout) {
+	for poll.Next(ctx, 3*r.Timeout) {
 		if _, leader := r.Raft.LeaderWithID(); leader == "" {
 			continue // the configuration may be stale
 		}

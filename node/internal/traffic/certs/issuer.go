@@ -146,7 +146,7 @@ func firstFailure(visits map[string]lastVisit) error {
 // Run returns when ctx is done.
 func (i *Issuer) Run(ctx context.Context) {
 	i.asked = map[string]time.Time{}
-	for visits := map[string]lastVisit{}; poll.Sleep(ctx, checkInterval); {
+	for visits := map[string]lastVisit{}; poll.Next(ctx, checkInterval); {
 		i.serveRenewals(ctx)
 		hosts := i.Store.Hosts()
 		maps.DeleteFunc(visits, func(host string, v lastVisit) bool { return hosts[host] != v.Entry })

@@ -34,7 +34,7 @@ func (r *Router) issueCertificates(ctx context.Context, server service.Server) {
 	store := certificateStore{r, server}
 	// The state must include all that the previous leader has recorded.
 	for caughtUp := false; !caughtUp; {
-		if !poll.Sleep(ctx, acmeInterval) {
+		if !poll.Next(ctx, acmeInterval) {
 			return
 		}
 		caughtUp = len(store.Hosts()) > 0 && server.CatchUp(ctx) == nil

@@ -71,7 +71,7 @@ func (m *Manager) startInstance(ctx context.Context) (*instance, error) {
 	p.attached, p.detach = context.WithCancel(p.ctx)
 	m.tasks.Go(p.receiveAll)
 	m.tasks.Go(func() {
-		for poll.Sleep(p.attached, reportInterval) {
+		for poll.Next(p.attached, reportInterval) {
 			if p.silent.Add(1) > silentReports {
 				p.fail(fmt.Errorf("it has not responded for %s", silentReports*reportInterval))
 			}

@@ -74,7 +74,7 @@ func serve(conn *net.UnixConn) {
 	}()
 	tasks.Go(s.node.sendReleases)
 	tasks.Go(func() {
-		for poll.Sleep(attached, reportInterval) {
+		for poll.Next(attached, reportInterval) {
 			s.sendReport()
 		}
 	})

@@ -85,12 +85,13 @@ func (l leader) startChildren(ctx context.Context, children []sup.Key, by string
 
 // finishRestores starts the children that a restore has left stopped, until ctx is done.
 func (l leader) finishRestores(ctx context.Context) {
-	for delay := scheduleInterval; poll.Sleep(ctx, delay); {
+	for delay := scheduleInterval; poll.Next(ctx, scheduleInterval); {
 		if err := l.finishRestore(ctx); err != nil {
 			if delay == scheduleInterval {
 				l.log.Warn("cannot start a child after a restore", "error", err)
 			}
 			delay = min(2*delay, minRetry)
+			poll.Sleep(ctx, delay-scheduleInterval)
 		} else {
 			delay = scheduleInterval
 		}

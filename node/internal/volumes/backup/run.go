@@ -25,7 +25,7 @@ var errNotRecorded = errors.New("cannot record the result")
 
 // schedule runs the targets that are due, one at a time, until ctx is done.
 func (l leader) schedule(ctx context.Context) {
-	for delay := scheduleInterval; poll.Sleep(ctx, delay); {
+	for delay := scheduleInterval; poll.Next(ctx, scheduleInterval); {
 		if _, b := l.nextDue(); b == nil {
 			delay = scheduleInterval
 			continue
@@ -41,6 +41,7 @@ func (l leader) schedule(ctx context.Context) {
 		})
 		if errors.Is(err, errNotRecorded) { // the target is still due, and each attempt may pause a database
 			delay = min(max(2*delay, minRetry), maxRetry)
+			poll.Sleep(ctx, delay-scheduleInterval)
 		} else {
 			delay = scheduleInterval
 		}
