@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -26,6 +27,7 @@ type inventory struct {
 type entry struct {
 	Image
 	Used time.Time `json:"used"`
+	Kept bool      `json:"kept,omitempty"` // by the last collection, so the saved Used is out of date
 
 	tag     sup.Image // the key of the pull that found it last
 	digests []string  // all that Podman listed for it then, sorted
@@ -48,7 +50,10 @@ func (e *Engine) load() {
 	e.inventory = inventory{map[sup.Image]*entry{}, map[string]*pulled{}}
 	for key, x := range saved.Images {
 		if x != nil {
-			e.inventory.Images[key] = &entry{Image: x.Image, Used: orNow(x.Used)}
+			if x.Kept {
+				x.Used = time.Now()
+			}
+			e.inventory.Images[key] = &entry{Image: x.Image, Used: orNow(x.Used), Kept: x.Kept}
 		}
 	}
 	for id, x := range saved.Pulled {
@@ -108,6 +113,7 @@ func (e *Engine) forget(image sup.Image) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.inventory.Images, Key(image))
+	e.save() // the next pull may be interrupted before it has synced the image
 }
 
 // Status is what a node knows about its images, by Key.
@@ -153,7 +159,7 @@ func listImages(ctx context.Context) (map[string]listed, error) {
 
 // pullAndRecord pulls an image, and makes it the node's to remove unless Podman had it already.
 func (e *Engine) pullAndRecord(ctx context.Context, by *pull, transport, name string, env []string) (inspection, error) {
-	before, err := listImages(ctx)
+	before, err := e.listNames(ctx)
 	if err != nil {
 		return inspection{}, err
 	}
@@ -184,6 +190,20 @@ func (e *Engine) pullAndRecord(ctx context.Context, by *pull, transport, name st
 	return found, nil
 }
 
+// addLastingName gives an image a name that stays when its tag moves. Podman would otherwise prune the image
+// as dangling, and no longer find it by its repository and digest.
+func (e *Engine) addLastingName(ctx context.Context, repository string, image Image) error {
+	name := fmt.Sprintf("%s:supnode-%.12s", repository, image.ID)
+	e.mu.Lock()
+	if p := e.inventory.Pulled[image.ID]; p != nil && !slices.Contains(p.Names, name) {
+		p.Names = append(p.Names, name)
+		e.save()
+	}
+	e.mu.Unlock()
+	_, err := run(ctx, "tag", image.ID, name)
+	return err
+}
+
 // Collect removes the images that this node has pulled, unless they are in keep, were needed within
 // grace, or have been given a container or another name by someone else.
 func (e *Engine) Collect(ctx context.Context, keep []sup.Image, grace time.Duration) error {
@@ -194,8 +214,11 @@ func (e *Engine) Collect(ctx context.Context, keep []sup.Image, grace time.Durat
 // collect returns how many images it has found to remove. Unless it is urgent, it removes none during a pull,
 // which may rely on their layers.
 func (e *Engine) collect(ctx context.Context, keep []sup.Image, grace time.Duration, urgent bool) (int, error) {
+	if _, err := e.Path(); err != nil {
+		return 0, err // the storage is looked up only once
+	}
 	began := time.Now()
-	stored, err := listImages(ctx)
+	stored, err := e.listForCollection(ctx, keep)
 	if err != nil {
 		return 0, err
 	}
@@ -207,6 +230,22 @@ func (e *Engine) collect(ctx context.Context, keep []sup.Image, grace time.Durat
 		}
 	}
 	return len(unused), err
+}
+
+// listForCollection calls podman only if the node has an image to remove, because each call writes to the disk.
+func (e *Engine) listForCollection(ctx context.Context, keep []sup.Image) (map[string]listed, error) {
+	e.mu.Lock()
+	unneeded := maps.Clone(e.inventory.Pulled)
+	for _, key := range keep {
+		if x := e.inventory.Images[key]; x != nil {
+			delete(unneeded, x.ID)
+		}
+	}
+	e.mu.Unlock()
+	if len(unneeded) == 0 {
+		return e.listNames(ctx)
+	}
+	return listImages(ctx)
 }
 
 func removeImage(ctx context.Context, id string) error {
@@ -226,11 +265,15 @@ func (e *Engine) expire(keep []sup.Image, stored map[string]listed, began time.T
 		return !slices.Contains(keep, key) && began.Sub(f.at) > retryDelay
 	})
 	size, needed := len(e.inventory.Images)+len(e.inventory.Pulled), map[string]bool{}
+	changed := false
 	for key, x := range e.inventory.Images {
+		if kept := slices.Contains(keep, key); kept != x.Kept {
+			x.Kept, changed = kept, true
+		}
 		switch _, exists := stored[x.ID]; {
 		case !exists && x.Used.Before(began):
 			delete(e.inventory.Images, key)
-		case slices.Contains(keep, key):
+		case x.Kept:
 			x.Used, needed[x.ID] = began, true
 		case began.Sub(x.Used) < grace:
 			needed[x.ID] = true
@@ -248,7 +291,7 @@ func (e *Engine) expire(keep []sup.Image, stored map[string]listed, began time.T
 			unused = append(unused, id)
 		}
 	}
-	if size > 0 { // a restart must not begin the grace period again
+	if changed || size != len(e.inventory.Images)+len(e.inventory.Pulled) { // a restart must not begin the grace period again
 		e.save()
 	}
 	return unused

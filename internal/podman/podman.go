@@ -62,8 +62,9 @@ type Engine struct {
 	config Config
 	prefix string // of the names of the node's containers, secrets and credentials
 
-	storage      func() storageDirs // calls findStorage once
-	storageFound atomic.Bool        // storage no longer blocks
+	storage         func() storageDirs // calls findStorage once
+	storageFound    atomic.Bool        // storage no longer blocks
+	recordsComplete atomic.Bool        // see records
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc

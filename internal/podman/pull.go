@@ -101,12 +101,12 @@ func (e *Engine) exists(ctx context.Context, id string) bool {
 	return !missing
 }
 
-// Prefetch pulls an image in the background, unless that has failed recently.
+// Prefetch pulls an image in the background, unless it is stored or its pull has failed recently.
 func (e *Engine) Prefetch(image sup.Image, credentials []byte) {
 	e.mu.Lock()
-	last := e.failures[Key(image)]
+	last, stored := e.failures[Key(image)], e.inventory.Images[Key(image)] != nil
 	e.mu.Unlock()
-	if time.Since(last.at) >= retryDelay && e.admit(image) == nil {
+	if !stored && time.Since(last.at) >= retryDelay && e.admit(image) == nil {
 		e.start(pullKey{Key(image), string(credentials)}, false)
 	}
 }
@@ -173,7 +173,7 @@ func (e *Engine) finish(k pullKey, p *pull) {
 func (e *Engine) fetch(ctx context.Context, p *pull) (Image, error) {
 	k := p.key
 	repository, _, digest := k.image.Split()
-	if digest != "" {
+	if digest != "" && !e.records().lacks(digest) {
 		if found, err := inspect(ctx, string(k.image)); err == nil {
 			return e.describe(found, digest)
 		}
@@ -201,21 +201,14 @@ func (e *Engine) fetch(ctx context.Context, p *pull) (Image, error) {
 		return image, err
 	}
 	// Registries limit the downloads of manifests. If the pull has added no digest, the tag has not moved.
-	slices.Sort(found.RepoDigests)
-	if image.Digest = e.resolved(k.image, found.RepoDigests); image.Digest != "" {
-		p.digests = found.RepoDigests
+	p.digests = slices.Compact(slices.Sorted(slices.Values(found.RepoDigests)))
+	if image.Digest = e.resolved(k.image, p.digests); image.Digest != "" && !p.added {
 		return image, nil
 	}
-	if image.Digest, err = e.resolve(ctx, p, found.RepoDigests, env); err != nil {
+	if image.Digest, err = e.resolve(ctx, p, found, env); err != nil {
 		return Image{}, err
 	}
-	// This proves that other nodes get the same image, and keeps it named when the tag moves.
-	same, err := e.pullAndRecord(ctx, p, "docker://", repository+"@"+string(image.Digest), env)
-	if err == nil && same.ID != found.ID {
-		err = errTagMoved
-	}
-	p.digests = slices.Sorted(slices.Values(same.RepoDigests))
-	return image, err
+	return image, e.addLastingName(ctx, repository, image)
 }
 
 var errTagMoved = errors.New("its tag changed during the pull; try again")
@@ -223,10 +216,10 @@ var errTagMoved = errors.New("its tag changed during the pull; try again")
 // resolve returns the digest that a tag has in the registry. Podman does not report it. It lists every
 // digest under which it has seen the image, including that of one platform's manifest, which nodes of
 // another architecture could not run. The right one has the same manifest as the tag.
-func (e *Engine) resolve(ctx context.Context, p *pull, repoDigests, env []string) (sup.Digest, error) {
+func (e *Engine) resolve(ctx context.Context, p *pull, found inspection, env []string) (sup.Digest, error) {
 	repository, _, _ := p.key.image.Split()
 	var candidates []sup.Digest
-	for _, name := range repoDigests {
+	for _, name := range found.RepoDigests {
 		_, digest, _ := strings.Cut(name, "@")
 		candidates = append(candidates, sup.Digest(digest))
 	}
@@ -242,9 +235,18 @@ func (e *Engine) resolve(ctx context.Context, p *pull, repoDigests, env []string
 		return out
 	}
 	want := manifest(string(p.key.image))
+	candidates = slices.DeleteFunc(candidates, func(d sup.Digest) bool { return strings.Contains(want, string(d)) })
+	if len(candidates) == 1 { // the tag is an index that lists all the others
+		return candidates[0], nil
+	}
 	for _, d := range candidates {
-		if !strings.Contains(want, string(d)) && manifest(repository+"@"+string(d)) == want {
-			return d, ctx.Err()
+		if name := repository + "@" + string(d); manifest(name) == want {
+			// Two errors can be equal too, so only a pull proves that other nodes get the same image.
+			same, err := e.pullAndRecord(ctx, p, "docker://", name, env)
+			if err == nil && same.ID != found.ID {
+				err = errTagMoved
+			}
+			return d, err
 		}
 	}
 	return "", errTagMoved

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -13,17 +14,20 @@ import (
 )
 
 // storageDirs are the directories that a pull writes to.
-type storageDirs struct{ images, records, temp string }
+type storageDirs struct{ images, records, layers, temp string }
 
 // findStorage asks Podman for its directories, and removes the downloads of a previous process.
 func (e *Engine) findStorage() storageDirs {
-	out, err := run(e.ctx, "info", "--format={{.Store.GraphRoot}}\n{{.Store.GraphDriverName}}\n{{.Store.ImageCopyTmpDir}}")
+	out, err := run(e.ctx, "info", "--format={{.Store.GraphRoot}}\n{{.Store.GraphDriverName}}\n{{.Store.ImageCopyTmpDir}}\n{{.Store.ImageStore.Number}}")
 	if err != nil && e.ctx.Err() == nil {
 		e.config.Log.Warn("cannot find Podman's storage; checking the free space of its default directories", "error", err)
 	}
-	lines := strings.Split(out+"\n\n", "\n")
+	lines := strings.Split(out+"\n\n\n", "\n")
 	dirs := storageDirs{images: cmp.Or(lines[0], "/var/lib/containers/storage"), temp: cmp.Or(lines[2], os.Getenv("TMPDIR"), "/var/tmp")}
 	dirs.records = filepath.Join(dirs.images, lines[1]+"-images")
+	dirs.layers = filepath.Join(dirs.images, lines[1]+"-layers")
+	r := readRecords(dirs)
+	e.recordsComplete.Store(r != nil && lines[3] == strconv.Itoa(len(r.images)))
 	e.removeStale(dirs.temp, "pull-")
 	e.storageFound.Store(true)
 	return dirs

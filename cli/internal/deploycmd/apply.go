@@ -373,13 +373,19 @@ func switches(all map[string]bool) url.Values {
 }
 
 // ask sends the apply request, or its dry run.
-func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) error {
+func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) (err error) {
+	body := f.manifest.body()
+	if !dryRun {
+		if body, err = f.pinnedBody(); err != nil {
+			return err
+		}
+	}
 	query := switches(map[string]bool{
 		"dry_run": dryRun, "new_volumes": f.newVolumes, "keep_images": f.keepImages,
 		"pull": f.pull, "allow_data_loss": f.allowDataLoss, "force": f.force,
 	})
 	ans, err := cl.Do(ctx, httpclient.Request{
-		Method: http.MethodPut, Path: []string{"v1", "supervisors", f.Supervisor}, Query: query, Body: f.manifest.body(),
+		Method: http.MethodPut, Path: []string{"v1", "supervisors", f.Supervisor}, Query: query, Body: body,
 		IfMatch: f.ifMatch,
 	})
 	if f.pull && session.NeedsUpgrade(err) { // an earlier release resolves all tags without being asked

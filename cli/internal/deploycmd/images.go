@@ -42,6 +42,29 @@ func setImage(files []applied, image string) (err error) {
 	return nil
 }
 
+// pinnedBody returns the manifest with the digests that its dry run has found. The apply then deploys the images
+// that were shown, and need not pull their tags again.
+func (f *applied) pinnedBody() ([]byte, error) {
+	pins := map[string][]supervisor.ResolvedImage{}
+	for _, resolved := range f.Images {
+		if tag, _, pinned := strings.Cut(string(resolved.Image), "@"); pinned {
+			pins[tag] = append(pins[tag], resolved)
+		}
+	}
+	if len(pins) == 0 {
+		return f.manifest.body(), nil
+	}
+	return upload.EditCommands(f.manifest.body(), func(command map[string]json.RawMessage) (err error) {
+		var tag string
+		_ = json.Unmarshal(command["image"], &tag) // a command need not have an image
+		// Only the leader knows which children keep a recorded digest.
+		if found := pins[tag]; len(found) == 1 && len(found[0].KeptFor) == 0 {
+			command["image"], err = json.Marshal(found[0].Image)
+		}
+		return err
+	})
+}
+
 // noteKeptImages names the children for which a preview has not asked the registry.
 func (c *command) noteKeptImages(f *applied) {
 	for _, image := range f.Images {
