@@ -55,7 +55,7 @@ func (b *bench) build(ctx context.Context) (err error) {
 			return fmt.Errorf("%w (-release=false skips the comparison)", err)
 		}
 	}
-	if !b.selected("commands nomad silence short-lease schedules bundles in-place") {
+	if !b.selected("commands nomad app silence short-lease schedules bundles in-place") {
 		return nil
 	}
 	if b.child, err = journal.Build(b.dir); err == nil && b.current.supnode == "" {

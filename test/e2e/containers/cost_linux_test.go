@@ -1,0 +1,200 @@
+//go:build integration
+
+package containers
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/harness"
+	"github.com/supnode/supnode/test/jepsen-lite/proc"
+)
+
+// recordCalls returns a function that counts the calls of podman by nodes since it was last called, by subcommand.
+func (s *sandbox) recordCalls() func() (bySubcommand map[string]int, total int) {
+	s.intercept("podman", `[ "$1" != --remote=false ] || echo "$2" >> $dir/calls`)
+	s.Write("calls", "")
+	return func() (map[string]int, int) {
+		calls, counts := strings.Fields(s.Read("calls")), map[string]int{}
+		s.Write("calls", "")
+		for _, subcommand := range calls {
+			counts[subcommand]++
+		}
+		return counts, len(calls)
+	}
+}
+
+// startReadmeHosts starts three hosts on which the README's app is ready to be applied. Both of its images are idle
+// web servers.
+func (s *sandbox) startReadmeHosts(cfg harness.Config) *hosts {
+	s.Write("shop.yaml", strings.NewReplacer("postgres:17", registry+"/shop/postgres:17", "registry.example.com", registry).Replace(s.readmeManifest()))
+	s.Write("root/usr/bin/pg_isready", "#!/bin/sh\nexec wget -qO /dev/null $2:5432\n")
+	const serve = `--change 'CMD ["httpd", "-f", "-h", "/www", "-p", "%d"]'`
+	s.Push("web", "shop/web:2.1", fmt.Sprintf(serve, 3000))
+	s.Push("db", "shop/postgres:17", fmt.Sprintf(serve, 5432)+" --change 'VOLUME /var/lib/postgresql/data'")
+	h := &hosts{s.NewHosts(cfg)}
+	for i, name := range h.Names() {
+		s.Must(h.Node(name).Configure(fmt.Sprintf("routes: {http: '127.0.0.1:808%d', https: '127.0.0.1:844%[1]d', acme: {directory: self-signed}}", i)))
+	}
+	h.StartNodes(h.Names()...)
+	h.Run("printf p4ss | supnode secrets put shop-db")
+	h.Await("test $(grep -c secret calls) = 3") // the sweep with which each node starts
+	return h
+}
+
+func TestFirstDeployDoesItsImageWorkOnce(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	calls := s.recordCalls()
+	h := s.startReadmeHosts(harness.Config{})
+	calls()
+	h.Run("supnode apply --watch 0 shop.yaml")
+	if got, total := calls(); total > 25 || got["pull"] != 6 || got["save"] != 0 {
+		t.Errorf("got %d calls: %v; want at most 25, with one pull of each image on each node and no save", total, got)
+	}
+	h.Run("supnode apply --dry-run shop.yaml", "none") // the digests from the CLI are recorded like the leader's
+}
+
+func TestCallsOfPullsAndCollections(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	const web = registry + "/shop/web"
+	s.Build("v1", "")
+	s.Build("foreign", "--arch s390x")
+	index := s.RunOn("builder", `{ podman manifest create both
+		for name in v1 foreign; do podman manifest add both containers-storage:localhost/$name; done
+		podman manifest push -q --all --digestfile digest both docker://`+web+`:1; } > /dev/null 2>&1; cat digest`)
+	s.Write("context/Containerfile", "FROM v1\nCOPY Containerfile /\n")
+	s.RunOn("builder", "podman build -q --pull=never -t v2 context")
+	calls, e := s.recordCalls(), s.engine(0)
+	expect := func(what string, want map[string]int) {
+		t.Helper()
+		if got, _ := calls(); !maps.Equal(got, want) {
+			t.Errorf("%s: got the calls %v, want %v", what, got, want)
+		}
+	}
+	first, err := e.Pull(t.Context(), web+":1", nil)
+	s.Must(err)
+	s.Contains(string(first.Digest), index)
+	expect("an image for two platforms", map[string]int{"info": 1, "pull": 1, "image": 1, "manifest": 1, "tag": 1})
+
+	s.RunOn("builder", "podman push -q v2 "+web+":1")
+	second, err := e.Pull(t.Context(), web+":1", nil)
+	s.Must(err)
+	expect("an image on a verified base", map[string]int{"pull": 1, "image": 1, "tag": 1})
+	s.RunOn("n1", "podman image prune -f; podman image exists "+web+"@"+index) // its tag has moved
+
+	s.Must(e.Collect(t.Context(), []sup.Image{sup.Image(web + "@" + index), sup.Image(web + "@" + second.Digest)}, 0))
+	expect("a collection while all images are needed", nil)
+
+	// A power loss has damaged the base before the node could list it, and a new pull reuses it.
+	e.Close()
+	s.RunOn("n1", "rm images.json; podman rmi -f "+second.ID+"; truncate -s 0 /var/lib/containers/n1/overlay/*/diff/bin/busybox")
+	_, err = s.engine(0).Pull(t.Context(), web+":1", nil)
+	s.Contains(fmt.Sprint(err), "shares a damaged layer")
+}
+
+// plainDeploy is the least that Podman must do to run an image.
+const plainDeploy = `podman pull -q %[1]s; podman run -d --init --cgroups=disabled %[1]s`
+
+// BenchmarkReadmeApp is the goal "app" of bench, which passes the binary and reads the metrics.
+func BenchmarkReadmeApp(b *testing.B) {
+	entered := harness.EnterSandboxWith(b, os.Getenv("BENCH_BINARY"))
+	if entered == nil {
+		return
+	}
+	s := &sandbox{entered}
+	s.RunOn("builder", `mkdir -p root; cp "$(command -v podman)" root/payload`) // some tens of MiB that compress like an app
+	calls, defaults := s.recordCalls(), harness.Defaults(harness.Config{})
+	h := s.startReadmeHosts(harness.Config{Timing: defaults.Timing})
+	b.ReportMetric(s.cpuOf(func() {
+		s.RunOn("plain1", fmt.Sprintf(plainDeploy, registry+"/shop/postgres:17"))
+		for _, host := range []string{"plain1", "plain2", "plain3"} {
+			s.RunOn(host, fmt.Sprintf(plainDeploy, registry+"/shop/web:2.1"))
+		}
+	}), "plain-cpu")
+	calls()
+	b.ReportMetric(s.cpuOf(func() { h.Run("supnode apply --watch 0 shop.yaml") }), "deploy-cpu")
+	_, total := calls()
+	b.ReportMetric(float64(total), "deploy-calls")
+
+	commands := harness.Start(b, harness.Config{Timing: defaults.Timing, Settings: `exec: {cgroup: "off"}`})
+	commands.Run(`echo '{name: pool, children: [{id: w, count: 4, command: /bin/sleep, args: ["3600"]}]}' | supnode apply --watch 0 -`)
+	time.Sleep(idleSettle)
+	app, plain := s.meter(h.Cluster), s.meter(commands)
+	time.Sleep(idleWindow)
+	for name, busiest := range map[string]usage{"app": app(), "commands": plain()} {
+		b.ReportMetric(100*busiest.cpu/idleWindow.Seconds(), name+"-idle-cpu")
+		b.ReportMetric(busiest.written/(1<<20)*float64(24*time.Hour/idleWindow), name+"-idle-writes")
+	}
+}
+
+// Ticks reach their idle rate within idleSettle.
+const idleSettle, idleWindow = 85 * time.Second, time.Minute
+
+// usage is in seconds and bytes.
+type usage struct{ cpu, written float64 }
+
+// usageOf includes the children that the processes have waited for.
+func usageOf(processes []proc.Process) (u usage) {
+	const ticksPerSecond = 100
+	for _, p := range processes {
+		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID))
+		name, rest, alive := strings.Cut(string(stat), ") ")
+		if !alive || strings.HasSuffix(name, "docker-registry") {
+			continue
+		}
+		for _, field := range strings.Fields(rest)[11:15] { // utime, stime, cutime and cstime
+			ticks, _ := strconv.ParseFloat(field, 64)
+			u.cpu += ticks / ticksPerSecond
+		}
+		counters, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.PID))
+		_, rest, _ = strings.Cut(string(counters), "\nwrite_bytes:")
+		var written float64
+		_, _ = fmt.Sscan(rest, &written) // it may have exited meanwhile
+		u.written += written
+	}
+	return u
+}
+
+// cpuOf returns the CPU time that all processes of the sandbox, except the registry, use during f.
+func (s *sandbox) cpuOf(f func()) float64 {
+	sample := func() float64 {
+		all, err := proc.All()
+		s.Must(err)
+		return usageOf(all).cpu
+	}
+	before := sample()
+	f()
+	return sample() - before
+}
+
+// meter returns a function that gives the most that a node and its descendants have used since now.
+func (s *sandbox) meter(c *harness.Cluster) func() usage {
+	sample := func() (nodes []usage) {
+		for _, name := range c.Names() {
+			pid, _ := c.Node(name).PID()
+			below, err := proc.Descendants(pid)
+			s.Must(err)
+			nodes = append(nodes, usageOf(append(below, proc.Process{PID: pid})))
+		}
+		return nodes
+	}
+	before := sample()
+	return func() (most usage) {
+		for i, now := range sample() {
+			most = usage{max(most.cpu, now.cpu-before[i].cpu), max(most.written, now.written-before[i].written)}
+		}
+		return most
+	}
+}
