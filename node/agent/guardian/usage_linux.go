@@ -14,7 +14,7 @@ func (r *Runner) Snapshot() []CommandSnapshot {
 		return nil
 	}
 	children := map[int][]ProcessSnapshot{}
-	for _, pid := range proc.PIDs() {
+	for _, pid := range proc.UserPIDs() {
 		if s, found := proc.ReadStat(pid); found {
 			children[s.Parent] = append(children[s.Parent], ProcessSnapshot{
 				PID: pid, Start: s.Start, CPU: s.CPU, ChildCPU: s.ChildCPU, Resident: s.Resident,

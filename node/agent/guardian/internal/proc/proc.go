@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -87,6 +88,18 @@ func ReadStat(pid int) (Stat, bool) {
 func PIDs() []int {
 	list, _ := NumericEntries("/proc")
 	return list
+}
+
+// UserPIDs is PIDs without the kernel's threads, which are most of the processes of an idle host.
+func UserPIDs() []int {
+	const kthreadd, kernelThread = 2, 0x200000 // PF_KTHREAD
+	kernel := map[int]bool{}
+	if s, _ := ReadStat(kthreadd); s.flags&kernelThread != 0 { // in a PID namespace, it is an ordinary process
+		for _, pid := range Children(kthreadd) {
+			kernel[pid] = true
+		}
+	}
+	return slices.DeleteFunc(PIDs(), func(pid int) bool { return kernel[pid] })
 }
 
 // NumericEntries lists the entries of a directory whose names are numbers.

@@ -31,7 +31,7 @@ func TestProcessTree(t *testing.T) {
 	if s, found := ReadStat(child); !found || s.Parent != os.Getpid() || s.Exiting() || s.Start == 0 {
 		t.Errorf("stat = %+v, %v", s, found)
 	}
-	if got := Children(child); !slices.Equal(got, []int{grandchild}) || !slices.Contains(PIDs(), grandchild) {
+	if got := Children(child); !slices.Equal(got, []int{grandchild}) || !slices.Contains(UserPIDs(), grandchild) {
 		t.Errorf("children = %v, want %d", got, grandchild)
 	}
 	if RootOf(grandchild, os.Getpid()) != child || RootOf(os.Getpid(), child) != 0 {
