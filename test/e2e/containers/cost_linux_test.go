@@ -32,20 +32,18 @@ func (s *sandbox) recordCalls() func() (bySubcommand map[string]int, total int) 
 
 // startReadmeHosts starts three hosts on which the README's app is ready to be applied. Both of its images are idle
 // web servers.
-func (s *sandbox) startReadmeHosts(cfg harness.Config) *hosts {
+func (s *sandbox) startReadmeHosts(h *harness.Hosts) {
 	s.Write("shop.yaml", strings.NewReplacer("postgres:17", registry+"/shop/postgres:17", "registry.example.com", registry).Replace(s.readmeManifest()))
 	s.Write("root/usr/bin/pg_isready", "#!/bin/sh\nexec wget -qO /dev/null $2:5432\n")
 	const serve = `--change 'CMD ["httpd", "-f", "-h", "/www", "-p", "%d"]'`
 	s.Push("web", "shop/web:2.1", fmt.Sprintf(serve, 3000))
 	s.Push("db", "shop/postgres:17", fmt.Sprintf(serve, 5432)+" --change 'VOLUME /var/lib/postgresql/data'")
-	h := &hosts{s.NewHosts(cfg)}
 	for i, name := range h.Names() {
 		s.Must(h.Node(name).Configure(fmt.Sprintf("routes: {http: '127.0.0.1:808%d', https: '127.0.0.1:844%[1]d', acme: {directory: self-signed}}", i)))
 	}
 	h.StartNodes(h.Names()...)
 	h.Run("printf p4ss | supnode secrets put shop-db")
 	h.Await("test $(grep -c secret calls) = 3") // the sweep with which each node starts
-	return h
 }
 
 func TestFirstDeployDoesItsImageWorkOnce(t *testing.T) {
@@ -54,7 +52,8 @@ func TestFirstDeployDoesItsImageWorkOnce(t *testing.T) {
 		return
 	}
 	calls := s.recordCalls()
-	h := s.startReadmeHosts(harness.Config{})
+	h := s.NewHosts(harness.Config{})
+	s.startReadmeHosts(h)
 	calls()
 	h.Run("supnode apply --watch 0 shop.yaml")
 	if got, total := calls(); total > 25 || got["pull"] != 6 || got["save"] != 0 {
@@ -116,7 +115,9 @@ func BenchmarkReadmeApp(b *testing.B) {
 	s := &sandbox{entered}
 	s.RunOn("builder", `mkdir -p root; cp "$(command -v podman)" root/payload`) // some tens of MiB that compress like an app
 	calls, defaults := s.recordCalls(), harness.Defaults(harness.Config{})
-	h := s.startReadmeHosts(harness.Config{Timing: defaults.Timing})
+	h := s.NewHosts(harness.Config{Timing: defaults.Timing})
+	s.mountDisks(h.Cluster)
+	s.startReadmeHosts(h)
 	b.ReportMetric(s.cpuOf(func() {
 		s.RunOn("plain1", fmt.Sprintf(plainDeploy, registry+"/shop/postgres:17"))
 		for _, host := range []string{"plain1", "plain2", "plain3"} {
@@ -128,7 +129,9 @@ func BenchmarkReadmeApp(b *testing.B) {
 	_, total := calls()
 	b.ReportMetric(float64(total), "deploy-calls")
 
-	commands := harness.Start(b, harness.Config{Timing: defaults.Timing, Settings: `exec: {cgroup: "off"}`})
+	commands := harness.New(b, harness.Config{Timing: defaults.Timing, Settings: `exec: {cgroup: "off"}`})
+	s.mountDisks(commands)
+	commands.StartNodes(commands.Names()...)
 	commands.Run(`echo '{name: pool, children: [{id: w, count: 4, command: /bin/sleep, args: ["3600"]}]}' | supnode apply --watch 0 -`)
 	time.Sleep(idleSettle)
 	app, plain := s.meter(h.Cluster), s.meter(commands)
@@ -145,8 +148,36 @@ const idleSettle, idleWindow = 85 * time.Second, time.Minute
 // usage is in seconds and bytes.
 type usage struct{ cpu, written float64 }
 
-// usageOf includes the children that the processes have waited for.
-func usageOf(processes []proc.Process) (u usage) {
+// mountDisks gives each node a disk for its data and volumes, so that its writes can be counted there. The kernel
+// charges a process for whole folios of the page cache, whose sizes differ from run to run.
+func (s *sandbox) mountDisks(c *harness.Cluster) {
+	for _, name := range c.Names() {
+		n := c.Node(name)
+		paths := fmt.Sprintf("data=%q volumes=%q disk=%q\n", n.Data, n.Volumes(), n.Data+"-disk")
+		out, err := s.Try(paths + `truncate -s 1G "$disk.img"
+			mkfs.ext4 -q -J size=4 -N 1000 -E lazy_itable_init=0 "$disk.img"
+			mkdir -p "$disk" "$data" "$volumes"
+			mount -o loop "$disk.img" "$disk"
+			mkdir "$disk/data" "$disk/volumes"
+			mount --bind "$disk/data" "$data"
+			mount --bind "$disk/volumes" "$volumes"`)
+		if err != nil {
+			s.Skipf("needs mkfs.ext4 and loop devices: %s", out)
+		}
+		s.Cleanup(func() { s.RunOn("builder", paths+`umount --lazy "$data" "$volumes" "$disk"`) })
+	}
+}
+
+// bytesWritten returns the count of the disk that is mounted at dir.
+func (s *sandbox) bytesWritten(dir string) float64 {
+	stat := s.RunOn("builder", fmt.Sprintf("cat /sys/dev/block/$(mountpoint -d %q)/stat", dir))
+	sectors, err := strconv.ParseFloat(strings.Fields(stat)[6], 64)
+	s.Must(err)
+	return 512 * sectors
+}
+
+// cpuSeconds includes the children that the processes have waited for.
+func cpuSeconds(processes []proc.Process) (total float64) {
 	const ticksPerSecond = 100
 	for _, p := range processes {
 		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID))
@@ -156,15 +187,10 @@ func usageOf(processes []proc.Process) (u usage) {
 		}
 		for _, field := range strings.Fields(rest)[11:15] { // utime, stime, cutime and cstime
 			ticks, _ := strconv.ParseFloat(field, 64)
-			u.cpu += ticks / ticksPerSecond
+			total += ticks / ticksPerSecond
 		}
-		counters, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.PID))
-		_, rest, _ = strings.Cut(string(counters), "\nwrite_bytes:")
-		var written float64
-		_, _ = fmt.Sscan(rest, &written) // it may have exited meanwhile
-		u.written += written
 	}
-	return u
+	return total
 }
 
 // cpuOf returns the CPU time that all processes of the sandbox, except the registry, use during f.
@@ -172,7 +198,7 @@ func (s *sandbox) cpuOf(f func()) float64 {
 	sample := func() float64 {
 		all, err := proc.All()
 		s.Must(err)
-		return usageOf(all).cpu
+		return cpuSeconds(all)
 	}
 	before := sample()
 	f()
@@ -186,7 +212,7 @@ func (s *sandbox) meter(c *harness.Cluster) func() usage {
 			pid, _ := c.Node(name).PID()
 			below, err := proc.Descendants(pid)
 			s.Must(err)
-			nodes = append(nodes, usageOf(append(below, proc.Process{PID: pid})))
+			nodes = append(nodes, usage{cpuSeconds(append(below, proc.Process{PID: pid})), s.bytesWritten(c.Node(name).Data)})
 		}
 		return nodes
 	}
