@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -51,12 +52,12 @@ func readUse(path string) (u lastUse) {
 
 // writeUse overwrites a record of fixed length in place. That is atomic, and works on most full disks.
 func writeUse(path string, u lastUse, first bool) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|syscall.O_DSYNC, 0o600) // fsync would commit the journal too
 	if err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(f, "%20d %20d\n", u.version, u.at)
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil && first {
+	if err = errors.Join(err, f.Close()); err == nil && first {
 		err = durable.Sync(filepath.Dir(path))
 	}
 	return err

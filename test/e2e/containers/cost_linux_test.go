@@ -3,9 +3,11 @@
 package containers
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -118,32 +120,43 @@ func BenchmarkReadmeApp(b *testing.B) {
 	h := s.NewHosts(harness.Config{Timing: defaults.Timing})
 	s.mountDisks(h.Cluster)
 	s.startReadmeHosts(h)
+	calls()
+	b.ReportMetric(s.cpuOf(func() { h.Run("supnode apply --watch 0 shop.yaml") }), "deploy-cpu")
+	_, total := calls()
+	b.ReportMetric(float64(total), "deploy-calls")
 	b.ReportMetric(s.cpuOf(func() {
 		s.RunOn("plain1", fmt.Sprintf(plainDeploy, registry+"/shop/postgres:17"))
 		for _, host := range []string{"plain1", "plain2", "plain3"} {
 			s.RunOn(host, fmt.Sprintf(plainDeploy, registry+"/shop/web:2.1"))
 		}
 	}), "plain-cpu")
-	calls()
-	b.ReportMetric(s.cpuOf(func() { h.Run("supnode apply --watch 0 shop.yaml") }), "deploy-cpu")
-	_, total := calls()
-	b.ReportMetric(float64(total), "deploy-calls")
 
 	commands := harness.New(b, harness.Config{Timing: defaults.Timing, Settings: `exec: {cgroup: "off"}`})
 	s.mountDisks(commands)
 	commands.StartNodes(commands.Names()...)
 	commands.Run(`echo '{name: pool, children: [{id: w, count: 4, command: /bin/sleep, args: ["3600"]}]}' | supnode apply --watch 0 -`)
 	time.Sleep(idleSettle)
-	app, plain := s.meter(h.Cluster), s.meter(commands)
-	time.Sleep(idleWindow)
-	for name, busiest := range map[string]usage{"app": app(), "commands": plain()} {
+	samples := map[string][][]usage{}
+	ticks := time.Tick(idleWindow / windowSamples)
+	for range windowSamples + idleWindows {
+		<-ticks
+		samples["app"] = append(samples["app"], s.sampleNodes(h.Cluster))
+		samples["commands"] = append(samples["commands"], s.sampleNodes(commands))
+	}
+	for name, series := range samples {
+		busiest := medianWindow(series)
 		b.ReportMetric(100*busiest.cpu/idleWindow.Seconds(), name+"-idle-cpu")
 		b.ReportMetric(busiest.written/(1<<20)*float64(24*time.Hour/idleWindow), name+"-idle-writes")
 	}
 }
 
-// Ticks reach their idle rate within idleSettle.
-const idleSettle, idleWindow = 85 * time.Second, time.Minute
+const (
+	// Ticks reach their idle rate within idleSettle.
+	idleSettle, idleWindow = 80 * time.Second, time.Minute
+	// A window has only three log entries, and may catch a fourth at its edge. The result is therefore the median of
+	// idleWindows that begin one sample apart.
+	windowSamples, idleWindows = 8, 3
+)
 
 // usage is in seconds and bytes.
 type usage struct{ cpu, written float64 }
@@ -205,22 +218,27 @@ func (s *sandbox) cpuOf(f func()) float64 {
 	return sample() - before
 }
 
-// meter returns a function that gives the most that a node and its descendants have used since now.
-func (s *sandbox) meter(c *harness.Cluster) func() usage {
-	sample := func() (nodes []usage) {
-		for _, name := range c.Names() {
-			pid, _ := c.Node(name).PID()
-			below, err := proc.Descendants(pid)
-			s.Must(err)
-			nodes = append(nodes, usage{cpuSeconds(append(below, proc.Process{PID: pid})), s.bytesWritten(c.Node(name).Data)})
-		}
-		return nodes
+// sampleNodes returns what each node and its descendants have used so far.
+func (s *sandbox) sampleNodes(c *harness.Cluster) (nodes []usage) {
+	for _, name := range c.Names() {
+		pid, _ := c.Node(name).PID()
+		below, err := proc.Descendants(pid)
+		s.Must(err)
+		nodes = append(nodes, usage{cpuSeconds(append(below, proc.Process{PID: pid})), s.bytesWritten(c.Node(name).Data)})
 	}
-	before := sample()
-	return func() (most usage) {
-		for i, now := range sample() {
-			most = usage{max(most.cpu, now.cpu-before[i].cpu), max(most.written, now.written-before[i].written)}
+	return nodes
+}
+
+// medianWindow returns the most that any node has used, in the window with the median writes.
+func medianWindow(samples [][]usage) usage {
+	windows := make([]usage, idleWindows)
+	for i := range windows {
+		for node, before := range samples[i] {
+			after := samples[i+windowSamples][node]
+			windows[i].cpu = max(windows[i].cpu, after.cpu-before.cpu)
+			windows[i].written = max(windows[i].written, after.written-before.written)
 		}
-		return most
 	}
+	slices.SortFunc(windows, func(a, b usage) int { return cmp.Compare(a.written, b.written) })
+	return windows[idleWindows/2]
 }
