@@ -91,7 +91,7 @@ type execBlock struct {
 
 type containersPart struct {
 	Images  []string `yaml:"images" doc:"Globs that an image's registry and path must match, such as docker.io/library/*. The name uploaded stands for uploaded archives. An empty list allows no containers."`
-	Volumes []string `yaml:"volumes" doc:"Globs that a host path must match, once resolved, to be mounted. An empty list allows none."`
+	Volumes []string `yaml:"volumes" doc:"Globs that a host path must match, once resolved, to be mounted. Read-only mounts of /etc/localtime and /etc/timezone need no entry."`
 }
 
 type logsPart struct {

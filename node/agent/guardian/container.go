@@ -122,6 +122,8 @@ func (p Program) volumes(allow Allow, bundle, files string) (mounts []string, er
 			return dir != "" && err == nil && strings.HasPrefix(source+"/", real+"/")
 		}
 		switch {
+		case errors.Is(err, os.ErrNotExist) && len(allow) == 0 && !readsTimeZone(volume):
+			return nil, fmt.Errorf("volume %s does not exist on this node; use a named volume, or create it and add it to exec.containers.volumes", given)
 		case errors.Is(err, os.ErrNotExist):
 			return nil, fmt.Errorf("volume %s does not exist on this node; create it, or pin the child to a node that has it", given)
 		case err != nil:
@@ -131,12 +133,20 @@ func (p Program) volumes(allow Allow, bundle, files string) (mounts []string, er
 		case inside(bundle) && !p.Writable:
 			target, _, _ = strings.Cut(target, ":")
 			target += ":ro"
+		case readsTimeZone(volume):
 		case !inside(bundle) && !inside(files) && !allow.Permits(source) && !allow.followed().Permits(source):
 			return nil, fmt.Errorf("volume %s is not allowed on this node; add it or a glob that matches it to exec.containers.volumes (now: %s)", source, allow)
 		}
 		mounts = append(mounts, source+":"+target)
 	}
 	return mounts, nil
+}
+
+// readsTimeZone reports whether a mount only reads the host's time zone, as many Compose files do. That needs no
+// entry in the allow list, which would also let containers write to these files.
+func readsTimeZone(volume string) bool {
+	source, _, _ := strings.Cut(volume, ":")
+	return (source == "/etc/localtime" || source == "/etc/timezone") && sup.ParseMount(volume).ReadOnly
 }
 
 // containerize turns the spawn requests of a prepared container into calls of podman.
