@@ -1,13 +1,11 @@
 package privatenet
 
-import "net/netip"
-
 // ClosedPortError reports that a command runs, but does not listen on a port.
 type ClosedPortError struct {
 	Message string
+	Port    uint16
 
-	// For a private container, these fields let another process try the port again.
-	To      netip.AddrPort
+	// These fields are zero for a command on the host's network.
 	Init    int    // the container's first process
 	Network uint64 // the inode of its network
 }

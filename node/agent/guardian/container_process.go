@@ -16,7 +16,6 @@ import (
 	"syscall"
 
 	"github.com/supnode/supnode/internal/podman"
-	"github.com/supnode/supnode/internal/privatenet"
 	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
@@ -141,7 +140,7 @@ func (r *Runner) dialContainerPort(ctx context.Context, c *task, port int) (*net
 	if errors.Is(err, unix.ECONNREFUSED) && c.program.isPrivate() { // it may listen only at its own name
 		return r.dialService(ctx, c, port, 0)
 	} else if errors.Is(err, unix.ECONNREFUSED) {
-		err = &privatenet.ClosedPortError{Message: fmt.Sprintf("the command is not listening on port %d in its container", port)}
+		err = r.closedPortError(c, port, "the command is not listening on port %d in its container")
 	}
 	return conn, err
 }

@@ -14,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/supnode/supnode/internal/privatenet"
 	"github.com/supnode/supnode/node/agent/guardian/internal/sockdiag"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
@@ -146,7 +145,7 @@ func (r *Runner) dialPort(ctx context.Context, c *task, port int, maxAge time.Du
 	if err != nil {
 		return nil, err
 	}
-	err = &privatenet.ClosedPortError{Message: fmt.Sprintf("the command is not listening on port %d", port)}
+	err = r.closedPortError(c, port, "the command is not listening on port %d")
 	for i, route := range routes {
 		// Leave time for the other routes in case a firewall drops this one.
 		attempt, cancel := context.WithTimeout(ctx, dialTimeout/time.Duration(min(len(routes)-i, 3)))

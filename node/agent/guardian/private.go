@@ -286,21 +286,15 @@ func (r *Runner) dialService(ctx context.Context, c *task, port int, maxAge time
 	if !c.program.isPrivate() {
 		return r.dialPort(ctx, c, port, maxAge)
 	}
-	var to netip.AddrPort
 	conn, err := r.inContainer(c, func() (*net.TCPConn, error) {
 		addr, err := bridgeAddr()
 		if err != nil {
 			return nil, err
 		}
-		to = netip.AddrPortFrom(addr, uint16(port))
-		return privatenet.Dial(ctx, to)
+		return privatenet.Dial(ctx, netip.AddrPortFrom(addr, uint16(port)))
 	})
-	if !errors.Is(err, unix.ECONNREFUSED) {
-		return conn, err
+	if errors.Is(err, unix.ECONNREFUSED) {
+		err = r.closedPortError(c, port, "the command is not listening on 0.0.0.0:%d in its container")
 	}
-	closed := &privatenet.ClosedPortError{Message: fmt.Sprintf("the command is not listening on 0.0.0.0:%d in its container", port)}
-	if route := r.privateRoute(c, to); route != nil {
-		closed.To, closed.Init, closed.Network = route.To, route.Init, route.Network
-	}
-	return nil, closed
+	return conn, err
 }

@@ -126,3 +126,6 @@ func (*Runner) RouteOf(context.Context, sup.Key, sup.Incarnation, *net.TCPConn) 
 
 // Dial fails.
 func (*Route) Dial(context.Context) (*net.TCPConn, error) { return nil, errors.ErrUnsupported }
+
+// Listeners fails.
+func (*Route) Listeners() ([]uint32, error) { return nil, errors.ErrUnsupported }

@@ -1,11 +1,8 @@
 package proxy
 
 import (
-	"context"
-	"errors"
-	"net"
+	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/supnode/supnode/internal/mux"
@@ -18,54 +15,68 @@ const (
 	codePortClosed sup.Code = "port_closed"
 	// maxClosedPorts bounds the memory that a port scan can take.
 	maxClosedPorts = 4096
+	// foreignListenerTTL is how long the proxy believes that a listener on the host is not the command's. The
+	// node can overlook the owner of a socket while that process forks.
+	foreignListenerTTL = time.Second
 )
 
-// closedPorts holds the ports of private containers that the node has found closed. The proxy tries them by
-// itself until they open, so that waiting clients cost the node nothing. The node does not count the
-// connection that finds a port open, which therefore does not delay a stop signal.
+// closedPorts holds the ports of siblings that the node has found closed. The proxy repeats such a refusal until
+// the kernel lists other listeners on the port, so that waiting clients cost the node nothing.
 type closedPorts struct {
 	mu       sync.Mutex
-	byTarget map[Target]*closedPort
+	byTarget map[Target]*closedPort // by portKey
 }
 
 type closedPort struct {
 	route   *guardian.Route
 	refusal *mux.Refusal
+	// listeners are the sockets that the node has rejected, such as one on a container's loopback address. They
+	// were listed before the node was asked, so a socket that has opened since then counts as a change.
+	listeners []uint32
+}
+
+// portKey omits what differs between the attempts of one connect.
+func portKey(t Target) Target {
+	t.LastResort = false
+	return t
 }
 
 func (c *closedPorts) add(t Target, port *closedPort) {
+	ttl := connectTimeout
+	if port.route.Init == 0 && len(port.listeners) > 0 {
+		ttl = foreignListenerTTL
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.byTarget == nil {
 		c.byTarget = map[Target]*closedPort{}
 	}
-	if c.byTarget[t] == nil && len(c.byTarget) < maxClosedPorts {
-		c.byTarget[t] = port
-		time.AfterFunc(connectTimeout, func() { c.remove(t) })
+	if key := portKey(t); c.byTarget[key] == nil && len(c.byTarget) < maxClosedPorts {
+		c.byTarget[key] = port
+		time.AfterFunc(ttl, func() { c.remove(t, port) })
 	}
 }
 
-func (c *closedPorts) remove(t Target) {
+func (c *closedPorts) remove(t Target, port *closedPort) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.byTarget, t)
+	if key := portKey(t); c.byTarget[key] == port {
+		delete(c.byTarget, key)
+	}
 }
 
-// dial returns neither a connection nor an error if the node must be asked.
-func (c *closedPorts) dial(ctx context.Context, t Target) (net.Conn, error) {
+// check returns the node's refusal if it still holds. Otherwise it returns the listeners that it has seen.
+func (c *closedPorts) check(t Target) (listeners []uint32, refusal error) {
 	c.mu.Lock()
-	port := c.byTarget[t]
+	port := c.byTarget[portKey(t)]
 	c.mu.Unlock()
 	if port == nil {
 		return nil, nil
 	}
-	conn, err := port.route.Dial(ctx)
-	if errors.Is(err, syscall.ECONNREFUSED) {
+	listeners, err := port.route.Listeners() // the node explains a failure
+	if err == nil && slices.Equal(listeners, port.listeners) {
 		return nil, ProblemOf(port.refusal)
 	}
-	c.remove(t)
-	if err != nil {
-		return nil, nil
-	}
-	return conn, nil
+	c.remove(t, port)
+	return listeners, nil
 }

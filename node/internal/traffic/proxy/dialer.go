@@ -41,12 +41,14 @@ type dialer struct {
 
 // dial connects to the target or node in a request. It also returns the secret of a carrier.
 func (d *dialer) dial(ctx context.Context, request message) (net.Conn, []byte, error) {
+	var listeners []uint32
 	if request.Target != nil {
 		if conn := d.shortcuts.dial(ctx, *request.Target); conn != nil {
 			return conn, nil, nil
 		}
-		if conn, err := d.closed.dial(ctx, *request.Target); conn != nil || err != nil {
-			return conn, nil, err
+		var err error
+		if listeners, err = d.closed.check(*request.Target); err != nil {
+			return nil, nil, err
 		}
 	}
 	request.Client = privatenet.ClientOf(ctx)
@@ -77,7 +79,7 @@ func (d *dialer) dial(ctx context.Context, request message) (net.Conn, []byte, e
 	case m := <-answer:
 		if m.Refusal != nil {
 			if m.Route != nil {
-				d.closed.add(*request.Target, &closedPort{m.Route, m.Refusal})
+				d.closed.add(*request.Target, &closedPort{m.Route, m.Refusal, listeners})
 			}
 			return nil, nil, ProblemOf(m.Refusal)
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -189,9 +190,8 @@ func (p *instance) serveDial(q message) {
 		answer.Refusal = RefusalOf(err)
 		if closed, ok := errors.AsType[*privatenet.ClosedPortError](err); ok && q.Target.Sibling {
 			answer.Refusal.Code = string(codePortClosed)
-			if closed.Init != 0 {
-				answer.Route = &guardian.Route{To: closed.To, Init: closed.Init, Network: closed.Network}
-			}
+			port := netip.AddrPortFrom(netip.IPv4Unspecified(), closed.Port)
+			answer.Route = &guardian.Route{To: port, Init: closed.Init, Network: closed.Network}
 		}
 		_ = p.send(ctx, answer, nil) // by the deadline, the proxy has stopped waiting
 	}

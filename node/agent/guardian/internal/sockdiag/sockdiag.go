@@ -31,7 +31,7 @@ type Listener struct {
 	v6Only bool
 }
 
-// Listeners returns the sockets that listen on a port.
+// Listeners returns the sockets that listen on a port in the network of the calling thread.
 func Listeners(port int) ([]Listener, error) {
 	at := func(addr netip.Addr) netip.AddrPort { return netip.AddrPortFrom(addr, uint16(port)) }
 	v4, err4 := Query(unix.NLM_F_DUMP, at(netip.IPv4Unspecified()), netip.AddrPort{}, 0)
@@ -82,7 +82,10 @@ var spare atomic.Int32
 // Query queries sock_diag(7). With NLM_F_DUMP it lists the listeners of local's family and port.
 // Without, it returns the listener that would accept a connection from remote, in constant time.
 func Query(flags uint16, local, remote netip.AddrPort, device uint32) (list []Listener, err error) {
-	fd := int(spare.Swap(0))
+	var fd int
+	if flags&unix.NLM_F_DUMP == 0 { // a dump may be for another network than that of the spare socket
+		fd = int(spare.Swap(0))
+	}
 	if fd == 0 {
 		if fd, err = unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_SOCK_DIAG); err != nil {
 			return nil, err
@@ -165,7 +168,7 @@ func parseDiagMessage(m []byte) Listener {
 
 // ProcListeners is the slow fallback of listeners. The kernel lists listening sockets first.
 func ProcListeners(port int) (all []Listener, err error) {
-	for _, path := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
+	for _, path := range []string{"/proc/thread-self/net/tcp", "/proc/thread-self/net/tcp6"} {
 		f, err := os.Open(path)
 		if errors.Is(err, os.ErrNotExist) {
 			continue // a host without IPv6
