@@ -226,6 +226,14 @@ func (c *converter) refuse(at entry, format string, args ...any) {
 	}
 }
 
+// refuseOnce is refuse for a cause that has one remedy, however many places it affects.
+func (c *converter) refuseOnce(at entry, format string, args ...any) {
+	e := at.error(fmt.Sprintf(format, args...))
+	if !slices.ContainsFunc(c.refusals, func(other *yamlfile.Error) bool { return other.File == e.File && other.Message == e.Message }) {
+		c.refusals = append(c.refusals, e)
+	}
+}
+
 // warn adds a warning, at the first place to which it applies.
 func (c *converter) warn(at entry, format string, args ...any) {
 	e := at.error(fmt.Sprintf(format, args...))

@@ -139,6 +139,14 @@ func TestRefusals(t *testing.T) {
 		{text: "init: true\ninclude: [{path: b/c.yaml, project_directory: .}]", want: "base.yaml:1:35: command would put", files: []string{
 			"b/c.yaml", "services: {b: {extends: {file: base.yaml, service: c}}}", "base.yaml", "services: {c: {image: x, command: $PASS}}", ".env", "PASS=s3cret"}},
 		{text: "env_file: a.env", want: "4:15: env_file: open a.env"},
+		{text: "env_file: .env", files: []string{".env.example", "A=s3cret"}, want: "4:15: .env does not exist; create it with `cp .env.example .env`"},
+		{text: "env_file: a b/.env", files: []string{"a b/.env-dist", "", "a b/.a.env.dist", ""}, want: "`cp 'a b/.env-dist' 'a b/.env'`"},
+		{text: "user: $A", files: []string{"sample.env", "A=s3cret"}, want: "`cp sample.env .env`"},
+		{text: "ports: ['$A:$A']", files: []string{"env.template", "A=1"}, want: "`cp env.template .env`"},
+		{text: "volumes: [./app.yml:/a]", files: []string{"app.example.yml", ""}, want: "`cp app.example.yml app.yml`"},
+		{text: "ports: ['443:443/udp']", want: "4:13: udp is not supported", accept: "udp"},
+		{text: "ports: ['53:53', '53:53/udp']", want: "4:22: udp is not supported", accept: "udp"},
+		{text: "volumes: ['/srv:/d:rslave']", want: "propagation is not supported", accept: "volumes.bind.propagation"},
 		{text: "environment: {A: 's3cret${'}", want: "write $$"},
 		{text: "command: -p $DB_PASS", files: []string{".env", "DB_PASS=s3cret"}, want: "4:14: command would put the value of DB_PASS", accept: "DB_PASS"},
 		{text: "command: -p$MYSQL_PWD", files: []string{".env", "MYSQL_PWD=s3cret"}, want: "the value of MYSQL_PWD", accept: "MYSQL_PWD"},
@@ -181,6 +189,37 @@ func TestRefusals(t *testing.T) {
 				t.Errorf("although it is accepted: %v", err)
 			}
 		})
+	}
+}
+
+func TestMissingEnvFileIsReportedOnce(t *testing.T) {
+	const text = "services:\n  a: {image: x, env_file: .env, user: $A}\n  b: {image: x, env_file: .env, user: $A}"
+	_, err := convertText(t, text, Known{}, ".env.example", "A=1")
+	if got := fmt.Sprint(err); strings.Count(got, "`cp ") != 1 || strings.Count(got, "A is not set") != 1 {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestPWDIsMountedOnlyFromTheProjectsDirectory(t *testing.T) {
+	const mount = "services: {a: {image: x, volumes: [$PWD/data:/d]}}"
+	must(convertText(t, "services: {a: {image: x}}", Known{}, "sub/c.yaml", mount))
+	dir := must(os.Getwd())
+	for _, c := range []struct{ text, pwd, want string }{
+		{mount, dir, `["data:/d"]`},
+		{mount, filepath.Dir(dir), "$PWD depends"},
+		{"include: [sub/c.yaml]", dir, "$PWD depends"},
+		{"services: {a: {extends: {file: sub/c.yaml, service: a}}}", dir, "$PWD depends"},
+		{"services: {a: {image: x, environment: [A=$PWD]}}", dir, "$PWD depends"},
+	} {
+		p := must(Load(t.Context(), Options{Files: []File{{"compose.yaml", []byte(c.text)}}, Environ: []string{"PWD=" + c.pwd}}))
+		r, err := p.Convert(Known{})
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = string(r.Manifest)
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%+v: got %s", c, got)
+		}
 	}
 }
 
@@ -227,6 +266,8 @@ func TestConversions(t *testing.T) {
 		{text: "a: {image: x}\n  b: {build: ., profiles: [p]}", want: "no active service builds its image"},
 		{text: "a: {build: .}\n  b: {build: ., profiles: [p]}", want: "built for [a b]"},
 		{text: "a: {image: x, extra_hosts: ['host.docker.internal:host-gateway']}", want: `"network":"private"`},
+		{text: "a: {image: x, ports: ['443:443', '443:443/udp']}", want: "443/udp of a is not published"},
+		{text: "a: {image: x, volumes: ['/usr:/e:ro,rprivate']}", want: `["/usr:/e:ro"]`},
 		{text: "a: {image: x, command: []}", want: "the command of a is empty"},
 		{text: "a: {image: x, ulimits: {nofile: {soft: 100, hard: 200}}}", want: "is raised to its hard limit"},
 		{text: "a: {image: x, volumes: [{type: volume, target: /d, read_only: true}]}", want: `"volumes":["a-d:/d:ro"]`},

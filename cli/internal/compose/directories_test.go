@@ -48,7 +48,7 @@ func TestWritableDirectories(t *testing.T) {
 		"mount points": {script: source + "touch new", service: "volumes: [./d:/d, /d/rows, './new:/d/new:ro']",
 			want: []string{uploaded, `"a-d-rows:/d/rows"`, "has:rows", "has:new"}},
 		"private files": {script: "echo A=1 | tee d/.env > d/new; " + source, service: "volumes: [./d:/d], env_file: d/new",
-			want: []string{`"d-.env":{"secret"`, `"d-new":{"secret"`, "has:new", "size:2"}},
+			want: []string{`"d-.env":{"secret"`, `"d-new":{"secret"`, "has:new", "size:2", "d/new is stored as a secret"}},
 		"whole project": {script: source + "mkdir rows", service: "volumes: ['.:/d', ./rows:/data]",
 			want: []string{uploaded, `"rows:/data"`, "!has:rows", "size:2", "does not see ./rows"}},
 		"relative entrypoint": {script: source + "head -c 600000 /dev/zero > d/big", service: "volumes: [./d:/d], entrypoint: ./app, working_dir: /d",

@@ -47,7 +47,8 @@ func (s *service) convertEnvironment() {
 	for _, file := range s.config.EnvFiles {
 		values, err := vars.Read(s.local(file.Path), file.Format, s.Project.config.Environment, own, env)
 		if err != nil && (bool(file.Required) || !errors.Is(err, fs.ErrNotExist)) {
-			s.refuse(s.item(path.Base(file.Path), s.path("env_file")...), "env_file: %s", err)
+			at := s.item(path.Base(file.Path), s.path("env_file")...)
+			s.refuseOnce(at, "%s", cmp.Or(vars.SampleAdvice(s.local(file.Path)), "env_file: "+err.Error()))
 		}
 		maps.Copy(env, values)
 	}
@@ -133,6 +134,14 @@ func (c *converter) secretFile(at entry, name, mode string, value []byte) object
 	return object{{"secret", c.secret(at, slug(name), name, value)}, {"mode", mode}}
 }
 
+// privateFile is secretFile for a mounted file that the project does not declare as a secret.
+func (c *converter) privateFile(at entry, source, mode string, value []byte) object {
+	if len(value) > 0 {
+		c.advise(at, "%s is stored as a secret, because its name, content or mode marks it as private", source)
+	}
+	return c.secretFile(at, source, mode, value)
+}
+
 // localFile returns the entry of files for a regular file. If the file looks private or has a private mode, it
 // becomes a secret, because every user of a node can read a bundle.
 func (s *service) localFile(at entry, source string, info fs.FileInfo, mode string) object {
@@ -143,7 +152,7 @@ func (s *service) localFile(at entry, source string, info fs.FileInfo, mode stri
 	mode = cmp.Or(mode, fmt.Sprintf("%04o", info.Mode().Perm()))
 	if _, err := bundle.OpenAs(s.local(source), "file"); err != nil || private {
 		if value, unfit := readSecret(s.local(source)); unfit == nil {
-			return s.secretFile(at, source, mode, value)
+			return s.privateFile(at, source, mode, value)
 		} else if err != nil {
 			s.refuse(at, "%s", err)
 		}
@@ -192,7 +201,7 @@ func (s *service) upload(at entry, source, target, mode string) {
 	local := s.local(source)
 	info, err := os.Stat(local)
 	if errors.Is(err, fs.ErrNotExist) {
-		s.refuse(at, "%s does not exist; create it, or use a named volume for data", local)
+		s.refuse(at, "%s", cmp.Or(vars.SampleAdvice(local), local+" does not exist; create it, or use a named volume for data"))
 		return
 	} else if err != nil {
 		s.refuse(at, "%s", err)
@@ -216,7 +225,11 @@ func (s *service) upload(at entry, source, target, mode string) {
 		return
 	case err != nil:
 	case info.IsDir():
-		err = s.mountPacked(packed, source, target)
+		// validate has always accepted directories that are too large only together. apply refuses them.
+		fits := s.mountPacked(packed, source, target)
+		if !fits && (packed.Size > sup.MaxFileBytes || s.inactive) {
+			err = tooLarge(packed)
+		}
 	case s.canBundle() && !archiveName.MatchString(source): // an archive would be unpacked
 		s.fileTargets = append(s.fileTargets, path.Clean(target))
 		s.mountBundle(source, path.Base(source), target)
@@ -247,16 +260,14 @@ func tooLarge(packed *bundle.Source) error {
 		"working_dir if it has an entrypoint; put the files in the image or in a volume", packed.Path)
 }
 
-// mountPacked mounts a directory. from is its path or digest.
-func (s *service) mountPacked(packed *bundle.Source, from, target string) error {
+// mountPacked mounts a directory, and reports whether it is within the child's limits. from is its path or digest.
+func (s *service) mountPacked(packed *bundle.Source, from, target string) bool {
 	total := bundle.Summary{Size: s.uploaded.Size + packed.Size, Entries: s.uploaded.Entries + packed.Entries}
 	fits := total.Size <= sup.MaxFileBytes && total.Entries < bundle.MaxFileEntries
 	large := packed.Size > maxFilesBytes || packed.Entries > maxFilesEntries
 	if (large || !fits) && s.canBundle() {
 		s.mountBundle(from, "", target)
-		return nil
-	} else if !fits {
-		return tooLarge(packed)
+		return true
 	}
 	name := slug(target)
 	if only, err := os.Lstat(path.Join(packed.Path, name)); err == nil && only.Mode().IsRegular() && packed.Entries == 1 {
@@ -264,7 +275,7 @@ func (s *service) mountPacked(packed *bundle.Source, from, target string) error 
 	}
 	s.uploaded = total
 	s.files.put(s.mountName(name, target), object{{"from", from}})
-	return nil
+	return fits
 }
 
 // mountEmpty mounts a directory without files. A bundle cannot be empty, so it holds that directory.

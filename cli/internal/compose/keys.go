@@ -28,6 +28,7 @@ func (s *service) checkKeys(value any, pattern string, path []string) {
 		case !known:
 			s.refuse(s.at(path...), "%s is not supported", name)
 		case name == "extra_hosts" && onlyNamesGateway(s.config):
+		case name == "volumes.bind.propagation" && fields[key] == "rprivate": // the default
 		case r.Kind == keys.Refused:
 			s.unsupported(s.at(path...), name, r.Reason)
 		case r.Kind == keys.Cosmetic && len(s.find(path...)) > 0: // otherwise compose-go has added it

@@ -48,8 +48,10 @@ type Project struct {
 	config *types.Project
 	model  map[string]any // the same as YAML values, in which unknown keys show
 
-	envFiles []string // .env, or the files in its place
-	git      localdir.Git
+	runInDir  bool     // the shell's $PWD is dir
+	envFiles  []string // .env, or the files in its place
+	envAdvice string   // how to create .env, if the project has only a sample
+	git       localdir.Git
 }
 
 // Dir returns the directory that the paths of the manifest are relative to.
@@ -76,6 +78,7 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 		return nil, err
 	}
 	details := types.ConfigDetails{WorkingDir: dir, Environment: types.NewMapping(o.Environ)}
+	p.runInDir = details.Environment["PWD"] == dir
 	details.Environment["PWD"] = "." // so that $PWD/file is a file of the project, if that is accepted
 	if err := p.readDotEnv(o.EnvFiles, details.Environment); err != nil {
 		return nil, err
@@ -123,6 +126,9 @@ func (p *Project) readDotEnv(files []string, env types.Mapping) error {
 		files = []string{standard}
 	}
 	p.envFiles = files
+	if len(files) == 0 {
+		p.envAdvice = vars.SampleAdvice(standard)
+	}
 	all := types.Mapping{}
 	for _, file := range files {
 		values, err := vars.Read(file, "", env, all)

@@ -100,6 +100,9 @@ func (s *service) convertPorts() {
 		at := s.item(fmt.Sprint(p.Target), s.path("ports")...)
 		first, _, isRange := strings.Cut(p.Published, "-")
 		switch {
+		case s.isHTTP3(p) && !s.accepts("udp"):
+			s.warn(at, "port 443/udp of %s is not published, so browsers use its TCP port instead of HTTP/3", s.Name)
+			continue
 		case p.Protocol != "" && p.Protocol != "tcp":
 			s.unsupported(s.item(p.Protocol, s.path("ports")...), p.Protocol, "ports can publish only TCP")
 			continue
@@ -112,6 +115,13 @@ func (s *service) convertPorts() {
 		publish = append(publish, object{{"listen", net.JoinHostPort(cmp.Or(p.HostIP, anyAddress), first)}, {"port", p.Target}})
 	}
 	s.child.set("publish", publish)
+}
+
+// isHTTP3 reports whether a port is the UDP counterpart of a published HTTPS port.
+func (s *service) isHTTP3(p types.ServicePortConfig) bool {
+	return p.Protocol == "udp" && p.Target == 443 && slices.ContainsFunc(s.config.Ports, func(other types.ServicePortConfig) bool {
+		return other.Protocol == "tcp" && other.Target == p.Target && other.Published == p.Published
+	})
 }
 
 // completeRoute gives the route of x-supnode the service's only port. Otherwise the node would assign PORT.

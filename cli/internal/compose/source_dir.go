@@ -41,7 +41,9 @@ func (s *sourceDir) convert() {
 		if len(s.layout.Omit)+len(s.layout.Points) > 0 {
 			from = s.addSource(packed)
 		}
-		err = s.mountPacked(packed, from, s.target)
+		if !s.mountPacked(packed, from, s.target) {
+			err = tooLarge(packed)
+		}
 	}
 	// The node would start a relative program from the bundle's own path, which lacks the mounts below the target.
 	if e := s.config.Entrypoint; s.hasBundle && len(e) > 0 && strings.Contains(e[0], "/") && !path.IsAbs(e[0]) {
@@ -146,7 +148,7 @@ func (s *sourceDir) mountPrivate(names []string) error {
 		if err := cmp.Or(statErr, err); err != nil {
 			return err
 		}
-		s.mountFile(path.Join(s.target, name), s.secretFile(s.written, file, fmt.Sprintf("%04o", info.Mode().Perm()), value))
+		s.mountFile(path.Join(s.target, name), s.privateFile(s.written, file, fmt.Sprintf("%04o", info.Mode().Perm()), value))
 		s.layout.Points[name] = false
 	}
 	return nil

@@ -3,6 +3,7 @@ package compose
 import (
 	"cmp"
 	"errors"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -68,11 +69,14 @@ func (c *converter) checkUnset(scalars []entry) {
 		if u == nil {
 			continue
 		}
+		if len(u.unset) > 0 && c.envAdvice != "" {
+			c.refuseOnce(c.at(), "%s", c.envAdvice)
+		}
 		for _, name := range sortedKeys(u.unset) {
 			if why := u.unset[name]; why != "" {
-				c.refuse(e, "the variable %s is required: %s", name, why)
+				c.refuseOnce(e, "the variable %s is required: %s", name, why)
 			} else {
-				c.refuse(e, "the variable %s is not set; set it in .env, even if empty, or write $$%[1]s if it is meant for the container", name)
+				c.refuseOnce(e, "the variable %s is not set; set it in .env, even if empty, or write $$%[1]s if it is meant for the container", name)
 			}
 		}
 	}
@@ -101,6 +105,7 @@ func (s *service) checkVariables() {
 func (s *service) expose(at entry, key, name, value string) {
 	switch {
 	case s.accepts(name):
+	case name == "PWD" && key == "volumes" && s.startsAtPWD(at):
 	case name == "PWD":
 		s.refuse(at, `$PWD depends on where the command is run; write "." for the project's directory, or add PWD to x-supnode.accept to mean that`)
 	case key == "environment" || key == "env_file" || key == "build", key == "healthcheck" && !s.awaitsHealth():
@@ -114,4 +119,9 @@ func (s *service) expose(at entry, key, name, value string) {
 	case value != "" && !slices.Contains(s.exposed, name):
 		s.exposed = append(s.exposed, name)
 	}
+}
+
+// startsAtPWD reports whether the relative paths at a place begin at the shell's $PWD, for which "." then stands.
+func (p *Project) startsAtPWD(at entry) bool {
+	return p.runInDir && filepath.Dir(at.file) == p.dir && p.bases[at.file] == ""
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/contexts"
 	"github.com/supnode/supnode/cli/internal/deploycmd"
 	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/cli/internal/shell"
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -130,7 +131,7 @@ func (c *command) deploy(ctx context.Context, files deploycmd.DevFiles, addrs []
 	}
 	fmt.Fprintf(c.Out, "\nTry these in another terminal:\n\n")
 	sup, file := files.First()
-	for _, line := range []string{"status", "logs -f " + sup, "apply " + shellWord(file)} {
+	for _, line := range []string{"status", "logs -f " + sup, "apply " + shell.Quote(file)} {
 		fmt.Fprintf(c.Out, "  %s %s%s\n", program, line, addrFlag)
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/provision"
 	"github.com/supnode/supnode/cli/internal/remote"
 	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/cli/internal/shell"
 )
 
 // initOptions holds the command line of init.
@@ -197,7 +198,7 @@ func (c *command) printInstallSteps(plan *provision.Plan) {
 	case plan.Added[0].InPlace:
 		printf("\nStart each node in a terminal of its own:\n\n")
 		for _, n := range plan.Added {
-			printf("  %s start --config %s\n", program, shellWord(path(string(n.Name), provision.ConfigFile)))
+			printf("  %s start --config %s\n", program, shell.Quote(path(string(n.Name), provision.ConfigFile)))
 		}
 	default:
 		nodePorts, adminPorts := map[string]bool{}, map[string]bool{}
@@ -215,7 +216,7 @@ func (c *command) printInstallSteps(plan *provision.Plan) {
 			if strings.Contains(to, ":") {
 				to = "[" + to + "]"
 			}
-			printf("  scp %s/* %s\n", shellWord(path(string(n.Name))), shellWord("root@"+to+":/etc/supnode/"))
+			printf("  scp %s/* %s\n", shell.Quote(path(string(n.Name))), shell.Quote("root@"+to+":/etc/supnode/"))
 			printf("  ssh root@%s systemctl enable --now supnode\n", n.Public())
 		}
 	}
@@ -237,12 +238,4 @@ func (c *command) printNextSteps(plan *provision.Plan, context string, current b
 	if plan.First {
 		printf("\nThe dashboard is at %s; sign in with the token in %s.\n", first.URL(), filepath.Join(plan.Dir, provision.TokenFile))
 	}
-}
-
-// shellWord quotes text for a POSIX shell if that is needed.
-func shellWord(text string) string {
-	if strings.Trim(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789@:/._-") == "" {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
