@@ -32,9 +32,13 @@ func TestValidateNeedsNoCluster(t *testing.T) {
 		{"compose warning", "services:\n  a: {image: x, labels: [b]}\n", []string{"--strict"}, 1, []string{"line 2: labels is ignored"}},
 		{"compose errors in the manifest", "services:\n  a:\n    image: x\n    x-supnode: {cuont: 2}\n", nil, 2,
 			[]string{`m.yaml:4:17: a: cuont: unknown field`}},
-		{"missing program", "name: a\nchildren: [{id: w, bundle: ./dist, command: ./x}]\n", nil, 2, []string{"has no file ./x"}},
-		{"one volume on two nodes", "services:\n  a: {image: x, volumes: [vv:/v], x-supnode: {selector: {node: n1}}}\n" +
-			"  b: {image: z, volumes: [vv:/v], x-supnode: {selector: {node: n2}}}\n", nil, 2, []string{"pinned to n1 and n2"}},
+		{"missing program", "name: a\nchildren: [{id: w, bundle: ./dist, command: ./x}]\n", []string{"--strict"}, 0,
+			[]string{"apply will refuse", "has no file ./x"}},
+		{"one volume on two nodes", "volumes: {vv: {}}\nservices:\n  a: {image: x, volumes: [vv:/v], x-supnode: {selector: {node: n1}}}\n" +
+			"  b: {image: z, volumes: [vv:/v], x-supnode: {selector: {node: n2}}}\n", []string{"--strict"}, 0, []string{"pinned to n1 and n2"}},
+		{"files too large together", "services: {a: {image: x, entrypoint: /w, volumes: ['./dist:/a:ro', './dist:/b:ro', './dist:/c:ro']}}\n",
+			[]string{"--strict"}, 0, []string{"apply will refuse", "files are limited"}},
+		{"private file", "services: {a: {image: x, volumes: ['./login:/l:ro']}}\n", []string{"--strict"}, 0, []string{"login is stored as a secret"}},
 		{"directory with data", "services: {a: {image: x, volumes: [./dist:/d]}}\n", []string{"--strict"}, 0, []string{"apply will refuse", "./dist has files"}},
 		{"missing Dockerfile", "services: {a: {build: dist}}\n", []string{"--strict"}, 0, []string{"apply will refuse", "Dockerfile"}},
 		{"second copy", "services: {a: &a {image: x, environment: [A=1], volumes: [./d:/d]}, b: *a}\n", []string{"--strict"}, 0, []string{"the same program"}},
@@ -50,8 +54,8 @@ func TestValidateNeedsNoCluster(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
 			file := filepath.Join(dir, "m.yaml")
-			if err := errors.Join(os.Mkdir(filepath.Join(dir, "dist"), 0o755), os.WriteFile(filepath.Join(dir, "dist", "w"), nil, 0o755),
-				os.WriteFile(file, []byte(c.text), 0o644)); err != nil {
+			if err := errors.Join(os.Mkdir(filepath.Join(dir, "dist"), 0o755), os.WriteFile(filepath.Join(dir, "dist", "w"), make([]byte, 400<<10), 0o755),
+				os.WriteFile(filepath.Join(dir, "login"), []byte("1"), 0o600), os.WriteFile(file, []byte(c.text), 0o644)); err != nil {
 				t.Fatal(err)
 			}
 			var out strings.Builder

@@ -162,7 +162,7 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 			return err
 		}
 		if dryRun && files[i].Refused == "" {
-			files[i].Refused = files[i].missingProgram()
+			files[i].Refused = strings.Join(files[i].unfitUploads(), "; ")
 		}
 		c.warn(&files[i], nil)
 		c.noteKeptImages(&files[i])

@@ -9,10 +9,21 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
-// certainRefusals returns what every cluster would refuse in a valid manifest.
-func (f *applied) certainRefusals() []string {
-	spec := f.spec()
-	refusals := append(f.oversizedFiles(&spec), conflictingPins(&spec)...)
+// certainRefusals returns what every cluster would refuse in a valid manifest. Like likelyRefusals, they are only
+// advice, because pipelines rely on validate to accept what it has accepted.
+func (f *applied) certainRefusals() (refusals []string) {
+	for _, why := range append(f.unfitUploads(), conflictingPins(new(f.spec()))...) {
+		refusals = append(refusals, "apply will refuse this: "+why)
+	}
+	return refusals
+}
+
+// unfitUploads returns the refusals that a cluster can find only once it has the bundles.
+func (f *applied) unfitUploads() []string {
+	if len(f.sources) == 0 {
+		return nil
+	}
+	refusals := f.oversizedFiles(new(f.spec()))
 	if missing := f.missingProgram(); missing != "" {
 		refusals = append(refusals, missing)
 	}

@@ -59,16 +59,11 @@ func (c *command) validateAll(files []applied, strict bool) error {
 			continue
 		}
 		spec, fields := admin.ParseManifest(body)
-		if len(fields) == 0 {
-			for _, refusal := range f.certainRefusals() {
-				fields = append(fields, supervisor.FieldError{Location: "children", Message: refusal})
-			}
-		}
 		if len(fields) > 0 {
 			wrong = append(wrong, f.manifest.locate(fields)...)
 			continue
 		}
-		f.Warnings = slices.Concat(f.projectWarnings(), admin.ManifestWarnings(spec, time.Now()), f.likelyRefusals(files[:i]))
+		f.Warnings = slices.Concat(f.projectWarnings(), admin.ManifestWarnings(spec, time.Now()), f.certainRefusals(), f.likelyRefusals(files[:i]))
 		c.warn(&f, nil)
 		failed = failed || strict && f.failsStrict()
 		valid = append(valid, validated{f.Supervisor, f.File, f.Warnings})
