@@ -13,6 +13,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/supnode/supnode/cli/internal/compose/localdir"
 	"github.com/supnode/supnode/cli/internal/compose/vars"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/envfile"
@@ -108,7 +109,7 @@ func (s *service) mountDeclared(section string, ref types.FileReferenceConfig, t
 		s.upload(at, f.File, target, mode)
 		return
 	case f.File != "":
-		value, err = readSecret(s.local(f.File))
+		value, err = localdir.ReadSecret(s.local(f.File))
 	case f.Environment != "" && !set && f.Content == "":
 		err = fmt.Errorf("the variable %s is not set", f.Environment)
 	}
@@ -116,15 +117,6 @@ func (s *service) mountDeclared(section string, ref types.FileReferenceConfig, t
 		s.refuse(at, "%s.%s: %s", section, ref.Source, err)
 	}
 	s.mountFile(target, s.secretFile(at, ref.Source, mode, value))
-}
-
-func readSecret(file string) ([]byte, error) {
-	if info, err := os.Stat(file); err != nil {
-		return nil, err
-	} else if !info.Mode().IsRegular() || info.Size() > sup.MaxSecret {
-		return nil, fmt.Errorf("%s is not a file of at most %d bytes", file, sup.MaxSecret)
-	}
-	return os.ReadFile(file)
 }
 
 func (c *converter) secretFile(at entry, name, mode string, value []byte) object {
@@ -145,13 +137,13 @@ func (c *converter) privateFile(at entry, source, mode string, value []byte) obj
 // localFile returns the entry of files for a regular file. If the file looks private or has a private mode, it
 // becomes a secret, because every user of a node can read a bundle.
 func (s *service) localFile(at entry, source string, info fs.FileInfo, mode string) object {
-	private := isPrivate(info) && (mode == "" || !s.known.Legacy)
+	private := localdir.IsPrivate(info) && (mode == "" || !s.known.Legacy)
 	if mode == "" && private && s.config.User == "" {
 		s.Notes = append(s.Notes, fmt.Sprintf("%s keeps its mode %04o, so only the user as whom %s starts can read it", source, info.Mode().Perm(), s.Name))
 	}
 	mode = cmp.Or(mode, fmt.Sprintf("%04o", info.Mode().Perm()))
 	if _, err := bundle.OpenAs(s.local(source), "file"); err != nil || private {
-		if value, unfit := readSecret(s.local(source)); unfit == nil {
+		if value, unfit := localdir.ReadSecret(s.local(source)); unfit == nil {
 			return s.privateFile(at, source, mode, value)
 		} else if err != nil {
 			s.refuse(at, "%s", err)
@@ -159,8 +151,6 @@ func (s *service) localFile(at entry, source string, info fs.FileInfo, mode stri
 	}
 	return object{{"from", source}, {"mode", mode}}
 }
-
-func isPrivate(info fs.FileInfo) bool { return info.Mode()&0o004 == 0 }
 
 // mountEachFile mounts a directory as separate files, so that they keep their modes and keys become secrets.
 // It returns false if a bundle will do, or if the directory needs one. refused says that it cannot be a bundle.
@@ -179,7 +169,7 @@ func (s *service) mountEachFile(at entry, source, target string, refused bool) b
 		if err != nil {
 			return err
 		}
-		files[name], size, private = info, size+info.Size(), private || isPrivate(info) && !s.known.Legacy
+		files[name], size, private = info, size+info.Size(), private || localdir.IsPrivate(info) && !s.known.Legacy
 		if !info.Mode().IsRegular() || name == bundle.IgnoreFile || d.Name() == bundle.ClusterMarker ||
 			len(s.files)+len(files) > sup.MaxFiles || size > maxFilesBytes {
 			return errors.ErrUnsupported

@@ -144,7 +144,7 @@ func (s *sourceDir) mountPrivate(names []string) error {
 		}
 		file := filepath.Join(s.source, name)
 		info, statErr := os.Stat(s.local(file))
-		value, err := readSecret(s.local(file))
+		value, err := localdir.ReadSecret(s.local(file))
 		if err := cmp.Or(statErr, err); err != nil {
 			return err
 		}
