@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -59,38 +60,53 @@ func (w *world) restoreLostBackup(*host, time.Duration) error {
 	return errors.Join(err, w.operate("cp -aT lost backups/data; rm -r lost"))
 }
 
-// bootAlone expects a server that starts without a quorum to remember the app.
+// blog is a second app. Unlike the shop, it is newer than the servers' snapshots.
+const blog = `name: blog
+restart_intensity: {exceeded: wait}
+children:
+  - {id: web, image: "%s", network: private, container_port: 3000, route: {hosts: [%s], tls: "off"}}`
+
+// bootAlone expects a server that starts without a quorum to remember old and recent apps.
 func (w *world) bootAlone(first *host, hold time.Duration) error {
 	const bootTime = time.Minute
+	if err := w.operate("echo '"+blog+"' | supnode apply -", w.image, first.domain()); err != nil {
+		return err
+	}
+	w.sleep(hold)
 	if err := together(w.hosts, func(_ int, h *host) error { return h.powerOff(w.ctx) }); err != nil {
 		return err
 	}
 	if err := first.powerOn(w.ctx); err != nil {
 		return err
 	}
-	if err := w.retryFor(bootTime, func() error { return w.checkRemembersApp(first) }); err != nil {
+	if err := w.retryFor(bootTime, func() error { return w.checkRemembersApps(first) }); err != nil {
 		return err
 	}
-	w.sleep(hold)
-	return together(w.hosts, func(_ int, h *host) error {
-		if h == first {
-			return nil
-		}
-		return h.powerOn(w.ctx)
-	})
+	others := slices.DeleteFunc(slices.Clone(w.hosts), func(h *host) bool { return h == first })
+	if err := together(others, func(_ int, h *host) error { return h.powerOn(w.ctx) }); err != nil {
+		return err
+	}
+	if err := w.awaitRecovery(); err != nil {
+		return err
+	}
+	return w.operate("supnode rm --force blog")
 }
 
-// checkRemembersApp returns nil if a host without a leader calls the app unavailable, as opposed to unknown.
-// To answer at all, it needs the site's certificate and the operator's token.
-func (w *world) checkRemembersApp(h *host) error {
+// checkRemembersApps returns nil if a host without a leader calls the apps unavailable, as opposed to unknown.
+// To answer at all, it needs the shop's certificate and the operator's token.
+func (w *world) checkRemembersApps(h *host) error {
 	unavailable := func(err error) bool { return strings.HasPrefix(errorText(err), "503 ") }
-	_, err := w.fetch(w.browser(h, false, false), http.MethodGet, "https://"+site, "", http.Header{})
-	if !unavailable(err) {
-		return fmt.Errorf("a visitor should get status 503, but got: %v", err)
+	for url, client := range map[string]*http.Client{
+		"https://" + site:      w.browser(h, false, false),
+		"http://" + h.domain(): {Timeout: visitTimeout},
+	} {
+		if _, err := w.fetch(client, http.MethodGet, url, "", http.Header{}); !unavailable(err) {
+			return fmt.Errorf("a visitor of %s should get status 503, but got: %v", url, err)
+		}
 	}
-	err = w.get(h, "supervisors/shop?consistency=stale&timeout=5s", new(any))
+	err := w.get(h, "supervisors/blog?consistency=stale&timeout=5s", new(any))
 	if err != nil && !unavailable(err) {
-		return fmt.Errorf("the operator should get the app or status 503, but got: %w", err)
+		return fmt.Errorf("the operator should get the blog or status 503, but got: %w", err)
 	}
 	return nil
 }

@@ -67,6 +67,8 @@ func (h *host) powerOn(ctx context.Context) (err error) {
 	return err
 }
 
+func (h *host) domain() string { return h.name + ".example.com" }
+
 func (h *host) pid() string { return strconv.Itoa(h.init.Process.Pid) }
 
 // openDisk opens a directory only if it is on a loop device with the given image. All disk faults go through
