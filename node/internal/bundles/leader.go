@@ -2,7 +2,6 @@ package bundles
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -14,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/node/voters"
@@ -382,9 +382,7 @@ func (l *Leader) collectUnused(ctx context.Context) {
 		case <-tick.C:
 			tick.Reset(l.local.grace / scansPerGrace)
 		}
-		if err := l.collect(ctx); err != nil && !errors.Is(err, ctx.Err()) {
-			l.local.log.Debug("cannot collect bundles", "error", err)
-		}
+		health.Report(ctx, "remove unused bundles from the cluster's list", l.collect(ctx))
 	}
 }
 

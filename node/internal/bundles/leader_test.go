@@ -1,11 +1,18 @@
 package bundles
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -17,6 +24,28 @@ type fixedCluster struct {
 }
 
 func (c fixedCluster) View(read func(*fsm.State)) { read(c.state) }
+
+func (fixedCluster) Propose(context.Context, service.Proposal) (bool, error) {
+	return false, errors.New("refused")
+}
+
+func TestFailedCollectionIsAProblem(t *testing.T) {
+	state := fsm.New()
+	state.Apply(1, fsm.Entry{Commands: []fsm.Command{
+		{Bootstrap: &fsm.Bootstrap{Cluster: "c", Settings: fsm.Settings{HeartbeatInterval: 500e6, LeaseTTL: 3e9}, Version: format.Version}},
+		{ListBundle: &fsm.ListBundle{Digest: sup.Digest(sup.DigestPrefix + strings.Repeat("1", 64)), Size: 1, Entries: 1}},
+	}})
+	state.Apply(2, fsm.Entry{Clock: int64(time.Hour)})
+	synctest.Test(t, func(t *testing.T) {
+		var tasks health.Tasks
+		s := &Service{grace: time.Minute, log: hclog.NewNullLogger()}
+		go s.Leader(fixedCluster{state: state}).collectUnused(health.WithTasks(t.Context(), &tasks))
+		time.Sleep(s.grace)
+		if found := tasks.Problems(time.Now()); len(found) != 1 {
+			t.Errorf("got %v", found)
+		}
+	})
+}
 
 func TestPlanListsSourcesOnlyForNodesThatMayFetch(t *testing.T) {
 	d := sup.Digest(sup.DigestPrefix + strings.Repeat("1", 64))

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 
 	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/health"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/agent/guardian"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -86,12 +88,20 @@ func (s *store) staleClones() (dirs []string) {
 }
 
 // RemoveStaleClones returns a function that deletes the clones of backups that a crash has interrupted.
+// The function retries until they are gone or its context is done.
 func (s *Service) RemoveStaleClones() func(context.Context) {
 	stale := s.store.staleClones()
-	return func(context.Context) {
-		for _, dir := range stale {
-			if err := s.store.discard(s.store.path(dir)); err != nil {
-				s.log.Warn("cannot delete the temporary copy of an interrupted backup", "error", err)
+	return func(ctx context.Context) {
+		for {
+			var failure error
+			for _, dir := range stale {
+				if err := s.store.discard(s.store.path(dir)); !errors.Is(err, fs.ErrNotExist) {
+					failure = errors.Join(failure, err)
+				}
+			}
+			health.Report(ctx, "delete the temporary copies of interrupted backups", failure)
+			if failure == nil || !poll.Sleep(ctx, trashRetry) {
+				return
 			}
 		}
 	}

@@ -8,9 +8,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/agent/guardian"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -141,4 +143,29 @@ func TestClonesAreRemoved(t *testing.T) {
 	if remove(); len(s.staleClones()) > 0 {
 		t.Error("the clone is left")
 	}
+}
+
+func TestStaleCloneIsAProblemUntilItIsRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore(t.TempDir(), "n1")
+		must(t, os.MkdirAll(s.path("a/data/.clone-1"), 0o700))
+		must(t, os.MkdirAll(s.path("b/data/.clone-1"), 0o700))
+		remove := (&Service{store: s}).RemoveStaleClones()
+		dir, aside := s.path("a"), filepath.Join(t.TempDir(), "a")
+		must(t, os.Rename(dir, aside))
+		must(t, os.WriteFile(dir, nil, 0o600)) // unlike permissions, this also stops root
+
+		var tasks health.Tasks
+		go remove(health.WithTasks(t.Context(), &tasks))
+		time.Sleep(trashRetry / 2)
+		if found := tasks.Problems(time.Now()); len(found) != 1 || len(s.staleClones()) > 0 {
+			t.Errorf("got the problems %v and the clones %v", found, s.staleClones())
+		}
+		must(t, os.Remove(dir))
+		must(t, os.Rename(aside, dir))
+		time.Sleep(trashRetry)
+		if found := tasks.Problems(time.Now()); len(found) > 0 || len(s.staleClones()) > 0 {
+			t.Errorf("after the repair, got the problems %v and the clones %v", found, s.staleClones())
+		}
+	})
 }

@@ -148,6 +148,26 @@ func TestNextLeaderStartsTheChildrenOfARestore(t *testing.T) {
 	}
 }
 
+func TestChildThatARestoreLeavesStoppedIsAProblem(t *testing.T) {
+	w, db := newWorld(t, "db data"), keyOf("shop/db")
+	l := w.workingLeader()
+	expectProblems := func(want int) {
+		t.Helper()
+		if found := l.strandedChildren(w.State); len(found) != want {
+			t.Errorf("got %v, want %d problems", found, want)
+		}
+	}
+	expect.NoError(t, l.recordStopped(t.Context(), []sup.Key{db}, nil))
+	expectProblems(0)
+	l.progress.Store(&sup.RestoreProgress{})
+	w.do(fsm.Command{StopChild: &fsm.StopChild{Key: db}})
+	expectProblems(0)
+	l.progress.Store(nil)
+	expectProblems(1)
+	expect.NoError(t, l.finishRestore(t.Context()))
+	expectProblems(0)
+}
+
 // damagedRestic has two snapshots, of which the first has expired. Its check prints the file $0.errors.
 const damagedRestic = `echo $1 >> "$0.calls"
 case $1 in

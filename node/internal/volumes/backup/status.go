@@ -71,7 +71,23 @@ func (s *Service) problemKinds() (kinds []service.ProblemKind) {
 			return problemsOf(s.statusOf(state))[k]
 		}))
 	}
-	return kinds
+	return append(kinds, service.StateProblem(s.host, health.ServiceDown, s.strandedChildren))
+}
+
+// strandedChildren finds the children that finishRestores has yet to start. They look as if an operator had
+// stopped them, so nothing else reports their outage.
+func (s *Service) strandedChildren(state *fsm.State) (found []service.Problem) {
+	if s.progress.Load() != nil || state.Held() {
+		return nil
+	}
+	for _, k := range state.Backup(fsm.RestoreBackup).Stopped {
+		if startCommand(state, k) != nil {
+			p := service.WorkloadProblem(k.Supervisor,
+				"%s is down: a restore has stopped it, and the leader keeps trying to start it; see the leader's log", k)
+			found = append(found, p.About(k.String()))
+		}
+	}
+	return found
 }
 
 // problemsOf returns problems by their kind. They contain no output of programs, and no text that changes as
