@@ -16,7 +16,7 @@ func TestLogsAreFoundIfNoServerKnowsTheChildren(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.String() == "/v1/supervisors/shop/logs":
-			io.WriteString(w, `{"commands": ["shop/db", "shop/jobs/mail", "shop/web.1", "shop/web.2"]}`)
+			io.WriteString(w, `{"commands": ["shop/agent@n1", "shop/db", "shop/jobs/mail", "shop/web.1", "shop/web.2", "shop/web.admin"]}`)
 		case strings.HasSuffix(r.URL.Path, "/logs"):
 			w.Header().Set("Content-Type", "application/x-ndjson")
 			io.WriteString(w, `{"data": "aGkK"}`+"\n")
@@ -31,10 +31,11 @@ func TestLogsAreFoundIfNoServerKnowsTheChildren(t *testing.T) {
 	}))
 	defer s.Close()
 	for target, want := range map[string]string{
-		"shop":      "db | hi\njobs/mail | hi\nweb.1 | hi\nweb.2 | hi\n",
-		"shop/web":  "web.1 | hi\nweb.2 | hi\n",
-		"shop/jobs": "jobs/mail | hi\n",
-		"shop/db":   "hi\n",
+		"shop":       "agent@n1 | hi\ndb | hi\njobs/mail | hi\nweb.1 | hi\nweb.2 | hi\nweb.admin | hi\n",
+		"shop/web":   "web.1 | hi\nweb.2 | hi\n",
+		"shop/jobs":  "jobs/mail | hi\n",
+		"shop/agent": "agent@n1 | hi\n",
+		"shop/db":    "hi\n",
 	} {
 		var out bytes.Buffer
 		status := Run(t.Context(), []string{"logs", target, "--addr", s.URL}, IO{Out: &out, Err: &out})

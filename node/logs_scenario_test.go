@@ -28,8 +28,8 @@ func TestServerThatRestartsWithoutQuorumFindsLogsAtOnce(t *testing.T) {
 		}
 		web := sup.Key{Supervisor: "shop", Child: "web"}
 		c.writeLogs(follower, web, exec.AccessLogKey("shop"), sup.Key{Supervisor: "shopping", Child: "web"})
-		c.writeLogs(agent, web, sup.Key{Supervisor: "shop/a.log", Child: "mail"})
-		expectList("[shop/a.log/mail shop/web]")
+		c.writeLogs(agent, web, sup.Key{Supervisor: "shop/a.log", Child: "mail"}, sup.Key{Supervisor: "shop", Child: "each@a1"})
+		expectList("[shop/a.log/mail shop/each@a1 shop/web]")
 
 		c.isolate(follower)
 		follower.process.Load().crash()

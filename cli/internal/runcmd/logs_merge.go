@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -70,6 +71,9 @@ func needsSearch(q httpclient.LogQuery, err error) bool {
 	return !q.Follow && session.FailedWith(err, supervisor.CodeNoLeader)
 }
 
+// memberSuffix matches what follows the path of a child in those of its replicas, per-node members and descendants.
+var memberSuffix = regexp.MustCompile(`^(\.\d+|@.+)?(/|$)`)
+
 // printFoundLogs prints the selected logs that the reachable nodes have. It returns noLeader if there are none.
 func (c *command) printFoundLogs(ctx context.Context, cl *httpclient.Client, q httpclient.LogQuery, noLeader error) error {
 	var list struct{ Commands []supervisor.Name }
@@ -80,7 +84,8 @@ func (c *command) printFoundLogs(ctx context.Context, cl *httpclient.Client, q h
 	named := q.Supervisor + "/" + q.Child
 	var commands []supervisor.Key
 	for _, path := range list.Commands {
-		if q.Child == "" || strings.HasPrefix(string(path), named+".") || strings.HasPrefix(string(path), named+"/") {
+		rest, hasName := strings.CutPrefix(string(path), named)
+		if q.Child == "" || hasName && memberSuffix.MatchString(rest) {
 			k, _ := path.Parent()
 			commands = append(commands, k)
 		}

@@ -22,7 +22,7 @@ func List(l *Logs, n sup.Name, limit int) (keys []sup.Key) {
 		case e.IsDir():
 			sub := n.Sub(sup.ChildID(strings.TrimSuffix(e.Name(), "~")))
 			keys = append(keys, List(l, sub, limit-len(keys))...)
-		case isLog && sup.ChildID(id).Valid():
+		case isLog && (sup.ChildID(id).Valid() || sup.ChildID(id).IsMember()): // not the access log
 			keys = append(keys, sup.Key{Supervisor: n, Child: sup.ChildID(id)})
 		}
 	}
