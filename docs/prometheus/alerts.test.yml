@@ -7,16 +7,19 @@ tests:
     interval: 30s
     input_series:
       - {series: 'supnode_problems{job="a", instance="n1", kind="port_failing", severity="critical", supervisor="shop"}', values: _x4 1x16}
+      - {series: 'supnode_port_errors_total{job="a", instance="n2", listen="0.0.0.0:80"}', values: 0+50x20}
+      - {series: 'supnode_port_errors_total{job="a", instance="n2", listen="0.0.0.0:81"}', values: 7x20} # long ago
+      - {series: 'supnode_port_errors_total{job="b", instance="n3", listen="0.0.0.0:80"}', values: 0+1x20} # not a problem
     alert_rule_test:
       - {eval_time: 2m, alertname: SupnodePortFailing}
       - {eval_time: 6m, alertname: SupnodeProblem}
       - eval_time: 6m
         alertname: SupnodePortFailing
         exp_alerts:
-          - exp_labels: {severity: critical, job: a, supervisor: shop}
+          - exp_labels: {severity: critical, job: a, instance: n2, listen: "0.0.0.0:80"}
             exp_annotations:
-              summary: "Many connections to a port of shop reach no replica"
-              description: "`supnode status` gives the port and the cause. Check that the replicas listen on their port."
+              summary: "Connections to 0.0.0.0:80 on n2 reach no replica"
+              description: "`supnode status` gives the cause. Check that the replicas listen on their port."
 
   - name: healthy cluster
     interval: 30s

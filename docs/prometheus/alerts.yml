@@ -29,13 +29,14 @@ groups:
           summary: "{{ $labels.instance }} cannot reach the leader"
           description: "The node's children are moved to other nodes where possible. Check its network; its /readyz lists the unreachable servers."
 
+      # The cluster decides that a port is failing. The counter adds the labels instance and listen.
       - alert: SupnodePortFailing
-        expr: max by (job, supervisor) (supnode_problems{kind="port_failing"}) > 0
+        expr: increase(supnode_port_errors_total[6m]) > 0 and on (job) supnode_problems{kind="port_failing"} > 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "Many connections to a port of {{ $labels.supervisor }} reach no replica"
-          description: "`supnode status` gives the port and the cause. Check that the replicas listen on their port."
+          summary: "Connections to {{ $labels.listen }} on {{ $labels.instance }} reach no replica"
+          description: "`supnode status` gives the cause. Check that the replicas listen on their port."
 
       - alert: SupnodeRouteFailing
         expr: max by (job, supervisor) (supnode_problems{kind="route_failing"}) > 0

@@ -121,6 +121,10 @@ func (c *command) describeProblems(ctx context.Context, s node.Status) string {
 	if err := c.Get(ctx, &list, url.Values{"timeout": {"2s"}}, "v1", "problems"); err != nil {
 		return strings.TrimSpace(describeUnknown(err) + "\n" + strings.Join(append(s.Bundles, s.Secrets, s.Clocks), "\n"))
 	}
+	isClocks := func(p node.NodeProblem) bool { return p.Kind == health.Clocks.Name }
+	if s.Clocks != "" && !slices.ContainsFunc(list.Problems, isClocks) { // earlier releases do not list it
+		list.Problems = append(list.Problems, node.NodeProblem(health.Clocks.Complete(health.Problem{Node: s.Node, Detail: s.Clocks})))
+	}
 	list.Problems = slices.DeleteFunc(list.Problems, func(p node.NodeProblem) bool { return c.omits(p.Supervisor) })
 	var lines []string
 	for _, p := range health.Shorten(list.Problems, maxProblems, func(p node.NodeProblem) string { return p.Kind }) {
