@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/internal/durable"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -108,12 +109,16 @@ func (e *Engine) resolved(tag sup.Image, digests []string) sup.Digest {
 	return ""
 }
 
-// forget drops an image that was removed from Podman.
-func (e *Engine) forget(image sup.Image) {
+// forget drops every entry of an image that was removed from Podman. That must reach the disk before a pull
+// brings the image back, or the files that a power loss leaves would count as verified.
+func (e *Engine) forget(id string) {
 	e.mu.Lock()
-	defer e.mu.Unlock()
-	delete(e.inventory.Images, Key(image))
-	e.save() // the next pull may be interrupted before it has synced the image
+	maps.DeleteFunc(e.inventory.Images, func(_ sup.Image, x *entry) bool { return x.ID == id })
+	e.save()
+	e.mu.Unlock()
+	if err := durable.Sync(filepath.Join(e.config.DataDir, inventoryFile)); err != nil {
+		e.config.Log.Warn("cannot sync the list of pulled images", "error", err)
+	}
 }
 
 // Status is what a node knows about its images, by Key.
@@ -159,9 +164,15 @@ func listImages(ctx context.Context) (map[string]listed, error) {
 
 // pullAndRecord pulls an image, and makes it the node's to remove unless Podman had it already.
 func (e *Engine) pullAndRecord(ctx context.Context, by *pull, transport, name string, env []string) (inspection, error) {
+	verified := e.verifiedIDs() // before the listing, which lacks the images that are pulled after it
 	before, err := e.listNames(ctx)
 	if err != nil {
 		return inspection{}, err
+	}
+	for _, id := range verified {
+		if _, exists := before[id]; !exists { // any name may lead to this image
+			e.forget(id)
+		}
 	}
 	id, err := e.pullWithinReserve(ctx, by, transport, name, env, before)
 	if err != nil {

@@ -40,3 +40,27 @@ func TestCollectionSavesOnlyChanges(t *testing.T) {
 		t.Errorf("the collections saved the inventory: %v, want %v", saves, want)
 	}
 }
+
+func TestInterruptedPullLeavesNoPrunedImageVerified(t *testing.T) {
+	t.Setenv("PATH", t.TempDir()) // without podman, the pull never finishes
+	config, storage := Config{DataDir: t.TempDir(), Log: hclog.NewNullLogger()}, t.TempDir()
+	if err := os.WriteFile(filepath.Join(storage, "images.json"), []byte(`[{"id": "present"}]`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	e := New(config)
+	defer e.Close()
+	e.storage = func() storageDirs { return storageDirs{storage, storage, storage, storage} }
+	e.recordsComplete.Store(true)
+	for key, id := range map[sup.Image]string{"db": "present", "web": "pruned", "mirror/web": "pruned"} {
+		e.inventory.Images[key] = &entry{Image: Image{ID: id}}
+	}
+	e.save()
+	if _, err := e.pullAndRecord(t.Context(), &pull{}, "docker://", "localhost/web:1", nil); err == nil {
+		t.Fatal("the pull succeeded")
+	}
+	restarted := New(config)
+	defer restarted.Close()
+	if got := restarted.verifiedIDs(); !slices.Equal(got, []string{"present"}) {
+		t.Errorf("the verified images are %v, want only present", got)
+	}
+}

@@ -78,7 +78,7 @@ func (e *Engine) Pull(ctx context.Context, image sup.Image, credentials []byte) 
 		if e.exists(ctx, stored.ID) {
 			return stored, nil
 		}
-		e.forget(image)
+		e.forget(stored.ID)
 	}
 	p := e.start(pullKey{Key(image), string(credentials)}, true)
 	select {
