@@ -54,6 +54,12 @@ func (f *applied) pinnedBody() ([]byte, error) {
 	if len(pins) == 0 {
 		return f.manifest.body(), nil
 	}
+	// A digest from the manifest need not be that of its tag, which the dry run omits if an old node has pulled it.
+	for _, source := range f.spec().Images() {
+		if tag, _, pinned := strings.Cut(string(source.Image), "@"); pinned {
+			delete(pins, tag)
+		}
+	}
 	return upload.EditCommands(f.manifest.body(), func(command map[string]json.RawMessage) (err error) {
 		var tag string
 		_ = json.Unmarshal(command["image"], &tag) // a command need not have an image
