@@ -211,7 +211,11 @@ func (s *setup) startNodes(ctx context.Context, cluster *runningCluster) error {
 		return err
 	}
 	awaited := slices.DeleteFunc(slices.Clone(s.decision.Changes), func(c provision.Change) bool { return !c.Readmit })
-	for _, t := range inTurn {
+	for i, t := range inTurn {
+		// If a firewall blocks the new address of an earlier node, another restart could cost the quorum.
+		if err := t.CheckPeers(ctx, slices.Concat(together, inTurn[:i])); err != nil {
+			return err
+		}
 		if err := cluster.awaitNodes(ctx, awaited...); err != nil {
 			return err
 		}

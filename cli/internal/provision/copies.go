@@ -90,6 +90,11 @@ func (p *Plan) Situation(hosts []Inspected) (Situation, error) {
 // Adopt makes Write produce the files that a decision needs. It fails if the directory lacks the keys for that.
 func (p *Plan) Adopt(d *Decision) error {
 	p.servers, p.changes = d.servers, d.Changes
+	if slices.ContainsFunc(d.Changes, func(c Change) bool { return c.needsSecretsKey && !c.Fresh }) {
+		if err := p.checkShared(secretsFile); err != nil {
+			return err
+		}
+	}
 	return p.checkCredentials()
 }
 
@@ -150,6 +155,9 @@ func (p *Plan) Uploads(c Change) (map[string][]byte, error) {
 			sources[e.Name()] = dir
 		}
 		sources[rpc.CAFile] = p.Dir // it may have been renewed
+		if exists(p.path(tokensFile)) {
+			sources[tokensFile] = p.Dir // the node's copy may still have a revoked token
+		}
 	}
 	if c.Certify != nil {
 		sources[keyFile(c.Name)], sources[certificateFile(c.Name)] = dir, dir

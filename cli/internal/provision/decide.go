@@ -31,6 +31,9 @@ func Decide(s Situation) (*Decision, error) {
 		if err := d.followFiles(); err != nil {
 			return nil, err
 		}
+	case slices.ContainsFunc(d.Hosts, Inspected.installed):
+		return nil, fmt.Errorf("the hosts already have a cluster with the CA in %s, but that directory lacks %s; "+
+			"restore it, or copy cluster.servers from a node's config file into it", d.dir, serversFile)
 	default:
 		d.servers, d.promotes = founders(d.listed()), d.AsServers
 	}
@@ -160,18 +163,33 @@ func (d *decider) followFiles() error {
 		return err
 	}
 	bootstrapping := slices.ContainsFunc(d.Hosts, func(h Inspected) bool { return h.Bootstrapping })
+	hasRun := d.hostWithData() != ""
 	d.Hosts = slices.DeleteFunc(d.Hosts, func(h Inspected) bool {
-		needed := addrOf(servers, h.Name) != "" && (bootstrapping || !h.WasElsewhere)
+		addr := addrOf(servers, h.Name)
+		replaces := h.WasElsewhere || hasRun && addr != h.NodeAddr()
+		needed := addr != "" && (bootstrapping || !replaces)
 		return !h.installed() && !needed
 	})
 	d.servers = d.readdress(servers)
 	return nil
 }
 
+// hostWithData returns a listed host on which a node has run, or "".
+func (d *decider) hostWithData() sup.NodeName {
+	for _, h := range d.Hosts {
+		if !h.empty() {
+			return h.Name
+		}
+	}
+	return ""
+}
+
 // checkNotRefounded returns an error if the servers would start an empty cluster while a part of theirs may remain.
+// A login file shows that a server has run, but a cluster that was installed without --ssh has none.
 func (d *decider) checkNotRefounded(servers []server) error {
 	var logins []string
-	remains := slices.ContainsFunc(d.Hosts, func(h Inspected) bool { return !h.empty() })
+	var remains, moved bool
+	interrupted := true // the first run has copied the servers' files, but has started none of them
 	for name := range d.copies {
 		_, listed := d.host(name)
 		remains = remains || !listed
@@ -185,6 +203,15 @@ func (d *decider) checkNotRefounded(servers []server) error {
 			logins = append(logins, LoginFile(d.dir, h.Name))
 		}
 		remains = remains || h.WasElsewhere
+		moved = moved || s.Addr != h.NodeAddr()
+		interrupted = interrupted && h.installed() && !h.WasSetUp
+	}
+	if interrupted {
+		return nil
+	}
+	if name := d.hostWithData(); name != "" {
+		return fmt.Errorf("the cluster does not answer, and its known servers have no data, but %s has; recover the cluster as in "+
+			"docs/operating/recovery.md. To start an empty cluster, first stop that node and empty its data_dir", name)
 	}
 	if len(logins) > 0 && remains {
 		return fmt.Errorf("the cluster does not answer, and none of these hosts has the data of its servers; rebuild it as in "+
@@ -193,6 +220,8 @@ func (d *decider) checkNotRefounded(servers []server) error {
 	}
 	if len(logins) > 0 {
 		d.warn("all servers have lost their data, so they start an empty cluster; to restore a backup, see docs/operating/lost-cluster.md")
+	} else if moved {
+		d.warn("the servers start an empty cluster; if one has run at their former addresses, see docs/operating/lost-cluster.md")
 	}
 	return nil
 }
@@ -211,9 +240,13 @@ func (d *decider) readdress(servers []server) []server {
 // serversFor returns cluster.servers for a node whose file has the list current. If not all servers fit, the list
 // has one that is up, so that empty nodes cannot found another cluster, and the node itself, so that it can be replaced.
 func (d *decider) serversFor(name sup.NodeName, current []server) []server {
+	h, _ := d.host(name)
+	if d.Members == nil && !h.empty() {
+		return d.readdress(current)
+	}
 	// Of two servers only one fits, and a node that lists only itself founds another cluster if it loses its data.
-	shrinksToOne := len(d.servers) == 2 && len(current) > 1
-	if h, _ := d.host(name); h.installed() && (d.Members == nil || shrinksToOne) {
+	findsCluster := slices.ContainsFunc(current, func(s server) bool { return addrOf(d.servers, s.Name) != "" })
+	if len(d.servers) == 2 && h.installed() && findsCluster {
 		return d.readdress(current)
 	}
 	list := slices.Clone(d.servers)
@@ -237,7 +270,8 @@ func (d *decider) change(h Inspected) (Change, error) {
 	c.Promote = d.promotes && !isVoter
 	c.Readmit = m.Server && !m.Up
 	c.needsSecretsKey = c.Server && (c.Fresh || !isVoter)
-	if member && h.empty() {
+	// A server that has started without its data has written a new identity, so its data_dir is no longer empty.
+	if member && h.empty() || c.Readmit && h.Bootstrapping {
 		if err := checkLost(h.Name, m); err != nil {
 			return c, err
 		}

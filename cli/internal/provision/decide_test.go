@@ -86,6 +86,12 @@ func TestDecide(t *testing.T) {
 			h.Missing, h.Podman, h.Restic = []string{"podman", "restic", "nftables"}, podman, restic
 		}
 	}
+	silentWithoutLogins := func(s *Situation) {
+		silent(s)
+		for i := range s.Hosts {
+			s.Hosts[i].WasSetUp, s.Hosts[i].WasElsewhere = false, false
+		}
+	}
 	lostServer := Member{Server: true}
 	var all strings.Builder
 	for _, c := range []struct {
@@ -111,6 +117,12 @@ func TestDecide(t *testing.T) {
 		{"add agents to one server", 1, 0, three, nil},
 		{"grow with an agent and a new host", 1, 1, three + " --server", nil},
 		{"grow to two", 1, 0, "a=10.0.0.2 --server", nil},
+		{"repeated with two servers", 2, 0, "n2=10.0.0.2", func(s *Situation) {
+			s.Members["z"] = s.Members["n1"] // the founder no longer sorts first
+			delete(s.Members, "n1")
+			s.Hosts[0].Config = strings.ReplaceAll(s.Hosts[0].Config, `"n1"`, `"z"`)
+		}},
+		{"directory with only the CA", 1, 0, "n2=10.0.0.2 " + one, func(s *Situation) { s.Members, s.lastServers, s.copies = nil, nil, nil }},
 		{"containers for an existing node", 1, 0, one + " --containers", nil},
 		{"demoted server", 3, 0, one, member("n3", Member{Up: true})},
 
@@ -130,6 +142,10 @@ func TestDecide(t *testing.T) {
 		{"agent that is only down", 1, 1, "n2=10.0.0.2", member("n2", Member{})},
 		{"replace a node that is up", 3, 0, "+n2=10.0.0.9", nil},
 		{"replace an unreleased node", 3, 0, "+n2=10.0.0.9", member("n2", Member{Server: true, Unreleased: true})},
+		{"replace an unreleased server that has started empty", 3, 0, one, func(s *Situation) {
+			member("n1", Member{Server: true, Unreleased: true})(s)
+			s.Hosts[0].Bootstrapping = true
+		}},
 		{"replace an agent with a volume", 1, 1, "+n2=10.0.0.9", member("n2", Member{Volumes: []string{"shop/db"}})},
 		{"omit a lost server", 3, 0, "n4=10.0.0.4 --server", member("n3", lostServer)},
 
@@ -140,6 +156,20 @@ func TestDecide(t *testing.T) {
 		{"no answer: only server elsewhere", 1, 0, "+n1=10.0.0.9", silent},
 		{"no answer: another host may remain", 1, 1, "+" + one, silent},
 		{"no answer: only an agent remains", 1, 1, "+n1=10.0.0.1 n2=10.0.0.2", silent},
+		{"no answer: emptied founder lists only itself", 3, 0, three, func(s *Situation) {
+			silent(s)
+			h := &s.Hosts[0]
+			h.Config = string(nodeConfig(Node{Host: h.Host, Server: true}, s.lastServers[:1], false))
+			h.HasData, h.Running = false, false
+		}},
+
+		{"no answer or logins: only an agent remains", 1, 1, "+n1=10.0.0.9 n2=10.0.0.2", silentWithoutLogins},
+		{"no answer or logins: replacement waits", 3, 0, "n1=10.0.0.1 +n2=10.0.0.9", silentWithoutLogins},
+		{"no answer or logins: only server elsewhere", 1, 0, "+n1=10.0.0.9", silentWithoutLogins},
+		{"no answer or logins: first run started only the agent", 1, 1, "n1=10.0.0.1 n2=10.0.0.2", func(s *Situation) {
+			silentWithoutLogins(s)
+			s.Hosts[0].HasData, s.Hosts[0].Running = false, false
+		}},
 	} {
 		s := situation(t, c.servers, c.agents, c.line)
 		if c.tweak != nil {

@@ -37,7 +37,7 @@ type Inspected struct {
 	HasCertificates bool // of any node
 	HasData         bool // in the default data_dir
 	Running         bool
-	Bootstrapping   bool // the node waits for the first start of the other servers
+	Bootstrapping   bool // the node has started without data, and waits for the other servers
 	RestartPending  bool // an interrupted run has changed its files
 
 	WasSetUp     bool // init has started a node of this name before

@@ -191,7 +191,12 @@ func (p *Plan) checkCredentials() error {
 	if slices.ContainsFunc(nodes, func(n Node) bool { return n.Server }) {
 		needed = append(needed, secretsFile)
 	}
-	for _, name := range needed {
+	return p.checkShared(needed...)
+}
+
+// checkShared returns an error if the directory lacks one of the named files, which all servers have.
+func (p *Plan) checkShared(names ...string) error {
+	for _, name := range names {
 		if !exists(p.path(name)) {
 			return fmt.Errorf("%s is missing; copy it back from /etc/supnode on a server", p.path(name))
 		}

@@ -17,3 +17,15 @@ func TestLoginUsers(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusedUserIsNotAnUnreachableHost(t *testing.T) {
+	for stderr, want := range map[string]bool{
+		"ssh: connect to host n1 port 22: Connection refused":                     true,
+		"me@n1: Permission denied (publickey).":                                   false,
+		"Received disconnect from n1 port 22:2: Too many authentication failures": false,
+	} {
+		if got := isUnreachable(&sshError{255, stderr}); got != want {
+			t.Errorf("%s: got %t", stderr, got)
+		}
+	}
+}

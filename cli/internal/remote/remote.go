@@ -168,15 +168,21 @@ func (t *Target) Start(ctx context.Context) error {
 	return os.WriteFile(provision.LoginFile(t.plan.Dir, t.Name), []byte(t.login()+"\n"), 0o600)
 }
 
-// CheckPorts checks that the host reaches the other nodes, and that this machine reaches a server's API.
-func (t *Target) CheckPorts(ctx context.Context, all []*Target) error {
+// CheckPeers checks that the host reaches the other nodes.
+func (t *Target) CheckPeers(ctx context.Context, all []*Target) error {
 	action := "connect"
 	for _, peer := range all {
 		if peer != t {
 			action += fmt.Sprintf(" %s/%d", peer.Address, peer.Port)
 		}
 	}
-	if _, err := t.run(ctx, action, nil); err != nil || !t.change.Server {
+	_, err := t.run(ctx, action, nil)
+	return err
+}
+
+// CheckPorts calls CheckPeers, and checks that this machine reaches a server's API.
+func (t *Target) CheckPorts(ctx context.Context, all []*Target) error {
+	if err := t.CheckPeers(ctx, all); err != nil || !t.change.Server {
 		return err
 	}
 	if err := t.dial(ctx, t.AdminPort()); err != nil {

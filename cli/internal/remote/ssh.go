@@ -70,7 +70,10 @@ func (e *sshError) Error() string { return e.stderr }
 // isUnreachable reports whether ssh would fail for every user. It has one exit status for all of its own errors.
 func isUnreachable(err error) bool {
 	e, ok := errors.AsType[*sshError](err)
-	return ok && e.status == 255 && !strings.Contains(e.stderr, "Permission denied")
+	if !ok || e.status != 255 {
+		return false
+	}
+	return !strings.Contains(e.stderr, "Permission denied") && !strings.Contains(e.stderr, "Too many authentication failures")
 }
 
 func writeArchive(w io.Writer, files map[string][]byte) error {
