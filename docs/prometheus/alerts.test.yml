@@ -96,7 +96,7 @@ tests:
       - eval_time: 5m
         alertname: SupnodeServerBehind
         exp_alerts:
-          - exp_labels: {job: a, server: n2, severity: warning}
+          - exp_labels: {job: a, server: n2, severity: critical}
             exp_annotations:
               summary: "Server n2 is down or lagging"
               description: "Another server failure may cost the quorum. `supnode servers list` gives the reason."

@@ -57,7 +57,7 @@ groups:
       - alert: SupnodeServerBehind
         expr: min by (job, server) (supnode_server_up and on (job, instance) supnode_leader == 1) == 0
         for: 2m
-        labels: {severity: warning}
+        labels: {severity: critical}
         annotations:
           summary: "Server {{ $labels.server }} is down or lagging"
           description: "Another server failure may cost the quorum. `supnode servers list` gives the reason."

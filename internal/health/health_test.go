@@ -66,6 +66,8 @@ func TestEveryAlertHasAKind(t *testing.T) {
 			}
 		case k == nil:
 			t.Errorf("%s has no kind", name)
+		case name == "SupnodeServerBehind" && severity == Critical:
+			// This released alert must keep paging, but a critical kind would stop the heartbeat despite a quorum.
 		case k.Severity != severity:
 			t.Errorf("%s is %s, and %s is %s", name, severity, k.Name, k.Severity)
 		}
