@@ -15,25 +15,37 @@ const (
 // leader makes the renewals of every node late, so no rule is needed for the cluster as a whole. Renewals
 // release the starts, and a node that sends none loses its children anyway.
 type startPacer struct {
-	lateAt Instant // when the node is late unless it renews again; 0 = unknown
-	held   []*order
-	batch  int     // size of the last release
-	since  Instant // of that release, or of the first held order
+	lateAt  Instant // when the node is late unless it renews again; 0 = unknown
+	until   Instant // it was late during a bulk operation, and is paced until then
+	held    []*order
+	batch   int     // size of the last release by a timely renewal; 0 after a late one
+	trickle int     // size of the last release by a late renewal
+	since   Instant // of the last release, or of the first held order
 }
+
+// pacedLeases is how long a node stays paced, in TTLs. Otherwise each recovery would invite the next burst.
+const pacedLeases = 5
 
 // bulkOrders returns how many outstanding orders make a bulk operation.
 func (m *Machine) bulkOrders() int { return max(m.entryBudget()/16, 1) }
 
+func (m *Machine) inBulk() bool { return len(m.orders.of) > m.bulkOrders() }
+
+// batchStep returns by how much a node's batches grow. Doubling would outrun the renewals that show its
+// effect. The nodes share the step, because the servers must bear the sum of their batches.
+func (m *Machine) batchStep() int { return max(m.entryBudget()/8/len(m.members), 1) }
+
 // holdStart reports whether it has taken a spawn order, which releaseStarts will return.
 func (m *Machine) holdStart(v *member, o *order, c *fsm.Child) bool {
 	p := &v.pacer
-	overloaded := p.lateAt != 0 && m.now >= p.lateAt && len(m.orders.of) > m.bulkOrders()
-	if !overloaded && len(p.held) == 0 || o.admitted || m.replaces(c) {
+	paced := p.lateAt != 0 && m.now >= p.lateAt || m.now < p.until
+	waits := len(p.held) > 0 || paced && m.inBulk()
+	if !waits || o.admitted || m.replaces(c) {
 		o.admitted = true
 		return false
 	}
 	if len(p.held) == 0 {
-		p.batch, p.since = 0, m.now
+		p.trickle, p.since = 1, m.now
 	}
 	p.held = append(p.held, o)
 	return true
@@ -60,11 +72,18 @@ func (m *Machine) paceStarts(v *member, r *lease.Renew) {
 	case r.Left == 0: // a new session
 	case spare >= 0:
 		p.lateAt = m.now + l.H + spare
-		m.releaseStarts(v, p.batch+m.bulkOrders()) // doubling would outrun the renewals that show its effect
+		if len(p.held) > p.batch {
+			p.batch += m.batchStep()
+		}
+		m.releaseStarts(v, p.batch)
 	default:
-		p.lateAt, p.batch = m.now, min(p.batch, m.bulkOrders())
+		p.lateAt, p.batch = m.now, 0
+		if m.inBulk() {
+			p.until = m.now + pacedLeases*l.TTL
+		}
 		if m.now >= p.since+l.TTL && !m.mutant(LateNodeIsStarved) {
-			m.releaseStarts(v, min(max(2*p.batch, 2), m.bulkOrders()))
+			p.trickle = min(2*p.trickle, m.bulkOrders())
+			m.releaseStarts(v, p.trickle)
 		}
 	}
 }
@@ -75,7 +94,7 @@ func (m *Machine) releaseStarts(v *member, n int) {
 	if len(p.held) == 0 {
 		return
 	}
-	p.batch, p.since = n, m.now
+	p.since = m.now
 	for ; n > 0 && len(p.held) > 0; p.held = p.held[1:] {
 		o := p.held[0]
 		p.held[0], o.admitted = nil, true

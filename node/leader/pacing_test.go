@@ -56,12 +56,19 @@ func TestF3RenewalsReleaseStarts(t *testing.T) {
 		renewals int
 		left     int64
 		ordered  int
-	}{{5, lateLeft, 0}, {1, lateLeft, 2}, {6, lateLeft, 6}, {6, lateLeft, 10}, {1, timelyLeft, 18}, {1, timelyLeft, 30}} {
+	}{{5, lateLeft, 0}, {1, lateLeft, 2}, {6, lateLeft, 6}, {6, lateLeft, 10}, {1, timelyLeft, 14}, {1, timelyLeft, 22}, {1, timelyLeft, 30}} {
 		for range step.renewals {
 			w.renewBoth(step.left)
 		}
 		w.wantOrdered("n2", step.ordered, fmt.Sprint("after step ", i))
 	}
+	w.startMany("b", sup.OnNode("n2"), 10)
+	w.wantOrdered("n2", 30, "just after its recovery")
+	for range 6 * pacedLeases {
+		w.renewBoth(timelyLeft)
+	}
+	w.startMany("c", sup.OnNode("n2"), 10)
+	w.wantOrdered("n2", 50, "long after its recovery")
 }
 
 func TestF3MissingRenewalHoldsStarts(t *testing.T) {
