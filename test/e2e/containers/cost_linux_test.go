@@ -136,8 +136,6 @@ func BenchmarkReadmeApp(b *testing.B) {
 	commands.StartNodes(commands.Names()...)
 	commands.Run(`echo '{name: pool, children: [{id: w, count: 4, command: /bin/sleep, args: ["3600"]}]}' | supnode apply --watch 0 -`)
 	time.Sleep(idleSettle)
-	// The kernel may otherwise write back the metadata of the deploy during a window.
-	s.RunOn("builder", fmt.Sprintf("sync -f %q/*-disk %q/*-disk", h.Cluster.Dir, commands.Dir))
 	samples := map[string][][]usage{}
 	ticks := time.Tick(idleWindow / windowSamples)
 	for range windowSamples + idleWindows {
