@@ -59,6 +59,7 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.metrics.inFlight.Inc()
 	defer g.metrics.inFlight.Dec()
 	out.begin()
+	defer out.end()
 	if p := g.checkOrigin(r); p != nil {
 		g.audit.refused(r, nil, p, began)
 		writeProblem(out, p)
@@ -268,6 +269,14 @@ func (a *answer) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 // begin clears the write deadline left by the connection's previous response.
 func (a *answer) begin() {
 	_ = http.NewResponseController(a.ResponseWriter).SetWriteDeadline(time.Time{})
+}
+
+// end renews the write deadline for the last chunk, which net/http writes after the handler. A stream may have
+// been idle for longer than the deadline of its last write.
+func (a *answer) end() {
+	if a.code != http.StatusSwitchingProtocols {
+		_ = http.NewResponseController(a.ResponseWriter).SetWriteDeadline(time.Now().Add(answerTimeout))
+	}
 }
 
 func (a *answer) WriteHeader(status int) {

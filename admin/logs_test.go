@@ -227,3 +227,24 @@ func TestLogOfRealCommand(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+// idleWriter lets the write deadline pass after each flush.
+type idleWriter struct{ http.ResponseWriter }
+
+func (w idleWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w idleWriter) FlushError() error {
+	control := http.NewResponseController(w.ResponseWriter)
+	return errors.Join(control.Flush(), control.SetWriteDeadline(time.Unix(1, 0)))
+}
+
+func TestLogEndsCleanlyAfterAPause(t *testing.T) {
+	t.Parallel()
+	f := newTestAPI(t)
+	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", pool)
+	f.logs = []node.LogPiece{{Data: []byte("one\n")}}
+	s := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { f.handler.ServeHTTP(idleWriter{w}, r) }))
+	if text, err := io.ReadAll(followLog(t, s, logPath, "*/*").Body); string(text) != "one\n" || err != nil {
+		t.Errorf("got %q, %v", text, err)
+	}
+}

@@ -115,9 +115,26 @@ func (n *Node) recordPeers(ctx context.Context) {
 		}
 		n.proxy.SetTrusted(n.port.Trust().Keys)
 		_ = n.id.SetKnownHosts(n.port.KnownHosts()) // only a hint; the next round tries again
+		n.locateFormerServers(ctx)
 		if servers, differ := n.serversDiffer(); differ && fmt.Sprint(servers) != logged {
 			logged = fmt.Sprint(servers)
 			n.log.Warn("cluster.servers in the config file is not up to date; using the cluster's current servers", "file", n.cfg.serverNames(), "now", servers)
+		}
+	}
+}
+
+// locateFormerServers updates the address book for servers that have become agents and then moved. The book
+// keeps their names, but the list of servers no longer corrects their addresses.
+func (n *Node) locateFormerServers(ctx context.Context) {
+	book := n.peers.Book
+	current := book.Names()
+	for _, s := range book.All() {
+		if s.Name == n.cfg.Name || slices.Contains(current, s.Name) {
+			continue
+		}
+		if addr := n.knownAddr(s.Name); addr != "" && !slices.Contains(book.Addrs(s.Name), addr) {
+			book.AddHint(s.Name, addr)
+			_, _ = n.peers.Who(ctx, s) // the address that answers becomes the first choice
 		}
 	}
 }

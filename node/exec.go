@@ -22,12 +22,24 @@ type (
 
 // Logs returns a reader for the log of a command on any node. It works without a leader. Its errors, and
 // those of the reader, are *supervisor.Problem or the context's error.
-func (n *Node) Logs(ctx context.Context, q LogQuery) (LogReader, error) {
+func (n *Node) Logs(ctx context.Context, q LogQuery) (log LogReader, err error) {
 	ctx = withOutageReads(ctx)
 	if q.Access {
-		return n.commands.AccessLog(ctx, q, n.routes.Owners())
+		log, err = n.commands.AccessLog(ctx, q, n.routes.Owners())
+	} else {
+		log, err = n.commands.Logs(ctx, q)
 	}
-	return n.commands.Logs(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	return outageLog{log}, nil
+}
+
+// outageLog keeps a reader from waiting for a leader when it looks up nodes, children or runs.
+type outageLog struct{ LogReader }
+
+func (l outageLog) Next(ctx context.Context) (LogPiece, error) {
+	return l.LogReader.Next(withOutageReads(ctx))
 }
 
 // ListLogs returns up to 1,000 current or former commands in a supervisor's tree that have a log on a reachable

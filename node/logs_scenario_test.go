@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -51,6 +52,45 @@ func TestServerThatRestartsWithoutQuorumFindsLogsAtOnce(t *testing.T) {
 		}
 		if why := n.router.Diagnosis(); strings.Contains(why, "call who") {
 			c.fail("the diagnosis names a method: %s", why)
+		}
+	})
+}
+
+// nodeListingLog looks up the nodes, as a reader does at the end of a short log.
+type nodeListingLog struct{ *Node }
+
+func (l nodeListingLog) Next(ctx context.Context) (LogPiece, error) {
+	_, err := l.Read(ctx, Query{Kind: QueryNodes})
+	return LogPiece{}, err
+}
+
+func TestLogReaderDoesNotWaitForALeader(t *testing.T) {
+	runScenario(t, func(c *randomCluster, _, follower, _ *host) {
+		c.writeLogs(follower, sup.Key{Supervisor: "shop", Child: "web"})
+		c.isolate(follower)
+		time.Sleep(10 * c.ttl)
+		n := follower.running()
+		opened, err := n.Logs(c.ctx, LogQuery{Supervisor: "shop", Child: "web"})
+		log, ok := opened.(outageLog)
+		if !ok {
+			c.fail("got a %T: %v", opened, err)
+			return
+		}
+		log.LogReader = nodeListingLog{n} // these nodes run no commands, and a removed child needs no lookup
+		began := time.Now()
+		if _, err := log.Next(c.ctx); err != nil || time.Since(began) > time.Second {
+			c.fail("after %s: %v", time.Since(began), err)
+		}
+	})
+}
+
+func TestFormerServerIsDialedAtItsNewAddress(t *testing.T) {
+	runScenario(t, func(c *randomCluster, _, follower, agent *host) {
+		book, moved := follower.running().peers.Book, agent.running()
+		book.MarkReachable(moved.cfg.Name, "127.0.0.1:1") // from its time as a server
+		time.Sleep(10 * c.ttl)
+		if got := book.Addr(moved.cfg.Name); got != moved.port.Advertise() {
+			c.fail("it is dialed at %s", got)
 		}
 	})
 }
