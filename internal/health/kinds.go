@@ -5,7 +5,7 @@ var (
 	NodeDown = declare(Kind{
 		Name: "node_down", Severity: Warning, Cause: true, Title: "Node NODE is down",
 		Meaning: "A node has lost its lease.",
-		Remedy:  "start the node again, or remove it", OwnRemedy: true,
+		Remedy:  "start the node again, or replace or remove it", OwnRemedy: true,
 		Alerts: []string{"SupnodeNodeLost", "SupnodeNodeCutOff"},
 	})
 	ServerDown = declare(Kind{
@@ -141,8 +141,8 @@ var (
 		Remedy:  "repair the host's firewall rules", OwnRemedy: true,
 	})
 	SingleServer = declare(Kind{
-		Name: "single_server", Severity: Warning, Title: "NODE is the only server",
-		Meaning: "A cluster of three or more hosts has [one server](servers.md#add-servers), and cannot survive its loss.",
+		Name: "single_server", Severity: Warning, Title: "The cluster has too few servers",
+		Meaning: "A cluster of three or more hosts has only [one or two servers](servers.md#add-servers), so the loss of a single server stops it.",
 		Remedy:  "make three hosts servers with `supnode init --ssh --server NAME=ADDR…`",
 	})
 	Memory = declare(Kind{

@@ -51,6 +51,9 @@ func (c *command) initOverSSH(ctx context.Context, o initOptions) error {
 		}
 		if !s.decision.Partial {
 			fmt.Fprintln(c.Out, "All nodes are up.")
+			if !s.plan.First && slices.ContainsFunc(s.decision.Changes, func(c provision.Change) bool { return c.Fresh }) {
+				fmt.Fprintln(c.Out, "To move running children to the new hosts, run `supnode nodes rebalance`.")
+			}
 			c.printNextSteps(s.plan, s.context, s.current, s.targets[0].Host)
 			c.warnOfOverrides()
 			return nil

@@ -154,6 +154,9 @@ func (p *Plan) Uploads(c Change) (map[string][]byte, error) {
 		for _, e := range entries {
 			sources[e.Name()] = dir
 		}
+		if !c.Server { // it may have been one
+			delete(sources, secretsFile)
+		}
 		sources[rpc.CAFile] = p.Dir // it may have been renewed
 		if exists(p.path(tokensFile)) {
 			sources[tokensFile] = p.Dir // the node's copy may still have a revoked token

@@ -33,3 +33,13 @@ func TestPromotionWithoutSecretsKeyIsRefused(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestAgentDoesNotGetTheKeyOfAFormerServer(t *testing.T) {
+	p, err := initIn(t.TempDir(), "n1=10.0.0.1", false)
+	expect.NoError(t, err)
+	uploads, err := p.Uploads(Change{Node: Node{Host: p.Added[0].Host}, Fresh: true})
+	expect.NoError(t, err)
+	if uploads[secretsFile] != nil {
+		t.Error("the agent gets the secrets key")
+	}
+}

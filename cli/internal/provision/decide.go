@@ -110,6 +110,9 @@ func (d *decider) checkHosts() error {
 	}
 	machines := map[string]sup.NodeName{}
 	for _, h := range d.Hosts {
+		if owner := h.settings().host(); owner.Name != h.Name && d.isOwnNode(owner) {
+			return fmt.Errorf("%s: the host at %s is %s of this cluster; check the names and addresses", h.Name, h.Public(), owner.Name)
+		}
 		if err := h.check(); err != nil {
 			return fmt.Errorf("%s: %w", h.Name, err)
 		}
@@ -119,6 +122,15 @@ func (d *decider) checkHosts() error {
 		machines[h.Machine] = h.Name
 	}
 	return nil
+}
+
+// isOwnNode reports whether the cluster has a node of this name and address. Other clusters may use the name too.
+func (d *decider) isOwnNode(h Host) bool {
+	if d.Members != nil {
+		return d.Members[h.Name].Addr == h.NodeAddr()
+	}
+	files, known := d.copies[h.Name]
+	return known && files.settings().host().NodeAddr() == h.NodeAddr()
 }
 
 // followCluster takes the servers from the running cluster, and adds those to promote.
@@ -136,8 +148,8 @@ func (d *decider) followCluster() {
 		case listed || m.Up:
 		case m.Server:
 			d.promotes, d.missingServer = false, name
-			d.warn("the server %s is down, so no other host can become a server; if it is gone for good, run "+
-				"`supnode servers rm %[1]s` and `supnode nodes rm %[1]s`, and then this command with --server", name)
+			d.warn("the server %s is down, so no other host can become a server; if it is gone for good, add "+
+				"%[1]s=ADDR with a new host, or run `supnode servers rm %[1]s` and `supnode nodes rm %[1]s`, and then this command with --server", name)
 		default:
 			d.warn("%s is down and remains a member; if it is gone for good, run `supnode nodes rm %[1]s`", name)
 		}
@@ -283,6 +295,9 @@ func (d *decider) change(h Inspected) (Change, error) {
 	if err := d.planFiles(&c); err != nil {
 		return c, err
 	}
+	if !c.Fresh && len(c.edits) > 0 && h.UnknownKey != "" {
+		return c, errors.New(h.UnknownKey)
+	}
 	if err := d.planPrograms(&c, h); err != nil {
 		return c, err
 	}
@@ -292,6 +307,7 @@ func (d *decider) change(h Inspected) (Change, error) {
 		c.Start = true
 	case moved || h.RestartPending || edited && !member:
 		c.Restart, c.InTurn = true, m.Up
+	case isVoter && len(d.servers) == 2: // it cannot restart in place, and learns the servers from the cluster
 	case m.Up:
 		c.Reload = edited || c.Promote // an interrupted run may have added the key
 	}
@@ -322,6 +338,9 @@ func (d *decider) planFiles(c *Change) (err error) {
 	if files.Config == "" {
 		containers := slices.ContainsFunc(d.servers, func(s server) bool { return d.files(s.Name).settings().allowsAnyImage() })
 		files.Config = string(nodeConfig(c.Node, c.servers, *cmp.Or(d.Containers, &containers)))
+	}
+	if c.Fresh && !c.Server { // the directory may be that of a former server
+		files.Config = withoutBlock(files.Config, "secrets")
 	}
 	current := files.settings()
 	c.Containers = current.runsContainers()

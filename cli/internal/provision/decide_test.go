@@ -128,6 +128,8 @@ func TestDecide(t *testing.T) {
 
 		{"move", 3, 0, "n1=10.0.0.1 n2=10.0.0.9", nil},
 		{"move while a server is down", 3, 0, "n2=10.0.0.9", member("n3", lostServer)},
+		{"swapped addresses", 3, 0, "n2=10.0.0.3 n3=10.0.0.2", func(s *Situation) { s.Hosts[0].Files = Files{Config: s.copies["n3"].Config} }},
+		{"typo in a file to edit", 3, 0, "n2=10.0.0.9", func(s *Situation) { s.Hosts[0].UnknownKey = `unknown key "logg"` }},
 		{"interrupted move", 1, 0, one, func(s *Situation) { s.Hosts[0].RestartPending = true }},
 		{"add a public name", 1, 0, one + ",n1.example.com", func(s *Situation) { s.URLs = append(s.URLs, "https://proxy.example.com") }},
 		{"address edited on the host", 1, 0, one, func(s *Situation) {
@@ -147,6 +149,7 @@ func TestDecide(t *testing.T) {
 			s.Hosts[0].Bootstrapping = true
 		}},
 		{"replace an agent with a volume", 1, 1, "+n2=10.0.0.9", member("n2", Member{Volumes: []string{"shop/db"}})},
+		{"removed server returns as an agent", 3, 0, "n1=10.0.0.1 +n2=10.0.0.9", func(s *Situation) { delete(s.Members, "n2") }},
 		{"omit a lost server", 3, 0, "n4=10.0.0.4 --server", member("n3", lostServer)},
 
 		{"no answer: wrong address", 1, 0, "n1=10.0.0.9 n2=10.0.0.2 --server", silent},

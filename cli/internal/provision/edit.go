@@ -156,6 +156,13 @@ func (e edit) apply(text string) string {
 	return strings.Join(slices.Replace(lines, start+from, start+to, replacement...), "")
 }
 
+// withoutBlock removes a top-level key and its value.
+func withoutBlock(text, block string) string {
+	lines := slices.Collect(strings.Lines(text))
+	start, end := findKey(lines, "", block)
+	return strings.Join(slices.Delete(lines, start, end), "")
+}
+
 // findKey returns the range of the lines of a key and its value, or an empty range at the end.
 func findKey(lines []string, indent, key string) (start, end int) {
 	start = slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, indent+key+":") })

@@ -27,6 +27,7 @@ type Inspected struct {
 	IPs        []string // those of its interfaces and of its login; empty if unknown
 	Unresolved []string // the addresses of the listed hosts that it cannot resolve
 	BusyPorts  []int
+	UnknownKey string // the error with which its supnode rejects a key of the config file
 
 	CanInstall     bool     // it has a known package manager
 	Missing        []string // packages

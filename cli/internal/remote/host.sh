@@ -53,6 +53,8 @@ inspect() {
   report machine "$(cat /proc/sys/kernel/random/boot_id)" "$(readlink /proc/self/ns/net)" # clones share /etc/machine-id
   report_file config $etc/supnode.yaml
   report_file certificate "$etc/$node.pem"
+  # Other errors wait for update_files, because a new address, certificate or secrets key may correct them.
+  $bin config check $etc/supnode.yaml 2>&1 | sed -n 's/^supnode: //; /: unknown key /s/^/@unknown_key /p'
   for fact in can_install packaged has_program has_certificates has_data running bootstrapping restart_pending; do
     if $fact; then report is $fact; fi
   done

@@ -130,6 +130,7 @@ func (t *Target) facts(found reports, loginIPs []string) provision.Inspected {
 		Files:           provision.Files{Config: string(t.inspectedConfig), Certificate: t.plan.Issued(found.file("@certificate"))},
 		Machine:         found.first("@machine"),
 		Unresolved:      found["@unresolved"],
+		UnknownKey:      found.first("@unknown_key"),
 		CanInstall:      is("can_install"),
 		Missing:         found["@missing"],
 		Podman:          found.first("@podman"),

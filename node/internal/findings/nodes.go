@@ -19,7 +19,7 @@ func downNodes(state *fsm.State) (found []service.Problem) {
 	for n := range state.Nodes() {
 		if n.Status == fsm.MemberDown {
 			found = append(found, service.Problem{Node: n.Name,
-				Detail: "it is down; start it again or, if it is gone for good, run " + service.RemovalCommands(state, n.Name)})
+				Detail: "it is down; start it again or, if it is gone for good, run " + service.LostNodeCommands(state, n.Name)})
 		}
 	}
 	return found
@@ -43,8 +43,8 @@ func unavailableServers(servers []sup.ServerInfo, node func(sup.NodeName) *fsm.N
 	return found
 }
 
-// singleServer finds the only server of a cluster that has enough hosts for three. More servers on one machine
-// would not survive its loss either.
+// singleServer finds a cluster that the loss of a single server would stop, although it has enough hosts for three.
+// More servers on one machine would not survive its loss either.
 func singleServer(servers int, nodes iter.Seq[*fsm.Node]) (found []service.Problem) {
 	hosts := map[string]bool{}
 	for n := range nodes {
@@ -55,10 +55,13 @@ func singleServer(servers int, nodes iter.Seq[*fsm.Node]) (found []service.Probl
 			found = append(found, service.Problem{Node: n.Name, Detail: "it is the only server, so the cluster cannot survive its loss"})
 		}
 	}
-	if servers != 1 || len(hosts) < 3 {
-		return nil
+	switch {
+	case len(hosts) >= 3 && servers == 1:
+		return found
+	case len(hosts) >= 3 && servers == 2:
+		return []service.Problem{{Detail: "the cluster has only two servers, so it cannot survive the loss of either"}}
 	}
-	return found
+	return nil
 }
 
 // reservation is the memory of a node in bytes.

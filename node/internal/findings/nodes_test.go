@@ -14,6 +14,8 @@ func TestSingleServerIsReportedFromThreeHosts(t *testing.T) {
 		addrs, want string
 	}{
 		{1, "a:1 b:1 c:1", "only server"},
+		{2, "a:1 b:1 c:1", "only two servers"},
+		{2, "a:1 b:1", ""},
 		{3, "a:1 b:1 c:1", ""},
 		{1, "a:1 b:1 b:2", ""},
 		{1, "127.0.0.1:1 127.0.0.2:1 127.0.0.3:1", ""},

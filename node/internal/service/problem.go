@@ -65,24 +65,43 @@ func WorkloadProblem(of sup.Name, format string, args ...any) Problem {
 	return Problem{Supervisor: of, Detail: fmt.Sprintf(format, args...)}
 }
 
-// RemovalCommands returns the commands that remove a stopped node, in the order in which they are accepted. Its
-// volumes are restored first, so that the node can still return with them if that fails.
-func RemovalCommands(state *fsm.State, name sup.NodeName) string {
-	var steps []string
+// LostNodeCommands returns the commands for a node that is gone for good. A server is replaced rather than removed,
+// so that the cluster survives the next loss too.
+func LostNodeCommands(state *fsm.State, name sup.NodeName) string {
+	if !isServer(state, name) {
+		return RemovalCommands(state, name)
+	}
+	replace := fmt.Sprintf("`supnode init --ssh %s=ADDR` with a new host; see docs/operating/replace-host.md", name)
+	return strings.Join(append(evacuationCommands(state, name), replace), ", then ")
+}
+
+func isServer(state *fsm.State, name sup.NodeName) bool {
+	n := state.Node(name)
+	return n != nil && n.Voter || slices.ContainsFunc(state.Servers(), func(s fsm.Server) bool { return s.Node == name })
+}
+
+// evacuationCommands returns the commands that let the children of a stopped node run elsewhere.
+func evacuationCommands(state *fsm.State, name sup.NodeName) (steps []string) {
 	if state.NeedsRelease(name) {
 		steps = append(steps, fmt.Sprintf("`supnode nodes release %s`", name))
 	}
-	saved, unsaved := volumesByBackup(state, name)
+	saved, _ := volumesByBackup(state, name)
 	if len(saved) == 1 {
 		steps = append(steps, fmt.Sprintf("`supnode volumes restore %s --node NODE`", saved[0]))
 	} else if len(saved) > 1 {
 		steps = append(steps, "`supnode volumes restore --all --node NODE`")
 	}
-	isServer := func(s fsm.Server) bool { return s.Node == name }
-	if n := state.Node(name); n != nil && n.Voter || slices.ContainsFunc(state.Servers(), isServer) {
+	return steps
+}
+
+// RemovalCommands returns the commands that remove a stopped node, in the order in which they are accepted. Its
+// volumes are restored first, so that the node can still return with them if that fails.
+func RemovalCommands(state *fsm.State, name sup.NodeName) string {
+	steps := evacuationCommands(state, name)
+	if isServer(state, name) {
 		steps = append(steps, fmt.Sprintf("`supnode servers rm %s`", name))
 	}
-	if len(unsaved) > 0 {
+	if _, unsaved := volumesByBackup(state, name); len(unsaved) > 0 {
 		steps = append(steps, fmt.Sprintf("`supnode nodes rm %s --yes`, which gives up its volumes that have no backup", name))
 	} else {
 		steps = append(steps, fmt.Sprintf("`supnode nodes rm %s`", name))

@@ -17,7 +17,12 @@ on 3 sh -c 'systemctl stop supnode; rm -r /etc/supnode /var/lib/supnode'
 supnode init --ssh n3=10.0.0.3 | has 'replace the lost agent'
 test "$(context)" = 10.0.0.1
 
-# Their promotion keeps the commands and the edits.
+# A typo on the last host is found before the first one is changed.
+on 3 sed -i '$a logg: {}' /etc/supnode/supnode.yaml
+exits 1 supnode init --ssh --server n2=10.0.0.2 n3=10.0.0.3 | has 'n3: /etc/supnode/supnode.yaml:' | has 'No host was changed'
+on 3 sed -i '$d' /etc/supnode/supnode.yaml
+
+# The promotion of the agents keeps the commands and the edits.
 supnode run nap --node n2 --on-disconnect keep -- sleep 1000
 nap=$(on 2 pgrep -x sleep)
 on 2 sh -c 'echo "log: {level: info}  # edited" >> /etc/supnode/supnode.yaml'
@@ -32,6 +37,7 @@ power_off 2
 boot 4
 exits 1 supnode init --ssh n2=10.0.0.4 | has 'supnode nodes release n2' | has 'No host was changed'
 supnode init --ssh --dry-run n1=10.0.0.1 2>&1 | has 'the server n2 is down'
+supnode status | has 'supnode nodes release n2`, then `supnode init --ssh n2=ADDR`'
 supnode nodes release n2
 supnode init --ssh n1=10.0.0.1 n2=10.0.0.4 n3=10.0.0.3 | has 'replace the lost server'
 await 'voters | has "n1=10.0.0.1:7101 n2=10.0.0.4:7101 n3=10.0.0.3:7101"'

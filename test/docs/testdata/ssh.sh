@@ -46,14 +46,14 @@ on 2 restic version
 
 # A host that is in use keeps its identity.
 exits 1 init --dir other | has 'another node'
-exits 1 init n3=10.0.0.22 | has 'another node'
+exits 1 init n3=10.0.0.22 | has 'is n2 of this cluster'
 exits 2 init --containers | has 'set up without --containers'
 
 # Adding a host leaves the others alone, with their edits.
 supnode run nap --node n1 --on-disconnect keep -- sleep 1000
 nap=$(on 1 pgrep -x sleep)
 on 1 sh -c 'echo "# edited" >> /etc/supnode/supnode.yaml'
-init $n2 n3=10.0.0.3 | has 'n1 (root@10.0.0.1): nothing to change' | has 'for an agent'
+init $n2 n3=10.0.0.3 | has 'n1 (root@10.0.0.1): nothing to change' | has 'for an agent' | has 'supnode nodes rebalance'
 on 1 grep edited /etc/supnode/supnode.yaml
 test "$(on 1 pgrep -x sleep)" = "$nap"
 

@@ -128,7 +128,7 @@ func TestAdviceForALostHostRemovesItAfterTheRestore(t *testing.T) {
 	w := newWorld(t, "db pgdata")
 	advises := func(want string) {
 		t.Helper()
-		if got := service.RemovalCommands(w.State, "a1"); got != want {
+		if got := service.LostNodeCommands(w.State, "a1"); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/health"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -70,5 +71,12 @@ func TestProblems(t *testing.T) {
 				t.Errorf("a problem shows output: %s", list[0].Detail)
 			}
 		}
+	}
+}
+
+func TestMissingBackupDoesNotDenyThoseOfEarlierCopies(t *testing.T) {
+	found := problemsOf(sup.BackupStatus{Backups: []sup.BackupInfo{{Name: "shop/data"}}})[health.BackupMissing]
+	if len(found) != 1 || !strings.HasPrefix(found[0].Detail, "the current copy of volume shop/data") {
+		t.Errorf("got %v", found)
 	}
 }

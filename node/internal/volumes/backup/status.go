@@ -125,6 +125,9 @@ func problemsOf(status sup.BackupStatus) map[*health.Kind][]service.Problem {
 			if b.Overdue {
 				add(health.BackupOverdue, "the backup of %s is overdue: %s; try `supnode backups run %s`", what, lastSuccess(b), b.Name)
 			} else if b.Last.IsZero() && b.Failure == "" {
+				if k != fsm.StateBackup { // the copy before a move or a restore may have backups
+					what = "the current copy of " + what
+				}
 				add(health.BackupMissing, "%s has no backup yet; wait for it, or run `supnode backups run %s`", what, b.Name)
 			}
 		}
