@@ -67,9 +67,16 @@ func TestLostDatabaseHostLooksTheSameEverywhere(t *testing.T) {
 		return nil
 	})
 
-	for _, advice := range regexp.MustCompile("`(.*?)`").FindAllStringSubmatch(status[0], -1) {
+	preparation, _, replaces := strings.Cut(status[0], "`supnode init --ssh n3=ADDR`")
+	if !replaces {
+		t.Fatalf("the advice does not replace the server: %s", status[0])
+	}
+	for _, advice := range regexp.MustCompile("`(.*?)`").FindAllStringSubmatch(preparation, -1) {
 		c.Run(advice[1])
 	}
+	// There is no other host here. TestInitChangesMembers replaces a server.
+	c.Run("supnode servers rm n3")
+	c.Run("supnode nodes rm n3 --yes")
 	b.sees(".summary", "2/2 nodes up")
 }
 
