@@ -12,6 +12,8 @@ import (
 const (
 	// commitRefresh is how often an idle follower is told the commit index again.
 	commitRefresh = time.Second
+	// A leader is busy if it has written to its log twice within busyPeriod. An idle one writes single Ticks.
+	busyPeriod = 2 * time.Second
 	// minSlack is the part of the election timeout that is left for delays. A shorter timeout gets every
 	// heartbeat.
 	minSlack = 200 * time.Millisecond
@@ -21,6 +23,8 @@ const (
 // times per election timeout, at random moments. It holds a heartbeat until the first tick after the last
 // successful request, so that all followers share one wake-up. It also holds requests that only repeat the
 // commit index, until the log grows or the next tick of commitRefresh.
+//
+// A held heartbeat leaves less of the election timeout for delays, so a busy leader holds none.
 type quietTransport struct {
 	transport
 	interval time.Duration // between the ticks of heartbeats, which are not held unless it is positive
@@ -32,6 +36,8 @@ type quietTransport struct {
 	last    uint64     // index of the last entry stored by this process
 	changed chan struct{}
 	peers   map[raft.ServerID]contact
+	// The times of the last two writes to the log.
+	stored, storedBefore time.Time
 }
 
 // contact describes a follower's latest successful requests.
@@ -54,6 +60,7 @@ func (t *quietTransport) wake(last uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.last = last
+	t.stored, t.storedBefore = time.Now(), t.stored
 	close(t.changed)
 	t.changed = make(chan struct{})
 }
@@ -88,12 +95,13 @@ func (t *quietTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress
 func (t *quietTransport) skips(id raft.ServerID, req *raft.AppendEntriesRequest) bool {
 	t.mu.Lock()
 	c, last, changed := t.peers[id], t.last, t.changed
+	busy := time.Since(t.storedBefore) < busyPeriod
 	t.mu.Unlock()
 	switch {
 	case c.term != req.Term || len(req.Entries) > 0:
 		return false
 	case isHeartbeat(req):
-		return t.interval > 0 && t.hold(poll.NextTick(c.sent, t.interval), nil)
+		return !busy && t.interval > 0 && t.hold(poll.NextTick(c.sent, t.interval), nil)
 	case req.PrevLogEntry != last || c.commit != last:
 		return false
 	}

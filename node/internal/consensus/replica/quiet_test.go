@@ -60,6 +60,9 @@ func TestOnlyRedundantRequestsAreSkipped(t *testing.T) {
 		time.AfterFunc(time.Millisecond, func() { quiet.wake(6) })
 		expect("the commit index until the log grows", commit, 0, time.Millisecond)
 		expect("the commit index after the log grew", commit, 1, 0)
+		expect("a heartbeat of a busy leader", heartbeat, 1, 0)
+		time.Sleep(busyPeriod)
+		expect("a heartbeat after a pause", heartbeat, 1, 0)
 		leads = false
 		expect("a heartbeat that outlasts the leadership", heartbeat, 0, quiet.interval-time.Millisecond)
 		expect("another entry", entry, 1, 0)
