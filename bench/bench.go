@@ -32,7 +32,6 @@ type bench struct {
 	lease    history.Timing
 	agents   int
 	actors   int
-	cpu      float64 // first limit of the goal overload
 	profiles string
 	keep     bool
 	rounds   uint // of each experiment, or 0

@@ -39,7 +39,6 @@ func runBenchmark() (err error) {
 	flag.DurationVar(&b.lease.TTL, "ttl", 3*time.Second, "lease_ttl; heartbeat_interval is a sixth of it")
 	flag.IntVar(&b.agents, "agents", 1000, "number of agents of the large cluster, at least 10")
 	flag.IntVar(&b.actors, "actors", 1_000_000, "number of actors on those agents, more than 10,000")
-	flag.Float64Var(&b.cpu, "cpu", 0.8, "number of cores that all nodes share at the beginning of the goal overload")
 	flag.StringVar(&b.profiles, "profiles", "", "directory for CPU and heap profiles of the goals start, failover, memory, bulk and large")
 	flag.BoolVar(&b.keep, "keep", false, "keep the logs and data directories of the nodes")
 	flag.UintVar(&b.rounds, "rounds", 0, "rounds of each experiment; more reduce the noise (default: 1 to 12, by experiment)")
@@ -48,7 +47,7 @@ func runBenchmark() (err error) {
 	if *goals != "" {
 		b.goals, err = regexp.Compile("^(" + *goals + ")$")
 	}
-	tooSmall := b.agents <= agentProcesses || b.actors <= sup.MaxCount || b.cpu <= 0
+	tooSmall := b.agents <= agentProcesses || b.actors <= sup.MaxCount
 	if err != nil || flag.NArg() > 0 || tooSmall || *format != "table" && *format != "json" {
 		flag.Usage()
 		os.Exit(2)

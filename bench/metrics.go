@@ -81,7 +81,8 @@ var (
 	largeOtherLapses  = define("large", "Leases lost in all other phases", "", atMost(0))
 	largeLeaseUsed    = define("large", "Most of a lease used before a renewal", "%", atMost(50))
 
-	overloadLimit = define("overload", "Lowest CPU limit without a lost lease", "%", ratio(0.95, lastRelease.Commit, released))
+	overloadRest  = define("overload", "Actors left when a lease was lost", "", atMost(0))
+	overloadStart = define("overload", "Start all actors", "s", nil)
 
 	bulkAllCores  = defineBulk("")
 	bulkHalfCores = defineBulk(", half CPU")

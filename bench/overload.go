@@ -2,54 +2,49 @@ package main
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"log"
 	"time"
 
-	"github.com/supnode/supnode/bench/actors"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-const (
-	overloadAgents = 300
-	// Each replica set gets overloadStep times the CPU of the one before it.
-	overloadStep, overloadSets = 0.9, 25
-)
+// overloadStep is the number of actors between two checks of the leases, which cost CPU time themselves.
+const overloadStep = 5 * sup.MaxCount
 
-// overload starts replica sets under a falling CPU limit until a lease is lost. A fixed limit would tell
-// two versions apart only on machines of one speed.
+// overload starts the actors of the large cluster until a lease is lost. It is meant to run under a CPU quota,
+// which stands in for a slower machine.
 func (c *actorCluster) overload(ctx context.Context) error {
-	l, err := c.addAgents(ctx, min(c.bench.agents, overloadAgents))
+	l, err := c.addAgents(ctx, c.bench.agents)
 	if err != nil {
 		return err
 	}
-	survived := 0.0
-	for i, limit := 0, c.bench.cpu; i < overloadSets && l.survivesStart(ctx, limit); i++ {
-		survived, limit = limit, limit*overloadStep
+	began := time.Now()
+	for rest := c.bench.actors; rest > 0; rest -= overloadStep {
+		log.Printf("%s: %d actors left", c.name, rest)
+		if err := l.startKeepingLeases(ctx, min(rest, overloadStep)); err != nil {
+			log.Printf("%s: %v", c.name, err)
+			c.count(overloadRest, rest)
+			return ctx.Err()
+		}
 	}
-	if survived == 0 {
-		return errors.New("the first replica set failed; raise -cpu")
-	}
-	c.add(overloadLimit, 100*survived)
-	return ctx.Err()
+	c.count(overloadRest, 0)
+	c.time(overloadStart, time.Since(began))
+	return nil
 }
 
-// survivesStart reports whether a replica set starts on the given number of cores without costing a lease.
-func (l *largeCluster) survivesStart(ctx context.Context, cores float64) bool {
-	ctx, cancel := context.WithTimeout(ctx, 15*l.bench.lease.TTL)
+// startKeepingLeases starts n actors, and returns an error if that costs a lease.
+func (l *largeCluster) startKeepingLeases(ctx context.Context, n int) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute) // a start cannot end once all agents have exited
 	defer cancel()
-	began, release := time.Now(), l.Throttle(ctx, cores)
-	err := l.startSet(ctx, l.leader, sup.MaxCount)
-	release()
-	var leases actors.Lease
-	if err == nil {
-		leases, err = l.leases(ctx, append(serversExcept(noNode), l.agents...)) // fails if a lost lease has ended a process
+	for ; n > 0; n -= sup.MaxCount {
+		if err := l.startSet(ctx, l.leader, n); err != nil {
+			return err
+		}
 	}
-	if err != nil {
-		log.Printf("%s, %.2f cores: %v", l.name, cores, err)
-		return false
+	leases, err := l.leases(ctx, append(serversExcept(noNode), l.agents...)) // fails if a lost lease has ended a process
+	if err == nil && leases.Lapses > 0 {
+		err = fmt.Errorf("%d leases were lost", leases.Lapses)
 	}
-	log.Printf("%s, %.2f cores: %.1f s, %d leases lost, shortest lease left %.2f s",
-		l.name, cores, time.Since(began).Seconds(), leases.Lapses, leases.Margin.Seconds())
-	return leases.Lapses == 0
+	return err
 }

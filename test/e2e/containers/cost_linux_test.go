@@ -152,10 +152,10 @@ func BenchmarkReadmeApp(b *testing.B) {
 
 const (
 	// Ticks reach their idle rate within idleSettle.
-	idleSettle, idleWindow = 80 * time.Second, time.Minute
-	// A window has only three log entries, and may catch a fourth at its edge. The result is therefore the median of
+	idleSettle, idleWindow = 80 * time.Second, 3 * time.Minute
+	// A window has only nine log entries, and may catch a tenth at its edge. The result is therefore the median of
 	// idleWindows that begin one sample apart.
-	windowSamples, idleWindows = 8, 3
+	windowSamples, idleWindows = 24, 3
 )
 
 // usage is in seconds and bytes.
