@@ -45,7 +45,8 @@ func TestStartingChildShowsWhy(t *testing.T) {
 	succeed(t, errors.Join(os.Remove(archive), syscall.Mkfifo(archive, 0o600)))
 	defer func() {
 		writer, err := os.OpenFile(archive, os.O_RDWR, 0)
-		succeed(t, errors.Join(err, os.Remove(archive), writer.Close()))
+		// The server continues now, and may be the first to remove the damaged archive.
+		succeed(t, errors.Join(err, os.RemoveAll(archive), writer.Close()))
 	}()
 	c.start("a1")
 	c.ready()
