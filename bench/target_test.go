@@ -38,7 +38,8 @@ func TestTargetsAndRegressions(t *testing.T) {
 		met, regressed    bool
 	}{
 		{startRate1k, commitRate64, 20, true, false}, {startRate1k, commitRate64, 9.5, false, false}, {startRate1k, commitRate64, 9, false, true},
-		{crash, commit, 10.5, true, false}, {crash, commit, 11.5, true, true}, {crash, commit, 13, false, true},
+		{crash, commit, 10.5, true, false}, {crash, commit, 11.5, true, true},
+		{crash, commit, 21.5, true, true}, {crash, commit, 22.5, false, true},
 	} {
 		b := &bench{current: newVersion("a")}
 		b.current.add(c.metric, c.current)
