@@ -59,16 +59,19 @@ func TestLeadershipBeginsAfterBarrierIsApplied(t *testing.T) {
 	})
 	var tasks sync.WaitGroup
 	t.Cleanup(tasks.Wait)
+	// A watcher keeps the apply from finishing. Holding the state's lock could block the leader before it proposes.
+	applying, finish := context.WithCancel(t.Context())
+	defer finish()
 	r := m.replica
-	r.FSM.View(func(*fsm.State) { // nothing is applied meanwhile
-		tasks.Go(func() { r.Run(t.Context()) })
-		tasks.Go(func() { m.Run(t.Context()) })
-		await.True(t, "the barrier commits", func() bool { return r.HasCommands() && r.Raft.CommitIndex() == r.Raft.LastIndex() })
-		select {
-		case <-leading:
-			t.Error("the server leads before it has applied its barrier")
-		case <-time.After(200 * time.Millisecond):
-		}
-	})
+	r.FSM.OnApplied(func(fsm.Applied) { <-applying.Done() })
+	tasks.Go(func() { r.Run(t.Context()) })
+	tasks.Go(func() { m.Run(t.Context()) })
+	await.True(t, "the barrier commits", func() bool { return r.HasCommands() && r.Raft.CommitIndex() == r.Raft.LastIndex() })
+	select {
+	case <-leading:
+		t.Error("the server leads before it has applied its barrier")
+	case <-time.After(200 * time.Millisecond):
+	}
+	finish()
 	await.True(t, "the server leads", func() bool { return m.Leadership() != nil })
 }
