@@ -159,6 +159,18 @@ func (l *Logs) block(path string, why error) {
 	}
 }
 
+// blockedWriters returns the writers whose output is being dropped.
+func (l *Logs) blockedWriters() (writers []*Writer) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for path := range l.blocked {
+		if c := l.open[path]; c != nil {
+			writers = append(writers, c)
+		}
+	}
+	return writers
+}
+
 // LogHealth reports whether command output is being written.
 type LogHealth struct {
 	Blocked int    // logs of running commands that cannot be written now: their output is dropped

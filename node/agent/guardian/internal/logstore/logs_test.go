@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -17,6 +18,7 @@ import (
 	"github.com/supnode/supnode/internal/diskspace"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
 	"golang.org/x/sys/unix"
 )
@@ -100,6 +102,36 @@ func TestLogPathsAreUnique(t *testing.T) {
 			t.Errorf("%s: %q %v", path, text, err)
 		}
 	}
+}
+
+func TestBlockedLogOfSilentCommandRecovers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		l := NewLogs(dir, LogConfig{}, hclog.NewNullLogger())
+		path := filepath.Join(dir, "pool", "w1.log")
+		expect.NoError(t, os.MkdirAll(path, 0o750))
+		c := OpenWriter(l, sup.Key{Supervisor: "pool", Child: "w1"})
+		defer c.Release()
+		go l.Keep(t.Context())
+		fmt.Fprint(c, "lost\n")
+		afterRetries := func() LogHealth {
+			time.Sleep(3 * retryInterval)
+			synctest.Wait()
+			return l.Health()
+		}
+		if h := afterRetries(); h.Blocked != 1 || h.Lost != 5 {
+			t.Errorf("while the log is a directory: %+v", h)
+		}
+		expect.NoError(t, os.Remove(path))
+		if h := afterRetries(); h.Blocked != 0 || h.Lost != 5 {
+			t.Errorf("after the repair: %+v", h)
+		}
+		text, err := os.ReadFile(path)
+		expect.NoError(t, err)
+		if want := "supnode: 5 bytes of output are missing here: open " + path + ": is a directory\n"; string(text) != want {
+			t.Errorf("the log is %q, want %q", text, want)
+		}
+	})
 }
 
 // Dropped output is counted, logged once, shown in Health, and noted in the file after recovery.

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/supnode/supnode/internal/diskspace"
@@ -29,8 +30,17 @@ type oldLog struct {
 }
 
 // Keep applies MaxAge and MaxTotal periodically until ctx ends. It never removes the log of a
-// running command.
+// running command. It also retries the logs that cannot be written.
 func (l *Logs) Keep(ctx context.Context) {
+	var retries sync.WaitGroup
+	defer retries.Wait()
+	retries.Go(func() {
+		for range poll.Tick(ctx, retryInterval) {
+			for _, c := range l.blockedWriters() {
+				c.retry()
+			}
+		}
+	})
 	for range poll.Every(ctx, pruneInterval) {
 		l.prune(ctx, time.Now())
 	}

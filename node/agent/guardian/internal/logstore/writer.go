@@ -21,6 +21,8 @@ const (
 	stallFor = time.Second
 	// warnEvery is the minimum interval between warnings about one log.
 	warnEvery = time.Minute
+	// retryInterval is how often a blocked log is tried while its command is silent.
+	retryInterval = 5 * time.Second
 )
 
 // errStalled is the reason for dropping output while a write is blocked.
@@ -54,12 +56,13 @@ type Writer struct {
 	index  bool            // it was begun with BeginIndexed
 }
 
-// piece is a chunk of output or the start of an incarnation.
+// piece is a chunk of output, the start of an incarnation, or a retry.
 type piece struct {
 	at    time.Time
 	text  []byte
 	begin sup.Incarnation
 	index bool // the log needs an index
+	retry bool // it writes only the notice of lost output
 }
 
 var pieces = sync.Pool{New: func() any { b := make([]byte, pieceSize); return &b }}
@@ -114,6 +117,20 @@ func (c *Writer) put(p piece) {
 		p.free()
 		return
 	}
+	c.enqueue(p)
+}
+
+// retry finds out whether a blocked log is writable again, which a silent command would never show.
+func (c *Writer) retry() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.why != nil && !c.writing {
+		c.enqueue(piece{at: time.Now(), retry: true})
+	}
+}
+
+// enqueue passes a piece to the writer goroutine. c.mu must be held.
+func (c *Writer) enqueue(p piece) {
 	c.queue = append(c.queue, p)
 	if !c.writing {
 		c.writing = true
@@ -191,6 +208,7 @@ func (c *Writer) closeIfUnused() {
 	if c.users == 0 && !c.writing {
 		delete(c.logs.open, c.path)
 		delete(c.logs.blocked, c.path)
+		c.why = nil // so that no retry reopens the file
 		c.close()
 	}
 }
@@ -211,13 +229,16 @@ func (c *Writer) append(p piece, lost int64, why error) (written int, noticed bo
 			return 0, false, err
 		}
 	}
-	most := c.logs.config.MaxSize
-	if c.length > 0 && (c.length+int64(len(p.text)) > most || c.times.size() >= max(most, MinLogSize)) {
+	size, most := int64(len(p.text)), c.logs.config.MaxSize
+	if p.retry {
+		size = pieceSize // room for the notice alone does not make the log writable
+	}
+	if c.length > 0 && (c.length+size > most || c.times.size() >= max(most, MinLogSize)) {
 		if err := c.rotate(); err != nil {
 			return 0, false, err
 		}
 	}
-	if err := diskspace.CheckUrgent(c.logs.dir, int64(len(p.text))); err != nil {
+	if err := diskspace.CheckUrgent(c.logs.dir, size); err != nil {
 		return 0, false, err
 	}
 	if lost > 0 {
@@ -229,6 +250,9 @@ func (c *Writer) append(p piece, lost int64, why error) (written int, noticed bo
 			return 0, false, err
 		}
 		noticed = true
+	}
+	if p.retry {
+		return 0, noticed, nil
 	}
 	if p.text != nil {
 		written, err = c.add(p.text, p.at)
