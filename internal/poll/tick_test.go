@@ -45,6 +45,19 @@ func TestLoopsThatBeginApartShareTheirTicks(t *testing.T) {
 	})
 }
 
+func TestSleepThatIsOverStillSeesCancellation(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	if !Sleep(ctx, 0) {
+		t.Fatal("Sleep failed before the cancellation")
+	}
+	cancel()
+	for range 100 {
+		if Sleep(ctx, -time.Second) {
+			t.Fatal("Sleep succeeded after the cancellation")
+		}
+	}
+}
+
 func TestTicksCountFromTheStartOfTheProcess(t *testing.T) {
 	if got := NextTick(origin.Add(1300*time.Millisecond), time.Second).Sub(origin); got != 2*time.Second {
 		t.Errorf("the tick is %s after the start, want 2s", got)
