@@ -47,7 +47,7 @@ type memory struct {
 const started = int64(1_700_000_000e9)
 
 func newMemory(t *testing.T) *memory {
-	m := &memory{t: t, state: fsm.New(), leader: "n1", moved: make(chan struct{})}
+	m := &memory{t: t, state: fsm.Options{ShareSpecs: true}.New(), leader: "n1", moved: make(chan struct{})}
 	m.apply(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Settings: fsm.Settings{
 		HeartbeatInterval: 500e6, LeaseTTL: 3e9, FastFailover: "off", EventHistory: 4096,
 	}, Version: format.Version}})

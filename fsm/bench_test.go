@@ -101,7 +101,7 @@ func BenchmarkWriteTo(b *testing.B) {
 func BenchmarkRestore(b *testing.B) {
 	image := snapshot(b, full(b, 100_000))
 	for b.Loop() {
-		if _, err := Restore(bytes.NewReader(image)); err != nil {
+		if _, err := serverOptions.Restore(bytes.NewReader(image)); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -114,7 +114,7 @@ func BenchmarkMemory(b *testing.B) {
 		image := snapshot(b, full(b, 100_000))
 		runtime.GC()
 		runtime.ReadMemStats(&before)
-		s, err := Restore(bytes.NewReader(image))
+		s, err := serverOptions.Restore(bytes.NewReader(image))
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -146,7 +146,7 @@ func BenchmarkRestoreReplicas(b *testing.B) {
 	image := snapshot(b, w.s)
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := restore(bytes.NewReader(image), restoreOptions{decoders: maxDecoders}); err != nil {
+		if _, err := restore(bytes.NewReader(image), restoreOptions{Options: serverOptions, decoders: maxDecoders}); err != nil {
 			b.Fatal(err)
 		}
 	}

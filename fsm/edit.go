@@ -366,7 +366,7 @@ func (tx *txn) newChild(sv *supervisor, spec *sup.ChildSpec) *Child {
 	rec := tx.edit(sv)
 	rec.NextOrder++
 	c := &Child{Key: sup.Key{Supervisor: rec.Name, Child: spec.ID}, Order: rec.NextOrder, rev: tx.rev}
-	c.Spec, c.Stateful = sv.storedSpec(spec), tx.isStateful(spec)
+	c.Spec, c.Stateful = sv.storedSpec(spec, tx.options), tx.isStateful(spec)
 	if spec.Schedule != nil {
 		c.Schedule = &ScheduleState{}
 		tx.disarm(c.Schedule, gapCreated)

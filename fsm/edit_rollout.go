@@ -39,7 +39,7 @@ func (tx *txn) storeSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
 		sv.steps = nil
 	}
 	sv.replicas.remove(c)
-	c.Spec, c.Stateful = sv.storedSpec(spec), tx.isStateful(spec)
+	c.Spec, c.Stateful = sv.storedSpec(spec, tx.options), tx.isStateful(spec)
 	sv.replicas.add(c)
 	return c
 }

@@ -65,14 +65,14 @@ func FuzzRestore(f *testing.F) {
 			t.Fatal(err)
 		}
 		b = append(binary.AppendUvarint(append(bytes.Clone(b), byte(frameEnd)), uint64(len(sum))), sum...)
-		s, err := Restore(bytes.NewReader(b))
+		s, err := serverOptions.Restore(bytes.NewReader(b))
 		if err != nil {
 			return
 		}
 		if err := s.Check(); err != nil {
 			t.Fatalf("Restore accepted an inconsistent state: %v", err)
 		}
-		if _, err := Restore(bytes.NewReader(snapshot(t, s))); err != nil {
+		if _, err := serverOptions.Restore(bytes.NewReader(snapshot(t, s))); err != nil {
 			t.Fatalf("cannot save the restored state: %v", err)
 		}
 	})

@@ -72,7 +72,7 @@ func TestGoldenSnapshots(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, err := Restore(bytes.NewReader(b))
+		s, err := serverOptions.Restore(bytes.NewReader(b))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -147,7 +147,7 @@ func replay(t *testing.T, r *bytes.Reader) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := New()
+	s := serverOptions.New()
 	for i := range entries {
 		n, err := binary.ReadUvarint(r)
 		if err != nil {

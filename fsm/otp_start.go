@@ -55,7 +55,7 @@ func (tx *txn) beginStart(plan startPlan, rec *Supervisor) {
 	sv := newSupervisor(rec)
 	sv.children.Reserve(len(children))
 	for i := range children {
-		sv.expectSpec(&children[i])
+		sv.expectSpec(&children[i], tx.options)
 	}
 	tx.supervisors.Add(sv)
 	tx.running++

@@ -75,7 +75,7 @@ func (p *proposer) placeSteps() {
 	}) {
 		return
 	}
-	next, err := Restore(bytes.NewReader(encoded(p.t, p.s.Capture())))
+	next, err := serverOptions.Restore(bytes.NewReader(encoded(p.t, p.s.Capture())))
 	if err != nil {
 		p.t.Fatal(err)
 	}

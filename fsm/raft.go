@@ -15,8 +15,9 @@ import (
 // FSM adapts a State to Raft. Only Raft may call Apply, ApplyBatch, Snapshot and Restore. The
 // other methods are safe for concurrent use.
 type FSM struct {
-	logger hclog.Logger
-	fatal  func(error)
+	logger  hclog.Logger
+	fatal   func(error)
+	options Options
 
 	mu      sync.RWMutex // guards what follows
 	state   *State
@@ -36,7 +37,12 @@ var _ raft.BatchingFSM = (*FSM)(nil)
 // NewFSM returns an empty FSM. fatal is called once if the log or a snapshot is corrupt or has an
 // unknown version; the node must then stop.
 func NewFSM(logger hclog.Logger, fatal func(error)) *FSM {
-	return &FSM{logger: logger, fatal: fatal, state: New(), moved: make(chan struct{})}
+	return Options{}.NewFSM(logger, fatal)
+}
+
+// NewFSM is like the function [NewFSM].
+func (o Options) NewFSM(logger hclog.Logger, fatal func(error)) *FSM {
+	return &FSM{logger: logger, fatal: fatal, options: o, state: o.New(), moved: make(chan struct{})}
 }
 
 // View calls read with the state. The state does not change meanwhile; read must not keep it, nor block.
@@ -182,7 +188,7 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore implements raft.FSM: the state is replaced as a whole, or not at all.
 func (f *FSM) Restore(r io.ReadCloser) error {
-	state, err := restore(r, restoreOptions{decoders: maxDecoders})
+	state, err := restore(r, restoreOptions{Options: f.options, decoders: maxDecoders})
 	if cerr := r.Close(); err == nil && cerr != nil {
 		err = fmt.Errorf("close a snapshot: %w", cerr)
 	}

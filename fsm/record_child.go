@@ -9,7 +9,7 @@ import (
 // Child is a child's record. It is immutable: Apply replaces it with a modified copy.
 type Child struct {
 	Key sup.Key `cbor:"1,keyasint"`
-	// Spec has its defaults filled in. The replicas of an actor share one without an ID; Key and LatestSpec have it.
+	// Spec has its defaults filled in. With Options.ShareSpecs, it may lack its ID.
 	Spec  *sup.ChildSpec `cbor:"2,keyasint"`
 	Order uint64         `cbor:"3,keyasint"` // place in the start order (S6); rises within a supervisor
 	// NotBefore is the earliest cluster time at which the slot may be placed (S20), or 0.

@@ -7,9 +7,17 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A spec is as large as the rest of a child's record, so the replicas of an actor share one, which has no
-// ID. Only the Spec of a supervisor's current children is shared, and only in memory. Code that reads the
-// ID, or that stores or passes on the whole spec, must use ownSpec.
+// Options selects how a state is kept in memory, which changes neither the result of an entry nor a snapshot.
+// The functions New, Restore and NewFSM use the zero value.
+type Options struct {
+	// ShareSpecs makes the replicas of an actor share one spec, as they do in a server. Their Child.Spec.ID is then
+	// empty; Child.Key and Child.LatestSpec have the ID.
+	ShareSpecs bool
+}
+
+// A spec is as large as the rest of a child's record, so with Options.ShareSpecs the replicas of an actor share
+// one, which has no ID. Only the Spec of a supervisor's current children is shared, and only in memory. Code that reads
+// the ID, or that stores or passes on the whole spec, must use ownSpec.
 
 // isShareable reports whether a spec differs from those of its siblings only in its ID. Commands are left
 // out: their ports and volumes depend on the ID, and a spec is small beside a process.
@@ -37,8 +45,8 @@ type specSharer struct {
 }
 
 // storedSpec returns the value for the Spec of a child of sv.
-func (sv *supervisor) storedSpec(spec *sup.ChildSpec) *sup.ChildSpec {
-	sv.expectSpec(spec)
+func (sv *supervisor) storedSpec(spec *sup.ChildSpec, o Options) *sup.ChildSpec {
+	sv.expectSpec(spec, o)
 	switch {
 	case sv.sharer == nil:
 		return spec
@@ -49,8 +57,8 @@ func (sv *supervisor) storedSpec(spec *sup.ChildSpec) *sup.ChildSpec {
 }
 
 // expectSpec notes a spec that a child of sv is going to have.
-func (sv *supervisor) expectSpec(spec *sup.ChildSpec) {
-	if sv.sharer == nil && isShareable(spec) {
+func (sv *supervisor) expectSpec(spec *sup.ChildSpec, o Options) {
+	if o.ShareSpecs && sv.sharer == nil && isShareable(spec) {
 		sv.sharer = &specSharer{next: new(sup.ChildSpec)}
 	}
 }

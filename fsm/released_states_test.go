@@ -34,7 +34,7 @@ func TestStatesThatTheLastReleaseCouldNotLoad(t *testing.T) {
 				t.Fatal(err)
 			}
 			p := newPlayer(t, 2)
-			if p.s, err = Restore(bytes.NewReader(written)); err != nil {
+			if p.s, err = serverOptions.Restore(bytes.NewReader(written)); err != nil {
 				t.Fatal(err)
 			}
 			if !bytes.Equal(written, snapshot(t, p.s)) {

@@ -63,7 +63,7 @@ func TestReplicasAgree(t *testing.T) {
 }
 
 func copyOf(t tb, s *State) *State {
-	c, err := Restore(bytes.NewReader(snapshot(t, s)))
+	c, err := serverOptions.Restore(bytes.NewReader(snapshot(t, s)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+var serverOptions = Options{ShareSpecs: true}
+
 // unshareSpecs gives every child its own spec, which must not change what Apply does.
 func unshareSpecs(s *State) {
 	for sv := range s.supervisors.All() {
@@ -74,13 +76,33 @@ func TestReplicasShareTheirSpec(t *testing.T) {
 	}
 }
 
+// Programs that were written against earlier releases read the ID from the spec.
+func TestSpecsKeepTheirIDByDefault(t *testing.T) {
+	w := newWorld(t)
+	restoreByDefault := func(s *State) *State {
+		restored, err := Restore(bytes.NewReader(snapshot(t, s)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return restored
+	}
+	w.s = restoreByDefault(w.s)
+	w.register("n1", "go")
+	applyActorSet(w, 3, "v1")
+	for _, s := range []*State{w.s, restoreByDefault(copyOf(t, w.s))} {
+		if c := s.Child(sup.Key{Supervisor: "pool", Child: "w.2"}); c.Spec.ID != "w.2" {
+			t.Errorf("the spec of w.2 has the ID %q", c.Spec.ID)
+		}
+	}
+}
+
 func TestParallelRestoreKeepsOrderAndDetectsDamage(t *testing.T) {
 	w := newWorld(t)
 	w.register("n1", "go")
 	applyActorSet(w, 3*maxBatchFrames, "v1")
 	image := snapshot(t, w.s)
 	for _, decoders := range []int{0, 1, maxDecoders} {
-		o := restoreOptions{decoders: decoders}
+		o := restoreOptions{Options: serverOptions, decoders: decoders}
 		if s, err := restore(bytes.NewReader(image), o); err != nil || !bytes.Equal(image, snapshot(t, s)) {
 			t.Errorf("%d decoders did not restore the same state: %v", decoders, err)
 		}

@@ -23,9 +23,13 @@ func (compressedError) Unwrap() error { return ErrCorrupt }
 
 // Restore reads the state that a snapshot holds. The error is ErrCorrupt, ErrUnknownVersion or the reader's.
 // It uses one core, because a running server calls it to verify each of its snapshots.
-func Restore(r io.Reader) (*State, error) { return restore(r, restoreOptions{}) }
+func Restore(r io.Reader) (*State, error) { return Options{}.Restore(r) }
+
+// Restore is like the function [Restore].
+func (o Options) Restore(r io.Reader) (*State, error) { return restore(r, restoreOptions{Options: o}) }
 
 type restoreOptions struct {
+	Options
 	lenient  bool // accept records that violate invariants
 	decoders int  // goroutines that decode ahead of the caller
 }
@@ -49,7 +53,7 @@ func restore(r io.Reader, o restoreOptions) (_ *State, err error) {
 	if v := magic[len(snapshotMagic)]; v == 0 || v > format.Version {
 		return nil, fmt.Errorf("snapshot has format %d, but this supnode supports at most %d: run the version that wrote it or a later one: %w", v, format.Version, ErrUnknownVersion)
 	}
-	s := New()
+	s := o.New()
 	b := builder{tx: s.begin()}
 	for frame := range f.frames(o.decoders) {
 		if frame.err != nil {
@@ -188,7 +192,7 @@ func (b *builder) queueChild(c *Child) error {
 	case b.sv == nil || c.Spec == nil && n == 0 || c.Key.Supervisor != b.sv.record.Name:
 		return fmt.Errorf("child %s has no spec or belongs to another supervisor", c.Key)
 	case c.Spec != nil:
-		c.Spec = b.sv.storedSpec(c.Spec)
+		c.Spec = b.sv.storedSpec(c.Spec, b.tx.options)
 	case isShared(b.children[n-1].Spec):
 		c.Spec = b.children[n-1].Spec
 	default:

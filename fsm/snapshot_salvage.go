@@ -19,7 +19,7 @@ import (
 // verified. It is for offline use before Salvage.
 func (f *FSM) RestoreUnchecked(r io.ReadCloser) error {
 	defer r.Close()
-	state, err := restore(r, restoreOptions{lenient: true})
+	state, err := restore(r, restoreOptions{Options: f.options, lenient: true})
 	if err != nil {
 		return err
 	}

@@ -58,6 +58,7 @@ type State struct {
 	paced   []*supervisor // supervisors that may need pacing
 	staged  ordered.Map[string, staged]
 
+	options   Options
 	fullScans bool // disables stepIndex, so that tests can compare the results
 
 	trees     ordered.Map[sup.Name, tree] // by top-level supervisor
@@ -75,8 +76,12 @@ type State struct {
 }
 
 // New returns the state before the first entry.
-func New() *State {
+func New() *State { return Options{}.New() }
+
+// New is like the function [New].
+func (o Options) New() *State {
 	return &State{
+		options:     o,
 		version:     1,
 		gen:         1,
 		byName:      map[sup.NodeName]*member{},

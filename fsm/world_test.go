@@ -44,7 +44,7 @@ func newWorld(t tb) *world { return newWorldOf(t, format.Version) }
 
 // newWorldOf returns a cluster bootstrapped at the given version.
 func newWorldOf(t tb, version int) *world {
-	w := &world{t: t, s: New(), placing: true}
+	w := &world{t: t, s: serverOptions.New(), placing: true}
 	w.apply(Command{Bootstrap: &Bootstrap{Cluster: "c", Settings: Settings{
 		HeartbeatInterval: 500e6, LeaseTTL: 3e9, FastFailover: "off", EventHistory: 1 << 20,
 	}, Version: version}}, Command{Establish: &Establish{Term: 1, Leader: "n1"}})
@@ -210,7 +210,7 @@ func (w *world) startAll() {
 func (w *world) reboot() {
 	w.t.Helper()
 	b := snapshot(w.t, w.s)
-	s, err := Restore(bytes.NewReader(b))
+	s, err := serverOptions.Restore(bytes.NewReader(b))
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -36,7 +36,7 @@ type world struct {
 }
 
 func newWorld(t testing.TB) *world {
-	w := &world{t: t, st: fsm.New(), now: 1000 * second, session: map[sup.NodeName]sup.Session{}, stream: map[sup.NodeName]uint64{}}
+	w := &world{t: t, st: fsm.Options{ShareSpecs: true}.New(), now: 1000 * second, session: map[sup.NodeName]sup.Session{}, stream: map[sup.NodeName]uint64{}}
 	w.apply(fsm.Entry{Commands: []fsm.Command{{Bootstrap: &fsm.Bootstrap{Cluster: "c", Settings: settings, Version: format.Version}}}})
 	return w
 }

@@ -40,7 +40,7 @@ const (
 
 // NewWorld returns a cluster without nodes.
 func NewWorld() (*World, error) {
-	w := &World{Model: New(), keeps: fsm.New(), recreate: fsm.New(), clock: firstClock, term: 1, Met: map[string]int{}, lastInc: map[sup.Key][]uint64{}, gens: map[uint64]uint64{}}
+	w := &World{Model: New(), keeps: fsm.Options{ShareSpecs: true}.New(), recreate: fsm.New(), clock: firstClock, term: 1, Met: map[string]int{}, lastInc: map[sup.Key][]uint64{}, gens: map[uint64]uint64{}}
 	return w, w.commit(fsm.Entry{Clock: w.clock, Wall: wallOffset + w.clock, Commands: []fsm.Command{
 		{Bootstrap: &fsm.Bootstrap{Cluster: "c", Settings: fsm.Settings{
 			HeartbeatInterval: 500e6, LeaseTTL: 3e9, FastFailover: "off", EventHistory: 1 << 20,

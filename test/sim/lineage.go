@@ -78,7 +78,7 @@ func (w *World) rebuildServer(server, other *host) {
 	w.rebuild.cluster = w.clusters
 	wipe(server)
 	server.disk.runs = true
-	w.raft.restartLog(backup{}, 0, fsm.New())
+	w.raft.restartLog(backup{}, 0, stateOptions.New())
 	w.raft.conf, w.raft.good, server.disk.epoch = nil, w.now+downtime, w.raft.epoch
 	w.resetTokens()
 	w.oldLeasesEnd = 0

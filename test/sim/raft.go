@@ -316,7 +316,7 @@ func (r *raftLog) restore(b backup) {
 	if w.percent(50) || index < b.index {
 		index = b.index + w.rng.Uint64N(50)
 	}
-	st, err := fsm.Restore(bytes.NewReader(b.data))
+	st, err := stateOptions.Restore(bytes.NewReader(b.data))
 	if err != nil {
 		w.fail("snapshot", "restore: %v", err)
 	}

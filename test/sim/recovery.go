@@ -27,7 +27,7 @@ func (r *raftLog) recover(h *host, from *backup) bool {
 	} else {
 		b = r.stateOnDisk(&h.disk)
 	}
-	st, err := fsm.Restore(bytes.NewReader(b.data))
+	st, err := stateOptions.Restore(bytes.NewReader(b.data))
 	if err != nil {
 		w.fail("snapshot", "recover: %v", err)
 	}
@@ -64,7 +64,7 @@ func (r *raftLog) recover(h *host, from *backup) bool {
 // single server (Q4).
 func (r *raftLog) backups() (fit []backup) {
 	for _, b := range r.snaps {
-		st, err := fsm.Restore(bytes.NewReader(b.data))
+		st, err := stateOptions.Restore(bytes.NewReader(b.data))
 		if err != nil {
 			r.w.fail("snapshot", "restore: %v", err)
 		}
@@ -80,7 +80,7 @@ func (r *raftLog) backups() (fit []backup) {
 
 // stateOnDisk returns the state stored on a disk, including its newest entries.
 func (r *raftLog) stateOnDisk(d *disk) backup {
-	st, b := fsm.New(), backup{epoch: r.epoch}
+	st, b := stateOptions.New(), backup{epoch: r.epoch}
 	for _, s := range r.snaps {
 		if s.epoch == d.epoch && s.pos <= d.has {
 			b = s
@@ -88,7 +88,7 @@ func (r *raftLog) stateOnDisk(d *disk) backup {
 	}
 	if b.data != nil {
 		var err error
-		if st, err = fsm.Restore(bytes.NewReader(b.data)); err != nil {
+		if st, err = stateOptions.Restore(bytes.NewReader(b.data)); err != nil {
 			r.w.fail("snapshot", "restore: %v", err)
 		}
 	}

@@ -20,7 +20,10 @@ type replica struct {
 	due   bool
 }
 
-func newReplica(p *process) *replica { return &replica{w: p.h.w, p: p, state: fsm.New()} }
+// stateOptions are those of a real server.
+var stateOptions = fsm.Options{ShareSpecs: true}
+
+func newReplica(p *process) *replica { return &replica{w: p.h.w, p: p, state: stateOptions.New()} }
 
 // snapshotEvery is how many entries lie between two snapshots, and hashEvery between two comparisons of replicas.
 const (
@@ -52,7 +55,7 @@ func (r *raftLog) newest() *fsm.State {
 
 // load replaces the state by a snapshot's.
 func (rep *replica) load(b backup) {
-	s, err := fsm.Restore(bytes.NewReader(b.data))
+	s, err := stateOptions.Restore(bytes.NewReader(b.data))
 	if err != nil {
 		rep.w.fail("snapshot", "restore: %v", err)
 	}

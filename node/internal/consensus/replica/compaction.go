@@ -188,7 +188,7 @@ func (r *Replica) snapshotSize() (int64, error) {
 
 // VerifySnapshot implements store.Options.VerifySnapshot by loading the snapshot as a restart would.
 func VerifySnapshot(content io.Reader, index uint64) error {
-	state, err := fsm.Restore(content)
+	state, err := stateOptions.Restore(content)
 	if err == nil && state.Index() > index { // it is lower if the last entries are not commands
 		err = fmt.Errorf("its content is at index %d: %w", state.Index(), fsm.ErrCorrupt)
 	}

@@ -85,7 +85,7 @@ func Open(dir string, log hclog.Logger, fatal func(error)) (*Replica, error) {
 // OpenWrapped is like Open, but lets a test replace the log database; see store.Options.Wrap.
 func OpenWrapped(dir string, log hclog.Logger, fatal func(error), wrap func(store.Log) store.Log) (*Replica, error) {
 	r := &Replica{
-		FSM: fsm.NewFSM(log.Named("fsm"), fatal), dir: dir, log: log, usage: newLogUsage(), digester: newDigester(),
+		FSM: stateOptions.NewFSM(log.Named("fsm"), fatal), dir: dir, log: log, usage: newLogUsage(), digester: newDigester(),
 		snapshots: newSnapshotLock(), leaderCh: make(chan bool, 16), started: make(chan struct{}),
 		heartbeat: heartbeatSlot{filled: make(chan struct{}, 1)},
 	}
@@ -102,6 +102,8 @@ func OpenWrapped(dir string, log hclog.Logger, fatal func(error), wrap func(stor
 	r.usage.compacted(logSpan{}, max(size, nextLimit(0)))
 	return r, nil
 }
+
+var stateOptions = fsm.Options{ShareSpecs: true}
 
 // Options configures Start.
 type Options struct {
