@@ -109,14 +109,18 @@ func (e *Engine) resolved(tag sup.Image, digests []string) sup.Digest {
 	return ""
 }
 
-// forget drops every entry of an image that was removed from Podman. That must reach the disk before a pull
-// brings the image back, or the files that a power loss leaves would count as verified.
+// forget drops every entry of an image that was removed from Podman.
 func (e *Engine) forget(id string) {
 	e.mu.Lock()
+	defer e.mu.Unlock()
 	maps.DeleteFunc(e.inventory.Images, func(_ sup.Image, x *entry) bool { return x.ID == id })
 	e.save()
-	e.mu.Unlock()
-	if err := durable.Sync(filepath.Join(e.config.DataDir, inventoryFile)); err != nil {
+}
+
+// syncInventory precedes every pull. If a power loss brought back the entry of a removed image, the files that
+// the interrupted pull has left would count as verified.
+func (e *Engine) syncInventory() {
+	if err := durable.Sync(filepath.Join(e.config.DataDir, inventoryFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		e.config.Log.Warn("cannot sync the list of pulled images", "error", err)
 	}
 }
@@ -174,6 +178,7 @@ func (e *Engine) pullAndRecord(ctx context.Context, by *pull, transport, name st
 			e.forget(id)
 		}
 	}
+	e.syncInventory()
 	id, err := e.pullWithinReserve(ctx, by, transport, name, env, before)
 	if err != nil {
 		return inspection{}, err
