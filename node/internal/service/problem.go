@@ -71,8 +71,11 @@ func LostNodeCommands(state *fsm.State, name sup.NodeName) string {
 	if !isServer(state, name) {
 		return RemovalCommands(state, name)
 	}
-	replace := fmt.Sprintf("`supnode init --ssh %s=ADDR` with a new host; see docs/operating/replace-host.md", name)
-	return strings.Join(append(evacuationCommands(state, name), replace), ", then ")
+	replace := fmt.Sprintf("`supnode init --ssh %s=ADDR` with a new host", name)
+	if _, unsaved := volumesByBackup(state, name); len(unsaved) > 0 {
+		replace += fmt.Sprintf("; keep the old disk, which has the only copy of volumes without a backup, such as %s", unsaved[0])
+	}
+	return strings.Join(append(evacuationCommands(state, name), replace), ", then ") + "; see docs/operating/replace-host.md"
 }
 
 func isServer(state *fsm.State, name sup.NodeName) bool {

@@ -124,6 +124,18 @@ func TestRestoreWarnsOfEveryCopyThatBeganEmpty(t *testing.T) {
 	}
 }
 
+func TestAdviceForALostServerNamesDataWithoutABackup(t *testing.T) {
+	w := newWorld(t, "db pgdata")
+	w.bind("shop/pgdata", "n1", "a")
+	if got := service.LostNodeCommands(w.State, "n1"); !strings.Contains(got, "keep the old disk") || !strings.Contains(got, "shop/pgdata") {
+		t.Errorf("without a backup: %s", got)
+	}
+	w.do(fsm.Command{RecordBackup: &fsm.RecordBackup{Record: fsm.BackupRecord{Key: keyOf("shop/pgdata"), Last: 1}}})
+	if got := service.LostNodeCommands(w.State, "n1"); strings.Contains(got, "keep the old disk") {
+		t.Errorf("with a backup: %s", got)
+	}
+}
+
 func TestAdviceForALostHostRemovesItAfterTheRestore(t *testing.T) {
 	w := newWorld(t, "db pgdata")
 	advises := func(want string) {
