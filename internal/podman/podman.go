@@ -32,6 +32,10 @@ const Uploaded = "uploaded"
 // PullTimeout bounds a pull, including its wait for other pulls.
 const PullTimeout = 30 * time.Minute
 
+// ContainerTimeout bounds Podman's work before a container's program starts, and again after it has exited. Both wait
+// for the storage while a pull unpacks a layer.
+const ContainerTimeout = 5 * time.Minute
+
 const (
 	// localTimeout bounds a podman command that needs no registry.
 	localTimeout = 2 * time.Minute

@@ -5,6 +5,7 @@ package guardian
 import (
 	"time"
 
+	"github.com/supnode/supnode/internal/podman"
 	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
 	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	"golang.org/x/sys/unix"
@@ -14,8 +15,6 @@ import (
 // layer. The timeouts of a child measure only the program.
 
 const (
-	// podmanWithin bounds Podman's work before the program starts, and again after it has exited.
-	podmanWithin = 5 * time.Minute
 	// launchPoll is how often a stop looks for the program of a container that is starting.
 	launchPoll = 20 * time.Millisecond
 	// podmanPoll is how often awaitPodman looks again.
@@ -32,15 +31,15 @@ func (r *Runner) awaitPodman(c *task, stop bool) bool {
 	c.asked = c.asked || stop
 	now := boottime.Now()
 	if c.podmanBy == 0 {
-		c.podmanBy = now + int64(podmanWithin)
+		c.podmanBy = now + int64(podman.ContainerTimeout)
 	}
 	if now < c.podmanBy {
 		r.wakeAt(c, &c.late, now+int64(podmanPoll))
 		return true
 	}
-	c.forced = "podman did not remove the container within " + podmanWithin.String()
+	c.forced = "podman did not remove the container within " + podman.ContainerTimeout.String()
 	if c.launching() {
-		c.forced = "podman did not start the container within " + podmanWithin.String()
+		c.forced = "podman did not start the container within " + podman.ContainerTimeout.String()
 	}
 	if !c.asked {
 		c.hung, c.hungCause = c.forced, c.forced

@@ -6,6 +6,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/mux"
+	"github.com/supnode/supnode/internal/podman"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -46,16 +47,27 @@ func (d *HangDetector) Overdue(s *fsm.State, cmd fsm.Command, now time.Time) *su
 		if c.StopTimeout() == sup.Infinity {
 			return nil
 		}
-		limit += c.StopTimeout().Std()
-		if c.Spec.Route != nil && c.StopTimeout() == sup.DefaultShutdownTimeout {
-			limit += mux.RequestDrain
-		}
+		limit += longestStop(c)
 		text = fmt.Sprintf("child %s on node %s has not stopped %s after it was killed; still waiting for it to exit", c.Key, c.Node, overdueAfter)
 	}
 	if now.Sub(d.since) < limit {
 		return nil
 	}
 	return &sup.Problem{Code: sup.CodeStopPending, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Detail: text}
+}
+
+// longestStop returns how long the node may take to stop c before it has killed everything.
+func longestStop(c *fsm.Child) time.Duration {
+	longest := c.StopTimeout().Std()
+	if c.Spec.Route != nil && c.StopTimeout() == sup.DefaultShutdownTimeout {
+		longest += mux.RequestDrain
+	}
+	if c.Spec.Behavior == sup.ExecBehavior {
+		if args, _ := sup.ParseExecArgs(c.Spec.SpawnArgs()); args.Image != "" { // admission has validated them
+			longest += podman.ContainerTimeout
+		}
+	}
+	return longest
 }
 
 // waitsForNode returns a stop_pending problem if c holds up a request because its node is down (K7),

@@ -54,3 +54,25 @@ func TestSlowBulkStopIsNotOverdue(t *testing.T) {
 		t.Errorf("after exits stopped: %+v", p)
 	}
 }
+
+// A deploy must not fail because Podman waits for another app's pull before it removes a container.
+func TestLongestStop(t *testing.T) {
+	t.Parallel()
+	command, container := sup.Args(sup.ExecArgs{Command: "/bin/web"}), sup.Args(sup.ExecArgs{Image: "web:1"})
+	route := &sup.Route{Hosts: []string{"shop.test"}}
+	for name, c := range map[string]struct {
+		spec sup.ChildSpec
+		want time.Duration
+	}{
+		"actor":            {sup.ChildSpec{Behavior: "worker", Args: container}, 5 * time.Second},
+		"command":          {sup.ChildSpec{Behavior: sup.ExecBehavior, Args: command}, 5 * time.Second},
+		"routed command":   {sup.ChildSpec{Behavior: sup.ExecBehavior, Args: command, Route: route}, 30 * time.Second},
+		"container":        {sup.ChildSpec{Behavior: sup.ExecBehavior, Args: container}, 5*time.Minute + 5*time.Second},
+		"routed container": {sup.ChildSpec{Behavior: sup.ExecBehavior, Args: container, Route: route}, 5*time.Minute + 30*time.Second},
+	} {
+		spec := sup.Spec{Children: []sup.ChildSpec{c.spec}}.WithDefaults().Children[0]
+		if got := longestStop(&fsm.Child{Spec: &spec}); got != c.want {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}
