@@ -3,11 +3,11 @@
 package upload
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"sync"
 	"time"
@@ -109,17 +109,29 @@ func ShowDistribution(ctx context.Context, sess *session.Session, sources []*bun
 	}
 }
 
-// ShowPulls reports the pulls in progress until stop is called, if a request's body has an image.
+var imageField = regexp.MustCompile(`"image":\s*"([^"]*)"`)
+
+// repositories returns the repositories of the images in a request's body. That of an uploaded image is empty.
+func repositories(body []byte) map[string]bool {
+	found := map[string]bool{}
+	for _, match := range imageField.FindAllSubmatch(body, -1) {
+		repository, _, _ := supervisor.Image(match[1]).Split()
+		found[repository] = true
+	}
+	return found
+}
+
+// ShowPulls reports the pulls from the repositories that a request's body names, until stop is called.
 func ShowPulls(ctx context.Context, sess *session.Session, body []byte) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		shown := map[supervisor.Image]string{}
-		for poll.Sleep(ctx, time.Second) && ctx.Err() == nil && !sess.JSON() && bytes.Contains(body, []byte(`"image"`)) {
+		shown, own := map[supervisor.Image]string{}, repositories(body)
+		for poll.Sleep(ctx, time.Second) && ctx.Err() == nil && !sess.JSON() && len(own) > 0 {
 			all, _ := session.Fetch(ctx, sess, (*api.Client).Images) // the request reports errors
 			for _, i := range all {
 				line := fmt.Sprintf("image %s: %s%s", i.Image.Short(), describe.PullStatus(i), describe.When(len(i.Nodes) > 0, fmt.Sprintf(", done on %d", len(i.Nodes))))
-				if len(i.Pulling) > 0 && line != shown[i.Image] {
+				if repository, _, _ := i.Image.Split(); own[repository] && len(i.Pulling) > 0 && line != shown[i.Image] {
 					shown[i.Image] = line
 					fmt.Fprintln(sess.Err, eventline.Printable(line))
 				}
