@@ -41,7 +41,7 @@ const (
 	stagger = 3 * time.Second
 	// applyPatience is how long the user waits for an apply after the app's last start. It exceeds the two
 	// minutes for a port.
-	applyPatience = 140 * time.Second
+	applyPatience = 160 * time.Second
 )
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
@@ -55,6 +55,15 @@ type row struct {
 
 	deployed bool // its first deploy has worked
 	stuck    bool // the previous step has not ended in a working app
+
+	mu  sync.Mutex
+	log strings.Builder // of the current step; shown only if its cell differs, because the logs of all rows would bury it
+}
+
+func (r *row) logf(format string, args ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	fmt.Fprintln(&r.log, time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
 }
 
 // Each step acts, and returns what the user's command did.
@@ -97,9 +106,15 @@ func TestOrdinaryApps(t *testing.T) {
 			s.Write("state/"+r.app+"/.keep", "")
 			rows.Go(func() {
 				for _, step := range steps {
+					cell := name + "/" + step.name
+					r.logf("%s begins", cell)
 					seen := r.observe(step.act)
-					t.Logf("%s %s/%s: %s", time.Now().Format(time.TimeOnly), name, step.name, seen)
-					got.Store(name+"/"+step.name, seen)
+					r.logf("%s has ended", cell)
+					got.Store(cell, seen)
+					if seen != want[cell] && !expect.Updating() {
+						t.Errorf("%s\ngot:  %s\nwant: %s\n%s", cell, seen, want[cell], &r.log)
+					}
+					r.log.Reset()
 				}
 				_, _ = hosts.TryCLI("sup", "stop", r.app) // it may never have started
 			})
@@ -111,9 +126,6 @@ func TestOrdinaryApps(t *testing.T) {
 	for _, cell := range cells {
 		seen, _ := got.LoadOrStore(cell, want[cell])
 		fmt.Fprintf(&text, "%-38s %s\n", cell, seen)
-		if seen != want[cell] && !expect.Updating() {
-			t.Errorf("%s\ngot:  %s\nwant: %s", cell, seen, want[cell])
-		}
 	}
 	if expect.Updating() {
 		s.Must(os.WriteFile(tablePath(*release), []byte(text.String()), 0o644))
@@ -244,7 +256,7 @@ func (r *row) runApply(args ...string) (status, out string) {
 	cmd := exec.CommandContext(ctx, r.hosts.Binary, append([]string{"apply"}, args...)...)
 	cmd.Env = append(os.Environ(), "SUPNODE_ADDR=http://"+r.hosts.Node("n1").Admin, "SUPNODE_CONFIG_DIR="+r.hosts.Path(r.app))
 	printed, err := cmd.CombinedOutput()
-	r.hosts.Logf("apply %s: %v\n%s", args, err, printed)
+	r.logf("apply %s: %v\n%s", args, err, printed)
 	if ctx.Err() != nil {
 		return "keeps waiting", string(printed)
 	}

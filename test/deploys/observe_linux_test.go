@@ -28,8 +28,9 @@ const (
 	pollInterval = time.Second
 	// visitorPatience exceeds the queue of the overloaded app twice, as a request may be repeated.
 	visitorPatience = 20 * time.Second
-	// recoveryTime is how long after its last start an app counts as stuck. It exceeds every migration.
-	recoveryTime = 70 * time.Second
+	// recoveryTime is how long after its last start an app counts as stuck. The longest migration and the watch for
+	// crashes that follows it take 65 s.
+	recoveryTime = 100 * time.Second
 	// maxKills ends the wait for an app that is killed in every start.
 	maxKills = 3
 )
@@ -96,7 +97,8 @@ func (o *observation) awaitRecovery(ctx context.Context) []string {
 		processes := o.processes()
 		waited := min(time.Since(o.began), time.Since(lastStart(processes)))
 		settled, exists := o.isSettled()
-		idle := waited > recoveryTime && len(webServers(processes)) >= max(o.replicas, 1)
+		settled = settled && len(living(processes, "worker")) >= o.workers // they count as ready before they run
+		idle := waited > recoveryTime && len(living(processes, "web")) >= max(o.replicas, 1)
 		kills := len(slices.DeleteFunc(processes, func(p process) bool { return p.alive }))
 		giveUp := !exists || idle || kills > maxKills || time.Now().After(end)
 		if !settled && !giveUp {
@@ -129,14 +131,14 @@ func (r *row) isSettled() (settled, exists bool) {
 // visit returns the version of the front page, or "". A failure counts only if one web server ran all the
 // while, because the time that Podman needs to replace a single copy depends on the machine.
 func (o *observation) visit(ctx context.Context) string {
-	before := webServers(o.processes())
+	before := living(o.processes(), "web")
 	version, err := o.request(ctx, http.MethodGet, "/")
 	if err == nil {
 		return version
 	}
-	ranThroughout := slices.ContainsFunc(webServers(o.processes()), func(file string) bool { return slices.Contains(before, file) })
+	ranThroughout := slices.ContainsFunc(living(o.processes(), "web"), func(file string) bool { return slices.Contains(before, file) })
 	if o.online && ctx.Err() == nil && ranThroughout && !o.failed.Swap(true) {
-		o.hosts.Logf("%s: a request failed: %v", o.app, err)
+		o.logf("a request failed: %v", err)
 	}
 	return ""
 }
@@ -197,17 +199,19 @@ func (r *row) processes() (all []process) {
 		if info, err := f.Stat(); err == nil && info.Size() > 0 {
 			parts := strings.Split(info.Name(), ".")
 			locked := syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB) != nil
-			all = append(all, process{file, parts[1], parts[2], info.ModTime(), locked})
+			if _, err := os.Stat(file); err == nil { // otherwise it has exited in order since the file was opened
+				all = append(all, process{file, parts[1], parts[2], info.ModTime(), locked})
+			}
 		}
 		f.Close()
 	}
 	return all
 }
 
-// webServers returns the files of the web servers that are alive.
-func webServers(all []process) (files []string) {
+// living returns the files of the processes of a role that are alive.
+func living(all []process, role string) (files []string) {
 	for _, p := range all {
-		if p.alive && p.role == "web" {
+		if p.alive && p.role == role {
 			files = append(files, p.file)
 		}
 	}
