@@ -3,6 +3,7 @@ package leader
 import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
+	"github.com/supnode/supnode/node/internal/timeleft"
 )
 
 // The mutants of F3.
@@ -32,8 +33,12 @@ func (m *Machine) bulkOrders() int { return max(m.entryBudget()/16, 1) }
 func (m *Machine) inBulk() bool { return len(m.orders.of) > m.bulkOrders() }
 
 // batchStep returns by how much a node's batches grow. Doubling would outrun the renewals that show its
-// effect. The nodes share the step, because the servers must bear the sum of their batches.
-func (m *Machine) batchStep() int { return max(m.entryBudget()/8/len(m.members), 1) }
+// effect. The nodes share the step, because the servers must bear the sum of their batches. It has a minimum, because
+// the frames of many small batches would cost more than their starts.
+func (m *Machine) batchStep() int {
+	const maxShares = 32
+	return max(m.entryBudget()/8/min(len(m.members), maxShares), 1)
+}
 
 // holdStart reports whether it has taken a spawn order, which releaseStarts will return.
 func (m *Machine) holdStart(v *member, o *order, c *fsm.Child) bool {
@@ -67,7 +72,7 @@ func (m *Machine) paceStarts(v *member, r *lease.Renew) {
 		return
 	}
 	p, l := &v.pacer, m.st.Lease()
-	spare := r.Left - l.LateBelow()
+	spare := timeleft.Spare(l, r.Left)
 	switch {
 	case r.Left == 0: // a new session
 	case spare >= 0:

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/timeleft"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -69,6 +70,28 @@ func TestF3RenewalsReleaseStarts(t *testing.T) {
 	}
 	w.startMany("c", sup.OnNode("n2"), 10)
 	w.wantOrdered("n2", 50, "long after its recovery")
+}
+
+func TestF3SlowNetworkIsNotLate(t *testing.T) {
+	w := withLateNode(t)
+	w.renewBoth(timeleft.Urgent(w.st.Lease(), timelyLeft))
+	w.startMany("a", sup.OnNode("n2"), 10)
+	w.wantOrdered("n2", 10, "on a slow network")
+	w.renewBoth(timeleft.Urgent(w.st.Lease(), lateLeft))
+	w.startMany("b", sup.OnNode("n2"), 10)
+	w.wantOrdered("n2", 10, "when it is also late")
+}
+
+func TestF3BatchesOfALargeClusterAreNotTiny(t *testing.T) {
+	m := New(Config{}, 0, fsm.New())
+	for _, c := range []struct{ nodes, step int }{{4, 128}, {32, 16}, {1000, 16}} {
+		for len(m.members) < c.nodes {
+			m.members[sup.NodeName(fmt.Sprint("n", len(m.members)))] = &member{}
+		}
+		if got := m.batchStep(); got != c.step {
+			t.Errorf("with %d nodes, batches grow by %d, want %d", c.nodes, got, c.step)
+		}
+	}
 }
 
 func TestF3MissingRenewalHoldsStarts(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/internal/timeleft"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -206,9 +207,9 @@ func (s *stream) Close() error {
 func (s *stream) Send(f lease.FromAgent) error {
 	if f.Renew != nil {
 		terms, rtt := s.router.peers.Lease(), s.router.peers.Port.RoundTrip()
-		if !terms.AllowsBatching(rtt) { // every leader version confirms such a renewal at once (L1)
+		if !terms.AllowsBatching(rtt) {
 			f.Renew = new(*f.Renew)
-			f.Renew.Left = min(f.Renew.Left, terms.TTL/2-1)
+			f.Renew.Left = timeleft.Urgent(terms, f.Renew.Left)
 		}
 		// Renewals are already spread over H, so agents notice a silent leader in the order in which
 		// their leases expire. Only the rest of the stagger needs jitter.

@@ -1,0 +1,24 @@
+// Package timeleft defines how a renewal reports the remaining lease time. That one number tells the leader both
+// whether the renewal is urgent (L1) and whether the node is late (F3).
+package timeleft
+
+import "github.com/supnode/supnode/fsm"
+
+// urgentButTimely is the longest time that leaders of every version take as urgent.
+func urgentButTimely(l fsm.Lease) int64 { return l.TTL/2 - 1 }
+
+// Urgent returns what a node on a slow network reports instead of left, so that its renewal is confirmed at once (L7).
+func Urgent(l fsm.Lease, left int64) int64 {
+	if left >= l.LateBelow() {
+		return urgentButTimely(l)
+	}
+	return min(left, urgentButTimely(l)-1)
+}
+
+// Spare returns how much later a renewal could have been without being late. It is negative for a late one.
+func Spare(l fsm.Lease, reported int64) int64 {
+	if reported == urgentButTimely(l) {
+		reported = l.TTL - l.H
+	}
+	return reported - l.LateBelow()
+}
