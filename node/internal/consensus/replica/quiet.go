@@ -24,11 +24,13 @@ const (
 // successful request, so that all followers share one wake-up. It also holds requests that only repeat the
 // commit index, until the log grows or the next tick of commitRefresh.
 //
-// A held heartbeat leaves less of the election timeout for delays, so a busy leader holds none.
+// A held heartbeat leaves less of the election timeout for delays, so a busy leader holds none. Nor does
+// that of a large cluster, which is never idle.
 type quietTransport struct {
 	transport
 	interval time.Duration // between the ticks of heartbeats, which are not held unless it is positive
 	leads    func() bool
+	large    func() bool
 	stopped  chan struct{}
 	stop     func() // ends the holding of requests, which would delay Raft's shutdown
 
@@ -46,10 +48,10 @@ type contact struct {
 	sent         time.Time
 }
 
-func newQuietTransport(inner transport, electionTimeout time.Duration, leads func() bool) *quietTransport {
+func newQuietTransport(inner transport, electionTimeout time.Duration, leads, large func() bool) *quietTransport {
 	stopped := make(chan struct{})
 	return &quietTransport{
-		transport: inner, interval: min(electionTimeout/3, electionTimeout-minSlack), leads: leads,
+		transport: inner, interval: min(electionTimeout/3, electionTimeout-minSlack), leads: leads, large: large,
 		stopped: stopped, stop: sync.OnceFunc(func() { close(stopped) }),
 		changed: make(chan struct{}), peers: map[raft.ServerID]contact{},
 	}
@@ -101,7 +103,7 @@ func (t *quietTransport) skips(id raft.ServerID, req *raft.AppendEntriesRequest)
 	case c.term != req.Term || len(req.Entries) > 0:
 		return false
 	case isHeartbeat(req):
-		return !busy && t.interval > 0 && t.hold(poll.NextTick(c.sent, t.interval), nil)
+		return !busy && !t.large() && t.interval > 0 && t.hold(poll.NextTick(c.sent, t.interval), nil)
 	case req.PrevLogEntry != last || c.commit != last:
 		return false
 	}

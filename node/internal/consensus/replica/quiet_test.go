@@ -26,8 +26,8 @@ func (l *countingLink) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, _ *r
 
 func TestOnlyRedundantRequestsAreSkipped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		link, leads := &countingLink{}, true
-		quiet := newQuietTransport(link, 300*time.Millisecond, func() bool { return leads })
+		link, leads, large := &countingLink{}, true, false
+		quiet := newQuietTransport(link, 300*time.Millisecond, func() bool { return leads }, func() bool { return large })
 		expect := func(what string, req raft.AppendEntriesRequest, sent int, wait time.Duration) {
 			t.Helper()
 			began := time.Now()
@@ -63,14 +63,16 @@ func TestOnlyRedundantRequestsAreSkipped(t *testing.T) {
 		expect("a heartbeat of a busy leader", heartbeat, 1, 0)
 		time.Sleep(busyPeriod)
 		expect("a heartbeat after a pause", heartbeat, 1, 0)
-		leads = false
+		large = true
+		expect("a heartbeat in a large cluster", heartbeat, 1, 0)
+		leads, large = false, false
 		expect("a heartbeat that outlasts the leadership", heartbeat, 0, quiet.interval-time.Millisecond)
 		expect("another entry", entry, 1, 0)
 		time.AfterFunc(time.Millisecond, quiet.stop)
 		expect("a heartbeat during a shutdown", heartbeat, 0, time.Millisecond)
 		expect("a heartbeat of the next term", raft.AppendEntriesRequest{Term: 2}, 1, 0)
 
-		quiet = newQuietTransport(link, minSlack, quiet.leads)
+		quiet = newQuietTransport(link, minSlack, quiet.leads, quiet.large)
 		expect("with a short timeout, the first heartbeat", heartbeat, 1, 0)
 		expect("with a short timeout, the next heartbeat", heartbeat, 1, 0)
 	})

@@ -166,7 +166,9 @@ func (r *Replica) Start(o Options) error {
 	if o.wrap != nil {
 		r.link = o.wrap(r.link)
 	}
-	r.quiet = newQuietTransport(r.link, r.Timeout, func() bool { return r.Started() && r.Leads() })
+	late := newLateHeartbeatTransport(r.link, r.Timeout)
+	r.FSM.OnApplied(func(fsm.Applied) { r.FSM.View(late.noteSize) })
+	r.quiet = newQuietTransport(late, r.Timeout, func() bool { return r.Started() && r.Leads() }, late.large.Load)
 	r.retrying = &retryingTransport{transport: r.quiet, log: rlog, heard: &r.heartbeat, mutant: r.mutant}
 	follower := newFollowerTransport(r.retrying, r)
 	resumeGC := func() {}

@@ -1,0 +1,83 @@
+package replica
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// delayedLink answers each request after a delay.
+type delayedLink struct {
+	transport
+	delay time.Duration
+	err   error
+}
+
+func (l *delayedLink) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, _ *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	time.Sleep(l.delay)
+	resp.Success = l.err == nil
+	return l.err
+}
+
+func stateWithNodes(n int) *fsm.State {
+	s := fsm.New()
+	commands := []fsm.Command{{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version}}}
+	for i := range n {
+		name := fmt.Sprint("n", i)
+		commands = append(commands, fsm.Command{Register: &fsm.Register{Node: sup.NodeName(name), ID: name, Addr: name + ":7101", Level: format.Version}})
+	}
+	s.Apply(1, fsm.Entry{Commands: commands})
+	return s
+}
+
+func TestF4OnlyLateHeartbeatsOfALargeClusterAreExtended(t *testing.T) {
+	const ms = time.Millisecond
+	heartbeat := raft.AppendEntriesRequest{Term: 1}
+	for _, c := range []struct {
+		name  string
+		nodes int
+		req   raft.AppendEntriesRequest
+		delay time.Duration
+		err   error
+		want  []string // the duration and the result of successive requests
+	}{
+		{"timely", largeCluster, heartbeat, ms, nil, []string{"1ms", "1ms"}},
+		{"late", largeCluster, heartbeat, 450 * ms, nil, []string{"100ms", "100ms", "250ms"}},
+		{"isolated", largeCluster, heartbeat, time.Second, io.EOF, []string{"100ms", "100ms", "800ms failed", "1s failed"}},
+		{"refused", largeCluster, heartbeat, ms, io.EOF, []string{"1ms failed", "1ms failed"}},
+		{"small cluster", largeCluster - 1, heartbeat, 450 * ms, nil, []string{"450ms"}},
+		{"next term", largeCluster, raft.AppendEntriesRequest{Term: 2}, 450 * ms, nil, []string{"450ms"}},
+		{"entries", largeCluster, raft.AppendEntriesRequest{Term: 1, Entries: []*raft.Log{{Index: 1}}}, 450 * ms, nil, []string{"450ms"}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			link := &delayedLink{}
+			late := newLateHeartbeatTransport(link, 300*ms)
+			late.noteSize(stateWithNodes(c.nodes))
+			send := func(req raft.AppendEntriesRequest) string {
+				began, resp := time.Now(), new(raft.AppendEntriesResponse)
+				if late.AppendEntries("n2", "n2", &req, resp) != nil || !resp.Success {
+					return time.Since(began).String() + " failed"
+				}
+				return time.Since(began).String()
+			}
+			send(heartbeat)
+			link.delay, link.err = c.delay, c.err
+			var got []string
+			for range c.want {
+				got = append(got, send(c.req))
+			}
+			if !slices.Equal(got, c.want) {
+				t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+			}
+		})
+	}
+}
