@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/poll"
 )
 
 const (
@@ -25,7 +26,7 @@ const (
 // Raft's VerifyLeader must not be used with it.
 type lateHeartbeatTransport struct {
 	transport
-	extension time.Duration
+	extension time.Duration // with Raft's pauses between heartbeats, all extensions add about one election timeout
 	large     atomic.Bool
 
 	mu   sync.Mutex
@@ -76,15 +77,17 @@ func (t *lateHeartbeatTransport) AppendEntries(id raft.ServerID, addr raft.Serve
 	return h.err
 }
 
-// heartbeat returns the heartbeat whose result Raft has not seen, or else sends req. late is nil if Raft must wait
-// for that result. Only a follower that has answered the previous heartbeat gets extensions.
+// heartbeat sends req, unless the last heartbeat is under way or Raft has yet to see its failure. late is nil if Raft
+// must wait for the result. Only a follower that has answered the previous heartbeat gets extensions.
 func (t *lateHeartbeatTransport) heartbeat(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest) (h *sentHeartbeat, late <-chan time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	h = t.last[id]
-	if sameTerm := h != nil && h.req.Term == req.Term; !sameTerm || h.reported {
+	sameTerm := h != nil && h.req.Term == req.Term
+	answered := sameTerm && poll.IsClosed(h.done) && h.err == nil && h.resp.Success
+	if !sameTerm || answered || h.reported {
 		next := &sentHeartbeat{req: *req, done: make(chan struct{})}
-		if sameTerm && h.err == nil && h.resp.Success {
+		if answered {
 			next.extensions = maxExtensions
 		}
 		go func() { // returns within the transport's timeout

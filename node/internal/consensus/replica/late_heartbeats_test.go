@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,9 +21,11 @@ type delayedLink struct {
 	transport
 	delay time.Duration
 	err   error
+	sent  atomic.Int32
 }
 
 func (l *delayedLink) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, _ *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	l.sent.Add(1)
 	time.Sleep(l.delay)
 	resp.Success = l.err == nil
 	return l.err
@@ -80,4 +83,20 @@ func TestF4OnlyLateHeartbeatsOfALargeClusterAreExtended(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Raft pauses between its calls, so a call that only collected a result would delay the follower's next heartbeat.
+func TestF4AnswerDuringRaftsPauseDelaysNoHeartbeat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		link := &delayedLink{delay: 120 * time.Millisecond}
+		late := newLateHeartbeatTransport(link, 300*time.Millisecond)
+		late.large.Store(true)
+		for range 4 {
+			_ = late.AppendEntries("n2", "n2", &raft.AppendEntriesRequest{Term: 1}, new(raft.AppendEntriesResponse))
+			time.Sleep(50 * time.Millisecond)
+		}
+		if sent := link.sent.Load(); sent != 4 {
+			t.Errorf("four calls sent %d heartbeats", sent)
+		}
+	})
 }
