@@ -230,13 +230,13 @@ func (c *Writer) append(p piece, lost int64, why error) (written int, noticed bo
 		}
 	}
 	size, most := int64(len(p.text)), c.logs.config.MaxSize
-	if p.retry {
-		size = pieceSize // room for the notice alone does not make the log writable
-	}
 	if c.length > 0 && (c.length+size > most || c.times.size() >= max(most, MinLogSize)) {
 		if err := c.rotate(); err != nil {
 			return 0, false, err
 		}
+	}
+	if p.retry {
+		size = pieceSize // room for the notice alone does not make the log writable
 	}
 	if err := diskspace.CheckUrgent(c.logs.dir, size); err != nil {
 		return 0, false, err
