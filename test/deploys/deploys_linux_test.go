@@ -57,7 +57,7 @@ type row struct {
 	stuck    bool // the previous step has not ended in a working app
 
 	mu  sync.Mutex
-	log strings.Builder // of the current step; shown only if its cell differs, because the logs of all rows would bury it
+	log strings.Builder // of the current step; the logs of all rows would bury a cell that differs
 }
 
 func (r *row) logf(format string, args ...any) {
@@ -113,6 +113,8 @@ func TestOrdinaryApps(t *testing.T) {
 					got.Store(cell, seen)
 					if seen != want[cell] && !expect.Updating() {
 						t.Errorf("%s\ngot:  %s\nwant: %s\n%s", cell, seen, want[cell], &r.log)
+					} else if *only != "" {
+						t.Logf("%s: %s\n%s", cell, seen, &r.log)
 					}
 					r.log.Reset()
 				}
