@@ -13,7 +13,7 @@ import (
 // Large lists are returned in pages of bounded size, with each item exactly once.
 func TestPagesAreBoundedInBytes(t *testing.T) {
 	t.Parallel()
-	s := fsm.New()
+	s := fsm.Options{ShareSpecs: true}.New()
 	apply := func(c fsm.Command) {
 		t.Helper()
 		if r := s.Apply(s.Index()+1, fsm.Entry{Commands: []fsm.Command{c}}).Results[0]; r.Status == fsm.Refused {

@@ -101,7 +101,7 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 		return nil, err
 	}
 	r := &Recovery{Cluster: recovery.NewClusterID(), Settled: fsm.HeldFor, Node: o.Node, disk: identity.Options{Dir: o.Dir, Name: o.Node, Wait: -1}}
-	r.fsm = fsm.NewFSM(hclog.NewNullLogger(), func(err error) { r.lost = err })
+	r.fsm = fsm.Options{ShareSpecs: true}.NewFSM(hclog.NewNullLogger(), func(err error) { r.lost = err })
 	r.salvage, r.before = o.Salvage, o.Before
 	defer func() {
 		if err != nil {

@@ -103,7 +103,7 @@ type backup struct {
 // readBackup verifies and summarizes the snapshot of a backup.
 func readBackup(r io.Reader) (b backup, err error) {
 	counted := &io.LimitedReader{R: r, N: math.MaxInt64}
-	s, err := fsm.Restore(counted)
+	s, err := fsm.Options{ShareSpecs: true}.Restore(counted)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return b, fmt.Errorf("file is truncated: %w", err)
 	}

@@ -36,7 +36,7 @@ type follower struct {
 
 func newFollower(t *testing.T) (*follower, *Locator) {
 	f := &follower{t: t, leader: fsm.New()}
-	f.replica = &replica.Replica{FSM: fsm.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })}
+	f.replica = &replica.Replica{FSM: fsm.Options{ShareSpecs: true}.NewFSM(hclog.NewNullLogger(), func(err error) { t.Error(err) })}
 	f.commit(fsm.Command{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version}})
 	host := fsm.Register{Node: "n2", ID: "2", Addr: "n2:1", Behaviors: []string{"worker"}, Level: format.Version}
 	f.placement = fsm.Placement{Key: sup.KeyOf(worker), Node: "n2", Session: f.commit(fsm.Command{Register: &host}).Session}
