@@ -86,7 +86,7 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 	for _, set := range g.scaledSets(e) {
 		maps.DeleteFunc(protected, func(k sup.Key, _ bool) bool { return belongsToSet(k, set) })
 	}
-	keeping := t.Keeping && len(rec.Queue) == 0 && len(e.Commands) == 1 // no apply follows in this entry
+	keeping := t.Keeping && len(rec.Queue) == 0 && len(e.Commands) == 1 // no queued apply follows in this entry
 	last, pending := t.Revisions[len(t.Revisions)-1].Number, t.Pending
 	return func(Applied) {
 		now, after := g.s.trees.Get(appName), storedCheckpoints(g.s)
@@ -110,12 +110,19 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 			case (resets || live) && emitted(sup.EventSupervisorStarted):
 			// t has the entry's revisions even if the entry went on to evict the tree.
 			case !keeping && slices.ContainsFunc(t.Revisions, omits), t.Revisions[0].Number > last+1:
+			case g.appliedWithinEntry() && omits(t.Revisions[len(t.Revisions)-1]): // it ended the start of a Compose project
 			case g.exitedAsTemporary(k, e, pending, t.Pending):
 			default:
 				g.Fatalf("%s lost its checkpoint", k)
 			}
 		}
 	}
+}
+
+// appliedWithinEntry reports whether an apply has begun and succeeded in the last entry.
+func (g *scenario) appliedWithinEntry() bool {
+	r := g.s.Supervisor(appName).Rollout
+	return r != nil && r.ID == g.s.index && r.Kind == sup.RolloutApply && r.Status == sup.RolloutSucceeded
 }
 
 // exitedAsTemporary reports whether a child on k's path is gone after one of the given manifests,

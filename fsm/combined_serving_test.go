@@ -105,7 +105,9 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 			siblings := slices.DeleteFunc(slices.Clone(set), func(x *Child) bool {
 				removed := sv.inRollingUpdate() && sv.record.Op.Next != nil && sv.named(x.Key.Child) == nil &&
 					(x.Step == nil || x.Step.Heir == "" || sv.named(replicaID(x.Spec.ReplicaOf, 1)) != nil)
-				return x == c || removed || x.passive() || leaving && (x.isDown() || g.s.lacksNode(x) || pending[x.Key])
+				// A set that becomes per-node is scaled to zero, even if a cancelled apply has left members behind.
+				converted := x.Spec.PerNode && sv.scalesDown(c)
+				return x == c || removed || converted || x.passive() || leaving && (x.isDown() || g.s.lacksNode(x) || pending[x.Key])
 			})
 			limit := max(c.Spec.Update.Parallel(len(set)), was.Spec.Update.Parallel(len(set)), policies[c.Key].Parallel(len(set)))
 			if c.Step != nil {

@@ -94,7 +94,7 @@ func searchSize[T any](short, normal, long T) T {
 }
 
 // regressionSeeds have failed in long runs.
-var regressionSeeds = []uint64{1135, 1172, 1274, 1500, 3176, 3234, 3662, 4075, 12239, 50228, 403355, 1000508, 1001598, 1013527, 1016699, 1143285, 1157577, 1198422, 1269488}
+var regressionSeeds = []uint64{1135, 1172, 1274, 1500, 2582, 3176, 3234, 3303, 3662, 4075, 12239, 50228, 403355, 1000508, 1001598, 1013527, 1016699, 1143285, 1157577, 1198422, 1269488}
 
 // scenarioTimeout is far above the milliseconds that a scenario takes.
 const scenarioTimeout = time.Minute
