@@ -59,8 +59,8 @@ func (c *actorCluster) largePhases(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	c.count(largeAgents, c.bench.agents)
-	c.count(largeActors, c.bench.actors)
+	c.add(largeAgents, float64(c.bench.agents))
+	c.add(largeActors, float64(c.bench.actors))
 	survivor, lapses, margin := l.agents[agentProcesses], map[int]int{}, c.bench.lease.TTL
 	for _, phase := range []struct {
 		name   string
