@@ -134,6 +134,32 @@ func TestBlockedLogOfSilentCommandRecovers(t *testing.T) {
 	})
 }
 
+// With a single file, a rotation would delete the output of a command that has printed nothing new.
+func TestRetryDoesNotRotate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		l := NewLogs(dir, LogConfig{MaxSize: MinLogSize, MaxFiles: 1}, hclog.NewNullLogger())
+		path := filepath.Join(dir, "pool", "w1.log")
+		expect.NoError(t, os.MkdirAll(path, 0o750))
+		c := OpenWriter(l, sup.Key{Supervisor: "pool", Child: "w1"})
+		defer c.Release()
+		fmt.Fprint(c, "lost\n")
+		synctest.Wait()
+
+		full := strings.Repeat("x", MinLogSize) + "\n"
+		expect.NoError(t, os.Remove(path))
+		expect.NoError(t, os.WriteFile(path, []byte(full), 0o600))
+		go l.Keep(t.Context())
+		time.Sleep(3 * retryInterval)
+		synctest.Wait()
+		text, err := os.ReadFile(path)
+		expect.NoError(t, err)
+		if !strings.HasPrefix(string(text), full+"supnode: 5 bytes") {
+			t.Errorf("the log has %d bytes, want the earlier %d and the notice", len(text), len(full))
+		}
+	})
+}
+
 // Dropped output is counted, logged once, shown in Health, and noted in the file after recovery.
 func TestBlockedLogIsReported(t *testing.T) {
 	dir := t.TempDir()

@@ -230,7 +230,7 @@ func (c *Writer) append(p piece, lost int64, why error) (written int, noticed bo
 		}
 	}
 	size, most := int64(len(p.text)), c.logs.config.MaxSize
-	if c.length > 0 && (c.length+size > most || c.times.size() >= max(most, MinLogSize)) {
+	if !p.retry && c.length > 0 && (c.length+size > most || c.times.size() >= max(most, MinLogSize)) {
 		if err := c.rotate(); err != nil {
 			return 0, false, err
 		}
