@@ -3,6 +3,7 @@ package leader
 import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
+	"github.com/supnode/supnode/node/internal/timeleft"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -63,7 +64,7 @@ func (m *Machine) renew(s *stream, r *lease.Renew) {
 		if r.Left == 0 && !v.granted {
 			v.leaseless = true
 		}
-		urgent = !v.granted || r.Left < m.st.Lease().TTL/2
+		urgent = !v.granted || timeleft.IsUrgent(m.st.Lease().TTL, r.Left)
 	}
 	w := renewal{stream: s.id, node: s.node, session: r.Session, seq: r.Seq, at: m.now}
 	if m.mutant(GrantBeforeCommit) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
+	"github.com/supnode/supnode/node/internal/timeleft"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -77,7 +78,7 @@ func (r *Renewals) ask(stream uint64, peer sup.NodeName, q *lease.Renew, now Ins
 		r.due = due
 	}
 	r.waiting = queueRenewal(r.waiting, renewal{stream: stream, session: q.Session, seq: q.Seq, at: now})
-	return sooner, !sooner && v.terms.Stagger > 0 && q.Left >= v.terms.TTL/2
+	return sooner, !sooner && v.terms.Stagger > 0 && !timeleft.IsUrgent(v.terms.TTL, q.Left)
 }
 
 // Due returns when the queued renewals become overdue.

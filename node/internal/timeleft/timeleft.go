@@ -4,20 +4,23 @@ package timeleft
 
 import "github.com/supnode/supnode/fsm"
 
+// IsUrgent reports whether the leader must confirm a renewal at once.
+func IsUrgent(ttl, reported int64) bool { return reported <= urgentButTimely(ttl) }
+
 // urgentButTimely is the longest time that leaders of every version take as urgent.
-func urgentButTimely(l fsm.Lease) int64 { return l.TTL/2 - 1 }
+func urgentButTimely(ttl int64) int64 { return ttl/2 - 1 }
 
 // Urgent returns what a node on a slow network reports instead of left, so that its renewal is confirmed at once (L7).
 func Urgent(l fsm.Lease, left int64) int64 {
 	if left >= l.LateBelow() {
-		return urgentButTimely(l)
+		return urgentButTimely(l.TTL)
 	}
-	return min(left, urgentButTimely(l)-1)
+	return min(left, urgentButTimely(l.TTL)-1)
 }
 
 // Spare returns how much later a renewal could have been without being late. It is negative for a late one.
 func Spare(l fsm.Lease, reported int64) int64 {
-	if reported == urgentButTimely(l) {
+	if reported == urgentButTimely(l.TTL) {
 		reported = l.TTL - l.H
 	}
 	return reported - l.LateBelow()

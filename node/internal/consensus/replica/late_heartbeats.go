@@ -9,14 +9,11 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/node/internal/clustersize"
 )
 
-const (
-	// largeCluster is the number of nodes from which an election is costly, because all of them reconnect (L7).
-	largeCluster = 100
-	// maxExtensions is how often one heartbeat may be reported as answered while it is still under way.
-	maxExtensions = 2
-)
+// maxExtensions is how often one heartbeat may be reported as answered while it is still under way.
+const maxExtensions = 2
 
 // lateHeartbeatTransport keeps the leader of a large cluster from stepping down only because it is slow to read the
 // answers to its heartbeats (F4). Raft's leader lease cannot be longer than its election timeout, so the
@@ -52,11 +49,11 @@ func newLateHeartbeatTransport(inner transport, electionTimeout time.Duration) *
 func (t *lateHeartbeatTransport) noteSize(s *fsm.State) {
 	nodes := 0
 	for range s.Nodes() {
-		if nodes++; nodes == largeCluster {
+		if nodes++; nodes == clustersize.Large {
 			break
 		}
 	}
-	t.large.Store(nodes == largeCluster)
+	t.large.Store(nodes == clustersize.Large)
 }
 
 // AppendEntries implements raft.Transport.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/clustersize"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -53,13 +54,13 @@ func TestF4OnlyLateHeartbeatsOfALargeClusterAreExtended(t *testing.T) {
 		err   error
 		want  []string // the duration and the result of successive requests
 	}{
-		{"timely", largeCluster, heartbeat, ms, nil, []string{"1ms", "1ms"}},
-		{"late", largeCluster, heartbeat, 450 * ms, nil, []string{"100ms", "100ms", "250ms"}},
-		{"isolated", largeCluster, heartbeat, time.Second, io.EOF, []string{"100ms", "100ms", "800ms failed", "1s failed"}},
-		{"refused", largeCluster, heartbeat, ms, io.EOF, []string{"1ms failed", "1ms failed"}},
-		{"small cluster", largeCluster - 1, heartbeat, 450 * ms, nil, []string{"450ms"}},
-		{"next term", largeCluster, raft.AppendEntriesRequest{Term: 2}, 450 * ms, nil, []string{"450ms"}},
-		{"entries", largeCluster, raft.AppendEntriesRequest{Term: 1, Entries: []*raft.Log{{Index: 1}}}, 450 * ms, nil, []string{"450ms"}},
+		{"timely", clustersize.Large, heartbeat, ms, nil, []string{"1ms", "1ms"}},
+		{"late", clustersize.Large, heartbeat, 450 * ms, nil, []string{"100ms", "100ms", "250ms"}},
+		{"isolated", clustersize.Large, heartbeat, time.Second, io.EOF, []string{"100ms", "100ms", "800ms failed", "1s failed"}},
+		{"refused", clustersize.Large, heartbeat, ms, io.EOF, []string{"1ms failed", "1ms failed"}},
+		{"small cluster", clustersize.Large - 1, heartbeat, 450 * ms, nil, []string{"450ms"}},
+		{"next term", clustersize.Large, raft.AppendEntriesRequest{Term: 2}, 450 * ms, nil, []string{"450ms"}},
+		{"entries", clustersize.Large, raft.AppendEntriesRequest{Term: 1, Entries: []*raft.Log{{Index: 1}}}, 450 * ms, nil, []string{"450ms"}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			link := &delayedLink{}
