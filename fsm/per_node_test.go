@@ -157,6 +157,23 @@ func TestScalingLeavesPerNodeMembersUnchanged(t *testing.T) {
 	p.want("after scaling", strings.Join(p.versions("app"), " "), "v2 v1 v0 v0")
 }
 
+func TestChangeOfPerNodeWarnsOfItsOutage(t *testing.T) {
+	const perNode = `{"id": "web", "command": "/$V", "per_node": true}`
+	forms := []string{perNode, `{"id": "web", "command": "/$V"}`, `{"id": "web", "command": "/$V", "count": 2}`}
+	for _, from := range forms {
+		for _, to := range forms {
+			p := newPlayer(t, format.Version)
+			p.run("nodes n1 n2")
+			p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, from, "v1")}})
+			p.run("finish")
+			warnings := fmt.Sprint(p.s.PlacementWarnings(new(deployment(t, to, "v2"))))
+			if want := countIf((from == perNode) != (to == perNode)); strings.Count(warnings, "every copy of app/web") != want {
+				t.Errorf("from %s to %s: got %s, want %d warnings of an outage", from, to, warnings, want)
+			}
+		}
+	}
+}
+
 func TestPerNodeScheduleWaitsForItsNode(t *testing.T) {
 	c := exporter("1")
 	c.Restart, c.Schedule = "", &sup.Schedule{Cron: "@hourly"}

@@ -75,8 +75,12 @@ func (s *State) AddValues(spec *sup.Spec, changes []sup.Change) {
 }
 
 // PlacementWarnings names the replica sets that local_first would put on one node although
-// several are eligible.
+// several are eligible, and the children whose per_node would leave them without a running copy.
 func (s *State) PlacementWarnings(spec *sup.Spec) (warnings []string) {
+	for _, k := range s.perNodeConversions(spec) {
+		warnings = append(warnings, fmt.Sprintf("changing per_node stops every copy of %s before the new ones start, "+
+			"and a failed start does not bring them back; in that case, run `supnode rollback %s`", k, k.Supervisor))
+	}
 	for m := range levels(spec) {
 		for _, c := range m.Children {
 			if declaresSet(c) && len(s.membersOf(c)) == 0 {
@@ -92,6 +96,27 @@ func (s *State) PlacementWarnings(spec *sup.Spec) (warnings []string) {
 		}
 	}
 	return warnings
+}
+
+// perNodeConversions returns the running children and sets for which a manifest turns per_node on or off.
+// A rollout does not pair their old copies with the new ones.
+func (s *State) perNodeConversions(spec *sup.Spec) (converted []sup.Key) {
+	sv := s.supervisors.Get(spec.Name)
+	if sv == nil {
+		return nil
+	}
+	perNode := map[sup.ChildID]bool{}
+	for i := range spec.Children {
+		perNode[spec.Children[i].ManifestID()] = spec.Children[i].PerNode
+	}
+	for c := range sv.children.All() {
+		id := c.Spec.ManifestID()
+		if next, declared := perNode[id]; declared && next != c.Spec.PerNode && c.Phase == Running && c.Schedule == nil {
+			converted = append(converted, sup.Key{Supervisor: spec.Name, Child: id})
+			delete(perNode, id)
+		}
+	}
+	return converted
 }
 
 // overflow returns the children of a manifest that max_per_node is certain to leave without a
