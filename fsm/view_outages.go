@@ -144,7 +144,7 @@ func (s *State) describeFailing(c *Child) string {
 	case c.Disconnected():
 		return fmt.Sprintf("%s may still be running on %s; bring that node back, or run `supnode nodes release %[2]s` once it is off", c.Key.Child, c.Node)
 	case c.Unready():
-		return fmt.Sprintf("%s is failing its readiness probe", c.Key.Child)
+		return fmt.Sprintf("%s is failing its readiness probe; see `supnode ps %s`", c.Key.Child, c.Key.Supervisor)
 	case c.Hanging:
 		return fmt.Sprintf("%s was stopped, but its code is still running", c.Key.Child)
 	case why != "":
@@ -156,7 +156,11 @@ func (s *State) describeFailing(c *Child) string {
 		if exit.Discreet().Detail != exit.Detail {
 			return fmt.Sprintf("last exit of %s: %s; see `supnode ps %s`", c.Key.Child, cmp.Or(exit.Cause, string(exit.Reason)), c.Key.Supervisor)
 		}
-		return fmt.Sprintf("last exit of %s: %s", c.Key.Child, cmp.Or(exit.Detail, string(exit.Reason)))
+		text := fmt.Sprintf("last exit of %s: %s", c.Key.Child, cmp.Or(exit.Detail, string(exit.Reason)))
+		if c.Spec.Behavior == sup.ExecBehavior && c.lastExitFailed() {
+			text += fmt.Sprintf("; see `supnode logs %s`", c.Key)
+		}
+		return text
 	}
 	return fmt.Sprintf("%s is %s", c.Key.Child, c.Status(s.clock))
 }

@@ -26,6 +26,7 @@ func TestOutages(t *testing.T) {
 		"stopped supervisor": {shop + "stop shop | finish", time.Hour, "[]"},
 		"gave up":            {"start shop web max=0/5s | finish | ended shop/web error | finish", 0, "[{shop/ it has stopped (max_restarts_exceeded); see `supnode logs shop`, then resume, apply or purge it}]"},
 		"one of two crashes": {shop + "ended shop/web error password", 0, "[{shop/web last exit of web: error; see `supnode ps shop`}]"},
+		"a command crashes":  {shop + "ended shop/web error", 0, "[{shop/web last exit of web: error; see `supnode logs shop/web`}]"},
 		"planned restart":    {shop + "restart shop/db | ended shop/db shutdown", 0, "[]"},
 		"slow restart":       {shop + "restart shop/db | ended shop/db shutdown", time.Minute, "[{shop/db db is still starting; `supnode ps shop` shows what it waits for}]"},
 		"no node":            {"start shop web@n2 | finish | down n2", 0, "[{shop/web web is pending: no_available_node: n1: the child is pinned to n2; n2: down}]"},

@@ -314,6 +314,6 @@ var (
 	BackupPrune = declare(Kind{
 		Name: "backup_prune", Severity: Warning, Title: "Old backups cannot be deleted",
 		Meaning: "Old backups could not be deleted.",
-		Remedy:  "see `supnode backups list`", OwnRemedy: true,
+		Remedy:  "see `supnode backups list`, then run `supnode backups run prune`", OwnRemedy: true,
 	})
 )

@@ -48,7 +48,7 @@ func (d *HangDetector) Overdue(s *fsm.State, cmd fsm.Command, now time.Time) *su
 			return nil
 		}
 		limit += longestStop(c)
-		text = fmt.Sprintf("child %s on node %s has not stopped %s after it was killed; still waiting for it to exit", c.Key, c.Node, overdueAfter)
+		text = fmt.Sprintf("child %s on node %s has not stopped within %s, even after it was killed; still waiting for it to exit", c.Key, c.Node, limit)
 	}
 	if now.Sub(d.since) < limit {
 		return nil

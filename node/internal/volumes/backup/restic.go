@@ -188,6 +188,15 @@ func (r restic) do(ctx context.Context, limit time.Duration, args ...string) err
 	return err
 }
 
+// unlock removes stale locks. It is the first command of a run, so its failure is rarely about a lock.
+func (r restic) unlock(ctx context.Context) error {
+	err := r.do(ctx, openTimeout, "unlock")
+	if f, ok := errors.AsType[*volumes.Failure](err); ok {
+		f.Cause = "cannot use the repository: " + f.Cause
+	}
+	return err
+}
+
 // query decodes the output of a command that only reads. It takes no lock, so a stale one cannot stop a restore.
 func (r restic) query(ctx context.Context, limit time.Duration, into any, args ...string) error {
 	var out answer

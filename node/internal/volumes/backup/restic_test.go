@@ -69,8 +69,8 @@ func TestResticThatHangsAfterFailedWriteIsEnded(t *testing.T) {
 func TestErrorsHideCredentialsAndStackTraces(t *testing.T) {
 	r, _ := fakeRestic(t, `echo "cannot open $RESTIC_REPOSITORY with $RESTIC_PASSWORD or open sesame" >&2
 printf 'main.main\n\trestic/main.go:98\n' >&2; exit 1`)
-	const want = "restic unlock failed (exit status 1): cannot open rest:https://shop:***@backup.example.com/ with *** or ***"
-	if err := r.do(t.Context(), time.Minute, "unlock"); err == nil || err.Error() != want || r.shown() != "rest:https://backup.example.com/" {
+	const want = "cannot use the repository: restic unlock failed (exit status 1): cannot open rest:https://shop:***@backup.example.com/ with *** or ***"
+	if err := r.unlock(t.Context()); err == nil || err.Error() != want || r.shown() != "rest:https://backup.example.com/" {
 		t.Errorf("got %v, and the location %s", err, r.shown())
 	}
 }

@@ -143,7 +143,7 @@ func (l leader) perform(ctx context.Context, r repository, b batch) error {
 		l.suspect.Store(false)
 	}
 	if err == nil { // this also finds an unreachable repository before any child is paused
-		err = tool.do(ctx, openTimeout, "unlock")
+		err = tool.unlock(ctx)
 	}
 	if err == nil && isPrune {
 		err = l.prune(ctx, tool, &b.targets[0].record)

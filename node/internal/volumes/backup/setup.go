@@ -132,7 +132,7 @@ func (s *Service) serveCheck(ctx context.Context, _ sup.NodeName, r repository) 
 	}
 	id, err := tool.identify(ctx)
 	if err == nil {
-		err = tool.do(ctx, openTimeout, "unlock")
+		err = tool.unlock(ctx)
 	}
 	return id, asProblem(err)
 }

@@ -116,7 +116,7 @@ func problemsOf(status sup.BackupStatus) map[*health.Kind][]service.Problem {
 			if status.Damage != "" {
 				add(health.BackupDamaged, "%s", status.Damage)
 			} else if b.Failure != "" {
-				add(health.BackupPrune, "old backups could not be deleted: %s; see `supnode backups list`", b.Failure)
+				add(health.BackupPrune, "old backups could not be deleted: %s; see `supnode backups list`, then run `supnode backups run prune`", b.Failure)
 			}
 		default:
 			if b.Failure != "" {
