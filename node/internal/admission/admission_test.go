@@ -211,7 +211,7 @@ func routes() map[string]route {
 	}
 }
 
-func TestEveryRoutePassesEveryCheck(t *testing.T) {
+func TestEveryRequestPassesEveryCheck(t *testing.T) {
 	for name, r := range routes() {
 		for _, f := range []fault{"", keyMissing, binarySecret, portInUse, memoryFull, pullFails, volumesApart, cannotStart} {
 			t.Run(name+"/"+string(f), func(t *testing.T) {

@@ -7,7 +7,7 @@ services:
     environment:
       POSTGRES_PASSWORD: ${DB_PASSWORD}
     volumes: ["pgdata:/var/lib/postgresql/data"]
-    healthcheck: {test: pg_isready -h 127.0.0.1, interval: 5s, retries: 30}
+    healthcheck: {test: pg_isready -h 127.0.0.1 -U postgres, interval: 5s, retries: 30}
   web:
     image: registry.example.com/shop/web:2.1
     restart: always
