@@ -21,11 +21,11 @@ type largeCluster struct {
 	agents []int // the live agent processes
 }
 
-// largeCluster measures a cluster of many agents. If the last release fails after its actors have started, that
+// largeCluster measures a cluster of many agents. If the last release fails after its agents have joined, that
 // is a result and not an error.
 func (b *bench) largeCluster(ctx context.Context, v *version) error {
 	err := b.withActors(0, (*actorCluster).largePhases)(ctx, v)
-	if err != nil && v == b.release && v.samples[largeStart] != nil && !errors.Is(err, context.Canceled) {
+	if err != nil && v == b.release && v.samples[largeAgents] != nil && !errors.Is(err, context.Canceled) {
 		log.Printf("large cluster: %s did not finish: %v", v.name, err)
 		return nil
 	}
@@ -119,7 +119,11 @@ func (l *largeCluster) startActors(ctx context.Context) error {
 			return err
 		}
 	}
-	l.time(largeStart, time.Since(began))
+	took := time.Since(began)
+	if _, err := l.leases(ctx, l.agents); err != nil { // a start that has lost agents is not comparable
+		return fmt.Errorf("an agent process has exited: %w", err)
+	}
+	l.time(largeStart, took)
 	l.time(largeServerCPU, l.CPU(servers...)-serverCPU)
 	l.time(largeAgentCPU, l.CPU(l.agents...)-agentCPU)
 	return nil
