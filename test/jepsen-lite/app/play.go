@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/supnode/supnode/test/jepsen-lite/app/judge"
@@ -54,18 +55,37 @@ func (w *world) play(r round) error {
 	for _, m := range r.storm {
 		targets = append(targets, w.aim(m))
 	}
+	var interrupted atomic.Bool
 	err := together(r.storm, func(i int, m move) error {
 		w.sleep(m.delay)
 		if m.class == fault {
 			return w.take(judge.Fault, m, targets[i])
 		}
-		_ = w.take(judge.Action, m, targets[i]) // it may fail during faults
+		if w.take(judge.Action, m, targets[i]) != nil { // it may fail during faults
+			interrupted.Store(true)
+		}
 		return nil
 	})
+	if err == nil && interrupted.Load() {
+		err = w.finishDeploy()
+	}
 	if err != nil {
 		return err
 	}
 	return w.awaitRecovery()
+}
+
+// finishDeploy repeats a deploy that faults have ended halfway, which supnode leaves to the operator (S50). The site
+// must recover by itself first.
+func (w *world) finishDeploy() error {
+	if err := w.await((*judge.History).Serving); err != nil {
+		return err
+	}
+	const isMixed = `supnode wait shop --timeout 2m || true; supnode show shop -o json | grep '"mixed_versions": *true'`
+	if w.operate(isMixed) != nil {
+		return nil
+	}
+	return w.event(judge.Action, "finish-deploy", func() error { return w.retry(func() error { return w.apply(w.image) }) })
 }
 
 func together[T any](items []T, f func(int, T) error) error {
