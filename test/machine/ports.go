@@ -20,6 +20,8 @@ const (
 	// adminOffset is the distance between a node's RPC and admin ports in `supnode dev`. A block
 	// covers both ranges.
 	adminOffset = 1000
+	// blockedPort is the only port of the blocks that browsers refuse, as a "bad port" of the Fetch standard.
+	blockedPort = 10_080
 )
 
 var ports struct {
@@ -40,7 +42,7 @@ func Base(n int) int {
 		base := ports.last
 		taken := 0
 		for port := base + 1; port <= base+n; port++ {
-			if !free(port) || !free(port+adminOffset) {
+			if !usable(port) {
 				taken = port
 			}
 		}
@@ -83,6 +85,9 @@ func own() {
 	}
 	panic("all test port blocks are in use")
 }
+
+// usable reports whether a test can serve on a port and on its admin port.
+func usable(port int) bool { return port != blockedPort && free(port) && free(port+adminOffset) }
 
 // free reports whether a port is unused. It blocks forks, because a child would inherit the
 // listener and hold the port until it calls exec.

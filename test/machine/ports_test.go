@@ -76,3 +76,9 @@ func TestBusyPortIsSkipped(t *testing.T) {
 		t.Errorf("base %d was allocated although %s is in use", next, l.Addr())
 	}
 }
+
+func TestPortThatBrowsersRefuseIsSkipped(t *testing.T) {
+	if usable(10080) {
+		t.Error("port 10080 can be allocated, but Chromium fails on it with ERR_UNSAFE_PORT")
+	}
+}
