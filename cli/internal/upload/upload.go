@@ -3,6 +3,7 @@
 package upload
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -111,27 +112,32 @@ func ShowDistribution(ctx context.Context, sess *session.Session, sources []*bun
 
 var imageField = regexp.MustCompile(`"image":\s*"([^"]*)"`)
 
-// repositories returns the repositories of the images in a request's body. That of an uploaded image is empty.
-func repositories(body []byte) map[string]bool {
+// origin identifies an image before and after it is pinned: by its repository, or by its digest if it was uploaded.
+func origin(image supervisor.Image) string {
+	repository, _, _ := image.Split()
+	return cmp.Or(repository, string(image))
+}
+
+// origins returns the origins of the images in a request's body.
+func origins(body []byte) map[string]bool {
 	found := map[string]bool{}
 	for _, match := range imageField.FindAllSubmatch(body, -1) {
-		repository, _, _ := supervisor.Image(match[1]).Split()
-		found[repository] = true
+		found[origin(supervisor.Image(match[1]))] = true
 	}
 	return found
 }
 
-// ShowPulls reports the pulls from the repositories that a request's body names, until stop is called.
+// ShowPulls reports the pulls of the images that a request's body names, until stop is called.
 func ShowPulls(ctx context.Context, sess *session.Session, body []byte) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		shown, own := map[supervisor.Image]string{}, repositories(body)
+		shown, own := map[supervisor.Image]string{}, origins(body)
 		for poll.Sleep(ctx, time.Second) && ctx.Err() == nil && !sess.JSON() && len(own) > 0 {
 			all, _ := session.Fetch(ctx, sess, (*api.Client).Images) // the request reports errors
 			for _, i := range all {
 				line := fmt.Sprintf("image %s: %s%s", i.Image.Short(), describe.PullStatus(i), describe.When(len(i.Nodes) > 0, fmt.Sprintf(", done on %d", len(i.Nodes))))
-				if repository, _, _ := i.Image.Split(); own[repository] && len(i.Pulling) > 0 && line != shown[i.Image] {
+				if own[origin(i.Image)] && len(i.Pulling) > 0 && line != shown[i.Image] {
 					shown[i.Image] = line
 					fmt.Fprintln(sess.Err, eventline.Printable(line))
 				}
