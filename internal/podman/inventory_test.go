@@ -42,8 +42,15 @@ func TestCollectionSavesOnlyChanges(t *testing.T) {
 }
 
 func TestInterruptedPullLeavesNoPrunedImageVerified(t *testing.T) {
+	dir := t.TempDir()
+	interruptPullAfterPrune(t, dir)
+	wantOnlyPresentVerified(t, dir)
+}
+
+// interruptPullAfterPrune begins a pull on a node that has verified the images "present" and "pruned".
+func interruptPullAfterPrune(t *testing.T, dataDir string) {
 	t.Setenv("PATH", t.TempDir()) // without podman, the pull never finishes
-	config, storage := Config{DataDir: t.TempDir(), Log: hclog.NewNullLogger()}, t.TempDir()
+	config, storage := Config{DataDir: dataDir, Log: hclog.NewNullLogger()}, t.TempDir()
 	if err := os.WriteFile(filepath.Join(storage, "images.json"), []byte(`[{"id": "present"}]`), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -55,10 +62,15 @@ func TestInterruptedPullLeavesNoPrunedImageVerified(t *testing.T) {
 		e.inventory.Images[key] = &entry{Image: Image{ID: id}}
 	}
 	e.save()
+	e.syncInventory()
 	if _, err := e.pullAndRecord(t.Context(), &pull{}, "docker://", "localhost/web:1", nil); err == nil {
 		t.Fatal("the pull succeeded")
 	}
-	restarted := New(config)
+}
+
+func wantOnlyPresentVerified(t *testing.T, dataDir string) {
+	t.Helper()
+	restarted := New(Config{DataDir: dataDir, Log: hclog.NewNullLogger()})
 	defer restarted.Close()
 	if got := restarted.verifiedIDs(); !slices.Equal(got, []string{"present"}) {
 		t.Errorf("the verified images are %v, want only present", got)

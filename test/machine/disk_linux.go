@@ -3,6 +3,7 @@ package machine
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 
@@ -15,17 +16,42 @@ const (
 	fithaw   = 0xC0045878
 )
 
+const diskSize = 256 << 20
+
 // ErrNoDisk means that this machine cannot provide a Disk.
-var ErrNoDisk = errors.New("a disk that can stall needs root, mkfs.ext4 and a loop device")
+var ErrNoDisk = errors.New("a test disk needs root, mkfs.ext4 and a loop device")
 
 // Disk is a small file system of its own, whose writes can be blocked.
 type Disk struct {
-	dir  string
-	root *os.File
+	dir   string
+	root  *os.File
+	image *os.File // of the loop device
 }
 
 // MountDisk creates dir and mounts an empty Disk on it.
 func MountDisk(dir string) (*Disk, error) {
+	return mountImage(dir, func(image *os.File) error {
+		if err := image.Truncate(diskSize); err != nil {
+			return err
+		}
+		return runDiskTool("mkfs.ext4", "-q", image.Name())
+	})
+}
+
+// MountAfterPowerLoss stops the file system without flushing it, and mounts a copy of what is left on dir.
+func (d *Disk) MountAfterPowerLoss(dir string) (*Disk, error) {
+	const shutdown, noLogFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN and its flag
+	if err := unix.IoctlSetPointerInt(int(d.root.Fd()), shutdown, noLogFlush); err != nil {
+		return nil, os.NewSyscallError("ioctl", err)
+	}
+	return mountImage(dir, func(image *os.File) error {
+		_, err := io.Copy(image, io.NewSectionReader(d.image, 0, diskSize))
+		return err
+	})
+}
+
+// mountImage mounts the file system that fill writes.
+func mountImage(dir string, fill func(image *os.File) error) (*Disk, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -34,19 +60,24 @@ func MountDisk(dir string) (*Disk, error) {
 		return nil, err
 	}
 	defer os.Remove(image.Name()) // the loop device keeps it open
-	if err := errors.Join(image.Truncate(256<<20), image.Close()); err != nil {
-		return nil, err
+	if err = fill(image); err == nil {
+		err = runDiskTool("mount", "-o", "loop", image.Name(), dir)
 	}
-	for _, c := range [][]string{{"mkfs.ext4", "-q", image.Name()}, {"mount", "-o", "loop", image.Name(), dir}} {
-		if out, err := exec.Command(c[0], c[1:]...).CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("%w: %s: %w: %s", ErrNoDisk, c[0], err, out)
-		}
+	if err != nil {
+		return nil, errors.Join(err, image.Close())
 	}
 	root, err := os.Open(dir) // keeps the ioctls away from any other file system
 	if err != nil {
-		return nil, errors.Join(err, unix.Unmount(dir, unix.MNT_DETACH))
+		return nil, errors.Join(err, image.Close(), unix.Unmount(dir, unix.MNT_DETACH))
 	}
-	return &Disk{dir, root}, nil
+	return &Disk{dir, root, image}, nil
+}
+
+func runDiskTool(name string, args ...string) error {
+	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s: %w: %s", ErrNoDisk, name, err, out)
+	}
+	return nil
 }
 
 // Freeze blocks all writes until Thaw.
@@ -66,5 +97,5 @@ func (d *Disk) ioctl(request uint) error {
 
 // Close thaws and discards the disk.
 func (d *Disk) Close() error {
-	return errors.Join(d.Thaw(), d.root.Close(), unix.Unmount(d.dir, unix.MNT_DETACH))
+	return errors.Join(d.Thaw(), d.root.Close(), d.image.Close(), unix.Unmount(d.dir, unix.MNT_DETACH))
 }
