@@ -47,6 +47,9 @@ func TestUnreadyReplicas(t *testing.T) {
 	if h := w.s.Health("host"); h.Ready != 1 || h.Unready != 1 || h.Status != sup.HealthDegraded {
 		t.Fatalf("%+v", h)
 	}
+	if got := w.s.describeFailing(w.s.Child(second)); got != "web.2 is failing its readiness probe; see `supnode ps host`" {
+		t.Fatalf("the problem is described as %q", got)
+	}
 	if free, _ := w.s.MoveTurns(w.s.Child(first)); free != 0 {
 		t.Fatal("the only ready replica may move")
 	}

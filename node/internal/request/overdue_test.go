@@ -2,6 +2,7 @@ package request
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -50,7 +51,8 @@ func TestSlowBulkStopIsNotOverdue(t *testing.T) {
 	if p := detector.Overdue(s, stop, now.Add(limit-time.Millisecond)); p != nil {
 		t.Errorf("too early: %+v", p)
 	}
-	if p := detector.Overdue(s, stop, now.Add(limit)); p == nil || p.Code != sup.CodeStopPending || p.Child != "w0" {
+	if p := detector.Overdue(s, stop, now.Add(limit)); p == nil || p.Code != sup.CodeStopPending || p.Child != "w0" ||
+		!strings.Contains(p.Detail, "within "+limit.String()) {
 		t.Errorf("after exits stopped: %+v", p)
 	}
 }

@@ -74,6 +74,13 @@ func TestProblems(t *testing.T) {
 	}
 }
 
+func TestFailedPruneSaysHowToRepeatIt(t *testing.T) {
+	found := problemsOf(sup.BackupStatus{Backups: []sup.BackupInfo{{Name: "prune", Failure: "failed"}}})[health.BackupPrune]
+	if len(found) != 1 || !strings.Contains(found[0].Detail, "`supnode backups run prune`") {
+		t.Errorf("got %v", found)
+	}
+}
+
 func TestMissingBackupDoesNotDenyThoseOfEarlierCopies(t *testing.T) {
 	found := problemsOf(sup.BackupStatus{Backups: []sup.BackupInfo{{Name: "shop/data"}}})[health.BackupMissing]
 	if len(found) != 1 || !strings.HasPrefix(found[0].Detail, "the current copy of volume shop/data") {
