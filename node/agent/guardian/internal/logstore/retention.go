@@ -51,6 +51,11 @@ func (l *Logs) prune(ctx context.Context, now time.Time) {
 	if err != nil {
 		l.logger.Warn("cannot list command logs", "dir", l.dir, "error", err)
 	}
+	health.Report(ctx, "remove old logs", cmp.Or(l.removeOldest(logs, total, now), err))
+}
+
+// removeOldest removes logs until the rest are within both limits. It continues after a failure.
+func (l *Logs) removeOldest(logs []*oldLog, total int64, now time.Time) (failure error) {
 	slices.SortFunc(logs, func(a, b *oldLog) int { return a.last.Compare(b.last) })
 	most := l.maxTotal()
 	for _, old := range logs {
@@ -58,18 +63,18 @@ func (l *Logs) prune(ctx context.Context, now time.Time) {
 		if !aged && total <= most {
 			break // the rest are newer
 		}
-		if !l.remove(old) {
+		if removed, err := l.remove(old); !removed {
+			failure = cmp.Or(failure, err)
 			continue
 		}
 		total -= old.size
 		l.logger.Info("removed an old log", "log", old.path, "bytes", old.size, "last_written", old.last.UTC().Format(time.RFC3339), "too_old", aged)
 	}
-	var excess error
-	if total > most {
-		excess = errors.New("their commands are running, or their files cannot be deleted; lower exec.logs.max_size or max_files")
+	if failure == nil && total > most {
+		failure = errors.New("the logs of running commands exceed exec.logs.max_total; lower exec.logs.max_size or max_files")
 		l.logger.Warn("logs of running commands exceed exec.logs.max_total; lower exec.logs.max_size or max_files", "bytes", total, "max_total", most)
 	}
-	health.Report(ctx, "keep the logs within exec.logs.max_total", cmp.Or(excess, err))
+	return failure
 }
 
 // maxTotal returns the size limit for all logs together.
@@ -85,22 +90,22 @@ func (l *Logs) maxTotal() int64 {
 }
 
 // remove deletes a log, and its directory if that becomes empty, unless the command is running.
-func (l *Logs) remove(old *oldLog) bool {
+func (l *Logs) remove(old *oldLog) (removed bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.open[old.path] != nil {
-		return false
+		return false, nil
 	}
 	for _, f := range old.files {
 		if err := os.Remove(f); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			l.logger.Warn("cannot remove old log", "error", err)
-			return false
+			return false, err
 		}
 	}
 	delete(l.begins, old.path)
 	for dir := filepath.Dir(old.path); dir != l.dir && os.Remove(dir) == nil; dir = filepath.Dir(dir) {
 	}
-	return true
+	return true, nil
 }
 
 // partOfLog finds the log that a file is part of: CHILD.log, CHILD.log.3, .CHILD.log.times, .CHILD.log.index.

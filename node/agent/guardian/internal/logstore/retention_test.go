@@ -71,3 +71,24 @@ func TestOldLogsAreRemoved(t *testing.T) {
 		})
 	}
 }
+
+func TestUndeletableLogIsReportedAndBlocksNoOther(t *testing.T) {
+	dir, now := t.TempDir(), time.Now()
+	stuck, next := filepath.Join(dir, "stuck.log"), filepath.Join(dir, "next.log")
+	for _, path := range []string{filepath.Join(stuck, "content"), next} { // not even root can remove a directory with content
+		if err := os.MkdirAll(path, 0o750); err != nil {
+			t.Fatal(err)
+		}
+	}
+	l := NewLogs(dir, LogConfig{MaxAge: time.Hour}, hclog.NewNullLogger())
+	err := l.removeOldest([]*oldLog{
+		{path: stuck, files: []string{stuck}, last: now.Add(-3 * time.Hour)},
+		{path: next, files: []string{next}, last: now.Add(-2 * time.Hour)},
+	}, 0, now)
+	if err == nil || !strings.Contains(err.Error(), stuck) {
+		t.Errorf("got %v, want a failure that names %s", err, stuck)
+	}
+	if _, err := os.Stat(next); !os.IsNotExist(err) {
+		t.Errorf("the next log remains: %v", err)
+	}
+}
