@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // Each benchmark has a baseline in the same run: a channel or a goroutine.
@@ -298,7 +299,7 @@ func TestIdleActorIsSmall_G7(t *testing.T) {
 	}
 	each := int64(heap()-before) / n
 	t.Logf("%d bytes an actor (cell %d, slot %d)", each, actor.CellBytes, actor.SlotBytes)
-	if each > idleBound && !raceEnabled {
+	if each > idleBound && !machine.RaceDetector {
 		t.Errorf("an idle actor costs %d bytes", each)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -19,6 +18,7 @@ import (
 	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // leaderlessAgent returns an agent that knows no server, and so never finds a leader.
@@ -47,7 +47,7 @@ func TestPollsPauseAndDoNotSearchForALeader(t *testing.T) {
 		},
 	} {
 		for _, stagger := range []time.Duration{0, time.Second} {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				began := time.Now()
 				err := poll(t.Context(), leaderlessAgent(t, stagger))
 				took := time.Since(began)
@@ -61,7 +61,7 @@ func TestPollsPauseAndDoNotSearchForALeader(t *testing.T) {
 
 // A client or a starting child waits for this lookup.
 func TestLookupOfOneBundleSearchesForALeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		_, err := leaderlessAgent(t, 0).bundles.FetchPlan(t.Context(), bundles.PlanRequest{Only: sup.DigestPrefix + "1"})
 		if p, ok := errors.AsType[*sup.Problem](err); !ok || p.Code != sup.CodeNoLeader {
 			t.Errorf("got %v, want %s", err, sup.CodeNoLeader)

@@ -6,12 +6,12 @@ import (
 	"os"
 	"runtime/debug"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/node/leader"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // TestRandomFaults runs whole nodes with actors in virtual time: the real Raft library, leases, RPC and
@@ -86,7 +86,7 @@ func runVirtual(t *testing.T, seed uint64, mutant leader.Mutant, tune func(*prof
 		panic(fmt.Sprintf("the virtual clock of schedule %d has stopped", seed))
 	})
 	defer watchdog.Stop()
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := newRandomCluster(t.TempDir(), seed, mutant, tune)
 		l = c.ledger
 		defer c.stop()

@@ -23,7 +23,7 @@ func Until(ctx context.Context, check func() (bool, error)) error {
 
 // Sleep waits for d. It returns false if ctx is done first.
 func Sleep(ctx context.Context, d time.Duration) bool {
-	if d <= 0 { // a select would choose at random, and its expired timer can crash the race detector under testing/synctest
+	if d <= 0 { // a select would choose at random
 		return ctx.Err() == nil
 	}
 	select {

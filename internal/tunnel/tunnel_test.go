@@ -7,10 +7,11 @@ import (
 	"net"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -98,7 +99,7 @@ func TestFailureIsNotEOF(t *testing.T) {
 
 // A peer that disappears silently times out; an idle peer does not.
 func TestSilentPeerTimesOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		client, near := net.Pipe()
 		far, server := net.Pipe()
 		a, b := net.Pipe()
@@ -129,7 +130,7 @@ func TestSilentPeerTimesOut(t *testing.T) {
 
 // A half-close is acknowledged, however long the other direction stays open.
 func TestResponseEndsBeforeRequest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		client, near := net.Pipe()
 		far, server := net.Pipe()
 		a, b := net.Pipe()

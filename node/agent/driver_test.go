@@ -19,6 +19,7 @@ import (
 	"github.com/supnode/supnode/node/clock"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestMain(m *testing.M) {
@@ -168,7 +169,7 @@ type writer func()
 func (w writer) Write(b []byte) (int, error) { w(); return len(b), nil }
 
 func TestDriverResumedAfterSleepFencesFirst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := clock.NewFake(100 * sec)
 		b := newBench(c)
 		b.run()

@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/clock"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // testLeader answers every agent as a leader with an ideal log would.
@@ -268,5 +269,5 @@ func (b *bench) end(t *testing.T) {
 
 // bubble runs a test in virtual time.
 func bubble(t *testing.T, f func(t *testing.T, b *bench)) {
-	synctest.Test(t, func(t *testing.T) { f(t, newBench(clock.NewTimed())) })
+	virtualtime.Test(t, func(t *testing.T) { f(t, newBench(clock.NewTimed())) })
 }

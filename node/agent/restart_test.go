@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/clock"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func restartSteps(acts []Action) []*fsm.RestartStep {
@@ -132,7 +133,7 @@ func TestU5ImportRejectsDamagedState(t *testing.T) {
 }
 
 func TestU5DriverRestsAfterExportAndFencesAfterLongGap(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := clock.NewTimed()
 		b := newBench(c)
 		b.run()

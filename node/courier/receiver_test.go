@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // If a peer does not read its replies, the receiver stops reading until it does or disconnects,
 // which bounds the queue.
 func TestUnreadRepliesStopTheReader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := New(Config{Node: "b"})
 		defer c.Close()
 		c.Use(actor.NewSystem(actor.Options{Node: "b", Registry: actor.NewRegistry(), Router: c}))

@@ -15,6 +15,7 @@ import (
 	"github.com/supnode/supnode/lease"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestMain(m *testing.M) {
@@ -25,7 +26,7 @@ func TestMain(m *testing.M) {
 var errLost = errors.New("leadership lost while committing log")
 
 func TestDriverLeadsAgentsAndAnswers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		r := begin(t, 2*time.Millisecond, "n1", "n2", "n3")
 		res := r.ask("k", start("a", sup.RoundRobin, "x", "y", "z"))
 		if res.Status != fsm.Pending {
@@ -63,7 +64,7 @@ func TestDriverLeadsAgentsAndAnswers(t *testing.T) {
 }
 
 func TestDriverMovesChildrenOfNodeThatRefuses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond, "n1", "n3")
 		n2 := r.agent("n2")
 		time.Sleep(time.Second)
@@ -94,7 +95,7 @@ func TestDriverMovesChildrenOfNodeThatRefuses(t *testing.T) {
 }
 
 func TestDriverCancelsProbeWhenNodeResponds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond, "n1")
 		n2 := r.agent("n2")
 		time.Sleep(time.Second)
@@ -127,7 +128,7 @@ func TestDriverCancelsProbeWhenNodeResponds(t *testing.T) {
 }
 
 func TestDriverResignsWhenOutcomeIsUnknown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond, "n1", "n2")
 		time.Sleep(time.Second)
 		r.log.mu.Lock()
@@ -145,7 +146,7 @@ func TestDriverResignsWhenOutcomeIsUnknown(t *testing.T) {
 
 // TestDriverClosesWhileLogHangs: streams close so that agents can find the next leader.
 func TestDriverClosesWhileLogHangs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond, "n1", "n2")
 		time.Sleep(time.Second)
 		r.log.mu.Lock()
@@ -171,7 +172,7 @@ func TestDriverClosesWhileLogHangs(t *testing.T) {
 }
 
 func TestDriverClosesImpersonatingStream(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)
 		a := &fakeAgent{name: "n2", conn: newFakeConn()}
 		a.conn.peer = "n3"
@@ -189,7 +190,7 @@ func TestDriverClosesImpersonatingStream(t *testing.T) {
 }
 
 func TestDriverClosesStalledAgentStream(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)
 		c := newFakeConn()
 		r.tasks.Go(func() {
@@ -247,7 +248,7 @@ func TestDriverUnderLoad(t *testing.T) {
 
 // A lease is renewed even while a slow apply keeps the Machine from reading the state (F2).
 func TestF2DriverRenewsLeasesWhileEntryIsApplied(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)
 		a := r.agent("n2")
 		time.Sleep(2 * time.Second)
@@ -264,7 +265,7 @@ func TestF2DriverRenewsLeasesWhileEntryIsApplied(t *testing.T) {
 
 // An entry that Raft took in another term grants nothing: another leader may have led meanwhile.
 func TestF2DriverGrantsNothingInAnotherTerm(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)
 		a := r.agent("n2")
 		time.Sleep(2 * time.Second)
@@ -285,7 +286,7 @@ func TestF2DriverGrantsNothingInAnotherTerm(t *testing.T) {
 // An agent of a large cluster resends a dropped report only after several seconds, and its
 // supervisor's start waits for that.
 func TestDriverQueuesReportFromEveryNodeWhileBusy(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)
 		a := r.agent("n2")
 		time.Sleep(time.Second)
@@ -305,7 +306,7 @@ func TestDriverQueuesReportFromEveryNodeWhileBusy(t *testing.T) {
 }
 
 func TestDriverBatchesRoutineRenewalsOfLargeCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)
 		agents := make([]*fakeAgent, 200)
 		for i := range agents {
@@ -355,7 +356,7 @@ func TestDriverBatchesRoutineRenewalsOfLargeCluster(t *testing.T) {
 
 // A new leader's first grants wait for a commit, which must not queue behind the other agents' frames.
 func TestDriverHandlesCommitBeforeQueuedFrames(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		r := begin(t, time.Millisecond)
 		busy := r.agent("n2")
 		time.Sleep(time.Second)

@@ -51,6 +51,23 @@ func TestPropertyTestsHaveFixedSeeds(t *testing.T) {
 	}
 }
 
+// TestVirtualTimeIsSafeForTheRaceDetector rejects synctest.Test. Examples are exempt, because users
+// copy them and cannot rely on this module's test helpers.
+func TestVirtualTimeIsSafeForTheRaceDetector(t *testing.T) {
+	all, fset := sources(t)
+	for _, s := range all {
+		if !s.test || inTree(s.pkg, "examples") {
+			continue
+		}
+		ast.Inspect(s.file, func(n ast.Node) bool {
+			if x, ok := n.(*ast.SelectorExpr); ok && typeName(x.X) == "synctest" && x.Sel.Name == "Test" {
+				t.Errorf("%s: use virtualtime.Test, which does not crash the race detector", fset.Position(n.Pos()))
+			}
+			return true
+		})
+	}
+}
+
 // public reports whether a file is part of the API that applications can import.
 func public(s source) bool {
 	dirs := strings.Split(s.pkg, "/")

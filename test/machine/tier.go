@@ -18,7 +18,7 @@ func SkipUnlessIntegration(t testing.TB) {
 
 // Long reports whether long searches should run. They belong to the integration tier, but would take
 // hours under the race detector.
-func Long() bool { return Integration && !raceDetector }
+func Long() bool { return Integration && !RaceDetector }
 
 // SkipUnlessLong is like SkipUnlessIntegration for a test that is too slow for the race detector.
 func SkipUnlessLong(t testing.TB) {

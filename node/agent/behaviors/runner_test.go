@@ -15,6 +15,7 @@ import (
 	"github.com/supnode/supnode/node/agent/behaviors"
 	"github.com/supnode/supnode/node/clock"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/virtualtime"
 	"go.uber.org/goleak"
 )
 
@@ -35,7 +36,7 @@ type rig struct {
 
 // run runs a test in a bubble of fake time, with a lease of ten seconds.
 func run(t *testing.T, test func(t *testing.T, r *rig)) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := actor.New("counter", func(c *actor.Context, start int) (*int, error) {
 			switch {
 			case start < 0:

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -15,6 +14,7 @@ import (
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/runrecord"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // oneSibling is a Network with the name db.
@@ -30,7 +30,7 @@ func (*oneSibling) Siblings(sup.Key, sup.Incarnation) ([]string, bool, <-chan st
 }
 
 func TestUnwritableHostsFileIsAProblemUntilARetrySucceeds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		network, web := new(oneSibling), agent.Spawn{}
 		web.Key = sup.Key{Supervisor: "shop", Child: "web"}
 		r := &Runner{

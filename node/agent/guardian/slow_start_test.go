@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/lease"
@@ -20,6 +19,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestOnlyTheWaitForThePortOutlastsInitTimeout(t *testing.T) {
@@ -89,7 +89,7 @@ func TestDefaultRecheckTellsBusyFromHung(t *testing.T) {
 
 func TestProbeReadsTheResponseButDoesNotWaitForAnEndlessOne(t *testing.T) {
 	for lasts, wantRead := range map[time.Duration]bool{100 * time.Millisecond: true, time.Hour: false} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			client, server := net.Pipe()
 			written := make(chan error)
 			go func() {
@@ -114,7 +114,7 @@ func TestProbeReadsTheResponseButDoesNotWaitForAnEndlessOne(t *testing.T) {
 
 func TestWebSocketsAreClosedBeforeTheKill(t *testing.T) {
 	for left, limit := range map[time.Duration]time.Duration{4 * time.Second: 3 * time.Second, time.Hour: maxWebSocketGrace} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			sockets, began := &newTask(agent.Spawn{}).webSockets, time.Now()
 			sockets.closeWithin(left)
 			<-sockets.open.Done()

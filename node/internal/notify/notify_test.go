@@ -25,6 +25,7 @@ import (
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // world is the server n1 and the receiver of its calls.
@@ -86,7 +87,7 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func inWorld(t *testing.T, test func(*world)) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		w := &world{t: t, leader: "n1", state: fsm.New()}
 		value := []byte(`{"webhook": "http://chat.test/hooks/t0ken", "heartbeat": "http://monitor.test/t0ken"}`)
 		w.state.Apply(1, fsm.Entry{Commands: []fsm.Command{

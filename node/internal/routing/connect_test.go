@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -21,6 +20,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/virtual"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 type agentRole struct{ fixedRole }
@@ -147,7 +147,7 @@ func TestStaggeredAgentKeepsRelayWhileGrantIsLate(t *testing.T) {
 
 func TestReconnectDelayEndsWhenGrantIsOverdue(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		client := &peers.Client{}
 		client.Stagger.Store(int64(time.Second))
 		r := New(agentRole{}, client, nil, nil)
@@ -171,7 +171,7 @@ func TestReconnectDelayEndsWhenGrantIsOverdue(t *testing.T) {
 func TestOldestLeasesReconnectFirst(t *testing.T) {
 	t.Parallel()
 	const heartbeat, stagger = 500 * time.Millisecond, 200 * time.Millisecond
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		client := &peers.Client{}
 		client.SetLease(fsm.Lease{TTL: int64(6 * heartbeat), H: int64(heartbeat)})
 		client.Stagger.Store(int64(stagger))
@@ -247,7 +247,7 @@ func TestStaggeredAgentsStayWithSlowElection(t *testing.T) {
 // the given leader; if that is itself, it holds their dials.
 func searchDuringElection(t *testing.T, election time.Duration, named sup.NodeName) {
 	const stagger = 500 * time.Millisecond
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		network, elected := virtual.NewNetwork(), time.Now().Add(election)
 		network.Latency = func(string, string) time.Duration { return time.Millisecond }
 		open := func(name sup.NodeName) *rpc.Port {

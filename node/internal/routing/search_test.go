@@ -4,7 +4,6 @@ import (
 	"net"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -12,6 +11,7 @@ import (
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 type fixedRole struct {
@@ -50,7 +50,7 @@ func TestSearchBacksOffOnlyOnAgentsWithoutLease(t *testing.T) {
 
 func TestStaggerDelaysRelayOnlyToNewLeaderThatMayBeBusy(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const interval, stagger = 400 * time.Millisecond, 500 * time.Millisecond
 		for leader, want := range map[sup.NodeName]time.Duration{"n1": interval / 4, "n3": interval/4 + stagger, "n4": interval / 4} {
 			plan := newDialPlan("n1", stagger)

@@ -4,8 +4,9 @@ import (
 	"io"
 	"net"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 type lateNode struct {
@@ -19,7 +20,7 @@ func TestF3TransferPausesWhileLeaseIsLate(t *testing.T) {
 	const pieces = 4
 	for late, want := range map[time.Duration]time.Duration{0: 0, 3 * pauseStep: 3 * pauseStep, time.Hour: pieces * maxPause} {
 		for name, transfer := range map[string]func(net.Conn, []byte) (int, error){"read": net.Conn.Read, "write": net.Conn.Write} {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				ours, theirs := net.Pipe()
 				defer ours.Close()
 				go io.Copy(io.Discard, theirs)

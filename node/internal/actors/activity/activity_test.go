@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 var work = actor.DefineCast[time.Duration]("work")
@@ -52,7 +53,7 @@ func read(t *testing.T, o *observer) readings {
 }
 
 func TestStuckHandlerIsAProblemButABacklogIsNot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		o, send := observeWorker(t)
 		check := func(after time.Duration, problem string, want readings) {
 			t.Helper()
@@ -71,7 +72,7 @@ func TestStuckHandlerIsAProblemButABacklogIsNot(t *testing.T) {
 }
 
 func TestTimingIsBoundedAndResumes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		o, send := observeWorker(t)
 		send(5000, 0)
 		time.Sleep(2 * time.Second)

@@ -11,6 +11,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/request"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // fakeCluster keeps one key. Its first Record fails if flaky is set.
@@ -45,7 +46,7 @@ func TestRetrySendsAgainOnlyIfNothingWasDelivered(t *testing.T) {
 		"recorded late": {flaky: true, first: sup.CodeOutcomeUnknown, sends: 1},
 		"mailbox full":  {busy: true, first: sup.CodeBusy, sends: 2},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			s, sends := New("n1", &fakeCluster{flaky: c.flaky}), 0
 			defer s.Close()
 			send := func(context.Context) (json.RawMessage, error) {

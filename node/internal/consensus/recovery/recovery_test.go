@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -18,6 +17,7 @@ import (
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/rpc"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 type fakeAgent struct{ session, moved atomic.Bool }
@@ -103,7 +103,7 @@ func TestBootstrapWaitsForForeignLeases(t *testing.T) {
 	for ttl, want := range map[time.Duration]time.Duration{
 		0: 0, -1: fsm.HeldFor, time.Hour: fsm.HeldFor, 10 * time.Second: time.Duration(fsm.Lease{TTL: 10e9}.Wait()),
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			log, start := hclog.NewNullLogger(), time.Now()
 			tracker := &Tracker{life: lifetime.New("n1", log), log: log}
 			tracker.EarlyContact("a1", ttl, false)

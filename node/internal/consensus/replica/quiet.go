@@ -111,10 +111,6 @@ func (t *quietTransport) skips(id raft.ServerID, req *raft.AppendEntriesRequest)
 }
 
 func (t *quietTransport) hold(until time.Time, changed <-chan struct{}) (obsolete bool) {
-	// Under testing/synctest, concurrent selects on expired timers can crash the race detector.
-	if time.Until(until) <= 0 {
-		return !t.leads()
-	}
 	select {
 	case <-changed:
 		return true

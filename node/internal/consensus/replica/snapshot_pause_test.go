@@ -5,14 +5,14 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 func TestSnapshotPauseEndsOneLeaseAfterLeaderChange(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var changed atomic.Pointer[time.Time]
 		p := &snapshotPause{ctx: t.Context(), changed: &changed, length: 3 * time.Second}
 		wait := func(when string, want time.Duration) {

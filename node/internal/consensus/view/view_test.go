@@ -23,6 +23,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 // viewAt returns a complete view whose sections all differ from those of any other index.
@@ -189,7 +190,7 @@ func newSource(h *Holder, barrier error) *Source {
 }
 
 func TestWipedServerDoesNotLearnTheTokenModeFromItsReplay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		h := New(View{})
 		s := newSource(h, nil)
 		s.Applied()
@@ -208,7 +209,7 @@ func TestWipedServerDoesNotLearnTheTokenModeFromItsReplay(t *testing.T) {
 
 func TestOnlyAConfirmedLeaderRewindsAView(t *testing.T) {
 	for _, barrier := range []error{nil, errors.New("deposed")} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			h := New(*viewAt(9))
 			s := newSource(h, barrier)
 			go s.Lead(t.Context())

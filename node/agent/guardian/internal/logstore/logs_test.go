@@ -20,6 +20,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
+	"github.com/supnode/supnode/test/virtualtime"
 	"golang.org/x/sys/unix"
 )
 
@@ -105,7 +106,7 @@ func TestLogPathsAreUnique(t *testing.T) {
 }
 
 func TestBlockedLogOfSilentCommandRecovers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		l := NewLogs(dir, LogConfig{}, hclog.NewNullLogger())
 		path := filepath.Join(dir, "pool", "w1.log")
@@ -136,7 +137,7 @@ func TestBlockedLogOfSilentCommandRecovers(t *testing.T) {
 
 // With a single file, a rotation would delete the output of a command that has printed nothing new.
 func TestRetryDoesNotRotate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		l := NewLogs(dir, LogConfig{MaxSize: MinLogSize, MaxFiles: 1}, hclog.NewNullLogger())
 		path := filepath.Join(dir, "pool", "w1.log")
