@@ -54,6 +54,11 @@ func (b *bench) build(ctx context.Context) (err error) {
 		if b.release.actorNode, err = buildReleasedActorNode(ctx, b.dir); err != nil {
 			return fmt.Errorf("%w (-release=false skips the comparison)", err)
 		}
+		// This program links more packages, whose heap would shift the garbage collections of one version.
+		b.current.actorNode = filepath.Join(b.dir, "actornode")
+		if err := buildActorNode(ctx, ".", b.current.actorNode); err != nil {
+			return err
+		}
 	}
 	if !b.selected("commands nomad app silence short-lease schedules bundles in-place") {
 		return nil
@@ -70,16 +75,20 @@ func (b *bench) build(ctx context.Context) (err error) {
 // buildReleasedActorNode compiles the current harness against the last release, so that both
 // versions run the same workload.
 func buildReleasedActorNode(ctx context.Context, dir string) (string, error) {
-	source, program := filepath.Join(dir, "release"), filepath.Join(dir, "actornode")
+	source, program := filepath.Join(dir, "release"), filepath.Join(dir, "released-actornode")
 	harness := filepath.Join(source, "bench")
 	err := errors.Join(os.Mkdir(source, 0o755), lastRelease.Extract(source),
 		os.RemoveAll(harness), os.CopyFS(harness, os.DirFS("bench")))
 	if err != nil {
 		return "", err
 	}
+	return program, buildActorNode(ctx, source, program)
+}
+
+func buildActorNode(ctx context.Context, source, program string) error {
 	cmd := exec.CommandContext(ctx, "go", "build", "-C", source, "-trimpath", "-o", program, "./bench/actors/actornode")
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build %s: %w\n%s", lastRelease.Commit, err, out)
+		return fmt.Errorf("build %s: %w\n%s", filepath.Base(program), err, out)
 	}
-	return program, nil
+	return nil
 }
