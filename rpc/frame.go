@@ -26,23 +26,40 @@ const (
 	// writeChunk is the amount that must be written within one WriteTimeout, so that a large frame
 	// does not time out on a slow link.
 	writeChunk = 256 << 10
-	// keepBuffer is the largest read buffer that a connection keeps between frames.
+	// keepBuffer is the largest buffer that is kept between frames.
 	keepBuffer = 1 << 20
 )
 
-// encodeFrame encodes v as a frame: a four-byte big-endian length followed by CBOR.
-func encodeFrame(v any, limit int) ([]byte, error) {
-	var b []byte
-	err := fastcbor.WithEncoded(v, func(body []byte) { b = slices.Concat(make([]byte, frameHeader), body) })
+var frameBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// withFrame encodes v as a frame: a four-byte big-endian length followed by CBOR. The frame is valid
+// until use returns.
+func withFrame(v any, limit int, use func(frame []byte) error) error {
+	buf := frameBuffers.Get().(*[]byte)
+	defer frameBuffers.Put(buf)
+	var header [frameHeader]byte
+	frame, err := fastcbor.Append(append((*buf)[:0], header[:]...), v)
 	if err != nil {
-		return nil, fmt.Errorf("encode a frame: %w", err)
+		return fmt.Errorf("encode a frame: %w", err)
 	}
-	n := len(b) - frameHeader
+	if cap(frame) <= keepBuffer {
+		*buf = frame
+	}
+	n := len(frame) - frameHeader
 	if n > limit {
-		return nil, fmt.Errorf("%w: %d bytes, at most %d", ErrFrameTooLarge, n, limit)
+		return fmt.Errorf("%w: %d bytes, at most %d", ErrFrameTooLarge, n, limit)
 	}
-	binary.BigEndian.PutUint32(b, uint32(n))
-	return b, nil
+	binary.BigEndian.PutUint32(frame, uint32(n))
+	return use(frame)
+}
+
+// encodeFrame is like withFrame, but returns a frame that the caller may keep.
+func encodeFrame(v any, limit int) (kept []byte, err error) {
+	err = withFrame(v, limit, func(frame []byte) error {
+		kept = slices.Clone(frame)
+		return nil
+	})
+	return kept, err
 }
 
 // readFrame reads a frame's payload into buf. It allocates as bytes arrive instead of trusting the

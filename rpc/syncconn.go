@@ -65,13 +65,13 @@ func (s *SyncConn) Guarded() bool { return s.f.conn.guarded }
 // invalid UTF-8 in report details.
 func (s *SyncConn) SendFromAgent(m lease.FromAgent) error {
 	m.Reports = validDetails(m.Reports)
-	return s.send(m)
+	return sendCopy(s, &fromAgentCopies, m)
 }
 
 // SendToAgent sends a frame to the agent, with the same bounds. A frame that is too large because of
 // its spawns is split, preserving order.
 func (s *SyncConn) SendToAgent(m lease.ToAgent) error {
-	err := s.send(m)
+	err := sendCopy(s, &toAgentCopies, m)
 	if !errors.Is(err, ErrFrameTooLarge) || len(m.Spawns) < 2 {
 		return err
 	}
@@ -84,12 +84,24 @@ func (s *SyncConn) SendToAgent(m lease.ToAgent) error {
 	return s.SendToAgent(rest)
 }
 
-func (s *SyncConn) send(m any) error {
-	b, err := encodeFrame(format.For(m, s.f.conn.reads), s.f.limit)
-	if err != nil {
+var (
+	fromAgentCopies = sync.Pool{New: func() any { return new(lease.FromAgent) }}
+	toAgentCopies   = sync.Pool{New: func() any { return new(lease.ToAgent) }}
+)
+
+// sendCopy sends m through a pooled copy, so that it does not allocate. During a garbage collection, a
+// goroutine must scan 64 KiB of the heap before its first allocation. A leader has a sending goroutine
+// for each node, and their scans would add up to delay every grant (F2).
+func sendCopy[M any](s *SyncConn, copies *sync.Pool, m M) error {
+	pooled := copies.Get().(*M)
+	*pooled = m
+	err := withFrame(format.For(pooled, s.f.conn.reads), s.f.limit, func(frame []byte) error {
+		_, err := s.f.write(frame, nil)
 		return err
-	}
-	_, err = s.f.write(b, nil)
+	})
+	var zero M
+	*pooled = zero
+	copies.Put(pooled)
 	return err
 }
 

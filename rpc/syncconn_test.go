@@ -17,6 +17,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func leads(p *rpc.Port) {
@@ -78,6 +79,25 @@ func TestSyncFramesArriveInOrderAndWhole(t *testing.T) {
 			if err != nil || m.Grant.Seq != i || string(m.Spawns[0].Args[0]) != `{"a":1}` {
 				t.Fatalf("frame %d: %+v, %v", i, m, err)
 			}
+		}
+	}
+}
+
+func TestF2RenewalsAndGrantsAreSentWithoutAllocating(t *testing.T) {
+	if machine.RaceDetector {
+		t.Skip("the race detector makes sync.Pool drop items")
+	}
+	for _, tls := range []bool{false, true} {
+		agent, leader := stream(t, tls)
+		renewal := lease.FromAgent{Renew: &lease.Renew{Seq: 1}}
+		grant := lease.ToAgent{Grant: &lease.Grant{Seq: 1}}
+		allocs := testing.AllocsPerRun(500, func() { // the sockets can buffer all these frames
+			if err := errors.Join(agent.SendFromAgent(renewal), leader.SendToAgent(grant)); err != nil {
+				t.Fatal(err)
+			}
+		})
+		if allocs > 0 {
+			t.Errorf("TLS %t: a renewal and its grant take %v allocations, want 0", tls, allocs)
 		}
 	}
 }
