@@ -232,6 +232,9 @@ func (s *stream) Recv() (lease.ToAgent, error) {
 	if f.Grant != nil {
 		s.router.peers.Stagger.Store(max(min(f.Grant.Stagger, int64(time.Minute)), 0))
 		s.granted(f.Grant.Seq)
+		if f.Grant.Stagger > 0 {
+			s.postponeSearch()
+		}
 	}
 	return f, err
 }
@@ -243,6 +246,19 @@ func (s *stream) granted(seq uint64) {
 	for len(s.pending) > 0 && s.pending[0].seq <= seq {
 		s.renewed = s.pending[0].sent
 		s.pending = slices.Delete(s.pending, 0, 1)
+	}
+}
+
+// postponeSearch restarts the wait for the pending grants. A late grant shows that the route works and that
+// the leader still leads, so searches by the agents of a large cluster would only add to its load (L7).
+func (s *stream) postponeSearch() {
+	due := time.Now().Add(s.router.peers.Lease().GrantTimeout(s.router.peers.Port.RoundTrip()))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := range s.pending {
+		if s.pending[i].due.Before(due) {
+			s.pending[i].due = due
+		}
 	}
 }
 

@@ -39,6 +39,17 @@ func openPort(t *testing.T, cfg rpc.Config) *rpc.Port {
 	return p
 }
 
+func openVirtualPort(t *testing.T, network *virtual.Network, name sup.NodeName) *rpc.Port {
+	t.Helper()
+	host := network.Start(string(name))
+	p, err := rpc.Open(rpc.Config{Node: name, Listener: host, Dial: host.Dial, Insecure: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { p.Close() })
+	return p
+}
+
 // startServers starts n1, n2 and n3, which relay connections but never grant a lease. leader returns
 // the leader as one of them sees it, and asked is called whenever one is asked for it.
 func startServers(t *testing.T, leader func(server sup.NodeName) sup.NodeName, asked func()) ([]peers.Server, rpc.Relaying) {
@@ -142,6 +153,55 @@ func TestStaggeredAgentKeepsRelayWhileGrantIsLate(t *testing.T) {
 	}
 	if n := asked.Load(); n < 3 {
 		t.Errorf("the agent asked for a successor %d times, want at least 3", n)
+	}
+}
+
+// Two renewals are overdue when the leader answers. Only a large cluster's grant postpones the search.
+func TestL7LateGrantPostponesSearch(t *testing.T) {
+	t.Parallel()
+	terms := fsm.Lease{TTL: int64(3 * time.Second), H: int64(500 * time.Millisecond)}
+	for name, c := range map[string]struct {
+		answer    lease.ToAgent
+		postponed bool
+	}{
+		"large cluster": {lease.ToAgent{Grant: &lease.Grant{Seq: 1, Stagger: terms.H}}, true},
+		"small cluster": {lease.ToAgent{Grant: &lease.Grant{Seq: 1}}, false},
+		"no grant":      {lease.ToAgent{Stops: []lease.Stop{{}}}, false},
+	} {
+		virtualtime.Test(t, func(t *testing.T) {
+			network := virtual.NewNetwork()
+			server, port := openVirtualPort(t, network, "n1"), openVirtualPort(t, network, "a1")
+			server.SetLeader(func() (sup.NodeName, string, bool) { return "n1", "", true })
+			server.OnSync(func(conn *rpc.SyncConn) {
+				time.Sleep(time.Second)
+				if err := conn.SendToAgent(c.answer); err != nil {
+					t.Error(err)
+				}
+				<-t.Context().Done()
+			})
+			conn, err := port.DialSync(t.Context(), "n1", "n1")
+			if err != nil {
+				t.Fatal(err)
+			}
+			client := peers.NewClient("a1", port, peers.NewBook(nil, nil), terms)
+			s := New(agentRole{}, client, nil, hclog.NewNullLogger()).newStream(t.Context(), conn)
+			defer s.Close()
+			for seq := range uint64(2) {
+				if err := s.Send(lease.FromAgent{Renew: &lease.Renew{Seq: seq + 1}}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if _, err := s.Recv(); err != nil {
+				t.Fatal(err)
+			}
+			var want time.Duration
+			if c.postponed {
+				want = terms.GrantTimeout(port.RoundTrip())
+			}
+			if got := max(s.untilOverdue(), 0); got != want {
+				t.Errorf("%s: the search begins after %s, want %s", name, got, want)
+			}
+		})
 	}
 }
 
@@ -250,23 +310,14 @@ func searchDuringElection(t *testing.T, election time.Duration, named sup.NodeNa
 	virtualtime.Test(t, func(t *testing.T) {
 		network, elected := virtual.NewNetwork(), time.Now().Add(election)
 		network.Latency = func(string, string) time.Duration { return time.Millisecond }
-		open := func(name sup.NodeName) *rpc.Port {
-			host := network.Start(string(name))
-			p, err := rpc.Open(rpc.Config{Node: name, Listener: host, Dial: host.Dial, Insecure: true})
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { p.Close() })
-			return p
-		}
-		server := open("n2")
+		server := openVirtualPort(t, network, "n2")
 		server.SetLeader(func() (sup.NodeName, string, bool) { return named, "", time.Now().After(elected) })
 		server.OnSync(func(*rpc.SyncConn) { <-t.Context().Done() })
 		var agents sync.WaitGroup
 		for i := range 30 {
 			name := sup.NodeName(fmt.Sprint("a", i))
 			book := peers.NewBook([]peers.Server{{Name: "n1", Addr: "n1"}, {Name: "n2", Addr: "n2"}}, nil)
-			client := peers.NewClient(raft.ServerID(name), open(name), book, fsm.Lease{TTL: int64(6 * stagger), H: int64(stagger)})
+			client := peers.NewClient(raft.ServerID(name), openVirtualPort(t, network, name), book, fsm.Lease{TTL: int64(6 * stagger), H: int64(stagger)})
 			client.Stagger.Store(int64(stagger))
 			agents.Go(func() {
 				time.Sleep(time.Duration(i) * time.Millisecond)
