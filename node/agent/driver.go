@@ -64,6 +64,7 @@ type Driver struct {
 	link    *link
 	rang    <-chan struct{}
 	unwake  func()
+	orders  orderCount
 	err     error
 
 	progress         chan RestartProgress // of the latest Restart
@@ -254,7 +255,9 @@ func (d *Driver) loop(ctx context.Context) {
 			for _, ev := range splitOrders(t.ev) {
 				d.drainGrants()
 				d.step(ev)
-				runtime.Gosched() // keep Raft and renewals from queueing behind thousands of new goroutines
+				if d.orders.yieldAfter(ev) {
+					runtime.Gosched() // keep Raft and renewals from queueing behind thousands of new goroutines
+				}
 			}
 		case <-rang:
 			d.rang = nil
@@ -268,6 +271,22 @@ const (
 	maxTurn   = 512 // events
 	maxOrders = 64  // of a frame
 )
+
+// orderCount is the number of orders since the loop last yielded for them. The loop must not yield after
+// every frame, because it neither renews nor takes a grant until a busy process schedules it again.
+type orderCount int
+
+// yieldAfter counts the orders of an event and reports whether the loop should yield.
+func (n *orderCount) yieldAfter(ev Event) bool {
+	if r, ok := ev.(Received); ok {
+		*n += orderCount(len(r.Frame.Stops) + len(r.Frame.Spawns))
+	}
+	if *n < maxOrders {
+		return false
+	}
+	*n = 0
+	return true
+}
 
 // drainInbox passes the runners' events to the machine in batches. After a fence there is one batch, so
 // that the machine sees every exit before it decides that one is missing (A3).

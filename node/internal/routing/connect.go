@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -107,6 +108,9 @@ func (r *Router) watch(s *stream) *rpc.SyncConn {
 		case <-s.ctx.Done():
 			return nil
 		case <-timer.C:
+		}
+		if s.untilOverdue() <= 0 {
+			runtime.Gosched() // a busy process runs timers ahead of network reads, so the grant may have arrived
 		}
 		ttl := time.Duration(r.peers.Lease().TTL)
 		wait := s.untilOverdue()
