@@ -243,12 +243,25 @@ func (f *frameWriter) frame(kind frameKind, v any) {
 
 // Digest returns a hash that is equal on replicas that have applied the same entries. Of the event
 // history, which is large and decides nothing, it covers only the newest ID.
-func (m *Image) Digest() uint64 {
+func (m *Image) Digest() uint64 { return m.PacedDigest(func() {}) }
+
+// PacedDigest is like Digest, but calls pause between parts of the state.
+func (m *Image) PacedDigest(pause func()) uint64 {
 	withoutEvents := *m
 	withoutEvents.events = nil
 	sum := sha256.New()
-	_, _ = withoutEvents.WriteTo(sum) // an encoding error would be the same on every replica
+	_, _ = withoutEvents.WriteTo(pausingWriter{sum, pause}) // an encoding error would be the same on every replica
 	return binary.BigEndian.Uint64(sum.Sum(nil))
+}
+
+type pausingWriter struct {
+	w     io.Writer
+	pause func()
+}
+
+func (p pausingWriter) Write(b []byte) (int, error) {
+	p.pause()
+	return p.w.Write(b)
 }
 
 // treeImage is a tree in a snapshot. Each child and checkpoint has its own frame, which bounds the

@@ -225,7 +225,7 @@ func (s *server) startRaft(founders bootstrap.Founders) error {
 	n := s.node
 	o := replica.Options{
 		Port: n.port, Peers: s.members.RaftPeers(), Timeout: n.peers.ElectionTimeout(s.ctx, n.cfg.nextLease),
-		Created: n.id.RaftCreated, OnCommit: n.metrics.observeCommit,
+		Created: n.id.RaftCreated, OnCommit: n.metrics.observeCommit, Pace: n.host.Pacer(),
 	}
 	if founders != nil {
 		o.Bootstrap = new(founders.Configuration(n.cfg.serverNames()))

@@ -158,6 +158,13 @@ func (r *Replica) snapshot(ctx context.Context, trailing uint64, repair bool) (i
 	}
 	pause := &snapshotPause{ctx: ctx, changed: &r.leaderChanged}
 	if !repair {
+		limit := newThrottle(snapshotRest, r.Raft.LastIndex)
+		pause.pace = func(n int) {
+			limit.yield(ctx)
+			if r.pace != nil {
+				r.pace(n)
+			}
+		}
 		r.FSM.View(func(s *fsm.State) { pause.length = time.Duration(s.Lease().TTL) })
 	}
 	r.applier.pause.Store(pause)

@@ -50,13 +50,15 @@ func (d *digester) sample(s *fsm.State) {
 	d.queue <- capture{s.Index(), s.Capture()}
 }
 
-func (d *digester) run(ctx context.Context) {
+func (d *digester) run(ctx context.Context, lastIndex func() uint64) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case c := <-d.queue:
-			recent := append([]peers.Digest{{Index: c.index, Sum: c.image.Digest()}}, *d.recent.Load()...)
+			limit := newThrottle(digestRest, lastIndex)
+			sum := c.image.PacedDigest(func() { limit.yield(ctx) })
+			recent := append([]peers.Digest{{Index: c.index, Sum: sum}}, *d.recent.Load()...)
 			d.recent.Store(new(recent[:min(len(recent), maxDigests)]))
 		}
 	}

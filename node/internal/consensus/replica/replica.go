@@ -60,6 +60,7 @@ type Replica struct {
 	leaderCh  chan bool
 	started   chan struct{}
 	onCommit  CommitObserver
+	pace      func(n int)
 	mutant    mutant
 	timer     *electionTimer
 	reloading sync.Mutex // held while Raft's configuration is changed
@@ -113,6 +114,8 @@ type Options struct {
 	Bootstrap *raft.Configuration // initial voters; nil unless this start creates the cluster
 	Created   func() error        // called once the store is initialized, before Raft can vote
 	OnCommit  CommitObserver
+	// Pace, if set, is called with the size of each write of a snapshot, and may delay it (F3).
+	Pace func(n int)
 
 	wrap func(transport) transport // lets tests inject faults
 }
@@ -134,6 +137,7 @@ func raftConfig(t time.Duration, log hclog.Logger, notify chan<- bool) *raft.Con
 // Start starts Raft. The caller must then call Run.
 func (r *Replica) Start(o Options) error {
 	r.id, r.Timeout, r.onCommit = raft.ServerID(o.Peers.Own), o.Timeout, o.OnCommit
+	r.pace = o.Pace
 	layer, err := rpc.ServeRaft(o.Port, o.Peers)
 	if err != nil {
 		return err
@@ -210,7 +214,7 @@ func (r *Replica) Started() bool {
 func (r *Replica) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { r.compact(ctx) })
-	wg.Go(func() { r.digester.run(ctx) })
+	wg.Go(func() { r.digester.run(ctx, r.Raft.LastIndex) })
 	r.proposer.run(ctx)
 	wg.Wait()
 }

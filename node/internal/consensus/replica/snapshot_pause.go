@@ -11,13 +11,14 @@ import (
 // maxPauses lets a snapshot finish even if the leader keeps changing. An election is two changes.
 const maxPauses = 4
 
-// snapshotPause holds back one snapshot after a leader change. Writing and verifying a large snapshot
-// occupies two cores, which the new leader and its followers need to renew every lease.
+// snapshotPause holds back one snapshot after a leader change, and slows it down under load. Writing and
+// verifying a large snapshot occupies two cores, which the leader and its followers need to renew every lease.
 type snapshotPause struct {
 	ctx     context.Context            // the snapshot is abandoned when it is done
 	changed *atomic.Pointer[time.Time] // the last leader change, or nil
 	length  time.Duration              // counted from that change
 	pauses  int
+	pace    func(n int) // delays a write of n bytes; nil for a repair
 }
 
 func (p *snapshotPause) wait() error {
@@ -46,6 +47,9 @@ type pausingSink struct {
 }
 
 func (s pausingSink) Write(b []byte) (int, error) {
+	if s.pause.pace != nil {
+		s.pause.pace(len(b))
+	}
 	if err := s.pause.wait(); err != nil {
 		return 0, err
 	}

@@ -33,6 +33,27 @@ func TestSnapshotPauseEndsOneLeaseAfterLeaderChange(t *testing.T) {
 	})
 }
 
+func TestF3SnapshotIsPacedUnlessItRepairs(t *testing.T) {
+	t.Parallel()
+	r := startSingle(t)
+	var paced atomic.Int64
+	r.pace = func(n int) { paced.Add(int64(n)) }
+	for _, repair := range []bool{false, true} {
+		commit(t, r, filler(nil))
+		r.leaderChanged.Store(nil)
+		want, err := r.snapshot(t.Context(), 0, repair)
+		if err != nil || want == 0 {
+			t.Fatalf("repair %t: the snapshot has %d bytes: %v", repair, want, err)
+		}
+		if repair {
+			want = 0
+		}
+		if got := paced.Swap(0); got != want {
+			t.Errorf("repair %t: %d bytes were paced, want %d", repair, got, want)
+		}
+	}
+}
+
 func TestOnlyRepairSnapshotFollowsElectionAtOnce(t *testing.T) {
 	t.Parallel()
 	r := startSingle(t)
