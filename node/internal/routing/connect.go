@@ -255,10 +255,15 @@ func (s *stream) granted(seq uint64) {
 
 // postponeSearch restarts the wait for the pending grants. A late grant shows that the route works and that
 // the leader still leads, so searches by the agents of a large cluster would only add to its load (L7).
+// It keeps half of the lease for the search, in case the leader fails next.
 func (s *stream) postponeSearch() {
-	due := time.Now().Add(s.router.peers.Lease().GrantTimeout(s.router.peers.Port.RoundTrip()))
+	terms, rtt := s.router.peers.Lease(), s.router.peers.Port.RoundTrip()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	due := time.Now().Add(terms.GrantTimeout(rtt))
+	if latest := s.renewed.Add(time.Duration(terms.TTL / 2)); due.After(latest) {
+		due = latest
+	}
 	for i := range s.pending {
 		if s.pending[i].due.Before(due) {
 			s.pending[i].due = due

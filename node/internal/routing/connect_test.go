@@ -160,20 +160,24 @@ func TestStaggeredAgentKeepsRelayWhileGrantIsLate(t *testing.T) {
 func TestL7LateGrantPostponesSearch(t *testing.T) {
 	t.Parallel()
 	terms := fsm.Lease{TTL: int64(3 * time.Second), H: int64(500 * time.Millisecond)}
+	const ms = time.Millisecond
+	staggered := lease.ToAgent{Grant: &lease.Grant{Seq: 1, Stagger: terms.H}}
 	for name, c := range map[string]struct {
-		answer    lease.ToAgent
-		postponed bool
+		answer      lease.ToAgent
+		after, want time.Duration
 	}{
-		"large cluster": {lease.ToAgent{Grant: &lease.Grant{Seq: 1, Stagger: terms.H}}, true},
-		"small cluster": {lease.ToAgent{Grant: &lease.Grant{Seq: 1}}, false},
-		"no grant":      {lease.ToAgent{Stops: []lease.Stop{{}}}, false},
+		"large cluster":           {staggered, 700 * ms, terms.GrantTimeout(0)},
+		"until half of the lease": {staggered, 1200 * ms, 300 * ms},
+		"less than half left":     {staggered, 1600 * ms, 0},
+		"small cluster":           {lease.ToAgent{Grant: &lease.Grant{Seq: 1}}, 700 * ms, 0},
+		"no grant":                {lease.ToAgent{Stops: []lease.Stop{{}}}, 700 * ms, 0},
 	} {
 		virtualtime.Test(t, func(t *testing.T) {
 			network := virtual.NewNetwork()
 			server, port := openVirtualPort(t, network, "n1"), openVirtualPort(t, network, "a1")
 			server.SetLeader(func() (sup.NodeName, string, bool) { return "n1", "", true })
 			server.OnSync(func(conn *rpc.SyncConn) {
-				time.Sleep(time.Second)
+				time.Sleep(c.after)
 				if err := conn.SendToAgent(c.answer); err != nil {
 					t.Error(err)
 				}
@@ -194,12 +198,8 @@ func TestL7LateGrantPostponesSearch(t *testing.T) {
 			if _, err := s.Recv(); err != nil {
 				t.Fatal(err)
 			}
-			var want time.Duration
-			if c.postponed {
-				want = terms.GrantTimeout(port.RoundTrip())
-			}
-			if got := max(s.untilOverdue(), 0); got != want {
-				t.Errorf("%s: the search begins after %s, want %s", name, got, want)
+			if got := max(s.untilOverdue(), 0); got != c.want {
+				t.Errorf("%s: the search begins after %s, want %s", name, got, c.want)
 			}
 		})
 	}
