@@ -89,9 +89,9 @@ var (
 	toAgentCopies   = sync.Pool{New: func() any { return new(lease.ToAgent) }}
 )
 
-// sendCopy sends m through a pooled copy, so that it does not allocate. During a garbage collection, a
-// goroutine must scan 64 KiB of the heap before its first allocation. A leader has a sending goroutine
-// for each node, and their scans would add up to delay every grant (F2).
+// sendCopy sends m through a pooled copy, so that it does not allocate for a peer of this version.
+// During a garbage collection, a goroutine must scan 64 KiB of the heap before its first allocation.
+// A leader has a sending goroutine for each node, and their scans would add up to delay every grant (F2).
 func sendCopy[M any](s *SyncConn, copies *sync.Pool, m M) error {
 	pooled := copies.Get().(*M)
 	*pooled = m

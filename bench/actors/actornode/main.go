@@ -1,4 +1,4 @@
-// Command actornode is a node of package actors. The benchmark builds it against the last release.
+// Command actornode is a node of package actors. The benchmark builds it for both versions that it compares.
 package main
 
 import (

@@ -72,6 +72,14 @@ func (u *logUsage) markDamaged() {
 	u.signal()
 }
 
+// overdue reports whether the running snapshot must no longer slow down, because a repair waits for it
+// or the log has grown to twice its limit.
+func (u *logUsage) overdue() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.pending.damaged > 0 || u.pending.bytes >= 2*u.limit
+}
+
 func (u *logUsage) signal() {
 	poll.Notify(u.wake)
 }
@@ -158,13 +166,7 @@ func (r *Replica) snapshot(ctx context.Context, trailing uint64, repair bool) (i
 	}
 	pause := &snapshotPause{ctx: ctx, changed: &r.leaderChanged}
 	if !repair {
-		limit := newThrottle(snapshotRest, r.Raft.LastIndex)
-		pause.pace = func(n int) {
-			limit.yield(ctx)
-			if r.pace != nil {
-				r.pace(n)
-			}
-		}
+		pause.pace = r.snapshotPacer(ctx)
 		r.FSM.View(func(s *fsm.State) { pause.length = time.Duration(s.Lease().TTL) })
 	}
 	r.applier.pause.Store(pause)

@@ -32,6 +32,20 @@ func (p *snapshotPause) wait() error {
 	return p.ctx.Err()
 }
 
+// snapshotPacer returns the function that slows down the writes of one snapshot (F3).
+func (r *Replica) snapshotPacer(ctx context.Context) func(n int) {
+	limit := newThrottle(snapshotRest, r.Raft.LastIndex)
+	return func(n int) {
+		if r.usage.overdue() {
+			return
+		}
+		limit.yield(ctx)
+		if r.pace != nil && ctx.Err() == nil {
+			r.pace(n)
+		}
+	}
+}
+
 // recordLeaderChange is a raft.FilterFn that selects no observation.
 func (r *Replica) recordLeaderChange(o *raft.Observation) bool {
 	if _, ok := o.Data.(raft.LeaderObservation); ok {

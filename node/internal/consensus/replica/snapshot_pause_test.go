@@ -54,6 +54,25 @@ func TestF3SnapshotIsPacedUnlessItRepairs(t *testing.T) {
 	}
 }
 
+func TestF3OverdueSnapshotIsNotPaced(t *testing.T) {
+	t.Parallel()
+	running := startSingle(t).Raft
+	for pending, want := range map[logSpan]bool{
+		{bytes: 2*snapshotBytes - 1}: true,
+		{bytes: 2 * snapshotBytes}:   false,
+		{damaged: 1}:                 false,
+	} {
+		paced := false
+		r := &Replica{Raft: running, usage: newLogUsage(), pace: func(int) { paced = true }}
+		pace := r.snapshotPacer(t.Context())
+		r.usage.pending = pending
+		pace(1)
+		if paced != want {
+			t.Errorf("%+v: paced = %t, want %t", pending, paced, want)
+		}
+	}
+}
+
 func TestOnlyRepairSnapshotFollowsElectionAtOnce(t *testing.T) {
 	t.Parallel()
 	r := startSingle(t)
