@@ -9,11 +9,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/node/internal/bundles"
 	"github.com/supnode/supnode/node/internal/consensus/view"
-	"github.com/supnode/supnode/node/internal/images"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/platform/bundles"
+	"github.com/supnode/supnode/node/internal/platform/images"
 	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/rpc"

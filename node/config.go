@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"net"
 	"os"
@@ -184,29 +183,6 @@ func exitProcess(log hclog.Logger) func(why string) {
 		log.Error("terminating the process", "reason", why)
 		exit()
 	}
-}
-
-// Validate returns the joined *FieldError of every invalid field, or nil. Like Start, it accepts
-// unset fields that have a default.
-func (c Config) Validate() error {
-	var errs []error
-	for _, wrong := range c.WithDefaults().Wrong() {
-		errs = append(errs, wrong)
-	}
-	return errors.Join(errs...)
-}
-
-// Wrong returns an error for each invalid field. It does not apply defaults.
-func (c Config) Wrong() []*FieldError {
-	v := validation{Config: c}
-	v.node()
-	v.servers()
-	v.reach()
-	v.replicated()
-	v.rest()
-	_, wrong := c.Publish.prefixes()
-	_, wrongRoutes := c.Routes.parse()
-	return append(append(v.errs, wrong...), wrongRoutes...)
 }
 
 func (c Config) settings() fsm.Settings {

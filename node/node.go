@@ -1,21 +1,18 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/supnode/supnode/actor"
-	"github.com/supnode/supnode/internal/fdtable"
-	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian"
@@ -26,14 +23,17 @@ import (
 	"github.com/supnode/supnode/node/internal/actors/delivery"
 	"github.com/supnode/supnode/node/internal/actors/locator"
 	"github.com/supnode/supnode/node/internal/admission/preflight"
+	"github.com/supnode/supnode/node/internal/consensus/agreedtime"
 	"github.com/supnode/supnode/node/internal/consensus/bootstrap"
+	"github.com/supnode/supnode/node/internal/consensus/election"
+	"github.com/supnode/supnode/node/internal/consensus/membership"
 	"github.com/supnode/supnode/node/internal/consensus/recovery"
+	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/consensus/view"
 	"github.com/supnode/supnode/node/internal/consensus/wakeup"
 	"github.com/supnode/supnode/node/internal/lifetime"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/routing"
-	"github.com/supnode/supnode/node/internal/service"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -85,129 +85,85 @@ type Node struct {
 	ended     chan struct{}      // closed when shutdown is complete
 }
 
-// Start starts a node. It returns once the node is listening, possibly before a leader is known;
-// see [Node.Ready]. Stop the node with [Node.Close] or [Node.Leave].
-//
-// The first start of a server waits for all other servers (see Config.Waits), so a program that
-// runs several must start them concurrently. Start also waits for a previous process to release the
-// data directory. ctx bounds these waits but not the life of the node.
-func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	cfg = cfg.WithDefaults()
-	if err := cfg.Validate(); err != nil {
-		return nil, err
-	}
-	if inplace.IsDryRun(ctx) { // only package daemon can ask for this
-		return nil, cfg.checkStoredData()
-	}
-	if cfg.Exit == nil {
-		cfg.Exit = exitProcess(cfg.Logger)
-	}
-	cfg.Manifests = slices.Clone(cfg.Manifests)
-	for i, m := range cfg.Manifests { // normalize them for comparison with the cluster's specs
-		cfg.Manifests[i], _ = m.Prepared()
-	}
-	n := &Node{cfg: cfg, log: cfg.Logger.With("node", string(cfg.Name)), ended: make(chan struct{})}
-	n.life = lifetime.New(cfg.Name, n.log)
-	n.deliveries = delivery.New(cfg.Name, adapter{n})
-	n.checkpoints = checkpoint.New(n.life, n.commitCheckpoints)
-	n.metrics = newMetrics(n)
-	n.failures = cmp.Or(health.TasksOf(ctx), new(health.Tasks)) // package daemon has loops too
-	run, cancel := context.WithCancel(health.WithTasks(context.Background(), n.failures))
-	n.cancel = cancel
-	defer func() {
-		if err != nil {
-			n.shutdown()
-		}
-	}()
-	h, err := n.inherit(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if n.clock = cfg.Clock; n.clock == nil {
-		if n.boot, err = clock.Boot(); err != nil {
-			return nil, err
-		}
-		n.clock = n.boot
-	}
-	// Lock the directory before binding the port: the lock proves that no other process runs this
-	// node (P1).
-	dir := identity.Options{Dir: cfg.DataDir, Name: cfg.Name, Wait: lockWait}
-	if h != nil {
-		dir.Locked = h.TakeFile(h.DataLock, filepath.Join(cfg.DataDir, identity.File))
-	}
-	if n.id, err = identity.Open(ctx, dir); err != nil {
-		return nil, err
-	}
-	if h == nil {
-		if err := n.clearLeftovers(ctx); err != nil {
-			return nil, err
-		}
-	}
-	if n.view, err = view.Open(cfg.DataDir, n.id.Cluster(), n.log); err != nil {
-		return nil, err
-	}
-	registered := make(chan struct{})
-	if n.port, err = n.openPort(ctx, registered); err != nil {
-		return nil, err
-	}
-	if n.process != nil && n.process.RequiresTokens() {
-		n.deferAuthorization()
-	}
-	n.initNetworking()
-	n.logs = guardian.NewLogs(filepath.Join(n.cfg.DataDir, "logs"), n.cfg.Exec.Logs, n.log.Named("exec"))
-	if err := n.openServices(h); err != nil {
-		return nil, err
-	}
-	n.tasks.Go(func() { n.peers.WatchLatency(run, n.log) })
-	n.registerBootstrapHandlers()
-	s, err := n.startServer(ctx)
-	if err != nil {
-		return nil, err
-	}
-	n.serving.Store(s)
-	n.view.SetServer(s != nil)
-	n.registerHandlers()
-	release := n.host.HoldCalls() // a call must not act on files or ports before the runner has claimed those of its commands
-	n.serveServices()
-	service.Handle(n.host, methodRestart, service.Role(sup.RoleAdmin), n.serveRestart)
-	if err := n.startAgent(h); err != nil {
-		return nil, err
-	}
-	release()
-	close(registered)
-	if s != nil {
-		s.run()
-	}
-	if s != nil && h != nil {
-		s.tasks.Go(s.leadIfAlone)
-	}
-	n.tasks.Go(fdtable.Grow)
-	n.tasks.Go(func() { n.router.Run(run) })
-	n.tasks.Go(func() { n.runAgent(run) })
-	n.tasks.Go(func() { n.logs.Keep(run) })
-	n.runServices(run)
-	n.tasks.Go(func() { n.startManifests(run) })
-	n.tasks.Go(func() { n.learnCluster(run) })
-	n.tasks.Go(func() { n.recordPeers(run) })
-	n.tasks.Go(func() { n.recovery.Run(run) })
-	n.tasks.Go(func() { n.router.WatchLeaderless(run, n.id) })
-	n.tasks.Go(func() { n.checkpoints.Run(run) })
-	n.tasks.Go(func() { n.followClockSteps(run) })
-	go n.awaitShutdown()
-	return n, nil
+// server holds the components that only servers have. An agent can gain or lose them at run time.
+type server struct {
+	node     *Node
+	replica  *replica.Replica
+	election *election.Manager
+	members  *membership.Manager
+	time     *agreedtime.Sampler
+	source   *view.Source
+
+	applies atomic.Uint64 // number of applied entries
+
+	ctx    context.Context // canceled at shutdown or retirement
+	cancel context.CancelFunc
+	tasks  sync.WaitGroup
 }
 
-// lockWait is how long Start waits for the previous process and its guardian to exit.
-const lockWait = 15 * time.Second
+// adapter implements the interfaces that the components under node/internal declare, so that their
+// methods do not become part of Node's API.
+type adapter struct{ *Node }
+
+// metrics holds the counters and histograms. Gauges are read at scrape time by collector.
+type metrics struct {
+	registry *prometheus.Registry
+
+	commit   prometheus.Histogram
+	batch    prometheus.Histogram
+	failed   prometheus.Counter
+	events   *prometheus.CounterVec
+	runs     *prometheus.CounterVec
+	failover *prometheus.HistogramVec
+}
+
+// restartSlot admits one restart at a time, and none once the node shuts down.
+type restartSlot struct {
+	mu     sync.Mutex
+	cancel context.CancelCauseFunc // of the running restart, if any
+	closed bool
+}
+
+func (s *restartSlot) acquire() (ctx context.Context, release func(), err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.closed:
+		return nil, nil, errors.New("it is shutting down")
+	case s.cancel != nil:
+		return nil, nil, errors.New("it is already restarting")
+	}
+	ctx, s.cancel = context.WithCancelCause(context.Background())
+	return ctx, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.cancel(nil)
+		s.cancel = nil
+	}, nil
+}
+
+func (s *restartSlot) close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed = true; s.cancel != nil {
+		s.cancel(errShutDown)
+	}
+}
+
+// errShutDown cancels a restart.
+var errShutDown = errors.New("the node was shut down")
 
 // Name returns the node's name.
 func (n *Node) Name() sup.NodeName { return n.cfg.Name }
 
-// Reread reloads the TLS files now. The node also checks them for changes every second.
-func (n *Node) Reread() { n.port.Reread() }
+// server returns nil on an agent.
+func (n *Node) server() *server { return n.serving.Load() }
+
+func (n *Node) isLeader() bool {
+	s := n.server()
+	return s != nil && s.IsLeader()
+}
+func (s *server) IsLeader() bool { return s.election.Leadership() != nil }
 
 // Done returns a channel that is closed when the node has shut down, after Close, Leave or a
 // failure.
@@ -216,131 +172,20 @@ func (n *Node) Done() <-chan struct{} { return n.ended }
 // Err returns the error that shut the node down, or nil after Close or Leave. Call it after Done.
 func (n *Node) Err() error { return n.life.Failure() }
 
-// Close stops the node without moving its children first, and waits until all its resources are
-// released. A child that does not return blocks Close until the lease expires; Config.Exit is then
-// called.
-func (n *Node) Close() error {
-	n.life.Stop()
-	<-n.ended
-	return n.Err()
+// Ref returns a reference to a child on any node. Messages to it are sent from this node.
+func (n *Node) Ref(supervisor sup.Name, child sup.ChildID) actor.Ref {
+	return n.actors.Ref(string(supervisor), string(child))
 }
 
-// Leave moves the node's children to other nodes and then stops it, within ShutdownTimeout and ctx.
-// Children that cannot be moved stop in their supervisors' stop order and are listed in the
-// node_left event. Calls that the node relays finish first. A server waits for other leaving nodes that need it for their quorum. On a
-// stopped node, Leave is equivalent to Close.
-func (n *Node) Leave(ctx context.Context) error {
-	if n.life.IsClosing() {
-		return n.Close()
-	}
-	n.restarts.close()
-	if n.exec != nil {
-		n.exec.BeginLeave()
-	}
-	ctx, cancel := context.WithTimeout(ctx, n.ShutdownTimeout())
-	defer cancel()
-	if s := n.server(); s != nil {
-		if lead := s.election.Leadership(); lead != nil {
-			lead.Driver.AnnounceResignation()
-		}
-		s.election.Resign(ctx)
-	}
-	_, err := n.agent.Leave(ctx)
-	n.courier.Drain(ctx)
-	n.drainDeliveries(ctx)
-	if s := n.server(); s != nil {
-		s.sustainQuorum(ctx)
-	}
-	n.ports.Drain(ctx)
-	return errors.Join(err, n.Close())
-}
-
-func (n *Node) awaitShutdown() {
-	<-n.life.Closing()
-	n.shutdown()
-	close(n.ended)
-}
-
-// shutdown stops every started component. Children stop first and the directory lock is released
-// last.
-func (n *Node) shutdown() {
-	n.life.Stop()
-	n.restarts.close()
-	n.cancel()
-	n.roleMu.Lock()
-	server := n.server() // the role cannot change after this point
-	n.roleMu.Unlock()
-	if server != nil {
-		server.cancel()
-	}
-	n.deliveries.Close()
-	if n.ports != nil {
-		n.ports.Close()
-	}
-	if n.agent != nil {
-		n.agent.Close()
-	}
-	if n.bundles != nil {
-		n.bundles.Close()
-	}
-	if n.courier != nil {
-		n.courier.Close()
-		n.locator.Close()
-	}
-	if server != nil {
-		server.shutdown()
-	}
-	if n.port != nil {
-		n.port.Close()
-	}
-	n.tasks.Wait()
-	n.closeServices()
-	n.callbacks.Close()
-	if n.guard != nil {
-		n.guard.Release()
-	}
-	if n.id != nil {
-		n.id.Close()
-	}
-	if n.boot != nil {
-		n.boot.Close()
-	}
-	if n.crash != nil {
-		n.crash.Close()
-	}
+// now returns the time that the alarms of local actors follow.
+func (n *Node) now() time.Time {
+	offset, _ := agreedtime.Offset(n.clock)
+	return time.Now().Add(offset)
 }
 
 // guardianLock returns the file that the guardian keeps locked while any of its commands is alive
 // (P0, P1).
 func (n *Node) guardianLock() string { return filepath.Join(n.cfg.DataDir, "guardian.lock") }
 
-// initNetworking creates the components that depend on the RPC port.
-func (n *Node) initNetworking() {
-	var servers []peers.Server
-	for _, s := range n.cfg.Servers {
-		servers = append(servers, peers.Server(s))
-	}
-	terms := n.cfg.settings().Lease()
-	terms.TTL = cmp.Or(int64(n.id.LeaseTTL()), terms.TTL)
-	terms.H = cmp.Or(int64(n.id.HeartbeatInterval()), terms.H)
-	book := peers.NewBook(servers, n.id.Servers())
-	n.peers = peers.NewClient(peers.ServerID(n.cfg.Name, n.id.ID()), n.port, book, terms)
-	n.view.Watch(n.configurePort)
-	for name, addr := range n.id.Servers() { // after a downgrade, they can be newer than the view
-		if addr != book.Advertised(name) {
-			book.AddHint(name, addr)
-		}
-	}
-	n.router = routing.New(adapter{n}, n.peers, n.life, n.log)
-	n.host = &service.Host{Node: adapter{n}, View: n.view, Peers: n.peers, Router: n.router, Life: n.life, Log: n.log}
-	n.atLeader = n.newLeaderMethods()
-	n.router.SetLeaderGuarded(n.id.RequiresTokens())
-	n.recovery = recovery.New(adapter{n}, n.id, n.peers, n.life, n.log)
-	n.bootstrap = bootstrap.New(bootstrap.Config{
-		Name: n.cfg.Name, DataDir: n.cfg.DataDir, Servers: servers, Waits: n.cfg.Waits,
-	}, n.id.ID(), n.peers, n.log)
-	n.port.SetRelaying(rpc.Relaying{Addr: n.memberAddr, Allows: n.allowsRelay})
-	n.port.SetCluster(n.id.Cluster())
-	n.port.OnRecovery(n.recovery.CameFrom, n.recovery.Recovered)
-	n.port.SetLineage(n.recovery)
-}
+// lockWait is how long Start waits for the previous process and its guardian to exit.
+const lockWait = 15 * time.Second

@@ -19,7 +19,6 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/bundle"
-	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/identity"
 	"github.com/supnode/supnode/node/internal/consensus/recovery"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
@@ -200,8 +199,6 @@ func sameNames(own sup.NodeName, declared, others []sup.NodeName) error {
 		"its old data; if one still has its data, start it instead of recovering",
 		own, joinNames(others))
 }
-
-func joinNames(names []sup.NodeName) string { return textutil.Join(names, ",") }
 
 // readDisk replays the snapshot and the log, including uncommitted entries. It returns the servers
 // that the operator must declare lost.

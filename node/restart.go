@@ -5,9 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
@@ -21,15 +18,6 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// methodRestart asks a node to restart in place: restartRequest → supervisor.NodeInfo.
-const methodRestart = "restart"
-
-type restartRequest struct {
-	By string `cbor:"1,keyasint,omitempty"`
-	// NextLease is a lease_ttl that the next process's election timeout must allow (D1), or 0.
-	NextLease time.Duration `cbor:"620,keyasint,omitempty" since:"5"`
-}
-
 const (
 	// announceTimeout bounds the checks and the announcement of a restart.
 	announceTimeout = time.Minute
@@ -38,42 +26,6 @@ const (
 	// flushTimeout is how long the last messages of the node's actors may take to be sent.
 	flushTimeout = time.Second
 )
-
-// errShutDown cancels a restart.
-var errShutDown = errors.New("the node was shut down")
-
-// restartSlot admits one restart at a time, and none once the node shuts down.
-type restartSlot struct {
-	mu     sync.Mutex
-	cancel context.CancelCauseFunc // of the running restart, if any
-	closed bool
-}
-
-func (s *restartSlot) acquire() (ctx context.Context, release func(), err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case s.closed:
-		return nil, nil, errors.New("it is shutting down")
-	case s.cancel != nil:
-		return nil, nil, errors.New("it is already restarting")
-	}
-	ctx, s.cancel = context.WithCancelCause(context.Background())
-	return ctx, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.cancel(nil)
-		s.cancel = nil
-	}, nil
-}
-
-func (s *restartSlot) close() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.closed = true; s.cancel != nil {
-		s.cancel(errShutDown)
-	}
-}
 
 // StartRestart has any node of the cluster execute its installed binary and load its config file,
 // while its commands keep running. Its actors move or restart. A node that was started with [Start]
@@ -232,33 +184,6 @@ func (n *Node) awaitStandIns(ctx context.Context, resign bool) (why error) {
 		return why == nil, nil
 	})
 	return why
-}
-
-// checkStandIns returns an error unless a majority of the voters, not counting this one, has the
-// given log index.
-func (s *server) checkStandIns(ctx context.Context, index uint64) error {
-	others := s.election.OtherVoters()
-	problems := make([]string, len(others))
-	var all sync.WaitGroup
-	for i, peer := range others {
-		all.Go(func() {
-			switch who, err := s.node.peers.Who(ctx, peer); {
-			case err != nil:
-				problems[i] = fmt.Sprintf("%s: %s", peer.Name, peers.Describe(err))
-			case who.Raft != s.replica.IDOf(peer.Name):
-				problems[i] = fmt.Sprintf("%s: it has a different data_dir", peer.Name)
-			case who.Log < index:
-				problems[i] = fmt.Sprintf("%s: its log is behind", peer.Name)
-			}
-		})
-	}
-	all.Wait()
-	problems = slices.DeleteFunc(problems, func(p string) bool { return p == "" })
-	if servers := len(others) + 1; len(others)-len(problems) <= servers/2 {
-		problems = append(problems, "see `supnode servers list`")
-		return fmt.Errorf("the other servers would have no quorum; %s", strings.Join(problems, "; "))
-	}
-	return nil
 }
 
 // awaitResumed waits, at most for the leader timeout, until a restart in place has ended.

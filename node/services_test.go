@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/internal/health"
+	"github.com/supnode/supnode/node/internal/platform/certs"
 	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/node/internal/service"
-	"github.com/supnode/supnode/node/internal/traffic/certs"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"

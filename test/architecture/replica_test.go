@@ -16,8 +16,8 @@ var replicaReaders = map[string][]string{
 	},
 	"runs on the leader": {
 		"leader", "checkpoint.go", "disconnect.go", "do.go", "messages.go", "rollouts.go", "rpc_handlers.go", "settings.go", "upgrade.go",
-		"internal/access/leader.go", "internal/admission/", "internal/bundles/", "internal/images/", "internal/notify/", "internal/secrets/",
-		"internal/traffic/ports/acme.go", "internal/traffic/ports/certificates.go", "internal/volumes/",
+		"internal/access/leader.go", "internal/admission/", "internal/platform/bundles/", "internal/platform/images/", "internal/notify/", "internal/platform/secrets/",
+		"internal/platform/ports/acme.go", "internal/platform/ports/certificates.go", "internal/platform/volumes/",
 	},
 	"answers reads, or reports metrics and problems": {
 		"alarms.go", "backup.go", "events.go", "manifests.go", "metrics", "problems", "read", "schedules.go", "status.go", "internal/service/problem.go",

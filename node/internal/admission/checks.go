@@ -13,9 +13,9 @@ import (
 	"github.com/supnode/supnode/internal/envfile"
 	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/warning"
-	"github.com/supnode/supnode/node/internal/images"
+	"github.com/supnode/supnode/node/internal/platform/images"
+	"github.com/supnode/supnode/node/internal/platform/secrets"
 	"github.com/supnode/supnode/node/internal/request"
-	"github.com/supnode/supnode/node/internal/secrets"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/warning"
-	"github.com/supnode/supnode/node/internal/images"
+	"github.com/supnode/supnode/node/internal/platform/images"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

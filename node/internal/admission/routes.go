@@ -6,7 +6,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/warning"
-	"github.com/supnode/supnode/node/internal/traffic/certs"
+	"github.com/supnode/supnode/node/internal/platform/certs"
 	sup "github.com/supnode/supnode/supervisor"
 )
 

@@ -1,0 +1,169 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/supnode/supnode/internal/console"
+	"github.com/supnode/supnode/node/childlog"
+	"github.com/supnode/supnode/node/internal/actors/delivery"
+	"github.com/supnode/supnode/node/internal/admission/preflight"
+	"github.com/supnode/supnode/node/internal/platform/ports"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Types for reading the logs of commands.
+type (
+	LogQuery  = childlog.Query
+	LogPiece  = childlog.Piece
+	LogReader = childlog.Reader
+)
+
+// Logs returns a reader for the log of a command on any node. It works without a leader. Its errors, and
+// those of the reader, are *supervisor.Problem or the context's error.
+func (n *Node) Logs(ctx context.Context, q LogQuery) (log LogReader, err error) {
+	ctx = withOutageReads(ctx)
+	if q.Access {
+		log, err = n.commands.AccessLog(ctx, q, n.routes.Owners())
+	} else {
+		log, err = n.commands.Logs(ctx, q)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return outageLog{log}, nil
+}
+
+// outageLog keeps a reader from waiting for a leader when it looks up nodes, children or runs.
+type outageLog struct{ LogReader }
+
+func (l outageLog) Next(ctx context.Context) (LogPiece, error) {
+	return l.LogReader.Next(withOutageReads(ctx))
+}
+
+// ListLogs returns up to 1,000 current or former commands in a supervisor's tree that have a log on a reachable
+// node. It works even if no server knows the supervisor.
+func (n *Node) ListLogs(ctx context.Context, name sup.Name) ([]sup.Key, error) {
+	return n.commands.ListLogs(withOutageReads(ctx), name)
+}
+
+// SignalChild sends one of supervisor.Signals to the main process of a command on any node. If the
+// command exits as a result, its restart policy applies as for any other exit. With an idempotency
+// key in ctx, the signal is sent at most once. Errors are *supervisor.Problem or the context's
+// error.
+func (n *Node) SignalChild(ctx context.Context, k sup.Key, signal string) error {
+	s, err := sup.ParseSignal(signal)
+	if err != nil {
+		return err
+	}
+	send := func(ctx context.Context) (json.RawMessage, error) { return nil, n.commands.Signal(ctx, k, string(s)) }
+	key := idempotencyKey(ctx)
+	if key == "" {
+		_, err := send(ctx)
+		return err
+	}
+	_, err = n.deliveries.Once(ctx, delivery.Message{Key: k, Cast: true, Type: "signal " + string(s)}, key, send)
+	return err
+}
+
+// A Tunnel is a connection to a port of a command. The caller must call Serve or Close.
+type Tunnel struct {
+	n     *Node
+	inner interface {
+		Serve(context.Context, net.Conn)
+		Close()
+	}
+}
+
+// Connect connects to a TCP port of a command on any node. If name is set, it selects the child with
+// that global name instead of k. Connect waits until the command is running and listening, or until
+// ctx is done; it then returns the last failure. Errors are *supervisor.Problem.
+//
+// If k names a replica set, a ready replica is chosen. Port 0 means the port in the child's spec.
+func (n *Node) Connect(ctx context.Context, k sup.Key, name string, port int) (*Tunnel, error) {
+	t, err := n.ports.Connect(ctx, k, name, port)
+	if err != nil {
+		return nil, err
+	}
+	return &Tunnel{n, t}, nil
+}
+
+// Serve copies data between client and the command until either side closes, ctx is done or the node
+// shuts down. The client must use the framing of package tunnel.
+func (t *Tunnel) Serve(ctx context.Context, client net.Conn) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	done := make(chan struct{})
+	t.n.callbacks.Go(func() { t.inner.Serve(ctx, client) }, func() { close(done) })
+	select {
+	case <-done:
+	case <-t.n.life.Closing():
+		cancel()
+		<-done
+	}
+	t.Close() // inner.Serve is skipped after shutdown
+	client.Close()
+}
+
+// Close closes a tunnel that is not being served.
+func (t *Tunnel) Close() { t.inner.Close() }
+
+// Forward serves the protocol of `supnode forward` on carrier until the carrier fails, ctx is done
+// or the node shuts down. The target is as for Connect.
+func (n *Node) Forward(ctx context.Context, k sup.Key, name string, port int, carrier net.Conn) {
+	done := make(chan struct{})
+	target := ports.Target{Key: k, Name: name, Port: port}
+	n.callbacks.Go(func() { n.ports.Forward(ctx, target, carrier) }, func() { close(done) })
+	<-done
+	carrier.Close()
+}
+
+// ShutdownTimeout returns the time limit of Leave. Unless it was lowered, it is extended up to 90 s for
+// the commands with a named volume.
+func (n *Node) ShutdownTimeout() time.Duration {
+	if n.exec == nil {
+		return n.cfg.ShutdownTimeout
+	}
+	return n.cfg.ShutdownTimeout + min(n.exec.VolumeStopTimeout(), preflight.VolumeGrace(n.cfg.ShutdownTimeout))
+}
+
+// Console prepares the session of `supnode exec` with a command on any node. The program starts when
+// the tunnel is served. Errors are *supervisor.Problem or the context's error.
+//
+// It exists for package admin: the request and the tunnel's protocol are internal.
+func (n *Node) Console(ctx context.Context, k sup.Key, program console.ExecRequest) (*Tunnel, error) {
+	by, _ := ctx.Value(askerKey{}).(string)
+	c, err := n.commands.OpenConsole(ctx, k, program, by)
+	if err != nil {
+		return nil, err
+	}
+	return &Tunnel{n, c}, nil
+}
+
+// Usage returns the CPU and memory usage of running commands across the cluster. Nodes that do not
+// respond are listed in the result with an error.
+func (n *Node) Usage(ctx context.Context, q sup.UsageQuery) (sup.Usage, error) {
+	if q.Supervisor != "" && q.Child == "" { // a misspelled name must not look like an idle tree
+		exists := Query{Kind: QuerySupervisor, Supervisor: q.Supervisor}
+		if i := strings.LastIndexByte(string(q.Supervisor), '/'); i >= 0 {
+			exists = Query{Kind: QueryChild, Supervisor: q.Supervisor[:i], Child: sup.ChildID(q.Supervisor[i+1:])}
+		}
+		if _, err := n.Read(ctx, exists); err != nil && !n.isReplicaSet(ctx, exists) {
+			return sup.Usage{}, err
+		}
+	}
+	return n.commands.Usage(ctx, q)
+}
+
+// isReplicaSet reports whether a query for a child names a replica set instead.
+func (n *Node) isReplicaSet(ctx context.Context, q Query) bool {
+	if q.Kind != QueryChild {
+		return false
+	}
+	q.Child += ".1"
+	_, err := n.Read(ctx, q)
+	return err == nil
+}

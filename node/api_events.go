@@ -1,0 +1,215 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+const (
+	// followPage bounds the events buffered for one subscriber.
+	followPage = 100
+	// followAgain is the pause before an agent retries when no server answers.
+	followAgain = 200 * time.Millisecond
+)
+
+// LastEvent returns the ID of the newest lifecycle event.
+func (n *Node) LastEvent(ctx context.Context) (uint64, error) {
+	a, err := n.Read(ctx, Query{Kind: QueryEvents, Since: noEvent, Limit: 1})
+	return a.LastEvent, err
+}
+
+// Follow calls f once for each lifecycle event with an ID above since, in order. It returns when f
+// returns an error, ctx is done or the node shuts down. IDs are consecutive and the same on all
+// nodes, so a consumer that stores the last ID it handled can resume on any node. Pass 0 to start
+// at the oldest retained event.
+//
+// Events are read from the history at the pace of f. If they have been dropped from the history,
+// whose size is event_history, Follow returns a *supervisor.EventsCompactedError; resume from its
+// Oldest-1. It returns the same error if since is beyond the newest event, which means that the ID
+// comes from another cluster or from before a restore.
+func (n *Node) Follow(ctx context.Context, since uint64, f func(sup.Event) error) error {
+	if n.server() == nil { // a long poll would report an ID from another history only when it expires
+		if a, err := n.Read(ctx, Query{Kind: QueryEvents, Stale: true, Since: since, Limit: 1}); err == nil && a.LastEvent < since {
+			if err := OtherHistory(ctx, n, since); err != nil {
+				return err
+			}
+		}
+	}
+	for {
+		events, err := n.eventsAfter(ctx, since)
+		if err != nil {
+			return err
+		}
+		for _, e := range events {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			if n.life.IsClosing() {
+				return n.life.ClosingErr()
+			}
+			e.Time = e.Time.UTC()
+			if err := f(e); err != nil {
+				return err
+			}
+			since = e.ID
+		}
+	}
+}
+
+// eventsAfter waits for events after since and returns the first page.
+func (n *Node) eventsAfter(ctx context.Context, since uint64) ([]sup.Event, error) {
+	q := Query{Kind: QueryEvents, Stale: true, Since: since, Limit: followPage}
+	for {
+		var a Answer
+		var err error
+		s := n.server()
+		if s != nil {
+			a, err = s.answer(q)
+		} else {
+			q.Wait = MaxWait
+			a, err = n.readStale(ctx, q)
+			if errors.As(err, new(*sup.NoLeaderError)) || errors.As(err, new(*sup.BusyError)) {
+				if err := n.life.Sleep(ctx, followAgain); err != nil {
+					return nil, err
+				}
+				continue
+			}
+		}
+		if err == nil && a.LastEvent < since {
+			err = OtherHistory(ctx, n, since)
+		}
+		if err != nil || len(a.Events) > 0 {
+			return a.Events, err
+		}
+		moved := n.events.After(since)
+		if s == nil || moved == nil {
+			continue
+		}
+		select {
+		case <-moved:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-n.life.Closing():
+			return nil, n.life.ClosingErr()
+		}
+	}
+}
+
+// eachEvent calls f for the local events after since and returns the newest ID. It does not block
+// Apply while f runs.
+func (s *server) eachEvent(since uint64, f func(sup.Event)) uint64 {
+	var events iter.Seq[sup.Event]
+	var newest uint64
+	s.replica.FSM.View(func(state *fsm.State) { events, newest = state.EventsFrom(since) })
+	for e := range events {
+		f(e)
+	}
+	return max(since, newest)
+}
+
+// OnLifecycleEvent calls f once for each future lifecycle event, in order, on a separate goroutine.
+// A slow f delays nothing else. If it falls behind the event history, the node logs the number of
+// missed events; use [Node.Follow] to handle gaps.
+//
+// OnLifecycleEvent first asks the leader for the newest event. If no leader is reached, it starts
+// after the newest event that this node has seen.
+//
+// Calling stop, or shutting the node down, ends the subscription and waits for f to return.
+// Therefore f must not call stop, Close or Leave.
+func (n *Node) OnLifecycleEvent(f func(sup.Event)) (stop func()) {
+	requireCallback(f != nil)
+	ctx, cancel := context.WithCancel(context.Background())
+	since, err := n.LastEvent(ctx)
+	if err != nil {
+		since = n.events.Last()
+		n.log.Warn("no leader reached; subscribing from the last local event", "after", since, "error", err)
+	}
+	done := make(chan struct{})
+	n.callbacks.Go(func() { n.subscribe(ctx, since, f) }, func() { close(done) })
+	return func() {
+		cancel()
+		<-done
+	}
+}
+
+// requireCallback panics at the call site instead of at the first event.
+func requireCallback(ok bool) {
+	if !ok {
+		panic("node: nil event callback")
+	}
+}
+
+// subscribe follows events and skips over gaps.
+func (n *Node) subscribe(ctx context.Context, since uint64, f func(sup.Event)) {
+	for {
+		err := n.Follow(ctx, since, func(e sup.Event) error {
+			f(e)
+			since = e.ID
+			return nil
+		})
+		var gap *sup.EventsCompactedError
+		if !errors.As(err, &gap) {
+			return
+		}
+		n.log.Warn("event subscriber was too slow and missed events", "missed", gap.Oldest-1-since, "next", gap.Oldest)
+		since = gap.Oldest - 1
+	}
+}
+
+// OnNodeUp calls f whenever a node joins or rejoins the cluster. See [Node.OnLifecycleEvent].
+func (n *Node) OnNodeUp(f func(sup.NodeName)) (stop func()) {
+	requireCallback(f != nil)
+	return n.OnLifecycleEvent(func(e sup.Event) {
+		if e.Type == sup.EventNodeJoined {
+			f(e.Node)
+		}
+	})
+}
+
+// ReasonLeft is the reason that OnNodeDown reports for a graceful leave.
+const ReasonLeft = "left"
+
+// OnNodeDown calls f whenever a node fails or leaves. The reason says how the failure was
+// confirmed, or is ReasonLeft. See [Node.OnLifecycleEvent].
+func (n *Node) OnNodeDown(f func(node sup.NodeName, reason string)) (stop func()) {
+	requireCallback(f != nil)
+	return n.OnLifecycleEvent(func(e sup.Event) {
+		switch e.Type {
+		case sup.EventNodeFailureDetected:
+			f(e.Node, e.Reason)
+		case sup.EventNodeLeft:
+			f(e.Node, ReasonLeft)
+		}
+	})
+}
+
+// OtherHistory returns an events_compacted problem if since is beyond the cluster's newest event.
+// Such an ID comes from another cluster or from before a restore, and waiting for it would skip
+// events. OtherHistory returns nil if no leader is reached.
+func OtherHistory(ctx context.Context, cluster interface {
+	Read(context.Context, Query) (Answer, error)
+}, since uint64) error {
+	if since >= noEvent {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, historyCheckTimeout)
+	defer cancel()
+	now, err := cluster.Read(ctx, Query{Kind: QueryEvents, Since: noEvent, Limit: 1})
+	if err != nil || since <= now.LastEvent {
+		return nil
+	}
+	oldest, p := int64(1), (*sup.Problem)(nil)
+	if first, err := cluster.Read(ctx, Query{Kind: QueryEvents, Limit: 1}); len(first.Events) > 0 {
+		oldest = int64(first.Events[0].ID)
+	} else if errors.As(err, &p) && p.Code == sup.CodeEventsCompacted { // from release 0.4 or earlier
+		oldest = p.Bound
+	}
+	return &sup.Problem{Code: sup.CodeEventsCompacted, Bound: oldest, Detail: fmt.Sprintf(
+		"event %d is from another cluster or from before a restore: the newest event is %d; begin at since=%d", since, now.LastEvent, oldest-1)}
+}

@@ -1,0 +1,93 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/health"
+	"github.com/supnode/supnode/internal/reload"
+	"github.com/supnode/supnode/node/internal/service"
+)
+
+// ownProblemKinds lists the kinds of problems that belong to no service.
+func (n *Node) ownProblemKinds() []service.ProblemKind {
+	return []service.ProblemKind{
+		service.LocalProblem(health.DiskFull, func() []string { return errorText(diskspace.CheckStart(n.cfg.DataDir, 0)) }),
+		service.LocalProblem(health.DiskLow, n.lowDisks),
+		service.LocalProblem(health.Certificate, func() []string { return reload.Endings(n.access.Certificates(), time.Now()) }),
+		service.LocalProblem(health.Guardian, n.guardianFault),
+		service.LocalProblem(health.Network, func() []string { return []string{n.networkWarning()} }),
+		n.serverProblem(health.Clocks, (*server).clockDisagreement),
+		service.LocalProblem(health.NoLeader, n.missingLeader),
+		service.LocalProblem(health.LogsLost, n.blockedLogs),
+		{Kind: health.ChildHanging, Find: n.hangingChildren},
+		{Kind: health.TaskFailing, Find: func(context.Context) []service.Problem { return n.failures.Problems(time.Now()) }},
+		n.serverProblem(health.ReplicasDiverged, (*server).divergence),
+		n.serverProblem(health.SnapshotInvalid, (*server).invalidSnapshot),
+		n.serverProblem(health.RaftLogMissing, (*server).missingLog),
+		n.serverProblem(health.DiskStalled, func(s *server) string { return s.stalledWrite(stalledAfter) }),
+		n.serverProblem(health.DiskCorrupt, (*server).recentCorruption),
+	}
+}
+
+func (n *Node) lowDisks() (found []string) {
+	if diskspace.CheckStart(n.cfg.DataDir, 0) == nil { // otherwise it is full
+		found = errorText(diskspace.Check(n.cfg.DataDir, 0))
+	}
+	for _, dir := range []string{n.cfg.Exec.Uploads, n.cfg.Exec.Volumes} {
+		if dir != "" {
+			found = append(found, errorText(diskspace.Check(dir, 0))...)
+		}
+	}
+	return found
+}
+
+func (n *Node) missingLeader() []string {
+	if n.router.LeaderName() != "" {
+		return nil
+	}
+	return []string{"it cannot reach a leader, because the cluster has lost its quorum or the node is cut off"}
+}
+
+func (n *Node) guardianFault() []string {
+	if n.exec == nil {
+		return nil
+	}
+	if !n.exec.Health().Alive {
+		return []string{"the guardian has exited and has yet to restart, so no command can start"}
+	}
+	if v := n.exec.GuardianVersion(); v == 0 || v >= format.Version {
+		return nil
+	}
+	return []string{"the guardian still runs an earlier release"}
+}
+
+func (n *Node) blockedLogs() []string {
+	if h := n.logs.Health(); h.Blocked > 0 {
+		return []string{h.String()}
+	}
+	return nil
+}
+
+func (n *Node) hangingChildren(context.Context) (found []service.Problem) {
+	for _, h := range n.actors.Hanging(actor.HangAfter) {
+		found = append(found, service.Problem{Subject: h.Key.String(), Detail: hanging([]actor.Hang{h})})
+	}
+	slices.SortFunc(found, func(a, b service.Problem) int { return cmp.Compare(a.Subject, b.Subject) })
+	return found
+}
+
+// serverProblem returns a kind of problem that only a server can have.
+func (n *Node) serverProblem(kind *health.Kind, find func(*server) string) service.ProblemKind {
+	return service.LocalProblem(kind, func() []string {
+		if s := n.server(); s != nil {
+			return []string{find(s)}
+		}
+		return nil
+	})
+}

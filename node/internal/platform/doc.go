@@ -1,0 +1,2 @@
+// Package platform groups the services that deploy apps: their files, secrets, volumes and traffic.
+package platform

@@ -1,0 +1,195 @@
+package node
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/supnode/supnode/fsm"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// recordBytes estimates the JSON size of a supervisor, child or event without its user-supplied
+// fields.
+const recordBytes = 512
+
+// Bytes estimates the JSON size of the lists in a.
+func (a Answer) Bytes() (size int) {
+	for _, c := range a.Children {
+		size += childBytes(c)
+	}
+	for _, i := range a.Supervisors {
+		size += supervisorBytes(i)
+	}
+	for _, e := range a.Events {
+		size += eventBytes(e)
+	}
+	return size + len(a.Alarms)*recordBytes
+}
+
+// childrenPage returns up to limit matching children after the cursor, in about room bytes. Reading
+// copies them, so it sizes each step to the remaining room.
+func childrenPage(s *fsm.State, of sup.Name, after string, limit, room int, keep func(*sup.ChildInfo) bool) (infos []sup.ChildInfo, next string) {
+	size, step := 0, 1
+	for next = after; ; {
+		var more []sup.ChildInfo
+		more, next = s.Children(of, next, min(step, limit-len(infos)), keep)
+		for _, c := range more {
+			size += childBytes(c)
+		}
+		if infos = append(infos, more...); next == "" || len(infos) >= limit || size >= room {
+			return infos, next
+		}
+		step = max(1, (room-size)*len(infos)/size)
+	}
+}
+
+// replicasPage is childrenPage for one replica set. Its cost does not depend on the set's siblings.
+func replicasPage(s *fsm.State, q Query, limit int, keep func(*sup.ChildInfo) bool) (infos []sup.ChildInfo, next string) {
+	last, _ := strconv.ParseUint(q.After, 10, 64) // validated by the caller
+	size := 0
+	for _, c := range s.Replicas(sup.Key{Supervisor: q.Supervisor, Child: q.ReplicaOf}) {
+		if c.Order <= last {
+			continue
+		}
+		if len(infos) >= limit || size >= MaxPageBytes {
+			return infos, strconv.FormatUint(last, 10)
+		}
+		if info, _ := s.ChildInfo(c.Key); keep(&info) {
+			infos, size, last = append(infos, info), size+childBytes(info), c.Order
+		}
+	}
+	return infos, ""
+}
+
+// allChildrenPage is childrenPage over all supervisors in creation order. Its cursor combines the
+// next child's supervisor with the preceding child.
+func allChildrenPage(s *fsm.State, after string, limit int, keep func(*sup.ChildInfo) bool) (infos []sup.ChildInfo, next string, err error) {
+	of, child := after, ""
+	if i := strings.LastIndexByte(after, '-'); i >= 0 {
+		of, child = after[:i], after[i+1:]
+	}
+	from, before, err := supervisorCursor(of)
+	if _, wrong := strconv.ParseUint(child, 10, 64); err != nil || child != "" && wrong != nil {
+		return nil, "", noCursor(after)
+	}
+	size, index, given := 0, from, uint64(0)
+	for v := range s.Supervisors() {
+		if v.Created != index {
+			index, given = v.Created, 0
+		}
+		if given++; v.Created < from || v.Created == from && given <= before {
+			continue
+		}
+		at := fmt.Sprintf("%d.%d", index, given-1)
+		if at != of {
+			child = ""
+		}
+		if len(infos) >= limit || size >= MaxPageBytes {
+			return infos, at, nil
+		}
+		more, rest := childrenPage(s, v.Name, child, limit-len(infos), MaxPageBytes-size, keep)
+		for _, c := range more {
+			size += childBytes(c)
+		}
+		if infos = append(infos, more...); rest != "" {
+			return infos, at + "-" + rest, nil
+		}
+	}
+	return infos, "", nil
+}
+
+func childBytes(c sup.ChildInfo) int {
+	size := recordBytes + len(c.PendingReason)
+	for _, arg := range c.Args {
+		size += len(arg)
+	}
+	if c.LastExit != nil {
+		size += len(c.LastExit.Detail) + len(c.LastExit.Cause) + len(c.LastExit.Output)
+	}
+	return size
+}
+
+// eventsStep is the number of events read at a time.
+const eventsStep = 50
+
+// eventsPage returns up to limit events with IDs above since.
+func eventsPage(s *fsm.State, since uint64, limit int) (events []sup.Event, oldest, newest uint64) {
+	size := 0
+	for {
+		var more []sup.Event
+		more, oldest, newest = s.Events(since, min(eventsStep, limit-len(events)))
+		for _, e := range more {
+			size += eventBytes(e)
+			since = e.ID
+		}
+		if events = append(events, more...); len(more) == 0 || len(events) >= limit || size >= MaxPageBytes {
+			return events, oldest, newest
+		}
+	}
+}
+
+// supervisorsPage returns a page of supervisors in creation order. One log entry can create
+// several, so the cursor is a log index and an offset.
+func supervisorsPage(s *fsm.State, after string) (infos []sup.Info, next string, err error) {
+	from, skip, err := supervisorCursor(after)
+	if err != nil {
+		return nil, "", err
+	}
+	infos = []sup.Info{}
+	size, index, given := 0, from, uint64(0)
+	for v := range s.Supervisors() {
+		if v.Created != index {
+			index, given = v.Created, 0
+		}
+		given++
+		if v.Created < from || v.Created == from && given <= skip {
+			continue
+		}
+		if size >= MaxPageBytes {
+			return infos, next, nil
+		}
+		info, _ := s.Info(v.Name)
+		infos, next = append(infos, info), fmt.Sprintf("%d.%d", index, given)
+		size += supervisorBytes(info)
+	}
+	return infos, "", nil
+}
+
+func supervisorBytes(i sup.Info) int {
+	size := recordBytes
+	if i.ChildTemplate != nil {
+		for _, arg := range i.ChildTemplate.Args {
+			size += len(arg)
+		}
+	}
+	return size
+}
+
+func eventBytes(e sup.Event) int {
+	size := recordBytes
+	for _, k := range e.AffectedChildren {
+		size += len(k.Supervisor) + len(k.Child) + len(`{"supervisor":"","child":""},`)
+	}
+	return size
+}
+
+func supervisorCursor(after string) (index, given uint64, err error) {
+	if after == "" {
+		return 0, 0, nil
+	}
+	first, second, _ := strings.Cut(after, ".")
+	index, err = strconv.ParseUint(first, 10, 64)
+	if err == nil {
+		given, err = strconv.ParseUint(second, 10, 64)
+	}
+	if err != nil {
+		return 0, 0, noCursor(after)
+	}
+	return index, given, nil
+}
+
+func noCursor(after string) error {
+	return &sup.Problem{Code: sup.CodeInvalidSpec, Detail: fmt.Sprintf("after=%q is not a valid cursor", after),
+		Errors: []sup.FieldError{{Location: "after", Message: "use the `next` value of the previous page"}}}
+}

@@ -1,0 +1,87 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/request"
+	"github.com/supnode/supnode/node/internal/routing"
+	"github.com/supnode/supnode/rpc"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Do submits a command and waits for its outcome. It retries across leader changes under the
+// idempotency key, so the command takes effect once; if key is empty, Do generates one. Specs are
+// validated and get their defaults, and commands larger than MaxRequest are rejected.
+//
+// Errors are *supervisor.Problem or the context's error. The latter is wrapped with what the
+// command was waiting for, if known.
+func (n *Node) Do(ctx context.Context, cmd fsm.Command, key string) (Outcome, error) {
+	return n.do(ctx, cmd, key, false)
+}
+
+// DoCommitted is like Do but returns as soon as the command is committed.
+func (n *Node) DoCommitted(ctx context.Context, cmd fsm.Command, key string) (Outcome, error) {
+	return n.do(ctx, cmd, key, true)
+}
+
+func (n *Node) do(ctx context.Context, cmd fsm.Command, key string, committed bool) (Outcome, error) {
+	if cmd.Request = nil; !request.IsClientCommand(cmd) {
+		return Outcome{}, request.ErrNotClientCommand
+	}
+	cmd, err := request.Prepare(cmd)
+	if err != nil {
+		return Outcome{}, err
+	}
+	req, err := request.Identify(cmd, key)
+	if err != nil {
+		return Outcome{}, err
+	}
+	req.By, _ = ctx.Value(askerKey{}).(string)
+	cmd.Request = req
+	reply, err := n.submit(ctx, request.Envelope{Command: cmd, Committed: committed})
+	switch {
+	case err == nil && reply.Problem != nil:
+		err = reply.Problem
+	case err != nil && ctx.Err() != nil:
+		if why := n.waitReason(cmd); why != "" {
+			err = fmt.Errorf("%s: %w", why, err)
+		}
+	}
+	return reply, err
+}
+
+// submit sends req to the leader, retrying until it gets an answer.
+func (n *Node) submit(ctx context.Context, req request.Envelope) (reply Outcome, err error) {
+	sent := false // whether a leader may have received req
+	err = n.router.AtLeader(ctx, func(ctx context.Context, at routing.Target) error {
+		reply, err = n.atLeader.do.CallAt(ctx, at, req)
+		sent = sent || errors.Is(err, rpc.ErrOutcomeUnknown)
+		return err
+	})
+	var p *sup.Problem
+	if sent && errors.As(err, &p) && p.Code == sup.CodeNoLeader {
+		err = n.maybeCommitted(p)
+	}
+	return reply, err
+}
+
+// maybeCommitted annotates a no_leader problem for a request that an earlier leader received.
+func (n *Node) maybeCommitted(p *sup.Problem) *sup.Problem {
+	annotated := *p
+	annotated.Detail += "; a leader received the request and may have applied it: retry with the same Idempotency-Key to get the outcome"
+	if n.life.IsClosing() { // the cluster itself may still have a leader
+		annotated.Code = sup.CodeOutcomeUnknown
+	}
+	return &annotated
+}
+
+// waitReason describes what a pending command waits for, if the local replica knows.
+func (n *Node) waitReason(cmd fsm.Command) (why string) {
+	if s := n.server(); s != nil {
+		s.replica.FSM.View(func(s *fsm.State) { why = request.WaitReason(s, cmd) })
+	}
+	return why
+}

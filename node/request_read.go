@@ -1,0 +1,100 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/request"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// Read runs a query. Reads are linearizable unless Query.Stale is set, in which case a server reads
+// its own replica and an agent asks any server. So does a server that has not caught up, instead of
+// returning a list of workloads or "not found". The caller owns the answer. Errors are
+// *supervisor.Problem or the context's error.
+func (n *Node) Read(ctx context.Context, q Query) (Answer, error) {
+	a, err := n.read(ctx, q)
+	if err != nil || a.Manifest == nil || len(fsm.VolumeUsersOf(a.Manifest)) == 0 {
+		return a, err
+	}
+	about, err := n.read(ctx, Query{Kind: QueryCluster, Stale: q.Stale}) // Answer.Export needs the version
+	a.Cluster = about.Cluster
+	return a, err
+}
+
+func (n *Node) read(ctx context.Context, q Query) (Answer, error) {
+	if !utf8.ValidString(string(q.Supervisor) + string(q.Child+q.ReplicaOf) + string(q.Node) + string(q.Status) + q.After + q.Name) {
+		return Answer{}, sup.InvalidSpec([]sup.FieldError{{Location: "request", Message: "contains text that is not UTF-8"}})
+	}
+	switch s := n.server(); {
+	case q.Stale:
+		return n.readStale(ctx, q)
+	case ctx.Value(outageReadsKey{}) != nil:
+		return n.readDespiteOutage(ctx, q)
+	case s != nil && (q.Kind == QueryCluster && q.Set == nil || q.Kind == QueryServers):
+		return s.readAboutCluster(ctx, q)
+	}
+	return n.atLeader.read.Call(ctx, q)
+}
+
+func (a adapter) Child(ctx context.Context, k sup.Key, name string, stale bool) (*sup.ChildInfo, sup.NodeName, error) {
+	r, err := a.Read(ctx, Query{Kind: QueryChild, Supervisor: k.Supervisor, Child: k.Child, Name: name, Stale: stale})
+	return r.Child, r.LastNode, err
+}
+
+// readStale asks the local replica, and then the other servers in turn, until one can answer.
+func (n *Node) readStale(ctx context.Context, q Query) (a Answer, err error) {
+	err = &sup.Problem{Code: sup.CodeNoLeader, Node: n.cfg.Name, Detail: "this agent cannot reach any server"}
+	var silent []sup.NodeName
+	if s := n.server(); s != nil {
+		silent, _ = n.router.Outage() // an agent has no other source, so it always tries them
+		a, err = s.readReplica(ctx, q)
+		if !hasCode(err, sup.CodeNoLeader) {
+			return a, err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx)+q.Wait)
+	defer cancel()
+	for _, s := range n.peers.Book.All() {
+		if s.Name == n.cfg.Name || slices.Contains(silent, s.Name) {
+			continue
+		}
+		switch a, failure := n.readAt(ctx, s, q); {
+		case hasCode(failure, sup.CodeNoLeader):
+			err = failure
+		case failure == nil || errors.As(failure, new(*sup.Problem)):
+			return a, failure
+		}
+	}
+	return Answer{}, err
+}
+
+// readAt queries one server, with a timeout so that a paused server does not block the others.
+func (n *Node) readAt(ctx context.Context, s peers.Server, q Query) (a Answer, err error) {
+	ctx, cancel := context.WithTimeout(ctx, n.port.Timeout(staleReadTimeout)+q.Wait)
+	defer cancel()
+	err = n.port.Call(ctx, s.Addr, s.Name, methodRead, q, &a)
+	return a, err
+}
+
+// readDespiteOutage implements withOutageReads.
+func (n *Node) readDespiteOutage(ctx context.Context, q Query) (Answer, error) {
+	stale := q
+	stale.Stale = true
+	if n.router.LeaderName() == "" {
+		a, err := n.readStale(ctx, stale)
+		if _, lasting := n.router.Outage(); err == nil || lasting {
+			return a, err
+		}
+		return n.atLeader.read.Call(ctx, q)
+	}
+	a, err := n.atLeader.read.Call(ctx, q)
+	if hasCode(err, sup.CodeNoLeader) {
+		return n.readStale(ctx, stale)
+	}
+	return a, err
+}

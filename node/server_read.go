@@ -1,0 +1,198 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/node/internal/admission"
+	"github.com/supnode/supnode/node/internal/request"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// handleRead is a linearizable read at the leader.
+func (s *server) handleRead(ctx context.Context, q Query) (Answer, error) {
+	lead := s.election.Leadership()
+	if lead == nil {
+		return Answer{}, s.node.router.NotLeader()
+	}
+	wait, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
+	defer cancel()
+	index, err := lead.Driver.ReadIndex(wait)
+	if err != nil {
+		return Answer{}, fmt.Errorf("%w: %w", s.node.router.NotLeader(), err)
+	}
+	if err := s.replica.FSM.WaitIndex(wait, index); err != nil {
+		return Answer{}, err
+	}
+	if q.Kind == QueryChanges && q.Manifest != nil {
+		return s.dryRun(ctx, q) // its downloads may take longer than the timeout
+	}
+	a, err := s.answer(q)
+	if err == nil && q.Kind == QueryCluster && q.Set != nil {
+		if err = s.CheckVersion(fsm.Command{Set: q.Set}); err == nil {
+			err = orNil(s.checkSettings(wait, q.Set))
+		}
+	}
+	return a, err
+}
+
+// answer reads the local replica.
+func (s *server) answer(q Query) (a Answer, err error) {
+	leader := s.node.router.LeaderName()
+	s.replica.FSM.View(func(state *fsm.State) {
+		a, err = s.query(state, q, leader)
+		a.Index, a.By, a.Leader = state.Index(), s.node.cfg.Name, leader
+	})
+	if a.Child != nil {
+		s.explainStart(a.Child)
+	}
+	for i := range a.Children {
+		s.explainStart(&a.Children[i])
+	}
+	return a, err
+}
+
+// dryRun answers a QueryChanges with the verdict that an apply of its manifest would get.
+func (s *server) dryRun(ctx context.Context, q Query) (Answer, error) {
+	mode := admission.Drift
+	if q.PullImages {
+		mode = admission.DryRun
+	}
+	apply := &fsm.ApplyManifest{Spec: *q.Manifest, KeepImages: q.KeepImages, Pull: q.Pull, NewVolumes: q.NewVolumes, AllowDataLoss: q.AllowDataLoss}
+	verdict := s.admission().Admit(ctx, fsm.Command{ApplyManifest: apply}, mode)
+	if err := ctx.Err(); err != nil { // an interrupted check has no verdict
+		return Answer{}, err
+	}
+	q.Manifest = &verdict.Command.ApplyManifest.Spec
+	a, err := s.answer(q)
+	a.Fails, a.Images = verdict.Problem, verdict.Resolved
+	a.addWarnings(verdict.Warnings)
+	return a, err
+}
+
+// awaitIndex waits until the replica has applied the entry that the leader has reported.
+func (s *server) awaitIndex(ctx context.Context, index uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
+	defer cancel()
+	return s.replica.FSM.WaitIndex(ctx, index)
+}
+
+// readAboutCluster catches up and answers in place of a leader of an earlier release. That cannot tell
+// which nodes need an upgrade, and the first release lacks these queries.
+func (s *server) readAboutCluster(ctx context.Context, q Query) (Answer, error) {
+	n, asked := s.node, q
+	version, err := n.awaitVersion(ctx)
+	if err != nil {
+		return Answer{}, err
+	}
+	if !feature.VersionedCluster.In(version) {
+		asked = Query{Kind: QuerySupervisors, Limit: 1}
+	}
+	a, err := n.atLeader.read.Call(ctx, asked)
+	leaderIsOlder := asked.Kind != q.Kind || a.Cluster != nil && a.Cluster.Latest < format.Version
+	if err != nil || !leaderIsOlder {
+		return a, err
+	}
+	if err := s.awaitIndex(ctx, a.Index); err != nil {
+		return Answer{}, err
+	}
+	return s.answer(q)
+}
+
+// catchUpWait is how long a stale read waits for a replica that is behind while there is a leader. The
+// view usually learns of a change a moment before the replica does.
+const catchUpWait = 250 * time.Millisecond
+
+// readReplica answers from this node's replica. A replica that is known to be behind reports what it has,
+// but does not claim that anything is absent.
+func (s *server) readReplica(ctx context.Context, q Query) (Answer, error) {
+	if q.Kind == QueryEvents && q.Wait > 0 {
+		if err := s.node.awaitEvents(ctx, q.Since, q.Wait); err != nil {
+			return Answer{}, err
+		}
+	}
+	a, err := s.answer(q)
+	if !claimsAbsence(q, err) {
+		return a, err
+	}
+	needed := s.knownIndex()
+	if a.Index >= needed {
+		return a, err
+	}
+	wait, cancel := context.WithTimeout(ctx, catchUpWait)
+	defer cancel()
+	if s.node.router.LeaderName() != "" && s.replica.FSM.WaitIndex(wait, needed) == nil {
+		return s.answer(q)
+	}
+	return Answer{}, &sup.Problem{Code: sup.CodeNoLeader, Node: s.node.cfg.Name, Detail: fmt.Sprintf(
+		"server %s has not caught up with the cluster, so its answer could be incomplete: %s", s.node.cfg.Name, s.node.router.Diagnosis())}
+}
+
+// knownIndex returns the index below which the replica is known to be behind.
+func (s *server) knownIndex() uint64 {
+	if s.IsLeader() {
+		return 0
+	}
+	index := s.node.view.Load().ChangedAt
+	if s.replica.Raft.CommitIndex() == 0 { // after a start, the log is replayed only once there is a leader
+		return max(index, s.replica.Raft.LastIndex(), 1)
+	}
+	return max(index, s.replica.Committed())
+}
+
+// claimsAbsence reports whether the result of a query is "not found" or a list of workloads.
+func claimsAbsence(q Query, err error) bool {
+	if p, ok := errors.AsType[*sup.Problem](err); ok {
+		return strings.HasSuffix(string(p.Code), "not_found")
+	}
+	return slices.Contains([]QueryKind{QuerySupervisors, QueryChildren, QuerySchedules, QueryNames}, q.Kind)
+}
+
+// explainStart says what a child that has been given to a node waits for. Only the leader knows the
+// images and bundles of the nodes, from reports that may be a few seconds old. It must not run in a view.
+func (s *server) explainStart(c *sup.ChildInfo) {
+	starting := c.Status == sup.StatusStarting || c.Status == sup.StatusRestarting
+	if !starting || c.Node == "" || c.PendingReason != "" || !s.node.isLeader() {
+		return
+	}
+	var command sup.ExecArgs
+	if c.Behavior == sup.ExecBehavior {
+		command, _ = sup.ParseExecArgs(c.Args) // an invalid command does not start
+	}
+	image, key := command.Image, sup.Key{Supervisor: c.Supervisor, Child: c.ID}
+	command.Image = "" // the bundle of an uploaded image is needed only until it is loaded
+	switch {
+	case s.lacksKeyFor(key):
+		c.PendingReason = "waiting for the key of a secret; see `supnode secrets list`"
+	case slices.ContainsFunc(command.Bundles(), func(d sup.Digest) bool { return !s.node.bundles.Leader(s).Has(c.Node, d) }):
+		c.PendingReason = fmt.Sprintf("waiting for %s to download its bundle", c.Node)
+	case image != "" && !s.node.images.Leader(s).Has(c.Node, image):
+		c.PendingReason = fmt.Sprintf("waiting for %s to pull its image", c.Node)
+	default:
+		s.replica.FSM.View(func(state *fsm.State) {
+			if child := state.Child(key); child != nil {
+				c.PendingReason = child.StartCondition()
+			}
+		})
+	}
+}
+
+// lacksKeyFor reports whether this server cannot decrypt a secret of a child.
+func (s *server) lacksKeyFor(k sup.Key) (lacks bool) {
+	s.replica.FSM.View(func(state *fsm.State) {
+		if c := state.Child(k); c != nil {
+			lacks = slices.ContainsFunc(c.Spec.SecretNames(), func(name string) bool {
+				secret := state.Secret(name)
+				return secret != nil && s.node.secrets.Lacks(secret.Current.KeyID)
+			})
+		}
+	})
+	return lacks
+}
