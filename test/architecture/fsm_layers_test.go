@@ -44,7 +44,31 @@ var hooks = map[string]string{
 	"txn.runQueued":         "a queued request may be of any kind",
 }
 
+// platformCalls are the functions of the platform_ files that the rules of supervision may call.
+var platformCalls = []string{
+	"Child.awaitsFirstStart", "State.correctsRollout", "supervisor.isService", "supervisor.withRestarts",
+	"supervisor.withRetries", "txn.keepService", "txn.reportFailedService",
+	"PendingSecret", "SecretNotFound", "State.Secret", "State.checkSecrets",
+	"State.VolumesOn", "State.isStateful", "State.volumeHome",
+	"State.checkBundles", "txn.touchBundles",
+	"State.declared", "State.mayPublish",
+}
+
+const platformPrefix = "platform_"
+
+// callsPlatform reports whether a rule of supervision calls a function of a platform_ file. Apply and
+// the layer above it dispatch to all features.
+func callsPlatform(from, to string, obj types.Object) bool {
+	_, isFunc := obj.(*types.Func)
+	isRule := !strings.HasPrefix(from, platformPrefix) && fsmLayer(from) < fsmLayer("apply")
+	return isFunc && isRule && strings.HasPrefix(to, platformPrefix)
+}
+
+// fsmLayer returns the layer of a file. That of platform_FEATURE_LAYER.go is the end of its name.
 func fsmLayer(file string) int {
+	if strings.HasPrefix(file, platformPrefix) {
+		file = strings.TrimSuffix(file[strings.LastIndex(file, "_")+1:], ".go") + "_"
+	}
 	return slices.IndexFunc(fsmLayers, func(prefixes []string) bool {
 		return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(file, p) })
 	})
@@ -64,6 +88,8 @@ func TestFSMFilesFormLayers(t *testing.T) {
 		switch {
 		case fsmLayer(from) < 0:
 			wrong[from+" has no layer; give it one of the prefixes in fsm/doc.go"] = true
+		case callsPlatform(from, to, obj) && !slices.Contains(platformCalls, name):
+			wrong[from+" calls "+name+" of "+to+"; supervision must not depend on the platform"] = true
 		case fsmLayer(from) >= fsmLayer(to):
 		case hooks[name] != "":
 			delete(unused, name)

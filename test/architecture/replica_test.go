@@ -12,18 +12,18 @@ import (
 // state is current only on an established leader, so all other code must use the view.
 var replicaReaders = map[string][]string{
 	"maintains the replica or the view": {
-		"internal/consensus/", "discovery.go", "recover", "server.go",
+		"internal/consensus/", "local_cluster.go", "recover", "start_server.go",
 	},
 	"runs on the leader": {
-		"leader", "checkpoint.go", "disconnect.go", "do.go", "messages.go", "rollouts.go", "rpc_handlers.go", "settings.go", "upgrade.go",
+		"leader", "server_", "api_checkpoints.go", "start_handlers.go",
 		"internal/access/leader.go", "internal/admission/", "internal/platform/bundles/", "internal/platform/images/", "internal/notify/", "internal/platform/secrets/",
-		"internal/platform/ports/acme.go", "internal/platform/ports/certificates.go", "internal/platform/volumes/",
+		"internal/platform/ports/acme.go", "internal/platform/ports/certificates.go", "internal/platform/volumes/", "internal/platform/backup/",
 	},
 	"answers reads, or reports metrics and problems": {
-		"alarms.go", "backup.go", "events.go", "manifests.go", "metrics", "problems", "read", "schedules.go", "status.go", "internal/service/problem.go",
+		"api_cluster.go", "api_events.go", "health_", "query", "internal/service/problem.go",
 	},
 	"takes only hints from it": {
-		"leave.go", "network.go", "internal/actors/locator/",
+		"request_do.go", "internal/actors/locator/",
 	},
 }
 

@@ -15,14 +15,14 @@ func TestCoreOfNodeNamesNoFeature(t *testing.T) {
 	names := regexp.MustCompile(`(?i)secret|volume|bundle|image|certificate|routes`)
 	checked := 0
 	for _, s := range all {
-		if !slices.Contains([]string{"node/do.go", "node/server.go", "node/node.go"}, s.path) {
+		if !slices.Contains([]string{"node/request_do.go", "node/server_execute.go", "node/start_server.go", "node/node.go", "node/start.go"}, s.path) {
 			continue
 		}
 		checked++
 		ast.Inspect(s.file, func(n ast.Node) bool {
 			switch x := n.(type) {
 			case *ast.FuncDecl:
-				return s.path != "node/node.go" || x.Name.Name != "shutdown"
+				return s.path != "node/start.go" || x.Name.Name != "shutdown"
 			case *ast.Ident:
 				if names.MatchString(x.Name) {
 					t.Errorf("%s: %s belongs in a hook of its service", fset.Position(x.Pos()), x.Name)
@@ -31,7 +31,7 @@ func TestCoreOfNodeNamesNoFeature(t *testing.T) {
 			return true
 		})
 	}
-	if checked != 3 {
+	if checked != 5 {
 		t.Fatalf("only %d of the files were found", checked)
 	}
 }

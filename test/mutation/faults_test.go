@@ -122,7 +122,7 @@ var faults = []fault{
 	{"leads_before_barrier_is_applied", "node/internal/consensus/election/manager.go",
 		"Propose(b).Wait(ctx)", "Propose(b).Committed(ctx)",
 		"TestLeadershipBeginsAfterBarrierIsApplied"},
-	{"read_skips_confirmation", "node/read.go",
+	{"read_skips_confirmation", "node/server_read.go",
 		"lead.Driver.ReadIndex(wait)", "s.replica.Committed(), wait.Err()",
 		"TestIsolatedLeaderAnswersNoRead"},
 	{"read_skips_round", "node/leader/confirm.go",
