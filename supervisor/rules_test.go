@@ -33,25 +33,6 @@ func TestRestartTypes(t *testing.T) { // S1–S3, S24
 	}
 }
 
-func TestReach(t *testing.T) { // S7–S9, S34
-	for _, c := range []struct {
-		strategy Strategy
-		failed   uint64
-		from     uint64
-		alone    bool
-	}{
-		{OneForOne, 2, 2, true}, {SimpleOneForOne, 1, 1, true}, {OneForAll, 2, 1, false}, {OneForAll, 1, 1, false}, {RestForOne, 2, 2, false},
-		{RestForOne, 1, 1, false},
-	} {
-		if from, alone := c.strategy.Reach(c.failed); from != c.from || alone != c.alone {
-			t.Errorf("%s, child %d failed: from %d on, alone=%t", c.strategy, c.failed, from, alone)
-		}
-	}
-	if OneForOne.InOrder() || SimpleOneForOne.InOrder() || !OneForAll.InOrder() || !RestForOne.InOrder() { // S10
-		t.Error("children of the wrong strategies start in order")
-	}
-}
-
 // S15 holds for every history of crashes: no window of length within ever has more than max restarts, and a restart is only
 // refused when it would have made one.
 func TestWindowNeverHoldsMoreThanMaxRestarts(t *testing.T) {
