@@ -29,6 +29,11 @@
 // Methods of [State] only read. Changes are methods of txn, which only [State.Apply], recovery and
 // the loading of snapshots create. The compat_ files hold code that only older versions reach.
 //
+// The features that deploy apps, such as bundles, secrets, volumes and routes, are in files named
+// platform_FEATURE_LAYER.go. There the suffix gives the layer, so platform_volumes_edit.go belongs to
+// edit. A reader who wants to understand supervision can skip them. test/architecture lists the few
+// functions in them that the rules of supervision call.
+//
 // # Versions
 //
 // Replicas that run different releases must compute identical bytes. New fields therefore have a

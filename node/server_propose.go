@@ -18,7 +18,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// This file implements service.Server, except for Execute and CheckVersion.
+// This file implements service.Server, except for Execute, which is in server_execute.go.
 
 func (s *server) View(read func(*fsm.State))  { s.replica.FSM.View(read) }
 func (s *server) VoterIDs() []raft.ServerID   { return s.replica.VoterIDs() }

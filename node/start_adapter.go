@@ -143,7 +143,7 @@ func (a adapter) IssueTicket(owner sup.NodeName, serve func(net.Conn)) (string, 
 	return a.ports.IssueTicket(owner, serve)
 }
 
-// These methods implement monitor.Cluster.
+// ReadChild and ExitDetail implement monitor.Cluster.
 
 func (a adapter) ReadChild(ctx context.Context, k sup.Key) (sup.ChildInfo, error) {
 	child, err := a.Node.Child(ctx, k)
