@@ -26,7 +26,7 @@ func TestS20ChildIsPlacedAfterBackoff(t *testing.T) {
 	w := waiting(t)
 	x := w.st.Child(key("a", "x"))
 	w.want(x.Wants && x.Status(w.st.Clock()) == sup.StatusBackoff, "%+v", x)
-	w.want(w.m.wake <= w.m.instantOf(x.NotBefore), "it wakes at %d for %d", w.m.wake, w.m.instantOf(x.NotBefore))
+	w.want(w.m.timerAt <= w.m.instantOf(x.NotBefore), "it wakes at %d for %d", w.m.timerAt, w.m.instantOf(x.NotBefore))
 	for w.m.clusterTime() < x.NotBefore-10*ms {
 		w.run(10 * ms)
 		for _, n := range []sup.NodeName{"n1", "n2", "n3"} {
@@ -50,7 +50,7 @@ func TestS20NewLeaderWaitsRemainingBackoff(t *testing.T) {
 	w.ready("n1", "n2", "n3")
 	w.settle()
 	w.want(w.st.Child(key("a", "x")).NotBefore == at, "the wait was changed")
-	w.want(w.m.wake <= w.m.instantOf(at) && w.m.instantOf(at) == w.now+600*ms, "it wakes at %d for %d, now %d", w.m.wake, w.m.instantOf(at), w.now)
+	w.want(w.m.timerAt <= w.m.instantOf(at) && w.m.instantOf(at) == w.now+600*ms, "it wakes at %d for %d, now %d", w.m.timerAt, w.m.instantOf(at), w.now)
 	w.run(w.m.instantOf(at) - w.now + ms)
 	w.settle()
 	w.want(w.node(key("a", "x")) != "", "placed: %+v", w.st.Child(key("a", "x")))

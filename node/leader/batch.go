@@ -80,7 +80,7 @@ func (m *Machine) queueRequest(ev Asked) {
 		waiting = &m.parts.waiting
 	}
 	if len(*waiting) >= MaxRequests {
-		m.do(Answer{ID: ev.ID, Result: fsm.Result{Status: fsm.Refused, Problem: &sup.Problem{
+		m.emit(Answer{ID: ev.ID, Result: fsm.Result{Status: fsm.Refused, Problem: &sup.Problem{
 			Code: sup.CodeBusy, Bound: MaxRequests, Detail: "the leader has too many requests waiting; try again later",
 		}}})
 		return
@@ -92,7 +92,7 @@ func (m *Machine) queueRequest(ev Asked) {
 	if m.mutant(AnswerBeforeCommit) {
 		it.asked = false
 		k := ev.Command.Concerns()
-		m.do(Answer{ID: ev.ID, Result: fsm.Result{Status: fsm.OK, Outcome: &fsm.Outcome{Supervisor: k.Supervisor, Child: k.Child}}})
+		m.emit(Answer{ID: ev.ID, Result: fsm.Result{Status: fsm.OK, Outcome: &fsm.Outcome{Supervisor: k.Supervisor, Child: k.Child}}})
 	}
 }
 

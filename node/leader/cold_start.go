@@ -58,4 +58,4 @@ func (m *Machine) recovering() bool { return !m.cold.survivor && m.now <= m.reco
 
 // recoveredBy returns when the nodes that rebooted in a full outage have registered. Their previous
 // sessions time out together, and each retries within half a heartbeat.
-func (m *Machine) recoveredBy() Instant { return m.l3 + m.st.Lease().H }
+func (m *Machine) recoveredBy() Instant { return m.earliestTimeout + m.st.Lease().H }

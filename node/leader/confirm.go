@@ -40,7 +40,7 @@ func (m *Machine) usesRounds() bool {
 func (m *Machine) read(ev ReadAsked) {
 	switch {
 	case m.mutant(ReadWithoutIndex):
-		m.do(ReadReady{ID: ev.ID, Index: m.st.Index()})
+		m.emit(ReadReady{ID: ev.ID, Index: m.st.Index()})
 	case ev.Committed != 0 && m.usesRounds():
 		m.confirms.waiting = append(m.confirms.waiting, ev)
 	default:
@@ -57,7 +57,7 @@ func (m *Machine) beginRound() {
 	c.last++
 	c.open = append(c.open, confirmation{id: c.last, renewals: m.grants.attachRenewals(), reads: c.waiting})
 	c.waiting = nil
-	m.do(Confirm{Round: c.last})
+	m.emit(Confirm{Round: c.last})
 }
 
 // confirmed answers the renewals that waited for a round.
@@ -76,7 +76,7 @@ func (m *Machine) answerReads() {
 	m.confirms.applies = slices.DeleteFunc(m.confirms.applies, func(r ReadAsked) bool {
 		applied := r.Committed <= m.st.Index() || m.mutant(ReadBeforeApply)
 		if applied {
-			m.do(ReadReady{ID: r.ID, Index: m.st.Index()})
+			m.emit(ReadReady{ID: r.ID, Index: m.st.Index()})
 		}
 		return applied
 	})
@@ -87,7 +87,7 @@ func (m *Machine) renewalsDue() Instant {
 	if m.usesRounds() {
 		return m.grants.due(len(m.confirms.open))
 	}
-	return m.grants.due(len(m.log.open))
+	return m.grants.due(len(m.proposals.open))
 }
 
 // tickAt returns when to propose a Tick if there is nothing else to propose. With rounds, Ticks only
@@ -96,7 +96,7 @@ func (m *Machine) tickAt() Instant {
 	if !m.usesRounds() {
 		return m.renewalsDue()
 	}
-	if len(m.log.open) > 0 || m.mutant(NoTicks) {
+	if len(m.proposals.open) > 0 || m.mutant(NoTicks) {
 		return never
 	}
 	c, h := &m.confirms, m.st.Lease().H

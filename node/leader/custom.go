@@ -107,7 +107,7 @@ func (m *Machine) askSelector(t target, eligible []sup.Candidate) {
 		ask.Nodes = append(ask.Nodes, selectorNode(m.st.Node(c.Name), c.Children))
 	}
 	cu.asking[q.key.Supervisor] = q
-	m.do(ask)
+	m.emit(ask)
 }
 
 func selectorNode(n *fsm.Node, children int) sup.SelectorNode {

@@ -26,7 +26,7 @@ func (m *Machine) probeSilent() {
 			m.probe(v)
 		} else {
 			v.redial = m.now + 4*stagger
-			m.death.probeAt = min(m.death.probeAt, v.redial)
+			m.detector.probeAt = min(m.detector.probeAt, v.redial)
 		}
 	}
 }
@@ -39,9 +39,9 @@ func (m *Machine) probe(v *member) {
 	v.probing, v.redial = true, 0
 	p := Probe{Node: v.name, Session: v.session, Addr: m.st.Node(v.name).Addr}
 	if m.provesDeath(p.Addr) {
-		m.do(p)
+		m.emit(p)
 	} else {
-		m.do(Inquiry(p))
+		m.emit(Inquiry(p))
 	}
 }
 
@@ -60,7 +60,7 @@ func (m *Machine) provesDeath(addr string) bool {
 // stopProbe cancels a probe because the session has responded.
 func (m *Machine) stopProbe(v *member) {
 	if v.probing {
-		m.do(ProbeStop{Node: v.name, Session: v.session})
+		m.emit(ProbeStop{Node: v.name, Session: v.session})
 	}
 	v.probing, v.proof, v.redial = false, 0, 0
 }
@@ -78,7 +78,7 @@ func (m *Machine) probed(ev Probed) {
 	n := m.st.Node(v.name)
 	if !ev.Refused {
 		v.redial = m.now + m.st.Lease().H
-		m.death.probeAt = min(m.death.probeAt, v.redial)
+		m.detector.probeAt = min(m.detector.probeAt, v.redial)
 		return
 	}
 	if !m.provesDeath(n.Addr) {
@@ -90,15 +90,15 @@ func (m *Machine) probed(ev Probed) {
 			v.proof += execDelay
 		}
 	}
-	m.death.look(v.proof)
+	m.detector.look(v.proof)
 }
 
 // probeAgain repeats the probes that ended without proof.
 func (m *Machine) probeAgain() {
-	if m.now < m.death.probeAt {
+	if m.now < m.detector.probeAt {
 		return
 	}
-	m.death.probeAt = never
+	m.detector.probeAt = never
 	for n := range m.st.Nodes() {
 		v := m.know(n)
 		switch {
@@ -107,17 +107,17 @@ func (m *Machine) probeAgain() {
 			v.redial = 0
 			m.probe(v)
 		default:
-			m.death.probeAt = min(m.death.probeAt, v.redial)
+			m.detector.probeAt = min(m.detector.probeAt, v.redial)
 		}
 	}
 }
 
 // declareDead proposes NodeDown for sessions that are proven dead (P2) or have timed out (L1–L3).
 func (m *Machine) declareDead() {
-	if m.now < m.death.next {
+	if m.now < m.detector.next {
 		return
 	}
-	m.death.next = never
+	m.detector.next = never
 	for n := range m.st.Nodes() {
 		v := m.know(n)
 		switch {
@@ -127,9 +127,9 @@ func (m *Machine) declareDead() {
 		case m.now >= m.timeoutAt(v, n) && m.expired(v):
 			m.declare(v, WhyLeaseOver)
 		default:
-			m.death.look(m.timeoutAt(v, n))
+			m.detector.look(m.timeoutAt(v, n))
 			if v.proof != 0 {
-				m.death.look(v.proof)
+				m.detector.look(v.proof)
 			}
 		}
 	}

@@ -122,25 +122,25 @@ type ttlReduction struct {
 }
 
 func (m *Machine) noteTTLReduction() {
-	if r, ttl := m.st.Retiring(), m.st.Lease().TTL; r != m.lowering.retiring || ttl != m.lowering.ttl {
+	if r, ttl := m.st.Retiring(), m.st.Lease().TTL; r != m.ttlReduction.retiring || ttl != m.ttlReduction.ttl {
 		if !m.mutant(TTLChangeKeepsFastPath) {
 			m.revokeAllFastPaths() // no more grants with the previous TTL
 		}
-		m.lowering = ttlReduction{retiring: r, ttl: ttl, since: m.now}
+		m.ttlReduction = ttlReduction{retiring: r, ttl: ttl, since: m.now}
 	}
 }
 
 func (m *Machine) retireAt() Instant {
-	if m.lowering.retiring == 0 || m.lowering.proposed {
+	if m.ttlReduction.retiring == 0 || m.ttlReduction.proposed {
 		return never
 	}
-	return m.lowering.since + m.st.WaitLease().Wait() + 1
+	return m.ttlReduction.since + m.st.WaitLease().Wait() + 1
 }
 
 // retireTTL proposes dropping the previous TTL.
 func (m *Machine) retireTTL() {
 	if m.now >= m.retireAt() {
-		m.lowering.proposed = true
-		m.queues.own = append(m.queues.own, newItem(fsm.Command{TTLRetired: &fsm.TTLRetired{LeaseTTL: m.lowering.retiring}}, 0))
+		m.ttlReduction.proposed = true
+		m.queues.own = append(m.queues.own, newItem(fsm.Command{TTLRetired: &fsm.TTLRetired{LeaseTTL: m.ttlReduction.retiring}}, 0))
 	}
 }

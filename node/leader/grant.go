@@ -156,7 +156,7 @@ func (m *Machine) answerRenewals(rs []renewal) {
 			if v.down && !m.mutant(NoL4) {
 				continue
 			}
-			v.expiry = max(v.expiry, r.waitBegins(m.now, l.H, m.cfg.Mutant)+m.wait())
+			v.expiry = max(v.expiry, r.waitBegins(m.now, l.H, m.cfg.Mutant)+m.downAfter())
 			v.lease = max(v.lease, r.at+l.TTL)
 			v.granted = true
 			if v.leaseless && v.session == r.session {
@@ -165,7 +165,7 @@ func (m *Machine) answerRenewals(rs []renewal) {
 			}
 		}
 		g := m.grantFor(n, r.session, r.seq)
-		if v := m.members[r.node]; v != nil && v.live && !v.down && v.session == r.session && m.renewals.approve(v.name, m.wait(), m.batchDelay(n), g) {
+		if v := m.members[r.node]; v != nil && v.live && !v.down && v.session == r.session && m.renewals.approve(v.name, m.downAfter(), m.batchDelay(n), g) {
 			continue // already granted by the fast path
 		}
 		m.send(s, lease.ToAgent{Grant: &g})

@@ -24,7 +24,7 @@ func (m *Machine) mayDrain(n *fsm.Node) bool {
 	to := m.successor()
 	if to != "" && (!h.once || m.now >= h.asked+transferRetryDelay) {
 		*h = handover{asked: m.now, once: true}
-		m.do(HandOver{To: to, Why: "this node is drained"})
+		m.emit(HandOver{To: to, Why: "this node is drained"})
 	}
 	patience := h.asked + m.st.Lease().TTL
 	if to != "" && m.now < patience {

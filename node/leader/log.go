@@ -30,15 +30,15 @@ type inflight struct {
 // propose proposes entries while there is work and fewer than MaxInFlight are pending. Further
 // commands are batched.
 func (m *Machine) propose() {
-	for len(m.log.open) < MaxInFlight {
+	for len(m.proposals.open) < MaxInFlight {
 		p, e := m.buildEntry()
 		if p == nil {
 			return
 		}
-		m.log.last++
-		p.id, p.at = m.log.last, m.now
-		m.log.open = append(m.log.open, p)
-		m.do(Propose{Proposal: p.id, Entry: e, Version: m.st.Version()})
+		m.proposals.last++
+		p.id, p.at = m.proposals.last, m.now
+		m.proposals.open = append(m.proposals.open, p)
+		m.emit(Propose{Proposal: p.id, Entry: e, Version: m.st.Version()})
 		if p.part {
 			m.partProposed()
 		}
@@ -115,7 +115,7 @@ func (m *Machine) committed(ev Committed) {
 	}
 	m.answerRenewals(p.renewals)
 	for _, id := range p.reads {
-		m.do(ReadReady{ID: id, Index: ev.Applied.Index})
+		m.emit(ReadReady{ID: id, Index: ev.Applied.Index})
 	}
 	m.placementsApplied(p)
 	for _, k := range ev.Applied.Changed {
@@ -146,9 +146,9 @@ func (m *Machine) planRebalance(it *item) {
 }
 
 func (m *Machine) close(id uint64) *proposal {
-	for i, p := range m.log.open {
+	for i, p := range m.proposals.open {
 		if p.id == id {
-			m.log.open = append(m.log.open[:i:i], m.log.open[i+1:]...)
+			m.proposals.open = append(m.proposals.open[:i:i], m.proposals.open[i+1:]...)
 			return p
 		}
 	}
@@ -159,7 +159,7 @@ func (m *Machine) close(id uint64) *proposal {
 func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
 	switch c := &it.cmd; {
 	case it.asked:
-		m.do(Answer{ID: it.id, Result: res})
+		m.emit(Answer{ID: it.id, Result: res})
 		if c.Rebalance != nil {
 			m.rescanMoves()
 		} else if c.Checkpoint != nil && c.Checkpoint.Alarms != nil {
@@ -200,7 +200,7 @@ func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
 	case c.Bump != nil:
 		m.bumped()
 	case c.TTLRetired != nil:
-		m.lowering.proposed = false
+		m.ttlReduction.proposed = false
 	case c.Released != nil:
 		m.gen.proposed = false
 	}

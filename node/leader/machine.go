@@ -68,36 +68,36 @@ type Config struct {
 // Machine is the leader of one term. It is a pure function of its events, their instants and the replicated state, and
 // has one owner.
 type Machine struct {
-	cfg   Config
-	start Instant // when Establish was applied (L3)
-	clock int64   // cluster time at start
-	l3    Instant // earliest time at which a session can time out (L3)
+	cfg             Config
+	start           Instant // when Establish was applied (L3)
+	startClock      int64   // cluster time at start
+	earliestTimeout Instant // earliest time at which a session can time out (L3)
 
 	// These fields are valid only during a step.
-	now  Instant
-	st   *fsm.State
-	acts []Action
+	now     Instant
+	st      *fsm.State
+	actions []Action
 
-	begun, over bool
-	wake        Instant // the last Wake; never = none
-	streams     map[uint64]*stream
-	members     map[sup.NodeName]*member
+	started, resigned bool
+	timerAt           Instant // the last Wake; never = none
+	streams           map[uint64]*stream
+	members           map[sup.NodeName]*member
 
-	renewals  *Renewals
-	log       inflight
-	queues    queues
-	grants    grants
-	reads     []uint64 // reads that wait for an entry proposed after them (R1)
-	confirms  confirmations
-	placer    placer
-	moves     moves
-	handover  handover
-	orders    orders
-	death     failureDetector
-	gen       generation
-	lowering  ttlReduction
-	parts     parts
-	scheduler scheduler
+	renewals     *Renewals
+	proposals    inflight
+	queues       queues
+	grants       grants
+	reads        []uint64 // reads that wait for an entry proposed after them (R1)
+	confirms     confirmations
+	placer       placer
+	moves        moves
+	handover     handover
+	orders       orders
+	detector     failureDetector
+	gen          generation
+	ttlReduction ttlReduction
+	parts        parts
+	scheduler    scheduler
 
 	disconnects  disconnects
 	shutdown     shutdown
@@ -105,27 +105,27 @@ type Machine struct {
 	checks       moveChecks
 	unresponsive unresponsive
 
-	soleExtension *item // of the only server, until its agents have extended their leases
+	serverExtension *item // of the only server, until its agents have extended their leases
 }
 
 // New returns the machine for a term whose Establish entry was just applied to st.
 func New(cfg Config, now Instant, st *fsm.State) *Machine {
 	m := &Machine{
-		cfg: cfg, start: now, clock: st.Clock(), wake: never,
+		cfg: cfg, start: now, startClock: st.Clock(), timerAt: never,
 		streams: map[uint64]*stream{}, members: map[sup.NodeName]*member{},
-		queues: newQueues(), grants: newGrants(), placer: newPlacer(), moves: newMoves(), orders: newOrders(), death: newFailureDetector(),
+		queues: newQueues(), grants: newGrants(), placer: newPlacer(), moves: newMoves(), orders: newOrders(), detector: newFailureDetector(),
 	}
 	if m.renewals = cfg.Renewals; m.renewals == nil {
 		m.renewals = NewRenewals()
 	}
 	m.now, m.st = now, st
 	m.cold = newColdStart(cfg, st)
-	m.l3 = now + m.wait()
+	m.earliestTimeout = now + m.downAfter()
 	if m.mutant(NoL3) {
-		m.l3 = now
+		m.earliestTimeout = now
 	}
 	m.gen = generation{seen: st.Gen(), since: now, told: map[sup.NodeName]bool{}}
-	m.lowering = ttlReduction{retiring: st.Retiring(), ttl: st.Lease().TTL, since: now}
+	m.ttlReduction = ttlReduction{retiring: st.Retiring(), ttl: st.Lease().TTL, since: now}
 	for n := range st.Nodes() {
 		m.know(n)
 	}
@@ -136,14 +136,14 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 	m.holdMoves()
 	m.startScheduler()
 	m.placer.rescan = true
-	m.placer.againAt = m.l3
+	m.placer.againAt = m.earliestTimeout
 	m.st = nil
 	return m
 }
 
-// wait returns W, the time after the arrival of a session's last granted renewal by which
+// downAfter returns W, the time after the arrival of a session's last granted renewal by which
 // its children have stopped (L2).
-func (m *Machine) wait() int64 {
+func (m *Machine) downAfter() int64 {
 	switch m.cfg.Mutant {
 	case NoWait:
 		return 2 * m.st.Lease().H
@@ -163,24 +163,24 @@ func (m *Machine) Step(ev Event, now Instant, st *fsm.State) []Action {
 
 // StepAll is like Step for several events, whose commands are batched into one entry.
 func (m *Machine) StepAll(evs []Event, now Instant, st *fsm.State) []Action {
-	if m.over {
+	if m.resigned {
 		return nil
 	}
 	m.now, m.st = now, st
-	if !m.begun {
-		m.begun = true
+	if !m.started {
+		m.started = true
 		m.probeSilent()
 	}
 	m.renewals.configure(&m.cfg, m.usesRounds())
 	m.noteGeneration()
 	m.noteTTLReduction()
 	for _, ev := range evs {
-		if m.handle(ev); m.over {
-			return m.take()
+		if m.handle(ev); m.resigned {
+			return m.takeActions()
 		}
 	}
 	m.runTimers()
-	if !m.over {
+	if !m.resigned {
 		m.moveChildren()
 		m.sendChecks()
 		m.repeatShutdown()
@@ -188,9 +188,9 @@ func (m *Machine) StepAll(evs []Event, now Instant, st *fsm.State) []Action {
 		m.answerReads()
 		m.propose()
 		m.sendOrders()
-		m.setWake()
+		m.setTimer()
 	}
-	return m.take()
+	return m.takeActions()
 }
 
 func (m *Machine) handle(ev Event) {
@@ -229,8 +229,8 @@ func (m *Machine) handle(ev Event) {
 
 // runTimers performs the work that is due.
 func (m *Machine) runTimers() {
-	if m.now >= m.wake {
-		m.wake = never
+	if m.now >= m.timerAt {
+		m.timerAt = never
 	}
 	m.declareDead()
 	m.probeAgain()
@@ -245,36 +245,36 @@ func (m *Machine) runTimers() {
 	}
 }
 
-// setWake asks for a Tick at the earliest timer.
-func (m *Machine) setWake() {
-	at := min(m.renewalsDue(), m.tickAt(), m.death.next, m.death.probeAt, m.orders.repeatAt, m.placer.againAt, m.moves.lookAt,
+// setTimer asks for a Tick at the earliest timer.
+func (m *Machine) setTimer() {
+	at := min(m.renewalsDue(), m.tickAt(), m.detector.next, m.detector.probeAt, m.orders.repeatAt, m.placer.againAt, m.moves.lookAt,
 		m.disconnects.scanAt, m.shutdown.repeatAt, m.retireAt(), m.releaseAt(), m.scheduleWake())
-	if at != never && at != m.wake {
-		m.wake = at
-		m.do(Wake{At: at})
+	if at != never && at != m.timerAt {
+		m.timerAt = at
+		m.emit(Wake{At: at})
 	}
 }
 
-func (m *Machine) do(a Action) { m.acts = append(m.acts, a) }
+func (m *Machine) emit(a Action) { m.actions = append(m.actions, a) }
 
-func (m *Machine) take() []Action {
-	acts := m.acts
-	m.acts, m.st = nil, nil
+func (m *Machine) takeActions() []Action {
+	acts := m.actions
+	m.actions, m.st = nil, nil
 	return acts
 }
 
 // resign stops the state machine after a proposal with an unknown outcome. The next leader resolves
 // it (L4).
 func (m *Machine) resign(r Resign) {
-	m.over = true
-	m.do(r)
+	m.resigned = true
+	m.emit(r)
 }
 
 // clusterTime returns the cluster time at the start of the term plus the time since then.
-func (m *Machine) clusterTime() int64 { return m.clock + m.now - m.start }
+func (m *Machine) clusterTime() int64 { return m.startClock + m.now - m.start }
 
 // instantOf converts a cluster time to the local clock.
-func (m *Machine) instantOf(t int64) Instant { return m.start + t - m.clock }
+func (m *Machine) instantOf(t int64) Instant { return m.start + t - m.startClock }
 
 // Lease returns when the last lease that this leader granted to a node expires, or false if it
 // granted none.

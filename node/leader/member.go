@@ -78,7 +78,7 @@ func (m *Machine) know(n *fsm.Node) *member {
 	m.recall(v)
 	m.forgetOrders(v)
 	if v.probing {
-		m.do(ProbeStop{Node: v.name, Session: v.session})
+		m.emit(ProbeStop{Node: v.name, Session: v.session})
 	}
 	if v.live && v.stream != nil && v.stream.session == v.session && n.Status != fsm.MemberLeft {
 		// Its agent learns at once that its session is over.
@@ -89,15 +89,15 @@ func (m *Machine) know(n *fsm.Node) *member {
 	if !v.live {
 		return v
 	}
-	v.expiry = m.now + m.wait()
-	if m.mutant(NoL3) && !m.begun {
+	v.expiry = m.now + m.downAfter()
+	if m.mutant(NoL3) && !m.started {
 		v.expiry = m.now
 	}
-	m.death.look(v.expiry + 1)
+	m.detector.look(v.expiry + 1)
 	if v.stream != nil && v.stream.session == v.session {
 		v.heard = m.now
 	}
-	if m.begun {
+	if m.started {
 		m.probe(v)
 	}
 	return v
@@ -261,7 +261,7 @@ func (m *Machine) attach(v *member, s *stream) {
 // closeStream ends a stream from this side.
 func (m *Machine) closeStream(s *stream) {
 	delete(m.streams, s.id)
-	m.do(CloseStream{Stream: s.id})
+	m.emit(CloseStream{Stream: s.id})
 	if v := m.members[s.node]; v != nil && v.stream == s {
 		m.recall(v)
 		v.stream = nil
@@ -329,7 +329,7 @@ func (m *Machine) registered(it *item, res fsm.Result) {
 			m.attach(v, s)
 			s.session = res.Session
 			v.instance, v.leaseless = r.Instance, true
-			v.expiry = max(v.expiry, m.now+m.wait())
+			v.expiry = max(v.expiry, m.now+m.downAfter())
 			m.hear(v)
 			m.adopt(v)
 		}
@@ -344,4 +344,4 @@ func (m *Machine) registered(it *item, res fsm.Result) {
 	m.send(s, lease.ToAgent{Registered: a})
 }
 
-func (m *Machine) send(s *stream, f lease.ToAgent) { m.do(Send{Stream: s.id, Frame: f}) }
+func (m *Machine) send(s *stream, f lease.ToAgent) { m.emit(Send{Stream: s.id, Frame: f}) }

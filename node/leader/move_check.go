@@ -62,7 +62,7 @@ func (m *Machine) checkTargets(c *fsm.Child, targets []sup.Candidate) verdict {
 func (m *Machine) sendChecks() {
 	if ch := &m.checks; !ch.sent && len(ch.batch) > 0 {
 		ch.sent = true
-		m.do(CheckStarts{Starts: ch.batch})
+		m.emit(CheckStarts{Starts: ch.batch})
 	}
 }
 

@@ -42,7 +42,7 @@ func (m *Machine) partProposed() {
 		return
 	}
 	if up := m.serversUp(); len(up) > 0 {
-		m.do(CatchUp{Index: p.last, Servers: up})
+		m.emit(CatchUp{Index: p.last, Servers: up})
 	} else {
 		p.caught = p.last
 	}

@@ -301,7 +301,7 @@ func (m *Machine) findCandidates(t target, k class) *choice {
 		pinLive = n.Live()
 	}
 	switch {
-	case len(c.eligible) > 0, silent, restarting, live == 0 && m.now < m.l3:
+	case len(c.eligible) > 0, silent, restarting, live == 0 && m.now < m.earliestTimeout:
 		return c
 	case able == 0 && live > 0 && (k.pin == "" || pinLive):
 		who := "no live node has"

@@ -212,7 +212,7 @@ func (r *Renewals) collectGrants(s sup.Session, recall bool) (v fastPathSession)
 func (m *Machine) approveLiveSessions() {
 	for n := range m.st.Nodes() {
 		if n.Live() {
-			m.renewals.approve(n.Name, m.wait(), m.batchDelay(n), m.grantFor(n, n.Session, 0))
+			m.renewals.approve(n.Name, m.downAfter(), m.batchDelay(n), m.grantFor(n, n.Session, 0))
 		}
 	}
 }

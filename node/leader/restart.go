@@ -20,7 +20,7 @@ func (m *Machine) restartStep(s *stream, c *fsm.RestartStep) {
 	}
 	it := newItem(fsm.Command{RestartStep: c}, s.id)
 	if n := m.st.Node(c.Node); c.Extend > 0 && n != nil && n.Voter && n.Restarting() && m.st.ServerCount() == 1 {
-		m.soleExtension = it
+		m.serverExtension = it
 		m.extendAgents(true)
 		return
 	}
@@ -37,7 +37,7 @@ func (m *Machine) queueRestartStep(it *item) {
 // extendAgents proposes the extension of a single server once its agents have extended their leases,
 // which nothing renews during its restart (U4). It asks the others if ask is set.
 func (m *Machine) extendAgents(ask bool) {
-	it, ready := m.soleExtension, true
+	it, ready := m.serverExtension, true
 	if it == nil {
 		return
 	}
@@ -56,14 +56,14 @@ func (m *Machine) extendAgents(ask bool) {
 		}
 	}
 	if ready {
-		m.soleExtension = nil
+		m.serverExtension = nil
 		m.queueRestartStep(it)
 	}
 }
 
 // retractAgents ends the extensions that extendAgents asked for.
 func (m *Machine) retractAgents() {
-	m.soleExtension = nil
+	m.serverExtension = nil
 	for n := range m.st.Nodes() {
 		if v := m.know(n); v.connected() && !n.Voter && !v.restarting {
 			v.extended = false
@@ -88,7 +88,7 @@ func (m *Machine) restartStepApplied(it *item, res fsm.Result) {
 		m.answerRestart(s, c, "")
 	}
 	if c.Resume != nil {
-		m.death.look(m.now) // the session may time out sooner now
+		m.detector.look(m.now) // the session may time out sooner now
 		if n := m.st.Node(c.Node); c.Resume.Failure != "" && n != nil && n.Voter && !n.Restarting() && m.st.ServerCount() == 1 {
 			m.retractAgents()
 		}
@@ -103,7 +103,7 @@ func (m *Machine) answerRestart(s *stream, c *fsm.RestartStep, refused string) {
 // timeoutAt returns the earliest time at which a session may time out, given the grants so far (L2,
 // L3, U4).
 func (m *Machine) timeoutAt(v *member, n *fsm.Node) Instant {
-	at := max(v.expiry+1, m.l3)
+	at := max(v.expiry+1, m.earliestTimeout)
 	if n.ExtendedUntil != 0 && !m.mutant(ExtensionIgnored) {
 		at = max(at, m.instantOf(n.ExtendedUntil)+1)
 	}

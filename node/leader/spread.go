@@ -17,7 +17,7 @@ func setOf(c *fsm.Child) sup.Key {
 func (w *entryPlan) withReplicas(set sup.Key, eligible []sup.Candidate) []sup.Candidate {
 	if w.replicas[set] == nil {
 		counts := w.m.st.ReplicasByNode(set)
-		for _, p := range append(slices.Clip(w.m.log.open), w.p) {
+		for _, p := range append(slices.Clip(w.m.proposals.open), w.p) {
 			for _, placed := range p.replicas[set] {
 				if c := w.m.st.Child(placed.Key); c == nil || c.Node != placed.Node { // not applied yet
 					counts[placed.Node]++

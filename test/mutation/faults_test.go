@@ -28,7 +28,7 @@ var faults = []fault{
 		"r.mutant)+v.wait)", "r.mutant)+v.terms.TTL)",
 		"TestF2RenewalFastPath"},
 	{"expiry_omits_fencing", "node/leader/grant.go",
-		"m.cfg.Mutant)+m.wait())", "m.cfg.Mutant)+l.TTL)",
+		"m.cfg.Mutant)+m.downAfter())", "m.cfg.Mutant)+l.TTL)",
 		"TestL1GrantExtendsExpiry"},
 	{"replaced_renewal_keeps_arrival", "node/leader/grant.go",
 		"waiting[i] = w\n", "waiting[i].seq = w.seq\n",
