@@ -58,14 +58,14 @@ func (m *Machine) order(k sup.Key) {
 func (m *Machine) queueOrder(v *member, c *fsm.Child, stop bool) {
 	o := &order{key: c.Key, inc: c.Inc, stop: stop, now: c.Now}
 	m.orders.of[c.Key] = o
-	v.fresh = append(v.fresh, o)
+	v.unsentOrders = append(v.unsentOrders, o)
 	m.unsent(v)
 }
 
 // unsent schedules a member's new orders to be sent at the end of the step.
 func (m *Machine) unsent(v *member) {
-	if !v.unsent {
-		v.unsent = true
+	if !v.listedUnsent {
+		v.listedUnsent = true
 		m.orders.unsent = append(m.orders.unsent, v)
 	}
 }
@@ -82,7 +82,7 @@ func (m *Machine) compare(v *member, holding []lease.Held) {
 		held[h.Key] = h.Inc
 		c := m.st.Child(h.Key)
 		if c == nil || c.Phase == fsm.Unplaced || c.Inc != h.Inc || c.Node != v.name || c.Session != v.session {
-			v.strays = append(v.strays, &order{key: h.Key, inc: h.Inc, stop: true})
+			v.strayStops = append(v.strayStops, &order{key: h.Key, inc: h.Inc, stop: true})
 		}
 	}
 	for c := range m.st.On(v.name) {
@@ -93,7 +93,7 @@ func (m *Machine) compare(v *member, holding []lease.Held) {
 			m.queueOrder(v, c, c.Phase == fsm.Stopping)
 		}
 	}
-	if len(v.strays) > 0 {
+	if len(v.strayStops) > 0 {
 		m.unsent(v)
 	}
 }
@@ -113,16 +113,16 @@ func (m *Machine) adopt(v *member) { m.compare(v, nil) }
 
 // forgetOrders drops a member's orders after its session or stream has changed.
 func (m *Machine) forgetOrders(v *member) {
-	for _, o := range v.fresh {
+	for _, o := range v.unsentOrders {
 		m.forget(o)
 	}
-	for _, o := range v.sent {
+	for _, o := range v.sentOrders {
 		m.forget(o)
 	}
 	for _, o := range v.pacer.held {
 		m.forget(o)
 	}
-	v.fresh, v.sent, v.strays, v.pacer.held = nil, nil, nil, nil
+	v.unsentOrders, v.sentOrders, v.strayStops, v.pacer.held = nil, nil, nil, nil
 }
 
 func (m *Machine) forget(o *order) {
@@ -133,8 +133,8 @@ func (m *Machine) forget(o *order) {
 
 // resend sends a member's orders again after its first grant, before which it could start nothing.
 func (m *Machine) resend(v *member) {
-	v.fresh = append(v.sent, v.fresh...)
-	v.sent = nil
+	v.unsentOrders = append(v.sentOrders, v.unsentOrders...)
+	v.sentOrders = nil
 	m.unsent(v)
 }
 
@@ -151,16 +151,16 @@ func (m *Machine) confirm(r *fsm.Report) {
 
 // strayEnded drops the stop order of an unassigned incarnation that has exited.
 func (m *Machine) strayEnded(s *stream, r *fsm.Report) {
-	if v := m.members[s.node]; v != nil && len(v.strays) > 0 {
-		v.strays = slices.DeleteFunc(v.strays, func(o *order) bool { return o.key == r.Key && o.inc == r.Inc })
+	if v := m.members[s.node]; v != nil && len(v.strayStops) > 0 {
+		v.strayStops = slices.DeleteFunc(v.strayStops, func(o *order) bool { return o.key == r.Key && o.inc == r.Inc })
 	}
 }
 
 // sendOrders sends the unsent orders.
 func (m *Machine) sendOrders() {
 	for _, v := range m.orders.unsent {
-		v.unsent = false
-		if len(v.fresh) > 0 || len(v.strays) > 0 {
+		v.listedUnsent = false
+		if len(v.unsentOrders) > 0 || len(v.strayStops) > 0 {
 			m.sendTo(v)
 		}
 		m.sendOffers(v)
@@ -176,24 +176,24 @@ func (m *Machine) repeatOrders() {
 	}
 	m.orders.repeatAt = never
 	for n := range m.st.Nodes() {
-		v := m.know(n)
+		v := m.syncMember(n)
 		again, h := 0, m.st.Lease().H+8*m.stagger(n)
-		for m.now >= v.quiet && again < lease.MaxBatch && len(v.sent) > 0 && (!m.valid(v, v.sent[0]) || v.sent[0].at+h <= m.now) {
-			if o := v.sent[0]; m.valid(v, o) {
-				v.fresh = append(v.fresh, o)
+		for m.now >= v.repeatPausedUntil && again < lease.MaxBatch && len(v.sentOrders) > 0 && (!m.valid(v, v.sentOrders[0]) || v.sentOrders[0].at+h <= m.now) {
+			if o := v.sentOrders[0]; m.valid(v, o) {
+				v.unsentOrders = append(v.unsentOrders, o)
 				again++
 			}
-			v.sent[0] = nil
-			v.sent = v.sent[1:]
+			v.sentOrders[0] = nil
+			v.sentOrders = v.sentOrders[1:]
 		}
 		if again == lease.MaxBatch {
-			v.quiet = m.now + h
+			v.repeatPausedUntil = m.now + h
 		}
-		if len(v.fresh) > 0 || len(v.strays) > 0 {
+		if len(v.unsentOrders) > 0 || len(v.strayStops) > 0 {
 			m.unsent(v)
 		}
-		if len(v.sent) > 0 {
-			m.orders.repeatAt = min(m.orders.repeatAt, max(v.sent[0].at+h, v.quiet, m.now+h/8))
+		if len(v.sentOrders) > 0 {
+			m.orders.repeatAt = min(m.orders.repeatAt, max(v.sentOrders[0].at+h, v.repeatPausedUntil, m.now+h/8))
 		}
 	}
 }
@@ -222,7 +222,7 @@ func (m *Machine) sendTo(v *member) {
 		}
 		f, size = lease.ToAgent{}, 0
 	}
-	for _, o := range v.strays {
+	for _, o := range v.strayStops {
 		if o.at != 0 && m.now < o.at+m.st.Lease().H {
 			continue
 		}
@@ -236,12 +236,12 @@ func (m *Machine) sendTo(v *member) {
 			flush()
 		}
 	}
-	for i, o := range v.fresh {
+	for i, o := range v.unsentOrders {
 		if !m.valid(v, o) {
 			m.forget(o)
 			continue
 		}
-		if v.leaseless && !o.stop {
+		if v.awaitsFirstGrant && !o.stop {
 			kept = append(kept, o)
 			continue
 		}
@@ -253,7 +253,7 @@ func (m *Machine) sendTo(v *member) {
 			f.Stops = append(f.Stops, lease.Stop{Session: v.session, Key: o.key, Inc: o.inc, Timeout: int64(c.StopTimeout())})
 		} else if secrets, ok := m.secretsOf(c); ok { // otherwise it is repeated like a lost order
 			if f.Spawns == nil {
-				f.Spawns = make([]lease.Spawn, 0, min(len(v.fresh)-i, lease.MaxBatch))
+				f.Spawns = make([]lease.Spawn, 0, min(len(v.unsentOrders)-i, lease.MaxBatch))
 			}
 			var state, alarms []byte
 			if c.Kept != nil {
@@ -274,14 +274,14 @@ func (m *Machine) sendTo(v *member) {
 			size += sizeOf(&f.Spawns[len(f.Spawns)-1])
 		}
 		o.at = m.now
-		v.sent = append(v.sent, o)
+		v.sentOrders = append(v.sentOrders, o)
 		if len(f.Spawns)+len(f.Stops) >= lease.MaxBatch || size >= maxFrameBytes {
 			flush()
 		}
 	}
 	flush()
-	v.fresh = kept
-	if len(v.sent) > 0 || len(v.strays) > 0 {
+	v.unsentOrders = kept
+	if len(v.sentOrders) > 0 || len(v.strayStops) > 0 {
 		m.orders.repeatAt = min(m.orders.repeatAt, m.now+m.st.Lease().H)
 	}
 }

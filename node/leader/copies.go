@@ -20,7 +20,7 @@ func (m *Machine) displaces(v *member, instance uint64) bool {
 func (m *Machine) answerInUse(s *stream, v *member, r *fsm.Register) {
 	m.cold.rebooted = m.cold.rebooted || v.session.Seq <= m.cold.newest
 	a := &lease.Registered{Nonce: r.Nonce, Current: v.session, InUse: true, CannotResume: r.Resumes}
-	if v.stream != s && v.renewed > s.opened+m.st.Lease().TTL {
+	if v.stream != s && v.renewedAt > s.openedAt+m.st.Lease().TTL {
 		a.Refused = fmt.Sprintf("node %s is already running at %s", v.name, m.st.Node(v.name).Addr)
 	}
 	m.send(s, lease.ToAgent{Registered: a})

@@ -44,7 +44,7 @@ func (m *Machine) scanDisconnects() {
 		if n.Live() {
 			if orphans := m.st.Orphans(n.Name); len(orphans) > 0 {
 				d.scanAt = again
-				m.stopOrphans(m.know(n), orphans)
+				m.stopOrphans(m.syncMember(n), orphans)
 			}
 			continue
 		}

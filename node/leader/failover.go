@@ -22,11 +22,11 @@ func (d *failureDetector) look(at Instant) { d.next = min(d.next, at) }
 // of a large cluster first get time to connect, which makes most probes unnecessary.
 func (m *Machine) probeSilent() {
 	for n := range m.st.Nodes() {
-		if v, stagger := m.know(n), m.stagger(n); stagger == 0 {
+		if v, stagger := m.syncMember(n), m.stagger(n); stagger == 0 {
 			m.probe(v)
 		} else {
-			v.redial = m.now + 4*stagger
-			m.detector.probeAt = min(m.detector.probeAt, v.redial)
+			v.reprobeAt = m.now + 4*stagger
+			m.detector.probeAt = min(m.detector.probeAt, v.reprobeAt)
 		}
 	}
 }
@@ -36,7 +36,7 @@ func (m *Machine) probe(v *member) {
 	if v.name == m.cfg.Name || !v.live || v.down || v.stream != nil || v.probing {
 		return
 	}
-	v.probing, v.redial = true, 0
+	v.probing, v.reprobeAt = true, 0
 	p := Probe{Node: v.name, Session: v.session, Addr: m.st.Node(v.name).Addr}
 	if m.provesDeath(p.Addr) {
 		m.emit(p)
@@ -62,7 +62,7 @@ func (m *Machine) stopProbe(v *member) {
 	if v.probing {
 		m.emit(ProbeStop{Node: v.name, Session: v.session})
 	}
-	v.probing, v.proof, v.redial = false, 0, 0
+	v.probing, v.provenDeadAt, v.reprobeAt = false, 0, 0
 }
 
 // probed handles a probe's result for the session that was read before the dial.
@@ -77,20 +77,20 @@ func (m *Machine) probed(ev Probed) {
 	}
 	n := m.st.Node(v.name)
 	if !ev.Refused {
-		v.redial = m.now + m.st.Lease().H
-		m.detector.probeAt = min(m.detector.probeAt, v.redial)
+		v.reprobeAt = m.now + m.st.Lease().H
+		m.detector.probeAt = min(m.detector.probeAt, v.reprobeAt)
 		return
 	}
 	if !m.provesDeath(n.Addr) {
 		return
 	}
-	v.proof = m.now
+	v.provenDeadAt = m.now
 	for _, b := range n.Behaviors {
 		if b == sup.ExecBehavior {
-			v.proof += execDelay
+			v.provenDeadAt += execDelay
 		}
 	}
-	m.detector.look(v.proof)
+	m.detector.look(v.provenDeadAt)
 }
 
 // probeAgain repeats the probes that ended without proof.
@@ -100,14 +100,14 @@ func (m *Machine) probeAgain() {
 	}
 	m.detector.probeAt = never
 	for n := range m.st.Nodes() {
-		v := m.know(n)
+		v := m.syncMember(n)
 		switch {
-		case v.redial == 0:
-		case m.now >= v.redial:
-			v.redial = 0
+		case v.reprobeAt == 0:
+		case m.now >= v.reprobeAt:
+			v.reprobeAt = 0
 			m.probe(v)
 		default:
-			m.detector.probeAt = min(m.detector.probeAt, v.redial)
+			m.detector.probeAt = min(m.detector.probeAt, v.reprobeAt)
 		}
 	}
 }
@@ -119,17 +119,17 @@ func (m *Machine) declareDead() {
 	}
 	m.detector.next = never
 	for n := range m.st.Nodes() {
-		v := m.know(n)
+		v := m.syncMember(n)
 		switch {
 		case !v.live || v.down:
-		case v.proof != 0 && m.now >= v.proof:
+		case v.provenDeadAt != 0 && m.now >= v.provenDeadAt:
 			m.declare(v, WhyRefused)
 		case m.now >= m.timeoutAt(v, n) && m.expired(v):
 			m.declare(v, WhyLeaseOver)
 		default:
 			m.detector.look(m.timeoutAt(v, n))
-			if v.proof != 0 {
-				m.detector.look(v.proof)
+			if v.provenDeadAt != 0 {
+				m.detector.look(v.provenDeadAt)
 			}
 		}
 	}

@@ -59,7 +59,7 @@ func (m *Machine) noteGeneration() {
 	}
 	m.gen.seen, m.gen.since, m.gen.told = m.st.Gen(), m.now, map[sup.NodeName]bool{}
 	for n := range m.st.Nodes() {
-		m.know(n)
+		m.syncMember(n)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 // goodbye handles a node's request to leave (P3). Its children move first, and its session ends
 // once all exits are reported. Agents resend the request until it is answered.
 func (m *Machine) goodbye(s *stream, g *lease.Goodbye) {
-	v := m.current(s.node)
+	v := m.syncMemberByName(s.node)
 	over := v == nil || !v.live || v.session != g.Session
 	if !over && !v.saidGoodbye {
 		v.saidGoodbye = true
@@ -59,9 +59,9 @@ func (m *Machine) others(v *member) (other, silent bool) {
 		if n.Name == v.name || n.Status != fsm.MemberUp {
 			continue
 		}
-		w := m.know(n)
-		other = other || m.candidate(w)
-		silent = silent || !m.candidate(w) && !w.down && !w.leaving
+		w := m.syncMember(n)
+		other = other || m.isCandidate(w)
+		silent = silent || !m.isCandidate(w) && !w.down && !w.leaving
 	}
 	return other, silent
 }

@@ -47,22 +47,22 @@ func (g *grants) due(inFlight int) Instant {
 // renew queues a renewal. It does not wait for a batch if it is the session's first in this term, if
 // less than half the lease remains, or if it will be refused.
 func (m *Machine) renew(s *stream, r *lease.Renew) {
-	v, urgent := m.current(s.node), true
+	v, urgent := m.syncMemberByName(s.node), true
 	back := v != nil && v.live && v.stream == s && v.session == r.Session && s.session != r.Session
 	s.session = r.Session
 	if back { // a stale frame named another session, so orders were missed
-		m.hear(v)
+		m.recordContact(v)
 		m.adopt(v)
 		m.placer.rescan = true
 	}
 	if v != nil && v.live && v.session == r.Session {
 		if v.stream == s {
-			v.renewed = m.now
-			m.hear(v)
+			v.renewedAt = m.now
+			m.recordContact(v)
 			m.paceStarts(v, r)
 		}
 		if r.Left == 0 && !v.granted {
-			v.leaseless = true
+			v.awaitsFirstGrant = true
 		}
 		urgent = !v.granted || timeleft.IsUrgent(m.st.Lease().TTL, r.Left)
 	}
@@ -107,8 +107,8 @@ func (m *Machine) renewFirst(s *stream, peer sup.NodeName, r *lease.Renew) {
 		if n.Live() && n.Session == r.Session && (peer == "" || peer == n.Name) {
 			m.grants.waiting = queueRenewal(m.grants.waiting, renewal{stream: s.id, node: n.Name, session: r.Session, seq: r.Seq, at: m.now})
 			m.grants.tickAt = min(m.grants.tickAt, m.urgentAt(n))
-			if v := m.know(n); v.proof != 0 { // the node is not connected before its Hello, so it is probed again (P2)
-				v.proof = 0
+			if v := m.syncMember(n); v.provenDeadAt != 0 { // the node is not connected before its Hello, so it is probed again (P2)
+				v.provenDeadAt = 0
 				m.probe(v)
 			}
 			return
@@ -152,15 +152,15 @@ func (m *Machine) answerRenewals(rs []renewal) {
 			continue // no grant before the new generation (Restore and recovery)
 		}
 		if n != nil {
-			v := m.know(n)
+			v := m.syncMember(n)
 			if v.down && !m.mutant(NoL4) {
 				continue
 			}
 			v.expiry = max(v.expiry, r.waitBegins(m.now, l.H, m.cfg.Mutant)+m.downAfter())
-			v.lease = max(v.lease, r.at+l.TTL)
+			v.leaseEnd = max(v.leaseEnd, r.at+l.TTL)
 			v.granted = true
-			if v.leaseless && v.session == r.session {
-				v.leaseless = false
+			if v.awaitsFirstGrant && v.session == r.session {
+				v.awaitsFirstGrant = false
 				m.resend(v)
 			}
 		}

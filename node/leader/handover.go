@@ -38,7 +38,7 @@ func (m *Machine) mayDrain(n *fsm.Node) bool {
 // successor returns the first other server, by name, that is up, undrained and responsive.
 func (m *Machine) successor() sup.NodeName {
 	for n := range m.st.Nodes() {
-		if n.Name != m.cfg.Name && n.Voter && n.Status == fsm.MemberUp && m.candidate(m.know(n)) {
+		if n.Name != m.cfg.Name && n.Voter && n.Status == fsm.MemberUp && m.isCandidate(m.syncMember(n)) {
 			return n.Name
 		}
 	}

@@ -107,7 +107,7 @@ func (m *Machine) committed(ev Committed) {
 	m.sendAcks(&done)
 	for _, name := range ev.Applied.Nodes {
 		if n := m.st.Node(name); n != nil {
-			m.know(n)
+			m.syncMember(n)
 			m.placer.rescan = true
 		}
 		m.moves.lookAt = m.now
@@ -180,7 +180,7 @@ func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
 		m.confirm(c.Report)
 		done.add(it.stream, c.Report)
 	case c.Register != nil:
-		m.registered(it, res)
+		m.registerApplied(it, res)
 	case c.Leave != nil:
 		if v := m.members[c.Leave.Node]; v != nil && v.session == c.Leave.Session {
 			v.leaving = false // the node's record now shows that it is leaving

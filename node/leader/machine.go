@@ -127,7 +127,7 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 	m.gen = generation{seen: st.Gen(), since: now, told: map[sup.NodeName]bool{}}
 	m.ttlReduction = ttlReduction{retiring: st.Retiring(), ttl: st.Lease().TTL, since: now}
 	for n := range st.Nodes() {
-		m.know(n)
+		m.syncMember(n)
 	}
 	m.confirms.lastEntry, m.confirms.lastChange = now, now
 	m.renewals.configure(&m.cfg, m.usesRounds())
@@ -196,11 +196,11 @@ func (m *Machine) StepAll(evs []Event, now Instant, st *fsm.State) []Action {
 func (m *Machine) handle(ev Event) {
 	switch ev := ev.(type) {
 	case StreamUp:
-		m.streams[ev.Stream] = &stream{id: ev.Stream, opened: m.now}
+		m.streams[ev.Stream] = &stream{id: ev.Stream, openedAt: m.now}
 	case StreamDown:
 		m.streamDown(ev.Stream)
 	case Received:
-		m.received(ev)
+		m.handleFrame(ev)
 	case Asked:
 		m.queueRequest(ev)
 	case ReadAsked:
@@ -283,7 +283,7 @@ func (m *Machine) Lease(n sup.NodeName) (until Instant, ok bool) {
 	if v == nil || !v.live || !v.granted {
 		return 0, false
 	}
-	return v.lease, true
+	return v.leaseEnd, true
 }
 
 // NodeOf returns the node connected on a stream, or false before its Hello.

@@ -14,13 +14,13 @@ import (
 
 // stream is one agent's connection.
 type stream struct {
-	opened      Instant
-	id          uint64
-	node        sup.NodeName // empty until the Hello arrives
-	hello       *lease.Hello // not yet answered: a Bump must be applied first
-	session     sup.Session  // the session that the agent last reported
-	registering bool         // a Register is queued or proposed
-	restartStep bool         // a RestartStep is queued or proposed
+	openedAt           Instant
+	id                 uint64
+	node               sup.NodeName // empty until the Hello arrives
+	hello              *lease.Hello // not yet answered: a Bump must be applied first
+	session            sup.Session  // the session that the agent last reported
+	registering        bool         // a Register is queued or proposed
+	restartStepPending bool         // a RestartStep is queued or proposed
 }
 
 // member is the leader's unreplicated state for a node. It lasts for one term.
@@ -31,16 +31,16 @@ type member struct {
 	stream  *stream // the node's current stream, or nil
 
 	// The state lacks the instance of a session that began before version 5, so the holder reports it.
-	instance uint64
-	renewed  Instant // when a renewal last arrived on stream
+	instance  uint64
+	renewedAt Instant // when a renewal last arrived on stream
 
-	expiry    Instant // the session cannot time out before this (L1)
-	heard     Instant // when its agent last named the session on a stream of this term; 0 = never
-	lease     Instant // latest possible end of the agent's lease
-	granted   bool    // it got a grant in this term
-	leaseless bool    // it has had no grant yet, so spawns are withheld (A4)
-	down      bool    // NodeDown or Left is queued or proposed, so it gets no more grants (L4)
-	leaving   bool    // its Leave is proposed
+	expiry           Instant // the session cannot time out before this (L1)
+	lastContact      Instant // when its agent last named the session on a stream of this term; 0 = never
+	leaseEnd         Instant // latest possible end of the agent's lease
+	granted          bool    // it got a grant in this term
+	awaitsFirstGrant bool    // it has had no grant yet, so spawns are withheld (A4)
+	down             bool    // NodeDown or Left is queued or proposed, so it gets no more grants (L4)
+	leaving          bool    // its Leave is proposed
 
 	restarting bool // in place: it gets no children, and its actors depart
 	extended   bool // its lease was extended in this term; an agent retracts an older extension
@@ -50,21 +50,21 @@ type member struct {
 	saidGoodbye bool                        // its agent knows that it is leaving
 	stopped     map[sup.Key]sup.Incarnation // confirmed in-place stops; nil until they begin
 
-	probing bool
-	crash   *sup.Crash // the guardian's crash report, or nil
-	proof   Instant    // when a refused connection becomes proof of death (P2), or 0
-	redial  Instant    // when to retry the probe, or 0
+	probing      bool
+	crash        *sup.Crash // the guardian's crash report, or nil
+	provenDeadAt Instant    // when a refused connection becomes proof of death (P2), or 0
+	reprobeAt    Instant    // when to retry the probe, or 0
 
-	fresh, sent []*order      // unsent and sent orders, oldest first
-	offers      []lease.Offer // unsent
-	unsent      bool          // it is listed in orders.unsent
-	strays      []*order      // incarnations that it holds without an assignment
-	quiet       Instant       // end of the pause after a full frame of repeated orders
-	pacer       startPacer
+	unsentOrders, sentOrders []*order      // unsent and sent orders, oldest first
+	offers                   []lease.Offer // unsent
+	listedUnsent             bool          // it is listed in orders.unsent
+	strayStops               []*order      // incarnations that it holds without an assignment
+	repeatPausedUntil        Instant       // end of the pause after a full frame of repeated orders
+	pacer                    startPacer
 }
 
-// know updates a node's cached state from its record.
-func (m *Machine) know(n *fsm.Node) *member {
+// syncMember updates a node's cached state from its record.
+func (m *Machine) syncMember(n *fsm.Node) *member {
 	v := m.members[n.Name]
 	if v == nil {
 		v = &member{name: n.Name}
@@ -95,7 +95,7 @@ func (m *Machine) know(n *fsm.Node) *member {
 	}
 	m.detector.look(v.expiry + 1)
 	if v.stream != nil && v.stream.session == v.session {
-		v.heard = m.now
+		v.lastContact = m.now
 	}
 	if m.started {
 		m.probe(v)
@@ -103,39 +103,39 @@ func (m *Machine) know(n *fsm.Node) *member {
 	return v
 }
 
-// current returns a node's refreshed cache entry, or nil if the node is unknown.
-func (m *Machine) current(name sup.NodeName) *member {
+// syncMemberByName returns a node's refreshed cache entry, or nil if the node is unknown.
+func (m *Machine) syncMemberByName(name sup.NodeName) *member {
 	if n := m.st.Node(name); n != nil {
-		return m.know(n)
+		return m.syncMember(n)
 	}
 	return m.members[name]
 }
 
 // connected reports whether the node's agent holds its live session on a stream of this leader.
 func (v *member) connected() bool {
-	return v.live && v.stream != nil && v.stream.session == v.session && v.heard != 0
+	return v.live && v.stream != nil && v.stream.session == v.session && v.lastContact != 0
 }
 
-// candidate reports whether the node is connected, has responded within a TTL and is not being
+// isCandidate reports whether the node is connected, has responded within a TTL and is not being
 // declared down (S28). The replicated state may impose further conditions.
-func (m *Machine) candidate(v *member) bool {
-	return v != nil && v.connected() && !v.down && !v.leaving && !v.restarting && m.now < v.heard+m.st.Lease().TTL
+func (m *Machine) isCandidate(v *member) bool {
+	return v != nil && v.connected() && !v.down && !v.leaving && !v.restarting && m.now < v.lastContact+m.st.Lease().TTL
 }
 
-// hear records contact from v's live session, which also cancels a proof of its death (P2).
-func (m *Machine) hear(v *member) {
+// recordContact records contact from v's live session, which also cancels a proof of its death (P2).
+func (m *Machine) recordContact(v *member) {
 	m.stopProbe(v)
 	m.noteHeartbeat(v.name)
 	m.cold.survivor = m.cold.survivor || v.session.Seq <= m.cold.newest
-	was := m.candidate(v)
-	v.heard = m.now
-	if !was && m.candidate(v) {
+	wasCandidate := m.isCandidate(v)
+	v.lastContact = m.now
+	if !wasCandidate && m.isCandidate(v) {
 		m.placer.rescan = true
 	}
 }
 
-// received handles a frame from an agent.
-func (m *Machine) received(ev Received) {
+// handleFrame handles a frame from an agent.
+func (m *Machine) handleFrame(ev Received) {
 	id, f := ev.Stream, ev.Frame
 	s := m.streams[id]
 	if s == nil {
@@ -146,13 +146,13 @@ func (m *Machine) received(ev Received) {
 		return
 	}
 	if f.Hello != nil {
-		m.hello(s, f.Hello)
+		m.handleHello(s, f.Hello)
 	}
 	if s.node == "" || s.hello != nil || m.streams[id] == nil {
 		return // ignore frames until the Hello is answered; agents resend them
 	}
 	if f.Register != nil {
-		m.register(s, f.Register)
+		m.handleRegister(s, f.Register)
 	}
 	if f.Renew != nil {
 		m.renew(s, f.Renew)
@@ -171,12 +171,12 @@ func (m *Machine) received(ev Received) {
 	}
 }
 
-func (m *Machine) hello(s *stream, h *lease.Hello) {
+func (m *Machine) handleHello(s *stream, h *lease.Hello) {
 	if s.node != "" && s.node != h.Node {
 		m.closeStream(s)
 		return
 	}
-	if why := differs(h.Settings, m.st.Settings()); why != "" && !feature.ClusterSettings.In(m.st.Version()) { // as leaders of the previous release do
+	if why := settingsMismatch(h.Settings, m.st.Settings()); why != "" && !feature.ClusterSettings.In(m.st.Version()) { // as leaders of the previous release do
 		why += ": change the config file to match the cluster"
 		m.send(s, lease.ToAgent{Welcome: &lease.Welcome{Term: m.cfg.Term, Leader: m.cfg.Name, Gen: m.st.Gen(), Refused: why}})
 		m.closeStream(s)
@@ -187,8 +187,8 @@ func (m *Machine) hello(s *stream, h *lease.Hello) {
 	m.welcome(s)
 }
 
-// differs describes how a node's configured settings differ from the cluster's, or returns "".
-func differs(file, cluster fsm.Settings) string {
+// settingsMismatch describes how a node's configured settings differ from the cluster's, or returns "".
+func settingsMismatch(file, cluster fsm.Settings) string {
 	var all []string
 	for _, s := range []struct {
 		name          string
@@ -215,11 +215,11 @@ func (m *Machine) welcome(s *stream) {
 	s.hello = nil
 	m.gen.told[s.node] = true
 	l := m.st.Lease()
-	w := &lease.Welcome{Term: m.cfg.Term, Leader: m.cfg.Name, Gen: m.st.Gen(), TTL: l.TTL, H: l.H, Differs: differs(h.Settings, m.st.Settings())}
+	w := &lease.Welcome{Term: m.cfg.Term, Leader: m.cfg.Name, Gen: m.st.Gen(), TTL: l.TTL, H: l.H, Differs: settingsMismatch(h.Settings, m.st.Settings())}
 	v := m.members[s.node]
 	if n := m.st.Node(s.node); n != nil {
 		w.Current, w.Live = n.Session, n.Live()
-		v = m.know(n)
+		v = m.syncMember(n)
 	}
 	if v == nil {
 		v = &member{name: s.node}
@@ -229,14 +229,14 @@ func (m *Machine) welcome(s *stream) {
 		m.send(s, lease.ToAgent{Welcome: w}) // the holder of the session keeps its stream
 		return
 	}
-	m.attach(v, s)
+	m.attachStream(v, s)
 	s.session = h.Session
 	digest, running := m.st.RunningDigest(v.name)
 	w.Matched = h.Digest != 0 && running && digest == h.Digest
 	m.send(s, lease.ToAgent{Welcome: w})
 	if v.live && s.session == v.session {
 		v.instance = cmp.Or(v.instance, h.Instance)
-		m.hear(v)
+		m.recordContact(v)
 		if h.Digest == 0 {
 			m.compare(v, h.Holding)
 		} else {
@@ -250,8 +250,8 @@ func (m *Machine) welcome(s *stream) {
 	}
 }
 
-// attach makes s the member's stream, and closes its previous one.
-func (m *Machine) attach(v *member, s *stream) {
+// attachStream makes s the member's stream, and closes its previous one.
+func (m *Machine) attachStream(v *member, s *stream) {
 	if old := v.stream; old != nil && old != s {
 		m.closeStream(old)
 	}
@@ -289,15 +289,15 @@ func (m *Machine) streamDown(id uint64) {
 	m.probe(v)
 }
 
-// register proposes a new session for a node (A4). Apply checks the preconditions.
-func (m *Machine) register(s *stream, r *fsm.Register) {
+// handleRegister proposes a new session for a node (A4). Apply checks the preconditions.
+func (m *Machine) handleRegister(s *stream, r *fsm.Register) {
 	if s.registering || r.Node != s.node {
 		return
 	}
 	if n := m.st.Node(r.Node); n != nil && n.ID != r.ID && m.st.Succeeds(r.Node, r.ID) && (n.Live() || m.st.NeedsRelease(n.Name)) {
 		return // a replacement disk retries until the previous session ends
 	}
-	if v := m.current(r.Node); v != nil && m.displaces(v, r.Instance) && m.st.Node(r.Node).ID == r.ID {
+	if v := m.syncMemberByName(r.Node); v != nil && m.displaces(v, r.Instance) && m.st.Node(r.Node).ID == r.ID {
 		m.answerInUse(s, v, r)
 		return
 	}
@@ -306,12 +306,12 @@ func (m *Machine) register(s *stream, r *fsm.Register) {
 	m.queues.agents = append(m.queues.agents, newItem(fsm.Command{Register: r}, s.id))
 }
 
-// registered sends the committed result of a Register to the agent.
-func (m *Machine) registered(it *item, res fsm.Result) {
+// registerApplied sends the committed result of a Register to the agent.
+func (m *Machine) registerApplied(it *item, res fsm.Result) {
 	r := it.cmd.Register
 	n := m.st.Node(r.Node)
 	if n != nil {
-		m.know(n)
+		m.syncMember(n)
 	}
 	s := m.streams[it.stream]
 	if s == nil {
@@ -326,11 +326,11 @@ func (m *Machine) registered(it *item, res fsm.Result) {
 	case fsm.OK:
 		a.Session, a.Current = res.Session, res.Session
 		if v := m.members[r.Node]; v.live && v.session == res.Session {
-			m.attach(v, s)
+			m.attachStream(v, s)
 			s.session = res.Session
-			v.instance, v.leaseless = r.Instance, true
+			v.instance, v.awaitsFirstGrant = r.Instance, true
 			v.expiry = max(v.expiry, m.now+m.downAfter())
-			m.hear(v)
+			m.recordContact(v)
 			m.adopt(v)
 		}
 	case fsm.Stale:

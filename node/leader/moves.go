@@ -89,7 +89,7 @@ func (m *Machine) moveChildren() {
 	}
 	m.expireMoves()
 	for n := range m.st.Nodes() {
-		v := m.know(n)
+		v := m.syncMember(n)
 		all := n.Status == fsm.MemberDraining || v.leaving || v.restarting
 		if !v.live || v.down || !all && m.st.Rebalancing() == 0 || m.skipsMoves(v) || !m.mayDrain(n) {
 			delete(mv.of, n.Name)
@@ -294,7 +294,7 @@ func (m *Machine) decideMove(w *entryPlan, c *fsm.Child, all bool) verdict {
 			return cancelsMove
 		case m.st.NoRoom(c, to.Name, &m.placer.room) != "":
 			return unfit
-		case m.candidate(m.know(to)):
+		case m.isCandidate(m.syncMember(to)):
 			return m.checkTargets(c, []sup.Candidate{{Name: to.Name}})
 		}
 		return waits

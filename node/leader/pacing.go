@@ -103,7 +103,7 @@ func (m *Machine) releaseStarts(v *member, n int) {
 	for ; n > 0 && len(p.held) > 0; p.held = p.held[1:] {
 		o := p.held[0]
 		p.held[0], o.admitted = nil, true
-		v.fresh = append(v.fresh, o)
+		v.unsentOrders = append(v.unsentOrders, o)
 		if m.valid(v, o) {
 			n--
 		}

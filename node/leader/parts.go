@@ -53,8 +53,8 @@ func (p *parts) applied(index uint64) { p.open, p.before, p.last = false, p.last
 // serversUp returns the other servers that responded recently.
 func (m *Machine) serversUp() (up []sup.NodeName) {
 	for n := range m.st.Nodes() {
-		v := m.know(n)
-		if n.Voter && n.Name != m.cfg.Name && v.connected() && !v.down && m.now < v.heard+2*m.st.Lease().H {
+		v := m.syncMember(n)
+		if n.Voter && n.Name != m.cfg.Name && v.connected() && !v.down && m.now < v.lastContact+2*m.st.Lease().H {
 			up = append(up, n.Name)
 		}
 	}

@@ -257,12 +257,12 @@ func (m *Machine) findCandidates(t target, k class) *choice {
 	var reasons []sup.NodeReason
 	var nonePlanned fsm.Planned // withCapacity counts them
 	silent, restarting, live, able := false, false, 0, 0
-	if n := m.st.Node(k.pin); n != nil && m.candidate(m.know(n)) && m.st.Ineligible(t.child, n)+m.st.NoRoom(t.child, n.Name, &nonePlanned) == "" {
+	if n := m.st.Node(k.pin); n != nil && m.isCandidate(m.syncMember(n)) && m.st.Ineligible(t.child, n)+m.st.NoRoom(t.child, n.Name, &nonePlanned) == "" {
 		c.eligible = []sup.Candidate{{Name: n.Name, Children: m.st.CountOn(n.Name) + m.placer.planned[n.Name]}}
 		return c // a per-node set has a class for each node, so a scan would be quadratic
 	}
 	for n := range m.st.Nodes() {
-		v := m.know(n)
+		v := m.syncMember(n)
 		if n.Live() {
 			live++
 			if _, ok := slices.BinarySearch(n.Behaviors, behavior); ok && (k.pin == "" || k.pin == n.Name) {
@@ -277,7 +277,7 @@ func (m *Machine) findCandidates(t target, k class) *choice {
 			why = m.st.NoRoom(t.child, n.Name, &nonePlanned)
 		}
 		switch {
-		case why == "" && m.candidate(v):
+		case why == "" && m.isCandidate(v):
 			c.eligible = append(c.eligible, sup.Candidate{Name: n.Name, Children: m.st.CountOn(n.Name) + m.placer.planned[n.Name]})
 			continue
 		case why == "" && v.down:

@@ -229,7 +229,7 @@ func (m *Machine) mergeFastGrants(v *member, recall bool) {
 	if m.mutant(FastGrantsNotCounted) {
 		return
 	}
-	v.expiry, v.lease, v.heard = max(v.expiry, was.expiry), max(v.lease, was.lease), max(v.heard, was.heard)
+	v.expiry, v.leaseEnd, v.lastContact = max(v.expiry, was.expiry), max(v.leaseEnd, was.lease), max(v.lastContact, was.heard)
 }
 
 // revokeAllFastPaths disables the fast path of every member.

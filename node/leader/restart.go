@@ -8,7 +8,7 @@ import (
 
 // restartStep proposes a step of a restart in place (U1). Agents repeat a step until it is answered.
 func (m *Machine) restartStep(s *stream, c *fsm.RestartStep) {
-	if s.restartStep || c.Node != s.node {
+	if s.restartStepPending || c.Node != s.node {
 		return
 	}
 	if !feature.RestartInPlace.In(m.st.Version()) { // older servers could not read the entry
@@ -29,7 +29,7 @@ func (m *Machine) restartStep(s *stream, c *fsm.RestartStep) {
 
 func (m *Machine) queueRestartStep(it *item) {
 	if s := m.streams[it.stream]; s != nil {
-		s.restartStep = true
+		s.restartStepPending = true
 		m.queues.agents = append(m.queues.agents, it)
 	}
 }
@@ -43,7 +43,7 @@ func (m *Machine) extendAgents(ask bool) {
 	}
 	c := it.cmd.RestartStep
 	for n := range m.st.Nodes() {
-		v := m.know(n)
+		v := m.syncMember(n)
 		covered := v.extended && n.ExtendedUntil >= m.clusterTime()+c.Extend
 		if n.Name == c.Node || !v.live || v.down || covered || m.mutant(AgentsNotExtended) {
 			continue
@@ -65,7 +65,7 @@ func (m *Machine) extendAgents(ask bool) {
 func (m *Machine) retractAgents() {
 	m.serverExtension = nil
 	for n := range m.st.Nodes() {
-		if v := m.know(n); v.connected() && !n.Voter && !v.restarting {
+		if v := m.syncMember(n); v.connected() && !n.Voter && !v.restarting {
 			v.extended = false
 			m.send(v.stream, lease.ToAgent{Retract: true})
 		}
@@ -77,9 +77,9 @@ func (m *Machine) retractAgents() {
 func (m *Machine) restartStepApplied(it *item, res fsm.Result) {
 	c, s := it.cmd.RestartStep, m.streams[it.stream]
 	if s != nil {
-		s.restartStep = false
+		s.restartStepPending = false
 	}
-	switch v := m.current(c.Node); {
+	switch v := m.syncMemberByName(c.Node); {
 	case s == nil || v == nil || res.Status == fsm.Stale:
 	case res.Problem != nil:
 		m.answerRestart(s, c, res.Problem.Detail)

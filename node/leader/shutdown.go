@@ -45,8 +45,8 @@ func (m *Machine) holdMoves() {
 // it leaves too, or 0 if there is no such node.
 func (m *Machine) targetSettledAt() (at Instant) {
 	for n := range m.st.Nodes() {
-		if v := m.know(n); n.Status == fsm.MemberUp && m.candidate(v) {
-			since := v.stream.opened
+		if v := m.syncMember(n); n.Status == fsm.MemberUp && m.isCandidate(v) {
+			since := v.stream.openedAt
 			if m.shutdown.resigning && n.Name == m.cfg.Name {
 				since = m.now
 			}
@@ -119,7 +119,7 @@ func (m *Machine) repeatShutdown() {
 	}
 	s.repeatAt, s.awaited = never, map[sup.Name]map[sup.Key]bool{}
 	for n := range m.st.Nodes() {
-		v := m.know(n)
+		v := m.syncMember(n)
 		if !n.Leaving() && v.stopped == nil {
 			continue
 		}
@@ -165,7 +165,7 @@ func (m *Machine) stopNext(trees []sup.Name) {
 
 // stoppedInPlace takes an agent's confirmations and continues in the trees that were waiting for them.
 func (m *Machine) stoppedInPlace(s *stream, stopped []lease.Held) {
-	v := m.current(s.node)
+	v := m.syncMemberByName(s.node)
 	if v == nil || v.stopped == nil {
 		return
 	}
