@@ -137,7 +137,7 @@ func (m *Machine) declareDead() {
 
 // expired disables a session's fast path, and then reports whether its last grant has run out too.
 func (m *Machine) expired(v *member) bool {
-	m.recall(v)
+	m.revokeFastPath(v)
 	return m.now > v.expiry
 }
 
@@ -150,7 +150,7 @@ const (
 // declare stops granting to a session, and then proposes its end (L4).
 func (m *Machine) declare(v *member, why string) {
 	v.down = true
-	m.recall(v)
+	m.revokeFastPath(v)
 	if v.probing {
 		m.stopProbe(v)
 	}

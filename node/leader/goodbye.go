@@ -28,7 +28,7 @@ func (m *Machine) goodbye(s *stream, g *lease.Goodbye) {
 		m.send(s, lease.ToAgent{Farewell: &lease.Farewell{StopInPlace: "the node's session has ended"}})
 	case g.Done && !v.down:
 		v.down = true // it has stopped everything; it gets no more grants (L4)
-		m.recall(v)
+		m.revokeFastPath(v)
 		m.queues.agents = append(m.queues.agents, newItem(fsm.Command{Left: &fsm.Left{Node: v.name, Session: v.session, Why: g.Why}}, s.id))
 	case g.Done, v.down, v.leaving:
 		// already in progress

@@ -71,11 +71,11 @@ func (m *Machine) syncMember(n *fsm.Node) *member {
 		m.members[n.Name] = v
 	}
 	if v.session == n.Session && v.live == n.Live() {
-		m.catchUp(v)
+		m.syncFastGrants(v)
 		v.noteRestart(n)
 		return v
 	}
-	m.recall(v)
+	m.revokeFastPath(v)
 	m.forgetOrders(v)
 	if v.probing {
 		m.emit(ProbeStop{Node: v.name, Session: v.session})
@@ -263,7 +263,7 @@ func (m *Machine) closeStream(s *stream) {
 	delete(m.streams, s.id)
 	m.emit(CloseStream{Stream: s.id})
 	if v := m.members[s.node]; v != nil && v.stream == s {
-		m.recall(v)
+		m.revokeFastPath(v)
 		v.stream = nil
 	}
 }
@@ -279,7 +279,7 @@ func (m *Machine) streamDown(id uint64) {
 	if v == nil || v.stream != s {
 		return
 	}
-	m.recall(v)
+	m.revokeFastPath(v)
 	v.stream = nil
 	m.forgetOrders(v)
 	if m.mutant(NoWait) && v.live && !v.down {

@@ -34,14 +34,14 @@ type Renewals struct {
 // fastPathSession is a session that the Machine has approved for fast-path renewals, with the grants made
 // since.
 type fastPathSession struct {
-	node   sup.NodeName
-	wait   int64       // W
-	batch  int64       // see Machine.batchDelay
-	terms  lease.Grant // template of the session's grants
-	expiry Instant     // the session cannot time out before this (L1)
-	lease  Instant     // latest possible end of the agent's lease
-	heard  Instant     // arrival of the latest renewal
-	seq    uint64      // number of the latest granted renewal
+	node        sup.NodeName
+	downAfter   int64       // W
+	batchDelay  int64       // see Machine.batchDelay
+	template    lease.Grant // template of the session's grants
+	expiry      Instant     // the session cannot time out before this (L1)
+	leaseEnd    Instant     // latest possible end of the agent's lease
+	lastContact Instant     // arrival of the latest renewal
+	seq         uint64      // number of the latest granted renewal
 }
 
 // NewRenewals returns the Renewals for one term.
@@ -72,13 +72,13 @@ func (r *Renewals) ask(stream uint64, peer sup.NodeName, q *lease.Renew, now Ins
 	if v == nil || peer != "" && peer != v.node {
 		return false, false
 	}
-	v.heard = now
-	due := now + v.batch + v.terms.H/8
+	v.lastContact = now
+	due := now + v.batchDelay + v.template.H/8
 	if sooner = len(r.waiting) == 0 || due < r.due; sooner {
 		r.due = due
 	}
 	r.waiting = queueRenewal(r.waiting, renewal{stream: stream, session: q.Session, seq: q.Seq, at: now})
-	return sooner, !sooner && v.terms.Stagger > 0 && !timeleft.IsUrgent(v.terms.TTL, q.Left)
+	return sooner, !sooner && v.template.Stagger > 0 && !timeleft.IsUrgent(v.template.TTL, q.Left)
 }
 
 // Due returns when the queued renewals become overdue.
@@ -139,7 +139,7 @@ func (r *Renewals) Settle(b Batch, term uint64, err error, now Instant) []Grante
 }
 
 // Ride removes the queued renewals and returns them for Commit.
-func (r *Renewals) Ride() (riding []renewal) {
+func (r *Renewals) Ride() (queued []renewal) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.take()
@@ -158,10 +158,10 @@ type Granted struct {
 }
 
 // Commit grants renewals that a later entry has confirmed.
-func (r *Renewals) Commit(riding []renewal, now Instant) (grants []Granted) {
+func (r *Renewals) Commit(confirmed []renewal, now Instant) (grants []Granted) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.grant(riding, now)
+	return r.grant(confirmed, now)
 }
 
 func (r *Renewals) grant(confirmed []renewal, now Instant) (grants []Granted) {
@@ -171,37 +171,37 @@ func (r *Renewals) grant(confirmed []renewal, now Instant) (grants []Granted) {
 		if v == nil {
 			continue // its session may be over (L4)
 		}
-		v.expiry = max(v.expiry, q.waitBegins(now, v.terms.H, r.mutant)+v.wait)
-		v.lease, v.seq = max(v.lease, q.at+v.terms.TTL), q.seq
-		g := v.terms
+		v.expiry = max(v.expiry, q.waitBegins(now, v.template.H, r.mutant)+v.downAfter)
+		v.leaseEnd, v.seq = max(v.leaseEnd, q.at+v.template.TTL), q.seq
+		g := v.template
 		g.Seq = q.seq
-		grants = append(grants, Granted{Send: Send{Stream: q.stream, Frame: lease.ToAgent{Grant: &g}}, Node: v.node, Until: v.lease})
+		grants = append(grants, Granted{Send: Send{Stream: q.stream, Frame: lease.ToAgent{Grant: &g}}, Node: v.node, Until: v.leaseEnd})
 	}
 	return grants
 }
 
 // approve enables fast-path renewals for a session. It reports whether the renewal that terms names
 // was already granted.
-func (r *Renewals) approve(n sup.NodeName, wait, batch int64, terms lease.Grant) (granted bool) {
+func (r *Renewals) approve(n sup.NodeName, downAfter, batchDelay int64, template lease.Grant) (granted bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	v := r.approved[terms.Session]
+	v := r.approved[template.Session]
 	if v == nil {
 		v = &fastPathSession{node: n}
-		r.approved[terms.Session] = v
+		r.approved[template.Session] = v
 	}
-	v.wait, v.batch, v.terms = wait, batch, terms
-	return v.seq >= terms.Seq
+	v.downAfter, v.batchDelay, v.template = downAfter, batchDelay, template
+	return v.seq >= template.Seq
 }
 
 // collectGrants returns a session's fast-path grants. If recall is set, it also disables the fast path.
-func (r *Renewals) collectGrants(s sup.Session, recall bool) (v fastPathSession) {
+func (r *Renewals) collectGrants(s sup.Session, revoke bool) (v fastPathSession) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if now := r.approved[s]; now != nil {
-		v = *now
+	if approved := r.approved[s]; approved != nil {
+		v = *approved
 	}
-	if recall {
+	if revoke {
 		delete(r.approved, s)
 	}
 	return v
@@ -217,24 +217,24 @@ func (m *Machine) approveLiveSessions() {
 	}
 }
 
-// catchUp updates a member with its fast-path grants.
-func (m *Machine) catchUp(v *member) { m.mergeFastGrants(v, false) }
+// syncFastGrants updates a member with its fast-path grants.
+func (m *Machine) syncFastGrants(v *member) { m.mergeFastGrants(v, false) }
 
-// recall disables a member's fast path, so that only the Machine grants its renewals (L4).
-func (m *Machine) recall(v *member) { m.mergeFastGrants(v, true) }
+// revokeFastPath disables a member's fast path, so that only the Machine grants its renewals (L4).
+func (m *Machine) revokeFastPath(v *member) { m.mergeFastGrants(v, true) }
 
 // mergeFastGrants adds the grants of the fast path to a member, and disables that path if recall is set.
-func (m *Machine) mergeFastGrants(v *member, recall bool) {
-	was := m.renewals.collectGrants(v.session, recall && !m.mutant(DownKeepsFastPath))
+func (m *Machine) mergeFastGrants(v *member, revoke bool) {
+	fast := m.renewals.collectGrants(v.session, revoke && !m.mutant(DownKeepsFastPath))
 	if m.mutant(FastGrantsNotCounted) {
 		return
 	}
-	v.expiry, v.leaseEnd, v.lastContact = max(v.expiry, was.expiry), max(v.leaseEnd, was.lease), max(v.lastContact, was.heard)
+	v.expiry, v.leaseEnd, v.lastContact = max(v.expiry, fast.expiry), max(v.leaseEnd, fast.leaseEnd), max(v.lastContact, fast.lastContact)
 }
 
 // revokeAllFastPaths disables the fast path of every member.
 func (m *Machine) revokeAllFastPaths() {
 	for _, v := range m.members { // any order: each by itself
-		m.recall(v)
+		m.revokeFastPath(v)
 	}
 }

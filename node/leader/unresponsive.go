@@ -67,7 +67,7 @@ func (m *Machine) unresponsiveNodes() *fsm.Unresponsive {
 	since := max(s.since, m.now-max(2*l.H, l.TTL/3), 1)
 	s.nodes = slices.DeleteFunc(s.nodes, func(n sup.NodeName) bool {
 		v := m.members[n]
-		return v != nil && (v.lastContact >= since || m.renewals.collectGrants(v.session, false).heard >= since)
+		return v != nil && (v.lastContact >= since || m.renewals.collectGrants(v.session, false).lastContact >= since)
 	})
 	switch {
 	case len(s.nodes) == 0:
