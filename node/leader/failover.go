@@ -7,20 +7,20 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// execDelay is how long a refusal waits before it proves the death of a node that runs commands (P2).
-const execDelay = 100e6
+// execProofDelay is how long a refusal waits before it proves the death of a node that runs commands (P2).
+const execProofDelay = 100e6
 
 // failureDetector tracks when sessions must next be checked for expiry and when probes are retried.
-type failureDetector struct{ next, probeAt Instant }
+type failureDetector struct{ checkAt, probeAt Instant }
 
-func newFailureDetector() failureDetector { return failureDetector{next: never, probeAt: never} }
+func newFailureDetector() failureDetector { return failureDetector{checkAt: never, probeAt: never} }
 
-// look schedules a session check no later than at.
-func (d *failureDetector) look(at Instant) { d.next = min(d.next, at) }
+// scheduleCheck schedules a session check no later than at.
+func (d *failureDetector) scheduleCheck(at Instant) { d.checkAt = min(d.checkAt, at) }
 
-// probeSilent probes every live node, because a new leader has heard from none yet (P2). The agents
+// probeAllNodes probes every live node, because a new leader has heard from none yet (P2). The agents
 // of a large cluster first get time to connect, which makes most probes unnecessary.
-func (m *Machine) probeSilent() {
+func (m *Machine) probeAllNodes() {
 	for n := range m.st.Nodes() {
 		if v, stagger := m.syncMember(n), m.stagger(n); stagger == 0 {
 			m.probe(v)
@@ -65,8 +65,8 @@ func (m *Machine) stopProbe(v *member) {
 	v.probing, v.provenDeadAt, v.reprobeAt = false, 0, 0
 }
 
-// probed handles a probe's result for the session that was read before the dial.
-func (m *Machine) probed(ev Probed) {
+// probeFinished handles a probe's result for the session that was read before the dial.
+func (m *Machine) probeFinished(ev Probed) {
 	v := m.members[ev.Node]
 	if v == nil || !v.probing || !v.live || v.session != ev.Session || v.down || v.connected() {
 		return
@@ -87,14 +87,14 @@ func (m *Machine) probed(ev Probed) {
 	v.provenDeadAt = m.now
 	for _, b := range n.Behaviors {
 		if b == sup.ExecBehavior {
-			v.provenDeadAt += execDelay
+			v.provenDeadAt += execProofDelay
 		}
 	}
-	m.detector.look(v.provenDeadAt)
+	m.detector.scheduleCheck(v.provenDeadAt)
 }
 
-// probeAgain repeats the probes that ended without proof.
-func (m *Machine) probeAgain() {
+// retryProbes repeats the probes that ended without proof.
+func (m *Machine) retryProbes() {
 	if m.now < m.detector.probeAt {
 		return
 	}
@@ -114,29 +114,29 @@ func (m *Machine) probeAgain() {
 
 // declareDead proposes NodeDown for sessions that are proven dead (P2) or have timed out (L1–L3).
 func (m *Machine) declareDead() {
-	if m.now < m.detector.next {
+	if m.now < m.detector.checkAt {
 		return
 	}
-	m.detector.next = never
+	m.detector.checkAt = never
 	for n := range m.st.Nodes() {
 		v := m.syncMember(n)
 		switch {
 		case !v.live || v.down:
 		case v.provenDeadAt != 0 && m.now >= v.provenDeadAt:
-			m.declare(v, WhyRefused)
-		case m.now >= m.timeoutAt(v, n) && m.expired(v):
-			m.declare(v, WhyLeaseOver)
+			m.queueNodeDown(v, WhyRefused)
+		case m.now >= m.timeoutAt(v, n) && m.revokeAndCheckExpiry(v):
+			m.queueNodeDown(v, WhyLeaseOver)
 		default:
-			m.detector.look(m.timeoutAt(v, n))
+			m.detector.scheduleCheck(m.timeoutAt(v, n))
 			if v.provenDeadAt != 0 {
-				m.detector.look(v.provenDeadAt)
+				m.detector.scheduleCheck(v.provenDeadAt)
 			}
 		}
 	}
 }
 
-// expired disables a session's fast path, and then reports whether its last grant has run out too.
-func (m *Machine) expired(v *member) bool {
+// revokeAndCheckExpiry disables a session's fast path, and then reports whether its last grant has run out too.
+func (m *Machine) revokeAndCheckExpiry(v *member) bool {
 	m.revokeFastPath(v)
 	return m.now > v.expiry
 }
@@ -147,8 +147,8 @@ const (
 	WhyLeaseOver = "its lease expired"
 )
 
-// declare stops granting to a session, and then proposes its end (L4).
-func (m *Machine) declare(v *member, why string) {
+// queueNodeDown stops granting to a session, and then proposes its end (L4).
+func (m *Machine) queueNodeDown(v *member, why string) {
 	v.down = true
 	m.revokeFastPath(v)
 	if v.probing {

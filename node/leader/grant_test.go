@@ -303,7 +303,7 @@ func TestL2ConcurrentGrantPreventsTimeout(t *testing.T) {
 	w.now = v.expiry + 1
 	w.want(w.grantsFast("n2"), "the fast path is off")
 	w.m.now = w.now
-	w.want(!w.m.expired(v), "the session expired although it was just granted a lease")
+	w.want(!w.m.revokeAndCheckExpiry(v), "the session expired although it was just granted a lease")
 }
 
 // A proof frees the slots of keep commands, which still run after a timeout.

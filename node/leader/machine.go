@@ -169,7 +169,7 @@ func (m *Machine) StepAll(evs []Event, now Instant, st *fsm.State) []Action {
 	m.now, m.st = now, st
 	if !m.started {
 		m.started = true
-		m.probeSilent()
+		m.probeAllNodes()
 	}
 	m.renewals.configure(&m.cfg, m.usesRounds())
 	m.noteGeneration()
@@ -212,7 +212,7 @@ func (m *Machine) handle(ev Event) {
 	case Failed:
 		m.resign(Resign{Why: "proposal failed: " + ev.Why})
 	case Probed:
-		m.probed(ev)
+		m.probeFinished(ev)
 	case Selected:
 		m.selected(ev)
 	case StartsChecked:
@@ -233,7 +233,7 @@ func (m *Machine) runTimers() {
 		m.timerAt = never
 	}
 	m.declareDead()
-	m.probeAgain()
+	m.retryProbes()
 	m.repeatOrders()
 	m.scanDisconnects()
 	m.retireTTL()
@@ -247,7 +247,7 @@ func (m *Machine) runTimers() {
 
 // setTimer asks for a Tick at the earliest timer.
 func (m *Machine) setTimer() {
-	at := min(m.renewalsDue(), m.tickAt(), m.detector.next, m.detector.probeAt, m.orders.repeatAt, m.placer.againAt, m.moves.lookAt,
+	at := min(m.renewalsDue(), m.tickAt(), m.detector.checkAt, m.detector.probeAt, m.orders.repeatAt, m.placer.againAt, m.moves.lookAt,
 		m.disconnects.scanAt, m.shutdown.repeatAt, m.retireAt(), m.releaseAt(), m.scheduleWake())
 	if at != never && at != m.timerAt {
 		m.timerAt = at

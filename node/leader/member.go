@@ -93,7 +93,7 @@ func (m *Machine) syncMember(n *fsm.Node) *member {
 	if m.mutant(NoL3) && !m.started {
 		v.expiry = m.now
 	}
-	m.detector.look(v.expiry + 1)
+	m.detector.scheduleCheck(v.expiry + 1)
 	if v.stream != nil && v.stream.session == v.session {
 		v.lastContact = m.now
 	}
@@ -283,7 +283,7 @@ func (m *Machine) streamDown(id uint64) {
 	v.stream = nil
 	m.forgetOrders(v)
 	if m.mutant(NoWait) && v.live && !v.down {
-		m.declare(v, "stream disconnected")
+		m.queueNodeDown(v, "stream disconnected")
 		return
 	}
 	m.probe(v)

@@ -88,7 +88,7 @@ func (m *Machine) restartStepApplied(it *item, res fsm.Result) {
 		m.answerRestart(s, c, "")
 	}
 	if c.Resume != nil {
-		m.detector.look(m.now) // the session may time out sooner now
+		m.detector.scheduleCheck(m.now) // the session may time out sooner now
 		if n := m.st.Node(c.Node); c.Resume.Failure != "" && n != nil && n.Voter && !n.Restarting() && m.st.ServerCount() == 1 {
 			m.retractAgents()
 		}
