@@ -51,7 +51,7 @@ func (m *Machine) read(ev ReadAsked) {
 // beginRound asks for a round if reads wait or renewals are due.
 func (m *Machine) beginRound() {
 	c := &m.confirms
-	if !m.usesRounds() || len(c.open) >= MaxInFlight || len(c.waiting) == 0 && m.now < m.grants.tickAt {
+	if !m.usesRounds() || len(c.open) >= MaxInFlight || len(c.waiting) == 0 && m.now < m.grants.confirmAt {
 		return
 	}
 	c.last++

@@ -9,48 +9,48 @@ import (
 
 // renewal is a lease request that waits for a later confirmation (L1).
 type renewal struct {
-	stream  uint64
-	node    sup.NodeName
-	session sup.Session
-	seq     uint64
-	at      Instant // when it arrived, or later
+	stream    uint64
+	node      sup.NodeName
+	session   sup.Session
+	seq       uint64
+	arrivedAt Instant // when it arrived, or later
 }
 
-// waitBegins returns the time from which W counts once r is confirmed. The agent counts its lease from
+// timeoutStart returns the time from which W counts once r is confirmed. The agent counts its lease from
 // before it sent r (A1), so a late grant does not extend the life of any child.
-func (r renewal) waitBegins(confirmed Instant, h int64, x Mutant) Instant {
+func (r renewal) timeoutStart(confirmed Instant, renewInterval int64, x Mutant) Instant {
 	switch x {
 	case WaitFromEarlierRenewal:
-		return r.at - h
+		return r.arrivedAt - renewInterval
 	case WaitFromConfirmation:
 		return confirmed
 	}
-	return r.at
+	return r.arrivedAt
 }
 
 // grants batches renewals. A stream's newest renewal replaces its previous one.
 type grants struct {
-	waiting []renewal
-	tickAt  Instant // when to begin their confirmation
+	waiting   []renewal
+	confirmAt Instant // when to begin their confirmation
 }
 
-func newGrants() grants { return grants{tickAt: never} }
+func newGrants() grants { return grants{confirmAt: never} }
 
 // due returns when the confirmation of the queued renewals must begin.
 func (g *grants) due(inFlight int) Instant {
 	if len(g.waiting) == 0 || inFlight >= MaxInFlight {
 		return never // wait for a confirmation in flight to finish
 	}
-	return g.tickAt
+	return g.confirmAt
 }
 
-// renew queues a renewal. It does not wait for a batch if it is the session's first in this term, if
+// handleRenew queues a renewal. It does not wait for a batch if it is the session's first in this term, if
 // less than half the lease remains, or if it will be refused.
-func (m *Machine) renew(s *stream, r *lease.Renew) {
+func (m *Machine) handleRenew(s *stream, r *lease.Renew) {
 	v, urgent := m.syncMemberByName(s.node), true
-	back := v != nil && v.live && v.stream == s && v.session == r.Session && s.session != r.Session
+	returned := v != nil && v.live && v.stream == s && v.session == r.Session && s.session != r.Session
 	s.session = r.Session
-	if back { // a stale frame named another session, so orders were missed
+	if returned { // a stale frame named another session, so orders were missed
 		m.recordContact(v)
 		m.adopt(v)
 		m.placer.rescan = true
@@ -66,7 +66,7 @@ func (m *Machine) renew(s *stream, r *lease.Renew) {
 		}
 		urgent = !v.granted || timeleft.IsUrgent(m.st.Lease().TTL, r.Left)
 	}
-	w := renewal{stream: s.id, node: s.node, session: r.Session, seq: r.Seq, at: m.now}
+	w := renewal{stream: s.id, node: s.node, session: r.Session, seq: r.Seq, arrivedAt: m.now}
 	if m.mutant(GrantBeforeCommit) {
 		m.answerRenewals([]renewal{w})
 		return
@@ -77,7 +77,7 @@ func (m *Machine) renew(s *stream, r *lease.Renew) {
 	if urgent {
 		at = min(at, m.urgentAt(n))
 	}
-	m.grants.tickAt = min(m.grants.tickAt, at)
+	m.grants.confirmAt = min(m.grants.confirmAt, at)
 }
 
 // minBatchedNodes is the size from which a cluster batches renewals although rounds confirm them.
@@ -87,11 +87,11 @@ const minBatchedNodes = 20
 // batchDelay returns how long a node's renewal may wait for its confirmation to begin. The node
 // tolerates that much less silence, and has that much less of its lease when the leader fails.
 func (m *Machine) batchDelay(n *fsm.Node) int64 {
-	switch h := m.st.Lease().H; {
+	switch renewInterval := m.st.Lease().H; {
 	case !m.usesRounds() || m.mutant(RoundsBatchedLikeEntries): // each entry is written to every disk
-		return max(h-m.stagger(n), h/4)
+		return max(renewInterval-m.stagger(n), renewInterval/4)
 	case len(m.members) >= minBatchedNodes || m.cfg.MinStagger > 0:
-		return h / minBatchedNodes
+		return renewInterval / minBatchedNodes
 	}
 	return 0
 }
@@ -100,13 +100,13 @@ func (m *Machine) batchDelay(n *fsm.Node) int64 {
 // overload makes all renewals urgent, and a round for each would add to it.
 func (m *Machine) urgentAt(n *fsm.Node) Instant { return m.now + m.stagger(n)/20 }
 
-// renewFirst queues a renewal sent ahead of its stream's Hello, which may be large. Renewals for
+// renewBeforeHello queues a renewal sent ahead of its stream's Hello, which may be large. Renewals for
 // sessions that are not live are left to the Hello.
-func (m *Machine) renewFirst(s *stream, peer sup.NodeName, r *lease.Renew) {
+func (m *Machine) renewBeforeHello(s *stream, peer sup.NodeName, r *lease.Renew) {
 	for n := range m.st.Nodes() {
 		if n.Live() && n.Session == r.Session && (peer == "" || peer == n.Name) {
-			m.grants.waiting = queueRenewal(m.grants.waiting, renewal{stream: s.id, node: n.Name, session: r.Session, seq: r.Seq, at: m.now})
-			m.grants.tickAt = min(m.grants.tickAt, m.urgentAt(n))
+			m.grants.waiting = queueRenewal(m.grants.waiting, renewal{stream: s.id, node: n.Name, session: r.Session, seq: r.Seq, arrivedAt: m.now})
+			m.grants.confirmAt = min(m.grants.confirmAt, m.urgentAt(n))
 			if v := m.syncMember(n); v.provenDeadAt != 0 { // the node is not connected before its Hello, so it is probed again (P2)
 				v.provenDeadAt = 0
 				m.probe(v)
@@ -130,7 +130,7 @@ func queueRenewal(waiting []renewal, w renewal) []renewal {
 // attachRenewals hands the queued renewals to the next round or entry.
 func (g *grants) attachRenewals() []renewal {
 	w := g.waiting
-	g.waiting, g.tickAt = nil, never
+	g.waiting, g.confirmAt = nil, never
 	return w
 }
 
@@ -156,8 +156,8 @@ func (m *Machine) answerRenewals(rs []renewal) {
 			if v.down && !m.mutant(NoL4) {
 				continue
 			}
-			v.expiry = max(v.expiry, r.waitBegins(m.now, l.H, m.cfg.Mutant)+m.downAfter())
-			v.leaseEnd = max(v.leaseEnd, r.at+l.TTL)
+			v.expiry = max(v.expiry, r.timeoutStart(m.now, l.H, m.cfg.Mutant)+m.downAfter())
+			v.leaseEnd = max(v.leaseEnd, r.arrivedAt+l.TTL)
 			v.granted = true
 			if v.awaitsFirstGrant && v.session == r.session {
 				v.awaitsFirstGrant = false

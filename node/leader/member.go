@@ -142,7 +142,7 @@ func (m *Machine) handleFrame(ev Received) {
 		return
 	}
 	if s.node == "" && f.Hello == nil && f.Renew != nil {
-		m.renewFirst(s, ev.Peer, f.Renew)
+		m.renewBeforeHello(s, ev.Peer, f.Renew)
 		return
 	}
 	if f.Hello != nil {
@@ -155,7 +155,7 @@ func (m *Machine) handleFrame(ev Received) {
 		m.handleRegister(s, f.Register)
 	}
 	if f.Renew != nil {
-		m.renew(s, f.Renew)
+		m.handleRenew(s, f.Renew)
 	}
 	if len(f.Reports) > 0 {
 		m.reports(s, f.Reports)

@@ -77,7 +77,7 @@ func (r *Renewals) ask(stream uint64, peer sup.NodeName, q *lease.Renew, now Ins
 	if sooner = len(r.waiting) == 0 || due < r.due; sooner {
 		r.due = due
 	}
-	r.waiting = queueRenewal(r.waiting, renewal{stream: stream, session: q.Session, seq: q.Seq, at: now})
+	r.waiting = queueRenewal(r.waiting, renewal{stream: stream, session: q.Session, seq: q.Seq, arrivedAt: now})
 	return sooner, !sooner && v.template.Stagger > 0 && !timeleft.IsUrgent(v.template.TTL, q.Left)
 }
 
@@ -171,8 +171,8 @@ func (r *Renewals) grant(confirmed []renewal, now Instant) (grants []Granted) {
 		if v == nil {
 			continue // its session may be over (L4)
 		}
-		v.expiry = max(v.expiry, q.waitBegins(now, v.template.H, r.mutant)+v.downAfter)
-		v.leaseEnd, v.seq = max(v.leaseEnd, q.at+v.template.TTL), q.seq
+		v.expiry = max(v.expiry, q.timeoutStart(now, v.template.H, r.mutant)+v.downAfter)
+		v.leaseEnd, v.seq = max(v.leaseEnd, q.arrivedAt+v.template.TTL), q.seq
 		g := v.template
 		g.Seq = q.seq
 		grants = append(grants, Granted{Send: Send{Stream: q.stream, Frame: lease.ToAgent{Grant: &g}}, Node: v.node, Until: v.leaseEnd})
