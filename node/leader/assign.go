@@ -16,39 +16,39 @@ const maxFrameBytes = 1 << 20
 
 // order is a spawn or stop for an agent. It is resent until the state shows that it was executed.
 type order struct {
-	key  sup.Key
-	inc  sup.Incarnation
-	stop bool
-	now  bool    // kill the child without a grace period
-	at   Instant // when it was sent last
+	key       sup.Key
+	inc       sup.Incarnation
+	stop      bool
+	immediate bool    // kill the child without a grace period
+	sentAt    Instant // when it was sent last
 
 	admitted bool // the node's startPacer has let it pass
 }
 
 // orders holds the outstanding orders of all agents, at most one per slot.
 type orders struct {
-	of       map[sup.Key]*order
+	byKey    map[sup.Key]*order
 	unsent   []*member // members with orders never sent, each once (member.unsent)
 	repeatAt Instant
 }
 
-func newOrders() orders { return orders{of: map[sup.Key]*order{}, repeatAt: never} }
+func newOrders() orders { return orders{byKey: map[sup.Key]*order{}, repeatAt: never} }
 
-// order updates the order for a slot: a spawn if it is Placed, and a stop if it is Stopping.
-func (m *Machine) order(k sup.Key) {
-	c, old := m.st.Child(k), m.orders.of[k]
+// updateOrder updates the order for a slot: a spawn if it is Placed, and a stop if it is Stopping.
+func (m *Machine) updateOrder(k sup.Key) {
+	c, old := m.st.Child(k), m.orders.byKey[k]
 	if c == nil || (c.Phase != fsm.Placed && c.Phase != fsm.Stopping) {
-		delete(m.orders.of, k)
+		delete(m.orders.byKey, k)
 		return
 	}
 	stop := c.Phase == fsm.Stopping
 	if stop && m.queues.reported[reportID{k, c.Inc, fsm.ReportMoved, 0}] != nil {
 		return // the agent stopped it before the commit and has reported the exit
 	}
-	if old != nil && old.inc == c.Inc && old.stop == stop && old.now == c.Now {
+	if old != nil && old.inc == c.Inc && old.stop == stop && old.immediate == c.Now {
 		return
 	}
-	delete(m.orders.of, k)
+	delete(m.orders.byKey, k)
 	if v := m.members[c.Node]; v != nil && v.connected() && v.session == c.Session {
 		m.queueOrder(v, c, stop)
 	}
@@ -56,24 +56,24 @@ func (m *Machine) order(k sup.Key) {
 }
 
 func (m *Machine) queueOrder(v *member, c *fsm.Child, stop bool) {
-	o := &order{key: c.Key, inc: c.Inc, stop: stop, now: c.Now}
-	m.orders.of[c.Key] = o
+	o := &order{key: c.Key, inc: c.Inc, stop: stop, immediate: c.Now}
+	m.orders.byKey[c.Key] = o
 	v.unsentOrders = append(v.unsentOrders, o)
-	m.unsent(v)
+	m.markUnsent(v)
 }
 
-// unsent schedules a member's new orders to be sent at the end of the step.
-func (m *Machine) unsent(v *member) {
+// markUnsent schedules a member's new orders to be sent at the end of the step.
+func (m *Machine) markUnsent(v *member) {
 	if !v.listedUnsent {
 		v.listedUnsent = true
 		m.orders.unsent = append(m.orders.unsent, v)
 	}
 }
 
-// compare reconciles an agent with the state. It spawns Placed children and missing Running ones,
+// reconcileAgent reconciles an agent with the state. It spawns Placed children and missing Running ones,
 // and stops those that are Stopping or not assigned to the agent.
-func (m *Machine) compare(v *member, holding []lease.Held) {
-	m.forgetOrders(v)
+func (m *Machine) reconcileAgent(v *member, holding []lease.Held) {
+	m.dropOrders(v)
 	held := make(map[sup.Key]sup.Incarnation, len(holding))
 	for _, h := range holding {
 		if _, orphan := m.st.Orphan(h.Key, h.Inc); orphan {
@@ -94,13 +94,13 @@ func (m *Machine) compare(v *member, holding []lease.Held) {
 		}
 	}
 	if len(v.strayStops) > 0 {
-		m.unsent(v)
+		m.markUnsent(v)
 	}
 }
 
-// orderPending queues the orders for a member's Placed and Stopping slots. Unlike those for Running
+// orderPendingSlots queues the orders for a member's Placed and Stopping slots. Unlike those for Running
 // slots, they do not depend on what its agent holds.
-func (m *Machine) orderPending(v *member) {
+func (m *Machine) orderPendingSlots(v *member) {
 	for c := range m.st.On(v.name) {
 		if c.Session == v.session && c.Phase != fsm.Running {
 			m.queueOrder(v, c, c.Phase == fsm.Stopping)
@@ -108,49 +108,49 @@ func (m *Machine) orderPending(v *member) {
 	}
 }
 
-// adopt sends a newly registered agent the orders for its slots.
-func (m *Machine) adopt(v *member) { m.compare(v, nil) }
+// orderAllSlots sends a newly registered agent the orders for its slots.
+func (m *Machine) orderAllSlots(v *member) { m.reconcileAgent(v, nil) }
 
-// forgetOrders drops a member's orders after its session or stream has changed.
-func (m *Machine) forgetOrders(v *member) {
+// dropOrders drops a member's orders after its session or stream has changed.
+func (m *Machine) dropOrders(v *member) {
 	for _, o := range v.unsentOrders {
-		m.forget(o)
+		m.dropOrder(o)
 	}
 	for _, o := range v.sentOrders {
-		m.forget(o)
+		m.dropOrder(o)
 	}
 	for _, o := range v.pacer.held {
-		m.forget(o)
+		m.dropOrder(o)
 	}
 	v.unsentOrders, v.sentOrders, v.strayStops, v.pacer.held = nil, nil, nil, nil
 }
 
-func (m *Machine) forget(o *order) {
-	if m.orders.of[o.key] == o {
-		delete(m.orders.of, o.key)
+func (m *Machine) dropOrder(o *order) {
+	if m.orders.byKey[o.key] == o {
+		delete(m.orders.byKey, o.key)
 	}
 }
 
-// resend sends a member's orders again after its first grant, before which it could start nothing.
-func (m *Machine) resend(v *member) {
+// requeueSentOrders sends a member's orders again after its first grant, before which it could start nothing.
+func (m *Machine) requeueSentOrders(v *member) {
 	v.unsentOrders = append(v.sentOrders, v.unsentOrders...)
 	v.sentOrders = nil
-	m.unsent(v)
+	m.markUnsent(v)
 }
 
-// confirm completes the spawn order for a child that the state already listed as Running.
-func (m *Machine) confirm(r *fsm.Report) {
-	o := m.orders.of[r.Key]
+// completeSpawn completes the spawn order for a child that the state already listed as Running.
+func (m *Machine) completeSpawn(r *fsm.Report) {
+	o := m.orders.byKey[r.Key]
 	if o == nil || o.stop || o.inc != r.Inc || r.Kind != fsm.ReportRunning {
 		return
 	}
 	if c := m.st.Child(r.Key); c != nil && c.Inc == r.Inc && c.Phase == fsm.Running {
-		m.forget(o)
+		m.dropOrder(o)
 	}
 }
 
-// strayEnded drops the stop order of an unassigned incarnation that has exited.
-func (m *Machine) strayEnded(s *stream, r *fsm.Report) {
+// dropStrayStop drops the stop order of an unassigned incarnation that has exited.
+func (m *Machine) dropStrayStop(s *stream, r *fsm.Report) {
 	if v := m.members[s.node]; v != nil && len(v.strayStops) > 0 {
 		v.strayStops = slices.DeleteFunc(v.strayStops, func(o *order) bool { return o.key == r.Key && o.inc == r.Inc })
 	}
@@ -161,7 +161,7 @@ func (m *Machine) sendOrders() {
 	for _, v := range m.orders.unsent {
 		v.listedUnsent = false
 		if len(v.unsentOrders) > 0 || len(v.strayStops) > 0 {
-			m.sendTo(v)
+			m.sendOrdersTo(v)
 		}
 		m.sendOffers(v)
 	}
@@ -177,44 +177,44 @@ func (m *Machine) repeatOrders() {
 	m.orders.repeatAt = never
 	for n := range m.st.Nodes() {
 		v := m.syncMember(n)
-		again, h := 0, m.st.Lease().H+8*m.stagger(n)
-		for m.now >= v.repeatPausedUntil && again < lease.MaxBatch && len(v.sentOrders) > 0 && (!m.valid(v, v.sentOrders[0]) || v.sentOrders[0].at+h <= m.now) {
-			if o := v.sentOrders[0]; m.valid(v, o) {
+		repeated, interval := 0, m.st.Lease().H+8*m.stagger(n)
+		for m.now >= v.repeatPausedUntil && repeated < lease.MaxBatch && len(v.sentOrders) > 0 && (!m.isCurrentOrder(v, v.sentOrders[0]) || v.sentOrders[0].sentAt+interval <= m.now) {
+			if o := v.sentOrders[0]; m.isCurrentOrder(v, o) {
 				v.unsentOrders = append(v.unsentOrders, o)
-				again++
+				repeated++
 			}
 			v.sentOrders[0] = nil
 			v.sentOrders = v.sentOrders[1:]
 		}
-		if again == lease.MaxBatch {
-			v.repeatPausedUntil = m.now + h
+		if repeated == lease.MaxBatch {
+			v.repeatPausedUntil = m.now + interval
 		}
 		if len(v.unsentOrders) > 0 || len(v.strayStops) > 0 {
-			m.unsent(v)
+			m.markUnsent(v)
 		}
 		if len(v.sentOrders) > 0 {
-			m.orders.repeatAt = min(m.orders.repeatAt, max(v.sentOrders[0].at+h, v.repeatPausedUntil, m.now+h/8))
+			m.orders.repeatAt = min(m.orders.repeatAt, max(v.sentOrders[0].sentAt+interval, v.repeatPausedUntil, m.now+interval/8))
 		}
 	}
 }
 
-// valid reports whether an order still matches the state.
-func (m *Machine) valid(v *member, o *order) bool {
-	if m.orders.of[o.key] != o {
+// isCurrentOrder reports whether an order still matches the state.
+func (m *Machine) isCurrentOrder(v *member, o *order) bool {
+	if m.orders.byKey[o.key] != o {
 		return false
 	}
 	c := m.st.Child(o.key)
 	return c != nil && c.Inc == o.inc && c.Node == v.name && c.Session == v.session && c.Phase != fsm.Unplaced && o.stop == (c.Phase == fsm.Stopping)
 }
 
-// sendTo sends a member its unsent orders in bounded frames. Spawns wait for the session's first grant: its agent refuses
+// sendOrdersTo sends a member its unsent orders in bounded frames. Spawns wait for the session's first grant: its agent refuses
 // them before (A4).
-func (m *Machine) sendTo(v *member) {
+func (m *Machine) sendOrdersTo(v *member) {
 	if !v.connected() || v.down {
 		return
 	}
 	var f lease.ToAgent
-	var kept []*order
+	var withheld []*order
 	size := 0
 	flush := func() {
 		if len(f.Spawns)+len(f.Stops) > 0 {
@@ -223,26 +223,26 @@ func (m *Machine) sendTo(v *member) {
 		f, size = lease.ToAgent{}, 0
 	}
 	for _, o := range v.strayStops {
-		if o.at != 0 && m.now < o.at+m.st.Lease().H {
+		if o.sentAt != 0 && m.now < o.sentAt+m.st.Lease().H {
 			continue
 		}
 		timeout := int64(0)
 		if c := m.st.Child(o.key); c != nil {
 			timeout = int64(c.StopTimeout())
 		}
-		o.at = m.now
+		o.sentAt = m.now
 		f.Stops = append(f.Stops, lease.Stop{Session: v.session, Key: o.key, Inc: o.inc, Timeout: timeout})
 		if len(f.Stops) >= lease.MaxBatch {
 			flush()
 		}
 	}
 	for i, o := range v.unsentOrders {
-		if !m.valid(v, o) {
-			m.forget(o)
+		if !m.isCurrentOrder(v, o) {
+			m.dropOrder(o)
 			continue
 		}
 		if v.awaitsFirstGrant && !o.stop {
-			kept = append(kept, o)
+			withheld = append(withheld, o)
 			continue
 		}
 		c := m.st.Child(o.key)
@@ -273,14 +273,14 @@ func (m *Machine) sendTo(v *member) {
 			})
 			size += sizeOf(&f.Spawns[len(f.Spawns)-1])
 		}
-		o.at = m.now
+		o.sentAt = m.now
 		v.sentOrders = append(v.sentOrders, o)
 		if len(f.Spawns)+len(f.Stops) >= lease.MaxBatch || size >= maxFrameBytes {
 			flush()
 		}
 	}
 	flush()
-	v.unsentOrders = kept
+	v.unsentOrders = withheld
 	if len(v.sentOrders) > 0 || len(v.strayStops) > 0 {
 		m.orders.repeatAt = min(m.orders.repeatAt, m.now+m.st.Lease().H)
 	}

@@ -39,7 +39,7 @@ func TestOrdersAreRepeatedEveryHUntilStateShowsThem(t *testing.T) {
 	w.settle()
 	w.seen()
 	w.advance(2 * second)
-	w.want(len(w.stops(w.seen(), "n1")) == 0 && len(w.m.orders.of) == 0, "not resent once the child has exited")
+	w.want(len(w.stops(w.seen(), "n1")) == 0 && len(w.m.orders.byKey) == 0, "not resent once the child has exited")
 }
 
 func TestHelloIsReconciledWithState(t *testing.T) {
@@ -150,11 +150,11 @@ func TestOrdersOfLostSessionAreForgotten(t *testing.T) {
 	w.ask(start("a", sup.OnNode("n2"), "x"))
 	w.settle()
 	w.down("n2")
-	w.want(len(w.m.orders.of) == 0, "closing the stream drops the orders")
+	w.want(len(w.m.orders.byKey) == 0, "closing the stream drops the orders")
 	w.up("n2")
 	w.want(len(w.spawns(w.seen(), "n2")) == 1, "the Hello restores the orders")
 	w.join("n2")
-	w.want(len(w.m.orders.of) == 1, "only the new session's order is sent")
+	w.want(len(w.m.orders.byKey) == 1, "only the new session's order is sent")
 }
 
 func TestOrdersAreResentAfterStaleSessionFrame(t *testing.T) {

@@ -109,7 +109,7 @@ func (m *Machine) reports(s *stream, rs []fsm.Report) {
 		m.noteMoveStopped(r)
 		m.noteMoveStarted(r)
 		if r.Kind.Final() {
-			m.strayEnded(s, r)
+			m.dropStrayStop(s, r)
 		}
 		if it := m.queues.reported[idOf(r)]; it != nil {
 			it.stream = s.id // it is acknowledged where it was repeated last

@@ -52,7 +52,7 @@ func (m *Machine) handleRenew(s *stream, r *lease.Renew) {
 	s.session = r.Session
 	if returned { // a stale frame named another session, so orders were missed
 		m.recordContact(v)
-		m.adopt(v)
+		m.orderAllSlots(v)
 		m.placer.rescan = true
 	}
 	if v != nil && v.live && v.session == r.Session {
@@ -161,7 +161,7 @@ func (m *Machine) answerRenewals(rs []renewal) {
 			v.granted = true
 			if v.awaitsFirstGrant && v.session == r.session {
 				v.awaitsFirstGrant = false
-				m.resend(v)
+				m.requeueSentOrders(v)
 			}
 		}
 		g := m.grantFor(n, r.session, r.seq)

@@ -119,7 +119,7 @@ func (m *Machine) committed(ev Committed) {
 	}
 	m.placementsApplied(p)
 	for _, k := range ev.Applied.Changed {
-		m.order(k)
+		m.updateOrder(k)
 		m.queuePlacement(k)
 		m.moved(k)
 		m.scheduleChanged(k)
@@ -177,7 +177,7 @@ func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
 		if c.Report.Kind == fsm.ReportMoved {
 			m.moves.commit(c.Report.Key, m.now)
 		}
-		m.confirm(c.Report)
+		m.completeSpawn(c.Report)
 		done.add(it.stream, c.Report)
 	case c.Register != nil:
 		m.registerApplied(it, res)

@@ -76,7 +76,7 @@ func (m *Machine) syncMember(n *fsm.Node) *member {
 		return v
 	}
 	m.revokeFastPath(v)
-	m.forgetOrders(v)
+	m.dropOrders(v)
 	if v.probing {
 		m.emit(ProbeStop{Node: v.name, Session: v.session})
 	}
@@ -238,11 +238,11 @@ func (m *Machine) welcome(s *stream) {
 		v.instance = cmp.Or(v.instance, h.Instance)
 		m.recordContact(v)
 		if h.Digest == 0 {
-			m.compare(v, h.Holding)
+			m.reconcileAgent(v, h.Holding)
 		} else {
-			m.forgetOrders(v)
+			m.dropOrders(v)
 			if !running { // the list follows only after 4·S to 20·S (L7)
-				m.orderPending(v)
+				m.orderPendingSlots(v)
 			}
 		}
 		m.repeatOffers(v)
@@ -281,7 +281,7 @@ func (m *Machine) streamDown(id uint64) {
 	}
 	m.revokeFastPath(v)
 	v.stream = nil
-	m.forgetOrders(v)
+	m.dropOrders(v)
 	if m.mutant(NoWait) && v.live && !v.down {
 		m.queueNodeDown(v, "stream disconnected")
 		return
@@ -331,7 +331,7 @@ func (m *Machine) registerApplied(it *item, res fsm.Result) {
 			v.instance, v.awaitsFirstGrant = r.Instance, true
 			v.expiry = max(v.expiry, m.now+m.downAfter())
 			m.recordContact(v)
-			m.adopt(v)
+			m.orderAllSlots(v)
 		}
 	case fsm.Stale:
 		a.Current, a.CannotResume = res.Session, res.CannotResume

@@ -39,7 +39,7 @@ func (m *Machine) examineMessages(k sup.Key) {
 		s.review.setEarlier(k, m.now+offerAgain)
 		if v := m.members[c.Node]; v != nil && v.connected() {
 			v.offers = append(v.offers, lease.Offer{Key: k, Inc: c.Inc, After: c.Exchanged, From: next.From, Data: next.Send.Data})
-			m.unsent(v)
+			m.markUnsent(v)
 		}
 	}
 }

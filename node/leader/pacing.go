@@ -30,7 +30,7 @@ const pacedLeases = 5
 // bulkOrders returns how many outstanding orders make a bulk operation.
 func (m *Machine) bulkOrders() int { return max(m.entryBudget()/16, 1) }
 
-func (m *Machine) inBulk() bool { return len(m.orders.of) > m.bulkOrders() }
+func (m *Machine) inBulk() bool { return len(m.orders.byKey) > m.bulkOrders() }
 
 // batchStep returns by how much a node's batches grow. Doubling would outrun the renewals that show its
 // effect. The nodes share the step, because the servers must bear the sum of their batches. It has a minimum, because
@@ -104,9 +104,9 @@ func (m *Machine) releaseStarts(v *member, n int) {
 		o := p.held[0]
 		p.held[0], o.admitted = nil, true
 		v.unsentOrders = append(v.unsentOrders, o)
-		if m.valid(v, o) {
+		if m.isCurrentOrder(v, o) {
 			n--
 		}
 	}
-	m.unsent(v)
+	m.markUnsent(v)
 }

@@ -265,7 +265,7 @@ func (l *simulation) heal() {
 			for c := range l.st.On(n) {
 				switch {
 				case c.Session != l.session[n]:
-				case c.Phase == fsm.Placed, l.m.orders.of[c.Key] != nil && !l.m.orders.of[c.Key].stop: // a repeated spawn of a running child is answered (A5)
+				case c.Phase == fsm.Placed, l.m.orders.byKey[c.Key] != nil && !l.m.orders.byKey[c.Key].stop: // a repeated spawn of a running child is answered (A5)
 					rs = append(rs, fsm.Report{Key: c.Key, Inc: c.Inc, Kind: fsm.ReportRunning})
 				case c.Phase == fsm.Stopping:
 					rs = append(rs, fsm.Report{Key: c.Key, Inc: c.Inc, Kind: fsm.ReportEnded, Reason: sup.ExitShutdown})
@@ -286,8 +286,8 @@ func (l *simulation) heal() {
 	for c := range l.st.Wanting() {
 		l.rt.Fatalf("%s is not placed: %q, avoid %v", c.Key, c.PendingReason, c.Avoid)
 	}
-	if len(l.m.orders.of)+len(l.m.placer.placing)+len(l.m.placer.planned)+len(l.m.queues.reported)+len(l.m.placer.told) != 0 {
-		l.rt.Fatalf("left over: orders %v, placing %v, planned %v, reported %d, told %v", l.m.orders.of, l.m.placer.placing, l.m.placer.planned, len(l.m.queues.reported), l.m.placer.told)
+	if len(l.m.orders.byKey)+len(l.m.placer.placing)+len(l.m.placer.planned)+len(l.m.queues.reported)+len(l.m.placer.told) != 0 {
+		l.rt.Fatalf("left over: orders %v, placing %v, planned %v, reported %d, told %v", l.m.orders.byKey, l.m.placer.placing, l.m.placer.planned, len(l.m.queues.reported), l.m.placer.told)
 	}
 	answered := len(of[Answer](l.acts))
 	asked := 0
