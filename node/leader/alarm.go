@@ -54,8 +54,8 @@ func (m *Machine) examineAlarm(c *fsm.Child) {
 	}
 }
 
-// wakeAt returns when the next overdue child can be activated, or never.
-func (m *Machine) wakeAt() Instant {
+// nextActivationAt returns when the next overdue child can be activated, or never.
+func (m *Machine) nextActivationAt() Instant {
 	s := &m.scheduler
 	switch {
 	case s.alarms.overdue.len() == 0 || len(s.proposed) >= maxScheduleCommands:
@@ -69,10 +69,10 @@ func (m *Machine) wakeAt() Instant {
 	return timeout
 }
 
-// wakeChildren activates overdue children, the earliest first.
-func (m *Machine) wakeChildren() {
+// activateOverdue activates overdue children, the earliest first.
+func (m *Machine) activateOverdue() {
 	a := &m.scheduler.alarms
-	for m.wakeAt() <= m.now {
+	for m.nextActivationAt() <= m.now {
 		if a.waking.len() >= m.wakeLimit() {
 			slowest, _ := a.waking.first()
 			a.waking.remove(slowest)
@@ -84,8 +84,8 @@ func (m *Machine) wakeChildren() {
 	}
 }
 
-// wakeCommitted is called with the result of an activation.
-func (m *Machine) wakeCommitted(k sup.Key, res fsm.Result) {
+// activationApplied is called with the result of an activation.
+func (m *Machine) activationApplied(k sup.Key, res fsm.Result) {
 	s := &m.scheduler
 	delay := min(max(2*s.alarms.retry[k], minWakeRetry), maxWakeRetry)
 	m.scheduleCommitted(k)

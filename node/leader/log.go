@@ -192,7 +192,7 @@ func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
 	case c.Abandon != nil:
 		m.disconnects.abandoned(res, m.now)
 	case c.Activate != nil:
-		m.wakeCommitted(c.Activate.Key, res)
+		m.activationApplied(c.Activate.Key, res)
 	case c.AdvanceSchedule != nil:
 		m.scheduleCommitted(c.AdvanceSchedule.Key)
 	case c.ExpireRun != nil:

@@ -239,7 +239,7 @@ func (m *Machine) runTimers() {
 	m.retireTTL()
 	m.releaseHold()
 	m.runSchedules()
-	m.wakeChildren()
+	m.activateOverdue()
 	if m.now >= m.placer.againAt {
 		m.placer.rescan, m.placer.againAt = true, never
 	}

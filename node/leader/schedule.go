@@ -112,7 +112,7 @@ func (m *Machine) nextSchedule() (sup.Key, Instant) {
 
 func (m *Machine) scheduleWake() Instant {
 	_, at := m.nextSchedule()
-	return max(min(at, m.wakeAt()), m.now+1)
+	return max(min(at, m.nextActivationAt()), m.now+1)
 }
 
 func (m *Machine) runSchedules() {
