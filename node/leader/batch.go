@@ -10,11 +10,11 @@ import (
 
 // item is a queued or proposed command.
 type item struct {
-	cmd    fsm.Command
-	size   int
-	asked  bool // a client's request, answered under id
-	id     uint64
-	stream uint64 // reply stream, for an agent's command
+	cmd        fsm.Command
+	size       int
+	fromClient bool // a client's request, answered under id
+	requestID  uint64
+	stream     uint64 // reply stream, for an agent's command
 }
 
 func newItem(c fsm.Command, stream uint64) *item {
@@ -87,17 +87,17 @@ func (m *Machine) queueRequest(ev Asked) {
 	}
 	m.noteRequest(&ev.Command)
 	it := newItem(ev.Command, 0)
-	it.asked, it.id = true, ev.ID
+	it.fromClient, it.requestID = true, ev.ID
 	*waiting = append(*waiting, it)
 	if m.mutant(AnswerBeforeCommit) {
-		it.asked = false
+		it.fromClient = false
 		k := ev.Command.Concerns()
 		m.emit(Answer{ID: ev.ID, Result: fsm.Result{Status: fsm.OK, Outcome: &fsm.Outcome{Supervisor: k.Supervisor, Child: k.Child}}})
 	}
 }
 
-// reports queues an agent's reports, skipping duplicates.
-func (m *Machine) reports(s *stream, rs []fsm.Report) {
+// queueReports queues an agent's reports, skipping duplicates.
+func (m *Machine) queueReports(s *stream, rs []fsm.Report) {
 	for i := range rs {
 		r := &rs[i]
 		if c := m.st.Child(r.Key); c != nil && c.Inc == r.Inc && c.Node != s.node {
@@ -126,23 +126,23 @@ func (m *Machine) reports(s *stream, rs []fsm.Report) {
 
 // acks gathers acknowledgements by stream, in the order of the reports.
 type acks struct {
-	streams []uint64
-	of      map[uint64][]lease.Ack
+	streams  []uint64
+	byStream map[uint64][]lease.Ack
 }
 
 func (a *acks) add(stream uint64, r *fsm.Report) {
-	if a.of == nil {
-		a.of = map[uint64][]lease.Ack{}
+	if a.byStream == nil {
+		a.byStream = map[uint64][]lease.Ack{}
 	}
-	if len(a.of[stream]) == 0 {
+	if len(a.byStream[stream]) == 0 {
 		a.streams = append(a.streams, stream)
 	}
-	a.of[stream] = append(a.of[stream], lease.Ack{Key: r.Key, Inc: r.Inc, Kind: r.Kind, Seq: r.Seq})
+	a.byStream[stream] = append(a.byStream[stream], lease.Ack{Key: r.Key, Inc: r.Inc, Kind: r.Kind, Seq: r.Seq})
 }
 
 func (m *Machine) sendAcks(a *acks) {
 	for _, id := range a.streams {
-		s, rest := m.streams[id], a.of[id]
+		s, rest := m.streams[id], a.byStream[id]
 		for s != nil && len(rest) > 0 {
 			n := min(len(rest), lease.MaxBatch)
 			m.send(s, lease.ToAgent{Acks: rest[:n:n]})

@@ -158,8 +158,8 @@ func (m *Machine) close(id uint64) *proposal {
 // finished passes a command's result to the client, agent or component that queued it.
 func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
 	switch c := &it.cmd; {
-	case it.asked:
-		m.emit(Answer{ID: it.id, Result: res})
+	case it.fromClient:
+		m.emit(Answer{ID: it.requestID, Result: res})
 		if c.Rebalance != nil {
 			m.rescanMoves()
 		} else if c.Checkpoint != nil && c.Checkpoint.Alarms != nil {

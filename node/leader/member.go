@@ -158,7 +158,7 @@ func (m *Machine) handleFrame(ev Received) {
 		m.handleRenew(s, f.Renew)
 	}
 	if len(f.Reports) > 0 {
-		m.reports(s, f.Reports)
+		m.queueReports(s, f.Reports)
 	}
 	if len(f.Stopped) > 0 {
 		m.stoppedInPlace(s, f.Stopped)
