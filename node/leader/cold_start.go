@@ -9,16 +9,16 @@ import (
 
 // coldStart keeps the first node that registers after a full outage from getting every child (S59).
 type coldStart struct {
-	newest   uint64 // the newest session at the start of the term
-	survivor bool   // a session from before the term has reconnected
-	rebooted bool   // a node has had to wait for the end of a session from before the term (P5)
-	over     bool
+	newestSession uint64 // the newest session at the start of the term
+	survivor      bool   // a session from before the term has reconnected
+	rebooted      bool   // a node has had to wait for the end of a session from before the term (P5)
+	done          bool
 }
 
 func newColdStart(cfg Config, st *fsm.State) coldStart {
 	c := coldStart{survivor: cfg.Servers == nil}
 	for n := range st.Nodes() {
-		c.newest = max(c.newest, n.Session.Seq)
+		c.newestSession = max(c.newestSession, n.Session.Seq)
 	}
 	return c
 }
@@ -29,7 +29,7 @@ func (m *Machine) awaitsNodes() bool {
 	if c.rebooted {
 		deadline = m.recoveredBy()
 	}
-	if c.survivor || c.over || m.now >= deadline {
+	if c.survivor || c.done || m.now >= deadline {
 		return false
 	}
 	absent := func(n sup.NodeName) bool { return m.members[n] == nil || !m.members[n].connected() }
@@ -37,15 +37,15 @@ func (m *Machine) awaitsNodes() bool {
 	for n := range m.st.Nodes() {
 		missing = missing || !n.Drained && absent(n.Name)
 	}
-	if c.over = !missing; missing {
+	if c.done = !missing; missing {
 		m.placer.againAt = min(m.placer.againAt, deadline)
 	}
 	return missing
 }
 
-// avoided returns the nodes that a child should avoid. If every node was lost, having lost the
+// nodesToAvoid returns the nodes that a child should avoid. If every node was lost, having lost the
 // child says nothing against its previous node.
-func (m *Machine) avoided(c *fsm.Child) []sup.NodeName {
+func (m *Machine) nodesToAvoid(c *fsm.Child) []sup.NodeName {
 	lost := c.LastExit != nil && c.LastExit.Reason == sup.ExitNodeDown && c.Suspect == nil
 	if lost && m.recovering() {
 		return nil

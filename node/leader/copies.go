@@ -18,7 +18,7 @@ func (m *Machine) displaces(v *member, instance uint64) bool {
 // so one of the two is a copy, unless the holder itself is asking: without a boot ID, earlier releases
 // changed their instance in a restart in place.
 func (m *Machine) answerInUse(s *stream, v *member, r *fsm.Register) {
-	m.cold.rebooted = m.cold.rebooted || v.session.Seq <= m.cold.newest
+	m.cold.rebooted = m.cold.rebooted || v.session.Seq <= m.cold.newestSession
 	a := &lease.Registered{Nonce: r.Nonce, Current: v.session, InUse: true, CannotResume: r.Resumes}
 	if v.stream != s && v.renewedAt > s.openedAt+m.st.Lease().TTL {
 		a.Refused = fmt.Sprintf("node %s is already running at %s", v.name, m.st.Node(v.name).Addr)

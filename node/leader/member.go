@@ -126,7 +126,7 @@ func (m *Machine) isCandidate(v *member) bool {
 func (m *Machine) recordContact(v *member) {
 	m.stopProbe(v)
 	m.noteHeartbeat(v.name)
-	m.cold.survivor = m.cold.survivor || v.session.Seq <= m.cold.newest
+	m.cold.survivor = m.cold.survivor || v.session.Seq <= m.cold.newestSession
 	wasCandidate := m.isCandidate(v)
 	v.lastContact = m.now
 	if !wasCandidate && m.isCandidate(v) {

@@ -74,7 +74,7 @@ func (w *entryPlan) place(t target) {
 	if t.sel.Kind != sup.SelectCustom {
 		node, ok = w.choose(t, eligible)
 	} else if len(eligible) > 0 {
-		if node, problem = w.custom(t, without(eligible, m.avoided(t.child))); problem != nil {
+		if node, problem = w.custom(t, without(eligible, m.nodesToAvoid(t.child))); problem != nil {
 			words = problemLine(problem)
 		}
 		ok = node != ""
@@ -117,7 +117,7 @@ func (w *entryPlan) choose(t target, eligible []sup.Candidate) (sup.NodeName, bo
 		return to, true
 	}
 	lacking := m.lackImage(t, eligible)
-	if eligible = without(without(w.withoutSelf(t, eligible), m.avoided(t.child)), lacking); t.spread != "" && !prefers(t.sel, eligible) {
+	if eligible = without(without(w.withoutSelf(t, eligible), m.nodesToAvoid(t.child)), lacking); t.spread != "" && !prefers(t.sel, eligible) {
 		eligible = w.spread(t, eligible)
 	}
 	if set := setOf(t.child); set.Child != "" && t.sel.Spreads() {

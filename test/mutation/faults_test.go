@@ -97,7 +97,7 @@ var faults = []fault{
 		"if c.rebooted {", "if false {",
 		"TestAnyColdStart"},
 	{"copy_counts_as_reboot", "node/leader/copies.go",
-		"m.cold.rebooted || v.session.Seq <= m.cold.newest", "true",
+		"m.cold.rebooted || v.session.Seq <= m.cold.newestSession", "true",
 		"TestAnyColdStart"},
 	// Durability.
 	{"log_is_never_synced", "node/store/store.go",
