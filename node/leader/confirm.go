@@ -17,12 +17,12 @@ const (
 
 // confirmations holds the Machine's renewals and reads while they wait for rounds (L8).
 type confirmations struct {
-	last    uint64
-	open    []confirmation // oldest first
-	waiting []ReadAsked    // for the next round
-	applies []ReadAsked    // confirmed, until their commit index is applied
+	lastID        uint64
+	open          []confirmation // oldest first
+	waiting       []ReadAsked    // for the next round
+	awaitingApply []ReadAsked    // confirmed, until their commit index is applied
 
-	lastEntry, lastChange Instant // when an entry was last proposed, and one that is activity
+	lastEntry, lastActivity Instant // when an entry was last proposed, and one that is activity
 }
 
 type confirmation struct {
@@ -36,8 +36,8 @@ func (m *Machine) usesRounds() bool {
 	return m.cfg.Rounds && (feature.ConfirmationRounds.In(m.st.Version()) || m.mutant(RoundsBeforeUpgrade)) && !m.mutant(RenewalsWaitForDisk)
 }
 
-// read queues a linearizable read (R1).
-func (m *Machine) read(ev ReadAsked) {
+// queueRead queues a linearizable read (R1).
+func (m *Machine) queueRead(ev ReadAsked) {
 	switch {
 	case m.mutant(ReadWithoutIndex):
 		m.emit(ReadReady{ID: ev.ID, Index: m.st.Index()})
@@ -54,18 +54,18 @@ func (m *Machine) beginRound() {
 	if !m.usesRounds() || len(c.open) >= MaxInFlight || len(c.waiting) == 0 && m.now < m.grants.confirmAt {
 		return
 	}
-	c.last++
-	c.open = append(c.open, confirmation{id: c.last, renewals: m.grants.attachRenewals(), reads: c.waiting})
+	c.lastID++
+	c.open = append(c.open, confirmation{id: c.lastID, renewals: m.grants.attachRenewals(), reads: c.waiting})
 	c.waiting = nil
-	m.emit(Confirm{Round: c.last})
+	m.emit(Confirm{Round: c.lastID})
 }
 
-// confirmed answers the renewals that waited for a round.
-func (m *Machine) confirmed(ev Confirmed) {
+// roundConfirmed answers the renewals that waited for a round.
+func (m *Machine) roundConfirmed(ev Confirmed) {
 	c := &m.confirms
 	for len(c.open) > 0 && c.open[0].id <= ev.Round {
 		m.answerRenewals(c.open[0].renewals)
-		c.applies = append(c.applies, c.open[0].reads...)
+		c.awaitingApply = append(c.awaitingApply, c.open[0].reads...)
 		c.open = slices.Delete(c.open, 0, 1)
 	}
 }
@@ -73,7 +73,7 @@ func (m *Machine) confirmed(ev Confirmed) {
 // answerReads answers confirmed reads. A follower may have applied, and shown to a client, any entry
 // that was committed when the read arrived.
 func (m *Machine) answerReads() {
-	m.confirms.applies = slices.DeleteFunc(m.confirms.applies, func(r ReadAsked) bool {
+	m.confirms.awaitingApply = slices.DeleteFunc(m.confirms.awaitingApply, func(r ReadAsked) bool {
 		applied := r.Committed <= m.st.Index() || m.mutant(ReadBeforeApply)
 		if applied {
 			m.emit(ReadReady{ID: r.ID, Index: m.st.Index()})
@@ -99,12 +99,12 @@ func (m *Machine) tickAt() Instant {
 	if len(m.proposals.open) > 0 || m.mutant(NoTicks) {
 		return never
 	}
-	c, h := &m.confirms, m.st.Lease().H
+	c, renewInterval := &m.confirms, m.st.Lease().H
 	if m.unresponsive.awaited && m.unresponsive.answered {
 		return c.lastEntry
 	}
 	if m.st.NeedsTicks() {
-		return c.lastEntry + h
+		return c.lastEntry + renewInterval
 	}
-	return c.lastEntry + max(h, min((c.lastEntry-c.lastChange)/idleDivisor, idleTick))
+	return c.lastEntry + max(renewInterval, min((c.lastEntry-c.lastActivity)/idleDivisor, idleTick))
 }

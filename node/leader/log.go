@@ -75,7 +75,7 @@ func (m *Machine) buildEntry() (*proposal, fsm.Entry) {
 		e.Commands = []fsm.Command{{Tick: &fsm.Tick{}}}
 	}
 	if isActivity(&e) {
-		m.confirms.lastChange = m.now
+		m.confirms.lastActivity = m.now
 	}
 	m.confirms.lastEntry = m.now
 	e.Unresponsive, m.unresponsive.answered = m.unresponsiveNodes(), false

@@ -129,7 +129,7 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 	for n := range st.Nodes() {
 		m.syncMember(n)
 	}
-	m.confirms.lastEntry, m.confirms.lastChange = now, now
+	m.confirms.lastEntry, m.confirms.lastActivity = now, now
 	m.renewals.configure(&m.cfg, m.usesRounds())
 	m.approveLiveSessions()
 	m.shutdown.repeatAt = never
@@ -204,9 +204,9 @@ func (m *Machine) handle(ev Event) {
 	case Asked:
 		m.queueRequest(ev)
 	case ReadAsked:
-		m.read(ev)
+		m.queueRead(ev)
 	case Confirmed:
-		m.confirmed(ev)
+		m.roundConfirmed(ev)
 	case Committed:
 		m.committed(ev)
 	case Failed:

@@ -27,7 +27,7 @@ func withLateNode(t *testing.T) *world {
 func (w *world) renewBoth(left int64) {
 	w.run(500 * ms)
 	w.step(w.renewal("n1", timelyLeft), w.renewal("n2", left))
-	w.step(Confirmed{Round: w.m.confirms.last})
+	w.step(Confirmed{Round: w.m.confirms.lastID})
 }
 
 func (w *world) startMany(name sup.Name, sel *sup.Selector, n int) {

@@ -126,7 +126,7 @@ var faults = []fault{
 		"lead.Driver.ReadIndex(wait)", "s.replica.Committed(), wait.Err()",
 		"TestIsolatedLeaderAnswersNoRead"},
 	{"read_skips_round", "node/leader/confirm.go",
-		"m.confirms.waiting = append(m.confirms.waiting, ev)", "m.confirms.applies = append(m.confirms.applies, ev)",
+		"m.confirms.waiting = append(m.confirms.waiting, ev)", "m.confirms.awaitingApply = append(m.confirms.awaitingApply, ev)",
 		"TestR1ReadWaitsForRoundAndCommitIndex"},
 	// Clocks.
 	{"lease_clock_ignores_suspension", "node/clock/boot_linux.go",
