@@ -18,18 +18,18 @@ const (
 // selectorCalls tracks custom selector calls (S29), which run concurrently with the state machine.
 // Calls for one supervisor are sequential, so that each sees the previous placement.
 type selectorCalls struct {
-	last   uint64 // ID of the latest call
-	asking map[sup.Name]selectorCall
-	chosen map[sup.Key]selectorResult // results that are not yet proposed
-	behind bool                       // other children wait for a call to return
+	lastID     uint64 // ID of the latest call
+	running    map[sup.Name]selectorCall
+	chosen     map[sup.Key]selectorResult // results that are not yet proposed
+	backlogged bool                       // other children wait for a call to return
 }
 
 // selectorCall is a custom selector call for a child at a particular seat.
 type selectorCall struct {
-	id    uint64
-	key   sup.Key
-	seat  uint64
-	given []sup.NodeName
+	id         uint64
+	key        sup.Key
+	seat       uint64
+	candidates []sup.NodeName
 }
 
 // selectorResult is the node that a call chose, or the reason that it chose none.
@@ -40,7 +40,7 @@ type selectorResult struct {
 }
 
 func newSelectorCalls() selectorCalls {
-	return selectorCalls{asking: map[sup.Name]selectorCall{}, chosen: map[sup.Key]selectorResult{}}
+	return selectorCalls{running: map[sup.Name]selectorCall{}, chosen: map[sup.Key]selectorResult{}}
 }
 
 // hasSelector reports whether this leader's program has the selector.
@@ -48,9 +48,9 @@ func (m *Machine) hasSelector(name string) bool {
 	return m.cfg.HasSelector != nil && m.cfg.HasSelector(name)
 }
 
-// custom is the node that a child's custom selector chose. With neither a node nor a problem the child waits for the answer.
-func (w *entryPlan) custom(t target, eligible []sup.Candidate) (sup.NodeName, *sup.Problem) {
-	m, cu, key := w.m, &w.m.placer.selectorCalls, t.child.Key
+// chooseCustom is the node that a child's custom selector chose. With neither a node nor a problem the child waits for the answer.
+func (w *entryPlan) chooseCustom(t target, eligible []sup.Candidate) (sup.NodeName, *sup.Problem) {
+	m, calls, key := w.m, &w.m.placer.selectorCalls, t.child.Key
 	switch {
 	case t.predicted: // the selector is called once the child is in the state
 		return "", nil
@@ -58,23 +58,23 @@ func (w *entryPlan) custom(t target, eligible []sup.Candidate) (sup.NodeName, *s
 		return "", &sup.Problem{Code: sup.CodeSelectorNotRegistered, Selector: t.sel.Custom, Detail: fmt.Sprintf(
 			"the leader, %s, has no selector %q: register it in the program of every server", m.cfg.Name, t.sel.Custom)}
 	}
-	if a, ok := cu.chosen[key]; ok {
-		delete(cu.chosen, key)
-		if node, problem := m.takeChoice(a, t, eligible); node != "" || problem != nil {
+	if a, ok := calls.chosen[key]; ok {
+		delete(calls.chosen, key)
+		if node, problem := m.resolveSelection(a, t, eligible); node != "" || problem != nil {
 			return node, problem
 		}
 	}
-	if _, busy := cu.asking[key.Supervisor]; busy || len(cu.asking) >= MaxSelecting {
-		cu.behind = true
+	if _, busy := calls.running[key.Supervisor]; busy || len(calls.running) >= MaxSelecting {
+		calls.backlogged = true
 		return "", nil
 	}
-	m.askSelector(t, eligible)
+	m.requestSelection(t, eligible)
 	return "", nil
 }
 
-// takeChoice converts a selector's result to a node or a problem. It returns neither if the result
+// resolveSelection converts a selector's result to a node or a problem. It returns neither if the result
 // is stale.
-func (m *Machine) takeChoice(a selectorResult, t target, eligible []sup.Candidate) (sup.NodeName, *sup.Problem) {
+func (m *Machine) resolveSelection(a selectorResult, t target, eligible []sup.Candidate) (sup.NodeName, *sup.Problem) {
 	refused := func(format string, args ...any) (sup.NodeName, *sup.Problem) {
 		m.placer.againAt = min(m.placer.againAt, m.now+selectorRetryDelay)
 		return "", &sup.Problem{Code: sup.CodeNoAvailableNode, Selector: t.sel.Custom,
@@ -85,7 +85,7 @@ func (m *Machine) takeChoice(a selectorResult, t target, eligible []sup.Candidat
 		return "", nil
 	case a.why != "":
 		return refused("chose no node: %s", a.why)
-	case !slices.Contains(a.given, a.node):
+	case !slices.Contains(a.candidates, a.node):
 		return refused("chose node %q, which is not eligible", a.node)
 	case !slices.ContainsFunc(eligible, func(c sup.Candidate) bool { return c.Name == a.node }):
 		return "", nil
@@ -93,20 +93,20 @@ func (m *Machine) takeChoice(a selectorResult, t target, eligible []sup.Candidat
 	return a.node, nil
 }
 
-// askSelector asks for a child's node.
-func (m *Machine) askSelector(t target, eligible []sup.Candidate) {
-	cu := &m.placer.selectorCalls
-	cu.last++
-	q := selectorCall{id: cu.last, key: t.child.Key, seat: t.child.Seat}
+// requestSelection asks for a child's node.
+func (m *Machine) requestSelection(t target, eligible []sup.Candidate) {
+	calls := &m.placer.selectorCalls
+	calls.lastID++
+	q := selectorCall{id: calls.lastID, key: t.child.Key, seat: t.child.Seat}
 	ask := Select{ID: q.id, Selector: t.sel.Custom, Key: q.key, Child: sup.SelectorChild{
 		Supervisor: q.key.Supervisor, Spec: t.child.Spec.Clone(), LastNode: t.child.LastNode, RestartCount: t.child.RestartCount,
 	}}
 	ask.Child.Spec.ID = q.key.Child // a spec that replicas share has none
 	for _, c := range eligible {
-		q.given = append(q.given, c.Name)
+		q.candidates = append(q.candidates, c.Name)
 		ask.Nodes = append(ask.Nodes, selectorNode(m.st.Node(c.Name), c.Children))
 	}
-	cu.asking[q.key.Supervisor] = q
+	calls.running[q.key.Supervisor] = q
 	m.emit(ask)
 }
 
@@ -114,16 +114,16 @@ func selectorNode(n *fsm.Node, children int) sup.SelectorNode {
 	return sup.SelectorNode{Name: n.Name, Tags: n.ConfiguredTags(), Children: children, Behaviors: slices.Clone(n.Behaviors)}
 }
 
-// selected handles the result of a call.
-func (m *Machine) selected(ev Selected) {
+// selectorAnswered handles the result of a call.
+func (m *Machine) selectorAnswered(ev Selected) {
 	pl := &m.placer
-	q, ok := pl.selectorCalls.asking[ev.Key.Supervisor]
+	q, ok := pl.selectorCalls.running[ev.Key.Supervisor]
 	if !ok || q.id != ev.ID {
 		return
 	}
-	delete(pl.selectorCalls.asking, ev.Key.Supervisor)
-	if pl.selectorCalls.behind {
-		pl.selectorCalls.behind, pl.rescan = false, true
+	delete(pl.selectorCalls.running, ev.Key.Supervisor)
+	if pl.selectorCalls.backlogged {
+		pl.selectorCalls.backlogged, pl.rescan = false, true
 	}
 	if c := m.st.Child(q.key); c == nil || !c.Wants || c.Seat != q.seat {
 		return

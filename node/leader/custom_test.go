@@ -160,7 +160,7 @@ func TestS29SelectorIsRetriedForPendingChild(t *testing.T) {
 	w.ask(fsm.Command{TerminateChild: &fsm.TerminateChild{Key: key("a", "x")}})
 	w.settle()
 	w.answer(q[0], "n2", "")
-	w.want(w.st.Child(key("a", "x")) == nil && len(w.m.placer.selectorCalls.asking)+len(w.m.placer.selectorCalls.chosen) == 0, "nothing is left of it")
+	w.want(w.st.Child(key("a", "x")) == nil && len(w.m.placer.selectorCalls.running)+len(w.m.placer.selectorCalls.chosen) == 0, "nothing is left of it")
 }
 
 // Application selectors that hang, panic or run slowly do not affect the leader's loop.

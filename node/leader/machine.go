@@ -214,7 +214,7 @@ func (m *Machine) handle(ev Event) {
 	case Probed:
 		m.probeFinished(ev)
 	case Selected:
-		m.selected(ev)
+		m.selectorAnswered(ev)
 	case StartsChecked:
 		m.startsChecked(ev)
 	case CaughtUp:

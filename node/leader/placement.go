@@ -74,7 +74,7 @@ func (w *entryPlan) place(t target) {
 	if t.sel.Kind != sup.SelectCustom {
 		node, ok = w.choose(t, eligible)
 	} else if len(eligible) > 0 {
-		if node, problem = w.custom(t, without(eligible, m.nodesToAvoid(t.child))); problem != nil {
+		if node, problem = w.chooseCustom(t, without(eligible, m.nodesToAvoid(t.child))); problem != nil {
 			words = problemLine(problem)
 		}
 		ok = node != ""
