@@ -182,7 +182,7 @@ func TestS29SelectorsRunOutsideDriverLoop(t *testing.T) {
 		} {
 			began := time.Now()
 			d.selectNode(Select{ID: 1, Selector: name, Nodes: []sup.SelectorNode{{Name: "n1", Tags: map[string]string{}}}})
-			if in := <-d.in; in.ev != want {
+			if in := <-d.inputs; in.ev != want {
 				t.Errorf("%s: %+v", name, in.ev)
 			}
 			if took := time.Since(began); took > 100*time.Millisecond {
@@ -194,14 +194,14 @@ func TestS29SelectorsRunOutsideDriverLoop(t *testing.T) {
 		}
 		refused := 0
 		for range maxSelectors {
-			if ev := (<-d.in).ev.(Selected); strings.Contains(ev.Why, "have not returned") {
+			if ev := (<-d.inputs).ev.(Selected); strings.Contains(ev.Why, "have not returned") {
 				refused++
 			}
 		}
 		if refused != 1 {
 			t.Errorf("%d were refused", refused)
 		}
-		d.end() // a hung selector does not block this
+		d.stop() // a hung selector does not block this
 		close(hang)
 	})
 }

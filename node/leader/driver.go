@@ -18,8 +18,8 @@ const (
 	// maxInputs bounds the state machine's input queue. It exceeds the limit on nodes, because every
 	// agent may answer the orders of one entry at the same time.
 	maxInputs = 16384
-	// maxTurn bounds the queued inputs of one turn, so that Apply is not kept waiting.
-	maxTurn = 256
+	// maxStepInputs bounds the queued inputs of one turn, so that Apply is not kept waiting.
+	maxStepInputs = 256
 	// MaxReads bounds the reads that wait; more are refused as busy.
 	MaxReads = 16384
 )
@@ -72,44 +72,44 @@ type Options struct {
 // Driver runs the Machine of one term and owns its goroutine, timer, streams and probes. Its
 // methods are safe for concurrent use; calls made before Run wait for it.
 type Driver struct {
-	o   Options
-	log hclog.Logger
-	in  chan input
+	opts   Options
+	log    hclog.Logger
+	inputs chan input
 	// wake makes the loop read its queues. Routine renewals do not signal it.
 	wake chan struct{}
 
-	life   context.Context // ends with Run
-	cancel context.CancelFunc
+	termCtx context.Context // ends with Run
+	cancel  context.CancelFunc
 
-	entries   chan Propose   // proposed, not yet handed to the log; MaxInFlight have room
-	ticks     chan Propose   // for overdue renewals
-	futures   chan pending   // handed to the log
-	committed chan pending   // the Machine's committed entries, until they are applied
-	applied   chan Committed // read before the input queue, because orders and replies wait for them
-	renewals  *Renewals
-	asked     chan struct{} // signaled when renewals.Due changes
+	entries    chan Propose      // proposed, not yet handed to the log; MaxInFlight have room
+	ticks      chan Propose      // for overdue renewals
+	futures    chan pendingEntry // handed to the log
+	committed  chan pendingEntry // the Machine's committed entries, until they are applied
+	applied    chan Committed    // read before the input queue, because orders and replies wait for them
+	renewals   *Renewals
+	dueChanged chan struct{} // signaled when renewals.Due changes
 
-	serial atomic.Uint64 // numbers streams, requests and reads
+	lastID atomic.Uint64 // numbers streams, requests and reads
 
 	// These fields belong to the goroutine of Run.
-	machine *Machine
-	streams map[uint64]*outbox
-	asks    map[uint64]chan<- fsm.Result
-	reads   map[uint64]chan<- uint64
-	probes  map[sup.NodeName]context.CancelFunc
-	rang    <-chan struct{}
-	unwake  func()
+	machine    *Machine
+	streams    map[uint64]*outbox
+	requests   map[uint64]chan<- fsm.Result
+	reads      map[uint64]chan<- uint64
+	probes     map[sup.NodeName]context.CancelFunc
+	timerFired <-chan struct{}
+	stopTimer  func()
 
 	mu     sync.Mutex // guards closed, tasks' growth, and the fields from lanes on
 	closed bool
 	tasks  sync.WaitGroup
 
-	selecting chan struct{}      // a semaphore for running custom selectors
-	lanes     map[uint64]*outbox // of all streams
-	leases    map[sup.NodeName]Instant
-	queries   map[raft.ServerID]int // running, by voter
-	confirmed Confirmed             // not yet passed to the Machine
-	running   bool
+	selectorSlots chan struct{}      // a semaphore for running custom selectors
+	outboxes      map[uint64]*outbox // of all streams
+	leases        map[sup.NodeName]Instant
+	queries       map[raft.ServerID]int // running, by voter
+	confirmed     Confirmed             // not yet passed to the Machine
+	running       bool
 }
 
 // input is an event for the state machine, with the driver's data for replying to it.
@@ -120,8 +120,8 @@ type input struct {
 	index  chan<- uint64     // of ReadAsked
 }
 
-// pending is an in-flight entry and the renewals that its commit grants.
-type pending struct {
+// pendingEntry is an in-flight entry and the renewals that its commit grants.
+type pendingEntry struct {
 	proposal uint64 // 0 = the driver's own
 	future   Future
 	renewals Batch
@@ -129,19 +129,19 @@ type pending struct {
 
 // NewDriver returns the driver for a term whose Establish entry is applied.
 func NewDriver(o Options) *Driver {
-	life, cancel := context.WithCancel(context.Background())
+	termCtx, cancel := context.WithCancel(context.Background())
 	o.Machine.ChecksStarts = o.CheckStarts != nil
 	o.Machine.Rounds = o.Voters != nil
 	o.Machine.Renewals = NewRenewals()
 	o.Machine.HasSelector = func(name string) bool { _, ok := o.Selectors.Get(name); return ok }
 	return &Driver{
-		o: o, log: o.Logger, life: life, cancel: cancel, selecting: make(chan struct{}, maxSelectors),
-		in: make(chan input, maxInputs), wake: make(chan struct{}, 1),
-		entries: make(chan Propose, MaxInFlight), ticks: make(chan Propose), futures: make(chan pending, MaxInFlight),
-		committed: make(chan pending, MaxInFlight), applied: make(chan Committed, MaxInFlight),
-		renewals: o.Machine.Renewals, asked: make(chan struct{}, 1), lanes: map[uint64]*outbox{},
-		streams: map[uint64]*outbox{}, asks: map[uint64]chan<- fsm.Result{}, reads: map[uint64]chan<- uint64{},
-		probes: map[sup.NodeName]context.CancelFunc{}, unwake: func() {}, leases: map[sup.NodeName]Instant{},
+		opts: o, log: o.Logger, termCtx: termCtx, cancel: cancel, selectorSlots: make(chan struct{}, maxSelectors),
+		inputs: make(chan input, maxInputs), wake: make(chan struct{}, 1),
+		entries: make(chan Propose, MaxInFlight), ticks: make(chan Propose), futures: make(chan pendingEntry, MaxInFlight),
+		committed: make(chan pendingEntry, MaxInFlight), applied: make(chan Committed, MaxInFlight),
+		renewals: o.Machine.Renewals, dueChanged: make(chan struct{}, 1), outboxes: map[uint64]*outbox{},
+		streams: map[uint64]*outbox{}, requests: map[uint64]chan<- fsm.Result{}, reads: map[uint64]chan<- uint64{},
+		probes: map[sup.NodeName]context.CancelFunc{}, stopTimer: func() {}, leases: map[sup.NodeName]Instant{},
 		queries: map[raft.ServerID]int{},
 	}
 }
@@ -150,19 +150,19 @@ func NewDriver(o Options) *Driver {
 // the reason; the caller must give up leadership. On return all goroutines have exited, all streams
 // are closed, and pending calls fail with ErrOver.
 func (d *Driver) Run(ctx context.Context) error {
-	if err := d.begin(); err != nil {
+	if err := d.markRunning(); err != nil {
 		return err
 	}
-	d.task(d.propose)
-	d.task(d.confirmOverdue)
-	d.task(d.await)
-	d.task(d.awaitApplied)
+	d.goTask(d.submitEntries)
+	d.goTask(d.confirmOverdue)
+	d.goTask(d.awaitCommits)
+	d.goTask(d.awaitApplied)
 	err := d.loop(ctx)
-	d.end()
+	d.stop()
 	return err
 }
 
-func (d *Driver) begin() error {
+func (d *Driver) markRunning() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.running || d.closed {
@@ -172,19 +172,19 @@ func (d *Driver) begin() error {
 	return nil
 }
 
-// end stops everything and waits for it.
-func (d *Driver) end() {
+// stop stops everything and waits for it.
+func (d *Driver) stop() {
 	d.mu.Lock()
 	d.closed = true
 	d.mu.Unlock()
 	d.cancel()
-	d.unwake()
+	d.stopTimer()
 	d.tasks.Wait()
 }
 
-// enter registers a task that shutdown waits for until tasks.Done. It returns false after shutdown
+// addTask registers a task that shutdown waits for until tasks.Done. It returns false after shutdown
 // has begun.
-func (d *Driver) enter() bool {
+func (d *Driver) addTask() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.closed {
@@ -193,9 +193,9 @@ func (d *Driver) enter() bool {
 	return !d.closed
 }
 
-// task runs f in a goroutine that Run waits for, unless the term has ended.
-func (d *Driver) task(f func()) {
-	if d.enter() {
+// goTask runs f in a goroutine that Run waits for, unless the term has ended.
+func (d *Driver) goTask(f func()) {
+	if d.addTask() {
 		go func() {
 			defer d.tasks.Done()
 			f()
@@ -205,36 +205,36 @@ func (d *Driver) task(f func()) {
 
 // loop is the one goroutine that steps the machine.
 func (d *Driver) loop(ctx context.Context) error {
-	d.o.View(func(st *fsm.State) { d.machine = New(d.o.Machine, d.o.Clock.Now(), st) })
-	turn := make([]Event, 0, maxTurn)
-	turn = append(turn, Tick{})
+	d.opts.View(func(st *fsm.State) { d.machine = New(d.opts.Machine, d.opts.Clock.Now(), st) })
+	events := make([]Event, 0, maxStepInputs)
+	events = append(events, Tick{})
 	for {
 		var acts []Action
-		d.o.View(func(st *fsm.State) { acts = d.machine.StepAll(turn, d.o.Clock.Now(), st) })
+		d.opts.View(func(st *fsm.State) { acts = d.machine.StepAll(events, d.opts.Clock.Now(), st) })
 		for _, a := range acts {
 			if err := d.execute(a); err != nil {
 				return err
 			}
 		}
-		clear(turn) // events can refer to large requests
-		turn = turn[:0]
+		clear(events) // events can refer to large requests
+		events = events[:0]
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-d.rang:
-			d.rang = nil
-			turn = append(turn, Tick{})
+		case <-d.timerFired:
+			d.timerFired = nil
+			events = append(events, Tick{})
 		case <-d.wake:
 		}
-		inputs := min(len(d.in), maxTurn) // counted first, so that Failed follows earlier results
-		turn = d.takeConfirmed(turn)
+		inputs := min(len(d.inputs), maxStepInputs) // counted first, so that Failed follows earlier results
+		events = d.takeConfirmed(events)
 		for range len(d.applied) {
-			turn = append(turn, <-d.applied)
+			events = append(events, <-d.applied)
 		}
 		for range inputs {
-			turn = d.accept(turn, <-d.in)
+			events = d.appendInput(events, <-d.inputs)
 		}
-		if len(d.in) > 0 {
+		if len(d.inputs) > 0 {
 			signal(d.wake)
 		}
 	}
@@ -248,8 +248,8 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// accept adds an input's event to a turn, and keeps its reply channel.
-func (d *Driver) accept(turn []Event, in input) []Event {
+// appendInput adds an input's event to a turn, and keeps its reply channel.
+func (d *Driver) appendInput(events []Event, in input) []Event {
 	switch ev := in.ev.(type) {
 	case StreamUp:
 		d.streams[ev.Stream] = in.out
@@ -259,15 +259,15 @@ func (d *Driver) accept(turn []Event, in input) []Event {
 			out.close()
 		}
 	case Asked:
-		d.asks[ev.ID] = in.result
+		d.requests[ev.ID] = in.result
 	case ReadAsked:
 		if len(d.reads) >= MaxReads {
 			close(in.index) // refused
-			return turn
+			return events
 		}
 		d.reads[ev.ID] = in.index
 	}
-	return append(turn, in.ev)
+	return append(events, in.ev)
 }
 
 // execute performs an action. It never blocks: entries has capacity for MaxInFlight proposals, and
@@ -286,8 +286,8 @@ func (d *Driver) execute(a Action) error {
 			out.close()
 		}
 	case Answer:
-		if reply := d.asks[a.ID]; reply != nil {
-			delete(d.asks, a.ID)
+		if reply := d.requests[a.ID]; reply != nil {
+			delete(d.requests, a.ID)
 			reply <- a.Result
 		}
 	case ReadReady:
@@ -305,16 +305,16 @@ func (d *Driver) execute(a Action) error {
 			stop()
 		}
 	case CatchUp:
-		d.task(func() {
-			d.o.CatchUp(d.life, a.Index, a.Servers)
-			d.put(input{ev: CaughtUp{Index: a.Index}})
+		d.goTask(func() {
+			d.opts.CatchUp(d.termCtx, a.Index, a.Servers)
+			d.enqueue(input{ev: CaughtUp{Index: a.Index}})
 		})
 	case CheckStarts:
-		d.task(func() { d.put(input{ev: StartsChecked{Unfit: d.o.CheckStarts(d.life, a.Starts)}}) })
+		d.goTask(func() { d.enqueue(input{ev: StartsChecked{Unfit: d.opts.CheckStarts(d.termCtx, a.Starts)}}) })
 	case HandOver:
 		d.log.Info("transferring leadership", "to", a.To, "reason", a.Why)
-		d.task(func() {
-			if err := d.o.HandOver(d.life, a.To); err != nil && d.life.Err() == nil {
+		d.goTask(func() {
+			if err := d.opts.HandOver(d.termCtx, a.To); err != nil && d.termCtx.Err() == nil {
 				d.log.Warn("leadership transfer failed", "to", a.To, "error", err)
 			}
 		})
@@ -323,54 +323,54 @@ func (d *Driver) execute(a Action) error {
 	case Select:
 		d.selectNode(a)
 	case Wake:
-		d.unwake()
-		d.rang, d.unwake = d.o.Clock.After(a.At)
+		d.stopTimer()
+		d.timerFired, d.stopTimer = d.opts.Clock.After(a.At)
 	}
 	return nil
 }
 
 // AnnounceResignation tells the state machine that its node is about to leave.
-func (d *Driver) AnnounceResignation() { d.put(input{ev: Resigning{}}) }
+func (d *Driver) AnnounceResignation() { d.enqueue(input{ev: Resigning{}}) }
 
 // SetTime gives the scheduler the time on which the voters agree.
-func (d *Driver) SetTime(t TimeAgreed) { d.put(input{ev: t}) }
+func (d *Driver) SetTime(t TimeAgreed) { d.enqueue(input{ev: t}) }
 
-// put queues an input for the loop. It returns false once the term has ended.
-func (d *Driver) put(in input) bool {
+// enqueue queues an input for the loop. It returns false once the term has ended.
+func (d *Driver) enqueue(in input) bool {
 	select {
-	case <-d.life.Done():
+	case <-d.termCtx.Done():
 		return false
 	default:
 	}
 	select {
-	case d.in <- in:
+	case d.inputs <- in:
 		signal(d.wake)
 		return true
-	case <-d.life.Done():
+	case <-d.termCtx.Done():
 		return false
 	}
 }
 
-// propose encodes entries and appends them in order.
-func (d *Driver) propose() {
+// submitEntries encodes entries and appends them in order.
+func (d *Driver) submitEntries() {
 	for {
 		var p Propose
 		select {
-		case <-d.life.Done():
+		case <-d.termCtx.Done():
 			return
 		case p = <-d.entries:
 		case p = <-d.ticks:
 		}
-		p.Entry.Wall = d.o.Wall()
+		p.Entry.Wall = d.opts.Wall()
 		renewals := d.renewals.Attach(&p.Entry)
 		b, err := fsm.Encode(p.Entry, p.Version)
 		if err != nil {
-			d.put(input{ev: Failed{Proposal: p.Proposal, Why: err.Error()}})
+			d.enqueue(input{ev: Failed{Proposal: p.Proposal, Why: err.Error()}})
 			return
 		}
 		select {
-		case d.futures <- pending{p.Proposal, d.o.Propose(b), renewals}:
-		case <-d.life.Done():
+		case d.futures <- pendingEntry{p.Proposal, d.opts.Propose(b), renewals}:
+		case <-d.termCtx.Done():
 			return
 		}
 	}
@@ -383,38 +383,38 @@ func (d *Driver) confirmOverdue() {
 	defer func() { release() }()
 	for {
 		select {
-		case <-d.life.Done():
+		case <-d.termCtx.Done():
 			return
-		case <-d.asked:
+		case <-d.dueChanged:
 			release()
-			late, release = d.o.Clock.After(d.renewals.Due())
+			late, release = d.opts.Clock.After(d.renewals.Due())
 			continue
 		case <-late:
 			late = nil
 		}
-		switch a := d.renewals.Overdue(d.o.Clock.Now()).(type) {
+		switch a := d.renewals.Overdue(d.opts.Clock.Now()).(type) {
 		case Confirm:
 			d.confirm(a)
 		case Propose:
 			select {
 			case d.ticks <- a:
-			case <-d.life.Done():
+			case <-d.termCtx.Done():
 			}
 		}
 	}
 }
 
-// await waits for proposals to commit, in order, and grants their attached renewals.
-func (d *Driver) await() {
+// awaitCommits waits for proposals to commit, in order, and grants their attached renewals.
+func (d *Driver) awaitCommits() {
 	for {
 		select {
-		case <-d.life.Done():
+		case <-d.termCtx.Done():
 			return
 		case p := <-d.futures:
-			term, err := p.future.Committed(d.life)
-			d.grant(d.renewals.Settle(p.renewals, term, err, d.o.Clock.Now()))
+			term, err := p.future.Committed(d.termCtx)
+			d.grant(d.renewals.Settle(p.renewals, term, err, d.opts.Clock.Now()))
 			if err != nil {
-				d.put(input{ev: Failed{Proposal: p.proposal, Why: err.Error()}})
+				d.enqueue(input{ev: Failed{Proposal: p.proposal, Why: err.Error()}})
 				return
 			}
 			if p.proposal != 0 {
@@ -428,12 +428,12 @@ func (d *Driver) await() {
 func (d *Driver) awaitApplied() {
 	for {
 		select {
-		case <-d.life.Done():
+		case <-d.termCtx.Done():
 			return
 		case p := <-d.committed:
-			applied, err := p.future.Wait(d.life)
+			applied, err := p.future.Wait(d.termCtx)
 			if err != nil {
-				d.put(input{ev: Failed{Proposal: p.proposal, Why: err.Error()}})
+				d.enqueue(input{ev: Failed{Proposal: p.proposal, Why: err.Error()}})
 				return
 			}
 			d.applied <- Committed{Proposal: p.proposal, Applied: applied} // has room for all in flight

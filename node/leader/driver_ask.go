@@ -25,7 +25,7 @@ func (d *Driver) askInParts(ctx context.Context, c fsm.Command, large *Manifest)
 	}
 	var answer fsm.Result
 	var answered, whole bool
-	d.o.View(func(st *fsm.State) {
+	d.opts.View(func(st *fsm.State) {
 		whole = !feature.StagedManifests.In(st.Version())
 		answer, answered = st.Refusal(&c)
 	})
@@ -37,7 +37,7 @@ func (d *Driver) askInParts(ctx context.Context, c fsm.Command, large *Manifest)
 	}
 	for {
 		var next fsm.Command
-		d.o.View(func(st *fsm.State) { next = large.Next(st) })
+		d.opts.View(func(st *fsm.State) { next = large.Next(st) })
 		res, err := d.ask(ctx, next)
 		if err != nil || next.Stage == nil || res.Status == fsm.Refused {
 			return res, err
@@ -48,16 +48,16 @@ func (d *Driver) askInParts(ctx context.Context, c fsm.Command, large *Manifest)
 // ask proposes a client's request as it is.
 func (d *Driver) ask(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	reply := make(chan fsm.Result, 1)
-	return ask(ctx, d, input{ev: Asked{ID: d.serial.Add(1), Command: c}, result: reply}, reply)
+	return ask(ctx, d, input{ev: Asked{ID: d.lastID.Add(1), Command: c}, result: reply}, reply)
 }
 
 // ReadIndex returns the index up to which a state must be applied to answer a read that begins now (R1). The error is
 // ErrOver, ctx's, or a *supervisor.Problem when too many reads wait.
 func (d *Driver) ReadIndex(ctx context.Context) (uint64, error) {
-	if d.o.Voters == nil {
+	if d.opts.Voters == nil {
 		return d.Barrier(ctx)
 	}
-	return d.readIndex(ctx, d.o.Voters.Committed())
+	return d.readIndex(ctx, d.opts.Voters.Committed())
 }
 
 // Barrier is like ReadIndex, but waits for a new entry. Every change of the servers that was proposed
@@ -66,7 +66,7 @@ func (d *Driver) Barrier(ctx context.Context) (uint64, error) { return d.readInd
 
 func (d *Driver) readIndex(ctx context.Context, committed uint64) (uint64, error) {
 	reply := make(chan uint64, 1)
-	index, err := ask(ctx, d, input{ev: ReadAsked{ID: d.serial.Add(1), Committed: committed}, index: reply}, reply)
+	index, err := ask(ctx, d, input{ev: ReadAsked{ID: d.lastID.Add(1), Committed: committed}, index: reply}, reply)
 	if err == nil && index == 0 {
 		return 0, &sup.Problem{Code: sup.CodeBusy, Bound: MaxReads, Detail: "the leader has too many reads waiting; try again later"}
 	}
@@ -75,9 +75,9 @@ func (d *Driver) readIndex(ctx context.Context, committed uint64) (uint64, error
 
 func ask[T any](ctx context.Context, d *Driver, in input, reply <-chan T) (answer T, err error) {
 	select {
-	case d.in <- in:
+	case d.inputs <- in:
 		signal(d.wake)
-	case <-d.life.Done():
+	case <-d.termCtx.Done():
 		return answer, ErrOver
 	case <-ctx.Done():
 		return answer, ctx.Err()
@@ -87,7 +87,7 @@ func ask[T any](ctx context.Context, d *Driver, in input, reply <-chan T) (answe
 		return answer, nil
 	case <-ctx.Done():
 		return answer, ctx.Err()
-	case <-d.life.Done():
+	case <-d.termCtx.Done():
 	}
 	select {
 	case answer = <-reply:
@@ -106,5 +106,5 @@ func (d *Driver) LeaseLeft(n sup.NodeName) (left int64, ok bool) {
 	if !ok {
 		return 0, false
 	}
-	return until - d.o.Clock.Now(), true
+	return until - d.opts.Clock.Now(), true
 }

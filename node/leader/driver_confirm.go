@@ -21,7 +21,7 @@ type Voters interface {
 
 // confirm begins a round without blocking.
 func (d *Driver) confirm(c Confirm) {
-	ask, outcome := d.renewals.Begin(c, d.o.Voters.Quorum, d.o.Clock.Now())
+	ask, outcome := d.renewals.Begin(c, d.opts.Voters.Quorum, d.opts.Clock.Now())
 	d.deliver(outcome)
 	for _, voter := range ask {
 		d.mu.Lock()
@@ -35,7 +35,7 @@ func (d *Driver) confirm(c Confirm) {
 
 // query asks a voter for its term until no round needs its answer.
 func (d *Driver) query(voter raft.ServerID) {
-	for pause := int64(minQueryPause); d.life.Err() == nil; {
+	for pause := int64(minQueryPause); d.termCtx.Err() == nil; {
 		d.mu.Lock()
 		round := d.renewals.Awaits(voter)
 		if round == 0 {
@@ -45,24 +45,24 @@ func (d *Driver) query(voter raft.ServerID) {
 		if round == 0 {
 			return
 		}
-		if term, err := d.o.Voters.Term(d.life.Done(), voter); err == nil {
-			d.deliver(d.renewals.Answer(voter, round, term, d.o.Clock.Now()))
-			if term <= d.o.Machine.Term {
+		if term, err := d.opts.Voters.Term(d.termCtx.Done(), voter); err == nil {
+			d.deliver(d.renewals.Answer(voter, round, term, d.opts.Clock.Now()))
+			if term <= d.opts.Machine.Term {
 				continue
 			}
 		}
-		d.sleepUntil(d.o.Clock.Now() + pause)
+		d.sleepUntil(d.opts.Clock.Now() + pause)
 		pause = min(2*pause, maxQueryPause)
 	}
 }
 
 // sleepUntil returns early when the leadership ends.
 func (d *Driver) sleepUntil(at Instant) {
-	rang, release := d.o.Clock.After(at)
+	rang, release := d.opts.Clock.After(at)
 	defer release()
 	select {
 	case <-rang:
-	case <-d.life.Done():
+	case <-d.termCtx.Done():
 	}
 }
 

@@ -11,14 +11,14 @@ func (d *Driver) probe(p Probe) {
 	if stop := d.probes[p.Node]; stop != nil {
 		stop()
 	}
-	ctx, stop := context.WithCancel(d.life)
+	ctx, stop := context.WithCancel(d.termCtx)
 	d.probes[p.Node] = stop
-	d.task(func() {
+	d.goTask(func() {
 		defer stop()
 		for ctx.Err() == nil {
-			again := d.o.Clock.Now() + probePause
-			if refused, x := d.o.Probe(ctx, p.Addr); refused {
-				d.put(input{ev: Probed{Node: p.Node, Session: p.Session, Refused: true, Crash: x}})
+			again := d.opts.Clock.Now() + probePause
+			if refused, x := d.opts.Probe(ctx, p.Addr); refused {
+				d.enqueue(input{ev: Probed{Node: p.Node, Session: p.Session, Refused: true, Crash: x}})
 				return
 			}
 			d.sleepUntil(again)

@@ -9,5 +9,5 @@ type Queues struct {
 
 // Queues returns the current queue lengths.
 func (d *Driver) Queues() Queues {
-	return Queues{Inputs: len(d.in), Entries: len(d.entries), InFlight: len(d.futures)}
+	return Queues{Inputs: len(d.inputs), Entries: len(d.entries), InFlight: len(d.futures)}
 }

@@ -16,23 +16,23 @@ const maxSelectors = 2 * MaxSelecting
 // (S29).
 func (d *Driver) selectNode(a Select) {
 	select {
-	case d.selecting <- struct{}{}:
+	case d.selectorSlots <- struct{}{}:
 	default:
-		d.task(func() {
-			d.put(input{ev: Selected{ID: a.ID, Key: a.Key, Why: fmt.Sprintf("%d calls of custom selectors have not returned", maxSelectors)}})
+		d.goTask(func() {
+			d.enqueue(input{ev: Selected{ID: a.ID, Key: a.Key, Why: fmt.Sprintf("%d calls of custom selectors have not returned", maxSelectors)}})
 		})
 		return
 	}
 	called, answer := make(chan struct{}), make(chan Selected, 1)
 	go func() { // untracked, so that a hung selector cannot block shutdown
-		defer func() { <-d.selecting }()
+		defer func() { <-d.selectorSlots }()
 		close(called)
 		answer <- d.callSelector(a)
 	}()
-	d.task(func() {
+	d.goTask(func() {
 		<-called // a busy machine may take longer than the limit to begin
 		limit := sup.SelectorTimeout.Std()
-		ctx, cancel := context.WithTimeout(d.life, limit)
+		ctx, cancel := context.WithTimeout(d.termCtx, limit)
 		defer cancel()
 		var s Selected
 		select {
@@ -44,7 +44,7 @@ func (d *Driver) selectNode(a Select) {
 				s = Selected{ID: a.ID, Key: a.Key, Why: fmt.Sprintf("it did not answer within %s", limit)}
 			}
 		}
-		d.put(input{ev: s})
+		d.enqueue(input{ev: s})
 	})
 }
 
@@ -57,7 +57,7 @@ func (d *Driver) callSelector(a Select) (s Selected) {
 			d.log.Error("custom selector panicked", "selector", a.Selector, "child", a.Key.String(), "panic", v, "stack", string(debug.Stack()))
 		}
 	}()
-	f, ok := d.o.Selectors.Get(a.Selector)
+	f, ok := d.opts.Selectors.Get(a.Selector)
 	if !ok {
 		s.Why = "it is not registered"
 		return s

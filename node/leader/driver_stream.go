@@ -80,7 +80,7 @@ func (d *Driver) grant(grants []Granted) {
 	for i := range grants {
 		g := &grants[i]
 		d.leases[g.Node] = g.Until
-		if out := d.lanes[g.Stream]; out != nil {
+		if out := d.outboxes[g.Stream]; out != nil {
 			select {
 			case out.grants <- &g.Frame:
 			default:
@@ -92,21 +92,21 @@ func (d *Driver) grant(grants []Granted) {
 // ServeSync serves an agent's stream until it breaks or the term ends, and then closes it.
 func (d *Driver) ServeSync(c Conn) {
 	defer c.Close()
-	if !d.enter() {
+	if !d.addTask() {
 		return
 	}
 	defer d.tasks.Done()
-	defer context.AfterFunc(d.life, func() { c.Close() })()
+	defer context.AfterFunc(d.termCtx, func() { c.Close() })()
 
 	out := &outbox{frames: make(chan *lease.ToAgent, maxOutbox), grants: make(chan *lease.ToAgent, maxGrants), conn: c}
-	id := d.serial.Add(1)
+	id := d.lastID.Add(1)
 	d.setOutbox(id, out)
 	defer d.setOutbox(id, nil)
 	var writer sync.WaitGroup
 	writer.Go(func() { d.write(out) })
-	if d.put(input{ev: StreamUp{Stream: id}, out: out}) {
+	if d.enqueue(input{ev: StreamUp{Stream: id}, out: out}) {
 		d.read(id, c)
-		d.put(input{ev: StreamDown{Stream: id}})
+		d.enqueue(input{ev: StreamDown{Stream: id}})
 	}
 	c.Close()
 	writer.Wait()
@@ -116,8 +116,8 @@ func (d *Driver) ServeSync(c Conn) {
 func (d *Driver) setOutbox(id uint64, out *outbox) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.lanes[id] = out; out == nil {
-		delete(d.lanes, id)
+	if d.outboxes[id] = out; out == nil {
+		delete(d.outboxes, id)
 	}
 }
 
@@ -135,14 +135,14 @@ func (d *Driver) read(id uint64, c Conn) {
 		}
 		var sooner, routine bool
 		if f.Renew != nil {
-			sooner, routine = d.renewals.ask(id, c.Peer(), f.Renew, d.o.Clock.Now())
+			sooner, routine = d.renewals.ask(id, c.Peer(), f.Renew, d.opts.Clock.Now())
 		}
 		if sooner {
-			signal(d.asked)
+			signal(d.dueChanged)
 		}
 		put := d.offer
 		if f.Hello != nil || f.Register != nil || f.Goodbye != nil || f.RestartStep != nil {
-			put = d.put
+			put = d.enqueue
 		}
 		if !put(input{ev: Received{Stream: id, Peer: c.Peer(), Frame: f}}) {
 			return
@@ -157,16 +157,16 @@ func (d *Driver) read(id uint64, c Conn) {
 // queue stays full. It returns false once leadership has ended.
 func (d *Driver) offer(in input) bool {
 	select {
-	case d.in <- in:
+	case d.inputs <- in:
 		return true
 	default:
 	}
-	rang, release := d.o.Clock.After(d.o.Clock.Now() + inputTimeout)
+	rang, release := d.opts.Clock.After(d.opts.Clock.Now() + inputTimeout)
 	defer release()
 	select {
-	case d.in <- in:
+	case d.inputs <- in:
 	case <-rang:
-	case <-d.life.Done():
+	case <-d.termCtx.Done():
 		return false
 	}
 	return true
@@ -180,7 +180,7 @@ func (d *Driver) write(o *outbox) {
 		case f = <-o.grants:
 		default:
 			select {
-			case <-d.life.Done():
+			case <-d.termCtx.Done():
 				return
 			case f = <-o.grants:
 			case f, ok = <-o.frames:

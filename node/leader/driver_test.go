@@ -368,7 +368,7 @@ func TestDriverHandlesCommitBeforeQueuedFrames(t *testing.T) {
 		}()
 		synctest.Wait()
 		began := time.Now()
-		for range 20 * maxTurn {
+		for range 20 * maxStepInputs {
 			busy.conn.say(lease.FromAgent{})
 		}
 		if took := (<-done).Sub(began); took > 50*time.Millisecond {

@@ -119,7 +119,7 @@ func TestL8DriverCountsAnswerOnlyForEarlierRounds(t *testing.T) {
 		r.Begin(Confirm{}, (&fakeVoters{}).Quorum, w.now)
 	}
 	d := NewDriver(Options{Machine: Config{Term: 1}, Clock: clock.NewFake(w.now)})
-	d.renewals, d.o.Voters = r, slowVoter{inTransit: func() error {
+	d.renewals, d.opts.Voters = r, slowVoter{inTransit: func() error {
 		if seq > 1 {
 			d.cancel()
 			return errors.New("no answer")
