@@ -48,7 +48,7 @@ func (d *Driver) askInParts(ctx context.Context, c fsm.Command, large *Manifest)
 // ask proposes a client's request as it is.
 func (d *Driver) ask(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	reply := make(chan fsm.Result, 1)
-	return ask(ctx, d, input{ev: Asked{ID: d.lastID.Add(1), Command: c}, result: reply}, reply)
+	return roundTrip(ctx, d, input{ev: Asked{ID: d.lastID.Add(1), Command: c}, result: reply}, reply)
 }
 
 // ReadIndex returns the index up to which a state must be applied to answer a read that begins now (R1). The error is
@@ -66,14 +66,14 @@ func (d *Driver) Barrier(ctx context.Context) (uint64, error) { return d.readInd
 
 func (d *Driver) readIndex(ctx context.Context, committed uint64) (uint64, error) {
 	reply := make(chan uint64, 1)
-	index, err := ask(ctx, d, input{ev: ReadAsked{ID: d.lastID.Add(1), Committed: committed}, index: reply}, reply)
+	index, err := roundTrip(ctx, d, input{ev: ReadAsked{ID: d.lastID.Add(1), Committed: committed}, index: reply}, reply)
 	if err == nil && index == 0 {
 		return 0, &sup.Problem{Code: sup.CodeBusy, Bound: MaxReads, Detail: "the leader has too many reads waiting; try again later"}
 	}
 	return index, err
 }
 
-func ask[T any](ctx context.Context, d *Driver, in input, reply <-chan T) (answer T, err error) {
+func roundTrip[T any](ctx context.Context, d *Driver, in input, reply <-chan T) (answer T, err error) {
 	select {
 	case d.inputs <- in:
 		signal(d.wake)
