@@ -277,7 +277,7 @@ func (d *Driver) execute(a Action) error {
 	case Propose:
 		d.entries <- a
 	case Confirm:
-		d.confirm(a)
+		d.startRound(a)
 	case Send:
 		d.send(a)
 	case CloseStream:
@@ -394,7 +394,7 @@ func (d *Driver) confirmOverdue() {
 		}
 		switch a := d.renewals.Overdue(d.opts.Clock.Now()).(type) {
 		case Confirm:
-			d.confirm(a)
+			d.startRound(a)
 		case Propose:
 			select {
 			case d.ticks <- a:

@@ -19,22 +19,22 @@ type Voters interface {
 	Committed() uint64
 }
 
-// confirm begins a round without blocking.
-func (d *Driver) confirm(c Confirm) {
+// startRound begins a round without blocking.
+func (d *Driver) startRound(c Confirm) {
 	ask, outcome := d.renewals.Begin(c, d.opts.Voters.Quorum, d.opts.Clock.Now())
-	d.deliver(outcome)
+	d.deliverOutcome(outcome)
 	for _, voter := range ask {
 		d.mu.Lock()
 		if !d.closed && d.queries[voter] < maxQueries {
 			d.queries[voter]++
-			d.tasks.Go(func() { d.query(voter) })
+			d.tasks.Go(func() { d.queryTerm(voter) })
 		}
 		d.mu.Unlock()
 	}
 }
 
-// query asks a voter for its term until no round needs its answer.
-func (d *Driver) query(voter raft.ServerID) {
+// queryTerm asks a voter for its term until no round needs its answer.
+func (d *Driver) queryTerm(voter raft.ServerID) {
 	for pause := int64(minQueryPause); d.termCtx.Err() == nil; {
 		d.mu.Lock()
 		round := d.renewals.Awaits(voter)
@@ -46,7 +46,7 @@ func (d *Driver) query(voter raft.ServerID) {
 			return
 		}
 		if term, err := d.opts.Voters.Term(d.termCtx.Done(), voter); err == nil {
-			d.deliver(d.renewals.Answer(voter, round, term, d.opts.Clock.Now()))
+			d.deliverOutcome(d.renewals.Answer(voter, round, term, d.opts.Clock.Now()))
 			if term <= d.opts.Machine.Term {
 				continue
 			}
@@ -58,16 +58,16 @@ func (d *Driver) query(voter raft.ServerID) {
 
 // sleepUntil returns early when the leadership ends.
 func (d *Driver) sleepUntil(at Instant) {
-	rang, release := d.opts.Clock.After(at)
+	fired, release := d.opts.Clock.After(at)
 	defer release()
 	select {
-	case <-rang:
+	case <-fired:
 	case <-d.termCtx.Done():
 	}
 }
 
-// deliver sends the grants of successful rounds and tells the Machine.
-func (d *Driver) deliver(o Outcome) {
+// deliverOutcome sends the grants of successful rounds and tells the Machine.
+func (d *Driver) deliverOutcome(o Outcome) {
 	d.grant(o.Grants)
 	if o.Confirmed.Round == 0 {
 		return
@@ -79,12 +79,12 @@ func (d *Driver) deliver(o Outcome) {
 }
 
 // takeConfirmed adds the newest successful round to a turn, ahead of the queued inputs.
-func (d *Driver) takeConfirmed(turn []Event) []Event {
+func (d *Driver) takeConfirmed(events []Event) []Event {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.confirmed.Round != 0 {
-		turn = append(turn, d.confirmed)
+		events = append(events, d.confirmed)
 	}
 	d.confirmed = Confirmed{}
-	return turn
+	return events
 }

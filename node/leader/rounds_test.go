@@ -128,7 +128,7 @@ func TestL8DriverCountsAnswerOnlyForEarlierRounds(t *testing.T) {
 		return nil
 	}}
 	begin()
-	d.query("n2")
+	d.queryTerm("n2")
 	granted := r.collectGrants(session, false).seq
 	w.want(granted == 1, "the answer granted renewal %d, want 1", granted)
 }
@@ -207,7 +207,7 @@ func TestL8OwnTermDoesNotConfirmLaterRenewal(t *testing.T) {
 		}
 	}}})
 	d.renewals = r
-	d.confirm(Confirm{})
+	d.startRound(Confirm{})
 	granted := r.collectGrants(session, false).seq
 	w.want(granted == 100, "the round granted renewal %d, want 100", granted)
 }
