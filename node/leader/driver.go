@@ -412,7 +412,7 @@ func (d *Driver) awaitCommits() {
 			return
 		case p := <-d.futures:
 			term, err := p.future.Committed(d.termCtx)
-			d.grant(d.renewals.Settle(p.renewals, term, err, d.opts.Clock.Now()))
+			d.sendGrants(d.renewals.Settle(p.renewals, term, err, d.opts.Clock.Now()))
 			if err != nil {
 				d.enqueue(input{ev: Failed{Proposal: p.proposal, Why: err.Error()}})
 				return

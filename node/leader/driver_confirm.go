@@ -68,7 +68,7 @@ func (d *Driver) sleepUntil(at Instant) {
 
 // deliverOutcome sends the grants of successful rounds and tells the Machine.
 func (d *Driver) deliverOutcome(o Outcome) {
-	d.grant(o.Grants)
+	d.sendGrants(o.Grants)
 	if o.Confirmed.Round == 0 {
 		return
 	}

@@ -53,7 +53,7 @@ func (d *Driver) send(a Send) {
 		return
 	}
 	if a.Frame.Grant != nil {
-		d.publish(a.Stream)
+		d.publishLease(a.Stream)
 	}
 	if r := a.Frame.Registered; r != nil && r.InUse && r.Refused != "" {
 		d.log.Warn("refused a second process with the identity of a node; its data directory is a copy", "reason", r.Refused)
@@ -61,7 +61,7 @@ func (d *Driver) send(a Send) {
 	out.put(a.Frame)
 }
 
-func (d *Driver) publish(stream uint64) {
+func (d *Driver) publishLease(stream uint64) {
 	n, ok := d.machine.NodeOf(stream)
 	if !ok {
 		return
@@ -73,8 +73,8 @@ func (d *Driver) publish(stream uint64) {
 	}
 }
 
-// grant sends a fast-path grant ahead of other queued frames.
-func (d *Driver) grant(grants []Granted) {
+// sendGrants sends a fast-path grant ahead of other queued frames.
+func (d *Driver) sendGrants(grants []Granted) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for i := range grants {
@@ -103,9 +103,9 @@ func (d *Driver) ServeSync(c Conn) {
 	d.setOutbox(id, out)
 	defer d.setOutbox(id, nil)
 	var writer sync.WaitGroup
-	writer.Go(func() { d.write(out) })
+	writer.Go(func() { d.writeFrames(out) })
 	if d.enqueue(input{ev: StreamUp{Stream: id}, out: out}) {
-		d.read(id, c)
+		d.readFrames(id, c)
 		d.enqueue(input{ev: StreamDown{Stream: id}})
 	}
 	c.Close()
@@ -121,9 +121,9 @@ func (d *Driver) setOutbox(id uint64, out *outbox) {
 	}
 }
 
-// read passes the agent's frames to the state machine. A frame that names a node other than the
+// readFrames passes the agent's frames to the state machine. A frame that names a node other than the
 // authenticated one closes the stream.
-func (d *Driver) read(id uint64, c Conn) {
+func (d *Driver) readFrames(id uint64, c Conn) {
 	for {
 		f, err := c.Recv()
 		if err != nil {
@@ -140,11 +140,11 @@ func (d *Driver) read(id uint64, c Conn) {
 		if sooner {
 			signal(d.dueChanged)
 		}
-		put := d.offer
+		enqueue := d.enqueueOrDrop
 		if f.Hello != nil || f.Register != nil || f.Goodbye != nil || f.RestartStep != nil {
-			put = d.enqueue
+			enqueue = d.enqueue
 		}
-		if !put(input{ev: Received{Stream: id, Peer: c.Peer(), Frame: f}}) {
+		if !enqueue(input{ev: Received{Stream: id, Peer: c.Peer(), Frame: f}}) {
 			return
 		}
 		if !routine || len(f.Reports)+len(f.Stopped) > 0 {
@@ -153,27 +153,27 @@ func (d *Driver) read(id uint64, c Conn) {
 	}
 }
 
-// offer queues an input that the agent will resend, without waking the loop, and drops it if the
+// enqueueOrDrop queues an input that the agent will resend, without waking the loop, and drops it if the
 // queue stays full. It returns false once leadership has ended.
-func (d *Driver) offer(in input) bool {
+func (d *Driver) enqueueOrDrop(in input) bool {
 	select {
 	case d.inputs <- in:
 		return true
 	default:
 	}
-	rang, release := d.opts.Clock.After(d.opts.Clock.Now() + inputTimeout)
+	timeout, release := d.opts.Clock.After(d.opts.Clock.Now() + inputTimeout)
 	defer release()
 	select {
 	case d.inputs <- in:
-	case <-rang:
+	case <-timeout:
 	case <-d.termCtx.Done():
 		return false
 	}
 	return true
 }
 
-// write sends the agent's queued frames, grants first.
-func (d *Driver) write(o *outbox) {
+// writeFrames sends the agent's queued frames, grants first.
+func (d *Driver) writeFrames(o *outbox) {
 	for ok := true; ok; {
 		var f *lease.ToAgent
 		select {
