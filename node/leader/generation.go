@@ -10,14 +10,14 @@ import (
 
 // generation is the leader's state for generation changes (protocol.md, Restore and recovery).
 type generation struct {
-	seen     uint64 // the state's generation at the last step
-	since    Instant
-	wanted   uint64                // grants and Welcomes wait until the state has this generation
-	told     map[sup.NodeName]bool // nodes that learned this generation from this leader
-	proposed bool                  // a Released is queued or proposed
+	current   uint64 // the state's generation at the last step
+	since     Instant
+	wanted    uint64                // grants and Welcomes wait until the state has this generation
+	welcomed  map[sup.NodeName]bool // nodes that learned this generation from this leader
+	releasing bool                  // a Released is queued or proposed
 }
 
-// demandGeneration proposes a Bump if an agent has seen a generation that this state cannot have
+// bumpIfForeign proposes a Bump if an agent has seen a generation that this state cannot have
 // issued. The state was then restored or recovered from an older copy, and unknown incarnations may
 // exist.
 //
@@ -25,16 +25,16 @@ type generation struct {
 // never issued (sessions are announced only after they commit, so the leader knows them all), or
 // the state is Held and the agent neither registered in this generation nor learned it from this
 // leader. If it learned it from a previous leader, the mistake only extends the hold.
-func (m *Machine) demandGeneration(h *lease.Hello) {
+func (m *Machine) bumpIfForeign(h *lease.Hello) {
 	g, want := m.st.Gen(), uint64(0)
 	n := m.st.Node(h.Node)
 	switch seen := max(h.Gen, h.Session.Gen); {
 	case seen > g:
 		want = seen + 1
 	case seen < g:
-	case !h.Session.IsZero() && (n == nil || n.Session.Less(h.Session)) && !m.forgotten(h):
+	case !h.Session.IsZero() && (n == nil || n.Session.Less(h.Session)) && !m.holdsRemovedSession(h):
 		want = g + 1
-	case m.st.Held() && !m.gen.told[h.Node] && (n == nil || n.Session.Gen < g):
+	case m.st.Held() && !m.gen.welcomed[h.Node] && (n == nil || n.Session.Gen < g):
 		want = g + 1
 	}
 	if want > m.gen.wanted {
@@ -46,25 +46,25 @@ func (m *Machine) demandGeneration(h *lease.Hello) {
 	}
 }
 
-// forgotten reports whether an agent holds a session that this state gave to a node which was removed since.
-func (m *Machine) forgotten(h *lease.Hello) bool {
+// holdsRemovedSession reports whether an agent holds a session that this state gave to a node which was removed since.
+func (m *Machine) holdsRemovedSession(h *lease.Hello) bool {
 	last, was := m.st.Forgotten(h.Node)
 	return was && !last.Less(h.Session)
 }
 
 // noteGeneration resets the leader's caches after a generation change, which ends all sessions.
 func (m *Machine) noteGeneration() {
-	if m.st.Gen() == m.gen.seen {
+	if m.st.Gen() == m.gen.current {
 		return
 	}
-	m.gen.seen, m.gen.since, m.gen.told = m.st.Gen(), m.now, map[sup.NodeName]bool{}
+	m.gen.current, m.gen.since, m.gen.welcomed = m.st.Gen(), m.now, map[sup.NodeName]bool{}
 	for n := range m.st.Nodes() {
 		m.syncMember(n)
 	}
 }
 
-// bumped answers the Hellos that waited for a new generation.
-func (m *Machine) bumped() {
+// bumpApplied answers the Hellos that waited for a new generation.
+func (m *Machine) bumpApplied() {
 	m.noteGeneration()
 	for _, id := range m.waitingHellos() {
 		if s := m.streams[id]; s != nil && s.hello != nil {
@@ -88,8 +88,8 @@ func (m *Machine) waitingHellos() []uint64 {
 // releaseHold ends the hold after a Bump once all possible leases have expired. Proofs of death do
 // not shorten it, because the restored state may name the wrong slot holders.
 func (m *Machine) releaseHold() {
-	if m.st.Held() && !m.gen.proposed && m.now >= m.releaseAt() {
-		m.gen.proposed = true
+	if m.st.Held() && !m.gen.releasing && m.now >= m.releaseAt() {
+		m.gen.releasing = true
 		m.queues.own = append(m.queues.own, newItem(fsm.Command{Released: &fsm.Released{Gen: m.st.Gen()}}, 0))
 	}
 }
@@ -98,7 +98,7 @@ func (m *Machine) releaseHold() {
 // leaders and, after a recovery, begins only with the first leader. Only sessions of the new
 // generation can hold a lease requested after the Bump was proposed.
 func (m *Machine) releaseAt() Instant {
-	if !m.st.Held() || m.gen.proposed {
+	if !m.st.Held() || m.gen.releasing {
 		return never
 	}
 	if m.mutant(ProofAfterRestore) {

@@ -198,10 +198,10 @@ func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
 	case c.ExpireRun != nil:
 		m.scheduleCommitted(c.ExpireRun.Key)
 	case c.Bump != nil:
-		m.bumped()
+		m.bumpApplied()
 	case c.TTLRetired != nil:
 		m.ttlReduction.proposed = false
 	case c.Released != nil:
-		m.gen.proposed = false
+		m.gen.releasing = false
 	}
 }

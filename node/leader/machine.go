@@ -124,7 +124,7 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 	if m.mutant(NoL3) {
 		m.earliestTimeout = now
 	}
-	m.gen = generation{seen: st.Gen(), since: now, told: map[sup.NodeName]bool{}}
+	m.gen = generation{current: st.Gen(), since: now, welcomed: map[sup.NodeName]bool{}}
 	m.ttlReduction = ttlReduction{retiring: st.Retiring(), ttl: st.Lease().TTL, since: now}
 	for n := range st.Nodes() {
 		m.syncMember(n)

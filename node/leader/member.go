@@ -183,7 +183,7 @@ func (m *Machine) handleHello(s *stream, h *lease.Hello) {
 		return
 	}
 	s.node, s.hello = h.Node, h
-	m.demandGeneration(h)
+	m.bumpIfForeign(h)
 	m.welcome(s)
 }
 
@@ -213,7 +213,7 @@ func (m *Machine) welcome(s *stream) {
 		return
 	}
 	s.hello = nil
-	m.gen.told[s.node] = true
+	m.gen.welcomed[s.node] = true
 	l := m.st.Lease()
 	w := &lease.Welcome{Term: m.cfg.Term, Leader: m.cfg.Name, Gen: m.st.Gen(), TTL: l.TTL, H: l.H, Differs: settingsMismatch(h.Settings, m.st.Settings())}
 	v := m.members[s.node]
