@@ -7,24 +7,24 @@ import (
 	"github.com/supnode/supnode/lease"
 )
 
-// goodbye handles a node's request to leave (P3). Its children move first, and its session ends
+// handleGoodbye handles a node's request to leave (P3). Its children move first, and its session ends
 // once all exits are reported. Agents resend the request until it is answered.
-func (m *Machine) goodbye(s *stream, g *lease.Goodbye) {
+func (m *Machine) handleGoodbye(s *stream, g *lease.Goodbye) {
 	v := m.syncMemberByName(s.node)
-	over := v == nil || !v.live || v.session != g.Session
-	if !over && !v.saidGoodbye {
+	ended := v == nil || !v.live || v.session != g.Session
+	if !ended && !v.saidGoodbye {
 		v.saidGoodbye = true
 		m.holdMoves()
 		m.awaitHeartbeats()
 	}
-	if !over && g.Within > 0 { // departures are rescanned every heartbeat, and the Moves must commit
+	if !ended && g.Within > 0 { // departures are rescanned every heartbeat, and the Moves must commit
 		v.forceAt = max(m.now+g.Within-2*m.st.Lease().H, 1)
 		v.halfwayAt = min(cmp.Or(v.halfwayAt, never), m.now+g.Within/2)
 	}
 	switch {
-	case over && g.Done:
+	case ended && g.Done:
 		m.send(s, lease.ToAgent{Farewell: &lease.Farewell{Done: true}})
-	case over:
+	case ended:
 		m.send(s, lease.ToAgent{Farewell: &lease.Farewell{StopInPlace: "the node's session has ended"}})
 	case g.Done && !v.down:
 		v.down = true // it has stopped everything; it gets no more grants (L4)
@@ -38,11 +38,11 @@ func (m *Machine) goodbye(s *stream, g *lease.Goodbye) {
 		}
 		m.moves.lookAt = m.now
 	default:
-		switch other, silent := m.others(v); {
+		switch available, silent := m.otherTargets(v); {
 		case m.ordersShutdown():
-		case !other && silent:
+		case !available && silent:
 			return // one may turn up, as after a change of leader, or is declared dead in time; the agent asks again
-		case !other:
+		case !available:
 			m.send(s, lease.ToAgent{Farewell: &lease.Farewell{StopInPlace: "no other node is available to run its children"}})
 			return
 		}
@@ -52,22 +52,22 @@ func (m *Machine) goodbye(s *stream, g *lease.Goodbye) {
 	}
 }
 
-// others reports whether a node other than v can take children, and whether a currently silent one
+// otherTargets reports whether a node other than v can take children, and whether a currently silent one
 // could.
-func (m *Machine) others(v *member) (other, silent bool) {
+func (m *Machine) otherTargets(v *member) (available, silent bool) {
 	for n := range m.st.Nodes() {
 		if n.Name == v.name || n.Status != fsm.MemberUp {
 			continue
 		}
 		w := m.syncMember(n)
-		other = other || m.isCandidate(w)
+		available = available || m.isCandidate(w)
 		silent = silent || !m.isCandidate(w) && !w.down && !w.leaving
 	}
-	return other, silent
+	return available, silent
 }
 
-// left tells the agent that its session has ended and it may exit.
-func (m *Machine) left(l *fsm.Left) {
+// leftApplied tells the agent that its session has ended and it may exit.
+func (m *Machine) leftApplied(l *fsm.Left) {
 	if v := m.members[l.Node]; v != nil && v.stream != nil {
 		m.send(v.stream, lease.ToAgent{Farewell: &lease.Farewell{Done: true}})
 	}

@@ -186,7 +186,7 @@ func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
 			v.leaving = false // the node's record now shows that it is leaving
 		}
 	case c.Left != nil:
-		m.left(c.Left)
+		m.leftApplied(c.Left)
 	case c.RestartStep != nil:
 		m.restartStepApplied(it, res)
 	case c.Abandon != nil:

@@ -167,7 +167,7 @@ func (m *Machine) handleFrame(ev Received) {
 		m.restartStep(s, f.RestartStep)
 	}
 	if f.Goodbye != nil {
-		m.goodbye(s, f.Goodbye)
+		m.handleGoodbye(s, f.Goodbye)
 	}
 }
 

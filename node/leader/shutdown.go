@@ -61,7 +61,7 @@ func (m *Machine) skipsMoves(v *member) bool {
 	if !m.ordersShutdown() || !v.leaving && !m.st.Node(v.name).Leaving() {
 		return false
 	}
-	if other, silent := m.others(v); !other && !silent || v.stopped != nil {
+	if other, silent := m.otherTargets(v); !other && !silent || v.stopped != nil {
 		if v.stopped == nil && m.awaitsRuns(v) {
 			next := m.now + m.st.Lease().H/5
 			m.moves.scheduleScan(next)
