@@ -7,8 +7,8 @@ import (
 
 // handover tracks attempts to transfer leadership away from a drained node.
 type handover struct {
-	asked Instant // when leadership was offered last
-	once  bool    // it was
+	attemptedAt Instant // when leadership was offered last
+	attempted   bool    // it was
 }
 
 // transferRetryDelay is how long a drained leader waits after a failed leadership transfer.
@@ -22,13 +22,13 @@ func (m *Machine) mayDrain(n *fsm.Node) bool {
 	}
 	h := &m.handover
 	to := m.successor()
-	if to != "" && (!h.once || m.now >= h.asked+transferRetryDelay) {
-		*h = handover{asked: m.now, once: true}
+	if to != "" && (!h.attempted || m.now >= h.attemptedAt+transferRetryDelay) {
+		*h = handover{attemptedAt: m.now, attempted: true}
 		m.emit(HandOver{To: to, Why: "this node is drained"})
 	}
-	patience := h.asked + m.st.Lease().TTL
-	if to != "" && m.now < patience {
-		m.moves.scheduleScan(patience)
+	deadline := h.attemptedAt + m.st.Lease().TTL
+	if to != "" && m.now < deadline {
+		m.moves.scheduleScan(deadline)
 		return false
 	}
 	m.moves.scheduleScan(m.now + m.st.Lease().H)
