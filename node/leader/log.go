@@ -10,21 +10,21 @@ import (
 
 // proposal is an entry that is proposed and not yet applied.
 type proposal struct {
-	id       uint64
-	at       Instant
-	items    []*item
-	placed   []fsm.Placement
-	replicas map[sup.Key][]fsm.Placement // those of placed with selector spread, by set
-	untaken  []sup.Key                   // slots of its Unplaced
-	renewals []renewal
-	reads    []uint64
-	part     bool // it is one of parts
+	id         uint64
+	proposedAt Instant
+	items      []*item
+	placed     []fsm.Placement
+	replicas   map[sup.Key][]fsm.Placement // those of placed with selector spread, by set
+	unplaced   []sup.Key                   // slots of its Unplaced
+	renewals   []renewal
+	reads      []uint64
+	isPart     bool // it is one of parts
 }
 
 // inflight holds the proposals that are not yet applied, oldest first.
 type inflight struct {
-	last uint64 // the last proposal's number
-	open []*proposal
+	lastID uint64 // the last proposal's number
+	open   []*proposal
 }
 
 // propose proposes entries while there is work and fewer than MaxInFlight are pending. Further
@@ -35,11 +35,11 @@ func (m *Machine) propose() {
 		if p == nil {
 			return
 		}
-		m.proposals.last++
-		p.id, p.at = m.proposals.last, m.now
+		m.proposals.lastID++
+		p.id, p.proposedAt = m.proposals.lastID, m.now
 		m.proposals.open = append(m.proposals.open, p)
 		m.emit(Propose{Proposal: p.id, Entry: e, Version: m.st.Version()})
-		if p.part {
+		if p.isPart {
 			m.partProposed()
 		}
 	}
@@ -66,7 +66,7 @@ func (m *Machine) buildEntry() (*proposal, fsm.Entry) {
 		m.planRebalance(it)
 		e.Commands = append(e.Commands, it.cmd)
 	}
-	p := &proposal{items: items, part: part != nil}
+	p := &proposal{items: items, isPart: part != nil}
 	m.plan(p, &e, size)
 	if len(e.Commands)+len(e.Placements)+len(e.Unplaced) == 0 {
 		if len(m.reads) == 0 && m.now < m.tickAt() {
@@ -86,13 +86,13 @@ func (m *Machine) buildEntry() (*proposal, fsm.Entry) {
 	return p, e
 }
 
-// committed handles the effects of an applied proposal.
-func (m *Machine) committed(ev Committed) {
-	p := m.close(ev.Proposal)
+// entryApplied handles the effects of an applied proposal.
+func (m *Machine) entryApplied(ev Committed) {
+	p := m.removeProposal(ev.Proposal)
 	if p == nil {
 		return
 	}
-	if p.part {
+	if p.isPart {
 		m.parts.applied(ev.Applied.Index)
 	}
 	m.unresponsive.awaited = ev.Applied.AwaitsHeartbeat
@@ -102,7 +102,7 @@ func (m *Machine) committed(ev Committed) {
 		if i < len(ev.Applied.Results) {
 			res = ev.Applied.Results[i]
 		}
-		m.finished(it, res, &done)
+		m.commandApplied(it, res, &done)
 	}
 	m.sendAcks(&done)
 	for _, name := range ev.Applied.Nodes {
@@ -145,7 +145,7 @@ func (m *Machine) planRebalance(it *item) {
 	it.cmd.Rebalance = &fsm.Rebalance{Max: c.Max, Moves: m.st.PlanRebalance(limit)}
 }
 
-func (m *Machine) close(id uint64) *proposal {
+func (m *Machine) removeProposal(id uint64) *proposal {
 	for i, p := range m.proposals.open {
 		if p.id == id {
 			m.proposals.open = append(m.proposals.open[:i:i], m.proposals.open[i+1:]...)
@@ -155,8 +155,8 @@ func (m *Machine) close(id uint64) *proposal {
 	return nil
 }
 
-// finished passes a command's result to the client, agent or component that queued it.
-func (m *Machine) finished(it *item, res fsm.Result, done *acks) {
+// commandApplied passes a command's result to the client, agent or component that queued it.
+func (m *Machine) commandApplied(it *item, res fsm.Result, done *acks) {
 	switch c := &it.cmd; {
 	case it.fromClient:
 		m.emit(Answer{ID: it.requestID, Result: res})

@@ -208,7 +208,7 @@ func (m *Machine) handle(ev Event) {
 	case Confirmed:
 		m.roundConfirmed(ev)
 	case Committed:
-		m.committed(ev)
+		m.entryApplied(ev)
 	case Failed:
 		m.resign(Resign{Why: "proposal failed: " + ev.Why})
 	case Probed:

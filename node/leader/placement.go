@@ -106,7 +106,7 @@ func (w *entryPlan) place(t target) {
 		u.Problem.Detail = unplaceableDetail(key, problem.Reasons)
 	}
 	w.e.Unplaced = append(w.e.Unplaced, u)
-	w.p.untaken = append(w.p.untaken, key)
+	w.p.unplaced = append(w.p.unplaced, key)
 	w.size += 128 + 2*(len(key.Supervisor)+len(key.Child)) + 3*len(words)
 	pl.told[key] = words
 }

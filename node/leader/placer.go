@@ -184,7 +184,7 @@ func (m *Machine) placementsApplied(p *proposal) {
 	if len(pl.placing) == 0 {
 		clear(pl.cursors)
 	}
-	for _, k := range p.untaken {
+	for _, k := range p.unplaced {
 		if c := m.st.Child(k); c == nil || !c.Wants || c.PendingReason == "" {
 			delete(pl.told, k)
 			retry = retry || c != nil && c.Wants
