@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// offerAgain is the interval at which a message is offered until its result commits. It is only a
+	// offerRepeatInterval is the interval at which a message is offered until its result commits. It is only a
 	// safeguard, because an offer is lost only with its stream, and a new stream repeats it.
-	offerAgain = int64(30 * time.Second)
+	offerRepeatInterval = int64(30 * time.Second)
 	// recipientRecheck is the interval at which a supervisor is examined while it cannot create the keys that
 	// messages ask for.
 	recipientRecheck = int64(2 * time.Second)
@@ -36,7 +36,7 @@ func (m *Machine) examineMessages(k sup.Key) {
 	case c == nil, c.Status(0) == sup.StatusPassive:
 		s.alarms.overdue.set(k, m.wallTime())
 	case c.Phase == fsm.Running:
-		s.review.setEarlier(k, m.now+offerAgain)
+		s.review.setEarlier(k, m.now+offerRepeatInterval)
 		if v := m.members[c.Node]; v != nil && v.connected() {
 			v.offers = append(v.offers, lease.Offer{Key: k, Inc: c.Inc, After: c.Exchanged, From: next.From, Data: next.Send.Data})
 			m.markUnsent(v)
