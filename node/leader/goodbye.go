@@ -33,10 +33,10 @@ func (m *Machine) handleGoodbye(s *stream, g *lease.Goodbye) {
 	case g.Done, v.down, v.leaving:
 		// already in progress
 	case m.st.Node(v.name).Leaving():
-		if d := m.moves.of[v.name]; d != nil {
-			d.told = 0 // answer a repeated request again
+		if d := m.moves.departures[v.name]; d != nil {
+			d.stopInPlaceStream = 0 // answer a repeated request again
 		}
-		m.moves.lookAt = m.now
+		m.moves.scanAt = m.now
 	default:
 		switch available, silent := m.otherTargets(v); {
 		case m.ordersShutdown():
@@ -48,7 +48,7 @@ func (m *Machine) handleGoodbye(s *stream, g *lease.Goodbye) {
 		}
 		v.leaving = true
 		m.queues.agents = append(m.queues.agents, newItem(fsm.Command{Leave: &fsm.Leave{Node: v.name, Session: v.session, Paced: true}}, s.id))
-		m.moves.lookAt = m.now
+		m.moves.scanAt = m.now
 	}
 }
 

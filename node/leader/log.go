@@ -110,7 +110,7 @@ func (m *Machine) entryApplied(ev Committed) {
 			m.syncMember(n)
 			m.placer.rescan = true
 		}
-		m.moves.lookAt = m.now
+		m.moves.scanAt = m.now
 		m.disconnects.nodeChanged(m.now)
 	}
 	m.answerRenewals(p.renewals)
@@ -121,14 +121,14 @@ func (m *Machine) entryApplied(ev Committed) {
 	for _, k := range ev.Applied.Changed {
 		m.updateOrder(k)
 		m.queuePlacement(k)
-		m.moved(k)
+		m.updateMove(k)
 		m.scheduleChanged(k)
 	}
 	for _, k := range ev.Applied.Recipients {
 		m.scheduleChanged(k)
 	}
 	if len(ev.Applied.Changed) > 0 {
-		m.departuresWait()
+		m.rescanBlockedMoves()
 	}
 }
 
@@ -167,7 +167,7 @@ func (m *Machine) commandApplied(it *item, res fsm.Result, done *acks) {
 		}
 	case c.Move != nil:
 		if res.Status == fsm.OK && !c.Move.Unfit {
-			m.moves.commit(c.Move.Key, m.now)
+			m.moves.markCommitted(c.Move.Key, m.now)
 		} else {
 			m.endMove(c.Move.Key)
 			m.rescanMoves()
@@ -175,7 +175,7 @@ func (m *Machine) commandApplied(it *item, res fsm.Result, done *acks) {
 	case c.Report != nil:
 		delete(m.queues.reported, idOf(c.Report))
 		if c.Report.Kind == fsm.ReportMoved {
-			m.moves.commit(c.Report.Key, m.now)
+			m.moves.markCommitted(c.Report.Key, m.now)
 		}
 		m.completeSpawn(c.Report)
 		done.add(it.stream, c.Report)

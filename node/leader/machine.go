@@ -247,7 +247,7 @@ func (m *Machine) runTimers() {
 
 // setTimer asks for a Tick at the earliest timer.
 func (m *Machine) setTimer() {
-	at := min(m.renewalsDue(), m.tickAt(), m.detector.checkAt, m.detector.probeAt, m.orders.repeatAt, m.placer.againAt, m.moves.lookAt,
+	at := min(m.renewalsDue(), m.tickAt(), m.detector.checkAt, m.detector.probeAt, m.orders.repeatAt, m.placer.againAt, m.moves.scanAt,
 		m.disconnects.scanAt, m.shutdown.repeatAt, m.retireAt(), m.releaseAt(), m.scheduleWake())
 	if at != never && at != m.timerAt {
 		m.timerAt = at

@@ -36,7 +36,7 @@ type moveChecks struct {
 // checkTargets returns goes unless all targets are known to be unable to start c.
 func (m *Machine) checkTargets(c *fsm.Child, targets []sup.Candidate) verdict {
 	if !m.cfg.ChecksStarts || c.Spec.Behavior != sup.ExecBehavior && len(c.Spec.Secrets) == 0 || c.Phase != fsm.Running {
-		return goes
+		return verdictMove
 	}
 	ch := &m.checks
 	if len(ch.batch) == 0 && (ch.verdicts == nil || m.now >= ch.expires) {
@@ -54,9 +54,9 @@ func (m *Machine) checkTargets(c *fsm.Child, targets []sup.Candidate) verdict {
 		for _, t := range targets {
 			start.Nodes = append(start.Nodes, m.st.Node(t.Name))
 		}
-		ch.batch, ch.keys, ch.verdicts[string(key)] = append(ch.batch, start), append(ch.keys, string(key)), waits
+		ch.batch, ch.keys, ch.verdicts[string(key)] = append(ch.batch, start), append(ch.keys, string(key)), verdictWait
 	}
-	return waits
+	return verdictWait
 }
 
 func (m *Machine) sendChecks() {
@@ -69,8 +69,8 @@ func (m *Machine) sendChecks() {
 func (m *Machine) startsChecked(ev StartsChecked) {
 	ch := &m.checks
 	for i, key := range ch.keys {
-		if ch.verdicts[key] = goes; ev.Unfit[i] {
-			ch.verdicts[key] = unfit
+		if ch.verdicts[key] = verdictMove; ev.Unfit[i] {
+			ch.verdicts[key] = verdictUnfit
 		}
 	}
 	ch.batch, ch.keys, ch.sent, ch.expires = nil, nil, false, m.now+checkLifetime

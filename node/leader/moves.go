@@ -22,21 +22,21 @@ const laneHoldTime = 200e6
 // moves tracks children that are moving off draining nodes or for a rebalance. The work to do is in
 // the replicated state; this only limits the load on each node.
 type moves struct {
-	open   map[sup.Key]*move
-	busy   map[sup.Name]int // open moves by supervisor
-	of     map[sup.NodeName]*departure
-	turns  map[sup.Key]int // uncommitted moves by replica set
-	lookAt Instant         // when to scan the departing nodes
+	open         map[sup.Key]*move
+	bySupervisor map[sup.Name]int // open moves by supervisor
+	departures   map[sup.NodeName]*departure
+	turns        map[sup.Key]int // uncommitted moves by replica set
+	scanAt       Instant         // when to scan the departing nodes
 }
 
 // move tracks a child from its Move until it is running again, pending or removed.
 type move struct {
-	from sup.NodeName
-	inc  sup.Incarnation // the one that is stopped
-	lane int
-	set  sup.Key
-	at   Instant // of its Move's commit; never = not yet
-	late bool    // it was slow and has released its lane
+	from        sup.NodeName
+	inc         sup.Incarnation // the one that is stopped
+	lane        int
+	set         sup.Key
+	committedAt Instant // of its Move's commit; never = not yet
+	slow        bool    // it was slow and has released its lane
 }
 
 // The lanes of a departure.
@@ -58,33 +58,33 @@ const (
 
 // departure tracks a node whose children are moving away.
 type departure struct {
-	todo  [lanes][]sup.Key // children to move, as of the last scan
-	open  [lanes]int       // moves under way
-	next  Instant          // when to scan again
-	rest  Instant          // earliest time at which a change triggers a scan
-	stays int              // children that cannot move, as of the last scan
-	waits int              // children that stop, or can't be moved yet
-	jobs  int              // those of waits that are jobs or scheduled runs
-	told  uint64           // stream on which the stop-in-place order was sent, or 0
+	todo              [lanes][]sup.Key // children to move, as of the last scan
+	open              [lanes]int       // moves under way
+	scanAt            Instant          // when to scan again
+	throttledUntil    Instant          // earliest time at which a change triggers a scan
+	unmovable         int              // children that cannot move, as of the last scan
+	blocked           int              // children that stop, or can't be moved yet
+	blockedJobs       int              // those of waits that are jobs or scheduled runs
+	stopInPlaceStream uint64           // stream on which the stop-in-place order was sent, or 0
 	// needed has the dependencies of the children that have yet to move off a leaving node.
 	needed map[sup.Key]bool
 }
 
 func newMoves() moves {
-	return moves{turns: map[sup.Key]int{}, open: map[sup.Key]*move{}, busy: map[sup.Name]int{}, of: map[sup.NodeName]*departure{}}
+	return moves{turns: map[sup.Key]int{}, open: map[sup.Key]*move{}, bySupervisor: map[sup.Name]int{}, departures: map[sup.NodeName]*departure{}}
 }
 
 // scheduleScan schedules a scan of the departures no later than at.
-func (mv *moves) scheduleScan(at Instant) { mv.lookAt = min(mv.lookAt, at) }
+func (mv *moves) scheduleScan(at Instant) { mv.scanAt = min(mv.scanAt, at) }
 
 // moveChildren proposes the next moves.
 func (m *Machine) moveChildren() {
 	mv := &m.moves
-	if m.now < mv.lookAt {
+	if m.now < mv.scanAt {
 		return
 	}
-	if mv.lookAt = never; m.st.Held() {
-		mv.lookAt = m.now + m.st.Lease().H
+	if mv.scanAt = never; m.st.Held() {
+		mv.scanAt = m.now + m.st.Lease().H
 		return
 	}
 	m.expireMoves()
@@ -92,20 +92,20 @@ func (m *Machine) moveChildren() {
 		v := m.syncMember(n)
 		all := n.Status == fsm.MemberDraining || v.leaving || v.restarting
 		if !v.live || v.down || !all && m.st.Rebalancing() == 0 || m.skipsMoves(v) || !m.mayDrain(n) {
-			delete(mv.of, n.Name)
+			delete(mv.departures, n.Name)
 			continue
 		}
-		d := mv.of[n.Name]
+		d := mv.departures[n.Name]
 		if d == nil {
 			d = &departure{}
 			for _, o := range mv.open { // any order: they are counted
-				if o.from == n.Name && !o.late {
+				if o.from == n.Name && !o.slow {
 					d.open[o.lane]++
 				}
 			}
-			mv.of[n.Name] = d
+			mv.departures[n.Name] = d
 		}
-		m.depart(v, d, all)
+		m.advanceDeparture(v, d, all)
 	}
 }
 
@@ -114,29 +114,29 @@ func (m *Machine) moveChildren() {
 func (m *Machine) expireMoves() {
 	for _, o := range m.moves.open { // any order: each by itself
 		switch {
-		case o.late, o.at == never:
-		case m.now < o.at+laneHoldTime:
-			m.moves.scheduleScan(o.at + laneHoldTime)
+		case o.slow, o.committedAt == never:
+		case m.now < o.committedAt+laneHoldTime:
+			m.moves.scheduleScan(o.committedAt + laneHoldTime)
 		default:
 			m.releaseLane(o)
-			o.late = true
+			o.slow = true
 		}
 	}
 }
 
 // releaseLane lets another move begin.
 func (m *Machine) releaseLane(o *move) {
-	if d := m.moves.of[o.from]; d != nil && !o.late {
+	if d := m.moves.departures[o.from]; d != nil && !o.slow {
 		d.open[o.lane]--
 	}
 }
 
-// depart advances one node's moves: of all its children, or only of those chosen by a Rebalance.
-func (m *Machine) depart(v *member, d *departure, all bool) {
-	if m.now >= d.next {
+// advanceDeparture advances one node's moves: of all its children, or only of those chosen by a Rebalance.
+func (m *Machine) advanceDeparture(v *member, d *departure, all bool) {
+	if m.now >= d.scanAt {
 		m.listMoves(v, d, all)
 	}
-	m.moves.scheduleScan(d.next)
+	m.moves.scheduleScan(d.scanAt)
 	w := &entryPlan{m: m, classes: map[class]*choice{}}
 	unresponsive := m.unresponsiveNodes()
 	var stops []lease.Stop
@@ -149,39 +149,39 @@ func (m *Machine) depart(v *member, d *departure, all bool) {
 				continue
 			}
 			switch m.decideMove(w, c, all) {
-			case unfit:
-				d.stays++
+			case verdictUnfit:
+				d.unmovable++
 				if (!c.Unmovable || c.Toward != "") && feature.UnmovableMarks.In(m.st.Version()) {
-					m.begin(c).Unfit = true
+					m.queueMove(c).Unfit = true
 				}
-			case goes:
+			case verdictMove:
 				if d.needed[sup.Key{Supervisor: k.Supervisor, Child: c.Spec.ManifestID()}] && (v.forceAt == 0 || m.now < v.forceAt) {
-					d.waits++
+					d.blocked++
 					continue
 				}
 				free, paced := m.st.MoveTurnsDuring(c, unresponsive)
 				force := paced && (v.forceAt != 0 && m.now >= v.forceAt || m.mutant(MoveWithoutTurn))
 				if paced && !force && free <= m.moves.turns[setOf(c)] {
-					d.waits++
+					d.blocked++
 					continue
 				}
 				if !w.claimMemory(c) {
-					d.waits++
+					d.blocked++
 					continue
 				}
-				if m.begin(c).Force = force; paced && !m.mutant(StopBeforeTurn) {
+				if m.queueMove(c).Force = force; paced && !m.mutant(StopBeforeTurn) {
 					continue // only the commit grants the turn; a new leader would otherwise spend it again
 				}
 				if c.Spec.Restart.OnNodeLoss() != sup.Remove { // a temporary one may run by the time of the commit: then it stays
 					stops = append(stops, lease.Stop{Session: v.session, Key: k, Inc: c.Inc, Timeout: int64(c.ShutdownTimeout()), Move: true})
 				}
-			case cancelsMove:
-				m.begin(c)
-			case stays:
-				d.stays++
-			case waits:
-				if d.waits++; c.Schedule != nil || c.Spec.IsJob() {
-					d.jobs++
+			case verdictCancel:
+				m.queueMove(c)
+			case verdictStay:
+				d.unmovable++
+			case verdictWait:
+				if d.blocked++; c.Schedule != nil || c.Spec.IsJob() {
+					d.blockedJobs++
 				}
 			}
 		}
@@ -199,18 +199,18 @@ func (m *Machine) depart(v *member, d *departure, all bool) {
 // listMoves lists the children to move off a node. Moves begun by a previous leader count towards
 // the limit.
 func (m *Machine) listMoves(v *member, d *departure, all bool) {
-	d.next, d.rest = m.now+m.st.Lease().H, m.now+Instant(m.st.CountOn(v.name)-unthrottledScanSize)*scanDelayPerChild
-	d.todo, d.stays, d.waits, d.jobs = [lanes][]sup.Key{}, 0, 0, 0
+	d.scanAt, d.throttledUntil = m.now+m.st.Lease().H, m.now+Instant(m.st.CountOn(v.name)-unthrottledScanSize)*scanDelayPerChild
+	d.todo, d.unmovable, d.blocked, d.blockedJobs = [lanes][]sup.Key{}, 0, 0, 0
 	d.needed = m.neededByMoves(v)
 	for c := range m.st.On(v.name) {
 		switch {
 		case m.isMoving(c), !v.departs(c):
 		case c.Phase == fsm.Stopping && c.Why == fsm.WhyMove:
-			m.open(c)
-			m.moves.commit(c.Key, m.now)
+			m.trackMove(c)
+			m.moves.markCommitted(c.Key, m.now)
 		case !all && c.Toward == "":
 		case c.Phase == fsm.Stopping:
-			d.waits++
+			d.blocked++
 		default:
 			d.todo[laneOf(c)] = append(d.todo[laneOf(c)], c.Key)
 		}
@@ -228,7 +228,7 @@ func (m *Machine) neededByMoves(v *member) (needed map[sup.Key]bool) {
 		if len(c.Spec.After) == 0 || c.Spec.IsJob() {
 			continue
 		}
-		if verdict := m.decideMove(w, c, true); verdict == stays || verdict == unfit {
+		if verdict := m.decideMove(w, c, true); verdict == verdictStay || verdict == verdictUnfit {
 			continue
 		}
 		for _, id := range c.Spec.After {
@@ -271,11 +271,11 @@ func laneOf(c *fsm.Child) int {
 type verdict uint8
 
 const (
-	goes        verdict = iota
-	cancelsMove         // the node that a Rebalance chose can't take it any more: Apply notes that
-	stays               // it cannot move, and runs until its node stops
-	waits
-	unfit // no target can start its command, or the one that a Rebalance chose is full
+	verdictMove   verdict = iota
+	verdictCancel         // the node that a Rebalance chose can't take it any more: Apply notes that
+	verdictStay           // it cannot move, and runs until its node stops
+	verdictWait
+	verdictUnfit // no target can start its command, or the one that a Rebalance chose is full
 )
 
 // decideMove decides whether a child can move now. Its supervisor must allow it and another node must
@@ -283,64 +283,64 @@ const (
 func (m *Machine) decideMove(w *entryPlan, c *fsm.Child, all bool) verdict {
 	switch may := m.st.Moves(c); {
 	case may.Stays != "", m.members[c.Node].restarting && !m.fitsElsewhere(c):
-		return stays
-	case !may.Now, m.moves.busy[c.Key.Supervisor] > 0 && m.st.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder():
-		return waits
+		return verdictStay
+	case !may.Now, m.moves.bySupervisor[c.Key.Supervisor] > 0 && m.st.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder():
+		return verdictWait
 	}
 	if !all {
 		to := m.st.Node(c.Toward)
 		switch {
 		case to == nil || m.st.Ineligible(c, to) != "":
-			return cancelsMove
+			return verdictCancel
 		case m.st.NoRoom(c, to.Name, &m.placer.room) != "":
-			return unfit
+			return verdictUnfit
 		case m.isCandidate(m.syncMember(to)):
 			return m.checkTargets(c, []sup.Candidate{{Name: to.Name}})
 		}
-		return waits
+		return verdictWait
 	}
 	t := m.targetOf(c)
 	from := w.choiceFor(t)
 	switch {
 	case from.problem != nil, t.sel.Kind == sup.SelectCustom && !m.hasSelector(t.sel.Custom):
-		return stays
+		return verdictStay
 	case len(from.eligible) == 0:
-		return waits
+		return verdictWait
 	}
 	return m.checkTargets(c, from.eligible)
 }
 
-// begin queues the Move of a child and returns it.
-func (m *Machine) begin(c *fsm.Child) *fsm.Move {
-	m.open(c)
+// queueMove queues the Move of a child and returns it.
+func (m *Machine) queueMove(c *fsm.Child) *fsm.Move {
+	m.trackMove(c)
 	move := &fsm.Move{Key: c.Key, Inc: c.Inc}
 	m.queues.own = append(m.queues.own, newItem(fsm.Command{Move: move}, 0))
 	return move
 }
 
-// settle stops counting a move as uncommitted.
-func (mv *moves) settle(o *move) {
+// releaseTurn stops counting a move as uncommitted.
+func (mv *moves) releaseTurn(o *move) {
 	if mv.turns[o.set]--; mv.turns[o.set] == 0 {
 		delete(mv.turns, o.set)
 	}
 }
 
-// open begins to track a move, which occupies a lane.
-func (m *Machine) open(c *fsm.Child) {
+// trackMove begins to track a move, which occupies a lane.
+func (m *Machine) trackMove(c *fsm.Child) {
 	mv, lane := &m.moves, laneOf(c)
-	mv.open[c.Key] = &move{from: c.Node, inc: c.Inc, lane: lane, at: never, set: setOf(c)}
+	mv.open[c.Key] = &move{from: c.Node, inc: c.Inc, lane: lane, committedAt: never, set: setOf(c)}
 	mv.turns[setOf(c)]++
-	mv.busy[c.Key.Supervisor]++
-	if d := mv.of[c.Node]; d != nil {
+	mv.bySupervisor[c.Key.Supervisor]++
+	if d := mv.departures[c.Node]; d != nil {
 		d.open[lane]++
 	}
 }
 
-// commit notes that the Move of a child is committed.
-func (mv *moves) commit(k sup.Key, at Instant) {
-	if o := mv.open[k]; o != nil && o.at == never {
-		mv.settle(o)
-		o.at = at
+// markCommitted notes that the Move of a child is committed.
+func (mv *moves) markCommitted(k sup.Key, at Instant) {
+	if o := mv.open[k]; o != nil && o.committedAt == never {
+		mv.releaseTurn(o)
+		o.committedAt = at
 		mv.scheduleScan(at + laneHoldTime)
 	}
 }
@@ -352,19 +352,19 @@ func (m *Machine) endMove(k sup.Key) {
 	if o == nil {
 		return
 	}
-	if delete(mv.open, k); o.at == never {
-		mv.settle(o)
+	if delete(mv.open, k); o.committedAt == never {
+		mv.releaseTurn(o)
 	}
-	if mv.busy[k.Supervisor]--; mv.busy[k.Supervisor] == 0 {
-		delete(mv.busy, k.Supervisor)
+	if mv.bySupervisor[k.Supervisor]--; mv.bySupervisor[k.Supervisor] == 0 {
+		delete(mv.bySupervisor, k.Supervisor)
 	}
 	m.releaseLane(o)
 	m.placer.releaseClaim(k)
-	mv.lookAt = m.now
+	mv.scanAt = m.now
 }
 
-// moved updates a move's progress after its slot has changed.
-func (m *Machine) moved(k sup.Key) {
+// updateMove updates a move's progress after its slot has changed.
+func (m *Machine) updateMove(k sup.Key) {
 	o := m.moves.open[k]
 	if o == nil {
 		return
@@ -372,15 +372,15 @@ func (m *Machine) moved(k sup.Key) {
 	c := m.st.Child(k)
 	if c == nil || c.Phase == fsm.Running && c.Inc != o.inc || c.Phase == fsm.Unplaced && (!c.Wants || c.PendingReason != "" || c.NotBefore > 0) {
 		m.endMove(k)
-	} else if o.late && c.Inc != o.inc {
-		m.moves.lookAt = m.now // see awaitsExits
+	} else if o.slow && c.Inc != o.inc {
+		m.moves.scanAt = m.now // see awaitsExits
 	}
 }
 
 // noteMoveStopped tracks a move that a previous leader ordered but did not commit.
 func (m *Machine) noteMoveStopped(r *fsm.Report) {
 	if c := m.st.Child(r.Key); r.Kind == fsm.ReportMoved && m.moves.open[r.Key] == nil && c != nil && c.Inc == r.Inc {
-		m.open(c)
+		m.trackMove(c)
 	}
 }
 
@@ -392,27 +392,27 @@ func (m *Machine) noteMoveStarted(r *fsm.Report) {
 	}
 }
 
-// departuresWait schedules a rescan of nodes with blocked moves after slots changed.
-func (m *Machine) departuresWait() {
-	for _, d := range m.moves.of { // any order: each is looked at by itself
-		if d.waits > 0 {
-			d.next = min(d.next, max(m.now, d.rest))
-			m.moves.scheduleScan(d.next)
+// rescanBlockedMoves schedules a rescan of nodes with blocked moves after slots changed.
+func (m *Machine) rescanBlockedMoves() {
+	for _, d := range m.moves.departures { // any order: each is looked at by itself
+		if d.blocked > 0 {
+			d.scanAt = min(d.scanAt, max(m.now, d.throttledUntil))
+			m.moves.scheduleScan(d.scanAt)
 		}
 	}
 }
 
 // rescanMoves re-evaluates every departure after the set of movable children has changed.
 func (m *Machine) rescanMoves() {
-	for _, d := range m.moves.of { // any order: each is looked at by itself
-		d.next = m.now
+	for _, d := range m.moves.departures { // any order: each is looked at by itself
+		d.scanAt = m.now
 	}
-	m.moves.lookAt = m.now
+	m.moves.scanAt = m.now
 }
 
 // stopInPlace tells a leaving node to stop its unmovable children once all others have moved.
 func (m *Machine) stopInPlace(v *member, d *departure) {
-	if d.stays == 0 || d.waits > d.jobs || d.open != [lanes]int{} || v.stream == nil || d.told == v.stream.id || !m.st.Node(v.name).Leaving() && !v.restarting {
+	if d.unmovable == 0 || d.blocked > d.blockedJobs || d.open != [lanes]int{} || v.stream == nil || d.stopInPlaceStream == v.stream.id || !m.st.Node(v.name).Leaving() && !v.restarting {
 		return
 	}
 	for _, todo := range d.todo {
@@ -420,13 +420,13 @@ func (m *Machine) stopInPlace(v *member, d *departure) {
 			return
 		}
 	}
-	if m.awaitsExits(v.name) || d.jobs > 0 && m.awaitsJobs(v) {
+	if m.awaitsExits(v.name) || d.blockedJobs > 0 && m.awaitsJobs(v) {
 		return
 	}
 	if m.ordersShutdown() {
 		m.beginStopInPlace(v)
 		return
 	}
-	d.told = v.stream.id
+	d.stopInPlaceStream = v.stream.id
 	m.send(v.stream, lease.ToAgent{Farewell: &lease.Farewell{StopInPlace: "the remaining children are temporary, or no other node can take them"}})
 }

@@ -287,7 +287,7 @@ func TestDrainMovesNewlyPlacedChild(t *testing.T) {
 		w.running()
 		c := w.st.Child(key("pool", "c0000"))
 		w.want(c.Phase == fsm.Running && c.Node != next && c.Node != "n2", "it is %s on %s", c.Phase, c.Node)
-		w.want(len(w.m.moves.open) == 0 && len(w.m.moves.busy) == 0, "nothing is under way: %+v", w.m.moves)
+		w.want(len(w.m.moves.open) == 0 && len(w.m.moves.bySupervisor) == 0, "nothing is under way: %+v", w.m.moves)
 	}
 	// In the middle of a start in order.
 	w := commanders(t)
@@ -499,14 +499,14 @@ func TestDrainThrottlesScansOfLargeNodes(t *testing.T) {
 	w := commanders(t)
 	w.startOn("n2", "pool", "job", unthrottledScanSize+500, sup.OneForAll)
 	w.drain("n2", false)
-	d := w.m.moves.of["n2"]
-	w.want(d.waits == unthrottledScanSize+499, "%d wait for the first", d.waits)
-	looked := d.rest
+	d := w.m.moves.departures["n2"]
+	w.want(d.blocked == unthrottledScanSize+499, "%d wait for the first", d.blocked)
+	looked := d.throttledUntil
 	w.reportExits("n2", 1)
 	w.settle()
-	w.want(w.m.moves.of["n2"].rest == looked, "a change triggered an immediate rescan")
+	w.want(w.m.moves.departures["n2"].throttledUntil == looked, "a change triggered an immediate rescan")
 	w.now = looked
 	w.step(Tick{})
 	w.settle()
-	w.want(w.m.moves.of["n2"].rest > looked, "the node is rescanned after the delay")
+	w.want(w.m.moves.departures["n2"].throttledUntil > looked, "the node is rescanned after the delay")
 }

@@ -46,7 +46,7 @@ func (m *Machine) awaitHeartbeats() { m.unresponsive.since, m.unresponsive.scanA
 func (m *Machine) noteHeartbeat(n sup.NodeName) {
 	if _, unresponsive := slices.BinarySearch(m.unresponsive.nodes, n); unresponsive {
 		m.unresponsive.answered = true
-		m.departuresWait()
+		m.rescanBlockedMoves()
 	}
 }
 
