@@ -16,12 +16,12 @@ const (
 // leader makes the renewals of every node late, so no rule is needed for the cluster as a whole. Renewals
 // release the starts, and a node that sends none loses its children anyway.
 type startPacer struct {
-	lateAt  Instant // when the node is late unless it renews again; 0 = unknown
-	until   Instant // it was late during a bulk operation, and is paced until then
-	held    []*order
-	batch   int     // size of the last release by a timely renewal; 0 after a late one
-	trickle int     // size of the last release by a late renewal
-	since   Instant // of the last release, or of the first held order
+	lateAt     Instant // when the node is late unless it renews again; 0 = unknown
+	pacedUntil Instant // it was late during a bulk operation, and is paced until then
+	held       []*order
+	batch      int     // size of the last release by a timely renewal; 0 after a late one
+	lateBatch  int     // size of the last release by a late renewal
+	releasedAt Instant // of the last release, or of the first held order
 }
 
 // pacedLeases is how long a node stays paced, in TTLs. Otherwise each recovery would invite the next burst.
@@ -43,27 +43,27 @@ func (m *Machine) batchStep() int {
 // holdStart reports whether it has taken a spawn order, which releaseStarts will return.
 func (m *Machine) holdStart(v *member, o *order, c *fsm.Child) bool {
 	p := &v.pacer
-	paced := p.lateAt != 0 && m.now >= p.lateAt || m.now < p.until
+	paced := p.lateAt != 0 && m.now >= p.lateAt || m.now < p.pacedUntil
 	waits := len(p.held) > 0 || paced && m.inBulk()
-	if !waits || o.admitted || m.replaces(c) {
+	if !waits || o.admitted || m.endsDowntime(c) {
 		o.admitted = true
 		return false
 	}
 	if len(p.held) == 0 {
-		p.trickle, p.since = 1, m.now
+		p.lateBatch, p.releasedAt = 1, m.now
 	}
 	p.held = append(p.held, o)
 	return true
 }
 
-// replaces reports whether the start of c ends a downtime: its own, a predecessor's or its subtree's.
-func (m *Machine) replaces(c *fsm.Child) bool {
+// endsDowntime reports whether the start of c ends a downtime: its own, a predecessor's or its subtree's.
+func (m *Machine) endsDowntime(c *fsm.Child) bool {
 	if c.Started() || c.Lost > 0 || c.Swap != nil {
 		return true
 	}
 	k, nested := c.Key.Supervisor.Parent()
 	parent := m.st.Child(k)
-	return nested && parent != nil && parent.Phase == fsm.Placed && m.replaces(parent)
+	return nested && parent != nil && parent.Phase == fsm.Placed && m.endsDowntime(parent)
 }
 
 // paceStarts judges a node by a renewal, and releases a batch of its starts if one is due.
@@ -84,11 +84,11 @@ func (m *Machine) paceStarts(v *member, r *lease.Renew) {
 	default:
 		p.lateAt, p.batch = m.now, 0
 		if m.inBulk() {
-			p.until = m.now + pacedLeases*l.TTL
+			p.pacedUntil = m.now + pacedLeases*l.TTL
 		}
-		if m.now >= p.since+l.TTL && !m.mutant(LateNodeIsStarved) {
-			p.trickle = min(2*p.trickle, m.bulkOrders())
-			m.releaseStarts(v, p.trickle)
+		if m.now >= p.releasedAt+l.TTL && !m.mutant(LateNodeIsStarved) {
+			p.lateBatch = min(2*p.lateBatch, m.bulkOrders())
+			m.releaseStarts(v, p.lateBatch)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func (m *Machine) releaseStarts(v *member, n int) {
 	if len(p.held) == 0 {
 		return
 	}
-	p.since = m.now
+	p.releasedAt = m.now
 	for ; n > 0 && len(p.held) > 0; p.held = p.held[1:] {
 		o := p.held[0]
 		p.held[0], o.admitted = nil, true
