@@ -218,7 +218,7 @@ func (m *Machine) handle(ev Event) {
 	case StartsChecked:
 		m.startsChecked(ev)
 	case CaughtUp:
-		m.parts.caught = max(m.parts.caught, ev.Index)
+		m.parts.caughtUp = max(m.parts.caughtUp, ev.Index)
 	case TimeAgreed:
 		m.scheduler.time = ev
 	case Resigning:

@@ -9,17 +9,17 @@ import (
 // flight at a time, and the next waits until all reachable servers have applied the one before it.
 // A new leader therefore has little to catch up on.
 type parts struct {
-	waiting      []*item // the clients' parts of manifests: at most MaxRequests
-	open         bool    // one is proposed, and not applied here
-	last, before uint64  // log indexes of the last two parts
-	caught       uint64  // the servers that are up have applied the parts up to this entry
+	waiting        []*item // the clients' parts of manifests: at most MaxRequests
+	inFlight       bool    // one is proposed, and not applied here
+	last, previous uint64  // log indexes of the last two parts
+	caughtUp       uint64  // the servers that are up have applied the parts up to this entry
 }
 
 // nextPart returns the part to propose now, or nil.
 func (m *Machine) nextPart() *item {
 	p := &m.parts
 	switch {
-	case p.open || p.caught < p.before:
+	case p.inFlight || p.caughtUp < p.previous:
 		return nil
 	case len(m.queues.agents) > MaxReports/8:
 		return nil // more starts would only add to the reports that agents keep repeating
@@ -37,18 +37,18 @@ func (m *Machine) nextPart() *item {
 // partProposed notes that a part is proposed. Its entry tells the other servers that the one before is committed.
 func (m *Machine) partProposed() {
 	p := &m.parts
-	p.open = true
-	if p.last <= p.caught {
+	p.inFlight = true
+	if p.last <= p.caughtUp {
 		return
 	}
 	if up := m.serversUp(); len(up) > 0 {
 		m.emit(CatchUp{Index: p.last, Servers: up})
 	} else {
-		p.caught = p.last
+		p.caughtUp = p.last
 	}
 }
 
-func (p *parts) applied(index uint64) { p.open, p.before, p.last = false, p.last, index }
+func (p *parts) applied(index uint64) { p.inFlight, p.previous, p.last = false, p.last, index }
 
 // serversUp returns the other servers that responded recently.
 func (m *Machine) serversUp() (up []sup.NodeName) {
