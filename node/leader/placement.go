@@ -14,14 +14,14 @@ const maxReasons = 64
 
 // entryPlan fills one entry with placements. Loads and cursors advance within it, as Apply will make them.
 type entryPlan struct {
-	m        *Machine
-	p        *proposal
-	e        *fsm.Entry
-	size     int
-	classes  map[class]*choice
-	list     []*choice
-	replicas map[sup.Key]map[sup.NodeName]int // see withReplicas
-	sharing  map[sup.Name]map[string]int      // children by the values of the tag over which their supervisor spreads them
+	m           *Machine
+	proposal    *proposal
+	entry       *fsm.Entry
+	size        int
+	classes     map[class]*choice
+	choices     []*choice
+	replicas    map[sup.Key]map[sup.NodeName]int // see withReplicas
+	countsByTag map[sup.Name]map[string]int      // children by the values of the tag over which their supervisor spreads them
 }
 
 // class identifies children that have the same eligible nodes (S28).
@@ -34,15 +34,15 @@ type class struct {
 type choice struct {
 	eligible []sup.Candidate
 	problem  *sup.Problem // when there is none and none may turn up
-	words    string       // the problem in one line
+	summary  string       // the problem in one line
 }
 
 func (w *entryPlan) full() bool {
-	return len(w.e.Placements)+len(w.e.Unplaced) >= w.m.entryBudget() || w.size >= MaxEntryBytes
+	return len(w.entry.Placements)+len(w.entry.Unplaced) >= w.m.entryBudget() || w.size >= MaxEntryBytes
 }
 
-// try places a child that wants a node now.
-func (w *entryPlan) try(c *fsm.Child) {
+// placeIfDue places a child that wants a node now.
+func (w *entryPlan) placeIfDue(c *fsm.Child) {
 	if !c.Wants || w.m.placer.placing[c.Key] != nil {
 		return
 	}
@@ -61,7 +61,7 @@ func (w *entryPlan) place(t target) {
 	}
 	pl.releaseClaim(key)
 	from := w.choiceFor(t)
-	eligible, problem, words := w.withCapacity(t, from.eligible), from.problem, from.words
+	eligible, problem, summary := w.withCapacity(t, from.eligible), from.problem, from.summary
 	if len(eligible) == 0 && len(from.eligible) > 0 { // in-flight placements fill the nodes; retry once they commit
 		pl.crowded = true
 		return
@@ -74,15 +74,15 @@ func (w *entryPlan) place(t target) {
 	if t.sel.Kind != sup.SelectCustom {
 		node, ok = w.choose(t, eligible)
 	} else if len(eligible) > 0 {
-		if node, problem = w.chooseCustom(t, without(eligible, m.nodesToAvoid(t.child))); problem != nil {
-			words = problemLine(problem)
+		if node, problem = w.chooseCustom(t, withoutAvoided(eligible, m.nodesToAvoid(t.child))); problem != nil {
+			summary = problemLine(problem)
 		}
 		ok = node != ""
 	}
 	if ok {
 		p := fsm.Placement{Key: key, Node: node, Session: m.members[node].session}
-		w.e.Placements = append(w.e.Placements, p)
-		w.p.placed = w.e.Placements
+		w.entry.Placements = append(w.entry.Placements, p)
+		w.proposal.placed = w.entry.Placements
 		w.size += 40 + len(key.Supervisor) + len(key.Child) + len(node)
 		pl.placing[key] = t.child
 		pl.planned[node]++
@@ -90,25 +90,25 @@ func (w *entryPlan) place(t target) {
 		if t.sel.MovesCursor(node) {
 			pl.cursors[key.Supervisor] = node
 		}
-		w.count(node)
+		w.addLoad(node)
 		w.countReplica(t, p)
-		w.share(t, node)
+		w.countSpread(t, node)
 		return
 	}
 	if among, ok := t.child.NeedsRoom(); ok && !t.predicted {
 		pl.full[among] = true
 	}
-	if t.predicted || problem == nil || pl.told[key] == words {
+	if t.predicted || problem == nil || pl.told[key] == summary {
 		return
 	}
 	u := fsm.Unplaceable{Key: key, Problem: *problem, Seat: t.child.Seat}
 	if problem.Detail == "" {
 		u.Problem.Detail = unplaceableDetail(key, problem.Reasons)
 	}
-	w.e.Unplaced = append(w.e.Unplaced, u)
-	w.p.unplaced = append(w.p.unplaced, key)
-	w.size += 128 + 2*(len(key.Supervisor)+len(key.Child)) + 3*len(words)
-	pl.told[key] = words
+	w.entry.Unplaced = append(w.entry.Unplaced, u)
+	w.proposal.unplaced = append(w.proposal.unplaced, key)
+	w.size += 128 + 2*(len(key.Supervisor)+len(key.Child)) + 3*len(summary)
+	pl.told[key] = summary
 }
 
 func (w *entryPlan) choose(t target, eligible []sup.Candidate) (sup.NodeName, bool) {
@@ -117,7 +117,7 @@ func (w *entryPlan) choose(t target, eligible []sup.Candidate) (sup.NodeName, bo
 		return to, true
 	}
 	lacking := m.lackImage(t, eligible)
-	if eligible = without(without(w.withoutSelf(t, eligible), m.nodesToAvoid(t.child)), lacking); t.spread != "" && !prefers(t.sel, eligible) {
+	if eligible = withoutAvoided(withoutAvoided(w.withoutSelf(t, eligible), m.nodesToAvoid(t.child)), lacking); t.spread != "" && !namesEligibleNode(t.sel, eligible) {
 		eligible = w.spread(t, eligible)
 	}
 	if set := setOf(t.child); set.Child != "" && t.sel.Spreads() {
@@ -137,7 +137,7 @@ func (w *entryPlan) choose(t target, eligible []sup.Candidate) (sup.NodeName, bo
 // lackImage returns the nodes on which a child that has lost its node would wait for a pull (S29). Other
 // children do not avoid them, because the reports of a new image lag behind its pulls.
 func (m *Machine) lackImage(t target, eligible []sup.Candidate) []sup.NodeName {
-	if m.cfg.LackImage == nil || t.child.LastNode == "" || prefers(t.sel, eligible) {
+	if m.cfg.LackImage == nil || t.child.LastNode == "" || namesEligibleNode(t.sel, eligible) {
 		return nil
 	}
 	if _, stays := findCandidate(eligible, t.child.LastNode); !stays {
@@ -168,8 +168,8 @@ func (m *Machine) agentsFirst(eligible []sup.Candidate) []sup.Candidate {
 	return agents
 }
 
-// prefers reports whether a selector names one of the nodes itself: then there is nothing to spread over.
-func prefers(sel sup.Selector, eligible []sup.Candidate) bool {
+// namesEligibleNode reports whether a selector names one of the nodes itself: then there is nothing to spread over.
+func namesEligibleNode(sel sup.Selector, eligible []sup.Candidate) bool {
 	return sel.Kind == sup.SelectNode && slices.ContainsFunc(eligible, func(c sup.Candidate) bool { return c.Name == sel.Node })
 }
 
@@ -177,17 +177,17 @@ func prefers(sel sup.Selector, eligible []sup.Candidate) bool {
 // (S29).
 func (w *entryPlan) spread(t target, eligible []sup.Candidate) []sup.Candidate {
 	of := t.child.Key.Supervisor
-	counts := w.sharing[of]
+	counts := w.countsByTag[of]
 	if counts == nil {
 		counts = map[string]int{}
 		for n := range w.m.st.Nodes() {
 			value, _ := n.Tag(t.spread)
 			counts[value] += w.m.st.CountOf(of, n.Name) + w.m.placer.room.CountOf(of, n.Name)
 		}
-		if w.sharing == nil {
-			w.sharing = map[sup.Name]map[string]int{}
+		if w.countsByTag == nil {
+			w.countsByTag = map[sup.Name]map[string]int{}
 		}
-		w.sharing[of] = counts
+		w.countsByTag[of] = counts
 	}
 	eligible = slices.Clone(eligible)
 	for i := range eligible {
@@ -197,16 +197,16 @@ func (w *entryPlan) spread(t target, eligible []sup.Candidate) []sup.Candidate {
 	return sup.Spread(eligible)
 }
 
-// share counts a slot towards its node's value of the spread tag.
-func (w *entryPlan) share(t target, n sup.NodeName) {
-	if counts := w.sharing[t.child.Key.Supervisor]; counts != nil {
+// countSpread counts a slot towards its node's value of the spread tag.
+func (w *entryPlan) countSpread(t target, n sup.NodeName) {
+	if counts := w.countsByTag[t.child.Key.Supervisor]; counts != nil {
 		value, _ := w.m.st.Node(n).Tag(t.spread)
 		counts[value]++
 	}
 }
 
-// without leaves out the nodes to avoid, unless no other one is left (S18, S25).
-func without(eligible []sup.Candidate, avoid []sup.NodeName) []sup.Candidate {
+// withoutAvoided leaves out the nodes to avoid, unless no other one is left (S18, S25).
+func withoutAvoided(eligible []sup.Candidate, avoid []sup.NodeName) []sup.Candidate {
 	avoided := func(c sup.Candidate) bool { return slices.Contains(avoid, c.Name) }
 	if !slices.ContainsFunc(avoid, func(n sup.NodeName) bool { _, ok := findCandidate(eligible, n); return ok }) {
 		return eligible
@@ -224,9 +224,9 @@ func findCandidate(eligible []sup.Candidate, n sup.NodeName) (int, bool) {
 	})
 }
 
-// count adds a slot to a node's load in every class.
-func (w *entryPlan) count(n sup.NodeName) {
-	for _, c := range w.list {
+// addLoad adds a slot to a node's load in every class.
+func (w *entryPlan) addLoad(n sup.NodeName) {
+	for _, c := range w.choices {
 		if i, ok := findCandidate(c.eligible, n); ok {
 			c.eligible[i].Children++
 		}
@@ -242,7 +242,7 @@ func (w *entryPlan) choiceFor(t target) *choice {
 	if c == nil {
 		c = w.m.findCandidates(t, k)
 		w.classes[k] = c
-		w.list = append(w.list, c)
+		w.choices = append(w.choices, c)
 	}
 	return c
 }
@@ -256,7 +256,7 @@ func (m *Machine) findCandidates(t target, k class) *choice {
 	}
 	var reasons []sup.NodeReason
 	var nonePlanned fsm.Planned // withCapacity counts them
-	silent, restarting, live, able := false, false, 0, 0
+	silent, restarting, live, withBehavior := false, false, 0, 0
 	if n := m.st.Node(k.pin); n != nil && m.isCandidate(m.syncMember(n)) && m.st.Ineligible(t.child, n)+m.st.NoRoom(t.child, n.Name, &nonePlanned) == "" {
 		c.eligible = []sup.Candidate{{Name: n.Name, Children: m.st.CountOn(n.Name) + m.placer.planned[n.Name]}}
 		return c // a per-node set has a class for each node, so a scan would be quadratic
@@ -266,7 +266,7 @@ func (m *Machine) findCandidates(t target, k class) *choice {
 		if n.Live() {
 			live++
 			if _, ok := slices.BinarySearch(n.Behaviors, behavior); ok && (k.pin == "" || k.pin == n.Name) {
-				able++
+				withBehavior++
 			}
 		}
 		if t.child.Spec.PerNode && n.Name != k.pin {
@@ -303,7 +303,7 @@ func (m *Machine) findCandidates(t target, k class) *choice {
 	switch {
 	case len(c.eligible) > 0, silent, restarting, live == 0 && m.now < m.earliestTimeout:
 		return c
-	case able == 0 && live > 0 && (k.pin == "" || pinLive):
+	case withBehavior == 0 && live > 0 && (k.pin == "" || pinLive):
 		who := "no live node has"
 		if k.pin != "" {
 			who = fmt.Sprintf("node %s does not have", k.pin)
@@ -317,7 +317,7 @@ func (m *Machine) findCandidates(t target, k class) *choice {
 		}
 		c.problem = &sup.Problem{Code: sup.CodeNoAvailableNode, Reasons: reasons[:min(len(reasons), maxReasons)]}
 	}
-	c.words = problemLine(c.problem)
+	c.summary = problemLine(c.problem)
 	return c
 }
 

@@ -95,7 +95,7 @@ func (m *Machine) plan(p *proposal, e *fsm.Entry, size int) {
 		pl.ahead, pl.todo, pl.rescan = nil, nil, true
 		return
 	}
-	w := &entryPlan{m: m, p: p, e: e, size: size, classes: map[class]*choice{}}
+	w := &entryPlan{m: m, proposal: p, entry: e, size: size, classes: map[class]*choice{}}
 	for i := range e.Commands {
 		if e.Commands[i].NodeDown != nil && e.Most > 0 && w.full() {
 			continue // earlier commands use up the entry, so a CarryOn will free these slots
@@ -122,7 +122,7 @@ func (m *Machine) plan(p *proposal, e *fsm.Entry, size int) {
 		k := pl.todo[0]
 		pl.todo = pl.todo[1:]
 		if c := m.st.Child(k); c != nil {
-			w.try(c)
+			w.placeIfDue(c)
 		}
 	}
 	if !pl.rescan || w.full() {
@@ -134,7 +134,7 @@ func (m *Machine) plan(p *proposal, e *fsm.Entry, size int) {
 			pl.rescan = true
 			return
 		}
-		w.try(c)
+		w.placeIfDue(c)
 	}
 }
 

@@ -17,7 +17,7 @@ func setOf(c *fsm.Child) sup.Key {
 func (w *entryPlan) withReplicas(set sup.Key, eligible []sup.Candidate) []sup.Candidate {
 	if w.replicas[set] == nil {
 		counts := w.m.st.ReplicasByNode(set)
-		for _, p := range append(slices.Clip(w.m.proposals.open), w.p) {
+		for _, p := range append(slices.Clip(w.m.proposals.open), w.proposal) {
 			for _, placed := range p.replicas[set] {
 				if c := w.m.st.Child(placed.Key); c == nil || c.Node != placed.Node { // not applied yet
 					counts[placed.Node]++
@@ -42,10 +42,10 @@ func (w *entryPlan) countReplica(t target, placed fsm.Placement) {
 	if set.Child == "" || !t.sel.Spreads() {
 		return
 	}
-	if w.p.replicas == nil {
-		w.p.replicas = map[sup.Key][]fsm.Placement{}
+	if w.proposal.replicas == nil {
+		w.proposal.replicas = map[sup.Key][]fsm.Placement{}
 	}
-	if w.p.replicas[set] = append(w.p.replicas[set], placed); w.replicas[set] != nil {
+	if w.proposal.replicas[set] = append(w.proposal.replicas[set], placed); w.replicas[set] != nil {
 		w.replicas[set][placed.Node]++
 	}
 }
