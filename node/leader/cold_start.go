@@ -38,7 +38,7 @@ func (m *Machine) awaitsNodes() bool {
 		missing = missing || !n.Drained && absent(n.Name)
 	}
 	if c.done = !missing; missing {
-		m.placer.againAt = min(m.placer.againAt, deadline)
+		m.placer.rescanAt = min(m.placer.rescanAt, deadline)
 	}
 	return missing
 }

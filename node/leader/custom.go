@@ -76,7 +76,7 @@ func (w *entryPlan) chooseCustom(t target, eligible []sup.Candidate) (sup.NodeNa
 // is stale.
 func (m *Machine) resolveSelection(a selectorResult, t target, eligible []sup.Candidate) (sup.NodeName, *sup.Problem) {
 	refused := func(format string, args ...any) (sup.NodeName, *sup.Problem) {
-		m.placer.againAt = min(m.placer.againAt, m.now+selectorRetryDelay)
+		m.placer.rescanAt = min(m.placer.rescanAt, m.now+selectorRetryDelay)
 		return "", &sup.Problem{Code: sup.CodeNoAvailableNode, Selector: t.sel.Custom,
 			Detail: fsm.KeptText(fmt.Sprintf("selector %q "+format, append([]any{t.sel.Custom}, args...)...))}
 	}

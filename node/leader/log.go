@@ -67,7 +67,7 @@ func (m *Machine) buildEntry() (*proposal, fsm.Entry) {
 		e.Commands = append(e.Commands, it.cmd)
 	}
 	p := &proposal{items: items, isPart: part != nil}
-	m.plan(p, &e, size)
+	m.planPlacements(p, &e, size)
 	if len(e.Commands)+len(e.Placements)+len(e.Unplaced) == 0 {
 		if len(m.reads) == 0 && m.now < m.tickAt() {
 			return nil, e

@@ -136,7 +136,7 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 	m.holdMoves()
 	m.startScheduler()
 	m.placer.rescan = true
-	m.placer.againAt = m.earliestTimeout
+	m.placer.rescanAt = m.earliestTimeout
 	m.st = nil
 	return m
 }
@@ -240,14 +240,14 @@ func (m *Machine) runTimers() {
 	m.releaseHold()
 	m.runSchedules()
 	m.activateOverdue()
-	if m.now >= m.placer.againAt {
-		m.placer.rescan, m.placer.againAt = true, never
+	if m.now >= m.placer.rescanAt {
+		m.placer.rescan, m.placer.rescanAt = true, never
 	}
 }
 
 // setTimer asks for a Tick at the earliest timer.
 func (m *Machine) setTimer() {
-	at := min(m.renewalsDue(), m.tickAt(), m.detector.checkAt, m.detector.probeAt, m.orders.repeatAt, m.placer.againAt, m.moves.scanAt,
+	at := min(m.renewalsDue(), m.tickAt(), m.detector.checkAt, m.detector.probeAt, m.orders.repeatAt, m.placer.rescanAt, m.moves.scanAt,
 		m.disconnects.scanAt, m.shutdown.repeatAt, m.retireAt(), m.releaseAt(), m.scheduleWake())
 	if at != never && at != m.timerAt {
 		m.timerAt = at

@@ -47,7 +47,7 @@ func (w *entryPlan) placeIfDue(c *fsm.Child) {
 		return
 	}
 	if c.NotBefore > w.m.clusterTime() { // S20
-		w.m.placer.againAt = min(w.m.placer.againAt, w.m.instantOf(c.NotBefore))
+		w.m.placer.rescanAt = min(w.m.placer.rescanAt, w.m.instantOf(c.NotBefore))
 		return
 	}
 	w.place(w.m.targetOf(c))
@@ -63,7 +63,7 @@ func (w *entryPlan) place(t target) {
 	from := w.choiceFor(t)
 	eligible, problem, summary := w.withCapacity(t, from.eligible), from.problem, from.summary
 	if len(eligible) == 0 && len(from.eligible) > 0 { // in-flight placements fill the nodes; retry once they commit
-		pl.crowded = true
+		pl.awaitsCommit = true
 		return
 	}
 	if t.child.Suspect != nil {
@@ -98,7 +98,7 @@ func (w *entryPlan) place(t target) {
 	if among, ok := t.child.NeedsRoom(); ok && !t.predicted {
 		pl.full[among] = true
 	}
-	if t.predicted || problem == nil || pl.told[key] == summary {
+	if t.predicted || problem == nil || pl.proposedReason[key] == summary {
 		return
 	}
 	u := fsm.Unplaceable{Key: key, Problem: *problem, Seat: t.child.Seat}
@@ -108,7 +108,7 @@ func (w *entryPlan) place(t target) {
 	w.entry.Unplaced = append(w.entry.Unplaced, u)
 	w.proposal.unplaced = append(w.proposal.unplaced, key)
 	w.size += 128 + 2*(len(key.Supervisor)+len(key.Child)) + 3*len(summary)
-	pl.told[key] = summary
+	pl.proposedReason[key] = summary
 }
 
 func (w *entryPlan) choose(t target, eligible []sup.Candidate) (sup.NodeName, bool) {
@@ -293,7 +293,7 @@ func (m *Machine) findCandidates(t target, k class) *choice {
 	}
 	if settled := m.start + 2*m.st.Lease().H; silent && len(c.eligible) > 0 && k.pin == "" && m.now < settled {
 		// Nodes reconnect to a new leader one by one. Avoid placing everything on the first.
-		m.placer.againAt = min(m.placer.againAt, settled)
+		m.placer.rescanAt = min(m.placer.rescanAt, settled)
 		return &choice{}
 	}
 	pinLive := false

@@ -10,26 +10,26 @@ import (
 // placer finds nodes for pending slots. It is level-triggered: todo and ahead are only
 // optimizations, and a full rescan gives the same result.
 type placer struct {
-	placing       map[sup.Key]*fsm.Child    // slots whose placement is proposed
-	planned       map[sup.NodeName]int      // how many of them on each node
-	cursors       map[sup.Name]sup.NodeName // where round_robin will be once they are applied
-	ahead         []target                  // slots that a proposed command will make want a node, for which its entry had no room
-	todo          []sup.Key                 // slots that began to want a node
-	told          map[sup.Key]string        // last proposed pending reason per slot
-	rescan        bool                      // examine every slot that needs a node
-	againAt       Instant                   // rescan then
-	selectorCalls selectorCalls
+	placing        map[sup.Key]*fsm.Child    // slots whose placement is proposed
+	planned        map[sup.NodeName]int      // how many of them on each node
+	cursors        map[sup.Name]sup.NodeName // where round_robin will be once they are applied
+	overflow       []target                  // slots that a proposed command will make want a node, for which its entry had no room
+	todo           []sup.Key                 // slots that began to want a node
+	proposedReason map[sup.Key]string        // last proposed pending reason per slot
+	rescan         bool                      // examine every slot that needs a node
+	rescanAt       Instant                   // rescan then
+	selectorCalls  selectorCalls
 
-	room    fsm.Planned       // the room that the slots in placing will take
-	claims  map[sup.Key]claim // the room that moving children will take; also in room
-	crowded bool              // a child waits for in-flight placements to commit
-	full    map[sup.Name]bool // a child found no room among these supervisors' children; see fsm.Child.NeedsRoom
+	room         fsm.Planned       // the room that the slots in placing will take
+	claims       map[sup.Key]claim // the room that moving children will take; also in room
+	awaitsCommit bool              // a child waits for in-flight placements to commit
+	full         map[sup.Name]bool // a child found no room among these supervisors' children; see fsm.Child.NeedsRoom
 }
 
 func newPlacer() placer {
 	return placer{
 		placing: map[sup.Key]*fsm.Child{}, planned: map[sup.NodeName]int{}, cursors: map[sup.Name]sup.NodeName{},
-		told: map[sup.Key]string{}, againAt: never, selectorCalls: newSelectorCalls(), full: map[sup.Name]bool{},
+		proposedReason: map[sup.Key]string{}, rescanAt: never, selectorCalls: newSelectorCalls(), full: map[sup.Name]bool{},
 		claims: map[sup.Key]claim{},
 	}
 }
@@ -47,11 +47,11 @@ func (m *Machine) targetOf(c *fsm.Child) target {
 	return target{child: c, sel: m.st.Selector(c), home: m.st.Home(c.Key.Supervisor), spread: m.st.Spread(c.Key.Supervisor)}
 }
 
-// predict returns the slots that will need a node after a command, using Apply's rules. A wrong
+// predictTargets returns the slots that will need a node after a command, using Apply's rules. A wrong
 // prediction is ignored and the slot is placed later. most is the entry's Most; if it is 0,
 // commands that start more children than the in-flight entries could place are not predicted.
-func (m *Machine) predict(c *fsm.Command, most int) []target {
-	if most == 0 && m.starts(c) > MaxInFlight*MaxPlacements {
+func (m *Machine) predictTargets(c *fsm.Command, most int) []target {
+	if most == 0 && m.maxStarts(c) > MaxInFlight*MaxPlacements {
 		return nil
 	}
 	prospects := m.st.Prospects(*c, most)
@@ -70,8 +70,8 @@ func (m *Machine) predict(c *fsm.Command, most int) []target {
 	return slices.DeleteFunc(ts, func(t target) bool { return !m.placesEarly(c, t) })
 }
 
-// starts returns an upper bound on the children that a bulk command starts.
-func (m *Machine) starts(c *fsm.Command) int {
+// maxStarts returns an upper bound on the children that a bulk command starts.
+func (m *Machine) maxStarts(c *fsm.Command) int {
 	switch {
 	case c.StartSupervisor != nil:
 		return len(c.StartSupervisor.Spec.Children)
@@ -87,12 +87,12 @@ func (m *Machine) starts(c *fsm.Command) int {
 	return 0
 }
 
-// plan adds placements to an entry, for slots that its commands will free and slots that already
+// planPlacements adds placements to an entry, for slots that its commands will free and slots that already
 // need a node, and records why the others cannot be placed (S19).
-func (m *Machine) plan(p *proposal, e *fsm.Entry, size int) {
+func (m *Machine) planPlacements(p *proposal, e *fsm.Entry, size int) {
 	pl := &m.placer
 	if m.st.Held() { // nothing is placed before Released, which triggers a rescan
-		pl.ahead, pl.todo, pl.rescan = nil, nil, true
+		pl.overflow, pl.todo, pl.rescan = nil, nil, true
 		return
 	}
 	w := &entryPlan{m: m, proposal: p, entry: e, size: size, classes: map[class]*choice{}}
@@ -100,21 +100,21 @@ func (m *Machine) plan(p *proposal, e *fsm.Entry, size int) {
 		if e.Commands[i].NodeDown != nil && e.Most > 0 && w.full() {
 			continue // earlier commands use up the entry, so a CarryOn will free these slots
 		}
-		targets := m.predict(&e.Commands[i], e.Most)
+		targets := m.predictTargets(&e.Commands[i], e.Most)
 		e.Placements = slices.Grow(e.Placements, len(targets))
 		for _, t := range targets {
 			if w.full() {
-				pl.ahead = append(pl.ahead, t)
+				pl.overflow = append(pl.overflow, t)
 			} else {
 				w.place(t)
 			}
 		}
 	}
-	for len(pl.ahead) > 0 && !w.full() {
-		t := pl.ahead[0]
-		pl.ahead = pl.ahead[1:]
-		if now := m.st.Child(t.child.Key); now != nil && now.Wants {
-			t = m.targetOf(now)
+	for len(pl.overflow) > 0 && !w.full() {
+		t := pl.overflow[0]
+		pl.overflow = pl.overflow[1:]
+		if current := m.st.Child(t.child.Key); current != nil && current.Wants {
+			t = m.targetOf(current)
 		}
 		w.place(t)
 	}
@@ -143,7 +143,7 @@ func (m *Machine) queuePlacement(k sup.Key) {
 	pl := &m.placer
 	c := m.st.Child(k)
 	if c == nil || !c.Wants || c.PendingReason == "" {
-		delete(pl.told, k)
+		delete(pl.proposedReason, k)
 	}
 	if c == nil || !c.Wants {
 		delete(pl.selectorCalls.chosen, k)
@@ -178,19 +178,19 @@ func (m *Machine) placementsApplied(p *proposal) {
 			retry = true
 		}
 	}
-	if pl.crowded {
-		pl.crowded, pl.rescan = false, true
+	if pl.awaitsCommit {
+		pl.awaitsCommit, pl.rescan = false, true
 	}
 	if len(pl.placing) == 0 {
 		clear(pl.cursors)
 	}
 	for _, k := range p.unplaced {
 		if c := m.st.Child(k); c == nil || !c.Wants || c.PendingReason == "" {
-			delete(pl.told, k)
+			delete(pl.proposedReason, k)
 			retry = retry || c != nil && c.Wants
 		}
 	}
 	if retry {
-		pl.againAt = min(pl.againAt, m.now+m.st.Lease().H)
+		pl.rescanAt = min(pl.rescanAt, m.now+m.st.Lease().H)
 	}
 }

@@ -286,8 +286,8 @@ func (l *simulation) heal() {
 	for c := range l.st.Wanting() {
 		l.rt.Fatalf("%s is not placed: %q, avoid %v", c.Key, c.PendingReason, c.Avoid)
 	}
-	if len(l.m.orders.byKey)+len(l.m.placer.placing)+len(l.m.placer.planned)+len(l.m.queues.reported)+len(l.m.placer.told) != 0 {
-		l.rt.Fatalf("left over: orders %v, placing %v, planned %v, reported %d, told %v", l.m.orders.byKey, l.m.placer.placing, l.m.placer.planned, len(l.m.queues.reported), l.m.placer.told)
+	if len(l.m.orders.byKey)+len(l.m.placer.placing)+len(l.m.placer.planned)+len(l.m.queues.reported)+len(l.m.placer.proposedReason) != 0 {
+		l.rt.Fatalf("left over: orders %v, placing %v, planned %v, reported %d, told %v", l.m.orders.byKey, l.m.placer.placing, l.m.placer.planned, len(l.m.queues.reported), l.m.placer.proposedReason)
 	}
 	answered := len(of[Answer](l.acts))
 	asked := 0
