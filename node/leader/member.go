@@ -164,7 +164,7 @@ func (m *Machine) handleFrame(ev Received) {
 		m.stoppedInPlace(s, f.Stopped)
 	}
 	if f.RestartStep != nil {
-		m.restartStep(s, f.RestartStep)
+		m.handleRestartStep(s, f.RestartStep)
 	}
 	if f.Goodbye != nil {
 		m.handleGoodbye(s, f.Goodbye)

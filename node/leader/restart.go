@@ -6,8 +6,8 @@ import (
 	"github.com/supnode/supnode/lease"
 )
 
-// restartStep proposes a step of a restart in place (U1). Agents repeat a step until it is answered.
-func (m *Machine) restartStep(s *stream, c *fsm.RestartStep) {
+// handleRestartStep proposes a step of a restart in place (U1). Agents repeat a step until it is answered.
+func (m *Machine) handleRestartStep(s *stream, c *fsm.RestartStep) {
 	if s.restartStepPending || c.Node != s.node {
 		return
 	}
