@@ -12,18 +12,18 @@ const maxRounds = 64
 // rounds tracks confirmation rounds. A round proves that no later leader had been elected when it
 // began, without writing to a disk (L8). It therefore also confirms every earlier round.
 type rounds struct {
-	last     uint64
-	open     []round                  // oldest first
-	answered map[raft.ServerID]uint64 // the newest round that each voter has confirmed
-	machine  uint64                   // the Machine's newest Confirm
+	last        uint64
+	open        []round                  // oldest first
+	answered    map[raft.ServerID]uint64 // the newest round that each voter has confirmed
+	lastConfirm uint64                   // the Machine's newest Confirm
 }
 
 type round struct {
-	number   uint64
-	machine  uint64 // the Machine's newest Confirm when the round began
-	voters   []raft.ServerID
-	majority int
-	renewals []renewal
+	number      uint64
+	lastConfirm uint64 // the Machine's newest Confirm when the round began
+	voters      []raft.ServerID
+	majority    int
+	renewals    []renewal
 }
 
 // Quorum is a leader's view of the servers at the start of a round.
@@ -53,8 +53,8 @@ func (r *Renewals) Begin(c Confirm, quorum func() (Quorum, error), now Instant) 
 		return nil, o
 	}
 	s := &r.rounds
-	s.last, s.machine = s.last+1, max(s.machine, c.Round)
-	next := round{number: s.last, machine: s.machine, renewals: renewals}
+	s.last, s.lastConfirm = s.last+1, max(s.lastConfirm, c.Round)
+	next := round{number: s.last, lastConfirm: s.lastConfirm, renewals: renewals}
 	voters := 0
 	for _, server := range q.Servers {
 		if server.Suffrage == raft.Voter {
@@ -115,7 +115,7 @@ func (r *Renewals) finishRounds(now Instant) (o Outcome) {
 			for _, done := range s.open[:i+1] {
 				o.Grants = append(o.Grants, r.grant(done.renewals, now)...)
 			}
-			o.Confirmed.Round = p.machine
+			o.Confirmed.Round = p.lastConfirm
 			s.open = slices.Delete(s.open, 0, i+1)
 			break
 		}

@@ -12,7 +12,7 @@ var faults = []fault{
 		"range s.open[:i+1] {", "range s.open {",
 		"TestL8RoundNeedsMajorityOfLaterAnswers"},
 	{"round_confirms_later_requests", "node/leader/rounds.go",
-		"o.Confirmed.Round = p.machine", "o.Confirmed.Round = s.machine",
+		"o.Confirmed.Round = p.lastConfirm", "o.Confirmed.Round = s.lastConfirm",
 		"TestL8RoundNeedsMajorityOfLaterAnswers"},
 	{"machine_answers_next_round", "node/leader/confirm.go",
 		"c.open[0].id <= ev.Round", "c.open[0].id <= ev.Round+1",
