@@ -40,14 +40,14 @@ func (m *Machine) wakeLimit() int { return cmp.Or(m.cfg.Most, maxWaking) }
 // examineAlarm queues a passive child whose alarm is due, or sets its timer.
 func (m *Machine) examineAlarm(c *fsm.Child) {
 	s := &m.scheduler
-	if m.mutant(AlarmsNotInherited) && !s.used { // only startScheduler has seen c
+	if m.mutant(AlarmsNotInherited) && !s.active { // only startScheduler has seen c
 		return
 	}
 	if c.InitRetry != nil && m.awaitsRetry(c.Key, *c.InitRetry) {
 		return
 	}
 	at, _ := c.WakeAt()
-	if at > m.wallTime() || m.now >= s.time.Until {
+	if at > m.wallTime() || m.now >= s.agreed.Until {
 		s.due.set(c.Key, max(at, 0)) // the distant past does not fit into nanoseconds
 	} else {
 		s.alarms.overdue.set(c.Key, at)

@@ -220,7 +220,7 @@ func (m *Machine) handle(ev Event) {
 	case CaughtUp:
 		m.parts.caughtUp = max(m.parts.caughtUp, ev.Index)
 	case TimeAgreed:
-		m.scheduler.time = ev
+		m.scheduler.agreed = ev
 	case Resigning:
 		m.shutdown.resigning = true
 	case Tick:

@@ -80,7 +80,7 @@ func (m *Machine) awaitsRetry(k sup.Key, r fsm.Retry) bool {
 	}
 	m.scheduler.review.setEarlier(k, m.instantOf(r.Due))
 	if r.Wall != 0 {
-		m.scheduler.used = true // for agreedTime
+		m.scheduler.active = true // for agreedTime
 		m.scheduler.due.setEarlier(k, r.Wall)
 	}
 	return true
@@ -88,7 +88,7 @@ func (m *Machine) awaitsRetry(k sup.Key, r fsm.Retry) bool {
 
 // repeatOffers is called when a member has opened a stream.
 func (m *Machine) repeatOffers(v *member) {
-	if !m.scheduler.used {
+	if !m.scheduler.active {
 		return
 	}
 	for c := range m.st.On(v.name) {

@@ -34,11 +34,11 @@ const (
 
 // scheduler proposes the runs of scheduled children. An idle schedule costs one heap entry.
 type scheduler struct {
-	time     TimeAgreed
+	agreed   TimeAgreed
 	due      timerHeap // by the next scheduled time, in Unix milliseconds
 	review   timerHeap // by Instant: children that changed, and run deadlines
 	proposed map[sup.Key]bool
-	used     bool // there is or was a schedule in this term
+	active   bool // there is or was a schedule in this term
 	alarms   alarms
 	// uncreated holds the missing recipients that wait for their supervisor, oldest first.
 	uncreated map[sup.Name]*timerHeap
@@ -63,14 +63,14 @@ func (m *Machine) startScheduler() {
 // agreedTime returns the Agreed field of the next entry.
 func (m *Machine) agreedTime() int64 {
 	s := &m.scheduler
-	if !s.used || m.now >= s.time.Until || !feature.RunRecords.In(m.st.Version()) {
+	if !s.active || m.now >= s.agreed.Until || !feature.RunRecords.In(m.st.Version()) {
 		return 0
 	}
 	return m.wallTime()
 }
 
 // wallTime returns the Unix time in milliseconds, according to the last agreement.
-func (m *Machine) wallTime() int64 { return (m.now + m.scheduler.time.Offset) / millisecond }
+func (m *Machine) wallTime() int64 { return (m.now + m.scheduler.agreed.Offset) / millisecond }
 
 // scheduleChanged is called for every child that an entry has changed.
 func (m *Machine) scheduleChanged(k sup.Key) {
@@ -81,7 +81,7 @@ func (m *Machine) scheduleChanged(k sup.Key) {
 	}
 	if c := m.st.Child(k); c != nil && (c.Schedule != nil || hasWakeTime(c)) || m.hasMessage(k) {
 		s.review.set(k, m.now)
-		s.used = true
+		s.active = true
 	} else {
 		s.review.remove(k)
 		s.due.remove(k)
@@ -102,8 +102,8 @@ func (m *Machine) nextSchedule() (sup.Key, Instant) {
 	}
 	k, at := s.review.first()
 	// Compare in milliseconds: a distant time does not fit into nanoseconds.
-	if next, ms := s.due.first(); m.now < s.time.Until && ms <= (s.time.Until+s.time.Offset)/millisecond {
-		if due := ms*millisecond - s.time.Offset; due < at {
+	if next, ms := s.due.first(); m.now < s.agreed.Until && ms <= (s.agreed.Until+s.agreed.Offset)/millisecond {
+		if due := ms*millisecond - s.agreed.Offset; due < at {
 			return next, due
 		}
 	}
@@ -188,7 +188,7 @@ func (m *Machine) examineSchedule(c *fsm.Child) *fsm.Command {
 			next.At = math.MaxInt64 - delay
 		}
 	}
-	if next.At > now || m.now >= s.time.Until {
+	if next.At > now || m.now >= s.agreed.Until {
 		s.due.set(c.Key, min(next.At+delay, limit))
 		return nil
 	}
@@ -216,7 +216,7 @@ func firstTime(s *sup.Schedule, cursor calendar.Cursor, since, until int64) int6
 // children of v stop. Runs on other nodes count too, because they need a quorum and the stop order
 // spans nodes.
 func (m *Machine) awaitsRuns(v *member) bool {
-	if !m.scheduler.used || !m.awaitsJobs(v) {
+	if !m.scheduler.active || !m.awaitsJobs(v) {
 		return false
 	}
 	for c := range m.st.Scheduled() {
