@@ -39,7 +39,7 @@ func (m *Machine) handleGoodbye(s *stream, g *lease.Goodbye) {
 		m.moves.scanAt = m.now
 	default:
 		switch available, silent := m.otherTargets(v); {
-		case m.ordersShutdown():
+		case m.sequencesShutdown():
 		case !available && silent:
 			return // one may turn up, as after a change of leader, or is declared dead in time; the agent asks again
 		case !available:

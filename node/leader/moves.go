@@ -423,7 +423,7 @@ func (m *Machine) stopInPlace(v *member, d *departure) {
 	if m.awaitsExits(v.name) || d.blockedJobs > 0 && m.awaitsJobs(v) {
 		return
 	}
-	if m.ordersShutdown() {
+	if m.sequencesShutdown() {
 		m.beginStopInPlace(v)
 		return
 	}

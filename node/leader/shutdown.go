@@ -28,8 +28,8 @@ type Resigning struct{}
 
 func (Resigning) leaderEvent() {}
 
-// ordersShutdown reports whether all agents support in-place stops.
-func (m *Machine) ordersShutdown() bool {
+// sequencesShutdown reports whether all agents support in-place stops.
+func (m *Machine) sequencesShutdown() bool {
 	return m.cfg.OrderedShutdown && feature.OrderedShutdown.In(m.st.Version())
 }
 
@@ -58,10 +58,10 @@ func (m *Machine) targetSettledAt() (at Instant) {
 
 // skipsMoves reports whether a leaving node's children must not be moved now.
 func (m *Machine) skipsMoves(v *member) bool {
-	if !m.ordersShutdown() || !v.leaving && !m.st.Node(v.name).Leaving() {
+	if !m.sequencesShutdown() || !v.leaving && !m.st.Node(v.name).Leaving() {
 		return false
 	}
-	if other, silent := m.otherTargets(v); !other && !silent || v.stopped != nil {
+	if available, silent := m.otherTargets(v); !available && !silent || v.stopped != nil {
 		if v.stopped == nil && m.awaitsRuns(v) {
 			next := m.now + m.st.Lease().H/5
 			m.moves.scheduleScan(next)
