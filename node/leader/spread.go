@@ -56,8 +56,8 @@ func (m *Machine) placesEarly(cause *fsm.Command, t target) bool {
 	if len(t.child.Spec.After) > 0 {
 		return false
 	}
-	now := m.st.Child(t.child.Key)
-	if replaces := now != nil && now.Node != "" || cause.Report != nil && cause.Report.Kind.Final(); !replaces {
+	current := m.st.Child(t.child.Key)
+	if replaces := current != nil && current.Node != "" || cause.Report != nil && cause.Report.Kind.Final(); !replaces {
 		return true
 	}
 	if cause.Report == nil && m.recovering() {
