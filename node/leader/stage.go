@@ -7,21 +7,21 @@ import (
 
 // Manifest is a request with a manifest that is too large for one entry.
 type Manifest struct {
-	request  fsm.Command
-	children []sup.ChildSpec // flattened in preorder
-	levels   []byte          // depth of each child; nil if all are direct children
-	most     int
+	request     fsm.Command
+	children    []sup.ChildSpec // flattened in preorder
+	levels      []byte          // depth of each child; nil if all are direct children
+	maxChildren int
 }
 
 // Split prepares a request for staging if its manifest exceeds one entry or has more than most
 // children. It returns nil if the request can be proposed as it is.
-func Split(c fsm.Command, most int) *Manifest {
+func Split(c fsm.Command, maxChildren int) *Manifest {
 	spec := manifestOf(&c)
-	if spec == nil || c.Request == nil || c.Request.Key == "" || count(spec) <= most && sizeOf(spec) <= MaxEntryBytes {
+	if spec == nil || c.Request == nil || c.Request.Key == "" || countChildren(spec) <= maxChildren && sizeOf(spec) <= MaxEntryBytes {
 		return nil
 	}
-	m := &Manifest{request: c, most: most}
-	if count(spec) == len(spec.Children) {
+	m := &Manifest{request: c, maxChildren: maxChildren}
+	if countChildren(spec) == len(spec.Children) {
 		m.children = spec.Children
 	} else {
 		m.flatten(spec.Children, 0)
@@ -44,24 +44,24 @@ func (m *Manifest) flatten(children []sup.ChildSpec, level byte) {
 // Next returns the next command to propose: the next unstaged part, or finally the request without
 // its children.
 func (m *Manifest) Next(st *fsm.State) fsm.Command {
-	have := st.Staged(m.request.Request.Key)
-	if _, _, known := st.Outcome(m.request.Request.Key); known || have >= len(m.children) {
-		return m.last()
+	staged := st.Staged(m.request.Request.Key)
+	if _, _, known := st.Outcome(m.request.Request.Key); known || staged >= len(m.children) {
+		return m.finalRequest()
 	}
 	n, size := 0, 0
-	for rest := m.children[have:]; n < min(len(rest), m.most); n++ {
+	for rest := m.children[staged:]; n < min(len(rest), m.maxChildren); n++ {
 		if size += sizeOf(&rest[n]); n > 0 && size > MaxEntryBytes {
 			break
 		}
 	}
-	part := fsm.Stage{After: have, Of: len(m.children), Children: m.children[have : have+n]}
+	part := fsm.Stage{After: staged, Of: len(m.children), Children: m.children[staged : staged+n]}
 	if m.levels != nil {
-		part.Levels = m.levels[have : have+n]
+		part.Levels = m.levels[staged : staged+n]
 	}
 	return fsm.Command{Request: m.request.Request, Stage: &part}
 }
 
-func (m *Manifest) last() fsm.Command {
+func (m *Manifest) finalRequest() fsm.Command {
 	c := m.request
 	if c.StartSupervisor != nil {
 		start := *c.StartSupervisor
@@ -85,12 +85,12 @@ func manifestOf(c *fsm.Command) *sup.Spec {
 	return nil
 }
 
-// count is how many children a manifest has, at any depth.
-func count(s *sup.Spec) int {
+// countChildren is how many children a manifest has, at any depth.
+func countChildren(s *sup.Spec) int {
 	n := len(s.Children)
 	for i := range s.Children {
 		if sub := s.Children[i].Supervisor; sub != nil {
-			n += count(sub)
+			n += countChildren(sub)
 		}
 	}
 	return n
