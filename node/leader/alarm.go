@@ -20,11 +20,11 @@ const (
 	minWakeRetry, maxWakeRetry = int64(time.Second), int64(time.Minute)
 )
 
-// alarms activates passive children. Until their alarms are due, they share the timers and the agreed
-// time of scheduled children, at the cost of one heap entry each.
+// alarms activates the passive children whose alarms are due. Until then, each child costs one
+// entry in the scheduler's timer heaps, which follow the wall time on which the voters agree.
 type alarms struct {
-	overdue timerHeap         // by due time, in Unix milliseconds
-	waking  timerHeap         // by the Instant of wakeTimeout
+	overdue timerHeap         // children to activate, by due time in Unix milliseconds
+	waking  timerHeap         // activated children, by the Instant at which wakeTimeout ends
 	retry   map[sup.Key]int64 // the last delay of each child whose activation was refused
 }
 
@@ -84,7 +84,7 @@ func (m *Machine) activateOverdue() {
 	}
 }
 
-// activationApplied is called with the result of an activation.
+// activationApplied handles the result of an Activate, and retries a refused one with a backoff.
 func (m *Machine) activationApplied(k sup.Key, res fsm.Result) {
 	s := &m.scheduler
 	delay := min(max(2*s.alarms.retry[k], minWakeRetry), maxWakeRetry)
@@ -96,7 +96,8 @@ func (m *Machine) activationApplied(k sup.Key, res fsm.Result) {
 	}
 }
 
-// alarmsSaved is called after a child has saved its alarms, as it does when it has handled one.
+// alarmsSaved is called after a child has saved its alarms, as it does when it has handled one. If
+// no further alarm is due, the child stops counting towards maxWaking.
 func (m *Machine) alarmsSaved(c *fsm.Checkpoint) {
 	if (len(c.Alarms.Data) == 0 || c.Alarms.Due > m.wallTime()) && !m.mutant(WakeSlotNeverFreed) {
 		m.scheduler.alarms.waking.remove(c.Key)
