@@ -18,18 +18,22 @@ const maxFrameBytes = 1 << 20
 type order struct {
 	key       sup.Key
 	inc       sup.Incarnation
-	stop      bool
+	stop      bool    // false for a spawn
 	immediate bool    // kill the child without a grace period
-	sentAt    Instant // when it was sent last
+	sentAt    Instant // when the order was last sent; 0 = never
 
-	admitted bool // the node's startPacer has let it pass
+	admitted bool // the node's startPacer has released the order, and will not hold it again
 }
 
 // orders holds the outstanding orders of all agents, at most one per slot.
 type orders struct {
-	byKey    map[sup.Key]*order
-	unsent   []*member // members with orders never sent, each once (member.unsent)
-	repeatAt Instant
+	// byKey has the current order of each slot. A member's queues may still contain orders that
+	// were removed or replaced here; isCurrentOrder filters them out.
+	byKey map[sup.Key]*order
+	// unsent lists the members that have something to send at the end of the step. A member is
+	// listed once, and exactly while its listedUnsent is set.
+	unsent   []*member
+	repeatAt Instant // when repeatOrders must next run, or never
 }
 
 func newOrders() orders { return orders{byKey: map[sup.Key]*order{}, repeatAt: never} }
@@ -70,8 +74,9 @@ func (m *Machine) markUnsent(v *member) {
 	}
 }
 
-// reconcileAgent reconciles an agent with the state. It spawns Placed children and missing Running ones,
-// and stops those that are Stopping or not assigned to the agent.
+// reconcileAgent compares the incarnations that an agent holds with the state. It spawns Placed
+// children and missing Running ones, and stops those that are Stopping or not assigned to the
+// agent.
 func (m *Machine) reconcileAgent(v *member, holding []lease.Held) {
 	m.dropOrders(v)
 	held := make(map[sup.Key]sup.Incarnation, len(holding))
@@ -108,7 +113,7 @@ func (m *Machine) orderPendingSlots(v *member) {
 	}
 }
 
-// orderAllSlots sends a newly registered agent the orders for its slots.
+// orderAllSlots queues an order for every slot of a member, as if its agent held nothing.
 func (m *Machine) orderAllSlots(v *member) { m.reconcileAgent(v, nil) }
 
 // dropOrders drops a member's orders after its session or stream has changed.
@@ -131,14 +136,16 @@ func (m *Machine) dropOrder(o *order) {
 	}
 }
 
-// requeueSentOrders sends a member's orders again after its first grant, before which it could start nothing.
+// requeueSentOrders sends a member's orders again after its first grant, before which its agent
+// could start nothing.
 func (m *Machine) requeueSentOrders(v *member) {
 	v.unsentOrders = append(v.sentOrders, v.unsentOrders...)
 	v.sentOrders = nil
 	m.markUnsent(v)
 }
 
-// completeSpawn completes the spawn order for a child that the state already listed as Running.
+// completeSpawn drops the spawn order of a child that the state already listed as Running. The
+// report changes no slot, so updateOrder would not be called for it.
 func (m *Machine) completeSpawn(r *fsm.Report) {
 	o := m.orders.byKey[r.Key]
 	if o == nil || o.stop || o.inc != r.Inc || r.Kind != fsm.ReportRunning {
@@ -156,7 +163,7 @@ func (m *Machine) dropStrayStop(s *stream, r *fsm.Report) {
 	}
 }
 
-// sendOrders sends the unsent orders.
+// sendOrders sends the orders and the offers of durable messages that this step has queued.
 func (m *Machine) sendOrders() {
 	for _, v := range m.orders.unsent {
 		v.listedUnsent = false
@@ -168,8 +175,8 @@ func (m *Machine) sendOrders() {
 	m.orders.unsent = m.orders.unsent[:0]
 }
 
-// repeatOrders resends orders that have been unconfirmed for H, oldest first and one frame per
-// agent.
+// repeatOrders resends the orders that have had no effect for a renewal interval, or longer in a
+// large cluster. Each agent gets at most one frame, with its oldest orders.
 func (m *Machine) repeatOrders() {
 	if m.now < m.orders.repeatAt {
 		return
@@ -207,8 +214,8 @@ func (m *Machine) isCurrentOrder(v *member, o *order) bool {
 	return c != nil && c.Inc == o.inc && c.Node == v.name && c.Session == v.session && c.Phase != fsm.Unplaced && o.stop == (c.Phase == fsm.Stopping)
 }
 
-// sendOrdersTo sends a member its unsent orders in bounded frames. Spawns wait for the session's first grant: its agent refuses
-// them before (A4).
+// sendOrdersTo sends a member its unsent orders in bounded frames. Spawns wait for the session's
+// first grant, because an agent may start nothing without a lease (A4).
 func (m *Machine) sendOrdersTo(v *member) {
 	if !v.connected() || v.down {
 		return
@@ -286,7 +293,7 @@ func (m *Machine) sendOrdersTo(v *member) {
 	}
 }
 
-// spawnArgs leaves ${PORT} to the node if that assigns the port.
+// spawnArgs returns the arguments of a spawn. It leaves ${PORT} unexpanded if the node assigns the port.
 func spawnArgs(c *sup.ChildSpec) []json.RawMessage {
 	if c.AssignsPort() {
 		return c.Args
