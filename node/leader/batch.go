@@ -11,10 +11,10 @@ import (
 // item is a queued or proposed command.
 type item struct {
 	cmd        fsm.Command
-	size       int
-	fromClient bool // a client's request, answered under id
+	size       int  // estimated size of the encoded command
+	fromClient bool // the command is a client's request, which is answered under requestID
 	requestID  uint64
-	stream     uint64 // reply stream, for an agent's command
+	stream     uint64 // the stream that gets the reply to an agent's command
 }
 
 func newItem(c fsm.Command, stream uint64) *item {
@@ -29,9 +29,12 @@ func newItem(c fsm.Command, stream uint64) *item {
 
 // queues holds the commands waiting to be proposed, in arrival order.
 type queues struct {
-	own      []*item // the leader's: NodeDown, Bump, …; one of each kind and node
-	agents   []*item // the agents': at most MaxReports, and a Register, Leave or Left a node
-	requests []*item // the clients': at most MaxRequests
+	own      []*item // commands that the leader itself issues, such as NodeDown, Move and Bump
+	agents   []*item // commands from agents; reports are dropped once there are MaxReports
+	requests []*item // requests from clients; at most MaxRequests
+
+	// reported has every report from when it is queued until it is applied, so that a report that
+	// an agent repeats enters the log only once.
 	reported map[reportID]*item
 }
 
@@ -101,7 +104,7 @@ func (m *Machine) queueReports(s *stream, rs []fsm.Report) {
 	for i := range rs {
 		r := &rs[i]
 		if c := m.st.Child(r.Key); c != nil && c.Inc == r.Inc && c.Node != s.node {
-			continue // a node speaks for its own children alone
+			continue // a node may report only on its own children
 		}
 		if o, ok := m.st.Orphan(r.Key, r.Inc); ok && o.Node != s.node {
 			continue
@@ -112,7 +115,7 @@ func (m *Machine) queueReports(s *stream, rs []fsm.Report) {
 			m.dropStrayStop(s, r)
 		}
 		if it := m.queues.reported[idOf(r)]; it != nil {
-			it.stream = s.id // it is acknowledged where it was repeated last
+			it.stream = s.id // acknowledge the report on the stream that repeated it last
 			continue
 		}
 		if len(m.queues.agents) >= MaxReports {
