@@ -9,10 +9,10 @@ import (
 
 // coldStart keeps the first node that registers after a full outage from getting every child (S59).
 type coldStart struct {
-	newestSession uint64 // the newest session at the start of the term
-	survivor      bool   // a session from before the term has reconnected
+	newestSession uint64 // sequence number of the newest session at the start of the term
+	survivor      bool   // a session from before the term has reconnected, so the outage was not full
 	rebooted      bool   // a node has had to wait for the end of a session from before the term (P5)
-	done          bool
+	done          bool   // all expected nodes have connected
 }
 
 func newColdStart(cfg Config, st *fsm.State) coldStart {
@@ -43,8 +43,8 @@ func (m *Machine) awaitsNodes() bool {
 	return missing
 }
 
-// nodesToAvoid returns the nodes that a child should avoid. If every node was lost, having lost the
-// child says nothing against its previous node.
+// nodesToAvoid returns the nodes that a child should not be placed on. After a full outage, a child
+// need not avoid its previous node, because every other node was lost too.
 func (m *Machine) nodesToAvoid(c *fsm.Child) []sup.NodeName {
 	lost := c.LastExit != nil && c.LastExit.Reason == sup.ExitNodeDown && c.Suspect == nil
 	if lost && m.recovering() {
@@ -57,5 +57,5 @@ func (m *Machine) nodesToAvoid(c *fsm.Child) []sup.NodeName {
 func (m *Machine) recovering() bool { return !m.cold.survivor && m.now <= m.recoveredBy() }
 
 // recoveredBy returns when the nodes that rebooted in a full outage have registered. Their previous
-// sessions time out together, and each retries within half a heartbeat.
+// sessions time out together, and each node retries within half a renewal interval.
 func (m *Machine) recoveredBy() Instant { return m.earliestTimeout + m.st.Lease().H }
