@@ -17,14 +17,16 @@ const (
 
 // confirmations holds the Machine's renewals and reads while they wait for rounds (L8).
 type confirmations struct {
-	lastID        uint64
-	open          []confirmation // oldest first
-	waiting       []ReadAsked    // for the next round
-	awaitingApply []ReadAsked    // confirmed, until their commit index is applied
+	lastID        uint64         // ID of the latest Confirm
+	open          []confirmation // requested but not yet confirmed, oldest first; at most MaxInFlight
+	waiting       []ReadAsked    // reads that wait for the next round to begin
+	awaitingApply []ReadAsked    // confirmed reads whose commit index is not yet applied
 
-	lastEntry, lastActivity Instant // when an entry was last proposed, and one that is activity
+	lastEntry    Instant // when the latest entry was proposed
+	lastActivity Instant // when the latest entry for which isActivity holds was proposed
 }
 
+// confirmation holds the renewals and reads that arrived before one Confirm.
 type confirmation struct {
 	id       uint64
 	renewals []renewal
@@ -60,7 +62,8 @@ func (m *Machine) beginRound() {
 	m.emit(Confirm{Round: c.lastID})
 }
 
-// roundConfirmed answers the renewals that waited for a round.
+// roundConfirmed answers the renewals that waited for a round or an earlier one, and passes their
+// reads to answerReads.
 func (m *Machine) roundConfirmed(ev Confirmed) {
 	c := &m.confirms
 	for len(c.open) > 0 && c.open[0].id <= ev.Round {
