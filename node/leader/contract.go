@@ -52,7 +52,7 @@ type (
 	Probed struct {
 		Node    sup.NodeName
 		Session sup.Session
-		Refused bool // the kernel said that nothing listens (P2); anything else is no proof
+		Refused bool // the connection was refused; no other result proves that the node is dead (P2)
 		// Crash is the guardian's report of why the node's process exited (S46), or nil.
 		Crash *sup.Crash
 	}
@@ -112,8 +112,8 @@ type (
 		ID    uint64
 		Index uint64
 	}
-	// Probe dials a node's port afresh (P2); Probed follows. The driver re-dials while the dial succeeds and is held,
-	// until Refused, or the machine stops asking.
+	// Probe checks with a new connection whether a node's port is still open (P2). The driver
+	// redials until the connection is refused, which it reports with Probed, or until ProbeStop.
 	Probe struct {
 		Node    sup.NodeName
 		Session sup.Session
