@@ -7,16 +7,18 @@ import (
 	"github.com/supnode/supnode/lease"
 )
 
-// displaces reports whether an instance of a node must wait for the node's live session to end (P5).
+// displaces reports whether an instance of a node must wait for the node's live session to end,
+// because that session belongs to another boot or to a copy of the data directory (P5).
 func (m *Machine) displaces(v *member, instance uint64) bool {
 	n := m.st.Node(v.name)
 	return n != nil && m.st.Displaces(n, v.instance, instance)
 }
 
-// answerInUse answers a Register that would displace another instance. After a reboot, the session
-// just times out. A holder that still renews it a whole TTL after the newcomer connected is running,
-// so one of the two is a copy, unless the holder itself is asking: without a boot ID, earlier releases
-// changed their instance in a restart in place.
+// answerInUse answers a Register that would displace another instance. After a reboot, the previous
+// session just times out. If it is still renewed a whole TTL after the new instance connected, both
+// instances are running and one is a copy, so the Register is refused. The exception is a Register
+// on the session's own stream: without a boot ID, earlier releases changed their instance in a
+// restart in place.
 func (m *Machine) answerInUse(s *stream, v *member, r *fsm.Register) {
 	m.cold.rebooted = m.cold.rebooted || v.session.Seq <= m.cold.newestSession
 	a := &lease.Registered{Nonce: r.Nonce, Current: v.session, InUse: true, CannotResume: r.Resumes}
