@@ -18,13 +18,14 @@ const (
 // selectorCalls tracks custom selector calls (S29), which run concurrently with the state machine.
 // Calls for one supervisor are sequential, so that each sees the previous placement.
 type selectorCalls struct {
-	lastID     uint64 // ID of the latest call
-	running    map[sup.Name]selectorCall
+	lastID     uint64                     // ID of the latest call
+	running    map[sup.Name]selectorCall  // the unanswered call of each supervisor
 	chosen     map[sup.Key]selectorResult // results that are not yet proposed
 	backlogged bool                       // other children wait for a call to return
 }
 
-// selectorCall is a custom selector call for a child at a particular seat.
+// selectorCall is a custom selector call for a child. Its result is stale once the child's seat,
+// the sequence number of its wait for a node, has changed.
 type selectorCall struct {
 	id         uint64
 	key        sup.Key
@@ -48,7 +49,8 @@ func (m *Machine) hasSelector(name string) bool {
 	return m.cfg.HasSelector != nil && m.cfg.HasSelector(name)
 }
 
-// chooseCustom is the node that a child's custom selector chose. With neither a node nor a problem the child waits for the answer.
+// chooseCustom returns the node that a child's custom selector chose, and calls the selector if
+// there is no result yet. If it returns neither a node nor a problem, the child waits for the call.
 func (w *entryPlan) chooseCustom(t target, eligible []sup.Candidate) (sup.NodeName, *sup.Problem) {
 	m, calls, key := w.m, &w.m.placer.selectorCalls, t.child.Key
 	switch {
@@ -93,7 +95,7 @@ func (m *Machine) resolveSelection(a selectorResult, t target, eligible []sup.Ca
 	return a.node, nil
 }
 
-// requestSelection asks for a child's node.
+// requestSelection starts a call of a child's custom selector.
 func (m *Machine) requestSelection(t target, eligible []sup.Candidate) {
 	calls := &m.placer.selectorCalls
 	calls.lastID++
@@ -101,7 +103,7 @@ func (m *Machine) requestSelection(t target, eligible []sup.Candidate) {
 	ask := Select{ID: q.id, Selector: t.sel.Custom, Key: q.key, Child: sup.SelectorChild{
 		Supervisor: q.key.Supervisor, Spec: t.child.Spec.Clone(), LastNode: t.child.LastNode, RestartCount: t.child.RestartCount,
 	}}
-	ask.Child.Spec.ID = q.key.Child // a spec that replicas share has none
+	ask.Child.Spec.ID = q.key.Child // the spec that replicas share has no ID
 	for _, c := range eligible {
 		q.candidates = append(q.candidates, c.Name)
 		ask.Nodes = append(ask.Nodes, selectorNode(m.st.Node(c.Name), c.Children))
