@@ -10,14 +10,14 @@ import (
 // maxAbandons bounds the Abandon commands in flight, so that no entry takes long to apply (F1).
 const maxAbandons = MaxCommands / 2
 
-// disconnects schedules the work for replace_after. The state is scanned every H while it has
-// orphans or disconnected slots that can expire.
+// disconnects schedules the work for replace_after. The state is scanned once per renewal interval
+// while it has orphans or disconnected slots that can expire.
 type disconnects struct {
 	scanAt     Instant
 	abandoning int // Abandon commands that are queued or proposed
 }
 
-// nodeChanged starts scanning if it is idle.
+// nodeChanged schedules a scan unless one is already scheduled.
 func (d *disconnects) nodeChanged(now Instant) {
 	if d.scanAt == never {
 		d.scanAt = now
@@ -31,6 +31,8 @@ func (d *disconnects) abandoned(res fsm.Result, now Instant) {
 	}
 }
 
+// scanDisconnects abandons the disconnected slots whose replace_after has passed, and stops the
+// orphans on nodes that have returned.
 func (m *Machine) scanDisconnects() {
 	d := &m.disconnects
 	if m.now < d.scanAt {
