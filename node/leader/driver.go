@@ -18,7 +18,8 @@ const (
 	// maxInputs bounds the state machine's input queue. It exceeds the limit on nodes, because every
 	// agent may answer the orders of one entry at the same time.
 	maxInputs = 16384
-	// maxStepInputs bounds the queued inputs of one turn, so that Apply is not kept waiting.
+	// maxStepInputs bounds the queued inputs that one step handles. A step reads the state, so
+	// Apply waits for it.
 	maxStepInputs = 256
 	// MaxReads bounds the reads that wait; more are refused as busy.
 	MaxReads = 16384
@@ -48,7 +49,8 @@ type Options struct {
 	View func(func(*fsm.State))
 	// Deprecated: Transfer is never called; the node detects a stalled log.
 	Transfer func(ctx context.Context) error
-	// Propose appends an encoded entry to the log, in the order of the calls, without waiting for the log to take it.
+	// Propose appends an encoded entry to the log, in the order of the calls, without waiting for
+	// the log to take it.
 	Propose func(entry []byte) Future
 	// Voters may be nil, in which case entries confirm all renewals and reads.
 	Voters Voters
@@ -72,57 +74,66 @@ type Options struct {
 // Driver runs the Machine of one term and owns its goroutine, timer, streams and probes. Its
 // methods are safe for concurrent use; calls made before Run wait for it.
 type Driver struct {
-	opts   Options
-	log    hclog.Logger
+	opts Options
+	log  hclog.Logger
+
+	// inputs carries events to the loop. Only the loop receives from it.
 	inputs chan input
 	// wake makes the loop read its queues. Routine renewals do not signal it.
 	wake chan struct{}
 
-	termCtx context.Context // ends with Run
+	termCtx context.Context // canceled when Run ends; all goroutines then exit
 	cancel  context.CancelFunc
 
-	entries    chan Propose      // proposed, not yet handed to the log; MaxInFlight have room
-	ticks      chan Propose      // for overdue renewals
-	futures    chan pendingEntry // handed to the log
-	committed  chan pendingEntry // the Machine's committed entries, until they are applied
-	applied    chan Committed    // read before the input queue, because orders and replies wait for them
-	renewals   *Renewals
+	// A proposal passes through these channels in order (see the package comment). The Machine has
+	// at most MaxInFlight unapplied proposals, so sends on entries, committed and applied never
+	// block.
+	entries   chan Propose      // the Machine's proposals, not yet handed to the log
+	ticks     chan Propose      // the driver's own proposals, which confirm overdue renewals
+	futures   chan pendingEntry // entries that were handed to the log, until they commit
+	committed chan pendingEntry // the Machine's committed entries, until they are applied
+	applied   chan Committed    // read before inputs, because orders and replies wait for these results
+
+	renewals   *Renewals     // the fast path, which the Machine shares
 	dueChanged chan struct{} // signaled when renewals.Due changes
 
 	lastID atomic.Uint64 // numbers streams, requests and reads
 
-	// These fields belong to the goroutine of Run.
+	// These fields belong to the goroutine of Run. Each reply channel has room for its one reply.
 	machine    *Machine
-	streams    map[uint64]*outbox
-	requests   map[uint64]chan<- fsm.Result
-	reads      map[uint64]chan<- uint64
-	probes     map[sup.NodeName]context.CancelFunc
-	timerFired <-chan struct{}
+	streams    map[uint64]*outbox                  // the streams that the Machine may send on
+	requests   map[uint64]chan<- fsm.Result        // reply channels of unanswered requests
+	reads      map[uint64]chan<- uint64            // reply channels of unanswered reads; at most MaxReads
+	probes     map[sup.NodeName]context.CancelFunc // cancels the latest probe of each node
+	timerFired <-chan struct{}                     // the timer of the latest Wake; nil after it has fired
 	stopTimer  func()
 
-	mu     sync.Mutex // guards closed, tasks' growth, and the fields from lanes on
-	closed bool
-	tasks  sync.WaitGroup
+	mu     sync.Mutex     // guards closed, additions to tasks, and the fields from outboxes on
+	closed bool           // Run is ending, so no task may be added
+	tasks  sync.WaitGroup // the goroutines that Run waits for
 
-	selectorSlots chan struct{}      // a semaphore for running custom selectors
-	outboxes      map[uint64]*outbox // of all streams
-	leases        map[sup.NodeName]Instant
-	queries       map[raft.ServerID]int // running, by voter
-	confirmed     Confirmed             // not yet passed to the Machine
-	running       bool
+	selectorSlots chan struct{} // a semaphore for running custom selectors
+
+	// outboxes has every stream that ServeSync is serving. Unlike streams, it lets the fast path
+	// send grants without the loop.
+	outboxes  map[uint64]*outbox
+	leases    map[sup.NodeName]Instant // latest possible end of each node's lease, for LeaseLeft
+	queries   map[raft.ServerID]int    // running queryTerm goroutines by voter; at most maxQueries
+	confirmed Confirmed                // the newest successful round that the Machine has not seen
+	running   bool                     // Run was called
 }
 
 // input is an event for the state machine, with the driver's data for replying to it.
 type input struct {
 	ev     Event
-	out    *outbox           // of StreamUp
-	result chan<- fsm.Result // of Asked
-	index  chan<- uint64     // of ReadAsked
+	out    *outbox           // set for StreamUp
+	result chan<- fsm.Result // set for Asked
+	index  chan<- uint64     // set for ReadAsked
 }
 
 // pendingEntry is an in-flight entry and the renewals that its commit grants.
 type pendingEntry struct {
-	proposal uint64 // 0 = the driver's own
+	proposal uint64 // the Machine's ID for the entry, or 0 for a Tick of the driver
 	future   Future
 	renewals Batch
 }
@@ -172,7 +183,7 @@ func (d *Driver) markRunning() error {
 	return nil
 }
 
-// stop stops everything and waits for it.
+// stop cancels all of the driver's goroutines and waits for them.
 func (d *Driver) stop() {
 	d.mu.Lock()
 	d.closed = true
@@ -248,7 +259,7 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// appendInput adds an input's event to a turn, and keeps its reply channel.
+// appendInput adds an input's event to those of the next step, and keeps its reply channel.
 func (d *Driver) appendInput(events []Event, in input) []Event {
 	switch ev := in.ev.(type) {
 	case StreamUp:
@@ -351,7 +362,7 @@ func (d *Driver) enqueue(in input) bool {
 	}
 }
 
-// submitEntries encodes entries and appends them in order.
+// submitEntries encodes the proposed entries and hands them to the log in order.
 func (d *Driver) submitEntries() {
 	for {
 		var p Propose
