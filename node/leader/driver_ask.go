@@ -8,9 +8,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Ask proposes a client's request and returns its result at the commit: OK, Refused, or Pending when
-// its outcome follows under the request's key. The error is ErrOver or ctx's; then the outcome is
-// unknown.
+// Ask proposes a client's request and returns its result at the commit: OK, Refused, or Pending
+// when its outcome follows under the request's key. An error is ErrOver or the context's error, and
+// means that the outcome is unknown.
 func (d *Driver) Ask(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if large := Split(c, MaxPlacements); large != nil {
 		return d.askInParts(ctx, c, large)
@@ -18,9 +18,11 @@ func (d *Driver) Ask(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	return d.ask(ctx, c)
 }
 
-// askInParts stages a manifest that is too large for one entry in parts (F1), unless it would be refused.
+// askInParts stages a manifest that is too large for one entry in parts (F1), unless it would be
+// refused.
 func (d *Driver) askInParts(ctx context.Context, c fsm.Command, large *Manifest) (fsm.Result, error) {
-	if _, err := d.ReadIndex(ctx); err != nil { // from here on the state that View shows has all that was ever acknowledged
+	// After a linearizable read, the state that View shows has every acknowledged change.
+	if _, err := d.ReadIndex(ctx); err != nil {
 		return fsm.Result{}, err
 	}
 	var answer fsm.Result
@@ -45,14 +47,15 @@ func (d *Driver) askInParts(ctx context.Context, c fsm.Command, large *Manifest)
 	}
 }
 
-// ask proposes a client's request as it is.
+// ask proposes a client's request in a single entry.
 func (d *Driver) ask(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	reply := make(chan fsm.Result, 1)
 	return roundTrip(ctx, d, input{ev: Asked{ID: d.lastID.Add(1), Command: c}, result: reply}, reply)
 }
 
-// ReadIndex returns the index up to which a state must be applied to answer a read that begins now (R1). The error is
-// ErrOver, ctx's, or a *supervisor.Problem when too many reads wait.
+// ReadIndex returns the index up to which a state must be applied to answer a read that begins now
+// (R1). The error is ErrOver, the context's error, or a *supervisor.Problem when too many reads
+// wait.
 func (d *Driver) ReadIndex(ctx context.Context) (uint64, error) {
 	if d.opts.Voters == nil {
 		return d.Barrier(ctx)
@@ -73,6 +76,8 @@ func (d *Driver) readIndex(ctx context.Context, committed uint64) (uint64, error
 	return index, err
 }
 
+// roundTrip passes an input to the loop and waits for its reply. A reply that was sent before the
+// term ended takes precedence over ErrOver.
 func roundTrip[T any](ctx context.Context, d *Driver, in input, reply <-chan T) (answer T, err error) {
 	select {
 	case d.inputs <- in:
