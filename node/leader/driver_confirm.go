@@ -78,7 +78,8 @@ func (d *Driver) deliverOutcome(o Outcome) {
 	signal(d.wake)
 }
 
-// takeConfirmed adds the newest successful round to a turn, ahead of the queued inputs.
+// takeConfirmed adds the newest successful round to the events of the next step, ahead of the
+// queued inputs.
 func (d *Driver) takeConfirmed(events []Event) []Event {
 	d.mu.Lock()
 	defer d.mu.Unlock()
