@@ -30,7 +30,7 @@ func (d *Driver) selectNode(a Select) {
 		answer <- d.callSelector(a)
 	}()
 	d.goTask(func() {
-		<-called // a busy machine may take longer than the limit to begin
+		<-called // on a busy host, the goroutine may take longer than the limit to start
 		limit := sup.SelectorTimeout.Std()
 		ctx, cancel := context.WithTimeout(d.termCtx, limit)
 		defer cancel()
@@ -39,7 +39,7 @@ func (d *Driver) selectNode(a Select) {
 		case s = <-answer:
 		case <-ctx.Done():
 			select {
-			case s = <-answer: // both have come
+			case s = <-answer: // an answer that arrived with the timeout still counts
 			default:
 				s = Selected{ID: a.ID, Key: a.Key, Why: fmt.Sprintf("it did not answer within %s", limit)}
 			}
