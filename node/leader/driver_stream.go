@@ -18,8 +18,8 @@ const (
 	inputTimeout = 20e6
 )
 
-// Conn is an agent's sync stream. Send has a deadline of its own; Close makes Recv and Send return, and may be called more
-// than once.
+// Conn is an agent's sync stream. Send has a deadline of its own; Close makes Recv and Send return,
+// and may be called more than once.
 type Conn interface {
 	Recv() (lease.FromAgent, error)
 	Send(lease.ToAgent) error
@@ -61,6 +61,7 @@ func (d *Driver) send(a Send) {
 	out.put(a.Frame)
 }
 
+// publishLease copies the end of a node's lease from the Machine to where LeaseLeft can read it.
 func (d *Driver) publishLease(stream uint64) {
 	n, ok := d.machine.NodeOf(stream)
 	if !ok {
@@ -73,7 +74,7 @@ func (d *Driver) publishLease(stream uint64) {
 	}
 }
 
-// sendGrants sends a fast-path grant ahead of other queued frames.
+// sendGrants sends the grants of the fast path, ahead of other queued frames.
 func (d *Driver) sendGrants(grants []Granted) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
