@@ -7,11 +7,15 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// execProofDelay is how long a refusal waits before it proves the death of a node that runs commands (P2).
+// execProofDelay is how long a refused connection must stand before it proves the death of a node
+// that can run commands, in ns. Contact from the session in that time cancels the proof (P2).
 const execProofDelay = 100e6
 
-// failureDetector tracks when sessions must next be checked for expiry and when probes are retried.
-type failureDetector struct{ checkAt, probeAt Instant }
+// failureDetector holds the timers of failure detection. The state of each node is in its member.
+type failureDetector struct {
+	checkAt Instant // when declareDead must next check the sessions, or never
+	probeAt Instant // when retryProbes must next run, or never
+}
 
 func newFailureDetector() failureDetector { return failureDetector{checkAt: never, probeAt: never} }
 
@@ -57,7 +61,7 @@ func (m *Machine) provesDeath(addr string) bool {
 	return false
 }
 
-// stopProbe cancels a probe because the session has responded.
+// stopProbe cancels a member's probe, its retry and any proof of death that it has produced.
 func (m *Machine) stopProbe(v *member) {
 	if v.probing {
 		m.emit(ProbeStop{Node: v.name, Session: v.session})
@@ -65,7 +69,8 @@ func (m *Machine) stopProbe(v *member) {
 	v.probing, v.provenDeadAt, v.reprobeAt = false, 0, 0
 }
 
-// probeFinished handles a probe's result for the session that was read before the dial.
+// probeFinished handles a probe's result. A refused connection is evidence only against the session
+// that was live before the dial, because the node may have registered again since.
 func (m *Machine) probeFinished(ev Probed) {
 	v := m.members[ev.Node]
 	if v == nil || !v.probing || !v.live || v.session != ev.Session || v.down || v.connected() {
@@ -112,7 +117,8 @@ func (m *Machine) retryProbes() {
 	}
 }
 
-// declareDead proposes NodeDown for sessions that are proven dead (P2) or have timed out (L1–L3).
+// declareDead proposes NodeDown for each session that a refused connection has proven dead (P2), or
+// whose lease and time for fencing have both passed (L1–L3).
 func (m *Machine) declareDead() {
 	if m.now < m.detector.checkAt {
 		return
@@ -135,7 +141,8 @@ func (m *Machine) declareDead() {
 	}
 }
 
-// revokeAndCheckExpiry disables a session's fast path, and then reports whether its last grant has run out too.
+// revokeAndCheckExpiry revokes a session's fast path, and then reports whether its last grant has
+// run out. The order matters: the fast path could otherwise grant a lease after the check.
 func (m *Machine) revokeAndCheckExpiry(v *member) bool {
 	m.revokeFastPath(v)
 	return m.now > v.expiry
