@@ -10,10 +10,10 @@ import (
 
 // generation is the leader's state for generation changes (protocol.md, Restore and recovery).
 type generation struct {
-	current   uint64 // the state's generation at the last step
-	since     Instant
+	current   uint64                // the state's generation at the last step
+	since     Instant               // when this leader first saw that generation
 	wanted    uint64                // grants and Welcomes wait until the state has this generation
-	welcomed  map[sup.NodeName]bool // nodes that learned this generation from this leader
+	welcomed  map[sup.NodeName]bool // nodes that learned the current generation from this leader
 	releasing bool                  // a Released is queued or proposed
 }
 
@@ -46,7 +46,8 @@ func (m *Machine) bumpIfForeign(h *lease.Hello) {
 	}
 }
 
-// holdsRemovedSession reports whether an agent holds a session that this state gave to a node which was removed since.
+// holdsRemovedSession reports whether an agent holds a session that this state gave to a node which
+// was removed since.
 func (m *Machine) holdsRemovedSession(h *lease.Hello) bool {
 	last, was := m.st.Forgotten(h.Node)
 	return was && !last.Less(h.Session)
@@ -94,9 +95,10 @@ func (m *Machine) releaseHold() {
 	}
 }
 
-// releaseAt returns the time W after the Bump. It uses cluster time, so the wait continues across
-// leaders and, after a recovery, begins only with the first leader. Only sessions of the new
-// generation can hold a lease requested after the Bump was proposed.
+// releaseAt returns when every lease from before the Bump has expired and its children have been
+// fenced. It uses cluster time, so the wait continues across leaders and, after a recovery, begins
+// only with the first leader. Only sessions of the new generation can hold a lease requested after
+// the Bump was proposed.
 func (m *Machine) releaseAt() Instant {
 	if !m.st.Held() || m.gen.releasing {
 		return never
@@ -113,12 +115,13 @@ func (m *Machine) releaseAt() Instant {
 	return since + l.Wait() + 1
 }
 
-// ttlReduction tracks a TTL reduction. The previous TTL applies until a leader has waited its W
-// (protocol.md, Names).
+// ttlReduction tracks a reduction of the lease TTL. Agents may still hold leases of the previous
+// TTL, so sessions time out by that one until a leader has waited for all such leases to be fenced.
 type ttlReduction struct {
-	retiring, ttl int64
-	since         Instant
-	proposed      bool
+	retiring int64   // the previous, longer TTL, or 0
+	ttl      int64   // the current TTL
+	since    Instant // when this leader first saw these two values
+	proposed bool    // a TTLRetired is queued or proposed
 }
 
 func (m *Machine) noteTTLReduction() {
@@ -130,6 +133,7 @@ func (m *Machine) noteTTLReduction() {
 	}
 }
 
+// retireAt returns when the previous TTL may be dropped, or never.
 func (m *Machine) retireAt() Instant {
 	if m.ttlReduction.retiring == 0 || m.ttlReduction.proposed {
 		return never
