@@ -17,7 +17,7 @@ func (m *Machine) handleGoodbye(s *stream, g *lease.Goodbye) {
 		m.holdMoves()
 		m.awaitHeartbeats()
 	}
-	if !ended && g.Within > 0 { // departures are rescanned every heartbeat, and the Moves must commit
+	if !ended && g.Within > 0 { // allow one renewal interval for the next scan, and one for the commit
 		v.forceAt = max(m.now+g.Within-2*m.st.Lease().H, 1)
 		v.halfwayAt = min(cmp.Or(v.halfwayAt, never), m.now+g.Within/2)
 	}
@@ -27,7 +27,7 @@ func (m *Machine) handleGoodbye(s *stream, g *lease.Goodbye) {
 	case ended:
 		m.send(s, lease.ToAgent{Farewell: &lease.Farewell{StopInPlace: "the node's session has ended"}})
 	case g.Done && !v.down:
-		v.down = true // it has stopped everything; it gets no more grants (L4)
+		v.down = true // the node has stopped everything, and gets no more grants (L4)
 		m.revokeFastPath(v)
 		m.queues.agents = append(m.queues.agents, newItem(fsm.Command{Left: &fsm.Left{Node: v.name, Session: v.session, Why: g.Why}}, s.id))
 	case g.Done, v.down, v.leaving:
@@ -41,7 +41,9 @@ func (m *Machine) handleGoodbye(s *stream, g *lease.Goodbye) {
 		switch available, silent := m.otherTargets(v); {
 		case m.sequencesShutdown():
 		case !available && silent:
-			return // one may turn up, as after a change of leader, or is declared dead in time; the agent asks again
+			// A silent node either connects, as after a change of leader, or is declared dead. The
+			// agent repeats its request meanwhile.
+			return
 		case !available:
 			m.send(s, lease.ToAgent{Farewell: &lease.Farewell{StopInPlace: "no other node is available to run its children"}})
 			return
@@ -52,8 +54,8 @@ func (m *Machine) handleGoodbye(s *stream, g *lease.Goodbye) {
 	}
 }
 
-// otherTargets reports whether a node other than v can take children, and whether a currently silent one
-// could.
+// otherTargets reports whether a node other than v can take children, and whether a currently
+// silent node could once it responds.
 func (m *Machine) otherTargets(v *member) (available, silent bool) {
 	for n := range m.st.Nodes() {
 		if n.Name == v.name || n.Status != fsm.MemberUp {
