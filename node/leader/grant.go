@@ -13,11 +13,12 @@ type renewal struct {
 	node      sup.NodeName
 	session   sup.Session
 	seq       uint64
-	arrivedAt Instant // when it arrived, or later
+	arrivedAt Instant // when the renewal arrived, or later
 }
 
-// timeoutStart returns the time from which W counts once r is confirmed. The agent counts its lease from
-// before it sent r (A1), so a late grant does not extend the life of any child.
+// timeoutStart returns the time from which the session's timeout (Machine.downAfter) counts once r
+// is confirmed, which is r's arrival. The agent counts its lease from before it sent r (A1), so a
+// late grant does not extend the life of any child.
 func (r renewal) timeoutStart(confirmed Instant, renewInterval int64, x Mutant) Instant {
 	switch x {
 	case WaitFromEarlierRenewal:
@@ -31,7 +32,7 @@ func (r renewal) timeoutStart(confirmed Instant, renewInterval int64, x Mutant) 
 // grants batches renewals. A stream's newest renewal replaces its previous one.
 type grants struct {
 	waiting   []renewal
-	confirmAt Instant // when to begin their confirmation
+	confirmAt Instant // when to begin the confirmation of waiting; never if it is empty
 }
 
 func newGrants() grants { return grants{confirmAt: never} }
@@ -44,8 +45,8 @@ func (g *grants) due(inFlight int) Instant {
 	return g.confirmAt
 }
 
-// handleRenew queues a renewal. It does not wait for a batch if it is the session's first in this term, if
-// less than half the lease remains, or if it will be refused.
+// handleRenew queues a renewal. It does not wait for a batch if it is the session's first in this
+// term, if less than half the lease remains, or if it will be refused.
 func (m *Machine) handleRenew(s *stream, r *lease.Renew) {
 	v, urgent := m.syncMemberByName(s.node), true
 	returned := v != nil && v.live && v.stream == s && v.session == r.Session && s.session != r.Session
@@ -81,7 +82,8 @@ func (m *Machine) handleRenew(s *stream, r *lease.Renew) {
 }
 
 // minBatchedNodes is the size from which a cluster batches renewals although rounds confirm them.
-// Renewals are H apart, so a leader begins about this many rounds in H at most, whatever the size.
+// Each node renews once per renewal interval, so a leader begins at most about this many rounds in
+// that interval, whatever the size of the cluster.
 const minBatchedNodes = 20
 
 // batchDelay returns how long a node's renewal may wait for its confirmation to begin. The node
