@@ -7,15 +7,15 @@ import (
 
 // handover tracks attempts to transfer leadership away from a drained node.
 type handover struct {
-	attemptedAt Instant // when leadership was offered last
-	attempted   bool    // it was
+	attemptedAt Instant // when the latest transfer was requested; valid only if attempted is set
+	attempted   bool
 }
 
 // transferRetryDelay is how long a drained leader waits after a failed leadership transfer.
 const transferRetryDelay = 15e9
 
-// mayDrain reports whether the children of a draining node may move now. Those of the leader's own node wait until another
-// server leads, as long as that can be expected: a drained node does not lead when another server can.
+// mayDrain reports whether the children of a draining node may move now. A drained leader first
+// tries to transfer leadership, and its children wait up to a TTL for that transfer.
 func (m *Machine) mayDrain(n *fsm.Node) bool {
 	if n.Name != m.cfg.Name || !n.Drained || n.Status != fsm.MemberDraining || n.Leaving() {
 		return true
