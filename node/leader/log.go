@@ -12,19 +12,19 @@ import (
 type proposal struct {
 	id         uint64
 	proposedAt Instant
-	items      []*item
+	items      []*item // the entry's commands, in the order of their results
 	placed     []fsm.Placement
-	replicas   map[sup.Key][]fsm.Placement // those of placed with selector spread, by set
-	unplaced   []sup.Key                   // slots of its Unplaced
-	renewals   []renewal
-	reads      []uint64
-	isPart     bool // it is one of parts
+	replicas   map[sup.Key][]fsm.Placement // the placements with selector spread, by replica set
+	unplaced   []sup.Key                   // the slots that the entry records as unplaceable
+	renewals   []renewal                   // renewals that the entry confirms, if rounds are not used
+	reads      []uint64                    // IDs of the reads that the entry confirms
+	isPart     bool                        // the entry is a part of larger work; see parts
 }
 
 // inflight holds the proposals that are not yet applied, oldest first.
 type inflight struct {
-	lastID uint64 // the last proposal's number
-	open   []*proposal
+	lastID uint64      // ID of the latest proposal
+	open   []*proposal // at most MaxInFlight
 }
 
 // propose proposes entries while there is work and fewer than MaxInFlight are pending. Further
