@@ -7,7 +7,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Bounds of a leadership.
+// Limits on the entries and the queues of a leader.
 const (
 	// MaxInFlight is how many entries may be proposed and not yet applied. Further commands are
 	// batched into the next entry.
@@ -36,7 +36,8 @@ type Config struct {
 	Draw func() uint64
 	// HasSelector reports whether a custom selector is registered. If nil, none is.
 	HasSelector func(name string) bool
-	// Decrypt returns the current value of an encrypted secret, if this server has its key. It may be nil.
+	// Decrypt returns the current value of an encrypted secret, if this server has its key. It may
+	// be nil.
 	Decrypt func(*fsm.Secret) (value []byte, ok bool)
 	// LackImage returns the nodes that would have to pull an image. It may be nil.
 	LackImage func(sup.Image) []sup.NodeName
@@ -65,47 +66,63 @@ type Config struct {
 	Mutant Mutant
 }
 
-// Machine is the leader of one term. It is a pure function of its events, their instants and the replicated state, and
-// has one owner.
+// Machine is the leader of one term. Its actions are a pure function of its events, their instants
+// and the replicated state. It is not safe for concurrent use.
+//
+// Work that is due later is stored as an Instant in the component that does it, or as never.
+// setTimer asks for a Tick at the earliest of them, so a new timer must be listed there.
 type Machine struct {
-	cfg             Config
-	start           Instant // when Establish was applied (L3)
-	startClock      int64   // cluster time at start
-	earliestTimeout Instant // earliest time at which a session can time out (L3)
+	cfg Config
+
+	// start is when the term's Establish entry was applied, and startClock is the cluster time at
+	// that moment. Together they convert between the local clock and cluster time.
+	start      Instant
+	startClock int64
+	// earliestTimeout is start plus downAfter. No session times out before it, because the previous
+	// leader may have granted leases that this one knows nothing about (L3).
+	earliestTimeout Instant
 
 	// These fields are valid only during a step.
 	now     Instant
-	st      *fsm.State
-	actions []Action
+	st      *fsm.State // the applied state, which the Machine only reads
+	actions []Action   // the actions that the step will return
 
-	started, resigned bool
-	timerAt           Instant // the last Wake; never = none
-	streams           map[uint64]*stream
-	members           map[sup.NodeName]*member
+	started  bool    // the first step has begun
+	resigned bool    // a Resign was emitted, so all further events are ignored
+	timerAt  Instant // the time of the pending Wake, or never
 
-	renewals     *Renewals
-	proposals    inflight
-	queues       queues
-	grants       grants
-	reads        []uint64 // reads that wait for an entry proposed after them (R1)
-	confirms     confirmations
-	placer       placer
-	moves        moves
-	handover     handover
-	orders       orders
-	detector     failureDetector
-	gen          generation
-	ttlReduction ttlReduction
-	parts        parts
-	scheduler    scheduler
+	// streams has the open streams by ID, including those that have not sent a Hello.
+	streams map[uint64]*stream
+	// members has an entry for each node that this leader has seen in the state or welcomed.
+	// Entries are never removed. An entry can lag behind the state; syncMember brings it up to
+	// date.
+	members map[sup.NodeName]*member
 
-	disconnects  disconnects
-	shutdown     shutdown
-	cold         coldStart
-	checks       moveChecks
-	unresponsive unresponsive
+	renewals     *Renewals       // the fast path, and the only mutable field that other goroutines use
+	proposals    inflight        // entries that are proposed but not yet applied
+	queues       queues          // commands that wait for an entry
+	grants       grants          // renewals that wait for a confirmation to begin
+	reads        []uint64        // IDs of the reads that wait for an entry proposed after them (R1)
+	confirms     confirmations   // renewals and reads that wait for a round
+	placer       placer          // slots that need a node, and unapplied placements
+	moves        moves           // children that are moving off their nodes
+	handover     handover        // the leadership transfer of a drained leader
+	orders       orders          // spawns and stops that have not yet taken effect
+	detector     failureDetector // when to check sessions and to retry probes
+	gen          generation      // the wait after a restore or recovery
+	ttlReduction ttlReduction    // the wait after the lease TTL was lowered
+	parts        parts           // work that spans several entries
+	scheduler    scheduler       // timers of schedules, alarms and durable messages
 
-	serverExtension *item // of the only server, until its agents have extended their leases
+	disconnects  disconnects  // keep commands on nodes that are down, and their orphans
+	shutdown     shutdown     // the stop order across leaving nodes
+	cold         coldStart    // the wait for nodes after a full outage
+	checks       moveChecks   // whether the targets of moves can start the commands
+	unresponsive unresponsive // live nodes whose replicas do not count as serving
+
+	// serverExtension is the request of a cluster's only server to extend its lease, or nil. It is
+	// held here until all agents have extended theirs; see extendAgents.
+	serverExtension *item
 }
 
 // New returns the machine for a term whose Establish entry was just applied to st.
@@ -141,8 +158,9 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 	return m
 }
 
-// downAfter returns W, the time after the arrival of a session's last granted renewal by which
-// its children have stopped (L2).
+// downAfter returns how long after the arrival of a session's last granted renewal its children
+// have certainly stopped, so that it may be declared down (L2). This is the lease TTL plus the time
+// for fencing, with margins for timer delay and clock drift. protocol.md calls it W.
 func (m *Machine) downAfter() int64 {
 	switch m.cfg.Mutant {
 	case NoWait:
@@ -155,8 +173,8 @@ func (m *Machine) downAfter() int64 {
 	return m.st.WaitLease().Wait()
 }
 
-// Step takes one event at now. st is this replica's applied state, at least as new as every Committed delivered; Step
-// only reads it.
+// Step handles one event at the time now, and returns the resulting actions. st is this replica's
+// applied state, which must include the entry of every Committed event so far. Step only reads it.
 func (m *Machine) Step(ev Event, now Instant, st *fsm.State) []Action {
 	return m.StepAll([]Event{ev}, now, st)
 }
