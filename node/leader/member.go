@@ -17,53 +17,84 @@ type stream struct {
 	openedAt           Instant
 	id                 uint64
 	node               sup.NodeName // empty until the Hello arrives
-	hello              *lease.Hello // not yet answered: a Bump must be applied first
+	hello              *lease.Hello // the Hello while it waits for a Bump to be applied, otherwise nil
 	session            sup.Session  // the session that the agent last reported
 	registering        bool         // a Register is queued or proposed
 	restartStepPending bool         // a RestartStep is queued or proposed
 }
 
-// member is the leader's unreplicated state for a node. It lasts for one term.
+// member is the leader's unreplicated state for a node. It lasts for one term. When the node's
+// session changes or ends, syncMember resets every field except name and stream.
 type member struct {
-	name    sup.NodeName
-	session sup.Session // the session in the state, to which the fields below refer
+	name sup.NodeName
+	// session and live are copies from the node's record, as of the last syncMember.
+	session sup.Session
 	live    bool
-	stream  *stream // the node's current stream, or nil
+	// stream is the node's current stream, or nil. If set, it is also in Machine.streams. Its agent
+	// may still hold another session; connected reports whether it holds this one.
+	stream *stream
 
-	// The state lacks the instance of a session that began before version 5, so the holder reports it.
+	// instance identifies the data directory and the boot that hold the session (P5). The state has
+	// none for a session that began before version 5, so it then comes from the agent's Hello.
 	instance  uint64
 	renewedAt Instant // when a renewal last arrived on stream
 
-	expiry           Instant // the session cannot time out before this (L1)
-	lastContact      Instant // when its agent last named the session on a stream of this term; 0 = never
-	leaseEnd         Instant // latest possible end of the agent's lease
-	granted          bool    // it got a grant in this term
-	awaitsFirstGrant bool    // it has had no grant yet, so spawns are withheld (A4)
-	down             bool    // NodeDown or Left is queued or proposed, so it gets no more grants (L4)
-	leaving          bool    // its Leave is proposed
+	// expiry is the time until which the session's children may be running, so the session cannot
+	// time out before it (L1, L2). Within a session it only grows. The fast path may have granted
+	// more, so it is final only after revokeFastPath.
+	expiry Instant
+	// lastContact is when the agent last named the session to this leader, or 0 if it has not. It
+	// decides whether the node gets children, but never whether the session times out.
+	lastContact Instant
+	// leaseEnd is the latest possible end of the lease that this leader granted. It is only
+	// reported; expiry is later, because it includes the time for fencing.
+	leaseEnd Instant
+	granted  bool // the Machine has granted the session a lease in this term
+	// awaitsFirstGrant is set while the agent has no lease yet. Spawns are withheld meanwhile,
+	// because the agent could not start them (A4).
+	awaitsFirstGrant bool
+	// down is set before NodeDown or Left is queued, and is never cleared within a session. From
+	// then on the session gets no grant, not even from a confirmation that had already begun (L4).
+	down bool
+	// leaving is set while the node's Leave is queued or proposed. After that, the node's record
+	// shows that it is leaving.
+	leaving bool
 
-	restarting bool // in place: it gets no children, and its actors depart
-	extended   bool // its lease was extended in this term; an agent retracts an older extension
+	// restarting is set during a restart in place, unless the node is leaving. The node gets no
+	// children, and its actors move away.
+	restarting bool
+	// extended is set if this leader granted the session's lease extension. An extension from an
+	// earlier term does not count, because the agent gives it up on its own.
+	extended bool
 
-	forceAt     Instant                     // when its replicas move regardless of max_parallel, or 0
-	halfwayAt   Instant                     // half of its time to leave has passed; 0 = unknown
-	saidGoodbye bool                        // its agent knows that it is leaving
-	stopped     map[sup.Key]sup.Incarnation // confirmed in-place stops; nil until they begin
+	// These fields describe a node that is leaving. The times are 0 until it announces a deadline.
+	forceAt     Instant // when its replicas move regardless of max_parallel
+	halfwayAt   Instant // when half of its time to leave has passed
+	saidGoodbye bool    // its agent has sent a Goodbye, and so knows that it is leaving
+	// stopped has the incarnations that the agent has confirmed as stopped in place. It is nil
+	// until those stops begin.
+	stopped map[sup.Key]sup.Incarnation
 
-	probing      bool
+	// These fields describe a node without a stream. stopProbe resets all of them except crash.
+	probing      bool       // a Probe or Inquiry is running
 	crash        *sup.Crash // the guardian's crash report, or nil
 	provenDeadAt Instant    // when a refused connection becomes proof of death (P2), or 0
 	reprobeAt    Instant    // when to retry the probe, or 0
 
-	unsentOrders, sentOrders []*order      // unsent and sent orders, oldest first
-	offers                   []lease.Offer // unsent
-	listedUnsent             bool          // it is listed in orders.unsent
-	strayStops               []*order      // incarnations that it holds without an assignment
-	repeatPausedUntil        Instant       // end of the pause after a full frame of repeated orders
-	pacer                    startPacer
+	// An order for one of the node's slots is in one of unsentOrders, sentOrders and pacer.held.
+	// Both queues are oldest first. repeatOrders moves an order back to unsentOrders to resend it.
+	unsentOrders, sentOrders []*order
+
+	offers            []lease.Offer // durable messages to offer at the end of the step
+	listedUnsent      bool          // the member is listed in orders.unsent
+	strayStops        []*order      // stops for incarnations that the agent holds without an assignment
+	repeatPausedUntil Instant       // end of the pause after a full frame of repeated orders
+	pacer             startPacer
 }
 
-// syncMember updates a node's cached state from its record.
+// syncMember returns the member for a node's record, after updating it from that record and from
+// the fast path. If the session has changed or ended, it discards the previous session's fast path,
+// orders and probe, and starts the timeout of a new one.
 func (m *Machine) syncMember(n *fsm.Node) *member {
 	v := m.members[n.Name]
 	if v == nil {
@@ -81,7 +112,7 @@ func (m *Machine) syncMember(n *fsm.Node) *member {
 		m.emit(ProbeStop{Node: v.name, Session: v.session})
 	}
 	if v.live && v.stream != nil && v.stream.session == v.session && n.Status != fsm.MemberLeft {
-		// Its agent learns at once that its session is over.
+		// Tell the agent at once that its session is over.
 		m.send(v.stream, lease.ToAgent{Refused: &lease.Refused{Session: v.session, Gen: m.st.Gen()}})
 	}
 	*v = member{name: v.name, stream: v.stream, session: n.Session, live: n.Live(), instance: n.Instance, restarting: n.Restarting()}
@@ -103,7 +134,8 @@ func (m *Machine) syncMember(n *fsm.Node) *member {
 	return v
 }
 
-// syncMemberByName returns a node's refreshed cache entry, or nil if the node is unknown.
+// syncMemberByName is like syncMember. For a node that is not in the state, it returns the member
+// as it is, or nil.
 func (m *Machine) syncMemberByName(name sup.NodeName) *member {
 	if n := m.st.Node(name); n != nil {
 		return m.syncMember(n)
@@ -171,12 +203,14 @@ func (m *Machine) handleFrame(ev Received) {
 	}
 }
 
+// handleHello binds a stream to its node and answers the Hello.
 func (m *Machine) handleHello(s *stream, h *lease.Hello) {
 	if s.node != "" && s.node != h.Node {
 		m.closeStream(s)
 		return
 	}
-	if why := settingsMismatch(h.Settings, m.st.Settings()); why != "" && !feature.ClusterSettings.In(m.st.Version()) { // as leaders of the previous release do
+	// Before the cluster's settings take precedence, a mismatch is refused, as earlier releases do.
+	if why := settingsMismatch(h.Settings, m.st.Settings()); why != "" && !feature.ClusterSettings.In(m.st.Version()) {
 		why += ": change the config file to match the cluster"
 		m.send(s, lease.ToAgent{Welcome: &lease.Welcome{Term: m.cfg.Term, Leader: m.cfg.Name, Gen: m.st.Gen(), Refused: why}})
 		m.closeStream(s)
@@ -241,7 +275,8 @@ func (m *Machine) welcome(s *stream) {
 			m.reconcileAgent(v, h.Holding)
 		} else {
 			m.dropOrders(v)
-			if !running { // the list follows only after 4·S to 20·S (L7)
+			// The agent lists its children only after a delay that grows with the cluster (L7).
+			if !running {
 				m.orderPendingSlots(v)
 			}
 		}
