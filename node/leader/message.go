@@ -9,11 +9,12 @@ import (
 )
 
 const (
-	// offerRepeatInterval is the interval at which a message is offered until its result commits. It is only a
-	// safeguard, because an offer is lost only with its stream, and a new stream repeats it.
+	// offerRepeatInterval is the interval at which a message is offered until its result commits.
+	// It is only a safeguard, because an offer is lost only with its stream, and a new stream
+	// repeats it.
 	offerRepeatInterval = int64(30 * time.Second)
-	// recipientRecheck is the interval at which a supervisor is examined while it cannot create the keys that
-	// messages ask for.
+	// recipientRecheck is the interval at which a supervisor is examined while it cannot create the
+	// keys that messages ask for.
 	recipientRecheck = int64(2 * time.Second)
 )
 
@@ -22,7 +23,8 @@ func (m *Machine) hasMessage(k sup.Key) bool {
 	return next != nil
 }
 
-// examineMessages offers a recipient its next durable message, queues its activation, or sets its timers.
+// examineMessages offers a recipient its next durable message, queues its activation, or sets its
+// timers.
 func (m *Machine) examineMessages(k sup.Key) {
 	next, retry := m.st.NextMessage(k)
 	if next == nil || m.awaitsRetry(k, retry) {
@@ -30,7 +32,7 @@ func (m *Machine) examineMessages(k sup.Key) {
 	}
 	s := &m.scheduler
 	switch c := m.st.Child(k); {
-	case c == nil && (!m.st.AwaitsCreation(k) || k.Child.IsGenerated()): // it is examined again if it appears
+	case c == nil && (!m.st.AwaitsCreation(k) || k.Child.IsGenerated()): // the child is examined again if it appears
 	case c == nil && m.st.RoomForKeys(k.Supervisor) == 0:
 		m.awaitSupervisor(k)
 	case c == nil, c.Status(0) == sup.StatusPassive:
@@ -55,7 +57,8 @@ func (m *Machine) awaitSupervisor(k sup.Key) {
 	s.review.setEarlier(sup.Key{Supervisor: k.Supervisor}, m.now+recipientRecheck)
 }
 
-// examineSupervisor has as many of the keys that wait for n examined as n can create.
+// examineSupervisor schedules the examination of the missing recipients that wait for supervisor n,
+// as many as n has room to create.
 func (m *Machine) examineSupervisor(n sup.Name) {
 	s := &m.scheduler
 	keys, room, next := s.uncreated[n], m.st.RoomForKeys(n), m.now+recipientRecheck
@@ -86,7 +89,7 @@ func (m *Machine) awaitsRetry(k sup.Key, r fsm.Retry) bool {
 	return true
 }
 
-// repeatOffers is called when a member has opened a stream.
+// repeatOffers offers a member's due messages again after it has opened a new stream.
 func (m *Machine) repeatOffers(v *member) {
 	if !m.scheduler.active {
 		return
