@@ -26,14 +26,15 @@ func (StartsChecked) leaderEvent() {}
 
 // moveChecks caches verdicts by command and targets.
 type moveChecks struct {
-	verdicts map[string]verdict
-	expires  Instant
-	batch    []fsm.Start
-	keys     []string // of batch
-	sent     bool
+	verdicts map[string]verdict // verdictWait while the check is in batch
+	expires  Instant            // when verdicts is discarded
+	batch    []fsm.Start        // the checks of the next or the outstanding CheckStarts
+	keys     []string           // the key in verdicts of each check in batch
+	sent     bool               // batch is outstanding, so nothing may be added to it
 }
 
-// checkTargets returns goes unless all targets are known to be unable to start c.
+// checkTargets returns verdictUnfit if no target can start c, verdictWait while that is being
+// checked, and otherwise verdictMove.
 func (m *Machine) checkTargets(c *fsm.Child, targets []sup.Candidate) verdict {
 	if !m.cfg.ChecksStarts || c.Spec.Behavior != sup.ExecBehavior && len(c.Spec.Secrets) == 0 || c.Phase != fsm.Running {
 		return verdictMove
