@@ -12,7 +12,7 @@ import (
 // immediately, so a whole entry of them moves together.
 const (
 	MaxCommandMoves = 4
-	MaxMoves        = MaxCommands - 1 // and the Leave that they follow
+	MaxMoves        = MaxCommands - 1 // leaves room for the Leave that the moves follow
 )
 
 // laneHoldTime is how long a move occupies its lane. A slower move is waiting rather than using
@@ -22,24 +22,24 @@ const laneHoldTime = 200e6
 // moves tracks children that are moving off draining nodes or for a rebalance. The work to do is in
 // the replicated state; this only limits the load on each node.
 type moves struct {
-	open         map[sup.Key]*move
-	bySupervisor map[sup.Name]int // open moves by supervisor
-	departures   map[sup.NodeName]*departure
-	turns        map[sup.Key]int // uncommitted moves by replica set
-	scanAt       Instant         // when to scan the departing nodes
+	open         map[sup.Key]*move           // the moves in progress
+	bySupervisor map[sup.Name]int            // the number of open moves of each supervisor
+	departures   map[sup.NodeName]*departure // the nodes whose children may move now
+	turns        map[sup.Key]int             // the number of uncommitted moves of each replica set
+	scanAt       Instant                     // when to scan the departing nodes
 }
 
 // move tracks a child from its Move until it is running again, pending or removed.
 type move struct {
 	from        sup.NodeName
-	inc         sup.Incarnation // the one that is stopped
+	inc         sup.Incarnation // the incarnation that the move stops
 	lane        int
-	set         sup.Key
-	committedAt Instant // of its Move's commit; never = not yet
-	slow        bool    // it was slow and has released its lane
+	set         sup.Key // the child's replica set
+	committedAt Instant // when the Move committed, or never; until then the move counts in moves.turns
+	slow        bool    // the move has outlasted laneHoldTime and has released its lane
 }
 
-// The lanes of a departure.
+// A lane is a class of children with its own limit on concurrent moves from one node.
 const (
 	laneCommands = iota
 	laneOthers
@@ -59,12 +59,12 @@ const (
 // departure tracks a node whose children are moving away.
 type departure struct {
 	todo              [lanes][]sup.Key // children to move, as of the last scan
-	open              [lanes]int       // moves under way
-	scanAt            Instant          // when to scan again
+	open              [lanes]int       // moves that occupy each lane; those that are slow do not count
+	scanAt            Instant          // when to list the node's children again
 	throttledUntil    Instant          // earliest time at which a change triggers a scan
 	unmovable         int              // children that cannot move, as of the last scan
-	blocked           int              // children that stop, or can't be moved yet
-	blockedJobs       int              // those of waits that are jobs or scheduled runs
+	blocked           int              // children that are stopping or cannot move yet
+	blockedJobs       int              // the blocked children that are jobs or scheduled runs
 	stopInPlaceStream uint64           // stream on which the stop-in-place order was sent, or 0
 	// needed has the dependencies of the children that have yet to move off a leaving node.
 	needed map[sup.Key]bool
@@ -98,7 +98,7 @@ func (m *Machine) moveChildren() {
 		d := mv.departures[n.Name]
 		if d == nil {
 			d = &departure{}
-			for _, o := range mv.open { // any order: they are counted
+			for _, o := range mv.open { // any order: the moves are only counted
 				if o.from == n.Name && !o.slow {
 					d.open[o.lane]++
 				}
@@ -112,7 +112,7 @@ func (m *Machine) moveChildren() {
 // expireMoves releases the lanes of slow moves. An uncommitted move keeps its lane, so that a
 // stalled log does not stop children that it cannot restart.
 func (m *Machine) expireMoves() {
-	for _, o := range m.moves.open { // any order: each by itself
+	for _, o := range m.moves.open { // any order: the moves are independent
 		switch {
 		case o.slow, o.committedAt == never:
 		case m.now < o.committedAt+laneHoldTime:
@@ -131,7 +131,8 @@ func (m *Machine) releaseLane(o *move) {
 	}
 }
 
-// advanceDeparture advances one node's moves: of all its children, or only of those chosen by a Rebalance.
+// advanceDeparture advances one node's moves: of all its children, or only of those chosen by a
+// Rebalance.
 func (m *Machine) advanceDeparture(v *member, d *departure, all bool) {
 	if m.now >= d.scanAt {
 		m.listMoves(v, d, all)
@@ -172,7 +173,9 @@ func (m *Machine) advanceDeparture(v *member, d *departure, all bool) {
 				if m.queueMove(c).Force = force; paced && !m.mutant(StopBeforeTurn) {
 					continue // only the commit grants the turn; a new leader would otherwise spend it again
 				}
-				if c.Spec.Restart.OnNodeLoss() != sup.Remove { // a temporary one may run by the time of the commit: then it stays
+				// A temporary child is not stopped early: it stays if it is running when the Move
+				// commits.
+				if c.Spec.Restart.OnNodeLoss() != sup.Remove {
 					stops = append(stops, lease.Stop{Session: v.session, Key: k, Inc: c.Inc, Timeout: int64(c.ShutdownTimeout()), Move: true})
 				}
 			case verdictCancel:
@@ -271,11 +274,11 @@ func laneOf(c *fsm.Child) int {
 type verdict uint8
 
 const (
-	verdictMove   verdict = iota
-	verdictCancel         // the node that a Rebalance chose can't take it any more: Apply notes that
-	verdictStay           // it cannot move, and runs until its node stops
-	verdictWait
-	verdictUnfit // no target can start its command, or the one that a Rebalance chose is full
+	verdictMove   verdict = iota // the child moves now
+	verdictCancel                // the node that a Rebalance chose is no longer eligible; Apply records that
+	verdictStay                  // the child cannot move, and runs until its node stops
+	verdictWait                  // the child may be able to move later
+	verdictUnfit                 // no target can start the command, or the node that a Rebalance chose is full
 )
 
 // decideMove decides whether a child can move now. Its supervisor must allow it and another node must
@@ -318,7 +321,7 @@ func (m *Machine) queueMove(c *fsm.Child) *fsm.Move {
 	return move
 }
 
-// releaseTurn stops counting a move as uncommitted.
+// releaseTurn stops counting a move among the uncommitted moves of its replica set.
 func (mv *moves) releaseTurn(o *move) {
 	if mv.turns[o.set]--; mv.turns[o.set] == 0 {
 		delete(mv.turns, o.set)
@@ -394,7 +397,7 @@ func (m *Machine) noteMoveStarted(r *fsm.Report) {
 
 // rescanBlockedMoves schedules a rescan of nodes with blocked moves after slots changed.
 func (m *Machine) rescanBlockedMoves() {
-	for _, d := range m.moves.departures { // any order: each is looked at by itself
+	for _, d := range m.moves.departures { // any order: the departures are independent
 		if d.blocked > 0 {
 			d.scanAt = min(d.scanAt, max(m.now, d.throttledUntil))
 			m.moves.scheduleScan(d.scanAt)
@@ -404,7 +407,7 @@ func (m *Machine) rescanBlockedMoves() {
 
 // rescanMoves re-evaluates every departure after the set of movable children has changed.
 func (m *Machine) rescanMoves() {
-	for _, d := range m.moves.departures { // any order: each is looked at by itself
+	for _, d := range m.moves.departures { // any order: the departures are independent
 		d.scanAt = m.now
 	}
 	m.moves.scanAt = m.now
