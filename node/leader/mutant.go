@@ -6,14 +6,14 @@ type Mutant string
 
 // The mutants of the leader.
 const (
-	NoWait             Mutant = "no_wait"              // L2: a silent node is dead at once
-	WaitOneShort       Mutant = "wait_one_short"       // L2: it is dead before the wait is over
-	NoL3               Mutant = "no_l3"                // L3: a new leader believes that no lease is out
-	GrantBeforeCommit  Mutant = "grant_before_commit"  // L1: a renewal is granted before a quorum has followed
-	GrantAnySession    Mutant = "grant_any_session"    // L1: the session of a renewal is not looked at
-	NoL4               Mutant = "no_l4"                // L4: grants go on after a node's end is proposed
-	SmallerWait        Mutant = "smaller_wait"         // a lowered TTL counts at once
-	ProofAfterRestore  Mutant = "proof_after_restore"  // Restore: a refused connection is proof then too
+	NoWait             Mutant = "no_wait"              // L2: a node whose stream breaks is declared dead at once
+	WaitOneShort       Mutant = "wait_one_short"       // L2: a session times out without the time for fencing
+	NoL3               Mutant = "no_l3"                // L3: a new leader assumes that no node holds a lease
+	GrantBeforeCommit  Mutant = "grant_before_commit"  // L1: a renewal is granted without a confirmation
+	GrantAnySession    Mutant = "grant_any_session"    // L1: the session of a renewal is not checked
+	NoL4               Mutant = "no_l4"                // L4: grants continue after a session's end is proposed
+	SmallerWait        Mutant = "smaller_wait"         // a lowered TTL takes effect at once
+	ProofAfterRestore  Mutant = "proof_after_restore"  // the hold after a restore ends at once
 	AnswerBeforeCommit Mutant = "answer_before_commit" // S36: a client is answered before the commit
 	ReadWithoutIndex   Mutant = "read_without_index"   // R1: a read does not wait for what was proposed before it
 	SpawnsNotResent    Mutant = "spawns_not_resent"    // A5: a new leader does not resend spawns
@@ -43,9 +43,9 @@ const (
 	RoundCountsNonvoters      Mutant = "round_counts_nonvoters"       // L8: a nonvoter confirms
 	RoundsBeforeUpgrade       Mutant = "rounds_before_upgrade"        // L8: older servers are asked for their term
 	RenewalsWaitForDisk       Mutant = "renewals_wait_for_disk"       // L8: entries confirm renewals
-	WaitFromEarlierRenewal    Mutant = "wait_from_earlier_renewal"    // L1: W counts from the renewal before the granted one
-	WaitFromConfirmation      Mutant = "wait_from_confirmation"       // L1: W counts from the grant, which is safe but slow
-	RoundsBatchedLikeEntries  Mutant = "rounds_batched_like_entries"  // L1: a renewal waits H for its round
+	WaitFromEarlierRenewal    Mutant = "wait_from_earlier_renewal"    // L1: the timeout counts from the previous renewal
+	WaitFromConfirmation      Mutant = "wait_from_confirmation"       // L1: the timeout counts from the grant, which is safe but slow
+	RoundsBatchedLikeEntries  Mutant = "rounds_batched_like_entries"  // L1: a renewal waits a renewal interval for its round
 	ReadBeforeApply           Mutant = "read_before_apply"            // R1: a read ignores the commit index
 	NoTicks                   Mutant = "no_ticks"                     // L9: cluster time stops in an idle cluster
 )
