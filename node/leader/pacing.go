@@ -6,25 +6,26 @@ import (
 	"github.com/supnode/supnode/node/internal/timeleft"
 )
 
-// The mutants of F3.
+// The mutants of the pacing of bulk starts (F3).
 const (
 	StartsNotPaced    Mutant = "starts_not_paced"     // a node whose renewals are late gets all its starts
-	LateNodeIsStarved Mutant = "late_node_is_starved" // it gets none
+	LateNodeIsStarved Mutant = "late_node_is_starved" // such a node gets none of its starts
 )
 
-// startPacer holds back a node's share of a bulk start while its renewals are late (F3). An overloaded
-// leader makes the renewals of every node late, so no rule is needed for the cluster as a whole. Renewals
-// release the starts, and a node that sends none loses its children anyway.
+// startPacer holds back a node's share of a bulk start while its renewals are late (F3). An
+// overloaded leader makes the renewals of every node late, so no rule is needed for the cluster as
+// a whole. Renewals release the starts, and a node that sends none loses its children anyway.
 type startPacer struct {
-	lateAt     Instant // when the node is late unless it renews again; 0 = unknown
-	pacedUntil Instant // it was late during a bulk operation, and is paced until then
-	held       []*order
-	batch      int     // size of the last release by a timely renewal; 0 after a late one
-	lateBatch  int     // size of the last release by a late renewal
-	releasedAt Instant // of the last release, or of the first held order
+	lateAt     Instant  // when the node becomes late unless it renews again; 0 = unknown
+	pacedUntil Instant  // end of the pacing that follows a late renewal during a bulk operation
+	held       []*order // spawns that are held back, oldest first
+	batch      int      // size of the last release by a timely renewal; 0 after a late renewal
+	lateBatch  int      // size of the last release by a late renewal
+	releasedAt Instant  // time of the last release, or of the first held order
 }
 
-// pacedLeases is how long a node stays paced, in TTLs. Otherwise each recovery would invite the next burst.
+// pacedLeases is how long a node stays paced, in TTLs. Otherwise each recovery would invite the
+// next burst.
 const pacedLeases = 5
 
 // bulkOrders returns how many outstanding orders make a bulk operation.
@@ -32,15 +33,16 @@ func (m *Machine) bulkOrders() int { return max(m.entryBudget()/16, 1) }
 
 func (m *Machine) inBulk() bool { return len(m.orders.byKey) > m.bulkOrders() }
 
-// batchStep returns by how much a node's batches grow. Doubling would outrun the renewals that show its
-// effect. The nodes share the step, because the servers must bear the sum of their batches. It has a minimum, because
-// the frames of many small batches would cost more than their starts.
+// batchStep returns by how much a node's batches grow. Doubling would outrun the renewals that show
+// its effect. The nodes share the step, because the servers must bear the sum of their batches. It
+// has a minimum, because the frames of many small batches would cost more than their starts.
 func (m *Machine) batchStep() int {
 	const maxShares = 32
 	return max(m.entryBudget()/8/min(len(m.members), maxShares), 1)
 }
 
-// holdStart reports whether it has taken a spawn order, which releaseStarts will return.
+// holdStart holds back a spawn order if the node is being paced, and reports whether it did.
+// releaseStarts queues the order again.
 func (m *Machine) holdStart(v *member, o *order, c *fsm.Child) bool {
 	p := &v.pacer
 	paced := p.lateAt != 0 && m.now >= p.lateAt || m.now < p.pacedUntil
@@ -56,7 +58,8 @@ func (m *Machine) holdStart(v *member, o *order, c *fsm.Child) bool {
 	return true
 }
 
-// endsDowntime reports whether the start of c ends a downtime: its own, a predecessor's or its subtree's.
+// endsDowntime reports whether the start of c ends a downtime: its own, a predecessor's or its
+// subtree's.
 func (m *Machine) endsDowntime(c *fsm.Child) bool {
 	if c.Started() || c.Lost > 0 || c.Swap != nil {
 		return true
@@ -66,9 +69,11 @@ func (m *Machine) endsDowntime(c *fsm.Child) bool {
 	return nested && parent != nil && parent.Phase == fsm.Placed && m.endsDowntime(parent)
 }
 
-// paceStarts judges a node by a renewal, and releases a batch of its starts if one is due.
+// paceStarts determines from a renewal whether its node is late, and releases a batch of the node's
+// starts if one is due.
 func (m *Machine) paceStarts(v *member, r *lease.Renew) {
-	if !m.usesRounds() || m.mutant(StartsNotPaced) { // entries delay even the grants of an idle cluster
+	// Without rounds, renewals wait for entries and can be late even in an idle cluster.
+	if !m.usesRounds() || m.mutant(StartsNotPaced) {
 		return
 	}
 	p, l := &v.pacer, m.st.Lease()
