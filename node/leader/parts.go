@@ -9,10 +9,10 @@ import (
 // flight at a time, and the next waits until all reachable servers have applied the one before it.
 // A new leader therefore has little to catch up on.
 type parts struct {
-	waiting        []*item // the clients' parts of manifests: at most MaxRequests
-	inFlight       bool    // one is proposed, and not applied here
-	last, previous uint64  // log indexes of the last two parts
-	caughtUp       uint64  // the servers that are up have applied the parts up to this entry
+	waiting        []*item // parts of manifests that clients have sent; at most MaxRequests
+	inFlight       bool    // A part has been proposed but not yet applied.
+	last, previous uint64  // log indexes of the last two applied parts
+	caughtUp       uint64  // the reachable servers have applied the log up to this index
 }
 
 // nextPart returns the part to propose now, or nil.
@@ -34,7 +34,8 @@ func (m *Machine) nextPart() *item {
 	return it
 }
 
-// partProposed notes that a part is proposed. Its entry tells the other servers that the one before is committed.
+// partProposed records that a part was proposed, and waits for the other servers to apply the part
+// before it. They learn from the new entry that the earlier one is committed.
 func (m *Machine) partProposed() {
 	p := &m.parts
 	p.inFlight = true
