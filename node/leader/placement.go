@@ -12,16 +12,17 @@ import (
 // maxReasons bounds the nodes whose reasons a refusal lists.
 const maxReasons = 64
 
-// entryPlan fills one entry with placements. Loads and cursors advance within it, as Apply will make them.
+// entryPlan fills one entry with placements. It updates loads and round-robin cursors after each,
+// as Apply will, so that later placements in the entry take earlier ones into account.
 type entryPlan struct {
 	m           *Machine
-	proposal    *proposal
+	proposal    *proposal // nil, like entry, if the plan only looks up candidates
 	entry       *fsm.Entry
-	size        int
-	classes     map[class]*choice
-	choices     []*choice
+	size        int                              // estimated size of the encoded entry
+	classes     map[class]*choice                // the candidates of each class that was looked up
+	choices     []*choice                        // the values of classes, in a deterministic order
 	replicas    map[sup.Key]map[sup.NodeName]int // see withReplicas
-	countsByTag map[sup.Name]map[string]int      // children by the values of the tag over which their supervisor spreads them
+	countsByTag map[sup.Name]map[string]int      // each supervisor's children, by the value of its spread tag
 }
 
 // class identifies children that have the same eligible nodes (S28).
@@ -32,27 +33,30 @@ type class struct {
 
 // choice holds the candidate nodes for a class.
 type choice struct {
-	eligible []sup.Candidate
-	problem  *sup.Problem // when there is none and none may turn up
-	summary  string       // the problem in one line
+	eligible []sup.Candidate // sorted by name
+	problem  *sup.Problem    // set if no node is eligible and none is expected to become so
+	summary  string          // the problem in one line
 }
 
 func (w *entryPlan) full() bool {
 	return len(w.entry.Placements)+len(w.entry.Unplaced) >= w.m.entryBudget() || w.size >= MaxEntryBytes
 }
 
-// placeIfDue places a child that wants a node now.
+// placeIfDue places a child that wants a node, unless its placement is already proposed or it must
+// still wait.
 func (w *entryPlan) placeIfDue(c *fsm.Child) {
 	if !c.Wants || w.m.placer.placing[c.Key] != nil {
 		return
 	}
-	if c.NotBefore > w.m.clusterTime() { // S20
+	if c.NotBefore > w.m.clusterTime() { // the restart backoff has not ended (S20)
 		w.m.placer.rescanAt = min(w.m.placer.rescanAt, w.m.instantOf(c.NotBefore))
 		return
 	}
 	w.place(w.m.targetOf(c))
 }
 
+// place adds a placement for t to the entry. If no node can take the child, it adds the reason
+// instead, unless that reason was already proposed.
 func (w *entryPlan) place(t target) {
 	m, pl := w.m, &w.m.placer
 	key := t.child.Key
@@ -111,6 +115,7 @@ func (w *entryPlan) place(t target) {
 	pl.proposedReason[key] = summary
 }
 
+// choose picks one of the eligible nodes with a built-in selector.
 func (w *entryPlan) choose(t target, eligible []sup.Candidate) (sup.NodeName, bool) {
 	m := w.m
 	if to := t.child.Toward; to != "" && slices.ContainsFunc(eligible, func(c sup.Candidate) bool { return c.Name == to }) {
@@ -168,7 +173,8 @@ func (m *Machine) agentsFirst(eligible []sup.Candidate) []sup.Candidate {
 	return agents
 }
 
-// namesEligibleNode reports whether a selector names one of the nodes itself: then there is nothing to spread over.
+// namesEligibleNode reports whether a selector names one of the eligible nodes. That node then
+// takes precedence over spreading.
 func namesEligibleNode(sel sup.Selector, eligible []sup.Candidate) bool {
 	return sel.Kind == sup.SelectNode && slices.ContainsFunc(eligible, func(c sup.Candidate) bool { return c.Name == sel.Node })
 }
