@@ -7,21 +7,25 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// placer finds nodes for pending slots. It is level-triggered: todo and ahead are only
+// placer finds nodes for pending slots. It is level-triggered: todo and overflow are only
 // optimizations, and a full rescan gives the same result.
 type placer struct {
-	placing        map[sup.Key]*fsm.Child    // slots whose placement is proposed
-	planned        map[sup.NodeName]int      // how many of them on each node
-	cursors        map[sup.Name]sup.NodeName // where round_robin will be once they are applied
-	overflow       []target                  // slots that a proposed command will make want a node, for which its entry had no room
-	todo           []sup.Key                 // slots that began to want a node
-	proposedReason map[sup.Key]string        // last proposed pending reason per slot
-	rescan         bool                      // examine every slot that needs a node
-	rescanAt       Instant                   // rescan then
+	// placing has each slot from when its placement is proposed until that entry is applied. Such a
+	// slot is not placed again. planned, cursors and room hold the effects of these placements,
+	// which the state does not show yet.
+	placing map[sup.Key]*fsm.Child
+	planned map[sup.NodeName]int      // the number of proposed placements on each node
+	cursors map[sup.Name]sup.NodeName // where round_robin will be once they are applied
+
+	overflow       []target           // predicted slots that did not fit into the entry of their command
+	todo           []sup.Key          // slots that began to want a node; at most MaxPlacements
+	proposedReason map[sup.Key]string // the last proposed reason why each slot is unplaceable
+	rescan         bool               // examine every slot that needs a node
+	rescanAt       Instant            // when to set rescan, or never
 	selectorCalls  selectorCalls
 
-	room         fsm.Planned       // the room that the slots in placing will take
-	claims       map[sup.Key]claim // the room that moving children will take; also in room
+	room         fsm.Planned       // the room that the slots in placing and claims will take
+	claims       map[sup.Key]claim // the memory that is set aside for moving children
 	awaitsCommit bool              // a child waits for in-flight placements to commit
 	full         map[sup.Name]bool // a child found no room among these supervisors' children; see fsm.Child.NeedsRoom
 }
@@ -38,9 +42,9 @@ func newPlacer() placer {
 type target struct {
 	child     *fsm.Child // the current or predicted slot
 	sel       sup.Selector
-	home      sup.NodeName
-	spread    string // the tag over whose values its supervisor spreads its children
-	predicted bool   // it does not want a node yet
+	home      sup.NodeName // the home node of the child's supervisor
+	spread    string       // the tag over whose values the supervisor spreads its children
+	predicted bool         // the slot will want a node only once a proposed command is applied
 }
 
 func (m *Machine) targetOf(c *fsm.Child) target {
@@ -58,7 +62,7 @@ func (m *Machine) predictTargets(c *fsm.Command, most int) []target {
 	ts := make([]target, len(prospects))
 	for i, p := range prospects {
 		if p.Child.Spec.Selector == nil && p.Selector.Pinned() {
-			own := *p.Child.Spec // its supervisor may not be in the state yet: the pin goes with the child
+			own := *p.Child.Spec // the supervisor may not be in the state yet, so the child carries the pin
 			own.Selector = &p.Selector
 			p.Child.Spec = &own
 		}
@@ -87,8 +91,8 @@ func (m *Machine) maxStarts(c *fsm.Command) int {
 	return 0
 }
 
-// planPlacements adds placements to an entry, for slots that its commands will free and slots that already
-// need a node, and records why the others cannot be placed (S19).
+// planPlacements adds placements to an entry, for slots that its commands will free and slots that
+// already need a node, and records why the others cannot be placed (S19).
 func (m *Machine) planPlacements(p *proposal, e *fsm.Entry, size int) {
 	pl := &m.placer
 	if m.st.Held() { // nothing is placed before Released, which triggers a rescan
@@ -138,7 +142,7 @@ func (m *Machine) planPlacements(p *proposal, e *fsm.Entry, size int) {
 	}
 }
 
-// queuePlacement notes that a slot may want a node since it changed.
+// queuePlacement queues a changed slot for placement if it wants a node.
 func (m *Machine) queuePlacement(k sup.Key) {
 	pl := &m.placer
 	c := m.st.Child(k)
@@ -164,7 +168,7 @@ func (m *Machine) queuePlacement(k sup.Key) {
 }
 
 // placementsApplied clears the bookkeeping for the placements of an applied entry. Placements that
-// Apply ignored are retried within one heartbeat.
+// Apply ignored are retried within one renewal interval.
 func (m *Machine) placementsApplied(p *proposal) {
 	pl := &m.placer
 	retry := false
