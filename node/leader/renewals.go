@@ -21,23 +21,26 @@ import (
 // Renewals is safe for concurrent use and deterministic. It makes every decision about these grants,
 // so that the simulation and the Driver differ only in their timers and I/O.
 type Renewals struct {
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards all other fields
 	term     uint64
 	mutant   Mutant
 	byRounds bool // rounds confirm renewals, and entries do not
+
+	// approved has the sessions that the fast path may grant. Only the Machine adds and removes
+	// them. A grant checks this map under mu, so no grant is made after a revocation.
 	approved map[sup.Session]*fastPathSession
-	waiting  []renewal
-	due      Instant // when to confirm the waiting renewals if the Machine has not
+	waiting  []renewal // renewals whose confirmation has not begun; at most one per stream
+	due      Instant   // when to confirm the waiting renewals if the Machine has not
 	rounds   rounds
 }
 
-// fastPathSession is a session that the Machine has approved for fast-path renewals, with the grants made
-// since.
+// fastPathSession is a session that the Machine has approved for fast-path renewals, with the
+// grants made since.
 type fastPathSession struct {
 	node        sup.NodeName
-	downAfter   int64       // W
+	downAfter   int64       // see Machine.downAfter
 	batchDelay  int64       // see Machine.batchDelay
-	template    lease.Grant // template of the session's grants
+	template    lease.Grant // the session's grants differ from this only in Seq
 	expiry      Instant     // the session cannot time out before this (L1)
 	leaseEnd    Instant     // latest possible end of the agent's lease
 	lastContact Instant     // arrival of the latest renewal
@@ -116,7 +119,7 @@ func (r *Renewals) Attach(e *fsm.Entry) Batch {
 	if r.mutant != TermOmitted {
 		e.Term = r.term
 	}
-	if r.byRounds { // the disk may be slow
+	if r.byRounds { // renewals must not wait for a slow disk
 		return Batch{}
 	}
 	return Batch{r.take()}
@@ -180,8 +183,8 @@ func (r *Renewals) grant(confirmed []renewal, now Instant) (grants []Granted) {
 	return grants
 }
 
-// approve enables fast-path renewals for a session. It reports whether the renewal that terms names
-// was already granted.
+// approve enables fast-path renewals for a session. It reports whether the renewal that template
+// names was already granted.
 func (r *Renewals) approve(n sup.NodeName, downAfter, batchDelay int64, template lease.Grant) (granted bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -194,7 +197,8 @@ func (r *Renewals) approve(n sup.NodeName, downAfter, batchDelay int64, template
 	return v.seq >= template.Seq
 }
 
-// collectGrants returns a session's fast-path grants. If recall is set, it also disables the fast path.
+// collectGrants returns a session's fast-path grants. If revoke is set, it also disables the fast
+// path, in the same critical section.
 func (r *Renewals) collectGrants(s sup.Session, revoke bool) (v fastPathSession) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -223,7 +227,7 @@ func (m *Machine) syncFastGrants(v *member) { m.mergeFastGrants(v, false) }
 // revokeFastPath disables a member's fast path, so that only the Machine grants its renewals (L4).
 func (m *Machine) revokeFastPath(v *member) { m.mergeFastGrants(v, true) }
 
-// mergeFastGrants adds the grants of the fast path to a member, and disables that path if recall is set.
+// mergeFastGrants adds the grants of the fast path to a member, and disables that path if revoke is set.
 func (m *Machine) mergeFastGrants(v *member, revoke bool) {
 	fast := m.renewals.collectGrants(v.session, revoke && !m.mutant(DownKeepsFastPath))
 	if m.mutant(FastGrantsNotCounted) {
@@ -234,7 +238,7 @@ func (m *Machine) mergeFastGrants(v *member, revoke bool) {
 
 // revokeAllFastPaths disables the fast path of every member.
 func (m *Machine) revokeAllFastPaths() {
-	for _, v := range m.members { // any order: each by itself
+	for _, v := range m.members { // any order: the members are independent
 		m.revokeFastPath(v)
 	}
 }
