@@ -6,7 +6,8 @@ import (
 	"github.com/supnode/supnode/lease"
 )
 
-// handleRestartStep proposes a step of a restart in place (U1). Agents repeat a step until it is answered.
+// handleRestartStep proposes a step of a restart in place (U1). Agents repeat a step until it is
+// answered.
 func (m *Machine) handleRestartStep(s *stream, c *fsm.RestartStep) {
 	if s.restartStepPending || c.Node != s.node {
 		return
@@ -34,8 +35,9 @@ func (m *Machine) queueRestartStep(it *item) {
 	}
 }
 
-// extendAgents proposes the extension of a single server once its agents have extended their leases,
-// which nothing renews during its restart (U4). It asks the others if ask is set.
+// extendAgents proposes the extension of a cluster's only server once its agents have extended
+// their leases, which nothing renews during its restart (U4). If ask is set, it asks the agents
+// that have not yet done so.
 func (m *Machine) extendAgents(ask bool) {
 	it, ready := m.serverExtension, true
 	if it == nil {
@@ -120,7 +122,8 @@ func (v *member) noteRestart(n *fsm.Node) {
 	}
 }
 
-// departs reports whether a child leaves its node if that node departs. A restart keeps the commands (U3).
+// departs reports whether a child leaves its node if that node departs. A restart keeps the
+// commands (U3).
 func (v *member) departs(c *fsm.Child) bool { return !v.restarting || laneOf(c) != laneCommands }
 
 // fitsElsewhere reports whether another node could take a child, now or once it is connected.
