@@ -12,10 +12,10 @@ const maxRounds = 64
 // rounds tracks confirmation rounds. A round proves that no later leader had been elected when it
 // began, without writing to a disk (L8). It therefore also confirms every earlier round.
 type rounds struct {
-	last        uint64
-	open        []round                  // oldest first
+	last        uint64                   // number of the latest round
+	open        []round                  // rounds without a majority, oldest first; at most maxRounds
 	answered    map[raft.ServerID]uint64 // the newest round that each voter has confirmed
-	lastConfirm uint64                   // the Machine's newest Confirm
+	lastConfirm uint64                   // the Machine's newest Confirm, which is numbered separately
 }
 
 type round struct {
