@@ -34,11 +34,11 @@ const (
 
 // scheduler proposes the runs of scheduled children. An idle schedule costs one heap entry.
 type scheduler struct {
-	agreed   TimeAgreed
-	due      timerHeap // by the next scheduled time, in Unix milliseconds
-	review   timerHeap // by Instant: children that changed, and run deadlines
-	proposed map[sup.Key]bool
-	active   bool // there is or was a schedule in this term
+	agreed   TimeAgreed       // the latest agreement on the wall time
+	due      timerHeap        // by the next scheduled time, in Unix milliseconds
+	review   timerHeap        // by Instant: children that changed, and run deadlines
+	proposed map[sup.Key]bool // children for which a command is queued or proposed
+	active   bool             // a schedule, an alarm or a durable message has needed a timer in this term
 	alarms   alarms
 	// uncreated holds the missing recipients that wait for their supervisor, oldest first.
 	uncreated map[sup.Name]*timerHeap
