@@ -17,8 +17,8 @@ import (
 // A new leader repeats the sequence, and agents immediately confirm what has already stopped.
 type shutdown struct {
 	holdUntil Instant // moves of ordered children wait until then for more nodes to leave
-	repeatAt  Instant
-	resigning bool // see Resigning
+	repeatAt  Instant // when repeatShutdown must next run, or never
+	resigning bool    // see Resigning
 	// awaited has the children that are currently stopping, by top-level supervisor.
 	awaited map[sup.Name]map[sup.Key]bool
 }
@@ -28,7 +28,7 @@ type Resigning struct{}
 
 func (Resigning) leaderEvent() {}
 
-// sequencesShutdown reports whether all agents support in-place stops.
+// sequencesShutdown reports whether the leader sequences in-place stops, which all agents must support.
 func (m *Machine) sequencesShutdown() bool {
 	return m.cfg.OrderedShutdown && feature.OrderedShutdown.In(m.st.Version())
 }
@@ -65,13 +65,13 @@ func (m *Machine) skipsMoves(v *member) bool {
 		if v.stopped == nil && m.awaitsRuns(v) {
 			next := m.now + m.st.Lease().H/5
 			m.moves.scheduleScan(next)
-			m.shutdown.repeatAt = min(m.shutdown.repeatAt, next) // tells it of a ShutdownCluster
+			m.shutdown.repeatAt = min(m.shutdown.repeatAt, next) // tells the agent of a ShutdownCluster
 			return true
 		}
 		m.beginStopInPlace(v)
 		return true
 	}
-	if !v.saidGoodbye { // it leaves by ShutdownCluster and must be told, or has yet to reach this leader
+	if !v.saidGoodbye { // the agent must be told of a ShutdownCluster, or has yet to reach this leader
 		m.shutdown.repeatAt = min(m.shutdown.repeatAt, m.now+m.st.Lease().H)
 	}
 	if until := max(m.shutdown.holdUntil, m.targetSettledAt()); m.now < until {
@@ -111,7 +111,8 @@ func (m *Machine) beginStopInPlace(v *member) {
 	}
 }
 
-// repeatShutdown derives all outstanding orders from the state, every H while nodes are leaving.
+// repeatShutdown derives all outstanding in-place stops from the state, once per renewal interval
+// while nodes are leaving.
 func (m *Machine) repeatShutdown() {
 	s := &m.shutdown
 	if m.now < s.repeatAt {
@@ -138,7 +139,7 @@ func (m *Machine) repeatShutdown() {
 	m.stopNext(slices.Sorted(maps.Keys(s.awaited)))
 }
 
-// stopNext orders the next stops in some trees.
+// stopNext orders the next in-place stops in each of the given supervision trees.
 func (m *Machine) stopNext(trees []sup.Name) {
 	remains := func(c *fsm.Child) bool {
 		v := m.members[c.Node]
