@@ -51,7 +51,8 @@ func (w *entryPlan) countReplica(t target, placed fsm.Placement) {
 }
 
 // placesEarly reports whether a predicted start may be placed in the entry of its cause. Until that
-// is applied, the state still counts the incarnation being replaced, and has not evaluated after.
+// entry is applied, the state still counts the incarnation being replaced, and has not evaluated
+// the child's dependencies.
 func (m *Machine) placesEarly(cause *fsm.Command, t target) bool {
 	if len(t.child.Spec.After) > 0 {
 		return false
