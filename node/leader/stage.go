@@ -10,11 +10,11 @@ type Manifest struct {
 	request     fsm.Command
 	children    []sup.ChildSpec // flattened in preorder
 	levels      []byte          // depth of each child; nil if all are direct children
-	maxChildren int
+	maxChildren int             // the most children in one part
 }
 
-// Split prepares a request for staging if its manifest exceeds one entry or has more than most
-// children. It returns nil if the request can be proposed as it is.
+// Split prepares a request for staging if its manifest exceeds one entry or has more than
+// maxChildren children. It returns nil if the request can be proposed as it is.
 func Split(c fsm.Command, maxChildren int) *Manifest {
 	spec := manifestOf(&c)
 	if spec == nil || c.Request == nil || c.Request.Key == "" || countChildren(spec) <= maxChildren && sizeOf(spec) <= MaxEntryBytes {
@@ -85,7 +85,7 @@ func manifestOf(c *fsm.Command) *sup.Spec {
 	return nil
 }
 
-// countChildren is how many children a manifest has, at any depth.
+// countChildren returns how many children a manifest has, at any depth.
 func countChildren(s *sup.Spec) int {
 	n := len(s.Children)
 	for i := range s.Children {
