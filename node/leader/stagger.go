@@ -7,7 +7,8 @@ import (
 	"github.com/supnode/supnode/node/internal/clustersize"
 )
 
-// staggerStep is added for every clustersize.Large nodes, which spreads reconnections to about 2,000 a second.
+// staggerStep is added for every clustersize.Large nodes, which spreads reconnections to about
+// 2,000 a second.
 const staggerStep = int64(50 * time.Millisecond)
 
 // stagger returns the period over which agents spread their search for a leader. If thousands dial
