@@ -14,19 +14,20 @@ const maxUnresponsive = 256
 // UnresponsiveIgnored is the mutant for which replicas on unresponsive nodes count as serving (S52).
 const UnresponsiveIgnored Mutant = "unresponsive_ignored"
 
-// unresponsive tracks the live nodes that may be lost although their leases have not expired (S52). A node
-// is unresponsive if it has missed its heartbeats, or has sent none since the latest planned change began.
+// unresponsive tracks the live nodes that may be lost although their leases have not expired (S52).
+// A node is unresponsive if it has missed its heartbeats, or has sent none since the latest planned
+// change began.
 type unresponsive struct {
-	since  Instant        // when that change was requested
-	nodes  []sup.NodeName // sorted; some may have been heard meanwhile
+	since  Instant        // when the latest planned change was requested
+	nodes  []sup.NodeName // sorted; some may have responded since the last scan
 	scanAt Instant        // when to look for further nodes
 
 	awaited  bool // the last applied entry held back a stop
-	answered bool // one of the nodes was heard after the last entry was built
+	answered bool // one of the nodes responded after the last entry was built
 }
 
-// noteRequest calls awaitHeartbeats for a request that may stop replicas at once. Requests to a supervisor
-// that is rolling out only cancel or queue, and must not keep delaying that rollout.
+// noteRequest calls awaitHeartbeats for a request that may stop replicas at once. Requests to a
+// supervisor that is rolling out only cancel or queue, and must not keep delaying that rollout.
 func (m *Machine) noteRequest(c *fsm.Command) {
 	switch {
 	case c.Drain != nil && !c.Drain.Undo, c.Rebalance != nil:
