@@ -111,7 +111,7 @@ func (m *Machine) syncMember(n *fsm.Node) *member {
 	if v.probing {
 		m.emit(ProbeStop{Node: v.name, Session: v.session})
 	}
-	if v.live && v.stream != nil && v.stream.session == v.session && n.Status != fsm.MemberLeft {
+	if v.live && v.streamNamesSession() && n.Status != fsm.MemberLeft {
 		// Tell the agent at once that its session is over.
 		m.send(v.stream, lease.ToAgent{Refused: &lease.Refused{Session: v.session, Gen: m.st.Gen()}})
 	}
@@ -125,7 +125,7 @@ func (m *Machine) syncMember(n *fsm.Node) *member {
 		v.expiry = m.now
 	}
 	m.detector.scheduleCheck(v.expiry + 1)
-	if v.stream != nil && v.stream.session == v.session {
+	if v.streamNamesSession() {
 		v.lastContact = m.now
 	}
 	if m.started {
@@ -143,15 +143,31 @@ func (m *Machine) syncMemberByName(name sup.NodeName) *member {
 	return m.members[name]
 }
 
+// isActive reports whether the node's session is live and this leader has not begun to end it.
+func (v *member) isActive() bool { return v.live && !v.down }
+
+// hasLiveSession reports whether s is the node's live session.
+func (v *member) hasLiveSession(s sup.Session) bool { return v.live && v.session == s }
+
+// hosts reports whether a slot is assigned to the node's current session.
+func (v *member) hosts(c *fsm.Child) bool { return c.Node == v.name && c.Session == v.session }
+
+// isGoingAway reports whether the node is being declared down, is leaving or is restarting in place.
+func (v *member) isGoingAway() bool { return v.down || v.leaving || v.restarting }
+
+// streamNamesSession reports whether the node has a stream whose agent last reported the current
+// session.
+func (v *member) streamNamesSession() bool { return v.stream != nil && v.stream.session == v.session }
+
 // connected reports whether the node's agent holds its live session on a stream of this leader.
 func (v *member) connected() bool {
-	return v.live && v.stream != nil && v.stream.session == v.session && v.lastContact != 0
+	return v.live && v.streamNamesSession() && v.lastContact != 0
 }
 
-// isCandidate reports whether the node is connected, has responded within a TTL and is not being
-// declared down (S28). The replicated state may impose further conditions.
+// isCandidate reports whether a node can be given children: it is connected, is not going away and
+// has responded within a TTL (S28). The replicated state may impose further conditions.
 func (m *Machine) isCandidate(v *member) bool {
-	return v != nil && v.connected() && !v.down && !v.leaving && !v.restarting && m.now < v.lastContact+m.st.Lease().TTL
+	return v != nil && v.connected() && !v.isGoingAway() && m.now < v.lastContact+m.st.Lease().TTL
 }
 
 // recordContact records contact from v's live session, which also cancels a proof of its death (P2).
@@ -329,7 +345,7 @@ func (m *Machine) handleRegister(s *stream, r *fsm.Register) {
 	if s.registering || r.Node != s.node {
 		return
 	}
-	if n := m.st.Node(r.Node); n != nil && n.ID != r.ID && m.st.Succeeds(r.Node, r.ID) && (n.Live() || m.st.NeedsRelease(n.Name)) {
+	if m.awaitsPreviousDisk(r) {
 		return // a replacement disk retries until the previous session ends
 	}
 	if v := m.syncMemberByName(r.Node); v != nil && m.displaces(v, r.Instance) && m.st.Node(r.Node).ID == r.ID {
@@ -339,6 +355,14 @@ func (m *Machine) handleRegister(s *stream, r *fsm.Register) {
 	s.registering = true
 	s.session = sup.Session{} // an agent registers only when it has no session
 	m.queues.agents = append(m.queues.agents, newItem(fsm.Command{Register: r}, s.id))
+}
+
+// awaitsPreviousDisk reports whether a Register comes from a server's replacement disk while the
+// previous disk may still run children.
+func (m *Machine) awaitsPreviousDisk(r *fsm.Register) bool {
+	n := m.st.Node(r.Node)
+	isReplacement := n != nil && n.ID != r.ID && m.st.Succeeds(r.Node, r.ID)
+	return isReplacement && (n.Live() || m.st.NeedsRelease(n.Name))
 }
 
 // registerApplied sends the committed result of a Register to the agent.
@@ -360,7 +384,7 @@ func (m *Machine) registerApplied(it *item, res fsm.Result) {
 	switch res.Status {
 	case fsm.OK:
 		a.Session, a.Current = res.Session, res.Session
-		if v := m.members[r.Node]; v.live && v.session == res.Session {
+		if v := m.members[r.Node]; v.hasLiveSession(res.Session) {
 			m.attachStream(v, s)
 			s.session = res.Session
 			v.instance, v.awaitsFirstGrant = r.Instance, true
