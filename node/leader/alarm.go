@@ -89,11 +89,17 @@ func (m *Machine) activationApplied(k sup.Key, res fsm.Result) {
 	s := &m.scheduler
 	delay := min(max(2*s.alarms.retry[k], minWakeRetry), maxWakeRetry)
 	m.scheduleCommitted(k)
-	if c := m.st.Child(k); res.Status == fsm.Refused && (c != nil && hasWakeTime(c) || m.hasMessage(k)) {
+	if res.Status == fsm.Refused && m.needsActivation(k) {
 		s.alarms.waking.remove(k)
 		s.alarms.retry[k] = delay
 		s.review.set(k, m.now+delay)
 	}
+}
+
+// needsActivation reports whether a child still has an alarm or a durable message to be activated for.
+func (m *Machine) needsActivation(k sup.Key) bool {
+	c := m.st.Child(k)
+	return c != nil && hasWakeTime(c) || m.hasMessage(k)
 }
 
 // alarmsSaved is called after a child has saved its alarms, as it does when it has handled one. If
