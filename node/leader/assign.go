@@ -49,7 +49,8 @@ func (m *Machine) updateOrder(k sup.Key) {
 	if stop && m.queues.reported[reportID{k, c.Inc, fsm.ReportMoved, 0}] != nil {
 		return // the agent stopped it before the commit and has reported the exit
 	}
-	if old != nil && old.inc == c.Inc && old.stop == stop && old.immediate == c.Now {
+	unchanged := old != nil && old.inc == c.Inc && old.stop == stop && old.immediate == c.Now
+	if unchanged {
 		return
 	}
 	delete(m.orders.byKey, k)
@@ -86,7 +87,8 @@ func (m *Machine) reconcileAgent(v *member, holding []lease.Held) {
 		}
 		held[h.Key] = h.Inc
 		c := m.st.Child(h.Key)
-		if c == nil || c.Phase == fsm.Unplaced || c.Inc != h.Inc || c.Node != v.name || c.Session != v.session {
+		stray := c == nil || c.Phase == fsm.Unplaced || c.Inc != h.Inc || !v.hosts(c)
+		if stray {
 			v.strayStops = append(v.strayStops, &order{key: h.Key, inc: h.Inc, stop: true})
 		}
 	}
@@ -185,7 +187,7 @@ func (m *Machine) repeatOrders() {
 	for n := range m.st.Nodes() {
 		v := m.syncMember(n)
 		repeated, interval := 0, m.st.Lease().H+8*m.stagger(n)
-		for m.now >= v.repeatPausedUntil && repeated < lease.MaxBatch && len(v.sentOrders) > 0 && (!m.isCurrentOrder(v, v.sentOrders[0]) || v.sentOrders[0].sentAt+interval <= m.now) {
+		for m.now >= v.repeatPausedUntil && repeated < lease.MaxBatch && m.oldestOrderIsDue(v, interval) {
 			if o := v.sentOrders[0]; m.isCurrentOrder(v, o) {
 				v.unsentOrders = append(v.unsentOrders, o)
 				repeated++
@@ -205,13 +207,24 @@ func (m *Machine) repeatOrders() {
 	}
 }
 
+// oldestOrderIsDue reports whether a member's oldest sent order must leave its queue, because it is
+// obsolete or has had no effect for interval.
+func (m *Machine) oldestOrderIsDue(v *member, interval int64) bool {
+	if len(v.sentOrders) == 0 {
+		return false
+	}
+	oldest := v.sentOrders[0]
+	return !m.isCurrentOrder(v, oldest) || oldest.sentAt+interval <= m.now
+}
+
 // isCurrentOrder reports whether an order still matches the state.
 func (m *Machine) isCurrentOrder(v *member, o *order) bool {
 	if m.orders.byKey[o.key] != o {
 		return false
 	}
 	c := m.st.Child(o.key)
-	return c != nil && c.Inc == o.inc && c.Node == v.name && c.Session == v.session && c.Phase != fsm.Unplaced && o.stop == (c.Phase == fsm.Stopping)
+	assigned := c != nil && c.Inc == o.inc && v.hosts(c) && c.Phase != fsm.Unplaced
+	return assigned && o.stop == (c.Phase == fsm.Stopping)
 }
 
 // sendOrdersTo sends a member its unsent orders in bounded frames. Spawns wait for the session's
