@@ -53,13 +53,18 @@ func (m *Machine) queueRead(ev ReadAsked) {
 // beginRound asks for a round if reads wait or renewals are due.
 func (m *Machine) beginRound() {
 	c := &m.confirms
-	if !m.usesRounds() || len(c.open) >= MaxInFlight || len(c.waiting) == 0 && m.now < m.grants.confirmAt {
+	if !m.usesRounds() || len(c.open) >= MaxInFlight || !m.needsRound() {
 		return
 	}
 	c.lastID++
 	c.open = append(c.open, confirmation{id: c.lastID, renewals: m.grants.attachRenewals(), reads: c.waiting})
 	c.waiting = nil
 	m.emit(Confirm{Round: c.lastID})
+}
+
+// needsRound reports whether a read waits for a round, or the queued renewals may wait no longer.
+func (m *Machine) needsRound() bool {
+	return len(m.confirms.waiting) > 0 || m.now >= m.grants.confirmAt
 }
 
 // roundConfirmed answers the renewals that waited for a round or an earlier one, and passes their
