@@ -130,7 +130,7 @@ func (d *Driver) readFrames(id uint64, c Conn) {
 		if err != nil {
 			return
 		}
-		if peer := c.Peer(); peer != "" && (f.Hello != nil && f.Hello.Node != peer || f.Register != nil && f.Register.Node != peer) {
+		if peer := c.Peer(); peer != "" && namesOtherNode(&f, peer) {
 			d.log.Warn("rejected agent whose node name does not match its certificate", "peer", string(peer))
 			return
 		}
@@ -142,7 +142,7 @@ func (d *Driver) readFrames(id uint64, c Conn) {
 			signal(d.dueChanged)
 		}
 		enqueue := d.enqueueOrDrop
-		if f.Hello != nil || f.Register != nil || f.Goodbye != nil || f.RestartStep != nil {
+		if isSessionControl(&f) {
 			enqueue = d.enqueue
 		}
 		if !enqueue(input{ev: Received{Stream: id, Peer: c.Peer(), Frame: f}}) {
@@ -152,6 +152,17 @@ func (d *Driver) readFrames(id uint64, c Conn) {
 			signal(d.wake)
 		}
 	}
+}
+
+// namesOtherNode reports whether a frame claims to come from a node other than peer.
+func namesOtherNode(f *lease.FromAgent, peer sup.NodeName) bool {
+	return f.Hello != nil && f.Hello.Node != peer || f.Register != nil && f.Register.Node != peer
+}
+
+// isSessionControl reports whether a frame opens a stream, or begins, extends or ends a session.
+// Unlike renewals and reports, such a frame is not dropped when the input queue is full.
+func isSessionControl(f *lease.FromAgent) bool {
+	return f.Hello != nil || f.Register != nil || f.Goodbye != nil || f.RestartStep != nil
 }
 
 // enqueueOrDrop queues an input that the agent will resend, without waking the loop, and drops it if the
