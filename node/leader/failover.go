@@ -35,9 +35,14 @@ func (m *Machine) probeAllNodes() {
 	}
 }
 
+// needsProbe reports whether another node has an active session but neither a stream nor a probe.
+func (m *Machine) needsProbe(v *member) bool {
+	return v.name != m.cfg.Name && v.isActive() && v.stream == nil && !v.probing
+}
+
 // probe checks whether a silent node's port is still open, and why its process exited.
 func (m *Machine) probe(v *member) {
-	if v.name == m.cfg.Name || !v.live || v.down || v.stream != nil || v.probing {
+	if !m.needsProbe(v) {
 		return
 	}
 	v.probing, v.reprobeAt = true, 0
@@ -69,11 +74,17 @@ func (m *Machine) stopProbe(v *member) {
 	v.probing, v.provenDeadAt, v.reprobeAt = false, 0, 0
 }
 
+// awaitsProbe reports whether the result of a probe of session s still matters: the probe was not
+// canceled, and the session has neither ended nor reconnected.
+func (v *member) awaitsProbe(s sup.Session) bool {
+	return v.probing && v.hasLiveSession(s) && !v.down && !v.connected()
+}
+
 // probeFinished handles a probe's result. A refused connection is evidence only against the session
 // that was live before the dial, because the node may have registered again since.
 func (m *Machine) probeFinished(ev Probed) {
 	v := m.members[ev.Node]
-	if v == nil || !v.probing || !v.live || v.session != ev.Session || v.down || v.connected() {
+	if v == nil || !v.awaitsProbe(ev.Session) {
 		return
 	}
 	v.probing = false
@@ -127,7 +138,7 @@ func (m *Machine) declareDead() {
 	for n := range m.st.Nodes() {
 		v := m.syncMember(n)
 		switch {
-		case !v.live || v.down:
+		case !v.isActive():
 		case v.provenDeadAt != 0 && m.now >= v.provenDeadAt:
 			m.queueNodeDown(v, WhyRefused)
 		case m.now >= m.timeoutAt(v, n) && m.revokeAndCheckExpiry(v):
