@@ -32,7 +32,7 @@ func (m *Machine) bumpIfForeign(h *lease.Hello) {
 	case seen > g:
 		want = seen + 1
 	case seen < g:
-	case !h.Session.IsZero() && (n == nil || n.Session.Less(h.Session)) && !m.holdsRemovedSession(h):
+	case holdsUnknownSession(h, n) && !m.holdsRemovedSession(h):
 		want = g + 1
 	case m.st.Held() && !m.gen.welcomed[h.Node] && (n == nil || n.Session.Gen < g):
 		want = g + 1
@@ -44,6 +44,12 @@ func (m *Machine) bumpIfForeign(h *lease.Hello) {
 		}
 		m.queues.own = append(m.queues.own, newItem(fsm.Command{Bump: &fsm.Bump{Gen: want}}, 0))
 	}
+}
+
+// holdsUnknownSession reports whether an agent holds a session that is newer than any in its node's
+// record n, which may be nil.
+func holdsUnknownSession(h *lease.Hello, n *fsm.Node) bool {
+	return !h.Session.IsZero() && (n == nil || n.Session.Less(h.Session))
 }
 
 // holdsRemovedSession reports whether an agent holds a session that this state gave to a node which
