@@ -11,7 +11,7 @@ import (
 // once all exits are reported. Agents resend the request until it is answered.
 func (m *Machine) handleGoodbye(s *stream, g *lease.Goodbye) {
 	v := m.syncMemberByName(s.node)
-	ended := v == nil || !v.live || v.session != g.Session
+	ended := v == nil || !v.hasLiveSession(g.Session)
 	if !ended && !v.saidGoodbye {
 		v.saidGoodbye = true
 		m.holdMoves()
