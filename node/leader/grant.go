@@ -49,14 +49,15 @@ func (g *grants) due(inFlight int) Instant {
 // term, if less than half the lease remains, or if it will be refused.
 func (m *Machine) handleRenew(s *stream, r *lease.Renew) {
 	v, urgent := m.syncMemberByName(s.node), true
-	returned := v != nil && v.live && v.stream == s && v.session == r.Session && s.session != r.Session
+	fromHolder := v != nil && v.live && v.stream == s && v.session == r.Session
+	returned := fromHolder && s.session != r.Session
 	s.session = r.Session
 	if returned { // a stale frame named another session, so orders were missed
 		m.recordContact(v)
 		m.orderAllSlots(v)
 		m.placer.rescan = true
 	}
-	if v != nil && v.live && v.session == r.Session {
+	if v != nil && v.hasLiveSession(r.Session) {
 		if v.stream == s {
 			v.renewedAt = m.now
 			m.recordContact(v)
@@ -146,7 +147,8 @@ func (m *Machine) answerRenewals(rs []renewal) {
 			continue
 		}
 		n := m.st.Node(r.node)
-		if (n == nil || !n.Live() || n.Session != r.session) && !m.mutant(GrantAnySession) {
+		ended := n == nil || !n.Live() || n.Session != r.session
+		if ended && !m.mutant(GrantAnySession) {
 			m.send(s, lease.ToAgent{Refused: &lease.Refused{Session: r.session, Gen: m.st.Gen()}})
 			continue
 		}
@@ -167,7 +169,9 @@ func (m *Machine) answerRenewals(rs []renewal) {
 			}
 		}
 		g := m.grantFor(n, r.session, r.seq)
-		if v := m.members[r.node]; v != nil && v.live && !v.down && v.session == r.session && m.renewals.approve(v.name, m.downAfter(), m.batchDelay(n), g) {
+		v := m.members[r.node]
+		mayUseFastPath := v != nil && v.isActive() && v.session == r.session
+		if mayUseFastPath && m.renewals.approve(v.name, m.downAfter(), m.batchDelay(n), g) {
 			continue // already granted by the fast path
 		}
 		m.send(s, lease.ToAgent{Grant: &g})
