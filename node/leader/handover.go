@@ -17,7 +17,8 @@ const transferRetryDelay = 15e9
 // mayDrain reports whether the children of a draining node may move now. A drained leader first
 // tries to transfer leadership, and its children wait up to a TTL for that transfer.
 func (m *Machine) mayDrain(n *fsm.Node) bool {
-	if n.Name != m.cfg.Name || !n.Drained || n.Status != fsm.MemberDraining || n.Leaving() {
+	drainsLeader := n.Name == m.cfg.Name && n.Drained && n.Status == fsm.MemberDraining && !n.Leaving()
+	if !drainsLeader {
 		return true
 	}
 	h := &m.handover
