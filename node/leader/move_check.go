@@ -33,10 +33,16 @@ type moveChecks struct {
 	sent     bool               // batch is outstanding, so nothing may be added to it
 }
 
+// dependsOnNode reports whether a child's start can fail for a reason that only the target knows:
+// the child is a command or needs secrets.
+func dependsOnNode(spec *sup.ChildSpec) bool {
+	return spec.Behavior == sup.ExecBehavior || len(spec.Secrets) > 0
+}
+
 // checkTargets returns verdictUnfit if no target can start c, verdictWait while that is being
 // checked, and otherwise verdictMove.
 func (m *Machine) checkTargets(c *fsm.Child, targets []sup.Candidate) verdict {
-	if !m.cfg.ChecksStarts || c.Spec.Behavior != sup.ExecBehavior && len(c.Spec.Secrets) == 0 || c.Phase != fsm.Running {
+	if !m.cfg.ChecksStarts || !dependsOnNode(c.Spec) || c.Phase != fsm.Running {
 		return verdictMove
 	}
 	ch := &m.checks
