@@ -91,7 +91,7 @@ func (m *Machine) moveChildren() {
 	for n := range m.st.Nodes() {
 		v := m.syncMember(n)
 		all := n.Status == fsm.MemberDraining || v.leaving || v.restarting
-		if !v.live || v.down || !all && m.st.Rebalancing() == 0 || m.skipsMoves(v) || !m.mayDrain(n) {
+		if !m.mayMoveFrom(v, n, all) {
 			delete(mv.departures, n.Name)
 			continue
 		}
@@ -108,6 +108,16 @@ func (m *Machine) moveChildren() {
 		m.advanceDeparture(v, d, all)
 	}
 }
+
+// mayMoveFrom reports whether children may move off a node now. all is set if the node gives up all
+// of its children; otherwise only a rebalance moves any.
+func (m *Machine) mayMoveFrom(v *member, n *fsm.Node, all bool) bool {
+	hasMoves := v.isActive() && (all || m.st.Rebalancing() != 0)
+	return hasMoves && !m.skipsMoves(v) && m.mayDrain(n)
+}
+
+// isOutOfTime reports whether a leaving node must move its remaining children without waiting.
+func (v *member) isOutOfTime(now Instant) bool { return v.forceAt != 0 && now >= v.forceAt }
 
 // expireMoves releases the lanes of slow moves. An uncommitted move keeps its lane, so that a
 // stalled log does not stop children that it cannot restart.
@@ -156,12 +166,12 @@ func (m *Machine) advanceDeparture(v *member, d *departure, all bool) {
 					m.queueMove(c).Unfit = true
 				}
 			case verdictMove:
-				if d.needed[sup.Key{Supervisor: k.Supervisor, Child: c.Spec.ManifestID()}] && (v.forceAt == 0 || m.now < v.forceAt) {
+				if d.needed[sup.Key{Supervisor: k.Supervisor, Child: c.Spec.ManifestID()}] && !v.isOutOfTime(m.now) {
 					d.blocked++
 					continue
 				}
 				free, paced := m.st.MoveTurnsDuring(c, unresponsive)
-				force := paced && (v.forceAt != 0 && m.now >= v.forceAt || m.mutant(MoveWithoutTurn))
+				force := paced && (v.isOutOfTime(m.now) || m.mutant(MoveWithoutTurn))
 				if paced && !force && free <= m.moves.turns[setOf(c)] {
 					d.blocked++
 					continue
@@ -373,11 +383,20 @@ func (m *Machine) updateMove(k sup.Key) {
 		return
 	}
 	c := m.st.Child(k)
-	if c == nil || c.Phase == fsm.Running && c.Inc != o.inc || c.Phase == fsm.Unplaced && (!c.Wants || c.PendingReason != "" || c.NotBefore > 0) {
+	if c == nil || o.hasArrived(c) || staysUnplaced(c) {
 		m.endMove(k)
 	} else if o.slow && c.Inc != o.inc {
 		m.moves.scanAt = m.now // see awaitsExits
 	}
+}
+
+// hasArrived reports whether a moved child is running as a new incarnation.
+func (o *move) hasArrived(c *fsm.Child) bool { return c.Phase == fsm.Running && c.Inc != o.inc }
+
+// staysUnplaced reports whether a child has no node and will not get one at once: it wants none, no
+// node can take it, or it is in a backoff.
+func staysUnplaced(c *fsm.Child) bool {
+	return c.Phase == fsm.Unplaced && (!c.Wants || c.PendingReason != "" || c.NotBefore > 0)
 }
 
 // noteMoveStopped tracks a move that a previous leader ordered but did not commit.
@@ -413,9 +432,22 @@ func (m *Machine) rescanMoves() {
 	m.moves.scanAt = m.now
 }
 
+// onlyUnmovableRemain reports whether the node has children that cannot move, and no others that
+// are blocked or occupy a lane. Jobs do not count.
+func (d *departure) onlyUnmovableRemain() bool {
+	return d.unmovable != 0 && d.blocked <= d.blockedJobs && d.open == [lanes]int{}
+}
+
+// needsStopInPlaceOrder reports whether a node is leaving or restarting, and has a stream on which
+// it has not yet been told to stop its children in place.
+func (m *Machine) needsStopInPlaceOrder(v *member, d *departure) bool {
+	untold := v.stream != nil && d.stopInPlaceStream != v.stream.id
+	return untold && (m.st.Node(v.name).Leaving() || v.restarting)
+}
+
 // stopInPlace tells a leaving node to stop its unmovable children once all others have moved.
 func (m *Machine) stopInPlace(v *member, d *departure) {
-	if d.unmovable == 0 || d.blocked > d.blockedJobs || d.open != [lanes]int{} || v.stream == nil || d.stopInPlaceStream == v.stream.id || !m.st.Node(v.name).Leaving() && !v.restarting {
+	if !d.onlyUnmovableRemain() || !m.needsStopInPlaceOrder(v, d) {
 		return
 	}
 	for _, todo := range d.todo {
