@@ -55,11 +55,18 @@ func (p *parts) applied(index uint64) { p.inFlight, p.previous, p.last = false, 
 func (m *Machine) serversUp() (up []sup.NodeName) {
 	for n := range m.st.Nodes() {
 		v := m.syncMember(n)
-		if n.Voter && n.Name != m.cfg.Name && v.connected() && !v.down && m.now < v.lastContact+2*m.st.Lease().H {
+		isOtherServer := n.Voter && n.Name != m.cfg.Name
+		if isOtherServer && m.respondedRecently(v) {
 			up = append(up, n.Name)
 		}
 	}
 	return up
+}
+
+// respondedRecently reports whether a node is connected, is not being declared down and has
+// responded within two renewal intervals.
+func (m *Machine) respondedRecently(v *member) bool {
+	return v.connected() && !v.down && m.now < v.lastContact+2*m.st.Lease().H
 }
 
 // entryBudget returns the limit of children per entry.
