@@ -297,7 +297,8 @@ func (m *Machine) findCandidates(t target, k class) *choice {
 		}
 		reasons = append(reasons, sup.NodeReason{Node: n.Name, Reason: why})
 	}
-	if settled := m.start + 2*m.st.Lease().H; silent && len(c.eligible) > 0 && k.pin == "" && m.now < settled {
+	othersMayConnect := silent && len(c.eligible) > 0 && k.pin == ""
+	if settled := m.start + 2*m.st.Lease().H; othersMayConnect && m.now < settled {
 		// Nodes reconnect to a new leader one by one. Avoid placing everything on the first.
 		m.placer.rescanAt = min(m.placer.rescanAt, settled)
 		return &choice{}
