@@ -146,18 +146,19 @@ func (m *Machine) planPlacements(p *proposal, e *fsm.Entry, size int) {
 func (m *Machine) queuePlacement(k sup.Key) {
 	pl := &m.placer
 	c := m.st.Child(k)
-	if c == nil || !c.Wants || c.PendingReason == "" {
+	wantsNode := c != nil && c.Wants
+	if !wantsNode || c.PendingReason == "" {
 		delete(pl.proposedReason, k)
 	}
-	if c == nil || !c.Wants {
+	if !wantsNode {
 		delete(pl.selectorCalls.chosen, k)
 	}
-	if (pl.full[k.Supervisor] || pl.full[""]) && (c == nil || !c.Wants) { // there may be room now
+	if (pl.full[k.Supervisor] || pl.full[""]) && !wantsNode { // there may be room now
 		delete(pl.full, k.Supervisor)
 		delete(pl.full, "")
 		pl.rescan = true
 	}
-	if c == nil || !c.Wants || pl.placing[k] != nil || pl.rescan {
+	if !wantsNode || pl.placing[k] != nil || pl.rescan {
 		return
 	}
 	if len(pl.todo) >= MaxPlacements {
