@@ -20,12 +20,22 @@ func (m *Machine) handleRestartStep(s *stream, c *fsm.RestartStep) {
 		m.answerRestart(s, c, "")
 	}
 	it := newItem(fsm.Command{RestartStep: c}, s.id)
-	if n := m.st.Node(c.Node); c.Extend > 0 && n != nil && n.Voter && n.Restarting() && m.st.ServerCount() == 1 {
+	if n := m.st.Node(c.Node); c.Extend > 0 && m.isRestartingOnlyServer(n) {
 		m.serverExtension = it
 		m.extendAgents(true)
 		return
 	}
 	m.queueRestartStep(it)
+}
+
+// isRestartingOnlyServer reports whether n is the cluster's only server and is restarting in place.
+func (m *Machine) isRestartingOnlyServer(n *fsm.Node) bool {
+	return n != nil && n.Voter && n.Restarting() && m.st.ServerCount() == 1
+}
+
+// isResumedOnlyServer reports whether n is the cluster's only server and is no longer restarting.
+func (m *Machine) isResumedOnlyServer(n *fsm.Node) bool {
+	return n != nil && n.Voter && !n.Restarting() && m.st.ServerCount() == 1
 }
 
 func (m *Machine) queueRestartStep(it *item) {
@@ -47,7 +57,8 @@ func (m *Machine) extendAgents(ask bool) {
 	for n := range m.st.Nodes() {
 		v := m.syncMember(n)
 		covered := v.extended && n.ExtendedUntil >= m.clusterTime()+c.Extend
-		if n.Name == c.Node || !v.live || v.down || covered || m.mutant(AgentsNotExtended) {
+		needsExtension := n.Name != c.Node && v.isActive() && !covered
+		if !needsExtension || m.mutant(AgentsNotExtended) {
 			continue
 		}
 		if ready = false; !ask {
@@ -91,7 +102,7 @@ func (m *Machine) restartStepApplied(it *item, res fsm.Result) {
 	}
 	if c.Resume != nil {
 		m.detector.scheduleCheck(m.now) // the session may time out sooner now
-		if n := m.st.Node(c.Node); c.Resume.Failure != "" && n != nil && n.Voter && !n.Restarting() && m.st.ServerCount() == 1 {
+		if n := m.st.Node(c.Node); c.Resume.Failure != "" && m.isResumedOnlyServer(n) {
 			m.retractAgents()
 		}
 	}
