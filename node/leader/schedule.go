@@ -72,6 +72,13 @@ func (m *Machine) agreedTime() int64 {
 // wallTime returns the Unix time in milliseconds, according to the last agreement.
 func (m *Machine) wallTime() int64 { return (m.now + m.scheduler.agreed.Offset) / millisecond }
 
+// needsScheduler reports whether a child has a schedule, an alarm to be activated for, or a durable
+// message.
+func (m *Machine) needsScheduler(k sup.Key) bool {
+	c := m.st.Child(k)
+	return c != nil && (c.Schedule != nil || hasWakeTime(c)) || m.hasMessage(k)
+}
+
 // scheduleChanged is called for every child that an entry has changed.
 func (m *Machine) scheduleChanged(k sup.Key) {
 	s := &m.scheduler
@@ -79,7 +86,7 @@ func (m *Machine) scheduleChanged(k sup.Key) {
 	if keys := s.uncreated[k.Supervisor]; keys != nil {
 		keys.remove(k)
 	}
-	if c := m.st.Child(k); c != nil && (c.Schedule != nil || hasWakeTime(c)) || m.hasMessage(k) {
+	if m.needsScheduler(k) {
 		s.review.set(k, m.now)
 		s.active = true
 	} else {
