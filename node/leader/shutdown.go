@@ -139,11 +139,19 @@ func (m *Machine) repeatShutdown() {
 	m.stopNext(slices.Sorted(maps.Keys(s.awaited)))
 }
 
+// stopsInPlace reports whether the node has begun its in-place stops and its session is not ending.
+func (v *member) stopsInPlace() bool { return v.stopped != nil && !v.down }
+
+// hasYetToStop reports whether the node must stop a child in place and has not confirmed that stop.
+func (v *member) hasYetToStop(c *fsm.Child) bool {
+	return v.session == c.Session && v.stopped[c.Key] != c.Inc && v.departs(c)
+}
+
 // stopNext orders the next in-place stops in each of the given supervision trees.
 func (m *Machine) stopNext(trees []sup.Name) {
 	remains := func(c *fsm.Child) bool {
 		v := m.members[c.Node]
-		return v != nil && v.stopped != nil && !v.down && v.session == c.Session && v.stopped[c.Key] != c.Inc && v.departs(c)
+		return v != nil && v.stopsInPlace() && v.hasYetToStop(c)
 	}
 	stops := map[sup.NodeName][]lease.Stop{}
 	for _, tree := range trees {
