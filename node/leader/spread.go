@@ -58,7 +58,8 @@ func (m *Machine) placesEarly(cause *fsm.Command, t target) bool {
 		return false
 	}
 	current := m.st.Child(t.child.Key)
-	if replaces := current != nil && current.Node != "" || cause.Report != nil && cause.Report.Kind.Final(); !replaces {
+	replacesIncarnation := current != nil && current.Node != "" || cause.Report != nil && cause.Report.Kind.Final()
+	if !replacesIncarnation {
 		return true
 	}
 	if cause.Report == nil && m.recovering() {
