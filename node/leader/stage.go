@@ -17,7 +17,8 @@ type Manifest struct {
 // maxChildren children. It returns nil if the request can be proposed as it is.
 func Split(c fsm.Command, maxChildren int) *Manifest {
 	spec := manifestOf(&c)
-	if spec == nil || c.Request == nil || c.Request.Key == "" || countChildren(spec) <= maxChildren && sizeOf(spec) <= MaxEntryBytes {
+	canStage := spec != nil && c.Request != nil && c.Request.Key != ""
+	if !canStage || fitsOneEntry(spec, maxChildren) {
 		return nil
 	}
 	m := &Manifest{request: c, maxChildren: maxChildren}
@@ -27,6 +28,11 @@ func Split(c fsm.Command, maxChildren int) *Manifest {
 		m.flatten(spec.Children, 0)
 	}
 	return m
+}
+
+// fitsOneEntry reports whether a manifest is small enough to be proposed without staging.
+func fitsOneEntry(spec *sup.Spec, maxChildren int) bool {
+	return countChildren(spec) <= maxChildren && sizeOf(spec) <= MaxEntryBytes
 }
 
 func (m *Manifest) flatten(children []sup.ChildSpec, level byte) {
