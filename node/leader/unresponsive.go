@@ -34,10 +34,14 @@ func (m *Machine) noteRequest(c *fsm.Command) {
 		m.awaitHeartbeats()
 	case c.ApplyManifest != nil, c.Rollback != nil, c.RollingRestart != nil:
 		rec := m.st.Supervisor(c.Concerns().Supervisor)
-		if rec != nil && rec.Status == sup.StatusRunning && (rec.Rollout == nil || rec.Rollout.Status != sup.RolloutRunning) {
+		if rec != nil && rec.Status == sup.StatusRunning && !isRollingOut(rec) {
 			m.awaitHeartbeats()
 		}
 	}
+}
+
+func isRollingOut(s *fsm.Supervisor) bool {
+	return s.Rollout != nil && s.Rollout.Status == sup.RolloutRunning
 }
 
 // awaitHeartbeats makes every other node unresponsive until its next heartbeat.
