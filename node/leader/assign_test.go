@@ -129,7 +129,7 @@ func TestOrdersComeInBoundedFrames(t *testing.T) {
 		n += len(f.Spawns)
 	}
 	w.want(n == 2000 && large == 2, "%d spawns, %d large frames", n, large)
-	// Unconfirmed orders are resent at one frame per H.
+	// Unconfirmed orders are resent at one frame per renewal interval.
 	w.advance(500 * ms)
 	w.want(len(w.spawns(w.seen(), "n1")) <= lease.MaxBatch, "resends are bounded")
 	w.advance(10 * second)

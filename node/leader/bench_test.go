@@ -57,7 +57,8 @@ func BenchmarkStart(b *testing.B) {
 	}
 }
 
-// BenchmarkIdleAgents is one H of a leader with a thousand agents of a thousand children each: every agent renews once (G11).
+// BenchmarkIdleAgents measures one renewal interval of a leader with a thousand agents of a thousand
+// children each, in which every agent renews once (G11).
 func BenchmarkIdleAgents(b *testing.B) {
 	const agents = 1000
 	w := loaded(b, agents, 1000*agents)

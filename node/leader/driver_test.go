@@ -311,7 +311,7 @@ func TestDriverBatchesRoutineRenewalsOfLargeCluster(t *testing.T) {
 		agents := make([]*fakeAgent, 200)
 		for i := range agents {
 			agents[i] = r.agent(sup.NodeName(fmt.Sprint("a", i)))
-			time.Sleep(2500 * time.Microsecond) // spreads the renewals over H
+			time.Sleep(2500 * time.Microsecond) // spreads the renewals over one renewal interval
 		}
 		time.Sleep(2 * time.Second)
 		r.log.views.Store(0)

@@ -157,7 +157,7 @@ func TestL3WaitsForLargerTTLUntilItIsRetired(t *testing.T) {
 		if mut != "" {
 			continue
 		}
-		// A leader retires the old TTL after waiting the old W. The smaller TTL then applies.
+		// A leader retires the old TTL once its leases are fenced. The smaller TTL then applies.
 		for w.st.Retiring() != 0 && w.now < 1010*second {
 			w.renew("n1", 400*ms)
 			w.run(50 * ms)

@@ -186,7 +186,7 @@ func (c *fakeConn) say(f lease.FromAgent) {
 	}
 }
 
-// fakeAgent registers, renews every H and executes orders immediately, until its stream ends.
+// fakeAgent registers, renews periodically and executes orders immediately, until its stream ends.
 type fakeAgent struct {
 	name    sup.NodeName
 	conn    *fakeConn

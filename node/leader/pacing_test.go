@@ -23,7 +23,7 @@ func withLateNode(t *testing.T) *world {
 	return w
 }
 
-// renewBoth lets H pass, and grants a timely renewal of n1 and a renewal of n2.
+// renewBoth lets a renewal interval pass, and grants a timely renewal of n1 and a renewal of n2.
 func (w *world) renewBoth(left int64) {
 	w.run(500 * ms)
 	w.step(w.renewal("n1", timelyLeft), w.renewal("n2", left))
