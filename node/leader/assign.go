@@ -202,7 +202,8 @@ func (m *Machine) repeatOrders() {
 			m.markUnsent(v)
 		}
 		if len(v.sentOrders) > 0 {
-			m.orders.repeatAt = min(m.orders.repeatAt, max(v.sentOrders[0].sentAt+interval, v.repeatPausedUntil, m.now+interval/8))
+			next := max(v.sentOrders[0].sentAt+interval, v.repeatPausedUntil, m.now+interval/8)
+			m.orders.repeatAt = min(m.orders.repeatAt, next)
 		}
 	}
 }

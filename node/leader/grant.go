@@ -108,9 +108,12 @@ func (m *Machine) urgentAt(n *fsm.Node) Instant { return m.now + m.stagger(n)/20
 func (m *Machine) renewBeforeHello(s *stream, peer sup.NodeName, r *lease.Renew) {
 	for n := range m.st.Nodes() {
 		if n.Live() && n.Session == r.Session && (peer == "" || peer == n.Name) {
-			m.grants.waiting = queueRenewal(m.grants.waiting, renewal{stream: s.id, node: n.Name, session: r.Session, seq: r.Seq, arrivedAt: m.now})
+			w := renewal{stream: s.id, node: n.Name, session: r.Session, seq: r.Seq, arrivedAt: m.now}
+			m.grants.waiting = queueRenewal(m.grants.waiting, w)
 			m.grants.confirmAt = min(m.grants.confirmAt, m.urgentAt(n))
-			if v := m.syncMember(n); v.provenDeadAt != 0 { // the node is not connected before its Hello, so it is probed again (P2)
+			// The renewal cancels a proof of death. The node does not count as connected before its
+			// Hello, so it is probed again (P2).
+			if v := m.syncMember(n); v.provenDeadAt != 0 {
 				v.provenDeadAt = 0
 				m.probe(v)
 			}

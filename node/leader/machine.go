@@ -130,7 +130,8 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 	m := &Machine{
 		cfg: cfg, start: now, startClock: st.Clock(), timerAt: never,
 		streams: map[uint64]*stream{}, members: map[sup.NodeName]*member{},
-		queues: newQueues(), grants: newGrants(), placer: newPlacer(), moves: newMoves(), orders: newOrders(), detector: newFailureDetector(),
+		queues: newQueues(), grants: newGrants(), placer: newPlacer(), moves: newMoves(),
+		orders: newOrders(), detector: newFailureDetector(),
 	}
 	if m.renewals = cfg.Renewals; m.renewals == nil {
 		m.renewals = NewRenewals()
@@ -160,7 +161,7 @@ func New(cfg Config, now Instant, st *fsm.State) *Machine {
 
 // downAfter returns how long after the arrival of a session's last granted renewal its children
 // have certainly stopped, so that it may be declared down (L2). This is the lease TTL plus the time
-// for fencing, with margins for timer delay and clock drift. protocol.md calls it W.
+// for fencing, with margins for timer delay and clock drift. See fsm.Lease.Wait.
 func (m *Machine) downAfter() int64 {
 	switch m.cfg.Mutant {
 	case NoWait:
@@ -265,8 +266,9 @@ func (m *Machine) runTimers() {
 
 // setTimer asks for a Tick at the earliest timer.
 func (m *Machine) setTimer() {
-	at := min(m.renewalsDue(), m.tickAt(), m.detector.checkAt, m.detector.probeAt, m.orders.repeatAt, m.placer.rescanAt, m.moves.scanAt,
-		m.disconnects.scanAt, m.shutdown.repeatAt, m.retireAt(), m.releaseAt(), m.scheduleWake())
+	at := min(m.renewalsDue(), m.tickAt(), m.detector.checkAt, m.detector.probeAt,
+		m.orders.repeatAt, m.placer.rescanAt, m.moves.scanAt, m.disconnects.scanAt,
+		m.shutdown.repeatAt, m.retireAt(), m.releaseAt(), m.scheduleWake())
 	if at != never && at != m.timerAt {
 		m.timerAt = at
 		m.emit(Wake{At: at})

@@ -71,8 +71,9 @@ type member struct {
 	forceAt     Instant // when its replicas move regardless of max_parallel
 	halfwayAt   Instant // when half of its time to leave has passed
 	saidGoodbye bool    // its agent has sent a Goodbye, and so knows that it is leaving
-	// stopped has the incarnations that the agent has confirmed as stopped in place. It is nil
-	// until those stops begin.
+
+	// stopped has the incarnations that the agent has confirmed as stopped in place, for a leave
+	// or a restart. It is nil until those stops begin.
 	stopped map[sup.Key]sup.Incarnation
 
 	// These fields describe a node without a stream. stopProbe resets all of them except crash.
@@ -225,7 +226,7 @@ func (m *Machine) handleHello(s *stream, h *lease.Hello) {
 		m.closeStream(s)
 		return
 	}
-	// Before the cluster's settings take precedence, a mismatch is refused, as earlier releases do.
+	// In older state versions, the leader refuses different settings, as earlier releases do.
 	if why := settingsMismatch(h.Settings, m.st.Settings()); why != "" && !feature.ClusterSettings.In(m.st.Version()) {
 		why += ": change the config file to match the cluster"
 		m.send(s, lease.ToAgent{Welcome: &lease.Welcome{Term: m.cfg.Term, Leader: m.cfg.Name, Gen: m.st.Gen(), Refused: why}})
@@ -265,7 +266,8 @@ func (m *Machine) welcome(s *stream) {
 	s.hello = nil
 	m.gen.welcomed[s.node] = true
 	l := m.st.Lease()
-	w := &lease.Welcome{Term: m.cfg.Term, Leader: m.cfg.Name, Gen: m.st.Gen(), TTL: l.TTL, H: l.H, Differs: settingsMismatch(h.Settings, m.st.Settings())}
+	w := &lease.Welcome{Term: m.cfg.Term, Leader: m.cfg.Name, Gen: m.st.Gen(), TTL: l.TTL, H: l.H,
+		Differs: settingsMismatch(h.Settings, m.st.Settings())}
 	v := m.members[s.node]
 	if n := m.st.Node(s.node); n != nil {
 		w.Current, w.Live = n.Session, n.Live()

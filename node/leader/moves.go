@@ -71,7 +71,10 @@ type departure struct {
 }
 
 func newMoves() moves {
-	return moves{turns: map[sup.Key]int{}, open: map[sup.Key]*move{}, bySupervisor: map[sup.Name]int{}, departures: map[sup.NodeName]*departure{}}
+	return moves{
+		turns: map[sup.Key]int{}, open: map[sup.Key]*move{},
+		bySupervisor: map[sup.Name]int{}, departures: map[sup.NodeName]*departure{},
+	}
 }
 
 // scheduleScan schedules a scan of the departures no later than at.

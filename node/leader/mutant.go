@@ -44,7 +44,7 @@ const (
 	RoundsBeforeUpgrade       Mutant = "rounds_before_upgrade"        // L8: older servers are asked for their term
 	RenewalsWaitForDisk       Mutant = "renewals_wait_for_disk"       // L8: entries confirm renewals
 	WaitFromEarlierRenewal    Mutant = "wait_from_earlier_renewal"    // L1: the timeout counts from the previous renewal
-	WaitFromConfirmation      Mutant = "wait_from_confirmation"       // L1: the timeout counts from the grant, which is safe but slow
+	WaitFromConfirmation      Mutant = "wait_from_confirmation"       // L1: it counts from the grant; safe but slow
 	RoundsBatchedLikeEntries  Mutant = "rounds_batched_like_entries"  // L1: a renewal waits a renewal interval for its round
 	ReadBeforeApply           Mutant = "read_before_apply"            // R1: a read ignores the commit index
 	NoTicks                   Mutant = "no_ticks"                     // L9: cluster time stops in an idle cluster

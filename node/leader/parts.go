@@ -10,7 +10,7 @@ import (
 // A new leader therefore has little to catch up on.
 type parts struct {
 	waiting        []*item // parts of manifests that clients have sent; at most MaxRequests
-	inFlight       bool    // A part has been proposed but not yet applied.
+	inFlight       bool    // a part has been proposed but not yet applied
 	last, previous uint64  // log indexes of the last two applied parts
 	caughtUp       uint64  // the reachable servers have applied the log up to this index
 }
@@ -34,8 +34,8 @@ func (m *Machine) nextPart() *item {
 	return it
 }
 
-// partProposed records that a part was proposed, and waits for the other servers to apply the part
-// before it. They learn from the new entry that the earlier one is committed.
+// partProposed records that a part was proposed, and emits a CatchUp for the part before it.
+// The other servers learn from the new entry that the earlier one is committed.
 func (m *Machine) partProposed() {
 	p := &m.parts
 	p.inFlight = true

@@ -122,7 +122,9 @@ func (w *entryPlan) choose(t target, eligible []sup.Candidate) (sup.NodeName, bo
 		return to, true
 	}
 	lacking := m.lackImage(t, eligible)
-	if eligible = withoutAvoided(withoutAvoided(w.withoutSelf(t, eligible), m.nodesToAvoid(t.child)), lacking); t.spread != "" && !namesEligibleNode(t.sel, eligible) {
+	eligible = withoutAvoided(w.withoutSelf(t, eligible), m.nodesToAvoid(t.child))
+	eligible = withoutAvoided(eligible, lacking)
+	if t.spread != "" && !namesEligibleNode(t.sel, eligible) {
 		eligible = w.spread(t, eligible)
 	}
 	if set := setOf(t.child); set.Child != "" && t.sel.Spreads() {

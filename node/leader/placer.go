@@ -42,7 +42,7 @@ func newPlacer() placer {
 type target struct {
 	child     *fsm.Child // the current or predicted slot
 	sel       sup.Selector
-	home      sup.NodeName // the home node of the child's supervisor
+	home      sup.NodeName // the node through which the supervisor was started
 	spread    string       // the tag over whose values the supervisor spreads its children
 	predicted bool         // the slot will want a node only once a proposed command is applied
 }

@@ -233,7 +233,9 @@ func (m *Machine) mergeFastGrants(v *member, revoke bool) {
 	if m.mutant(FastGrantsNotCounted) {
 		return
 	}
-	v.expiry, v.leaseEnd, v.lastContact = max(v.expiry, fast.expiry), max(v.leaseEnd, fast.leaseEnd), max(v.lastContact, fast.lastContact)
+	v.expiry = max(v.expiry, fast.expiry)
+	v.leaseEnd = max(v.leaseEnd, fast.leaseEnd)
+	v.lastContact = max(v.lastContact, fast.lastContact)
 }
 
 // revokeAllFastPaths disables the fast path of every member.
