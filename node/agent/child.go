@@ -51,19 +51,19 @@ func (m *Machine) Holding() []lease.Held {
 // spawn starts an incarnation if the session matches, the lease is valid and it is new (A5).
 func (m *Machine) spawn(sp lease.Spawn) {
 	if m.session.IsZero() || m.leave.on || (sp.Session != m.session && !m.mutant(SpawnWithoutSession)) {
-		m.refused++
+		m.refusedSpawns++
 		return
 	}
 	if m.deadline == 0 { // before the first grant nothing runs (A4)
-		if len(m.early) < maxChildren {
-			m.early = append(m.early, sp)
+		if len(m.earlySpawns) < maxChildren {
+			m.earlySpawns = append(m.earlySpawns, sp)
 		} else {
-			m.refused++
+			m.refusedSpawns++
 		}
 		return
 	}
 	if !m.live() || m.restart.active() && sp.Behavior != sup.ExecBehavior { // U3
-		m.refused++
+		m.refusedSpawns++
 		return
 	}
 	c := m.children[sp.Key]
@@ -80,10 +80,10 @@ func (m *Machine) spawn(sp lease.Spawn) {
 			m.report(fsm.Report{Key: sp.Key, Inc: c.inc, Kind: fsm.ReportRunning, PID: c.pid})
 		}
 	case c != nil: // an older incarnation, or its predecessor's exit is still unreported
-		m.refused++
+		m.refusedSpawns++
 	case !m.marks.below(sp.Key, sp.Inc):
 		if !m.reports.repeat(sp.Key, sp.Inc) {
-			m.refused++
+			m.refusedSpawns++
 			if m.marks.forgotten(sp.Key) {
 				m.report(fsm.Report{Key: sp.Key, Inc: sp.Inc, Kind: fsm.ReportInitFailed, Reason: sup.ExitError,
 					Detail: "the start order arrived too late to be distinguished from a duplicate"})
@@ -109,7 +109,7 @@ func (m *Machine) add(k sup.Key, c *child) {
 	m.digest.Add(k, c.inc)
 	m.phases[c.phase]++
 	if c.keep {
-		m.keeps++
+		m.keepCommands++
 	}
 	if c.actor {
 		m.actors++
@@ -126,7 +126,7 @@ func (m *Machine) stop(st lease.Stop) {
 		m.stopInPlace(st)
 		return
 	}
-	m.early = slices.DeleteFunc(m.early, func(sp lease.Spawn) bool { return sp.Key == st.Key && !st.Inc.Less(sp.Inc) })
+	m.earlySpawns = slices.DeleteFunc(m.earlySpawns, func(sp lease.Spawn) bool { return sp.Key == st.Key && !st.Inc.Less(sp.Inc) })
 	c := m.children[st.Key]
 	if c != nil && !st.Inc.Less(c.inc) {
 		c.own, c.moving = false, st.Move && (c.phase != stopping || c.moving || c.own)
@@ -244,7 +244,7 @@ func (m *Machine) drop(k sup.Key, c *child) {
 	m.digest.Remove(k, c.inc)
 	m.phases[c.phase]--
 	if c.keep {
-		m.keeps--
+		m.keepCommands--
 	}
 	if c.actor {
 		m.actors--

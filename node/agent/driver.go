@@ -126,7 +126,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	defer cancel()
 
 	if m := d.machine; m.deadline != 0 { // imported
-		d.do(Lease{Session: m.session, Deadline: m.deadline, Fence: m.budget})
+		d.do(Lease{Session: m.session, Deadline: m.deadline, Fence: m.fenceBudget})
 	}
 	var others, fence sync.WaitGroup
 	fencing, unfence := context.WithCancel(context.Background()) // the gate must run until the runners have closed

@@ -62,15 +62,15 @@ type handedReport struct {
 // must not be stepped afterwards unless the restart is canceled.
 func (m *Machine) Export() ([]byte, error) {
 	switch {
-	case m.restart.stage != readyToExport || m.over:
+	case m.restart.stage != readyToExport || m.finished:
 		return nil, errors.New("the node lost its lease or began to leave")
 	case m.left() < m.stepTimeout():
 		return nil, errors.New("too little of the extended lease is left")
 	}
 	h := handover{
 		Session: m.session, Gen: m.gen, ForeignGen: m.foreignGen, TermGen: m.leaderTerm.gen, Term: m.leaderTerm.term,
-		Deadline: m.deadline, Granted: m.granted, Fence: m.budget, Stagger: m.stagger, TTL: m.ttl, H: m.h,
-		Seq: m.seq, RestartSeq: m.restartSeq, Floor: m.marks.floor,
+		Deadline: m.deadline, Granted: m.grantedUntil, Fence: m.fenceBudget, Stagger: m.stagger, TTL: m.ttl, H: m.renewInterval,
+		Seq: m.renewSeq, RestartSeq: m.restartSeq, Floor: m.marks.floor,
 	}
 	for _, k := range m.keys() {
 		if c := m.children[k]; !c.actor {
@@ -106,9 +106,9 @@ func Import(cfg Config, state []byte) (*Machine, error) {
 		return nil, errors.New("read the agent's state: it has no lease")
 	}
 	m := New(cfg)
-	m.session, m.last, m.gen, m.foreignGen = h.Session, h.Session, max(m.gen, h.Gen), h.ForeignGen
-	m.deadline, m.granted, m.budget, m.stagger, m.ttl, m.h = h.Deadline, h.Granted, h.Fence, h.Stagger, h.TTL, h.H
-	m.leaderTerm, m.seq, m.restartSeq = leaderTerm{h.TermGen, h.Term}, h.Seq, h.RestartSeq
+	m.session, m.lastSession, m.gen, m.foreignGen = h.Session, h.Session, max(m.gen, h.Gen), h.ForeignGen
+	m.deadline, m.grantedUntil, m.fenceBudget, m.stagger, m.ttl, m.renewInterval = h.Deadline, h.Granted, h.Fence, h.Stagger, h.TTL, h.H
+	m.leaderTerm, m.renewSeq, m.restartSeq = leaderTerm{h.TermGen, h.Term}, h.Seq, h.RestartSeq
 	m.restart = restart{stage: retracting, unreported: true}
 	for _, x := range h.Commands {
 		c := &child{

@@ -11,7 +11,7 @@ func (m *Machine) tracks(c *child) bool { return c.keep || c.session == m.sessio
 
 // resumes reports whether anything of the previous session has to carry over into the next.
 func (m *Machine) resumes() bool {
-	return m.keeps > 0 || slices.ContainsFunc(m.reports.queue, func(r *report) bool { return r.keep && !r.acked })
+	return m.keepCommands > 0 || slices.ContainsFunc(m.reports.queue, func(r *report) bool { return r.keep && !r.acked })
 }
 
 // endSession is a lapse that also kills the keep commands. The next registration waits for their
@@ -22,10 +22,10 @@ func (m *Machine) endSession(why string) {
 		m.attempt = attempt{}
 	}
 	m.marks, m.reports = newMarks(), newReports()
-	if m.keeps == 0 {
+	if m.keepCommands == 0 {
 		return
 	}
-	m.keeps, m.discarded = 0, why
+	m.keepCommands, m.discardReason = 0, why
 	for _, k := range m.keys() {
 		if c := m.children[k]; c.keep {
 			c.keep = false

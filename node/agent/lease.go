@@ -22,21 +22,21 @@ func (m *Machine) renew() {
 		m.renewAt = m.now + m.period() - (m.now-m.renewAt)%m.period() // a late renewal keeps the phase
 		m.ask(m.renewal())
 	}
-	m.due(m.renewAt)
+	m.wakeBy(m.renewAt)
 }
 
 // renewal creates a renewal and records now as the start of the requested lease.
 func (m *Machine) renewal() lease.FromAgent {
-	m.seq++
-	if len(m.pending) == maxPending {
-		m.pending = slices.Delete(m.pending, 0, 1)
+	m.renewSeq++
+	if len(m.pendingRenewals) == maxPendingRenewals {
+		m.pendingRenewals = slices.Delete(m.pendingRenewals, 0, 1)
 	}
-	m.pending = append(m.pending, renewal{seq: m.seq, sent: m.now})
+	m.pendingRenewals = append(m.pendingRenewals, renewal{seq: m.renewSeq, sent: m.now})
 	left := m.left()
 	if m.restart.stage == retracting {
 		left = min(left, 1) // urgent, because the restart ends with the next grant
 	}
-	return lease.FromAgent{Renew: &lease.Renew{Session: m.session, Seq: m.seq, Left: left}}
+	return lease.FromAgent{Renew: &lease.Renew{Session: m.session, Seq: m.renewSeq, Left: left}}
 }
 
 // grant extends the deadline to TTL after the renewal was sent, regardless of when the grant
@@ -45,18 +45,18 @@ func (m *Machine) grant(g lease.Grant) {
 	if m.session.IsZero() || g.Session != m.session || g.TTL <= 0 || g.Fence < 0 {
 		return
 	}
-	i := slices.IndexFunc(m.pending, func(r renewal) bool { return r.seq == g.Seq })
+	i := slices.IndexFunc(m.pendingRenewals, func(r renewal) bool { return r.seq == g.Seq })
 	if i < 0 {
 		return
 	}
-	until := m.pending[i].sent + g.TTL
+	until := m.pendingRenewals[i].sent + g.TTL
 	if m.mutant(LeaseFromAnswer) {
 		until = m.now + g.TTL
 	}
-	m.pending = slices.Delete(m.pending, 0, i+1) // older renewals could only grant an earlier deadline
-	m.budget, m.stagger = g.Fence, g.Stagger
-	m.agree(g.TTL, g.H)
-	m.granted, m.stream.granted = max(m.granted, until), true
+	m.pendingRenewals = slices.Delete(m.pendingRenewals, 0, i+1) // older renewals could only grant an earlier deadline
+	m.fenceBudget, m.stagger = g.Fence, g.Stagger
+	m.adoptLeaseSettings(g.TTL, g.H)
+	m.grantedUntil, m.stream.granted = max(m.grantedUntil, until), true
 	if until <= m.deadline || until <= m.now {
 		return
 	}
@@ -66,8 +66,8 @@ func (m *Machine) grant(g lease.Grant) {
 	}
 	m.setDeadline(until)
 	if first {
-		early := m.early
-		m.early = nil
+		early := m.earlySpawns
+		m.earlySpawns = nil
 		for _, sp := range early {
 			m.spawn(sp)
 		}
@@ -76,7 +76,7 @@ func (m *Machine) grant(g lease.Grant) {
 
 func (m *Machine) setDeadline(at Instant) {
 	m.deadline = at
-	m.emit(Lease{Session: m.session, Deadline: at, Fence: m.budget})
+	m.emit(Lease{Session: m.session, Deadline: at, Fence: m.fenceBudget})
 }
 
 // left returns the remaining time of the lease, or 0.
@@ -96,7 +96,7 @@ func (m *Machine) live() bool {
 }
 
 // period is H.
-func (m *Machine) period() int64 { return max(m.h, 1e6) }
+func (m *Machine) period() int64 { return max(m.renewInterval, 1e6) }
 
 // fence stops the children if the lease has expired (A3). It runs before every event.
 func (m *Machine) fence() {
@@ -112,16 +112,16 @@ func (m *Machine) lapse(why string) {
 		return
 	}
 	m.lapses++
-	m.lapsedFor = why
-	if m.fenced = len(m.children) - m.keeps; m.fenced > 0 {
+	m.lapseReason = why
+	if m.fenced = len(m.children) - m.keepCommands; m.fenced > 0 {
 		for _, c := range m.children { // any order: each is marked independently
 			c.fenced = !c.keep
 		}
-		m.exitAt = Lease{Deadline: m.deadline, Fence: m.budget}.exitAt(m.now)
+		m.exitAt = Lease{Deadline: m.deadline, Fence: m.fenceBudget}.exitAt(m.now)
 	}
 	m.abandonRestart(why)
-	m.session, m.deadline, m.granted, m.stream.listAt = sup.Session{}, 0, 0, 0
-	m.pending, m.early, m.attempt = nil, nil, attempt{}
+	m.session, m.deadline, m.grantedUntil, m.stream.listAt = sup.Session{}, 0, 0, 0
+	m.pendingRenewals, m.earlySpawns, m.attempt = nil, nil, attempt{}
 	if !m.resumes() { // Register will free every slot of the session
 		m.marks, m.reports = newMarks(), newReports()
 	}

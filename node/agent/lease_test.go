@@ -62,7 +62,7 @@ func TestA5_ForeignOrZeroGrantIsIgnored(t *testing.T) {
 	for _, g := range []lease.Grant{
 		{Session: session(1), TTL: ttl, Fence: ttl / 6, H: h}, {Session: session(2), Fence: ttl / 6, H: h}, {Session: session(2), TTL: ttl, Fence: -1, H: h},
 	} {
-		g.Seq = r.m.seq
+		g.Seq = r.m.renewSeq
 		r.frame(lease.ToAgent{Grant: &g})
 		r.wantNothing()
 	}
@@ -76,7 +76,7 @@ func TestA1_SettingsComeFromGrant(t *testing.T) {
 	r := leased(t, 1)
 	r.pass(h)
 	sentAt := r.now
-	l := find[Lease](r.frame(lease.ToAgent{Grant: &lease.Grant{Session: session(1), Seq: r.m.seq, TTL: 2 * ttl, Fence: ttl / 3, H: 2 * h}}))
+	l := find[Lease](r.frame(lease.ToAgent{Grant: &lease.Grant{Session: session(1), Seq: r.m.renewSeq, TTL: 2 * ttl, Fence: ttl / 3, H: 2 * h}}))
 	if len(l) != 1 || l[0].Deadline != sentAt+2*ttl || l[0].Fence != ttl/3 {
 		t.Fatalf("lease %v", l)
 	}
@@ -115,7 +115,7 @@ func TestA1_RenewalSchedule(t *testing.T) {
 func TestA3_FencesAtDeadlineBeforeAnythingElse(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
-	if at := r.m.asked; at > 100*sec+ttl {
+	if at := r.m.scheduledWake; at > 100*sec+ttl {
 		t.Fatalf("wakes at %d, after the deadline", at)
 	}
 	r.now = 100*sec + ttl - 1
@@ -211,7 +211,7 @@ func TestA3_ShortLeaseGetsMoreTimeOnlyAfterLongPause(t *testing.T) {
 	for late, want := range map[int64]int64{0: l.Fence(), waited - ms: l.Fence() / 2, waited + ms: 250 * ms} {
 		r := leased(t, 1)
 		r.run("a", 10)
-		r.m.budget, r.now = l.Fence(), r.m.deadline+late
+		r.m.fenceBudget, r.now = l.Fence(), r.m.deadline+late
 		if r.step(Tick{}); has[Exit](r.pass(want - 1)) {
 			t.Errorf("noticed %d ms late: exit before %d ms", late/ms, want/ms)
 		} else if !has[Exit](r.pass(1)) {
@@ -224,7 +224,7 @@ func TestA4_LapseIsFinal(t *testing.T) {
 	r := leased(t, 1)
 	r.run("a", 10)
 	r.pass(h) // a renewal is under way
-	seq := r.m.seq
+	seq := r.m.renewSeq
 	r.frame(lease.ToAgent{Refused: &lease.Refused{Session: session(1), Gen: 1}})
 	if !first[Fence](r.got) {
 		t.Fatalf("a refused renewal: %v", r.got)

@@ -35,15 +35,15 @@ func (m *Machine) beginLeave(by Instant) {
 	l := &m.leave
 	if !l.on {
 		*l = leave{on: true, at: m.now, by: by}
-		m.refused += uint64(len(m.early))
-		m.early, m.attempt = nil, attempt{}
+		m.refusedSpawns += uint64(len(m.earlySpawns))
+		m.earlySpawns, m.attempt = nil, attempt{}
 	}
 	if by > l.by {
 		return
 	}
 	l.by = by
 	span := max(0, l.by-m.now)
-	l.killAt = l.by - min(m.budget, span/4)
+	l.killAt = l.by - min(m.fenceBudget, span/4)
 	l.hereAt = l.killAt - min(m.longest(), span/2)
 }
 
@@ -104,9 +104,9 @@ func (m *Machine) leaving() {
 		m.gone()
 		return
 	}
-	m.due(l.by)
+	m.wakeBy(l.by)
 	if none && !granted {
-		m.due(l.at + m.ttl)
+		m.wakeBy(l.at + m.ttl)
 	}
 	m.settle()
 	m.goodbye()
@@ -115,7 +115,7 @@ func (m *Machine) leaving() {
 // settle stops the children in place if the shutdown deadline or lease expiry is near.
 func (m *Machine) settle() {
 	l := &m.leave
-	if len(m.children) == 0 || m.session.IsZero() && m.keeps == 0 {
+	if len(m.children) == 0 || m.session.IsZero() && m.keepCommands == 0 {
 		return
 	}
 	if m.now >= l.hereAt {
@@ -123,7 +123,7 @@ func (m *Machine) settle() {
 	}
 	switch at := min(l.hereAt, m.deadline-m.stall()); {
 	case m.now < at:
-		m.due(at)
+		m.wakeBy(at)
 	case m.now >= l.hereAt:
 		m.stopHere("the shutdown timeout of the node is nearly over")
 	default:
@@ -133,7 +133,7 @@ func (m *Machine) settle() {
 		return
 	}
 	if m.now < l.killAt {
-		m.due(l.killAt)
+		m.wakeBy(l.killAt)
 		return
 	}
 	l.killed = true
@@ -199,7 +199,7 @@ func (m *Machine) goodbye() {
 		l.done = true
 		m.ask(lease.FromAgent{Goodbye: &lease.Goodbye{Session: m.session, Done: true, Why: fsm.KeptText(l.explain())}})
 	}
-	m.due(l.sent + m.period())
+	m.wakeBy(l.sent + m.period())
 }
 
 // farewell handles the leader's answer to a Goodbye.
@@ -239,5 +239,5 @@ func (l *leave) explain() string {
 func (m *Machine) gone() {
 	kept := append(m.leave.kept, m.keys()...)
 	slices.SortFunc(kept, compareKeys)
-	m.end(Left{Kept: slices.Compact(kept), Why: m.leave.explain()})
+	m.finish(Left{Kept: slices.Compact(kept), Why: m.leave.explain()})
 }

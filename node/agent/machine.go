@@ -12,12 +12,12 @@ import (
 
 // The bounds of a Machine.
 const (
-	maxChildren = 1 << 18            // incarnations held at once, and spawns kept until the first grant
-	maxMarks    = 2 * maxChildren    // keys whose highest incarnation is remembered (A5); older ones fall below the floor
-	maxReports  = 2 * maxMarks       // reports not yet acknowledged
-	maxPending  = 128                // renewals not yet answered
-	maxInFlight = 4 * lease.MaxBatch // reports sent and not acknowledged at a time
-	never       = Instant(math.MaxInt64)
+	maxChildren        = 1 << 18            // incarnations held at once, and spawns kept until the first grant
+	maxMarks           = 2 * maxChildren    // keys whose highest incarnation is remembered (A5); older ones fall below the floor
+	maxReports         = 2 * maxMarks       // reports not yet acknowledged
+	maxPendingRenewals = 128                // renewals not yet answered
+	maxInFlight        = 4 * lease.MaxBatch // reports sent and not acknowledged at a time
+	never              = Instant(math.MaxInt64)
 )
 
 // stoppedLate is the reason for an Exit.
@@ -50,59 +50,59 @@ type Machine struct {
 	now Instant
 	gen uint64 // the highest generation seen
 
-	session  sup.Session // zero if there is none; a lapsed session never returns (A4)
-	last     sup.Session // the newest session that this process has held
-	deadline Instant     // 0 = no grant of this session yet
-	granted  Instant     // the deadline without any extension (U4)
-	budget   int64       // F of the last grant
-	stagger  int64       // of the last grant
-	ttl, h   int64       // of the last grant or welcome
-	pending  []renewal   // oldest first
-	seq      uint64
-	renewAt  Instant
+	session            sup.Session // zero if there is none; a lapsed session never returns (A4)
+	lastSession        sup.Session // the newest session that this process has held
+	deadline           Instant     // 0 = no grant of this session yet
+	grantedUntil       Instant     // the deadline without any extension (U4)
+	fenceBudget        int64       // F of the last grant
+	stagger            int64       // of the last grant
+	ttl, renewInterval int64       // of the last grant or welcome
+	pendingRenewals    []renewal   // oldest first
+	renewSeq           uint64
+	renewAt            Instant
 
-	stream     stream
-	leaderTerm leaderTerm
-	foreignGen uint64 // of the last session that this process held in another cluster
-	attempt    attempt
-	nonces     uint64
+	stream      stream
+	leaderTerm  leaderTerm
+	foreignGen  uint64 // of the last session that this process held in another cluster
+	attempt     attempt
+	randomState uint64
 
-	children map[sup.Key]*child
-	digest   fsm.SlotDigest  // of children
-	phases   [phaseCount]int // children by phase
-	fenced   int             // children of a lapsed session
-	keeps    int             // children that survive a lapse
-	actors   int             // children that are not commands
-	exitAt   Instant         // when the process exits if fenced children remain (A3)
-	early    []lease.Spawn   // spawns that arrived before the first grant
-	marks    marks
-	reports  reports
+	children     map[sup.Key]*child
+	digest       fsm.SlotDigest  // of children
+	phases       [phaseCount]int // children by phase
+	fenced       int             // children of a lapsed session
+	keepCommands int             // children that survive a lapse
+	actors       int             // children that are not commands
+	exitAt       Instant         // when the process exits if fenced children remain (A3)
+	earlySpawns  []lease.Spawn   // spawns that arrived before the first grant
+	marks        marks
+	reports      reports
 
 	restart    restart
 	restartSeq uint64 // of the last step
 
-	leave leave
-	over  bool
+	leave    leave
+	finished bool
 
-	actions []Action
-	wakeAt  Instant // the earliest instant at which something is due
-	asked   Instant // the time of the latest Wake
+	actions       []Action
+	wakeAt        Instant // the earliest instant at which something is due
+	scheduledWake Instant // the time of the latest Wake
 
-	differs   string // see Status
-	lapses    uint64
-	lapsedFor string
-	discarded string
-	waiting   bool
-	refused   uint64
-	minLeft   int64
+	settingsDiff        string // see Status
+	lapses              uint64
+	lapseReason         string
+	discardReason       string
+	awaitsOtherInstance bool
+	refusedSpawns       uint64
+	minLeft             int64
 }
 
 // New returns a machine with no session and no children.
 func New(cfg Config) *Machine {
 	l := cmp.Or(cfg.Lease, cfg.Settings.Lease())
 	return &Machine{
-		cfg: cfg, gen: cfg.Gen, nonces: cfg.Seed,
-		ttl: l.TTL, h: l.H, budget: l.Fence(),
+		cfg: cfg, gen: cfg.Gen, randomState: cfg.Seed,
+		ttl: l.TTL, renewInterval: l.H, fenceBudget: l.Fence(),
 		children: map[sup.Key]*child{}, marks: newMarks(), reports: newReports(),
 		minLeft: never,
 	}
@@ -116,7 +116,7 @@ func (m *Machine) Step(ev Event, now Instant) []Action {
 
 // StepAll is like Step for several events, whose reports are batched.
 func (m *Machine) StepAll(evs []Event, now Instant) []Action {
-	if m.over {
+	if m.finished {
 		return nil
 	}
 	m.now, m.actions, m.wakeAt = max(m.now, now), nil, never
@@ -125,21 +125,21 @@ func (m *Machine) StepAll(evs []Event, now Instant) []Action {
 		m.fence()
 	}
 	for _, ev := range evs {
-		if m.handle(ev); m.over {
+		if m.handle(ev); m.finished {
 			break
 		}
 	}
-	if m.fenced > 0 && m.now >= m.exitAt && !m.over {
-		m.end(Exit{Why: stoppedLate})
+	if m.fenced > 0 && m.now >= m.exitAt && !m.finished {
+		m.finish(Exit{Why: stoppedLate})
 	}
-	if !m.over {
-		m.act()
+	if !m.finished {
+		m.runDueWork()
 	}
-	if !m.over {
+	if !m.finished {
 		m.leaving()
 	}
-	if !m.over && m.wakeAt != never && (m.wakeAt != m.asked || tick) {
-		m.asked = m.wakeAt
+	if !m.finished && m.wakeAt != never && (m.wakeAt != m.scheduledWake || tick) {
+		m.scheduledWake = m.wakeAt
 		m.emit(Wake{At: m.wakeAt})
 	}
 	return m.actions
@@ -169,7 +169,7 @@ func (m *Machine) handle(ev Event) {
 		// Its children are placed again, as one uncounted event (A6): a new session frees all slots at once.
 		m.endSession("the guardian was lost")
 	case ClusterChanged:
-		m.foreignGen, m.leaderTerm = m.last.Gen, leaderTerm{}
+		m.foreignGen, m.leaderTerm = m.lastSession.Gen, leaderTerm{}
 	case Restart:
 		m.beginRestart(ev)
 	case CancelRestart:
@@ -180,14 +180,14 @@ func (m *Machine) handle(ev Event) {
 	}
 }
 
-// act performs the work that is due and computes the next wake-up time.
-func (m *Machine) act() {
+// runDueWork performs the work that is due and computes the next wake-up time.
+func (m *Machine) runDueWork() {
 	m.restarting()
 	if m.deadline != 0 && !m.mutant(NoSelfFence) {
-		m.due(m.deadline)
+		m.wakeBy(m.deadline)
 	}
 	if m.fenced > 0 {
-		m.due(m.exitAt)
+		m.wakeBy(m.exitAt)
 	}
 	m.register()
 	m.renew()
@@ -197,19 +197,19 @@ func (m *Machine) act() {
 	m.checkStream()
 }
 
-// due schedules a Tick no later than at.
-func (m *Machine) due(at Instant) { m.wakeAt = min(m.wakeAt, at) }
+// wakeBy schedules a Tick no later than at.
+func (m *Machine) wakeBy(at Instant) { m.wakeAt = min(m.wakeAt, at) }
 
 func (m *Machine) emit(a Action) { m.actions = append(m.actions, a) }
 
-// end emits the last action.
-func (m *Machine) end(a Action) {
+// finish emits the last action.
+func (m *Machine) finish(a Action) {
 	m.emit(a)
-	m.over = true
+	m.finished = true
 }
 
-// learn records a generation. A newer one ends the session (A4).
-func (m *Machine) learn(gen uint64) {
+// observeGeneration records a generation. A newer one ends the session (A4).
+func (m *Machine) observeGeneration(gen uint64) {
 	if gen <= m.gen {
 		return
 	}
@@ -220,14 +220,14 @@ func (m *Machine) learn(gen uint64) {
 	m.remember()
 }
 
-// agree adopts the cluster's lease settings.
-func (m *Machine) agree(ttl, h int64) {
-	if ttl != m.ttl || h != m.h {
-		m.ttl, m.h = ttl, h
+// adoptLeaseSettings adopts the cluster's lease settings.
+func (m *Machine) adoptLeaseSettings(ttl, h int64) {
+	if ttl != m.ttl || h != m.renewInterval {
+		m.ttl, m.renewInterval = ttl, h
 		m.remember()
 	}
 }
 
 func (m *Machine) remember() {
-	m.emit(Remember{Gen: m.gen, Lease: fsm.Lease{TTL: m.ttl, H: m.h}})
+	m.emit(Remember{Gen: m.gen, Lease: fsm.Lease{TTL: m.ttl, H: m.renewInterval}})
 }

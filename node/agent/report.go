@@ -112,11 +112,11 @@ func (m *Machine) flush() {
 			break
 		}
 		if r.stream == m.stream.id && m.now < r.sent+repeat {
-			m.due(r.sent + repeat)
+			m.wakeBy(r.sent + repeat)
 			continue
 		}
 		r.stream, r.sent = m.stream.id, m.now
-		m.due(m.now + repeat)
+		m.wakeBy(m.now + repeat)
 		if f.Reports == nil {
 			f.Reports = make([]fsm.Report, 0, min(min(len(m.reports.open), maxInFlight)-n+1, lease.MaxBatch))
 		}

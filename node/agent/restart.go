@@ -83,7 +83,7 @@ func (m *Machine) beginRestart(ev Restart) {
 		m.emit(RestartProgress{Failure: "it has no lease; see `supnode status`"})
 	case r.active() || r.unreported:
 		m.emit(RestartProgress{Failure: "its previous restart has not finished"})
-	case r.stage == coveringServer && (r.step != nil || m.deadline > m.granted): // a refusal would end the extension
+	case r.stage == coveringServer && (r.step != nil || m.deadline > m.grantedUntil): // a refusal would end the extension
 		m.emit(RestartProgress{Failure: "the only server is restarting; wait until it has finished"})
 	default:
 		*r = restart{stage: announcing, within: ev.Within, failAt: m.now + m.stepTimeout(), unreported: true}
@@ -188,7 +188,7 @@ func (m *Machine) restarting() {
 		m.retract()
 	}
 	if r.active() && r.stage != readyToExport {
-		m.due(r.failAt)
+		m.wakeBy(r.failAt)
 	}
 }
 
@@ -202,18 +202,18 @@ func (m *Machine) sendStep() {
 		r.stream, r.sent = m.stream.id, m.now
 		m.send(lease.FromAgent{RestartStep: r.step})
 	}
-	m.due(r.sent + m.period())
+	m.wakeBy(r.sent + m.period())
 }
 
 // retract gives up an extension as soon as the node can spare it, and then ends the restart (U5). The
 // order matters, because the leader stops honoring the extension when it applies Resume.
 func (m *Machine) retract() {
 	r, c := &m.restart, &m.cfg
-	if m.deadline > m.granted && !m.mutant(ExtensionNotRetracted) {
-		if !m.stream.granted || m.granted-m.now < m.ttl/2 {
+	if m.deadline > m.grantedUntil && !m.mutant(ExtensionNotRetracted) {
+		if !m.stream.granted || m.grantedUntil-m.now < m.ttl/2 {
 			return // a later grant is enough, or outlasts the extension
 		}
-		m.setDeadline(m.granted)
+		m.setDeadline(m.grantedUntil)
 	}
 	r.stage = resuming
 	m.beginStep(fsm.RestartStep{Resume: &fsm.Resumed{Failure: r.failure, Admin: c.Admin, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level}})
@@ -242,7 +242,7 @@ func (m *Machine) stopActor(k sup.Key, inc sup.Incarnation, timeout int64) {
 func (m *Machine) stopActorsIfLate() {
 	r := &m.restart
 	if m.now < r.stopAt {
-		m.due(r.stopAt)
+		m.wakeBy(r.stopAt)
 		return
 	}
 	r.stopAt = never

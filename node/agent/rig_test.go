@@ -58,8 +58,8 @@ func (r *rig) step(ev Event) []Action {
 func (r *rig) pass(d int64) (all []Action) {
 	r.t.Helper()
 	end := r.now + d
-	for r.m.asked > r.now && r.m.asked <= end && !r.m.over {
-		r.now = r.m.asked
+	for r.m.scheduledWake > r.now && r.m.scheduledWake <= end && !r.m.finished {
+		r.now = r.m.scheduledWake
 		all = append(all, r.step(Tick{})...)
 	}
 	r.now = end
@@ -85,7 +85,7 @@ func (r *rig) registered(s sup.Session) []Action {
 // grant answers the newest renewal.
 func (r *rig) grant() []Action {
 	r.t.Helper()
-	return r.frame(lease.ToAgent{Grant: &lease.Grant{Session: r.m.session, Seq: r.m.seq, TTL: ttl, Fence: ttl / 6, H: h}})
+	return r.frame(lease.ToAgent{Grant: &lease.Grant{Session: r.m.session, Seq: r.m.renewSeq, TTL: ttl, Fence: ttl / 6, H: h}})
 }
 
 // leased brings the machine to a fresh lease of session 1.seq.

@@ -76,10 +76,10 @@ func TestStaggeredAgentsSpreadRenewalsAndLists(t *testing.T) {
 	for seed := range uint64(100) {
 		m := staggered(seed, 1)
 		renewal, list := m.renewAt-1, m.stream.listAt-1-4*m.stagger
-		if len(m.pending) != 1 || renewal >= m.h || list < 0 || list >= 16*m.stagger {
-			t.Fatalf("seed %d: %d renewals were sent; the next is due at %d, and the list at %d", seed, len(m.pending), m.renewAt, m.stream.listAt)
+		if len(m.pendingRenewals) != 1 || renewal >= m.renewInterval || list < 0 || list >= 16*m.stagger {
+			t.Fatalf("seed %d: %d renewals were sent; the next is due at %d, and the list at %d", seed, len(m.pendingRenewals), m.renewAt, m.stream.listAt)
 		}
-		renewals[4*renewal/m.h]++
+		renewals[4*renewal/m.renewInterval]++
 		lists[list/(4*m.stagger)]++
 	}
 	if min(slices.Min(renewals[:]), slices.Min(lists[:])) < 12 {
@@ -91,9 +91,9 @@ func TestStaggeredAgentsSpreadRenewalsAndLists(t *testing.T) {
 func TestRenewalPhaseDoesNotDependOnWelcome(t *testing.T) {
 	for seed := range uint64(100) {
 		prompt := staggered(seed, 1)
-		for _, welcomed := range []Instant{prompt.h / 2, 2 * prompt.h} {
+		for _, welcomed := range []Instant{prompt.renewInterval / 2, 2 * prompt.renewInterval} {
 			m := staggered(seed, welcomed)
-			if (m.renewAt-prompt.renewAt)%m.h != 0 || m.renewAt <= welcomed || m.renewAt > welcomed+m.h {
+			if (m.renewAt-prompt.renewAt)%m.renewInterval != 0 || m.renewAt <= welcomed || m.renewAt > welcomed+m.renewInterval {
 				t.Fatalf("seed %d: after a Welcome at %d, the next renewal is at %d, want the phase of %d",
 					seed, welcomed, m.renewAt, prompt.renewAt)
 			}

@@ -33,11 +33,11 @@ type Status struct {
 func (m *Machine) Status() Status {
 	s := Status{
 		Session: m.session, Gen: m.gen, Deadline: m.deadline, Live: m.left() > 0,
-		Differs: m.differs, Waiting: m.waiting, Leaving: m.leave.on, Over: m.over,
+		Differs: m.settingsDiff, Waiting: m.awaitsOtherInstance, Leaving: m.leave.on, Over: m.finished,
 		Children: len(m.children), Starting: m.phases[starting], Running: m.phases[running], Stopping: m.phases[stopping],
-		Keeps: m.keeps, Discarded: m.discarded,
+		Keeps: m.keepCommands, Discarded: m.discardReason,
 		Fenced: m.fenced, Unacknowledged: len(m.reports.open),
-		Lapses: m.lapses, LastLapse: m.lapsedFor, RefusedSpawns: m.refused, MinLeft: -1,
+		Lapses: m.lapses, LastLapse: m.lapseReason, RefusedSpawns: m.refusedSpawns, MinLeft: -1,
 	}
 	s.Resuming = m.restart.unreported && !m.restart.active() && m.restart.failure == ""
 	if m.minLeft != never {

@@ -78,7 +78,7 @@ func (m *Machine) sendList() {
 	switch s := &m.stream; {
 	case s.listAt == 0 || !m.usable():
 	case m.now < s.listAt:
-		m.due(s.listAt)
+		m.wakeBy(s.listAt)
 	default:
 		s.listAt = 0
 		m.sendHello(false)
@@ -125,7 +125,7 @@ func (m *Machine) received(id uint64, f lease.ToAgent) {
 	if current && f.Refused != nil {
 		m.refusal(*f.Refused)
 	}
-	if m.over {
+	if m.finished {
 		return
 	}
 	if f.Grant != nil {
@@ -174,18 +174,18 @@ func (m *Machine) welcome(w lease.Welcome) {
 		m.reject(Rejected{Why: "the cluster was restored again while this node was disconnected; restart supnode to join it"})
 		return
 	}
-	m.learn(w.Gen)
-	m.differs = w.Differs
+	m.observeGeneration(w.Gen)
+	m.settingsDiff = w.Differs
 	s := &m.stream
 	s.welcomed, s.leader, s.gen, s.current = max(m.now, 1), w.Leader, w.Gen, w.Current
 	// An operator may remove a node while it is away, which also ends a session that was never granted: that has no deadline.
 	removed := w.Current.IsZero() && (m.session.IsZero() || m.deadline == 0)
-	s.behind = w.Gen == m.leaderTerm.gen && w.Term < m.leaderTerm.term || w.Gen == m.last.Gen && w.Current.Less(m.last) && !removed
+	s.behind = w.Gen == m.leaderTerm.gen && w.Term < m.leaderTerm.term || w.Gen == m.lastSession.Gen && w.Current.Less(m.lastSession) && !removed
 	if !s.behind && w.Gen >= m.leaderTerm.gen {
 		m.leaderTerm = leaderTerm{gen: w.Gen, term: w.Term}
 	}
 	if w.TTL > 0 && w.H > 0 && m.deadline == 0 {
-		m.agree(w.TTL, w.H)
+		m.adoptLeaseSettings(w.TTL, w.H)
 	}
 	if m.usable() && (w.Current != m.session || !w.Live) {
 		m.lapse("the cluster has another session for this node")
@@ -198,7 +198,7 @@ func (m *Machine) welcome(w lease.Welcome) {
 // refusal ends the lease if the refusal names this session or a newer generation (A4).
 func (m *Machine) refusal(r lease.Refused) {
 	m.stream.gen = max(m.stream.gen, r.Gen)
-	m.learn(r.Gen)
+	m.observeGeneration(r.Gen)
 	if r.Session == m.session && r.Gen >= m.session.Gen && m.usable() {
 		m.lapse("a renewal was refused")
 	}
@@ -210,7 +210,7 @@ func (m *Machine) register() {
 	if !m.session.IsZero() && !m.mutant(RegisterWithSession) {
 		return
 	}
-	if !m.usable() || m.leave.on || (len(m.children) > m.keeps && !m.mutant(RegisterBeforeStopped) && !m.mutant(RegisterWithSession)) {
+	if !m.usable() || m.leave.on || (len(m.children) > m.keepCommands && !m.mutant(RegisterBeforeStopped) && !m.mutant(RegisterWithSession)) {
 		return
 	}
 	a := &m.attempt
@@ -220,14 +220,14 @@ func (m *Machine) register() {
 		r := &fsm.Register{
 			Node: c.Node, ID: c.ID, Replaces: m.stream.current, Nonce: a.nonce, Addr: c.Addr, Admin: c.Admin,
 			Voter: c.Voter, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level, Resumes: a.resumes,
-			Reconnects: !m.last.IsZero(), Instance: c.Instance,
+			Reconnects: !m.lastSession.IsZero(), Instance: c.Instance,
 		}
-		if m.last.IsZero() {
+		if m.lastSession.IsZero() {
 			r.Crash = c.Crash
 		}
 		m.ask(lease.FromAgent{Register: r})
 	}
-	m.due(a.retryAt)
+	m.wakeBy(a.retryAt)
 }
 
 // registered begins a session; before its first grant nothing runs (A4).
@@ -239,7 +239,7 @@ func (m *Machine) registered(r lease.Registered) {
 		return
 	}
 	resumed := m.attempt.resumes
-	m.attempt, m.waiting = attempt{}, r.InUse
+	m.attempt, m.awaitsOtherInstance = attempt{}, r.InUse
 	if r.CannotResume {
 		m.endSession("the node was released or removed while it was disconnected")
 	}
@@ -251,7 +251,7 @@ func (m *Machine) registered(r lease.Registered) {
 		m.attempt = attempt{stream: m.stream.id, retryAt: m.now + m.period()/2}
 	}
 	if r.Session.IsZero() { // stale: retry with the current session
-		m.learn(r.Current.Gen)
+		m.observeGeneration(r.Current.Gen)
 		m.stream.gen = max(m.stream.gen, r.Current.Gen)
 		m.stream.current = r.Current
 		return
@@ -259,11 +259,11 @@ func (m *Machine) registered(r lease.Registered) {
 	if r.Session.Gen < m.gen {
 		return // a newer generation has already ended this session
 	}
-	m.learn(r.Session.Gen)
+	m.observeGeneration(r.Session.Gen)
 	m.stream.gen = max(m.stream.gen, r.Session.Gen)
 	m.stream.current = r.Session
-	m.session, m.last, m.deadline = r.Session, r.Session, 0
-	m.pending, m.discarded = nil, ""
+	m.session, m.lastSession, m.deadline = r.Session, r.Session, 0
+	m.pendingRenewals, m.discardReason = nil, ""
 	if !resumed || m.mutant(LapseClearsMarks) {
 		m.marks = newMarks()
 	}
@@ -276,7 +276,7 @@ func (m *Machine) registered(r lease.Registered) {
 // reject stops the agent because the cluster refuses this node.
 func (m *Machine) reject(r Rejected) {
 	m.lapse("the cluster refused this node")
-	m.end(r)
+	m.finish(r)
 }
 
 // stall returns T_stall, the time within which a working leader answers (L6).
@@ -305,14 +305,14 @@ func (m *Machine) checkStream() {
 		m.emit(Hangup{Stream: s.id})
 		return
 	}
-	m.due(at)
+	m.wakeBy(at)
 }
 
 // nonce returns the next nonzero pseudorandom number (splitmix64).
 func (m *Machine) nonce() uint64 {
 	for {
-		m.nonces += 0x9e3779b97f4a7c15
-		z := m.nonces
+		m.randomState += 0x9e3779b97f4a7c15
+		z := m.randomState
 		z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
 		z = (z ^ z>>27) * 0x94d049bb133111eb
 		if z ^= z >> 31; z != 0 {

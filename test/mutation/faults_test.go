@@ -81,7 +81,7 @@ var faults = []fault{
 		"a.Session != c.Session || ", "",
 		"TestU4ExtensionCountsFromFirstRequestOfItsSession"},
 	{"extension_retracted_too_early", "node/agent/restart.go",
-		"!m.stream.granted || m.granted-m.now < m.ttl/2", "!m.stream.granted",
+		"!m.stream.granted || m.grantedUntil-m.now < m.ttl/2", "!m.stream.granted",
 		"TestU5LateGrantDoesNotEndExtension"},
 	{"export_with_little_lease", "node/agent/handover.go",
 		"m.left() < m.stepTimeout()", "m.left() == 0",
