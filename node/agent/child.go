@@ -21,35 +21,35 @@ const (
 
 // child is a local incarnation, from its Spawn action until its Ended event.
 type child struct {
-	inc      sup.Incarnation
-	session  sup.Session
-	phase    phase
-	inited   bool    // its init has returned
-	pid      int     // a running command's main process
-	rechecks uint64  // changes of its readiness
-	shutdown int64   // its ShutdownTimeout, ns; -1 = infinity
-	killAt   Instant // kill deadline while stopping, or never
-	moving   bool    // stopped for a move that may not be committed yet
-	own      bool    // stopped in place without an order; Left frees its slot, so its exit is not reported (P3)
-	keep     bool    // survives a lapse
-	fenced   bool    // counted in Machine.fenced
-	confirm  bool    // the leader waits for its in-place stop
-	actor    bool    // it runs in this process
-	withheld bool    // stopped in place for a restart, so its exit is reported with the others
+	inc             sup.Incarnation
+	session         sup.Session
+	phase           phase
+	initialized     bool    // its init has returned
+	pid             int     // a running command's main process
+	readinessSeq    uint64  // changes of its readiness
+	shutdownTimeout int64   // its ShutdownTimeout, ns; -1 = infinity
+	killAt          Instant // kill deadline while stopping, or never
+	moving          bool    // stopped for a move that may not be committed yet
+	stoppedInPlace  bool    // stopped in place without an order; Left frees its slot, so its exit is not reported (P3)
+	keep            bool    // survives a lapse
+	fenced          bool    // counted in Machine.fenced
+	confirmStop     bool    // the leader waits for its in-place stop
+	actor           bool    // it runs in this process
+	withheld        bool    // stopped in place for a restart, so its exit is reported with the others
 }
 
 // Holding returns the incarnations on this node, sorted by key.
 func (m *Machine) Holding() []lease.Held {
 	held := make([]lease.Held, 0, len(m.children))
-	for _, k := range m.keys() {
+	for _, k := range m.sortedKeys() {
 		c := m.children[k]
-		held = append(held, lease.Held{Key: k, Inc: c.inc, Running: c.inited})
+		held = append(held, lease.Held{Key: k, Inc: c.inc, Running: c.initialized})
 	}
 	return held
 }
 
-// spawn starts an incarnation if the session matches, the lease is valid and it is new (A5).
-func (m *Machine) spawn(sp lease.Spawn) {
+// handleSpawn starts an incarnation if the session matches, the lease is valid and it is new (A5).
+func (m *Machine) handleSpawn(sp lease.Spawn) {
 	if m.session.IsZero() || m.leave.on || (sp.Session != m.session && !m.mutant(SpawnWithoutSession)) {
 		m.refusedSpawns++
 		return
@@ -69,14 +69,14 @@ func (m *Machine) spawn(sp lease.Spawn) {
 	c := m.children[sp.Key]
 	if m.mutant(SpawnWithoutIncarnation) {
 		if c != nil {
-			m.drop(sp.Key, c)
+			m.removeChild(sp.Key, c)
 		}
-		m.start(sp)
+		m.startChild(sp)
 		return
 	}
 	switch {
 	case c != nil && c.inc == sp.Inc: // a repeated order: report the current state
-		if c.inited && c.phase == running {
+		if c.initialized && c.phase == running {
 			m.report(fsm.Report{Key: sp.Key, Inc: c.inc, Kind: fsm.ReportRunning, PID: c.pid})
 		}
 	case c != nil: // an older incarnation, or its predecessor's exit is still unreported
@@ -94,17 +94,17 @@ func (m *Machine) spawn(sp lease.Spawn) {
 		m.report(fsm.Report{Key: sp.Key, Inc: sp.Inc, Kind: fsm.ReportInitFailed, Reason: sup.ExitError,
 			Detail: "the node has reached its maximum number of children", Unfit: true})
 	default:
-		m.start(sp)
+		m.startChild(sp)
 	}
 }
 
-func (m *Machine) start(sp lease.Spawn) {
+func (m *Machine) startChild(sp lease.Spawn) {
 	m.marks.raise(sp.Key, sp.Inc)
-	m.add(sp.Key, &child{inc: sp.Inc, session: m.session, shutdown: sp.ShutdownTimeout, keep: sp.Keep, actor: sp.Behavior != sup.ExecBehavior})
+	m.addChild(sp.Key, &child{inc: sp.Inc, session: m.session, shutdownTimeout: sp.ShutdownTimeout, keep: sp.Keep, actor: sp.Behavior != sup.ExecBehavior})
 	m.emit(Spawn{sp})
 }
 
-func (m *Machine) add(k sup.Key, c *child) {
+func (m *Machine) addChild(k sup.Key, c *child) {
 	m.children[k] = c
 	m.digest.Add(k, c.inc)
 	m.phases[c.phase]++
@@ -116,9 +116,9 @@ func (m *Machine) add(k sup.Key, c *child) {
 	}
 }
 
-// stop raises the mark to e, so that e never starts here again, and reports its exit once nothing
+// handleStop raises the mark to e, so that e never starts here again, and reports its exit once nothing
 // of it is running (A5). Stopping needs no lease.
-func (m *Machine) stop(st lease.Stop) {
+func (m *Machine) handleStop(st lease.Stop) {
 	if m.session.IsZero() || st.Session != m.session {
 		return
 	}
@@ -129,8 +129,8 @@ func (m *Machine) stop(st lease.Stop) {
 	m.earlySpawns = slices.DeleteFunc(m.earlySpawns, func(sp lease.Spawn) bool { return sp.Key == st.Key && !st.Inc.Less(sp.Inc) })
 	c := m.children[st.Key]
 	if c != nil && !st.Inc.Less(c.inc) {
-		c.own, c.moving = false, st.Move && (c.phase != stopping || c.moving || c.own)
-		m.halt(st.Key, c, st.Timeout)
+		c.stoppedInPlace, c.moving = false, st.Move && (c.phase != stopping || c.moving || c.stoppedInPlace)
+		m.requestStop(st.Key, c, st.Timeout)
 		if c.inc == st.Inc {
 			return
 		}
@@ -147,8 +147,8 @@ func (m *Machine) stop(st lease.Stop) {
 	}
 }
 
-// halt asks a child to stop. A repeated request can only shorten the timeout.
-func (m *Machine) halt(k sup.Key, c *child, timeout int64) {
+// requestStop asks a child to stop. A repeated request can only shorten the timeout.
+func (m *Machine) requestStop(k sup.Key, c *child, timeout int64) {
 	killAt := never
 	if timeout >= 0 && timeout < never-m.now {
 		killAt = m.now + timeout
@@ -156,44 +156,44 @@ func (m *Machine) halt(k sup.Key, c *child, timeout int64) {
 	if c.phase == stopping && killAt >= c.killAt {
 		return
 	}
-	m.enter(c, stopping)
+	m.setPhase(c, stopping)
 	c.killAt = killAt
 	m.emit(Stop{Key: k, Inc: c.inc, Timeout: timeout})
 }
 
-// enter moves a child to a phase.
-func (m *Machine) enter(c *child, p phase) {
+// setPhase moves a child to a phase.
+func (m *Machine) setPhase(c *child, p phase) {
 	m.phases[c.phase]--
 	m.phases[p]++
 	c.phase = p
 }
 
-func (m *Machine) started(ev Started) {
+func (m *Machine) handleStarted(ev Started) {
 	c := m.children[ev.Key]
-	if c == nil || c.inc != ev.Inc || c.inited {
+	if c == nil || c.inc != ev.Inc || c.initialized {
 		return
 	}
-	c.inited, c.pid = true, ev.PID
+	c.initialized, c.pid = true, ev.PID
 	if c.phase == stopping {
 		return // the leader now waits only for its exit
 	}
-	m.enter(c, running)
+	m.setPhase(c, running)
 	if m.tracks(c) {
 		m.report(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportRunning, PID: ev.PID})
 	}
 }
 
-func (m *Machine) ended(ev Ended) {
+func (m *Machine) handleEnded(ev Ended) {
 	c := m.children[ev.Key]
 	if c == nil || c.inc != ev.Inc {
 		return
 	}
-	m.drop(ev.Key, c)
-	if c.confirm {
+	m.removeChild(ev.Key, c)
+	if c.confirmStop {
 		m.leave.stopped = append(m.leave.stopped, lease.Held{Key: ev.Key, Inc: ev.Inc})
 	}
-	if c.own || !m.tracks(c) {
-		m.noteStoppedInPlace(ev.Key, c.own && ev.Reason == sup.ExitKilled)
+	if c.stoppedInPlace || !m.tracks(c) {
+		m.noteStoppedInPlace(ev.Key, c.stoppedInPlace && ev.Reason == sup.ExitKilled)
 		return
 	}
 	kind := fsm.ReportEnded
@@ -217,29 +217,29 @@ func (m *Machine) ended(ev Ended) {
 	}
 }
 
-// hangs reports a hanging child, unless it is being stopped in place or was fenced.
-func (m *Machine) hangs(ev Hanging) {
+// handleHanging reports a hanging child, unless it is being stopped in place or was fenced.
+func (m *Machine) handleHanging(ev Hanging) {
 	c := m.children[ev.Key]
-	if c == nil || c.inc != ev.Inc || c.own || !m.tracks(c) || m.reports.full() {
+	if c == nil || c.inc != ev.Inc || c.stoppedInPlace || !m.tracks(c) || m.reports.full() {
 		return
 	}
 	m.report(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportHanging})
 }
 
-// rechecked reports a change of readiness. It supersedes an earlier one that is unacknowledged.
-func (m *Machine) rechecked(ev Rechecked) {
+// handleRechecked reports a change of readiness. It supersedes an earlier one that is unacknowledged.
+func (m *Machine) handleRechecked(ev Rechecked) {
 	c := m.children[ev.Key]
 	if c == nil || c.inc != ev.Inc || c.phase != running && ev.Start == nil || !m.tracks(c) {
 		return
 	}
-	c.rechecks++
+	c.readinessSeq++
 	m.reports.remove(reportID{ev.Key, ev.Inc, fsm.ReportReadiness})
 	m.reports.compact()
-	m.report(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportReadiness, Seq: c.rechecks, Detail: fsm.KeptText(ev.Unready), Start: ev.Start})
+	m.report(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportReadiness, Seq: c.readinessSeq, Detail: fsm.KeptText(ev.Unready), Start: ev.Start})
 }
 
-// drop forgets a child that has exited.
-func (m *Machine) drop(k sup.Key, c *child) {
+// removeChild forgets a child that has exited.
+func (m *Machine) removeChild(k sup.Key, c *child) {
 	delete(m.children, k)
 	m.digest.Remove(k, c.inc)
 	m.phases[c.phase]--
@@ -254,8 +254,8 @@ func (m *Machine) drop(k sup.Key, c *child) {
 	}
 }
 
-// keys returns the sorted keys of the children.
-func (m *Machine) keys() []sup.Key {
+// sortedKeys returns the sorted keys of the children.
+func (m *Machine) sortedKeys() []sup.Key {
 	keys := make([]sup.Key, 0, len(m.children))
 	for k := range m.children { // any order: sorted below
 		keys = append(keys, k)

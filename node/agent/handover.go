@@ -72,11 +72,11 @@ func (m *Machine) Export() ([]byte, error) {
 		Deadline: m.deadline, Granted: m.grantedUntil, Fence: m.fenceBudget, Stagger: m.stagger, TTL: m.ttl, H: m.renewInterval,
 		Seq: m.renewSeq, RestartSeq: m.restartSeq, Floor: m.marks.floor,
 	}
-	for _, k := range m.keys() {
+	for _, k := range m.sortedKeys() {
 		if c := m.children[k]; !c.actor {
 			h.Commands = append(h.Commands, handedCommand{
-				Key: k, Inc: c.inc, Session: c.session, Inited: c.inited, Stopping: c.phase == stopping, PID: c.pid,
-				Rechecks: c.rechecks, Shutdown: c.shutdown, KillAt: c.killAt, Moving: c.moving, Keep: c.keep,
+				Key: k, Inc: c.inc, Session: c.session, Inited: c.initialized, Stopping: c.phase == stopping, PID: c.pid,
+				Rechecks: c.readinessSeq, Shutdown: c.shutdownTimeout, KillAt: c.killAt, Moving: c.moving, Keep: c.keep,
 			})
 		}
 	}
@@ -112,7 +112,7 @@ func Import(cfg Config, state []byte) (*Machine, error) {
 	m.restart = restart{stage: retracting, unreported: true}
 	for _, x := range h.Commands {
 		c := &child{
-			inc: x.Inc, session: x.Session, inited: x.Inited, pid: x.PID, rechecks: x.Rechecks, shutdown: x.Shutdown,
+			inc: x.Inc, session: x.Session, initialized: x.Inited, pid: x.PID, readinessSeq: x.Rechecks, shutdownTimeout: x.Shutdown,
 			killAt: x.KillAt, moving: x.Moving, keep: x.Keep,
 		}
 		if x.Stopping {
@@ -120,7 +120,7 @@ func Import(cfg Config, state []byte) (*Machine, error) {
 		} else if x.Inited {
 			c.phase = running
 		}
-		m.add(x.Key, c)
+		m.addChild(x.Key, c)
 	}
 	if m.marks.floor = h.Floor; !m.mutant(HandoverLosesMarks) {
 		for _, x := range h.Marks {

@@ -26,7 +26,7 @@ func (m *Machine) endSession(why string) {
 		return
 	}
 	m.keepCommands, m.discardReason = 0, why
-	for _, k := range m.keys() {
+	for _, k := range m.sortedKeys() {
 		if c := m.children[k]; c.keep {
 			c.keep = false
 			m.emit(Kill{Key: k, Inc: c.inc})

@@ -69,7 +69,7 @@ func (m *Machine) grant(g lease.Grant) {
 		early := m.earlySpawns
 		m.earlySpawns = nil
 		for _, sp := range early {
-			m.spawn(sp)
+			m.handleSpawn(sp)
 		}
 	}
 }

@@ -50,8 +50,8 @@ func (m *Machine) beginLeave(by Instant) {
 // longest is the longest shutdown timeout of the children.
 func (m *Machine) longest() int64 {
 	var d int64
-	for _, k := range m.keys() {
-		s := m.children[k].shutdown
+	for _, k := range m.sortedKeys() {
+		s := m.children[k].shutdownTimeout
 		if s < 0 {
 			return never
 		}
@@ -71,10 +71,10 @@ func (m *Machine) postponeStopHere() {
 	for _, c := range m.children { // any order: a maximum
 		switch {
 		case c.phase == stopping:
-		case c.shutdown < 0:
+		case c.shutdownTimeout < 0:
 			return
 		default:
-			longest = max(longest, c.shutdown)
+			longest = max(longest, c.shutdownTimeout)
 		}
 	}
 	if longest >= 0 {
@@ -137,7 +137,7 @@ func (m *Machine) settle() {
 		return
 	}
 	l.killed = true
-	for _, k := range m.keys() {
+	for _, k := range m.sortedKeys() {
 		m.emit(Kill{Key: k, Inc: m.children[k].inc})
 	}
 }
@@ -155,8 +155,8 @@ func (m *Machine) stopInPlace(st lease.Stop) {
 		return
 	}
 	l.why = cmp.Or(l.why, "the remaining children are temporary, or no other node can take them")
-	c.own, c.confirm = c.own || c.phase != stopping, true
-	m.halt(st.Key, c, st.Timeout)
+	c.stoppedInPlace, c.confirmStop = c.stoppedInPlace || c.phase != stopping, true
+	m.requestStop(st.Key, c, st.Timeout)
 }
 
 // stopHere stops every child within its own shutdown timeout and by killAt.
@@ -166,14 +166,14 @@ func (m *Machine) stopHere(why string) {
 		return
 	}
 	l.inPlace, l.why = true, why
-	for _, k := range m.keys() {
+	for _, k := range m.sortedKeys() {
 		c := m.children[k]
 		timeout := max(0, l.killAt-m.now)
-		if c.shutdown >= 0 {
-			timeout = min(timeout, c.shutdown)
+		if c.shutdownTimeout >= 0 {
+			timeout = min(timeout, c.shutdownTimeout)
 		}
-		c.own = c.own || c.phase != stopping
-		m.halt(k, c, timeout)
+		c.stoppedInPlace = c.stoppedInPlace || c.phase != stopping
+		m.requestStop(k, c, timeout)
 	}
 }
 
@@ -237,7 +237,7 @@ func (l *leave) explain() string {
 
 // gone completes the leave.
 func (m *Machine) gone() {
-	kept := append(m.leave.kept, m.keys()...)
+	kept := append(m.leave.kept, m.sortedKeys()...)
 	slices.SortFunc(kept, compareKeys)
 	m.finish(Left{Kept: slices.Compact(kept), Why: m.leave.explain()})
 }

@@ -154,13 +154,13 @@ func (m *Machine) handle(ev Event) {
 	case Received:
 		m.received(ev.Stream, ev.Frame)
 	case Started:
-		m.started(ev)
+		m.handleStarted(ev)
 	case Ended:
-		m.ended(ev)
+		m.handleEnded(ev)
 	case Hanging:
-		m.hangs(ev)
+		m.handleHanging(ev)
 	case Rechecked:
-		m.rechecked(ev)
+		m.handleRechecked(ev)
 	case GuardianLapsed:
 		if ev.Session.IsZero() || ev.Session == m.session {
 			m.lapse("the guardian's timer fired")

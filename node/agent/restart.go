@@ -235,7 +235,7 @@ func (m *Machine) stopActor(k sup.Key, inc sup.Incarnation, timeout int64) {
 		if timeout < 0 || timeout > left {
 			timeout = left
 		}
-		m.halt(k, c, timeout)
+		m.requestStop(k, c, timeout)
 	}
 }
 
@@ -246,9 +246,9 @@ func (m *Machine) stopActorsIfLate() {
 		return
 	}
 	r.stopAt = never
-	for _, k := range m.keys() {
+	for _, k := range m.sortedKeys() {
 		c := m.children[k]
-		m.stopActor(k, c.inc, c.shutdown)
+		m.stopActor(k, c.inc, c.shutdownTimeout)
 	}
 }
 
@@ -276,7 +276,7 @@ func (m *Machine) reportExits() {
 
 // describeActors names the remaining actors.
 func (m *Machine) describeActors() string {
-	keys := slices.DeleteFunc(m.keys(), func(k sup.Key) bool { return !m.children[k].actor })
+	keys := slices.DeleteFunc(m.sortedKeys(), func(k sup.Key) bool { return !m.children[k].actor })
 	if len(keys) == 1 {
 		return "actor " + keys[0].String()
 	}

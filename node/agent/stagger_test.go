@@ -17,9 +17,9 @@ func TestHelloListsChildrenUnlessDigestMatches(t *testing.T) {
 		m := New(Config{Gen: 1, Lease: fsm.Lease{TTL: 3e9, H: 5e8}})
 		m.session, m.deadline, m.stagger = session, 3e9, 5e7
 		ended := sup.Key{Supervisor: "s", Child: "ended"}
-		m.start(lease.Spawn{Key: k, Inc: inc})
-		m.start(lease.Spawn{Key: ended, Inc: inc})
-		m.ended(Ended{Key: ended, Inc: inc})
+		m.startChild(lease.Spawn{Key: k, Inc: inc})
+		m.startChild(lease.Spawn{Key: ended, Inc: inc})
+		m.handleEnded(Ended{Key: ended, Inc: inc})
 		now, hellos := Instant(1), map[Instant]*lease.Hello{}
 		var wake Instant
 		step := func(ev Event) {
@@ -65,7 +65,7 @@ func TestHelloListsChildrenUnlessDigestMatches(t *testing.T) {
 func staggered(seed uint64, welcomed Instant) *Machine {
 	m := New(Config{Gen: 1, Seed: seed, Lease: fsm.Lease{TTL: 3e9, H: 5e8}})
 	m.session, m.deadline, m.stagger = sup.Session{Gen: 1, Seq: 1}, 3e9, 5e7
-	m.start(lease.Spawn{Key: sup.Key{Supervisor: "s", Child: "c"}})
+	m.startChild(lease.Spawn{Key: sup.Key{Supervisor: "s", Child: "c"}})
 	m.Step(StreamUp{Stream: 1}, 1)
 	m.Step(Received{Stream: 1, Frame: lease.ToAgent{Welcome: &lease.Welcome{Term: 1, Gen: 1, Current: m.session, Live: true}}}, welcomed)
 	return m

@@ -145,10 +145,10 @@ func (m *Machine) received(id uint64, f lease.ToAgent) {
 			m.beginLeave(never)
 		}
 		for _, st := range f.Stops {
-			m.stop(st)
+			m.handleStop(st)
 		}
 		for _, sp := range f.Spawns {
-			m.spawn(sp)
+			m.handleSpawn(sp)
 		}
 	}
 	for _, o := range f.Offers {
