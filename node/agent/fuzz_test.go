@@ -33,7 +33,7 @@ func FuzzWhatALeaderSays(f *testing.F) {
 		r.run("a", 5)
 		r.frame(frame)
 		r.pass(2 * ttl)
-		if r.m.live() {
+		if r.m.hasLease() {
 			t.Error("the agent holds a lease that was not granted")
 		}
 	})

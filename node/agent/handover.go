@@ -64,7 +64,7 @@ func (m *Machine) Export() ([]byte, error) {
 	switch {
 	case m.restart.stage != readyToExport || m.finished:
 		return nil, errors.New("the node lost its lease or began to leave")
-	case m.left() < m.stepTimeout():
+	case m.leaseLeft() < m.stepTimeout():
 		return nil, errors.New("too little of the extended lease is left")
 	}
 	h := handover{

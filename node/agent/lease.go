@@ -9,8 +9,8 @@ import (
 
 // renewal is an unanswered Renew. The lease counts from the time at which it was sent.
 type renewal struct {
-	seq  uint64
-	sent Instant // s of A1: read before it was sent
+	seq    uint64
+	sentAt Instant // s of A1: read before it was sent
 }
 
 // renew asks for a grant once every H, and at once after a registration and on a new stream (A1).
@@ -19,29 +19,29 @@ func (m *Machine) renew() {
 		return
 	}
 	if m.now >= m.renewAt {
-		m.renewAt = m.now + m.period() - (m.now-m.renewAt)%m.period() // a late renewal keeps the phase
-		m.ask(m.renewal())
+		m.renewAt = m.now + m.renewPeriod() - (m.now-m.renewAt)%m.renewPeriod() // a late renewal keeps the phase
+		m.ask(m.newRenewal())
 	}
 	m.wakeBy(m.renewAt)
 }
 
-// renewal creates a renewal and records now as the start of the requested lease.
-func (m *Machine) renewal() lease.FromAgent {
+// newRenewal creates a renewal and records now as the start of the requested lease.
+func (m *Machine) newRenewal() lease.FromAgent {
 	m.renewSeq++
 	if len(m.pendingRenewals) == maxPendingRenewals {
 		m.pendingRenewals = slices.Delete(m.pendingRenewals, 0, 1)
 	}
-	m.pendingRenewals = append(m.pendingRenewals, renewal{seq: m.renewSeq, sent: m.now})
-	left := m.left()
+	m.pendingRenewals = append(m.pendingRenewals, renewal{seq: m.renewSeq, sentAt: m.now})
+	left := m.leaseLeft()
 	if m.restart.stage == retracting {
 		left = min(left, 1) // urgent, because the restart ends with the next grant
 	}
 	return lease.FromAgent{Renew: &lease.Renew{Session: m.session, Seq: m.renewSeq, Left: left}}
 }
 
-// grant extends the deadline to TTL after the renewal was sent, regardless of when the grant
+// handleGrant extends the deadline to TTL after the renewal was sent, regardless of when the grant
 // arrived (A1).
-func (m *Machine) grant(g lease.Grant) {
+func (m *Machine) handleGrant(g lease.Grant) {
 	if m.session.IsZero() || g.Session != m.session || g.TTL <= 0 || g.Fence < 0 {
 		return
 	}
@@ -49,7 +49,7 @@ func (m *Machine) grant(g lease.Grant) {
 	if i < 0 {
 		return
 	}
-	until := m.pendingRenewals[i].sent + g.TTL
+	until := m.pendingRenewals[i].sentAt + g.TTL
 	if m.mutant(LeaseFromAnswer) {
 		until = m.now + g.TTL
 	}
@@ -79,27 +79,27 @@ func (m *Machine) setDeadline(at Instant) {
 	m.emit(Lease{Session: m.session, Deadline: at, Fence: m.fenceBudget})
 }
 
-// left returns the remaining time of the lease, or 0.
-func (m *Machine) left() int64 {
+// leaseLeft returns the remaining time of the lease, or 0.
+func (m *Machine) leaseLeft() int64 {
 	if m.session.IsZero() {
 		return 0
 	}
 	return max(0, m.deadline-m.now)
 }
 
-// live reports whether children may run and be started now (A2).
-func (m *Machine) live() bool {
+// hasLease reports whether children may run and be started now (A2).
+func (m *Machine) hasLease() bool {
 	if m.mutant(NoSelfFence) || m.mutant(FenceNotFirst) {
 		return !m.session.IsZero() && m.deadline != 0
 	}
-	return m.left() > 0
+	return m.leaseLeft() > 0
 }
 
-// period is H.
-func (m *Machine) period() int64 { return max(m.renewInterval, 1e6) }
+// renewPeriod is H.
+func (m *Machine) renewPeriod() int64 { return max(m.renewInterval, 1e6) }
 
-// fence stops the children if the lease has expired (A3). It runs before every event.
-func (m *Machine) fence() {
+// lapseIfExpired stops the children if the lease has expired (A3). It runs before every event.
+func (m *Machine) lapseIfExpired() {
 	if m.deadline != 0 && m.now >= m.deadline && !m.mutant(NoSelfFence) {
 		m.lapse("the lease was not renewed in time")
 	}

@@ -358,7 +358,7 @@ func TestSilentStreamIsClosed(t *testing.T) {
 	if hung := find[Hangup](r.pass(1)); len(hung) != 1 || hung[0].Stream != 1 {
 		t.Fatalf("hung up %v", hung)
 	}
-	if !r.m.live() {
+	if !r.m.hasLease() {
 		t.Error("no lease is left to find another leader")
 	}
 }
@@ -374,8 +374,8 @@ func TestUnansweredHelloClosesStream(t *testing.T) {
 	if acts := r.pass(h + ttl/3 - 1); has[Hangup](acts) {
 		t.Fatal("disconnected from a leader that had just granted a lease")
 	}
-	if !has[Hangup](r.pass(1)) || !r.m.live() {
-		t.Errorf("it waits for a welcome with %d left", r.m.left())
+	if !has[Hangup](r.pass(1)) || !r.m.hasLease() {
+		t.Errorf("it waits for a welcome with %d left", r.m.leaseLeft())
 	}
 }
 

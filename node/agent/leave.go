@@ -181,7 +181,7 @@ func (m *Machine) stopHere(why string) {
 // that moved children are not placed on this node again.
 func (m *Machine) leaveNotice() *lease.Goodbye {
 	l := &m.leave
-	if !l.on || l.stream == m.stream.id && m.now < l.sent+m.period() {
+	if !l.on || l.stream == m.stream.id && m.now < l.sent+m.renewPeriod() {
 		return nil
 	}
 	l.stream, l.sent, l.done = m.stream.id, m.now, false
@@ -199,7 +199,7 @@ func (m *Machine) goodbye() {
 		l.done = true
 		m.ask(lease.FromAgent{Goodbye: &lease.Goodbye{Session: m.session, Done: true, Why: fsm.KeptText(l.explain())}})
 	}
-	m.wakeBy(l.sent + m.period())
+	m.wakeBy(l.sent + m.renewPeriod())
 }
 
 // farewell handles the leader's answer to a Goodbye.

@@ -122,7 +122,7 @@ func (m *Machine) StepAll(evs []Event, now Instant) []Action {
 	m.now, m.actions, m.wakeAt = max(m.now, now), nil, never
 	tick := slices.ContainsFunc(evs, func(ev Event) bool { _, tick := ev.(Tick); return tick })
 	if tick || !m.mutant(FenceNotFirst) {
-		m.fence()
+		m.lapseIfExpired()
 	}
 	for _, ev := range evs {
 		if m.handle(ev); m.finished {

@@ -18,8 +18,8 @@ func TestA4_RegistersByNamingSessionThatItReplaces(t *testing.T) {
 		t.Fatalf("register %+v", reg)
 	}
 	r.registered(session(8))
-	if r.m.session != session(8) || r.m.live() {
-		t.Errorf("session %v, live %v", r.m.session, r.m.live())
+	if r.m.session != session(8) || r.m.hasLease() {
+		t.Errorf("session %v, live %v", r.m.session, r.m.hasLease())
 	}
 }
 

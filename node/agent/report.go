@@ -103,7 +103,7 @@ func (m *Machine) flush() {
 		return
 	}
 	f := lease.FromAgent{Goodbye: m.leaveNotice()}
-	n, repeat := 0, m.period()+8*m.stagger
+	n, repeat := 0, m.renewPeriod()+8*m.stagger
 	for _, r := range m.reports.queue {
 		if r.acked {
 			continue

@@ -79,7 +79,7 @@ func (m *Machine) beginRestart(ev Restart) {
 	switch r := &m.restart; {
 	case m.leave.on:
 		m.emit(RestartProgress{Failure: "it is leaving the cluster"})
-	case !m.live():
+	case !m.hasLease():
 		m.emit(RestartProgress{Failure: "it has no lease; see `supnode status`"})
 	case r.active() || r.unreported:
 		m.emit(RestartProgress{Failure: "its previous restart has not finished"})
@@ -120,7 +120,7 @@ func (m *Machine) beginStep(c fsm.RestartStep) {
 // coverServer extends the lease because the only server is about to restart (U4).
 func (m *Machine) coverServer(s sup.Session) {
 	r := &m.restart
-	if s == m.session && m.live() && !r.unreported && r.failure == "" && (r.stage != coveringServer || r.step == nil) {
+	if s == m.session && m.hasLease() && !r.unreported && r.failure == "" && (r.stage != coveringServer || r.step == nil) {
 		*r = restart{stage: coveringServer, term: m.leaderTerm}
 		m.beginStep(fsm.RestartStep{Extend: m.extension()})
 	}
@@ -198,11 +198,11 @@ func (m *Machine) sendStep() {
 	if r.step == nil || !m.usable() {
 		return
 	}
-	if r.stream != m.stream.id || m.now >= r.sent+m.period() {
+	if r.stream != m.stream.id || m.now >= r.sent+m.renewPeriod() {
 		r.stream, r.sent = m.stream.id, m.now
 		m.send(lease.FromAgent{RestartStep: r.step})
 	}
-	m.wakeBy(r.sent + m.period())
+	m.wakeBy(r.sent + m.renewPeriod())
 }
 
 // retract gives up an extension as soon as the node can spare it, and then ends the restart (U5). The

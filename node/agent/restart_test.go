@@ -66,7 +66,7 @@ func TestU3HangingActorFailsTheRestart(t *testing.T) {
 	r.pass(2 * sec)
 	failed, steps := find[RestartProgress](r.got), restartSteps(r.got)
 	if !has[Stop](r.got) || len(failed) != 1 || !strings.Contains(failed[0].Failure, "s/stuck") ||
-		len(steps) != 1 || steps[0].Resume.Failure != failed[0].Failure || !r.m.live() {
+		len(steps) != 1 || steps[0].Resume.Failure != failed[0].Failure || !r.m.hasLease() {
 		t.Errorf("did %+v", r.got)
 	}
 }
@@ -179,10 +179,10 @@ func TestU4AgentKeepsItsExtensionWhileTheOnlyServerRestarts(t *testing.T) {
 	r := leased(t, 1)
 	r.frame(lease.ToAgent{Extend: new(session(1))})
 	r.answer()
-	if got := find[RestartProgress](r.step(Restart{Within: sec})); len(got) != 1 || got[0].Failure == "" || r.m.left() <= ttl {
+	if got := find[RestartProgress](r.step(Restart{Within: sec})); len(got) != 1 || got[0].Failure == "" || r.m.leaseLeft() <= ttl {
 		t.Errorf("a restart of the agent did %+v", r.got)
 	}
-	if steps := restartSteps(r.frame(lease.ToAgent{Retract: true})); len(steps) != 1 || steps[0].Resume == nil || r.m.left() > ttl {
+	if steps := restartSteps(r.frame(lease.ToAgent{Retract: true})); len(steps) != 1 || steps[0].Resume == nil || r.m.leaseLeft() > ttl {
 		t.Errorf("the server's cancellation did %+v", r.got)
 	}
 }
@@ -203,8 +203,8 @@ func TestU4ExtensionCountsFromFirstRequestOfItsSession(t *testing.T) {
 func TestU5ExportLeavesTimeForNextProcess(t *testing.T) {
 	r := exported(t)
 	r.pass(defaultExtension*2/3 + 1)
-	if _, err := r.m.Export(); err == nil || !r.m.live() {
-		t.Errorf("Export returned %v with %d ns of the lease left", err, r.m.left())
+	if _, err := r.m.Export(); err == nil || !r.m.hasLease() {
+		t.Errorf("Export returned %v with %d ns of the lease left", err, r.m.leaseLeft())
 	}
 }
 

@@ -96,7 +96,7 @@ func leased(t *testing.T, seq uint64, change ...func(*Config)) *rig {
 	r.welcome(session(seq-1), false)
 	r.registered(session(seq))
 	r.grant()
-	if !r.m.live() {
+	if !r.m.hasLease() {
 		t.Fatalf("no lease: %v", r.got)
 	}
 	return r

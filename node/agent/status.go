@@ -32,7 +32,7 @@ type Status struct {
 // Status is the agent's view as of the last step.
 func (m *Machine) Status() Status {
 	s := Status{
-		Session: m.session, Gen: m.gen, Deadline: m.deadline, Live: m.left() > 0,
+		Session: m.session, Gen: m.gen, Deadline: m.deadline, Live: m.leaseLeft() > 0,
 		Differs: m.settingsDiff, Waiting: m.awaitsOtherInstance, Leaving: m.leave.on, Over: m.finished,
 		Children: len(m.children), Starting: m.phases[starting], Running: m.phases[running], Stopping: m.phases[stopping],
 		Keeps: m.keepCommands, Discarded: m.discardReason,

@@ -41,12 +41,12 @@ func (m *Machine) streamUp(id uint64) {
 		return
 	}
 	m.stream, m.renewAt = stream{id: id}, m.now
-	if m.live() { // renew first, because the Hello of a node with many children is slow (F2)
-		m.send(m.renewal())
+	if m.hasLease() { // renew first, because the Hello of a node with many children is slow (F2)
+		m.send(m.newRenewal())
 		if m.stagger > 0 {
 			// Agents that reconnect together must not keep renewing together, or they would all
 			// notice the next silent leader at once.
-			m.renewAt += int64(m.nonce() % uint64(m.period()))
+			m.renewAt += int64(m.nonce() % uint64(m.renewPeriod()))
 		}
 	}
 	m.sendHello(m.stagger > 0)
@@ -129,7 +129,7 @@ func (m *Machine) received(id uint64, f lease.ToAgent) {
 		return
 	}
 	if f.Grant != nil {
-		m.grant(*f.Grant)
+		m.handleGrant(*f.Grant)
 	}
 	if f.RestartStep != nil {
 		m.stepAnswered(*f.RestartStep)
@@ -248,7 +248,7 @@ func (m *Machine) registered(r lease.Registered) {
 		return
 	}
 	if r.InUse {
-		m.attempt = attempt{stream: m.stream.id, retryAt: m.now + m.period()/2}
+		m.attempt = attempt{stream: m.stream.id, retryAt: m.now + m.renewPeriod()/2}
 	}
 	if r.Session.IsZero() { // stale: retry with the current session
 		m.observeGeneration(r.Current.Gen)
@@ -292,13 +292,13 @@ func (m *Machine) checkStream() {
 	at := never
 	if s.askedAt != 0 {
 		// Reconnecting would only add to the load of a large cluster's busy leader.
-		at = s.askedAt + m.period() + m.stall() + 4*m.stagger
+		at = s.askedAt + m.renewPeriod() + m.stall() + 4*m.stagger
 	}
 	switch {
 	case s.behind:
 		at = m.now
 	case s.welcomed != 0 && !m.usable():
-		at = min(at, s.welcomed+m.period())
+		at = min(at, s.welcomed+m.renewPeriod())
 	}
 	if m.now >= at {
 		*s = stream{id: s.id}

@@ -84,7 +84,7 @@ var faults = []fault{
 		"!m.stream.granted || m.grantedUntil-m.now < m.ttl/2", "!m.stream.granted",
 		"TestU5LateGrantDoesNotEndExtension"},
 	{"export_with_little_lease", "node/agent/handover.go",
-		"m.left() < m.stepTimeout()", "m.left() == 0",
+		"m.leaseLeft() < m.stepTimeout()", "m.leaseLeft() == 0",
 		"TestU5ExportLeavesTimeForNextProcess"},
 	{"import_reuses_step_numbers", "node/agent/handover.go",
 		"h.Seq, h.RestartSeq\n", "h.Seq, 0\n",
