@@ -81,7 +81,7 @@ func (m *Machine) handleSpawn(sp lease.Spawn) {
 		}
 	case c != nil: // an older incarnation, or its predecessor's exit is still unreported
 		m.refusedSpawns++
-	case !m.marks.below(sp.Key, sp.Inc):
+	case !m.marks.isNew(sp.Key, sp.Inc):
 		if !m.reports.repeat(sp.Key, sp.Inc) {
 			m.refusedSpawns++
 			if m.marks.forgotten(sp.Key) {

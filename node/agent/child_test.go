@@ -258,14 +258,14 @@ func TestBoundedMarksRejectOldSpawns(t *testing.T) {
 	m := newMarks()
 	for e := range uint64(marked) {
 		m.raise(key(fmt.Sprint(e)), inc(e+1))
-		if len(m.high) > maxMarks {
-			t.Fatalf("%d marks", len(m.high))
+		if len(m.highest) > maxMarks {
+			t.Fatalf("%d marks", len(m.highest))
 		}
 	}
-	if m.below(key("0"), inc(1)) || m.below(key("new"), inc(2)) {
+	if m.isNew(key("0"), inc(1)) || m.isNew(key("new"), inc(2)) {
 		t.Error("an old incarnation is treated as new")
 	}
-	if !m.below(key("0"), inc(marked+1)) {
+	if !m.isNew(key("0"), inc(marked+1)) {
 		t.Error("a new incarnation is not treated as new")
 	}
 	last := fmt.Sprint(marked - 1)

@@ -80,8 +80,8 @@ func (m *Machine) Export() ([]byte, error) {
 			})
 		}
 	}
-	for _, k := range slices.SortedFunc(maps.Keys(m.marks.high), compareKeys) {
-		h.Marks = append(h.Marks, handedMark{k, m.marks.high[k]})
+	for _, k := range slices.SortedFunc(maps.Keys(m.marks.highest), compareKeys) {
+		h.Marks = append(h.Marks, handedMark{k, m.marks.highest[k]})
 	}
 	for _, r := range m.reports.queue {
 		if !r.acked {
@@ -124,7 +124,7 @@ func Import(cfg Config, state []byte) (*Machine, error) {
 	}
 	if m.marks.floor = h.Floor; !m.mutant(HandoverLosesMarks) {
 		for _, x := range h.Marks {
-			m.marks.high[x.Key] = x.Inc
+			m.marks.highest[x.Key] = x.Inc
 		}
 	}
 	if !m.mutant(HandoverLosesReports) {

@@ -10,15 +10,15 @@ import (
 // marks is the highest incarnation of each key that was started or stopped in the session (A5). It is bounded: the lowest
 // are forgotten in favour of a floor, and what is not above the floor counts as seen.
 type marks struct {
-	high  map[sup.Key]sup.Incarnation
-	floor sup.Incarnation
+	highest map[sup.Key]sup.Incarnation
+	floor   sup.Incarnation
 }
 
-func newMarks() marks { return marks{high: map[sup.Key]sup.Incarnation{}} }
+func newMarks() marks { return marks{highest: map[sup.Key]sup.Incarnation{}} }
 
-// below reports whether inc is newer than the mark of k.
-func (m *marks) below(k sup.Key, inc sup.Incarnation) bool {
-	if high, ok := m.high[k]; ok {
+// isNew reports whether inc is newer than the mark of k.
+func (m *marks) isNew(k sup.Key, inc sup.Incarnation) bool {
+	if high, ok := m.highest[k]; ok {
 		return high.Less(inc)
 	}
 	return m.floor.Less(inc)
@@ -26,16 +26,16 @@ func (m *marks) below(k sup.Key, inc sup.Incarnation) bool {
 
 // forgotten reports whether k has no mark of its own.
 func (m *marks) forgotten(k sup.Key) bool {
-	_, ok := m.high[k]
+	_, ok := m.highest[k]
 	return !ok
 }
 
 // raise lifts the mark of k to inc; it never falls.
 func (m *marks) raise(k sup.Key, inc sup.Incarnation) {
-	if m.below(k, inc) {
-		m.high[k] = inc
+	if m.isNew(k, inc) {
+		m.highest[k] = inc
 	}
-	if len(m.high) > maxMarks {
+	if len(m.highest) > maxMarks {
 		m.prune()
 	}
 }
@@ -43,17 +43,17 @@ func (m *marks) raise(k sup.Key, inc sup.Incarnation) {
 // prune drops the lower half of the marks. Orders for a running child are checked against its own
 // record.
 func (m *marks) prune() {
-	all := make([]sup.Incarnation, 0, len(m.high))
-	for _, inc := range m.high { // any order: sorted below
+	all := make([]sup.Incarnation, 0, len(m.highest))
+	for _, inc := range m.highest { // any order: sorted below
 		all = append(all, inc)
 	}
 	slices.SortFunc(all, func(a, b sup.Incarnation) int {
 		return cmp.Or(cmp.Compare(a.Gen, b.Gen), cmp.Compare(a.Index, b.Index))
 	})
 	m.floor = all[len(all)/2]
-	for k, inc := range m.high { // any order: each is judged alone
+	for k, inc := range m.highest { // any order: each is judged alone
 		if !m.floor.Less(inc) {
-			delete(m.high, k)
+			delete(m.highest, k)
 		}
 	}
 }
