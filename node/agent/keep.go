@@ -18,8 +18,8 @@ func (m *Machine) resumes() bool {
 // exit, because it frees their slots.
 func (m *Machine) endSession(why string) {
 	m.lapse(why)
-	if m.attempt.resumes {
-		m.attempt = attempt{}
+	if m.registration.resumes {
+		m.registration = registerAttempt{}
 	}
 	m.marks, m.reports = newMarks(), newReports()
 	if m.keepCommands == 0 {

@@ -15,12 +15,12 @@ type renewal struct {
 
 // renew asks for a grant once every H, and at once after a registration and on a new stream (A1).
 func (m *Machine) renew() {
-	if m.session.IsZero() || !m.usable() {
+	if m.session.IsZero() || !m.hasLeader() {
 		return
 	}
 	if m.now >= m.renewAt {
 		m.renewAt = m.now + m.renewPeriod() - (m.now-m.renewAt)%m.renewPeriod() // a late renewal keeps the phase
-		m.ask(m.newRenewal())
+		m.sendRequest(m.newRenewal())
 	}
 	m.wakeBy(m.renewAt)
 }
@@ -121,7 +121,7 @@ func (m *Machine) lapse(why string) {
 	}
 	m.abandonRestart(why)
 	m.session, m.deadline, m.grantedUntil, m.stream.listAt = sup.Session{}, 0, 0, 0
-	m.pendingRenewals, m.earlySpawns, m.attempt = nil, nil, attempt{}
+	m.pendingRenewals, m.earlySpawns, m.registration = nil, nil, registerAttempt{}
 	if !m.resumes() { // Register will free every slot of the session
 		m.marks, m.reports = newMarks(), newReports()
 	}

@@ -36,7 +36,7 @@ func (m *Machine) beginLeave(by Instant) {
 	if !l.on {
 		*l = leave{on: true, at: m.now, by: by}
 		m.refusedSpawns += uint64(len(m.earlySpawns))
-		m.earlySpawns, m.attempt = nil, attempt{}
+		m.earlySpawns, m.registration = nil, registerAttempt{}
 	}
 	if by > l.by {
 		return
@@ -121,7 +121,7 @@ func (m *Machine) settle() {
 	if m.now >= l.hereAt {
 		m.postponeStopHere()
 	}
-	switch at := min(l.hereAt, m.deadline-m.stall()); {
+	switch at := min(l.hereAt, m.deadline-m.stallThreshold()); {
 	case m.now < at:
 		m.wakeBy(at)
 	case m.now >= l.hereAt:
@@ -192,12 +192,12 @@ func (m *Machine) leaveNotice() *lease.Goodbye {
 // goodbye tells the leader that all children have stopped and been reported.
 func (m *Machine) goodbye() {
 	l := &m.leave
-	if m.session.IsZero() || !m.usable() {
+	if m.session.IsZero() || !m.hasLeader() {
 		return
 	}
 	if len(m.children) == 0 && len(m.reports.open) == 0 && !l.done {
 		l.done = true
-		m.ask(lease.FromAgent{Goodbye: &lease.Goodbye{Session: m.session, Done: true, Why: fsm.KeptText(l.explain())}})
+		m.sendRequest(lease.FromAgent{Goodbye: &lease.Goodbye{Session: m.session, Done: true, Why: fsm.KeptText(l.explain())}})
 	}
 	m.wakeBy(l.sent + m.renewPeriod())
 }

@@ -61,11 +61,11 @@ type Machine struct {
 	renewSeq           uint64
 	renewAt            Instant
 
-	stream      stream
-	leaderTerm  leaderTerm
-	foreignGen  uint64 // of the last session that this process held in another cluster
-	attempt     attempt
-	randomState uint64
+	stream       stream
+	leaderTerm   leaderTerm
+	foreignGen   uint64 // of the last session that this process held in another cluster
+	registration registerAttempt
+	randomState  uint64
 
 	children     map[sup.Key]*child
 	digest       fsm.SlotDigest  // of children
@@ -152,7 +152,7 @@ func (m *Machine) handle(ev Event) {
 	case StreamDown:
 		m.streamDown(ev.Stream)
 	case Received:
-		m.received(ev.Stream, ev.Frame)
+		m.handleFrame(ev.Stream, ev.Frame)
 	case Started:
 		m.handleStarted(ev)
 	case Ended:
@@ -193,7 +193,7 @@ func (m *Machine) runDueWork() {
 	m.renew()
 	m.flush()
 	m.sendStep()
-	m.sendList()
+	m.sendChildList()
 	m.checkStream()
 }
 

@@ -163,7 +163,7 @@ func TestRejectedNodeStopsEverything(t *testing.T) {
 	r2 := newRig(t)
 	r2.step(StreamUp{Stream: 1})
 	r2.welcome(sup.Session{}, false)
-	r2.frame(lease.ToAgent{Registered: &lease.Registered{Nonce: r2.m.attempt.nonce, Refused: "node_in_use"}})
+	r2.frame(lease.ToAgent{Registered: &lease.Registered{Nonce: r2.m.registration.nonce, Refused: "node_in_use"}})
 	if got := find[Rejected](r2.got); len(got) != 1 {
 		t.Errorf("did %v", r2.got)
 	}
@@ -174,7 +174,7 @@ func TestNoncesOfOtherSeedsDiffer(t *testing.T) {
 	for seed := range uint64(50) {
 		m := New(Config{Seed: seed << 32})
 		for range 50 {
-			n := m.nonce()
+			n := m.nextRandom()
 			if n == 0 || seen[n] {
 				t.Fatalf("nonce %d again", n)
 			}

@@ -99,7 +99,7 @@ func (m *Machine) report(x fsm.Report) { m.reports.add(x, false) }
 // flush sends the reports that are new or due again, in frames of at most lease.MaxBatch; further ones wait until the
 // oldest maxInFlight are acknowledged.
 func (m *Machine) flush() {
-	if m.session.IsZero() || !m.usable() {
+	if m.session.IsZero() || !m.hasLeader() {
 		return
 	}
 	f := lease.FromAgent{Goodbye: m.leaveNotice()}
@@ -121,11 +121,11 @@ func (m *Machine) flush() {
 			f.Reports = make([]fsm.Report, 0, min(min(len(m.reports.open), maxInFlight)-n+1, lease.MaxBatch))
 		}
 		if f.Reports = append(f.Reports, r.Report); len(f.Reports) == lease.MaxBatch {
-			m.ask(f)
+			m.sendRequest(f)
 			f = lease.FromAgent{}
 		}
 	}
 	if f.Goodbye != nil || len(f.Reports) > 0 {
-		m.ask(f)
+		m.sendRequest(f)
 	}
 }

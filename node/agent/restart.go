@@ -195,7 +195,7 @@ func (m *Machine) restarting() {
 // sendStep follows the reports, so that a stopped actor can start elsewhere at once.
 func (m *Machine) sendStep() {
 	r := &m.restart
-	if r.step == nil || !m.usable() {
+	if r.step == nil || !m.hasLeader() {
 		return
 	}
 	if r.stream != m.stream.id || m.now >= r.sent+m.renewPeriod() {

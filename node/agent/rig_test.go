@@ -79,7 +79,7 @@ func (r *rig) welcome(current sup.Session, live bool) []Action {
 
 func (r *rig) registered(s sup.Session) []Action {
 	r.t.Helper()
-	return r.frame(lease.ToAgent{Registered: &lease.Registered{Nonce: r.m.attempt.nonce, Session: s, Current: s}})
+	return r.frame(lease.ToAgent{Registered: &lease.Registered{Nonce: r.m.registration.nonce, Session: s, Current: s}})
 }
 
 // grant answers the newest renewal.

@@ -43,7 +43,7 @@ func (m *Machine) Status() Status {
 	if m.minLeft != never {
 		s.MinLeft = m.minLeft
 	}
-	if m.usable() {
+	if m.hasLeader() {
 		s.Leader = m.stream.leader
 	}
 	return s

@@ -8,32 +8,32 @@ import (
 
 // stream is the one sync stream to a leader that is in use.
 type stream struct {
-	id       uint64  // 0 = none
-	welcomed Instant // when the Welcome arrived, or 0
-	leader   sup.NodeName
-	gen      uint64      // the leader's generation
-	current  sup.Session // the leader's view of the session, which Register must name
-	digested bool        // the last Hello carried a digest
-	listAt   Instant     // when to send the list, because the digest did not match; 0 = never
-	granted  bool        // a grant has arrived since it opened
-	behind   bool        // a deposed leader: its term or our session there is outdated
-	askedAt  Instant     // when the oldest unanswered request was sent; 0 = none
+	id              uint64  // 0 = none
+	welcomedAt      Instant // when the Welcome arrived, or 0
+	leader          sup.NodeName
+	gen             uint64      // the leader's generation
+	nodeSession     sup.Session // the leader's view of the session, which Register must name
+	sentDigest      bool        // the last Hello carried a digest
+	listAt          Instant     // when to send the list, because the digest did not match; 0 = never
+	granted         bool        // a grant has arrived since it opened
+	deposed         bool        // a deposed leader: its term or our session there is outdated
+	unansweredSince Instant     // when the oldest unanswered request was sent; 0 = none
 }
 
 // leaderTerm is the newest term of the newest generation that has welcomed us.
 type leaderTerm struct{ gen, term uint64 }
 
-// attempt is the newest Register that is not answered.
-type attempt struct {
+// registerAttempt is the newest Register that is not answered.
+type registerAttempt struct {
 	nonce   uint64 // 0 = none
 	stream  uint64
 	retryAt Instant
 	resumes bool
 }
 
-// usable reports whether the stream leads to a leader that is not known to be outdated.
-func (m *Machine) usable() bool {
-	return m.stream.welcomed != 0 && !m.stream.behind && m.stream.gen >= m.gen
+// hasLeader reports whether the stream leads to a leader that is not known to be outdated.
+func (m *Machine) hasLeader() bool {
+	return m.stream.welcomedAt != 0 && !m.stream.deposed && m.stream.gen >= m.gen
 }
 
 func (m *Machine) streamUp(id uint64) {
@@ -46,7 +46,7 @@ func (m *Machine) streamUp(id uint64) {
 		if m.stagger > 0 {
 			// Agents that reconnect together must not keep renewing together, or they would all
 			// notice the next silent leader at once.
-			m.renewAt += int64(m.nonce() % uint64(m.renewPeriod()))
+			m.renewAt += int64(m.nextRandom() % uint64(m.renewPeriod()))
 		}
 	}
 	m.sendHello(m.stagger > 0)
@@ -64,8 +64,8 @@ func (m *Machine) sendHello(digest bool) {
 			h.Holding = m.Holding()
 		}
 	}
-	m.stream.digested = h.Digest != 0
-	m.ask(lease.FromAgent{Hello: &h})
+	m.stream.sentDigest = h.Digest != 0
+	m.sendRequest(lease.FromAgent{Hello: &h})
 }
 
 // After a digest mismatch, the list waits for minListDelay and a random part of listPeriod, both in
@@ -73,10 +73,10 @@ func (m *Machine) sendHello(digest bool) {
 // delay the new leader's first grants. Orders and reports do not wait for the list.
 const minListDelay, listPeriod = 4, 16
 
-// sendList sends the second Hello when it is due.
-func (m *Machine) sendList() {
+// sendChildList sends the second Hello when it is due.
+func (m *Machine) sendChildList() {
 	switch s := &m.stream; {
-	case s.listAt == 0 || !m.usable():
+	case s.listAt == 0 || !m.hasLeader():
 	case m.now < s.listAt:
 		m.wakeBy(s.listAt)
 	default:
@@ -98,32 +98,32 @@ func (m *Machine) send(f lease.FromAgent) {
 	}
 }
 
-// ask sends a frame that a leader answers.
-func (m *Machine) ask(f lease.FromAgent) {
-	if m.stream.askedAt == 0 {
-		m.stream.askedAt = m.now
+// sendRequest sends a frame that a leader answers.
+func (m *Machine) sendRequest(f lease.FromAgent) {
+	if m.stream.unansweredSince == 0 {
+		m.stream.unansweredSince = m.now
 	}
 	m.send(f)
 }
 
-// received handles a frame. Parts that name a session, nonce or incarnation are valid on any
+// handleFrame handles a frame. Parts that name a session, nonce or incarnation are valid on any
 // stream; the others count only on the current one.
-func (m *Machine) received(id uint64, f lease.ToAgent) {
+func (m *Machine) handleFrame(id uint64, f lease.ToAgent) {
 	current := id != 0 && id == m.stream.id
 	if current {
-		m.stream.askedAt = 0
+		m.stream.unansweredSince = 0
 		if f.Welcome != nil {
-			m.welcome(*f.Welcome)
+			m.handleWelcome(*f.Welcome)
 		}
-		if m.stream.welcomed == 0 {
-			m.stream.askedAt = m.now // the leader responds, but has yet to answer the Hello
+		if m.stream.welcomedAt == 0 {
+			m.stream.unansweredSince = m.now // the leader responds, but has yet to answer the Hello
 		}
 	}
 	if f.Registered != nil {
-		m.registered(*f.Registered)
+		m.handleRegistered(*f.Registered)
 	}
 	if current && f.Refused != nil {
-		m.refusal(*f.Refused)
+		m.handleRefusal(*f.Refused)
 	}
 	if m.finished {
 		return
@@ -140,7 +140,7 @@ func (m *Machine) received(id uint64, f lease.ToAgent) {
 	if f.Extend != nil {
 		m.coverServer(*f.Extend)
 	}
-	if !current || m.usable() { // a deposed leader would stop children it does not know
+	if !current || m.hasLeader() { // a deposed leader would stop children it does not know
 		if f.Shutdown != nil && *f.Shutdown == m.session {
 			m.beginLeave(never)
 		}
@@ -162,8 +162,8 @@ func (m *Machine) received(id uint64, f lease.ToAgent) {
 	}
 }
 
-// welcome handles the leader's view of this node. A different live session is a lapse (A4).
-func (m *Machine) welcome(w lease.Welcome) {
+// handleWelcome handles the leader's view of this node. A different live session is a lapse (A4).
+func (m *Machine) handleWelcome(w lease.Welcome) {
 	if w.Refused != "" {
 		m.reject(Rejected{Why: w.Refused})
 		return
@@ -177,29 +177,29 @@ func (m *Machine) welcome(w lease.Welcome) {
 	m.observeGeneration(w.Gen)
 	m.settingsDiff = w.Differs
 	s := &m.stream
-	s.welcomed, s.leader, s.gen, s.current = max(m.now, 1), w.Leader, w.Gen, w.Current
+	s.welcomedAt, s.leader, s.gen, s.nodeSession = max(m.now, 1), w.Leader, w.Gen, w.Current
 	// An operator may remove a node while it is away, which also ends a session that was never granted: that has no deadline.
 	removed := w.Current.IsZero() && (m.session.IsZero() || m.deadline == 0)
-	s.behind = w.Gen == m.leaderTerm.gen && w.Term < m.leaderTerm.term || w.Gen == m.lastSession.Gen && w.Current.Less(m.lastSession) && !removed
-	if !s.behind && w.Gen >= m.leaderTerm.gen {
+	s.deposed = w.Gen == m.leaderTerm.gen && w.Term < m.leaderTerm.term || w.Gen == m.lastSession.Gen && w.Current.Less(m.lastSession) && !removed
+	if !s.deposed && w.Gen >= m.leaderTerm.gen {
 		m.leaderTerm = leaderTerm{gen: w.Gen, term: w.Term}
 	}
 	if w.TTL > 0 && w.H > 0 && m.deadline == 0 {
 		m.adoptLeaseSettings(w.TTL, w.H)
 	}
-	if m.usable() && (w.Current != m.session || !w.Live) {
+	if m.hasLeader() && (w.Current != m.session || !w.Live) {
 		m.lapse("the cluster has another session for this node")
 	}
-	if s.digested && !w.Matched && !m.session.IsZero() && m.usable() {
-		s.listAt = m.now + minListDelay*m.stagger + int64(m.nonce()%uint64(listPeriod*m.stagger+1))
+	if s.sentDigest && !w.Matched && !m.session.IsZero() && m.hasLeader() {
+		s.listAt = m.now + minListDelay*m.stagger + int64(m.nextRandom()%uint64(listPeriod*m.stagger+1))
 	}
 }
 
-// refusal ends the lease if the refusal names this session or a newer generation (A4).
-func (m *Machine) refusal(r lease.Refused) {
+// handleRefusal ends the lease if the refusal names this session or a newer generation (A4).
+func (m *Machine) handleRefusal(r lease.Refused) {
 	m.stream.gen = max(m.stream.gen, r.Gen)
 	m.observeGeneration(r.Gen)
-	if r.Session == m.session && r.Gen >= m.session.Gen && m.usable() {
+	if r.Session == m.session && r.Gen >= m.session.Gen && m.hasLeader() {
 		m.lapse("a renewal was refused")
 	}
 }
@@ -210,36 +210,36 @@ func (m *Machine) register() {
 	if !m.session.IsZero() && !m.mutant(RegisterWithSession) {
 		return
 	}
-	if !m.usable() || m.leave.on || (len(m.children) > m.keepCommands && !m.mutant(RegisterBeforeStopped) && !m.mutant(RegisterWithSession)) {
+	if !m.hasLeader() || m.leave.on || (len(m.children) > m.keepCommands && !m.mutant(RegisterBeforeStopped) && !m.mutant(RegisterWithSession)) {
 		return
 	}
-	a := &m.attempt
+	a := &m.registration
 	if a.stream != m.stream.id || m.now >= a.retryAt {
-		*a = attempt{nonce: m.nonce(), stream: m.stream.id, retryAt: m.now + m.stall(), resumes: m.resumes()}
+		*a = registerAttempt{nonce: m.nextRandom(), stream: m.stream.id, retryAt: m.now + m.stallThreshold(), resumes: m.resumes()}
 		c := &m.cfg
 		r := &fsm.Register{
-			Node: c.Node, ID: c.ID, Replaces: m.stream.current, Nonce: a.nonce, Addr: c.Addr, Admin: c.Admin,
+			Node: c.Node, ID: c.ID, Replaces: m.stream.nodeSession, Nonce: a.nonce, Addr: c.Addr, Admin: c.Admin,
 			Voter: c.Voter, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level, Resumes: a.resumes,
 			Reconnects: !m.lastSession.IsZero(), Instance: c.Instance,
 		}
 		if m.lastSession.IsZero() {
 			r.Crash = c.Crash
 		}
-		m.ask(lease.FromAgent{Register: r})
+		m.sendRequest(lease.FromAgent{Register: r})
 	}
 	m.wakeBy(a.retryAt)
 }
 
-// registered begins a session; before its first grant nothing runs (A4).
-func (m *Machine) registered(r lease.Registered) {
-	if (m.attempt.nonce == 0 || r.Nonce != m.attempt.nonce) && !m.mutant(RegisterAnyNonce) {
+// handleRegistered begins a session; before its first grant nothing runs (A4).
+func (m *Machine) handleRegistered(r lease.Registered) {
+	if (m.registration.nonce == 0 || r.Nonce != m.registration.nonce) && !m.mutant(RegisterAnyNonce) {
 		return
 	}
 	if !m.session.IsZero() && !m.mutant(RegisterWithSession) || m.leave.on {
 		return
 	}
-	resumed := m.attempt.resumes
-	m.attempt, m.awaitsOtherInstance = attempt{}, r.InUse
+	resumed := m.registration.resumes
+	m.registration, m.awaitsOtherInstance = registerAttempt{}, r.InUse
 	if r.CannotResume {
 		m.endSession("the node was released or removed while it was disconnected")
 	}
@@ -248,12 +248,12 @@ func (m *Machine) registered(r lease.Registered) {
 		return
 	}
 	if r.InUse {
-		m.attempt = attempt{stream: m.stream.id, retryAt: m.now + m.renewPeriod()/2}
+		m.registration = registerAttempt{stream: m.stream.id, retryAt: m.now + m.renewPeriod()/2}
 	}
 	if r.Session.IsZero() { // stale: retry with the current session
 		m.observeGeneration(r.Current.Gen)
 		m.stream.gen = max(m.stream.gen, r.Current.Gen)
-		m.stream.current = r.Current
+		m.stream.nodeSession = r.Current
 		return
 	}
 	if r.Session.Gen < m.gen {
@@ -261,7 +261,7 @@ func (m *Machine) registered(r lease.Registered) {
 	}
 	m.observeGeneration(r.Session.Gen)
 	m.stream.gen = max(m.stream.gen, r.Session.Gen)
-	m.stream.current = r.Session
+	m.stream.nodeSession = r.Session
 	m.session, m.lastSession, m.deadline = r.Session, r.Session, 0
 	m.pendingRenewals, m.discardReason = nil, ""
 	if !resumed || m.mutant(LapseClearsMarks) {
@@ -279,8 +279,8 @@ func (m *Machine) reject(r Rejected) {
 	m.finish(r)
 }
 
-// stall returns T_stall, the time within which a working leader answers (L6).
-func (m *Machine) stall() int64 { return max(fsm.Lease{TTL: m.ttl}.Stall(), 1e6) }
+// stallThreshold returns T_stall, the time within which a working leader answers (L6).
+func (m *Machine) stallThreshold() int64 { return max(fsm.Lease{TTL: m.ttl}.Stall(), 1e6) }
 
 // checkStream closes a useless stream: immediately if its leader is deposed, after H if its generation
 // is outdated, and after H + T_stall without a response (L1, L6).
@@ -290,15 +290,15 @@ func (m *Machine) checkStream() {
 		return
 	}
 	at := never
-	if s.askedAt != 0 {
+	if s.unansweredSince != 0 {
 		// Reconnecting would only add to the load of a large cluster's busy leader.
-		at = s.askedAt + m.renewPeriod() + m.stall() + 4*m.stagger
+		at = s.unansweredSince + m.renewPeriod() + m.stallThreshold() + 4*m.stagger
 	}
 	switch {
-	case s.behind:
+	case s.deposed:
 		at = m.now
-	case s.welcomed != 0 && !m.usable():
-		at = min(at, s.welcomed+m.renewPeriod())
+	case s.welcomedAt != 0 && !m.hasLeader():
+		at = min(at, s.welcomedAt+m.renewPeriod())
 	}
 	if m.now >= at {
 		*s = stream{id: s.id}
@@ -308,8 +308,8 @@ func (m *Machine) checkStream() {
 	m.wakeBy(at)
 }
 
-// nonce returns the next nonzero pseudorandom number (splitmix64).
-func (m *Machine) nonce() uint64 {
+// nextRandom returns the next nonzero pseudorandom number (splitmix64).
+func (m *Machine) nextRandom() uint64 {
 	for {
 		m.randomState += 0x9e3779b97f4a7c15
 		z := m.randomState
