@@ -77,21 +77,21 @@ func (m *Machine) handleSpawn(sp lease.Spawn) {
 	switch {
 	case c != nil && c.inc == sp.Inc: // a repeated order: report the current state
 		if c.initialized && c.phase == running {
-			m.report(fsm.Report{Key: sp.Key, Inc: c.inc, Kind: fsm.ReportRunning, PID: c.pid})
+			m.queueReport(fsm.Report{Key: sp.Key, Inc: c.inc, Kind: fsm.ReportRunning, PID: c.pid})
 		}
 	case c != nil: // an older incarnation, or its predecessor's exit is still unreported
 		m.refusedSpawns++
 	case !m.marks.isNew(sp.Key, sp.Inc):
-		if !m.reports.repeat(sp.Key, sp.Inc) {
+		if !m.reports.resendExit(sp.Key, sp.Inc) {
 			m.refusedSpawns++
 			if m.marks.forgotten(sp.Key) {
-				m.report(fsm.Report{Key: sp.Key, Inc: sp.Inc, Kind: fsm.ReportInitFailed, Reason: sup.ExitError,
+				m.queueReport(fsm.Report{Key: sp.Key, Inc: sp.Inc, Kind: fsm.ReportInitFailed, Reason: sup.ExitError,
 					Detail: "the start order arrived too late to be distinguished from a duplicate"})
 			}
 		}
 	case len(m.children) >= maxChildren || m.reports.full():
 		m.marks.raise(sp.Key, sp.Inc)
-		m.report(fsm.Report{Key: sp.Key, Inc: sp.Inc, Kind: fsm.ReportInitFailed, Reason: sup.ExitError,
+		m.queueReport(fsm.Report{Key: sp.Key, Inc: sp.Inc, Kind: fsm.ReportInitFailed, Reason: sup.ExitError,
 			Detail: "the node has reached its maximum number of children", Unfit: true})
 	default:
 		m.startChild(sp)
@@ -138,12 +138,12 @@ func (m *Machine) handleStop(st lease.Stop) {
 	if !m.mutant(StopWithoutMark) {
 		m.marks.raise(st.Key, st.Inc)
 	}
-	if !m.reports.repeat(st.Key, st.Inc) && !m.reports.full() {
+	if !m.reports.resendExit(st.Key, st.Inc) && !m.reports.full() {
 		kind := fsm.ReportEnded
 		if st.Move {
 			kind = fsm.ReportMoved
 		}
-		m.report(fsm.Report{Key: st.Key, Inc: st.Inc, Kind: kind, Reason: sup.ExitShutdown})
+		m.queueReport(fsm.Report{Key: st.Key, Inc: st.Inc, Kind: kind, Reason: sup.ExitShutdown})
 	}
 }
 
@@ -179,7 +179,7 @@ func (m *Machine) handleStarted(ev Started) {
 	}
 	m.setPhase(c, running)
 	if m.tracks(c) {
-		m.report(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportRunning, PID: ev.PID})
+		m.queueReport(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportRunning, PID: ev.PID})
 	}
 }
 
@@ -223,7 +223,7 @@ func (m *Machine) handleHanging(ev Hanging) {
 	if c == nil || c.inc != ev.Inc || c.stoppedInPlace || !m.tracks(c) || m.reports.full() {
 		return
 	}
-	m.report(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportHanging})
+	m.queueReport(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportHanging})
 }
 
 // handleRechecked reports a change of readiness. It supersedes an earlier one that is unacknowledged.
@@ -235,7 +235,7 @@ func (m *Machine) handleRechecked(ev Rechecked) {
 	c.readinessSeq++
 	m.reports.remove(reportID{ev.Key, ev.Inc, fsm.ReportReadiness})
 	m.reports.compact()
-	m.report(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportReadiness, Seq: c.readinessSeq, Detail: fsm.KeptText(ev.Unready), Start: ev.Start})
+	m.queueReport(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportReadiness, Seq: c.readinessSeq, Detail: fsm.KeptText(ev.Unready), Start: ev.Start})
 }
 
 // removeChild forgets a child that has exited.

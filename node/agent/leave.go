@@ -195,7 +195,7 @@ func (m *Machine) goodbye() {
 	if m.session.IsZero() || !m.hasLeader() {
 		return
 	}
-	if len(m.children) == 0 && len(m.reports.open) == 0 && !l.done {
+	if len(m.children) == 0 && len(m.reports.unacked) == 0 && !l.done {
 		l.done = true
 		m.sendRequest(lease.FromAgent{Goodbye: &lease.Goodbye{Session: m.session, Done: true, Why: fsm.KeptText(l.explain())}})
 	}

@@ -191,7 +191,7 @@ func (m *Machine) runDueWork() {
 	}
 	m.register()
 	m.renew()
-	m.flush()
+	m.sendReports()
 	m.sendStep()
 	m.sendChildList()
 	m.checkStream()

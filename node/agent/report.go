@@ -10,14 +10,14 @@ import (
 
 // reports holds unacknowledged reports in event order (A5).
 type reports struct {
-	queue []*report // acknowledged ones stay until they are in front
-	open  map[reportID]*report
+	queue   []*report // acknowledged ones stay until they are in front
+	unacked map[reportID]*report
 }
 
 type report struct {
 	fsm.Report
 	stream uint64 // on which it was sent last; 0 = never
-	sent   Instant
+	sentAt Instant
 	acked  bool
 	keep   bool // the exit of a keep command, which must survive a lapse
 }
@@ -29,32 +29,32 @@ type reportID struct {
 	kind fsm.ReportKind // ReportEnded for every end
 }
 
-func idOf(k sup.Key, inc sup.Incarnation, kind fsm.ReportKind) reportID {
+func newReportID(k sup.Key, inc sup.Incarnation, kind fsm.ReportKind) reportID {
 	if kind.Final() {
 		kind = fsm.ReportEnded
 	}
 	return reportID{k, inc, kind}
 }
 
-func newReports() reports { return reports{open: map[reportID]*report{}} }
+func newReports() reports { return reports{unacked: map[reportID]*report{}} }
 
-func (r *reports) full() bool { return len(r.open) >= maxReports }
+func (r *reports) full() bool { return len(r.unacked) >= maxReports }
 
 // add queues a report; one that waits already is sent again.
 func (r *reports) add(x fsm.Report, keep bool) {
-	id := idOf(x.Key, x.Inc, x.Kind)
-	if old := r.open[id]; old != nil {
+	id := newReportID(x.Key, x.Inc, x.Kind)
+	if old := r.unacked[id]; old != nil {
 		old.stream = 0
 		return
 	}
 	n := &report{Report: x, keep: keep}
-	r.open[id] = n
+	r.unacked[id] = n
 	r.queue = append(r.queue, n)
 }
 
-// repeat sends the end of an incarnation again, if it still waits to be acknowledged.
-func (r *reports) repeat(k sup.Key, inc sup.Incarnation) bool {
-	old := r.open[reportID{k, inc, fsm.ReportEnded}]
+// resendExit sends the end of an incarnation again, if it still waits to be acknowledged.
+func (r *reports) resendExit(k sup.Key, inc sup.Incarnation) bool {
+	old := r.unacked[reportID{k, inc, fsm.ReportEnded}]
 	if old == nil {
 		return false
 	}
@@ -64,8 +64,8 @@ func (r *reports) repeat(k sup.Key, inc sup.Incarnation) bool {
 
 // ack drops an acknowledged report. Acknowledging an exit also drops the start report.
 func (r *reports) ack(a lease.Ack) {
-	id := idOf(a.Key, a.Inc, a.Kind)
-	if x := r.open[id]; x != nil && x.Seq == a.Seq {
+	id := newReportID(a.Key, a.Inc, a.Kind)
+	if x := r.unacked[id]; x != nil && x.Seq == a.Seq {
 		r.remove(id)
 	}
 	if a.Kind.Final() {
@@ -82,23 +82,23 @@ func (r *reports) compact() {
 		r.queue[0] = nil
 		r.queue = r.queue[1:]
 	}
-	if len(r.queue) > 2*len(r.open)+lease.MaxBatch {
+	if len(r.queue) > 2*len(r.unacked)+lease.MaxBatch {
 		r.queue = slices.DeleteFunc(r.queue, func(x *report) bool { return x.acked })
 	}
 }
 
 func (r *reports) remove(id reportID) {
-	if x := r.open[id]; x != nil {
+	if x := r.unacked[id]; x != nil {
 		x.acked = true
-		delete(r.open, id)
+		delete(r.unacked, id)
 	}
 }
 
-func (m *Machine) report(x fsm.Report) { m.reports.add(x, false) }
+func (m *Machine) queueReport(x fsm.Report) { m.reports.add(x, false) }
 
-// flush sends the reports that are new or due again, in frames of at most lease.MaxBatch; further ones wait until the
+// sendReports sends the reports that are new or due again, in frames of at most lease.MaxBatch; further ones wait until the
 // oldest maxInFlight are acknowledged.
-func (m *Machine) flush() {
+func (m *Machine) sendReports() {
 	if m.session.IsZero() || !m.hasLeader() {
 		return
 	}
@@ -111,14 +111,14 @@ func (m *Machine) flush() {
 		if n++; n > maxInFlight {
 			break
 		}
-		if r.stream == m.stream.id && m.now < r.sent+repeat {
-			m.wakeBy(r.sent + repeat)
+		if r.stream == m.stream.id && m.now < r.sentAt+repeat {
+			m.wakeBy(r.sentAt + repeat)
 			continue
 		}
-		r.stream, r.sent = m.stream.id, m.now
+		r.stream, r.sentAt = m.stream.id, m.now
 		m.wakeBy(m.now + repeat)
 		if f.Reports == nil {
-			f.Reports = make([]fsm.Report, 0, min(min(len(m.reports.open), maxInFlight)-n+1, lease.MaxBatch))
+			f.Reports = make([]fsm.Report, 0, min(min(len(m.reports.unacked), maxInFlight)-n+1, lease.MaxBatch))
 		}
 		if f.Reports = append(f.Reports, r.Report); len(f.Reports) == lease.MaxBatch {
 			m.sendRequest(f)

@@ -269,7 +269,7 @@ func (m *Machine) actorEnded(c *child, exit fsm.Report) bool {
 // them in the order of their reports.
 func (m *Machine) reportExits() {
 	for _, exit := range slices.Backward(m.restart.exits) {
-		m.report(exit)
+		m.queueReport(exit)
 	}
 	m.restart.exits = nil
 }

@@ -36,7 +36,7 @@ func (m *Machine) Status() Status {
 		Differs: m.settingsDiff, Waiting: m.awaitsOtherInstance, Leaving: m.leave.on, Over: m.finished,
 		Children: len(m.children), Starting: m.phases[starting], Running: m.phases[running], Stopping: m.phases[stopping],
 		Keeps: m.keepCommands, Discarded: m.discardReason,
-		Fenced: m.fenced, Unacknowledged: len(m.reports.open),
+		Fenced: m.fenced, Unacknowledged: len(m.reports.unacked),
 		Lapses: m.lapses, LastLapse: m.lapseReason, RefusedSpawns: m.refusedSpawns, MinLeft: -1,
 	}
 	s.Resuming = m.restart.unreported && !m.restart.active() && m.restart.failure == ""
