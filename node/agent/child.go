@@ -50,7 +50,7 @@ func (m *Machine) Holding() []lease.Held {
 
 // handleSpawn starts an incarnation if the session matches, the lease is valid and it is new (A5).
 func (m *Machine) handleSpawn(sp lease.Spawn) {
-	if m.session.IsZero() || m.leave.on || (sp.Session != m.session && !m.mutant(SpawnWithoutSession)) {
+	if m.session.IsZero() || m.leave.active || (sp.Session != m.session && !m.mutant(SpawnWithoutSession)) {
 		m.refusedSpawns++
 		return
 	}
@@ -123,7 +123,7 @@ func (m *Machine) handleStop(st lease.Stop) {
 		return
 	}
 	if st.InPlace {
-		m.stopInPlace(st)
+		m.handleStopInPlace(st)
 		return
 	}
 	m.earlySpawns = slices.DeleteFunc(m.earlySpawns, func(sp lease.Spawn) bool { return sp.Key == st.Key && !st.Inc.Less(sp.Inc) })
@@ -190,7 +190,7 @@ func (m *Machine) handleEnded(ev Ended) {
 	}
 	m.removeChild(ev.Key, c)
 	if c.confirmStop {
-		m.leave.stopped = append(m.leave.stopped, lease.Held{Key: ev.Key, Inc: ev.Inc})
+		m.leave.confirmations = append(m.leave.confirmations, lease.Held{Key: ev.Key, Inc: ev.Inc})
 	}
 	if c.stoppedInPlace || !m.tracks(c) {
 		m.noteStoppedInPlace(ev.Key, c.stoppedInPlace && ev.Reason == sup.ExitKilled)

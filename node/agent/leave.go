@@ -12,43 +12,43 @@ import (
 
 // leave is the state of a graceful leave (P3).
 type leave struct {
-	on      bool
-	at, by  Instant
-	hereAt  Instant // when to give up on moves and stop the children in place
-	killAt  Instant // when to kill the remaining children
-	inPlace bool    // the remaining children are being stopped in place
-	why     string  // why they were not moved
-	killed  bool
+	active              bool
+	startedAt, deadline Instant
+	stopInPlaceAt       Instant // when to give up on moves and stop the children in place
+	killAt              Instant // when to kill the remaining children
+	inPlace             bool    // the remaining children are being stopped in place
+	reason              string  // why they were not moved
+	killSent            bool
 
-	stream uint64 // stream of the last Goodbye, or 0
-	sent   Instant
-	done   bool // the last Goodbye had Done set
+	stream   uint64 // stream of the last Goodbye, or 0
+	sentAt   Instant
+	sentDone bool // the last Goodbye had Done set
 
-	kept    []sup.Key
-	forced  []string     // the first children that were killed
-	stopped []lease.Held // in-place stops to confirm in this step
+	notMoved       []sup.Key
+	killedChildren []string     // the first children that were killed
+	confirmations  []lease.Held // in-place stops to confirm in this step
 }
 
 // beginLeave begins a graceful leave, or shortens its deadline.
 func (m *Machine) beginLeave(by Instant) {
 	m.cancelRestart("the node was shut down")
 	l := &m.leave
-	if !l.on {
-		*l = leave{on: true, at: m.now, by: by}
+	if !l.active {
+		*l = leave{active: true, startedAt: m.now, deadline: by}
 		m.refusedSpawns += uint64(len(m.earlySpawns))
 		m.earlySpawns, m.registration = nil, registerAttempt{}
 	}
-	if by > l.by {
+	if by > l.deadline {
 		return
 	}
-	l.by = by
-	span := max(0, l.by-m.now)
-	l.killAt = l.by - min(m.fenceBudget, span/4)
-	l.hereAt = l.killAt - min(m.longest(), span/2)
+	l.deadline = by
+	span := max(0, l.deadline-m.now)
+	l.killAt = l.deadline - min(m.fenceBudget, span/4)
+	l.stopInPlaceAt = l.killAt - min(m.longestShutdownTimeout(), span/2)
 }
 
-// longest is the longest shutdown timeout of the children.
-func (m *Machine) longest() int64 {
+// longestShutdownTimeout is the longest shutdown timeout of the children.
+func (m *Machine) longestShutdownTimeout() int64 {
 	var d int64
 	for _, k := range m.sortedKeys() {
 		s := m.children[k].shutdownTimeout
@@ -60,9 +60,9 @@ func (m *Machine) longest() int64 {
 	return d
 }
 
-// postponeStopHere reserves time only for the children that have yet to be stopped. A dependency
+// postponeStopInPlace reserves time only for the children that have yet to be stopped. A dependency
 // can then keep running while a slower child finishes its requests.
-func (m *Machine) postponeStopHere() {
+func (m *Machine) postponeStopInPlace() {
 	l := &m.leave
 	if l.inPlace {
 		return
@@ -78,94 +78,94 @@ func (m *Machine) postponeStopHere() {
 		}
 	}
 	if longest >= 0 {
-		l.hereAt = max(l.hereAt, l.killAt-longest)
+		l.stopInPlaceAt = max(l.stopInPlaceAt, l.killAt-longest)
 	}
 }
 
-// leaving advances a graceful leave. The leader moves the children; they stop in place if it cannot
+// advanceLeave advances a graceful leave. The leader moves the children; they stop in place if it cannot
 // or time runs short. The leave ends when no children remain and the leader confirms or is
 // unreachable, and at By at the latest.
-func (m *Machine) leaving() {
+func (m *Machine) advanceLeave() {
 	l := &m.leave
-	if !l.on {
+	if !l.active {
 		return
 	}
-	for batch := range slices.Chunk(l.stopped, lease.MaxBatch) {
+	for batch := range slices.Chunk(l.confirmations, lease.MaxBatch) {
 		m.send(lease.FromAgent{Stopped: batch})
 	}
-	l.stopped = nil
+	l.confirmations = nil
 	none := len(m.children) == 0
 	granted := m.deadline != 0
 	switch {
-	case m.now >= l.by,
+	case m.now >= l.deadline,
 		none && m.session.IsZero(),
 		none && m.stream.id == 0 && (l.inPlace || !granted),
-		none && !granted && m.now >= l.at+m.ttl:
-		m.gone()
+		none && !granted && m.now >= l.startedAt+m.ttl:
+		m.finishLeave()
 		return
 	}
-	m.wakeBy(l.by)
+	m.wakeBy(l.deadline)
 	if none && !granted {
-		m.wakeBy(l.at + m.ttl)
+		m.wakeBy(l.startedAt + m.ttl)
 	}
-	m.settle()
-	m.goodbye()
+	m.enforceLeaveDeadlines()
+	m.sendFinalGoodbye()
 }
 
-// settle stops the children in place if the shutdown deadline or lease expiry is near.
-func (m *Machine) settle() {
+// enforceLeaveDeadlines stops the children in place if the shutdown deadline or lease expiry is near.
+func (m *Machine) enforceLeaveDeadlines() {
 	l := &m.leave
 	if len(m.children) == 0 || m.session.IsZero() && m.keepCommands == 0 {
 		return
 	}
-	if m.now >= l.hereAt {
-		m.postponeStopHere()
+	if m.now >= l.stopInPlaceAt {
+		m.postponeStopInPlace()
 	}
-	switch at := min(l.hereAt, m.deadline-m.stallThreshold()); {
+	switch at := min(l.stopInPlaceAt, m.deadline-m.stallThreshold()); {
 	case m.now < at:
 		m.wakeBy(at)
-	case m.now >= l.hereAt:
-		m.stopHere("the shutdown timeout of the node is nearly over")
+	case m.now >= l.stopInPlaceAt:
+		m.stopAllInPlace("the shutdown timeout of the node is nearly over")
 	default:
-		m.stopHere("no leader renews the node's lease")
+		m.stopAllInPlace("no leader renews the node's lease")
 	}
-	if l.killed {
+	if l.killSent {
 		return
 	}
 	if m.now < l.killAt {
 		m.wakeBy(l.killAt)
 		return
 	}
-	l.killed = true
+	l.killSent = true
 	for _, k := range m.sortedKeys() {
 		m.emit(Kill{Key: k, Inc: m.children[k].inc})
 	}
 }
 
-// stopInPlace performs one step of the leader's ordered shutdown (P4).
-func (m *Machine) stopInPlace(st lease.Stop) {
+// handleStopInPlace performs one step of the leader's ordered shutdown (P4).
+func (m *Machine) handleStopInPlace(st lease.Stop) {
 	l := &m.leave
-	if !l.on {
+	if !l.active {
 		m.stopActor(st.Key, st.Inc, st.Timeout)
 		return
 	}
 	c := m.children[st.Key]
 	if c == nil || c.inc != st.Inc {
-		l.stopped = append(l.stopped, lease.Held{Key: st.Key, Inc: st.Inc})
+		l.confirmations = append(l.confirmations, lease.Held{Key: st.Key, Inc: st.Inc})
 		return
 	}
-	l.why = cmp.Or(l.why, "the remaining children are temporary, or no other node can take them")
+	l.reason = cmp.Or(l.reason, "the remaining children are temporary, or no other node can take them")
 	c.stoppedInPlace, c.confirmStop = c.stoppedInPlace || c.phase != stopping, true
 	m.requestStop(st.Key, c, st.Timeout)
 }
 
-// stopHere stops every child within its own shutdown timeout and by killAt.
-func (m *Machine) stopHere(why string) {
+// stopAllInPlace stops every child within its own shutdown timeout and by killAt.
+func (m *Machine) stopAllInPlace(why string) {
 	l := &m.leave
 	if l.inPlace {
 		return
 	}
-	l.inPlace, l.why = true, why
+	l.inPlace, l.reason = true, why
 	for _, k := range m.sortedKeys() {
 		c := m.children[k]
 		timeout := max(0, l.killAt-m.now)
@@ -181,44 +181,44 @@ func (m *Machine) stopHere(why string) {
 // that moved children are not placed on this node again.
 func (m *Machine) leaveNotice() *lease.Goodbye {
 	l := &m.leave
-	if !l.on || l.stream == m.stream.id && m.now < l.sent+m.renewPeriod() {
+	if !l.active || l.stream == m.stream.id && m.now < l.sentAt+m.renewPeriod() {
 		return nil
 	}
-	l.stream, l.sent, l.done = m.stream.id, m.now, false
-	m.postponeStopHere()
-	return &lease.Goodbye{Session: m.session, Within: max(l.hereAt-m.now, 1)}
+	l.stream, l.sentAt, l.sentDone = m.stream.id, m.now, false
+	m.postponeStopInPlace()
+	return &lease.Goodbye{Session: m.session, Within: max(l.stopInPlaceAt-m.now, 1)}
 }
 
-// goodbye tells the leader that all children have stopped and been reported.
-func (m *Machine) goodbye() {
+// sendFinalGoodbye tells the leader that all children have stopped and been reported.
+func (m *Machine) sendFinalGoodbye() {
 	l := &m.leave
 	if m.session.IsZero() || !m.hasLeader() {
 		return
 	}
-	if len(m.children) == 0 && len(m.reports.unacked) == 0 && !l.done {
-		l.done = true
+	if len(m.children) == 0 && len(m.reports.unacked) == 0 && !l.sentDone {
+		l.sentDone = true
 		m.sendRequest(lease.FromAgent{Goodbye: &lease.Goodbye{Session: m.session, Done: true, Why: fsm.KeptText(l.explain())}})
 	}
-	m.wakeBy(l.sent + m.renewPeriod())
+	m.wakeBy(l.sentAt + m.renewPeriod())
 }
 
-// farewell handles the leader's answer to a Goodbye.
-func (m *Machine) farewell(f lease.Farewell) {
+// handleFarewell handles the leader's answer to a Goodbye.
+func (m *Machine) handleFarewell(f lease.Farewell) {
 	switch {
-	case !m.leave.on:
+	case !m.leave.active:
 	case f.Done && len(m.children) == 0:
-		m.gone()
+		m.finishLeave()
 	case f.StopInPlace != "":
-		m.stopHere(f.StopInPlace)
+		m.stopAllInPlace(f.StopInPlace)
 	}
 }
 
 // noteStoppedInPlace notes a child that was not handed over.
 func (m *Machine) noteStoppedInPlace(k sup.Key, killed bool) {
-	if l := &m.leave; l.on {
-		l.kept = append(l.kept, k)
-		if killed && len(l.forced) < maxNamedKills {
-			l.forced = append(l.forced, k.String())
+	if l := &m.leave; l.active {
+		l.notMoved = append(l.notMoved, k)
+		if killed && len(l.killedChildren) < maxNamedKills {
+			l.killedChildren = append(l.killedChildren, k.String())
 		}
 	}
 }
@@ -229,15 +229,15 @@ const maxNamedKills = 5
 // explain says why children were stopped in place. It also names those that were killed, because their
 // exits are not reported.
 func (l *leave) explain() string {
-	if len(l.forced) == 0 {
-		return l.why
+	if len(l.killedChildren) == 0 {
+		return l.reason
 	}
-	return strings.TrimSuffix("killed "+strings.Join(l.forced, ", ")+", which did not stop in time; "+l.why, "; ")
+	return strings.TrimSuffix("killed "+strings.Join(l.killedChildren, ", ")+", which did not stop in time; "+l.reason, "; ")
 }
 
-// gone completes the leave.
-func (m *Machine) gone() {
-	kept := append(m.leave.kept, m.sortedKeys()...)
+// finishLeave completes the leave.
+func (m *Machine) finishLeave() {
+	kept := append(m.leave.notMoved, m.sortedKeys()...)
 	slices.SortFunc(kept, compareKeys)
 	m.finish(Left{Kept: slices.Compact(kept), Why: m.leave.explain()})
 }

@@ -136,7 +136,7 @@ func (m *Machine) StepAll(evs []Event, now Instant) []Action {
 		m.runDueWork()
 	}
 	if !m.finished {
-		m.leaving()
+		m.advanceLeave()
 	}
 	if !m.finished && m.wakeAt != never && (m.wakeAt != m.scheduledWake || tick) {
 		m.scheduledWake = m.wakeAt

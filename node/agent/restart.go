@@ -77,7 +77,7 @@ func (m *Machine) stepTimeout() int64 { return m.extension() / 3 }
 
 func (m *Machine) beginRestart(ev Restart) {
 	switch r := &m.restart; {
-	case m.leave.on:
+	case m.leave.active:
 		m.emit(RestartProgress{Failure: "it is leaving the cluster"})
 	case !m.hasLease():
 		m.emit(RestartProgress{Failure: "it has no lease; see `supnode status`"})

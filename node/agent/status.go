@@ -33,7 +33,7 @@ type Status struct {
 func (m *Machine) Status() Status {
 	s := Status{
 		Session: m.session, Gen: m.gen, Deadline: m.deadline, Live: m.leaseLeft() > 0,
-		Differs: m.settingsDiff, Waiting: m.awaitsOtherInstance, Leaving: m.leave.on, Over: m.finished,
+		Differs: m.settingsDiff, Waiting: m.awaitsOtherInstance, Leaving: m.leave.active, Over: m.finished,
 		Children: len(m.children), Starting: m.phases[starting], Running: m.phases[running], Stopping: m.phases[stopping],
 		Keeps: m.keepCommands, Discarded: m.discardReason,
 		Fenced: m.fenced, Unacknowledged: len(m.reports.unacked),

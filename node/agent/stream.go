@@ -158,7 +158,7 @@ func (m *Machine) handleFrame(id uint64, f lease.ToAgent) {
 		m.reports.ack(a)
 	}
 	if current && f.Farewell != nil {
-		m.farewell(*f.Farewell)
+		m.handleFarewell(*f.Farewell)
 	}
 }
 
@@ -210,7 +210,7 @@ func (m *Machine) register() {
 	if !m.session.IsZero() && !m.mutant(RegisterWithSession) {
 		return
 	}
-	if !m.hasLeader() || m.leave.on || (len(m.children) > m.keepCommands && !m.mutant(RegisterBeforeStopped) && !m.mutant(RegisterWithSession)) {
+	if !m.hasLeader() || m.leave.active || (len(m.children) > m.keepCommands && !m.mutant(RegisterBeforeStopped) && !m.mutant(RegisterWithSession)) {
 		return
 	}
 	a := &m.registration
@@ -235,7 +235,7 @@ func (m *Machine) handleRegistered(r lease.Registered) {
 	if (m.registration.nonce == 0 || r.Nonce != m.registration.nonce) && !m.mutant(RegisterAnyNonce) {
 		return
 	}
-	if !m.session.IsZero() && !m.mutant(RegisterWithSession) || m.leave.on {
+	if !m.session.IsZero() && !m.mutant(RegisterWithSession) || m.leave.active {
 		return
 	}
 	resumed := m.registration.resumes
