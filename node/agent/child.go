@@ -178,7 +178,7 @@ func (m *Machine) handleStarted(ev Started) {
 		return // the leader now waits only for its exit
 	}
 	m.setPhase(c, running)
-	if m.tracks(c) {
+	if m.leaderTracks(c) {
 		m.queueReport(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportRunning, PID: ev.PID})
 	}
 }
@@ -192,7 +192,7 @@ func (m *Machine) handleEnded(ev Ended) {
 	if c.confirmStop {
 		m.leave.confirmations = append(m.leave.confirmations, lease.Held{Key: ev.Key, Inc: ev.Inc})
 	}
-	if c.stoppedInPlace || !m.tracks(c) {
+	if c.stoppedInPlace || !m.leaderTracks(c) {
 		m.noteStoppedInPlace(ev.Key, c.stoppedInPlace && ev.Reason == sup.ExitKilled)
 		return
 	}
@@ -220,7 +220,7 @@ func (m *Machine) handleEnded(ev Ended) {
 // handleHanging reports a hanging child, unless it is being stopped in place or was fenced.
 func (m *Machine) handleHanging(ev Hanging) {
 	c := m.children[ev.Key]
-	if c == nil || c.inc != ev.Inc || c.stoppedInPlace || !m.tracks(c) || m.reports.full() {
+	if c == nil || c.inc != ev.Inc || c.stoppedInPlace || !m.leaderTracks(c) || m.reports.full() {
 		return
 	}
 	m.queueReport(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportHanging})
@@ -229,7 +229,7 @@ func (m *Machine) handleHanging(ev Hanging) {
 // handleRechecked reports a change of readiness. It supersedes an earlier one that is unacknowledged.
 func (m *Machine) handleRechecked(ev Rechecked) {
 	c := m.children[ev.Key]
-	if c == nil || c.inc != ev.Inc || c.phase != running && ev.Start == nil || !m.tracks(c) {
+	if c == nil || c.inc != ev.Inc || c.phase != running && ev.Start == nil || !m.leaderTracks(c) {
 		return
 	}
 	c.readinessSeq++

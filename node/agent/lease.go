@@ -122,7 +122,7 @@ func (m *Machine) lapse(why string) {
 	m.abandonRestart(why)
 	m.session, m.deadline, m.grantedUntil, m.stream.listAt = sup.Session{}, 0, 0, 0
 	m.pendingRenewals, m.earlySpawns, m.registration = nil, nil, registerAttempt{}
-	if !m.resumes() { // Register will free every slot of the session
+	if !m.mustResume() { // Register will free every slot of the session
 		m.marks, m.reports = newMarks(), newReports()
 	}
 	m.emit(Fence{})

@@ -215,7 +215,7 @@ func (m *Machine) register() {
 	}
 	a := &m.registration
 	if a.stream != m.stream.id || m.now >= a.retryAt {
-		*a = registerAttempt{nonce: m.nextRandom(), stream: m.stream.id, retryAt: m.now + m.stallThreshold(), resumes: m.resumes()}
+		*a = registerAttempt{nonce: m.nextRandom(), stream: m.stream.id, retryAt: m.now + m.stallThreshold(), resumes: m.mustResume()}
 		c := &m.cfg
 		r := &fsm.Register{
 			Node: c.Node, ID: c.ID, Replaces: m.stream.nodeSession, Nonce: a.nonce, Addr: c.Addr, Admin: c.Admin,
