@@ -109,7 +109,7 @@ func Import(cfg Config, state []byte) (*Machine, error) {
 	m.session, m.lastSession, m.gen, m.foreignGen = h.Session, h.Session, max(m.gen, h.Gen), h.ForeignGen
 	m.deadline, m.grantedUntil, m.fenceBudget, m.stagger, m.ttl, m.renewInterval = h.Deadline, h.Granted, h.Fence, h.Stagger, h.TTL, h.H
 	m.leaderTerm, m.renewSeq, m.restartSeq = leaderTerm{h.TermGen, h.Term}, h.Seq, h.RestartSeq
-	m.restart = restart{stage: retracting, unreported: true}
+	m.restart = restart{stage: retracting, needsResume: true}
 	for _, x := range h.Commands {
 		c := &child{
 			inc: x.Inc, session: x.Session, initialized: x.Inited, pid: x.PID, readinessSeq: x.Rechecks, shutdownTimeout: x.Shutdown,

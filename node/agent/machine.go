@@ -182,7 +182,7 @@ func (m *Machine) handle(ev Event) {
 
 // runDueWork performs the work that is due and computes the next wake-up time.
 func (m *Machine) runDueWork() {
-	m.restarting()
+	m.advanceRestart()
 	if m.deadline != 0 && !m.mutant(NoSelfFence) {
 		m.wakeBy(m.deadline)
 	}

@@ -44,27 +44,27 @@ const (
 	readyToExport
 	retracting // the process is replaced or remains, and waits for an ordinary lease
 	resuming
-	coveringServer // the only server restarts, so the node extends its lease
+	awaitingServer // the only server restarts, so the node extends its lease
 )
 
 // restart is a restart in place under way.
 type restart struct {
-	stage   restartStage
-	within  int64
-	stopAt  Instant // when the remaining actors are stopped, whatever their order
-	failAt  Instant // when the stage has taken too long
-	failure string
-	// unreported is set while the cluster may list a restart that Resume has yet to end.
-	unreported bool
-	term       leaderTerm // of the server that is being covered
+	stage        restartStage
+	actorTimeout int64
+	stopAt       Instant // when the remaining actors are stopped, whatever their order
+	failAt       Instant // when the stage has taken too long
+	failure      string
+	// needsResume is set while the cluster may list a restart that Resume has yet to end.
+	needsResume bool
+	term        leaderTerm // of the server that is being covered
 
-	step   *fsm.RestartStep // unanswered
-	began  Instant          // s of A1: read before the step was first sent
-	stream uint64           // on which it was sent last
-	sent   Instant
+	step        *fsm.RestartStep // unanswered
+	firstSentAt Instant          // s of A1: read before the step was first sent
+	stream      uint64           // on which it was sent last
+	sentAt      Instant
 
-	exits   []fsm.Report // of actors that were stopped in place, withheld until all have stopped
-	stopped []lease.Held // in-place stops to confirm in this step
+	withheldExits []fsm.Report // of actors that were stopped in place, withheld until all have stopped
+	confirmations []lease.Held // in-place stops to confirm in this step
 }
 
 // active reports whether the process intends to replace itself, and so starts no actors.
@@ -81,12 +81,12 @@ func (m *Machine) beginRestart(ev Restart) {
 		m.emit(RestartProgress{Failure: "it is leaving the cluster"})
 	case !m.hasLease():
 		m.emit(RestartProgress{Failure: "it has no lease; see `supnode status`"})
-	case r.active() || r.unreported:
+	case r.active() || r.needsResume:
 		m.emit(RestartProgress{Failure: "its previous restart has not finished"})
-	case r.stage == coveringServer && (r.step != nil || m.deadline > m.grantedUntil): // a refusal would end the extension
+	case r.stage == awaitingServer && (r.step != nil || m.deadline > m.grantedUntil): // a refusal would end the extension
 		m.emit(RestartProgress{Failure: "the only server is restarting; wait until it has finished"})
 	default:
-		*r = restart{stage: announcing, within: ev.Within, failAt: m.now + m.stepTimeout(), unreported: true}
+		*r = restart{stage: announcing, actorTimeout: ev.Within, failAt: m.now + m.stepTimeout(), needsResume: true}
 		m.beginStep(fsm.RestartStep{Announce: &ev.To})
 	}
 }
@@ -97,7 +97,7 @@ func (m *Machine) cancelRestart(why string) {
 	if !r.active() {
 		return
 	}
-	m.reportExits()
+	m.reportWithheldExits()
 	m.emit(RestartProgress{Failure: why})
 	r.stage, r.failure, r.step, m.renewAt = retracting, fsm.KeptText(why), nil, m.now
 }
@@ -114,26 +114,26 @@ func (m *Machine) beginStep(c fsm.RestartStep) {
 	m.restartSeq++
 	c.Node, c.Session, c.Seq = m.cfg.Node, m.session, m.restartSeq
 	r := &m.restart
-	r.step, r.began, r.stream = &c, m.now, 0
+	r.step, r.firstSentAt, r.stream = &c, m.now, 0
 }
 
-// coverServer extends the lease because the only server is about to restart (U4).
-func (m *Machine) coverServer(s sup.Session) {
+// extendForServerRestart extends the lease because the only server is about to restart (U4).
+func (m *Machine) extendForServerRestart(s sup.Session) {
 	r := &m.restart
-	if s == m.session && m.hasLease() && !r.unreported && r.failure == "" && (r.stage != coveringServer || r.step == nil) {
-		*r = restart{stage: coveringServer, term: m.leaderTerm}
+	if s == m.session && m.hasLease() && !r.needsResume && r.failure == "" && (r.stage != awaitingServer || r.step == nil) {
+		*r = restart{stage: awaitingServer, term: m.leaderTerm}
 		m.beginStep(fsm.RestartStep{Extend: m.extension()})
 	}
 }
 
-func (m *Machine) uncoverServer() {
-	if r := &m.restart; r.stage == coveringServer {
+func (m *Machine) endServerExtension() {
+	if r := &m.restart; r.stage == awaitingServer {
 		r.stage, r.step = retracting, nil
 	}
 }
 
-// stepAnswered handles the leader's answer to the latest step.
-func (m *Machine) stepAnswered(a lease.RestartReply) {
+// handleStepReply handles the leader's answer to the latest step.
+func (m *Machine) handleStepReply(a lease.RestartReply) {
 	r := &m.restart
 	c := r.step
 	if c == nil || a.Session != c.Session || a.Seq != c.Seq && !m.mutant(ExtensionOfAnyStep) {
@@ -144,13 +144,13 @@ func (m *Machine) stepAnswered(a lease.RestartReply) {
 	case c.Resume != nil:
 		*r = restart{}
 	case a.Refused != "":
-		r.unreported = false
+		r.needsResume = false
 		m.cancelRestart(a.Refused)
 	case c.Announce != nil:
-		r.stage, r.stopAt, r.failAt = movingActors, m.now+r.within/2, m.now+r.within
+		r.stage, r.stopAt, r.failAt = movingActors, m.now+r.actorTimeout/2, m.now+r.actorTimeout
 		m.emit(RestartProgress{})
 	default:
-		m.setDeadline(max(m.deadline, r.began+c.Extend))
+		m.setDeadline(max(m.deadline, r.firstSentAt+c.Extend))
 		if r.stage == extending {
 			r.stage = readyToExport
 			m.emit(RestartProgress{Ready: true})
@@ -158,19 +158,19 @@ func (m *Machine) stepAnswered(a lease.RestartReply) {
 	}
 }
 
-// restarting advances a restart, and sends its step once every H.
-func (m *Machine) restarting() {
+// advanceRestart advances a restart, and sends its step once every H.
+func (m *Machine) advanceRestart() {
 	r := &m.restart
 	if r.stage == notRestarting {
 		return
 	}
-	for batch := range slices.Chunk(r.stopped, lease.MaxBatch) {
+	for batch := range slices.Chunk(r.confirmations, lease.MaxBatch) {
 		m.send(lease.FromAgent{Stopped: batch})
 	}
-	r.stopped = nil
+	r.confirmations = nil
 	switch late := m.now >= r.failAt; {
 	case r.stage == movingActors && m.actors == 0:
-		m.reportExits()
+		m.reportWithheldExits()
 		r.stage, r.failAt = extending, m.now+m.stepTimeout()
 		m.beginStep(fsm.RestartStep{Extend: m.extension()})
 	case r.stage == movingActors && late:
@@ -181,11 +181,11 @@ func (m *Machine) restarting() {
 		m.cancelRestart("no leader committed the restart; see `supnode servers list`")
 	case r.stage == extending && late:
 		m.cancelRestart("the leases were not extended in time; see `supnode nodes list`")
-	case r.stage == coveringServer && r.term != m.leaderTerm:
-		m.uncoverServer()
+	case r.stage == awaitingServer && r.term != m.leaderTerm:
+		m.endServerExtension()
 	}
 	if r.stage == retracting {
-		m.retract()
+		m.retractExtension()
 	}
 	if r.active() && r.stage != readyToExport {
 		m.wakeBy(r.failAt)
@@ -198,16 +198,16 @@ func (m *Machine) sendStep() {
 	if r.step == nil || !m.hasLeader() {
 		return
 	}
-	if r.stream != m.stream.id || m.now >= r.sent+m.renewPeriod() {
-		r.stream, r.sent = m.stream.id, m.now
+	if r.stream != m.stream.id || m.now >= r.sentAt+m.renewPeriod() {
+		r.stream, r.sentAt = m.stream.id, m.now
 		m.send(lease.FromAgent{RestartStep: r.step})
 	}
-	m.wakeBy(r.sent + m.renewPeriod())
+	m.wakeBy(r.sentAt + m.renewPeriod())
 }
 
-// retract gives up an extension as soon as the node can spare it, and then ends the restart (U5). The
+// retractExtension gives up an extension as soon as the node can spare it, and then ends the restart (U5). The
 // order matters, because the leader stops honoring the extension when it applies Resume.
-func (m *Machine) retract() {
+func (m *Machine) retractExtension() {
 	r, c := &m.restart, &m.cfg
 	if m.deadline > m.grantedUntil && !m.mutant(ExtensionNotRetracted) {
 		if !m.stream.granted || m.grantedUntil-m.now < m.ttl/2 {
@@ -225,13 +225,13 @@ func (m *Machine) stopActor(k sup.Key, inc sup.Incarnation, timeout int64) {
 	switch c := m.children[k]; {
 	case r.stage != movingActors:
 	case c == nil || c.inc != inc:
-		r.stopped = append(r.stopped, lease.Held{Key: k, Inc: inc})
+		r.confirmations = append(r.confirmations, lease.Held{Key: k, Inc: inc})
 	case c.actor:
 		if c.phase != stopping {
 			c.moving, c.withheld = true, true
 		}
 		// Leave time to kill it, because the restart fails if it still runs at failAt.
-		left := max(0, r.failAt-m.now-min(r.within/10, 1e9))
+		left := max(0, r.failAt-m.now-min(r.actorTimeout/10, 1e9))
 		if timeout < 0 || timeout > left {
 			timeout = left
 		}
@@ -252,26 +252,26 @@ func (m *Machine) stopActorsIfLate() {
 	}
 }
 
-// actorEnded reports whether the exit of an actor is withheld.
-func (m *Machine) actorEnded(c *child, exit fsm.Report) bool {
+// recordActorExit reports whether the exit of an actor is withheld.
+func (m *Machine) recordActorExit(c *child, exit fsm.Report) bool {
 	r := &m.restart
 	if r.stage != movingActors {
 		return false
 	}
-	r.stopped = append(r.stopped, lease.Held{Key: exit.Key, Inc: exit.Inc})
+	r.confirmations = append(r.confirmations, lease.Held{Key: exit.Key, Inc: exit.Inc})
 	if c.withheld && c.moving {
-		r.exits = append(r.exits, exit)
+		r.withheldExits = append(r.withheldExits, exit)
 	}
 	return c.withheld && c.moving
 }
 
-// reportExits reports the withheld exits. Actors stop in reverse start order, and the cluster starts
+// reportWithheldExits reports the withheld exits. Actors stop in reverse start order, and the cluster starts
 // them in the order of their reports.
-func (m *Machine) reportExits() {
-	for _, exit := range slices.Backward(m.restart.exits) {
+func (m *Machine) reportWithheldExits() {
+	for _, exit := range slices.Backward(m.restart.withheldExits) {
 		m.queueReport(exit)
 	}
-	m.restart.exits = nil
+	m.restart.withheldExits = nil
 }
 
 // describeActors names the remaining actors.

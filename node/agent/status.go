@@ -39,7 +39,7 @@ func (m *Machine) Status() Status {
 		Fenced: m.fenced, Unacknowledged: len(m.reports.unacked),
 		Lapses: m.lapses, LastLapse: m.lapseReason, RefusedSpawns: m.refusedSpawns, MinLeft: -1,
 	}
-	s.Resuming = m.restart.unreported && !m.restart.active() && m.restart.failure == ""
+	s.Resuming = m.restart.needsResume && !m.restart.active() && m.restart.failure == ""
 	if m.minLeft != never {
 		s.MinLeft = m.minLeft
 	}

@@ -132,13 +132,13 @@ func (m *Machine) handleFrame(id uint64, f lease.ToAgent) {
 		m.handleGrant(*f.Grant)
 	}
 	if f.RestartStep != nil {
-		m.stepAnswered(*f.RestartStep)
+		m.handleStepReply(*f.RestartStep)
 	}
 	if current && f.Retract {
-		m.uncoverServer()
+		m.endServerExtension()
 	}
 	if f.Extend != nil {
-		m.coverServer(*f.Extend)
+		m.extendForServerRestart(*f.Extend)
 	}
 	if !current || m.hasLeader() { // a deposed leader would stop children it does not know
 		if f.Shutdown != nil && *f.Shutdown == m.session {

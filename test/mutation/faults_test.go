@@ -75,7 +75,7 @@ var faults = []fault{
 		"v.extended && n.ExtendedUntil >= m.clusterTime()+c.Extend", "v.extended",
 		"TestU4OnlyServerWaitsForExtensionsThatCoverItsOwn"},
 	{"extension_counts_from_answer", "node/agent/restart.go",
-		"r.began+c.Extend", "m.now+c.Extend",
+		"r.firstSentAt+c.Extend", "m.now+c.Extend",
 		"TestU4ExtensionCountsFromFirstRequestOfItsSession"},
 	{"extension_of_another_session", "node/agent/restart.go",
 		"a.Session != c.Session || ", "",
