@@ -401,7 +401,7 @@ func (d *Driver) do(a Action) {
 			}
 		}
 	case Lease:
-		if !d.gate.lease(a) {
+		if !d.gate.setLease(a) {
 			d.inbox.put(GuardianLapsed{Session: a.Session})
 		}
 	case Fence:

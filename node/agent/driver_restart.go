@@ -82,7 +82,7 @@ func (d *Driver) Import(state []byte) error {
 	d.memory <- Remember{Gen: m.gen, Lease: fsm.Lease{TTL: m.ttl, H: m.renewInterval}}
 	for k, c := range m.children { // any order: a set
 		if !c.keep {
-			d.gate.held[heldID{k, c.inc}] = struct{}{}
+			d.gate.children[incarnationID{k, c.inc}] = struct{}{}
 		}
 	}
 	return nil

@@ -337,7 +337,7 @@ func TestGateStartsNothingWithoutLease(t *testing.T) {
 	if g.spawn(r, sp) {
 		t.Error("before the first lease")
 	}
-	g.lease(Lease{Session: session(1), Deadline: 200, Fence: 20})
+	g.setLease(Lease{Session: session(1), Deadline: 200, Fence: 20})
 	if !g.spawn(r, sp) {
 		t.Error("not under a lease")
 	}
@@ -350,13 +350,13 @@ func TestGateStartsNothingWithoutLease(t *testing.T) {
 	if g.spawn(r, sp) {
 		t.Error("at the deadline")
 	}
-	if g.lease(Lease{Session: session(1), Deadline: 300, Fence: 20}) || !r.did("fence") {
+	if g.setLease(Lease{Session: session(1), Deadline: 300, Fence: 20}) || !r.did("fence") {
 		t.Error("an expired lease was renewed")
 	}
 	if g.spawn(r, sp) {
 		t.Error("after the deadline")
 	}
-	if !g.lease(Lease{Session: session(2), Deadline: 300, Fence: 20}) || !g.spawn(r, other) {
+	if !g.setLease(Lease{Session: session(2), Deadline: 300, Fence: 20}) || !g.spawn(r, other) {
 		t.Error("the next session does not open it")
 	}
 	g.fence()

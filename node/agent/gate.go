@@ -15,32 +15,32 @@ type gate struct {
 	runners []Runner
 	sink    func(Event)
 	exit    func(why string)
-	kick    chan struct{} // wakes run
+	wakeup  chan struct{} // wakes run
 
 	// mu guards what follows. Runners are called under it, so that no spawn slips past a fence; they don't block.
-	mu       sync.Mutex
-	session  sup.Session
-	deadline Instant
-	budget   int64
-	closed   bool    // the lease of session is over, or none was ever given
-	exitAt   Instant // once closed: exit the process if children remain at this time
+	mu          sync.Mutex
+	session     sup.Session
+	deadline    Instant
+	fenceBudget int64
+	closed      bool    // the lease of session is over, or none was ever given
+	exitAt      Instant // once closed: exit the process if children remain at this time
 
-	heldMu sync.Mutex // guards held; locked last, because runners report exits synchronously
-	held   map[heldID]struct{}
+	childrenMu sync.Mutex // guards held; locked last, because runners report exits synchronously
+	children   map[incarnationID]struct{}
 }
 
-type heldID struct {
+type incarnationID struct {
 	key sup.Key
 	inc sup.Incarnation
 }
 
 func newGate(c clock.Clock, sink func(Event), exit func(string)) *gate {
-	return &gate{clock: c, sink: sink, exit: exit, kick: make(chan struct{}, 1), closed: true, held: map[heldID]struct{}{}}
+	return &gate{clock: c, sink: sink, exit: exit, wakeup: make(chan struct{}, 1), closed: true, children: map[incarnationID]struct{}{}}
 }
 
-// lease opens the gate until the deadline. It returns false if the lease has already expired,
+// setLease opens the gate until the deadline. It returns false if the lease has already expired,
 // regardless of the grant.
-func (g *gate) lease(l Lease) bool {
+func (g *gate) setLease(l Lease) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.session == l.Session {
@@ -51,7 +51,7 @@ func (g *gate) lease(l Lease) bool {
 			return false
 		}
 	}
-	g.session, g.deadline, g.budget, g.closed = l.Session, l.Deadline, l.Fence, false
+	g.session, g.deadline, g.fenceBudget, g.closed = l.Session, l.Deadline, l.Fence, false
 	for _, r := range g.runners {
 		r.Lease(l)
 	}
@@ -67,9 +67,9 @@ func (g *gate) spawn(r Runner, sp Spawn) bool {
 		return false
 	}
 	if !sp.Keep { // the fence does not wait for keep commands
-		g.heldMu.Lock()
-		g.held[heldID{sp.Key, sp.Inc}] = struct{}{}
-		g.heldMu.Unlock()
+		g.childrenMu.Lock()
+		g.children[incarnationID{sp.Key, sp.Inc}] = struct{}{}
+		g.childrenMu.Unlock()
 	}
 	r.Spawn(sp)
 	return true
@@ -77,19 +77,19 @@ func (g *gate) spawn(r Runner, sp Spawn) bool {
 
 // ended records that an incarnation has exited.
 func (g *gate) ended(k sup.Key, inc sup.Incarnation) {
-	g.heldMu.Lock()
-	defer g.heldMu.Unlock()
-	delete(g.held, heldID{k, inc})
-	if len(g.held) == 0 {
+	g.childrenMu.Lock()
+	defer g.childrenMu.Unlock()
+	delete(g.children, incarnationID{k, inc})
+	if len(g.children) == 0 {
 		g.wake()
 	}
 }
 
 // empty reports whether all children that the fence covers have exited.
 func (g *gate) empty() bool {
-	g.heldMu.Lock()
-	defer g.heldMu.Unlock()
-	return len(g.held) == 0
+	g.childrenMu.Lock()
+	defer g.childrenMu.Unlock()
+	return len(g.children) == 0
 }
 
 // fence closes the gate before the deadline.
@@ -105,7 +105,7 @@ func (g *gate) close() {
 		return
 	}
 	g.closed = true
-	g.exitAt = Lease{Deadline: g.deadline, Fence: g.budget}.exitAt(g.clock.Now())
+	g.exitAt = Lease{Deadline: g.deadline, Fence: g.fenceBudget}.exitAt(g.clock.Now())
 	for _, r := range g.runners {
 		r.Fence()
 	}
@@ -113,7 +113,7 @@ func (g *gate) close() {
 
 func (g *gate) wake() {
 	select {
-	case g.kick <- struct{}{}:
+	case g.wakeup <- struct{}{}:
 	default:
 	}
 }
@@ -121,29 +121,29 @@ func (g *gate) wake() {
 // run enforces the deadline until ctx ends.
 func (g *gate) run(ctx context.Context) {
 	for {
-		at, why := g.turn()
+		at, why := g.enforce()
 		if why != "" {
 			g.exit(why)
 			return
 		}
-		var rang <-chan struct{}
+		var timer <-chan struct{}
 		stop := func() {}
 		if at != never {
-			rang, stop = g.clock.After(at)
+			timer, stop = g.clock.After(at)
 		}
 		select {
 		case <-ctx.Done():
 			stop()
 			return
-		case <-g.kick:
-		case <-rang:
+		case <-g.wakeup:
+		case <-timer:
 		}
 		stop()
 	}
 }
 
-// turn performs what is due and returns the next wake-up time, or a reason to exit.
-func (g *gate) turn() (next Instant, why string) {
+// enforce performs what is due and returns the next wake-up time, or a reason to exit.
+func (g *gate) enforce() (next Instant, why string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.clock.Now()

@@ -50,7 +50,7 @@ type history struct {
 	expiry  Instant
 	index   uint64
 	slots   map[sup.Key]sup.Incarnation
-	freed   map[heldID]bool
+	freed   map[incarnationID]bool
 }
 
 type heldChild struct {
@@ -63,7 +63,7 @@ func newHistory(draw func(int) int, mutant Mutant) *history {
 	c.Mutant = mutant
 	return &history{
 		m: New(c), draw: draw, now: 100 * sec, wake: never, held: map[sup.Key]*heldChild{}, sentAt: map[uint64]Instant{},
-		marks: map[sup.Key]sup.Incarnation{}, gen: 1, slots: map[sup.Key]sup.Incarnation{}, freed: map[heldID]bool{},
+		marks: map[sup.Key]sup.Incarnation{}, gen: 1, slots: map[sup.Key]sup.Incarnation{}, freed: map[incarnationID]bool{},
 	}
 }
 
@@ -171,7 +171,7 @@ func (x *history) spawned(a Spawn) {
 		x.fail("two incarnations of %v", a.Key)
 	case !mark.Less(a.Inc):
 		x.fail("A5: %v of %v started after %v", a.Inc, a.Key, mark)
-	case x.freed[heldID{a.Key, a.Inc}]:
+	case x.freed[incarnationID{a.Key, a.Inc}]:
 		x.fail("%v of %v started after its slot was freed", a.Inc, a.Key)
 	}
 	x.marks[a.Key] = a.Inc
@@ -193,7 +193,7 @@ func (x *history) free(k sup.Key, mayRun bool) {
 	if c := x.held[k]; c != nil && c.inc == inc && !mayRun && !x.over {
 		x.fail("the slot of %v is freed, and %v runs here", k, inc)
 	}
-	x.freed[heldID{k, inc}] = true
+	x.freed[incarnationID{k, inc}] = true
 	delete(x.slots, k)
 }
 

@@ -227,11 +227,11 @@ func TestU5GateExitsIfImportedCommandOutlivesLease(t *testing.T) {
 	if err := d.Import(state); err != nil {
 		t.Fatal(err)
 	}
-	d.gate.lease(Lease{Session: session(1), Deadline: d.machine.deadline, Fence: ttl / 6})
+	d.gate.setLease(Lease{Session: session(1), Deadline: d.machine.deadline, Fence: ttl / 6})
 	c.Set(d.machine.deadline)
-	d.gate.turn()
+	d.gate.enforce()
 	c.Set(d.machine.deadline + ttl/6)
-	if _, why := d.gate.turn(); why != stoppedLate {
+	if _, why := d.gate.enforce(); why != stoppedLate {
 		t.Errorf("the gate returned %q at the end of the fence budget", why)
 	}
 }
