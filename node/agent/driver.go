@@ -51,9 +51,9 @@ type Driver struct {
 	log       hclog.Logger
 	gate      *gate
 	inbox     *inbox
-	turns     chan turn
-	grants    chan turn     // handled before turns
-	memory    chan Remember // state to persist
+	turns     chan streamEvent
+	grants    chan streamEvent // handled before turns
+	memory    chan Remember    // state to persist
 	failed    chan error
 	calls     chan func()   // see call
 	search    time.Duration // how long one search for the leader may take
@@ -85,7 +85,7 @@ type Driver struct {
 func NewDriver(o Options) *Driver {
 	d := &Driver{
 		o: o, log: o.Logger, inbox: newInbox(), behaviors: map[string]Runner{},
-		turns: make(chan turn, inboxFrames), grants: make(chan turn, maxGrants), memory: make(chan Remember, 1), failed: make(chan error, 1),
+		turns: make(chan streamEvent, inboxFrames), grants: make(chan streamEvent, maxGrants), memory: make(chan Remember, 1), failed: make(chan error, 1),
 		search: time.Duration(max(o.Agent.Settings.LeaseTTL, int64(time.Second))), unwake: func() {},
 		calls: make(chan func()), closing: make(chan struct{}), left: make(chan struct{}), ended: make(chan struct{}),
 	}
@@ -131,7 +131,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	var others, fence sync.WaitGroup
 	fencing, unfence := context.WithCancel(context.Background()) // the gate must run until the runners have closed
 	fence.Go(func() { d.gate.run(fencing) })
-	others.Go(func() { d.links(ctx) })
+	others.Go(func() { d.maintainStream(ctx) })
 	others.Go(func() { d.remember(ctx) })
 
 	d.loop(ctx)

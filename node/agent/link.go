@@ -35,8 +35,8 @@ const (
 	maxRetry     = 50 * time.Millisecond
 )
 
-// turn is an event on a stream.
-type turn struct {
+// streamEvent is an event on a stream.
+type streamEvent struct {
 	link *link
 	ev   Event
 }
@@ -81,8 +81,8 @@ func (l *link) write() {
 	}
 }
 
-// links keeps one stream to the leader open, one after another, until ctx ends.
-func (d *Driver) links(ctx context.Context) {
+// maintainStream keeps one stream to the leader open, one after another, until ctx ends.
+func (d *Driver) maintainStream(ctx context.Context) {
 	for id := uint64(1); ctx.Err() == nil; id++ {
 		search, cancel := context.WithTimeout(ctx, d.search)
 		conn, err := d.o.Connector.Connect(search)
@@ -91,7 +91,7 @@ func (d *Driver) links(ctx context.Context) {
 			d.log.Debug("no leader found", "error", err)
 		} else {
 			opened := time.Now()
-			d.serve(ctx, &link{id: id, conn: conn, out: make(chan lease.FromAgent, outboxFrames), done: make(chan struct{})})
+			d.serveStream(ctx, &link{id: id, conn: conn, out: make(chan lease.FromAgent, outboxFrames), done: make(chan struct{})})
 			if time.Since(opened) > maxRetry { // only repeated failures need a pause, which would delay a failover
 				continue
 			}
@@ -105,11 +105,11 @@ func (d *Driver) links(ctx context.Context) {
 	}
 }
 
-// serve passes a stream's frames to the state machine until the stream ends.
-func (d *Driver) serve(ctx context.Context, l *link) {
+// serveStream passes a stream's frames to the state machine until the stream ends.
+func (d *Driver) serveStream(ctx context.Context, l *link) {
 	defer context.AfterFunc(ctx, l.close)()
 	defer l.close()
-	if !postEvent(ctx, d.turns, turn{l, StreamUp{Stream: l.id}}) {
+	if !postEvent(ctx, d.turns, streamEvent{l, StreamUp{Stream: l.id}}) {
 		return
 	}
 	var writer sync.WaitGroup
@@ -121,26 +121,26 @@ func (d *Driver) serve(ctx context.Context, l *link) {
 			break
 		}
 		to := d.turns
-		if f.Grant != nil && d.holds(f.Grant.Session) {
+		if f.Grant != nil && d.isGrantedSession(f.Grant.Session) {
 			to = d.grants
 		}
-		if !postEvent(ctx, to, turn{l, Received{Stream: l.id, Frame: f}}) {
+		if !postEvent(ctx, to, streamEvent{l, Received{Stream: l.id, Frame: f}}) {
 			break
 		}
 	}
 	l.close()
 	writer.Wait()
-	postEvent(ctx, d.turns, turn{l, StreamDown{Stream: l.id}})
+	postEvent(ctx, d.turns, streamEvent{l, StreamDown{Stream: l.id}})
 }
 
-// holds reports whether a session is the current one, whose grants may overtake earlier frames.
-func (d *Driver) holds(s sup.Session) bool {
+// isGrantedSession reports whether a session is the current one, whose grants may overtake earlier frames.
+func (d *Driver) isGrantedSession(s sup.Session) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.status.Session == s && d.status.Deadline != 0
 }
 
-func postEvent(ctx context.Context, to chan<- turn, t turn) bool {
+func postEvent(ctx context.Context, to chan<- streamEvent, t streamEvent) bool {
 	select {
 	case to <- t:
 		return true
