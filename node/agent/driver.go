@@ -47,25 +47,25 @@ var errFenced = errors.New("children did not stop when their lease expired")
 //	d.Use(exec, "exec")
 //	err = d.Run(ctx)
 type Driver struct {
-	o         Options
-	log       hclog.Logger
-	gate      *gate
-	inbox     *inbox
-	turns     chan streamEvent
-	grants    chan streamEvent // handled before turns
-	memory    chan Remember    // state to persist
-	failed    chan error
-	calls     chan func()   // see call
-	search    time.Duration // how long one search for the leader may take
-	behaviors map[string]Runner
+	o             Options
+	log           hclog.Logger
+	gate          *gate
+	inbox         *inbox
+	streamEvents  chan streamEvent
+	grants        chan streamEvent // handled before streamEvents
+	unsaved       chan Remember    // state to persist
+	failed        chan error
+	calls         chan func()   // see call
+	searchTimeout time.Duration // how long one search for the leader may take
+	behaviors     map[string]Runner
 
 	// These fields belong to the goroutine of Run.
-	machine *Machine
-	link    *link
-	rang    <-chan struct{}
-	unwake  func()
-	orders  orderCount
-	err     error
+	machine   *Machine
+	link      *link
+	timer     <-chan struct{}
+	stopTimer func()
+	orders    orderCount
+	err       error
 
 	progress         chan RestartProgress // of the latest Restart
 	paused, exported bool
@@ -85,8 +85,8 @@ type Driver struct {
 func NewDriver(o Options) *Driver {
 	d := &Driver{
 		o: o, log: o.Logger, inbox: newInbox(), behaviors: map[string]Runner{},
-		turns: make(chan streamEvent, inboxFrames), grants: make(chan streamEvent, maxGrants), memory: make(chan Remember, 1), failed: make(chan error, 1),
-		search: time.Duration(max(o.Agent.Settings.LeaseTTL, int64(time.Second))), unwake: func() {},
+		streamEvents: make(chan streamEvent, inboxFrames), grants: make(chan streamEvent, maxGrants), unsaved: make(chan Remember, 1), failed: make(chan error, 1),
+		searchTimeout: time.Duration(max(o.Agent.Settings.LeaseTTL, int64(time.Second))), stopTimer: func() {},
 		calls: make(chan func()), closing: make(chan struct{}), left: make(chan struct{}), ended: make(chan struct{}),
 	}
 	d.gate = newGate(o.Clock, d.inbox.put, func(why string) {
@@ -118,7 +118,7 @@ func (d *Driver) Use(r Runner, behaviors ...string) {
 // Run runs the agent until ctx is done, Close is called, the node has left or an error occurs. It
 // closes all runners before it returns.
 func (d *Driver) Run(ctx context.Context) error {
-	if !d.begin() {
+	if !d.prepareRun() {
 		return errors.New("the agent is closed or already running")
 	}
 	defer close(d.ended)
@@ -126,27 +126,27 @@ func (d *Driver) Run(ctx context.Context) error {
 	defer cancel()
 
 	if m := d.machine; m.deadline != 0 { // imported
-		d.do(Lease{Session: m.session, Deadline: m.deadline, Fence: m.fenceBudget})
+		d.perform(Lease{Session: m.session, Deadline: m.deadline, Fence: m.fenceBudget})
 	}
-	var others, fence sync.WaitGroup
-	fencing, unfence := context.WithCancel(context.Background()) // the gate must run until the runners have closed
-	fence.Go(func() { d.gate.run(fencing) })
+	var others, gateDone sync.WaitGroup
+	gateCtx, stopGate := context.WithCancel(context.Background()) // the gate must run until the runners have closed
+	gateDone.Go(func() { d.gate.run(gateCtx) })
 	others.Go(func() { d.maintainStream(ctx) })
-	others.Go(func() { d.remember(ctx) })
+	others.Go(func() { d.persistLoop(ctx) })
 
 	d.loop(ctx)
 
 	cancel()
 	others.Wait()
-	d.unwake()
+	d.stopTimer()
 	d.closeRunners()
-	unfence()
-	fence.Wait()
+	stopGate()
+	gateDone.Wait()
 	return d.err
 }
 
-// begin reports whether Run may run.
-func (d *Driver) begin() bool {
+// prepareRun reports whether Run may run.
+func (d *Driver) prepareRun() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	select {
@@ -188,18 +188,18 @@ func (d *Driver) Close() {
 	<-d.ended
 }
 
-// leaveBound is the timeout of Leave when its context has no deadline.
-const leaveBound = 30 * time.Second
+// defaultLeaveTimeout is the timeout of Leave when its context has no deadline.
+const defaultLeaveTimeout = 30 * time.Second
 
 // Leave hands the children over to other nodes before ctx's deadline, and then stops the agent
 // (P3). It returns the children that were stopped in place instead.
 func (d *Driver) Leave(ctx context.Context) (kept []sup.Key, err error) {
-	span := leaveBound
+	timeout := defaultLeaveTimeout
 	if at, ok := ctx.Deadline(); ok {
-		span = time.Until(at)
+		timeout = time.Until(at)
 	}
-	span -= min(span/10, time.Second) // to return before ctx ends, on a busy machine too
-	d.inbox.put(Leave{By: d.o.Clock.Now() + int64(max(0, span))})
+	timeout -= min(timeout/10, time.Second) // to return before ctx ends, on a busy machine too
+	d.inbox.put(Leave{By: d.o.Clock.Now() + int64(max(0, timeout))})
 	select {
 	case <-d.left:
 		return d.kept, nil
@@ -228,12 +228,12 @@ func (d *Driver) Status() Status {
 func (d *Driver) loop(ctx context.Context) {
 	d.step(Tick{})
 	for !d.status.Over && d.err == nil {
-		events, grants, turns, rang := d.inbox.wake, d.grants, d.turns, d.rang
+		events, grants, streamEvents, timer := d.inbox.wake, d.grants, d.streamEvents, d.timer
 		if d.paused || d.exported {
-			turns = nil
+			streamEvents = nil
 		}
 		if d.exported {
-			events, grants, rang = nil, nil, nil
+			events, grants, timer = nil, nil, nil
 		}
 		select {
 		case <-ctx.Done():
@@ -248,7 +248,7 @@ func (d *Driver) loop(ctx context.Context) {
 			d.drainInbox()
 		case t := <-grants:
 			d.step(t.ev)
-		case t := <-turns:
+		case t := <-streamEvents:
 			if _, up := t.ev.(StreamUp); up {
 				d.link = t.link
 			}
@@ -259,8 +259,8 @@ func (d *Driver) loop(ctx context.Context) {
 					runtime.Gosched() // keep Raft and renewals from queueing behind thousands of new goroutines
 				}
 			}
-		case <-rang:
-			d.rang = nil
+		case <-timer:
+			d.timer = nil
 			d.drainInbox(Tick{})
 		}
 	}
@@ -268,8 +268,8 @@ func (d *Driver) loop(ctx context.Context) {
 
 // Limits per loop iteration, so that renewals are not delayed (F2).
 const (
-	maxTurn   = 512 // events
-	maxOrders = 64  // of a frame
+	maxEventsPerStep = 512 // events
+	maxOrders        = 64  // of a frame
 )
 
 // orderCount is the number of orders since the loop last yielded for them. The loop must not yield after
@@ -291,11 +291,11 @@ func (n *orderCount) yieldAfter(ev Event) bool {
 // drainInbox passes the runners' events to the machine in batches. After a fence there is one batch, so
 // that the machine sees every exit before it decides that one is missing (A3).
 func (d *Driver) drainInbox(more ...Event) {
-	evs, part := append(d.inbox.take(), more...), maxTurn
+	evs, batchSize := append(d.inbox.take(), more...), maxEventsPerStep
 	if d.status.Fenced > 0 {
-		part = max(part, len(evs))
+		batchSize = max(batchSize, len(evs))
 	}
-	for evs := range slices.Chunk(evs, part) {
+	for evs := range slices.Chunk(evs, batchSize) {
 		d.drainGrants()
 		d.step(evs...)
 	}
@@ -339,7 +339,7 @@ func (d *Driver) step(evs ...Event) {
 		}
 	}
 	for _, a := range d.machine.StepAll(evs, d.o.Clock.Now()) {
-		d.do(a)
+		d.perform(a)
 	}
 	s := d.machine.Status()
 	d.logChanges(d.status, s)
@@ -349,32 +349,32 @@ func (d *Driver) step(evs ...Event) {
 }
 
 // logChanges logs significant status changes.
-func (d *Driver) logChanges(was, is Status) {
-	if is.Lapses > was.Lapses {
-		d.log.Warn("lease lapsed; stopping children", "session", was.Session, "reason", is.LastLapse,
-			"children", was.Children-was.Keeps, "kept_running", is.Keeps)
+func (d *Driver) logChanges(prev, cur Status) {
+	if cur.Lapses > prev.Lapses {
+		d.log.Warn("lease lapsed; stopping children", "session", prev.Session, "reason", cur.LastLapse,
+			"children", prev.Children-prev.Keeps, "kept_running", cur.Keeps)
 	}
-	if is.Discarded != was.Discarded && is.Discarded != "" {
-		d.log.Warn("killing commands with on_disconnect: keep", "reason", is.Discarded, "children", was.Keeps)
+	if cur.Discarded != prev.Discarded && cur.Discarded != "" {
+		d.log.Warn("killing commands with on_disconnect: keep", "reason", cur.Discarded, "children", prev.Keeps)
 	}
-	if is.Session != was.Session && !is.Session.IsZero() {
-		d.log.Info("registered", "session", is.Session)
+	if cur.Session != prev.Session && !cur.Session.IsZero() {
+		d.log.Info("registered", "session", cur.Session)
 	}
-	if is.Waiting && !was.Waiting {
+	if cur.Waiting && !prev.Waiting {
 		d.log.Warn("waiting for the node's previous lease to expire: the host has rebooted, or the data directory was copied")
 	}
-	if is.Leaving && !was.Leaving {
-		d.log.Info("leaving the cluster", "children", is.Children)
+	if cur.Leaving && !prev.Leaving {
+		d.log.Info("leaving the cluster", "children", cur.Children)
 	}
-	if is.Differs != was.Differs && is.Differs != "" {
-		d.log.Warn("config file is not up to date: the cluster settings take precedence; change them with `supnode cluster set`", "settings", is.Differs)
+	if cur.Differs != prev.Differs && cur.Differs != "" {
+		d.log.Warn("config file is not up to date: the cluster settings take precedence; change them with `supnode cluster set`", "settings", cur.Differs)
 	}
-	if is.RefusedSpawns > was.RefusedSpawns {
-		d.log.Debug("refused spawn orders", "count", is.RefusedSpawns-was.RefusedSpawns)
+	if cur.RefusedSpawns > prev.RefusedSpawns {
+		d.log.Debug("refused spawn orders", "count", cur.RefusedSpawns-prev.RefusedSpawns)
 	}
 }
 
-func (d *Driver) do(a Action) {
+func (d *Driver) perform(a Action) {
 	switch a := a.(type) {
 	case Send:
 		if d.link != nil && d.link.id == a.Stream {
@@ -424,13 +424,13 @@ func (d *Driver) do(a Action) {
 		d.err = &RejectedError{Why: a.Why, Copy: a.Copy}
 	case Remember:
 		select {
-		case <-d.memory:
+		case <-d.unsaved:
 		default:
 		}
-		d.memory <- a
+		d.unsaved <- a
 	case Wake:
-		d.unwake()
-		d.rang, d.unwake = d.o.Clock.After(a.At)
+		d.stopTimer()
+		d.timer, d.stopTimer = d.o.Clock.After(a.At)
 	}
 }
 
@@ -446,13 +446,13 @@ func (d *Driver) spawn(sp Spawn) {
 	}
 }
 
-// remember persists state in the background so that a slow disk cannot block the machine.
-func (d *Driver) remember(ctx context.Context) {
+// persistLoop persists state in the background so that a slow disk cannot block the machine.
+func (d *Driver) persistLoop(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case a := <-d.memory:
+		case a := <-d.unsaved:
 			if err := d.o.Remember(a); err != nil {
 				d.fail(fmt.Errorf("persist generation %d: %w", a.Gen, err))
 				return

@@ -79,7 +79,7 @@ func (d *Driver) Import(state []byte) error {
 	d.machine, d.status = m, m.Status()
 	// The previous process may not have saved a lease that changed just before the restart, and no
 	// grant will differ from the imported one.
-	d.memory <- Remember{Gen: m.gen, Lease: fsm.Lease{TTL: m.ttl, H: m.renewInterval}}
+	d.unsaved <- Remember{Gen: m.gen, Lease: fsm.Lease{TTL: m.ttl, H: m.renewInterval}}
 	for k, c := range m.children { // any order: a set
 		if !c.keep {
 			d.gate.children[incarnationID{k, c.inc}] = struct{}{}

@@ -84,7 +84,7 @@ func (l *link) write() {
 // maintainStream keeps one stream to the leader open, one after another, until ctx ends.
 func (d *Driver) maintainStream(ctx context.Context) {
 	for id := uint64(1); ctx.Err() == nil; id++ {
-		search, cancel := context.WithTimeout(ctx, d.search)
+		search, cancel := context.WithTimeout(ctx, d.searchTimeout)
 		conn, err := d.o.Connector.Connect(search)
 		cancel()
 		if err != nil {
@@ -109,7 +109,7 @@ func (d *Driver) maintainStream(ctx context.Context) {
 func (d *Driver) serveStream(ctx context.Context, l *link) {
 	defer context.AfterFunc(ctx, l.close)()
 	defer l.close()
-	if !postEvent(ctx, d.turns, streamEvent{l, StreamUp{Stream: l.id}}) {
+	if !postEvent(ctx, d.streamEvents, streamEvent{l, StreamUp{Stream: l.id}}) {
 		return
 	}
 	var writer sync.WaitGroup
@@ -120,7 +120,7 @@ func (d *Driver) serveStream(ctx context.Context, l *link) {
 			d.log.Debug("stream to the leader ended", "leader", l.conn.Leader(), "error", err)
 			break
 		}
-		to := d.turns
+		to := d.streamEvents
 		if f.Grant != nil && d.isGrantedSession(f.Grant.Session) {
 			to = d.grants
 		}
@@ -130,7 +130,7 @@ func (d *Driver) serveStream(ctx context.Context, l *link) {
 	}
 	l.close()
 	writer.Wait()
-	postEvent(ctx, d.turns, streamEvent{l, StreamDown{Stream: l.id}})
+	postEvent(ctx, d.streamEvents, streamEvent{l, StreamDown{Stream: l.id}})
 }
 
 // isGrantedSession reports whether a session is the current one, whose grants may overtake earlier frames.
