@@ -12,11 +12,11 @@ import (
 
 // The bounds of a Machine.
 const (
-	maxChildren        = 1 << 18            // incarnations held at once, and spawns kept until the first grant
-	maxMarks           = 2 * maxChildren    // keys whose highest incarnation is remembered (A5); older ones fall below the floor
+	maxChildren        = 1 << 18            // children on the node; also spawns before the first grant
+	maxMarks           = 2 * maxChildren    // children that have a mark of their own
 	maxReports         = 2 * maxMarks       // reports not yet acknowledged
 	maxPendingRenewals = 128                // renewals not yet answered
-	maxInFlight        = 4 * lease.MaxBatch // reports sent and not acknowledged at a time
+	maxInFlight        = 4 * lease.MaxBatch // reports sent but not yet acknowledged
 	never              = Instant(math.MaxInt64)
 )
 
@@ -37,58 +37,95 @@ type Config struct {
 	Settings  fsm.Settings // from the config file; the cluster's take precedence
 	Lease     fsm.Lease    // last known cluster lease; zero means that of Settings
 	Gen       uint64       // the highest generation remembered
-	Crash     *sup.Crash   // crash of the previous process, if any (S46)
+	Crash     *sup.Crash   // how the previous process crashed, if it did (S46)
 	Seed      uint64       // random nonce seed, different for each process
 	Extension int64        // length of the lease for a restart in place, ns; 0 means 30 s
-	Mutant    Mutant       // for the simulation's proof only; empty in production
+	Mutant    Mutant       // a rule that the simulation disables; empty in production
 }
 
-// Machine is the agent of one process: it holds the lease of a node and decides what may run under it (A1–A5, A7, P3).
-// It is pure: the same events at the same instants give the same actions.
+// Machine is the state machine of one process's agent. It holds the node's lease and decides what
+// may run under it. It is pure: the same events at the same instants give the same actions.
+//
+// All durations are in nanoseconds.
 type Machine struct {
 	cfg Config
+	// now is the time of the current step. It never decreases.
 	now Instant
-	gen uint64 // the highest generation seen
+	// gen is the highest cluster generation that the node has seen. It never decreases, and the
+	// current session is never of an older generation.
+	gen uint64
 
-	session            sup.Session // zero if there is none; a lapsed session never returns (A4)
-	lastSession        sup.Session // the newest session that this process has held
-	deadline           Instant     // 0 = no grant of this session yet
-	grantedUntil       Instant     // the deadline without any extension (U4)
-	fenceBudget        int64       // F of the last grant
-	stagger            int64       // of the last grant
-	ttl, renewInterval int64       // of the last grant or welcome
-	pendingRenewals    []renewal   // oldest first
-	renewSeq           uint64
-	renewAt            Instant
+	// session is the node's current session, or zero if it has none. A session that has lapsed
+	// never becomes current again (A4).
+	session sup.Session
+	// lastSession is the newest session that this process has held. It equals session until that
+	// lapses, and then serves to recognize a leader with an outdated state.
+	lastSession sup.Session
+	// deadline is the end of the lease. Children start only before it, and the session lapses
+	// when it is reached. It is zero without a session and before the session's first grant.
+	// Within a session it only increases, except when an extension is given up.
+	deadline Instant
+	// grantedUntil is the end of the lease according to ordinary grants alone. The deadline is
+	// later only while an extension for a restart in place is in effect (U4).
+	grantedUntil Instant
+	// fenceBudget is the time after the deadline within which fenced children must have exited.
+	// Like stagger, it comes from the latest grant.
+	fenceBudget int64
+	// stagger lengthens and spreads the agent's retries in a large cluster, and is zero in a small
+	// one. It never changes the deadline (L7).
+	stagger int64
+	// ttl and renewInterval are the cluster's lease settings, from the latest grant or Welcome.
+	ttl, renewInterval int64
+	// pendingRenewals are the unanswered renewals of this session, oldest first. A grant counts
+	// only if its renewal is listed here, and removes it, so that no grant counts twice (A1).
+	pendingRenewals []renewal
+	renewSeq        uint64  // the number of the latest renewal
+	renewAt         Instant // when the next renewal is due
 
-	stream       stream
-	leaderTerm   leaderTerm
-	foreignGen   uint64 // of the last session that this process held in another cluster
+	stream     stream
+	leaderTerm leaderTerm
+	// foreignGen is the generation of the last session that this process held in another cluster,
+	// before it followed a recovery into this one. It is zero if the cluster has never changed.
+	foreignGen   uint64
 	registration registerAttempt
-	randomState  uint64
+	randomState  uint64 // the state of nextRandom
 
+	// children has an entry for each incarnation from its Spawn action until its Ended event, so
+	// at most one incarnation of a child runs here. Only addChild and removeChild change the map,
+	// because the digest and the counts below must match it.
 	children     map[sup.Key]*child
-	digest       fsm.SlotDigest  // of children
-	phases       [phaseCount]int // children by phase
-	fenced       int             // children of a lapsed session
-	keepCommands int             // children that survive a lapse
-	actors       int             // children that are not commands
-	exitAt       Instant         // when the process exits if fenced children remain (A3)
-	earlySpawns  []lease.Spawn   // spawns that arrived before the first grant
-	marks        marks
-	reports      reports
+	digest       fsm.SlotDigest  // a hash of the keys and incarnations of all children
+	phases       [phaseCount]int // the number of children in each phase
+	fenced       int             // the number of children that a lapse has killed but that have not exited
+	keepCommands int             // the number of children that survive a lapse
+	actors       int             // the number of children that run in this process
+	// exitAt is when the process exits because a fenced child still runs (A3). It is meaningful
+	// only while fenced is positive.
+	exitAt Instant
+	// earlySpawns are the spawn orders that arrived before the session's first grant, which
+	// starts them. It is empty whenever deadline is set.
+	earlySpawns []lease.Spawn
+	// marks and reports belong to the session. The next session begins without them, unless it
+	// resumes keep commands (K4).
+	marks   marks
+	reports reports
 
 	restart    restart
-	restartSeq uint64 // of the last step
+	restartSeq uint64 // the number of the latest RestartStep
 
-	leave    leave
+	leave leave
+	// finished is set by Exit, Left and Rejected. The machine then ignores all events.
 	finished bool
 
-	actions       []Action
-	wakeAt        Instant // the earliest instant at which something is due
-	scheduledWake Instant // the time of the latest Wake
+	// actions and wakeAt are the results of the current step, and each step begins them afresh.
+	// Everything that waits for a time must therefore call wakeBy in every step.
+	actions []Action
+	wakeAt  Instant // the earliest time at which more work is due, or never
+	// scheduledWake is the time in the latest Wake action, to which the driver's timer is set.
+	scheduledWake Instant
 
-	settingsDiff        string // see Status
+	// The remaining fields only feed Status, which describes them. No decision depends on them.
+	settingsDiff        string
 	lapses              uint64
 	lapseReason         string
 	discardReason       string
@@ -109,7 +146,8 @@ func New(cfg Config) *Machine {
 }
 
 // Step handles one event and returns the actions to perform. now must be read just before the call.
-// The fence is checked first (A3). After Exit, Left or Rejected, Step does nothing.
+// If the lease has expired, Step fences the children before it looks at the event (A3). After Exit,
+// Left or Rejected, Step does nothing.
 func (m *Machine) Step(ev Event, now Instant) []Action {
 	return m.StepAll([]Event{ev}, now)
 }
@@ -125,7 +163,8 @@ func (m *Machine) StepAll(evs []Event, now Instant) []Action {
 		m.lapseIfExpired()
 	}
 	for _, ev := range evs {
-		if m.handle(ev); m.finished {
+		m.handle(ev)
+		if m.finished {
 			break
 		}
 	}
@@ -138,7 +177,8 @@ func (m *Machine) StepAll(evs []Event, now Instant) []Action {
 	if !m.finished {
 		m.advanceLeave()
 	}
-	if !m.finished && m.wakeAt != never && (m.wakeAt != m.scheduledWake || tick) {
+	timerIsStale := m.wakeAt != m.scheduledWake || tick // a Tick has used up the timer
+	if !m.finished && m.wakeAt != never && timerIsStale {
 		m.scheduledWake = m.wakeAt
 		m.emit(Wake{At: m.wakeAt})
 	}
@@ -166,7 +206,8 @@ func (m *Machine) handle(ev Event) {
 			m.lapse("the guardian's timer fired")
 		}
 	case GuardianLost:
-		// Its children are placed again, as one uncounted event (A6): a new session frees all slots at once.
+		// The commands died with the guardian. A new session frees all of their slots at once, so
+		// that their restarts do not count as crashes (A6).
 		m.endSession("the guardian was lost")
 	case ClusterChanged:
 		m.foreignGen, m.leaderTerm = m.lastSession.Gen, leaderTerm{}
@@ -202,13 +243,14 @@ func (m *Machine) wakeBy(at Instant) { m.wakeAt = min(m.wakeAt, at) }
 
 func (m *Machine) emit(a Action) { m.actions = append(m.actions, a) }
 
-// finish emits the last action.
+// finish emits the machine's final action.
 func (m *Machine) finish(a Action) {
 	m.emit(a)
 	m.finished = true
 }
 
-// observeGeneration records a generation. A newer one ends the session (A4).
+// observeGeneration records a generation that the leader has named. A newer one means that the
+// cluster was restored and no longer knows the session, which therefore ends (A4).
 func (m *Machine) observeGeneration(gen uint64) {
 	if gen <= m.gen {
 		return
@@ -228,6 +270,7 @@ func (m *Machine) adoptLeaseSettings(ttl, h int64) {
 	}
 }
 
+// remember has the generation and the lease settings saved for the node's next process.
 func (m *Machine) remember() {
 	m.emit(Remember{Gen: m.gen, Lease: fsm.Lease{TTL: m.ttl, H: m.renewInterval}})
 }
