@@ -41,11 +41,11 @@ type (
 		ExitStatus    int    // see supervisor.Exit
 		LeftProcesses bool
 		InitFailed    bool
-		Unfit         bool // the node could not start it at all, or cannot read its state
+		Unfit         bool // this node could not start the child at all, or cannot read its state
 		RolledBack    bool // see fsm.Report
 	}
-	// Hanging reports that a stopped incarnation's code has not returned (S14). Ended follows if it
-	// does.
+	// Hanging reports that a stopped incarnation's code has not returned although it was
+	// killed (S14). Ended follows if it ever returns.
 	Hanging struct {
 		Key sup.Key
 		Inc sup.Incarnation
@@ -59,7 +59,8 @@ type (
 		Start   *fsm.StartProgress // set instead if the command is still starting
 	}
 	// GuardianLapsed reports that the guardian's timer fired before a renewal reached it (A6).
-	// Session is the affected session, or zero if unknown.
+	// The gate reports its own timer in the same way. Session is the affected session, or zero if
+	// unknown.
 	GuardianLapsed struct{ Session sup.Session }
 	// GuardianLost reports that the guardian and its commands have died. It precedes their Ended
 	// events, so that they do not count as crashes (A6).
@@ -99,7 +100,8 @@ type (
 	Hangup struct{ Stream uint64 }
 	// Spawn starts an incarnation; Started or Ended follows.
 	Spawn struct{ lease.Spawn }
-	// Stop asks an incarnation to stop; after Timeout (0 at once, -1 never) it is killed. Ended follows.
+	// Stop asks an incarnation to stop, and kills it after Timeout nanoseconds. Zero kills it at
+	// once, and -1 never does. Ended follows.
 	Stop struct {
 		Key     sup.Key
 		Inc     sup.Incarnation
@@ -121,7 +123,8 @@ type (
 	// Fence kills all children except keep commands and stops message dispatch. Ended follows for
 	// each.
 	Fence struct{}
-	// Exit terminates the process because a child outlived the deadline + F (A3).
+	// Exit terminates the process because a child still runs when the fence budget after the
+	// lease's deadline is used up (A3).
 	Exit struct{ Why string }
 	// Left reports that the node has left and the process may exit. Kept lists the children stopped
 	// in place.
@@ -158,8 +161,8 @@ func (Remember) agentAction() {}
 func (Wake) agentAction()     {}
 
 // Runner runs the incarnations of some behaviors. Its methods must not block. It reports Started,
-// Ended, Hanging, Rechecked, GuardianLapsed and GuardianLost to its sink, which never blocks and may be called
-// from within a method.
+// Ended, Hanging, Rechecked, GuardianLapsed and GuardianLost to its sink, which never blocks and may
+// be called from within a method.
 //
 // Stop and Kill ignore unknown incarnations; of two Stops, the earlier deadline applies. Calls to
 // Lease, Spawn and Fence are serialized, but Stop and Kill may be concurrent with them.
