@@ -7,19 +7,23 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// renewal is an unanswered Renew. The lease counts from the time at which it was sent.
+// renewal is a Renew that the leader has not answered.
 type renewal struct {
-	seq    uint64
-	sentAt Instant // s of A1: read before it was sent
+	seq uint64
+	// The lease counts from this time, which is read before the renewal is sent. It therefore ends
+	// here before it ends for the leader, which counts from the renewal's arrival (A1).
+	sentAt Instant
 }
 
-// renew asks for a grant once every H, and at once after a registration and on a new stream (A1).
+// renew asks for a grant once in every renewal interval, and at once after a registration and on a
+// new stream (A1).
 func (m *Machine) renew() {
 	if m.session.IsZero() || !m.hasLeader() {
 		return
 	}
 	if m.now >= m.renewAt {
-		m.renewAt = m.now + m.renewPeriod() - (m.now-m.renewAt)%m.renewPeriod() // a late renewal keeps the phase
+		// A late renewal does not shift the later ones, so the agents' renewals stay spread out.
+		m.renewAt = m.now + m.renewPeriod() - (m.now-m.renewAt)%m.renewPeriod()
 		m.sendRequest(m.newRenewal())
 	}
 	m.wakeBy(m.renewAt)
@@ -34,7 +38,7 @@ func (m *Machine) newRenewal() lease.FromAgent {
 	m.pendingRenewals = append(m.pendingRenewals, renewal{seq: m.renewSeq, sentAt: m.now})
 	left := m.leaseLeft()
 	if m.restart.stage == retracting {
-		left = min(left, 1) // urgent, because the restart ends with the next grant
+		left = min(left, 1) // ask for an urgent grant, because it ends the restart
 	}
 	return lease.FromAgent{Renew: &lease.Renew{Session: m.session, Seq: m.renewSeq, Left: left}}
 }
@@ -42,7 +46,8 @@ func (m *Machine) newRenewal() lease.FromAgent {
 // handleGrant extends the deadline to TTL after the renewal was sent, regardless of when the grant
 // arrived (A1).
 func (m *Machine) handleGrant(g lease.Grant) {
-	if m.session.IsZero() || g.Session != m.session || g.TTL <= 0 || g.Fence < 0 {
+	malformed := g.TTL <= 0 || g.Fence < 0
+	if !m.isCurrentSession(g.Session) || malformed {
 		return
 	}
 	i := slices.IndexFunc(m.pendingRenewals, func(r renewal) bool { return r.seq == g.Seq })
@@ -74,6 +79,10 @@ func (m *Machine) handleGrant(g lease.Grant) {
 	}
 }
 
+// isCurrentSession reports whether the node has a session, and s is that session.
+func (m *Machine) isCurrentSession(s sup.Session) bool { return !m.session.IsZero() && s == m.session }
+
+// setDeadline moves the end of the lease and tells the gate and the runners.
 func (m *Machine) setDeadline(at Instant) {
 	m.deadline = at
 	m.emit(Lease{Session: m.session, Deadline: at, Fence: m.fenceBudget})
@@ -95,26 +104,29 @@ func (m *Machine) hasLease() bool {
 	return m.leaseLeft() > 0
 }
 
-// renewPeriod is H.
+// renewPeriod returns the renewal interval, but at least a millisecond. Other unanswered requests
+// are repeated at this interval too.
 func (m *Machine) renewPeriod() int64 { return max(m.renewInterval, 1e6) }
 
-// lapseIfExpired stops the children if the lease has expired (A3). It runs before every event.
+// lapseIfExpired ends the session if the lease has expired. It runs at the beginning of every step,
+// so that no event is handled under an expired lease (A3).
 func (m *Machine) lapseIfExpired() {
 	if m.deadline != 0 && m.now >= m.deadline && !m.mutant(NoSelfFence) {
 		m.lapse("the lease was not renewed in time")
 	}
 }
 
-// lapse ends the session permanently and fences its children (A3, A4). The process exits if any
-// remain at exitAt.
+// lapse ends the session permanently and fences its children, except for keep commands (A3, A4). The
+// process exits if a fenced child still runs at exitAt.
 func (m *Machine) lapse(why string) {
 	if m.session.IsZero() {
 		return
 	}
 	m.lapses++
 	m.lapseReason = why
-	if m.fenced = len(m.children) - m.keepCommands; m.fenced > 0 {
-		for _, c := range m.children { // any order: each is marked independently
+	m.fenced = len(m.children) - m.keepCommands
+	if m.fenced > 0 {
+		for _, c := range m.children { // any order: each is changed independently
 			c.fenced = !c.keep
 		}
 		m.exitAt = Lease{Deadline: m.deadline, Fence: m.fenceBudget}.exitAt(m.now)
@@ -128,12 +140,16 @@ func (m *Machine) lapse(why string) {
 	m.emit(Fence{})
 }
 
-// graceAfterPause is F/2 of the default lease, in ns.
+// graceAfterPause is half of the fence budget of the default lease, in ns.
 const graceAfterPause = 250e6
 
-// Grace returns how long a process that notices the end of the lease at the given time may take to read
-// its guardian's confirmations (A3). The protocol does not rule out an overlap after a pause of more than
-// F + δ. A short F/2 would then mostly kill nodes that are about to recover, and their keep commands.
+// Grace returns how long a process that notices the end of the lease at the given time may take to
+// read its guardian's reports that the commands have exited (A3). That is normally half of the fence
+// budget.
+//
+// A process that is more than one and a half fence budgets late was paused for so long that the
+// protocol no longer rules out an overlap. A very short grace would then mostly kill nodes that are
+// about to recover, and their keep commands, so such a process gets at least 250 ms.
 func (l Lease) Grace(noticed Instant) int64 {
 	if noticed-l.Deadline > l.Fence+l.Fence/2 {
 		return max(l.Fence/2, graceAfterPause)
