@@ -21,21 +21,56 @@ const (
 
 // child is a local incarnation, from its Spawn action until its Ended event.
 type child struct {
-	inc             sup.Incarnation
-	session         sup.Session
-	phase           phase
-	initialized     bool    // its init has returned
-	pid             int     // a running command's main process
-	readinessSeq    uint64  // changes of its readiness
-	shutdownTimeout int64   // its ShutdownTimeout, ns; -1 = infinity
-	killAt          Instant // kill deadline while stopping, or never
-	moving          bool    // stopped for a move that may not be committed yet
-	stoppedInPlace  bool    // stopped in place without an order; Left frees its slot, so its exit is not reported (P3)
-	keep            bool    // survives a lapse
-	fenced          bool    // counted in Machine.fenced
-	confirmStop     bool    // the leader waits for its in-place stop
-	actor           bool    // it runs in this process
-	withheld        bool    // stopped in place for a restart, so its exit is reported with the others
+	inc sup.Incarnation
+	// session is the session in which the child started. It differs from the machine's only for a
+	// fenced child, or for a keep command that has survived a lapse.
+	session sup.Session
+	// phase only moves forward, and may skip running. It is changed by setPhase, which keeps
+	// Machine.phases in step.
+	phase phase
+	// initialized is set once the child's init has returned, even if it is stopping by then.
+	initialized bool
+	pid         int // the main process of a command, once it is initialized
+	// readinessSeq numbers the child's readiness reports, so that the acknowledgment of an older
+	// report does not remove a newer one.
+	readinessSeq    uint64
+	shutdownTimeout int64 // from its spec, in ns; -1 means no limit
+	// killAt is when the runner kills a stopping child, or never. Further stops can only make it
+	// earlier. It is meaningless in other phases.
+	killAt Instant
+
+	actor  bool // it runs in this process; otherwise it is a command
+	keep   bool // it is a keep command, which survives a lapse; endSession clears this
+	fenced bool // a lapse has killed it, and Machine.fenced counts it; never set together with keep
+
+	// The remaining fields say why the child is stopping, which decides how its exit is reported.
+
+	// moving means that the child is stopping in order to start elsewhere. Its exit is reported as
+	// ReportMoved, because the leader's Move may not be committed yet (P3).
+	moving bool
+	// stoppedInPlace means that the node is leaving and could not move the child. Its exit is not
+	// reported, because the end of the session frees its slot (P3).
+	stoppedInPlace bool
+	// confirmStop means that the leader ordered the stop in place, and waits for a confirmation
+	// before it stops the next child in the tree's order (P4).
+	confirmStop bool
+	// withheld means that the child is an actor that stops for a restart in place. Its exit is
+	// reported together with those of the other actors (U3).
+	withheld bool
+}
+
+// isBeingTerminated reports whether the child is stopping because of an ordinary stop order, rather
+// than for a move or because the node is leaving.
+func (c *child) isBeingTerminated() bool {
+	return c.phase == stopping && !c.moving && !c.stoppedInPlace
+}
+
+// findChild returns the child with key k if it is the incarnation inc, and otherwise nil.
+func (m *Machine) findChild(k sup.Key, inc sup.Incarnation) *child {
+	if c := m.children[k]; c != nil && c.inc == inc {
+		return c
+	}
+	return nil
 }
 
 // Holding returns the incarnations on this node, sorted by key.
@@ -48,13 +83,15 @@ func (m *Machine) Holding() []lease.Held {
 	return held
 }
 
-// handleSpawn starts an incarnation if the session matches, the lease is valid and it is new (A5).
+// handleSpawn carries out a spawn order. It starts the incarnation only if the order is for the
+// current session, the lease is valid, and the incarnation is newer than the child's mark (A5).
 func (m *Machine) handleSpawn(sp lease.Spawn) {
-	if m.session.IsZero() || m.leave.active || (sp.Session != m.session && !m.mutant(SpawnWithoutSession)) {
+	otherSession := sp.Session != m.session && !m.mutant(SpawnWithoutSession)
+	if m.session.IsZero() || m.leave.active || otherSession {
 		m.refusedSpawns++
 		return
 	}
-	if m.deadline == 0 { // before the first grant nothing runs (A4)
+	if m.deadline == 0 { // nothing runs before the session's first grant (A4)
 		if len(m.earlySpawns) < maxChildren {
 			m.earlySpawns = append(m.earlySpawns, sp)
 		} else {
@@ -62,7 +99,9 @@ func (m *Machine) handleSpawn(sp lease.Spawn) {
 		}
 		return
 	}
-	if !m.hasLease() || m.restart.active() && sp.Behavior != sup.ExecBehavior { // U3
+	// An actor would not survive the replacement of the process (U3).
+	actorDuringRestart := m.restart.active() && sp.Behavior != sup.ExecBehavior
+	if !m.hasLease() || actorDuringRestart {
 		m.refusedSpawns++
 		return
 	}
@@ -79,9 +118,9 @@ func (m *Machine) handleSpawn(sp lease.Spawn) {
 		if c.initialized && c.phase == running {
 			m.queueReport(fsm.Report{Key: sp.Key, Inc: c.inc, Kind: fsm.ReportRunning, PID: c.pid})
 		}
-	case c != nil: // an older incarnation, or its predecessor's exit is still unreported
+	case c != nil: // another incarnation still runs here; the leader repeats a valid order
 		m.refusedSpawns++
-	case !m.marks.isNew(sp.Key, sp.Inc):
+	case !m.marks.isNew(sp.Key, sp.Inc): // this incarnation or a later one was already started or stopped
 		if !m.reports.resendExit(sp.Key, sp.Inc) {
 			m.refusedSpawns++
 			if m.marks.forgotten(sp.Key) {
@@ -98,9 +137,13 @@ func (m *Machine) handleSpawn(sp lease.Spawn) {
 	}
 }
 
+// startChild records the incarnation in the mark, so that it starts only once, and has it started.
 func (m *Machine) startChild(sp lease.Spawn) {
 	m.marks.raise(sp.Key, sp.Inc)
-	m.addChild(sp.Key, &child{inc: sp.Inc, session: m.session, shutdownTimeout: sp.ShutdownTimeout, keep: sp.Keep, actor: sp.Behavior != sup.ExecBehavior})
+	m.addChild(sp.Key, &child{
+		inc: sp.Inc, session: m.session, shutdownTimeout: sp.ShutdownTimeout,
+		keep: sp.Keep, actor: sp.Behavior != sup.ExecBehavior,
+	})
 	m.emit(Spawn{sp})
 }
 
@@ -116,25 +159,29 @@ func (m *Machine) addChild(k sup.Key, c *child) {
 	}
 }
 
-// handleStop raises the mark to e, so that e never starts here again, and reports its exit once nothing
-// of it is running (A5). Stopping needs no lease.
+// handleStop carries out a stop order. It records the incarnation, so that it never starts here
+// again, and reports its exit once nothing of it is running (A5). Stopping needs no lease.
 func (m *Machine) handleStop(st lease.Stop) {
-	if m.session.IsZero() || st.Session != m.session {
+	if !m.isCurrentSession(st.Session) {
 		return
 	}
 	if st.InPlace {
 		m.handleStopInPlace(st)
 		return
 	}
-	m.earlySpawns = slices.DeleteFunc(m.earlySpawns, func(sp lease.Spawn) bool { return sp.Key == st.Key && !st.Inc.Less(sp.Inc) })
+	m.earlySpawns = slices.DeleteFunc(m.earlySpawns, func(sp lease.Spawn) bool {
+		return sp.Key == st.Key && !st.Inc.Less(sp.Inc)
+	})
 	c := m.children[st.Key]
 	if c != nil && !st.Inc.Less(c.inc) {
-		c.stoppedInPlace, c.moving = false, st.Move && (c.phase != stopping || c.moving || c.stoppedInPlace)
+		c.moving = st.Move && !c.isBeingTerminated()
+		c.stoppedInPlace = false
 		m.requestStop(st.Key, c, st.Timeout)
 		if c.inc == st.Inc {
-			return
+			return // handleEnded reports the exit
 		}
 	}
+	// The incarnation does not run here. Its spawn order may still be on its way.
 	if !m.mutant(StopWithoutMark) {
 		m.marks.raise(st.Key, st.Inc)
 	}
@@ -168,9 +215,10 @@ func (m *Machine) setPhase(c *child, p phase) {
 	c.phase = p
 }
 
+// handleStarted reports that a child's init has returned.
 func (m *Machine) handleStarted(ev Started) {
-	c := m.children[ev.Key]
-	if c == nil || c.inc != ev.Inc || c.initialized {
+	c := m.findChild(ev.Key, ev.Inc)
+	if c == nil || c.initialized {
 		return
 	}
 	c.initialized, c.pid = true, ev.PID
@@ -183,16 +231,17 @@ func (m *Machine) handleStarted(ev Started) {
 	}
 }
 
+// handleEnded forgets a child that has exited, and reports how it ended.
 func (m *Machine) handleEnded(ev Ended) {
-	c := m.children[ev.Key]
-	if c == nil || c.inc != ev.Inc {
+	c := m.findChild(ev.Key, ev.Inc)
+	if c == nil {
 		return
 	}
 	m.removeChild(ev.Key, c)
 	if c.confirmStop {
 		m.leave.confirmations = append(m.leave.confirmations, lease.Held{Key: ev.Key, Inc: ev.Inc})
 	}
-	if c.stoppedInPlace || !m.leaderTracks(c) {
+	if !m.reportsExit(c) {
 		m.noteStoppedInPlace(ev.Key, c.stoppedInPlace && ev.Reason == sup.ExitKilled)
 		return
 	}
@@ -203,24 +252,32 @@ func (m *Machine) handleEnded(ev Ended) {
 	case c.phase == starting && ev.Reason != sup.ExitNodeDown: // losing the guardian is not an init failure (A6)
 		kind = fsm.ReportInitFailed
 	}
-	if ev.Reason == sup.ExitError && ev.Cause == "" { // Apply would look for a cause in the program's own text
+	// Without a cause, Apply would derive one from the detail, which can quote the program.
+	if ev.Reason == sup.ExitError && ev.Cause == "" {
 		ev.Cause = "failed with an error"
 		if kind == fsm.ReportInitFailed {
 			ev.Cause = "failed to start"
 		}
 	}
-	exit := fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: kind, Reason: ev.Reason, Detail: fsm.KeptText(ev.Detail), Output: fsm.KeptText(ev.Output),
-		Cause: fsm.KeptText(ev.Cause), ExitStatus: ev.ExitStatus, LeftProcesses: ev.LeftProcesses, RolledBack: ev.RolledBack,
-		Unfit: ev.Unfit && kind != fsm.ReportMoved, Unleased: c.keep && !m.hasLease()}
+	exit := fsm.Report{
+		Key: ev.Key, Inc: ev.Inc, Kind: kind, Reason: ev.Reason,
+		Detail: fsm.KeptText(ev.Detail), Output: fsm.KeptText(ev.Output), Cause: fsm.KeptText(ev.Cause),
+		ExitStatus: ev.ExitStatus, LeftProcesses: ev.LeftProcesses, RolledBack: ev.RolledBack,
+		Unfit: ev.Unfit && kind != fsm.ReportMoved, Unleased: c.keep && !m.hasLease(),
+	}
 	if !c.actor || !m.recordActorExit(c, exit) {
 		m.reports.add(exit, c.keep)
 	}
 }
 
+// reportsExit reports whether the leader is told when the child exits. It is not told about a child
+// that was fenced or stopped in place, because the end of the session frees that child's slot.
+func (m *Machine) reportsExit(c *child) bool { return !c.stoppedInPlace && m.leaderTracks(c) }
+
 // handleHanging reports a hanging child, unless it is being stopped in place or was fenced.
 func (m *Machine) handleHanging(ev Hanging) {
-	c := m.children[ev.Key]
-	if c == nil || c.inc != ev.Inc || c.stoppedInPlace || !m.leaderTracks(c) || m.reports.full() {
+	c := m.findChild(ev.Key, ev.Inc)
+	if c == nil || !m.reportsExit(c) || m.reports.full() {
 		return
 	}
 	m.queueReport(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportHanging})
@@ -228,14 +285,21 @@ func (m *Machine) handleHanging(ev Hanging) {
 
 // handleRechecked reports a change of readiness. It supersedes an earlier one that is unacknowledged.
 func (m *Machine) handleRechecked(ev Rechecked) {
-	c := m.children[ev.Key]
-	if c == nil || c.inc != ev.Inc || c.phase != running && ev.Start == nil || !m.leaderTracks(c) {
+	c := m.findChild(ev.Key, ev.Inc)
+	if c == nil {
+		return
+	}
+	hasReadiness := c.phase == running || ev.Start != nil // a slow start reports its progress instead
+	if !hasReadiness || !m.leaderTracks(c) {
 		return
 	}
 	c.readinessSeq++
 	m.reports.remove(reportID{ev.Key, ev.Inc, fsm.ReportReadiness})
 	m.reports.compact()
-	m.queueReport(fsm.Report{Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportReadiness, Seq: c.readinessSeq, Detail: fsm.KeptText(ev.Unready), Start: ev.Start})
+	m.queueReport(fsm.Report{
+		Key: ev.Key, Inc: ev.Inc, Kind: fsm.ReportReadiness,
+		Seq: c.readinessSeq, Detail: fsm.KeptText(ev.Unready), Start: ev.Start,
+	})
 }
 
 // removeChild forgets a child that has exited.
