@@ -7,11 +7,16 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// marks is the highest incarnation of each key that was started or stopped in the session (A5). It is bounded: the lowest
-// are forgotten in favour of a floor, and what is not above the floor counts as seen.
+// marks records, for each child, the highest incarnation that was started or stopped in this session.
+// Only a higher one may start, so a late or repeated spawn order has no effect (A5).
+//
+// A child's mark never decreases. To bound the memory, prune replaces the lowest marks with a common
+// floor. That can refuse an incarnation that never ran here, but never admits one that did.
 type marks struct {
+	// highest has at most maxMarks entries, and all of them are above floor.
 	highest map[sup.Key]sup.Incarnation
-	floor   sup.Incarnation
+	// floor is the mark of every child that has no entry in highest.
+	floor sup.Incarnation
 }
 
 func newMarks() marks { return marks{highest: map[sup.Key]sup.Incarnation{}} }
@@ -30,7 +35,7 @@ func (m *marks) forgotten(k sup.Key) bool {
 	return !ok
 }
 
-// raise lifts the mark of k to inc; it never falls.
+// raise sets the mark of k to inc, unless it is already higher.
 func (m *marks) raise(k sup.Key, inc sup.Incarnation) {
 	if m.isNew(k, inc) {
 		m.highest[k] = inc
@@ -51,7 +56,7 @@ func (m *marks) prune() {
 		return cmp.Or(cmp.Compare(a.Gen, b.Gen), cmp.Compare(a.Index, b.Index))
 	})
 	m.floor = all[len(all)/2]
-	for k, inc := range m.highest { // any order: each is judged alone
+	for k, inc := range m.highest { // any order: each is compared with the floor independently
 		if !m.floor.Less(inc) {
 			delete(m.highest, k)
 		}
