@@ -6,36 +6,52 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// stream is the one sync stream to a leader that is in use.
+// stream is the machine's state for the current stream to a leader. It is reset whenever a stream
+// opens or closes, so nothing in it describes an earlier leader.
 type stream struct {
-	id              uint64  // 0 = none
-	welcomedAt      Instant // when the Welcome arrived, or 0
-	leader          sup.NodeName
-	gen             uint64      // the leader's generation
-	nodeSession     sup.Session // the leader's view of the session, which Register must name
-	sentDigest      bool        // the last Hello carried a digest
-	listAt          Instant     // when to send the list, because the digest did not match; 0 = never
-	granted         bool        // a grant has arrived since it opened
-	deposed         bool        // a deposed leader: its term or our session there is outdated
-	unansweredSince Instant     // when the oldest unanswered request was sent; 0 = none
+	// id is the driver's number for the stream, or zero if no stream is open.
+	id uint64
+	// welcomedAt is when the leader's Welcome arrived, or zero before that. The Welcome sets the
+	// next four fields.
+	welcomedAt Instant
+	leader     sup.NodeName
+	gen        uint64 // the leader's generation
+	// nodeSession is the session that the leader's state has for this node. A Register must name
+	// it as the session to replace, so that a delayed Register cannot end a later one (A4).
+	nodeSession sup.Session
+	// deposed means that the leader has an older term, or knows an older session of this node,
+	// than the agent has seen. Its orders are ignored and the stream is closed.
+	deposed bool
+	// sentDigest means that the latest Hello carried a digest instead of the list of children.
+	sentDigest bool
+	// listAt is when to send that list because the digest did not match, or zero if it is not needed.
+	listAt  Instant
+	granted bool // a grant has arrived since the stream opened
+	// unansweredSince is when the first request after the leader's last frame was sent, or zero if
+	// there is none. checkStream closes a stream that stays silent for too long after it.
+	unansweredSince Instant
 }
 
-// leaderTerm is the newest term of the newest generation that has welcomed us.
+// leaderTerm identifies the newest leader that has welcomed this node. Raft terms are comparable
+// only within a generation.
 type leaderTerm struct{ gen, term uint64 }
 
-// registerAttempt is the newest Register that is not answered.
+// registerAttempt is the newest Register, while it is unanswered. Answers to earlier ones are
+// ignored, because a later Register may already have replaced the sessions that they name (A4).
 type registerAttempt struct {
-	nonce   uint64 // 0 = none
-	stream  uint64
+	nonce   uint64 // identifies the answer; zero if none is expected
+	stream  uint64 // the stream on which it was sent; a new stream causes a new attempt at once
 	retryAt Instant
-	resumes bool
+	resumes bool // it asks to carry the keep commands over into the new session (K3)
 }
 
-// hasLeader reports whether the stream leads to a leader that is not known to be outdated.
+// hasLeader reports whether the stream leads to a leader that has sent its Welcome and is not known
+// to be outdated.
 func (m *Machine) hasLeader() bool {
 	return m.stream.welcomedAt != 0 && !m.stream.deposed && m.stream.gen >= m.gen
 }
 
+// streamUp begins to use a new stream: it renews the lease and introduces the node.
 func (m *Machine) streamUp(id uint64) {
 	if id <= m.stream.id {
 		return
@@ -55,7 +71,10 @@ func (m *Machine) streamUp(id uint64) {
 // sendHello reports what runs here. A digest spares a new leader from reading the children of a
 // large cluster all at once, while every lease is about to expire.
 func (m *Machine) sendHello(digest bool) {
-	h := lease.Hello{Node: m.cfg.Node, ID: m.cfg.ID, Instance: m.cfg.Instance, Gen: m.gen, Session: m.session, Settings: m.cfg.Settings}
+	h := lease.Hello{
+		Node: m.cfg.Node, ID: m.cfg.ID, Instance: m.cfg.Instance,
+		Gen: m.gen, Session: m.session, Settings: m.cfg.Settings,
+	}
 	if !m.session.IsZero() {
 		if digest {
 			h.Digest = m.digest
@@ -98,7 +117,7 @@ func (m *Machine) send(f lease.FromAgent) {
 	}
 }
 
-// sendRequest sends a frame that a leader answers.
+// sendRequest sends a frame that the leader must answer, and starts the timeout for its silence.
 func (m *Machine) sendRequest(f lease.FromAgent) {
 	if m.stream.unansweredSince == 0 {
 		m.stream.unansweredSince = m.now
@@ -106,8 +125,8 @@ func (m *Machine) sendRequest(f lease.FromAgent) {
 	m.send(f)
 }
 
-// handleFrame handles a frame. Parts that name a session, nonce or incarnation are valid on any
-// stream; the others count only on the current one.
+// handleFrame handles a frame from a leader. Parts that name a session, nonce or incarnation are
+// valid on any stream; the others count only on the current one.
 func (m *Machine) handleFrame(id uint64, f lease.ToAgent) {
 	current := id != 0 && id == m.stream.id
 	if current {
@@ -162,15 +181,17 @@ func (m *Machine) handleFrame(id uint64, f lease.ToAgent) {
 	}
 }
 
-// handleWelcome handles the leader's view of this node. A different live session is a lapse (A4).
+// handleWelcome handles the leader's answer to a Hello. The session lapses unless the leader's state
+// has the same session, and has it as live (A4).
 func (m *Machine) handleWelcome(w lease.Welcome) {
 	if w.Refused != "" {
 		m.reject(Rejected{Why: w.Refused})
 		return
 	}
 	if w.Gen == m.foreignGen && w.Gen != 0 {
-		// The node missed the hold, in which the leader would have raised the generation. Sessions
-		// must increase within a process, and a Bump now would stop the whole cluster (Q6).
+		// This cluster uses the same generation as the one that the node came from. The leader would
+		// have raised it during the hold after the restore, but the node missed that. Sessions must
+		// increase within a process, and a Bump now would stop the whole cluster (Q6).
 		m.reject(Rejected{Why: "the cluster was restored again while this node was disconnected; restart supnode to join it"})
 		return
 	}
@@ -178,9 +199,7 @@ func (m *Machine) handleWelcome(w lease.Welcome) {
 	m.settingsDiff = w.Differs
 	s := &m.stream
 	s.welcomedAt, s.leader, s.gen, s.nodeSession = max(m.now, 1), w.Leader, w.Gen, w.Current
-	// An operator may remove a node while it is away, which also ends a session that was never granted: that has no deadline.
-	removed := w.Current.IsZero() && (m.session.IsZero() || m.deadline == 0)
-	s.deposed = w.Gen == m.leaderTerm.gen && w.Term < m.leaderTerm.term || w.Gen == m.lastSession.Gen && w.Current.Less(m.lastSession) && !removed
+	s.deposed = m.isFromDeposedLeader(w)
 	if !s.deposed && w.Gen >= m.leaderTerm.gen {
 		m.leaderTerm = leaderTerm{gen: w.Gen, term: w.Term}
 	}
@@ -190,12 +209,25 @@ func (m *Machine) handleWelcome(w lease.Welcome) {
 	if m.hasLeader() && (w.Current != m.session || !w.Live) {
 		m.lapse("the cluster has another session for this node")
 	}
-	if s.sentDigest && !w.Matched && !m.session.IsZero() && m.hasLeader() {
+	digestMismatch := s.sentDigest && !w.Matched
+	if digestMismatch && !m.session.IsZero() && m.hasLeader() {
 		s.listAt = m.now + minListDelay*m.stagger + int64(m.nextRandom()%uint64(listPeriod*m.stagger+1))
 	}
 }
 
-// handleRefusal ends the lease if the refusal names this session or a newer generation (A4).
+// isFromDeposedLeader reports whether a Welcome shows an older term, or an older session of this
+// node, than the agent has already seen in the same generation.
+func (m *Machine) isFromDeposedLeader(w lease.Welcome) bool {
+	olderTerm := w.Gen == m.leaderTerm.gen && w.Term < m.leaderTerm.term
+	olderSession := w.Gen == m.lastSession.Gen && w.Current.Less(m.lastSession)
+	// The current leader also knows no session if an operator removed the node while it was away.
+	// The agent's session has then lapsed, or it never had a grant and so no deadline to lapse at.
+	removed := w.Current.IsZero() && (m.session.IsZero() || m.deadline == 0)
+	return olderTerm || olderSession && !removed
+}
+
+// handleRefusal handles a refused renewal. The session lapses if the refusal names it or a newer
+// generation (A4).
 func (m *Machine) handleRefusal(r lease.Refused) {
 	m.stream.gen = max(m.stream.gen, r.Gen)
 	m.observeGeneration(r.Gen)
@@ -210,12 +242,14 @@ func (m *Machine) register() {
 	if !m.session.IsZero() && !m.mutant(RegisterWithSession) {
 		return
 	}
-	if !m.hasLeader() || m.leave.active || (len(m.children) > m.keepCommands && !m.mutant(RegisterBeforeStopped) && !m.mutant(RegisterWithSession)) {
+	if !m.hasLeader() || m.leave.active || m.awaitsPreviousChildren() {
 		return
 	}
 	a := &m.registration
 	if a.stream != m.stream.id || m.now >= a.retryAt {
-		*a = registerAttempt{nonce: m.nextRandom(), stream: m.stream.id, retryAt: m.now + m.stallThreshold(), resumes: m.mustResume()}
+		*a = registerAttempt{
+			nonce: m.nextRandom(), stream: m.stream.id, retryAt: m.now + m.stallThreshold(), resumes: m.mustResume(),
+		}
 		c := &m.cfg
 		r := &fsm.Register{
 			Node: c.Node, ID: c.ID, Replaces: m.stream.nodeSession, Nonce: a.nonce, Addr: c.Addr, Admin: c.Admin,
@@ -230,7 +264,14 @@ func (m *Machine) register() {
 	m.wakeBy(a.retryAt)
 }
 
-// handleRegistered begins a session; before its first grant nothing runs (A4).
+// awaitsPreviousChildren reports whether children of the previous session, other than keep commands,
+// have yet to exit. A Register would free their slots and let them start a second time (A4).
+func (m *Machine) awaitsPreviousChildren() bool {
+	return len(m.children) > m.keepCommands && !m.mutant(RegisterBeforeStopped) && !m.mutant(RegisterWithSession)
+}
+
+// handleRegistered handles the answer to a Register, which normally begins a session. Nothing runs
+// before that session's first grant (A4).
 func (m *Machine) handleRegistered(r lease.Registered) {
 	if (m.registration.nonce == 0 || r.Nonce != m.registration.nonce) && !m.mutant(RegisterAnyNonce) {
 		return
@@ -247,10 +288,10 @@ func (m *Machine) handleRegistered(r lease.Registered) {
 		m.reject(Rejected{Why: r.Refused, Copy: r.InUse})
 		return
 	}
-	if r.InUse {
+	if r.InUse { // another instance of the node holds a session, which may be about to expire (P5)
 		m.registration = registerAttempt{stream: m.stream.id, retryAt: m.now + m.renewPeriod()/2}
 	}
-	if r.Session.IsZero() { // stale: retry with the current session
+	if r.Session.IsZero() { // no session began; the next attempt names the current one
 		m.observeGeneration(r.Current.Gen)
 		m.stream.gen = max(m.stream.gen, r.Current.Gen)
 		m.stream.nodeSession = r.Current
@@ -279,11 +320,14 @@ func (m *Machine) reject(r Rejected) {
 	m.finish(r)
 }
 
-// stallThreshold returns T_stall, the time within which a working leader answers (L6).
+// stallThreshold returns the time within which a working leader answers, which is a third of the
+// lease. A leader whose disk is slower hands its leadership over (L6).
 func (m *Machine) stallThreshold() int64 { return max(fsm.Lease{TTL: m.ttl}.Stall(), 1e6) }
 
-// checkStream closes a useless stream: immediately if its leader is deposed, after H if its generation
-// is outdated, and after H + T_stall without a response (L1, L6).
+// checkStream closes a useless stream, so that the driver looks for the leader again. It does so at
+// once if the leader is deposed, and after one renewal interval if its generation is outdated. A
+// silent leader gets a renewal interval to confirm a renewal (L1) and the stall threshold on top
+// (L6).
 func (m *Machine) checkStream() {
 	s := &m.stream
 	if s.id == 0 {
