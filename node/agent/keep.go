@@ -5,11 +5,12 @@ import "slices"
 // Commands with on_disconnect: keep survive a lapse, together with the marks and unacknowledged
 // reports. The next registration asks to resume them (K3, K4).
 
-// leaderTracks reports whether the cluster expects reports about a child, as opposed to one that is being
-// killed because its session has ended.
+// leaderTracks reports whether the leader expects reports about a child, as opposed to one that is
+// being killed because its session has ended.
 func (m *Machine) leaderTracks(c *child) bool { return c.keep || c.session == m.session }
 
-// mustResume reports whether anything of the previous session has to carry over into the next.
+// mustResume reports whether a keep command, or the unacknowledged exit of one, has to carry over
+// into the next session.
 func (m *Machine) mustResume() bool {
 	return m.keepCommands > 0 || slices.ContainsFunc(m.reports.queue, func(r *report) bool { return r.keep && !r.acked })
 }
