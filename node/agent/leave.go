@@ -10,23 +10,30 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// leave is the state of a graceful leave (P3).
+// leave is the state of a graceful leave (P3). The leader first moves the children to other nodes.
+// Those that remain are stopped in place, and finally killed.
 type leave struct {
-	active              bool
-	startedAt, deadline Instant
-	stopInPlaceAt       Instant // when to give up on moves and stop the children in place
-	killAt              Instant // when to kill the remaining children
-	inPlace             bool    // the remaining children are being stopped in place
-	reason              string  // why they were not moved
-	killSent            bool
+	// active is set when the leave begins, and is never cleared. No child starts afterwards.
+	active    bool
+	startedAt Instant
 
-	stream   uint64 // stream of the last Goodbye, or 0
+	// The deadlines of the stages satisfy stopInPlaceAt <= killAt <= deadline.
+	stopInPlaceAt Instant // when to give up on moves and stop the children in place
+	killAt        Instant // when to kill the remaining children
+	deadline      Instant // when the leave ends, even if children remain; it can only become earlier
+
+	inPlace  bool   // all remaining children have been asked to stop in place
+	reason   string // why children were not moved
+	killSent bool   // all remaining children have been killed
+
+	// These fields describe the latest Goodbye, which is repeated until the leave ends.
+	stream   uint64 // the stream on which it was sent, or zero before the first
 	sentAt   Instant
-	sentDone bool // the last Goodbye had Done set
+	sentDone bool // it said that all children have exited
 
-	notMoved       []sup.Key
-	killedChildren []string     // the first children that were killed
-	confirmations  []lease.Held // in-place stops to confirm in this step
+	notMoved       []sup.Key    // the children that exited without being moved
+	killedChildren []string     // up to maxNamedKills of those that had to be killed
+	confirmations  []lease.Held // stops in place to confirm to the leader at the end of this step
 }
 
 // beginLeave begins a graceful leave, or shortens its deadline.
@@ -42,12 +49,13 @@ func (m *Machine) beginLeave(by Instant) {
 		return
 	}
 	l.deadline = by
-	span := max(0, l.deadline-m.now)
-	l.killAt = l.deadline - min(m.fenceBudget, span/4)
-	l.stopInPlaceAt = l.killAt - min(m.longestShutdownTimeout(), span/2)
+	remaining := max(0, l.deadline-m.now)
+	l.killAt = l.deadline - min(m.fenceBudget, remaining/4)
+	l.stopInPlaceAt = l.killAt - min(m.longestShutdownTimeout(), remaining/2)
 }
 
-// longestShutdownTimeout is the longest shutdown timeout of the children.
+// longestShutdownTimeout returns the longest shutdown timeout of the children, or never if one of
+// them has no limit.
 func (m *Machine) longestShutdownTimeout() int64 {
 	var d int64
 	for _, k := range m.sortedKeys() {
@@ -82,9 +90,9 @@ func (m *Machine) postponeStopInPlace() {
 	}
 }
 
-// advanceLeave advances a graceful leave. The leader moves the children; they stop in place if it cannot
-// or time runs short. The leave ends when no children remain and the leader confirms or is
-// unreachable, and at By at the latest.
+// advanceLeave advances a graceful leave. The leader moves the children; they stop in place if it
+// cannot or time runs short. The leave ends when no children remain and the leader confirms or is
+// unreachable, and at its deadline at the latest.
 func (m *Machine) advanceLeave() {
 	l := &m.leave
 	if !l.active {
@@ -94,25 +102,36 @@ func (m *Machine) advanceLeave() {
 		m.send(lease.FromAgent{Stopped: batch})
 	}
 	l.confirmations = nil
-	none := len(m.children) == 0
-	granted := m.deadline != 0
-	switch {
-	case m.now >= l.deadline,
-		none && m.session.IsZero(),
-		none && m.stream.id == 0 && (l.inPlace || !granted),
-		none && !granted && m.now >= l.startedAt+m.ttl:
+	empty := len(m.children) == 0
+	if m.now >= l.deadline || empty && !m.expectsFarewell() {
 		m.finishLeave()
 		return
 	}
 	m.wakeBy(l.deadline)
-	if none && !granted {
+	if empty && m.deadline == 0 {
 		m.wakeBy(l.startedAt + m.ttl)
 	}
 	m.enforceLeaveDeadlines()
 	m.sendFinalGoodbye()
 }
 
-// enforceLeaveDeadlines stops the children in place if the shutdown deadline or lease expiry is near.
+// expectsFarewell reports whether a leaving node without children should still wait for the leader
+// to confirm the end of its session.
+func (m *Machine) expectsFarewell() bool {
+	l := &m.leave
+	connected, granted := m.stream.id != 0, m.deadline != 0
+	switch {
+	case m.session.IsZero():
+		return false
+	case !connected && (l.inPlace || !granted):
+		return false
+	}
+	// The wait ends with the lease. A session without a grant has none, so it waits for one TTL.
+	return granted || m.now < l.startedAt+m.ttl
+}
+
+// enforceLeaveDeadlines stops the children in place if the deadline of the leave or the end of the
+// lease is near, and kills those that remain at killAt.
 func (m *Machine) enforceLeaveDeadlines() {
 	l := &m.leave
 	if len(m.children) == 0 || m.session.IsZero() && m.keepCommands == 0 {
@@ -142,15 +161,17 @@ func (m *Machine) enforceLeaveDeadlines() {
 	}
 }
 
-// handleStopInPlace performs one step of the leader's ordered shutdown (P4).
+// handleStopInPlace stops a child that the leader cannot move, and confirms its exit. The leader
+// sends these orders one after another, in the stop order of the tree (P4). If the node is not
+// leaving, the order belongs to a restart in place.
 func (m *Machine) handleStopInPlace(st lease.Stop) {
 	l := &m.leave
 	if !l.active {
 		m.stopActor(st.Key, st.Inc, st.Timeout)
 		return
 	}
-	c := m.children[st.Key]
-	if c == nil || c.inc != st.Inc {
+	c := m.findChild(st.Key, st.Inc)
+	if c == nil {
 		l.confirmations = append(l.confirmations, lease.Held{Key: st.Key, Inc: st.Inc})
 		return
 	}
@@ -177,8 +198,9 @@ func (m *Machine) stopAllInPlace(why string) {
 	}
 }
 
-// leaveNotice returns the leave notice if it is due, once every H. It accompanies the reports, so
-// that moved children are not placed on this node again.
+// leaveNotice returns the Goodbye that announces the leave, once in every renewal interval and on
+// each new stream, and otherwise nil. It accompanies the reports, so that moved children are not
+// placed on this node again.
 func (m *Machine) leaveNotice() *lease.Goodbye {
 	l := &m.leave
 	if !l.active || l.stream == m.stream.id && m.now < l.sentAt+m.renewPeriod() {
@@ -197,7 +219,8 @@ func (m *Machine) sendFinalGoodbye() {
 	}
 	if len(m.children) == 0 && len(m.reports.unacked) == 0 && !l.sentDone {
 		l.sentDone = true
-		m.sendRequest(lease.FromAgent{Goodbye: &lease.Goodbye{Session: m.session, Done: true, Why: fsm.KeptText(l.explain())}})
+		goodbye := &lease.Goodbye{Session: m.session, Done: true, Why: fsm.KeptText(l.explain())}
+		m.sendRequest(lease.FromAgent{Goodbye: goodbye})
 	}
 	m.wakeBy(l.sentAt + m.renewPeriod())
 }
@@ -213,7 +236,7 @@ func (m *Machine) handleFarewell(f lease.Farewell) {
 	}
 }
 
-// noteStoppedInPlace notes a child that was not handed over.
+// noteStoppedInPlace records that a child of a leaving node has exited without being moved.
 func (m *Machine) noteStoppedInPlace(k sup.Key, killed bool) {
 	if l := &m.leave; l.active {
 		l.notMoved = append(l.notMoved, k)
