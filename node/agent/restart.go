@@ -13,7 +13,8 @@ import (
 // defaultExtension is the length of the lease that covers a restart in place.
 const defaultExtension = 30e9
 
-// Restart begins a restart in place (U1–U5). RestartProgress reports how far it is.
+// Restart begins a restart in place, which replaces the process but keeps its session and its
+// commands (U1–U5). RestartProgress reports how far it is.
 type Restart struct {
 	To     fsm.Restarting
 	Within int64 // how long the actors may take to move or stop, ns
@@ -37,34 +38,47 @@ func (RestartProgress) agentAction() {}
 type restartStage uint8
 
 const (
-	notRestarting restartStage = iota
-	announcing
-	movingActors
-	extending
-	readyToExport
-	retracting // the process is replaced or remains, and waits for an ordinary lease
-	resuming
-	awaitingServer // the only server restarts, so the node extends its lease
+	notRestarting  restartStage = iota
+	announcing                  // waits for the cluster to accept the restart
+	movingActors                // waits for the actors to move or stop, because they cannot survive it
+	extending                   // waits for the extension of the lease
+	readyToExport               // waits for the process to be replaced
+	retracting                  // the restart is over or canceled; waits for a grant that can replace the extension
+	resuming                    // waits for the cluster to record the end of the restart
+	awaitingServer              // the only server restarts rather than this node, which extends its lease meanwhile
 )
 
-// restart is a restart in place under way.
+// restart is the state of a restart in place, in which the node replaces its process but keeps its
+// session and its commands. A lapse resets it.
 type restart struct {
 	stage        restartStage
-	actorTimeout int64
-	stopAt       Instant // when the remaining actors are stopped, whatever their order
-	failAt       Instant // when the stage has taken too long
-	failure      string
-	// needsResume is set while the cluster may list a restart that Resume has yet to end.
+	actorTimeout int64 // how long the actors may take to move or stop, in ns
+	// stopAt is when the agent stops the remaining actors itself, without waiting for the leader's
+	// orders. It is halfway through actorTimeout.
+	stopAt Instant
+	// failAt is when the restart is canceled because the current stage has taken too long. It applies
+	// to announcing, movingActors and extending.
+	failAt  Instant
+	failure string // why the restart was canceled; Resume passes it to the cluster
+	// needsResume is set while the cluster may list a restart of this node that Resume has yet to
+	// end. No other restart begins until then.
 	needsResume bool
-	term        leaderTerm // of the server that is being covered
+	// term is the term of the only server when it announced its restart. A later term shows that
+	// the server is back. It is used only in awaitingServer.
+	term leaderTerm
 
-	step        *fsm.RestartStep // unanswered
-	firstSentAt Instant          // s of A1: read before the step was first sent
-	stream      uint64           // on which it was sent last
+	// step is the request that the leader has yet to answer, or nil. There is at most one.
+	step *fsm.RestartStep
+	// An extension counts from this time, which is read before the step is first sent. The answer
+	// could belong to any repetition, so a later time would not be safe (U4).
+	firstSentAt Instant
+	stream      uint64 // the stream on which the step was last sent, at sentAt
 	sentAt      Instant
 
-	withheldExits []fsm.Report // of actors that were stopped in place, withheld until all have stopped
-	confirmations []lease.Held // in-place stops to confirm in this step
+	// withheldExits are the exits of the actors that stopped in place, in the order in which they
+	// happened. They are reported when all actors have stopped, or the restart is canceled.
+	withheldExits []fsm.Report
+	confirmations []lease.Held // stops in place to confirm to the leader at the end of this step
 }
 
 // active reports whether the process intends to replace itself, and so starts no actors.
@@ -75,6 +89,7 @@ func (m *Machine) extension() int64 { return cmp.Or(m.cfg.Extension, defaultExte
 // stepTimeout bounds the wait for the cluster's answer. It leaves most of an extension for the restart.
 func (m *Machine) stepTimeout() int64 { return m.extension() / 3 }
 
+// beginRestart announces a restart to the cluster, or reports why the node cannot restart now.
 func (m *Machine) beginRestart(ev Restart) {
 	switch r := &m.restart; {
 	case m.leave.active:
@@ -83,7 +98,8 @@ func (m *Machine) beginRestart(ev Restart) {
 		m.emit(RestartProgress{Failure: "it has no lease; see `supnode status`"})
 	case r.active() || r.needsResume:
 		m.emit(RestartProgress{Failure: "its previous restart has not finished"})
-	case r.stage == awaitingServer && (r.step != nil || m.deadline > m.grantedUntil): // a refusal would end the extension
+	case r.stage == awaitingServer && (r.step != nil || m.deadline > m.grantedUntil):
+		// If the cluster refused this restart, the node would give up the extension that it needs.
 		m.emit(RestartProgress{Failure: "the only server is restarting; wait until it has finished"})
 	default:
 		*r = restart{stage: announcing, actorTimeout: ev.Within, failAt: m.now + m.stepTimeout(), needsResume: true}
@@ -110,6 +126,7 @@ func (m *Machine) abandonRestart(why string) {
 	m.restart = restart{}
 }
 
+// beginStep replaces the unanswered step, if there is one. sendStep sends the new one.
 func (m *Machine) beginStep(c fsm.RestartStep) {
 	m.restartSeq++
 	c.Node, c.Session, c.Seq = m.cfg.Node, m.session, m.restartSeq
@@ -120,12 +137,19 @@ func (m *Machine) beginStep(c fsm.RestartStep) {
 // extendForServerRestart extends the lease because the only server is about to restart (U4).
 func (m *Machine) extendForServerRestart(s sup.Session) {
 	r := &m.restart
-	if s == m.session && m.hasLease() && !r.needsResume && r.failure == "" && (r.stage != awaitingServer || r.step == nil) {
+	if s != m.session || !m.hasLease() {
+		return
+	}
+	ownRestartUnfinished := r.needsResume || r.failure != ""
+	alreadyRequested := r.stage == awaitingServer && r.step != nil
+	if !ownRestartUnfinished && !alreadyRequested {
 		*r = restart{stage: awaitingServer, term: m.leaderTerm}
 		m.beginStep(fsm.RestartStep{Extend: m.extension()})
 	}
 }
 
+// endServerExtension begins to give up the extension, because the only server is back or has
+// canceled its restart.
 func (m *Machine) endServerExtension() {
 	if r := &m.restart; r.stage == awaitingServer {
 		r.stage, r.step = retracting, nil
@@ -136,7 +160,11 @@ func (m *Machine) endServerExtension() {
 func (m *Machine) handleStepReply(a lease.RestartReply) {
 	r := &m.restart
 	c := r.step
-	if c == nil || a.Session != c.Session || a.Seq != c.Seq && !m.mutant(ExtensionOfAnyStep) {
+	if c == nil {
+		return
+	}
+	answersOtherStep := a.Session != c.Session || a.Seq != c.Seq && !m.mutant(ExtensionOfAnyStep)
+	if answersOtherStep {
 		return
 	}
 	r.step = nil
@@ -158,7 +186,7 @@ func (m *Machine) handleStepReply(a lease.RestartReply) {
 	}
 }
 
-// advanceRestart advances a restart, and sends its step once every H.
+// advanceRestart moves a restart to its next stage, or cancels it if a stage has taken too long.
 func (m *Machine) advanceRestart() {
 	r := &m.restart
 	if r.stage == notRestarting {
@@ -192,7 +220,8 @@ func (m *Machine) advanceRestart() {
 	}
 }
 
-// sendStep follows the reports, so that a stopped actor can start elsewhere at once.
+// sendStep sends the unanswered step, and repeats it in every renewal interval. It runs after
+// sendReports, so that a stopped actor can start elsewhere at once.
 func (m *Machine) sendStep() {
 	r := &m.restart
 	if r.step == nil || !m.hasLeader() {
@@ -205,26 +234,29 @@ func (m *Machine) sendStep() {
 	m.wakeBy(r.sentAt + m.renewPeriod())
 }
 
-// retractExtension gives up an extension as soon as the node can spare it, and then ends the restart (U5). The
-// order matters, because the leader stops honoring the extension when it applies Resume.
+// retractExtension gives up an extension as soon as an ordinary grant can replace it, and then ends
+// the restart (U5). The order matters, because the leader stops honoring the extension when it
+// applies Resume.
 func (m *Machine) retractExtension() {
 	r, c := &m.restart, &m.cfg
 	if m.deadline > m.grantedUntil && !m.mutant(ExtensionNotRetracted) {
 		if !m.stream.granted || m.grantedUntil-m.now < m.ttl/2 {
-			return // a later grant is enough, or outlasts the extension
+			return // wait for a grant on this stream that leaves at least half of a lease
 		}
 		m.setDeadline(m.grantedUntil)
 	}
 	r.stage = resuming
-	m.beginStep(fsm.RestartStep{Resume: &fsm.Resumed{Failure: r.failure, Admin: c.Admin, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level}})
+	m.beginStep(fsm.RestartStep{Resume: &fsm.Resumed{
+		Failure: r.failure, Admin: c.Admin, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level,
+	}})
 }
 
 // stopActor stops an actor that could not be moved, and confirms that once it has exited (U3).
 func (m *Machine) stopActor(k sup.Key, inc sup.Incarnation, timeout int64) {
 	r := &m.restart
-	switch c := m.children[k]; {
+	switch c := m.findChild(k, inc); {
 	case r.stage != movingActors:
-	case c == nil || c.inc != inc:
+	case c == nil:
 		r.confirmations = append(r.confirmations, lease.Held{Key: k, Inc: inc})
 	case c.actor:
 		if c.phase != stopping {
@@ -239,6 +271,7 @@ func (m *Machine) stopActor(k sup.Key, inc sup.Incarnation, timeout int64) {
 	}
 }
 
+// stopActorsIfLate stops all remaining actors if the leader has not moved or stopped them by stopAt.
 func (m *Machine) stopActorsIfLate() {
 	r := &m.restart
 	if m.now < r.stopAt {
@@ -252,7 +285,8 @@ func (m *Machine) stopActorsIfLate() {
 	}
 }
 
-// recordActorExit reports whether the exit of an actor is withheld.
+// recordActorExit confirms the exit of an actor during a restart. It returns true if it withholds
+// the report of the exit, which the caller must then not queue.
 func (m *Machine) recordActorExit(c *child, exit fsm.Report) bool {
 	r := &m.restart
 	if r.stage != movingActors {
