@@ -12,8 +12,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// handover is the state of a machine that crosses an execve (U5). Other releases read it: they ignore
-// unknown keys, so a key never changes its meaning.
+// handover is the state that a machine passes to the next process in a restart in place (U5). That
+// process may be of another release. It ignores unknown keys, so a key must never change its
+// meaning.
 type handover struct {
 	Session    sup.Session     `cbor:"1,keyasint"`
 	Gen        uint64          `cbor:"2,keyasint"`
@@ -34,6 +35,13 @@ type handover struct {
 	Reports    []handedReport  `cbor:"17,keyasint,omitempty"`
 }
 
+// hasLease reports whether the state has a session with a deadline, and the settings to renew it.
+func (h *handover) hasLease() bool {
+	hasSettings := h.TTL > 0 && h.H > 0
+	return !h.Session.IsZero() && h.Deadline > 0 && hasSettings
+}
+
+// handedCommand is the stored form of a child. Only commands survive the restart.
 type handedCommand struct {
 	Key      sup.Key         `cbor:"1,keyasint"`
 	Inc      sup.Incarnation `cbor:"2,keyasint"`
@@ -69,14 +77,15 @@ func (m *Machine) Export() ([]byte, error) {
 	}
 	h := handover{
 		Session: m.session, Gen: m.gen, ForeignGen: m.foreignGen, TermGen: m.leaderTerm.gen, Term: m.leaderTerm.term,
-		Deadline: m.deadline, Granted: m.grantedUntil, Fence: m.fenceBudget, Stagger: m.stagger, TTL: m.ttl, H: m.renewInterval,
-		Seq: m.renewSeq, RestartSeq: m.restartSeq, Floor: m.marks.floor,
+		Deadline: m.deadline, Granted: m.grantedUntil, Fence: m.fenceBudget, Stagger: m.stagger,
+		TTL: m.ttl, H: m.renewInterval, Seq: m.renewSeq, RestartSeq: m.restartSeq, Floor: m.marks.floor,
 	}
 	for _, k := range m.sortedKeys() {
 		if c := m.children[k]; !c.actor {
 			h.Commands = append(h.Commands, handedCommand{
-				Key: k, Inc: c.inc, Session: c.session, Inited: c.initialized, Stopping: c.phase == stopping, PID: c.pid,
-				Rechecks: c.readinessSeq, Shutdown: c.shutdownTimeout, KillAt: c.killAt, Moving: c.moving, Keep: c.keep,
+				Key: k, Inc: c.inc, Session: c.session, Inited: c.initialized, Stopping: c.phase == stopping,
+				PID: c.pid, Rechecks: c.readinessSeq, Shutdown: c.shutdownTimeout,
+				KillAt: c.killAt, Moving: c.moving, Keep: c.keep,
 			})
 		}
 	}
@@ -102,18 +111,19 @@ func Import(cfg Config, state []byte) (*Machine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the agent's state: %w", err)
 	}
-	if h.Session.IsZero() || h.Deadline <= 0 || h.TTL <= 0 || h.H <= 0 {
+	if !h.hasLease() {
 		return nil, errors.New("read the agent's state: it has no lease")
 	}
 	m := New(cfg)
 	m.session, m.lastSession, m.gen, m.foreignGen = h.Session, h.Session, max(m.gen, h.Gen), h.ForeignGen
-	m.deadline, m.grantedUntil, m.fenceBudget, m.stagger, m.ttl, m.renewInterval = h.Deadline, h.Granted, h.Fence, h.Stagger, h.TTL, h.H
+	m.deadline, m.grantedUntil, m.fenceBudget = h.Deadline, h.Granted, h.Fence
+	m.stagger, m.ttl, m.renewInterval = h.Stagger, h.TTL, h.H
 	m.leaderTerm, m.renewSeq, m.restartSeq = leaderTerm{h.TermGen, h.Term}, h.Seq, h.RestartSeq
 	m.restart = restart{stage: retracting, needsResume: true}
 	for _, x := range h.Commands {
 		c := &child{
-			inc: x.Inc, session: x.Session, initialized: x.Inited, pid: x.PID, readinessSeq: x.Rechecks, shutdownTimeout: x.Shutdown,
-			killAt: x.KillAt, moving: x.Moving, keep: x.Keep,
+			inc: x.Inc, session: x.Session, initialized: x.Inited, pid: x.PID, readinessSeq: x.Rechecks,
+			shutdownTimeout: x.Shutdown, killAt: x.KillAt, moving: x.Moving, keep: x.Keep,
 		}
 		if x.Stopping {
 			c.phase = stopping
@@ -122,7 +132,8 @@ func Import(cfg Config, state []byte) (*Machine, error) {
 		}
 		m.addChild(x.Key, c)
 	}
-	if m.marks.floor = h.Floor; !m.mutant(HandoverLosesMarks) {
+	m.marks.floor = h.Floor
+	if !m.mutant(HandoverLosesMarks) {
 		for _, x := range h.Marks {
 			m.marks.highest[x.Key] = x.Inc
 		}
