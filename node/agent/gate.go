@@ -8,25 +8,34 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// gate enforces the lease independently of the machine. It refuses spawns without a lease (A2),
-// fences at the deadline, and exits the process if a child remains at deadline + F (A3).
+// gate stands between the machine and the runners, and enforces the lease from its own goroutine in
+// case the machine is stuck. It refuses spawns without a lease (A2) and fences the children at the
+// deadline. If one still runs when the fence budget is used up, it exits the process (A3).
 type gate struct {
 	clock   clock.Clock
 	runners []Runner
 	sink    func(Event)
 	exit    func(why string)
-	wakeup  chan struct{} // wakes run
+	wakeup  chan struct{} // makes run look at the state again
 
-	// mu guards what follows. Runners are called under it, so that no spawn slips past a fence; they don't block.
-	mu          sync.Mutex
+	// mu guards the lease. The runners, which never block, are called while it is held, so that no
+	// child can start after a fence.
+	mu sync.Mutex
+	// session, deadline and fenceBudget are those of the machine's latest Lease action.
 	session     sup.Session
 	deadline    Instant
 	fenceBudget int64
-	closed      bool    // the lease of session is over, or none was ever given
-	exitAt      Instant // once closed: exit the process if children remain at this time
+	// closed means that the lease of session is over, or that there has been no lease yet. Only
+	// the lease of another session opens the gate again.
+	closed bool
+	// exitAt is when the process exits if children remain. It is meaningful only while closed is set.
+	exitAt Instant
 
-	childrenMu sync.Mutex // guards held; locked last, because runners report exits synchronously
-	children   map[incarnationID]struct{}
+	// childrenMu guards children. It is separate from mu and locked after it, because a runner may
+	// report an exit from within a call that the gate makes.
+	childrenMu sync.Mutex
+	// children are the incarnations that have started and not exited, except for keep commands.
+	children map[incarnationID]struct{}
 }
 
 type incarnationID struct {
@@ -35,11 +44,14 @@ type incarnationID struct {
 }
 
 func newGate(c clock.Clock, sink func(Event), exit func(string)) *gate {
-	return &gate{clock: c, sink: sink, exit: exit, wakeup: make(chan struct{}, 1), closed: true, children: map[incarnationID]struct{}{}}
+	return &gate{
+		clock: c, sink: sink, exit: exit, wakeup: make(chan struct{}, 1),
+		closed: true, children: map[incarnationID]struct{}{},
+	}
 }
 
-// setLease opens the gate until the deadline. It returns false if the lease has already expired,
-// regardless of the grant.
+// setLease opens the gate until the new deadline. It returns false if the session's lease has
+// already ended here, because a late grant must not revive it.
 func (g *gate) setLease(l Lease) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -100,6 +112,7 @@ func (g *gate) fence() {
 	g.wake()
 }
 
+// close fences the children and sets exitAt. The caller holds mu.
 func (g *gate) close() {
 	if g.closed {
 		return
@@ -142,7 +155,8 @@ func (g *gate) run(ctx context.Context) {
 	}
 }
 
-// enforce performs what is due and returns the next wake-up time, or a reason to exit.
+// enforce closes the gate if the deadline has passed. It returns when to call it again, or the
+// reason for which the process must exit.
 func (g *gate) enforce() (next Instant, why string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
