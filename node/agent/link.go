@@ -31,17 +31,18 @@ const (
 	outboxFrames = 256                   // unwritten frames; the stream is closed when they exceed this
 	inboxFrames  = 512                   // unhandled frames; the reader blocks when they exceed this
 	maxGrants    = 4                     // unhandled grants, which take priority over other frames
-	minRetry     = 10 * time.Millisecond // between two attempts to find the leader
+	minRetry     = 10 * time.Millisecond // the shortest pause between two searches for the leader
 	maxRetry     = 50 * time.Millisecond
 )
 
-// streamEvent is an event on a stream.
+// streamEvent is a StreamUp, Received or StreamDown, with the link on which it happened.
 type streamEvent struct {
 	link *link
 	ev   Event
 }
 
-// link is a stream with its reader and its writer.
+// link is the driver's side of a stream. serveStream reads from it, and write sends the frames in
+// out.
 type link struct {
 	id   uint64
 	conn Conn
@@ -81,7 +82,7 @@ func (l *link) write() {
 	}
 }
 
-// maintainStream keeps one stream to the leader open, one after another, until ctx ends.
+// maintainStream opens a stream to the leader, and opens another whenever it closes, until ctx ends.
 func (d *Driver) maintainStream(ctx context.Context) {
 	for id := uint64(1); ctx.Err() == nil; id++ {
 		search, cancel := context.WithTimeout(ctx, d.searchTimeout)
@@ -91,8 +92,10 @@ func (d *Driver) maintainStream(ctx context.Context) {
 			d.log.Debug("no leader found", "error", err)
 		} else {
 			opened := time.Now()
-			d.serveStream(ctx, &link{id: id, conn: conn, out: make(chan lease.FromAgent, outboxFrames), done: make(chan struct{})})
-			if time.Since(opened) > maxRetry { // only repeated failures need a pause, which would delay a failover
+			l := &link{id: id, conn: conn, out: make(chan lease.FromAgent, outboxFrames), done: make(chan struct{})}
+			d.serveStream(ctx, l)
+			// A pause would delay a failover, so it follows only a stream that failed at once.
+			if time.Since(opened) > maxRetry {
 				continue
 			}
 		}
@@ -133,7 +136,8 @@ func (d *Driver) serveStream(ctx context.Context, l *link) {
 	postEvent(ctx, d.streamEvents, streamEvent{l, StreamDown{Stream: l.id}})
 }
 
-// isGrantedSession reports whether a session is the current one, whose grants may overtake earlier frames.
+// isGrantedSession reports whether s is the current session and has had its first grant. Only then
+// may a grant overtake earlier frames, one of which could be the answer that begins the session.
 func (d *Driver) isGrantedSession(s sup.Session) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
