@@ -23,8 +23,8 @@ type Options struct {
 	Connector Connector
 	// Remember persists state for the node's next process. Run returns its error.
 	Remember func(Remember) error
-	// Exit terminates the process when children outlive the deadline + F (A3). It returns only in
-	// tests.
+	// Exit terminates the process if a child still runs when the fence budget after the lease's
+	// deadline is used up (A3). It returns only in tests.
 	Exit   func(why string)
 	Logger hclog.Logger
 }
@@ -50,25 +50,32 @@ type Driver struct {
 	o             Options
 	log           hclog.Logger
 	gate          *gate
-	inbox         *inbox
-	streamEvents  chan streamEvent
-	grants        chan streamEvent // handled before streamEvents
-	unsaved       chan Remember    // state to persist
-	failed        chan error
-	calls         chan func()   // see call
-	searchTimeout time.Duration // how long one search for the leader may take
-	behaviors     map[string]Runner
+	behaviors     map[string]Runner // the runner of each behavior; fixed once Run has begun
+	searchTimeout time.Duration     // how long one search for the leader may take
+
+	// Other goroutines reach the loop through these queues.
+	inbox        *inbox           // events from the runners, the gate and Leave
+	streamEvents chan streamEvent // what happens on the streams, in order
+	grants       chan streamEvent // frames that renew the lease, which overtake streamEvents
+	calls        chan func()      // functions to run between two steps; see call
+	failed       chan error       // the first error of another goroutine, which ends Run
+
+	// unsaved holds the newest state that persistLoop has yet to save. The loop replaces an older
+	// value, so it never waits for the disk.
+	unsaved chan Remember
 
 	// These fields belong to the goroutine of Run.
 	machine   *Machine
-	link      *link
-	timer     <-chan struct{}
+	link      *link           // the latest stream, which may have closed
+	timer     <-chan struct{} // fires at the time of the latest Wake; nil after it has fired
 	stopTimer func()
 	orders    orderCount
-	err       error
-
-	progress         chan RestartProgress // of the latest Restart
-	paused, exported bool
+	err       error                // the result of Run; setting it ends the loop
+	progress  chan RestartProgress // read by the latest call of Restart
+	// paused stops the loop from reading streamEvents. The lease is still renewed and enforced.
+	paused bool
+	// exported stops all steps, because the next process continues from the exported state.
+	exported bool
 
 	closing   chan struct{}
 	closeOnce sync.Once
@@ -85,7 +92,8 @@ type Driver struct {
 func NewDriver(o Options) *Driver {
 	d := &Driver{
 		o: o, log: o.Logger, inbox: newInbox(), behaviors: map[string]Runner{},
-		streamEvents: make(chan streamEvent, inboxFrames), grants: make(chan streamEvent, maxGrants), unsaved: make(chan Remember, 1), failed: make(chan error, 1),
+		streamEvents: make(chan streamEvent, inboxFrames), grants: make(chan streamEvent, maxGrants),
+		unsaved: make(chan Remember, 1), failed: make(chan error, 1),
 		searchTimeout: time.Duration(max(o.Agent.Settings.LeaseTTL, int64(time.Second))), stopTimer: func() {},
 		calls: make(chan func()), closing: make(chan struct{}), left: make(chan struct{}), ended: make(chan struct{}),
 	}
@@ -96,7 +104,8 @@ func NewDriver(o Options) *Driver {
 	return d
 }
 
-// Sink takes the events of runners: Started, Ended, Hanging, Rechecked, GuardianLapsed and GuardianLost. It does not block.
+// Sink takes the events of runners: Started, Ended, Hanging, Rechecked, GuardianLapsed and
+// GuardianLost. It does not block.
 func (d *Driver) Sink(ev Event) {
 	if e, ok := ev.(Ended); ok {
 		d.gate.ended(e.Key, e.Inc)
@@ -125,11 +134,12 @@ func (d *Driver) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	if m := d.machine; m.deadline != 0 { // imported
+	if m := d.machine; m.deadline != 0 { // an imported machine already has a lease
 		d.perform(Lease{Session: m.session, Deadline: m.deadline, Fence: m.fenceBudget})
 	}
 	var others, gateDone sync.WaitGroup
-	gateCtx, stopGate := context.WithCancel(context.Background()) // the gate must run until the runners have closed
+	// The gate must run until the runners have closed.
+	gateCtx, stopGate := context.WithCancel(context.Background())
 	gateDone.Go(func() { d.gate.run(gateCtx) })
 	others.Go(func() { d.maintainStream(ctx) })
 	others.Go(func() { d.persistLoop(ctx) })
@@ -145,7 +155,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	return d.err
 }
 
-// prepareRun reports whether Run may run.
+// prepareRun creates the machine. It returns false if the driver is closed or has already run.
 func (d *Driver) prepareRun() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -266,10 +276,10 @@ func (d *Driver) loop(ctx context.Context) {
 	}
 }
 
-// Limits per loop iteration, so that renewals are not delayed (F2).
+// These limits keep each step short, so that bulk work does not delay renewals (F2).
 const (
-	maxEventsPerStep = 512 // events
-	maxOrders        = 64  // of a frame
+	maxEventsPerStep = 512 // events from the runners in one step
+	maxOrders        = 64  // spawn and stop orders in one step
 )
 
 // orderCount is the number of orders since the loop last yielded for them. The loop must not yield after
@@ -331,7 +341,8 @@ func splitOrders(ev Event) (parts []Event) {
 	return parts
 }
 
-// step runs the state machine once. The clock is read before anything is sent, as A1 requires.
+// step runs the state machine once and performs its actions. It reads the clock before anything is
+// sent, so that a lease never counts from later than its renewal left the node (A1).
 func (d *Driver) step(evs ...Event) {
 	for _, ev := range evs {
 		if e, ok := ev.(Ended); ok && e.Reason == sup.ExitError { // the log outlives the child's record
@@ -374,6 +385,7 @@ func (d *Driver) logChanges(prev, cur Status) {
 	}
 }
 
+// perform carries out one action of the machine.
 func (d *Driver) perform(a Action) {
 	switch a := a.(type) {
 	case Send:
