@@ -59,7 +59,7 @@ func (d *Driver) Pause() { _ = d.call(func() { d.paused = true }) }
 func (d *Driver) Unpause() { _ = d.call(func() { d.paused, d.exported = false, false }) }
 
 // Export handles the events that the runners have reported, and returns the state for the next
-// process. The machine then rests until Unpause, and only the gate fences.
+// process. The machine then takes no step until Unpause, and only the gate enforces the lease.
 func (d *Driver) Export() (state []byte, err error) {
 	stopped := d.call(func() {
 		d.drainInbox(Tick{})
