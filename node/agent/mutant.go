@@ -4,27 +4,42 @@ package agent
 // empty in production.
 type Mutant string
 
-// The mutants of the agent.
+// The mutants of the agent. Each comment describes the fault and cites the rule that it breaks.
 const (
-	NoSelfFence             Mutant = "no_self_fence"                   // A3: the deadline passes unheeded
-	LeaseFromAnswer         Mutant = "lease_from_answer"               // A1: counted from when the answer came
-	SpawnWithoutSession     Mutant = "spawn_without_session_check"     // A5: σ of a spawn is not looked at
-	SpawnWithoutIncarnation Mutant = "spawn_without_incarnation_check" // A5: a lower or ended e is started
-	StopWithoutMark         Mutant = "stop_does_not_raise_mark"        // A5: stopping a child that is not running sets no mark
-	RegisterBeforeStopped   Mutant = "register_before_stopped"         // A4: children of the previous session still run
-	FenceNotFirst           Mutant = "fence_not_first_on_resume"       // A3: only the timer fences, other turns go before it
-	RegisterAnyNonce        Mutant = "register_any_nonce"              // A4: the answer to any attempt is taken
-	RegisterWithSession     Mutant = "register_with_session"           // A4: registers while it holds a session
-	LapseClearsMarks        Mutant = "lapse_clears_marks"              // K4: a resumed session forgets its marks
-	LapseClearsReports      Mutant = "lapse_clears_reports"            // K4: a resumed session forgets its reports
+	// NoSelfFence lets the children run on after the deadline (A3).
+	NoSelfFence Mutant = "no_self_fence"
+	// LeaseFromAnswer counts the lease from the arrival of the grant instead of the renewal (A1).
+	LeaseFromAnswer Mutant = "lease_from_answer"
+	// SpawnWithoutSession accepts a spawn order for another session (A5).
+	SpawnWithoutSession Mutant = "spawn_without_session_check"
+	// SpawnWithoutIncarnation starts an incarnation that is outdated or has already ended (A5).
+	SpawnWithoutIncarnation Mutant = "spawn_without_incarnation_check"
+	// StopWithoutMark does not record the stop of an incarnation that is not running (A5).
+	StopWithoutMark Mutant = "stop_does_not_raise_mark"
+	// RegisterBeforeStopped registers while children of the previous session still run (A4).
+	RegisterBeforeStopped Mutant = "register_before_stopped"
+	// FenceNotFirst fences only on a Tick, so other events are handled under an expired lease (A3).
+	FenceNotFirst Mutant = "fence_not_first_on_resume"
+	// RegisterAnyNonce accepts the answer to any Register, not only to the newest (A4).
+	RegisterAnyNonce Mutant = "register_any_nonce"
+	// RegisterWithSession registers although the node has a session (A4).
+	RegisterWithSession Mutant = "register_with_session"
+	// LapseClearsMarks makes a resumed session forget its marks (K4).
+	LapseClearsMarks Mutant = "lapse_clears_marks"
+	// LapseClearsReports makes a resumed session forget its unacknowledged reports (K4).
+	LapseClearsReports Mutant = "lapse_clears_reports"
 )
 
 // The mutants of restarts in place.
 const (
-	ExtensionOfAnyStep    Mutant = "extension_of_any_step"   // U4: the answer to an earlier step counts
-	ExtensionNotRetracted Mutant = "extension_not_retracted" // U5: the extended lease outlasts Resume
-	HandoverLosesMarks    Mutant = "handover_loses_marks"    // U5: the next process has no marks
-	HandoverLosesReports  Mutant = "handover_loses_reports"  // U5: or no unacknowledged reports
+	// ExtensionOfAnyStep takes the answer to an earlier step for that to the latest (U4).
+	ExtensionOfAnyStep Mutant = "extension_of_any_step"
+	// ExtensionNotRetracted keeps the extended lease after the restart has ended (U5).
+	ExtensionNotRetracted Mutant = "extension_not_retracted"
+	// HandoverLosesMarks starts the next process without the marks (U5).
+	HandoverLosesMarks Mutant = "handover_loses_marks"
+	// HandoverLosesReports starts the next process without the unacknowledged reports (U5).
+	HandoverLosesReports Mutant = "handover_loses_reports"
 )
 
 // mutant reports whether mutant x is enabled.
