@@ -2,15 +2,16 @@ package agent
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// Status is an agent's own view of itself, for readyz and for tests. Instants are BOOTTIME of this host.
+// Status is an agent's own view of itself, for readiness checks and tests. Its instants are readings
+// of this host's clock.
 type Status struct {
-	Session  sup.Session  // zero = none
+	Session  sup.Session  // zero if the node has none
 	Gen      uint64       // the highest generation seen
-	Deadline Instant      // of the lease; 0 = no grant
+	Deadline Instant      // the end of the lease, or zero without a grant
 	Live     bool         // children may run
-	Leader   sup.NodeName // the connected leader; empty = none
+	Leader   sup.NodeName // the connected leader, or empty
 	Differs  string       // how the config file differs from the cluster settings
-	Waiting  bool         // for the end of a session that another instance of the node holds (P5)
+	Waiting  bool         // another instance of the node holds a session that must end first (P5)
 	Leaving  bool
 	Resuming bool // the process has replaced another, and the cluster has yet to confirm that
 	Over     bool // Exit, Left or Rejected was emitted
@@ -23,10 +24,10 @@ type Status struct {
 	Keeps     int    // commands that survive a lapse
 	Discarded string // why such commands were killed, until the next registration
 
-	Lapses        uint64
-	LastLapse     string // human-readable reason
+	Lapses        uint64 // how many sessions of this process have lapsed
+	LastLapse     string // why the latest one lapsed
 	RefusedSpawns uint64 // spawns that were stale or arrived while leaving
-	MinLeft       int64  // lowest remaining lease time at a renewal, ns; -1 = never renewed
+	MinLeft       int64  // the least time that was left when a grant arrived, ns; -1 if never renewed
 }
 
 // Status is the agent's view as of the last step.
@@ -34,7 +35,8 @@ func (m *Machine) Status() Status {
 	s := Status{
 		Session: m.session, Gen: m.gen, Deadline: m.deadline, Live: m.leaseLeft() > 0,
 		Differs: m.settingsDiff, Waiting: m.awaitsOtherInstance, Leaving: m.leave.active, Over: m.finished,
-		Children: len(m.children), Starting: m.phases[starting], Running: m.phases[running], Stopping: m.phases[stopping],
+		Children: len(m.children),
+		Starting: m.phases[starting], Running: m.phases[running], Stopping: m.phases[stopping],
 		Keeps: m.keepCommands, Discarded: m.discardReason,
 		Fenced: m.fenced, Unacknowledged: len(m.reports.unacked),
 		Lapses: m.lapses, LastLapse: m.lapseReason, RefusedSpawns: m.refusedSpawns, MinLeft: -1,
