@@ -71,7 +71,8 @@ func TestA5_ForeignOrZeroGrantIsIgnored(t *testing.T) {
 	}
 }
 
-// An agent uses the TTL, F and H of its newest grant, regardless of its config file.
+// An agent uses the TTL, fence budget and renewal interval of its newest grant, regardless of its
+// config file.
 func TestA1_SettingsComeFromGrant(t *testing.T) {
 	r := leased(t, 1)
 	r.pass(h)

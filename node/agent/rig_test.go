@@ -15,7 +15,7 @@ const (
 	sec  = 1000 * ms
 	ttl  = 3 * sec
 	h    = 500 * ms
-	half = ttl / 6 / 2 // F/2
+	half = ttl / 6 / 2 // half of the fence budget
 )
 
 func settings() fsm.Settings {
@@ -181,7 +181,7 @@ func goodbyes(acts []Action) []*lease.Goodbye {
 	return sent(acts, func(f lease.FromAgent) *lease.Goodbye { return f.Goodbye })
 }
 
-// sentReports returns the reports as "child e kind".
+// sentReports returns the reports as "child index kind".
 func sentReports(acts []Action) (all []string) {
 	kinds := map[fsm.ReportKind]string{fsm.ReportRunning: "running", fsm.ReportEnded: "ended", fsm.ReportInitFailed: "init_failed", fsm.ReportHanging: "hanging"}
 	for _, s := range find[Send](acts) {
