@@ -28,15 +28,15 @@ func framed(f *testing.F, v any) []byte {
 // readAllMessages reads a message stream to its end.
 func readAllMessages(c *rpc.MessageConn) {
 	for {
-		var parcels []byte
+		var frames []byte
 		var err error
 		if c.Parcels() {
-			parcels, err = c.Next()
+			frames, err = c.Next()
 		} else {
 			_, err = c.Recv()
 		}
-		for len(parcels) > 0 {
-			_, parcels = rpc.CutParcel(parcels)
+		for len(frames) > 0 {
+			_, frames = rpc.CutParcel(frames)
 		}
 		if err != nil {
 			return
@@ -61,8 +61,8 @@ func FuzzWhatAPortIsTold(f *testing.F) {
 	f.Add(append(hello(3), framed(f, map[int]any{1: 1, 3: map[int]any{5: true}})...))
 	f.Add(append(hello(3), framed(f, map[int]any{1: 1, 4: true, 77: "unknown"})...))
 	f.Add(append(hello(3), "\x00\x00\x00\x05\x9b\xff\xff\xff\xff"...))
-	messages := func(parcels int, said ...[]byte) []byte {
-		b := append([]byte("SUPN\x01"), framed(f, map[int]any{1: 4, 4: "n2", 5: "n1", 9: parcels})...)
+	messages := func(encodingVersion int, said ...[]byte) []byte {
+		b := append([]byte("SUPN\x01"), framed(f, map[int]any{1: 4, 4: "n2", 5: "n1", 9: encodingVersion})...)
 		return append(b, bytes.Join(said, nil)...)
 	}
 	f.Add(append(hello(2), framed(f, lease.FromAgent{Renew: &lease.Renew{Seq: 1}, Reports: []fsm.Report{{Detail: "x"}}})...))

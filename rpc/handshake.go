@@ -66,7 +66,7 @@ type greeting struct {
 	Server string `cbor:"7,keyasint,omitempty"`
 	As     string `cbor:"8,keyasint,omitempty"`
 	// For messages: the newest supported encoding. Zero means Messages and Answers in CBOR.
-	Parcels int `cbor:"9,keyasint,omitempty"`
+	EncodingVersion int `cbor:"9,keyasint,omitempty"`
 	// For tunnels: the ticket issued by an earlier call.
 	Ticket string `cbor:"10,keyasint,omitempty"`
 	// LeaseTTL is the lease_ttl of the dialer's cluster.
@@ -86,21 +86,21 @@ type greeting struct {
 
 // reply answers a greeting.
 type reply struct {
-	OK        bool         `cbor:"1,keyasint"`
-	From      sup.NodeName `cbor:"2,keyasint"` // the node that answers
-	Version   string       `cbor:"3,keyasint,omitempty"`
-	Refused   string       `cbor:"4,keyasint,omitempty"` // the reason and remedy
-	NotLeader bool         `cbor:"5,keyasint,omitempty"`
-	Leader    sup.NodeName `cbor:"6,keyasint,omitempty"`   // with NotLeader
-	Addr      string       `cbor:"7,keyasint,omitempty"`   // with NotLeader
-	Cluster   string       `cbor:"8,keyasint,omitempty"`   // with Refused, if the clusters differ
-	Reads     int          `cbor:"9,keyasint,omitempty"`   // as in the greeting
-	Guarded   bool         `cbor:"10,keyasint,omitempty"`  // the node requires client tokens
-	Recovered bool         `cbor:"11,keyasint,omitempty"`  // Cluster was recovered from the cluster in the greeting
-	Parcels   int          `cbor:"12,keyasint,omitempty"`  // as in the greeting
-	Ancestors []string     `cbor:"70,keyasint,omitempty"`  // with Cluster; see Lineage
-	Relays    bool         `cbor:"130,keyasint,omitempty"` // with NotLeader
-	Detach    bool         `cbor:"133,keyasint,omitempty"` // both ends can detach the socket
+	OK              bool         `cbor:"1,keyasint"`
+	From            sup.NodeName `cbor:"2,keyasint"` // the node that answers
+	Version         string       `cbor:"3,keyasint,omitempty"`
+	Refused         string       `cbor:"4,keyasint,omitempty"` // the reason and remedy
+	NotLeader       bool         `cbor:"5,keyasint,omitempty"`
+	Leader          sup.NodeName `cbor:"6,keyasint,omitempty"`   // with NotLeader
+	Addr            string       `cbor:"7,keyasint,omitempty"`   // with NotLeader
+	Cluster         string       `cbor:"8,keyasint,omitempty"`   // with Refused, if the clusters differ
+	Reads           int          `cbor:"9,keyasint,omitempty"`   // as in the greeting
+	Guarded         bool         `cbor:"10,keyasint,omitempty"`  // the node requires client tokens
+	Recovered       bool         `cbor:"11,keyasint,omitempty"`  // Cluster was recovered from the cluster in the greeting
+	EncodingVersion int          `cbor:"12,keyasint,omitempty"`  // as in the greeting
+	Ancestors       []string     `cbor:"70,keyasint,omitempty"`  // with Cluster; see Lineage
+	Relays          bool         `cbor:"130,keyasint,omitempty"` // with NotLeader
+	Detach          bool         `cbor:"133,keyasint,omitempty"` // both ends can detach the socket
 }
 
 // electionPoll is how often a handshake that waits for an election checks for its result.
@@ -173,7 +173,7 @@ func (p *Port) acceptHandshake(c *conn) (greeting, bool) {
 		p.warn("closed a connection with an invalid handshake", "from", from, "error", err)
 		return greeting{}, false
 	}
-	c.peer, c.reads, c.parcels, c.via = g.From, max(g.Reads, 1), g.Parcels, g.Via
+	c.peer, c.reads, c.encodingVersion, c.via = g.From, max(g.Reads, 1), g.EncodingVersion, g.Via
 	r := p.checkGreeting(c, g)
 	for until := time.Now().Add(min(g.Wait, time.Until(deadline)/2)); r.electing() && time.Now().Before(until) && ctx.Err() == nil; {
 		p.mu.Lock()
@@ -210,7 +210,7 @@ func (p *Port) checkGreeting(c *conn, g greeting) reply {
 	p.mu.Lock()
 	cluster, cameFrom, leader, served, guarded, revoked, raft := p.cluster, p.cameFrom, p.leader, p.serves(g.Class), p.guarded, p.distrust(c), p.raft
 	p.mu.Unlock()
-	r := reply{From: p.cfg.Node, Version: p.cfg.Version, Reads: format.Version, Guarded: guarded, Parcels: p.parcels}
+	r := reply{From: p.cfg.Node, Version: p.cfg.Version, Reads: format.Version, Guarded: guarded, EncodingVersion: p.encodingVersion}
 	switch {
 	case p.tls != nil && !names(c.Conn.(*tls.Conn).ConnectionState(), g.From):
 		r.Refused = fmt.Sprintf("your certificate does not name %s: rpc.tls.cert must be the certificate of node.name", g.From)
@@ -372,7 +372,7 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 		return fmt.Errorf("node %s at %s: %s", to, addr, why)
 	}
 	c.trusted = true
-	g.Version, g.Cluster, g.From, g.To, g.Reads, g.Parcels = p.cfg.Version, p.cluster, p.cfg.Node, to, format.Version, p.parcels
+	g.Version, g.Cluster, g.From, g.To, g.Reads, g.EncodingVersion = p.cfg.Version, p.cluster, p.cfg.Node, to, format.Version, p.encodingVersion
 	p.mu.Unlock()
 	g.LeaseTTL, g.Detach = time.Duration(p.ttl.Load()), g.Class == classTunnel && c.direct()
 	if l := p.lineage.Load(); l != nil {
@@ -405,7 +405,7 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 	case r.From != to:
 		return fmt.Errorf("node %s answers at %s, not %s: its address in cluster.servers points to the wrong node", r.From, addr, to)
 	}
-	c.reads, c.guarded, c.parcels, c.detachable = max(r.Reads, 1), r.Guarded, r.Parcels, r.Detach
+	c.reads, c.guarded, c.encodingVersion, c.detachable = max(r.Reads, 1), r.Guarded, r.EncodingVersion, r.Detach
 	return nil
 }
 

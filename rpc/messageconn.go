@@ -17,17 +17,18 @@ import (
 // MessageConn is an ordered stream of actor messages, opened by the sending node. It has its own
 // connection, so leases and Raft never queue behind messages.
 //
-// If both nodes support them, it carries binary frames ("parcels") defined by package courier,
-// which are written in batches and read in place. Otherwise it carries Messages and Answers. One
-// goroutine may receive while any number send. Every error except ErrFrameTooLarge ends the stream.
+// If both nodes support them, it carries binary frames defined by package courier, which are written
+// in batches and read in place. The exported names call such a frame a parcel. Otherwise the stream
+// carries Messages and Answers. One goroutine may receive while any number send. Every error except
+// ErrFrameTooLarge ends the stream.
 type MessageConn struct {
 	f    *framed
 	peer sup.NodeName
 	look *func() (free, over bool) // a pointer keeps the type comparable
-	held int                       // bytes of the parcels that were read last, which are still in the reader
+	held int                       // bytes of the frames that were read last, which are still in the reader
 }
 
-// readBufferSize is how many bytes of parcels are read at once. Larger parcels are copied.
+// readBufferSize is how many bytes of frames are read at once. Larger frames are copied.
 const readBufferSize = 64 << 10
 
 func newMessageConn(c *conn, peer sup.NodeName) *MessageConn {
@@ -53,7 +54,9 @@ func (p *Port) DialMessages(ctx context.Context, addr string, to sup.NodeName) (
 func (c *MessageConn) Peer() sup.NodeName { return c.peer }
 
 // Parcels reports whether both ends support binary frames.
-func (c *MessageConn) Parcels() bool { return min(c.f.conn.parcels, c.f.conn.port.parcels) > 0 }
+func (c *MessageConn) Parcels() bool {
+	return min(c.f.conn.encodingVersion, c.f.conn.port.encodingVersion) > 0
+}
 
 // PeerFormat returns the newest format version that the remote node supports.
 func (c *MessageConn) PeerFormat() int { return c.f.conn.reads }
@@ -98,14 +101,14 @@ func BeginParcel(b []byte) []byte { return append(b, 0, 0, 0, 0) }
 func EndParcel(b []byte, at int) { binary.BigEndian.PutUint32(b[at:], uint32(len(b)-at-frameHeader)) }
 
 // CutParcel splits the first payload from b, which must contain complete frames.
-func CutParcel(b []byte) (parcel, rest []byte) {
+func CutParcel(b []byte) (payload, rest []byte) {
 	end := frameHeader + int(binary.BigEndian.Uint32(b))
 	return b[frameHeader:end:end], b[end:]
 }
 
 // Write sends binary frames with the same timeout as Send.
-func (c *MessageConn) Write(parcels []byte) error {
-	_, err := c.f.write(parcels, nil)
+func (c *MessageConn) Write(frames []byte) error {
+	_, err := c.f.write(frames, nil)
 	return err
 }
 

@@ -98,7 +98,7 @@ type Port struct {
 	cancel                   context.CancelFunc
 	tasks                    sync.WaitGroup
 	maxFrame                 int // MaxFrame, less in tests
-	parcels                  int // the newest message encoding that this node supports
+	encodingVersion          int // the newest message encoding that this node supports
 	maxAccepted, maxGreeting int
 	handlers                 chan struct{} // a token per call being handled
 	calls                    chan struct{} // a token per call under way
@@ -145,11 +145,11 @@ func Open(cfg Config) (*Port, error) {
 	cfg.HandshakeTimeout = cmp.Or(cfg.HandshakeTimeout, DefaultHandshakeTimeout)
 	cfg.WriteTimeout = cmp.Or(cfg.WriteTimeout, DefaultWriteTimeout)
 	cfg.BindWait = cmp.Or(cfg.BindWait, DefaultBindWait)
-	p := &Port{cfg: cfg, log: cfg.Logger, maxFrame: MaxFrame, parcels: 1, conns: map[*conn]struct{}{}, methods: map[string]endpoint{},
-		routes:  map[sup.NodeName]*conn{},
+	p := &Port{cfg: cfg, log: cfg.Logger, maxFrame: MaxFrame, encodingVersion: 1,
+		conns: map[*conn]struct{}{}, methods: map[string]endpoint{}, routes: map[sup.NodeName]*conn{},
 		callers: map[target]*caller{}, peers: map[quotaKey]int{}, handlers: make(chan struct{}, MaxHandlers), calls: make(chan struct{}, MaxCalls)}
 	if cfg.OldMessages {
-		p.parcels = 0
+		p.encodingVersion = 0
 	}
 	files := MaxFiles()
 	p.maxAccepted, p.maxGreeting = min(MaxConnections, files/2), min(MaxHandshakes, files/8)
