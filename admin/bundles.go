@@ -153,7 +153,7 @@ func (a *api) downloadBundle(ctx context.Context, store bundleStore, in *oneBund
 		if info, err := f.Stat(); err == nil {
 			w.Header().Set("Content-Length", strconv.FormatInt(info.Size(), 10))
 		}
-		if _, err := io.Copy(&deadlineWriter{w: w, control: http.NewResponseController(w), patience: a.followers.patience}, f); err != nil {
+		if _, err := io.Copy(&deadlineWriter{w: w, control: http.NewResponseController(w), writeTimeout: a.followers.writeTimeout}, f); err != nil {
 			panic(http.ErrAbortHandler) // abort, so that the client sees a truncated response
 		}
 	}}, nil

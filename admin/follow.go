@@ -36,13 +36,13 @@ const (
 
 // followers limits the clients that stream events or logs.
 type followers struct {
-	places    chan struct{} // semaphore
-	heartbeat time.Duration
-	patience  time.Duration
+	places       chan struct{} // semaphore
+	heartbeat    time.Duration
+	writeTimeout time.Duration
 }
 
 func newFollowers() *followers {
-	return &followers{places: make(chan struct{}, MaxFollowers), heartbeat: heartbeatEvery, patience: followTimeout}
+	return &followers{places: make(chan struct{}, MaxFollowers), heartbeat: heartbeatEvery, writeTimeout: followTimeout}
 }
 
 func (f *followers) enter() *sup.Problem {
@@ -142,7 +142,7 @@ func (a *api) stream(w http.ResponseWriter, r *http.Request) {
 	}
 	discreet := !a.hasRole(ctx, Operator)
 	beginStream(w)
-	out := eventStream{w: w, control: http.NewResponseController(w), patience: a.followers.patience}
+	out := eventStream{w: w, control: http.NewResponseController(w), writeTimeout: a.followers.writeTimeout}
 	if gap != nil {
 		err = out.writeGap(gap)
 	}
@@ -223,10 +223,10 @@ func resumeAfter(r *http.Request) (uint64, *sup.Problem) {
 
 // eventStream writes server-sent events, buffering at most one page.
 type eventStream struct {
-	w        http.ResponseWriter
-	control  *http.ResponseController
-	patience time.Duration
-	page     bytes.Buffer
+	w            http.ResponseWriter
+	control      *http.ResponseController
+	writeTimeout time.Duration
+	page         bytes.Buffer
 }
 
 // writeGap reports that events are missing.
@@ -259,7 +259,7 @@ func (s *eventStream) write(events []sup.Event) error {
 
 // flush sends the page within the write timeout.
 func (s *eventStream) flush() error {
-	if err := s.control.SetWriteDeadline(time.Now().Add(s.patience)); err != nil && !errors.Is(err, http.ErrNotSupported) {
+	if err := s.control.SetWriteDeadline(time.Now().Add(s.writeTimeout)); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return fmt.Errorf("set write deadline: %w", err)
 	}
 	if _, err := s.w.Write(s.page.Bytes()); err != nil {

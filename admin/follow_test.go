@@ -238,7 +238,7 @@ func TestStalledClientIsDropped(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.followers.patience = time.Second // the first write must not miss it on a busy machine
+	a.followers.writeTimeout = time.Second // the first write must not miss it on a busy machine
 	s := serve(t, g)
 	conn, err := net.Dial("tcp", s.Addr().String())
 	if err != nil {

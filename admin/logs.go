@@ -143,7 +143,7 @@ func (a *api) streamLog(ctx context.Context, q node.LogQuery) (*huma.StreamRespo
 	return &huma.StreamResponse{Body: func(c huma.Context) {
 		defer over()
 		r, w := humago.Unwrap(c)
-		out := logWriter{w: w, control: http.NewResponseController(w), patience: a.followers.patience, heartbeat: a.followers.heartbeat, records: accepts(r.Header.Get("Accept"), ndjson)}
+		out := logWriter{w: w, control: http.NewResponseController(w), writeTimeout: a.followers.writeTimeout, heartbeat: a.followers.heartbeat, records: accepts(r.Header.Get("Accept"), ndjson)}
 		if q.NoWait {
 			out.heartbeat = 0
 		}
@@ -166,12 +166,12 @@ func (a *api) streamLog(ctx context.Context, q node.LogQuery) (*huma.StreamRespo
 
 // logWriter writes a log as text or records, one chunk at a time with a write timeout.
 type logWriter struct {
-	w         http.ResponseWriter
-	control   *http.ResponseController
-	patience  time.Duration
-	heartbeat time.Duration
-	records   bool
-	wrote     time.Time
+	w            http.ResponseWriter
+	control      *http.ResponseController
+	writeTimeout time.Duration
+	heartbeat    time.Duration
+	records      bool
+	wrote        time.Time
 }
 
 func (l *logWriter) begin() {
@@ -203,7 +203,7 @@ func (l *logWriter) write(p node.LogPiece) error {
 		return nil
 	}
 	l.wrote = time.Now()
-	if err := l.control.SetWriteDeadline(l.wrote.Add(l.patience)); err != nil && !errors.Is(err, http.ErrNotSupported) {
+	if err := l.control.SetWriteDeadline(l.wrote.Add(l.writeTimeout)); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return fmt.Errorf("set write deadline: %w", err)
 	}
 	if _, err := l.w.Write(text); err != nil {

@@ -116,7 +116,7 @@ func TestStalledLogReaderIsDropped(t *testing.T) {
 	for range 400 {
 		f.logs = append(f.logs, node.LogPiece{Data: make([]byte, 256<<10)})
 	}
-	f.api.followers.patience = 50 * time.Millisecond
+	f.api.followers.writeTimeout = 50 * time.Millisecond
 	s := serve(t, f.handler)
 	res := followLog(t, s, logPath+"?follow=true", "*/*")
 	await.True(f.t, "it is dropped", func() bool { return len(f.api.followers.places) == 0 })

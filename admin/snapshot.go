@@ -35,7 +35,7 @@ func (a *api) snapshotRoutes() {
 			r, w := humago.Unwrap(c)
 			w.Header().Set("Content-Type", octets)
 			w.Header().Set("Cache-Control", "no-store")
-			if _, err := state.WriteTo(&deadlineWriter{w: w, control: http.NewResponseController(w), patience: a.followers.patience}); err != nil {
+			if _, err := state.WriteTo(&deadlineWriter{w: w, control: http.NewResponseController(w), writeTimeout: a.followers.writeTimeout}); err != nil {
 				a.log.Warn("backup transfer failed", "client", r.RemoteAddr, "error", err)
 				panic(http.ErrAbortHandler) // abort, so that the client sees a truncated response
 			}
@@ -46,13 +46,13 @@ func (a *api) snapshotRoutes() {
 
 // deadlineWriter gives every write its own deadline.
 type deadlineWriter struct {
-	w        http.ResponseWriter
-	control  *http.ResponseController
-	patience time.Duration
+	w            http.ResponseWriter
+	control      *http.ResponseController
+	writeTimeout time.Duration
 }
 
 func (p *deadlineWriter) Write(b []byte) (int, error) {
-	if err := p.control.SetWriteDeadline(time.Now().Add(p.patience)); err != nil && !errors.Is(err, http.ErrNotSupported) {
+	if err := p.control.SetWriteDeadline(time.Now().Add(p.writeTimeout)); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return 0, fmt.Errorf("set write deadline: %w", err)
 	}
 	return p.w.Write(b)

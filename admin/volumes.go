@@ -138,7 +138,7 @@ func (a *api) exportVolume(ctx context.Context, store volumeStore, in *oneVolume
 		w.Header().Set("Cache-Control", "no-store")
 		control := http.NewResponseController(w)
 		_ = control.Flush() // without a response, a client would repeat a failed export on every node
-		body := &deadlineWriter{w: w, control: control, patience: a.followers.patience}
+		body := &deadlineWriter{w: w, control: control, writeTimeout: a.followers.writeTimeout}
 		if err := write(body); err != nil {
 			a.log.Warn("volume export failed", "volume", k.String(), "error", err)
 			reason := err.Error()

@@ -60,12 +60,12 @@ func within(t testing.TB, d time.Duration) context.Context {
 	return ctx
 }
 
-func patient(t testing.TB) context.Context { return within(t, supnodetest.Patience) }
+func timeoutContext(t testing.TB) context.Context { return within(t, supnodetest.Patience) }
 
 // startWallet starts the child app/a on the given node, as long as that is available.
 func startWallet(t testing.TB, n *node.Node, on supervisor.NodeName) *supervisor.Handle {
 	t.Helper()
-	h, err := supervisor.Start(patient(t), n, supervisor.Options{Name: "app", Children: []supervisor.ChildSpec{{
+	h, err := supervisor.Start(timeoutContext(t), n, supervisor.Options{Name: "app", Children: []supervisor.ChildSpec{{
 		ID: "a", Behavior: "wallet", Selector: &supervisor.Selector{Kind: supervisor.SelectNode, Node: on, Fallback: supervisor.SelectLeastLoaded},
 	}}})
 	if err != nil {
@@ -91,8 +91,8 @@ func TestChildWaitsForNodeThatUnderstandsItsState(t *testing.T) {
 	})
 	c.Join(c.Names()...)
 	h, a := startWallet(t, c.Node("n1"), "a1"), c.Client("n1").Ref("app", "a")
-	wantBalance(t, patient(t), a, 7, 7)
-	if err := c.Node("a1").Leave(patient(t)); err != nil {
+	wantBalance(t, timeoutContext(t), a, 7, 7)
+	if err := c.Node("a1").Leave(timeoutContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	c.Wait("callers learn why the child waits", func() bool {
@@ -102,11 +102,11 @@ func TestChildWaitsForNodeThatUnderstandsItsState(t *testing.T) {
 		}
 		return strings.Contains(err.Error(), "no field matches Cents")
 	})
-	if stats, err := h.Stats(patient(t)); stats.TotalRestarts != stats.NodeFailureRestarts || err != nil {
+	if stats, err := h.Stats(timeoutContext(t)); stats.TotalRestarts != stats.NodeFailureRestarts || err != nil {
 		t.Errorf("refusals were counted as crashes: %+v, %v", stats, err)
 	}
 	c.Join("a1")
-	wantBalance(t, patient(t), a, 1, 8)
+	wantBalance(t, timeoutContext(t), a, 1, 8)
 }
 
 func TestFailingKeyAffectsOnlyItsCallers(t *testing.T) {
@@ -123,15 +123,15 @@ func TestFailingKeyAffectsOnlyItsCallers(t *testing.T) {
 	})
 	actor.OnCall(b, deposit, func(*actor.Context, int, int) (int, error) { return 0, nil })
 	c := supnodetest.Start(t, 1, supnodetest.Behaviors(b))
-	h, err := supervisor.Start(patient(t), c.Client(), supervisor.Options{
+	h, err := supervisor.Start(timeoutContext(t), c.Client(), supervisor.Options{
 		Name: "app", Strategy: supervisor.SimpleOneForOne, ChildTemplate: &supervisor.ChildSpec{Behavior: "wallet"},
 		Intensity: &supervisor.Intensity{MaxRestarts: 1, Within: supervisor.Of(time.Hour)},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	alice, err1 := h.GetOrStart(patient(t), "alice")
-	bob, err2 := h.GetOrStart(patient(t), "bob")
+	alice, err1 := h.GetOrStart(timeoutContext(t), "alice")
+	bob, err2 := h.GetOrStart(timeoutContext(t), "bob")
 	if err := errors.Join(err1, err2); err != nil {
 		t.Fatal(err)
 	}
@@ -140,14 +140,14 @@ func TestFailingKeyAffectsOnlyItsCallers(t *testing.T) {
 	}
 	waitFor(supervisor.StatusPassive)
 	broken.Store(true)
-	if _, err := deposit.Call(patient(t), alice, 0); err == nil || !strings.Contains(err.Error(), "the database did not answer") {
+	if _, err := deposit.Call(timeoutContext(t), alice, 0); err == nil || !strings.Contains(err.Error(), "the database did not answer") {
 		t.Errorf("the call that activates alice: %v", err)
 	}
 	waitFor(supervisor.StatusBackoff)
 	if _, err := deposit.Call(within(t, 50*time.Millisecond), c.Node("n1").Ref("app", "alice"), 0); err == nil || !strings.Contains(err.Error(), "the database did not answer") {
 		t.Errorf("a call during the backoff: %v", err)
 	}
-	wantBalance(t, patient(t), bob, 0, 0)
+	wantBalance(t, timeoutContext(t), bob, 0, 0)
 }
 
 func TestIdempotencyKeyMeansTheSameOnNodeAndClient(t *testing.T) {
@@ -161,14 +161,14 @@ func TestIdempotencyKeyMeansTheSameOnNodeAndClient(t *testing.T) {
 		}
 	}
 	h := startWallet(t, c.Node("n1"), "n1")
-	if err := h.StopChild(patient(t), "a"); err != nil {
+	if err := h.StopChild(timeoutContext(t), "a"); err != nil {
 		t.Fatal(err)
 	}
 	c.Wait("a call times out while it waits for the child", func() bool {
 		_, err := deposit.Call(keyed(time.Second), refs[0], 5)
 		return errors.Is(err, actor.ErrTimeout) && strings.Contains(err.Error(), "stopped")
 	})
-	if _, err := h.RestartChild(patient(t), "a"); err != nil {
+	if _, err := h.RestartChild(timeoutContext(t), "a"); err != nil {
 		t.Fatal(err)
 	}
 	for _, a := range append(refs, refs...) {
@@ -186,7 +186,7 @@ func TestClientCallWritesNothingToTheLog(t *testing.T) {
 	c := supnodetest.Start(t, 1, supnodetest.Behaviors(oldWallet()))
 	startWallet(t, c.Node("n1"), "n1")
 	index := func() uint64 {
-		a, err := c.Node("n1").Read(patient(t), node.Query{Kind: node.QueryChild, Supervisor: "app", Child: "a"})
+		a, err := c.Node("n1").Read(timeoutContext(t), node.Query{Kind: node.QueryChild, Supervisor: "app", Child: "a"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -196,7 +196,7 @@ func TestClientCallWritesNothingToTheLog(t *testing.T) {
 	began := time.Now()
 	a, before := c.Client().Ref("app", "a"), index()
 	for range calls {
-		wantBalance(t, patient(t), a, 0, 0)
+		wantBalance(t, timeoutContext(t), a, 0, 0)
 	}
 	if entries := index() - before; entries > 5+uint64(time.Since(began)/(150*time.Millisecond)) { // leases need an entry per heartbeat
 		t.Errorf("%d calls wrote %d entries", calls, entries)
@@ -224,11 +224,11 @@ func TestLeavingNodeFinishesTheCallsItRelays(t *testing.T) {
 	startWallet(t, c.Node("n1"), "n1")
 	relay, a, results := c.Node("a1"), c.Client("a1").Ref("app", "a"), make(chan error, 3)
 	for _, key := range []string{"", "key"} {
-		ctx := client.WithIdempotencyKey(patient(t), key)
+		ctx := client.WithIdempotencyKey(timeoutContext(t), key)
 		go func() { _, err := slow.Call(ctx, a, 1); results <- err }()
 		<-began
 	}
-	ctx := patient(t)
+	ctx := timeoutContext(t)
 	go func() { results <- relay.Leave(ctx) }()
 	c.Wait("the relay refuses new calls", func() bool {
 		_, err := deposit.Call(ctx, relay.Ref("app", "a"), 0)

@@ -288,7 +288,7 @@ func (c *Cluster) Resume(name supervisor.NodeName) {
 	c.net.traffic(name).resume()
 }
 
-// Wait polls until holds returns true, and fails the test after Patience.
+// Wait polls until holds returns true, and fails the test if the timeout, [Patience], passes first.
 func (c *Cluster) Wait(what string, holds func() bool) {
 	c.t.Helper()
 	pause := time.Millisecond

@@ -118,7 +118,7 @@ func placeOrder(ctx context.Context, n *node.Node, q payment) {
 	}
 }
 
-// awaitCount gives each step towards want the patience of Wait.
+// awaitCount gives each step towards want the timeout of Wait.
 func awaitCount(c *supnodetest.Cluster, what string, count *atomic.Int64, want int) {
 	for last := count.Load(); last < int64(want); last = count.Load() {
 		c.Wait(what, func() bool { return count.Load() > last })
@@ -211,7 +211,7 @@ func TestOnlyOperatorsMessageCreatesRecipient(t *testing.T) {
 	t.Parallel()
 	for role, creates := range map[supervisor.Role]bool{supervisor.RoleViewer: false, supervisor.RoleOperator: true} {
 		c := startPurses(t, 1, func() {}, supnodetest.Agents(1), supnodetest.Config(func(c *node.Config) { c.RPC.Agents = role }))
-		ctx, n := patient(t), c.Node("n1")
+		ctx, n := timeoutContext(t), c.Node("n1")
 		n.Guard(func(string, supervisor.Role) *supervisor.Problem { return nil }) // roles apply only with tokens
 		check(t, errorOf(supervisor.Start(ctx, n, supervisor.Options{
 			Name: "edge", Selector: supervisor.OnNode("a1"), Children: []supervisor.ChildSpec{{ID: "a", Behavior: "purse"}},

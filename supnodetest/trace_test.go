@@ -74,7 +74,7 @@ func TestOneTraceCrossesNodes(t *testing.T) {
 	})
 	actor.OnCast(b, book, func(*actor.Context, int, int) error { return nil })
 	c := supnodetest.Start(t, 1, supnodetest.Agents(1), supnodetest.Behaviors(b))
-	_, err := supervisor.Start(patient(t), c.Node("n1"), supervisor.Options{Name: "shop", Children: []supervisor.ChildSpec{
+	_, err := supervisor.Start(timeoutContext(t), c.Node("n1"), supervisor.Options{Name: "shop", Children: []supervisor.ChildSpec{
 		{ID: "orders", Behavior: "shop", Selector: &supervisor.Selector{Kind: supervisor.SelectNode, Node: "a1"}},
 		{ID: "bank", Behavior: "shop", Selector: &supervisor.Selector{Kind: supervisor.SelectNode, Node: "n1"}},
 	}})
@@ -86,7 +86,7 @@ func TestOneTraceCrossesNodes(t *testing.T) {
 	for name, from := range map[string]supervisor.Cluster{"local": c.Node("a1"), "remote": c.Node("n1"), "client": c.Client("n1")} {
 		for _, key := range []string{"", name} {
 			spans.Reset()
-			ctx, root := sdk.Start(client.WithIdempotencyKey(patient(t), key), "request")
+			ctx, root := sdk.Start(client.WithIdempotencyKey(timeoutContext(t), key), "request")
 			if _, err := order.Call(ctx, from.Ref("shop", "orders"), 1); err != nil {
 				t.Fatal(err)
 			}

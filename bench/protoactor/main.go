@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	span    = 100 * time.Millisecond // of each measurement
-	patient = 10 * time.Second
-	many    = 64
+	span        = 100 * time.Millisecond // of each measurement
+	callTimeout = 10 * time.Second
+	many        = 64
 	// maxInFlight limits casts, because the mailboxes are unbounded.
 	maxInFlight = 100_000
 )
@@ -114,7 +114,7 @@ func (c *counter) Receive(ctx actor.Context) {
 type sender struct{ root *actor.RootContext }
 
 func (t sender) ask(to *actor.PID) (int64, error) {
-	v, err := t.root.RequestFuture(to, wrapperspb.Int64(1), patient).Result()
+	v, err := t.root.RequestFuture(to, wrapperspb.Int64(1), callTimeout).Result()
 	if err != nil {
 		return 0, err
 	}

@@ -132,8 +132,8 @@ func stopAll(ps []*process) {
 	}
 }
 
-func awaitAll(ps []*process, patience time.Duration) bool {
-	late := time.After(patience)
+func awaitAll(ps []*process, timeout time.Duration) bool {
+	late := time.After(timeout)
 	for _, p := range ps {
 		select {
 		case <-p.done:

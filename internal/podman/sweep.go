@@ -16,9 +16,9 @@ const (
 	sweepAttempts = 3
 	// sweepRetry is the pause before a failed sweep is repeated.
 	sweepRetry = 30 * time.Second
-	// sweepPatience is how long a start waits for a sweep. Another program can hold up a sweep with the
+	// sweepWaitTimeout is how long a start waits for a sweep. Another program can hold up a sweep with the
 	// lock of one of the node's containers, as podman export does.
-	sweepPatience = 10 * time.Second
+	sweepWaitTimeout = 10 * time.Second
 	// lastSweepTimeout bounds the sweep at shutdown. The next start does the rest.
 	lastSweepTimeout = 10 * time.Second
 )
@@ -33,9 +33,9 @@ func (e *Engine) RequestSweep() {
 	poll.Notify(e.dirty)
 }
 
-// AwaitSweep waits until the sweeps that have been requested so far are over, for at most sweepPatience.
+// AwaitSweep waits until the sweeps that have been requested so far are over, for at most sweepWaitTimeout.
 func (e *Engine) AwaitSweep(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, sweepPatience)
+	ctx, cancel := context.WithTimeout(ctx, sweepWaitTimeout)
 	defer cancel()
 	e.mu.Lock()
 	pending := []chan struct{}{e.sweeping, e.swept}

@@ -55,8 +55,8 @@ type Result struct {
 
 // Check is a health check that a start waits for.
 type Check struct {
-	Command  []string
-	Patience time.Duration // after which Compose would report the service as unhealthy
+	Command        []string
+	UnhealthyAfter time.Duration // when Compose would report the service as unhealthy
 }
 
 // converter holds the state of one conversion.

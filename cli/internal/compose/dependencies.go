@@ -114,6 +114,6 @@ func (s *service) convertHealthcheck(h types.HealthCheckConfig) {
 		{"interval", or(h.StartInterval, min(check.Interval, sup.Of(time.Second)))},
 		{"timeout", check.Timeout}, {"recheck", check.Interval}, {"failures", check.Failures},
 	}...))
-	patience := or(h.StartPeriod, check.InitialDelay) + sup.Duration(check.Failures)*check.Interval + check.Timeout
-	s.Checks[sup.ChildID(s.Name)] = Check{check.Command, patience.Std()}
+	unhealthyAfter := or(h.StartPeriod, check.InitialDelay) + sup.Duration(check.Failures)*check.Interval + check.Timeout
+	s.Checks[sup.ChildID(s.Name)] = Check{check.Command, unhealthyAfter.Std()}
 }

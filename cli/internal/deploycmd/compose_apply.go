@@ -258,14 +258,14 @@ func (c *command) watchHealth(ctx context.Context, f *applied) (_ context.Contex
 				case !awaited || ch.Incarnation == 0 || ch.Status != supervisor.StatusStarting && ch.Status != supervisor.StatusRestarting:
 				case since[start].IsZero():
 					since[start] = time.Now()
-				case time.Since(since[start]) > check.Patience:
+				case time.Since(since[start]) > check.UnhealthyAfter:
 					failure, err := c.runCheck(ctx, session.ChildKey(f.Supervisor, string(ch.ID)), check.Command)
-					if err != nil && time.Since(since[start]) > check.Patience+launchAllowance {
+					if err != nil && time.Since(since[start]) > check.UnhealthyAfter+launchAllowance {
 						failure = fmt.Sprintf("its health check cannot be shown (%s)", err)
 					}
 					if failure != "" {
 						cancel(unhealthyError{fmt.Errorf("%s: %s is not healthy after %s: %s; see `supnode logs %s/%[2]s`",
-							f.File, ch.ID, check.Patience, eventline.Printable(failure), f.Supervisor), ch.ID})
+							f.File, ch.ID, check.UnhealthyAfter, eventline.Printable(failure), f.Supervisor), ch.ID})
 					}
 				}
 			}

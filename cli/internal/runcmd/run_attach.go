@@ -93,10 +93,10 @@ func (c *command) attachJob(ctx context.Context, k supervisor.Key, input *jobInp
 		defer mu.Unlock()
 		switch {
 		case over:
-		case input.patient:
+		case input.keepOpen:
 			fmt.Fprintln(errs, "supnode: the job's stdin is open but has had no input yet; add < /dev/null if it needs none")
 		default:
-			fmt.Fprintf(errs, "supnode: closed the job's stdin after %s without input; -i keeps it open\n", inputPatience)
+			fmt.Fprintf(errs, "supnode: closed the job's stdin after %s without input; -i keeps it open\n", inputIdleTimeout)
 		}
 	}
 	_, err = console.Client{In: input, Out: counted(out), Err: counted(errs)}.Run(ctx, carrier)

@@ -62,7 +62,7 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 	default: // as with exec, the words are the whole command
 		f.entrypoint, command = command[0], command[1:]
 	}
-	streams.input.patient = true
+	streams.input.keepOpen = true
 	name := "run-" + strings.ToLower(rand.Text()[:10])
 	j := job{Key: session.ChildKey(name, soleChild)}
 	var body []byte

@@ -12,9 +12,9 @@ import (
 const (
 	// inputGrace is how long a job's start waits for the first byte of a pipe.
 	inputGrace = 200 * time.Millisecond
-	// inputPatience is how long its stdin then stays open without a byte. ssh and CI runners leave an
+	// inputIdleTimeout is how long its stdin then stays open without a byte. ssh and CI runners leave an
 	// idle pipe open, which must not make a job hang.
-	inputPatience = 5 * time.Second
+	inputIdleTimeout = 5 * time.Second
 )
 
 // jobInput is the stdin of a job.
@@ -24,10 +24,10 @@ type jobInput struct {
 	empty  bool          // valid after peeked
 	// demanded is set by -i. The job then waits for the first byte indefinitely.
 	demanded bool
-	// patient is set by --from, whose input is often a dump that is slow to begin. It is never closed early.
-	patient bool
-	onIdle  func()      // called when from has neither data nor an end after inputPatience
-	passed  atomic.Bool // the job has been offered data
+	// keepOpen is set by --from, whose input is often a dump that is slow to begin. It is never closed early.
+	keepOpen bool
+	onIdle   func()      // called when from has neither data nor an end after inputIdleTimeout
+	passed   atomic.Bool // the job has been offered data
 }
 
 // newJobInput begins to read in, unless it is a terminal that was not asked for. As a read cannot be
@@ -63,9 +63,9 @@ func (j *jobInput) await(wait time.Duration) bool {
 func (j *jobInput) hasData(wait time.Duration) bool { return j.await(wait) && !j.empty }
 
 func (j *jobInput) Read(p []byte) (int, error) {
-	if !j.demanded && !j.await(inputPatience) {
+	if !j.demanded && !j.await(inputIdleTimeout) {
 		j.onIdle()
-		if !j.patient {
+		if !j.keepOpen {
 			return 0, io.EOF
 		}
 	}

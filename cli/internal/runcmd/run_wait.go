@@ -87,7 +87,7 @@ func (c *command) runJob(ctx context.Context, j job, streams jobStreams, body []
 	if ch.LastExit.Reason == supervisor.ExitNormal {
 		if in := streams.input; in.hasData(0) && !in.passed.Load() {
 			return errors.New("the input came too late to reach " + name + "; use -i to wait for it, or < /dev/null if it is not meant for the job")
-		} else if in.patient && streams.attach && !attached && !in.await(0) {
+		} else if in.keepOpen && streams.attach && !attached && !in.await(0) {
 			return errors.New(name + " ran without its input, which is still open; add < /dev/null if it is not meant for the job")
 		}
 		return err

@@ -80,9 +80,9 @@ func TestHungCommandIsCrash(t *testing.T) {
 		lines, _ := os.ReadFile(ran)
 		return heard.Load() + int64(len(lines))
 	}
-	patience := machine.Stretch(500 * time.Millisecond)
+	timeout := machine.Stretch(500 * time.Millisecond)
 	quick := func(l *sup.Liveness) *sup.Liveness {
-		l.Timeout = sup.Of(patience)
+		l.Timeout = sup.Of(timeout)
 		return l
 	}
 	sick := func(code int64) func() { return func() { status.Store(code) } }
@@ -93,13 +93,13 @@ func TestHungCommandIsCrash(t *testing.T) {
 		want string
 	}{
 		{"command", fastProbe("/bin/sh", "-c", "echo >> "+ran+"; cat "+file), func() { os.Remove(file) }, "liveness probe failed 2 times in a row: exit status 1: cat: " + file + ": No such file"},
-		{"a command that hangs", quick(fastProbe("/bin/sh", "-c", "sleep 1000 & sleep 1000")), nil, noAnswer(patience)},
+		{"a command that hangs", quick(fastProbe("/bin/sh", "-c", "sleep 1000 & sleep 1000")), nil, noAnswer(timeout)},
 		{"a command killed", fastProbe("/bin/sh", "-c", "kill -SEGV $$"), nil, "signal: segmentation fault"},
 		{"command is not executable", fastProbe("/dev/null"), nil, "/dev/null"},
 		{"tcp", fastProbe(listener.Addr().String()), func() { listener.Close() }, "connection refused"},
 		{"tcp never listens", fastProbe(machine.Addr()), nil, "connection refused"},
 		{"http", fastProbe(server.URL), sick(503), "GET " + server.URL + ": 503 Service Unavailable"},
-		{"http timeout", quick(fastProbe(server.URL)), sick(0), noAnswer(patience)},
+		{"http timeout", quick(fastProbe(server.URL)), sick(0), noAnswer(timeout)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			status.Store(302) // a redirect counts as success

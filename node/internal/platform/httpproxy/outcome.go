@@ -13,8 +13,8 @@ const (
 	// StatusClientLeft is recorded, as by nginx, for a client that left before its response began.
 	StatusClientLeft = 499
 	causeClientLeft  = "the client disconnected"
-	// clientPatience is the wait after which a client that leaves counts as a failure of the route.
-	clientPatience = 3 * time.Second
+	// slowResponseThreshold is the wait after which a client that leaves counts as a failure of the route.
+	slowResponseThreshold = 3 * time.Second
 )
 
 // Outcome is the record of one request.
@@ -63,7 +63,7 @@ func (x *exchange) fail(err error) {
 	if !left {
 		return
 	}
-	x.Status, x.Bytes, x.Failed = StatusClientLeft, 0, x.Latency >= clientPatience && !x.uploading()
+	x.Status, x.Bytes, x.Failed = StatusClientLeft, 0, x.Latency >= slowResponseThreshold && !x.uploading()
 	if !x.Failed {
 		x.Cause, x.Detail = causeClientLeft, ""
 	} else if !errors.Is(err, errUnavailable) {

@@ -86,7 +86,7 @@ func TestClientThatGivesUpCountsAsAFailure(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	q, _ := http.NewRequestWithContext(ctx, "GET", "/", nil)
-	for waited, failed := range map[time.Duration]bool{-time.Hour: false, clientPatience: true} {
+	for waited, failed := range map[time.Duration]bool{-time.Hour: false, slowResponseThreshold: true} {
 		x, _ := newExchange(t.Context(), httptest.NewRecorder(), q)
 		x.began = x.began.Add(-waited)
 		x.fail(context.Canceled)

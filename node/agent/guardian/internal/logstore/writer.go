@@ -140,15 +140,15 @@ func (c *Writer) enqueue(p piece) {
 
 // awaitSpace waits up to stallFor for space in the queue. It releases c.mu while waiting.
 func (c *Writer) awaitSpace() {
-	patience := time.NewTimer(stallFor)
-	defer patience.Stop()
+	stallTimer := time.NewTimer(stallFor)
+	defer stallTimer.Stop()
 	for len(c.queue) >= maxQueued && !c.stalled {
 		progress := c.progress
 		c.mu.Unlock()
 		late := false
 		select {
 		case <-progress:
-		case <-patience.C:
+		case <-stallTimer.C:
 			late = true
 		}
 		c.mu.Lock()
