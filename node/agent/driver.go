@@ -72,7 +72,7 @@ type Driver struct {
 	orders    orderCount
 	err       error                // the result of Run; setting it ends the loop
 	progress  chan RestartProgress // read by the latest call of Restart
-	// paused stops the loop from reading streamEvents. The lease is still renewed and enforced.
+	// paused stops the loop from reading streamEvents. Grants, timers and exits are still handled.
 	paused bool
 	// exported stops all steps, because the next process continues from the exported state.
 	exported bool
