@@ -143,7 +143,10 @@ func (a *api) streamLog(ctx context.Context, q node.LogQuery) (*huma.StreamRespo
 	return &huma.StreamResponse{Body: func(c huma.Context) {
 		defer over()
 		r, w := humago.Unwrap(c)
-		out := logWriter{w: w, control: http.NewResponseController(w), writeTimeout: a.followers.writeTimeout, heartbeat: a.followers.heartbeat, records: accepts(r.Header.Get("Accept"), ndjson)}
+		out := logWriter{
+			w: w, control: http.NewResponseController(w), writeTimeout: a.followers.writeTimeout,
+			heartbeat: a.followers.heartbeat, records: accepts(r.Header.Get("Accept"), ndjson),
+		}
 		if q.NoWait {
 			out.heartbeat = 0
 		}

@@ -33,7 +33,8 @@ func (e *Engine) RequestSweep() {
 	poll.Notify(e.dirty)
 }
 
-// AwaitSweep waits until the sweeps that have been requested so far are over, for at most sweepWaitTimeout.
+// AwaitSweep waits until the sweeps that have been requested so far are over, for at most
+// sweepWaitTimeout.
 func (e *Engine) AwaitSweep(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, sweepWaitTimeout)
 	defer cancel()

@@ -24,7 +24,8 @@ type jobInput struct {
 	empty  bool          // valid after peeked
 	// demanded is set by -i. The job then waits for the first byte indefinitely.
 	demanded bool
-	// keepOpen is set by --from, whose input is often a dump that is slow to begin. It is never closed early.
+	// keepOpen is set by --from, whose input is often a dump that is slow to begin. The job's stdin
+	// is then never closed early.
 	keepOpen bool
 	onIdle   func()      // called when from has neither data nor an end after inputIdleTimeout
 	passed   atomic.Bool // the job has been offered data
