@@ -84,7 +84,7 @@ func (b *bench) experiments() []experiment {
 		{"commands", "command failover by lease", 1, false, b.withCommands("off", (*c).leaseFailovers)},
 		{"nomad", "Nomad", 1, false, b.measureNomad},
 		{"nomad", "supnode under the same load", 1, true, b.withCommands("off", (*c).asPeer)},
-		{"app", "the README's app", 1, false, b.readmeApp}, // the last release cannot apply its manifest
+		{"app", "the README's app", 1, true, b.readmeApp},
 		{"silence", "silent follower", 12, true, b.silence(false)},
 		{"silence", "silent follower, short lease", 8, false, b.silence(true)},
 		{"nomad-silence", "silent follower, Nomad", 8, false, b.nomadSilence(nomad.Default, 20*time.Second, nomadDefaultSilence)},

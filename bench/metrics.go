@@ -56,7 +56,7 @@ var (
 	followerHeap   = define("memory", "Follower's live heap, 130,000 actors", "MiB", nil)
 	followerMemory = define("memory", "Follower memory, 130,000 actors", "MiB", ratio(1.5, "live heap", sum(followerHeap)))
 
-	serverRestart = define("large", "Server restart after a bulk start", "s", ratio(0.65, lastRelease.Commit, released))
+	serverRestart = define("large", "Server restart after a bulk start", "s", ratio(tolerance, lastRelease.Commit, released))
 	quietRestart  = define("large", "Server restart when idle", "s", atMost(3))
 
 	localCast    = define("messages", "Local cast", "s", ratio(1, "protoactor", sum(protoCast)))
