@@ -97,21 +97,25 @@ func testReleasedData(t *testing.T, r cluster.Release) {
 	if expect.Updating() {
 		writeFixture(t, r)
 	}
-	c := one(t, machine.Program(t, "cmd/supnode"), r)
+	program := "cmd/supnode"
+	if r.Format >= 7 {
+		program = bankProgram
+	}
+	c := one(t, machine.Program(t, program), r)
 	ctx := deadline(t)
 	n := c.Node("n1")
-	unpack(t, fixture(r), n)
-	supnode := c.Via("n1").CLI
+	unpack(t, fixture(r), c)
+	shell, client := asAdmin(c, r)
+	defer client.Close()
+	supnode := shell.CLI
 	supnode("node", "adopt", n.Data) // it was copied to another disk
 	expect.NoError(t, c.Start(ctx))
-	client := c.Client()
-	defer client.Close()
 	checkFixture(ctx, t, c, r, 2)
 
 	backup := filepath.Join(t.TempDir(), "backup")
 	supnode("snapshot", "save", backup)
 	supnode("cluster", "upgrade")
-	c.Via("n1").Run("supnode cluster show -o json", fmt.Sprintf(`"version": %d`, format.Version))
+	shell.Run("supnode cluster show -o json", fmt.Sprintf(`"version": %d`, format.Version))
 	checkFixture(ctx, t, c, r, 2)
 
 	// The next start reads entries of both formats.
@@ -124,13 +128,28 @@ func testReleasedData(t *testing.T, r cluster.Release) {
 		t.Errorf("the backup from before the upgrade:\n%s", is)
 	}
 	expect.NoError(t, client.StartSupervisor(ctx, map[string]any{"name": "new", "stop_order": "together", "children": []any{sleeper("w")}}, "new"))
+	if r.Format >= 7 {
+		resumeActors(ctx, c, shell)
+		restoreBackup(c, shell)
+	}
+}
+
+// asAdmin returns a shell and a client that have the admin token of the release's fixture, if it has one.
+func asAdmin(c *harness.Cluster, r cluster.Release) (*harness.Shell, *cluster.Client) {
+	client := c.Client()
+	if r.Format >= 7 {
+		client.Token = adminToken
+	}
+	env := []string{"BINARY=" + c.Binary, "SUPNODE_ADDR=http://" + c.Node("n1").Admin, "SUPNODE_TOKEN=" + client.Token}
+	return harness.NewShell(c.TB, c.Dir, func() []string { return env }), client
 }
 
 // checkFixture checks everything that writeFixture stored. starts is how often the node has started.
 func checkFixture(ctx context.Context, t *testing.T, c *harness.Cluster, r cluster.Release, starts int) {
 	t.Helper()
-	supnode, client := c.Via("n1").CLI, c.Client()
+	shell, client := asAdmin(c, r)
 	defer client.Close()
+	supnode := shell.CLI
 	await.Nil(t, "the children to restart", func() error {
 		now := map[string]int{}
 		for _, s := range []string{"shop", "jobs"} {
@@ -181,22 +200,34 @@ func checkFixture(ctx context.Context, t *testing.T, c *harness.Cluster, r clust
 		}
 	}
 	if r.Format >= 4 {
-		c.Via("n1").Await("supnode logs site/web", "from the bundle hunter2")
+		shell.Await("supnode logs site/web", "from the bundle hunter2")
 	}
 	if r.Format >= 5 {
-		c.Via("n1").Await("supnode logs store/db", "start"+strings.Repeat(" start", starts-1))
+		shell.Await("supnode logs store/db", "start"+strings.Repeat(" start", starts-1))
 	}
 	if r.Format >= 6 {
-		c.Via("n1").Await("supnode logs expanded/app", "postgres://app:hunter2@db")
-		c.Via("n1").Run("supnode notify show", "http://127.0.0.1")
+		shell.Await("supnode logs expanded/app", "postgres://app:hunter2@db")
+		shell.Run("supnode notify show", "http://127.0.0.1")
+	}
+	if r.Format >= 7 {
+		checkMessages(shell)
+		checkBackups(shell)
+		checkTokens(shell)
 	}
 }
 
 func writeFixture(t *testing.T, r cluster.Release) {
-	c := one(t, buildReleased(t, r), r)
+	build := buildReleased
+	if r.Format >= 7 {
+		build = buildReleasedBank
+	}
+	c := one(t, build(t, r), r)
+	if r.Format >= 7 {
+		configureTokensFile(c)
+	}
 	ctx := deadline(t)
 	expect.NoError(t, c.Start(ctx))
-	client := c.Client()
+	shell, client := asAdmin(c, r)
 	defer client.Close()
 	for _, m := range manifests {
 		expect.NoError(t, client.StartSupervisor(ctx, m, m["name"].(string)))
@@ -210,40 +241,45 @@ func writeFixture(t *testing.T, r cluster.Release) {
 		expect.NoError(t, client.StartSupervisor(ctx, json.RawMessage(tree), "app"))
 		state := filepath.Join(t.TempDir(), "state")
 		expect.NoError(t, os.WriteFile(state, []byte("offset 42"), 0o600))
-		c.Via("n1").CLI("children", "checkpoint", "put", "app/tier/w.1", state)
-		c.Via("n1").CLI("children", "stop", "app/tier/w.2")
+		shell.CLI("children", "checkpoint", "put", "app/tier/w.1", state)
+		shell.CLI("children", "stop", "app/tier/w.2")
 	}
 	if r.Format >= 3 {
 		expect.NoError(t, client.StartSupervisor(ctx, json.RawMessage(scheduled), "cron"))
-		c.Via("n1").CLI("schedules", "run", "cron/report")
+		shell.CLI("schedules", "run", "cron/report")
 		await.Nil(t, "the run to finish", func() error {
-			if runs := c.Via("n1").CLI("schedules", "history", "cron/report"); !strings.Contains(runs, "succeeded") {
+			if runs := shell.CLI("schedules", "history", "cron/report"); !strings.Contains(runs, "succeeded") {
 				return errors.New(runs)
 			}
 			return nil
 		})
-		c.Via("n1").CLI("scale", "cron/w", "2")
+		shell.CLI("scale", "cron/w", "2")
 	}
 	if r.Format >= 4 {
 		dir := t.TempDir()
 		expect.NoError(t, os.CopyFS(dir, fstest.MapFS{"site.yaml": {Data: []byte(delivered)}, "dist/page": {Data: []byte("from the bundle")}}))
 		_, err := client.Do(ctx, http.MethodPut, "/v1/secrets/db", nil, []byte("hunter2"), nil, "")
 		expect.NoError(t, err)
-		c.Via("n1").CLI("apply", filepath.Join(dir, "site.yaml"))
+		shell.CLI("apply", filepath.Join(dir, "site.yaml"))
 	}
 	if r.Format >= 5 {
 		manifest := filepath.Join(t.TempDir(), "store.yaml")
 		expect.NoError(t, os.WriteFile(manifest, []byte(stateful), 0o600))
-		c.Via("n1").CLI("apply", manifest)
-		c.Via("n1").Await("supnode logs store/db", "start")
+		shell.CLI("apply", manifest)
+		shell.Await("supnode logs store/db", "start")
 	}
 	if r.Format >= 6 {
 		manifest := filepath.Join(t.TempDir(), "expanded.yaml")
 		expect.NoError(t, os.WriteFile(manifest, []byte(expanded), 0o600))
-		c.Via("n1").CLI("apply", manifest)
+		shell.CLI("apply", manifest)
 		webhook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 		defer webhook.Close()
-		c.Via("n1").CLI("notify", "set", webhook.URL)
+		shell.CLI("notify", "set", webhook.URL)
+	}
+	if r.Format >= 7 {
+		writeActors(ctx, c, shell)
+		writeBackups(shell)
+		writeTokens(shell)
 	}
 	expect.NoError(t, c.Node("n1").Kill())
 	var packed bytes.Buffer
@@ -254,15 +290,18 @@ func writeFixture(t *testing.T, r cluster.Release) {
 	archives, err := fs.Glob(os.DirFS(data), "bundles/*")
 	expect.NoError(t, err)
 	names := append([]string{"state.db", "raft/raft.db"}, archives...)
-	inVolumes, err := fs.Glob(os.DirFS(c.Node("n1").Volumes()), "n1/store/data/*/*")
+	inVolumes, err := fs.Glob(os.DirFS(c.Node("n1").Volumes()), "n1/*/data/*/*")
 	expect.NoError(t, err)
-	lastUses, err := fs.Glob(os.DirFS(c.Node("n1").Volumes()), "n1/store/data/*.used")
+	lastUses, err := fs.Glob(os.DirFS(c.Node("n1").Volumes()), "n1/*/data/*.used")
 	expect.NoError(t, err)
 	for _, name := range append(inVolumes, lastUses...) {
 		names = append(names, volumesPrefix+name)
 	}
+	if r.Format >= 7 {
+		names = append(append(names, "view"), repositoryFiles(c)...)
+	}
 	for _, name := range names {
-		b, err := os.ReadFile(fixturePath(c.Node("n1"), name))
+		b, err := os.ReadFile(fixturePath(c, name))
 		expect.NoError(t, err)
 		expect.NoError(t, w.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(b))}))
 		_, err = w.Write(b)
@@ -274,14 +313,18 @@ func writeFixture(t *testing.T, r cluster.Release) {
 // volumesPrefix marks the files of a fixture that belong in exec.volumes instead of the data directory.
 const volumesPrefix = "volumes/"
 
-func fixturePath(n *cluster.Node, name string) string {
+func fixturePath(c *harness.Cluster, name string) string {
+	if strings.HasPrefix(name, repository+"/") {
+		return c.Path(name)
+	}
+	n := c.Node("n1")
 	if rest, ok := strings.CutPrefix(name, volumesPrefix); ok {
 		return filepath.Join(n.Volumes(), rest)
 	}
 	return filepath.Join(n.Data, name)
 }
 
-func unpack(t *testing.T, file string, n *cluster.Node) {
+func unpack(t *testing.T, file string, c *harness.Cluster) {
 	t.Helper()
 	f, err := os.Open(file)
 	expect.NoError(t, err)
@@ -296,7 +339,7 @@ func unpack(t *testing.T, file string, n *cluster.Node) {
 		expect.NoError(t, err)
 		b, err := io.ReadAll(r)
 		expect.NoError(t, err)
-		path := fixturePath(n, h.Name)
+		path := fixturePath(c, h.Name)
 		expect.NoError(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, b, 0o600)))
 	}
 }

@@ -20,6 +20,8 @@ import (
 // Client calls a cluster's HTTP API. It tries each node in turn, with one idempotency key per
 // write. It is safe for concurrent use.
 type Client struct {
+	Token string // if set, it is sent with every request
+
 	http  *http.Client
 	bases []string      // of the nodes, in the order they are tried first
 	next  atomic.Uint32 // the base that answered last
@@ -118,6 +120,9 @@ func (c *Client) Once(ctx context.Context, base, method, path string, query url.
 	}
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
+	}
+	if c.Token != "" {
+		req.Header.Set("Authorization", "Bearer "+c.Token)
 	}
 	if key != "" {
 		req.Header.Set("Idempotency-Key", key)
