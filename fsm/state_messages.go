@@ -88,8 +88,8 @@ func (s *State) createsActors(n sup.Name) bool {
 	return rec != nil && rec.Status == sup.StatusRunning && rec.simple() && (&Child{Spec: rec.placing().ChildTemplate}).isActor()
 }
 
-// recipientPatience is how long a due message may wait for its recipient to start.
-const recipientPatience = int64(10 * time.Second)
+// recipientStartTimeout is how long a due message may wait for its recipient to start.
+const recipientStartTimeout = int64(10 * time.Second)
 
 // MessageStatus describes the delivery of a message.
 type MessageStatus struct {
@@ -110,7 +110,7 @@ func (s *State) StatusOf(m *Message) MessageStatus {
 		Attempts: max(m.Retry.Attempts, retry.Attempts), Error: retry.Error,
 		Next: time.UnixMilli(cmp.Or(retry.Wall, (s.wall+retry.Due-s.clock)/1e6)).UTC(),
 	}
-	overdue := s.clock-retry.Due > recipientPatience
+	overdue := s.clock-retry.Due > recipientStartTimeout
 	switch c := s.Child(to); {
 	case c == nil && !s.CreatesRecipient(to):
 		status.Error = s.NoChild(to).Detail

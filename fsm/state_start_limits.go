@@ -8,8 +8,8 @@ import (
 const (
 	// listenTimeout is long because many servers migrate their database before they listen.
 	listenTimeout sup.Duration = 3600e9
-	// listenPatience is how long a client waits for such a server, which may also have the wrong port.
-	listenPatience sup.Duration = 120e9
+	// listenClientTimeout is how long a client waits for such a server, which may also have the wrong port.
+	listenClientTimeout sup.Duration = 120e9
 	// slowStartInterval is the time between the reports about a start.
 	slowStartInterval sup.Duration = 30e9
 )
@@ -19,7 +19,7 @@ const (
 type StartLimits struct {
 	Ready    sup.Duration // bounds the start
 	Listen   sup.Duration // if set, replaces Ready while the start waits only for the port of a route
-	Patience sup.Duration // if set, clients wait only this long for that port, and the start continues
+	Patience sup.Duration // if set, the timeout of clients that wait for that port; the start continues
 	Report   sup.Duration // if set, the node reports the start's progress at this interval
 	Proven   bool         // the child has run with this spec, so it is not killed for being slow to listen
 }
@@ -35,7 +35,7 @@ func (s *State) StartLimits(c *Child) StartLimits {
 	switch {
 	case c.Spec.Route == nil || limits.Proven:
 	case !c.Stateful && limits.Ready == sup.DefaultInitTimeout:
-		limits.Listen, limits.Patience = listenTimeout, listenPatience
+		limits.Listen, limits.Patience = listenTimeout, listenClientTimeout
 	case c.Swap != nil && s.HasLegacyDefaults(c.Key.Supervisor, c.Spec) && fitsLegacyTimeout(c.Spec):
 		limits.Ready, limits.Listen = sup.DefaultInitTimeout, limits.Ready
 	}
