@@ -109,7 +109,9 @@ func (tx *txn) executeOnce(i int, c *Command) Result {
 	}
 	res := tx.request(key, c)
 	tx.by = ""
-	if r != nil && r.By != "" && tx.has(feature.AuditEvents) && c.Deliver == nil && (res.Status == OK || res.Status == Pending) {
+	audited := r != nil && r.By != "" && tx.has(feature.AuditEvents) && c.Deliver == nil
+	accepted := res.Status == OK || res.Status == Pending
+	if audited && accepted {
 		s := c.summary()
 		tx.emit(sup.Event{
 			Type: sup.EventChangeRequested, By: r.By, Reason: s.reason,

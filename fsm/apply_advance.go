@@ -43,7 +43,7 @@ func (tx *txn) advance(sv *supervisor) {
 			tx.startDone(sv)
 			tx.runQueue(sv)
 		}
-		if rec.applying() && !tx.onHold && tx.stepApply(sv) && sv.record.Op.Left == 0 && !sv.record.awaitsRollout() {
+		if rec.applying() && !tx.onHold && tx.stepApply(sv) && !sv.record.awaitsChildren() {
 			tx.finishApply(sv)
 			tx.runQueue(sv)
 		}
@@ -58,7 +58,7 @@ func (tx *txn) advance(sv *supervisor) {
 // stepInOrder advances a supervisor whose children start in order (S10). Pending stops finish
 // first; the next due child starts only when no sibling is starting or stopping.
 func (tx *txn) stepInOrder(sv *supervisor) {
-	if sv.record.Op != nil && sv.record.Op.Down != 0 {
+	if sv.record.stopsGroup() {
 		tx.stopNextInGroup(sv)
 	}
 	if sv.record.applying() && sv.record.Op.Down == 0 && !tx.stepApply(sv) {

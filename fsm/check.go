@@ -135,7 +135,9 @@ func (s *State) checkMembers() error {
 		if err := m.checkLosses(); err != nil {
 			return err
 		}
-		if n.Drained && n.Status == MemberUp || n.Goodbye && (!n.Drained || !n.Live()) {
+		drainedButUp := n.Drained && n.Status == MemberUp
+		strayGoodbye := n.Goodbye && (!n.Drained || !n.Live())
+		if drainedButUp || strayGoodbye {
 			return fmt.Errorf("C10: node %q is %s, drained=%t, goodbye=%t", n.Name, n.Status, n.Drained, n.Goodbye)
 		}
 		if s.servers != nil && n.Voter != s.isServer(n.Name) {

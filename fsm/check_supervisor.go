@@ -65,6 +65,9 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 			c.Node, c.Inc, c.Seat, why)
 	}
 	stopping := sv.record.stopping()
+	ordersStarts := sv.record.Spec.Strategy.InOrder() || s.has(feature.Dependencies)
+	mayBeDue := c.Phase == Unplaced && !c.Wants && c.Why == 0 && !stopping
+	needsSeat := c.Wants || c.Phase != Unplaced
 	switch {
 	case c.Phase > Stopping || c.Why > WhyHalt || c.Part > PartStarts:
 		return bad("no such phase")
@@ -72,11 +75,11 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 		return bad("a free slot has a holder")
 	case c.Phase != Unplaced && (c.Wants || c.NotBefore != 0 || c.PendingReason != ""):
 		return bad("a held slot awaits placement")
-	case c.Due && (c.Phase != Unplaced || c.Wants || c.Why != 0 || stopping || !sv.record.Spec.Strategy.InOrder() && !s.has(feature.Dependencies)):
+	case c.Due && (!mayBeDue || !ordersStarts):
 		return bad("due to start in a state that forbids it")
 	case !c.Wants && (c.NotBefore != 0 && !c.Due || c.PendingReason != ""):
 		return bad("delayed or pending without awaiting placement")
-	case c.Halted && (c.Phase != Unplaced || c.Wants || c.Due):
+	case c.Halted && (c.Phase != Unplaced || c.awaitsStart()):
 		return bad("stopped manually but scheduled to run")
 	case c.Now && c.Phase != Stopping:
 		return bad("marked for killing but not stopping")
@@ -84,13 +87,13 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 		return bad("hanging but not placed")
 	case c.Phase == Stopping && c.Why == 0:
 		return bad("stopping without a reason")
-	case (c.Phase == Placed || c.Phase == Running) && c.Why != 0:
+	case c.isActive() && c.Why != 0:
 		return bad("has a stop reason but is not stopping")
 	case c.Phase == Unplaced && c.Why != 0 && (!s.onHold || c.Wants):
 		return bad("a stop is deferred although the state is not held")
-	case c.IsSupervisor() && (c.Wants || c.Node != "" || !c.Inc.IsZero() || c.Seat != 0):
+	case c.IsSupervisor() && c.hasOrWantsNode():
 		return bad("a supervisor cannot be placed on a node")
-	case !c.IsSupervisor() && (c.Seat != 0) != (c.Wants || c.Phase != Unplaced) || c.Seat > s.ticket:
+	case !c.IsSupervisor() && (c.Seat != 0) != needsSeat || c.Seat > s.ticket:
 		return bad("invalid seat")
 	case c.Wants && stopping:
 		return bad("awaits placement while its supervisor is stopping")
@@ -100,17 +103,17 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 		return bad("retains a previous spec outside an apply")
 	case c.Part != 0 && !sv.record.applying():
 		return bad("belongs to an apply that is not in progress")
-	case c.stoppedByApply() && (c.Wants || c.Due || c.Phase == Unplaced && c.Part == PartGone && c.Why == 0 || sv.record.Op.Next == nil):
+	case c.stoppedByApply() && !sv.isBeingRemoved(c):
 		return bad("marked for removal but not being removed")
-	case c.Part == PartStarts && (c.Phase == Running || c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 || sv.record.Op.Next != nil && !sv.inRollingUpdate() && !c.Due && c.Why == 0 && !c.IsSupervisor()):
+	case c.Part == PartStarts && !sv.isBeingStarted(c):
 		return bad("marked for starting but not being started")
-	case !c.Started() && c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 && !stopping && c.Part != PartReplaced:
+	case !c.Started() && c.staysDown() && !stopping:
 		return bad("never started and not scheduled to start")
 	case c.Phase == Running && c.LastNode != c.Node:
 		return bad("running on a node other than its last node")
 	case c.Toward != "" && (c.Phase == Placed || c.Toward == c.Node):
 		return bad("C10: the move targets its current node, or the child is already placed")
-	case len(c.Waiters) > 0 && c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 && c.Part != PartReplaced:
+	case len(c.Waiters) > 0 && c.staysDown():
 		return bad("a request waits for an idle slot")
 	}
 	if c.Disconnected() {
@@ -126,10 +129,33 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 	if m != nil && s.isLost(c) {
 		return nil
 	}
-	if m == nil || !m.node.Live() || m.node.Session != c.Session || c.Session.Gen != s.gen || c.Inc.Gen != s.gen || c.Inc.Index > s.index {
+	placedInThisGeneration := c.Session.Gen == s.gen && c.Inc.Gen == s.gen && c.Inc.Index <= s.index
+	if !m.isLiveIn(c.Session) || !placedInThisGeneration {
 		return fmt.Errorf("C2: slot %s is held by %s in session %s, incarnation %s, at entry %d of generation %d", c.Key, c.Node, c.Session, c.Inc, s.index, s.gen)
 	}
 	return nil
+}
+
+// hasOrWantsNode reports whether c has any field that only the placement on a node sets.
+func (c *Child) hasOrWantsNode() bool {
+	return c.Wants || c.Node != "" || !c.Inc.IsZero() || c.Seat != 0
+}
+
+// isBeingRemoved reports whether the apply in progress can still remove or replace a child that it stops.
+func (sv *supervisor) isBeingRemoved(c *Child) bool {
+	leftBehind := c.Part == PartGone && c.isDown()
+	return !c.awaitsStart() && !leftBehind && sv.record.Op.Next != nil
+}
+
+// isBeingStarted reports whether a child whose start the apply awaits is on its way to running. Outside
+// a rolling update, a worker must not begin to start before the manifest is adopted.
+func (sv *supervisor) isBeingStarted(c *Child) bool {
+	if c.Phase == Running || c.isDown() {
+		return false
+	}
+	awaitsAdoption := sv.record.Op.Next != nil && !sv.inRollingUpdate()
+	workerIsStarting := !c.Due && c.Why == 0 && !c.IsSupervisor()
+	return !awaitsAdoption || !workerIsStarting
 }
 
 // checkSub checks that a sub-supervisor's child record matches its supervisor record.
@@ -169,11 +195,14 @@ func (s *State) checkOp(sv *supervisor, outstanding int, waits map[string]int) e
 	}
 	switch op := rec.Op; rec.Status {
 	case sup.StatusStarting:
-		if op == nil || op.Kind != OpStarting || op.Left != outstanding+len(op.Rest) || op.Left == 0 && !rec.Spec.Strategy.InOrder() {
+		if !rec.starting() || op.Left != outstanding+len(op.Rest) || op.Left == 0 && !rec.Spec.Strategy.InOrder() {
 			return bad(fmt.Sprintf("%d first inits are outstanding", outstanding))
 		}
 	case sup.StatusRunning:
-		if op == nil && len(rec.Queue) > 0 || op != nil && op.Kind != OpApplying && op.Kind != OpRestarting && (op.Kind != OpGroup || !rec.Spec.Strategy.InOrder()) {
+		stalled := op == nil && len(rec.Queue) > 0
+		restartsGroup := op != nil && op.Kind == OpGroup && rec.Spec.Strategy.InOrder()
+		validOp := op == nil || rec.applying() || rec.restarting() || restartsGroup
+		if stalled || !validOp {
 			return bad("running with a stalled queue or an invalid operation")
 		}
 		if rec.applying() {
@@ -239,7 +268,7 @@ func (s *State) checkOrder(sv *supervisor) error {
 			return bad(fmt.Sprintf("%s is due but precedes the scan position", c.Key))
 		}
 	}
-	down := rec.Op != nil && rec.Op.Down != 0
+	down := rec.stopsGroup()
 	switch {
 	case starting > 1:
 		return bad("several children are starting")

@@ -151,7 +151,7 @@ func (tx *txn) queueStart(sv *supervisor, c *Child) *Child {
 	if !sv.record.Spec.Strategy.InOrder() && len(c.Spec.After) == 0 {
 		return tx.requestPlacement(sv, c)
 	}
-	if c.Phase != Unplaced || c.Wants || c.Why != 0 || c.Due {
+	if !c.isDown() {
 		panic("fsm: slot guard: only a free slot can be due")
 	}
 	c = tx.editSlot(sv, c)
@@ -165,7 +165,7 @@ func (tx *txn) queueStart(sv *supervisor, c *Child) *Child {
 
 // cancelStart withdraws a child's pending start, whether it waits for a node or for its siblings.
 func (tx *txn) cancelStart(sv *supervisor, c *Child) *Child {
-	if !c.Wants && !c.Due {
+	if !c.awaitsStart() {
 		return c
 	}
 	c = tx.editSlot(sv, c)
@@ -228,7 +228,8 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 		e.Cause = tx.exitCause(c, reason, detail)
 	}
 	tx.emit(e)
-	if reason == sup.ExitKilled && c.Phase == Stopping && c.StopTimeout() != 0 && tx.has(feature.ReportedKills) {
+	stopTimedOut := reason == sup.ExitKilled && c.Phase == Stopping && c.StopTimeout() != 0
+	if stopTimedOut && tx.has(feature.ReportedKills) {
 		tx.reportKill(Kill{Key: c.Key, Cause: e.Cause})
 	}
 	tx.recordRunTime(c)

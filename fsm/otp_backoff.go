@@ -22,7 +22,8 @@ const relocateAfter = 5
 
 // avoidFailingNode makes the editable child c try another node if it keeps crashing.
 func (tx *txn) avoidFailingNode(c *Child) {
-	if tx.has(feature.CrashRelocation) && c.Crashes >= relocateAfter && len(c.Avoid) == 0 && c.LastNode != "" {
+	keepsCrashingOnNode := c.Crashes >= relocateAfter && c.LastNode != ""
+	if tx.has(feature.CrashRelocation) && keepsCrashingOnNode && len(c.Avoid) == 0 {
 		c.Avoid = []sup.NodeName{c.LastNode}
 	}
 }

@@ -18,7 +18,8 @@ func (tx *txn) checkpoint(k *Checkpoint) Result {
 		return tx.forgetDetached(k)
 	}
 	c := sv.children.Get(k.Key.Child)
-	if !tx.has(feature.Checkpoints) || !k.Inc.IsZero() && (c.Inc != k.Inc || c.Kept != nil && c.Kept.Inc == k.Inc && c.Kept.Seq > k.Seq) {
+	outdated := !k.Inc.IsZero() && (c.Inc != k.Inc || c.Kept.supersedes(k.Inc, k.Seq))
+	if !tx.has(feature.Checkpoints) || outdated {
 		return stale()
 	}
 	if k.IfAlarms != nil && (c.Phase != Unplaced || c.Kept == nil || !bytes.Equal(c.Kept.Alarms.Bytes(), k.IfAlarms)) {

@@ -55,7 +55,8 @@ func (tx *txn) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
 // bring back a supervisor that has stopped (S54).
 func (s *State) triesSecret(c *Child) bool {
 	since := cmp.Or(c.Proven, c.StartedAt)
-	if !s.has(feature.SecretProbation) || since == 0 || c.IsSupervisor() || s.secrets.Len() == 0 {
+	hasRunAsWorker := since != 0 && !c.IsSupervisor()
+	if !s.has(feature.SecretProbation) || !hasRunAsWorker || s.secrets.Len() == 0 {
 		return false
 	}
 	return slices.ContainsFunc(c.Spec.SecretNames(), func(name string) bool {
@@ -104,7 +105,8 @@ func (tx *txn) countCrash(sv *supervisor, c *Child) (room int64, ok bool) {
 // hasIsolatedRestarts reports whether c has a restart window of its own, and waits when that is
 // full, whatever its supervisor's restart_intensity.exceeded says. Its crashes never stop its siblings.
 func (s *State) hasIsolatedRestarts(sv *supervisor, c *Child) bool {
-	return s.has(feature.IsolatedRestarts) && (c.OnDemand || c.Spec.PerNode) || s.isIsolatedKey(sv, c)
+	isolatedByKind := s.has(feature.IsolatedRestarts) && (c.OnDemand || c.Spec.PerNode)
+	return isolatedByKind || s.isIsolatedKey(sv, c)
 }
 
 // restartWindow is the limit that applies to a child's crash.
@@ -122,7 +124,8 @@ func (s *State) windowOf(sv *supervisor, c *Child) restartWindow {
 	w := restartWindow{Intensity: rec.intensity(), stamps: rec.Stamps}
 	_, alone := rec.Spec.Strategy.Reach(c.Order)
 	isolated := alone && s.hasIsolatedRestarts(sv, c)
-	w.waits = isolated || w.Waits() && (!rec.starting() || rec.Spec.Compose) && !c.IsSupervisor()
+	failsStart := rec.starting() && !rec.Spec.Compose // a start does not wait for the window
+	w.waits = isolated || w.Waits() && !failsStart && !c.IsSupervisor()
 	if isolated {
 		w.MaxRestarts = max(w.MaxRestarts, 1) // a window without room would never allow a restart
 	}

@@ -22,6 +22,11 @@ const (
 	exitEndAttempt                            // its scheduled run is retried or finished
 )
 
+// allowsAnotherNode reports whether a failed start with this action may first be tried on another node.
+func (f exitAction) allowsAnotherNode() bool {
+	return f == exitAbortStart || f == exitCrash || f == exitRemove || f == exitEndAttempt
+}
+
 // exitActionOf returns the action for a placed child that exits with reason. init is set if its
 // init failed.
 func (sv *supervisor) exitActionOf(c *Child, reason sup.ExitReason, init bool) exitAction {
@@ -131,7 +136,8 @@ func (tx *txn) runExitAction(sv *supervisor, c *Child, f exitAction, avoid []sup
 // significantEnds stops the supervisor if a child's exit triggers auto_shutdown (S38). Stopping
 // with a group does not.
 func (tx *txn) significantEnds(sv *supervisor, c *Child) {
-	if !c.Spec.Significant || sv.awaitsApply(c) || sv.record.stopping() || !sv.record.Spec.AutoShutdown.Stops(sv.significant()) {
+	triggersShutdown := c.Spec.Significant && !sv.awaitsApply(c)
+	if !triggersShutdown || sv.record.stopping() || !sv.record.Spec.AutoShutdown.Stops(sv.significant()) {
 		return
 	}
 	if t := tx.trees.Get(sv.record.Name); t != nil && tx.has(feature.SavedState) {
@@ -150,10 +156,15 @@ func (sv *supervisor) significant() bool {
 	at := len(rows) - len(sv.from(sv.unended))
 	for i := range rows {
 		c := rows[(at-1-i+len(rows))%len(rows)]
-		if c != nil && c.Spec.Significant && (c.Phase != Unplaced || c.Wants || c.Due || c.Why != 0 || c.Part == PartReplaced || sv.awaitsApply(c) || c.Halted) {
+		if c != nil && c.Spec.Significant && !sv.hasEnded(c) {
 			sv.unended = c.Order
 			return true
 		}
 	}
 	return false
+}
+
+// hasEnded reports whether c has exited for good: it was not stopped manually, and no apply will replace it.
+func (sv *supervisor) hasEnded(c *Child) bool {
+	return c.staysDown() && !sv.awaitsApply(c) && !c.Halted
 }

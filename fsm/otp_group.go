@@ -24,12 +24,15 @@ func (tx *txn) restartGroup(sv *supervisor, failed *Child) {
 // queueGroup queues the unplaced children of a stopping group to start with it.
 func (tx *txn) queueGroup(sv *supervisor) {
 	for _, c := range sv.from(sv.record.Op.Down - 1) {
+		if c == nil {
+			continue
+		}
 		// The restart also concerns the finished child that a revert of the apply would put back.
-		if c != nil && c.Swap != nil && c.Swap.Idle && !c.Swap.Halted && tx.has(feature.GroupRerunsIdle) {
+		if c.replacesFinishedChild() && tx.has(feature.GroupRerunsIdle) {
 			c = tx.editChild(sv, c)
 			c.Swap = &Swap{Old: c.Swap.Old, Down: true, Heir: c.Swap.Heir}
 		}
-		if c == nil || c.Phase != Unplaced || c.Due || c.Why != 0 || c.stoppedByApply() || c.Halted {
+		if !c.needsQueuingWithGroup() {
 			continue
 		}
 		if c.Wants {
@@ -40,6 +43,13 @@ func (tx *txn) queueGroup(sv *supervisor) {
 			tx.queueRestart(sv, c) // a transient child that had exited (S2)
 		}
 	}
+}
+
+// needsQueuingWithGroup reports whether c has a free slot, is not due yet, and is not kept down by a
+// request or an apply.
+func (c *Child) needsQueuingWithGroup() bool {
+	keptDown := c.Why != 0 || c.stoppedByApply() || c.Halted
+	return c.Phase == Unplaced && !c.Due && !keptDown
 }
 
 // stopNextInGroup stops the last running child of a group. Once none is left, the group may start.

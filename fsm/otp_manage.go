@@ -20,10 +20,11 @@ func (tx *txn) submitChildRequest(key string, name sup.Name, q Queued) Result {
 
 // enqueue executes a request, or queues it behind the current operation.
 func (tx *txn) enqueue(sv *supervisor, q Queued) Result {
+	startsChild := q.StartChild != nil || q.RestartChild != nil
 	switch {
 	case sv.record.Op == nil && len(sv.record.Queue) == 0 || tx.isPending(sv, q):
 		return tx.runQueued(sv, q)
-	case sv.record.restarting() && !sv.record.Spec.Strategy.InOrder() && (q.StartChild != nil || q.RestartChild != nil):
+	case sv.record.restarting() && !sv.record.Spec.Strategy.InOrder() && startsChild:
 		return tx.runQueued(sv, q)
 	case q.ApplyManifest != nil && tx.blockingChild(sv) != nil:
 		return tx.runQueued(sv, q)
@@ -39,7 +40,8 @@ func (tx *txn) enqueue(sv *supervisor, q Queued) Result {
 // Such a request is not queued behind the operation that waits for the child.
 func (s *State) isPending(sv *supervisor, q Queued) bool {
 	op := sv.record.Op
-	if q.RestartChild == nil || op == nil || op.Kind == OpApplying && op.Next != nil {
+	awaitsAdoption := sv.record.applying() && op.Next != nil
+	if q.RestartChild == nil || op == nil || awaitsAdoption {
 		return false
 	}
 	c := sv.children.Get(q.RestartChild.Key.Child)

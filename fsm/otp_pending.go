@@ -18,7 +18,10 @@ func (tx *txn) unplaced(u Unplaceable) {
 		return
 	}
 	c := sv.children.Get(u.Key.Child)
-	if c == nil || !c.Wants || c.NotBefore > tx.clock || u.Seat != 0 && u.Seat != c.Seat {
+	if c == nil || !c.isPlaceableAt(tx.clock) {
+		return
+	}
+	if u.Seat != 0 && u.Seat != c.Seat { // the leader's decision concerns an earlier wait
 		return
 	}
 	p := u.Problem
@@ -37,7 +40,7 @@ func (tx *txn) unplaced(u Unplaceable) {
 	c = sv.children.Get(u.Key.Child)
 	if sv.isService(c) && !c.Started() && c.Part == 0 {
 		c = tx.reportFailedService(sv, c, new(p))
-	} else if !c.Started() && !tx.restarts(sv) || c.Part == PartStarts && c.Swap != nil && !c.Swap.Down {
+	} else if !c.Started() && !tx.restarts(sv) || c.replacesRunningChild() {
 		tx.abandonStart(sv, c, &p)
 		return
 	}
@@ -106,9 +109,9 @@ func (tx *txn) place(p Placement) {
 	}
 	c, m := sv.children.Get(p.Key.Child), tx.member(p.Node)
 	switch {
-	case c == nil || c.Phase != Unplaced || !c.Wants || c.NotBefore > tx.clock:
+	case c == nil || c.Phase != Unplaced || !c.isPlaceableAt(tx.clock):
 		return
-	case m == nil || m.node.Session != p.Session || m.node.Restarting() || tx.Ineligible(c, m.node) != "":
+	case !m.takesPlacementsIn(p.Session) || tx.Ineligible(c, m.node) != "":
 		return
 	}
 	if c.Schedule != nil && !tx.admitAttempt(sv, c) {
@@ -118,4 +121,10 @@ func (tx *txn) place(p Placement) {
 		tx.edit(sv).Cursor = p.Node
 	}
 	tx.assignNode(sv, c, m)
+}
+
+// takesPlacementsIn reports whether the node still has the session that the leader chose, and is not
+// restarting in place. m may be nil.
+func (m *member) takesPlacementsIn(session sup.Session) bool {
+	return m != nil && m.node.Session == session && !m.node.Restarting()
 }

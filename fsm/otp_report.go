@@ -21,7 +21,7 @@ func (tx *txn) report(r *Report) Result {
 		return stale()
 	}
 	c := sv.children.Get(r.Key.Child)
-	if c == nil || c.Inc.IsZero() || c.Inc != r.Inc || tx.isLost(c) { // free slots and supervisors have no incarnation
+	if !tx.holdsSlot(r.Inc, c) {
 		return stale()
 	}
 	if c.Inc.Gen != tx.gen { // disconnected by a Bump: only a registration or a release frees it (K12)
@@ -72,7 +72,9 @@ func (tx *txn) report(r *Report) Result {
 		}
 		tx.markHanging(sv, c)
 	case ReportReadiness:
-		if c.Readiness != nil && r.Seq <= c.Readiness.Seq || r.Start != nil && c.Phase != Placed {
+		superseded := c.Readiness != nil && r.Seq <= c.Readiness.Seq
+		startIsOver := r.Start != nil && c.Phase != Placed
+		if superseded || startIsOver {
 			return stale()
 		}
 		tx.setReadiness(sv, c, r)
@@ -97,7 +99,8 @@ func (tx *txn) markRunning(sv *supervisor, c *Child, pid int) {
 		e.Type, e.Attempt = sup.EventChildRestarted, c.RestartCount
 	}
 	tx.emit(e)
-	if restarted && from != c.Node && (from != "" || !tx.has(feature.ExactEvents)) { // a child that never ran has not migrated
+	migrated := from != c.Node && (from != "" || !tx.has(feature.ExactEvents)) // a child that never ran has not
+	if restarted && migrated {
 		tx.emit(sup.Event{
 			Type: sup.EventChildMigrated, Supervisor: c.Key.Supervisor, Child: c.Key.Child, FromNode: from, ToNode: c.Node,
 			Incarnation: c.Inc.Token(),
@@ -111,7 +114,8 @@ func (tx *txn) markRunning(sv *supervisor, c *Child, pid int) {
 	}
 	tx.countRunning(sv, c, 1)
 	tx.answerStartWaiters(sv, c, nil)
-	if c.Part == PartStarts && (c.Turn == nil || c.Step == nil && tx.has(feature.PartialApplies)) { // otherwise its step counts it
+	countedByStep := c.Turn != nil && (c.Step != nil || !tx.has(feature.PartialApplies))
+	if c.Part == PartStarts && !countedByStep {
 		tx.countProgress(sv)
 	}
 	tx.finishPart(sv, c, nil)
@@ -212,12 +216,20 @@ func (tx *txn) initFailed(sv *supervisor, c *Child, detail string, unfit bool) {
 		}
 		c.Avoid, c.LastExit = avoid, exit
 		return
-	case unfit && tx.has(feature.UnfitNodes) && c.Phase == Placed && (sv.exitActionOf(c, sup.ExitError, true) == exitCrash ||
-		tx.has(feature.StateRefusal) && sv.waitsForFitNode(c)):
+	case unfit && tx.retriesUnfitStart(sv, c):
 		tx.awaitFitNode(sv, c, detail)
 		return
 	}
 	tx.startFailed(sv, c, tx.initFailedProblem(c.Key, c.Node, truncate(detail, MaxDetail)), detail)
+}
+
+// retriesUnfitStart reports whether a start that failed through the fault of its node is retried later,
+// without counting as a crash.
+func (s *State) retriesUnfitStart(sv *supervisor, c *Child) bool {
+	if !s.has(feature.UnfitNodes) || c.Phase != Placed {
+		return false
+	}
+	return sv.exitActionOf(c, sup.ExitError, true) == exitCrash || s.has(feature.StateRefusal) && sv.waitsForFitNode(c)
 }
 
 // awaitFitNode frees the slot of a child that its node cannot run, and retries it later. If it was
@@ -286,10 +298,11 @@ const unfitWait = int64(2 * time.Second)
 // hasUntriedNode reports whether an eligible node remains untried.
 func (s *State) hasUntriedNode(sv *supervisor, c *Child) bool {
 	tried := s.tried(c)
-	if !s.has(feature.UnfitNodes) || c.Phase != Placed || len(tried) <= len(c.Avoid) || len(tried) >= maxUnfit {
+	searchIsOver := len(tried) <= len(c.Avoid) || len(tried) >= maxUnfit
+	if !s.has(feature.UnfitNodes) || c.Phase != Placed || searchIsOver {
 		return false
 	}
-	if f := sv.exitActionOf(c, sup.ExitError, true); f != exitAbortStart && f != exitCrash && f != exitRemove && f != exitEndAttempt {
+	if !sv.exitActionOf(c, sup.ExitError, true).allowsAnotherNode() {
 		return false
 	}
 	for n := range s.Nodes() {

@@ -26,7 +26,12 @@ func (tx *txn) suspectLate(x *sup.Crash) {
 		return
 	}
 	c := tx.Child(x.Child)
-	if c == nil || c.IsSupervisor() || !x.Incarnation.Less(c.Inc) && c.Phase != Unplaced || c.Suspect != nil && !c.Suspect.Inc.Less(x.Incarnation) {
+	if c == nil || c.IsSupervisor() {
+		return
+	}
+	incarnationHasEnded := c.Phase == Unplaced || x.Incarnation.Less(c.Inc)
+	alreadyBlamed := c.Suspect != nil && !c.Suspect.Inc.Less(x.Incarnation)
+	if !incarnationHasEnded || alreadyBlamed {
 		return
 	}
 	tx.suspect(tx.supervisors.Get(c.Key.Supervisor), c, x.Incarnation)

@@ -85,8 +85,12 @@ func usesOf[K comparable](s *State, needs func(sup.ChildSpec) []K) map[K]*Bundle
 // sameCommand reports whether c repeats the command of previous, as a replica or as a child of the
 // same template.
 func sameCommand(previous, c *Child, fromTemplate bool) bool {
-	return previous != nil && (fromTemplate || c.Spec.ReplicaOf != "" && c.Spec.ReplicaOf == previous.Spec.ReplicaOf) &&
-		len(c.Spec.Args) > 0 && len(previous.Spec.Args) > 0 && slices.Equal(c.Spec.Args[0], previous.Spec.Args[0])
+	if previous == nil {
+		return false
+	}
+	sameSet := c.Spec.ReplicaOf != "" && c.Spec.ReplicaOf == previous.Spec.ReplicaOf
+	haveCommands := len(c.Spec.Args) > 0 && len(previous.Spec.Args) > 0
+	return (fromTemplate || sameSet) && haveCommands && slices.Equal(c.Spec.Args[0], previous.Spec.Args[0])
 }
 
 // UnusedBundles returns the command that unlists the bundles that no spec refers to and that were

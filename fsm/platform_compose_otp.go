@@ -22,11 +22,12 @@ func (sv *supervisor) isService(c *Child) bool {
 // keepService handles a failed first start like a crash. It returns false if c is not a service, or if the
 // apply that waits for it must fail.
 func (tx *txn) keepService(sv *supervisor, c *Child, p *sup.Problem) bool {
-	patient := !c.outOfRetries() && c.Spec.Backoff != nil && c.Crashes < startRetries
-	if !sv.isService(c) || c.Started() || !c.isDown() || c.Part != 0 && !patient {
+	hasRetriesLeft := !c.outOfRetries() && c.Spec.Backoff != nil && c.Crashes < startRetries
+	failsApply := c.Part != 0 && !hasRetriesLeft
+	if !sv.isService(c) || c.Started() || !c.isDown() || failsApply {
 		return false
 	}
-	if !patient {
+	if !hasRetriesLeft {
 		c = tx.reportFailedService(sv, c, p)
 	}
 	tx.handleCrash(sv, c, nil)

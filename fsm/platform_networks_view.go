@@ -120,7 +120,7 @@ func (c *Child) isAboutToRun(rec *Supervisor) bool {
 	case c.Phase == Running, c.Disconnected(), c.Hanging:
 		return false
 	case c.Why != 0:
-		return c.Why == WhyRestart || c.Why == WhyMove || c.Why == WhyGroup || c.Why == WhyChange && c.Part != PartGone
+		return c.stopsToRestart()
 	case c.Part == PartReplaced:
 		return true
 	case c.lastExitFailed():

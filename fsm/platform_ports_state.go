@@ -50,7 +50,8 @@ func (s *State) declared(scope portScope) iter.Seq2[sup.Name, *sup.ChildSpec] {
 // declaredFields returns the fields of a supervisor that can hold a spec of the scope.
 func (sv *supervisor) declaredFields(scope portScope) specScope {
 	fields, op := queuedManifests|ownManifest, sv.record.Op
-	if scope <= static || sv.replicas.publishers > 0 || sv.subs > 0 || op != nil && op.Kind != OpStarting && sv.replicas.listened {
+	mayRevertToListener := op != nil && op.Kind != OpStarting && sv.replicas.listened
+	if scope <= static || sv.replicas.publishers > 0 || sv.subs > 0 || mayRevertToListener {
 		fields |= currentSpecs | revertSpecs
 	}
 	if scope <= static || sv.replicas.listened {

@@ -53,8 +53,7 @@ func (s *State) addRoutes(t *Services) {
 	var previous *sup.Route // replicas repeat their set's route
 	for n, c := range s.declared(listening) {
 		r := c.Route
-		if r == nil || previous != nil && r.Path == previous.Path && r.ResponseTimeout == previous.ResponseTimeout &&
-			slices.Equal(r.AllHosts(), previous.AllHosts()) && slices.Equal(r.Nodes, previous.Nodes) {
+		if r == nil || previous != nil && sameRouting(r, previous) {
 			continue
 		}
 		previous = r
@@ -94,6 +93,12 @@ func (s *State) addRoutes(t *Services) {
 			t.Secrets[x.Name] = x.UpdatedAt
 		}
 	}
+}
+
+// sameRouting reports whether two routes add the same entries to the table.
+func sameRouting(a, b *sup.Route) bool {
+	return a.Path == b.Path && a.ResponseTimeout == b.ResponseTimeout &&
+		slices.Equal(a.AllHosts(), b.AllHosts()) && slices.Equal(a.Nodes, b.Nodes)
 }
 
 func (sv *supervisor) addRouteBackends(routes map[string]*Route) {

@@ -45,14 +45,19 @@ func (tx *txn) rekeySecret(c *RekeySecret) Result {
 	switch old, next := tx.secrets.Get(c.Name), c.Next; {
 	case old == nil:
 		return refused(SecretNotFound(c.Name))
-	// The time tells a secret from a deleted one that had the same name and versions.
-	case next == nil || next.Name != c.Name || next.Puts != old.Puts || next.Current.Number != old.Current.Number || next.UpdatedAt != old.UpdatedAt:
+	case next == nil || next.Name != c.Name || !next.hasVersionsOf(old):
 		return refused(conflict(sup.Key{}, "secret %q was changed while it was being encrypted; try again", c.Name))
 	case tx.secretBytes+next.size()-old.size() > MaxSecretBytes:
 		return refused(tx.quota("", "", "bytes of secrets", MaxSecretBytes))
 	}
 	tx.storeSecret(c.Next)
 	return done("", "")
+}
+
+// hasVersionsOf reports whether two records of a secret result from the same writes. The time tells a
+// secret from a deleted one that had the same name and versions.
+func (s *Secret) hasVersionsOf(other *Secret) bool {
+	return s.Puts == other.Puts && s.Current.Number == other.Current.Number && s.UpdatedAt == other.UpdatedAt
 }
 
 func (tx *txn) deleteSecret(c *DeleteSecret) Result {

@@ -11,12 +11,15 @@ import (
 
 func (tx *txn) openVolumes(c *OpenVolumes) Result {
 	user := tx.Child(c.User)
-	if user == nil || user.Phase != Placed || user.Inc != c.Inc || c.Inc.Gen != tx.gen || tx.isLost(user) {
+	isStarting := user != nil && user.Phase == Placed && user.Inc == c.Inc
+	if !isStarting || c.Inc.Gen != tx.gen || tx.isLost(user) {
 		return stale()
 	}
 	for _, want := range c.Volumes {
 		v := tx.Volume(want.Key)
-		if v.Copy == "" && v.Version != want.Version || v.Copy != "" && (v.Copy != want.Copy || v.Node != want.Node) {
+		changedWhileUnbound := v.Copy == "" && v.Version != want.Version
+		boundToAnotherCopy := v.Copy != "" && !v.isBoundTo(want.Node, want.Copy)
+		if changedWhileUnbound || boundToAnotherCopy {
 			return stale()
 		}
 	}
@@ -100,7 +103,7 @@ func (tx *txn) recordVolumeUse(c *RecordVolumeUse) Result {
 	tx.volumes = slices.Clone(tx.volumes)
 	for _, used := range c.Volumes {
 		i, exists := slices.BinarySearchFunc(tx.volumes, used.Key, compareVolume)
-		if v := tx.Volume(used.Key); exists && v.Copy != "" && v.Copy == used.Copy && v.Node == used.Node && v.Used < used.Used {
+		if v := tx.Volume(used.Key); exists && v.isBoundTo(used.Node, used.Copy) && v.Used < used.Used {
 			v.Used = used.Used
 			tx.volumes[i] = &v
 		}

@@ -78,3 +78,8 @@ func VolumesOf(n sup.Name, c *sup.ChildSpec) (keys []sup.Key) {
 func compareVolume(v *Volume, k sup.Key) int {
 	return cmp.Or(cmp.Compare(v.Key.Supervisor, k.Supervisor), cmp.Compare(v.Key.Child, k.Child))
 }
+
+// isBoundTo reports whether the volume's current copy is the one with this ID on node n.
+func (v Volume) isBoundTo(n sup.NodeName, id string) bool {
+	return v.Copy != "" && v.Copy == id && v.Node == n
+}

@@ -183,11 +183,15 @@ func (s *State) VolumeRestriction(c *Child, n *Node) string {
 	}
 	for _, u := range group[1:] { // follow a peer that is about to bind, unless c has failed on its node
 		peer := s.Child(u.Key)
-		if project && peer != nil && peer.Phase == Placed && peer.Node == n.Name {
+		if peer == nil || peer.Phase != Placed {
+			continue
+		}
+		if project && peer.Node == n.Name {
 			break // the peers may be on several nodes, so the first one decides
 		}
-		if peer != nil && peer.Phase == Placed && peer.Node != n.Name && !slices.Contains(c.Avoid, peer.Node) &&
-			len(VolumesOf(peer.Key.Supervisor, peer.Spec)) > 0 && s.GroupRestriction(group, s.Node(peer.Node)) == "" {
+		mayFollow := peer.Node != n.Name && !slices.Contains(c.Avoid, peer.Node)
+		if mayFollow && len(VolumesOf(peer.Key.Supervisor, peer.Spec)) > 0 &&
+			s.GroupRestriction(group, s.Node(peer.Node)) == "" {
 			return fmt.Sprintf("%s, which has volume %s, is starting on %s", u.Key, u.Volumes[0].Child, peer.Node)
 		}
 	}

@@ -241,7 +241,7 @@ func (c *Child) Status(now int64) sup.Status {
 		return sup.StatusIdle
 	case c.passive():
 		return sup.StatusPassive
-	case c.Phase == Unplaced && !c.Wants && !c.Due && c.Part != PartReplaced:
+	case c.staysDown():
 		if c.Halted {
 			return sup.StatusStopped
 		}
@@ -274,6 +274,11 @@ func (k *Kept) size() int {
 		return 0
 	}
 	return len(k.State) + len(k.Alarms.Bytes())
+}
+
+// supersedes reports whether k was saved by inc after its write number seq. k may be nil.
+func (k *Kept) supersedes(inc sup.Incarnation, seq uint64) bool {
+	return k != nil && k.Inc == inc && k.Seq > seq
 }
 
 // Suspect records that a child crashed its node's process (S46).
@@ -309,6 +314,47 @@ func (c *Child) isActor() bool { return !c.IsSupervisor() && c.Spec.Behavior != 
 
 // isDown reports whether a child has exited or was stopped, and is not going to start by itself.
 func (c *Child) isDown() bool { return c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 }
+
+// staysDown reports whether a child is down, and no apply is about to start its replacement.
+func (c *Child) staysDown() bool { return c.isDown() && c.Part != PartReplaced }
+
+// awaitsStart reports whether a child is queued to start: it waits for a node, siblings or dependencies.
+func (c *Child) awaitsStart() bool { return c.Wants || c.Due }
+
+// isPlaceableAt reports whether a child waits for a node, and its backoff is over at cluster time now.
+func (c *Child) isPlaceableAt(now int64) bool { return c.Wants && c.NotBefore <= now }
+
+// isActive reports whether a child holds its slot and has not been asked to stop.
+func (c *Child) isActive() bool { return c.Phase == Placed || c.Phase == Running }
+
+// isReady reports whether a child runs and does not fail ready.recheck.
+func (c *Child) isReady() bool { return c.Phase == Running && !c.Unready() }
+
+// runsAs reports whether inc is the child's incarnation and is running. c may be nil.
+func (c *Child) runsAs(inc sup.Incarnation) bool {
+	return c != nil && c.Phase == Running && c.Inc == inc
+}
+
+// stopsWithoutRestart reports whether a child is being terminated, or is to stay stopped (S47).
+func (c *Child) stopsWithoutRestart() bool { return c.Why == WhyTerminate || c.Why == WhyHalt }
+
+// stopsToRestart reports whether a child is being stopped in order to start again.
+func (c *Child) stopsToRestart() bool {
+	switch c.Why {
+	case WhyRestart, WhyMove, WhyGroup:
+		return true
+	case WhyChange:
+		return c.Part != PartGone
+	}
+	return false
+}
+
+// hasCompleted reports whether a child is down because it exited normally, or is a sub-supervisor
+// that has stopped by itself.
+func (c *Child) hasCompleted() bool {
+	exited := c.isDown() && !c.Halted && c.LastExit != nil
+	return exited && (c.LastExit.Reason == sup.ExitNormal || c.IsSupervisor())
+}
 
 // hasFinished reports whether a child has exited and its restart policy leaves it down.
 func (c *Child) hasFinished() bool {
@@ -347,8 +393,11 @@ func (c *Child) crashedLast() bool {
 // lastExitFailed reports whether the child's last exit, under its current spec, was a crash.
 func (c *Child) lastExitFailed() bool {
 	e := c.LastExit
-	return e != nil && !e.BeforeChange &&
-		(e.Reason == sup.ExitError || e.Reason == sup.ExitNormal && c.Spec.Restart == sup.Permanent)
+	if e == nil || e.BeforeChange {
+		return false
+	}
+	quitUnexpectedly := e.Reason == sup.ExitNormal && c.Spec.Restart == sup.Permanent
+	return e.Reason == sup.ExitError || quitUnexpectedly
 }
 
 func byStartOrder(a, b *Child) int { return cmp.Compare(a.Order, b.Order) }

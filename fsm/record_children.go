@@ -62,6 +62,11 @@ func (sv *supervisor) idle() bool {
 	return sv != nil && sv.record.Status == sup.StatusRunning && sv.record.Op == nil
 }
 
+// keepsRunning reports whether the supervisor exists, has started and is not being stopped.
+func (sv *supervisor) keepsRunning() bool {
+	return sv != nil && sv.record.Status == sup.StatusRunning && !sv.record.stopping()
+}
+
 // from returns the rows of the children after order, including holes.
 func (sv *supervisor) from(order uint64) []*Child {
 	rows := sv.children.Rows()
@@ -95,8 +100,12 @@ func (sv *supervisor) downTo(order uint64) iter.Seq[*Child] {
 // inTransition reports whether an ordered supervisor has children that are starting, stopping or due to
 // do either.
 func (sv *supervisor) inTransition() bool {
-	return sv.record.Spec.Strategy.InOrder() && (sv.busy() > 0 || sv.dues > 0 || sv.record.Op != nil && sv.record.Op.Down != 0 ||
-		sv.record.hasUnaddedChildren() || sv.record.awaitsRollout())
+	rec := sv.record
+	if !rec.Spec.Strategy.InOrder() {
+		return false
+	}
+	hasStartsAhead := sv.dues > 0 || rec.hasUnaddedChildren()
+	return sv.busy() > 0 || hasStartsAhead || rec.stopsGroup() || rec.awaitsRollout()
 }
 
 // nextDue returns the first due child in start order, or nil.
@@ -115,7 +124,7 @@ func (sv *supervisor) nextDue() *Child {
 // inStoppingGroup reports whether a child belongs to a stopping group, in which case its exit reason is
 // ignored.
 func (sv *supervisor) inStoppingGroup(c *Child) bool {
-	return sv.record.Op != nil && sv.record.Op.Down != 0 && c.Order >= sv.record.Op.Down
+	return sv.record.stopsGroup() && c.Order >= sv.record.Op.Down
 }
 
 // ownArgs returns the args that a simple_one_for_one child adds to its template's.
@@ -135,7 +144,8 @@ func (sv *supervisor) ownArgs(c *Child) [][]byte {
 // of which there may be very many; they adopt the template when they stop being passive. One on
 // probation adopts it at each restart, which takes it off the template of a failed apply.
 func (sv *supervisor) currentSpec(c *Child) *sup.ChildSpec {
-	retries := c.OnDemand && c.Probation && c.Phase == Unplaced && c.Step == nil && c.Part == 0
+	inRollout := c.Step != nil || c.Part != 0
+	retries := c.OnDemand && c.Probation && c.Phase == Unplaced && !inRollout
 	if !c.passive() && !retries || !sv.record.simple() {
 		return c.Spec
 	}

@@ -88,6 +88,11 @@ func (m *member) edit() *Node {
 	return m.node
 }
 
+// isLiveIn reports whether session is the node's current one and has not ended. m may be nil.
+func (m *member) isLiveIn(session sup.Session) bool {
+	return m != nil && m.node.Live() && m.node.Session == session
+}
+
 // lose assigns the member's slots to an ended session.
 func (m *member) lose(l Loss) {
 	m.lost.join(&m.slots)

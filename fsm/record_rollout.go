@@ -102,7 +102,21 @@ func (rec *Supervisor) awaitsRollout() bool {
 	return rec.rolling() && (rec.Rollout.Stepping || rec.Rollout.Subtrees > 0)
 }
 
+// awaitsChildren reports whether starts or a rollout keep the operation in progress from ending.
+func (rec *Supervisor) awaitsChildren() bool { return rec.Op.Left != 0 || rec.awaitsRollout() }
+
+// isCancellingRollout reports whether a rollout has been cancelled and has yet to end.
+func (rec *Supervisor) isCancellingRollout() bool { return rec.rolling() && rec.Rollout.Cancelled }
+
 func (c *Child) inStep(state StepState) bool { return c.Step != nil && c.Step.State == state }
+
+// replacesFinishedChild reports whether an apply is replacing a child that had exited by itself.
+func (c *Child) replacesFinishedChild() bool { return c.Swap != nil && c.Swap.Idle && !c.Swap.Halted }
+
+// replacesRunningChild reports whether an apply is starting c in the place of a child that was running.
+func (c *Child) replacesRunningChild() bool {
+	return c.Part == PartStarts && c.Swap != nil && !c.Swap.Down
+}
 
 // awaitsApply reports whether an apply has yet to replace or remove c.
 func (sv *supervisor) awaitsApply(c *Child) bool { return c.inStep(StepQueued) && sv.inRollingUpdate() }
@@ -110,10 +124,15 @@ func (sv *supervisor) awaitsApply(c *Child) bool { return c.inStep(StepQueued) &
 // inRollingUpdate reports whether a rolling update is in progress.
 func (sv *supervisor) inRollingUpdate() bool { return sv.record.applying() && sv.record.Op.Singly }
 
+// rollsOutManifest reports whether a rolling update has yet to adopt its manifest, which is Op.Next.
+func (sv *supervisor) rollsOutManifest() bool {
+	return sv.inRollingUpdate() && sv.record.Op.Next != nil
+}
+
 // triesTemplate reports whether children are activated with a template that an apply has yet to
 // prove. Their crashes must not stop the supervisor (S54).
 func (sv *supervisor) triesTemplate() bool {
-	return sv.record.simple() && sv.inRollingUpdate() && sv.record.Op.Next != nil
+	return sv.record.simple() && sv.rollsOutManifest()
 }
 
 // crashIsUncounted reports whether a crash of c is attributed to a rollout, so that it backs off
@@ -128,12 +147,15 @@ func (sv *supervisor) mayStayPending(c *Child) bool {
 	if !c.inStep(StepActive) || c.Spec.ReplicaOf == "" && !sv.record.restarting() {
 		return false
 	}
-	return c.Swap != nil && c.Swap.Down || c.LastExit != nil && c.LastExit.Reason == sup.ExitNodeDown
+	wasDown := c.Swap != nil && c.Swap.Down
+	lostItsNode := c.LastExit != nil && c.LastExit.Reason == sup.ExitNodeDown
+	return wasDown || lostItsNode
 }
 
 // startsInPlace reports whether c may start on the draining node n.
 func (c *Child) startsInPlace(n *Node) bool {
-	return c.Phase == Unplaced && c.Turn != nil && c.Turn.InPlace && c.Turn.Node == n.Name && !n.Leaving()
+	placeIsReserved := c.Turn != nil && c.Turn.InPlace && c.Turn.Node == n.Name
+	return c.Phase == Unplaced && placeIsReserved && !n.Leaving()
 }
 
 // stepIndex lets a rollout advance without visiting every child at every entry. It is derived on
@@ -153,8 +175,8 @@ type stepIndex struct {
 
 // needsPacing reports whether a supervisor has work that paceSupervisor may advance.
 func (sv *supervisor) needsPacing() bool {
-	return len(sv.replicas.turns) > 0 || sv.record.hasSteps() || sv.hasGatedStarts() ||
-		len(sv.record.Queue) > 0 && sv.inRollingUpdate()
+	queuedBehindUpdate := len(sv.record.Queue) > 0 && sv.inRollingUpdate()
+	return len(sv.replicas.turns) > 0 || sv.record.hasSteps() || sv.hasGatedStarts() || queuedBehindUpdate
 }
 
 // hasGatedStarts reports whether an unplaced child may have to wait for its dependencies.

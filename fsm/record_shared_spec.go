@@ -23,7 +23,8 @@ type Options struct {
 // out: their ports and volumes depend on the ID, and a spec is small beside a process.
 func isShareable(spec *sup.ChildSpec) bool {
 	isActor := spec.Supervisor == nil && spec.Behavior != sup.ExecBehavior
-	return isActor && spec.ReplicaOf != "" && !spec.PerNode && spec.Port == 0 && !mayListen(spec)
+	isCountedReplica := spec.ReplicaOf != "" && !spec.PerNode
+	return isActor && isCountedReplica && spec.Port == 0 && !mayListen(spec)
 }
 
 func isShared(spec *sup.ChildSpec) bool { return spec.ID == "" && spec.ReplicaOf != "" }

@@ -120,6 +120,9 @@ func (rec *Supervisor) starting() bool { return rec.Op != nil && rec.Op.Kind == 
 func (rec *Supervisor) stopping() bool { return rec.Op != nil && rec.Op.Kind == OpStopping }
 func (rec *Supervisor) applying() bool { return rec.Op != nil && rec.Op.Kind == OpApplying }
 
+// stopsGroup reports whether the children of a restarting group are being stopped.
+func (rec *Supervisor) stopsGroup() bool { return rec.Op != nil && rec.Op.Down != 0 }
+
 // intensity is the supervisor's restart intensity (S15).
 func (rec *Supervisor) intensity() sup.Intensity {
 	if rec.Spec.Intensity == nil {

@@ -255,5 +255,6 @@ func (t *tree) hasData() bool { return t.detached.Len() > 0 || len(t.dynamicChil
 
 // inherits reports whether the start in progress continues with the retained checkpoints.
 func (t *tree) inherits() bool {
-	return t.Resuming || t.Keeping || t.Applying || t.Stopped != nil && t.Stopped.Exceeded
+	stoppedByCrashes := t.Stopped != nil && t.Stopped.Exceeded
+	return t.Resuming || t.Keeping || t.Applying || stoppedByCrashes
 }

@@ -31,7 +31,7 @@ func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, sub
 	op := sv.record.Op
 	var heirs []sup.ChildID
 	for _, id := range addedChildren(op.Changes) {
-		if op.Singly && sv.children.Get(id) == nil && !sv.named(id).IsJob() && sv.named(id).Schedule == nil && !sv.named(id).PerNode {
+		if op.Singly && sv.children.Get(id) == nil && canBeHeir(sv.named(id)) {
 			heirs = append(heirs, id)
 		}
 	}
@@ -75,6 +75,12 @@ func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, sub
 			tx.editChild(sv, c).Step = &Step{State: StepDone}
 		}
 	}
+}
+
+// canBeHeir reports whether a new child can take the place of a removed one: it keeps running, and does
+// not belong to a particular node.
+func canBeHeir(spec *sup.ChildSpec) bool {
+	return !spec.IsJob() && spec.Schedule == nil && !spec.PerNode
 }
 
 // finishSteps runs when every step has succeeded. Only then does an apply remove scheduled and

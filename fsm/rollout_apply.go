@@ -54,8 +54,16 @@ func (tx *txn) applyManifest(key string, c *ApplyManifest) Result {
 // revertsApply reports whether spec is the last successful manifest and another is being applied.
 func (s *State) revertsApply(sv *supervisor, spec *sup.Spec) bool {
 	t := s.trees.Get(spec.Name)
-	return !s.onHold && sv.record.rolling() && t.manifest() != nil && t.Pending != nil &&
-		len(t.manifest().Diff(*spec)) == 0 && len(t.Pending.Diff(*spec)) > 0
+	return !s.onHold && sv.record.rolling() && t.isRevertedBy(spec)
+}
+
+// isRevertedBy reports whether spec equals the last successful manifest and differs from a pending one.
+func (t *tree) isRevertedBy(spec *sup.Spec) bool {
+	last := t.manifest()
+	if last == nil || t.Pending == nil {
+		return false
+	}
+	return len(last.Diff(*spec)) == 0 && len(t.Pending.Diff(*spec)) > 0
 }
 
 // beginApply begins an apply. No other operation is running, except one blocked on placement, which the

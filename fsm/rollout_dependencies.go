@@ -24,6 +24,12 @@ type dependency struct {
 	child *Child // the child or replica that determines the state; nil if there is none
 }
 
+// failsFirstStart reports whether the first start of a dependent must fail. A dependent that awaits
+// recovery fails only if the dependency is not going to start again.
+func (dep dependency) failsFirstStart(awaitsRecovery bool) bool {
+	return dep.state == depFailed && (dep.child.isDown() || !awaitsRecovery)
+}
+
 // dependencies caches the state of a supervisor's dependencies during one scan of its children.
 type dependencies struct {
 	s     *State
@@ -70,14 +76,14 @@ func (d dependencies) readiness(c *Child, job bool) readiness {
 		return depReady
 	case c.Halted && c.LastExit == nil && d.sv.record.starting(): // resumed as stopped
 		return depReady
-	case c.isDown() && !c.Halted && c.LastExit != nil && (c.LastExit.Reason == sup.ExitNormal || c.IsSupervisor()):
+	case c.hasCompleted():
 		return depReady
-	case d.sv.isService(c) && !job && c.LastNode != "" && (c.isDown() || c.lastExitFailed() && c.Phase == Unplaced):
+	case d.sv.isService(c) && !job && c.ranAndExited():
 		return depReady // as in Compose, it need only have started
 	case c.isDown(), c.NotBefore > d.s.clock && !c.rolledBackLast(), d.s.lacksNode(c), d.s.unreachable(c) && !d.s.isLost(c):
 		return depFailed
-	case c.Due && !c.Started() && c.Part == 0 && d.sv.isService(c) && !d.sv.record.starting():
-		return depFailed // a failed start has left it waiting, perhaps for good
+	case d.sv.isStrandedService(c):
+		return depFailed
 	case job:
 		return depSettling
 	case d.s.available(c, c.Spec.Update.Healthy()):
@@ -86,6 +92,18 @@ func (d dependencies) readiness(c *Child, job bool) readiness {
 		return depSettling
 	}
 	return depStarting
+}
+
+// ranAndExited reports whether a worker has run, and now is down or waits for its restart after a crash.
+func (c *Child) ranAndExited() bool {
+	awaitsRestart := c.lastExitFailed() && c.Phase == Unplaced
+	return c.LastNode != "" && (c.isDown() || awaitsRestart)
+}
+
+// isStrandedService reports whether a failed start of the project has left c waiting, perhaps for good.
+func (sv *supervisor) isStrandedService(c *Child) bool {
+	awaitsFirstStart := c.Due && !c.Started() && c.Part == 0
+	return awaitsFirstStart && sv.isService(c) && !sv.record.starting()
 }
 
 // problem explains that a failed dependency prevents a child from starting.
@@ -102,13 +120,13 @@ func (d dependencies) problem(id sup.ChildID, dep *Child) *sup.Problem {
 // waits only for dependencies that are about to run, so that it is not held up by a migration.
 func (d dependencies) gate(c *Child) (wait bool, p *sup.Problem) {
 	first := !c.Started() && c.Turn == nil // a turn was gated before it began
-	patient := d.s.restarts(d.sv) || d.sv.isService(c) && d.sv.record.starting()
+	awaitsRecovery := d.s.restarts(d.sv) || d.sv.isService(c) && d.sv.record.starting()
 	for _, id := range c.Spec.After {
 		switch dep := d.get(id); {
 		case dep.state == depReady:
 		case dep.child.Key == c.Key: // version 3 accepts such a child, which would be released and held back forever
 		case dep.child.Due && dep.child.Order >= c.Order: // a failed apply can leave a cycle
-		case first && dep.state == depFailed && (dep.child.isDown() || !patient):
+		case first && dep.failsFirstStart(awaitsRecovery):
 			return false, d.problem(c.Key.Child, dep.child)
 		case first || dep.state == depStarting:
 			wait = true
@@ -122,7 +140,7 @@ func (d dependencies) gate(c *Child) (wait bool, p *sup.Problem) {
 func (tx *txn) gateStarts(sv *supervisor) {
 	deps := tx.dependenciesOf(sv)
 	for _, c := range slices.Clone(sv.unsettledFrom(0)) {
-		if c == nil || !c.Due && !c.Wants {
+		if c == nil || !c.awaitsStart() {
 			continue
 		}
 		if c = sv.children.Get(c.Key.Child); c == nil { // an earlier failure may have changed it
@@ -138,7 +156,7 @@ func (tx *txn) gateStarts(sv *supervisor) {
 			}
 		case c.Due && !wait:
 			tx.requestPlacement(sv, c)
-		case c.Wants && wait && c.PendingReason == "" && c.NotBefore <= tx.clock:
+		case wait && c.isPlaceableAt(tx.clock) && c.PendingReason == "":
 			avoid := c.Avoid
 			tx.queueStart(sv, tx.cancelStart(sv, c)).Avoid = avoid
 		}

@@ -20,7 +20,8 @@ func (tx *txn) failRolloutOnExit(sv *supervisor, c *Child, action exitAction, p 
 	if action == exitCrash && tx.monitorTime(c) > 0 { // a permanent child that exits with status 0
 		crashed = true
 	}
-	if c.inStep(StepActive) && (crashed || action == exitCrash) || crashed && tx.isMonitored(c) {
+	failedInTurn := c.inStep(StepActive) && (crashed || action == exitCrash)
+	if failedInTurn || crashed && tx.isMonitored(c) {
 		if p == nil {
 			p = crashProblem(c)
 		}
@@ -61,7 +62,8 @@ func (tx *txn) failRollout(sv *supervisor, p *sup.Problem) {
 		return
 	}
 	for c := range sv.children.All() { // a group may be down, waiting for the rest to stop
-		if c.Part == PartReplaced && c.isDown() && c.Swap != nil && (!c.Swap.Idle || len(c.Waiters) > 0) {
+		awaitsReplacement := c.Part == PartReplaced && c.isDown() && c.Swap != nil
+		if awaitsReplacement && (!c.Swap.Idle || len(c.Waiters) > 0) {
 			tx.queueRestart(sv, c)
 		}
 	}
@@ -86,11 +88,12 @@ func (tx *txn) haltRollout(sv *supervisor, p *sup.Problem) {
 		}
 		c = tx.editChild(sv, c)
 		c.Step = nil
-		if step.State == StepActive && c.Part == 0 && c.Phase != Unplaced && sv.record.applying() && tx.has(feature.PartialApplies) {
-			tx.countProgress(sv) // it has started with its new spec, and keeps it
+		keepsNewSpec := step.State == StepActive && c.Part == 0 && c.Phase != Unplaced // it has started with it
+		if keepsNewSpec && sv.record.applying() && tx.has(feature.PartialApplies) {
+			tx.countProgress(sv)
 		}
 		switch {
-		case step.Previous != nil && (c.Due && c.Part == PartStarts || c.PendingReason != "" && c.Spec.ReplicaOf != ""):
+		case step.Previous != nil && c.hasDeferredStart():
 			tx.restoreChild(sv, c, step.Previous, p) // it must not start the failed version later
 		case step.State == StepActive && c.Why != WhyChange, step.State == StepDone && (c.Spec.ReplicaOf != "" || tx.monitorTime(c) > 0):
 			c.Probation = true
@@ -102,6 +105,12 @@ func (tx *txn) haltRollout(sv *supervisor, p *sup.Problem) {
 	if parent, _ := tx.rolloutParent(sv); parent != nil {
 		tx.failRollout(parent, p)
 	}
+}
+
+// hasDeferredStart reports whether the start of a replacement waits for its siblings or dependencies, or
+// is that of a replica without a node.
+func (c *Child) hasDeferredStart() bool {
+	return c.Due && c.Part == PartStarts || c.PendingReason != "" && c.Spec.ReplicaOf != ""
 }
 
 func (tx *txn) cancelRollout(c *CancelRollout) Result {
@@ -142,8 +151,7 @@ func (tx *txn) cancelTree(sv *supervisor, p *sup.Problem) {
 			switch {
 			case c.inStep(StepNested):
 				levels = append(levels, tx.subtree(c))
-			case c.inStep(StepActive) && c.Phase == Running && c.Step.Previous != nil && !c.Step.Urgent && !c.Spec.IsJob() &&
-				tx.awaitedSibling(sv, c, tx.unresponsive) == nil: // ready, but not yet available
+			case c.isUnprovenReplacement() && tx.awaitedSibling(sv, c, tx.unresponsive) == nil:
 				c = tx.editChild(sv, c)
 				tx.awaitStartInApply(sv, c)
 				c.Swap = c.Step.Previous
@@ -164,16 +172,26 @@ func (tx *txn) cancelTree(sv *supervisor, p *sup.Problem) {
 	}
 }
 
+// isUnprovenReplacement reports whether c has replaced a running child, and is ready but not yet
+// available. A job is left to finish.
+func (c *Child) isUnprovenReplacement() bool {
+	if !c.inStep(StepActive) || c.Phase != Running {
+		return false
+	}
+	return c.Step.Previous != nil && !c.Step.Urgent && !c.Spec.IsJob()
+}
+
 // revertDisconnected lets a cancelled rollout end without the node of a disconnected child: the
 // pending stop becomes a restart with the previous spec. It returns the child's current record.
 func (tx *txn) revertDisconnected(sv *supervisor, c *Child) *Child {
-	if !c.Disconnected() || c.Part != PartStarts || c.Why != WhyChange || c.Swap == nil || c.Swap.Idle ||
-		!sv.record.rolling() || !sv.record.Rollout.Cancelled {
+	stopsToRevert := c.Part == PartStarts && c.Why == WhyChange && c.Swap != nil && !c.Swap.Idle
+	if !c.Disconnected() || !stopsToRevert || !sv.record.isCancellingRollout() {
 		return c
 	}
 	// The spec decides when the slot is freed, so it must remain valid for the running command (K2).
 	old := c.Swap.Old
-	if old.ID != c.Key.Child || !c.Keep && !old.SurvivesDisconnect() || (old.ReplaceAfter == nil) != (c.Spec.ReplaceAfter == nil) {
+	holdsSlotAlike := (c.Keep || old.SurvivesDisconnect()) && (old.ReplaceAfter == nil) == (c.Spec.ReplaceAfter == nil)
+	if old.ID != c.Key.Child || !holdsSlotAlike {
 		return c
 	}
 	if old.Supervisor != nil && tx.has(feature.SubtreeReverts) { // a supervisor cannot hold the slot of a command

@@ -97,17 +97,22 @@ nextRun:
 		for _, id := range run {
 			switch c := sv.children.Get(id); {
 			case c == nil || !c.inStep(StepQueued):
-			case r.atOverallLimit(c), r.active > 0 && !moving && c.Spec.ReplicaOf != "" && sv.freeTurns(c) <= 0:
+			case r.atOverallLimit(c), r.active > 0 && !moving && sv.isSetAtLimit(c):
 				continue nextRun // mayBegin would refuse its running and disconnected children
 			case tx.unreachable(c):
 				disconnected = append(disconnected, c)
-			case c.Phase == Running && !c.Unready():
+			case c.isReady():
 				tx.offerTurns(r, c)
 			}
 		}
 	}
 	tx.offerTurns(r, disconnected...)
 	return true
+}
+
+// isSetAtLimit reports whether c belongs to a replica set that has no free turn.
+func (sv *supervisor) isSetAtLimit(c *Child) bool {
+	return c.Spec.ReplicaOf != "" && sv.freeTurns(c) <= 0
 }
 
 // scanWatched counts the turns and stops watching settled children. It returns the queued children

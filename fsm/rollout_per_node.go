@@ -20,13 +20,19 @@ func (s *State) skipsMember(sv *supervisor, c *Child, next *sup.ChildSpec) bool 
 		return false
 	}
 	for id := range sv.replicas.members[c.Spec.ReplicaOf] { // any order: the result is the same
-		// Another member must put the new spec to the test.
-		if other := sv.children.Get(id); other.Step != nil && !s.unreachable(other) &&
-			(other.Phase == Running || other.inStep(StepActive) && !other.Step.Urgent) {
+		if s.testsNewSpec(sv.children.Get(id)) {
 			return true
 		}
 	}
 	return false
+}
+
+// testsNewSpec reports whether the rollout puts the new spec to the test on a member that was working.
+func (s *State) testsNewSpec(c *Child) bool {
+	if c.Step == nil || s.unreachable(c) {
+		return false
+	}
+	return c.Phase == Running || c.inStep(StepActive) && !c.Step.Urgent
 }
 
 // updateSkipped restarts a member with the spec of the apply that skipped it, without waiting.

@@ -111,9 +111,8 @@ func (s *State) holdsMove(sv *supervisor, c *Child, unresponsive *Unresponsive) 
 
 // growsAfterMonitor reports whether a set has one replica, and gets its second once update.monitor has passed.
 func (sv *supervisor) growsAfterMonitor(set sup.ChildID) bool {
-	rec := sv.record
-	return rec.hasSteps() && rec.Rollout.Monitoring && sv.inRollingUpdate() && rec.Op.Next != nil &&
-		len(sv.replicas.members[set]) == 1 && sv.lists(replicaID(set, 2))
+	monitoring := sv.record.hasSteps() && sv.record.Rollout.Monitoring
+	return monitoring && sv.rollsOutManifest() && len(sv.replicas.members[set]) == 1 && sv.lists(replicaID(set, 2))
 }
 
 // ReplicasByNode counts the placed replicas of the set with the given key.

@@ -20,7 +20,8 @@ func (tx *txn) beginRestart(sv *supervisor, key string, ask *RollingRestart) Res
 	}
 	r := Rollout{Kind: sup.RolloutRestart, Set: ask.Set, Secret: ask.Secret, Healthy: ask.Healthy, Stepping: true, Key: key, Force: ask.Force}
 	for c := range sv.children.All() {
-		if (ask.Set == "" || ask.Set == c.Spec.ReplicaOf) && tx.restartable(c) && tx.usesSecret(c, ask.Secret) {
+		selected := ask.Set == "" || ask.Set == c.Spec.ReplicaOf
+		if selected && tx.restartable(c) && tx.usesSecret(c, ask.Secret) {
 			tx.editChild(sv, c).Step = &Step{State: StepQueued, Urgent: c.Phase != Running, Update: c.Spec.Update}
 			r.Total += tx.countRestartable(c, ask.Secret)
 		}
@@ -32,7 +33,8 @@ func (tx *txn) beginRestart(sv *supervisor, key string, ask *RollingRestart) Res
 
 // restartable reports whether a rolling restart includes a child (S53).
 func (s *State) restartable(c *Child) bool {
-	return c.Schedule == nil && c.Started() && !c.isDown() && !s.lacksNode(c) && c.Why != WhyTerminate && c.Why != WhyHalt && !c.Spec.IsJob()
+	inService := c.Started() && !c.isDown() && !c.stopsWithoutRestart()
+	return c.Schedule == nil && inService && !s.lacksNode(c) && !c.Spec.IsJob()
 }
 
 func (s *State) countRestartable(c *Child, secret string) (n int) {

@@ -126,7 +126,7 @@ func (s *State) replicasAcrossRename(sv *supervisor, set sup.ChildID) iter.Seq[*
 // renames, newest first. It yields nothing for any other set.
 func (s *State) existingHeirs(sv *supervisor, set sup.ChildID) iter.Seq[*Child] {
 	return func(yield func(*Child) bool) {
-		applying := sv.inRollingUpdate() && sv.record.Op.Next != nil
+		applying := sv.rollsOutManifest()
 		if !s.has(feature.LastReplica) || !applying || sv.lists(replicaID(set, 1)) {
 			return
 		}
@@ -172,8 +172,12 @@ func replicaNumber(c *sup.ChildSpec) int {
 
 // scalesDown reports whether an apply removes a replica rather than updating or renaming its set.
 func (sv *supervisor) scalesDown(c *Child) bool {
-	return (c.inStep(StepQueued) || c.inStep(StepActive)) && sv.inRollingUpdate() && sv.record.Op.Next != nil &&
-		!sv.lists(c.Key.Child) && (c.Step.Heir == "" || sv.lists(replicaID(c.Spec.ReplicaOf, 1)))
+	hasUnfinishedStep := c.inStep(StepQueued) || c.inStep(StepActive)
+	if !hasUnfinishedStep || !sv.rollsOutManifest() || sv.lists(c.Key.Child) {
+		return false
+	}
+	renamed := c.Step.Heir != "" && !sv.lists(replicaID(c.Spec.ReplicaOf, 1))
+	return !renamed
 }
 
 // pacesMoves reports whether a move of c takes a turn.

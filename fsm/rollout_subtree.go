@@ -109,8 +109,9 @@ func (s *State) partialSubtrees(sv *supervisor, next *sup.Spec) (changes []sup.C
 	for i := 0; i < len(next.Children) && sv.subs > 0; i++ {
 		spec := &next.Children[i]
 		c := sv.children.Get(spec.ID)
-		if c == nil || !c.IsSupervisor() || c.Phase != Running ||
-			!s.subtree(c).record.Partial || len(s.asCompared(c, spec.Supervisor).RestartFields(*spec)) > 0 {
+		isRunningSubtree := c != nil && c.IsSupervisor() && c.Phase == Running
+		if !isRunningSubtree || !s.subtree(c).record.Partial ||
+			len(s.asCompared(c, spec.Supervisor).RestartFields(*spec)) > 0 {
 			continue
 		}
 		if inner, _ := s.changes(s.subtree(c), subManifest(sv.record.Name, next, spec)); len(inner) > 0 {

@@ -25,7 +25,8 @@ func (tx *txn) advanceRollout(sv *supervisor) {
 	if sv.targetSpecs() != nil {
 		sv.named("") // builds the index that lists uses
 	}
-	if !sv.record.Spec.Strategy.InOrder() && !tx.fullScans && !sv.record.placing().Compose && tx.advanceIndexed(sv) {
+	canUseIndex := !sv.record.Spec.Strategy.InOrder() && !tx.fullScans && !sv.record.placing().Compose
+	if canUseIndex && tx.advanceIndexed(sv) {
 		return
 	}
 	r := tx.scanRollout(sv)
@@ -55,7 +56,7 @@ func (tx *txn) offerTurns(r *rolloutScan, queued ...*Child) {
 			continue
 		}
 		switch sibling := r.awaitedSibling(c); {
-		case sibling == nil && tx.unresponsive != nil && !r.sv.record.Rollout.Force && tx.awaitedSibling(r.sv, c, tx.unresponsive) != nil:
+		case sibling == nil && tx.reliesOnUnresponsiveNode(r.sv, c):
 			// Later children wait too, so that the order does not depend on the timing of heartbeats.
 			r.paused, tx.applied.AwaitsHeartbeat = true, true
 		case sibling == nil:
@@ -66,6 +67,12 @@ func (tx *txn) offerTurns(r *rolloutScan, queued ...*Child) {
 			tx.failRollout(r.sv, tx.lastReplicaProblem(c, sibling))
 		}
 	}
+}
+
+// reliesOnUnresponsiveNode reports whether c must wait for a sibling once those on unresponsive nodes
+// are not trusted to serve. A forced rollout does not wait.
+func (tx *txn) reliesOnUnresponsiveNode(sv *supervisor, c *Child) bool {
+	return tx.unresponsive != nil && !sv.record.Rollout.Force && tx.awaitedSibling(sv, c, tx.unresponsive) != nil
 }
 
 // needsOperator reports whether a rollout would wait in vain for a replica to serve.
@@ -139,10 +146,11 @@ func (sv *supervisor) servicesToAddFirst() (ids []sup.ChildID) {
 		return nil
 	}
 	for _, spec := range sv.targetSpecs() {
+		isPlainService := spec.Schedule == nil && spec.Restart != sup.Temporary && !spec.PerNode
 		switch c := sv.children.Get(spec.ID); {
 		case c != nil && c.inStep(StepQueued):
 			return ids
-		case c == nil && spec.Schedule == nil && spec.Restart != sup.Temporary && !spec.PerNode && len(sv.replicas.members[spec.ReplicaOf]) == 0:
+		case c == nil && isPlainService && len(sv.replicas.members[spec.ReplicaOf]) == 0:
 			ids = append(ids, spec.ManifestID())
 		}
 	}
@@ -206,7 +214,7 @@ func (r *rolloutScan) mayBegin(c *Child) bool {
 		return r.active+r.suspended+sv.busy()+sv.dues == 0 && sv.record.Op.Down == 0
 	}
 	switch {
-	case c.Phase == Placed && c.Spec.IsJob() && (c.Started() || !sv.isService(c)): // a job may finish, unless a new project is stuck in it
+	case sv.letsJobFinish(c):
 		return false
 	case s.unreachable(c):
 		return r.active+r.suspended == 0 && !s.isLost(c)
@@ -218,6 +226,12 @@ func (r *rolloutScan) mayBegin(c *Child) bool {
 		return true
 	}
 	return sv.freeTurns(c) > 0
+}
+
+// letsJobFinish reports whether c is a job in progress that a rollout waits for. It does not wait if
+// a new project is stuck in the job.
+func (sv *supervisor) letsJobFinish(c *Child) bool {
+	return c.Phase == Placed && c.Spec.IsJob() && (c.Started() || !sv.isService(c))
 }
 
 // awaitedSibling is State.awaitedSibling for a queued child. The replicas that a set loses all wait

@@ -31,8 +31,8 @@ func ReleaseRequired(n sup.NodeName) *sup.Problem {
 // registration by a copy of the node (K3).
 func (s *State) canResume(c *Register) bool {
 	n := s.Node(c.Node)
-	return n != nil && n.ID == c.ID && !otherInstance(n.Instance, c.Instance) && n.Session.Gen == s.gen &&
-		(n.Live() || s.NeedsRelease(n.Name))
+	sameInstance := n != nil && n.ID == c.ID && !otherInstance(n.Instance, c.Instance)
+	return sameInstance && n.Session.Gen == s.gen && (n.Live() || s.NeedsRelease(n.Name))
 }
 
 // editSlots calls edit with an editable copy of each slot of m that matches.

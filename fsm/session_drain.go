@@ -56,7 +56,7 @@ type Mobility struct {
 func (s *State) Moves(c *Child) Mobility {
 	sv := s.supervisors.Get(c.Key.Supervisor)
 	switch {
-	case sv == nil || s.onHold || c.Phase != Placed && c.Phase != Running || sv.record.stopping() || s.isLost(c) || c.Disconnected():
+	case sv == nil || s.onHold || sv.record.stopping() || !s.isActiveOnLiveNode(c):
 		return Mobility{}
 	case c.Started() && c.Spec.Restart.OnNodeLoss() == sup.Remove:
 		return Mobility{Stays: "it is temporary and cannot be restarted elsewhere, so it stays until it exits"}
@@ -65,10 +65,14 @@ func (s *State) Moves(c *Child) Mobility {
 	case c.Spec.PerNode:
 		return Mobility{Stays: "it has per_node"}
 	case sv.record.Spec.Strategy.InOrder():
-		down := sv.record.Op != nil && sv.record.Op.Down != 0
-		return Mobility{Now: !down && c.Phase == Placed || sv.record.Op == nil && !sv.inTransition()}
+		return Mobility{Now: !sv.record.stopsGroup() && c.Phase == Placed || sv.record.Op == nil && !sv.inTransition()}
 	}
 	return Mobility{Now: sv.record.Op == nil || sv.record.starting() || sv.inRollingUpdate() || sv.record.restarting()}
+}
+
+// isActiveOnLiveNode reports whether c is starting or running, and has not lost its node's session.
+func (s *State) isActiveOnLiveNode(c *Child) bool {
+	return c.isActive() && !s.isLost(c) && !c.Disconnected()
 }
 
 // move stops a child so that it can run elsewhere (S16). If its rebalance target is no longer
@@ -164,8 +168,8 @@ func (tx *txn) rebalance(c *Rebalance) Result {
 			continue
 		}
 		child, to := sv.children.Get(m.Child), tx.Node(m.To)
-		if child == nil || child.Phase != Running || child.Inc != m.Incarnation || child.Toward != "" || child.Node == m.To ||
-			to == nil || tx.Ineligible(child, to) != "" {
+		awaitsMove := child.runsAs(m.Incarnation) && child.Toward == "" && child.Node != m.To
+		if !awaitsMove || to == nil || tx.Ineligible(child, to) != "" {
 			continue
 		}
 		child = tx.editSlot(sv, child)

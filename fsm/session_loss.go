@@ -11,7 +11,7 @@ import (
 // nodeDown declares a session dead (L4).
 func (tx *txn) nodeDown(c *NodeDown) Result {
 	m := tx.member(c.Node)
-	if m == nil || !m.node.Live() || m.node.Session != c.Session {
+	if !m.isLiveIn(c.Session) {
 		return stale()
 	}
 	if !c.Proven {

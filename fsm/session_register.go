@@ -116,7 +116,7 @@ func otherInstance(a, b uint64) bool { return a != b && a != 0 && b != 0 }
 // counting as restarts (P3).
 func (tx *txn) leave(c *Leave) Result {
 	m := tx.member(c.Node)
-	if m == nil || !m.node.Live() || m.node.Leaving() || m.node.Session != c.Session {
+	if !m.isLiveIn(c.Session) || m.node.Leaving() {
 		return stale()
 	}
 	if m.node.Drained {
@@ -131,20 +131,24 @@ func (tx *txn) leave(c *Leave) Result {
 	}
 	for _, slot := range tx.affected(m) {
 		sv := tx.supervisors.Get(slot.Key.Supervisor)
-		// Children that a supervisor stop, group restart or apply is stopping keep that operation's
-		// order.
-		if slot.Phase != Stopping && sv.record.Status != sup.StatusStopping && !sv.inStoppingGroup(slot) && (!slot.stoppedByApply() || sv.inRollingUpdate()) {
+		if slot.Phase != Stopping && !sv.stopsInOrder(slot) {
 			tx.stopSlot(sv, slot, WhyMove)
 		}
 	}
 	return Result{Status: OK}
 }
 
+// stopsInOrder reports whether a supervisor stop, group restart or apply is going to stop c. A move
+// must not disturb the order of that operation.
+func (sv *supervisor) stopsInOrder(c *Child) bool {
+	return sv.record.Status == sup.StatusStopping || sv.inStoppingGroup(c) || c.stoppedByApply() && !sv.inRollingUpdate()
+}
+
 // nodeLeft ends the session of a node that has stopped all its children. Its remaining slots were not
 // moved.
 func (tx *txn) nodeLeft(c *Left) Result {
 	m := tx.member(c.Node)
-	if m == nil || !m.node.Live() || m.node.Session != c.Session {
+	if !m.isLiveIn(c.Session) {
 		return stale()
 	}
 	tx.setNode(m, MemberLeft)

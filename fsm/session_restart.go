@@ -48,7 +48,9 @@ func (s *State) restartObstacle(n *Node, to *Restarting) string {
 		if o == n {
 			continue
 		}
-		if o.Restarting() && (n.Voter && o.Voter || servers == 1 && (n.Voter || o.Voter)) {
+		bothAreServers := n.Voter && o.Voter
+		oneIsTheOnlyServer := servers == 1 && (n.Voter || o.Voter)
+		if o.Restarting() && (bothAreServers || oneIsTheOnlyServer) {
 			return fmt.Sprintf("node %s is restarting; wait until it has finished", o.Name)
 		}
 		if o.Voter && o.Live() && !o.Leaving() {

@@ -103,7 +103,7 @@ func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, drop
 	old := cmp.Or(s.trees.Get(rec.Name), &tree{})
 	t = &tree{treeHeader: treeHeader{Name: rec.Name, Revisions: old.Revisions, Attempted: old.Attempted, Retains: true, Completed: old.Completed}}
 	checkpoints := slices.Collect(old.detached.All())
-	if old.Retains && (old.Resuming || old.Keeping || old.Applying && old.Stopped.simple() || !rec.starting()) {
+	if old.Retains && (old.takesRetainedChildren() || !rec.starting()) {
 		rec, t.retained, t.retainedBytes = cmp.Or(old.Stopped, rec), old.retained, old.retainedBytes
 		checkpoints = slices.AppendSeq(checkpoints, old.shelved.All())
 	} else {
@@ -138,6 +138,11 @@ func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, drop
 		}
 	}
 	return t, dropped
+}
+
+// takesRetainedChildren reports whether the start in progress brings back the retained top-level children.
+func (t *tree) takesRetainedChildren() bool {
+	return t.Resuming || t.Keeping || t.Applying && t.Stopped.simple()
 }
 
 // adopt adds a stopped supervisor with its retained data and optionally resumes it.

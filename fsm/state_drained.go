@@ -38,7 +38,9 @@ func (s *State) avoidsDrained(c *Child, n *Node, planned *Planned) bool {
 
 // fitsInPlace reports whether a child that must stay on a drained node can be replaced there.
 func (s *State) fitsInPlace(c *Child, next *sup.ChildSpec) bool {
-	if c.Node == "" || s.unreachable(c) || s.Node(c.Node).Leaving() || !s.has(feature.DrainedRestarts) && (next.ReplicaOf == "" || next.MaxPerNode == 0) {
+	nodeStays := c.Node != "" && !s.unreachable(c) && !s.Node(c.Node).Leaving()
+	mayRestartOnDrained := s.has(feature.DrainedRestarts) || next.ReplicaOf != "" && next.MaxPerNode != 0
+	if !nodeStays || !mayRestartOnDrained {
 		return false
 	}
 	n, successor := *s.Node(c.Node), *c

@@ -48,6 +48,12 @@ func (s *State) isLost(c *Child) bool {
 	return m.indexOf(c) == &m.lost
 }
 
+// holdsSlot reports whether inc is the incarnation of c, and has not been lost with its node. c may be
+// nil. Free slots and supervisors have no incarnation.
+func (s *State) holdsSlot(inc sup.Incarnation, c *Child) bool {
+	return c != nil && !c.Inc.IsZero() && c.Inc == inc && !s.isLost(c)
+}
+
 // unreachable reports whether a child holds a slot on a node that has no live session.
 func (s *State) unreachable(c *Child) bool {
 	return c.Node != "" && (s.isLost(c) || !s.Node(c.Node).Live())
@@ -78,10 +84,12 @@ func (s *State) lacksNode(c *Child) bool {
 // that a request still awaits.
 func (s *State) blockingChild(sv *supervisor) *Child {
 	op := sv.record.Op
-	if s.onHold || op == nil || !sv.record.Spec.Strategy.InOrder() || op.Down != 0 || sv.busy() != 1 {
+	startsInOrder := op != nil && sv.record.Spec.Strategy.InOrder() && !sv.record.stopsGroup()
+	if s.onHold || !startsInOrder || sv.busy() != 1 {
 		return nil
 	}
-	if op.Kind != OpGroup && (op.Kind != OpApplying || op.Next != nil || len(op.Waiters) > 0) {
+	isUnawaitedApply := op.Kind == OpApplying && op.Next == nil && len(op.Waiters) == 0
+	if op.Kind != OpGroup && !isUnawaitedApply {
 		return nil
 	}
 	for c := range sv.children.All() {
@@ -196,7 +204,8 @@ func (s *State) jitterSeed(c *Child) uint64 {
 
 func (s *State) validWindow(rec *Supervisor) bool {
 	in, n := rec.intensity(), len(rec.Stamps)
-	return slices.IsSorted(rec.Stamps) && n <= in.MaxRestarts && (in.Waits() || n == 0 || rec.Stamps[n-1] <= s.clock)
+	endsInFuture := n > 0 && rec.Stamps[n-1] > s.clock
+	return slices.IsSorted(rec.Stamps) && n <= in.MaxRestarts && (in.Waits() || !endsInFuture)
 }
 
 // rolloutParent returns the parent whose rollout continues in sv, and sv's record there.

@@ -133,7 +133,7 @@ func (s *State) overflow(m *sup.Spec, starts func(sup.Key) bool) (unplaceable []
 				staying[c.Node]++
 			}
 		case spec.MaxPerNode == 0, spec.IsJob(), spec.Schedule != nil:
-		case c == nil || !c.Wants && !c.Due && (c.Node == "" || s.Node(c.Node).Status == MemberUp):
+		case c == nil || !c.awaitsStart() && (c.Node == "" || s.Node(c.Node).Status == MemberUp):
 			limited = append(limited, spec)
 		}
 	}

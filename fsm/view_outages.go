@@ -123,8 +123,8 @@ func (s *State) dependence(c *Child) int {
 // isFailing reports whether a child of a service is not ready for another reason than its first start or
 // a planned stop. A timeout bounds both.
 func (s *State) isFailing(c *Child, now time.Time) bool {
-	if c.Phase == Running && !c.Unready() || c.IsSupervisor() && c.Phase != Unplaced ||
-		c.Schedule != nil || c.Spec.Restart == sup.Temporary || s.awaitsOwnNode(c.Spec) || c.Spec.IsJob() && !s.Supervisor(c.Key.Supervisor).Spec.Compose {
+	judgedByItsChildren := c.IsSupervisor() && c.Phase != Unplaced
+	if c.isReady() || judgedByItsChildren || s.mayBeDown(c) {
 		return false
 	}
 	switch c.Status(s.clock) {
@@ -136,6 +136,14 @@ func (s *State) isFailing(c *Child, now time.Time) bool {
 		return c.lastExitFailed()
 	}
 	return c.Hanging
+}
+
+// mayBeDown reports whether it is no outage that c does not run. A project's services depend on its jobs.
+func (s *State) mayBeDown(c *Child) bool {
+	if c.Schedule != nil || c.Spec.Restart == sup.Temporary || s.awaitsOwnNode(c.Spec) {
+		return true
+	}
+	return c.Spec.IsJob() && !s.Supervisor(c.Key.Supervisor).Spec.Compose
 }
 
 // describeFailing quotes no output of a program or a probe, because viewers can read the result.

@@ -175,9 +175,10 @@ func (s *State) prospectsOfExit(r *Report, c *Child) []Prospect {
 	if r.Kind == ReportMoved && c.Phase != Stopping {
 		ends.Phase, ends.Why = Stopping, WhyMove
 	}
+	unfitStart := r.Unfit && init
 	switch f := sv.exitActionOf(&ends, reason, init); {
-	case r.Unfit && init && s.hasUntriedNode(sv, c):
-	case r.Unfit && init && s.has(feature.UnfitNodes) && c.Phase == Placed && f == exitCrash:
+	case unfitStart && s.hasUntriedNode(sv, c):
+	case unfitStart && s.has(feature.UnfitNodes) && c.Phase == Placed && f == exitCrash:
 		return nil // it waits
 	case reason == sup.ExitNodeDown:
 		return s.prospectsOfSlots([]*Child{c}, nil)
@@ -196,7 +197,8 @@ func (s *State) prospectsOfExit(r *Report, c *Child) []Prospect {
 // command takes longer to start than the commit that this would save.
 func (sv *supervisor) prospectOfReplacement(c *Child) []Prospect {
 	rec := sv.record
-	if !sv.inRollingUpdate() || rec.Op.Next == nil || c.Swap == nil || rec.Rollout != nil && rec.Rollout.Cancelled {
+	cancelled := rec.Rollout != nil && rec.Rollout.Cancelled
+	if !sv.rollsOutManifest() || c.Swap == nil || cancelled {
 		return nil
 	}
 	next := *c
@@ -216,7 +218,7 @@ func (sv *supervisor) prospectOfReplacement(c *Child) []Prospect {
 
 func (s *State) prospectsOfLoss(n sup.NodeName, session sup.Session, x *sup.Crash, most int) []Prospect {
 	m := s.member(n)
-	if m == nil || !m.node.Live() || m.node.Session != session || m.slots.len() == 0 || m.lost.len() > 0 {
+	if !m.isLiveIn(session) || m.slots.len() == 0 || m.lost.len() > 0 {
 		return nil // earlier losses are handled first
 	}
 	return s.prospectsOfSlots(s.nextLost(&m.slots, entryBudget(most)), x)

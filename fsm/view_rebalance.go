@@ -88,10 +88,8 @@ func (s *State) newBalance() *balance {
 				x.load--
 				toward[c.Toward]++
 				b.room.Add(c, c.Toward, 1)
-			} else if up && c.Schedule == nil && c.Phase == Running && !s.supervisors.Get(c.Key.Supervisor).record.stopping() && s.Moves(c).Stays == "" {
-				if sel := s.Selector(c); !sel.Pinned() && sel.Kind != sup.SelectCustom && c.Spec.MaxPerNode == 0 && s.Spread(c.Key.Supervisor) == "" {
-					x.free = append(x.free, c)
-				}
+			} else if up && s.isMovable(c) && s.isFreelyPlaced(c) {
+				x.free = append(x.free, c)
 			}
 		}
 		if up {
@@ -102,6 +100,18 @@ func (s *State) newBalance() *balance {
 		x.load += toward[x.node.Name]
 	}
 	return b
+}
+
+// isMovable reports whether c runs, is expected to keep running, and can be restarted on another node.
+func (s *State) isMovable(c *Child) bool {
+	return c.Schedule == nil && c.Phase == Running && !s.supervisors.Get(c.Key.Supervisor).record.stopping() &&
+		s.Moves(c).Stays == ""
+}
+
+// isFreelyPlaced reports whether no pin, custom selector, max_per_node or spread has chosen the node of c.
+func (s *State) isFreelyPlaced(c *Child) bool {
+	sel := s.Selector(c)
+	return !sel.Pinned() && sel.Kind != sup.SelectCustom && c.Spec.MaxPerNode == 0 && s.Spread(c.Key.Supervisor) == ""
 }
 
 // preferredNode returns the node that a child's selector prefers regardless of load, or nil.
