@@ -152,6 +152,9 @@ var _ = addFeature(combinedFeature{actions: []action{
 	}},
 	{1, func(g *scenario) *Command { return new(g.message()) }},
 	{1, func(g *scenario) *Command {
+		if g.s.retiring != 0 && g.oneIn(2) { // otherwise few scenarios both shorten the lease and retire it
+			return &Command{TTLRetired: &TTLRetired{LeaseTTL: g.s.retiring}}
+		}
 		return oneOf(g,
 			&Command{Tick: &Tick{}},
 			&Command{Establish: &Establish{Term: g.s.term + 1, Leader: oneOf(g, scenarioNodes...)}},

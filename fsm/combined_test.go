@@ -169,7 +169,7 @@ func runScenario(seed uint64, skip map[uint64]bool, covered coverage) (g *scenar
 			failure = fmt.Sprintf("panic: %v\n%s", r, debug.Stack())
 		}
 	}()
-	g.world = newWorldOf(g, oneOf(g, 1, 2, 4, 5, 6, 7, format.Version, format.Version, format.Version))
+	g.world = newWorldOf(g, oneOf(g, 1, 2, 4, 5, 6, 7, format.Version, format.Version))
 	g.firstVersion = g.s.version
 	g.replica, g.most = copyOf(g, g.s), oneOf(g, 0, 0, 0, 1, 2)
 	for _, f := range features {
