@@ -93,8 +93,24 @@ func searchSize[T any](short, normal, long T) T {
 	return normal
 }
 
-// regressionSeeds have failed in long runs.
-var regressionSeeds = []uint64{1135, 1172, 1274, 1500, 2582, 3176, 3234, 3303, 3662, 4075, 12239, 50228, 403355, 1000508, 1001598, 1013527, 1016699, 1143285, 1157577, 1198422, 1269488}
+// regressionSeeds have failed in long runs. Append new ones to this list, not to seedsBeforeFormat8.
+var regressionSeeds = slices.Concat(seedsBeforeFormat8, []uint64{})
+
+// seedsBeforeFormat8 failed when scenarios chose their first version from a shorter list.
+var seedsBeforeFormat8 = []uint64{
+	1135, 1172, 1274, 1500, 2582, 3176, 3234, 3303, 3662, 4075, 12239, 50228, 403355,
+	1000508, 1001598, 1013527, 1016699, 1143285, 1157577, 1198422, 1269488,
+}
+
+// chooseFirstVersion returns the state version at which a scenario begins. Some invariants hold only
+// for a state that began at the current version, so at least three in eight scenarios begin there.
+func chooseFirstVersion(g *scenario, seed uint64) int {
+	const current = format.Version
+	if slices.Contains(seedsBeforeFormat8, seed) { // another list would change their scenarios
+		return oneOf(g, 1, 2, 4, 5, 6, current, current, current)
+	}
+	return oneOf(g, 1, 2, 4, 5, 6, 7, current, current, current, current)
+}
 
 // scenarioTimeout is far above the milliseconds that a scenario takes.
 const scenarioTimeout = time.Minute
@@ -169,7 +185,7 @@ func runScenario(seed uint64, skip map[uint64]bool, covered coverage) (g *scenar
 			failure = fmt.Sprintf("panic: %v\n%s", r, debug.Stack())
 		}
 	}()
-	g.world = newWorldOf(g, oneOf(g, 1, 2, 4, 5, 6, 7, format.Version, format.Version))
+	g.world = newWorldOf(g, chooseFirstVersion(g, seed))
 	g.firstVersion = g.s.version
 	g.replica, g.most = copyOf(g, g.s), oneOf(g, 0, 0, 0, 1, 2)
 	for _, f := range features {
