@@ -124,8 +124,8 @@ func (s *State) windowOf(sv *supervisor, c *Child) restartWindow {
 	w := restartWindow{Intensity: rec.intensity(), stamps: rec.Stamps}
 	_, alone := rec.Spec.Strategy.Reach(c.Order)
 	isolated := alone && s.hasIsolatedRestarts(sv, c)
-	failsStart := rec.starting() && !rec.Spec.Compose // a start does not wait for the window
-	w.waits = isolated || w.Waits() && !failsStart && !c.IsSupervisor()
+	startCannotWait := rec.starting() && !rec.Spec.Compose
+	w.waits = isolated || w.Waits() && !startCannotWait && !c.IsSupervisor()
 	if isolated {
 		w.MaxRestarts = max(w.MaxRestarts, 1) // a window without room would never allow a restart
 	}

@@ -136,8 +136,8 @@ func (tx *txn) runExitAction(sv *supervisor, c *Child, f exitAction, avoid []sup
 // significantEnds stops the supervisor if a child's exit triggers auto_shutdown (S38). Stopping
 // with a group does not.
 func (tx *txn) significantEnds(sv *supervisor, c *Child) {
-	triggersShutdown := c.Spec.Significant && !sv.awaitsApply(c)
-	if !triggersShutdown || sv.record.stopping() || !sv.record.Spec.AutoShutdown.Stops(sv.significant()) {
+	countsAsSignificant := c.Spec.Significant && !sv.awaitsApply(c)
+	if !countsAsSignificant || sv.record.stopping() || !sv.record.Spec.AutoShutdown.Stops(sv.significant()) {
 		return
 	}
 	if t := tx.trees.Get(sv.record.Name); t != nil && tx.has(feature.SavedState) {

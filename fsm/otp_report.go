@@ -99,7 +99,8 @@ func (tx *txn) markRunning(sv *supervisor, c *Child, pid int) {
 		e.Type, e.Attempt = sup.EventChildRestarted, c.RestartCount
 	}
 	tx.emit(e)
-	migrated := from != c.Node && (from != "" || !tx.has(feature.ExactEvents)) // a child that never ran has not
+	// A child that has never run has not migrated.
+	migrated := from != c.Node && (from != "" || !tx.has(feature.ExactEvents))
 	if restarted && migrated {
 		tx.emit(sup.Event{
 			Type: sup.EventChildMigrated, Supervisor: c.Key.Supervisor, Child: c.Key.Child, FromNode: from, ToNode: c.Node,

@@ -168,8 +168,8 @@ func (tx *txn) rebalance(c *Rebalance) Result {
 			continue
 		}
 		child, to := sv.children.Get(m.Child), tx.Node(m.To)
-		awaitsMove := child.runsAs(m.Incarnation) && child.Toward == "" && child.Node != m.To
-		if !awaitsMove || to == nil || tx.Ineligible(child, to) != "" {
+		mayBeginMove := child.runsAs(m.Incarnation) && child.Toward == "" && child.Node != m.To
+		if !mayBeginMove || to == nil || tx.Ineligible(child, to) != "" {
 			continue
 		}
 		child = tx.editSlot(sv, child)

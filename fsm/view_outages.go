@@ -123,8 +123,8 @@ func (s *State) dependence(c *Child) int {
 // isFailing reports whether a child of a service is not ready for another reason than its first start or
 // a planned stop. A timeout bounds both.
 func (s *State) isFailing(c *Child, now time.Time) bool {
-	judgedByItsChildren := c.IsSupervisor() && c.Phase != Unplaced
-	if c.isReady() || judgedByItsChildren || s.mayBeDown(c) {
+	isLiveSubtree := c.IsSupervisor() && c.Phase != Unplaced // its children are checked instead
+	if c.isReady() || isLiveSubtree || s.mayBeDown(c) {
 		return false
 	}
 	switch c.Status(s.clock) {
