@@ -31,10 +31,11 @@ func revisionsNameTheirAuthors(g *scenario, e Entry) func(Applied) {
 		for i := 0; t != nil && i < len(t.Revisions); i++ {
 			r := t.Revisions[i]
 			if r.Index != g.s.index || r.By == "" && g.firstVersion < format.Version {
-				continue
+				continue // Not judged: an apply that was queued in a format without authors.
 			}
 			if !slices.ContainsFunc(g.submitted[r.By], func(spec *sup.Spec) bool {
-				// If the start was interrupted, the first revision is reconstructed from the children.
+				// Not judged: the manifest of the first revision. If a request ends the wait for the start
+				// (S12a, S55), that revision is reconstructed from the children.
 				return spec == nil || r.Number == 1 || len(g.s.expanded(spec).Diff(*g.s.expanded(r.manifest()))) == 0
 			}) {
 				g.Fatalf("revision %d has the author %q, who did not submit it", r.Number, r.By)

@@ -43,6 +43,7 @@ var _ = addFeature(combinedFeature{
 	invariant: func(g *scenario, _ Entry) func(Applied) {
 		listed := g.s.Bundles()
 		return func(Applied) {
+			// Not judged, for speed: most entries of a scenario without bundles.
 			if len(listed) == 0 && len(g.s.Bundles()) == 0 && g.s.index%16 != 0 || !g.s.has(feature.Bundles) {
 				return
 			}

@@ -67,7 +67,8 @@ func (g *scenario) interruptApply() *Command {
 	return g.request(Command{CancelRollout: &CancelRollout{Supervisor: appName}})
 }
 
-// startChildKeepsManifestValid checks that start_child adds no child that a manifest could not have.
+// startChildKeepsManifestValid checks that start_child adds no child that a manifest could not have (S31).
+// Not judged: entries with several commands, earlier formats, and supervisors with an operation.
 func startChildKeepsManifestValid(g *scenario, e Entry) func() {
 	if len(e.Commands) != 1 || e.Commands[0].StartChild == nil || g.s.version < format.Version {
 		return func() {}

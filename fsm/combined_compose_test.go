@@ -12,7 +12,7 @@ var _ = addFeature(combinedFeature{
 			c.Restart, c.Backoff, c.MaxRetries = sup.Transient, new(sup.DefaultBackoff), new(oneOf(g, 0, 0, 1))
 		}
 	}},
-	// A service waits for as long as its dependency is down. The dependency is checked on its own.
+	// A service waits for as long as its dependency is down (S12a, S57). The dependency is checked on its own.
 	idle: func(g *scenario, c *Child) bool {
 		sv := g.s.supervisors.Get(c.Key.Supervisor)
 		wait, p := g.s.dependenciesOf(sv).gate(c)

@@ -44,13 +44,13 @@ var _ = addFeature(combinedFeature{
 // invariants of bundles and secrets cover uploaded images and pull secrets.
 func imagesAreInUse(g *scenario, _ Entry) func(Applied) {
 	return func(Applied) {
-		if g.s.index%8 != 0 {
+		if g.s.index%8 != 0 { // Not judged, for speed.
 			return
 		}
 		uses := g.s.ImageUses()
 		for _, c := range g.slots(anyChild) {
 			if c.IsSupervisor() || g.s.Supervisor(c.Key.Supervisor).Status == sup.StatusStopped {
-				continue
+				continue // no node has to start it (S45)
 			}
 			for _, image := range c.Spec.Images() {
 				if uses[image] == nil || len(uses[image].Users) == 0 {

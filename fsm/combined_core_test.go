@@ -177,17 +177,20 @@ func namesSurvive(g *scenario, e Entry) func(Applied) {
 	names := g.s.allNames()
 	names = slices.DeleteFunc(names, func(n Named) bool {
 		k := n.Key
-		// Version 2 can give a name to a terminated child of a starting subtree. The upgrade releases it.
+		// A name is removed with its child (S43). Version 2 can give one to a terminated child of a
+		// starting subtree, and only the upgrade releases it.
 		if rec := g.s.Supervisor(k.Supervisor); g.s.version < 3 && g.s.Child(k) == nil && rec != nil && !rec.stopping() && rec.Status != sup.StatusStopped {
 			return true
 		}
 		for nested := true; nested; k, nested = k.Supervisor.Parent() {
 			rec, c := g.s.Supervisor(k.Supervisor), g.s.Child(k)
 			if rec != nil && (rec.applying() || rec.simple() || len(rec.Queue) > 0) || !g.declared(k) {
+				// An apply changes names (S43), and a child that no manifest declares does not survive the
+				// restart of its supervisor (saved-state.md, What survives what).
 				return true
 			}
 			if c != nil && (c.Why == WhyTerminate || c.Spec.Restart == sup.Temporary || !c.Started()) {
-				return true
+				return true // a termination (S32), an exit (S3) or a failed first start (S31) removes the child
 			}
 		}
 		return false
@@ -196,8 +199,9 @@ func namesSurvive(g *scenario, e Entry) func(Applied) {
 		for _, named := range names {
 			name, k := named.Name, named.Key
 			if c := g.s.Child(k); k.Child.IsMember() && (c == nil || c.Why == WhyTerminate) {
-				continue // a member of a per-node set goes with its node
+				continue // a member is removed with its node (placement.md, Run a child on every node)
 			}
+			// A stopped supervisor reserves no names (saved-state.md, Returning children).
 			rec := g.s.Supervisor(topLevel(k.Supervisor))
 			if holder, _ := g.s.NameOf(name); holder != k && rec != nil && rec.Status == sup.StatusRunning && rec.Created < g.s.index {
 				g.Fatalf("%s lost the name %q", k, name)

@@ -13,7 +13,7 @@ func copiesCannotRegister(g *scenario, e Entry) func(Applied) {
 	return func(Applied) {
 		for n := range g.s.Nodes() {
 			if !n.Live() || n.Instance == 0 || n.Voter && g.s.ServerCount() == 1 {
-				continue
+				continue // P5 needs a live session with an instance, and exempts the only server
 			}
 			r := g.registration(n.Name)
 			r.Instance = n.Instance + 1

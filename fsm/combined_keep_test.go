@@ -67,7 +67,10 @@ func keepSlotsNeedEvidence(g *scenario, e Entry) func(Applied) {
 			now := g.s.Child(c.Key)
 			_, orphan := g.s.Orphan(c.Key, c.Inc)
 			switch {
-			case slices.ContainsFunc(e.Commands, evidence), orphan && c.Spec.ReplaceAfter != nil:
+			case slices.ContainsFunc(e.Commands, evidence):
+				// Evidence frees the slot (K2).
+			case orphan && c.Spec.ReplaceAfter != nil:
+				// So does replace_after, which records an orphan (K8, K9).
 			case now == nil || now.Inc != c.Inc || g.s.isLost(now):
 				g.Fatalf("keep slot %s was freed without evidence", c.Key)
 			case !now.SurvivesDisconnect() || (now.Spec.ReplaceAfter == nil) != (c.Spec.ReplaceAfter == nil):

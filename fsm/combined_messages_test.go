@@ -31,7 +31,9 @@ var _ = addFeature(combinedFeature{actions: []action{
 }, invariant: messagesSurvive})
 
 // messagesSurvive checks that only its recipient or an operator removes a message, and that the next
-// message of a recipient is the oldest from its sender.
+// message of a recipient is the oldest from its sender. A purge deletes only what cannot be
+// delivered (saved-state.md, Durable messages), except in earlier formats. Not judged: a purge in an
+// entry with several commands.
 func messagesSurvive(g *scenario, e Entry) func(Applied) {
 	before := slices.Collect(g.s.Messages(""))
 	return func(Applied) {

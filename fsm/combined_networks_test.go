@@ -63,6 +63,7 @@ func checkNetworks(g *scenario) {
 		if clients[c.Key] != (c.Spec.IsPrivate() && c.Phase != Unplaced) {
 			g.Fatalf("%s is %s, and a client: %t", c.Key, c.Phase, clients[c.Key])
 		}
+		// The children of a template have no names (names.md).
 		if clients[c.Key] && c.Phase == Running && !backends[c.Key] && !g.s.Supervisor(c.Key.Supervisor).simple() {
 			g.Fatalf("%s has no name", c.Key)
 		}

@@ -69,14 +69,14 @@ func failKey(g *scenario) *Command {
 	return nil
 }
 
-// keysAreIsolated checks that no report about a key stops its supervisor, and that no start waits for a key.
+// keysAreIsolated checks that no report about a key stops its supervisor, and that no start waits for a key (S15).
 func keysAreIsolated(g *scenario, e Entry) func(Applied) {
 	waitsForKey := func() bool {
 		sv := g.s.supervisors.Get(appName)
 		return sv != nil && sv.record.starting() &&
 			slices.ContainsFunc(sv.children.Rows(), func(c *Child) bool { return c != nil && isKey(c) && !c.Started() })
 	}
-	if !g.s.has(feature.IsolatedKeys) || waitsForKey() { // the resume began before the upgrade
+	if !g.s.has(feature.IsolatedKeys) || waitsForKey() { // Not judged: a resume that began before the upgrade.
 		return nil
 	}
 	mayStop := len(e.Commands) == 0 || slices.ContainsFunc(e.Commands, func(c Command) bool {
@@ -84,6 +84,7 @@ func keysAreIsolated(g *scenario, e Entry) func(Applied) {
 			return true
 		}
 		child := g.s.Child(c.Report.Key)
+		// A significant child may shut its supervisor down (S38).
 		return child == nil || !isKey(child) || child.Spec.Significant || g.s.Supervisor(appName).stopping()
 	})
 	return func(Applied) {

@@ -45,12 +45,13 @@ func checkPerNodeSets(g *scenario, sv *supervisor) {
 		case !c.Spec.PerNode:
 		case !declared[set], c.Node != "" && c.Key.Child != set.MemberOn(c.Node):
 			g.Fatalf("stray member: %s", compact(c))
-		case c.Why == WhyTerminate:
+		case c.Why == WhyTerminate: // it is being removed (S32)
 			want = slices.DeleteFunc(want, func(id sup.ChildID) bool { return id == c.Key.Child })
 		default:
 			have = append(have, c.Key.Child)
 		}
 	}
+	// Nothing is placed while the state is held after a recovery (protocol.md, Restore and recovery).
 	if sv.idle() && !g.s.onHold && !slices.Equal(have, want) {
 		g.Fatalf("%s has the members %v, want %v", sv.record.Name, have, want)
 	}

@@ -78,12 +78,16 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 	}
 	rec, since := g.s.Supervisor(appName), g.s.history.newest
 	live := rec.Status == sup.StatusRunning
-	resets := !live && (!t.inherits() && !rec.Exceeded || t.Completed) // a start from a manifest begins without checkpoints
+	// Start deletes checkpoints, except after too many restarts, and so does an apply after an
+	// auto-shutdown (saved-state.md, What survives what).
+	resets := !live && (!t.inherits() && !rec.Exceeded || t.Completed)
+	stopsAndStarts := live && len(e.Commands) > 1 // Not judged: the first command decides which row applies.
 	if !t.inherits() && (rec.starting() || rec.stopping() && rec.Op.Problem != nil) {
-		// A start that fails discards the checkpoints that it saved, and restores the shelved ones.
+		// A start is all or nothing (S12). If it fails, it discards the checkpoints that it saved, and
+		// restores the shelved ones.
 		maps.DeleteFunc(protected, func(k sup.Key, _ bool) bool { return t.shelved.Get(k) == nil })
 	}
-	for _, set := range g.scaledSets(e) {
+	for _, set := range g.scaledSets(e) { // a scale deletes those of the replicas that it omits (saved-state.md)
 		maps.DeleteFunc(protected, func(k sup.Key, _ bool) bool { return belongsToSet(k, set) })
 	}
 	keeping := t.Keeping && len(rec.Queue) == 0 && len(e.Commands) == 1 // no queued apply follows in this entry
@@ -106,12 +110,20 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 			omits := func(r *revision) bool { return r.Number > last && !g.isPermanentPath(r.manifest(), k, e) }
 			switch {
 			case emitted(sup.EventCheckpointsEvicted):
+				// The limit was reached (live-change.md, Retention limit).
 			case slices.ContainsFunc(e.Commands, func(c Command) bool { return c.PurgeSupervisor != nil }):
-			case (resets || live) && emitted(sup.EventSupervisorStarted):
-			// t has the entry's revisions even if the entry went on to evict the tree.
-			case !keeping && slices.ContainsFunc(t.Revisions, omits), t.Revisions[0].Number > last+1:
-			case g.appliedWithinEntry() && omits(t.Revisions[len(t.Revisions)-1]): // it ended the start of a Compose project
+				// The supervisor was purged (S37).
+			case (resets || stopsAndStarts) && emitted(sup.EventSupervisorStarted):
+				// A new supervisor has started (saved-state.md, What survives what).
+			case !keeping && slices.ContainsFunc(t.Revisions, omits):
+				// An apply that omits the child has succeeded (saved-state.md). t has the entry's
+				// revisions even if the entry went on to evict the tree.
+			case g.appliedWithinEntry() && omits(t.Revisions[len(t.Revisions)-1]):
+				// Such an apply has also ended the wait for the start of a Compose project (S12a).
+			case t.Revisions[0].Number > last+1:
+				// Not judged: a revision of this entry is already evicted (live-change.md, Retention limit).
 			case g.exitedAsTemporary(k, e, pending, t.Pending):
+				// A temporary child is removed when it exits (S3).
 			default:
 				g.Fatalf("%s lost its checkpoint", k)
 			}
@@ -162,8 +174,9 @@ func storedCheckpoints(s *State) keySet {
 	return all
 }
 
-// isPermanentPath reports whether m declares the worker k, and nothing on its path is temporary or
-// is being deleted on request.
+// isPermanentPath reports whether m declares the worker k, and nothing on its path is temporary (S3),
+// is being deleted on request (S32, S60), or is a member that is removed with its node
+// (placement.md, Run a child on every node).
 func (g *scenario) isPermanentPath(m *sup.Spec, k sup.Key, e Entry) bool {
 	for at, nested := k, true; nested; at, nested = at.Supervisor.Parent() {
 		deletes := func(c Command) bool {

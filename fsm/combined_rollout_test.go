@@ -75,6 +75,8 @@ func finishJob(g *scenario) *Command {
 // turnsWithinLimit checks that an entry which gives a running replica a turn leaves the set with
 // no more turns than any manifest allows (S51).
 func turnsWithinLimit(g *scenario, e Entry) func(Applied) {
+	// Shutdown deadlines and the pending stop of a replica that reconnects are exempt
+	// (live-change.md, Order and availability). Not judged: an entry with several commands.
 	exempt := func(c Command) bool { return c.Move != nil && c.Move.Force || c.Register != nil }
 	if len(e.Commands) > 1 || slices.ContainsFunc(e.Commands, exempt) {
 		return nil
@@ -93,10 +95,10 @@ func turnsWithinLimit(g *scenario, e Entry) func(Applied) {
 			c := g.s.Child(was.Key)
 			if c == nil || c.Turn == nil || c.Phase != Stopping || c.Disconnected() ||
 				g.s.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder() {
-				continue
+				continue // only running replicas under one_for_one are limited (live-change.md, Order and availability)
 			}
 			if c.Step != nil && c.Step.Urgent && g.s.Supervisor(c.Key.Supervisor).Rollout.ID == g.s.index {
-				continue // a request that was queued before the rollout stopped it
+				continue // an earlier request had stopped it when the rollout began (S53)
 			}
 			if slices.ContainsFunc(e.Commands, func(x Command) bool { return stopsWithoutTurn(x, c) }) {
 				continue
@@ -112,7 +114,8 @@ func turnsWithinLimit(g *scenario, e Entry) func(Applied) {
 			if slices.ContainsFunc(e.Commands, moves) { // failing replicas may exceed the limit afterwards (S53)
 				holders = slices.DeleteFunc(holders, func(x *Child) bool { return urgent[x.Key] })
 			}
-			if was.Unready() || c.Readiness != nil && c.Readiness.Unready != "" { // it is offered a turn among the failing replicas, in start order
+			// An unready replica is offered a turn among the failing ones, which may exceed the limit (S53).
+			if was.Unready() || c.Readiness != nil && c.Readiness.Unready != "" {
 				holders = slices.DeleteFunc(holders, func(x *Child) bool {
 					return x.Order > c.Order && !hadTurn[x.Key] && x.Step != nil && (x.Step.Urgent || urgent[x.Key])
 				})
@@ -134,8 +137,8 @@ func (g *scenario) policiesOf(children []*Child) map[sup.Key]*sup.Update {
 	return policies
 }
 
-// stopsWithoutTurn reports whether x stops c regardless of max_parallel. The rollout may then give
-// c a turn, which disrupts nothing further.
+// stopsWithoutTurn reports whether x stops c regardless of max_parallel (live-change.md, Order and availability).
+// The rollout may then give c a turn, which disrupts nothing further.
 func stopsWithoutTurn(x Command, c *Child) bool {
 	return x.RestartChild != nil && x.RestartChild.Key == c.Key || x.Leave != nil && !x.Leave.Paced && x.Leave.Node == c.Node
 }

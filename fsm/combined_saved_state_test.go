@@ -114,7 +114,8 @@ func savedStateSurvives(g *scenario, e Entry) func(Applied) {
 			events, _, _ := g.s.Events(since, 1000)
 			switch {
 			case slices.ContainsFunc(events, func(e sup.Event) bool { return e.Type == sup.EventCheckpointsEvicted }):
-			case enforced:
+				// The limit was reached (live-change.md, Retention limit).
+			case enforced: // earlier formats delete more (saved-state.md, Before the cluster is upgraded)
 				g.Fatalf("%s lost its saved state", k)
 			case g.covered != nil && isKey(&Child{Key: k}):
 				g.covered[lostBeforeFormat7] = true
@@ -137,23 +138,23 @@ func (g *scenario) mayBeDeleted(t *tree, k sup.Key, e Entry) bool {
 	}
 	unfinished := rec.starting() || rec.stopping() && rec.Op.Problem != nil
 	if slices.ContainsFunc(e.Commands, writesOrResets) || unfinished && !t.Resuming && !t.Keeping && !t.Applying {
-		return true // also if a new supervisor is starting
+		return true // a write (S60), a purge (S37) or a Start (saved-state.md, What survives what)
 	}
 	keyed, applied := isKey(&Child{Key: k}), g.appliedManifests(t, e)
 	for _, m := range applied {
 		if !hasLastingPlace(m, k) || !keyed && (t.Completed || len(e.Commands) > 1 && rec.Spec.AutoShutdown.Stops(false)) {
-			return true // the apply omits it, or runs a batch again
+			return true // the apply omits it, or follows an auto-shutdown (saved-state.md, What survives what)
 		}
 	}
 	for at, nested := k, true; nested; at, nested = at.Supervisor.Parent() {
 		c := g.s.Child(at)
 		switch {
 		case g.terminating[at], c != nil && g.mayEndForGood(c, e):
-			return true
+			return true // it or a sub-supervisor above it is removed (S32)
 		case c == nil && slices.ContainsFunc(e.Commands, func(c Command) bool { return c.StartChild != nil }):
-			return true // its first start may fail at once
+			return true // its first start may fail at once, which leaves nothing behind (S31)
 		case !keyed && at.Supervisor != appName && (t.manifest() == nil || findSpec(t.manifest(), at) == nil):
-			return true // a dynamic child of a sub-supervisor follows OTP
+			return true // a sub-supervisor starts again without it (saved-state.md, What survives what)
 		}
 	}
 	return false
@@ -178,7 +179,8 @@ func (g *scenario) appliedManifests(t *tree, e Entry) (all []*sup.Spec) {
 	return all
 }
 
-// hasLastingPlace reports whether m declares the worker k or its template, and nothing temporary above.
+// hasLastingPlace reports whether m declares the worker k or its template, and nothing above it is
+// temporary (S3) or removed with its node (placement.md, Run a child on every node).
 func hasLastingPlace(m *sup.Spec, k sup.Key) bool {
 	for at, nested := k, true; nested; at, nested = at.Supervisor.Parent() {
 		spec := findSpec(m, at)
@@ -192,14 +194,25 @@ func hasLastingPlace(m *sup.Spec, k sup.Key) bool {
 	return true
 }
 
-// mayEndForGood reports whether c is terminated, or may exit for the last time or fail its first start.
+// mayEndForGood reports whether c may be removed, and its checkpoint with it.
 func (g *scenario) mayEndForGood(c *Child, e Entry) bool {
 	rec := g.s.Supervisor(c.Key.Supervisor)
 	exits := slices.ContainsFunc(e.Commands, func(cmd Command) bool {
 		return cmd.Report != nil && cmd.Report.Key == c.Key && cmd.Report.Reason != sup.ExitError
 	})
-	return c.Why == WhyTerminate || c.Spec.Restart == sup.Temporary || c.Spec.PerNode || !c.Started() && !c.Recovering && !rec.starting() && !rec.stopping() ||
-		rec.simple() && c.Spec.Restart == sup.Transient && exits && !rec.stopping()
+	switch {
+	case c.Why == WhyTerminate:
+		return true // it is being terminated (S32)
+	case c.Spec.Restart == sup.Temporary:
+		return true // it is removed when it exits (S3)
+	case c.Spec.PerNode:
+		return true // it is removed with its node (placement.md, Run a child on every node)
+	case rec.stopping():
+		return false
+	case !c.Started() && !c.Recovering && !rec.starting():
+		return true // a failed first start leaves nothing behind (S31)
+	}
+	return rec.simple() && c.Spec.Restart == sup.Transient && exits // it will not restart (S34)
 }
 
 // Apply reproduces the behavior of earlier releases for their formats, so the invariant must object.

@@ -67,6 +67,7 @@ func runsAreExact(g *scenario, e Entry) func(Applied) {
 	for _, c := range before {
 		blocked[c.Key] = !g.s.MayAdvance(c)
 	}
+	// A node that cannot start the command at all costs no attempt (S18).
 	unfit := slices.ContainsFunc(e.Commands, func(c Command) bool { return c.Report != nil && c.Report.Unfit })
 	return func(a Applied) {
 		for _, old := range before {
@@ -83,6 +84,7 @@ func runsAreExact(g *scenario, e Entry) func(Applied) {
 				g.Fatalf("%s is on attempt %d", c.Key, run.Attempts)
 			case same && c.Inc.Index == a.Index && run.Attempts != was.Run.Attempts+1 && !unfit:
 				g.Fatalf("a placement of %s was not counted", c.Key)
+			// A manual run ignores a pause and the times (schedules.md, Pause).
 			case feature.RunRecords.In(g.s.version) && c.Inc.Index == a.Index && c.Schedule.Paused && !run.Manual:
 				g.Fatalf("%s starts an attempt while it is paused", c.Key)
 			case same && was.Run.Attempts > 0 && !unfit && len(old.Spec.Differing(*c.Spec)) > 0:

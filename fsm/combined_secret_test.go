@@ -56,7 +56,7 @@ var _ = addFeature(combinedFeature{
 // namedSecretsExist checks that no child can be started without its secrets, and that generated
 // secrets keep their values and are not collected while a child names them.
 func namedSecretsExist(g *scenario, e Entry) func(Applied) {
-	before := slices.DeleteFunc(slices.Collect(g.s.Secrets()), func(s *Secret) bool { // its name may then be used again
+	before := slices.DeleteFunc(slices.Collect(g.s.Secrets()), func(s *Secret) bool { // the name of a deleted secret may be used again (secrets.md, Rotate a secret)
 		return slices.ContainsFunc(e.Commands, func(c Command) bool { return c.DeleteSecret != nil && c.DeleteSecret.Name == s.Name })
 	})
 	return func(Applied) {
@@ -66,7 +66,7 @@ func namedSecretsExist(g *scenario, e Entry) func(Applied) {
 			}
 		}
 		var unused []string
-		if g.s.secrets.Len() > 0 && g.s.index%4 == 0 { // the search is slow
+		if g.s.secrets.Len() > 0 && g.s.index%4 == 0 { // Not judged in other entries, because the search is slow.
 			unused = g.s.Capture().UnusedSecrets(math.MaxInt64)
 		}
 		for _, c := range g.slots(anyChild) {

@@ -63,18 +63,29 @@ func (g *scenario) scaledSets(e Entry) (sets []sup.Key) {
 	return sets
 }
 
+// isPlannedStop reports whether the incarnation was is now being stopped for its turn in a rollout or a move.
+func isPlannedStop(was, now *Child) bool {
+	if now == nil || now.Inc != was.Inc || now.Phase != Stopping {
+		return false
+	}
+	return now.Turn != nil && slices.Contains([]Why{WhyChange, WhyRestart, WhyMove}, now.Why)
+}
+
 // lastReplicaServes checks that no rollout, cancellation, scaling or move leaves a set without a
 // replica that serves, whatever keeps the others from serving (S52).
 func lastReplicaServes(g *scenario, e Entry) func(Applied) {
-	if !g.s.has(feature.LastReplica) || len(e.Commands) > 1 { // a second command may be a fault after the stop
+	// Not judged: a second command may be a fault that follows the stop.
+	if !g.s.has(feature.LastReplica) || len(e.Commands) > 1 {
 		return nil
 	}
 	serving := g.slots(func(c *Child) bool {
 		turnsUnready := slices.ContainsFunc(e.Commands, func(x Command) bool { // it stops serving before it is stopped
 			return x.Report != nil && x.Report.Key == c.Key && x.Report.Kind == ReportReadiness && x.Report.Detail != ""
 		})
+		// Only ready replicas serve, which excludes jobs (live-change.md, The last replica that serves).
 		return isReplica(c) && g.s.serves(c) && !c.Spec.IsJob() && c.Schedule == nil && !turnsUnready
 	})
+	// Manual stops, restarts of one child and shutdown deadlines are exempt (live-change.md, Order and availability).
 	requested, policies := keySet{}, g.policiesOf(serving)
 	for _, c := range serving {
 		restarts := func(q Queued) bool { return q.RestartChild != nil && q.RestartChild.Key == c.Key || q.StopChild != nil }
@@ -88,9 +99,13 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 	return func(Applied) {
 		for _, was := range serving {
 			c, sv := g.s.Child(was.Key), g.s.supervisors.Get(was.Key.Supervisor)
-			if c == nil || c.Inc != was.Inc || c.Phase != Stopping || c.Turn == nil || requested[c.Key] || c.Disconnected() ||
-				c.Why != WhyChange && c.Why != WhyRestart && c.Why != WhyMove || sv.record.Spec.Strategy.InOrder() ||
-				c.inStep(StepActive) && sv.record.Rollout.Force {
+			if !isPlannedStop(was, c) || requested[c.Key] {
+				continue
+			}
+			// S52 does not apply to groups, to --force, or to a replica that cannot be reached and so does
+			// not serve (live-change.md, The last replica that serves).
+			forced := c.inStep(StepActive) && sv.record.Rollout.Force
+			if sv.record.Spec.Strategy.InOrder() || forced || c.Disconnected() {
 				continue
 			}
 			set := append(g.s.Replicas(replicaSet(c)), g.slots(func(x *Child) bool { // and their heirs, if the set is renamed
@@ -101,11 +116,15 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 			if slices.ContainsFunc(set, standsIn) || slices.ContainsFunc(set, func(x *Child) bool { return requested[x.Key] }) {
 				continue
 			}
+			// A node that shuts down waits for no sibling that is down or has no node, and a set that shrinks
+			// counts only the replicas that remain (live-change.md, The last replica that serves). A passive
+			// sibling starts with the next message (S63).
 			leaving := c.Why == WhyMove && g.s.Node(c.Node).Leaving()
 			siblings := slices.DeleteFunc(slices.Clone(set), func(x *Child) bool {
 				removed := sv.inRollingUpdate() && sv.record.Op.Next != nil && sv.named(x.Key.Child) == nil &&
 					(x.Step == nil || x.Step.Heir == "" || sv.named(replicaID(x.Spec.ReplicaOf, 1)) != nil)
-				// A set that becomes per-node is scaled to zero, even if a cancelled apply has left members behind.
+				// A set that becomes per-node is scaled to zero, even if a cancelled apply has left members
+				// behind (live-change.md, The last replica that serves).
 				converted := x.Spec.PerNode && sv.scalesDown(c)
 				return x == c || removed || converted || x.passive() || leaving && (x.isDown() || g.s.lacksNode(x) || pending[x.Key])
 			})
@@ -113,6 +132,7 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 			if c.Step != nil {
 				limit = max(limit, c.Step.Update.Parallel(len(set)))
 			}
+			// A set of one and a max_parallel of at least count are exempt (live-change.md, The last replica that serves).
 			if len(siblings) > 0 && (limit < len(set) || sv.scalesDown(c)) {
 				g.Fatalf("%s was the last replica that served, and was stopped; its sibling is %s", c.Key, compact(siblings[0]))
 			}

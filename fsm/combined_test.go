@@ -32,7 +32,9 @@ type combinedFeature struct {
 	// that makes the manifest invalid is undone, so it need not know the validation rules.
 	childOptions []func(*scenario, *sup.ChildSpec)
 	specOptions  []func(*scenario, *sup.Spec)
-	// invariant is called before each entry, and the function it returns afterwards.
+	// invariant is called before each entry, and the function it returns afterwards. A comment at each
+	// exemption names the documented rule that it follows, by its code or its page. A case that the test
+	// cannot judge is marked "Not judged". Never add an exemption only because a seed fails.
 	invariant func(*scenario, Entry) func(Applied)
 	// progress returns a command that a healthy leader or agent would send now, or nil.
 	progress func(*scenario) *Command
@@ -339,7 +341,7 @@ func (g *scenario) unfinished() string {
 	}
 	for c := range g.s.Wanting() {
 		if rec := g.s.Supervisor(c.Key.Supervisor); unplaceable(c) && (rec.Spec.Strategy.InOrder() || rec.starting()) {
-			return "" // groups and restarting subtrees wait for it (S19)
+			return "" // groups and starting subtrees wait for a pending child (S10, S19)
 		}
 	}
 	for sv := range g.s.supervisors.All() {

@@ -16,10 +16,11 @@ var _ = addFeature(combinedFeature{
 		return func(Applied) {
 			g.trackManualEdits(e)
 			rec := g.s.Supervisor(appName)
+			// Not judged: what applies have left behind in an earlier format.
 			if rec == nil || g.firstVersion < format.Version || rec.stopping() {
 				return
 			}
-			if etag == g.s.ETag(appName) && g.s.index%8 != 0 { // specs seldom change without the etag
+			if etag == g.s.ETag(appName) && g.s.index%8 != 0 { // Not judged, for speed: specs seldom change without the etag.
 				return
 			}
 			exportApplies(g, rec)
@@ -81,7 +82,7 @@ func exportApplies(g *scenario, rec *Supervisor) {
 	if wrong != nil {
 		g.Fatalf("the export is invalid: %v\n%s", wrong, compact(m))
 	}
-	if rec.Status == sup.StatusStopped { // its names, ports and secrets are not reserved
+	if rec.Status == sup.StatusStopped { // its names, ports and secrets are not reserved (saved-state.md, Returning children)
 		return
 	}
 	if _, p := g.s.Changes(&prepared); p != nil {
@@ -106,14 +107,18 @@ func setsScale(g *scenario) {
 		}
 		switch {
 		case p == nil:
-		case g.edited && set.Supervisor != appName: // the subtree may have a dynamic child
-		case p.Code == sup.CodeDuplicateChild && strings.HasPrefix(string(p.Child), string(set.Child)+"."): // in a gap of the set
+		case g.edited && set.Supervisor != appName:
+			// The scale would remove a child that was added manually (deployments.md, Scale).
+		case p.Code == sup.CodeDuplicateChild && strings.HasPrefix(string(p.Child), string(set.Child)+"."):
+			// Another child has the ID of a new replica, and IDs are unique (S31).
 		case p.Code == sup.CodeInvalidSpec && slices.ContainsFunc(g.s.Replicas(set), cannotBeCopied):
+			// Replicas can have neither names (S43) nor volumes (volumes.md, Names).
 		default:
 			g.Fatalf("cannot scale %s to %d: %s", set, n-1, p.Detail)
 		}
 		for _, ch := range changes {
 			k, _ := appName.Sub(ch.Child).Parent()
+			// Members follow the nodes (placement.md, Run a child on every node). Not judged: manual changes.
 			if ch.Action == sup.ChangeStop && !belongsToSet(k, set) && !g.edited && !k.Child.IsMember() {
 				g.Fatalf("scaling %s would stop %s", set, k)
 			}
@@ -140,7 +145,8 @@ func growthMayConflict(g *scenario, set sup.Key) bool {
 	}) || slices.ContainsFunc(g.s.Supervisor(set.Supervisor).Spec.EmptySets, func(e sup.EmptySet) bool { return conflicts(&e.Spec) })
 }
 
-// scalable reports whether supervisor n and its ancestors are idle, and none is a replica itself.
+// scalable reports whether supervisor n and its ancestors are idle (live-change.md, Concurrent operations),
+// and none is a replica itself (deployments.md, Scale).
 func scalable(g *scenario, n sup.Name) bool {
 	for _, c := g.s.parent(n); c != nil; _, c = g.s.parent(c.Key.Supervisor) {
 		if c.Spec.ReplicaOf != "" || c.Phase != Running || g.s.subtree(c).record.Op != nil {
@@ -163,7 +169,7 @@ func mixedMatchesSpecs(g *scenario) {
 		g.Fatalf("mixed versions are not reported, although %v", err)
 	}
 	changes, p := g.s.Changes(last)
-	if p != nil || g.edited {
+	if p != nil || g.edited { // manual changes are ignored (live-change.md, Failure and cancellation)
 		return
 	}
 	differs, certain := false, false
@@ -173,12 +179,13 @@ func mixedMatchesSpecs(g *scenario) {
 		switch ch.Action {
 		case sup.ChangeRestart:
 			differs, certain = true, certain || c != nil && !c.IsSupervisor()
-		case sup.ChangeStop: // removing a replica may only undo a scale
+		case sup.ChangeStop: // counts are ignored too, and removing a replica may only undo a scale
 			differs, certain = true, certain || c != nil && c.Spec.ReplicaOf == ""
 		case sup.ChangeStart, sup.ChangeSet:
 			differs = true
 		}
 	}
+	// A child that has changed its form differs from the revision (live-change.md, Export and etags).
 	regrouped := slices.ContainsFunc(g.slots(anyChild), func(c *Child) bool {
 		declared := findSpec(last, c.Key)
 		return declared != nil && declared.ReplicaOf != c.Spec.ReplicaOf
