@@ -5,29 +5,9 @@ package docs
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/supnode/supnode/internal/yamlfile"
-	"github.com/supnode/supnode/supervisor"
 )
-
-// uploaded matches the paths that the CLI replaces with digests.
-var uploaded = regexp.MustCompile(`\b(bundle|from): \./[\w./-]+`)
-
-func checkManifest(t *testing.T, manifest string) {
-	t.Helper()
-	manifest = uploaded.ReplaceAllString(manifest, `$1: "sha256:`+strings.Repeat("0", 64)+`"`)
-	var spec supervisor.Spec
-	f, err := yamlfile.Parse("manifest.yaml", []byte(manifest))
-	if err == nil {
-		err = f.Decode(&spec)
-	}
-	if _, invalid := spec.Prepared(); err != nil || invalid != nil {
-		t.Errorf("%v %v\n%s", err, invalid, manifest)
-	}
-}
 
 // TestFloatingAddress runs the recipe on the loopback device of a private network namespace, with a
 // stub for arping.

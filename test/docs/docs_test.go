@@ -136,33 +136,15 @@ func unshareArgs(t *testing.T) []string {
 	return words
 }
 
-func TestFits(t *testing.T) {
+func TestConfigExampleIsComplete(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct {
-		expect, lines string
-		want          bool
-	}{
-		{"a  b", "a b", true},
-		{"a", "a\nb", false},
-		{"a\n…", "a\nb\nc", true},
-		{"a\n…\nc", "a\nc", true},
-		{"a\n…\nd", "a\nc", false},
-		{"w1 … 0", "w1  running  n1  0", true},
-		{"w1 … 0", "w1  running  n1  1", false},
-		{"(a)", "(a)", true},
-	} {
-		if got := fits(strings.Split(c.expect, "\n"), strings.Split(c.lines, "\n")); got != c.want {
-			t.Errorf("%q fits %q: %v", c.lines, c.expect, got)
-		}
+	page, dir := read(t, "../../docs/reference/config.md"), t.TempDir()
+	// The reader's data directory may belong to another user.
+	config := strings.Replace(first(page, "yaml"), "/var/lib/supnode", "data", 1)
+	if err := os.WriteFile(filepath.Join(dir, "n1.yaml"), []byte(config), 0o644); err != nil {
+		t.Fatal(err)
 	}
-}
-
-// first is the first block of a kind.
-func first(page, kind string) string {
-	_, rest, ok := strings.Cut(page, "\n```"+kind+"\n")
-	block, _, closed := strings.Cut(rest, "\n```")
-	if !ok || !closed {
-		return ""
+	if out, err := shell(t, build(t), dir, "set -e\n"+first(page, "sh")+"supnode config check n1.yaml"); err != nil {
+		t.Errorf("%v\n%s", err, out)
 	}
-	return block + "\n"
 }

@@ -1,17 +1,16 @@
-//go:build integration
-
 package docs
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/supnode/supnode/cli"
+	"github.com/supnode/supnode/cli/yamlfile"
+	"github.com/supnode/supnode/supervisor"
 	"go.yaml.in/yaml/v4"
 )
 
@@ -132,49 +131,40 @@ func parseCommandLine(words []string, complete bool) error {
 	return nil
 }
 
-// The README's Go program runs its supervision tree. The guide begins with the same program.
-func TestReadmeActors(t *testing.T) {
-	t.Parallel()
-	_, section, _ := strings.Cut(read(t, "../../README.md"), "## Supervise Go actors")
-	program := first(section, "go")
-	if guide := first(read(t, "../../docs/guides/go-api.md"), "go"); program == "" || guide != program {
-		t.Errorf("the guide's program differs from the README's:\n%s", guide)
+// uploaded matches the paths that the CLI replaces with digests.
+var uploaded = regexp.MustCompile(`\b(bundle|from): \./[\w./-]+`)
+
+func checkManifest(t *testing.T, manifest string) {
+	t.Helper()
+	manifest = uploaded.ReplaceAllString(manifest, `$1: "sha256:`+strings.Repeat("0", 64)+`"`)
+	var spec supervisor.Spec
+	f, err := yamlfile.Parse("manifest.yaml", []byte(manifest))
+	if err == nil {
+		err = f.Decode(&spec)
 	}
-	bin, dir := build(t), t.TempDir()
-	for name, text := range map[string]string{
-		"main.go":    "package main\nimport (\"github.com/supnode/supnode\"; \"github.com/supnode/supnode/actor\")\n" + program,
-		"stats.yaml": first(section, "yaml"),
-		"n1.yaml":    "node: {name: n1, data_dir: data}\ncluster: {lease_ttl: 10s, servers: [{name: n1, addr: 127.0.0.1:7101}]}\n",
-	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if out, err := exec.Command("go", "build", "-o", filepath.Join(dir, "stats"), filepath.Join(dir, "main.go")).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	out, err := shell(t, bin, dir, `set -eux
-./stats start --config n1.yaml > n1.log 2>&1 &
-until supnode nodes list 2> /dev/null | grep -qw up; do sleep 0.1; done
-supnode apply stats.yaml
-test "$(supnode children call stats/shards/shard.4 add 2)" = 2
-supnode restart stats/shards/shard.4
-test "$(supnode children call stats/shards/shard.4 add 3)" = 5
-`)
-	if err != nil {
-		t.Errorf("%v\n%s", err, out)
+	if _, invalid := spec.Prepared(); err != nil || invalid != nil {
+		t.Errorf("%v %v\n%s", err, invalid, manifest)
 	}
 }
 
-func TestConfigExampleIsComplete(t *testing.T) {
+const tutorial = "../../docs/start/tutorial.md"
+
+// The README's five commands are an excerpt of the tutorial, so TestTutorial covers them.
+func TestReadmeClusterMatchesTutorial(t *testing.T) {
 	t.Parallel()
-	page, dir := read(t, "../../docs/reference/config.md"), t.TempDir()
-	// The reader's data directory may belong to another user.
-	config := strings.Replace(first(page, "yaml"), "/var/lib/supnode", "data", 1)
-	if err := os.WriteFile(filepath.Join(dir, "n1.yaml"), []byte(config), 0o644); err != nil {
-		t.Fatal(err)
+	page := read(t, tutorial)
+	_, section, _ := strings.Cut(read(t, "../../README.md"), "## Deploy an app in five commands")
+	if manifest := first(section, "yaml"); manifest != first(page, "yaml") {
+		t.Errorf("the README's manifest differs from the tutorial's:\n%s", manifest)
 	}
-	if out, err := shell(t, build(t), dir, "set -e\n"+first(page, "sh")+"supnode config check n1.yaml"); err != nil {
-		t.Errorf("%v\n%s", err, out)
+	commands := slices.Collect(strings.Lines(first(section, "sh")))
+	if len(commands) != 5 {
+		t.Errorf("the README has %d commands", len(commands))
+	}
+	for _, command := range commands {
+		var found bool
+		if _, page, found = strings.Cut(page, "\n"+command); !found {
+			t.Fatalf("the tutorial does not run %q next", command)
+		}
 	}
 }

@@ -4,7 +4,9 @@ package docs
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -54,5 +56,39 @@ func TestReadmeChaosRun(t *testing.T) {
 	out, err := cmd.CombinedOutput()
 	if err != nil || !fits(s.expect, strings.Split(strings.TrimSpace(string(out)), "\n")) {
 		t.Errorf("%s: %v\n%s", s.run, err, out)
+	}
+}
+
+// The README's Go program runs its supervision tree. The guide begins with the same program.
+func TestReadmeActors(t *testing.T) {
+	t.Parallel()
+	_, section, _ := strings.Cut(read(t, "../../README.md"), "## Supervise Go actors")
+	program := first(section, "go")
+	if guide := first(read(t, "../../docs/guides/go-api.md"), "go"); program == "" || guide != program {
+		t.Errorf("the guide's program differs from the README's:\n%s", guide)
+	}
+	bin, dir := build(t), t.TempDir()
+	for name, text := range map[string]string{
+		"main.go":    "package main\nimport (\"github.com/supnode/supnode\"; \"github.com/supnode/supnode/actor\")\n" + program,
+		"stats.yaml": first(section, "yaml"),
+		"n1.yaml":    "node: {name: n1, data_dir: data}\ncluster: {lease_ttl: 10s, servers: [{name: n1, addr: 127.0.0.1:7101}]}\n",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if out, err := exec.Command("go", "build", "-o", filepath.Join(dir, "stats"), filepath.Join(dir, "main.go")).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	out, err := shell(t, bin, dir, `set -eux
+./stats start --config n1.yaml > n1.log 2>&1 &
+until supnode nodes list 2> /dev/null | grep -qw up; do sleep 0.1; done
+supnode apply stats.yaml
+test "$(supnode children call stats/shards/shard.4 add 2)" = 2
+supnode restart stats/shards/shard.4
+test "$(supnode children call stats/shards/shard.4 add 3)" = 5
+`)
+	if err != nil {
+		t.Errorf("%v\n%s", err, out)
 	}
 }

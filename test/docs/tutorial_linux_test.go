@@ -16,8 +16,6 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-const tutorial = "../../docs/start/tutorial.md"
-
 // freshHosts returns a step that boots three hosts with systemd and sshd in namespaces.
 func freshHosts(t *testing.T, lease time.Duration, programs ...string) step {
 	return bootHosts(t, "", "1 2 3", lease, programs...)
@@ -114,24 +112,4 @@ func TestContainersPassFirewalls(t *testing.T) {
 		bootHosts(t, debian13(t), "1", 10*time.Second, "busybox"),
 		{run: read(t, "testdata/firewalls.sh"), expect: []string{"…", "passed"}},
 	})
-}
-
-// The README's five commands are an excerpt of the tutorial, so TestTutorial covers them.
-func TestReadmeClusterMatchesTutorial(t *testing.T) {
-	t.Parallel()
-	page := read(t, tutorial)
-	_, section, _ := strings.Cut(read(t, "../../README.md"), "## Deploy an app in five commands")
-	if manifest := first(section, "yaml"); manifest != first(page, "yaml") {
-		t.Errorf("the README's manifest differs from the tutorial's:\n%s", manifest)
-	}
-	commands := slices.Collect(strings.Lines(first(section, "sh")))
-	if len(commands) != 5 {
-		t.Errorf("the README has %d commands", len(commands))
-	}
-	for _, command := range commands {
-		var found bool
-		if _, page, found = strings.Cut(page, "\n"+command); !found {
-			t.Fatalf("the tutorial does not run %q next", command)
-		}
-	}
 }
