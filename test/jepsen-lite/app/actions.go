@@ -55,7 +55,18 @@ func (w *world) applyText(text, image string) error {
 	if err := os.WriteFile(m.file, []byte(strings.ReplaceAll(text, m.webImage, image)), 0o644); err != nil {
 		return err
 	}
-	return w.operate("supnode apply %s # with %s", m.file, image)
+	return w.rollOut("supnode apply %s # with %s", m.file, image)
+}
+
+// rollOut runs a command that begins a rollout, and records when it ran if it fails.
+func (w *world) rollOut(format string, args ...any) error {
+	start := w.now()
+	err := w.operate(format, args...)
+	w.failedRollout = nil
+	if err != nil {
+		w.failedRollout = &judge.Span{Start: start, End: w.now()}
+	}
+	return err
 }
 
 func (w *world) deploy(*host, time.Duration) error {
@@ -64,13 +75,13 @@ func (w *world) deploy(*host, time.Duration) error {
 }
 
 func (w *world) rollBack(*host, time.Duration) error {
-	if err := w.apply(w.image); err != nil { // completes a deploy that a fault has stopped
+	if err := w.apply(w.image); err != nil { // makes this version the previous revision
 		return err
 	}
 	if err := w.apply(w.otherImage()); err != nil {
 		return err
 	}
-	return w.operate("supnode rollback shop")
+	return w.rollOut("supnode rollback shop")
 }
 
 func deployBad(tag string) func(*world, *host, time.Duration) error {

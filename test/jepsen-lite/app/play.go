@@ -2,13 +2,14 @@ package app
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/jepsen-lite/app/judge"
 )
 
@@ -55,18 +56,16 @@ func (w *world) play(r round) error {
 	for _, m := range r.storm {
 		targets = append(targets, w.aim(m))
 	}
-	var interrupted atomic.Bool
+	w.failedRollout = nil
 	err := together(r.storm, func(i int, m move) error {
 		w.sleep(m.delay)
 		if m.class == fault {
 			return w.take(judge.Fault, m, targets[i])
 		}
-		if w.take(judge.Action, m, targets[i]) != nil { // it may fail during faults
-			interrupted.Store(true)
-		}
+		_ = w.take(judge.Action, m, targets[i]) // it may fail during faults
 		return nil
 	})
-	if err == nil && interrupted.Load() {
+	if err == nil && w.faultEndedRollout() {
 		err = w.finishDeploy()
 	}
 	if err != nil {
@@ -75,15 +74,29 @@ func (w *world) play(r round) error {
 	return w.awaitRecovery()
 }
 
-// finishDeploy repeats a deploy that faults have ended halfway, which supnode leaves to the operator (S50). The site
-// must recover by itself first.
+// faultEndedRollout reports whether the last rollout has failed during a fault.
+func (w *world) faultEndedRollout() (ended bool) {
+	w.record(func(h *judge.History, _ judge.Time) {
+		ended = w.failedRollout != nil && h.HasFault(*w.failedRollout)
+	})
+	return ended
+}
+
+// finishDeploy repeats a deploy that a fault has ended halfway, which supnode leaves to the operator (S50). The site
+// must recover by itself first. Any other report of mixed versions remains, and fails the recovery.
 func (w *world) finishDeploy() error {
 	if err := w.await((*judge.History).Serving); err != nil {
 		return err
 	}
-	const isMixed = `supnode wait shop --timeout 2m || true; supnode show shop -o json | grep '"mixed_versions": *true'`
-	if w.operate(isMixed) != nil {
-		return nil
+	_ = w.operate("supnode wait shop --timeout 2m") // it fails with mixed versions
+	var shop sup.Info
+	err := w.retry(func() error {
+		out, err := shell(w.ctx, "supnode show shop -o json 2> /dev/null")
+		return errors.Join(err, json.Unmarshal([]byte(out), &shop))
+	})
+	unfinished := shop.Rollout != nil && shop.Rollout.Status != sup.RolloutSucceeded
+	if err != nil || !shop.MixedVersions || !unfinished {
+		return err
 	}
 	return w.event(judge.Action, "finish-deploy", func() error { return w.retry(func() error { return w.apply(w.image) }) })
 }

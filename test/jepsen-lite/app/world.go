@@ -31,9 +31,10 @@ type world struct {
 	token    string
 
 	// The operator does one thing at a time, and owns these.
-	image      string // of the web app in the last good deploy
-	passwords  int
-	lastBackup judge.Time // when the operator last asked for a backup and got it
+	image         string // of the web app in the last good deploy
+	passwords     int
+	lastBackup    judge.Time  // when the operator last asked for a backup and got it
+	failedRollout *judge.Span // of the last apply or rollback, if it failed
 
 	mu      sync.Mutex
 	history judge.History

@@ -167,6 +167,11 @@ func (h *History) Healthy(s Span) error {
 	return nil
 }
 
+// HasFault reports whether a fault was in effect at any time of a period.
+func (h *History) HasFault(s Span) bool {
+	return slices.ContainsFunc(h.Events, func(e Event) bool { return e.Kind == Fault && e.overlaps(s) })
+}
+
 // reported returns whether a host listed a matching problem during a period.
 func (h *History) reported(s Span, match func(Problem) bool) bool {
 	return slices.ContainsFunc(h.Statuses, func(status Status) bool {

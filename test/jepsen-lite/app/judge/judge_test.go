@@ -165,3 +165,14 @@ func TestPageHasOneTimeline(t *testing.T) {
 		t.Error("a response is not escaped")
 	}
 }
+
+func TestOnlyAnOverlappingFaultExcusesARollout(t *testing.T) {
+	h := &History{Events: []Event{{Span: span(10, 20), Kind: Fault}, {Span: span(30, 60), Kind: Action}}}
+	for rollout, want := range map[Span]bool{
+		span(1, 9): false, span(5, 15): true, span(12, 18): true, span(5, 25): true, span(21, 50): false,
+	} {
+		if got := h.HasFault(rollout); got != want {
+			t.Errorf("HasFault(%v) = %t", rollout, got)
+		}
+	}
+}
