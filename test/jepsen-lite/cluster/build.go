@@ -6,6 +6,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"syscall"
 
 	"github.com/supnode/supnode/test/machine"
 )
@@ -37,8 +39,60 @@ func (r Release) Extract(dir string, files ...string) error {
 	return nil
 }
 
-// Build builds the release's supnode binary in dir and returns its path.
+// Build writes the release's supnode binary to dir and returns its path. It compiles the binary only
+// if the user's cache directory does not have it.
 func (r Release) Build(dir string) (path string, err error) {
+	cache, err := r.lockCache()
+	if err != nil {
+		return r.compile(dir) // the user has no writable cache
+	}
+	defer cache.Close()
+	name := "supnode-" + r.Commit
+	cached := filepath.Join(cache.Name(), name)
+	if _, err := os.Stat(cached); err != nil {
+		if path, err = r.compile(dir); err == nil {
+			_ = copyProgram(path, cached) // if this fails, the next test compiles again
+		}
+		return path, err
+	}
+	if path, err = programPath(dir, name); err != nil {
+		return "", err
+	}
+	return path, copyProgram(cached, path)
+}
+
+// lockCache opens and locks the cache directory of the release for this toolchain, so that test
+// packages that run at the same time compile it only once. Closing the directory unlocks it.
+func (r Release) lockCache() (*os.File, error) {
+	base, err := os.UserCacheDir()
+	if err != nil {
+		return nil, err
+	}
+	path := filepath.Join(base, "supnode-releases", r.Commit, runtime.Version()+"-"+runtime.GOARCH)
+	if err := os.MkdirAll(path, 0o755); err != nil {
+		return nil, err
+	}
+	dir, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX); err != nil {
+		return nil, errors.Join(err, dir.Close())
+	}
+	return dir, nil
+}
+
+// copyProgram copies a file completely or not at all. Another process writes it, because a child that
+// this one forks meanwhile would hold it open, and running it would then fail with ETXTBSY.
+func copyProgram(from, to string) error {
+	const script = `cp "$1" "$2.part" && mv "$2.part" "$2"`
+	if out, err := exec.Command("sh", "-c", script, "copy", from, to).CombinedOutput(); err != nil {
+		return fmt.Errorf("copy %s: %w\n%s", from, err, out)
+	}
+	return nil
+}
+
+func (r Release) compile(dir string) (path string, err error) {
 	source, err := os.MkdirTemp(dir, "source")
 	if err != nil {
 		return "", err
@@ -60,11 +114,17 @@ func Build(dir string, race bool) (path string, err error) {
 	return build("", dir, "supnode", fmt.Sprintf("-race=%t", race))
 }
 
-func build(source, dir, name, flag string) (path string, err error) {
-	if dir, err = filepath.EvalSymlinks(dir); err != nil {
+// programPath returns the absolute path of a program in dir, with symbolic links resolved.
+func programPath(dir, name string) (string, error) {
+	dir, err := filepath.EvalSymlinks(dir)
+	if err != nil {
 		return "", err
 	}
-	if path, err = filepath.Abs(filepath.Join(dir, name)); err != nil {
+	return filepath.Abs(filepath.Join(dir, name))
+}
+
+func build(source, dir, name, flag string) (path string, err error) {
+	if path, err = programPath(dir, name); err != nil {
 		return "", err
 	}
 	cmd := machine.Build("github.com/supnode/supnode/cmd/supnode", path, flag)
