@@ -80,8 +80,7 @@ var steps = []struct {
 }
 
 func TestOrdinaryApps(t *testing.T) {
-	shareFlags(t)
-	s := harness.EnterSandboxWith(t, *binary)
+	s := enterSandbox(t)
 	if s == nil {
 		return
 	}
@@ -134,22 +133,24 @@ func TestOrdinaryApps(t *testing.T) {
 	}
 }
 
-// shareFlags builds the programs outside the sandbox, which has no network, and sets the flags inside it.
-func shareFlags(t *testing.T) {
+// enterSandbox is like harness.EnterSandbox. It builds the programs outside the sandbox, which has no
+// network, and sets the flags inside it.
+func enterSandbox(t *testing.T) *harness.Sandbox {
 	if flags := os.Getenv(envFlags); flags != "" {
 		expect.NoError(t, flag.CommandLine.Parse(strings.Split(flags, "\n")))
-		return
+		return harness.EnterSandbox(t)
 	}
-	if *binary == "" && *release != current {
+	supnode, app := *binary, *program
+	if supnode == "" && *release != current {
 		var err error
-		*binary, err = cluster.Release{Commit: *release}.Build(t.TempDir())
+		supnode, err = cluster.Release{Commit: *release}.Build(t.TempDir())
 		expect.NoError(t, err)
 	}
-	if *program == "" {
-		*program = machine.Program(t, "test/deploys/app")
+	if app == "" {
+		app = machine.Program(t, "test/deploys/app")
 	}
-	t.Setenv(envFlags, fmt.Sprintf("-release=%s\n-binary=%s\n-rows=%s\n-update=%t\n-app=%s\n-django=%s",
-		*release, *binary, *only, expect.Updating(), *program, *django))
+	flags := fmt.Sprintf("-release=%s\n-rows=%s\n-update=%t\n-app=%s\n-django=%s", *release, *only, expect.Updating(), app, *django)
+	return harness.EnterSandboxWith(t, supnode, envFlags+"="+flags)
 }
 
 func pushVersions(s *harness.Sandbox) {

@@ -43,11 +43,10 @@ const migratesInEntrypoint = `services:
     x-supnode: {route: {hosts: [shop.example.com], port: 8000}}`
 
 func TestGuideMigratesDjango(t *testing.T) {
-	shareFlags(t)
 	if exec.Command("/usr/bin/python3", "-c", "import django, gunicorn").Run() != nil {
 		t.Skip("needs python3-django and gunicorn")
 	}
-	s := harness.EnterSandboxWith(t, *binary)
+	s := enterSandbox(t)
 	if s == nil {
 		return
 	}

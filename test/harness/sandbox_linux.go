@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -29,7 +30,8 @@ type Sandbox struct {
 }
 
 // EnterSandbox runs the calling top-level test again in new namespaces and returns nil. There it
-// returns the sandbox. The package's TestMain must call Main, and the test must not be parallel.
+// returns the sandbox. The package's TestMain must call Main. The test runs in parallel with others,
+// but must not call Parallel itself, because it changes the environment inside the sandbox.
 //
 //	s := harness.EnterSandbox(t)
 //	if s == nil {
@@ -37,21 +39,14 @@ type Sandbox struct {
 //	}
 //	s.Push("v1", "shop/web:1", "")
 //	h := s.StartHosts(harness.Config{Nodes: 1})
-//
-// It skips the test unless the long tests are enabled.
 func EnterSandbox(t testing.TB) *Sandbox {
-	t.Helper()
-	return EnterSandboxAlways(t)
-}
-
-// EnterSandboxAlways is EnterSandbox for a test of the standard suite.
-func EnterSandboxAlways(t testing.TB) *Sandbox {
 	t.Helper()
 	return EnterSandboxWith(t, "")
 }
 
 // EnterSandboxWith is EnterSandbox with another supnode than the current one, unless binary is empty.
-func EnterSandboxWith(t testing.TB, binary string) *Sandbox {
+// The test gets the variables env, as NAME=VALUE, inside the sandbox.
+func EnterSandboxWith(t testing.TB, binary string, env ...string) *Sandbox {
 	t.Helper()
 	if os.Getenv(envSandbox) != "" {
 		p := startPodman(t)
@@ -66,6 +61,9 @@ func EnterSandboxWith(t testing.TB, binary string) *Sandbox {
 	if out, err := exec.Command("unshare", append(unshare, isolate, "sh", "true")...).CombinedOutput(); err != nil {
 		t.Skipf("needs root for namespaces, cgroup v2 and NAT: %v %s", err, out)
 	}
+	if t, ok := t.(*testing.T); ok {
+		t.Parallel()
+	}
 	args := []string{isolate, "sh", os.Args[0], "-test.v", "-test.run=^" + t.Name() + "$", "-test.timeout=" + flag.Lookup("test.timeout").Value.String()}
 	_, isBenchmark := t.(*testing.B)
 	if isBenchmark {
@@ -75,7 +73,7 @@ func EnterSandboxWith(t testing.TB, binary string) *Sandbox {
 		binary = Supnode(t)
 	}
 	cmd := exec.Command("unshare", append(unshare, args...)...)
-	cmd.Env = append(os.Environ(), envSandbox+"="+binary)
+	cmd.Env = slices.Concat(os.Environ(), env, []string{envSandbox + "=" + binary})
 	out, err := cmd.CombinedOutput()
 	switch {
 	case err != nil:

@@ -16,9 +16,13 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/harness"
+	"github.com/supnode/supnode/test/machine"
 )
 
-func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
+func TestMain(m *testing.M) {
+	machine.Parallel = 4 // Podman needs much CPU time
+	os.Exit(harness.Main(m))
+}
 
 const registry, login = harness.Registry, harness.RegistryLogin
 
@@ -28,14 +32,9 @@ type (
 	hosts   struct{ *harness.Hosts }
 )
 
-// enter runs a long test in a sandbox. It returns nil outside of the sandbox.
-func enter(t testing.TB) *sandbox {
-	return enterQuickly(t)
-}
-
-// enterQuickly is enter for a test of the standard suite.
-func enterQuickly(t testing.TB) *sandbox {
-	if s := harness.EnterSandboxAlways(t); s != nil {
+// enter runs a test in a sandbox, with more variables. It returns nil outside of the sandbox.
+func enter(t testing.TB, env ...string) *sandbox {
+	if s := harness.EnterSandboxWith(t, "", env...); s != nil {
 		return &sandbox{s}
 	}
 	return nil

@@ -179,7 +179,7 @@ echo "$1 $n" >> /trace/failed
 `
 
 func TestPooledConnectionsSurviveAnUpgrade(t *testing.T) {
-	s := enterQuickly(t)
+	s := enter(t)
 	if s == nil {
 		return
 	}

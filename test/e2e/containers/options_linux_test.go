@@ -36,7 +36,7 @@ children:
 
 // This is the only scenario of the standard suite, so it starts few containers.
 func TestContainerOptions(t *testing.T) {
-	s := enterQuickly(t)
+	s := enter(t)
 	if s == nil {
 		return
 	}

@@ -45,10 +45,7 @@ func (h *hosts) start(name, script string) (wait func() string) {
 }
 
 func TestReadmeDatabaseIsBackedUpUnderLoad(t *testing.T) {
-	if *pgbenchSize > 0 {
-		t.Setenv(envPgbenchSize, strconv.Itoa(*pgbenchSize))
-	}
-	s := enter(t)
+	s := enter(t, fmt.Sprint(envPgbenchSize, "=", *pgbenchSize))
 	if s == nil {
 		return
 	}
