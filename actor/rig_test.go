@@ -224,7 +224,7 @@ func (r *rig) run(ref actor.Ref, fn func(c *actor.Context, s *state) (int, error
 }
 
 func (r *rig) bounded() context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), await.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), await.Timeout)
 	r.t.Cleanup(cancel)
 	return ctx
 }

@@ -250,7 +250,7 @@ func TestStalledClientIsDropped(t *testing.T) {
 		t.Fatal(err)
 	}
 	await.True(t, "it is not served any more", func() bool { return len(a.followers.places) == 0 })
-	conn.SetReadDeadline(time.Now().Add(await.Patience))
+	conn.SetReadDeadline(time.Now().Add(await.Timeout))
 	if _, err := io.Copy(io.Discard, conn); err != nil && !strings.Contains(err.Error(), "reset") {
 		t.Errorf("%v", err)
 	}

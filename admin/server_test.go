@@ -95,7 +95,7 @@ func TestLongRequestOutlivesDeadlinesOfItsConnection(t *testing.T) {
 	if n, err := conn.Read(make([]byte, 1)); n > 0 || err == nil {
 		t.Fatal("the request was answered")
 	}
-	conn.SetReadDeadline(time.Now().Add(await.Patience))
+	conn.SetReadDeadline(time.Now().Add(await.Timeout))
 	go s.Close(10 * time.Millisecond)
 	res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
@@ -237,7 +237,7 @@ func TestIdleConnectionDoesNotBlockShutdown(t *testing.T) {
 	res.Body.Close()
 	http.DefaultClient.CloseIdleConnections()
 	began := time.Now()
-	if err := s.Close(await.Patience); err != nil {
+	if err := s.Close(await.Timeout); err != nil {
 		t.Error(err)
 	}
 	if took := time.Since(began); took > 4*time.Second { // net/http gives such a connection 5 s

@@ -79,7 +79,7 @@ func (h *testHost) start(config string, wrapper ...string) (process *os.Process,
 	h.spawn(cmd)
 	h.Cleanup(func() { socket.Close() })
 	return cmd.Process, func(text string) (all string) {
-		h.must(socket.SetReadDeadline(time.Now().Add(await.Patience)))
+		h.must(socket.SetReadDeadline(time.Now().Add(await.Timeout)))
 		for message := make([]byte, 4096); !strings.Contains(all, text); {
 			n, _, err := socket.ReadFrom(message)
 			if all += string(message[:n]) + "\n"; err != nil {

@@ -20,7 +20,7 @@ func (c *cluster) startKeepCommand(on sup.NodeName) {
 	c.t.Helper()
 	child := sleeper("db")
 	child.OnDisconnect, child.Selector = sup.DisconnectKeep, sup.OnNode(on)
-	if _, err := c.nodes[on].Do(bounded(c.t, await.Patience), startSupervisor(child), ""); err != nil {
+	if _, err := c.nodes[on].Do(bounded(c.t, await.Timeout), startSupervisor(child), ""); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -53,7 +53,7 @@ func TestReplacingServerRequiresRelease(t *testing.T) {
 	c := newCluster(t, 3, 0, func(cfg *node.Config) { cfg.FastFailover = "off" })
 	c.start("n1", "n2", "n3")
 	c.ready()
-	ctx, lost, n := bounded(t, 2*await.Patience), c.follower(), c.nodes[c.leader()]
+	ctx, lost, n := bounded(t, 2*await.Timeout), c.follower(), c.nodes[c.leader()]
 	c.startKeepCommand(lost)
 	started := c.startEmpty(lost)
 	status := func(want sup.Status) func() bool {
@@ -110,7 +110,7 @@ func TestIdleAgentFindsNewLeaderAfterShutdown(t *testing.T) {
 	c := newCluster(t, 3, 1, nil)
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
-	ctx, agent, lead := bounded(t, await.Patience), c.nodes["a1"], c.leader()
+	ctx, agent, lead := bounded(t, await.Timeout), c.nodes["a1"], c.leader()
 	if err := agent.ShutdownCluster(ctx); err != nil {
 		t.Fatal(err)
 	}

@@ -66,7 +66,7 @@ func TestWipedServerFindsUnlistedLeader(t *testing.T) {
 	})
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	if _, err := c.nodes["n1"].AddServer(ctx, "a1"); err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func TestLeaderDiesAtEveryMembershipStep(t *testing.T) {
 	c := newCluster(t, 3, 2, func(cfg *node.Config) { cfg.LeaseTTL = min(3*cfg.LeaseTTL, node.MaxLeaseTTL) }) // two leaders in a row may fail before a lease is renewed
 	c.start("n1", "n2", "n3", "a1", "a2")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	through := c.nodes["a2"]
 	start := func(name string, children ...sup.ChildSpec) error {
 		_, err := through.Do(ctx, fsm.Command{StartSupervisor: &fsm.StartSupervisor{Spec: sup.Spec{Name: sup.Name(name), Children: children}}}, "")

@@ -48,7 +48,7 @@ func TestGrowFromOneToThreeServers(t *testing.T) {
 	c := newCluster(t, 1, 2, nil)
 	c.start("n1", "a1", "a2")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	for _, name := range []sup.NodeName{"a1", "a2"} {
 		if is, err := c.nodes["a2"].AddServer(ctx, name); err != nil || is.Role != "follower" {
 			t.Fatalf("%s: %+v, %v", name, is, err)
@@ -81,7 +81,7 @@ func TestServersMoveToNewAddresses(t *testing.T) {
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	for i, addr := range machine.Addrs(3) {
 		name := sup.NodeName(fmt.Sprintf("n%d", i+1))
 		c.stop(name)
@@ -131,7 +131,7 @@ func TestRemovalThatBreaksQuorumIsRejected(t *testing.T) {
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	gone := c.follower()
 	c.stop(gone)
 	stays := c.follower()
@@ -156,7 +156,7 @@ func TestServerRemovedWhileDownBecomesAgent(t *testing.T) {
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	gone := c.follower()
 	c.stop(gone)
 	if err := c.nodes[c.follower()].RemoveServer(ctx, gone); err != nil {

@@ -87,7 +87,7 @@ func TestRule_S60_ChildSocket(t *testing.T) {
 	c := newCluster(t, 3, 0, func(c *node.Config) { c.Exec.Allow = append(c.Exec.Allow, self) })
 	c.start("n1", "n2", "n3")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	args := sup.Args(map[string]any{"command": self, "args": []string{"count-starts"}, "ready": map[string]any{"notify": true}})
 	children := []sup.ChildSpec{{ID: "counter", Behavior: "exec", Args: args}, {ID: "other", Behavior: "exec", Args: args}}
 	if _, err := sup.Start(ctx, c.nodes["n1"], sup.Options{Name: "pool", Children: children, Selector: sup.OnNode("n2")}); err != nil {

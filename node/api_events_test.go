@@ -45,7 +45,7 @@ func TestEventsStayOrderedAcrossLeaders(t *testing.T) {
 	c := newCluster(t, 3, 1, func(cfg *node.Config) { cfg.Exec.Enabled = false; cfg.Behaviors = greeters() })
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	leader := c.leader()
 	watched := []sup.NodeName{"a1", c.follower()}
 	told, up, down := map[sup.NodeName]*eventRecorder{}, map[sup.NodeName]*eventRecorder{}, map[sup.NodeName]*eventRecorder{}
@@ -125,7 +125,7 @@ func TestSlowSubscriberDelaysOnlyItself(t *testing.T) {
 	})
 	c.start("n1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	n := c.nodes["n1"]
 	var slow, quick eventRecorder
 	began, goOn := make(chan struct{}), make(chan struct{})
@@ -210,7 +210,7 @@ func TestSubscriptionStop(t *testing.T) {
 	c := newCluster(t, 1, 0, func(cfg *node.Config) { cfg.Exec.Enabled = false })
 	c.start("n1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	n := c.nodes["n1"]
 	in, out := make(chan struct{}), make(chan struct{})
 	running := false
@@ -260,7 +260,7 @@ func TestFollowRejectsForeignEventID(t *testing.T) {
 	c := newCluster(t, 1, 1, nil)
 	c.start("n1", "a1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	for name, n := range c.nodes {
 		newest, err := n.LastEvent(ctx)
 		if err != nil {

@@ -20,7 +20,7 @@ func TestEventWaitWorksOnEveryNode(t *testing.T) {
 	c := newCluster(t, 3, 1, nil)
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	now, err := c.nodes["n1"].Read(ctx, node.Query{Kind: node.QueryEvents})
 	if err != nil {
 		t.Fatal(err)

@@ -58,7 +58,7 @@ func TestRule_S36_CallsWithSameKeyExecuteOnce(t *testing.T) {
 	c := o.cluster(t, 3, 1)
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(deskOn("w", "a1")), ""); err != nil {
 		t.Fatal(err)
 	}
@@ -127,7 +127,7 @@ func TestRule_S36_CallWhoseNodeIsLostIsNotRepeated(t *testing.T) {
 	c := o.cluster(t, 3, 2)
 	c.start("n1", "n2", "n3", "a1", "a2")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(deskOn("w", "a1")), ""); err != nil {
 		t.Fatal(err)
 	}
@@ -168,7 +168,7 @@ func TestRule_S36_RetryReturnsMessageOutcome(t *testing.T) {
 	c := newOffice().cluster(t, 1, 0)
 	c.start("n1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	n := c.nodes["n1"]
 	if _, err := n.Do(ctx, startSupervisor(deskOn("w", "n1")), ""); err != nil {
 		t.Fatal(err)

@@ -122,7 +122,7 @@ func TestMessagesReachActorsOnEveryNode(t *testing.T) {
 	c := o.cluster(t, 3, 1)
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	start := startSupervisor(deskOn("n1", "n1"), deskOn("n2", "n2"), deskOn("a1", "a1"), sleeper("exec"))
 	if _, err := c.nodes["n1"].Do(ctx, start, ""); err != nil {
 		t.Fatal(err)
@@ -240,7 +240,7 @@ func TestPanicOnAnotherNodeIsNamed(t *testing.T) {
 	c := newOffice().cluster(t, 3, 0)
 	c.start("n1", "n2", "n3")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(deskOn("w", "n2")), ""); err != nil {
 		t.Fatal(err)
 	}
@@ -270,7 +270,7 @@ func TestRule_S40_CallWaitsForItsChild(t *testing.T) {
 	c := newOffice().cluster(t, 3, 1)
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(deskOn("w", "a1")), ""); err != nil {
 		t.Fatal(err)
 	}
@@ -327,7 +327,7 @@ func TestRule_S41_OutcomeOfCallToLostNodeIsUnknown(t *testing.T) {
 	c := o.cluster(t, 3, 1)
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	w := deskOn("w", "")
 	w.Selector = &sup.Selector{Kind: sup.SelectNode, Node: "a1", Fallback: sup.SelectRoundRobin}
 	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(w), ""); err != nil {
@@ -384,7 +384,7 @@ func TestRule_S41_NoCallExecutesTwice(t *testing.T) {
 	c := o.cluster(t, 3, 1)
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	start := startSupervisor(deskOn("w", ""), deskOn("v", ""))
 	start.StartSupervisor.Spec.Intensity.MaxRestarts = 1000
 	for i := range start.StartSupervisor.Spec.Children { // prefers the agent while it is up

@@ -37,7 +37,7 @@ func TestRule_S18_StartFindsCapableNode(t *testing.T) {
 	})
 	c.start("n1", "a1", "a2", "a3")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	pool, err := sup.Start(ctx, c.nodes["n1"], sup.Options{Name: "pool", Children: []sup.ChildSpec{sleeper("w")}, Selector: &sup.Selector{Kind: sup.SelectRoundRobin},
 		Intensity: &sup.Intensity{MaxRestarts: 2, Within: sup.Of(time.Minute)}})
 	if err != nil {
@@ -79,7 +79,7 @@ func TestRule_S47_StoppedChildStaysDown(t *testing.T) {
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	leader := c.leader()
 	pool, err := sup.Start(ctx, c.nodes[c.follower()], sup.Options{Name: "pool", Children: []sup.ChildSpec{sleeper("a"), sleeper("b")}, Selector: &sup.Selector{Kind: sup.SelectNode, Node: leader, Fallback: sup.SelectLeastLoaded}})
 	if err != nil {
@@ -118,7 +118,7 @@ func TestSignalsReachCommandWhereverItRuns(t *testing.T) {
 	c := newCluster(t, 1, 2, func(cfg *node.Config) { cfg.Behaviors = greeters() })
 	c.start("n1", "a1", "a2")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	out := filepath.Join(t.TempDir(), "out")
 	lines := func() int { text, _ := os.ReadFile(out); return strings.Count(string(text), "hup\n") }
 	pool, err := sup.Start(ctx, c.nodes["n1"], sup.Options{Name: "pool", Children: []sup.ChildSpec{
@@ -169,7 +169,7 @@ func TestRule_S48_KillDuringGracefulStop(t *testing.T) {
 	c := newCluster(t, 1, 0, nil)
 	c.start("n1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	up := filepath.Join(t.TempDir(), "up")
 	deaf := shell("deaf", "n1", `trap "" TERM; echo up > `+up+`; while :; do sleep 0.01; done`)
 	deaf.ShutdownTimeout = new(sup.Duration)

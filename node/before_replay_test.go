@@ -21,7 +21,7 @@ import (
 // If a node reports a version below 6, its actors bypass the message queue and can apply a message twice.
 func TestRestartedServerDoesNotReportTheVersionOfItsEmptyReplica(t *testing.T) {
 	t.Parallel()
-	c, ctx := newCluster(t, 3, 0, nil), bounded(t, 2*await.Patience)
+	c, ctx := newCluster(t, 3, 0, nil), bounded(t, 2*await.Timeout)
 	c.start("n1", "n2", "n3")
 	c.ready()
 	for _, name := range []sup.NodeName{"n1", "n2", "n3"} {
@@ -33,7 +33,7 @@ func TestRestartedServerDoesNotReportTheVersionOfItsEmptyReplica(t *testing.T) {
 		t.Errorf("without a quorum, the answer is %+v: %v", a.Cluster, err)
 	}
 	c.start("n2")
-	if a, err := n.Read(node.WithLeaderTimeout(ctx, await.Patience), q); err != nil || a.Cluster.Version != format.Version {
+	if a, err := n.Read(node.WithLeaderTimeout(ctx, await.Timeout), q); err != nil || a.Cluster.Version != format.Version {
 		t.Errorf("with a quorum, the answer is %+v: %v", a.Cluster, err)
 	}
 }
@@ -69,7 +69,7 @@ func TestRestartWithoutQuorumKeepsRevocationsAndNotifyTargets(t *testing.T) {
 
 func TestLogsWorkWithoutALeader(t *testing.T) {
 	t.Parallel()
-	c, ctx := newCluster(t, 3, 0, nil), bounded(t, 2*await.Patience)
+	c, ctx := newCluster(t, 3, 0, nil), bounded(t, 2*await.Timeout)
 	c.start("n1", "n2", "n3")
 	c.ready()
 	_, err := c.nodes["n1"].Do(ctx, startSupervisor(sup.ChildSpec{ID: "w", Behavior: sup.ExecBehavior, Selector: sup.OnNode("n1"),

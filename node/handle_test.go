@@ -30,7 +30,7 @@ func TestSupervisorHandle(t *testing.T) {
 	})
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	none := sup.Name("pool")
 	if _, err := sup.Find(ctx, c.nodes["a1"], none); !errors.As(err, new(*sup.SupervisorNotFoundError)) {
 		t.Errorf("%v", err)
@@ -210,7 +210,7 @@ func TestClosedNode(t *testing.T) {
 	c.start("n1")
 	c.ready()
 	n := c.nodes["n1"]
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	if _, err := sup.Start(ctx, n, sup.Options{Name: "pool", Children: []sup.ChildSpec{{ID: "w1", Behavior: "greeter"}}}); err != nil {
 		t.Fatal(err)
 	}

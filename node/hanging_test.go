@@ -70,7 +70,7 @@ func TestRule_S14_HangingBehaviorIsReportedAndNotReplaced(t *testing.T) {
 	t.Cleanup(let) // otherwise no node could shut down
 	c.start("n1", "n2", "n3")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(*hangingChild("handler", "handler"), *hangingChild("terminate", "terminate")), ""); err != nil {
 		t.Fatal(err)
 	}

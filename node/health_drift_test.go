@@ -27,7 +27,7 @@ func TestConfigDriftIsReported(t *testing.T) {
 	})
 	c.start("n1")
 	c.ready()
-	ctx, n := bounded(t, await.Patience), c.nodes["n1"]
+	ctx, n := bounded(t, await.Timeout), c.nodes["n1"]
 	w1 := sup.Key{Supervisor: "pool", Child: "w1"}
 	var before sup.ChildInfo
 	await.True(t, "the manifest to be started", func() (runs bool) {

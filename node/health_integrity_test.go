@@ -33,7 +33,7 @@ func TestConcurrentServerRemovalsKeepQuorum(t *testing.T) {
 	}
 	t.Parallel()
 	c := supnodetest.Start(t, 5)
-	ctx, lead := bounded(t, await.Patience), c.Leader()
+	ctx, lead := bounded(t, await.Timeout), c.Leader()
 	followers := slices.DeleteFunc(c.Names(), func(n sup.NodeName) bool { return n == lead })
 	c.CutOff(followers[0])
 	var removed atomic.Int32
@@ -61,7 +61,7 @@ func TestDivergedServerIsReported(t *testing.T) {
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
 	c.ready()
-	ctx, odd := bounded(t, await.Patience), c.follower()
+	ctx, odd := bounded(t, await.Timeout), c.follower()
 	c.stop(odd)
 
 	// Change the bootstrap entry on one disk and give it valid checksums.
@@ -119,7 +119,7 @@ func TestAgentFollowsSecondRestoreAndOutlivesRebuild(t *testing.T) {
 	c := newCluster(t, 1, 1, nil)
 	c.start("n1")
 	c.ready()
-	ctx, dir := bounded(t, 3*await.Patience), c.configs["n1"].DataDir
+	ctx, dir := bounded(t, 3*await.Timeout), c.configs["n1"].DataDir
 	save := func() *bytes.Buffer {
 		var b bytes.Buffer
 		image, err := c.nodes["n1"].Backup(ctx)

@@ -33,7 +33,7 @@ func TestFailoversAreTimedByPhase(t *testing.T) {
 	c := newCluster(t, 3, 1, nil)
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
-	ctx, leader := bounded(t, await.Patience), c.leader()
+	ctx, leader := bounded(t, await.Timeout), c.leader()
 	w1 := sleeper("w1")
 	w1.Selector = &sup.Selector{Kind: sup.SelectNode, Node: leader, Fallback: sup.SelectLeastLoaded}
 	if _, err := c.nodes[leader].Do(ctx, startSupervisor(w1), ""); err != nil {

@@ -39,7 +39,7 @@ func TestEveryNodeAnswers(t *testing.T) {
 	c := newCluster(t, 3, 1, nil)
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	if _, err := c.nodes["a1"].Do(ctx, startSupervisor(sleeper("w1"), sleeper("w2"), sleeper("w3"), sleeper("w4")), ""); err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func TestRule_S36_KeyAcrossLeaders(t *testing.T) {
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	for _, name := range []sup.NodeName{"n1", "n2"} { // through another node it is the same request
 		start := startSupervisor(sleeper("w1"))
 		start.StartSupervisor.Home = name
@@ -139,7 +139,7 @@ func TestNoQuorum(t *testing.T) {
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(sleeper("w1"), sleeper("w2"), sleeper("w3")), ""); err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +163,7 @@ func TestRule_P3_Leave(t *testing.T) {
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(sleeper("w1"), sleeper("w2"), sleeper("w3")), ""); err != nil {
 		t.Fatal(err)
 	}
@@ -191,7 +191,7 @@ func TestRule_S27_WholeClusterDown(t *testing.T) {
 	c := newCluster(t, 3, 0, nil)
 	c.start("n1", "n2", "n3")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(sleeper("w1"), sleeper("w2"), sleeper("w3")), ""); err != nil {
 		t.Fatal(err)
 	}
@@ -240,7 +240,7 @@ func TestClusterUnderTLS(t *testing.T) {
 	})
 	c.start("n1", "n2", "n3")
 	c.ready()
-	if _, err := c.nodes["n2"].Do(bounded(t, await.Patience), startSupervisor(sleeper("w1"), sleeper("w2"), sleeper("w3")), ""); err != nil {
+	if _, err := c.nodes["n2"].Do(bounded(t, await.Timeout), startSupervisor(sleeper("w1"), sleeper("w2"), sleeper("w3")), ""); err != nil {
 		t.Fatal(err)
 	}
 	// Their certificates expire within the hour, and the CA within a day.
@@ -273,7 +273,7 @@ func TestEmptiedDataDirIsRefused(t *testing.T) {
 // startUnadmitted starts a node that must not be admitted, and waits for it to report why.
 func startUnadmitted(t *testing.T, cfg node.Config, words string) {
 	t.Helper()
-	ctx, enough := context.WithCancel(bounded(t, await.Patience))
+	ctx, enough := context.WithCancel(bounded(t, await.Timeout))
 	said := false
 	cfg.Waits = func(why string) {
 		if strings.Contains(why, words) {
@@ -321,7 +321,7 @@ func TestLaggingServerRejectsWipedDataDir(t *testing.T) {
 func TestDifferentServerListsPreventBootstrap(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	t.Parallel()
-	ctx, enough := context.WithCancel(bounded(t, await.Patience))
+	ctx, enough := context.WithCancel(bounded(t, await.Timeout))
 	var told sync.Map
 	c := newCluster(t, 3, 0, func(cfg *node.Config) {
 		name := cfg.Name
@@ -355,7 +355,7 @@ func TestDifferentServerListsPreventBootstrap(t *testing.T) {
 // peers, with address and error.
 func TestBootstrapRequiresAllServers(t *testing.T) {
 	t.Parallel()
-	ctx, enough := context.WithCancel(bounded(t, await.Patience))
+	ctx, enough := context.WithCancel(bounded(t, await.Timeout))
 	var want string
 	c := newCluster(t, 3, 0, func(cfg *node.Config) {
 		cfg.Waits = func(why string) {
@@ -388,7 +388,7 @@ func TestManifestsStartOnce(t *testing.T) {
 	})
 	c.start("n1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	await.True(t, "there are as many as are counted", func() bool {
 		a, err := c.nodes["n1"].Read(ctx, node.Query{Kind: node.QueryChildren, Supervisor: "two", Limit: 9})
 		return err == nil && len(a.Children) == 2 && a.Children[1].ID == "w.2"

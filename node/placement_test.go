@@ -42,7 +42,7 @@ func TestPlacementFollowsTagsAndSelectors(t *testing.T) {
 	})
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	one := func(id sup.ChildID, change func(*sup.ChildSpec)) sup.ChildSpec {
 		spec := sup.ChildSpec{ID: id, Behavior: "greeter"}
 		if change != nil {

@@ -52,7 +52,7 @@ func awaitApp(ctx context.Context, t *testing.T, n *node.Node, butNot int) (pid 
 
 func TestArchiveIsRepairedOnARunningServer(t *testing.T) {
 	t.Parallel()
-	c, ctx := newCluster(t, 3, 0, nil), bounded(t, 2*await.Patience)
+	c, ctx := newCluster(t, 3, 0, nil), bounded(t, 2*await.Timeout)
 	c.start("n1", "n2", "n3")
 	c.ready()
 	n := c.nodes["n1"]
@@ -83,7 +83,7 @@ func TestArchiveIsRepairedOnARunningServer(t *testing.T) {
 
 func TestTreeIsRepairedBeforeAStart(t *testing.T) {
 	t.Parallel()
-	c, ctx := newCluster(t, 1, 0, withUploads(t)), bounded(t, 2*await.Patience)
+	c, ctx := newCluster(t, 1, 0, withUploads(t)), bounded(t, 2*await.Timeout)
 	c.start("n1")
 	c.ready()
 	n := c.nodes["n1"]
@@ -98,7 +98,7 @@ func TestTreeIsRepairedBeforeAStart(t *testing.T) {
 
 func TestAgentThatCannotUnpackABundleIsAProblem(t *testing.T) {
 	t.Parallel()
-	c, ctx := newCluster(t, 1, 1, withUploads(t)), bounded(t, 2*await.Patience)
+	c, ctx := newCluster(t, 1, 1, withUploads(t)), bounded(t, 2*await.Timeout)
 	c.start("n1")
 	c.ready()
 	n := c.nodes["n1"]
@@ -114,7 +114,7 @@ func TestAgentThatCannotUnpackABundleIsAProblem(t *testing.T) {
 func TestNearlyFullDisk(t *testing.T) {
 	t.Parallel()
 	disk := machine.MountTmpfs(t, filepath.Join(t.TempDir(), "disk"), "size=10m,mode=755")
-	c, ctx := newCluster(t, 1, 0, func(c *node.Config) { c.Exec.Uploads = disk }), bounded(t, 2*await.Patience)
+	c, ctx := newCluster(t, 1, 0, func(c *node.Config) { c.Exec.Uploads = disk }), bounded(t, 2*await.Timeout)
 	c.start("n1")
 	c.ready()
 	n := c.nodes["n1"]
@@ -141,7 +141,7 @@ func TestNearlyFullDisk(t *testing.T) {
 
 func TestDeletedBundleLeavesEveryNode(t *testing.T) {
 	t.Parallel()
-	c, ctx := newCluster(t, 3, 1, withUploads(t)), bounded(t, 2*await.Patience)
+	c, ctx := newCluster(t, 3, 1, withUploads(t)), bounded(t, 2*await.Timeout)
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
 	n := c.nodes["a1"]

@@ -68,7 +68,7 @@ const sleepingApp = "#!/bin/sh\nexec sleep 1000\n"
 func TestBundleIsUnpackedEverywhereBeforeItRuns(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	t.Parallel()
-	c, ctx := newCluster(t, 3, 2, withUploads(t)), bounded(t, 2*await.Patience)
+	c, ctx := newCluster(t, 3, 2, withUploads(t)), bounded(t, 2*await.Timeout)
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
 	n, out := c.nodes["a1"], filepath.Join(t.TempDir(), "out")
@@ -124,7 +124,7 @@ func TestBundleIsUnpackedEverywhereBeforeItRuns(t *testing.T) {
 
 func TestStartChildWaitsForItsBundle(t *testing.T) {
 	t.Parallel()
-	c, ctx := newCluster(t, 1, 1, withUploads(t)), bounded(t, 2*await.Patience)
+	c, ctx := newCluster(t, 1, 1, withUploads(t)), bounded(t, 2*await.Timeout)
 	c.start("n1", "a1")
 	c.ready()
 	n := c.nodes["n1"]
@@ -155,7 +155,7 @@ func TestStartChildWaitsForItsBundle(t *testing.T) {
 
 func TestDryRunChecksSecretVariables(t *testing.T) {
 	t.Parallel()
-	c, ctx := newCluster(t, 1, 1, func(c *node.Config) { c.Exec.DenyEnv = []string{"LD_*"} }), bounded(t, 2*await.Patience)
+	c, ctx := newCluster(t, 1, 1, func(c *node.Config) { c.Exec.DenyEnv = []string{"LD_*"} }), bounded(t, 2*await.Timeout)
 	c.start("n1", "a1")
 	c.ready()
 	n, command := c.nodes["n1"], sup.Args(sup.ExecArgs{Command: "/bin/sleep", Args: []string{"1000"}})
@@ -175,7 +175,7 @@ func TestDryRunChecksSecretVariables(t *testing.T) {
 func TestBundlesFollowServerChanges(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
-	c, ctx := newCluster(t, 1, 1, nil), bounded(t, 2*await.Patience)
+	c, ctx := newCluster(t, 1, 1, nil), bounded(t, 2*await.Timeout)
 	c.start("n1", "a1")
 	c.ready()
 	n := c.nodes["n1"]
@@ -209,7 +209,7 @@ func TestBundlesFollowServerChanges(t *testing.T) {
 func TestDamagedArchiveIsFetchedAgain(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	t.Parallel()
-	c, ctx := newCluster(t, 3, 0, nil), bounded(t, 2*await.Patience)
+	c, ctx := newCluster(t, 3, 0, nil), bounded(t, 2*await.Timeout)
 	c.start("n1", "n2", "n3")
 	c.ready()
 	name := c.follower()
@@ -228,7 +228,7 @@ func TestDamagedArchiveIsFetchedAgain(t *testing.T) {
 func TestUnusedBundlesAreCollected(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	node.SetBundleGrace(t, 500*time.Millisecond)
-	c, ctx := newCluster(t, 1, 0, withUploads(t)), bounded(t, 2*await.Patience)
+	c, ctx := newCluster(t, 1, 0, withUploads(t)), bounded(t, 2*await.Timeout)
 	c.start("n1")
 	c.ready()
 	n := c.nodes["n1"]

@@ -30,7 +30,7 @@ func TestRecoverBeforeEntryThatPanics(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(WithLeaderTimeout(t.Context(), await.Patience), await.Patience)
+	ctx, cancel := context.WithTimeout(WithLeaderTimeout(t.Context(), await.Timeout), await.Timeout)
 	defer cancel()
 	addr := machine.Addr()
 	cfg := Config{

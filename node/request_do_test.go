@@ -23,7 +23,7 @@ func TestInvalidRequestsNeverReachLog(t *testing.T) {
 	c := newCluster(t, 1, 1, func(cfg *node.Config) { cfg.Exec.Enabled = false; cfg.Behaviors = greeters() })
 	c.start("n1", "a1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	for _, at := range []sup.NodeName{"n1", "a1"} {
 		n := c.nodes[at]
 		startWith := func(change func(*sup.Spec)) error {
@@ -98,7 +98,7 @@ func TestRule_S36_HandlesTakeKey(t *testing.T) {
 	c := newCluster(t, 1, 0, func(cfg *node.Config) { cfg.Exec.Enabled = false; cfg.Behaviors = greeters() })
 	c.start("n1")
 	c.ready()
-	ctx := node.WithIdempotencyKey(bounded(t, await.Patience), "start-1")
+	ctx := node.WithIdempotencyKey(bounded(t, await.Timeout), "start-1")
 	var names [2]sup.Name
 	for i := range names {
 		pool, err := sup.Start(ctx, c.nodes["n1"], sup.Options{Children: []sup.ChildSpec{{ID: "w", Behavior: "greeter"}}})
@@ -127,7 +127,7 @@ func TestTimedOutRequestReportsWaitReason(t *testing.T) {
 	c := newCluster(t, 3, 1, func(cfg *node.Config) { cfg.Exec.Enabled = false; cfg.Behaviors = greeters() })
 	c.start("n1", "n2", "n3", "a1")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	child := func(id sup.ChildID, on sup.NodeName) sup.ChildSpec {
 		return sup.ChildSpec{ID: id, Behavior: "greeter", Selector: sup.OnNode(on)}
 	}

@@ -89,7 +89,7 @@ func TestAgentRefusesARevokedCertificate(t *testing.T) {
 	removed, err := rpc.Open(rpc.Config{Node: "a1", Listen: "127.0.0.1:0", TLS: new(files["a1"])})
 	expect.NoError(t, err)
 	defer removed.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), await.Timeout)
 	defer cancel()
 	expect.NoError(t, poll.Until(ctx, func() (bool, error) {
 		err := removed.Call(ctx, agent.Node.Addr, "a2", "problems", struct{}{}, nil)

@@ -49,7 +49,7 @@ func wantApplyRefused(ctx context.Context, t *testing.T, n *node.Node, want stri
 
 func TestChildIsNotStoppedForStartThatMustFail(t *testing.T) {
 	t.Parallel()
-	c, ctx := newCluster(t, 1, 0, withUploads(t)), bounded(t, await.Patience)
+	c, ctx := newCluster(t, 1, 0, withUploads(t)), bounded(t, await.Timeout)
 	c.start("n1")
 	c.ready()
 	n, envFile := c.nodes["n1"], filepath.Join(t.TempDir(), "env")
@@ -94,7 +94,7 @@ func TestChildIsNotStoppedForStartThatMustFail(t *testing.T) {
 func TestBundleThatNoNodeCanUnpackIsRefused(t *testing.T) {
 	t.Parallel()
 	cache := machine.MountTmpfs(t, t.TempDir(), "size=20m")
-	c, ctx := newCluster(t, 1, 0, func(c *node.Config) { c.Exec.Uploads = cache }), bounded(t, await.Patience)
+	c, ctx := newCluster(t, 1, 0, func(c *node.Config) { c.Exec.Uploads = cache }), bounded(t, await.Timeout)
 	c.start("n1")
 	c.ready()
 	n := c.nodes["n1"]
@@ -106,7 +106,7 @@ func TestBundleThatNoNodeCanUnpackIsRefused(t *testing.T) {
 func TestResumeChecksPublishedPorts(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	t.Parallel()
-	c, ctx := newCluster(t, 1, 0, nil), bounded(t, await.Patience)
+	c, ctx := newCluster(t, 1, 0, nil), bounded(t, await.Timeout)
 	c.start("n1")
 	c.ready()
 	n, addr, spec := c.nodes["n1"], machine.Addrs(1)[0], appSpec(sup.ExecArgs{Command: "/bin/sleep", Args: []string{"1000"}})
@@ -130,7 +130,7 @@ func TestDrainKeepsChildWhoseSecretVariableIsForbiddenElsewhere(t *testing.T) {
 		if c.Name == "n1" {
 			c.Exec.DenyEnv = []string{"PASSWORD"}
 		}
-	}), bounded(t, await.Patience)
+	}), bounded(t, await.Timeout)
 	c.start("n1", "a1")
 	c.ready()
 	n, spec := c.nodes["n1"], appSpec(sup.ExecArgs{Command: "/bin/sleep", Args: []string{"1000"}})

@@ -69,7 +69,7 @@ func TestReaddedServerDoesNotRetire(t *testing.T) {
 	}
 	t.Parallel()
 	addrs := machine.Addrs(2)
-	ctx, cancel := context.WithTimeout(WithLeaderTimeout(t.Context(), await.Patience), 2*await.Patience)
+	ctx, cancel := context.WithTimeout(WithLeaderTimeout(t.Context(), await.Timeout), 2*await.Timeout)
 	defer cancel()
 	n := startAlone(ctx, t, addrs[0])
 	a, err := Start(ctx, Config{Name: "a1", DataDir: filepath.Join(t.TempDir(), "a1"), Servers: n.cfg.Servers, RPC: RPCConfig{Listen: addrs[1]}})

@@ -14,7 +14,7 @@ import (
 
 func TestStartingChildShowsWhy(t *testing.T) {
 	t.Parallel()
-	c, ctx := newCluster(t, 1, 1, withUploads(t)), bounded(t, 2*await.Patience)
+	c, ctx := newCluster(t, 1, 1, withUploads(t)), bounded(t, 2*await.Timeout)
 	c.start("n1")
 	c.ready()
 	n, ready := c.nodes["n1"], filepath.Join(t.TempDir(), "ready")
@@ -30,7 +30,7 @@ func TestStartingChildShowsWhy(t *testing.T) {
 	applied := make(chan error, 1)
 	command := sup.ExecArgs{Bundle: d, Command: "./app", Ready: &sup.Ready{Command: []string{"test", "-e", ready}}}
 	spec := sup.Spec{Name: "pool", Intensity: &sup.Intensity{MaxRestarts: 1000, Within: 1e8},
-		Children: []sup.ChildSpec{{ID: "app", Behavior: sup.ExecBehavior, Args: sup.Args(command), InitTimeout: new(sup.Duration(await.Patience))}}}
+		Children: []sup.ChildSpec{{ID: "app", Behavior: sup.ExecBehavior, Args: sup.Args(command), InitTimeout: new(sup.Duration(await.Timeout))}}}
 	go func() {
 		_, err := sup.Start(ctx, n, spec)
 		applied <- err

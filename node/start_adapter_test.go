@@ -26,7 +26,7 @@ func TestActorMonitorsChildrenOnOtherNodes(t *testing.T) {
 	})
 	c.start("n1", "n2", "n3")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	watcher := sup.ChildSpec{ID: "watcher", Behavior: "watcher", Selector: sup.OnNode("n1")}
 	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(greets("w2", `{}`, "n2"), watcher), ""); err != nil {
 		t.Fatal(err)

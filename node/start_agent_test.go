@@ -57,7 +57,7 @@ func greets(id, args string, pin sup.NodeName) sup.ChildSpec {
 func (c *cluster) child(id sup.ChildID) *sup.ChildInfo {
 	c.t.Helper()
 	for _, n := range c.nodes {
-		a, err := n.Read(bounded(c.t, await.Patience), node.Query{Kind: node.QueryChild, Supervisor: "pool", Child: id})
+		a, err := n.Read(bounded(c.t, await.Timeout), node.Query{Kind: node.QueryChild, Supervisor: "pool", Child: id})
 		if err != nil {
 			c.t.Fatal(err)
 		}
@@ -78,7 +78,7 @@ func TestGoBehaviorsAreChildren(t *testing.T) {
 	})
 	c.start("n1", "n2", "n3")
 	c.ready()
-	ctx := bounded(t, await.Patience)
+	ctx := bounded(t, await.Timeout)
 	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(greets("w1", `{"text": "hello"}`, "n1"), greets("w2", `{"text": "salut"}`, "n2")), ""); err != nil {
 		t.Fatal(err)
 	}

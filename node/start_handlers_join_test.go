@@ -43,7 +43,7 @@ func TestOlderServerIsNotAdded(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	addrs := machine.Addrs(2)
-	ctx, cancel := context.WithTimeout(context.Background(), await.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), await.Timeout)
 	defer cancel()
 	n := startAlone(ctx, t, addrs[0])
 	old, err := rpc.Open(rpc.Config{Node: "old", Listen: addrs[1], Logger: hclog.NewNullLogger()})
@@ -74,7 +74,7 @@ func TestOlderServerIsNotAdded(t *testing.T) {
 func TestReplacementIsInvitedAfterStateListsIt(t *testing.T) {
 	t.Parallel()
 	addrs := machine.Addrs(2)
-	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), await.Timeout)
 	defer cancel()
 	n := startAlone(ctx, t, addrs[0])
 	s := n.server()

@@ -83,7 +83,7 @@ func FuzzWhatAPortIsTold(f *testing.F) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		if err := c.SetDeadline(time.Now().Add(await.Patience)); err != nil {
+		if err := c.SetDeadline(time.Now().Add(await.Timeout)); err != nil {
 			t.Fatal(err)
 		}
 		_, _ = c.Write(told) // it may be closed by then

@@ -32,7 +32,7 @@ func sendRaw(t *testing.T, p *rpc.Port, b []byte) []byte {
 	if _, err := c.Write(b); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.SetReadDeadline(time.Now().Add(await.Patience)); err != nil {
+	if err := c.SetReadDeadline(time.Now().Add(await.Timeout)); err != nil {
 		t.Fatal(err)
 	}
 	answer, err := io.ReadAll(c)
@@ -129,7 +129,7 @@ func TestJunkIsClosedWithOneWarningAndDisturbsNothing(t *testing.T) {
 		if m.Hello == nil || m.Hello.Node != "n2" {
 			t.Errorf("the concurrent stream received %+v", m)
 		}
-	case <-time.After(await.Patience):
+	case <-time.After(await.Timeout):
 		t.Fatal("the concurrent stream stalled")
 	}
 	mustEcho(t, q, p)
@@ -213,7 +213,7 @@ func TestGreetingAllowsUnknownFields(t *testing.T) {
 	if _, err := c.Write(hello(1, map[int]any{1: 3, 4: "n2", 5: "n1", 99: "of the future"})); err != nil {
 		t.Fatal(err)
 	}
-	_ = c.SetReadDeadline(time.Now().Add(await.Patience))
+	_ = c.SetReadDeadline(time.Now().Add(await.Timeout))
 	head := make([]byte, 9)
 	if _, err := io.ReadFull(c, head); err != nil {
 		t.Fatal(err)

@@ -188,7 +188,7 @@ func TestNonServerCannotOpenRaft(t *testing.T) {
 		return // refused at once
 	}
 	defer c.Close()
-	if err := c.SetReadDeadline(time.Now().Add(await.Patience)); err != nil {
+	if err := c.SetReadDeadline(time.Now().Add(await.Timeout)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {

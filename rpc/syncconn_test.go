@@ -193,7 +193,7 @@ func TestStalledPeerIsDisconnected(t *testing.T) {
 	select {
 	case err := <-served:
 		t.Log(err)
-	case <-time.After(await.Patience):
+	case <-time.After(await.Timeout):
 		t.Fatal("the leader waits forever for an agent that reads nothing")
 	}
 }
@@ -264,7 +264,7 @@ func TestClosingStreamWakesItsReader(t *testing.T) {
 			if !errors.Is(err, rpc.ErrClosed) && err != io.EOF {
 				t.Errorf("%v", err)
 			}
-		case <-time.After(await.Patience):
+		case <-time.After(await.Timeout):
 			t.Fatal("a reader is still blocked")
 		}
 	}

@@ -27,7 +27,7 @@ func TestFollowSkipsDroppedEvents(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), await.Timeout)
 	events := make(chan sup.Event)
 	go func() {
 		defer close(events)

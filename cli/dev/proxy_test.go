@@ -59,7 +59,7 @@ func TestProxyForwardsPartitionsAndRefuses(t *testing.T) {
 	}
 	hear := func(text string) {
 		t.Helper()
-		_ = c.SetReadDeadline(time.Now().Add(await.Patience))
+		_ = c.SetReadDeadline(time.Now().Add(await.Timeout))
 		if got, err := answers.ReadString('\n'); err != nil || got != text+"\n" {
 			t.Fatalf("heard %q (%v), want %q", got, err, text)
 		}

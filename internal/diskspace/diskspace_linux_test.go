@@ -36,7 +36,7 @@ func TestInodesAreReserved(t *testing.T) {
 func TestWatchReportsWorkThatTakesTheReserve(t *testing.T) {
 	for name, finish := range map[string]func(context.Context){"ends at once": func(context.Context) {}, "goes on": func(ctx context.Context) { <-ctx.Done() }} {
 		dirs := []string{t.TempDir(), machine.MountTmpfs(t, t.TempDir(), "size=100k")}
-		ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+		ctx, cancel := context.WithTimeout(t.Context(), await.Timeout)
 		defer cancel()
 		err := Watch(ctx, dirs, func(ctx context.Context) error {
 			defer finish(ctx)

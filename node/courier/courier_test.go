@@ -196,7 +196,7 @@ func pairOf(t testing.TB, oldA, oldB bool) (a, b *host) {
 }
 
 func bounded(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), await.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), await.Timeout)
 	t.Cleanup(cancel)
 	return ctx
 }

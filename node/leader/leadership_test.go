@@ -308,7 +308,7 @@ func request(key string, c fsm.Command) fsm.Command {
 
 func (r *driverRig) ask(key string, c fsm.Command) fsm.Result {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), await.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), await.Timeout)
 	defer cancel()
 	res, err := r.Ask(ctx, request(key, c))
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Patience is the timeout of every wait. It is generous enough for a heavily loaded machine.
-const Patience = 3 * time.Minute
+// Timeout limits every wait. It is generous enough for a heavily loaded machine.
+const Timeout = 3 * time.Minute
 
 // The polling interval doubles after each attempt.
 const (
@@ -33,7 +33,7 @@ var errNotYet = errors.New("condition is false")
 func Nil(t testing.TB, what string, try func() error) {
 	t.Helper()
 	pause := firstPause
-	for deadline := time.Now().Add(Patience); ; pause = min(2*pause, maxPause) {
+	for deadline := time.Now().Add(Timeout); ; pause = min(2*pause, maxPause) {
 		err := try()
 		if err == nil {
 			return

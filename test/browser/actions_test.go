@@ -81,7 +81,7 @@ func singleAt(t *testing.T, at, supervisor string, tokens ...admin.Token) (url s
 	t.Helper()
 	needBrowser(t)
 	addr, log := machine.Addr(), hclog.NewNullLogger()
-	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), await.Timeout)
 	defer cancel()
 	n, err := node.Start(ctx, node.Config{Name: "n1", DataDir: t.TempDir(), Servers: []node.Server{{Name: "n1", Addr: addr}}, Version: "test", RPC: node.RPCConfig{Listen: addr}})
 	if err != nil {

@@ -59,7 +59,7 @@ func (c *testCluster) page(node string) string { return "http://" + c.Node(node)
 // ask makes a request that must succeed; body is JSON.
 func (c *testCluster) ask(method, path, body string) {
 	c.Helper()
-	ctx, cancel := context.WithTimeout(c.Context(), await.Patience)
+	ctx, cancel := context.WithTimeout(c.Context(), await.Timeout)
 	defer cancel()
 	var sent any
 	if body != "" {

@@ -22,7 +22,7 @@ func (c *testCluster) upload(script string) string {
 	w.WriteHeader(&tar.Header{Name: "run", Mode: 0o755, Size: int64(len(script))})
 	w.Write([]byte(script))
 	w.Close()
-	ctx, cancel := context.WithTimeout(c.Context(), await.Patience)
+	ctx, cancel := context.WithTimeout(c.Context(), await.Timeout)
 	defer cancel()
 	var stored struct{ Digest string }
 	if _, err := c.API.Do(ctx, "POST", "/v1/bundles", nil, archive.Bytes(), &stored, ""); err != nil {

@@ -92,7 +92,7 @@ func open(t *testing.T, url string) *tab {
 
 func (b *tab) do(steps ...chromedp.Action[chromedp.Void]) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, await.Patience)
+	ctx, cancel := context.WithTimeout(b.ctx, await.Timeout)
 	defer cancel()
 	if err := chromedp.Do(ctx, steps...); err != nil {
 		b.t.Fatal(err)
@@ -127,9 +127,9 @@ func (b *tab) theme(name string) {
 // until waits until an expression holds.
 func (b *tab) until(what, expression string) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, await.Patience)
+	ctx, cancel := context.WithTimeout(b.ctx, await.Timeout)
 	defer cancel()
-	if _, err := chromedp.Run(ctx, chromedp.Poll[chromedp.Void](expression, chromedp.WithPollingTimeout(await.Patience))); err != nil {
+	if _, err := chromedp.Run(ctx, chromedp.Poll[chromedp.Void](expression, chromedp.WithPollingTimeout(await.Timeout))); err != nil {
 		b.t.Fatalf("timed out waiting for: %s (%v)", what, err)
 	}
 }
@@ -176,7 +176,7 @@ func (b *tab) keys(text string) {
 // eval evaluates an expression, awaiting it if it is a promise.
 func eval[T any](b *tab, expression string) T {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, await.Patience)
+	ctx, cancel := context.WithTimeout(b.ctx, await.Timeout)
 	defer cancel()
 	v, err := chromedp.Run(ctx, chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
 	if err != nil {

@@ -39,9 +39,9 @@ const (
 	routeAddr = "127.0.0.1:8080"
 	// stagger spreads the rows, so that Podman does not start all their containers at once.
 	stagger = 3 * time.Second
-	// applyPatience is how long the user waits for an apply after the app's last start. It exceeds the two
+	// applyTimeout is how long the user waits for an apply after the app's last start. It exceeds the two
 	// minutes for a port.
-	applyPatience = 160 * time.Second
+	applyTimeout = 160 * time.Second
 )
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
@@ -220,7 +220,7 @@ func (r *row) crash() string {
 		return "a replica hangs"
 	default:
 		_, _ = r.request(r.hosts.Context(), http.MethodPost, "/crash") // it gets no answer
-		for end := time.Now().Add(await.Patience); time.Now().Before(end); time.Sleep(pollInterval) {
+		for end := time.Now().Add(await.Timeout); time.Now().Before(end); time.Sleep(pollInterval) {
 			if lastStart(r.processes()).After(lastStart(before)) {
 				return "restarted"
 			}
@@ -245,13 +245,13 @@ func (r *row) apply(webImage, workerImage string) string {
 }
 
 func (r *row) runApply(args ...string) (status, out string) {
-	ctx, giveUp := context.WithTimeout(r.hosts.Context(), 2*applyPatience)
+	ctx, giveUp := context.WithTimeout(r.hosts.Context(), 2*applyTimeout)
 	var user sync.WaitGroup
 	defer user.Wait()
 	defer giveUp()
 	user.Go(func() {
 		for began := time.Now(); poll.Sleep(ctx, pollInterval); {
-			if min(time.Since(began), time.Since(lastStart(r.processes()))) > applyPatience {
+			if min(time.Since(began), time.Since(lastStart(r.processes()))) > applyTimeout {
 				giveUp()
 			}
 		}

@@ -26,8 +26,8 @@ import (
 
 const (
 	pollInterval = time.Second
-	// visitorPatience exceeds the queue of the overloaded app twice, as a request may be repeated.
-	visitorPatience = 20 * time.Second
+	// visitorTimeout exceeds the queue of the overloaded app twice, as a request may be repeated.
+	visitorTimeout = 20 * time.Second
 	// recoveryTime is how long after its last start an app counts as stuck. The longest migration and the watch for
 	// crashes that follows it take 65 s.
 	recoveryTime = 100 * time.Second
@@ -93,7 +93,7 @@ func distinct(versions []string) string {
 
 // awaitRecovery waits until the app works or is stuck, and returns the versions of some pages.
 func (o *observation) awaitRecovery(ctx context.Context) []string {
-	for end := time.Now().Add(await.Patience); ; time.Sleep(pollInterval) {
+	for end := time.Now().Add(await.Timeout); ; time.Sleep(pollInterval) {
 		processes := o.processes()
 		waited := min(time.Since(o.began), time.Since(lastStart(processes)))
 		settled, exists := o.isSettled()
@@ -150,7 +150,7 @@ func (r *row) newRequest(ctx context.Context, method, path string) *http.Request
 }
 
 func (r *row) request(ctx context.Context, method, path string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, visitorPatience)
+	ctx, cancel := context.WithTimeout(ctx, visitorTimeout)
 	defer cancel()
 	res, err := client.Do(r.newRequest(ctx, method, path))
 	if err != nil {

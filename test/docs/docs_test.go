@@ -22,8 +22,8 @@ func TestMain(m *testing.M) {
 	os.Exit(machine.Run(m))
 }
 
-// patience limits the run time of a page.
-const patience = 12 * time.Minute
+// pageTimeout limits the run time of a page.
+const pageTimeout = 12 * time.Minute
 
 // verbatimPages run as they are written, with the actions in testdata/pages.
 var verbatimPages = []string{"start/getting-started.md", "guides/files.md", "guides/schedules.md", "guides/secrets.md", "guides/deployments.md", "guides/http-api.md"}
@@ -57,7 +57,7 @@ func build(t *testing.T) string {
 // no process outlives it.
 func shell(t *testing.T, bin, dir, script string) (printed string, err error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), pageTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "unshare", append(unshareArgs(t), "bash", "-c", "ip link set lo up\n"+read(t, "testdata/functions.sh")+script)...)
 	cmd.Dir = dir

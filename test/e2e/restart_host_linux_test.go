@@ -176,7 +176,7 @@ children:
 
 // try sends a request on a new connection.
 func (w *web) try(path string) (string, error) {
-	client := http.Client{Timeout: await.Patience, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := http.Client{Timeout: await.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	answer, err := client.Get("http://" + w.published + path)
 	if err != nil {
 		return "", err

@@ -256,7 +256,7 @@ func TestServiceManagerSeesAReload(t *testing.T) {
 			select {
 			case state := <-states:
 				all += state + "\n"
-			case <-time.After(await.Patience):
+			case <-time.After(await.Timeout):
 				t.Fatalf("the node is not ready after\n%s", all)
 			}
 		}

@@ -54,7 +54,7 @@ func (w *web) pooled() (conn net.Conn, query func()) {
 	w.t.Cleanup(func() { conn.Close() })
 	query = func() {
 		w.t.Helper()
-		conn.SetDeadline(time.Now().Add(await.Patience))
+		conn.SetDeadline(time.Now().Add(await.Timeout))
 		fmt.Fprint(conn, "GET / HTTP/1.1\r\nHost: web\r\n\r\n")
 		answer, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil {

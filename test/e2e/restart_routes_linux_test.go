@@ -31,7 +31,7 @@ func keepAliveClient(ctx context.Context, addr string, config *tls.Config, answe
 			return err
 		}
 		for answers, open := bufio.NewReader(conn), true; open && ctx.Err() == nil; {
-			conn.SetDeadline(time.Now().Add(await.Patience))
+			conn.SetDeadline(time.Now().Add(await.Timeout))
 			io.WriteString(conn, "POST /slow HTTP/1.1\r\nHost: shop.test\r\nContent-Length: 2\r\n\r\n{}")
 			res, err := http.ReadResponse(answers, nil)
 			if err != nil {

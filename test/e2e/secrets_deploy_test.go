@@ -114,7 +114,7 @@ func (h *isolatedHosts) awaitWeb(version, password string) string {
 
 // readEverything requests every documented GET route of a host.
 func (h *isolatedHosts) readEverything(addr string) {
-	client := http.Client{Timeout: await.Patience}
+	client := http.Client{Timeout: await.Timeout}
 	defer client.CloseIdleConnections()
 	get := func(path string) []byte {
 		response := must(client.Get("http://" + addr + path))

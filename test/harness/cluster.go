@@ -68,7 +68,7 @@ func New(t testing.TB, cfg Config) *Cluster {
 	}
 	nodes, err := cluster.New(Defaults(cfg))
 	expect.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), scriptTimeout)
 	c := &Cluster{Cluster: nodes, API: nodes.Client(), Ctx: ctx}
 	c.Shell = NewShell(t, c.Dir, c.runningEnv)
 	t.Cleanup(func() {
@@ -120,7 +120,7 @@ func (c *Cluster) StartNodes(names ...string) {
 // AwaitReady waits until the named nodes, or by default all nodes, are ready.
 func (c *Cluster) AwaitReady(names ...string) {
 	c.Helper()
-	ctx, cancel := context.WithTimeout(c.Context(), await.Patience)
+	ctx, cancel := context.WithTimeout(c.Context(), await.Timeout)
 	defer cancel()
 	c.Must(c.Ready(ctx, names...))
 }
@@ -145,7 +145,7 @@ func (c *Cluster) Kill(names ...string) {
 func (c *Cluster) Terminate(name string) {
 	c.Helper()
 	c.Must(c.Node(name).Term())
-	ctx, cancel := context.WithTimeout(c.Context(), await.Patience)
+	ctx, cancel := context.WithTimeout(c.Context(), await.Timeout)
 	defer cancel()
 	if status, err := c.Node(name).Wait(ctx); status != 0 || err != nil {
 		c.Fatalf("%s exited with status %d: %v", name, status, err)

@@ -17,8 +17,8 @@ import (
 	"github.com/supnode/supnode/test/expect"
 )
 
-// patience limits a script, and the calls that a test makes to its cluster.
-const patience = 3 * await.Patience
+// scriptTimeout limits a script, and the calls that a test makes to its cluster.
+const scriptTimeout = 3 * await.Timeout
 
 // A Shell runs sh scripts for a test. A script stops at its first failing command. In a script,
 // the function supnode runs the program $BINARY.
@@ -77,7 +77,7 @@ func (s *Shell) CLI(args ...string) string {
 }
 
 func (s *Shell) sh(script string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience) // also usable during cleanup
+	ctx, cancel := context.WithTimeout(context.Background(), scriptTimeout) // also usable during cleanup
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "sh", append([]string{"-ec", `supnode() { "$BINARY" "$@"; }; ` + script, "sh"}, args...)...)
 	cmd.Dir = s.dir
@@ -141,7 +141,7 @@ func Lacks(text string, words ...string) error {
 	return nil
 }
 
-var client = http.Client{Timeout: await.Patience / 3, Transport: &http.Transport{DisableKeepAlives: true}}
+var client = http.Client{Timeout: await.Timeout / 3, Transport: &http.Transport{DisableKeepAlives: true}}
 
 // Get requests "HOST:PORT/PATH" on a new connection and returns the body. A status other than 200
 // is an error.

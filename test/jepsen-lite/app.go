@@ -12,7 +12,7 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/app/judge"
 )
 
-// maxHold keeps a fault shorter than the operator's patience with a command.
+// maxHold keeps a fault shorter than the timeout of the operator's commands.
 const maxHold = 4 * time.Minute
 
 // chooseApp completes the options of the workloads app and compose.

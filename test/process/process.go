@@ -93,7 +93,7 @@ func (p *Process) Ends() int {
 	p.t.Helper()
 	select {
 	case <-p.done:
-	case <-time.After(await.Patience):
+	case <-time.After(await.Timeout):
 		_ = p.cmd.Process.Signal(syscall.SIGQUIT) // dumps its goroutines
 		select {
 		case <-p.done:

@@ -13,20 +13,20 @@ import (
 // Followers can lag, a deposed leader may not know it, and its last proposals may or may not
 // commit.
 type raftLog struct {
-	w          *World
-	epoch      int // of the log: +1 at every restore from a backup
-	index      uint64
-	entries    []logEntry // committed, since the newest restore
-	snaps      []backup   // of every epoch, oldest first; the last may be one of this epoch's
-	term       uint64
-	lastLeader *leadership // the last leader that had a majority
-	tails      [][]*proposal
-	reps       []*replica
-	good       int64 // true time at which that leader last had a majority
-	patient    int64 // how long until the next election
-	hashes     map[int]uint64
-	seen       int       // entries that some replica has applied
-	current    fsm.Lease // as of the newest committed settings
+	w               *World
+	epoch           int // of the log: +1 at every restore from a backup
+	index           uint64
+	entries         []logEntry // committed, since the newest restore
+	snaps           []backup   // of every epoch, oldest first; the last may be one of this epoch's
+	term            uint64
+	lastLeader      *leadership // the last leader that had a majority
+	tails           [][]*proposal
+	reps            []*replica
+	good            int64 // true time at which that leader last had a majority
+	electionTimeout int64 // how long until the next election
+	hashes          map[int]uint64
+	seen            int       // entries that some replica has applied
+	current         fsm.Lease // as of the newest committed settings
 
 	conf, founders []raft.Server // Raft's current and initial configurations; nil before the bootstrap
 	heard          []*host       // the servers that were available at the last change
@@ -64,7 +64,7 @@ const maxTails = 3
 
 func (r *raftLog) begin(w *World) {
 	r.w, r.hashes, r.current = w, map[int]uint64{}, w.plan.Settings.Lease()
-	r.patient = 150 * millisecond
+	r.electionTimeout = 150 * millisecond
 	w.every(20*millisecond, tagRaft, func() bool { r.watch(); return true })
 	w.every(250*millisecond, tagRaft, func() bool { r.reconcileServers(); return true })
 	w.every(500*millisecond, tagClient, func() bool { w.replaceAndUpgrade(); return true })
@@ -101,13 +101,13 @@ func (r *raftLog) watch() {
 	}
 	// Raft waits for its timeout, but servers that detect the leader's death often elect sooner.
 	hastened := r.lastLeader != nil && !r.lastLeader.deposed && r.lastLeader.p.dead && w.percent(20)
-	if w.now-r.good < r.patient && !hastened {
+	if w.now-r.good < r.electionTimeout && !hastened {
 		return
 	}
 	if r.electAny(nil) {
 		r.good = w.now
 	}
-	r.patient = w.between(r.lease().RaftTimeout(), r.lease().Election())
+	r.electionTimeout = w.between(r.lease().RaftTimeout(), r.lease().Election())
 }
 
 // electAny elects any eligible process other than not.

@@ -48,7 +48,7 @@ func testUpgradeUnderTraffic(t *testing.T, r cluster.Release) {
 	c.Via("n1").CLI("apply", manifest)
 
 	get := func(transport http.RoundTripper, addr string) error {
-		res, err := (&http.Client{Transport: transport, Timeout: await.Patience}).Get("http://" + addr)
+		res, err := (&http.Client{Transport: transport, Timeout: await.Timeout}).Get("http://" + addr)
 		if err != nil {
 			return err
 		}
@@ -110,7 +110,7 @@ type oneConnection struct {
 }
 
 func (c oneConnection) RoundTrip(r *http.Request) (*http.Response, error) {
-	if err := errors.Join(c.SetDeadline(time.Now().Add(await.Patience)), r.Write(c)); err != nil {
+	if err := errors.Join(c.SetDeadline(time.Now().Add(await.Timeout)), r.Write(c)); err != nil {
 		return nil, err
 	}
 	return http.ReadResponse(c.responses, r)

@@ -57,7 +57,7 @@ func buildReleased(t *testing.T, r cluster.Release) string {
 
 // deadline limits the rest of a test. Call it after all builds.
 func deadline(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*await.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*await.Timeout)
 	t.Cleanup(cancel)
 	return ctx
 }

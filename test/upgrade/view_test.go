@@ -105,7 +105,7 @@ func visit(addr, host string) error {
 	}
 	req.Host = host
 	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{ServerName: host, InsecureSkipVerify: true}}
-	res, err := (&http.Client{Transport: transport, Timeout: await.Patience}).Do(req)
+	res, err := (&http.Client{Transport: transport, Timeout: await.Timeout}).Do(req)
 	if err != nil {
 		return err
 	}

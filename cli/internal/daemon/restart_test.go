@@ -62,7 +62,7 @@ func TestCanceledRestartRunsTheTaskAgainUnlessItHadFinished(t *testing.T) {
 	close(finish)
 	<-task.done
 	task.pause(t.Context())()
-	task.end(await.Patience, nil, hclog.NewNullLogger())
+	task.end(await.Timeout, nil, hclog.NewNullLogger())
 	if len(runs) != 2 || len(task.failed) != 0 {
 		t.Errorf("the task ran %d times and failed %d times", len(runs), len(task.failed))
 	}

@@ -122,7 +122,7 @@ func startRestarting(t *testing.T) *restarting {
 		if t.Failed() {
 			t.Log(r.Said())
 		}
-		if err := lockGone(r.dir+"/guardian.lock", await.Patience); err != nil {
+		if err := lockGone(r.dir+"/guardian.lock", await.Timeout); err != nil {
 			t.Error(err)
 		}
 		// The guardian counts as a leftover while it exits, because its command line is gone.

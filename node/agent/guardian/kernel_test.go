@@ -55,7 +55,7 @@ func TestKernelWithoutPidfdsAndCloseRange(t *testing.T) {
 		t.Errorf("the command inherited descriptors from the guardian:\n%s", text)
 	}
 	l.kill()
-	if err := lockGone(dir+"/guardian.lock", await.Patience); err != nil {
+	if err := lockGone(dir+"/guardian.lock", await.Timeout); err != nil {
 		t.Fatal(err)
 	}
 	if alive(pids[0]) || alive(pids[1]) {

@@ -74,7 +74,7 @@ func capable(t *testing.T, dir string) string {
 // runSuccessor kills the leftovers of a previous run, as a starting node does.
 func runSuccessor(argument string) {
 	dir, id, _ := strings.Cut(argument, " ")
-	ctx, cancel := context.WithTimeout(context.Background(), await.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), await.Timeout)
 	defer cancel()
 	killed, err := KillLeftovers(ctx, id, FormerNodes(dir)...)
 	fmt.Print(killed, " ", err)

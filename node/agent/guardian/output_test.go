@@ -83,7 +83,7 @@ func TestEndlessOutputDoesNotDelayExit(t *testing.T) {
 	o.finish()
 	select {
 	case <-o.ended:
-	case <-time.After(await.Patience):
+	case <-time.After(await.Timeout):
 		t.Error("the pump still reads the pipe of an exited command")
 	}
 }

@@ -80,7 +80,7 @@ func startServers(t *testing.T, leader func(server sup.NodeName) sup.NodeName, a
 func TestStaggeredAgentDialsOnlyTheSuccessor(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), await.Timeout)
 	defer cancel()
 	var replaced atomic.Bool
 	servers, _ := startServers(t, func(server sup.NodeName) sup.NodeName {
@@ -98,7 +98,7 @@ func TestStaggeredAgentDialsOnlyTheSuccessor(t *testing.T) {
 	}})
 	// A grant is overdue after a second. The successor then has 5 s to answer. The stagger outlasts
 	// the test, so it must not delay the first check of a new stream.
-	terms := fsm.Lease{TTL: int64(20 * time.Second), H: int64(2 * await.Patience)}
+	terms := fsm.Lease{TTL: int64(20 * time.Second), H: int64(2 * await.Timeout)}
 	client := peers.NewClient("a1", port, peers.NewBook(servers, nil), terms)
 	client.Stagger.Store(terms.H)
 	r := New(agentRole{}, client, nil, hclog.NewNullLogger())
@@ -128,7 +128,7 @@ func TestStaggeredAgentDialsOnlyTheSuccessor(t *testing.T) {
 // A new stream would restart the wait for the first grant.
 func TestStaggeredAgentKeepsRelayWhileGrantIsLate(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), await.Timeout)
 	defer cancel()
 	var asked atomic.Int32
 	servers, relaying := startServers(t, func(sup.NodeName) sup.NodeName { return "n1" }, func() {
@@ -256,7 +256,7 @@ func TestOldestLeasesReconnectFirst(t *testing.T) {
 // A thousand agents that each dial every server keep the new leader from answering.
 func TestStaggeredAgentAsksForSuccessorOfExitedLeader(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), await.Timeout)
 	defer cancel()
 	var replaced atomic.Bool
 	servers, _ := startServers(t, func(sup.NodeName) sup.NodeName {
@@ -280,7 +280,7 @@ func TestStaggeredAgentAsksForSuccessorOfExitedLeader(t *testing.T) {
 	r.stream.Store(r.newStream(ctx, first))
 	first.Close()
 	replaced.Store(true)
-	client.Stagger.Store(int64(4 * await.Patience)) // neither the question nor the first dial times out
+	client.Stagger.Store(int64(4 * await.Timeout)) // neither the question nor the first dial times out
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()

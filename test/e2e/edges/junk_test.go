@@ -25,7 +25,7 @@ import (
 // awaitClose waits for the peer to close a connection, and returns the data that it sent.
 func awaitClose(t *testing.T, what string, c net.Conn) []byte {
 	t.Helper()
-	if err := c.SetReadDeadline(time.Now().Add(await.Patience)); err != nil {
+	if err := c.SetReadDeadline(time.Now().Add(await.Timeout)); err != nil {
 		t.Fatal(err)
 	}
 	output, err := io.ReadAll(io.LimitReader(c, 1<<20))

@@ -58,7 +58,7 @@ func TestDeployShowsProgressOnATerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 	var shown []byte
-	_ = screen.SetReadDeadline(time.Now().Add(await.Patience))
+	_ = screen.SetReadDeadline(time.Now().Add(await.Timeout))
 	for buffer := make([]byte, 4096); !strings.Contains(string(shown), "is unpacked on 1 node"); {
 		n, err := screen.Read(buffer)
 		if shown = append(shown, buffer[:n]...); err != nil {

@@ -51,7 +51,7 @@ func run(m *testing.M) (code int) {
 // supnode runs the binary to completion.
 func supnode(t *testing.T, args ...string) (status int, stdout, stderr string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), await.Timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, args...)
 	var out, complaints bytes.Buffer
@@ -137,7 +137,7 @@ func put(t *testing.T, file, text string) {
 
 // within returns a context with the standard test timeout.
 func within(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), await.Patience) // also usable during cleanup
+	ctx, cancel := context.WithTimeout(context.Background(), await.Timeout) // also usable during cleanup
 	t.Cleanup(cancel)
 	return ctx
 }

@@ -31,7 +31,7 @@ type testCluster struct {
 
 // start starts the nodes and the supervisor steady.
 func (w *testCluster) start() error {
-	ctx, cancel := context.WithTimeout(context.Background(), await.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), await.Timeout)
 	defer cancel()
 	if err := w.Start(ctx); err != nil {
 		return errors.Join(err, w.tails())
@@ -200,7 +200,7 @@ func closeSharedCluster() error {
 	if shared == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), await.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), await.Timeout)
 	defer cancel()
 	errs := []error{shared.Stop(ctx)}
 	trouble, err := shared.Trouble()

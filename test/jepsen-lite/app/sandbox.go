@@ -195,7 +195,7 @@ func runSandbox() error {
 
 // shell runs a script until its first failing command, and returns its output.
 func shell(ctx context.Context, script string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "bash", append([]string{"-ec", script, "bash"}, args...)...)
 	cmd.WaitDelay = time.Second

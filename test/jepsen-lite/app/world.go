@@ -12,8 +12,8 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/app/judge"
 )
 
-// patience limits a command, and the attempts to repeat it.
-const patience = 8 * time.Minute
+// commandTimeout limits a command, and the attempts to repeat it.
+const commandTimeout = 8 * time.Minute
 
 // A world is the state of a run inside its sandbox.
 type world struct {
@@ -89,8 +89,8 @@ func (w *world) sleep(d time.Duration) bool {
 	}
 }
 
-// retry calls f until it succeeds or the patience is used up.
-func (w *world) retry(f func() error) error { return w.retryFor(patience, f) }
+// retry calls f until it succeeds or commandTimeout has passed.
+func (w *world) retry(f func() error) error { return w.retryFor(commandTimeout, f) }
 
 func (w *world) retryFor(limit time.Duration, f func() error) error {
 	for start := w.now(); ; {

@@ -93,7 +93,7 @@ func (c conn) sendLine(line string) {
 // expectLine waits for a line.
 func (c conn) expectLine(want string) {
 	c.t.Helper()
-	c.SetReadDeadline(time.Now().Add(await.Patience))
+	c.SetReadDeadline(time.Now().Add(await.Timeout))
 	got, err := c.ReadString('\n')
 	if err != nil || strings.TrimSpace(got) != want {
 		c.t.Fatalf("read %q, %v; want %q", got, err, want)
@@ -120,7 +120,7 @@ func TestLinksPassBothWays(t *testing.T) {
 		t.Error("the connection is counted on the wrong link")
 	}
 	c.Conn.(*net.TCPConn).CloseWrite()
-	c.SetReadDeadline(time.Now().Add(await.Patience))
+	c.SetReadDeadline(time.Now().Add(await.Timeout))
 	if _, err := c.ReadByte(); err != io.EOF {
 		t.Error("EOF was not forwarded:", err)
 	}
@@ -236,14 +236,14 @@ func TestResetAndRefuse(t *testing.T) {
 	if err := n.Set("a", "b", faultproxy.Reset); err != nil {
 		t.Fatal(err)
 	}
-	c.SetReadDeadline(time.Now().Add(await.Patience))
+	c.SetReadDeadline(time.Now().Add(await.Timeout))
 	if _, err := c.ReadByte(); !errors.Is(err, syscall.ECONNRESET) {
 		t.Error("the connection was not reset:", err)
 	}
 	fresh, err := net.Dial("tcp", n.Addr("a", "b")) // the reset may come before connect has returned
 	if err == nil {
 		defer fresh.Close()
-		fresh.SetReadDeadline(time.Now().Add(await.Patience))
+		fresh.SetReadDeadline(time.Now().Add(await.Timeout))
 		_, err = fresh.Read(make([]byte, 1))
 	}
 	if !errors.Is(err, syscall.ECONNRESET) {
@@ -274,7 +274,7 @@ func TestCutDelaysPeerClose(t *testing.T) {
 	if err := n.Join(); err != nil {
 		t.Fatal(err)
 	}
-	c.SetReadDeadline(time.Now().Add(await.Patience))
+	c.SetReadDeadline(time.Now().Add(await.Timeout))
 	if _, err := c.ReadByte(); err == nil {
 		t.Error("the connection is still open after the link was restored")
 	} else if ne := net.Error(nil); errors.As(err, &ne) && ne.Timeout() {

@@ -101,7 +101,7 @@ func TestFuturesEndWithRaft(t *testing.T) {
 		t.Fatal(err)
 	}
 	close(stopped)
-	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), await.Timeout)
 	defer cancel()
 	for _, one := range all {
 		if _, err := one.Committed(ctx); err != nil && !errors.Is(err, raft.ErrRaftShutdown) {

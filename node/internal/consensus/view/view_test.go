@@ -240,7 +240,7 @@ func openPort(t *testing.T, name sup.NodeName) *rpc.Port {
 
 func TestStaggeredAgentPausesBetweenCalls(t *testing.T) {
 	const stagger = 5 * time.Millisecond
-	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), await.Timeout)
 	defer cancel()
 	server, calls := openPort(t, "n1"), make(chan time.Time, 4)
 	server.Handle(Method, func(context.Context, sup.NodeName, []byte) (any, error) {

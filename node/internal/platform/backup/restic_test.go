@@ -61,7 +61,7 @@ func TestStalledResticIsEnded(t *testing.T) {
 
 func TestResticThatHangsAfterFailedWriteIsEnded(t *testing.T) {
 	r, _ := fakeRestic(t, `echo 'Save(<data/831c7024aa>) failed: no space left on device' >&2; exec sleep 1000`)
-	if err := r.do(t.Context(), await.Patience, "backup"); !printed(err, "no space left") || !strings.Contains(err.Error(), "cannot write") {
+	if err := r.do(t.Context(), await.Timeout, "backup"); !printed(err, "no space left") || !strings.Contains(err.Error(), "cannot write") {
 		t.Errorf("got %v", err)
 	}
 }

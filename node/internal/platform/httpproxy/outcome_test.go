@@ -25,7 +25,7 @@ func (r *rig) outcome() string {
 	select {
 	case o := <-r.outcomes:
 		return fmt.Sprintf("%d failed=%t %s %s %s: %s", o.Status, o.Failed, o.Client, o.Route, o.Replica, o.Cause)
-	case <-time.After(await.Patience):
+	case <-time.After(await.Timeout):
 		return "nothing was recorded"
 	}
 }

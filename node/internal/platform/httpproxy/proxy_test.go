@@ -98,7 +98,7 @@ func start(t *testing.T, replicas int, app http.HandlerFunc, configure ...func(*
 				Admit: r.admit})
 		})
 	}
-	r.client = &http.Client{Timeout: await.Patience, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	r.client = &http.Client{Timeout: await.Timeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 			DialContext: func(_ context.Context, _, addr string) (net.Conn, error) {
 				if strings.HasSuffix(addr, ":443") {
@@ -137,7 +137,7 @@ func (r *rig) dial() (net.Conn, *bufio.Reader) {
 		r.t.Fatal(err)
 	}
 	r.t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(await.Patience))
+	conn.SetDeadline(time.Now().Add(await.Timeout))
 	return conn, bufio.NewReader(conn)
 }
 

@@ -70,7 +70,7 @@ func TestLookupsContinueWhileTheNodeRestartsOrDrains(t *testing.T) {
 	defer n.Listen(Listener{Kind: KindDNSOverTCP, Name: hosts}, tcp.(Socket))()
 	lookUp := func(when string) {
 		for _, addr := range []net.Addr{udp.LocalAddr(), tcp.Addr()} {
-			client := dns.Client{Net: addr.Network(), Timeout: await.Patience}
+			client := dns.Client{Net: addr.Network(), Timeout: await.Timeout}
 			reply, _, err := client.Exchange(new(dns.Msg).SetQuestion("db.", dns.TypeA), addr.String())
 			if err != nil || len(reply.Answer) != 1 {
 				t.Fatalf("%s, over %s: got %v, %v", when, client.Net, reply, err)

@@ -100,7 +100,7 @@ func startPair(t *testing.T, configure ...func(*rpc.Config)) (front, back *testN
 	}
 	ca := must(rpc.NewCA(t.TempDir(), 0))
 	start := func(name sup.NodeName) *testNode {
-		cfg := rpc.Config{Node: name, Listen: "127.0.0.1:0", TLS: new(must(ca.IssueNode(t.TempDir(), name, nil, 0))), HandshakeTimeout: await.Patience}
+		cfg := rpc.Config{Node: name, Listen: "127.0.0.1:0", TLS: new(must(ca.IssueNode(t.TempDir(), name, nil, 0))), HandshakeTimeout: await.Timeout}
 		for _, f := range configure {
 			f(&cfg)
 		}
@@ -130,7 +130,7 @@ func dial(t *testing.T, addr string) net.Conn {
 }
 
 func ping(conn net.Conn) error {
-	conn.SetDeadline(time.Now().Add(await.Patience))
+	conn.SetDeadline(time.Now().Add(await.Timeout))
 	if _, err := conn.Write([]byte("ping")); err != nil {
 		return err
 	}
@@ -155,7 +155,7 @@ func expectOpen(t *testing.T, conn net.Conn) {
 
 func expectCut(t *testing.T, conn net.Conn) {
 	t.Helper()
-	conn.SetDeadline(time.Now().Add(await.Patience))
+	conn.SetDeadline(time.Now().Add(await.Timeout))
 	if _, err := conn.Read(make([]byte, 1)); err == nil || err == io.EOF || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("got %v, want a reset", err)
 	}

@@ -40,7 +40,7 @@ func TestNodeOfAReplicaClosesItsWebSockets(t *testing.T) {
 	}
 	back.closeWebSockets()
 	for i, conn := range clients {
-		conn.SetDeadline(time.Now().Add(await.Patience))
+		conn.SetDeadline(time.Now().Add(await.Timeout))
 		if _, err := conn.Read(make([]byte, 1)); err != io.EOF {
 			t.Errorf("client %d got %v", i, err)
 		}

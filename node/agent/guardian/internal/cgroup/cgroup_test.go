@@ -96,7 +96,7 @@ func TestLeftoverCgroupsAreCleared(t *testing.T) {
 		if err == nil || err.Error() != "signal: killed" {
 			t.Error(err)
 		}
-	case <-time.After(await.Patience):
+	case <-time.After(await.Timeout):
 		t.Error("the leftover process survived")
 		c.Process.Kill()
 		<-ended
@@ -195,7 +195,7 @@ func TestEndRemovesWhatCommandsCreate(t *testing.T) {
 			if out, err := setup.CombinedOutput(); err != nil {
 				t.Fatalf("%s: %v", out, err)
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+			ctx, cancel := context.WithTimeout(t.Context(), await.Timeout)
 			defer cancel()
 			asNobody(func() { c.End(ctx.Done()) })
 			if _, err := os.Stat(c.dir); !errors.Is(err, os.ErrNotExist) {
@@ -236,7 +236,7 @@ func TestSlowKillIsLogged(t *testing.T) {
 	if err := os.WriteFile(c.dir+"/cgroup.events", []byte("populated 1\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), await.Timeout)
 	go func() {
 		c.Kill(ctx.Done())
 		output.Close()
