@@ -21,7 +21,11 @@ const (
 	envGuest = "SUPNODE_TEST_IN_GUEST"
 )
 
-var guestRun = flag.String("guest.run", "", "run only the guest's tests that match this regular expression")
+var (
+	guestRun = flag.String("guest.run", "", "run only the guest's tests that match this regular expression")
+	// Inside some virtual machines, KVM starts the guest and then pauses it for good, so it is not the default.
+	accelerator = flag.String("guest.accel", "tcg", "QEMU's accelerator; kvm is faster where it works")
+)
 
 func TestInGuest(t *testing.T) {
 	image := os.Getenv(envImage)
@@ -44,7 +48,7 @@ func TestInGuest(t *testing.T) {
 		cd "$1" && tar cf payload.tar run tests supnode.deb`, dir)
 
 	console := filepath.Join(dir, "console")
-	guest := exec.CommandContext(t.Context(), qemu, "-accel", "kvm", "-accel", "tcg", "-m", "1024",
+	guest := exec.CommandContext(t.Context(), qemu, "-accel", *accelerator, "-m", "1024",
 		"-nodefaults", "-nic", "none", "-display", "none", "-no-reboot", "-snapshot", "-device", "virtio-rng-pci",
 		"-kernel", filepath.Join(image, "vmlinuz"), "-initrd", filepath.Join(image, "initrd.img"),
 		"-append", "root=/dev/vda rw console=ttyS0 quiet panic=-1 mitigations=off norandmaps", // the last two speed up emulation
