@@ -67,6 +67,11 @@
 //
 // # The path of a crash
 //
+// The agent on the child's node notices the exit and reports it, and the leader puts the report into
+// the log. Apply then calls these functions. Between requestPlacement and place, the leader chooses a
+// node, and after assignNode it orders that node's agent to start the child. The package comments of
+// node/leader and node/agent trace those steps.
+//
 //	report            otp_report.go   accepts the agent's report if the incarnation matches
 //	exited            otp_report.go   ends the incarnation
 //	exitActionOf      otp_exit.go     chooses an action from the restart type and the operation
@@ -74,9 +79,9 @@
 //	runExitAction     otp_exit.go     performs the action
 //	handleCrash       otp_crash.go    handles a counted restart
 //	countCrash        otp_crash.go    checks the restart intensity
-//	queueRestart      otp_manage.go   queues the child to start
+//	queueRestart      otp_manage.go   queues the child to start alone
 //	requestPlacement  edit.go         asks for a node when the child may start
-//	restartGroup      otp_group.go    restarts the siblings that the strategy selects
+//	restartGroup      otp_group.go    or restarts it with the siblings that the strategy selects
 //	place             otp_pending.go  validates the node that the leader chose
 //	assignNode        edit.go         records the new incarnation
 //	markRunning       otp_report.go   records that init returned and emits child_restarted
