@@ -10,13 +10,17 @@ import (
 // healthy whenever it happens to be running.
 const crashMemory = time.Minute
 
+// healthEvents bounds the search for the previous run of a child, because lists show the health of every
+// supervisor. The events of a child that keeps exiting at once are among the newest.
+const healthEvents = 200
+
 // Health summarizes the workers in a supervisor's tree, in time linear in their number.
 func (s *State) Health(n sup.Name) (h sup.Health) {
 	sv := s.supervisors.Get(n)
 	if sv == nil {
 		return h
 	}
-	s.countHealth(sv, &h)
+	jobFailed := s.countHealth(sv, &crashHistory{state: s, depth: healthEvents}, &h)
 	switch rec := sv.record; {
 	case rec.Status == sup.StatusStopped && (rec.Reason == sup.ReasonMaxRestartsExceeded || rec.Exceeded):
 		h.Status = sup.HealthFailed
@@ -24,7 +28,7 @@ func (s *State) Health(n sup.Name) (h sup.Health) {
 		h.Status = sup.HealthStopped
 	case h.Ready < h.Desired, h.Pending > 0:
 		h.Status = sup.HealthDegraded
-	case h.Crashing > 0:
+	case h.Crashing > 0, jobFailed:
 		h.Status = sup.HealthUnstable
 	default:
 		h.Status = sup.HealthHealthy
@@ -32,7 +36,9 @@ func (s *State) Health(n sup.Name) (h sup.Health) {
 	return h
 }
 
-func (s *State) countHealth(sv *supervisor, h *sup.Health) {
+// countHealth adds the workers of a tree to h, and reports whether the last run of a schedule has failed. Such
+// a child is not crashing, although the failure lasts until its next run.
+func (s *State) countHealth(sv *supervisor, history *crashHistory, h *sup.Health) (jobFailed bool) {
 	for _, c := range sv.from(0) {
 		if c == nil {
 			continue
@@ -43,7 +49,7 @@ func (s *State) countHealth(sv *supervisor, h *sup.Health) {
 		}
 		if c.Schedule != nil { // not expected to be running
 			if c.Schedule.failing() || c.Status(s.clock) == sup.StatusBackoff {
-				h.Crashing++
+				jobFailed = true
 			}
 			if c.Status(s.clock) == sup.StatusPending {
 				h.Pending++
@@ -51,12 +57,13 @@ func (s *State) countHealth(sv *supervisor, h *sup.Health) {
 			continue
 		}
 		status := c.Status(s.clock)
-		if status == sup.StatusBackoff || status != sup.StatusStopped && c.lastExitFailed() && s.wall-c.LastExit.At < int64(crashMemory) {
+		failedRecently := status != sup.StatusStopped && c.lastExitFailed() && s.wall-c.LastExit.At < int64(crashMemory)
+		if (status == sup.StatusBackoff || failedRecently) && !history.finishedWork(c) {
 			h.Crashing++
 		}
 		if c.IsSupervisor() && c.Phase != Unplaced {
 			if sub := s.subtree(c); sub != nil {
-				s.countHealth(sub, h)
+				jobFailed = s.countHealth(sub, history, h) || jobFailed
 				continue
 			}
 		}
@@ -78,6 +85,7 @@ func (s *State) countHealth(sv *supervisor, h *sup.Health) {
 		}
 		h.Desired += workers
 	}
+	return jobFailed
 }
 
 // declaredWorkers counts the workers that a spec declares. An empty subtree counts as one, so that

@@ -12,7 +12,11 @@ import (
 // restartGrace is how long a planned restart may leave a service with nothing ready before it is an outage.
 const restartGrace = 10 * time.Second
 
-// failedStartMemory is how long an undone start is an outage. Its manifest may never be applied again.
+// routineRestartGrace replaces restartGrace for a child that usually comes back and then stays up. It exceeds the
+// longest default backoff.
+const routineRestartGrace = time.Minute
+
+// failedStartMemory is how long an undone start is reported. Its manifest may never be applied again.
 const failedStartMemory = time.Hour
 
 // maxExamined bounds the siblings that explain one child's wait, so that a listing takes linear time.
@@ -39,14 +43,21 @@ const (
 // Outages returns the services that have no ready child at a wall time.
 func (s *State) Outages(now time.Time) []Outage { return s.Shortfalls(now, NoneReady) }
 
-// Shortfalls returns the services that lack children to the given extent. It visits every child.
-func (s *State) Shortfalls(now time.Time, extent Extent) (outages []Outage) {
+// FailedStarts returns the supervisors whose start by an apply has recently failed and was undone. That is no
+// outage, because they were not running before.
+func (s *State) FailedStarts(now time.Time) (failed []Outage) {
 	for _, f := range s.failedStarts {
-		if extent == NoneReady && now.Sub(time.Unix(0, f.At)) < failedStartMemory {
-			outages = append(outages, Outage{sup.Key{Supervisor: f.Name},
+		if now.Sub(time.Unix(0, f.At)) < failedStartMemory {
+			failed = append(failed, Outage{sup.Key{Supervisor: f.Name},
 				fmt.Sprintf("its start failed (%s); see `supnode logs %s`, then apply or remove it", f.Reason, f.Name)})
 		}
 	}
+	return failed
+}
+
+// Shortfalls returns the services that lack children to the given extent. It visits every child.
+func (s *State) Shortfalls(now time.Time, extent Extent) (outages []Outage) {
+	history := &crashHistory{state: s, depth: loopEvents}
 	for sv := range s.supervisors.All() {
 		// The parent of a sub-supervisor restarts it, or stops too.
 		if rec := sv.record; extent == NoneReady && rec.Status == sup.StatusStopped && rec.Exceeded && rec.Name == topLevel(rec.Name) {
@@ -54,22 +65,24 @@ func (s *State) Shortfalls(now time.Time, extent Extent) (outages []Outage) {
 				fmt.Sprintf("it has stopped (%s); see `supnode logs %s`, then resume, apply or purge it", rec.Reason, rec.Name)})
 		}
 		if sv.record.Status != sup.StatusStopped && !sv.record.stopping() {
-			outages = append(outages, s.shortfallsOf(sv, now, extent)...)
+			outages = append(outages, s.shortfallsOf(sv, history, now, extent)...)
 		}
 	}
 	return outages
 }
 
-func (s *State) shortfallsOf(sv *supervisor, now time.Time, extent Extent) (outages []Outage) {
+func (s *State) shortfallsOf(sv *supervisor, history *crashHistory, now time.Time, extent Extent) (outages []Outage) {
 	service := func(c *Child) sup.ChildID {
 		if sv.record.simple() {
 			return ""
 		}
 		return c.Spec.ManifestID()
 	}
+	crashing := s.downInCrashLoops(sv, history, now)
 	var lacking []*Child
 	for c := range sv.children.All() {
-		if s.isLacking(c, now, extent) {
+		staysDown := crashing[c] != nil && extent != NoneReachable
+		if staysDown || s.isLacking(c, now, extent) && !s.restartsRoutinely(c, history, now) {
 			lacking = append(lacking, c)
 		}
 	}
@@ -80,7 +93,7 @@ func (s *State) shortfallsOf(sv *supervisor, now time.Time, extent Extent) (outa
 	for c := range sv.children.All() {
 		if id := service(c); c.Disconnected() {
 			left[id] = max(left[id], NoneReachable)
-		} else if c.Phase == Running && !c.Unready() || c.passive() { // a message starts a passive child
+		} else if crashing[c] == nil && (c.canServe() || s.restartsRoutinely(c, history, now)) {
 			left[id] = SomeReady
 		}
 	}
@@ -89,10 +102,50 @@ func (s *State) shortfallsOf(sv *supervisor, now time.Time, extent Extent) (outa
 	for _, c := range lacking {
 		if id := service(c); left[id] == extent && !listed[id] {
 			listed[id] = true
-			outages = append(outages, Outage{sup.Key{Supervisor: sv.record.Name, Child: id}, s.describeFailing(c)})
+			outages = append(outages, Outage{sup.Key{Supervisor: sv.record.Name, Child: id}, s.describeFailing(cmp.Or(crashing[c], c))})
 		}
 	}
 	return outages
+}
+
+// canServe reports whether a child is ready, or passive so that a message would start it.
+func (c *Child) canServe() bool { return c.isReady() || c.passive() }
+
+// downInCrashLoops returns the children that a crash loop keeps down most of the time, even if they are running
+// just now. It maps each to the child that crashes, which is itself or a member of its restart group.
+func (s *State) downInCrashLoops(sv *supervisor, history *crashHistory, now time.Time) map[*Child]*Child {
+	down := map[*Child]*Child{}
+	var first *Child // its group includes those of later children
+	for c := range sv.children.All() {
+		if loop := history.loop(c, now); loop != nil && loop.isOutage() && s.mustBeReady(c) {
+			down[c], first = c, cmp.Or(first, c)
+		}
+	}
+	if first == nil {
+		return nil
+	}
+	if from, alone := sv.record.Spec.Strategy.Reach(first.Order); !alone {
+		for _, c := range sv.from(from) {
+			if c != nil && !c.isDown() && s.mustBeReady(c) {
+				down[c] = cmp.Or(down[c], first)
+			}
+		}
+	}
+	return down
+}
+
+// restartsRoutinely reports whether a child is between two runs, and its earlier runs show that it will be of use
+// again soon: it has exited after finishing its work, or it is up for most of its crash loop.
+func (s *State) restartsRoutinely(c *Child, history *crashHistory, now time.Time) bool {
+	status := c.Status(s.clock)
+	restarting := status == sup.StatusBackoff || status == sup.StatusRestarting
+	if !restarting || c.LastExit == nil || now.Sub(time.Unix(0, c.LastExit.At)) > routineRestartGrace {
+		return false
+	}
+	if loop := history.loop(c, now); loop != nil {
+		return !loop.isOutage()
+	}
+	return history.finishedWork(c)
 }
 
 // isLacking reports whether a child explains a shortfall. A planned restart may take its time while other
@@ -120,11 +173,16 @@ func (s *State) dependence(c *Child) int {
 	return 1
 }
 
+// mustBeReady reports whether it is a fault if the child is not ready.
+func (s *State) mustBeReady(c *Child) bool {
+	isLiveSubtree := c.IsSupervisor() && c.Phase != Unplaced // its children are checked instead
+	return !isLiveSubtree && !s.mayBeDown(c)
+}
+
 // isFailing reports whether a child of a service is not ready for another reason than its first start or
 // a planned stop. A timeout bounds both.
 func (s *State) isFailing(c *Child, now time.Time) bool {
-	isLiveSubtree := c.IsSupervisor() && c.Phase != Unplaced // its children are checked instead
-	if c.isReady() || isLiveSubtree || s.mayBeDown(c) {
+	if c.isReady() || !s.mustBeReady(c) {
 		return false
 	}
 	switch c.Status(s.clock) {

@@ -9,9 +9,21 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+const undone = "apply shop db web | initfailed shop/web password | finish"
+
+func TestFailedStartIsListedForAnHourOrUntilItIsCorrected(t *testing.T) {
+	p := newPlayer(t, format.Version)
+	p.run("nodes n1 | " + undone)
+	p.want("at once", p.s.FailedStarts(p.s.Wall()), "[{shop/ its start failed (web: init_failed); see `supnode logs shop`, then apply or remove it}]")
+	p.want("after an hour", p.s.FailedStarts(p.s.Wall().Add(time.Hour)), "[]")
+	p.run("apply shop db | finish")
+	p.want("after a correction", p.s.FailedStarts(p.s.Wall()), "[]")
+}
+
 func TestOutages(t *testing.T) {
 	const shop = "start shop db web~1m/1m/1h | finish | "
-	const undone = "apply shop db web | initfailed shop/web password | finish"
+	const gaveUp = "start shop web max=0/5s | finish | ended shop/web error | finish"
+	const stopped = "[{shop/ it has stopped (max_restarts_exceeded); see `supnode logs shop`, then resume, apply or purge it}]"
 	for name, c := range map[string]struct {
 		script string
 		later  time.Duration
@@ -19,12 +31,11 @@ func TestOutages(t *testing.T) {
 	}{
 		"healthy":            {shop + "finish", time.Hour, "[]"},
 		"first start":        {"start shop web", time.Hour, "[]"},
-		"failed apply":       {undone, 0, "[{shop/ its start failed (web: init_failed); see `supnode logs shop`, then apply or remove it}]"},
-		"abandoned apply":    {undone, time.Hour, "[]"},
-		"corrected apply":    {undone + " | apply shop db | finish", 0, "[]"},
+		"failed first apply": {undone, 0, "[]"},
+		"failed repair":      {gaveUp + " | " + undone, 0, stopped},
 		"stopped on purpose": {shop + "halt shop/web | finish", time.Hour, "[]"},
 		"stopped supervisor": {shop + "stop shop | finish", time.Hour, "[]"},
-		"gave up":            {"start shop web max=0/5s | finish | ended shop/web error | finish", 0, "[{shop/ it has stopped (max_restarts_exceeded); see `supnode logs shop`, then resume, apply or purge it}]"},
+		"gave up":            {gaveUp, 0, stopped},
 		"one of two crashes": {shop + "ended shop/web error password", 0, "[{shop/web last exit of web: error; see `supnode ps shop`}]"},
 		"a command crashes":  {shop + "ended shop/web error", 0, "[{shop/web last exit of web: error; see `supnode logs shop/web`}]"},
 		"planned restart":    {shop + "restart shop/db | ended shop/db shutdown", 0, "[]"},

@@ -14,6 +14,12 @@ var (
 		Remedy:  "start or repair the server, because the cluster tolerates fewer failures without it", OwnRemedy: true,
 		Alerts: []string{"SupnodeServerBehind"},
 	})
+	AgentsOff = declare(Kind{
+		Name: "agents_off", Severity: Warning, Cause: true, Title: "Agents are off",
+		Meaning: "Agents that were not drained have been stopped for a minute. They make one problem. An agent stops counting " +
+			"when a new one joins in its place, or after a day.",
+		Remedy: "start supnode again, or run `supnode nodes rm NAME` for a host that is gone for good",
+	})
 	Unreachable = declare(Kind{
 		Name: "unreachable", Severity: Warning, Cause: true, Title: "Node NODE does not answer",
 		Meaning: "A node has a lease, but does not answer at its advertised address.",
@@ -221,7 +227,7 @@ var (
 	})
 	CrashLoop = declare(Kind{
 		Name: "crash_loop", Severity: Warning, Title: "SUBJECT is crashing",
-		Meaning: "A child has crashed three times within ten minutes, and has not stayed up since.",
+		Meaning: "A child has [crashed three times](#crash-loops) within ten minutes, and has not stayed up since.",
 		Remedy:  "see `supnode logs SUBJECT`",
 		Alerts:  []string{"SupnodeCrashLoop"},
 	})
@@ -238,7 +244,7 @@ var (
 	})
 	Rollout = declare(Kind{
 		Name: "rollout", Severity: Warning, Title: "The rollout of SUBJECT is incomplete",
-		Meaning: "A rollout cannot continue, or has ended after it changed only some children.",
+		Meaning: "A rollout cannot continue, or has ended after it changed only some children, or the first apply of an app has failed.",
 		Remedy:  "bring back the node for which it waits, apply a manifest or roll back", OwnRemedy: true,
 	})
 	NoBackend = declare(Kind{

@@ -27,12 +27,13 @@ func Hooks(h *service.Host, leader Leader) service.Hooks {
 			find := func(s *fsm.State) []service.Problem { return unavailableServers(servers, s.Node, time.Now()) }
 			return service.StateProblem(h, health.ServerDown, find).Find(ctx)
 		}},
+		service.StateProblem(h, health.AgentsOff, new(agentWatcher).find),
 		service.StateProblem(h, health.SingleServer, func(s *fsm.State) []service.Problem { return singleServer(s.ServerCount(), s.Nodes()) }),
 		service.StateProblem(h, health.Memory, func(s *fsm.State) []service.Problem { return memoryShortages(reservations(s)) }),
 		service.StateProblem(h, health.ServiceDown, shortfalls(fsm.NoneReady, "down")),
 		service.StateProblem(h, health.Disconnected, shortfalls(fsm.NoneReachable, "disconnected")),
 		service.StateProblem(h, health.Degraded, shortfalls(fsm.SomeReady, "degraded")),
-		service.StateProblem(h, health.CrashLoop, func(s *fsm.State) []service.Problem { return crashLoops(s, time.Now()) }),
+		service.StateProblem(h, health.CrashLoop, crashLoops),
 		service.StateProblem(h, health.SlowStart, slowStarts),
 		service.StateProblem(h, health.Rollout, incompleteRollouts),
 		service.StateProblem(h, health.Alarm, failingAlarms),

@@ -1,9 +1,7 @@
 package findings
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -14,12 +12,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-const (
-	// failingAttempts is the number of failures after which an alarm is a problem.
-	failingAttempts = 3
-	// A child is in a crash loop after loopCrashes within loopWindow. Only the last loopEvents are searched.
-	loopCrashes, loopWindow, loopEvents = 3, 10 * time.Minute, 2000
-)
+// failingAttempts is the number of failures after which an alarm is a problem.
+const failingAttempts = 3
 
 // shortfalls returns a finder for the services that lack children to the given extent.
 func shortfalls(extent fsm.Extent, adjective string) func(*fsm.State) []service.Problem {
@@ -49,8 +43,12 @@ func slowStarts(state *fsm.State) (found []service.Problem) {
 }
 
 // incompleteRollouts omits a rollout that has failed without changing a child, because its request has said so and
-// nothing is left to repair.
+// nothing is left to repair. It includes a failed start, after which the app is missing from every list.
 func incompleteRollouts(state *fsm.State) (found []service.Problem) {
+	for _, o := range state.FailedStarts(time.Now()) {
+		name := o.Service.Supervisor
+		found = append(found, service.WorkloadProblem(name, "%s is not running: %s", name, o.Reason).About(string(name)))
+	}
 	for rec := range state.Supervisors() {
 		info, _ := state.InfoWithoutHealth(rec.Name)
 		if detail := describeRollout(info); detail != "" {
@@ -72,40 +70,11 @@ func describeRollout(s sup.Info) string {
 	return ""
 }
 
-// crashLoops reads the events, because a child without a backoff does not count its crashes. A loop has ended
-// once the child has run for a minute and for twice as long as between its crashes, or its spec has changed.
-func crashLoops(state *fsm.State, now time.Time) (found []service.Problem) {
-	_, _, newest := state.Events(0, 0)
-	events, _ := state.EventsFrom(newest - min(newest, loopEvents))
-	crashes := map[sup.Key][]sup.Event{}
-	for e := range events {
-		if e.Type != sup.EventChildStopped && e.Type != sup.EventChildStarted || now.Sub(e.Time) > loopWindow {
-			continue
-		}
-		k := sup.Key{Supervisor: e.Supervisor, Child: e.Child}
-		switch c := state.Child(k); {
-		case c == nil || c.Schedule != nil:
-		case e.Type == sup.EventChildStarted: // earlier events belong to a previous child with this ID
-			delete(crashes, k)
-		case e.Reason == string(sup.ExitError) || e.Reason == string(sup.ExitNormal) && c.Spec.Restart == sup.Permanent:
-			crashes[k] = append(crashes[k], e)
-		case e.Reason == string(sup.ExitShutdown):
-			delete(crashes, k)
-		}
+func crashLoops(state *fsm.State) (found []service.Problem) {
+	for _, o := range state.CrashLoops(time.Now()) {
+		p := service.WorkloadProblem(o.Service.Supervisor, "%s is in a crash loop: %s", o.Service, o.Reason)
+		found = append(found, p.About(o.Service.String()))
 	}
-	for k, list := range crashes {
-		c, last := state.Child(k), list[len(list)-1]
-		if len(list) < loopCrashes || c.LastExit == nil || c.LastExit.BeforeChange {
-			continue
-		}
-		span, status := last.Time.Sub(list[0].Time), c.Status(state.Clock())
-		recent := now.Sub(last.Time) < max(time.Minute, 2*span/time.Duration(len(list)-1))
-		if status == sup.StatusBackoff || recent && status != sup.StatusStopped && status != sup.StatusExited {
-			found = append(found, service.WorkloadProblem(k.Supervisor, "%s is in a crash loop: it crashed %d times within %s, last with: %s",
-				k, len(list), max(time.Second, span.Round(time.Second)), cmp.Or(last.Cause, last.Exit, last.Reason)).About(k.String()))
-		}
-	}
-	slices.SortFunc(found, func(a, b service.Problem) int { return cmp.Compare(a.Detail, b.Detail) })
 	return found
 }
 
