@@ -1,9 +1,10 @@
 package secret
 
-// The secrets in which services keep their settings. No manifest or put can use these names.
+// The secrets in which services keep their settings and records. No manifest or put can use these names.
 const (
 	BackupRepository = "backup:repository"
 	NotifyTargets    = "notify:targets"
+	NotifyPosted     = "notify:posted"
 )
 
 // NeedsAdmin reports whether deleting or reverting a secret needs the admin role, as storing it did.

@@ -62,4 +62,9 @@ func TestOutageIsPostedByTheNextLeader(t *testing.T) {
 	c.Kill(lost)
 	time.Sleep(time.Minute)
 	c.Await("cat received", `"status":"firing","kind":"service_down"`, "critical: shop/db is down", "warning: "+lost+": it is down")
+
+	// The record for the next leader is written although a server is down, and deleted with the targets.
+	c.Await("supnode secrets list", "notify:posted")
+	c.Run("supnode notify rm")
+	c.Await("supnode secrets list | grep -q notify: || echo none", "none")
 }

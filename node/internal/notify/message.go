@@ -32,7 +32,10 @@ type message struct {
 	Text     string       `json:"text"`
 	Content  string       `json:"content"`
 	From     sup.NodeName `json:"from"`
+	Cluster  string       `json:"cluster"`
 	Problems []change     `json:"problems"`
+
+	addr string // of From, because the nodes of different clusters often have the same names
 }
 
 var (
@@ -45,7 +48,8 @@ var (
 // compose returns a message for as many of the changes as fit, or the test message if there are none.
 func (s *Service) compose(changes []change) message {
 	for limit := len(changes); ; limit /= 2 {
-		m := message{From: s.host.Peers.Name, Problems: append([]change{}, health.Shorten(changes, limit, change.kind)...)}
+		m := s.emptyMessage()
+		m.Problems = append([]change{}, health.Shorten(changes, limit, change.kind)...)
 		for lines := maxLines; m.Text == "" || len(m.Text) > maxText; lines-- {
 			m.Content = mention.ReplaceAllString(m.describe(lines), "$1@\u200b")
 			m.Text = markup.Replace(m.Content)
@@ -56,27 +60,48 @@ func (s *Service) compose(changes []change) message {
 	}
 }
 
+// emptyMessage returns a message that says only where it comes from.
+func (s *Service) emptyMessage() message {
+	known := s.host.View.Load()
+	m := message{From: s.host.Peers.Name, Cluster: known.Cluster}
+	for _, server := range known.Servers.Content {
+		if server.Name == m.From {
+			m.addr = server.Addr
+		}
+	}
+	return m
+}
+
 // describe returns the text for at most limit of the message's problems.
 func (m message) describe(limit int) string {
 	lines := []string{fmt.Sprintf("supnode on %s reports:", m.From)}
 	shown := health.Shorten(m.Problems, limit, change.kind)
 	for _, c := range shown {
-		label := c.Severity
-		if c.Status == resolved {
-			label = resolved
-		}
-		line := fmt.Sprintf("%s: %.*s", label, maxDetail, c.problem())
-		if c.Others > 0 {
-			line += fmt.Sprintf(" (and %d more of this kind)", c.Others)
-		}
-		lines = append(lines, line)
+		lines = append(lines, c.describe())
 	}
 	if len(m.Problems) == 0 {
 		lines = append(lines, "This is a test. Problems will be posted here.")
 	} else if more := len(m.Problems) - len(shown); more > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more; run `supnode status`", more))
 	}
-	return strings.Join(lines, "\n")
+	origin := "cluster " + m.Cluster // last, because the preview on a phone has room for only a few lines
+	if m.addr != "" {
+		origin += " at " + m.addr
+	}
+	return strings.Join(append(lines, origin), "\n")
+}
+
+// describe returns the line for a change. That of a resolved problem has only its title, because the detail has a
+// remedy that is no longer needed.
+func (c change) describe() string {
+	if c.Status == resolved {
+		return fmt.Sprintf("%s: %.*s", resolved, maxDetail, health.Title(c.problem()))
+	}
+	line := fmt.Sprintf("%s: %.*s", c.Severity, maxDetail, c.problem())
+	if c.Others > 0 {
+		line += fmt.Sprintf(" (and %d more of this kind)", c.Others)
+	}
+	return line
 }
 
 // setNtfyTemplate makes ntfy show the text instead of the JSON, unless the URL has a template or a message of its

@@ -2,7 +2,6 @@ package notify
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,99 +10,17 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"text/template"
 	"time"
 
-	"github.com/supnode/supnode/format"
-	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/health"
 	clusterview "github.com/supnode/supnode/node/internal/consensus/view"
-	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/expect"
-	"github.com/supnode/supnode/test/virtualtime"
 )
-
-// world is the server n1 and the receiver of its calls.
-type world struct {
-	service.Node
-	*Service
-	t     *testing.T
-	state *fsm.State
-
-	mu       sync.Mutex
-	leader   sup.NodeName
-	problems []service.Problem
-	broken   bool
-	posts    []string
-	beats    int
-	delay    time.Duration // of a check
-}
-
-type fakeServer struct {
-	service.Server
-	w *world
-}
-
-func (s fakeServer) View(read func(*fsm.State)) { read(s.w.state) }
-func (s fakeServer) IsLeader() bool             { return s.w.leaderName() == "n1" }
-func (w *world) Server() service.Server         { return fakeServer{w: w} }
-
-func (w *world) leaderName() sup.NodeName {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.leader
-}
-
-func (w *world) Problems(context.Context) ([]service.Problem, error) {
-	w.mu.Lock()
-	problems, delay := slices.Clone(w.problems), w.delay
-	w.mu.Unlock()
-	time.Sleep(delay)
-	return problems, nil
-}
-
-func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	var m message
-	switch {
-	case w.broken:
-		return nil, errors.New("connection refused")
-	case r.Method == http.MethodGet:
-		w.beats++
-	case json.NewDecoder(r.Body).Decode(&m) == nil:
-		var changes []string
-		for _, c := range m.Problems {
-			changes = append(changes, c.Status+" "+c.Kind)
-		}
-		w.posts = append(w.posts, strings.Join(changes, ", "))
-	}
-	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
-}
-
-func inWorld(t *testing.T, test func(*world)) {
-	virtualtime.Test(t, func(t *testing.T) {
-		w := &world{t: t, leader: "n1", state: fsm.New()}
-		value := []byte(`{"webhook": "http://chat.test/hooks/t0ken", "heartbeat": "http://monitor.test/t0ken"}`)
-		w.state.Apply(1, fsm.Entry{Commands: []fsm.Command{
-			{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version}},
-			{Request: &fsm.Request{Key: "k"}, PutSecret: &fsm.PutSecret{Name: secretName, Value: value}},
-		}})
-		w.Service = New(&service.Host{Node: w, Peers: &peers.Client{Name: "n1"}}, func(x *fsm.Secret) ([]byte, error) { return x.Current.Value, nil })
-		w.client.Transport, w.Service.leader = w, w.leaderName
-		var known clusterview.View
-		known.Records.Content = map[string]*fsm.Secret{secretName: w.state.Secret(secretName)}
-		w.host.View = clusterview.New(known)
-		go w.run(t.Context())
-		time.Sleep(time.Second) // so that changes fall between the checks
-		test(w)
-	})
-}
 
 // after makes a change, lets time pass, and checks the messages that were posted meanwhile. It returns
 // the number of heartbeats.
@@ -153,19 +70,6 @@ func TestProblemOfASilentNodeDoesNotEnd(t *testing.T) {
 	}
 }
 
-func TestFlappingProblemIsPostedOnce(t *testing.T) {
-	inWorld(t, func(w *world) {
-		for round := range 20 {
-			var want []string
-			if round == 2 {
-				want = []string{"firing service_down"}
-			}
-			w.after(w.have(down), 10*time.Second, want...)
-			w.after(w.have(), 20*time.Second)
-		}
-	})
-}
-
 func TestHeartbeatNeedsALeaderWithoutCriticalProblems(t *testing.T) {
 	inWorld(t, func(w *world) {
 		got := []int{
@@ -181,24 +85,15 @@ func TestHeartbeatNeedsALeaderWithoutCriticalProblems(t *testing.T) {
 	})
 }
 
-func TestFormerLeaderPostsOnlyTheEndOfItsProblems(t *testing.T) {
-	inWorld(t, func(w *world) {
-		w.after(w.have(down), 2*time.Minute, "firing service_down")
-		w.after(func() { w.leader, w.problems = "", nil }, time.Hour, "firing no_leader")
-		w.after(func() { w.leader, w.problems = "n2", []service.Problem{down, low} }, time.Hour, "resolved no_leader")
-		w.after(w.have(low), time.Hour, "resolved service_down")
-	})
-}
-
 func TestFailedPostIsAProblemAndIsRetried(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.after(func() { w.broken, w.problems = true, []service.Problem{low, down} }, time.Hour)
-		if got := strings.Join(*w.failure.Load(), "\n"); !strings.Contains(got, "webhook: connection refused") || strings.Contains(got, "t0ken") {
+		if got := strings.Join(*w.servers["n1"].service.failure.Load(), "\n"); !strings.Contains(got, "webhook: connection refused") || strings.Contains(got, "t0ken") {
 			w.t.Errorf("the problem is %q", got)
 		}
 		w.after(w.have(down), time.Hour)
 		w.after(func() { w.broken = false }, time.Hour, "firing service_down, resolved disk_low")
-		if got := *w.failure.Load(); len(got) > 0 {
+		if got := *w.servers["n1"].service.failure.Load(); len(got) > 0 {
 			w.t.Errorf("the problem remains: %q", got)
 		}
 	})
@@ -211,9 +106,9 @@ func TestMessagesAreBoundedAndMentionNoUser(t *testing.T) {
 		many = append(many, service.Problem{Supervisor: sup.Name(fmt.Sprint("s", i)), Severity: health.Warning,
 			Detail: "<!channel> @all web@sha256:1\n" + strings.Repeat("é", 1000)})
 	}
-	tr.see(time.Unix(0, 0), many, leaderView)
-	tr.see(time.Unix(60, 0), many, leaderView)
-	m := New(&service.Host{Peers: &peers.Client{Name: "n1"}}, nil).compose(tr.changes())
+	tr.see(time.Unix(0, 0), many, nil)
+	tr.see(time.Unix(60, 0), many, nil)
+	m := newService("n1", nil, clusterview.View{Cluster: "c"}).compose(tr.changes(time.Unix(60, 0)))
 	body, _ := json.Marshal(m)
 	if n := len([]rune(m.Text)); n > 2000 || len(body) > 16<<10 || len(m.Problems) == 0 || len(tr.problems) != maxTracked {
 		t.Errorf("%d characters, %d changes, %d tracked problems", n, len(m.Problems), len(tr.problems))
@@ -234,7 +129,7 @@ func TestWrongTargetsAreRefused(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	s := New(&service.Host{Peers: &peers.Client{Name: "n1"}}, nil)
+	s := newService("n1", nil, clusterview.View{Cluster: "c"})
 	s.client.Transport = server.Client().Transport
 	for want, to := range map[string]Targets{
 		"webhook: use an http":   {Webhook: "chat.test/t0ken"},
@@ -287,10 +182,10 @@ func TestNtfyGetsATemplateUnlessTheURLHasOne(t *testing.T) {
 		shown <- text.String()
 	}))
 	defer server.Close()
-	s := New(&service.Host{Peers: &peers.Client{Name: "n1"}}, nil)
+	s := newService("n1", nil, clusterview.View{Cluster: "c"})
 	s.client.Transport = server.Client().Transport
-	for path, want := range map[string]string{"/ops": "supnode on n1 reports:\nwarning: a < b", "/ops?tpl=1&m={{.from}}": "n1"} {
-		expect.NoError(t, s.post(t.Context(), server.URL+path, s.compose([]change{{Severity: health.Warning, Detail: "a < b"}})))
+	for path, want := range map[string]string{"/ops": "supnode on n1 reports:\nwarning: a < b\ncluster c", "/ops?tpl=1&m={{.from}}": "n1"} {
+		expect.NoError(t, s.post(t.Context(), server.URL+path, s.compose([]change{{subject: subject{Severity: health.Warning}, Detail: "a < b"}})))
 		if got := <-shown; got != want {
 			t.Errorf("%s shows %q, want %q", path, got, want)
 		}

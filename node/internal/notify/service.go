@@ -87,7 +87,7 @@ func (s *Service) handleGet(ctx context.Context, server service.Server, _ struct
 	return stored.redacted(), nil
 }
 
-func (s *Service) handleSet(ctx context.Context, server service.Server, q setRequest) (_ Targets, err error) {
+func (s *Service) handleSet(ctx context.Context, server service.Server, q setRequest) (Targets, error) {
 	if !feature.Notifications.In(s.host.Version()) { // an older leader would send nothing
 		return Targets{}, &sup.Problem{Code: sup.CodeOlderNodes,
 			Detail: "notifications require a newer cluster version: install this version of supnode on every node, run `supnode cluster upgrade`, then retry"}
@@ -96,22 +96,30 @@ func (s *Service) handleSet(ctx context.Context, server service.Server, q setReq
 		return Targets{}, p
 	}
 	value, _ := json.Marshal(q.Targets) // strings always encode
-	cmd := fsm.Command{PutSecret: &fsm.PutSecret{Name: secretName, Value: value}}
 	if q.Targets == (Targets{}) {
-		cmd = fsm.Command{DeleteSecret: &fsm.DeleteSecret{Name: secretName}}
+		value = nil
 	}
-	if cmd.Request, err = request.Identify(cmd, q.Key); err != nil {
-		return Targets{}, err
+	return q.Targets.redacted(), storeSecret(ctx, server, secretName, value, q.By, q.Key)
+}
+
+// storeSecret puts a secret, or deletes it if value is empty. by and key are those of Set.
+func storeSecret(ctx context.Context, server service.Server, name string, value []byte, by, key string) (err error) {
+	cmd := fsm.Command{PutSecret: &fsm.PutSecret{Name: name, Value: value}}
+	if len(value) == 0 {
+		cmd = fsm.Command{DeleteSecret: &fsm.DeleteSecret{Name: name}}
 	}
-	cmd.Request.By = q.By
+	if cmd.Request, err = request.Identify(cmd, key); err != nil {
+		return err
+	}
+	cmd.Request.By = by
 	done, err := server.Execute(ctx, request.Envelope{Command: cmd})
 	if err == nil && done.Problem != nil {
 		err = done.Problem
 	}
-	if p, ok := errors.AsType[*sup.Problem](err); ok && p.Code == sup.CodeSecretNotFound { // there were no targets
-		err = nil
+	if p, ok := errors.AsType[*sup.Problem](err); ok && p.Code == sup.CodeSecretNotFound { // there was nothing to delete
+		return nil
 	}
-	return q.Targets.redacted(), err
+	return err
 }
 
 // try checks both URLs and then calls them, so that a wrong one is noticed before an outage.

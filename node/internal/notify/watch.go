@@ -11,6 +11,7 @@ import (
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/service"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 const (
@@ -24,12 +25,15 @@ const (
 	heartbeatInterval = 30 * time.Second
 	// maxPause keeps the heartbeat of the largest cluster within that period.
 	maxPause = 40 * time.Second
+	// rebootTime is how long a node that has left is expected back with the same problems.
+	rebootTime = 5 * time.Minute
 )
 
 // watcher holds what one server remembers between its checks.
 type watcher struct {
 	*Service
 	tracker               tracker
+	record                []byte // of the posted problems, as this server last read or wrote it
 	nextBeat              time.Time
 	postErr, heartbeatErr error
 }
@@ -45,6 +49,7 @@ func (s *Service) run(ctx context.Context) {
 		}
 		if to == (Targets{}) {
 			w, pause = &watcher{Service: s}, checkInterval
+			w.deleteRecord(ctx, server)
 		} else {
 			nodes := w.check(ctx, server, to)
 			pause = min(checkInterval+time.Duration(nodes)*intervalPerNode, maxPause)
@@ -62,30 +67,24 @@ func (s *Service) run(ctx context.Context) {
 
 // check updates the tracker, calls the targets that are due, and returns the number of nodes.
 func (w *watcher) check(ctx context.Context, server service.Server, to Targets) (nodes int) {
-	leads := server.IsLeader()
 	server.View(func(state *fsm.State) {
 		for range state.Nodes() {
 			nodes++
 		}
 	})
-	healthy := false
-	switch {
-	case !leads && w.leader() == "":
-		p := health.Problem{Node: w.host.Peers.Name, Detail: "it has no leader, so nothing can start or change"}
-		w.tracker.see(time.Now(), []health.Problem{health.NoLeader.Complete(p)}, partialView)
-	case leads || w.tracker.any():
-		// A follower only waits for the end of the problems that it has posted itself.
+	leads, healthy := server.IsLeader(), false
+	if leads {
 		call, cancel := context.WithTimeout(ctx, checkTimeout)
 		listed, err := w.host.Problems(call)
-		if cancel(); err != nil {
-			break
+		cancel()
+		if err != nil || !server.IsLeader() { // the list may be incomplete
+			return nodes
 		}
-		view := followerView
-		if leads {
-			view = leaderView
-		}
-		w.tracker.see(time.Now(), listed, view)
-		healthy = leads && !slices.ContainsFunc(listed, func(p service.Problem) bool { return p.Severity == health.Critical })
+		w.loadRecord(server)
+		w.tracker.see(time.Now(), listed, silentNodes(server, listed))
+		healthy = !slices.ContainsFunc(listed, func(p service.Problem) bool { return p.Severity == health.Critical })
+	} else {
+		w.checkAsFollower()
 	}
 
 	if !leads || to.Heartbeat == "" {
@@ -95,14 +94,62 @@ func (w *watcher) check(ctx context.Context, server service.Server, to Targets) 
 			w.nextBeat = now.Add(heartbeatInterval - checkInterval/2) // the nearest check
 		}
 	}
-	w.postErr = nil
-	changes := w.tracker.changes()
-	if len(changes) > 0 && to.Webhook != "" {
-		m := w.compose(changes)
-		changes, w.postErr = m.Problems, w.post(ctx, to.Webhook, m)
-	}
-	if w.postErr == nil { // otherwise the next check retries
-		w.tracker.posted(changes)
+	w.postChanges(ctx, to.Webhook)
+	if leads {
+		w.saveRecord(ctx, server)
 	}
 	return nodes
+}
+
+// checkAsFollower tracks only whether this server has a leader, and leaves all other problems to that leader.
+func (w *watcher) checkAsFollower() {
+	w.record = nil
+	w.tracker.keepOnly(w.isOwn)
+	var found []service.Problem
+	if w.leader() == "" {
+		p := health.Problem{Node: w.host.Peers.Name, Detail: "it has no leader, so nothing can start or change"}
+		found = append(found, health.NoLeader.Complete(p))
+	}
+	w.tracker.see(time.Now(), found, nil)
+}
+
+// isOwn reports whether this server posts a problem even while it does not lead.
+func (w *watcher) isOwn(k subject) bool {
+	return k.Kind == health.NoLeader.Name && k.Node == w.host.Peers.Name
+}
+
+// postChanges posts the changes that are due. If that fails, the next check retries.
+func (w *watcher) postChanges(ctx context.Context, webhook string) {
+	w.postErr = nil
+	if webhook == "" {
+		w.tracker = tracker{} // a webhook that is set later must be told of the current problems
+		return
+	}
+	if changes := w.tracker.changes(time.Now()); len(changes) > 0 {
+		m := w.compose(changes)
+		w.postErr = w.post(ctx, webhook, m)
+		if w.postErr == nil {
+			w.tracker.markPosted(time.Now(), m.Problems)
+		}
+	}
+}
+
+// silentNodes returns the nodes that may be unable to list their problems, so that those have not ended.
+func silentNodes(server service.Server, listed []service.Problem) map[sup.NodeName]bool {
+	silent, agentsOff := map[sup.NodeName]bool{}, false
+	for _, p := range listed {
+		if silences(p.Kind) {
+			silent[p.Node] = true
+		}
+		agentsOff = agentsOff || p.Kind == health.AgentsOff.Name
+	}
+	server.View(func(state *fsm.State) {
+		for n := range state.Nodes() {
+			rebooting := time.Since(time.Unix(0, n.Since)) < rebootTime
+			if n.Status == fsm.MemberLeft && (rebooting || agentsOff && !n.Drained) {
+				silent[n.Name] = true
+			}
+		}
+	})
+	return silent
 }
