@@ -1,7 +1,9 @@
 package clustercmd
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -28,18 +30,53 @@ func (c *command) status() *cobra.Command {
 				c.app = supervisor.Name(args[0])
 				return c.printAppStatus(cmd.Context())
 			}
-			return c.Show(cmd.Context(), httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "status"}}, session.Decoded(func(s node.Status) error {
-				return c.printStatus(cmd.Context(), s)
-			}))
+			return c.printClusterStatus(cmd.Context())
 		},
 	}
 	c.AddClientFlags(cmd)
 	return cmd
 }
 
+func (c *command) printClusterStatus(ctx context.Context) error {
+	ans, err := c.Do(ctx, httpclient.Request{Method: http.MethodGet, Path: []string{"v1", "status"}})
+	if err != nil {
+		return err
+	}
+	var s node.Status
+	if err := ans.Into(&s); err != nil {
+		return err
+	}
+	if c.JSON() {
+		return c.printWithProblems(ctx, ans.Body, s)
+	}
+	return c.printStatus(ctx, s)
+}
+
+// printWithProblems adds the field problems to a JSON object. If they are unknown, it omits the field, because an
+// empty list would mean that all is well.
+func (c *command) printWithProblems(ctx context.Context, object []byte, s node.Status) error {
+	problems, err := c.fetchProblems(ctx, s)
+	if err != nil {
+		fmt.Fprintln(c.Err, "warning: cannot list the problems:", err)
+		return session.WriteIndented(c.Out, object)
+	}
+	list, _ := json.Marshal(append([]node.NodeProblem{}, problems...)) // strings always encode
+
+	// Decoding the object would reorder its fields, or drop those of a later release.
+	fields := bytes.TrimSuffix(bytes.TrimSpace(object), []byte("}"))
+	return session.WriteIndented(c.Out, fmt.Appendf(nil, `%s,"problems":%s}`, fields, list))
+}
+
 func (c *command) printAppStatus(ctx context.Context) error {
 	if _, nested := c.app.Parent(); nested {
 		return session.Usagef("status takes a top-level supervisor; use supnode show %s", c.app)
+	}
+	if c.JSON() {
+		r, err := session.Send(ctx, c.Session, session.With((*api.Client).Supervisor, c.app))
+		if err != nil {
+			return err
+		}
+		return c.printWithProblems(ctx, r.Pages[0].Body, node.Status{})
 	}
 	err := session.Display(ctx, c.Session, session.With((*api.Client).Supervisor, c.app), session.Decoded(func(s supervisor.Info) error {
 		return session.Pairs(c.Out, [][2]string{
@@ -52,7 +89,7 @@ func (c *command) printAppStatus(ctx context.Context) error {
 			{"ports", c.describePorts(ctx, true)},
 		})
 	}))
-	if session.ProblemCode(err) != "" && !c.JSON() { // they may give the reason, as after a failed first apply
+	if session.ProblemCode(err) != "" { // they may give the reason, as after a failed first apply
 		_ = session.Pairs(c.Out, [][2]string{{"problems", c.describeProblems(ctx, node.Status{})}})
 	}
 	return err
@@ -115,22 +152,30 @@ func (c *command) printStatus(ctx context.Context, s node.Status) error {
 // maxProblems bounds the problems that status prints.
 const maxProblems = 20
 
-// describeProblems falls back to those in s if the node is too old or too busy to list them.
-func (c *command) describeProblems(ctx context.Context, s node.Status) string {
+// fetchProblems returns the problems of the cluster, or those that can affect the app that was asked about.
+func (c *command) fetchProblems(ctx context.Context, s node.Status) ([]node.NodeProblem, error) {
 	var list struct{ Problems []node.NodeProblem }
 	if err := c.Get(ctx, &list, url.Values{"timeout": {"2s"}}, "v1", "problems"); err != nil {
-		return strings.TrimSpace(describeUnknown(err) + "\n" + strings.Join(append(s.Bundles, s.Secrets, s.Clocks), "\n"))
+		return nil, err
 	}
 	isClocks := func(p node.NodeProblem) bool { return p.Kind == health.Clocks.Name }
 	if s.Clocks != "" && !slices.ContainsFunc(list.Problems, isClocks) { // earlier releases do not list it
 		list.Problems = append(list.Problems, node.NodeProblem(health.Clocks.Complete(health.Problem{Node: s.Node, Detail: s.Clocks})))
 	}
-	list.Problems = slices.DeleteFunc(list.Problems, func(p node.NodeProblem) bool { return c.omits(p.Supervisor) })
+	return slices.DeleteFunc(list.Problems, func(p node.NodeProblem) bool { return c.omits(p.Supervisor) }), nil
+}
+
+// describeProblems falls back to those in s if the node is too old or too busy to list them.
+func (c *command) describeProblems(ctx context.Context, s node.Status) string {
+	problems, err := c.fetchProblems(ctx, s)
+	if err != nil {
+		return strings.TrimSpace(describeUnknown(err) + "\n" + strings.Join(append(s.Bundles, s.Secrets, s.Clocks), "\n"))
+	}
 	var lines []string
-	for _, p := range health.Shorten(list.Problems, maxProblems, func(p node.NodeProblem) string { return p.Kind }) {
+	for _, p := range health.Shorten(problems, maxProblems, func(p node.NodeProblem) string { return p.Kind }) {
 		lines = append(lines, p.Severity+": "+health.Problem(p).String())
 	}
-	if more := len(list.Problems) - len(lines); more > 0 {
+	if more := len(problems) - len(lines); more > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more; see GET /v1/problems", more))
 	}
 	return strings.Join(lines, "\n")
