@@ -3,6 +3,7 @@
 package browser
 
 import (
+	"strings"
 	"testing"
 )
 
@@ -16,8 +17,14 @@ func TestDisconnectedChildAndQuorumLoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.sees("[aria-label=Problems]", "Node n3 is down")
-	b.sees(".problem.error", "app/db is disconnected: db may still be running on n3")
+	b.sees(".problem.error", "app/db is disconnected db may still be running on n3") // the title is not repeated
+	b.sees(".problem.error code", "supnode nodes release n3")
 	b.sees(".summary", "0/1 children ready")
+	b.visit("supervisor/app")
+	b.sees(".status-line + .problems", "app/db is disconnected")
+	if text := eval[string](b, `document.querySelector(".problems").innerText`); strings.Contains(text, "`") || strings.Contains(text, "Node n3") {
+		t.Errorf("the app's problems have a backtick, or include that of a node:\n%s", text)
+	}
 	b.visit("node/n3")
 	b.confirm("Release", "n3 released")
 	b.visit("")

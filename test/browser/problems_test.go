@@ -40,6 +40,13 @@ func (c *testCluster) webhook() func() []string {
 
 var problemLine = regexp.MustCompile(`(critical|warning): .*`)
 
+// isShownAs reports whether the dashboard's line has the severity of a line of status, and the same text after the
+// part that its title replaces.
+func isShownAs(shown, status string) bool {
+	severity, detail, _ := strings.Cut(shown, ": ")
+	return detail != "" && strings.HasPrefix(status, severity) && strings.HasSuffix(strings.ReplaceAll(status, "`", ""), detail)
+}
+
 // The test takes the minute after which a problem is posted.
 func TestLostDatabaseHostLooksTheSameEverywhere(t *testing.T) {
 	t.Parallel()
@@ -61,7 +68,7 @@ func TestLostDatabaseHostLooksTheSameEverywhere(t *testing.T) {
 		shown := eval[[]string](b, `[...document.querySelectorAll(".problem")]
 			.map((p) => (p.matches(".error") ? "critical: " : "warning: ") + p.querySelector(".why").innerText)`)
 		unposted := slices.ContainsFunc(status, func(line string) bool { return !slices.Contains(posted(), line) })
-		if !slices.EqualFunc(status, want, strings.HasPrefix) || !slices.Equal(shown, status) || unposted {
+		if !slices.EqualFunc(status, want, strings.HasPrefix) || !slices.EqualFunc(shown, status, isShownAs) || unposted {
 			return fmt.Errorf("status: %q\ndashboard: %q\nwebhook: %q", status, shown, posted())
 		}
 		return nil

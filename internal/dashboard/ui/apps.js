@@ -2,7 +2,7 @@
 
 import { can, get, stale } from "./api.js";
 import { backupState } from "./backups.js";
-import { abbreviated, badge, empty, facts, intensityMeter, muted, nodeLink, section, supervisorLink } from "./components.js";
+import { abbreviated, badge, empty, facts, intensityMeter, muted, nodeLink, section, supervisorLink, withCode } from "./components.js";
 import { h } from "./dom.js";
 import { age, bytes, clock, duration } from "./format.js";
 import { hasFailed, isStale, kindLevel, supervisorStatusOf } from "./health.js";
@@ -68,7 +68,7 @@ function lastDeploy({ rollout, started_at: started }, revision) {
 }
 
 const volumeLine = (v) => [h("a", { href: link.volumes(), class: "name" }, v.name), v.node && [" on ", nodeLink(v.node)],
-  sizeOf(v) !== undefined && `, ${bytes(sizeOf(v))}`, v.problem && `: ${v.problem}`];
+  sizeOf(v) !== undefined && `, ${bytes(sizeOf(v))}`, v.problem && withCode(`: ${v.problem}`)];
 
 const backupLine = (b) => [h("a", { href: link.backups(), class: "name" }, b.name.split("/")[1]), " ", backupState(b), b.last && ` ${when(b.last)}`];
 
@@ -86,6 +86,6 @@ export function appSummary(name, signal) {
       ["Last deploy", lastDeploy(s, history.value?.revisions?.at(-1))],
       ["Last minute", requests(s)],
       ["Volumes", volumes.error ? "unknown" : lines(ownedBy(s, volumes.value?.volumes ?? []).map(volumeLine))],
-      ["Last backup", backups.error ? "unknown" : saved.length > 0 && [lines(saved.map(backupLine)), muted(backups.value.problem)]]);
+      ["Last backup", backups.error ? "unknown" : saved.length > 0 && [lines(saved.map(backupLine)), muted(withCode(backups.value.problem))]]);
   };
 }

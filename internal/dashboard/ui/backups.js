@@ -2,7 +2,7 @@
 
 import { action } from "./actions.js";
 import { call, get } from "./api.js";
-import { badge, empty, errorMessage, muted, pageHeader, select } from "./components.js";
+import { badge, empty, errorMessage, muted, pageHeader, select, withCode } from "./components.js";
 import { h } from "./dom.js";
 import { bytes, clock, sanitize } from "./format.js";
 import { kindLevel } from "./health.js";
@@ -42,7 +42,7 @@ function restoreInput(volume) {
   const describe = (plan) => h("ul", {},
     plan.volumes.map((v) => h("li", {}, `${v.backup.name}: backup of ${clock(v.backup.time)}, restored on ${v.node}`)),
     plan.children && h("li", {}, `${plan.children.join(", ")} will be stopped and started again`),
-    plan.warnings?.map((warning) => h("li", {}, warning)));
+    plan.warnings?.map((warning) => h("li", {}, withCode(warning))));
   return {
     fields: () => [
       select("Backup", [["", "Newest backup"], ...backups.map((b) => [b.id, `${clock(b.time)} (${bytes(b.size)})`])], request.at, (at) => replan({ at })),
@@ -65,7 +65,7 @@ const columns = (status) => [
   { title: "Method", cell: (b) => b.method },
   { id: "last", title: "Last success", value: (b) => b.last ?? "", cell: (b) => b.last && clock(b.last) },
   { id: "size", title: "Size", numeric: true, value: (b) => b.size ?? 0, cell: (b) => b.size && bytes(b.size) },
-  { title: "Last error", cell: (b) => b.failure && sanitize([b.failure, b.output].filter(Boolean).join(": ")) },
+  { title: "Last error", cell: (b) => b.failure && [withCode(sanitize(b.failure)), b.output && `: ${sanitize(b.output)}`] },
   { title: "Actions", cell: (b) => [!status.problem && b.method !== "off" && runAction(b), status.repository && b.name.includes("/") && restoreAction(b)] },
 ];
 
@@ -79,7 +79,7 @@ export function backupsView(_names, signal) {
       return [
         pageHeader("", "Backups"),
         errorMessage(latest.error),
-        status.problem && h("p", { class: "failed" }, status.problem),
+        status.problem && h("p", { class: "failed" }, withCode(status.problem)),
         status.restore && h("p", {}, `A restore is ${status.restore.step}: ${bytes(status.restore.bytes)} of ${bytes(status.restore.total)} downloaded`),
         table("Backups", columns(status), all.slice(0, maxRows), (b) => b.name),
         empty(all.length > maxRows && `Showing ${maxRows} of ${all.length}. `, status.repository && `Repository: ${status.repository}`),

@@ -2,7 +2,7 @@
 
 import { childActions } from "./actions.js";
 import { can, send, stale } from "./api.js";
-import { abbreviated, badge, empty, facts, linkButton, muted, nodeLink, notFound, pageHeader, section, supervisorLink } from "./components.js";
+import { abbreviated, badge, empty, facts, linkButton, muted, nodeLink, notFound, pageHeader, section, supervisorLink, withCode } from "./components.js";
 import { h } from "./dom.js";
 import { eventSection } from "./events.js";
 import { age, clock, count, describeExit, duration, now, number, preciseDuration, prettyJSON, sanitize, since } from "./format.js";
@@ -53,7 +53,7 @@ function statusLine(c) {
     h("p", { class: "status-line" }, badge(status), c.node && [" on ", nodeLink(c.node)],
       status.times > 1 && `, ${count(status.times, "crash", "crashes")}`, ` ${since(status.since ?? (c.status === "running" && c.started_at))}`),
     c.retry_at && h("p", { class: "muted" }, `Next start in ${duration(-age(c.retry_at))}.`),
-    status.detail && !("output" in status) && h("p", {}, status.detail),
+    status.detail && !("output" in status) && h("p", {}, withCode(status.detail)),
   ];
 }
 

@@ -26,6 +26,10 @@ export const button = (label, onclick, props) => h("button", { key: label, type:
 export const linkButton = (label, href) => h("a", { key: label, class: "button", href }, label);
 export const muted = (...text) => h("span", { class: "muted" }, text);
 export const abbreviated = (name) => h("code", { title: name }, name.replace(/(sha256:\w{12})\w+/, "$1"));
+
+/** Shows the commands in a message of the server, which are between backticks, as code. */
+export const withCode = (text = "") => text.split(/`([^`\n]+)`/).map((part, i) => (i % 2 === 1 ? h("code", {}, part) : part));
+
 export const empty = (...text) => h("p", { class: "empty" }, text);
 
 export const checkbox = (label, checked, onchange) => h("label", { class: "option" },
@@ -52,8 +56,8 @@ export const notFound = (what) => [pageHeader("", `${what} not found`), h("p", {
 export function errorMessage(error) {
   if (!error) return "";
   const fields = error.problem?.errors ?? [];
-  return h("div", { key: "error", class: "failed", role: "alert" }, fields.length === 0 ? h("p", {}, error.message)
-    : h("ul", {}, fields.map((e) => h("li", {}, e.location !== "source" && `${e.location}: `, e.message))));
+  return h("div", { key: "error", class: "failed", role: "alert" }, fields.length === 0 ? h("p", {}, withCode(error.message))
+    : h("ul", {}, fields.map((e) => h("li", {}, e.location !== "source" && `${e.location}: `, withCode(e.message)))));
 }
 
 /** A list of [name, value] pairs. Empty values are omitted. */

@@ -1,7 +1,7 @@
 // The confirmation dialog and the toast that reports an action's result.
 
 import { writer } from "./api.js";
-import { button, errorMessage } from "./components.js";
+import { button, errorMessage, withCode } from "./components.js";
 import { h, render } from "./dom.js";
 import { isStale } from "./health.js";
 import { refreshNow } from "./poll.js";
@@ -60,7 +60,7 @@ async function submit(event, action) {
 
 /** Shows a message for a few seconds, or until it is dismissed if sticky. */
 export function showToast(text, sticky) {
-  render(toast, h("p", {}, text, sticky && button("Dismiss", clearToast)));
+  render(toast, h("p", {}, withCode(text), sticky && button("Dismiss", clearToast)));
   clearTimeout(toastTimer);
   if (!sticky) toastTimer = setTimeout(clearToast, 6000);
 }

@@ -1,6 +1,6 @@
 // Shows the result of a dry run.
 
-import { icon, muted } from "./components.js";
+import { icon, muted, withCode } from "./components.js";
 import { h } from "./dom.js";
 import { clock, sanitize } from "./format.js";
 
@@ -36,7 +36,7 @@ function changeList(changes) {
 export const planDetails = (plan) => [
   changeList(plan.changes),
   plan.schedules?.map(({ child, next }) => h("p", { class: "empty" }, `Next runs of ${child}: ${next?.map(clock).join("; ") || "none"}`)),
-  plan.warnings?.map((warning) => h("p", { class: "warning" }, `Warning: ${sanitize(warning)}`)),
+  plan.warnings?.map((warning) => h("p", { class: "warning" }, "Warning: ", withCode(sanitize(warning)))),
   plan.refused && h("p", { class: "failed", role: "alert" }, `This change would be rejected: ${sanitize(plan.refused)}`),
 ];
 

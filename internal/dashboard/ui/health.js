@@ -64,10 +64,12 @@ export const clusterCounts = memo(() => {
   return Object.fromEntries(["ready", "desired", "stopped"].map((name) => [name, all.reduce((sum, c) => sum + c[name], 0)]));
 });
 
-const isCrash = (c, exit) => exit.reason === "error" || (exit.reason === "normal" && c.restart === "permanent");
-
 /** Returns the subjects by which a problem can name a child: itself, its replica set and its template's supervisor. */
 const subjectsOf = (c) => [keyOf(c), `${c.supervisor}/${c.replica_of ?? ""}`, c.supervisor];
+
+/** Only the server knows whether a permanent child's normal exit was premature, and reports a problem if so. */
+const isCrash = (c, exit) => exit.reason === "error"
+  || (exit.reason === "normal" && c.restart === "permanent" && subjectsOf(c).some((subject) => bySubject().has(subject)));
 
 /** Describes a child that is not as it should be as {label, level, detail}, or returns undefined. */
 export function problemOf(c) {
@@ -90,7 +92,7 @@ function unusualState(c) {
     return p && { label: humanize(p.kind), detail: capitalize(p.detail) };
   }
   const crashed = exit && !exit.before_change && c.status !== "stopped" && isCrash(c, exit);
-  if (!crashed && c.status !== "backoff") return undefined;
+  if (!crashed && (c.status !== "backoff" || exit?.reason === "normal")) return undefined;
   if (c.status === "running" && age(exit.at) > recentCrash) return undefined;
   const isolated = c.status === "running" && !bySubject().has(keyOf(c)); // the label of a crash loop must not flap
   const label = levels[c.status] === "idle" ? "failed" : isolated ? "running after a crash" : "crashing";
@@ -99,7 +101,7 @@ function unusualState(c) {
 
 export const runLevel = (status) => ({ active: "busy", succeeded: "ok", cancelled: "idle", skipped: "warn", missed: "warn" })[status] ?? "error";
 
-/** Returns the list that supnode status prints, as {key, level, title, detail, href, since, crash}. */
+/** Returns the list that supnode status prints, as {key, app, subject, level, title, detail, href, since, crash}. */
 export const problems = memo(() => {
   if (isUnreachable()) return [];
   const affected = new Map(workers().filter(unusualState).flatMap((c) => subjectsOf(c).map((subject) => [subject, c])));
@@ -107,11 +109,22 @@ export const problems = memo(() => {
     const c = affected.get(p.subject) ?? store.children.get(p.subject);
     const n = store.nodes.get(p.node);
     return {
-      key: i, level: worstLevel([p]), title: p.title, detail: p.node ? `${p.node}: ${p.detail}` : p.detail,
+      key: i, app: p.supervisor, subject: p.subject, level: worstLevel([p]), title: p.title, detail: detailOf(p),
       href: pageOf(p, c), since: n?.status === "up" ? undefined : n?.since, crash: describeCrash(store.supervisors.get(p.subject), c),
     };
   });
 });
+
+/** Returns the problems of a supervisor's tree. */
+export const problemsOf = (name) => problems().filter((p) => p.app === name || (p.app && p.subject && inTree(p.subject, name)));
+
+/** Returns the detail of a problem without an opening clause that only repeats its title. */
+function detailOf({ title = "", detail, node, subject }) {
+  const openings = [title, title.replace(`Node ${node} `, "it "), `${subject} is in a crash loop`, `job ${subject}`];
+  const repeated = openings.find((text) => [": ", "; "].some((end) => detail.toLowerCase().startsWith(text.toLowerCase() + end)));
+  const rest = repeated ? detail.slice(repeated.length + 2) : detail;
+  return node && !title.split(" ").includes(node) ? `${node}: ${rest}` : rest;
+}
 
 function pageOf(p, c) {
   if (c) return link.child(c.supervisor, c.id);

@@ -1,6 +1,6 @@
 import { nodeActions } from "./actions.js";
 import { get } from "./api.js";
-import { badge, childLink, facts, notFound, pageHeader, section } from "./components.js";
+import { badge, childLink, facts, notFound, pageHeader, section, withCode } from "./components.js";
 import { h } from "./dom.js";
 import { eventSection } from "./events.js";
 import { bytes, childCount, parseDuration, preciseDuration, since } from "./format.js";
@@ -46,4 +46,4 @@ export function nodeView([name], signal) {
 }
 
 const childNotes = (title, items, describe) => items?.length > 0
-  && section(title, "", h("ul", {}, items.map((item) => h("li", {}, childLink(item.supervisor, item.child), `: ${describe(item)}`))));
+  && section(title, "", h("ul", {}, items.map((item) => h("li", {}, childLink(item.supervisor, item.child), withCode(`: ${describe(item)}`)))));

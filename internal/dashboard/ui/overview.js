@@ -7,10 +7,11 @@ import { h } from "./dom.js";
 import { summarize } from "./event-text.js";
 import { eventRow } from "./events.js";
 import { failovers } from "./failovers.js";
-import { childCount, clock, count, number, preciseDuration, sanitize, since } from "./format.js";
+import { childCount, clock, count, number, preciseDuration } from "./format.js";
 import { clusterCounts, describeCounts, headline, isStale, problems } from "./health.js";
 import { NodeCards } from "./node-cards.js";
 import { portSection } from "./ports.js";
+import { problemList } from "./problems.js";
 import { link } from "./routes.js";
 import { memo, store } from "./store.js";
 
@@ -52,15 +53,6 @@ function failoverSummary() {
     duplicates > 0 ? h("b", { class: "shortfall" }, `${count(duplicates, "duplicate")} recorded!`)
       : !allowsDuplicates && `No duplicates recorded in ${count(starts, "start")}.`);
 }
-
-const problemList = (list) => list.length > 0 && h("ul", { class: "problems", "aria-label": "Problems" }, list.map(problemRow));
-
-const problemRow = (p) => h("li", { key: p.key, class: `problem ${p.level}` }, icon(p.level),
-  h("div", {},
-    h("a", { href: p.href, class: "what" }, p.title),
-    h("p", { class: "why" }, sanitize(p.detail)),
-    p.crash && h("p", { class: "why" }, p.crash)),
-  h("p", { class: "since" }, since(p.since)));
 
 const recent = memo(() => summarize(store.events, limit), () => store.events);
 

@@ -1,6 +1,6 @@
 // The tables of published ports and routes.
 
-import { badge, childLink, section } from "./components.js";
+import { badge, childLink, section, withCode } from "./components.js";
 import { h } from "./dom.js";
 import { count, number, parseDuration } from "./format.js";
 import { isStale, kindLevel } from "./health.js";
@@ -47,7 +47,7 @@ const routeColumns = [
   { title: "Target", cell: target },
   { title: "Ready", cell: (r) => badge(r.failure ? { level: kindLevel("route_failing"), label: "failing" } : readiness(r)) },
   { title: "Last minute", cell: traffic },
-  { title: "Problems", cell: (r) => [r.failure ?? [], r.problems ?? []].flat().join("; ") },
+  { title: "Problems", cell: (r) => withCode([r.failure ?? [], r.problems ?? []].flat().join("; ")) },
 ];
 
 export const routeSection = (routes) => routes.length > 0 && section("Routes", "", table("Routes", routeColumns, routes, (r) => r.url));

@@ -2,7 +2,7 @@
 
 import { action } from "./actions.js";
 import { can } from "./api.js";
-import { badge, childLink, muted, section } from "./components.js";
+import { badge, childLink, muted, section, withCode } from "./components.js";
 import { h } from "./dom.js";
 import { childCount, clock, count, humanize, number, since } from "./format.js";
 import { awaitsOwnNode, isStale, problemOf } from "./health.js";
@@ -27,7 +27,7 @@ export function rolloutPanel({ name, status, rollout: r, mixed_versions: mixed }
     h("p", { class: "muted" }, `${number(r.done)} of ${childCount(r.total)} updated.`,
       r.skipped > 0 && ` ${number(r.skipped)} skipped.`,
       r.current?.length > 0 && ` Replacing ${r.current.join(", ")}.`,
-      r.waiting && ` Waiting: ${r.waiting}.`,
+      r.waiting && withCode(` Waiting: ${r.waiting}.`),
       r.failed_child && [" ", pathLink(`${name}/${r.failed_child}`),
         r.code === "conflict" ? " was left running because no other replica would serve." : ` failed (${humanize(r.code)}).`]),
     mixed && !running && h("p", { class: "warning" }, "Mixed versions: an apply has changed only some children. Apply a manifest or roll back."));

@@ -2,7 +2,7 @@
 
 import { action } from "./actions.js";
 import { can, get, stale } from "./api.js";
-import { badge, childLink, empty, errorMessage, facts, muted, nodeLink, pageHeader, searchField, section } from "./components.js";
+import { badge, childLink, empty, errorMessage, facts, muted, nodeLink, pageHeader, searchField, section, withCode } from "./components.js";
 import { h } from "./dom.js";
 import { age, clock, count, duration, humanize, preciseDuration, sanitize } from "./format.js";
 import { isStale, runLevel } from "./health.js";
@@ -78,7 +78,7 @@ export function scheduleSection(supervisor, id, signal) {
   return () => {
     const s = latest.value;
     return section("Schedule", "", errorMessage(latest.error), s && [
-      facts(["Timing", describeTiming(s.schedule)], ["Next run", describeNext(s)], ["Waiting", s.waiting], ["Queued", s.queued && clock(s.queued)],
+      facts(["Timing", describeTiming(s.schedule)], ["Next run", describeNext(s)], ["Waiting", s.waiting && withCode(s.waiting)], ["Queued", s.queued && clock(s.queued)],
         ["Last success", s.last_success ? clock(s.last_success) : "never"]),
       s.runs && table("Run history", runColumns(supervisor, id), s.runs, (r) => r.id ?? r.scheduled_at),
     ]);

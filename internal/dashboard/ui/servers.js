@@ -2,7 +2,7 @@
 
 import { demoteAction, replaceAction, upgradeAction } from "./actions.js";
 import { get } from "./api.js";
-import { badge, empty, facts, icon, muted, nodeLink, pageHeader, section } from "./components.js";
+import { badge, empty, facts, icon, muted, nodeLink, pageHeader, section, withCode } from "./components.js";
 import { h } from "./dom.js";
 import { categories, eventSection } from "./events.js";
 import { clock, count, humanize } from "./format.js";
@@ -44,7 +44,7 @@ export function serversView(_, signal) {
         !fromLeader.value && empty(`This is the view from ${status.node}, not from the leader.`),
         h("div", { class: "columns" },
           section(`Readiness of ${status.node}`, "", h("ul", { class: "checks" }, readiness.value?.checks?.map((c) => h("li", { key: c.name },
-            icon(c.ok ? "ok" : "error"), h("span", {}, humanize(c.name)), muted(c.detail))))),
+            icon(c.ok ? "ok" : "error"), h("span", {}, humanize(c.name)), muted(withCode(c.detail)))))),
           section("Cluster", "", facts(
             ["Version", `${cluster.version}${upgradable ? ` (this node supports ${cluster.latest_version})` : ""}`],
             ["Not upgraded", cluster.older_nodes.map((n) => `${n.node}: ${n.reason}`).join("; ")],

@@ -5,8 +5,9 @@ import { badge, facts, intensityMeter, linkButton, muted, notFound, pageHeader, 
 import { h } from "./dom.js";
 import { eventSection } from "./events.js";
 import { clock, count, duration, humanize, number, parseDuration, sanitize } from "./format.js";
-import { describeFailure, hasFailed, supervisorStatusOf } from "./health.js";
+import { describeFailure, hasFailed, problemsOf, supervisorStatusOf } from "./health.js";
 import { portSection, routeSection } from "./ports.js";
+import { problemList } from "./problems.js";
 import { replicaSets, rolloutPanel } from "./rollout.js";
 import { link } from "./routes.js";
 import { inTree, isTopLevel, store } from "./store.js";
@@ -22,11 +23,13 @@ export function supervisorView([name], signal) {
     title: name,
     render() {
       const s = store.supervisors.get(name);
-      if (!s) return notFound(`Supervisor ${name}`);
+      const problems = problemsOf(name);
+      if (!s) return [notFound(`Supervisor ${name}`), problemList(problems)]; // such as its failed first apply
       return [
         header(s),
         h("p", { class: "status-line" }, badge(supervisorStatusOf(s)), s.reason && muted(` (${sanitize(humanize(s.reason))})`)),
-        hasFailed(s) && h("p", {}, describeFailure(s)),
+        problemList(problems),
+        hasFailed(s) && !problems.some((p) => p.subject === name && p.crash) && h("p", {}, describeFailure(s)),
         rolloutPanel(s),
         summary && summary(s),
         s.status !== "stopped" && [replicaSets(s), routeSection(store.routes.filter((r) => inTree(r.supervisor, name))),

@@ -1,7 +1,7 @@
 // The list of named volumes.
 
 import { get } from "./api.js";
-import { empty, errorMessage, pageHeader } from "./components.js";
+import { empty, errorMessage, pageHeader, withCode } from "./components.js";
 import { h } from "./dom.js";
 import { bytes, clock, count } from "./format.js";
 import { resource } from "./poll.js";
@@ -25,7 +25,7 @@ const columns = [
   { id: "volume", title: "Volume", value: nameOf, cell: nameOf },
   { id: "node", title: "Node", value: (v) => v.node ?? "", cell: (v) => v.node },
   { title: "Copy", cell: (v) => v.copy && h("code", {}, v.copy) },
-  { id: "state", title: "State", value: stateOf, cell: stateOf },
+  { id: "state", title: "State", value: stateOf, cell: (v) => withCode(stateOf(v)) },
   { title: "Used by", cell: (v) => v.users?.join(", ") },
   { id: "size", title: "Size", value: (v) => sizeOf(v) ?? -1, cell: (v) => (sizeOf(v) === undefined ? "" : bytes(sizeOf(v))) },
   { id: "used", title: "Last used", value: (v) => v.last_used ?? "", cell: (v) => v.last_used && clock(v.last_used) },
