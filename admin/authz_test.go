@@ -61,7 +61,9 @@ func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 		return w.Code, w.Body.String()
 	}
 	for door := range doors {
-		for _, request := range []string{"DELETE backup:repository", "POST backup:repository/revert", "DELETE notify:targets"} {
+		for _, request := range []string{
+			"DELETE backup:repository", "POST backup:repository/revert", "DELETE notify:targets", "POST notify:posted/revert",
+		} {
 			method, name, _ := strings.Cut(request, " ")
 			asOperator, _ := ask(door, method, "/v1/secrets/"+name, Operator)
 			if asAdmin, _ := ask(door, method, "/v1/secrets/"+name, Admin); asOperator != http.StatusForbidden || asAdmin != http.StatusNotFound {

@@ -7,5 +7,8 @@ const (
 	NotifyPosted     = "notify:posted"
 )
 
-// NeedsAdmin reports whether deleting or reverting a secret needs the admin role, as storing it did.
-func NeedsAdmin(name string) bool { return name == BackupRepository || name == NotifyTargets }
+// NeedsAdmin reports whether deleting or reverting a secret needs the admin role, because that would
+// end or falsify the backups or the notifications.
+func NeedsAdmin(name string) bool {
+	return name == BackupRepository || name == NotifyTargets || name == NotifyPosted
+}
