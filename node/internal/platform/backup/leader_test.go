@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/health"
+	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/node/internal/platform/volumes"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/internal/service"
@@ -91,6 +92,18 @@ func TestStateFollowsTheDataOnceIfItHasChanged(t *testing.T) {
 			w.succeed("shop/data")
 			w.expectRound(l)
 		})
+	}
+}
+
+func TestNotificationDoesNotOutdateTheStateBackup(t *testing.T) {
+	w := newWorld(t, "db data")
+	before := contentsOf(w.State)
+	w.do(fsm.Command{PutSecret: &fsm.PutSecret{Name: secret.NotifyPosted, Value: []byte("[]")}})
+	if w.State.Secret(secret.NotifyPosted) == nil {
+		t.Fatal("the record was not stored")
+	}
+	if contentsOf(w.State) != before {
+		t.Error("the record of the posted problems changed the digest")
 	}
 }
 

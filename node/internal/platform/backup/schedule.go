@@ -9,6 +9,7 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/node/internal/platform/volumes"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -182,8 +183,10 @@ func contentsOf(s *fsm.State) string {
 			}
 		}
 	}
-	for secret := range s.Secrets() {
-		fmt.Fprintln(sum, secret.Name, secret.Current.Number, secret.Current.KeyID, secret.UpdatedAt)
+	for x := range s.Secrets() {
+		if x.Name != secret.NotifyPosted { // it changes with every notification, and no data depends on it
+			fmt.Fprintln(sum, x.Name, x.Current.Number, x.Current.KeyID, x.UpdatedAt)
+		}
 	}
 	if tokens := s.Tokens(); tokens != nil {
 		fmt.Fprintln(sum, tokens.Index)
