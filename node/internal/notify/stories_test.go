@@ -139,6 +139,16 @@ func TestStories(t *testing.T) {
 				"43m0s n1 | resolved: shop/web is degraded",
 			},
 		},
+		"flaps, and then worsens": {
+			[]step{lasts(2*minute, degraded), lasts(2 * minute), lasts(2*minute, degraded), lasts(hour, down)},
+			[]string{
+				"1m10s n1 | warning: shop/web is degraded: see ps",
+				"2m30s n1 | resolved: shop/web is degraded",
+				"5m10s n1 | warning: shop/web is degraded: see ps",
+				"7m10s n1 | critical: shop/web is down: see logs | resolved: shop/web is degraded",
+				"no heartbeat after 5m40s",
+			},
+		},
 		"moves to another node": {
 			[]step{lasts(5*minute, lowDisk("n2")), lasts(5*minute, lowDisk("n3")), lasts(hour)},
 			[]string{

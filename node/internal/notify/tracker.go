@@ -38,6 +38,11 @@ type subject struct {
 	Name       string       `json:"subject,omitempty"`
 }
 
+// isSameChild reports whether two problems are about the same child, volume or route of an app.
+func (s subject) isSameChild(other subject) bool {
+	return s.Supervisor != "" && s.Name != "" && s.Supervisor == other.Supervisor && s.Name == other.Name
+}
+
 // change is the beginning or the end of a problem. It is part of the webhook's body.
 type change struct {
 	Status string `json:"status"` // firing or resolved
@@ -125,10 +130,21 @@ func (t *tracker) see(now time.Time, found []service.Problem, silent map[sup.Nod
 		case x.misses < missesToEnd:
 		case x.Status == "":
 			delete(t.problems, k)
-		case now.Sub(x.lastSeen) >= x.quiet:
+		case now.Sub(x.lastSeen) >= x.quiet || t.isSuperseded(x):
 			x.Status = resolved
 		}
 	}
+}
+
+// isSuperseded reports whether a new problem of the same child is due to be posted. The end of x belongs in
+// that message even if x has flapped, or it would follow alone while the child is still failing.
+func (t *tracker) isSuperseded(x *tracked) bool {
+	for _, next := range t.problems {
+		if next.Status == firing && next.posted == "" && next.misses == 0 && next.isSameChild(x.subject) {
+			return true
+		}
+	}
+	return false
 }
 
 // changes returns what is due to be posted, with the current problems first and in their order.
@@ -156,8 +172,8 @@ func (t *tracker) changes(now time.Time) (changes []change) {
 // service that is down. They are posted early, to save a second message.
 func companions(changes []change, pending []*tracked) (early []change) {
 	for _, x := range pending {
-		isSameChild := func(c change) bool { return c.Status == firing && c.Supervisor == x.Supervisor && c.Name == x.Name }
-		if x.misses == 0 && x.Supervisor != "" && x.Name != "" && slices.ContainsFunc(changes, isSameChild) {
+		accompanies := func(c change) bool { return c.Status == firing && c.isSameChild(x.subject) }
+		if x.misses == 0 && slices.ContainsFunc(changes, accompanies) {
 			c := x.change
 			c.Status = firing
 			early = append(early, c)
