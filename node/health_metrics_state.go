@@ -17,7 +17,8 @@ const maxSupervisorSeries = 500
 var (
 	descSupervisorChildren = describe("supervisor_children",
 		"Workers in a top-level supervisor's tree that are desired, ready, pending, disconnected or crashing (in backoff, "+
-			"or crashed within the last minute). Limited to 500 supervisors, unhealthy ones first.", "supervisor", "state")
+			"or crashed within the last minute; schedules and workers that exit normally after their work never are). "+
+			"Limited to 500 supervisors, unhealthy ones first.", "supervisor", "state")
 	descSupervisorFailed = describe("supervisor_failed",
 		"1 while a top-level supervisor is stopped because it exceeded its restart intensity.", "supervisor")
 )
