@@ -79,9 +79,9 @@
 //	runExitAction     otp_exit.go     performs the action
 //	handleCrash       otp_crash.go    handles a counted restart
 //	countCrash        otp_crash.go    checks the restart intensity
-//	queueRestart      otp_manage.go   queues the child to start alone
+//	queueRestart      otp_manage.go   queues the child to start
 //	requestPlacement  edit.go         asks for a node when the child may start
-//	restartGroup      otp_group.go    or restarts it with the siblings that the strategy selects
+//	restartGroup      otp_group.go    then restarts the siblings, if the strategy selects any
 //	place             otp_pending.go  validates the node that the leader chose
 //	assignNode        edit.go         records the new incarnation
 //	markRunning       otp_report.go   records that init returned and emits child_restarted
