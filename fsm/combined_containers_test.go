@@ -50,7 +50,7 @@ func imagesAreInUse(g *scenario, _ Entry) func(Applied) {
 		uses := g.s.ImageUses()
 		for _, c := range g.slots(anyChild) {
 			if c.IsSupervisor() || g.s.Supervisor(c.Key.Supervisor).Status == sup.StatusStopped {
-				continue // no node has to start it (S45)
+				continue // no node has to start a sub-supervisor, or a child of a stopped supervisor (S13)
 			}
 			for _, image := range c.Spec.Images() {
 				if uses[image] == nil || len(uses[image].Users) == 0 {

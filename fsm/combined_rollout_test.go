@@ -114,7 +114,8 @@ func turnsWithinLimit(g *scenario, e Entry) func(Applied) {
 			if slices.ContainsFunc(e.Commands, moves) { // failing replicas may exceed the limit afterwards (S53)
 				holders = slices.DeleteFunc(holders, func(x *Child) bool { return urgent[x.Key] })
 			}
-			// An unready replica is offered a turn among the failing ones, which may exceed the limit (S53).
+			// An unready replica is offered a turn among the failing ones, which may exceed the limit (S53,
+			// and health.md, Readiness after the start).
 			if was.Unready() || c.Readiness != nil && c.Readiness.Unready != "" {
 				holders = slices.DeleteFunc(holders, func(x *Child) bool {
 					return x.Order > c.Order && !hadTurn[x.Key] && x.Step != nil && (x.Step.Urgent || urgent[x.Key])

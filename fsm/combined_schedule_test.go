@@ -67,7 +67,8 @@ func runsAreExact(g *scenario, e Entry) func(Applied) {
 	for _, c := range before {
 		blocked[c.Key] = !g.s.MayAdvance(c)
 	}
-	// A node that cannot start the command at all costs no attempt (S18).
+	// A node that cannot start the command at all costs no attempt (S18). Not judged: the spec of such
+	// a run, which may count as not yet begun.
 	unfit := slices.ContainsFunc(e.Commands, func(c Command) bool { return c.Report != nil && c.Report.Unfit })
 	return func(a Applied) {
 		for _, old := range before {

@@ -85,10 +85,13 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 		// Only ready replicas serve, which excludes jobs (live-change.md, The last replica that serves).
 		return isReplica(c) && g.s.serves(c) && !c.Spec.IsJob() && c.Schedule == nil && !turnsUnready
 	})
-	// Manual stops, restarts of one child and shutdown deadlines are exempt (live-change.md, Order and availability).
+	// S52 covers neither manual stops and restarts of one child, nor the deadline of a node's shutdown
+	// (live-change.md, The last replica that serves).
 	requested, policies := keySet{}, g.policiesOf(serving)
 	for _, c := range serving {
-		restarts := func(q Queued) bool { return q.RestartChild != nil && q.RestartChild.Key == c.Key || q.StopChild != nil }
+		restarts := func(q Queued) bool {
+			return q.RestartChild != nil && q.RestartChild.Key == c.Key || q.StopChild != nil && q.StopChild.Key == c.Key
+		}
 		requested[c.Key] = slices.ContainsFunc(g.s.Supervisor(c.Key.Supervisor).Queue, restarts) ||
 			slices.ContainsFunc(e.Commands, func(x Command) bool { return stopsWithoutTurn(x, c) || x.Move != nil && x.Move.Force })
 	}
@@ -113,12 +116,13 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 					x.Step.Previous != nil && x.Step.Previous.Old.ReplicaOf == c.Spec.ReplicaOf && sv.named(replicaID(c.Spec.ReplicaOf, 1)) == nil
 			})...)
 			standsIn := func(x *Child) bool { return g.s.serves(x) && (x.Node == c.Node || !e.Unresponsive.has(x.Node)) }
+			// Not judged: a sibling may have served at the stop, before a request of the same entry stopped it too.
 			if slices.ContainsFunc(set, standsIn) || slices.ContainsFunc(set, func(x *Child) bool { return requested[x.Key] }) {
 				continue
 			}
-			// A node that shuts down waits for no sibling that is down or has no node, and a set that shrinks
-			// counts only the replicas that remain (live-change.md, The last replica that serves). A passive
-			// sibling starts with the next message (S63).
+			// A node that shuts down waits for no sibling that is stopped or has no node, a set that shrinks
+			// counts only the replicas that remain, and passive siblings delay nothing
+			// (live-change.md, The last replica that serves).
 			leaving := c.Why == WhyMove && g.s.Node(c.Node).Leaving()
 			siblings := slices.DeleteFunc(slices.Clone(set), func(x *Child) bool {
 				removed := sv.inRollingUpdate() && sv.record.Op.Next != nil && sv.named(x.Key.Child) == nil &&

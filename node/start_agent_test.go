@@ -103,7 +103,7 @@ func TestGoBehaviorsAreChildren(t *testing.T) {
 		t.Errorf("%+v after %+v", again, first)
 	}
 	exit := c.child("w2").LastExit
-	if exit == nil || exit.Reason != sup.ExitError || !strings.Contains(exit.Detail, "panic at greeter.burst: a bad day\n") || !strings.Contains(exit.Detail, "actors_test.go") {
+	if exit == nil || exit.Reason != sup.ExitError || !strings.Contains(exit.Detail, "panic at greeter.burst: a bad day\n") || !strings.Contains(exit.Detail, "start_agent_test.go") {
 		t.Errorf("last exit: %+v", exit)
 	}
 

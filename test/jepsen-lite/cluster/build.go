@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"syscall"
 
 	"github.com/supnode/supnode/test/machine"
@@ -44,18 +45,17 @@ func (r Release) Extract(dir string, files ...string) error {
 func (r Release) Build(dir string) (path string, err error) {
 	cache, err := r.lockCache()
 	if err != nil {
-		return r.compile(dir) // the user has no writable cache
+		return r.compile(dir) // the user has no writable cache, or the history lacks the commit
 	}
 	defer cache.Close()
-	name := "supnode-" + r.Commit
-	cached := filepath.Join(cache.Name(), name)
+	cached := filepath.Join(cache.Name(), "supnode")
 	if _, err := os.Stat(cached); err != nil {
 		if path, err = r.compile(dir); err == nil {
 			_ = copyProgram(path, cached) // if this fails, the next test compiles again
 		}
 		return path, err
 	}
-	if path, err = programPath(dir, name); err != nil {
+	if path, err = programPath(dir, "supnode-"+r.Commit); err != nil {
 		return "", err
 	}
 	return path, copyProgram(cached, path)
@@ -64,11 +64,15 @@ func (r Release) Build(dir string) (path string, err error) {
 // lockCache opens and locks the cache directory of the release for this toolchain, so that test
 // packages that run at the same time compile it only once. Closing the directory unlocks it.
 func (r Release) lockCache() (*os.File, error) {
+	commit, err := exec.Command("git", "rev-parse", "--verify", r.Commit+"^{commit}").Output() // it may name a branch
+	if err != nil {
+		return nil, err
+	}
 	base, err := os.UserCacheDir()
 	if err != nil {
 		return nil, err
 	}
-	path := filepath.Join(base, "supnode-releases", r.Commit, runtime.Version()+"-"+runtime.GOARCH)
+	path := filepath.Join(base, "supnode-releases", strings.TrimSpace(string(commit)), runtime.Version()+"-"+runtime.GOARCH)
 	if err := os.MkdirAll(path, 0o755); err != nil {
 		return nil, err
 	}
