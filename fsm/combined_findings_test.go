@@ -71,3 +71,22 @@ func TestCancelDuringGroupRestart(t *testing.T) {
 		}
 	}
 }
+
+func TestTerminatedChildOfSubtreeKeepsItsPort(t *testing.T) {
+	const children = `{"id": "sub", "supervisor": {"children": [{"id": "web", "command": "/$V", "port": 8000}]}}`
+	for version, wantRefusal := range map[int]bool{7: false, format.Version: true} {
+		w := newWorldOf(t, version)
+		w.register("n1")
+		w.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, children, "v1")}})
+		w.settle()
+		web := w.s.Child(key("app/sub", "web")).ownSpec()
+		w.ask(Command{TerminateChild: &TerminateChild{Key: key("app/sub", "web")}})
+		w.settle()
+		if p := w.s.checkSiblingPorts("app", web); (p != nil) != wantRefusal {
+			t.Errorf("version %d: adding it to the parent: %v", version, p)
+		}
+		if p := w.s.checkSiblingPorts("app/sub", web); p != nil {
+			t.Errorf("version %d: adding it back is refused: %v", version, p)
+		}
+	}
+}

@@ -96,7 +96,7 @@ func searchSize[T any](short, normal, long T) T {
 }
 
 // regressionSeeds have failed in long runs. Append new ones to this list, not to seedsBeforeFormat8.
-var regressionSeeds = slices.Concat(seedsBeforeFormat8, []uint64{})
+var regressionSeeds = slices.Concat(seedsBeforeFormat8, []uint64{877})
 
 // seedsBeforeFormat8 failed when scenarios chose their first version from a shorter list.
 var seedsBeforeFormat8 = []uint64{

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -85,14 +86,14 @@ func (s *State) checkSiblingPorts(n sup.Name, spec *sup.ChildSpec) *sup.Problem 
 	}
 	top := s.supervisors.Get(topLevel(n))
 	if len(published) > 0 {
-		if other := s.portUser(top, published); other != nil {
+		if other := cmp.Or(s.portUser(top, published), s.declaredPortUser(n, published)); other != nil {
 			return invalidField("publish", "port %d is the port of child %q; publish another port", other.Port, other.ID)
 		}
 	}
 	if len(ports) == 0 {
 		return nil
 	}
-	if other := s.portUser(top, ports); other != nil {
+	if other := cmp.Or(s.portUser(top, ports), s.declaredPortUser(n, ports)); other != nil {
 		return invalidField("port", "port %d overlaps with child %q; choose another port", other.Port, other.ID)
 	}
 	lowest := 0 // so that the message does not depend on the order of records
@@ -149,6 +150,25 @@ func (sv *supervisor) reaches(after []sup.ChildID, target sup.ChildID) bool {
 		}
 	}
 	return false
+}
+
+// declaredPortUser returns a child that a sub-supervisor of n declares with one of the ports, or nil.
+// Even if that child was terminated, it starts again with its sub-supervisor.
+func (s *State) declaredPortUser(n sup.Name, ports map[int]bool) *sup.ChildSpec {
+	if !s.has(feature.DeclaredPorts) {
+		return nil
+	}
+	for c := range s.supervisors.Get(n).children.All() {
+		if !c.IsSupervisor() || c.Why == WhyTerminate {
+			continue
+		}
+		for _, worker := range c.Spec.Workers(n, sup.ListedWorkers) {
+			if ports[worker.Port] {
+				return worker
+			}
+		}
+	}
+	return nil
 }
 
 // portUser returns the first child in the tree of sv that has one of the ports, or nil.

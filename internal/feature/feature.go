@@ -127,3 +127,8 @@ const (
 	SubtreeReverts    Feature = 7 // a disconnected command is reverted to a sub-supervisor only once it has stopped
 	Rollbacks         Feature = 7 // an actor that has rolled back restarts alone and uncounted
 )
+
+// The features of version 8.
+const (
+	DeclaredPorts Feature = 8 // start_child cannot take the port of a child that returns with its sub-supervisor
+)
