@@ -25,6 +25,7 @@ type initOptions struct {
 	dir        string
 	context    string
 	asServers  bool
+	yes        bool
 	containers *bool // nil without the flag
 	ssh        remote.Options
 }
@@ -50,8 +51,8 @@ func (c *command) initCluster() *cobra.Command {
 			if o.dir == "" {
 				return session.Usagef("--dir is empty")
 			}
-			if !useSSH && (o.ssh.DryRun || o.ssh.User != "" || o.ssh.Binaries != nil) {
-				return session.Usagef("--dry-run, --ssh-user and --binary need --ssh")
+			if !useSSH && (o.ssh.DryRun || o.yes || o.ssh.User != "" || o.ssh.Binaries != nil) {
+				return session.Usagef("--dry-run, --yes, --ssh-user and --binary need --ssh")
 			}
 			o.hosts = make([]provision.Host, len(args))
 			for i, arg := range args {
@@ -75,6 +76,7 @@ func (c *command) initCluster() *cobra.Command {
 	cmd.Flags().BoolVar(&o.asServers, "server", false, "make the listed hosts servers; without --ssh, only give added hosts the secrets key")
 	cmd.Flags().BoolVar(&containers, "containers", false, "let added hosts run any image with Podman; their nodes run as root (default: as for the first hosts)")
 	cmd.Flags().BoolVar(&useSSH, "ssh", false, "install and start the nodes over SSH")
+	cmd.Flags().BoolVar(&o.yes, "yes", false, "change the address of a node that is up without asking")
 	o.ssh.AddFlags(cmd)
 	return cmd
 }

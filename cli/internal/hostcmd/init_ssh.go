@@ -98,7 +98,10 @@ func (s *setup) prepare(ctx context.Context) (err error) {
 	if err := s.plan.Adopt(s.decision); err != nil {
 		return session.Usagef("%w", err)
 	}
-	return s.assignChanges(targets)
+	if err := s.assignChanges(targets); err != nil {
+		return err
+	}
+	return s.approveMoves(ctx)
 }
 
 // decide completes the situation with the members of the cluster, if it answers.

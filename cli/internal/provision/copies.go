@@ -84,7 +84,14 @@ func (p *Plan) Situation(hosts []Inspected) (Situation, error) {
 		}
 	}
 	copies, err := p.readCopies()
-	return Situation{Hosts: hosts, dir: p.Dir, lastServers: p.servers, copies: copies, hasCAKey: exists(p.path(rpc.CAKeyFile))}, err
+	s := Situation{Hosts: hosts, dir: p.Dir, lastServers: p.servers, copies: copies, hasCAKey: exists(p.path(rpc.CAKeyFile))}
+	if exists(p.path(rpc.CAFile)) {
+		names, _ := fs.Glob(os.DirFS(p.Dir), LoginFile("", "*")) // the pattern is valid
+		for _, name := range names {
+			s.logins = append(s.logins, p.path(name))
+		}
+	}
+	return s, err
 }
 
 // Adopt makes Write produce the files that a decision needs. It fails if the directory lacks the keys for that.

@@ -12,6 +12,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// maxWitnesses bounds Decision.Witnesses.
+const maxWitnesses = 5
+
 // Decide returns the steps that make the listed hosts members at their addresses, or a refusal. It does no I/O.
 // It never demotes a server, releases a node or touches a member that is not listed.
 func Decide(s Situation) (*Decision, error) {
@@ -34,6 +37,9 @@ func Decide(s Situation) (*Decision, error) {
 	case slices.ContainsFunc(d.Hosts, Inspected.installed):
 		return nil, fmt.Errorf("the hosts already have a cluster with the CA in %s, but that directory lacks %s; "+
 			"restore it, or copy cluster.servers from a node's config file into it", d.dir, serversFile)
+	case len(d.logins) > 0:
+		return nil, fmt.Errorf("a cluster has run with the keys in %s, but that directory lacks %s; restore it, or pass another --dir for a "+
+			"new cluster. To start an empty cluster with the same keys, delete %s", d.dir, serversFile, strings.Join(d.logins, " "))
 	default:
 		d.servers, d.promotes = founders(d.listed()), d.AsServers
 	}
@@ -145,7 +151,11 @@ func (d *decider) followCluster() {
 			others = append(others, server{name, m.Addr})
 		}
 		switch _, listed := d.host(name); {
-		case listed || m.Up:
+		case listed:
+		case m.Up:
+			if len(d.result.Witnesses) < maxWitnesses {
+				d.result.Witnesses = append(d.result.Witnesses, name)
+			}
 		case m.Server:
 			d.promotes, d.missingServer = false, name
 			d.warn("the server %s is down, so no other host can become a server; if it is gone for good, add "+
@@ -196,43 +206,38 @@ func (d *decider) hostWithData() sup.NodeName {
 	return ""
 }
 
-// checkNotRefounded returns an error if the servers would start an empty cluster while a part of theirs may remain.
-// A login file shows that a server has run, but a cluster that was installed without --ssh has none.
+// checkNotRefounded returns an error if servers that have run would start an empty cluster. The directory may be an
+// old copy, so their cluster may live on hosts of which it knows nothing. A login file shows that a server has run,
+// but a cluster that was installed without --ssh has none.
 func (d *decider) checkNotRefounded(servers []server) error {
 	var logins []string
-	var remains, moved bool
+	var waiting, moved bool
 	interrupted := true // the first run has copied the servers' files, but has started none of them
-	for name := range d.copies {
-		_, listed := d.host(name)
-		remains = remains || !listed
-	}
 	for _, s := range servers {
 		h, listed := d.host(s.Name)
-		if !listed || !h.empty() {
+		if !listed || !h.empty() && !h.Bootstrapping {
 			return nil
 		}
-		if h.WasSetUp {
+		if h.empty() && h.WasSetUp {
 			logins = append(logins, LoginFile(d.dir, h.Name))
 		}
-		remains = remains || h.WasElsewhere
+		waiting = waiting || !h.empty()
 		moved = moved || s.Addr != h.NodeAddr()
 		interrupted = interrupted && h.installed() && !h.WasSetUp
 	}
-	if interrupted {
+	if interrupted || waiting && len(logins) == 0 { // the latter has started some of them
 		return nil
 	}
-	if name := d.hostWithData(); name != "" {
+	if name := d.hostWithData(); name != "" && !waiting {
 		return fmt.Errorf("the cluster does not answer, and its known servers have no data, but %s has; recover the cluster as in "+
 			"docs/operating/recovery.md. To start an empty cluster, first stop that node and empty its data_dir", name)
 	}
-	if len(logins) > 0 && remains {
-		return fmt.Errorf("the cluster does not answer, and none of these hosts has the data of its servers; rebuild it as in "+
-			"docs/operating/lost-cluster.md, or pass another --dir for a new cluster. To start an empty cluster with the same keys, delete %s",
-			strings.Join(logins, " "))
-	}
 	if len(logins) > 0 {
-		d.warn("all servers have lost their data, so they start an empty cluster; to restore a backup, see docs/operating/lost-cluster.md")
-	} else if moved {
+		return fmt.Errorf("the cluster does not answer, and none of these hosts has the data of its servers. If it runs on other hosts, "+
+			"list one of its servers too. Otherwise, rebuild it as in docs/operating/lost-cluster.md, or pass another --dir for a new cluster. "+
+			"To start an empty cluster with the same keys, delete %s", strings.Join(logins, " "))
+	}
+	if moved {
 		d.warn("the servers start an empty cluster; if one has run at their former addresses, see docs/operating/lost-cluster.md")
 	}
 	return nil
@@ -307,6 +312,9 @@ func (d *decider) change(h Inspected) (Change, error) {
 		c.Start = true
 	case moved || h.RestartPending || edited && !member:
 		c.Restart, c.InTurn = true, m.Up
+		if m.Up && m.Addr != h.NodeAddr() {
+			c.MovesFrom = m.Addr
+		}
 	case isVoter && len(d.servers) == 2: // it cannot restart in place, and learns the servers from the cluster
 	case m.Up:
 		c.Reload = edited || c.Promote // an interrupted run may have added the key

@@ -58,6 +58,9 @@ func describe(d *Decision, err error) string {
 	}
 	for _, c := range d.Changes {
 		text += fmt.Sprintf("%s: %s\n", c.Name, c)
+		if c.MovesFrom != "" {
+			text += fmt.Sprintf("    ask before it leaves %s, and test from %v too\n", c.MovesFrom, d.Witnesses)
+		}
 		if c.Fresh || len(c.edits) > 0 {
 			s := Files{Config: c.config}.settings()
 			text += fmt.Sprintf("    at %s, servers %v, key %q\n", s.RPC.Advertise, s.Cluster.Servers, s.Secrets.KeyFile)
@@ -92,6 +95,10 @@ func TestDecide(t *testing.T) {
 			s.Hosts[i].WasSetUp, s.Hosts[i].WasElsewhere = false, false
 		}
 	}
+	twoWaiting := func(s *Situation) {
+		silent(s)
+		s.Hosts[0].Bootstrapping, s.Hosts[1].Bootstrapping = true, true
+	}
 	lostServer := Member{Server: true}
 	var all strings.Builder
 	for _, c := range []struct {
@@ -123,10 +130,12 @@ func TestDecide(t *testing.T) {
 			s.Hosts[0].Config = strings.ReplaceAll(s.Hosts[0].Config, `"n1"`, `"z"`)
 		}},
 		{"directory with only the CA", 1, 0, "n2=10.0.0.2 " + one, func(s *Situation) { s.Members, s.lastServers, s.copies = nil, nil, nil }},
+		{"directory without its servers", 0, 0, "n9=10.0.0.9", func(s *Situation) { s.logins = []string{"cluster/n1.ssh"} }},
 		{"containers for an existing node", 1, 0, one + " --containers", nil},
 		{"demoted server", 3, 0, one, member("n3", Member{Up: true})},
 
 		{"move", 3, 0, "n1=10.0.0.1 n2=10.0.0.9", nil},
+		{"move of a node that is down", 1, 1, "n2=10.0.0.9", member("n2", Member{})},
 		{"move while a server is down", 3, 0, "n2=10.0.0.9", member("n3", lostServer)},
 		{"swapped addresses", 3, 0, "n2=10.0.0.3 n3=10.0.0.2", func(s *Situation) { s.Hosts[0].Files = Files{Config: s.copies["n3"].Config} }},
 		{"typo in a file to edit", 3, 0, "n2=10.0.0.9", func(s *Situation) { s.Hosts[0].UnknownKey = `unknown key "logg"` }},
@@ -156,6 +165,11 @@ func TestDecide(t *testing.T) {
 		{"no answer: interrupted first run", 3, 0, "n1=10.0.0.1 +n2=10.0.0.2", silent},
 		{"no answer: replacement waits", 3, 0, "n1=10.0.0.1 +n2=10.0.0.9", silent},
 		{"no answer: only server reinstalled", 1, 0, "+" + one, silent},
+		{"no answer: last of three reinstalled servers", 3, 0, "n1=10.0.0.1 n2=10.0.0.2 +n3=10.0.0.3", twoWaiting},
+		{"no answer: first run started two servers", 3, 0, "n1=10.0.0.1 n2=10.0.0.2 +n3=10.0.0.3", func(s *Situation) {
+			twoWaiting(s)
+			s.Hosts[2].WasSetUp = false
+		}},
 		{"no answer: only server elsewhere", 1, 0, "+n1=10.0.0.9", silent},
 		{"no answer: another host may remain", 1, 1, "+" + one, silent},
 		{"no answer: only an agent remains", 1, 1, "+n1=10.0.0.1 n2=10.0.0.2", silent},
@@ -166,6 +180,7 @@ func TestDecide(t *testing.T) {
 			h.HasData, h.Running = false, false
 		}},
 
+		{"no answer or logins: only server reinstalled", 1, 0, "+" + one, silentWithoutLogins},
 		{"no answer or logins: only an agent remains", 1, 1, "+n1=10.0.0.9 n2=10.0.0.2", silentWithoutLogins},
 		{"no answer or logins: replacement waits", 3, 0, "n1=10.0.0.1 +n2=10.0.0.9", silentWithoutLogins},
 		{"no answer or logins: only server elsewhere", 1, 0, "+n1=10.0.0.9", silentWithoutLogins},

@@ -29,6 +29,7 @@ type Situation struct {
 	lastServers []server // from the directory, which has none for a new cluster; ignored if the cluster answers
 	copies      map[sup.NodeName]Files
 	hasCAKey    bool
+	logins      []string // the paths of the directory's login files, which show that nodes have run with its keys
 }
 
 // Decision is the result of Decide.
@@ -38,6 +39,8 @@ type Decision struct {
 	Partial  bool
 	URLs     []string // for the saved context
 	Warnings []string
+	// Witnesses are some members that are up and not listed. They can test the new address of a node.
+	Witnesses []sup.NodeName
 
 	servers []server // for the directory
 }
@@ -46,6 +49,7 @@ type Decision struct {
 type Change struct {
 	Node
 	Containers bool
+	MovesFrom  string // the address at which the node is up, if it gets another
 
 	Packages       []string
 	InstallProgram bool

@@ -171,6 +171,15 @@ connect() {
   done
 }
 
+# probe HOST/PORT reports why an address cannot be reached. A refusal passes, because the node may not listen there yet.
+probe() {
+  said=$(timeout 10 bash -c ': < "/dev/tcp/$0"' "$1" 2>&1) || case $said in
+    *'Connection refused'*) ;;
+    '') report blocked no answer within 10 s ;;
+    *) report blocked "${said##*: }" ;;
+  esac
+}
+
 inspect_upgrade() {
   ! packaged || fail "supnode was installed from a package; install the new package, then run supnode nodes restart --all"
   report_file certificate "$etc/$node.pem"

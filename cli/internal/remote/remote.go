@@ -22,6 +22,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/cli/internal/provision"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 const (
@@ -178,6 +179,44 @@ func (t *Target) CheckPeers(ctx context.Context, all []*Target) error {
 	}
 	_, err := t.run(ctx, action, nil)
 	return err
+}
+
+// Member returns the host of a node that has not been inspected, at the login with which init has set it up.
+func (o Options) Member(plan *provision.Plan, name sup.NodeName) *Target {
+	t := o.newTarget(plan, provision.Host{Name: name})
+	t.user, t.destination = t.savedUser, t.savedDestination
+	return t
+}
+
+// BlockedError means that a host cannot reach the new address of a node.
+type BlockedError struct {
+	From   sup.NodeName
+	To     provision.Change
+	Reason string
+}
+
+func (e BlockedError) Error() string {
+	return fmt.Sprintf("%s cannot connect to %s at %s: %s", e.From, e.To.Name, e.To.NodeAddr(), e.Reason)
+}
+
+// Probe returns a BlockedError unless the host reaches the addresses to which other nodes move. It changes nothing.
+func (t *Target) Probe(ctx context.Context, moves []provision.Change) error {
+	if t.destination == "" {
+		return fmt.Errorf("%s is missing; list that host too", provision.LoginFile(t.plan.Dir, t.Name))
+	}
+	for _, c := range moves {
+		if c.Name == t.Name {
+			continue
+		}
+		found, err := t.run(ctx, fmt.Sprintf("probe %s/%d", c.Address, c.Port), nil)
+		if err != nil {
+			return err
+		}
+		if reason := found.first("@blocked"); reason != "" {
+			return BlockedError{t.Name, c, reason}
+		}
+	}
+	return nil
 }
 
 // CheckPorts calls CheckPeers, and checks that this machine reaches a server's API.

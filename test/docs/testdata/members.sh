@@ -43,12 +43,21 @@ supnode init --ssh n1=10.0.0.1 n2=10.0.0.4 n3=10.0.0.3 | has 'replace the lost s
 await 'voters | has "n1=10.0.0.1:7101 n2=10.0.0.4:7101 n3=10.0.0.3:7101"'
 test "$(context)" = '10.0.0.1 10.0.0.3 10.0.0.4'
 
+# A node that is up moves only if the user agrees, and if the others reach its new address.
+on 3 ip address add 10.0.0.33/24 dev eth0
+exits 2 supnode init --ssh n3=10.0.0.33 | has 'add --yes' | has 'No host was changed'
+on 1 ip neighbour replace 10.0.0.33 lladdr 02:00:00:00:00:33 dev eth0 # nothing answers there
+exits 1 supnode init --ssh --yes n3=10.0.0.33 | has 'n1 cannot connect to n3 at 10.0.0.33:7101: no answer'
+on 1 ip neighbour delete 10.0.0.33 dev eth0
+on 3 test ! -e /run/supnode-restart-pending
+exits 1 grep -r 10.0.0.33 cluster
+
 # A server moves to another address. The first attempt fails after it has changed the files.
 on 3 sh -ec 'ip address flush dev eth0; ip address add 10.0.0.33/24 dev eth0; echo "PATH=/root:\$PATH" > /root/.bashrc'
 printf '#!/bin/sh\n[ $1 != restart ] && exec /usr/bin/systemctl "$@"\n' | on 3 install /dev/stdin /root/systemctl
-exits 1 supnode init --ssh n3=10.0.0.33 | has 'did not start'
+exits 1 supnode init --ssh --yes n3=10.0.0.33 | has 'did not start'
 on 3 rm /root/systemctl
-supnode init --ssh n1=10.0.0.1 n2=10.0.0.4 n3=10.0.0.33
+supnode init --ssh n1=10.0.0.1 n2=10.0.0.4 n3=10.0.0.33 --yes
 await 'voters | has "n1=10.0.0.1:7101 n2=10.0.0.4:7101 n3=10.0.0.33:7101"'
 test "$(context)" = '10.0.0.1 10.0.0.33 10.0.0.4'
 
