@@ -19,6 +19,11 @@ type backupStore interface {
 	RestoreVolumes(context.Context, sup.RestoreRequest) (sup.RestorePlan, error)
 }
 
+// backupCanceller is apart from backupStore, which a Backend that was written for an earlier release may implement.
+type backupCanceller interface {
+	CancelBackups(ctx context.Context, id string) ([]sup.BackupTask, error)
+}
+
 type backupSetup struct {
 	Repository string            `json:"repository" doc:"The location of a restic repository, such as s3:https://s3.example.com/shop."`
 	Env        map[string]string `json:"env" doc:"RESTIC_PASSWORD and the variables of the storage. They are stored as a secret."`
@@ -31,6 +36,15 @@ type backupSetupResult struct {
 
 type backupHistory struct {
 	Backups []sup.Backup `json:"backups"`
+}
+
+type cancelledBackups struct {
+	Cancelled []sup.BackupTask `json:"cancelled"`
+}
+
+type cancelBackups struct {
+	Patience
+	ID string `query:"id" maxLength:"64" doc:"The ID of a task from GET /v1/backups. Default: all tasks."`
 }
 
 type setUpBackups struct {
@@ -65,7 +79,7 @@ func (a *api) backupRoutes() {
 		}))
 
 	register(a, operation(http.MethodPost, "/setup", Admin, "set-up-backups", "Set the repository for backups",
-		"Initializes the repository if it does not exist. Fails with conflict unless every server can open it with restic."),
+		"Initializes the repository if it does not exist. Fails with conflict unless every server that is up can open it with restic."),
 		withCapability(a, func(ctx context.Context, store backupStore, in *setUpBackups) (*struct{ Body backupSetupResult }, error) {
 			initialized, err := store.SetUpBackups(ctx, in.Body.Repository, in.Body.Env, in.Body.TakeOver)
 			return &struct{ Body backupSetupResult }{backupSetupResult{initialized}}, err
@@ -89,6 +103,14 @@ func (a *api) backupRoutes() {
 		withCapability(a, func(ctx context.Context, store backupStore, in *restoreVolumes) (*struct{ Body sup.RestorePlan }, error) {
 			plan, err := store.RestoreVolumes(ctx, in.Body)
 			return &struct{ Body sup.RestorePlan }{plan}, err
+		}))
+
+	register(a, operation(http.MethodPost, "/cancel", Operator, "cancel-backups", "Cancel running and waiting backups and restores",
+		"A cancelled restore replaces no volume, and starts the children that it has stopped. Returns without waiting for that. "+
+			"If a restore has begun to bind its volumes, the request cancels only the other tasks, and fails with conflict."),
+		withCapability(a, func(ctx context.Context, store backupCanceller, in *cancelBackups) (*struct{ Body cancelledBackups }, error) {
+			tasks, err := store.CancelBackups(ctx, in.ID)
+			return &struct{ Body cancelledBackups }{cancelledBackups{append([]sup.BackupTask{}, tasks...)}}, err
 		}))
 }
 

@@ -43,3 +43,13 @@ func (c *Client) RestoreVolumes(ctx context.Context, q supervisor.RestoreRequest
 	r.message, r.repeatable = !q.DryRun, q.DryRun
 	return fetch[supervisor.RestorePlan](ctx, c, r)
 }
+
+// CancelBackups cancels the backup or restore with an ID from supervisor.BackupStatus.Tasks, or all if id is empty,
+// and returns them. A cancelled restore replaces no volume, and starts the children that it has stopped. A restore
+// that has begun to bind its volumes cannot be cancelled.
+func (c *Client) CancelBackups(ctx context.Context, id string) ([]supervisor.BackupTask, error) {
+	r := post("backups", "cancel").param("id", id)
+	r.repeatable = true
+	result, err := fetch[struct{ Cancelled []supervisor.BackupTask }](ctx, c, r)
+	return result.Cancelled, err
+}

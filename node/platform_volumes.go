@@ -70,10 +70,17 @@ func (n *Node) BackupHistory(ctx context.Context, name string) ([]sup.Backup, er
 }
 
 // RestoreVolumes downloads backups, stops the children that have their volumes, and starts them on the new
-// copies. The restore continues if ctx ends.
+// copies. The restore continues if ctx ends; CancelBackups ends it.
 func (n *Node) RestoreVolumes(ctx context.Context, q sup.RestoreRequest) (sup.RestorePlan, error) {
 	by, _ := ctx.Value(askerKey{}).(string)
 	return n.backups.Restore(ctx, q, by)
+}
+
+// CancelBackups cancels the backup or restore with an ID from supervisor.BackupStatus.Tasks, or all if id is empty,
+// and returns them. A cancelled restore replaces no volume, and starts the children that it has stopped. A restore
+// that has begun to bind its volumes cannot be cancelled.
+func (n *Node) CancelBackups(ctx context.Context, id string) ([]sup.BackupTask, error) {
+	return n.backups.Cancel(ctx, id)
 }
 
 func (n *Node) newBackups() *backup.Service {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// BackupMethod says how the archive of a volume is made (docs/guides/backups.md).
+// BackupMethod says how the archive of a volume is made (docs/reference/backups.md).
 type BackupMethod string
 
 // The BackupMethods.
@@ -122,6 +122,18 @@ type BackupStatus struct {
 	Damage  string           `json:"damage,omitempty" doc:"What the last check of the repository has found, if it failed." output:"none" since:"7"`
 	Warning string           `json:"warning,omitempty" doc:"The reason why the last list of the repository's backups was incomplete." output:"none" since:"7"`
 	Restore *RestoreProgress `json:"restore,omitempty" doc:"The restore that is running." since:"7"`
+
+	Tasks []BackupTask `json:"tasks,omitempty" doc:"The backup or restore that is running, followed by those that wait for it." since:"8"`
+}
+
+// BackupTask describes a backup or a restore that is running or waiting.
+type BackupTask struct {
+	ID        string    `json:"id" doc:"For a restore that was requested with a plan, the ID of that plan." output:"none"`
+	Action    string    `json:"action" enum:"backup,restore" output:"none"`
+	Name      string    `json:"name,omitempty" doc:"SUP/NAME, state or prune. It is absent if the request was for all volumes." output:"none"`
+	Since     time.Time `json:"since" doc:"When it was requested or became due."`
+	Waiting   bool      `json:"waiting,omitempty" doc:"Another task runs first."`
+	Cancelled bool      `json:"cancelled,omitempty" doc:"It has been cancelled, and is about to end."`
 }
 
 // RestoreProgress describes a running restore.
@@ -164,7 +176,7 @@ type Backup struct {
 type RestoreRequest struct {
 	Volume string   `json:"volume,omitempty" doc:"The volume, as SUP/NAME."`
 	All    bool     `json:"all,omitempty" doc:"In place of volume: every volume in the repository that has no usable copy."`
-	At     string   `json:"at,omitempty" doc:"The ID of a backup, or an RFC 3339 time for the newest backup without later writes. Default: the newest backup."`
+	At     string   `json:"at,omitempty" doc:"The ID of a backup, or an RFC 3339 time. The last, began or time of a backup selects it; another time selects the newest backup without later writes. Default: the newest backup."`
 	Node   NodeName `json:"node,omitempty" doc:"The node that gets the new copies. Default: the volume's node. With all, only for volumes whose node is unavailable."`
 	DryRun bool     `json:"dry_run,omitempty" doc:"Only return the plan."`
 	Plan   string   `json:"plan,omitempty" doc:"Fail unless the plan is still the one that a dry run returned with this ID."`

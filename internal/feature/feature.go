@@ -131,4 +131,6 @@ const (
 // The features of version 8.
 const (
 	DeclaredPorts Feature = 8 // start_child cannot take the port of a child that returns with its sub-supervisor
+
+	BackupTasks Feature = 8 // the leader lists its backups and restores, and cancels them
 )

@@ -86,6 +86,7 @@ func (c *command) printAppStatus(ctx context.Context) error {
 			{"ready", describe.ReadyCount(s.Health)},
 			{"rollout", describe.Rollout(s.Rollout)},
 			{"jobs", c.describeJobs(ctx, true)},
+			{"backups", c.describeBackupTasks(ctx, true)},
 			{"ports", c.describePorts(ctx, true)},
 		})
 	}))
@@ -135,6 +136,7 @@ func (c *command) printStatus(ctx context.Context, s node.Status) error {
 		{"recovery", s.Hold},
 		{"workloads", workloads},
 		{"jobs", c.describeJobs(ctx, s.Leader != "")},
+		{"backups", c.describeBackupTasks(ctx, known)},
 		{"ports", c.describePorts(ctx, known)},
 		{"nodes", c.describeNodes(ctx, s.Leader != "")},
 		{"node", fmt.Sprintf("%s (%s)", s.Node, s.Role)},
@@ -177,6 +179,37 @@ func (c *command) describeProblems(ctx context.Context, s node.Status) string {
 	}
 	if more := len(problems) - len(lines); more > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more; see GET /v1/problems", more))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// describeBackupTasks returns a line for each backup and restore that is running or waiting. Only a leader knows them.
+func (c *command) describeBackupTasks(ctx context.Context, known bool) string {
+	if !known {
+		return ""
+	}
+	var status supervisor.BackupStatus
+	if err := session.UnlessOlder(c.Get(ctx, &status, url.Values{"timeout": {"2s"}}, "v1", "backups")); err != nil {
+		return describeUnknown(err)
+	}
+	var lines []string
+	for _, t := range status.Tasks {
+		if app, _, isVolume := strings.Cut(t.Name, "/"); isVolume && c.omits(supervisor.Name(app)) {
+			continue
+		}
+		state := "running"
+		switch {
+		case t.Cancelled:
+			state = "cancelled"
+		case t.Waiting:
+			state = "waiting"
+		case status.Restore != nil:
+			state = describe.RestoreProgress(*status.Restore)
+		}
+		lines = append(lines, fmt.Sprintf("%s, since %s: %s", describe.BackupTask(t), describe.Time(t.Since), state))
+	}
+	if len(lines) > 0 {
+		lines = append(lines, "to cancel, run `supnode backups cancel [ID]`")
 	}
 	return strings.Join(lines, "\n")
 }

@@ -22,7 +22,7 @@ func (c *command) backups() *cobra.Command {
 	var takeOver bool
 	setup := &cobra.Command{
 		Use: "setup REPOSITORY --env-file FILE", Short: "Back up every volume and the cluster's state to a restic repository", Args: session.Takes("REPOSITORY"),
-		Long: "Check that every server can open REPOSITORY with restic, and initialize it if it does not exist. From then\n" +
+		Long: "Check that the servers can open REPOSITORY with restic, and initialize it if it does not exist. From then\n" +
 			"on, every volume and the cluster's state are saved daily. Requires the admin role.",
 		Example: "  supnode backups setup s3:https://s3.example.com/shop --env-file backup.env",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -55,8 +55,16 @@ func (c *command) backups() *cobra.Command {
 			return err
 		},
 	}
-	c.AddClientFlags(setup, list, run, history)
-	return session.Group("backups", "Back up volumes and the cluster's state with restic", setup, list, run, history)
+	cancel := &cobra.Command{
+		Use: "cancel [ID]", Short: "Cancel the backups and restores that are running or waiting", Args: cobra.MaximumNArgs(1),
+		Long: "Cancel one of the backups and restores that supnode status lists, or by default all of them. A cancelled\n" +
+			"restore replaces no volume, and starts the children that it has stopped.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.cancelBackups(cmd.Context(), append(args, "")[0])
+		},
+	}
+	c.AddClientFlags(setup, list, run, history, cancel)
+	return session.Group("backups", "Back up volumes and the cluster's state with restic", setup, list, run, history, cancel)
 }
 
 func (c *command) setUpBackups(ctx context.Context, repository, envFile string, takeOver bool) error {
@@ -75,6 +83,7 @@ func (c *command) setUpBackups(ctx context.Context, repository, envFile string, 
 	if err != nil {
 		return err
 	}
+	c.warnOfUncheckedServers(ctx)
 	if c.JSON() {
 		return session.WriteJSON(c.Out, map[string]bool{"initialized": initialized})
 	}
@@ -85,6 +94,36 @@ func (c *command) setUpBackups(ctx context.Context, repository, envFile string, 
 		"Keep RESTIC_PASSWORD, the storage's keys and the cluster's secrets key outside the cluster. A restore needs them once all hosts are lost.\n",
 		cmp.Or(describe.When(initialized, "Initialized a new"), "Using the existing"))
 	return err
+}
+
+func (c *command) warnOfUncheckedServers(ctx context.Context) {
+	var list struct{ Servers []supervisor.ServerInfo }
+	_ = c.Get(ctx, &list, nil, "v1", "servers") // the setup has succeeded
+	for _, s := range list.Servers {
+		if !s.Up {
+			c.printBackupWarnings(fmt.Sprintf("server %s is down, so it was not checked; "+
+				"when it is back or replaced, run this command again to check that it can open the repository", s.Name))
+		}
+	}
+}
+
+func (c *command) cancelBackups(ctx context.Context, id string) error {
+	tasks, err := session.Fetch(ctx, c.Session, session.With((*api.Client).CancelBackups, id))
+	if err != nil {
+		return err
+	}
+	if len(tasks) == 0 && id != "" {
+		return fmt.Errorf("no backup or restore with the ID %q is running or waiting; see `supnode status`", id)
+	}
+	var names []string
+	for _, t := range tasks {
+		names = append(names, describe.BackupTask(t))
+	}
+	result := map[string]any{"cancelled": append([]supervisor.BackupTask{}, tasks...)}
+	if len(tasks) == 0 {
+		return c.PrintResult(result, "no backup or restore is running or waiting")
+	}
+	return c.PrintResult(result, eventline.Printable("cancelled "+strings.Join(names, ", ")))
 }
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -5,9 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"os/signal"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +19,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -30,7 +34,8 @@ func (c *command) restore() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore (SUP/NAME | --all)", Short: "Replace a volume with its backup", Args: cobra.MaximumNArgs(1),
 		Long: "Show the backup and ask for confirmation. Then download it as a new copy, and restart the children that\n" +
-			"have the volume on that copy. The former copy stays on its disk. Requires the admin role.",
+			"have the volume on that copy. The former copy stays on its disk. Ctrl-C cancels the restore until it\n" +
+			"replaces the volume. Requires the admin role.",
 		Example: "  supnode volumes restore shop/pgdata --node n2\n  supnode volumes restore shop/pgdata --at 2026-01-31T12:00:00Z",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if q.Volume = append(args, "")[0]; q.All == (q.Volume != "") {
@@ -79,9 +84,7 @@ func (c *command) restoreVolumes(ctx context.Context, q supervisor.RestoreReques
 		}
 	}
 	q.DryRun, q.Plan = false, plan.ID
-	stopProgress := c.showRestoreProgress(ctx)
-	done, err := session.Fetch(ctx, c.Session, session.With((*api.Client).RestoreVolumes, q))
-	stopProgress()
+	done, err := c.runRestore(ctx, q)
 	if err != nil {
 		return err
 	}
@@ -93,28 +96,65 @@ func (c *command) restoreVolumes(ctx context.Context, q supervisor.RestoreReques
 	return c.PrintResult(done, "restored "+strings.Join(names, ", "))
 }
 
-// showRestoreProgress prints each change of the running restore until stop is called.
-func (c *command) showRestoreProgress(ctx context.Context) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var showing sync.WaitGroup
-	showing.Go(func() {
-		var last supervisor.RestoreProgress
-		for !c.JSON() && poll.Sleep(ctx, progressInterval) {
-			status, _ := session.Fetch(ctx, c.Session, (*api.Client).Backups) // the restore reports a lost connection
-			if status.Restore == nil || *status.Restore == last {
-				continue
-			}
-			last = *status.Restore
-			if last.Step == "downloading" {
-				fmt.Fprintf(c.Err, "downloaded %s of %s\n", describe.Size(last.Bytes), describe.Size(last.Total))
-			} else {
-				fmt.Fprintln(c.Err, eventline.Printable(last.Step), "the children")
-			}
+// runRestore carries out a plan, and cancels it after an interrupt. The request stays open meanwhile, because only
+// its answer tells what became of the volumes and the children.
+func (c *command) runRestore(ctx context.Context, q supervisor.RestoreRequest) (supervisor.RestorePlan, error) {
+	uninterrupted, stopSignals := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	request, endRequest := context.WithCancel(context.WithoutCancel(ctx))
+	var notCancelled error
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		c.showRestoreProgress(uninterrupted)
+		stopSignals() // a second signal ends the command
+		notCancelled = c.cancelRestore(request, q.Plan)
+		if notCancelled != nil {
+			endRequest()
 		}
 	})
-	return func() {
-		cancel()
-		showing.Wait()
+	done, err := session.Fetch(request, c.Session, session.With((*api.Client).RestoreVolumes, q))
+	endRequest()
+	stopSignals()
+	watcher.Wait()
+	const remedy = "see `supnode status`, and end it with `supnode backups cancel`"
+	switch {
+	case err == nil:
+	case notCancelled != nil:
+		err = fmt.Errorf("interrupted, but the restore was not cancelled: %w; %s", notCancelled, remedy)
+	case httpclient.MayCommit(err):
+		err = fmt.Errorf("%w; the restore may still be running: %s", err, remedy)
+	}
+	return done, err
+}
+
+// cancelRestore cancels the restore of a plan, unless ctx ends first. The interrupt may overtake the request, so it
+// repeats its call until the leader knows the restore.
+func (c *command) cancelRestore(ctx context.Context, plan string) error {
+	for ; ctx.Err() == nil; poll.Sleep(ctx, session.PollInterval) {
+		tasks, err := session.Fetch(ctx, c.Session, session.With((*api.Client).CancelBackups, plan))
+		switch {
+		case ctx.Err() != nil:
+		case session.FailedWith(err, supervisor.CodeConflict):
+			fmt.Fprintln(c.Err, "It is too late to cancel the restore, because it is replacing the volumes. Waiting for the children to start.")
+			return nil
+		case err != nil:
+			return err
+		case len(tasks) > 0:
+			fmt.Fprintln(c.Err, "Cancelling the restore. It replaces no volume, and starts the children that it has stopped.")
+			return nil
+		}
+	}
+	return nil
+}
+
+// showRestoreProgress prints each change of the running restore until ctx is done.
+func (c *command) showRestoreProgress(ctx context.Context) {
+	var last supervisor.RestoreProgress
+	for poll.Sleep(ctx, progressInterval) {
+		status, _ := session.Fetch(ctx, c.Session, (*api.Client).Backups) // the restore reports a lost connection
+		if !c.JSON() && status.Restore != nil && *status.Restore != last {
+			last = *status.Restore
+			fmt.Fprintln(c.Err, eventline.Printable(describe.RestoreProgress(last)))
+		}
 	}
 }
 

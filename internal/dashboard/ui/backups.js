@@ -59,6 +59,16 @@ const restoreAction = (b) => action({
   text: "The restored data lacks all later writes. The former copy stays on its disk.",
 });
 
+function taskLine(t) {
+  const target = `the ${t.action} of ${t.name ?? "all volumes"}`;
+  const state = t.cancelled ? "Cancelled" : t.waiting ? "Waiting" : "Running";
+  return h("p", {}, `${state}: ${target}, since ${clock(t.since)} `, !t.cancelled && action({
+    op: "cancel-backups", label: "Cancel", dismiss: "Keep it", target, done: `Cancelled ${target}`,
+    text: t.action === "restore" ? "No volume is replaced, and the children that it has stopped start again." : "A backup that is due is tried again later.",
+    input: () => ({ options: () => ({ query: { id: t.id } }) }),
+  }));
+}
+
 const columns = (status) => [
   { id: "name", title: "Name", value: (b) => b.name, cell: (b) => b.name },
   { title: "State", cell: backupState },
@@ -80,6 +90,7 @@ export function backupsView(_names, signal) {
         pageHeader("", "Backups"),
         errorMessage(latest.error),
         status.problem && h("p", { class: "failed" }, withCode(status.problem)),
+        ...(status.tasks ?? []).map(taskLine),
         status.restore && h("p", {}, `A restore is ${status.restore.step}: ${bytes(status.restore.bytes)} of ${bytes(status.restore.total)} downloaded`),
         table("Backups", columns(status), all.slice(0, maxRows), (b) => b.name),
         empty(all.length > maxRows && `Showing ${maxRows} of ${all.length}. `, status.repository && `Repository: ${status.repository}`),

@@ -3,7 +3,6 @@ package backup
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"io"
 	"slices"
@@ -104,7 +103,7 @@ type runWriter struct {
 
 func newRunWriter(r restic, began time.Time, order uint64) *runWriter {
 	return &runWriter{restic: r, marker: []string{tagMarker}, sizes: map[sup.Key]int64{}, tags: []string{
-		tagOwn, "run=" + strings.ToLower(rand.Text()[:10]), fmt.Sprint("time=", began.UnixMilli()), "cluster=" + r.Cluster,
+		tagOwn, "run=" + newID(), fmt.Sprint("time=", began.UnixMilli()), "cluster=" + r.Cluster,
 		fmt.Sprint("order=", order),
 	}}
 }

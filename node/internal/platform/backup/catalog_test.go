@@ -116,7 +116,7 @@ func TestChoiceOfBackup(t *testing.T) {
 		{"shop/new", "", "h3"},
 		{"state", "", "has no backup of volume state"},
 	} {
-		a, err := c.choose(tc.name, tc.at)
+		a, _, err := c.choose(tc.name, tc.at)
 		if a.ID != tc.want && (err == nil || len(tc.want) < 3 || !strings.Contains(err.Error(), tc.want)) {
 			t.Errorf("%s at %q: got %s, %v", tc.name, tc.at, a.ID, err)
 		}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,7 +58,8 @@ func (l leader) planRestore(ctx context.Context, q sup.RestoreRequest) (restic, 
 		l.server.View(func(s *fsm.State) { err = p.plan(s) })
 	}
 	if err == nil && q.Plan != "" && q.Plan != p.ID {
-		err = errors.New("the backups, the volumes or the nodes have changed since the plan was made, so nothing was done; try again")
+		err = errors.New("the backups, the nodes or the usable copies have changed since the plan was made, so nothing was done; " +
+			"check `supnode volumes list`, and repeat the restore if you still want it")
 	}
 	if err == nil {
 		err = l.config.Volumes.CheckRoom(ctx, p.downloads)
@@ -72,34 +74,41 @@ func (l leader) isHeld() (held bool) {
 
 // restore downloads backups while the children run, and only then restarts them on the new copies.
 func (l leader) restore(ctx context.Context, q sup.RestoreRequest, by string) (sup.RestorePlan, error) {
-	for l.isHeld() && poll.Sleep(ctx, holdInterval) {
-	}
-	tool, p, err := l.planRestore(ctx, q)
-	if err != nil || len(p.Volumes) == 0 {
-		return p.RestorePlan, err
-	}
-	r := &restoration{leader: l, plan: p, tool: tool, by: by}
-	defer r.close()
-	if !slices.ContainsFunc(p.downloads, func(d volumes.Download) bool { return d.AsImport }) {
-		err = r.download(ctx)
-	}
-	if err == nil {
-		err = r.switchChildren(ctx)
-	}
+	r := &restoration{leader: l, leading: ctx, task: newRestoreTask(q), plan: &planner{}, by: by}
+	err := l.queue.run(ctx, r.task, func(ctx context.Context) error { return r.perform(ctx, q) })
 	if err != nil { // its client may be gone
 		l.log.Warn("restore failed", "by", by, "error", err)
 	}
-	return p.RestorePlan, err
+	return r.plan.RestorePlan, err
 }
 
-// A restoration carries out a plan.
+// A restoration makes a plan and carries it out.
 type restoration struct {
 	leader
-	plan   *planner
-	tool   restic
-	by     string
-	staged []*volumes.Staged
-	bytes  int64 // downloaded so far
+	// leading outlasts a cancellation. Stops and starts use it, so that no child is left stopped.
+	leading context.Context
+	task    *task
+	plan    *planner
+	tool    restic
+	by      string
+	staged  []*volumes.Staged
+	bytes   int64 // downloaded so far
+}
+
+func (r *restoration) perform(ctx context.Context, q sup.RestoreRequest) (err error) {
+	for r.isHeld() && poll.Sleep(ctx, holdInterval) {
+	}
+	r.tool, r.plan, err = r.planRestore(ctx, q)
+	if err != nil || len(r.plan.Volumes) == 0 {
+		return err
+	}
+	defer r.close()
+	if !slices.ContainsFunc(r.plan.downloads, func(d volumes.Download) bool { return d.AsImport }) {
+		if err := r.download(ctx); err != nil {
+			return err
+		}
+	}
+	return r.switchChildren(ctx)
 }
 
 func (r *restoration) close() {
@@ -154,39 +163,73 @@ func (s *Service) downloadFailed(b sup.Backup, err error) error {
 	return fmt.Errorf("%s: %s", summary, new(volumes.FailureOf(err)))
 }
 
+// checkCopies fails if the plan is outdated, or if the restore has been cancelled.
+func (r *restoration) checkCopies(ctx context.Context) error {
+	list, err := r.config.Volumes.List(ctx)
+	if err == nil {
+		r.server.View(func(s *fsm.State) { err = r.plan.checkCopies(s, list) })
+	}
+	return cmp.Or(context.Cause(ctx), err)
+}
+
 // switchChildren stops the children, binds the new copies, and starts the children whether or not that worked.
-func (r *restoration) switchChildren(ctx context.Context) (err error) {
+func (r *restoration) switchChildren(ctx context.Context) error {
 	r.switching.Lock()
 	defer r.switching.Unlock()
-	r.server.View(func(s *fsm.State) { err = r.plan.planChildren(s) }) // they may have changed during the download
+	err := r.checkCopies(ctx)
 	if err == nil {
-		err = r.recordStopped(ctx, r.plan.start, nil)
+		r.server.View(func(s *fsm.State) { err = r.plan.planChildren(s) }) // they may have changed during the download
+	}
+	if err == nil {
+		err = r.recordStopped(r.leading, r.plan.start, nil)
 	}
 	if err != nil {
 		return err
 	}
-	err = r.replaceVolumes(ctx)
+	err = r.stopChildren(ctx)
+	if err == nil {
+		err = r.replaceVolumes(ctx)
+	}
+	children := strings.Join(r.plan.Children, ", ")
 	if errors.Is(err, volumes.ErrPartlyBound) {
-		return fmt.Errorf("%s. Repeat the restore, then start these children, which stay stopped: %s", err, strings.Join(r.plan.Children, ", "))
+		return fmt.Errorf("%s. Repeat the restore, then start these children, which stay stopped: %s", err, children)
 	}
 	r.report(stepStarting)
-	notStarted := r.startChildren(ctx, r.plan.start, r.by, err == nil && !r.plan.blocked)
-	if err != nil {
-		return errors.Join(new(volumes.FailureOf(err)), notStarted)
-	} else if notStarted != nil {
+	notStarted := r.startChildren(r.leading, r.plan.start, r.by, err == nil && !r.plan.blocked)
+	if err == nil && notStarted != nil {
 		return fmt.Errorf("the volumes were restored, but %w; `supnode volumes bind` returns to the former copies", notStarted)
+	} else if err == nil {
+		return nil
+	}
+	err = cmp.Or(context.Cause(ctx), error(new(volumes.FailureOf(err))))
+	if notStarted == nil && children != "" {
+		return fmt.Errorf("%w. The children that it stopped are starting again: %s", err, children)
+	}
+	return errors.Join(err, notStarted)
+}
+
+// stopChildren lets a stop finish after a cancellation, because the start that undoes it must come later.
+func (r *restoration) stopChildren(ctx context.Context) error {
+	r.report(stepStopping)
+	for _, k := range slices.Backward(r.plan.stop) {
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
+		if err := r.execute(r.leading, r.by, false, fsm.Command{StopChild: &fsm.StopChild{Key: k}}); err != nil {
+			return fmt.Errorf("cannot stop %s, so no volume was replaced: %s", k, volumes.FailureOf(err).Cause)
+		}
 	}
 	return nil
 }
 
 func (r *restoration) replaceVolumes(ctx context.Context) error {
-	r.report(stepStopping)
-	for _, k := range slices.Backward(r.plan.stop) {
-		if err := r.execute(ctx, r.by, false, fsm.Command{StopChild: &fsm.StopChild{Key: k}}); err != nil {
-			return fmt.Errorf("cannot stop %s, so no volume was replaced: %s", k, volumes.FailureOf(err).Cause)
-		}
-	}
 	if err := r.download(ctx); err != nil { // see AsImport
+		return err
+	}
+	if err := r.checkCopies(ctx); err != nil {
+		return err
+	}
+	if err := r.queue.commit(ctx, r.task); err != nil {
 		return err
 	}
 	for _, d := range r.plan.downloads {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/platform/volumes"
@@ -21,53 +20,13 @@ type planner struct {
 	incomplete string // why the catalog may lack backups
 	volumes    []sup.VolumeInfo
 
-	downloads  []volumes.Download // one for each of Volumes
-	mismatches map[sup.Key]string // how archives differ from the layouts of their volumes
+	downloads  []volumes.Download   // one for each of Volumes
+	mismatches map[sup.Key]string   // how archives differ from the layouts of their volumes
+	holdings   map[sup.Key]holdings // of each of Volumes, when the plan was made
 
 	stop    []sup.Key // the children that have the volumes, in the order of their manifests
 	start   []sup.Key
 	blocked bool // some of them cannot start until the operator has acted on a warning
-}
-
-// choose returns the backup of a volume that at selects.
-func (c catalog) choose(name, at string) (archive, error) {
-	all := c.of(name)
-	if len(all) == 0 || keyOf(name).Supervisor == "" {
-		return archive{}, &sup.Problem{Code: sup.CodeVolumeNotFound, Name: name, Detail: fmt.Sprintf(
-			"the repository has no backup of volume %.300s; see `supnode backups history`", name)}
-	}
-	if at == "" {
-		if full, ok := c.beforeEmptyStart(all[0]); ok {
-			return archive{}, fmt.Errorf("the newest backup of %s (%s) is of a copy that began empty, and the last one of the previous copy is %s, from %s; "+
-				"choose with --at ID", name, all[0].ID, full.ID, full.Time.Format(time.RFC3339))
-		}
-		return all[0], nil
-	}
-	limit, err := time.Parse(time.RFC3339, at)
-	for _, a := range all {
-		if a.ID == at || err == nil && !a.Time.After(limit) && (!a.foreign || a.predates(all)) {
-			return a, nil
-		}
-	}
-	return archive{}, fmt.Errorf("no backup of %s has the ID %.100q or is as old as that time; see `supnode backups history %[1]s`", name, at)
-}
-
-// predates reports whether the backup of another cluster is older than all that are not, as after a take-over.
-// Otherwise that cluster has run beside this one. all is in the order of the catalog.
-func (a archive) predates(all []archive) bool {
-	own := slices.IndexFunc(all, func(b archive) bool { return b.foreign })
-	return own == 0 || a.Time.Before(all[own-1].Time)
-}
-
-// beforeEmptyStart returns the last backup of a volume's previous copy, if a is of a copy that began empty.
-func (c catalog) beforeEmptyStart(a archive) (archive, bool) {
-	all := c.of(a.Name)
-	for _, earlier := range all[slices.IndexFunc(all, func(b archive) bool { return b.ID == a.ID })+1:] {
-		if a.created && earlier.Copy != a.Copy && (!earlier.foreign || earlier.predates(all)) {
-			return earlier, true
-		}
-	}
-	return archive{}, false
 }
 
 // isUsable reports whether a volume's bound copy is on a node that answers.
@@ -121,9 +80,11 @@ func (p *planner) plan(s *fsm.State) error {
 	}
 	slices.SortFunc(p.Volumes, func(a, b sup.RestoredVolume) int { return cmp.Compare(a.Backup.Name, b.Backup.Name) })
 	sum := sha256.New()
-	p.mismatches = map[sup.Key]string{}
+	p.mismatches, p.holdings = map[sup.Key]string{}, map[sup.Key]holdings{}
 	for _, v := range p.Volumes {
-		fmt.Fprintln(sum, v.Backup.Snapshot, v.Node, s.Volume(keyOf(v.Backup.Name)).Copy) // so that a plan is carried out only once
+		k := keyOf(v.Backup.Name)
+		p.holdings[k] = holdingsOf(s, p.volumes, k)
+		fmt.Fprintln(sum, v.Backup.Snapshot, v.Node, p.holdings[k]) // a restore changes these, so a plan is carried out only once
 		p.addDownload(s, v)
 	}
 	p.ID = fmt.Sprintf("%.8x", sum.Sum(nil))
@@ -157,7 +118,7 @@ func (p *planner) addLost(s *fsm.State, k sup.Key) error {
 // addGroup adds a volume, those that were saved with it, and those without which its children could not start.
 func (p *planner) addGroup(s *fsm.State, name string) error {
 	k := keyOf(name)
-	first, err := p.catalog.choose(name, p.request.At)
+	first, limit, err := p.catalog.choose(name, p.request.At)
 	if err != nil {
 		return err
 	}
@@ -167,10 +128,6 @@ func (p *planner) addGroup(s *fsm.State, name string) error {
 	}
 	before := len(p.Volumes)
 	p.addRun(first, node)
-	at := p.request.At
-	if at == first.ID {
-		at = first.Time.Format(time.RFC3339Nano)
-	}
 	var others []sup.Key
 	for _, u := range groupOf(s, k) {
 		others = append(others, u.Volumes...)
@@ -182,7 +139,7 @@ func (p *planner) addGroup(s *fsm.State, name string) error {
 			p.blocked = true
 			p.warn("the children also need volume %s, which is on %s; run `supnode volumes move %[1]s %[3]s`", other, v.Node, node)
 		default:
-			if a, err := p.catalog.choose(other.String(), at); err == nil {
+			if a, err := p.catalog.newest(other.String(), limit); err == nil {
 				p.addRun(a, node)
 			} else if v.Copy != "" {
 				p.blocked = true

@@ -18,23 +18,29 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// scheduleInterval is how often the leader looks for a backup that is due.
-const scheduleInterval = time.Second
+const (
+	// scheduleInterval is how often the leader looks for a backup that is due.
+	scheduleInterval = time.Second
+	// recordTimeout bounds the commit of a result. The loss of the leadership ends it earlier.
+	recordTimeout = time.Minute
+)
 
 var errNotRecorded = errors.New("cannot record the result")
 
 // schedule runs the targets that are due, one at a time, until ctx is done.
 func (l leader) schedule(ctx context.Context) {
 	for delay := scheduleInterval; poll.Next(ctx, scheduleInterval); {
-		if _, b := l.nextDue(); b == nil {
+		_, due := l.nextDue()
+		if due == nil {
 			delay = scheduleInterval
 			continue
 		}
-		err := l.exclusively(ctx, false, func(ctx context.Context) error { // perform records and logs a failure
+		name := due.targets[0].name()
+		err := l.queue.run(ctx, newBackupTask(name), func(ctx context.Context) error { // perform records and logs a failure
 			if err := l.server.CatchUp(ctx); err != nil {
 				return err
 			}
-			if r, b := l.nextDue(); b != nil { // a manual run may have come first
+			if r, b := l.nextDue(); b != nil && b.targets[0].name() == name { // a manual run may have come first
 				return l.perform(ctx, r, *b)
 			}
 			return nil
@@ -56,10 +62,7 @@ func (l leader) nextDue() (r repository, next *batch) {
 			return
 		}
 		all := targetsOf(s, r)
-		due := slices.DeleteFunc(slices.Clone(all), func(t target) bool {
-			requested := t.volume.Key == fsm.PruneBackup && l.suspect.Load()
-			return !requested && !t.isDue(time.Now()) && !t.lagsBehind(s, time.Now())
-		})
+		due := slices.DeleteFunc(slices.Clone(all), func(t target) bool { return !l.isScheduled(s, t) })
 		slices.SortStableFunc(due, func(a, b target) int {
 			return cmp.Compare(max(a.record.Last, a.record.FailedAt), max(b.record.Last, b.record.FailedAt))
 		})
@@ -71,6 +74,12 @@ func (l leader) nextDue() (r repository, next *batch) {
 		}
 	})
 	return r, next
+}
+
+// isScheduled reports whether the schedule would run a target now.
+func (l leader) isScheduled(s *fsm.State, t target) bool {
+	requested := t.volume.Key == fsm.PruneBackup && l.suspect.Load()
+	return requested || t.isDue(time.Now()) || t.lagsBehind(s, time.Now())
 }
 
 // runNow runs the target with a name, or all backups if it is empty, and describes them afterwards.
@@ -112,6 +121,7 @@ func (l leader) runNow(ctx context.Context, name string) (sup.BackupStatus, erro
 	}
 	l.catchUpState(ctx)
 	status := l.describe(l.server)
+	status.Tasks = nil // they include this run
 	status.Backups = slices.DeleteFunc(status.Backups, func(b sup.BackupInfo) bool { return !done[b.Name] })
 	return status, errors.Join(failures...)
 }
@@ -134,10 +144,15 @@ func (l leader) catchUpState(ctx context.Context) {
 	}
 }
 
-// perform runs a batch and records its result. An interrupted run is not recorded, so it stays due.
+// perform runs a batch and records its result. An interrupted run is not recorded, so it stays due. But one that
+// was due and has been cancelled counts as failed, because it would otherwise begin again at once.
 func (l leader) perform(ctx context.Context, r repository, b batch) error {
 	began, tool := time.Now(), l.restic(r)
 	w, err := newRunWriter(tool, began, b.order), b.err
+	var wasDue bool
+	l.server.View(func(s *fsm.State) {
+		wasDue = slices.ContainsFunc(b.targets, func(t target) bool { return l.isScheduled(s, t) })
+	})
 	isPrune := b.targets[0].volume.Key == fsm.PruneBackup
 	if isPrune {
 		l.suspect.Store(false)
@@ -153,12 +168,18 @@ func (l leader) perform(ctx context.Context, r repository, b batch) error {
 	if printed(err, "stale locks") { // for 30 minutes, only the host of a lock can tell that its process has died
 		_ = l.checkServers(ctx, r) // the next attempt shows whether this has helped
 	}
-	if err != nil && ctx.Err() != nil {
-		if isPrune {
+	if cause := context.Cause(ctx); err != nil && cause != nil {
+		cancelled := errors.Is(cause, errBackupCancelled)
+		if isPrune && !cancelled {
 			l.suspect.Store(true)
 		}
-		return context.Cause(ctx)
+		if !cancelled || !wasDue {
+			return cause
+		}
+		err = cause
 	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
+	defer cancel()
 	for _, t := range b.targets {
 		var rec fsm.BackupRecord
 		if err != nil {

@@ -35,7 +35,7 @@ func (w world) leader() (leader, *fullServer) {
 	server := &fullServer{state: w.State}
 	return leader{&Service{
 		config: Config{Dir: w.TempDir(), Decrypt: func(s *fsm.Secret) ([]byte, error) { return []byte(s.Current.Value), nil }},
-		log:    hclog.NewNullLogger(), turn: make(chan struct{}, 1), jobs: map[string]*job{}, leading: w.Context(),
+		log:    hclog.NewNullLogger(), jobs: map[string]*job{}, leading: w.Context(),
 	}, server}, server
 }
 

@@ -1,5 +1,5 @@
 // Package backup saves volumes and the cluster's state with restic, and restores volumes
-// (docs/guides/backups.md).
+// (docs/reference/backups.md).
 //
 // Only the leader runs restic, one backup at a time, so agents never see the credentials. The node of a volume
 // makes its archive (volumes.Source). restic saves whatever it has read when its input ends, so a run counts only
@@ -34,8 +34,6 @@ const (
 	jobPoll = time.Second
 	// resultAge is how long the leader keeps a result, for a caller that repeats its call.
 	resultAge = time.Minute
-	// turnPoll is how often a restore interrupts the work that it is waiting for.
-	turnPoll = 100 * time.Millisecond
 	// maxHistory bounds the backups in a reply.
 	maxHistory = 10_000
 )
@@ -57,9 +55,9 @@ type Service struct {
 
 	status      *service.LeaderMethod[struct{}, sup.BackupStatus]
 	run, manage *service.LeaderMethod[jobRequest, jobResult]
+	cancel      *service.LeaderMethod[string, []sup.BackupTask]
 
-	turn      chan struct{}                           // holds an element during a backup, a prune or a restore
-	interrupt atomic.Pointer[context.CancelCauseFunc] // ends that work, unless it is a restore
+	queue queue
 
 	// These end with the leadership.
 	progress   atomic.Pointer[sup.RestoreProgress]
@@ -115,7 +113,7 @@ type jobResult struct {
 
 // New returns a Service.
 func New(h *service.Host, c Config) *Service {
-	s := &Service{host: h, config: c, log: h.Log.Named("backups"), turn: make(chan struct{}, 1), jobs: map[string]*job{}}
+	s := &Service{host: h, config: c, log: h.Log.Named("backups"), jobs: map[string]*job{}}
 	s.status = service.NewLeaderMethod(h, "backup.status", service.Role(sup.RoleViewer),
 		func(ctx context.Context, server service.Server, _ struct{}) (sup.BackupStatus, error) {
 			err := server.CatchUp(ctx)
@@ -130,6 +128,14 @@ func New(h *service.Host, c Config) *Service {
 		func(ctx context.Context, server service.Server, q jobRequest) (jobResult, error) {
 			return leader{s, server}.awaitJob(ctx, q)
 		}).Since(feature.Backups, "backups")
+	s.cancel = service.NewLeaderMethod(h, "backup.cancel", service.Role(sup.RoleOperator),
+		func(ctx context.Context, server service.Server, id string) ([]sup.BackupTask, error) {
+			cancelled, err := s.queue.cancel(id)
+			if err == nil && len(cancelled) == 0 { // a former leader does not know the tasks of its successor
+				return nil, server.CatchUp(ctx)
+			}
+			return cancelled, asProblem(err)
+		}).Since(feature.BackupTasks, "cancelling backups and restores")
 	return s
 }
 
@@ -142,8 +148,9 @@ func (s *Service) serve() {
 	s.status.Serve()
 	s.run.Serve()
 	s.manage.Serve()
+	s.cancel.Serve()
 	service.Handle(s.host, methodCheck, service.ServersOnly, s.serveCheck)
-	s.config.Volumes.ServeBackups(s.config.Commands)
+	s.config.Volumes.ServeBackups(s.config.Commands, s.config.Dir)
 }
 
 func (s *Service) lead(ctx context.Context, server service.Server) {
@@ -188,6 +195,11 @@ func (s *Service) Restore(ctx context.Context, q sup.RestoreRequest, by string) 
 	}
 	result, err := s.submit(ctx, s.manage, jobRequest{Restore: &q, By: by})
 	return result.Plan, err
+}
+
+// Cancel cancels the backups and restores with an ID, or all if it is empty, and returns them.
+func (s *Service) Cancel(ctx context.Context, id string) ([]sup.BackupTask, error) {
+	return s.cancel.Call(ctx, id)
 }
 
 // submit starts a job on the leader and waits for its result.
@@ -277,7 +289,7 @@ func (l leader) work(ctx context.Context, q jobRequest) (r jobResult, err error)
 	case q.History != nil:
 		r.History, err = l.history(ctx, *q.History)
 	case q.Run != nil:
-		err = l.exclusively(ctx, false, func(ctx context.Context) (err error) {
+		err = l.queue.run(ctx, newBackupTask(*q.Run), func(ctx context.Context) (err error) {
 			r.Status, err = l.runNow(ctx, *q.Run)
 			return err
 		})
@@ -288,37 +300,9 @@ func (l leader) work(ctx context.Context, q jobRequest) (r jobResult, err error)
 		}
 		r.Plan = p.RestorePlan
 	case q.Restore != nil:
-		err = l.exclusively(ctx, true, func(ctx context.Context) (err error) {
-			r.Plan, err = l.restore(ctx, *q.Restore, q.By)
-			return err
-		})
+		r.Plan, err = l.restore(ctx, *q.Restore, q.By)
 	}
 	return r, err
-}
-
-// exclusively runs work while no other backup, prune or restore does. Urgent work interrupts the others.
-func (s *Service) exclusively(ctx context.Context, urgent bool, work func(context.Context) error) error {
-	for {
-		var again <-chan time.Time
-		if urgent {
-			if interrupt := s.interrupt.Load(); interrupt != nil {
-				(*interrupt)(errors.New("a restore has interrupted the backup"))
-			}
-			again = time.After(turnPoll)
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-again:
-		case s.turn <- struct{}{}:
-			ctx, cancel := context.WithCancelCause(ctx)
-			defer func() { s.interrupt.Store(nil); cancel(nil); <-s.turn }()
-			if !urgent {
-				s.interrupt.Store(&cancel)
-			}
-			return work(ctx)
-		}
-	}
 }
 
 // execute runs a client command on behalf of by. If committed is set, it does not wait for the outcome.

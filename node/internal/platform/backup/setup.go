@@ -20,7 +20,7 @@ import (
 // If the repository has no ID yet, the server only waits for its own init and checks that it has restic.
 const methodCheck = "backup.check"
 
-// setUp initializes the repository if it does not exist, checks that every server reaches it, and stores it.
+// setUp initializes the repository if it does not exist, checks that the servers reach it, and stores it.
 func (l leader) setUp(ctx context.Context, r repository, takeOver bool, by string) (_ bool, err error) {
 	if err := l.checkServers(ctx, r); err != nil { // a former leader may still be running init
 		return false, err
@@ -103,19 +103,32 @@ func (r restic) checkKeys(ctx context.Context) error {
 	return err
 }
 
-// checkServers calls methodCheck on the other servers.
+// checkServers calls methodCheck on the other servers. It leaves out those that are down, because the loss of a host is
+// when its keys must be replaced.
 func (l leader) checkServers(ctx context.Context, r repository) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*openTimeout)
 	defer cancel()
 	return errors.Join(peers.FanOut(l.server.OtherVoters(), func(other peers.Server) error {
 		var id string
-		if err := l.host.Peers.Port.Call(ctx, other.Addr, other.Name, methodCheck, r, &id); err != nil {
-			return fmt.Errorf("server %s cannot open the repository, as every server must: %s", other.Name, volumes.FailureOf(err).Cause)
-		} else if id != r.ID {
+		err := errors.New("it is down")
+		if !l.isDown(other.Name) {
+			err = l.host.Peers.Port.Call(ctx, other.Addr, other.Name, methodCheck, r, &id)
+		}
+		switch refusal, answered := errors.AsType[*sup.Problem](err); {
+		case answered:
+			return fmt.Errorf("server %s cannot open the repository, as every server must: %s", other.Name, volumes.FailureOf(refusal).Cause)
+		case err != nil:
+			l.log.Warn("cannot check that a server opens the backup repository", "node", other.Name, "error", err)
+		case id != r.ID:
 			return fmt.Errorf("servers %s and %s find different repositories at %s; use storage that they share", l.host.Peers.Name, other.Name, r.shown())
 		}
 		return nil
 	})...)
+}
+
+func (l leader) isDown(name sup.NodeName) (down bool) {
+	l.server.View(func(s *fsm.State) { down = s.Node(name) != nil && !s.Node(name).Live() })
+	return down
 }
 
 func (s *Service) serveCheck(ctx context.Context, _ sup.NodeName, r repository) (string, error) {

@@ -14,6 +14,7 @@ import (
 
 func (s *Service) describe(server service.Server) (status sup.BackupStatus) {
 	server.View(func(state *fsm.State) { status = s.statusOf(state) })
+	status.Tasks = s.queue.list()
 	return status
 }
 

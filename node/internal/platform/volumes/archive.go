@@ -185,6 +185,18 @@ func (c *zeroCounter) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// next returns the next header of an archive that reads from c, or io.EOF after a complete end marker. pg_basebackup
+// 13 and 14 do not pad their last file, so the marker need not begin at a block.
+func (c *zeroCounter) next(archive *tar.Reader) (*tar.Header, error) {
+	c.zeros = 0
+	h, err := archive.Next()
+	err = truncated(err)
+	if err == errTruncated && c.zeros >= endMarker {
+		return nil, io.EOF
+	}
+	return h, err
+}
+
 // unpacker extracts an archive into an empty directory. No entry can reach outside it.
 type unpacker struct {
 	root       *os.Root
@@ -259,14 +271,13 @@ func unpackTar(r io.Reader, dir string) (disowned bool, err error) {
 	input := &zeroCounter{Reader: io.TeeReader(r, &v)}
 	archive := tar.NewReader(input)
 	for first := true; ; first = false {
-		input.zeros = 0
 		before := v.checksum
-		h, err := archive.Next()
+		h, err := input.next(archive)
 		skip := false
 		if err == nil {
 			skip, err = v.entry(h, before)
 		}
-		if err == io.EOF && input.zeros >= endMarker {
+		if err == io.EOF {
 			if first { // even the archive of an empty volume has its directory
 				return false, errors.New("the archive is empty")
 			} else if v.expected {

@@ -14,7 +14,27 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/supnode/supnode/internal/diskspace"
 )
+
+// dumpWithScratch is dump for a command that gets a temporary directory of its own.
+func dumpWithScratch(ctx context.Context, q Source, dir string, commands Commands, w io.Writer) (mismatch bool, err error) {
+	scratch, remove := makeScratch(ctx, q, commands)
+	defer remove()
+	if scratch != "" {
+		q.Policy.Command = withTempDir(scratch, q.Policy.Command)
+	}
+	var watched []string
+	if _, err := os.Stat(scratch); err == nil { // that of a container is not at this path
+		watched = []string{scratch}
+	}
+	err = diskspace.Watch(ctx, watched, func(ctx context.Context) (err error) {
+		mismatch, err = dump(ctx, q, dir, commands, w)
+		return err
+	})
+	return mismatch, err
+}
 
 // dump runs the command of a backup policy, and writes what it prints as an archive of the volume in dir.
 func dump(ctx context.Context, q Source, dir string, commands Commands, w io.Writer) (mismatch bool, err error) {
@@ -23,7 +43,7 @@ func dump(ctx context.Context, q Source, dir string, commands Commands, w io.Wri
 		return false, err
 	}
 	g.stdin.Close()
-	mismatch, err = rewriteDump(w, g.stdout, dir, q.Policy.Path)
+	mismatch, err = rewriteDump(w, g, dir, q.Policy.Path)
 	if err != nil && err != errTruncated { // otherwise its output has ended, and its status is the better reason
 		g.kill()
 	}
@@ -50,9 +70,8 @@ func rewriteDump(w io.Writer, r io.Reader, dir, under string) (mismatch bool, er
 	input := &zeroCounter{Reader: buffered}
 	in, buffer, files := tar.NewReader(input), make([]byte, chunkSize), 0
 	for {
-		input.zeros = 0
-		h, err := in.Next()
-		if err == io.EOF && input.zeros >= endMarker {
+		h, err := input.next(in)
+		if err == io.EOF {
 			break
 		} else if err == nil {
 			err = out.add(h)

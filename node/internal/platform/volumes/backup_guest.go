@@ -1,25 +1,33 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/supnode/supnode/internal/console"
+	"github.com/supnode/supnode/internal/poll"
 )
 
-// outputWait bounds the wait for the rest of a guest's error output, which a process that it left may hold open.
-const outputWait = time.Second
+const (
+	// outputWait bounds the wait for the rest of a guest's error output, which a process that it left may hold open.
+	outputWait = time.Second
+	// cleanUpWait is how long a guest may take to exit after its output was closed.
+	cleanUpWait = 5 * time.Second
+)
 
 // A guest is a program that runs in a child for a backup.
 type guest struct {
 	stdin, stdout *os.File
 	kill          context.CancelFunc
 	running       sync.WaitGroup
+	printing      atomic.Bool // Read has returned output
 
 	// These may be read after wait.
 	stderr Tail
@@ -33,7 +41,7 @@ func closeFiles(files ...*os.File) {
 	}
 }
 
-// startGuest starts a program, which is killed when ctx is done. The caller must call wait.
+// startGuest starts a program, which is ended when ctx is done. The caller must call wait.
 func startGuest(ctx context.Context, q Source, commands Commands, command []string) (*guest, error) {
 	var ours, theirs [3]*os.File
 	for i := range ours {
@@ -46,17 +54,35 @@ func startGuest(ctx context.Context, q Source, commands Commands, command []stri
 	ours[0], theirs[0] = theirs[0], ours[0]
 	g := &guest{stdin: ours[0], stdout: ours[1]}
 	ctx, g.kill = context.WithCancel(ctx)
-	context.AfterFunc(ctx, func() { _ = g.stdout.SetReadDeadline(time.Now()) })
+	process, terminate := context.WithCancel(context.WithoutCancel(ctx))
+	context.AfterFunc(ctx, func() {
+		defer terminate()
+		g.stdout.Close()
+		if g.printing.Load() { // it fails at its next write, and a script can then run its trap
+			poll.Sleep(process, cleanUpWait)
+		}
+	})
 	g.running.Go(func() {
 		defer ours[2].Close()
 		_, _ = io.Copy(&g.stderr, ours[2])
 	})
 	g.running.Go(func() {
-		g.status, g.err = commands.Exec(ctx, q.Child, q.Inc, console.ExecRequest{Command: command}, console.Streams{Files: theirs})
+		g.status, g.err = commands.Exec(process, q.Child, q.Inc, console.ExecRequest{Command: command}, console.Streams{Files: theirs})
+		terminate()
+		g.err = cmp.Or(ctx.Err(), g.err)
 		closeFiles(theirs[:]...)
 		_ = ours[2].SetReadDeadline(time.Now().Add(outputWait))
 	})
 	return g, nil
+}
+
+// Read reads the program's output.
+func (g *guest) Read(p []byte) (int, error) {
+	n, err := g.stdout.Read(p)
+	if n > 0 {
+		g.printing.Store(true)
+	}
+	return n, err
 }
 
 // wait ends the program's input and waits for its exit. It returns context.Canceled if the program was killed.

@@ -98,7 +98,7 @@ func TestStalledBackupFreesItsSpaceWhenTheDiskFills(t *testing.T) {
 		ended := make(chan error)
 		go func() {
 			q := Source{Volumes: []fsm.Volume{v}, Policy: sup.BackupPolicy{Method: method}}
-			_, err := s.makeArchives(t.Context(), q, []string{dir}, child, []*io.PipeWriter{w})
+			_, err := s.makeArchives(t.Context(), q, []string{dir}, dir, child, []*io.PipeWriter{w})
 			w.CloseWithError(err)
 			ended <- err
 		}()

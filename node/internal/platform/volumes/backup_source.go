@@ -100,7 +100,8 @@ func (t *Tail) Line(secrets ...string) string {
 }
 
 // ServeBackups registers the method that ReadArchives calls. commands returns nil if the node runs none.
-func (s *Service) ServeBackups(commands func() Commands) {
+// nodeDir is on the disk of the node's own data, where containers usually have their temporary files too.
+func (s *Service) ServeBackups(commands func() Commands, nodeDir string) {
 	service.Handle(s.host, methodBackup, service.ServersOnly, func(_ context.Context, from sup.NodeName, q Source) (string, error) {
 		local, dirs := commands(), make([]string, len(q.Volumes))
 		if local == nil || len(dirs) == 0 {
@@ -112,11 +113,11 @@ func (s *Service) ServeBackups(commands func() Commands) {
 				return "", s.localProblem(err)
 			}
 		}
-		return s.issueTicket(from, func(conn net.Conn) { s.sendArchives(conn, q, dirs, local) })
+		return s.issueTicket(from, func(conn net.Conn) { s.sendArchives(conn, q, dirs, nodeDir, local) })
 	})
 }
 
-func (s *Service) sendArchives(conn net.Conn, q Source, dirs []string, commands Commands) {
+func (s *Service) sendArchives(conn net.Conn, q Source, dirs []string, nodeDir string, commands Commands) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer func() { conn.Close(); <-ctx.Done() }()
 	go func() { // the caller sends nothing, so a read ends only with the tunnel
@@ -133,7 +134,7 @@ func (s *Service) sendArchives(conn net.Conn, q Source, dirs []string, commands 
 	var making sync.WaitGroup
 	making.Go(func() {
 		defer abortPipes(writers)
-		mismatch, failed = s.store.makeArchives(ctx, q, dirs, commands, writers)
+		mismatch, failed = s.store.makeArchives(ctx, q, dirs, nodeDir, commands, writers)
 	})
 	l := newLink(conn)
 	for i, r := range readers {
@@ -165,11 +166,13 @@ func abortPipes(pipes []*io.PipeWriter) {
 }
 
 // makeArchives writes the archive of each directory to its pipe, which it closes only if the archive is complete.
-func (s *store) makeArchives(ctx context.Context, q Source, dirs []string, commands Commands, pipes []*io.PipeWriter) (mismatch bool, err error) {
-	var watched []string // the directories in which the backup takes more space as the children write
+func (s *store) makeArchives(ctx context.Context, q Source, dirs []string, nodeDir string, commands Commands, pipes []*io.PipeWriter) (mismatch bool, err error) {
+	var watched []string // the directories in which the backup takes more space as it runs
 	switch q.Policy.Method {
 	case sup.BackupPostgres:
 		watched = dirs
+	case sup.BackupCommand:
+		watched = append([]string{nodeDir}, dirs...)
 	case sup.BackupPause:
 		clones, remove, err := s.clone(ctx, q, dirs, commands)
 		defer remove()
@@ -194,7 +197,7 @@ func (s *store) makeArchives(ctx context.Context, q Source, dirs []string, comma
 		return nil
 	})
 	if errors.Is(err, diskspace.ErrNoSpace) {
-		err = fmt.Errorf("the backup was ended so that it does not fill the volume's disk: %w; free some space", err)
+		err = fmt.Errorf("the backup was ended so that it does not fill a disk: %w; free some space", err)
 	}
 	return mismatch, err
 }
@@ -203,7 +206,7 @@ func (s *store) makeArchives(ctx context.Context, q Source, dirs []string, comma
 func writeArchive(ctx context.Context, q Source, dir string, commands Commands, w io.Writer) (mismatch bool, err error) {
 	switch q.Policy.Method {
 	case sup.BackupCommand:
-		return dump(ctx, q, dir, commands, w)
+		return dumpWithScratch(ctx, q, dir, commands, w)
 	case sup.BackupPostgres:
 		return false, dumpPostgres(ctx, q, dir, commands, w)
 	case "", sup.BackupPause, sup.BackupLive:

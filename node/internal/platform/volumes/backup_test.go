@@ -169,3 +169,22 @@ func TestStaleCloneIsAProblemUntilItIsRemoved(t *testing.T) {
 		}
 	})
 }
+
+// pg_basebackup 13 and 14 write the end marker right after the contents of their last file.
+func TestLastFileNeedsNoPadding(t *testing.T) {
+	for _, size := range []int{1, tarBlock - 1, tarBlock} {
+		var b bytes.Buffer
+		w := tar.NewWriter(&b)
+		must(t, w.WriteHeader(&tar.Header{Name: "backup_manifest", Mode: 0o600, Size: int64(size)}))
+		_, err := w.Write(bytes.Repeat([]byte("x"), size))
+		must(t, err, writeEndMarker(&b))
+		for cut, want := range []error{nil, errTruncated} {
+			archive := b.Bytes()[:b.Len()-cut]
+			_, dumped := rewriteDump(new(bytes.Buffer), bytes.NewReader(archive), t.TempDir(), "")
+			_, imported := unpack(bytes.NewReader(archive), t.TempDir())
+			if dumped != want || imported != want {
+				t.Errorf("%d bytes, less %d of the marker: a backup returns %v, and an import %v", size, cut, dumped, imported)
+			}
+		}
+	}
+}

@@ -1,0 +1,48 @@
+package volumes
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"strings"
+	"time"
+)
+
+// A backup command often copies a whole database to a temporary directory, and cannot delete that copy if it is
+// killed. A shell in the child therefore owns the command's TMPDIR, and deletes it when its own input ends. The name
+// is the same in each attempt, so the next one deletes what a crash has left.
+
+// scratchKeeper prints the directory that it has made. Like /tmp, it is open to a command that changes its user.
+const scratchKeeper = `
+dir=${TMPDIR:-/tmp}/supnode-backup-$1
+rm -rf "$dir"
+mkdir -m 1777 "$dir"
+trap 'rm -rf "$dir"' EXIT
+printf '%s\n' "$dir"
+read -r _ || true`
+
+// scratchTimeout bounds the waits for the directory to be made and to be deleted.
+const scratchTimeout = 5 * time.Minute
+
+// makeScratch makes a temporary directory in the child, and returns its path there. That is empty if the child has
+// no shell or no writable TMPDIR, which a command need not have. The caller must call remove.
+func makeScratch(ctx context.Context, q Source, commands Commands) (dir string, remove func()) {
+	command := []string{"/bin/sh", "-ec", scratchKeeper, "sh", q.Volumes[0].Copy}
+	keeper, err := startGuest(context.WithoutCancel(ctx), q, commands, command)
+	if err != nil {
+		return "", func() {}
+	}
+	timeout := time.AfterFunc(scratchTimeout, keeper.kill)
+	line, _ := bufio.NewReader(io.LimitReader(keeper.stdout, maxResult)).ReadString('\n') // it is empty after a failure
+	timeout.Stop()
+	return strings.TrimSuffix(line, "\n"), func() {
+		timeout.Reset(scratchTimeout)
+		defer timeout.Stop()
+		_ = keeper.wait("") // otherwise the next attempt deletes the directory
+	}
+}
+
+// withTempDir returns a command that runs another with a TMPDIR.
+func withTempDir(dir string, command []string) []string {
+	return append([]string{"/bin/sh", "-c", `export TMPDIR="$1"; shift; exec "$@"`, "sh", dir}, command...)
+}

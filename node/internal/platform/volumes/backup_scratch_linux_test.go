@@ -1,0 +1,103 @@
+package volumes
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/console"
+	"github.com/supnode/supnode/internal/diskspace"
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
+)
+
+func commandSource(command ...string) Source {
+	return Source{Volumes: []fsm.Volume{{Key: data, Copy: "a"}}, Policy: sup.BackupPolicy{Method: sup.BackupCommand, Command: command}}
+}
+
+func childWith(env ...string) localChild { return append(env, "PATH="+os.Getenv("PATH")) }
+
+func expectEmpty(t *testing.T, dir string) {
+	t.Helper()
+	if left, _ := filepath.Glob(dir + "/*"); len(left) > 0 {
+		t.Errorf("%v is left", left)
+	}
+}
+
+func TestKilledCommandLeavesNoTemporaryFiles(t *testing.T) {
+	tmp, began := t.TempDir(), t.TempDir()+"/began"
+	must(t, os.MkdirAll(tmp+"/supnode-backup-a/left-by-a-crash", 0o700))
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() {
+		q := commandSource("sh", "-ec", `test -z "$(ls $TMPDIR)"; touch $(mktemp -d)/copy $0; exec sleep 1000`, began)
+		_, err := writeArchive(ctx, q, t.TempDir(), childWith("TMPDIR="+tmp), io.Discard)
+		ended <- err
+	}()
+	await.Nil(t, "the command makes its copy", func() error { _, err := os.Stat(began); return err })
+	cancel()
+	if err := <-ended; err == nil {
+		t.Error("the backup has succeeded")
+	}
+	expectEmpty(t, tmp)
+}
+
+// fullStorage accepts the headers of an archive, but not its data.
+type fullStorage struct{}
+
+func (fullStorage) Write(p []byte) (int, error) {
+	if len(p) > 2*tarBlock {
+		return 0, errors.New("the storage is full")
+	}
+	return len(p), nil
+}
+
+func TestCommandRunsItsTrapAfterAFailedUpload(t *testing.T) {
+	dir := t.TempDir()
+	must(t, os.WriteFile(dir+"/copy", make([]byte, 16*chunkSize), 0o600))
+	q := commandSource("sh", "-ec", `trap 'rm $0/copy' EXIT; tar -cC $0 copy`, dir)
+	if _, err := writeArchive(t.Context(), q, t.TempDir(), childWith("TMPDIR="+t.TempDir()), fullStorage{}); err == nil {
+		t.Error("the backup has succeeded")
+	}
+	expectEmpty(t, dir)
+}
+
+// childWithoutShell is like a distroless image.
+type childWithoutShell struct{ localChild }
+
+func (c childWithoutShell) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q console.ExecRequest, s console.Streams) (int, error) {
+	if q.Command[0] == "/bin/sh" {
+		return 0, os.ErrNotExist
+	}
+	return c.localChild.Exec(ctx, k, inc, q, s)
+}
+
+func TestCommandNeedsNeitherShellNorTemporaryDirectory(t *testing.T) {
+	dir := t.TempDir()
+	must(t, os.WriteFile(dir+"/file", nil, 0o600))
+	for _, child := range []Commands{childWithoutShell{childWith()}, childWith("TMPDIR=" + dir + "/missing")} {
+		_, err := writeArchive(t.Context(), commandSource("tar", "-cC", dir, "."), dir, child, io.Discard)
+		must(t, err)
+	}
+}
+
+func TestCommandThatFillsADiskIsEnded(t *testing.T) {
+	small := machine.MountTmpfs(t, t.TempDir(), "size=4m")
+	for _, disk := range []string{"volume", "node", "temporary"} {
+		dirs := map[string]string{"volume": t.TempDir(), "node": t.TempDir(), "temporary": t.TempDir()}
+		dirs[disk] = small
+		_, w := io.Pipe()
+		q := commandSource("sh", "-c", `cat /dev/zero > $0/filler; exec sleep 1000`, small)
+		_, err := new(store).makeArchives(t.Context(), q, []string{dirs["volume"]}, dirs["node"], childWith("TMPDIR="+dirs["temporary"]), []*io.PipeWriter{w})
+		if !errors.Is(err, diskspace.ErrNoSpace) {
+			t.Errorf("the disk of the %s directory: got %v", disk, err)
+		}
+		must(t, os.Remove(small+"/filler"))
+		expectEmpty(t, dirs["temporary"])
+	}
+}
