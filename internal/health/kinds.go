@@ -299,12 +299,12 @@ var (
 var (
 	BackupDamaged = declare(Kind{
 		Name: "backup_damaged", Severity: Critical, Title: "The backup repository is damaged",
-		Meaning: "The daily check has found that the [repository](../guides/backups.md#repair-a-damaged-repository) lacks data.",
+		Meaning: "The daily check has found that the [repository](../reference/backups.md#repair-a-damaged-repository) lacks data.",
 		Remedy:  "repair the storage, remove the broken snapshots with `restic forget`, and run `supnode backups run prune`",
 	})
 	BackupOverdue = declare(Kind{
 		Name: "backup_overdue", Severity: Critical, Title: "The backup of SUBJECT is overdue",
-		Meaning: "No [backup](../guides/backups.md#know-when-backups-fail) of a volume or of the state has succeeded for too long.",
+		Meaning: "No [backup](../reference/backups.md#failures) of a volume or of the state has succeeded for too long.",
 		Remedy:  "try `supnode backups run`", OwnRemedy: true,
 	})
 	BackupFailed = declare(Kind{

@@ -37,15 +37,22 @@ var otherExamples = map[string]map[string]string{
 		"backups setup":    "TestVolumesAreRestoredWithEachMethod",
 		"backups run":      "TestVolumesAreRestoredWithEachMethod",
 		"LAST SUCCESS":     "shows times and sizes that differ in each run",
-		"Type yes":         "shows times and sizes that differ in each run",
 		"read -r":          "TestVolumesAreRestoredWithEachMethod",
 		"name: drill":      "TestReadmeDatabaseIsBackedUpUnderLoad",
 		"apply drill.yaml": "TestReadmeDatabaseIsBackedUpUnderLoad",
 		"rm --force drill": "TestReadmeDatabaseIsBackedUpUnderLoad",
 		"method: postgres": "TestDatabasesSurviveLossOfTheirHost",
-		"mariadb-backup":   "TestDatabasesSurviveLossOfTheirHost",
-		"backups history":  "TestVolumesAreRestoredWithEachMethod, with the time of its own backup",
+		"mariadb-backup":   "TestBackupRecipesRestoreTheirRows",
 		"restic dump":      "TestVolumesAreRestoredWithEachMethod",
+	},
+	"restore.md": {
+		"backups history": "TestVolumesAreRestoredWithEachMethod, with the time of its own backup",
+		"Type yes":        "shows times and sizes that differ in each run",
+	},
+	"postgres-upgrade.md": {
+		"pg_dumpall":    "TestEachPostgresVersionIsRestored",
+		"supnode apply": "TestEachPostgresVersionIsRestored",
+		"backups run":   "TestEachPostgresVersionIsRestored",
 	},
 	"deployments.md": {
 		"manage.py, migrate": "TestGuideMigratesDjango",
@@ -59,6 +66,7 @@ var otherExamples = map[string]map[string]string{
 		"pg_stat_replication": "TestStandbyTakesOverFromLostPrimary",
 		"nodes release":       "TestStandbyTakesOverFromLostPrimary",
 		"pg_promote":          "TestStandbyTakesOverFromLostPrimary",
+		"volumes rm":          "TestStandbyTakesOverFromLostPrimary",
 		"pg_is_in_recovery":   "TestStandbyTakesOverFromLostPrimary",
 	},
 	"compose.md": {

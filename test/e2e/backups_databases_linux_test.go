@@ -143,7 +143,8 @@ func (h *backupHosts) loseDatabaseHost(bin string) {
 		paused[d.child] = h.history("shop/" + d.volume)[0].ID
 	}
 	pgPolicy := regexp.MustCompile(`(?m)^  pgdata: .*\n`).FindString(h.example("guides/backups.md", "method: postgres"))
-	h.Write("shop.yaml", manifest+h.example("guides/backups.md", "mariadb-backup")+pgPolicy)
+	recipes := strings.Replace(h.example("guides/backups.md", "mariadb-backup"), "/data/", "${VOLUME:sqlite}/", 1)
+	h.Write("shop.yaml", manifest+recipes+pgPolicy)
 	h.Run("supnode apply --watch 0 shop.yaml")
 	count()
 	h.Run("supnode backups run", "command")

@@ -60,6 +60,13 @@ func TestBackupSetupExplainsFailures(t *testing.T) {
 	h.StartNodes(other)
 	h.Refuses(h.step("guides/backups.md", "backups setup"), "server "+other, "restic is not installed")
 	h.Run("supnode backups list", "backups are not set up")
+
+	// The keys of a lost host must be replaceable, whether or not its lease has ended.
+	h.Kill(other)
+	h.Run(h.step("guides/backups.md", "backups setup"), "outside the cluster")
+	h.Await("supnode servers list -o json", `"up": false`)
+	h.Await("supnode nodes list | grep "+other, "down")
+	h.Run(h.step("guides/backups.md", "backups setup")+"supnode backups run state", "warning: server "+other+" is down")
 }
 
 func TestVolumesAreRestoredWithEachMethod(t *testing.T) {
@@ -69,9 +76,7 @@ func TestVolumesAreRestoredWithEachMethod(t *testing.T) {
 	h.deployFiles("uploads: live")
 	h.Run(inChild("db", "echo first > note") + "; " + inChild("web", "mkdir -m 750 img; echo cat > img/a"))
 	h.setUp()
-	if out := h.Run("supnode status"); strings.Contains(out, "backup") {
-		t.Error("a problem remains")
-	}
+	h.Await("supnode status > status.out; ! grep backup status.out") // no problem remains, and the last backup has ended
 	first := h.history("shop/pgdata")[0]
 	h.Run(inChild("db", "echo second > note") + "; " + h.step("guides/backups.md", "backups run"))
 	h.Run(fmt.Sprintf("%s%s\ntar -xOf pgdata.tar ./note", h.pasteVariables("guides/backups.md"),
@@ -84,7 +89,7 @@ func TestVolumesAreRestoredWithEachMethod(t *testing.T) {
 	data, wal := "volumes-n3/n3/shop/pgdata/"+h.volume("pgdata").Copy, "volumes-n3/n3/shop/wal/"+h.volume("wal").Copy
 	h.Run(fmt.Sprintf("test $((($(wc -l < %s/log) - $(wc -l < %s/rows)) / 2)) = 0; cat %[2]s/note; supnode restart shop/db", wal, data), "first")
 	h.Refuses("supnode volumes rm shop/pgdata "+former, "may hold writes that no backup has")
-	h.Run(strings.Replace(h.step("guides/backups.md", "backups history"), "2026-01-31T12:00:00Z", first.Time.Format(time.RFC3339Nano), 1), "restored shop/pgdata")
+	h.Run(strings.Replace(h.step("guides/restore.md", "volumes restore"), "2026-01-31T12:00:00Z", first.Time.Format(time.RFC3339Nano), 1), "restored shop/pgdata")
 
 	h.Run(inChild("web", "rm -r img")+"; supnode volumes restore shop/uploads --yes --node n2", "restored shop/uploads")
 	h.Run(inChild("web", "cat img/a; echo on $SUPNODE_NODE"), "cat", "on n2")

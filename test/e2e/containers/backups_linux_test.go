@@ -27,28 +27,40 @@ services:
 volumes: {data: {}, files: {}}
 `
 
+// startHostWithCgroup starts one node that can pause its containers.
+func (s *sandbox) startHostWithCgroup() *hosts {
+	cgroup := machine.TempCgroup(s.TB)
+	h := &hosts{s.StartHosts(harness.Config{Nodes: 1, Settings: fmt.Sprintf("exec: {cgroup: %q}", cgroup)})}
+	s.Cleanup(func() { // the cgroup can be removed only once it is empty
+		h.Kill("n1")
+		h.Await("cat "+cgroup+"/cgroup.events", "populated 0")
+	})
+	return h
+}
+
+// setUpBackups uses an empty repository whose key opens quickly.
+func (h *hosts) setUpBackups() {
+	h.Helper()
+	if _, err := exec.LookPath("restic"); err != nil {
+		h.Skip("needs restic")
+	}
+	h.Must(os.CopyFS(h.Path("repository"), os.DirFS("../testdata/restic")))
+	h.Run("mkdir repository/data repository/index repository/locks repository/snapshots\n" +
+		"echo RESTIC_PASSWORD=choose-a-long-password | supnode backups setup $PWD/repository --env-file -")
+}
+
 func TestComposeVolumesAreBackedUpAndRestored(t *testing.T) {
 	s := enter(t)
 	if s == nil {
 		return
 	}
-	if _, err := exec.LookPath("restic"); err != nil {
-		t.Skip("needs restic")
-	}
 	s.Push("plain", "shop/plain:1", "")
-	cgroup := machine.TempCgroup(t)
-	h := &hosts{s.StartHosts(harness.Config{Nodes: 1, Settings: fmt.Sprintf("exec: {cgroup: %q}", cgroup)})}
-	t.Cleanup(func() { // the cgroup can be removed only once it is empty
-		h.Kill("n1")
-		h.Await("cat "+cgroup+"/cgroup.events", "populated 0")
-	})
-	s.Must(os.CopyFS(s.Path("repository"), os.DirFS("../testdata/restic")))
+	h := s.startHostWithCgroup()
 	s.Write("compose.yaml", s.Expand(backupProject))
 	h.Run("supnode apply --watch 0 compose.yaml; supnode exec shop/db -- sh -c 'echo first > /data/note; echo second > /files/note'")
 	const incarnation = "supnode exec shop/db -- sh -c 'echo $SUPNODE_INCARNATION'"
 	before := h.Run(incarnation)
-	h.Run("mkdir repository/data repository/index repository/locks repository/snapshots\n" +
-		"echo RESTIC_PASSWORD=choose-a-long-password | supnode backups setup $PWD/repository --env-file -")
+	h.setUpBackups()
 	h.Run("for i in 1 2 3 4; do supnode backups run shop/data; done; supnode backups run shop/files", "pause", "command")
 	h.Run(incarnation, before)
 	h.Run("supnode exec shop/db -- rm /data/note /files/note; supnode volumes restore shop/data --yes; supnode volumes restore shop/files --yes")

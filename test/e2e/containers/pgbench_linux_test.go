@@ -59,7 +59,6 @@ func TestReadmeDatabaseIsBackedUpUnderLoad(t *testing.T) {
 		"volumes: [", `volumes: ["/usr:/usr:ro", `, "route: shop.example.com", "", "supnode apply", "supnode apply --watch 0").Replace
 	s.Write("shop.yaml", local(s.readmeManifest()))
 	s.Write("bin/restic", fmt.Sprintf("#!/bin/sh\nwhile [ $1 = backup ] && [ -e %s ]; do sleep 0.1; done\nexec %s \"$@\"", s.Path("hold"), restic))
-	s.Must(os.CopyFS(s.Path("repository"), os.DirFS("../testdata/restic")))
 	config := harness.Config{Nodes: 3}
 	mib, _ := strconv.Atoi(os.Getenv(envPgbenchSize))
 	if mib > 0 {
@@ -81,8 +80,8 @@ func TestReadmeDatabaseIsBackedUpUnderLoad(t *testing.T) {
 	before := h.Run(incarnations)
 	load := h.start("load", fmt.Sprintf("until [ -e saved ]; do %s pgbench -n -c 4 -T %d; %s; done", db, 1+mib/256, checkpoint))
 	h.Await(db + "psql -Atc 'select count(*) > 0 from pgbench_history' | grep -x t")
-	h.Run("touch hold; mkdir repository/data repository/index repository/locks repository/snapshots\n" +
-		"echo RESTIC_PASSWORD=choose-a-long-password | supnode backups setup $PWD/repository --env-file -")
+	h.Run("touch hold")
+	h.setUpBackups()
 	h.Await(db+"psql -Atc 'select phase from pg_stat_progress_basebackup'", "streaming database files")
 	h.Run(checkpoint + "; " + checkpoint + "; rm hold")
 	h.start("backup", "until supnode backups list | grep 'shop/pgdata.*[0-9]Z'; do sleep 1; done; touch saved")()

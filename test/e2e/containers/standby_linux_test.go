@@ -58,7 +58,7 @@ func TestStandbyTakesOverFromLostPrimary(t *testing.T) {
 	sql := func(host, statement string) string {
 		return fmt.Sprintf("supnode exec shop/web -- psql -h %s -Atc %q", host, statement)
 	}
-	primary, standby := block("name: shop"), "  "+block("- id: standby")
+	primary, standby := "backups: {pgdata: postgres, pgstandby: off}\n"+block("name: shop"), "  "+block("- id: standby")
 	s.Write("shop.yaml", primary+web)
 	h.Run("printf swordfish | supnode secrets put shop-db\n" + block("supnode apply shop.yaml\nsupnode exec shop/db -- sh"))
 	h.Refuses("supnode run --from shop/db -- postgres --single", "would run the same program")
@@ -67,16 +67,24 @@ func TestStandbyTakesOverFromLostPrimary(t *testing.T) {
 	h.Await(block("supnode apply shop.yaml\nsupnode exec shop/db -- psql"), "streaming")
 	h.Run(sql("primary", "create table orders as select generate_series(1, 1000)"))
 	h.Await(sql("standby", "select count(*) from orders"), "1000")
+
+	// After a restore, the standby must have the primary's rows again, and those that follow.
+	h.setUpBackups()
+	h.Run("supnode backups run shop/pgdata; " + sql("primary", "delete from orders"))
+	h.Await(sql("standby", "select count(*) = 0 from orders") + " | grep -x t")
+	h.Run("supnode volumes restore shop/pgdata --yes; supnode secrets rm backup:repository\n" + block("supnode stop shop/standby"))
+	h.Await(sql("primary", "insert into orders values (1001)"))
+	h.Await(sql("standby", "select count(distinct generate_series) from orders"), "1001")
 	const incarnations = "for id in web standby; do supnode exec shop/$id -- sh -c 'echo $SUPNODE_INCARNATION'; done"
 	before := h.Run(incarnations)
 
 	h.Kill("n3")
 	h.Await(block("supnode nodes release"))
-	h.Run(block("supnode stop"))
+	h.Run(block("supnode stop shop/db"))
 	head, _, _ := strings.Cut(primary, "  - id: db\n")
 	s.Write("shop.yaml", head+web+standby+"    aliases: [primary]\n")
 	h.Await(block("supnode apply shop.yaml\nsupnode exec shop/standby"))
 	h.Await(sql("primary", "insert into orders values (0)"))
-	h.Run(sql("primary", "select count(distinct generate_series) from orders"), "1001")
+	h.Run(sql("primary", "select count(distinct generate_series) from orders"), "1002")
 	h.Run(incarnations, before)
 }
