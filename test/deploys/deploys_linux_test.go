@@ -119,7 +119,7 @@ func TestOrdinaryApps(t *testing.T) {
 				}
 				_, _ = hosts.TryCLI("sup", "stop", r.app) // it may never have started
 			})
-			time.Sleep(stagger)
+			time.Sleep(machine.Stretch(stagger))
 		}
 	}
 	rows.Wait()
