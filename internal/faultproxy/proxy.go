@@ -85,6 +85,22 @@ func (p *Proxy) Set(m Mode) error {
 	return nil
 }
 
+// ControlListener calls f with the listening socket, unless the port is closed.
+func (p *Proxy) ControlListener(f func(fd int) error) (err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed || p.listener == nil {
+		return nil
+	}
+	raw, err := p.listener.(*net.TCPListener).SyscallConn()
+	if err != nil {
+		return err
+	}
+	var result error
+	err = raw.Control(func(fd uintptr) { result = f(int(fd)) })
+	return cmp.Or(err, result)
+}
+
 // Close closes the port, resets the connections and waits for the proxy's goroutines.
 func (p *Proxy) Close() {
 	p.mu.Lock()

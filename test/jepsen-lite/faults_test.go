@@ -26,7 +26,7 @@ func TestWorkloadScenarios(t *testing.T) {
 func TestNetworkFaultsStopNoChild(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
-	runFaults(t, "loopback", true, "latency", "loss", "cut-link", "cut-link-one-way")
+	runFaults(t, "loopback", true, "latency", "loss", "cut-link", "cut-link-one-way", "close-port-leader", "close-port-candidate")
 }
 
 func TestDiskStalls(t *testing.T) {

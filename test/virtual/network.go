@@ -24,6 +24,7 @@ type Network struct {
 	processes map[string]*Process
 	cut       map[link]chan struct{} // closed when the link heals
 	mtu       map[string]int         // by address
+	firewalls map[string]struct{}    // the addresses that accept no new connection
 }
 
 type link struct{ from, to string }
@@ -33,6 +34,7 @@ func NewNetwork() *Network {
 	return &Network{
 		Latency:   func(string, string) time.Duration { return 100 * time.Microsecond },
 		processes: map[string]*Process{}, cut: map[link]chan struct{}{}, mtu: map[string]int{},
+		firewalls: map[string]struct{}{},
 	}
 }
 
@@ -53,7 +55,29 @@ func (n *Network) SetMTU(addr string, size int) {
 	n.mtu[addr] = size
 }
 
-// Heal ends all cuts.
+// ClosePort drops the attempts of other addresses to connect to addr until Heal, as a firewall does.
+// Existing connections continue, and addr can still open new ones.
+func (n *Network) ClosePort(addr string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.firewalls[addr] = struct{}{}
+}
+
+// Silence discards everything that is written from now on to the existing connections for which
+// matches returns true. Neither end learns of it.
+func (n *Network) Silence(matches func(dialer, listener string) bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, p := range n.processes {
+		for c := range p.conns {
+			if c.dialed && matches(c.out.from, c.out.to) {
+				c.in.silent, c.out.silent = true, true
+			}
+		}
+	}
+}
+
+// Heal ends all cuts and opens all ports.
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -61,6 +85,24 @@ func (n *Network) Heal() {
 		close(healed)
 	}
 	clear(n.cut)
+	clear(n.firewalls)
+}
+
+// passFirewall repeats a dropped attempt to connect every second, as TCP begins to.
+func (n *Network) passFirewall(ctx context.Context, l link) error {
+	for {
+		n.mu.Lock()
+		_, closed := n.firewalls[l.to]
+		n.mu.Unlock()
+		if !closed || l.from == l.to {
+			return nil
+		}
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return &net.OpError{Op: "dial", Err: ctx.Err()}
+		}
+	}
 }
 
 // cross waits until a packet has crossed a link.
@@ -112,6 +154,9 @@ func (p *Process) Kill() {
 // Dial has the signature of net.Dialer.DialContext.
 func (p *Process) Dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	out, in := link{p.addr, addr}, link{addr, p.addr}
+	if err := p.net.passFirewall(ctx, out); err != nil {
+		return nil, err
+	}
 	for _, l := range []link{out, in} {
 		if err := p.net.cross(ctx, l); err != nil {
 			return nil, err
@@ -127,7 +172,7 @@ func (p *Process) Dial(ctx context.Context, _, addr string) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 	}
 	there, back := newStream(out), newStream(in)
-	near, far := &conn{p, back, there}, &conn{peer, there, back}
+	near, far := &conn{owner: p, in: back, out: there, dialed: true}, &conn{owner: peer, in: there, out: back}
 	p.conns[near], peer.conns[far] = struct{}{}, struct{}{}
 	peer.backlog <- far
 	return near, nil
@@ -171,6 +216,7 @@ type stream struct {
 	link
 	segments []segment
 	ended    bool // by the writer
+	silent   bool // see Silence
 	deadline time.Time
 	changed  chan struct{}
 }
@@ -192,6 +238,7 @@ func (s *stream) wake() {
 type conn struct {
 	owner   *Process
 	in, out *stream
+	dialed  bool // by its owner
 }
 
 func (c *conn) Read(b []byte) (int, error) {
@@ -225,7 +272,7 @@ func (c *conn) tryRead(b []byte) (n int, until time.Time, healed <-chan struct{}
 		err = os.ErrDeadlineExceeded
 	case healed != nil:
 	case len(s.segments) == 0:
-		if s.ended {
+		if s.ended && !s.silent {
 			err = io.EOF
 		}
 	case now.Before(s.segments[0].arrives):
@@ -253,7 +300,7 @@ func (c *conn) Write(b []byte) (int, error) {
 			arrives = arrives.AddDate(1, 0, 0)
 		}
 	}
-	if len(b) > 0 {
+	if len(b) > 0 && !c.out.silent {
 		c.out.segments = append(c.out.segments, segment{bytes.Clone(b), arrives})
 		c.out.wake()
 	}

@@ -3,6 +3,8 @@ package nemesis
 import (
 	"context"
 	"errors"
+	"net/url"
+	"time"
 
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 )
@@ -23,7 +25,54 @@ func networkFaults() []Fault {
 		tolerated("cut-link-one-way", "block traffic from one follower to the leader", func(s *Target, leader, follower string) {
 			s.Cluster.Net.Cut(follower, leader)
 		}),
+		closeLeaderPort(), closeCandidatePort(),
 	}
+}
+
+// closeLeaderPort lets the leader accept no new connection, and waits until it has been replaced.
+func closeLeaderPort() Fault {
+	f := Fault{Name: "close-port-leader", About: "drop new connections to the leader", Links: true, Calm: true, Work: 5 * time.Second}
+	f.Hit = func(ctx context.Context, s *Target) (Injection, error) {
+		leader, err := s.Cluster.Leader(ctx)
+		if err != nil {
+			return Injection{}, err
+		}
+		closed, err := s.closePort(leader)
+		if err == nil {
+			_, err = s.Cluster.Leader(ctx, leader)
+		}
+		return closed, err
+	}
+	return f
+}
+
+// closeCandidatePort asks for the election of a follower that accepts no new connection. All leases would
+// end if it won.
+func closeCandidatePort() Fault {
+	f := Fault{Name: "close-port-candidate", About: "drop new connections to a follower, and ask it to lead", Links: true, Calm: true, Work: time.Second}
+	f.Hit = func(ctx context.Context, s *Target) (Injection, error) {
+		candidate, err := follower(ctx, s)
+		if err != nil {
+			return Injection{}, err
+		}
+		closed, err := s.closePort(candidate)
+		if err != nil {
+			return closed, err
+		}
+		client := s.Cluster.Client()
+		defer client.Close()
+		asking, cancel := context.WithTimeout(ctx, s.Cluster.Timing.TTL)
+		defer cancel()
+		// The cluster may refuse, or replace the new leader in time.
+		_, _ = client.Do(asking, "POST", "/v1/raft/transfer-leadership", url.Values{"to": {candidate}}, nil, nil, "")
+		return closed, cluster.Pause(ctx, 2*s.Cluster.Timing.TTL)
+	}
+	return f
+}
+
+func (s *Target) closePort(node string) (Injection, error) {
+	heal := func(context.Context) error { return s.Cluster.Net.Join() }
+	return Injection{Heal: heal}, errors.Join(s.linked(node), s.Cluster.Net.ClosePort(node))
 }
 
 // tolerated degrades the network for long enough that an unrenewed lease would expire.

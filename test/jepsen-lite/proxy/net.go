@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -154,7 +155,7 @@ func (n *Net) Set(from, to string, m faultproxy.Mode) error { return n.link(from
 // Join restores all links and delivers the held data.
 func (n *Net) Join() error {
 	for _, l := range n.links {
-		if err := l.Set(faultproxy.Pass); err != nil {
+		if err := errors.Join(l.Set(faultproxy.Pass), l.openPort()); err != nil {
 			return err
 		}
 		for _, g := range []*faultproxy.Gate{&l.There, &l.Back} {
