@@ -42,34 +42,36 @@ type actorCluster struct {
 // withActors returns an experiment that runs each step on a new cluster, limited to the given
 // number of cores unless that is 0.
 func (b *bench) withActors(cores int, steps ...func(*actorCluster, context.Context) error) runFunc {
-	return func(ctx context.Context, v *version) (err error) {
+	return func(ctx context.Context, v *version) error {
 		for _, step := range steps {
-			cfg := actors.Config{Program: v.actorNode, Lease: b.lease, Slots: maxActors, Cores: cores}
-			if b.profiles != "" && cores == 0 { // the limited run would overwrite the profiles
-				cfg.Profiles = filepath.Join(b.profiles, v.name)
-				if err := os.MkdirAll(cfg.Profiles, 0o755); err != nil {
-					return err
-				}
-			}
-			if cfg.Dir, err = os.MkdirTemp(b.dir, "actors-"); err != nil {
-				return err
-			}
-			if !b.keep {
-				defer os.RemoveAll(cfg.Dir)
-			}
-			c := &actorCluster{version: v, bench: b}
-			if c.Cluster, err = actors.Start(ctx, cfg); err != nil {
-				return err
-			}
-			if c.leader, err = c.Leader(ctx); err == nil {
-				err = step(c, ctx)
-			}
-			if err := errors.Join(err, c.Close()); err != nil {
+			if err := b.withCluster(ctx, v, actors.Config{Cores: cores}, step); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
+}
+
+// withCluster runs a step on a new cluster. It completes cfg with the settings of the run.
+func (b *bench) withCluster(ctx context.Context, v *version, cfg actors.Config, step func(*actorCluster, context.Context) error) (err error) {
+	cfg.Program, cfg.Lease, cfg.Slots = v.actorNode, b.lease, maxActors
+	if b.profiles != "" && cfg.Cores == 0 { // the limited run would overwrite the profiles
+		cfg.Profiles = filepath.Join(b.profiles, v.name)
+	}
+	if cfg.Dir, err = os.MkdirTemp(b.dir, "actors-"); err != nil {
+		return err
+	}
+	if !b.keep {
+		defer os.RemoveAll(cfg.Dir)
+	}
+	c := &actorCluster{version: v, bench: b}
+	if c.Cluster, err = actors.Start(ctx, cfg); err != nil {
+		return err
+	}
+	if c.leader, err = c.Leader(ctx); err == nil {
+		err = step(c, ctx)
+	}
+	return errors.Join(err, c.Close())
 }
 
 func (c *actorCluster) server(r role) int { return (c.leader + int(r)) % actors.Servers }

@@ -38,6 +38,7 @@ type bench struct {
 
 	dir        string
 	child      string // path of the journal program
+	loadgen    string // path of the load generator
 	current    *version
 	release    *version // nil without a comparison
 	protoactor *protoactor
@@ -94,6 +95,9 @@ func (b *bench) experiments() []experiment {
 		{"bundles", "restarts with a bundle", 1, false, b.withCommands("loopback", (*c).bundleCrashes)},
 		{"in-place", "restarts in place", 1, false, b.withCommands("loopback", (*c).restartsInPlace)},
 		{"short-lease", "shortest lease", 1, false, b.shortestLease},
+		{"servers servers-250", "servers with 250 agents", 1, true, b.measureServers(servers250)},
+		{"servers servers-500", "servers with 500 agents", 1, true, b.measureServers(servers500)},
+		{"servers servers-1000", "servers with 1,000 agents", 1, true, b.measureServers(servers1k)},
 		{"large", "large cluster", 1, true, b.largeCluster},
 		{"overload", "bulk start under a CPU limit", 1, true, b.withActors(0, (*a).overload)},
 	}

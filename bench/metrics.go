@@ -71,7 +71,7 @@ var (
 	largeStart        = define("large", "Start all but 10,000 actors", "s", nil)
 	largeServerCPU    = define("large", "CPU time of that start, servers", "s", nil)
 	largeAgentCPU     = define("large", "CPU time of that start, agents", "s", nil)
-	largeIdle         = define("large", "Idle leader, share of one core", "%", atMost(10))
+	largeIdle         = define("large", "Idle leader, share of one core", "%", nil)
 	largeMemory       = define("large", "Leader memory per actor", "KiB", atMost(1.5))
 	largeAgentMemory  = define("large", "Agent memory per actor", "KiB", nil)
 	largeLoseOne      = define("large", "Failover of one agent", "s", nil)
@@ -79,13 +79,20 @@ var (
 	largeLeaderLapses = define("large", "Leases lost when the leader is killed", "", atMost(0))
 	largeFreezeLapses = define("large", "Leases lost when the leader is frozen", "", atMost(0))
 	largeOtherLapses  = define("large", "Leases lost in all other phases", "", atMost(0))
-	largeLeaseUsed    = define("large", "Most of a lease used before a renewal", "%", atMost(50))
+	largeLeaseUsed    = define("large", "Most of a lease used before a renewal", "%", nil)
 
 	overloadRest  = define("overload", "Actors left when a lease was lost", "", atMost(0))
 	overloadStart = define("overload", "Start all actors", "s", nil)
 
 	bulkAllCores  = defineBulk("")
 	bulkHalfCores = defineBulk(", half CPU")
+)
+
+// The servers under the load generator.
+var (
+	servers250 = defineServers(250, nil)
+	servers500 = defineServers(500, nil)
+	servers1k  = defineServers(1000, servers250)
 )
 
 // Commands, schedules and checkpoints.

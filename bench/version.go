@@ -56,7 +56,13 @@ func (b *bench) build(ctx context.Context) (err error) {
 		}
 		// This program links more packages, whose heap would shift the garbage collections of one version.
 		b.current.actorNode = filepath.Join(b.dir, "actornode")
-		if err := buildActorNode(ctx, ".", b.current.actorNode); err != nil {
+		if err := buildProgram(ctx, ".", actorNodePackage, b.current.actorNode); err != nil {
+			return err
+		}
+	}
+	if b.selected("servers servers-250 servers-500 servers-1000") {
+		b.loadgen = filepath.Join(b.dir, "loadgen")
+		if err := buildProgram(ctx, ".", "./node/internal/loadgen", b.loadgen); err != nil {
 			return err
 		}
 	}
@@ -82,11 +88,13 @@ func buildReleasedActorNode(ctx context.Context, dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return program, buildActorNode(ctx, source, program)
+	return program, buildProgram(ctx, source, actorNodePackage, program)
 }
 
-func buildActorNode(ctx context.Context, source, program string) error {
-	cmd := exec.CommandContext(ctx, "go", "build", "-C", source, "-trimpath", "-o", program, "./bench/actors/actornode")
+const actorNodePackage = "./bench/actors/actornode"
+
+func buildProgram(ctx context.Context, source, pkg, program string) error {
+	cmd := exec.CommandContext(ctx, "go", "build", "-C", source, "-trimpath", "-o", program, pkg)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build %s: %w\n%s", filepath.Base(program), err, out)
 	}

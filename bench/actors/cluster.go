@@ -29,6 +29,9 @@ type Config struct {
 	Slots    int    // number of children that can record timestamps
 	Cores    int    // cores shared by all nodes; 0 means all
 	Profiles string // directory for Cluster.Profile; may be empty
+	TLSDir   string // an empty directory for certificates; without it, the nodes use plain text
+
+	NoFastFailover bool
 }
 
 // Cluster controls the node processes, of which the first three are the servers. Concurrent
@@ -44,6 +47,11 @@ type Cluster struct {
 func Start(ctx context.Context, cfg Config) (c *Cluster, err error) {
 	for _, dir := range []string{cfg.Dir, cmp.Or(cfg.Profiles, cfg.Dir)} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
+			return nil, err
+		}
+	}
+	if cfg.TLSDir != "" {
+		if err := issueCertificates(cfg.TLSDir); err != nil {
 			return nil, err
 		}
 	}

@@ -99,13 +99,25 @@ func (o options) nodeConfig(name string) (node.Config, error) {
 	log, err := os.OpenFile(filepath.Join(o.Dir, string(nodeName(o.Index))+".log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	cfg := node.Config{
 		Name: sup.NodeName(name), DataDir: filepath.Join(o.Dir, name), HeartbeatInterval: o.Lease.H, LeaseTTL: o.Lease.TTL,
-		FastFailover: "loopback", ShutdownTimeout: time.Minute, Behaviors: actor.NewRegistry(),
+		FastFailover: o.fastFailover(), ShutdownTimeout: time.Minute, Behaviors: actor.NewRegistry(),
+		Servers: o.servers(), RPC: node.RPCConfig{TLS: o.tlsFiles(name)},
 		Logger: hclog.New(&hclog.LoggerOptions{Name: name, Output: log, Level: hclog.Info}),
 	}
-	for i := range Servers {
-		cfg.Servers = append(cfg.Servers, node.Server{Name: nodeName(i), Addr: fmt.Sprintf("%s.%d:%d", o.Network, i+1, firstPort)})
-	}
 	return cfg, err
+}
+
+func (o options) servers() (all []node.Server) {
+	for i := range Servers {
+		all = append(all, node.Server{Name: nodeName(i), Addr: fmt.Sprintf("%s.%d:%d", o.Network, i+1, firstPort)})
+	}
+	return all
+}
+
+func (o options) fastFailover() string {
+	if o.NoFastFailover {
+		return "off"
+	}
+	return "loopback"
 }
 
 // Main runs a node process until stdin is closed. A server leaves the cluster on SIGTERM.
