@@ -106,6 +106,7 @@ type Config struct {
 	testService func(*service.Host) service.Hooks
 	wrapLog     func(store.Log) store.Log
 	mutant      leader.Mutant
+	minStagger  time.Duration
 }
 
 // RPCConfig configures the port on which nodes talk to each other.

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -25,6 +26,7 @@ func (n *Node) ownProblemKinds() []service.ProblemKind {
 		n.serverProblem(health.Clocks, (*server).clockDisagreement),
 		service.LocalProblem(health.NoLeader, n.missingLeader),
 		service.LocalProblem(health.LogsLost, n.blockedLogs),
+		{Kind: health.PortClosed, Scope: service.Cluster, Find: n.closedPorts},
 		{Kind: health.ChildHanging, Find: n.hangingChildren},
 		{Kind: health.TaskFailing, Find: func(context.Context) []service.Problem { return n.failures.Problems(time.Now()) }},
 		n.serverProblem(health.ReplicasDiverged, (*server).divergence),
@@ -52,6 +54,19 @@ func (n *Node) missingLeader() []string {
 		return nil
 	}
 	return []string{"it cannot reach a leader, because the cluster has lost its quorum or the node is cut off"}
+}
+
+func (n *Node) closedPorts(context.Context) (found []service.Problem) {
+	s := n.server()
+	if s == nil {
+		return nil
+	}
+	for _, closed := range s.election.ClosedPorts() {
+		detail := fmt.Sprintf("it is running, but %s cannot open a new connection to it (%s); a firewall is the likely cause",
+			closed.From, closed.Failure)
+		found = append(found, service.Problem{Node: closed.Server, Detail: detail})
+	}
+	return found
 }
 
 func (n *Node) guardianFault() []string {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/node/internal/consensus/view"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -120,6 +121,18 @@ func (n *Node) networkWarning() string {
 		warnings = append(warnings, advice)
 	}
 	return strings.Join(warnings, "; ")
+}
+
+// isBusy implements throttle.Busy.
+func (n *Node) isBusy() bool {
+	lease := n.peers.Lease()
+	limit := lease.LateBelow()
+	if !feature.ConfirmationRounds.In(n.version()) { // an idle leader delays a grant by up to H (L1)
+		limit -= lease.H
+	}
+	left := n.router.LeaseLeft()
+	late := left > 0 && left < time.Duration(limit)
+	return late || n.router.LeaderIsNew()
 }
 
 // Leader returns the leader in this node's view, or "". It is much cheaper than Status.

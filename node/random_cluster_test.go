@@ -48,6 +48,7 @@ type profile struct {
 	slowSends, slowDisks float64 // shares of the writes to the network and to the disks
 	maxDelay, faultGap   time.Duration
 	ttl, heartbeat       time.Duration
+	stagger              time.Duration // as in a large cluster
 }
 
 // host restarts its node whenever it exits.
@@ -104,7 +105,7 @@ func newRandomCluster(dir string, seed uint64, mutant leader.Mutant, tune func(*
 			c.runHost(h, Config{
 				Name: h.name, DataDir: filepath.Join(dir, string(h.name)), Servers: servers, ShutdownTimeout: 3 * time.Second,
 				LeaseTTL: c.ttl, HeartbeatInterval: c.heartbeat, FastFailover: c.fastFailover, mutant: mutant,
-				Clock: driftingClock{clock.NewTimed(), pick(c, 0.99, 1, 1.01)},
+				Clock: driftingClock{clock.NewTimed(), pick(c, 0.99, 1, 1.01)}, minStagger: c.stagger,
 			})
 		})
 	}
@@ -187,7 +188,8 @@ func (c *randomCluster) injectFault() {
 	h, other := pick(c, c.hosts...), pick(c, c.hosts...)
 	p := h.process.Load()
 	n := p.node.Load()
-	fault := pick(c, "heal", "heal", "heal", "isolate", "isolate", "cut one way", "kill", "power cut", "leave", "elect", "snapshot")
+	fault := pick(c, "heal", "heal", "heal", "isolate", "isolate", "cut one way", "close port",
+		"kill", "power cut", "leave", "elect", "snapshot")
 	if n == nil || p.alive.Err() != nil {
 		fault = "heal"
 	}
@@ -199,6 +201,8 @@ func (c *randomCluster) injectFault() {
 		c.isolate(h)
 	case "cut one way":
 		c.net.Cut(h.addr, other.addr)
+	case "close port":
+		c.net.ClosePort(h.addr)
 	case "kill":
 		p.crash()
 	case "power cut":

@@ -71,6 +71,7 @@ func runSchedule(t *testing.T, seed uint64, mutant leader.Mutant) *ledger {
 		c.note("faults end")
 		c.awaitRecovery()
 		c.deployWithStalledDisk()
+		c.closePortForGood()
 	})
 }
 

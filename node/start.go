@@ -253,7 +253,7 @@ func (n *Node) initNetworking() {
 		}
 	}
 	n.router = routing.New(adapter{n}, n.peers, n.life, n.log)
-	n.host = &service.Host{Node: adapter{n}, View: n.view, Peers: n.peers, Router: n.router, Life: n.life, Log: n.log}
+	n.host = &service.Host{Node: adapter{n}, View: n.view, Peers: n.peers, Router: n.router, Life: n.life, Busy: n.isBusy, Log: n.log}
 	n.atLeader = n.newLeaderMethods()
 	n.router.SetLeaderGuarded(n.id.RequiresTokens())
 	n.recovery = recovery.New(adapter{n}, n.id, n.peers, n.life, n.log)

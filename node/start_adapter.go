@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
-	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/node/internal/actors/locator"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/request"
@@ -129,15 +128,6 @@ func (a adapter) NodeAddr(ctx context.Context, name sup.NodeName) (string, error
 }
 
 func (a adapter) IsServer(name sup.NodeName) bool { return a.isServerOrLeader(name) }
-
-func (a adapter) LeaseIsLate() bool {
-	status, lease := a.agent.Status(), a.peers.Lease()
-	limit := lease.LateBelow()
-	if !feature.ConfirmationRounds.In(a.Version()) { // an idle leader delays a grant by up to H (L1)
-		limit -= lease.H
-	}
-	return status.Live && status.Deadline-a.clock.Now() < limit
-}
 
 func (a adapter) IssueTicket(owner sup.NodeName, serve func(net.Conn)) (string, error) {
 	return a.ports.IssueTicket(owner, serve)

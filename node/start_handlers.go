@@ -73,6 +73,7 @@ func (n *Node) registerHandlers() {
 	})
 	serveElection(n, election.MethodLead, service.ServersOnly, (*election.Manager).HandleLead)
 	serveElection(n, election.MethodWrite, service.ServersOnly, (*election.Manager).HandleWrite)
+	serveElection(n, election.MethodDial, service.ServersOnly, (*election.Manager).HandleDial)
 	serveElection(n, election.MethodGone, service.ServersOnly, (*election.Manager).HandleGone)
 	service.Handle(n.host, preflight.Method, service.Role(sup.RoleOperator), func(ctx context.Context, _ sup.NodeName, q preflight.Request) (any, error) {
 		return n.preflight.CheckLocal(ctx, q)

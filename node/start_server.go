@@ -31,7 +31,7 @@ func (n *Node) openServer() (*server, error) {
 	s.election = election.New(n.peers, r, n.log, s.electionConfig())
 	s.time = &agreedtime.Sampler{Clock: n.clock, Voters: r.Voters, Read: n.readClock}
 	s.members = membership.New(n.peers, r, s.election, n.router, n.cfg.Version, n.log)
-	s.source = view.NewSource(n.view, s)
+	s.source = view.NewSource(n.view, s, n.isBusy)
 	s.members.Blocks = s.blocks
 	s.replica.FSM.OnApplied(s.applied)
 	s.ctx, s.cancel = context.WithCancel(health.WithTasks(context.Background(), n.failures))
@@ -201,7 +201,7 @@ func (s *server) startRaft(founders bootstrap.Founders) error {
 	n := s.node
 	o := replica.Options{
 		Port: n.port, Peers: s.members.RaftPeers(), Timeout: n.peers.ElectionTimeout(s.ctx, n.cfg.nextLease),
-		Created: n.id.RaftCreated, OnCommit: n.metrics.observeCommit, Pace: n.host.Pacer(),
+		Created: n.id.RaftCreated, OnCommit: n.metrics.observeCommit, Busy: n.isBusy,
 	}
 	if founders != nil {
 		o.Bootstrap = new(founders.Configuration(n.cfg.serverNames()))

@@ -85,6 +85,7 @@ func (s *server) electionConfig() election.Config {
 		Decrypt:         n.secrets.Decrypt,
 		LackImage:       n.images.Leader(s).Lacking,
 		Mutant:          n.cfg.mutant,
+		MinStagger:      n.cfg.minStagger,
 	}
 }
 

@@ -58,6 +58,17 @@ func (p *Port) dialSocket(ctx context.Context, addr string, to sup.NodeName) (ne
 	return raw, nil
 }
 
+// CheckPort returns nil if the port of a node accepts a new TCP connection. It makes no handshake, so
+// the node's kernel answers even while its process is busy. Unlike Probe, a failure proves nothing
+// about the node's process.
+func (p *Port) CheckPort(ctx context.Context, addr string, to sup.NodeName) error {
+	c, err := p.dialSocket(ctx, addr, to)
+	if err == nil {
+		c.Close()
+	}
+	return err
+}
+
 // newSocketPoller returns a function that reports whether the socket accepts a small write without blocking
 // (Linux: sk_stream_is_writeable) and whether the peer has hung up. Both are false for connections
 // other than TCP, except that the in-memory ones of package supnodetest report a hang-up.

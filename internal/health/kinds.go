@@ -2,6 +2,11 @@ package health
 
 // The faults of nodes that can cause an outage. Problems are listed in the order of these declarations.
 var (
+	PortClosed = declare(Kind{
+		Name: "port_closed", Severity: Warning, Cause: true, Title: "Server NODE accepts no new connections",
+		Meaning: "A server answers on its existing connections, but its node port [accepts no new ones](network.md#closed-ports).",
+		Remedy:  "open the node port in the firewall of NODE",
+	})
 	NodeDown = declare(Kind{
 		Name: "node_down", Severity: Warning, Cause: true, Title: "Node NODE is down",
 		Meaning: "A node has lost its lease.",

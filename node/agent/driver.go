@@ -69,7 +69,6 @@ type Driver struct {
 	link      *link           // the latest stream, which may have closed
 	timer     <-chan struct{} // fires at the time of the latest Wake; nil after it has fired
 	stopTimer func()
-	orders    orderCount
 	err       error                // the result of Run; setting it ends the loop
 	progress  chan RestartProgress // read by the latest call of Restart
 	// paused stops the loop from reading streamEvents. Grants, timers and exits are still handled.
@@ -262,12 +261,12 @@ func (d *Driver) loop(ctx context.Context) {
 			if _, up := t.ev.(StreamUp); up {
 				d.link = t.link
 			}
-			for _, ev := range splitOrders(t.ev) {
-				d.drainGrants()
-				d.step(ev)
-				if d.orders.yieldAfter(ev) {
+			for i, ev := range splitOrders(t.ev) {
+				if i > 0 {
 					runtime.Gosched() // keep Raft and renewals from queueing behind thousands of new goroutines
 				}
+				d.drainGrants()
+				d.step(ev)
 			}
 		case <-timer:
 			d.timer = nil
@@ -281,22 +280,6 @@ const (
 	maxEventsPerStep = 512 // events from the runners in one step
 	maxOrders        = 64  // spawn and stop orders in one step
 )
-
-// orderCount is the number of orders since the loop last yielded for them. The loop must not yield after
-// every frame, because it neither renews nor takes a grant until a busy process schedules it again.
-type orderCount int
-
-// yieldAfter counts the orders of an event and reports whether the loop should yield.
-func (n *orderCount) yieldAfter(ev Event) bool {
-	if r, ok := ev.(Received); ok {
-		*n += orderCount(len(r.Frame.Stops) + len(r.Frame.Spawns))
-	}
-	if *n < maxOrders {
-		return false
-	}
-	*n = 0
-	return true
-}
 
 // drainInbox passes the runners' events to the machine in batches. After a fence there is one batch, so
 // that the machine sees every exit before it decides that one is missing (A3).

@@ -3,6 +3,7 @@ package agent
 import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
+	"github.com/supnode/supnode/node/internal/timeleft"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -335,8 +336,9 @@ func (m *Machine) checkStream() {
 	}
 	at := never
 	if s.unansweredSince != 0 {
+		at = s.unansweredSince + m.renewPeriod() + m.stallThreshold()
 		// Reconnecting would only add to the load of a large cluster's busy leader.
-		at = s.unansweredSince + m.renewPeriod() + m.stallThreshold() + 4*m.stagger
+		at += timeleft.BoundWait(4*m.stagger, m.deadline-at)
 	}
 	switch {
 	case s.deposed:

@@ -93,7 +93,7 @@ func (m *Machine) batchDelay(n *fsm.Node) int64 {
 	switch renewInterval := m.st.Lease().H; {
 	case !m.usesRounds() || m.mutant(RoundsBatchedLikeEntries): // each entry is written to every disk
 		return max(renewInterval-m.stagger(n), renewInterval/4)
-	case len(m.members) >= minBatchedNodes || m.cfg.MinStagger > 0:
+	case m.liveSessions >= minBatchedNodes || m.cfg.MinStagger > 0:
 		return renewInterval / minBatchedNodes
 	}
 	return 0

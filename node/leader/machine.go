@@ -97,6 +97,9 @@ type Machine struct {
 	// Entries are never removed. An entry can lag behind the state; syncMember brings it up to
 	// date.
 	members map[sup.NodeName]*member
+	// liveSessions counts the members that are live. It is the size of the cluster for load control,
+	// because nodes that have gone cause no load.
+	liveSessions int
 
 	renewals     *Renewals       // the fast path, and the only mutable field that other goroutines use
 	proposals    inflight        // entries that are proposed but not yet applied

@@ -116,11 +116,15 @@ func (m *Machine) syncMember(n *fsm.Node) *member {
 		// Tell the agent at once that its session is over.
 		m.send(v.stream, lease.ToAgent{Refused: &lease.Refused{Session: v.session, Gen: m.st.Gen()}})
 	}
+	if v.live {
+		m.liveSessions--
+	}
 	*v = member{name: v.name, stream: v.stream, session: n.Session, live: n.Live(), instance: n.Instance, restarting: n.Restarting()}
 	m.placer.rescan = true
 	if !v.live {
 		return v
 	}
+	m.liveSessions++
 	v.expiry = m.now + m.downAfter()
 	if m.mutant(NoL3) && !m.started {
 		v.expiry = m.now

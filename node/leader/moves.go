@@ -1,6 +1,8 @@
 package leader
 
 import (
+	"time"
+
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/lease"
@@ -48,13 +50,8 @@ const (
 
 var laneWidth = [lanes]int{laneCommands: MaxCommandMoves, laneOthers: MaxMoves}
 
-// A departing node's children are rescanned after every change if there are at most unthrottledScanSize.
-// Each additional child delays the next scan by scanDelayPerChild, which bounds the leader's time spent
-// scanning.
-const (
-	unthrottledScanSize = 1000
-	scanDelayPerChild   = 1e3
-)
+// scanTimePerChild estimates the time to scan a departing node, which the Machine cannot measure.
+const scanTimePerChild = 100 * time.Nanosecond
 
 // departure tracks a node whose children are moving away.
 type departure struct {
@@ -215,7 +212,8 @@ func (m *Machine) advanceDeparture(v *member, d *departure, all bool) {
 // listMoves lists the children to move off a node. Moves begun by a previous leader count towards
 // the limit.
 func (m *Machine) listMoves(v *member, d *departure, all bool) {
-	d.scanAt, d.throttledUntil = m.now+m.st.Lease().H, m.now+Instant(m.st.CountOn(v.name)-unthrottledScanSize)*scanDelayPerChild
+	d.scanAt = m.now + m.st.Lease().H
+	d.throttledUntil = m.restUntil(time.Duration(m.st.CountOn(v.name)) * scanTimePerChild)
 	d.todo, d.unmovable, d.blocked, d.blockedJobs = [lanes][]sup.Key{}, 0, 0, 0
 	d.needed = m.neededByMoves(v)
 	for c := range m.st.On(v.name) {

@@ -3,6 +3,7 @@ package leader
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
@@ -493,20 +494,26 @@ func TestRebalanceUsesTargetNode(t *testing.T) {
 	w.want(w.node(k) == "n3", "it is on %s", w.node(k))
 }
 
-// Scanning a node's children costs more than changing one, so scans of large nodes are rate-limited.
+// Scanning a node's children costs more than changing one, so a busy leader rests between scans.
 func TestDrainThrottlesScansOfLargeNodes(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
+	const children = 1500
 	w := commanders(t)
-	w.startOn("n2", "pool", "job", unthrottledScanSize+500, sup.OneForAll)
+	w.startOn("n2", "pool", "job", children, sup.OneForAll)
 	w.drain("n2", false)
 	d := w.m.moves.departures["n2"]
-	w.want(d.blocked == unthrottledScanSize+499, "%d wait for the first", d.blocked)
+	w.want(d.blocked == children-1, "%d wait for the first", d.blocked)
 	looked := d.throttledUntil
 	w.reportExits("n2", 1)
 	w.settle()
-	w.want(w.m.moves.departures["n2"].throttledUntil == looked, "a change triggered an immediate rescan")
+	w.want(looked > w.now && d.throttledUntil == looked, "a change triggered an immediate rescan by a new leader")
 	w.now = looked
 	w.step(Tick{})
 	w.settle()
-	w.want(w.m.moves.departures["n2"].throttledUntil > looked, "the node is rescanned after the delay")
+	w.want(d.throttledUntil > looked, "the node is rescanned after the delay")
+
+	w.m.st, w.m.now = w.st, w.m.start+w.st.Lease().TTL
+	w.want(w.m.restUntil(time.Millisecond) == w.m.now, "an established leader rests")
+	w.m.members[w.m.cfg.Name] = &member{pacer: startPacer{lateAt: w.m.now}}
+	w.want(w.m.restUntil(time.Millisecond) == w.m.now+9*ms, "a leader whose grant is late does not rest")
 }

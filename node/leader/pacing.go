@@ -1,8 +1,11 @@
 package leader
 
 import (
+	"time"
+
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/lease"
+	"github.com/supnode/supnode/node/internal/throttle"
 	"github.com/supnode/supnode/node/internal/timeleft"
 )
 
@@ -38,14 +41,27 @@ func (m *Machine) inBulk() bool { return len(m.orders.byKey) > m.bulkOrders() }
 // has a minimum, because the frames of many small batches would cost more than their starts.
 func (m *Machine) batchStep() int {
 	const maxShares = 32
-	return max(m.entryBudget()/8/min(len(m.members), maxShares), 1)
+	return max(m.entryBudget()/8/min(max(m.liveSessions, 1), maxShares), 1)
 }
+
+// restUntil returns when background work that has just taken the given time may continue. It applies the
+// rule of package throttle to the leader's own node.
+func (m *Machine) restUntil(work time.Duration) Instant {
+	own := m.members[m.cfg.Name]
+	isNew := m.now < m.start+m.st.Lease().TTL
+	if isNew || own != nil && own.pacer.isLate(m.now) {
+		return m.now + int64(throttle.RestAfter(work).Truncate(time.Millisecond)) // less is not worth a timer
+	}
+	return m.now
+}
+
+func (p *startPacer) isLate(now Instant) bool { return p.lateAt != 0 && now >= p.lateAt }
 
 // holdStart holds back a spawn order if the node is being paced, and reports whether it did.
 // releaseStarts queues the order again.
 func (m *Machine) holdStart(v *member, o *order, c *fsm.Child) bool {
 	p := &v.pacer
-	paced := p.lateAt != 0 && m.now >= p.lateAt || m.now < p.pacedUntil
+	paced := p.isLate(m.now) || m.now < p.pacedUntil
 	waits := len(p.held) > 0 || paced && m.inBulk()
 	if !waits || o.admitted || m.endsDowntime(c) {
 		o.admitted = true

@@ -85,9 +85,7 @@ func TestF3SlowNetworkIsNotLate(t *testing.T) {
 func TestF3BatchesOfALargeClusterAreNotTiny(t *testing.T) {
 	m := New(Config{}, 0, fsm.New())
 	for _, c := range []struct{ nodes, step int }{{4, 128}, {32, 16}, {1000, 16}} {
-		for len(m.members) < c.nodes {
-			m.members[sup.NodeName(fmt.Sprint("n", len(m.members)))] = &member{}
-		}
+		m.liveSessions = c.nodes
 		if got := m.batchStep(); got != c.step {
 			t.Errorf("with %d nodes, batches grow by %d, want %d", c.nodes, got, c.step)
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/supnode/supnode/node/internal/clustersize"
 )
 
-// staggerStep is added for every clustersize.Large nodes, which spreads reconnections to about
+// staggerStep is added for every clustersize.Large live sessions, which spreads reconnections to about
 // 2,000 a second.
 const staggerStep = int64(50 * time.Millisecond)
 
@@ -18,5 +18,5 @@ func (m *Machine) stagger(n *fsm.Node) int64 {
 	if n == nil || n.Voter {
 		return 0
 	}
-	return min(max(int64(len(m.members)/clustersize.Large)*staggerStep, m.cfg.MinStagger), m.st.Lease().TTL/6)
+	return min(max(int64(m.liveSessions/clustersize.Large)*staggerStep, m.cfg.MinStagger), m.st.Lease().TTL/6)
 }

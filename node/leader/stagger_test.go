@@ -38,6 +38,25 @@ func TestLargeClusterStaggersAgents(t *testing.T) {
 	}
 }
 
+func TestFormerAgentsAddNoStagger(t *testing.T) {
+	w := newWorld(t)
+	var registrations []fsm.Command
+	for i := range 200 {
+		registrations = append(registrations, fsm.Command{Register: w.registration(sup.NodeName(fmt.Sprint("former", i)))})
+	}
+	w.apply(fsm.Entry{Commands: registrations})
+	w.member("n2")
+	w.lead()
+	w.ready("n2")
+	for range 12 { // the others time out
+		w.renew("n2", 2*second)
+		w.run(500 * ms)
+	}
+	grants := w.grants(w.seen(), "n2")
+	first, last := grants[0].Stagger, grants[len(grants)-1].Stagger
+	w.want(first == 100*ms && last == 0, "the stagger is %d with 200 more agents, and %d once they are down", first, last)
+}
+
 func TestStaggerShortensRenewalBatching(t *testing.T) {
 	for stagger, want := range map[int64]int64{100 * ms: 400 * ms, 500 * ms: 125 * ms} {
 		w := newWorld(t)

@@ -27,7 +27,7 @@ var layers = [][]string{
 	{"cli/config"},
 	{"admin"},
 	{"node"},
-	{"node/internal/admission"},
+	{"node/internal/admission", "node/internal/loadgen"},
 	{"node/internal/platform/images", "node/internal/platform/backup", "node/internal/consensus/membership"},
 	{"node/internal/consensus/bootstrap", "node/internal/consensus/election", "node/internal/exec", "node/internal/actors/activity", "node/internal/actors/locator", "node/internal/platform/ports", "node/internal/consensus/recovery"},
 	{"node/internal/access", "node/internal/platform/bundles", "node/internal/actors/checkpoint", "node/internal/actors/delivery", "node/internal/actors/monitor", "node/internal/admission/preflight", "node/internal/platform/proxy", "node/internal/platform/secrets", "node/internal/platform/volumes"},
@@ -44,7 +44,7 @@ var layers = [][]string{
 	{"node/agent/guardian/internal"}, // libraries that need no other
 	{"node/leader", "node/agent", "node/courier"},
 	{"node/identity", "node/voters"},
-	{"node/store", "node/clock", "node/crash", "node/internal/clustersize", "node/internal/timeleft"},
+	{"node/store", "node/clock", "node/crash", "node/internal/clustersize", "node/internal/throttle", "node/internal/timeleft"},
 	{"rpc"},
 	{"lease"},
 	{"fsm"},

@@ -7,14 +7,15 @@ import (
 
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/agent/guardian"
+	"github.com/supnode/supnode/node/internal/throttle"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 const (
-	// sampleInterval is stretched up to maxSampleInterval if a pass takes more than 1/dutyCycle of it.
-	sampleInterval    = 5 * time.Second
-	maxSampleInterval = 30 * time.Second
-	dutyCycle         = 60
+	sampleInterval = 5 * time.Second
+	// minSampleInterval also limits queries. The kernel counts CPU time in ticks of 10 ms, which rules out
+	// much shorter intervals.
+	minSampleInterval = time.Second
 	historyLength     = 120
 )
 
@@ -24,7 +25,6 @@ type sampler struct {
 
 	mu       sync.Mutex
 	sampled  time.Time
-	pause    time.Duration // minimum time between passes
 	commands map[sup.Key]*commandSeries
 	trees    map[sup.Name]*treeUsage
 }
@@ -48,17 +48,18 @@ func (p point) sample() sup.UsageSample {
 	return sup.UsageSample{Time: time.UnixMilli(p.unixMilli).UTC(), CPU: p.cpu, MemoryBytes: p.memory}
 }
 
-func (s *sampler) run(ctx context.Context, host *hostSampler) {
+func (s *sampler) run(ctx context.Context, host *hostSampler, busy throttle.Busy) {
 	host.sampleCPU()
-	for wait := sampleInterval; poll.Sleep(ctx, wait); {
+	for poll.Sleep(ctx, sampleInterval) {
+		began := time.Now()
 		host.sampleCPU()
 		s.mu.Lock()
 		s.refresh()
 		for _, c := range s.commands {
 			c.appendHistory()
 		}
-		wait = max(sampleInterval, s.pause)
 		s.mu.Unlock()
+		busy.Rest(ctx, time.Since(began))
 	}
 }
 
@@ -70,11 +71,10 @@ func (c *commandSeries) appendHistory() {
 }
 
 // refresh takes a sample unless the last one is recent. Queries call it too, so that a new command
-// appears quickly. The kernel counts CPU time in 10 ms ticks, which rules out very short intervals.
+// appears quickly.
 func (s *sampler) refresh() {
-	if now := time.Now(); now.Sub(s.sampled) >= s.pause || len(s.commands) == 0 {
+	if now := time.Now(); now.Sub(s.sampled) >= minSampleInterval || len(s.commands) == 0 {
 		s.record(now, s.snapshot())
-		s.pause = min(max(time.Second, dutyCycle*time.Since(now)), maxSampleInterval)
 	}
 }
 

@@ -27,7 +27,7 @@ func TestCPUBetween(t *testing.T) {
 }
 
 func TestSamplerIsBounded(t *testing.T) {
-	s := &sampler{trees: newTrees(), pause: time.Hour}
+	s := &sampler{trees: newTrees()}
 	now := time.Now()
 	const commands, samples = 2 * maxTrees, 2 * historyLength
 	for i := range samples {

@@ -69,7 +69,7 @@ func New(h *service.Host, c Cluster, logs *guardian.Logs, dataDir string, restar
 
 // Hooks returns the service's hooks.
 func (s *Service) Hooks() service.Hooks {
-	return service.Hooks{Serve: s.serve, Run: func(ctx context.Context) { s.sampler.run(ctx, &s.host) }}
+	return service.Hooks{Serve: s.serve, Run: func(ctx context.Context) { s.sampler.run(ctx, &s.host, s.node.Busy) }}
 }
 
 func (s *Service) serve() {

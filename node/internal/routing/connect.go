@@ -1,10 +1,8 @@
 package routing
 
 import (
-	"cmp"
 	"context"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -35,11 +33,11 @@ func (r *Router) Run(ctx context.Context) {
 	for {
 		if conn == nil {
 			poll.Sleep(ctx, delay)
-			hint := r.LeaderName()
-			if stagger := time.Duration(r.peers.Stagger.Load()); stagger > 0 { // one dial instead of one for each server
-				hint = cmp.Or(r.successor(ctx, hint, stagger/4), hint)
+			var successor sup.NodeName
+			if timeout := r.stagger(2); timeout > 0 { // one dial instead of one for each server
+				successor = r.successor(ctx, r.LeaderName(), timeout)
 			}
-			if conn = r.search(ctx, hint, func() { r.setStream(nil) }); conn == nil {
+			if conn = r.search(ctx, successor, func() { r.setStream(nil) }); conn == nil {
 				return
 			}
 		}
@@ -49,6 +47,7 @@ func (r *Router) Run(ctx context.Context) {
 			r.log.Info("connected to the leader directly again", "leader", conn.Peer())
 		}
 		via = conn.Via()
+		r.noteLeader(conn.Peer())
 		s := r.newStream(ctx, conn)
 		r.guarded.Store(conn.Guarded())
 		r.setStream(s)
@@ -93,10 +92,38 @@ func (r *Router) setStream(s *stream) {
 	}
 }
 
-// jitter returns a random delay that keeps the agents of a large cluster from dialing all at once.
-func (r *Router) jitter() time.Duration {
-	return time.Duration(rand.Float64() * float64(r.peers.Stagger.Load()))
+func (r *Router) noteLeader(leader sup.NodeName) {
+	if r.lastLeader != "" && r.lastLeader != leader {
+		r.replacedAt.Store(new(time.Now()))
+	}
+	r.lastLeader = leader
 }
+
+// LeaderIsNew reports whether the leader has changed within the last lease. The other nodes may still be
+// connecting to it.
+func (r *Router) LeaderIsNew() bool {
+	at := r.replacedAt.Load()
+	return at != nil && time.Since(*at) < time.Duration(r.peers.Lease().TTL)
+}
+
+// LeaseLeft estimates the remaining lease for load control; only the agent decides when it ends. The result
+// is not positive without a lease.
+func (r *Router) LeaseLeft() time.Duration {
+	if end := r.leaseEnd.Load(); end != nil {
+		return time.Until(*end)
+	}
+	return 0
+}
+
+// stagger returns a wait of the given multiple of the stagger, which is zero in a small cluster. Every
+// wait that delays a renewal for the sake of the servers' load comes from here.
+func (r *Router) stagger(factor float64) time.Duration {
+	wait := int64(factor * float64(r.peers.Stagger.Load()))
+	return time.Duration(timeleft.BoundWait(wait, int64(r.LeaseLeft())))
+}
+
+// jitter returns a random delay that keeps the agents of a large cluster from dialing all at once.
+func (r *Router) jitter() time.Duration { return rand.N(1 + r.stagger(1)) }
 
 // watch returns a replacement for s, or nil once s is closed. It searches while a grant is overdue,
 // and periodically while s is relayed. s stays open meanwhile, because the leader may only be slow.
@@ -109,28 +136,25 @@ func (r *Router) watch(s *stream) *rpc.SyncConn {
 			return nil
 		case <-timer.C:
 		}
-		if s.untilOverdue() <= 0 {
-			runtime.Gosched() // a busy process runs timers ahead of network reads, so the grant may have arrived
-		}
 		ttl := time.Duration(r.peers.Lease().TTL)
 		wait := s.untilOverdue()
 		if wait > 0 && (s.Via() == "" || time.Since(searched) < ttl) {
 			timer.Reset(wait)
 			continue
 		}
-		hint := r.LeaderName()
-		if pause := time.Duration(r.peers.Stagger.Load()) / 2; pause > 0 && wait <= 0 && -wait < ttl/4 {
+		var successor sup.NodeName
+		if pause := r.stagger(0.5); pause > 0 && wait <= 0 && -wait < ttl/4 {
 			// In a large cluster, a late grant usually means a busy leader, and a search by every agent
 			// would overload it. Replacing a relayed stream would also restart the wait for the first
 			// grant. A call on an open connection to a follower is much cheaper.
 			timer.Reset(pause)
-			if hint = r.successor(s.ctx, s.Peer(), ttl/4+wait); hint == "" {
+			if successor = r.successor(s.ctx, s.Peer(), ttl/4+wait); successor == "" {
 				continue
 			}
 		}
 		// Closing s does not cancel the search: its pending handshakes are then needed most.
 		ctx, cancel := context.WithTimeout(s.parent, ttl)
-		conn := r.search(ctx, hint, func() {
+		conn := r.search(ctx, successor, func() {
 			if s.ctx.Err() != nil {
 				r.setStream(nil)
 			} else if s.Via() == "" && s.untilOverdue() > 0 {
@@ -217,11 +241,11 @@ func (s *stream) Send(f lease.FromAgent) error {
 		}
 		// Renewals are already spread over H, so agents notice a silent leader in the order in which
 		// their leases expire. Only the rest of the stagger needs jitter.
-		jitter := rand.N(1 + max(s.router.peers.Stagger.Load()-terms.H, 0))
+		jitter := rand.N(1 + max(s.router.stagger(1)-time.Duration(terms.H), 0))
 		s.mu.Lock()
 		if len(s.pending) < maxPending {
 			now := time.Now()
-			s.pending = append(s.pending, renewal{f.Renew.Seq, now, now.Add(terms.GrantTimeout(rtt) + time.Duration(jitter))})
+			s.pending = append(s.pending, renewal{f.Renew.Seq, now, now.Add(terms.GrantTimeout(rtt) + jitter)})
 		}
 		s.mu.Unlock()
 	}
@@ -235,39 +259,19 @@ func (s *stream) Recv() (lease.ToAgent, error) {
 	}
 	if f.Grant != nil {
 		s.router.peers.Stagger.Store(max(min(f.Grant.Stagger, int64(time.Minute)), 0))
-		s.granted(f.Grant.Seq)
-		if f.Grant.Stagger > 0 {
-			s.postponeSearch()
-		}
+		s.granted(f.Grant)
 	}
 	return f, err
 }
 
 // granted records the grant of a renewal, which also settles the earlier ones.
-func (s *stream) granted(seq uint64) {
+func (s *stream) granted(g *lease.Grant) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for len(s.pending) > 0 && s.pending[0].seq <= seq {
+	for len(s.pending) > 0 && s.pending[0].seq <= g.Seq {
 		s.renewed = s.pending[0].sent
+		s.router.leaseEnd.Store(new(s.renewed.Add(time.Duration(g.TTL))))
 		s.pending = slices.Delete(s.pending, 0, 1)
-	}
-}
-
-// postponeSearch restarts the wait for the pending grants. A late grant shows that the route works and that
-// the leader still leads, so searches by the agents of a large cluster would only add to its load (L7).
-// It keeps half of the lease for the search, in case the leader fails next.
-func (s *stream) postponeSearch() {
-	terms, rtt := s.router.peers.Lease(), s.router.peers.Port.RoundTrip()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	due := time.Now().Add(terms.GrantTimeout(rtt))
-	if latest := s.renewed.Add(time.Duration(terms.TTL / 2)); due.After(latest) {
-		due = latest
-	}
-	for i := range s.pending {
-		if s.pending[i].due.Before(due) {
-			s.pending[i].due = due
-		}
 	}
 }
 
@@ -291,7 +295,7 @@ func (s *stream) reconnectDelay() time.Duration {
 	delay := s.router.jitter()
 	if !s.renewed.IsZero() {
 		age := float64(time.Since(s.renewed)) / float64(s.router.peers.Lease().H)
-		delay = max(delay/4, time.Duration((1.5-age)*float64(s.router.peers.Stagger.Load())))
+		delay = max(delay/4, s.router.stagger(1.5-age))
 	}
 	if len(s.pending) > 0 {
 		delay = min(delay, time.Until(s.pending[0].due))

@@ -156,53 +156,37 @@ func TestStaggeredAgentKeepsRelayWhileGrantIsLate(t *testing.T) {
 	}
 }
 
-// Two renewals are overdue when the leader answers. Only a large cluster's grant postpones the search.
-func TestL7LateGrantPostponesSearch(t *testing.T) {
+func TestL7StaggeredWaitsTakeAtMostHalfOfTheLease(t *testing.T) {
 	t.Parallel()
-	terms := fsm.Lease{TTL: int64(3 * time.Second), H: int64(500 * time.Millisecond)}
 	const ms = time.Millisecond
-	staggered := lease.ToAgent{Grant: &lease.Grant{Seq: 1, Stagger: terms.H}}
-	for name, c := range map[string]struct {
-		answer      lease.ToAgent
-		after, want time.Duration
-	}{
-		"large cluster":           {staggered, 700 * ms, terms.GrantTimeout(0)},
-		"until half of the lease": {staggered, 1200 * ms, 300 * ms},
-		"less than half left":     {staggered, 1600 * ms, 0},
-		"small cluster":           {lease.ToAgent{Grant: &lease.Grant{Seq: 1}}, 700 * ms, 0},
-		"no grant":                {lease.ToAgent{Stops: []lease.Stop{{}}}, 700 * ms, 0},
-	} {
-		virtualtime.Test(t, func(t *testing.T) {
-			network := virtual.NewNetwork()
-			server, port := openVirtualPort(t, network, "n1"), openVirtualPort(t, network, "a1")
-			server.SetLeader(func() (sup.NodeName, string, bool) { return "n1", "", true })
-			server.OnSync(func(conn *rpc.SyncConn) {
-				time.Sleep(c.after)
-				if err := conn.SendToAgent(c.answer); err != nil {
-					t.Error(err)
-				}
-				<-t.Context().Done()
-			})
-			conn, err := port.DialSync(t.Context(), "n1", "n1")
-			if err != nil {
-				t.Fatal(err)
+	virtualtime.Test(t, func(t *testing.T) {
+		client := &peers.Client{}
+		client.Stagger.Store(int64(500 * ms))
+		r := New(agentRole{}, client, nil, nil)
+		s := &stream{router: r, pending: []renewal{{seq: 1, sent: time.Now()}}}
+		s.granted(&lease.Grant{Seq: 1, TTL: int64(3 * time.Second)})
+		for _, want := range []time.Duration{750 * ms, 750 * ms, 500 * ms, 750 * ms} { // the last has no lease
+			if got := r.stagger(1.5); got != want {
+				t.Errorf("with %s of the lease left, the wait is %s, want %s", r.LeaseLeft(), got, want)
 			}
-			client := peers.NewClient("a1", port, peers.NewBook(nil, nil), terms)
-			s := New(agentRole{}, client, nil, hclog.NewNullLogger()).newStream(t.Context(), conn)
-			defer s.Close()
-			for seq := range uint64(2) {
-				if err := s.Send(lease.FromAgent{Renew: &lease.Renew{Seq: seq + 1}}); err != nil {
-					t.Fatal(err)
-				}
+			time.Sleep(time.Second)
+		}
+	})
+}
+
+func TestF3LeaderIsNewForOneLeaseAfterChange(t *testing.T) {
+	t.Parallel()
+	virtualtime.Test(t, func(t *testing.T) {
+		client := &peers.Client{}
+		client.SetLease(fsm.Lease{TTL: int64(time.Second)})
+		r := New(agentRole{}, client, nil, nil)
+		for i, leader := range []sup.NodeName{"n1", "n1", "n2", "n2"} {
+			if r.noteLeader(leader); r.LeaderIsNew() != (i == 2) {
+				t.Errorf("stream %d to %s: LeaderIsNew = %t", i, leader, r.LeaderIsNew())
 			}
-			if _, err := s.Recv(); err != nil {
-				t.Fatal(err)
-			}
-			if got := max(s.untilOverdue(), 0); got != c.want {
-				t.Errorf("%s: the search begins after %s, want %s", name, got, c.want)
-			}
-		})
-	}
+			time.Sleep(time.Second)
+		}
+	})
 }
 
 func TestReconnectDelayEndsWhenGrantIsOverdue(t *testing.T) {
@@ -243,7 +227,7 @@ func TestOldestLeasesReconnectFirst(t *testing.T) {
 		} {
 			sent := time.Now().Add(-age)
 			s := &stream{router: r, pending: []renewal{{seq: 1, sent: sent.Add(-heartbeat)}, {seq: 2, sent: sent}}}
-			s.granted(2)
+			s.granted(&lease.Grant{Seq: 2, TTL: client.Lease().TTL})
 			for range 20 {
 				if got := s.reconnectDelay(); got < want[0] || got > want[1] {
 					t.Fatalf("an agent that renewed %s ago waits %s, want %s to %s", age, got, want[0], want[1])

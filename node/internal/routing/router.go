@@ -47,6 +47,9 @@ type Router struct {
 	streams    chan *stream               // from Run to Connect
 	stream     atomic.Pointer[stream]     // the latest; nil once a search for the next one fails
 	connection atomic.Pointer[connection] // changes with stream
+	leaseEnd   atomic.Pointer[time.Time]  // by the latest grant; nil before the first
+	lastLeader sup.NodeName               // of the latest stream; owned by Run
+	replacedAt atomic.Pointer[time.Time]  // when a stream last led to a different leader, or nil
 	guarded    atomic.Bool
 	diagnosis  atomic.Pointer[diagnosis] // nil unless the leader has been absent for a while
 }

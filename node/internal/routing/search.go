@@ -40,28 +40,42 @@ type attempt struct {
 // redialInterval is how long an attempt may be pending before another one starts on the same route.
 // The first continues, so a slow network connects while a lost SYN costs less than TCP's one second.
 func (r *Router) redialInterval() time.Duration {
-	return min(time.Duration(r.peers.Lease().TTL/12), time.Second) + 3*r.peers.Port.RoundTrip() + time.Duration(r.peers.Stagger.Load())
+	return min(time.Duration(r.peers.Lease().TTL/12), time.Second) + 3*r.peers.Port.RoundTrip() + r.stagger(1)
 }
 
-// search dials all servers, beginning with hint, until one accepts a sync stream, which only a leader
-// does. If a server names a leader that does not answer directly, it also dials through that server.
-// It calls stalled whenever attempts fail or stall, and returns nil if ctx is done.
-func (r *Router) search(ctx context.Context, hint sup.NodeName, stalled func()) *rpc.SyncConn {
+// firstChoice returns the server to dial first, and how long no other attempt begins unless that one fails.
+// The new leader of a large cluster has a TLS handshake with every agent ahead of it, and a second attempt
+// would only lengthen that queue.
+func (r *Router) firstChoice(successor sup.NodeName) (sup.NodeName, time.Duration) {
+	if successor != "" {
+		return successor, headStart + r.stagger(8)
+	}
+	return r.LeaderName(), headStart + r.stagger(0.25)
+}
+
+// search dials all servers until one accepts a sync stream, which only a leader does. It begins with the
+// successor that a follower has named, or else with the last known leader. If a server names a leader that
+// does not answer directly, it also dials through that server. It calls stalled whenever attempts fail or
+// stall, and returns nil if ctx is done.
+func (r *Router) search(ctx context.Context, successor sup.NodeName, stalled func()) *rpc.SyncConn {
+	hint, alone := r.firstChoice(successor)
 	ctx, cancel := context.WithCancel(ctx)
 	var dials sync.WaitGroup
 	defer dials.Wait()
 	defer cancel()
-	stagger, opened := time.Duration(r.peers.Stagger.Load()), time.Now()
+	opened := time.Now()
 	results := make(chan attempt)
 	began := time.Now()
-	plan := newDialPlan(r.LeaderName(), stagger)
+	plan := newDialPlan(r.LeaderName(), r.stagger)
 	plan.eager = r.node.Replica() != nil
-	tick := time.NewTicker(plan.tick() + stagger/10)
+	tick := time.NewTicker(plan.tick() + r.stagger(0.1))
 	defer tick.Stop()
 	for {
 		now, interval := time.Now(), r.redialInterval()
 		for _, rt := range plan.routes(r.directRoutes()) {
-			if now.Before(plan.next[rt]) || hint != "" && rt.to != hint && now.Sub(began) < headStart+stagger/4 {
+			firstOfHint := rt.to == hint && plan.next[rt].IsZero()
+			waitsForHint := hint != "" && !firstOfHint && now.Sub(began) < alone
+			if waitsForHint || now.Before(plan.next[rt]) {
 				continue
 			}
 			plan.next[rt] = now.Add(interval + r.backoff(now.Sub(opened)))
@@ -72,7 +86,7 @@ func (r *Router) search(ctx context.Context, hint sup.NodeName, stalled func()) 
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
-			tick.Reset(plan.tick() + stagger/10)
+			tick.Reset(plan.tick() + r.stagger(0.1))
 			if now.Sub(began) > interval {
 				stalled()
 			}
@@ -112,7 +126,7 @@ func (r *Router) backoff(searching time.Duration) time.Duration {
 // dialPlan paces the attempts of one search.
 type dialPlan struct {
 	began    time.Time
-	stagger  time.Duration
+	stagger  func(factor float64) time.Duration
 	next     map[route]time.Time   // earliest time of the next attempt
 	offered  map[route]bool        // relayed routes offered since their last attempt
 	failing  map[sup.NodeName]bool // the previous leader, and servers whose dial returned an error
@@ -120,7 +134,7 @@ type dialPlan struct {
 	eager    bool                  // see tick
 }
 
-func newDialPlan(previous sup.NodeName, stagger time.Duration) *dialPlan {
+func newDialPlan(previous sup.NodeName, stagger func(float64) time.Duration) *dialPlan {
 	return &dialPlan{
 		began: time.Now(), stagger: stagger,
 		next: map[route]time.Time{}, offered: map[route]bool{}, failing: map[sup.NodeName]bool{previous: true},
@@ -149,7 +163,7 @@ func (p *dialPlan) relayDelay(leader sup.NodeName, interval time.Duration) time.
 	if p.failing[leader] {
 		return interval / 4
 	}
-	return interval/4 + p.stagger
+	return interval/4 + p.stagger(1)
 }
 
 func (p *dialPlan) failed(a attempt, self sup.NodeName, interval time.Duration) {

@@ -1,16 +1,21 @@
 package routing
 
 import (
+	"context"
 	"net"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/virtual"
 	"github.com/supnode/supnode/test/virtualtime"
 )
 
@@ -53,13 +58,50 @@ func TestStaggerDelaysRelayOnlyToNewLeaderThatMayBeBusy(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		const interval, stagger = 400 * time.Millisecond, 500 * time.Millisecond
 		for leader, want := range map[sup.NodeName]time.Duration{"n1": interval / 4, "n3": interval/4 + stagger, "n4": interval / 4} {
-			plan := newDialPlan("n1", stagger)
+			plan := newDialPlan("n1", func(float64) time.Duration { return stagger })
 			plan.failed(attempt{route: route{to: "n3"}, err: &net.OpError{Op: "read", Err: syscall.ECONNRESET}}, "a1", interval)
 			plan.failed(attempt{route: route{to: "n4"}, err: &net.OpError{Op: "dial", Err: syscall.EHOSTUNREACH}}, "a1", interval)
 			plan.failed(attempt{route: route{to: "n2"}, err: &rpc.NotLeader{Leader: leader, Relays: true}}, "a1", interval)
 			if got := time.Until(plan.next[route{to: leader, via: "n2"}]); got != want {
 				t.Errorf("the relay to %s is dialed after %s, want %s", leader, got, want)
 			}
+		}
+	})
+}
+
+// Every further attempt would cost the new leader of a large cluster another TLS handshake.
+func TestL7StaggeredAgentDialsBusySuccessorOnce(t *testing.T) {
+	t.Parallel()
+	virtualtime.Test(t, func(t *testing.T) {
+		network := virtual.NewNetwork()
+		var servers []peers.Server
+		for _, name := range []sup.NodeName{"n1", "n2", "n3"} {
+			network.Start(string(name)) // it finishes no handshake
+			servers = append(servers, peers.Server{Name: name, Addr: string(name)})
+		}
+		var dials atomic.Int32
+		host := network.Start("a1")
+		port, err := rpc.Open(rpc.Config{Node: "a1", Listener: host, Insecure: true, Dial: func(ctx context.Context, kind, addr string) (net.Conn, error) {
+			dials.Add(1)
+			return host.Dial(ctx, kind, addr)
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer port.Close()
+		terms := fsm.Lease{TTL: int64(3 * time.Second), H: int64(500 * time.Millisecond)}
+		client := peers.NewClient("a1", port, peers.NewBook(servers, nil), terms)
+		client.Stagger.Store(terms.TTL / 6)
+		r := New(agentRole{}, client, nil, hclog.NewNullLogger())
+		r.leaseEnd.Store(new(time.Now().Add(2 * time.Second)))
+		ctx, cancel := context.WithTimeout(t.Context(), 1200*time.Millisecond)
+		defer cancel()
+		go r.search(ctx, "n2", func() {})
+
+		time.Sleep(time.Second)
+		early := dials.Load()
+		if time.Sleep(time.Second); early != 1 || dials.Load() != 4 {
+			t.Errorf("%d dials in the first half of the lease and %d in all, want 1 and then one to each server", early, dials.Load())
 		}
 	})
 }

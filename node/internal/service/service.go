@@ -24,6 +24,7 @@ import (
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/internal/routing"
+	"github.com/supnode/supnode/node/internal/throttle"
 	"github.com/supnode/supnode/node/voters"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -70,6 +71,7 @@ type Host struct {
 	Peers  *peers.Client
 	Router *routing.Router
 	Life   *lifetime.Lifetime
+	Busy   throttle.Busy // slows background work down
 	Log    hclog.Logger
 
 	mu      sync.Mutex // guards the fields below
@@ -90,8 +92,6 @@ type Node interface {
 	Do(ctx context.Context, cmd fsm.Command, key string) (fsm.Outcome, error)
 	// IssueTicket returns a ticket with which owner can open one stream to serve (rpc.Port.DialTunnel).
 	IssueTicket(owner sup.NodeName, serve func(net.Conn)) (string, error)
-	// LeaseIsLate reports whether a renewal of the node's lease is overdue. Transfers use it through Host.Pacer.
-	LeaseIsLate() bool
 	// Problems returns the problems of the workloads and of every live node. Without a leader, it
 	// returns only what this node can tell.
 	Problems(context.Context) ([]Problem, error)

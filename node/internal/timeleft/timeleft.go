@@ -1,8 +1,17 @@
-// Package timeleft defines how a renewal reports the remaining lease time. That one number tells the leader both
-// whether the renewal is urgent (L1) and whether the node is late (F3).
+// Package timeleft holds the rules that depend on the remaining time of a lease. A renewal reports that time, which
+// tells the leader both whether the renewal is urgent (L1) and whether the node is late (F3).
 package timeleft
 
 import "github.com/supnode/supnode/fsm"
+
+// BoundWait limits a wait that spares the servers some load to half of the remaining lease, so that no series
+// of such waits outlasts it (L7). A node without a lease has nothing to lose, and waits in full.
+func BoundWait(wait, left int64) int64 {
+	if left <= 0 {
+		return wait
+	}
+	return min(wait, left/2)
+}
 
 // IsUrgent reports whether the leader must confirm a renewal at once.
 func IsUrgent(ttl, reported int64) bool { return reported <= urgentButTimely(ttl) }

@@ -2,7 +2,6 @@ package election
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -56,41 +55,11 @@ func timeWrite(ctx context.Context, limit time.Duration, write func(context.Cont
 // checkDisks returns nil once this server and enough others for a majority have completed a write in time.
 // An election that fails or outlasts the leases would depose a leader that still renews leases (L6).
 func (m *Manager) checkDisks(ctx context.Context) error {
-	return writeMajority(ctx, m.peers.ID(), m.replica.VoterIDs(), func(ctx context.Context, id raft.ServerID) error {
+	return awaitMajority(ctx, m.peers.ID(), m.replica.VoterIDs(), "completed a disk write in time", func(ctx context.Context, id raft.ServerID) error {
 		if id == m.peers.ID() {
 			return m.checkDisk(ctx)
 		}
 		s := m.peers.Server(rpc.NodeOf(id))
 		return m.peers.Port.Call(ctx, s.Addr, s.Name, MethodWrite, WriteRequest{Server: id}, nil)
 	})
-}
-
-// writeMajority calls write for all voters and waits for a majority that includes self.
-func writeMajority(ctx context.Context, self raft.ServerID, voters []raft.ServerID, write func(context.Context, raft.ServerID) error) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	type result struct {
-		id  raft.ServerID
-		err error
-	}
-	results := make(chan result, len(voters))
-	for _, id := range voters {
-		go func() { results <- result{id, write(ctx, id)} }() // ends with ctx
-	}
-	written, own := 0, false
-	for range voters {
-		switch r := <-results; {
-		case r.err == nil:
-			written, own = written+1, own || r.id == self
-		case r.id == self:
-			return r.err
-		}
-		if own && 2*written > len(voters) {
-			return nil
-		}
-	}
-	if !own {
-		return errors.New("it is not a voter")
-	}
-	return fmt.Errorf("only %d of %d voters completed a disk write in time", written, len(voters))
 }

@@ -33,7 +33,7 @@ func TestL6TransferNeedsMajorityOfWorkingDisks(t *testing.T) {
 		virtualtime.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			err := writeMajority(ctx, "a", []raft.ServerID{"a", "b", "c", "d", "e"}, func(ctx context.Context, id raft.ServerID) error {
+			err := awaitMajority(ctx, "a", []raft.ServerID{"a", "b", "c", "d", "e"}, "wrote", func(ctx context.Context, id raft.ServerID) error {
 				if strings.Contains(frozen, string(id)) {
 					<-ctx.Done()
 				}

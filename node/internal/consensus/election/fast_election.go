@@ -82,7 +82,9 @@ func (m *Manager) tryFastElection(ctx context.Context, leader sup.NodeName) {
 	message := "leader process exited; starting election"
 	if m.blockedTerm.Load() == req.Term { // the leader still grants leases, so the election must not fail
 		req.Padding, message = padding, "large packets do not reach the leader; starting election"
-		if err := m.checkSuccessor(ctx); err != nil {
+		check, cancel := context.WithTimeout(ctx, m.peers.Stall()+checkRoundTrips*m.peers.Port.RoundTrip())
+		defer cancel()
+		if err := m.checkSuccessor(check); err != nil {
 			m.log.Debug("cannot replace the leader", "leader", leader, "error", err)
 			return
 		}

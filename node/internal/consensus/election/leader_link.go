@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/supnode/supnode/internal/poll"
@@ -74,14 +73,4 @@ func (m *Manager) refuseBlockedLeader(ctx context.Context, req GoneRequest) bool
 		m.replica.RefuseEntries(ctx, req.Term, 2*m.probeTimeout())
 	}
 	return blocked
-}
-
-// checkSuccessor returns nil if this server could finish an election before the leases end.
-func (m *Manager) checkSuccessor(ctx context.Context) error {
-	if !slices.Contains(m.replica.VoterIDs(), m.peers.ID()) {
-		return errors.New("it is not a voter")
-	}
-	ctx, cancel := context.WithTimeout(ctx, m.peers.Stall())
-	defer cancel()
-	return m.checkDisks(ctx)
 }

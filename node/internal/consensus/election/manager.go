@@ -1,5 +1,6 @@
 // Package election runs the leader while this server holds Raft leadership. It also transfers
-// leadership and speeds up elections after the leader's process exits or its link drops large packets.
+// leadership, as when the leader's disk stalls or its port accepts no connections, and speeds up
+// elections after the leader's process exits or its link drops large packets.
 package election
 
 import (
@@ -34,6 +35,7 @@ type Config struct {
 	Decrypt     func(*fsm.Secret) ([]byte, bool)          // see leader.Config
 	LackImage   func(sup.Image) []sup.NodeName            // see leader.Config
 	Mutant      leader.Mutant                             // see leader.Config
+	MinStagger  time.Duration                             // see leader.Config
 	Settings    fsm.Settings                              // used only to bootstrap a cluster
 	Exit        func(reason string)                       // terminates the process
 	// BeforeBootstrap may delay the first leader of a new cluster until ctx is done.
@@ -52,6 +54,7 @@ type Manager struct {
 	replica *replica.Replica
 
 	lead             atomic.Pointer[Leadership]
+	closedPorts      atomic.Pointer[[]ClosedPort] // nil unless this server leads
 	suspects         chan sup.NodeName
 	lastStallWarning time.Time     // owned by the log watch
 	lastFastElection time.Time     // owned by watchSuspects
@@ -243,7 +246,8 @@ func (m *Manager) leadOnce(ctx context.Context) error {
 	defer close(done)
 	lead := &Leadership{Done: done, Driver: leader.NewDriver(leader.Options{
 		Machine: leader.Config{Name: m.peers.Name, Term: term, Draw: rand.Uint64, MaxTTL: int64(fsm.MaxLeaseTTL), OrderedShutdown: true,
-			Servers: m.replica.Voters(), Decrypt: m.cfg.Decrypt, LackImage: m.cfg.LackImage, Mutant: m.cfg.Mutant},
+			Servers: m.replica.Voters(), Decrypt: m.cfg.Decrypt, LackImage: m.cfg.LackImage,
+			Mutant: m.cfg.Mutant, MinStagger: int64(m.cfg.MinStagger)},
 		Clock:    m.cfg.Clock,
 		Wall:     func() int64 { return time.Now().UnixNano() },
 		View:     m.replica.FSM.View,
@@ -259,6 +263,7 @@ func (m *Manager) leadOnce(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { m.cfg.WhileLeader(ctx, lead) })
+	wg.Go(func() { m.watchPorts(ctx, lead) })
 	err = lead.Driver.Run(ctx)
 	cancel()
 	wg.Wait()

@@ -30,8 +30,8 @@ type LeadRequest struct {
 	Begin bool `cbor:"6,keyasint,omitempty"` // start the election
 	// LogTerm is the term of entry Log. A follower's entry at that index may be from an older term.
 	LogTerm uint64 `cbor:"7,keyasint,omitempty" since:"2,optional"`
-	// Disks asks the follower to check that it and a majority of the voters can write.
-	Disks bool `cbor:"8,keyasint,omitempty" since:"4,optional"`
+	// Check asks the follower to check that it could win the election in time; see checkSuccessor.
+	Check bool `cbor:"8,keyasint,omitempty" since:"4,optional"`
 }
 
 // LeadReply describes a follower's progress.
@@ -49,8 +49,8 @@ func (m *Manager) HandleLead(ctx context.Context, req LeadRequest) (LeadReply, e
 	if !m.follows(GoneRequest{Leader: req.Leader, Term: req.Term}) {
 		return r, fmt.Errorf("it does not follow %s in term %d", req.Leader, req.Term)
 	}
-	if req.Disks {
-		if err := m.checkDisks(ctx); err != nil {
+	if req.Check {
+		if err := m.checkSuccessor(ctx); err != nil {
 			return r, err
 		}
 	}
@@ -118,9 +118,9 @@ func (m *Manager) leadRequest(o offer, begin bool) LeadRequest {
 	return r
 }
 
-// handOver transfers leadership to the first candidate that answers promptly with a complete log,
-// a fast disk and a majority of working disks. The log is frozen meanwhile; if the election does not
-// start, this server remains leader. It bypasses the local Raft, which may be blocked on the disk.
+// handOver transfers leadership to the first candidate that answers promptly with a complete log and
+// passes checkSuccessor. The log is frozen meanwhile; if the election does not start, this server
+// remains leader. It bypasses the local Raft, which may be blocked on the disk.
 func (m *Manager) handOver(ctx context.Context, o offer) error {
 	next, err := m.pickCandidate(ctx, o)
 	if err != nil {
@@ -185,8 +185,8 @@ func (m *Manager) pickCandidate(ctx context.Context, o offer) (peers.Server, err
 	}
 	limit := time.Duration(m.peers.Lease().H) + 2*m.peers.Port.RoundTrip()
 	req := m.leadRequest(o, false)
-	if req.Disks = feature.ConfirmationRounds.In(m.replica.Version()); req.Disks {
-		limit += m.peers.Stall()/2 + 2*m.peers.Port.RoundTrip()
+	if req.Check = feature.ConfirmationRounds.In(m.replica.Version()); req.Check {
+		limit += m.peers.Stall()/2 + checkRoundTrips*m.peers.Port.RoundTrip()
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

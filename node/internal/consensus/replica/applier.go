@@ -24,7 +24,7 @@ type applier struct {
 	*fsm.FSM
 	usage    *logUsage
 	digester *digester
-	pause    atomic.Pointer[snapshotPause] // for the next snapshot
+	sink     atomic.Pointer[pacedSink] // for the next snapshot
 
 	work chan func()
 	quit chan struct{} // closed to discard the remaining work
@@ -97,7 +97,7 @@ func (a *applier) applyAndSample(logs []*raft.Log) []any {
 
 // Snapshot implements raft.FSM. The state is captured after all queued entries are applied.
 func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
-	s := &pendingSnapshot{pause: a.pause.Swap(nil), ready: make(chan struct{})}
+	s := &pendingSnapshot{paced: a.sink.Swap(nil), ready: make(chan struct{})}
 	a.work <- func() {
 		s.FSMSnapshot, s.err = a.FSM.Snapshot()
 		close(s.ready)
@@ -118,8 +118,8 @@ func (a *applier) Restore(r io.ReadCloser) (err error) {
 
 // pendingSnapshot is a snapshot whose capture is still queued.
 type pendingSnapshot struct {
-	pause *snapshotPause // may be nil
-	ready chan struct{}  // closed when the rest is set
+	paced *pacedSink    // may be nil
+	ready chan struct{} // closed when the rest is set
 	raft.FSMSnapshot
 	err error
 }
@@ -130,8 +130,9 @@ func (s *pendingSnapshot) Persist(sink raft.SnapshotSink) error {
 		_ = sink.Cancel() // the error says more
 		return s.err
 	}
-	if s.pause != nil {
-		sink = pausingSink{sink, s.pause}
+	if s.paced != nil {
+		s.paced.SnapshotSink = sink
+		sink = s.paced
 	}
 	return s.FSMSnapshot.Persist(sink)
 }

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -294,7 +295,7 @@ func TestInstallPreemptsPausedSnapshot(t *testing.T) {
 	must(t, follower.FSM.WaitIndex(t.Context(), 2))
 	local := make(chan error, 1)
 	go func() {
-		_, err := follower.snapshot(t.Context(), 0, false)
+		_, err := follower.snapshot(t.Context(), 0, func(ctx context.Context) func() { return func() { <-ctx.Done() } })
 		local <- err
 	}()
 	await.True(t, "the local snapshot begins", func() bool { return len(follower.snapshots.held) > 0 })

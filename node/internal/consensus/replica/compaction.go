@@ -72,14 +72,6 @@ func (u *logUsage) markDamaged() {
 	u.signal()
 }
 
-// overdue reports whether the running snapshot must no longer slow down, because a repair waits for it
-// or the log has grown to twice its limit.
-func (u *logUsage) overdue() bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return u.pending.damaged > 0 || u.pending.bytes >= 2*u.limit
-}
-
 func (u *logUsage) signal() {
 	poll.Notify(u.wake)
 }
@@ -141,7 +133,7 @@ func (r *Replica) compact(ctx context.Context) {
 		if !due {
 			continue
 		}
-		if size, err := r.snapshot(ctx, trailing, span.damaged > 0); err == nil {
+		if size, err := r.snapshot(ctx, trailing, r.busy.Pacer); err == nil {
 			r.usage.compacted(span, nextLimit(size))
 			health.Report(ctx, "take a snapshot", nil)
 		} else if ctx.Err() == nil && !errors.Is(err, errPreempted) {
@@ -153,8 +145,7 @@ func (r *Replica) compact(ctx context.Context) {
 }
 
 // snapshot takes a snapshot, truncates the log to the trailing entries and returns the snapshot's size.
-// A repair does not pause, because a follower may be waiting for it.
-func (r *Replica) snapshot(ctx context.Context, trailing uint64, repair bool) (int64, error) {
+func (r *Replica) snapshot(ctx context.Context, trailing uint64, pacer newPacer) (int64, error) {
 	if err := r.reconfigure(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
 		return 0, err
 	}
@@ -164,12 +155,7 @@ func (r *Replica) snapshot(ctx context.Context, trailing uint64, repair bool) (i
 	if !r.snapshots.acquire(ctx.Done()) {
 		return 0, context.Cause(ctx)
 	}
-	pause := &snapshotPause{ctx: ctx, changed: &r.leaderChanged}
-	if !repair {
-		pause.pace = r.snapshotPacer(ctx)
-		r.FSM.View(func(s *fsm.State) { pause.length = time.Duration(s.Lease().TTL) })
-	}
-	r.applier.pause.Store(pause)
+	r.applier.sink.Store(&pacedSink{ctx: ctx, pace: pacer(ctx)})
 	done := make(chan error, 1)
 	go func() { // ends with Raft, which a hung disk can delay
 		defer r.snapshots.release()

@@ -193,14 +193,14 @@ func TestLogIsKeptWhileSnapshotWouldNotLoad(t *testing.T) {
 	r.FSM.View(func(s *fsm.State) { record = s.Supervisor("pool") })
 	next := record.NextOrder
 	record.NextOrder = 0 // violates C4, as a bug in Apply might
-	if _, err := r.snapshot(t.Context(), 0, false); err == nil || r.Store.SnapshotError() == nil || !inLog(r, 1) {
+	if _, err := r.snapshot(t.Context(), 0, r.busy.Pacer); err == nil || r.Store.SnapshotError() == nil || !inLog(r, 1) {
 		t.Fatalf("snapshot = %v, SnapshotError = %v, log kept: %t", err, r.Store.SnapshotError(), inLog(r, 1))
 	}
 	if left, _ := os.ReadDir(filepath.Join(r.dir, "snapshots")); len(left) > 0 {
 		t.Errorf("the rejected snapshot is still on disk: %v", left)
 	}
 	record.NextOrder = next
-	if _, err := r.snapshot(t.Context(), 0, false); err != nil || r.Store.SnapshotError() != nil || inLog(r, 1) {
+	if _, err := r.snapshot(t.Context(), 0, r.busy.Pacer); err != nil || r.Store.SnapshotError() != nil || inLog(r, 1) {
 		t.Errorf("valid again: snapshot = %v, SnapshotError = %v, log kept: %t", err, r.Store.SnapshotError(), inLog(r, 1))
 	}
 }

@@ -50,14 +50,13 @@ func (d *digester) sample(s *fsm.State) {
 	d.queue <- capture{s.Index(), s.Capture()}
 }
 
-func (d *digester) run(ctx context.Context, lastIndex func() uint64) {
+func (d *digester) run(ctx context.Context, pacer newPacer) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case c := <-d.queue:
-			limit := newThrottle(digestRest, lastIndex)
-			sum := c.image.PacedDigest(func() { limit.yield(ctx) })
+			sum := c.image.PacedDigest(pacer(ctx))
 			recent := append([]peers.Digest{{Index: c.index, Sum: sum}}, *d.recent.Load()...)
 			d.recent.Store(new(recent[:min(len(recent), maxDigests)]))
 		}

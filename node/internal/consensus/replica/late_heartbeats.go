@@ -47,13 +47,7 @@ func newLateHeartbeatTransport(inner transport, electionTimeout time.Duration) *
 
 // noteSize must be called when the state has changed. A heartbeat cannot wait for the state's lock.
 func (t *lateHeartbeatTransport) noteSize(s *fsm.State) {
-	nodes := 0
-	for range s.Nodes() {
-		if nodes++; nodes == clustersize.Large {
-			break
-		}
-	}
-	t.large.Store(nodes == clustersize.Large)
+	t.large.Store(clustersize.IsLarge(s))
 }
 
 // AppendEntries implements raft.Transport.

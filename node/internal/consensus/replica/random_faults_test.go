@@ -261,7 +261,7 @@ func (c *randomCluster) takeSnapshot(p *process) {
 	trailing := pick(c, []uint64{0, 1, 8})
 	c.tasks.Go(func() {
 		defer p.snapshotting.Store(false)
-		_, _ = p.snapshot(p.ctx, trailing, true) // Raft refuses some, as during a membership change
+		_, _ = p.snapshot(p.ctx, trailing, p.busy.Pacer) // Raft refuses some, as during a membership change
 	})
 }
 

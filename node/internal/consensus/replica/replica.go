@@ -16,6 +16,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/hostmem"
 	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/node/internal/throttle"
 	"github.com/supnode/supnode/node/store"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -60,7 +61,7 @@ type Replica struct {
 	leaderCh  chan bool
 	started   chan struct{}
 	onCommit  CommitObserver
-	pace      func(n int)
+	busy      throttle.Busy
 	mutant    mutant
 	timer     *electionTimer
 	reloading sync.Mutex // held while Raft's configuration is changed
@@ -72,10 +73,9 @@ type Replica struct {
 	corruptedAt atomic.Int64  // in Unix seconds
 	lastDamaged atomic.Uint64 // index
 
-	heartbeat     heartbeatSlot
-	refusal       atomic.Pointer[refusal]
-	withdrawn     atomic.Bool
-	leaderChanged atomic.Pointer[time.Time]
+	heartbeat heartbeatSlot
+	refusal   atomic.Pointer[refusal]
+	withdrawn atomic.Bool
 }
 
 // Open opens the store in dir. It calls fatal when the store or the state machine fails later.
@@ -114,8 +114,7 @@ type Options struct {
 	Bootstrap *raft.Configuration // initial voters; nil unless this start creates the cluster
 	Created   func() error        // called once the store is initialized, before Raft can vote
 	OnCommit  CommitObserver
-	// Pace, if set, is called with the size of each write of a snapshot, and may delay it (F3).
-	Pace func(n int)
+	Busy      throttle.Busy // slows snapshots and digests down
 
 	wrap func(transport) transport // lets tests inject faults
 }
@@ -137,7 +136,7 @@ func raftConfig(t time.Duration, log hclog.Logger, notify chan<- bool) *raft.Con
 // Start starts Raft. The caller must then call Run.
 func (r *Replica) Start(o Options) error {
 	r.id, r.Timeout, r.onCommit = raft.ServerID(o.Peers.Own), o.Timeout, o.OnCommit
-	r.pace = o.Pace
+	r.busy = o.Busy
 	layer, err := rpc.ServeRaft(o.Port, o.Peers)
 	if err != nil {
 		return err
@@ -187,7 +186,6 @@ func (r *Replica) Start(o Options) error {
 		r.applier.close()
 		return fmt.Errorf("start Raft on %s: %w", r.dir, err)
 	}
-	r.Raft.RegisterObserver(raft.NewObserver(nil, false, r.recordLeaderChange))
 	r.Raft.RegisterObserver(raft.NewObserver(nil, false, r.timer.observe))
 	r.retrying.raft.Store(r.Raft)
 	follower.start()
@@ -214,7 +212,7 @@ func (r *Replica) Started() bool {
 func (r *Replica) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { r.compact(ctx) })
-	wg.Go(func() { r.digester.run(ctx, r.Raft.LastIndex) })
+	wg.Go(func() { r.digester.run(ctx, r.busy.Pacer) })
 	r.proposer.run(ctx)
 	wg.Wait()
 }

@@ -8,14 +8,12 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/internal/secret"
+	"github.com/supnode/supnode/node/internal/throttle"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-const (
-	// After a computation, a server pauses for computeDuty times as long as it took, within these bounds.
-	minComputePause, maxComputePause = 10 * time.Millisecond, time.Second
-	computeDuty                      = 20
-)
+// computePause follows each computation, so that the next one covers many entries of a growing log.
+const computePause = 10 * time.Millisecond
 
 // Replica is the local server.
 type Replica interface {
@@ -30,11 +28,14 @@ type Replica interface {
 type Source struct {
 	holder  *Holder
 	replica Replica
+	busy    throttle.Busy
 	applied accessKey // owned by the apply goroutine
 }
 
 // NewSource returns the Source of a server.
-func NewSource(h *Holder, r Replica) *Source { return &Source{holder: h, replica: r} }
+func NewSource(h *Holder, r Replica, busy throttle.Busy) *Source {
+	return &Source{holder: h, replica: r, busy: busy}
+}
 
 // accessKey changes whenever the result of accessOf does, because the state's lists are copy-on-write.
 type accessKey struct {
@@ -136,7 +137,8 @@ func (s *Source) Run(ctx context.Context) {
 		computed, index := s.compute()
 		leader := s.holder.olderLeader.Load()
 		s.holder.merge(computed, leader != nil && index >= *leader)
-		poll.Sleep(ctx, min(max(minComputePause, computeDuty*time.Since(began)), maxComputePause))
+		s.busy.Rest(ctx, time.Since(began))
+		poll.Sleep(ctx, computePause)
 		select {
 		case <-s.holder.recompute:
 		case <-ctx.Done():

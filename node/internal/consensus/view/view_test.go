@@ -186,7 +186,7 @@ func (r *fakeReplica) Barrier(context.Context) error { return r.err }
 func newSource(h *Holder, barrier error) *Source {
 	state := fsm.New()
 	state.Apply(1, fsm.Entry{Commands: []fsm.Command{{Bootstrap: &fsm.Bootstrap{Cluster: "c", Version: format.Version}}}})
-	return NewSource(h, &fakeReplica{state, barrier})
+	return NewSource(h, &fakeReplica{state, barrier}, nil)
 }
 
 func TestWipedServerDoesNotLearnTheTokenModeFromItsReplay(t *testing.T) {

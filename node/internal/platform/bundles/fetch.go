@@ -247,11 +247,11 @@ func (s *Service) count(n int) error {
 	return s.ctx.Err()
 }
 
-// paced slows a transfer while the lease is late, and fails it once the service is closed.
+// paced slows a transfer while the node is busy, and fails it once the service is closed.
 func (s *Service) paced(r io.Reader) io.Reader {
-	pace := s.host.Pacer()
-	return bundle.Metered(r, func(n int) error {
-		pace(n)
+	pace := s.host.Busy.Pacer(s.ctx)
+	return bundle.Metered(r, func(int) error {
+		pace()
 		return s.ctx.Err()
 	})
 }

@@ -156,7 +156,7 @@ func (s *Service) serveCopy(from sup.NodeName, q copyRequest) (ticket string, er
 
 // issueTicket lets a node open a tunnel, which is paced at this end.
 func (s *Service) issueTicket(to sup.NodeName, serve func(net.Conn)) (string, error) {
-	return s.host.IssueTicket(to, func(conn net.Conn) { serve(s.host.Paced(conn)) })
+	return s.host.IssueTicket(to, func(conn net.Conn) { serve(s.host.Busy.Conn(conn)) })
 }
 
 // callHolder sends a request to a node, and opens a paced tunnel if there is one.
@@ -178,7 +178,7 @@ func (s *Service) callHolder(ctx context.Context, n sup.NodeName, method string,
 	if conn == nil {
 		return nil, nil
 	}
-	return s.host.Paced(conn), nil
+	return s.host.Busy.Conn(conn), nil
 }
 
 // download writes the archive of a volume's bound copy, without its end marker.
