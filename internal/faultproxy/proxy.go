@@ -72,7 +72,9 @@ func (p *Proxy) Set(m Mode) error {
 		p.listener.Close()
 		p.listener = nil
 	case m != Refuse && p.listener == nil:
-		l, err := net.Listen("tcp", cmp.Or(p.Addr, "127.0.0.1:0"))
+		var config net.ListenConfig
+		config.SetMultipathTCP(false) // such a socket takes no filter; see ControlListener
+		l, err := config.Listen(context.Background(), "tcp", cmp.Or(p.Addr, "127.0.0.1:0"))
 		if err != nil {
 			return err
 		}
