@@ -15,6 +15,9 @@ const DrainTimeout = 2 * time.Second
 // shutdown_timeout.
 const RequestDrain = 25 * time.Second
 
+// WebSocketDrain is the longest that the WebSockets of a command stay open after its stop signal.
+const WebSocketDrain = 10 * time.Second
+
 // Volume counts the bytes that were received from clients and sent to them.
 type Volume struct{ Received, Sent atomic.Uint64 }
 

@@ -3,10 +3,8 @@
 package guardian
 
 import (
-	"context"
 	"net"
 	"sync"
-	"time"
 
 	"github.com/supnode/supnode/internal/mux"
 	"github.com/supnode/supnode/node/agent"
@@ -87,29 +85,4 @@ func (c *task) drainDeadline() agent.Instant {
 		return c.drainBy
 	}
 	return 0
-}
-
-// maxWebSocketGrace is the longest that WebSockets stay open after the stop signal.
-const maxWebSocketGrace = 10 * time.Second
-
-// webSockets ends the WebSockets of a command. Some servers close theirs after the stop signal, but others
-// wait for their clients, and would be killed.
-type webSockets struct {
-	open  context.Context
-	close context.CancelFunc
-	timer *time.Timer
-}
-
-// WebSocketContext returns a context that ends when a stopping incarnation has had its time to close its
-// WebSockets. It does not end if the command exits, because its last frames may still be on their way.
-func (r *Runner) WebSocketContext(k sup.Key, inc sup.Incarnation) context.Context {
-	if c := r.findTask(k, inc); c != nil {
-		return c.webSockets.open
-	}
-	return context.Background()
-}
-
-// closeWithin leaves a command that has just got its stop signal a quarter of its time without WebSockets.
-func (w *webSockets) closeWithin(left time.Duration) {
-	w.timer = time.AfterFunc(min(left-left/4, maxWebSocketGrace), w.close)
 }

@@ -258,7 +258,7 @@ func (r *Runner) advanceStop(c *task) {
 	if !c.signalled && c.stopIn > 0 && boottime.Now() >= drainBy {
 		c.stopBy = min(c.stopBy, boottime.Now()+c.stopIn) // the drain has not used all the time that was added for it
 	}
-	next, timeout := max(c.stopBy, c.notify.stopBy), c.stopIn
+	next, timeout := r.killDeadline(c, boottime.Now()), c.stopIn
 	r.mu.Unlock()
 	c.asked = true
 	switch {
@@ -268,7 +268,10 @@ func (r *Runner) advanceStop(c *task) {
 		next = min(next, boottime.Now()+int64(launchPoll))
 	case !c.signalled:
 		c.signalled = true
-		c.webSockets.closeWithin(time.Duration(next - boottime.Now()))
+		r.mu.Lock()
+		c.beginWebSocketGrace(boottime.Now(), next)
+		next = r.killDeadline(c, boottime.Now())
+		r.mu.Unlock()
 		if c.suspended {
 			r.signal(c, unix.SIGCONT, true)
 		}

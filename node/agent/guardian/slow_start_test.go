@@ -112,14 +112,36 @@ func TestProbeReadsTheResponseButDoesNotWaitForAnEndlessOne(t *testing.T) {
 	}
 }
 
-func TestWebSocketsAreClosedBeforeTheKill(t *testing.T) {
-	for left, limit := range map[time.Duration]time.Duration{4 * time.Second: 3 * time.Second, time.Hour: maxWebSocketGrace} {
+func TestWaitForWebSocketsIsAddedToTheStopTimeout(t *testing.T) {
+	const s = time.Second
+	for name, x := range map[string]struct {
+		timeout, signalAt time.Duration
+		sockets           int
+		closedByAppAt     time.Duration
+		leaving           bool
+		closedAt, killAt  time.Duration
+	}{
+		"none is open":        {timeout: 5 * s, signalAt: s, closedAt: 4 * s, killAt: 5 * s},
+		"the node closes it":  {timeout: 5 * s, signalAt: s, sockets: 1, closedAt: 4 * s, killAt: 9 * s},
+		"the app closes it":   {timeout: 5 * s, signalAt: s, sockets: 1, closedByAppAt: 2 * s, closedAt: 4 * s, killAt: 7 * s},
+		"a long timeout":      {timeout: 60 * s, signalAt: s, sockets: 1, closedAt: 11 * s, killAt: 71 * s},
+		"after slow requests": {timeout: 60 * s, signalAt: 56 * s, sockets: 1, closedAt: 59 * s, killAt: 64 * s},
+		"the node is leaving": {timeout: 5 * s, signalAt: s, sockets: 1, leaving: true, closedAt: 4 * s, killAt: 5 * s},
+	} {
 		virtualtime.Test(t, func(t *testing.T) {
-			sockets, began := &newTask(agent.Spawn{}).webSockets, time.Now()
-			sockets.closeWithin(left)
-			<-sockets.open.Done()
-			if got := time.Since(began); got != limit {
-				t.Errorf("with %s left, they are closed after %s", left, got)
+			r, c, signalled := &Runner{leaving: x.leaving}, newTask(agent.Spawn{}), time.Now()
+			c.webSockets.count = x.sockets
+			r.scheduleStop(c, 0, int64(x.timeout))
+			c.beginWebSocketGrace(int64(x.signalAt), c.stopBy)
+			if x.closedByAppAt > 0 {
+				c.webSockets.count = 0
+				r.killDeadline(c, int64(x.closedByAppAt))
+			}
+			<-c.webSockets.open.Done()
+			closedAt := x.signalAt + time.Since(signalled)
+			c.webSockets.count = 0
+			if killAt := time.Duration(r.killDeadline(c, int64(closedAt))); closedAt != x.closedAt || killAt != x.killAt {
+				t.Errorf("%s: they are closed after %s, and the command is killed after %s", name, closedAt, killAt)
 			}
 		})
 	}

@@ -62,6 +62,9 @@ func longestStop(c *fsm.Child) time.Duration {
 	if c.Spec.Route != nil && c.StopTimeout() == sup.DefaultShutdownTimeout {
 		longest += mux.RequestDrain
 	}
+	if c.Spec.Route != nil {
+		longest += mux.WebSocketDrain
+	}
 	if c.Spec.Behavior == sup.ExecBehavior {
 		if args, _ := sup.ParseExecArgs(c.Spec.SpawnArgs()); args.Image != "" { // admission has validated them
 			longest += podman.ContainerTimeout

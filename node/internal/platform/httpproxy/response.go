@@ -56,7 +56,7 @@ func (b balancer) follow(res *http.Response, a *attempt) {
 
 // webSocketLinger is how long a WebSocket outlasts its replica's place in a route. A stopping replica or its
 // node closes it sooner, but neither does if only the route was removed.
-const webSocketLinger = mux.RequestDrain + 10*time.Second
+const webSocketLinger = mux.RequestDrain + mux.WebSocketDrain
 
 // retire ends a stream whose replica has left the route.
 func (r *response) retire() {

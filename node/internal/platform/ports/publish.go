@@ -183,9 +183,12 @@ func (p *Publisher) DialChild(ctx context.Context, t proxy.Target) (socket *net.
 	if err != nil {
 		return nil, nil, errors.Join(err, cause)
 	}
-	if t.Route {
+	switch {
+	case t.WebSocket:
+		socket, release = conn.(interface{ DetachForWebSocket() (*net.TCPConn, func()) }).DetachForWebSocket()
+	case t.Route:
 		socket, release = conn.(interface{ DetachForRequests() (*net.TCPConn, func()) }).DetachForRequests()
-	} else {
+	default:
 		socket, release = conn.(interface{ Detach() (*net.TCPConn, func()) }).Detach()
 	}
 	return socket, release, nil
