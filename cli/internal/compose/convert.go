@@ -25,8 +25,9 @@ type Known struct {
 	Images  []sup.ResolvedImage
 	Secrets map[string]string // the stored names, by their keys in Result.Secrets
 	Volumes []sup.ChildID     // those of the project that exist
-	// NewVolumes makes every writable directory a volume, even if Git tracks it.
+	// NewVolumes makes every writable directory a volume, even if Git tracks it, unless Uploads has its mount.
 	NewVolumes bool
+	Uploads    map[string][]string // the targets of the uploads in the deployed manifest, by service
 	// Legacy selects the conversion of cluster version 5, so that the services of an older project do not change.
 	// The field compose of x-supnode overrides it.
 	Legacy       bool

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -19,9 +18,6 @@ import (
 // A relative directory that a service may write to holds either source files, which are uploaded, or data, which
 // belongs in a volume. An upload is read-only, so a wrong guess makes a write fail instead of losing it.
 
-// fileName matches the names that are taken for files if they do not exist, such as app.conf and Caddyfile.
-var fileName = regexp.MustCompile(`(?i)[^.]\.[a-z]{2,10}$|[a-z]file$|^\.env`)
-
 // isWritableDir reports whether a mount is a relative directory without :ro.
 func (c *converter) isWritableDir(v types.ServiceVolumeConfig) bool {
 	if v.Type != types.VolumeTypeBind || v.ReadOnly || filepath.IsAbs(v.Source) {
@@ -29,7 +25,7 @@ func (c *converter) isWritableDir(v types.ServiceVolumeConfig) bool {
 	}
 	info, err := os.Stat(c.local(v.Source))
 	if errors.Is(err, fs.ErrNotExist) { // Docker would create a directory
-		return !fileName.MatchString(filepath.Base(v.Source)) && (v.Bind == nil || bool(v.Bind.CreateHostPath))
+		return !localdir.LooksLikeFile(v.Source) && (v.Bind == nil || bool(v.Bind.CreateHostPath))
 	}
 	return err != nil || info.IsDir()
 }
@@ -52,8 +48,17 @@ func volumeOfDir(source string) string { return cmp.Or(slug(source), "project") 
 // isSource reports whether a writable directory is uploaded. One that already is a volume stays one.
 func (c *converter) isSource(dir string) bool {
 	name := volumeOfDir(dir)
-	isVolume := c.known.NewVolumes || slices.Contains(c.known.Volumes, sup.ChildID(name)) && !c.mountsNamed(name)
+	isVolume := c.known.NewVolumes && !c.isUploaded(dir) || slices.Contains(c.known.Volumes, sup.ChildID(name)) && !c.mountsNamed(name)
 	return !isVolume && c.unfit[dir] == nil && c.git.Checkout(c.local(dir)).Tracked
+}
+
+// isUploaded reports whether the deployed manifest has an upload where a service mounts a directory.
+func (c *converter) isUploaded(dir string) bool {
+	return slices.ContainsFunc(c.services, func(s *service) bool {
+		return slices.ContainsFunc(s.config.Volumes, func(v types.ServiceVolumeConfig) bool {
+			return filepath.Clean(v.Source) == dir && slices.Contains(c.known.Uploads[s.Name], filepath.Clean(v.Target))
+		})
+	})
 }
 
 // mountsNamed reports whether a service mounts the named volume.
@@ -72,7 +77,7 @@ func (s *service) mountRelative(at entry, v types.ServiceVolumeConfig) {
 	for _, outer := range sortedKeys(writable) {
 		if _, inside := localdir.Within(outer, source); inside && (err != nil || info.IsDir()) && !s.isSource(outer) {
 			s.refuse(at, "%s is inside %s, which %s writes to, but each would become a volume of its own; mount only one of them, or add :ro%s",
-				v.Source, asWritten(outer), writable[outer], s.whyUnfit(outer))
+				v.Source, localdir.AsWritten(outer), writable[outer], s.whyUnfit(outer))
 			return
 		}
 	}
@@ -93,22 +98,14 @@ func (s *service) mountRelative(at entry, v types.ServiceVolumeConfig) {
 	}
 }
 
-// asWritten returns a clean relative path in the form that a Compose file needs.
-func asWritten(dir string) string {
-	if dir == "." || !filepath.IsLocal(dir) {
-		return dir
-	}
-	return "./" + dir
-}
-
 func (c *converter) whyUnfit(dir string) string {
 	if err := c.git.Checkout(c.local(dir)).Err; err != nil {
-		return fmt.Sprintf(" (%s would be uploaded if Git tracked it, but Git failed: %s)", asWritten(dir), err)
+		return fmt.Sprintf(" (%s would be uploaded if Git tracked it, but Git failed: %s)", localdir.AsWritten(dir), err)
 	}
 	if c.unfit[dir] == nil {
 		return ""
 	}
-	return fmt.Sprintf(" (Git tracks %s, but it cannot be uploaded: %s)", asWritten(dir), c.unfit[dir])
+	return fmt.Sprintf(" (Git tracks %s, but it cannot be uploaded: %s)", localdir.AsWritten(dir), c.unfit[dir])
 }
 
 // mountData mounts a directory as a volume.

@@ -23,17 +23,20 @@ func TestWritableDirectories(t *testing.T) {
 	for name, c := range map[string]struct {
 		script, service string
 		newVolumes      bool
+		uploads         map[string][]string
 		existing        []sup.ChildID
 		want            []string // a leading ! negates; has:NAME is an entry of a bundle that no path describes
 	}{
-		"tracked":             {script: source, want: []string{uploaded, `"from":"d"`, "mounted read-only", "!" + refused}},
-		"untracked":           {script: "echo 1 > d/rows", want: []string{volume, refused}},
-		"no repository":       {script: source + "rm -rf .git", want: []string{volume, refused}},
-		"placeholders":        {script: "touch d/.gitkeep d/README.md; git add .", want: []string{volume, "only placeholders", "!" + refused}},
-		"placeholder of data": {script: "mkdir d/e; touch d/e/.keep; git add .; echo 1 > d/rows", want: []string{volume, refused}},
-		"existing volume":     {script: source, existing: []sup.ChildID{"d"}, want: []string{volume, "not deployed"}},
-		"new volumes":         {script: source, newVolumes: true, want: []string{volume}},
-		"failure of Git":      {script: source + "echo damaged > .git/index", want: []string{refused, "Git failed"}},
+		"tracked":                      {script: source, want: []string{uploaded, `"from":"d"`, "mounted read-only", "!" + refused}},
+		"untracked":                    {script: "echo 1 > d/rows", want: []string{volume, refused}},
+		"no repository":                {script: source + "rm -rf .git", want: []string{volume, refused}},
+		"placeholders":                 {script: "touch d/.gitkeep d/README.md; git add .", want: []string{volume, "only placeholders", "!" + refused}},
+		"placeholder of data":          {script: "mkdir d/e; touch d/e/.keep; git add .; echo 1 > d/rows", want: []string{volume, refused}},
+		"existing volume":              {script: source, existing: []sup.ChildID{"d"}, want: []string{volume, "not deployed"}},
+		"new volumes":                  {script: source, newVolumes: true, want: []string{volume}},
+		"new volumes, deployed upload": {script: source, newVolumes: true, uploads: map[string][]string{"a": {"/d"}}, want: []string{uploaded}},
+		"new volumes, other uploads":   {script: source, newVolumes: true, uploads: map[string][]string{"a": {"/e"}, "b": {"/d"}}, want: []string{volume}},
+		"failure of Git":               {script: source + "echo damaged > .git/index", want: []string{refused, "Git failed"}},
 		"submodule": {script: `git init -q d/s; cd d/s; echo rows > .gitignore; touch app rows; git add .
 			git -c user.name=a -c user.email=a@a.test commit -qm a; cd ../..; git submodule -q add ./d/s d/s`,
 			want: []string{uploaded, "Git ignores (s/rows)"}},
@@ -67,7 +70,7 @@ func TestWritableDirectories(t *testing.T) {
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
-			r, err := convertFile(t, "compose.yaml", Known{Volumes: c.existing, NewVolumes: c.newVolumes})
+			r, err := convertFile(t, "compose.yaml", Known{Volumes: c.existing, NewVolumes: c.newVolumes, Uploads: c.uploads})
 			if err != nil {
 				t.Fatal(err)
 			}

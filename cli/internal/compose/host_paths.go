@@ -9,6 +9,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/supnode/supnode/cli/internal/compose/keys"
+	"github.com/supnode/supnode/cli/internal/compose/localdir"
 )
 
 // The users of host paths share an empty volume. It keeps them on one node through failures, drains and the
@@ -66,7 +67,7 @@ func (s *service) mountHostPath(at entry, v types.ServiceVolumeConfig) {
 		report(at, "%s can move to another node that suits it, where %s has other data or none; unless that is shared storage, "+
 			"use a named volume or name one node", s.Name, source)
 	}
-	if fileName.MatchString(path.Base(source)) { // only the nodes know for sure
+	if localdir.LooksLikeFile(source) { // only the nodes know for sure
 		s.fileTargets = append(s.fileTargets, path.Clean(v.Target))
 	}
 	s.mount(source, v.Target, v.ReadOnly)

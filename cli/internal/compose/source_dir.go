@@ -90,7 +90,7 @@ func (s *sourceDir) omissions() map[string]bool {
 		if name, inside := localdir.Within(source, dir); inside && !s.isSource(dir) {
 			omit[name] = true
 			if !points[name] {
-				s.advise(s.written, "%s does not see %s through %s, because it is a volume; mount it there too if it is needed", s.Name, asWritten(dir), asWritten(source))
+				s.advise(s.written, "%s does not see %s through %s, because it is a volume; mount it there too if it is needed", s.Name, localdir.AsWritten(dir), localdir.AsWritten(source))
 			}
 		}
 	}
@@ -107,7 +107,7 @@ func (s *sourceDir) omissions() map[string]bool {
 	}
 	if len(missed) > 0 {
 		s.advise(s.written, "%s is uploaded without what Git ignores (%s); mount those paths separately, or add :ro to upload everything",
-			asWritten(source), strings.Join(missed, ", "))
+			localdir.AsWritten(source), strings.Join(missed, ", "))
 	}
 	return omit
 }

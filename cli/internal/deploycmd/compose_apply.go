@@ -49,7 +49,12 @@ func (c *command) preview(ctx context.Context, cl *httpclient.Client, f *applied
 		return err
 	}
 	p.known.Legacy = err == nil && !current.Compose
-	p.known.NewVolumes = f.newVolumes && err != nil // a deployed project keeps its uploads
+	p.known.NewVolumes = f.newVolumes
+	if f.newVolumes && err == nil {
+		if p.known.Uploads, err = c.deployedUploads(ctx, current.Name); err != nil {
+			return err
+		}
+	}
 	if err := c.checkVolumes(ctx, f); err != nil {
 		return err
 	}
@@ -188,6 +193,29 @@ func (c *command) volumesOf(ctx context.Context, project supervisor.Name) (names
 		}
 	}
 	return names, err
+}
+
+// deployedUploads returns the targets at which each service of a running or stopped project mounts an upload.
+func (c *command) deployedUploads(ctx context.Context, project supervisor.Name) (map[string][]string, error) {
+	cl, err := c.Client()
+	if err != nil {
+		return nil, err
+	}
+	export, err := cl.Export(ctx, project, 0)
+	if session.FailedWith(err, supervisor.CodeNotRetained) {
+		return nil, nil
+	} else if err != nil {
+		return nil, fmt.Errorf("cannot find out which directories %s uploads: %w", project, err)
+	}
+	uploads := map[string][]string{}
+	for _, service := range export.Manifest.WithDefaults().Children {
+		for _, m := range service.Mounts() {
+			if strings.HasPrefix(m.HostPath, "${") { // FILES_DIR or BUNDLE_DIR
+				uploads[string(service.ID)] = append(uploads[string(service.ID)], m.Target)
+			}
+		}
+	}
+	return uploads, nil
 }
 
 // isDeployed implements grouping.Deployed.

@@ -16,6 +16,19 @@ var placeholder = regexp.MustCompile(`(?i)^(\.(git-?|hg)?keep(me)?|\.?placeholde
 // IsPlaceholder reports whether a path names such a file.
 func IsPlaceholder(name string) bool { return placeholder.MatchString(filepath.Base(name)) }
 
+var fileName = regexp.MustCompile(`(?i)[^.]\.[a-z]{2,10}$|[a-z]file$|^\.env`)
+
+// LooksLikeFile reports whether a path that does not exist is taken for a file, as app.conf and Caddyfile are.
+func LooksLikeFile(name string) bool { return fileName.MatchString(filepath.Base(name)) }
+
+// AsWritten returns a clean relative path in the form that a Compose file needs.
+func AsWritten(dir string) string {
+	if dir == "." || !filepath.IsLocal(dir) {
+		return dir
+	}
+	return "./" + dir
+}
+
 // HasContent reports whether a directory may hold anything but placeholders. Subdirectories count, because a
 // program may expect them.
 func HasContent(dir string) bool {
