@@ -76,7 +76,9 @@ func newCompactChild(c sup.ChildSpec) compactChild {
 	omitDefault(&c.Restart, defaults.Restart)
 	if !c.HasNamedVolume() { // otherwise it has other defaults, which the export has omitted
 		omitDefault(&c.ShutdownTimeout, defaults.ShutdownTimeout)
-		omitDefault(&c.InitTimeout, defaults.InitTimeout)
+	}
+	if !c.HasNamedVolume() && !c.HasInitTimeout() {
+		c.InitTimeout = nil
 	}
 	out := compactChild{ID: c.ID, Count: c.Count, ChildSpec: c}
 	if c.FlatCommand != nil {

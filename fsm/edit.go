@@ -232,6 +232,7 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 	if stopTimedOut && tx.has(feature.ReportedKills) {
 		tx.reportKill(Kill{Key: c.Key, Cause: e.Cause})
 	}
+	exit.LongestRun = tx.longestRun(c)
 	tx.recordRunTime(c)
 	tx.recordAttemptExit(c, reason, detail)
 	tx.pauseDeliveries(c, exit)

@@ -16,18 +16,18 @@ type operation struct {
 
 var operations = []operation{
 	// Deploys during a migration
-	{"apply a newer site", deploys("site", estateSite, "v4"), unasked},
-	{"apply a newer site with --force", deploysWith(ApplyManifest{Force: true}, "site", estateSite, "v4"), unasked},
+	{"apply a newer site", deploys("site", estateSite, "v4"), ""},
+	{"apply a newer site with --force", deploysWith(ApplyManifest{Force: true}, "site", estateSite, "v4"), ""},
 	{"apply the same site again", deploys("site", estateSite, "v3"), ""},
-	{"apply site without its web server", deploys("site", estateWorker[1:], ""), unasked},
+	{"apply site without its web server", deploys("site", estateWorker[1:], ""), ""},
 	{"apply a newer site after two minutes", steps(reportsSlowStart("site"), deploys("site", estateSite, "v4")),
 		limited + "without an init_timeout or a volume, a start is overdue after two minutes"},
-	{"apply a newer fresh", deploys("fresh", estateFresh, "v2"), unasked},
-	{"apply a newer fresh after two minutes", steps(reportsSlowStart("fresh"), deploys("fresh", estateFresh, "v2")), unasked},
+	{"apply a newer fresh", deploys("fresh", estateFresh, "v2"), ""},
+	{"apply a newer fresh after two minutes", steps(reportsSlowStart("fresh"), deploys("fresh", estateFresh, "v2")), ""},
 	{"apply the last revision of site", deploys("site", estateSite, "v2"), asked + "the last revision cancels a rollout"},
 	{"roll site back to its last revision", asks(Command{Rollback: &Rollback{Name: "site", Revision: 2}}),
 		asked + "the last revision cancels a rollout"},
-	{"roll site back to an older revision", asks(Command{Rollback: &Rollback{Name: "site", Revision: 1, Force: true, AllowDataLoss: true}}), unasked},
+	{"roll site back to an older revision", asks(Command{Rollback: &Rollback{Name: "site", Revision: 1, Force: true, AllowDataLoss: true}}), ""},
 	{"cancel the rollout of site", asks(Command{CancelRollout: &CancelRollout{Supervisor: "site"}}), asked + "sup cancel"},
 	{"cancel the start of fresh", asks(Command{CancelRollout: &CancelRollout{Supervisor: "fresh"}}), ""},
 	{"restart all of site", asks(Command{RollingRestart: &RollingRestart{Supervisor: "site", Force: true}}), ""},
@@ -40,7 +40,7 @@ var operations = []operation{
 	{"stop site", plays("stop site"), asked + "it names the supervisor"},
 	{"stop fresh with --now", plays("stop fresh now=y"), asked + "it names the supervisor"},
 	{"site/worker keeps crashing", plays(crashes("site/worker")), ""},
-	{"fresh/worker keeps crashing", plays(crashes("fresh/worker")), unasked},
+	{"fresh/worker keeps crashing", plays(crashes("fresh/worker")), ""},
 	{"site/web reaches its start limit", plays("initfailed site/web timeout"), limited + "init_timeout, or an hour"},
 
 	// Jobs
@@ -105,7 +105,9 @@ var operations = []operation{
 	{"record a backup", commits(Command{RecordBackup: &RecordBackup{Record: BackupRecord{Key: key("app", "data"), Copy: "a", Last: 1}}}), ""},
 
 	// Nodes
-	{"drain n1", plays("drain n1"), unasked},
+	{"drain n1", plays("drain n1"), ""},
+	{"drain n1 after two minutes", steps(reportsSlowStart("site"), reportsSlowStart("fresh"), plays("drain n1")),
+		limited + "without an init_timeout or a volume, a start is overdue after two minutes"},
 	{"undrain n1", plays("undrain n1"), ""},
 	{"rebalance", plays("rebalance"), ""},
 	{"move a key", plays("move app/carts/ann"), ""},

@@ -124,8 +124,7 @@ func (s *State) windowOf(sv *supervisor, c *Child) restartWindow {
 	w := restartWindow{Intensity: rec.intensity(), stamps: rec.Stamps}
 	_, alone := rec.Spec.Strategy.Reach(c.Order)
 	isolated := alone && s.hasIsolatedRestarts(sv, c)
-	startCannotWait := rec.starting() && !rec.Spec.Compose
-	w.waits = isolated || w.Waits() && !startCannotWait && !c.IsSupervisor()
+	w.waits = isolated || w.Waits() && s.mayDelayRestart(rec, c)
 	if isolated {
 		w.MaxRestarts = max(w.MaxRestarts, 1) // a window without room would never allow a restart
 	}
@@ -136,6 +135,19 @@ func (s *State) windowOf(sv *supervisor, c *Child) restartWindow {
 		}
 	}
 	return w
+}
+
+// mayDelayRestart reports whether exceeded: wait applies to a crash of c. It does not if the delay would hold
+// up the start of the supervisor (S12).
+func (s *State) mayDelayRestart(rec *Supervisor, c *Child) bool {
+	switch {
+	case c.IsSupervisor():
+		return false
+	case !rec.starting() || rec.Spec.Compose:
+		return true
+	}
+	wasReady := c.LastNode != ""
+	return wasReady && rec.Spec.Strategy == sup.OneForOne && s.has(feature.ProtectedStarts)
 }
 
 // restartsNow reports whether the restart window has room for a crash of a child.

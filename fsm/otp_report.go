@@ -78,7 +78,7 @@ func (tx *txn) report(r *Report) Result {
 			return stale()
 		}
 		tx.setReadiness(sv, c, r)
-		if r.Start != nil { // a correction may have been queued before this start began
+		if r.Start != nil { // a queued correction may have waited for this start to begin, or to be overdue
 			tx.correctStart(tx.supervisors.Get(topLevel(c.Key.Supervisor)))
 		}
 	default:

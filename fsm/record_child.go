@@ -176,6 +176,8 @@ type Exit struct {
 	ExitStatus int    `cbor:"543,keyasint,omitempty" since:"5"`
 	// RolledBack marks an error that rollouts do not treat as a crash.
 	RolledBack bool `cbor:"840,keyasint,omitempty" since:"7"`
+	// LongestRun is the longest that the child has run with the spec of this exit, or 0 if that is unknown.
+	LongestRun sup.Duration `cbor:"980,keyasint,omitempty" since:"8"`
 }
 
 // Waiter is a request that waits for a child.

@@ -37,7 +37,7 @@ func (tx *txn) applyManifest(key string, c *ApplyManifest) Result {
 		}
 		tx.cancelTree(sv, rolloutCancelled(c.Spec.Name, why))
 		if tx.has(feature.PatientStarts) {
-			tx.cancelQueuedApplies(sv, key)
+			tx.supersedeQueuedApplies(sv, key)
 		}
 		if len(sv.record.Queue) == 0 { // the end of the cancelled apply changes the etag
 			c = new(*c)

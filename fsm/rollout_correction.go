@@ -7,7 +7,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A routed child may take an hour to start, so an apply that changes it does not wait for it (S55).
+// A routed child may take an hour to start. An apply that changes it waits only as long as a start is
+// protected, and then takes over (S55a).
 
 const correctedManifest = " because a newer manifest was applied"
 
@@ -20,7 +21,7 @@ func (tx *txn) correctStart(sv *supervisor) {
 	}
 	correction.ApplyManifest = new(*correction.ApplyManifest)
 	correction.ApplyManifest.IfMatch = "" // the end of the operation changes the etag
-	tx.cancelQueuedApplies(sv, correction.Key)
+	tx.supersedeQueuedApplies(sv, correction.Key)
 	p := rolloutCancelled(sv.record.Name, correctedManifest)
 	if sv.record.rolling() {
 		tx.edit(sv).Queue = append(slices.Clip(sv.record.Queue), correction)
@@ -63,6 +64,9 @@ func (tx *txn) queuedCorrection(sv *supervisor) (newest Queued, found bool) {
 	if pending := tx.trees.Get(rec.Name).Pending; pending != nil && len(pending.Diff(apply.Spec)) == 0 {
 		return newest, false
 	}
+	if !apply.Spec.Compose && tx.hasProtectedStart(sv) { // the takeover would also end the starts of other children
+		return newest, false
+	}
 	spec := tx.expanded(&apply.Spec)
 	if len(tx.correctedChildren(sv, spec)) == 0 {
 		return newest, false
@@ -71,18 +75,40 @@ func (tx *txn) queuedCorrection(sv *supervisor) (newest Queued, found bool) {
 	return newest, refusal == nil
 }
 
-// cancelQueuedApplies removes the applies from the queue, because they could bring back the start that a
+// supersedeQueuedApplies removes the applies from the queue, because they could bring back the start that a
 // newer manifest has corrected. The request with the key except gets no answer.
-func (tx *txn) cancelQueuedApplies(sv *supervisor, except string) {
-	var others []Queued
-	for _, q := range sv.record.Queue {
-		if q.ApplyManifest == nil {
-			others = append(others, q)
-		} else if q.Key != except {
+func (tx *txn) supersedeQueuedApplies(sv *supervisor, except string) {
+	for _, q := range tx.takeQueuedApplies(sv, func(*sup.Spec) bool { return true }) {
+		if q.Key != except {
 			tx.complete(q.Key, &Outcome{Supervisor: sv.record.Name, Problem: rolloutCancelled(sv.record.Name, correctedManifest)})
 		}
 	}
+}
+
+// cancelRepeatedApplies fails the queued applies that would begin a cancelled rollout of sv again.
+func (tx *txn) cancelRepeatedApplies(sv *supervisor, p *sup.Problem) {
+	if !tx.has(feature.ProtectedStarts) || !sv.record.applying() || !sv.record.isCancellingRollout() {
+		return
+	}
+	cancelled := tx.trees.Get(sv.record.Name).Pending
+	repeats := func(spec *sup.Spec) bool { return cancelled != nil && len(cancelled.Diff(*spec)) == 0 }
+	for _, q := range tx.takeQueuedApplies(sv, repeats) {
+		tx.complete(q.Key, &Outcome{Supervisor: sv.record.Name, Problem: p})
+	}
+}
+
+// takeQueuedApplies removes and returns the queued applies of the selected manifests.
+func (tx *txn) takeQueuedApplies(sv *supervisor, selected func(*sup.Spec) bool) (taken []Queued) {
+	var others []Queued
+	for _, q := range sv.record.Queue {
+		if q.ApplyManifest != nil && selected(&q.ApplyManifest.Spec) {
+			taken = append(taken, q)
+		} else {
+			others = append(others, q)
+		}
+	}
 	tx.edit(sv).Queue = others
+	return taken
 }
 
 // correctedChildren returns the children of sv that are, or contain, a routed child whose first start or

@@ -134,6 +134,7 @@ func (tx *txn) cancelRollout(c *CancelRollout) Result {
 		return refused(busy("cannot cancel a rollout while the cluster is held after a recovery; try again later", 0))
 	default:
 		tx.cancelTree(sv, p)
+		tx.cancelRepeatedApplies(tx.supervisors.Get(topLevel(c.Supervisor)), p)
 	}
 	return done(c.Supervisor, "")
 }

@@ -64,6 +64,8 @@ func (s *State) Moves(c *Child) Mobility {
 		return Mobility{}
 	case c.Spec.PerNode:
 		return Mobility{Stays: "it has per_node"}
+	case s.isProtected(c) && !s.Node(c.Node).Leaving():
+		return Mobility{}
 	case sv.record.Spec.Strategy.InOrder():
 		return Mobility{Now: !sv.record.stopsGroup() && c.Phase == Placed || sv.record.Op == nil && !sv.inTransition()}
 	}

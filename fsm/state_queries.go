@@ -121,6 +121,22 @@ func (s *State) isServer(n sup.NodeName) bool {
 // children that ran for less are suspects.
 const trialRun = 30e9
 
+// longestRun returns the Exit.LongestRun of a child whose incarnation ends now.
+func (s *State) longestRun(c *Child) sup.Duration {
+	if !s.has(feature.LongestRuns) {
+		return 0
+	}
+	const unit = sup.Duration(time.Millisecond)
+	longest := unit // 0 would mean unknown
+	if c.Since != 0 {
+		longest = max(longest, sup.Duration(s.clock-c.Since)/unit*unit)
+	}
+	if last := c.LastExit; last != nil && !last.BeforeChange {
+		longest = max(longest, last.LongestRun)
+	}
+	return longest
+}
+
 // onTrial reports whether an incarnation is still within its trial period.
 func (s *State) onTrial(c *Child) bool { return c.Phase != Running || s.clock-c.Since < trialRun }
 

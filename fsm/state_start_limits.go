@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"iter"
+
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -34,7 +36,7 @@ func (s *State) StartLimits(c *Child) StartLimits {
 	limits.Report = slowStartInterval
 	switch {
 	case c.Spec.Route == nil || limits.Proven:
-	case !c.Stateful && limits.Ready == sup.DefaultInitTimeout:
+	case !c.Stateful && !c.Spec.HasInitTimeout():
 		limits.Listen, limits.Patience = listenTimeout, listenClientTimeout
 	case c.Swap != nil && s.HasLegacyDefaults(c.Key.Supervisor, c.Spec) && fitsLegacyTimeout(c.Spec):
 		limits.Ready, limits.Listen = sup.DefaultInitTimeout, limits.Ready
@@ -44,6 +46,60 @@ func (s *State) StartLimits(c *Child) StartLimits {
 
 // hasRunItsSpec is false during a child's first start and during its update.
 func (c *Child) hasRunItsSpec() bool { return c.Started() && c.Swap == nil }
+
+// startProgress returns the last report about the start in progress, or nil.
+func (c *Child) startProgress() *StartProgress {
+	if c.Phase != Placed || c.Readiness == nil || c.Disconnected() {
+		return nil
+	}
+	return c.Readiness.Start
+}
+
+// isOverdue reports whether a start has waited for its port for longer than clients do.
+func (s *State) isOverdue(c *Child) bool {
+	p, patience := c.startProgress(), s.StartLimits(c).Patience
+	return p != nil && p.Port != 0 && patience > 0 && p.Elapsed >= patience
+}
+
+// isProtected reports whether c may be migrating a database, so that neither a newer apply nor a drain may
+// stop it (S55a).
+func (s *State) isProtected(c *Child) bool {
+	startsNewSpec := c.Phase == Placed && c.Spec.Route != nil && !c.hasRunItsSpec()
+	return startsNewSpec && s.has(feature.ProtectedStarts) && !s.unreachable(c) && !s.isOverdue(c)
+}
+
+// hasProtectedStart reports whether a child in a supervisor's tree is protected.
+func (s *State) hasProtectedStart(sv *supervisor) bool {
+	for c := range s.busyWorkers(sv) {
+		if s.isProtected(c) {
+			return true
+		}
+	}
+	return false
+}
+
+// busyWorkers yields the workers in a supervisor's tree that are starting on a node or stopping. sv may be nil.
+func (s *State) busyWorkers(sv *supervisor) iter.Seq[*Child] {
+	return func(yield func(*Child) bool) { s.visitBusyWorkers(sv, yield) }
+}
+
+func (s *State) visitBusyWorkers(sv *supervisor, visit func(*Child) bool) bool {
+	if sv == nil || sv.busy()+sv.subs == 0 {
+		return true
+	}
+	for c := range sv.children.All() {
+		more := true
+		if c.IsSupervisor() {
+			more = s.visitBusyWorkers(s.subtree(c), visit)
+		} else if c.Phase == Placed || c.Phase == Stopping {
+			more = visit(c)
+		}
+		if !more {
+			return false
+		}
+	}
+	return true
+}
 
 // fitsLegacyTimeout reports whether a spec stores the general init_timeout, and could be ready within it.
 func fitsLegacyTimeout(spec *sup.ChildSpec) bool {

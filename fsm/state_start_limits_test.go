@@ -10,12 +10,12 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-var _ = addFeature(combinedFeature{actions: []action{
+var _ = addFeature(combinedFeature{invariant: protectedStartsContinue, actions: []action{
 	onChild(2, placedChild, func(g *scenario, c *Child) *Command {
 		if !g.s.has(feature.PatientStarts) {
 			return nil
 		}
-		return new(slowStartReport(c, g.s.index, 30e9))
+		return new(slowStartReport(c, g.s.index, []sup.Duration{slowStartInterval, listenClientTimeout}[g.s.index%2]))
 	}),
 	onChild(4, func(c *Child) bool { return c.Phase == Placed && c.Spec.Route != nil }, correctRoutes),
 	{1, func(g *scenario) *Command {
@@ -25,6 +25,35 @@ var _ = addFeature(combinedFeature{actions: []action{
 		return g.request(Command{Upgrade: &Upgrade{Version: format.Version, ExpandSecrets: true}})
 	}},
 }})
+
+// protectedStartsContinue checks that neither a move nor a newer apply stops a protected start that an
+// operation of a top-level supervisor waits for (S55a).
+func protectedStartsContinue(g *scenario, e Entry) func(Applied) {
+	if len(e.Commands) != 1 { // Not judged: another command may ask for the stop.
+		return nil
+	}
+	move, apply := e.Commands[0].Move, e.Commands[0].ApplyManifest
+	protected := g.slots(func(c *Child) bool {
+		sv := g.s.supervisors.Get(c.Key.Supervisor)
+		switch {
+		case !g.s.isProtected(c) || sv.record.Name.Depth() > 1:
+			return false
+		case move != nil: // a node that shuts down stops its children
+			return move.Key == c.Key && !g.s.Node(c.Node).Leaving()
+		case apply == nil || apply.Spec.Compose || sv.record.Spec.Compose || g.s.revertsApply(sv, &apply.Spec):
+			return false
+		}
+		return sv.record.starting() || c.Part == PartStarts
+	})
+	return func(Applied) {
+		for _, was := range protected {
+			rec := g.s.Supervisor(was.Key.Supervisor)
+			if c := g.s.Child(was.Key); rec != nil && !rec.stopping() && (c == nil || c.Phase != Placed) { // S12 may undo the start
+				g.Fatalf("the protected start of %s was interrupted", was.Key)
+			}
+		}
+	}
+}
 
 // correctRoutes applies the manifest in progress with other ports.
 func correctRoutes(g *scenario, c *Child) *Command {
@@ -64,7 +93,9 @@ func TestStartLimits(t *testing.T) {
 	}{
 		{7, "", usual, usual, usual},
 		{7, withRoute, patient, patient, usual},
-		{7, withRoute + `, "init_timeout": "30s"`, patient, patient, usual},
+		{7, withRoute + `, "init_timeout": "30s"`, usual, usual, usual},
+		{8, withRoute, patient, patient, usual},
+		{8, withRoute + `, "init_timeout": "30s"`, usual, usual, usual},
 		{7, withRoute + `, "init_timeout": "9s"`, "9s 0s 0s", "9s 0s 0s", "9s 0s 0s"},
 		{7, withRoute + withVolume, long, long, long},
 		{7, withRoute + withVolume + `, "init_timeout": "30s"`, usual, usual, usual},
@@ -145,7 +176,7 @@ func TestUpgradeRefusesToChangeAStoredEnv(t *testing.T) {
 	}
 }
 
-// TestCorrectionsOfRoutedStarts plays scripts like those of TestProjectStarts.
+// TestCorrectionsOfRoutedStarts plays scripts like those of TestProjectStarts. Before version 8, no start is protected.
 func TestCorrectionsOfRoutedStarts(t *testing.T) {
 	const (
 		web      = `{"id": "web", "command": "/$V"` + withRoute + `}`
@@ -173,7 +204,7 @@ func TestCorrectionsOfRoutedStarts(t *testing.T) {
 			"running app/web | slow 5 | overdue [] | = v1"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p, strategy := newPlayer(t, format.Version), sup.OneForOne
+			p, strategy := newPlayer(t, 7), sup.OneForOne
 			p.playDeploys("nodes n1 | "+c.script, map[string]func(string){
 				"ordered": func(string) { strategy = sup.RestForOne },
 				"port":    func(port string) { c.children = strings.Replace(c.children, "80", port, 1) },
@@ -207,6 +238,8 @@ func TestCorrectedStartLeavesNoRevisionAndDeletesNoCheckpoint(t *testing.T) {
 	correct := func(version string, revisions int) {
 		p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, web, "bad")}})
 		p.ask(Command{ApplyManifest: &ApplyManifest{Spec: deployment(t, web+counter, version)}})
+		p.run("leader")
+		p.apply(slowStartReport(p.s.Child(key("app", "web")), 1, listenClientTimeout))
 		p.reboot()
 		p.run("finish")
 		p.wantOutcome("")

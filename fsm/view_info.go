@@ -18,7 +18,7 @@ func (s *State) Info(n sup.Name) (sup.Info, bool) {
 	info, ok := s.InfoWithoutHealth(n)
 	if ok {
 		info.Health = new(s.Health(n))
-		info.SlowStarts = s.SlowStarts(n)
+		s.addProgress(&info, s.supervisors.Get(n))
 	}
 	return info, ok
 }
@@ -268,7 +268,7 @@ func (c *Child) info(now, wall int64, selector sup.Selector) sup.ChildInfo {
 		e := c.LastExit
 		i.LastExit = &sup.Exit{
 			Reason: e.Reason, Detail: describeLoss(e.Detail), Cause: e.Cause, ExitStatus: e.ExitStatus,
-			At: time.Unix(0, e.At).UTC(), Output: e.Output, BeforeChange: e.BeforeChange,
+			At: time.Unix(0, e.At).UTC(), Output: e.Output, BeforeChange: e.BeforeChange, LongestRun: e.LongestRun,
 		}
 		output := cmp.Or(e.Output, strings.TrimPrefix(e.Detail, e.Cause+": ")) // a failed start has it in the detail
 		if c.Spec.Behavior == sup.ExecBehavior && strings.Contains(output, "\n") {

@@ -10,39 +10,38 @@ import (
 // maxSlowStarts bounds Info.SlowStarts.
 const maxSlowStarts = 16
 
-// SlowStarts returns the starts in a supervisor's tree that their nodes have reported as slow.
-func (s *State) SlowStarts(n sup.Name) []sup.SlowStart {
-	return s.appendSlowStarts(nil, s.supervisors.Get(n))
-}
+// maxBusyWorkers bounds Info.Starting and Info.Stopping.
+const maxBusyWorkers = 4
 
-func (s *State) appendSlowStarts(list []sup.SlowStart, sv *supervisor) []sup.SlowStart {
-	if sv == nil || sv.busy()+sv.subs == 0 {
-		return list
-	}
-	for c := range sv.children.All() {
-		switch p := c.startProgress(); {
-		case len(list) == maxSlowStarts:
-			return list
-		case c.IsSupervisor():
-			list = s.appendSlowStarts(list, s.subtree(c))
-		case p != nil:
-			limits := s.StartLimits(c)
+// SlowStarts returns the starts in a supervisor's tree that their nodes have reported as slow.
+func (s *State) SlowStarts(n sup.Name) (list []sup.SlowStart) {
+	for c := range s.busyWorkers(s.supervisors.Get(n)) {
+		if len(list) == maxSlowStarts {
+			break
+		}
+		if p := c.startProgress(); p != nil {
 			list = append(list, sup.SlowStart{
 				Supervisor: c.Key.Supervisor, Child: c.Key.Child, Incarnation: c.Inc.Token(),
 				Reason: c.StartCondition(), LastProbe: p.LastProbe, Elapsed: p.Elapsed, Left: p.Left.Round(time.Second),
-				Overdue: p.Port != 0 && limits.Patience > 0 && p.Elapsed >= limits.Patience,
+				Overdue: s.isOverdue(c),
 			})
 		}
 	}
 	return list
 }
 
-// startProgress returns the last report about the start in progress, or nil.
-func (c *Child) startProgress() *StartProgress {
-	if c.Phase != Placed || c.Readiness == nil || c.Disconnected() {
-		return nil
+// addProgress adds to info what requests to a supervisor may be waiting for.
+func (s *State) addProgress(info *sup.Info, sv *supervisor) {
+	info.SlowStarts, info.Queued = s.SlowStarts(info.Name), len(sv.record.Queue)
+	for c := range s.busyWorkers(sv) {
+		list := &info.Starting
+		if c.Phase == Stopping {
+			list = &info.Stopping
+		}
+		if len(*list) < maxBusyWorkers {
+			*list = append(*list, c.Key.Supervisor.Sub(c.Key.Child))
+		}
 	}
-	return c.Readiness.Start
 }
 
 // StartCondition says what the start of a command waits for once its program runs, or returns "".

@@ -70,7 +70,8 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 	}
 	switch q.Kind {
 	case QuerySupervisor:
-		a.Supervisor.Health, a.Supervisor.SlowStarts = new(state.Health(q.Supervisor)), state.SlowStarts(q.Supervisor)
+		info, _ := state.Info(q.Supervisor)
+		a.Supervisor = new(s.node.uptime(info))
 	case QueryChildren:
 		match := func(c *sup.ChildInfo) bool {
 			return (q.Node == "" || c.Node == q.Node) && (q.Status == "" || c.Status == q.Status) &&

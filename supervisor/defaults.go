@@ -54,7 +54,7 @@ func (s Spec) filled() Spec {
 // supervisor's. A sub-supervisor has no timeouts of its own.
 func (c ChildSpec) WithDefaults() ChildSpec {
 	c = c.unflattened()
-	c.Explicit = c.explicit()
+	c.Explicit, c.ExplicitRouted = c.explicit(), c.explicitRouted()
 	c.Publish = c.Publish.normalized()
 	c.Route = c.Route.normalized()
 	if len(c.Labels) == 0 {

@@ -40,6 +40,9 @@ func (s Spec) Diff(next Spec) []Change {
 		if s.Name != "" || from.Explicit != 0 { // otherwise an upgrade could restart a sub-supervisor
 			changes = append(changes, explicitChanges(from, to)...)
 		}
+		if s.Name != "" || from.ExplicitRouted != 0 { // likewise
+			changes = append(changes, routedTimeoutChanges(from, to)...)
+		}
 		for _, f := range adoptedFields {
 			a, b := reflect.ValueOf(from).Elem().Field(f.index), reflect.ValueOf(to).Elem().Field(f.index)
 			if key := [2]string{string(to.ManifestID()), f.name}; !sameValue(a, b) && !reported[key] {

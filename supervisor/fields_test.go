@@ -73,11 +73,11 @@ func TestShownHasEveryField(t *testing.T) {
 	fill.All(&c, "1")
 	c.Supervisor, c.FlatCommand, c.Restart = nil, nil, Transient
 	c.Publish = c.Publish.normalized()
-	check(c, c.Shown(), "Count", "Supervisor", "FlatCommand", "Explicit")
+	check(c, c.Shown(), "Count", "Supervisor", "FlatCommand", "Explicit", "ExplicitRouted")
 
 	var s Spec
 	fill.All(&s, "1")
-	c.Explicit = 0 // a template has no named volumes
+	c.Explicit, c.ExplicitRouted = 0, explicitKnown // as WithDefaults sets them for its route
 	s.ChildTemplate = &c
 	check(s, s.Shown(), "Children", "EmptySets")
 }

@@ -146,6 +146,8 @@ type ChildSpec struct {
 	ReplicaOf ChildID `json:"-" cbor:"100,keyasint,omitempty" since:"3,optional" change:"-" sub:"true"`
 	// Explicit is set by WithDefaults.
 	Explicit Explicit `json:"-" cbor:"600,keyasint,omitempty" since:"6,optional" change:"set"`
+	// ExplicitRouted is set by WithDefaults, for a child with a route and without a named volume.
+	ExplicitRouted Explicit `json:"-" cbor:"980,keyasint,omitempty" since:"8,optional" change:"set"`
 
 	*FlatCommand `cbor:"-"`
 }

@@ -61,6 +61,9 @@ type Info struct {
 	HasData *bool                    `json:"has_data,omitempty" doc:"Whether a stopped supervisor retains checkpoints or dynamic children." since:"6"`
 
 	SlowStarts []SlowStart `json:"slow_starts,omitempty" doc:"Up to 16 commands in the tree that have been starting for 30s or more." since:"7"`
+	Starting   []Name      `json:"starting,omitempty" doc:"Paths of up to 4 workers in the tree that are starting on a node." since:"8"`
+	Stopping   []Name      `json:"stopping,omitempty" doc:"Paths of up to 4 workers in the tree that are stopping." since:"8"`
+	Queued     int         `json:"queued,omitempty" doc:"Number of requests that wait for the supervisor's operation in progress." since:"8"`
 }
 
 // SlowStart describes a command that is still starting. Its node updates it every 30 seconds.
@@ -113,6 +116,8 @@ type Exit struct {
 	ExitStatus int `json:"exit_status,omitempty" doc:"A command's exit status, or 128 plus the number of the signal that ended it." since:"5"`
 	// ErrorLine is set if Output, or the Detail of a command that failed to start, has several lines.
 	ErrorLine string `json:"error_line,omitempty" output:"omit" doc:"The line that best explains the exit, if a command's last output has several. Requires the operator role." since:"7"`
+	// LongestRun is at least a millisecond, or 0 for exits from before cluster version 8.
+	LongestRun Duration `json:"longest_run,omitempty" doc:"The longest time for which the child has run with the spec of this exit, counted from when it was ready." since:"8"`
 }
 
 // ChildInfo is a child's spec and current status. See ChildSpec for the spec fields.

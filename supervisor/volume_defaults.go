@@ -14,8 +14,8 @@ const (
 	volumeInitTimeout     Duration = 3600e9
 )
 
-// Explicit records the general defaults that the manifest of a child with a named volume has written
-// out. It is zero in other specs and in those of earlier releases. Applications need not use it.
+// Explicit records the general defaults that the manifest of a child with a named volume or a route has
+// written out. It is zero in other specs and in those of earlier releases. Applications need not use it.
 type Explicit uint8
 
 const (
@@ -82,13 +82,15 @@ func (c ChildSpec) WithVolumeDefaults() ChildSpec {
 }
 
 // WithoutVolumeDefaults returns a copy of a stored manifest in which the children with a named volume
-// have only the timeouts and the on_disconnect that were written for them. It then means the same
-// when it is encoded as JSON and applied.
+// have only the timeouts and the on_disconnect that were written for them, and those with a route only
+// such an init_timeout. It then means the same when it is encoded as JSON and applied.
 func (s Spec) WithoutVolumeDefaults() Spec {
 	s = s.Clone()
 	for _, c := range s.Workers("", DeclaredWorkers) {
 		if c.HasNamedVolume() {
 			*c = c.asWritten()
+		} else if c.Route != nil && !c.HasInitTimeout() {
+			c.InitTimeout, c.ExplicitRouted = nil, 0
 		}
 	}
 	return s

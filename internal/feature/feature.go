@@ -132,5 +132,7 @@ const (
 const (
 	DeclaredPorts Feature = 8 // start_child cannot take the port of a child that returns with its sub-supervisor
 
-	BackupTasks Feature = 8 // the leader lists its backups and restores, and cancels them
+	BackupTasks     Feature = 8 // the leader lists its backups and restores, and cancels them
+	ProtectedStarts Feature = 8 // applies, drains and crashing siblings let the start of a routed child finish
+	LongestRuns     Feature = 8 // an exit records the longest run of the child with its current spec
 )

@@ -34,7 +34,7 @@ var hooks = map[string]string{
 	"txn.endAttempt":        "the exit action of a scheduled child",
 	"txn.failRolloutOnExit": "a crash may fail a rollout",
 	"txn.failRollout":       "a child that cannot start fails a rollout",
-	"txn.correctStart":      "a slow start gives way to a queued correction",
+	"txn.correctStart":      "an overdue start gives way to a queued correction",
 	"txn.revertChild":       "a replacement that cannot start is reverted",
 	"txn.finishRollout":     "a stop or a pending group ends a rollout",
 	"txn.abortApply":        "a stop ends an apply",

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node/agent"
@@ -13,10 +14,12 @@ import (
 const (
 	sitePrefix  = "site"
 	versionDeaf = "deaf" // it never listens
+	// deafPatience stands for the two minutes after which such a start is overdue.
+	deafPatience = 500 * millisecond
 )
 
 // operateSite deploys a routed child that never listens, first as a start and then as an update. Its node must
-// report that, and a correction must replace it and leave its sibling alone (S55).
+// report that, and a correction must replace it once it is overdue, and leave its sibling alone (S55a).
 func (w *World) operateSite() {
 	name := sup.Name(fmt.Sprint(sitePrefix, w.id()))
 	w.correctSite(name, "v1", func() { w.correctSite(name, "v2", func() {}) })
@@ -33,10 +36,13 @@ func (w *World) correctSite(name sup.Name, version string, then func()) {
 	}
 	newRequest(w.people[0], applySite(name, versionDeaf), func(fsm.Result, int64) {}).send()
 	w.when(reported, func() {
-		before := slices.Clone(db())
+		before, deaf := slices.Clone(db()), slices.Clone(w.ledger.fact(sup.Key{Supervisor: name, Child: "web"}).live)
 		newRequest(w.people[0], applySite(name, version), func(r fsm.Result, _ int64) {
 			if r.Problem != nil || !slices.Equal(before, db()) {
 				w.fail("S55", "the correction of %s must start web and leave db alone; the answer is %v", name, r.Problem)
+			}
+			if slices.ContainsFunc(deaf, func(l *life) bool { return w.now < l.startedAt+deafPatience }) {
+				w.fail("S55a", "the correction of %s has interrupted a start that was not overdue", name)
 			}
 			then()
 		}).send()
@@ -66,5 +72,6 @@ func (r *runner) initDeaf(l *life) bool {
 		return false
 	}
 	r.report(0, agent.Rechecked{Key: l.key, Inc: l.inc, Start: &fsm.StartProgress{Port: 80}})
+	r.report(deafPatience, agent.Rechecked{Key: l.key, Inc: l.inc, Start: &fsm.StartProgress{Port: 80, Elapsed: sup.Of(2 * time.Minute)}})
 	return true
 }
