@@ -17,6 +17,7 @@ children:
     files:
       password: {secret: shop-db}
     ready: {exit: true}
+    init_timeout: 10m
 
   - id: db
     <<: *pinned
@@ -46,6 +47,7 @@ children:
     env: *postgres
     secrets: *password
     ready: {exit: true}
+    init_timeout: 10m
 
   # The dump is renamed only when it is complete, so a retry is safe.
   - id: backup

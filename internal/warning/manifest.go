@@ -17,7 +17,8 @@ const maxWarningsOfKind = 5
 // Of returns the warnings of a valid manifest that need no cluster. written is the manifest without
 // its defaults, and prepared has them and the name.
 func Of(written, prepared *sup.Spec, now time.Time) []Warning {
-	return append(Strict(written, prepared, now), List(Setting, keepWarnings(prepared.Name, written)...)...)
+	advice := append(keepWarnings(prepared.Name, written), startWarnings(prepared.Name, written)...)
+	return append(Strict(written, prepared, now), List(Setting, advice...)...)
 }
 
 // Strict returns those warnings that fail `supnode validate --strict`. A new warning belongs here only if no
