@@ -229,7 +229,10 @@ func (r *row) crash() string {
 	}
 }
 
-// apply deploys the app. Like a user, it adds the flag that a refusal asks for.
+// cancelAdvice is what an apply says while it waits for a protected start.
+const cancelAdvice = "to interrupt it and go ahead, run `supnode sup cancel"
+
+// apply deploys the app. Like a user, it adds the flag that a refusal asks for, and cancels a rollout that is stuck.
 func (r *row) apply(webImage, workerImage string) string {
 	render := r.manifest
 	if r.form == "compose" {
@@ -237,6 +240,9 @@ func (r *row) apply(webImage, workerImage string) string {
 	}
 	file := r.hosts.Write(r.app+"/"+r.form+".yaml", render(r.services(webImage, workerImage)))
 	status, out := r.runApply(file)
+	if strings.Contains(out, cancelAdvice) {
+		status += " after sup cancel"
+	}
 	if strings.Contains(out, "pass --allow-data-loss") {
 		status, out = r.runApply("--allow-data-loss", file)
 		status += " only with --allow-data-loss"
@@ -249,8 +255,13 @@ func (r *row) runApply(args ...string) (status, out string) {
 	var user sync.WaitGroup
 	defer user.Wait()
 	defer giveUp()
+	var printed output
 	user.Go(func() {
+		cancelRollout := sync.OnceFunc(func() { _, _ = r.hosts.TryCLI("sup", "cancel", r.app) }) // the cell shows a failure
 		for began := time.Now(); poll.Sleep(ctx, pollInterval); {
+			if strings.Contains(printed.String(), cancelAdvice) {
+				cancelRollout()
+			}
 			if min(time.Since(began), time.Since(lastStart(r.processes()))) > applyTimeout {
 				giveUp()
 			}
@@ -258,10 +269,29 @@ func (r *row) runApply(args ...string) (status, out string) {
 	})
 	cmd := exec.CommandContext(ctx, r.hosts.Binary, append([]string{"apply"}, args...)...)
 	cmd.Env = append(os.Environ(), "SUPNODE_ADDR=http://"+r.hosts.Node("n1").Admin, "SUPNODE_CONFIG_DIR="+r.hosts.Path(r.app))
-	printed, err := cmd.CombinedOutput()
-	r.logf("apply %s: %v\n%s", args, err, printed)
+	cmd.Stdout, cmd.Stderr = &printed, &printed
+	err := cmd.Run()
+	r.logf("apply %s: %v\n%s", args, err, &printed)
 	if ctx.Err() != nil {
-		return "keeps waiting", string(printed)
+		return "keeps waiting", printed.String()
 	}
-	return fmt.Sprint("exit ", cmd.ProcessState.ExitCode()), string(printed)
+	return fmt.Sprint("exit ", cmd.ProcessState.ExitCode()), printed.String()
+}
+
+// output collects what a command prints, and can be read meanwhile.
+type output struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (o *output) Write(p []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.text.Write(p)
+}
+
+func (o *output) String() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.text.String()
 }

@@ -2,6 +2,7 @@
 //
 // The directory testdata has one table for the current version and one for each recorded release.
 // reasons.txt explains every cell that differs from a release, so that no default changes by accident.
+// TestRequestsDuringAMigration adds the requests that overlap with a deploy.
 //
 //	go test -tags integration ./test/deploys                             # check the current version
 //	go test -tags integration ./test/deploys -rows hangs -v              # only some rows, with their output

@@ -152,7 +152,11 @@ func (r *row) newRequest(ctx context.Context, method, path string) *http.Request
 func (r *row) request(ctx context.Context, method, path string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, visitorTimeout)
 	defer cancel()
-	res, err := client.Do(r.newRequest(ctx, method, path))
+	return fetchPage(r.newRequest(ctx, method, path))
+}
+
+func fetchPage(q *http.Request) (string, error) {
+	res, err := client.Do(q)
 	if err != nil {
 		return "", err
 	}

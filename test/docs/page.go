@@ -68,8 +68,8 @@ func script(all []step) string {
 }
 
 // notice matches bash's message about a killed job, which can appear inside another command's
-// output.
-var notice = regexp.MustCompile(`^bash: line \d+: +\d+ Killed `)
+// output, and what supnode says about a request that is slow on a busy machine.
+var notice = regexp.MustCompile(`^bash: line \d+: +\d+ Killed |^waiting: `)
 
 // outputs splits what the script printed.
 func outputs(printed string) (all [][]string) {

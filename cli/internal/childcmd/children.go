@@ -10,6 +10,7 @@ import (
 
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/lookup"
+	"github.com/supnode/supnode/cli/internal/rollout"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/httpclient"
@@ -41,7 +42,8 @@ func (c *command) children() *cobra.Command {
 				ctx, cancel = context.WithTimeout(ctx, c.Timeout+timeoutGrace)
 			}
 			defer cancel()
-			err := session.Display(session.AtOnce(ctx, now), c.Session, session.Action((*api.Client).RestartChild, session.ChildKey(args[0], args[1])), c.PrintChild)
+			op := rollout.Explained(c.Session, args[0], session.Action((*api.Client).RestartChild, session.ChildKey(args[0], args[1])))
+			err := session.Display(session.AtOnce(ctx, now), c.Session, op, c.PrintChild)
 			if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				return fmt.Errorf("%s/%s did not restart within %s; the restart may still complete: supnode show %s %s", args[0], args[1], c.Timeout, args[0], args[1])
 			}
@@ -52,7 +54,7 @@ func (c *command) children() *cobra.Command {
 	stop := &cobra.Command{
 		Use: "stop SUP CHILD", Short: "Stop a child until it is restarted; nothing is deleted", Args: session.Takes("SUP", "CHILD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			op := session.Action((*api.Client).StopChild, session.ChildKey(args[0], args[1]))
+			op := rollout.Explained(c.Session, args[0], session.Action((*api.Client).StopChild, session.ChildKey(args[0], args[1])))
 			return session.Display(session.AtOnce(cmd.Context(), now), c.Session, op, func(ans httpclient.Answer) error {
 				undo := "restart"
 				if ch := new(supervisor.ChildInfo); ans.Into(ch) == nil && ch.Schedule != nil {
@@ -87,7 +89,8 @@ func (c *command) children() *cobra.Command {
 
 func (c *command) terminateChild(ctx context.Context, sup, id string) error {
 	k := session.ChildKey(sup, id)
-	err := session.Display(ctx, c.Session, session.Action((*api.Client).TerminateChild, k), c.LinePrinter("%s is terminated", k))
+	op := rollout.Explained(c.Session, sup, session.Action((*api.Client).TerminateChild, k))
+	err := session.Display(ctx, c.Session, op, c.LinePrinter("%s is terminated", k))
 	if session.IsChildNotFound(err) {
 		if replicas, _ := lookup.Replicas(ctx, c.Session, sup, id); len(replicas) > 0 {
 			return fmt.Errorf("%w\n%s is a replica set; remove it from the manifest, or run supnode scale %[2]s 0", err, k)

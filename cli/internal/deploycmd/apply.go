@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 	"path/filepath"
@@ -196,13 +195,16 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 			}
 		}
 	}
+	deploys := make([]*rollout.Deploy, len(files))
 	for i := range files {
+		deploys[i] = &rollout.Deploy{Supervisor: supervisor.Name(files[i].Supervisor)}
+		deploys[i].Plan(ctx, c.Session, files[i].Changes.list)
 		told := files[i].Warnings
 		files[i].force = force
 		stopDistribution := upload.ShowDistribution(ctx, c.Session, files[i].sources)
 		stopPulls := upload.ShowPulls(ctx, c.Session, files[i].manifest.body())
 		watched, stopWatching := c.watchHealth(ctx, &files[i])
-		err := rollout.Await(watched, c.Session, files[i].Supervisor, rollout.NotReady, func(ctx context.Context) error {
+		err := deploys[i].Await(watched, c.Session, func(ctx context.Context) error {
 			return files[i].ask(ctx, cl, false)
 		})
 		if cause, unhealthy := errors.AsType[unhealthyError](context.Cause(watched)); unhealthy && err != nil {
@@ -212,8 +214,9 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 		stopPulls()
 		stopDistribution()
 		if err != nil {
-			return c.stoppedAt(files, i, session.MarkPending(files[i].Supervisor, err))
+			return c.stoppedAt(files, i, err)
 		}
+		deploys[i].Changes = files[i].Changes.list
 		c.warn(&files[i], told)
 		if !c.JSON() {
 			fmt.Fprintf(c.Out, "%s: applied %s%s\n", files[i].Supervisor, files[i].File, describe.When(len(files[i].Warnings) > 0, " with warnings"))
@@ -223,7 +226,7 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 	if err := c.reportResults(files); err != nil {
 		return err
 	}
-	return c.watchApplied(ctx, files, watch)
+	return rollout.Judge(ctx, c.Session, watch, deploys...)
 }
 
 // refusals returns the preflight failures. If there is one, no file is applied.
@@ -233,33 +236,6 @@ func refusals(files []applied) error {
 		if f.Refused != "" {
 			all = append(all, fmt.Errorf("%s: %s; nothing was changed", f.File, eventline.Printable(f.Refused)))
 		}
-	}
-	return errors.Join(all...)
-}
-
-// watchApplied reports newly started children that exit within d.
-func (c *command) watchApplied(ctx context.Context, files []applied, d time.Duration) error {
-	var all []error
-	end := time.Now().Add(d) // for all of them together
-	for _, f := range files {
-		all = append(all, c.watchStarted(ctx, f.Supervisor, f.Changes.list, min(d, max(time.Until(end), 1))))
-	}
-	return errors.Join(all...)
-}
-
-// watchStarted reports the children that exit within d, among those that an apply to top started.
-func (c *command) watchStarted(ctx context.Context, top string, changes []supervisor.Change, d time.Duration) error {
-	started := map[supervisor.Name][]supervisor.ChildID{}
-	for _, ch := range changes {
-		if ch.Action == supervisor.ChangeStart || ch.Action == supervisor.ChangeRestart {
-			k, _ := supervisor.Name(top).Sub(ch.Child).Parent()
-			started[k.Supervisor] = append(started[k.Supervisor], k.Child)
-		}
-	}
-	var all []error
-	end := time.Now().Add(d)
-	for _, sup := range slices.Sorted(maps.Keys(started)) {
-		all = append(all, rollout.Watch(ctx, c.Session, string(sup), started[sup], min(d, max(time.Until(end), 1))))
 	}
 	return errors.Join(all...)
 }

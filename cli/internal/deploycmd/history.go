@@ -35,7 +35,7 @@ func (c *command) historyCommands() []*cobra.Command {
 			"children that were added individually, but not temporary ones. If a declared child fails to start, the\n" +
 			"supervisor stays stopped and nothing is lost.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ans, err := rollout.Send(cmd.Context(), c.Session, args[0], rollout.SlowStarts, supRequest(http.MethodPost, args[0], "resume"))
+			ans, err := rollout.Send(cmd.Context(), c.Session, args[0], supRequest(http.MethodPost, args[0], "resume"))
 			if err != nil {
 				return err
 			}
@@ -141,13 +141,16 @@ func (c *command) supRollback() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			var ans httpclient.Answer
 			var planned []supervisor.Change
-			if !dryRun && !c.JSON() {
-				planned = plannedChanges(cmd.Context(), cl, r)
-			}
-			ans, err := rollout.Send(cmd.Context(), c.Session, args[0], rollout.NotReady, r)
-			if !dryRun {
-				err = session.MarkPending(args[0], err)
+			deploy := &rollout.Deploy{Supervisor: supervisor.Name(args[0])}
+			if dryRun {
+				ans, err = cl.Do(cmd.Context(), r)
+			} else {
+				if planned, err = plannedChanges(cmd.Context(), cl, r); err == nil { // the request itself reports errors
+					deploy.Plan(cmd.Context(), c.Session, planned)
+				}
+				ans, err = deploy.Send(cmd.Context(), c.Session, r)
 			}
 			result := []applied{{Supervisor: args[0], File: fmt.Sprint("revision ", revision)}}
 			if err == nil {
@@ -165,7 +168,8 @@ func (c *command) supRollback() *cobra.Command {
 			if !c.JSON() {
 				fmt.Fprintf(c.Out, "%s: rolled back to revision %d\n", args[0], revision)
 			}
-			return c.watchApplied(cmd.Context(), result, watch)
+			deploy.Changes = result[0].Changes.list
+			return rollout.Judge(cmd.Context(), c.Session, watch, deploy)
 		},
 	}
 	rollout.AddWatchFlag(cmd, &watch)
@@ -202,17 +206,18 @@ func (c *command) rollbackTarget(ctx context.Context, name supervisor.Name, give
 	return history[len(history)-back].Revision, nil
 }
 
-// plannedChanges returns the changes of a request's dry run, or nil. The request itself reports errors.
-func plannedChanges(ctx context.Context, cl *httpclient.Client, r httpclient.Request) []supervisor.Change {
+// plannedChanges returns the changes of a request's dry run.
+func plannedChanges(ctx context.Context, cl *httpclient.Client, r httpclient.Request) ([]supervisor.Change, error) {
 	ctx, cancel := context.WithTimeout(ctx, planTimeout)
 	defer cancel()
 	r.Query = maps.Clone(r.Query)
 	r.Query.Set("dry_run", "true")
 	var plan struct{ Changes []supervisor.Change }
-	if ans, err := cl.Do(ctx, r); err != nil || ans.Into(&plan) != nil {
-		return nil
+	ans, err := cl.Do(ctx, r)
+	if err == nil {
+		err = ans.Into(&plan)
 	}
-	return plan.Changes
+	return plan.Changes, err
 }
 
 // addValues names the changed fields of commands, which only a dry run reports.

@@ -25,8 +25,7 @@ func Remove(s *session.Session) *cobra.Command {
 				if !force {
 					return fmt.Errorf("cannot remove %s: it is %s; run supnode stop %[1]s first, or pass --force", name, info.Status)
 				}
-				cl, _ := s.Client() // Fetch has used it
-				err = cl.StopSupervisor(ctx, name, "")
+				_, err = session.Fetch(ctx, s, stopSupervisor(s, args[0], ""))
 			}
 			if err == nil || session.FailedWith(err, supervisor.CodeSupervisorNotFound) { // a failed first apply leaves records
 				err = purgeSupervisor(ctx, s, name, "removed")

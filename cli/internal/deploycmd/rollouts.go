@@ -53,7 +53,7 @@ func (c *command) cancelRollout() *cobra.Command {
 		Use: "cancel SUP", Short: "Cancel the running apply or restart", Args: session.Takes("SUP"),
 		Long: "Stop a rollout. Children that are being replaced return to their previous spec, and running jobs\n" +
 			"may finish. Children that were already replaced keep the new spec; to revert those too, use\n" +
-			"rollback or apply the previous manifest.",
+			"rollback or apply the previous manifest. Queued applies of the same manifest are cancelled too.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return session.Display(cmd.Context(), c.Session, session.Action((*api.Client).CancelRollout, supervisor.Name(args[0])),
 				c.LinePrinter("%s: rollout cancelled", args[0]))
@@ -98,15 +98,17 @@ func (c *command) scale() *cobra.Command {
 				Body: fmt.Appendf(nil, `{"count":%d}`, count), Query: switches(map[string]bool{"force": force}),
 			}
 			top, _, _ := strings.Cut(sup, "/")
-			ans, err := rollout.Send(cmd.Context(), c.Session, top, rollout.NotReady, r)
+			deploy := &rollout.Deploy{Supervisor: supervisor.Name(top)}
+			ans, err := deploy.Send(cmd.Context(), c.Session, r)
 			var list struct{ Changes []supervisor.Change }
 			if err == nil {
 				err = cmp.Or(ans.Into(&list), c.PrintAnswer(ans, c.LinePrinter("%s/%s: scaled to %d", sup, set, count)))
 			}
 			if err != nil {
-				return session.MarkPending(top, err)
+				return err
 			}
-			return c.watchStarted(cmd.Context(), top, list.Changes, watch)
+			deploy.Changes = list.Changes
+			return rollout.Judge(cmd.Context(), c.Session, watch, deploy)
 		},
 	}
 	rollout.AddWatchFlag(cmd, &watch)

@@ -53,7 +53,7 @@ func (c *command) sup() *cobra.Command {
 				return err
 			}
 			request := httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: m.body()}
-			ans, err := rollout.Send(cmd.Context(), c.Session, name, rollout.SlowStarts, request)
+			ans, err := rollout.Send(cmd.Context(), c.Session, name, request)
 			if err == nil {
 				err = c.PrintAnswer(ans, c.printStarted)
 			}
@@ -73,9 +73,7 @@ func (c *command) sup() *cobra.Command {
 			"Before \"cluster upgrade\" to version 3, stopping deletes all specs and checkpoints.\n\n" +
 			"\"stop PARENT/CHILD\" keeps a nested supervisor and its checkpoints; \"sup stop\" deletes both.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return session.Display(session.AtOnce(cmd.Context(), now), c.Session, func(cl *api.Client, ctx context.Context) (any, error) {
-				return nil, cl.StopSupervisor(ctx, supervisor.Name(args[0]), reason)
-			}, c.printSupervisor)
+			return session.Display(session.AtOnce(cmd.Context(), now), c.Session, stopSupervisor(c.Session, args[0], reason), c.printSupervisor)
 		},
 	}
 	session.AddNowFlag(stop, &now)
@@ -85,6 +83,12 @@ func (c *command) sup() *cobra.Command {
 	g := session.Group("sup", "Manage supervisors", list, show, start, restart, cancel, stop)
 	g.AddCommand(c.historyCommands()...)
 	return g
+}
+
+func stopSupervisor(s *session.Session, name, reason string) session.Operation[any] {
+	return rollout.Explained(s, name, func(cl *api.Client, ctx context.Context) (any, error) {
+		return nil, cl.StopSupervisor(ctx, supervisor.Name(name), reason)
+	})
 }
 
 func (c *command) printSupervisors(all []supervisor.Info) error {

@@ -32,7 +32,7 @@ func Restart(ctx context.Context, sess *session.Session, sup string, o superviso
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	key := rand.Text()
-	stopProgress := ShowProgress(ctx, sess, sup)
+	stopProgress := follower{sess, sup, quietTime, rolloutProgress}.start(ctx)
 	r, err := session.Send(ctx, sess, func(cl *api.Client, ctx context.Context) (supervisor.RolloutInfo, error) {
 		return cl.RollingRestart(api.WithIdempotencyKey(ctx, key), supervisor.Name(sup), o)
 	})
@@ -112,6 +112,9 @@ func ForEachChild(
 	bodies, errs := make([]json.RawMessage, len(children)), make([]error, len(children))
 	slots := make(chan struct{}, maxConcurrent)
 	var wg sync.WaitGroup
+	if len(children) > 0 {
+		defer follower{sess, string(children[0].Supervisor), quietTime, waiting}.start(context.Background())()
+	}
 	for i, ch := range children {
 		slots <- struct{}{}
 		wg.Go(func() {

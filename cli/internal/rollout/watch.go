@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"time"
@@ -13,7 +14,7 @@ import (
 
 	"github.com/supnode/supnode/cli/eventline"
 	"github.com/supnode/supnode/cli/internal/session"
-	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -21,68 +22,138 @@ import (
 // commands that start children watch them briefly.
 const DefaultWatch = time.Second
 
-// AddWatchFlag adds the --watch flag, whose value is for Watch.
+// maxComeback is how long a watched child may take to run again. It exceeds the longest default backoff.
+const maxComeback = time.Minute
+
+// AddWatchFlag adds the --watch flag, whose value is for Watch and Judge.
 func AddWatchFlag(cmd *cobra.Command, d *time.Duration) {
 	cmd.Flags().DurationVar(d, "watch", DefaultWatch, "fail if a child exits within this time (0 disables the check)")
 }
 
-// Watch returns an error if one of the listed children (any child, if only is empty) exits within
-// d. A failed status request does not count as a failure.
+// Watch returns an error if one of the listed children (any child, if only is empty) does not stay up for d.
+// A failed status request does not count as a failure.
 func Watch(ctx context.Context, sess *session.Session, sup string, only []supervisor.ChildID, d time.Duration) error {
-	cl, err := sess.Client()
-	if err != nil || d <= 0 {
-		return err
+	if d <= 0 {
+		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, d+DefaultWatch)
-	defer cancel()
-	next := time.NewTicker(session.PollInterval)
-	defer next.Stop()
-	for end := time.Now().Add(d); ; {
-		died, err := ended(ctx, cl, sup, only)
-		if died != nil || err != nil || !time.Now().Before(end) {
-			return died
+	return newWindow(sess, d).watch(ctx, supervisor.Name(sup), func(id supervisor.ChildID) bool {
+		return len(only) == 0 || slices.Contains(only, id)
+	})
+}
+
+// A window is the time for which a command watches its children, in all supervisors together.
+type window struct {
+	sess   *session.Session
+	length time.Duration
+	end    time.Time
+}
+
+func newWindow(sess *session.Session, length time.Duration) window {
+	return window{sess, length, time.Now().Add(length)}
+}
+
+// unfinishedError says that a watched child has neither failed nor started.
+type unfinishedError struct{ error }
+
+// watchAll returns an error for each supervisor with a child in set that does not stay up.
+func (w window) watchAll(ctx context.Context, set childSet) (errs []error) {
+	for _, sup := range slices.Sorted(maps.Keys(set)) {
+		if err := w.watch(ctx, sup, func(id supervisor.ChildID) bool { return set[sup][id] }); err != nil {
+			errs = append(errs, err)
 		}
-		select {
-		case <-ctx.Done():
+	}
+	return errs
+}
+
+// watch polls the selected children of a supervisor until the window has ended and each has a verdict.
+func (w window) watch(ctx context.Context, sup supervisor.Name, selected func(supervisor.ChildID) bool) error {
+	trials, began, announced := map[supervisor.ChildID]*trial{}, time.Now(), false
+	var undecided []supervisor.ChildInfo
+	for ; ; poll.Sleep(ctx, session.PollInterval) {
+		children, stopped, err := w.read(ctx, sup)
+		if err != nil || stopped != nil {
+			return cmp.Or(stopped, failures(sup, undecided))
+		}
+		var failed []supervisor.ChildInfo
+		now := time.Now()
+		undecided = nil
+		for _, ch := range children {
+			if !selected(ch.ID) || ch.Schedule != nil {
+				continue
+			}
+			if trials[ch.ID] == nil {
+				trials[ch.ID] = newTrial(ch)
+			}
+			switch trials[ch.ID].observe(ch, now, w.length) {
+			case verdictFailed:
+				failed = append(failed, ch)
+			case verdictOpen:
+				undecided = append(undecided, ch)
+			}
+		}
+		switch waited := now.Sub(began); {
+		case len(failed) > 0:
+			return failures(sup, failed)
+		case len(undecided) == 0 && !now.Before(w.end):
 			return nil
-		case <-next.C:
+		case len(undecided) > 0 && waited > maxComeback+2*w.length:
+			late := fmt.Errorf("%s is still starting; to learn the outcome, run `supnode wait %s`", sup.Sub(undecided[0].ID), sup)
+			return cmp.Or[error](failures(sup, undecided), unfinishedError{late})
+		case len(undecided) > 0 && waited > quietTime && !announced && !w.sess.JSON():
+			fmt.Fprintf(w.sess.Err, "waiting: %s has yet to run for %s\n", sup.Sub(undecided[0].ID), w.length)
+			announced = true
 		}
 	}
 }
 
-// ended returns the children's failures as died, and a failed request as err.
-func ended(ctx context.Context, cl *api.Client, sup string, only []supervisor.ChildID) (died, err error) {
-	now, err := cl.Supervisor(ctx, supervisor.Name(sup))
+// read returns the children of a supervisor, or else the error stopped if their exits have stopped it.
+func (w window) read(ctx context.Context, sup supervisor.Name) (children []supervisor.ChildInfo, stopped, err error) {
+	s, err := look(ctx, w.sess, sup)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	stopped := now.Status == supervisor.StatusStopped && now.Reason == supervisor.ReasonMaxRestartsExceeded
-	query := url.Values{}
-	if stopped {
-		query.Set("status", string(supervisor.StatusEnded))
+	if s.Status != supervisor.StatusStopped || s.Reason != supervisor.ReasonMaxRestartsExceeded {
+		children, err = firstChildren(ctx, w.sess, sup, url.Values{})
+		return children, nil, err
 	}
-	var page struct{ Children []supervisor.ChildInfo } // one page keeps each poll cheap
-	err = cl.HTTP().Get(ctx, &page, query, "v1", "supervisors", sup, "children")
-	if !stopped {
-		return errors.Join(failures(sup, page.Children, only)...), err
-	}
-	return errors.Join(append(failures(sup, page.Children, nil), fmt.Errorf("%s stopped: its children exited more than %d times within %s; see supnode events, or set "+
-		"restart_intensity.exceeded to wait to keep retrying", sup, now.Intensity.MaxRestarts, now.Intensity.Within))...), nil
+	ended, _ := firstChildren(ctx, w.sess, sup, url.Values{"status": {string(supervisor.StatusEnded)}}) // only for the causes
+	return nil, errors.Join(failures(sup, ended), fmt.Errorf("%s stopped: its children exited more than %d times within %s; see supnode events, or set "+
+		"restart_intensity.exceeded to wait to keep retrying", sup, s.Intensity.MaxRestarts, s.Intensity.Within)), nil
 }
 
-// failures returns the unexpected exits of the listed children, or of all if only is empty.
-func failures(sup string, children []supervisor.ChildInfo, only []supervisor.ChildID) (all []error) {
-	for _, child := range children {
-		exit := child.LastExit
-		if exit == nil || child.Schedule != nil || exit.BeforeChange || len(only) > 0 && !slices.Contains(only, child.ID) {
-			continue
+// firstChildren reads one page of children, which keeps each poll cheap.
+func firstChildren(ctx context.Context, sess *session.Session, sup supervisor.Name, query url.Values) ([]supervisor.ChildInfo, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	var page struct{ Children []supervisor.ChildInfo }
+	err := sess.Get(ctx, &page, query, "v1", "supervisors", string(sup), "children")
+	return page.Children, err
+}
+
+// failures returns the unexpected exits of children of sup, or nil.
+func failures(sup supervisor.Name, children []supervisor.ChildInfo) error {
+	var all []error
+	for _, ch := range children {
+		if exit := failedExit(ch); exit != nil {
+			all = append(all, fmt.Errorf("%s/%s exited shortly after starting: %s; see supnode logs %[1]s %[2]s", sup, ch.ID, exitCause(exit)))
 		}
-		clean := exit.Reason == supervisor.ExitNormal && child.Restart == supervisor.Permanent
-		if exit.Reason != supervisor.ExitError && !clean {
-			continue
-		}
-		why := cmp.Or(eventline.Printable(exit.Detail), "exit status 0; a permanent command must stay in the foreground")
-		all = append(all, fmt.Errorf("%s/%s exited shortly after starting: %s; see supnode logs %s %s", sup, child.ID, why, sup, child.ID))
 	}
-	return all
+	return errors.Join(all...)
+}
+
+// failedExit returns the last exit of a child if it was unexpected and happened with the current spec, or else nil.
+func failedExit(ch supervisor.ChildInfo) *supervisor.Exit {
+	exit := ch.LastExit
+	if exit == nil || ch.Schedule != nil || exit.BeforeChange {
+		return nil
+	}
+	quit := exit.Reason == supervisor.ExitNormal && ch.Restart == supervisor.Permanent
+	if exit.Reason != supervisor.ExitError && !quit {
+		return nil
+	}
+	return exit
+}
+
+func exitCause(exit *supervisor.Exit) string {
+	return cmp.Or(eventline.Printable(exit.Detail), "exit status 0; a permanent command must stay in the foreground")
 }

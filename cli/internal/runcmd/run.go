@@ -157,7 +157,7 @@ func (f *childFlags) manifest(name string, command []string, job bool) ([]byte, 
 func (c *command) startSupervisor(cmd *cobra.Command, name string, manifest []byte, replicated bool) error {
 	ctx := cmd.Context()
 	start := httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors"}, Body: manifest}
-	ans, err := rollout.Send(ctx, c.Session, name, rollout.SlowStarts, start)
+	ans, err := rollout.Send(ctx, c.Session, name, start)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/supnode/supnode/cli/internal/rollout"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/cli/internal/upload"
 	"github.com/supnode/supnode/internal/httpclient"
@@ -63,11 +64,11 @@ func (c *command) startChild() *cobra.Command {
 					return err
 				}
 				request.Body = body
-				return c.Show(cmd.Context(), request, c.PrintChild)
+				return rollout.Show(cmd.Context(), c.Session, args[0], request, c.PrintChild)
 			}
 			dash := cmd.ArgsLenAtDash()
 			if dash < 0 && len(args) == 2 && f.spec["id"] == nil {
-				return c.startChildFromFile(cmd, request, args[1])
+				return c.startChildFromFile(cmd, args[0], request, args[1])
 			}
 			usesEntrypoint := len(args) == 1 && f.exec["image"] != nil
 			if !usesEntrypoint && (dash != 1 || len(args) < 2) || f.spec["id"] == nil {
@@ -85,7 +86,7 @@ func (c *command) startChild() *cobra.Command {
 				return err
 			}
 			c.warnAboutChild(request.Body)
-			return c.Show(cmd.Context(), request, c.PrintChild)
+			return rollout.Show(cmd.Context(), c.Session, args[0], request, c.PrintChild)
 		},
 	}
 	f = describeChild(cmd)
@@ -96,7 +97,7 @@ func (c *command) startChild() *cobra.Command {
 }
 
 // startChildFromFile sends request with the child spec in a file.
-func (c *command) startChildFromFile(cmd *cobra.Command, request httpclient.Request, path string) error {
+func (c *command) startChildFromFile(cmd *cobra.Command, sup string, request httpclient.Request, path string) error {
 	self := c.StatManifest(path)
 	name, src, err := c.ReadManifest(path)
 	if err != nil {
@@ -113,7 +114,7 @@ func (c *command) startChildFromFile(cmd *cobra.Command, request httpclient.Requ
 		return err
 	}
 	c.warnAboutChild(request.Body)
-	err = c.Show(cmd.Context(), request, c.PrintChild)
+	err = rollout.Show(cmd.Context(), c.Session, sup, request, c.PrintChild)
 	return session.LocateErrors(err, func(fields []supervisor.FieldError) yamlfile.Errors { return file.Locate("", fields) })
 }
 

@@ -121,9 +121,16 @@ func (s *Session) warnOfOrphans(ans httpclient.Answer) {
 	}
 }
 
+// Notef writes to stderr. It is for the goroutines that report on a request while it is in progress.
+func (s *Session) Notef(format string, args ...any) {
+	s.noteLock.Lock()
+	defer s.noteLock.Unlock()
+	fmt.Fprintf(s.Err, format, args...)
+}
+
 // warnOfKill tells the user that a child could not finish its work.
 func (s *Session) warnOfKill(kill string) {
-	fmt.Fprintf(s.Err, "warning: killed %s; it may have lost unsaved data, so check its stop_signal and shutdown_timeout\n", eventline.Printable(kill))
+	s.Notef("warning: killed %s; it may have lost unsaved data, so check its stop_signal and shutdown_timeout\n", eventline.Printable(kill))
 }
 
 // WarnIfUnencrypted warns if the servers have stored a secret without encrypting it.

@@ -57,6 +57,8 @@ type Session struct {
 	context string
 	output  string
 
+	noteLock sync.Mutex // see Notef
+
 	connectOnce sync.Once
 	api         *api.Client
 	connectErr  error

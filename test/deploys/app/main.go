@@ -23,6 +23,8 @@ var (
 	state     = flag.String("state", "", "directory that stands for a database, and has a file for each process")
 	warmUp    = flag.Duration("warm-up", 0, "time before every start listens")
 	migration = flag.Duration("migrate", 0, "duration of the migration that each update runs once")
+	gate      = flag.String("gate", "", "file whose creation ends the migration sooner")
+	version   = flag.String("version", "", "version of an app that runs without an image, and listens at $PORT")
 	early     = flag.Bool("listen-early", false, "answer 503 during the migration")
 	queue     = flag.Duration("queue", 0, "delay of every response once visitors have arrived")
 	cache     = flag.String("cache", "", "address of an optional cache")
@@ -45,9 +47,12 @@ func main() {
 	check(flag.CommandLine.Parse(os.Args[2:]))
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGTERM, syscall.SIGUSR1)
-	version, err := os.ReadFile("/www/index.html")
-	check(err)
-	a := &app{version: string(version)}
+	a := &app{version: *version}
+	if a.version == "" {
+		page, err := os.ReadFile("/www/index.html")
+		check(err)
+		a.version = string(page)
+	}
 	a.register(role)
 	go a.start()
 	<-stop
@@ -91,6 +96,7 @@ func (a *app) start() {
 	done := filepath.Join(*state, "schema."+a.version)
 	if _, err := os.Stat(done); err != nil && *migration > 0 && a.version != "v1" {
 		a.migrating.Store(true)
+		fmt.Println("migrating to", a.version)
 		if *early {
 			go a.migrate(done)
 		} else {
@@ -100,12 +106,18 @@ func (a *app) start() {
 	addr := ":80"
 	if a.has("port") {
 		addr = ":81"
+	} else if *version != "" {
+		addr = "127.0.0.1:" + os.Getenv("PORT")
 	}
 	check(http.ListenAndServe(addr, a))
 }
 
 func (a *app) migrate(done string) {
-	time.Sleep(*migration)
+	for end := time.Now().Add(*migration); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+		if _, err := os.Stat(*gate); err == nil {
+			break
+		}
+	}
 	check(os.WriteFile(done, nil, 0o644))
 	a.migrating.Store(false)
 }

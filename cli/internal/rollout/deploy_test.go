@@ -1,0 +1,117 @@
+package rollout
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/supervisor"
+)
+
+func exitStatus(err error) int {
+	return (&session.Session{IO: session.IO{Err: io.Discard}}).Finish(err, nil, "supnode")
+}
+
+func restarts(ids ...supervisor.ChildID) (changes []supervisor.Change) {
+	for _, id := range ids {
+		changes = append(changes, supervisor.Change{Action: supervisor.ChangeRestart, Child: id})
+	}
+	return changes
+}
+
+func TestOverdueStartFailsOnlyItsOwnRequest(t *testing.T) {
+	for name, c := range map[string]struct {
+		ahead  bool
+		plan   []supervisor.Change
+		status int
+		endsAt time.Duration
+	}{
+		"its own start":                      {false, restarts("web"), 1, 3 * time.Minute},
+		"a retry":                            {true, nil, 3, 2 * time.Minute},
+		"a change of another child":          {true, restarts("we", "worker"), 3, 2 * time.Minute},
+		"a correction that is still blocked": {true, restarts("web"), 3, 3 * time.Minute},
+	} {
+		d := &Deploy{Supervisor: "shop", hasPlan: true, plan: c.plan, starts: startWatch{}}
+		if c.ahead {
+			d.before = slowRollout(time.Minute)
+		}
+		var err error
+		elapsed := 2 * time.Minute
+		for ; elapsed < time.Hour; elapsed += 30 * time.Second {
+			s := slowRollout(elapsed)
+			if c.ahead {
+				s.Queued = 1
+			}
+			if err = d.overdue(s); err != nil {
+				break
+			}
+		}
+		if exitStatus(err) != c.status || elapsed != c.endsAt {
+			t.Errorf("%s: status %d after %s: %v", name, exitStatus(err), elapsed, err)
+		}
+	}
+}
+
+func TestQueuedRequestSaysHowToGoAhead(t *testing.T) {
+	update := supervisor.Info{Name: "shop", Rollout: &supervisor.RolloutInfo{Status: supervisor.RolloutRunning}}
+	first := supervisor.Info{Name: "shop", Status: supervisor.StatusStarting}
+	for remedy, s := range map[string]supervisor.Info{"supnode sup cancel shop": update, "supnode stop shop": first} {
+		d := &Deploy{before: s}
+		s.Queued, s.Starting = 1, []supervisor.Name{"shop/web"}
+		wantWords(t, d.progress(s), "waiting: shop/web is starting", remedy)
+	}
+	wantWords(t, waiting(supervisor.Info{Stopping: []supervisor.Name{"shop/db"}}), "waiting: shop/db is stopping")
+}
+
+func TestChildrenOfACancelledRolloutAreJudged(t *testing.T) {
+	d := &Deploy{Supervisor: "shop", Changes: restarts("changed"), plan: restarts("sub/reverted")}
+	d.before.Rollout = &supervisor.RolloutInfo{Kind: supervisor.RolloutApply, Status: supervisor.RolloutRunning, Current: []supervisor.ChildID{"stopping"}}
+	if got, want := fmt.Sprint(d.judged()), "map[shop:map[changed:true stopping:true] shop/sub:map[reverted:true]]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// Each look is STATUS, or STATUS/N after the child's Nth exit. They are 600 ms apart, and the window is a second.
+func TestTrialIgnoresAnExitThatIsFollowedByARun(t *testing.T) {
+	for looks, want := range map[string]verdict{
+		"running":                       verdictPassed,
+		"pending":                       verdictPassed,
+		"running/1 running/1":           verdictOpen,
+		"running/1 running/1 running/1": verdictPassed,
+		"backoff/1 restarting/1 running/1 running/1 running/1": verdictPassed,
+		"running backoff/1 running/1 running/1 running/1":      verdictPassed,
+		"running/1 running/2 running/2 running/2":              verdictPassed,
+		"backoff/1 running/1 running/1 backoff/2":              verdictOpen,
+		"backoff/1 running/1 backoff/2":                        verdictFailed,
+		"running running/1 running/2":                          verdictFailed,
+		"restarting running":                                   verdictOpen,
+		"restarting backoff/1 backoff/2":                       verdictFailed,
+		"exited/1":                                             verdictFailed,
+	} {
+		var tr *trial
+		var got verdict
+		now := time.Unix(0, 0)
+		for look := range strings.FieldsSeq(looks) {
+			status, number, exited := strings.Cut(look, "/")
+			ch := supervisor.ChildInfo{Status: supervisor.Status(status)}
+			if exited {
+				ch.LastExit = &supervisor.Exit{Reason: supervisor.ExitError, At: time.Unix(int64(number[0]), 0)}
+			}
+			if ch.Status == supervisor.StatusBackoff {
+				ch.RetryAt = new(ch.LastExit.At.Add(30 * time.Second))
+			} else {
+				ch.Incarnation = 1
+			}
+			if tr == nil {
+				tr = newTrial(ch)
+			}
+			got, now = tr.observe(ch, now, time.Second), now.Add(600*time.Millisecond)
+		}
+		if got != want {
+			t.Errorf("%s: got verdict %d, want %d", looks, got, want)
+		}
+	}
+}
