@@ -57,13 +57,23 @@ exec: {enabled: true, allow: [/**]}
 			}
 		}
 	}
-	_, procfile, _ := strings.Cut(page, "## Procfiles")
-	checkManifest(t, first(procfile, "yaml"))
 	if rows < 40 {
 		t.Fatalf("only %d rows are found", rows)
 	}
 	if out, err := shell(t, bin, dir, script.String()); err != nil {
 		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// The page's complete manifests run with gunicorn, Celery, nginx and php-fpm.
+func TestComingFromWithRealPrograms(t *testing.T) {
+	t.Parallel()
+	blocks := codeBlock.FindAllStringSubmatch(read(t, "../../docs/start/coming-from.md"), -1)
+	for _, name := range []string{"procfile", "php"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			runGuideScript(t, withExamples(t, read(t, "testdata/coming-from/"+name+".sh"), blocks, map[int]bool{}))
+		})
 	}
 }
 

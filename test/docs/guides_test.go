@@ -107,6 +107,15 @@ func blockWith(t *testing.T, blocks [][]string, text string) int {
 	return i
 }
 
+// withExamples replaces the calls of example in a script, and marks their blocks as covered.
+func withExamples(t *testing.T, script string, blocks [][]string, covered map[int]bool) string {
+	return exampleCall.ReplaceAllStringFunc(script, func(call string) string {
+		i := blockWith(t, blocks, exampleCall.FindStringSubmatch(call)[1])
+		covered[i] = true
+		return fmt.Sprintf("printf %%s '%s'", strings.ReplaceAll(blocks[i][2], "'", `'\''`))
+	})
+}
+
 // Every block of the README and the guides runs verbatim (runPage), is used by the script of the same
 // name in testdata/guides, or is listed in otherExamples. The scripts supply the reader's programs.
 func TestGuideExamples(t *testing.T) {
@@ -128,11 +137,7 @@ func TestGuideExamples(t *testing.T) {
 			if err != nil && !errors.Is(err, os.ErrNotExist) {
 				t.Fatal(err)
 			}
-			script := exampleCall.ReplaceAllStringFunc(string(story), func(call string) string {
-				i := blockWith(t, blocks, exampleCall.FindStringSubmatch(call)[1])
-				covered[i] = true
-				return fmt.Sprintf("printf %%s '%s'", strings.ReplaceAll(blocks[i][2], "'", `'\''`))
-			})
+			script := withExamples(t, string(story), blocks, covered)
 			verbatim := name == "recipes.md" || slices.Contains(afterTutorial, name) || slices.Contains(verbatimPages, "guides/"+name)
 			for i, block := range blocks {
 				before, _, _ := strings.Cut(read(t, path), block[0])
