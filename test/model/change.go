@@ -35,9 +35,10 @@ func (c *Cluster) Apply(key string, spec sup.Spec) Answer {
 		default:
 			if !c.held && s.rolling() && printSpec(spec) == s.revision && s.change.text != s.revision { // S55
 				s.cancel()
+				s.cancelQueued(func(text string) bool { return text != "" })
 				defer s.advance()
 			}
-			s.queue = append(s.queue, queued{key: key, carryOut: func() { s.apply(key, spec) }, applies: true})
+			s.queue = append(s.queue, queued{key: key, carryOut: func() { s.apply(key, spec) }, applies: printSpec(spec)})
 		}
 	})
 }
@@ -301,7 +302,7 @@ func (s *Sup) waitsForNode(ch *Child, code sup.Code) {
 
 // takeOverBlocked lets the oldest queued apply take over an operation that is blocked on placement.
 func (s *Sup) takeOverBlocked() bool {
-	i := slices.IndexFunc(s.queue, func(q queued) bool { return q.applies })
+	i := slices.IndexFunc(s.queue, func(q queued) bool { return q.applies != "" })
 	if i < 0 || !s.stuck() {
 		return false
 	}

@@ -264,9 +264,26 @@ func (c *Cluster) Cancel(key string, name sup.Name) Answer {
 			c.busy(key)
 		default:
 			s.cancel()
+			top := s
+			for top.up != nil {
+				top = top.up.sup
+			}
+			if top.Op == applying && top.rolling() && top.change.cancelled {
+				top.cancelQueued(func(text string) bool { return text == top.change.text })
+			}
 			c.end(key, "")
 			s.advance()
 		}
+	})
+}
+
+// cancelQueued fails the queued applies of the selected manifests.
+func (s *Sup) cancelQueued(selected func(text string) bool) {
+	s.queue = slices.DeleteFunc(s.queue, func(q queued) bool {
+		if selected(q.applies) {
+			s.c.end(q.key, sup.CodeRolloutCancelled)
+		}
+		return selected(q.applies)
 	})
 }
 

@@ -53,7 +53,7 @@ type Sup struct {
 type queued struct {
 	key      string
 	carryOut func()
-	applies  bool // a manifest
+	applies  string // the text of its manifest, if it is an apply
 }
 
 func (s *Sup) simple() bool { return s.Spec.Strategy == sup.SimpleOneForOne }
