@@ -34,4 +34,10 @@ func TestVolumeIsBackedUpAndRestored(t *testing.T) {
 	b.sees("dialog", "shop/db will be stopped and started again")
 	b.press("Restore")
 	b.sees("#toast", "shop/data was restored")
+
+	c.ask("POST", "/v1/supervisors", `{"name": "slow", "backups": {"data": {"command": ["/bin/sleep", "1000"]}},
+		"children": [{"id": "db", "command": "/bin/sleep", "args": ["1000"], "volumes": ["data"]}]}`)
+	b.sees("main", "Running: the backup of slow/data")
+	b.confirm("Cancel", "Cancelled the backup of slow/data")
+	b.sees("table", "the backup was cancelled")
 }

@@ -43,7 +43,7 @@ children:
     volumes: [mariadb]
     ready: {command: [/usr/bin/mariadb, -e, select 1]}
     init_timeout: 3m
-  - {id: lite, command: /bin/sleep, args: [1000], dir: "${VOLUME:sqlite}", env: {TMPDIR: "SCRATCH"}, volumes: [sqlite]}
+  - {id: lite, command: /bin/sleep, args: [1000], dir: "${VOLUME:sqlite}", env: {TMPDIR: "SCRATCH", DB: "${VOLUME:sqlite}/app.db"}, volumes: [sqlite]}
 `
 
 // A database has a client that reads SQL from its input, and a command that checks its files.
@@ -143,7 +143,7 @@ func (h *backupHosts) loseDatabaseHost(bin string) {
 		paused[d.child] = h.history("shop/" + d.volume)[0].ID
 	}
 	pgPolicy := regexp.MustCompile(`(?m)^  pgdata: .*\n`).FindString(h.example("guides/backups.md", "method: postgres"))
-	recipes := strings.Replace(h.example("guides/backups.md", "mariadb-backup"), "/data/", "${VOLUME:sqlite}/", 1)
+	recipes := strings.Replace(h.example("guides/backups.md", "mariadb-backup"), "/data/app.db", "$DB", 1)
 	h.Write("shop.yaml", manifest+recipes+pgPolicy)
 	h.Run("supnode apply --watch 0 shop.yaml")
 	count()
