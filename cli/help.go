@@ -67,8 +67,7 @@ func flagUsages(flags *pflag.FlagSet) string {
 	return text
 }
 
-// printUsage prints the usage of a command. A template for Cobra would call methods by reflection, which
-// makes the linker keep every exported method of the program.
+// printUsage prints the usage of a command without a template; see useTemplates.
 func printUsage(cmd *cobra.Command) error {
 	var sections []string
 	add := func(title, body string) {
@@ -126,7 +125,6 @@ var examples = map[string][]string{
 }
 
 func organizeHelp(root *cobra.Command) {
-	root.SetUsageFunc(printUsage)
 	for _, path := range hiddenCommands {
 		subcommand(root, path).Hidden = true
 	}

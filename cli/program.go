@@ -32,14 +32,18 @@ type Program struct {
 func (p Program) Run(ctx context.Context, args []string, std IO) int {
 	c := &command{&session.Session{IO: std}, p}
 	root := c.root()
+	avoidTemplates(root)
 	root.SetArgs(args)
 	defer c.Close()
 	return c.Finish(root.ExecuteContext(ctx), args, p.name())
 }
 
-// Command returns the root command, for example to generate man pages.
+// Command returns the root command, for example to add commands and flags or to generate man pages.
+// Calling it makes a program larger, because the linker must then keep all exported methods.
 func (p Program) Command(std IO) *cobra.Command {
-	return (&command{&session.Session{IO: std}, p}).root()
+	root := (&command{&session.Session{IO: std}, p}).root()
+	useTemplates(root)
+	return root
 }
 
 // name returns the program name shown in help.

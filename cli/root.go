@@ -35,20 +35,13 @@ type command struct {
 }
 
 func (c *command) root() *cobra.Command {
-	var showVersion bool
 	root := &cobra.Command{
 		Use:   c.program.name(),
 		Short: "OTP-style supervision for a cluster: keeps commands running on exactly one node each",
 		Long: "supnode keeps commands running across a cluster. It restarts them when they fail and moves them\n" +
 			"when a node is lost, without ever running two copies.\nAn app is a supervisor (SUP) with its children.\n\nGet started: " + c.program.name() + " dev",
 		SilenceUsage: true, SilenceErrors: true,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if showVersion {
-				cmd.Println(versionLine())
-				return nil
-			}
-			return cmd.Help()
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		Args: unknownCommand,
 	}
 	root.SetIn(c.In)
@@ -73,8 +66,6 @@ func (c *command) root() *cobra.Command {
 	)...)
 	root.AddCommand(c.version())
 	subcommand(root, "children").AddCommand(runcmd.ChildCommands(s)...)
-	// Cobra's own flag would need a template; see printUsage.
-	root.Flags().BoolVarP(&showVersion, "version", "v", false, "version for "+root.Name())
 	root.SuggestionsMinimumDistance = 2
 	root.SetHelpCommand(c.help(root))
 	root.InitDefaultCompletionCmd()
