@@ -140,8 +140,9 @@ func (s *store) handle(ctx *Context, packed alarm.Message, r *receipt) (err erro
 	s.receiving = *r
 	s.mu.Unlock()
 	defer func() {
-		if v := recover(); v != nil {
-			c.stopAfterPanic(fmt.Sprintf("panic at %s: %s\n%s", m.Type(), clipped(c.mask(fmt.Sprint(v))), stackOfPanic()))
+		panicked := recover()
+		if panicked != nil {
+			c.stopAfterPanic(fmt.Sprintf("panic at %s: %s\n%s", m.Type(), clipped(c.mask(fmt.Sprint(panicked))), stackOfPanic()))
 		}
 		if err != nil {
 			s.sealIfAccepted(err)
@@ -154,13 +155,11 @@ func (s *store) handle(ctx *Context, packed alarm.Message, r *receipt) (err erro
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		*r, s.receiving = s.receiving, receipt{}
-		if err == nil || !r.accepted {
-			return
-		}
-		if r.undo != nil {
+		unfinished := err != nil && r.accepted
+		if unfinished && r.undo != nil {
 			r.undo()
 		}
-		if c.failure() != nil { // Terminate would save the effect of a message that arrives again
+		if panicked != nil || unfinished && c.failure() != nil { // Terminate would save the effect of a message that arrives again
 			s.sealed = true
 		}
 	}()

@@ -29,7 +29,7 @@ type Server interface {
 	// alarm or a durable message is retried instead.
 	HandleCast(c *Context, m Message) error
 	// Terminate is called when the incarnation stops, unless it is killed or Init failed. c is
-	// canceled at the shutdown timeout.
+	// canceled at the shutdown timeout. See [OnTerminate] for when it can save state.
 	Terminate(c *Context, reason Reason)
 }
 

@@ -351,6 +351,7 @@ func (c *cell) panicked(v any, typ string) {
 	if k != nil {
 		k.answer(nil, &PanicError{c.slot.key, typ, value, stack})
 	}
+	c.sealAfterPanic()
 }
 
 // maxPanic limits a panic value, in bytes, so that the stack still fits in the exit detail.

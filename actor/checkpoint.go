@@ -44,6 +44,7 @@ func (c *Context) CheckpointWith(state any, changes ...AlarmChange) error {
 	s := c.cell.store()
 	s.mu.Lock() // a write that overtook this one would make it stale
 	defer s.mu.Unlock()
+	s.checkpointed = true
 	if err == nil {
 		err = s.change(b, changes, trace)
 	}
@@ -94,6 +95,15 @@ func (c *cell) rollBack() {
 	defer c.mu.Unlock()
 	exit := &c.more.exit
 	exit.RolledBack = exit.Reason == Error && exit.Cause != causePanic
+}
+
+// sealAfterPanic keeps Terminate from replacing a checkpoint with a change that a handler has left half
+// done. An actor that has no checkpoint of its own may still save, or it would lose all its work.
+func (c *cell) sealAfterPanic() {
+	s := c.store()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.sealed = s.sealed || s.checkpointed
 }
 
 // setUnsaved records why the actor's memory is ahead of the cluster. The store exists.

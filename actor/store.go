@@ -14,6 +14,8 @@ import (
 )
 
 // AlarmWrite replaces all alarms of a child. See Options.KeepAlarms.
+//
+// Deprecated: Only the runtime of a node needs this type.
 type AlarmWrite struct {
 	Key         Key
 	Incarnation Incarnation
@@ -42,6 +44,8 @@ type store struct {
 	saveAt  time.Time
 	inDoubt bool // a change failed, but the cluster may have committed it
 	sealed  bool // the actor may write nothing more
+	// checkpointed is set once the incarnation has tried to save its state.
+	checkpointed bool
 
 	disarm func()    // cancels the timer; may be nil
 	ringAt time.Time // when the timer queues its message; zero if it does not
