@@ -97,7 +97,7 @@ func Example() {
 	defer stop()
 
 	ctx := context.Background()
-	pool, err := supervisor.Start(ctx, n, supervisor.Options{
+	pool, err := supervisor.Ensure(ctx, n, supervisor.Options{
 		Name: "pool", Strategy: supervisor.OneForOne, Selector: supervisor.RoundRobin,
 		Intensity: &supervisor.Intensity{MaxRestarts: 10, Within: supervisor.Of(time.Minute)},
 		Children: []supervisor.ChildSpec{
@@ -135,7 +135,7 @@ func Example_children() {
 	n, stop := startNode(behaviors)
 	defer stop()
 	ctx := context.Background()
-	pool, err := supervisor.Start(ctx, n, supervisor.Options{Name: "pool", Children: []supervisor.ChildSpec{{ID: "w1", Behavior: "pool-worker"}}})
+	pool, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "pool", Children: []supervisor.ChildSpec{{ID: "w1", Behavior: "pool-worker"}}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -187,7 +187,7 @@ func Example_template() {
 	n, stop := startNode(behaviors)
 	defer stop()
 	ctx := context.Background()
-	tasks, err := supervisor.Start(ctx, n, supervisor.Options{
+	tasks, err := supervisor.Ensure(ctx, n, supervisor.Options{
 		Name: "tasks", Strategy: supervisor.SimpleOneForOne,
 		ChildTemplate: &supervisor.ChildSpec{Behavior: "pool-worker", Restart: supervisor.Transient, Selector: supervisor.RoundRobin},
 	})
@@ -229,7 +229,7 @@ func Example_customSelector() {
 	})
 	defer stop()
 	ctx := context.Background()
-	pool, err := supervisor.Start(ctx, n, supervisor.Options{
+	pool, err := supervisor.Ensure(ctx, n, supervisor.Options{
 		Name: "pool", Spread: "zone", Selector: supervisor.Custom("workers-first"),
 		Children: []supervisor.ChildSpec{
 			{ID: "w1", Behavior: "pool-worker"},
@@ -264,7 +264,7 @@ func Example_errors() {
 	n, stop := startNode(behaviors)
 	defer stop()
 	ctx := context.Background()
-	pool, err := supervisor.Start(ctx, n, supervisor.Options{Name: "pool", Children: []supervisor.ChildSpec{{ID: "w1", Behavior: "pool-worker"}}})
+	pool, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "pool", Children: []supervisor.ChildSpec{{ID: "w1", Behavior: "pool-worker"}}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -344,7 +344,7 @@ func Example_events() {
 	defer n.OnNodeUp(func(name supervisor.NodeName) { fmt.Println("[UP]", name) })()
 	defer n.OnNodeDown(func(name supervisor.NodeName, reason string) { fmt.Println("[DOWN]", name, reason) })()
 
-	pool, err := supervisor.Start(ctx, n, supervisor.Options{Name: "pool", Children: []supervisor.ChildSpec{{ID: "w1", Behavior: "pool-worker"}}})
+	pool, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "pool", Children: []supervisor.ChildSpec{{ID: "w1", Behavior: "pool-worker"}}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -417,7 +417,7 @@ func Example_globalActor() {
 	defer stop()
 	ctx := context.Background()
 	jobs := supervisor.Options{Name: "jobs", Children: []supervisor.ChildSpec{{ID: "main", Behavior: "pool-worker", Names: []string{"scheduler"}}}}
-	if _, err := supervisor.Start(ctx, n, jobs); err != nil {
+	if _, err := supervisor.Ensure(ctx, n, jobs); err != nil {
 		log.Fatal(err)
 	}
 	scheduler, err := n.Named(ctx, "scheduler") // on any node
@@ -461,7 +461,7 @@ func Example_singleton() {
 func Example_embeddedHTTP() {
 	n, stop := startNode(nil)
 	defer stop()
-	if _, err := supervisor.Start(context.Background(), n, supervisor.Options{Name: "pool"}); err != nil {
+	if _, err := supervisor.Ensure(context.Background(), n, supervisor.Options{Name: "pool"}); err != nil {
 		log.Fatal(err)
 	}
 	api, err := admin.New(n, admin.Options{})

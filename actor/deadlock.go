@@ -3,6 +3,8 @@ package actor
 import "slices"
 
 // Hop identifies a blocked caller. Calls carry a chain of hops to detect deadlocks.
+//
+// Deprecated: Only the runtime of a node needs this type.
 type Hop struct {
 	Key
 	Incarnation Incarnation `json:"incarnation"`

@@ -32,7 +32,7 @@
 //     after being queued are counted.
 //   - A graceful stop or move handles the accepted messages first, within the shutdown timeout.
 //   - A stop, a restart or a deploy never deletes the saved state of a key that is not temporary, even
-//     in a sub-supervisor. See docs/reference/saved-state.md.
+//     if the deploy removes its supervisor. See docs/reference/saved-state.md.
 //   - An idle actor holds no goroutine and no buffer.
 //
 // # Message values
@@ -53,6 +53,6 @@
 //
 // # Runtime types
 //
-// [System], [Router], [Room] and related types connect actors to a node. Applications do not
-// normally use them.
+// The types that connect actors to a node are marked as deprecated, because applications do not need
+// them. They keep working. To run a behavior without a cluster, use package actortest.
 package actor

@@ -21,7 +21,8 @@ import (
 // more and restarts from what was committed, and the message is retried.
 // No goroutine of the actor may save a checkpoint in between, because that would remove the message.
 //
-// Accept does nothing in other handlers. It also does nothing in a cluster that has yet to be upgraded to
+// Accept does nothing in other handlers, including that of an alarm. To handle an alarm exactly once, pass
+// [CancelAlarm] to [Context.CheckpointWith]. Accept also does nothing in a cluster that has yet to be upgraded to
 // format 6, where only an [Inbox] recognizes duplicates.
 func (c *Context) Accept() {
 	s := c.cell.store()

@@ -5,9 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log"
+	"os"
 	"strings"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/supervisor"
 )
 
 type (
@@ -50,17 +54,33 @@ func poolWorker() *actor.Typed[*poolState] {
 	return worker
 }
 
-// A behavior with typed handlers. This example creates a System directly; normally a node does.
+// startPool runs a behavior as the child pool/w1 of a node in a temporary directory.
+func startPool(b actor.Behavior, args ...any) (n *node.Node, stop func()) {
+	dir, err := os.MkdirTemp("", "supnode-example-")
+	if err != nil {
+		log.Fatal(err)
+	}
+	ctx := context.Background()
+	if n, err = node.StartLocal(ctx, dir, b); err != nil {
+		log.Fatal(err)
+	}
+	w1 := supervisor.ChildSpec{ID: "w1", Behavior: b.Name(), Args: supervisor.Args(args...)}
+	if _, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "pool", Children: []supervisor.ChildSpec{w1}}); err != nil {
+		log.Fatal(err)
+	}
+	return n, func() {
+		if err := errors.Join(n.Close(), os.RemoveAll(dir)); err != nil {
+			log.Print(err)
+		}
+	}
+}
+
+// A behavior with typed handlers.
 func Example() {
-	behaviors := actor.NewRegistry()
-	behaviors.Register(poolWorker())
+	n, stop := startPool(poolWorker(), PoolArgs{Prefix: "> "})
+	defer stop()
 
-	system := actor.NewSystem(actor.Options{Node: "n1", Registry: behaviors})
-	defer system.Close()
-	w1 := actor.Key{Supervisor: "pool", Child: "w1"}
-	system.Spawn(actor.Spec{Key: w1, Incarnation: 1, Behavior: "pool-worker", Args: actor.Args{json.RawMessage(`{"prefix": "> "}`)}})
-
-	ctx, ref := context.Background(), system.Ref("pool", "w1")
+	ctx, ref := context.Background(), n.Ref("pool", "w1")
 	res, err := Process.Call(ctx, ref, Task{"t1", "hello"})
 	fmt.Println(res.Text, err)
 	_, err = Process.Call(ctx, ref, Task{"t2", ""})
@@ -68,19 +88,14 @@ func Example() {
 	stats, _ := GetStats.Call(ctx, ref, struct{}{})
 	fmt.Printf("%+v\n", stats)
 	fmt.Println(Reset.Cast(ctx, ref, struct{}{}))
-	raw, _ := system.CallJSON(ctx, ref, actor.Incoming{Type: "pool.stats"})
-	fmt.Println(string(raw))
-	fmt.Println(behaviors.Has("pool-worker"), behaviors.Names())
-	system.Stop(w1, 1, -1)
-	fmt.Println(Reset.Cast(ctx, ref, struct{}{}))
+	stats, _ = GetStats.Call(ctx, ref, struct{}{})
+	fmt.Printf("%+v\n", stats)
 	// Output:
 	// > HELLO <nil>
 	// the task is empty
 	// {Processed:1 Failed:1}
 	// <nil>
-	// {"Processed":0,"Failed":0}
-	// true [pool-worker]
-	// the child is not running
+	// {Processed:0 Failed:0}
 }
 
 // echo is a plain behavior that accepts every message.
@@ -100,17 +115,16 @@ func (e *echo) HandleCast(*actor.Context, actor.Message) error {
 func (e *echo) Terminate(*actor.Context, actor.Reason) {}
 
 func ExamplePlain() {
-	behaviors := actor.NewRegistry()
-	behaviors.Register(actor.Plain("echo", func() actor.Server { return &echo{} }))
-	system := actor.NewSystem(actor.Options{Registry: behaviors})
-	defer system.Close()
-	system.Spawn(actor.Spec{Key: actor.Key{Supervisor: "s", Child: "e"}, Incarnation: 1, Behavior: "echo"})
+	n, stop := startPool(actor.Plain("echo", func() actor.Server { return &echo{} }))
+	defer stop()
 
-	ref := system.Ref("s", "e")
+	ctx, w1 := context.Background(), supervisor.Key{Supervisor: "pool", Child: "w1"}
 	for range 2 {
-		raw, err := system.CallJSON(context.Background(), ref, actor.Incoming{Type: "anything", Value: json.RawMessage(`{"a":1}`)})
+		raw, err := n.CallChild(ctx, w1, actor.Incoming{Type: "anything", Value: json.RawMessage(`{"a":1}`)}, 0, "")
 		fmt.Println(string(raw), err)
-		system.CastJSON(ref, actor.Incoming{Type: "more"})
+		if err := n.CastChild(ctx, w1, actor.Incoming{Type: "more"}, ""); err != nil {
+			log.Print(err)
+		}
 	}
 	// Output:
 	// "anything {\"a\":1} after 0 casts" <nil>

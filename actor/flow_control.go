@@ -11,6 +11,8 @@ import (
 // many casts as the mailbox holds. The sender counts them and returns ErrBusy itself, so casts in
 // transit are never rejected. A sender that does not count is cut off at the larger of
 // DefaultMailbox and the mailbox size.
+//
+// Deprecated: Only the runtime of a node needs this type.
 type Room struct {
 	slot   *slot
 	taken  atomic.Uint64
@@ -71,6 +73,8 @@ func (r *Room) took(more int) {
 }
 
 // Type caches the decoder for one type of remote cast. It is not safe for concurrent use.
+//
+// Deprecated: Only the runtime of a node needs this type.
 type Type struct {
 	Trace string // of the next cast; see Message.Trace
 

@@ -53,11 +53,15 @@ func (s *System) CallJSON(ctx context.Context, to Ref, in Incoming) (json.RawMes
 
 // Asker receives the replies to incoming calls. Answered runs on the actor's goroutine and must not
 // block or call the System.
+//
+// Deprecated: Only the runtime of a node needs this type.
 type Asker interface {
 	Answered(id uint64, value []byte, isJSON bool, err error)
 }
 
 // Delivered is a call queued for a local child.
+//
+// Deprecated: Only the runtime of a node needs this type.
 type Delivered struct {
 	s    *System
 	call *call
@@ -74,6 +78,8 @@ func (s *System) Deliver(deadline time.Time, to Ref, in Incoming) (Delivered, er
 }
 
 // Turn is the obligation to process a mailbox that was idle. Its holder must call Start or Run.
+//
+// Deprecated: Only the runtime of a node needs this type.
 type Turn struct{ cell *cell }
 
 // None reports whether there is nothing to run.

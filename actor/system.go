@@ -18,6 +18,8 @@ import (
 const DefaultCallTimeout = 5 * time.Second
 
 // Options configures a System.
+//
+// Deprecated: Applications run actors with package node, and test them with package actortest.
 type Options struct {
 	Node     string
 	Registry *Registry
@@ -66,6 +68,8 @@ type Options struct {
 }
 
 // Watch observes incarnations.
+//
+// Deprecated: Only the runtime of a node needs this type.
 type Watch interface {
 	// Started is called after init returns and before the first message is handled.
 	Started(Key, Incarnation)
@@ -82,6 +86,8 @@ const HangAfter = time.Second
 
 // Router sends messages to other nodes. It must preserve the order of messages from one goroutine
 // to one incarnation, and deliver each call at most once.
+//
+// Deprecated: Only the runtime of a node needs this type.
 type Router interface {
 	// Cast queues a message for the child's node. It may return ErrBusy, ErrGone, ErrNoNode,
 	// ErrStale, ErrNotActor or ErrHere.
@@ -92,12 +98,16 @@ type Router interface {
 }
 
 // Timekeeper is a Router that enforces timeouts itself, which saves a timer per call.
+//
+// Deprecated: Only the runtime of a node needs this type.
 type Timekeeper interface {
 	// CallWithin is like Call, but returns ErrTimeout shortly after limit.
 	CallWithin(ctx context.Context, limit time.Duration, to Ref, m Message, chain []Hop, reply any) error
 }
 
 // Spec describes an incarnation to start.
+//
+// Deprecated: Applications run actors with package node, and test them with package actortest.
 type Spec struct {
 	Key         Key
 	Incarnation Incarnation
@@ -115,6 +125,8 @@ type Spec struct {
 }
 
 // Stats holds a System's counters.
+//
+// Deprecated: Only the runtime of a node needs this type.
 type Stats struct {
 	Actors    int
 	Busy      uint64 // messages refused because a mailbox was full
@@ -125,6 +137,8 @@ type Stats struct {
 }
 
 // Hang describes an incarnation whose code still runs after it should have stopped.
+//
+// Deprecated: Only the runtime of a node needs this type.
 type Hang struct {
 	Key         Key
 	Incarnation Incarnation
@@ -132,6 +146,8 @@ type Hang struct {
 }
 
 // System runs the actors of one node.
+//
+// Deprecated: Applications run actors with package node, and test them with package actortest.
 type System struct {
 	kept atomic.Uint64 // checkpoint sequence number
 	o    Options

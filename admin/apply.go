@@ -85,7 +85,12 @@ func (a *api) applyManifest(ctx context.Context, in *applyManifest) (*struct{ Bo
 	if err != nil {
 		return nil, err
 	}
-	return newChangeList(done.Changes, warnings, slices.DeleteFunc(a.drift(ctx, &spec), isNewVolume)), nil
+	return newChangeList(done.Changes, warnings, retainedKeys(done), slices.DeleteFunc(a.drift(ctx, &spec), isNewVolume)), nil
+}
+
+// retainedKeys returns the warnings about the keys whose supervisor a request has removed.
+func retainedKeys(done node.Outcome) []warning.Warning {
+	return warning.List(warning.DataLoss, done.Warnings...)
 }
 
 // dryRun previews the apply of the prepared manifest in q.

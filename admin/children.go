@@ -110,7 +110,7 @@ func (a *api) childRoutes() {
 	})
 	register(a, huma.Operation{
 		Method: http.MethodDelete, Path: "/v1/supervisors/{sup}/children/{child}", OperationID: "terminate-child", Responses: refuses(changing, stopped, sup.CodeStopPending, sup.CodeSupervisorNotFound, sup.CodeChildNotFound), Summary: "Terminate and remove a child", Tags: tags,
-		Description: "Deletes the child's spec, names and checkpoint. Returns when the child has stopped.", DefaultStatus: http.StatusNoContent,
+		Description: "Deletes the child's spec, names and checkpoint, and the keys that are retained at its path. Returns when the child has stopped.", DefaultStatus: http.StatusNoContent,
 	}, func(ctx context.Context, in *stopOneChild) (*terminateResponse, error) {
 		done, err := a.node.Do(ctx, fsm.Command{TerminateChild: &fsm.TerminateChild{Key: in.key(), Now: in.Now}}, in.IdempotencyKey)
 		return &terminateResponse{orphanNodes(done)}, err

@@ -155,7 +155,7 @@ func (a *api) rollback(ctx context.Context, in *rollback) (*struct{ Body changeL
 	if err == nil && target != nil {
 		warnings = append(warnings, a.drift(ctx, target)...)
 	}
-	return newChangeList(done.Changes, warnings), err
+	return newChangeList(done.Changes, warnings, retainedKeys(done)), err
 }
 
 // refuseMissingBundle turns the warning about a missing bundle into a refusal, because no upload follows

@@ -81,5 +81,5 @@ func (a *api) cancelRollout(ctx context.Context, in *cancelRollout) (*struct{}, 
 func (a *api) scaleSet(ctx context.Context, in *scaleSet) (*struct{ Body changeList }, error) {
 	scale := fsm.Scale{Set: sup.Key{Supervisor: in.Supervisor, Child: in.Set}, Count: in.Body.Count, Force: in.Force}
 	done, err := a.node.Do(ctx, scale.Command(), in.IdempotencyKey)
-	return &struct{ Body changeList }{changeList{Changes: append([]sup.Change{}, done.Changes...)}}, err
+	return newChangeList(done.Changes, retainedKeys(done)), err
 }

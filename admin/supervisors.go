@@ -30,7 +30,8 @@ type stopSupervisor struct {
 	Writing
 	Supervisor sup.Name `path:"sup"`
 	Stopping
-	Reason string `query:"reason" default:"shutdown" maxLength:"256" doc:"The reason to record in the event and the supervisor's status."`
+	Reason   string `query:"reason" default:"shutdown" maxLength:"256" doc:"The reason to record in the event and the supervisor's status."`
+	KeepData bool   `query:"keep_data" doc:"Retain the checkpoints below a sub-supervisor that a manifest declares. Otherwise its stop deletes them."`
 }
 
 type getSupervisor struct {
@@ -114,7 +115,7 @@ func (a *api) startSupervisor(ctx context.Context, in *startSupervisor) (*create
 	if now, ok := a.after(ctx, done, node.Query{Kind: node.QuerySupervisor, Supervisor: spec.Name}); ok {
 		info = asStarted(info, *now.Supervisor, done)
 	}
-	info.Warnings, _ = warning.Split(warnings)
+	info.Warnings, _ = warning.Split(append(warnings, retainedKeys(done)...))
 	return &created[sup.Info]{Location: "/v1/supervisors/" + url.PathEscape(string(spec.Name)), Body: supervisorView(info)}, nil
 }
 
@@ -136,7 +137,8 @@ func manifest(ctx context.Context, spec sup.Spec, wrong ...sup.FieldError) (sup.
 }
 
 func (a *api) stopSupervisor(ctx context.Context, in *stopSupervisor) (*stopResponse[sup.Info], error) {
-	done, err := a.node.Do(ctx, fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: in.Supervisor, Reason: in.Reason, Now: in.Now}}, in.IdempotencyKey)
+	stop := &fsm.StopSupervisor{Name: in.Supervisor, Reason: in.Reason, Now: in.Now, KeepData: in.KeepData}
+	done, err := a.node.Do(ctx, fsm.Command{StopSupervisor: stop}, in.IdempotencyKey)
 	if err != nil {
 		return nil, err
 	}

@@ -40,6 +40,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/internal/httpclient"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/internal/reqctx"
@@ -72,7 +73,7 @@ type Config struct {
 type Client struct {
 	http     *httpclient.Client
 	retryFor time.Duration
-	refs     *actor.System // runs no actors; sends the messages of this client's refs
+	refs     *actorhost.System // runs no actors; sends the messages of this client's refs
 
 	open  context.Context // canceled by Close
 	close context.CancelFunc
@@ -88,7 +89,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	t.Timeout = cfg.LeaderTimeout
 	c := &Client{http: t, retryFor: cmp.Or(cfg.RetryFor, DefaultRetryFor)}
-	c.refs = actor.NewSystem(actor.Options{Node: "client", Router: router{c}, Cluster: c, External: true})
+	c.refs = actor.NewSystem(actorhost.Options{Node: "client", Router: router{c}, Cluster: c, External: true})
 	c.open, c.close = context.WithCancel(context.Background())
 	return c, nil
 }

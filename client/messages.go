@@ -8,6 +8,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/actor/wire"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/internal/msgrelay"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -38,7 +39,7 @@ func (r router) Cast(ctx context.Context, to actor.Ref, m actor.Message) error {
 	return actorError(to.Key(), m.Type(), r.do(ctx, req))
 }
 
-func (r router) Call(ctx context.Context, to actor.Ref, m actor.Message, _ []actor.Hop, reply any) error {
+func (r router) Call(ctx context.Context, to actor.Ref, m actor.Message, _ []actorhost.Hop, reply any) error {
 	req, err := messageRequest(to, "call", m, msgrelay.Timeout(ctx))
 	if err != nil {
 		return err

@@ -52,9 +52,10 @@ func (c *Client) ApplyWith(ctx context.Context, s supervisor.Spec, o ApplyOption
 	return list.Changes, err
 }
 
-// StopSupervisor implements [supervisor.Handle.Stop].
+// StopSupervisor implements [supervisor.Handle.Stop]. Called directly, it deletes the state of a
+// sub-supervisor, as `supnode sup stop` does.
 func (c *Client) StopSupervisor(ctx context.Context, n supervisor.Name, reason string) error {
-	return c.do(ctx, del("supervisors", string(n)).param("reason", reason).stopping(ctx))
+	return c.do(ctx, del("supervisors", string(n)).param("reason", reason).flag("keep_data", reqctx.KeepData(ctx)).stopping(ctx))
 }
 
 // Supervisor implements [supervisor.Handle.Stats].

@@ -81,7 +81,7 @@ func (s *State) checkRecords() error {
 			}
 		}
 	}
-	if running != s.running || stopped != len(s.stopped) || stopped > MaxStopped {
+	if running != s.running || stopped != len(s.stopped) || len(s.evictableStopped()) > MaxStopped {
 		return fmt.Errorf("C9: %d supervisors run and %d are stopped; counted %d and %d", running, stopped, s.running, len(s.stopped))
 	}
 	var last uint64
@@ -248,6 +248,10 @@ func (s *State) checkTrees() error {
 			return fmt.Errorf("C16: running supervisor %q has data from before its start", t.Name)
 		case rec.Status == sup.StatusStopped && (t.Stopped == nil || t.shelved.Len() > 0):
 			return fmt.Errorf("C16: stopped supervisor %q cannot be resumed", t.Name)
+		case rec.Status != sup.StatusStopped && t.HasKeys:
+			return fmt.Errorf("C16: supervisor %q is exempt from eviction, but is not stopped", t.Name)
+		case rec.Status == sup.StatusStopped && t.removed.Len() > 0 && !t.HasKeys:
+			return fmt.Errorf("C16: the retained keys of supervisor %q could be evicted", t.Name)
 		}
 		evictable += s.evictableBytes(t)
 	}

@@ -186,7 +186,7 @@ func namesSurvive(g *scenario, e Entry) func(Applied) {
 			rec, c := g.s.Supervisor(k.Supervisor), g.s.Child(k)
 			if rec != nil && (rec.applying() || rec.simple() || len(rec.Queue) > 0) || !g.declared(k) {
 				// An apply changes names (S43), and a child that no manifest declares does not survive the
-				// restart of its supervisor (saved-state.md, What survives what).
+				// restart of its supervisor (saved-state.md, Returning children).
 				return true
 			}
 			if c != nil && (c.Why == WhyTerminate || c.Spec.Restart == sup.Temporary || !c.Started()) {

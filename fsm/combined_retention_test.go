@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -79,7 +80,7 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 	rec, since := g.s.Supervisor(appName), g.s.history.newest
 	live := rec.Status == sup.StatusRunning
 	// Start deletes checkpoints, except after too many restarts, and so does an apply after an
-	// auto-shutdown (saved-state.md, What survives what).
+	// auto-shutdown (saved-state.md, What deletes state).
 	resets := !live && (!t.inherits() && !rec.Exceeded || t.Completed)
 	stopsAndStarts := live && len(e.Commands) > 1 // Not judged: the first command decides which row applies.
 	if !t.inherits() && (rec.starting() || rec.stopping() && rec.Op.Problem != nil) {
@@ -114,7 +115,7 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 			case slices.ContainsFunc(e.Commands, func(c Command) bool { return c.PurgeSupervisor != nil }):
 				// The supervisor was purged (S37).
 			case (resets || stopsAndStarts) && emitted(sup.EventSupervisorStarted):
-				// A new supervisor has started (saved-state.md, What survives what).
+				// A new supervisor has started (saved-state.md, What deletes state).
 			case !keeping && slices.ContainsFunc(t.Revisions, omits):
 				// An apply that omits the child has succeeded (saved-state.md). t has the entry's
 				// revisions even if the entry went on to evict the tree.
@@ -181,7 +182,7 @@ func (g *scenario) isPermanentPath(m *sup.Spec, k sup.Key, e Entry) bool {
 	for at, nested := k, true; nested; at, nested = at.Supervisor.Parent() {
 		deletes := func(c Command) bool {
 			return c.TerminateChild != nil && c.TerminateChild.Key == at ||
-				c.StopSupervisor != nil && c.StopSupervisor.Name == at.Supervisor.Sub(at.Child) ||
+				c.StopSupervisor != nil && c.StopSupervisor.Name == at.Supervisor.Sub(at.Child) && !g.keepsData(c.StopSupervisor) ||
 				c.Checkpoint != nil && c.Checkpoint.Forget && c.Checkpoint.Key == at
 		}
 		spec, c := findSpec(m, at), g.s.Child(at)
@@ -189,7 +190,7 @@ func (g *scenario) isPermanentPath(m *sup.Spec, k sup.Key, e Entry) bool {
 			return false
 		}
 		// The stop of its supervisor overwrites the reason of a child that is being terminated.
-		if c != nil && (c.Spec.Restart == sup.Temporary || c.Why == WhyTerminate || c.Final && g.terminating[at]) {
+		if c != nil && (c.Spec.Restart == sup.Temporary || c.Why == WhyTerminate && !c.KeepsData || c.Final && g.terminating[at]) {
 			return false
 		}
 	}
@@ -207,12 +208,19 @@ func (g *scenario) trackTerminations(e Entry) {
 			g.terminating[c.TerminateChild.Key] = true
 		} else if c.Checkpoint != nil && c.Checkpoint.Delete {
 			g.terminating[c.Checkpoint.Key] = true
-		} else if c.StopSupervisor != nil {
+		} else if c.StopSupervisor != nil && !g.keepsData(c.StopSupervisor) {
 			if k, nested := c.StopSupervisor.Name.Parent(); nested {
 				g.terminating[k] = true
 			}
 		}
 	}
+}
+
+// keepsData reports whether a stop must retain the checkpoints below a sub-supervisor.
+func (g *scenario) keepsData(c *StopSupervisor) bool {
+	k, nested := c.Name.Parent()
+	manifest := g.s.trees.Get(appName).manifest()
+	return c.KeepData && g.s.has(feature.RetainedKeys) && nested && manifest != nil && findSpec(manifest, k) != nil
 }
 
 func findSpec(m *sup.Spec, k sup.Key) *sup.ChildSpec {

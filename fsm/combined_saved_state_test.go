@@ -15,6 +15,12 @@ var _ = addFeature(combinedFeature{
 	actions: []action{
 		{3, (*scenario).saveNestedKey},
 		{2, (*scenario).stopAndStart},
+		{2, (*scenario).removeKeys},
+		{1, (*scenario).deleteRetainedKey},
+		onChild(1, (*Child).IsSupervisor, func(g *scenario, c *Child) *Command {
+			stop := &StopSupervisor{Name: c.Key.Supervisor.Sub(c.Key.Child), KeepData: g.s.has(feature.RetainedKeys)}
+			return g.request(Command{StopSupervisor: stop})
+		}),
 		onChild(3, placedChild, func(_ *scenario, c *Child) *Command {
 			return &Command{Report: &Report{Key: c.Key, Inc: c.Inc, Kind: ReportEnded, Reason: sup.ExitError, RolledBack: true}}
 		}),
@@ -73,23 +79,55 @@ func (g *scenario) stopAndStart() *Command {
 		Command{Rollback: &Rollback{Name: appName, Revision: t.Revisions[0].Number}}))
 }
 
-// savedStates returns the checkpoints of the app that have a state or an alarm.
-func savedStates(s *State) map[sup.Key]*Kept {
-	all := map[sup.Key]*Kept{}
+// removeKeys applies the manifest without the supervisor that saveNestedKey declares.
+func (g *scenario) removeKeys() *Command {
+	next := g.file.Clone()
+	next.Children = slices.DeleteFunc(next.Children, func(c sup.ChildSpec) bool { return c.ID == "keys" })
+	if len(next.Children) == len(g.file.Children) || len(next.WithDefaults().Validate()) > 0 {
+		return nil
+	}
+	g.file = next
+	return g.request(Command{ApplyManifest: &ApplyManifest{Spec: g.prepared(next)}})
+}
+
+// deleteRetainedKey terminates a retained key or its path, or deletes its checkpoint.
+func (g *scenario) deleteRetainedKey() *Command {
+	t := g.s.trees.Get(appName)
+	if t == nil || t.removed.Len() == 0 {
+		return nil
+	}
+	k := oneOf(g, slices.Collect(t.removed.keys())...).Key
+	if g.oneIn(3) {
+		return &Command{Checkpoint: &Checkpoint{Key: k, Forget: true}}
+	}
+	path, _ := k.Supervisor.Parent()
+	return g.request(Command{TerminateChild: &TerminateChild{Key: oneOf(g, k, path)}})
+}
+
+// savedStates returns the checkpoints of the app that have a state or an alarm. A path has several if keys
+// of other behaviors are retained there.
+func savedStates(s *State) map[sup.Key][]*Kept {
+	all, t := map[sup.Key][]*Kept{}, cmp.Or(s.trees.Get(appName), &tree{})
+	add := func(k sup.Key, kept *Kept) {
+		if within(k.Supervisor, appName) && kept != nil && (!kept.NoState || kept.Alarms != nil) {
+			all[k] = append(all[k], kept)
+		}
+	}
 	for k := range storedCheckpoints(s) {
 		kept, _ := s.Checkpoint(k)
-		if t := s.trees.Get(appName); t != nil {
-			kept = cmp.Or(t.shelved.Get(k), t.detached.Get(k), &detachedCheckpoint{Kept: kept}).Kept
-		}
-		if within(k.Supervisor, appName) && kept != nil && (!kept.NoState || kept.Alarms != nil) {
-			all[k] = kept
-		}
+		add(k, cmp.Or(t.shelved.Get(k), t.detached.Get(k), &detachedCheckpoint{Kept: kept}).Kept)
+	}
+	for d := range t.removed.keys() {
+		add(d.Key, d.Kept)
 	}
 	return all
 }
 
-// lostBeforeFormat7 is the coverage mark of a key that an earlier format has deleted.
-const lostBeforeFormat7 = "a key lost its state"
+// These coverage marks record that an earlier format has deleted a key.
+const (
+	lostBeforeFormat7 = "a key lost its state"
+	lostInFormat7     = "a key lost its state with its supervisor"
+)
 
 // savedStateSurvives checks that a checkpoint or an alarm changes only through a write, or for a reason
 // in docs/reference/saved-state.md. It also checks that keys with state return. checkpointsSurvive is
@@ -99,33 +137,72 @@ func savedStateSurvives(g *scenario, e Entry) func(Applied) {
 	if t == nil {
 		return nil
 	}
-	protected, since := savedStates(g.s), g.s.history.newest
+	protected, since, omitted := savedStates(g.s), g.s.history.newest, keySet{}
 	for k := range protected {
 		if g.mayBeDeleted(t, k, e) {
 			delete(protected, k)
 		}
+		omitted[k] = g.isOmitted(t, k, e)
 	}
+	enforced, retainsKeys := feature.SavedState.In(g.firstVersion), g.s.has(feature.RetainedKeys)
 	return func(Applied) {
-		enforced, after := feature.SavedState.In(g.firstVersion), savedStates(g.s)
+		after := savedStates(g.s)
 		for k, was := range protected {
-			if is := after[k]; is != nil && bytes.Equal(is.State, was.State) && bytes.Equal(is.Alarms.Bytes(), was.Alarms.Bytes()) {
+			if !slices.ContainsFunc(was, func(kept *Kept) bool { return !containsState(after[k], kept) }) {
 				continue
 			}
 			events, _, _ := g.s.Events(since, 1000)
-			switch {
-			case slices.ContainsFunc(events, func(e sup.Event) bool { return e.Type == sup.EventCheckpointsEvicted }):
-				// The limit was reached (live-change.md, Retention limit).
-			case enforced: // earlier formats delete more (saved-state.md, Before the cluster is upgraded)
+			evicted := slices.ContainsFunc(events, func(e sup.Event) bool { return e.Type == sup.EventCheckpointsEvicted })
+			switch keyed := isKey(&Child{Key: k}); {
+			case !keyed && (evicted || omitted[k]):
+				// The limit was reached (live-change.md, Retention limit), or an apply omits the child (saved-state.md).
+			case !enforced: // earlier formats delete more (saved-state.md, Before the cluster is upgraded)
+				g.cover(lostBeforeFormat7, keyed)
+			case !retainsKeys && (evicted || omitted[k]): // so does format 7
+				g.cover(lostInFormat7, true)
+			default:
 				g.Fatalf("%s lost its saved state", k)
-			case g.covered != nil && isKey(&Child{Key: k}):
-				g.covered[lostBeforeFormat7] = true
 			}
 		}
-		for k := range after {
-			rec, now := g.s.Supervisor(k.Supervisor), g.s.trees.Get(appName)
-			if enforced && isKey(&Child{Key: k}) && rec != nil && rec.simple() && rec.Status == sup.StatusRunning && now.detached.Get(k) != nil {
-				g.Fatalf("%s has not returned", k)
-			}
+		if enforced {
+			g.checkKeysHaveReturned()
+		}
+	}
+}
+
+func containsState(all []*Kept, want *Kept) bool {
+	return slices.ContainsFunc(all, func(is *Kept) bool {
+		return bytes.Equal(is.State, want.State) && bytes.Equal(is.Alarms.Bytes(), want.Alarms.Bytes())
+	})
+}
+
+func (g *scenario) cover(mark string, reached bool) {
+	if g.covered != nil && reached {
+		g.covered[mark] = true
+	}
+}
+
+// checkKeysHaveReturned checks that no key waits for a template that is running.
+func (g *scenario) checkKeysHaveReturned() {
+	t := cmp.Or(g.s.trees.Get(appName), &tree{})
+	template := func(n sup.Name) *sup.ChildSpec {
+		if rec := g.s.Supervisor(n); rec != nil && rec.Status == sup.StatusRunning {
+			return rec.Spec.ChildTemplate
+		}
+		return nil
+	}
+	for d := range t.detached.All() {
+		if isKey(&Child{Key: d.Key}) && d.Kept != nil && (!d.Kept.NoState || d.Kept.Alarms != nil) && template(d.Key.Supervisor) != nil {
+			g.Fatalf("%s has not returned", d.Key)
+		}
+	}
+	// A Start that is under way or being undone leaves retained keys alone (saved-state.md).
+	if t.Stopped != nil && !t.continues() {
+		return
+	}
+	for d := range t.removed.keys() {
+		if spec := template(d.Key.Supervisor); spec != nil && spec.Behavior == d.Record.Spec.Behavior {
+			g.Fatalf("the retained key %s has not returned", d.Key)
 		}
 	}
 }
@@ -137,13 +214,16 @@ func (g *scenario) mayBeDeleted(t *tree, k sup.Key, e Entry) bool {
 		return c.Checkpoint != nil && c.Checkpoint.Key == k || c.PurgeSupervisor != nil || c.StartSupervisor != nil && !c.StartSupervisor.KeepData
 	}
 	unfinished := rec.starting() || rec.stopping() && rec.Op.Problem != nil
-	if slices.ContainsFunc(e.Commands, writesOrResets) || unfinished && !t.Resuming && !t.Keeping && !t.Applying {
-		return true // a write (S60), a purge (S37) or a Start (saved-state.md, What survives what)
+	if slices.ContainsFunc(e.Commands, writesOrResets) || unfinished && !t.continues() {
+		return true // a write (S60), a purge (S37) or a Start (saved-state.md, What deletes state)
 	}
 	keyed, applied := isKey(&Child{Key: k}), g.appliedManifests(t, e)
 	for _, m := range applied {
-		if !hasLastingPlace(m, k) || !keyed && (t.Completed || len(e.Commands) > 1 && rec.Spec.AutoShutdown.Stops(false)) {
-			return true // the apply omits it, or follows an auto-shutdown (saved-state.md, What survives what)
+		if !keyed && (t.Completed || len(e.Commands) > 1 && rec.Spec.AutoShutdown.Stops(false)) {
+			return true // the apply follows an auto-shutdown (saved-state.md, What deletes state)
+		}
+		if slices.ContainsFunc(specsOnPath(m, k), func(c *sup.ChildSpec) bool { return c != nil && c.Restart == sup.Temporary }) {
+			return true // the apply makes it temporary, so it is removed when it exits (S3)
 		}
 	}
 	for at, nested := k, true; nested; at, nested = at.Supervisor.Parent() {
@@ -151,13 +231,27 @@ func (g *scenario) mayBeDeleted(t *tree, k sup.Key, e Entry) bool {
 		switch {
 		case g.terminating[at], c != nil && g.mayEndForGood(c, e):
 			return true // it or a sub-supervisor above it is removed (S32)
-		case c == nil && slices.ContainsFunc(e.Commands, func(c Command) bool { return c.StartChild != nil }):
-			return true // its first start may fail at once, which leaves nothing behind (S31)
+		case g.mayFailFirstStart(c, e) && (at == k || !keyed || !g.s.has(feature.RetainedKeys)):
+			return true // a failed first start leaves nothing behind but the keys below it (S31)
+		case c == nil && slices.ContainsFunc(e.Commands, func(c Command) bool { return addsTemporary(c.StartChild) }):
+			return true // the key may return to a temporary supervisor or template, and exit at once (S3)
 		case !keyed && at.Supervisor != appName && (t.manifest() == nil || findSpec(t.manifest(), at) == nil):
-			return true // a sub-supervisor starts again without it (saved-state.md, What survives what)
+			return true // a sub-supervisor starts again without it (saved-state.md, Returning children)
 		}
 	}
 	return false
+}
+
+func addsTemporary(c *StartChild) bool {
+	return c != nil && c.Spec != nil && c.Spec.Restart == sup.Temporary
+}
+
+// isOmitted reports whether an apply that may end in e has no place for k.
+func (g *scenario) isOmitted(t *tree, k sup.Key, e Entry) bool {
+	return slices.ContainsFunc(g.appliedManifests(t, e), func(m *sup.Spec) bool {
+		specs := specsOnPath(m, k) // a per-node member is removed with its node (placement.md, Run a child on every node)
+		return slices.Contains(specs, nil) || specs[0].PerNode || specs[0].Supervisor != nil
+	})
 }
 
 // appliedManifests returns the manifests whose apply may end in e.
@@ -179,19 +273,27 @@ func (g *scenario) appliedManifests(t *tree, e Entry) (all []*sup.Spec) {
 	return all
 }
 
-// hasLastingPlace reports whether m declares the worker k or its template, and nothing above it is
-// temporary (S3) or removed with its node (placement.md, Run a child on every node).
-func hasLastingPlace(m *sup.Spec, k sup.Key) bool {
+// specsOnPath returns the spec or template that m has for k and for each of its ancestors, or nil for each
+// that it lacks.
+func specsOnPath(m *sup.Spec, k sup.Key) (specs []*sup.ChildSpec) {
 	for at, nested := k, true; nested; at, nested = at.Supervisor.Parent() {
 		spec := findSpec(m, at)
 		if parent := nestedSpec(m, at.Supervisor); parent != nil && (isKey(&Child{Key: at}) || at.Child.IsGenerated()) {
 			spec = parent.ChildTemplate
 		}
-		if spec == nil || spec.PerNode || spec.Restart == sup.Temporary || at == k && spec.Supervisor != nil {
-			return false
-		}
+		specs = append(specs, spec)
 	}
-	return true
+	return specs
+}
+
+// mayFailFirstStart reports whether the first start of c may fail in e. A missing child may be added and
+// fail at once.
+func (g *scenario) mayFailFirstStart(c *Child, e Entry) bool {
+	if c == nil {
+		return slices.ContainsFunc(e.Commands, func(c Command) bool { return c.StartChild != nil })
+	}
+	rec := g.s.Supervisor(c.Key.Supervisor)
+	return !c.Started() && !c.Recovering && !rec.starting() && !rec.stopping()
 }
 
 // mayEndForGood reports whether c may be removed, and its checkpoint with it.
@@ -201,7 +303,7 @@ func (g *scenario) mayEndForGood(c *Child, e Entry) bool {
 		return cmd.Report != nil && cmd.Report.Key == c.Key && cmd.Report.Reason != sup.ExitError
 	})
 	switch {
-	case c.Why == WhyTerminate:
+	case c.Why == WhyTerminate && !c.KeepsData:
 		return true // it is being terminated (S32)
 	case c.Spec.Restart == sup.Temporary:
 		return true // it is removed when it exits (S3)
@@ -209,8 +311,6 @@ func (g *scenario) mayEndForGood(c *Child, e Entry) bool {
 		return true // it is removed with its node (placement.md, Run a child on every node)
 	case rec.stopping():
 		return false
-	case !c.Started() && !c.Recovering && !rec.starting():
-		return true // a failed first start leaves nothing behind (S31)
 	}
 	return rec.simple() && c.Spec.Restart == sup.Transient && exits // it will not restart (S34)
 }
@@ -218,9 +318,9 @@ func (g *scenario) mayEndForGood(c *Child, e Entry) bool {
 // Apply reproduces the behavior of earlier releases for their formats, so the invariant must object.
 func TestInvariantFindsLostKeysOfEarlierFormats(t *testing.T) {
 	covered := coverage{}
-	for seed := uint64(1); !covered[lostBeforeFormat7]; seed++ {
-		if seed > 400 {
-			t.Fatal("no scenario has lost a key")
+	for seed := uint64(1); !covered[lostBeforeFormat7] || !covered[lostInFormat7]; seed++ {
+		if seed > 1000 {
+			t.Fatalf("a key was lost before format 7: %t; in format 7: %t", covered[lostBeforeFormat7], covered[lostInFormat7])
 		}
 		checkScenario(t, seed, covered)
 	}

@@ -29,6 +29,9 @@ func (tx *txn) migrate(from int) {
 	if !feature.SavedState.In(from) && tx.has(feature.SavedState) {
 		tx.migrateSavedState()
 	}
+	if !feature.RetainedKeys.In(from) && tx.has(feature.RetainedKeys) {
+		tx.migrateRetainedKeys()
+	}
 	if !feature.VolumeDefaults.In(from) && tx.has(feature.VolumeDefaults) {
 		for sv := range tx.supervisors.All() {
 			for c := range sv.children.All() {
@@ -61,6 +64,22 @@ func (tx *txn) migrateSavedState() {
 			tx.editOp(sv).Returning = t.legacyReturning()
 		}
 		t.Completed = sv.record.Reason == sup.ReasonShutdown && sv.record.Spec.AutoShutdown.Stops(false)
+	}
+}
+
+// migrateRetainedKeys protects the keys that an eviction, or the end of an apply, would have deleted.
+func (tx *txn) migrateRetainedKeys() {
+	for t := range tx.trees.All() {
+		tx.editTree(t.Name)
+		tx.retainKeys(t, func(d *detachedCheckpoint) bool { return d.Orphan })
+		if t.Applying {
+			for _, d := range t.shelved.takeIf((*detachedCheckpoint).isKey) {
+				t.removed.put(d)
+			}
+		}
+		if tx.Supervisor(t.Name).Status == sup.StatusStopped {
+			tx.exemptKeys(t)
+		}
 	}
 }
 

@@ -43,13 +43,13 @@ func (s *State) crashText(x *sup.Crash) string {
 	return text
 }
 
-// bareExit is sup.BareExit as every release that reads the state's version computes it. Earlier
+// bareExit is sup.Exit.Bare as every release that reads the state's version computes it. Earlier
 // releases do not recognize the current hints.
 func (s *State) bareExit(detail string) string {
 	if !s.has(feature.PlainWording) && (detail == sup.HintDaemonized || strings.HasPrefix(detail, sup.HintExitedImmediately)) {
 		return ""
 	}
-	return sup.BareExit(detail)
+	return sup.Exit{Detail: detail}.Bare()
 }
 
 // legacyTexts pairs reworded messages with their wording in state versions 1 and 2, which must

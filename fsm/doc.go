@@ -59,6 +59,11 @@
 // Starting or losing many children is spread over several entries (apply_continuation.go), so a slot may
 // briefly belong to an expired session. Large manifests are uploaded in parts (apply_stage.go).
 //
+// # Saved state
+//
+// A checkpoint is part of its child's record, and is detached while there is none (edit_checkpoints.go).
+// The keys of a removed supervisor wait in a third place, which only a request empties (edit_removed_keys.go).
+//
 // # Rollouts
 //
 // Applies and rolling restarts give each affected child a [Step] (rollout.go). Together with moves,

@@ -285,7 +285,9 @@ func (tx *txn) drop(sv *supervisor, c *Child, p *sup.Problem) {
 		sv.subs--
 	}
 	tx.detachCheckpoint(sv, c)
-	if c.Final || c.Undeclared && !tx.detachRecord(sv, c) {
+	if c.KeepsData {
+		tx.retainKeysBelow(c)
+	} else if c.Final || c.Undeclared && !tx.detachRecord(sv, c) {
 		tx.deleteCheckpoints(c)
 	}
 	sv.kept -= c.Kept.size()

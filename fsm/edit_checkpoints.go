@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -118,14 +120,17 @@ func (s *State) expectedInSubtrees(t *tree) keySet {
 }
 
 // orphanUnexpected keeps the checkpoints of children that a failed operation left out, as evictable.
+// Keys are retained instead.
 func (tx *txn) orphanUnexpected(t *tree) {
 	if t.detached.Len() == 0 {
 		return
 	}
 	expected := tx.expectedInSubtrees(t)
+	unexpected := func(d *detachedCheckpoint) bool { return !expected[d.Key] || tx.Child(d.Key) != nil }
+	tx.retainKeys(t, unexpected)
 	for _, d := range t.detached.Copy() {
 		next := *d
-		next.Orphan = !expected[d.Key] || tx.Child(d.Key) != nil
+		next.Orphan = unexpected(d)
 		if next.Orphan {
 			t.Failed = tx.index
 		}
@@ -136,8 +141,11 @@ func (tx *txn) orphanUnexpected(t *tree) {
 }
 
 // startChildFailed handles the checkpoints of a dropped child whose first start failed. They are
-// deleted unless the child had inherited them from a failed apply.
+// deleted unless the child had inherited them from a failed apply. The keys below it are retained.
 func (tx *txn) startChildFailed(sv *supervisor, c *Child) {
+	if !sv.record.applying() {
+		tx.retainKeysBelow(c)
+	}
 	switch t := tx.editTree(topLevel(c.Key.Supervisor)); {
 	case t == nil || t.detached.Len() == 0 || sv.record.applying():
 	case len(t.Revisions) == 0 || !declares(t.Name, t.manifest().Children, c.Key):
@@ -148,13 +156,13 @@ func (tx *txn) startChildFailed(sv *supervisor, c *Child) {
 }
 
 // Checkpoint returns the checkpoint of a child, or nil if it has none. The child's supervisor may be
-// stopped or restarting.
+// stopped, restarting or removed.
 func (s *State) Checkpoint(k sup.Key) (*Kept, *sup.Problem) {
 	if c := s.Child(k); c != nil {
 		return c.Kept, nil
 	}
 	if t := s.trees.Get(topLevel(k.Supervisor)); t != nil {
-		if d := t.detached.Get(k); d != nil {
+		if d := cmp.Or(t.detached.Get(k), t.removed.find(k)); d != nil {
 			return d.Kept, nil
 		}
 		for _, c := range t.retained {
@@ -178,6 +186,7 @@ func (tx *txn) forgetDetached(k *Checkpoint) Result {
 	t := tx.editTree(topLevel(k.Key.Supervisor))
 	t.detached.forget(k.Key)
 	t.shelved.forget(k.Key)
+	t.removed.deleteKey(k.Key)
 	return Result{Status: OK}
 }
 

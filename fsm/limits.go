@@ -8,11 +8,11 @@ const (
 	MaxEnded        = 100       // removed children per supervisor whose last exit is kept
 	MaxReason       = 1024      // bytes of the reason of a stop
 	MaxNodes        = 10_000    // members ever seen
-	MaxSupervisors  = 100_000   // supervisors that are not stopped
+	MaxSupervisors  = 100_000   // supervisors that are not stopped, or whose keys have state
 	MaxChildren     = 1_000_000 // children of one supervisor
 	MaxChanges      = 50_000    // children that one change of a manifest concerns
 	MaxQueue        = 1_000     // requests that wait for one supervisor's operation
-	MaxStopped      = 1_000     // stopped supervisors kept readable (S37)
+	MaxStopped      = 1_000     // other stopped supervisors kept readable (S37)
 	MaxRevisions    = 10        // manifests in the history of a supervisor
 	MaxKeys         = 1_000_000 // requests whose outcome is kept (S36)
 	MaxPending      = 100_000   // requests that wait for their outcome

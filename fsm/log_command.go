@@ -360,6 +360,8 @@ type StopSupervisor struct {
 	Name   sup.Name `cbor:"1,keyasint"`
 	Reason string   `cbor:"2,keyasint,omitempty"` // default "shutdown"
 	Now    bool     `json:"now" cbor:"3,keyasint,omitempty" since:"2"`
+	// KeepData retains the checkpoints below a sub-supervisor that a manifest declares.
+	KeepData bool `json:"keep_data" cbor:"990,keyasint,omitempty" since:"8,optional"`
 }
 
 // StartChild adds a child (S31): Spec for a static strategy, Args for simple_one_for_one (S34).
@@ -482,6 +484,8 @@ type Outcome struct {
 	// A purge counts the durable messages that it deleted, and those that still wait for the purged name.
 	DeletedMessages int `cbor:"840,keyasint,omitempty" since:"7,optional"`
 	WaitingMessages int `cbor:"841,keyasint,omitempty" since:"7,optional"`
+	// Warnings name the removed supervisors whose keys the request has retained. The leader adds them to its reply.
+	Warnings []string `cbor:"990,keyasint,omitempty" since:"8,optional"`
 }
 
 // Kill is a child that was killed because a graceful stop did not end it.

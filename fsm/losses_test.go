@@ -17,8 +17,6 @@ import (
 const (
 	asked   = "the request says so: "
 	limited = "a stated limit: "
-	// unasked marks a known fault, whose row is yet to be corrected.
-	unasked = "UNASKED"
 )
 
 // TestEveryLossHasAReason runs each of the operations against a fresh copy of a cluster that holds
@@ -44,7 +42,7 @@ func TestEveryLossHasAReason(t *testing.T) {
 		if op.reason != "" {
 			fmt.Fprintf(&table, "    (%s)\n", op.reason)
 		}
-		hasReason := strings.HasPrefix(op.reason, asked) || strings.HasPrefix(op.reason, limited) || op.reason == unasked
+		hasReason := strings.HasPrefix(op.reason, asked) || strings.HasPrefix(op.reason, limited)
 		if hasReason != (len(losses) > 0) {
 			t.Errorf("%s: the losses %q do not match the reason %q", op.name, losses, op.reason)
 		}
@@ -182,6 +180,11 @@ func (e *estate) losses() (lines []string) {
 	e.work = nil
 	e.react()
 	remaining := storedCheckpoints(e.s)
+	for t := range e.s.trees.All() {
+		for d := range t.removed.keys() {
+			remaining[d.Key] = true
+		}
+	}
 	for k := range maps.Keys(e.saved) {
 		if !remaining[k] {
 			deleted = append(deleted, k.String())

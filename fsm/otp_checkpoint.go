@@ -58,7 +58,7 @@ func (tx *txn) deleteActor(sv *supervisor, k *Checkpoint) Result {
 	if !sv.record.simple() {
 		return refused(needsStrategy(sv.record, "only the children of simple_one_for_one can delete themselves"))
 	}
-	if res := tx.terminateChild("", &TerminateChild{Key: k.Key}); res.Status == Refused {
+	if res := tx.terminate("", &TerminateChild{Key: k.Key}, false); res.Status == Refused {
 		return res
 	}
 	tx.exchangeMessages(sv, k)

@@ -78,7 +78,7 @@ func (tx *txn) startChild(sv *supervisor, key string, c *StartChild) Result {
 		return refused(p)
 	}
 	if sub := c.Spec.Supervisor; sub != nil {
-		if tx.running+sub.Supervisors() > MaxSupervisors {
+		if tx.countSupervisors("")+sub.Supervisors() > MaxSupervisors {
 			return refused(tx.quota(rec.Name, c.Spec.ID, "supervisors", MaxSupervisors))
 		}
 		if p := tx.maySub(rec.Name, c.Spec); p != nil {
@@ -138,9 +138,24 @@ func (tx *txn) restartChild(sv *supervisor, key string, ask *RestartChild) Resul
 	return Result{Status: Pending}
 }
 
-// terminateChild stops and removes a child (S32). It interrupts any operation except the
-// supervisor's stop.
+// terminateChild stops and removes a child, and deletes all state at its path (S32). If state is retained
+// there, the request succeeds even without a child.
 func (tx *txn) terminateChild(key string, c *TerminateChild) Result {
+	res := tx.terminate(key, c, false)
+	if res.Status != Refused {
+		tx.deleteRetained(c.Key)
+		return res
+	}
+	absent := tx.Child(c.Key) == nil && res.Problem.Code != sup.CodeBusy
+	if absent && tx.deleteRetained(c.Key) {
+		return done(c.Key.Supervisor, c.Key.Child)
+	}
+	return res
+}
+
+// terminate stops and removes a child. It interrupts any operation except the supervisor's stop. keepData
+// retains the checkpoints below the child, unless another request is deleting them.
+func (tx *txn) terminate(key string, c *TerminateChild, keepData bool) Result {
 	sv, p := tx.liveSupervisor(c.Key.Supervisor)
 	if p != nil {
 		return refused(p)
@@ -154,7 +169,12 @@ func (tx *txn) terminateChild(key string, c *TerminateChild) Result {
 		return refused(conflict(c.Key, "cannot terminate %s, a member of the per-node set %q; stop it, or remove the set from the manifest", c.Key, set))
 	}
 	tx.markEdited(c.Key.Supervisor)
+	keepData = keepData && (child.KeepsData || child.Why != WhyTerminate)
 	child = tx.leaveRollout(sv, child)
+	if child.KeepsData != keepData {
+		child = tx.editChild(sv, child)
+		child.KeepsData = keepData
+	}
 	if child.Phase != Unplaced {
 		tx.stopSlot(sv, child, WhyTerminate)
 		if c.Now {
@@ -187,7 +207,9 @@ func (tx *txn) finishChild(sv *supervisor, c *Child, p *sup.Problem) {
 func (tx *txn) remove(sv *supervisor, c *Child, p *sup.Problem) {
 	first := !c.Started()
 	tx.drop(sv, c, p)
-	tx.deleteCheckpoints(c)
+	if !c.KeepsData {
+		tx.deleteCheckpoints(c)
+	}
 	if n := sv.record.Name; c.Spec.PerNode {
 		tx.markUnsynced(sv) // its node may match again
 	} else if n == topLevel(n) && !sv.record.simple() {

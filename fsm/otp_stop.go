@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -19,7 +20,7 @@ func (tx *txn) stopSupervisor(key string, c *StopSupervisor) Result {
 	reason := cmp.Or(truncate(c.Reason, MaxReason), sup.ReasonShutdown)
 	if k, sub := c.Name.Parent(); sub && rec.Status != sup.StatusStopped {
 		byItself := rec.stopping()
-		res := tx.terminateChild(key, &TerminateChild{Key: k, Now: c.Now})
+		res := tx.terminateSub(key, &TerminateChild{Key: k, Now: c.Now}, c.KeepData)
 		if !byItself && sv.record.stopping() {
 			tx.edit(sv).Reason = reason
 		}
@@ -39,6 +40,22 @@ func (tx *txn) stopSupervisor(key string, c *StopSupervisor) Result {
 		tx.killChildren(sv)
 	}
 	return Result{Status: Pending}
+}
+
+// terminateSub terminates a sub-supervisor that is not stopped. keepData applies only if it is declared,
+// because nothing else would bring it back.
+func (tx *txn) terminateSub(key string, c *TerminateChild, keepData bool) Result {
+	if keepData && tx.has(feature.RetainedKeys) && tx.isDeclared(c.Key) {
+		return tx.terminate(key, c, true)
+	}
+	return tx.terminateChild(key, c)
+}
+
+// isDeclared reports whether the child k came from a manifest, a failed apply or a scale.
+func (s *State) isDeclared(k sup.Key) bool {
+	t := s.trees.Get(topLevel(k.Supervisor))
+	attempted := k.Supervisor == t.Name && t.attempted(k.Child)
+	return attempted || s.Child(k).Spec.ReplicaOf != "" || s.declaredBy(t, s.supervisors.Get(k.Supervisor))(k)
 }
 
 // stop begins the stop of a supervisor that starts or runs; a start in progress fails with it.

@@ -19,6 +19,7 @@ func (tx *txn) startSub(sv *supervisor, c *Child) {
 		sel := sv.record.selector()
 		spec.Selector = &sel
 	}
+	tx.returnKeys(name, &spec)
 	tx.beginStart(tx.planNested(name, &spec), &Supervisor{Name: name, Home: sv.record.Home, Op: &Op{}})
 }
 

@@ -22,6 +22,8 @@ type tree struct {
 	// shelved are the checkpoints that the start in progress does not inherit. They are deleted if
 	// it succeeds and restored otherwise.
 	shelved checkpointSet
+	// removed are the keys that wait for their supervisor to be added again (edit_removed_keys.go).
+	removed removedKeys
 	counted int64 // this tree's share of State.evictable
 }
 
@@ -45,6 +47,8 @@ type treeHeader struct {
 	LegacyDefaults []sup.Key `cbor:"830,keyasint,omitempty" since:"7"`
 	Applying       bool      `cbor:"840,keyasint,omitempty" since:"7"` // the start in progress is an apply
 	Completed      bool      `cbor:"841,keyasint,omitempty" since:"7"` // the last stop was an auto-shutdown
+	// HasKeys is set while the tree is stopped and has a key with state, which exempts it from eviction.
+	HasKeys bool `cbor:"990,keyasint,omitempty" since:"8"`
 }
 
 // attempted reports whether Attempted has id.
@@ -72,6 +76,14 @@ type detachedCheckpoint struct {
 	Orphan bool `cbor:"3,keyasint,omitempty"`
 	// Record is set for a dynamic child that returns with its sub-supervisor. Kept may then be nil.
 	Record *Child `cbor:"840,keyasint,omitempty" since:"7"`
+}
+
+// isKey reports whether d is a key of a sub-supervisor.
+func (d *detachedCheckpoint) isKey() bool { return d.Record != nil && !d.Record.IsSupervisor() }
+
+// isBelow reports whether d is a descendant of the child k.
+func (d *detachedCheckpoint) isBelow(k sup.Key) bool {
+	return within(d.Key.Supervisor, k.Supervisor.Sub(k.Child))
 }
 
 // checkpointSet holds detached checkpoints in a deterministic order. The zero value is empty.
@@ -251,10 +263,15 @@ func (t *tree) dynamicChildren(next *sup.Spec) []*Child {
 }
 
 // hasData reports whether a start from a manifest would delete anything without KeepData.
-func (t *tree) hasData() bool { return t.detached.Len() > 0 || len(t.dynamicChildren(&sup.Spec{})) > 0 }
+func (t *tree) hasData() bool {
+	return t.detached.Len() > 0 || t.removed.Len() > 0 || len(t.dynamicChildren(&sup.Spec{})) > 0
+}
+
+// continues reports whether the start in progress did not ask for a new supervisor.
+func (t *tree) continues() bool { return t.Resuming || t.Keeping || t.Applying }
 
 // inherits reports whether the start in progress continues with the retained checkpoints.
 func (t *tree) inherits() bool {
 	stoppedByCrashes := t.Stopped != nil && t.Stopped.Exceeded
-	return t.Resuming || t.Keeping || t.Applying || stoppedByCrashes
+	return t.continues() || stoppedByCrashes
 }

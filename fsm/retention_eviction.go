@@ -12,10 +12,10 @@ import (
 // RetainedBytes returns the size of the data that counts towards the retained_bytes setting.
 func (s *State) RetainedBytes() int64 { return s.evictable }
 
-// evictableBytes is all the data of a stopped tree, or the old revisions and orphans of a live one.
+// evictableBytes is all the data of a stopped tree, or the old revisions and orphans of one that is live or has keys.
 func (s *State) evictableBytes(t *tree) int64 {
 	n, revisions := t.detached.orphanBytes, t.oldRevisions()
-	if s.Supervisor(t.Name).Status == sup.StatusStopped {
+	if s.Supervisor(t.Name).Status == sup.StatusStopped && !t.HasKeys {
 		n, revisions = t.detached.bytes+t.retainedBytes, t.Revisions
 	}
 	for _, r := range revisions {
@@ -35,6 +35,10 @@ func (tx *txn) recount(t *tree) {
 func (tx *txn) enforceRetention() {
 	grew := false
 	for _, t := range tx.editedTrees {
+		if t.HasKeys && tx.trees.Get(t.Name) == t && !tx.holdsKeys(t) { // an operator has deleted the last key
+			t.HasKeys = false
+			tx.limitStopped()
+		}
 		before := t.counted
 		tx.recount(t)
 		grew = grew || t.counted > before
@@ -72,7 +76,7 @@ func (tx *txn) evictRevisions() {
 // evictStopped evicts, oldest first, the data of supervisors that were stopped deliberately or, if
 // exceeded is set, by their restart intensity. The newest of the latter always stays.
 func (tx *txn) evictStopped(exceeded bool) {
-	names := slices.DeleteFunc(slices.Clone(tx.stopped), func(n sup.Name) bool { return tx.stoppedByIntensity(n) != exceeded })
+	names := slices.DeleteFunc(tx.evictableStopped(), func(n sup.Name) bool { return tx.stoppedByIntensity(n) != exceeded })
 	if exceeded && len(names) > 0 {
 		names = names[:len(names)-1]
 	}
@@ -104,10 +108,10 @@ func (tx *txn) evictOrphans() {
 
 // limitStopped forgets a stopped supervisor beyond MaxStopped (S37): the oldest of the lowest priority.
 func (tx *txn) limitStopped() {
-	if len(tx.stopped) <= MaxStopped {
+	candidates := tx.evictableStopped()
+	if len(candidates) <= MaxStopped {
 		return
 	}
-	candidates := tx.stopped
 	if tx.has(feature.SavedState) { // a client may be about to read the newest
 		candidates = candidates[:len(candidates)-1]
 	}

@@ -55,6 +55,9 @@ func (s *State) possibleRecipients(top sup.Name) keySet {
 	for d := range t.detached.All() {
 		set[d.Key] = true
 	}
+	for d := range t.removed.keys() {
+		set[d.Key] = true
+	}
 	for sv := range s.supervisors.All() {
 		if sv.record.Status != sup.StatusStopped && topLevel(sv.record.Name) == top {
 			for held := range sv.specs(everySpec &^ endedSpecs) {

@@ -61,7 +61,7 @@ func TestWhichTemplateChildrenReturn(t *testing.T) {
 		{nested, "terminate app/keys/mail | restart app/keys", "saved alarm"},
 		{nested, "halt app/keys | finish | apply % b | finish | restart app/keys", stateful},
 		{nested, "apply app a keys{;x} strategy=rest_for_one", all},
-		{nested, "apply app a strategy=rest_for_one | finish | apply %", ""},
+		{nested, "apply app a strategy=rest_for_one | finish | apply %", stateful},
 		{nested, "terminate app/keys | finish | apply %", ""},
 		{nested, stop + "resume app", stateful},
 		{nested, stop + "start % keep_data=1", stateful},
@@ -257,7 +257,7 @@ func TestDryRunWarnsBeforeKeysAreRemoved(t *testing.T) {
 	p.want("the warnings without keys", warnings("renamed"), "")
 	p.fill("app/keys")
 	p.want("the warnings for the same ID", warnings("keys"), "")
-	if got := warnings("renamed"); !strings.Contains(got, "app/keys deletes the saved state") {
+	if got := warnings("renamed"); !strings.Contains(got, "app/keys are retained") {
 		t.Errorf("renaming the supervisor gives the warnings %q", got)
 	}
 }
@@ -267,14 +267,14 @@ func TestKeyThatSavesDuringAChangeOfStrategyKeepsItsState(t *testing.T) {
 	for script, want := range map[string]string{
 		changed:                          "alice",
 		"stop app | finish | " + changed: "alice",
-		"apply app a | finish":           "",
+		"apply app a | finish":           "alice",
 	} {
 		p := newPlayer(t, format.Version)
 		p.run("nodes n1 | start app keys{template;} | finish")
 		p.ask(Command{Activate: &Activate{Key: key("app/keys", "alice"), Create: true}})
 		p.run("finish | apply app keys{;x} | keep app/keys/alice 1 | finish | reboot")
 		p.want("children", p.ids("app/keys"), "x")
-		p.wantCheckpoints("app/keys/alice=1")
+		p.wantRetained("app/keys:exec:1")
 		p.run(script + " | apply app keys{template;} | finish")
 		p.want(script, p.ids("app/keys"), want)
 	}

@@ -103,7 +103,7 @@ func (s *State) planNested(n sup.Name, spec *sup.Spec) startPlan {
 		return plan
 	}
 	sv := newSupervisor(&Supervisor{Name: n, Spec: spec})
-	room := MaxSupervisors - s.running - spec.Supervisors()
+	room := MaxSupervisors - s.countSupervisors("") - spec.Supervisors()
 	for _, c := range t.nestedReturning(n, spec) {
 		child := returningSpec(sv, spec, c)
 		p := cmp.Or(s.mayReturn(sv.record, &child), s.checkSecrets(child.SecretNames()))

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
@@ -16,7 +17,11 @@ func (tx *txn) treeStarting(mode startMode, manifest sup.Spec, spec *sup.Spec) {
 	}
 	t.Pending, t.By = &manifest, tx.by
 	t.Keeping, t.Applying = mode == startKeep, mode == startApply
+	t.HasKeys = false
 	tx.markEdited(t.Name)
+	if mode != startNew {
+		tx.retainOmittedKeys(t, spec)
+	}
 	for _, d := range t.discardedBy(mode, spec) {
 		t.detached.take(d.Key)
 		t.shelved.put(d)
@@ -50,10 +55,10 @@ func (t *tree) discardedBy(mode startMode, spec *sup.Spec) (discarded []*detache
 // isKeyOf reports whether d is a key of a sub-supervisor that the manifest declares. That supervisor may have lost
 // its template, because a key can save its first state after checkNestedStrategies.
 func (d *detachedCheckpoint) isKeyOf(manifest *sup.Spec) bool {
-	return d.Record != nil && !d.Record.IsSupervisor() && nestedSpec(manifest, d.Key.Supervisor) != nil
+	return d.isKey() && nestedSpec(manifest, d.Key.Supervisor) != nil
 }
 
-// CheckpointWarnings reports the retained checkpoints and the keys that an apply of spec would delete.
+// CheckpointWarnings reports the checkpoints that an apply of spec would delete, and the keys that it would remove.
 func (s *State) CheckpointWarnings(spec *sup.Spec) []string {
 	t := s.trees.Get(spec.Name)
 	if t == nil {
@@ -73,12 +78,17 @@ func (s *State) CheckpointWarnings(spec *sup.Spec) []string {
 		plan, _ := s.planStart(t, startApply, spec) // admission reports the problem
 		mode, spec = startApply, &plan.spec
 	}
-	lost := len(t.discardedBy(mode, s.expanded(spec)))
-	if lost == 0 {
-		return nil
+	var warnings []string
+	lost := t.discardedBy(mode, s.expanded(spec))
+	if s.has(feature.RetainedKeys) {
+		lost = slices.DeleteFunc(lost, func(d *detachedCheckpoint) bool { return d.Record != nil })
+		warnings = s.removedKeyWarnings(spec.Name, t.retainedSpec().Children, spec.Children)
 	}
-	return []string{fmt.Sprintf("starting the stopped supervisor %s from a manifest deletes %d of its checkpoints; "+
-		"`supnode sup resume %[1]s` keeps them", spec.Name, lost)}
+	if len(lost) > 0 {
+		warnings = append(warnings, fmt.Sprintf("starting the stopped supervisor %s from a manifest deletes %d of its checkpoints; "+
+			"`supnode sup resume %[1]s` keeps them", spec.Name, len(lost)))
+	}
+	return warnings
 }
 
 // removedKeyWarnings names the sub-supervisors in old that next omits although their keys have state.
@@ -97,7 +107,11 @@ func (s *State) removedKeyWarnings(n sup.Name, old, next []sup.ChildSpec) (warni
 		}
 		sub := n.Sub(c.ID)
 		children, remains := remaining[c.ID]
-		if !remains && s.hasKeysWithState(sub) {
+		switch template := c.Supervisor.ChildTemplate; {
+		case remains || template == nil || !s.hasKeysWithState(sub):
+		case s.has(feature.RetainedKeys):
+			warnings = append(warnings, templateID{sub, template.Behavior}.warning())
+		default:
 			warnings = append(warnings, fmt.Sprintf(
 				"removing the supervisor %s deletes the saved state of its keys, which a rollback does not restore", sub))
 		}
@@ -117,6 +131,9 @@ func (tx *txn) treeStarted(n sup.Name, failed, corrected bool) {
 		if failed && t.Applying && tx.Child(d.Key) == nil && t.detached.Get(d.Key) == nil {
 			t.detached.put(d)
 		}
+	}
+	if !t.continues() {
+		t.removed = removedKeys{}
 	}
 	t.Keeping = t.Keeping || failed
 	tx.finishManifest(t, !t.Resuming && !corrected)
@@ -177,6 +194,7 @@ func (tx *txn) treeStopped(rec *Supervisor, failedStart bool) {
 		return
 	case t.Stopped == nil:
 		t.Stopped = rec
+		tx.exemptKeys(t)
 		return
 	case !t.inherits():
 		t.detached = checkpointSet{}
@@ -190,6 +208,15 @@ func (tx *txn) treeStopped(rec *Supervisor, failedStart bool) {
 		previous.Stopped = tx.nextTicket()
 		tx.supervisors.Add(newSupervisor(&previous))
 		tx.stopped = append(tx.stopped, rec.Name)
+	}
+	tx.exemptKeys(t)
+}
+
+// exemptKeys exempts the keys of a stopped tree from eviction.
+func (tx *txn) exemptKeys(t *tree) {
+	if tx.has(feature.RetainedKeys) {
+		tx.retainOmittedKeys(t, new(t.retainedSpec()))
+		t.HasKeys = tx.holdsKeys(t)
 	}
 }
 

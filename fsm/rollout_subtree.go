@@ -46,7 +46,11 @@ func (s *State) subtreesToRoll(sv *supervisor, next *sup.Spec, changes []sup.Cha
 	subtrees := map[sup.ChildID]*sup.ChildSpec{}
 	for i := range next.Children {
 		spec := &next.Children[i]
-		if c := sv.children.Get(spec.ID); inside[spec.ID] && s.canRollInside(c) && c.Spec.Supervisor.Strategy == spec.Supervisor.Strategy {
+		c := sv.children.Get(spec.ID)
+		if !inside[spec.ID] || !s.canRollInside(c) || c.Spec.Supervisor.Strategy != spec.Supervisor.Strategy {
+			continue
+		}
+		if s.removedKeysOf(sv.record.Name.Sub(spec.ID), spec.Supervisor) == nil { // they return only in a start
 			subtrees[spec.ID] = spec
 		}
 	}

@@ -314,7 +314,7 @@ func (p *player) command(words []string) Command {
 	case "halt":
 		return request(Command{StopChild: &StopChild{Key: at(), Now: now}})
 	case "stop":
-		return request(Command{StopSupervisor: &StopSupervisor{Name: sup.Name(words[1]), Reason: strings.Join(words[2:], " "), Now: now}})
+		return request(Command{StopSupervisor: &StopSupervisor{Name: sup.Name(words[1]), Reason: strings.Join(words[2:], " "), Now: now, KeepData: opts["keep_data"] != ""}})
 	case "running":
 		return Command{Report: &Report{Key: at(), Inc: p.inc(at(), opts), Kind: ReportRunning}}
 	case "ended":

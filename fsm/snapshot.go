@@ -38,6 +38,7 @@ const (
 	frameRetained frameKind = 81
 	frameDetached frameKind = 82
 	frameShelved  frameKind = 83
+	frameRemoved  frameKind = 84 // since version 8
 
 	frameSecret frameKind = 210 // before frameEvents; since version 4
 
@@ -107,7 +108,7 @@ func (m *Image) specs(scope specScope) iter.Seq[heldSpec] {
 			w.supervisor(sv.record, slices.Values(sv.children))
 		}
 		for _, t := range m.trees {
-			w.tree(&t.header, t.retained, slices.Values(t.detached), slices.Values(t.shelved))
+			w.tree(&t.header, t.retained, slices.Values(t.detached), slices.Values(t.shelved), slices.Values(t.removed))
 		}
 	}
 }
@@ -267,9 +268,9 @@ func (p pausingWriter) Write(b []byte) (int, error) {
 // treeImage is a tree in a snapshot. Each child and checkpoint has its own frame, which bounds the
 // size of frames.
 type treeImage struct {
-	header            treeHeader
-	retained          []*Child
-	detached, shelved []*detachedCheckpoint
+	header                     treeHeader
+	retained                   []*Child
+	detached, shelved, removed []*detachedCheckpoint
 }
 
 func (t *treeImage) write(f *frameWriter) {
@@ -277,8 +278,9 @@ func (t *treeImage) write(f *frameWriter) {
 	writeFrames(f, frameRetained, t.retained)
 	writeFrames(f, frameDetached, t.detached)
 	writeFrames(f, frameShelved, t.shelved)
+	writeFrames(f, frameRemoved, t.removed)
 }
 
 func (t *tree) capture() treeImage {
-	return treeImage{t.treeHeader, t.retained, t.detached.Copy(), t.shelved.Copy()}
+	return treeImage{t.treeHeader, t.retained, t.detached.Copy(), t.shelved.Copy(), slices.Collect(t.removed.keys())}
 }

@@ -151,7 +151,7 @@ func (b *builder) add(frame decodedFrame) error {
 			return fmt.Errorf("request %q is staged twice", g.Key)
 		}
 		tx.staged.Add(g)
-	case frameTree, frameRetained, frameDetached, frameShelved:
+	case frameTree, frameRetained, frameDetached, frameShelved, frameRemoved:
 		return b.addToTree(kind, body)
 	case frameSecret:
 		secret := new(Secret)
@@ -368,6 +368,15 @@ func (b *builder) addToTree(kind frameKind, body []byte) (err error) {
 		if err = decMode.Unmarshal(body, c); err == nil {
 			t.retain(c)
 		}
+	case frameRemoved:
+		d := new(detachedCheckpoint)
+		if err = decMode.Unmarshal(body, d); err != nil {
+			return err
+		}
+		if d.Record == nil || d.Record.Spec == nil {
+			return fmt.Errorf("retained key %s has no spec", d.Key)
+		}
+		t.removed.put(d)
 	default:
 		set, d := &t.detached, new(detachedCheckpoint)
 		if kind == frameShelved {

@@ -118,6 +118,9 @@ func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, drop
 			t.detached.put(d)
 		}
 	}
+	for d := range old.removed.keys() {
+		t.removed.put(d)
+	}
 	spec, declared := t.retainedSpec(), keySet{}
 	declared.add(t.Name, &spec)
 	for _, c := range descendants {
@@ -152,6 +155,7 @@ func (tx *txn) adopt(t *tree, resume bool) *sup.Problem {
 	tx.stopped = append(tx.stopped, t.Name)
 	tx.trees.Add(t)
 	tx.markEdited(t.Name)
+	tx.exemptKeys(t)
 	tx.recount(t)
 	if !resume {
 		return nil

@@ -41,7 +41,7 @@ func (s *State) mayStart(spec *sup.Spec, assumed ...string) *sup.Problem {
 
 // mayClaim checks that the quota, names, secrets, ports and routes that a new supervisor needs are available.
 func (s *State) mayClaim(spec *sup.Spec, assumed ...string) *sup.Problem {
-	if s.running+spec.Supervisors() > MaxSupervisors {
+	if s.countSupervisors(spec.Name)+spec.Supervisors() > MaxSupervisors {
 		return s.quota(spec.Name, "", "supervisors", MaxSupervisors)
 	}
 	if p := s.mayName(spec.Name, spec.Children, ""); p != nil {
@@ -68,7 +68,7 @@ func (s *State) mayApply(sv *supervisor, spec *sup.Spec, assumed ...string) *sup
 		return s.supervisorStopped(rec)
 	case rec.Spec.Strategy != spec.Strategy:
 		return s.strategyChanged(rec, spec.Strategy)
-	case s.running-had+spec.Supervisors() > MaxSupervisors:
+	case s.countSupervisors("")-had+spec.Supervisors() > MaxSupervisors:
 		return s.quota(rec.Name, "", "supervisors", MaxSupervisors)
 	}
 	if p := s.mayName(rec.Name, spec.Children, rec.Name); p != nil {

@@ -67,6 +67,10 @@ func (s *State) detachedRecord(sv *supervisor, c *Child) *Child {
 	if sv.record.simple() {
 		record.Own = len(sv.ownArgs(c)) + 1 // the template may change before it returns
 	}
+	if template := sv.record.Spec.ChildTemplate; sv.record.simple() && record.Spec.Behavior != template.Behavior && s.has(feature.RetainedKeys) {
+		record.Spec = new(*record.Spec)
+		record.Spec.Behavior = template.Behavior // see templateID; a passive key may have an earlier one
+	}
 	return record
 }
 
@@ -93,6 +97,17 @@ func (t *tree) nestedReturning(n sup.Name, spec *sup.Spec) (fitting []*Child) {
 		}
 	}
 	return fitting
+}
+
+// ReturningSubtree returns the spec with which the added sub-supervisor k returns when its parent starts
+// again, or nil.
+func (s *State) ReturningSubtree(k sup.Key) *sup.Spec {
+	if t := s.trees.Get(topLevel(k.Supervisor)); t != nil {
+		if c := t.detached.records[k.Supervisor][k.Child]; c != nil {
+			return c.Spec.Supervisor
+		}
+	}
+	return nil
 }
 
 // takenIDs returns the IDs of the children and replica sets of a manifest.
@@ -180,8 +195,11 @@ func (s *State) checkNestedStrategies(n sup.Name, spec *sup.Spec) *sup.Problem {
 		}
 		sub := n.Sub(spec.Children[i].ID)
 		if s.hasKeysWithState(sub) {
-			return invalidField("strategy", "supervisor %q must remain simple_one_for_one, because its keys have saved state; "+
-				"to delete them, first apply a manifest without this supervisor", sub)
+			remedy := "to delete them, first apply a manifest without this supervisor"
+			if s.has(feature.RetainedKeys) {
+				remedy = "give the new supervisor another ID, or first apply a manifest without this one"
+			}
+			return invalidField("strategy", "supervisor %q must remain simple_one_for_one, because its keys have saved state; %s", sub, remedy)
 		}
 		if p := s.checkNestedStrategies(sub, next); p != nil {
 			return p

@@ -74,7 +74,7 @@ func (sv *supervisor) specs(scope specScope) iter.Seq[heldSpec] {
 func (t *tree) specs(scope specScope) iter.Seq[heldSpec] {
 	return func(yield func(heldSpec) bool) {
 		if w := (specWalk{scope: scope, yield: yield}); t != nil {
-			w.tree(&t.treeHeader, t.retained, t.detached.All(), t.shelved.All())
+			w.tree(&t.treeHeader, t.retained, t.detached.All(), t.shelved.All(), t.removed.keys())
 		}
 	}
 }

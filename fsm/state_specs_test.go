@@ -50,16 +50,16 @@ func plantSpecs(v reflect.Value, path string, open map[reflect.Type]bool) (paths
 // Bundles and secrets are deleted if no spec names them, so the walk must not miss a field.
 func TestSpecsReachEveryField(t *testing.T) {
 	var records struct {
-		Record            *Supervisor
-		Children          []*Child
-		Tree              treeHeader
-		Retained          []*Child
-		Detached, Shelved []*detachedCheckpoint
+		Record                     *Supervisor
+		Children                   []*Child
+		Tree                       treeHeader
+		Retained                   []*Child
+		Detached, Shelved, Removed []*detachedCheckpoint
 	}
 	planted := plantSpecs(reflect.ValueOf(&records).Elem(), "", map[reflect.Type]bool{})
 	m := &Image{
 		supervisors: []imageSupervisor{{records.Record, records.Children}},
-		trees:       []treeImage{{header: records.Tree, retained: records.Retained, detached: records.Detached, shelved: records.Shelved}},
+		trees:       []treeImage{{header: records.Tree, retained: records.Retained, detached: records.Detached, shelved: records.Shelved, removed: records.Removed}},
 	}
 	visits := map[string]int{}
 	for held := range m.specs(everySpec) {

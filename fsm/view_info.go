@@ -19,6 +19,7 @@ func (s *State) Info(n sup.Name) (sup.Info, bool) {
 	if ok {
 		info.Health = new(s.Health(n))
 		s.addProgress(&info, s.supervisors.Get(n))
+		info.RetainedKeys = s.RetainedKeys(n)
 	}
 	return info, ok
 }

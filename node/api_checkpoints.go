@@ -10,6 +10,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/internal/alarm"
 	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/node/internal/request"
@@ -82,7 +83,7 @@ func (n *Node) saveActorCheckpoint(ctx context.Context, k actor.Key, inc actor.I
 }
 
 // saveActorAlarms implements actor.Options.KeepAlarms.
-func (n *Node) saveActorAlarms(ctx context.Context, w actor.AlarmWrite) error {
+func (n *Node) saveActorAlarms(ctx context.Context, w actorhost.AlarmWrite) error {
 	c := fsm.Checkpoint{
 		Key: sup.KeyOf(w.Key), Inc: sup.IncarnationOf(uint64(w.Incarnation)), Seq: w.Seq, State: w.State,
 		Alarms: &fsm.Alarms{Due: w.Due, Data: w.Alarms}, OnlyAlarms: w.State == nil, Crashing: w.Crashing, Delete: w.Delete,

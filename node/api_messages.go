@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/msgrelay"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/courier"
 	"github.com/supnode/supnode/node/internal/actors/delivery"
 	"github.com/supnode/supnode/node/internal/request"
@@ -217,8 +218,30 @@ func (n *Node) GetOrStartChild(ctx context.Context, k sup.Key, args []json.RawMe
 	return err
 }
 
-// activate retries while the child is stopping or its supervisor is starting.
+// activate starts a child, and waits if a sub-supervisor above it is restarting.
 func (n *Node) activate(ctx context.Context, cmd *fsm.Activate, key string) (index uint64, err error) {
+	index, err = n.submitActivation(ctx, cmd, key)
+	if _, nested := cmd.Key.Supervisor.Parent(); !nested || !lacksSupervisor(err) {
+		return index, err
+	}
+	err = poll.Until(ctx, func() (bool, error) {
+		a, err := n.Read(ctx, Query{Kind: QueryPlace, Supervisor: cmd.Key.Supervisor, Child: cmd.Key.Child})
+		return err != nil || a.Place.Status != sup.StatusRestarting, nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	return n.submitActivation(ctx, cmd, "") // key has recorded the refusal
+}
+
+// lacksSupervisor reports whether a request failed because its supervisor is not running.
+func lacksSupervisor(err error) bool {
+	return errors.As(err, new(*sup.SupervisorStoppedError)) || errors.As(err, new(*sup.MaxRestartsExceededError)) ||
+		errors.As(err, new(*sup.SupervisorNotFoundError))
+}
+
+// submitActivation retries while the child is stopping or its supervisor is starting.
+func (n *Node) submitActivation(ctx context.Context, cmd *fsm.Activate, key string) (index uint64, err error) {
 	err = request.RetryBusy(ctx, func() error {
 		outcome, err := n.Do(ctx, fsm.Command{Activate: cmd}, key)
 		index = outcome.Index

@@ -57,10 +57,12 @@ func (n *Node) ApplyManifest(ctx context.Context, s sup.Spec) ([]sup.Change, err
 	return o.Changes, err
 }
 
-// StopSupervisor implements supervisor.Cluster.
+// StopSupervisor implements supervisor.Cluster. Unlike [supervisor.Handle.Stop], it deletes the state of a
+// sub-supervisor.
 func (n *Node) StopSupervisor(ctx context.Context, s sup.Name, reason string) error {
 	reason = cmp.Or(reason, sup.ReasonShutdown)
-	_, err := n.Do(ctx, fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: s, Reason: reason, Now: atOnce(ctx)}}, idempotencyKey(ctx))
+	stop := &fsm.StopSupervisor{Name: s, Reason: reason, Now: atOnce(ctx), KeepData: reqctx.KeepData(ctx)}
+	_, err := n.Do(ctx, fsm.Command{StopSupervisor: stop}, idempotencyKey(ctx))
 	return err
 }
 
@@ -109,7 +111,13 @@ func (n *Node) Supervisor(ctx context.Context, s sup.Name) (sup.Info, error) {
 
 // Children implements supervisor.Cluster.
 func (n *Node) Children(ctx context.Context, s sup.Name) (all []sup.ChildInfo, err error) {
-	q := Query{Kind: QueryChildren, Supervisor: s}
+	return n.ChildrenWithStatus(ctx, s, "")
+}
+
+// ChildrenWithStatus lists the children that have a status, or all of them if status is empty.
+// StatusEnded selects the most recently removed children.
+func (n *Node) ChildrenWithStatus(ctx context.Context, s sup.Name, status sup.Status) (all []sup.ChildInfo, err error) {
+	q := Query{Kind: QueryChildren, Supervisor: s, Status: status}
 	for {
 		a, err := n.Read(ctx, q)
 		if err != nil {

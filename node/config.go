@@ -77,11 +77,13 @@ type Config struct {
 	// them.
 	Selectors *sup.Selectors
 
-	Manifests []sup.Spec   // supervisors to create, each once in the cluster's lifetime
-	File      string       // optional source file of Manifests, named in drift warnings
-	Logger    hclog.Logger // logging is disabled if both Logger and Slog are nil
-	Slog      *slog.Logger // takes precedence over Logger
-	Version   string
+	Manifests []sup.Spec // supervisors to create, each once in the cluster's lifetime
+	File      string     // optional source file of Manifests, named in drift warnings
+	// If both Logger and Slog are nil, the node reports only two things, to slog.Default: that a supervisor
+	// gave up, and that keys have outlived their supervisor.
+	Logger  hclog.Logger
+	Slog    *slog.Logger // takes precedence over Logger
+	Version string
 
 	// Waits, if set, is called by Start with the reason a server's first start is waiting, and
 	// again when the reason changes. It must not block.

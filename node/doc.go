@@ -1,6 +1,7 @@
 // Package node runs one member of a supnode cluster inside a Go program. Most programs need only
 // these names:
 //
+//   - [StartLocal] starts a cluster of one node from a directory and behaviors.
 //   - [Start] starts a [Node] from a [Config], whose [Server] list and [RPCConfig] say how nodes
 //     reach each other. [ExecConfig] lets it run commands.
 //   - [Node.WaitReady] waits until the node can serve requests, and [Node.Ref] addresses a child.
@@ -16,9 +17,9 @@
 //		Name: "n1", DataDir: "/var/lib/myprog", Servers: servers, // the same list on every node
 //		RPC: node.RPCConfig{Listen: "10.0.0.1:7101", TLS: &tls}, Behaviors: behaviors,
 //	})
-//	pool, err := supervisor.Start(ctx, n, supervisor.Options{Name: "pool", Children: children})
+//	pool, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "pool", Children: children})
 //	stop := n.OnLifecycleEvent(func(e supervisor.Event) { … })
-//	err = n.Leave(ctx)                                   // moves its children; Close stops them
+//	err = n.Leave(ctx)                                   // moves its children; Close kills them
 //
 // A program that enables Config.Exec must call supnode.Guard first in main. To offer the HTTP API,
 // serve the handler of package admin.

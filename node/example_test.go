@@ -12,6 +12,24 @@ import (
 	"github.com/supnode/supnode/supervisor"
 )
 
+// This program runs on one machine, and exits when its supervisor gives up.
+func ExampleStartLocal() {
+	worker := actor.Func("worker", func(ctx context.Context, _ struct{}) error {
+		<-ctx.Done()
+		return nil
+	})
+	ctx := context.Background()
+	n, err := node.StartLocal(ctx, "/var/lib/myprog", worker)
+	if err != nil {
+		log.Fatal(err)
+	}
+	app, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "app", Children: []supervisor.ChildSpec{{ID: "main", Behavior: "worker"}}})
+	if err != nil {
+		log.Fatal(err)
+	}
+	log.Fatal(app.Wait(ctx))
+}
+
 // This program is one of three servers. See package supnode for runnable examples.
 func ExampleStart() {
 	behaviors := actor.NewRegistry()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/internal/diskspace"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/reload"
@@ -91,7 +92,7 @@ func (n *Node) blockedLogs() []string {
 
 func (n *Node) hangingChildren(context.Context) (found []service.Problem) {
 	for _, h := range n.actors.Hanging(actor.HangAfter) {
-		found = append(found, service.Problem{Subject: h.Key.String(), Detail: hanging([]actor.Hang{h})})
+		found = append(found, service.Problem{Subject: h.Key.String(), Detail: hanging([]actorhost.Hang{h})})
 	}
 	slices.SortFunc(found, func(a, b service.Problem) int { return cmp.Compare(a.Subject, b.Subject) })
 	return found

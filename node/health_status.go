@@ -12,6 +12,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/internal/reload"
@@ -131,8 +132,8 @@ func (n *Node) Ready() Ready {
 const maxNamed = 10
 
 // hanging describes hanging children, longest first.
-func hanging(all []actor.Hang) string {
-	slices.SortFunc(all, func(a, b actor.Hang) int { return cmp.Compare(b.For, a.For) })
+func hanging(all []actorhost.Hang) string {
+	slices.SortFunc(all, func(a, b actorhost.Hang) int { return cmp.Compare(b.For, a.For) })
 	var names []string
 	for _, h := range all[:min(len(all), maxNamed)] {
 		names = append(names, fmt.Sprintf("%s (for %s)", h.Key, h.For.Round(time.Second)))
@@ -179,4 +180,4 @@ func (n *Node) WaitReady(ctx context.Context, nodes int) error {
 }
 
 // Actors returns the actor system of this node.
-func (n *Node) Actors() *actor.System { return n.actors }
+func (n *Node) Actors() *actorhost.System { return n.actors }

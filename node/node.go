@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
@@ -13,7 +14,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/internal/logbridge"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/clock"
@@ -43,13 +46,14 @@ import (
 type Node struct {
 	cfg     Config
 	log     hclog.Logger
+	silent  bool // the program has set no logger
 	clock   clock.Clock
 	boot    *clock.BootClock // set if clock is the default, which must be closed
 	id      *identity.Identity
 	guard   *guardian.Lock // held until the guardian takes it over
 	port    *rpc.Port
 	agent   *agent.Driver
-	actors  *actor.System
+	actors  *actorhost.System
 	courier *courier.Courier
 	locator *locator.Locator
 	crash   *os.File         // crash output of the Go runtime; may be nil
@@ -155,6 +159,14 @@ var errShutDown = errors.New("the node was shut down")
 
 // Name returns the node's name.
 func (n *Node) Name() sup.NodeName { return n.cfg.Name }
+
+// notices returns the logger for the few messages that even a program without a logger must see.
+func (n *Node) notices() hclog.Logger {
+	if n.silent {
+		return logbridge.ToHCLog(slog.Default())
+	}
+	return n.log
+}
 
 // server returns nil on an agent.
 func (n *Node) server() *server { return n.serving.Load() }

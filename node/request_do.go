@@ -42,6 +42,9 @@ func (n *Node) do(ctx context.Context, cmd fsm.Command, key string, committed bo
 	req.By, _ = ctx.Value(askerKey{}).(string)
 	cmd.Request = req
 	reply, err := n.submit(ctx, request.Envelope{Command: cmd, Committed: committed})
+	for _, w := range reply.Warnings { // Go callers get no response to carry them
+		n.notices().Warn("keys have outlived their supervisor", "warning", w)
+	}
 	switch {
 	case err == nil && reply.Problem != nil:
 		err = reply.Problem

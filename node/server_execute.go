@@ -17,10 +17,36 @@ import (
 
 // handleDo runs a command on the leader.
 func (s *server) handleDo(ctx context.Context, req request.Envelope) (Outcome, error) {
-	if c := req.Command; c.Upgrade == nil && c.Set == nil && c.ForgetNode == nil {
-		return s.Execute(ctx, req)
+	switch c := req.Command; {
+	case c.Upgrade != nil, c.Set != nil, c.ForgetNode != nil:
+		return s.executeExclusively(ctx, req)
+	case c.ApplyManifest != nil, c.Rollback != nil, c.StartSupervisor != nil:
+		return s.executeManifest(ctx, req)
 	}
-	return s.executeExclusively(ctx, req)
+	return s.Execute(ctx, req)
+}
+
+// maxWarnings bounds Outcome.Warnings, because a scale may remove thousands of supervisors.
+const maxWarnings = 16
+
+// executeManifest runs a command that may remove supervisors, and warns about the keys that it has retained.
+func (s *server) executeManifest(ctx context.Context, req request.Envelope) (Outcome, error) {
+	name := req.Command.Concerns().Supervisor
+	retained := func() (warnings []string) {
+		s.replica.FSM.View(func(state *fsm.State) { warnings = state.RetainedKeyWarnings(name) })
+		return warnings
+	}
+	known := map[string]bool{}
+	for _, w := range retained() {
+		known[w] = true
+	}
+	o, err := s.Execute(ctx, req)
+	for _, w := range retained() {
+		if !known[w] && len(o.Warnings) < maxWarnings {
+			o.Warnings = append(o.Warnings, w)
+		}
+	}
+	return o, err
 }
 
 // executeExclusively runs a command that is checked against the set of servers. Such commands exclude

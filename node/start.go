@@ -27,7 +27,8 @@ import (
 )
 
 // Start starts a node. It returns once the node is listening, possibly before a leader is known;
-// see [Node.Ready]. Stop the node with [Node.Close] or [Node.Leave].
+// see [Node.Ready]. Stop the node with [Node.Close] or [Node.Leave]. For a program on one machine,
+// [StartLocal] needs no Config.
 //
 // The first start of a server waits for all other servers (see Config.Waits), so a program that
 // runs several must start them concurrently. Start also waits for a previous process to release the
@@ -36,6 +37,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+	silent := cfg.Logger == nil && cfg.Slog == nil
 	cfg = cfg.WithDefaults()
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -50,7 +52,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	for i, m := range cfg.Manifests { // normalize them for comparison with the cluster's specs
 		cfg.Manifests[i], _ = m.Prepared()
 	}
-	n := &Node{cfg: cfg, log: cfg.Logger.With("node", string(cfg.Name)), ended: make(chan struct{})}
+	n := &Node{cfg: cfg, log: cfg.Logger.With("node", string(cfg.Name)), silent: silent, ended: make(chan struct{})}
 	n.life = lifetime.New(cfg.Name, n.log)
 	n.deliveries = delivery.New(cfg.Name, adapter{n})
 	n.checkpoints = checkpoint.New(n.life, n.commitCheckpoints)
@@ -137,6 +139,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.tasks.Go(func() { n.router.WatchLeaderless(run, n.id) })
 	n.tasks.Go(func() { n.checkpoints.Run(run) })
 	n.tasks.Go(func() { n.followClockSteps(run) })
+	if silent {
+		n.tasks.Go(func() { n.reportGivingUp(run) })
+	}
 	go n.awaitShutdown()
 	return n, nil
 }
@@ -144,6 +149,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 // Close stops the node without moving its children first, and waits until all its resources are
 // released. A child that does not return blocks Close until the lease expires; Config.Exit is then
 // called.
+//
+// Close kills the node's actors, so their Terminate does not run and only their checkpoints survive. Use
+// [Node.Leave] to stop them gracefully.
 func (n *Node) Close() error {
 	n.life.Stop()
 	<-n.ended

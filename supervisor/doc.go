@@ -1,9 +1,9 @@
 // Package supervisor defines supervisors and their children, and provides the [Handle] through which
 // programs manage them. Most programs need only these names:
 //
-//   - [Start] starts a supervisor from [Options], [Find] returns one that is running, and [Ensure]
-//     does whichever is needed.
-//   - [Handle] starts, stops and lists its children.
+//   - [Ensure] starts a supervisor from [Options] unless it is running, and keeps its saved state. [Find]
+//     returns an existing one. [Start] begins a new one, and erases the state of its predecessor.
+//   - [Handle] starts, stops and lists its children, and [Handle.Wait] tells when it has given up.
 //   - [ChildSpec] describes a child, with [Args] for its arguments or [ExecArgs] for a command.
 //   - [Strategy] and [Restart] decide what restarts after an exit.
 //   - [Selector] chooses a node, and [Selectors] registers custom rules.
@@ -12,7 +12,7 @@
 //
 // For example:
 //
-//	pool, err := supervisor.Start(ctx, n, supervisor.Options{ // n is a *node.Node
+//	pool, err := supervisor.Ensure(ctx, n, supervisor.Options{ // n is a *node.Node
 //		Name: "pool", Strategy: supervisor.OneForOne, Selector: supervisor.RoundRobin,
 //		Children: []supervisor.ChildSpec{{ID: "w1", Behavior: "pool-worker"}},
 //	})

@@ -2,6 +2,8 @@ package supervisor_test
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,9 +14,9 @@ import (
 )
 
 // A program gets a supervisor handle from its node. See package supnode for runnable examples.
-func ExampleStart() {
+func ExampleEnsure() {
 	work := func(ctx context.Context, n sup.Cluster) error { // n is a *node.Node
-		pool, err := sup.Start(ctx, n, sup.Options{
+		pool, err := sup.Ensure(ctx, n, sup.Options{
 			Name: "pool", Strategy: sup.OneForOne, Selector: sup.RoundRobin,
 			Intensity: &sup.Intensity{MaxRestarts: 10, Within: sup.Of(time.Minute)},
 			Children:  []sup.ChildSpec{{ID: "w1", Behavior: "pool-worker", Args: sup.Args(map[string]int{"size": 10})}},
@@ -33,6 +35,20 @@ func ExampleStart() {
 		return pool.Stop(ctx, sup.ReasonShutdown)
 	}
 	_ = work
+}
+
+// An e-mail address is not a valid ID, but its hash is. The child gets the address itself as an argument.
+func ExampleHandle_GetOrStart() {
+	keyOf := func(email string) sup.ChildID {
+		sum := sha256.Sum256([]byte(strings.ToLower(email)))
+		return sup.ChildID(hex.EncodeToString(sum[:16]))
+	}
+	account := func(ctx context.Context, accounts *sup.Handle, email string) (sup.Ref, error) {
+		return accounts.GetOrStart(ctx, keyOf(email), email)
+	}
+	_ = account
+	fmt.Println(keyOf("Alice@example.com"), keyOf("Alice@example.com").Valid())
+	// Output: ff8d9819fc0e12bf0d24892e45987e24 true
 }
 
 func ExampleSpec_Validate() {

@@ -38,7 +38,9 @@ func isBare(detail string) bool { return bare.MatchString(detail) || slices.Cont
 
 // BareExit returns detail if it is free of program output, as in "exit status 78", and ""
 // otherwise. It knows only the wording of older releases, and must not change because Apply stores
-// the result. Use [Exit.Bare] instead.
+// the result.
+//
+// Deprecated: Use [Exit.Bare].
 func BareExit(detail string) string {
 	if isBare(detail) {
 		return detail

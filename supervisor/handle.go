@@ -6,12 +6,13 @@ import (
 	"errors"
 
 	"github.com/supnode/supnode/actor/ref"
+	"github.com/supnode/supnode/internal/reqctx"
 )
 
 // Ref addresses a child on any node. It is the same type as actor.Ref.
 type Ref = ref.Ref
 
-// Options is the manifest passed to Start. Name is optional, and zero values select the defaults.
+// Options is the manifest passed to Ensure or Start. Name is optional for Start, and zero values select the defaults.
 type Options = Spec
 
 // Cluster is the backend of a Handle; *node.Node implements it. Methods return a *Problem or the
@@ -84,7 +85,8 @@ func Find(ctx context.Context, at Cluster, name Name) (*Handle, error) {
 }
 
 // Apply updates the supervisor to match o and returns the changes. It starts new children, stops
-// removed ones and restarts changed ones. o.Name may be empty.
+// removed ones and restarts changed ones. o.Name may be empty. The keys of a removed sub-supervisor are
+// retained; see [RetainedKeys].
 //
 // A stopped supervisor is started. It keeps its keys that have state, and the checkpoints of the children
 // that o declares, unless it had stopped by auto-shutdown.
@@ -121,6 +123,7 @@ func (h *Handle) StartChildArgs(ctx context.Context, args ...any) (Ref, error) {
 }
 
 // TerminateChild stops a child and removes it, whatever state it is in; it returns once the child is gone (S32).
+// It deletes all saved state at the child's path, including the retained keys of a removed sub-supervisor.
 func (h *Handle) TerminateChild(ctx context.Context, id ChildID) error {
 	return h.at.TerminateChild(ctx, Key{Supervisor: h.name, Child: id})
 }
@@ -178,6 +181,15 @@ func (h *Handle) IsRunning(ctx context.Context) (bool, error) {
 // Stop stops the children in reverse start order and waits until the supervisor has stopped (S13).
 // reason is recorded, truncated to 1024 bytes, and defaults to ReasonShutdown. If the supervisor
 // has already stopped, the error is a *SupervisorStoppedError or *MaxRestartsExceededError.
+//
+// A top-level supervisor keeps its saved state. A sub-supervisor is removed from its parent. If a manifest
+// declares it, its state is retained for the next [Handle.Apply]; if it was added with [Handle.StartChild],
+// its state is deleted. [Handle.StopChild] of the parent stops either kind and keeps it.
 func (h *Handle) Stop(ctx context.Context, reason string) error {
+	if _, nested := h.name.Parent(); nested {
+		if err := h.at.StopSupervisor(reqctx.WithKeepData(ctx), h.name, reason); !needsUpgrade(err) {
+			return err
+		}
+	}
 	return h.at.StopSupervisor(ctx, h.name, reason)
 }

@@ -12,7 +12,8 @@ type NodeName string
 // Name names a supervisor; it matches [A-Za-z0-9_-]{1,128}. A sub-supervisor's name is its path, SUP/ID.
 type Name string
 
-// ChildID names a child within its supervisor; it matches [A-Za-z0-9_-][A-Za-z0-9_.-]{0,127}.
+// ChildID names a child within its supervisor; it matches [A-Za-z0-9_-][A-Za-z0-9_.-]{0,127}. To use other
+// text as a key, such as an e-mail address, hash it as in the example of [Handle.GetOrStart].
 type ChildID string
 
 // Key identifies a child in the cluster. actor.Key is the equivalent with plain strings.

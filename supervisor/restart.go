@@ -1,6 +1,8 @@
 package supervisor
 
 // Verdict is the action to take after a child exits.
+//
+// Deprecated: Only the state machine of a cluster needs this type.
 type Verdict uint8
 
 // The verdicts on an exit.

@@ -74,6 +74,9 @@ const (
 )
 
 // Intensity bounds restarts: at most MaxRestarts within any window of length Within (S15).
+//
+// A zero MaxRestarts is not replaced by the default, so Intensity{Within: …} alone allows no restart: the
+// supervisor gives up at the first crash. Set both fields, or leave Spec.Intensity nil for [DefaultIntensity].
 type Intensity struct {
 	MaxRestarts int      `json:"max_restarts" required:"false" doc:"Maximum number of restarts in the window. Default: 3." cbor:"1,keyasint"`
 	Within      Duration `json:"within" required:"false" doc:"Length of the window in which restarts are counted. Default: 5s." cbor:"2,keyasint"`

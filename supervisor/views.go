@@ -64,6 +64,17 @@ type Info struct {
 	Starting   []Name      `json:"starting,omitempty" doc:"Paths of up to 4 workers in the tree that are starting on a node." since:"8"`
 	Stopping   []Name      `json:"stopping,omitempty" doc:"Paths of up to 4 workers in the tree that are stopping." since:"8"`
 	Queued     int         `json:"queued,omitempty" doc:"Number of requests that wait for the supervisor's operation in progress." since:"8"`
+
+	RetainedKeys []RetainedKeys `json:"retained_keys,omitempty" doc:"The 100 largest removed supervisors in the tree whose keys are retained." since:"8"`
+}
+
+// RetainedKeys describes the keys with saved state that have outlived their supervisor. They return when a
+// template with the same behavior starts at the same path. Terminating the path deletes them.
+type RetainedKeys struct {
+	Supervisor Name   `json:"supervisor"`
+	Behavior   string `json:"behavior" output:"none"`
+	Keys       int    `json:"keys"`
+	Bytes      int64  `json:"bytes" doc:"Estimated size in a server's memory."`
 }
 
 // SlowStart describes a command that is still starting. Its node updates it every 30 seconds.

@@ -10,7 +10,7 @@
 //
 //	func TestWorkersSurviveNodeFailure(t *testing.T) {
 //		c := supnodetest.Start(t, 3, supnodetest.Behaviors(worker))
-//		pool, err := supervisor.Start(t.Context(), c.Node("n1"), supervisor.Options{Name: "pool", …})
+//		pool, err := supervisor.Ensure(t.Context(), c.Node("n1"), supervisor.Options{Name: "pool", …})
 //		…
 //		c.Kill("n2")
 //		c.Wait("two workers on the other nodes", func() bool { … })

@@ -25,6 +25,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/actor/internal/stored"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/internal/alarm"
 )
 
@@ -48,7 +49,7 @@ type Sent struct {
 // Actor is the incarnation under test. It is not safe for concurrent use.
 type Actor struct {
 	t       testing.TB
-	system  *actor.System
+	system  *actorhost.System
 	ref     actor.Ref
 	started chan struct{}
 	alive   context.Context // canceled when exit is set
@@ -76,7 +77,7 @@ type Actor struct {
 // fails. The actor is stopped when the test ends.
 func Start(t testing.TB, b actor.Behavior, args ...any) *Actor {
 	t.Helper()
-	return started(t, b)(begin(t, b, actor.Options{}, saved{}, args))
+	return started(t, b)(begin(t, b, actorhost.Options{}, saved{}, args))
 }
 
 // Secret supplies a secret for [actor.Context.Secret]. Pass it among the args of Start, Far, Resume or
@@ -88,7 +89,7 @@ type secret struct{ name, value string }
 // Far is like Start, but encodes all messages and replies as if they crossed nodes.
 func Far(t testing.TB, b actor.Behavior, args ...any) *Actor {
 	t.Helper()
-	return started(t, b)(begin(t, b, actor.Options{Encode: true}, saved{}, args))
+	return started(t, b)(begin(t, b, actorhost.Options{Encode: true}, saved{}, args))
 }
 
 // started fails the test if init failed.
@@ -109,19 +110,19 @@ func Resume(t testing.TB, b actor.Behavior, state any, args ...any) *Actor {
 	if err != nil {
 		t.Fatalf("cannot encode the state as JSON: %s", err)
 	}
-	return started(t, b)(begin(t, b, actor.Options{}, saved{state: stored.Wrap(state, raw)}, args))
+	return started(t, b)(begin(t, b, actorhost.Options{}, saved{state: stored.Wrap(state, raw)}, args))
 }
 
 // Init is like Start, but returns the error if init fails.
 func Init(t testing.TB, b actor.Behavior, args ...any) (*Actor, error) {
 	t.Helper()
-	return begin(t, b, actor.Options{}, saved{}, args)
+	return begin(t, b, actorhost.Options{}, saved{}, args)
 }
 
 // saved is what an actor starts from.
 type saved struct{ state, alarms []byte }
 
-func begin(t testing.TB, b actor.Behavior, o actor.Options, from saved, args []any) (*Actor, error) {
+func begin(t testing.TB, b actor.Behavior, o actorhost.Options, from saved, args []any) (*Actor, error) {
 	t.Helper()
 	a := &Actor{t: t, started: make(chan struct{}), written: make(chan struct{}), cluster: &Cluster{}}
 	a.alive, a.cancel = context.WithCancel(context.Background())
@@ -134,7 +135,7 @@ func begin(t testing.TB, b actor.Behavior, o actor.Options, from saved, args []a
 	a.cluster.system = a.system
 	t.Cleanup(a.system.Close)
 	a.ref = a.system.Ref(Supervisor, Child)
-	spec := actor.Spec{Key: a.ref.Key(), Incarnation: 1, Behavior: b.Name(), State: from.state, Alarms: from.alarms}
+	spec := actorhost.Spec{Key: a.ref.Key(), Incarnation: 1, Behavior: b.Name(), State: from.state, Alarms: from.alarms}
 	for i, v := range args {
 		if s, ok := v.(secret); ok {
 			if spec.Secrets == nil {
@@ -289,7 +290,7 @@ func (r router) Cast(_ context.Context, to actor.Ref, m actor.Message) error {
 	return nil
 }
 
-func (r router) Call(ctx context.Context, to actor.Ref, m actor.Message, _ []actor.Hop, reply any) error {
+func (r router) Call(ctx context.Context, to actor.Ref, m actor.Message, _ []actorhost.Hop, reply any) error {
 	if to.Key() == r.a.ref.Key() { // the actor has exited and will not restart
 		<-ctx.Done()
 		return ctx.Err()

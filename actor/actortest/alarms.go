@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/internal/alarm"
 )
 
@@ -69,7 +70,7 @@ func (a *Actor) FireAlarm(name string) {
 func (a *Actor) Restart() *Actor {
 	a.t.Helper()
 	a.Stop()
-	next := started(a.t, a.behavior)(begin(a.t, a.behavior, actor.Options{Encode: a.encode}, saved{a.latestState(), a.alarms}, a.args))
+	next := started(a.t, a.behavior)(begin(a.t, a.behavior, actorhost.Options{Encode: a.encode}, saved{a.latestState(), a.alarms}, a.args))
 	next.mu.Lock()
 	defer next.mu.Unlock()
 	if next.kept == nil {
@@ -86,7 +87,7 @@ func (a *Actor) latestState() []byte {
 	return a.restored
 }
 
-func (a *Actor) keepAlarms(_ context.Context, w actor.AlarmWrite) error {
+func (a *Actor) keepAlarms(_ context.Context, w actorhost.AlarmWrite) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.alarms = w.Alarms; w.State != nil {

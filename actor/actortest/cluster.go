@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/supervisor"
 )
@@ -18,7 +19,7 @@ import (
 // Cluster is the fake behind Context.Cluster. Its children start immediately, run no code and never
 // exit on their own. Messages to them are recorded.
 type Cluster struct {
-	system *actor.System
+	system *actorhost.System
 
 	mu        sync.Mutex // guards what follows
 	pools     []*pool

@@ -135,4 +135,5 @@ const (
 	BackupTasks     Feature = 8 // the leader lists its backups and restores, and cancels them
 	ProtectedStarts Feature = 8 // applies, drains and crashing siblings let the start of a routed child finish
 	LongestRuns     Feature = 8 // an exit records the longest run of the child with its current spec
+	RetainedKeys    Feature = 8 // keys with state outlive the removal of their supervisor, and are never evicted
 )

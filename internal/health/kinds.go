@@ -292,6 +292,12 @@ var (
 			"of their limit.",
 		Remedy: "keep less state", OwnRemedy: true,
 	})
+	RetainedKeys = declare(Kind{
+		Name: "retained_keys", Severity: Warning, Title: "Too many keys are retained",
+		Meaning: "The [keys of stopped and removed supervisors](../reference/saved-state.md#removed-supervisors), which are never " +
+			"evicted, exceed `retained_bytes` or belong to more than 1,000 stopped supervisors.",
+		Remedy: "delete what you no longer need with `supnode rm`, or raise `retained_bytes`", OwnRemedy: true,
+	})
 	Alarm = declare(Kind{
 		Name: "alarm", Severity: Warning, Title: "An alarm or message of SUBJECT is failing",
 		Meaning: "An alarm or a durable message of an actor has failed three times, or a message has waited 10 s for a recipient " +

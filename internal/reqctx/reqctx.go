@@ -48,7 +48,8 @@ func WithAtOnce(ctx context.Context) context.Context {
 // AtOnce reports whether ctx was marked by WithAtOnce.
 func AtOnce(ctx context.Context) bool { return ctx.Value(atOnceKey{}) != nil }
 
-// WithKeepData makes a start requested with ctx keep the data of the stopped supervisor that it replaces.
+// WithKeepData makes a start requested with ctx keep the data of the stopped supervisor that it replaces,
+// and a stop keep that of a declared sub-supervisor.
 func WithKeepData(ctx context.Context) context.Context {
 	return context.WithValue(ctx, keepDataKey{}, true)
 }

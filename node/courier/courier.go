@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/actor/ref"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -59,7 +59,7 @@ type Courier struct {
 	port   Port
 	dir    Directory
 	log    hclog.Logger
-	system *actor.System
+	system *actorhost.System
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -96,7 +96,7 @@ func New(c Config) *Courier {
 }
 
 // Use connects the Courier to the local actors.
-func (c *Courier) Use(s *actor.System) { c.system = s }
+func (c *Courier) Use(s *actorhost.System) { c.system = s }
 
 // Close closes all outgoing streams and waits for their goroutines. Incoming streams end with the
 // port.
@@ -171,6 +171,6 @@ func (c *Courier) start(f func()) bool {
 }
 
 var _ interface {
-	actor.Router
-	actor.Timekeeper
+	actorhost.Router
+	actorhost.Timekeeper
 } = (*Courier)(nil)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/node/courier"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -105,7 +106,7 @@ type host struct {
 	name          sup.NodeName
 	port          *rpc.Port
 	courier       *courier.Courier
-	system        *actor.System
+	system        *actorhost.System
 	fakeDirectory *fakeDirectory
 	open          atomic.Bool
 	began         chan int      // a hold begins
@@ -126,7 +127,7 @@ func newHost(t testing.TB, name sup.NodeName, b *fakeDirectory, old bool) *host 
 		reg.Register(h.behavior(name))
 	}
 	h.courier = courier.New(courier.Config{Node: name, Port: h.port, Directory: b})
-	h.system = actor.NewSystem(actor.Options{Node: string(name), Registry: reg, Router: h.courier, Open: h.open.Load, Watch: h})
+	h.system = actor.NewSystem(actorhost.Options{Node: string(name), Registry: reg, Router: h.courier, Open: h.open.Load, Watch: h})
 	h.courier.Use(h.system)
 	h.port.OnMessages(h.courier.Serve)
 	t.Cleanup(h.close)
@@ -179,7 +180,7 @@ func (h *host) run(id string, inc actor.Incarnation) {
 	if id == "small" {
 		behavior = id
 	}
-	if err := h.system.Spawn(actor.Spec{Key: k, Incarnation: inc, Behavior: behavior}); err != nil {
+	if err := h.system.Spawn(actorhost.Spec{Key: k, Incarnation: inc, Behavior: behavior}); err != nil {
 		h.t.Fatal(err)
 	}
 	for k != <-h.started {

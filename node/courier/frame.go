@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/rpc"
 )
 
@@ -175,7 +176,7 @@ type request struct {
 	child, typ uint64
 	inc        actor.Incarnation
 	left       time.Duration // call timeout, relative to the start of the batch; 0 = none
-	chain      []actor.Hop
+	chain      []actorhost.Hop
 	trace      string // from the preceding frameTrace
 	value
 }
@@ -209,7 +210,7 @@ func (p *frame) request(call bool, m *request) {
 	if call {
 		m.left = time.Duration(min(p.uint(), maxLeft)) * time.Microsecond
 		for n := p.uint(); n > 0 && !p.bad; n-- {
-			m.chain = append(m.chain, actor.Hop{Key: p.key(), Incarnation: actor.Incarnation(p.uint())})
+			m.chain = append(m.chain, actorhost.Hop{Key: p.key(), Incarnation: actor.Incarnation(p.uint())})
 		}
 	}
 	m.wire, m.json = p.value()

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/actorhost"
 )
 
 const (
@@ -26,14 +26,14 @@ type inlineState struct {
 	seen    uint64 // n when the timer last fired
 
 	// Owned by the reader:
-	next actor.Turn
+	next actorhost.Turn
 	of   *child
 }
 
 // turn runs the pending handler inline and reports whether this goroutine is still the reader.
 func (in *receiver) turn() (reads bool) {
 	t, began, returned := in.next, time.Now(), false
-	in.next = actor.Turn{}
+	in.next = actorhost.Turn{}
 	n := in.n.Add(1)
 	in.watch()
 	defer func() {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -114,7 +115,7 @@ func (s *oldSender) Next() (frames []byte, err error) {
 			l.left = max(l.left, time.Microsecond)
 		}
 		for _, h := range old.Chain {
-			l.chain = append(l.chain, actor.Hop{Key: actorKey(h.Key), Incarnation: actor.Incarnation(h.Inc)})
+			l.chain = append(l.chain, actorhost.Hop{Key: actorKey(h.Key), Incarnation: actor.Incarnation(h.Inc)})
 		}
 		frames = appendFrame(frames, func(b []byte) []byte { return append(b, frameReset) })
 		frames = appendFrame(frames, func(b []byte) []byte { return appendKey(append(b, frameChild), actorKey(old.Key)) })

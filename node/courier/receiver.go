@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -46,19 +47,19 @@ type receiver struct {
 	waits  int        // answers in out
 	writes bool       // a write is in progress
 	broken bool       // a write has failed
-	calls  map[uint64]actor.Delivered
+	calls  map[uint64]actorhost.Delivered
 	rooms  []*child // children with a pending window update
 }
 
 // kind is a message type registered on the stream.
 type kind struct {
 	name  string
-	casts *actor.Type
+	casts *actorhost.Type
 }
 
 // child is a local recipient registered on the stream.
 type child struct {
-	*actor.Room
+	*actorhost.Room
 
 	inlineAfter time.Time // calls are not run inline before this time
 	due, asked  bool      // a window update is pending, and was requested; guarded by receiver.mu
@@ -77,7 +78,7 @@ func (c *Courier) Serve(conn *rpc.MessageConn) {
 
 func newReceiver(c *Courier, peer sup.NodeName, conn stream) *receiver {
 	in := &receiver{c: c, peer: peer, conn: conn, kick: make(chan struct{}, 1), room: make(chan struct{}, 1), writerDone: make(chan struct{}),
-		over: make(chan struct{}), calls: map[uint64]actor.Delivered{}, reservations: map[actor.Key]*reservation{}}
+		over: make(chan struct{}), calls: map[uint64]actorhost.Delivered{}, reservations: map[actor.Key]*reservation{}}
 	in.timer = time.AfterFunc(longTurn, in.watchdog)
 	in.timer.Stop()
 	return in
@@ -161,7 +162,7 @@ func (in *receiver) giveUp() {
 }
 
 // giveUp abandons an incoming call.
-func (c *Courier) giveUp(d actor.Delivered) {
+func (c *Courier) giveUp(d actorhost.Delivered) {
 	if d.GiveUp() {
 		c.served.Add(-1)
 	}

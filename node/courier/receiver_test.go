@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/test/virtualtime"
 )
 
@@ -17,7 +18,7 @@ func TestUnreadRepliesStopTheReader(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		c := New(Config{Node: "b"})
 		defer c.Close()
-		c.Use(actor.NewSystem(actor.Options{Node: "b", Registry: actor.NewRegistry(), Router: c}))
+		c.Use(actor.NewSystem(actorhost.Options{Node: "b", Registry: actor.NewRegistry(), Router: c}))
 		defer c.system.Close()
 		for _, full := range []struct {
 			count, size int
@@ -55,7 +56,7 @@ func TestUnreadRepliesStopTheReader(t *testing.T) {
 func TestFramesQueuedDuringAWriteAreSent(t *testing.T) {
 	c := New(Config{Node: "b"})
 	defer c.Close()
-	c.Use(actor.NewSystem(actor.Options{Node: "b"}))
+	c.Use(actor.NewSystem(actorhost.Options{Node: "b"}))
 	defer c.system.Close()
 	in := newReceiver(c, "a", silent{})
 	if err := in.handleFrame(appendKey([]byte{frameChild}, actor.Key{Supervisor: "s", Child: "w"})); err != nil {
@@ -170,10 +171,10 @@ func FuzzReceiverFrames(f *testing.F) {
 	registry.Register(b)
 	c := New(Config{Node: "b"})
 	f.Cleanup(c.Close)
-	c.Use(actor.NewSystem(actor.Options{Node: "b", Registry: registry, Router: c}))
+	c.Use(actor.NewSystem(actorhost.Options{Node: "b", Registry: registry, Router: c}))
 	f.Cleanup(c.system.Close)
 	key := actor.Key{Supervisor: "s", Child: "w"}
-	if err := c.system.Spawn(actor.Spec{Key: key, Incarnation: 1, Behavior: "fuzz"}); err != nil {
+	if err := c.system.Spawn(actorhost.Spec{Key: key, Incarnation: 1, Behavior: "fuzz"}); err != nil {
 		f.Fatal(err)
 	}
 	to := c.system.Ref("s", "w")
@@ -183,7 +184,7 @@ func FuzzReceiverFrames(f *testing.F) {
 	}
 	<-woken
 	release()
-	call := request{id: 1, left: time.Second, chain: []actor.Hop{{Key: key, Incarnation: 2}}, value: value{wire: []byte{8, 1, 3, 2}}}
+	call := request{id: 1, left: time.Second, chain: []actorhost.Hop{{Key: key, Incarnation: 2}}, value: value{wire: []byte{8, 1, 3, 2}}}
 	cast := request{typ: 1, value: value{json: []byte(`{"a": 1}`)}}
 	begin := queueFrame(appendKey([]byte{frameChild}, key), append([]byte{frameType}, sum.Name()...), append([]byte{frameType}, seen.Name()...))
 	f.Add(begin)

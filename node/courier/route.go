@@ -10,6 +10,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/actor/ref"
+	"github.com/supnode/supnode/internal/actorhost"
 )
 
 // maxRoutes limits the route cache.
@@ -81,7 +82,7 @@ func (c *Courier) current(to *actor.Ref, not actor.Incarnation) *route {
 // blockedInTransition reports whether the callee is in the chain while it starts or stops. Waiting
 // for it to run would deadlock.
 func (c *Courier) blockedInTransition(ctx context.Context, m *message) bool {
-	i := slices.IndexFunc(m.chain, func(h actor.Hop) bool { return h.Key == m.to.Key() })
+	i := slices.IndexFunc(m.chain, func(h actorhost.Hop) bool { return h.Key == m.to.Key() })
 	if i < 0 {
 		return false
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/actor/wire"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/rpc"
 )
@@ -19,7 +20,7 @@ type message struct {
 	to    actor.Ref
 	typ   string
 	trace string
-	chain []actor.Hop
+	chain []actorhost.Hop
 	value
 	deadline time.Time // for calls; zero = only the context's
 
@@ -135,17 +136,17 @@ func (c *Courier) cast(ctx context.Context, m *message) (err error) {
 }
 
 // Call implements actor.Router.
-func (c *Courier) Call(ctx context.Context, to actor.Ref, m actor.Message, chain []actor.Hop, reply any) error {
+func (c *Courier) Call(ctx context.Context, to actor.Ref, m actor.Message, chain []actorhost.Hop, reply any) error {
 	deadline, _ := ctx.Deadline()
 	return c.call(ctx, deadline, to, m, chain, reply)
 }
 
 // CallWithin implements actor.Timekeeper.
-func (c *Courier) CallWithin(ctx context.Context, limit time.Duration, to actor.Ref, m actor.Message, chain []actor.Hop, reply any) error {
+func (c *Courier) CallWithin(ctx context.Context, limit time.Duration, to actor.Ref, m actor.Message, chain []actorhost.Hop, reply any) error {
 	return c.call(ctx, time.Now().Add(limit), to, m, chain, reply)
 }
 
-func (c *Courier) call(ctx context.Context, deadline time.Time, to actor.Ref, m actor.Message, chain []actor.Hop, reply any) error {
+func (c *Courier) call(ctx context.Context, deadline time.Time, to actor.Ref, m actor.Message, chain []actorhost.Hop, reply any) error {
 	post := message{to: to, typ: m.Type(), trace: m.Trace(), chain: chain, deadline: deadline, of: m, buffer: buffers.Get().(*[]byte)}
 	defer post.release()
 	a, err := c.deliver(ctx, &post)

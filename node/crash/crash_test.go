@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/actorhost"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -90,9 +91,9 @@ func end(init, handler func()) {
 	actor.OnCast(b, hit, func(*actor.Context, int, int) error { handler(); return nil })
 	r := actor.NewRegistry()
 	r.Register(b)
-	s := actor.NewSystem(actor.Options{Registry: r})
+	s := actor.NewSystem(actorhost.Options{Registry: r})
 	token := sup.Incarnation{Gen: 1, Index: 5}.Token()
-	if err := s.Spawn(actor.Spec{Key: actor.Key{Supervisor: string(w1.Supervisor), Child: string(w1.Child)}, Incarnation: actor.Incarnation(token), Behavior: "bomb"}); err != nil {
+	if err := s.Spawn(actorhost.Spec{Key: actor.Key{Supervisor: string(w1.Supervisor), Child: string(w1.Child)}, Incarnation: actor.Incarnation(token), Behavior: "bomb"}); err != nil {
 		panic(err)
 	}
 	for handler != nil && hit.Cast(context.Background(), s.Ref("pool/db", "w1"), 1) != nil {

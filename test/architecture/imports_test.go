@@ -52,6 +52,8 @@ var layers = [][]string{
 	{"internal/httpclient", "internal/msgrelay", "internal/yamlfile"},
 	{"internal/privatenet"},
 	{"internal/auth", "internal/bundle", "internal/envfile", "internal/inplace", "internal/mux", "internal/podman", "internal/redact", "internal/warning"},
+	{"actor/actortest"},
+	{"internal/actorhost"},
 	{"actor", "internal/reload"},
 	{"internal/health"},
 	{"supervisor", "internal/alarm"},

@@ -79,7 +79,7 @@ var otherExamples = map[string]map[string]string{
 		"apt-get install": "TestHostsOverSSH",
 		"containers:":     "TestHostsOverSSH",
 	},
-	"go-api.md": {"func main()": "TestReadmeActors"},
+	"go-api.md": {"func main()": "TestGoGuideOpensWithTheCounter"},
 	"https.md":  {"proxy_protocol: [": "needs a balancer; TestYAMLExamplesAreValid checks its keys, and package httpproxy tests the protocol"},
 	"names.md":  {"name: shop": "TestContainerExamples"},
 	"publish.md": {

@@ -59,14 +59,11 @@ func TestReadmeChaosRun(t *testing.T) {
 	}
 }
 
-// The README's Go program runs its supervision tree. The guide begins with the same program.
+// The README's Go program runs its supervision tree.
 func TestReadmeActors(t *testing.T) {
 	t.Parallel()
 	_, section, _ := strings.Cut(read(t, "../../README.md"), "## Supervise Go actors")
 	program := first(section, "go")
-	if guide := first(read(t, "../../docs/guides/go-api.md"), "go"); program == "" || guide != program {
-		t.Errorf("the guide's program differs from the README's:\n%s", guide)
-	}
 	bin, dir := build(t), t.TempDir()
 	for name, text := range map[string]string{
 		"main.go":    "package main\nimport (\"github.com/supnode/supnode\"; \"github.com/supnode/supnode/actor\")\n" + program,

@@ -30,6 +30,8 @@ func (c *command) children() *cobra.Command {
 	}
 	terminate := &cobra.Command{
 		Use: "terminate SUP CHILD", Short: "Stop a child and delete its spec, names and checkpoint", Args: session.Takes("SUP", "CHILD"),
+		Long: "Stop a child and delete its spec, names and checkpoint. This also deletes the keys that are\n" +
+			"retained at its path, even if an apply has already removed the child.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.terminateChild(session.AtOnce(cmd.Context(), now), args[0], args[1])
 		},

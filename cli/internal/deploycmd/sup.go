@@ -19,6 +19,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/upload"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -70,6 +71,7 @@ func (c *command) sup() *cobra.Command {
 		Long: "Stop a supervisor and all its children, and release their names. Temporary children are deleted.\n" +
 			"The other specs and their checkpoints are retained for \"restart\" until you run \"rm\",\n" +
 			"create a new supervisor with the same name, or the retained_bytes limit evicts them.\n" +
+			"A supervisor whose keys have saved state is never evicted.\n" +
 			"Before \"cluster upgrade\" to version 3, stopping deletes all specs and checkpoints.\n\n" +
 			"\"stop PARENT/CHILD\" keeps a nested supervisor and its checkpoints; \"sup stop\" deletes both.",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -163,11 +165,21 @@ func (c *command) describeSupervisor(ans httpclient.Answer, failed string) error
 		{"stop order", string(s.StopOrder)},
 		{"rules", describe.When(s.Compose, "Compose project")},
 		{"backups", backupPolicies(s.Backups)},
+		{"retained keys", retainedKeys(s.RetainedKeys)},
 		{"auto shutdown", string(s.AutoShutdown)},
 		{"started", describe.Time(s.StartedAt)},
 		{"uptime", uptime(s)},
 		{"failures", failed},
 	})
+}
+
+// retainedKeys returns a line for each removed supervisor whose keys are retained.
+func retainedKeys(removed []supervisor.RetainedKeys) string {
+	var lines []string
+	for _, r := range removed {
+		lines = append(lines, fmt.Sprintf("%s (%s): %s, %s", r.Supervisor, r.Behavior, textutil.Count(r.Keys, "key", "keys"), describe.Size(r.Bytes)))
+	}
+	return strings.Join(lines, "\n")
 }
 
 // backupPolicies returns a line for each volume whose backups the manifest changes.

@@ -102,7 +102,7 @@ func (s *Session) LinePrinter(format string, args ...any) func(httpclient.Answer
 	}
 }
 
-// PrintWarnings prints the warnings in the response to the start of a supervisor.
+// PrintWarnings prints the warnings in the response to a start or a scale.
 func (s *Session) PrintWarnings(started httpclient.Answer) error {
 	var info supervisor.Info
 	if err := started.Into(&info); err != nil {

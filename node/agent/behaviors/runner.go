@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/internal/alarm"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/clock"
@@ -16,14 +17,14 @@ import (
 // Config configures a Runner.
 type Config struct {
 	Node     sup.NodeName
-	Registry *actor.Registry // nil = no behaviors
-	Clock    clock.Clock     // the one of the leases
-	Router   actor.Router    // carries messages to other nodes; nil = none are carried
+	Registry *actor.Registry  // nil = no behaviors
+	Clock    clock.Clock      // the one of the leases
+	Router   actorhost.Router // carries messages to other nodes; nil = none are carried
 	// Monitor watches children on other nodes; see actor.Options. It may be nil.
 	Monitor func(actor.Ref, func(actor.Exit)) (cancel func())
 	// Keep and KeepAlarms save checkpoints; see actor.Options. They may be nil.
 	Keep       func(ctx context.Context, k actor.Key, inc actor.Incarnation, seq uint64, state []byte) error
-	KeepAlarms func(context.Context, actor.AlarmWrite) error
+	KeepAlarms func(context.Context, actorhost.AlarmWrite) error
 	// Queues reports whether the cluster queues durable messages; see actor.Options. It may be nil.
 	Queues func(context.Context) (bool, error)
 	// Rollbacks is optional; see actor.Options.
@@ -36,13 +37,13 @@ type Config struct {
 	Observe     func(child actor.Key, up func(actor.Incarnation), down func(actor.Exit)) (cancel func())
 	Passivate   func(context.Context, actor.Key, actor.Incarnation) error
 	ActorLogger *slog.Logger
-	Encode      bool         // encode local messages too; see actor.Options
+	Encode      bool         // encode local messages too; see actorhost.Options
 	Logger      hclog.Logger // default none
 }
 
 // Runner runs Go behaviors. It implements agent.Runner.
 type Runner struct {
-	system *actor.System
+	system *actorhost.System
 	lease  *lease
 	sink   func(agent.Event)
 	log    hclog.Logger
@@ -54,7 +55,7 @@ func Start(c Config, sink func(agent.Event)) *Runner {
 		c.Logger = hclog.NewNullLogger()
 	}
 	r := &Runner{lease: newLease(c.Clock), sink: sink, log: c.Logger}
-	r.system = actor.NewSystem(actor.Options{
+	r.system = actor.NewSystem(actorhost.Options{
 		Node: string(c.Node), Registry: c.Registry, Watch: watch{r}, Open: r.lease.open, Router: c.Router, Monitor: c.Monitor, Keep: c.Keep, Cluster: c.Cluster, Encode: c.Encode,
 		Rollbacks:  c.Rollbacks,
 		KeepAlarms: c.KeepAlarms, Queues: c.Queues, SendOnce: c.SendOnce, Observe: c.Observe, Passivate: c.Passivate, Logger: c.ActorLogger, Now: c.Now,
@@ -63,11 +64,11 @@ func Start(c Config, sink func(agent.Event)) *Runner {
 }
 
 // System returns the runner's actor system.
-func (r *Runner) System() *actor.System { return r.system }
+func (r *Runner) System() *actorhost.System { return r.system }
 
 // Spawn implements agent.Runner.
 func (r *Runner) Spawn(sp agent.Spawn) {
-	err := r.system.Spawn(actor.Spec{
+	err := r.system.Spawn(actorhost.Spec{
 		Key: keyOf(sp.Key), Incarnation: actor.Incarnation(sp.Inc.Token()), Behavior: sp.Behavior, Args: sp.Args,
 		State: sp.State, Alarms: sp.Alarms, Secrets: sp.SecretVariables(), MayEnd: sp.MayEnd,
 		InitTimeout: time.Duration(sp.InitTimeout), ShutdownTimeout: time.Duration(sp.ShutdownTimeout),

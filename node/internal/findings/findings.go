@@ -37,6 +37,7 @@ func Hooks(h *service.Host, leader Leader) service.Hooks {
 		service.StateProblem(h, health.SlowStart, slowStarts),
 		service.StateProblem(h, health.Rollout, incompleteRollouts),
 		service.StateProblem(h, health.Alarm, failingAlarms),
+		service.StateProblem(h, health.RetainedKeys, excessKeys),
 	}
 	for _, kind := range []*health.Kind{health.JobBlocked, health.JobWaiting, health.JobFailed, health.JobOverdue} {
 		kinds = append(kinds, service.ProblemKind{Kind: kind, Scope: service.Cluster, Find: func(context.Context) []service.Problem {

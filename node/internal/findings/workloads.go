@@ -78,6 +78,22 @@ func crashLoops(state *fsm.State) (found []service.Problem) {
 	return found
 }
 
+// excessKeys reports when the keys that are never evicted exceed the limits for other retained data.
+func excessKeys(state *fsm.State) []service.Problem {
+	bytes, stopped, largest := state.UnevictableUsage()
+	var excess string
+	switch limit := state.Settings().RetentionLimit(); {
+	case bytes > limit:
+		excess = fmt.Sprintf("the keys of stopped and removed supervisors use %.1f MiB, more than retained_bytes (%s)", float64(bytes)/(1<<20), sup.Size(limit))
+	case stopped > fsm.MaxStopped:
+		excess = fmt.Sprintf("%d stopped supervisors have keys with saved state", stopped)
+	default:
+		return nil
+	}
+	detail := fmt.Sprintf("%s, and are never evicted; the largest is %s, and `supnode rm %[2]s` deletes everything at that path", excess, largest)
+	return []service.Problem{{Detail: detail}}
+}
+
 // failingAlarms finds the first failing alarm or durable message of each supervisor. Only operators may see
 // its name and error.
 func failingAlarms(state *fsm.State) (found []service.Problem) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/service"
@@ -33,12 +34,12 @@ var (
 type observer struct {
 	handlers  *prometheus.HistogramVec
 	behaviors *actor.Registry
-	system    func() *actor.System     // services are constructed before it
+	system    func() *actorhost.System // services are constructed before it
 	stuck     atomic.Pointer[[]string] // from the last sweep
 }
 
 // Hooks returns the service. behaviors may be nil.
-func Hooks(h *service.Host, behaviors *actor.Registry, system func() *actor.System) service.Hooks {
+func Hooks(h *service.Host, behaviors *actor.Registry, system func() *actorhost.System) service.Hooks {
 	o := &observer{behaviors: cmp.Or(behaviors, actor.NewRegistry()), system: system}
 	o.handlers = prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "supnode_actor_handler_seconds",
 		Help: "Duration of the first 1,000 handlers in each second.", Buckets: prometheus.ExponentialBuckets(.0001, 2, 20)}, labels)

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/test/virtualtime"
 )
 
@@ -20,13 +21,13 @@ func observeWorker(t *testing.T) (*observer, func(count int, each time.Duration)
 	actor.OnCast(b, work, func(_ *actor.Context, _ int, d time.Duration) error { time.Sleep(d); return nil })
 	registry := actor.NewRegistry()
 	registry.Register(b)
-	s := actor.NewSystem(actor.Options{Registry: registry})
+	s := actor.NewSystem(actorhost.Options{Registry: registry})
 	t.Cleanup(s.Close)
 	w := s.Ref("app", "w")
-	if err := s.Spawn(actor.Spec{Key: w.Key(), Incarnation: 1, Behavior: "worker"}); err != nil {
+	if err := s.Spawn(actorhost.Spec{Key: w.Key(), Incarnation: 1, Behavior: "worker"}); err != nil {
 		t.Fatal(err)
 	}
-	o := Hooks(nil, registry, func() *actor.System { return s }).Metrics.(*observer)
+	o := Hooks(nil, registry, func() *actorhost.System { return s }).Metrics.(*observer)
 	go o.run(t.Context())
 	synctest.Wait()
 	return o, func(count int, each time.Duration) {

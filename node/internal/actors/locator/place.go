@@ -80,16 +80,29 @@ func returnsWithSubtree(s *fsm.State, k sup.Key) bool {
 	if status := ancestor.Status(s.Clock()); status == sup.StatusStopped || status == sup.StatusExited {
 		return false
 	}
-	spec := ancestor.Spec
-	for _, id := range slices.Backward(path) {
-		if spec.Supervisor == nil {
-			return false
-		}
-		i := slices.IndexFunc(spec.Supervisor.Children, func(c sup.ChildSpec) bool { return c.ID == id })
-		if i < 0 {
-			return false
-		}
-		spec = &spec.Supervisor.Children[i]
+	n, spec := k.Supervisor.Sub(k.Child), ancestor.Spec.Supervisor
+	for _, id := range slices.Backward(path[1:]) {
+		n, spec = n.Sub(id), subtreeSpec(s, sup.Key{Supervisor: n, Child: id}, spec)
 	}
-	return true
+	// Whether a key exists is known only once its supervisor runs again.
+	return spec != nil && (spec.ChildTemplate != nil || declaredChild(spec, path[0]) != nil)
+}
+
+// subtreeSpec returns the spec with which the sub-supervisor k returns to a parent that starts from
+// the given spec, or nil.
+func subtreeSpec(s *fsm.State, k sup.Key, parent *sup.Spec) *sup.Spec {
+	if parent == nil {
+		return nil
+	}
+	if c := declaredChild(parent, k.Child); c != nil {
+		return c.Supervisor
+	}
+	return s.ReturningSubtree(k)
+}
+
+func declaredChild(spec *sup.Spec, id sup.ChildID) *sup.ChildSpec {
+	if i := slices.IndexFunc(spec.Children, func(c sup.ChildSpec) bool { return c.ID == id }); i >= 0 {
+		return &spec.Children[i]
+	}
+	return nil
 }

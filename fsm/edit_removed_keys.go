@@ -1,0 +1,73 @@
+package fsm
+
+import (
+	"github.com/supnode/supnode/internal/feature"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// The state of a key belongs to its path. A detached key that no sub-supervisor would bring back moves to
+// tree.removed, where neither an apply nor an eviction reaches it. It moves back when a template with its
+// behavior starts at its path.
+
+// retainKeys moves the detached keys that match to the removed keys of the editable tree t.
+func (tx *txn) retainKeys(t *tree, match func(*detachedCheckpoint) bool) {
+	if !tx.has(feature.RetainedKeys) || len(t.detached.records) == 0 || tx.startsAnew(t) {
+		return
+	}
+	for _, d := range t.detached.takeIf(func(d *detachedCheckpoint) bool { return d.isKey() && match(d) }) {
+		t.removed.put(d)
+	}
+}
+
+// retainKeysBelow retains the keys in the subtree of a dropped child.
+func (tx *txn) retainKeysBelow(c *Child) {
+	if t := tx.editTree(topLevel(c.Key.Supervisor)); t != nil && c.IsSupervisor() {
+		tx.retainKeys(t, func(d *detachedCheckpoint) bool { return d.isBelow(c.Key) })
+	}
+}
+
+// retainOmittedKeys retains the keys that a start of t with the children of spec would not bring back.
+func (tx *txn) retainOmittedKeys(t *tree, spec *sup.Spec) {
+	if len(t.detached.records) > 0 {
+		expected := t.addExpected(keySet{}, t.Name, spec)
+		tx.retainKeys(t, func(d *detachedCheckpoint) bool { return d.Orphan || !expected[d.Key] })
+	}
+}
+
+// returnKeys prepares the keys for a start of sub-supervisor n. The keys of its last run are retained if it
+// has lost its template, or if the removed keys of its new template take their place.
+func (tx *txn) returnKeys(n sup.Name, spec *sup.Spec) {
+	returning := tx.removedKeysOf(n, spec)
+	if returning == nil && spec.Strategy == sup.SimpleOneForOne {
+		return
+	}
+	t := tx.editTree(topLevel(n))
+	if t != nil && len(t.detached.records[n]) > 0 {
+		tx.retainKeys(t, func(d *detachedCheckpoint) bool { return d.Key.Supervisor == n })
+	}
+	if returning != nil {
+		t.removed.Delete(returning.id)
+		for d := range returning.keys.All() {
+			t.detached.put(d)
+		}
+	}
+}
+
+// deleteRetained deletes what remains at the path k of children that were removed earlier, and reports
+// whether there was anything.
+func (tx *txn) deleteRetained(k sup.Key) bool {
+	if !tx.has(feature.RetainedKeys) {
+		return false
+	}
+	t := tx.editTree(topLevel(k.Supervisor))
+	if t == nil {
+		return false
+	}
+	deletedKey := t.removed.deleteKey(k)
+	deletedSubtree := t.removed.deleteWithin(k.Supervisor.Sub(k.Child))
+	var checkpoints []*detachedCheckpoint // of the children that a stopped sub-supervisor declared
+	if rec := tx.Supervisor(k.Supervisor); rec != nil && rec.Status == sup.StatusRunning && !rec.simple() && tx.Child(k) == nil {
+		checkpoints = t.detached.takeIf(func(d *detachedCheckpoint) bool { return d.isBelow(k) })
+	}
+	return deletedKey || deletedSubtree || len(checkpoints) > 0
+}

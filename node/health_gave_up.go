@@ -1,0 +1,53 @@
+package node
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/supnode/supnode/internal/poll"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// reportGivingUp logs each supervisor that gives up, until ctx is done. It serves a program without a
+// logger, which would otherwise keep running with no sign that its tree has stopped.
+func (n *Node) reportGivingUp(ctx context.Context) {
+	began := time.Now()
+	var newest uint64
+	err := poll.Until(ctx, func() (_ bool, err error) {
+		if n.Leader() == "" {
+			return false, nil
+		}
+		newest, err = n.LastEvent(ctx)
+		return err == nil, nil
+	})
+	if err != nil {
+		return
+	}
+	var crashed sup.Key
+	since := newest - min(newest, followPage) // a supervisor may have given up while the leader was being asked
+	n.subscribe(ctx, since, func(e sup.Event) {
+		gaveUp := e.Reason == sup.ReasonMaxRestartsExceeded || e.Reason == sup.ReasonStepLimitExceeded
+		switch {
+		case e.Type == sup.EventChildStopped && e.Reason == string(sup.ExitError):
+			crashed = sup.Key{Supervisor: e.Supervisor, Child: e.Child}
+		case e.Type == sup.EventSupervisorStopped && gaveUp && e.Time.After(began):
+			args := []any{"supervisor", e.Supervisor, "reason", e.Reason}
+			if strings.HasPrefix(crashed.String(), string(e.Supervisor)+"/") {
+				args = append(args, "child", crashed.String(), "error", n.describeCrash(ctx, crashed))
+			}
+			n.notices().Error("supervisor gave up", args...)
+		}
+	})
+}
+
+// describeCrash returns the error of a removed child, unless its supervisor has started again.
+func (n *Node) describeCrash(ctx context.Context, k sup.Key) string {
+	ended, _ := n.ChildrenWithStatus(ctx, k.Supervisor, sup.StatusEnded) // the report matters more than its detail
+	for _, c := range ended {
+		if c.ID == k.Child && c.LastExit != nil {
+			return c.LastExit.Detail
+		}
+	}
+	return "unknown"
+}
