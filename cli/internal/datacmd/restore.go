@@ -118,6 +118,8 @@ func (c *command) runRestore(ctx context.Context, q supervisor.RestoreRequest) (
 	const remedy = "see `supnode status`, and end it with `supnode backups cancel`"
 	switch {
 	case err == nil:
+	case notCancelled != nil && session.UnlessOlder(notCancelled) == nil:
+		err = errors.New("interrupted, but the restore continues, because the cluster runs a release that cannot cancel it")
 	case notCancelled != nil:
 		err = fmt.Errorf("interrupted, but the restore was not cancelled: %w; %s", notCancelled, remedy)
 	case httpclient.MayCommit(err):

@@ -52,7 +52,7 @@ func (l leader) planRestore(ctx context.Context, q sup.RestoreRequest) (restic, 
 		p.catalog, p.incomplete, err = l.readCatalog(ctx, tool)
 	}
 	if err == nil {
-		p.volumes, err = l.config.Volumes.List(ctx)
+		p.volumes, err = l.listVolumes(ctx)
 	}
 	if err == nil {
 		l.server.View(func(s *fsm.State) { err = p.plan(s) })
@@ -165,7 +165,7 @@ func (s *Service) downloadFailed(b sup.Backup, err error) error {
 
 // checkCopies fails if the plan is outdated, or if the restore has been cancelled.
 func (r *restoration) checkCopies(ctx context.Context) error {
-	list, err := r.config.Volumes.List(ctx)
+	list, err := r.listVolumes(ctx)
 	if err == nil {
 		r.server.View(func(s *fsm.State) { err = r.plan.checkCopies(s, list) })
 	}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -11,6 +12,25 @@ import (
 // An operator agrees to lose a volume's later writes in a situation, such as the loss of its host. A plan therefore
 // records the copies, and a restore gives up if they have changed.
 
+// listAttempts bounds the surveys of listVolumes.
+const listAttempts = 3
+
+// listVolumes asks again if a node that is up has not reported its bound copy. A copy that only seems
+// lost would change the plan's ID, and a confirmed restore would be refused.
+func (l leader) listVolumes(ctx context.Context) (list []sup.VolumeInfo, err error) {
+	unreported := func(v sup.VolumeInfo) bool {
+		isBound := func(c sup.VolumeCopy) bool { return c.ID == v.Copy && c.Node == v.Node }
+		return v.Copy != "" && !slices.ContainsFunc(v.Copies, isBound) && !l.isDown(v.Node)
+	}
+	for range listAttempts {
+		list, err = l.config.Volumes.List(ctx)
+		if err != nil || !slices.ContainsFunc(list, unreported) {
+			break
+		}
+	}
+	return list, err
+}
+
 // holdings says where the data of a volume is.
 type holdings struct {
 	bound  string
@@ -18,6 +38,7 @@ type holdings struct {
 	// version is the volume's while its bound copy is lost. Each start changes it, so it also reveals a host that
 	// has returned, served and left again.
 	version uint64
+	hostUp  bool // the node of the bound copy has a lease, although it may not answer
 }
 
 type heldCopy struct {
@@ -28,6 +49,9 @@ type heldCopy struct {
 func holdingsOf(s *fsm.State, list []sup.VolumeInfo, k sup.Key) holdings {
 	v := s.Volume(k)
 	h := holdings{bound: v.Copy, version: v.Version}
+	if n := s.Node(v.Node); n != nil {
+		h.hostUp = n.Live()
+	}
 	for _, info := range list {
 		if info.Supervisor != k.Supervisor || info.Name != k.Child {
 			continue
@@ -71,6 +95,9 @@ func (h holdings) changeTo(now holdings, s *fsm.State) string {
 		if n := s.Node(c.node); !slices.Contains(now.usable, c) && (n == nil || !n.Live()) {
 			return fmt.Sprintf("node %s, which has its copy %s, is down", c.node, c.id)
 		}
+	}
+	if now.hostUp && !h.hostUp {
+		return "the node that had its data is up again"
 	}
 	if h.version != 0 && now.version != h.version {
 		return "a child has started on its copy, which may have writes that the backup lacks"

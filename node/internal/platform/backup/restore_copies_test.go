@@ -18,6 +18,7 @@ func TestRestoreNoticesChangedCopies(t *testing.T) {
 	start := func(w world) { w.bind("shop/data", "n2", "a") } // a start changes the version too
 	for title, c := range map[string]struct {
 		before, after copies
+		down          bool // at first
 		change        func(world)
 		says          string
 	}{
@@ -33,10 +34,16 @@ func TestRestoreNoticesChangedCopies(t *testing.T) {
 			w.do(fsm.Command{NodeDown: &fsm.NodeDown{Node: "n2", Session: w.Node("n2").Session}})
 		}},
 		"the host is slow to answer": {before: copies{bound}},
+		"the host returns, but does not answer": {down: true, says: "is up again", change: func(w world) {
+			w.do(fsm.Command{Register: &fsm.Register{Node: "n2", ID: "id2", Addr: "127.0.0.1:7102", Level: format.Version, Replaces: w.Node("n2").Session}})
+		}},
 	} {
 		w := newWorld(t, "db data")
 		w.do(fsm.Command{Register: &fsm.Register{Node: "n2", ID: "id2", Addr: "127.0.0.1:7102", Level: format.Version}})
 		w.bind("shop/data", "n2", "a")
+		if c.down {
+			w.do(fsm.Command{NodeDown: &fsm.NodeDown{Node: "n2", Session: w.Node("n2").Session}})
+		}
 		plan := func(held copies) *planner {
 			p := &planner{
 				request: sup.RestoreRequest{Volume: "shop/data", Node: "n1"}, catalog: newCatalog(saved(1, "a", "shop/data")),

@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/platform/volumes"
 	sup "github.com/supnode/supnode/supervisor"
@@ -117,13 +119,22 @@ func (l leader) checkServers(ctx context.Context, r repository) error {
 		switch refusal, answered := errors.AsType[*sup.Problem](err); {
 		case answered:
 			return fmt.Errorf("server %s cannot open the repository, as every server must: %s", other.Name, volumes.FailureOf(refusal).Cause)
-		case err != nil:
+		case peers.IsUnsupported(err), err != nil && l.awaitDown(ctx, other.Name):
 			l.log.Warn("cannot check that a server opens the backup repository", "node", other.Name, "error", err)
+		case err != nil:
+			return fmt.Errorf("server %s is up, but cannot be asked whether it opens the repository: %s", other.Name, peers.Describe(err))
 		case id != r.ID:
 			return fmt.Errorf("servers %s and %s find different repositories at %s; use storage that they share", l.host.Peers.Name, other.Name, r.shown())
 		}
 		return nil
 	})...)
+}
+
+// awaitDown reports whether a node that does not answer is declared down once its lease has ended.
+func (l leader) awaitDown(ctx context.Context, name sup.NodeName) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Duration(l.host.Peers.Lease().TTL))
+	defer cancel()
+	return poll.Until(ctx, func() (bool, error) { return l.isDown(name), nil }) == nil
 }
 
 func (l leader) isDown(name sup.NodeName) (down bool) {
