@@ -65,7 +65,10 @@ func TestL10UnreachableLeaderIsReplacedBeforeLeasesEnd(t *testing.T) {
 		c.expectNoLapse(c.hosts...)
 		if c.leader() == old {
 			c.fail("%s still leads", old.name)
+			return
 		}
+		time.Sleep(defaultTTL)
+		c.expectClosedPorts(c.leader(), old)
 	})
 }
 

@@ -4,7 +4,7 @@ package health
 var (
 	PortClosed = declare(Kind{
 		Name: "port_closed", Severity: Warning, Cause: true, Title: "Server NODE accepts no new connections",
-		Meaning: "A server answers on its existing connections, but its node port [accepts no new ones](network.md#closed-ports).",
+		Meaning: "A server is running, but its node port [accepts no new ones](network.md#closed-ports).",
 		Remedy:  "open the node port in the firewall of NODE",
 	})
 	NodeDown = declare(Kind{

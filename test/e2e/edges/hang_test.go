@@ -55,7 +55,8 @@ func (w *testCluster) transferLeadership(t *testing.T, to, through string) {
 	t.Helper()
 	await.Nil(t, "the disks to allow an election", func() error {
 		status, out, output := supnode(t, "raft", "transfer-leadership", to, "--addr", w.url(through, ""))
-		if status == 1 && strings.Contains(output, "leadership transfer failed") && (strings.Contains(output, "disk") || strings.Contains(output, " within ")) {
+		tooSlow := strings.Contains(output, "disk") || strings.Contains(output, " within ") || strings.Contains(output, "voters can connect")
+		if status == 1 && strings.Contains(output, "leadership transfer failed") && tooSlow {
 			return errors.New(output)
 		}
 		if status != 0 || out != to+" is the leader\n" {

@@ -84,13 +84,14 @@ func (m *Manager) askToDial(ctx context.Context, voter peers.Server) (reply Dial
 // portTest is the result of the dials between the leader and one other voter.
 type portTest struct {
 	voter    sup.NodeName
-	answered bool   // the voter is running, and a call has reached it
+	answered bool   // a call has reached the voter
+	renews   bool   // its lease is renewed in time, so it runs even if no call reaches it
 	toLeader string // why the voter's dial failed, or ""
 	toVoter  string // why the leader's dial failed, or ""
 }
 
 // testPorts dials each of the other voters, and has it dial this server.
-func (m *Manager) testPorts(ctx context.Context, voters []peers.Server) []portTest {
+func (m *Manager) testPorts(ctx context.Context, lead *Leadership, voters []peers.Server) []portTest {
 	tests := make([]portTest, len(voters))
 	var dials sync.WaitGroup
 	for i, voter := range voters {
@@ -103,6 +104,9 @@ func (m *Manager) testPorts(ctx context.Context, voters []peers.Server) []portTe
 		})
 	}
 	dials.Wait()
+	for i := range tests {
+		tests[i].renews = m.renewsInTime(lead, tests[i].voter)
+	}
 	return tests
 }
 
@@ -134,7 +138,8 @@ func findClosedPorts(leader sup.NodeName, tests []portTest) (closed []ClosedPort
 	}
 	for _, test := range tests {
 		linkIsCut := test.toLeader != "" && !leaderClosed // a relay bridges it, which the voter reports (A8)
-		if test.answered && test.toVoter != "" && !linkIsCut {
+		running := test.answered || test.renews
+		if running && test.toVoter != "" && !linkIsCut {
 			closed = append(closed, ClosedPort{Server: test.voter, From: leader, Failure: test.toVoter})
 		}
 	}
@@ -168,7 +173,7 @@ func (m *Manager) watchPorts(ctx context.Context, lead *Leadership) {
 			continue
 		}
 		tested = time.Now()
-		closed := findClosedPorts(m.peers.Name, m.testPorts(ctx, voters))
+		closed := findClosedPorts(m.peers.Name, m.testPorts(ctx, lead, voters))
 		lasting := slices.DeleteFunc(slices.Clone(closed), func(p ClosedPort) bool { return !hasServer(previous, p.Server) })
 		previous = closed
 		m.closedPorts.Store(&lasting)
@@ -177,15 +182,13 @@ func (m *Manager) watchPorts(ctx context.Context, lead *Leadership) {
 		if !urgent && !hasServer(lasting, m.peers.Name) {
 			continue
 		}
-		const reason = "most servers cannot connect to this one; check its firewall"
-		err := m.handOver(ctx, offer{candidates: voters})
-		if err == nil || !m.replica.Leads() {
-			m.log.Warn("transferred leadership", "reason", reason)
-			return
-		}
-		if ctx.Err() == nil && time.Since(warned) > maxIdle {
+		warn := time.Since(warned) > maxIdle
+		if warn {
 			warned = time.Now()
-			m.log.Warn("leadership transfer failed; remaining leader", "reason", reason, "error", err)
+			m.log.Warn("most servers cannot connect to this leader; transferring leadership. Check its firewall")
+		}
+		if err := m.handOver(ctx, offer{candidates: voters}); err != nil && warn && m.replica.Leads() {
+			m.log.Warn("leadership transfer failed; remaining leader", "error", err)
 		}
 	}
 }
@@ -195,9 +198,14 @@ func (m *Manager) watchPorts(ctx context.Context, lead *Leadership) {
 func (m *Manager) renewalsAreLate(lead *Leadership, others []peers.Server) bool {
 	timely := 1
 	for _, voter := range others {
-		if left, granted := lead.Driver.LeaseLeft(voter.Name); granted && left >= m.peers.Lease().LateBelow() {
+		if m.renewsInTime(lead, voter.Name) {
 			timely++
 		}
 	}
 	return 2*timely <= 1+len(others)
+}
+
+func (m *Manager) renewsInTime(lead *Leadership, name sup.NodeName) bool {
+	left, granted := lead.Driver.LeaseLeft(name)
+	return granted && left >= m.peers.Lease().LateBelow()
 }

@@ -24,6 +24,7 @@ func TestL10FindClosedPorts(t *testing.T) {
 		"all open":                      {[]portTest{open, open}, nil},
 		"nobody answers":                {[]portTest{down, down}, nil},
 		"closed follower":               {[]portTest{open, closed}, names{"n3"}},
+		"follower that no call reaches": {[]portTest{open, {renews: true, toVoter: "timeout"}}, names{"n3"}},
 		"closed leader":                 {[]portTest{cannotDial, cannotDial}, names{"n1"}},
 		"closed leader, follower down":  {[]portTest{cannotDial, down}, names{"n1"}},
 		"closed leader and follower":    {[]portTest{neitherDial, cannotDial}, names{"n1", "n2"}},
