@@ -28,6 +28,7 @@ func withStore(o *actor.Options) {
 	}
 }
 
+// A graceful stop first handles the accepted messages (S62).
 func TestStopDrainsMailboxAndLeavesTimeForTerminate(t *testing.T) {
 	for timeout, handled := range map[time.Duration]int{time.Minute: 100, -1: 100, 4 * time.Second: 42} {
 		virtualtime.Test(t, func(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"github.com/supnode/supnode/test/await"
 )
 
+// Among other things, this covers actors that passivate (S63).
 func TestHandles(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -17,7 +17,8 @@ import (
 // manual returns the README and the pages that are written by hand, by path.
 func manual(t *testing.T) map[string]string {
 	pages := map[string]string{}
-	for _, pattern := range []string{"README.md", "docs/start/*.md", "docs/guides/*.md", "docs/operating/*.md", "docs/reference/cli.md"} {
+	for _, pattern := range []string{"README.md", "docs/start/*.md", "docs/guides/*.md", "docs/operating/*.md", "docs/reference/cli.md",
+		"docs/reference/compose.md", "docs/reference/health.md"} {
 		paths, _ := filepath.Glob("../../" + pattern)
 		if len(paths) == 0 {
 			t.Fatalf("no page matches %s", pattern)

@@ -120,7 +120,7 @@ func withExamples(t *testing.T, script string, blocks [][]string, covered map[in
 // name in testdata/guides, or is listed in otherExamples. The scripts supply the reader's programs.
 func TestGuideExamples(t *testing.T) {
 	t.Parallel()
-	tests, _ := testsAndScripts(t)
+	tests := testNames(t)
 	pages, _ := filepath.Glob("../../docs/guides/*.md")
 	for _, path := range append(pages, "../../README.md") {
 		name := filepath.Base(path)

@@ -75,10 +75,10 @@ func TestPathsOfPagesExist(t *testing.T) {
 	}
 }
 
-// Release 0.4 names these paths in its messages and in the files that it writes. They are now symbolic links.
+// Releases name these paths in their messages and in the files that they write. They are now symbolic links.
 func TestPathsOfReleasedPagesExist(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"bundles", "containers", "exec", "install", "operations", "secrets", "security"} {
+	for _, name := range []string{"bundles", "containers", "exec", "install", "operating/replace-host", "operations", "secrets", "security"} {
 		if _, err := os.Stat("../../docs/" + name + ".md"); err != nil {
 			t.Error(err)
 		}

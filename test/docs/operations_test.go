@@ -13,12 +13,15 @@ import (
 // packaging/check and members.sh run the commands that need systemd.
 func TestOperations(t *testing.T) {
 	t.Parallel()
+	operating := func(name string) string { return read(t, filepath.Join("..", "..", "docs", "operating", name+".md")) }
 	var page string
-	for _, name := range []string{"operations", "servers", "replace-host", "certificates", "maintenance", "recovery", "integrity", "monitoring"} {
-		page += read(t, filepath.Join("..", "..", "docs", "operating", name+".md"))
+	for _, name := range []string{"servers", "certificates", "maintenance", "recovery", "integrity", "monitoring"} {
+		page += operating(name)
 	}
-	upgrade, _, _ := strings.Cut(read(t, filepath.Join("..", "..", "docs", "operating", "upgrading.md")), "\n## ")
+	upgrade, _, _ := strings.Cut(operating("upgrading"), "\n## ")
 	page += upgrade
+	page += sectionOf(t, operating("troubleshooting"), "A host or a disk has failed")
+	page += sectionOf(t, operating("lost-host"), "Set up the new host") // test/e2e runs the sections before it
 	// The remedies in the generated table of problems are templates. TestCommandLinesAreValid checks them.
 	page = regexp.MustCompile(`(?m)^\| \S+ \| (critical|warning) \|.*$`).ReplaceAllString(page, "")
 	story := read(t, filepath.Join("testdata", "operations.sh"))
@@ -42,6 +45,17 @@ func TestOperations(t *testing.T) {
 	if printed, err := shell(t, bin, t.TempDir(), story); err != nil {
 		t.Errorf("%v\n%s", err, printed)
 	}
+}
+
+// sectionOf returns the text under a second-level heading.
+func sectionOf(t *testing.T, page, heading string) string {
+	t.Helper()
+	_, rest, ok := strings.Cut(page, "\n## "+heading+"\n")
+	if !ok {
+		t.Fatalf("there is no section %q", heading)
+	}
+	text, _, _ := strings.Cut(rest, "\n## ")
+	return text
 }
 
 // commandsOf returns the commands in a page's code spans and blocks. It omits `supnode start`,

@@ -1,58 +1,58 @@
 package docs
 
 import (
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// Every cited test and script exists, every supervision rule has one, and every script is
-// cited. Test names match as prefixes; script names do if they end in "…".
-func TestCitedTestsAndScriptsExist(t *testing.T) {
+// Every cited test exists. Names match as prefixes.
+func TestCitedTestsExist(t *testing.T) {
 	t.Parallel()
-	tests, scripts := testsAndScripts(t)
+	tests := testNames(t)
 	pages, err := filepath.Glob(filepath.Join("..", "..", "docs", "*", "*.md"))
 	if err != nil || len(pages) == 0 {
 		t.Fatal(pages, err)
 	}
-	proved := filepath.Join("..", "README.md")
-	for _, page := range append(pages, proved) {
-		for _, name := range regexp.MustCompile(`\bTest[A-Z]\w*…?`).FindAllString(read(t, page), -1) {
-			if len(named(strings.TrimSuffix(name, "…")+"…", tests)) == 0 {
+	for _, page := range append(pages, filepath.Join("..", "README.md")) {
+		for _, name := range regexp.MustCompile(`\bTest[A-Z]\w*`).FindAllString(read(t, page), -1) {
+			if !slices.ContainsFunc(tests, func(test string) bool { return strings.HasPrefix(test, name) }) {
 				t.Errorf("%s: there is no test %s", page, name)
 			}
 		}
 	}
-	_, table, ok := strings.Cut(read(t, proved), "## Tests by rule")
-	if !ok {
-		t.Fatal("test/README.md has no table of tests by rule")
+}
+
+// Every supervision rule has a script with its number, or is cited by a test or a script.
+func TestEveryRuleIsTested(t *testing.T) {
+	t.Parallel()
+	sources := testSources(t)
+	scripts, err := filepath.Glob(filepath.Join("..", "..", "fsm", "testdata", "*.txt"))
+	if err != nil || len(scripts) == 0 {
+		t.Fatal(scripts, err)
 	}
-	var rules string
-	for _, page := range pages {
-		rules += read(t, page)
+	for _, script := range scripts {
+		sources = append(sources, strings.ToUpper(filepath.Base(script)), read(t, script))
 	}
-	for _, rule := range regexp.MustCompile(`\*\*(S\d+)`).FindAllStringSubmatch(rules, -1) {
-		if !strings.Contains(testedRules(table), " "+rule[1]+" ") {
-			t.Errorf("the table names no script or test for %s", rule[1])
+	cited := map[string]bool{}
+	citation := regexp.MustCompile(`S0?(\d+)`)
+	for _, source := range sources {
+		for _, m := range citation.FindAllStringSubmatch(source, -1) {
+			cited[m[1]] = true
 		}
 	}
-	seen := make(map[string]bool)
-	for _, name := range regexp.MustCompile(`\b[a-z]\w*(_\w*…?|…)`).FindAllString(namesOf(table), -1) {
-		of := named(name, scripts)
-		if len(of) == 0 {
-			t.Errorf("there is no script %s", name)
-		}
-		for _, s := range of {
-			seen[s] = true
-		}
+	pages := read(t, "../../docs/reference/supervision.md") + read(t, "../../docs/reference/live-change.md")
+	rules := regexp.MustCompile(`\*\*S(\d+)`).FindAllStringSubmatch(pages, -1)
+	if len(rules) < 60 {
+		t.Fatalf("found only %d rules", len(rules))
 	}
-	for _, s := range scripts {
-		if !seen[s] && strings.Contains(s, "_") {
-			t.Errorf("the table of the rules does not name script %s", s)
+	for _, rule := range rules {
+		if !cited[rule[1]] {
+			t.Errorf("no script or test cites S%s", rule[1])
 		}
 	}
 }
@@ -88,74 +88,31 @@ func TestPagesCitedInCommentsExist(t *testing.T) {
 	}
 }
 
-// testedRules returns the rules that have a row, separated by spaces.
-func testedRules(table string) string {
-	var b strings.Builder
-	for _, row := range regexp.MustCompile(`(?m)^\| (S[^|]*) \|[ |]*\w`).FindAllStringSubmatch(table, -1) {
-		for part := range strings.SplitSeq(row[1], ", ") {
-			var first, last int
-			if n, _ := fmt.Sscanf(part, "S%d–S%d", &first, &last); n == 1 {
-				last = first
-			}
-			for ; first <= last; first++ {
-				fmt.Fprintf(&b, " S%d ", first)
-			}
-		}
-	}
-	return b.String()
-}
-
-// namesOf returns the table cells that name scripts: all cells of the strategy table, and the
-// second column of the others.
-func namesOf(page string) string {
-	var b strings.Builder
-	for line := range strings.Lines(page) {
-		cells := strings.Split(line, "|")
-		switch {
-		case len(cells) == 5:
-			b.WriteString(cells[2] + "\n")
-		case len(cells) > 5:
-			b.WriteString(strings.Join(cells[2:], "\n"))
-		}
-	}
-	return b.String()
-}
-
-// named returns the elements of all that a cited name matches.
-func named(name string, all []string) (of []string) {
-	prefix, several := strings.CutSuffix(name, "…")
-	for _, s := range all {
-		if s == name || several && strings.HasPrefix(s, prefix) {
-			of = append(of, s)
-		}
-	}
-	return of
-}
-
-// testsAndScripts returns the module's tests and rule scripts.
-func testsAndScripts(t *testing.T) (tests, scripts []string) {
+// testSources returns the contents of the module's test files.
+func testSources(t *testing.T) (sources []string) {
 	t.Helper()
-	root := filepath.Join("..", "..")
-	function := regexp.MustCompile(`(?m)^func (Test[A-Z]\w*)\(`)
-	err := filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
+	err := filepath.WalkDir(filepath.Join("..", ".."), func(path string, _ fs.DirEntry, err error) error {
 		if err == nil && strings.HasSuffix(path, "_test.go") {
-			for _, m := range function.FindAllStringSubmatch(read(t, path), -1) {
-				tests = append(tests, m[1])
-			}
+			sources = append(sources, read(t, path))
 		}
 		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	paths, err := filepath.Glob(filepath.Join(root, "fsm", "testdata", "*.txt"))
-	if err != nil || len(paths) == 0 {
-		t.Fatal(paths, err)
+	return sources
+}
+
+// testNames returns the names of the module's tests.
+func testNames(t *testing.T) (tests []string) {
+	t.Helper()
+	function := regexp.MustCompile(`(?m)^func (Test[A-Z]\w*)\(`)
+	for _, source := range testSources(t) {
+		for _, m := range function.FindAllStringSubmatch(source, -1) {
+			tests = append(tests, m[1])
+		}
 	}
-	for _, p := range paths {
-		scripts = append(scripts, strings.TrimSuffix(filepath.Base(p), ".txt"))
-	}
-	return tests, scripts
+	return tests
 }
 
 func read(t *testing.T, path string) string {

@@ -11,7 +11,7 @@ import (
 // its tests or says that it promises nothing.
 func TestSecurityPromisesHaveTests(t *testing.T) {
 	t.Parallel()
-	tests, _ := testsAndScripts(t)
+	tests := testNames(t)
 	page := codeBlock.ReplaceAllString(read(t, "../../docs/operating/security.md"), "")
 	page = regexp.MustCompile(`(?m)^#.*$|^\|.*\n\|---.*$`).ReplaceAllString(page, "") // headings of sections and tables
 	var statements []string

@@ -112,7 +112,9 @@ func TestDatabasesSurviveLossOfTheirHost(t *testing.T) {
 }
 
 func (h *backupHosts) loseDatabaseHost(bin string) {
-	const page = "operating/lost-host.md"
+	step := func(text string) string { // the page loses n2, and this test n3
+		return strings.NewReplacer("release n2", "release n3", "--node n3", "--node n2").Replace(h.step("operating/lost-host.md", text))
+	}
 	h.StartNodes(h.Names()...)
 	h.Run("mkdir -m 777 scratch")
 	manifest := strings.NewReplacer("PG_BIN", bin, "PG_PORT", freePort(), "MARIA_PORT", freePort(), "SCRATCH", h.Path("scratch")).Replace(databasesManifest)
@@ -152,12 +154,12 @@ func (h *backupHosts) loseDatabaseHost(bin string) {
 
 	h.destroy("n3")
 	h.Await("supnode status", "shop/db")
-	h.Run(h.step(page, "backups history"))
-	h.Await(h.step(page, "nodes release"))
+	h.Run(step("backups history"))
+	h.Await(step("nodes release"))
 	h.Refuses("supnode volumes restore shop/pgdata --yes", "choose another node with --node")
-	h.Run(h.step(page, "restore shop/pgdata"), "restored shop/pgdata")
-	h.Run(h.step(page, "restore --all"), "restored shop/mariadb, shop/sqlite")
-	h.Run(h.step(page, "supnode ps"))
+	h.Run(step("restore shop/pgdata"), "restored shop/pgdata")
+	h.Run(step("restore --all"), "restored shop/mariadb, shop/sqlite")
+	h.Run(step("supnode ps"))
 	verify := func(d database, backup int) {
 		h.Helper()
 		if n := h.entries(d); n < least[d.child][backup] || backup == 0 && n > least[d.child][1] {
