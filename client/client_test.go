@@ -83,6 +83,25 @@ func TestSupportsEveryHandleMethod(t *testing.T) {
 	}
 }
 
+func TestOnlyAChosenInitTimeoutOfARoutedChildIsSent(t *testing.T) {
+	bodies := make(chan string, 1)
+	c := connect(t, client.Config{}, func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		bodies <- string(body)
+		io.WriteString(w, "{}")
+	})
+	for _, chosen := range []*supervisor.Duration{nil, new(supervisor.DefaultInitTimeout), new(supervisor.Of(time.Hour))} {
+		web := supervisor.ChildSpec{ID: "web", Behavior: supervisor.ExecBehavior, Route: &supervisor.Route{Hosts: []string{"shop.test"}}, InitTimeout: chosen}
+		spec := supervisor.Spec{Name: "shop", Children: []supervisor.ChildSpec{web}}
+		if _, err := c.ApplyManifest(t.Context(), spec.WithDefaults()); err != nil {
+			t.Fatal(err)
+		}
+		if body := <-bodies; strings.Contains(body, "init_timeout") != (chosen != nil) {
+			t.Errorf("for the init_timeout %v, the client sent %s", chosen, body)
+		}
+	}
+}
+
 func TestRetriesUseOneIdempotencyKey(t *testing.T) {
 	keys := make(chan string, 100)
 	flaky := func(w http.ResponseWriter, r *http.Request) {

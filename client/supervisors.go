@@ -104,7 +104,8 @@ func (c *Client) Rollback(ctx context.Context, n supervisor.Name, revision uint6
 }
 
 // explicit fills in the fields for which zero means "default" in Go but is invalid in JSON. Unlike
-// WithDefaults, it does not expand counts.
+// WithDefaults, it does not expand counts. It omits an init_timeout that WithDefaults has given to a child
+// with a route, because the cluster would take that for a limit that the program has chosen.
 func explicit(s supervisor.Spec) supervisor.Spec {
 	if s.Intensity != nil {
 		s.Intensity = supervisor.Spec{Intensity: s.Intensity}.WithDefaults().Intensity
@@ -123,6 +124,9 @@ func explicit(s supervisor.Spec) supervisor.Spec {
 func explicitChild(c supervisor.ChildSpec) supervisor.ChildSpec {
 	if c.Backoff != nil {
 		c.Backoff = supervisor.ChildSpec{Backoff: c.Backoff}.WithDefaults().Backoff
+	}
+	if c.ExplicitRouted != 0 && !c.HasInitTimeout() {
+		c.InitTimeout = nil
 	}
 	if c.Supervisor != nil {
 		c.Supervisor = new(explicit(*c.Supervisor))
