@@ -2,9 +2,11 @@ package request
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -27,5 +29,23 @@ func TestCountHashesAsInEarlierReleases(t *testing.T) {
 	}
 	if bytes.Equal(hash(sup.ChildSpec{ID: "web", Count: new(1), Update: &sup.Update{MinHealthyTime: 1e9}}), expanded) {
 		t.Error("update does not change the hash")
+	}
+}
+
+func TestRoutedChildHashesAsInVersion7(t *testing.T) {
+	web := sup.ChildSpec{ID: "web", Behavior: sup.ExecBehavior, Route: &sup.Route{Hosts: []string{"shop.test"}}}
+	spec := sup.Spec{Name: "shop", Compose: true, Children: []sup.ChildSpec{web}}.WithDefaults() // Compose needs version 6
+	cmd := fsm.Command{ApplyManifest: &fsm.ApplyManifest{Spec: spec}}
+	r, err := Identify(cmd, "key")
+	if err != nil {
+		t.Fatal(err)
+	}
+	spec.Children[0].ExplicitRouted = 0
+	encoded, err := rpc.Encode(cmd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if earlier := sha256.Sum256(encoded); !bytes.Equal(r.Hash, earlier[:]) {
+		t.Error("a retry of a request that version 7 has recorded would be refused")
 	}
 }
