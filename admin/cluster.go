@@ -30,7 +30,7 @@ func (a *api) clusterRoutes() {
 	}, a.setCluster)
 	register(a, huma.Operation{
 		Method: http.MethodPost, Path: "/v1/cluster/upgrade", OperationID: "upgrade-cluster", Responses: refuses(changing), Summary: "Finalize a cluster upgrade", Tags: []string{"cluster"},
-		Description: "Permanently raises the state version to the latest that this node supports. Nodes cannot be " +
+		Description: "Permanently raises the cluster version to the latest that this node supports. Nodes cannot be " +
 			"downgraded afterwards. Fails with older_nodes if any server or live agent does not support that " +
 			"version.",
 		Metadata: map[string]any{needs: Admin},

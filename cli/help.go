@@ -121,7 +121,7 @@ var examples = map[string][]string{
 	"children signal": {"children signal shop/nginx HUP"},
 	"rm":              {"rm --force shop", "rm pool/w1"},
 	"nodes drain":     {"nodes drain n2", "nodes undrain n2"},
-	"snapshot save":   {"snapshot save backup.snap"},
+	"snapshot save":   {"snapshot save state.snap"},
 }
 
 func organizeHelp(root *cobra.Command) {

@@ -9,7 +9,7 @@ import (
 // A bug can keep a supervisor changing forever. Every replica would then hang in the same entry, so
 // the steps of advanceAll are limited per tree. One step handles all children of a supervisor; only
 // sub-supervisors and chains of dependencies need further steps, so the limit grows with those. It
-// is the same in every state version, because an earlier release never finishes such an entry.
+// is the same in every cluster version, because an earlier release never finishes such an entry.
 const (
 	maxSteps       = 1 << 16
 	stepsPerRecord = 64      // further steps for each supervisor that changes and its children with after

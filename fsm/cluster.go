@@ -18,7 +18,7 @@ func (tx *txn) bootstrap(c *Bootstrap) Result {
 	return Result{Status: OK}
 }
 
-// upgrade raises the state version once all participants support it. Agents that are down are
+// upgrade raises the cluster version once all participants support it. Agents that are down are
 // ignored, and rejected on their return if they are too old.
 func (tx *txn) upgrade(c *Upgrade) Result {
 	if p := tx.checkUpgrade(c, nil); p != nil {
@@ -34,6 +34,8 @@ func (tx *txn) upgrade(c *Upgrade) Result {
 // yet prevents it, because its version is unknown.
 func (s *State) Upgradable(to *Upgrade, servers ...sup.NodeName) *sup.Problem {
 	if p := s.forDisplay().checkUpgrade(to, servers); p != nil {
+		p.Detail = renameVersion(p.Detail)
+		renameVersionIn(p.Reasons)
 		return p
 	}
 	return s.checkLiteralSecrets(to) // not in Apply, because even a refused entry would rule out a downgrade
@@ -57,8 +59,12 @@ func (s *State) checkUpgrade(to *Upgrade, servers []sup.NodeName) *sup.Problem {
 		Detail: s.text("state version %d is not supported by %s: install this version of supnode on one node at a time, then retry", to.Version, Names(older))}
 }
 
-// Older lists, by name, the servers and live agents that do not support a state version.
-func (s *State) Older(version int) []sup.NodeReason { return s.forDisplay().older(version) }
+// Older lists, by name, the servers and live agents that do not support a cluster version.
+func (s *State) Older(version int) []sup.NodeReason {
+	older := s.forDisplay().older(version)
+	renameVersionIn(older)
+	return older
+}
 
 func (s *State) older(version int) (older []sup.NodeReason) {
 	for _, m := range s.members {

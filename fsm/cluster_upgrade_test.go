@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/supnode/supnode/format"
@@ -16,5 +17,19 @@ func TestUpgradeWaitsForEveryServer(t *testing.T) {
 	}
 	if p := w.s.Upgradable(&Upgrade{Version: format.Version}, "n1", "n2"); p == nil || p.Node != "n2" {
 		t.Errorf("n2 has not joined yet: %v", p)
+	}
+}
+
+func TestRefusedUpgradeNamesTheClusterVersion(t *testing.T) {
+	w := newWorldOf(t, 1)
+	w.register("n1")
+	p := w.s.Upgradable(&Upgrade{Version: format.Version + 1}, "n1")
+	if p == nil {
+		t.Fatal("n1 does not support the version, but the upgrade is allowed")
+	}
+	for _, message := range []string{p.Detail, p.Reasons[0].Reason, w.s.Older(format.Version + 1)[0].Reason} {
+		if !strings.Contains(message, "cluster version") {
+			t.Errorf("%q does not name the cluster version", message)
+		}
 	}
 }

@@ -57,7 +57,7 @@ func addFeature(f combinedFeature) bool {
 
 // TestCombinedFeatures applies random commands of all features to one tiny tree, so that they
 // collide. Each seed enables a random subset of actions and options, which reaches long chains of
-// rare steps. Some seeds begin at a released state version and upgrade later. After each entry it
+// rare steps. Some seeds begin at a released cluster version and upgrade later. After each entry it
 // checks the invariants; it also compares a replica that restarts from snapshots, and verifies that
 // Apply returns and every operation finishes once faults stop.
 // A failure prints a minimized log.
@@ -104,7 +104,7 @@ var seedsBeforeFormat8 = []uint64{
 	1000508, 1001598, 1013527, 1016699, 1143285, 1157577, 1198422, 1269488,
 }
 
-// chooseFirstVersion returns the state version at which a scenario begins. Some invariants hold only
+// chooseFirstVersion returns the cluster version at which a scenario begins. Some invariants hold only
 // for a state that began at the current version, so at least three in eight scenarios begin there.
 func chooseFirstVersion(g *scenario, seed uint64) int {
 	const current = format.Version
@@ -149,7 +149,7 @@ type scenario struct {
 	terminating  keySet // see trackTerminations
 	jobShutdowns int    // see finishJob
 	edited       bool   // see trackManualEdits
-	firstVersion int    // the state version at which the scenario began
+	firstVersion int    // the cluster version at which the scenario began
 }
 
 // scenarioFailure is the panic value of a failed assertion.

@@ -28,6 +28,18 @@ func (s *State) forDisplay() *State {
 	return &State{version: format.Version, members: s.members, byName: s.byName}
 }
 
+// renameVersion gives the cluster version its usual name in a message for display. The refusal that
+// Apply stores must keep the earlier name.
+func renameVersion(message string) string {
+	return strings.ReplaceAll(message, "state version", "cluster version")
+}
+
+func renameVersionIn(reasons []sup.NodeReason) {
+	for i := range reasons {
+		reasons[i].Reason = renameVersion(reasons[i].Reason)
+	}
+}
+
 // crashText describes a crash in the wording of the state's version.
 func (s *State) crashText(x *sup.Crash) string {
 	if s.has(feature.PlainWording) {
@@ -52,7 +64,7 @@ func (s *State) bareExit(detail string) string {
 	return sup.Exit{Detail: detail}.Bare()
 }
 
-// legacyTexts pairs reworded messages with their wording in state versions 1 and 2, which must
+// legacyTexts pairs reworded messages with their wording in cluster versions 1 and 2, which must
 // never change.
 var legacyTexts = []struct{ current, legacy string }{
 	{

@@ -200,7 +200,7 @@ func (tx *txn) editTree(n sup.Name) *tree {
 	return t
 }
 
-// ensureTree is editTree, but creates a missing tree if the state version allows it.
+// ensureTree is editTree, but creates a missing tree if the cluster version allows it.
 func (tx *txn) ensureTree(n sup.Name) *tree {
 	if tx.has(feature.RetainedTrees) && tx.trees.Get(n) == nil {
 		tx.trees.Add(&tree{treeHeader: treeHeader{Name: n}})

@@ -123,7 +123,7 @@ type Bootstrap struct {
 	Version  int      `cbor:"3,keyasint,omitempty" since:"2"` // highest version that all servers support; 0 means 1
 }
 
-// Upgrade permanently raises the state version. Nodes that do not support it can no longer join.
+// Upgrade permanently raises the cluster version. Nodes that do not support it can no longer join.
 type Upgrade struct {
 	Version int `cbor:"1,keyasint"`
 	// Emptied lists servers that lost their data and await replacement. Their recorded versions are

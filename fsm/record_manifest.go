@@ -146,7 +146,7 @@ func nestedSpec(manifest *sup.Spec, n sup.Name) *sup.Spec {
 
 // recordOverhead is the size charged for a retained record, besides its variable-length data. Sizes
 // are estimated because encoding a large manifest would stall Apply. Eviction depends on them, so
-// they can change only with the state version.
+// they can change only with the cluster version.
 const recordOverhead = 128
 
 // childOverhead covers a ChildSpec and the small values it points to.

@@ -37,7 +37,7 @@ type Supervisor struct {
 	// from the start of a nested apply until one succeeds.
 	Partial bool `cbor:"101,keyasint,omitempty" since:"3"`
 	// Mixed is set from the failure of an apply that has changed children until another succeeds.
-	// From state version 5 on it is never set; see mixedVersions.
+	// From cluster version 5 on it is never set; see mixedVersions.
 	Mixed bool `cbor:"220,keyasint,omitempty" since:"4"`
 	// Unsynced is set while the members of per-node sets may not match the nodes.
 	Unsynced bool `cbor:"240,keyasint,omitempty" since:"4"`

@@ -61,7 +61,7 @@ func subtreeSpecs(spec *sup.Spec) map[sup.ChildID]*sup.Spec {
 	return subtrees
 }
 
-// reconstructRevision gives a supervisor that was started before state version 3 its first revision.
+// reconstructRevision gives a supervisor that was started before cluster version 3 its first revision.
 func (tx *txn) reconstructRevision(t *tree, sv *supervisor) {
 	if len(t.Revisions) > 0 {
 		return

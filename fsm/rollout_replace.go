@@ -10,7 +10,7 @@ import (
 )
 
 // A child that an apply replaces in its turn has PartStarts from its stop until its successor has
-// started. If that fails, the previous spec is restored and the apply ends (S50). From state version
+// started. If that fails, the previous spec is restored and the apply ends (S50). From cluster version
 // 3 on, advanceRollout decides the order; compat_rolling_update.go does so in version 2.
 
 // maxConcurrent returns how many children an apply may replace concurrently.

@@ -175,8 +175,8 @@ func (tx *txn) setNode(m *member, status NodeStatus) {
 	tx.noteNode(n.Name)
 }
 
-// ReadsLess returns the problem for a node that does not support the state's version (E2).
+// ReadsLess returns the problem for a node that does not support the cluster version (E2).
 func ReadsLess(n sup.NodeName, reads, version int) *sup.Problem {
 	return &sup.Problem{Code: sup.CodeOlderNodes, Node: n, Detail: fmt.Sprintf(
-		"node %s supports state version %d, but this cluster is at %d: install the version that the other nodes run", n, reads, version)}
+		"node %s supports cluster version %d, but this cluster is at %d: install the version that the other nodes run", n, reads, version)}
 }

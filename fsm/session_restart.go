@@ -41,7 +41,7 @@ func (s *State) restartObstacle(n *Node, to *Restarting) string {
 	case n.Leaving():
 		return "it is leaving the cluster"
 	case to.Level < uint64(s.version):
-		return fmt.Sprintf("the installed binary supports state version %d, but the cluster is at %d", to.Level, s.version)
+		return fmt.Sprintf("the installed binary supports cluster version %d, but the cluster is at %d", to.Level, s.version)
 	}
 	servers, others := s.ServerCount(), 0
 	for o := range s.Nodes() {

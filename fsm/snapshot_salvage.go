@@ -36,7 +36,7 @@ func (f *FSM) Salvage() (losses []string, err error) {
 	defer f.mu.Unlock()
 	state, losses, err := f.state.salvage()
 	if err != nil {
-		return nil, fmt.Errorf("cannot salvage the state; restore a backup instead: %w", err)
+		return nil, fmt.Errorf("cannot salvage the state; restore a saved snapshot instead: %w", err)
 	}
 	f.state = state
 	return losses, nil

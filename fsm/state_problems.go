@@ -261,7 +261,7 @@ func (s *State) checkTopLevel(verb string, n sup.Name) *sup.Problem {
 	switch {
 	case !s.has(feature.RetainedTrees):
 		return &sup.Problem{Code: sup.CodeOlderNodes, Supervisor: n, Detail: fmt.Sprintf(
-			"cannot %s supervisor %q: this requires state version 3; run `supnode cluster upgrade` first", verb, n)}
+			"cannot %s supervisor %q: this requires cluster version 3; run `supnode cluster upgrade` first", verb, n)}
 	case s.Supervisor(n) == nil:
 		return s.supervisorNotFound(n)
 	case topLevel(n) != n:

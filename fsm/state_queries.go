@@ -163,7 +163,7 @@ func (s *State) blames(x *sup.Crash, c *Child) bool {
 func (s *State) wallMilli() int64 { return s.wall / int64(time.Millisecond) }
 
 // ETag identifies the last edit of a top-level supervisor's tree. It is "0.0" if the supervisor
-// does not exist, and empty before state version 3.
+// does not exist, and empty before cluster version 3.
 func (s *State) ETag(n sup.Name) string {
 	if !s.has(feature.RetainedTrees) {
 		return ""

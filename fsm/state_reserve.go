@@ -7,7 +7,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// CapacityTag is the tag in which a node states its memory in bytes. Every state version stores
+// CapacityTag is the tag in which a node states its memory in bytes. Every cluster version stores
 // tags, so a node need not register again after the cluster is upgraded. Users never see this tag.
 const CapacityTag = "supnode/memory"
 

@@ -116,7 +116,7 @@ func (n *Node) ShutdownCluster(ctx context.Context) error {
 	return err
 }
 
-// Upgrade raises the replicated state to the newest format version that this binary supports. This
+// Upgrade raises the cluster version to the newest one that this binary supports. This
 // enables new features and rules out a downgrade. It fails with older_nodes if any server or live
 // agent does not support that version.
 func (n *Node) Upgrade(ctx context.Context) error {

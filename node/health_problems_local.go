@@ -75,12 +75,13 @@ func (n *Node) guardianFault() []string {
 		return nil
 	}
 	if !n.exec.Health().Alive {
-		return []string{"the guardian has exited and has yet to restart, so no command can start"}
+		return []string{"the guardian has exited and has yet to restart, so no command can start; if that lasts, restart the node's service"}
 	}
 	if v := n.exec.GuardianVersion(); v == 0 || v >= format.Version {
 		return nil
 	}
-	return []string{"the guardian still runs an earlier release"}
+	return []string{"the guardian still runs an earlier release; the host's next reboot replaces it, which is soon enough " +
+		"unless docs/operating/upgrading.md says otherwise for that release"}
 }
 
 func (n *Node) blockedLogs() []string {

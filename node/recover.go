@@ -94,7 +94,7 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 		return nil, err
 	}
 	if empty && (o.Node == "" || o.From == "") {
-		return nil, fmt.Errorf("%s is not a node's data_dir: use that of a stopped server, or pass --node to restore a backup into a new directory", o.Dir)
+		return nil, fmt.Errorf("%s is not a node's data_dir: use that of a stopped server, or pass --node to restore a snapshot into a new directory", o.Dir)
 	}
 	if err := finishSwap(filepath.Join(o.Dir, identity.RaftDir)); err != nil {
 		return nil, err
@@ -217,7 +217,7 @@ func (r *Recovery) readDisk(ctx context.Context, warn func(string)) ([]peers.Ser
 		return nil, err
 	}
 	if !had || is.Left {
-		return nil, fmt.Errorf("%s was removed or never joined as a server: use another server's data_dir, or restore a backup with --from", r.Node)
+		return nil, fmt.Errorf("%s was removed or never joined as a server: use another server's data_dir, or restore a snapshot with --from", r.Node)
 	}
 	var conf raft.Configuration
 	kept, err := st.Snapshots().List()

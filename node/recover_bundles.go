@@ -30,7 +30,7 @@ func (r *Recovery) restoreBundles() error {
 		err = errors.Join(err, chownLike(r.disk.Dir, dir))
 	}
 	if err != nil {
-		return fmt.Errorf("cannot restore the bundles of the backup: %w", err)
+		return fmt.Errorf("cannot restore the bundles of the snapshot: %w", err)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ type FieldChange struct {
 }
 
 // Diff is like Changes, but compares commands by meaning rather than spelling, and also reports
-// changes to empty sets and to the fields that need no restart. Clusters use it from state version 3 on.
+// changes to empty sets and to the fields that need no restart. Clusters use it from cluster version 3 on.
 func (s Spec) Diff(next Spec) []Change {
 	positions := s.positions(next)
 	changes := s.changes(next, positions, restartFields)

@@ -81,7 +81,7 @@ func (h *Handle) Rollback(ctx context.Context, revision uint64) ([]Change, error
 // since Export returned etag.
 func (h *Handle) ApplyIfMatch(ctx context.Context, o Options, etag string) ([]Change, error) {
 	if etag == "" { // the cluster would apply unconditionally
-		return nil, InvalidSpec([]FieldError{{Location: "etag", Message: "is empty; Export returns an etag once the cluster has state version 3"}})
+		return nil, InvalidSpec([]FieldError{{Location: "etag", Message: "is empty; Export returns an etag from cluster version 3 on"}})
 	}
 	at, err := extension[HistoryCluster](h)
 	if err == nil {

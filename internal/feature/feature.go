@@ -1,11 +1,11 @@
-// Package feature names the behavior that depends on a cluster's state version (package format).
+// Package feature names the behavior that depends on the cluster version (package format).
 //
 // Servers of different releases must compute identical states and understand each other, so new
 // behavior begins only when the cluster is upgraded. Code asks for a feature by name and never
 // compares versions. A released entry of this table must not change.
 package feature
 
-// Feature is a behavior. Its value is the state version that introduced it.
+// Feature is a behavior. Its value is the cluster version that introduced it.
 type Feature int
 
 // In reports whether a state of the given version, or a node that reads it, has the feature.

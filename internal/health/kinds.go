@@ -211,9 +211,10 @@ var (
 		Remedy: "copy the same file to every host", OwnRemedy: true,
 	})
 	Guardian = declare(Kind{
-		Name: "guardian", Severity: Warning, Title: "The guardian of NODE needs a restart",
+		Name: "guardian", Severity: Warning, Title: "The guardian of NODE is outdated or has exited",
 		Meaning: "The guardian is not running, or has kept an earlier release across a [restart in place](restart.md).",
-		Remedy:  "drain the node and restart its service",
+		Remedy: "after an upgrade, the next reboot is [usually soon enough](upgrading.md#when-guardians-need-a-restart). " +
+			"If the guardian has exited and does not return, restart the node's service", OwnRemedy: true,
 	})
 	Notification = declare(Kind{
 		Name: "notification", Severity: Warning, Title: "NODE cannot send notifications",

@@ -91,7 +91,7 @@ type (
 	Propose struct {
 		Proposal uint64
 		Entry    fsm.Entry
-		Version  int // state version, which limits the entry's format
+		Version  int // cluster version, which limits the entry's format
 	}
 	// Confirm begins a confirmation round with Renewals.Begin (L8). Confirmed follows if it succeeds.
 	Confirm struct{ Round uint64 }

@@ -35,7 +35,7 @@
 //     agent then fences (kills) its children
 //   - confirmation: proof that no later leader had been elected when a renewal or a read arrived
 //   - round: a confirmation without a disk write, in which a majority of the voters report no higher
-//     term; before state version 4, a committed entry serves instead
+//     term; before cluster version 4, a committed entry serves instead
 //   - fast path: [Renewals], which grants the renewals of approved sessions without waiting for the
 //     Machine
 //   - probe: a connection attempt to a node without a stream; a refusal can prove that it is dead

@@ -53,7 +53,7 @@ type Config struct {
 	// MinStagger, in ns, makes a small cluster behave like a large one in the simulation.
 	MinStagger int64
 	// OrderedShutdown makes the leader sequence the in-place stops of leaving nodes (P4). Without it,
-	// and before state version 3, each node stops its remaining children concurrently.
+	// and before cluster version 3, each node stops its remaining children concurrently.
 	OrderedShutdown bool
 	// Servers lists the voters. If set, placement after a cold start waits for them and for all
 	// other known nodes (S59).

@@ -230,7 +230,7 @@ func (m *Machine) handleHello(s *stream, h *lease.Hello) {
 		m.closeStream(s)
 		return
 	}
-	// In older state versions, the leader refuses different settings, as earlier releases do.
+	// In older cluster versions, the leader refuses different settings, as earlier releases do.
 	if why := settingsMismatch(h.Settings, m.st.Settings()); why != "" && !feature.ClusterSettings.In(m.st.Version()) {
 		why += ": change the config file to match the cluster"
 		m.send(s, lease.ToAgent{Welcome: &lease.Welcome{Term: m.cfg.Term, Leader: m.cfg.Name, Gen: m.st.Gen(), Refused: why}})

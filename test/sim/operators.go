@@ -117,7 +117,7 @@ func (w *World) replacementHost(previous *host) *host {
 	return h
 }
 
-// replaceAndUpgrade replaces a server that has a new disk (B4), and raises the state version once all support
+// replaceAndUpgrade replaces a server that has a new disk (B4), and raises the cluster version once all support
 // it (E1). If the old version prevents the replacement, it upgrades the hosts one by one.
 func (w *World) replaceAndUpgrade() {
 	l := w.raft.changes()

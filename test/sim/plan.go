@@ -58,7 +58,7 @@ type Plan struct {
 	Most        int   // maximum children per entry; 0 = no limit
 	KeepsLeases bool  // no fault of the plan may cost a lease
 	Silence     int64 // agents are paused for this long, one at a time
-	ByEntries   bool  // entries confirm renewals and reads, as before state version 4
+	ByEntries   bool  // entries confirm renewals and reads, as before cluster version 4
 	Dropped     int   // percent of renewals that reach only the fast path
 	Stagger     int64 // as in a large cluster, whose agents send digests and retry slowly
 }

@@ -160,7 +160,7 @@ func testRollingUpgrade(t *testing.T, r cluster.Release) {
 		t.Errorf("the released version joined an upgraded cluster: status %d, %v", status, err)
 	}
 	// The error comes from its own log or from the leader, whichever is first.
-	if last := n.Tail(3); !regexp.MustCompile(fmt.Sprintf(`(supnode (knows|reads|supports at most)|state version) %d`, r.Format)).MatchString(last) {
+	if last := n.Tail(3); !regexp.MustCompile(fmt.Sprintf(`(supnode (knows|reads|supports at most)|cluster version) %d`, r.Format)).MatchString(last) {
 		t.Errorf("the node does not explain why it cannot join:\n%s", last)
 	}
 	n.Binary = now

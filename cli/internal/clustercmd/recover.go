@@ -20,14 +20,14 @@ func (c *command) raftRecover() *cobra.Command {
 	var name string
 	var yes bool
 	cmd := &cobra.Command{
-		Use: "recover DATA_DIR (--lost SERVER,… | --from FILE)", Short: "Recover from permanent quorum loss, or restore a backup",
-		Long: "Create a new single-server cluster from a stopped server's data_dir or from a backup. Writes\n" +
-			"that exist only on the lost servers, or that were made after the backup, are lost. The\n" +
+		Use: "recover DATA_DIR (--lost SERVER,… | --from FILE)", Short: "Recover from permanent quorum loss, or restore a snapshot",
+		Long: "Create a new single-server cluster from a stopped server's data_dir or from a snapshot. Writes\n" +
+			"that exist only on the lost servers, or that were made after the snapshot, are lost. The\n" +
 			"command shows what may be lost and asks for confirmation.\n\n" +
 			"Run `supnode raft last` on every surviving disk and use the one with the highest term, then\n" +
 			"the highest index. Afterwards, start the other servers with empty data directories and run\n" +
 			"`supnode servers replace`.",
-		Example: "  supnode raft recover /var/lib/supnode --lost n2,n3\n  supnode raft recover /var/lib/supnode --from backup",
+		Example: "  supnode raft recover /var/lib/supnode --lost n2,n3\n  supnode raft recover /var/lib/supnode --from state.snap",
 		Args:    session.Takes("DATA_DIR"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("before") && o.Before == 0 {
@@ -37,7 +37,7 @@ func (c *command) raftRecover() *cobra.Command {
 				return session.Usagef("--before applies to the log in the data_dir and cannot be combined with --from")
 			}
 			if len(lost) > 0 && o.From != "" || len(lost) == 0 && o.From == "" && !o.Salvage && o.Before == 0 {
-				return session.Usagef("specify either --lost with all other servers, or --from with a backup; usage: %s", cmd.UseLine())
+				return session.Usagef("specify either --lost with all other servers, or --from with a snapshot; usage: %s", cmd.UseLine())
 			}
 			o.Warn = func(message string) { fmt.Fprintf(c.Err, "Warning: %s\n", message) }
 			for _, l := range lost {
@@ -49,7 +49,7 @@ func (c *command) raftRecover() *cobra.Command {
 			}
 			if o.From == "-" || o.From == "/dev/stdin" {
 				if !yes {
-					return session.Usagef("reading the backup from standard input requires --yes")
+					return session.Usagef("reading the snapshot from standard input requires --yes")
 				}
 				o.From, o.Backup = "standard input", c.In
 			}
@@ -72,7 +72,7 @@ func (c *command) raftRecover() *cobra.Command {
 				fmt.Fprintf(c.Out, "The cluster keeps the API tokens %q.\nWarning: later revocations are lost. Revoke those tokens again.\n", r.Tokens)
 			}
 			if o.From != "" && !cmd.Flags().Changed("above-token") {
-				fmt.Fprint(c.Out, "Warning: if this cluster was already recovered since the backup, fencing tokens (SUPNODE_INCARNATION)\n"+
+				fmt.Fprint(c.Out, "Warning: if this cluster was already recovered since the snapshot, fencing tokens (SUPNODE_INCARNATION)\n"+
 					"may repeat. To prevent that, pass --above-token with the highest token your systems have seen.\n")
 			}
 			if !yes && !c.confirm() {
@@ -97,7 +97,7 @@ func (c *command) raftRecover() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringSliceVar(&lost, "lost", nil, "all other `servers`, whose data is permanently lost")
-	cmd.Flags().StringVar(&o.From, "from", "", "restore this backup `file` (- for standard input), replacing the data on disk")
+	cmd.Flags().StringVar(&o.From, "from", "", "restore this snapshot `file` (- for standard input), replacing the data on disk")
 	cmd.Flags().StringVar(&name, "node", "", "node name, when restoring to an empty data_dir")
 	cmd.Flags().Uint64Var(&o.AboveToken, "above-token", 0, "make all future fencing tokens exceed this `token`")
 	cmd.Flags().BoolVar(&o.Salvage, "salvage", false, "rebuild an invalid state from its specs and checkpoints")
@@ -110,7 +110,7 @@ func (c *command) raftRecover() *cobra.Command {
 func (c *command) printRecoveryPlan(r *node.Recovery, from string) {
 	what := fmt.Sprintf("The log of %s", r.Node)
 	if from != "" {
-		what = "The backup"
+		what = "The snapshot"
 	}
 	written := ""
 	if r.Time.Unix() > 0 { // it is zero if no entry is kept
@@ -118,7 +118,7 @@ func (c *command) printRecoveryPlan(r *node.Recovery, from string) {
 	}
 	fmt.Fprintf(c.Out, "%s ends at term %d, index %d%s.\n", what, r.Term, r.Index, written)
 	if from != "" {
-		fmt.Fprint(c.Out, "All changes made after the backup will be lost.\n")
+		fmt.Fprint(c.Out, "All changes made after the snapshot will be lost.\n")
 	} else if len(r.Lost) > 0 {
 		fmt.Fprintf(c.Out, "Later writes acknowledged by %s will be lost. If their disks are readable, compare `supnode raft "+
 			"last` first.\n", nodeList(r.Lost))

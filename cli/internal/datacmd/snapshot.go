@@ -24,12 +24,13 @@ import (
 func (c *command) snapshot() *cobra.Command {
 	var noBundles bool
 	save := &cobra.Command{
-		Use: "save FILE", Short: "Back up the cluster state to a file", Args: session.Takes("FILE"),
-		Long: "Back up the cluster state, including every acknowledged write. The backup is verified before\n" +
+		Use: "save FILE", Short: "Save a snapshot of the cluster state to a file", Args: session.Takes("FILE"),
+		Long: "Save the cluster state, including every acknowledged write. The snapshot is verified before\n" +
 			"it replaces an existing file. It may contain secrets, so only its owner can read it.\n" +
-			"If FILE is -, the backup goes to standard output and the summary to standard error.\n" +
-			"The backup contains the bundles, unless --no-bundles is given. Requires the admin role.",
-		Example: "  supnode snapshot save backup\n  supnode snapshot save - | gzip > backup.gz",
+			"If FILE is -, the snapshot goes to standard output and the summary to standard error.\n" +
+			"The snapshot contains the bundles, unless --no-bundles is given. Requires the admin role.\n\n" +
+			"A snapshot contains no volumes. To back those up, see `supnode backups setup`.",
+		Example: "  supnode snapshot save state.snap\n  supnode snapshot save - | gzip > state.snap.gz",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cl, err := c.HTTP()
 			if err != nil {
@@ -63,8 +64,8 @@ func (c *command) snapshot() *cobra.Command {
 		},
 	}
 	inspect := &cobra.Command{
-		Use: "inspect FILE", Short: "Verify a backup and summarize its contents", Args: session.Takes("FILE"),
-		Long: "Verify a backup and summarize its contents. If FILE is -, read standard input.",
+		Use: "inspect FILE", Short: "Verify a snapshot and summarize its contents", Args: session.Takes("FILE"),
+		Long: "Verify a snapshot and summarize its contents. If FILE is -, read standard input.",
 		RunE: func(_ *cobra.Command, args []string) error {
 			from, err := c.Open(args[0])
 			if err != nil {
@@ -73,7 +74,7 @@ func (c *command) snapshot() *cobra.Command {
 			defer from.Close()
 			is, err := inspectBackup(from)
 			if err != nil {
-				return fmt.Errorf("invalid backup %s: %w", args[0], err)
+				return fmt.Errorf("invalid snapshot %s: %w", args[0], err)
 			}
 			return c.printBackup(c.Out, is)
 		},
@@ -81,7 +82,7 @@ func (c *command) snapshot() *cobra.Command {
 	save.Flags().BoolVar(&noBundles, "no-bundles", false, "leave out the contents of bundles")
 	c.AddClientFlags(save)
 	c.AddOutputFlag(inspect)
-	return session.Group("snapshot", "Create and inspect backups", save, inspect)
+	return session.Group("snapshot", "Save the cluster state to a file, and inspect such files", save, inspect)
 }
 
 // backup summarizes a backup file.

@@ -64,7 +64,7 @@ func (c *command) writeWithBundles(ctx context.Context, cl *httpclient.Client, t
 			return err
 		})
 		if session.FailedWith(err, supervisor.CodeNotRetained) { // one lost bundle must not prevent every backup
-			fmt.Fprintf(c.Err, "warning: the backup lacks a bundle: %s\n", eventline.Printable(err.Error()))
+			fmt.Fprintf(c.Err, "warning: the snapshot lacks a bundle: %s\n", eventline.Printable(err.Error()))
 			continue
 		} else if err != nil {
 			return fmt.Errorf("download bundle %s: %w", d.Short(), err)

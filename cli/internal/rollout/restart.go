@@ -60,7 +60,7 @@ func Restart(ctx context.Context, sess *session.Session, sup string, o superviso
 	return sess.PrintAnswer(r.Pages[0], sess.LinePrinter("%s%s: %d restarted%s", sup, describe.When(o.Set != "", "/"+string(o.Set)), info.Done, skipped))
 }
 
-// RestartFromClient restarts children in batches, for clusters below state version 3, which have
+// RestartFromClient restarts children in batches, for clusters below cluster version 3, which have
 // no server-side restart.
 func RestartFromClient(ctx context.Context, sess *session.Session, sup string, watch time.Duration) error {
 	cl, err := sess.Client()

@@ -83,7 +83,7 @@ type Host struct {
 type Node interface {
 	// Server returns nil on an agent.
 	Server() Server
-	// Version returns the cluster's format version, or 0 if it is unknown.
+	// Version returns the cluster version, or 0 if it is unknown.
 	Version() int
 	IsServer(sup.NodeName) bool
 	NodeAddr(context.Context, sup.NodeName) (string, error)

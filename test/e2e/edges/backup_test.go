@@ -51,7 +51,7 @@ func TestBackupIsVerified(t *testing.T) {
 		if status != 1 || out != "" {
 			t.Errorf("%s: status %d: %s", name, status, out)
 		}
-		wantOutput(t, output, "invalid backup "+file)
+		wantOutput(t, output, "invalid snapshot "+file)
 	}
 	later := bytes.Clone(whole)
 	later[len("SUPNSNAP")]++ // the version of the state
@@ -60,7 +60,7 @@ func TestBackupIsVerified(t *testing.T) {
 	if status != 1 {
 		t.Errorf("a backup of a later version: status %d", status)
 	}
-	wantOutput(t, output, fmt.Sprintf("has format %d, but this supnode supports at most %d", format.Version+1, format.Version), "run the version that wrote it")
+	wantOutput(t, output, fmt.Sprintf("requires cluster version %d, but this supnode supports at most %d", format.Version+1, format.Version), "run the version that wrote it")
 	if status, out, _ := supnode(t, "raft", "last", n1.Data); status != 0 || !regexp.MustCompile(`^term   [2-9]\nindex  `).MatchString(out) {
 		t.Errorf("status %d: %s", status, out)
 	}

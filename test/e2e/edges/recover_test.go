@@ -210,7 +210,7 @@ func TestBackupIsRestored(t *testing.T) {
 	}
 	wantOutput(t, output, "nothing was changed")
 	out := recovered(t, data, "--from", file, "--node", "n1")
-	wantOutput(t, out, "All changes made after the backup will be lost", "n2 and n3 must be stopped")
+	wantOutput(t, out, "All changes made after the snapshot will be lost", "n2 and n3 must be stopped")
 	w.check(t, w.Node("n3").Start())
 	w.runs(t, "n3")
 	w.check(t, w.Node("n1").Start())

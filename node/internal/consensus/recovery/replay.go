@@ -46,7 +46,7 @@ func (r *Replay) Run(ctx context.Context, log raft.LogStore) error {
 	case r.Before > max(last, r.Index):
 		return fmt.Errorf("cannot recover before entry %d: the log ends at entry %d; use a server that has logged the failure", r.Before, max(last, r.Index))
 	case r.Before != 0 && r.Before <= r.Index:
-		return fmt.Errorf("cannot recover before entry %d: the snapshot already includes entry %d; restore an older backup instead", r.Before, r.Index)
+		return fmt.Errorf("cannot recover before entry %d: the snapshot already includes entry %d; restore an older snapshot with --from instead", r.Before, r.Index)
 	}
 	if r.Warn != nil {
 		var watcher sync.WaitGroup

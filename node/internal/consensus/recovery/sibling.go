@@ -16,7 +16,7 @@ import (
 // agents from each other in turn. Servers never follow a sibling.
 
 // NewClusterID returns the ID of a cluster that is recovered now. It is a version 7 UUID, so every
-// node that stores the ID also knows the recovery time, in any state version.
+// node that stores the ID also knows the recovery time, in any cluster version.
 func NewClusterID() string { return uuid.Must(uuid.NewV7()).String() }
 
 // recoveredAt returns the time in a cluster ID. IDs from older versions yield the zero time.
