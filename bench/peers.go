@@ -82,12 +82,25 @@ func (s supnodePeer) Follower(ctx context.Context) (int, error) {
 // LostNode has nothing to add, because a node kills its commands before it is declared down.
 func (supnodePeer) LostNode(context.Context) (bool, error) { return false, nil }
 
-func (s *commandCluster) asPeer(ctx context.Context) error {
-	return s.measurePeer(ctx, supnodePeer{s}, s.Dir, supnodeRows)
+// peerScope says how much of the comparison one round measures. A cluster has only one first start, so its
+// median needs several short rounds.
+type peerScope int
+
+const (
+	startOnly peerScope = iota
+	wholeComparison
+)
+
+func (b *bench) measureSupnode(scope peerScope) runFunc {
+	return b.withCommands("off", func(s *commandCluster, ctx context.Context) error {
+		return s.measurePeer(ctx, supnodePeer{s}, s.Dir, supnodeRows, scope)
+	})
 }
 
-func (b *bench) measureNomad(ctx context.Context, v *version) error {
-	return b.withNomad(ctx, nomad.Default, func(o orchestrator, dir string) error { return v.measurePeer(ctx, o, dir, nomadRows) })
+func (b *bench) measureNomad(scope peerScope) runFunc {
+	return func(ctx context.Context, v *version) error {
+		return b.withNomad(ctx, nomad.Default, func(o orchestrator, dir string) error { return v.measurePeer(ctx, o, dir, nomadRows, scope) })
+	}
 }
 
 // withNomad calls measure with a new cluster. It does nothing unless nomad is in PATH.
@@ -115,7 +128,7 @@ func (b *bench) withNomad(ctx context.Context, h nomad.Heartbeats, measure func(
 }
 
 // measurePeer measures starts, restarts and the cost of idle commands.
-func (v *version) measurePeer(ctx context.Context, o orchestrator, dir string, rows peerMetrics) error {
+func (v *version) measurePeer(ctx context.Context, o orchestrator, dir string, rows peerMetrics, scope peerScope) error {
 	starts, err := watch(filepath.Join(dir, "starts"))
 	if err != nil {
 		return err
@@ -139,7 +152,8 @@ func (v *version) measurePeer(ctx context.Context, o orchestrator, dir string, r
 		v.time(m, time.Since(began))
 		return nil
 	}
-	if err := timeStarts(rows.start, peerCommands, func() error { return o.Run(ctx, peerCommands, script) }); err != nil {
+	err = timeStarts(rows.start, peerCommands, func() error { return o.Run(ctx, peerCommands, script) })
+	if err != nil || scope == startOnly {
 		return err
 	}
 	if err := v.measureIdle(ctx, o.PIDs(), rows); err != nil {

@@ -66,7 +66,7 @@ func (b *bench) build(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if !b.selected("commands nomad app silence short-lease schedules bundles in-place") {
+	if !b.selected("commands nomad nomad-start app silence short-lease schedules bundles in-place") {
 		return nil
 	}
 	if b.child, err = journal.Build(b.dir); err == nil && b.current.supnode == "" {

@@ -56,7 +56,7 @@ func TestSupportsEveryHandleMethod(t *testing.T) {
 	requests := make(chan struct{}, 100)
 	c := connect(t, client.Config{}, func(w http.ResponseWriter, _ *http.Request) {
 		requests <- struct{}{}
-		io.WriteString(w, "{}")
+		io.WriteString(w, `{"status": "stopped"}`) // which ends Wait
 	})
 	h, err := supervisor.Find(t.Context(), c, "app")
 	if err != nil {
