@@ -10,18 +10,19 @@ import (
 )
 
 // reportGivingUp logs each supervisor that gives up, until ctx is done. It serves a program without a
-// logger, which would otherwise keep running with no sign that its tree has stopped.
+// logger, which would otherwise keep running with no sign that its tree has stopped. An agent that
+// joins a large cluster reports nothing, because the servers cannot send every event to every agent.
 func (n *Node) reportGivingUp(ctx context.Context) {
 	began := time.Now()
 	var newest uint64
 	err := poll.Until(ctx, func() (_ bool, err error) {
-		if n.Leader() == "" {
+		if n.Leader() == "" || !n.agent.Status().Live { // the first grant tells the size of the cluster
 			return false, nil
 		}
 		newest, err = n.LastEvent(ctx)
 		return err == nil, nil
 	})
-	if err != nil {
+	if err != nil || n.peers.Stagger.Load() > 0 {
 		return
 	}
 	var crashed sup.Key

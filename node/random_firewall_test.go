@@ -136,22 +136,3 @@ func (c *randomCluster) expectClosedPorts(asked *host, want ...*host) {
 		c.fail("%s reports %v and %v, want %d closed ports", asked.name, problems, err, len(want))
 	}
 }
-
-// A NAT gateway forgets an agent's connections. However large the cluster is, the agent reconnects in time.
-func TestL7SilentConnectionCostsNoLeaseAtLargestStagger(t *testing.T) {
-	largest := func(p *profile) {
-		withDefaultLease(p)
-		p.stagger = defaultTTL / 6
-	}
-	l := runVirtual(t, 1, "", largest, func(c *randomCluster) {
-		agent := c.hosts[c.servers]
-		for range 4 {
-			time.Sleep(c.upTo(defaultHeartbeat))
-			c.net.Silence(func(dialer, _ string) bool { return dialer == agent.addr })
-			c.expectNoLapse(agent)
-		}
-	})
-	if l.violation != "" {
-		t.Errorf("%s\n%s", l.violation, l.history())
-	}
-}

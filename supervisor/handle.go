@@ -184,7 +184,8 @@ func (h *Handle) IsRunning(ctx context.Context) (bool, error) {
 //
 // A top-level supervisor keeps its saved state. A sub-supervisor is removed from its parent. If a manifest
 // declares it, its state is retained for the next [Handle.Apply]; if it was added with [Handle.StartChild],
-// its state is deleted. [Handle.StopChild] of the parent stops either kind and keeps it.
+// its state is deleted. [Handle.StopChild] of the parent stops either kind and keeps it. Before
+// cluster version 8, Stop deletes the state of both kinds.
 func (h *Handle) Stop(ctx context.Context, reason string) error {
 	if _, nested := h.name.Parent(); nested {
 		if err := h.at.StopSupervisor(reqctx.WithKeepData(ctx), h.name, reason); !needsUpgrade(err) {

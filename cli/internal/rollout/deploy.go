@@ -82,11 +82,24 @@ func (d *Deploy) progress(s supervisor.Info) string {
 	case len(s.Starting) == 0:
 		return waiting(s)
 	}
-	child, remedy := s.Starting[0], health.EndStart(s, s.Starting[0])
+	child := awaitedStart(s)
+	remedy := health.EndStart(s, child)
 	if !isRolling(s) { // a stop also fails the requests in the queue
 		remedy += " and repeat this command"
 	}
 	return withSlowStarts(fmt.Sprintf("waiting: %s is starting for an earlier request; to interrupt it and go ahead, %s", child, remedy), s)
+}
+
+// awaitedStart prefers a child that the rollout is replacing to a sibling that restarts meanwhile.
+func awaitedStart(s supervisor.Info) supervisor.Name {
+	if isRolling(s) {
+		for _, id := range s.Rollout.Current {
+			if child := s.Name.Sub(id); slices.Contains(s.Starting, child) {
+				return child
+			}
+		}
+	}
+	return s.Starting[0]
 }
 
 // overdue returns the error with which the request is given up, or nil.

@@ -1,0 +1,40 @@
+package node
+
+import (
+	"context"
+	"testing"
+	"time"
+)
+
+// A NAT gateway forgets an agent's connections. However large the cluster is, the agent reconnects in time.
+func TestL7SilentConnectionCostsNoLeaseAtLargestStagger(t *testing.T) {
+	largest := func(p *profile) {
+		withDefaultLease(p)
+		p.stagger = defaultTTL / 6
+	}
+	l := runVirtual(t, 1, "", largest, func(c *randomCluster) {
+		agent := c.hosts[c.servers]
+		for range 4 {
+			time.Sleep(c.upTo(defaultHeartbeat))
+			c.net.Silence(func(dialer, _ string) bool { return dialer == agent.addr })
+			c.expectNoLapse(agent)
+		}
+	})
+	if l.violation != "" {
+		t.Errorf("%s\n%s", l.violation, l.history())
+	}
+}
+
+func TestAgentOfLargeClusterFollowsNoEventsForItsReports(t *testing.T) {
+	large := func(p *profile) {
+		withDefaultLease(p)
+		p.stagger = defaultTTL / 60
+	}
+	runVirtual(t, 1, "", large, func(c *randomCluster) {
+		ctx, cancel := context.WithTimeout(c.ctx, time.Second)
+		defer cancel()
+		if c.hosts[c.servers].running().reportGivingUp(ctx); ctx.Err() != nil {
+			t.Error("the agent follows the events")
+		}
+	})
+}
