@@ -110,13 +110,17 @@ func TestL10ClosedFollowerIsReportedAndNotChosen(t *testing.T) {
 		time.Sleep(defaultTTL)
 		c.expectClosedPorts(old)
 		c.net.ClosePort(followers[0].addr)
+		expectRefusal := func(why string) {
+			_, err := old.running().TransferLeadership(c.ctx, followers[0].name)
+			if !strings.Contains(errorString(err), why) || c.leader() != old {
+				c.fail("the transfer to the closed server returned %v, want %q", err, why)
+			}
+		}
+		expectRefusal("voters can connect to it") // by the candidate's own check
 		time.Sleep(8 * time.Second)
 		c.expectClosedPorts(old, followers[0])
 		c.expectClosedPorts(followers[0], followers[0])
-		_, err := old.running().TransferLeadership(c.ctx, followers[0].name)
-		if !strings.Contains(errorString(err), "firewall") || c.leader() != old {
-			c.fail("the transfer to the closed server returned %v", err)
-		}
+		expectRefusal("accepts no new connections") // by the leader's, which also covers earlier releases
 		c.net.Heal()
 		time.Sleep(4 * time.Second)
 		c.expectClosedPorts(old)

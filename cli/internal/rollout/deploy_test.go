@@ -119,7 +119,7 @@ func TestTrialIgnoresAnExitThatIsFollowedByARun(t *testing.T) {
 func TestBlockedDeployNamesTheChildOfTheRollout(t *testing.T) {
 	s := supervisor.Info{
 		Name: "shop", Starting: []supervisor.Name{"shop/crasher", "shop/web"}, Queued: 1,
-		Rollout: &supervisor.Rollout{Status: supervisor.RolloutRunning, Current: []supervisor.ChildID{"web"}},
+		Rollout: &supervisor.RolloutInfo{Status: supervisor.RolloutRunning, Current: []supervisor.ChildID{"web"}},
 	}
 	if got := (&Deploy{before: s}).progress(s); !strings.Contains(got, "shop/web is starting") {
 		t.Errorf("got %q", got)

@@ -197,6 +197,10 @@ func (m *Manager) pickCandidate(ctx context.Context, o offer) (peers.Server, err
 	answers, began := make(chan answer, len(o.candidates)), time.Now()
 	for _, s := range o.candidates {
 		go func() { // ends with ctx
+			if hasServer(m.ClosedPorts(), s.Name) { // a candidate of an earlier release would not check this
+				answers <- answer{s, fmt.Errorf("node %s accepts no new connections; check its firewall", s.Name)}
+				return
+			}
 			var r LeadReply
 			err := m.peers.Port.Call(ctx, s.Addr, s.Name, MethodLead, req, &r)
 			switch {
