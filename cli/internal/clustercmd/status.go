@@ -193,6 +193,7 @@ func (c *command) describeBackupTasks(ctx context.Context, known bool) string {
 		return describeUnknown(err)
 	}
 	var lines []string
+	cancellable := false
 	for _, t := range status.Tasks {
 		if app, _, isVolume := strings.Cut(t.Name, "/"); isVolume && c.omits(supervisor.Name(app)) {
 			continue
@@ -207,8 +208,9 @@ func (c *command) describeBackupTasks(ctx context.Context, known bool) string {
 			state = describe.RestoreProgress(*status.Restore)
 		}
 		lines = append(lines, fmt.Sprintf("%s, since %s: %s", describe.BackupTask(t), describe.Time(t.Since), state))
+		cancellable = cancellable || !t.Cancelled
 	}
-	if len(lines) > 0 {
+	if cancellable {
 		lines = append(lines, "to cancel, run `supnode backups cancel [ID]`")
 	}
 	return strings.Join(lines, "\n")

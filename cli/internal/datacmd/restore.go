@@ -124,9 +124,19 @@ func (c *command) runRestore(ctx context.Context, q supervisor.RestoreRequest) (
 		err = fmt.Errorf("interrupted, but the restore was not cancelled: %w; %s", notCancelled, remedy)
 	case httpclient.MayCommit(err):
 		err = fmt.Errorf("%w; the restore may still be running: %s", err, remedy)
+	case session.FailedWith(err, supervisor.CodeConflict):
+		problem, _ := errors.AsType[*httpclient.Problem](err)
+		err = restoreError{problem}
 	}
 	return done, err
 }
+
+// restoreError omits the title of a conflict, which would suggest that a successful cancellation has failed.
+type restoreError struct{ problem *httpclient.Problem }
+
+func (e restoreError) Error() string { return e.problem.Detail }
+
+func (e restoreError) Unwrap() error { return e.problem }
 
 // cancelRestore cancels the restore of a plan, unless ctx ends first. The interrupt may overtake the request, so it
 // repeats its call until the leader knows the restore.

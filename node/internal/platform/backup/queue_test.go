@@ -62,6 +62,27 @@ func TestRestoresGoFirstAndAreCancelledByTheirPlan(t *testing.T) {
 	})
 }
 
+func TestClientsWithTheSamePlanCancelOnlyTheirOwnRestores(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		var q queue
+		var id string
+		for _, client := range []string{"first", "second"} {
+			id, _ = identifyPlan("1f3a", "")
+			enqueue(t, &q, newRestoreTask(sup.RestoreRequest{Volume: client, Plan: id}), untilInterrupted)
+		}
+		_, err := q.cancel(id)
+		expect.NoError(t, err)
+		expectTasks(t, &q, "[restore first, waiting false]")
+
+		if got, err := identifyPlan("1f3a", id); got != id || err != nil {
+			t.Errorf("confirming %s returned %s, %v", id, got, err)
+		}
+		if _, err := identifyPlan("77c0", id); err == nil {
+			t.Error("a plan that has changed was accepted")
+		}
+	})
+}
+
 func TestRestoreIsEitherCancelledOrCommitted(t *testing.T) {
 	for _, cancelFirst := range []bool{true, false} {
 		var q queue

@@ -57,14 +57,26 @@ func (l leader) planRestore(ctx context.Context, q sup.RestoreRequest) (restic, 
 	if err == nil {
 		l.server.View(func(s *fsm.State) { err = p.plan(s) })
 	}
-	if err == nil && q.Plan != "" && q.Plan != p.ID {
-		err = errors.New("the backups, the nodes or the usable copies have changed since the plan was made, so nothing was done; " +
-			"check `supnode volumes list`, and repeat the restore if you still want it")
+	if err == nil {
+		p.ID, err = identifyPlan(p.ID, q.Plan)
 	}
 	if err == nil {
 		err = l.config.Volumes.CheckRoom(ctx, p.downloads)
 	}
 	return tool, p, err
+}
+
+// identifyPlan returns the ID of a plan with a digest, and fails if the client has confirmed a different plan. A new
+// ID ends in a random suffix, so that the tasks of two clients with the same plan can be cancelled separately.
+func identifyPlan(digest, confirmed string) (string, error) {
+	if confirmed == "" {
+		return digest + "-" + newID(), nil
+	}
+	if confirmedDigest, _, _ := strings.Cut(confirmed, "-"); confirmedDigest != digest {
+		return "", errors.New("the backups, the nodes or the usable copies have changed since the plan was made, so nothing was done; " +
+			"check `supnode volumes list`, and repeat the restore if you still want it")
+	}
+	return confirmed, nil
 }
 
 func (l leader) isHeld() (held bool) {
