@@ -380,8 +380,18 @@ func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) (
 	}
 	f.Changes, f.Refused, f.ETag, f.Schedules, f.Images = list.Changes, list.Refused, list.ETag, list.Schedules, list.Images
 	warnings := slices.DeleteFunc(warning.Join(list.Warnings, list.WarningKinds), f.awaitsUpload)
+	warnings = slices.DeleteFunc(warnings, f.isAboutLaterStop)
 	f.Warnings, f.WarningKinds = warning.Split(append(warning.List(warning.Setting, f.projectWarnings()...), warnings...))
 	return nil
+}
+
+// isAboutLaterStop reports whether a warning says that a child is stopping which the apply has just started.
+// A request that was queued behind the apply causes that.
+func (f *applied) isAboutLaterStop(w warning.Warning) bool {
+	return slices.ContainsFunc(f.Changes.list, func(ch supervisor.Change) bool {
+		started := ch.Action == supervisor.ChangeStart || ch.Action == supervisor.ChangeRestart
+		return started && w.Message == fmt.Sprintf("child %s/%s is not running: it is stopping", f.Supervisor, ch.Child)
+	})
 }
 
 // awaitsUpload reports whether a warning is about a bundle that is uploaded after the dry run.

@@ -46,9 +46,15 @@ func look(ctx context.Context, sess *session.Session, sup supervisor.Name) (supe
 // Await sends the request and prints its progress. It gives up on a start that is overdue, which continues
 // all the same.
 func (d *Deploy) Await(ctx context.Context, sess *session.Session, send func(context.Context) error) error {
-	f := follower{sess, string(d.Supervisor), quietTime, d.progress}
+	f := follower{sess: sess, sup: string(d.Supervisor), delay: quietTime}
 	if d.isAhead(d.before) {
 		f.delay = progressInterval
+	}
+	notice := interruptNotice{sess: sess, sup: d.Supervisor}
+	defer notice.enable(false)
+	f.progress = func(s supervisor.Info) string {
+		notice.enable(d.isAhead(s) && s.Queued > 0 && !sess.JSON())
+		return d.progress(s)
 	}
 	d.starts = startWatch{}
 	return session.MarkPending(f.sup, f.await(ctx, d.overdue, send))
@@ -71,6 +77,19 @@ func (d *Deploy) isAhead(s supervisor.Info) bool {
 	return isRolling(s) && isRolling(d.before) && s.Rollout.ID == d.before.Rollout.ID
 }
 
+// isOvertaken reports whether s, read after the answer to the request, shows the rollout of a later request.
+func (d *Deploy) isOvertaken(s supervisor.Info) bool {
+	return isRolling(s) && (d.before.Rollout == nil || s.Rollout.ID > d.before.Rollout.ID)
+}
+
+// isReplacedLater reports whether a later request is replacing a child of s. That request judges the start.
+func (d *Deploy) isReplacedLater(s supervisor.Info, ch supervisor.ChildInfo) bool {
+	if !d.isOvertaken(s) {
+		return false
+	}
+	return slices.Contains(s.Rollout.Current, ch.ID) || isBetweenRuns(ch) && failedExit(ch) == nil
+}
+
 func isRolling(s supervisor.Info) bool {
 	return s.Rollout != nil && s.Rollout.Status == supervisor.RolloutRunning
 }
@@ -81,6 +100,8 @@ func (d *Deploy) progress(s supervisor.Info) string {
 		return rolloutProgress(s)
 	case len(s.Starting) == 0:
 		return waiting(s)
+	case d.hasPlan && len(d.plan) == 0: // interrupting the start would also fail a retry
+		return withSlowStarts(fmt.Sprintf("waiting: %s is starting for an earlier request; this request does not interrupt it", awaitedStart(s)), s)
 	}
 	child := awaitedStart(s)
 	remedy := health.EndStart(s, child)

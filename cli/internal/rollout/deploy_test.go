@@ -125,3 +125,29 @@ func TestBlockedDeployNamesTheChildOfTheRollout(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestRetryIsNotAdvisedToInterrupt(t *testing.T) {
+	s := supervisor.Info{Name: "shop", Status: supervisor.StatusStarting, Queued: 1, Starting: []supervisor.Name{"shop/web"}}
+	text := (&Deploy{hasPlan: true, before: s}).progress(s)
+	if !strings.Contains(text, "shop/web is starting") || strings.Contains(text, "go ahead") {
+		t.Errorf("a retry says: %s", text)
+	}
+}
+
+func TestRunsBeforeAResumeAreUnknown(t *testing.T) {
+	s := supervisor.Info{Name: "shop", StartedAt: time.Unix(10, 0)}
+	earlier := supervisor.Revision{Time: time.Unix(5, 0), Changes: restarts("worker")}
+	for name, c := range map[string]struct {
+		history []supervisor.Revision
+		want    bool
+	}{
+		"never stopped":         {[]supervisor.Revision{{Time: s.StartedAt}}, false},
+		"resumed":               {[]supervisor.Revision{earlier}, true},
+		"changed since":         {[]supervisor.Revision{earlier, {Time: time.Unix(20, 0), Changes: restarts("worker")}}, false},
+		"another changed since": {[]supervisor.Revision{earlier, {Time: time.Unix(20, 0), Changes: restarts("work")}}, true},
+	} {
+		if got := predatesResume(supervisor.ChildInfo{Supervisor: "shop", ID: "worker"}, s, c.history); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}

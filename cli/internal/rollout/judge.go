@@ -5,9 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/supnode/supnode/cli/internal/session"
+	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -24,6 +28,7 @@ func Judge(ctx context.Context, sess *session.Session, length time.Duration, dep
 	var failed, unfinished []error
 	w := newWindow(sess, length)
 	for _, d := range deploys {
+		w.deploy = d
 		judged := d.judged()
 		for _, err := range w.watchAll(ctx, judged) {
 			if errors.As(err, new(unfinishedError)) {
@@ -54,17 +59,19 @@ func (d *Deploy) judgeOthers(ctx context.Context, w window, judged childSet) err
 		return nil // as in Watch, a failed read is no failure
 	}
 	now := s.StartedAt.Add(time.Duration(s.UptimeMS) * time.Millisecond) // by the clock of the exits
+	isRetry := len(d.Changes) == 0 && !d.isOvertaken(s)
+	history := sync.OnceValue(func() []supervisor.Revision { return revisionsOf(ctx, w.sess, d.Supervisor) })
 	var unplaced []error
 	unproven := childSet{}
 	for _, ch := range workersOf(ctx, w.sess, d.Supervisor) {
 		path, exit := ch.Supervisor.Sub(ch.ID), failedExit(ch)
 		switch {
 		case judged[ch.Supervisor][ch.ID]:
-		case len(d.Changes) == 0 && hasNeverHadNode(ch):
+		case isRetry && hasNeverHadNode(ch):
 			unplaced = append(unplaced, fmt.Errorf("%s has no node; see supnode show %[1]s", path))
 		case exit == nil || ch.Status == supervisor.StatusStopped:
 		case ch.Status == supervisor.StatusRunning && now.Sub(exit.At) > recentExit:
-		case len(d.Changes) == 0 && exit.LongestRun > 0 && exit.LongestRun.Std() < w.length:
+		case isRetry && hasOnlyShortRuns(exit, w.length) && !predatesResume(ch, s, history()):
 			unproven.add(path)
 		case exit.Reason != supervisor.ExitNormal || exit.LongestRun.Std() < w.length: // otherwise it exits by design
 			fmt.Fprintf(w.sess.Err, "warning: %s, which this request has not changed, is failing: %s; see supnode logs %[1]s\n", path, exitCause(exit))
@@ -74,6 +81,37 @@ func (d *Deploy) judgeOthers(ctx context.Context, w window, judged childSet) err
 		return fmt.Errorf("%s already has this manifest, but a child has never stayed up with it:\n%w", d.Supervisor, err)
 	}
 	return nil
+}
+
+func hasOnlyShortRuns(exit *supervisor.Exit, length time.Duration) bool {
+	return exit.LongestRun > 0 && exit.LongestRun.Std() < length
+}
+
+// predatesResume reports whether a child may have had its spec before the top-level supervisor s last started.
+// A stop discards the child's exits, so it may have stayed up then.
+func predatesResume(ch supervisor.ChildInfo, s supervisor.Info, history []supervisor.Revision) bool {
+	path := string(ch.Supervisor.Sub(ch.ID)) + "/"
+	startsChild := func(c supervisor.Change) bool {
+		starts := c.Action == supervisor.ChangeStart || c.Action == supervisor.ChangeRestart
+		return starts && strings.HasPrefix(path, string(s.Name.Sub(c.Child))+"/")
+	}
+	isResumed := false
+	for _, r := range history {
+		if r.Time.Before(s.StartedAt.Truncate(time.Millisecond)) {
+			isResumed = true
+		} else if slices.ContainsFunc(r.Changes, startsChild) {
+			return false
+		}
+	}
+	return isResumed
+}
+
+// revisionsOf returns the revisions of a supervisor, or nil if they cannot be read.
+func revisionsOf(ctx context.Context, sess *session.Session, sup supervisor.Name) []supervisor.Revision {
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	history, _ := session.Fetch(ctx, sess, session.With((*api.Client).History, sup))
+	return history
 }
 
 // hasNeverHadNode reports whether a child has waited for a node since it got its spec. That has failed the

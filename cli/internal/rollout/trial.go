@@ -55,7 +55,7 @@ func (t *trial) observe(ch supervisor.ChildInfo, now time.Time, length time.Dura
 	}
 	t.upSince = time.Time{}
 	switch {
-	case ch.Status == supervisor.StatusStarting, ch.Status == supervisor.StatusRestarting, ch.Status == supervisor.StatusStopping:
+	case isBetweenRuns(ch):
 		t.doubted = true
 		return verdictOpen
 	case exit == nil:
@@ -64,4 +64,8 @@ func (t *trial) observe(ch supervisor.ChildInfo, now time.Time, length time.Dura
 		return verdictOpen
 	}
 	return verdictFailed
+}
+
+func isBetweenRuns(ch supervisor.ChildInfo) bool {
+	return ch.Status == supervisor.StatusStarting || ch.Status == supervisor.StatusRestarting || ch.Status == supervisor.StatusStopping
 }

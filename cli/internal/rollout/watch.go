@@ -46,10 +46,11 @@ type window struct {
 	sess   *session.Session
 	length time.Duration
 	end    time.Time
+	deploy *Deploy // whose children are watched, or nil
 }
 
 func newWindow(sess *session.Session, length time.Duration) window {
-	return window{sess, length, time.Now().Add(length)}
+	return window{sess: sess, length: length, end: time.Now().Add(length)}
 }
 
 // unfinishedError says that a watched child has neither failed nor started.
@@ -69,8 +70,13 @@ func (w window) watchAll(ctx context.Context, set childSet) (errs []error) {
 func (w window) watch(ctx context.Context, sup supervisor.Name, selected func(supervisor.ChildID) bool) error {
 	trials, began, announced := map[supervisor.ChildID]*trial{}, time.Now(), false
 	var undecided []supervisor.ChildInfo
+	replaced := map[supervisor.ChildID]bool{} // by a later request
 	for ; ; poll.Sleep(ctx, session.PollInterval) {
-		children, stopped, err := w.read(ctx, sup)
+		s, err := look(ctx, w.sess, sup)
+		if err != nil {
+			return failures(sup, undecided)
+		}
+		children, stopped, err := w.read(ctx, sup, s)
 		if err != nil || stopped != nil {
 			return cmp.Or(stopped, failures(sup, undecided))
 		}
@@ -78,7 +84,10 @@ func (w window) watch(ctx context.Context, sup supervisor.Name, selected func(su
 		now := time.Now()
 		undecided = nil
 		for _, ch := range children {
-			if !selected(ch.ID) || ch.Schedule != nil {
+			if w.deploy != nil && w.deploy.isReplacedLater(s, ch) {
+				replaced[ch.ID] = true
+			}
+			if !selected(ch.ID) || replaced[ch.ID] || ch.Schedule != nil {
 				continue
 			}
 			if trials[ch.ID] == nil {
@@ -107,11 +116,7 @@ func (w window) watch(ctx context.Context, sup supervisor.Name, selected func(su
 }
 
 // read returns the children of a supervisor, or else the error stopped if their exits have stopped it.
-func (w window) read(ctx context.Context, sup supervisor.Name) (children []supervisor.ChildInfo, stopped, err error) {
-	s, err := look(ctx, w.sess, sup)
-	if err != nil {
-		return nil, nil, err
-	}
+func (w window) read(ctx context.Context, sup supervisor.Name, s supervisor.Info) (children []supervisor.ChildInfo, stopped, err error) {
 	if s.Status != supervisor.StatusStopped || s.Reason != supervisor.ReasonMaxRestartsExceeded {
 		children, err = firstChildren(ctx, w.sess, sup, url.Values{})
 		return children, nil, err
