@@ -23,8 +23,13 @@ import (
 	"github.com/supnode/supnode/rpc"
 )
 
-// joinTimeout bounds the wait for the first lease of an agent.
-const joinTimeout = time.Minute
+const (
+	// joinBatch is how many agents join at a time. Each opens a connection to every server, and a backlog
+	// of those handshakes would disturb the first measurement.
+	joinBatch = 25
+	// joinTimeout bounds the wait for their first leases.
+	joinTimeout = time.Minute
+)
 
 type config struct {
 	Agents   int
@@ -55,15 +60,14 @@ func run() error {
 	}
 	ctx := context.Background() // all goroutines end with the process
 	rec := new(recorder)
-	for i := range cfg.Agents {
-		if err := startAgent(ctx, cfg, ca, i, rec); err != nil {
+	for i := 1; i <= cfg.Agents; i++ {
+		err := startAgent(ctx, cfg, ca, i, rec)
+		if err == nil && (i%joinBatch == 0 || i == cfg.Agents) {
+			err = awaitLeases(ctx, rec)
+		}
+		if err != nil {
 			return err
 		}
-	}
-	joining, cancel := context.WithTimeout(ctx, joinTimeout)
-	defer cancel()
-	if err := poll.Until(joining, func() (bool, error) { return rec.allHaveLeases(), nil }); err != nil {
-		return fmt.Errorf("wait for the leases: %w", err)
 	}
 	go rec.measureTimerLag()
 	out, in := json.NewEncoder(os.Stdout), bufio.NewScanner(os.Stdin)
@@ -75,4 +79,13 @@ func run() error {
 			return in.Err()
 		}
 	}
+}
+
+func awaitLeases(ctx context.Context, rec *recorder) error {
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
+	if err := poll.Until(ctx, func() (bool, error) { return rec.allHaveLeases(), nil }); err != nil {
+		return fmt.Errorf("wait for the leases: %w", err)
+	}
+	return nil
 }
