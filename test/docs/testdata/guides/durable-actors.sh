@@ -5,8 +5,11 @@ package main
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/supnode/supnode"
@@ -53,6 +56,11 @@ func transfer(c *actor.Context, a *wallet, amount int) error {
 func onDemand(ctx context.Context, c *actor.Context, n *node.Node, state *wallet) {
 	$(example 'PassivateAfter')
 	use(balance, err)
+}
+
+func byAddress(ctx context.Context, accounts *supervisor.Handle, email string) {
+	$(example 'sha256.Sum256')
+	use(account, err)
 }
 END
 go build -C "$ROOT" -o "$PWD/program" "$PWD/main.go"

@@ -63,6 +63,16 @@ func embed(ctx context.Context, dir, addr string, servers []node.Server) {
 	use(err)
 }
 
+func standardMain(counter actor.Behavior) {
+	$(example 'supnode.Main(counter)')
+}
+
+func grow(ctx context.Context, behaviors *actor.Registry, name supervisor.NodeName, addr, cert, key string) {
+	$(example 'Name: name, DataDir: "data"')
+	$(example 'n.AddServer')
+	use(err)
+}
+
 func connect(ctx context.Context, token, task string) {
 	$(example 'client.New')
 	use(pool, result, err)
