@@ -38,3 +38,26 @@ func TestAgentOfLargeClusterFollowsNoEventsForItsReports(t *testing.T) {
 		}
 	})
 }
+
+func TestF3NodeIsBusyWhileItsGrantIsLateOrItsLeaderIsNew(t *testing.T) {
+	runElections(t, 1, func(c *randomCluster) {
+		agent := c.hosts[c.servers]
+		expectAfter := func(wait time.Duration, busy bool, when string) {
+			time.Sleep(wait)
+			if agent.running().host.Busy() != busy {
+				c.fail("%s: busy is not %t", when, busy)
+			}
+		}
+		expectAfter(defaultTTL, false, "at first")
+		c.isolate(agent)
+		expectAfter(time.Second, true, "without grants")
+		c.net.Heal()
+		expectAfter(time.Second, false, "with grants again")
+		old, followers := c.roles()
+		if _, err := old.running().TransferLeadership(c.ctx, followers[0].name); err != nil {
+			c.fail("the transfer returned %v", err)
+		}
+		expectAfter(defaultTTL/2, true, "under a new leader")
+		expectAfter(defaultTTL, false, "one lease later")
+	})
+}
