@@ -10,6 +10,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -114,8 +115,17 @@ func chooseFirstVersion(g *scenario, seed uint64) int {
 	return oneOf(g, 1, 2, 4, 5, 6, 7, current, current, current, current)
 }
 
-// scenarioTimeout is far above the milliseconds that a scenario takes.
-const scenarioTimeout = time.Minute
+// scenarioCPULimit is far above the milliseconds that a scenario takes. It limits CPU time, because at a low
+// priority this process may hardly run for minutes.
+const scenarioCPULimit = time.Minute
+
+func usedCPU(t *testing.T) time.Duration {
+	var usage syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
+		t.Fatal(err)
+	}
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
 
 func checkScenario(t *testing.T, seed uint64, covered coverage) {
 	done := make(chan string, 1)
@@ -123,15 +133,18 @@ func checkScenario(t *testing.T, seed uint64, covered coverage) {
 		_, failure := runScenario(seed, nil, covered)
 		done <- failure
 	}()
-	select {
-	case failure := <-done:
-		if failure != "" {
-			t.Fatalf("-combined.seed=%d\n%s", seed, minimize(seed))
+	for limit := usedCPU(t) + scenarioCPULimit; usedCPU(t) < limit; {
+		select {
+		case failure := <-done:
+			if failure != "" {
+				t.Fatalf("-combined.seed=%d\n%s", seed, minimize(seed))
+			}
+			return
+		case <-time.After(time.Second):
 		}
-	case <-time.After(scenarioTimeout):
-		stacks := make([]byte, 1<<16)
-		t.Fatalf("-combined.seed=%d: Apply does not return\n%s", seed, stacks[:runtime.Stack(stacks, true)])
 	}
+	stacks := make([]byte, 1<<16)
+	t.Fatalf("-combined.seed=%d: Apply does not return\n%s", seed, stacks[:runtime.Stack(stacks, true)])
 }
 
 const scenarioSteps = 80
