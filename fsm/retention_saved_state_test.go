@@ -112,6 +112,19 @@ func TestWhichAddedChildrenReturn(t *testing.T) {
 	}
 }
 
+func TestAddedSubtreeWithAPortReturns(t *testing.T) {
+	p := newPlayer(t, format.Version)
+	p.run("nodes n1 | start app sub{;} | finish")
+	add := p.command(strings.Fields("add app/sub holder{;web,keys{template;}}"))
+	add.StartChild.Spec.Supervisor.Children[0].Port = 8000
+	p.ask(add)
+	p.run("finish")
+	p.fill("app/sub/holder/keys")
+	p.run("restart app/sub | finish")
+	p.want("children", p.ids("app/sub"), "holder")
+	p.want("keys", p.ids("app/sub/holder/keys"), "saved alarm mail")
+}
+
 func TestFailedStartWithTemporaryTemplateKeepsKeys(t *testing.T) {
 	p := newPlayer(t, format.Version)
 	p.run("nodes n1 | start app a keys{template;} | finish")

@@ -153,12 +153,14 @@ func (sv *supervisor) reaches(after []sup.ChildID, target sup.ChildID) bool {
 }
 
 // declaredPortUser returns a child that a sub-supervisor of n declares with one of the ports, or nil.
-// Even if that child was terminated, it starts again with its sub-supervisor.
+// Even if that child was terminated, it starts again with its sub-supervisor. While the start of n is
+// planned, n has no record, and so no terminated children.
 func (s *State) declaredPortUser(n sup.Name, ports map[int]bool) *sup.ChildSpec {
-	if !s.has(feature.DeclaredPorts) {
+	sv := s.supervisors.Get(n)
+	if sv == nil || !s.has(feature.DeclaredPorts) {
 		return nil
 	}
-	for c := range s.supervisors.Get(n).children.All() {
+	for c := range sv.children.All() {
 		if !c.IsSupervisor() || c.Why == WhyTerminate {
 			continue
 		}
