@@ -12,7 +12,7 @@ var _ = addFeature(combinedFeature{invariant: revisionsNameTheirAuthors})
 // revisionsNameTheirAuthors checks that the author of a new revision has submitted its manifest, however
 // long the apply was queued. Requests without a key have the author "".
 func revisionsNameTheirAuthors(g *scenario, e Entry) func(Applied) {
-	for _, c := range e.Commands {
+	for _, c := range format.For(&e, g.s.version).(*Entry).Commands { // as the log holds them
 		by := ""
 		if c.Request != nil {
 			by = c.Request.By

@@ -27,6 +27,9 @@ func setRoute(g *scenario, c *sup.ChildSpec) {
 	if g.s.version >= 6 && c.Route.Path == "/api" {
 		c.Route.ResponseTimeout = 30e9
 	}
+	if c.Route.Hosts[0] == "b.test" { // a written limit protects the start, even if it is the default
+		c.InitTimeout = new(sup.DefaultInitTimeout)
+	}
 	if g.s.version >= 6 && g.oneIn(3) {
 		c.Route.RedirectFrom = []string{oneOf(g, "a.test", "www.test")}
 	}

@@ -91,7 +91,7 @@ var operations = []operation{
 	{"apply old again", deploys("old", `{"id": "counter", "behavior": "cart"}`+estateCarts, ""), ""},
 	{"apply old without its carts", deploys("old", `{"id": "counter", "behavior": "cart"}`, ""), ""},
 	{"start old with keep_data", plays("start old other keep_data=y"), ""},
-	{"start old anew", plays("start old other once=y"), asked + "a start begins without state"},
+	{"start old again", plays("start old other once=y"), asked + "a start begins without state"},
 	{"purge old", plays("purge old"), asked + "a purge deletes all state"},
 	{"purge app, which is running", plays("purge app"), ""},
 	{"lower retained_bytes", asks(Command{Set: &Set{RetainedBytes: 1}}), ""},
