@@ -3,6 +3,7 @@
 package diskspace
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,13 +80,32 @@ func check(dir string, size, divisor int64) error {
 // Watch runs work whose writes cannot be checked one by one, such as another program. It returns
 // ErrNoSpace if one of dirs lacks the reserve before, during or after the work, which it then cancels.
 func Watch(ctx context.Context, dirs []string, work func(context.Context) error) error {
-	checkAll := func() error {
-		for _, dir := range dirs {
-			if err := Check(dir, 0); err != nil {
-				return err
-			}
+	return watch(ctx, dirs, nil, work)
+}
+
+// WatchOptional is like Watch for work that may need no space at all. On a disk that already lacks the
+// reserve, it applies the limit of CheckStart instead.
+func WatchOptional(ctx context.Context, dirs []string, work func(context.Context) error) error {
+	var roomy, short []string
+	for _, dir := range dirs {
+		if Check(dir, 0) == nil {
+			roomy = append(roomy, dir)
+		} else {
+			short = append(short, dir)
 		}
-		return nil
+	}
+	return watch(ctx, roomy, short, work)
+}
+
+func watch(ctx context.Context, roomy, short []string, work func(context.Context) error) error {
+	checkAll := func() (err error) {
+		for _, dir := range roomy {
+			err = cmp.Or(err, Check(dir, 0))
+		}
+		for _, dir := range short {
+			err = cmp.Or(err, CheckStart(dir, 0))
+		}
+		return err
 	}
 	full := checkAll()
 	if full != nil {

@@ -29,7 +29,7 @@ func dumpWithScratch(ctx context.Context, q Source, dir string, commands Command
 	if _, err := os.Stat(scratch); err == nil { // that of a container is not at this path
 		watched = []string{scratch}
 	}
-	err = diskspace.Watch(ctx, watched, func(ctx context.Context) (err error) {
+	err = diskspace.WatchOptional(ctx, watched, func(ctx context.Context) (err error) {
 		mismatch, err = dump(ctx, q, dir, commands, w)
 		return err
 	})

@@ -27,6 +27,9 @@ const scratchTimeout = 5 * time.Minute
 // makeScratch makes a temporary directory in the child, and returns its path there. That is empty if the child has
 // no shell or no writable TMPDIR, which a command need not have. The caller must call remove.
 func makeScratch(ctx context.Context, q Source, commands Commands) (dir string, remove func()) {
+	if strings.Contains(q.Policy.Command[0], "${") { // ${ARCH} is expanded only in a program that no shell starts
+		return "", func() {}
+	}
 	command := []string{"/bin/sh", "-ec", scratchKeeper, "sh", q.Volumes[0].Copy}
 	keeper, err := startGuest(context.WithoutCancel(ctx), q, commands, command)
 	if err != nil {

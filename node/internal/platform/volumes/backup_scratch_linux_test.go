@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/supnode/supnode/fsm"
@@ -83,6 +84,38 @@ func TestCommandNeedsNeitherShellNorTemporaryDirectory(t *testing.T) {
 	for _, child := range []Commands{childWithoutShell{childWith()}, childWith("TMPDIR=" + dir + "/missing")} {
 		_, err := writeArchive(t.Context(), commandSource("tar", "-cC", dir, "."), dir, child, io.Discard)
 		must(t, err)
+	}
+}
+
+// childWithBundle expands ${ARCH} in the name of a program, as the guardian does.
+type childWithBundle struct{ localChild }
+
+func (c childWithBundle) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q console.ExecRequest, s console.Streams) (int, error) {
+	q.Command = append([]string{strings.ReplaceAll(q.Command[0], "${ARCH}", "ar")}, q.Command[1:]...)
+	return c.localChild.Exec(ctx, k, inc, q, s)
+}
+
+func TestCommandMayNameItsProgramByArchitecture(t *testing.T) {
+	dir := t.TempDir()
+	must(t, os.WriteFile(dir+"/file", nil, 0o600))
+	_, err := writeArchive(t.Context(), commandSource("t${ARCH}", "-cC", dir, "."), dir, childWithBundle{childWith()}, io.Discard)
+	must(t, err)
+}
+
+func TestCommandThatNeedsNoSpaceRunsOnANearlyFullDisk(t *testing.T) {
+	small, volume := machine.MountTmpfs(t, t.TempDir(), "size=4m"), t.TempDir()
+	must(t, os.WriteFile(small+"/logs", make([]byte, 3800<<10), 0o600))
+	must(t, os.WriteFile(volume+"/file", nil, 0o600))
+	backUp := func(command ...string) error {
+		r, w := io.Pipe()
+		defer w.Close()
+		go io.Copy(io.Discard, r)
+		_, err := new(store).makeArchives(t.Context(), commandSource(command...), []string{volume}, small, childWith("TMPDIR="+small), []*io.PipeWriter{w})
+		return err
+	}
+	must(t, backUp("tar", "-cC", volume, "."))
+	if err := backUp("sh", "-c", `cat /dev/zero > $0/filler; exec sleep 1000`, small); !errors.Is(err, diskspace.ErrNoSpace) {
+		t.Errorf("a command that fills the disk: got %v", err)
 	}
 }
 

@@ -168,11 +168,12 @@ func abortPipes(pipes []*io.PipeWriter) {
 // makeArchives writes the archive of each directory to its pipe, which it closes only if the archive is complete.
 func (s *store) makeArchives(ctx context.Context, q Source, dirs []string, nodeDir string, commands Commands, pipes []*io.PipeWriter) (mismatch bool, err error) {
 	var watched []string // the directories in which the backup takes more space as it runs
+	watch := diskspace.Watch
 	switch q.Policy.Method {
 	case sup.BackupPostgres:
 		watched = dirs
 	case sup.BackupCommand:
-		watched = append([]string{nodeDir}, dirs...)
+		watched, watch = append([]string{nodeDir}, dirs...), diskspace.WatchOptional
 	case sup.BackupPause:
 		clones, remove, err := s.clone(ctx, q, dirs, commands)
 		defer remove()
@@ -181,7 +182,7 @@ func (s *store) makeArchives(ctx context.Context, q Source, dirs []string, nodeD
 		}
 		watched, dirs = dirs, clones
 	}
-	err = diskspace.Watch(ctx, watched, func(ctx context.Context) (err error) {
+	err = watch(ctx, watched, func(ctx context.Context) (err error) {
 		defer context.AfterFunc(ctx, func() { abortPipes(pipes) })()
 		for i, dir := range dirs {
 			w := bufio.NewWriterSize(pipes[i], chunkSize)
