@@ -128,6 +128,20 @@ var faults = []fault{
 	{"read_skips_round", "node/leader/confirm.go",
 		"m.confirms.waiting = append(m.confirms.waiting, ev)", "m.confirms.awaitingApply = append(m.confirms.awaitingApply, ev)",
 		"TestR1ReadWaitsForRoundAndCommitIndex"},
+	// Closed ports.
+	{"closed_leader_stays", "node/internal/consensus/election/ports.go",
+		"if !urgent && !hasServer(lasting, m.peers.Name) {", "if urgent || true {",
+		"node/TestL10UnreachableLeaderIsReplacedBeforeLeasesEnd"},
+	{"closed_successor_is_accepted", "node/internal/consensus/election/successor.go",
+		`case reply.Failure != "":`, "case false:",
+		"node/TestL10ClosedFollowerIsReportedAndNotChosen"},
+	// Background work on a busy node.
+	{"view_is_not_throttled", "node/internal/consensus/view/source.go",
+		"s.busy.Rest(ctx, time.Since(began))", "_ = began",
+		"TestF3BusyServerComputesTheViewLessOften"},
+	{"sampler_is_not_throttled", "node/internal/exec/sampler.go",
+		"busy.Rest(ctx, time.Since(began))", "_ = began",
+		"TestF3BusyNodeSamplesLessOften"},
 	// Clocks.
 	{"lease_clock_ignores_suspension", "node/clock/boot_linux.go",
 		"ClockGettime(unix.CLOCK_BOOTTIME", "ClockGettime(unix.CLOCK_MONOTONIC",

@@ -7,6 +7,7 @@ package mutation
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"flag"
 	"os"
@@ -20,8 +21,15 @@ var inject = flag.Bool("inject", false, "compile each fault and run the test tha
 
 const root = "../.."
 
-// A fault replaces the only occurrence of correct in a file. A test in the file's package must then fail.
+// A fault replaces the only occurrence of correct in a file. A test must then fail. It is in the file's
+// package, unless its name begins with a directory.
 type fault struct{ name, file, correct, wrong, test string }
+
+// detector returns the directory and the name of the test.
+func (f fault) detector() (dir, name string) {
+	dir, name = filepath.Split(f.test)
+	return cmp.Or(dir, filepath.Dir(f.file)), name
+}
 
 // apply returns the faulty source.
 func (f fault) apply(t *testing.T) []byte {
@@ -54,13 +62,14 @@ func TestFaultsMatchTheSource(t *testing.T) {
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
 			f.apply(t)
-			files, _ := filepath.Glob(filepath.Join(root, filepath.Dir(f.file), "*_test.go"))
+			dir, test := f.detector()
+			files, _ := filepath.Glob(filepath.Join(root, dir, "*_test.go"))
 			for _, file := range files {
-				if source, _ := os.ReadFile(file); bytes.Contains(source, []byte("func "+f.test+"(")) {
+				if source, _ := os.ReadFile(file); bytes.Contains(source, []byte("func "+test+"(")) {
 					return
 				}
 			}
-			t.Errorf("the package of %s has no test %s", f.file, f.test)
+			t.Errorf("%s has no test %s", dir, test)
 		})
 	}
 }
@@ -71,10 +80,11 @@ func TestFaultsAreDetected(t *testing.T) {
 	}
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
-			cmd := exec.CommandContext(t.Context(), "go", "test", "-tags", "integration", "-overlay", f.overlay(t), "-vet=off", "-run", "^"+f.test+"$", "./"+filepath.Dir(f.file))
+			dir, test := f.detector()
+			cmd := exec.CommandContext(t.Context(), "go", "test", "-tags", "integration", "-overlay", f.overlay(t), "-vet=off", "-run", "^"+test+"$", "./"+dir)
 			cmd.Dir, cmd.Env = root, append(os.Environ(), "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=1s")
-			if out, _ := cmd.CombinedOutput(); !strings.Contains(string(out), "--- FAIL: "+f.test) {
-				t.Errorf("%s did not fail:\n%s", f.test, out)
+			if out, _ := cmd.CombinedOutput(); !strings.Contains(string(out), "--- FAIL: "+test) {
+				t.Errorf("%s did not fail:\n%s", test, out)
 			}
 		})
 	}

@@ -1,12 +1,14 @@
 package exec
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/supnode/supnode/node/agent/guardian"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/virtualtime"
 )
 
 type processes = []guardian.ProcessSnapshot
@@ -23,6 +25,28 @@ func TestCPUBetween(t *testing.T) {
 		if got := cpuBetween(before, after); got != 5 {
 			t.Errorf("%s: got %d, want 5", name, got)
 		}
+	}
+}
+
+func TestF3BusyNodeSamplesLessOften(t *testing.T) {
+	const scan = 100 * time.Millisecond
+	for busy, want := range map[bool]time.Duration{false: scan, true: 10 * scan} {
+		virtualtime.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			var began []time.Time
+			s := &sampler{trees: newTrees(), snapshot: func() []guardian.CommandSnapshot {
+				if began = append(began, time.Now()); len(began) == 2 {
+					cancel()
+				}
+				time.Sleep(scan)
+				return nil
+			}}
+			s.run(ctx, &hostSampler{proc: t.TempDir()}, func() bool { return busy })
+			if got := began[1].Sub(began[0]) - sampleInterval; got != want {
+				t.Errorf("busy is %t: a scan and its rest took %s, want %s", busy, got, want)
+			}
+		})
 	}
 }
 

@@ -189,6 +189,41 @@ func newSource(h *Holder, barrier error) *Source {
 	return NewSource(h, &fakeReplica{state, barrier}, nil)
 }
 
+// slowReplica takes 50 ms for each computation of the view, during which its log grows.
+type slowReplica struct {
+	Replica
+	computing func()
+}
+
+func (r slowReplica) Members() []fsm.Server {
+	r.computing()
+	time.Sleep(50 * time.Millisecond)
+	return r.Replica.Members()
+}
+
+func TestF3BusyServerComputesTheViewLessOften(t *testing.T) {
+	for busy, want := range map[bool]time.Duration{false: 50 * time.Millisecond, true: 500 * time.Millisecond} {
+		virtualtime.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			s := newSource(open(t, t.TempDir(), "c"), nil)
+			s.busy = func() bool { return busy }
+			var began []time.Time
+			s.replica = slowReplica{s.replica, func() {
+				if began = append(began, time.Now()); len(began) == 1 {
+					s.Applied()
+				} else {
+					cancel()
+				}
+			}}
+			s.Run(ctx)
+			if got := began[1].Sub(began[0]) - computePause; got != want {
+				t.Errorf("busy is %t: a computation and its rest took %s, want %s", busy, got, want)
+			}
+		})
+	}
+}
+
 func TestWipedServerDoesNotLearnTheTokenModeFromItsReplay(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		h := New(View{})
