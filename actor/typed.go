@@ -61,7 +61,8 @@ func OnCast[S, Q any](b *Typed[S], t CastMessage[Q], h func(c *Context, state S,
 // Node.Close and the end of the process kill it, so save important state in handlers.
 //
 // After a handler has panicked, h cannot save a checkpoint if the incarnation has saved one before, or if
-// the message was an alarm or a durable message. It would keep a change that is half done.
+// the message was an alarm or a durable message. It would keep a change that is half done. For the same reason,
+// it cannot change alarms, send durable messages or delete its key then. These calls return ErrStale.
 func OnTerminate[S any](b *Typed[S], h func(c *Context, state S, reason Reason)) { b.terminate = h }
 
 // SetMailbox sets the mailbox capacity and overflow policy.
