@@ -23,7 +23,7 @@ type NodeRestart struct {
 	Status          RestartStatus `json:"status" enum:"moving_actors,executing,done,failed"`
 	Version         string        `json:"version,omitempty" output:"none" doc:"Software version of the installed binary."`
 	Reason          string        `json:"reason,omitempty" output:"none" doc:"Why the restart failed."`
-	GuardianVersion int           `json:"guardian_version,omitempty" doc:"Format version of the guardian, which keeps its binary until an ordinary restart."`
+	GuardianVersion int           `json:"guardian_version,omitempty" doc:"Latest cluster version of the guardian, which keeps its binary until an ordinary restart."`
 }
 
 // RestartFinished reports whether the restart in place that returned started has ended, given the

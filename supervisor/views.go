@@ -307,8 +307,8 @@ type ServerInfo struct {
 // ClusterInfo holds the cluster's identity, version and settings.
 type ClusterInfo struct {
 	ID                string       `json:"id" output:"none" doc:"UUID of the cluster."`
-	Version           int          `json:"version" doc:"Format version in use. POST /v1/cluster/upgrade raises it."`
-	Latest            int          `json:"latest_version" doc:"Latest format version that the responding node supports."`
+	Version           int          `json:"version" doc:"Cluster version in use. POST /v1/cluster/upgrade raises it."`
+	Latest            int          `json:"latest_version" doc:"Latest cluster version that the responding node supports."`
 	Older             []NodeReason `json:"older_nodes" doc:"Nodes that do not support latest_version and therefore block an upgrade."`
 	HeartbeatInterval Duration     `json:"heartbeat_interval"`
 	LeaseTTL          Duration     `json:"lease_ttl"`

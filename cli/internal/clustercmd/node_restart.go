@@ -151,5 +151,5 @@ func describeGuardian(n supervisor.NodeInfo) string {
 	if n.Restart == nil || n.Restart.GuardianVersion == 0 {
 		return ""
 	}
-	return fmt.Sprintf("keeps running across restarts in place, with the binary that started it (format version %d)", n.Restart.GuardianVersion)
+	return fmt.Sprintf("keeps running across restarts in place, with the binary that started it (for cluster version %d)", n.Restart.GuardianVersion)
 }
