@@ -50,6 +50,7 @@ func TestScreenshots(t *testing.T) {
 	c.ask("POST", "/v1/supervisors/shop/children", command("mail", `sleep 0.3; echo "cannot reach smtp.example.com:25: connection refused" >&2; exit 1`))
 	b.sees(".problem .why", "cannot reach smtp.example.com:25")
 	b.sees(".intensity.full", "5/5")
+	b.awaitIdleNodes()
 	b.picture("overview")
 	b.press("shop/mail is crashing")
 	b.sees(".log", "cannot reach")
@@ -62,6 +63,7 @@ func TestScreenshots(t *testing.T) {
 	b.until("its children to run elsewhere", `document.querySelectorAll('.chip.ok').length === 8`)
 	b.sees(".lost-nodes", "Slowest recovery")
 	b.sees("h1", "shop/mail is down, and 2 more problems") // the exporter of n3 is neither a problem nor expected to move
+	b.awaitIdleNodes()
 	b.picture("lost")
 
 	b.visit("apply/shop")
@@ -85,6 +87,13 @@ func TestScreenshots(t *testing.T) {
 		b.until("the charts to fill", `document.querySelector("polyline")?.points.length > 9`)
 	}
 	b.picture("child")
+}
+
+// awaitIdleNodes keeps the load of the test's own start out of a picture that is regenerated.
+func (b *tab) awaitIdleNodes() {
+	if *pictures {
+		b.until("the nodes to be idle", `[...document.body.innerText.matchAll(/(\d+)% of \d+ cores/g)].every((m) => m[1] < 40)`)
+	}
 }
 
 // picture checks the size of a screenshot in both themes, or regenerates it with -pictures.
