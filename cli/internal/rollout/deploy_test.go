@@ -116,6 +116,18 @@ func TestTrialIgnoresAnExitThatIsFollowedByARun(t *testing.T) {
 	}
 }
 
+func TestTrialDoesNotWaitForTheStartAfterADrain(t *testing.T) {
+	for stoppedByDeploy, want := range map[bool]verdict{false: verdictPassed, true: verdictOpen} {
+		ch := supervisor.ChildInfo{
+			Status:   supervisor.StatusRestarting,
+			LastExit: &supervisor.Exit{Reason: supervisor.ExitShutdown, BeforeChange: stoppedByDeploy},
+		}
+		if got := newTrial(ch).observe(ch, time.Unix(0, 0), time.Second); got != want {
+			t.Errorf("stopped by the deploy is %t: got verdict %d, want %d", stoppedByDeploy, got, want)
+		}
+	}
+}
+
 func TestBlockedDeployNamesTheChildOfTheRollout(t *testing.T) {
 	s := supervisor.Info{
 		Name: "shop", Starting: []supervisor.Name{"shop/crasher", "shop/web"}, Queued: 1,

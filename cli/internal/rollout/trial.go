@@ -55,6 +55,8 @@ func (t *trial) observe(ch supervisor.ChildInfo, now time.Time, length time.Dura
 	}
 	t.upSince = time.Time{}
 	switch {
+	case wasStoppedOnRequest(ch):
+		return verdictPassed
 	case isBetweenRuns(ch):
 		t.doubted = true
 		return verdictOpen
@@ -64,6 +66,12 @@ func (t *trial) observe(ch supervisor.ChildInfo, now time.Time, length time.Dura
 		return verdictOpen
 	}
 	return verdictFailed
+}
+
+// wasStoppedOnRequest reports whether a child has run with its current spec until something like a drain stopped it.
+// Its next start may take long, and is not the deploy's.
+func wasStoppedOnRequest(ch supervisor.ChildInfo) bool {
+	return ch.LastExit != nil && ch.LastExit.Reason == supervisor.ExitShutdown && !ch.LastExit.BeforeChange
 }
 
 func isBetweenRuns(ch supervisor.ChildInfo) bool {
