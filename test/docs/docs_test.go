@@ -25,12 +25,6 @@ func TestMain(m *testing.M) {
 // pageTimeout limits the run time of a page.
 const pageTimeout = 12 * time.Minute
 
-// verbatimPages run as they are written, with the actions in testdata/pages.
-var verbatimPages = []string{"start/getting-started.md", "guides/files.md", "guides/schedules.md", "guides/secrets.md", "guides/deployments.md", "guides/http-api.md"}
-
-// afterTutorial lists the guides that continue with the tutorial's cluster.
-var afterTutorial = []string{"ci.md", "remove.md"}
-
 func TestDocumentedCommandsWork(t *testing.T) {
 	t.Parallel()
 	bin := build(t)
