@@ -104,7 +104,7 @@ func (l *loadedCluster) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, phase := range []func(context.Context) error{l.startChildren, l.idle, l.freezeLeader, l.killLeader} {
+	for _, phase := range []func(context.Context) error{l.idle, l.startChildren, l.freezeLeader, l.killLeader} {
 		if l.leader, err = l.Leader(ctx); err != nil {
 			return err
 		}
@@ -113,7 +113,7 @@ func (l *loadedCluster) run(ctx context.Context) error {
 			return err
 		}
 		if err := phase(ctx); err != nil {
-			return err
+			return l.unlessLagging(ctx, err)
 		}
 	}
 	last, err := l.sample(ctx)
@@ -126,6 +126,17 @@ func (l *loadedCluster) run(ctx context.Context) error {
 	l.count(l.rows.elections, int(after.Term-before.Term)-2)
 	l.recordLag(l.rows.lag, l.lags)
 	return err
+}
+
+// unlessLagging returns the failure of a phase, or nil if the generator lagged so much that the run is void.
+func (l *loadedCluster) unlessLagging(ctx context.Context, failure error) error {
+	s, err := l.sample(ctx)
+	if err != nil || percentile(s.TimerLags, 99, len(s.TimerLags)) <= maxTimerLag {
+		return errors.Join(failure, err)
+	}
+	log.Printf("the remaining phases are skipped: %v", failure)
+	l.recordLag(l.rows.lag, s.TimerLags)
+	return nil
 }
 
 func (l *loadedCluster) sample(ctx context.Context) (actors.LoadSample, error) {
@@ -167,7 +178,7 @@ func (l *loadedCluster) startChildren(ctx context.Context) error {
 
 func (l *loadedCluster) idle(ctx context.Context) error {
 	const length = 10 * time.Second
-	if err := sleep(ctx, l.bench.lease.TTL); err != nil { // for the garbage collection after the start
+	if err := sleep(ctx, l.bench.lease.TTL); err != nil { // for the garbage collection after the agents have joined
 		return err
 	}
 	return l.Profile(ctx, fmt.Sprint("servers-idle-", l.rows.agents), []int{l.leader}, func() error {
