@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -15,6 +16,8 @@ import (
 
 	"github.com/supnode/supnode/cli"
 	"github.com/supnode/supnode/internal/console"
+	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
 )
 
@@ -49,7 +52,7 @@ func TestOneOffCommands(t *testing.T) {
 		t.Error("an interrupted command succeeded")
 	}
 
-	if out, errs := r.expect(0, strings.NewReader("input"), "run --from db/main", "sh", "-c", "cat; echo oops >&2"); out != "input" || !strings.HasPrefix(errs, "oops\n") {
+	if out, errs := r.expect(0, strings.NewReader("input"), "run --from db/main", "sh", "-c", "cat; echo oops >&2"); out != "input" || !strings.HasPrefix(withoutWaits(errs), "oops\n") {
 		t.Errorf("got %q and %q, want the input and oops", out, errs)
 	}
 	if out, _ := r.expect(0, nil, "sup list -o json"); strings.Contains(out, "run-") || !strings.Contains(out, "shop") {
@@ -155,4 +158,33 @@ func TestAppWithASecretURLHasAConsoleAndIsRemoved(t *testing.T) {
 	r.contains(hint, "volume shop/data is kept")
 	r.expect(1, nil, "show shop")
 	r.expect(0, nil, "volumes rm shop/data --yes")
+}
+
+func TestOneOffCommandNamesTheStartThatItWaitsFor(t *testing.T) {
+	t.Parallel()
+	r, dir := startConsoleRig(t), t.TempDir()
+	manifest, migrated := filepath.Join(dir, "shop.yaml"), filepath.Join(dir, "migrated")
+	const web = `{id: web, command: /bin/cat, stdin_open: true, volumes: [data]}` // the volume makes the job a sibling
+	migrate := `{id: migrate, command: /bin/cat, stdin_open: true, init_timeout: 1h, ready: {command: [/bin/cat, ` + migrated + `]}}`
+	expect.NoError(t, os.WriteFile(manifest, []byte("{name: shop, children: ["+web+"]}"), 0o644))
+	r.expect(0, nil, "apply --watch 0 "+manifest)
+
+	expect.NoError(t, os.WriteFile(manifest, []byte("{name: shop, children: ["+web+", "+migrate+"]}"), 0o644))
+	var deploy, out, errs transcript
+	ended := make(chan int, 2)
+	go func() {
+		ended <- cli.Run(t.Context(), r.args("apply --watch 0 "+manifest), cli.IO{Out: &deploy, Err: &deploy})
+	}()
+	await.True(t, "the migration has begun", func() bool {
+		children, _ := r.expect(0, nil, "ps shop")
+		return strings.Contains(children, "shop/migrate")
+	})
+	go func() {
+		ended <- cli.Run(t.Context(), r.args("run --from shop/web", "sh", "-c", "echo done"), cli.IO{Out: &out, Err: &errs})
+	}()
+	errs.await(t, "waiting: shop/migrate is starting")
+	expect.NoError(t, os.WriteFile(migrated, nil, 0o644))
+	if first, second := <-ended, <-ended; first != 0 || second != 0 || out.String() != "done\n" {
+		t.Errorf("got %d, %d, %q and %q; apply printed %q", first, second, &out, &errs, &deploy)
+	}
 }

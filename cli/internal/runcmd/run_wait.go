@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/cli/eventline"
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/lookup"
+	"github.com/supnode/supnode/cli/internal/rollout"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/console"
@@ -41,7 +42,10 @@ func (c *command) runJob(ctx context.Context, j job, streams jobStreams, body []
 	if err := cl.Get(ctx, &before, url.Values{"limit": {"1"}}, "v1", "events"); err != nil {
 		return err
 	}
-	ans, err := cl.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: path, Body: body})
+	startJob := func(_ *api.Client, ctx context.Context) (httpclient.Answer, error) {
+		return cl.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: path, Body: body})
+	}
+	ans, err := session.Fetch(ctx, c.Session, rollout.Explained(c.Session, sup, startJob))
 	if err == nil {
 		err = c.PrintWarnings(ans)
 	}
