@@ -71,6 +71,8 @@ func (c *runningCluster) refusedToken(err error) error {
 	return fmt.Errorf("the cluster refuses the saved token; save an admin token with \"supnode context add %s --replace\"", c.context)
 }
 
+func isUp(n sup.NodeInfo) bool { return n.Status == "up" || n.Status == "draining" }
+
 func (c *runningCluster) members(ctx context.Context) (members, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*leaderTimeout)
 	defer cancel()
@@ -80,7 +82,7 @@ func (c *runningCluster) members(ctx context.Context) (members, error) {
 	}
 	all := members{}
 	for _, n := range nodes {
-		m := provision.Member{Addr: n.Addr, Up: n.Status == "up" || n.Status == "draining"}
+		m := provision.Member{Addr: n.Addr, Up: isUp(n)}
 		if !m.Up {
 			details, err := c.client.Node(ctx, n.Name)
 			if err != nil {

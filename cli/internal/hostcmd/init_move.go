@@ -8,16 +8,43 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"golang.org/x/term"
 
 	"github.com/supnode/supnode/cli/internal/provision"
 	"github.com/supnode/supnode/cli/internal/remote"
 	"github.com/supnode/supnode/cli/internal/session"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 // A member that moves to an address which the others cannot reach drops out of a working cluster. A forgotten
 // private address on the command line is enough for that, so init tests such a move and asks first.
+
+// askHosts returns the addresses of the members that are up according to the running nodes among the hosts.
+// targets and hosts have the same order.
+func askHosts(ctx context.Context, targets []*remote.Target, hosts []provision.Inspected) (map[sup.NodeName]string, error) {
+	var running []*remote.Target
+	for i, h := range hosts {
+		if h.Running && !h.Bootstrapping {
+			running = append(running, targets[i])
+		}
+	}
+	var mu sync.Mutex // guards up
+	up := map[sup.NodeName]string{}
+	err := remote.Each(running, func(t *remote.Target) error {
+		nodes, err := t.Members(ctx)
+		mu.Lock()
+		defer mu.Unlock()
+		for _, n := range nodes {
+			if isUp(n) {
+				up[n.Name] = n.Addr
+			}
+		}
+		return err
+	})
+	return up, err
+}
 
 // approveMoves fails unless the new addresses of the members that are up are reachable, and the user agrees.
 func (s *setup) approveMoves(ctx context.Context) error {
@@ -48,7 +75,8 @@ func howToStay(c provision.Change) string {
 	return fmt.Sprintf("write %s=%s,%s to keep the address", c.Name, c.MovesFrom, c.Public())
 }
 
-// probeMoves has the listed hosts, and some members that are not listed, dial the new addresses.
+// probeMoves has the listed hosts, and some members that are not listed, dial the new addresses. A test that
+// cannot run is only a warning: it says nothing about the address, and the move still needs the user's consent.
 func (s *setup) probeMoves(ctx context.Context, moves []provision.Change) error {
 	fmt.Fprintln(s.Out, "Testing the new addresses.")
 	witnesses := slices.Clone(s.targets)

@@ -91,7 +91,7 @@ func (s *setup) prepare(ctx context.Context) (err error) {
 	}
 	situation.URLs = saved.Contexts[s.context].Addrs
 	situation.AsServers, situation.Containers = s.options.asServers, s.options.containers
-	s.decision, err = s.decide(ctx, situation)
+	s.decision, err = s.decide(ctx, situation, targets)
 	if err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func (s *setup) prepare(ctx context.Context) (err error) {
 }
 
 // decide completes the situation with the members of the cluster, if it answers.
-func (s *setup) decide(ctx context.Context, situation provision.Situation) (*provision.Decision, error) {
+func (s *setup) decide(ctx context.Context, situation provision.Situation, targets []*remote.Target) (*provision.Decision, error) {
 	if s.plan.First {
 		return provision.Decide(situation)
 	}
@@ -121,6 +121,10 @@ func (s *setup) decide(ctx context.Context, situation provision.Situation) (*pro
 	}
 	if err != nil {
 		fmt.Fprintln(s.Out, "The cluster does not answer, so this plan only starts it. Another plan follows when it answers.")
+		situation.SeenUp, err = askHosts(ctx, targets, situation.Hosts)
+		if err != nil {
+			return nil, err
+		}
 	}
 	decision, err := provision.Decide(situation)
 	if errors.Is(err, provision.ErrStillUp) {

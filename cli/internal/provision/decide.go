@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -193,6 +194,11 @@ func (d *decider) followFiles() error {
 		return !h.installed() && !needed
 	})
 	d.servers = d.readdress(servers)
+	for _, name := range slices.Sorted(maps.Keys(d.SeenUp)) {
+		if _, listed := d.host(name); !listed && len(d.result.Witnesses) < maxWitnesses {
+			d.result.Witnesses = append(d.result.Witnesses, name)
+		}
+	}
 	return nil
 }
 
@@ -312,8 +318,8 @@ func (d *decider) change(h Inspected) (Change, error) {
 		c.Start = true
 	case moved || h.RestartPending || edited && !member:
 		c.Restart, c.InTurn = true, m.Up
-		if m.Up && m.Addr != h.NodeAddr() {
-			c.MovesFrom = m.Addr
+		if addr := d.upAt(h); addr != h.NodeAddr() {
+			c.MovesFrom = addr
 		}
 	case isVoter && len(d.servers) == 2: // it cannot restart in place, and learns the servers from the cluster
 	case m.Up:
@@ -323,6 +329,35 @@ func (d *decider) change(h Inspected) (Change, error) {
 		return c, fmt.Errorf("its restart could cost the quorum while the server %s is down; first start or replace that server", d.missingServer)
 	}
 	return c, nil
+}
+
+// upAt returns the address at which the running node of a host is up, or "". A cluster that does not answer may be
+// out of reach only for this machine, so the hosts' own reports count then.
+func (d *decider) upAt(h Inspected) string {
+	if m := d.Members[h.Name]; m.Up {
+		return m.Addr
+	}
+	if d.Members != nil || h.Bootstrapping {
+		return ""
+	}
+	addr := d.SeenUp[h.Name]
+	if current := h.settings(); addr == "" && current.Admin.Socket != AdminSocket { // it cannot be asked, and may be up
+		addr = current.host().NodeAddr()
+	}
+	if d.hasLostAddress(h, hostAt(h.Name, addr).Address) {
+		return ""
+	}
+	return addr
+}
+
+// hasLostAddress reports whether a host no longer has an IP address. An only server stays up without its address.
+// A provider may translate a public address, so that counts as lost only if no other member is up.
+func (d *decider) hasLostAddress(h Inspected, address string) bool {
+	ip, err := netip.ParseAddr(address)
+	if err != nil || len(h.IPs) == 0 || slices.Contains(h.IPs, address) {
+		return false
+	}
+	return ip.IsPrivate() || len(d.SeenUp) < 2
 }
 
 // checkLost returns an error unless an empty node may take the place of a member.

@@ -99,6 +99,27 @@ func TestDecide(t *testing.T) {
 		silent(s)
 		s.Hosts[0].Bootstrapping, s.Hosts[1].Bootstrapping = true, true
 	}
+	outOfReach := func(s *Situation) { // the cluster works, and the hosts still have their addresses
+		s.SeenUp = map[sup.NodeName]string{}
+		for name, m := range s.Members {
+			s.SeenUp[name] = m.Addr
+		}
+		for i, h := range s.Hosts {
+			s.Hosts[i].IPs = append(h.IPs, h.settings().host().Address)
+		}
+		silent(s)
+	}
+	// onNoInterface has the first host report an address that it does not have.
+	onNoInterface := func(addr string) tweak {
+		return func(s *Situation) {
+			outOfReach(s)
+			s.SeenUp["n1"], s.Hosts[0].IPs = addr, s.Hosts[0].IPs[:1]
+		}
+	}
+	noQuorum := func(s *Situation) {
+		outOfReach(s)
+		s.SeenUp = nil
+	}
 	lostServer := Member{Server: true}
 	var all strings.Builder
 	for _, c := range []struct {
@@ -178,6 +199,21 @@ func TestDecide(t *testing.T) {
 			h := &s.Hosts[0]
 			h.Config = string(nodeConfig(Node{Host: h.Host, Server: true}, s.lastServers[:1], false))
 			h.HasData, h.Running = false, false
+		}},
+
+		{"out of reach: move", 3, 0, "n1=10.0.0.1 n2=10.0.0.9", outOfReach},
+		{"out of reach: interrupted move", 1, 0, one, func(s *Situation) {
+			outOfReach(s)
+			h := &s.Hosts[0]
+			s.SeenUp["n1"], h.IPs, h.RestartPending = "10.0.0.9:7101", append(h.IPs, "10.0.0.9"), true
+		}},
+		{"out of reach: lost private address", 1, 1, "n1=10.0.0.9", onNoInterface("10.0.0.1:7101")},
+		{"out of reach: lost public address", 1, 0, "n1=10.0.0.9", onNoInterface("203.0.113.1:7101")},
+		{"out of reach: translated public address", 1, 1, "n1=10.0.0.9", onNoInterface("203.0.113.1:7101")},
+		{"no quorum: move", 3, 0, "n2=10.0.0.9", noQuorum},
+		{"no quorum or socket: move", 3, 0, "n2=10.0.0.9", func(s *Situation) {
+			noQuorum(s)
+			s.Hosts[0].Config = strings.Replace(s.Hosts[0].Config, "socket:", "# socket:", 1)
 		}},
 
 		{"no answer or logins: only server reinstalled", 1, 0, "+" + one, silentWithoutLogins},

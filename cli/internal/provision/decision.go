@@ -21,6 +21,7 @@ type Member struct {
 type Situation struct {
 	Hosts      []Inspected
 	Members    map[sup.NodeName]Member // nil if no cluster answers
+	SeenUp     map[sup.NodeName]string // without Members, the addresses of the members that the listed hosts report as up
 	URLs       []string                // of the saved context
 	AsServers  bool
 	Containers *bool // nil lets new hosts follow the servers

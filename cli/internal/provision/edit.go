@@ -21,7 +21,7 @@ type settings struct {
 	}
 	Cluster struct{ Servers []server }
 	RPC     struct{ Listen, Advertise string }
-	Admin   struct{ Listen string }
+	Admin   struct{ Listen, Socket string }
 	Exec    struct{ Containers struct{ Images []string } }
 	Routes  struct {
 		HTTPS string

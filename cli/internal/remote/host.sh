@@ -70,6 +70,11 @@ inspect() {
   report restic "$(version_of restic version)"
 }
 
+# members SOCKET reports the cluster's nodes if the host's node reaches a leader.
+members() {
+  if timeout 20 $bin nodes list --addr "unix:$1" -o json > nodes.json; then report_file nodes nodes.json; fi
+}
+
 install_packages() {
   if [ $# = 0 ]; then
     return 0

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"net"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/supnode/supnode/cli/internal/provision"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 // sshConfig returns the host name and the user that ssh would use for a destination. If ssh fails here, it
@@ -153,6 +155,19 @@ func (t *Target) facts(found reports, loginIPs []string) provision.Inspected {
 		h.BusyPorts = append(h.BusyPorts, port)
 	}
 	return h
+}
+
+// Members asks the host's node for the members of its cluster. It returns none if the node reaches no leader.
+func (t *Target) Members(ctx context.Context) ([]sup.NodeInfo, error) {
+	found, err := t.run(ctx, "members "+provision.AdminSocket, nil)
+	if err != nil || found["@nodes"] == nil {
+		return nil, err
+	}
+	var list struct{ Nodes []sup.NodeInfo }
+	if err := json.Unmarshal(found.file("@nodes"), &list); err != nil {
+		return nil, fmt.Errorf("%s: read the output of supnode nodes list: %w", t, err)
+	}
+	return list.Nodes, nil
 }
 
 // reports holds lines of output by their first word.

@@ -50,6 +50,11 @@ on 1 ip neighbour replace 10.0.0.33 lladdr 02:00:00:00:00:33 dev eth0 # nothing 
 exits 1 supnode init --ssh --yes n3=10.0.0.33 | has 'n1 cannot connect to n3 at 10.0.0.33:7101: no answer'
 on 1 ip neighbour delete 10.0.0.33 dev eth0
 on 3 test ! -e /run/supnode-restart-pending
+
+# The same holds if only this machine cannot reach the cluster.
+ip rule add dport 8101 prohibit
+exits 2 supnode init --ssh n3=10.0.0.33 2>&1 | has 'does not answer' | has 'n3 is up at 10.0.0.3:7101' | has 'add --yes'
+ip rule delete dport 8101 prohibit
 exits 1 grep -r 10.0.0.33 cluster
 
 # A server moves to another address. The first attempt fails after it has changed the files.
@@ -67,4 +72,9 @@ rm -r cluster/n[123]*
 supnode init --ssh n1=10.0.0.1 n2=10.0.0.4 n3=10.0.0.33 | grep -c 'nothing to change' | has 3
 power_off 1
 await 'supnode secrets list | has password'
+
+# Without a quorum no node is up, so a move needs no consent.
+power_off 4
+on 3 ip address add 10.0.0.3/24 dev eth0
+supnode init --ssh --dry-run n3=10.0.0.3 | has 'restart the node and its children' | exits 1 grep 'is up at'
 echo passed
