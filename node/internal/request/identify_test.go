@@ -49,3 +49,16 @@ func TestRoutedChildHashesAsInVersion7(t *testing.T) {
 		t.Error("a retry of a request that version 7 has recorded would be refused")
 	}
 }
+
+func TestStopHashesAsInVersion7(t *testing.T) {
+	hash := func(keepData bool) []byte {
+		r, err := Identify(fsm.Command{StopSupervisor: &fsm.StopSupervisor{Name: "shop/carts", KeepData: keepData}}, "key")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r.Hash
+	}
+	if !bytes.Equal(hash(true), hash(false)) {
+		t.Error("a retry of a Handle.Stop that version 7 has recorded would be refused")
+	}
+}

@@ -128,6 +128,11 @@ func Identify(cmd fsm.Command, key string) (*fsm.Request, error) {
 		same.Home = ""
 		cmd.ApplyManifest = &same
 	}
+	if stop := cmd.StopSupervisor; stop != nil {
+		same := *stop
+		same.KeepData = false // Handle.Stop omits it until the cluster is upgraded
+		cmd.StopSupervisor = &same
+	}
 	b, err := rpc.Encode(cmd)
 	if err != nil {
 		return nil, fmt.Errorf("encode the request: %w", err)
