@@ -30,13 +30,16 @@ func TestAgentOfLargeClusterFollowsNoEventsForItsReports(t *testing.T) {
 		withDefaultLease(p)
 		p.stagger = defaultTTL / 60
 	}
-	runVirtual(t, 1, "", large, func(c *randomCluster) {
+	l := runVirtual(t, 1, "", large, func(c *randomCluster) {
 		ctx, cancel := context.WithTimeout(c.ctx, time.Second)
 		defer cancel()
 		if c.hosts[c.servers].running().reportGivingUp(ctx); ctx.Err() != nil {
 			t.Error("the agent follows the events")
 		}
 	})
+	if l.violation != "" {
+		t.Errorf("%s\n%s", l.violation, l.history())
+	}
 }
 
 func TestF3NodeIsBusyWhileItsGrantIsLateOrItsLeaderIsNew(t *testing.T) {

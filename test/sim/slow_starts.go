@@ -14,8 +14,8 @@ import (
 const (
 	sitePrefix  = "site"
 	versionDeaf = "deaf" // it never listens
-	// deafPatience stands for the two minutes after which such a start is overdue.
-	deafPatience = 500 * millisecond
+	// overdueAfter stands for the two minutes after which such a start is overdue.
+	overdueAfter = 500 * millisecond
 )
 
 // operateSite deploys a routed child that never listens, first as a start and then as an update. Its node must
@@ -41,7 +41,7 @@ func (w *World) correctSite(name sup.Name, version string, then func()) {
 			if r.Problem != nil || !slices.Equal(before, db()) {
 				w.fail("S55", "the correction of %s must start web and leave db alone; the answer is %v", name, r.Problem)
 			}
-			if slices.ContainsFunc(deaf, func(l *life) bool { return w.now < l.startedAt+deafPatience }) {
+			if slices.ContainsFunc(deaf, func(l *life) bool { return w.now < l.startedAt+overdueAfter }) {
 				w.fail("S55a", "the correction of %s has interrupted a start that was not overdue", name)
 			}
 			then()
@@ -72,6 +72,6 @@ func (r *runner) initDeaf(l *life) bool {
 		return false
 	}
 	r.report(0, agent.Rechecked{Key: l.key, Inc: l.inc, Start: &fsm.StartProgress{Port: 80}})
-	r.report(deafPatience, agent.Rechecked{Key: l.key, Inc: l.inc, Start: &fsm.StartProgress{Port: 80, Elapsed: sup.Of(2 * time.Minute)}})
+	r.report(overdueAfter, agent.Rechecked{Key: l.key, Inc: l.inc, Start: &fsm.StartProgress{Port: 80, Elapsed: sup.Of(2 * time.Minute)}})
 	return true
 }
