@@ -47,6 +47,9 @@ func (tx *txn) advance(sv *supervisor) {
 			tx.finishApply(sv)
 			tx.runQueue(sv)
 		}
+		if tx.pacing && sv.record.queuesWithoutOperation() {
+			tx.runQueue(sv)
+		}
 		if sv.record.Unsynced && sv.idle() && !tx.onHold {
 			tx.syncPerNodeSets(sv)
 		}

@@ -199,7 +199,7 @@ func (s *State) checkOp(sv *supervisor, outstanding int, waits map[string]int) e
 			return bad(fmt.Sprintf("%d first inits are outstanding", outstanding))
 		}
 	case sup.StatusRunning:
-		stalled := op == nil && len(rec.Queue) > 0
+		stalled := rec.queuesWithoutOperation() && (rec.Queue[0].ApplyManifest == nil || !s.has(feature.ProtectedStarts))
 		restartsGroup := op != nil && op.Kind == OpGroup && rec.Spec.Strategy.InOrder()
 		validOp := op == nil || rec.applying() || rec.restarting() || restartsGroup
 		if stalled || !validOp {

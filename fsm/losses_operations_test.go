@@ -24,6 +24,7 @@ var operations = []operation{
 		limited + "without an init_timeout or a volume, a start is overdue after two minutes"},
 	{"apply a newer fresh", deploys("fresh", estateFresh, "v2"), ""},
 	{"apply a newer fresh after two minutes", steps(reportsSlowStart("fresh"), deploys("fresh", estateFresh, "v2")), ""},
+	{"apply app while an added web server starts", steps(addsWebServer, deploys("app", estateApp+estateCarts+estateShards, "v1")), ""},
 	{"apply the last revision of site", deploys("site", estateSite, "v2"), asked + "the last revision cancels a rollout"},
 	{"roll site back to its last revision", asks(Command{Rollback: &Rollback{Name: "site", Revision: 2}}),
 		asked + "the last revision cancels a rollout"},
@@ -175,6 +176,14 @@ func deploysWith(apply ApplyManifest, name sup.Name, children, version string) f
 		apply.Spec = e.spec(name, children, version)
 		e.ask(Command{ApplyManifest: &apply})
 	}
+}
+
+// addsWebServer adds a child to app, and counts its start among the work that may be lost.
+func addsWebServer(e *estate) {
+	web := e.spec("app", `{"id": "web", "command": "/web", "route": "added.test", "port": 8002}`, "").Children[0]
+	e.ask(Command{StartChild: &StartChild{Supervisor: "app", Spec: &web}})
+	e.run("leader")
+	e.work[key("app", "web")] = e.s.Child(key("app", "web")).Inc
 }
 
 // reportsSlowStart says that the web server of a supervisor has not listened for two minutes.

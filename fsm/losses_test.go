@@ -148,6 +148,7 @@ func (e *estate) spec(name sup.Name, children, version string) sup.Spec {
 
 func (e *estate) copy(t *testing.T) *estate {
 	c := *e
+	c.work = maps.Clone(e.work)
 	c.player = &player{world: &world{t: t, s: copyOf(t, e.s), placing: true, keys: e.keys}}
 	return &c
 }

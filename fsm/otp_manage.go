@@ -22,7 +22,7 @@ func (tx *txn) submitChildRequest(key string, name sup.Name, q Queued) Result {
 func (tx *txn) enqueue(sv *supervisor, q Queued) Result {
 	startsChild := q.StartChild != nil || q.RestartChild != nil
 	switch {
-	case sv.record.Op == nil && len(sv.record.Queue) == 0 || tx.isPending(sv, q):
+	case sv.record.Op == nil && len(sv.record.Queue) == 0 && !tx.awaitsAddedChild(sv, q), tx.isPending(sv, q):
 		return tx.runQueued(sv, q)
 	case sv.record.restarting() && !sv.record.Spec.Strategy.InOrder() && startsChild:
 		return tx.runQueued(sv, q)

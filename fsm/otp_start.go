@@ -133,8 +133,11 @@ func (tx *txn) undoStart(sv *supervisor, p *sup.Problem) {
 // runQueue carries out the requests that waited for an operation, in order, until one of them begins another.
 func (tx *txn) runQueue(sv *supervisor) {
 	for sv.record.Op == nil && len(sv.record.Queue) > 0 && !sv.inTransition() {
+		q := sv.record.Queue[0]
+		if tx.awaitsAddedChild(sv, q) {
+			return
+		}
 		rec := tx.edit(sv)
-		q := rec.Queue[0]
 		rec.Queue = rec.Queue[1:]
 		res := tx.runQueued(sv, q)
 		if res.Status != Pending {

@@ -59,7 +59,7 @@ func (sv *supervisor) busy() int { return sv.wants + sv.occupied - sv.active }
 
 // idle reports whether start_child and restart_child are carried out at once.
 func (sv *supervisor) idle() bool {
-	return sv != nil && sv.record.Status == sup.StatusRunning && sv.record.Op == nil
+	return sv != nil && sv.record.Status == sup.StatusRunning && sv.record.Op == nil && len(sv.record.Queue) == 0
 }
 
 // keepsRunning reports whether the supervisor exists, has started and is not being stopped.

@@ -175,8 +175,8 @@ type stepIndex struct {
 
 // needsPacing reports whether a supervisor has work that paceSupervisor may advance.
 func (sv *supervisor) needsPacing() bool {
-	queuedBehindUpdate := len(sv.record.Queue) > 0 && sv.inRollingUpdate()
-	return len(sv.replicas.turns) > 0 || sv.record.hasSteps() || sv.hasGatedStarts() || queuedBehindUpdate
+	queueMayMove := len(sv.record.Queue) > 0 && sv.inRollingUpdate() || sv.record.queuesWithoutOperation()
+	return len(sv.replicas.turns) > 0 || sv.record.hasSteps() || sv.hasGatedStarts() || queueMayMove
 }
 
 // hasGatedStarts reports whether an unplaced child may have to wait for its dependencies.

@@ -150,6 +150,9 @@ func (rec *Supervisor) placing() *sup.Spec {
 
 func (rec *Supervisor) restarting() bool { return rec.Op != nil && rec.Op.Kind == OpRestarting }
 
+// queuesWithoutOperation is true only while an apply waits for the start of an added child (S55a).
+func (rec *Supervisor) queuesWithoutOperation() bool { return rec.Op == nil && len(rec.Queue) > 0 }
+
 // hasUnaddedChildren reports whether a starting supervisor has initial children left to add.
 func (rec *Supervisor) hasUnaddedChildren() bool { return rec.starting() && len(rec.Op.Rest) > 0 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // TestProtectedStarts plays scripts like those of TestProjectStarts. "overdue ID" reports that a child has not
-// listened for two minutes, and "earlier CODE" checks the outcome of the request before the last.
+// listened for two minutes, "add SUPERVISOR" adds web to it, and "earlier CODE" checks the outcome of the request before the last.
 func TestProtectedStarts(t *testing.T) {
 	const (
 		web      = `{"id": "web", "command": "/$V"` + withRoute + `}`
@@ -21,6 +21,9 @@ func TestProtectedStarts(t *testing.T) {
 		worker   = `, {"id": "worker", "command": "/v1"}`
 		nested   = `{"id": "sub", "supervisor": {"children": [` + web + `]}}`
 		updating = "deploy v1 | finish | deploy v2 | ended app/web shutdown | leader | "
+		idle     = `{"id": "idle", "command": "/$V"}`
+		group    = `{"id": "sub", "supervisor": {"children": [` + idle + `]}}`
+		added    = "deploy v1 | finish | add app | leader | "
 		crashes  = "ended app/worker error | leader | ended app/worker error | "
 	)
 	for name, c := range map[string]struct{ children, script string }{
@@ -40,6 +43,17 @@ func TestProtectedStarts(t *testing.T) {
 		"a cancel lets the next one in": {limited, updating + "deploy v3 | cancel | finish | = v3 | earlier"},
 		"a cancel drops a retry":        {limited, updating + "deploy v2 | cancel | earlier rollout_cancelled | finish | = v1"},
 
+		"an apply waits for an added child":  {idle, added + "deploy v2 | = v1 v1:starting | running app/web | earlier | finish | = v2 | outcome"},
+		"so does the last revision":          {idle, added + "deploy v1 | = v1 v1:starting | initfailed app/web no | = v1 | outcome"},
+		"it waits for an added subtree":      {idle, "deploy v1 | finish | add-subtree | leader | deploy v2 | = v1 v1:starting | running app/sub/web | finish | = v2"},
+		"it waits for one in a subtree":      {group, "ordered | deploy v1 | finish | add app/sub | leader | deploy v2 | advance 1s | = v1 v1:starting | overdue sub/web | finish | = v2"},
+		"it waits after a rolling restart":   {idle, "deploy v1 | finish | roll | add app | leader | deploy v2 | ended app/idle shutdown | leader | running app/idle | advance 1m | = v1 v1:starting"},
+		"an overdue added child is removed":  {idle, added + "deploy v1 | overdue web | = v1 v1:stopping | finish | = v1 | outcome"},
+		"a stop of the added child frees it": {idle, added + "deploy v2 | halt app/web | finish | = v2 | earlier"},
+		"so does the loss of its node":       {idle, added + "deploy v2 | down n1 | nodes n2 | finish | = v2"},
+		"a project does not wait for one":    {idle, "project | " + added + "deploy v1 | = v1 v1:stopping"},
+		"a restart is no first start":        {nested, "deploy v1 | finish | restart app/sub | ended app/sub/web shutdown | leader | deploy v2 | queued 0"},
+
 		"a drain waits":                {web, updating + "nodes n2 | drain n1 | move app/web | = v2:restarting | staying [] | running app/web | move app/web | = v2:stopping"},
 		"a drain moves an overdue one": {web, updating + "nodes n2 | drain n1 | overdue web | move app/web | = v2:stopping"},
 		"a shutdown does not wait":     {web, updating + "nodes n2 | leave n1 paced=y | move app/web | = v2:stopping"},
@@ -51,6 +65,9 @@ func TestProtectedStarts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, edit := newPlayer(t, format.Version), func(*sup.Spec) {}
+			add := func(parent, child string) {
+				p.ask(Command{StartChild: &StartChild{Supervisor: sup.Name(parent), Spec: &deployment(t, child, "v1").Children[0]}})
+			}
 			p.playDeploys("nodes n1 | "+c.script, map[string]func(string){
 				"ordered": func(string) { edit = func(m *sup.Spec) { m.Strategy = sup.RestForOne } },
 				"project": func(string) { edit = func(m *sup.Spec) { m.Compose = true } },
@@ -69,9 +86,13 @@ func TestProtectedStarts(t *testing.T) {
 					p.wantOutcome(sup.Code(code))
 					p.keys++
 				},
-				"cancel":  func(string) { p.ask(Command{CancelRollout: &CancelRollout{Supervisor: "app"}}) },
-				"resume":  func(string) { p.run("resume app") },
-				"staying": func(want string) { p.want("staying", p.s.Staying("n1", 10), want) },
+				"add":         func(parent string) { add(parent, web) },
+				"add-subtree": func(string) { add("app", nested) },
+				"roll":        func(string) { p.ask(Command{RollingRestart: &RollingRestart{Supervisor: "app"}}) },
+				"queued":      func(want string) { p.want("queue", len(p.s.Supervisor("app").Queue), want) },
+				"cancel":      func(string) { p.ask(Command{CancelRollout: &CancelRollout{Supervisor: "app"}}) },
+				"resume":      func(string) { p.run("resume app") },
+				"staying":     func(want string) { p.want("staying", p.s.Staying("n1", 10), want) },
 			})
 		})
 	}

@@ -57,8 +57,8 @@ func (c *Child) startProgress() *StartProgress {
 
 // isOverdue reports whether a start has waited for its port for longer than clients do.
 func (s *State) isOverdue(c *Child) bool {
-	p, patience := c.startProgress(), s.StartLimits(c).Patience
-	return p != nil && p.Port != 0 && patience > 0 && p.Elapsed >= patience
+	p, limit := c.startProgress(), s.StartLimits(c).Patience
+	return p != nil && p.Port != 0 && limit > 0 && p.Elapsed >= limit
 }
 
 // isProtected reports whether c may be migrating a database, so that neither a newer apply nor a drain may
@@ -72,6 +72,37 @@ func (s *State) isProtected(c *Child) bool {
 func (s *State) hasProtectedStart(sv *supervisor) bool {
 	for c := range s.busyWorkers(sv) {
 		if s.isProtected(c) {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitsAddedChild reports whether q is an apply that must wait for a start_child, which is no operation
+// of the supervisor (S55a).
+func (s *State) awaitsAddedChild(sv *supervisor, q Queued) bool {
+	apply := q.ApplyManifest
+	return apply != nil && apply.Scaled == nil && !apply.Spec.Compose && s.isAddingProtectedChild(sv)
+}
+
+// isAddingProtectedChild reports whether a request waits for a protected first start in a supervisor's tree.
+// sv may be nil.
+func (s *State) isAddingProtectedChild(sv *supervisor) bool {
+	if sv == nil || sv.busy()+sv.subs == 0 {
+		return false
+	}
+	for c := range sv.children.All() {
+		isAdded := !c.Started() && len(c.Waiters) > 0
+		var found bool
+		switch {
+		case !c.IsSupervisor():
+			found = isAdded && s.isProtected(c)
+		case isAdded:
+			found = s.hasProtectedStart(s.subtree(c))
+		default:
+			found = s.isAddingProtectedChild(s.subtree(c))
+		}
+		if found {
 			return true
 		}
 	}

@@ -18,6 +18,7 @@ var _ = addFeature(combinedFeature{invariant: protectedStartsContinue, actions: 
 		return new(slowStartReport(c, g.s.index, []sup.Duration{slowStartInterval, listenClientTimeout}[g.s.index%2]))
 	}),
 	onChild(4, func(c *Child) bool { return c.Phase == Placed && c.Spec.Route != nil }, correctRoutes),
+	{2, (*scenario).applyWhileChildIsAdded},
 	{1, func(g *scenario) *Command {
 		if g.s.version < 5 {
 			return nil
@@ -27,7 +28,7 @@ var _ = addFeature(combinedFeature{invariant: protectedStartsContinue, actions: 
 }})
 
 // protectedStartsContinue checks that neither a move nor a newer apply stops a protected start that an
-// operation of a top-level supervisor waits for (S55a).
+// operation of a top-level supervisor or a start_child waits for (S55a).
 func protectedStartsContinue(g *scenario, e Entry) func(Applied) {
 	if len(e.Commands) != 1 { // Not judged: another command may ask for the stop.
 		return nil
@@ -43,7 +44,8 @@ func protectedStartsContinue(g *scenario, e Entry) func(Applied) {
 		case apply == nil || apply.Spec.Compose || sv.record.Spec.Compose || g.s.revertsApply(sv, &apply.Spec):
 			return false
 		}
-		return sv.record.starting() || c.Part == PartStarts
+		isAdded := sv.record.Op == nil && len(c.Waiters) > 0 && apply.Scaled == nil
+		return sv.record.starting() || c.Part == PartStarts || isAdded
 	})
 	return func(Applied) {
 		for _, was := range protected {
@@ -68,6 +70,23 @@ func correctRoutes(g *scenario, c *Child) *Command {
 		}
 	}
 	return g.request(Command{ApplyManifest: &ApplyManifest{Spec: next}})
+}
+
+// applyWhileChildIsAdded adds a child with a route, and applies a manifest that omits it.
+func (g *scenario) applyWhileChildIsAdded() *Command {
+	rec := g.anySupervisor()
+	if rec == nil || rec.simple() {
+		return nil
+	}
+	added := g.worker("added")
+	setRoute(g, &added)
+	added.Route.Hosts = []string{"added.test"}
+	spec, invalid := added.Prepared()
+	if invalid != nil {
+		return nil
+	}
+	g.submit(0, g.request(Command{StartChild: &StartChild{Supervisor: rec.Name, Spec: &spec}}))
+	return g.applyApp()
 }
 
 func slowStartReport(c *Child, seq uint64, elapsed sup.Duration) Command {

@@ -74,7 +74,14 @@ func (d *Deploy) isAhead(s supervisor.Info) bool {
 	if s.Status == supervisor.StatusStarting {
 		return d.before.Status == s.Status && d.before.CreatedIndex == s.CreatedIndex
 	}
-	return isRolling(s) && isRolling(d.before) && s.Rollout.ID == d.before.Rollout.ID
+	return awaitsAddedChild(s) || isRolling(s) && isRolling(d.before) && s.Rollout.ID == d.before.Rollout.ID
+}
+
+// awaitsAddedChild reports whether an apply is queued behind a `children start`. Without a start, a rollout or
+// a group that restarts, nothing else makes requests wait.
+func awaitsAddedChild(s supervisor.Info) bool {
+	hasNoOperation := s.Status == supervisor.StatusRunning && !isRolling(s) && !s.Strategy.InOrder()
+	return hasNoOperation && s.Queued > 0 && len(s.Starting) > 0
 }
 
 // isOvertaken reports whether s, read after the answer to the request, shows the rollout of a later request.
@@ -105,14 +112,17 @@ func (d *Deploy) progress(s supervisor.Info) string {
 	}
 	child := awaitedStart(s)
 	remedy := health.EndStart(s, child)
-	if !isRolling(s) { // a stop also fails the requests in the queue
+	if s.Status == supervisor.StatusStarting { // a stop also fails the requests in the queue
 		remedy += " and repeat this command"
 	}
 	return withSlowStarts(fmt.Sprintf("waiting: %s is starting for an earlier request; to interrupt it and go ahead, %s", child, remedy), s)
 }
 
-// awaitedStart prefers a child that the rollout is replacing to a sibling that restarts meanwhile.
+// awaitedStart prefers a child that was added, or that the rollout is replacing, to a sibling that restarts meanwhile.
 func awaitedStart(s supervisor.Info) supervisor.Name {
+	if awaitsAddedChild(s) {
+		return s.Starting[len(s.Starting)-1] // it is the last in start order
+	}
 	if isRolling(s) {
 		for _, id := range s.Rollout.Current {
 			if child := s.Name.Sub(id); slices.Contains(s.Starting, child) {

@@ -58,7 +58,10 @@ func TestOverdueStartFailsOnlyItsOwnRequest(t *testing.T) {
 func TestQueuedRequestSaysHowToGoAhead(t *testing.T) {
 	update := supervisor.Info{Name: "shop", Rollout: &supervisor.RolloutInfo{Status: supervisor.RolloutRunning}}
 	first := supervisor.Info{Name: "shop", Status: supervisor.StatusStarting}
-	for remedy, s := range map[string]supervisor.Info{"supnode sup cancel shop": update, "supnode stop shop": first} {
+	added := supervisor.Info{Name: "shop", Status: supervisor.StatusRunning}
+	for remedy, s := range map[string]supervisor.Info{
+		"`supnode sup cancel shop`": update, "`supnode stop shop` and repeat": first, "`supnode stop shop/web`": added,
+	} {
 		d := &Deploy{before: s}
 		s.Queued, s.Starting = 1, []supervisor.Name{"shop/web"}
 		wantWords(t, d.progress(s), "waiting: shop/web is starting", remedy)
