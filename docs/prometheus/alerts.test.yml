@@ -224,10 +224,22 @@ tests:
       - eval_time: 90s
         alertname: SupnodeProblem
         exp_alerts:
-          - exp_labels: {severity: critical, instance: n1, kind: service_down, supervisor: shop}
+          - exp_labels: {severity: critical, kind: service_down, supervisor: shop}
             exp_annotations:
               summary: "shop has the problem service_down"
               description: "`supnode status` gives the cause and the remedy."
+
+  - name: the alert of an outage spans a change of the leader, while that of a node's problem names the node
+    interval: 10s
+    input_series:
+      - {series: 'supnode_problems{job="a", instance="n1", kind="service_down", severity="critical", supervisor="shop"}', values: 1x11 stale}
+      - {series: 'supnode_problems{job="a", instance="n2", kind="service_down", severity="critical", supervisor="shop"}', values: _x15 1x8 stale}
+      - {series: 'supnode_problems{job="a", instance="n3", kind="disk_full", severity="critical"}', values: 1x40}
+    promql_expr_test:
+      - {eval_time: 140s, expr: &outage 'count(ALERTS{alertstate="firing", kind="service_down"})', exp_samples: [{value: 1}]}
+      - {eval_time: 160s, expr: *outage, exp_samples: [{value: 1}]}
+      - {eval_time: 6m, expr: *outage, exp_samples: []}
+      - {eval_time: 6m, expr: 'count(ALERTS{alertstate="firing", kind="disk_full", instance="n3"})', exp_samples: [{value: 1}]}
 
   - name: a failing route has an alert of its own
     interval: 30s

@@ -95,8 +95,15 @@ groups:
           description: "Fewer children than desired have been ready for 15 minutes. See `supnode ps {{ $labels.supervisor }}`."
 
       # These two cover every kind of problem that `supnode status` lists, unless it has an alert of its own.
+      # Only the leader reports service_down. So that a change of the leader does not resolve an outage, its
+      # alert has no instance, and once it fires, it stays for a minute after the last report.
       - alert: SupnodeProblem
-        expr: supnode_problems{severity="critical", kind!~"disk_stalled|no_leader|replicas_diverged|snapshot_invalid|disconnected|port_failing|route_failing|job_blocked"} > 0
+        expr: |
+          (supnode_problems{severity="critical", kind!~"disk_stalled|no_leader|replicas_diverged|snapshot_invalid|disconnected|port_failing|route_failing|job_blocked"} > 0
+            unless supnode_problems{kind="service_down"})
+          or max without (instance) (supnode_problems{kind="service_down"}) > 0
+          or (max without (instance) (max_over_time(supnode_problems{kind="service_down"}[1m])) > 0
+            and on (job, kind, supervisor) ALERTS{alertname="SupnodeProblem", alertstate="firing"})
         for: 30s
         labels: {severity: critical}
         annotations: &problem
