@@ -11,7 +11,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -42,18 +41,13 @@ func (r consoleRig) through(intercept func(http.ResponseWriter, *http.Request) (
 	return r
 }
 
-// withoutWaits removes the lines that precede a job's stderr if a busy machine is slow to start it.
-func withoutWaits(stderr string) string {
-	return regexp.MustCompile(`^(waiting: .*\n)+`).ReplaceAllString(stderr, "")
-}
-
 func TestJobStreams(t *testing.T) {
 	t.Parallel()
 	r, dir := startConsoleRig(t), t.TempDir()
 	for _, at := range []string{"n1", "n3"} { // n3 is remote and allows no consoles
 		job := "run job --wait --node " + at
 		out, errs := r.expect(7, strings.NewReader("input\n"), job, "/bin/sh", "-c", "cat; echo oops >&2; exit 7")
-		if out != "input\n" || !strings.HasPrefix(withoutWaits(errs), "oops\n") {
+		if out != "input\n" || !strings.HasPrefix(errs, "oops\n") {
 			t.Errorf("got %q and %q, want the input and oops", out, errs)
 		}
 		log, _ := r.expect(0, nil, "logs job/main")
@@ -65,7 +59,7 @@ func TestJobStreams(t *testing.T) {
 		}
 		idle, _ := openPipe(t)
 		for _, in := range []io.Reader{nil, idle, endless{}} { // it exits before the client attaches
-			if out, errs := r.expect(0, in, job, "/bin/sh", "-c", "echo oops >&2"); out != "" || !strings.HasPrefix(withoutWaits(errs), "oops\n") {
+			if out, errs := r.expect(0, in, job, "/bin/sh", "-c", "echo oops >&2"); out != "" || !strings.HasPrefix(errs, "oops\n") {
 				t.Errorf("got %q and %q, want only oops on stderr", out, errs)
 			}
 		}

@@ -52,7 +52,7 @@ func TestOneOffCommands(t *testing.T) {
 		t.Error("an interrupted command succeeded")
 	}
 
-	if out, errs := r.expect(0, strings.NewReader("input"), "run --from db/main", "sh", "-c", "cat; echo oops >&2"); out != "input" || !strings.HasPrefix(withoutWaits(errs), "oops\n") {
+	if out, errs := r.expect(0, strings.NewReader("input"), "run --from db/main", "sh", "-c", "cat; echo oops >&2"); out != "input" || !strings.HasPrefix(errs, "oops\n") {
 		t.Errorf("got %q and %q, want the input and oops", out, errs)
 	}
 	if out, _ := r.expect(0, nil, "sup list -o json"); strings.Contains(out, "run-") || !strings.Contains(out, "shop") {

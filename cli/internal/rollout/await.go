@@ -34,6 +34,17 @@ func Explained[T any](sess *session.Session, sup string, op session.Operation[T]
 	}
 }
 
+// ExplainQueue is like Explained until stop is called, but prints nothing unless requests are queued. It is for
+// a job, whose own stderr should not begin with lines about its start.
+func ExplainQueue(ctx context.Context, sess *session.Session, sup string) (stop func()) {
+	return follower{sess, sup, quietTime, func(s supervisor.Info) string {
+		if s.Queued == 0 {
+			return ""
+		}
+		return waiting(s)
+	}}.start(ctx)
+}
+
 // Show is like session.Session.Show, and explains a wait as Explained does.
 func Show(ctx context.Context, sess *session.Session, sup string, r httpclient.Request, print func(httpclient.Answer) error) error {
 	stop := follower{sess, sup, quietTime, waiting}.start(ctx)

@@ -42,10 +42,9 @@ func (c *command) runJob(ctx context.Context, j job, streams jobStreams, body []
 	if err := cl.Get(ctx, &before, url.Values{"limit": {"1"}}, "v1", "events"); err != nil {
 		return err
 	}
-	startJob := func(_ *api.Client, ctx context.Context) (httpclient.Answer, error) {
-		return cl.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: path, Body: body})
-	}
-	ans, err := session.Fetch(ctx, c.Session, rollout.Explained(c.Session, sup, startJob))
+	stop := rollout.ExplainQueue(ctx, c.Session, sup)
+	ans, err := cl.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: path, Body: body})
+	stop()
 	if err == nil {
 		err = c.PrintWarnings(ans)
 	}

@@ -76,8 +76,7 @@ func TestContainerHasTheFeaturesOfACommand(t *testing.T) {
 		"1234 11 bundledinput\n[3] oops")
 	s.Contains(h.Run(`script -qec "$BINARY exec shop/web -it -- sh -c 'test -t 0 && echo on a terminal'" /dev/null`), "on a terminal")
 	s.Contains(h.Run(`supnode run --from shop/web -- sh -c 'echo $(id -u) ${#PASSWORD} $(cat /etc/app.conf)'`), "1234 11 configured")
-	s.Contains(h.Run(`echo input | supnode run --from shop/web -- sh -c 'cat /dev/stdin; echo oops > /dev/stderr' 2> errors; `+
-		`echo "[$(grep -v -m 1 ^waiting: errors)]"`), "input\n[oops]") // a slow start is reported first
+	s.Contains(h.Run(`echo input | supnode run --from shop/web -- sh -c 'cat /dev/stdin; echo oops > /dev/stderr' 2> errors; echo "[$(head -n 1 errors)]"`), "input\n[oops]")
 	h.Refuses("supnode secrets delete login", "shop")
 	h.Await("supnode top", "shop/web")
 	h.Run("supnode children signal shop web HUP")
