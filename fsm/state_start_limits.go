@@ -91,6 +91,9 @@ func (s *State) isAddingProtectedChild(sv *supervisor) bool {
 	if sv == nil || sv.busy()+sv.subs == 0 {
 		return false
 	}
+	if t := sv.record.Spec.ChildTemplate; t != nil && t.Route == nil && t.Supervisor == nil {
+		return false // it may have very many keys, and this runs for every entry while an apply waits
+	}
 	for c := range sv.children.All() {
 		isAdded := !c.Started() && len(c.Waiters) > 0
 		var found bool

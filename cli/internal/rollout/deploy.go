@@ -78,10 +78,11 @@ func (d *Deploy) isAhead(s supervisor.Info) bool {
 }
 
 // awaitsAddedChild reports whether an apply is queued behind a `children start`. Without a start, a rollout or
-// a group that restarts, nothing else makes requests wait.
+// a group that restarts, nothing else makes requests wait. It is false while several children start, because
+// s does not say which of them was added.
 func awaitsAddedChild(s supervisor.Info) bool {
 	hasNoOperation := s.Status == supervisor.StatusRunning && !isRolling(s) && !s.Strategy.InOrder()
-	return hasNoOperation && s.Queued > 0 && len(s.Starting) > 0
+	return hasNoOperation && s.Queued > 0 && len(s.Starting) == 1
 }
 
 // isOvertaken reports whether s, read after the answer to the request, shows the rollout of a later request.
@@ -118,11 +119,8 @@ func (d *Deploy) progress(s supervisor.Info) string {
 	return withSlowStarts(fmt.Sprintf("waiting: %s is starting for an earlier request; to interrupt it and go ahead, %s", child, remedy), s)
 }
 
-// awaitedStart prefers a child that was added, or that the rollout is replacing, to a sibling that restarts meanwhile.
+// awaitedStart prefers a child that the rollout is replacing to a sibling that restarts meanwhile.
 func awaitedStart(s supervisor.Info) supervisor.Name {
-	if awaitsAddedChild(s) {
-		return s.Starting[len(s.Starting)-1] // it is the last in start order
-	}
 	if isRolling(s) {
 		for _, id := range s.Rollout.Current {
 			if child := s.Name.Sub(id); slices.Contains(s.Starting, child) {

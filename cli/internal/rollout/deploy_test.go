@@ -66,6 +66,10 @@ func TestQueuedRequestSaysHowToGoAhead(t *testing.T) {
 		s.Queued, s.Starting = 1, []supervisor.Name{"shop/web"}
 		wantWords(t, d.progress(s), "waiting: shop/web is starting", remedy)
 	}
+	added.Queued, added.Starting = 1, []supervisor.Name{"shop/sub/web", "shop/db"}
+	if got, want := (&Deploy{}).progress(added), "waiting: shop/sub/web is starting, shop/db is starting"; got != want {
+		t.Errorf("with two starts, got %q, want %q", got, want)
+	}
 	wantWords(t, waiting(supervisor.Info{Stopping: []supervisor.Name{"shop/db"}}), "waiting: shop/db is stopping")
 }
 
