@@ -58,6 +58,23 @@ func disk(device uint64) string {
 	return filepath.Dir(dir) + part
 }
 
+// mountID identifies the mount that holds path. It returns "" if the mount is unknown. The device
+// number would not reveal a bind mount, and statx reports the ID only since Linux 5.8.
+func mountID(path string) string {
+	fd, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return ""
+	}
+	defer unix.Close(fd)
+	info, _ := os.ReadFile(fmt.Sprintf("/proc/self/fdinfo/%d", fd))
+	for line := range strings.Lines(string(info)) {
+		if id, found := strings.CutPrefix(line, "mnt_id:"); found {
+			return strings.TrimSpace(id)
+		}
+	}
+	return ""
+}
+
 // bootIDFile holds a random ID that the kernel draws when it boots.
 var bootIDFile = "/proc/sys/kernel/random/boot_id"
 

@@ -289,7 +289,7 @@ func prepare(dir string) error {
 		return fmt.Errorf("node.data_dir: %w", err)
 	case !st.IsDir():
 		return fmt.Errorf("node.data_dir %s is not a directory", dir)
-	case st.Mode().Perm()&0o022 != 0:
+	case writableByOthers(dir, st.Mode()):
 		return fmt.Errorf("node.data_dir %s is writable by other users (mode %04o): chmod 700 it, or use a new directory", dir, st.Mode().Perm())
 	}
 	return nil
