@@ -23,7 +23,7 @@ import (
 
 var (
 	seed     = flag.Uint64("seed", 1, "seed for the timing and targets of faults; 0 means random")
-	keep     = flag.String("keep", filepath.Join(os.TempDir(), "jepsen-lite-red"), "directory for the evidence of failed runs")
+	keep     = flag.String("keep", defaultKeep, "directory for the evidence of failed runs")
 	ttl      = flag.Duration("ttl", 0, "lease_ttl; the heartbeat is a tenth of it; 0 = 1s, and more on a busy machine")
 	binary   = flag.String("binary", "", "supnode binary to test (built from source)")
 	race     = flag.Bool("race-binary", false, "build supnode with the race detector")

@@ -18,6 +18,9 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/rounds"
 )
 
+// defaultKeep is the directory for evidence. Each user has one, because only its creator can write to it.
+var defaultKeep = filepath.Join(os.TempDir(), fmt.Sprintf("jepsen-lite-red-%d", os.Geteuid()))
+
 // Limits of the options.
 const (
 	minTime, maxTime = 10 * time.Second, 24 * time.Hour
@@ -73,7 +76,7 @@ func parse(args []string, out io.Writer) (o options, err error) {
 	fs.StringVar(&o.released, "released", "", "released binary to upgrade from (built from git history)")
 	fs.BoolVar(&o.race, "race", false, "build supnode with the race detector")
 	fs.StringVar(&o.page, "page", filepath.Join(os.TempDir(), "jepsen-lite.html"), "path of the HTML report")
-	fs.StringVar(&o.keep, "keep", filepath.Join(os.TempDir(), "jepsen-lite-red"), "directory for the evidence of failed runs")
+	fs.StringVar(&o.keep, "keep", defaultKeep, "directory for the evidence of failed runs")
 	fs.StringVar(&o.log, "log", "info", "log level of the nodes")
 	fs.BoolVar(&o.verbose, "v", false, "log every action")
 	for len(args) > 0 { // flags may also follow directories

@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
@@ -114,9 +113,11 @@ func load(avg string) int {
 	return int(max(minute, running))
 }
 
+// hold locks the temporary directory itself, which every user can open. A lock file would belong to
+// its first user, and that user's umask or fs.protected_regular would keep all others out.
 func hold(how int) (release func()) {
-	path := filepath.Join(os.TempDir(), "supnode-test-machine.lock")
-	lock, err := unix.Open(path, unix.O_CREAT|unix.O_RDWR|unix.O_CLOEXEC, 0o666) // an os.File would be closed by the garbage collector
+	path := os.TempDir()
+	lock, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0) // an os.File would be closed by the garbage collector
 	if err != nil {
 		panic(fmt.Sprintf("open %s: %v", path, err))
 	}
