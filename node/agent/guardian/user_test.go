@@ -19,8 +19,8 @@ func TestCommandRunsAsItsUser(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.Users = Users{"nobody"} })
 	says := Program{Command: "/bin/sh", Args: []string{"-c", "echo $(id -un) $USER $HOME > /dev/stdout; exit 3"}, Ready: &sup.Ready{After: 3600e9}}
 	want := "ended before it was ready: exit status 3: nobody nobody /"
-	if os.Geteuid() != 0 {
-		want = "only root can run a command as"
+	if uid := os.Geteuid(); uid != 0 && uid != 65534 { // the user "nobody" needs no change
+		want = "only root can change a command's user or group"
 	}
 	for _, name := range []string{"", "nobody", "65534"} {
 		says.User = name
