@@ -55,12 +55,17 @@ func buildReleasedBank(t *testing.T, r cluster.Release) string {
 	return path
 }
 
+func connectToBank(c *harness.Cluster) *client.Client {
+	bank, err := client.New(client.Config{Addrs: []string{c.Node("n1").Admin}, Token: adminToken})
+	c.Must(err)
+	return bank
+}
+
 // writeActors leaves two durable messages for a stopped actor, and a key in a stopped sub-supervisor.
 func writeActors(ctx context.Context, c *harness.Cluster, shell *harness.Shell) {
 	shell.CLI("apply", "--watch", "0", c.Write("accounts.yaml", accounts))
 	shell.CLI("apply", "--watch", "0", c.Write("branch.yaml", branch))
-	bank, err := client.New(client.Config{Addrs: []string{c.Node("n1").Admin}, Token: adminToken})
-	c.Must(err)
+	bank := connectToBank(c)
 	defer bank.Close()
 	open := func(supervisor sup.Name, id sup.ChildID, cents int) {
 		_, err := deposit.Call(ctx, bank.Ref(supervisor, id).OrStart(), cents)
@@ -86,8 +91,7 @@ func checkMessages(shell *harness.Shell) {
 
 // resumeActors starts what writeActors has stopped. The messages must arrive once, and the key must return.
 func resumeActors(ctx context.Context, c *harness.Cluster, shell *harness.Shell) {
-	bank, err := client.New(client.Config{Addrs: []string{c.Node("n1").Admin}, Token: adminToken})
-	c.Must(err)
+	bank := connectToBank(c)
 	defer bank.Close()
 	shell.CLI("children", "restart", "accounts/bob")
 	shell.CLI("children", "restart", "branch/accounts")

@@ -132,6 +132,9 @@ func testReleasedData(t *testing.T, r cluster.Release) {
 		resumeActors(ctx, c, shell)
 		restoreBackup(c, shell)
 	}
+	if r.Format >= 8 {
+		restoreRetainedKey(ctx, c, shell)
+	}
 }
 
 // asAdmin returns a shell and a client that have the admin token of the release's fixture, if it has one.
@@ -214,6 +217,9 @@ func checkFixture(ctx context.Context, t *testing.T, c *harness.Cluster, r clust
 		checkBackups(shell)
 		checkTokens(shell)
 	}
+	if r.Format >= 8 {
+		checkRetainedKey(shell)
+	}
 }
 
 func writeFixture(t *testing.T, r cluster.Release) {
@@ -280,6 +286,9 @@ func writeFixture(t *testing.T, r cluster.Release) {
 		writeActors(ctx, c, shell)
 		writeBackups(shell)
 		writeTokens(shell)
+	}
+	if r.Format >= 8 {
+		writeRetainedKey(ctx, c, shell)
 	}
 	expect.NoError(t, c.Node("n1").Kill())
 	var packed bytes.Buffer
