@@ -51,7 +51,10 @@ func bootHosts(t *testing.T, system, numbers string, lease time.Duration, progra
 func TestTutorial(t *testing.T) {
 	t.Parallel()
 	t.Run("this system", func(t *testing.T) { runTutorial(t, "", "") })
-	t.Run("Debian 13 with ufw", func(t *testing.T) { runTutorial(t, debian13(t), read(t, "testdata/ufw.sh")) })
+	t.Run("Debian 13 with ufw", func(t *testing.T) {
+		machine.SkipUnlessRelease(t)
+		runTutorial(t, debian13(t), read(t, "testdata/ufw.sh"))
+	})
 }
 
 func runTutorial(t *testing.T, system, prepareHosts string) {

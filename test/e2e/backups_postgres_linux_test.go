@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/supnode/supnode/test/machine"
 )
 
 // .ci/install installs the oldest and the newest version that the manual names, and one in between.
@@ -32,6 +34,7 @@ backups: {%[3]s: postgres}
 
 // One database moves through all versions as the guide describes, and is saved and restored in each.
 func TestEachPostgresVersionIsRestored(t *testing.T) {
+	machine.SkipUnlessRelease(t) // other tests restore Debian's PostgreSQL
 	t.Parallel()
 	const page = "guides/postgres-upgrade.md"
 	dirs, _ := filepath.Glob(*postgresVersions)

@@ -110,6 +110,7 @@ children:
 `
 
 func TestBackupsOfFormat6AreRestoredOrRefused(t *testing.T) {
+	machine.SkipUnlessRelease(t) // it compiles an earlier release
 	t.Parallel()
 	manifest := fmt.Sprintf(subdirectoryManifest, postgresBin(t), freePort())
 	release := cluster.Releases[5]

@@ -32,6 +32,7 @@ var (
 
 // The bank of the last release without message queues is built with its own library and with this one.
 func TestMessagesOfReleasedProgramArrive(t *testing.T) {
+	machine.SkipUnlessRelease(t) // it compiles an earlier release
 	t.Parallel()
 	must := func(result any, err error) {
 		t.Helper()

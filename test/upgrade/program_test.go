@@ -20,6 +20,7 @@ func TestReleasedProgramsRunUnchanged(t *testing.T) { eachRelease(t, testRelease
 var compiling sync.Mutex
 
 func testReleasedPrograms(t *testing.T, r cluster.Release) {
+	skipEarlierRelease(t, r)
 	dir := t.TempDir()
 	err := r.Extract(dir, "go.mod", "go.sum", "main_test.go", ":(glob)*example_test.go", "actor/example_test.go",
 		"actor/actortest/actortest_test.go", "node/example_test.go", "supervisor/example_test.go", "test/program/greeter")

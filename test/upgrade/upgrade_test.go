@@ -34,6 +34,15 @@ func eachRelease(t *testing.T, test func(*testing.T, cluster.Release)) {
 	}
 }
 
+// skipEarlierRelease leaves the programs of all releases but the last to the release tier, because each
+// takes minutes to compile.
+func skipEarlierRelease(t *testing.T, r cluster.Release) {
+	t.Helper()
+	if r != cluster.Releases[len(cluster.Releases)-1] && !expect.Updating() {
+		machine.SkipUnlessRelease(t)
+	}
+}
+
 // buildingRelease makes the builds take turns. Together they would compile their common dependencies
 // several times, and starve the clusters of other tests.
 var buildingRelease sync.Mutex
@@ -41,6 +50,7 @@ var buildingRelease sync.Mutex
 // buildReleased compiles a release, which takes minutes with an empty build cache.
 func buildReleased(t *testing.T, r cluster.Release) string {
 	t.Helper()
+	skipEarlierRelease(t, r)
 	path, err := machine.BuildOnce(r.Commit, func(dir string) (string, error) {
 		buildingRelease.Lock()
 		defer buildingRelease.Unlock()
