@@ -30,7 +30,7 @@ func TestSilenceIsToleratedOrReplacedInTime(t *testing.T) {
 }
 
 func TestSilenceFindsMutants(t *testing.T) {
-	machine.SkipUnlessLong(t)
+	machine.SkipUnlessRelease(t)
 	const maxSchedules = 20 // a renewal may be the last of its batch
 	for mutant, want := range map[leader.Mutant]string{
 		leader.RoundsBatchedLikeEntries: "a short silence cost a lease",

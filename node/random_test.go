@@ -18,19 +18,28 @@ import (
 // actor runtime over an in-memory network and log database. See ledger for what it checks. A seed fixes
 // the rates of faults but not the order of events, so a failure prints its history.
 func TestRandomFaults(t *testing.T) {
-	schedules, starts := uint64(0), 0
-	for began := time.Now(); schedules < 5 || machine.Long() && time.Since(began) < time.Minute; schedules++ {
-		l := runSchedule(t, schedules, "")
+	schedules, starts := uint64(5), 0
+	switch {
+	case machine.Release:
+		schedules = 100
+	case machine.Integration:
+		schedules = 10
+	}
+	for i := range schedules {
+		seed := machine.FirstSeed() + i
+		l := runSchedule(t, seed, "")
 		if l.violation != "" {
-			t.Fatalf("%s\n%s", l.violation, l.history())
+			t.Fatalf("%s\n%s\nrun these rates again: SUPNODE_TEST_SEED=%d go test ./node -run '^%s$' -count 20",
+				l.violation, l.history(), seed, t.Name())
 		}
 		starts += l.starts
 	}
 	t.Logf("%d schedules, %d actor starts", schedules, starts)
 }
 
+// The seeds are fixed, because the budget was chosen for their rates of faults.
 func TestRandomFaultsFindMutants(t *testing.T) {
-	machine.SkipUnlessLong(t)
+	machine.SkipUnlessRelease(t)
 	for _, mutant := range []leader.Mutant{leader.NoWait, leader.NoL3, leader.WaitOneShort} {
 		t.Run(string(mutant), func(t *testing.T) {
 			const maxSchedules = 100

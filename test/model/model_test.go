@@ -3,6 +3,7 @@ package model
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,28 +22,27 @@ const autoShutdown = true
 // which they differ. Save it as testdata/NAME.story to add a regression test. -rapid.checks=N runs
 // more histories and -rapid.steps=N longer ones.
 func TestModel(t *testing.T) {
-	machine.SkipUnlessLong(t) // TestModelMixed covers every strategy with fewer histories
+	machine.SkipUnlessRelease(t) // TestModelMixed covers every strategy with fewer histories
 	for _, strategy := range implemented {
 		t.Run(string(strategy), func(t *testing.T) {
 			t.Parallel()
-			met := map[string]int{}
-			property.Check(t, func(t *rapid.T) { story(t, met, 1, strategy) })
-			// Check coverage: every command must have produced each of its responses.
-			for _, what := range []string{
+			// Every command must produce each of its responses.
+			want := []string{
 				"start ok", "start refused", "stop ok", "stop pending", "stop refused", "add pending", "add refused",
 				"terminate ok", "terminate pending", "terminate refused", "restart pending", "restart refused", "halt ok", "halt pending", "halt refused", "running ok", "running stale",
 				"ended ok", "ended stale", "initfailed ok", "initfailed stale", "unfit ok", "down ok", "leave ok", "left ok", "register ok", "again ok",
 				"again pending", "again refused", "restart_intensity_exceeded", "child_migrated", "supervisor_stopped", "node_failure_detected",
-				"apply ok", "apply pending", "apply refused", "rebalance ok", "move ok", "moved ok", "bump ok", "released ok", "carryon ok",
-				"a suspect waits", "no node can run a suspect",
-			} {
-				if what == "carryon ok" && strategy == sup.SimpleOneForOne || what == "no node can run a suspect" && strategy != sup.OneForOne {
-					continue // too few children run at once in these stories
-				}
-				if met[what] == 0 && !t.Failed() {
-					t.Errorf("%s did not happen in any story", what)
-				}
+				"apply ok", "apply pending", "apply refused", "rebalance ok", "move ok", "moved ok", "bump ok", "released ok",
+				"a suspect waits",
 			}
+			// With the other strategies, too few children run at once for these.
+			if strategy != sup.SimpleOneForOne {
+				want = append(want, "carryon ok")
+			}
+			if strategy == sup.OneForOne {
+				want = append(want, "no node can run a suspect")
+			}
+			searchUntilCovered(t, want, func(t *rapid.T, met map[string]int) { story(t, met, 1, strategy) })
 		})
 	}
 }
@@ -56,14 +56,24 @@ func TestModelMixed(t *testing.T) {
 // TestModelTrees has children that are supervisors, of all strategies, in trees of up to three levels.
 func TestModelTrees(t *testing.T) {
 	t.Parallel()
-	met := map[string]int{}
-	property.Check(t, func(t *rapid.T) { story(t, met, 3, implemented...) })
-	for _, what := range []string{
+	want := []string{
 		"tree child_started", "tree child_restarted", "tree child_stopped shutdown", "level 2 stopped by shutdown", "level 3 stopped by shutdown",
-	} {
-		if met[what] == 0 && !t.Failed() {
-			t.Errorf("%s did not happen in any story", what)
-		}
+	}
+	searchUntilCovered(t, want, func(t *rapid.T, met map[string]int) { story(t, met, 3, implemented...) })
+}
+
+// searchUntilCovered plays rounds of stories until each wanted event has happened. With a new seed, one
+// round can miss a rare event.
+func searchUntilCovered(t *testing.T, want []string, playStory func(t *rapid.T, met map[string]int)) {
+	t.Helper()
+	const maxRounds = 50
+	met := map[string]int{}
+	missing := func() []string {
+		return slices.DeleteFunc(slices.Clone(want), func(event string) bool { return met[event] > 0 })
+	}
+	property.Repeat(t, maxRounds, func(t *rapid.T) { playStory(t, met) }, func() bool { return len(missing()) == 0 })
+	if events := missing(); len(events) > 0 && !t.Failed() {
+		t.Errorf("%q did not happen in any story", events)
 	}
 }
 
@@ -75,14 +85,11 @@ func story(t *rapid.T, met map[string]int, levels int, strategies ...sup.Strateg
 func TestModelRollouts(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	t.Parallel()
-	met := map[string]int{}
 	strategies := []sup.Strategy{sup.OneForOne, sup.OneForOne, sup.OneForOne, sup.RestForOne}
-	property.Check(t, func(t *rapid.T) { play(t, met, &draw{t: t, strategies: strategies, levels: 2, rollouts: true}) })
-	for _, what := range []string{"cancel ok", "move stale", "nested rollout", "queued replica"} {
-		if met[what] == 0 && !t.Failed() {
-			t.Errorf("%s did not happen in any story", what)
-		}
-	}
+	want := []string{"cancel ok", "move stale", "nested rollout", "queued replica"}
+	searchUntilCovered(t, want, func(t *rapid.T, met map[string]int) {
+		play(t, met, &draw{t: t, strategies: strategies, levels: 2, rollouts: true})
+	})
 }
 
 func play(t *rapid.T, met map[string]int, d *draw) {

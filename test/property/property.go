@@ -31,6 +31,11 @@ func Check(t *testing.T, prop func(*rapid.T)) {
 // Repeat calls Check until covered reports true, at most rounds times. Each round tries new cases.
 func Repeat(t *testing.T, rounds int, prop func(*rapid.T), covered func() bool) {
 	t.Helper()
+	defer func() {
+		if t.Failed() { // rapid prints the seed of the failed case, which begins other rounds than these
+			t.Logf("to repeat the same rounds, set RAPID_SEED=%s", flag.Lookup("rapid.seed").Value)
+		}
+	}()
 	for round := 0; round < rounds && !t.Failed() && !covered(); round++ {
 		Check(t, func(rt *rapid.T) {
 			for range round { // all rounds have the same seed, so each starts later in its stream

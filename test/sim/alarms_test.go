@@ -1,9 +1,6 @@
 package sim
 
-import (
-	"testing"
-	"time"
-)
+import "testing"
 
 // addAlarms adds more sleepers than the leader activates at a time, which Most also bounds.
 func addAlarms(p *Plan) {
@@ -16,7 +13,7 @@ func TestAlarmsUnderAllFaults(t *testing.T) {
 	if *withTrace {
 		o.Trace = t.Output()
 	}
-	stats, _, n := swarm(t, keepSeeds(budget(3, 300)), o, time.Time{})
+	stats, n := swarm(t, searchSeeds(3, 300), o)
 	t.Logf("%d activations by alarms; %d elections, %d nodes declared down", stats.Wakes, stats.Elections, stats.NodeDowns)
 	if stats.Wakes < 6*n {
 		t.Error("too few activations to test the rules")

@@ -1,9 +1,6 @@
 package sim
 
-import (
-	"testing"
-	"time"
-)
+import "testing"
 
 var (
 	// Each host is asked for 40 starts a second, and can do 20.
@@ -20,6 +17,6 @@ var (
 
 func TestF3BulkStartEndsAndCostsNoLease(t *testing.T) {
 	for name, tune := range map[string]func(*Plan){"overloaded hosts": overloadedHosts, "late grants": lateGrants} {
-		t.Run(name, func(t *testing.T) { swarm(t, keepSeeds(budget(1, 10)), Options{Tune: tune}, time.Time{}) })
+		t.Run(name, func(t *testing.T) { swarm(t, searchSeeds(1, 10), Options{Tune: tune}) })
 	}
 }

@@ -1,9 +1,6 @@
 package sim
 
-import (
-	"testing"
-	"time"
-)
+import "testing"
 
 // withCopies is a plan in which the machines of agents are cloned.
 func withCopies(e every, more func(*Plan)) func(*Plan) {
@@ -29,7 +26,7 @@ func TestP5CopiesAreRefused(t *testing.T) {
 		if *withTrace {
 			o.Trace = t.Output()
 		}
-		if stats, _, n := swarm(t, keepSeeds(budget(2, 60)), o, time.Time{}); stats.CopiesRefused < n {
+		if stats, n := swarm(t, searchSeeds(2, 60), o); stats.CopiesRefused < n {
 			t.Errorf("%d copies were refused in %d histories: too few to test the rule", stats.CopiesRefused, n)
 		}
 	}

@@ -1,10 +1,6 @@
 package sim
 
-import (
-	"cmp"
-	"testing"
-	"time"
-)
+import "testing"
 
 func addKeep(p *Plan) {
 	p.Keep.Supervisors, p.Clients, p.GoShare = 4, 1, min(p.GoShare, 50)
@@ -30,22 +26,14 @@ func withCrashingKeep(e every) func(*Plan) {
 
 var keepPartitions = every{faultPartition: 2000}
 
-func keepSeeds(n int) []uint64 {
-	seeds := make([]uint64, cmp.Or(*seedCount, n))
-	for i := range seeds {
-		seeds[i] = *firstSeed + uint64(i)
-	}
-	return seeds
-}
-
 func TestKeepUnderAllFaults(t *testing.T) {
 	o := Options{Tune: addKeep}
 	if *withTrace {
 		o.Trace = t.Output()
 	}
-	stats, _, n := swarm(t, keepSeeds(budget(10, 1000)), o, time.Time{})
+	stats, _ := swarm(t, searchSeeds(10, 1000), o)
 	t.Logf("%d resumes, %d abandons, %d releases", stats.Resumes, stats.Abandons, stats.Releases)
-	if n >= 100 && min(stats.Resumes, stats.Abandons, stats.Releases) == 0 {
+	if min(stats.Resumes, stats.Abandons, stats.Releases) == 0 {
 		t.Error("too little happened to test the rules")
 	}
 }
@@ -55,7 +43,7 @@ func TestOutagesDoNotDisturbKeepCommands(t *testing.T) {
 		addKeep(p)
 		p.Keep.Static, p.Keep.Undisturbed, p.GoShare, p.Stale = true, true, 0, 10
 	})
-	if stats, _, n := swarm(t, keepSeeds(budget(5, 200)), Options{Tune: outages}, time.Time{}); stats.Resumes < n {
+	if stats, n := swarm(t, searchSeeds(5, 200), Options{Tune: outages}); stats.Resumes < n {
 		t.Errorf("%d resumed sessions in %d histories: too few to test the rule", stats.Resumes, n)
 	}
 }

@@ -1,9 +1,6 @@
 package sim
 
-import (
-	"testing"
-	"time"
-)
+import "testing"
 
 func withLineage(l lineagePlan) func(*Plan) {
 	return rough(nil, func(p *Plan) {
@@ -13,14 +10,14 @@ func withLineage(l lineagePlan) func(*Plan) {
 }
 
 func TestAgentRejoinsAfterSecondRestore(t *testing.T) {
-	stats, _, n := swarm(t, keepSeeds(budget(5, 200)), Options{Tune: withLineage(restoreTwice)}, time.Time{})
+	stats, n := swarm(t, searchSeeds(5, 200), Options{Tune: withLineage(restoreTwice)})
 	if stats.Recoveries != 2*n || stats.Spawns < 3*n {
 		t.Errorf("%d recoveries and %d starts in %d histories", stats.Recoveries, stats.Spawns, n)
 	}
 }
 
 func TestRebuildStartsNoSecondCopy(t *testing.T) {
-	stats, _, n := swarm(t, keepSeeds(budget(5, 200)), Options{Tune: withLineage(rebuildServers)}, time.Time{})
+	stats, n := swarm(t, searchSeeds(5, 200), Options{Tune: withLineage(rebuildServers)})
 	if stats.Spawns < 2*n {
 		t.Errorf("%d starts in %d histories, want one in each cluster", stats.Spawns, n)
 	}

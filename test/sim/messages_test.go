@@ -1,9 +1,6 @@
 package sim
 
-import (
-	"testing"
-	"time"
-)
+import "testing"
 
 func addMessages(p *Plan) {
 	p.Traders, p.Most, p.Clients = true, 2, 1
@@ -15,7 +12,7 @@ func TestMessagesUnderAllFaults(t *testing.T) {
 	if *withTrace {
 		o.Trace = t.Output()
 	}
-	stats, _, n := swarm(t, keepSeeds(budget(3, 100)), o, time.Time{})
+	stats, n := swarm(t, searchSeeds(3, 100), o)
 	t.Logf("%d messages; %d elections, %d nodes declared down", stats.Messages, stats.Elections, stats.NodeDowns)
 	if stats.Messages < 10*n {
 		t.Error("too few messages to test the rules")
@@ -30,7 +27,7 @@ func addTraderStops(p *Plan) {
 func TestKeysSurviveEveryStart(t *testing.T) {
 	for _, nested := range []bool{false, true} {
 		o := Options{Tune: func(p *Plan) { addTraderStops(p); p.NestedTraders = nested }}
-		if stats, _, n := swarm(t, keepSeeds(budget(2, 20)), o, time.Time{}); stats.Messages < 5*n {
+		if stats, n := swarm(t, searchSeeds(2, 20), o); stats.Messages < 5*n {
 			t.Errorf("only %d messages were delivered", stats.Messages)
 		}
 	}

@@ -3,11 +3,9 @@ package sim
 import (
 	"cmp"
 	"flag"
-	"os"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/test/machine"
@@ -228,22 +226,19 @@ var (
 )
 
 func TestL1SilenceWithinTheLeaseCostsNone(t *testing.T) {
-	seeds := keepSeeds(budget(3, 50))
-	if stats, _, _ := swarm(t, seeds, Options{Tune: silentAgents}, time.Time{}); stats.Faults[faultPause] < len(seeds) {
+	seeds := searchSeeds(3, 50)
+	if stats, _ := swarm(t, seeds, Options{Tune: silentAgents}); stats.Faults[faultPause] < len(seeds) {
 		t.Errorf("%d pauses in %d histories: too few to test the rule", stats.Faults[faultPause], len(seeds))
 	}
 }
 
 func TestL1WaitFromArrivalIsLongEnough(t *testing.T) {
-	swarm(t, keepSeeds(budget(3, 100)), Options{Tune: slowConfirmations}, time.Time{})
+	swarm(t, searchSeeds(3, 100), Options{Tune: slowConfirmations})
 }
 
 func TestL8FrozenDisksCostNoLease(t *testing.T) {
-	seeds := make([]uint64, budget(3, 100))
-	for i := range seeds {
-		seeds[i] = uint64(i + 1)
-	}
-	if stats, _, _ := swarm(t, seeds, Options{Tune: frozenDisks}, time.Time{}); stats.Faults[faultFreeze] < len(seeds) {
+	seeds := searchSeeds(3, 100)
+	if stats, _ := swarm(t, seeds, Options{Tune: frozenDisks}); stats.Faults[faultFreeze] < len(seeds) {
 		t.Errorf("%d freezes in %d histories: too few to test the rule", stats.Faults[faultFreeze], len(seeds))
 	}
 }
@@ -253,19 +248,17 @@ var withNodeCrasher = rough(nil, func(p *Plan) { p.Deadly, p.GoShare, p.Settings
 
 // This searches more histories than are needed to detect the mutant.
 func TestS46NodeCrashingChildPreservesQuorum(t *testing.T) {
-	seeds := make([]uint64, budget(5, 100))
-	for i := range seeds {
-		seeds[i] = uint64(i + 1)
-	}
-	if stats, _, _ := swarm(t, seeds, Options{Tune: withNodeCrasher}, time.Time{}); stats.Panics < len(seeds) {
+	seeds := searchSeeds(5, 100)
+	if stats, _ := swarm(t, seeds, Options{Tune: withNodeCrasher}); stats.Panics < len(seeds) {
 		t.Errorf("%d node crashes in %d histories: too few to test the rule", stats.Panics, len(seeds))
 	}
 }
 
 // TestMutantsDie disables one protocol rule at a time. An invariant must fail within the seed
-// budget, and the same seeds must pass with the rule enabled.
+// budget, and the same seeds must pass with the rule enabled. The seeds are fixed, because the budgets
+// were chosen for them.
 func TestMutantsDie(t *testing.T) {
-	machine.SkipUnlessLong(t)
+	machine.SkipUnlessRelease(t)
 	for _, m := range mutants {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
@@ -317,37 +310,31 @@ func TestMutantRate(t *testing.T) {
 
 // TestTuned runs one seed under the plan of -mutant.
 func TestTuned(t *testing.T) {
+	if *oneSeed == 0 || *mutant == "" {
+		t.Skip("needs -seed and -mutant")
+	}
 	for _, m := range mutants {
-		if m.name == *mutant && *oneSeed != 0 {
+		if m.name == *mutant {
 			o := Options{Mutant: m.name, Tune: m.tune}
 			if *baseline {
 				o.Mutant = ""
 			}
-			if *withTrace {
-				o.Trace = os.Stdout
-			}
-			r := Run(*oneSeed, o)
-			t.Logf("%+v", r.Stats)
-			if r.Violation != nil {
-				t.Error(r.Violation)
-			}
+			replaySeed(t, o)
+			return
 		}
 	}
+	t.Errorf("there is no mutant %q", *mutant)
 }
 
 // TestWaitIsTight: the faults come so close to L2's inequality that a W shorter by a few hundredths would be noticed.
 func TestWaitIsTight(t *testing.T) {
-	machine.SkipUnlessLong(t)
-	if testing.Short() {
-		t.Skip("searches many seeds")
+	if *oneSeed == 0 {
+		machine.SkipUnlessRelease(t)
 	}
-	var seeds []uint64
-	for i := range uint64(80) {
-		seeds = append(seeds, i+1)
-	}
-	stats, _, _ := swarm(t, seeds, Options{Tune: rough(every{faultPartition: 700}, func(p *Plan) {
+	seeds := consecutiveSeeds(1, 80) // fixed, because only a rare history comes that close
+	stats, _ := swarm(t, seeds, Options{Tune: rough(every{faultPartition: 700}, func(p *Plan) {
 		p.Plain, p.Edge, p.GoShare, p.Stubborn, p.Jitter, p.Long = 3, true, 100, 90, p.Settings.Lease().TimerDelay()*98/100, 2*second
-	})}, time.Time{})
+	})})
 	w := fsm.Lease{TTL: second, H: 100 * millisecond}.Wait()
 	t.Logf("%.1f ms between the last exit and the session's expiry; W is %.1f ms", float64(stats.Gap)/1e6, float64(w)/1e6)
 	if stats.Gap == 0 || stats.Gap > w/25 {

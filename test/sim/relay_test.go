@@ -1,9 +1,6 @@
 package sim
 
-import (
-	"testing"
-	"time"
-)
+import "testing"
 
 func withCutLinks(p *Plan) {
 	p.Relay, p.CutLinks, p.Plain, p.Settings.FastFailover = true, true, 2, "loopback"
@@ -18,11 +15,8 @@ var slowCutLinks = rough(nil, func(p *Plan) {
 })
 
 func TestCutLinkCostsNoLease(t *testing.T) {
-	seeds := make([]uint64, budget(5, 500))
-	for i := range seeds {
-		seeds[i] = uint64(i + 1)
-	}
-	if stats, _, _ := swarm(t, seeds, Options{Tune: slowCutLinks}, time.Time{}); stats.Relayed < len(seeds) {
+	seeds := searchSeeds(5, 500)
+	if stats, _ := swarm(t, seeds, Options{Tune: slowCutLinks}); stats.Relayed < len(seeds) {
 		t.Errorf("only %d relayed streams in %d histories", stats.Relayed, len(seeds))
 	}
 }

@@ -1,9 +1,6 @@
 package sim
 
-import (
-	"testing"
-	"time"
-)
+import "testing"
 
 // withRestarts adds frequent restarts in place to a plan.
 func withRestarts(e every, more func(*Plan)) func(*Plan) {
@@ -29,7 +26,7 @@ func TestRestartsInPlaceCostNoLease(t *testing.T) {
 		if *withTrace {
 			o.Trace = t.Output()
 		}
-		if stats, _, n := swarm(t, keepSeeds(budget(3, 30)), o, time.Time{}); stats.Execs < 2*n {
+		if stats, n := swarm(t, searchSeeds(3, 30), o); stats.Execs < 2*n {
 			t.Errorf("%d restarts in %d histories: too few to test the rules", stats.Execs, n)
 		}
 	}
@@ -40,7 +37,7 @@ func TestRestartsInPlaceUnderAllFaults(t *testing.T) {
 	if *withTrace {
 		o.Trace = t.Output()
 	}
-	if stats, _, n := swarm(t, keepSeeds(budget(5, 80)), o, time.Time{}); stats.Execs < n {
+	if stats, n := swarm(t, searchSeeds(5, 80), o); stats.Execs < n {
 		t.Errorf("%d restarts in %d histories: too few to test the rules", stats.Execs, n)
 	}
 }

@@ -1,9 +1,6 @@
 package sim
 
-import (
-	"testing"
-	"time"
-)
+import "testing"
 
 func addRollouts(p *Plan) {
 	p.Rollouts.Services, p.Clients, p.GoShare = 2, 1, min(p.GoShare, 50)
@@ -61,9 +58,9 @@ func TestRollouts(t *testing.T) {
 			if *withTrace {
 				o.Trace = t.Output()
 			}
-			stats, _, n := swarm(t, keepSeeds(budget(1, 100)), o, time.Time{})
+			stats, n := swarm(t, searchSeeds(1, 100), o)
 			t.Logf("%d rollouts, %d checked stops, %d elections", stats.Rollouts, stats.Turns, stats.Faults[faultElect])
-			if n >= 8 && stats.Rollouts < n {
+			if stats.Rollouts < n {
 				t.Error("too little happened to test the rules")
 			}
 		})
@@ -73,7 +70,7 @@ func TestRollouts(t *testing.T) {
 func TestPerNodeSets(t *testing.T) {
 	for name, tune := range map[string]func(*Plan){"all faults": addPerNode, "changing hosts": withChangingHosts} {
 		t.Run(name, func(t *testing.T) {
-			if stats, _, n := swarm(t, keepSeeds(budget(1, 40)), Options{Tune: tune}, time.Time{}); stats.Rollouts < n {
+			if stats, n := swarm(t, searchSeeds(1, 40), Options{Tune: tune}); stats.Rollouts < n {
 				t.Error("too little happened to test the rules")
 			}
 		})

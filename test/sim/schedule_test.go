@@ -1,9 +1,6 @@
 package sim
 
-import (
-	"testing"
-	"time"
-)
+import "testing"
 
 func addSchedules(clocks clockPlan) func(*Plan) {
 	return func(p *Plan) {
@@ -18,7 +15,7 @@ func addSchedules(clocks clockPlan) func(*Plan) {
 func TestSchedulesUnderAllFaults(t *testing.T) {
 	for name, clocks := range map[string]clockPlan{"one wrong clock": oneWrongClock, "all clocks jump": allClocksJump} {
 		t.Run(name, func(t *testing.T) {
-			stats, _, n := swarm(t, keepSeeds(budget(5, 500)), Options{Tune: addSchedules(clocks)}, time.Time{})
+			stats, n := swarm(t, searchSeeds(5, 500), Options{Tune: addSchedules(clocks)})
 			t.Logf("%d runs, %d of them around a daylight saving change; %d elections", stats.Runs, stats.NightlyRuns, stats.Elections)
 			if stats.Runs < 5*n || clocks == allClocksJump && stats.NightlyRuns < n/4 {
 				t.Error("too few runs to test the rules")

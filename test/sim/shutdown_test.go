@@ -1,9 +1,6 @@
 package sim
 
-import (
-	"testing"
-	"time"
-)
+import "testing"
 
 // Leaders change and streams break during the shutdown. Afterwards everything must run again (I4).
 func TestShutdownKeepsStopOrder(t *testing.T) {
@@ -14,7 +11,7 @@ func TestShutdownKeepsStopOrder(t *testing.T) {
 	if *withTrace {
 		o.Trace = t.Output()
 	}
-	if stats, _, n := swarm(t, keepSeeds(budget(5, 300)), o, time.Time{}); stats.ShutdownStops < 7*n {
+	if stats, n := swarm(t, searchSeeds(5, 300), o); stats.ShutdownStops < 7*n {
 		t.Errorf("%d ordered stops in %d shutdowns of 8 children", stats.ShutdownStops, n)
 	}
 }

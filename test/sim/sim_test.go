@@ -2,37 +2,20 @@ package sim
 
 import (
 	"bufio"
-	"cmp"
 	"flag"
+	"fmt"
 	"io"
 	"os"
-	"runtime"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
-	"time"
-
-	"github.com/supnode/supnode/test/machine"
 )
 
 var (
 	oneSeed   = flag.Uint64("seed", 0, "the seed that TestSeed runs, or that another test runs first")
 	withTrace = flag.Bool("history", false, "print the trace")
-	seedCount = flag.Int("seeds", 0, "number of seeds for TestShare (default 20; 1500 with -tags integration)")
-	firstSeed = flag.Uint64("from", 1, "the first seed")
-	timeLimit = flag.Duration("time", 100*time.Second, "stop TestShare after this time")
 	mutant    = flag.String("mutant", "", "the rule that TestSeed disables")
 )
-
-// budget selects an amount of work for the default or the integration tier.
-func budget(quick, long int) int {
-	if machine.Long() {
-		return long
-	}
-	return quick
-}
 
 // TestSeed runs one seed.
 func TestSeed(t *testing.T) {
@@ -58,10 +41,10 @@ func replaySeed(t *testing.T, o Options) {
 
 // A history's fingerprint depends only on its seed, with or without tracing.
 func TestSameSeedSameHistory(t *testing.T) {
-	for seed := uint64(1); seed <= uint64(budget(2, 20)); seed++ {
+	for _, seed := range searchSeeds(2, 20) {
 		a, b := Run(seed, Options{}), Run(seed, Options{Trace: io.Discard})
 		if a.Sum != b.Sum || a.Stats != b.Stats {
-			t.Errorf("seed %d: %016x, then %016x", seed, a.Sum, b.Sum)
+			t.Errorf("seed %d: %016x, then %016x; run it again with -from=%[1]d", seed, a.Sum, b.Sum)
 		}
 	}
 }
@@ -85,33 +68,36 @@ func TestRegressionSeeds(t *testing.T) {
 		}
 		seeds = append(seeds, n)
 	}
-	swarm(t, seeds, Options{}, time.Time{})
+	swarm(t, seeds, Options{})
 }
 
-// TestShare runs consecutive seeds. All invariants must hold, and every feature must be covered.
+// TestShare runs consecutive seeds. All invariants must hold, and every feature must be covered. Any range
+// of seeds can be short of a rare event, so the search adds a bounded number of seeds until it has them all.
 func TestShare(t *testing.T) {
-	seeds := make([]uint64, cmp.Or(*seedCount, budget(20, 1500)))
-	for i := range seeds {
-		seeds[i] = *firstSeed + uint64(i)
+	const batch, maxExtraSeeds = 10, 1000
+	seeds := searchSeeds(20, 1500)
+	least := max(1, len(seeds)/10)
+	stats, n := swarm(t, seeds, Options{})
+	for !t.Failed() && len(coverageGaps(stats, least)) > 0 {
+		if n >= len(seeds)+maxExtraSeeds {
+			t.Fatalf("%d seeds from %d cover too little: %q", n, seeds[0], coverageGaps(stats, least))
+		}
+		more, _ := swarm(t, consecutiveSeeds(seeds[0]+uint64(n), batch), Options{})
+		stats.add(more)
+		n += batch
 	}
-	begin := time.Now()
-	stats, virtual, n := swarm(t, seeds, Options{}, begin.Add(*timeLimit))
-	wall := time.Since(begin)
-	t.Logf("%d seeds, %.0f simulated seconds in %s (%.0f a second)", n, float64(virtual)/1e9, wall.Round(time.Millisecond), float64(virtual)/float64(wall))
-	t.Logf("%+v", stats)
-	if n < 100 {
-		return
-	}
+	t.Logf("%d seeds from %d: %+v", n, seeds[0], stats)
+}
+
+// coverageGaps lists the faults that never occurred, and the events that occurred fewer than least times.
+func coverageGaps(stats Stats, least int) (gaps []string) {
 	for k, c := range stats.Faults {
 		if c == 0 && faultKind(k) != faultCopy { // copies have plans of their own, in TestP5CopiesAreRefused
-			t.Errorf("no fault of kind %s", faultNames[k])
+			gaps = append(gaps, "no fault of kind "+faultNames[k])
 		}
 	}
 	if stats.Upgrades == 0 || stats.Recoveries == 0 {
-		t.Errorf("%d upgrades, %d recoveries", stats.Upgrades, stats.Recoveries)
-	}
-	if stats.Refused == 0 {
-		t.Error("the fenced register refused nothing")
+		gaps = append(gaps, fmt.Sprintf("%d upgrades, %d recoveries", stats.Upgrades, stats.Recoveries))
 	}
 	for _, c := range []struct {
 		what string
@@ -125,53 +111,19 @@ func TestShare(t *testing.T) {
 		{"starts of children with max_per_node", stats.Bound}, {"starts of children with a custom selector", stats.Chosen},
 		{"parts of manifests", stats.Parts}, {"continuation entries", stats.Carried}, {"promoted servers", stats.Joins},
 	} {
-		if c.n < n/10 {
-			t.Errorf("%d %s in %d seeds: too few to test them", c.n, c.what, n)
+		if c.n < least {
+			gaps = append(gaps, fmt.Sprintf("%d %s", c.n, c.what))
 		}
 	}
+	return gaps
 }
 
-// swarm runs seeds on every core until one fails or the time is up.
-func swarm(t *testing.T, seeds []uint64, o Options, until time.Time) (Stats, int64, int) {
-	t.Helper()
-	if *oneSeed != 0 {
-		replaySeed(t, o)
+// A Go child can write once more when its node resumes after the lease. That is rare in the plans of TestShare.
+func TestFencedRegisterRefusesStaleWrites(t *testing.T) {
+	longPauses := rough(every{faultPause: 1000}, func(p *Plan) { p.Plain, p.Edge, p.GoShare, p.Long = 3, true, 100, 3*second })
+	stats, n := swarm(t, searchSeeds(5, 50), Options{Tune: longPauses})
+	t.Logf("%d refused writes in %d histories", stats.Refused, n)
+	if stats.Refused == 0 {
+		t.Error("the fenced register refused nothing")
 	}
-	var (
-		mu      sync.Mutex
-		total   Stats
-		virtual int64
-		n       int
-		red     []Result
-		next    atomic.Int64
-		wg      sync.WaitGroup
-	)
-	for range runtime.GOMAXPROCS(0) {
-		wg.Go(func() {
-			for {
-				i := int(next.Add(1)) - 1
-				if i >= len(seeds) || !until.IsZero() && time.Now().After(until) {
-					return
-				}
-				r := Run(seeds[i], o)
-				mu.Lock()
-				total.add(r.Stats)
-				virtual += r.Virtual
-				n++
-				if r.Violation != nil {
-					red = append(red, r)
-				}
-				stop := len(red) >= 8
-				mu.Unlock()
-				if stop {
-					return
-				}
-			}
-		})
-	}
-	wg.Wait()
-	for _, r := range red {
-		t.Errorf("seed %d: %v\nrun it again: go test ./test/sim -run '^%s$' -seed=%[1]d -history", r.Seed, r.Violation, t.Name())
-	}
-	return total, virtual, n
 }

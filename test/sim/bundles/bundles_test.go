@@ -240,23 +240,24 @@ func run(seed uint64, m mutant) error {
 	return nil
 }
 
-func search(m mutant) (err error) {
-	for seed := uint64(0); seed < seeds && err == nil; seed++ {
-		err = run(seed, m)
+func search(firstSeed uint64, m mutant) (err error) {
+	for i := uint64(0); i < seeds && err == nil; i++ {
+		err = run(firstSeed+i, m)
 	}
 	return err
 }
 
 func TestListedBundlesAreNeverLost(t *testing.T) {
-	if err := search(""); err != nil {
-		t.Error(err)
+	if err := search(machine.FirstSeed(), ""); err != nil {
+		t.Errorf("%v\nrun it again: SUPNODE_TEST_SEED=%d go test ./test/sim/bundles", err, machine.FirstSeed())
 	}
 }
 
+// The seeds are fixed, because other seeds might miss a rare mutant.
 func TestMutantsAreCaught(t *testing.T) {
-	machine.SkipUnlessIntegration(t)
+	machine.SkipUnlessRelease(t)
 	for _, m := range mutants {
-		if err := search(m); err == nil {
+		if err := search(0, m); err == nil {
 			t.Errorf("%s: not caught", m)
 		} else {
 			t.Logf("%s: %v", m, err)

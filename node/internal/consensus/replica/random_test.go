@@ -25,19 +25,22 @@ func TestRandomFaults(t *testing.T) {
 	t.Parallel()
 	schedules := uint64(12)
 	switch {
-	case machine.Long():
+	case machine.Release:
 		schedules = 800
 	case machine.Integration:
 		schedules = 40
 	}
 	var commits, leaders int
-	for seed := range schedules {
+	for i := range schedules {
+		seed := machine.FirstSeed() + i
 		p := anyProfile(rand.New(rand.NewPCG(seed, 1)))
 		if seed%2 == 1 {
-			p = biasedProfiles[int(seed/2)%len(biasedProfiles)]
+			p = biasedProfiles[seed/2%uint64(len(biasedProfiles))]
 		}
 		c := runSchedule(t, seed, p, "")
 		if c.hasFailed() {
+			t.Logf("run these rates again: SUPNODE_TEST_SEED=%d go test ./node/internal/consensus/replica -run '^%s$' -count 20",
+				seed, t.Name())
 			t.Fatalf("seed %d, %+v\n%s", seed, p, c.report())
 		}
 		commits, leaders = commits+len(c.committed), leaders+len(c.leaders)
@@ -47,9 +50,9 @@ func TestRandomFaults(t *testing.T) {
 
 func TestRandomFaultsFindMutants(t *testing.T) {
 	machine.SkipIfShort(t)
-	machine.SkipUnlessLong(t) // it tests the search, which TestRandomFaults applies to the product
+	machine.SkipUnlessRelease(t) // it tests the search, which TestRandomFaults applies to the product
 	t.Parallel()
-	// The rarest violation occurs in about 4% of the schedules.
+	// The rarest violation occurs in about 4% of the schedules with these fixed seeds.
 	const maxSchedules = 2000
 	for _, m := range []struct {
 		mutant  mutant
