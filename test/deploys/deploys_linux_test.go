@@ -27,7 +27,7 @@ import (
 var (
 	release = flag.String("release", current, "test the release with this commit")
 	binary  = flag.String("binary", "", "use this supnode instead of building it")
-	only    = flag.String("rows", "", "run only the rows that match this regular expression")
+	only    = flag.String("rows", "", "run the rows that match this regular expression, in any tier")
 	django  = flag.Duration("django", 2*time.Second, "length of the migration in TestGuideMigratesDjango")
 	program = flag.String("app", "", "use this build of ./app")
 )
@@ -79,6 +79,18 @@ var steps = []struct {
 	{"crash", (*row).crash},
 }
 
+// quickRows run for every change. They cover both forms, replicas, volumes, workers, calls between children and
+// WebSockets. The other kinds wait for long starts or for timeouts.
+const quickRows = `^(overloaded/compose|shared-volume/manifest|optional-cache/compose|websockets/manifest)$`
+
+// selectedRows returns the pattern of the rows to run.
+func selectedRows() *regexp.Regexp {
+	if *only != "" || machine.Release || expect.Updating() {
+		return regexp.MustCompile(*only) // the empty pattern matches every row
+	}
+	return regexp.MustCompile(quickRows)
+}
+
 func TestOrdinaryApps(t *testing.T) {
 	s := enterSandbox(t)
 	if s == nil {
@@ -89,6 +101,7 @@ func TestOrdinaryApps(t *testing.T) {
 	if _, err := os.Stat(tablePath(*release)); err == nil {
 		want = readTable(t, tablePath(*release))
 	}
+	selected, started := selectedRows(), 0
 	var cells []string
 	var got sync.Map
 	var rows sync.WaitGroup // parallel subtests would be limited to the number of CPUs
@@ -98,9 +111,10 @@ func TestOrdinaryApps(t *testing.T) {
 			for _, step := range steps {
 				cells = append(cells, name+"/"+step.name)
 			}
-			if !regexp.MustCompile(*only).MatchString(name) {
+			if !selected.MatchString(name) {
 				continue
 			}
+			started++
 			r := &row{kind: k, hosts: hosts, form: form, app: k.name + "-" + form}
 			s.Write("state/"+r.app+"/.keep", "")
 			rows.Go(func() {
@@ -123,13 +137,14 @@ func TestOrdinaryApps(t *testing.T) {
 		}
 	}
 	rows.Wait()
-	var text strings.Builder
-	for _, cell := range cells {
-		seen, _ := got.LoadOrStore(cell, want[cell])
-		fmt.Fprintf(&text, "%-38s %s\n", cell, seen)
+	if started == 0 {
+		t.Fatalf("no row matches %s", selected)
 	}
 	if expect.Updating() {
-		s.Must(os.WriteFile(tablePath(*release), []byte(text.String()), 0o644))
+		for cell, seen := range got.Range {
+			want[cell.(string)] = seen.(string)
+		}
+		s.Must(want.write(tablePath(*release), cells))
 	}
 }
 

@@ -4,8 +4,9 @@
 // reasons.txt explains every cell that differs from a release, so that no default changes by accident.
 // TestRequestsDuringAMigration adds the requests that overlap with a deploy.
 //
-//	go test -tags integration ./test/deploys                             # check the current version
+//	go test -tags integration ./test/deploys                             # check a few quick rows
+//	go test -tags integration,release -timeout 30m ./test/deploys        # check all rows
 //	go test -tags integration ./test/deploys -rows hangs -v              # only some rows, with their output
-//	go test -tags integration ./test/deploys -release 8828d402 -update   # record a release
+//	go test -tags integration ./test/deploys -release 8828d402 -update   # record all rows of a release
 //	go test -tags integration ./test/deploys -run Django -django 90s     # the guide's files with a real app
 package deploys

@@ -1,6 +1,7 @@
 package deploys
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -30,6 +31,30 @@ func readTable(t *testing.T, path string) table {
 		}
 	}
 	return cells
+}
+
+// write stores the given cells in their order. It refuses to store an incomplete table.
+func (cells table) write(path string, order []string) error {
+	var text strings.Builder
+	for _, cell := range order {
+		if cells[cell] == "" {
+			return fmt.Errorf("cannot update %s: %s was never recorded; run its row too", path, cell)
+		}
+		fmt.Fprintf(&text, "%-38s %s\n", cell, cells[cell])
+	}
+	return os.WriteFile(path, []byte(text.String()), 0o644)
+}
+
+func TestIncompleteTableIsNotWritten(t *testing.T) {
+	path, order := filepath.Join(t.TempDir(), "test.table"), []string{"a", "b"}
+	complete := table{"a": "exit 0", "b": "exit 1"}
+	expect.NoError(t, complete.write(path, order))
+	if err := (table{"a": "exit 2"}).write(path, order); err == nil {
+		t.Error("a table without the cell b was accepted")
+	}
+	if got := readTable(t, path); !maps.Equal(got, complete) {
+		t.Errorf("the file has %v, want %v", got, complete)
+	}
 }
 
 // explainedCells returns the cells in reasons.txt, as RELEASE/KIND/FORM/STEP. Each paragraph is a reason,
