@@ -36,7 +36,7 @@ var undoneFixes = []struct {
 		"planned"}, "deploy", 0, "400"},
 	{fault{"deploy_restarts_database", "node/internal/platform/images/recorded.go",
 		"return &kept", "return spec",
-		"planned"}, "deploy", 0, "500"},
+		"planned"}, "deploy", 0, "restarted the database"},
 	{fault{"failing_route_is_invisible", "node/internal/platform/ports/problems.go",
 		`.Failure; failure != "" {`, ".Failure; false {",
 		"alerts"}, "site-fails,dead-registry", 140 * time.Second, "names no problem"},

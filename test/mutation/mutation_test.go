@@ -78,6 +78,11 @@ func TestFaultsAreDetected(t *testing.T) {
 	if !*inject {
 		t.Skip("compiles a package for each fault; run it with -inject")
 	}
+	// A random test is known to detect its fault only with its default seed.
+	for _, name := range []string{"RAPID_SEED", "SUPNODE_TEST_SEED"} {
+		t.Setenv(name, "") // restores it
+		os.Unsetenv(name)
+	}
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
 			dir, test := f.detector()

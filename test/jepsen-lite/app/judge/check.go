@@ -65,7 +65,7 @@ func Check(h *History) Report {
 		{"rows", "No acknowledged row is lost, except by a restore of an earlier backup", h.checkRows},
 		{"single", "The database never runs twice", h.checkSingle},
 		{"current", "The database never serves empty or older data unasked", h.checkCurrent},
-		{"planned", "A planned action on a healthy cluster works and fails no request", h.checkPlanned},
+		{"planned", "A planned action on a healthy cluster works, fails no request and leaves the database running", h.checkPlanned},
 		{"alerts", "An outage of two minutes is in the status, and the operator is told", h.checkAlerts},
 		{"quiet", "No critical problem is listed while nothing is wrong", h.checkQuiet},
 		{"recovery", "After the faults, the site recovers and the problems clear with no operator", h.checkRecovery},
@@ -209,7 +209,18 @@ func (h *History) checkPlanned(v *Verdict) {
 			r := failed[0]
 			v.violateUnless(h.starved(e.Span), r.Start, "%s failed %d requests, the first at %s: %s", e.Name, len(failed), r.Host, r.Error)
 		}
+		if h.restartedDatabase(e.Span) {
+			v.violateUnless(h.starved(e.Span), e.Start, "%s restarted the database", e.Name)
+		}
 	}
+}
+
+// restartedDatabase compares the database's start time in the responses before and after a period, because
+// a quick restart need not fail a request.
+func (h *History) restartedDatabase(s Span) bool {
+	before := h.requests(func(r Request) bool { return r.acknowledged() && r.End < s.Start })
+	after := h.requests(func(r Request) bool { return r.acknowledged() && r.Start > s.End })
+	return len(before) > 0 && len(after) > 0 && before[len(before)-1].Database != after[0].Database
 }
 
 // outages returns the first outageBound of each period in which most requests failed.
