@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/test/await"
 )
 
 // While a child is stopped, killed, crashed and restarted, every call reports its true outcome
@@ -20,7 +21,7 @@ func TestRule_S41_StormOfRestarts(t *testing.T) {
 	r := newRig(t)
 	r.ends = make(chan actor.Reason, 100_000)
 	const callers, rounds = 4, 150
-	var alive atomic.Int32
+	var alive, handled atomic.Int32
 	var all sync.WaitGroup
 	quit := make(chan struct{})
 	for range callers {
@@ -40,6 +41,7 @@ func TestRule_S41_StormOfRestarts(t *testing.T) {
 					}
 					defer alive.Add(-1)
 					ran.Add(1)
+					handled.Add(1)
 					if rand.IntN(50) == 0 {
 						panic("now and then")
 					}
@@ -65,7 +67,11 @@ func TestRule_S41_StormOfRestarts(t *testing.T) {
 		})
 	}
 	for inc := 1; inc <= rounds; inc++ {
+		before := handled.Load()
 		wantErr(t, r.s.Spawn(r.spec("w", inc)), nil)
+		if inc%10 == 0 { // the other incarnations may end before a call reaches them
+			await.True(t, "a call is handled", func() bool { return handled.Load() > before })
+		}
 		switch inc % 3 {
 		case 0:
 			r.s.Kill(key("w"), actor.Incarnation(inc))

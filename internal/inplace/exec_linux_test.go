@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -12,9 +13,9 @@ import (
 // Go raises the soft limit of open files at startup, and lowers it again for Exec.
 func TestFailedExecRestoresLimitAndFlags(t *testing.T) {
 	if os.Getenv("LOW_LIMIT") == "" {
-		cmd := exec.Command("sh", "-c", `ulimit -Sn 100 && exec "$0" -test.run "$1"`, os.Args[0], t.Name())
+		cmd := exec.Command("sh", "-c", `ulimit -Sn 100 && exec "$0" -test.v -test.run "$1"`, os.Args[0], t.Name())
 		cmd.Env = append(os.Environ(), "LOW_LIMIT=1")
-		if out, err := cmd.CombinedOutput(); err != nil {
+		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
 			t.Errorf("%v: %s", err, out)
 		}
 		return

@@ -362,7 +362,8 @@ func TestRule_S42_OrderOutlivesBrokenStream(t *testing.T) {
 		}
 		return all
 	}
-	for end := time.Now().Add(100 * time.Millisecond); time.Now().Before(end); time.Sleep(time.Millisecond) { // poll interval
+	for range 100 {
+		time.Sleep(time.Millisecond) // poll interval
 		if len(got()) != 0 {
 			t.Fatalf("%v came first", got())
 		}

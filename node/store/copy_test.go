@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 	"go.etcd.io/bbolt"
 )
@@ -98,7 +99,12 @@ func TestDryRunLoadsALogThatIsBeingWritten(t *testing.T) {
 	})
 	o.DryRun = true
 	for range 10 {
-		before, _ := live.Log().LastIndex()
+		idle, _ := live.Log().LastIndex()
+		var before uint64
+		await.True(t, "the log grows", func() bool {
+			before, _ = live.Log().LastIndex()
+			return before > idle
+		})
 		copied, err := Open(o)
 		if err != nil {
 			t.Fatal(err)

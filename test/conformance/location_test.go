@@ -100,24 +100,33 @@ func (p *pair) tryCast(to actor.Ref) error {
 // cast may be rejected, but checkNewIncarnation verifies that none was accepted and then lost.
 func (p *pair) sendDuring(t *testing.T, change func() error) {
 	changing, done := context.WithCancel(p.ctx)
-	var senders sync.WaitGroup
-	senders.Go(func() {
-		for ; changing.Err() == nil; time.Sleep(100 * time.Microsecond) {
-			if err := p.tryCast(p.target); err != nil && !errors.Is(err, actor.ErrGone) {
-				t.Errorf("cast: %v", err)
-				return
+	var senders, begun sync.WaitGroup
+	keepSending := func(pause time.Duration, send func() bool) {
+		begun.Add(1)
+		senders.Go(func() {
+			sent := send()
+			begun.Done()
+			for ; sent && changing.Err() == nil; time.Sleep(pause) {
+				sent = send()
 			}
+		})
+	}
+	keepSending(100*time.Microsecond, func() bool {
+		if err := p.tryCast(p.target); err != nil && !errors.Is(err, actor.ErrGone) {
+			t.Errorf("cast: %v", err)
+			return false
 		}
+		return true
 	})
-	senders.Go(func() {
-		for ; changing.Err() == nil; time.Sleep(time.Millisecond) {
-			sum, err := add.Call(p.ctx, p.target, 1)
-			if p.sum++; err != nil || sum != p.sum {
-				t.Errorf("call %d returned %d, %v", p.sum, sum, err)
-				return
-			}
+	keepSending(time.Millisecond, func() bool {
+		sum, err := add.Call(p.ctx, p.target, 1)
+		if p.sum++; err != nil || sum != p.sum {
+			t.Errorf("call %d returned %d, %v", p.sum, sum, err)
+			return false
 		}
+		return true
 	})
+	begun.Wait() // a quick change could otherwise end before the first message
 	err := change()
 	done()
 	senders.Wait()

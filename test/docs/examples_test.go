@@ -33,10 +33,12 @@ func manual(t *testing.T) map[string]string {
 // Examples must be valid as they are written, without the changes that let them run in a test.
 func TestYAMLExamplesAreValid(t *testing.T) {
 	t.Parallel()
+	checked := 0
 	config := read(t, "../../docs/reference/config.md")
 	for path, page := range manual(t) {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			for _, block := range regexp.MustCompile("(?ms)^```yaml\n(.*?)^```").FindAllStringSubmatch(page, -1) {
+				checked++
 				var value any
 				if err := yaml.Unmarshal([]byte(block[1]), &value); err != nil {
 					t.Fatalf("%v\n%s", err, block[1])
@@ -55,6 +57,9 @@ func TestYAMLExamplesAreValid(t *testing.T) {
 				}
 			}
 		})
+	}
+	if checked == 0 {
+		t.Error("found no YAML examples")
 	}
 }
 

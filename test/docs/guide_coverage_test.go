@@ -120,8 +120,11 @@ func withExamples(t *testing.T, script string, blocks [][]string, covered map[in
 }
 
 // guidePaths returns the paths of the guides and of the README.
-func guidePaths() []string {
-	pages, _ := filepath.Glob("../../docs/guides/*.md")
+func guidePaths(t *testing.T) []string {
+	pages, err := filepath.Glob("../../docs/guides/*.md")
+	if len(pages) == 0 {
+		t.Fatalf("found no guides: %v", err)
+	}
 	return append(pages, "../../README.md")
 }
 
@@ -140,7 +143,7 @@ func guideScript(t *testing.T, path string, blocks [][]string) (script string, c
 // listed in otherExamples.
 func TestEveryGuideExampleHasATest(t *testing.T) {
 	tests := testNames(t)
-	for _, path := range guidePaths() {
+	for _, path := range guidePaths(t) {
 		name := filepath.Base(path)
 		t.Run(name, func(t *testing.T) {
 			page := read(t, path)

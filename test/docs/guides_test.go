@@ -13,7 +13,7 @@ import (
 // The scripts in testdata/guides run the examples of their pages, and supply the reader's programs.
 func TestGuideExamples(t *testing.T) {
 	t.Parallel()
-	for _, path := range guidePaths() {
+	for _, path := range guidePaths(t) {
 		script, _ := guideScript(t, path, codeBlock.FindAllStringSubmatch(read(t, path), -1))
 		if script == "" {
 			continue

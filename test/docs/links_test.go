@@ -29,6 +29,7 @@ func hasAnchor(page, anchor string) bool {
 
 func TestLinksResolveAndIndexListsEveryPage(t *testing.T) {
 	t.Parallel()
+	checked := 0
 	index := read(t, "../../docs/README.md")
 	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".md" || d.Type() == fs.ModeSymlink {
@@ -38,6 +39,7 @@ func TestLinksResolveAndIndexListsEveryPage(t *testing.T) {
 			t.Errorf("docs/README.md does not link to %s", page)
 		}
 		for _, m := range link.FindAllStringSubmatch(code.ReplaceAllString(read(t, path), ""), -1) {
+			checked++
 			target := filepath.Join(filepath.Dir(path), cmp.Or(m[1], d.Name()))
 			if _, err := os.Stat(target); err != nil || m[2] != "" && !hasAnchor(read(t, target), m[2]) {
 				t.Errorf("%s: broken link %s", path, m[0][1:])
@@ -48,11 +50,15 @@ func TestLinksResolveAndIndexListsEveryPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if checked == 0 {
+		t.Error("found no links")
+	}
 }
 
 // Messages, comments and packaged files name pages by their path in the repository or on a host.
 func TestPathsOfPagesExist(t *testing.T) {
 	t.Parallel()
+	checked := 0
 	pagePath := regexp.MustCompile(`(?:\bdocs|/usr/share/doc/supnode)/([a-z/-]+\.md)`)
 	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
 		switch {
@@ -64,6 +70,7 @@ func TestPathsOfPagesExist(t *testing.T) {
 			return nil
 		}
 		for _, m := range pagePath.FindAllStringSubmatch(read(t, path), -1) {
+			checked++
 			if _, err := os.Stat("../../docs/" + m[1]); err != nil {
 				t.Errorf("%s: there is no page %s", path, m[0])
 			}
@@ -72,6 +79,9 @@ func TestPathsOfPagesExist(t *testing.T) {
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+	if checked == 0 {
+		t.Error("found no paths of pages")
 	}
 }
 

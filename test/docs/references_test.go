@@ -13,6 +13,7 @@ import (
 // Every cited test exists. Names match as prefixes.
 func TestCitedTestsExist(t *testing.T) {
 	t.Parallel()
+	checked := 0
 	tests := testNames(t)
 	pages, err := filepath.Glob(filepath.Join("..", "..", "docs", "*", "*.md"))
 	if err != nil || len(pages) == 0 {
@@ -20,10 +21,14 @@ func TestCitedTestsExist(t *testing.T) {
 	}
 	for _, page := range append(pages, filepath.Join("..", "README.md")) {
 		for _, name := range regexp.MustCompile(`\bTest[A-Z]\w*`).FindAllString(read(t, page), -1) {
+			checked++
 			if !slices.ContainsFunc(tests, func(test string) bool { return strings.HasPrefix(test, name) }) {
 				t.Errorf("%s: there is no test %s", page, name)
 			}
 		}
+	}
+	if checked == 0 {
+		t.Error("found no cited tests")
 	}
 }
 
@@ -60,6 +65,7 @@ func TestEveryRuleIsTested(t *testing.T) {
 // Pages and sections that comments cite must exist, for example (protocol.md, Clock).
 func TestPagesCitedInCommentsExist(t *testing.T) {
 	t.Parallel()
+	checked := 0
 	pages, code := map[string]string{}, map[string]string{}
 	root := filepath.Join("..", "..")
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
@@ -80,11 +86,15 @@ func TestPagesCitedInCommentsExist(t *testing.T) {
 	}
 	for path, text := range code {
 		for _, cited := range regexp.MustCompile(`\(([a-z-]+\.md)(?:, ([A-Z][a-z][\w ]*))?`).FindAllStringSubmatch(text, -1) {
+			checked++
 			page, ok := pages[cited[1]]
 			if !ok || !regexp.MustCompile(`(?m)(^#+ |\*\*)`+cited[2]).MatchString(page) {
 				t.Errorf("%s: there is no %s)", path, cited[0])
 			}
 		}
+	}
+	if checked == 0 {
+		t.Error("found no cited pages")
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -143,15 +144,23 @@ func TestChainedPortsFailNoRequest(t *testing.T) {
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	defer stop()
+	var requests atomic.Int64
 	for range 4 {
 		clients.Go(func() {
 			for ctx.Err() == nil && !t.Failed() {
 				front.expect("/via?"+back.published, back.identity)
+				requests.Add(1)
 			}
 		})
 	}
+	awaitRequests := func() {
+		want := requests.Load() + 10
+		await.True(t, "more requests", func() bool { return requests.Load() >= want || t.Failed() })
+	}
+	awaitRequests()
 	for range 3 {
 		h.CLI("nodes", "restart", "n1")
+		awaitRequests()
 	}
 }
 

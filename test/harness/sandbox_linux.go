@@ -80,6 +80,8 @@ func EnterSandboxWith(t testing.TB, binary string, env ...string) *Sandbox {
 		t.Fatalf("%v\n%s", err, out)
 	case strings.Contains(string(out), "--- SKIP"):
 		t.Skipf("%s", out)
+	case !isBenchmark && !strings.Contains(string(out), "--- PASS: "+t.Name()+" "):
+		t.Fatalf("the test did not run in the sandbox:\n%s", out)
 	}
 	if isBenchmark || testing.Verbose() {
 		fmt.Printf("%s", out)

@@ -63,14 +63,18 @@ func TestInGuest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var last string
+	last, anyPassed := "", false
 	for lines := bufio.NewScanner(output); lines.Scan(); {
 		last = strings.TrimSpace(lines.Text())
+		anyPassed = anyPassed || strings.HasPrefix(last, "--- PASS: ")
 		fmt.Fprintln(t.Output(), "guest:", last)
 	}
 	if err := guest.Wait(); err != nil || last != "PASS" {
 		text, _ := os.ReadFile(console)
 		t.Fatalf("the guest's tests did not pass; qemu: %v; console:\n%s", err, text)
+	}
+	if !anyPassed {
+		t.Errorf("the guest ran no test that matches %q", *guestRun)
 	}
 }
 

@@ -55,9 +55,9 @@ func TestCommandsBeginWithoutBlockedSignals(t *testing.T) {
 	if os.Getenv(masked) != "" {
 		return
 	}
-	again := exec.Command("/proc/self/exe", "-test.run", "^"+t.Name()+"$")
+	again := exec.Command("/proc/self/exe", "-test.v", "-test.run", "^"+t.Name()+"$")
 	again.Env = append(os.Environ(), "ROLE=masked", masked+"=1")
-	if text, err := again.CombinedOutput(); err != nil {
+	if text, err := again.CombinedOutput(); err != nil || !strings.Contains(string(text), "--- PASS: "+t.Name()) {
 		t.Errorf("where signals are blocked: %v\n%s", err, text)
 	}
 }

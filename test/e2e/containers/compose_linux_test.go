@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -202,21 +203,28 @@ func TestComposeProjectOnThreeHosts(t *testing.T) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer stop()
-	rows := 0
+	var rows atomic.Int64
 	wg.Go(func() {
-		for ; ctx.Err() == nil; rows++ {
-			if _, err := routed(h.Names()[rows%3], fmt.Sprint("/cgi-bin/add?", rows)); err != nil {
-				t.Errorf("request %d failed during the deploy: %v", rows, err)
+		for row := 0; ctx.Err() == nil; row++ {
+			if _, err := routed(h.Names()[row%3], fmt.Sprint("/cgi-bin/add?", row)); err != nil {
+				t.Errorf("request %d failed during the deploy: %v", row, err)
 				return
 			}
+			rows.Add(1)
 		}
 	})
+	awaitRequests := func() {
+		want := rows.Load() + 3
+		await.True(t, "a request to each host", func() bool { return rows.Load() >= want || t.Failed() })
+	}
+	awaitRequests()
 	if ids := h.restartedBy(apply + " --build"); ids != "migrate web.1 web.2" {
 		t.Errorf("the deploy restarted %q", ids)
 	}
+	awaitRequests()
 	stop()
 	wg.Wait()
-	t.Logf("%d requests during the deploy", rows)
+	t.Logf("%d requests during the deploy", rows.Load())
 	h.answers("n1", "/version", "v2")
 	h.Contains(h.Run(`supnode exec shop/web -- sh -c 'psql "$DATABASE_URL" -c "\\dt"'`), "v1", "v2")
 	h.Contains(h.Run("supnode sup rollback shop 1 --dry-run"), "earlier values of variables")
@@ -241,7 +249,7 @@ func TestComposeProjectOnThreeHosts(t *testing.T) {
 		}
 		return nil
 	})
-	h.answers(home, "/cgi-bin/count", fmt.Sprint(rows+1))
+	h.answers(home, "/cgi-bin/count", fmt.Sprint(rows.Load()+1))
 }
 
 func TestComposeFailures(t *testing.T) {

@@ -71,11 +71,8 @@ func TestUnwritableDisk(t *testing.T) {
 		"full": {fillDisk, []string{"no space left on device", "free some space"}, []string{"no space left on device", "free some space"}},
 		"read-only": {func(t *testing.T, dir string) func() {
 			remount := func(flags uintptr) error { return unix.Mount("", dir, "", unix.MS_REMOUNT|flags, "") }
-			if err := remount(unix.MS_RDONLY); err != nil {
-				// The kernel remounts a failing disk read-only, but refuses to on request while
-				// files are open for writing.
-				t.Skipf("can't remount read-only under a running server: %v", err)
-			}
+			// The kernel refuses until the stopped node's processes have closed their files.
+			await.Nil(t, "the disk to become read-only", func() error { return remount(unix.MS_RDONLY) })
 			return func() {
 				if err := remount(0); err != nil {
 					t.Fatal(err)
