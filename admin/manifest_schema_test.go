@@ -21,15 +21,16 @@ func editorSchema(t *testing.T) func(manifest any) error {
 	if err != nil {
 		t.Fatal(err)
 	}
+	const id = "urn:supnode:manifest" // the library loses a relative name if the working directory has a space
 	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(text))
 	compiler := jsonschema.NewCompiler()
 	if err == nil {
-		err = compiler.AddResource("manifest.schema.json", doc)
+		err = compiler.AddResource(id, doc)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	schema, err := compiler.Compile("manifest.schema.json")
+	schema, err := compiler.Compile(id)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -142,6 +143,8 @@ func TestTLSFileErrors(t *testing.T) {
 }
 
 func TestCAFilePermissions(t *testing.T) {
+	inherited := syscall.Umask(0o022) // a stricter umask rightly narrows the modes of certificates
+	defer syscall.Umask(inherited)
 	dir := t.TempDir()
 	if _, err := rpc.NewCA(dir, 0); err != nil {
 		t.Fatal(err)
