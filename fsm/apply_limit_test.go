@@ -2,9 +2,7 @@ package fsm
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
@@ -94,20 +92,9 @@ func TestRunawayWorkPanics(t *testing.T) {
 // Release 82fc3d2 wrote this log and hangs in its last entry, which adds the child "web" after the
 // replica set "web".
 func TestLogWithSelfDependencyOpens(t *testing.T) {
-	log, err := os.ReadFile("testdata/self_dependency.v3.log")
-	if err != nil {
-		t.Fatal(err)
-	}
 	w := &world{t: t, s: New(), placing: true}
-	_, n := binary.Uvarint(log) // the number of entries, as in the golden logs
-	for log = log[n:]; len(log) > 0; {
-		size, n := binary.Uvarint(log)
-		e, err := Decode(log[n:][:size])
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.commit(e)
-		log = log[n:][size:]
+	for _, b := range readLogs(t, "testdata/self_dependency.v3.log")[0] {
+		w.commit(mustDecode(t, b))
 	}
 	w.apply()
 	w.settle()

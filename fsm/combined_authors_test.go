@@ -30,7 +30,7 @@ func revisionsNameTheirAuthors(g *scenario, e Entry) func(Applied) {
 		t := g.s.trees.Get(appName)
 		for i := 0; t != nil && i < len(t.Revisions); i++ {
 			r := t.Revisions[i]
-			if r.Index != g.s.index || r.By == "" && g.firstVersion < format.Version {
+			if r.Index != g.s.index || r.By == "" && g.firstVersion < fullyJudgedVersion {
 				continue // Not judged: an apply that was queued in a format without authors.
 			}
 			if !slices.ContainsFunc(g.submitted[r.By], func(spec *sup.Spec) bool {

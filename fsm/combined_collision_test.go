@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"github.com/supnode/supnode/format"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -70,7 +69,7 @@ func (g *scenario) interruptApply() *Command {
 // startChildKeepsManifestValid checks that start_child adds no child that a manifest could not have (S31).
 // Not judged: entries with several commands, earlier formats, and supervisors with an operation.
 func startChildKeepsManifestValid(g *scenario, e Entry) func() {
-	if len(e.Commands) != 1 || e.Commands[0].StartChild == nil || g.s.version < format.Version {
+	if len(e.Commands) != 1 || e.Commands[0].StartChild == nil || g.s.version < fullyJudgedVersion {
 		return func() {}
 	}
 	name := e.Commands[0].StartChild.Supervisor

@@ -3,20 +3,19 @@ package fsm
 import (
 	"slices"
 
-	"github.com/supnode/supnode/format"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 var _ = addFeature(combinedFeature{
 	childOptions: []func(*scenario, *sup.ChildSpec){
 		func(g *scenario, c *sup.ChildSpec) {
-			if c.Supervisor == nil && g.s.Version() == format.Version {
+			if c.Supervisor == nil && g.s.Version() >= fullyJudgedVersion {
 				args := sup.ExecArgs{Image: "registry.example.com/db@" + sup.Image(testDigest("a")), Network: sup.NetworkPrivate}
 				c.Behavior, c.Args, c.Port, c.Aliases = sup.ExecBehavior, sup.Args(args), 0, oneOf(g, nil, []string{"the-" + string(c.ID)})
 			}
 		},
 		func(g *scenario, c *sup.ChildSpec) {
-			if c.Supervisor == nil && g.s.Version() == format.Version {
+			if c.Supervisor == nil && g.s.Version() >= fullyJudgedVersion {
 				c.Behavior, c.Publish = sup.ExecBehavior, oneOf(g, nil, sup.Publish{{Listen: "127.0.0.1:82"}})
 			}
 		},

@@ -322,6 +322,6 @@ func TestInvariantFindsLostKeysOfEarlierFormats(t *testing.T) {
 		if seed > 1000 {
 			t.Fatalf("a key was lost before format 7: %t; in format 7: %t", covered[lostBeforeFormat7], covered[lostInFormat7])
 		}
-		checkScenario(t, seed, covered)
+		checkSeed(t, seed, covered)
 	}
 }

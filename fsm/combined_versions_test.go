@@ -17,7 +17,7 @@ var _ = addFeature(combinedFeature{
 			g.trackManualEdits(e)
 			rec := g.s.Supervisor(appName)
 			// Not judged: what applies have left behind in an earlier format.
-			if rec == nil || g.firstVersion < format.Version || rec.stopping() {
+			if rec == nil || g.firstVersion < fullyJudgedVersion || rec.stopping() {
 				return
 			}
 			if etag == g.s.ETag(appName) && g.s.index%8 != 0 { // Not judged, for speed: specs seldom change without the etag.

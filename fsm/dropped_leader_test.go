@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	sup "github.com/supnode/supnode/supervisor"
-	"github.com/supnode/supnode/test/machine"
 )
 
 // dropped plays a scenario in which the leader fails at selected commits. Those entries lack
@@ -20,7 +19,7 @@ type dropped struct {
 	asked   []string
 }
 
-// dropEverywhere plays a scenario with the leader dropped at each commit and, in long runs, at each
+// dropEverywhere plays a scenario with the leader dropped at each commit and, before a release, at each
 // pair of commits. The result of tell must match an undisturbed run, and the scenario must have at
 // least the given number of commits.
 func dropEverywhere(t *testing.T, commits int, tell func(*dropped) string) {
@@ -43,7 +42,7 @@ func dropEverywhere(t *testing.T, commits int, tell func(*dropped) string) {
 		t.Fatalf("the scenario has only %d commits", n)
 	}
 	for first := range n {
-		for second := first; second == first || second < n+6 && machine.Long(); second++ {
+		for second := first; second <= searchSize(first, first, n+5); second++ {
 			if got, _ := play(first, second); got != straight {
 				t.Fatalf("leaders dropped at commits %d and %d:\n%s\ninstead of\n%s", first, second, got, straight)
 			}

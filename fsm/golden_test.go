@@ -2,12 +2,9 @@ package fsm
 
 import (
 	"bytes"
-	"compress/gzip"
 	"crypto/sha256"
-	"encoding/binary"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,44 +17,30 @@ var newLog = flag.Bool("newlog", false, "regenerate testdata/log.vN.gz, its hash
 
 // TestGoldenLogs replays every script's log as written by each format version. Later releases must
 // reach byte-identical states, or replicas in a mixed-version cluster would diverge, so any change to
-// Apply must be gated on State.Version. testdata/log.vN.gz holds the logs (a count, then
-// length-prefixed entries, using uvarints). testdata/log.vN.sums holds their names and the hashes of
-// the resulting states.
+// Apply must be gated on State.Version. testdata/log.vN.gz holds the logs, and
+// testdata/log.vN.sums their names and the hashes of the resulting states.
 func TestGoldenLogs(t *testing.T) {
 	if *newLog {
 		writeGolden(t, format.Version)
 	}
 	for version := 1; version <= format.Version; version++ {
-		logs, hashes := fmt.Sprintf("testdata/log.v%d.gz", version), fmt.Sprintf("testdata/log.v%d.sums", version)
-		r, err := os.Open(logs)
+		sums, err := os.ReadFile(fmt.Sprintf("testdata/log.v%d.sums", version))
 		if os.IsNotExist(err) && version == format.Version {
 			continue // not released yet
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer r.Close()
-		z, err := gzip.NewReader(r)
-		if err != nil {
-			t.Fatal(err)
+		logs := readLogs(t, fmt.Sprintf("testdata/log.v%d.gz", version))
+		lines := strings.Split(strings.TrimSpace(string(sums)), "\n")
+		if len(logs) != len(lines) {
+			t.Fatalf("version %d has %d logs and %d hashes", version, len(logs), len(lines))
 		}
-		log, err := io.ReadAll(z)
-		if err != nil {
-			t.Fatal(err)
-		}
-		want, err := os.ReadFile(hashes)
-		if err != nil {
-			t.Fatal(err)
-		}
-		in := bytes.NewReader(log)
-		for line := range strings.Lines(string(want)) {
-			name, hash, _ := strings.Cut(strings.TrimSpace(line), " ")
-			if got := replay(t, in); got != hash {
+		for i, line := range lines {
+			name, hash, _ := strings.Cut(line, " ")
+			if got := replay(t, logs[i]); got != hash {
 				t.Errorf("version %d: the log of %s now produces a different state; gate the new behavior on State.Version", version, name)
 			}
-		}
-		if in.Len() > 0 {
-			t.Errorf("%s has more logs than %s has hashes", logs, hashes)
 		}
 	}
 }
@@ -87,17 +70,14 @@ const goldenScenarios = 150
 
 func writeGolden(t *testing.T, version int) {
 	scripts, err := filepath.Glob("testdata/*.txt")
-	if err != nil {
-		t.Fatal(err)
+	if len(scripts) == 0 {
+		t.Fatalf("found no scripts: %v", err)
 	}
-	var hashes, logs bytes.Buffer
-	add := func(name string, entries [][]byte) {
-		log := binary.AppendUvarint(nil, uint64(len(entries)))
-		for _, entry := range entries {
-			log = append(binary.AppendUvarint(log, uint64(len(entry))), entry...)
-		}
-		logs.Write(log)
-		fmt.Fprintf(&hashes, "%s %s\n", name, replay(t, bytes.NewReader(log)))
+	var hashes bytes.Buffer
+	var logs [][][]byte
+	add := func(name string, log [][]byte) {
+		logs = append(logs, log)
+		fmt.Fprintf(&hashes, "%s %s\n", name, replay(t, log))
 	}
 	for _, script := range scripts {
 		name := strings.TrimSuffix(filepath.Base(script), ".txt")
@@ -110,15 +90,8 @@ func writeGolden(t *testing.T, version int) {
 		}
 		add(fmt.Sprint("scenario_", seed), g.log)
 	}
-	var z bytes.Buffer
-	w, _ := gzip.NewWriterLevel(&z, gzip.BestCompression)
-	if _, err := w.Write(logs.Bytes()); err != nil {
-		t.Fatal(err)
-	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
-	for file, b := range map[string][]byte{"log.v%d.gz": z.Bytes(), "log.v%d.sums": hashes.Bytes(), "snapshot.v%d": snapshot(t, playScript(t, "restore_hold").s)} {
+	writeLogs(t, fmt.Sprintf("testdata/log.v%d.gz", version), logs...)
+	for file, b := range map[string][]byte{"log.v%d.sums": hashes.Bytes(), "snapshot.v%d": snapshot(t, playScript(t, "restore_hold").s)} {
 		if err := os.WriteFile("testdata/"+fmt.Sprintf(file, version), b, 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -140,28 +113,12 @@ func playScript(t *testing.T, name string) *player {
 	return p
 }
 
-// replay applies the next log in r and returns the hash of the resulting state.
-func replay(t *testing.T, r *bytes.Reader) string {
+// replay applies a log and returns the hash of the resulting state.
+func replay(t *testing.T, log [][]byte) string {
 	t.Helper()
-	entries, err := binary.ReadUvarint(r)
-	if err != nil {
-		t.Fatal(err)
-	}
 	s := serverOptions.New()
-	for i := range entries {
-		n, err := binary.ReadUvarint(r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		b := make([]byte, n)
-		if _, err := io.ReadFull(r, b); err != nil {
-			t.Fatal(err)
-		}
-		e, err := Decode(b)
-		if err != nil {
-			t.Fatal(err)
-		}
-		s.Apply(i+1, e)
+	for _, b := range log {
+		s.Apply(s.index+1, mustDecode(t, b))
 	}
 	if err := s.Check(); err != nil {
 		t.Fatal(err)

@@ -14,7 +14,9 @@ import (
 // straight, one that decodes the log by itself, and one that is replaced by a restored snapshot repeatedly. Their
 // snapshots are the same bytes, and Check holds after every entry.
 func TestReplicasAgree(t *testing.T) {
+	machine.SkipUnlessRelease(t)
 	machine.SkipUnlessLong(t)
+	machine.SkipIfShort(t) // rapid would generate too few of the rare cases
 	seen := tally{}
 	check := func(rt *rapid.T) {
 		g := &generator{world: newWorld(rt), rt: rt, seen: seen}
@@ -54,8 +56,8 @@ func TestReplicasAgree(t *testing.T) {
 			}
 		}
 	}
-	// Keep generating until even the rare cases have occurred often enough.
-	property.Repeat(t, 5, check, func() bool { return len(seen.missing()) == 0 })
+	// Keep generating until even the rare cases have occurred often enough, whatever the seed.
+	property.Repeat(t, 20, check, func() bool { return len(seen.missing()) == 0 })
 	if t.Failed() {
 		return
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/supnode/supnode/format"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 var _ = addFeature(combinedFeature{invariant: func(g *scenario, _ Entry) func(Applied) {
@@ -50,7 +51,8 @@ func checkStepIndexes(t tb, s *State) {
 // TestStepIndexMatchesFullScan disturbs rollouts of wider supervisors than TestCombinedFeatures
 // generates, and replays each log on a replica that uses no index.
 func TestStepIndexMatchesFullScan(t *testing.T) {
-	for seed := range searchSize[uint64](5, 80, 1500) {
+	for n := range searchSize[uint64](5, 80, 1500) {
+		seed := machine.FirstSeed() + n
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			g := &scenario{generator: &generator{world: newWorldOf(t, format.Version), rng: rand.New(rand.NewPCG(seed, 0))}}
 			replica := copyOf(t, g.s)
