@@ -1,0 +1,89 @@
+//go:build integration
+
+package fsm
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
+)
+
+// gateChecks assert the behavior of earlier versions that no recording of a reasonable size shows. The keys
+// name the gates, as TestEveryGateIsGuarded does.
+var gateChecks = map[string]func(tb){
+	"deliver:RetainedResults":          checkFullTableAdmitsMessages,
+	"completeDelivery:RetainedResults": checkNewestReplyIsKept,
+	"expireRequests:RetainedResults":   checkOldestKeyIsEvicted,
+	"forgetNode:Volumes":               checkLostServerIsUnknown,
+	"register:RecordedServers":         checkServerCannotBeReplaced,
+}
+
+func TestEarlierVersionsKeepUnrecordedBehavior(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	for gate, check := range gateChecks {
+		t.Run(gate, func(t *testing.T) { check(t) })
+	}
+}
+
+// deliverPastLimit delivers calls at version 3 until their replies exceed MaxReplies, and returns the
+// outcome of the last one.
+func deliverPastLimit(t tb) *Outcome {
+	w := newWorldOf(t, 3)
+	w.register("n1")
+	reply := make([]byte, MaxReply)
+	var request string
+	for i := range MaxReplies/MaxReply + 1 {
+		request = strconv.Itoa(i)
+		w.s.Apply(w.s.index+1, Entry{Commands: []Command{
+			{Request: &Request{Key: request}, Deliver: &Deliver{Key: key("app", "a"), Node: "n1", Claim: 1}},
+			{Delivered: &Delivered{Request: request, Claim: 1, Outcome: &Outcome{Reply: reply}}},
+		}})
+	}
+	outcome, _, _ := w.s.Outcome(request)
+	return outcome
+}
+
+func checkFullTableAdmitsMessages(t tb) {
+	if o := deliverPastLimit(t); o == nil || o.Problem != nil {
+		t.Fatal("version 3 has refused a message")
+	}
+}
+
+func checkNewestReplyIsKept(t tb) {
+	if o := deliverPastLimit(t); o == nil || len(o.Reply) != MaxReply {
+		t.Fatal("version 3 has dropped the newest reply instead of the oldest")
+	}
+}
+
+func checkOldestKeyIsEvicted(t tb) {
+	w := newWorldOf(t, 3)
+	w.register("n1")
+	oldest := w.ask(Command{Drain: &Drain{Node: "n1"}})
+	for i := range MaxKeys { // Apply would take several times as long
+		w.s.requests.own.Add(&request{Key: strconv.Itoa(i), Own: true, Born: testClock + 1})
+	}
+	w.s.Apply(w.s.index+1, Entry{Clock: testClock + 1})
+	if _, _, known := w.s.Outcome(oldest); known {
+		t.Fatal("version 3 has protected a client's key from the newer keys of nodes")
+	}
+}
+
+func checkLostServerIsUnknown(t tb) {
+	w := newWorldOf(t, 4)
+	w.s.former = []Former{{Cluster: "before the recovery", Lost: []sup.NodeName{"n2"}}}
+	w.ask(Command{ForgetNode: &ForgetNode{Node: "n2"}})
+	if w.last.Results[0].Status != Refused {
+		t.Fatal("version 4 has removed a server that a recovery had lost")
+	}
+}
+
+func checkServerCannotBeReplaced(t tb) {
+	p := &player{world: newWorldOf(t, 1)}
+	p.run("servers n1 | register n1 voter=y id=other")
+	if problem := p.last.Results[0].Problem; problem == nil || strings.Contains(problem.Detail, "servers replace") {
+		t.Fatalf("version 1 answers a server with a new disk: %v", problem)
+	}
+}
