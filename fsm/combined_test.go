@@ -20,8 +20,8 @@ import (
 )
 
 var (
-	combinedSeed = flag.Uint64("combined.seed", 1, "first seed of TestCombinedFeatures")
-	combinedTime = flag.Duration("combined.time", 0, "run TestCombinedFeatures for this long")
+	combinedSeed = flag.Uint64("combined.seed", 0, "begin TestCombinedFeatures at this seed, and omit its fixed seeds")
+	combinedTime = flag.Duration("combined.time", 0, "run TestCombinedFeatures for at least this long")
 )
 
 // A combinedFeature plugs into TestCombinedFeatures. Register it with `var _ = addFeature(combinedFeature{...})`
@@ -61,58 +61,64 @@ func addFeature(f combinedFeature) bool {
 // rare steps. Some seeds begin at a released cluster version and upgrade later. After each entry it
 // checks the invariants; it also compares a replica that restarts from snapshots, and verifies that
 // Apply returns and every operation finishes once faults stop.
-// A failure prints a minimized log.
+// A failure prints a minimized log, and the flag that keeps it for TestCombinedRegressions.
 func TestCombinedFeatures(t *testing.T) {
-	seeds := searchSize[uint64](0, 400, 4000)
-	var covered coverage
-	if *combinedSeed == 1 && !testing.Short() { // other ranges may miss a rare command by chance
-		covered = coverage{}
+	if *combinedSave != "" {
+		saveRegression(t, *combinedSave)
+		return
 	}
-	for _, seed := range regressionSeeds {
-		checkScenario(t, seed, nil)
+	fixed := searchSize[uint64](10, 400, 400)
+	first, searched := *combinedSeed, searchSize[uint64](0, 0, 3600)
+	if first == 0 {
+		checkFixedSeeds(t, fixed)
+		first = fixed + machine.FirstSeed()
+	} else {
+		searched += fixed
 	}
 	n := uint64(0)
-	for end := time.Now().Add(*combinedTime); n < seeds || time.Now().Before(end); n++ {
-		if n == seeds && covered != nil {
-			covered.assert(t)
-			covered = nil
-		}
-		checkScenario(t, *combinedSeed+n, covered)
+	for end := time.Now().Add(*combinedTime); n < searched || time.Now().Before(end); n++ {
+		checkSeed(t, first+n, nil)
 	}
-	if covered != nil {
-		covered.assert(t)
+	if n > 0 {
+		t.Logf("searched %d seeds from %d", n, first)
 	}
-	t.Logf("%d scenarios", n)
 }
 
-// searchSize returns the size of a random search under -short, by default, or in a long run.
-func searchSize[T any](short, normal, long T) T {
+// checkFixedSeeds plays the first seeds. Only they count for coverage, because other ranges may miss a rare
+// command by chance.
+func checkFixedSeeds(t *testing.T, count uint64) {
+	covered := coverage{}
+	for n := range count {
+		checkSeed(t, 1+n, covered)
+	}
+	if !testing.Short() {
+		covered.assert(t)
+	}
+}
+
+// searchSize returns the size of a search under -short, by default, or before a release.
+func searchSize[T any](short, normal, release T) T {
 	switch {
 	case testing.Short():
 		return short
-	case machine.Long():
-		return long
+	case machine.Release && !machine.RaceDetector:
+		return release
 	}
 	return normal
 }
 
-// regressionSeeds have failed in long runs. Append new ones to this list, not to seedsBeforeFormat8.
-var regressionSeeds = slices.Concat(seedsBeforeFormat8, []uint64{877})
+// fullyJudgedVersion is the first cluster version at which every invariant holds. It does not follow
+// format.Version, or each release would exempt the stored regressions from those invariants.
+const fullyJudgedVersion = 8
 
-// seedsBeforeFormat8 failed when scenarios chose their first version from a shorter list.
-var seedsBeforeFormat8 = []uint64{
-	1135, 1172, 1274, 1500, 2582, 3176, 3234, 3303, 3662, 4075, 12239, 50228, 403355,
-	1000508, 1001598, 1013527, 1016699, 1143285, 1157577, 1198422, 1269488,
-}
-
-// chooseFirstVersion returns the cluster version at which a scenario begins. Some invariants hold only
-// for a state that began at the current version, so at least three in eight scenarios begin there.
-func chooseFirstVersion(g *scenario, seed uint64) int {
-	const current = format.Version
-	if slices.Contains(seedsBeforeFormat8, seed) { // another list would change their scenarios
-		return oneOf(g, 1, 2, 4, 5, 6, current, current, current)
+// chooseFirstVersion returns the cluster version at which a scenario begins: the current one in two of five
+// scenarios, and otherwise any released one.
+func chooseFirstVersion(g *scenario) int {
+	current, released := g.rng.IntN(5) < 2, 1+g.rng.IntN(format.Version-1)
+	if current {
+		return format.Version
 	}
-	return oneOf(g, 1, 2, 4, 5, 6, 7, current, current, current, current)
+	return released
 }
 
 // scenarioCPULimit is far above the milliseconds that a scenario takes. It limits CPU time, because at a low
@@ -127,24 +133,39 @@ func usedCPU(t *testing.T) time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-func checkScenario(t *testing.T, seed uint64, covered coverage) {
+// watch is like try, but abandons a scenario that hangs.
+func (g *scenario) watch(t *testing.T, play func()) (failure string, hangs bool) {
 	done := make(chan string, 1)
-	go func() { // abandoned if it hangs
-		_, failure := runScenario(seed, nil, covered)
-		done <- failure
-	}()
+	go func() { done <- g.try(play) }()
 	for limit := usedCPU(t) + scenarioCPULimit; usedCPU(t) < limit; {
 		select {
 		case failure := <-done:
-			if failure != "" {
-				t.Fatalf("-combined.seed=%d\n%s", seed, minimize(seed))
-			}
-			return
+			return failure, false
 		case <-time.After(time.Second):
 		}
 	}
 	stacks := make([]byte, 1<<16)
-	t.Fatalf("-combined.seed=%d: Apply does not return\n%s", seed, stacks[:runtime.Stack(stacks, true)])
+	return fmt.Sprintf("Apply does not return\n%s", stacks[:runtime.Stack(stacks, true)]), true
+}
+
+func checkSeed(t *testing.T, seed uint64, covered coverage) {
+	if g, failure := runAndMinimize(t, seed, covered); failure != "" {
+		t.Fatalf("%s%s\nRepeat it with -combined.seed=%d. Before you fix it, keep its log with\n"+
+			"go test ./fsm -run TestCombinedFeatures -combined.save=%[3]d:NAME", formatLog(g.log), failure, seed)
+	}
+}
+
+// runAndMinimize plays a seed, and minimizes the scenario if it fails without hanging.
+func runAndMinimize(t *testing.T, seed uint64, covered coverage) (g *scenario, failure string) {
+	g = newScenario(seed, covered)
+	failure, hangs := g.watch(t, func() { g.playSeed(seed, nil) })
+	if failure == "" || hangs {
+		return g, failure
+	}
+	if minimal, again := minimize(seed); again != "" { // a fault that depends on map order may not recur
+		return minimal, again
+	}
+	return g, failure
 }
 
 const scenarioSteps = 80
@@ -187,10 +208,21 @@ func subset[T any](g *scenario, from []T) []T {
 	return slices.DeleteFunc(slices.Clone(from), func(T) bool { return g.oneIn(2) })
 }
 
-// runScenario plays a seed without the skipped steps. Each step has its own random stream.
+func newScenario(seed uint64, covered coverage) *scenario {
+	return &scenario{
+		generator: &generator{rng: rand.New(rand.NewPCG(seed, 0))},
+		covered:   covered, terminating: keySet{}, submitted: map[string][]*sup.Spec{},
+	}
+}
+
+// runScenario plays a seed in a new scenario.
 func runScenario(seed uint64, skip map[uint64]bool, covered coverage) (g *scenario, failure string) {
-	g = &scenario{generator: &generator{rng: rand.New(rand.NewPCG(seed, 0))}, covered: covered, terminating: keySet{},
-		submitted: map[string][]*sup.Spec{}}
+	g = newScenario(seed, covered)
+	return g, g.try(func() { g.playSeed(seed, skip) })
+}
+
+// try calls play, and returns its failed assertion or panic.
+func (*scenario) try(play func()) (failure string) {
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
@@ -200,7 +232,13 @@ func runScenario(seed uint64, skip map[uint64]bool, covered coverage) (g *scenar
 			failure = fmt.Sprintf("panic: %v\n%s", r, debug.Stack())
 		}
 	}()
-	g.world = newWorldOf(g, chooseFirstVersion(g, seed))
+	play()
+	return ""
+}
+
+// playSeed plays a seed without the skipped steps. Each step has its own random stream.
+func (g *scenario) playSeed(seed uint64, skip map[uint64]bool) {
+	g.world = newWorldOf(g, chooseFirstVersion(g))
 	g.firstVersion = g.s.version
 	g.replica, g.most = copyOf(g, g.s), oneOf(g, 0, 0, 0, 1, 2)
 	for _, f := range features {
@@ -224,7 +262,6 @@ func runScenario(seed uint64, skip map[uint64]bool, covered coverage) (g *scenar
 	g.rng = rand.New(rand.NewPCG(seed, scenarioSteps+1))
 	g.quiesce()
 	g.compareReplica()
-	return g, ""
 }
 
 func (g *scenario) randomEntry() {
@@ -258,7 +295,11 @@ func (g *scenario) submit(delay time.Duration, commands ...*Command) {
 		}
 		accepted = append(accepted, *c)
 	}
-	e := g.entryAfter(int64(delay), accepted...)
+	g.commitChecked(g.entryAfter(int64(delay), accepted...))
+}
+
+// commitChecked commits an entry and checks the invariants of all features.
+func (g *scenario) commitChecked(e Entry) {
 	var checks []func(Applied)
 	for _, f := range features {
 		if f.invariant != nil {
@@ -273,7 +314,7 @@ func (g *scenario) submit(delay time.Duration, commands ...*Command) {
 	}
 	for i, r := range applied.Results {
 		if g.covered != nil && (r.Status == OK || r.Status == Pending) {
-			g.covered.add(reflect.ValueOf(accepted[i]))
+			g.covered.add(reflect.ValueOf(e.Commands[i]))
 		}
 	}
 }
@@ -377,8 +418,8 @@ func (g *scenario) unfinished() string {
 	return ""
 }
 
-// minimize removes steps from a failing scenario while it still fails, and prints its log.
-func minimize(seed uint64) string {
+// minimize removes steps from a failing scenario while it still fails.
+func minimize(seed uint64) (g *scenario, failure string) {
 	skip := map[uint64]bool{}
 	for range 2 {
 		for step := uint64(scenarioSteps); step > 0; step-- {
@@ -389,16 +430,7 @@ func minimize(seed uint64) string {
 			}
 		}
 	}
-	g, failure := runScenario(seed, skip, nil)
-	var out strings.Builder
-	for i, b := range g.log[:min(len(g.log), 300)] {
-		e, _ := Decode(b)
-		for _, c := range e.Commands {
-			c.Request = nil
-			fmt.Fprintf(&out, "%d %s %s\n", i+1, time.Duration(e.Clock-testClock), compact(c))
-		}
-	}
-	return out.String() + failure
+	return runScenario(seed, skip, nil)
 }
 
 // compact prints a value without its zero fields.
