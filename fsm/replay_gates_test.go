@@ -1,4 +1,4 @@
-//go:build integration && release
+//go:build integration
 
 package fsm
 
@@ -38,7 +38,7 @@ var hookSources = map[string]string{
 // that is ambiguous. The test runs itself in one build in which every gate can be switched. Select gates with
 // -run TestEveryGateIsGuarded/FEATURE.
 func TestEveryGateIsGuarded(t *testing.T) {
-	machine.SkipUnlessLong(t)
+	machine.SkipUnlessRelease(t)
 	release := openLastRelease(t)
 	gates, sources := instrumentGates(t)
 	if gateHook == nil {

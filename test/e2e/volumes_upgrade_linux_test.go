@@ -12,7 +12,7 @@ import (
 )
 
 func TestVolumesWaitForTheUpgradeOfAMixedCluster(t *testing.T) {
-	machine.SkipUnlessRelease(t) // it compiles an earlier release
+	machine.SkipUnlessRelease(t)   // it compiles an earlier release
 	release := cluster.Releases[3] // the last one without volumes
 	old, err := machine.BuildOnce(release.Commit, release.Build)
 	if errors.Is(err, cluster.ErrNoHistory) {
