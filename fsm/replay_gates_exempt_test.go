@@ -43,8 +43,6 @@ var exemptGates = map[string]string{
 	"terminateSub:RetainedKeys":    notInOlderLogs, // StopSupervisor.KeepData
 
 	"checkNestedStrategies:SavedState": "no nested key returns before that version, so it finds none",
-	"migrate:RetainedKeys:2":           "the migration concerns the records of keys, which only version 7 leaves",
-	"migrate:RetainedTrees:2":          "ensureTree has the same gate, and version 1 leaves nothing to repair",
 	"migrate:VolumeDefaults:3":         "isStateful has the same gate",
 	"recordAttemptExit:RunRecords":     "countAttempt has the same gate, so there is no attempt to edit",
 	"StartLimits:PatientStarts":        "Apply calls it only behind the later gate ProtectedStarts",

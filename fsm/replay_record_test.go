@@ -84,18 +84,29 @@ func (r *recording) checksums() iter.Seq2[*State, uint32] {
 
 // observedResults holds the compared parts of Applied, so that Applied itself can gain fields.
 type observedResults struct {
-	Statuses  []int      `cbor:"1,keyasint"`
-	Outcomes  []*Outcome `cbor:"2,keyasint"`
-	Completed []string   `cbor:"3,keyasint"`
-	Changed   []string   `cbor:"4,keyasint"`
-	LastEvent uint64     `cbor:"5,keyasint"`
+	Statuses        []int      `cbor:"1,keyasint"`
+	Outcomes        []*Outcome `cbor:"2,keyasint"`
+	Completed       []string   `cbor:"3,keyasint"`
+	Changed         []string   `cbor:"4,keyasint"`
+	LastEvent       uint64     `cbor:"5,keyasint"`
+	Refusals        []string   `cbor:"6,keyasint"` // the codes; only an Outcome stores the wording
+	Sessions        []string   `cbor:"7,keyasint"`
+	Recipients      []string   `cbor:"8,keyasint"`
+	AwaitsHeartbeat bool       `cbor:"9,keyasint"`
 }
 
 func observeResults(a Applied) *observedResults {
-	o := &observedResults{LastEvent: a.LastEvent}
+	o := &observedResults{LastEvent: a.LastEvent, AwaitsHeartbeat: a.AwaitsHeartbeat}
 	for _, r := range a.Results {
 		o.Statuses = append(o.Statuses, int(r.Status))
 		o.Outcomes = append(o.Outcomes, r.Outcome)
+		o.Sessions = append(o.Sessions, fmt.Sprint(r.Session, r.Nonce, r.CannotResume))
+		if r.Problem != nil {
+			o.Refusals = append(o.Refusals, string(r.Problem.Code))
+		}
+	}
+	for _, k := range a.Recipients {
+		o.Recipients = append(o.Recipients, k.String())
 	}
 	for _, c := range a.Completed {
 		o.Completed = append(o.Completed, c.Key)

@@ -14,7 +14,6 @@ import (
 // straight, one that decodes the log by itself, and one that is replaced by a restored snapshot repeatedly. Their
 // snapshots are the same bytes, and Check holds after every entry.
 func TestReplicasAgree(t *testing.T) {
-	machine.SkipUnlessRelease(t)
 	machine.SkipUnlessLong(t)
 	machine.SkipIfShort(t) // rapid would generate too few of the rare cases
 	seen := tally{}
@@ -55,6 +54,10 @@ func TestReplicasAgree(t *testing.T) {
 				}
 			}
 		}
+	}
+	if !machine.Release {
+		property.Check(t, check)
+		return
 	}
 	// Keep generating until even the rare cases have occurred often enough, whatever the seed.
 	property.Repeat(t, 20, check, func() bool { return len(seen.missing()) == 0 })
