@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -81,14 +82,14 @@ var steps = []struct {
 
 // quickRows run for every change. They cover both forms, replicas, volumes, workers, calls between children and
 // WebSockets. The other kinds wait for long starts or for timeouts.
-const quickRows = `^(overloaded/compose|shared-volume/manifest|optional-cache/compose|websockets/manifest)$`
+var quickRows = []string{"overloaded/compose", "shared-volume/manifest", "optional-cache/compose", "websockets/manifest"}
 
 // selectedRows returns the pattern of the rows to run.
 func selectedRows() *regexp.Regexp {
 	if *only != "" || machine.Release || expect.Updating() {
 		return regexp.MustCompile(*only) // the empty pattern matches every row
 	}
-	return regexp.MustCompile(quickRows)
+	return regexp.MustCompile("^(" + strings.Join(quickRows, "|") + ")$")
 }
 
 func TestOrdinaryApps(t *testing.T) {
@@ -137,6 +138,11 @@ func TestOrdinaryApps(t *testing.T) {
 		}
 	}
 	rows.Wait()
+	for _, name := range quickRows {
+		if !slices.Contains(cells, name+"/"+steps[0].name) {
+			t.Errorf("there is no row %s; correct quickRows", name)
+		}
+	}
 	if started == 0 {
 		t.Fatalf("no row matches %s", selected)
 	}

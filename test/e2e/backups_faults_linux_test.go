@@ -42,6 +42,7 @@ func (h *backupHosts) fill(dir string) (free func()) {
 
 // Each fault strikes at a random moment of a backup. The leader is the server that runs restic.
 func TestNoPartialBackupIsListedAfterFaults(t *testing.T) {
+	machine.SkipUnlessRelease(t) // a random search
 	t.Parallel()
 	for name, restic := range map[string]string{"debian": debianRestic, "conda": condaRestic} {
 		t.Run(name, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // counter prints how often it has started on its volume, and fails if another copy has the volume.
@@ -127,6 +128,7 @@ func TestChildrenThatShareVolumesRunOnOneNode(t *testing.T) {
 }
 
 func TestRestoredAndRebuiltClustersFindTheCurrentCopy(t *testing.T) {
+	machine.SkipUnlessRelease(t) // it takes minutes
 	h := startVolumeHosts(t, 1, "")
 	restore := func(backup string) {
 		h.Kill("n1")

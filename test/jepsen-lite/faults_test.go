@@ -9,6 +9,7 @@ import (
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
 	"github.com/supnode/supnode/test/jepsen-lite/rounds"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func TestWorkloadScenarios(t *testing.T) {
@@ -42,6 +43,7 @@ func TestKillsWithFastFailover(t *testing.T) {
 }
 
 func TestKillsWithoutFastFailover(t *testing.T) {
+	machine.SkipUnlessRelease(t) // it must run alone
 	needsProcesses(t)
 	runFaults(t, "off", false, kills...)
 }

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/supnode/supnode/test/machine"
 )
 
 var (
@@ -85,6 +87,9 @@ func TestShare(t *testing.T) {
 		more, _ := swarm(t, consecutiveSeeds(seeds[0]+uint64(n), batch), Options{})
 		stats.add(more)
 		n += batch
+		if machine.Release { // a long search must reach the rate, and not only the count
+			least = n / 10
+		}
 	}
 	t.Logf("%d seeds from %d: %+v", n, seeds[0], stats)
 }

@@ -9,10 +9,14 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // The examples and behavior tests of each release compile and pass as an outside module.
-func TestReleasedProgramsRunUnchanged(t *testing.T) { eachRelease(t, testReleasedPrograms) }
+func TestReleasedProgramsRunUnchanged(t *testing.T) {
+	machine.SkipUnlessRelease(t) // it compiles this module again, and .ci/apidiff checks every change
+	eachRelease(t, testReleasedPrograms)
+}
 
 // compiling makes the releases take turns, so that the first compiles the current module and the
 // others find it in the build cache. With -trimpath, a build of the main module would not fill the
@@ -20,7 +24,6 @@ func TestReleasedProgramsRunUnchanged(t *testing.T) { eachRelease(t, testRelease
 var compiling sync.Mutex
 
 func testReleasedPrograms(t *testing.T, r cluster.Release) {
-	skipEarlierRelease(t, r)
 	dir := t.TempDir()
 	err := r.Extract(dir, "go.mod", "go.sum", "main_test.go", ":(glob)*example_test.go", "actor/example_test.go",
 		"actor/actortest/actortest_test.go", "node/example_test.go", "supervisor/example_test.go", "test/program/greeter")

@@ -34,23 +34,17 @@ func eachRelease(t *testing.T, test func(*testing.T, cluster.Release)) {
 	}
 }
 
-// skipEarlierRelease leaves the programs of all releases but the last to the release tier, because each
-// takes minutes to compile.
-func skipEarlierRelease(t *testing.T, r cluster.Release) {
-	t.Helper()
-	if r != cluster.Releases[len(cluster.Releases)-1] && !expect.Updating() {
-		machine.SkipUnlessRelease(t)
-	}
-}
-
 // buildingRelease makes the builds take turns. Together they would compile their common dependencies
 // several times, and starve the clusters of other tests.
 var buildingRelease sync.Mutex
 
-// buildReleased compiles a release, which takes minutes with an empty build cache.
+// buildReleased compiles a release, which takes minutes with an empty build cache. So only the last
+// release is tested for every change.
 func buildReleased(t *testing.T, r cluster.Release) string {
 	t.Helper()
-	skipEarlierRelease(t, r)
+	if r != cluster.Releases[len(cluster.Releases)-1] {
+		machine.SkipUnlessRelease(t)
+	}
 	path, err := machine.BuildOnce(r.Commit, func(dir string) (string, error) {
 		buildingRelease.Lock()
 		defer buildingRelease.Unlock()

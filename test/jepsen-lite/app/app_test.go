@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/harness"
 	"github.com/supnode/supnode/test/jepsen-lite/app/judge"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func TestMain(m *testing.M) {
@@ -23,6 +24,7 @@ func TestMain(m *testing.M) {
 
 // The steps are fixed instead of the time, so that a slow machine checks as much as a fast one.
 func TestAppUnderFaults(t *testing.T) {
+	machine.SkipUnlessRelease(t) // the tutorial in test/docs runs the same app for every change
 	if err := CheckMachine(); err != nil {
 		t.Skip(err)
 	}
