@@ -81,6 +81,7 @@ func TestLogFloodKeepsPageResponsive(t *testing.T) {
 }
 
 func TestLogPaneInManyWindows(t *testing.T) {
+	machine.SkipUnlessRelease(t) // it is slow and must run alone
 	c := startNodes(t, 1)
 	c.ask("POST", "/v1/supervisors", `{"name": "app", "children": [`+
 		command("w", `for i in $(seq 9999); do echo "line $i."; printf '%0600d\n' 0; [ $i -lt 20 ] || sleep 0.5; done`)+`]}`)

@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/supnode/supnode/test/machine"
 )
 
 // gatedManifest has a child that cannot stop while the file GATES/stopping exists, and is not ready while
@@ -133,6 +135,7 @@ func TestLostCopyReturnsInEachPhaseOfARestore(t *testing.T) {
 }
 
 func TestLeaderChangesInEachPhaseOfARestore(t *testing.T) {
+	machine.SkipUnlessRelease(t) // a restore loses its leader in another test too
 	h := startGatedRestores(t, 3)
 	for _, phase := range restorePhases {
 		h.writeNote()

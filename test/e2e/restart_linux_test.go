@@ -299,6 +299,7 @@ func (h *host) footprint() (f footprint, residentKiB int) {
 }
 
 func TestTwentyRestartsLeakNothing(t *testing.T) {
+	machine.SkipUnlessRelease(t) // single restarts run for every change
 	t.Parallel()
 	h := newHost(t, "n1", nil).start()
 	w := h.startWeb("n1", "")

@@ -50,6 +50,7 @@ func TestKillsWithoutFastFailover(t *testing.T) {
 
 // Pauses and partitions. The command runs each with both settings.
 func TestPausesWithFastFailover(t *testing.T) {
+	machine.SkipUnlessRelease(t) // the other setting runs for every change
 	needsProcesses(t)
 	t.Parallel()
 	runFaults(t, "loopback", false, "pause-follower", "pause-both-leader", "freeze-follower")

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 const (
@@ -91,6 +92,7 @@ func TestPlannedChangesFailNoRequest(t *testing.T) {
 }
 
 func TestQuorumLossFailsNoRequest(t *testing.T) {
+	machine.SkipUnlessRelease(t) // TestKeepSurvivesQuorumLoss runs for every change
 	const outage = time.Minute
 	s := start(t)
 	before := s.incarnations()

@@ -167,6 +167,7 @@ func TestDatabasesSurviveOutageAndStop(t *testing.T) {
 }
 
 func TestDatabasesRecoverSlowlyFromCrash(t *testing.T) {
+	machine.SkipUnlessRelease(t) // it takes a minute
 	s := enter(t)
 	if s == nil {
 		return

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/harness"
+	"github.com/supnode/supnode/test/machine"
 )
 
 var pgbenchSize = flag.Int("pgbench.mib", 0, "back up a PostgreSQL of this many MiB with the default lease; 0 is a small one with a long lease")
@@ -45,6 +46,7 @@ func (h *hosts) start(name, script string) (wait func() string) {
 }
 
 func TestReadmeDatabaseIsBackedUpUnderLoad(t *testing.T) {
+	machine.SkipUnlessRelease(t) // the tutorial backs up this database for every change
 	s := enter(t, fmt.Sprint(envPgbenchSize, "=", *pgbenchSize))
 	if s == nil {
 		return
