@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
 	"os"
@@ -54,7 +55,7 @@ func runIfCounter() {
 		fmt.Println("ready:", err)
 		os.Exit(1)
 	}
-	select {}
+	time.Sleep(math.MaxInt64) // without cgo, the runtime would report an empty select as a deadlock
 }
 
 // requestOverSocket sends a request over a Unix socket.

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"os"
 	"os/exec"
@@ -65,18 +66,21 @@ func TestMain(m *testing.M) {
 			fmt.Fprint(conn, "hello")
 			conn.Close()
 		}
-		<-make(chan struct{})
+		blockUntilKilled()
 	case "notify":
 		notifyOnce(argument)
 	case "daemon": // double fork into a new session
 		become("fork:"+argument, true)
-		<-make(chan struct{})
+		blockUntilKilled()
 	case "daemon-and-leave":
 		become("fork:"+argument, true)
 	case "fork":
 		become("tick:"+argument, true)
 	}
 }
+
+// blockUntilKilled uses a timer, because without cgo the runtime ends a program that has nothing to wait for.
+func blockUntilKilled() { time.Sleep(math.MaxInt64) }
 
 // become starts this binary in another role; the caller may then exit.
 func become(role string, setsid bool) {
@@ -120,7 +124,7 @@ func notifyOnce(file string) {
 			panic(err)
 		}
 	}
-	<-make(chan struct{})
+	blockUntilKilled()
 }
 
 // ticks returns a ticker's PID, last tick and tick count, or zeros if it has not started.
