@@ -258,6 +258,12 @@ var (
 		Meaning: "The children behind a route or a published port are stopped or scaled to zero.",
 		Remedy:  "start the children or scale them up", OwnRemedy: true,
 	})
+	RouteFailed = declare(Kind{
+		Name: "route_failed", Severity: Warning, Title: "Route SUBJECT may still be failing",
+		Meaning: "The last ten or more [requests of a route](../guides/requests.md) all failed, and it has had none since. " +
+			"The warning ends when a request succeeds, when a replica is replaced, or after a day.",
+		Remedy: "send it a request, and see `supnode logs APP --access`",
+	})
 	RouteCertificate = declare(Kind{
 		Name: "route_certificate", Severity: Warning, Title: "The certificate for SUBJECT needs attention",
 		Meaning: "The certificate of a route is missing, has expired or was not renewed, or is in a secret and expires within 30 " +

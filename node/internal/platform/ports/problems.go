@@ -79,6 +79,20 @@ func (r *Router) failingRoutes(ctx context.Context) (found []service.Problem) {
 	return found
 }
 
+// silentRoutes omits the routes without a backend, whose children are either down or stopped.
+func (r *Router) silentRoutes(ctx context.Context) (found []service.Problem) {
+	t := r.table.load()
+	answers := r.surveyRoutes(ctx, t, "")
+	for _, route := range t.Routes {
+		h := routeHealth(route, answers)
+		if failure := proxy.JudgeSilence(h.Samples); failure != "" && h.Failure == "" && len(route.Backends) > 0 {
+			p := service.WorkloadProblem(route.Owner.Supervisor, "route %s may still be failing: %s", route.Name(), failure)
+			found = append(found, p.About(route.Name()))
+		}
+	}
+	return found
+}
+
 // failingPorts omits the ports without a backend, whose children are either down or stopped.
 func (p *Publisher) failingPorts(ctx context.Context) (found []service.Problem) {
 	t := p.table.load()

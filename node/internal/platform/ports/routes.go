@@ -94,6 +94,7 @@ func (r *Router) Hooks() service.Hooks {
 			{Kind: health.RouteCertificate, Scope: service.Surveyed, Find: r.differingAuthorities},
 			{Kind: health.Port, Scope: service.Surveyed, Find: r.closedRouteListeners},
 			{Kind: health.RouteFailing, Scope: service.Surveyed, Find: r.failingRoutes},
+			{Kind: health.RouteFailed, Scope: service.Surveyed, Find: r.silentRoutes},
 		},
 	}
 }

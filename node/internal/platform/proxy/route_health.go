@@ -14,6 +14,8 @@ const (
 	minSuccesses = 5
 	// problemMemory is the time without a failure after which the earlier failures no longer count.
 	problemMemory = 5 * time.Minute
+	// judgedAge bounds how far Judge looks back, and silenceMemory how far JudgeSilence does.
+	judgedAge, silenceMemory = minFailures * problemMemory, 24 * time.Hour
 	// keptSamples holds minFailures if a quarter of the requests fail and each sample has one request.
 	keptSamples = 4 * minFailures
 )
@@ -38,6 +40,12 @@ type Sample struct {
 	// that too, so they are failures only if no request has succeeded since.
 	Doubtful int    `cbor:"4,keyasint,omitempty"`
 	Cause    string `cbor:"5,keyasint,omitempty"`
+	// Outdated is set once the route has got a new replica, which may have repaired it.
+	Outdated bool `cbor:"1120,keyasint,omitempty" since:"9"`
+}
+
+func newestFirst(samples []Sample) []Sample {
+	return slices.SortedFunc(slices.Values(samples), func(a, b Sample) int { return cmp.Compare(a.Age, b.Age) })
 }
 
 // tally sums up samples, from the newest back to some age.
@@ -94,7 +102,7 @@ func (t *tally) isWorking() bool {
 // thus judged like a busy one, over a longer time. The result describes the failures, or is empty. unit names what
 // the samples count.
 func Judge(samples []Sample, unit string) string {
-	samples = slices.SortedFunc(slices.Values(samples), func(a, b Sample) int { return cmp.Compare(a.Age, b.Age) })
+	samples = newestFirst(samples)
 	var t tally
 	horizon := problemMemory
 	for i, s := range samples {
@@ -107,10 +115,31 @@ func Judge(samples []Sample, unit string) string {
 			return fmt.Sprintf("%d of the last %d %s failed, the latest with: %s", f.count, t.count, unit, f.cause)
 		}
 		if s.Failed+s.Doubtful > 0 {
-			horizon = s.Age + problemMemory
+			horizon = min(s.Age+problemMemory, judgedAge)
 		}
 	}
 	return ""
+}
+
+// JudgeSilence is the rule for a route that Judge does not call failing, but only because it lacks recent requests.
+// The result describes the failures since the last success, or is empty.
+func JudgeSilence(samples []Sample) string {
+	var count, failed int
+	var oldest time.Duration
+	var cause string
+	for _, s := range newestFirst(samples) {
+		if s.Outdated || s.Count > s.Failed+s.Doubtful {
+			break
+		}
+		count, failed, cause = count+s.Count, failed+s.Failed, cmp.Or(cause, s.Cause)
+		if s.Failed > 0 {
+			oldest = s.Age
+		}
+	}
+	if failed < minFailures || oldest < problemMemory {
+		return ""
+	}
+	return fmt.Sprintf("its last %d requests failed, the latest with: %s; there have been no requests since", count, cause)
 }
 
 // window holds the reports about a route or a port, oldest first.
@@ -146,7 +175,7 @@ func (w window) samples(now time.Time) (all []Sample) {
 	for _, s := range slices.Backward(w) {
 		s.Age = now.Sub(s.at)
 		enough := count >= keptSamples && s.Age-all[0].Age > 2*minDuration
-		if enough || s.Age >= minFailures*problemMemory {
+		if enough || s.Age >= silenceMemory {
 			break
 		}
 		all, count = append(all, s.Sample), count+s.Count

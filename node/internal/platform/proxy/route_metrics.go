@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -31,6 +32,28 @@ func (m *metrics) setRoutes(old, next []fsm.Route) {
 	}
 	for i := range old {
 		m.remove(Listener{Kind: kindRoute, Name: old[i].Name()})
+	}
+	m.outdateSamples(old, next)
+}
+
+// outdateSamples marks the samples of the routes that have got a new replica.
+func (m *metrics) outdateSamples(old, next []fsm.Route) {
+	known := map[routeReplica]bool{}
+	for _, r := range old {
+		for _, b := range r.Backends {
+			known[routeReplica{r.Name(), idOf(&b), b.Port}] = true
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, r := range next {
+		isNew := func(b fsm.Backend) bool { return !known[routeReplica{r.Name(), idOf(&b), b.Port}] }
+		if slices.ContainsFunc(r.Backends, isNew) {
+			recent := m.totals[Listener{Kind: kindRoute, Name: r.Name()}].recent
+			for i := range recent {
+				recent[i].Outdated = true
+			}
+		}
 	}
 }
 
