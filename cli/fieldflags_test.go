@@ -29,6 +29,7 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		"tty":            {"--tty"},
 		"tmpfs":          {"--tmpfs=/a:size=1m,ro", "--tmpfs=/t"},
 		"env_secret":     {"--env-secret=vars"},
+		"arg_secrets":    {"--arg-secrets=PW=db"},
 		"dir":            {"--dir=/d"},
 		"stop_signal":    {"--stop-signal=SIGINT"},
 		"liveness":       {"--liveness-command=pg_isready -q", "--liveness-interval=2s", "--liveness-timeout=3s", "--liveness-failures=4", "--liveness-initial-delay=5s"},
@@ -61,7 +62,8 @@ func TestEachFieldOfCommandHasFlags(t *testing.T) {
 		Group: "www", Network: supervisor.NetworkPrivate, Watchdog: 30e9, Bundle: digest, Writable: true, ReadOnly: true, NoNewPrivileges: true,
 		Image: "nginx:1", PullSecret: "login", ContainerPort: 80, Volumes: []string{"/a:/b", "/c,d:/e:ro"},
 		Init: new(false), ShmSize: 1 << 30, Hostname: "db", TTY: true, Tmpfs: []string{"/a:size=1m,ro", "/t"}, EnvSecret: "vars",
-		Files: map[string]supervisor.File{"a": {From: digest}, "b": {Secret: "db"}, "c": {Content: new("x=y")}, "d": {Content: new(""), Expand: true}},
+		ArgSecrets: map[string]string{"PW": "db"},
+		Files:      map[string]supervisor.File{"a": {From: digest}, "b": {Secret: "db"}, "c": {Content: new("x=y")}, "d": {Content: new(""), Expand: true}},
 	}
 	var line []string
 	for i := range reflect.TypeFor[supervisor.ExecArgs]().NumField() {

@@ -21,6 +21,8 @@ var _ = addFeature(combinedFeature{
 		}
 		if g.oneIn(2) {
 			c.Port, args.ContainerPort = 8000, 80
+		} else if g.s.version >= 9 && args.PullSecret != "" {
+			args.ArgSecrets, args.PullSecret = map[string]string{"PASSWORD": args.PullSecret}, ""
 		}
 		if g.s.has(feature.ContainerOptions) && g.oneIn(2) {
 			args.Init, args.ShmSize, args.Hostname, args.TTY, args.Tmpfs = new(g.oneIn(2)), 1<<20, "db", true, []string{"/tmp:size=1m"}

@@ -27,6 +27,7 @@ func setRoute(g *scenario, c *sup.ChildSpec) {
 	if g.s.version >= 6 && c.Route.Path == "/api" {
 		c.Route.ResponseTimeout = 30e9
 	}
+	c.Route.Sticky = g.s.version >= 9 && c.Route.Nodes == nil
 	if c.Route.Hosts[0] == "b.test" { // a written limit protects the start, even if it is the default
 		c.InitTimeout = new(sup.DefaultInitTimeout)
 	}
@@ -45,7 +46,7 @@ func checkRoutes(g *scenario) {
 			g.Fatalf("the secret of %s is missing", r.Name())
 		}
 		for _, b := range r.Backends {
-			if c := g.s.Child(b.Key); c.Phase != Running || c.Inc != b.Inc {
+			if c := g.s.Child(b.Key); c.Phase != Running || c.Inc != b.Inc || (b.Version == 0) != (r.StickyKey == "") {
 				g.Fatalf("%s has the backend %+v", r.Name(), b)
 			}
 		}
@@ -55,6 +56,9 @@ func checkRoutes(g *scenario) {
 			continue
 		}
 		r := routes[c.Spec.Route.Hosts[0]+c.Spec.Route.Path]
+		if c.Spec.Route.Sticky && r.StickyKey == "" {
+			g.Fatalf("the route of %s is not sticky", c.Key)
+		}
 		if topLevel(r.Owner.Supervisor) != topLevel(c.Key.Supervisor) || c.Phase == Stopping && !r.Draining ||
 			c.Phase == Running && !slices.ContainsFunc(r.Backends, func(b Backend) bool { return b.Key == c.Key }) {
 			g.Fatalf("%s is missing from its route %+v", c.Key, r)

@@ -40,6 +40,9 @@ type Backend struct {
 	Port  int             `cbor:"4,keyasint"`           // 0 is the command's PORT, which only its node knows
 	Proxy bool            `cbor:"5,keyasint,omitempty"` // it expects a PROXY protocol header
 	Ready bool            `cbor:"6,keyasint,omitempty"` // otherwise it is a last resort
+
+	// Version is equal for the replicas of a sticky route that run the same command.
+	Version uint64 `cbor:"1120,keyasint,omitempty" since:"9"`
 }
 
 // ServiceNode is a member's address.
@@ -133,7 +136,8 @@ func (s *State) addBackends(sv *supervisor, services map[sup.ListenAddr]*Service
 			port := cmp.Or(p.Port, c.Spec.Port)
 			if (port != 0 || c.Spec.HasPort()) && !slices.ContainsFunc(ports[:i], func(q sup.PublishedPort) bool { return q.Listen == p.Listen }) {
 				service := services[p.Listen]
-				service.Backends = append(service.Backends, Backend{c.Key, c.Inc, c.Node, port, p.ProxyProtocol, !c.Disconnected() && !c.Unready()})
+				service.Backends = append(service.Backends, Backend{Key: c.Key, Inc: c.Inc, Node: c.Node,
+					Port: port, Proxy: p.ProxyProtocol, Ready: !c.Disconnected() && !c.Unready()})
 			}
 		}
 	}

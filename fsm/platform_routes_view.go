@@ -2,6 +2,9 @@ package fsm
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -32,6 +35,9 @@ type Route struct {
 	Draining bool `cbor:"641,keyasint,omitempty" since:"6"`
 
 	Redirect string `cbor:"660,keyasint,omitempty" since:"6"` // the host to which its requests are redirected
+
+	// StickyKey is set if the route is sticky. All nodes derive its cookies from this key, which visitors do not know.
+	StickyKey string `cbor:"1120,keyasint,omitempty" since:"9"`
 }
 
 // Name identifies the route.
@@ -70,6 +76,9 @@ func (s *State) addRoutes(t *Services) {
 					routes[name].Redirect = r.Hosts[0]
 				}
 			}
+			if r.Sticky {
+				routes[name].StickyKey = fmt.Sprint(s.Cluster(), " ", routes[name].Owner)
+			}
 			routes[name].ResponseTimeout = max(routes[name].ResponseTimeout, r.ResponseTimeout)
 			routes[name].Nodes = append(routes[name].Nodes, s.listeners(sup.PublishedPort{Nodes: r.Nodes})...)
 		}
@@ -97,7 +106,7 @@ func (s *State) addRoutes(t *Services) {
 
 // sameRouting reports whether two routes add the same entries to the table.
 func sameRouting(a, b *sup.Route) bool {
-	return a.Path == b.Path && a.ResponseTimeout == b.ResponseTimeout &&
+	return a.Path == b.Path && a.ResponseTimeout == b.ResponseTimeout && a.Sticky == b.Sticky &&
 		slices.Equal(a.AllHosts(), b.AllHosts()) && slices.Equal(a.Nodes, b.Nodes)
 }
 
@@ -130,11 +139,23 @@ func (sv *supervisor) addRouteBackends(routes map[string]*Route) {
 					route.Draining = true
 				} else if n := len(route.Backends); n == 0 || route.Backends[n-1].Key != c.Key {
 					route.Backends = append(route.Backends, Backend{Key: c.Key, Inc: c.Inc, Node: c.Node,
-						Port: cmp.Or(r.Port, c.Spec.Port), Ready: !c.Disconnected() && !c.Unready()})
+						Port: cmp.Or(r.Port, c.Spec.Port), Ready: !c.Disconnected() && !c.Unready(), Version: route.versionOf(c.Spec)})
 				}
 			}
 		}
 	}
+}
+
+// versionOf returns Backend.Version. The command includes the digests of its image, bundle and files.
+func (r *Route) versionOf(c *sup.ChildSpec) uint64 {
+	if r.StickyKey == "" {
+		return 0
+	}
+	h := sha256.New()
+	for _, arg := range c.Args {
+		h.Write(arg)
+	}
+	return binary.BigEndian.Uint64(h.Sum(nil))
 }
 
 // ListenersWith returns the nodes of the routes and the published ports once the children of spec are

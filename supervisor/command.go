@@ -70,18 +70,22 @@ func (j commandJSON) bundles() []Digest {
 	return j.parse().Bundles()
 }
 
-// secrets returns the secrets that the variables, the files and the image of the command need.
+// secrets returns the secrets that the variables, the arguments, the files and the image of the command need.
 func (j commandJSON) secrets() (names []string) {
-	if !j.mayHold(`secret"`) {
+	if !j.mayHold(`secret"`) && !j.mayHold(`"arg_secrets"`) {
 		return nil
 	}
 	var a struct {
 		Files      map[string]struct{ Secret string }
-		PullSecret string `json:"pull_secret"`
-		EnvSecret  string `json:"env_secret"`
+		PullSecret string            `json:"pull_secret"`
+		EnvSecret  string            `json:"env_secret"`
+		ArgSecrets map[string]string `json:"arg_secrets"`
 	}
 	_ = json.Unmarshal(j, &a) // an invalid command does not start
 	names = slices.DeleteFunc([]string{a.PullSecret, a.EnvSecret}, func(name string) bool { return name == "" })
+	for _, name := range sortedKeys(a.ArgSecrets) {
+		names = append(names, a.ArgSecrets[name])
+	}
 	for _, name := range sortedKeys(a.Files) {
 		if secret := a.Files[name].Secret; secret != "" {
 			names = append(names, secret)

@@ -71,6 +71,8 @@ type ExecArgs struct {
 
 	Terminal string `json:"terminal,omitempty" doc:"Set by supnode run -it: the attached client gets a terminal of this initial size, as COLUMNSxROWS." since:"6"`
 	Replaces string `json:"replaces,omitempty" doc:"Set by supnode run --from: the first of the container's usual args, or CMD for those of the image. If it is not a program but the first of args is, args replace the entrypoint." since:"6"`
+
+	ArgSecrets map[string]string `json:"arg_secrets,omitempty" doc:"Secrets for the command line, as NAME: SECRET. The node replaces ${SECRET:NAME} in args and in the arguments of probes by the value, which the host's process list then shows." since:"9"`
 }
 
 // Attach says whether a command waits for a client that supplies its input and reads its output.
@@ -138,6 +140,7 @@ func (v *validator) execValues(o *object, a *ExecArgs) {
 		}
 	}
 	v.execEnv(o, a)
+	o.argSecrets(a.ArgSecrets)
 	v.execVolumes(o, a)
 	v.execBundle(o, a)
 	v.execImage(o, a)

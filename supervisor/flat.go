@@ -51,6 +51,8 @@ type FlatCommand struct {
 	Attach    json.RawMessage `json:"attach,omitempty"`
 	Terminal  json.RawMessage `json:"terminal,omitempty"`
 	Replaces  json.RawMessage `json:"replaces,omitempty"`
+
+	ArgSecrets json.RawMessage `json:"arg_secrets,omitempty"`
 }
 
 // unflattened converts a valid flat command. An invalid one is left for Validate, which can then

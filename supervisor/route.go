@@ -26,7 +26,7 @@ const (
 )
 
 // RouteForms describes the JSON forms of Route.
-const RouteForms = "use a host name, or an object with a list of hosts and optionally path, port, tls, nodes, redirect_from and response_timeout"
+const RouteForms = "use a host name, or an object with a list of hosts and optionally path, port, tls, nodes, redirect_from, response_timeout and sticky"
 
 // Route sends the HTTP requests for host names to a command or replica set (docs/guides/https.md). In
 // JSON, a route with one host and no other field may be written as that host.
@@ -40,6 +40,8 @@ type Route struct {
 	ResponseTimeout Duration `json:"response_timeout,omitempty" doc:"Time that a replica has to begin its response, after which the client gets 504. Default: no limit." cbor:"640,keyasint,omitempty" since:"6"`
 
 	RedirectFrom []string `json:"redirect_from,omitempty" doc:"Host names whose requests are redirected to the first of hosts. They need a certificate too." cbor:"660,keyasint,omitempty" since:"6"`
+
+	Sticky bool `json:"sticky,omitempty" doc:"Keep each visitor on one replica with a cookie." cbor:"1120,keyasint,omitempty" since:"9"`
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -83,7 +85,7 @@ func (r *Route) normalized() *Route {
 		return nil
 	}
 	out := &Route{Path: cmp.Or(strings.TrimSuffix(r.Path, "/"), "/"), Port: r.Port, TLS: cmp.Or(r.TLS, TLSACME), Nodes: append([]NodeName(nil), r.Nodes...)}
-	out.ResponseTimeout = r.ResponseTimeout
+	out.ResponseTimeout, out.Sticky = r.ResponseTimeout, r.Sticky
 	for _, host := range r.Hosts {
 		out.Hosts = append(out.Hosts, strings.ToLower(host))
 	}

@@ -3,6 +3,7 @@ package supervisor
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -97,6 +98,23 @@ func (v *validator) secrets(at string, c ChildSpec) {
 			v.add(at, "%s is also set in env; remove one of them", variable)
 		case wrongName != "":
 			v.add(at, "%s", wrongName)
+		}
+	}
+}
+
+var argSecretName = regexp.MustCompile(`^\w+$`)
+
+// argSecrets validates the field arg_secrets.
+func (o *object) argSecrets(secrets map[string]string) {
+	if len(secrets) > MaxSecretsOfChild {
+		o.wrong("arg_secrets", "too many secrets: %d (the limit is %d)", len(secrets), MaxSecretsOfChild)
+		return
+	}
+	for _, name := range sortedKeys(secrets) {
+		if len(name) > MaxSecretName || !argSecretName.MatchString(name) {
+			o.wrong("arg_secrets", "%.140q is not a valid name; use 1 to %d letters, digits and _", name, MaxSecretName)
+		} else if why := WrongSecretName(secrets[name]); why != "" {
+			o.wrong("arg_secrets."+name, "%s", why)
 		}
 	}
 }

@@ -22,6 +22,9 @@ func firstError(t *testing.T, fields string) string {
 func TestValidateSecrets(t *testing.T) {
 	for fields, want := range map[string]string{
 		`"secrets": {"A": "db", "B": "db"}`:            "",
+		`"arg_secrets": {"A": "db"}`:                   "",
+		`"arg_secrets": {"A}": "db"}`:                  `arg_secrets: "A}" is not a valid name`,
+		`"arg_secrets": {"A": "hunter2!"}`:             "arg_secrets.A: invalid secret name",
 		`"secrets": {"A=B": "db"}`:                     `secrets: "A=B" is not a valid variable name`,
 		`"secrets": {"SUPNODE_NODE": "db"}`:            "secrets.SUPNODE_NODE: SUPNODE_NODE is reserved",
 		`"secrets": {"PORT": "db"}, "port": 80`:        "secrets.PORT: PORT is reserved",
@@ -59,10 +62,11 @@ func TestSecretNamesIncludeFilesAndEmptySets(t *testing.T) {
 	var s Spec
 	err := json.Unmarshal([]byte(`{"name": "app", "children": [
 		{"id": "a", "command": "true", "secrets": {"A": "one"}, "files": {"k": {"\u0073ecret": "two"}}},
+		{"id": "e", "command": "true", "arg_secrets": {"A": "four"}},
 		{"id": "b", "behavior": "go", "args": [{"files": {"k": {"secret": "data"}}}]},
 		{"id": "c", "count": 0, "supervisor": {"children": [{"id": "d", "command": "true", "files": {"k": {"secret": "three"}}}]}}]}`), &s)
 	s, wrong := s.Prepared()
-	if got := strings.Join(s.SecretNames(), " "); err != nil || wrong != nil || got != "one three two" {
+	if got := strings.Join(s.SecretNames(), " "); err != nil || wrong != nil || got != "four one three two" {
 		t.Errorf("got %q, %v, %v", got, err, wrong)
 	}
 }

@@ -21,7 +21,7 @@ var getRoot = []byte("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
 // webClient is an HTTP/1.1 connection.
 type webClient struct {
 	net.Conn
-	buf []byte
+	request, buf []byte
 }
 
 // dialWeb returns a connection that has answered one request.
@@ -33,7 +33,7 @@ func dialWeb(scheme, addr string) (*webClient, error) {
 	if scheme == "https" {
 		conn = tls.Client(conn, &tls.Config{ServerName: "localhost", InsecureSkipVerify: true})
 	}
-	c := &webClient{conn, make([]byte, 4096)}
+	c := &webClient{conn, getRoot, make([]byte, 4096)}
 	_ = c.SetDeadline(time.Now().Add(2 * time.Minute)) // it is open
 	if err := c.get(); err != nil {
 		c.Close()
@@ -43,7 +43,7 @@ func dialWeb(scheme, addr string) (*webClient, error) {
 }
 
 func (c *webClient) get() error {
-	_, err := c.Write(getRoot)
+	_, err := c.Write(c.request)
 	for size := 0; err == nil && (size == 0 || c.buf[size-1] != body[len(body)-1]); {
 		var n int
 		n, err = c.Read(c.buf[size:])

@@ -159,16 +159,24 @@ func (b *bench) storeCertificate(ctx context.Context) (files rpc.TLSFiles, err e
 	return files, errors.Join(errCert, errKey, b.cli(ctx, string(cert)+string(key), "secrets", "put", "web"))
 }
 
-// applyRoute runs an nginx that answers from memory, so that the application takes little of the CPU.
 func (b *bench) applyRoute(ctx context.Context, app, scheme string) error {
-	file, server := filepath.Join(b.Dir, "app.conf"), fmt.Sprintf("server { listen %s; return 200 %s; }", app, body)
-	nginx, err := exec.LookPath("nginx")
-	if err := errors.Join(err, os.WriteFile(file, fmt.Appendf(nil, nginxConfig, file, "1", server), 0o600)); err != nil {
+	tls := map[string]string{"http": "off", "https": "web"}[scheme]
+	child, err := b.routedChild("main", app, fmt.Sprintf("{hosts: [localhost], tls: %q}", tls))
+	if err != nil {
 		return err
 	}
-	return b.apply(ctx, fmt.Sprintf(`{name: web, children: [{id: main, selector: {node: n1}, command: %q, args: [-e, stderr, -c, %q],
-  ready: {tcp: %q}, port: %s, route: {hosts: [localhost], tls: %q}}]}`,
-		nginx, file, app, portOf(app), map[string]string{"http": "off", "https": "web"}[scheme]))
+	return b.apply(ctx, "{name: web, children: ["+child+"]}")
+}
+
+// routedChild returns the spec of an nginx that answers from memory, so that the application takes little of the CPU.
+func (b *bench) routedChild(id, app, route string) (string, error) {
+	file, server := filepath.Join(b.Dir, id+".conf"), fmt.Sprintf("server { listen %s; return 200 %s; }", app, body)
+	nginx, err := exec.LookPath("nginx")
+	if err := errors.Join(err, os.WriteFile(file, fmt.Appendf(nil, nginxConfig, file, "1", server), 0o600)); err != nil {
+		return "", err
+	}
+	return fmt.Sprintf(`{id: %s, selector: {node: n1}, command: %q, args: [-e, stderr, -c, %q], ready: {tcp: %q}, port: %s, route: %s}`,
+		id, nginx, file, app, portOf(app), route), nil
 }
 
 // startWebPeers runs nginx and Caddy until ctx is done.

@@ -45,3 +45,19 @@ func Expand(text string, values map[string]string) (string, error) {
 	}
 	return out.String() + outside.Replace(text[done:]), nil
 }
+
+// ArgReference returns the text that stands for an entry of arg_secrets.
+func ArgReference(name string) string { return "${SECRET:" + name + "}" }
+
+// ExpandArgs returns a copy of args in which the references to values are replaced, without any escaping.
+func ExpandArgs(args []string, values map[string]string) (expanded []string) {
+	var pairs []string
+	for name, value := range values {
+		pairs = append(pairs, ArgReference(name), value)
+	}
+	references := strings.NewReplacer(pairs...)
+	for _, arg := range args {
+		expanded = append(expanded, references.Replace(arg))
+	}
+	return expanded
+}

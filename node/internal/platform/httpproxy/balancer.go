@@ -97,6 +97,7 @@ type attempt struct {
 	webSocket      bool
 	begun          bool
 	conn           net.Conn
+	reused         bool // conn has carried an earlier request
 	sent, answered atomic.Bool
 }
 
@@ -164,7 +165,7 @@ func refuseRepeat(r *http.Request) (*url.URL, error) {
 
 func (p *Proxy) send(r *http.Request, a *attempt) (*http.Response, error) {
 	r = r.WithContext(httptrace.WithClientTrace(context.WithValue(r.Context(), attemptKey{}, a), &httptrace.ClientTrace{
-		GotConn:              func(info httptrace.GotConnInfo) { a.conn = info.Conn },
+		GotConn:              func(info httptrace.GotConnInfo) { a.conn, a.reused = info.Conn, info.Reused },
 		WroteHeaders:         func() { a.sent.Store(true) },
 		GotFirstResponseByte: func() { a.answered.Store(true) },
 	}))
@@ -194,11 +195,13 @@ func (b balancer) RoundTrip(r *http.Request) (res *http.Response, err error) {
 	safe := r.Body == nil && (r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions)
 	var deadline time.Time
 	var repeated bool
-	try := func(replica Replica) error {
+	var try func(Replica) error
+	try = func(replica Replica) error {
 		a := &attempt{replica: replica, deadline: deadline, timeout: b.route().ResponseTimeout, repeated: repeated}
 		a.webSocket = strings.EqualFold(r.Header.Get("Upgrade"), "websocket")
 		b.x.Replica = replica.Name
 		if res, err = b.send(r, a); err == nil {
+			b.x.cookie.update(res, replica)
 			b.follow(res, a)
 			return nil
 		}
@@ -218,6 +221,9 @@ func (b balancer) RoundTrip(r *http.Request) (res *http.Response, err error) {
 			return nil
 		}
 		repeated = true
+		if a.reused && b.x.cookie.names(replica) { // a stale connection is no reason to move a visitor
+			return try(replica) // on a new connection, so only once
+		}
 		return errClosed
 	}
 	for {
@@ -225,7 +231,7 @@ func (b balancer) RoundTrip(r *http.Request) (res *http.Response, err error) {
 		draining := b.route().Draining
 		ctx, cancel := context.WithTimeout(r.Context(), replicaWait)
 		deadline, _ = ctx.Deadline()
-		failure := b.cluster.Try(ctx, b.x.Route, try)
+		failure := b.cluster.Try(ctx, b.x.Route, b.x.cookie.received, try)
 		cancel()
 		if failure == nil {
 			return res, err

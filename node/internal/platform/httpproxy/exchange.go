@@ -19,6 +19,7 @@ type exchange struct {
 	body     *requestBody // nil if the request has none
 	response *response    // nil until a replica answers
 	ended    sync.Once
+	cookie   stickyCookie
 }
 
 // newExchange returns an exchange, and the request to use in it.

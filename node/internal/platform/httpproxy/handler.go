@@ -36,8 +36,9 @@ type Table struct {
 
 // Route is what a Proxy needs to know about a route, besides its replicas.
 type Route struct {
-	ResponseTimeout time.Duration // 0 is no limit
-	Draining        bool          // a replica is finishing its requests before it stops
+	ResponseTimeout    time.Duration // 0 is no limit
+	Draining           bool          // a replica is finishing its requests before it stops
+	Cookie, CookiePath string        // the name and the scope of the cookie, if the route is sticky
 }
 
 // publicPort returns the port at which a client of HTTP reaches HTTPS. If the client used port 80 and the
@@ -88,8 +89,9 @@ type Cluster interface {
 	Begin(route string) (end func())
 	// Record receives the outcome of every request. It must not block or keep the outcome.
 	Record(*Outcome)
-	// Try offers replicas in turn until attempt returns nil or ctx is done.
-	Try(ctx context.Context, route string, attempt func(Replica) error) error
+	// Try offers replicas in turn until attempt returns nil or ctx is done. cookie is the value that the client
+	// has sent for a sticky route, or "".
+	Try(ctx context.Context, route, cookie string, attempt func(Replica) error) error
 }
 
 // Replica is an incarnation of a command.
@@ -97,6 +99,8 @@ type Replica struct {
 	ID   any // comparable
 	Name string
 	Dial func(context.Context) (net.Conn, error)
+	// Cookie is the value that brings the client back to this replica, if the route is sticky.
+	Cookie string
 }
 
 // Proxy serves the routes of a Cluster on any number of listeners.
@@ -170,6 +174,7 @@ func (p *Proxy) serveHTTP(w *exchange, r *http.Request) {
 	case host.Redirects[prefix] != "" && (secure || !host.TLS):
 		redirectToHost(w, r, host.Redirects[prefix], secure)
 	case secure || !host.TLS:
+		w.cookie = readCookie(r, t.Routes[w.Route], secure)
 		p.forward(w, r, trusted)
 	case host.Certificate() == nil:
 		w.refuse(http.StatusServiceUnavailable, "this host has no certificate yet")

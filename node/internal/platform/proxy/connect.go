@@ -28,7 +28,7 @@ var errNoReplica = errors.New("no replica is running")
 
 // connect retries until a replica accepts the connection or ctx is done. find may return nil.
 func (s *server) connect(ctx context.Context, find func(*table) *pool) (conn net.Conn, backend *fsm.Backend, err error) {
-	err = s.tryReplicas(ctx, find, func(p *pool, b *fsm.Backend, lastResort bool) (err error) {
+	err = s.tryReplicas(ctx, find, "", func(p *pool, b *fsm.Backend, lastResort bool) (err error) {
 		backend = b
 		conn, err = s.dial(ctx, p, b, lastResort)
 		return err
@@ -36,8 +36,8 @@ func (s *server) connect(ctx context.Context, find func(*table) *pool) (conn net
 	return conn, backend, err
 }
 
-// tryReplicas offers replicas in turn until try returns nil or ctx is done.
-func (s *server) tryReplicas(ctx context.Context, find func(*table) *pool, try func(p *pool, b *fsm.Backend, lastResort bool) error) error {
+// tryReplicas offers replicas in turn until try returns nil or ctx is done. cookie is for a sticky route.
+func (s *server) tryReplicas(ctx context.Context, find func(*table) *pool, cookie string, try func(p *pool, b *fsm.Backend, lastResort bool) error) error {
 	failure := errNoReplica
 	for pause := MinRetry; ; pause = min(2*pause, MaxRetry) {
 		t := s.table.Load()
@@ -47,7 +47,7 @@ func (s *server) tryReplicas(ctx context.Context, find func(*table) *pool, try f
 				p.turn.Add(uint64(rand.Uint32()))
 				p.fallback.Add(uint64(rand.Uint32()))
 			}
-			for b := range p.candidates(s.avoids) {
+			for b := range p.candidatesFor(cookie, s.avoids) {
 				if failed[b.Node] {
 					continue
 				}

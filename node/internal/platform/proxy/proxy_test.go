@@ -51,7 +51,7 @@ func (n *testNode) WebSocketContext(Target) context.Context { return n.webSocket
 func (n *testNode) DialChild(ctx context.Context, t Target) (*net.TCPConn, func(), error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:"+strconv.Itoa(t.Port))
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, &sup.Problem{Code: sup.CodeNotListening, Detail: err.Error()}
 	}
 	n.held.Add(1)
 	return conn.(*net.TCPConn), func() { n.held.Add(-1) }, nil

@@ -67,11 +67,17 @@ func newRouteTable(c *Config, account func(Listener) *account) routeTable {
 		HTTPPort: c.Routes.HTTPPort, HTTPSPort: c.Routes.HTTPSPort, PublicPort: c.Routes.PublicPort}}
 	for i := range c.Services.Routes {
 		r := &c.Services.Routes[i]
-		t.routes[r.Name()] = routePool{r, newPool(r.Backends, streamRequest{Route: r.Name()}, account(Listener{Kind: kindRoute, Name: r.Name()}))}
+		p := newPool(r.Backends, streamRequest{Route: r.Name()}, account(Listener{Kind: kindRoute, Name: r.Name()}))
+		p.sticky = newStickiness(r)
+		t.routes[r.Name()] = routePool{r, p}
 		if !r.ServedBy(c.Node) {
 			continue
 		}
-		t.web.Routes[r.Name()] = httpproxy.Route{ResponseTimeout: time.Duration(r.ResponseTimeout), Draining: r.Draining}
+		served := httpproxy.Route{ResponseTimeout: time.Duration(r.ResponseTimeout), Draining: r.Draining}
+		if p.sticky != nil {
+			served.Cookie, served.CookiePath = p.sticky.cookieName(), r.Path
+		}
+		t.web.Routes[r.Name()] = served
 		for _, b := range r.Backends {
 			t.replicas[routeReplica{r.Name(), idOf(&b), b.Port}] = true
 		}
@@ -163,9 +169,9 @@ func (r *router) Begin(route string) func() {
 	}
 }
 
-func (r *router) Try(ctx context.Context, route string, attempt func(httpproxy.Replica) error) error {
-	return r.tryReplicas(ctx, func(t *table) *pool { return t.routes[route].pool }, func(p *pool, b *fsm.Backend, lastResort bool) error {
-		return attempt(httpproxy.Replica{ID: routeReplica{route, idOf(b), b.Port}, Name: b.Key.String(), Dial: func(ctx context.Context) (net.Conn, error) {
+func (r *router) Try(ctx context.Context, route, cookie string, attempt func(httpproxy.Replica) error) error {
+	return r.tryReplicas(ctx, func(t *table) *pool { return t.routes[route].pool }, cookie, func(p *pool, b *fsm.Backend, lastResort bool) error {
+		dial := func(ctx context.Context) (net.Conn, error) {
 			via := p
 			if httpproxy.DialsWebSocket(ctx) {
 				via = p.forWebSocket()
@@ -175,7 +181,9 @@ func (r *router) Try(ctx context.Context, route string, attempt func(httpproxy.R
 				conn = remoteConn{conn}
 			}
 			return conn, err
-		}})
+		}
+		id := routeReplica{route, idOf(b), b.Port}
+		return attempt(httpproxy.Replica{ID: id, Name: b.Key.String(), Dial: dial, Cookie: p.sticky.cookieFor(b, cookie)})
 	})
 }
 

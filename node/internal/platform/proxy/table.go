@@ -73,6 +73,7 @@ type pool struct {
 	spread   bool // the backends are on several nodes
 	turn     *atomic.Uint64
 	fallback *atomic.Uint64 // the turn among the backends that are not ready
+	sticky   *stickiness    // only of a sticky route
 }
 
 type backendID struct {
