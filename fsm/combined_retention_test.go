@@ -91,7 +91,7 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 	for _, set := range g.scaledSets(e) { // a scale deletes those of the replicas that it omits (saved-state.md)
 		maps.DeleteFunc(protected, func(k sup.Key, _ bool) bool { return belongsToSet(k, set) })
 	}
-	keeping := t.Keeping && len(rec.Queue) == 0 && len(e.Commands) == 1 // no queued apply follows in this entry
+	keeping := t.startMode() == startKeep && len(rec.Queue) == 0 && len(e.Commands) == 1 // no queued apply follows in this entry
 	last, pending := t.Revisions[len(t.Revisions)-1].Number, t.Pending
 	return func(Applied) {
 		now, after := g.s.trees.Get(appName), storedCheckpoints(g.s)

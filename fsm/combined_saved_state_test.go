@@ -256,7 +256,7 @@ func (g *scenario) isOmitted(t *tree, k sup.Key, e Entry) bool {
 
 // appliedManifests returns the manifests whose apply may end in e.
 func (g *scenario) appliedManifests(t *tree, e Entry) (all []*sup.Spec) {
-	if t.Pending != nil && !t.Keeping {
+	if t.Pending != nil && t.startMode() != startKeep {
 		all = append(all, t.Pending)
 	}
 	for held := range g.s.supervisors.Get(appName).specs(queuedManifests) {

@@ -72,7 +72,7 @@ func (tx *txn) migrateRetainedKeys() {
 	for t := range tx.trees.All() {
 		tx.editTree(t.Name)
 		tx.retainKeys(t, func(d *detachedCheckpoint) bool { return d.Orphan })
-		if t.Applying {
+		if t.startMode() == startApply {
 			for _, d := range t.shelved.takeIf((*detachedCheckpoint).isKey) {
 				t.removed.put(d)
 			}

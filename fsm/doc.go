@@ -56,6 +56,9 @@
 // every change, advance derives the next step from the current state alone. After a [Bump] the state
 // is held: nothing is placed and no stop is acknowledged until [Released].
 //
+// otp_queue.go has the operations of the queue. rollout_takeover.go begins with a table of the cases
+// in which a request ends the operation in progress instead of waiting for it.
+//
 // Starting or losing many children is spread over several entries (apply_continuation.go), so a slot may
 // briefly belong to an expired session. Large manifests are uploaded in parts (apply_stage.go).
 //

@@ -72,7 +72,7 @@ func (tx *txn) markFinal(sv *supervisor) {
 	declared := tx.declaredBy(t, sv)
 	for c := range sv.children.All() {
 		// A start that is undone restores the retained children, even if it has made them temporary.
-		temporary := c.Spec.Restart == sup.Temporary && !t.Keeping && !t.Applying
+		temporary := c.Spec.Restart == sup.Temporary && !t.continuesWithManifest()
 		switch {
 		case c.Why != WhyTerminate && (!nested && !temporary || declared(c.Key)):
 		case c.Why != WhyTerminate && !temporary && tx.has(feature.SavedState):

@@ -12,7 +12,7 @@ func (tx *txn) markUnsynced(sv *supervisor) {
 // excuseMember lets operations continue without a member whose node is absent.
 func (tx *txn) excuseMember(sv *supervisor, c *Child) *Child {
 	if c = tx.editChild(sv, c); !c.Started() {
-		c.Ran = true
+		c.waiveFirstStart()
 		tx.countInitDone(sv)
 	}
 	tx.finishPart(sv, c, nil)

@@ -91,7 +91,7 @@ func (tx *txn) inheritSchedule(c, old *Child) {
 func (tx *txn) makeIdle(sv *supervisor, c *Child) *Child {
 	c = tx.cancelRun(c)
 	if !c.Started() {
-		c.Ran = true
+		c.waiveFirstStart()
 		tx.countInitDone(sv)
 	}
 	return c

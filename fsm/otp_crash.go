@@ -19,7 +19,7 @@ func (tx *txn) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
 	if c.outOfRetries() {
 		if !c.Started() {
 			c = tx.editChild(sv, c)
-			c.Ran = true
+			c.waiveFirstStart()
 			tx.countInitDone(sv)
 		}
 		tx.significantEnds(sv, c)

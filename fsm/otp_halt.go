@@ -58,7 +58,8 @@ func (tx *txn) halt(sv *supervisor, c *Child) {
 	first := !c.Started()
 	tx.finishPart(sv, c, nil)
 	c = tx.editSlot(sv, tx.cancelStart(sv, sv.children.Get(c.Key.Child)))
-	c.Halted, c.Ran = true, true
+	c.Halted = true
+	c.waiveFirstStart()
 	if c.Schedule != nil {
 		tx.pause(tx.cancelRun(c))
 	}

@@ -2,50 +2,19 @@ package fsm
 
 import (
 	"cmp"
-	"fmt"
 
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // submitChildRequest executes start_child or restart_child, or queues it behind the current operation
-// (protocol.md, Group operations).
+// (protocol.md, Operations and their queue).
 func (tx *txn) submitChildRequest(key string, name sup.Name, q Queued) Result {
 	sv, p := tx.liveSupervisor(name)
 	if p != nil {
 		return refused(p)
 	}
 	return tx.enqueue(sv, q)
-}
-
-// enqueue executes a request, or queues it behind the current operation.
-func (tx *txn) enqueue(sv *supervisor, q Queued) Result {
-	startsChild := q.StartChild != nil || q.RestartChild != nil
-	switch {
-	case sv.record.Op == nil && len(sv.record.Queue) == 0 && !tx.awaitsAddedChild(sv, q), tx.isPending(sv, q):
-		return tx.runQueued(sv, q)
-	case sv.record.restarting() && !sv.record.Spec.Strategy.InOrder() && startsChild:
-		return tx.runQueued(sv, q)
-	case q.ApplyManifest != nil && tx.blockingChild(sv) != nil:
-		return tx.runQueued(sv, q)
-	case len(sv.record.Queue) >= MaxQueue:
-		return refused(busy(fmt.Sprintf("%d requests are already queued for supervisor %s; try again later", MaxQueue, sv.record.Name), MaxQueue))
-	}
-	rec := tx.edit(sv)
-	rec.Queue = append(rec.Queue[:len(rec.Queue):len(rec.Queue)], q)
-	return Result{Status: Pending}
-}
-
-// isPending reports whether a request restarts a child that is about to start or awaits a node.
-// Such a request is not queued behind the operation that waits for the child.
-func (s *State) isPending(sv *supervisor, q Queued) bool {
-	op := sv.record.Op
-	awaitsAdoption := sv.record.applying() && op.Next != nil
-	if q.RestartChild == nil || op == nil || awaitsAdoption {
-		return false
-	}
-	c := sv.children.Get(q.RestartChild.Key.Child)
-	return c != nil && (c.Wants && op.Kind != OpStarting || s.lacksNode(c))
 }
 
 // startChild adds a child; the request is done when its init has returned (S31).

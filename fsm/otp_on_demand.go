@@ -50,7 +50,7 @@ func (tx *txn) markOnDemand(sv *supervisor, c *Child) *Child {
 	c = tx.editChild(sv, c)
 	c.OnDemand = true
 	if sv.record.simple() {
-		c.Own = len(sv.ownArgs(c)) + 1 // the template may change while the child is passive
+		c.setOwnArgCount(len(sv.ownArgs(c))) // the template may change while the child is passive
 	}
 	return c
 }
@@ -125,7 +125,8 @@ func (tx *txn) createOnDemand(sv *supervisor, key string, req *Activate) Result 
 	res := tx.addFromTemplate(sv, key, rec.placing().ChildTemplate.Make(req.Key.Child, req.Args))
 	if c := sv.children.Get(req.Key.Child); c != nil {
 		c = tx.editChild(sv, c)
-		c.OnDemand, c.Own, c.Probation = true, len(req.Args)+1, sv.triesTemplate()
+		c.OnDemand, c.Probation = true, sv.triesTemplate()
+		c.setOwnArgCount(len(req.Args))
 	}
 	return res
 }

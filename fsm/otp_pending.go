@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"slices"
 	"strings"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -81,23 +80,6 @@ func (tx *txn) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
 	if tx.restarts(sv) {
 		parent, sub := tx.parent(sv.record.Name)
 		tx.waitsForNode(parent, sub, p)
-	}
-}
-
-// takeOverBlocked lets queued applies take over an operation that is blocked on placement.
-func (tx *txn) takeOverBlocked(sv *supervisor) {
-	for {
-		i := slices.IndexFunc(sv.record.Queue, func(q Queued) bool { return q.ApplyManifest != nil })
-		if i < 0 || tx.blockingChild(sv) == nil {
-			return
-		}
-		rec := tx.edit(sv)
-		q := rec.Queue[i]
-		rec.Queue = slices.Delete(slices.Clone(rec.Queue), i, i+1)
-		res := tx.runQueued(sv, q)
-		if res.Status != Pending {
-			tx.settle(q.Key, res)
-		}
 	}
 }
 

@@ -18,9 +18,9 @@ func (tx *txn) returnChild(sv *supervisor, c *Child, old returnFlags) {
 	// A resume waits for one attempt, because its caller expects the children to run. So does the start
 	// of a child with dependencies, because only a first start waits until they are ready.
 	t := tx.trees.Get(sv.record.Name)
-	awaited := t != nil && t.Resuming || len(c.Spec.After) > 0
+	awaited := t.startMode() == startResume || len(c.Spec.After) > 0
 	if tx.isIsolatedKey(sv, c) || c.Recovering && !awaited {
-		c.Ran = true
+		c.waiveFirstStart()
 		tx.countInitDone(sv)
 	}
 }
@@ -39,7 +39,7 @@ func (tx *txn) keepReturning(sv *supervisor, c *Child, p *sup.Problem) bool {
 		return false
 	}
 	if !returning.Started() {
-		tx.editChild(parent, returning).Ran = true
+		tx.editChild(parent, returning).waiveFirstStart()
 		tx.countInitDone(parent)
 	}
 	tx.answerStartWaiters(parent, tx.Child(returning.Key), explained(p, "; it will be retried"))

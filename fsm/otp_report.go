@@ -107,7 +107,7 @@ func (tx *txn) markRunning(sv *supervisor, c *Child, pid int) {
 			Incarnation: c.Inc.Token(),
 		})
 	}
-	c.Ran = c.IsSupervisor()
+	c.Ran = c.IsSupervisor() // for a worker, LastNode shows that it has run
 	c.Phase, c.LastNode, c.Lost, c.Avoid, c.StartedAt = Running, c.Node, 0, nil, tx.wall
 	c.PID, c.InitRetry, c.Recovering = pid, nil, false
 	if c.Spec.Backoff != nil || tx.has(feature.StatusTimes) {

@@ -14,7 +14,8 @@ func (tx *txn) resumeSupervisor(key string, c *ResumeSupervisor) Result {
 	if p := tx.mayClaim(t.withNestedSubtrees(c.Name, &plan.spec)); p != nil {
 		return refused(p)
 	}
-	t.Resuming, t.HasKeys = true, false
+	t.setStartMode(startResume)
+	t.HasKeys = false
 	tx.markEdited(c.Name)
 	tx.forget(tx.supervisors.Get(c.Name))
 	tx.beginStart(plan, &Supervisor{Name: c.Name, Home: old.Home, Once: old.Once, NextOrder: t.firstOrder(&plan.spec), Op: &Op{Starters: keys(key)}})

@@ -69,27 +69,37 @@ func (tx *txn) beginStart(plan startPlan, rec *Supervisor) {
 	tx.addInitialChildren(sv)
 }
 
-// startDone ends a start.
-func (tx *txn) startDone(sv *supervisor) { tx.endStart(sv, false) }
+// startDone ends a start that no apply has corrected.
+func (tx *txn) startDone(sv *supervisor) {
+	outcome := startSucceeded
+	if sv.record.startProblem() != nil && tx.has(feature.SavedState) {
+		outcome = startIncomplete
+	}
+	tx.endStart(sv, outcome)
+}
 
-// endStart makes a starting supervisor run. corrected means that an apply takes over from its manifest.
-func (tx *txn) endStart(sv *supervisor, corrected bool) {
+// startProblem returns the problem that the waiting requests get if the start ends now, or nil.
+func (rec *Supervisor) startProblem() *sup.Problem {
+	if rec.Op.Problem == nil && rec.Op.Left > 0 && rec.Spec.Compose {
+		return rolloutCancelled(rec.Name, " by a later request; its services go on starting")
+	}
+	return rec.Op.Problem
+}
+
+// endStart makes a starting supervisor run, and answers the requests that wait for its start.
+func (tx *txn) endStart(sv *supervisor, outcome startOutcome) {
 	rec := tx.edit(sv)
-	op := rec.Op
+	op, p := rec.Op, rec.startProblem()
 	rec.Op, rec.Status, rec.StartedAt = nil, sup.StatusRunning, tx.wall
 	if i, made := slices.BinarySearch(tx.once, rec.Name); rec.Once && !made {
 		tx.once = slices.Insert(slices.Clone(tx.once), i, rec.Name)
 	}
 	tx.emit(sup.Event{Type: sup.EventSupervisorStarted, Supervisor: rec.Name})
-	p := op.Problem
-	if p == nil && op.Left > 0 && rec.Spec.Compose {
-		p = rolloutCancelled(rec.Name, " by a later request; its services go on starting")
-	}
 	for _, key := range op.Starters {
 		tx.complete(key, &Outcome{Supervisor: rec.Name, Changes: op.Changes, Problem: p})
 	}
 	tx.noteSchedules(sv)
-	tx.treeStarted(rec.Name, p != nil && tx.has(feature.SavedState), corrected)
+	tx.treeStarted(rec.Name, outcome)
 	tx.subStarted(sv)
 }
 
@@ -128,25 +138,6 @@ func (tx *txn) undoStart(sv *supervisor, p *sup.Problem) {
 		tx.recordFailedStart(sv, p)
 	}
 	tx.stopAll(sv, string(p.Code), &Op{Kind: OpStopping, Starters: op.Starters, Problem: p, Remove: true})
-}
-
-// runQueue carries out the requests that waited for an operation, in order, until one of them begins another.
-func (tx *txn) runQueue(sv *supervisor) {
-	for sv.record.Op == nil && len(sv.record.Queue) > 0 && !sv.inTransition() {
-		q := sv.record.Queue[0]
-		if tx.awaitsAddedChild(sv, q) {
-			return
-		}
-		rec := tx.edit(sv)
-		rec.Queue = rec.Queue[1:]
-		res := tx.runQueued(sv, q)
-		if res.Status != Pending {
-			tx.settle(q.Key, res)
-		}
-	}
-	if len(sv.record.Queue) == 0 && sv.record.Queue != nil {
-		tx.edit(sv).Queue = nil
-	}
 }
 
 // addInitialChildren adds as many initial children to a starting supervisor as the entry's budget

@@ -93,12 +93,10 @@ func (tx *txn) stopAll(sv *supervisor, reason string, op *Op) {
 	}
 	tx.treeStopping(sv)
 	rec := tx.edit(sv)
-	queue, before := rec.Queue, rec.Op
-	rec.Status, rec.Reason, rec.Op, rec.Queue = sup.StatusStopping, reason, op, nil
+	before := rec.Op
+	rec.Status, rec.Reason, rec.Op = sup.StatusStopping, reason, op
 	p := tx.supervisorStopped(rec)
-	for _, q := range queue {
-		tx.complete(q.Key, &Outcome{Supervisor: rec.Name, Problem: p})
-	}
+	tx.failQueue(sv, p)
 	tx.abortApply(sv, before, p)
 	if before != nil {
 		tx.releaseUnusedNames(rec.Name, before.Rest)

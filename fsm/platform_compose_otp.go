@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"fmt"
-	"slices"
 
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -40,31 +39,6 @@ func (tx *txn) reportFailedService(sv *supervisor, c *Child, p *sup.Problem) *Ch
 		tx.editOp(sv).Problem = explained(p, fmt.Sprintf("; the other services keep running, so see `supnode logs %s` and apply a correction", rec.Name))
 	}
 	return tx.answerStartWaiters(sv, c, p)
-}
-
-// endsStartEarly reports whether the start of a project has failed, or holds up a request. That request may be
-// what the start needs, unless it only repeats the manifest.
-func (s *State) endsStartEarly(sv *supervisor) bool {
-	rec := sv.record
-	if !rec.Spec.Compose || rec.hasUnaddedChildren() {
-		return false
-	}
-	pending := s.trees.Get(rec.Name).Pending
-	return rec.Op.Problem != nil || slices.ContainsFunc(rec.Queue, func(q Queued) bool {
-		return q.ApplyManifest == nil || pending == nil || len(pending.Diff(q.ApplyManifest.Spec)) > 0
-	})
-}
-
-// correctsRollout reports whether spec changes a service that is starting in the rollout of a project.
-func (s *State) correctsRollout(sv *supervisor, spec *sup.Spec) bool {
-	t := s.trees.Get(spec.Name)
-	if !spec.Compose || s.onHold || !sv.record.rolling() || t.Pending == nil {
-		return false
-	}
-	return slices.ContainsFunc(t.Pending.Diff(*spec), func(ch sup.Change) bool {
-		c := sv.children.Get(ch.Child)
-		return ch.Action != sup.ChangeSet && c != nil && c.Phase == Placed
-	})
 }
 
 // withRetries adds the restarts of the unchanged services that have failed for good or wait for their first

@@ -169,7 +169,7 @@ func (s *State) VolumeRestriction(c *Child, n *Node) string {
 	top := topLevel(c.Key.Supervisor)
 	var users []VolumeUser
 	var project bool
-	if t := s.trees.Get(top); t != nil && t.Pending != nil && !t.Resuming { // it has the users that are yet to be added
+	if t := s.trees.Get(top); t != nil && t.Pending != nil && t.startMode() != startResume { // it has the users that are yet to be added
 		users, project = VolumeUsersOf(t.Pending), t.Pending.Compose
 	} else if rec := s.Supervisor(top); rec != nil {
 		users, project = s.VolumeUsers(top), rec.Spec.Compose
@@ -230,7 +230,7 @@ var volumeConstraint = constraint{
 func (s *State) VolumeHandover(c *Child) string {
 	top := topLevel(c.Key.Supervisor)
 	t := s.trees.Get(top)
-	if t.manifest() == nil || t.Pending == nil || t.Resuming {
+	if t.manifest() == nil || t.Pending == nil || t.startMode() == startResume {
 		return ""
 	}
 	last, next := VolumeUsersOf(t.manifest()), VolumeUsersOf(t.Pending)

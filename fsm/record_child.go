@@ -98,8 +98,8 @@ type Child struct {
 	Hanging bool `cbor:"50,keyasint,omitempty"`
 	// Part is the child's role in the apply in progress, or 0.
 	Part Part `cbor:"23,keyasint,omitempty"`
-	// Ran marks a child as started although it has no LastNode: a supervisor, a scheduled child, or
-	// one that was stopped manually before it ran or was restored by a failed apply.
+	// Ran marks a child as started although it has no LastNode: a supervisor that has run, or a child
+	// whose first start was waived. Use Started to read it.
 	Ran bool `cbor:"24,keyasint,omitempty"`
 	// Halted is set on a child that stays stopped until it is started on request (S47).
 	Halted bool `cbor:"63,keyasint,omitempty" since:"2"`
@@ -188,8 +188,20 @@ type Waiter struct {
 	Gone bool   `cbor:"2,keyasint,omitempty"` // for it to be gone; else for it to run
 }
 
-// Started reports whether an init of the child has ever returned.
+// Started reports whether the child's first start is over: an init has returned, or none is required
+// any more. A failed first start fails its request and removes the child, but later ones are retried.
 func (c *Child) Started() bool { return c.LastNode != "" || c.Ran }
+
+// waiveFirstStart makes the editable child c count as Started although it may never have run, so that
+// a failure to start does not remove it.
+func (c *Child) waiveFirstStart() { c.Ran = true }
+
+// setOwnArgCount records how many of the args of the editable child c do not come from its template.
+// The count remains valid if the template changes.
+func (c *Child) setOwnArgCount(n int) { c.Own = n + 1 }
+
+// ownArgCount returns the count that setOwnArgCount has recorded, if any.
+func (c *Child) ownArgCount() (n int, recorded bool) { return c.Own - 1, c.Own > 0 }
 
 // isNewMember reports whether c belongs to a per-node set and has never run. It may count as Started.
 func (c *Child) isNewMember() bool { return c.Spec.PerNode && c.LastNode == "" }

@@ -129,9 +129,9 @@ func (sv *supervisor) inStoppingGroup(c *Child) bool {
 
 // ownArgs returns the args that a simple_one_for_one child adds to its template's.
 func (sv *supervisor) ownArgs(c *Child) [][]byte {
-	own := len(c.Spec.Args) - len(sv.record.Spec.ChildTemplate.Args)
-	if c.Own > 0 {
-		own = c.Own - 1
+	own, recorded := c.ownArgCount()
+	if !recorded {
+		own = len(c.Spec.Args) - len(sv.record.Spec.ChildTemplate.Args)
 	}
 	args := make([][]byte, 0, own)
 	for _, a := range c.Spec.Args[len(c.Spec.Args)-own:] {

@@ -17,9 +17,9 @@ type Supervisor struct {
 	Status    sup.Status   `cbor:"6,keyasint"`           // starting | running | stopping | stopped
 	Reason    string       `cbor:"7,keyasint,omitempty"` // why it is stopping or has stopped
 	StartedAt int64        `cbor:"8,keyasint,omitempty"` // wall time at which its start completed, or else began, Unix ns
-	// Op is the one operation in progress; nil = none (protocol.md, Group operations).
+	// Op is the one operation in progress; nil = none (protocol.md, Operations and their queue).
 	Op *Op `cbor:"9,keyasint,omitempty"`
-	// Queue holds the requests that wait for Op to end, in order; at most MaxQueue.
+	// Queue holds the requests that wait for Op to end, in order; at most MaxQueue. See otp_queue.go.
 	Queue []Queued `cbor:"10,keyasint,omitempty"`
 	// Stamps are the cluster times of the counted restarts that may still be within the window, ascending (S15).
 	Stamps              []int64 `cbor:"11,keyasint,omitempty"`

@@ -35,17 +35,17 @@ type treeHeader struct {
 	Pending   *sup.Spec       `cbor:"4,keyasint,omitempty"` // manifest of the start or apply in progress
 	Stopped   *Supervisor     `cbor:"5,keyasint,omitempty"` // the record to which retained belongs
 	Retains   bool            `cbor:"6,keyasint,omitempty"` // retained is valid, even if empty
-	Resuming  bool            `cbor:"7,keyasint,omitempty"` // the start in progress is a resume
+	Resuming  bool            `cbor:"7,keyasint,omitempty"` // see tree.startMode
 	Failed    uint64          `cbor:"8,keyasint,omitempty"` // index at which checkpoints were last orphaned
 	// Attempted has the sorted manifest IDs of the direct children that applies have set out to change
 	// since the last revision, or "" for a template. It tells their effects from manual changes; see
 	// mixedVersions.
 	Attempted []sup.ChildID `cbor:"9,keyasint,omitempty" since:"5"`
 	By        string        `cbor:"590,keyasint,omitempty" since:"5"` // who requested the latest start or apply
-	Keeping   bool          `cbor:"740,keyasint,omitempty" since:"6"` // the start in progress has KeepData
+	Keeping   bool          `cbor:"740,keyasint,omitempty" since:"6"` // see tree.startMode
 	// LegacyDefaults has the children of State.HasLegacyDefaults. They outlive their records.
 	LegacyDefaults []sup.Key `cbor:"830,keyasint,omitempty" since:"7"`
-	Applying       bool      `cbor:"840,keyasint,omitempty" since:"7"` // the start in progress is an apply
+	Applying       bool      `cbor:"840,keyasint,omitempty" since:"7"` // see tree.startMode
 	Completed      bool      `cbor:"841,keyasint,omitempty" since:"7"` // the last stop was an auto-shutdown
 	// HasKeys is set while the tree is stopped and has a key with state, which exempts it from eviction.
 	HasKeys bool `cbor:"990,keyasint,omitempty" since:"8"`
@@ -265,13 +265,4 @@ func (t *tree) dynamicChildren(next *sup.Spec) []*Child {
 // hasData reports whether a start from a manifest would delete anything without KeepData.
 func (t *tree) hasData() bool {
 	return t.detached.Len() > 0 || t.removed.Len() > 0 || len(t.dynamicChildren(&sup.Spec{})) > 0
-}
-
-// continues reports whether the start in progress did not ask for a new supervisor.
-func (t *tree) continues() bool { return t.Resuming || t.Keeping || t.Applying }
-
-// inherits reports whether the start in progress continues with the retained checkpoints.
-func (t *tree) inherits() bool {
-	stoppedByCrashes := t.Stopped != nil && t.Stopped.Exceeded
-	return t.continues() || stoppedByCrashes
 }

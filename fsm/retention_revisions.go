@@ -3,9 +3,7 @@ package fsm
 import (
 	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -72,91 +70,6 @@ func (tx *txn) reconstructRevision(t *tree, sv *supervisor) {
 	}
 }
 
-// treeApplying notes the manifest of an apply that begins.
-func (tx *txn) treeApplying(sv *supervisor, spec sup.Spec, by string) {
-	if t := tx.editTree(sv.record.Name); t != nil {
-		tx.reconstructRevision(t, sv)
-		t.Pending, t.By = &spec, by
-	}
-}
-
-// noteAttempted adds the children that an apply of the expanded manifest spec changes to Attempted.
-func (tx *txn) noteAttempted(sv *supervisor, spec *sup.Spec, changes []sup.Change) {
-	t := tx.editTree(sv.record.Name)
-	if t == nil || !tx.has(feature.DerivedVersions) {
-		return
-	}
-	if sv.record.simple() { // children that start during the apply get its template too
-		t.Attempted = []sup.ChildID{""}
-		return
-	}
-	changed := make(map[sup.ChildID]bool, len(changes))
-	for _, ch := range changes {
-		changed[ch.Child] = true
-	}
-	var ids []sup.ChildID
-	note := func(c *sup.ChildSpec, changed bool) {
-		if id := c.ManifestID(); (changed || t.attempted(id)) && (len(ids) == 0 || ids[len(ids)-1] != id) {
-			ids = append(ids, id)
-		}
-	}
-	for _, m := range []*sup.Spec{spec, t.manifest()} {
-		for i := 0; m != nil && i < len(m.Children); i++ {
-			note(&m.Children[i], changed[m.Children[i].ID])
-		}
-	}
-	for c := range sv.children.All() { // a single child that neither manifest lists was added manually
-		note(c.Spec, changed[c.Key.Child] && c.Spec.ReplicaOf != "")
-	}
-	slices.Sort(ids)
-	t.Attempted = slices.Compact(ids)
-}
-
-// treeApplied notes the end of an apply.
-func (tx *txn) treeApplied(n sup.Name, succeeded bool) {
-	if t := tx.editTree(n); t != nil {
-		tx.finishManifest(t, succeeded)
-	}
-}
-
-// treeScaled notes the end of an apply that scales a set. It is no release: its manifest may contain
-// part of a failed one, and only the checkpoints of the removed replicas are obsolete.
-func (tx *txn) treeScaled(n sup.Name, set sup.Key, succeeded bool) {
-	t := tx.editTree(n)
-	if t == nil {
-		return
-	}
-	tx.finishManifest(t, false)
-	if succeeded && t.detached.orphanBytes > 0 {
-		t.detached.takeIf(func(d *detachedCheckpoint) bool { return d.Orphan && belongsToSet(d.Key, set) })
-	}
-}
-
-// belongsToSet reports whether k is a replica of a set or a descendant of one.
-func belongsToSet(k, set sup.Key) bool {
-	rest, ok := strings.CutPrefix(k.String(), set.String()+".")
-	number, _, _ := strings.Cut(rest, "/")
-	return ok && strings.Trim(number, "0123456789") == ""
-}
-
-// finishManifest ends a start or an apply. Only success deletes the checkpoints of omitted children.
-func (tx *txn) finishManifest(t *tree, succeeded bool) {
-	if succeeded && t.Pending != nil { // nil if the operation began before the upgrade to version 3
-		tx.addRevision(t, t.Pending)
-		tx.pruneLegacyDefaults(t)
-		t.Attempted = nil
-	}
-	tx.orphanUnexpected(t)
-	if succeeded && !t.Keeping && t.detached.orphanBytes > 0 {
-		declared := t.addExpected(keySet{}, t.Name, t.Pending) // may include a child whose start_child has failed
-		t.detached.takeIf(func(d *detachedCheckpoint) bool {
-			remains := declared[d.Key] || d.isKeyOf(t.Pending)
-			return d.Orphan && (!remains || tx.Child(d.Key) != nil)
-		})
-	}
-	t.Pending = nil
-}
-
 // currentSpec returns the manifest whose apply would change nothing.
 func (s *State) currentSpec(sv *supervisor) sup.Spec {
 	spec := *sv.record.Spec
@@ -201,19 +114,4 @@ func (s *State) Manifest(n sup.Name, number uint64) (sup.Spec, *sup.Problem) {
 		return *t.Stopped.Spec, nil
 	}
 	return unexpanded(t.retainedSpec()), nil
-}
-
-// pruneLegacyDefaults drops the marks that a successful manifest has no use for, so that a later child
-// with the same ID gets the current defaults.
-func (tx *txn) pruneLegacyDefaults(t *tree) {
-	if len(t.LegacyDefaults) == 0 {
-		return
-	}
-	var kept []sup.Key
-	for k, spec := range t.Pending.Workers(t.Name, sup.DeclaredWorkers) {
-		if hasRouteAndVolume(spec) && slices.Contains(t.LegacyDefaults, k) {
-			kept = append(kept, k)
-		}
-	}
-	t.LegacyDefaults = kept
 }

@@ -212,10 +212,10 @@ func (t *tree) conflict(wrong []sup.FieldError) *sup.Problem {
 // legacyReturning derives Op.Returning, which versions before 7 do not store, from the retained children.
 func (t *tree) legacyReturning() (flags []returnFlags) {
 	var children []*Child
-	switch {
-	case t != nil && t.Resuming:
+	switch t.startMode() {
+	case startResume:
 		children = t.retained
-	case t != nil && t.Keeping:
+	case startKeep:
 		children = t.dynamicChildren(t.Pending)
 	}
 	for _, c := range children {

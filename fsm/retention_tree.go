@@ -16,7 +16,7 @@ func (tx *txn) treeStarting(mode startMode, manifest sup.Spec, spec *sup.Spec) {
 		return
 	}
 	t.Pending, t.By = &manifest, tx.by
-	t.Keeping, t.Applying = mode == startKeep, mode == startApply
+	t.setStartMode(mode)
 	t.HasKeys = false
 	tx.markEdited(t.Name)
 	if mode != startNew {
@@ -57,6 +57,15 @@ func (t *tree) discardedBy(mode startMode, spec *sup.Spec) (discarded []*detache
 func (d *detachedCheckpoint) isKeyOf(manifest *sup.Spec) bool {
 	return d.isKey() && nestedSpec(manifest, d.Key.Supervisor) != nil
 }
+
+// startOutcome is the way in which a start ends if the supervisor runs afterwards.
+type startOutcome uint8
+
+const (
+	startSucceeded  startOutcome = iota
+	startIncomplete              // a Compose project runs without some of its services
+	startCorrected               // an apply has taken over
+)
 
 // CheckpointWarnings reports the checkpoints that an apply of spec would delete, and the keys that it would remove.
 func (s *State) CheckpointWarnings(spec *sup.Spec) []string {
@@ -120,26 +129,41 @@ func (s *State) removedKeyWarnings(n sup.Name, old, next []sup.ChildSpec) (warni
 	return warnings
 }
 
-// treeStarted discards the retained data after a start. A start that has failed without being undone deletes
-// checkpoints only if it asked for a new supervisor. If it was corrected, its manifest becomes no revision.
-func (tx *txn) treeStarted(n sup.Name, failed, corrected bool) {
+// treeStarted discards the retained data after a start. A start that did not succeed deletes checkpoints
+// only if it asked for a new supervisor.
+func (tx *txn) treeStarted(n sup.Name, outcome startOutcome) {
 	t := tx.editTree(n)
 	if t == nil {
 		return
 	}
+	mode := t.startMode()
+	if mode == startApply && outcome != startSucceeded {
+		tx.unshelveUnclaimed(t)
+	}
+	if mode == startNew {
+		t.removed = removedKeys{}
+	}
+	switch {
+	case mode == startResume, outcome == startCorrected:
+		tx.finishManifest(t, discardManifest)
+	case mode == startKeep, outcome == startIncomplete:
+		tx.finishManifest(t, recordManifest)
+	default:
+		tx.finishManifest(t, recordAndPrune)
+	}
+	t.clearStartMode()
+	t.Stopped, t.Retains, t.Completed = nil, false, false
+	t.retained, t.retainedBytes = nil, 0
+	t.shelved = checkpointSet{}
+}
+
+// unshelveUnclaimed restores the shelved checkpoints whose keys have neither a child nor a newer checkpoint.
+func (tx *txn) unshelveUnclaimed(t *tree) {
 	for d := range t.shelved.All() {
-		if failed && t.Applying && tx.Child(d.Key) == nil && t.detached.Get(d.Key) == nil {
+		if tx.Child(d.Key) == nil && t.detached.Get(d.Key) == nil {
 			t.detached.put(d)
 		}
 	}
-	if !t.continues() {
-		t.removed = removedKeys{}
-	}
-	t.Keeping = t.Keeping || failed
-	tx.finishManifest(t, !t.Resuming && !corrected)
-	t.Stopped, t.Retains, t.Completed = nil, false, false
-	t.Resuming, t.Keeping, t.Applying = false, false, false
-	t.retained, t.retainedBytes, t.shelved = nil, 0, checkpointSet{}
 }
 
 // treeStopping records the children of a supervisor that is about to stop. An unfinished start does
@@ -202,7 +226,8 @@ func (tx *txn) treeStopped(rec *Supervisor, failedStart bool) {
 	for d := range t.shelved.All() {
 		t.detached.put(d)
 	}
-	t.shelved, t.Resuming, t.Keeping, t.Applying = checkpointSet{}, false, false, false
+	t.shelved = checkpointSet{}
+	t.clearStartMode()
 	if failedStart {
 		previous := *t.Stopped
 		previous.Stopped = tx.nextTicket()

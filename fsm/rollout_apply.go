@@ -30,40 +30,7 @@ func (tx *txn) applyManifest(key string, c *ApplyManifest) Result {
 	if p := tx.mayApply(sv, tx.expanded(&c.Spec)); p != nil {
 		return refused(p)
 	}
-	if reverts := tx.revertsApply(sv, &c.Spec); reverts || c.Scaled == nil && tx.correctsRollout(sv, &c.Spec) {
-		why := " because a corrected project was applied"
-		if reverts {
-			why = " because the previous manifest was applied"
-		}
-		tx.cancelTree(sv, rolloutCancelled(c.Spec.Name, why))
-		if tx.has(feature.PatientStarts) {
-			tx.supersedeQueuedApplies(sv, key)
-		}
-		if len(sv.record.Queue) == 0 { // the end of the cancelled apply changes the etag
-			c = new(*c)
-			c.IfMatch = ""
-		}
-	}
-	res := tx.enqueue(sv, Queued{Key: key, ApplyManifest: c, By: tx.by})
-	if res.Status == Pending {
-		tx.correctStart(sv)
-	}
-	return res
-}
-
-// revertsApply reports whether spec is the last successful manifest and another is being applied.
-func (s *State) revertsApply(sv *supervisor, spec *sup.Spec) bool {
-	t := s.trees.Get(spec.Name)
-	return !s.onHold && sv.record.rolling() && t.isRevertedBy(spec)
-}
-
-// isRevertedBy reports whether spec equals the last successful manifest and differs from a pending one.
-func (t *tree) isRevertedBy(spec *sup.Spec) bool {
-	last := t.manifest()
-	if last == nil || t.Pending == nil {
-		return false
-	}
-	return len(last.Diff(*spec)) == 0 && len(t.Pending.Diff(*spec)) > 0
+	return tx.submitApply(sv, Queued{Key: key, ApplyManifest: c, By: tx.by})
 }
 
 // beginApply begins an apply. No other operation is running, except one blocked on placement, which the

@@ -29,8 +29,7 @@ func (tx *txn) failRolloutOnExit(sv *supervisor, c *Child, action exitAction, p 
 			if c.inStep(StepDone) {
 				tx.uncountProgress(sv)
 			}
-			tx.awaitStartInApply(sv, c)
-			c.Swap = c.Step.Previous
+			tx.reopenReplacement(sv, c)
 			tx.revertChild(sv, c, p)
 			return true
 		}
@@ -113,93 +112,9 @@ func (c *Child) hasDeferredStart() bool {
 	return c.Due && c.Part == PartStarts || c.PendingReason != "" && c.Spec.ReplicaOf != ""
 }
 
-func (tx *txn) cancelRollout(c *CancelRollout) Result {
-	sv := tx.supervisors.Get(c.Supervisor)
-	if sv == nil {
-		return refused(tx.supervisorNotFound(c.Supervisor))
-	}
-	p := rolloutCancelled(c.Supervisor, "")
-	queued := slices.IndexFunc(sv.record.Queue, func(q Queued) bool { return q.RollingRestart != nil && q.Key == c.Request })
-	switch rec := sv.record; {
-	case c.Request != "" && queued >= 0:
-		tx.edit(sv).Queue = slices.Concat(rec.Queue[:queued], rec.Queue[queued+1:])
-		tx.complete(c.Request, &Outcome{Supervisor: rec.Name, Problem: p})
-	case !rec.rolling() || c.Request != "" && c.Request != rec.Rollout.Key:
-		detail := fmt.Sprintf("supervisor %q has no rollout in progress", rec.Name)
-		if rec.starting() {
-			detail += "; it is starting, and `supnode sup stop` aborts that"
-		}
-		return refused(&sup.Problem{Code: sup.CodeConflict, Supervisor: rec.Name, Detail: detail})
-	case tx.onHold:
-		return refused(busy("cannot cancel a rollout while the cluster is held after a recovery; try again later", 0))
-	default:
-		tx.cancelTree(sv, p)
-		tx.cancelRepeatedApplies(tx.supervisors.Get(topLevel(c.Supervisor)), p)
-	}
-	return done(c.Supervisor, "")
-}
-
-// cancelTree cancels the rollout that sv takes part in, at every level.
-func (tx *txn) cancelTree(sv *supervisor, p *sup.Problem) {
-	for parent := sv; parent != nil; parent, _ = tx.rolloutParent(sv) {
-		sv = parent
-	}
-	levels := []*supervisor{sv}
-	for i := 0; i < len(levels); i++ {
-		sv := levels[i]
-		tx.editRollout(sv).Cancelled = true
-		for c := range sv.children.All() {
-			switch {
-			case c.inStep(StepNested):
-				levels = append(levels, tx.subtree(c))
-			case c.isUnprovenReplacement() && tx.awaitedSibling(sv, c, tx.unresponsive) == nil:
-				c = tx.editChild(sv, c)
-				tx.awaitStartInApply(sv, c)
-				c.Swap = c.Step.Previous
-			}
-		}
-	}
-	tx.failRollout(sv, p)
-	for _, sv := range levels {
-		for _, c := range slices.Collect(sv.children.All()) {
-			switch {
-			case c.Part != PartStarts, c.Why == WhyTerminate, c.Why == WhyHalt:
-			case c.Phase == Unplaced:
-				tx.restoreChild(sv, c, c.Swap, p)
-			case c.Phase == Stopping || !c.Spec.IsJob():
-				tx.stopSlot(sv, c, WhyChange)
-			}
-		}
-	}
-}
-
-// isUnprovenReplacement reports whether c has replaced a running child, and is ready but not yet
-// available. A job is left to finish.
-func (c *Child) isUnprovenReplacement() bool {
-	if !c.inStep(StepActive) || c.Phase != Running {
-		return false
-	}
-	return c.Step.Previous != nil && !c.Step.Urgent && !c.Spec.IsJob()
-}
-
-// revertDisconnected lets a cancelled rollout end without the node of a disconnected child: the
-// pending stop becomes a restart with the previous spec. It returns the child's current record.
-func (tx *txn) revertDisconnected(sv *supervisor, c *Child) *Child {
-	stopsToRevert := c.Part == PartStarts && c.Why == WhyChange && c.Swap != nil && !c.Swap.Idle
-	if !c.Disconnected() || !stopsToRevert || !sv.record.isCancellingRollout() {
-		return c
-	}
-	// The spec decides when the slot is freed, so it must remain valid for the running command (K2).
-	old := c.Swap.Old
-	holdsSlotAlike := (c.Keep || old.SurvivesDisconnect()) && (old.ReplaceAfter == nil) == (c.Spec.ReplaceAfter == nil)
-	if old.ID != c.Key.Child || !holdsSlotAlike {
-		return c
-	}
-	if old.Supervisor != nil && tx.has(feature.SubtreeReverts) { // a supervisor cannot hold the slot of a command
-		return c
-	}
-	c = tx.setSpec(sv, c, old)
-	tx.finishPart(sv, c, nil)
-	c.Why = WhyRestart
-	return c
+// reopenReplacement makes the apply wait again for the editable child c, whose replacement has already
+// started, so that it can be reverted.
+func (tx *txn) reopenReplacement(sv *supervisor, c *Child) {
+	tx.awaitStartInApply(sv, c)
+	c.Swap = c.Step.Previous
 }

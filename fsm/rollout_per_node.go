@@ -81,7 +81,8 @@ func (tx *txn) syncPerNodeSets(sv *supervisor) {
 		wanted[spec.ID] = true
 		if spec.PerNode && sv.children.Get(spec.ID) == nil && sv.children.Len() < MaxChildren {
 			c := tx.newChild(sv, &spec)
-			c.Ran, added = true, true // no request awaits it, so a failed start is retried
+			added = true
+			c.waiveFirstStart() // no request awaits it, so a failed start is retried
 			tx.queueStart(sv, c)
 		}
 	}

@@ -116,7 +116,7 @@ func (tx *txn) startReplacement(sv *supervisor, c *Child) {
 func (tx *txn) setSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
 	c = tx.editChild(sv, c)
 	if sv.record.simple() && tx.has(feature.RollingUpdates) {
-		c.Own = len(sv.ownArgs(c)) + 1
+		c.setOwnArgCount(len(sv.ownArgs(c)))
 	}
 	if c.IsSupervisor() {
 		sv.subs--
@@ -173,7 +173,9 @@ func (tx *txn) restoreChild(sv *supervisor, c *Child, old *Swap, p *sup.Problem)
 	tx.drop(sv, c, p)
 	if old != nil {
 		restored := tx.addChild(sv, *old.Old)
-		restored.Ran = tx.has(feature.Rollouts) // a failed first start would remove it for good
+		if tx.has(feature.Rollouts) {
+			restored.waiveFirstStart() // a failed first start would remove it for good
+		}
 		tx.inheritTurn(sv, restored, c)
 	}
 }

@@ -143,11 +143,6 @@ func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, drop
 	return t, dropped
 }
 
-// takesRetainedChildren reports whether the start in progress brings back the retained top-level children.
-func (t *tree) takesRetainedChildren() bool {
-	return t.Resuming || t.Keeping || t.Applying && t.Stopped.simple()
-}
-
 // adopt adds a stopped supervisor with its retained data and optionally resumes it.
 func (tx *txn) adopt(t *tree, resume bool) *sup.Problem {
 	t.Stopped.Stopped = tx.nextTicket()

@@ -7,24 +7,6 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// startMode is the way in which a stopped supervisor starts again.
-type startMode uint8
-
-const (
-	startNew    startMode = iota // Start, which asks for a new supervisor
-	startResume                  // Resume
-	startKeep                    // Ensure, or a start with keep_data
-	startApply                   // Apply or Rollback
-	startNested                  // any start of a sub-supervisor
-)
-
-func (c *StartSupervisor) mode() startMode {
-	if c.KeepData {
-		return startKeep
-	}
-	return startNew
-}
-
 // returns reports whether the dynamic child c is part of the next start of its stopped supervisor rec.
 // It implements the table in docs/reference/saved-state.md.
 func (s *State) returns(t *tree, mode startMode, rec *Supervisor, c *Child) bool {
@@ -65,7 +47,7 @@ func (s *State) hasState(t *tree, k sup.Key) bool {
 func (s *State) detachedRecord(sv *supervisor, c *Child) *Child {
 	record := &Child{Spec: s.asNamed(c), Order: c.Order, OnDemand: c.OnDemand, Halted: c.Halted}
 	if sv.record.simple() {
-		record.Own = len(sv.ownArgs(c)) + 1 // the template may change before it returns
+		record.setOwnArgCount(len(sv.ownArgs(c))) // the template may change before it returns
 	}
 	if template := sv.record.Spec.ChildTemplate; sv.record.simple() && record.Spec.Behavior != template.Behavior && s.has(feature.RetainedKeys) {
 		record.Spec = new(*record.Spec)

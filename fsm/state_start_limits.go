@@ -78,13 +78,6 @@ func (s *State) hasProtectedStart(sv *supervisor) bool {
 	return false
 }
 
-// awaitsAddedChild reports whether q is an apply that must wait for a start_child, which is no operation
-// of the supervisor (S55a).
-func (s *State) awaitsAddedChild(sv *supervisor, q Queued) bool {
-	apply := q.ApplyManifest
-	return apply != nil && apply.Scaled == nil && !apply.Spec.Compose && s.isAddingProtectedChild(sv)
-}
-
 // isAddingProtectedChild reports whether a request waits for a protected first start in a supervisor's tree.
 // sv may be nil.
 func (s *State) isAddingProtectedChild(sv *supervisor) bool {

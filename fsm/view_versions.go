@@ -18,7 +18,7 @@ func (s *State) mixedVersions(sv *supervisor) bool {
 		return true
 	case t == nil || len(t.Attempted) == 0 || len(t.Revisions) == 0 || rec.stopping():
 		return false
-	case rec.applying() && rec.Op.Scaled == nil, rec.starting() && !t.Resuming: // it is too early to tell
+	case rec.applying() && rec.Op.Scaled == nil, rec.starting() && t.startMode() != startResume: // it is too early to tell
 		return false
 	}
 	last, _ := t.manifest().Collapsed() // the replicas in a revision are equal

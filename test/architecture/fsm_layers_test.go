@@ -46,7 +46,7 @@ var hooks = map[string]string{
 
 // platformCalls are the functions of the platform_ files that the rules of supervision may call.
 var platformCalls = []string{
-	"Child.awaitsFirstStart", "State.correctsRollout", "supervisor.isService", "supervisor.withRestarts",
+	"Child.awaitsFirstStart", "supervisor.isService", "supervisor.withRestarts",
 	"supervisor.withRetries", "txn.keepService", "txn.reportFailedService",
 	"PendingSecret", "SecretNotFound", "State.Secret", "State.checkSecrets",
 	"State.VolumesOn", "State.isStateful", "State.volumeHome",
