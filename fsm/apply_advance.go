@@ -64,7 +64,7 @@ func (tx *txn) stepInOrder(sv *supervisor) {
 	if sv.record.stopsGroup() {
 		tx.stopNextInGroup(sv)
 	}
-	if sv.record.applying() && sv.record.Op.Down == 0 && !tx.stepApply(sv) {
+	if sv.record.applying() && !sv.record.stopsGroup() && !tx.stepApply(sv) {
 		return
 	}
 	if !sv.inTransition() {
@@ -96,6 +96,7 @@ func (tx *txn) stepInOrder(sv *supervisor) {
 	tx.takeOverBlocked(sv)
 }
 
+// runQueued runs a request of any kind that can wait in the queue.
 func (tx *txn) runQueued(sv *supervisor, q Queued) Result {
 	switch {
 	case q.StartChild != nil:

@@ -133,7 +133,7 @@ func turnsWithinLimit(g *scenario, e Entry) func(Applied) {
 func (g *scenario) policiesOf(children []*Child) map[sup.Key]*sup.Update {
 	policies := map[sup.Key]*sup.Update{}
 	for _, c := range children {
-		policies[c.Key] = g.s.supervisors.Get(c.Key.Supervisor).policy(c)
+		policies[c.Key] = g.s.supervisors.Get(c.Key.Supervisor).updatePolicy(c)
 	}
 	return policies
 }

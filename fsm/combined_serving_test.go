@@ -113,7 +113,7 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 			}
 			set := append(g.s.Replicas(replicaSet(c)), g.slots(func(x *Child) bool { // and their heirs, if the set is renamed
 				return x.Key.Supervisor == c.Key.Supervisor && isReplica(x) && x.Step != nil && x.Step.Heir == x.Key.Child &&
-					x.Step.Previous != nil && x.Step.Previous.Old.ReplicaOf == c.Spec.ReplicaOf && sv.named(replicaID(c.Spec.ReplicaOf, 1)) == nil
+					x.Step.Previous != nil && x.Step.Previous.Old.ReplicaOf == c.Spec.ReplicaOf && sv.nextSpec(replicaID(c.Spec.ReplicaOf, 1)) == nil
 			})...)
 			standsIn := func(x *Child) bool { return g.s.serves(x) && (x.Node == c.Node || !e.Unresponsive.has(x.Node)) }
 			// Not judged: a sibling may have served at the stop, before a request of the same entry stopped it too.
@@ -125,8 +125,8 @@ func lastReplicaServes(g *scenario, e Entry) func(Applied) {
 			// (live-change.md, The last replica that serves).
 			leaving := c.Why == WhyMove && g.s.Node(c.Node).Leaving()
 			siblings := slices.DeleteFunc(slices.Clone(set), func(x *Child) bool {
-				removed := sv.inRollingUpdate() && sv.record.Op.Next != nil && sv.named(x.Key.Child) == nil &&
-					(x.Step == nil || x.Step.Heir == "" || sv.named(replicaID(x.Spec.ReplicaOf, 1)) != nil)
+				removed := sv.inRollingUpdate() && sv.record.Op.Next != nil && sv.nextSpec(x.Key.Child) == nil &&
+					(x.Step == nil || x.Step.Heir == "" || sv.nextSpec(replicaID(x.Spec.ReplicaOf, 1)) != nil)
 				// A set that becomes per-node is scaled to zero, even if a cancelled apply has left members
 				// behind (live-change.md, The last replica that serves).
 				converted := x.Spec.PerNode && sv.scalesDown(c)

@@ -71,7 +71,17 @@
 //
 // Applies and rolling restarts give each affected child a [Step] (rollout.go). Together with moves,
 // they share the turns of each replica set (rollout_replicas.go). Turns and dependencies are evaluated
-// once per entry, after its commands (apply_pace.go).
+// once per entry, after its commands (apply_pace.go). A rolling update takes this path:
+//
+//	submitApply       rollout_takeover.go  runs or queues the request
+//	beginApply        rollout_apply.go     compares the manifest with the children
+//	queueSteps        rollout.go           gives each changed child a step
+//	advanceRollout    rollout_turns.go     finds the children that may take a turn
+//	beginTurn         rollout_turns.go     saves the old spec and stops the child
+//	startReplacement  rollout_replace.go   starts the new spec after the exit
+//	releaseTurns      rollout_replicas.go  ends the turn once the replacement is available
+//	adoptManifest     rollout_adopt.go     adds the new children after the last turn
+//	finishApply       rollout_apply.go     records the revision and answers the request
 //
 // # The path of a crash
 //
@@ -101,6 +111,14 @@
 //   - group: children that restart together under one_for_all or rest_for_one
 //   - change: an apply to a running supervisor; a child's [Part] is its role in the change
 //   - singly: as a rolling update; a child's [Swap] is the data needed to revert it
+//   - step: a child's share of a rollout; turn: its permission to be out of service for a replacement
+//   - heir: a new child that replaces a removed one in the same turn, as in a rename
+//   - available: running for min_healthy_time; serving: running, reachable and not unready
+//   - tree: the data of a top-level supervisor that outlives its children, such as its revisions
+//   - dynamic child: a child that no manifest declares; key: one that is made from a template by name
+//   - orphan: a checkpoint whose child only another apply can bring back
+//   - editable: copied by this entry, which may therefore modify it. An edit can replace a record, so
+//     callers continue with the returned record or look it up again.
 //   - touched: modified by this entry and due to be advanced
 //   - seat: a sequence number that orders waiting and placed slots
 //

@@ -77,7 +77,7 @@ func (tx *txn) editOp(sv *supervisor) *Op {
 func (tx *txn) editChild(sv *supervisor, c *Child) *Child {
 	tx.touch(sv)
 	if sv.steps != nil {
-		sv.steps.watched[c.Key.Child] = false
+		sv.steps.watched[c.Key.Child] = needsScan
 	}
 	if c.rev == tx.rev {
 		return c

@@ -132,7 +132,7 @@ func (tx *txn) orphanUnexpected(t *tree) {
 		next := *d
 		next.Orphan = unexpected(d)
 		if next.Orphan {
-			t.Failed = tx.index
+			t.setOrphanedAt(tx.index)
 		}
 		if next.Orphan || d.Orphan && tx.has(feature.SavedState) {
 			t.detached.put(&next)

@@ -7,6 +7,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// editRollout gives a supervisor a copy of its rollout that the caller may modify.
 func (tx *txn) editRollout(sv *supervisor) *Rollout {
 	rec := tx.edit(sv)
 	rec.Rollout = new(*rec.Rollout)
@@ -44,6 +45,7 @@ func (tx *txn) storeSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
 	return c
 }
 
+// setTurn gives a child a turn, or ends its turn if t is nil. It returns the child's current record.
 func (tx *txn) setTurn(sv *supervisor, c *Child, t *Turn) *Child {
 	if c.Turn == t {
 		return c
@@ -82,5 +84,20 @@ func (tx *txn) dropFromApply(sv *supervisor, c *Child) {
 	}
 	rest := *next
 	rest.Children = slices.DeleteFunc(slices.Clone(next.Children), func(spec sup.ChildSpec) bool { return spec.ID == c.Key.Child })
-	tx.editOp(sv).Next, sv.steps = &rest, nil
+	tx.editOp(sv).Next = &rest
+	sv.steps = nil // the index describes the old manifest
+}
+
+// editStep gives a child a copy of its step that the caller may modify.
+func (tx *txn) editStep(sv *supervisor, c *Child) *Step {
+	c = tx.editChild(sv, c)
+	c.Step = new(*c.Step)
+	return c.Step
+}
+
+// setStepState returns the child's new step, which the caller may still modify.
+func (tx *txn) setStepState(sv *supervisor, c *Child, state StepState) *Step {
+	step := tx.editStep(sv, c)
+	step.State = state
+	return step
 }

@@ -61,7 +61,7 @@ func (tx *txn) halt(sv *supervisor, c *Child) {
 	c.Halted = true
 	c.waiveFirstStart()
 	if c.Schedule != nil {
-		tx.pause(tx.cancelRun(c))
+		tx.pauseSchedule(tx.cancelRun(c))
 	}
 	if first {
 		tx.countInitDone(sv)

@@ -131,7 +131,7 @@ func (tx *txn) terminate(key string, c *TerminateChild, keepData bool) Result {
 	}
 	child := sv.children.Get(c.Key.Child)
 	if child == nil {
-		tx.leaveOut(sv, c.Key.Child)
+		tx.preventRestore(sv, c.Key.Child)
 		return refused(tx.missing(sv, c.Key))
 	}
 	if set := child.Spec.ReplicaOf; child.Spec.PerNode {

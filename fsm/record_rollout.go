@@ -91,10 +91,12 @@ type Swap struct {
 	Exit *Exit `cbor:"6,keyasint,omitempty"`
 }
 
+// rolling reports whether a rollout is running.
 func (rec *Supervisor) rolling() bool {
 	return rec.Rollout != nil && rec.Rollout.Status == sup.RolloutRunning
 }
 
+// hasSteps reports whether a running rollout may still begin turns.
 func (rec *Supervisor) hasSteps() bool { return rec.rolling() && rec.Rollout.Stepping }
 
 // awaitsRollout reports whether steps or sub-supervisors keep the operation from ending.
@@ -109,6 +111,9 @@ func (rec *Supervisor) awaitsChildren() bool { return rec.Op.Left != 0 || rec.aw
 func (rec *Supervisor) isCancellingRollout() bool { return rec.rolling() && rec.Rollout.Cancelled }
 
 func (c *Child) inStep(state StepState) bool { return c.Step != nil && c.Step.State == state }
+
+// beganOutOfService reports whether the child was not running when the rollout began.
+func (step *Step) beganOutOfService() bool { return step.Urgent }
 
 // replacesFinishedChild reports whether an apply is replacing a child that had exited by itself.
 func (c *Child) replacesFinishedChild() bool { return c.Swap != nil && c.Swap.Idle && !c.Swap.Halted }
@@ -158,21 +163,6 @@ func (c *Child) startsInPlace(n *Node) bool {
 	return c.Phase == Unplaced && placeIsReserved && !n.Leaving()
 }
 
-// stepIndex lets a rollout advance without visiting every child at every entry. It is derived on
-// demand and only narrows the search, so a restored replica makes the same decisions. It is
-// discarded when the manifest or the spec of a queued child changes.
-type stepIndex struct {
-	// watched has at least the unsettled children. editChild adds to it. The value is true if the
-	// child has not changed since a scan found that it holds an active turn and awaitsReport.
-	watched map[sup.ChildID]bool
-	// queue has at least the queued children, in start order, split into runs with the same limits.
-	queue [][]sup.ChildID
-	// after has the dependencies of the specs being rolled out, and afterDone is set once the
-	// rollout has no work left on any of them.
-	after     map[sup.ChildID]bool
-	afterDone bool
-}
-
 // needsPacing reports whether a supervisor has work that paceSupervisor may advance.
 func (sv *supervisor) needsPacing() bool {
 	queueMayMove := len(sv.record.Queue) > 0 && sv.inRollingUpdate() || sv.record.queuesWithoutOperation()
@@ -191,3 +181,25 @@ func nestedID(sub, id sup.ChildID) sup.ChildID {
 	}
 	return sub + "/" + id
 }
+
+// stepIndex lets a rollout advance without visiting every child at every entry. It is derived on
+// demand and only narrows the search, so a restored replica makes the same decisions. It is
+// discarded when the manifest or the spec of a queued child changes.
+type stepIndex struct {
+	// watched has at least the unsettled children. editChild adds to it.
+	watched map[sup.ChildID]watchState
+	// queue has at least the queued children, in start order, split into runs with the same limits.
+	queue [][]sup.ChildID
+	// after has the dependencies of the specs being rolled out, and afterDone is set once the
+	// rollout has no work left on any of them.
+	after     map[sup.ChildID]bool
+	afterDone bool
+}
+
+// watchState says whether a scan of the rollout must look at a watched child.
+type watchState uint8
+
+const (
+	needsScan        watchState = iota
+	turnAwaitsReport            // it is starting or stopping in its turn, and has not changed since the last scan
+)

@@ -172,21 +172,33 @@ func (st ScheduleState) clone() *ScheduleState {
 	return &st
 }
 
+// endRun removes and returns the active run, without the fields that only an active run needs.
 func (st *ScheduleState) endRun(status sup.RunStatus, now int64) *RunRecord {
 	run := st.Run
-	st.Run, run.Status, run.EndedAt, run.Deadline, run.Expired = nil, status, now, 0, false
-	run.Began = 0
+	st.Run = nil
+	run.Status, run.EndedAt = status, now
+	run.Began, run.Deadline, run.Expired = 0, 0, false
 	return run
 }
 
-// record appends to the history. A full history loses its oldest record that is not a recent failure
-// or miss.
+// record appends a run to the history, and keeps the history within MaxRuns.
 func (st *ScheduleState) record(run *RunRecord, version int) {
 	st.History = slices.Concat(st.History, []*RunRecord{run})
-	oldest, failures, misses := 0, 0, 0
+	if len(st.History) <= MaxRuns {
+		return
+	}
+	evicted := 0
+	if feature.RunRecords.In(version) {
+		evicted = st.oldestEvictableRun()
+	}
+	st.History = slices.Delete(st.History, evicted, evicted+1)
+}
+
+// oldestEvictableRun returns the position of the oldest record that is not a recent failure or miss.
+func (st *ScheduleState) oldestEvictableRun() (oldest int) {
+	failures, misses := 0, 0
 	for i, r := range slices.Backward(st.History) {
 		switch {
-		case !feature.RunRecords.In(version):
 		case r.failed() && failures < keptFailures:
 			failures++
 		case r.Status == sup.RunMissed && misses < keptMisses:
@@ -195,9 +207,7 @@ func (st *ScheduleState) record(run *RunRecord, version int) {
 			oldest = i
 		}
 	}
-	if len(st.History) > MaxRuns {
-		st.History = slices.Delete(st.History, oldest, oldest+1)
-	}
+	return oldest
 }
 
 // historySize is the size charged for a retained history.

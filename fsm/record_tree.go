@@ -211,10 +211,19 @@ func (t *tree) manifest() *sup.Spec {
 	if t == nil || len(t.Revisions) == 0 {
 		return nil
 	}
-	return t.Revisions[len(t.Revisions)-1].manifest()
+	return t.lastRevision().manifest()
 }
 
+// oldRevisions returns all revisions but the newest.
 func (t *tree) oldRevisions() []*revision { return t.Revisions[:max(len(t.Revisions)-1, 0)] }
+
+// lastRevision returns the newest revision, which must exist.
+func (t *tree) lastRevision() *revision { return t.Revisions[len(t.Revisions)-1] }
+
+// orphanedAt returns the index of the last entry that orphaned one of the tree's checkpoints.
+func (t *tree) orphanedAt() uint64 { return t.Failed }
+
+func (t *tree) setOrphanedAt(index uint64) { t.Failed = index }
 
 func (t *tree) retain(children ...*Child) {
 	t.retained = append(t.retained, children...)

@@ -9,29 +9,40 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// The setting retained_bytes limits the data that no running child needs. Beyond it, data is evicted
+// from the least to the most valuable: old revisions, stopped trees, orphaned checkpoints, and trees
+// that their restart intensity has stopped. Keys with state are never evicted.
+
 // RetainedBytes returns the size of the data that counts towards the retained_bytes setting.
 func (s *State) RetainedBytes() int64 { return s.evictable }
 
-// evictableBytes is all the data of a stopped tree, or the old revisions and orphans of one that is live or has keys.
+// evictableBytes returns the size of the data that may be evicted: all of a stopped tree without keys,
+// and otherwise the orphans and old revisions.
 func (s *State) evictableBytes(t *tree) int64 {
-	n, revisions := t.detached.orphanBytes, t.oldRevisions()
 	if s.Supervisor(t.Name).Status == sup.StatusStopped && !t.HasKeys {
-		n, revisions = t.detached.bytes+t.retainedBytes, t.Revisions
+		return t.detached.bytes + t.retainedBytes + revisionBytes(t.Revisions)
 	}
-	for _, r := range revisions {
-		n += r.Size
-	}
-	return n
+	return t.detached.orphanBytes + revisionBytes(t.oldRevisions())
 }
 
+func revisionBytes(revisions []*revision) (size int64) {
+	for _, r := range revisions {
+		size += r.Size
+	}
+	return size
+}
+
+// recount updates a tree's share of State.evictable, unless the tree has been dropped.
 func (tx *txn) recount(t *tree) {
 	if tx.trees.Get(t.Name) == t {
-		n := tx.evictableBytes(t)
-		tx.evictable, t.counted = tx.evictable+n-t.counted, n
+		size := tx.evictableBytes(t)
+		tx.evictable += size - t.counted
+		t.counted = size
 	}
 }
 
-// enforceRetention runs at the end of each entry.
+// enforceRetention recounts the trees that an entry has edited, and evicts data if they exceed the
+// limit. It runs at the end of each entry.
 func (tx *txn) enforceRetention() {
 	grew := false
 	for _, t := range tx.editedTrees {
@@ -46,14 +57,15 @@ func (tx *txn) enforceRetention() {
 	// The newest intensity stop may exceed the limit alone. Do not search again on every entry.
 	if (grew || tx.limitChanged) && tx.overLimit() {
 		tx.evictRevisions()
-		tx.evictStopped(false)
+		tx.evictStopped()
 		tx.evictOrphans()
-		tx.evictStopped(true)
+		tx.evictCrashed()
 	}
 }
 
 func (s *State) overLimit() bool { return s.evictable > s.settings.RetentionLimit() }
 
+// evictRevisions evicts revisions across all trees, oldest first. Each tree keeps its last.
 func (tx *txn) evictRevisions() {
 	type candidate struct {
 		tree  *tree
@@ -73,15 +85,26 @@ func (tx *txn) evictRevisions() {
 	}
 }
 
-// evictStopped evicts, oldest first, the data of supervisors that were stopped deliberately or, if
-// exceeded is set, by their restart intensity. The newest of the latter always stays.
-func (tx *txn) evictStopped(exceeded bool) {
-	names := slices.DeleteFunc(tx.evictableStopped(), func(n sup.Name) bool { return tx.stoppedByIntensity(n) != exceeded })
-	if exceeded && len(names) > 0 {
-		names = names[:len(names)-1]
+// evictStopped evicts the data of the supervisors that were stopped deliberately, oldest first.
+func (tx *txn) evictStopped() {
+	tx.evictTrees(slices.DeleteFunc(tx.evictableStopped(), tx.stoppedByIntensity))
+}
+
+// evictCrashed does the same for those that their restart intensity has stopped, except for the newest.
+func (tx *txn) evictCrashed() {
+	crashed := slices.DeleteFunc(tx.evictableStopped(), func(n sup.Name) bool { return !tx.stoppedByIntensity(n) })
+	if len(crashed) > 0 {
+		tx.evictTrees(crashed[:len(crashed)-1])
 	}
-	for i := 0; i < len(names) && tx.overLimit(); i++ {
-		tx.evictTree(names[i], "retained_bytes")
+}
+
+// evictTrees evicts trees in the given order until the limit is met.
+func (tx *txn) evictTrees(names []sup.Name) {
+	for _, n := range names {
+		if !tx.overLimit() {
+			return
+		}
+		tx.evictTree(n, "retained_bytes")
 	}
 }
 
@@ -90,6 +113,7 @@ func (s *State) stoppedByIntensity(n sup.Name) bool {
 	return t != nil && t.Stopped.Exceeded
 }
 
+// evictOrphans evicts the checkpoints that failed operations have left without a child, oldest first.
 func (tx *txn) evictOrphans() {
 	var trees []*tree
 	for t := range tx.trees.All() {
@@ -97,7 +121,7 @@ func (tx *txn) evictOrphans() {
 			trees = append(trees, t)
 		}
 	}
-	slices.SortStableFunc(trees, func(a, b *tree) int { return cmp.Compare(a.Failed, b.Failed) })
+	slices.SortStableFunc(trees, func(a, b *tree) int { return cmp.Compare(a.orphanedAt(), b.orphanedAt()) })
 	for i := 0; i < len(trees) && tx.overLimit(); i++ {
 		t := trees[i]
 		orphans := t.detached.takeIf(func(d *detachedCheckpoint) bool { return d.Orphan })
@@ -116,9 +140,13 @@ func (tx *txn) limitStopped() {
 		candidates = candidates[:len(candidates)-1]
 	}
 	n := candidates[0]
-	for i, lowest := 1, tx.retentionPriority(n); i < len(candidates) && lowest > 0; i++ {
-		if priority := tx.retentionPriority(candidates[i]); priority < lowest {
-			n, lowest = candidates[i], priority
+	lowest := tx.retentionPriority(n)
+	for _, candidate := range candidates[1:] {
+		if lowest == 0 {
+			break
+		}
+		if priority := tx.retentionPriority(candidate); priority < lowest {
+			n, lowest = candidate, priority
 		}
 	}
 	tx.evictTree(n, "the limit on stopped supervisors")
@@ -136,6 +164,7 @@ func (s *State) retentionPriority(n sup.Name) (priority int) {
 	return priority
 }
 
+// evictTree deletes the data of a stopped supervisor. limit names the exceeded limit for the event.
 func (tx *txn) evictTree(n sup.Name, limit string) {
 	if t := tx.trees.Get(n); t != nil && t.detached.Len() > 0 {
 		tx.emitEvicted(n, t.detached.Len(), limit)

@@ -10,16 +10,19 @@ import (
 // purgeMessages deletes the messages that the purged tree top has sent and that are undeliverable. It
 // returns the result of the purge.
 func (tx *txn) purgeMessages(top sup.Name) Result {
-	receivers, deleted := map[sup.Name]keySet{}, 0
+	recipients := map[sup.Name]keySet{} // by tree; empty for older versions, which delete every message
+	deleted := 0
 	for _, m := range slices.Collect(tx.Messages("")) {
 		if !within(m.From.Supervisor, top) {
 			continue
 		}
 		to, tree := m.Send.To, topLevel(m.Send.To.Supervisor)
-		if receivers[tree] == nil && tx.has(feature.SavedState) {
-			receivers[tree] = tx.possibleRecipients(tree)
+		if recipients[tree] == nil && tx.has(feature.SavedState) {
+			recipients[tree] = tx.possibleRecipients(tree)
 		}
-		if template := (sup.Key{Supervisor: to.Supervisor}); !receivers[tree][to] && !receivers[tree][template] {
+		template := sup.Key{Supervisor: to.Supervisor}
+		deliverable := recipients[tree][to] || recipients[tree][template]
+		if !deliverable {
 			tx.removeMessage(m)
 			deleted++
 		}

@@ -36,7 +36,9 @@ func (tx *txn) noteAttempted(sv *supervisor, spec *sup.Spec, changes []sup.Chang
 	}
 	var ids []sup.ChildID
 	note := func(c *sup.ChildSpec, changed bool) {
-		if id := c.ManifestID(); (changed || t.attempted(id)) && (len(ids) == 0 || ids[len(ids)-1] != id) {
+		id := c.ManifestID()
+		repeatsLast := len(ids) > 0 && ids[len(ids)-1] == id // as the replicas of a set do
+		if !repeatsLast && (changed || t.attempted(id)) {
 			ids = append(ids, id)
 		}
 	}
@@ -65,8 +67,8 @@ func (tx *txn) treeApplied(n sup.Name, succeeded bool) {
 	}
 }
 
-// treeScaled notes the end of an apply that scales a set. It is no release: its manifest may contain
-// part of a failed one, and only the checkpoints of the removed replicas are obsolete.
+// treeScaled notes the end of an apply that scales a set. Its manifest becomes no revision, because it
+// may contain part of a failed apply. Only the checkpoints of the removed replicas are deleted.
 func (tx *txn) treeScaled(n sup.Name, set sup.Key, succeeded bool) {
 	t := tx.editTree(n)
 	if t == nil {
@@ -119,8 +121,8 @@ func (tx *txn) pruneOrphans(t *tree) {
 	})
 }
 
-// pruneLegacyDefaults drops the marks that a successful manifest has no use for, so that a later child
-// with the same ID gets the current defaults.
+// pruneLegacyDefaults removes the children from LegacyDefaults to which the pending manifest no longer
+// gives a route and a volume, so that a later child with the same ID gets the current defaults.
 func (tx *txn) pruneLegacyDefaults(t *tree) {
 	if len(t.LegacyDefaults) == 0 {
 		return

@@ -15,13 +15,13 @@ func (tx *txn) addRevision(t *tree, spec *sup.Spec) {
 	r := &revision{Number: 1, Index: tx.index, Wall: tx.wall, By: t.By}
 	changes := []sup.Change{{Action: sup.ChangeCreate}}
 	if last := t.manifest(); last != nil {
-		r.Number += t.Revisions[len(t.Revisions)-1].Number
+		r.Number = t.lastRevision().Number + 1
 		if last.Strategy == spec.Strategy {
 			changes = treeDiff(last, spec)
 		}
 	}
 	if len(changes) == 0 { // keep the new spelling, which may add replica sets
-		last := *t.Revisions[len(t.Revisions)-1]
+		last := *t.lastRevision()
 		last.setManifest(spec)
 		t.Revisions = append(slices.Clone(t.oldRevisions()), &last)
 		return
@@ -29,7 +29,8 @@ func (tx *txn) addRevision(t *tree, spec *sup.Spec) {
 	r.setManifest(spec)
 	n := min(len(changes), maxRevisionChanges)
 	r.Changes, r.More = slices.Clone(changes[:n]), len(changes)-n
-	t.Revisions = append(slices.Clone(t.Revisions[max(len(t.Revisions)+1-MaxRevisions, 0):]), r)
+	excess := max(len(t.Revisions)+1-MaxRevisions, 0)
+	t.Revisions = append(slices.Clone(t.Revisions[excess:]), r)
 }
 
 // treeDiff is like Diff, but lists the changes inside a sub-supervisor instead of its restart.
@@ -49,6 +50,7 @@ func treeDiff(from, to *sup.Spec) (changes []sup.Change) {
 	return changes
 }
 
+// subtreeSpecs returns the specs of the direct sub-supervisors of a manifest.
 func subtreeSpecs(spec *sup.Spec) map[sup.ChildID]*sup.Spec {
 	subtrees := map[sup.ChildID]*sup.Spec{}
 	for i := range spec.Children {

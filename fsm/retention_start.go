@@ -9,6 +9,10 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// When a stopped supervisor starts again, some of its dynamic children, which no manifest declares,
+// return with their state. State.returns selects them. This file adds them to the declared children,
+// and checks that the two fit together.
+
 // startPlan lists the children with which a supervisor starts.
 type startPlan struct {
 	spec      sup.Spec      // the declared children, followed by the returning ones
@@ -50,11 +54,12 @@ func (s *State) keptTree(mode startMode, n sup.Name) *tree {
 // planStart plans the start of the stopped tree t from the manifest next.
 func (s *State) planStart(t *tree, mode startMode, next *sup.Spec) (startPlan, *sup.Problem) {
 	plan, old := newStartPlan(next), newSupervisor(t.Stopped)
-	fits := t.Stopped.simple() == (next.Strategy == sup.SimpleOneForOne)
+	sameKind := t.Stopped.simple() == (next.Strategy == sup.SimpleOneForOne)
 	for _, c := range t.dynamicChildren(next) {
 		switch {
 		case !s.returns(t, mode, t.Stopped, c):
-		case fits:
+			continue
+		case sameKind: // both manifests have a template, or neither has
 			plan.add(c, returningSpec(old, next, c))
 		case s.blocksStrategyChange(t, mode, c):
 			return plan, t.conflict([]sup.FieldError{{Location: "strategy", Message: "cannot change to or from simple_one_for_one"}})
@@ -66,7 +71,8 @@ func (s *State) planStart(t *tree, mode startMode, next *sup.Spec) (startPlan, *
 // admitStart is planStart with the preconditions of Apply, and with per-node sets expanded.
 func (s *State) admitStart(t *tree, mode startMode, next *sup.Spec) (startPlan, *sup.Problem) {
 	plan, p := s.planStart(t, mode, next)
-	if p = cmp.Or(p, s.checkReturning(t, &plan)); p != nil {
+	p = cmp.Or(p, s.checkReturning(t, &plan))
+	if p != nil {
 		return plan, p
 	}
 	plan.spec = *s.expanded(&plan.spec)
@@ -84,11 +90,12 @@ func (s *State) blocksStrategyChange(t *tree, mode startMode, c *Child) bool {
 // planResume plans the start of a stopped tree with the children that it had.
 func (t *tree) planResume() startPlan {
 	plan := startPlan{spec: t.retainedSpec()}
-	dynamic := t.dynamicChildren(&sup.Spec{})
+	dynamic := t.dynamicChildren(&sup.Spec{}) // in the order of t.retained
 	for _, c := range t.retained {
 		flags := c.returnFlags()
 		if len(dynamic) > 0 && dynamic[0] == c {
-			flags.Dynamic, dynamic = true, dynamic[1:]
+			flags.Dynamic = true
+			dynamic = dynamic[1:]
 		}
 		plan.returning = append(plan.returning, flags)
 	}
@@ -126,7 +133,9 @@ func (s *State) checkReturning(t *tree, plan *startPlan) *sup.Problem {
 	manifest := plan.spec
 	declared, returning := plan.split()
 	manifest.Children = declared
-	rec, ids, ports := &Supervisor{Name: t.Name, Spec: &manifest}, takenIDs(&manifest), map[int]bool{}
+	rec := &Supervisor{Name: t.Name, Spec: &manifest}
+	ids := takenIDs(&manifest)
+	ports := map[int]bool{}
 	for i := range declared {
 		for _, port := range portsOf(&declared[i]) {
 			ports[port] = true
@@ -178,7 +187,8 @@ func (s *State) withReturning(mode startMode, manifest *sup.Spec) (*sup.Spec, *s
 		return nil, nil
 	}
 	plan, p := s.planStart(t, mode, manifest)
-	if p = cmp.Or(p, s.checkReturning(t, &plan)); p != nil {
+	p = cmp.Or(p, s.checkReturning(t, &plan))
+	if p != nil {
 		return nil, p
 	}
 	if len(plan.returning) > 0 && !t.Stopped.simple() {
@@ -204,6 +214,8 @@ func (plan *startPlan) validate() []sup.FieldError {
 	return whole.Validate()
 }
 
+// conflict refuses a manifest that does not fit the returning children, and adds the remedy to the
+// first error.
 func (t *tree) conflict(wrong []sup.FieldError) *sup.Problem {
 	wrong[0].Message += fmt.Sprintf("; the stopped supervisor %q has dynamic children, so resume it and terminate them, or purge it", t.Name)
 	return sup.InvalidSpec(wrong)

@@ -1,12 +1,13 @@
 package fsm
 
 import (
-	"fmt"
-	"slices"
-
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
+
+// A tree follows the life of its top-level supervisor through four calls: treeStarting, treeStarted,
+// treeStopping and treeStopped. A stop retains the children and their checkpoints. The next start
+// deletes nothing until it has ended, so that it can be undone.
 
 // treeStarting prepares the tree for a start from a manifest, with the children of spec. The checkpoints
 // that they do not inherit are shelved until the outcome is known.
@@ -33,14 +34,15 @@ func (t *tree) discardedBy(mode startMode, spec *sup.Spec) (discarded []*detache
 	if mode == startKeep || t.detached.Len() == 0 {
 		return nil
 	}
-	exceeded := t.Stopped != nil && t.Stopped.Exceeded
+	stoppedByCrashes := t.Stopped != nil && t.Stopped.Exceeded
 	inherited := keySet{}
 	if mode == startApply {
 		t.addExpected(inherited, t.Name, spec)
-	} else if exceeded {
+	} else if stoppedByCrashes {
 		inherited.add(t.Name, spec)
 	}
-	reruns := t.Completed && !exceeded && spec.Strategy != sup.SimpleOneForOne // a batch keeps only its keys
+	// A batch that has shut down by itself runs again from the beginning, and keeps only its keys.
+	reruns := t.Completed && !stoppedByCrashes && spec.Strategy != sup.SimpleOneForOne
 	for d := range t.detached.All() {
 		if mode == startApply && d.isKeyOf(spec) {
 			continue
@@ -66,68 +68,6 @@ const (
 	startIncomplete              // a Compose project runs without some of its services
 	startCorrected               // an apply has taken over
 )
-
-// CheckpointWarnings reports the checkpoints that an apply of spec would delete, and the keys that it would remove.
-func (s *State) CheckpointWarnings(spec *sup.Spec) []string {
-	t := s.trees.Get(spec.Name)
-	if t == nil {
-		return nil
-	}
-	if s.Supervisor(spec.Name).Status != sup.StatusStopped {
-		var subtrees []sup.ChildSpec
-		for c := range s.supervisors.Get(spec.Name).children.All() {
-			if c.IsSupervisor() {
-				subtrees = append(subtrees, *c.Spec)
-			}
-		}
-		return s.removedKeyWarnings(spec.Name, subtrees, spec.Children)
-	}
-	mode := startNew
-	if s.has(feature.SavedState) {
-		plan, _ := s.planStart(t, startApply, spec) // admission reports the problem
-		mode, spec = startApply, &plan.spec
-	}
-	var warnings []string
-	lost := t.discardedBy(mode, s.expanded(spec))
-	if s.has(feature.RetainedKeys) {
-		lost = slices.DeleteFunc(lost, func(d *detachedCheckpoint) bool { return d.Record != nil })
-		warnings = s.removedKeyWarnings(spec.Name, t.retainedSpec().Children, spec.Children)
-	}
-	if len(lost) > 0 {
-		warnings = append(warnings, fmt.Sprintf("starting the stopped supervisor %s from a manifest deletes %d of its checkpoints; "+
-			"`supnode sup resume %[1]s` keeps them", spec.Name, len(lost)))
-	}
-	return warnings
-}
-
-// removedKeyWarnings names the sub-supervisors in old that next omits although their keys have state.
-// The plan of an apply lists no keys, so renaming a sub-supervisor would otherwise look harmless.
-func (s *State) removedKeyWarnings(n sup.Name, old, next []sup.ChildSpec) (warnings []string) {
-	remaining := map[sup.ChildID][]sup.ChildSpec{}
-	for i := range next {
-		if c := &next[i]; c.Supervisor != nil {
-			remaining[c.ID] = c.Supervisor.Children
-		}
-	}
-	for i := range old {
-		c := &old[i]
-		if c.Supervisor == nil {
-			continue
-		}
-		sub := n.Sub(c.ID)
-		children, remains := remaining[c.ID]
-		switch template := c.Supervisor.ChildTemplate; {
-		case remains || template == nil || !s.hasKeysWithState(sub):
-		case s.has(feature.RetainedKeys):
-			warnings = append(warnings, templateID{sub, template.Behavior}.warning())
-		default:
-			warnings = append(warnings, fmt.Sprintf(
-				"removing the supervisor %s deletes the saved state of its keys, which a rollback does not restore", sub))
-		}
-		warnings = append(warnings, s.removedKeyWarnings(sub, c.Supervisor.Children, children)...)
-	}
-	return warnings
-}
 
 // treeStarted discards the retained data after a start. A start that did not succeed deletes checkpoints
 // only if it asked for a new supervisor.
@@ -213,14 +153,16 @@ func (tx *txn) treeStopped(rec *Supervisor, failedStart bool) {
 	switch {
 	case t == nil:
 		return
-	case !t.Retains || t.Stopped == nil && failedStart:
+	case !t.Retains || t.Stopped == nil && failedStart: // there is nothing to resume
 		tx.dropTree(rec.Name)
 		return
-	case t.Stopped == nil:
+	case t.Stopped == nil: // an ordinary stop
 		t.Stopped = rec
 		tx.exemptKeys(t)
 		return
-	case !t.inherits():
+	}
+	// The stop has interrupted a start, so the data from before that start applies again.
+	if !t.inherits() {
 		t.detached = checkpointSet{}
 	}
 	for d := range t.shelved.All() {
@@ -258,7 +200,8 @@ func (s *State) retainedSchedule(c *Child) *ScheduleState {
 		st.record(st.endRun(sup.RunCancelled, s.wallMilli()), s.version)
 	}
 	if st.Queued != 0 && s.has(feature.RunRecords) {
-		st.record(&RunRecord{Status: sup.RunSkipped, ScheduledAt: st.Queued, EndedAt: s.wallMilli(), Skipped: 1, Cause: causeDequeued}, s.version)
+		skipped := &RunRecord{Status: sup.RunSkipped, ScheduledAt: st.Queued, EndedAt: s.wallMilli(), Skipped: 1, Cause: causeDequeued}
+		st.record(skipped, s.version)
 	}
 	st.Queued, st.NextSpec, st.DueSince = 0, nil, 0
 	return st

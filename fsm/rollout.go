@@ -12,31 +12,20 @@ import (
 // advanceRollout gives it a turn. A group strategy applies a manifest without steps, unless the
 // only change is inside one sub-supervisor.
 
-// setStepState returns the child's new step, which the caller may still modify.
-func (tx *txn) setStepState(sv *supervisor, c *Child, state StepState) *Step {
-	c = tx.editChild(sv, c)
-	c.Step = new(*c.Step)
-	c.Step.State = state
-	return c.Step
-}
-
+// beginRollout makes r the running rollout of sv.
 func (tx *txn) beginRollout(sv *supervisor, r Rollout) {
 	r.ID, r.Status, r.StartedAt = tx.index, sup.RolloutRunning, tx.wall
-	tx.edit(sv).Rollout, sv.steps = &r, nil
+	tx.edit(sv).Rollout = &r
+	sv.steps = nil
 }
 
-// beginApplyRollout records the rollout of the apply that has just become sv's operation. It
-// takes over the children in parts that are replaced in turns, and removes them from parts.
+// beginApplyRollout records the rollout of the apply that has just become sv's operation. The children
+// in parts that are replaced in turns get a step instead, and are deleted from parts.
 func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, subtrees map[sup.ChildID]*sup.ChildSpec, force bool) {
 	op := sv.record.Op
-	var heirs []sup.ChildID
-	for _, id := range addedChildren(op.Changes) {
-		if op.Singly && sv.children.Get(id) == nil && canBeHeir(sv.named(id)) {
-			heirs = append(heirs, id)
-		}
-	}
+	heirs := sv.possibleHeirs()
 	op.Changes = tx.withSubtreeChanges(sv, op.Next, op.Changes, subtrees)
-	r := Rollout{Kind: sup.RolloutApply, Stepping: op.Singly || len(subtrees) > 0, Force: force}
+	r := Rollout{Kind: sup.RolloutApply, Stepping: sv.inRollingUpdate() || len(subtrees) > 0, Force: force}
 	for _, ch := range op.Changes {
 		if ch.Action == sup.ChangeStart || ch.Action == sup.ChangeRestart || ch.Action == sup.ChangeStop {
 			r.Total++
@@ -46,35 +35,74 @@ func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, sub
 	if !r.Stepping {
 		return
 	}
-	replaced, policies := map[sup.ChildID]bool{}, map[sup.ChildID]*sup.Update{}
+	updatedSets := tx.queueSteps(sv, parts, subtrees, heirs)
+	if sv.inRollingUpdate() {
+		tx.markUpToDateReplicas(sv, updatedSets)
+	}
+}
+
+// queueSteps gives a step to each child in parts that needs a turn, and pairs removed children with heirs.
+// It returns the replica sets to which the successors belong.
+func (tx *txn) queueSteps(sv *supervisor, parts map[sup.ChildID]Part, subtrees map[sup.ChildID]*sup.ChildSpec, heirs []sup.ChildID) map[sup.ChildID]bool {
+	updatedSets := map[sup.ChildID]bool{}
+	policies := map[sup.ChildID]*sup.Update{}
 	for c := range sv.children.All() {
 		id := c.Key.Child
-		if parts[id] == PartGone && (c.Schedule != nil || c.passive()) {
-			delete(parts, id) // see finishSteps
-		}
-		if parts[id] == 0 || parts[id] == PartGone && c.Phase == Unplaced {
+		removed := parts[id] == PartGone
+		if removed && (c.Schedule != nil || c.passive()) {
+			delete(parts, id) // finishSteps removes it
 			continue
 		}
+		if parts[id] == 0 || removed && c.Phase == Unplaced { // there is nothing to stop
+			continue
+		}
+		delete(parts, id)
 		c = tx.editChild(sv, c)
-		c.Step = &Step{State: StepQueued, Urgent: c.Phase != Running, Update: c.Spec.Update, Subtree: subtrees[id]}
-		if parts[id] == PartGone && len(heirs) > 0 && !c.Spec.PerNode {
+		c.Step = newStep(c)
+		c.Step.Subtree = subtrees[id]
+		if removed && len(heirs) > 0 && !c.Spec.PerNode {
 			c.Step.Heir, heirs = heirs[0], heirs[1:]
 			sv.record.Rollout.Total-- // one replacement, listed as a stop and a start
 		}
 		if next := sv.stepTarget(c); next != nil {
-			c.Step.Update, replaced[next.ReplicaOf] = next.Update, op.Singly
+			c.Step.Update = next.Update
+			updatedSets[next.ReplicaOf] = true
 		}
 		if policy, ok := policies[c.Spec.ManifestID()]; ok { // the first successor sets the pace of a set
 			c.Step.Update = policy
 		}
 		policies[c.Spec.ManifestID()] = c.Step.Update
-		delete(parts, id)
 	}
-	for c := range sv.children.All() { // replicas that an earlier rollout left on the target version
-		if set := c.Spec.ReplicaOf; set != "" && replaced[set] && c.Step == nil && sv.named(c.Key.Child) != nil {
+	return updatedSets
+}
+
+// newStep returns the step with which c waits for its turn.
+func newStep(c *Child) *Step {
+	return &Step{State: StepQueued, Urgent: c.Phase != Running, Update: c.Spec.Update}
+}
+
+// markUpToDateReplicas gives a finished step to the replicas of sets that an earlier rollout left on the
+// target version, so that their crashes fail this rollout too.
+func (tx *txn) markUpToDateReplicas(sv *supervisor, sets map[sup.ChildID]bool) {
+	for c := range sv.children.All() {
+		inUpdatedSet := c.Spec.ReplicaOf != "" && sets[c.Spec.ReplicaOf]
+		if inUpdatedSet && c.Step == nil && sv.nextSpec(c.Key.Child) != nil {
 			tx.editChild(sv, c).Step = &Step{State: StepDone}
 		}
 	}
+}
+
+// possibleHeirs returns the children that a rolling update adds and that can replace removed ones.
+func (sv *supervisor) possibleHeirs() (heirs []sup.ChildID) {
+	if !sv.inRollingUpdate() {
+		return nil
+	}
+	for _, id := range addedChildren(sv.record.Op.Changes) {
+		if sv.children.Get(id) == nil && canBeHeir(sv.nextSpec(id)) {
+			heirs = append(heirs, id)
+		}
+	}
+	return heirs
 }
 
 // canBeHeir reports whether a new child can take the place of a removed one: it keeps running, and does
@@ -97,40 +125,20 @@ func (tx *txn) finishSteps(sv *supervisor) {
 		return
 	}
 	for _, c := range slices.Collect(sv.children.All()) {
-		if c.Part == 0 && sv.named(c.Key.Child) == nil {
+		if c.Part == 0 && sv.nextSpec(c.Key.Child) == nil {
 			tx.assignPart(sv, c, PartGone)
 		}
 	}
 }
 
-// adoptMembership records which existing children belong to the replica sets of a manifest.
-func (tx *txn) adoptMembership(sv *supervisor, specs []sup.ChildSpec) {
-	for i := range specs {
-		next := &specs[i]
-		c := sv.children.Get(next.ID)
-		if c == nil || c.Spec.ReplicaOf == next.ReplicaOf && next.Supervisor == nil {
-			continue
-		}
-		spec := *c.ownSpec()
-		spec.ReplicaOf = next.ReplicaOf
-		if c.IsSupervisor() && !slices.Contains(tx.asCompared(c, next.Supervisor).RestartFields(*next), "supervisor") {
-			spec.Supervisor = next.Supervisor
-			if c.Phase != Unplaced {
-				tx.adoptMembership(tx.subtree(c), next.Supervisor.Children)
-			}
-		}
-		tx.storeSpec(sv, c, &spec)
-	}
-}
-
-// leaveRollout takes a child that is being terminated out of the queue. An apply still waits until
-// it is gone.
+// leaveRollout takes the step from a child that is terminated before its turn. The apply still waits
+// until the child is gone.
 func (tx *txn) leaveRollout(sv *supervisor, c *Child) *Child {
 	if !sv.awaitsApply(c) {
 		return c
 	}
 	c = tx.editChild(sv, c)
-	c.Step, c.Part, c.Swap = nil, PartReplaced, tx.swap(c)
+	c.Step, c.Part, c.Swap = nil, PartReplaced, tx.saveForRevert(c)
 	return c
 }
 

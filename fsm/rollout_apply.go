@@ -37,50 +37,56 @@ func (tx *txn) applyManifest(key string, c *ApplyManifest) Result {
 // apply takes over.
 func (tx *txn) beginApply(sv *supervisor, key, by string, c *ApplyManifest) Result {
 	spec := tx.expanded(&c.Spec)
-	if c.Scaled != nil {
+	isScaling := c.Scaled != nil
+	if isScaling {
 		sv.keepMemberSpecs(spec.Children)
 		tx.reopenGaps(c)
 	}
-	changes, p := tx.changes(sv, spec)
-	if p = cmp.Or(tx.checkETag(c), p); p != nil {
+	changes, refusal := tx.changes(sv, spec)
+	if p := cmp.Or(tx.checkETag(c), refusal); p != nil {
 		return refused(p)
 	}
-	if tx.has(feature.Rollouts) && c.Scaled == nil { // scaling must not declare manually assigned names
+	if tx.has(feature.Rollouts) && !isScaling { // scaling must not declare manually assigned names
 		tx.adoptMembership(sv, spec.Children)
 		changes = tx.withCorrections(sv, spec, sv.withRetries(spec, changes))
 	}
 	tx.treeApplying(sv, c.Spec, by)
 	if len(changes) == 0 {
-		switch {
-		case sv.record.applying(): // the unfinished apply of the same manifest decides
-		case c.Scaled != nil:
-			tx.treeScaled(sv.record.Name, *c.Scaled, true)
-		default:
-			tx.treeApplied(sv.record.Name, true)
-			tx.edit(sv).Mixed = false
-			if r := sv.record.Rollout; r != nil && r.Status != sup.RolloutSucceeded {
-				tx.edit(sv).Rollout = nil // the failed rollout has been superseded
-			}
-			tx.clearNestedFailures(sv)
-		}
+		tx.finishUnchangedApply(sv, c)
 		return Result{Status: OK, Outcome: &Outcome{Supervisor: sv.record.Name, Changes: changes}}
 	}
 	tx.markEdited(sv.record.Name)
-	if c.Scaled == nil {
+	if !isScaling {
 		tx.noteAttempted(sv, spec, changes)
 	}
-	parts := make(map[sup.ChildID]Part, len(changes))
-	for _, ch := range changes {
-		switch ch.Action {
-		case sup.ChangeStop:
-			parts[ch.Child] = PartGone
-		case sup.ChangeRestart:
-			parts[ch.Child] = PartReplaced
+	op := &Op{Kind: OpApplying, Next: new(*spec), Changes: changes, Waiters: keys(key), Scaled: c.Scaled}
+	op.Singly = tx.has(feature.RollingUpdates) && !spec.Strategy.InOrder()
+	tx.beginStopPhase(sv, op, c.Force)
+	return Result{Status: Pending}
+}
+
+// finishUnchangedApply records the success of an apply that has nothing to change.
+func (tx *txn) finishUnchangedApply(sv *supervisor, c *ApplyManifest) {
+	switch {
+	case sv.record.applying(): // the unfinished apply of the same manifest decides
+	case c.Scaled != nil:
+		tx.treeScaled(sv.record.Name, *c.Scaled, true)
+	default:
+		tx.treeApplied(sv.record.Name, true)
+		tx.edit(sv).Mixed = false
+		if r := sv.record.Rollout; r != nil && r.Status != sup.RolloutSucceeded {
+			tx.edit(sv).Rollout = nil // the failed rollout has been superseded
 		}
+		tx.clearNestedFailures(sv)
 	}
-	next, waits, subtrees := *spec, tx.blockingChild(sv), tx.subtreesToRoll(sv, spec, changes)
-	op := &Op{Kind: OpApplying, Next: &next, Changes: changes, Waiters: keys(key), Singly: tx.has(feature.RollingUpdates) && !next.Strategy.InOrder()}
-	op.Scaled = c.Scaled
+}
+
+// beginStopPhase makes the apply op the supervisor's operation, and marks the children that it stops.
+func (tx *txn) beginStopPhase(sv *supervisor, op *Op, force bool) {
+	// These two depend on the operation that op takes over, if any.
+	blocked := tx.blockingChild(sv)
+	subtrees := tx.subtreesToRoll(sv, op.Next, op.Changes)
+
 	tx.edit(sv).Op = op
 	sv.replicas.noteOp(op)
 	for c := range sv.children.All() {
@@ -88,15 +94,16 @@ func (tx *txn) beginApply(sv *supervisor, key, by string, c *ApplyManifest) Resu
 			op.Left++
 		}
 	}
+	parts := partsOf(op.Changes)
 	switch {
-	case waits == nil:
-	case waits.Wants:
-		tx.queueStart(sv, tx.cancelStart(sv, waits))
-	case parts[waits.Key.Child] == 0: // a descendant is pending, and the apply does not affect it
-		tx.retryPlacement(waits)
+	case blocked == nil:
+	case blocked.Wants: // it tries again in the second phase
+		tx.queueStart(sv, tx.cancelStart(sv, blocked))
+	case parts[blocked.Key.Child] == 0: // a descendant is pending, and the apply does not affect it
+		tx.retryPlacement(blocked)
 	}
 	if tx.has(feature.Rollouts) {
-		tx.beginApplyRollout(sv, parts, subtrees, c.Force)
+		tx.beginApplyRollout(sv, parts, subtrees, force)
 	}
 	for _, c := range slices.Collect(sv.children.All()) {
 		part := parts[c.Key.Child]
@@ -108,14 +115,27 @@ func (tx *txn) beginApply(sv *supervisor, key, by string, c *ApplyManifest) Resu
 		}
 	}
 	tx.pairLegacyHeirs(sv)
-	return Result{Status: Pending}
+}
+
+// partsOf returns the parts of the children that changes removes or replaces.
+func partsOf(changes []sup.Change) map[sup.ChildID]Part {
+	parts := make(map[sup.ChildID]Part, len(changes))
+	for _, ch := range changes {
+		switch ch.Action {
+		case sup.ChangeStop:
+			parts[ch.Child] = PartGone
+		case sup.ChangeRestart:
+			parts[ch.Child] = PartReplaced
+		}
+	}
+	return parts
 }
 
 // assignPart marks a child to be stopped by the apply.
 func (tx *txn) assignPart(sv *supervisor, c *Child, part Part) {
 	tx.finishPart(sv, c, nil)
 	c = sv.children.Get(c.Key.Child)
-	swap := tx.swap(c)
+	swap := tx.saveForRevert(c)
 	c = tx.editChild(sv, tx.cancelStart(sv, c))
 	c.Part, c.Swap = part, swap
 	tx.setMoveTarget(c, "")
@@ -144,16 +164,16 @@ func (tx *txn) handleApplyExit(sv *supervisor, c *Child) {
 // Order of the last child still awaited; later children have stopped.
 func (tx *txn) stepApply(sv *supervisor) bool {
 	switch op := sv.record.Op; {
-	case op.Next == nil:
+	case op.Next == nil: // the manifest has been adopted, or the apply has failed
 		return true
-	case op.Singly && sv.record.hasSteps():
+	case sv.inRollingUpdate() && sv.record.hasSteps():
 		return false
-	case op.Singly:
-		all := tx.advanceLegacyUpdate(sv)
-		if all && sv.record.Op.Next != nil {
+	case sv.inRollingUpdate():
+		complete := tx.advanceLegacyUpdate(sv) // also waits for the children that have no step
+		if complete && sv.record.Op.Next != nil {
 			tx.adoptManifest(sv)
 		}
-		return all
+		return complete
 	case op.Cursor == 0 && sv.record.simple():
 		tx.stopReplaced(sv)
 	}
@@ -169,118 +189,11 @@ func (tx *txn) stepApply(sv *supervisor) bool {
 
 // stopReplaced concurrently stops the simple_one_for_one children that an apply replaces (S13).
 func (tx *txn) stopReplaced(sv *supervisor) {
-	for _, c := range sv.replaced() {
+	for _, c := range sv.childrenToReplace() {
 		if c.Phase == Placed || c.Phase == Running {
 			tx.stopSlot(sv, c, WhyChange)
 		}
 	}
-}
-
-// adoptManifest ends the first phase of an apply: the new manifest takes effect, also for running
-// children.
-func (tx *txn) adoptManifest(sv *supervisor) {
-	rec, op := tx.edit(sv), tx.editOp(sv)
-	next := *op.Next
-	op.Next, op.Cursor = nil, 0
-	made, selector := rec.Spec.ChildTemplate, rec.selector() // the previous template and selector
-	spec := next
-	spec.Children = nil
-	if spec.Name.Depth() > 1 {
-		spec.Name = "" // as in the parent's manifest
-	}
-	rec.Spec = &spec
-	if rec.rolling() {
-		tx.adoptPolicies(sv, next.Children)
-	}
-	in := rec.intensity()
-	for !in.Waits() && len(rec.Stamps) > 0 && rec.Stamps[len(rec.Stamps)-1] > tx.clock { // drop delayed restarts
-		rec.Stamps = rec.Stamps[:len(rec.Stamps)-1]
-	}
-	if len(rec.Stamps) > in.MaxRestarts { // keep the newest
-		rec.Stamps = rec.Stamps[len(rec.Stamps)-in.MaxRestarts:]
-	}
-	if rec.simple() {
-		tx.applyTemplate(sv, len(made.Args))
-	} else {
-		tx.arrange(sv, next.Children)
-	}
-	if rec.selector() != selector {
-		tx.passSelector(sv)
-	}
-	tx.updateNames(sv, &next)
-}
-
-// applyTemplate rebuilds stopped simple_one_for_one children from the new template. args is the number of
-// arguments that came from the old one.
-func (tx *txn) applyTemplate(sv *supervisor, args int) {
-	for _, c := range sv.replaced() {
-		own := make([][]byte, 0, len(c.Spec.Args)-args)
-		for _, a := range c.Spec.Args[args:] {
-			own = append(own, a)
-		}
-		spec := sv.record.Spec.ChildTemplate.Make(c.Key.Child, own)
-		tx.replace(sv, c, &spec)
-	}
-}
-
-// arrange gives the children the specs and order of a manifest, adding those that are missing.
-func (tx *txn) arrange(sv *supervisor, specs []sup.ChildSpec) {
-	moved, i := false, 0 // moved is set if the order differs from the manifest's
-	for c := range sv.children.All() {
-		moved = moved || c.Key.Child != specs[i].ID
-		i++
-	}
-	for i := range specs {
-		switch c := sv.children.Get(specs[i].ID); {
-		case c == nil && specs[i].Schedule != nil:
-			tx.addChild(sv, specs[i])
-		case c == nil:
-			tx.awaitStartInApply(sv, tx.addChild(sv, specs[i]))
-		case c.Schedule != nil:
-			tx.updateSchedule(sv, c, &specs[i])
-		case c.Part == PartReplaced:
-			tx.replace(sv, c, &specs[i])
-		case c.Spec.PerNode && len(c.Spec.RestartFields(specs[i])) > 0:
-			tx.updateSkipped(sv, c, &specs[i])
-		}
-	}
-	if moved {
-		tx.reorder(sv, specs)
-	}
-}
-
-// reorder gives the children the order of a manifest, which names all of them (S6).
-func (tx *txn) reorder(sv *supervisor, specs []sup.ChildSpec) {
-	rec := tx.edit(sv)
-	children := newSupervisor(rec).children
-	for i := range specs {
-		c := tx.editChild(sv, sv.children.Get(specs[i].ID))
-		rec.NextOrder++
-		c.Order = rec.NextOrder
-		children.Add(c)
-	}
-	sv.children = children // no Order has decreased, so dueFrom remains valid
-}
-
-// replaced returns the children that an apply stopped in order to restart them.
-func (sv *supervisor) replaced() (children []*Child) {
-	for c := range sv.children.All() {
-		if c.Part == PartReplaced {
-			children = append(children, c)
-		}
-	}
-	return children
-}
-
-// replace restarts a stopped child with a new spec, without counting the restart (S16).
-func (tx *txn) replace(sv *supervisor, c *Child, spec *sup.ChildSpec) {
-	tx.awaitStartInApply(sv, tx.queueRestart(sv, tx.setSpec(sv, c, spec)))
-}
-
-// awaitStartInApply makes the apply wait for a child to start.
-func (tx *txn) awaitStartInApply(sv *supervisor, c *Child) {
-	tx.editChild(sv, c).Part = PartStarts
-	tx.editOp(sv).Left++
 }
 
 // finishApply ends an apply and answers its requests.
@@ -291,29 +204,44 @@ func (tx *txn) finishApply(sv *supervisor) {
 	rec.Op = nil
 	tx.markEdited(rec.Name)
 	tx.markUnsynced(sv)
+	succeeded := op.Problem == nil
 	if op.Scaled != nil {
-		tx.treeScaled(rec.Name, *op.Scaled, op.Problem == nil)
+		tx.treeScaled(rec.Name, *op.Scaled, succeeded)
 	} else {
-		tx.treeApplied(rec.Name, op.Problem == nil)
-		changed := rec.Rollout != nil && rec.Rollout.Done > 0 && rec.Name.Depth() == 1 && tx.has(feature.PartialApplies)
-		rec.Mixed = op.Problem != nil && (rec.Mixed || changed) && !tx.has(feature.DerivedVersions)
+		tx.treeApplied(rec.Name, succeeded)
+		rec.Mixed = !succeeded && tx.storesMixedAfterFailure(rec)
 	}
-	o := Outcome{Supervisor: rec.Name, Changes: op.Changes}
-	if op.Problem != nil {
-		what := tx.missed(op.Missed)
-		if op.Problem.Code == sup.CodeRolloutCancelled {
-			what = "; children that were already replaced keep their new specs"
-		} else if op.Early {
-			what = tx.endedEarly()
-		}
-		o = Outcome{Supervisor: rec.Name, Child: op.Problem.Child, Problem: explained(op.Problem, what)}
-	}
+	outcome := tx.applyOutcome(rec.Name, op)
 	for _, key := range op.Waiters {
-		tx.complete(key, &o)
+		tx.complete(key, outcome)
 	}
 }
 
-// abortApply fails an apply that is interrupted by the stop of its supervisor.
+// storesMixedAfterFailure returns Supervisor.Mixed after a failed apply. Only cluster version 4 sets it.
+func (s *State) storesMixedAfterFailure(rec *Supervisor) bool {
+	changedChildren := rec.Rollout != nil && rec.Rollout.Done > 0
+	becameMixed := changedChildren && rec.Name.Depth() == 1 && s.has(feature.PartialApplies)
+	return (rec.Mixed || becameMixed) && !s.has(feature.DerivedVersions)
+}
+
+// applyOutcome returns the answer to the requests of the finished apply op.
+func (s *State) applyOutcome(n sup.Name, op *Op) *Outcome {
+	var consequence string
+	switch {
+	case op.Problem == nil:
+		return &Outcome{Supervisor: n, Changes: op.Changes}
+	case op.Problem.Code == sup.CodeRolloutCancelled:
+		consequence = "; children that were already replaced keep their new specs"
+	case op.Early:
+		consequence = s.endedEarly()
+	default:
+		consequence = s.missed(op.Missed)
+	}
+	return &Outcome{Supervisor: n, Child: op.Problem.Child, Problem: explained(op.Problem, consequence)}
+}
+
+// abortApply fails the requests of an apply or rolling restart that the stop of its supervisor
+// interrupts. op may be nil or of another kind.
 func (tx *txn) abortApply(sv *supervisor, op *Op, p *sup.Problem) {
 	if op == nil || op.Kind != OpApplying && op.Kind != OpRestarting {
 		return

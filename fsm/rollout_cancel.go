@@ -80,7 +80,7 @@ func (c *Child) isUnprovenReplacement() bool {
 	if !c.inStep(StepActive) || c.Phase != Running {
 		return false
 	}
-	return c.Step.Previous != nil && !c.Step.Urgent && !c.Spec.IsJob()
+	return c.Step.Previous != nil && !c.Step.beganOutOfService() && !c.Spec.IsJob()
 }
 
 // revertAwaitedStarts reverts the children whose start a cancelled apply awaits.

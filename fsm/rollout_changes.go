@@ -38,23 +38,26 @@ func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Prob
 	if p := cmp.Or(sv.checkScheduleChanges(spec), s.checkNestedStrategies(sv.record.Name, spec)); p != nil {
 		return nil, p
 	}
-	now := *sv.record.Spec
-	now.Children = make([]sup.ChildSpec, 0, sv.children.Len())
+	current := *sv.record.Spec
+	current.Children = make([]sup.ChildSpec, 0, sv.children.Len())
 	subtrees := subtreeSpecs(spec)
 	var restarts []sup.Change // template children, whose templates can differ after a failed apply
 	for c := range sv.children.All() {
 		switch {
 		case c.Why == WhyTerminate:
 		case !sv.record.simple():
-			now.Children = append(now.Children, *s.asCompared(c, subtrees[c.Key.Child]))
-		case c.passive(): // see currentSpec
+			current.Children = append(current.Children, *s.asCompared(c, subtrees[c.Key.Child]))
+		case c.passive(): // it gets the new template when it is activated
 		default:
-			if fields := differing(*c.Spec, spec.ChildTemplate.Make(c.Key.Child, sv.ownArgs(c))); len(fields) > 0 {
+			next := spec.ChildTemplate.Make(c.Key.Child, sv.ownArgs(c))
+			if fields := differing(*c.Spec, next); len(fields) > 0 {
 				restarts = append(restarts, sup.Change{Action: sup.ChangeRestart, Child: c.Key.Child, Fields: fields})
 			}
 		}
 	}
-	changes := append(append(diff(now, *spec), restarts...), s.partialSubtrees(sv, spec)...)
+	changes := diff(current, *spec)
+	changes = append(changes, restarts...)
+	changes = append(changes, s.partialSubtrees(sv, spec)...)
 	if len(changes) > MaxChanges {
 		return nil, &sup.Problem{
 			Code: sup.CodeQuotaExceeded, Supervisor: sv.record.Name, Bound: MaxChanges,

@@ -19,10 +19,28 @@ const (
 	depReady
 )
 
+// dependency is the state of a child or replica set that another child names in after.
 type dependency struct {
 	state readiness
 	child *Child // the child or replica that determines the state; nil if there is none
+	isJob bool
 }
+
+// outranks reports whether the replica dep, rather than other, determines the state of their set. The
+// worst unfinished job does so, or else the best replica.
+func (dep dependency) outranks(other dependency) bool {
+	switch {
+	case dep.isUnfinishedJob() != other.isUnfinishedJob():
+		return dep.isUnfinishedJob()
+	case dep.state == other.state:
+		return dep.child.Order < other.child.Order
+	case dep.isUnfinishedJob():
+		return dep.state < other.state
+	}
+	return dep.state > other.state
+}
+
+func (dep dependency) isUnfinishedJob() bool { return dep.isJob && dep.state != depReady }
 
 // failsFirstStart reports whether the first start of a dependent must fail. A dependent that awaits
 // recovery fails only if the dependency is not going to start again.
@@ -44,32 +62,27 @@ func (s *State) dependenciesOf(sv *supervisor) dependencies {
 // get returns the state of a child, or of a set's best replica. All replicas of a job must finish.
 // A dependency that was removed or scaled to zero is not awaited.
 func (d dependencies) get(id sup.ChildID) dependency {
-	dep, ok := d.known[id]
-	if ok {
+	if dep, ok := d.known[id]; ok {
 		return dep
 	}
-	dep.state = depReady
 	members := d.sv.replicas.members[id]
-	if c := d.sv.children.Get(id); c != nil {
+	if d.sv.children.Get(id) != nil {
 		members = map[sup.ChildID]struct{}{id: {}}
 	}
-	best := -1
-	for id := range members { // any order: ties are broken by start order
-		c := d.sv.children.Get(id)
-		job := c.Spec.IsJob()
-		state := d.readiness(c, job)
-		rank := int(state)
-		if job {
-			rank = 2*int(depReady) - rank
-		}
-		if rank > best || rank == best && c.Order < dep.child.Order {
-			best, dep = rank, dependency{state, c}
+	decisive := dependency{state: depReady}
+	for member := range members { // any order: ties are broken by start order
+		c := d.sv.children.Get(member)
+		isJob := c.Spec.IsJob()
+		dep := dependency{state: d.readiness(c, isJob), child: c, isJob: isJob}
+		if decisive.child == nil || dep.outranks(decisive) {
+			decisive = dep
 		}
 	}
-	d.known[id] = dep
-	return dep
+	d.known[id] = decisive
+	return decisive
 }
 
+// readiness returns the state of a single child as a dependency.
 func (d dependencies) readiness(c *Child, job bool) readiness {
 	switch {
 	case c.passive(), c.OnDemand && c.Why == WhyHalt: // a message starts it
@@ -80,9 +93,11 @@ func (d dependencies) readiness(c *Child, job bool) readiness {
 		return depReady
 	case d.sv.isService(c) && !job && c.ranAndExited():
 		return depReady // as in Compose, it need only have started
-	case c.isDown(), c.NotBefore > d.s.clock && !c.rolledBackLast(), d.s.lacksNode(c), d.s.unreachable(c) && !d.s.isLost(c):
+	case c.isDown(), d.s.lacksNode(c), d.sv.isStrandedService(c):
 		return depFailed
-	case d.sv.isStrandedService(c):
+	case c.NotBefore > d.s.clock && !c.rolledBackLast(): // it backs off after a crash
+		return depFailed
+	case d.s.unreachable(c) && !d.s.isLost(c): // it keeps its slot on a node that is down
 		return depFailed
 	case job:
 		return depSettling
@@ -143,7 +158,8 @@ func (tx *txn) gateStarts(sv *supervisor) {
 		if c == nil || !c.awaitsStart() {
 			continue
 		}
-		if c = sv.children.Get(c.Key.Child); c == nil { // an earlier failure may have changed it
+		c = sv.children.Get(c.Key.Child) // an earlier failure may have changed it
+		if c == nil {
 			continue
 		}
 		switch wait, p := deps.gate(c); {
@@ -158,7 +174,8 @@ func (tx *txn) gateStarts(sv *supervisor) {
 			tx.requestPlacement(sv, c)
 		case wait && c.isPlaceableAt(tx.clock) && c.PendingReason == "":
 			avoid := c.Avoid
-			tx.queueStart(sv, tx.cancelStart(sv, c)).Avoid = avoid
+			c = tx.queueStart(sv, tx.cancelStart(sv, c)) // it is Due again
+			c.Avoid = avoid
 		}
 	}
 }

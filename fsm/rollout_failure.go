@@ -9,36 +9,48 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// A rollout halts at its first failure (S54): no further turn begins, at any level of the tree. The
+// operation ends once the turns in progress have.
+
 // failRolloutOnExit handles an unexpected exit: it ends the child's turn, and fails the
 // rollout if the child was on the target version (S54). p is set if the child failed to start. It
 // reports whether the child was reverted, which replaces its exit action.
-func (tx *txn) failRolloutOnExit(sv *supervisor, c *Child, action exitAction, p *sup.Problem) bool {
-	if action == exitAbortStart || c.Step == nil && c.Turn == nil {
+func (tx *txn) failRolloutOnExit(sv *supervisor, c *Child, action exitAction, p *sup.Problem) (reverted bool) {
+	takesPart := c.Step != nil || c.Turn != nil
+	if action == exitAbortStart || !takesPart {
 		return false
 	}
-	crashed := c.crashedLast()
-	if action == exitCrash && tx.monitorTime(c) > 0 { // a permanent child that exits with status 0
-		crashed = true
+	if !tx.exitFailsRollout(c, action) {
+		tx.endTurn(sv, c)
+		return false
 	}
-	failedInTurn := c.inStep(StepActive) && (crashed || action == exitCrash)
-	if failedInTurn || crashed && tx.isMonitored(c) {
-		if p == nil {
-			p = crashProblem(c)
-		}
-		if c.Step.Previous != nil {
-			if c.inStep(StepDone) {
-				tx.uncountProgress(sv)
-			}
-			tx.reopenReplacement(sv, c)
-			tx.revertChild(sv, c, p)
-			return true
-		}
+	if p == nil {
+		p = crashProblem(c)
+	}
+	if c.Step.Previous == nil { // there is no spec to return to
 		tx.failRollout(sv, p)
+		tx.endTurn(sv, c)
+		return false
 	}
-	tx.endTurn(sv, c)
-	return false
+	if c.inStep(StepDone) {
+		tx.uncountProgress(sv)
+	}
+	tx.reopenReplacement(sv, c)
+	tx.revertChild(sv, c, p)
+	return true
 }
 
+// exitFailsRollout reports whether c has failed during its turn, or afterwards while it was monitored.
+func (s *State) exitFailsRollout(c *Child, action exitAction) bool {
+	countsAsCrash := action == exitCrash // also true of a permanent child that exits with status 0
+	if c.inStep(StepActive) {
+		return c.crashedLast() || countsAsCrash
+	}
+	crashed := c.crashedLast() || countsAsCrash && s.monitorTime(c) > 0
+	return crashed && s.isMonitored(c)
+}
+
+// crashProblem describes a replacement that exited after it had started.
 func crashProblem(c *Child) *sup.Problem {
 	why := cmp.Or(c.LastExit.Detail, string(c.LastExit.Reason))
 	if c.LastExit.Output != "" {
@@ -62,7 +74,7 @@ func (tx *txn) failRollout(sv *supervisor, p *sup.Problem) {
 	}
 	for c := range sv.children.All() { // a group may be down, waiting for the rest to stop
 		awaitsReplacement := c.Part == PartReplaced && c.isDown() && c.Swap != nil
-		if awaitsReplacement && (!c.Swap.Idle || len(c.Waiters) > 0) {
+		if awaitsReplacement && !c.staysDownIfRestored(c.Swap) {
 			tx.queueRestart(sv, c)
 		}
 	}
@@ -77,28 +89,10 @@ func (tx *txn) haltRollout(sv *supervisor, p *sup.Problem) {
 	r := tx.editRollout(sv)
 	r.Halted, r.Stepping = true, false
 	for _, c := range slices.Collect(sv.children.All()) {
-		step := c.Step
-		if step == nil {
-			continue
-		}
-		if step.State == StepNested {
+		if c.inStep(StepNested) {
 			tx.failRollout(tx.subtree(c), p)
-			continue
-		}
-		c = tx.editChild(sv, c)
-		c.Step = nil
-		keepsNewSpec := step.State == StepActive && c.Part == 0 && c.Phase != Unplaced // it has started with it
-		if keepsNewSpec && sv.record.applying() && tx.has(feature.PartialApplies) {
-			tx.countProgress(sv)
-		}
-		switch {
-		case step.Previous != nil && c.hasDeferredStart():
-			tx.restoreChild(sv, c, step.Previous, p) // it must not start the failed version later
-		case step.State == StepActive && c.Why != WhyChange, step.State == StepDone && (c.Spec.ReplicaOf != "" || tx.monitorTime(c) > 0):
-			c.Probation = true
-		case step.State == StepActive && c.Disconnected(): // it still has its old spec, so do not await its node
-			tx.finishPart(sv, c, nil)
-			c.Why = WhyRestart
+		} else if c.Step != nil {
+			tx.discardStep(sv, c, p)
 		}
 	}
 	if parent, _ := tx.rolloutParent(sv); parent != nil {
@@ -106,15 +100,32 @@ func (tx *txn) haltRollout(sv *supervisor, p *sup.Problem) {
 	}
 }
 
+// discardStep takes a child out of a halted rollout. A child that stays on the failed version is put on
+// probation, so that its crashes do not stop the supervisor (S54).
+func (tx *txn) discardStep(sv *supervisor, c *Child, p *sup.Problem) {
+	step := c.Step
+	c = tx.editChild(sv, c)
+	c.Step = nil
+	inTurn := step.State == StepActive
+	keepsNewSpec := inTurn && c.Part == 0 && c.Phase != Unplaced // it has started with it
+	if keepsNewSpec && sv.record.applying() && tx.has(feature.PartialApplies) {
+		tx.countProgress(sv)
+	}
+	switch {
+	case step.Previous != nil && c.hasDeferredStart():
+		tx.restoreChild(sv, c, step.Previous, p) // it must not start the failed version later
+	case inTurn && c.Why != WhyChange: // the old version is no longer being stopped
+		c.Probation = true
+	case inTurn && c.Disconnected(): // it still has its old spec, so do not await its node
+		tx.finishPart(sv, c, nil)
+		c.Why = WhyRestart
+	case step.State == StepDone && (c.Spec.ReplicaOf != "" || tx.monitorTime(c) > 0):
+		c.Probation = true
+	}
+}
+
 // hasDeferredStart reports whether the start of a replacement waits for its siblings or dependencies, or
 // is that of a replica without a node.
 func (c *Child) hasDeferredStart() bool {
 	return c.Due && c.Part == PartStarts || c.PendingReason != "" && c.Spec.ReplicaOf != ""
-}
-
-// reopenReplacement makes the apply wait again for the editable child c, whose replacement has already
-// started, so that it can be reverted.
-func (tx *txn) reopenReplacement(sv *supervisor, c *Child) {
-	tx.awaitStartInApply(sv, c)
-	c.Swap = c.Step.Previous
 }

@@ -7,19 +7,22 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// A rollout is advanced at every entry, and may have many thousands of children. The stepIndex lets it
+// visit only those that have changed or are next. It must reach the same decisions as scanRollout.
+
 // indexSteps returns the index of the running rollout, building it if necessary.
 func (sv *supervisor) indexSteps() *stepIndex {
 	if sv.steps != nil {
 		return sv.steps
 	}
-	x := &stepIndex{watched: map[sup.ChildID]bool{}, after: map[sup.ChildID]bool{}}
+	x := &stepIndex{watched: map[sup.ChildID]watchState{}, after: map[sup.ChildID]bool{}}
 	for _, spec := range sv.targetSpecs() {
 		x.addDependencies(spec.After)
 	}
 	var last *Child
 	for c := range sv.children.All() {
 		if c.unsettled() {
-			x.watched[c.Key.Child] = false
+			x.watched[c.Key.Child] = needsScan
 		}
 		if !c.inStep(StepQueued) {
 			continue
@@ -31,7 +34,8 @@ func (sv *supervisor) indexSteps() *stepIndex {
 			x.queue = append(x.queue, nil)
 		}
 		run := &x.queue[len(x.queue)-1]
-		*run, last = append(*run, c.Key.Child), c
+		*run = append(*run, c.Key.Child)
+		last = c
 	}
 	sv.steps = x
 	return x
@@ -63,7 +67,8 @@ func (c *Child) unsettled() bool {
 	return c.Phase != Running || c.Unready()
 }
 
-// unsettledFrom is like from, but may omit settled children. It is safe for readers.
+// unsettledFrom returns at least the unsettled children whose Order exceeds order, in start order. The
+// result may contain nil. It never builds the index, so readers may call it.
 func (sv *supervisor) unsettledFrom(order uint64) (children []*Child) {
 	if sv.steps == nil {
 		return sv.from(order)
@@ -119,8 +124,8 @@ func (sv *supervisor) isSetAtLimit(c *Child) bool {
 // that are reachable but not running or unready, and whether a queued child could reuse the turn of a move.
 func (r *rolloutScan) scanWatched(x *stepIndex) (failing []*Child, moving bool) {
 	before := len(x.watched)
-	for id, waits := range x.watched { // any order: the result is counted or sorted
-		if waits {
+	for id, state := range x.watched { // any order: the result is counted or sorted
+		if state == turnAwaitsReport {
 			r.active++
 			continue
 		}
@@ -130,14 +135,16 @@ func (r *rolloutScan) scanWatched(x *stepIndex) (failing []*Child, moving bool) 
 		case c.Step == nil || c.inStep(StepDone):
 		case c.inStep(StepQueued):
 			moving = moving || c.Turn != nil && !c.Turn.Suspended
-			if (c.Phase != Running || c.Unready()) && !r.s.unreachable(c) {
+			if !c.isReady() && !r.s.unreachable(c) {
 				failing = append(failing, c)
 			}
 		case c.Turn.Suspended:
 			r.suspended++
 		default:
 			r.active++
-			x.watched[id] = r.s.awaitsReport(c)
+			if r.s.awaitsReport(c) {
+				x.watched[id] = turnAwaitsReport
+			}
 		}
 	}
 	if len(x.watched) < before/2 { // maps never shrink, and iteration takes time for their capacity

@@ -28,7 +28,7 @@ func checkStepIndexes(t tb, s *State) {
 			if _, watched := x.watched[c.Key.Child]; c.unsettled() && !watched {
 				t.Fatalf("%s is not watched", c.Key)
 			}
-			if x.watched[c.Key.Child] && (c.Turn == nil || c.Turn.Suspended || c.Step == nil || c.inStep(StepQueued) || c.inStep(StepDone)) {
+			if x.watched[c.Key.Child] == turnAwaitsReport && (c.Turn == nil || c.Turn.Suspended || c.Step == nil || c.inStep(StepQueued) || c.inStep(StepDone)) {
 				t.Fatalf("%s is wrongly counted as an active turn", c.Key)
 			}
 			if c.inStep(StepQueued) && !slices.Contains(queue, c.Key.Child) {

@@ -6,6 +6,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// A per_node set has one member for each eligible node. Members come and go with their nodes, and a
+// rollout does not wait for a member whose node is absent.
+
 // skipsMember reports whether a rollout passes over the queued child c, so that one absent or
 // broken host does not block it. next is the spec that c would get.
 func (s *State) skipsMember(sv *supervisor, c *Child, next *sup.ChildSpec) bool {
@@ -19,6 +22,7 @@ func (s *State) skipsMember(sv *supervisor, c *Child, next *sup.ChildSpec) bool 
 	case c.Phase == Running:
 		return false
 	}
+	// A broken member is skipped only if another member shows whether the new spec works.
 	for id := range sv.replicas.members[c.Spec.ReplicaOf] { // any order: the result is the same
 		if s.testsNewSpec(sv.children.Get(id)) {
 			return true
@@ -32,13 +36,15 @@ func (s *State) testsNewSpec(c *Child) bool {
 	if c.Step == nil || s.unreachable(c) {
 		return false
 	}
-	return c.Phase == Running || c.inStep(StepActive) && !c.Step.Urgent
+	return c.Phase == Running || c.inStep(StepActive) && !c.Step.beganOutOfService()
 }
 
 // updateSkipped restarts a member with the spec of the apply that skipped it, without waiting.
 func (tx *txn) updateSkipped(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 	if c.Phase == Unplaced {
-		tx.queueStart(sv, tx.setSpec(sv, tx.cancelStart(sv, c), spec))
+		c = tx.cancelStart(sv, c)
+		c = tx.setSpec(sv, c, spec)
+		tx.queueStart(sv, c)
 		return
 	}
 	if c.Phase != Stopping {
@@ -58,7 +64,8 @@ func (sv *supervisor) keepMemberSpecs(specs []sup.ChildSpec) {
 	}
 }
 
-// reviewPerNodeSets follows the registration or removal of a node.
+// reviewPerNodeSets has the per_node sets synchronized again after the node n has registered or been
+// removed.
 func (tx *txn) reviewPerNodeSets(n sup.NodeName) {
 	for sv := range tx.supervisors.All() {
 		for set := range sv.perNodeSets() {
@@ -75,7 +82,8 @@ func (tx *txn) reviewPerNodeSets(n sup.NodeName) {
 // syncPerNodeSets adds and removes members to match the nodes. No operation is in progress.
 func (tx *txn) syncPerNodeSets(sv *supervisor) {
 	declared := tx.currentSpec(sv)
-	specs, wanted := tx.expanded(&declared).Children, map[sup.ChildID]bool{}
+	specs := tx.expanded(&declared).Children // the new start order; children that still stop are appended
+	wanted := map[sup.ChildID]bool{}
 	added := false
 	for _, spec := range specs {
 		wanted[spec.ID] = true

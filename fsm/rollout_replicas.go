@@ -24,7 +24,7 @@ func (tx *txn) releaseTurns(sv *supervisor) {
 	for _, c := range tx.turnsToCheck(sv) {
 		c = tx.revertDisconnected(sv, c)
 		switch t := *c.Turn; {
-		case c.inStep(StepNested):
+		case c.inStep(StepNested): // finishSubtree ends the turn
 		case c.isDown(), tx.lacksNode(c), tx.available(c, t.Healthy) && !c.Spec.IsJob():
 			tx.endTurn(sv, c)
 		case t.Suspended != tx.unreachable(c):
@@ -42,8 +42,8 @@ func (s *State) turnsToCheck(sv *supervisor) (holders []*Child) {
 		}
 	}
 	if sv.steps != nil && s.unfreed == 0 { // only a lost session ends a wait without changing the child
-		for id, waits := range sv.steps.watched { // any order: sorted below
-			if !waits {
+		for id, state := range sv.steps.watched { // any order: sorted below
+			if state == needsScan {
 				consider(id)
 			}
 		}
@@ -63,8 +63,8 @@ func (s *State) awaitsReport(c *Child) bool {
 	return c.Node != "" && c.Phase != Running && !c.Disconnected() && !s.unreachable(c)
 }
 
-// policy returns the update policy of a child. During an apply, the new manifest sets the pace.
-func (sv *supervisor) policy(c *Child) *sup.Update {
+// updatePolicy returns the update policy of a child. During an apply, the new manifest sets the pace.
+func (sv *supervisor) updatePolicy(c *Child) *sup.Update {
 	if c.inStep(StepQueued) {
 		return c.Step.Update
 	}
@@ -74,7 +74,7 @@ func (sv *supervisor) policy(c *Child) *sup.Update {
 // freeTurns returns how many more turns c's set allows, not counting one that c holds itself.
 func (sv *supervisor) freeTurns(c *Child) int {
 	set := c.Spec.ReplicaOf
-	free := sv.policy(c).Parallel(len(sv.replicas.members[set])) - len(sv.replicas.charged[set])
+	free := sv.updatePolicy(c).Parallel(len(sv.replicas.members[set])) - len(sv.replicas.charged[set])
 	if _, own := sv.replicas.charged[set][c.Key.Child]; own {
 		free++
 	}
@@ -112,7 +112,7 @@ func (s *State) holdsMove(sv *supervisor, c *Child, unresponsive *Unresponsive) 
 // growsAfterMonitor reports whether a set has one replica, and gets its second once update.monitor has passed.
 func (sv *supervisor) growsAfterMonitor(set sup.ChildID) bool {
 	monitoring := sv.record.hasSteps() && sv.record.Rollout.Monitoring
-	return monitoring && sv.rollsOutManifest() && len(sv.replicas.members[set]) == 1 && sv.lists(replicaID(set, 2))
+	return monitoring && sv.rollsOutManifest() && len(sv.replicas.members[set]) == 1 && sv.nextDeclares(replicaID(set, 2))
 }
 
 // ReplicasByNode counts the placed replicas of the set with the given key.

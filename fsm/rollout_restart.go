@@ -8,22 +8,30 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-func (tx *txn) beginRestart(sv *supervisor, key string, ask *RollingRestart) Result {
-	if ask.Set != "" && sv.replicas.members[ask.Set] == nil {
+// A rolling restart is a rollout that changes no spec: each selected child stops and starts again in
+// its turn (S53).
+
+// beginRestart begins a rolling restart of a supervisor, of one replica set, or of the users of a
+// secret.
+func (tx *txn) beginRestart(sv *supervisor, key string, req *RollingRestart) Result {
+	if req.Set != "" && sv.replicas.members[req.Set] == nil {
 		return refused(&sup.Problem{
-			Code: sup.CodeChildNotFound, Supervisor: ask.Supervisor, Child: ask.Set,
-			Detail: fmt.Sprintf("supervisor %q has no replica set %q", ask.Supervisor, ask.Set),
+			Code: sup.CodeChildNotFound, Supervisor: req.Supervisor, Child: req.Set,
+			Detail: fmt.Sprintf("supervisor %q has no replica set %q", req.Supervisor, req.Set),
 		})
 	}
-	if ask.Secret != "" && tx.Secret(ask.Secret) == nil && key != "" { // a nested restart must begin
-		return refused(SecretNotFound(ask.Secret))
+	if req.Secret != "" && tx.Secret(req.Secret) == nil && key != "" { // a nested restart has no key, and must begin
+		return refused(SecretNotFound(req.Secret))
 	}
-	r := Rollout{Kind: sup.RolloutRestart, Set: ask.Set, Secret: ask.Secret, Healthy: ask.Healthy, Stepping: true, Key: key, Force: ask.Force}
+	r := Rollout{
+		Kind: sup.RolloutRestart, Stepping: true, Key: key,
+		Set: req.Set, Secret: req.Secret, Healthy: req.Healthy, Force: req.Force,
+	}
 	for c := range sv.children.All() {
-		selected := ask.Set == "" || ask.Set == c.Spec.ReplicaOf
-		if selected && tx.restartable(c) && tx.usesSecret(c, ask.Secret) {
-			tx.editChild(sv, c).Step = &Step{State: StepQueued, Urgent: c.Phase != Running, Update: c.Spec.Update}
-			r.Total += tx.countRestartable(c, ask.Secret)
+		selected := req.Set == "" || req.Set == c.Spec.ReplicaOf
+		if selected && tx.restartable(c) && tx.usesSecret(c, req.Secret) {
+			tx.editChild(sv, c).Step = newStep(c)
+			r.Total += tx.countRestartable(c, req.Secret)
 		}
 	}
 	tx.edit(sv).Op = &Op{Kind: OpRestarting, Waiters: keys(key)}
@@ -37,6 +45,8 @@ func (s *State) restartable(c *Child) bool {
 	return c.Schedule == nil && inService && !s.lacksNode(c) && !c.Spec.IsJob()
 }
 
+// countRestartable returns the number of restarts that the step of c stands for, including those inside
+// a sub-supervisor.
 func (s *State) countRestartable(c *Child, secret string) (n int) {
 	if !s.canRollInside(c) {
 		return 1
@@ -66,7 +76,8 @@ func (s *State) usesSecret(c *Child, name string) bool {
 	return false
 }
 
-func (tx *txn) skipRestart(sv *supervisor, c *Child) {
+// skipStep takes a queued child out of the rollout, and counts it as skipped at every level.
+func (tx *txn) skipStep(sv *supervisor, c *Child) {
 	tx.editChild(sv, c).Step = nil
 	for ; sv != nil; sv, _ = tx.rolloutParent(sv) {
 		tx.editRollout(sv).Skipped++
@@ -86,11 +97,11 @@ func (tx *txn) finishRestart(sv *supervisor) {
 	op, r := sv.record.Op, sv.record.Rollout
 	o := Outcome{Supervisor: sv.record.Name}
 	if p := op.Problem; p != nil {
-		what := fmt.Sprintf("; the restart stopped after %d of %d children", r.Done, r.Total)
+		consequence := fmt.Sprintf("; the restart stopped after %d of %d children", r.Done, r.Total)
 		if !sv.record.Spec.Strategy.InOrder() || !tx.has(feature.SecretProbation) { // a crash restarts a whole group
-			what += ", and the others were left as they are"
+			consequence += ", and the others were left as they are"
 		}
-		o.Child, o.Problem = p.Child, explained(p, what)
+		o.Child, o.Problem = p.Child, explained(p, consequence)
 	}
 	tx.finishRollout(sv, op.Problem)
 	o.Rollout = sv.record.Rollout

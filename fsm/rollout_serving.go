@@ -1,10 +1,10 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
-	"strconv"
 
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
@@ -30,7 +30,8 @@ func (s *State) outlook(c *Child) outlook {
 	switch {
 	case c.Disconnected() && c.Spec.ReplaceAfter == nil:
 		return outlookDisconnected
-	case s.unreachable(c):
+	case s.unreachable(c): // it will be placed elsewhere
+		return outlookRecovering
 	case c.isDown(), s.lacksNode(c):
 		return outlookAbsent
 	case c.Turn == nil && (c.Phase != Running && c.crashedLast() || c.Unready()):
@@ -42,59 +43,92 @@ func (s *State) outlook(c *Child) outlook {
 // awaitedSibling returns a replica that must serve before c may stop, because c is the last one
 // that does. It returns nil if c may stop. Replicas on other nodes do not count if those are unresponsive.
 func (s *State) awaitedSibling(sv *supervisor, c *Child, unresponsive *Unresponsive) *Child {
-	members, policy := sv.replicas.members[c.Spec.ReplicaOf], sv.policy(c)
+	set, policy := c.Spec.ReplicaOf, sv.updatePolicy(c)
 	switch {
-	case !s.serves(c) || !sv.pacesMoves(c) || c.Spec.PerNode: // each member serves only its node
+	case !s.serves(c) || !sv.pacesMoves(c):
+		return nil
+	case c.Spec.PerNode: // each member serves only its node
 		return nil
 	case sv.scalesDown(c) && s.has(feature.LastReplica):
-		return s.bestReplica(c, policy, unresponsive, s.remainingReplicas(sv, c.Spec.ReplicaOf))
-	case policy.Parallel(len(members)) >= len(members):
-		if n := len(members) + len(slices.Collect(s.existingHeirs(sv, c.Spec.ReplicaOf))); policy.Parallel(n) >= n {
-			return nil
-		}
+		return s.siblingToAwait(c, policy, unresponsive, s.remainingReplicas(sv, set))
+	case s.mayStopWholeSet(sv, set, policy):
+		return nil
 	}
-	return s.bestReplica(c, policy, unresponsive, func(yield func(*Child) bool) {
-		for id := range members { // any order: bestReplica breaks ties by start order
-			other := sv.children.Get(id)
-			removed := sv.scalesDown(other) && s.has(feature.LastReplica)
-			if (!removed || s.serves(other)) && !yield(other) {
+	return s.siblingToAwait(c, policy, unresponsive, s.possibleStandIns(sv, set))
+}
+
+// mayStopWholeSet reports whether max_parallel covers all replicas of a set, and so accepts an outage.
+func (s *State) mayStopWholeSet(sv *supervisor, set sup.ChildID, policy *sup.Update) bool {
+	members := len(sv.replicas.members[set])
+	if policy.Parallel(members) < members {
+		return false
+	}
+	withHeirs := members + len(slices.Collect(s.existingHeirs(sv, set)))
+	return policy.Parallel(withHeirs) >= withHeirs
+}
+
+// possibleStandIns yields the replicas of a set and their heirs. It omits those that are being removed
+// and no longer serve.
+func (s *State) possibleStandIns(sv *supervisor, set sup.ChildID) iter.Seq[*Child] {
+	return func(yield func(*Child) bool) {
+		for id := range sv.replicas.members[set] { // any order: siblingToAwait breaks ties by start order
+			c := sv.children.Get(id)
+			removed := sv.scalesDown(c) && s.has(feature.LastReplica)
+			if removed && !s.serves(c) {
+				continue
+			}
+			if !yield(c) {
 				return
 			}
 		}
-		s.existingHeirs(sv, c.Spec.ReplicaOf)(yield)
-	})
+		s.existingHeirs(sv, set)(yield)
+	}
 }
 
-// bestReplica returns the sibling with the best outlook, or nil if one can stand in for c or if
+// siblingToAwait returns the sibling with the best outlook, or nil if one can stand in for c or if
 // there is none.
-func (s *State) bestReplica(c *Child, policy *sup.Update, unresponsive *Unresponsive, siblings iter.Seq[*Child]) (best *Child) {
+func (s *State) siblingToAwait(c *Child, policy *sup.Update, unresponsive *Unresponsive, siblings iter.Seq[*Child]) (best *Child) {
 	healthy := policy.Healthy()
 	if !s.available(c, healthy) {
 		healthy = 0 // any running sibling is as good as c
 	}
-	strict := s.has(feature.LastReplica) && c.Schedule == nil && !c.Spec.IsJob()
+	// Jobs have no clients, so they wait only for siblings that will start by themselves.
+	mustKeepServing := s.has(feature.LastReplica) && c.Schedule == nil && !c.Spec.IsJob()
 	for other := range siblings {
-		reverting := strict && other.Part == PartStarts // a cancellation is about to stop it
-		doubtful := strict && other.Node != c.Node && unresponsive.has(other.Node)
-		switch o := s.outlook(other); {
-		case other.Key == c.Key, other.passive(), !strict && (o == outlookAbsent || s.unreachable(other)):
-		case s.available(other, healthy) && s.serves(other) && !reverting && !doubtful:
+		if other.Key == c.Key || other.passive() {
+			continue
+		}
+		canStandIn := s.available(other, healthy) && s.serves(other)
+		if mustKeepServing {
+			reverting := other.Part == PartStarts // a cancellation is about to stop it
+			mayBeLost := other.Node != c.Node && unresponsive.has(other.Node)
+			canStandIn = canStandIn && !reverting && !mayBeLost
+		} else if s.outlook(other) == outlookAbsent || s.unreachable(other) {
+			continue
+		}
+		if canStandIn {
 			return nil
-		case best == nil, o < s.outlook(best), o == s.outlook(best) && other.Order < best.Order:
+		}
+		if best == nil || s.hasBetterOutlook(other, best) {
 			best = other
 		}
 	}
 	return best
 }
 
+// hasBetterOutlook reports whether a is more likely to serve than b. The start order breaks ties.
+func (s *State) hasBetterOutlook(a, b *Child) bool {
+	return cmp.Or(cmp.Compare(s.outlook(a), s.outlook(b)), byStartOrder(a, b)) < 0
+}
+
 // remainingReplicas yields the existing replicas of a set that the manifest being applied keeps,
 // under their own names or under new ones.
 func (s *State) remainingReplicas(sv *supervisor, set sup.ChildID) iter.Seq[*Child] {
-	if !sv.lists(replicaID(set, 1)) {
+	if !sv.nextDeclares(replicaID(set, 1)) {
 		return s.replicasAcrossRename(sv, set)
 	}
 	return func(yield func(*Child) bool) {
-		for n := 1; sv.lists(replicaID(set, n)); n++ {
+		for n := 1; sv.nextDeclares(replicaID(set, n)); n++ {
 			if c := sv.children.Get(replicaID(set, n)); c != nil && c.Spec.ReplicaOf == set && !yield(c) {
 				return
 			}
@@ -127,7 +161,7 @@ func (s *State) replicasAcrossRename(sv *supervisor, set sup.ChildID) iter.Seq[*
 func (s *State) existingHeirs(sv *supervisor, set sup.ChildID) iter.Seq[*Child] {
 	return func(yield func(*Child) bool) {
 		applying := sv.rollsOutManifest()
-		if !s.has(feature.LastReplica) || !applying || sv.lists(replicaID(set, 1)) {
+		if !s.has(feature.LastReplica) || !applying || sv.nextDeclares(replicaID(set, 1)) {
 			return
 		}
 		// A rollout appends the children that it adds, so the search ends at the first older child.
@@ -151,33 +185,6 @@ func (s *State) existingHeirs(sv *supervisor, set sup.ChildID) iter.Seq[*Child] 
 // either replaced no child or is the heir of the child that it replaced.
 func (c *Child) mayBeNewInRollout() bool {
 	return c.Step != nil && !c.inStep(StepQueued) && (c.Step.Previous == nil || c.Step.Heir == c.Key.Child)
-}
-
-// lists reports whether the manifest being applied has a child. Unlike named, it never builds the
-// index, so readers may call it.
-func (sv *supervisor) lists(id sup.ChildID) bool {
-	if next := sv.record.Op.Next; sv.namedBy != next {
-		return slices.ContainsFunc(next.Children, func(c sup.ChildSpec) bool { return c.ID == id })
-	}
-	_, ok := sv.names[id]
-	return ok
-}
-
-func replicaID(set sup.ChildID, n int) sup.ChildID { return set + "." + sup.ChildID(strconv.Itoa(n)) }
-
-func replicaNumber(c *sup.ChildSpec) int {
-	_, n := splitReplicaID(c.ID)
-	return n
-}
-
-// scalesDown reports whether an apply removes a replica rather than updating or renaming its set.
-func (sv *supervisor) scalesDown(c *Child) bool {
-	hasUnfinishedStep := c.inStep(StepQueued) || c.inStep(StepActive)
-	if !hasUnfinishedStep || !sv.rollsOutManifest() || sv.lists(c.Key.Child) {
-		return false
-	}
-	renamed := c.Step.Heir != "" && !sv.lists(replicaID(c.Spec.ReplicaOf, 1))
-	return !renamed
 }
 
 // pacesMoves reports whether a move of c takes a turn.
@@ -213,7 +220,7 @@ func (s *State) lastReplicaProblem(c, sibling *Child) *sup.Problem {
 // node, or nil.
 func (s *State) HeldReplica(n sup.Name) *Child {
 	sv := s.supervisors.Get(n)
-	lost := s.awaitedNode(sv)
+	lost := s.stalledOn(sv)
 	if lost == nil {
 		return nil
 	}
@@ -225,8 +232,8 @@ func (s *State) HeldReplica(n sup.Name) *Child {
 	return replicas[i]
 }
 
-// awaitedNode returns a disconnected child if the rollout of sv waits for nothing but lost nodes.
-func (s *State) awaitedNode(sv *supervisor) *Child {
+// stalledOn returns a disconnected child if the rollout of sv waits for nothing but lost nodes.
+func (s *State) stalledOn(sv *supervisor) *Child {
 	if !sv.record.rolling() || sv.record.Spec.Strategy.InOrder() {
 		return nil
 	}

@@ -33,13 +33,14 @@ func (s *State) subtreesToRoll(sv *supervisor, next *sup.Spec, changes []sup.Cha
 	if !s.has(feature.Rollouts) || sv.subs == 0 {
 		return nil
 	}
-	inside, affected := map[sup.ChildID]bool{}, 0
+	onlyInside, affected := map[sup.ChildID]bool{}, 0
 	for _, ch := range changes {
 		if ch.Child != "" && ch.Action != sup.ChangeSet {
 			affected++
-			inside[ch.Child] = slices.Equal(ch.Fields, []string{"supervisor"})
+			onlyInside[ch.Child] = slices.Equal(ch.Fields, []string{"supervisor"})
 		}
 	}
+	// In a group, the change of another child may restart the sub-supervisor anyway.
 	if next.Strategy.InOrder() && (affected > 1 || s.blockingChild(sv) != nil) {
 		return nil
 	}
@@ -47,7 +48,7 @@ func (s *State) subtreesToRoll(sv *supervisor, next *sup.Spec, changes []sup.Cha
 	for i := range next.Children {
 		spec := &next.Children[i]
 		c := sv.children.Get(spec.ID)
-		if !inside[spec.ID] || !s.canRollInside(c) || c.Spec.Supervisor.Strategy != spec.Supervisor.Strategy {
+		if !onlyInside[spec.ID] || !s.canRollInside(c) || c.Spec.Supervisor.Strategy != spec.Supervisor.Strategy {
 			continue
 		}
 		if s.removedKeysOf(sv.record.Name.Sub(spec.ID), spec.Supervisor) == nil { // they return only in a start
@@ -110,12 +111,17 @@ func (tx *txn) clearNestedFailures(sv *supervisor) {
 // partialSubtrees lists the sub-supervisors whose stored spec matches next although an unfinished
 // or failed rollout has left their children otherwise.
 func (s *State) partialSubtrees(sv *supervisor, next *sup.Spec) (changes []sup.Change) {
-	for i := 0; i < len(next.Children) && sv.subs > 0; i++ {
+	if sv.subs == 0 {
+		return nil
+	}
+	for i := range next.Children {
 		spec := &next.Children[i]
 		c := sv.children.Get(spec.ID)
 		isRunningSubtree := c != nil && c.IsSupervisor() && c.Phase == Running
-		if !isRunningSubtree || !s.subtree(c).record.Partial ||
-			len(s.asCompared(c, spec.Supervisor).RestartFields(*spec)) > 0 {
+		if !isRunningSubtree || !s.subtree(c).record.Partial {
+			continue
+		}
+		if len(s.asCompared(c, spec.Supervisor).RestartFields(*spec)) > 0 { // the diff of the specs lists it
 			continue
 		}
 		if inner, _ := s.changes(s.subtree(c), subManifest(sv.record.Name, next, spec)); len(inner) > 0 {
@@ -176,7 +182,7 @@ func (tx *txn) finishSubtree(sub *supervisor, p *sup.Problem) {
 		return
 	}
 	switch target := c.Step.Subtree; {
-	case target == nil:
+	case target == nil: // a rolling restart changes no spec
 	case p == nil:
 		tx.edit(sub).Partial = false
 		c = tx.storeSpec(sv, c, target)
@@ -185,7 +191,8 @@ func (tx *txn) finishSubtree(sub *supervisor, p *sup.Problem) {
 		spec.Supervisor = sub.partialManifest(spec.Supervisor, target.Supervisor)
 		c = tx.storeSpec(sv, c, &spec)
 	}
-	tx.setTurn(sv, c, nil).Step = nil
+	c = tx.setTurn(sv, c, nil)
+	c.Step = nil
 	tx.editRollout(sv).Subtrees--
 	if p != nil {
 		tx.failRollout(sv, p)
@@ -195,10 +202,6 @@ func (tx *txn) finishSubtree(sub *supervisor, p *sup.Problem) {
 // partialManifest describes sv after a failed rollout from old to target: completed replacements
 // stay, and unfinished ones count as not begun.
 func (sv *supervisor) partialManifest(old, target *sup.Spec) *sup.Spec {
-	lists := map[sup.ChildID]int{}
-	for _, spec := range slices.Concat(old.Children, target.Children) {
-		lists[spec.ID]++
-	}
 	current := map[sup.ChildID]*sup.ChildSpec{}
 	for c := range sv.children.All() {
 		if c.Part != PartStarts {
@@ -207,21 +210,25 @@ func (sv *supervisor) partialManifest(old, target *sup.Spec) *sup.Spec {
 			current[c.Swap.Old.ID] = c.Swap.Old
 		}
 	}
+	inEffect, other := old, target // the settings and the order come from inEffect
 	if r := sv.record.Rollout; r != nil && r.Adopted {
-		old, target = target, old
+		inEffect, other = target, old
 	}
-	m := *old
-	m.Children = nil
-	for _, spec := range slices.Concat(old.Children, target.Children) {
-		if now := current[spec.ID]; now != nil {
-			m.Children = append(m.Children, *now)
-		} else if lists[spec.ID] == 2 { // it has exited or was terminated, and returns with the subtree
-			m.Children = append(m.Children, spec)
+	inOld, inTarget := specsByID(old), specsByID(target)
+	manifest := *inEffect
+	manifest.Children = nil
+	seen := map[sup.ChildID]bool{}
+	for _, spec := range slices.Concat(inEffect.Children, other.Children) {
+		switch id := spec.ID; {
+		case seen[id]:
+		case current[id] != nil:
+			manifest.Children = append(manifest.Children, *current[id])
+		case inOld[id] != nil && inTarget[id] != nil: // it has exited or was terminated, and returns with the subtree
+			manifest.Children = append(manifest.Children, spec)
 		}
-		delete(current, spec.ID)
-		delete(lists, spec.ID)
+		seen[spec.ID] = true
 	}
-	return &m
+	return &manifest
 }
 
 func subtreeInterrupted(k sup.Key) *sup.Problem {

@@ -162,7 +162,7 @@ func (tx *txn) takeOverStalled(sv *supervisor) {
 	firstMatches := first != nil && first.IfMatch != "" && tx.checkETag(first) == nil
 	isUnconditional := func(q Queued) bool { return q.isApply() && q.ApplyManifest.IfMatch == "" }
 	hasSuccessor := firstMatches || slices.ContainsFunc(queue, isUnconditional)
-	if !hasSuccessor || tx.awaitedNode(sv) == nil {
+	if !hasSuccessor || tx.stalledOn(sv) == nil {
 		return
 	}
 	if firstMatches {

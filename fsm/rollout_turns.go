@@ -1,36 +1,25 @@
 package fsm
 
 import (
-	"cmp"
-
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// rolloutScan is one pass over the steps of a rollout.
-type rolloutScan struct {
-	dependencies
-	gated      bool // some child has dependencies
-	queued     []*Child
-	active     int                    // turns of the rollout, except suspended ones
-	suspended  int                    // turns of disconnected children
-	unfinished map[sup.ChildID]uint64 // the first Order with a queued or active step, by manifest ID
-	added      []*sup.ChildSpec       // new dependencies that have not been started
-	survivor   *Child                 // see awaitedSibling
-	paused     bool                   // a child waits for an unresponsive node
-}
+// A queued child gets its turn once its dependencies are ready (rollout_scan.go), the limits on
+// concurrent turns allow it (mayBegin), and another replica can serve in its place
+// (rollout_serving.go).
 
 // advanceRollout begins the turns that the limits and dependencies allow now.
 func (tx *txn) advanceRollout(sv *supervisor) {
 	if sv.targetSpecs() != nil {
-		sv.named("") // builds the index that lists uses
+		sv.indexNextSpecs() // keeps nextDeclares fast
 	}
 	canUseIndex := !sv.record.Spec.Strategy.InOrder() && !tx.fullScans && !sv.record.placing().Compose
 	if canUseIndex && tx.advanceIndexed(sv) {
 		return
 	}
 	r := tx.scanRollout(sv)
-	if len(r.queued)+len(r.added)+r.active+r.suspended == 0 {
+	if len(r.queued)+len(r.newDependencies)+r.active+r.suspended == 0 {
 		tx.finishSteps(sv)
 		return
 	}
@@ -42,7 +31,8 @@ func (tx *txn) advanceRollout(sv *supervisor) {
 	for _, spec := range added {
 		c := tx.addChild(sv, *spec)
 		tx.awaitStartInApply(sv, c)
-		tx.setTurn(sv, c, &Turn{Healthy: spec.Update.Healthy()}).Step = &Step{State: StepActive}
+		c = tx.setTurn(sv, c, &Turn{Healthy: spec.Update.Healthy()})
+		c.Step = &Step{State: StepActive}
 	}
 	for _, class := range ready {
 		tx.offerTurns(r, class...)
@@ -80,152 +70,25 @@ func (s *State) needsOperator(c *Child) bool {
 	return !c.inStep(StepQueued) && s.outlook(c) >= outlookFailing
 }
 
-// targetSpecs returns the children of the manifest that is being applied in turns, if any.
-func (sv *supervisor) targetSpecs() []sup.ChildSpec {
-	if !sv.inRollingUpdate() {
-		return nil
-	}
-	return sv.record.Op.Next.Children
-}
-
-func (tx *txn) scanRollout(sv *supervisor) *rolloutScan {
-	r := &rolloutScan{dependencies: tx.dependenciesOf(sv), unfinished: map[sup.ChildID]uint64{}}
-	needed, heirs := map[sup.ChildID]bool{}, map[sup.ChildID]bool{}
-	next := sv.targetSpecs()
-	for i := range next {
-		for _, id := range next[i].After {
-			needed[id] = true
-		}
-	}
-	for _, id := range sv.servicesToAddFirst() {
-		needed[id] = true
-	}
-	gated := len(needed)+sv.replicas.dependents > 0
-	r.gated = gated
-	for c := range sv.children.All() {
-		spec := c.Spec
-		switch {
-		case c.Step == nil || c.inStep(StepDone):
-			continue
-		case c.inStep(StepQueued):
-			r.queued = append(r.queued, c)
-			if gated {
-				spec, heirs[c.Step.Heir] = sv.stepTarget(c), true
-			}
-		case c.Turn.Suspended:
-			r.suspended++
-		default:
-			r.active++
-		}
-		if gated && c.Why == WhyChange && c.Part == PartStarts {
-			spec, heirs[c.Step.Heir] = sv.stepTarget(c), true
-		}
-		if gated && spec != nil && r.unfinished[spec.ManifestID()] == 0 {
-			r.unfinished[spec.ManifestID()] = c.Order
-		}
-	}
-	if !gated {
-		return r
-	}
-	for i := range next {
-		spec := &next[i]
-		if !needed[spec.ManifestID()] || heirs[spec.ID] {
-			continue
-		}
-		if c := sv.children.Get(spec.ID); c == nil || c.Part == PartGone {
-			r.added, r.unfinished[spec.ManifestID()] = append(r.added, spec), sv.record.NextOrder+1
-		}
-	}
-	return r
-}
-
-// servicesToAddFirst returns the new services of a project that precede the next one to be replaced. Its
-// health check may need them, although it does not wait for theirs.
-func (sv *supervisor) servicesToAddFirst() (ids []sup.ChildID) {
-	if !sv.record.placing().Compose {
-		return nil
-	}
-	for _, spec := range sv.targetSpecs() {
-		isPlainService := spec.Schedule == nil && spec.Restart != sup.Temporary && !spec.PerNode
-		switch c := sv.children.Get(spec.ID); {
-		case c != nil && c.inStep(StepQueued):
-			return ids
-		case c == nil && isPlainService && len(sv.replicas.members[spec.ReplicaOf]) == 0:
-			ids = append(ids, spec.ManifestID())
-		}
-	}
-	return nil
-}
-
-// The order in which queued children get turns (S53).
-const (
-	classFailing = iota
-	classRunning
-	classDisconnected
-	turnClasses
-)
-
-// passGates returns the queued children and new dependencies whose own dependencies are finished
-// and available, or a problem if one of those has failed.
-func (r *rolloutScan) passGates() (ready [turnClasses][]*Child, added []*sup.ChildSpec, p *sup.Problem) {
-	open := func(spec *sup.ChildSpec, order uint64) bool {
-		ok := true
-		for _, id := range spec.After {
-			// A restart waits only for earlier children, since stored specs may form a cycle.
-			if first := r.unfinished[id]; first != 0 {
-				ok = ok && first >= order && r.sv.record.restarting()
-			} else if dep := r.get(id); dep.state != depReady {
-				if ok = false; dep.state == depFailed && p == nil {
-					p = r.problem(spec.ID, dep.child)
-				}
-			}
-		}
-		return ok
-	}
-	for _, spec := range r.added {
-		if open(spec, 0) && r.sv.children.Get(spec.ID) == nil {
-			added = append(added, spec)
-		}
-	}
-	waiting := map[sup.ChildID]bool{} // a set that waits does not scale down either
-	for _, c := range r.queued {
-		next := c.Spec
-		if r.gated && !r.sv.record.simple() { // templates have no dependencies, and making their specs is costly
-			next = r.sv.stepTarget(c)
-		}
-		switch {
-		case next == nil && waiting[c.Spec.ManifestID()], next != nil && !open(next, c.Order):
-			waiting[c.Spec.ManifestID()] = true
-		case r.s.unreachable(c):
-			ready[classDisconnected] = append(ready[classDisconnected], c)
-		case c.Phase == Running && !c.Unready():
-			ready[classRunning] = append(ready[classRunning], c)
-		default:
-			ready[classFailing] = append(ready[classFailing], c)
-		}
-	}
-	return ready, added, p
-}
-
-// mayBegin applies the limits of S49, S51 and S53 to a queued child.
+// mayBegin reports whether the limits on concurrent turns let a queued child begin (S49, S51, S53).
 func (r *rolloutScan) mayBegin(c *Child) bool {
 	s, sv := r.s, r.sv
-	if sv.record.Spec.Strategy.InOrder() {
-		return r.active+r.suspended+sv.busy()+sv.dues == 0 && sv.record.Op.Down == 0
+	noTurns := r.active+r.suspended == 0
+	if sv.record.Spec.Strategy.InOrder() { // a group changes one child at a time
+		return noTurns && sv.busy()+sv.dues == 0 && !sv.record.stopsGroup()
 	}
+	outOfService := c.Phase != Running && (c.Step.beganOutOfService() || c.Turn != nil)
 	switch {
 	case sv.letsJobFinish(c):
 		return false
-	case s.unreachable(c):
-		return r.active+r.suspended == 0 && !s.isLost(c)
-	case c.isDown(), c.Phase != Running && (c.Step.Urgent || c.Turn != nil):
+	case s.unreachable(c): // disconnected children come last, one at a time
+		return noTurns && !s.isLost(c)
+	case c.isDown(), outOfService: // replacing it disrupts nothing
 		return true
 	case r.atOverallLimit(c):
 		return false
-	case c.Spec.ReplicaOf == "":
-		return true
 	}
-	return sv.freeTurns(c) > 0
+	return !sv.isSetAtLimit(c)
 }
 
 // letsJobFinish reports whether c is a job in progress that a rollout waits for. It does not wait if
@@ -255,47 +118,27 @@ func (r *rolloutScan) atOverallLimit(c *Child) bool {
 	return r.active >= max(r.sv.maxConcurrent(), c.Step.Update.Parallel(0))
 }
 
-// stepTarget returns the spec that is to run in the place of a child, or nil if it is removed.
-func (sv *supervisor) stepTarget(c *Child) *sup.ChildSpec {
-	switch {
-	case sv.record.restarting():
-		return c.ownSpec()
-	case c.Step.Subtree != nil:
-		return c.Step.Subtree
-	case sv.record.simple():
-		return sv.successor(c)
-	}
-	return sv.named(cmp.Or(c.Step.Heir, c.Key.Child))
-}
-
 // beginTurn begins to replace a queued child and reports whether it now holds a turn.
 func (tx *txn) beginTurn(sv *supervisor, c *Child) bool {
 	restart, next := sv.record.restarting(), sv.stepTarget(c)
 	if restart && !tx.restartable(c) || tx.skipsMember(sv, c, next) {
-		tx.skipRestart(sv, c)
+		tx.skipStep(sv, c)
 		return false
 	}
 	t := &Turn{Set: c.Spec.ReplicaOf, Healthy: max(c.Step.Update.Healthy(), sv.record.Rollout.Healthy), Node: c.Node}
-	switch {
-	case (restart || c.Step.Subtree != nil) && tx.canRollInside(c):
+	if (restart || c.Step.Subtree != nil) && tx.canRollInside(c) {
 		return tx.beginSubtree(sv, c, t)
-	case !restart && !sv.inRollingUpdate():
+	}
+	if !restart && !sv.inRollingUpdate() { // the only step of a group's apply is that of a sub-supervisor
 		tx.failRollout(sv, subtreeInterrupted(c.Key))
 		return false
-	case next != nil && tx.available(c, 0):
-		if p := tx.checkPlaceable(sv, c, next, "with its new spec"); p != nil {
-			t.InPlace = tx.fitsInPlace(c, next)
-			switch {
-			case t.InPlace:
-			case c.Spec.ReplicaOf != "" && !c.IsSupervisor() && tx.Node(c.Node).Leaving(): // it is about to be pending
-				return false
-			case restart:
-				tx.skipRestart(sv, c)
-				return false
-			default:
-				tx.failRollout(sv, p)
-				return false
-			}
+	}
+	if next != nil && tx.available(c, 0) { // a running child is not stopped for a successor without a node
+		p := tx.checkPlaceable(sv, c, next, "with its new spec")
+		t.InPlace = p != nil && tx.fitsInPlace(c, next)
+		if p != nil && !t.InPlace {
+			tx.refuseTurn(sv, c, p)
+			return false
 		}
 	}
 	c = tx.setTurn(sv, c, t)
@@ -305,13 +148,27 @@ func (tx *txn) beginTurn(sv *supervisor, c *Child) bool {
 		tx.restartInTurn(sv, c)
 		return true
 	}
-	c.Swap = tx.swap(c)
-	c.Swap.Heir, step.Previous = step.Heir, c.Swap
+	c.Swap = tx.saveForRevert(c)
+	c.Swap.Heir = step.Heir
+	step.Previous = c.Swap
 	tx.replaceInTurn(sv, tx.cancelStart(sv, c))
 	return true
 }
 
+// refuseTurn handles a running child whose successor would have no node, for the reason p.
+func (tx *txn) refuseTurn(sv *supervisor, c *Child, p *sup.Problem) {
+	switch {
+	case c.Spec.ReplicaOf != "" && !c.IsSupervisor() && tx.Node(c.Node).Leaving():
+		// The replica is about to stop with its node, and gets its turn then.
+	case sv.record.restarting():
+		tx.skipStep(sv, c)
+	default:
+		tx.failRollout(sv, p)
+	}
+}
+
 // inheritTurn passes the turn and step of a removed child to the child that takes its place.
 func (tx *txn) inheritTurn(sv *supervisor, heir, from *Child) {
-	tx.setTurn(sv, heir, from.Turn).Step = from.Step
+	heir = tx.setTurn(sv, heir, from.Turn)
+	heir.Step = from.Step
 }

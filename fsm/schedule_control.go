@@ -27,42 +27,62 @@ func (s *State) Scheduled() iter.Seq[*Child] {
 	}
 }
 
+// advanceSchedule moves the cursor of a schedule, records the times that were passed over, and begins
+// the run that is due, if any.
 func (tx *txn) advanceSchedule(a *AdvanceSchedule) Result {
 	c := tx.Child(a.Key)
-	if c == nil || c.Schedule == nil || !tx.MayAdvance(c) {
-		return stale()
-	}
-	switch st := c.Schedule; {
-	case a.Revision != st.Revision, a.Cursor.At < st.Cursor.At, a.Cursor.Local < st.Cursor.Local,
-		a.Due != 0 && (!st.Armed || a.Due <= st.Cursor.At || a.Due > a.Cursor.At):
+	if c == nil || c.Schedule == nil || !tx.MayAdvance(c) || !c.Schedule.accepts(a) {
 		return stale()
 	}
 	c = tx.editSchedule(c)
 	st := c.Schedule
-	status, cause, expected := sup.RunMissed, causeOutage, true
-	if gap := st.Gap; gap != nil {
-		if cause, expected = gap.Cause, gap.Cause != gapPaused; !expected {
-			status = sup.RunSkipped
-		}
+	cause := causeOutage
+	if st.Gap != nil {
+		cause = st.Gap.Cause
 	}
-	st.Cursor, st.Revision, st.Armed, st.Gap = a.Cursor, tx.index, true, nil
-	for _, at := range []int64{a.Due, a.Missed} {
-		if at != 0 && expected && (st.DueSince == 0 || at < st.DueSince) {
-			st.DueSince = at
-		}
+	st.Cursor, st.Revision = a.Cursor, tx.index
+	st.Armed, st.Gap = true, nil
+	if cause == gapPaused { // nobody expected these times to run
+		tx.skipRun(c, a.Missed, a.Cursor.At, sup.RunSkipped, cause)
+	} else {
+		st.expectSuccessSince(a.Due)
+		st.expectSuccessSince(a.Missed)
+		tx.skipRun(c, a.Missed, a.Cursor.At, sup.RunMissed, cause)
 	}
-	tx.skipRun(c, a.Missed, a.Cursor.At, status, cause)
-	switch {
-	case a.Due == 0:
-	case c.isDown():
-		tx.beginRun(c, a.Due, false)
-	case c.LatestSpec().Schedule.Overlap == sup.OverlapWait:
-		tx.dropQueued(c)
-		st.Queued = a.Due
-	default:
-		tx.skipRun(c, a.Due, a.Due, sup.RunSkipped, causeOverlap)
+	if a.Due != 0 {
+		tx.handleDueRun(c, a.Due)
 	}
 	return Result{Status: OK}
+}
+
+// accepts reports whether the leader calculated a from this state, so that no time can run twice.
+func (st *ScheduleState) accepts(a *AdvanceSchedule) bool {
+	movesBack := a.Cursor.At < st.Cursor.At || a.Cursor.Local < st.Cursor.Local
+	if a.Revision != st.Revision || movesBack {
+		return false
+	}
+	passesDueTime := st.Cursor.At < a.Due && a.Due <= a.Cursor.At
+	return a.Due == 0 || st.Armed && passesDueTime
+}
+
+// expectSuccessSince lowers DueSince to a scheduled time. It does nothing if at is 0.
+func (st *ScheduleState) expectSuccessSince(at int64) {
+	if at != 0 && (st.DueSince == 0 || at < st.DueSince) {
+		st.DueSince = at
+	}
+}
+
+// handleDueRun begins the run of a scheduled time. If another run is active, the overlap policy decides.
+func (tx *txn) handleDueRun(c *Child, at int64) {
+	switch {
+	case c.isDown():
+		tx.beginRun(c, at, bySchedule)
+	case c.LatestSpec().Schedule.Overlap == sup.OverlapWait:
+		tx.dropQueuedRun(c)
+		c.Schedule.Queued = at
+	default:
+		tx.skipRun(c, at, at, sup.RunSkipped, causeOverlap)
+	}
 }
 
 // ScheduledChild returns the record of a scheduled child.
@@ -77,6 +97,7 @@ func (s *State) ScheduledChild(k sup.Key) (*Child, *sup.Problem) {
 	}
 }
 
+// controlSchedule runs, pauses, resumes or resets a schedule on request.
 func (tx *txn) controlSchedule(req *ControlSchedule) Result {
 	k := req.Key
 	c, p := tx.ScheduledChild(k)
@@ -96,10 +117,10 @@ func (tx *txn) controlSchedule(req *ControlSchedule) Result {
 		if !c.isDown() {
 			return refused(conflict(k, "a run of %s is already active; wait for it, or cancel it with `supnode children stop %[1]s`", k))
 		}
-		tx.beginRun(c, tx.wallMilli(), true)
+		tx.beginRun(c, tx.wallMilli(), byRequest)
 		res.Outcome.Run = c.Schedule.Run.ID
 	case sup.SchedulePause:
-		tx.pause(c)
+		tx.pauseSchedule(c)
 		if c.Wants && tx.has(feature.RunRecords) {
 			tx.endWait(tx.supervisors.Get(k.Supervisor), c, sup.RunCancelled, gapPaused)
 		}
@@ -113,7 +134,7 @@ func (tx *txn) controlSchedule(req *ControlSchedule) Result {
 		}
 	case sup.ScheduleReset:
 		c.Schedule.Cursor, c.Schedule.DueSince, c.Schedule.Gap = Cursor{}, 0, nil
-		tx.dropQueued(c)
+		tx.dropQueuedRun(c)
 		tx.disarm(c.Schedule, gapChanged)
 	default:
 		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "action", Message: "use run, pause, resume or reset"}}))

@@ -115,7 +115,7 @@ func (s *State) Obstacle(n sup.Name) (hangs *Child) {
 		}
 	}
 	if hangs == nil {
-		return s.awaitedNode(sv)
+		return s.stalledOn(sv)
 	}
 	return hangs
 }
@@ -204,7 +204,7 @@ func (s *State) rolloutInfo(sv *supervisor) *sup.RolloutInfo {
 			break
 		}
 	}
-	if c := s.awaitedNode(sv); c != nil {
+	if c := s.stalledOn(sv); c != nil {
 		i.Waiting = s.describeSibling(c)
 		if held := s.HeldReplica(sv.record.Name); held != nil {
 			i.Waiting += fmt.Sprintf(", and no other replica would serve without %s", held.Key.Child)

@@ -202,10 +202,10 @@ func (sv *supervisor) prospectOfReplacement(c *Child) []Prospect {
 		return nil
 	}
 	next := *c
-	switch i, listed := sv.names[c.Key.Child]; {
+	switch i, listed := sv.nextPositions[c.Key.Child]; {
 	case rec.simple():
 		next.Spec = sv.fromNextTemplate(c)
-	case listed && sv.namedBy == rec.Op.Next && cmp.Or(c.Swap.Heir, c.Key.Child) == c.Key.Child:
+	case listed && sv.indexedNext == rec.Op.Next && cmp.Or(c.Swap.Heir, c.Key.Child) == c.Key.Child:
 		next.Spec = &rec.Op.Next.Children[i]
 	default:
 		return nil

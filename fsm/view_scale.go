@@ -56,7 +56,7 @@ func (s *State) checkScaleDown(c *Scale) *sup.Problem {
 		return nil
 	}
 	last := replicas[i]
-	sibling := s.bestReplica(last, last.Spec.Update, nil, slices.Values(slices.DeleteFunc(replicas, removed)))
+	sibling := s.siblingToAwait(last, last.Spec.Update, nil, slices.Values(slices.DeleteFunc(replicas, removed)))
 	if sibling == nil || !s.needsOperator(sibling) {
 		return nil
 	}

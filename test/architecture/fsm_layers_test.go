@@ -39,7 +39,7 @@ var hooks = map[string]string{
 	"txn.finishRollout":     "a stop or a pending group ends a rollout",
 	"txn.abortApply":        "a stop ends an apply",
 	"txn.leaveRollout":      "a terminated child is not replaced",
-	"txn.leaveOut":          "a terminated child is not restored",
+	"txn.preventRestore":    "a terminated child is not restored",
 	"txn.advanceAll":        "supervisors react between the steps of one command",
 	"txn.runQueued":         "a queued request may be of any kind",
 }

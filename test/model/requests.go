@@ -83,7 +83,7 @@ func (c *Cluster) StopSupervisor(key string, name sup.Name, reason string) Answe
 	})
 }
 
-// take executes a request, or queues it if the supervisor is busy (protocol.md, Group operations).
+// take executes a request, or queues it if the supervisor is busy (protocol.md, Operations and their queue).
 func (c *Cluster) take(key string, name sup.Name, carryOut func(s *Sup)) Answer {
 	return c.ask(key, func() {
 		s := c.Sup(name)

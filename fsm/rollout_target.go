@@ -1,0 +1,94 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// These functions look up what the manifest being applied, Op.Next, makes of a child.
+
+// targetSpecs returns the children of the manifest that is being applied in turns, if any.
+func (sv *supervisor) targetSpecs() []sup.ChildSpec {
+	if !sv.inRollingUpdate() {
+		return nil
+	}
+	return sv.record.Op.Next.Children
+}
+
+// stepTarget returns the spec that is to run in the place of a child, or nil if it is removed.
+func (sv *supervisor) stepTarget(c *Child) *sup.ChildSpec {
+	switch {
+	case sv.record.restarting():
+		return c.ownSpec()
+	case c.Step.Subtree != nil:
+		return c.Step.Subtree
+	case sv.record.simple():
+		return sv.successor(c)
+	}
+	return sv.nextSpec(cmp.Or(c.Step.Heir, c.Key.Child))
+}
+
+// successor returns the spec of a child's replacement, or nil.
+func (sv *supervisor) successor(c *Child) *sup.ChildSpec {
+	if sv.record.simple() {
+		return sv.fromNextTemplate(c)
+	}
+	return sv.nextSpec(cmp.Or(c.Swap.Heir, c.Key.Child))
+}
+
+// fromNextTemplate returns the spec that the template being applied gives c.
+func (sv *supervisor) fromNextTemplate(c *Child) *sup.ChildSpec {
+	return new(sv.record.Op.Next.ChildTemplate.Make(c.Key.Child, sv.ownArgs(c)))
+}
+
+// nextSpec returns a child's spec in the manifest being applied, or nil.
+func (sv *supervisor) nextSpec(id sup.ChildID) *sup.ChildSpec {
+	sv.indexNextSpecs()
+	if i, ok := sv.nextPositions[id]; ok {
+		return &sv.record.Op.Next.Children[i]
+	}
+	return nil
+}
+
+// indexNextSpecs indexes the children of the manifest being applied, unless that has been done.
+func (sv *supervisor) indexNextSpecs() {
+	next := sv.record.Op.Next
+	if sv.indexedNext == next {
+		return
+	}
+	sv.indexedNext = next
+	sv.nextPositions = make(map[sup.ChildID]int, len(next.Children))
+	for i := range next.Children {
+		sv.nextPositions[next.Children[i].ID] = i
+	}
+}
+
+// nextDeclares reports whether the manifest being applied has a child. Unlike nextSpec, it never builds the
+// index, so readers may call it.
+func (sv *supervisor) nextDeclares(id sup.ChildID) bool {
+	if next := sv.record.Op.Next; sv.indexedNext != next {
+		return slices.ContainsFunc(next.Children, func(c sup.ChildSpec) bool { return c.ID == id })
+	}
+	_, ok := sv.nextPositions[id]
+	return ok
+}
+
+// scalesDown reports whether an apply removes a replica rather than updating or renaming its set.
+func (sv *supervisor) scalesDown(c *Child) bool {
+	hasUnfinishedStep := c.inStep(StepQueued) || c.inStep(StepActive)
+	if !hasUnfinishedStep || !sv.rollsOutManifest() || sv.nextDeclares(c.Key.Child) {
+		return false
+	}
+	renamed := c.Step.Heir != "" && !sv.nextDeclares(replicaID(c.Spec.ReplicaOf, 1))
+	return !renamed
+}
+
+func replicaID(set sup.ChildID, n int) sup.ChildID { return set + "." + sup.ChildID(strconv.Itoa(n)) }
+
+func replicaNumber(c *sup.ChildSpec) int {
+	_, n := splitReplicaID(c.ID)
+	return n
+}
