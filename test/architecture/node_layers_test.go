@@ -2,6 +2,7 @@ package architecture
 
 import (
 	"go/ast"
+	"go/build"
 	"go/importer"
 	"go/types"
 	"maps"
@@ -24,23 +25,48 @@ var nodeLayers = [][]string{
 	{"start", "recover"},
 }
 
-func nodeLayer(file string) int {
-	return slices.IndexFunc(nodeLayers, func(prefixes []string) bool {
+// guardianLayers is the same for package guardian. See node/agent/guardian/doc.go.
+var guardianLayers = [][]string{
+	{"doc", "config", "allow", "lock", "logs", "route", "signal", "usage", "unsupported"},
+	{"program"},
+	{"host_"},
+	{"task"},
+	{"runner"},
+	{"setup", "dial"},
+	{"lifecycle_"},
+	{"loop"},
+	{"api"},
+	{"handover"},
+}
+
+func TestNodeFilesFormLayers(t *testing.T) { checkFileLayers(t, "node", nodeLayers) }
+
+func TestGuardianFilesFormLayers(t *testing.T) {
+	checkFileLayers(t, "node/agent/guardian", guardianLayers)
+}
+
+func layerOfFile(layers [][]string, file string) int {
+	return slices.IndexFunc(layers, func(prefixes []string) bool {
 		return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(file, p) })
 	})
 }
 
-func TestNodeFilesFormLayers(t *testing.T) {
+// checkFileLayers requires that each file of the package in dir uses only its own and lower layers.
+func checkFileLayers(t *testing.T, dir string, layers [][]string) {
+	built, err := build.ImportDir(filepath.Join("..", "..", dir), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
 	all, fset := sources(t)
 	var files []*ast.File
 	for _, s := range all {
-		if s.pkg == "node" && !s.test {
+		if s.pkg == dir && slices.Contains(built.GoFiles, filepath.Base(s.path)) {
 			files = append(files, s.file)
 		}
 	}
 	info := &types.Info{Uses: map[*ast.Ident]types.Object{}}
-	conf := types.Config{Importer: importer.ForCompiler(fset, "gc", exports(t, "./node"))}
-	pkg, err := conf.Check(module+"/node", fset, files, info)
+	conf := types.Config{Importer: importer.ForCompiler(fset, "gc", exports(t, "./"+dir))}
+	pkg, err := conf.Check(module+"/"+dir, fset, files, info)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,9 +78,9 @@ func TestNodeFilesFormLayers(t *testing.T) {
 		from := filepath.Base(fset.Position(id.Pos()).Filename)
 		to := filepath.Base(fset.Position(obj.Pos()).Filename)
 		switch {
-		case nodeLayer(from) < 0:
-			wrong[from+" has no layer; give it one of the prefixes in node/doc.go"] = true
-		case nodeLayer(from) < nodeLayer(to):
+		case layerOfFile(layers, from) < 0:
+			wrong[from+" has no layer; give it one of the prefixes in "+dir+"/doc.go"] = true
+		case layerOfFile(layers, from) < layerOfFile(layers, to):
 			wrong[from+" uses "+obj.Name()+" of "+to+", which is in a higher layer"] = true
 		}
 	}

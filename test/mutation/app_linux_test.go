@@ -28,10 +28,10 @@ var undoneFixes = []struct {
 	hold    time.Duration
 	symptom string
 }{
-	{fault{"deploy_cuts_slow_requests", "node/agent/guardian/drain.go",
-		"return max(c.requestsBy, c.drainBy)", "return c.drainBy",
+	{fault{"deploy_cuts_slow_requests", "node/agent/guardian/task_drain.go",
+		"return max(d.requestsBy, d.connsBy)", "return d.connsBy",
 		"planned"}, "deploy,rollback", 0, "502"},
-	{fault{"probe_lacks_host_of_route", "node/agent/guardian/probe_route.go",
+	{fault{"probe_lacks_host_of_route", "node/agent/guardian/task_route.go",
 		`"Host": r.Host, `, "",
 		"planned"}, "deploy", 0, "400"},
 	{fault{"deploy_restarts_database", "node/internal/platform/images/recorded.go",

@@ -47,16 +47,16 @@ func (a Allow) Permits(file string) bool {
 	return false
 }
 
-// followed returns the globs with symbolic links before the first wildcard resolved, so that /bin/*
+// withLinksResolved returns the globs with symbolic links before the first wildcard resolved, so that /bin/*
 // covers /usr/bin/* if /bin is a link. Links that other users can change are skipped.
-func (a Allow) followed() (real Allow) {
+func (a Allow) withLinksResolved() (real Allow) {
 	for _, glob := range a {
 		elements := strings.Split(glob, "/")
 		fixed := slices.IndexFunc(elements, func(e string) bool { return strings.ContainsAny(e, `*?[\`) })
 		if fixed < 0 {
 			fixed = len(elements)
 		}
-		if path, ok := follow(strings.Join(elements[:fixed], "/")); ok {
+		if path, ok := resolveTrustedLinks(strings.Join(elements[:fixed], "/")); ok {
 			real = append(real, filepath.Join(path, strings.Join(elements[fixed:], "/")))
 		}
 	}
@@ -66,9 +66,9 @@ func (a Allow) followed() (real Allow) {
 // maxLinks matches the kernel's symlink limit.
 const maxLinks = 40
 
-// follow resolves a path. It returns false if the path is missing, has no symlink, or has one that
+// resolveTrustedLinks resolves a path. It returns false if the path is missing, has no symlink, or has one that
 // other users can change.
-func follow(path string) (string, bool) {
+func resolveTrustedLinks(path string) (string, bool) {
 	real, err := filepath.EvalSymlinks(path)
 	if err != nil || real == path {
 		return "", false

@@ -79,7 +79,7 @@ func TestCommandsRunInNodeCgroup(t *testing.T) {
 	if path := cgroup.OfProcess(pid, []string{r.nodeID}); !strings.HasSuffix(path, "/supnode-"+r.nodeID+"/guardian-1") {
 		t.Errorf("daemon is in cgroup %s, want the guardian's", path)
 	}
-	if !belongs(pid, []string{r.nodeID}) || cgroup.OfProcess(pid, []string{uuid.NewString()}) != "" {
+	if !startedByAny(pid, []string{r.nodeID}) || cgroup.OfProcess(pid, []string{uuid.NewString()}) != "" {
 		t.Error("the cgroup does not identify the daemon's node")
 	}
 	g := r.guardianPID(0)

@@ -27,4 +27,92 @@
 //
 // The package needs Linux 4.2 with CONFIG_PROC_CHILDREN, and 5.7 for cgroup limits. Before 5.3, the
 // death of a supnode that is forking is noticed only when the fork completes.
+//
+// Codes such as A6 cite the rules in docs/internals/protocol.md, and those that begin with S the rules
+// in docs/reference/supervision.md.
+//
+// # Terms
+//
+//   - task: the runner's record of one incarnation of a command
+//   - order, report: a message to the guardian, and one from it (package internal/wire)
+//   - sink: the function through which the runner passes events to the agent
+//   - session: the period for which the node holds its lease; a lapse is its end by expiry
+//   - fence: killing the commands of a session that has ended. The guardian is the first fence, and
+//     the runner is the second.
+//   - keep command: a command with on_disconnect: keep, which the fences spare
+//   - mark: a value that processes inherit, and that shows their node and command
+//   - drain: the time before the stop signal in which open connections may finish
+//   - guest: a program that supnode exec runs beside a command
+//   - pause: commands are suspended for a backup; freeze: the runner is suspended for a handover
+//   - detail, cause: two descriptions of an exit, of which only the detail may quote a program
+//
+// # Layers
+//
+// The prefix of a file's name gives its layer. A file uses only its own and lower layers, which
+// test/architecture checks. From the bottom up:
+//
+//	config, allow, lock, logs,  the exported types that exist on every platform
+//	route, signal, usage
+//	program                     from a spec to a spawn request: environment, paths, bundles
+//	host_                       processes, pipes and sockets, without any knowledge of tasks
+//	task                        the state of a task, with one type for each concern
+//	runner                      Runner, its access to tasks and the guardian, and the lease
+//	setup, dial                 work that may block: preparing a command, and connecting to it
+//	lifecycle_                  the steps of a start, of probes, of a stop and of an exit
+//	loop                        the event loop, which turns requests and reports into those steps
+//	api                         the constructor, and the requests of the agent and of clients
+//	handover                    restarts in place
+//
+// # Goroutines
+//
+// One goroutine, the event loop, takes all steps of tasks and calls the sink. Callers, timers and
+// background work record a fact in a task with touch, and the loop then calls applyRequests for that
+// task. The lease does not depend on the loop: Lease and Fence set the guardian's timer themselves,
+// and the second fence has its own goroutine.
+//
+// # The path of a start
+//
+//	Spawn           api.go              adds a task and wakes the loop
+//	prepare         lifecycle_start.go  waits for bundles and images, and then starts init_timeout
+//	setUp           setup.go            resolves the command and opens its resources, in the background
+//	onPrepared      lifecycle_start.go  queues the task
+//	dispatch        lifecycle_start.go  checks that its session is still live
+//	sendSpawn       lifecycle_start.go  sends the order; the guardian checks its timer and forks
+//	onStarted       loop_reports.go     records the PID
+//	awaitReady      lifecycle_ready.go  begins the readiness check, if there is one
+//	markReady       lifecycle_ready.go  reports Started, and begins the liveness probes
+//
+// # The path of a stop
+//
+//	Stop            api.go              touches the task, which refuses new connections from now on
+//	scheduleStop    lifecycle_stop.go   sets the deadlines of the drain and of the kill
+//	advanceRunning  loop_requests.go    ends the probes
+//	advanceStop     lifecycle_stop.go   waits for the open connections
+//	sendStopSignal  lifecycle_stop.go   asks the command to exit
+//	killGroup       runner_orders.go    kills it if the deadline passes
+//	onExit          loop_reports.go     learns from the guardian that all its processes are dead
+//	cleanUp         lifecycle_exit.go   empties its cgroup
+//	reportExit      lifecycle_exit.go   derives the exit reason
+//	finish          lifecycle_exit.go   releases its resources and reports Ended
+//
+// A command that exits by itself takes the same path from onExit on.
+//
+// # The path of a lapse
+//
+// If no grant arrives in time, the shared timer fires and the guardian kills the commands. It needs
+// no help from supnode for that. The runner follows:
+//
+//	Lease           runner_lease.go     has set the timer and the second fence's alarm at each grant
+//	onReport        loop_reports.go     learns of the lapse, unless a late Lease notices it first
+//	lapse           runner_lease.go     ends the session for good
+//	handleRequests  loop.go             reports GuardianLapsed
+//	dispatch        lifecycle_start.go  ends the tasks that have not been sent
+//	onExit          loop_reports.go     ends the others as the guardian confirms their deaths
+//
+// If the guardian does not confirm them, the second fence takes over:
+//
+//	killGroups      runner_lease.go     kills the process groups after half of the fence budget
+//	checkFence      runner_lease.go     kills the guardian if exits are still unconfirmed
+//	onGuardianExit  loop_relaunch.go    kills every process with the node's mark
+//	onSwept         loop_relaunch.go    reports GuardianLost and the exits, and schedules a new guardian
 package guardian

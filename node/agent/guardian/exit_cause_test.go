@@ -13,11 +13,13 @@ func TestExitsHaveACauseWithoutOutput(t *testing.T) {
 		set    func(*task)
 		status syscall.WaitStatus
 	}{
-		"exit status 3":          {func(*task) {}, status3},
-		"liveness probe failed":  {func(c *task) { c.hung, c.hungCause = "liveness probe failed: secret", "liveness probe failed" }, killed},
-		"did not stop within 1s": {func(c *task) { c.forced = "did not stop within 1s" }, killed},
-		outOfMemory:              {func(c *task) { c.cleared = new(outOfMemory) }, killed},
-		"":                       {func(c *task) { c.forced = killRequested }, killed},
+		"exit status 3": {func(*task) {}, status3},
+		"liveness probe failed": {func(c *task) {
+			c.kill.failure, c.kill.failureCause = "liveness probe failed: secret", "liveness probe failed"
+		}, killed},
+		"did not stop within 1s": {func(c *task) { c.kill.detail = "did not stop within 1s" }, killed},
+		outOfMemory:              {func(c *task) { c.exit.limitHit = outOfMemory }, killed},
+		"":                       {func(c *task) { c.kill.detail = killRequested }, killed},
 	} {
 		command := &task{}
 		c.set(command)
@@ -29,7 +31,7 @@ func TestExitsHaveACauseWithoutOutput(t *testing.T) {
 
 func TestExitAtALimitKeepsItsStatus(t *testing.T) {
 	for want, status := range map[int]syscall.WaitStatus{2: 2 << 8, 137: syscall.WaitStatus(syscall.SIGKILL)} {
-		command := &task{cleared: new("reached its limit of 3 processes")}
+		command := &task{exit: exitState{limitHit: "reached its limit of 3 processes"}}
 		if e := command.exited(status, false); e.ExitStatus != want {
 			t.Errorf("got %+v, want status %d", e, want)
 		}

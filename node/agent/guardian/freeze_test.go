@@ -17,7 +17,7 @@ func TestWatchdogDoesNotExpireDuringAFreeze(t *testing.T) {
 	r.waitStarted(r.start(Program{Command: "/bin/sleep", Args: []string{"1000"}, Watchdog: sup.Of(time.Hour)}))
 	var thaw func()
 	await.Nil(t, "the runner freezes", func() (err error) { thaw, err = r.Freeze(t.Context()); return err })
-	c := r.known()[0]
+	c := r.sentTasks()[0]
 	c.notify.deadline = boottime.Now()
 	r.touch(c.id(), func(*task) {}) // as its timer would
 	thaw()

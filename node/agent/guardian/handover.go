@@ -69,14 +69,15 @@ func (r *Runner) Save(h *inplace.Handover) error {
 			Age: time.Since(g.since), LockLimit: g.lockLimit,
 		},
 		Cgroups: r.cgroups.Save(), Logs: logstore.Save(r.logs),
-		Session: r.session, Told: r.loop.told, Lapsed: r.lapsed, Deadline: r.deadline, Fenced: r.fenced, Fence: r.fence,
-		LastNumber: r.loop.last,
+		Session: r.session, Told: r.loop.sentSession, Lapsed: r.lapsed,
+		Deadline: r.deadline, Fenced: r.fencedAt, Fence: r.fenceBudget,
+		LastNumber: r.loop.lastNumber,
 	}
-	refused := slices.DeleteFunc(slices.Clone(r.fresh), func(c *task) bool { return c.refusal == "" })
-	for _, c := range slices.AppendSeq(refused, maps.Values(r.tasks)) {
-		saved, err := c.save(h)
+	refused := slices.DeleteFunc(slices.Clone(r.unprepared), func(t *task) bool { return t.refusal == "" })
+	for _, t := range slices.AppendSeq(refused, maps.Values(r.tasks)) {
+		saved, err := t.save(h)
 		if err != nil {
-			return fmt.Errorf("save %s: %w", c.spawn.Key, err)
+			return fmt.Errorf("save %s: %w", t.spawn.Key, err)
 		}
 		s.Tasks = append(s.Tasks, saved)
 	}
@@ -111,9 +112,10 @@ func Resume(c Config, h *inplace.Handover, sink func(agent.Event)) (*Runner, err
 	}
 	logstore.Restore(c.Logs, s.Logs)
 	r := newRunner(c, sink, h.TakeFD(s.Timer), alarm, s.Cgroups.Restore(c.Logger), record)
-	r.session, r.lapsed, r.deadline, r.fenced, r.fence = s.Session, s.Lapsed, s.Deadline, s.Fenced, s.Fence
-	if r.fenced != 0 {
-		r.unlease()
+	r.session, r.lapsed = s.Session, s.Lapsed
+	r.deadline, r.fencedAt, r.fenceBudget = s.Deadline, s.Fenced, s.Fence
+	if r.fencedAt != 0 {
+		r.cancelLeased()
 	}
 	gap := boottime.Now() - s.At
 	for i := range s.Tasks {
@@ -121,12 +123,12 @@ func Resume(c Config, h *inplace.Handover, sink func(agent.Event)) (*Runner, err
 			return nil, fmt.Errorf("restore %s: %w", s.Tasks[i].Spawn.Key, err)
 		}
 	}
-	running := r.known()
-	if err := g.send(wire.Order{Audit: &wire.Audit{IDs: slices.Sorted(maps.Keys(r.loop.numbers))}}); err != nil {
+	running := r.sentTasks()
+	if err := g.send(wire.Order{Audit: &wire.Audit{IDs: slices.Sorted(maps.Keys(r.loop.sentTasks))}}); err != nil {
 		return nil, err
 	}
-	r.follow(g)
-	r.loop.told, r.loop.last = s.Told, s.LastNumber
+	r.adoptGuardian(g)
+	r.loop.sentSession, r.loop.lastNumber = s.Told, s.LastNumber
 	r.setAlarm()
 	for _, t := range running {
 		r.reattach(t)
@@ -153,28 +155,21 @@ func (s savedGuardian) restore(h *inplace.Handover, c Config) (*guardian, error)
 		return nil, fmt.Errorf("take over the guardian's socket: %w", err)
 	}
 	g := newGuardian(process, conn)
-	g.version, g.cgroup, g.since, g.lockLimit = s.Version, s.Cgroup.Restore(h, c.Logger), time.Now().Add(-s.Age), s.LockLimit
+	g.version, g.lockLimit = s.Version, s.LockLimit
+	g.cgroup = s.Cgroup.Restore(h, c.Logger)
+	g.since = time.Now().Add(-s.Age)
 	return g, nil
 }
 
 // warnForbidden logs the running commands that the node could not start again.
 func (r *Runner) warnForbidden(running []*task) {
-	for _, c := range running {
+	for _, t := range running {
 		if poll.IsClosed(r.quit) {
 			return
 		}
-		if err := r.startable(c.spawn.Args); err != nil {
+		if err := r.startable(t.spawn.Args); err != nil {
 			r.config.Logger.Warn("command keeps running, but the new config would not let it start again",
-				"child", c.spawn.Key.String(), "reason", c.spawn.Mask().Apply(err.Error()))
+				"child", t.spawn.Key.String(), "reason", t.spawn.Mask().Apply(err.Error()))
 		}
 	}
-}
-
-// GuardianVersion returns the format.Version of the binary that started the guardian, or 0 while the
-// guardian is being restarted.
-func (r *Runner) GuardianVersion() int {
-	if g := r.currentGuardian(); g != nil {
-		return g.version
-	}
-	return 0
 }

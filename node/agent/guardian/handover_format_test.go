@@ -4,6 +4,7 @@ package guardian
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -27,33 +28,50 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the fixtures of the current format, which must be unreleased")
 
-// A restart in place loses a field that is not saved. A saved field has the same name in a saved type.
+// savedAs has the names under which fields are saved, where those differ from their own.
+var savedAs = map[string]string{
+	"task.assignedPort": "Assigned", "task.network": "Siblings", "task.bundles": "BundleDir", "resources.filesDir": "Files",
+	"startState.request": "Path", "startState.deadline": "SlowAt", "startState.timedOut": "TooSlow", "startState.conditionMet": "IsReady",
+	"processState.startedAt": "Ran", "probeState.livenessSpawn": "ProbeSpawn", "drainState.connsBy": "DrainBy",
+	"stopState.requested": "Stop", "stopState.timeout": "StopIn", "stopState.deadline": "StopBy", "stopState.begun": "Asked",
+	"killState.requested": "Kill", "killState.detail": "Forced", "killState.failure": "Hung",
+	"exitState.priorOOMKills": "Killed", "readiness.awaitsListen": "Listen", "readiness.passed": "Over",
+}
+
+// A restart in place loses a field that is not saved.
 func TestEveryTaskFieldIsSavedOrTransient(t *testing.T) {
+	ofTask := []any{savedTask{}, savedProcess{}}
 	for _, c := range []struct {
 		live      reflect.Type
 		saved     []any
 		transient string
 	}{
-		{reflect.TypeFor[task](), []any{savedTask{}, savedProcess{}},
-			"portLock ports proxyHeader webSockets conns requests requestsBy routed unready " + // caches and connections
-				"touched slow late probeTimer " + // restore touches the task, which sets its timers
-				"probePID probed " + // probes are canceled and repeated
-				"cleared tail status fenced left " + // Freeze waits until an exit is reported
-				"reportTimer reported " + // a slow start is reported once more
+		{reflect.TypeFor[task](), ofTask,
+			"resources start process probes drain stop kill exit " + // checked below
+				"ports webSockets " + // caches and connections
+				"touched " + // restore touches the task, which also sets its timers
+				"phase"}, // follows from Running
+		{reflect.TypeFor[resources](), ofTask, ""},
+		{reflect.TypeFor[startState](), ofTask, "timer reportTimer lastReport"}, // a slow start is reported once more
+		{reflect.TypeFor[processState](), ofTask,
+			"mayExist " + // follows from Running
 				"podmanBy " + // the wait for Podman begins again
-				"entering " + // counts the programs of exec, which a restart ends
-				"hungCause " + // the agent then reports a general cause
-				"phase handed " + // follow from Running
-				"network " + // saved as Siblings
-				"ready began bundles"}, // saved as Path and Dir, Ran and BundleDir
+				"entering"}, // counts the programs of exec, which a restart ends
+		{reflect.TypeFor[probeState](), ofTask, "timer pid results unready proxyHeader"}, // probes are repeated
+		{reflect.TypeFor[drainState](), ofTask, "conns requests requestsBy allAreRequests"},
+		{reflect.TypeFor[stopState](), ofTask, "timer"},
+		{reflect.TypeFor[killState](), ofTask, "failureCause"}, // the agent then reports a general cause
+		// Freeze waits until an exit is reported.
+		{reflect.TypeFor[exitState](), ofTask, "runTime leftProcesses status fenced cleanedUp limitHit tail"},
 		{reflect.TypeFor[notifyState](), []any{savedNotify{}}, "timer"},
 		{reflect.TypeFor[readiness](), []any{savedReadiness{}}, "spec timer conflict"},
-		{reflect.TypeFor[probeSchedule](), []any{savedSchedule{}}, "spec oneTimeout n underway late repeat until probe"},
+		{reflect.TypeFor[probeSchedule](), []any{savedSchedule{}}, "spec oneTimeout seq underway abandoned repeat timeoutAt probe"},
 		{reflect.TypeFor[recheck](), []any{savedSchedule{}}, "probeSchedule"},
 	} {
 		for f := range c.live.Fields() {
+			savedName := cmp.Or(savedAs[c.live.Name()+"."+f.Name], f.Name)
 			saved := slices.ContainsFunc(c.saved, func(s any) bool {
-				_, found := reflect.TypeOf(s).FieldByNameFunc(func(name string) bool { return strings.EqualFold(name, f.Name) })
+				_, found := reflect.TypeOf(s).FieldByNameFunc(func(name string) bool { return strings.EqualFold(name, savedName) })
 				return found
 			})
 			if !saved && !slices.Contains(strings.Fields(c.transient), f.Name) {
@@ -76,7 +94,7 @@ func TestRestoredTaskKeepsItsStateAndExcludesTheGap(t *testing.T) {
 	if err := r.restore(&before, h, gap); err != nil {
 		t.Fatal(err)
 	}
-	task := r.known()[0]
+	task := r.sentTasks()[0]
 	task.output.pump()
 	after := must(task.save(h))
 	if after.Running.Ran < 2*time.Hour {

@@ -3,27 +3,23 @@
 package guardian
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
-	"net"
 	"time"
 
-	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
 	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
-	"github.com/supnode/supnode/node/agent/guardian/internal/logstore"
 	"github.com/supnode/supnode/node/agent/guardian/internal/mark"
 	"github.com/supnode/supnode/node/agent/guardian/internal/sockdiag"
 	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
-	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
 
-// savedTask is a task in a handover. Its fields correspond to those of task.
+// savedTask is a task in a handover. The next release decodes the saved types by their field names, so
+// those never change; save shows which field of a task each one holds.
 type savedTask struct {
 	Spawn           lease.Spawn
 	Refusal, Kill   string
@@ -89,63 +85,83 @@ type savedNotify struct {
 	Deadline, InitBy, StopBy agent.Instant
 }
 
-// save requires a frozen runner and its lock.
-func (c *task) save(h *inplace.Handover) (savedTask, error) {
-	s := savedTask{Spawn: c.spawn.Spawn, Refusal: c.refusal, Kill: c.kill, Assigned: c.assigned, Stop: c.stop, StopIn: c.stopIn, StopBy: c.stopBy, DrainBy: c.drainBy}
-	if c.phase == preparation {
+// save returns the state of a task for a handover. It requires a frozen runner and its lock.
+func (t *task) save(h *inplace.Handover) (savedTask, error) {
+	s := savedTask{
+		Spawn: t.spawn.Spawn, Refusal: t.refusal, Kill: t.kill.requested, Assigned: t.assignedPort,
+		Stop: t.stop.requested, StopIn: t.stop.timeout, StopBy: t.stop.deadline, DrainBy: t.drain.connsBy,
+	}
+	if t.phase == phasePreparing {
 		return s, nil
 	}
-	if c.phase != runs {
+	if t.phase != phaseRunning {
 		return s, errors.New("it is still being started or cleaned up")
 	}
-	program := c.program
+	program := t.program
 	program.Files = nil // they have been written
 	encoded, err := json.Marshal(program)
-	n := c.notify
+	n := t.notify
 	p := &savedProcess{
-		Number: c.number, PID: c.pid, Mark: c.mark, Path: c.ready.Path, Dir: c.ready.Dir, Program: encoded,
-		Ran: time.Since(c.began), Killed: c.killed, Files: c.files, Cgroup: c.cgroup.Save(h), Tail: c.output.tail.text,
-		Signals: c.signals, SlowAt: c.slowAt, TooSlow: c.tooSlow, IsReady: c.isReady, Escaped: c.escaped, Asked: c.asked,
-		Suspended: c.suspended, Signalled: c.signalled, Hung: c.hung, Forced: c.forced,
-		ProbeSpawn: saveProbeSpawn(c.probeSpawn), Schedule: c.schedule.save(),
+		Number: t.number, Program: encoded, Files: t.filesDir, Cgroup: t.cgroup.Save(h), Tail: t.output.tail.text,
+		Path: t.start.request.Path, Dir: t.start.request.Dir,
+		SlowAt: t.start.deadline, TooSlow: t.start.timedOut, IsReady: t.start.conditionMet,
+		PID: t.process.pid, Mark: t.process.mark, Ran: t.process.runTime(),
+		Signals: t.process.signals, Escaped: t.process.escaped, Suspended: t.process.suspended,
+		Asked: t.stop.begun, Signalled: t.stop.signalled,
+		Hung: t.kill.failure, Forced: t.kill.detail,
+		Killed: t.exit.priorOOMKills,
 		Notify: savedNotify{
 			Status: n.status, Errno: n.errno, Watchdog: n.watchdog, Aborted: n.aborted,
 			Deadline: n.deadline, InitBy: n.initBy, StopBy: n.stopBy,
 		},
 	}
-	if !c.output.eof {
-		p.Output = h.Keep(c.output.read)
+	t.saveDescriptors(p, h)
+	if t.bundles != nil {
+		p.BundleDir = &t.bundles.dir
+		if t.program.Writable {
+			h.Copies = append(h.Copies, t.bundles.dir)
+		}
 	}
-	if o := c.output.stderr; o != nil && !o.eof {
+	t.saveProbes(p)
+	s.Running = p
+	return s, err
+}
+
+// saveDescriptors keeps the pipes and sockets of a task open for the next binary.
+func (t *task) saveDescriptors(p *savedProcess, h *inplace.Handover) {
+	if !t.output.eof {
+		p.Output = h.Keep(t.output.read)
+	}
+	if o := t.output.stderr; o != nil && !o.eof {
 		p.Stderr = h.Keep(o.read)
 	}
-	if c.childSocket != nil {
-		p.ChildSocket = h.Keep(c.childSocket)
+	if t.childSocket != nil {
+		p.ChildSocket = h.Keep(t.childSocket)
 	}
-	if c.network != nil && c.network.socket != nil {
-		p.Siblings = h.Keep(c.network.socket)
-		if c.network.dnsUDP != nil {
-			p.DNS = []inplace.FD{h.Keep(c.network.dnsUDP), h.Keep(c.network.dnsTCP)}
+	if t.network != nil && t.network.socket != nil {
+		p.Siblings = h.Keep(t.network.socket)
+		if t.network.dnsUDP != nil {
+			p.DNS = []inplace.FD{h.Keep(t.network.dnsUDP), h.Keep(t.network.dnsTCP)}
 		}
 	}
-	if c.bundles != nil {
-		p.BundleDir = &c.bundles.dir
-		if c.program.Writable {
-			h.Copies = append(h.Copies, c.bundles.dir)
+}
+
+func (t *task) saveProbes(p *savedProcess) {
+	p.ProbeSpawn = saveProbeSpawn(t.probes.livenessSpawn)
+	p.Schedule = t.probes.schedule.save()
+	if check := t.readiness; check != nil {
+		p.Readiness = &savedReadiness{
+			ProbeSpawn: saveProbeSpawn(check.probeSpawn),
+			Launching:  check.launching, Listen: check.awaitsListen, Over: check.passed,
 		}
-	}
-	if w := c.readiness; w != nil {
-		p.Readiness = &savedReadiness{ProbeSpawn: saveProbeSpawn(w.probeSpawn), Launching: w.launching, Listen: w.listen, Over: w.over}
-		for _, l := range w.prior {
+		for _, l := range check.prior {
 			p.Readiness.Prior = append(p.Readiness.Prior, l.Inode)
 		}
 	}
-	if v := c.recheck; v != nil {
+	if v := t.probes.recheck; v != nil {
 		p.Recheck = v.save()
 		p.Recheck.Unready, p.Recheck.MayRecover = v.unready, v.mayRecover
 	}
-	s.Running = p
-	return s, err
 }
 
 func saveProbeSpawn(s wire.Spawn) *wire.Spawn {
@@ -155,165 +171,14 @@ func saveProbeSpawn(s wire.Spawn) *wire.Spawn {
 	return &s
 }
 
-// save returns nil if v is nil. A probe that is under way is repeated.
-func (v *probeSchedule) save() *savedSchedule {
-	if v == nil {
+// save returns nil for a nil schedule. A probe that is under way is repeated.
+func (schedule *probeSchedule) save() *savedSchedule {
+	if schedule == nil {
 		return nil
 	}
-	s := &savedSchedule{Due: v.due, Failed: v.failed, Why: v.why, Answered: v.answered}
-	if v.underway && (!v.late || v.repeat) {
+	s := &savedSchedule{Due: schedule.due, Failed: schedule.failed, Why: schedule.why, Answered: schedule.answered}
+	if schedule.underway && (!schedule.abandoned || schedule.repeat) {
 		s.Due = boottime.Now()
 	}
 	return s
-}
-
-func (v *probeSchedule) restore(s *savedSchedule, gap int64) {
-	v.due, v.failed, v.why, v.answered = s.Due+gap, s.Failed, s.Why, s.Answered
-}
-
-// restore adds a saved task to a runner that has not begun. The deadlines of starts, probes and the
-// watchdog are postponed by gap, because a full output pipe may have blocked the command.
-func (r *Runner) restore(s *savedTask, h *inplace.Handover, gap int64) error {
-	c := newTask(agent.Spawn{Spawn: s.Spawn})
-	c.refusal, c.kill, c.stop, c.stopIn, c.stopBy, c.drainBy = s.Refusal, s.Kill, s.Stop, s.StopIn, s.StopBy, s.DrainBy
-	c.assigned = s.Assigned
-	if c.refusal == "" {
-		r.tasks[c.id()] = c
-		r.touch(c.id(), func(*task) {}) // the event loop then sets its timers
-	}
-	p := s.Running
-	if p == nil {
-		r.fresh = append(r.fresh, c)
-		return nil
-	}
-	if err := json.Unmarshal(p.Program, &c.program); err != nil {
-		return err
-	}
-	postponed := func(at agent.Instant) agent.Instant {
-		if at == 0 {
-			return 0
-		}
-		return at + gap
-	}
-	c.phase, c.handed, c.number, c.ready = runs, true, p.Number, wire.Spawn{Path: p.Path, Dir: p.Dir}
-	c.began, c.killed, c.files = time.Now().Add(-p.Ran-time.Duration(gap)), p.Killed, p.Files
-	c.cgroup, c.signals = p.Cgroup.Restore(h, r.config.Logger), p.Signals
-	c.slowAt, c.tooSlow, c.isReady, c.escaped = postponed(p.SlowAt), p.TooSlow, p.IsReady, p.Escaped
-	c.asked, c.suspended, c.signalled, c.hung, c.forced = p.Asked, p.Suspended, p.Signalled, p.Hung, p.Forced
-	n := p.Notify
-	c.notify = notifyState{
-		status: n.Status, errno: n.Errno, watchdog: n.Watchdog, aborted: n.Aborted,
-		deadline: postponed(n.Deadline), initBy: postponed(n.InitBy), stopBy: n.StopBy,
-	}
-	if p.BundleDir != nil {
-		c.bundles = &taskBundles{dir: *p.BundleDir}
-	}
-	c.restoreProbes(p, gap)
-	r.loop.numbers[c.number] = c
-	r.track(c, p.PID, p.Mark)
-	return r.restoreDescriptors(c, p, h)
-}
-
-func (c *task) restoreProbes(p *savedProcess, gap int64) {
-	if p.ProbeSpawn != nil {
-		c.probeSpawn = *p.ProbeSpawn
-	}
-	if w := p.Readiness; w != nil {
-		c.readiness = &readiness{launching: w.Launching, listen: w.Listen, over: w.Over}
-		if w.Listen {
-			c.readiness.spec = *c.program.listenProbe(c.spawn)
-		} else if spec := c.program.ready(c.spawn); spec != nil { // a container may have none
-			c.readiness.spec = *spec
-		}
-		if w.ProbeSpawn != nil {
-			c.readiness.probeSpawn = *w.ProbeSpawn
-		}
-		for _, inode := range w.Prior {
-			c.readiness.prior = append(c.readiness.prior, sockdiag.Listener{Inode: inode})
-		}
-	}
-	if p.Schedule != nil {
-		if c.starting() {
-			c.schedule = c.readiness.newSchedule()
-		} else {
-			c.schedule = newProbeSchedule(*c.program.Liveness, 0)
-		}
-		c.schedule.restore(p.Schedule, gap)
-	}
-	if p.Recheck != nil {
-		c.recheck = c.newRecheck(0)
-		c.recheck.restore(p.Recheck, gap)
-		c.recheck.unready, c.recheck.mayRecover = p.Recheck.Unready, p.Recheck.MayRecover
-	}
-}
-
-func (r *Runner) restoreDescriptors(c *task, p *savedProcess, h *inplace.Handover) (err error) {
-	log := logstore.OpenWriter(r.logs, c.spawn.Key)
-	if pipe := h.TakeFile(p.Output, "output"); pipe != nil {
-		c.output = outputFrom(pipe, -1, log, c.spawn.Mask())
-	} else if c.output, err = newOutput(log, c.spawn.Mask()); err != nil {
-		return err
-	}
-	if pipe := h.TakeFile(p.Stderr, "stderr"); pipe != nil {
-		c.output.stderr = outputFrom(pipe, -1, noLog{c.output}, c.spawn.Mask())
-	}
-	c.output.closeWriteEnd()
-	c.output.tail.text = p.Tail
-	if p.Siblings != 0 {
-		c.network = &privateNetwork{}
-		if len(p.DNS) == 2 {
-			c.network.dnsUDP, c.network.dnsTCP = h.TakeFile(p.DNS[0], "dns"), h.TakeFile(p.DNS[1], "dns")
-		}
-		if c.network.socket, err = h.TakeSocket(p.Siblings); err != nil {
-			return err
-		}
-	}
-	if p.ChildSocket == 0 {
-		return nil
-	}
-	socket, err := h.TakeSocket(p.ChildSocket)
-	if err != nil {
-		return err
-	}
-	c.childSocket = newChildSocket(func(pid int) bool { return r.owns(c, pid) }, r.config.Logger.With("child", c.spawn.Key.String()))
-	c.childSocket.UnixListener = socket.(*net.UnixListener)
-	return nil
-}
-
-// reattach starts the goroutines and timers of a restored task that is running.
-func (r *Runner) reattach(c *task) {
-	r.pump(c.output)
-	r.serveChildSocket(c)
-	r.serveNetwork(c)
-	r.adoptHostname(c)
-	if c.starting() {
-		if c.slowAt != 0 {
-			r.startInitTimer(c, c.slowAt)
-		}
-		if !c.launching() {
-			r.startReadyTimer(c)
-		}
-	}
-	if c.bundles == nil {
-		return
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	c.bundles.cancel = cancel
-	r.work.Go(func() {
-		// The cache keeps unused trees for a while after a start, so they are still there.
-		original, _ := ParseProgram(c.spawn.Args)
-		original.Image = "" // as in acquire
-		for _, d := range sup.ExecArgs(original).Bundles() {
-			if release, err := r.config.Bundles.Acquire(ctx, d); err == nil {
-				defer release()
-			}
-		}
-		<-ctx.Done()
-		if !c.program.Writable {
-			return
-		}
-		if err := bundle.RemoveCopy(c.bundles.dir); err != nil {
-			r.config.Logger.Warn("cannot remove the writable copy of a bundle", "dir", c.bundles.dir, "error", err)
-		}
-	})
 }

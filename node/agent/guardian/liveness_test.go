@@ -32,19 +32,19 @@ func TestProbeSchedule(t *testing.T) {
 		v := newProbeSchedule(spec, 0)
 		for i, s := range steps {
 			if s.result == "ok" {
-				v.result(v.n, "")
+				v.result(v.seq, "")
 			} else if s.result != "" {
-				v.result(v.n, s.result)
+				v.result(v.seq, s.result)
 			}
-			v.result(v.n-1, "stale result")
-			act, again := v.turn(s.at)
+			v.result(v.seq-1, "stale result")
+			act, again := v.next(s.at)
 			if act != s.act || again != s.again || v.verdict() != s.verdict {
 				t.Errorf("%s, step %d: %d again at %d, %q; want %+v", name, i, act, again, v.verdict(), s)
 			}
 		}
 	}
 	once := newProbeSchedule(sup.Liveness{Interval: 100, Timeout: 30, Failures: 1}, 0)
-	once.turn(0)
+	once.next(0)
 	once.result(1, "bad")
 	if v := once.verdict(); v != "liveness probe failed: bad" {
 		t.Error(v)

@@ -80,10 +80,10 @@ func TestNotifyExtendsTimeouts(t *testing.T) {
 		})
 		r.Signal(s.Key, s.Inc, unix.SIGUSR1)
 	}
-	expireWhile("starting", func(c *task) { c.tooSlow = true })
+	expireWhile("starting", func(c *task) { c.start.timedOut = true })
 	r.waitStarted(s)
 	stopIn(r, time.Hour)(s)
-	expireWhile("stopping", func(c *task) { c.stopBy = boottime.Now() })
+	expireWhile("stopping", func(c *task) { c.stop.deadline = boottime.Now() })
 	if e := r.waitEnd(s); e.Detail != "exit status 9" {
 		t.Errorf("got %+v, want exit status 9", e)
 	}

@@ -219,12 +219,12 @@ func TestDrainFollowsTheStopTimeout(t *testing.T) {
 		{300 * s, 1, false, 295 * s, 300 * s},
 		{-1, 1, false, 25 * s, never},
 	} {
-		r, c := &Runner{leaving: x.leaving}, &task{conns: 1, requests: x.requests}
+		r, c := &Runner{nodeLeaving: x.leaving}, &task{drain: drainState{conns: 1, requests: x.requests}}
 		c.spawn.ShutdownTimeout = x.timeout
 		r.scheduleStop(c, 0, x.timeout)
 		r.scheduleStop(c, s, x.timeout) // a repeated order postpones nothing
-		if c.drainDeadline() != x.signalAt || c.stopBy != x.killedAt {
-			t.Errorf("%+v: the signal is due at %d, and the kill at %d", x, c.drainDeadline(), c.stopBy)
+		if c.drain.deadline() != x.signalAt || c.stop.deadline != x.killedAt {
+			t.Errorf("%+v: the signal is due at %d, and the kill at %d", x, c.drain.deadline(), c.stop.deadline)
 		}
 	}
 }

@@ -167,8 +167,8 @@ func TestNoProbeOutlivesItsCommand(t *testing.T) {
 	if e := r.waitEnd(ignoresStop); e.Reason == sup.ExitError && !strings.Contains(e.Detail, "liveness") {
 		t.Errorf("%+v", e)
 	}
-	if r.probes.Load() != 0 {
-		await.True(t, "no probe is running", func() bool { return r.probes.Load() == 0 })
+	if r.runningProbes.Load() != 0 {
+		await.True(t, "no probe is running", func() bool { return r.runningProbes.Load() == 0 })
 	}
 }
 
@@ -218,11 +218,11 @@ func TestExited(t *testing.T) {
 	}{
 		"failure":                         {&task{}, three, false, sup.ExitError, "exit status 3"},
 		"success":                         {&task{}, 0, false, sup.ExitNormal, ""},
-		"hung":                            {&task{hung: "it hung", forced: "it hung"}, killed, true, sup.ExitError, "it hung"},
-		"success before the probe's kill": {&task{hung: "it hung", forced: "it hung"}, 0, false, sup.ExitNormal, ""},
+		"hung":                            {&task{kill: killState{failure: "it hung", detail: "it hung"}}, killed, true, sup.ExitError, "it hung"},
+		"success before the probe's kill": {&task{kill: killState{failure: "it hung", detail: "it hung"}}, 0, false, sup.ExitNormal, ""},
 		"fenced":                          {&task{}, killed, true, sup.ExitKilled, leaseOver},
 		"killed externally":               {&task{}, killed, false, sup.ExitError, "signal: killed"},
-		"asked":                           {&task{asked: true}, three, false, sup.ExitShutdown, "exit status 3"},
+		"asked":                           {&task{stop: stopState{begun: true}}, three, false, sup.ExitShutdown, "exit status 3"},
 	} {
 		if e := c.task.exited(c.status, c.fenced); e.Reason != c.reason || e.Detail != c.detail {
 			t.Errorf("%s: %+v", name, e)
@@ -239,7 +239,7 @@ func TestProbesOfLostGuardian(t *testing.T) {
 	l := fastProbe("/bin/sleep", "1000")
 	l.Timeout = 60e9
 	s := r.start(sleeper(l))
-	await.True(t, "a probe runs", func() bool { return r.probes.Load() == 1 })
+	await.True(t, "a probe runs", func() bool { return r.runningProbes.Load() == 1 })
 	r.waitStarted(s)
 	pid := r.guardianPID(0)
 	if p, err := os.FindProcess(pid); err != nil || p.Kill() != nil {
@@ -248,7 +248,7 @@ func TestProbesOfLostGuardian(t *testing.T) {
 	if e := r.waitEnd(s); e.Detail != "guardian lost" {
 		t.Errorf("%+v", e)
 	}
-	await.True(t, "no probe is running", func() bool { return r.probes.Load() == 0 })
+	await.True(t, "no probe is running", func() bool { return r.runningProbes.Load() == 0 })
 	r.guardianPID(pid)
 	again := r.start(sleeper(fastProbe("/bin/false")))
 	if e := r.waitEnd(again); !strings.HasPrefix(e.Detail, "liveness probe failed 2 times in a row") {

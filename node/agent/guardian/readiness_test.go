@@ -139,7 +139,7 @@ func (r *rig) pid(s agent.Spawn) int {
 	r.Runner.mu.Lock()
 	defer r.Runner.mu.Unlock()
 	if c := r.tasks[id{s.Key, s.Inc}]; c != nil {
-		return c.pid
+		return c.process.pid
 	}
 	return 0
 }
@@ -191,7 +191,7 @@ func TestReplacementWithoutReadiness(t *testing.T) {
 			t.Errorf("started after %s, want at least %s with init_timeout %s", took, want, within)
 		}
 	}
-	if said := (Program{Ready: &sup.Ready{Notify: true}}).ready(agent.Spawn{Spawn: lease.Spawn{Trial: true}}); !said.Notify {
+	if said := (Program{Ready: &sup.Ready{Notify: true}}).readyCondition(agent.Spawn{Spawn: lease.Spawn{Trial: true}}); !said.Notify {
 		t.Errorf("readiness is %+v, want the configured check", said)
 	}
 }

@@ -18,8 +18,8 @@ func TestFlappingCommandStaysUnready(t *testing.T) {
 	got := ""
 	for i, result := range "+-+--+--++++++++++" {
 		now := int64(i+1) * int64(time.Second)
-		v.turn(now)
-		v.result(v.n, map[rune]string{'-': "503"}[result])
+		v.next(now)
+		v.result(v.seq, map[rune]string{'-': "503"}[result])
 		switch why, changed := v.change(now); {
 		case !changed:
 			got += "."

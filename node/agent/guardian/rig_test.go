@@ -299,7 +299,7 @@ func (l *nodeProcess) countEvents(what string) (n int) {
 func leftovers(nodeID string) (list []int) {
 	for _, pid := range proc.PIDs() {
 		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-		if s, there := proc.ReadStat(pid); there && !s.Dead() && string(name) != wire.ProcessName+"\x00" && belongs(pid, []string{nodeID}) {
+		if s, there := proc.ReadStat(pid); there && !s.Dead() && string(name) != wire.ProcessName+"\x00" && startedByAny(pid, []string{nodeID}) {
 			list = append(list, pid)
 		}
 	}

@@ -127,7 +127,7 @@ func TestHostOutOfMemory(t *testing.T) {
 	r.oomCounter.vmstat = vmstat
 	for killed, want := range map[int]string{7: "signal: killed", 8: outOfMemory + " (signal: killed)"} {
 		says(7)
-		r.oomCounter.killed(0)
+		r.oomCounter.kills(0)
 		s := r.shell("exec sleep 1000")
 		r.waitStarted(s)
 		says(killed)

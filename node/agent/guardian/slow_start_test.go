@@ -71,11 +71,11 @@ func TestDefaultRecheckTellsBusyFromHung(t *testing.T) {
 		v := task.newRecheck(0)
 		var began, unreadyAt time.Duration
 		for now := time.Second; now < 5*time.Minute && unreadyAt == 0; now += time.Second {
-			if act, _ := v.turn(int64(now)); act == probeStart {
+			if act, _ := v.next(int64(now)); act == probeStart {
 				began = now
 			}
 			if now == began+c.takes {
-				v.result(v.n, c.failure)
+				v.result(v.seq, c.failure)
 			}
 			if _, changed := v.change(int64(now)); changed {
 				unreadyAt = now
@@ -129,10 +129,10 @@ func TestWaitForWebSocketsIsAddedToTheStopTimeout(t *testing.T) {
 		"the node is leaving": {timeout: 5 * s, signalAt: s, sockets: 1, leaving: true, closedAt: 4 * s, killAt: 5 * s},
 	} {
 		virtualtime.Test(t, func(t *testing.T) {
-			r, c, signalled := &Runner{leaving: x.leaving}, newTask(agent.Spawn{}), time.Now()
+			r, c, signalled := &Runner{nodeLeaving: x.leaving}, newTask(agent.Spawn{}), time.Now()
 			c.webSockets.count = x.sockets
 			r.scheduleStop(c, 0, int64(x.timeout))
-			c.beginWebSocketGrace(int64(x.signalAt), c.stopBy)
+			c.beginWebSocketGrace(int64(x.signalAt), c.stop.deadline)
 			if x.closedByAppAt > 0 {
 				c.webSockets.count = 0
 				r.killDeadline(c, int64(x.closedByAppAt))
@@ -151,8 +151,8 @@ func TestProbeTimeoutIsRecognizedByItsType(t *testing.T) {
 	for err, want := range map[error]int{os.ErrDeadlineExceeded: sup.DefaultProbeFailures, errors.New(noAnswer(routeRecheckTimeout.Std())): 1} {
 		task := newTask(agent.Spawn{Spawn: lease.Spawn{Route: &lease.Route{}}})
 		v := task.newRecheck(0)
-		v.turn(int64(routeRecheck))
-		p := &probe{n: v.n, task: task, schedule: v.probeSchedule}
+		v.next(int64(routeRecheck))
+		p := &probe{seq: v.seq, task: task, schedule: v.probeSchedule}
 		p.resultOf(err).record()
 		if v.failed != want || v.underway {
 			t.Errorf("%v counts as %d failures, want %d; still under way: %t", err, v.failed, want, v.underway)

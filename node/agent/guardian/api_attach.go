@@ -1,0 +1,90 @@
+//go:build linux
+
+package guardian
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"time"
+
+	"github.com/supnode/supnode/internal/console"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+var (
+	errNotAttachable = errors.New("the command is not waiting for a client")
+	errDetached      = errors.New("the node has closed the connection")
+)
+
+// Attach connects the pipes of a client to an incarnation with attach, until it has exited and its
+// output has been copied. After an error the command continues, unless its input was incomplete.
+func (r *Runner) Attach(ctx context.Context, k sup.Key, inc sup.Incarnation, s console.Streams) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	t, number := r.claimAttachment(k, inc, s, cancel)
+	if t == nil {
+		return errNotAttachable
+	}
+	defer r.inLoop(func() { delete(r.loop.attached, number) })
+	r.mu.Lock()
+	defer context.AfterFunc(r.leased, cancel)() // a client that does not read must not delay the fence
+	r.mu.Unlock()
+
+	a, complete := t.output.client, make(chan bool, 1)
+	go func() {
+		_, err := io.Copy(a.input, s.Files[0])
+		if err == nil {
+			a.input.Close()
+		}
+		complete <- !errors.Is(err, os.ErrDeadlineExceeded) // the command need not read all its input
+	}()
+	if t.output.stderr == nil { // it has a terminal
+		go func() { // it ends with the client's session
+			for size := range s.Resized {
+				console.Resize(a.input, size)
+			}
+		}()
+	}
+	for _, done := range []chan struct{}{a.finished, t.output.ended} {
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
+	}
+	detached := ctx.Err() != nil
+	for _, f := range append(s.Files[:], a.input) { // interrupt the copies
+		_ = f.SetDeadline(time.Now())
+	}
+	inputComplete := <-complete
+	if detached && !inputComplete {
+		r.cutOff(t)
+		select { // a restart in place, which would close the input, waits for this
+		case <-a.finished:
+		case <-r.done:
+		}
+	}
+	if detached {
+		return errDetached
+	}
+	return nil
+}
+
+// claimAttachment gives the streams to a command that waits for a client, and returns the number of that
+// client. The task is nil if there is no such command.
+func (r *Runner) claimAttachment(k sup.Key, inc sup.Incarnation, s console.Streams, cancel func()) (*task, uint64) {
+	var t *task
+	var number uint64
+	r.inLoop(func() {
+		found := r.findTask(k, inc)
+		if found == nil || found.phase < phaseRunning || found.output.client == nil || found.output.client.decided {
+			return
+		}
+		t, number = found, r.loop.nextNumber()
+		r.loop.attached[number] = cancel
+		t.output.client.decided, t.output.client.detach = true, cancel
+		t.output.client.streams <- s
+	})
+	return t, number
+}

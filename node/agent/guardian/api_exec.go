@@ -1,0 +1,121 @@
+//go:build linux
+
+package guardian
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/internal/console"
+	"github.com/supnode/supnode/internal/podman"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
+	sup "github.com/supnode/supnode/supervisor"
+	"golang.org/x/sys/unix"
+)
+
+// Exec runs a program in the context of an incarnation, within its limits, and returns its exit status
+// as a shell would. The program is killed when ctx is done, when the incarnation exits or is fenced,
+// and before a restart in place.
+//
+// The guardian runs it like a probe. In a container it shares the PID namespace instead, so the kernel
+// kills it with the container.
+func (r *Runner) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q console.ExecRequest, s console.Streams) (status int, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	g := &guest{cancel: cancel, done: make(chan struct{})}
+	var t *task
+	var enter func(context.Context, podman.Process) (int, error)
+	r.inLoop(func() {
+		found := r.findTask(k, inc)
+		if found == nil || found.phase != phaseRunning || found.launching() || r.loop.freezing {
+			return
+		}
+		r.interruptPause(found, "was entered with exec")
+		t, g.number = found, r.loop.nextNumber()
+		r.loop.guests[g.number] = g
+		if t.isContainer() {
+			enter = t.prepareExec()
+		}
+	})
+	if t == nil {
+		return 0, errNotRunning
+	}
+	defer r.inLoop(func() { delete(r.loop.guests, g.number) })
+	var env []string
+	if q.Terminal != nil && q.Terminal.Type != "" {
+		env = []string{"TERM=" + q.Terminal.Type}
+	}
+	if enter == nil {
+		status, err = r.execOnHost(ctx, t, g, q.Command, env, s)
+	} else if s.Terminal {
+		status, err = enter(ctx, podman.Process{Args: q.Command, Env: env, Terminal: s.Files[0], Resized: s.Resized})
+	} else {
+		status, err = enter(ctx, podman.Process{Args: q.Command, Pipes: s.Files[:]})
+	}
+	switch {
+	case ctx.Err() != nil:
+		return status, context.Cause(ctx)
+	case enter != nil && (err != nil || status == 128+int(unix.SIGKILL)) && r.containerEnded(t):
+		return status, errChildEnded
+	case err != nil:
+		return status, errors.New(t.spawn.Mask().Apply(err.Error()))
+	}
+	return status, nil
+}
+
+func (r *Runner) execOnHost(ctx context.Context, t *task, g *guest, command, env []string, s console.Streams) (int, error) {
+	spawn, err := t.guestSpawn(r.config, command, env)
+	if err != nil {
+		return 0, err
+	}
+	err = errNotRunning
+	r.inLoop(func() {
+		if t.phase == phaseRunning && r.guardianTakesOrders() {
+			r.interruptPause(t, "was entered with exec")
+			spawn.ID, spawn.Of = g.number, t.number
+			g.spawn = wire.Spawn{Path: spawn.Path, Dir: spawn.Dir}
+			err = r.guardian.spawnWith(&spawn, s, t.cgroup)
+		}
+	})
+	if err != nil {
+		return 0, err
+	}
+	defer context.AfterFunc(ctx, func() {
+		r.inLoop(func() {
+			if r.loop.guests[g.number] == g && r.guardianTakesOrders() {
+				r.send(wire.Order{Signal: &wire.Signal{ID: g.number, Signal: int(unix.SIGKILL)}})
+			}
+		})
+	})()
+	select {
+	case <-g.done:
+		return g.status, g.err
+	case <-r.done:
+		return 0, errChildEnded
+	}
+}
+
+// guestSpawn derives the spawn request of a guest from that of its running task. It may block.
+func (t *task) guestSpawn(config Config, command, env []string) (wire.Spawn, error) {
+	p := t.program
+	p.Command, p.Ready, p.Liveness, p.StdinOpen = command[0], nil, nil, false
+	if strings.Contains(p.Command, "/") && !filepath.IsAbs(p.Command) {
+		p.Command = filepath.Join("/", p.Dir, p.Command)
+	}
+	config.Logger = hclog.NewNullLogger() // the start has logged the same warnings
+	p, config, err := t.bundles.locate(p, config)
+	if err != nil {
+		return wire.Spawn{}, err
+	}
+	p.Args = command[1:]
+	spawn, _, err := p.prepare(config, t.spawn)
+	spawn.Env = append(env, slices.DeleteFunc(spawn.Env, func(entry string) bool {
+		return env != nil && strings.HasPrefix(entry, "TERM=")
+	})...)
+	spawn.Guest = true
+	return spawn, err
+}

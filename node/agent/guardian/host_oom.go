@@ -1,0 +1,39 @@
+//go:build linux
+
+package guardian
+
+import (
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// oomCounter tracks the host's OOM kill count, the only evidence of an OOM kill for a command
+// without a memory limit.
+type oomCounter struct {
+	vmstat string // /proc/vmstat
+
+	mu     sync.Mutex // guards the rest
+	readAt time.Time
+	count  uint64
+}
+
+// kills returns the count, cached for at most the given time, or 0 if it is unavailable.
+func (c *oomCounter) kills(within time.Duration) uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Since(c.readAt) < within {
+		return c.count
+	}
+	text, _ := os.ReadFile(c.vmstat)
+	_, rest, _ := strings.Cut("\n"+string(text), "\noom_kill ")
+	number, _, _ := strings.Cut(rest, "\n")
+	c.count, _ = strconv.ParseUint(number, 10, 64)
+	c.readAt = time.Now()
+	return c.count
+}
+
+// outOfMemory is the exit detail of a SIGKILL that coincided with an OOM kill.
+const outOfMemory = "possibly killed by the kernel because the host ran out of memory; see dmesg"

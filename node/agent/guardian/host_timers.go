@@ -1,0 +1,25 @@
+//go:build linux
+
+package guardian
+
+import (
+	"time"
+
+	"github.com/supnode/supnode/node/agent"
+)
+
+// never is a deadline that does not expire.
+const never agent.Instant = 1<<63 - 1
+
+// stopTimer stops a timer that may be nil.
+func stopTimer(timer *time.Timer) {
+	if timer != nil {
+		timer.Stop()
+	}
+}
+
+func stoppedTimer() *time.Timer {
+	t := time.NewTimer(time.Hour)
+	t.Stop()
+	return t
+}

@@ -1,0 +1,67 @@
+//go:build linux
+
+package guardian
+
+import (
+	"time"
+
+	"github.com/supnode/supnode/internal/feature"
+)
+
+// A command with attach waits for one client, which Attach connects to its streams. These functions run
+// in the event loop, and end that wait if no client comes.
+
+// attachWithin is how long the streams of a started command wait for their client.
+const attachWithin = 15 * time.Second
+
+// inputCutOff is the exit detail of a command that would otherwise take a part of its input for all.
+const inputCutOff = "its client was lost before the end of its input"
+
+// streamsOf returns the descriptors that a spawn needs besides its output (see wire.Spawn.Streams).
+func (r *Runner) streamsOf(t *task) []int {
+	a := t.output.client
+	if a == nil {
+		return nil
+	}
+	if !a.required && !feature.Attach.In(r.guardian.version) {
+		r.abandonAttachment(t)
+		return nil
+	}
+	t.start.request.Streams, t.start.request.Terminal = true, t.output.stderr == nil
+	if t.start.request.Terminal {
+		return []int{t.output.write, t.output.write}
+	}
+	return []int{int(a.stdin.Fd()), t.output.stderr.write}
+}
+
+// expectClient bounds the wait for the client, which learns of the start only now.
+func (r *Runner) expectClient(t *task) {
+	if t.output.client != nil {
+		time.AfterFunc(attachWithin, func() { r.inLoop(func() { r.abandonAttachment(t) }) })
+	}
+}
+
+// abandonAttachment stops waiting for a client that has not come yet.
+func (r *Runner) abandonAttachment(t *task) {
+	if a := t.output.client; a != nil && !a.decided {
+		a.decided = true
+		close(a.streams)
+		if a.required {
+			r.cutOff(t)
+		} else {
+			a.input.Close()
+		}
+	}
+}
+
+// cutOff kills a command whose client cannot complete its input.
+func (r *Runner) cutOff(t *task) { r.touch(t.id(), func(t *task) { t.kill.requested = inputCutOff }) }
+
+// releaseAttachment is called once, when the command's processes are gone.
+func (r *Runner) releaseAttachment(t *task) {
+	if a := t.output.client; a != nil {
+		r.abandonAttachment(t)
+		a.input.Close()
+		close(a.finished)
+	}
+}

@@ -1,0 +1,118 @@
+//go:build linux
+
+package guardian
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// awaitReady starts the readiness check of a running command.
+func (r *Runner) awaitReady(t *task) {
+	r.reportSlowStart(t)
+	switch check := t.readiness; {
+	case check.spec.Notify, check.spec.Exit: // see onNotified and reportExit
+	case check.spec.After > 0:
+		r.startReadyTimer(t)
+	default:
+		t.probes.schedule = check.newSchedule()
+		r.advanceProbes(t)
+	}
+}
+
+// startReadyTimer waits for ready.after, if that is set.
+func (r *Runner) startReadyTimer(t *task) {
+	if check := t.readiness; check.spec.After > 0 {
+		check.timer = time.AfterFunc(check.spec.After.Std()-t.process.runTime(), func() {
+			r.touch(t.id(), func(t *task) { t.start.conditionMet = true })
+		})
+	}
+}
+
+// passReadiness handles a readiness condition that holds. A command with a route must also listen.
+func (r *Runner) passReadiness(t *task) {
+	if !t.mustStillListen() {
+		r.markReady(t)
+		return
+	}
+	r.stopProbes(t)
+	t.readiness.awaitsListen, t.readiness.spec = true, *t.program.listenProbe(t.spawn)
+	r.awaitReady(t)
+}
+
+// markReady completes the start of a command.
+func (r *Runner) markReady(t *task) {
+	stopTimer(t.start.timer)
+	if t.readiness != nil {
+		r.stopProbes(t)
+		t.readiness.passed = true
+	}
+	r.sink(agent.Started{Key: t.spawn.Key, Inc: t.spawn.Inc, PID: r.pidOf(t)})
+	r.expectClient(t)
+	r.startProbes(t)
+	r.resetWatchdog(t)
+}
+
+// onStartTimeout handles a command that is not ready at its init_timeout.
+func (r *Runner) onStartTimeout(t *task) {
+	switch deadline := t.startDeadline(); {
+	case boottime.Now() < deadline: // the limit has been extended
+		r.wakeAt(t, &t.start.timer, deadline)
+		if t.probes.schedule != nil {
+			r.advanceProbes(t)
+		}
+	case t.awaitedPort() != 0 && t.spawn.Route.Proven:
+		r.continueUnready(t)
+	default:
+		r.killUnready(t)
+	}
+}
+
+// continueUnready completes the start of a command that is slow to listen, but has worked with this spec
+// before. It counts as unready until a recheck passes.
+func (r *Runner) continueUnready(t *task) {
+	r.markReady(t)
+	if recheck := t.probes.recheck; recheck != nil {
+		recheck.failed = recheck.spec.Failures
+		recheck.why = fmt.Sprint("the command is not listening on port ", t.awaitedPort())
+		r.advanceProbes(t)
+	}
+}
+
+// killUnready kills a command that was not ready in time.
+func (r *Runner) killUnready(t *task) {
+	cause := "was not ready within " + time.Duration(t.startLimit()).String()
+	detail := cause + " (init_timeout)"
+	switch schedule := t.probes.schedule; {
+	case schedule != nil && schedule.why != "":
+		detail += ": " + schedule.why
+	case t.readiness.spec.Notify:
+		detail += ": it did not send READY=1 to " + envNotifySocket
+	}
+	r.killUnhealthy(t, cause, detail)
+}
+
+// reportSlowStart tells the cluster, once per interval, what a starting command waits for.
+func (r *Runner) reportSlowStart(t *task) {
+	interval := time.Duration(t.spawn.ReportInterval)
+	if interval == 0 || !t.starting() || t.isEnding() {
+		return
+	}
+	now, runTime := boottime.Now(), t.process.runTime()
+	due := t.start.advanceReport(runTime, interval)
+	if due {
+		left := sup.Duration(max(t.startDeadline()-now, 0))
+		progress := fsm.StartProgress{Elapsed: sup.Of(t.start.lastReport), Left: left, Port: t.awaitedPort()}
+		if t.probes.schedule != nil {
+			progress.LastProbe = fsm.KeptText(t.probes.schedule.why)
+		}
+		r.sink(agent.Rechecked{Key: t.spawn.Key, Inc: t.spawn.Inc, Start: &progress})
+	}
+	untilNext := t.start.lastReport + interval - runTime
+	r.wakeAt(t, &t.start.reportTimer, now+int64(untilNext))
+}

@@ -1,0 +1,126 @@
+//go:build linux
+
+package guardian
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/supnode/supnode/internal/envfile"
+	"github.com/supnode/supnode/lease"
+	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/account"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
+	"github.com/supnode/supnode/node/crash"
+)
+
+// Variables that identify a command.
+const (
+	envSupervisor  = "SUPNODE_SUPERVISOR"
+	envChild       = "SUPNODE_CHILD"
+	envNode        = "SUPNODE_NODE"
+	envIncarnation = "SUPNODE_INCARNATION"
+	envNodeID      = "SUPNODE_NODE_ID"
+	envProbe       = "SUPNODE_PROBE"
+)
+
+// envChildSocket holds the path of a command's child socket.
+const envChildSocket = "SUPNODE_CHILD_SOCKET"
+
+const envNotifySocket = "NOTIFY_SOCKET"
+
+// notInherited lists variables that describe supnode's own service and would mislead a command.
+var notInherited = []string{
+	"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID", "LISTEN_FDS", "LISTEN_PID", "LISTEN_PIDFDID", "LISTEN_FDNAMES",
+	"INVOCATION_ID", "JOURNAL_STREAM", "SYSTEMD_EXEC_PID", "MANAGERPID", "MANAGERPIDFDID", "PIDFILE", "FDSTORE",
+	"RUNTIME_DIRECTORY", "STATE_DIRECTORY", "CACHE_DIRECTORY", "LOGS_DIRECTORY", "CONFIGURATION_DIRECTORY",
+	"CREDENTIALS_DIRECTORY", "MEMORY_PRESSURE_WATCH", "MEMORY_PRESSURE_WRITE", wire.EnvGuardian,
+}
+
+// environ returns the environment and the user of an incarnation.
+func (p Program) environ(c Config, spawn agent.Spawn) (_ []string, _ *account.Credentials, err error) {
+	var files []string
+	for _, path := range p.EnvFile {
+		more, err := envfile.Read(path, func(line int, problem string) {
+			if !spawn.Inc.IsZero() { // not a preflight check
+				c.Logger.Warn("suspicious line in env_file", "child", spawn.Key.String(), "file", path, "line", line, "reason", problem)
+			}
+		})
+		if err != nil {
+			return nil, nil, err
+		}
+		files = append(files, more...)
+	}
+	if err := p.checkDenied(c.DenyEnv, files); err != nil {
+		return nil, nil, err
+	}
+	more, err := p.secretEnv(spawn.Secrets, c.DenyEnv)
+	if err != nil {
+		return nil, nil, err
+	}
+	files = append(files, more...)
+	if p, err = p.withSecrets(spawn.Secrets, spawn.ExpandSecrets, c.DenyEnv); err != nil {
+		return nil, nil, err
+	}
+	if p.Image != "" { // it has its own users and inherits nothing
+		return p.environment(spawn.Spawn, string(c.Node), c.NodeID, files, nil), nil, nil
+	}
+	who, theirs, err := account.Allowed(c.Users).Resolve(p.User, p.Group)
+	if err != nil {
+		return nil, nil, err
+	}
+	return p.environment(spawn.Spawn, string(c.Node), c.NodeID, files, account.Environ(crash.Environ(), theirs)), who, nil
+}
+
+// environment builds a command's environment. In order of precedence: its identity, env, env_secret,
+// env_file, and supnode's environment without SUPNODE_*.
+func (p Program) environment(s lease.Spawn, node, nodeID string, files, own []string) []string {
+	env := []string{
+		envNodeID + "=" + nodeID,
+		envSupervisor + "=" + string(s.Key.Supervisor),
+		envChild + "=" + string(s.Key.Child),
+		envNode + "=" + node,
+		envIncarnation + "=" + strconv.FormatUint(s.Inc.Token(), 10),
+	}
+	if s.Attempt != nil {
+		configured := p.Env
+		p.Env = map[string]string{}
+		maps.Copy(p.Env, configured)
+		maps.Copy(p.Env, s.Attempt.Env())
+	}
+	// The node adds the socket later. Validation cannot refuse the name, because stored specs may set it.
+	set := map[string]bool{envChildSocket: true}
+	for _, name := range slices.Sorted(maps.Keys(p.Env)) {
+		if !set[name] {
+			env = append(env, name+"="+p.Env[name])
+			set[name] = true
+		}
+	}
+	for _, entry := range slices.Backward(files) { // the last setting wins
+		if name, _, _ := strings.Cut(entry, "="); !set[name] {
+			env = append(env, entry)
+			set[name] = true
+		}
+	}
+	for _, entry := range own {
+		name, _, _ := strings.Cut(entry, "=")
+		if name == "" || set[name] || strings.HasPrefix(name, "SUPNODE_") || slices.Contains(notInherited, name) {
+			continue
+		}
+		env = append(env, entry)
+	}
+	return env
+}
+
+// checkDenied checks env and env_file against exec.deny_env. Inherited variables are exempt.
+func (p Program) checkDenied(deny Deny, files []string) error {
+	return cmp.Or(deny.checkEntries("env", slices.Sorted(maps.Keys(p.Env))...), deny.checkEntries("env_file", files...))
+}
+
+func setenv(s *wire.Spawn, name, value string) {
+	s.Env = slices.DeleteFunc(s.Env, func(entry string) bool { return strings.HasPrefix(entry, name+"=") })
+	s.Env = append(s.Env, name+"="+value)
+}

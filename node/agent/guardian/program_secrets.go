@@ -1,0 +1,59 @@
+//go:build linux
+
+package guardian
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/supnode/supnode/internal/envfile"
+	"github.com/supnode/supnode/internal/secret"
+	"github.com/supnode/supnode/lease"
+)
+
+// withSecrets returns p with the child's secrets among its variables and, if expand is set, inside the others.
+func (p Program) withSecrets(secrets []lease.Secret, expand bool, deny Deny) (Program, error) {
+	if len(secrets) == 0 {
+		return p, nil
+	}
+	env := map[string]string{}
+	for _, s := range secrets {
+		for _, name := range s.Variables {
+			if err := deny.checkEntries("secrets", name); err != nil {
+				return p, err
+			}
+			env[name] = strings.TrimSuffix(string(s.Value), "\n")
+			if strings.Contains(env[name], "\x00") {
+				return p, fmt.Errorf("secret %q contains a NUL byte, which the variable %s cannot hold; deliver it with files", s.Name, name)
+			}
+		}
+	}
+	expanded := map[string]string{}
+	for name, text := range p.Env {
+		value, err := secret.Expand(text, env)
+		if !expand {
+			value = text
+		} else if err != nil {
+			return p, fmt.Errorf("env.%s: %w", name, err)
+		}
+		expanded[name] = value
+	}
+	maps.Copy(expanded, env)
+	p.Env = expanded
+	return p, nil
+}
+
+// secretEnv returns the entries of env_secret. A preflight check has no secrets, and gets none.
+func (p Program) secretEnv(secrets []lease.Secret, deny Deny) ([]string, error) {
+	i := slices.IndexFunc(secrets, func(s lease.Secret) bool { return s.Name == p.EnvSecret })
+	if i < 0 {
+		return nil, nil
+	}
+	env, err := envfile.ParseSecret(secrets[i].Value)
+	if err != nil {
+		return nil, fmt.Errorf("env_secret %s, %w", p.EnvSecret, err)
+	}
+	return env, deny.checkEntries("env_secret", env...)
+}
