@@ -28,7 +28,13 @@ func (g *scenario) join(n sup.NodeName) *Command {
 	if g.s.has(feature.NodeInstances) {
 		r.Instance = 1
 	}
+	r.Loopback = g.loopback(1)
 	return &Command{Register: r}
+}
+
+// loopback returns id if the log can hold it.
+func (g *scenario) loopback(id uint64) uint64 {
+	return format.For(Resumed{Loopback: id}, g.s.Version()).(Resumed).Loopback
 }
 
 // onChild is an action on a random child for which match is true.

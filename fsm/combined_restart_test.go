@@ -17,6 +17,7 @@ var _ = addFeature(combinedFeature{
 				c.Extend = 30e9
 			default:
 				c.Resume = resumed(n)
+				c.Resume.Loopback = g.loopback(2)
 				c.Resume.Failure = oneOf(g, "", "", "the binary has changed")
 			}
 			c.Seq -= oneOf[uint64](g, 0, 0, 0, 1, min(2, c.Seq))

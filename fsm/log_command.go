@@ -171,6 +171,8 @@ type Register struct {
 	Reconnects bool `cbor:"121,keyasint,omitempty" since:"3,optional"`
 	// Instance identifies the data directory's lock during one boot of the host (P5), or is 0.
 	Instance uint64 `cbor:"530,keyasint,omitempty" since:"5,optional"`
+	// Loopback identifies the node's loopback interface by its boot ID and network namespace (P2), or is 0.
+	Loopback uint64 `cbor:"900,keyasint,omitempty" since:"9,optional"`
 }
 
 // Tag is one of a node's tags.

@@ -32,4 +32,5 @@ type Resumed struct {
 	Tags      []Tag    `cbor:"3,keyasint,omitempty"`
 	Behaviors []string `cbor:"4,keyasint,omitempty"`
 	Level     uint64   `cbor:"5,keyasint"`
+	Loopback  uint64   `cbor:"900,keyasint,omitempty" since:"9,optional"`
 }

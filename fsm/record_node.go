@@ -39,6 +39,8 @@ type Node struct {
 	ExtendedUntil int64 `cbor:"282,keyasint,omitempty" since:"4"`
 	// Instance is that of the Register that began the session (P5), or 0.
 	Instance uint64 `cbor:"530,keyasint,omitempty" since:"5"`
+	// Loopback is that of the latest Register or restart in place (P2), or 0.
+	Loopback uint64 `cbor:"900,keyasint,omitempty" since:"9"`
 }
 
 // Loss is how a session ended.

@@ -66,7 +66,7 @@ func (tx *txn) register(c *Register) Result {
 	m.node = &Node{
 		Name: c.Node, ID: c.ID, Session: sup.Session{Gen: tx.gen, Seq: tx.session}, Status: MemberUp, Addr: c.Addr, Admin: c.Admin,
 		Voter: voter, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level, Drained: drained,
-		Losses: m.node.Losses, Shutdown: m.node.Shutdown,
+		Losses: m.node.Losses, Shutdown: m.node.Shutdown, Loopback: c.Loopback,
 	}
 	if tx.has(feature.NodeInstances) {
 		m.node.Instance = c.Instance

@@ -78,7 +78,7 @@ func (tx *txn) resumeNode(n *Node, c *Resumed) {
 	if !n.Restart.unfinished() {
 		return
 	}
-	n.Level = c.Level
+	n.Level, n.Loopback = c.Level, c.Loopback
 	if c.Failure != "" {
 		n.Restart = n.Restart.with(sup.RestartFailed, truncate(c.Failure, MaxDetail))
 		tx.emit(sup.Event{Type: sup.EventNodeRestartFailed, Node: n.Name, Reason: truncate(c.Failure, MaxReason)})

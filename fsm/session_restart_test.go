@@ -109,6 +109,16 @@ func TestU5ResumeEndsTheRestartAndTheExtension(t *testing.T) {
 	}
 }
 
+func TestP2RestartInPlaceRecordsTheLoopbackInterface(t *testing.T) {
+	w := restartWorld(t, "n1")
+	w.announce("a1")
+	w.restartStep("a1", RestartStep{Resume: &Resumed{Level: format.Version, Loopback: 7}})
+	w.reboot()
+	if got := w.s.Node("a1").Loopback; got != 7 {
+		t.Errorf("the record has the interface %d", got)
+	}
+}
+
 func TestU1StepOfPreviousSessionIsStale(t *testing.T) {
 	w := restartWorld(t, "n1")
 	late := RestartStep{Node: "a1", Session: w.s.Node("a1").Session, Seq: 1, Extend: 30e9}

@@ -32,7 +32,7 @@ type clusterBlock struct {
 	Servers           []serverEntry `yaml:"servers" doc:"The 1, 3 or 5 initial Raft voters. Nodes also use this list to find the cluster after supnode servers has changed the voters. Unlisted nodes are agents."`
 	HeartbeatInterval duration      `yaml:"heartbeat_interval" default:"500ms" doc:"How often a node renews its lease: at least 10ms, and lease_ttl must exceed both 4 times this plus 300ms and 4.5 times this plus 150ms. Change it with supnode cluster set."`
 	LeaseTTL          duration      `yaml:"lease_ttl" default:"3s" doc:"How long a node runs its children without renewing its lease: 500ms to 1m. Raft timeouts and the failover delay are derived from it. Change it with supnode cluster set."`
-	FastFailover      string        `yaml:"fast_failover" default:"loopback" doc:"When a refused connection proves that a node is dead: loopback (only on loopback), refused (always; unsafe behind NAT or a firewall that rejects connections) or off. Change it with supnode cluster set."`
+	FastFailover      string        `yaml:"fast_failover" default:"loopback" doc:"When a refused connection proves that a node is dead: loopback (only on the leader's own host), refused (always; unsafe behind NAT or a firewall that rejects connections) or off. Change it with supnode cluster set."`
 	EventHistory      sup.Size      `yaml:"event_history" default:"64MiB" doc:"Size of the retained event history: at least 64KiB. Change it with supnode cluster set."`
 }
 

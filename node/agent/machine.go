@@ -28,6 +28,7 @@ type Config struct {
 	Node      sup.NodeName
 	ID        string // UUID of its state.db
 	Instance  uint64 // see fsm.Register
+	Loopback  uint64 // see fsm.Register
 	Addr      string // host:port of the node port
 	Admin     string
 	Voter     bool

@@ -247,7 +247,7 @@ func (m *Machine) retractExtension() {
 	}
 	r.stage = resuming
 	m.beginStep(fsm.RestartStep{Resume: &fsm.Resumed{
-		Failure: r.failure, Admin: c.Admin, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level,
+		Failure: r.failure, Admin: c.Admin, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level, Loopback: c.Loopback,
 	}})
 }
 

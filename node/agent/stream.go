@@ -255,7 +255,7 @@ func (m *Machine) register() {
 		r := &fsm.Register{
 			Node: c.Node, ID: c.ID, Replaces: m.stream.nodeSession, Nonce: a.nonce, Addr: c.Addr, Admin: c.Admin,
 			Voter: c.Voter, Tags: c.Tags, Behaviors: c.Behaviors, Level: c.Level, Resumes: a.resumes,
-			Reconnects: !m.lastSession.IsZero(), Instance: c.Instance,
+			Reconnects: !m.lastSession.IsZero(), Instance: c.Instance, Loopback: c.Loopback,
 		}
 		if m.lastSession.IsZero() {
 			r.Crash = c.Crash

@@ -113,7 +113,7 @@
 //	probeFinished         failover.go      records the refusal as proof, if fast_failover allows it
 //	declareDead           failover.go      acts on the proof; 100 ms later if the node supports exec
 //
-// By default, only a refusal at a loopback address is proof. Otherwise, and if the host fails or the
+// By default, only a refusal on the leader's own host is proof. Otherwise, and if the host fails or the
 // network is cut, the session times out. This does not depend on the stream breaking:
 //
 //	answerRenewals        grant.go         sets the expiry to downAfter past each granted renewal

@@ -46,22 +46,24 @@ func (m *Machine) probe(v *member) {
 		return
 	}
 	v.probing, v.reprobeAt = true, 0
-	p := Probe{Node: v.name, Session: v.session, Addr: m.st.Node(v.name).Addr}
-	if m.provesDeath(p.Addr) {
+	n := m.st.Node(v.name)
+	p := Probe{Node: v.name, Session: v.session, Addr: n.Addr}
+	if m.provesDeath(n) {
 		m.emit(p)
 	} else {
 		m.emit(Inquiry(p))
 	}
 }
 
-// provesDeath reports whether fast_failover accepts a refused connection at this address as proof
-// of death.
-func (m *Machine) provesDeath(addr string) bool {
+// provesDeath reports whether fast_failover accepts a refused connection at a node's address as proof
+// of death. A loopback address of a node on another host is a tunnel, which can fail on its own.
+func (m *Machine) provesDeath(n *fsm.Node) bool {
 	switch m.st.Settings().FastFailover {
 	case "refused":
 		return true
 	case "loopback":
-		return textutil.IsLoopback(addr)
+		onOtherHost := n.Loopback != 0 && n.Loopback != m.cfg.Loopback
+		return textutil.IsLoopback(n.Addr) && !onOtherHost
 	}
 	return false
 }
@@ -97,7 +99,7 @@ func (m *Machine) probeFinished(ev Probed) {
 		m.detector.probeAt = min(m.detector.probeAt, v.reprobeAt)
 		return
 	}
-	if !m.provesDeath(n.Addr) {
+	if !m.provesDeath(n) {
 		return
 	}
 	v.provenDeadAt = m.now

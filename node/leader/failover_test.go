@@ -102,6 +102,24 @@ func TestP2FastFailoverAppliesWhereRefusalCanBeTrusted(t *testing.T) {
 	}
 }
 
+func TestP2RefusalOnLoopbackProvesDeathOnlyOnTheLeadersHost(t *testing.T) {
+	for _, c := range []struct {
+		leader, node uint64
+		proves       bool
+	}{{1, 1, true}, {1, 2, false}, {0, 2, false}, {1, 0, true}} {
+		w := &world{t: t, st: fsm.New(), now: second, session: map[sup.NodeName]sup.Session{}, stream: map[sup.NodeName]uint64{}}
+		s := settings
+		s.FastFailover = "loopback"
+		w.apply(fsm.Entry{Commands: []fsm.Command{{Bootstrap: &fsm.Bootstrap{Cluster: "c", Settings: s, Version: format.Version}}}})
+		w.apply(fsm.Entry{Commands: []fsm.Command{
+			{Register: &fsm.Register{Level: format.Version, Node: "n2", ID: "2", Addr: "127.0.0.1:7102", Loopback: c.node}},
+		}})
+		w.lead(func(cfg *Config) { cfg.Loopback = c.leader })
+		acts := w.step(Probed{Node: "n2", Session: w.st.Node("n2").Session, Refused: true})
+		w.want(len(downs(acts)) == 1 == c.proves, "%+v", c)
+	}
+}
+
 func TestMutantNoWaitTrustsBrokenStream(t *testing.T) {
 	w := three(t, mutant("no_wait"))
 	w.ready("n1", "n2", "n3")

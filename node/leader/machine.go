@@ -32,6 +32,8 @@ const never Instant = math.MaxInt64
 type Config struct {
 	Name sup.NodeName
 	Term uint64
+	// Loopback identifies this server's loopback interface; see fsm.Register.
+	Loopback uint64
 	// Draw returns random numbers for the random selector (S29). If nil, zero is used.
 	Draw func() uint64
 	// HasSelector reports whether a custom selector is registered. If nil, none is.

@@ -38,7 +38,7 @@ func (a *agentDriver) config() agent.Config {
 	h := a.p.h
 	w := h.w
 	return agent.Config{
-		Node: h.name, ID: h.identity(), Instance: h.instance(), Addr: h.addr, Voter: h.disk.runs,
+		Node: h.name, ID: h.identity(), Instance: h.instance(), Loopback: h.loopback(), Addr: h.addr, Voter: h.disk.runs,
 		Tags: h.tags(), Behaviors: w.plan.behaviors(), Level: uint64(h.reads),
 		Settings: w.plan.Settings, Gen: h.gen, Seed: w.rng.Uint64(), Mutant: agent.Mutant(w.mutant.agent()),
 		Extension: w.plan.extension(),

@@ -53,6 +53,14 @@ func newHost(w *World, i int) *host {
 // local returns the host's current time.
 func (h *host) local() int64 { return h.clock.read(h.w.now) }
 
+// loopback identifies the host's loopback interface. Without tunnels, all hosts share one.
+func (h *host) loopback() uint64 {
+	if h.w.plan.Tunnels && !h.w.mutant.is("tunnel_is_proof") {
+		return uint64(2 + h.i)
+	}
+	return 1
+}
+
 // refuses reports whether a dial to the node port is refused: the kernel is up and nothing listens (P0: the guardian
 // keeps the port as long as it has a descendant).
 func (h *host) refuses() bool {

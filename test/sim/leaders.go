@@ -92,6 +92,7 @@ func (l *leadership) establish() {
 		Renewals: l.renewals, Rounds: !w.plan.ByEntries, OrderedShutdown: true, Servers: []sup.NodeName{l.p.h.name},
 		Name: l.p.h.name, Term: l.term, Draw: w.rng.Uint64, MaxTTL: w.plan.longestTTL(), Mutant: leader.Mutant(w.mutant.leader()),
 		HasSelector: func(name string) bool { return name == selector }, Most: w.plan.Most, MinStagger: w.plan.Stagger,
+		Loopback: l.p.h.loopback(),
 	}, l.p.h.local(), l.p.rep.state)
 	w.tracef("%s leads in term %d", l.p.h.name, l.term)
 	l.event(leader.Tick{})
@@ -364,9 +365,12 @@ func (d *dial) try() {
 		}
 	}
 	w.after(w.net.delay(), tagProbe, func() {
-		switch {
+		switch cut := !w.net.joined(d.l.p.h, to); {
 		case d.over || d.l.over:
-		case !w.net.joined(d.l.p.h, to):
+		case cut && w.plan.Tunnels:
+			d.over = true
+			d.l.post(w.net.delay(), d.refused(nil))
+		case cut:
 			d.over = true
 			d.l.post(w.between(100*millisecond, 400*millisecond), leader.Probed{Node: d.Node, Session: d.Session})
 		case to.refuses():

@@ -199,6 +199,7 @@ var mutants = []struct {
 	}), 100, safety},
 	// The environment.
 	{"guardian_no_deadline", rough(every{faultPause: 700}, func(p *Plan) { p.GoShare = 0 }), 30, safety},
+	{"tunnel_is_proof", withTunnels, 20, safety},
 	{"p0_off", rough(every{faultKill: 600}, func(p *Plan) { p.SlowKill, p.GoShare, p.Settings.FastFailover = true, 0, "loopback" }), 60, safety},
 	{"p1_off", rough(every{faultKill: 600}, func(p *Plan) { p.SlowKill, p.GoShare = true, 0 }), 60, safety},
 	{"hung_leader_stays", rough(every{faultHang: 1500}, nil), 20, []string{"I4"}},

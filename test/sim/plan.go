@@ -51,6 +51,7 @@ type Plan struct {
 	Sleepers    int   // on-demand actors with alarms
 	PerNode     bool  // adds a per-node set
 	Relay       bool  // servers relay streams
+	Tunnels     bool  // hosts are joined by local port forwards, which refuse connections during a partition
 	CutLinks    bool  // single links of the leader fail
 	Shutdown    bool  // the cluster is shut down once, and restarted when the faults end
 	Deadly      bool  // one Go child crashes the nodes that run it

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"net"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/config"
+	"github.com/supnode/supnode/internal/loopback"
 	"github.com/supnode/supnode/internal/reload"
 	"github.com/supnode/supnode/rpc"
 )
@@ -19,7 +21,19 @@ func Check(file string, cfg *config.Config) (warnings []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return slices.Concat(cfg.Warnings, reload.Endings(inUse, time.Now()), adminCertificateWarnings(cfg), nodeUserWarnings(file, cfg)), nil
+	return slices.Concat(cfg.Warnings, reload.Endings(inUse, time.Now()), adminCertificateWarnings(cfg), nodeUserWarnings(file, cfg),
+		listenWarnings(cfg)), nil
+}
+
+func listenWarnings(cfg *config.Config) []string {
+	port := loopback.Port{Listen: cfg.Node.RPC.Listen, Advertise: cfg.Node.RPC.Advertise}
+	for _, s := range cfg.Node.Servers {
+		port.Servers = append(port.Servers, s.Addr)
+	}
+	if warning := port.Warning(context.Background()); warning != "" {
+		return []string{warning}
+	}
+	return nil
 }
 
 // adminCertificateWarnings reports a certificate from "tls init NODE" that was given no address.
