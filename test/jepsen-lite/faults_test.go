@@ -27,7 +27,8 @@ func TestWorkloadScenarios(t *testing.T) {
 func TestNetworkFaultsStopNoChild(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
-	runFaults(t, "loopback", true, "latency", "loss", "cut-link", "cut-link-one-way", "close-port-leader", "close-port-candidate")
+	runFaults(t, "loopback", true, "latency", "loss", "cut-link", "cut-link-one-way", "close-port-leader", "close-port-candidate",
+		"block-dials-follower", "hang-handshakes-candidate")
 }
 
 func TestDiskStalls(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/jepsen-lite/cluster"
+	"github.com/supnode/supnode/test/jepsen-lite/proxy"
 )
 
 // networkFaults are faults that a cluster must ride out without stopping any child.
@@ -25,7 +26,9 @@ func networkFaults() []Fault {
 		tolerated("cut-link-one-way", "block traffic from one follower to the leader", func(s *Target, leader, follower string) {
 			s.Cluster.Net.Cut(follower, leader)
 		}),
-		closeLeaderPort(), closeCandidatePort(),
+		closeLeaderPort(), blockFollowerDials(),
+		brokenCandidate("close-port-candidate", "drop new connections to a follower", (*proxy.Net).ClosePort),
+		brokenCandidate("hang-handshakes-candidate", "let a follower accept only TCP", (*proxy.Net).HangHandshakes),
 	}
 }
 
@@ -37,7 +40,7 @@ func closeLeaderPort() Fault {
 		if err != nil {
 			return Injection{}, err
 		}
-		closed, err := s.closePort(leader)
+		closed, err := s.breakConnections(leader, (*proxy.Net).ClosePort)
 		if err == nil {
 			_, err = s.Cluster.Leader(ctx, leader)
 		}
@@ -46,16 +49,34 @@ func closeLeaderPort() Fault {
 	return f
 }
 
-// closeCandidatePort asks for the election of a follower that accepts no new connection. All leases would
+// blockFollowerDials outlasts two of the leader's tests of the ports. The follower would lose its lease if its
+// failed dials deposed the leader.
+func blockFollowerDials() Fault {
+	f := Fault{Name: "block-dials-follower", About: "drop the new connections of a follower", Links: true, Calm: true, Work: 7 * time.Second}
+	f.Hit = func(ctx context.Context, s *Target) (Injection, error) {
+		node, err := follower(ctx, s)
+		if err != nil {
+			return Injection{}, err
+		}
+		blocked, err := s.breakConnections(node, (*proxy.Net).BlockDials)
+		if err != nil {
+			return blocked, err
+		}
+		return blocked, cluster.Pause(ctx, f.Work)
+	}
+	return f
+}
+
+// brokenCandidate asks for the election of a follower that accepts no new connection. All leases would
 // end if it won.
-func closeCandidatePort() Fault {
-	f := Fault{Name: "close-port-candidate", About: "drop new connections to a follower, and ask it to lead", Links: true, Calm: true, Work: time.Second}
+func brokenCandidate(name, about string, fault func(*proxy.Net, string) error) Fault {
+	f := Fault{Name: name, About: about + ", and ask it to lead", Links: true, Calm: true, Work: time.Second}
 	f.Hit = func(ctx context.Context, s *Target) (Injection, error) {
 		candidate, err := follower(ctx, s)
 		if err != nil {
 			return Injection{}, err
 		}
-		closed, err := s.closePort(candidate)
+		closed, err := s.breakConnections(candidate, fault)
 		if err != nil {
 			return closed, err
 		}
@@ -70,9 +91,9 @@ func closeCandidatePort() Fault {
 	return f
 }
 
-func (s *Target) closePort(node string) (Injection, error) {
+func (s *Target) breakConnections(node string, fault func(*proxy.Net, string) error) (Injection, error) {
 	heal := func(context.Context) error { return s.Cluster.Net.Join() }
-	return Injection{Heal: heal}, errors.Join(s.linked(node), s.Cluster.Net.ClosePort(node))
+	return Injection{Heal: heal}, errors.Join(s.linked(node), fault(s.Cluster.Net, node))
 }
 
 // tolerated degrades the network for long enough that an unrenewed lease would expire.

@@ -108,6 +108,17 @@ func (r *Run) Add(title string, h *history.History, report check.Report, err err
 	}
 }
 
+// Shown returns the clusters in the order of the page. It begins with the first whose nodes are killed,
+// because that shows best how the cluster converges.
+func (r *Run) Shown() []*Cluster {
+	kills := func(v round) bool { return strings.HasPrefix(v.Name, "kill-") }
+	i := slices.IndexFunc(r.Clusters, func(c *Cluster) bool { return slices.ContainsFunc(c.Rounds, kills) })
+	if i < 0 {
+		return r.Clusters
+	}
+	return slices.Concat(r.Clusters[i:i+1], r.Clusters[:i], r.Clusters[i+1:])
+}
+
 // wrong returns the violations by fault, most severe first.
 func wrong(h *history.History, report check.Report) (all []violation) {
 	for before := range len(h.Rounds) + 1 {

@@ -26,6 +26,8 @@ const (
 
 // picture is a timeline with a lane for each node, a bar for each run and a band for each fault.
 type picture struct {
+	Counts *counts // nil if no child is expected
+	Terms  []term
 	Lanes  []lane
 	Bands  []band
 	Aways  []box // when a node was unavailable
@@ -94,6 +96,8 @@ type tick struct {
 func draw(h *history.History, span history.Interval, zero history.Instant, wrong []violation, pass func(history.Life) bool) *picture {
 	p := &picture{span: span, zero: zero}
 	p.bands(h)
+	p.counts(h, pass)
+	p.terms(h)
 	for _, node := range h.Nodes {
 		p.lane(h, node, wrong, pass)
 	}

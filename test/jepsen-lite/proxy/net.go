@@ -24,6 +24,7 @@ type link struct {
 	faultproxy.Proxy
 	from, to string
 	made     atomic.Int64 // counts the accepted connections
+	hangs    atomic.Bool  // new connections never carry data
 }
 
 // Net is the links between all pairs of nodes, and one from Anyone to each. Its methods are for one goroutine.
@@ -70,6 +71,11 @@ func (n *Net) gates(over *link, c net.Conn) (there, back *faultproxy.Gate) {
 		default:
 			over = n.link(from, over.to)
 		}
+	}
+	if over.hangs.Load() {
+		held := new(faultproxy.Gate)
+		held.Set(func(f *faultproxy.Faults) { f.Held = true })
+		return held, held
 	}
 	return &over.There, &over.Back
 }
