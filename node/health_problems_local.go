@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/supnode/supnode/internal/diskspace"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/reload"
+	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/service"
 )
 
@@ -27,7 +27,9 @@ func (n *Node) ownProblemKinds() []service.ProblemKind {
 		n.serverProblem(health.Clocks, (*server).clockDisagreement),
 		service.LocalProblem(health.NoLeader, n.missingLeader),
 		service.LocalProblem(health.LogsLost, n.blockedLogs),
-		{Kind: health.PortClosed, Scope: service.Cluster, Find: n.closedPorts},
+		{Kind: health.PortClosed, Scope: service.Cluster, Find: n.connectionFaults(election.PortClosed)},
+		{Kind: health.CannotDial, Scope: service.Cluster, Find: n.connectionFaults(election.CannotDial)},
+		{Kind: health.LinkBlocked, Scope: service.Cluster, Find: n.connectionFaults(election.LinkBlocked)},
 		{Kind: health.ChildHanging, Find: n.hangingChildren},
 		{Kind: health.TaskFailing, Find: func(context.Context) []service.Problem { return n.failures.Problems(time.Now()) }},
 		n.serverProblem(health.ReplicasDiverged, (*server).divergence),
@@ -57,17 +59,20 @@ func (n *Node) missingLeader() []string {
 	return []string{"it cannot reach a leader, because the cluster has lost its quorum or the node is cut off"}
 }
 
-func (n *Node) closedPorts(context.Context) (found []service.Problem) {
-	s := n.server()
-	if s == nil {
-		return nil
+// connectionFaults returns a function that finds the faults of one kind between the servers (L10).
+func (n *Node) connectionFaults(kind election.FaultKind) func(context.Context) []service.Problem {
+	return func(context.Context) (found []service.Problem) {
+		s := n.server()
+		if s == nil {
+			return nil
+		}
+		for _, fault := range s.election.Faults() {
+			if fault.Kind == kind {
+				found = append(found, service.Problem{Node: fault.Server, Detail: fault.Detail()})
+			}
+		}
+		return found
 	}
-	for _, closed := range s.election.ClosedPorts() {
-		detail := fmt.Sprintf("it is running, but %s cannot open a new connection to it (%s); a firewall is the likely cause",
-			closed.From, closed.Failure)
-		found = append(found, service.Problem{Node: closed.Server, Detail: detail})
-	}
-	return found
 }
 
 func (n *Node) guardianFault() []string {

@@ -49,6 +49,7 @@ type profile struct {
 	maxDelay, faultGap   time.Duration
 	ttl, heartbeat       time.Duration
 	stagger              time.Duration // as in a large cluster
+	slowStop             time.Duration // how long the behavior "slow" takes to stop
 }
 
 // host restarts its node whenever it exits.
@@ -56,6 +57,7 @@ type host struct {
 	name    sup.NodeName
 	addr    string
 	stall   atomic.Int64 // added to the next disk write
+	stopped atomic.Bool  // the node is not restarted meanwhile
 	process atomic.Pointer[process]
 }
 
@@ -103,7 +105,7 @@ func newRandomCluster(dir string, seed uint64, mutant leader.Mutant, tune func(*
 		c.tasks.Go(func() { c.watchSavedStamps(filepath.Join(dir, string(h.name))) })
 		c.tasks.Go(func() {
 			c.runHost(h, Config{
-				Name: h.name, DataDir: filepath.Join(dir, string(h.name)), Servers: servers, ShutdownTimeout: 3 * time.Second,
+				Name: h.name, DataDir: filepath.Join(dir, string(h.name)), Servers: servers, ShutdownTimeout: 3*time.Second + c.slowStop,
 				LeaseTTL: c.ttl, HeartbeatInterval: c.heartbeat, FastFailover: c.fastFailover, mutant: mutant,
 				Clock: driftingClock{clock.NewTimed(), pick(c, 0.99, 1, 1.01)}, minStagger: c.stagger,
 			})
@@ -132,6 +134,7 @@ func (c *randomCluster) runHost(h *host, cfg Config) {
 		})
 		cfg.RPC = RPCConfig{Listen: h.addr, Listener: port, Dial: port.Dial, Insecure: true}
 		cfg.Behaviors, cfg.wrapLog = c.behaviors(p), disk.Replace
+		cfg.Behaviors.Register(c.slowBehavior(p))
 		cfg.Logger = hclog.New(&hclog.LoggerOptions{Output: c.ledger, DisableTime: true})
 		cfg.Exit = func(why string) {
 			c.note("%s exits: %s", h.name, why)
@@ -146,6 +149,9 @@ func (c *randomCluster) runHost(h *host, cfg Config) {
 			c.fail("%s failed: %v", h.name, err)
 		}
 		time.Sleep(time.Millisecond + c.upTo(2*randomTTL))
+		for h.stopped.Load() && c.ctx.Err() == nil {
+			time.Sleep(100 * time.Millisecond)
+		}
 	}
 }
 
@@ -188,7 +194,7 @@ func (c *randomCluster) injectFault() {
 	h, other := pick(c, c.hosts...), pick(c, c.hosts...)
 	p := h.process.Load()
 	n := p.node.Load()
-	fault := pick(c, "heal", "heal", "heal", "isolate", "isolate", "cut one way", "close port",
+	fault := pick(c, "heal", "heal", "heal", "isolate", "isolate", "cut one way", "break connections", "break connections",
 		"kill", "power cut", "leave", "elect", "snapshot")
 	if n == nil || p.alive.Err() != nil {
 		fault = "heal"
@@ -201,8 +207,10 @@ func (c *randomCluster) injectFault() {
 		c.isolate(h)
 	case "cut one way":
 		c.net.Cut(h.addr, other.addr)
-	case "close port":
-		c.net.ClosePort(h.addr)
+	case "break connections":
+		kind := pick(c, virtual.Faults...)
+		c.note("%s %s", h.name, kind)
+		c.net.Break(h.addr, kind)
 	case "kill":
 		p.crash()
 	case "power cut":

@@ -6,7 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/supnode/supnode/internal/health"
+	"github.com/supnode/supnode/node/internal/consensus/election"
+	"github.com/supnode/supnode/node/leader"
+	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/virtual"
 )
 
@@ -27,7 +32,7 @@ func (c *randomCluster) except(hosts ...*host) []*host {
 
 // blockPort drops all packets to the port of a host. The connections that the host opens still work.
 func (c *randomCluster) blockPort(h *host) {
-	c.net.ClosePort(h.addr)
+	c.net.Break(h.addr, virtual.AcceptsNothing)
 	c.net.Silence(func(dialer, listener string) bool { return listener == h.addr && dialer != h.addr })
 }
 
@@ -38,7 +43,7 @@ func (c *randomCluster) closePortForGood() {
 		return
 	}
 	c.note("FAULT close port for good: %s", closed.name)
-	c.net.ClosePort(closed.addr)
+	c.net.Break(closed.addr, virtual.AcceptsNothing)
 	c.hosts[c.servers].process.Load().crash()
 	time.Sleep(randomTTL)
 	c.awaitRecovery()
@@ -76,9 +81,8 @@ func TestL10UnreachableLeaderIsReplacedBeforeLeasesEnd(t *testing.T) {
 func TestL10ClosedServerThatWinsElectionHandsOver(t *testing.T) {
 	runElections(t, 2, func(c *randomCluster) {
 		closed, open, lost := c.hosts[0], c.hosts[1], c.hosts[2]
-		c.awaitLeader(open) // this network has no standby connections, so it opens some for Raft
 		c.awaitLeader(lost)
-		c.net.ClosePort(closed.addr)
+		c.net.Break(closed.addr, virtual.AcceptsNothing)
 		c.roles()
 		lost.running().cfg.RPC.Listener.(*virtual.Process).Kill()
 		c.expectNoLapse(c.except(lost)...)
@@ -94,7 +98,7 @@ func TestL10LeaderStaysIfEveryPortIsClosed(t *testing.T) {
 		term := old.raft().CurrentTerm()
 		time.Sleep(defaultTTL) // until the servers have called each other
 		for _, h := range c.hosts[:c.servers] {
-			c.net.ClosePort(h.addr)
+			c.net.Break(h.addr, virtual.AcceptsNothing)
 		}
 		time.Sleep(30 * time.Second)
 		if c.expectNoLapse(c.hosts...); old.raft().CurrentTerm() != term {
@@ -109,18 +113,18 @@ func TestL10ClosedFollowerIsReportedAndNotChosen(t *testing.T) {
 		old, followers := c.roles()
 		time.Sleep(defaultTTL)
 		c.expectClosedPorts(old)
-		c.net.ClosePort(followers[0].addr)
+		c.net.Break(followers[0].addr, virtual.AcceptsNothing)
 		expectRefusal := func(why string) {
 			_, err := old.running().TransferLeadership(c.ctx, followers[0].name)
 			if !strings.Contains(errorString(err), why) || c.leader() != old {
 				c.fail("the transfer to the closed server returned %v, want %q", err, why)
 			}
 		}
-		expectRefusal("voters can connect to it") // by the candidate's own check
+		expectRefusal("voters can connect to it")
 		time.Sleep(8 * time.Second)
 		c.expectClosedPorts(old, followers[0])
 		c.expectClosedPorts(followers[0], followers[0])
-		expectRefusal("accepts no new connections") // by the leader's, which also covers earlier releases
+		expectRefusal("voters can connect to it")
 		c.net.Heal()
 		time.Sleep(4 * time.Second)
 		c.expectClosedPorts(old)
@@ -139,4 +143,48 @@ func (c *randomCluster) expectClosedPorts(asked *host, want ...*host) {
 	if err != nil || len(problems) != len(want) {
 		c.fail("%s reports %v and %v, want %d closed ports", asked.name, problems, err, len(want))
 	}
+}
+
+// The load follows the leadership, so no transfer can help. The transfers must not delay the recovery either.
+func TestL10OverloadedClusterRecoversAsFastAsWithoutTheRule(t *testing.T) {
+	machine.SkipUnlessLong(t)
+	const seeds = 3
+	recovery := map[leader.Mutant]time.Duration{}
+	for _, mutant := range []leader.Mutant{"", election.WithoutL10} {
+		for seed := range uint64(seeds) {
+			l := runVirtual(t, seed, mutant, withDefaultLease, func(c *randomCluster) {
+				c.overloadLeader(11 * defaultTTL)
+				ended := time.Now()
+				for slices.ContainsFunc(c.hosts, (*host).lacksLease) && time.Since(ended) < healingTime {
+					time.Sleep(10 * time.Millisecond)
+				}
+				recovery[mutant] += time.Since(ended) / seeds
+			})
+			if l.violation != "" {
+				t.Fatalf("%s\n%s", l.violation, l.history())
+			}
+		}
+	}
+	// The search of an agent without a lease pauses for a random part of the renewal interval.
+	with, without := recovery[""], recovery[election.WithoutL10]
+	t.Logf("the recovery takes %s, and %s without the rule", with, without)
+	if with > without+defaultHeartbeat || without == 0 {
+		t.Fail()
+	}
+}
+
+// overloadLeader lets whichever server leads answer neither handshakes nor renewals for a while.
+func (c *randomCluster) overloadLeader(d time.Duration) {
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+		c.net.Heal()
+		for _, h := range c.hosts[:c.servers] {
+			if h.raft().State() == raft.Leader {
+				c.net.Break(h.addr, virtual.HandshakesHang)
+				for _, other := range c.except(h) {
+					c.net.Stall(other.addr, h.addr, min(defaultTTL, time.Until(end)))
+				}
+			}
+		}
+	}
+	c.net.Heal()
 }

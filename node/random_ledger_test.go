@@ -175,3 +175,11 @@ func (l *ledger) failed() bool {
 
 // history returns the events up to the violation.
 func (l *ledger) history() string { return strings.Join(l.lines, "\n") }
+
+func (l *ledger) forgetHistory() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.violation == "" {
+		l.lines = nil
+	}
+}

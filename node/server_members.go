@@ -91,6 +91,12 @@ func (s *server) sustainQuorum(ctx context.Context) {
 	}
 }
 
+// hasLeft reports whether the node has no lease and will ask for none.
+func (n *Node) hasLeft() bool {
+	status := n.agent.Status()
+	return status.Over || status.Leaving && !status.Live
+}
+
 // leaveCensus counts the members from the point of view of a leaving server.
 type leaveCensus struct {
 	nodes, live, leaving    int

@@ -100,6 +100,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.deferAuthorization()
 	}
 	n.initNetworking()
+	n.checkListenAddress(ctx)
 	n.logs = guardian.NewLogs(filepath.Join(n.cfg.DataDir, "logs"), n.cfg.Exec.Logs, n.log.Named("exec"))
 	if err := n.openServices(h); err != nil {
 		return nil, err

@@ -19,6 +19,8 @@ import (
 	"github.com/supnode/supnode/internal/hostmem"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/logbridge"
+	"github.com/supnode/supnode/internal/loopback"
+	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/behaviors"
 	"github.com/supnode/supnode/node/agent/guardian"
@@ -63,6 +65,21 @@ func (n *Node) openPort(ctx context.Context, registered <-chan struct{}) (*rpc.P
 	return rpc.Open(c)
 }
 
+// checkListenAddress warns if a host name has bound the node port to loopback.
+func (n *Node) checkListenAddress(ctx context.Context) {
+	if !textutil.IsLoopback(n.port.Addr().String()) {
+		return
+	}
+	port := loopback.Port{Listen: n.cfg.RPC.Listen, Advertise: n.cfg.RPC.Advertise}
+	for _, s := range n.cfg.Servers {
+		port.Servers = append(port.Servers, s.Addr)
+	}
+	n.peers.ListenWarning = port.Warning(ctx)
+	if n.peers.ListenWarning != "" {
+		n.log.Warn("other hosts cannot connect to the node port", "reason", n.peers.ListenWarning)
+	}
+}
+
 // recordCrash enables crash recording (S46) and returns the crash of the previous process, if any.
 func (n *Node) recordCrash() (previous *sup.Crash) {
 	var err error
@@ -93,7 +110,7 @@ func (c *Config) tags() (tags []fsm.Tag) {
 func (n *Node) startAgent(h *inplace.Handover) (err error) {
 	n.agent = agent.NewDriver(agent.Options{
 		Agent: agent.Config{
-			Node: n.cfg.Name, ID: n.id.ID(), Instance: n.id.Instance(),
+			Node: n.cfg.Name, ID: n.id.ID(), Instance: n.id.Instance(), Loopback: loopback.ID(),
 			Addr: n.port.Advertise(), Admin: n.cfg.Admin, Voter: n.server() != nil, Tags: n.cfg.tags(),
 			Level: format.Version, Settings: n.cfg.settings(), Lease: n.peers.Lease(), Gen: n.id.Gen(), Crash: n.recordCrash(), Seed: rand.Uint64(),
 		},

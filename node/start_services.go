@@ -79,6 +79,7 @@ func (s *server) electionConfig() election.Config {
 	n := s.node
 	return election.Config{
 		Clock: n.clock, CheckStarts: n.unfitStarts, Selectors: n.cfg.Selectors, Settings: n.cfg.settings(), Exit: n.cfg.Exit,
+		HasLeft:         n.hasLeft,
 		BeforeBootstrap: n.recovery.AwaitForeignLeases,
 		FoundingVersion: n.bootstrap.Version,
 		WhileLeader:     s.whileLeader,

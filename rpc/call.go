@@ -66,6 +66,9 @@ var errStale = errors.New("connection is closed")
 // idleCaller is how long a call connection without calls is kept.
 const idleCaller = time.Minute
 
+// minSilence is how long a canceled call must have waited for its connection to count as silent.
+const minSilence = 250 * time.Millisecond
+
 // Call invokes method on node to at addr and decodes the response into resp, which may be nil. If
 // ctx has no deadline, DefaultCallTimeout applies. If to is this node, addr is ignored.
 //
@@ -294,11 +297,13 @@ func (cl *caller) roundTrip(ctx context.Context, req *request) (*response, error
 		}
 		return r, nil
 	case <-ctx.Done():
-		// A connection that stayed silent this long may be dead, so later calls use a new one.
+		// A connection that stayed silent this long may be dead, so later calls use a new one. An early
+		// cancellation is no such sign, and the node may be unable to open another connection.
+		waited := ctx.Err() == context.DeadlineExceeded || time.Since(sent) >= minSilence
 		cl.mu.Lock()
 		silent := cl.heard.Before(sent)
 		cl.mu.Unlock()
-		if silent {
+		if silent && waited {
 			cl.retire()
 		}
 		cl.abandon(id, req.Left == noDeadline)

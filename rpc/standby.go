@@ -14,8 +14,9 @@ const standbyConns = 3
 // other servers. Followers otherwise first connect during an election, where a handshake can take
 // longer than the election timeout. Call it periodically, from one goroutine.
 func (l *Layer[A]) Preconnect(ctx context.Context, servers []A) {
-	if l.port.cfg.Dial != nil {
-		return // only TCP sockets can be checked while idle
+	_, checksIdle := l.port.listener.(interface{ ChecksIdleConns() })
+	if l.port.cfg.Dial != nil && !checksIdle {
+		return // only TCP sockets and those of package virtual can be checked while idle
 	}
 	missing := map[A]int{}
 	for _, s := range servers {
@@ -67,6 +68,9 @@ func (l *Layer[A]) takeStandby(server A) *raftConn {
 
 // usable reports whether an idle connection is known to be open at both ends.
 func (c *conn) usable() bool {
+	if virtual, ok := socketOf(c).(interface{ IsOpen() bool }); ok {
+		return virtual.IsOpen()
+	}
 	writable, hungUp := newSocketPoller(socketOf(c))()
 	return writable && !hungUp
 }

@@ -4,8 +4,18 @@ package health
 var (
 	PortClosed = declare(Kind{
 		Name: "port_closed", Severity: Warning, Cause: true, Title: "Server NODE accepts no new connections",
-		Meaning: "A server is running, but its node port [accepts no new ones](network.md#closed-ports).",
+		Meaning: "A server is running, but its node port [accepts no new connections](network.md#closed-ports).",
 		Remedy:  "open the node port in the firewall of NODE",
+	})
+	CannotDial = declare(Kind{
+		Name: "cannot_dial", Severity: Warning, Cause: true, Title: "Server NODE cannot open new connections",
+		Meaning: "A server is running, but [cannot connect to the other servers](network.md#closed-ports).",
+		Remedy:  "check the outgoing firewall rules, the open files and the connection tracking table of NODE",
+	})
+	LinkBlocked = declare(Kind{
+		Name: "link_blocked", Severity: Warning, Cause: true, Title: "A link to server NODE passes no new connections",
+		Meaning: "One server [cannot connect to another](network.md#closed-ports), and either can be the cause.",
+		Remedy:  "check the firewalls of both servers",
 	})
 	NodeDown = declare(Kind{
 		Name: "node_down", Severity: Warning, Cause: true, Title: "Node NODE is down",

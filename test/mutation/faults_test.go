@@ -129,8 +129,8 @@ var faults = []fault{
 		"m.confirms.waiting = append(m.confirms.waiting, ev)", "m.confirms.awaitingApply = append(m.confirms.awaitingApply, ev)",
 		"TestR1ReadWaitsForRoundAndCommitIndex"},
 	// Closed ports.
-	{"closed_leader_stays", "node/internal/consensus/election/ports.go",
-		"if !urgent && !hasServer(lasting, m.peers.Name) {", "if urgent || true {",
+	{"closed_leader_stays", "node/internal/consensus/election/port_results.go",
+		"return lasting || !r.mostHave(timelyLease)", "return false",
 		"node/TestL10UnreachableLeaderIsReplacedBeforeLeasesEnd"},
 	{"closed_successor_is_accepted", "node/internal/consensus/election/successor.go",
 		`case reply.Failure != "":`, "case false:",

@@ -24,7 +24,7 @@ type Network struct {
 	processes map[string]*Process
 	cut       map[link]chan struct{} // closed when the link heals
 	mtu       map[string]int         // by address
-	firewalls map[string]struct{}    // the addresses that accept no new connection
+	faults    map[string]Fault       // by address
 }
 
 type link struct{ from, to string }
@@ -34,7 +34,7 @@ func NewNetwork() *Network {
 	return &Network{
 		Latency:   func(string, string) time.Duration { return 100 * time.Microsecond },
 		processes: map[string]*Process{}, cut: map[link]chan struct{}{}, mtu: map[string]int{},
-		firewalls: map[string]struct{}{},
+		faults: map[string]Fault{},
 	}
 }
 
@@ -55,14 +55,6 @@ func (n *Network) SetMTU(addr string, size int) {
 	n.mtu[addr] = size
 }
 
-// ClosePort drops the attempts of other addresses to connect to addr until Heal, as a firewall does.
-// Existing connections continue, and addr can still open new ones.
-func (n *Network) ClosePort(addr string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.firewalls[addr] = struct{}{}
-}
-
 // Silence discards everything that is written from now on to the existing connections for which
 // matches returns true. Neither end learns of it.
 func (n *Network) Silence(matches func(dialer, listener string) bool) {
@@ -77,7 +69,19 @@ func (n *Network) Silence(matches func(dialer, listener string) bool) {
 	}
 }
 
-// Heal ends all cuts and opens all ports.
+// Stall delays the further data of the existing connections that from has opened to an address until d has
+// passed, as the retransmission of a lost packet does.
+func (n *Network) Stall(from, to string, d time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for c := range n.processes[from].conns {
+		if c.dialed && c.out.to == to {
+			c.out.stalledUntil = time.Now().Add(d)
+		}
+	}
+}
+
+// Heal ends all cuts and faults.
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -85,24 +89,7 @@ func (n *Network) Heal() {
 		close(healed)
 	}
 	clear(n.cut)
-	clear(n.firewalls)
-}
-
-// passFirewall repeats a dropped attempt to connect every second, as TCP begins to.
-func (n *Network) passFirewall(ctx context.Context, l link) error {
-	for {
-		n.mu.Lock()
-		_, closed := n.firewalls[l.to]
-		n.mu.Unlock()
-		if !closed || l.from == l.to {
-			return nil
-		}
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-			return &net.OpError{Op: "dial", Err: ctx.Err()}
-		}
-	}
+	clear(n.faults)
 }
 
 // cross waits until a packet has crossed a link.
@@ -174,7 +161,9 @@ func (p *Process) Dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	there, back := newStream(out), newStream(in)
 	near, far := &conn{owner: p, in: back, out: there, dialed: true}, &conn{owner: peer, in: there, out: back}
 	p.conns[near], peer.conns[far] = struct{}{}, struct{}{}
-	peer.backlog <- far
+	if !p.net.breakHandshake(near) {
+		peer.backlog <- far
+	}
 	return near, nil
 }
 
@@ -203,6 +192,9 @@ func (p *Process) Close() error {
 	return nil
 }
 
+// ChecksIdleConns tells package rpc that the connections have the method IsOpen.
+func (*Process) ChecksIdleConns() {}
+
 // Addr implements net.Listener.
 func (p *Process) Addr() net.Addr { return address(p.addr) }
 
@@ -219,6 +211,8 @@ type stream struct {
 	silent   bool // see Silence
 	deadline time.Time
 	changed  chan struct{}
+
+	stalledUntil time.Time // see Stall
 }
 
 type segment struct {
@@ -295,6 +289,9 @@ func (c *conn) Write(b []byte) (int, error) {
 	if c.out.ended {
 		return 0, net.ErrClosed
 	}
+	if arrives.Before(c.out.stalledUntil) {
+		arrives = c.out.stalledUntil
+	}
 	for _, addr := range []string{c.out.from, c.out.to} {
 		if mtu, ok := c.owner.net.mtu[addr]; ok && len(b) > mtu {
 			arrives = arrives.AddDate(1, 0, 0)
@@ -305,6 +302,14 @@ func (c *conn) Write(b []byte) (int, error) {
 		c.out.wake()
 	}
 	return len(b), nil
+}
+
+// IsOpen reports whether neither end is known to have closed the connection, as poll(2) does.
+func (c *conn) IsOpen() bool {
+	c.owner.net.mu.Lock()
+	defer c.owner.net.mu.Unlock()
+	hungUp := c.in.ended && !c.in.silent && c.owner.net.cut[c.in.link] == nil
+	return !c.out.ended && !hungUp
 }
 
 func (c *conn) Close() error {

@@ -23,6 +23,8 @@ type Client struct {
 	Name sup.NodeName // the local node
 	Port *rpc.Port
 	Book *Book
+	// ListenWarning says why other hosts cannot reach Port, or is empty. It is set before the node calls others.
+	ListenWarning string
 
 	id    atomic.Pointer[raft.ServerID]
 	lease atomic.Pointer[fsm.Lease]

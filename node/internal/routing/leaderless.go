@@ -131,6 +131,9 @@ func (r *Router) diagnose(ctx context.Context) (found diagnosis, foreign string)
 		findings = append(findings, "most servers have lost their data_dir: restore the directories, or run "+
 			"`supnode raft recover` on a server that has its data")
 	}
+	if r.peers.ListenWarning != "" {
+		findings = append(findings, r.peers.ListenWarning)
+	}
 	found.text = strings.Join(findings, "; ")
 	return found, foreign
 }

@@ -138,6 +138,9 @@ func (b *Bootstrapper) Run(ctx context.Context) (*Decision, error) {
 			b.mu.Unlock()
 			return p, nil
 		}
+		if b.peers.ListenWarning != "" {
+			reason += "; " + b.peers.ListenWarning
+		}
 		if reason != reported && b.cfg.Waits != nil {
 			b.cfg.Waits(reason)
 			reported = reason

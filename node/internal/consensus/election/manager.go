@@ -19,6 +19,7 @@ import (
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/feature"
+	"github.com/supnode/supnode/internal/loopback"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/clock"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
@@ -38,6 +39,8 @@ type Config struct {
 	MinStagger  time.Duration                             // see leader.Config
 	Settings    fsm.Settings                              // used only to bootstrap a cluster
 	Exit        func(reason string)                       // terminates the process
+	// HasLeft reports whether the local node has ended its session for good. It is not called before Run.
+	HasLeft func() bool
 	// BeforeBootstrap may delay the first leader of a new cluster until ctx is done.
 	BeforeBootstrap func(ctx context.Context)
 	// FoundingVersion returns the format version that all initial servers have reported, or 0.
@@ -45,6 +48,9 @@ type Config struct {
 	// WhileLeader runs during each term as leader and must return when ctx is done.
 	WhileLeader func(ctx context.Context, lead *Leadership)
 }
+
+// WithoutL10 disables the tests of connections, so that a test can compare their outcome with Raft's own.
+const WithoutL10 leader.Mutant = "without_l10"
 
 // Manager tracks the leadership of one server.
 type Manager struct {
@@ -54,7 +60,9 @@ type Manager struct {
 	replica *replica.Replica
 
 	lead             atomic.Pointer[Leadership]
-	closedPorts      atomic.Pointer[[]ClosedPort] // nil unless this server leads
+	running          atomic.Bool             // Run has been called
+	faults           atomic.Pointer[[]Fault] // nil unless this server leads
+	backoff          transferBackoff         // owned by watchPorts
 	suspects         chan sup.NodeName
 	lastStallWarning time.Time     // owned by the log watch
 	lastFastElection time.Time     // owned by watchSuspects
@@ -69,6 +77,7 @@ func New(p *peers.Client, r *replica.Replica, log hclog.Logger, cfg Config) *Man
 
 // Run reacts to leadership changes until ctx is done.
 func (m *Manager) Run(ctx context.Context) {
+	m.running.Store(true)
 	var wg sync.WaitGroup
 	wg.Go(func() { m.watchSuspects(ctx) })
 	wg.Go(func() { m.watchLeaderLink(ctx) })
@@ -246,7 +255,7 @@ func (m *Manager) leadOnce(ctx context.Context) error {
 	defer close(done)
 	lead := &Leadership{Done: done, Driver: leader.NewDriver(leader.Options{
 		Machine: leader.Config{Name: m.peers.Name, Term: term, Draw: rand.Uint64, MaxTTL: int64(fsm.MaxLeaseTTL), OrderedShutdown: true,
-			Servers: m.replica.Voters(), Decrypt: m.cfg.Decrypt, LackImage: m.cfg.LackImage,
+			Servers: m.replica.Voters(), Loopback: loopback.ID(), Decrypt: m.cfg.Decrypt, LackImage: m.cfg.LackImage,
 			Mutant: m.cfg.Mutant, MinStagger: int64(m.cfg.MinStagger)},
 		Clock:    m.cfg.Clock,
 		Wall:     func() int64 { return time.Now().UnixNano() },
@@ -263,7 +272,9 @@ func (m *Manager) leadOnce(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { m.cfg.WhileLeader(ctx, lead) })
-	wg.Go(func() { m.watchPorts(ctx, lead) })
+	if m.cfg.Mutant != WithoutL10 {
+		wg.Go(func() { m.watchPorts(ctx, lead) })
+	}
 	err = lead.Driver.Run(ctx)
 	cancel()
 	wg.Wait()

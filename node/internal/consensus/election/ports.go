@@ -2,210 +2,221 @@ package election
 
 import (
 	"context"
-	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/peers"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
 // A server behind a firewall can keep or win the leadership, because Raft needs only the connections
-// that the leader opens. Leases need connections in the other direction. The leader therefore asks
-// the voters to dial it, and transfers its leadership if no majority can (L10).
+// that the leader has already opened. Leases need new connections in the other direction. The leader
+// therefore has the voters dial each other, and transfers its leadership if it is at fault (L10).
 
 const (
 	// portInterval is the time between two tests of the ports while renewals arrive in time.
 	portInterval = 3 * time.Second
-	// dialAttempts is how many dials must fail in one test, so that neither a lost packet nor a pause
-	// of the dialing process makes a port look closed.
-	dialAttempts = 3
+	// maxTransferBackoff bounds the pause of transferBackoff, in units of the lease TTL.
+	maxTransferBackoff = 32
 )
 
-// MethodDial asks a server to open a TCP connection to another server: DialRequest → DialReply.
-const MethodDial = "dial"
-
-// DialRequest names the server to dial.
-type DialRequest struct {
-	Server sup.NodeName `cbor:"1,keyasint"`
-}
-
-// DialReply is the result of a dial.
-type DialReply struct {
-	Failure string `cbor:"1,keyasint,omitempty"` // empty if the connection was accepted
-}
-
-// HandleDial serves MethodDial.
-func (m *Manager) HandleDial(ctx context.Context, req DialRequest) (DialReply, error) {
-	s := m.peers.Server(req.Server)
-	if s.Addr == "" {
-		return DialReply{}, fmt.Errorf("it does not know the server %.80q", req.Server)
-	}
-	return DialReply{Failure: m.dial(ctx, s)}, ctx.Err()
-}
-
-// dialTimeout bounds one attempt to connect.
-func (m *Manager) dialTimeout() time.Duration {
-	return m.replica.Timeout/2 + 2*m.peers.Port.RoundTrip()
-}
-
-// dial returns why a server accepts no new connection, or "" if it does.
-func (m *Manager) dial(ctx context.Context, s peers.Server) (failure string) {
-	for range dialAttempts {
-		attempt, cancel := context.WithTimeout(ctx, m.dialTimeout())
-		err := m.peers.Port.CheckPort(attempt, s.Addr, s.Name)
-		timedOut := attempt.Err() != nil
-		cancel()
-		switch {
-		case err == nil:
-			return ""
-		case timedOut:
-			failure = s.Addr + " does not respond"
-		default:
-			failure = s.Addr + ": " + peers.Describe(err)
-		}
-	}
-	return failure
-}
-
-// askToDial has a voter dial this server. A voter of an earlier release counts as having connected.
-func (m *Manager) askToDial(ctx context.Context, voter peers.Server) (reply DialReply, err error) {
-	ctx, cancel := context.WithTimeout(ctx, (dialAttempts+1)*m.dialTimeout())
-	defer cancel()
-	err = m.peers.Port.Call(ctx, voter.Addr, voter.Name, MethodDial, DialRequest{Server: m.peers.Name}, &reply)
-	if peers.IsUnsupported(err) {
-		return DialReply{}, nil
-	}
-	return reply, err
-}
-
-// portTest is the result of the dials between the leader and one other voter.
-type portTest struct {
-	voter    sup.NodeName
-	answered bool   // a call has reached the voter
-	renews   bool   // its lease is renewed in time, so it runs even if no call reaches it
-	toLeader string // why the voter's dial failed, or ""
-	toVoter  string // why the leader's dial failed, or ""
-}
-
-// testPorts dials each of the other voters, and has it dial this server.
-func (m *Manager) testPorts(ctx context.Context, lead *Leadership, voters []peers.Server) []portTest {
-	tests := make([]portTest, len(voters))
-	var dials sync.WaitGroup
-	for i, voter := range voters {
-		test := &tests[i]
-		test.voter = voter.Name
-		dials.Go(func() { test.toVoter = m.dial(ctx, voter) })
-		dials.Go(func() {
-			reply, err := m.askToDial(ctx, voter)
-			test.answered, test.toLeader = err == nil, reply.Failure
-		})
-	}
-	dials.Wait()
-	for i := range tests {
-		tests[i].renews = m.renewsInTime(lead, tests[i].voter)
-	}
-	return tests
-}
-
-// ClosedPort describes a server that is running but accepts no new connections.
-type ClosedPort struct {
-	Server  sup.NodeName
-	From    sup.NodeName // a server that has failed to connect
-	Failure string
-}
-
-// findClosedPorts interprets the tests of a leader. The leader's own port is closed if a voter has
-// failed to connect, and those that have connected are no majority with it. A voter that is down
-// cannot connect, but is no evidence either.
-func findClosedPorts(leader sup.NodeName, tests []portTest) (closed []ClosedPort) {
-	connected := 1
-	var evidence *ClosedPort
-	for _, test := range tests {
-		switch {
-		case !test.answered:
-		case test.toLeader == "":
-			connected++
-		default:
-			evidence = &ClosedPort{Server: leader, From: test.voter, Failure: test.toLeader}
-		}
-	}
-	leaderClosed := evidence != nil && 2*connected <= 1+len(tests)
-	if leaderClosed {
-		closed = append(closed, *evidence)
-	}
-	for _, test := range tests {
-		linkIsCut := test.toLeader != "" && !leaderClosed // a relay bridges it, which the voter reports (A8)
-		running := test.answered || test.renews
-		if running && test.toVoter != "" && !linkIsCut {
-			closed = append(closed, ClosedPort{Server: test.voter, From: leader, Failure: test.toVoter})
-		}
-	}
-	return closed
-}
-
-func hasServer(ports []ClosedPort, name sup.NodeName) bool {
-	return slices.ContainsFunc(ports, func(p ClosedPort) bool { return p.Server == name })
-}
-
-// ClosedPorts returns the servers that were closed in the last two tests. It is empty on a follower.
-func (m *Manager) ClosedPorts() []ClosedPort {
-	if closed := m.closedPorts.Load(); closed != nil {
-		return *closed
+// Faults returns the faults that the latest test has found, if the one before it failed too. It is empty
+// on a follower.
+func (m *Manager) Faults() []Fault {
+	if faults := m.faults.Load(); faults != nil {
+		return *faults
 	}
 	return nil
 }
 
-// watchPorts tests the ports of the voters until ctx is done, and replaces this leader if its own is
-// closed. It waits for a second test only while the leases are safe.
+// looksFaulty reports whether a server is known to accept or to open no new connections.
+func (m *Manager) looksFaulty(name sup.NodeName) bool {
+	return slices.ContainsFunc(m.Faults(), func(f Fault) bool { return f.Server == name && f.Kind != LinkBlocked })
+}
+
+// portWatch is the state of watchPorts during one leadership.
+type portWatch struct {
+	*Manager
+	lead *Leadership
+
+	failing  bool      // the previous test had failures
+	starved  time.Time // since when most voters have had no lease, or zero
+	warnedAt time.Time
+}
+
+// watchPorts tests the ports of the voters until ctx is done.
 func (m *Manager) watchPorts(ctx context.Context, lead *Leadership) {
-	defer m.closedPorts.Store(nil)
-	var previous []ClosedPort
-	var tested, warned time.Time
+	defer m.faults.Store(nil)
+	w := portWatch{Manager: m, lead: lead}
+	var tested time.Time
 	for poll.Next(ctx, m.peers.Stall()/stallSamples) {
 		voters, pause := m.OtherVoters(), portInterval
-		if m.renewalsAreLate(lead, voters) {
+		late := w.renewalsAreLate(voters)
+		if late {
 			pause = m.replica.Timeout
 		}
-		if time.Since(tested) < pause {
+		if len(voters) == 0 || time.Since(tested) < pause {
 			continue
 		}
 		tested = time.Now()
-		closed := findClosedPorts(m.peers.Name, m.testPorts(ctx, lead, voters))
-		lasting := slices.DeleteFunc(slices.Clone(closed), func(p ClosedPort) bool { return !hasServer(previous, p.Server) })
-		previous = closed
-		m.closedPorts.Store(&lasting)
-
-		urgent := hasServer(closed, m.peers.Name) && m.renewalsAreLate(lead, voters)
-		if !urgent && !hasServer(lasting, m.peers.Name) {
-			continue
+		if late && w.leaseOf(m.peers.Name) == noLease {
+			w.transferIfBroken(ctx, voters)
 		}
-		warn := time.Since(warned) > maxIdle
-		if warn {
-			warned = time.Now()
-			m.log.Warn("most servers cannot connect to this leader; transferring leadership. Check its firewall")
-		}
-		if err := m.handOver(ctx, offer{candidates: voters}); err != nil && warn && m.replica.Leads() {
-			m.log.Warn("leadership transfer failed; remaining leader", "error", err)
-		}
+		w.test(ctx, voters, late)
 	}
 }
 
-// renewalsAreLate reports whether the voters that this leader has granted a lease in time are no
-// majority with it.
-func (m *Manager) renewalsAreLate(lead *Leadership, others []peers.Server) bool {
+// test runs one test of the ports, and acts on its results.
+func (w *portWatch) test(ctx context.Context, voters []peers.Server, late bool) {
+	// A busy leader is slow to complete handshakes, so they are tested only once the leases have ended.
+	ttl := time.Duration(w.peers.Lease().TTL)
+	var handshake time.Duration
+	if !w.starved.IsZero() && time.Since(w.starved) >= ttl {
+		handshake = w.peers.Port.HandshakeTimeout()
+	}
+	lasting := w.failing
+	allPairs := late || lasting
+	results := w.dialVoters(ctx, voters, allPairs, handshake)
+
+	w.failing = results.hasFailures()
+	if lasting {
+		w.faults.Store(new(results.faults()))
+	}
+	if results.mostHave(lateLease) {
+		w.starved = time.Time{}
+	} else if w.starved.IsZero() {
+		w.starved = time.Now()
+	}
+	if !allPairs || !results.needsTransfer(lasting) {
+		return
+	}
+	var candidates []peers.Server
+	for _, s := range results.successors(w.grantsOthers()) {
+		candidates = append(candidates, w.peers.Server(s.name))
+	}
+	if len(candidates) == 0 {
+		return
+	}
+	if handshake > 0 && (w.starved.IsZero() || !w.backoff.allow(time.Now(), ttl)) {
+		return
+	}
+	_ = w.transfer(ctx, candidates, "most servers cannot connect to this leader; transferring leadership. Check its firewall")
+}
+
+// transferIfBroken replaces a leader that cannot connect to itself.
+func (w *portWatch) transferIfBroken(ctx context.Context, voters []peers.Server) {
+	fault := w.checkSelf(ctx)
+	if fault == nil || !w.backoff.allow(time.Now(), time.Duration(w.peers.Lease().TTL)) {
+		return
+	}
+	err := w.transfer(ctx, voters, "this leader can open no new connections; transferring leadership", "error", fault)
+	if err == nil || !w.replica.Leads() || w.grantsOthers() {
+		return
+	}
+	// Only Raft's connections may be left, and no lease depends on this leader.
+	ctx, cancel := context.WithTimeout(ctx, w.peers.Stall())
+	defer cancel()
+	_ = w.replica.TimeoutNow(ctx, w.replica.IDOf(voters[rand.IntN(len(voters))].Name)) // repeated after the backoff
+}
+
+// transfer hands over, and logs that at most once in maxIdle.
+func (w *portWatch) transfer(ctx context.Context, candidates []peers.Server, message string, args ...any) error {
+	warn := time.Since(w.warnedAt) > maxIdle
+	if warn {
+		w.warnedAt = time.Now()
+		w.log.Warn(message, args...)
+	}
+	err := w.handOver(ctx, offer{candidates: candidates})
+	if err != nil && warn && w.replica.Leads() {
+		w.log.Warn("leadership transfer failed; remaining leader", "error", err)
+	}
+	return err
+}
+
+// dialVoters has the leader and each other voter dial each other. With allPairs, the followers dial
+// each other too.
+func (w *portWatch) dialVoters(ctx context.Context, voters []peers.Server, allPairs bool, handshake time.Duration) portResults {
+	var results portResults
+	for _, name := range append([]sup.NodeName{w.peers.Name}, peers.Names(voters)...) {
+		results = append(results, testedServer{name: name, dials: map[sup.NodeName]DialReply{}})
+	}
+	var dials sync.WaitGroup
+	var mu sync.Mutex // guards the replies in results
+	for i := range results {
+		for j := range results {
+			betweenFollowers := i > 0 && j > 0
+			if i == j || betweenFollowers && !allPairs {
+				continue
+			}
+			from, to := &results[i], results[j].name
+			dials.Go(func() {
+				if reply, err := w.askToDial(ctx, from.name, DialRequest{Server: to, Handshake: handshake}); err == nil {
+					mu.Lock()
+					defer mu.Unlock()
+					from.dials[to], from.left = reply, reply.Left
+				}
+			})
+		}
+	}
+	dials.Wait()
+	for i := range results {
+		results[i].lease = w.leaseOf(results[i].name)
+	}
+	return results
+}
+
+func (w *portWatch) leaseOf(name sup.NodeName) leaseState {
+	switch left, granted := w.lead.Driver.LeaseLeft(name); {
+	case !granted || left <= 0:
+		return noLease
+	case left < w.peers.Lease().LateBelow():
+		return lateLease
+	}
+	return timelyLease
+}
+
+// renewalsAreLate reports whether the voters that renew in time are no majority with this leader.
+func (w *portWatch) renewalsAreLate(others []peers.Server) bool {
 	timely := 1
 	for _, voter := range others {
-		if m.renewsInTime(lead, voter.Name) {
+		if w.leaseOf(voter.Name) == timelyLease {
 			timely++
 		}
 	}
 	return 2*timely <= 1+len(others)
 }
 
-func (m *Manager) renewsInTime(lead *Leadership, name sup.NodeName) bool {
-	left, granted := lead.Driver.LeaseLeft(name)
-	return granted && left >= m.peers.Lease().LateBelow()
+// grantsOthers reports whether any other node renews in time.
+func (w *portWatch) grantsOthers() bool {
+	var names []sup.NodeName
+	w.replica.FSM.View(func(s *fsm.State) {
+		for n := range s.Nodes() {
+			names = append(names, n.Name)
+		}
+	})
+	return slices.ContainsFunc(names, func(n sup.NodeName) bool { return n != w.peers.Name && w.leaseOf(n) == timelyLease })
+}
+
+// transferBackoff spaces the transfers whose cause the next leader may share, such as overload or expired
+// certificates. It outlasts a leadership.
+type transferBackoff struct {
+	last  time.Time
+	pause time.Duration
+}
+
+// allow reports whether a transfer may begin, and then doubles the pause before the next.
+func (b *transferBackoff) allow(now time.Time, ttl time.Duration) bool {
+	longest, waited := maxTransferBackoff*ttl, now.Sub(b.last)
+	if waited < b.pause {
+		return false
+	}
+	if waited > 2*longest {
+		b.pause = 0
+	}
+	b.last, b.pause = now, min(max(2*b.pause, ttl), longest)
+	return true
 }

@@ -12,26 +12,35 @@ import (
 	"github.com/supnode/supnode/rpc"
 )
 
-// checkRoundTrips is how many round trips checkSuccessor needs, with one to spare.
-const checkRoundTrips = 4
+const (
+	// handshakeRoundTrips covers TCP, TLS and the greeting.
+	handshakeRoundTrips = 3
+	// checkRoundTrips is how many round trips checkSuccessor needs, with one to spare.
+	checkRoundTrips = 4 + handshakeRoundTrips
+)
 
 // checkSuccessor returns nil if this server could finish an election before the leases end, and the
 // nodes could then connect to it. Every planned replacement of a leader checks this first.
 func (m *Manager) checkSuccessor(ctx context.Context) error {
+	if m.cfg.Mutant == WithoutL10 {
+		return m.checkDisks(ctx)
+	}
 	connected := make(chan error, 1)
 	go func() { connected <- m.checkConnections(ctx) }() // ends with ctx
 	return cmp.Or(m.checkDisks(ctx), <-connected)
 }
 
-// checkConnections returns nil once a majority of the voters has opened a new connection to this
-// server, and has answered it on a connection of Raft, which its requests for votes will need.
+// checkConnections returns nil once a majority of the voters has completed a new handshake with this
+// server, and has answered it on a connection of Raft, which its requests for votes will need. A voter
+// whose dial fails for a reason of its own does not object.
 func (m *Manager) checkConnections(ctx context.Context) error {
+	req := DialRequest{Server: m.peers.Name, Handshake: m.peers.Stall()*3/4 + handshakeRoundTrips*m.peers.Port.RoundTrip()}
 	const passed = "can connect to it and be reached by it; check the firewalls"
 	return awaitMajority(ctx, m.peers.ID(), m.replica.VoterIDs(), passed, func(ctx context.Context, id raft.ServerID) error {
 		if id == m.peers.ID() {
-			return nil
+			return m.checkSelf(ctx)
 		}
-		reply, err := m.askToDial(ctx, m.peers.Server(rpc.NodeOf(id)))
+		reply, err := m.askToDial(ctx, rpc.NodeOf(id), req)
 		switch {
 		case err != nil:
 			return err

@@ -177,8 +177,8 @@ func (m *Manager) transferStalled(ctx context.Context, why string, lagging bool)
 	return err == nil
 }
 
-// pickCandidate returns the first candidate that can take over. The error lists why each one
-// cannot.
+// pickCandidate returns the first candidate that can take over. One that looks faulty is chosen only if
+// no other can. The error lists why each one cannot.
 func (m *Manager) pickCandidate(ctx context.Context, o offer) (peers.Server, error) {
 	if len(o.candidates) == 0 {
 		return peers.Server{}, errors.New("there is no other server")
@@ -197,10 +197,6 @@ func (m *Manager) pickCandidate(ctx context.Context, o offer) (peers.Server, err
 	answers, began := make(chan answer, len(o.candidates)), time.Now()
 	for _, s := range o.candidates {
 		go func() { // ends with ctx
-			if hasServer(m.ClosedPorts(), s.Name) { // a candidate of an earlier release would not check this
-				answers <- answer{s, fmt.Errorf("node %s accepts no new connections; check its firewall", s.Name)}
-				return
-			}
 			var r LeadReply
 			err := m.peers.Port.Call(ctx, s.Addr, s.Name, MethodLead, req, &r)
 			switch {
@@ -217,12 +213,19 @@ func (m *Manager) pickCandidate(ctx context.Context, o offer) (peers.Server, err
 		}()
 	}
 	var all []error
+	var faulty []peers.Server
 	for range o.candidates {
-		a := <-answers
-		if a.reason == nil {
+		switch a := <-answers; {
+		case a.reason != nil:
+			all = append(all, a.reason)
+		case m.looksFaulty(a.server.Name):
+			faulty = append(faulty, a.server)
+		default:
 			return a.server, nil
 		}
-		all = append(all, a.reason)
+	}
+	if len(faulty) > 0 {
+		return faulty[0], nil
 	}
 	return peers.Server{}, errors.Join(all...)
 }

@@ -63,7 +63,7 @@ func (r *Replica) Term(quit <-chan struct{}, voter raft.ServerID) (uint64, error
 	var resp raft.AppendEntriesResponse
 	done := make(chan error, 1)
 	go func() { // returns within the transport's timeout
-		err := r.link.AppendEntries(voter, raft.ServerAddress(voter), req, &resp)
+		err := retryClosed(func() error { return r.link.AppendEntries(voter, raft.ServerAddress(voter), req, &resp) })
 		if err == nil && resp.Term > r.Raft.CurrentTerm() && r.mutant != concurrentHeartbeats {
 			r.heartbeat.put(leaderless(resp.Term))
 		}
