@@ -73,7 +73,8 @@ func (tx *txn) command(i int, c *Command) Result {
 // request executes a client request. A Pending request stays under its key until complete is
 // called.
 func (tx *txn) request(key string, c *Command) Result {
-	if c = tx.withStaged(c); c == nil {
+	c = tx.withStaged(c)
+	if c == nil {
 		return refused(busy("the upload of this manifest expired before it was complete; try again", 0))
 	}
 	if key != "" && tx.staged.Get(key) != nil {

@@ -29,7 +29,8 @@ type stepBudget struct {
 // chargeStep accounts for a step of sv. At the limit it stops the tree. Sub-supervisors that go on
 // changing cannot wait for their turn in that stop.
 func (tx *txn) chargeStep(b *stepBudget, sv *supervisor) {
-	if b.total++; b.total <= uncountedSteps {
+	b.total++
+	if b.total <= uncountedSteps {
 		return
 	}
 	if b.exceeded == nil {

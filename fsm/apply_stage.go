@@ -125,7 +125,8 @@ func nest(all []sup.ChildSpec, levels []byte, level byte) (children []sup.ChildS
 		child := all[n]
 		n++
 		below, k := nest(all[n:], levels[n:], level+1)
-		if n += k; k > 0 && child.Supervisor != nil {
+		n += k
+		if k > 0 && child.Supervisor != nil {
 			own := *child.Supervisor
 			own.Children, child.Supervisor = below, &own
 		}

@@ -169,7 +169,8 @@ func (s *State) checkRequests(waits map[string]int) error {
 	}
 	replies := 0
 	for r := range s.requests.client.All() {
-		if replies += len(r.Outcome.Reply); len(r.Outcome.Reply) > 0 && s.requests.replying.Get(r.Key) != r {
+		replies += len(r.Outcome.Reply)
+		if len(r.Outcome.Reply) > 0 && s.requests.replying.Get(r.Key) != r {
 			return fmt.Errorf("C6: the reply to request %q is not counted", r.Key)
 		}
 	}

@@ -102,12 +102,12 @@ func (tx *txn) establish(c *Establish) Result {
 // set changes cluster settings. The leader has already checked that the servers' Raft timeouts
 // allow a shorter lease (D1).
 func (tx *txn) set(c *Set) Result {
-	now := tx.settings.With(c)
-	if wrong := now.Wrong(); len(wrong) > 0 {
+	next := tx.settings.With(c)
+	if wrong := next.Wrong(); len(wrong) > 0 {
 		return refused(sup.InvalidSpec(wrong))
 	}
-	tx.setTTL(&SetTTL{HeartbeatInterval: now.HeartbeatInterval, LeaseTTL: now.LeaseTTL})
-	tx.settings, tx.limitChanged = now, true
+	tx.setTTL(&SetTTL{HeartbeatInterval: next.HeartbeatInterval, LeaseTTL: next.LeaseTTL})
+	tx.settings, tx.limitChanged = next, true
 	return Result{Status: OK, Outcome: &Outcome{}}
 }
 
@@ -157,13 +157,15 @@ func (tx *txn) endHold(c *Released) Result {
 	}
 	tx.onHold, tx.holdSince = false, 0
 	for _, sv := range slices.Collect(tx.supervisors.All()) {
-		var owed []sup.ChildID
+		var deferred []sup.ChildID
 		for child := range sv.children.All() {
-			if child.Why != 0 && child.Phase == Unplaced && (!sv.record.stopping() || sv.record.stopsTogether()) {
-				owed = append(owed, child.Key.Child)
+			stopWasDeferred := child.Why != 0 && child.Phase == Unplaced
+			stopsInOrder := sv.record.stopping() && !sv.record.stopsTogether() // stopNext completes those stops
+			if stopWasDeferred && !stopsInOrder {
+				deferred = append(deferred, child.Key.Child)
 			}
 		}
-		for _, id := range owed {
+		for _, id := range deferred {
 			tx.stoppedSlot(sv, sv.children.Get(id))
 		}
 		tx.noteSchedules(sv)

@@ -19,7 +19,7 @@ func (tx *txn) setServers(c *Servers) Result {
 		if voter := tx.isServer(m.node.Name); voter != m.node.Voter {
 			n := m.edit()
 			n.Voter, n.Heir = voter, ""
-			if disk := newest(before, n.Name); !voter && disk != n.ID {
+			if disk := newestDiskID(before, n.Name); !voter && disk != n.ID {
 				n.Heir = disk
 			}
 			tx.noteNode(n.Name)
@@ -34,16 +34,16 @@ func (s *State) Servers() []Server { return s.servers }
 
 // Succeeds reports whether the data directory id is the latest replacement of server n.
 func (s *State) Succeeds(n sup.NodeName, id string) bool {
-	last := newest(s.servers, n)
+	last := newestDiskID(s.servers, n)
 	if m := s.member(n); m != nil && !s.isServer(n) {
 		last = m.node.Heir
 	}
 	return last != "" && last == id
 }
 
-// newest returns a server's most recently listed data directory ID. It is empty if the server is
+// newestDiskID returns a server's most recently listed data directory ID. It is empty if the server is
 // unlisted or identified by name alone.
-func newest(list []Server, n sup.NodeName) (id string) {
+func newestDiskID(list []Server, n sup.NodeName) (id string) {
 	for _, l := range list {
 		if l.Node == n {
 			id = l.ID

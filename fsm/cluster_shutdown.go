@@ -1,5 +1,7 @@
 package fsm
 
+// shutdownCluster makes all live nodes leave, and marks every member so that one that reconnects leaves
+// too.
 func (tx *txn) shutdownCluster() Result {
 	for _, m := range tx.members {
 		tx.leave(&Leave{Node: m.node.Name, Session: m.node.Session, Paced: true})

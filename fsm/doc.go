@@ -116,7 +116,8 @@
 //   - available: running for min_healthy_time; serving: running, reachable and not unready
 //   - tree: the data of a top-level supervisor that outlives its children, such as its revisions
 //   - dynamic child: a child that no manifest declares; key: one that is made from a template by name
-//   - orphan: a checkpoint whose child only another apply can bring back
+//   - orphan: a checkpoint whose child only another apply can bring back; an [Orphan] is instead
+//     a command that was given up on a lost node
 //   - editable: copied by this entry, which may therefore modify it. An edit can replace a record, so
 //     callers continue with the returned record or look it up again.
 //   - touched: modified by this entry and due to be advanced

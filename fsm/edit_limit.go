@@ -11,7 +11,8 @@ const (
 // checkStackDepth turns runaway recursion into a panic, which is logged with its entry. A stack
 // overflow would end the process without that.
 func (tx *txn) checkStackDepth() {
-	if tx.edits++; tx.edits%editsPerStackCheck == 0 && runtime.Callers(maxStackDepth, make([]uintptr, 1)) > 0 {
+	tx.edits++
+	if tx.edits%editsPerStackCheck == 0 && runtime.Callers(maxStackDepth, make([]uintptr, 1)) > 0 {
 		panic("fsm: apply: unbounded recursion")
 	}
 }

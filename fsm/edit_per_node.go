@@ -11,7 +11,8 @@ func (tx *txn) markUnsynced(sv *supervisor) {
 
 // excuseMember lets operations continue without a member whose node is absent.
 func (tx *txn) excuseMember(sv *supervisor, c *Child) *Child {
-	if c = tx.editChild(sv, c); !c.Started() {
+	c = tx.editChild(sv, c)
+	if !c.Started() {
 		c.waiveFirstStart()
 		tx.countInitDone(sv)
 	}

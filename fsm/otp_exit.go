@@ -124,7 +124,8 @@ func (tx *txn) runExitAction(sv *supervisor, c *Child, f exitAction, avoid []sup
 		tx.queueRestart(sv, c)
 	case exitCrash:
 		tx.handleCrash(sv, c, avoid)
-		if c = sv.children.Get(c.Key.Child); p != nil && c != nil && tx.has(feature.RestartFeedback) {
+		c = sv.children.Get(c.Key.Child)
+		if p != nil && c != nil && tx.has(feature.RestartFeedback) {
 			if !c.isDown() || !c.outOfRetries() {
 				p = explained(p, tx.text("; it will be retried like a crashed child"))
 			}

@@ -28,7 +28,8 @@ func (tx *txn) startFromManifest(key string, mode startMode, c *StartSupervisor)
 		mode = startNew
 	} else {
 		var p *sup.Problem
-		if plan, p = tx.admitStart(t, mode, &c.Spec); p != nil {
+		plan, p = tx.admitStart(t, mode, &c.Spec)
+		if p != nil {
 			return refused(p)
 		}
 		if len(plan.returning) > 0 || !tx.has(feature.SavedState) { // otherwise generated IDs begin at child_1

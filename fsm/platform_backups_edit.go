@@ -10,6 +10,7 @@ import (
 const maxBackupText = 512
 
 func (tx *txn) recordBackup(c *RecordBackup) Result {
+	// The record of a volume is obsolete once the volume is no longer bound.
 	obsolete := func(r *BackupRecord) bool {
 		if r.Key == RestoreBackup {
 			return !tx.has(feature.SafeRestores)

@@ -30,6 +30,7 @@ func (s *State) BundleUses() map[sup.Digest]*BundleUse {
 // ImageUses is like BundleUses for container images.
 func (s *State) ImageUses() map[sup.ImageSource]*BundleUse { return usesOf(s, sup.ChildSpec.Images) }
 
+// usesOf collects the users and the eligible nodes of each bundle or image that needs finds in a spec.
 func usesOf[K comparable](s *State, needs func(sup.ChildSpec) []K) map[K]*BundleUse {
 	type placed struct {
 		need  K
@@ -51,7 +52,7 @@ func usesOf[K comparable](s *State, needs func(sup.ChildSpec) []K) map[K]*Bundle
 			}
 			if class := (placed{d, s.PlacementClass(&Child{Key: k, Spec: &spec})}); !seen[class] {
 				seen[class] = true
-				for _, n := range s.start(k, spec).Nodes {
+				for _, n := range s.evaluateStart(k, spec).Nodes {
 					u.Nodes[n.Name] = true
 				}
 			}

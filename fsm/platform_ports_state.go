@@ -92,10 +92,13 @@ func (s *State) mayPublish(n sup.Name, spec *sup.Spec, own sup.Name) *sup.Proble
 	for of, c := range s.declared(publishing) {
 		for _, p := range c.Publish {
 			at := p.Listen.Port()
-			if _, wanted := ports[at]; wanted && topLevel(of) != own {
-				if k := (sup.Key{Supervisor: of, Child: c.ManifestID()}).String(); port == 0 || at < port || at == port && k < holder {
-					port, holder = at, k
-				}
+			if _, wanted := ports[at]; !wanted || topLevel(of) == own {
+				continue
+			}
+			k := sup.Key{Supervisor: of, Child: c.ManifestID()}.String()
+			sortsFirst := at < port || at == port && k < holder
+			if port == 0 || sortsFirst {
+				port, holder = at, k
 			}
 		}
 	}

@@ -82,7 +82,8 @@ func (s *State) Services() (t Services) {
 	if assigns {
 		t.Reserved = s.reservedPorts()
 	}
-	if t.Networks = s.networks(); len(services)+len(t.Networks) == 0 {
+	t.Networks = s.networks()
+	if len(services)+len(t.Networks) == 0 {
 		return t
 	}
 	for sv := range s.supervisors.All() {

@@ -141,7 +141,8 @@ func (tx *txn) storeVolume(v Volume) {
 	}
 	v.Version = tx.volumeVersion()
 	i, exists := slices.BinarySearchFunc(tx.volumes, v.Key, compareVolume)
-	if tx.volumes = slices.Clone(tx.volumes); exists {
+	tx.volumes = slices.Clone(tx.volumes)
+	if exists {
 		tx.volumes[i] = &v
 	} else {
 		tx.volumes = slices.Insert(tx.volumes, i, &v)

@@ -65,7 +65,8 @@ func (h *history) after(since uint64, limit int) []sup.Event {
 	}
 	events := make([]sup.Event, 0, min(uint64(limit), h.newest-since, h.newest+1-h.oldest()))
 	for e := range h.from(since) {
-		if events = append(events, e); len(events) == cap(events) {
+		events = append(events, e)
+		if len(events) == cap(events) {
 			break
 		}
 	}

@@ -24,7 +24,8 @@ func packReplicas(spec *sup.Spec) (packed *sup.Spec, lengths []int) {
 		rest := s.Children
 		for s.Children = nil; len(rest) > 0; {
 			first, n := rest[0], runLength(rest)
-			if lengths = append(lengths, n); first.Supervisor != nil {
+			lengths = append(lengths, n)
+			if first.Supervisor != nil {
 				first.Supervisor = pack(*first.Supervisor)
 			}
 			s.Children, rest = append(s.Children, first), rest[n:]
@@ -46,7 +47,8 @@ func unpackReplicas(packed *sup.Spec, lengths []int) *sup.Spec {
 		s.Children = nil
 		for _, first := range firsts {
 			n := lengths[0]
-			if lengths = lengths[1:]; first.Supervisor != nil {
+			lengths = lengths[1:]
+			if first.Supervisor != nil {
 				first.Supervisor = unpack(*first.Supervisor)
 			}
 			s.Children = append(slices.Grow(s.Children, n), first)
@@ -74,7 +76,8 @@ func runLength(children []sup.ChildSpec) int {
 	var want sup.ChildSpec
 	n := 1
 	for ; n < len(children) && children[0].ReplicaOf != ""; n++ {
-		if want = laterReplica(children[0], n); want.ID != children[n].ID || !specs.equal(&want, &children[n]) {
+		want = laterReplica(children[0], n)
+		if want.ID != children[n].ID || !specs.equal(&want, &children[n]) {
 			break
 		}
 	}

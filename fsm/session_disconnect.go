@@ -79,6 +79,8 @@ func (tx *txn) freeDisconnected(m *member, why string) {
 	tx.loseSlots(m, Loss{Why: why, Failed: true})
 }
 
+// releaseNode frees the disconnected slots of a down node, on the operator's word that its commands are
+// dead.
 func (tx *txn) releaseNode(c *ReleaseNode) Result {
 	m := tx.member(c.Node)
 	switch {

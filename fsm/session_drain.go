@@ -18,7 +18,7 @@ func (tx *txn) drainNode(c *Drain) Result {
 		return refused(tx.nodeNotFound(c.Node))
 	}
 	outcome := Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
-	if m.node.Drained == !c.Undo {
+	if m.node.Drained == !c.Undo { // it is already as requested
 		return outcome
 	}
 	for _, child := range m.matching(func(c *Child) bool { return c.Unmovable }) {
@@ -67,7 +67,9 @@ func (s *State) Moves(c *Child) Mobility {
 	case s.isProtected(c) && !s.Node(c.Node).Leaving():
 		return Mobility{}
 	case sv.record.Spec.Strategy.InOrder():
-		return Mobility{Now: !sv.record.stopsGroup() && c.Phase == Placed || sv.record.Op == nil && !sv.inTransition()}
+		isStarting := c.Phase == Placed && !sv.record.stopsGroup()
+		groupIsAtRest := sv.record.Op == nil && !sv.inTransition()
+		return Mobility{Now: isStarting || groupIsAtRest}
 	}
 	return Mobility{Now: sv.record.Op == nil || sv.record.starting() || sv.inRollingUpdate() || sv.record.restarting()}
 }

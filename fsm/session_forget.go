@@ -69,7 +69,17 @@ func (tx *txn) forgetNode(c *ForgetNode) Result {
 	if c.Revoke && !tx.revoke(c.Node) {
 		return refused(tx.quota("", "", "nodes with revoked certificates", MaxNodes))
 	}
-	tx.clearForgotten(c.Node)
+	tx.recordForgotten(m.node)
+	tx.members = slices.Delete(slices.Clone(tx.members), i, i+1)
+	delete(tx.byName, c.Node)
+	tx.reviewPerNodeSets(c.Node)
+	tx.noteNode(c.Node)
+	return Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
+}
+
+// recordForgotten keeps the last session of a removed node. A full list loses its oldest session.
+func (tx *txn) recordForgotten(n *Node) {
+	tx.clearForgotten(n.Name)
 	if len(tx.forgot) >= MaxNodes {
 		oldest := 0
 		for k, f := range tx.forgot {
@@ -79,13 +89,8 @@ func (tx *txn) forgetNode(c *ForgetNode) Result {
 		}
 		tx.forgot = slices.Delete(slices.Clone(tx.forgot), oldest, oldest+1)
 	}
-	at, _ := tx.forgotAt(c.Node)
-	tx.forgot = slices.Insert(slices.Clone(tx.forgot), at, forgotten{c.Node, m.node.Session})
-	tx.members = slices.Delete(slices.Clone(tx.members), i, i+1)
-	delete(tx.byName, c.Node)
-	tx.reviewPerNodeSets(c.Node)
-	tx.noteNode(c.Node)
-	return Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
+	at, _ := tx.forgotAt(n.Name)
+	tx.forgot = slices.Insert(slices.Clone(tx.forgot), at, forgotten{n.Name, n.Session})
 }
 
 // protectVolumes refuses the unconfirmed removal of a node that has the current copy of a volume.

@@ -116,7 +116,7 @@ func (s *State) nextLost(from *slotIndex, limit int) []*Child {
 			}
 		}
 	}
-	s.inStartOrder(slots)
+	s.sortInStartOrder(slots)
 	return slots
 }
 
@@ -133,12 +133,12 @@ func inOneSupervisor(slots []*Child) int {
 // (S23).
 func (s *State) affected(m *member) []*Child {
 	slots := slices.AppendSeq(make([]*Child, 0, m.slots.len()), m.slots.all())
-	s.inStartOrder(slots)
+	s.sortInStartOrder(slots)
 	return slots
 }
 
-// inStartOrder sorts slots by the creation of their supervisors and in start order.
-func (s *State) inStartOrder(slots []*Child) {
+// sortInStartOrder sorts slots by the creation of their supervisors and in start order.
+func (s *State) sortInStartOrder(slots []*Child) {
 	place := map[sup.Name]uint64{}
 	for i, c := range slots {
 		if of := c.Key.Supervisor; i == 0 || slots[i-1].Key.Supervisor != of {

@@ -128,7 +128,8 @@ func (sv *supervisor) setClaiming(id sup.ChildID) sup.ChildID {
 func splitReplicaID(id sup.ChildID) (set sup.ChildID, n int) {
 	dot := strings.LastIndexByte(string(id), '.')
 	digits := string(id[dot+1:])
-	if n, _ = strconv.Atoi(digits); dot < 0 || n < 1 || strconv.Itoa(n) != digits {
+	n, _ = strconv.Atoi(digits)
+	if dot < 0 || n < 1 || strconv.Itoa(n) != digits {
 		return "", 0
 	}
 	return id[:dot], n

@@ -18,7 +18,8 @@ func (s *State) drainedHome(c *Child) sup.NodeName {
 	}
 	home := c.LastNode
 	if sv := s.supervisors.Get(c.Key.Supervisor); home == "" && sv != nil && s.restarts(sv) {
-		if home = s.volumeHome(c); s.Selector(c).Pinned() {
+		home = s.volumeHome(c)
+		if s.Selector(c).Pinned() {
 			home = s.Selector(c).Node
 		}
 	}

@@ -77,7 +77,8 @@ func pendingReason(p *sup.Problem) string {
 		if i > 0 {
 			text += "; "
 		}
-		if text += string(r.Node) + ": " + r.Reason; len(text) > MaxDetail {
+		text += string(r.Node) + ": " + r.Reason
+		if len(text) > MaxDetail {
 			break
 		}
 	}

@@ -44,40 +44,40 @@ type crashStreak struct {
 }
 
 // recordExit updates the streak with a child_stopped event.
-func (k *crashStreak) recordExit(e sup.Event, restart sup.Restart) {
+func (streak *crashStreak) recordExit(e sup.Event, restart sup.Restart) {
 	run := crashedRun{end: e.Time}
-	if !k.started.IsZero() {
-		run.length = e.Time.Sub(k.started)
+	if !streak.started.IsZero() {
+		run.length = e.Time.Sub(streak.started)
 	}
 	reason := sup.ExitReason(e.Reason)
-	premature := reason == sup.ExitNormal && restart == sup.Permanent && !k.started.IsZero() && run.length < minWork
+	premature := reason == sup.ExitNormal && restart == sup.Permanent && !streak.started.IsZero() && run.length < minWork
 	orderly := reason == sup.ExitShutdown || reason == sup.ExitNormal && !premature
-	if orderly || run.length >= k.recoveryTime() {
-		*k = crashStreak{}
+	if orderly || run.length >= streak.recoveryTime() {
+		*streak = crashStreak{}
 	}
-	k.started = time.Time{}
+	streak.started = time.Time{}
 	if reason != sup.ExitError && !premature {
 		return
 	}
-	if len(k.runs) > 0 {
-		run.wait = e.Time.Sub(k.runs[len(k.runs)-1].end) - run.length
+	if len(streak.runs) > 0 {
+		run.wait = e.Time.Sub(streak.runs[len(streak.runs)-1].end) - run.length
 	}
-	k.runs = lastRuns(append(k.runs, run), loopRuns)
-	k.cause = cmp.Or(e.Cause, e.Exit, e.Reason)
-	recent := lastRuns(k.runs, loopCrashes)
+	streak.runs = lastRuns(append(streak.runs, run), loopRuns)
+	streak.cause = cmp.Or(e.Cause, e.Exit, e.Reason)
+	recent := lastRuns(streak.runs, loopCrashes)
 	frequent := len(recent) == loopCrashes && e.Time.Sub(recent[0].end) <= loopWindow
-	k.looping = k.looping || frequent || k.isOutage()
+	streak.looping = streak.looping || frequent || streak.isOutage()
 }
 
 func lastRuns(runs []crashedRun, n int) []crashedRun { return runs[max(0, len(runs)-n):] }
 
 // recoveryTime returns the length of a run that ends the streak.
-func (k *crashStreak) recoveryTime() time.Duration {
-	if !k.looping {
+func (streak *crashStreak) recoveryTime() time.Duration {
+	if !streak.looping {
 		return loopWindow
 	}
 	needed := minRecovery
-	for _, run := range lastRuns(k.runs[1:], loopCrashes) { // the first run may have preceded the fault
+	for _, run := range lastRuns(streak.runs[1:], loopCrashes) { // the first run may have preceded the fault
 		needed = max(needed, 2*run.length)
 	}
 	return min(needed, loopWindow)
@@ -85,9 +85,9 @@ func (k *crashStreak) recoveryTime() time.Duration {
 
 // isOutage reports whether the child is down most of the time. It considers all the runs, so that a
 // single longer one does not change the verdict.
-func (k *crashStreak) isOutage() bool {
+func (streak *crashStreak) isOutage() bool {
 	short := 0
-	for _, run := range k.runs {
+	for _, run := range streak.runs {
 		short++
 		if !run.isShort() {
 			short = 0
@@ -171,9 +171,9 @@ func (s *State) CrashLoops(now time.Time) (loops []Outage) {
 	history := &crashHistory{state: s, depth: loopEvents}
 	history.load()
 	for key := range history.streaks { // any order: the result is sorted
-		if k := history.loop(s.Child(key), now); k != nil {
-			span := max(time.Second, k.runs[len(k.runs)-1].end.Sub(k.runs[0].end).Round(time.Second))
-			loops = append(loops, Outage{key, fmt.Sprintf("it crashed %d times within %s, last with: %s", len(k.runs), span, k.cause)})
+		if streak := history.loop(s.Child(key), now); streak != nil {
+			span := max(time.Second, streak.runs[len(streak.runs)-1].end.Sub(streak.runs[0].end).Round(time.Second))
+			loops = append(loops, Outage{key, fmt.Sprintf("it crashed %d times within %s, last with: %s", len(streak.runs), span, streak.cause)})
 		}
 	}
 	slices.SortFunc(loops, func(a, b Outage) int { return cmp.Compare(a.Service.String(), b.Service.String()) })

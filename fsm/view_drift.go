@@ -22,14 +22,16 @@ func (s *State) Apart(n sup.Name, changes []sup.Change) []string {
 	for _, c := range changes {
 		concerned[c.Child] = true
 	}
-	words := s.drift(sv, concerned, nil)
-	if more := len(words) - maxDrift; more > 0 {
-		words = append(words[:maxDrift], fmt.Sprintf("and %d more", more))
+	findings := s.drift(sv, concerned, nil)
+	if more := len(findings) - maxDrift; more > 0 {
+		findings = append(findings[:maxDrift], fmt.Sprintf("and %d more", more))
 	}
-	return words
+	return findings
 }
 
-func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, words []string) []string {
+// drift appends the findings of Apart for a supervisor and its subtrees. It skips the concerned
+// children, which the apply changes anyway.
+func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, findings []string) []string {
 	for c := range sv.children.All() {
 		if concerned[c.Key.Child] || c.Schedule != nil || c.Wants && s.awaitsOwnNode(c.Spec) {
 			continue
@@ -41,27 +43,27 @@ func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, words []st
 		switch i.Status {
 		case sup.StatusRunning, sup.StatusStarting, sup.StatusPassive, sup.StatusExited: // a clean exit is not drift (S2)
 		case sup.StatusPending:
-			words = append(words, fmt.Sprintf("child %s is waiting for a node: %s", c.Key, i.PendingReason))
+			findings = append(findings, fmt.Sprintf("child %s is waiting for a node: %s", c.Key, i.PendingReason))
 		case sup.StatusDisconnected:
-			words = append(words, fmt.Sprintf("child %s is disconnected: node %s is down", c.Key, c.Node))
+			findings = append(findings, fmt.Sprintf("child %s is disconnected: node %s is down", c.Key, c.Node))
 		case sup.StatusBackoff:
-			words = append(words, fmt.Sprintf("child %s is failing; the next restart is at %s", c.Key, i.RetryAt.UTC().Format(time.RFC3339)))
+			findings = append(findings, fmt.Sprintf("child %s is failing; the next restart is at %s", c.Key, i.RetryAt.UTC().Format(time.RFC3339)))
 		case sup.StatusStopped:
-			words = append(words, fmt.Sprintf("child %s was stopped manually and stays stopped until you restart it", c.Key))
+			findings = append(findings, fmt.Sprintf("child %s was stopped manually and stays stopped until you restart it", c.Key))
 		default:
-			words = append(words, fmt.Sprintf("child %s is not running: it is %s", c.Key, i.Status))
+			findings = append(findings, fmt.Sprintf("child %s is not running: it is %s", c.Key, i.Status))
 		}
 		if !c.IsSupervisor() || i.Status != sup.StatusRunning {
 			continue
 		}
 		sub := s.subtree(c)
 		if what := sub.otherChildren(c.Spec.Supervisor); what != "" {
-			words = append(words, fmt.Sprintf("supervisor %s is running %s, unlike its manifest; apply skips unchanged subtrees, so restart child %s of %s to reset it",
+			findings = append(findings, fmt.Sprintf("supervisor %s is running %s, unlike its manifest; apply skips unchanged subtrees, so restart child %s of %s to reset it",
 				sub.record.Name, what, c.Key.Child, c.Key.Supervisor))
 		}
-		words = s.drift(sub, nil, words)
+		findings = s.drift(sub, nil, findings)
 	}
-	return words
+	return findings
 }
 
 // otherChildren lists the children that are missing or extra relative to a manifest. A missing
@@ -83,7 +85,7 @@ func (sv *supervisor) otherChildren(spec *sup.Spec) string {
 			added = append(added, string(c.Key.Child))
 		}
 	}
-	var words []string
+	var findings []string
 	for _, l := range []struct {
 		how string
 		ids []string
@@ -92,8 +94,8 @@ func (sv *supervisor) otherChildren(spec *sup.Spec) string {
 			l.ids = append(l.ids[:maxDrift], fmt.Sprintf("%d more", more))
 		}
 		if len(l.ids) > 0 {
-			words = append(words, l.how+strings.Join(l.ids, ", "))
+			findings = append(findings, l.how+strings.Join(l.ids, ", "))
 		}
 	}
-	return strings.Join(words, " and ")
+	return strings.Join(findings, " and ")
 }

@@ -18,8 +18,11 @@ const (
 // levels yields a manifest and the manifests of all its sub-supervisors, with names and selectors.
 func levels(spec *sup.Spec) iter.Seq[*sup.Spec] {
 	return func(yield func(*sup.Spec) bool) {
-		for queue := []*sup.Spec{spec}; len(queue) > 0 && yield(queue[0]); queue = queue[1:] {
+		for queue := []*sup.Spec{spec}; len(queue) > 0; queue = queue[1:] {
 			m := queue[0]
+			if !yield(m) {
+				return
+			}
 			for i := range m.Children {
 				if m.Children[i].Supervisor != nil {
 					queue = append(queue, subManifest(m.Name, m, &m.Children[i]))
@@ -44,7 +47,9 @@ func (s *State) AddValues(spec *sup.Spec, changes []sup.Change) {
 	restarts := map[sup.Key]*sup.Change{}
 	for i := 0; i < len(changes) && len(restarts) < maxValueChanges; i++ {
 		k := changedKey(spec.Name, changes[i])
-		if c := s.Child(k); changes[i].Action == sup.ChangeRestart || c != nil && c.Schedule != nil && changes[i].From == nil {
+		c := s.Child(k)
+		changesFutureRuns := c != nil && c.Schedule != nil && changes[i].From == nil
+		if changes[i].Action == sup.ChangeRestart || changesFutureRuns {
 			restarts[k] = &changes[i]
 		}
 	}
@@ -87,10 +92,12 @@ func (s *State) PlacementWarnings(spec *sup.Spec) (warnings []string) {
 				warnings = append(warnings, fmt.Sprintf("%s has per_node, but no node has its behavior and required tags", m.Name.Sub(c.ID)))
 			}
 			c.Selector = cmp.Or(c.Selector, m.Selector, sup.LocalFirst)
-			if c.ID != c.ReplicaOf+".2" || c.Selector.Kind != sup.SelectLocalFirst || m.Spread != "" || c.MaxPerNode > 0 {
+			isSecondReplica := c.ID == c.ReplicaOf+".2" // each set with several replicas has exactly one
+			staysLocal := c.Selector.Kind == sup.SelectLocalFirst && m.Spread == "" && c.MaxPerNode <= 0
+			if !isSecondReplica || !staysLocal {
 				continue
 			}
-			if k := (sup.Key{Supervisor: m.Name, Child: c.ReplicaOf}); len(warnings) < maxDrift && len(s.start(k, c).Nodes) > 1 {
+			if k := (sup.Key{Supervisor: m.Name, Child: c.ReplicaOf}); len(warnings) < maxDrift && len(s.evaluateStart(k, c).Nodes) > 1 {
 				warnings = append(warnings, fmt.Sprintf("local_first places all replicas of %s on one node; set selector: spread to distribute them", k))
 			}
 		}
@@ -122,6 +129,36 @@ func (s *State) perNodeConversions(spec *sup.Spec) (converted []sup.Key) {
 // overflow returns the children of a manifest that max_per_node is certain to leave without a
 // node, one for each group with the same constraints. starts reports whether the apply starts a child.
 func (s *State) overflow(m *sup.Spec, starts func(sup.Key) bool) (unplaceable []Start) {
+	limited, staying := s.limitedStarts(m, starts)
+	needed := map[string]int{}
+	capacity := map[string]int{}
+	for _, spec := range limited {
+		k, limit := sup.Key{Supervisor: m.Name, Child: spec.ID}, spec.MaxPerNode
+		spec.Selector, spec.MaxPerNode, spec.Args = cmp.Or(spec.Selector, m.Selector), 0, nil
+		group := fmt.Sprint(limit, " ", s.sameStart(k, &spec))
+		needed[group]++
+		if needed[group] == 1 {
+			for _, n := range s.evaluateStart(k, spec).Nodes {
+				capacity[group] += max(limit-staying[n.Name], 0)
+			}
+		}
+		if needed[group] != capacity[group]+1 { // report only the first child that does not fit
+			continue
+		}
+		if st := s.evaluateStart(k, spec); len(st.Nodes) > 0 { // otherwise Starts reports it anyway
+			for _, n := range st.Nodes {
+				st.Why = append(st.Why, sup.NodeReason{Node: n.Name, Reason: fmt.Sprintf("max_per_node is %d, and the node would be full", limit)})
+			}
+			st.Nodes = nil
+			unplaceable = append(unplaceable, st)
+		}
+	}
+	return unplaceable
+}
+
+// limitedStarts returns the children with max_per_node for which an apply must find a node, and counts
+// by node the children that it leaves alone.
+func (s *State) limitedStarts(m *sup.Spec, starts func(sup.Key) bool) ([]sup.ChildSpec, map[sup.NodeName]int) {
 	staying := map[sup.NodeName]int{}
 	var limited []sup.ChildSpec
 	for _, spec := range m.Children {
@@ -137,28 +174,5 @@ func (s *State) overflow(m *sup.Spec, starts func(sup.Key) bool) (unplaceable []
 			limited = append(limited, spec)
 		}
 	}
-	needed := map[string]int{}
-	capacity := map[string]int{}
-	for _, spec := range limited {
-		k, limit := sup.Key{Supervisor: m.Name, Child: spec.ID}, spec.MaxPerNode
-		spec.Selector, spec.MaxPerNode, spec.Args = cmp.Or(spec.Selector, m.Selector), 0, nil
-		group := fmt.Sprint(limit, " ", s.sameStart(k, &spec))
-		needed[group]++
-		if needed[group] == 1 {
-			for _, n := range s.start(k, spec).Nodes {
-				capacity[group] += max(limit-staying[n.Name], 0)
-			}
-		}
-		if needed[group] != capacity[group]+1 {
-			continue
-		}
-		if st := s.start(k, spec); len(st.Nodes) > 0 { // otherwise Starts reports it anyway
-			for _, n := range st.Nodes {
-				st.Why = append(st.Why, sup.NodeReason{Node: n.Name, Reason: fmt.Sprintf("max_per_node is %d, and the node would be full", limit)})
-			}
-			st.Nodes = nil
-			unplaceable = append(unplaceable, st)
-		}
-	}
-	return unplaceable
+	return limited, staying
 }

@@ -17,7 +17,8 @@ func (s *State) History(n sup.Name) ([]sup.Revision, *sup.Problem) {
 		for at, r := range t.Revisions {
 			changes := slices.Clone(r.Changes)
 			for i, c := range changes {
-				changes[i].Fields, changes[i].From, changes[i].To = slices.Clone(c.Fields), slices.Clone(c.From), slices.Clone(c.To)
+				changes[i].Fields = slices.Clone(c.Fields)
+				changes[i].From, changes[i].To = slices.Clone(c.From), slices.Clone(c.To)
 			}
 			if at > 0 {
 				addRevisionValues(changes, t.Revisions[at-1].Spec, r.Spec)

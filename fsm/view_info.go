@@ -85,7 +85,8 @@ func (s *State) Children(n sup.Name, after string, limit int, keep func(*sup.Chi
 		if len(infos) >= limit {
 			return infos, strconv.FormatUint(last, 10)
 		}
-		infos, last = append(infos, i), c.Order
+		infos = append(infos, i)
+		last = c.Order
 	}
 	return infos, ""
 }

@@ -71,6 +71,8 @@ func (s *State) Shortfalls(now time.Time, extent Extent) (outages []Outage) {
 	return outages
 }
 
+// shortfallsOf returns one outage for each service of a supervisor that lacks children to the given
+// extent.
 func (s *State) shortfallsOf(sv *supervisor, history *crashHistory, now time.Time, extent Extent) (outages []Outage) {
 	service := func(c *Child) sup.ChildID {
 		if sv.record.simple() {
@@ -118,7 +120,8 @@ func (s *State) downInCrashLoops(sv *supervisor, history *crashHistory, now time
 	var first *Child // its group includes those of later children
 	for c := range sv.children.All() {
 		if loop := history.loop(c, now); loop != nil && loop.isOutage() && s.mustBeReady(c) {
-			down[c], first = c, cmp.Or(first, c)
+			down[c] = c
+			first = cmp.Or(first, c)
 		}
 	}
 	if first == nil {

@@ -156,7 +156,8 @@ func (sv *supervisor) prospectsOfInitial(children []sup.ChildSpec, limit int) []
 			spec = new(*spec)
 			spec.Selector = &selector
 		}
-		prospects = append(prospects, sv.limitedProspects(&Child{Key: sup.Key{Supervisor: sv.record.Name, Child: spec.ID}, Spec: spec}, nil, limit-len(prospects))...)
+		c := &Child{Key: sup.Key{Supervisor: sv.record.Name, Child: spec.ID}, Spec: spec}
+		prospects = append(prospects, sv.limitedProspects(c, nil, limit-len(prospects))...)
 	}
 	return prospects
 }
@@ -186,11 +187,24 @@ func (s *State) prospectsOfExit(r *Report, c *Child) []Prospect {
 		return sv.prospectOfReplacement(c)
 	case f == exitRestart:
 		avoid = nil
-	case f != exitCrash, c.Spec.Backoff != nil, sv.crashIsUncounted(c), c.announcedCrash(), s.hasDueMessage(c.Key, 0),
-		r.RolledBack, c.Recovering, c.InitRetry != nil, s.triesSecret(c), c.Crashes >= relocateAfter, !s.restartsNow(sv, c):
+	case f != exitCrash, r.RolledBack, !s.isPlainCrash(sv, c):
 		return nil
 	}
 	return sv.prospectsOfChild(c, avoid)
+}
+
+// isPlainCrash reports whether a crash of c leads to an immediate restart that no special rule delays
+// or redirects.
+func (s *State) isPlainCrash(sv *supervisor, c *Child) bool {
+	switch {
+	case c.Spec.Backoff != nil, c.InitRetry != nil, c.Crashes >= relocateAfter:
+		return false
+	case sv.crashIsUncounted(c), c.Recovering, s.triesSecret(c):
+		return false
+	case c.announcedCrash(), s.hasDueMessage(c.Key, 0):
+		return false
+	}
+	return s.restartsNow(sv, c)
 }
 
 // prospectOfReplacement predicts the placement of an actor that keeps its ID in a rolling update. A

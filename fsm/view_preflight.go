@@ -28,7 +28,8 @@ func (s *State) Starts(spec *sup.Spec, changes []sup.Change, limit int) (starts 
 	for _, ch := range slices.Backward(changes) {
 		k := changedKey(spec.Name, ch)
 		if c := s.Child(k); ch.Action == sup.ChangeStart || ch.Action == sup.ChangeRestart || c != nil && c.Schedule != nil {
-			started[k], example[k.Supervisor] = true, k.Child
+			started[k] = true
+			example[k.Supervisor] = k.Child
 		}
 	}
 	seen := map[string]bool{}
@@ -48,8 +49,9 @@ func (s *State) Starts(spec *sup.Spec, changes []sup.Change, limit int) (starts 
 			}
 			c.Selector, c.MaxPerNode = cmp.Or(c.Selector, m.Selector), 0 // see overflow
 			if same := s.sameStart(k, &c); !seen[same] {
-				seen[same], c.Args = true, c.SpawnArgs()
-				starts = append(starts, s.start(k, c))
+				seen[same] = true
+				c.Args = c.SpawnArgs()
+				starts = append(starts, s.evaluateStart(k, c))
 			}
 		}
 		starts = append(starts, s.overflow(m, func(k sup.Key) bool { return started[k] })...)
@@ -74,12 +76,13 @@ func (s *State) sameStart(k sup.Key, c *sup.ChildSpec) string {
 	return b.String()
 }
 
-func (s *State) start(k sup.Key, spec sup.ChildSpec) Start {
-	now := s.Child(k)
-	st := Start{Key: k, Spec: &spec, Waits: now != nil && (now.Wants || now.Due || now.Disconnected())}
+// evaluateStart finds the nodes that are eligible for the child k with the given spec.
+func (s *State) evaluateStart(k sup.Key, spec sup.ChildSpec) Start {
+	current := s.Child(k)
+	st := Start{Key: k, Spec: &spec, Waits: current != nil && (current.Wants || current.Due || current.Disconnected())}
 	c := &Child{Key: k, Spec: &spec}
-	if now != nil {
-		c.LastNode = now.LastNode
+	if current != nil {
+		c.LastNode = current.LastNode
 	}
 	st.NoBehavior = !slices.ContainsFunc(s.members, func(m *member) bool {
 		return m.node.Status != MemberUp || slices.Contains(m.node.Behaviors, spec.Behavior)
@@ -112,6 +115,7 @@ func (s *State) IntendedStarts(in Intent, limit int) []Start {
 	return nil
 }
 
+// restartStarts returns the starts that follow the stops of a restart.
 func (s *State) restartStarts(stopped []*Child, limit int) (starts []Start) {
 	seen := map[string]bool{}
 	for _, c := range stopped {
@@ -127,8 +131,9 @@ func (s *State) restartStarts(stopped []*Child, limit int) (starts []Start) {
 			if seen[same] {
 				continue
 			}
-			seen[same], spec.Args = true, spec.SpawnArgs()
-			st := s.start(c.Key, spec)
+			seen[same] = true
+			spec.Args = spec.SpawnArgs()
+			st := s.evaluateStart(c.Key, spec)
 			if home := s.Node(c.Node); len(st.Nodes) == 0 && home != nil { // Apply decides whether it may restart in place
 				st.Nodes = []*Node{home}
 				st.Why = slices.DeleteFunc(st.Why, func(r sup.NodeReason) bool { return r.Node == c.Node })

@@ -13,18 +13,18 @@ import (
 // children stay. The plan depends only on the state.
 func (s *State) PlanRebalance(limit int) []sup.Move {
 	b := s.newBalance()
-	for _, side := range b.sides {
-		for i := len(side.free) - 1; i >= 0 && len(b.moves) < limit; i-- {
-			c := side.free[i]
+	for _, from := range b.nodes {
+		for i := len(from.movable) - 1; i >= 0 && len(b.moves) < limit; i-- {
+			c := from.movable[i]
 			to := b.preferredNode(c)
-			if to != nil && to != side {
-				b.shift(c, side, to)
+			if to != nil && to != from {
+				b.addMove(c, from, to)
 			}
 			if to != nil { // it is on or moving to its preferred node
-				side.free[i] = nil
+				from.movable[i] = nil
 			}
 		}
-		side.free = slices.DeleteFunc(side.free, func(c *Child) bool { return c == nil })
+		from.movable = slices.DeleteFunc(from.movable, func(c *Child) bool { return c == nil })
 	}
 	b.spreadSets(limit)
 	for len(b.moves) < limit && b.moveOne() {
@@ -35,7 +35,7 @@ func (s *State) PlanRebalance(limit int) []sup.Move {
 // balance is a rebalance plan under construction.
 type balance struct {
 	s     *State
-	sides []*nodeLoad // the nodes that may take children, by name
+	nodes []*nodeLoad // the nodes that may take children, by name
 	moves []sup.Move
 	room  Planned // the moves' targets; the memory that a move frees counts only once it is done
 }
@@ -47,31 +47,31 @@ func (b *balance) fits(c *Child, to *nodeLoad) bool {
 
 // nodeLoad is a node with its planned load.
 type nodeLoad struct {
-	node  *Node
-	load  int
-	free  []*Child // movable children, oldest first; nil once moved
-	spent bool     // none of its children can move to a less loaded node
+	node      *Node
+	load      int
+	movable   []*Child // movable children, oldest first; nil once moved
+	exhausted bool     // none of its children can move to a less loaded node
 
-	tried map[*nodeLoad]int // per target: entries of free from this index on are ineligible
+	tried map[*nodeLoad]int // per target: entries of movable from this index on are ineligible
 }
 
 // takeMovable takes the newest child that can move to the target, or nil. Room only shrinks during
 // planning, so each child is examined once.
-func (x *nodeLoad) takeMovable(b *balance, to *nodeLoad) *Child {
-	if x.tried == nil {
-		x.tried = map[*nodeLoad]int{}
+func (entry *nodeLoad) takeMovable(b *balance, to *nodeLoad) *Child {
+	if entry.tried == nil {
+		entry.tried = map[*nodeLoad]int{}
 	}
-	i, tried := x.tried[to]
+	i, tried := entry.tried[to]
 	if !tried {
-		i = len(x.free)
+		i = len(entry.movable)
 	}
 	for i--; i >= 0; i-- {
-		if c := x.free[i]; c != nil && b.fits(c, to) {
-			x.free[i], x.tried[to] = nil, i
+		if c := entry.movable[i]; c != nil && b.fits(c, to) {
+			entry.movable[i], entry.tried[to] = nil, i
 			return c
 		}
 	}
-	x.tried[to] = 0
+	entry.tried[to] = 0
 	return nil
 }
 
@@ -80,24 +80,24 @@ func (s *State) newBalance() *balance {
 	toward := map[sup.NodeName]int{}
 	for _, m := range s.members {
 		up := m.node.Status == MemberUp
-		x := &nodeLoad{node: m.node, load: m.slots.len()}
+		entry := &nodeLoad{node: m.node, load: m.slots.len()}
 		for c := range m.slots.all() {
 			if c.Spec.PerNode {
-				x.load--
+				entry.load--
 			} else if c.Toward != "" {
-				x.load--
+				entry.load--
 				toward[c.Toward]++
 				b.room.Add(c, c.Toward, 1)
 			} else if up && s.isMovable(c) && s.isFreelyPlaced(c) {
-				x.free = append(x.free, c)
+				entry.movable = append(entry.movable, c)
 			}
 		}
 		if up {
-			b.sides = append(b.sides, x)
+			b.nodes = append(b.nodes, entry)
 		}
 	}
-	for _, x := range b.sides {
-		x.load += toward[x.node.Name]
+	for _, entry := range b.nodes {
+		entry.load += toward[entry.node.Name]
 	}
 	return b
 }
@@ -118,27 +118,28 @@ func (s *State) isFreelyPlaced(c *Child) bool {
 func (b *balance) preferredNode(c *Child) *nodeLoad {
 	sel := b.s.Selector(c)
 	if sel.Kind == sup.SelectNode {
-		if x := b.open(sel.Node, c); x != nil {
-			return x
+		if entry := b.targetFor(sel.Node, c); entry != nil {
+			return entry
 		}
 		sel.Kind = sel.Fallback
 	}
 	if sel.Kind == sup.SelectLocalFirst {
-		return b.open(b.s.Home(c.Key.Supervisor), c)
+		return b.targetFor(b.s.Home(c.Key.Supervisor), c)
 	}
 	return nil
 }
 
-// open returns a node's entry in the plan if the node can take the child.
-func (b *balance) open(n sup.NodeName, c *Child) *nodeLoad {
-	i, ok := slices.BinarySearchFunc(b.sides, n, func(x *nodeLoad, n sup.NodeName) int { return cmp.Compare(x.node.Name, n) })
-	if !ok || n != c.Node && !b.fits(c, b.sides[i]) {
+// targetFor returns a node's entry in the plan if the node can take the child.
+func (b *balance) targetFor(n sup.NodeName, c *Child) *nodeLoad {
+	i, ok := slices.BinarySearchFunc(b.nodes, n, func(entry *nodeLoad, n sup.NodeName) int { return cmp.Compare(entry.node.Name, n) })
+	if !ok || n != c.Node && !b.fits(c, b.nodes[i]) {
 		return nil
 	}
-	return b.sides[i]
+	return b.nodes[i]
 }
 
-func (b *balance) shift(c *Child, from, to *nodeLoad) {
+// addMove adds a move to the plan.
+func (b *balance) addMove(c *Child, from, to *nodeLoad) {
 	from.load--
 	to.load++
 	b.room.Add(c, to.node.Name, 1)
@@ -153,29 +154,29 @@ func (b *balance) moveOne() bool {
 		if from == nil {
 			return false
 		}
-		emptiest := slices.Clone(b.sides)
-		slices.SortStableFunc(emptiest, func(x, y *nodeLoad) int { return cmp.Compare(x.load, y.load) })
+		emptiest := slices.Clone(b.nodes)
+		slices.SortStableFunc(emptiest, func(entry, y *nodeLoad) int { return cmp.Compare(entry.load, y.load) })
 		for _, to := range emptiest {
 			if from.load-to.load < 2 {
 				break
 			}
 			if c := from.takeMovable(b, to); c != nil {
-				b.shift(c, from, to)
-				for _, x := range b.sides {
-					x.spent = x.spent && x.load-from.load < 2
+				b.addMove(c, from, to)
+				for _, entry := range b.nodes {
+					entry.exhausted = entry.exhausted && entry.load-from.load < 2
 				}
 				return true
 			}
 		}
-		from.spent = true
+		from.exhausted = true
 	}
 }
 
 func (b *balance) fullest() *nodeLoad {
 	var best *nodeLoad
-	for _, x := range b.sides {
-		if !x.spent && (best == nil || x.load > best.load) {
-			best = x
+	for _, entry := range b.nodes {
+		if !entry.exhausted && (best == nil || entry.load > best.load) {
+			best = entry
 		}
 	}
 	return best

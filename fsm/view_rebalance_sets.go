@@ -12,10 +12,10 @@ import (
 func (b *balance) spreadSets(limit int) {
 	var sets []sup.Key
 	movable := map[sup.Key][]*Child{}
-	sides := map[sup.NodeName]*nodeLoad{}
-	for _, x := range b.sides {
-		sides[x.node.Name] = x
-		x.free = slices.DeleteFunc(x.free, func(c *Child) bool {
+	byName := map[sup.NodeName]*nodeLoad{}
+	for _, entry := range b.nodes {
+		byName[entry.node.Name] = entry
+		entry.movable = slices.DeleteFunc(entry.movable, func(c *Child) bool {
 			if c.Spec.ReplicaOf == "" || !b.s.Selector(c).Spreads() {
 				return false
 			}
@@ -28,43 +28,47 @@ func (b *balance) spreadSets(limit int) {
 		})
 	}
 	for _, set := range sets {
-		b.spreadSet(set, movable[set], sides, limit)
+		b.spreadSet(set, movable[set], byName, limit)
 	}
 }
 
-func (b *balance) spreadSet(set sup.Key, movable []*Child, sides map[sup.NodeName]*nodeLoad, limit int) {
+// spreadSet moves replicas from the nodes with the most to those with the fewest, until they differ by
+// at most one.
+func (b *balance) spreadSet(set sup.Key, movable []*Child, byName map[sup.NodeName]*nodeLoad, limit int) {
 	sv, counts := b.s.supervisors.Get(set.Supervisor), map[sup.NodeName]int{}
 	for id := range sv.replicas.members[set.Child] { // any order: a count
 		c := sv.children.Get(id)
 		counts[cmp.Or(c.Toward, c.Node)]++
 	}
-	fuller := func(x, y *nodeLoad) int { return cmp.Or(counts[x.node.Name]-counts[y.node.Name], x.load-y.load) }
+	fuller := func(entry, y *nodeLoad) int {
+		return cmp.Or(counts[entry.node.Name]-counts[y.node.Name], entry.load-y.load)
+	}
 	var sources []*nodeLoad
 	on := map[*nodeLoad][]*Child{}
 	for _, c := range movable {
-		x := sides[c.Node]
-		on[x] = append(on[x], c)
-		if len(on[x]) == 1 {
-			sources = append(sources, x)
+		entry := byName[c.Node]
+		on[entry] = append(on[entry], c)
+		if len(on[entry]) == 1 {
+			sources = append(sources, entry)
 		}
 	}
 	for len(sources) > 0 && len(b.moves) < limit {
 		from := slices.MaxFunc(sources, fuller)
 		c, to := on[from][0], from
-		for _, x := range b.sides {
-			if fuller(x, to) < 0 && b.fits(c, x) {
-				to = x
+		for _, entry := range b.nodes {
+			if fuller(entry, to) < 0 && b.fits(c, entry) {
+				to = entry
 			}
 		}
 		if counts[c.Node]-counts[to.node.Name] < 2 {
 			return
 		}
-		b.shift(c, from, to)
+		b.addMove(c, from, to)
 		counts[c.Node]--
 		counts[to.node.Name]++
 		on[from] = on[from][1:]
 		if len(on[from]) == 0 {
-			sources = slices.DeleteFunc(sources, func(x *nodeLoad) bool { return x == from })
+			sources = slices.DeleteFunc(sources, func(entry *nodeLoad) bool { return entry == from })
 		}
 	}
 }

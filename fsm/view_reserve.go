@@ -25,11 +25,13 @@ func (s *State) memoryShortage(spec *sup.Spec, changes []sup.Change, starts func
 			}
 			k := sup.Key{Supervisor: m.Name, Child: next.ID}
 			c := s.Child(k)
-			if !starts(k) || c != nil && c.Spec.Reserve != nil && c.Spec.Reserve.Memory >= next.Reserve.Memory {
+			hasEnough := c != nil && c.Spec.Reserve != nil && c.Spec.Reserve.Memory >= next.Reserve.Memory
+			if !starts(k) || hasEnough {
 				continue
 			}
 			next.Selector, next.MaxPerNode = cmp.Or(next.Selector, m.Selector), 0
-			adding, leaving = append(adding, s.start(k, next)), append(leaving, c)
+			adding = append(adding, s.evaluateStart(k, next))
+			leaving = append(leaving, c) // its old reservation is freed
 		}
 	}
 	if len(adding) == 0 {

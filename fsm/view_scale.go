@@ -87,7 +87,9 @@ func (c *Scale) Resize(current sup.Spec, last *sup.Spec) (sup.Spec, *sup.Problem
 		return m, p
 	}
 	set := &siblings.Children[i]
-	before, grows := m.Validate(), c.Count > *set.Count
+	// Only the errors that the new count causes are reported.
+	before := m.Validate()
+	grows := c.Count > *set.Count
 	set.Count = &c.Count
 	wrong := slices.DeleteFunc(m.Validate(), func(e sup.FieldError) bool {
 		return slices.ContainsFunc(before, func(old sup.FieldError) bool { return old.Location == e.Location })
@@ -95,6 +97,7 @@ func (c *Scale) Resize(current sup.Spec, last *sup.Spec) (sup.Spec, *sup.Problem
 	if len(wrong) > 0 && (grows || c.Count < 0) {
 		return m, sup.InvalidSpec(wrong)
 	}
+	// Expand the set on its own, so that errors in its siblings cannot prevent that.
 	alone := *set
 	alone.After = nil
 	if alone.Supervisor != nil {

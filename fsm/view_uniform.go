@@ -29,7 +29,8 @@ func Uniform(current sup.Spec, last *sup.Spec) sup.Spec {
 			c.Supervisor = new(Uniform(*c.Supervisor, nil))
 		}
 		if set := c.ReplicaOf; set != "" && !proven[set] {
-			models[set], proven[set] = *c, was != nil && len(was.RestartFields(*c)) == 0
+			models[set] = *c
+			proven[set] = was != nil && len(was.RestartFields(*c)) == 0
 		}
 	}
 	for i, c := range current.Children {

@@ -47,7 +47,8 @@ func (s *State) departs(n sup.Name, have, want *sup.Spec, concerns func(sup.Chil
 	for i := range have.Children {
 		c := &have.Children[i]
 		id := c.ManifestID()
-		if present[id] = true; concerns(id) && s.childDeparts(n, *c, declared[id]) {
+		present[id] = true
+		if concerns(id) && s.childDeparts(n, *c, declared[id]) {
 			return true
 		}
 	}
