@@ -120,7 +120,7 @@ func (p *Project) convert(known Known, unfit map[string]error) (*Result, error) 
 	manifest.put("children", children)
 	var err error
 	if c.Manifest, err = json.Marshal(manifest); err != nil {
-		return nil, yamlfile.Errors{p.at().error(err.Error())}
+		return nil, yamlfile.Errors{p.at().Error(err.Error())}
 	}
 	return &c.Result, nil
 }
@@ -194,7 +194,7 @@ func (c *converter) checkExtension(value any, path []string, reserved ...string)
 func (c *converter) warnOfOverride() {
 	for _, suffix := range []string{"compose.override.yaml", "compose.override.yml", "docker-compose.override.yaml", "docker-compose.override.yml"} {
 		file := filepath.Join(c.dir, suffix)
-		if _, err := os.Stat(file); err == nil && !slices.ContainsFunc(c.docs, func(doc entry) bool { return filepath.Clean(doc.file) == file }) {
+		if _, err := os.Stat(file); err == nil && !slices.ContainsFunc(c.docs, func(doc entry) bool { return filepath.Clean(doc.File) == file }) {
 			c.Warnings = append(c.Warnings, file+" is not read; to use it, name it after this file")
 		}
 	}
@@ -221,7 +221,7 @@ func accepted(value any, word string) bool {
 }
 
 func (c *converter) refuse(at entry, format string, args ...any) {
-	e := at.error(fmt.Sprintf(format, args...))
+	e := at.Error(fmt.Sprintf(format, args...))
 	if !slices.ContainsFunc(c.refusals, func(other *yamlfile.Error) bool { return *other == *e }) {
 		c.refusals = append(c.refusals, e)
 	}
@@ -229,7 +229,7 @@ func (c *converter) refuse(at entry, format string, args ...any) {
 
 // refuseOnce is refuse for a cause that has one remedy, however many places it affects.
 func (c *converter) refuseOnce(at entry, format string, args ...any) {
-	e := at.error(fmt.Sprintf(format, args...))
+	e := at.Error(fmt.Sprintf(format, args...))
 	if !slices.ContainsFunc(c.refusals, func(other *yamlfile.Error) bool { return other.File == e.File && other.Message == e.Message }) {
 		c.refusals = append(c.refusals, e)
 	}
@@ -237,11 +237,11 @@ func (c *converter) refuseOnce(at entry, format string, args ...any) {
 
 // warn adds a warning, at the first place to which it applies.
 func (c *converter) warn(at entry, format string, args ...any) {
-	e := at.error(fmt.Sprintf(format, args...))
+	e := at.Error(fmt.Sprintf(format, args...))
 	if !c.warned[e.Message] {
 		c.warned[e.Message] = true
 		place := fmt.Sprint("line ", e.Line)
-		if len(c.docs) > 1 || e.File != c.docs[0].file {
+		if len(c.docs) > 1 || e.File != c.docs[0].File {
 			place += " of " + e.File
 		}
 		c.Warnings = append(c.Warnings, place+": "+e.Message)
@@ -287,7 +287,7 @@ func (r *Result) Locate(fields []sup.FieldError) (located yamlfile.Errors) {
 			}
 			at, prefix = append(found, s.place())[0], s.Name+": "+cmp.Or(m[2], "service")
 		}
-		located = append(located, at.error(prefix+": "+e.Message))
+		located = append(located, at.Error(prefix+": "+e.Message))
 	}
 	return located.Sorted()
 }

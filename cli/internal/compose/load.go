@@ -22,6 +22,7 @@ import (
 
 	"github.com/supnode/supnode/cli/internal/compose/localdir"
 	"github.com/supnode/supnode/cli/internal/compose/vars"
+	"github.com/supnode/supnode/cli/internal/compose/yamltree"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/internal/yamlfile"
 )
@@ -60,9 +61,9 @@ func (p *Project) Dir() string { return p.dir }
 // Detect reports whether text is a Compose file rather than a manifest or a node's config file.
 func Detect(text []byte) bool {
 	text, _ = textutil.Text(text) // the parser of manifests explains an error
-	docs := documents("", text)
+	docs := yamltree.Documents("", text)
 	has := func(keys ...string) bool {
-		return slices.ContainsFunc(keys, func(key string) bool { return len(docs[0].children(key)) > 0 })
+		return slices.ContainsFunc(keys, func(key string) bool { return len(docs[0].Children(key)) > 0 })
 	}
 	return len(docs) > 0 && has("services", "include", "jobs", "volumes", "networks", "secrets", "configs", extension) &&
 		!has("children", "child_template", "node", "command", "image")
@@ -71,7 +72,7 @@ func Detect(text []byte) bool {
 // Load reads, interpolates and merges the files of a project.
 func Load(ctx context.Context, o Options) (*Project, error) {
 	defer silenceLibrary()()
-	p := &Project{dir: filepath.Dir(o.Files[0].Name), sources: &sources{uses: map[string]*use{}, opened: map[string][]entry{}, bases: map[string]string{}}}
+	p := &Project{dir: filepath.Dir(o.Files[0].Name), sources: &sources{uses: vars.Uses{}, opened: map[string][]entry{}, bases: map[string]string{}}}
 	p.git = localdir.Git{}
 	dir, err := filepath.Abs(p.dir)
 	if err != nil {
@@ -95,7 +96,7 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 	}
 	err = p.load(ctx, o, details)
 	for _, f := range details.ConfigFiles { // after the load, which has interpolated the paths of includes
-		p.add(documents(f.Filename, f.Content))
+		p.add(yamltree.Documents(f.Filename, f.Content))
 	}
 	if err != nil {
 		return nil, p.explain(err)
@@ -152,7 +153,7 @@ func (p *Project) load(ctx context.Context, o Options, details types.ConfigDetai
 	var used *loader.Options
 	p.model, err = loader.LoadModelWithContext(ctx, details, func(l *loader.Options) {
 		l.SetProjectName(cmp.Or(name, loader.NormalizeProjectName(filepath.Base(details.WorkingDir))), name != "")
-		l.Interpolate.Substitute = p.substitute
+		l.Interpolate.Substitute = p.uses.Substitute
 		l.ResolvePaths = false // a relative path is the client's, and an absolute one the node's
 		l.SkipResolveEnvironment, l.SkipResolveLabels = true, true
 		if l.Profiles = o.Profiles; len(o.Profiles) == 0 {
@@ -215,7 +216,7 @@ var (
 func (p *Project) explain(err error) error {
 	c := &converter{Project: p}
 	for _, doc := range p.docs {
-		c.checkUnset(doc.scalars())
+		c.checkUnset(doc.Scalars())
 	}
 	path := wordInPath.FindAllString(pathInError.FindString(err.Error()), -1)
 	if m := serviceInError.FindStringSubmatch(err.Error()); m != nil && path == nil {

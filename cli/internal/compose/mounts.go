@@ -122,7 +122,7 @@ func (s *service) isOwnTmpfs(name string) bool {
 
 func (s *service) expect(at entry, name, format string, args ...any) {
 	if !slices.ContainsFunc(s.Volumes, func(v ExpectedVolume) bool { return string(v.Name) == name }) {
-		s.Volumes = append(s.Volumes, ExpectedVolume{sup.ChildID(name), at.error(fmt.Sprintf(format, args...))})
+		s.Volumes = append(s.Volumes, ExpectedVolume{sup.ChildID(name), at.Error(fmt.Sprintf(format, args...))})
 	}
 }
 

@@ -82,7 +82,7 @@ func (s *sourceDir) omissions() map[string]bool {
 	source, points := s.source, s.layout.Points
 	local, omit := s.local(source), map[string]bool{}
 	for _, doc := range s.docs {
-		if name, inside := localdir.Within(localdir.Absolute(local), localdir.Absolute(doc.file)); inside {
+		if name, inside := localdir.Within(localdir.Absolute(local), localdir.Absolute(doc.File)); inside {
 			omit[name] = true
 		}
 	}

@@ -1,4 +1,4 @@
-// Package vars reads the files from which a Compose project takes variables.
+// Package vars reads the files from which a Compose project takes variables, and interpolates them.
 package vars
 
 import (
