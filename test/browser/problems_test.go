@@ -65,8 +65,8 @@ func TestLostDatabaseHostLooksTheSameEverywhere(t *testing.T) {
 	var status []string
 	await.Nil(t, "the lists agree", func() error {
 		status = problemLine.FindAllString(c.CLI("status"), -1)
-		shown := eval[[]string](b, `[...document.querySelectorAll(".problem")]
-			.map((p) => (p.matches(".error") ? "critical: " : "warning: ") + p.querySelector(".why").innerText)`)
+		shown := eval[[]string](b, `[...document.querySelectorAll(".problem, .effect")]
+			.map((p) => (p.matches(".error:not(:has(.effect))") ? "critical: " : "warning: ") + p.querySelector(".why").innerText)`)
 		unposted := slices.ContainsFunc(status, func(line string) bool { return !slices.Contains(posted(), line) })
 		if !slices.EqualFunc(status, want, strings.HasPrefix) || !slices.EqualFunc(shown, status, isShownAs) || unposted {
 			return fmt.Errorf("status: %q\ndashboard: %q\nwebhook: %q", status, shown, posted())
@@ -85,6 +85,28 @@ func TestLostDatabaseHostLooksTheSameEverywhere(t *testing.T) {
 	c.Run("supnode servers rm n3")
 	c.Run("supnode nodes rm n3 --yes")
 	b.sees(".summary", "2/2 nodes up")
+}
+
+func TestLostHostMakesOneCard(t *testing.T) {
+	t.Parallel()
+	c := start(t)
+	const onLostHost = `"selector": {"node": "n3"}, "command": "/bin/sleep", "args": ["1000"]`
+	broken := c.Write("broken", "")
+	probed := `"selector": {"node": "n1"}, "command": "/bin/sleep", "args": ["1000"],
+		"ready": {"command": ["/bin/sh", "-c", "test ! -s $0", ` + quote(broken) + `], "recheck": "500ms", "failures": 1}`
+	c.ask("POST", "/v1/supervisors", `{"name": "shop", "backups": {"data": "off", "queue": "off"}, "children": [
+		{"id": "db", "volumes": ["data"], `+onLostHost+`}, {"id": "queue", "volumes": ["queue"], `+onLostHost+`},
+		{"id": "worker", "count": 2, `+onLostHost+`}, {"id": "web", "after": ["db"], `+probed+`}, {"id": "unrelated", `+probed+`}]}`)
+	b := open(t, c.page("n1"))
+	b.sees("h1", "Cluster is healthy")
+	c.Kill("n3")
+	c.Write("broken", "yes")
+	b.sees(".problem.error .causes", "6 problems")
+	for _, subject := range []string{"Volume shop/data", "Volume shop/queue", "shop/db is", "shop/queue is", "shop/worker is", "shop/web is"} {
+		b.sees(".effects", subject)
+	}
+	b.until("only the unrelated problem has its own card",
+		`[...document.querySelectorAll(".problem > div > .what")].map((a) => a.innerText).join() === "Node n3 is down,shop/unrelated is down"`)
 }
 
 func TestFailedStartShowsItsErrorLine(t *testing.T) {

@@ -3,6 +3,7 @@
 
 import { h } from "./dom.js";
 import { age, capitalize, childCount, count, describeExit, duration, humanize, number, parseDuration, sanitize } from "./format.js";
+import { causesOfProblems } from "./lost-hosts.js";
 import { link } from "./routes.js";
 import { childrenOf, inTree, isTopLevel, keyOf, lastNodeOf, memo, store, workers } from "./store.js";
 
@@ -101,15 +102,16 @@ function unusualState(c) {
 
 export const runLevel = (status) => ({ active: "busy", succeeded: "ok", cancelled: "idle", skipped: "warn", missed: "warn" })[status] ?? "error";
 
-/** Returns the list that supnode status prints, as {key, app, subject, level, title, detail, href, since, crash}. */
+/** Returns the list that supnode status prints, as {key, cause, app, subject, level, title, detail, href, since, crash}. */
 export const problems = memo(() => {
   if (isUnreachable()) return [];
   const affected = new Map(workers().filter(unusualState).flatMap((c) => subjectsOf(c).map((subject) => [subject, c])));
+  const causes = causesOfProblems();
   return store.problems.map((p, i) => {
     const c = affected.get(p.subject) ?? store.children.get(p.subject);
     const n = store.nodes.get(p.node);
     return {
-      key: i, app: p.supervisor, subject: p.subject, level: worstLevel([p]), title: p.title, detail: detailOf(p),
+      key: i, cause: causes[i], app: p.supervisor, subject: p.subject, level: worstLevel([p]), title: p.title, detail: detailOf(p),
       href: pageOf(p, c), since: n?.status === "up" ? undefined : n?.since, crash: describeCrash(store.supervisors.get(p.subject), c),
     };
   });
