@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/supnode/supnode/internal/console"
 	"github.com/supnode/supnode/internal/podman"
+	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
@@ -37,6 +38,7 @@ func (r *Runner) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q con
 		r.interruptPause(found, "was entered with exec")
 		t, g.number = found, r.loop.nextNumber()
 		r.loop.guests[g.number] = g
+		q.Command = secret.ExpandArgs(q.Command, t.program.argSecrets(t.spawn.Secrets)) // apply repeats health checks with exec
 		if t.isContainer() {
 			enter = t.prepareExec()
 		}

@@ -93,7 +93,7 @@ func (r *Runner) runContainerProbe(p *probe) {
 		defer cancel()
 		var why string
 		if status, err := run(ctx, process); err != nil {
-			why = err.Error()
+			why = tail.mask.Apply(err.Error())
 		} else if status != 0 {
 			why = fmt.Sprint("exit status ", status)
 		}

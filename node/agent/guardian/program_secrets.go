@@ -57,3 +57,38 @@ func (p Program) secretEnv(secrets []lease.Secret, deny Deny) ([]string, error) 
 	}
 	return env, deny.checkEntries("env_secret", env...)
 }
+
+// argSecrets returns the values of arg_secrets by their names.
+func (p Program) argSecrets(secrets []lease.Secret) map[string]string {
+	values := map[string]string{}
+	for name, stored := range p.ArgSecrets {
+		if i := slices.IndexFunc(secrets, func(s lease.Secret) bool { return s.Name == stored }); i >= 0 {
+			values[name] = strings.TrimSuffix(string(secrets[i].Value), "\n")
+		}
+	}
+	return values
+}
+
+// withArgSecrets returns p with arg_secrets in its arguments and in those of its probes. It must be the last
+// expansion, because a value can contain text such as ${FILES_DIR}.
+func (p Program) withArgSecrets(secrets []lease.Secret) (Program, error) {
+	if len(p.ArgSecrets) == 0 {
+		return p, nil
+	}
+	values := p.argSecrets(secrets)
+	for name, stored := range p.ArgSecrets {
+		if value, ok := values[name]; !ok || strings.Contains(value, "\x00") {
+			return p, fmt.Errorf("secret %q is missing or contains a NUL byte, which an argument cannot hold; put another value", stored)
+		}
+	}
+	p.Args = secret.ExpandArgs(p.Args, values)
+	if p.Ready != nil {
+		p.Ready = new(*p.Ready)
+		p.Ready.Command = secret.ExpandArgs(p.Ready.Command, values)
+	}
+	if p.Liveness != nil {
+		p.Liveness = new(*p.Liveness)
+		p.Liveness.Command = secret.ExpandArgs(p.Liveness.Command, values)
+	}
+	return p, nil
+}

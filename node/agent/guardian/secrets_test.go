@@ -53,6 +53,25 @@ func TestSecretsAreVariablesAndAreMasked(t *testing.T) {
 	}
 }
 
+func TestArgSecretsArriveVerbatimAndAreMasked(t *testing.T) {
+	if ranInParallel(t) {
+		return
+	}
+	r := newRig(t)
+	const value = `a "b' $c ${SECRET:A} %41`
+	words := []string{"/bin/sh", "-c", `test "$1" = "x$PASSWORD" && echo "$1 $2 <$A>"; exit 1`, "sh", "x${SECRET:A}", "${SECRET:B}${A}"}
+	const want = "x[redacted] ${SECRET:B}${A} <>"
+	p := Program{Command: words[0], Args: words[1:], ArgSecrets: map[string]string{"A": "db"}}
+	if e := r.runWithSecret(p, value+"\n"); e.Output != want {
+		t.Errorf("the output is %q", e.Output)
+	}
+	p.Args = []string{"-c", "exec sleep 1000"}
+	p.Liveness = &sup.Liveness{Command: words, Interval: sup.Duration(60e9), Timeout: sup.Duration(30e9), Failures: 1}
+	if e := r.runWithSecret(p, value); !strings.HasSuffix(e.Detail, want) {
+		t.Errorf("the probe's detail is %q", e.Detail)
+	}
+}
+
 func TestSecretsObeyDenyEnv(t *testing.T) {
 	if ranInParallel(t) {
 		return

@@ -31,6 +31,10 @@ func (r *Runner) setUp(p *preparedTask) (err error) {
 	if err != nil {
 		return err
 	}
+	p.program, err = p.program.withArgSecrets(t.spawn.Secrets)
+	if err != nil {
+		return err
+	}
 	p.request, p.livenessSpawn, p.readiness, err = p.program.prepareStart(config, t.spawn)
 	if err != nil {
 		return err
