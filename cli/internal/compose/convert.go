@@ -13,8 +13,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
 	"github.com/supnode/supnode/internal/bundle"
+	"github.com/supnode/supnode/internal/secret"
 	"github.com/supnode/supnode/internal/yamlfile"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -49,6 +51,7 @@ type Result struct {
 	Inactive []sup.ChildID         // the services of inactive profiles that the manifest declares
 	// Unresolved lists the images whose volumes and health checks are not in Known.
 	Unresolved []sup.Image
+	Causes     []cause.Cause
 
 	services []*service // in the order of the manifest
 	sources  *sources
@@ -58,6 +61,7 @@ type Result struct {
 type Check struct {
 	Command        []string
 	UnhealthyAfter time.Duration // when Compose would report the service as unhealthy
+	Mask           secret.Mask   // for its output
 }
 
 // converter holds the state of one conversion.
@@ -73,7 +77,8 @@ type converter struct {
 	unfit    map[string]error // why directories that Git tracks cannot be uploaded
 }
 
-// Convert returns the manifest of the project. Its error is a yamlfile.Errors with all refusals.
+// Convert returns the manifest of the project. Its error is a yamlfile.Errors with all refusals, and the result
+// then has only Causes and Volumes.
 func (p *Project) Convert(known Known) (*Result, error) {
 	defer silenceLibrary()()
 	// A directory that cannot be uploaded is converted again as a volume, which the cluster may have.
@@ -103,7 +108,7 @@ func (p *Project) convert(known Known, unfit map[string]error) (*Result, error) 
 		children = append(children, s.convert())
 	}
 	if len(c.refusals) > 0 {
-		return nil, c.refusals.Sorted()
+		return &Result{Causes: c.Causes, Volumes: c.Volumes}, c.refusals.Sorted()
 	}
 	if !known.OmitInactive {
 		children = append(children, c.convertInactive()...)

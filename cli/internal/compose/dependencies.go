@@ -7,6 +7,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/supnode/supnode/cli/internal/compose/cause"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -70,6 +71,7 @@ func (s *service) convertDependencies() {
 	h, disabled := s.healthcheck()
 	switch waiter := s.awaitedAs(types.ServiceConditionHealthy); {
 	case waiter != nil && !s.inactive && !s.awaitsHealth() && s.extra["ready"] == nil:
+		waiter.blame(cause.NeverHealthy, s.Name)
 		s.refuse(waiter.place("depends_on", s.Name), "%s cannot become healthy: its health check is disabled, or it runs to completion", s.Name)
 	case s.mustComplete():
 		s.child.put("ready", object{{"exit", true}})
@@ -115,5 +117,5 @@ func (s *service) convertHealthcheck(h types.HealthCheckConfig) {
 		{"timeout", check.Timeout}, {"recheck", check.Interval}, {"failures", check.Failures},
 	}...))
 	unhealthyAfter := or(h.StartPeriod, check.InitialDelay) + sup.Duration(check.Failures)*check.Interval + check.Timeout
-	s.Checks[sup.ChildID(s.Name)] = Check{check.Command, unhealthyAfter.Std()}
+	s.Checks[sup.ChildID(s.Name)] = Check{check.Command, unhealthyAfter.Std(), s.credentials.Mask()}
 }

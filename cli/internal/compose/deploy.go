@@ -10,6 +10,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/supnode/supnode/cli/internal/compose/cause"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -66,6 +67,7 @@ func (s *service) convertConstraints(constraints []string) {
 	for _, text := range constraints {
 		switch m := constraint.FindStringSubmatch(text); {
 		case m == nil:
+			s.blame(cause.Constraint, text)
 			s.refuse(s.item(text, s.path("deploy", "placement", "constraints")...),
 				"the constraint %.100q is not supported; use node.hostname == NODE or node.labels.TAG == VALUE", text)
 		case m[1] == "hostname":
@@ -113,6 +115,7 @@ func (s *service) convertRestart() {
 	case !always && !slices.Contains([]string{"", "no", "none", "false", "on-failure"}, policy):
 		s.refuse(s.place("restart"), "unknown restart policy %.40q; use always, unless-stopped, on-failure or no", policy)
 	case always && (s.isScheduled() || s.mustComplete()):
+		s.blame(cause.AlwaysRestarted, "")
 		s.refuse(s.place("restart"), "%s must run to completion, so it cannot always be restarted; remove its restart policy", s.Name)
 	case s.isScheduled():
 		return

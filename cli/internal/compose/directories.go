@@ -11,6 +11,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/localdir"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -76,6 +77,7 @@ func (s *service) mountRelative(at entry, v types.ServiceVolumeConfig) {
 	info, err := os.Stat(s.local(source))
 	for _, outer := range sortedKeys(writable) {
 		if _, inside := localdir.Within(outer, source); inside && (err != nil || info.IsDir()) && !s.isSource(outer) {
+			s.blame(cause.Mount, v.Target)
 			s.refuse(at, "%s is inside %s, which %s writes to, but each would become a volume of its own; mount only one of them, or add :ro%s",
 				v.Source, localdir.AsWritten(outer), writable[outer], s.whyUnfit(outer))
 			return
@@ -86,7 +88,11 @@ func (s *service) mountRelative(at entry, v types.ServiceVolumeConfig) {
 		if !v.ReadOnly && err == nil {
 			s.warn(at, "%s is uploaded and mounted read-only; if %s writes to it, put it in a volume", v.Source, s.Name)
 		}
+		before := len(s.refusals)
 		s.upload(at, source, v.Target, "")
+		if err != nil || len(s.refusals) > before {
+			s.blame(cause.Mount, v.Target)
+		}
 	case s.isSource(source):
 		if !v.ReadOnly {
 			s.advise(at, "%s is uploaded and mounted read-only, because Git tracks its files; if %s writes to it, mount a named volume "+

@@ -8,6 +8,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
 	"github.com/supnode/supnode/cli/internal/compose/localdir"
 )
@@ -57,6 +58,7 @@ func (s *service) mountHostPath(at entry, v types.ServiceVolumeConfig) {
 	case s.staysWithHostPath(v):
 		s.Notes = append(s.Notes, s.Name+" stays on the node where it first finds "+source+"; to choose it, set x-supnode: {selector: {node: NODE}}")
 	case !v.ReadOnly && !s.isPinned():
+		s.blame(cause.Mount, v.Target)
 		s.refuse(at, "%s can run on several nodes and writes to %s, which differs between them; pin it with x-supnode: {selector: {node: NODE}}, "+
 			"or add %s to x-supnode.accept if it is shared storage", s.Name, source, hostPathsVolume)
 	default:
@@ -70,5 +72,6 @@ func (s *service) mountHostPath(at entry, v types.ServiceVolumeConfig) {
 	if localdir.LooksLikeFile(source) { // only the nodes know for sure
 		s.fileTargets = append(s.fileTargets, path.Clean(v.Target))
 	}
+	s.blame(cause.HostPath, v.Target)
 	s.mount(source, v.Target, v.ReadOnly)
 }

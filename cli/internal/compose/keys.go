@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
 )
 
@@ -42,6 +43,7 @@ func (s *service) checkKeys(value any, pattern string, path []string) {
 // unsupported refuses a feature that the service will lack, unless x-supnode accepts that.
 func (s *service) unsupported(at entry, feature, reason string) {
 	if !s.accepts(feature) {
+		s.blame(cause.Unsupported, feature)
 		s.refuse(at, "%s is not supported: %s (to run without it, add %[1]s to x-supnode.accept)", feature, reason)
 	}
 }

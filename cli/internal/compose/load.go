@@ -58,6 +58,9 @@ type Project struct {
 // Dir returns the directory that the paths of the manifest are relative to.
 func (p *Project) Dir() string { return p.dir }
 
+// Config returns the project as compose-go has loaded it. It must not be modified.
+func (p *Project) Config() *types.Project { return p.config }
+
 // Detect reports whether text is a Compose file rather than a manifest or a node's config file.
 func Detect(text []byte) bool {
 	text, _ = textutil.Text(text) // the parser of manifests explains an error
@@ -214,7 +217,7 @@ var (
 
 // explain adds a position to an error of compose-go. Unset variables come first, as the likely cause.
 func (p *Project) explain(err error) error {
-	c := &converter{Project: p}
+	c := &converter{Project: p, warned: map[string]bool{}}
 	for _, doc := range p.docs {
 		c.checkUnset(doc.Scalars())
 	}

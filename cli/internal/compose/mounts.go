@@ -10,6 +10,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
 	"github.com/supnode/supnode/internal/yamlfile"
 	sup "github.com/supnode/supnode/supervisor"
@@ -44,6 +45,7 @@ func (s *service) convertMounts() {
 		case v.Type != types.VolumeTypeBind:
 			s.refuse(at, "a mount of type %.40q is not supported; use volume, bind or tmpfs", v.Type)
 		case strings.HasPrefix(v.Source, "~"):
+			s.blame(cause.Mount, v.Target)
 		case filepath.IsAbs(v.Source):
 			s.mountHostPath(at, v)
 		default:
@@ -81,6 +83,7 @@ func (s *service) mountVolume(at entry, name, origin, target string, readOnly bo
 	case !sup.ChildID(name).Valid():
 		s.refuse(at, "%.200q cannot be the name of a volume; use a named volume with up to 128 letters, digits, _ and -", name)
 	case s.isReplicated():
+		s.blame(cause.Replicas, "")
 		s.refuse(at, "%s has replicas, but %s is on one node; run one replica, or mount shared storage by its absolute path", s.Name, origin)
 	}
 	s.origins[name] = origin
@@ -96,6 +99,7 @@ func (s *service) mountNamed(at entry, v types.ServiceVolumeConfig) {
 	inDocker := cmp.Or(declared.Name, s.Result.Name+"_"+v.Source) // it decides which mounts share their data
 	name := strings.TrimPrefix(inDocker, s.Result.Name+"_")
 	if declared.Driver != "" && declared.Driver != "local" {
+		s.blame(cause.VolumeDriver, v.Source)
 		s.refuse(s.at("volumes", v.Source, "driver"), "the volume driver %.40q is not supported: %s", declared.Driver, keys.Rules["volumes.*.driver_opts"].Reason)
 	}
 	if declared.External {

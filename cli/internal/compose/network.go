@@ -10,6 +10,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
 )
 
@@ -23,11 +24,14 @@ func (c *converter) checkNetworks() {
 			s.declared("networks", name)
 			switch n := c.Project.config.Networks[name]; {
 			case n.Driver != "" && n.Driver != "bridge" && n.Driver != "overlay":
+				s.blame(cause.NetworkDriver, name)
 				c.refuse(c.at("networks", name, "driver"), "the network driver %.40q is not supported: %s", n.Driver, keys.OneNetwork)
 			case waived:
 			case n.Internal:
+				s.blame(cause.InternalNetwork, name)
 				c.refuse(c.at("networks", name, "internal"), "network %s is internal, but %s", name, remedy)
 			case bool(n.External):
+				s.blame(cause.ExternalNetwork, name)
 				c.refuse(c.at("networks", name, "external"), "network %s is external, but %s", name, remedy)
 			}
 		}
@@ -35,6 +39,7 @@ func (c *converter) checkNetworks() {
 			shared := slices.ContainsFunc(sortedKeys(s.config.Networks), func(name string) bool { _, has := other.config.Networks[name]; return has })
 			if !shared && !waived && !separated && s.config.NetworkMode+other.config.NetworkMode == "" {
 				separated = true
+				s.blame(cause.Separated, other.Name)
 				c.refuse(s.place("networks"), "networks separate %s from %s, but %s", s.Name, other.Name, remedy)
 			}
 		}
@@ -56,6 +61,7 @@ func (s *service) convertNetwork() {
 			s.warn(s.place("network_mode"), "%s listens only on the node that runs it, which can change", s.Name)
 		}
 	default:
+		s.blame(cause.NetworkMode, mode)
 		s.refuse(s.place("network_mode"), "network_mode %.100q is not supported: a container has the project's network or the host's", mode)
 	}
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/supnode/supnode/cli/internal/compose/argsecrets"
+	"github.com/supnode/supnode/cli/internal/compose/cause"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -23,6 +25,7 @@ type service struct {
 	inactive bool           // its profile is not active
 
 	secretCheck bool // its health check contains a credential, and is therefore omitted
+	credentials argsecrets.Set
 	child       object
 	image       sup.ImageConfig // zero until it is known
 	after       []string
@@ -33,7 +36,8 @@ type service struct {
 
 func (c *converter) newService(section string, config types.ServiceConfig) *service {
 	values, _ := c.model[section].(map[string]any)[config.Name].(map[string]any)
-	return &service{converter: c, config: config, Name: config.Name, section: section, values: values, extra: withoutAccept(values[extension])}
+	return &service{converter: c, config: config, Name: config.Name, section: section, values: values, extra: withoutAccept(values[extension]),
+		credentials: argsecrets.Set{}}
 }
 
 // collectServices lists the active services, and the jobs that have a schedule, in dependency order.
@@ -97,6 +101,13 @@ func (s *service) accepts(word string) bool {
 	return accepted(s.model[extension], word) || accepted(s.values[extension], word)
 }
 
+// blame records the cause of a refusal that an override file can remove.
+func (s *service) blame(kind cause.Kind, subject string) {
+	about := cause.Service{ServiceConfig: s.config, Section: s.section, Extra: s.extra}
+	about.Replicated, about.Pinned = s.isReplicated(), s.isPinned() || s.accepts(hostPathsVolume)
+	s.Causes = append(s.Causes, cause.Cause{Kind: kind, Subject: subject, Service: about})
+}
+
 func (s *service) convert() object {
 	s.child = append(object{{"id", s.Name}}, s.child...)
 	if !sup.ChildID(s.Name).Valid() {
@@ -107,6 +118,7 @@ func (s *service) convert() object {
 	s.checkVariables()
 	s.convertImage()
 	s.convertProcess()
+	s.convertCredentials()
 	s.convertSecurity()
 	s.convertEnvironment()
 	s.convertNetwork()

@@ -6,6 +6,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/supnode/supnode/cli/internal/compose/argsecrets"
+	"github.com/supnode/supnode/cli/internal/compose/cause"
 	"github.com/supnode/supnode/cli/internal/compose/keys"
 	"github.com/supnode/supnode/internal/envfile"
 )
@@ -18,10 +20,16 @@ func (c *converter) checkUnset(scalars []entry) {
 		if u == nil {
 			continue
 		}
-		if len(u.Unset) > 0 && c.envAdvice != "" {
-			c.refuseOnce(c.at(), "%s", c.envAdvice)
-		}
 		for _, name := range sortedKeys(u.Unset) {
+			switch {
+			case !u.Required && accepted(c.model[extension], cause.UnsetWord(name)):
+				c.advise(e, "the variable %s is not set, and is therefore empty", name)
+				continue
+			case c.envAdvice != "":
+				c.refuseOnce(c.at(), "%s", c.envAdvice)
+			case !u.Required && (len(c.envFiles) > 0 || !envfile.Sensitive(name)): // otherwise .env is probably missing
+				c.Causes = append(c.Causes, cause.Cause{Kind: cause.Unset, Subject: name})
+			}
 			if why := u.Unset[name]; why != "" {
 				c.refuseOnce(e, "the variable %s is required: %s", name, why)
 			} else {
@@ -56,15 +64,20 @@ func (s *service) expose(at entry, key, name, value string) {
 	case s.accepts(name):
 	case name == "PWD" && key == "volumes" && s.startsAtPWD(at):
 	case name == "PWD":
+		s.blame(cause.Unsupported, name)
 		s.refuse(at, `$PWD depends on where the command is run; write "." for the project's directory, or add PWD to x-supnode.accept to mean that`)
 	case key == "environment" || key == "env_file" || key == "build", key == "healthcheck" && !s.awaitsHealth():
-	case envfile.Sensitive(name) || len(envfile.Credentials(name, value)) > 0:
-		if key == "healthcheck" && !s.isReplicated() && s.awaitedAs(types.ServiceConditionHealthy) == nil {
+	case argsecrets.IsCredential(name, value):
+		if key == "healthcheck" && len(s.credentials) == 0 && !s.isReplicated() && s.awaitedAs(types.ServiceConditionHealthy) == nil {
 			s.secretCheck = true // nothing depends on the check, and earlier releases accept this file
 			return
 		}
-		s.refuse(at, "%s would put the value of %s into the manifest, which every viewer can read; set the variable in "+
-			"environment and let a shell expand $$%[2]s, or add it to x-supnode.accept if it is not secret", key, name)
+		if !s.inactive && s.hideCredentials(at, key) { // earlier releases accept the file without an inactive service
+			return
+		}
+		s.blame(cause.Exposed, name)
+		s.refuse(at, "%s would put the value of %s into the manifest, which every viewer can read; "+
+			"pass it in environment, or add it to x-supnode.accept if it is not secret", key, name)
 	case value != "" && !slices.Contains(s.exposed, name):
 		s.exposed = append(s.exposed, name)
 	}

@@ -158,7 +158,7 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 	for i := range files {
 		defer files[i].removeBuilds()
 		if err := c.preview(ctx, cl, &files[i], dryRun); err != nil {
-			return err
+			return files[i].withOverride(ctx, err)
 		}
 		if dryRun && files[i].Refused == "" {
 			files[i].Refused = strings.Join(files[i].unfitUploads(), "; ")
@@ -171,7 +171,7 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 			return err
 		}
 	}
-	if err := refusals(files); dryRun {
+	if err := refusals(ctx, files); dryRun {
 		for i := range files {
 			err = errors.Join(err, c.printUploads(ctx, &files[i]))
 		}
@@ -230,11 +230,12 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 }
 
 // refusals returns the preflight failures. If there is one, no file is applied.
-func refusals(files []applied) error {
+func refusals(ctx context.Context, files []applied) error {
 	var all []error
 	for _, f := range files {
 		if f.Refused != "" {
-			all = append(all, fmt.Errorf("%s: %s; nothing was changed", f.File, eventline.Printable(f.Refused)))
+			err := fmt.Errorf("%s: %s; nothing was changed", f.File, eventline.Printable(f.Refused))
+			all = append(all, f.withOverride(ctx, err))
 		}
 	}
 	return errors.Join(all...)
@@ -284,11 +285,12 @@ func (c *command) readAll(ctx context.Context, names []string, config string) ([
 		return nil, err
 	}
 	var wrong yamlfile.Errors // of all projects
+	var refusedProjects []applied
 	for _, in := range inputs {
 		if in.isCompose {
 			f, err := c.readProject(ctx, in.files)
 			if refused, ok := errors.AsType[yamlfile.Errors](err); ok {
-				wrong = append(wrong, refused...)
+				wrong, refusedProjects = append(wrong, refused...), append(refusedProjects, f)
 			} else if err != nil {
 				return nil, err
 			}
@@ -307,7 +309,11 @@ func (c *command) readAll(ctx context.Context, names []string, config string) ([
 		}
 	}
 	if wrong != nil {
-		return nil, wrong
+		err = wrong
+		for _, f := range refusedProjects {
+			err = f.withOverride(ctx, err)
+		}
+		return nil, err
 	}
 	if o := c.compose; o.Name+strings.Join(slices.Concat(o.EnvFiles, o.Profiles), "") != "" && !slices.ContainsFunc(inputs, func(in *input) bool { return in.isCompose }) {
 		return nil, session.Usagef("--project-name, --env-file and --profile apply only to Compose files")

@@ -2,10 +2,12 @@ package deploycmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/internal/compose"
 	"github.com/supnode/supnode/cli/internal/compose/grouping"
+	"github.com/supnode/supnode/cli/internal/compose/override"
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/internal/bundle"
@@ -22,8 +25,9 @@ import (
 
 // project is the Compose project behind a manifest, with what an apply has learned about it so far.
 type project struct {
-	loaded *compose.Project
-	known  compose.Known
+	options compose.Options
+	loaded  *compose.Project
+	known   compose.Known
 	*compose.Result
 
 	overrides []string // the files after the first
@@ -125,7 +129,7 @@ func (c *command) readInputs(names []string) (inputs []*input, err error) {
 func (c *command) readProject(ctx context.Context, files []compose.File) (f applied, err error) {
 	o := c.compose
 	o.Files, o.Environ = files, os.Environ()
-	f = applied{File: files[0].Name, keepImages: true, project: &project{}}
+	f = applied{File: files[0].Name, keepImages: true, project: &project{options: o}}
 	for _, file := range files[1:] {
 		f.project.overrides = append(f.project.overrides, file.Name)
 	}
@@ -133,6 +137,21 @@ func (c *command) readProject(ctx context.Context, files []compose.File) (f appl
 		return f, session.Usagef("%w", err)
 	}
 	return f, f.convert()
+}
+
+// refusedHostPath matches the reasons that nodes of all releases give for a host path. They have no error code.
+var refusedHostPath = regexp.MustCompile(`volume /.* (does not exist|is not allowed) on this node`)
+
+// withOverride adds an override file to an error of f, if f is a Compose project and such a file helps.
+func (f *applied) withOverride(ctx context.Context, err error) error {
+	pathsRefused := refusedHostPath.MatchString(f.Refused + err.Error())
+	if f.project == nil || !pathsRefused && !errors.As(err, new(yamlfile.Errors)) {
+		return err
+	}
+	if text := override.Propose(ctx, f.project.options, f.project.known, pathsRefused); text != "" {
+		return fmt.Errorf("%w\n\n%s", err, strings.TrimSuffix(text, "\n"))
+	}
+	return err
 }
 
 // convert derives the manifest from the project and from what is known about it.

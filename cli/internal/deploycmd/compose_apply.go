@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/compose"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/cli/internal/upload"
 	api "github.com/supnode/supnode/client"
@@ -287,7 +288,7 @@ func (c *command) watchHealth(ctx context.Context, f *applied) (_ context.Contex
 				case since[start].IsZero():
 					since[start] = time.Now()
 				case time.Since(since[start]) > check.UnhealthyAfter:
-					failure, err := c.runCheck(ctx, session.ChildKey(f.Supervisor, string(ch.ID)), check.Command)
+					failure, err := c.runCheck(ctx, session.ChildKey(f.Supervisor, string(ch.ID)), check)
 					if err != nil && time.Since(since[start]) > check.UnhealthyAfter+launchAllowance {
 						failure = fmt.Sprintf("its health check cannot be shown (%s)", err)
 					}
@@ -321,11 +322,11 @@ func (c *command) explainUnhealthy(ctx context.Context, f *applied, e unhealthyE
 
 // runCheck runs a health check once more, because the node reports its output only every 30 seconds.
 // failure is empty if the check passes.
-func (c *command) runCheck(ctx context.Context, k supervisor.Key, command []string) (failure string, err error) {
+func (c *command) runCheck(ctx context.Context, k supervisor.Key, check compose.Check) (failure string, err error) {
 	const timeout = 30 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	carrier, err := c.OpenConsole(ctx, k, console.ExecRequest{Command: command})
+	carrier, err := c.OpenConsole(ctx, k, console.ExecRequest{Command: check.Command})
 	if err != nil {
 		return "", err
 	}
@@ -334,14 +335,14 @@ func (c *command) runCheck(ctx context.Context, k supervisor.Key, command []stri
 	if err != nil || status == 0 {
 		return "", err
 	}
-	return fmt.Sprintf("its health check exits with status %d and prints %q", status, strings.TrimSpace(string(out))), nil
+	return fmt.Sprintf("its health check exits with status %d and prints %.512q", status, strings.TrimSpace(check.Mask.Apply(string(out)))), nil
 }
 
 // prefixWriter keeps the beginning of what is written to it.
 type prefixWriter []byte
 
 func (w *prefixWriter) Write(p []byte) (int, error) {
-	const limit = 512
+	const limit = 2 * supervisor.MaxSecret // a secret is masked only if it is whole
 	*w = append(*w, p[:min(len(p), limit-len(*w))]...)
 	return len(p), nil
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/template"
+
+	"github.com/supnode/supnode/cli/internal/compose/argsecrets"
 )
 
 // Uses holds the interpolations of a project, by the text of the scalar.
@@ -17,6 +19,8 @@ type Use struct {
 	Result    string
 	Variables map[string]string // with their values
 	Unset     map[string]string // those that have no default either, with the file's explanation
+	Required  bool              // Docker, too, refuses an unset variable
+	Marked    map[string]string // the results of argsecrets.Mark, by the plain results
 }
 
 // markUnset replaces the unset variables that have no default by marks. Those that survive the
@@ -39,14 +43,14 @@ func (uses Uses) Substitute(text string, lookup template.Mapping) (string, error
 		return text, nil
 	}
 	// Included projects can have the same text with other variables, so the findings add up.
-	u := cmp.Or(uses[text], &Use{Variables: map[string]string{}, Unset: map[string]string{}})
+	u := cmp.Or(uses[text], &Use{Variables: map[string]string{}, Unset: map[string]string{}, Marked: map[string]string{}})
 	result, err := template.Substitute(markUnset(text, lookup), func(name string) (value string, set bool) {
 		value, set = lookup(name)
 		u.Variables[name] = value
 		return value, set
 	})
 	if missing, ok := errors.AsType[*template.MissingRequiredError](err); ok {
-		u.Unset[missing.Variable], err = missing.Reason, nil
+		u.Unset[missing.Variable], u.Required, err = missing.Reason, true, nil
 	} else if err != nil { // the library would quote the text, which may be a password
 		err = errors.New("a $ begins no valid variable; write $$ for a dollar sign")
 	}
@@ -54,5 +58,6 @@ func (uses Uses) Substitute(text string, lookup template.Mapping) (string, error
 		u.Unset[match[1]] = ""
 	}
 	u.Result, uses[text] = unsetMark.ReplaceAllString(result, ""), u
+	u.Marked[u.Result] = argsecrets.Mark(text, lookup)
 	return u.Result, err
 }

@@ -1,0 +1,115 @@
+package override
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/cli/internal/compose"
+)
+
+func optionsOf(text string) compose.Options {
+	return compose.Options{Name: "shop", Files: []compose.File{{Name: "compose.yaml", Content: []byte(text)}}, Environ: []string{"PASS=s3cret"}}
+}
+
+var continuation = regexp.MustCompile(`\n *# `)
+
+// apply returns the proposal for a project with its comments unwrapped, and the manifest that results from it.
+func apply(t *testing.T, text string) (proposed, manifest string, err error) {
+	o := optionsOf(text)
+	proposed = Propose(t.Context(), o, compose.Known{}, true)
+	if proposed == "" || !compose.Detect([]byte(proposed)) {
+		t.Fatalf("%s\ngot the proposal %q", text, proposed)
+	}
+	o.Files = append(o.Files, compose.File{Name: "compose.supnode.yaml", Content: []byte(proposed)})
+	p, err := compose.Load(t.Context(), o)
+	if err != nil {
+		t.Fatalf("%v\n%s", err, proposed)
+	}
+	r, err := p.Convert(compose.Known{})
+	return continuation.ReplaceAllString(proposed, " "), string(r.Manifest), err
+}
+
+const (
+	head    = "services:\n  a:\n    image: x\n    "
+	proxied = "\n    networks: [proxy]\nnetworks: {proxy: {external: true}}"
+	labels  = "expose: [80]\n    labels:\n    - traefik.http.routers.a.rule=Host(`a.test`)"
+)
+
+func TestProposalRemovesTheRefusalsAndNamesTheirCosts(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, c := range []struct{ text, says, yields string }{
+		{"volumes: ['/srv/my db:/d']", "sudo tar -cC '/srv/my db' . | supnode volumes import shop/a-my-db-volume NODE", `["a-my-db-volume:/d"]`},
+		{"volumes: [/srv/db:/d]\n  b: {image: x, volumes: ['/srv/db/:/e:ro']}", "stays behind", `["a-db-volume:/e:ro"]`},
+		{"volumes: [/srv/a/db:/d, /srv/b/db:/e]", "stays behind", `["a-db-volume:/d","a-db-volume-2:/e"]`},
+		{"volumes: [~/db:/d]", "tar -cC ~/db .", `["a-db-volume:/d"]`},
+		{"volumes: [/srv/db:/d]\n    scale: 2", "runs as one copy", `"count":1`},
+		{"volumes: ['/proc:/p:ro']", "does not see the host's /proc", `"private","shutdown_timeout"`},
+		{"volumes: [/srv/a.conf:/a.conf, ./d:/$$d, vv:/v, /anon, /etc/localtime:/l]", "runs without /srv/a.conf", `["d:/$d","vv:/v","a-anon:/anon","/etc/localtime:/l:ro"]`},
+		{"volumes: ['./site:/s:ro']", "./site does not exist", `["a-site-volume:/s:ro"]`},
+		{"volumes: [./d:/d, ./d/e:/e]", "does not show the volume", `["d:/d","a-e-volume:/e"]`},
+		{"volumes: ['vv:/v:nocopy']", "begins with the image's files", `["vv:/v"]`},
+		{"volumes: [vv:/v]\nvolumes: {vv: {driver: nfs, driver_opts: {a: b}}}", "volumes import shop/vv NODE", `["vv:/v"]`},
+		{"cap_drop: [ALL]\n    dns: [192.0.2.1]\n    x-supnode: {accept: [dns], max_per_node: 1}", "Isolation is weaker", `"max_per_node":1`},
+		{"security_opt: [no-new-privileges, 'apparmor:a']", "Isolation may be weaker", `"no_new_privileges":true`},
+		{"networks: [m]\nnetworks: {m: {internal: true, driver: macvlan}}", "network m can reach the internet", `"private"`},
+		{"networks: [m]\n  b: {image: x}\nnetworks: {m: {}}", "every service can reach every other", `"private"`},
+		{"network_mode: none", "Isolation is weaker", `"private"`},
+		{"user: a$UNSET", "UNSET is empty", `"user":"a"`},
+		{"user: $PASS", "can read the value of PASS", `"user":"s3cret"`},
+		{"deploy: {placement: {constraints: [node.role == manager, node.labels.a == b]}}", "does not meet node.role", `"require":{"a":"b"}`},
+		{"restart: always\n  b: {image: x, depends_on: {a: {condition: service_completed_successfully}}}", "not restarted", `"exit":true`},
+		{"healthcheck: {disable: true}\n  b: {image: x, depends_on: {a: {condition: service_healthy}}}", "b may start before a", `"after":["a"]`},
+		{labels + proxied, "to everyone", `"route":{"hosts":["a.test"],"port":80}`},
+		{labels + " && PathPrefix(`/api`)\n    - traefik.http.services.a.loadBalancer.sticky.cookie=true" + proxied, "cut off", `"path":"/api","port":80,"sticky":true`},
+		{"environment: {VIRTUAL_HOST: 'a.test,b.test', VIRTUAL_PORT: 81}" + proxied, "to everyone", `["a.test","b.test"],"port":81`},
+		{"labels: {caddy: a.test, caddy.reverse_proxy: '{{upstreams 82}}'}" + proxied, "to everyone", `["a.test"],"port":82`},
+	} {
+		proposed, manifest, err := apply(t, head+c.text)
+		if err != nil || !strings.Contains(proposed, c.says) || !strings.Contains(manifest, c.yields) || strings.Contains(proposed, "s3cret") {
+			t.Errorf("%s\ngot %v\n%s\n%s", c.text, err, proposed, manifest)
+		}
+	}
+}
+
+func TestRouteNeverExposesMoreThanTheLabels(t *testing.T) {
+	for _, text := range []string{
+		"expose: [80]",
+		labels + "\n    - traefik.http.routers.a.middlewares=login@file",
+		labels + "\n    - traefik.http.routers.a.entrypoints=vpn",
+		labels + "\n    - traefik.enable=false",
+		labels + " && ClientIP(`10.0.0.0/8`)",
+		"expose: [80]\n    labels: {caddy: a.test, caddy.basicauth.me: hash}",
+		"expose: [80]\n    environment: {VIRTUAL_HOST: a.test, NETWORK_ACCESS: internal}",
+	} {
+		proposed, manifest, err := apply(t, head+text+proxied)
+		if err != nil || strings.Contains(manifest, "route") || !strings.Contains(proposed, "open to everyone") {
+			t.Errorf("%s\ngot %v\n%s", text, err, proposed)
+		}
+	}
+}
+
+func TestProposalListsWhatItCannotCorrect(t *testing.T) {
+	proposed, _, err := apply(t, head+"privileged: true\n    environment: [A=$DB_PASSWORD]\n    volumes: [vv:/v]\nvolumes: {vv: {external: true}}")
+	if err == nil || !strings.Contains(proposed, "DB_PASSWORD is not set") || !strings.Contains(proposed, "volumes import shop/vv") {
+		t.Errorf("got %v\n%s", err, proposed)
+	}
+	if got := Propose(t.Context(), optionsOf(head+"volumes: [/srv:/d]\n    env_file: none"), compose.Known{}, false); got != "" {
+		t.Errorf("a host path that nothing has refused is replaced:\n%s", got)
+	}
+}
+
+func FuzzUserTextStaysText(f *testing.F) {
+	for _, text := range []string{"a\nservices: {b: {image: y}}", "$A: #'\"", "\u2028a: [\u0085", "Host(`a.test], nodes: [n1`)", "Host(`a.test`)", "\ufffe"} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		text = strings.ReplaceAll(text, "$", "$$")
+		const project = "expose: [80]\n    labels: {traefik.http.routers.a.rule: %+q}\n    volumes: [{type: bind, source: %+q, target: %+[2]q}]"
+		proposed, manifest, err := apply(t, head+fmt.Sprintf(project, text, "/srv/"+text)+proxied)
+		if err != nil || strings.Count(manifest, `{"id":`) != 1 || strings.Contains(manifest, `"nodes":`) {
+			t.Errorf("got %v\n%s\n%s", err, proposed, manifest)
+		}
+	})
+}

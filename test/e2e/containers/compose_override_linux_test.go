@@ -1,0 +1,43 @@
+//go:build integration
+
+package containers
+
+import (
+	"strings"
+	"testing"
+)
+
+const refusedProject = `services:
+  db:
+    image: REGISTRY/shop/web:1
+    stop_grace_period: 0s
+    command: [sh, -c, 'printf %s "$$0" > /password; exec sleep 1000', "${DB_PASSWORD}"]
+    healthcheck: {test: [CMD, grep, -qxF, "${DB_PASSWORD}", /password]}
+    volumes: ["${OLD}:/data"]
+`
+
+func TestComposeProjectRunsWithItsPasswordAndThePrintedOverride(t *testing.T) {
+	s := enter(t)
+	if s == nil {
+		return
+	}
+	s.Push("v1", "shop/web:1", "")
+	h := s.startHosts(1)
+	const password = `s3cret "$x" ${PORT} %41`
+	s.Write("shop/compose.yaml", s.Expand(refusedProject))
+	s.Write("shop/.env", "DB_PASSWORD='"+password+"'\nOLD="+s.Path("old"))
+	s.Write("old/row", "imported")
+	out := h.Refuses("supnode apply shop/compose.yaml", "is not allowed", "# Save")
+	s.Write("shop/override.yaml", out[strings.Index(out, "# Save"):])
+	h.Run(`eval "$(sed -n 's/.*#   sudo \(.*\) NODE$/\1 n1/p' shop/override.yaml)"`)
+	out += h.Run("supnode apply --watch 0 shop/compose.yaml shop/override.yaml", "process list")
+	const inDB = "supnode exec shop/db < /dev/null -- "
+	h.Run(inDB+"cat /password /data/row", password+"imported")
+
+	s.Write("shop/sick.yaml", `services: {db: {healthcheck: {test: [CMD, cat, "${DB_PASSWORD}"], interval: 500ms, timeout: 500ms, retries: 1}}}`)
+	out += h.Refuses("supnode apply shop/compose.yaml shop/override.yaml shop/sick.yaml", "is not healthy", "[redacted]")
+	out += h.Run(inDB + "env; supnode children show shop db -o json; supnode ps shop; supnode events -o json")
+	if strings.Contains(out, "s3cret") {
+		t.Errorf("the output has the password:\n%s", out)
+	}
+}
