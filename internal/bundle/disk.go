@@ -5,8 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -20,6 +20,9 @@ const (
 	// tempPrefix marks files and directories that are incomplete or being removed.
 	tempPrefix = "tmp-"
 )
+
+// tempName matches the names from os.CreateTemp and rand.Text. Other files may belong to the program.
+var tempName = regexp.MustCompile("^" + tempPrefix + "([0-9]+|[A-Z2-7]{26,})$")
 
 // These are replaced in tests.
 var checkSpace, checkStartSpace = diskspace.Check, diskspace.CheckStart
@@ -83,7 +86,7 @@ func scanDir(dir string, keep ...string) (digests []sup.Digest, err error) {
 		_, kept := slices.BinarySearch(keep, filepath.Join(dir, e.Name()))
 		if d := sup.Digest(sup.DigestPrefix + e.Name()); d.Valid() {
 			digests = append(digests, d)
-		} else if strings.HasPrefix(e.Name(), tempPrefix) && !kept {
+		} else if tempName.MatchString(e.Name()) && !kept {
 			err = errors.Join(err, removeAll(filepath.Join(dir, e.Name())))
 		}
 	}

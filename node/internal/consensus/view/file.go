@@ -66,7 +66,8 @@ func Open(dir, cluster string, log hclog.Logger) (*Holder, error) {
 func removeUnfinished(dir string) {
 	entries, _ := os.ReadDir(dir) // Read reports an unreadable directory
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), "."+File+"-") {
+		random, ok := strings.CutPrefix(e.Name(), "."+File+"-")
+		if ok && strings.Trim(random, "0123456789") == "" {
 			os.Remove(filepath.Join(dir, e.Name()))
 		}
 	}

@@ -27,6 +27,7 @@ type oldLog struct {
 	files []string
 	size  int64
 	last  time.Time // time of the last write
+	own   bool      // it has timestamps or an index, so a node has written it
 }
 
 // Keep applies MaxAge and MaxTotal periodically until ctx ends. It never removes the log of a
@@ -96,7 +97,7 @@ func (l *Logs) remove(old *oldLog) (removed bool, err error) {
 	if l.open[old.path] != nil {
 		return false, nil
 	}
-	for _, f := range old.files {
+	for _, f := range slices.Backward(old.files) { // the hidden files go last, because they mark the log as ours
 		if err := os.Remove(f); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			l.logger.Warn("cannot remove old log", "error", err)
 			return false, err
@@ -111,7 +112,8 @@ func (l *Logs) remove(old *oldLog) (removed bool, err error) {
 // partOfLog finds the log that a file is part of: CHILD.log, CHILD.log.3, .CHILD.log.times, .CHILD.log.index.
 var partOfLog = regexp.MustCompile(`^(?:(.+\.log)|\.(.+\.log)\.(?:times|index))(?:\.[0-9]+)?$`)
 
-// all returns all logs and their total size.
+// all returns the logs that a node has written, and their total size. A program that embeds the node may keep
+// its own logs in the same directory.
 func (l *Logs) all(ctx context.Context) (logs []*oldLog, total int64, failed error) {
 	byPath := map[string]*oldLog{}
 	_ = filepath.WalkDir(l.dir, func(path string, d fs.DirEntry, err error) error {
@@ -136,11 +138,16 @@ func (l *Logs) all(ctx context.Context) (logs []*oldLog, total int64, failed err
 			byPath[of] = old
 			logs = append(logs, old)
 		}
-		old.files, old.size, total = append(old.files, path), old.size+info.Size(), total+info.Size()
+		old.files, old.size = append(old.files, path), old.size+info.Size()
+		old.own = old.own || name[2] != ""
 		if info.ModTime().After(old.last) {
 			old.last = info.ModTime()
 		}
 		return nil
 	})
+	logs = slices.DeleteFunc(logs, func(old *oldLog) bool { return !old.own })
+	for _, old := range logs {
+		total += old.size
+	}
 	return logs, total, failed
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/go-hclog"
 	sup "github.com/supnode/supnode/supervisor"
+
+	"github.com/supnode/supnode/test/expect"
 )
 
 // Logs are removed by age, then by total size. Logs of running commands and other files are kept.
@@ -48,13 +50,17 @@ func TestOldLogsAreRemoved(t *testing.T) {
 				if err := os.Chtimes(path, now.Add(-age), now.Add(-age)); err != nil {
 					t.Fatal(err)
 				}
+				if strings.HasSuffix(name, ".log") { // an index marks it as the node's
+					expect.NoError(t, os.WriteFile(indexPath(path), nil, 0o640))
+					expect.NoError(t, os.Chtimes(indexPath(path), now.Add(-age), now.Add(-age)))
+				}
 			}
 			l := NewLogs(dir, LogConfig{MaxAge: 30 * time.Hour, MaxTotal: c.max}, hclog.NewNullLogger())
 			defer OpenWriter(l, sup.Key{Supervisor: "pool", Child: "runs"}).Release()
 			l.prune(t.Context(), now)
 			var left []string
 			if err := filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {
-				if err == nil && !d.IsDir() {
+				if err == nil && !d.IsDir() && filepath.Ext(path) != ".index" {
 					left = append(left, strings.TrimPrefix(path, dir+"/"))
 				}
 				return err
@@ -90,5 +96,25 @@ func TestUndeletableLogIsReportedAndBlocksNoOther(t *testing.T) {
 	}
 	if _, err := os.Stat(next); !os.IsNotExist(err) {
 		t.Errorf("the next log remains: %v", err)
+	}
+}
+
+func TestOnlyLogsOfCommandsAreRemoved(t *testing.T) {
+	dir := t.TempDir()
+	l := NewLogs(dir, LogConfig{MaxAge: time.Hour, MaxTotal: 1}, hclog.NewNullLogger())
+	for child, output := range map[sup.ChildID]string{"silent": "", "chatty": "hello\n"} {
+		w := OpenWriter(l, sup.Key{Supervisor: "pool", Child: child})
+		w.Begin(sup.IncarnationOf(1))
+		_, _ = w.Write([]byte(output))
+		w.Release()
+	}
+	Wait(l)
+	foreign := []string{dir + "/pool/audit.log", dir + "/pool/audit.log.1"}
+	for _, path := range foreign {
+		expect.NoError(t, os.WriteFile(path, []byte("a record\n"), 0o640))
+	}
+	l.prune(t.Context(), time.Now().Add(2*time.Hour))
+	if left, _ := filepath.Glob(dir + "/pool/*"); !slices.Equal(left, foreign) {
+		t.Errorf("the files are %q, want %q", left, foreign)
 	}
 }

@@ -305,19 +305,22 @@ func (c *Writer) add(text []byte, at time.Time) (int, error) {
 // noteTime records when lines were written. On failure they have no timestamp.
 func (c *Writer) noteTime(length int, at time.Time) {
 	if c.times == nil {
-		id, err := cursorOf(c.file)
-		if err == nil {
-			c.times, err = c.logs.timesFor(c.path, id)
-		}
-		if err != nil {
-			c.times = nil
-			return
-		}
+		c.times = c.openTimes()
 	}
-	if c.times.add(c.length, length, at) != nil {
+	if c.times != nil && c.times.add(c.length, length, at) != nil {
 		c.times.Close()
 		c.times = nil
 	}
+}
+
+// openTimes opens or creates the timestamps of the current file. It returns nil on failure.
+func (c *Writer) openTimes() *lineTimes {
+	id, err := cursorOf(c.file)
+	if err != nil {
+		return nil
+	}
+	times, _ := c.logs.timesFor(c.path, id)
+	return times
 }
 
 func (c *Writer) markBegin(inc sup.Incarnation) {
@@ -357,6 +360,9 @@ func (c *Writer) openFile() error {
 		return err
 	}
 	c.file, c.opened, c.length = file, info, info.Size()
+	if times := c.openTimes(); times != nil { // retention recognizes the log by them, even if it stays empty
+		times.Close()
+	}
 	if !c.fresh.IsZero() {
 		c.markBegin(c.fresh)
 	}
