@@ -34,6 +34,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"slices"
@@ -42,6 +43,7 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/notice"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/supervisor"
@@ -71,6 +73,7 @@ type Config struct {
 
 // Client is a connection to a cluster. It is safe for concurrent use.
 type Client struct {
+	noticeHolder
 	http     *httpclient.Client
 	retryFor time.Duration
 	refs     *actorhost.System // runs no actors; sends the messages of this client's refs
@@ -78,6 +81,9 @@ type Client struct {
 	open  context.Context // canceled by Close
 	close context.CancelFunc
 }
+
+// noticeHolder hides the embedded field through which package supervisor warns.
+type noticeHolder = notice.Holder
 
 var _ actor.Cluster = (*Client)(nil)
 
@@ -88,7 +94,7 @@ func New(cfg Config) (*Client, error) {
 		return nil, err
 	}
 	t.Timeout = cfg.LeaderTimeout
-	c := &Client{http: t, retryFor: cmp.Or(cfg.RetryFor, DefaultRetryFor)}
+	c := &Client{noticeHolder: notice.NewHolder(slog.Warn), http: t, retryFor: cmp.Or(cfg.RetryFor, DefaultRetryFor)}
 	c.refs = actor.NewSystem(actorhost.Options{Node: "client", Router: router{c}, Cluster: c, External: true})
 	c.open, c.close = context.WithCancel(context.Background())
 	return c, nil

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
+	"strings"
 
 	"github.com/supnode/supnode/internal/poll"
 )
@@ -21,25 +23,27 @@ type (
 
 // Wait blocks until the supervisor has stopped, and returns why. The error is never nil:
 //
-//   - A *MaxRestartsExceededError means that the supervisor gave up. The message includes the last crash.
+//   - A *MaxRestartsExceededError means that the supervisor gave up. The message includes the last crash
+//     in its tree.
 //   - A *SupervisorStoppedError has the reason of any other stop, which is ReasonShutdown after an
 //     auto-shutdown.
 //   - Any other error means that Wait cannot tell, for example because ctx is done, the node or client
-//     was closed, or the supervisor was purged.
+//     was closed, or the supervisor was purged. If the node has failed, as on a full disk, the error wraps the cause.
 //
 // Wait outlasts elections and the loss of a quorum. It returns at once if the supervisor is stopped. A
 // sub-supervisor also stops whenever its parent restarts it.
 func (h *Handle) Wait(ctx context.Context) error {
 	var info Info
+	var crashedIn Name
 	err := poll.Until(ctx, func() (_ bool, err error) {
-		info, err = h.awaitStop(ctx)
+		info, err = h.awaitStop(ctx, &crashedIn)
 		if h.mayRecoverFrom(err) {
 			return false, nil
 		}
 		return info.Status == StatusStopped, err
 	})
 	if err != nil {
-		return err
+		return h.withNodeFailure(err)
 	}
 	if info.Reason != ReasonMaxRestartsExceeded {
 		detail := fmt.Sprintf("supervisor %q has stopped (%s)", h.name, info.Reason)
@@ -47,14 +51,15 @@ func (h *Handle) Wait(ctx context.Context) error {
 	}
 	in := info.Intensity
 	detail := fmt.Sprintf("supervisor %q gave up after more than %d restarts within %s", h.name, in.MaxRestarts, in.Within)
-	return &Problem{Code: CodeMaxRestartsExceeded, Supervisor: h.name, MaxRestarts: in.MaxRestarts, Within: in.Within, Detail: detail + h.lastCrash(ctx)}
+	return &Problem{Code: CodeMaxRestartsExceeded, Supervisor: h.name, MaxRestarts: in.MaxRestarts, Within: in.Within, Detail: detail + h.lastCrash(ctx, crashedIn)}
 }
 
 var errStopped = errors.New("the supervisor has stopped")
 
 // awaitStop returns the supervisor's status. If it is running, awaitStop first waits for the event of its stop,
-// which polling would miss if another program started it again at once.
-func (h *Handle) awaitStop(ctx context.Context) (Info, error) {
+// which polling would miss if another program started it again at once. Meanwhile it sets crashedIn to the
+// supervisor of each worker that crashes further down.
+func (h *Handle) awaitStop(ctx context.Context, crashedIn *Name) (Info, error) {
 	events, ok := h.at.(followsEvents)
 	if !ok {
 		return h.Stats(ctx)
@@ -69,6 +74,10 @@ func (h *Handle) awaitStop(ctx context.Context) (Info, error) {
 	}
 	err = events.Follow(ctx, since, func(e Event) error {
 		switch {
+		case e.Type == EventChildStopped && e.Reason == string(ExitError) && isBelow(e.Supervisor, h.name):
+			if !isBelow(*crashedIn, e.Supervisor) { // otherwise an earlier crash is escalating
+				*crashedIn = e.Supervisor
+			}
 		case e.Supervisor != h.name:
 		case e.Type == EventRestartIntensityExceeded && e.MaxRestarts != nil && e.Within != nil: // an apply may have changed them
 			info.Intensity.MaxRestarts, info.Intensity.Within = *e.MaxRestarts, *e.Within
@@ -92,22 +101,59 @@ func (h *Handle) mayRecoverFrom(err error) bool {
 	return errors.As(err, new(*NoLeaderError)) || errors.As(err, new(*BusyError)) || errors.As(err, new(*EventsCompactedError))
 }
 
-// lastCrash describes the last crash of a child of the stopped supervisor, or returns "" if none is known.
-func (h *Handle) lastCrash(ctx context.Context) string {
+func isBelow(n, ancestor Name) bool { return strings.HasPrefix(string(n), string(ancestor)+"/") }
+
+// withNodeFailure adds to err the failure that has shut the node down, if any.
+func (h *Handle) withNodeFailure(err error) error {
+	if node, ok := h.at.(interface{ Err() error }); ok && node.Err() != nil {
+		return fmt.Errorf("%w: %w", err, node.Err())
+	}
+	return err
+}
+
+// maxSearched bounds the supervisors in which lastCrash looks.
+const maxSearched = 100
+
+// lastCrash describes the last crash in the tree of the stopped supervisor, or returns "" if none is known.
+// crashedIn, if set, is a sub-supervisor in which a worker has crashed.
+func (h *Handle) lastCrash(ctx context.Context, crashedIn Name) string {
 	at, ok := h.at.(filtersChildren)
 	if !ok {
 		return ""
 	}
-	ended, _ := at.ChildrenWithStatus(ctx, h.name, StatusEnded) // the stop matters more than its detail
+	names := []Name{h.name}
+	for n := crashedIn; isBelow(n, h.name); n = Name(path.Dir(string(n))) {
+		names = append(names, n)
+	}
+	if crashedIn == "" { // the crash may have preceded Wait
+		export, _ := h.Export(ctx, 0) // the stop matters more than its detail
+		manifest, _ := export.Manifest.Prepared()
+		names = append(names, subSupervisors(h.name, &manifest)...)
+	}
 	var last *ChildInfo
-	for i, c := range ended {
-		crashed := c.LastExit != nil && c.LastExit.Reason == ExitError
-		if crashed && (last == nil || c.LastExit.At.After(last.LastExit.At)) {
-			last = &ended[i]
+	for _, name := range names[:min(len(names), maxSearched)] {
+		ended, _ := at.ChildrenWithStatus(ctx, name, StatusEnded)
+		for i, c := range ended {
+			crashed := c.LastExit != nil && c.LastExit.Reason == ExitError
+			if crashed && (last == nil || c.LastExit.At.After(last.LastExit.At)) {
+				last = &ended[i]
+			}
 		}
 	}
 	if last == nil {
 		return ""
 	}
-	return fmt.Sprintf("; child %q crashed last: %s", last.ID, last.LastExit.Detail)
+	child := strings.TrimPrefix(string(last.Supervisor.Sub(last.ID)), string(h.name)+"/")
+	return fmt.Sprintf("; child %q crashed last: %s", child, last.LastExit.Detail)
+}
+
+// subSupervisors returns the names of the supervisors that s declares at any depth.
+func subSupervisors(name Name, s *Spec) (names []Name) {
+	for _, c := range s.Children {
+		if c.Supervisor != nil {
+			names = append(names, name.Sub(c.ID))
+			names = append(names, subSupervisors(name.Sub(c.ID), c.Supervisor)...)
+		}
+	}
+	return names
 }
