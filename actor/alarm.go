@@ -128,9 +128,14 @@ func (s *System) ExpireAlarm(k Key, inc Incarnation, name string) bool {
 	return true
 }
 
-// ClockStepped makes all alarms follow a step of Options.Now. It is for tests.
+// ClockStepped makes all alarms follow a step of Options.Now.
 func (s *System) ClockStepped() {
 	for _, c := range s.allCells() {
-		c.store().rearm()
+		c.mu.Lock()
+		hasStore := c.more != nil && c.more.store != nil
+		c.mu.Unlock()
+		if hasStore {
+			c.store().rearm()
+		}
 	}
 }

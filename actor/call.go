@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/supnode/supnode/internal/pause"
 )
 
 // call is a pending call. The goroutine that moves its state from queued or started to answered
@@ -54,7 +56,10 @@ var epoch = time.Now()
 
 // calls is a pool of finished calls. It is per System because testing/synctest bubbles must not
 // share channels.
-type calls struct{ pool sync.Pool }
+type calls struct {
+	pool   sync.Pool
+	pauses *pause.Clock // that of the System
+}
 
 func (p *calls) get(deadline time.Time, ch *chain) *call {
 	k, _ := p.pool.Get().(*call)
@@ -135,7 +140,7 @@ func (k *call) abandonWait(wait uint64) bool {
 
 // expireIn makes the call time out after d.
 func (k *call) expireIn(d time.Duration) {
-	at := int64(time.Since(epoch) + d)
+	at := int64(k.pool.pauses.Since(epoch) + d)
 	k.expires.Store(at)
 	if due := k.due.Load(); due != 0 && due <= at {
 		return // expire re-arms the timer
@@ -152,13 +157,14 @@ func (k *call) expireIn(d time.Duration) {
 func (k *call) expire() {
 	s, at := k.state.Load(), k.expires.Load()
 	k.due.Store(0)
-	if at != 0 && time.Since(epoch) >= time.Duration(at) && s&stateMask <= started && k.state.CompareAndSwap(s, s&^stateMask|answered) {
+	overdue := at != 0 && k.pool.pauses.Since(epoch) >= time.Duration(at)
+	if overdue && s&stateMask <= started && k.state.CompareAndSwap(s, s&^stateMask|answered) {
 		k.err = ErrTimeout // the generation shows that k was not reused
 		k.notify()
 		return
 	}
 	at = k.expires.Load() // a new call may be relying on this timer
 	if at != 0 && k.state.Load()&stateMask <= started && k.due.CompareAndSwap(0, at) {
-		k.timer.Reset(max(0, time.Duration(at)-time.Since(epoch)))
+		k.timer.Reset(max(pause.MinRearm, time.Duration(at)-k.pool.pauses.Since(epoch)))
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/supnode/supnode/internal/pause"
 )
 
 type phase uint32
@@ -59,7 +61,7 @@ type cellExtra struct {
 	exit     Exit
 	cause    error
 	deadline time.Time   // init deadline
-	timer    *time.Timer // enforces the init timeout, later the shutdown timeout
+	timer    pause.Timer // enforces the init timeout, later the shutdown timeout
 	killAt   time.Time   // shutdown deadline; zero = none
 	killed   time.Time   // when it was killed or its init timed out
 
@@ -77,7 +79,7 @@ type cellExtra struct {
 	preparesState bool
 
 	reservations map[*reservation]struct{}
-	drainTimers  []*time.Timer
+	drainTimers  []pause.Timer
 	handlerSeen  time.Time // when Busy first saw the running handler
 }
 
@@ -94,6 +96,8 @@ func (c *cell) extra() *cellExtra {
 	}
 	return c.more
 }
+
+func (c *cell) pauses() *pause.Clock { return c.slot.sys.pauses }
 
 func (c *cell) is(p phase) bool { return c.phase.Load() == uint32(p) }
 
@@ -393,8 +397,8 @@ func (c *cell) stopWith(e Exit) {
 	}
 	c.end(stopping, e, context.Canceled)
 	if d := c.grace.span(); d > 0 {
-		c.more.killAt = time.Now().Add(d)
-		c.more.timer = time.AfterFunc(d, func() { c.kill(killedFor("Terminate did not return within " + d.String())) })
+		c.more.killAt = c.pauses().Time().Add(d)
+		c.more.timer = c.pauses().AfterFunc(d, func() { c.kill(killedFor("Terminate did not return within " + d.String())) })
 	}
 }
 
@@ -445,7 +449,7 @@ func (c *cell) stop(timeout time.Duration) {
 	case killed, over:
 		return
 	}
-	m, at := c.more, time.Now().Add(timeout)
+	m, at := c.more, c.pauses().Time().Add(timeout)
 	if !m.killAt.IsZero() && (timeout < 0 || !at.Before(m.killAt)) {
 		return
 	}
@@ -459,7 +463,7 @@ func (c *cell) stop(timeout time.Duration) {
 	if m.timer != nil {
 		m.timer.Stop()
 	}
-	m.timer = time.AfterFunc(timeout, func() { c.kill(killedFor("did not stop within " + timeout.String())) })
+	m.timer = c.pauses().AfterFunc(timeout, func() { c.kill(killedFor("did not stop within " + timeout.String())) })
 }
 
 // kill stops the incarnation without calling Terminate. Go cannot interrupt a running handler, so
@@ -534,7 +538,7 @@ func (c *cell) schedule() {
 func (c *cell) overdue() {
 	c.more.killed = time.Now()
 	if w := c.slot.sys.o.Watch; w != nil && (c.busy || c.more.background > 0) {
-		c.more.timer = time.AfterFunc(HangAfter, func() {
+		c.more.timer = c.pauses().AfterFunc(HangAfter, func() {
 			if !c.is(over) {
 				w.Hanging(c.slot.key, c.inc)
 			}
@@ -584,8 +588,8 @@ func (c *cell) initDeadline() (time.Time, bool) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.more == nil || !c.is(starting) {
+	if c.more == nil || !c.is(starting) || c.more.deadline.IsZero() {
 		return time.Time{}, false
 	}
-	return c.more.deadline, !c.more.deadline.IsZero()
+	return c.pauses().Real(c.more.deadline), true
 }

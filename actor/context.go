@@ -95,7 +95,7 @@ func (c *Context) CallerDeadline() (deadline time.Time, ok bool) {
 	case k.expires.Load() == 0: // the caller is about to start its timer
 		return time.Now().Add(limit), true
 	}
-	return epoch.Add(time.Duration(k.expires.Load())), true
+	return c.cell.pauses().Real(epoch.Add(time.Duration(k.expires.Load()))), true
 }
 
 // Done implements context.Context.

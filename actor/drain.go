@@ -1,6 +1,10 @@
 package actor
 
-import "time"
+import (
+	"time"
+
+	"github.com/supnode/supnode/internal/pause"
+)
 
 // A graceful stop first drains the mailbox. The actor rejects new messages, except casts from its
 // own handlers and casts already in transit, and handles those it has accepted. The last quarter
@@ -20,8 +24,8 @@ func (c *cell) limitDrain(timeout time.Duration) {
 	if timeout > 0 {
 		transit, limit = min(transit, timeout/4), timeout-timeout/4
 	}
-	advanceAfter := func(d time.Duration, p phase) *time.Timer {
-		return time.AfterFunc(d, func() {
+	advanceAfter := func(d time.Duration, p phase) pause.Timer {
+		return c.pauses().AfterFunc(d, func() {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			c.advance(p)

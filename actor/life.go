@@ -36,8 +36,8 @@ func (c *cell) start(b Behavior, args Args, timeout time.Duration) {
 		c.mu.Lock()
 		m := c.extra()
 		if c.is(starting) {
-			m.deadline = time.Now().Add(timeout)
-			m.timer = time.AfterFunc(timeout, func() { c.initTimeout(timeout) })
+			m.deadline = c.pauses().Time().Add(timeout)
+			m.timer = c.pauses().AfterFunc(timeout, func() { c.initTimeout(timeout) })
 		}
 		c.mu.Unlock()
 	}

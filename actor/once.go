@@ -27,7 +27,7 @@ func callOnce[R any](ctx context.Context, sl *slot, inc Incarnation, from sender
 	s := sl.sys
 	if _, bounded := ctx.Deadline(); !bounded && s.o.CallTimeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, s.o.CallTimeout)
+		ctx, cancel = s.pauses.WithTimeout(ctx, s.o.CallTimeout)
 		defer cancel()
 	}
 	reply, err := s.sendOnce(ctx, sl, inc, from, m)

@@ -169,10 +169,10 @@ func callRemote[R any](ctx context.Context, s *System, sl *slot, inc Incarnation
 	switch limit := s.o.CallTimeout; {
 	case has || limit <= 0:
 		err = s.o.Router.Call(ctx, sl.ref(inc), m, from.chain().hops(), &r)
-	case keeps:
+	case keeps && s.pauses == nil:
 		err = keeper.CallWithin(ctx, limit, sl.ref(inc), m, from.chain().hops(), &r)
 	default:
-		within, cancel := context.WithTimeout(ctx, limit)
+		within, cancel := s.pauses.WithTimeout(ctx, limit)
 		defer cancel()
 		err = s.o.Router.Call(within, sl.ref(inc), m, from.chain().hops(), &r)
 	}

@@ -21,7 +21,7 @@ func sendOrStart(ctx context.Context, to Ref, send func(context.Context, Ref) er
 	}
 	if _, bounded := ctx.Deadline(); !bounded && s.o.CallTimeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, s.o.CallTimeout)
+		ctx, cancel = s.pauses.WithTimeout(ctx, s.o.CallTimeout)
 		defer cancel()
 	}
 	cluster, ok := s.o.Cluster.(interface {

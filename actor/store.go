@@ -91,7 +91,7 @@ func (s *store) change(state []byte, changes []AlarmChange, trace string) error 
 			return err
 		}
 		if s.cell.mayEnd && len(w.Sends) == 0 {
-			return errors.New("cannot send a durable message: in init, and before `supnode cluster upgrade`, " +
+			return errors.New("cannot send a durable message: in init, and before the cluster upgrade, " +
 				"the sender must be a permanent child without a schedule, or its exit could lose the message")
 		}
 	}

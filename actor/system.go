@@ -12,6 +12,7 @@ import (
 	"weak"
 
 	"github.com/supnode/supnode/internal/alarm"
+	"github.com/supnode/supnode/internal/pause"
 )
 
 // DefaultCallTimeout applies to calls whose context has no deadline.
@@ -151,6 +152,8 @@ type Hang struct {
 type System struct {
 	kept atomic.Uint64 // checkpoint sequence number
 	o    Options
+	// pauses measures the default timeout of calls, and those of init and shutdown. Only a local node has one.
+	pauses *pause.Clock
 
 	calls                 calls
 	buffers               buffers
@@ -184,7 +187,12 @@ func NewSystem(o Options) *System {
 		o.Now = time.Now
 	}
 	o.CallTimeout = cmp.Or(o.CallTimeout, DefaultCallTimeout)
-	return &System{o: o, cells: newTable(), weakSlots: map[Key]weak.Pointer[slot]{}, wakes: map[*slot]*wake{},
+	var pauses *pause.Clock
+	if host, ok := o.Watch.(interface{ Pauses() *pause.Clock }); ok { // a field of Options would be public API
+		pauses = host.Pauses()
+	}
+	return &System{o: o, pauses: pauses, calls: calls{pauses: pauses},
+		cells: newTable(), weakSlots: map[Key]weak.Pointer[slot]{}, wakes: map[*slot]*wake{},
 		buffers: newBuffers(), behaviors: map[string]*behaviorInfo{}, empty: make(chan struct{}),
 		monitors: map[*cell]map[*monitor]struct{}{}}
 }

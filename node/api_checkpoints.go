@@ -42,7 +42,7 @@ func (n *Node) commitCheckpoints(ctx context.Context, all []fsm.Checkpoint) []er
 	}
 	for i := range errs {
 		if errs[i] = err; err == nil {
-			errs[i] = orNil(refused[i])
+			errs[i] = n.adaptRemedy(orNil(refused[i]))
 		}
 	}
 	return errs

@@ -124,6 +124,24 @@ func (n *Node) Upgrade(ctx context.Context) error {
 	return err
 }
 
+// warnOfPendingUpgrade warns once if an embedded node runs under the rules of an earlier release. Its program
+// may have no command that would show that.
+func (n *Node) warnOfPendingUpgrade(ctx context.Context) error {
+	if n.process != nil || n.version() == format.Version || n.upgradeChecked.Load() {
+		return nil
+	}
+	a, err := n.Read(ctx, Query{Kind: QueryCluster}) // the node's own view may be out of date
+	if err != nil || a.Cluster == nil {
+		return err
+	}
+	first := !n.upgradeChecked.Swap(true)
+	if first && a.Cluster.Version < format.Version {
+		n.notices().Warn("a cluster upgrade is pending, so the rules of an earlier release still apply, also to deleting saved state; "+
+			"call Node.Upgrade once no node needs that release", "version", a.Cluster.Version, "latest", format.Version)
+	}
+	return nil
+}
+
 // Drain stops placing children on a node and waits until its children have left. Those that cannot
 // move are listed in Staying of the result; see [supervisor.NodeInfo.DrainFinished]. The drain
 // continues if ctx ends, and lasts until Undrain.

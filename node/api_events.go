@@ -24,6 +24,18 @@ func (n *Node) LastEvent(ctx context.Context) (uint64, error) {
 	return a.LastEvent, err
 }
 
+// awaitLastEvent is like LastEvent, but retries until ctx is done or the node shuts down.
+func (n *Node) awaitLastEvent(ctx context.Context) (uint64, error) {
+	for {
+		if newest, err := n.LastEvent(ctx); err == nil {
+			return newest, nil
+		}
+		if err := n.life.Sleep(ctx, followAgain); err != nil {
+			return 0, err
+		}
+	}
+}
+
 // Follow calls f once for each lifecycle event with an ID above since, in order. It returns when f
 // returns an error, ctx is done or the node shuts down. IDs are consecutive and the same on all
 // nodes, so a consumer that stores the last ID it handled can resume on any node. Pass 0 to start
@@ -118,7 +130,7 @@ func (s *server) eachEvent(since uint64, f func(sup.Event)) uint64 {
 // missed events; use [Node.Follow] to handle gaps.
 //
 // OnLifecycleEvent first asks the leader for the newest event. If no leader is reached, it starts
-// after the newest event that this node has seen.
+// after the newest event that this node has seen, and skips those from before the node's start.
 //
 // Calling stop, or shutting the node down, ends the subscription and waits for f to return.
 // Therefore f must not call stop, Close or Leave.
@@ -126,12 +138,14 @@ func (n *Node) OnLifecycleEvent(f func(sup.Event)) (stop func()) {
 	requireCallback(f != nil)
 	ctx, cancel := context.WithCancel(context.Background())
 	since, err := n.LastEvent(ctx)
+	subscribe := n.subscribe
 	if err != nil {
+		subscribe = n.subscribeAfterReplay
 		since = n.events.Last()
 		n.log.Warn("no leader reached; subscribing from the last local event", "after", since, "error", err)
 	}
 	done := make(chan struct{})
-	n.callbacks.Go(func() { n.subscribe(ctx, since, f) }, func() { close(done) })
+	n.callbacks.Go(func() { subscribe(ctx, since, f) }, func() { close(done) })
 	return func() {
 		cancel()
 		<-done
@@ -160,6 +174,20 @@ func (n *Node) subscribe(ctx context.Context, since uint64, f func(sup.Event)) {
 		n.log.Warn("event subscriber was too slow and missed events", "missed", gap.Oldest-1-since, "next", gap.Oldest)
 		since = gap.Oldest - 1
 	}
+}
+
+// subscribeAfterReplay is like subscribe on a node that may have yet to replay its log. Only their time
+// tells whether the events before its first contact with a leader are history.
+func (n *Node) subscribeAfterReplay(ctx context.Context, since uint64, f func(sup.Event)) {
+	newest, err := n.awaitLastEvent(ctx)
+	if err != nil {
+		return
+	}
+	n.subscribe(ctx, since, func(e sup.Event) {
+		if e.ID > newest || !e.Time.Before(n.started) {
+			f(e)
+		}
+	})
 }
 
 // OnNodeUp calls f whenever a node joins or rejoins the cluster. See [Node.OnLifecycleEvent].

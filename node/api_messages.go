@@ -42,7 +42,11 @@ func (n *Node) CallChild(ctx context.Context, k sup.Key, in actor.Incoming, time
 }
 
 func (n *Node) call(ctx context.Context, k sup.Key, in actor.Incoming, timeout time.Duration) (reply json.RawMessage, noEffect bool, err error) {
-	within, cancel := context.WithTimeout(ctx, timeout)
+	withTimeout := context.WithTimeout
+	if timeout == actor.DefaultCallTimeout {
+		withTimeout = n.withDefaultTimeout
+	}
+	within, cancel := withTimeout(ctx, timeout)
 	defer cancel()
 	reply, err = n.courier.CallJSON(within, actor.RefTo(string(k.Supervisor), string(k.Child)).PinnedTo(in.Incarnation), in)
 	if err != nil && ctx.Err() != nil {
@@ -82,7 +86,11 @@ func (n *Node) sendOnce(ctx context.Context, key string, to actor.Key, in actor.
 	if cast {
 		err = n.CastChild(ctx, sup.KeyOf(to), in, key)
 	} else {
-		reply, err = n.CallChild(ctx, sup.KeyOf(to), in, msgrelay.Timeout(ctx), key)
+		timeout := actor.DefaultCallTimeout // on a local node, that sets no deadline
+		if _, bounded := ctx.Deadline(); bounded {
+			timeout = msgrelay.Timeout(ctx)
+		}
+		reply, err = n.CallChild(ctx, sup.KeyOf(to), in, timeout, key)
 	}
 	if errors.As(err, new(*sup.OutcomeUnknownError)) && ctx.Err() != nil {
 		return nil, ctx.Err()

@@ -79,8 +79,8 @@ type Config struct {
 
 	Manifests []sup.Spec // supervisors to create, each once in the cluster's lifetime
 	File      string     // optional source file of Manifests, named in drift warnings
-	// If both Logger and Slog are nil, the node reports only two things, to slog.Default: that a supervisor
-	// gave up, and that keys have outlived their supervisor.
+	// If both Logger and Slog are nil, the node reports only four things, to slog.Default: that a supervisor
+	// gave up, that keys have outlived their supervisor, that Ensure ignored options, and that an upgrade is pending.
 	Logger  hclog.Logger
 	Slog    *slog.Logger // takes precedence over Logger
 	Version string
@@ -103,6 +103,7 @@ type Config struct {
 	Exit func(why string)
 
 	nextLease time.Duration // see restartRequest; set from the handover
+	local     bool          // the node is from StartLocal, so it can reach no other
 
 	// Set only by tests.
 	testService func(*service.Host) service.Hooks

@@ -31,7 +31,10 @@ func (n *Node) reportGivingUp(ctx context.Context) {
 		gaveUp := e.Reason == sup.ReasonMaxRestartsExceeded || e.Reason == sup.ReasonStepLimitExceeded
 		switch {
 		case e.Type == sup.EventChildStopped && e.Reason == string(sup.ExitError):
-			crashed = sup.Key{Supervisor: e.Supervisor, Child: e.Child}
+			k := sup.Key{Supervisor: e.Supervisor, Child: e.Child}
+			if !strings.HasPrefix(crashed.String(), k.String()+"/") { // otherwise that crash is escalating
+				crashed = k
+			}
 		case e.Type == sup.EventSupervisorStopped && gaveUp && e.Time.After(began):
 			args := []any{"supervisor", e.Supervisor, "reason", e.Reason}
 			if strings.HasPrefix(crashed.String(), string(e.Supervisor)+"/") {

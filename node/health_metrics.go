@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -69,15 +70,14 @@ func (s *server) observeEvents(ctx context.Context) {
 	})
 	s.replica.Raft.RegisterObserver(observer)
 	defer s.replica.Raft.DeregisterObserver(observer)
-	// Do not count replayed entries. Compare indexes, because the wall clock can step.
-	known := s.replica.Raft.LastIndex()
+	isNews := s.newsFilter(ctx)
 	since := s.node.events.Last()
 	var leaderless time.Time
 	recovering := map[sup.Key]time.Time{}
 	for {
 		since = s.eachEvent(since, func(e sup.Event) {
-			s.dropLost(e)
-			if e.Index > known {
+			if isNews(e) {
+				s.dropLost(e)
 				s.countEvent(e, recovering)
 			}
 		})
@@ -99,6 +99,21 @@ func (s *server) observeEvents(ctx context.Context) {
 		case <-more:
 		}
 	}
+}
+
+// newsFilter returns a function that reports whether an event has happened since this server started. It
+// rejects both the replay of the server's own log and the entries that the server had missed. Clocks can
+// be wrong, so they decide only about the events before the first answer of a leader.
+func (s *server) newsFilter(ctx context.Context) func(sup.Event) bool {
+	stored, began := s.replica.Raft.LastIndex(), time.Now()
+	var newest atomic.Uint64
+	newest.Store(noEvent)
+	s.tasks.Go(func() {
+		if id, err := s.node.awaitLastEvent(ctx); err == nil {
+			newest.Store(id)
+		}
+	})
+	return func(e sup.Event) bool { return e.ID > newest.Load() || e.Index > stored && !e.Time.Before(began) }
 }
 
 // countEvent counts an event and updates the failover timings.

@@ -159,7 +159,8 @@ func (n *Node) WaitReady(ctx context.Context, nodes int) error {
 			return false, sup.ShuttingDown(n.cfg.Name)
 		}
 		for _, check := range n.Ready().Checks {
-			if !check.OK {
+			tolerated := n.cfg.local && check.Name == "disk" // there is no other node to use instead
+			if !check.OK && !tolerated {
 				reason = check.Detail
 				return false, nil
 			}

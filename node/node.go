@@ -17,6 +17,8 @@ import (
 	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/logbridge"
+	"github.com/supnode/supnode/internal/notice"
+	"github.com/supnode/supnode/internal/pause"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/clock"
@@ -35,6 +37,7 @@ import (
 	"github.com/supnode/supnode/node/internal/consensus/view"
 	"github.com/supnode/supnode/node/internal/consensus/wakeup"
 	"github.com/supnode/supnode/node/internal/lifetime"
+	"github.com/supnode/supnode/node/internal/localtext"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/routing"
 	"github.com/supnode/supnode/rpc"
@@ -47,8 +50,10 @@ type Node struct {
 	cfg     Config
 	log     hclog.Logger
 	silent  bool // the program has set no logger
+	started time.Time
 	clock   clock.Clock
 	boot    *clock.BootClock // set if clock is the default, which must be closed
+	pauses  *pause.Clock     // set instead of boot on a local node
 	id      *identity.Identity
 	guard   *guardian.Lock // held until the guardian takes it over
 	port    *rpc.Port
@@ -61,21 +66,23 @@ type Node struct {
 	logs    *guardian.Logs
 	process inplace.Process // nil if the node is embedded
 
-	life        *lifetime.Lifetime
-	view        *view.Holder
-	peers       *peers.Client
-	router      *routing.Router
-	bootstrap   *bootstrap.Bootstrapper
-	recovery    *recovery.Tracker
-	deliveries  *delivery.Service
-	checkpoints *checkpoint.Batcher
-	hasQueues   atomic.Bool // caches queuesMessages
-	preflight   *preflight.Checker
-	metrics     *metrics
-	waiters     wakeup.Waiters
-	events      wakeup.Events
+	life           *lifetime.Lifetime
+	view           *view.Holder
+	peers          *peers.Client
+	router         *routing.Router
+	bootstrap      *bootstrap.Bootstrapper
+	recovery       *recovery.Tracker
+	deliveries     *delivery.Service
+	checkpoints    *checkpoint.Batcher
+	hasQueues      atomic.Bool // caches queuesMessages
+	upgradeChecked atomic.Bool // see warnOfPendingUpgrade
+	preflight      *preflight.Checker
+	metrics        *metrics
+	waiters        wakeup.Waiters
+	events         wakeup.Events
 
 	services
+	noticeHolder
 	atLeader leaderMethods
 	restarts restartSlot
 
@@ -88,6 +95,9 @@ type Node struct {
 	callbacks lifetime.Group     // subscriptions, monitors and tunnels
 	ended     chan struct{}      // closed when shutdown is complete
 }
+
+// noticeHolder hides the embedded field through which package supervisor warns.
+type noticeHolder = notice.Holder
 
 // server holds the components that only servers have. An agent can gain or lose them at run time.
 type server struct {
@@ -182,7 +192,15 @@ func (s *server) IsLeader() bool { return s.election.Leadership() != nil }
 func (n *Node) Done() <-chan struct{} { return n.ended }
 
 // Err returns the error that shut the node down, or nil after Close or Leave. Call it after Done.
-func (n *Node) Err() error { return n.life.Failure() }
+func (n *Node) Err() error { return n.adaptRemedy(n.life.Failure()) }
+
+// adaptRemedy keeps the errors of a local node from asking for commands that its program does not have.
+func (n *Node) adaptRemedy(err error) error {
+	if n.cfg.local {
+		return localtext.Error(err)
+	}
+	return err
+}
 
 // Ref returns a reference to a child on any node. Messages to it are sent from this node.
 func (n *Node) Ref(supervisor sup.Name, child sup.ChildID) actor.Ref {
@@ -193,6 +211,15 @@ func (n *Node) Ref(supervisor sup.Name, child sup.ChildID) actor.Ref {
 func (n *Node) now() time.Time {
 	offset, _ := agreedtime.Offset(n.clock)
 	return time.Now().Add(offset)
+}
+
+// withDefaultTimeout is like context.WithTimeout. On a local node, pauses do not count unless the caller
+// has set a deadline.
+func (n *Node) withDefaultTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	if _, bounded := ctx.Deadline(); bounded {
+		return context.WithTimeout(ctx, d)
+	}
+	return n.pauses.WithTimeout(ctx, d)
 }
 
 // guardianLock returns the file that the guardian keeps locked while any of its commands is alive

@@ -28,6 +28,7 @@ import (
 func TestMain(m *testing.M) {
 	guardian.RunIfGuardian()
 	runIfCounter()
+	runIfPausable()
 	machine.Parallel = 12 // many tests wait for a lease to expire
 	machine.Share()
 	goleak.VerifyTestMain(m)

@@ -89,6 +89,9 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 	if o.Before != 0 && o.From != "" {
 		return nil, errors.New("--before applies to the log in the data_dir and cannot be combined with --from")
 	}
+	if o.Dir, err = filepath.Abs(o.Dir); err != nil { // as in Start
+		return nil, err
+	}
 	empty, err := identity.Empty(o.Dir)
 	if err != nil {
 		return nil, err
@@ -200,6 +203,8 @@ func sameNames(own sup.NodeName, declared, others []sup.NodeName) error {
 		own, joinNames(others))
 }
 
+var errNoServer = errors.New("was removed or never joined as a server")
+
 // readDisk replays the snapshot and the log, including uncommitted entries. It returns the servers
 // that the operator must declare lost.
 func (r *Recovery) readDisk(ctx context.Context, warn func(string)) ([]peers.Server, error) {
@@ -217,7 +222,7 @@ func (r *Recovery) readDisk(ctx context.Context, warn func(string)) ([]peers.Ser
 		return nil, err
 	}
 	if !had || is.Left {
-		return nil, fmt.Errorf("%s was removed or never joined as a server: use another server's data_dir, or restore a snapshot with --from", r.Node)
+		return nil, fmt.Errorf("%s %w: use another server's data_dir, or restore a snapshot with --from", r.Node, errNoServer)
 	}
 	var conf raft.Configuration
 	kept, err := st.Snapshots().List()

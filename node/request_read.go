@@ -19,7 +19,7 @@ import (
 func (n *Node) Read(ctx context.Context, q Query) (Answer, error) {
 	a, err := n.read(ctx, q)
 	if err != nil || a.Manifest == nil || len(fsm.VolumeUsersOf(a.Manifest)) == 0 {
-		return a, err
+		return a, n.adaptRemedy(err)
 	}
 	about, err := n.read(ctx, Query{Kind: QueryCluster, Stale: q.Stale}) // Answer.Export needs the version
 	a.Cluster = about.Cluster

@@ -194,7 +194,7 @@ func (s *server) await(ctx context.Context, lead *election.Leadership, cmd fsm.C
 			return nil, ctx.Err()
 		case <-tick.C:
 			var p *sup.Problem
-			s.replica.FSM.View(func(state *fsm.State) { p = hang.Overdue(state, cmd, time.Now()) })
+			s.replica.FSM.View(func(state *fsm.State) { p = hang.Overdue(state, cmd, s.node.pauses.Time()) })
 			if p != nil {
 				return nil, p
 			}

@@ -4,15 +4,18 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/supnode/supnode/internal/fdtable"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/inplace"
+	"github.com/supnode/supnode/internal/notice"
+	"github.com/supnode/supnode/internal/pause"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/node/clock"
-	"github.com/supnode/supnode/node/identity"
 	"github.com/supnode/supnode/node/internal/actors/checkpoint"
 	"github.com/supnode/supnode/node/internal/actors/delivery"
 	"github.com/supnode/supnode/node/internal/consensus/bootstrap"
@@ -42,6 +45,10 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+	// The program may change its directory later, and the kernel resolves ".." after a link differently.
+	if cfg.DataDir, err = filepath.Abs(cfg.DataDir); err != nil {
+		return nil, fmt.Errorf("node.data_dir: %w", err)
+	}
 	if inplace.IsDryRun(ctx) { // only package daemon can ask for this
 		return nil, cfg.checkStoredData()
 	}
@@ -53,6 +60,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		cfg.Manifests[i], _ = m.Prepared()
 	}
 	n := &Node{cfg: cfg, log: cfg.Logger.With("node", string(cfg.Name)), silent: silent, ended: make(chan struct{})}
+	n.started = time.Now()
+	n.noticeHolder = notice.NewHolder(func(msg string, args ...any) { n.notices().Warn(msg, args...) })
 	n.life = lifetime.New(cfg.Name, n.log)
 	n.deliveries = delivery.New(cfg.Name, adapter{n})
 	n.checkpoints = checkpoint.New(n.life, n.commitCheckpoints)
@@ -69,7 +78,13 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if n.clock = cfg.Clock; n.clock == nil {
+	switch {
+	case cfg.local:
+		n.pauses = pause.Start(n.awaitsOutput)
+		n.clock = n.pauses
+	case cfg.Clock != nil:
+		n.clock = cfg.Clock
+	default:
 		if n.boot, err = clock.Boot(); err != nil {
 			return nil, err
 		}
@@ -77,17 +92,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	// Lock the directory before binding the port: the lock proves that no other process runs this
 	// node (P1).
-	dir := identity.Options{Dir: cfg.DataDir, Name: cfg.Name, Wait: lockWait}
-	if h != nil {
-		dir.Locked = h.TakeFile(h.DataLock, filepath.Join(cfg.DataDir, identity.File))
-	}
-	if n.id, err = identity.Open(ctx, dir); err != nil {
+	if err := n.openDirectory(ctx, h); err != nil {
 		return nil, err
-	}
-	if h == nil {
-		if err := n.clearLeftovers(ctx); err != nil {
-			return nil, err
-		}
 	}
 	if n.view, err = view.Open(cfg.DataDir, n.id.Cluster(), n.log); err != nil {
 		return nil, err
@@ -140,7 +146,11 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.tasks.Go(func() { n.router.WatchLeaderless(run, n.id) })
 	n.tasks.Go(func() { n.checkpoints.Run(run) })
 	n.tasks.Go(func() { n.followClockSteps(run) })
-	if silent {
+	n.tasks.Go(func() { n.reportPendingUpgrade(run) })
+	if cfg.local {
+		n.tasks.Go(func() { n.watchDisk(run) })
+	}
+	if silent || cfg.local {
 		n.tasks.Go(func() { n.reportGivingUp(run) })
 	}
 	go n.awaitShutdown()
@@ -171,7 +181,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	if n.exec != nil {
 		n.exec.BeginLeave()
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.ShutdownTimeout())
+	ctx, cancel := n.withDefaultTimeout(ctx, n.ShutdownTimeout())
 	defer cancel()
 	if s := n.server(); s != nil {
 		if lead := s.election.Leadership(); lead != nil {
@@ -239,6 +249,9 @@ func (n *Node) shutdown() {
 	if n.boot != nil {
 		n.boot.Close()
 	}
+	if n.pauses != nil {
+		n.pauses.Close()
+	}
 	if n.crash != nil {
 		n.crash.Close()
 	}
@@ -262,6 +275,7 @@ func (n *Node) initNetworking() {
 		}
 	}
 	n.router = routing.New(adapter{n}, n.peers, n.life, n.log)
+	n.router.Pauses = n.pauses
 	n.host = &service.Host{Node: adapter{n}, View: n.view, Peers: n.peers, Router: n.router, Life: n.life, Busy: n.isBusy, Log: n.log}
 	n.atLeader = n.newLeaderMethods()
 	n.router.SetLeaderGuarded(n.id.RequiresTokens())

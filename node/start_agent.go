@@ -20,6 +20,7 @@ import (
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/logbridge"
 	"github.com/supnode/supnode/internal/loopback"
+	"github.com/supnode/supnode/internal/pause"
 	"github.com/supnode/supnode/internal/textutil"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/behaviors"
@@ -28,6 +29,7 @@ import (
 	"github.com/supnode/supnode/node/crash"
 	"github.com/supnode/supnode/node/internal/actors/locator"
 	"github.com/supnode/supnode/node/internal/actors/monitor"
+	"github.com/supnode/supnode/node/internal/localtext"
 	"github.com/supnode/supnode/node/internal/platform/ports"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -83,8 +85,11 @@ func (n *Node) checkListenAddress(ctx context.Context) {
 // recordCrash enables crash recording (S46) and returns the crash of the previous process, if any.
 func (n *Node) recordCrash() (previous *sup.Crash) {
 	var err error
-	if n.crash, previous, err = crash.Record(filepath.Join(n.cfg.DataDir, "crash.txt")); err != nil {
+	if n.crash, previous, err = crash.Record(filepath.Join(n.cfg.DataDir, crashFile)); err != nil {
 		n.log.Warn("cannot record crashes; a child that crashes the process will not be identified", "error", err)
+	}
+	if previous != nil && previous.Behavior == "" && n.cfg.local {
+		return nil // it was outside any actor, and no other node needs protection from the children
 	}
 	if previous != nil {
 		n.log.Error("the previous process of this node crashed", "reason", previous.String())
@@ -184,7 +189,9 @@ func (n *Node) useBehaviors() {
 	n.newCourier()
 	monitors := monitor.New(adapter{n}, n.life, &n.callbacks)
 	log := logbridge.ToSlog(n.log.Named("actors"))
-	if n.cfg.Slog != nil {
+	if n.cfg.local {
+		log = localtext.ActorLogger()
+	} else if n.cfg.Slog != nil {
 		log = n.cfg.Slog.With("node", string(n.cfg.Name))
 	}
 	r := behaviors.Start(behaviors.Config{
@@ -203,10 +210,18 @@ func (n *Node) useBehaviors() {
 func (n *Node) newCourier() {
 	n.locator = locator.New(adapter{n}, n.peers.Book, &n.events, n.life)
 	n.courier = courier.New(courier.Config{
-		Node: n.cfg.Name, Port: n.port, Directory: n.locator,
+		Node: n.cfg.Name, Port: n.port, Directory: courierDirectory{n.locator, n.pauses},
 		Logger: n.log.Named("messages"),
 	})
 }
+
+// courierDirectory also gives the courier the clock of a local node, or nil.
+type courierDirectory struct {
+	*locator.Locator
+	pauses *pause.Clock
+}
+
+func (d courierDirectory) Pauses() *pause.Clock { return d.pauses }
 
 // remember persists the generation and lease that the agent learned. The next process derives its
 // Raft timeouts from this lease.

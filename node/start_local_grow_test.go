@@ -12,6 +12,8 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // These are the steps of "Grow to three servers" in docs/guides/go-api.md.
@@ -28,7 +30,7 @@ func TestLocalNodeGrowsToThreeServers(t *testing.T) {
 	behaviors.Register(localCounter())
 	var servers []node.Server
 	start := func(name supervisor.NodeName, dir string) *node.Node {
-		port, err := net.Listen("tcp", "127.0.0.1:0")
+		port, err := net.Listen("tcp", machine.Addrs(1)[0])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -61,4 +63,12 @@ func TestLocalNodeGrowsToThreeServers(t *testing.T) {
 	if _, err := node.StartLocal(ctx, dir); err == nil || !strings.Contains(err.Error(), "other servers") {
 		t.Errorf("StartLocal with the directory of a server: %v", err)
 	}
+	copied := copyDirectory(t, dir)
+	_, err := node.StartLocal(ctx, copied)
+	expect.Error(t, err, "is a copy", "other servers")
+	_, err = startSingle(t, copied)
+	expect.Error(t, err, "is a copy", "adopt")
+
+	// The directory has kept nothing of a local node's tolerance for pauses.
+	startPausable(t, dir, servers[0].Addr).wantFencedAfterPause()
 }

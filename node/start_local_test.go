@@ -2,17 +2,23 @@ package node_test
 
 import (
 	"context"
+	"errors"
 	"log"
 	"log/slog"
 	"os"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/diskspace"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/machine"
 )
 
 var countUp = actor.DefineCall[int, int]("local.add") // panics for 0
@@ -70,22 +76,204 @@ func TestLocalNodesKeepStateAndBindNoPort(t *testing.T) {
 	wantCount(t, startLocal(t, dir), 2)
 }
 
-// It replaces the default logger, so it is not parallel.
-func TestNodeWithoutLoggerReportsGivingUp(t *testing.T) {
+// captureLog returns a function that reads what slog.Default has received. The test must not be parallel.
+func captureLog(t *testing.T) func() string {
 	out, err := os.Create(t.TempDir() + "/log")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer out.Close()
-	defer log.SetOutput(log.Writer()) // SetDefault redirects it
-	defer slog.SetDefault(slog.Default())
+	expect.NoError(t, err)
+	logger, writer := slog.Default(), log.Writer() // SetDefault redirects that too
+	t.Cleanup(func() {
+		slog.SetDefault(logger)
+		log.SetOutput(writer)
+		out.Close()
+	})
 	slog.SetDefault(slog.New(slog.NewTextHandler(out, nil)))
+	return func() string {
+		text, _ := os.ReadFile(out.Name())
+		return string(text)
+	}
+}
 
-	n := startLocal(t, t.TempDir())
+func awaitText(t *testing.T, read func() string, want string) {
+	t.Helper()
+	await.Nil(t, "the output has "+want, func() error {
+		if text := read(); !strings.Contains(text, want) {
+			return errors.New(text)
+		}
+		return nil
+	})
+}
+
+// startSingle calls node.Start for the only server of a cluster, without a logger.
+func startSingle(t *testing.T, dir string) (*node.Node, error) {
+	behaviors, addr := actor.NewRegistry(), machine.Addrs(1)[0]
+	behaviors.Register(localCounter())
+	n, err := node.Start(t.Context(), node.Config{
+		Name: "n1", DataDir: dir, Servers: []node.Server{{Name: "n1", Addr: addr}}, RPC: node.RPCConfig{Listen: addr}, Behaviors: behaviors,
+	})
+	if err == nil {
+		t.Cleanup(func() { n.Close() })
+	}
+	return n, err
+}
+
+func TestNodeWithoutLoggerReportsGivingUp(t *testing.T) {
+	logged := captureLog(t)
+	n, err := startSingle(t, t.TempDir())
+	expect.NoError(t, err)
 	wantCount(t, n, 1)
 	_, _ = countUp.Call(t.Context(), n.Ref("app", "runs"), 0)
-	await.True(t, "the report has the panic", func() bool {
-		text, _ := os.ReadFile(out.Name())
-		return strings.Contains(string(text), `msg="supervisor gave up"`) && strings.Contains(string(text), "the parser has a bug")
-	})
+	awaitText(t, logged, `msg="supervisor gave up"`)
+	awaitText(t, logged, "the parser has a bug")
+}
+
+func TestLocalNodeLogsOnlyFaultsAndActors(t *testing.T) {
+	logged, dir := captureLog(t), t.TempDir()
+	if diskspace.IsShort(dir) {
+		t.Skip("needs more free space in TMPDIR")
+	}
+	for run := 1; run <= 3; run++ {
+		n := startLocal(t, dir)
+		wantCount(t, n, run)
+		if run == 2 {
+			expect.NoError(t, n.Leave(t.Context()))
+		}
+		n.Close()
+	}
+	if text := logged(); text != "" {
+		t.Errorf("healthy runs logged:\n%s", text)
+	}
+	n, err := node.StartLocal(t.Context(), dir, actor.New("counter", func(c *actor.Context, _ struct{}) (bool, error) {
+		c.Logger().Info("restoring")
+		return c.Restored(&struct{ Renamed int }{}), nil
+	}))
+	expect.NoError(t, err)
+	defer n.Close()
+	awaitText(t, logged, "level=INFO msg=restoring supervisor=app child=runs")
+	awaitText(t, logged, "cannot decode the checkpoint of app/runs")
+}
+
+func TestLocalNodeBlamesOnlyTheCrashesOfActors(t *testing.T) {
+	t.Parallel()
+	for labels, blamed := range map[string]bool{"": false, ` labels:{"supnode.behavior": "counter"}`: true} {
+		dir := t.TempDir()
+		n := startLocal(t, dir)
+		_, err := supervisor.Ensure(t.Context(), n, supervisor.Options{Name: "app", Children: counters("runs")})
+		expect.NoError(t, err)
+		n.Close()
+		writeFile(t, dir+"/crash.txt", "panic: a bug\n\ngoroutine 1 [running"+labels+"]:\n")
+		child, err := startLocal(t, dir).Child(t.Context(), supervisor.Key{Supervisor: "app", Child: "runs"})
+		expect.NoError(t, err)
+		if strings.Contains(child.LastExit.Detail, "a bug") != blamed {
+			t.Errorf("with the labels %q, the child's last exit is %q", labels, child.LastExit.Detail)
+		}
+	}
+}
+
+func counters(ids ...supervisor.ChildID) (children []supervisor.ChildSpec) {
+	for _, id := range ids {
+		children = append(children, supervisor.ChildSpec{ID: id, Behavior: "counter"})
+	}
+	return children
+}
+
+// nestedCounters returns a supervisor whose only child is a supervisor of counters. Neither allows a restart.
+func nestedCounters(ids ...supervisor.ChildID) supervisor.Options {
+	sub := &supervisor.Spec{Intensity: &supervisor.Intensity{}, Children: counters(ids...)}
+	return supervisor.Options{Name: "app", Intensity: sub.Intensity, Children: []supervisor.ChildSpec{{ID: "sub", Supervisor: sub}}}
+}
+
+func TestEnsureWarnsOnceOfIgnoredOptions(t *testing.T) {
+	n, ctx := startLocal(t, t.TempDir()), t.Context()
+	logged := captureLog(t)
+	ensure := func(warnings int, ids ...supervisor.ChildID) *supervisor.Handle {
+		t.Helper()
+		h, err := supervisor.Ensure(ctx, n, nestedCounters(ids...))
+		if err != nil || strings.Count(logged(), "Handle.Apply") != warnings {
+			t.Fatalf("Ensure of %v returned %v; want %d warnings in:\n%s", ids, err, warnings, logged())
+		}
+		return h
+	}
+	h := ensure(0, "a")
+	_, err := h.Apply(ctx, nestedCounters("a", "b"))
+	expect.NoError(t, err)
+	_, err = h.StartChild(ctx, counters("added")[0])
+	expect.NoError(t, err)
+	ensure(0, "a")
+	ensure(0, "a", "b")
+	ensure(1, "a", "c")
+	ensure(1, "a", "d")
+	awaitText(t, logged, `apply_would_remove="[app/sub/b app/added]"`)
+	_, err = countUp.Call(ctx, n.Ref("app/sub", "b"), 1)
+	expect.NoError(t, err)
+}
+
+// crashOnFollow crashes a nested counter once Wait has seen its supervisor running.
+type crashOnFollow struct{ *node.Node }
+
+func (n crashOnFollow) Follow(ctx context.Context, since uint64, f func(supervisor.Event) error) error {
+	_, _ = countUp.Call(ctx, n.Ref("app/sub", "a"), 0)
+	return n.Node.Follow(ctx, since, f)
+}
+
+func TestWaitGivesNestedCrash(t *testing.T) {
+	t.Parallel()
+	h, err := supervisor.Ensure(t.Context(), crashOnFollow{startLocal(t, t.TempDir())}, nestedCounters("a"))
+	expect.NoError(t, err)
+	for range 2 { // the second call begins after the stop
+		expect.Error(t, h.Wait(bounded(t, await.Timeout)), `"sub/a"`, "the parser has a bug")
+	}
+}
+
+func TestWaitGivesDiskFailure(t *testing.T) {
+	t.Parallel()
+	for _, cause := range []error{syscall.ENOSPC, syscall.EIO} {
+		var failing atomic.Bool
+		n := node.StartLocalOnDisk(t, localCounter(), func() error {
+			if failing.Load() {
+				return cause
+			}
+			return nil
+		})
+		h, err := supervisor.Ensure(t.Context(), n, nestedCounters("a"))
+		expect.NoError(t, err)
+		failing.Store(true)
+		_, _ = countUp.Call(t.Context(), n.Ref("app/sub", "a"), 1)
+		if err := h.Wait(bounded(t, await.Timeout)); !errors.Is(err, cause) || strings.Contains(err.Error(), "`supnode") {
+			t.Errorf("Wait returned %q, want %q and no command", err, cause)
+		}
+	}
+}
+
+func TestLocalNodeStartsOnSlowDisk(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
+	t.Parallel()
+	wantCount(t, node.StartLocalOnDisk(t, localCounter(), func() error {
+		time.Sleep(1500 * time.Millisecond) // the registration is repeated after a second
+		return nil
+	}), 1)
+}
+
+// pager blocks the report of a crash for longer than a lease.
+type pager struct{}
+
+func (pager) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), "child failed") {
+		time.Sleep(node.DefaultLeaseTTL + time.Second/2)
+	}
+	return len(line), nil
+}
+
+func TestBlockedLoggerRestartsNoOtherActor(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
+	captureLog(t) // to restore the default
+	slog.SetDefault(slog.New(slog.NewTextHandler(pager{}, nil)))
+	n, ctx := startLocal(t, t.TempDir()), bounded(t, await.Timeout)
+	h, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "app", Children: counters("crashing", "other")})
+	expect.NoError(t, err)
+	_, _ = countUp.Call(ctx, n.Ref("app", "crashing"), 0)
+	_, err = countUp.Call(ctx, n.Ref("app", "crashing"), 1)
+	expect.NoError(t, err)
+	if other, err := h.Child(ctx, "other"); err != nil || other.LastExit != nil {
+		t.Errorf("the other actor has exited with %+v: %v", other.LastExit, err)
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/actor/ref"
 	"github.com/supnode/supnode/internal/actorhost"
+	"github.com/supnode/supnode/internal/pause"
 )
 
 // maxRoutes limits the route cache.
@@ -121,7 +122,7 @@ func (c *Courier) find(ctx context.Context, to actor.Ref, not actor.Incarnation)
 
 // ask looks up an incarnation newer than not. It waits only for an on-demand child.
 func (c *Courier) ask(ctx context.Context, to actor.Ref, not actor.Incarnation) (*route, error) {
-	lookup, cancel := withDefaultTimeout(ctx, c.askTimeout())
+	lookup, cancel := c.withDefaultTimeout(ctx, c.askTimeout())
 	defer cancel()
 	at, err := c.dir.Ask(lookup, to.Key())
 	pinned := to.Incarnation()
@@ -129,7 +130,7 @@ func (c *Courier) ask(ctx context.Context, to actor.Ref, not actor.Incarnation) 
 	case runsHere && (pinned == 0 || pinned == here):
 		return nil, actor.ErrHere
 	case at.OnDemand && pinned == 0 && (err != nil || at.Incarnation <= not || at.Node == c.node):
-		ctx, cancel := withDefaultTimeout(ctx, actor.DefaultCallTimeout)
+		ctx, cancel := c.withDefaultTimeout(ctx, actor.DefaultCallTimeout)
 		defer cancel()
 		return c.find(ctx, to, not)
 	case (err == nil || at.Transitional) && at.Incarnation > not && at.Node != c.node:
@@ -143,9 +144,12 @@ func (c *Courier) ask(ctx context.Context, to actor.Ref, not actor.Incarnation) 
 	return nil, err
 }
 
-func withDefaultTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+func (c *Courier) withDefaultTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	if _, bounded := ctx.Deadline(); bounded {
 		return ctx, func() {}
+	}
+	if host, ok := c.dir.(interface{ Pauses() *pause.Clock }); ok { // a field of Config would be public API
+		return host.Pauses().WithTimeout(ctx, d)
 	}
 	return context.WithTimeout(ctx, d)
 }

@@ -21,6 +21,6 @@ func Check(dir string, name sup.NodeName) (hadRaft bool, err error) {
 		return false, err
 	}
 	i := &Identity{dir: dir, db: db}
-	err = i.admit(name)
+	err = i.admit(name, false)
 	return i.HadRaft(), err
 }

@@ -36,6 +36,9 @@ type Options struct {
 	Wait time.Duration
 	// Locked is the LockFile of the previous binary after a restart in place. Open takes ownership.
 	Locked *os.File
+	// AcceptCopy opens a copied directory without adopting it. If IsCopy then reports true, the caller must
+	// make sure that no other node can mistake it for the original.
+	AcceptCopy bool
 }
 
 // Identity is an open data directory. Its methods may be called from any goroutine.
@@ -46,6 +49,7 @@ type Identity struct {
 
 	instance     uint64
 	sameInstance bool
+	isCopy       bool
 
 	mu  sync.Mutex // guards rec
 	rec record
@@ -69,7 +73,7 @@ func Open(ctx context.Context, o Options) (*Identity, error) {
 		return nil, err
 	}
 	i := &Identity{dir: dir, db: db, file: file}
-	if err := i.admit(o.Name); err != nil {
+	if err := i.admit(o.Name, o.AcceptCopy); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	i.identifyInstance(o.Locked != nil)
@@ -92,7 +96,7 @@ func Empty(dir string) (bool, error) {
 }
 
 // admit loads and verifies the record, or creates it in a new directory.
-func (i *Identity) admit(name sup.NodeName) error {
+func (i *Identity) admit(name sup.NodeName, acceptCopy bool) error {
 	here, err := locate(filepath.Join(i.dir, File))
 	if err != nil {
 		return err
@@ -116,16 +120,17 @@ func (i *Identity) admit(name sup.NodeName) error {
 		return i.create()
 	case name != "" && rec.Name != name:
 		return fmt.Errorf("the data directory %s belongs to node %s, not %s: correct node.name, or use a different node.data_dir for %s", i.dir, rec.Name, name, name)
-	case !rec.location.same(here):
+	case !acceptCopy && !rec.location.same(here):
 		return &CopiedError{Dir: i.dir, Node: rec.Name, made: rec.location, here: here}
-	case i.setting(copyKey) != "":
+	case !acceptCopy && i.setting(copyKey) != "":
 		return i.copyError("at an earlier start, " + i.setting(copyKey))
 	case rec.Raft && !logThere:
 		return fmt.Errorf("%s is missing: without its recorded votes, node %s could vote twice in one term. "+
 			"Put the file back if it was moved; otherwise %s", logPath, name, store.ReplaceAdvice)
 	}
 	i.rec = rec
-	if rec.location == here {
+	i.isCopy = !rec.location.same(here) || i.setting(copyKey) != ""
+	if rec.location == here || i.isCopy {
 		return nil
 	}
 	i.rec.location = here // the device was renumbered, or an older version wrote the record
@@ -139,6 +144,9 @@ func (i *Identity) create() error {
 	}
 	for _, dir := range []string{i.dir, filepath.Dir(i.dir)} {
 		d, err := os.Open(dir)
+		if errors.Is(err, os.ErrPermission) && dir != i.dir {
+			continue // a parent such as /home with mode 0711 can be entered, but not synced
+		}
 		if err != nil {
 			return fmt.Errorf("node.data_dir: %w", err)
 		}
@@ -191,6 +199,9 @@ func (i *Identity) Close() error { return i.db.Close() }
 
 // LockFile returns the open file that holds the directory's lock. The caller must not close it.
 func (i *Identity) LockFile() *os.File { return i.file }
+
+// IsCopy reports whether Open has succeeded only because of Options.AcceptCopy.
+func (i *Identity) IsCopy() bool { return i.isCopy }
 
 // ID is the node's UUID, the same for the directory's life.
 func (i *Identity) ID() string { return i.get().ID }
@@ -285,6 +296,8 @@ func prepare(dir string) error {
 			return fmt.Errorf("node.data_dir %s cannot be created: %w", dir, store.Explain(err))
 		}
 		return nil
+	case errors.Is(err, os.ErrPermission):
+		return fmt.Errorf("node.data_dir: %w: let the node's user enter every directory above it (chmod +x), or use another path", err)
 	case err != nil:
 		return fmt.Errorf("node.data_dir: %w", err)
 	case !st.IsDir():
@@ -302,7 +315,7 @@ func exists(path string) (bool, error) {
 	case errors.Is(err, os.ErrNotExist):
 		return false, nil
 	case err != nil:
-		return false, fmt.Errorf("node.data_dir: %w", err)
+		return false, fmt.Errorf("node.data_dir: %w", store.Explain(err))
 	}
 	return st.Size() > 0, nil
 }

@@ -35,7 +35,7 @@ var layers = [][]string{
 	{"node/internal/service"},
 	{"node/internal/routing"},
 	{"node/internal/consensus/replica", "node/internal/consensus/view"},
-	{"node/internal/consensus/agreedtime", "node/internal/platform/certs", "node/internal/platform/httpproxy", "node/internal/lifetime", "node/internal/consensus/wakeup", "node/internal/peers", "node/internal/request"},
+	{"node/internal/consensus/agreedtime", "node/internal/platform/certs", "node/internal/platform/httpproxy", "node/internal/lifetime", "node/internal/localtext", "node/internal/consensus/wakeup", "node/internal/peers", "node/internal/request"},
 	{"node/childlog", "node/internal/actors", "node/internal/consensus", "node/internal/platform"},
 	{"node/agent/guardian", "node/agent/behaviors"},
 	{"node/agent/guardian/internal/daemon"},

@@ -82,9 +82,12 @@ var otherExamples = map[string]map[string]string{
 		"apt-get install": "TestHostsOverSSH",
 		"containers:":     "TestHostsOverSSH",
 	},
-	"go-api.md": {"func main()": "TestGoGuideOpensWithTheCounter"},
-	"https.md":  {"proxy_protocol: [": "needs a balancer; TestYAMLExamplesAreValid checks its keys, and package httpproxy tests the protocol"},
-	"names.md":  {"name: shop": "TestContainerExamples"},
+	"go-api.md": {"func main()": "TestGoGuideOpensWithTheCounter", "WARN Ensure": "TestEnsureWarnsOnceOfIgnoredOptions"},
+	"local-node.md": {
+		"identity.Adopt": "TestLocalNodeOpensCopyWithoutAdoptingIt",
+	},
+	"https.md": {"proxy_protocol: [": "needs a balancer; TestYAMLExamplesAreValid checks its keys, and package httpproxy tests the protocol"},
+	"names.md": {"name: shop": "TestContainerExamples"},
 	"publish.md": {
 		"renew()":    "TestFloatingAddress",
 		"name: edge": "TestFloatingAddress",

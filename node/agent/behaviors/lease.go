@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/supnode/supnode/internal/pause"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/clock"
 )
@@ -16,19 +17,23 @@ const recheck = 100 * time.Microsecond
 // lease reports whether actors may run (A2). open is called concurrently; the other methods are
 // serialized.
 type lease struct {
-	clock clock.Clock
-	start time.Time // the zero of until and checked
+	clock  clock.Clock
+	pauses *pause.Clock // the same clock on a local node, and otherwise nil
+	start  time.Time    // the zero of until and checked
 
 	until    atomic.Int64 // 0 = there is no lease
 	deadline atomic.Int64 // the same on the lease's clock
 	checked  atomic.Int64
 }
 
-func newLease(c clock.Clock) *lease { return &lease{clock: c, start: time.Now()} }
+func newLease(c clock.Clock) *lease {
+	pauses, _ := c.(*pause.Clock)
+	return &lease{clock: c, pauses: pauses, start: pauses.Time()}
+}
 
 // extend has the lease last until an instant.
 func (l *lease) extend(deadline agent.Instant) {
-	now := int64(time.Since(l.start))
+	now := int64(l.pauses.Since(l.start))
 	l.deadline.Store(deadline)
 	l.checked.Store(now - int64(recheck))
 	l.until.Store(now + deadline - l.clock.Now())
@@ -38,7 +43,7 @@ func (l *lease) end() { l.until.Store(0) }
 
 // open reports whether the lease is valid.
 func (l *lease) open() bool {
-	now := int64(time.Since(l.start))
+	now := int64(l.pauses.Since(l.start))
 	if now >= l.until.Load() {
 		return false
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/internal/alarm"
+	"github.com/supnode/supnode/internal/pause"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/clock"
 	sup "github.com/supnode/supnode/supervisor"
@@ -110,6 +111,9 @@ func (r *Runner) Close() {
 
 // watch tells the sink what the actors do.
 type watch struct{ r *Runner }
+
+// Pauses gives package actor the clock of a local node, or nil.
+func (w watch) Pauses() *pause.Clock { return w.r.lease.pauses }
 
 func (w watch) Started(k actor.Key, inc actor.Incarnation) {
 	w.r.sink(agent.Started{Key: sup.KeyOf(k), Inc: incOf(inc)})

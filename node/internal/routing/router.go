@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/supnode/supnode/internal/pause"
 	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/lifetime"
@@ -39,6 +40,8 @@ type Node interface {
 
 // Router directs a node's requests and its agent's stream to the leader.
 type Router struct {
+	Pauses *pause.Clock // measures the leader timeout of a local node; set before the first use
+
 	node  Node
 	peers *peers.Client
 	life  *lifetime.Lifetime
@@ -138,14 +141,14 @@ func (r *Router) AtLeader(ctx context.Context, try func(context.Context, Target)
 		}
 	}()
 	limit := request.LeaderTimeout(ctx)
-	lost := time.Now()
+	lost := r.Pauses.Time()
 	for {
 		if at, ok := r.findLeader(ctx); ok {
 			callCtx, release := whileLeads(ctx, at.Name, r.LeaderName, r.lostContact(ctx, at))
 			if !at.Local {
 				callCtx = reqctx.WithForwarding(callCtx)
 			}
-			began := time.Now()
+			began := r.Pauses.Time()
 			err := try(callCtx, at)
 			if callCtx.Err() != nil && errors.As(err, new(*sup.Problem)) { // the interruption may have caused it
 				err = fmt.Errorf("%w: %w", rpc.ErrOutcomeUnknown, callCtx.Err())
@@ -160,12 +163,12 @@ func (r *Router) AtLeader(ctx context.Context, try func(context.Context, Target)
 			case ctx.Err() != nil:
 				return ctx.Err()
 			case errors.Is(err, rpc.ErrOutcomeUnknown):
-				lost = time.Now() // a leader was reached, so restart the timeout
+				lost = r.Pauses.Time() // a leader was reached, so restart the timeout
 			case (at.Local || errors.As(err, &other)) && !errors.Is(err, context.DeadlineExceeded):
-				lost = lost.Add(time.Since(began)) // only time spent searching counts
+				lost = lost.Add(r.Pauses.Since(began)) // only time spent searching counts
 			}
 		}
-		if time.Since(lost) >= limit {
+		if r.Pauses.Since(lost) >= limit {
 			return &sup.Problem{Code: sup.CodeNoLeader, Node: r.peers.Name, Detail: fmt.Sprintf("no leader was reached in %s: %s", limit, r.Diagnosis())}
 		}
 		if err := r.life.Sleep(ctx, RetryInterval+r.jitter()); err != nil {

@@ -20,7 +20,8 @@ import (
 const retryInterval = time.Second
 
 // Offset returns what a test has added to the wall clocks of all nodes through an optional method of
-// their Clock, and a channel that is closed when that changes. Outside tests it returns 0 and nil.
+// their Clock, and a channel that is closed when that changes. A local node's clock adds nothing, but
+// closes the channel after a pause. For other clocks, Offset returns 0 and nil.
 func Offset(c clock.Clock) (offset time.Duration, stepped <-chan struct{}) {
 	if c, ok := c.(interface {
 		WallOffset() (time.Duration, <-chan struct{})

@@ -8,8 +8,11 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"log"
 	"log/slog"
 	"os"
+	"os/signal"
+	"syscall"
 	"testing"
 	"time"
 
@@ -71,6 +74,16 @@ func grow(ctx context.Context, behaviors *actor.Registry, name supervisor.NodeNa
 	$(example 'Name: name, DataDir: "data"')
 	$(example 'n.AddServer')
 	use(err)
+}
+
+func edit(ctx context.Context, n *node.Node, options supervisor.Options) {
+	$(example 'pool.Apply')
+	$(example 'n.Upgrade')
+	use(changes, err)
+}
+
+func exit(ctx context.Context, n *node.Node, app *supervisor.Handle) {
+	$(example 'signal.NotifyContext')
 }
 
 func connect(ctx context.Context, token, task string) {

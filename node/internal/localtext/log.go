@@ -1,0 +1,87 @@
+package localtext
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+)
+
+// ActorLogger returns a logger that passes every record to the logger that is slog.Default at that time.
+// A program may set that after it has started its node.
+func ActorLogger() *slog.Logger { return slog.New(defaultHandler(currentDefault)) }
+
+// NodeLogger is like ActorLogger, but passes on only the warnings and errors that concern a local node.
+func NodeLogger() *slog.Logger { return slog.New(warnings{defaultHandler(currentDefault)}) }
+
+func currentDefault() slog.Handler { return slog.Default().Handler() }
+
+// defaultHandler returns the current default handler with the attributes and groups of a logger.
+type defaultHandler func() slog.Handler
+
+func (defaultHandler) Enabled(ctx context.Context, level slog.Level) bool {
+	return currentDefault().Enabled(ctx, level)
+}
+
+func (h defaultHandler) Handle(ctx context.Context, r slog.Record) error { return h().Handle(ctx, r) }
+
+func (h defaultHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return defaultHandler(func() slog.Handler { return h().WithAttrs(slices.Clone(attrs)) })
+}
+
+func (h defaultHandler) WithGroup(name string) slog.Handler {
+	return defaultHandler(func() slog.Handler { return h().WithGroup(name) })
+}
+
+// routine holds the beginnings of the warnings that describe a fault only in a cluster.
+var routine = []string{
+	"children were stopped in place",
+	"cluster.servers in the config file",
+	"config file is not up to date",
+	"no leader is known",
+	"restart this server",
+}
+
+func isRoutine(r slog.Record) bool {
+	for a := range r.Attrs {
+		switch {
+		case a.Key == "component" && a.Value.String() == "raft":
+			return true // it warns of every election, and the node reports a failed write itself
+		case a.Key == "reason" && strings.HasPrefix(a.Value.String(), "killed "):
+			return false // a child did not stop in time
+		}
+	}
+	return slices.ContainsFunc(routine, func(prefix string) bool { return strings.HasPrefix(r.Message, prefix) })
+}
+
+// writers counts the records of all nodes that are being written, since they share the default logger.
+var writers atomic.Int32
+
+// IsLogging reports whether a node is waiting for the default logger, as when a pager reads its output.
+func IsLogging() bool { return writers.Load() > 0 }
+
+type warnings struct{ next slog.Handler }
+
+func (w warnings) Enabled(ctx context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn && w.next.Enabled(ctx, level)
+}
+
+func (w warnings) WithAttrs(attrs []slog.Attr) slog.Handler { return warnings{w.next.WithAttrs(attrs)} }
+func (w warnings) WithGroup(name string) slog.Handler       { return warnings{w.next.WithGroup(name)} }
+
+func (w warnings) Handle(ctx context.Context, r slog.Record) error {
+	if isRoutine(r) {
+		return nil
+	}
+	adapted := slog.NewRecord(r.Time, r.Level, Rewrite(r.Message), r.PC)
+	for a := range r.Attrs {
+		if a.Key == "error" || a.Key == "remedy" || a.Key == "warning" {
+			a = slog.String(a.Key, Rewrite(a.Value.String()))
+		}
+		adapted.AddAttrs(a)
+	}
+	writers.Add(1)
+	defer writers.Add(-1)
+	return w.next.Handle(ctx, adapted)
+}

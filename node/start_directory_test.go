@@ -1,0 +1,126 @@
+package node_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/node/identity"
+	"github.com/supnode/supnode/test/expect"
+)
+
+func writeFile(t *testing.T, path, text string) {
+	t.Helper()
+	expect.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
+	expect.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+}
+
+func copyDirectory(t *testing.T, dir string) string {
+	t.Helper()
+	to := t.TempDir()
+	expect.NoError(t, os.CopyFS(to, os.DirFS(dir)))
+	return to
+}
+
+func TestLocalNodeOpensCopyWithoutAdoptingIt(t *testing.T) {
+	marked := t.TempDir()
+	n := startLocal(t, marked)
+	wantCount(t, n, 1)
+	n.Close()
+	copied := copyDirectory(t, marked)
+	id, err := identity.Open(t.Context(), identity.Options{Dir: marked})
+	expect.NoError(t, err)
+	expect.Error(t, id.MarkCopy("another node runs"), "another node runs")
+	id.Close()
+
+	for _, dir := range []string{copied, marked} {
+		logged := captureLog(t)
+		n := startLocal(t, dir)
+		wantCount(t, n, 2)
+		n.Close()
+		awaitText(t, logged, "copied or restored")
+		_, err := startSingle(t, dir)
+		expect.Error(t, err, "node adopt")
+		_, err = identity.Adopt(dir)
+		expect.NoError(t, err)
+		_, err = startSingle(t, dir)
+		expect.NoError(t, err)
+	}
+}
+
+func TestLocalNodeRefusesCopyThatNamesAnAgent(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, 1, func(cfg *node.Config) {
+		cfg.Exec, cfg.Behaviors = node.ExecConfig{}, actor.NewRegistry()
+		cfg.Behaviors.Register(localCounter())
+	})
+	c.start("n1", "a1")
+	c.ready()
+	wantCount(t, c.nodes["n1"], 1)
+	c.stop("n1")
+	_, err := node.StartLocal(t.Context(), copyDirectory(t, c.configs["n1"].DataDir), actor.New("counter", func(*actor.Context, struct{}) (int, error) {
+		t.Error("a child of the copy has started")
+		return 0, nil
+	}))
+	expect.Error(t, err, "is a copy", "agents")
+}
+
+func TestDamagedLocalDirectoryAsksForNoCommand(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	startLocal(t, dir).Close()
+	expect.NoError(t, os.Remove(filepath.Join(dir, identity.File)))
+	_, err := node.StartLocal(t.Context(), dir)
+	expect.Error(t, err, "from a backup")
+	if strings.Contains(err.Error(), "`supnode") {
+		t.Error(err)
+	}
+}
+
+func TestNodeKeepsFilesOfItsProgram(t *testing.T) {
+	t.Parallel()
+	for name, refused := range map[string]bool{
+		".view-settings": false, "bundles/tmp-upload.js": false,
+		"view": true, "crash.txt": true, "stored-tokens.json": true, "raft/snapshots/a.tmp": true, "bundles/" + strings.Repeat("a", 64): true,
+	} {
+		dir := t.TempDir()
+		writeFile(t, filepath.Join(dir, name), "mine")
+		if refused {
+			_, err := node.StartLocal(t.Context(), dir)
+			expect.Error(t, err, name)
+		} else {
+			startLocal(t, dir).Close()
+		}
+		if text, err := os.ReadFile(filepath.Join(dir, name)); string(text) != "mine" {
+			t.Errorf("%s holds %q: %v", name, text, err)
+		}
+	}
+}
+
+func TestRelativeDirectoryIsResolvedOnce(t *testing.T) {
+	root := t.TempDir()
+	expect.NoError(t, os.MkdirAll(root+"/deep/target", 0o700))
+	expect.NoError(t, os.Symlink("deep/target", root+"/link"))
+	t.Chdir(root + "/link")
+	n := startLocal(t, "../z")
+	wantCount(t, n, 1)
+	n.Close()
+	wantCount(t, startLocal(t, root+"/z"), 2)
+}
+
+func TestDirectoryBelowUnreadableParent(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() == 0 {
+		t.Skip("needs a user other than root")
+	}
+	parent := t.TempDir()
+	defer os.Chmod(parent, 0o700)
+	expect.NoError(t, os.Chmod(parent, 0o300))
+	startLocal(t, parent+"/data").Close()
+	expect.NoError(t, os.Chmod(parent, 0o600))
+	_, err := node.StartLocal(t.Context(), parent+"/data")
+	expect.Error(t, err, "chmod +x")
+}
