@@ -194,3 +194,16 @@ func TestDeletingTheOnlyUpdatedChildEndsMixedVersions(t *testing.T) {
 	p.run("finish")
 	p.wantMixed("false")
 }
+
+func TestExportKeepsADependencyAfterAFailedRename(t *testing.T) {
+	const children = `{"id": "$V", "command": "/v1"}, {"id": "web", "command": "/v1", "after": ["$V"]}`
+	p := newPlayer(t, format.Version)
+	p.run("nodes n1")
+	p.deploy(children, "db")
+	p.run("finish")
+	p.deploy(children, "pg")
+	p.run("ended app/db shutdown | leader | initfailed app/pg no | finish")
+	p.want("export", p.exported(), "db web")
+	m, _ := p.s.Export(appName, 0)
+	p.want("after", m.Children[1].After, "[db]")
+}

@@ -33,8 +33,8 @@ func (e EmptySet) Held() (place string, v any) {
 }
 
 // Collapsed reverses the expansion done by Prepared: each replica set becomes one child with a
-// count. A set's count is its highest replica number. Dependencies on children that no longer
-// precede the dependent are dropped. It fails if the replicas of a set have different specs.
+// count. A set's count is its highest replica number. A dependency that follows its dependent moves ahead
+// of it, and one that cannot be met is dropped. It fails if the replicas of a set have different specs.
 func (s Spec) Collapsed() (Spec, error) {
 	var children []ChildSpec
 	index := map[ChildID]int{}
@@ -78,6 +78,7 @@ func (s Spec) Collapsed() (Spec, error) {
 		}
 		children = slices.Insert(children, min(empty.Index, len(children)), empty.Spec)
 	}
+	children = dependenciesFirst(children)
 	earlier := make(map[ChildID]bool, len(children))
 	for i, c := range children {
 		children[i].After = slices.DeleteFunc(slices.Clone(c.After), func(id ChildID) bool { return !earlier[id] })
@@ -85,4 +86,37 @@ func (s Spec) Collapsed() (Spec, error) {
 	}
 	s.Children, s.EmptySets = children, nil
 	return s, nil
+}
+
+// dependenciesFirst moves each child ahead of the first one that depends on it. A child is last in the
+// start order after it was added again, as happens when an apply fails to rename it.
+func dependenciesFirst(children []ChildSpec) []ChildSpec {
+	if !slices.ContainsFunc(children, func(c ChildSpec) bool { return len(c.After) > 0 }) {
+		return children
+	}
+	positions := map[ChildID]int{} // of the children that can be dependencies
+	for i, c := range slices.Backward(children) {
+		if c.Restart != Temporary && c.Schedule == nil && !c.PerNode {
+			positions[c.ID] = i
+		}
+	}
+	ordered := make([]ChildSpec, 0, len(children))
+	visited := make([]bool, len(children))
+	var visit func(int)
+	visit = func(i int) {
+		if visited[i] {
+			return
+		}
+		visited[i] = true
+		for _, id := range children[i].After {
+			if j, found := positions[id]; found {
+				visit(j)
+			}
+		}
+		ordered = append(ordered, children[i])
+	}
+	for i := range children {
+		visit(i)
+	}
+	return ordered
 }
