@@ -86,6 +86,7 @@ func (p *planner) plan(s *fsm.State) error {
 		p.holdings[k] = holdingsOf(s, p.volumes, k)
 		fmt.Fprintln(sum, v.Backup.Snapshot, v.Node, p.holdings[k]) // a restore changes these, so a plan is carried out only once
 		p.addDownload(s, v)
+		p.warnOfLaterJobs(s, v.Backup)
 	}
 	p.ID = fmt.Sprintf("%.8x", sum.Sum(nil))
 	return p.planChildren(s)
@@ -103,6 +104,26 @@ func (p *planner) planChildren(s *fsm.State) error {
 		}
 	}
 	return nil
+}
+
+// warnOfLaterJobs names the jobs whose work a backup may lack. A migration reaches its database over the
+// network, so every job of the manifest counts, and only the operator knows which are safe to repeat.
+func (p *planner) warnOfLaterJobs(s *fsm.State, b sup.Backup) {
+	top := keyOf(b.Name).Supervisor
+	manifest, _ := s.Manifest(top, 0) // empty if there is none
+	for k, spec := range manifest.Workers(top, sup.ListedWorkers) {
+		k.Child = spec.ID
+		c := s.Child(k)
+		if c == nil || c.LastExit == nil || c.LastExit.At <= b.Time.UnixNano() {
+			continue
+		}
+		const text = "the job %s has run since the backup; if the restored data needs its work, run `supnode %s %[1]s` after the restore"
+		if c.Schedule != nil {
+			p.warn(text, k, "schedules run")
+		} else if c.Status(s.Clock()) == sup.StatusExited {
+			p.warn(text, k, "restart")
+		}
+	}
 }
 
 // addLost adds a volume whose copy no node has reported, unless a running child shows that it may be intact.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
@@ -163,4 +164,24 @@ func TestAdviceForALostHostRemovesItAfterTheRestore(t *testing.T) {
 		w.bind(name, "n1", fmt.Sprint(i))
 	}
 	w.do(fsm.Command{ForgetNode: &fsm.ForgetNode{Node: "a1"}})
+}
+
+func TestRestoreNamesTheJobsThatRanSinceItsBackup(t *testing.T) {
+	w, job := newWorld(t, "db data"), keyOf("shop/migrate")
+	run := func(k sup.Key, kind fsm.ReportKind) {
+		w.Apply(w.Index()+1, fsm.Entry{Placements: []fsm.Placement{{Key: k, Node: "n1", Session: w.Node("n1").Session}}})
+		report := &fsm.Report{Key: k, Inc: w.Child(k).Inc, Kind: kind, Reason: sup.ExitNormal}
+		w.Apply(w.Index()+1, fsm.Entry{Wall: noon.Add(-2 * time.Hour).UnixNano(), Commands: []fsm.Command{{Report: report}}})
+	}
+	run(keyOf("shop/db"), fsm.ReportRunning)
+	spec := sup.ChildSpec{ID: job.Child, Restart: sup.Transient, Behavior: sup.ExecBehavior, Args: sup.Args(sup.ExecArgs{Command: "run"})}
+	w.do(fsm.Command{StartChild: &fsm.StartChild{Supervisor: "shop", Spec: new(spec.WithDefaults())}})
+	run(job, fsm.ReportEnded)
+	for hoursAgo, want := range map[int]bool{1: false, 3: true} {
+		p := &planner{request: sup.RestoreRequest{Volume: "shop/data", Node: "n1"}, catalog: newCatalog(saved(hoursAgo, "a", "shop/data"))}
+		err := p.plan(w.State)
+		if err != nil || strings.Contains(fmt.Sprint(p.Warnings), "`supnode restart shop/migrate`") != want {
+			t.Errorf("a backup of %d hours ago: got %v, %v", hoursAgo, p.Warnings, err)
+		}
+	}
 }
