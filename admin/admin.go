@@ -101,6 +101,7 @@ func newAPI(b Backend, o Options) (*api, *gate, error) {
 	a.childRoutes()
 	a.checkpointRoutes()
 	a.alarmRoutes()
+	a.waitRoutes()
 	a.scheduleRoutes()
 	a.nameRoutes()
 	a.secretRoutes()

@@ -43,7 +43,7 @@ func (a adapter) otherLeader() (leader sup.NodeName) {
 func (a adapter) Do(ctx context.Context, cmd fsm.Command, key string) (fsm.Outcome, error) {
 	auditCommand(ctx, cmd)
 	o, err := a.Backend.Do(ctx, cmd, key)
-	noteKills(ctx, o.Kills)
+	noteKills(ctx, o)
 	return o, err
 }
 

@@ -427,6 +427,7 @@ names another type.
 
 Requests that change state accept an ´Idempotency-Key´ header, except those for bundles, volumes and backups.
 If a request kills children that did not stop in time, its response has a ´Supnode-Killed: CHILD: CAUSE´ header for each of the first ten.
+´Supnode-Leftovers: CHILD: NAMES´ likewise names the processes that a stop killed besides the main one.
 Repeating the request with the same key within 24 hours, on any node, does not run it again.
 
 | Result | Did the write take effect? |

@@ -19,6 +19,7 @@ type cancelRollout struct {
 	Writing
 	Supervisor sup.Name `path:"sup"`
 	Request    string   `query:"request" maxLength:"255" doc:"Cancel only the running or queued restart that was sent with this Idempotency-Key."`
+	StopJobs   bool     `query:"stop_jobs" doc:"Also stop and revert the jobs that the rollout has started."`
 }
 
 type scaleSet struct {
@@ -73,7 +74,7 @@ func (a *api) rollingRestart(ctx context.Context, in *rollingRestart) (*struct{ 
 }
 
 func (a *api) cancelRollout(ctx context.Context, in *cancelRollout) (*struct{}, error) {
-	cancel := &fsm.CancelRollout{Supervisor: in.Supervisor, Request: in.Request}
+	cancel := &fsm.CancelRollout{Supervisor: in.Supervisor, Request: in.Request, StopJobs: in.StopJobs}
 	_, err := a.node.Do(ctx, fsm.Command{CancelRollout: cancel}, in.IdempotencyKey)
 	return nil, err
 }

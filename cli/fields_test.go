@@ -62,6 +62,9 @@ func TestChildFieldsAreInEveryInterface(t *testing.T) {
 		if name == "supervisor" || name == "count" || name == "per_node" || name == "-" || f.Anonymous { // shown as a nested supervisor and as replicas
 			continue
 		}
+		if name == "one_off" { // it has no flag; see TestApplyLeavesAOneOffCommandRunning
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			s.t = t
 			has := childSamples[name]

@@ -220,6 +220,7 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 	exit := &Exit{Reason: reason, Detail: truncate(detail, MaxDetail), At: tx.wall}
 	if r := tx.explanation(c); r != nil {
 		exit.Cause, exit.ExitStatus = truncate(r.Cause, MaxReason), r.ExitStatus
+		exit.Leftovers = truncate(r.Leftovers, MaxReason)
 		e.Exit = sup.Exit{Reason: reason, Detail: exit.Detail, Cause: exit.Cause}.Bare()
 	} else if tx.has(feature.ExactEvents) {
 		e.Exit = tx.bareExit(detail)
@@ -231,6 +232,9 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 	stopTimedOut := reason == sup.ExitKilled && c.Phase == Stopping && c.StopTimeout() != 0
 	if stopTimedOut && tx.has(feature.ReportedKills) {
 		tx.reportKill(Kill{Key: c.Key, Cause: e.Cause})
+	}
+	if exit.Leftovers != "" {
+		tx.reportLeftovers(Kill{Key: c.Key, Cause: exit.Leftovers})
 	}
 	exit.LongestRun = tx.longestRun(c)
 	tx.recordRunTime(c)

@@ -222,3 +222,10 @@ func (tx *txn) markEdited(n sup.Name) {
 		t.Edit = sup.Incarnation{Gen: tx.gen, Index: tx.index}
 	}
 }
+
+// markChildEdited is markEdited for the addition or removal of a child of n. No export lists a one-off command.
+func (tx *txn) markChildEdited(n sup.Name, child *sup.ChildSpec) {
+	if !child.OneOff {
+		tx.markEdited(n)
+	}
+}

@@ -1,15 +1,36 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
 
 // maxKills bounds the kills that one request reports. The events have them all.
 const maxKills = 10
 
-// reportKill adds a kill to the outcomes of the requests that wait for the child, for one of its
-// ancestors or for an operation of their supervisors.
+// reportKill tells the waiting requests that a child did not stop in time.
 func (tx *txn) reportKill(kill Kill) {
+	tx.editWaitingRequests(kill.Key, func(r *request) { r.Kills = withKill(r.Kills, kill) })
+}
+
+// reportLeftovers tells the waiting requests that the stop of a child has killed other processes.
+func (tx *txn) reportLeftovers(kill Kill) {
+	tx.editWaitingRequests(kill.Key, func(r *request) { r.Leftovers = withKill(r.Leftovers, kill) })
+}
+
+func withKill(kills []Kill, kill Kill) []Kill {
+	if len(kills) >= maxKills || slices.Contains(kills, kill) {
+		return kills
+	}
+	return append(slices.Clip(kills), kill)
+}
+
+// editWaitingRequests edits the requests that wait for a child, for one of its ancestors or for an
+// operation of their supervisors.
+func (tx *txn) editWaitingRequests(child sup.Key, edit func(*request)) {
 	var keys []string
-	for k, nested := kill.Key, true; nested; k, nested = k.Supervisor.Parent() {
+	for k, nested := child, true; nested; k, nested = k.Supervisor.Parent() {
 		if c := tx.Child(k); c != nil {
 			for _, w := range c.Waiters {
 				keys = append(keys, w.Key)
@@ -20,9 +41,9 @@ func (tx *txn) reportKill(kill Kill) {
 		}
 	}
 	for _, key := range keys {
-		if r := tx.requests.pending.Get(key); r != nil && len(r.Kills) < maxKills && !slices.Contains(r.Kills, kill) {
+		if r := tx.requests.pending.Get(key); r != nil {
 			edited := *r
-			edited.Kills = append(slices.Clip(r.Kills), kill)
+			edit(&edited)
 			tx.requests.pending.Set(&edited)
 		}
 	}

@@ -71,9 +71,9 @@ func (tx *txn) complete(key string, o *Outcome) {
 		panic("fsm: requests: a request that is not pending is completed")
 	}
 	o.Index = tx.index
-	if len(r.Kills) > 0 {
+	if len(r.Kills)+len(r.Leftovers) > 0 {
 		o = new(*o) // other requests may share it
-		o.Kills = r.Kills
+		o.Kills, o.Leftovers = r.Kills, r.Leftovers
 	}
 	tx.requests.keep(&request{Key: r.Key, Hash: r.Hash, Own: r.Own, Born: tx.clock, Outcome: o})
 	tx.applied.Completed = append(tx.applied.Completed, Completion{Key: key, Outcome: o})

@@ -290,6 +290,8 @@ type Report struct {
 	Start *StartProgress `cbor:"830,keyasint,omitempty" since:"7"`
 	// RolledBack marks the exit of an actor that has discarded unsaved changes of its state.
 	RolledBack bool `cbor:"840,keyasint,omitempty" since:"7,optional"`
+	// Leftovers names the processes that a graceful stop killed besides the main process.
+	Leftovers string `cbor:"910,keyasint,omitempty" since:"9,optional"`
 }
 
 // ReportKind is the type of a Report.
@@ -483,6 +485,8 @@ type Outcome struct {
 	Variables []string `cbor:"730,keyasint,omitempty" since:"6,optional"`
 	// Kills lists the first children that were killed during the request because they did not stop in time.
 	Kills []Kill `cbor:"601,keyasint,omitempty" since:"6,optional"`
+	// Leftovers lists the first children whose stop killed other processes. Each Cause names those.
+	Leftovers []Kill `cbor:"910,keyasint,omitempty" since:"9,optional"`
 	// A purge counts the durable messages that it deleted, and those that still wait for the purged name.
 	DeletedMessages int `cbor:"840,keyasint,omitempty" since:"7,optional"`
 	WaitingMessages int `cbor:"841,keyasint,omitempty" since:"7,optional"`

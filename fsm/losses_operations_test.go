@@ -30,6 +30,7 @@ var operations = []operation{
 		asked + "the last revision cancels a rollout"},
 	{"roll site back to an older revision", asks(Command{Rollback: &Rollback{Name: "site", Revision: 1, Force: true, AllowDataLoss: true}}), ""},
 	{"cancel the rollout of site", asks(Command{CancelRollout: &CancelRollout{Supervisor: "site"}}), asked + "sup cancel"},
+	{"cancel the rollout of site with --stop-jobs", asks(Command{CancelRollout: &CancelRollout{Supervisor: "site", StopJobs: true}}), asked + "sup cancel"},
 	{"cancel the start of fresh", asks(Command{CancelRollout: &CancelRollout{Supervisor: "fresh"}}), ""},
 	{"restart all of site", asks(Command{RollingRestart: &RollingRestart{Supervisor: "site", Force: true}}), ""},
 	{"restart site/web", plays("restart site/web"), ""},

@@ -57,7 +57,7 @@ func (tx *txn) startChild(sv *supervisor, key string, c *StartChild) Result {
 	if p := maySchedule(rec, c.Spec); p != nil {
 		return refused(p)
 	}
-	tx.markEdited(rec.Name)
+	tx.markChildEdited(rec.Name, c.Spec)
 	if c.Spec.Schedule != nil {
 		return done(rec.Name, tx.addChild(sv, *c.Spec).Key.Child)
 	}
@@ -137,7 +137,7 @@ func (tx *txn) terminate(key string, c *TerminateChild, keepData bool) Result {
 	if set := child.Spec.ReplicaOf; child.Spec.PerNode {
 		return refused(conflict(c.Key, "cannot terminate %s, a member of the per-node set %q; stop it, or remove the set from the manifest", c.Key, set))
 	}
-	tx.markEdited(c.Key.Supervisor)
+	tx.markChildEdited(c.Key.Supervisor, child.Spec)
 	keepData = keepData && (child.KeepsData || child.Why != WhyTerminate)
 	child = tx.leaveRollout(sv, child)
 	if child.KeepsData != keepData {
@@ -182,7 +182,7 @@ func (tx *txn) remove(sv *supervisor, c *Child, p *sup.Problem) {
 	if n := sv.record.Name; c.Spec.PerNode {
 		tx.markUnsynced(sv) // its node may match again
 	} else if n == topLevel(n) && !sv.record.simple() {
-		tx.markEdited(n) // an earlier export lists the child and would run it again
+		tx.markChildEdited(n, c.Spec) // an earlier export lists the child and would run it again
 	}
 	if first {
 		tx.countInitDone(sv)

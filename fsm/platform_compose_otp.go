@@ -62,7 +62,7 @@ func (sv *supervisor) withRestarts(changes []sup.Change, selected func(*Child) b
 		changed[ch.Child] = changed[ch.Child] || ch.Action != sup.ChangeSet
 	}
 	for c := range sv.children.All() {
-		if !changed[c.Key.Child] && selected(c) {
+		if !changed[c.Key.Child] && !c.Spec.OneOff && selected(c) {
 			changes = append(changes, sup.Change{Action: sup.ChangeRestart, Child: c.Key.Child, Fields: []string{"status"}})
 		}
 	}

@@ -180,6 +180,8 @@ type Exit struct {
 	RolledBack bool `cbor:"840,keyasint,omitempty" since:"7"`
 	// LongestRun is the longest that the child has run with the spec of this exit, or 0 if that is unknown.
 	LongestRun sup.Duration `cbor:"980,keyasint,omitempty" since:"8"`
+	// Leftovers is that of the Report.
+	Leftovers string `cbor:"910,keyasint,omitempty" since:"9"`
 }
 
 // Waiter is a request that waits for a child.
@@ -396,6 +398,10 @@ type returnFlags struct {
 func (c *Child) returnFlags() returnFlags {
 	return returnFlags{Own: c.Own, OnDemand: c.OnDemand, Halted: c.Halted}
 }
+
+// isListed reports whether c is part of the current manifest of its supervisor, which exports show and
+// with which applies are compared.
+func (c *Child) isListed() bool { return c.Why != WhyTerminate && !c.Spec.OneOff }
 
 // stoppedByApply reports whether the current apply stops the child.
 func (c *Child) stoppedByApply() bool { return c.Part == PartGone || c.Part == PartReplaced }

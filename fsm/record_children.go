@@ -121,6 +121,16 @@ func (sv *supervisor) nextDue() *Child {
 	panic("fsm: advance: a child that is due is not found")
 }
 
+// oneOffs returns the children that have one_off, in start order.
+func (sv *supervisor) oneOffs() (commands []*Child) {
+	for c := range sv.children.All() {
+		if c.Spec.OneOff {
+			commands = append(commands, c)
+		}
+	}
+	return commands
+}
+
 // inStoppingGroup reports whether a child belongs to a stopping group, in which case its exit reason is
 // ignored.
 func (sv *supervisor) inStoppingGroup(c *Child) bool {

@@ -20,8 +20,9 @@ type request struct {
 	Born    int64    `cbor:"4,keyasint"`           // cluster time of its outcome, or of its start while pending
 	Outcome *Outcome `cbor:"5,keyasint,omitempty"` // nil = pending
 	Deliver *Deliver `cbor:"6,keyasint,omitempty"` // set for a pending message
-	// Kills are collected for the outcome of a pending request.
-	Kills []Kill `cbor:"600,keyasint,omitempty" since:"6"`
+	// Kills and Leftovers are collected for the outcome of a pending request.
+	Kills     []Kill `cbor:"600,keyasint,omitempty" since:"6"`
+	Leftovers []Kill `cbor:"910,keyasint,omitempty" since:"9"`
 }
 
 // requests is the table of idempotency keys: pending ones, and the outcomes of others in the order in which they ended.

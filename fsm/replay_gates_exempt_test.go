@@ -26,6 +26,7 @@ var exemptGates = map[string]string{
 	"prospectsOfExit:UnfitNodes":          notInApply,
 	"Recover:RecordedServers":             notInApply,
 	"ScaleBase:PartialApplies":            notInApply,
+	"cancelRemedy:CancelledJobs":          notInApply,
 
 	"beginRun:RunRecords":          notInOlderLogs, // Entry.Agreed
 	"countAttempt:RunRecords:2":    notInOlderLogs, // Entry.Agreed

@@ -79,7 +79,7 @@ func (s *State) currentSpec(sv *supervisor) sup.Spec {
 		return spec
 	}
 	for c := range sv.children.All() {
-		if c.Why != WhyTerminate {
+		if c.isListed() {
 			spec.Children = append(spec.Children, *s.asNamed(c))
 		}
 	}

@@ -125,7 +125,7 @@ func (tx *txn) finishSteps(sv *supervisor) {
 		return
 	}
 	for _, c := range slices.Collect(sv.children.All()) {
-		if c.Part == 0 && sv.nextSpec(c.Key.Child) == nil {
+		if c.Part == 0 && !c.Spec.OneOff && sv.nextSpec(c.Key.Child) == nil {
 			tx.assignPart(sv, c, PartGone)
 		}
 	}

@@ -64,6 +64,9 @@ func (tx *txn) applyTemplate(sv *supervisor, args int) {
 func (tx *txn) adoptChildren(sv *supervisor, specs []sup.ChildSpec) {
 	orderDiffers, i := false, 0
 	for c := range sv.children.All() {
+		if c.Spec.OneOff {
+			continue
+		}
 		orderDiffers = orderDiffers || c.Key.Child != specs[i].ID
 		i++
 	}
@@ -86,12 +89,17 @@ func (tx *txn) adoptChildren(sv *supervisor, specs []sup.ChildSpec) {
 	}
 }
 
-// reorder gives the children the order of a manifest, which names all of them (S6).
+// reorder gives the children the order of a manifest (S6). It names all of them except the one-off
+// commands, which come last.
 func (tx *txn) reorder(sv *supervisor, specs []sup.ChildSpec) {
 	rec := tx.edit(sv)
-	children := newSupervisor(rec).children
+	listed := make([]*Child, len(specs))
 	for i := range specs {
-		c := tx.editChild(sv, sv.children.Get(specs[i].ID))
+		listed[i] = sv.children.Get(specs[i].ID)
+	}
+	children := newSupervisor(rec).children
+	for _, c := range append(listed, sv.oneOffs()...) {
+		c = tx.editChild(sv, c)
 		rec.NextOrder++
 		c.Order = rec.NextOrder
 		children.Add(c)
@@ -127,7 +135,7 @@ func (tx *txn) adoptMembership(sv *supervisor, specs []sup.ChildSpec) {
 	for i := range specs {
 		next := &specs[i]
 		c := sv.children.Get(next.ID)
-		if c == nil || c.Spec.ReplicaOf == next.ReplicaOf && next.Supervisor == nil {
+		if c == nil || c.Spec.OneOff || c.Spec.ReplicaOf == next.ReplicaOf && next.Supervisor == nil {
 			continue
 		}
 		spec := *c.ownSpec()

@@ -105,6 +105,7 @@ func (tx *txn) beginStopPhase(sv *supervisor, op *Op, force bool) {
 	if tx.has(feature.Rollouts) {
 		tx.beginApplyRollout(sv, parts, subtrees, force)
 	}
+	tx.terminateDisplaced(sv, op.Next)
 	for _, c := range slices.Collect(sv.children.All()) {
 		part := parts[c.Key.Child]
 		if c.Why == WhyTerminate && !sv.record.simple() {
@@ -115,6 +116,21 @@ func (tx *txn) beginStopPhase(sv *supervisor, op *Op, force bool) {
 		}
 	}
 	tx.pairLegacyHeirs(sv)
+}
+
+// terminateDisplaced terminates the one-off commands whose IDs a manifest needs. A replacement would run
+// them again if it were reverted.
+func (tx *txn) terminateDisplaced(sv *supervisor, next *sup.Spec) {
+	commands := sv.oneOffs()
+	if len(commands) == 0 {
+		return
+	}
+	taken := takenIDs(next)
+	for _, c := range commands {
+		if taken[c.Key.Child] {
+			tx.terminate("", &TerminateChild{Key: c.Key}, false)
+		}
+	}
 }
 
 // partsOf returns the parts of the children that changes removes or replaces.

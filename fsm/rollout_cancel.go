@@ -32,6 +32,9 @@ func (tx *txn) cancelRollout(c *CancelRollout) Result {
 		return refused(busy("cannot cancel a rollout while the cluster is held after a recovery; try again later", 0))
 	default:
 		tx.cancelTree(sv, p)
+		if c.StopJobs {
+			tx.stopAwaitedJobs(tx.rolloutRoot(sv))
+		}
 		tx.cancelRepeatedApplies(tx.supervisors.Get(topLevel(c.Supervisor)), p)
 	}
 	return done(c.Supervisor, "")
@@ -94,6 +97,17 @@ func (tx *txn) revertAwaitedStarts(sv *supervisor, p *sup.Problem) {
 			tx.restoreChild(sv, c, c.Swap, p)
 		case c.Phase == Stopping || !c.Spec.IsJob(): // a job is left to finish
 			tx.stopSlot(sv, c, WhyChange) // startReplacement restores it after its exit
+		}
+	}
+}
+
+// stopAwaitedJobs reverts the jobs that revertAwaitedStarts has left to finish, at every level below sv.
+func (tx *txn) stopAwaitedJobs(sv *supervisor) {
+	for _, c := range slices.Collect(sv.children.All()) {
+		if c.inStep(StepNested) {
+			tx.stopAwaitedJobs(tx.subtree(c))
+		} else if c.Part == PartStarts && c.Phase == Placed {
+			tx.stopSlot(sv, c, WhyChange)
 		}
 	}
 }

@@ -28,8 +28,8 @@ func (s *State) Changes(spec *sup.Spec) ([]sup.Change, *sup.Problem) {
 	return s.withSubtreeChanges(sv, spec, changes, s.subtreesToRoll(sv, spec, changes)), p
 }
 
-// changes returns the changes needed to match a manifest. A child that is being terminated counts
-// as absent.
+// changes returns the changes needed to match a manifest. One-off commands and children that are being
+// terminated count as absent.
 func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Problem) {
 	diff, differing := sup.Spec.Diff, sup.ChildSpec.RestartFields
 	if !s.has(feature.Rollouts) {
@@ -44,7 +44,7 @@ func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Prob
 	var restarts []sup.Change // template children, whose templates can differ after a failed apply
 	for c := range sv.children.All() {
 		switch {
-		case c.Why == WhyTerminate:
+		case !c.isListed():
 		case !sv.record.simple():
 			current.Children = append(current.Children, *s.asCompared(c, subtrees[c.Key.Child]))
 		case c.passive(): // it gets the new template when it is activated

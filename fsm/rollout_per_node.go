@@ -96,7 +96,7 @@ func (tx *txn) syncPerNodeSets(sv *supervisor) {
 	}
 	for _, c := range slices.Collect(sv.children.All()) {
 		switch {
-		case wanted[c.Key.Child]:
+		case wanted[c.Key.Child], c.Spec.OneOff:
 		case c.Why == WhyTerminate:
 			specs = append(specs, *c.ownSpec())
 		case c.Phase == Unplaced:

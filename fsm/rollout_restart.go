@@ -42,7 +42,7 @@ func (tx *txn) beginRestart(sv *supervisor, key string, req *RollingRestart) Res
 // restartable reports whether a rolling restart includes a child (S53).
 func (s *State) restartable(c *Child) bool {
 	inService := c.Started() && !c.isDown() && !c.stopsWithoutRestart()
-	return c.Schedule == nil && inService && !s.lacksNode(c) && !c.Spec.IsJob()
+	return c.Schedule == nil && !c.Spec.OneOff && inService && !s.lacksNode(c) && !c.Spec.IsJob()
 }
 
 // countRestartable returns the number of restarts that the step of c stands for, including those inside

@@ -141,7 +141,7 @@ func (tx *txn) reopenGaps(scale *ApplyManifest) {
 	}
 	missing := func(r sup.ChildSpec) bool {
 		c := sub.children.Get(r.ID)
-		return r.ReplicaOf == set.Child && (c == nil || c.Why == WhyTerminate)
+		return r.ReplicaOf == set.Child && (c == nil || !c.isListed())
 	}
 	if !slices.ContainsFunc(spec.Children, missing) {
 		return
@@ -204,6 +204,9 @@ func (tx *txn) finishSubtree(sub *supervisor, p *sup.Problem) {
 func (sv *supervisor) partialManifest(old, target *sup.Spec) *sup.Spec {
 	current := map[sup.ChildID]*sup.ChildSpec{}
 	for c := range sv.children.All() {
+		if c.Spec.OneOff {
+			continue
+		}
 		if c.Part != PartStarts {
 			current[c.Key.Child] = c.ownSpec()
 		} else if c.Swap != nil {

@@ -21,6 +21,14 @@ func (s *State) parent(n sup.Name) (*supervisor, *Child) {
 	return sv, sv.children.Get(k.Child)
 }
 
+// findUpwards returns c or the nearest sub-supervisor above it that matches, or nil.
+func (s *State) findUpwards(c *Child, match func(*Child) bool) *Child {
+	for c != nil && !match(c) {
+		_, c = s.parent(c.Key.Supervisor)
+	}
+	return c
+}
+
 // subtree returns the supervisor that the child c is.
 func (s *State) subtree(c *Child) *supervisor {
 	return s.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child))

@@ -88,7 +88,7 @@ func (s *State) isAddingProtectedChild(sv *supervisor) bool {
 		return false // it may have very many keys, and this runs for every entry while an apply waits
 	}
 	for c := range sv.children.All() {
-		isAdded := !c.Started() && len(c.Waiters) > 0
+		isAdded := c.isBeingAdded()
 		var found bool
 		switch {
 		case !c.IsSupervisor():
@@ -104,6 +104,9 @@ func (s *State) isAddingProtectedChild(sv *supervisor) bool {
 	}
 	return false
 }
+
+// isBeingAdded reports whether a request waits for the first start of c.
+func (c *Child) isBeingAdded() bool { return !c.Started() && len(c.Waiters) > 0 }
 
 // busyWorkers yields the workers in a supervisor's tree that are starting on a node or stopping. sv may be nil.
 func (s *State) busyWorkers(sv *supervisor) iter.Seq[*Child] {

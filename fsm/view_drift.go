@@ -12,19 +12,42 @@ import (
 const maxDrift = 20
 
 // Apart describes the drift that an apply with these changes would not correct: unchanged children
-// that are not running, and children manually added to or removed from nested supervisors.
+// that are not running, and children manually added to or removed from nested supervisors. It begins with
+// what becomes of the one-off commands.
 func (s *State) Apart(n sup.Name, changes []sup.Change) []string {
 	sv := s.supervisors.Get(n)
 	if sv == nil || sv.record.Status == sup.StatusStopped {
 		return nil
 	}
 	concerned := map[sup.ChildID]bool{}
+	replaced := keySet{}
 	for _, c := range changes {
 		concerned[c.Child] = true
+		if c.Action != sup.ChangeSet {
+			replaced[changedKey(n, c)] = true
+		}
 	}
-	findings := s.drift(sv, concerned, nil)
+	findings := s.drift(sv, concerned, s.describeOneOffs(sv, replaced))
 	if more := len(findings) - maxDrift; more > 0 {
 		findings = append(findings[:maxDrift], fmt.Sprintf("and %d more", more))
+	}
+	return findings
+}
+
+// describeOneOffs says whether each one-off command in a tree outlasts an apply that replaces the given children.
+func (s *State) describeOneOffs(sv *supervisor, replaced keySet) (findings []string) {
+	for c := range sv.children.All() {
+		if c.IsSupervisor() && c.Phase != Unplaced {
+			findings = append(findings, s.describeOneOffs(s.subtree(c), replaced)...)
+		}
+		if !c.Spec.OneOff || !c.isActive() {
+			continue
+		}
+		fate := "keeps running with the settings that it started with"
+		if above := s.findUpwards(c, func(c *Child) bool { return replaced[c.Key] }); above != nil {
+			fate = fmt.Sprintf("will be stopped, because the manifest replaces or removes %s", above.Key)
+		}
+		findings = append(findings, fmt.Sprintf("the one-off command %s %s", c.Key, fate))
 	}
 	return findings
 }
@@ -33,7 +56,7 @@ func (s *State) Apart(n sup.Name, changes []sup.Change) []string {
 // children, which the apply changes anyway.
 func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, findings []string) []string {
 	for c := range sv.children.All() {
-		if concerned[c.Key.Child] || c.Schedule != nil || c.Wants && s.awaitsOwnNode(c.Spec) {
+		if concerned[c.Key.Child] || c.Spec.OneOff || c.Schedule != nil || c.Wants && s.awaitsOwnNode(c.Spec) {
 			continue
 		}
 		i := c.info(s.clock, s.wall, s.Selector(c))
@@ -81,7 +104,7 @@ func (sv *supervisor) otherChildren(spec *sup.Spec) string {
 		}
 	}
 	for c := range sv.children.All() {
-		if !named[c.Key.Child] {
+		if !named[c.Key.Child] && !c.Spec.OneOff {
 			added = append(added, string(c.Key.Child))
 		}
 	}

@@ -271,6 +271,7 @@ func (c *Child) info(now, wall int64, selector sup.Selector) sup.ChildInfo {
 		i.LastExit = &sup.Exit{
 			Reason: e.Reason, Detail: describeLoss(e.Detail), Cause: e.Cause, ExitStatus: e.ExitStatus,
 			At: time.Unix(0, e.At).UTC(), Output: e.Output, BeforeChange: e.BeforeChange, LongestRun: e.LongestRun,
+			Leftovers: e.Leftovers,
 		}
 		output := cmp.Or(e.Output, strings.TrimPrefix(e.Detail, e.Cause+": ")) // a failed start has it in the detail
 		if c.Spec.Behavior == sup.ExecBehavior && strings.Contains(output, "\n") {

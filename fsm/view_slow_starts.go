@@ -23,7 +23,7 @@ func (s *State) SlowStarts(n sup.Name) (list []sup.SlowStart) {
 			list = append(list, sup.SlowStart{
 				Supervisor: c.Key.Supervisor, Child: c.Key.Child, Incarnation: c.Inc.Token(),
 				Reason: c.StartCondition(), LastProbe: p.LastProbe, Elapsed: p.Elapsed, Left: p.Left.Round(time.Second),
-				Overdue: s.isOverdue(c),
+				Overdue: s.isOverdue(c), Remedy: s.startRemedy(c),
 			})
 		}
 	}

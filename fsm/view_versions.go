@@ -24,7 +24,7 @@ func (s *State) mixedVersions(sv *supervisor) bool {
 	last, _ := t.manifest().Collapsed() // the replicas in a revision are equal
 	current := *rec.Spec
 	for c := range sv.children.All() {
-		if c.Why != WhyTerminate { // an apply counts it as absent too
+		if c.isListed() {
 			current.Children = append(current.Children, *c.LatestSpec())
 		}
 	}

@@ -72,6 +72,9 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 	case QuerySupervisor:
 		info, _ := state.Info(q.Supervisor)
 		a.Supervisor = new(s.node.uptime(info))
+		if q.Request != nil {
+			a.Wait = new(state.RequestWait(q.Supervisor, *q.Request))
+		}
 	case QueryChildren:
 		match := func(c *sup.ChildInfo) bool {
 			return (q.Node == "" || c.Node == q.Node) && (q.Status == "" || c.Status == q.Status) &&
@@ -116,6 +119,7 @@ func (s *server) query(state *fsm.State, q Query, leader sup.NodeName) (a Answer
 		}
 		info := s.nodeInfo(state, m, leader, state.Reserved()[m.Name])
 		info.Staying, info.Volumes = state.Staying(m.Name, maxStaying), state.VolumesOn(m.Name)
+		info.Wait = state.DrainWait(m.Name, info.Staying)
 		a.Node = &info
 	case QueryChanges:
 		if q.Manifest == nil {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -27,7 +28,8 @@ func (n *Node) Read(ctx context.Context, q Query) (Answer, error) {
 }
 
 func (n *Node) read(ctx context.Context, q Query) (Answer, error) {
-	if !utf8.ValidString(string(q.Supervisor) + string(q.Child+q.ReplicaOf) + string(q.Node) + string(q.Status) + q.After + q.Name) {
+	key := cmp.Or(q.Request, new(""))
+	if !utf8.ValidString(string(q.Supervisor) + string(q.Child+q.ReplicaOf) + string(q.Node) + string(q.Status) + q.After + q.Name + *key) {
 		return Answer{}, sup.InvalidSpec([]sup.FieldError{{Location: "request", Message: "contains text that is not UTF-8"}})
 	}
 	switch s := n.server(); {

@@ -85,6 +85,9 @@ type Query struct {
 	// Pull and AllowDataLoss are fields of that apply too.
 	Pull          bool `json:"pull" cbor:"600,keyasint,omitempty" since:"6,optional"`
 	AllowDataLoss bool `json:"allow_data_loss" cbor:"601,keyasint,omitempty" since:"6,optional"`
+	// Request makes a QuerySupervisor say what the request with this idempotency key waits for. An empty
+	// key stands for the operation in progress.
+	Request *string `json:"explaining a wait" cbor:"910,keyasint,omitempty" since:"9"`
 }
 
 // AlarmsQuery returns the query for the alarms and undelivered durable messages of a child, or for a page
@@ -137,6 +140,7 @@ type Answer struct {
 
 	ApartKinds []string            `json:"apart_kinds,omitempty" since:"5"` // the kind of each entry of Apart
 	Images     []sup.ResolvedImage `json:"images,omitempty" since:"5"`      // for QueryChanges
+	Wait       *sup.Wait           `json:"wait,omitempty" since:"9"`        // for Query.Request
 }
 
 // Export converts the answer to a QueryManifest into a manifest as a user would write it.

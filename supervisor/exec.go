@@ -43,7 +43,7 @@ type ExecArgs struct {
 	User         string            `json:"user,omitempty" doc:"Name or ID of the user to run as. Default: the node's default user." text:"any" since:"2"`
 	Umask        string            `json:"umask,omitempty" doc:"Umask as an octal string, such as \"022\". Default: the node's umask." want:"a string in quotes, such as \"022\"" since:"2"`
 	StdinOpen    bool              `json:"stdin_open,omitempty" doc:"Keep stdin open instead of connecting it to /dev/null." since:"2"`
-	StopSignalTo StopTarget        `json:"stop_signal_to,omitempty" enum:"group,main" doc:"Recipient of the stop signal: group (the default) for all processes, or main for the main process only." since:"2"`
+	StopSignalTo StopTarget        `json:"stop_signal_to,omitempty" enum:"group,main" doc:"Recipient of the stop signal: group for all processes, or main for the main process only. Default: group, or main in a container." since:"2"`
 	NormalExit   []int             `json:"normal_exit,omitempty" doc:"Exit statuses that count as a normal exit. Default: 0." since:"2"`
 	Group        string            `json:"group,omitempty" doc:"Name or ID of the group to run as. Default: the user's primary group." text:"any" since:"3"`
 	Watchdog     Duration          `json:"watchdog,omitempty" doc:"Abort the command unless it sends WATCHDOG=1 to NOTIFY_SOCKET this often, like systemd's WatchdogSec. Default: disabled." since:"3"`

@@ -66,7 +66,7 @@ func (e *Exit) Discreet() *Exit {
 		return nil
 	}
 	seen := *e
-	seen.Output, seen.ErrorLine = "", ""
+	seen.Output, seen.ErrorLine, seen.Leftovers = "", "", ""
 	if seen.Reason != ExitNodeDown && seen.Bare() != seen.Detail {
 		seen.Detail = ForOperators
 	}

@@ -143,6 +143,7 @@ type ChildSpec struct {
 	Reserve         *Reserve          `json:"reserve,omitempty" doc:"Resources that a node must have free for the command. Default: none." cbor:"249,keyasint,omitempty" since:"4"`
 	Count           *int              `json:"count,omitempty" doc:"Number of replicas, named ID.1 to ID.N. Valid only in a manifest; applying a new count adds or removes the highest-numbered replicas. Default: one child, named ID." cbor:"-" sub:"true"`
 	PerNode         bool              `json:"per_node,omitempty" doc:"Runs one member, named ID@NODE, on every node that has the behavior and matches require. Requires a top-level one_for_one supervisor." cbor:"240,keyasint,omitempty" since:"4"`
+	OneOff          bool              `json:"one_off,omitempty" doc:"Set by supnode run --from: applies leave the command running, and exports omit it. Requires restart: temporary, and is not valid in a manifest." cbor:"910,keyasint,omitempty" since:"9"`
 	Supervisor      *Spec             `json:"supervisor,omitempty" doc:"Manifest of a sub-supervisor, without a name, in place of a behavior. The sub-supervisor is addressed as SUP/ID." cbor:"20,keyasint,omitempty" sub:"true"`
 
 	// ReplicaOf is the ID of the replica set that the child belongs to. Prepared sets it.

@@ -44,6 +44,7 @@ func (v *validator) spec(at string, s Spec) {
 	v.dependencies(at, s)
 	v.perNodeSets(at, s)
 	v.scheduleAllowed(at+"child_template.", s, s.ChildTemplate)
+	v.notOneOff(at+"child_template.", s.ChildTemplate)
 	if in := s.Intensity; in != nil {
 		if in.MaxRestarts < 0 || in.MaxRestarts > MaxRestartsLimit {
 			v.add(at+"restart_intensity.max_restarts", "%d is not between 0 and %d", in.MaxRestarts, MaxRestartsLimit)
@@ -83,6 +84,7 @@ func (v *validator) spec(at string, s Spec) {
 		v.count(in, c)
 		v.keepAllowed(in, s, c)
 		v.scheduleAllowed(in, s, &c)
+		v.notOneOff(in, &c)
 		if j, dup := seen[c.ID]; dup && c.ID != "" {
 			v.add(in+"id", "duplicate id %q: already used by children[%d]", c.ID, j)
 			continue
@@ -109,6 +111,9 @@ func (c ChildSpec) Validate() []FieldError {
 	}
 	if c.ReplicaOf != "" {
 		v.add("id", "start_child cannot add a replica to the set %q; scale the set instead", c.ReplicaOf)
+	}
+	if c.OneOff {
+		v.oneOff(c)
 	}
 	v.child("", c)
 	return v.errors
@@ -228,6 +233,9 @@ func (v *validator) child(at string, c ChildSpec) {
 	v.labels(at, c)
 	v.schedule(at, c)
 	if c.Supervisor != nil {
+		if c.Count != nil && *c.Count == 0 {
+			defer v.isolateClaims()()
+		}
 		v.sub(at, c)
 		return
 	}
@@ -235,6 +243,14 @@ func (v *validator) child(at string, c ChildSpec) {
 	if !flat {
 		v.args(at, c)
 	}
+}
+
+// isolateClaims hides the ports and routes of the rest of the manifest until restore is called. The cluster
+// reserves none for a sub-supervisor with count 0, so other children may have taken them.
+func (v *validator) isolateClaims() (restore func()) {
+	ports, published, routes := v.ports, v.published, v.routes
+	v.ports, v.published, v.routes = nil, nil, routeClaims{}
+	return func() { v.ports, v.published, v.routes = ports, published, routes }
 }
 
 // worker validates every field of a worker except its ID and args.

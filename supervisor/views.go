@@ -87,6 +87,7 @@ type SlowStart struct {
 	Elapsed     Duration `json:"elapsed" doc:"How long the command had run at its node's last report."`
 	Left        Duration `json:"left" doc:"Time that was then left until the limit of the start."`
 	Overdue     bool     `json:"overdue,omitempty" doc:"The command has neither an init_timeout nor a volume, and has not listened for two minutes."`
+	Remedy      string   `json:"remedy,omitempty" output:"none" doc:"How to end the start." since:"9"`
 }
 
 // Shown returns the fields of Info that come from the manifest, with defaults filled in. The result
@@ -129,6 +130,7 @@ type Exit struct {
 	ErrorLine string `json:"error_line,omitempty" output:"omit" doc:"The line that best explains the exit, if a command's last output has several. Requires the operator role." since:"7"`
 	// LongestRun is at least a millisecond, or 0 for exits from before cluster version 8.
 	LongestRun Duration `json:"longest_run,omitempty" doc:"The longest time for which the child has run with the spec of this exit, counted from when it was ready." since:"8"`
+	Leftovers  string   `json:"leftovers,omitempty" output:"omit" doc:"The processes that a stop killed besides the main process. Requires the operator role." since:"9"`
 }
 
 // ChildInfo is a child's spec and current status. See ChildSpec for the spec fields.
@@ -163,6 +165,7 @@ type ChildInfo struct {
 	Reserve         *Reserve          `json:"reserve,omitempty" since:"4"`
 	ReplicaOf       ChildID           `json:"replica_of,omitempty" doc:"ID of the replica set that the child belongs to." since:"3"`
 	PerNode         bool              `json:"per_node,omitempty" doc:"The child is the member of a per-node set on the node that its selector names." since:"4"`
+	OneOff          bool              `json:"one_off,omitempty" doc:"The child is a command of supnode run --from, which applies leave running." since:"9"`
 	After           []ChildID         `json:"after,omitempty" since:"3"`
 	Update          *Update           `json:"update,omitempty" since:"3"`
 	Port            int               `json:"port,omitempty" since:"3"`
@@ -349,4 +352,5 @@ type NodeInfo struct {
 	Admin       string     `json:"admin,omitempty" output:"none" doc:"Address of the admin API." since:"2"`
 	Incarnation uint64     `json:"incarnation" doc:"Session number, which increases with every registration."`
 	Volumes     []string   `json:"volumes,omitempty" output:"none" doc:"The volumes whose only current copy is on the node, as SUPERVISOR/NAME. Set only when a single node is requested." since:"6"`
+	Wait        *Wait      `json:"wait,omitempty" doc:"What the drain of the node waits for. Set only when a single node is requested." since:"9"`
 }

@@ -137,3 +137,9 @@ const (
 	LongestRuns     Feature = 8 // an exit records the longest run of the child with its current spec
 	RetainedKeys    Feature = 8 // keys with state outlive the removal of their supervisor, and are never evicted
 )
+
+// The features of version 9.
+const (
+	MarkedOneOffs Feature = 9 // a child may set one_off, and applies then leave it running
+	CancelledJobs Feature = 9 // a cancellation can also stop the jobs of its rollout
+)

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -13,11 +14,17 @@ func DescribeSlowStart(s sup.Info, start sup.SlowStart) string {
 		reason += "; last probe: " + start.LastProbe
 	}
 	return fmt.Sprintf("%s is still starting after %s, with at most %s left: %s; to end it, %s",
-		child, start.Elapsed, start.Left, reason, EndStart(s, child))
+		child, start.Elapsed, start.Left, reason, cmp.Or(start.Remedy, EndStart(s, child)))
 }
 
-// EndStart says how to end the start of a child in a supervisor's tree.
+// EndStart says how to end the start of a child in a supervisor's tree. The leader knows that for a slow
+// start, unless it runs an earlier release. Other starts get the advice that suits a service.
 func EndStart(s sup.Info, child sup.Name) string {
+	for _, start := range s.SlowStarts {
+		if start.Remedy != "" && start.Supervisor.Sub(start.Child) == child {
+			return start.Remedy
+		}
+	}
 	switch {
 	case s.Rollout != nil && s.Rollout.Status == sup.RolloutRunning:
 		return fmt.Sprintf("run `supnode sup cancel %s`", s.Name)

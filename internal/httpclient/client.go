@@ -53,6 +53,8 @@ type Client struct {
 	Timeout time.Duration
 	// OnKill, if set, is called with "CHILD: CAUSE" for each child that a request had to kill.
 	OnKill func(string)
+	// OnLeftovers, if set, is called for each child whose stop killed processes besides the main one.
+	OnLeftovers func(child, processes string)
 }
 
 // New returns a Client. An address is a URL such as http://127.0.0.1:8101, a host:port pair or
@@ -366,17 +368,28 @@ func (c *Client) ask(ctx context.Context, addr string, r Request) (Answer, error
 	if err != nil {
 		return Answer{}, unreachable(addr, causeOf(ctx, err))
 	}
-	if c.OnKill != nil {
-		for _, kill := range res.Header.Values("Supnode-Killed") {
-			c.OnKill(kill)
-		}
-	}
+	c.reportKills(res.Header)
 	if res.StatusCode >= http.StatusMultipleChoices {
 		p := problemOf(addr, res, body)
 		p.path = r.Path
 		return Answer{}, p
 	}
 	return Answer{Status: res.StatusCode, Header: res.Header, Body: body}, nil
+}
+
+// reportKills passes the kills that a response lists to the hooks.
+func (c *Client) reportKills(h http.Header) {
+	if c.OnKill != nil {
+		for _, kill := range h.Values("Supnode-Killed") {
+			c.OnKill(kill)
+		}
+	}
+	if c.OnLeftovers != nil {
+		for _, value := range h.Values("Supnode-Leftovers") {
+			child, processes, _ := strings.Cut(value, ": ")
+			c.OnLeftovers(child, processes)
+		}
+	}
 }
 
 // untilDead returns an error when the node fails a health check, or nil when ctx is done. Requests

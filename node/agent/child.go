@@ -262,7 +262,7 @@ func (m *Machine) handleEnded(ev Ended) {
 	exit := fsm.Report{
 		Key: ev.Key, Inc: ev.Inc, Kind: kind, Reason: ev.Reason,
 		Detail: fsm.KeptText(ev.Detail), Output: fsm.KeptText(ev.Output), Cause: fsm.KeptText(ev.Cause),
-		ExitStatus: ev.ExitStatus, LeftProcesses: ev.LeftProcesses, RolledBack: ev.RolledBack,
+		ExitStatus: ev.ExitStatus, LeftProcesses: ev.LeftProcesses, Leftovers: ev.Leftovers, RolledBack: ev.RolledBack,
 		Unfit: ev.Unfit && kind != fsm.ReportMoved, Unleased: c.keep && !m.hasLease(),
 	}
 	if !c.actor || !m.recordActorExit(c, exit) {

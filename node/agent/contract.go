@@ -40,9 +40,11 @@ type (
 		Cause         string // see fsm.Report
 		ExitStatus    int    // see supervisor.Exit
 		LeftProcesses bool
-		InitFailed    bool
-		Unfit         bool // this node could not start the child at all, or cannot read its state
-		RolledBack    bool // see fsm.Report
+		// Leftovers names the processes that a graceful stop killed besides the main process.
+		Leftovers  string
+		InitFailed bool
+		Unfit      bool // this node could not start the child at all, or cannot read its state
+		RolledBack bool // see fsm.Report
 	}
 	// Hanging reports that a stopped incarnation's code has not returned although it was
 	// killed (S14). Ended follows if it ever returns.

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/supnode/supnode/cli/eventline"
+	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/httpclient"
@@ -54,6 +55,8 @@ func (c *command) drainAndWait(ctx context.Context, node supervisor.NodeName) er
 				return fmt.Sprintf("%s: waiting for %s to start", node, k), nil
 			case ch.Status == supervisor.StatusPending || ch.Status == supervisor.StatusBackoff:
 				return "", fmt.Errorf("%s is empty, but %s is not running elsewhere (status: %s)", node, k, ch.Status)
+			case ch.LastExit != nil && ch.LastExit.Leftovers != "":
+				c.WarnOfLeftovers(k.String(), ch.LastExit.Leftovers)
 			}
 		}
 		return "", nil
@@ -83,7 +86,11 @@ func notEmpty(n supervisor.NodeInfo) (string, error) {
 	case n.ChildCount == 0:
 		return "", nil
 	case len(n.Staying) < min(n.ChildCount, maxStaying):
-		return fmt.Sprintf("%s: %d left to move", n.Name, n.ChildCount-len(n.Staying)), nil
+		left := fmt.Sprintf("%s: %d left to move", n.Name, n.ChildCount-len(n.Staying))
+		if n.Wait != nil {
+			left += "; " + describe.Wait(*n.Wait)
+		}
+		return left, nil
 	}
 	var reasons strings.Builder
 	for _, row := range staying(n) {

@@ -22,6 +22,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/upload"
 	"github.com/supnode/supnode/internal/bundle"
 	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/internal/warning"
 	"github.com/supnode/supnode/internal/yamlfile"
 	"github.com/supnode/supnode/supervisor"
@@ -368,7 +369,7 @@ func (f *applied) ask(ctx context.Context, cl *httpclient.Client, dryRun bool) (
 	})
 	ans, err := cl.Do(ctx, httpclient.Request{
 		Method: http.MethodPut, Path: []string{"v1", "supervisors", f.Supervisor}, Query: query, Body: body,
-		IfMatch: f.ifMatch,
+		IfMatch: f.ifMatch, Key: reqctx.IdempotencyKey(ctx),
 	})
 	if f.pull && session.NeedsUpgrade(err) { // an earlier release resolves all tags without being asked
 		f.pull = false

@@ -2,8 +2,10 @@ package deploycmd
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -49,15 +51,40 @@ func (c *command) restartAll() *cobra.Command {
 }
 
 func (c *command) cancelRollout() *cobra.Command {
-	return &cobra.Command{
+	var stopJobs bool
+	cmd := &cobra.Command{
 		Use: "cancel SUP", Short: "Cancel the running apply or restart", Args: session.Takes("SUP"),
 		Long: "Stop a rollout. Children that are being replaced return to their previous spec, and running jobs\n" +
 			"may finish. Children that were already replaced keep the new spec; to revert those too, use\n" +
 			"rollback or apply the previous manifest. Queued applies of the same manifest are cancelled too.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return session.Display(cmd.Context(), c.Session, session.Action((*api.Client).CancelRollout, supervisor.Name(args[0])),
-				c.LinePrinter("%s: rollout cancelled", args[0]))
+			request := supRequest(http.MethodPost, args[0], "cancel")
+			request.Query = switches(map[string]bool{"stop_jobs": stopJobs})
+			if err := c.Show(cmd.Context(), request, c.LinePrinter("%s: rollout cancelled", args[0])); err != nil {
+				return err
+			}
+			if !stopJobs {
+				c.warnOfRemainingJob(cmd.Context(), args[0])
+			}
+			return nil
 		},
+	}
+	cmd.Flags().BoolVar(&stopJobs, "stop-jobs", false, "also stop and revert the jobs that the rollout has started, such as a migration")
+	return cmd
+}
+
+// warnOfRemainingJob names a job that a cancelled rollout lets finish. The cancellation has succeeded, so
+// errors only omit the warning.
+func (c *command) warnOfRemainingJob(ctx context.Context, sup string) {
+	w, _ := rollout.ReadWait(ctx, c.Session, sup, "")
+	s, _ := session.Fetch(ctx, c.Session, session.With((*api.Client).Supervisor, supervisor.Name(sup)))
+	k, found := w.Child.Parent()
+	if !found || !slices.Contains(s.Starting, w.Child) {
+		return
+	}
+	ch, _ := session.Fetch(ctx, c.Session, session.With((*api.Client).Child, k))
+	if spec := (supervisor.ChildSpec{Behavior: ch.Behavior, Args: ch.Args}); spec.IsJob() {
+		c.Notef("warning: the job %s is still running, and later requests wait for it; to interrupt it, %s\n", k, w.Remedy)
 	}
 }
 

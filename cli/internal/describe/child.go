@@ -56,6 +56,7 @@ func Child(ch supervisor.ChildInfo) [][2]string {
 		{"max per node", When(ch.MaxPerNode != 0, fmt.Sprint(ch.MaxPerNode))},
 		{"reserve", reserve(ch.Reserve)},
 		{"significant", When(ch.Significant, "yes")},
+		{"one-off", When(ch.OneOff, "yes; applies leave it running")},
 		{"shutdown timeout", ch.ShutdownTimeout.String()},
 		{"init timeout", When(ch.InitTimeout != 0, ch.InitTimeout.String())},
 		{"old defaults", When(ch.LegacyDefaults, LegacyDefaults)},
@@ -64,6 +65,7 @@ func Child(ch supervisor.ChildInfo) [][2]string {
 		{"restarts", fmt.Sprint(ch.RestartCount) + When(ch.PlannedRestarts > 0, fmt.Sprintf(" (%d planned)", ch.PlannedRestarts))},
 		{"started", started},
 		{"last exit", exit},
+		{"leftovers killed", leftovers(ch.LastExit)},
 		{"last output", output},
 	}
 }
@@ -281,4 +283,11 @@ func elide(detail string) string {
 		return string(r[:head]) + "…" + string(r[len(r)-tail:])
 	}
 	return detail
+}
+
+func leftovers(e *supervisor.Exit) string {
+	if e == nil {
+		return ""
+	}
+	return e.Leftovers
 }

@@ -16,3 +16,9 @@ func SlowStarts(s supervisor.Info) (lines []string) {
 	}
 	return lines
 }
+
+// Wait says what holds up a request or a drain, and how to end that.
+func Wait(w supervisor.Wait) string {
+	cause := w.Reason + When(w.Queued, " for an earlier request")
+	return eventline.Printable(cause + When(w.Remedy != "", "; to interrupt it and go ahead, "+w.Remedy))
+}

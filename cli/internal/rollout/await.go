@@ -3,7 +3,9 @@ package rollout
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -25,31 +27,26 @@ const (
 	progressInterval = 500 * time.Millisecond
 )
 
-// Explained makes op say on stderr which children of a supervisor it waits for, unless it is quick.
+// Explained makes op, which sends one request to a supervisor, say on stderr what it waits for, unless it is quick.
 func Explained[T any](sess *session.Session, sup string, op session.Operation[T]) session.Operation[T] {
 	return func(cl *api.Client, ctx context.Context) (T, error) {
-		// The options and hooks in ctx belong to op alone.
-		defer follower{sess, sup, quietTime, waiting}.start(context.Background())()
-		return op(cl, ctx)
+		f := newFollower(sess, sup, waiting)
+		defer f.start(context.Background())() // the options and hooks in ctx belong to op alone
+		return op(cl, api.WithIdempotencyKey(ctx, f.key))
 	}
 }
 
-// ExplainQueue is like Explained until stop is called, but prints nothing unless requests are queued. It is for
-// a job, whose own stderr should not begin with lines about its start.
-func ExplainQueue(ctx context.Context, sess *session.Session, sup string) (stop func()) {
-	return follower{sess, sup, quietTime, func(s supervisor.Info) string {
-		if s.Queued == 0 {
-			return ""
-		}
-		return waiting(s)
-	}}.start(ctx)
+// SendJob sends a request that starts a job. It explains a wait only while the request is queued, because
+// the job's own stderr should not begin with lines about its start.
+func SendJob(ctx context.Context, sess *session.Session, sup string, r httpclient.Request) (httpclient.Answer, error) {
+	return newFollower(sess, sup, func(s supervisor.Info, w supervisor.Wait) string {
+		return describe.When(w.Queued, waiting(s, w))
+	}).send(ctx, r)
 }
 
 // Show is like session.Session.Show, and explains a wait as Explained does.
 func Show(ctx context.Context, sess *session.Session, sup string, r httpclient.Request, print func(httpclient.Answer) error) error {
-	stop := follower{sess, sup, quietTime, waiting}.start(ctx)
-	ans, err := sess.Do(ctx, r)
-	stop()
+	ans, err := newFollower(sess, sup, waiting).send(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -59,15 +56,24 @@ func Show(ctx context.Context, sess *session.Session, sup string, r httpclient.R
 // Send sends a request that starts a supervisor, and explains a wait as Explained does. It gives up on a
 // start that is overdue, which continues all the same.
 func Send(ctx context.Context, sess *session.Session, sup string, r httpclient.Request) (ans httpclient.Answer, err error) {
-	err = follower{sess, sup, quietTime, waiting}.await(ctx, startWatch{}.overdue, func(ctx context.Context) (err error) {
+	f, starts := newFollower(sess, sup, waiting), startWatch{}
+	r.Key = f.key
+	overdue := func(s supervisor.Info, _ supervisor.Wait) error { return starts.overdue(s) }
+	err = f.await(ctx, overdue, func(ctx context.Context) (err error) {
 		ans, err = sess.Do(ctx, r)
 		return err
 	})
 	return ans, err
 }
 
-// waiting says which children of a supervisor are stopping or starting.
-func waiting(s supervisor.Info) string {
+// ReadWait asks what the request with this key waits for. An empty key stands for the operation in progress.
+func ReadWait(ctx context.Context, sess *session.Session, sup, key string) (w supervisor.Wait, err error) {
+	err = sess.Get(ctx, &w, url.Values{"request": {key}}, "v1", "supervisors", sup, "waiting")
+	return w, err
+}
+
+// plainWait lists what a supervisor is doing, for a leader that cannot say what a request waits for.
+func plainWait(s supervisor.Info) supervisor.Wait {
 	var parts []string
 	for _, child := range s.Stopping {
 		parts = append(parts, string(child)+" is stopping")
@@ -75,22 +81,28 @@ func waiting(s supervisor.Info) string {
 	for _, child := range s.Starting {
 		parts = append(parts, string(child)+" is starting")
 	}
-	if len(parts) == 0 && (s.Queued > 0 || s.Status == supervisor.StatusStarting) {
-		state, _ := NotReady(s)
-		parts = append(parts, cmp.Or(state, string(s.Name)+" is busy with an earlier request"))
+	return supervisor.Wait{Queued: s.Queued > 0, Reason: strings.Join(parts, ", ")}
+}
+
+// waiting says what a request waits for.
+func waiting(s supervisor.Info, w supervisor.Wait) string {
+	switch {
+	case w.Reason == "" && w.Queued:
+		return withSlowStarts(fmt.Sprintf("waiting: %s is busy with an earlier request", s.Name), s)
+	case w.Reason == "":
+		return strings.Join(describe.SlowStarts(s), "\n")
+	case !w.Queued && slices.Contains(s.Starting, w.Child): // its own start gets advice only once it is slow
+		w.Remedy = ""
 	}
-	if len(parts) == 0 {
-		return strings.Join(describe.SlowStarts(s), "\n") // an earlier release reports only those
-	}
-	return withSlowStarts("waiting: "+strings.Join(parts, ", "), s)
+	return withSlowStarts("waiting: "+describe.Wait(w), s)
 }
 
 // rolloutProgress describes the rollout of a request, or else what the request is queued behind.
-func rolloutProgress(s supervisor.Info) string {
-	text, _ := NotReady(s) // the request itself reports a failure
-	if text == "" && s.Queued > 0 {
-		return waiting(s)
+func rolloutProgress(s supervisor.Info, w supervisor.Wait) string {
+	if w.Queued {
+		return waiting(s, w)
 	}
+	text, _ := NotReady(s) // the request itself reports a failure
 	return text
 }
 
@@ -130,7 +142,32 @@ type follower struct {
 	sess     *session.Session
 	sup      string
 	delay    time.Duration // before the first poll
-	progress func(supervisor.Info) string
+	key      string        // the idempotency key that the request must have
+	progress func(supervisor.Info, supervisor.Wait) string
+}
+
+func newFollower(sess *session.Session, sup string, progress func(supervisor.Info, supervisor.Wait) string) follower {
+	return follower{sess: sess, sup: sup, delay: quietTime, key: rand.Text(), progress: progress}
+}
+
+// send sends a request and follows it.
+func (f follower) send(ctx context.Context, r httpclient.Request) (httpclient.Answer, error) {
+	r.Key = f.key
+	defer f.start(ctx)()
+	return f.sess.Do(ctx, r)
+}
+
+// read returns the supervisor, and what the request waits for.
+func (f follower) read(ctx context.Context) (s supervisor.Info, w supervisor.Wait, err error) {
+	s, err = session.Fetch(ctx, f.sess, session.With((*api.Client).Supervisor, supervisor.Name(f.sup)))
+	if err != nil {
+		return s, w, err
+	}
+	w, err = ReadWait(ctx, f.sess, f.sup, f.key)
+	if err != nil {
+		return s, plainWait(s), session.UnlessOlder(err)
+	}
+	return s, w, nil
 }
 
 // start polls until stop is called.
@@ -140,11 +177,11 @@ func (f follower) start(ctx context.Context) (stop func()) {
 	wg.Go(func() {
 		shown := ""
 		for poll.Sleep(ctx, f.delay); ctx.Err() == nil; poll.Sleep(ctx, progressInterval) {
-			s, err := session.Fetch(ctx, f.sess, session.With((*api.Client).Supervisor, supervisor.Name(f.sup)))
+			s, w, err := f.read(ctx)
 			if err != nil {
 				continue
 			}
-			if text := f.progress(s); text != "" && text != shown && !f.sess.JSON() {
+			if text := f.progress(s, w); text != "" && text != shown && !f.sess.JSON() {
 				f.sess.Notef("%s\n", text)
 				shown = text
 			}
@@ -157,17 +194,17 @@ func (f follower) start(ctx context.Context) (stop func()) {
 }
 
 // await follows send, and cancels it once giveUp returns an error.
-func (f follower) await(ctx context.Context, giveUp func(supervisor.Info) error, send func(context.Context) error) error {
+func (f follower) await(ctx context.Context, giveUp func(supervisor.Info, supervisor.Wait) error, send func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var reason error
 	progress := f.progress
-	f.progress = func(s supervisor.Info) string {
-		if err := giveUp(s); err != nil {
+	f.progress = func(s supervisor.Info, w supervisor.Wait) string {
+		if err := giveUp(s, w); err != nil {
 			reason = err
 			cancel(err)
 		}
-		return progress(s)
+		return progress(s, w)
 	}
 	stop := f.start(ctx)
 	err := send(ctx)

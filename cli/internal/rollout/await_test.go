@@ -44,3 +44,21 @@ func TestWaitEndsOnlyForAnOverdueStartThatItHasWatched(t *testing.T) {
 		wantWords(t, fmt.Sprint(watch.overdue(slowRollout(endsAt))), "port 80", "start continues", "supnode wait shop", "init_timeout")
 	}
 }
+
+func TestWaitingGivesOnlyTheAdviceOfTheLeader(t *testing.T) {
+	s := supervisor.Info{Name: "shop", Queued: 1, Starting: []supervisor.Name{"shop/db", "shop/web"}}
+	own := supervisor.Wait{Child: "shop/web", Reason: "shop/web is starting", Remedy: "run it"}
+	queued := own
+	queued.Queued = true
+	for w, want := range map[supervisor.Wait]string{
+		{}:             "",
+		{Queued: true}: "waiting: shop is busy with an earlier request",
+		own:            "waiting: shop/web is starting",
+		queued:         "waiting: shop/web is starting for an earlier request; to interrupt it and go ahead, run it",
+		plainWait(s):   "waiting: shop/db is starting, shop/web is starting for an earlier request",
+	} {
+		if got := waiting(s, w); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 	api "github.com/supnode/supnode/client"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/httpclient"
+	"github.com/supnode/supnode/internal/reqctx"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -44,45 +45,32 @@ func look(ctx context.Context, sess *session.Session, sup supervisor.Name) (supe
 }
 
 // Await sends the request and prints its progress. It gives up on a start that is overdue, which continues
-// all the same.
+// all the same. send must use the idempotency key of its context.
 func (d *Deploy) Await(ctx context.Context, sess *session.Session, send func(context.Context) error) error {
-	f := follower{sess: sess, sup: string(d.Supervisor), delay: quietTime}
-	if d.isAhead(d.before) {
-		f.delay = progressInterval
-	}
 	notice := interruptNotice{sess: sess, sup: d.Supervisor}
 	defer notice.enable(false)
-	f.progress = func(s supervisor.Info) string {
-		notice.enable(d.isAhead(s) && s.Queued > 0 && !sess.JSON())
-		return d.progress(s)
-	}
+	began := time.Now()
+	f := newFollower(sess, string(d.Supervisor), func(s supervisor.Info, w supervisor.Wait) string {
+		notice.enable(w.Queued && !sess.JSON())
+		if !w.Queued && time.Since(began) < quietTime {
+			return ""
+		}
+		return rolloutProgress(s, w)
+	})
+	f.delay = progressInterval // a queued request says so at once
 	d.starts = startWatch{}
-	return session.MarkPending(f.sup, f.await(ctx, d.overdue, send))
+	err := f.await(ctx, d.overdue, func(ctx context.Context) error { return send(api.WithIdempotencyKey(ctx, f.key)) })
+	return session.MarkPending(f.sup, err)
 }
 
 // Send is Await for a single HTTP request.
 func (d *Deploy) Send(ctx context.Context, sess *session.Session, r httpclient.Request) (ans httpclient.Answer, err error) {
 	err = d.Await(ctx, sess, func(ctx context.Context) (err error) {
+		r.Key = reqctx.IdempotencyKey(ctx)
 		ans, err = sess.Do(ctx, r)
 		return err
 	})
 	return ans, err
-}
-
-// isAhead reports whether s shows a start or a rollout that began before the request.
-func (d *Deploy) isAhead(s supervisor.Info) bool {
-	if s.Status == supervisor.StatusStarting {
-		return d.before.Status == s.Status && d.before.CreatedIndex == s.CreatedIndex
-	}
-	return awaitsAddedChild(s) || isRolling(s) && isRolling(d.before) && s.Rollout.ID == d.before.Rollout.ID
-}
-
-// awaitsAddedChild reports whether an apply is queued behind a `children start`. Without a start, a rollout or
-// a group that restarts, nothing else makes requests wait. It is false while several children start, because
-// s does not say which of them was added.
-func awaitsAddedChild(s supervisor.Info) bool {
-	hasNoOperation := s.Status == supervisor.StatusRunning && !isRolling(s) && !s.Strategy.InOrder()
-	return hasNoOperation && s.Queued > 0 && len(s.Starting) == 1
 }
 
 // isOvertaken reports whether s, read after the answer to the request, shows the rollout of a later request.
@@ -102,43 +90,14 @@ func isRolling(s supervisor.Info) bool {
 	return s.Rollout != nil && s.Rollout.Status == supervisor.RolloutRunning
 }
 
-func (d *Deploy) progress(s supervisor.Info) string {
-	switch {
-	case !d.isAhead(s) || s.Queued == 0:
-		return rolloutProgress(s)
-	case len(s.Starting) == 0:
-		return waiting(s)
-	case d.hasPlan && len(d.plan) == 0: // interrupting the start would also fail a retry
-		return withSlowStarts(fmt.Sprintf("waiting: %s is starting for an earlier request; this request does not interrupt it", awaitedStart(s)), s)
-	}
-	child := awaitedStart(s)
-	remedy := health.EndStart(s, child)
-	if s.Status == supervisor.StatusStarting { // a stop also fails the requests in the queue
-		remedy += " and repeat this command"
-	}
-	return withSlowStarts(fmt.Sprintf("waiting: %s is starting for an earlier request; to interrupt it and go ahead, %s", child, remedy), s)
-}
-
-// awaitedStart prefers a child that the rollout is replacing to a sibling that restarts meanwhile.
-func awaitedStart(s supervisor.Info) supervisor.Name {
-	if isRolling(s) {
-		for _, id := range s.Rollout.Current {
-			if child := s.Name.Sub(id); slices.Contains(s.Starting, child) {
-				return child
-			}
-		}
-	}
-	return s.Starting[0]
-}
-
 // overdue returns the error with which the request is given up, or nil.
-func (d *Deploy) overdue(s supervisor.Info) error {
+func (d *Deploy) overdue(s supervisor.Info, w supervisor.Wait) error {
 	for _, start := range s.SlowStarts {
-		if start.Overdue && s.Queued > 0 && !d.mayChange(start.Supervisor.Sub(start.Child)) {
+		if start.Overdue && w.Queued && !d.mayChange(start.Supervisor.Sub(start.Child)) {
 			return blockedBy(s, start)
 		}
 	}
-	if start := d.starts.firstOverdue(s); start != nil && d.isAhead(s) {
+	if start := d.starts.firstOverdue(s); start != nil && w.Queued {
 		return blockedBy(s, *start)
 	}
 	return d.starts.overdue(s)

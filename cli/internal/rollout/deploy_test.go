@@ -35,17 +35,10 @@ func TestOverdueStartFailsOnlyItsOwnRequest(t *testing.T) {
 		"a correction that is still blocked": {true, restarts("web"), 3, 3 * time.Minute},
 	} {
 		d := &Deploy{Supervisor: "shop", hasPlan: true, plan: c.plan, starts: startWatch{}}
-		if c.ahead {
-			d.before = slowRollout(time.Minute)
-		}
 		var err error
 		elapsed := 2 * time.Minute
 		for ; elapsed < time.Hour; elapsed += 30 * time.Second {
-			s := slowRollout(elapsed)
-			if c.ahead {
-				s.Queued = 1
-			}
-			if err = d.overdue(s); err != nil {
+			if err = d.overdue(slowRollout(elapsed), supervisor.Wait{Queued: c.ahead}); err != nil {
 				break
 			}
 		}
@@ -53,24 +46,6 @@ func TestOverdueStartFailsOnlyItsOwnRequest(t *testing.T) {
 			t.Errorf("%s: status %d after %s: %v", name, exitStatus(err), elapsed, err)
 		}
 	}
-}
-
-func TestQueuedRequestSaysHowToGoAhead(t *testing.T) {
-	update := supervisor.Info{Name: "shop", Rollout: &supervisor.RolloutInfo{Status: supervisor.RolloutRunning}}
-	first := supervisor.Info{Name: "shop", Status: supervisor.StatusStarting}
-	added := supervisor.Info{Name: "shop", Status: supervisor.StatusRunning}
-	for remedy, s := range map[string]supervisor.Info{
-		"`supnode sup cancel shop`": update, "`supnode stop shop` and repeat": first, "`supnode stop shop/web`": added,
-	} {
-		d := &Deploy{before: s}
-		s.Queued, s.Starting = 1, []supervisor.Name{"shop/web"}
-		wantWords(t, d.progress(s), "waiting: shop/web is starting", remedy)
-	}
-	added.Queued, added.Starting = 1, []supervisor.Name{"shop/sub/web", "shop/db"}
-	if got, want := (&Deploy{}).progress(added), "waiting: shop/sub/web is starting, shop/db is starting"; got != want {
-		t.Errorf("with two starts, got %q, want %q", got, want)
-	}
-	wantWords(t, waiting(supervisor.Info{Stopping: []supervisor.Name{"shop/db"}}), "waiting: shop/db is stopping")
 }
 
 func TestChildrenOfACancelledRolloutAreJudged(t *testing.T) {
@@ -132,24 +107,6 @@ func TestTrialDoesNotWaitForTheStartAfterADrain(t *testing.T) {
 		if got := newTrial(ch).observe(ch, time.Unix(0, 0), time.Second); got != want {
 			t.Errorf("stopped by the deploy is %t: got verdict %d, want %d", stoppedByDeploy, got, want)
 		}
-	}
-}
-
-func TestBlockedDeployNamesTheChildOfTheRollout(t *testing.T) {
-	s := supervisor.Info{
-		Name: "shop", Starting: []supervisor.Name{"shop/crasher", "shop/web"}, Queued: 1,
-		Rollout: &supervisor.RolloutInfo{Status: supervisor.RolloutRunning, Current: []supervisor.ChildID{"web"}},
-	}
-	if got := (&Deploy{before: s}).progress(s); !strings.Contains(got, "shop/web is starting") {
-		t.Errorf("got %q", got)
-	}
-}
-
-func TestRetryIsNotAdvisedToInterrupt(t *testing.T) {
-	s := supervisor.Info{Name: "shop", Status: supervisor.StatusStarting, Queued: 1, Starting: []supervisor.Name{"shop/web"}}
-	text := (&Deploy{hasPlan: true, before: s}).progress(s)
-	if !strings.Contains(text, "shop/web is starting") || strings.Contains(text, "go ahead") {
-		t.Errorf("a retry says: %s", text)
 	}
 }
 

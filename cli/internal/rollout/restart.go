@@ -3,7 +3,6 @@ package rollout
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -31,15 +30,15 @@ func Restart(ctx context.Context, sess *session.Session, sup string, o superviso
 	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	key := rand.Text()
-	stopProgress := follower{sess, sup, quietTime, rolloutProgress}.start(ctx)
+	f := newFollower(sess, sup, rolloutProgress)
+	stopProgress := f.start(ctx)
 	r, err := session.Send(ctx, sess, func(cl *api.Client, ctx context.Context) (supervisor.RolloutInfo, error) {
-		return cl.RollingRestart(api.WithIdempotencyKey(ctx, key), supervisor.Name(sup), o)
+		return cl.RollingRestart(api.WithIdempotencyKey(ctx, f.key), supervisor.Name(sup), o)
 	})
 	stopProgress()
 	if err != nil && ctx.Err() != nil {
 		stop() // a second signal ends the command
-		cancel := httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors", sup, "cancel"}, Query: url.Values{"request": {key}}}
+		cancel := httpclient.Request{Method: http.MethodPost, Path: []string{"v1", "supervisors", sup, "cancel"}, Query: url.Values{"request": {f.key}}}
 		if _, err := cl.Do(context.WithoutCancel(ctx), cancel); err != nil {
 			return fmt.Errorf("interrupted, but the restart was not cancelled: %w", err)
 		}
@@ -112,14 +111,12 @@ func ForEachChild(
 	bodies, errs := make([]json.RawMessage, len(children)), make([]error, len(children))
 	slots := make(chan struct{}, maxConcurrent)
 	var wg sync.WaitGroup
-	if len(children) > 0 {
-		defer follower{sess, string(children[0].Supervisor), quietTime, waiting}.start(context.Background())()
-	}
 	for i, ch := range children {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			r, err := session.Send(ctx, sess, session.Action(method, supervisor.Key{Supervisor: ch.Supervisor, Child: ch.ID}))
+			op := session.Action(method, supervisor.Key{Supervisor: ch.Supervisor, Child: ch.ID})
+			r, err := session.Send(ctx, sess, Explained(sess, string(ch.Supervisor), op))
 			if errs[i] = err; err == nil {
 				bodies[i] = r.Pages[0].Body
 			}

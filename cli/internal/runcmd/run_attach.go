@@ -27,8 +27,8 @@ type jobStreams struct {
 // planStreams makes the job of f wait for this command to attach, if it can. If it cannot, input is
 // refused before anything starts.
 func (c *command) planStreams(ctx context.Context, f *childFlags) (jobStreams, error) {
-	var cluster struct{ Version int }
-	if err := c.Get(ctx, &cluster, nil, "v1", "cluster"); err != nil && !session.NeedsUpgrade(err) {
+	version, err := c.clusterVersion(ctx)
+	if err != nil {
 		return jobStreams{}, err
 	}
 	if f.interactive && f.exec["tty"] == true {
@@ -39,7 +39,7 @@ func (c *command) planStreams(ctx context.Context, f *childFlags) (jobStreams, e
 	switch restart := f.spec["restart"]; {
 	case f.exec["tty"] == true || f.exec["stdin_open"] == true || restart != nil && restart != string(supervisor.Temporary):
 		obstacle = "a job with --tty but no -i, --stdin-open or --restart transient takes no input"
-	case !feature.Attach.In(cluster.Version):
+	case !feature.Attach.In(version):
 		obstacle = "this cluster is too old to pass input to a job; upgrade all nodes and run supnode cluster upgrade"
 	}
 	needed := f.interactive || s.input.hasData(inputGrace)
@@ -52,6 +52,15 @@ func (c *command) planStreams(ctx context.Context, f *childFlags) (jobStreams, e
 		return s, session.Usagef("%s, or add < /dev/null if the input is not meant for the job", obstacle)
 	}
 	return s, nil
+}
+
+// clusterVersion returns 0 for a cluster that is too old to report its version.
+func (c *command) clusterVersion(ctx context.Context) (int, error) {
+	var cluster struct{ Version int }
+	if err := c.Get(ctx, &cluster, nil, "v1", "cluster"); err != nil && !session.NeedsUpgrade(err) {
+		return 0, err
+	}
+	return cluster.Version, nil
 }
 
 // planTerminal gives the job of f a terminal like ours.

@@ -18,6 +18,7 @@ import (
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/cli/internal/upload"
 	api "github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -70,7 +71,7 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 	if f.exec["network"] != nil || slices.ContainsFunc(source.Mounts(), func(m supervisor.Mount) bool { return m.Volume != "" }) {
 		j = job{session.ChildKey(parent, name), true}
 		f.spec["id"], f.spec["restart"] = name, supervisor.Temporary
-		body, err = f.body(command)
+		body, err = c.siblingSpec(ctx, f, command)
 	} else {
 		body, err = f.manifest(name, command, true)
 	}
@@ -94,6 +95,23 @@ func (c *command) runFrom(ctx context.Context, f *childFlags, streams jobStreams
 		return cmp.Or(err, failed)
 	}
 	return err
+}
+
+// claimingFields give a child something that a manifest could claim, so they exclude one_off.
+var claimingFields = []string{"port", "publish", "route", "names", "aliases"}
+
+// siblingSpec returns the spec of a command that joins the supervisor of its source. If possible, it is
+// marked so that applies leave it running.
+func (c *command) siblingSpec(ctx context.Context, f *childFlags, command []string) ([]byte, error) {
+	version, err := c.clusterVersion(ctx)
+	if err != nil {
+		return nil, err
+	}
+	hasClaims := slices.ContainsFunc(claimingFields, func(name string) bool { return f.spec[name] != nil })
+	if feature.MarkedOneOffs.In(version) && !hasClaims {
+		f.spec["one_off"] = true
+	}
+	return f.body(command)
 }
 
 // declaredChild finds a child or set in the current manifest, whether or not it runs, and its supervisor.

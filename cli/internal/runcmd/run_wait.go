@@ -42,9 +42,7 @@ func (c *command) runJob(ctx context.Context, j job, streams jobStreams, body []
 	if err := cl.Get(ctx, &before, url.Values{"limit": {"1"}}, "v1", "events"); err != nil {
 		return err
 	}
-	stop := rollout.ExplainQueue(ctx, c.Session, sup)
-	ans, err := cl.Do(ctx, httpclient.Request{Method: http.MethodPost, Path: path, Body: body})
-	stop()
+	ans, err := rollout.SendJob(ctx, c.Session, sup, httpclient.Request{Method: http.MethodPost, Path: path, Body: body})
 	if err == nil {
 		err = c.PrintWarnings(ans)
 	}

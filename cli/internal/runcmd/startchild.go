@@ -32,7 +32,7 @@ type childFlags struct {
 func describeChild(cmd *cobra.Command, but ...string) *childFlags {
 	f := &childFlags{spec: fields{}, exec: fields{}}
 	cmd.Flags().SetNormalizeFunc(shortScheduleFlags)
-	f.spec.flags(cmd, reflect.TypeFor[supervisor.ChildSpec](), append(but, "args", "count", "per_node", "selector", "supervisor", "-", "")...)
+	f.spec.flags(cmd, reflect.TypeFor[supervisor.ChildSpec](), append(but, "args", "count", "per_node", "one_off", "selector", "supervisor", "-", "")...)
 	f.exec.flags(cmd, reflect.TypeFor[supervisor.ExecArgs](), "command", "args", "attach", "terminal", "replaces")
 	cmd.Flags().StringVar(&f.selector, "selector", "", "local_first, round_robin, least_loaded, random, spread, or JSON: {\"custom\": NAME} (default: the supervisor's)")
 	cmd.Flags().StringVar(&f.entrypoint, "entrypoint", "", "with --image, the program that replaces the image's entrypoint")
@@ -46,7 +46,7 @@ func (c *command) startChild() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "start SUP (FILE | --id ID [flags] -- COMMAND [ARG…] | --args JSON)",
 		Short: "Add a child to a supervisor and start it",
-		Example: "  supnode children start pool --id w1 -- /bin/sh -c 'sleep 1000'\n" +
+		Example: "  supnode children start pool --id w1 -- /bin/sh -c 'exec sleep 1000'\n" +
 			"  supnode children start pool w1.yaml\n" +
 			"  supnode children start jobs --args '[\"queue-7\", 3]'    # jobs is simple_one_for_one",
 		Args: func(cmd *cobra.Command, args []string) error {

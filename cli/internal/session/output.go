@@ -150,3 +150,9 @@ func Decoded[T any](print func(T) error) func(httpclient.Answer) error {
 		return print(body)
 	}
 }
+
+// WarnOfLeftovers says that the stop of a child has killed processes besides its main one.
+func (s *Session) WarnOfLeftovers(child, processes string) {
+	s.Notef("warning: the stop of %s killed leftover processes (%s); if a shell or script starts the program, "+
+		"start it with exec, so that it gets the stop signal and the time to finish\n", eventline.Printable(child), eventline.Printable(processes))
+}

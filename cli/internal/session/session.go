@@ -168,6 +168,7 @@ func (s *Session) newClient() (*api.Client, error) {
 		return nil, Usagef("%w", err)
 	}
 	cl.HTTP().OnKill = s.warnOfKill
+	cl.HTTP().OnLeftovers = s.WarnOfLeftovers
 	return cl, nil
 }
 

@@ -56,11 +56,12 @@ func TestEveryTaskFieldIsSavedOrTransient(t *testing.T) {
 		{reflect.TypeFor[processState](), ofTask,
 			"mayExist " + // follows from Running
 				"podmanBy " + // the wait for Podman begins again
+				"hostPID " + // a cache
 				"entering"}, // counts the programs of exec, which a restart ends
 		{reflect.TypeFor[probeState](), ofTask, "timer pid results unready proxyHeader"}, // probes are repeated
 		{reflect.TypeFor[drainState](), ofTask, "conns requests requestsBy allAreRequests"},
-		{reflect.TypeFor[stopState](), ofTask, "timer"},
-		{reflect.TypeFor[killState](), ofTask, "failureCause"}, // the agent then reports a general cause
+		{reflect.TypeFor[stopState](), ofTask, "timer watch runningAtTimeout"}, // a warning then lacks its names
+		{reflect.TypeFor[killState](), ofTask, "failureCause"},                 // the agent then reports a general cause
 		// Freeze waits until an exit is reported.
 		{reflect.TypeFor[exitState](), ofTask, "runTime leftProcesses status fenced cleanedUp limitHit tail"},
 		{reflect.TypeFor[notifyState](), []any{savedNotify{}}, "timer"},

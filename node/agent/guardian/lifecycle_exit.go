@@ -49,6 +49,7 @@ func (r *Runner) reportExit(t *task, status syscall.WaitStatus, fenced bool) {
 	e := t.exited(status, fenced)
 	e.Detail += hint
 	e.LeftProcesses = t.exit.leftProcesses && !t.isEnding()
+	e.Leftovers = r.reportSurvivors(t, e.Reason)
 	switch succeeded := e.Reason == sup.ExitNormal && status.ExitStatus() == 0; {
 	case succeeded && t.exit.leftProcesses:
 		e.Detail, e.Cause = t.hint(), "exit status 0 after forking into the background"
@@ -94,6 +95,8 @@ func (r *Runner) finish(t *task, e agent.Ended) {
 	t.stopTimers()
 	r.stopProbes(t)
 	t.readiness.close()
+	t.stop.watch.Close()
+	t.stop.watch = nil
 	t.network.close()
 	t.bundles.release()
 	_ = t.childSocket.Close()

@@ -58,6 +58,7 @@ func (r *Runner) advanceStop(t *task) {
 	var next agent.Instant
 	switch now := boottime.Now(); {
 	case t.stop.signalled && now >= killAt:
+		t.stop.runningAtTimeout = t.stop.watch.Names()
 		r.killGroup(t, stopTimeoutDetail(timeout))
 		return
 	case t.stop.signalled:
@@ -86,6 +87,7 @@ func (r *Runner) sendStopSignal(t *task, killAt agent.Instant) agent.Instant {
 	if t.program.StopSignalTo == sup.StopMain || suspends(s) {
 		target = toMain
 	}
+	r.watchSurvivors(t)
 	r.signal(t, s, target)
 	return killAt
 }

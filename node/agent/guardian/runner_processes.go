@@ -93,8 +93,12 @@ func (r *Runner) pidOf(t *task) int {
 	if r.config.Isolation == Group || r.guardian == nil {
 		return t.process.pid
 	}
+	if proc.NamespacePID(t.process.hostPID) == t.process.pid {
+		return t.process.hostPID
+	}
 	for _, pid := range slices.Backward(proc.Children(r.guardian.process.Pid)) { // the newest is the last
 		if proc.NamespacePID(pid) == t.process.pid {
+			t.process.hostPID = pid
 			return pid
 		}
 	}

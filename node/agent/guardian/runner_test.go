@@ -59,6 +59,35 @@ func TestS5ExitReasons(t *testing.T) {
 	}
 }
 
+func TestStopNamesTheProcessesThatItKills(t *testing.T) {
+	const stubborn = `(trap '' TERM; exec sleep 1000) & `
+	const up = `until [ "$(cat /proc/$!/comm)" = sleep ]; do :; done; `
+	const wait = `echo on > $0; wait`
+	r := newRig(t)
+	for name, c := range map[string]struct {
+		script  string
+		timeout time.Duration
+		want    string
+	}{
+		"the shell dies":            {stubborn + up + wait, time.Minute, "sleep"},
+		"the shell exits":           {`trap 'exit 0' TERM; ` + stubborn + up + wait, time.Minute, "sleep"},
+		"the shell does not stop":   {`trap '' TERM; ` + stubborn + up + wait, 50 * time.Millisecond, "sleep"},
+		"the program is a daemon":   {`(` + stubborn + up + `); echo on > $0; exec tail -f /dev/null`, time.Minute, "sleep"},
+		"the signal ends both":      {`sleep 1000 & ` + up + wait, time.Minute, ""},
+		"the parent ends its child": {`trap 'kill -KILL $!; wait; exit' TERM; ` + stubborn + up + wait, time.Minute, ""},
+		"a kill was requested":      {stubborn + up + wait, 0, ""},
+	} {
+		file := filepath.Join(t.TempDir(), "up")
+		s := r.start(Program{Command: "/bin/sh", Args: []string{"-c", c.script, file}})
+		r.waitStarted(s)
+		await.True(t, "the script is up", func() bool { _, err := os.Stat(file); return err == nil })
+		stopIn(r, c.timeout)(s)
+		if e := r.waitEnd(s); e.Leftovers != c.want {
+			t.Errorf("%s: ended %+v, want the leftovers %q", name, e, c.want)
+		}
+	}
+}
+
 func stopIn(r *rig, d time.Duration) func(agent.Spawn) {
 	return func(s agent.Spawn) { r.Stop(agent.Stop{Key: s.Key, Inc: s.Inc, Timeout: int64(d)}) }
 }

@@ -19,6 +19,7 @@ type processState struct {
 	startedAt time.Time     // for a container, this moves to the start of its program
 	suspended bool          // it was sent a signal that may have stopped it
 	podmanBy  agent.Instant // when a Podman that creates or removes the container is killed, or 0
+	hostPID   int           // caches pidOf under a PID namespace
 
 	// The event loop writes these under Runner.mu, and may read them without it.
 	mayExist bool         // the guardian was told to start it

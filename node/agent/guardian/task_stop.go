@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node/agent"
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 )
 
 // stopState is the progress of a graceful stop.
@@ -21,6 +22,9 @@ type stopState struct {
 	begun     bool        // the event loop has acted on the request
 	signalled bool        // the stop signal was sent
 	timer     *time.Timer // fires at the next step; awaitPodman, which suspends the steps, uses it too
+
+	watch            *proc.SurvivorWatch // open from the stop signal until the task finishes; nil for a single process
+	runningAtTimeout []string            // the processes besides the main one that the deadline killed
 }
 
 // request records a stop. A repeated one counts only if it ends earlier. It requires Runner.mu.

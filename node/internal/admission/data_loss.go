@@ -54,7 +54,7 @@ func (r *candidate) guardData(context.Context) (p *sup.Problem) {
 			return
 		}
 		current, _ := s.Manifest(top, 0) // empty if there is none
-		now, next = workersOf(&current, s), workersOf(r.Spec, nil)
+		now, next = append(workersOf(&current, s), oneOffsOf(top, s)...), workersOf(r.Spec, nil)
 		requested, declared := keysOf(r.Spec), keysOf(cmp.Or(s.LastManifest(top), &sup.Spec{}))
 		for i := range now {
 			now[i].declared = declared[now[i].key]
@@ -108,6 +108,16 @@ func workersOf(manifest *sup.Spec, s *fsm.State) (workers []worker) {
 		}
 		if w.mounts = w.spec.Mounts(); len(w.mounts) > 0 {
 			workers = append(workers, w)
+		}
+	}
+	return workers
+}
+
+// oneOffsOf returns the one-off commands with named volumes in a tree, which its manifest omits.
+func oneOffsOf(top sup.Name, s *fsm.State) (workers []worker) {
+	for _, u := range s.VolumeUsers(top) {
+		if c := s.Child(u.Key); u.Spec.OneOff && c.Why != fsm.WhyTerminate {
+			workers = append(workers, worker{key: u.Key, spec: u.Spec, mounts: u.Spec.Mounts(), running: !c.Halted})
 		}
 	}
 	return workers

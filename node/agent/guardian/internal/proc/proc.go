@@ -130,6 +130,12 @@ func Children(pid int) (list []int) {
 	return list
 }
 
+// MainThreadChildren lists the children of the first thread of a process, which is the one that adopts orphans.
+func MainThreadChildren(pid int) []int {
+	text, _ := os.ReadFile(Path(pid, fmt.Sprintf("task/%d/children", pid)))
+	return appendPIDs(nil, text)
+}
+
 func appendPIDs(list []int, text []byte) []int {
 	for field := range bytes.FieldsSeq(text) {
 		if pid, err := strconv.Atoi(string(field)); err == nil {

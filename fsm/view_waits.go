@@ -1,0 +1,188 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// These functions find the child that holds up a request or a drain. view_remedies.go says how to end the wait.
+
+// RequestWait returns what the pending request with this key, sent to supervisor n, waits for. An empty key
+// stands for the operation in progress.
+func (s *State) RequestWait(n sup.Name, key string) sup.Wait {
+	sv := s.supervisors.Get(n)
+	switch {
+	case sv == nil:
+		return sup.Wait{}
+	case key == "":
+		return s.operationWait(sv)
+	case s.requests.pending.Get(key) == nil:
+		return sup.Wait{}
+	}
+	for _, q := range sv.record.Queue {
+		if q.Key == key {
+			return s.queueWait(sv, q)
+		}
+	}
+	for c := range sv.children.All() {
+		if slices.ContainsFunc(c.Waiters, func(w Waiter) bool { return w.Key == key }) {
+			return s.childWait(c)
+		}
+	}
+	return s.operationWait(sv)
+}
+
+// queueWait returns what the queued request q waits for.
+func (s *State) queueWait(sv *supervisor, q Queued) sup.Wait {
+	w := s.operationWait(sv)
+	w.Queued = true
+	top := topLevel(sv.record.Name)
+	switch t := s.trees.Get(top); {
+	case t != nil && t.isRepeatedBy(q): // it would fail with the operation that it repeats
+		w.Remedy = ""
+	case w.Remedy == advise("stop %s", top): // that also fails the queue
+		w.Remedy += " and repeat this command"
+	}
+	return w
+}
+
+// operationWait returns what keeps sv from running its next request.
+func (s *State) operationWait(sv *supervisor) sup.Wait {
+	rec := sv.record
+	if c := s.awaitedChild(sv); c != nil {
+		return s.childWait(c)
+	}
+	if !rec.rolling() {
+		return sup.Wait{}
+	}
+	w := sup.Wait{Reason: fmt.Sprintf("%s has a rollout in progress", rec.Name)}
+	if c := cmp.Or(s.stalledOn(sv), sv.rolloutObstacle()); c != nil {
+		w = s.childWait(c)
+		if sv.awaitsApply(c) && sv.letsJobFinish(c) { // the next apply would wait for it again
+			return w
+		}
+	}
+	w.Remedy = s.cancelRemedy(sv, nil)
+	return w
+}
+
+// awaitedChild returns a child whose start or stop is part of the operation of sv, or nil. It ignores
+// children that restart independently.
+func (s *State) awaitedChild(sv *supervisor) *Child {
+	rec := sv.record
+	if rec.Op == nil {
+		return s.addedProtectedChild(sv)
+	}
+	for c := range sv.children.All() {
+		var awaited bool
+		switch {
+		case rec.stopping(), rec.stopsGroup():
+			awaited = c.Phase == Stopping
+		case rec.Spec.Strategy.InOrder(), c.Part != 0, c.inStep(StepActive), rec.starting() && !c.Started():
+			awaited = c.isBusy()
+		}
+		if awaited || c.inStep(StepNested) {
+			return c
+		}
+	}
+	return nil
+}
+
+// isBusy reports whether c awaits placement, is starting or is stopping.
+func (c *Child) isBusy() bool { return c.Wants || c.Phase == Placed || c.Phase == Stopping }
+
+// addedProtectedChild returns the worker for which isAddingProtectedChild is true, or nil.
+func (s *State) addedProtectedChild(sv *supervisor) *Child {
+	for c := range s.busyWorkers(sv) {
+		if s.isProtected(c) && s.findUpwards(c, (*Child).isBeingAdded) != nil {
+			return c
+		}
+	}
+	return nil
+}
+
+// rolloutObstacle returns a child that delays the next turn although the rollout is neither starting nor
+// stopping it, or nil. That is a replacement that has yet to prove itself, a dependency, a job or a replica.
+func (sv *supervisor) rolloutObstacle() *Child {
+	needed := map[sup.ChildID]bool{}
+	if sv.rollsOutManifest() {
+		needed = sv.targetDependencies()
+	}
+	for c := range sv.children.All() {
+		if c.inStep(StepActive) && !c.Due {
+			return c
+		}
+		if c.inStep(StepQueued) || c.Due {
+			needed[c.Spec.ManifestID()] = true
+			for _, id := range c.Spec.After {
+				needed[id] = true
+			}
+		}
+	}
+	for c := range sv.children.All() {
+		if c.isBusy() && needed[c.Spec.ManifestID()] {
+			return c
+		}
+	}
+	return nil
+}
+
+// childWait describes the wait for c, or for the descendant that c waits for.
+func (s *State) childWait(c *Child) sup.Wait {
+	if c.IsSupervisor() && c.Phase != Unplaced {
+		if w := s.operationWait(s.subtree(c)); w.Reason != "" {
+			return w
+		}
+	}
+	switch {
+	case c.Disconnected():
+		return waitFor(c, fmt.Sprintf("is on the unreachable node %s", c.Node), advise("nodes release %s", c.Node)+" once that host is off")
+	case c.Phase == Stopping:
+		return waitFor(c, "is stopping", s.stopRemedy(c))
+	case c.Schedule != nil:
+		return waitFor(c, "has a run in progress", s.startRemedy(c))
+	case c.Phase == Running:
+		return waitFor(c, "is being monitored", "")
+	case c.Due:
+		return waitFor(c, "is waiting for the children that start before it", s.startRemedy(c))
+	case c.PendingReason != "":
+		return waitFor(c, "is waiting for a node", s.startRemedy(c))
+	}
+	return waitFor(c, "is starting", s.startRemedy(c))
+}
+
+func waitFor(c *Child, activity, remedy string) sup.Wait {
+	return sup.Wait{Child: c.Key.Supervisor.Sub(c.Key.Child), Reason: c.Key.String() + " " + activity, Remedy: remedy}
+}
+
+// DrainWait returns what the drain of a node waits for, or nil. staying is the result of [State.Staying].
+func (s *State) DrainWait(n sup.NodeName, staying []sup.Staying) *sup.Wait {
+	m := s.member(n)
+	if m == nil || m.node.Status != MemberDraining {
+		return nil
+	}
+	stays := keySet{}
+	for _, c := range staying {
+		stays[sup.Key{Supervisor: c.Supervisor, Child: c.Child}] = true
+	}
+	var next *Child
+	for c := range m.slots.all() {
+		switch {
+		case c.Spec.PerNode || stays[c.Key]:
+		case c.Phase == Stopping, c.Schedule != nil, c.Phase == Placed && !s.Moves(c).Now:
+			return new(s.childWait(c))
+		case next == nil:
+			next = c
+		}
+	}
+	if next == nil {
+		return nil
+	}
+	if w := s.operationWait(s.supervisors.Get(next.Key.Supervisor)); w.Reason != "" && !s.Moves(next).Now {
+		return &w
+	}
+	return new(waitFor(next, "is waiting for its turn", ""))
+}

@@ -1,0 +1,119 @@
+//go:build linux
+
+package proc
+
+import (
+	"slices"
+	"strings"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// maxWatched bounds the processes, and so the descriptors, of a SurvivorWatch.
+const maxWatched = 16
+
+// A SurvivorWatch finds the processes that outlive a main process.
+//
+// In a container, the kernel kills them within microseconds and tells nobody, so polling would miss them.
+// But epoll lists pidfds in the order in which they became ready, however much later it is asked.
+type SurvivorWatch struct {
+	epoll      int
+	mainIsInit bool             // the kernel reports its exit only after it has killed the others
+	watched    []watchedProcess // the main process is the first
+}
+
+type watchedProcess struct {
+	pidfd int
+	name  string
+}
+
+// WatchSurvivors watches main, the given orphans and their current descendants. It returns nil if main is
+// alone or cannot be watched, as before Linux 5.3.
+func WatchSurvivors(main int, orphans []int) *SurvivorWatch {
+	pids := append([]int{main}, orphans...)
+	for i := 0; i < len(pids) && len(pids) < maxWatched; i++ {
+		pids = append(pids, Children(pids[i])...)
+	}
+	if len(pids) == 1 {
+		return nil
+	}
+	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	if err != nil {
+		return nil
+	}
+	w := &SurvivorWatch{epoll: epoll, mainIsInit: NamespacePID(main) == 1}
+	for _, pid := range pids[:min(len(pids), maxWatched)] {
+		added := w.add(pid)
+		if !added && pid == main {
+			w.Close()
+			return nil
+		}
+	}
+	return w
+}
+
+func (w *SurvivorWatch) add(pid int) bool {
+	pidfd, err := unix.PidfdOpen(pid, 0)
+	if err != nil {
+		return false
+	}
+	event := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(len(w.watched))}
+	if unix.EpollCtl(w.epoll, unix.EPOLL_CTL_ADD, pidfd, &event) != nil {
+		unix.Close(pidfd)
+		return false
+	}
+	name := strings.TrimSpace(string(ReadFile(pid, "comm", make([]byte, 32))))
+	w.watched = append(w.watched, watchedProcess{pidfd, name})
+	return true
+}
+
+// Names returns the distinct names of the processes that still run, or that ran when the main process
+// exited and are not known to have ended by themselves. w may be nil.
+func (w *SurvivorWatch) Names() (names []string) {
+	if w == nil {
+		return nil
+	}
+	var exits [maxWatched]unix.EpollEvent
+	n, err := unix.EpollWait(w.epoll, exits[:], 0)
+	if err != nil {
+		return nil
+	}
+	var exitedEarlier [maxWatched]bool
+	for i := 0; i < n && exits[i].Fd != 0; i++ {
+		exitedEarlier[exits[i].Fd] = true
+	}
+	for i := 1; i < len(w.watched); i++ {
+		survived := !exitedEarlier[i]
+		if status, known := exitStatus(w.watched[i].pidfd); known {
+			survived = (survived || w.mainIsInit) && status.Signal() == unix.SIGKILL
+		}
+		if name := w.watched[i].name; survived && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Close releases the descriptors. w may be nil.
+func (w *SurvivorWatch) Close() {
+	if w == nil {
+		return
+	}
+	unix.Close(w.epoll)
+	for _, p := range w.watched {
+		unix.Close(p.pidfd)
+	}
+}
+
+// exitStatus returns the status of a process that has been reaped. It needs Linux 6.15.
+func exitStatus(pidfd int) (status unix.WaitStatus, known bool) {
+	const getInfo, infoExit = 0xC040FF0B, 1 << 3 // PIDFD_GET_INFO and PIDFD_INFO_EXIT
+	info := struct {
+		mask   uint64
+		_      [52]byte
+		status unix.WaitStatus
+	}{mask: infoExit}
+	_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(pidfd), getInfo, uintptr(unsafe.Pointer(&info)))
+	return info.status, errno == 0 && info.mask&infoExit != 0
+}
