@@ -7,12 +7,14 @@ const childKinds = ["disconnected", "service_down", "degraded", "crash_loop", "s
 const volumeKinds = ["volume", "backup_failed", "backup_overdue"];
 const trafficKinds = ["route_failing", "route_failed", "port_failing"];
 
+// A server that only lags is not lost, and its other problems are more likely causes than effects.
+const isLoss = (p) => lossKinds.includes(p.kind) && ["down", "left"].includes(store.nodes.get(p.node)?.status);
 const serviceOf = (c) => `${c.supervisor}/${c.replica_of ?? c.id}`;
 const appOf = (c) => c.supervisor.split("/", 1)[0];
 
 /** Returns, for each problem of the store, the index of the host's problem that explains it, or undefined. */
 export function causesOfProblems() {
-  const lost = new Map(store.problems.flatMap((p, i) => (lossKinds.includes(p.kind) ? [[p.node, i]] : [])));
+  const lost = new Map(store.problems.flatMap((p, i) => (isLoss(p) ? [[p.node, i]] : [])));
   if (lost.size === 0) return [];
   const volumes = new Map(store.problems.filter((p) => p.kind === "volume")
     .map((p) => [p.subject, [...lost.keys()].find((node) => p.detail.includes(`node ${node} is down`))]));
