@@ -32,8 +32,8 @@ func (s *service) mustComplete() bool {
 	return s.awaitedAs(types.ServiceConditionCompletedSuccessfully) != nil
 }
 
-func (s *service) healthcheck() (h types.HealthCheckConfig, disabled bool) {
-	h = *cmp.Or(s.config.HealthCheck, &h)
+func healthcheckOf(config types.ServiceConfig) (h types.HealthCheckConfig, disabled bool) {
+	h = *cmp.Or(config.HealthCheck, &h)
 	return h, h.Disable || len(h.Test) > 0 && h.Test[0] == "NONE"
 }
 
@@ -41,7 +41,7 @@ func (s *service) healthcheck() (h types.HealthCheckConfig, disabled bool) {
 // not, so the image's own check needs a reason: a dependent service, or a rollout that must keep a replica
 // serving. A worker often has the image of a web server, whose check it would never pass.
 func (s *service) awaitsHealth() bool {
-	h, disabled := s.healthcheck()
+	h, disabled := healthcheckOf(s.config)
 	judgesRollout := s.isReplicated() || s.config.HealthCheck != nil && !s.known.Legacy
 	return !disabled && !s.secretCheck && !s.inactive && !s.mustComplete() && !s.isScheduled() && s.extra["ready"] == nil &&
 		(s.awaitedAs(types.ServiceConditionHealthy) != nil || judgesRollout && (len(h.Test) > 0 || s.image.Healthcheck != nil))
@@ -68,7 +68,7 @@ func (s *service) convertDependencies() {
 	s.after = slices.Compact(s.after)
 	s.child.set("after", s.after)
 
-	h, disabled := s.healthcheck()
+	h, disabled := healthcheckOf(s.config)
 	switch waiter := s.awaitedAs(types.ServiceConditionHealthy); {
 	case waiter != nil && !s.inactive && !s.awaitsHealth() && s.extra["ready"] == nil:
 		waiter.blame(cause.NeverHealthy, s.Name)

@@ -106,7 +106,7 @@ func (s *service) convertPorts() {
 		at := s.item(fmt.Sprint(p.Target), s.path("ports")...)
 		first, _, isRange := strings.Cut(p.Published, "-")
 		switch {
-		case s.isHTTP3(p) && !s.accepts("udp"):
+		case isHTTP3(p, s.config.Ports) && !s.accepts("udp"):
 			s.warn(at, "port 443/udp of %s is not published, so browsers use its TCP port instead of HTTP/3", s.Name)
 			continue
 		case p.Protocol != "" && p.Protocol != "tcp":
@@ -124,8 +124,8 @@ func (s *service) convertPorts() {
 }
 
 // isHTTP3 reports whether a port is the UDP counterpart of a published HTTPS port.
-func (s *service) isHTTP3(p types.ServicePortConfig) bool {
-	return p.Protocol == "udp" && p.Target == 443 && slices.ContainsFunc(s.config.Ports, func(other types.ServicePortConfig) bool {
+func isHTTP3(p types.ServicePortConfig, all []types.ServicePortConfig) bool {
+	return p.Protocol == "udp" && p.Target == 443 && slices.ContainsFunc(all, func(other types.ServicePortConfig) bool {
 		return other.Protocol == "tcp" && other.Target == p.Target && other.Published == p.Published
 	})
 }

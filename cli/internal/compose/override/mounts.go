@@ -84,6 +84,7 @@ func (p *proposal) mountVolume(s cause.Service, v types.ServiceVolumeConfig, sou
 		p.volumes[source] = p.unusedVolume(s.Name + "-" + path.Base(source))
 		p.root.at("volumes", p.volumes[source]).set("{}")
 	}
+	p.remounted = append(p.remounted, s)
 	named := types.ServiceVolumeConfig{Type: types.VolumeTypeVolume, Source: p.volumes[source], Target: v.Target, ReadOnly: v.ReadOnly}
 	return p.service(s).at("volumes").item(v.Target).set(formatMount(named))
 }
@@ -107,8 +108,12 @@ func (p *proposal) unusedVolume(base string) string {
 	return name
 }
 
-// removeMount repeats the other mounts, because Compose can only replace the whole list.
 func (p *proposal) removeMount(s cause.Service, removed types.ServiceVolumeConfig) *node {
+	return p.repeatMounts(s).item(removed.Target).set("")
+}
+
+// repeatMounts makes the file replace the whole list of mounts, which is the only way to remove one.
+func (p *proposal) repeatMounts(s cause.Service) *node {
 	list := p.service(s).at("volumes")
 	if list.value == "" {
 		list.set(replaceList).say("This list replaces all mounts of %s, so make later changes to them here.", s.Name)
@@ -117,7 +122,7 @@ func (p *proposal) removeMount(s cause.Service, removed types.ServiceVolumeConfi
 			n.set(cmp.Or(n.value, formatMount(v)))
 		}
 	}
-	return list.item(removed.Target).set("")
+	return list
 }
 
 // formatMount uses the short syntax if that says everything.
@@ -125,7 +130,7 @@ func formatMount(v types.ServiceVolumeConfig) string {
 	isPlainBind := v.Type == types.VolumeTypeBind && strings.IndexAny(v.Source, "./~") == 0 && (v.Bind == nil || bool(v.Bind.CreateHostPath))
 	isPlainVolume := v.Type == types.VolumeTypeVolume && len(v.Source) > 1 && (v.Volume == nil || v.Volume.Subpath == "")
 	switch {
-	case !isPlainBind && !isPlainVolume, strings.Contains(v.Source+v.Target, ":"):
+	case !isPlainBind && !isPlainVolume, strings.ContainsAny(v.Source+v.Target, ":\x00"):
 		return quote(v)
 	case v.ReadOnly:
 		return quote(v.Source + ":" + v.Target + ":ro")

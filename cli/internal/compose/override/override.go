@@ -32,6 +32,7 @@ type proposal struct {
 	root         node
 	volumes      map[string]string // the new volumes, by the paths that they replace
 	routes       map[string]string // the services of the new routes, by host and path
+	remounted    []cause.Service   // those that have got a new volume
 }
 
 // Propose returns an override file that begins with instructions, or "" if it would change nothing. pathsRefused says
@@ -41,9 +42,19 @@ func Propose(ctx context.Context, o compose.Options, known compose.Known, pathsR
 	p := &proposal{known: known, pathsRefused: pathsRefused, volumes: map[string]string{}, routes: map[string]string{}}
 	given, name, text := slices.Clip(o.Files), unusedFile(filepath.Dir(o.Files[0].Name)), ""
 	for range maxRounds {
+		if text != "" {
+			o.Files = append(given, compose.File{Name: name, Content: []byte(text)})
+		}
 		var err error
-		if p.project, err = compose.Load(ctx, o); err != nil {
+		p.project, err = compose.Load(ctx, o)
+		if err != nil && len(p.remounted) == 0 {
 			return ""
+		} else if err != nil { // Compose does not merge a mount whose target is spelled differently, such as /data/
+			for _, s := range p.remounted {
+				p.repeatMounts(s)
+			}
+			p.remounted, text = nil, p.root.String()
+			continue
 		}
 		result, err := p.project.Convert(known)
 		// A project whose host paths may be fine gets no proposal that only replaces them.
@@ -63,7 +74,6 @@ func Propose(ctx context.Context, o compose.Options, known compose.Known, pathsR
 			return p.root.String()
 		}
 		text = p.root.String()
-		o.Files = append(given, compose.File{Name: name, Content: []byte(text)})
 	}
 	return ""
 }

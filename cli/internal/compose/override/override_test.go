@@ -43,6 +43,8 @@ func TestProposalRemovesTheRefusalsAndNamesTheirCosts(t *testing.T) {
 		{"volumes: ['/srv/my db:/d']", "sudo tar -cC '/srv/my db' . | supnode volumes import shop/a-my-db-volume NODE", `["a-my-db-volume:/d"]`},
 		{"volumes: [/srv/db:/d]\n  b: {image: x, volumes: ['/srv/db/:/e:ro']}", "stays behind", `["a-db-volume:/e:ro"]`},
 		{"volumes: [/srv/a/db:/d, /srv/b/db:/e]", "stays behind", `["a-db-volume:/d","a-db-volume-2:/e"]`},
+		{"volumes: [{type: bind, source: /srv/db, target: /d/}]", "stays behind", `["a-db-volume:/d"]`},
+		{"volumes: [~/db:/d/]", "stays behind", `["a-db-volume:/d"]`},
 		{"volumes: [~/db:/d]", "tar -cC ~/db .", `["a-db-volume:/d"]`},
 		{"volumes: [/srv/db:/d]\n    scale: 2", "runs as one copy", `"count":1`},
 		{"volumes: ['/proc:/p:ro']", "does not see the host's /proc", `"private","shutdown_timeout"`},
