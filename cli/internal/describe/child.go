@@ -135,7 +135,7 @@ func route(r *supervisor.Route) string {
 		return ""
 	}
 	return strings.Join(r.Hosts, ", ") + When(r.Path != "/", " at "+r.Path) + When(r.Port != 0, fmt.Sprintf(" to port %d", r.Port)) + ", tls " + r.TLS +
-		When(len(r.RedirectFrom) > 0, ", redirects from "+strings.Join(r.RedirectFrom, ", "))
+		When(len(r.RedirectFrom) > 0, ", redirects from "+strings.Join(r.RedirectFrom, ", ")) + When(r.Sticky, ", sticky")
 }
 
 func publish(ports supervisor.Publish) string {
