@@ -38,7 +38,6 @@ type bench struct {
 
 	dir        string
 	child      string // path of the journal program
-	loadgen    string // path of the load generator
 	current    *version
 	release    *version // nil without a comparison
 	protoactor *protoactor
@@ -97,9 +96,15 @@ func (b *bench) experiments() []experiment {
 		{"bundles", "restarts with a bundle", 1, false, b.withCommands("loopback", (*c).bundleCrashes)},
 		{"in-place", "restarts in place", 1, false, b.withCommands("loopback", (*c).restartsInPlace)},
 		{"short-lease", "shortest lease", 1, false, b.shortestLease},
-		{"servers servers-250", "servers with 250 agents", 1, true, b.measureServers(servers250)},
-		{"servers servers-500", "servers with 500 agents", 1, true, b.measureServers(servers500)},
-		{"servers servers-1000", "servers with 1,000 agents", 1, true, b.measureServers(servers1k)},
+		{"servers servers-250", "servers with 250 agents", 1, true, b.measureServers(servers250, 250)},
+		{"servers servers-500", "servers with 500 agents", 1, true, b.measureServers(servers500, 500)},
+		{"servers servers-1000", "servers with 1,000 agents", 1, true, b.measureServers(servers1k, 1000)},
+		{"servers servers-1000", "TLS echo", 1, false, b.measureEcho},
+		{"servers servers-2000", "servers with 2,000 agents", 1, true, b.measureServers(servers2k, 2000)},
+		{"servers-n", "servers with the given number of agents", 1, true, b.measureServers(serversN, b.agents)},
+		{"servers-mixed", "servers with 1,000 agents of the other version", 1, true, b.measureMixed},
+		{"servers-cold", "leader killed after restarts of the followers", 1, true, b.measureColdCrash},
+		{"servers-restart", "restart of a server with many actors", 1, true, b.measureRestart},
 		{"large", "large cluster", 1, true, b.largeCluster},
 		{"overload", "bulk start under a CPU limit", 1, true, b.withActors(0, (*a).overload)},
 	}
@@ -112,7 +117,7 @@ var codes = map[string][]string{
 }
 
 // stressGoals take ten minutes or saturate the machine, so they run only on request.
-var stressGoals = []string{"nomad-silence", "short-lease", "large", "overload"}
+var stressGoals = []string{"nomad-silence", "short-lease", "large", "overload", "servers-n", "servers-mixed", "servers-cold", "servers-restart"}
 
 func (b *bench) selected(goals string) bool {
 	return slices.ContainsFunc(strings.Fields(goals), func(goal string) bool {

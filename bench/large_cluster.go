@@ -69,9 +69,8 @@ func (c *actorCluster) largePhases(ctx context.Context) (err error) {
 	}{
 		{"start", largeOtherLapses, l.startActors},
 		{"kill-leader", largeLeaderLapses, l.killLeader},
-		{"restart-server", largeOtherLapses, func(ctx context.Context) error { return l.restartServer(ctx, serverRestart, l.leader) }},
+		{"restart-server", largeOtherLapses, l.restartServer},
 		{"idle", largeOtherLapses, l.idle},
-		{"restart-follower", largeOtherLapses, l.restartFollower},
 		{"freeze-leader", largeFreezeLapses, l.freezeLeader},
 		{"kill-agent", largeOtherLapses, func(ctx context.Context) error { return l.killAgents(ctx, largeLoseOne, 1) }},
 		{"kill-many-agents", largeOtherLapses, func(ctx context.Context) error { return l.killAgents(ctx, largeLoseThird, agentProcesses/3) }},
@@ -86,8 +85,6 @@ func (c *actorCluster) largePhases(ctx context.Context) (err error) {
 		switch phase.name { // a killed process cannot finish its profile
 		case "kill-leader", "restart-server":
 			profiled = serversExcept(c.leader)
-		case "restart-follower":
-			profiled = nil
 		}
 		err := c.Profile(ctx, "large-"+phase.name, append(profiled, survivor), func() error { return phase.run(ctx) })
 		if err != nil {
@@ -130,21 +127,26 @@ func (l *largeCluster) startActors(ctx context.Context) error {
 }
 
 // startSet starts a replica set of at most n actors through a server.
-func (l *largeCluster) startSet(ctx context.Context, server, n int) error {
-	pool := l.newPool(min(n, sup.MaxCount), noNode)
+func (c *actorCluster) startSet(ctx context.Context, server, n int) error {
+	pool := c.newPool(min(n, sup.MaxCount), noNode)
 	pool.OnAgents = true
-	_, err := l.StartPool(ctx, server, pool)
+	_, err := c.StartPool(ctx, server, pool)
 	return err
 }
 
-// idle first waits for the periodic snapshot that follows the bulk start.
-func (l *largeCluster) idle(ctx context.Context) (err error) {
+// awaitSnapshots waits for the periodic snapshot that follows a bulk start.
+func (c *actorCluster) awaitSnapshots(ctx context.Context) (err error) {
 	const settle = 70 * time.Second
 	log.Printf("large cluster: waiting %s for snapshots", settle)
 	if err := sleep(ctx, settle); err != nil {
 		return err
 	}
-	if l.leader, err = l.Leader(ctx); err != nil {
+	c.leader, err = c.Leader(ctx)
+	return err
+}
+
+func (l *largeCluster) idle(ctx context.Context) error {
+	if err := l.awaitSnapshots(ctx); err != nil {
 		return err
 	}
 	return errors.Join(l.cpuShare(ctx, largeIdle, l.leader), l.leaderMemory(), l.agentMemory(ctx))
@@ -199,17 +201,12 @@ func (l *largeCluster) freezeLeader(ctx context.Context) error {
 		l.Signal(l.leader, syscall.SIGCONT), sleep(ctx, l.bench.lease.TTL))
 }
 
-func (l *largeCluster) restartServer(ctx context.Context, m *metric, node int) error {
-	took, err := l.Restart(ctx, node)
+func (l *largeCluster) restartServer(ctx context.Context) error {
+	took, err := l.Restart(ctx, l.leader)
 	if err == nil {
-		l.time(m, took)
+		l.time(serverRestart, took)
 	}
 	return err
-}
-
-func (l *largeCluster) restartFollower(ctx context.Context) error {
-	node := l.server(follower)
-	return errors.Join(l.Signal(node, syscall.SIGKILL), l.restartServer(ctx, quietRestart, node))
 }
 
 // killAgents kills the first n agent processes and waits until the others have started their actors.

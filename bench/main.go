@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
+	"strings"
 	"syscall"
 	"time"
 
@@ -24,6 +25,8 @@ func main() {
 		run = bareraft.Main
 	} else if actors.IsNode() {
 		run = actors.Main
+	} else if isEcho() {
+		run = runEcho
 	}
 	if err := run(); err != nil {
 		log.Fatal(err)
@@ -33,11 +36,11 @@ func main() {
 func runBenchmark() (err error) {
 	b := &bench{current: newVersion("current")}
 	format := flag.String("o", "table", "output format: table or json")
-	goals := flag.String("goals", "", "run the goals that match this regular expression, such as 'start|failover' (default: all but nomad-silence, short-lease, large and overload)")
+	goals := flag.String("goals", "", "run the goals that match this regular expression, such as 'start|failover' (default: all but "+strings.Join(stressGoals, ", ")+")")
 	compare := flag.Bool("release", true, "also measure the last release (needs the git history)")
 	flag.StringVar(&b.current.supnode, "binary", "", "supnode binary for the command benchmarks (default: build it)")
 	flag.DurationVar(&b.lease.TTL, "ttl", 3*time.Second, "lease_ttl; heartbeat_interval is a sixth of it")
-	flag.IntVar(&b.agents, "agents", 1000, "number of agents of the large cluster, at least 10")
+	flag.IntVar(&b.agents, "agents", 1000, "number of agents of the goals large and servers-n, at least 10")
 	flag.IntVar(&b.actors, "actors", 1_000_000, "number of actors on those agents, more than 10,000")
 	flag.StringVar(&b.profiles, "profiles", "", "directory for CPU and heap profiles of the goals start, failover, memory, bulk and large")
 	flag.BoolVar(&b.keep, "keep", false, "keep the logs and data directories of the nodes")

@@ -26,6 +26,7 @@ var (
 	channelCall    = define("limits", "Channel: round trip", "s", nil)
 	tcpCall        = define("limits", "TCP: round trip", "s", nil)
 	tcpCast        = define("limits", "TCP: buffered message", "s", nil)
+	tlsEcho        = define("limits", "TLS: echo for 1,000 clients, share of a core", "%", nil)
 	protoCast      = define("limits", "protoactor-go: local cast", "s", nil)
 	protoCast8     = define("limits", "protoactor-go: local cast, 8 senders", "s", nil)
 	protoCall64    = define("limits", "protoactor-go: remote call, 64 callers", "s", nil)
@@ -57,7 +58,6 @@ var (
 	followerMemory = define("memory", "Follower memory, 130,000 actors", "MiB", ratio(1.5, "live heap", sum(followerHeap)))
 
 	serverRestart = define("large", "Server restart after a bulk start", "s", ratio(tolerance, lastRelease.Commit, released))
-	quietRestart  = define("large", "Server restart when idle", "s", atMost(3))
 
 	localCast    = define("messages", "Local cast", "s", ratio(1, "protoactor", sum(protoCast)))
 	localCast8   = define("messages", "Local cast, 8 senders", "s", ratio(1, "protoactor", sum(protoCast8)))
@@ -90,9 +90,19 @@ var (
 
 // The servers under the load generator.
 var (
-	servers250 = defineServers(250, nil)
-	servers500 = defineServers(500, nil)
-	servers1k  = defineServers(1000, servers250)
+	servers250 = defineServers("250 agents", serverTargets{})
+	servers500 = defineServers("500 agents", serverTargets{})
+	servers1k  = defineServers("1000 agents", serverTargets{
+		idleCPU:    ratio(2.5, "echo", sum(tlsEcho)),
+		renewalCPU: ratio(1.2, "250 agents", sum(servers250.renewalCPU)),
+		regrant:    ratio(1.0/3, lastRelease.Commit, released),
+	})
+	servers2k    = defineServers("2000 agents", serverTargets{})
+	serversN     = defineServers("N agents", serverTargets{})
+	serversMixed = defineServers("Mixed", serverTargets{mayLapse: true})
+	serversCold  = defineServers("Restarted", serverTargets{mayLapse: true})
+
+	loadedRestart = define("servers", "Restart of a follower with all actors", "s", atMost(3))
 )
 
 // Commands, schedules and checkpoints.

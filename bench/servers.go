@@ -17,94 +17,131 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// maxTimerLag is the lag of the load generator, at the 99th percentile, above which a measurement
-// describes the generator instead of the servers. Its targets then neither pass nor fail.
-const maxTimerLag = 50 * time.Millisecond
+const (
+	// maxTimerLag is the lag of the load generator, at the 99th percentile, above which a missed target may
+	// be the generator's fault. Lag cannot save a lease, so a target that is met still counts.
+	maxTimerLag = 50 * time.Millisecond
+	// idleLength is how long an idle process is measured.
+	idleLength = 10 * time.Second
+)
 
 // The leader has one core, and all other processes share the other.
 const leaderCore, sharedCore = 0, 1
 
-// serverMetrics are the rows of the goal servers for one number of agents.
+// serverMetrics are the rows of one experiment with the load generator.
 type serverMetrics struct {
-	agents int
-
-	idleLag, idleCPU, renewalCPU, grantMedian, grantP99 *metric
+	idleLag, idleCPU, renewalCPU, grantMedian, grantP99, followerCPU, followerMemory *metric
 
 	lag, startCPU, regrant, dials, leaseUsed, lapses, elections *metric
 }
 
-// defineServers returns the rows for a number of agents. Only the largest cluster, which is compared with
-// the smallest, has targets for its costs.
-func defineServers(agents int, smallest *serverMetrics) *serverMetrics {
-	m := &serverMetrics{agents: agents}
+// serverTargets holds the optional targets of serverMetrics.
+type serverTargets struct {
+	idleCPU, renewalCPU, regrant target
+	mayLapse                     bool // lost leases are only compared with the last release
+}
+
+func defineServers(label string, targets serverTargets) *serverMetrics {
+	m := new(serverMetrics)
 	row := func(name, unit string, lag **metric, t target) *metric {
-		return define("servers", fmt.Sprintf("%d agents: %s", agents, name), unit, unlessVoid(lag, t))
+		return define("servers", label+": "+name, unit, unlessVoid(lag, t))
 	}
-	var idleCPU, slope, leaseUsed target
-	if smallest != nil {
-		idleCPU, leaseUsed = atMost(10), atMost(50)
-		slope = ratio(1.2, fmt.Sprint(smallest.agents, " agents"), sum(smallest.renewalCPU))
+	lapses := atMost(0)
+	if targets.mayLapse {
+		lapses = nil
 	}
 	m.idleLag = row("generator's lag while idle, p99", "s", nil, nil)
-	m.idleCPU = row("idle leader, share of one core", "%", &m.idleLag, idleCPU)
-	m.renewalCPU = row("leader's CPU time per renewal", "s", &m.idleLag, slope)
+	m.idleCPU = row("idle leader, share of one core", "%", &m.idleLag, targets.idleCPU)
+	m.renewalCPU = row("leader's CPU time per renewal", "s", &m.idleLag, targets.renewalCPU)
 	m.grantMedian = row("renewal to grant, median", "s", nil, nil)
 	m.grantP99 = row("renewal to grant, p99", "s", nil, nil)
+	m.followerCPU = row("idle follower, share of one core", "%", nil, nil)
+	m.followerMemory = row("idle follower's memory", "MiB", nil, nil)
 	m.lag = row("generator's lag in all phases, p99", "s", nil, nil)
 	m.startCPU = row("leader's CPU time per start", "s", nil, nil)
-	m.regrant = row("leader killed until 99 % have a grant", "s", nil, nil)
+	m.regrant = row("leader killed until 99 % have a grant", "s", &m.lag, targets.regrant)
 	m.dials = row("connections per agent and failover", "×", nil, nil)
-	m.leaseUsed = row("most of a lease used before a renewal", "%", &m.lag, leaseUsed)
-	m.lapses = row("leases lost", "", &m.lag, atMost(0))
-	m.elections = row("terms beyond the two failovers", "", nil, nil)
+	m.leaseUsed = row("most of a lease used before a renewal", "%", nil, nil)
+	m.lapses = row("leases lost", "", &m.lag, lapses)
+	m.elections = row("terms beyond the failovers", "", nil, nil)
 	return m
 }
 
-// unlessVoid is t, but gives no verdict if the generator's lag was too high. t may be nil.
+// unlessVoid is t, but gives no verdict if t is missed while the generator's lag was too high. t may be nil.
 func unlessVoid(lag **metric, t target) target {
+	if t == nil {
+		return nil
+	}
 	return func(b *bench, m *metric) *report.Target {
-		if t == nil || b.current.median(*lag) > maxTimerLag.Seconds() {
+		verdict := t(b, m)
+		if verdict != nil && !verdict.Met && b.current.median(*lag) > maxTimerLag.Seconds() {
 			return nil
 		}
-		return t(b, m)
+		return verdict
 	}
 }
 
 // loadedCluster is an actorCluster whose agents are simulated by the load generator.
 type loadedCluster struct {
 	*actorCluster
-	rows *serverMetrics
-	load *actors.Generator
-	lags []time.Duration // of all samples so far
+	agents    int
+	rows      *serverMetrics
+	failovers int
+	load      *actors.Generator
+	lags      []time.Duration // of all samples so far
 }
 
-// measureServers returns the experiment for one number of agents.
-func (b *bench) measureServers(rows *serverMetrics) runFunc {
-	return func(ctx context.Context, v *version) (err error) {
-		if runtime.NumCPU() <= sharedCore {
-			return errors.New("it needs two cores")
-		}
-		tlsDir, err := os.MkdirTemp(b.dir, "tls-")
-		if err != nil {
+// withGenerator runs a step on servers of one version, with simulated agents of another or the same.
+func (b *bench) withGenerator(ctx context.Context, servers, generator *version, agents int, step func(*loadedCluster, context.Context) error) error {
+	if runtime.NumCPU() <= sharedCore {
+		return errors.New("it needs two cores")
+	}
+	tlsDir, err := os.MkdirTemp(b.dir, "tls-")
+	if err := errors.Join(err, b.buildGenerator(ctx, generator)); err != nil {
+		return err
+	}
+	cfg := actors.Config{TLSDir: tlsDir, NoFastFailover: true} // the agents' ports refuse connections
+	return b.withCluster(ctx, servers, cfg, func(c *actorCluster, ctx context.Context) (err error) {
+		l := &loadedCluster{actorCluster: c, agents: agents}
+		if l.load, err = c.StartGenerator(ctx, generator.loadgen, agents); err != nil {
 			return err
 		}
-		cfg := actors.Config{TLSDir: tlsDir, NoFastFailover: true} // the agents' ports refuse connections
-		return b.withCluster(ctx, v, cfg, func(c *actorCluster, ctx context.Context) (err error) {
-			l := &loadedCluster{actorCluster: c, rows: rows}
-			if l.load, err = c.StartGenerator(ctx, b.loadgen, rows.agents); err != nil {
-				return err
-			}
-			return errors.Join(l.run(ctx), l.load.Close())
-		})
+		return errors.Join(step(l, ctx), l.load.Close())
+	})
+}
+
+// allPhases returns the step that measures the idle cluster, a start and two failovers.
+func allPhases(rows *serverMetrics) func(*loadedCluster, context.Context) error {
+	return func(l *loadedCluster, ctx context.Context) error {
+		l.rows = rows
+		return l.run(ctx, l.settle, l.idle, l.startChildren, l.freezeLeader, l.killLeader)
 	}
 }
 
-func (l *loadedCluster) run(ctx context.Context) error {
+// measureServers returns the experiment for one number of agents.
+func (b *bench) measureServers(rows *serverMetrics, agents int) runFunc {
+	return func(ctx context.Context, v *version) error {
+		return b.withGenerator(ctx, v, v, agents, allPhases(rows))
+	}
+}
+
+// measureMixed runs the servers of v with the agents of the other version, as during an upgrade.
+func (b *bench) measureMixed(ctx context.Context, v *version) error {
+	switch {
+	case b.release == nil:
+		return errors.New("it needs the last release")
+	case v == b.release:
+		return b.withGenerator(ctx, v, b.current, 1000, allPhases(serversMixed))
+	}
+	return b.withGenerator(ctx, v, b.release, 1000, allPhases(serversMixed))
+}
+
+func (l *loadedCluster) run(ctx context.Context, phases ...func(context.Context) error) error {
 	before, err := l.Lease(ctx, l.leader)
 	if err != nil {
 		return err
 	}
-	for _, phase := range []func(context.Context) error{l.idle, l.startChildren, l.freezeLeader, l.killLeader} {
+	for _, phase := range phases {
 		if l.leader, err = l.Leader(ctx); err != nil {
 			return err
 		}
@@ -123,7 +160,7 @@ func (l *loadedCluster) run(ctx context.Context) error {
 	after, err := l.Lease(ctx, l.server(follower))
 	l.add(l.rows.leaseUsed, 100-100*last.LeastLeft.Seconds()/l.bench.lease.TTL.Seconds())
 	l.count(l.rows.lapses, int(last.Lapses))
-	l.count(l.rows.elections, int(after.Term-before.Term)-2)
+	l.count(l.rows.elections, int(after.Term-before.Term)-l.failovers)
 	l.recordLag(l.rows.lag, l.lags)
 	return err
 }
@@ -162,7 +199,7 @@ func (l *loadedCluster) during(ctx context.Context, f func() error) (s actors.Lo
 func (l *loadedCluster) recordLag(m *metric, lags []time.Duration) {
 	lag := percentile(lags, 99, len(lags))
 	if l.time(m, lag); lag > maxTimerLag {
-		log.Printf("%s is %s, so the targets that depend on it are void", m.name, lag.Round(time.Millisecond))
+		log.Printf("%s is %s, so a missed target that depends on it is void", m.name, lag.Round(time.Millisecond))
 	}
 }
 
@@ -176,22 +213,26 @@ func (l *loadedCluster) startChildren(ctx context.Context) error {
 	return err
 }
 
+// settle waits for the held streams, and for the garbage collection after the agents have joined.
+func (l *loadedCluster) settle(ctx context.Context) error { return sleep(ctx, 2*l.bench.lease.TTL) }
+
 func (l *loadedCluster) idle(ctx context.Context) error {
-	const length = 10 * time.Second
-	if err := sleep(ctx, l.bench.lease.TTL); err != nil { // for the garbage collection after the agents have joined
-		return err
-	}
-	return l.Profile(ctx, fmt.Sprint("servers-idle-", l.rows.agents), []int{l.leader}, func() error {
-		s, cpu, err := l.during(ctx, func() error { return sleep(ctx, length) })
+	return l.Profile(ctx, fmt.Sprint("servers-idle-", l.agents), []int{l.leader}, func() error {
+		followerCPU := l.CPU(l.server(follower))
+		s, cpu, err := l.during(ctx, func() error { return sleep(ctx, idleLength) })
 		if err != nil {
 			return err
 		}
 		l.recordLag(l.rows.idleLag, s.TimerLags)
-		l.add(l.rows.idleCPU, 100*cpu.Seconds()/length.Seconds())
+		l.add(l.rows.idleCPU, 100*cpu.Seconds()/idleLength.Seconds())
 		l.time(l.rows.renewalCPU, cpu/time.Duration(max(len(s.Grants), 1)))
 		l.time(l.rows.grantMedian, percentile(s.Grants, 50, len(s.Grants)))
 		l.time(l.rows.grantP99, percentile(s.Grants, 99, len(s.Grants)))
-		return nil
+		followerCPU = l.CPU(l.server(follower)) - followerCPU
+		l.add(l.rows.followerCPU, 100*followerCPU.Seconds()/idleLength.Seconds())
+		bytes, err := l.Resident(l.server(follower))
+		l.add(l.rows.followerMemory, float64(bytes)/(1<<20))
+		return err
 	})
 }
 
@@ -203,14 +244,15 @@ func (l *loadedCluster) loseLeader(ctx context.Context, sig syscall.Signal) (act
 	s, _, err := l.during(ctx, func() error {
 		return errors.Join(l.Signal(l.leader, sig), l.Pin(leaderCore, serversExcept(l.leader)...), sleep(ctx, l.failoverWait()))
 	})
-	l.add(l.rows.dials, float64(s.Connections)/float64(l.rows.agents))
+	l.failovers++
+	l.add(l.rows.dials, float64(s.Connections)/float64(l.agents))
 	return s, err
 }
 
 func (l *loadedCluster) killLeader(ctx context.Context) error {
 	s, err := l.loseLeader(ctx, syscall.SIGKILL)
 	if err == nil {
-		l.time(l.rows.regrant, min(percentile(s.NewGrants, 99, l.rows.agents), l.failoverWait()))
+		l.time(l.rows.regrant, min(percentile(s.NewGrants, 99, l.agents), l.failoverWait()))
 	}
 	return err
 }

@@ -54,3 +54,14 @@ func TestTargetsAndRegressions(t *testing.T) {
 		}
 	}
 }
+
+func TestLagVoidsOnlyAMissedTarget(t *testing.T) {
+	for lost, void := range map[int]bool{0: false, 1: true} {
+		b := &bench{current: newVersion("a")}
+		b.current.time(servers1k.lag, 2*maxTimerLag)
+		b.current.count(servers1k.lapses, lost)
+		if got := servers1k.lapses.target(b, servers1k.lapses); (got == nil) != void {
+			t.Errorf("with %d lost leases, the verdict is %+v", lost, got)
+		}
+	}
+}

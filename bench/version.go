@@ -19,6 +19,7 @@ type version struct {
 	name      string
 	supnode   string // path of the supnode binary
 	actorNode string // path of actornode; empty means this program
+	loadgen   string // path of the load generator, which simulates agents of this version
 	samples   map[*metric][]float64
 }
 
@@ -60,12 +61,6 @@ func (b *bench) build(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if b.selected("servers servers-250 servers-500 servers-1000") {
-		b.loadgen = filepath.Join(b.dir, "loadgen")
-		if err := buildProgram(ctx, ".", "./node/internal/loadgen", b.loadgen); err != nil {
-			return err
-		}
-	}
 	if !b.selected("commands nomad nomad-start app silence short-lease schedules bundles in-place") {
 		return nil
 	}
@@ -81,17 +76,35 @@ func (b *bench) build(ctx context.Context) (err error) {
 // buildReleasedActorNode compiles the current harness against the last release, so that both
 // versions run the same workload.
 func buildReleasedActorNode(ctx context.Context, dir string) (string, error) {
-	source, program := filepath.Join(dir, "release"), filepath.Join(dir, "released-actornode")
-	harness := filepath.Join(source, "bench")
-	err := errors.Join(os.Mkdir(source, 0o755), lastRelease.Extract(source),
-		os.RemoveAll(harness), os.CopyFS(harness, os.DirFS("bench")))
+	source, program := filepath.Join(dir, releaseSource), filepath.Join(dir, "released-actornode")
+	err := errors.Join(os.Mkdir(source, 0o755), lastRelease.Extract(source))
+	for _, pkg := range []string{"bench", "node/internal/loadgen", "internal/reload"} { // the generator sets reload.Interval
+		harness := filepath.Join(source, pkg)
+		err = errors.Join(err, os.RemoveAll(harness), os.CopyFS(harness, os.DirFS(pkg)))
+	}
 	if err != nil {
 		return "", err
 	}
 	return program, buildProgram(ctx, source, actorNodePackage, program)
 }
 
-const actorNodePackage = "./bench/actors/actornode"
+// buildGenerator builds the load generator of a version on its first use.
+func (b *bench) buildGenerator(ctx context.Context, v *version) error {
+	if v.loadgen != "" {
+		return nil
+	}
+	source := "."
+	if v == b.release {
+		source = filepath.Join(b.dir, releaseSource)
+	}
+	v.loadgen = filepath.Join(b.dir, "loadgen-"+v.name)
+	return buildProgram(ctx, source, "./node/internal/loadgen", v.loadgen)
+}
+
+const (
+	actorNodePackage = "./bench/actors/actornode"
+	releaseSource    = "release" // the directory of the last release's source
+)
 
 func buildProgram(ctx context.Context, source, pkg, program string) error {
 	cmd := exec.CommandContext(ctx, "go", "build", "-C", source, "-trimpath", "-o", program, pkg)

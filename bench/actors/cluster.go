@@ -322,13 +322,16 @@ func pause(ctx context.Context, d time.Duration) error {
 func (c *Cluster) CPU(nodes ...int) (all time.Duration) {
 	slices.Sort(nodes)
 	for _, i := range slices.Compact(nodes) {
-		var spent unix.Timespec
-		clock := int32(^c.running[i].Cmd.Process.Pid<<3 | 2) // see clock_getcpuclockid(3)
-		if unix.ClockGettime(clock, &spent) == nil {
-			all += time.Duration(spent.Nano())
-		}
+		all += ProcessCPU(c.running[i].Cmd.Process.Pid)
 	}
 	return all
+}
+
+// ProcessCPU returns the CPU time of a process, or 0 if it has exited.
+func ProcessCPU(pid int) time.Duration {
+	var spent unix.Timespec
+	_ = unix.ClockGettime(int32(^pid<<3|2), &spent) // see clock_getcpuclockid(3)
+	return time.Duration(spent.Nano())
 }
 
 // Resident returns the resident memory of a process in bytes.

@@ -62,7 +62,7 @@ func (g *Generator) Sample(ctx context.Context) (LoadSample, error) {
 }
 
 // Pin restricts the generator to one core.
-func (g *Generator) Pin(core int) error { return pin(g.process.Cmd.Process.Pid, core) }
+func (g *Generator) Pin(core int) error { return PinProcess(g.process.Cmd.Process.Pid, core) }
 
 // Close kills the generator.
 func (g *Generator) Close() error {
@@ -74,13 +74,13 @@ func (g *Generator) Close() error {
 // Pin restricts nodes to one core.
 func (c *Cluster) Pin(core int, nodes ...int) (err error) {
 	for _, i := range nodes {
-		err = errors.Join(err, pin(c.running[i].Cmd.Process.Pid, core))
+		err = errors.Join(err, PinProcess(c.running[i].Cmd.Process.Pid, core))
 	}
 	return err
 }
 
-// pin sets the affinity of all threads of a process. New threads inherit it.
-func pin(pid, core int) error {
+// PinProcess sets the affinity of all threads of a process. New threads inherit it.
+func PinProcess(pid, core int) error {
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
 	if err != nil {
 		return err

@@ -16,9 +16,9 @@ import (
 	"github.com/supnode/supnode/internal/poll"
 )
 
-// lookEvery is the polling interval. Unlike file notifications, polling works through symbolic
-// links, renamed directories and network file systems.
-const lookEvery = time.Second
+// Interval is the polling interval. Unlike file notifications, polling works through symbolic
+// links, renamed directories and network file systems. A process that simulates thousands of nodes raises it.
+var Interval = time.Second
 
 // Files is a group of files that are reloaded together.
 type Files struct {
@@ -50,7 +50,7 @@ func (f *Files) Open() error {
 // Run polls the files until ctx is done.
 func (f *Files) Run(ctx context.Context) {
 	f.warnExpiry(time.Now())
-	for range poll.Tick(ctx, lookEvery) {
+	for range poll.Tick(ctx, Interval) {
 		f.poll(false)
 		if f.Err() == nil {
 			health.Report(ctx, "reload "+f.Name, nil)

@@ -15,10 +15,12 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"runtime/debug"
 	"time"
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/internal/reload"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/rpc"
 )
@@ -41,6 +43,10 @@ type config struct {
 }
 
 func main() {
+	// Real agents poll their certificates and collect their small heaps on a host each. Here, that would
+	// delay all others.
+	reload.Interval = time.Hour
+	debug.SetGCPercent(400)
 	if err := run(); err != nil {
 		log.Fatal("loadgen: ", err)
 	}
