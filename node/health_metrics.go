@@ -185,6 +185,7 @@ func (l collector) Collect(to chan<- prometheus.Metric) {
 	}
 	l.actors(to, gauge)
 	if server := n.server(); server != nil {
+		gauge(descHeldStreams, float64(n.port.HeldStreams()))
 		gauge(descTerm, float64(s.Term))
 		gauge(descCommit, float64(s.CommitIndex))
 		gauge(descApplied, float64(s.AppliedIndex))

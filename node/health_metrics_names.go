@@ -31,6 +31,7 @@ var (
 	descToMove        = describe("children_to_move", "Children not yet moving that are on a draining node or selected by a rebalance.")
 	descSups          = describe("supervisors", "Supervisors in this server's replica, by status.", "status")
 	descNodes         = describe("nodes", "Nodes in this server's replica, by status.", "status")
+	descHeldStreams   = describe("held_streams", "Streams of agents that this server holds until it leads. It is 0 on the leader and below 100 nodes.")
 	descLive          = describe("lease_held", "1 if this node holds a lease.")
 	descLeft          = describe("lease_remaining_seconds", "Time until this node's lease expires.")
 	descMargin        = describe("lease_margin_seconds", "Smallest remaining lease time at any renewal since the process started.")

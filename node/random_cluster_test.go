@@ -33,6 +33,8 @@ type randomCluster struct {
 	slow    atomic.Int64              // added to every disk write
 	stalled atomic.Pointer[[2]string] // writes from the first address to the second take 10 s
 
+	handshakeCost atomic.Int64 // see costlyListener
+
 	ctx    context.Context // ends with the schedule
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
@@ -49,6 +51,8 @@ type profile struct {
 	maxDelay, faultGap   time.Duration
 	ttl, heartbeat       time.Duration
 	stagger              time.Duration // as in a large cluster
+	costly               bool          // the nodes listen through a costlyListener
+	earlierServers       bool          // with costly: the servers hold no streams, as in 0.8
 	slowStop             time.Duration // how long the behavior "slow" takes to stop
 }
 
@@ -58,6 +62,7 @@ type host struct {
 	addr    string
 	stall   atomic.Int64 // added to the next disk write
 	stopped atomic.Bool  // the node is not restarted meanwhile
+	demoted atomic.Bool  // it becomes an agent, which erases the servers' part of its view
 	process atomic.Pointer[process]
 }
 
@@ -102,7 +107,7 @@ func newRandomCluster(dir string, seed uint64, mutant leader.Mutant, tune func(*
 		}
 	}
 	for _, h := range c.hosts {
-		c.tasks.Go(func() { c.watchSavedStamps(filepath.Join(dir, string(h.name))) })
+		c.tasks.Go(func() { c.watchSavedStamps(h, filepath.Join(dir, string(h.name))) })
 		c.tasks.Go(func() {
 			c.runHost(h, Config{
 				Name: h.name, DataDir: filepath.Join(dir, string(h.name)), Servers: servers, ShutdownTimeout: 3*time.Second + c.slowStop,
@@ -133,6 +138,9 @@ func (c *randomCluster) runHost(h *host, cfg Config) {
 			disk = disk.Crash()
 		})
 		cfg.RPC = RPCConfig{Listen: h.addr, Listener: port, Dial: port.Dial, Insecure: true}
+		if c.costly {
+			cfg.RPC.Listener = &costlyListener{Process: port, c: c}
+		}
 		cfg.Behaviors, cfg.wrapLog = c.behaviors(p), disk.Replace
 		cfg.Behaviors.Register(c.slowBehavior(p))
 		cfg.Logger = hclog.New(&hclog.LoggerOptions{Output: c.ledger, DisableTime: true})

@@ -23,8 +23,11 @@ import (
 //  2. No node loses a lease that it would have kept without L10, unless the first rule requires that.
 func TestL10SuccessionTable(t *testing.T) {
 	machine.SkipUnlessRelease(t)
-	for _, cell := range successionCells() {
-		t.Run(cell.String(), cell.judge)
+	for name, stagger := range map[string]time.Duration{"small": 0, "large": largestStagger} {
+		for _, cell := range successionCells() {
+			cell.stagger = stagger
+			t.Run(name+" cluster, "+cell.String(), cell.judge)
+		}
 	}
 }
 

@@ -65,7 +65,12 @@ const (
 
 // runSchedule injects faults for a while, and then waits until everything runs.
 func runSchedule(t *testing.T, seed uint64, mutant leader.Mutant) *ledger {
-	return runVirtual(t, seed, mutant, func(*profile) {}, func(c *randomCluster) {
+	tune := func(p *profile) {
+		if mutant == "" && seed%2 == 1 {
+			p.stagger = randomTTL / 6
+		}
+	}
+	return runVirtual(t, seed, mutant, tune, func(c *randomCluster) {
 		c.stormy.Store(true)
 		for end := time.Now().Add(stormLength); time.Now().Before(end) && !c.failed(); {
 			time.Sleep(c.upTo(2 * c.faultGap))

@@ -143,6 +143,9 @@ func (n *Node) restart(ctx context.Context, req restartRequest, announced func()
 	if err != nil {
 		return err
 	}
+	if s := n.server(); s != nil {
+		s.election.AwaitSuccessor(ctx, "")
+	}
 	n.log.Info("preparing to restart in place", "version", binary.Version)
 	to := fsm.Restarting{Version: fsm.KeptText(binary.Version), Level: binary.Level, Guardian: binary.Guardian, By: req.By}
 	err = n.agent.Restart(ctx, agent.Restart{To: to, Within: int64(n.cfg.ShutdownTimeout)}, func() error {

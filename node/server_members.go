@@ -35,7 +35,7 @@ func (s *server) handleTransfer(ctx context.Context, req transferRequest) (sup.N
 	}
 	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
 	defer cancel()
-	if err := s.election.Transfer(ctx, req.To); err != nil {
+	if err := s.election.TransferPlanned(ctx, req.To); err != nil {
 		return "", &sup.Problem{Code: sup.CodeNodeUnreachable, Node: req.To,
 			Detail: fmt.Sprintf("leadership transfer failed; %s remains the leader: %s", s.node.cfg.Name, err)}
 	}

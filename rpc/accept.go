@@ -98,7 +98,7 @@ func (p *Port) serve(c *conn) {
 		p.warn("closed a connection", "from", c.raw.RemoteAddr().String(), "reason", why)
 		ok = false
 	}
-	if !ok {
+	if !ok || c.held && !p.hold(c, g) {
 		c.Close()
 		return
 	}

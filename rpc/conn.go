@@ -21,6 +21,7 @@ type conn struct {
 	reads           int  // the peer's format.Version; set by the handshake
 	encodingVersion int  // the peer's newest message encoding; zero means CBOR
 	guarded         bool // the dialed peer requires client tokens
+	held            bool // a sync stream that gets a second reply when its server leads
 	accepted        bool
 	tunnel          bool        // accepted, for a tunnel or as a relay
 	counted         bool        // counts toward its peer's quota; guarded by port.mu

@@ -20,3 +20,9 @@ func LimitConnections(p *Port, accepted, greeting int) {
 
 // ReadCrashReport reads the crash report that a guardian serves on a node's port.
 var ReadCrashReport = readCrashReport
+
+// BlockAgentHandshakes stands for a long queue of handshakes with low priority, until resume is called.
+func BlockAgentHandshakes(p *Port) (resume func()) {
+	p.yielding <- struct{}{}
+	return func() { <-p.yielding }
+}

@@ -80,6 +80,8 @@ type greeting struct {
 	Wait time.Duration `cbor:"132,keyasint,omitempty"`
 	// For tunnels: the dialer can detach the socket.
 	Detach bool `cbor:"133,keyasint,omitempty"`
+	// For sync streams: see Port.AwaitSync.
+	Hold bool `cbor:"134,keyasint,omitempty"`
 
 	namesake bool // the target is another process with this node's name; not sent
 }
@@ -101,6 +103,8 @@ type reply struct {
 	Ancestors       []string     `cbor:"70,keyasint,omitempty"`  // with Cluster; see Lineage
 	Relays          bool         `cbor:"130,keyasint,omitempty"` // with NotLeader
 	Detach          bool         `cbor:"133,keyasint,omitempty"` // both ends can detach the socket
+	Held            bool         `cbor:"134,keyasint,omitempty"` // with OK: a second reply follows when the node leads
+	Term            uint64       `cbor:"135,keyasint,omitempty"` // in that second reply
 }
 
 // electionPoll is how often a handshake that waits for an election checks for its result.
@@ -131,7 +135,7 @@ func (p *Port) acceptHandshake(c *conn) (greeting, bool) {
 	defer cancel()
 	from := c.raw.RemoteAddr().String()
 	if p.tls != nil {
-		if err := c.tlsServer(ctx, p.tls.server()); err != nil {
+		if err := c.tlsServer(ctx, p.serverTLS()); err != nil {
 			p.tlsFailed(c, from, err)
 			return greeting{}, false
 		}
@@ -175,6 +179,12 @@ func (p *Port) acceptHandshake(c *conn) (greeting, bool) {
 	}
 	c.peer, c.reads, c.encodingVersion, c.via = g.From, max(g.Reads, 1), g.EncodingVersion, g.Via
 	r := p.checkGreeting(c, g)
+	if g.Hold && g.Class == classSync {
+		c.held = r.OK || r.NotLeader && p.canHold()
+	}
+	if c.held {
+		r.OK, r.Held, r.NotLeader, r.Refused = true, true, false, ""
+	}
 	for until := time.Now().Add(min(g.Wait, time.Until(deadline)/2)); r.electing() && time.Now().Before(until) && ctx.Err() == nil; {
 		p.mu.Lock()
 		waiting := len(p.greeting)
@@ -359,7 +369,7 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 		}
 	}()
 	if p.tls != nil {
-		if err := c.tlsClient(ctx, p.tls.client(to)); err != nil {
+		if err := c.tlsClient(ctx, p.clientTLS(to)); err != nil {
 			return p.tlsRefused(addr, to, err)
 		}
 		if !names(c.Conn.(*tls.Conn).ConnectionState(), to) {
@@ -406,6 +416,7 @@ func (p *Port) greet(ctx context.Context, c *conn, addr string, to sup.NodeName,
 		return fmt.Errorf("node %s answers at %s, not %s: its address in cluster.servers points to the wrong node", r.From, addr, to)
 	}
 	c.reads, c.guarded, c.encodingVersion, c.detachable = max(r.Reads, 1), r.Guarded, r.EncodingVersion, r.Detach
+	c.held = r.Held
 	return nil
 }
 

@@ -92,7 +92,9 @@ type Port struct {
 	lineage   atomic.Pointer[Lineage]
 	relaying  atomic.Pointer[Relaying]
 	intercept atomic.Pointer[ClientInterceptor]
-	ttl, rtt  atomic.Int64 // see SetTiming
+	ttl, rtt  atomic.Int64  // see SetTiming
+	term      atomic.Uint64 // see SetTerm
+	awaiting  atomic.Int32  // the calls of AwaitSync that have not returned
 
 	ctx                      context.Context // ends with Close
 	cancel                   context.CancelFunc
@@ -102,10 +104,12 @@ type Port struct {
 	maxAccepted, maxGreeting int
 	handlers                 chan struct{} // a token per call being handled
 	calls                    chan struct{} // a token per call under way
+	yielding                 chan struct{} // one token; see serverTLS
 
 	mu         sync.Mutex // guards the fields below; never held during I/O
 	closed     bool
 	conns      map[*conn]struct{}
+	held       map[*conn]struct{} // see hold
 	accepted   int
 	greeting   []*conn          // connections in their handshake, oldest first
 	peers      map[quotaKey]int // accepted connections of each node
@@ -146,6 +150,7 @@ func Open(cfg Config) (*Port, error) {
 	cfg.WriteTimeout = cmp.Or(cfg.WriteTimeout, DefaultWriteTimeout)
 	cfg.BindWait = cmp.Or(cfg.BindWait, DefaultBindWait)
 	p := &Port{cfg: cfg, log: cfg.Logger, maxFrame: MaxFrame, encodingVersion: 1,
+		held: map[*conn]struct{}{}, yielding: make(chan struct{}, 1),
 		conns: map[*conn]struct{}{}, methods: map[string]endpoint{}, routes: map[sup.NodeName]*conn{},
 		callers: map[target]*caller{}, peers: map[quotaKey]int{}, handlers: make(chan struct{}, MaxHandlers), calls: make(chan struct{}, MaxCalls)}
 	if cfg.OldMessages {

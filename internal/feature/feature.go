@@ -142,4 +142,5 @@ const (
 const (
 	MarkedOneOffs Feature = 9 // a child may set one_off, and applies then leave it running
 	CancelledJobs Feature = 9 // a cancellation can also stop the jobs of its rollout
+	HeldStreams   Feature = 9 // an agent of a large cluster keeps a stream to every server
 )

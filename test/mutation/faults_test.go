@@ -135,6 +135,9 @@ var faults = []fault{
 	{"closed_successor_is_accepted", "node/internal/consensus/election/successor.go",
 		`case reply.Failure != "":`, "case false:",
 		"node/TestL10ClosedFollowerIsReportedAndNotChosen"},
+	{"successor_lacks_streams", "node/internal/consensus/election/held_streams.go",
+		"return agents - agents/10, stagger", "return 0, stagger",
+		"node/TestA9PlannedTransferChoosesASuccessorWithStreams"},
 	// Background work on a busy node.
 	{"view_is_not_throttled", "node/internal/consensus/view/source.go",
 		"s.busy.Rest(ctx, time.Since(began))", "_ = began",

@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/internal/timeleft"
@@ -27,20 +27,11 @@ func (r *Router) Connect(ctx context.Context) (agent.Conn, error) {
 
 // Run supplies the agent with streams to the leader until ctx is done.
 func (r *Router) Run(ctx context.Context) {
-	var conn *rpc.SyncConn
+	var holders sync.WaitGroup
+	defer holders.Wait()
+	holders.Go(func() { r.holdStreams(ctx) })
 	var via sup.NodeName
-	var delay time.Duration
-	for {
-		if conn == nil {
-			poll.Sleep(ctx, delay)
-			var successor sup.NodeName
-			if timeout := r.stagger(2); timeout > 0 { // one dial instead of one for each server
-				successor = r.successor(ctx, r.LeaderName(), timeout)
-			}
-			if conn = r.search(ctx, successor, func() { r.setStream(nil) }); conn == nil {
-				return
-			}
-		}
+	for conn := r.reconnect(ctx, 0); conn.SyncConn != nil; {
 		if conn.Via() != "" {
 			r.log.Warn("cannot reach the leader directly; using a relay", "leader", conn.Peer(), "relay", conn.Via())
 		} else if via != "" {
@@ -59,8 +50,30 @@ func (r *Router) Run(ctx context.Context) {
 		}
 		conn = r.watch(s)
 		s.Close()
-		delay = s.reconnectDelay()
+		if conn.SyncConn == nil {
+			conn = r.reconnect(ctx, s.reconnectDelay())
+		}
 	}
+}
+
+// reconnect returns the next stream of a node that has none, or no stream if ctx is done. The search begins
+// after delay at the earliest.
+func (r *Router) reconnect(ctx context.Context, delay time.Duration) candidate {
+	delayed := time.After(delay)
+	if c := r.awaitHeld(ctx); c.SyncConn != nil {
+		return c
+	}
+	select {
+	case c := <-r.held.opened:
+		return c
+	case <-delayed:
+	case <-ctx.Done():
+	}
+	var successor sup.NodeName
+	if timeout := r.stagger(2); timeout > 0 && !r.held.reliable() { // one dial instead of one for each server
+		successor = r.successor(ctx, r.LeaderName(), timeout)
+	}
+	return r.search(ctx, successor, func() { r.setStream(nil) })
 }
 
 // connection is the time during which one stream, or none, is the latest.
@@ -115,25 +128,21 @@ func (r *Router) LeaseLeft() time.Duration {
 	return 0
 }
 
-// stagger returns a wait of the given multiple of the stagger, which is zero in a small cluster. Every
-// wait that delays a renewal for the sake of the servers' load comes from here.
-func (r *Router) stagger(factor float64) time.Duration {
-	wait := int64(factor * float64(r.peers.Stagger.Load()))
-	return time.Duration(timeleft.BoundWait(wait, int64(r.LeaseLeft())))
-}
-
-// jitter returns a random delay that keeps the agents of a large cluster from dialing all at once.
-func (r *Router) jitter() time.Duration { return rand.N(1 + r.stagger(1)) }
-
-// watch returns a replacement for s, or nil once s is closed. It searches while a grant is overdue,
+// watch returns a replacement for s, or no stream once s is closed. It searches while a grant is overdue,
 // and periodically while s is relayed. s stays open meanwhile, because the leader may only be slow.
-func (r *Router) watch(s *stream) *rpc.SyncConn {
+func (r *Router) watch(s *stream) candidate {
 	timer := time.NewTimer(min(r.redialInterval(), s.untilOverdue()))
 	defer timer.Stop()
 	for searched := time.Now(); ; {
 		select {
 		case <-s.ctx.Done():
-			return nil
+			return candidate{}
+		case c := <-r.held.opened:
+			if s.yieldsTo(c) {
+				return c
+			}
+			c.Close()
+			continue
 		case <-timer.C:
 		}
 		ttl := time.Duration(r.peers.Lease().TTL)
@@ -142,8 +151,13 @@ func (r *Router) watch(s *stream) *rpc.SyncConn {
 			timer.Reset(wait)
 			continue
 		}
+		if rest := r.untilSearch(); wait <= 0 && rest > 0 { // the leader is only busy, or its successor opens a held stream
+			timer.Reset(min(rest, r.redialInterval()))
+			continue
+		}
 		var successor sup.NodeName
-		if pause := r.stagger(0.5); pause > 0 && wait <= 0 && -wait < ttl/4 {
+		justOverdue := wait <= 0 && -wait < ttl/4
+		if pause := r.stagger(0.5); pause > 0 && justOverdue && !r.held.reliable() {
 			// In a large cluster, a late grant usually means a busy leader, and a search by every agent
 			// would overload it. Replacing a relayed stream would also restart the wait for the first
 			// grant. A call on an open connection to a follower is much cheaper.
@@ -162,9 +176,8 @@ func (r *Router) watch(s *stream) *rpc.SyncConn {
 			}
 		})
 		cancel()
-		if conn != nil {
-			differs := conn.Peer() != s.Peer() || conn.Via() != s.Via()
-			if s.ctx.Err() != nil || differs && (s.untilOverdue() <= 0 || conn.Peer() == s.Peer() && conn.Via() == "") {
+		if conn.SyncConn != nil {
+			if s.yieldsTo(conn) {
 				return conn
 			}
 			conn.Close()
@@ -174,20 +187,21 @@ func (r *Router) watch(s *stream) *rpc.SyncConn {
 	}
 }
 
-// successor asks a random follower for the leader. It returns "" unless that differs from the previous
-// one.
-func (r *Router) successor(ctx context.Context, previous sup.NodeName, timeout time.Duration) sup.NodeName {
-	followers := slices.DeleteFunc(slices.Clone(r.peers.Book.Names()), func(n sup.NodeName) bool { return n == previous })
-	if len(followers) == 0 {
-		return ""
+// yieldsTo reports whether c should replace s. The reply that opens a held stream may arrive after its
+// leader was deposed, so the terms decide if both are known.
+func (s *stream) yieldsTo(c candidate) bool {
+	term := s.term.Load()
+	switch {
+	case s.ctx.Err() != nil:
+		return true
+	case term != 0 && c.term != 0 && c.term != term:
+		return c.term > term
+	case c.Peer() == s.Peer() && c.Via() == s.Via():
+		return false
+	case c.Peer() == s.Peer() && c.Via() == "":
+		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	who, err := r.peers.Who(ctx, r.peers.Server(followers[rand.IntN(len(followers))]))
-	if err != nil || who.Leader == previous {
-		return ""
-	}
-	return who.Leader
+	return s.untilOverdue() <= 0
 }
 
 // Relay returns the server through which this node reaches the leader, or "".
@@ -207,6 +221,7 @@ type stream struct {
 	router      *Router
 	parent, ctx context.Context // ctx is done once the stream is closed
 	cancel      context.CancelFunc
+	term        atomic.Uint64 // of its leader; 0 until known
 
 	mu      sync.Mutex // guards the fields below
 	pending []renewal
@@ -219,8 +234,9 @@ type renewal struct {
 	due  time.Time // when its grant is overdue
 }
 
-func (r *Router) newStream(ctx context.Context, conn *rpc.SyncConn) *stream {
-	s := &stream{SyncConn: conn, router: r, parent: ctx}
+func (r *Router) newStream(ctx context.Context, c candidate) *stream {
+	s := &stream{SyncConn: c.SyncConn, router: r, parent: ctx}
+	s.term.Store(c.term)
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	return s
 }
@@ -260,6 +276,10 @@ func (s *stream) Recv() (lease.ToAgent, error) {
 	if f.Grant != nil {
 		s.router.peers.Stagger.Store(max(min(f.Grant.Stagger, int64(time.Minute)), 0))
 		s.granted(f.Grant)
+		s.router.updateHolders()
+	}
+	if f.Welcome != nil {
+		s.term.Store(f.Welcome.Term)
 	}
 	return f, err
 }
@@ -283,22 +303,4 @@ func (s *stream) untilOverdue() time.Duration {
 		return time.Until(s.pending[0].due)
 	}
 	return s.router.peers.Lease().GrantTimeout(s.router.peers.Port.RoundTrip())
-}
-
-// reconnectDelay returns the pause before the search that follows a closed stream. Renewals are spread
-// over H, so their age spreads the agents over the stagger in the order in which their leases expire.
-// The oldest are due when the leader's process has taken H/2 to exit, as a large one does; after a slower
-// exit, some jitter remains so that they do not delay the election. The pause ends when a grant is overdue.
-func (s *stream) reconnectDelay() time.Duration {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delay := s.router.jitter()
-	if !s.renewed.IsZero() {
-		age := float64(time.Since(s.renewed)) / float64(s.router.peers.Lease().H)
-		delay = max(delay/4, s.router.stagger(1.5-age))
-	}
-	if len(s.pending) > 0 {
-		delay = min(delay, time.Until(s.pending[0].due))
-	}
-	return delay
 }

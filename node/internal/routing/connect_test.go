@@ -145,10 +145,10 @@ func TestStaggeredAgentKeepsRelayWhileGrantIsLate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := r.newStream(ctx, conn)
+	s := r.newStream(ctx, candidate{SyncConn: conn})
 	defer s.Close()
 	s.pending = []renewal{{seq: 1, due: time.Now()}}
-	if r.watch(s) != nil {
+	if r.watch(s).SyncConn != nil {
 		t.Error("the agent replaced its relayed stream")
 	}
 	if n := asked.Load(); n < 3 {
@@ -261,7 +261,7 @@ func TestStaggeredAgentAsksForSuccessorOfExitedLeader(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.stream.Store(r.newStream(ctx, first))
+	r.stream.Store(r.newStream(ctx, candidate{SyncConn: first}))
 	first.Close()
 	replaced.Store(true)
 	client.Stagger.Store(int64(4 * await.Timeout)) // neither the question nor the first dial times out

@@ -47,6 +47,7 @@ type Router struct {
 	life  *lifetime.Lifetime
 	log   hclog.Logger
 
+	held       *heldStreams
 	streams    chan *stream               // from Run to Connect
 	stream     atomic.Pointer[stream]     // the latest; nil once a search for the next one fails
 	connection atomic.Pointer[connection] // changes with stream
@@ -59,7 +60,7 @@ type Router struct {
 
 // New returns a Router.
 func New(n Node, p *peers.Client, life *lifetime.Lifetime, log hclog.Logger) *Router {
-	r := &Router{node: n, peers: p, life: life, log: log, streams: make(chan *stream)}
+	r := &Router{node: n, peers: p, life: life, log: log, held: newHeldStreams(), streams: make(chan *stream)}
 	r.connection.Store(newConnection(""))
 	return r
 }

@@ -43,21 +43,11 @@ func (r *Router) redialInterval() time.Duration {
 	return min(time.Duration(r.peers.Lease().TTL/12), time.Second) + 3*r.peers.Port.RoundTrip() + r.stagger(1)
 }
 
-// firstChoice returns the server to dial first, and how long no other attempt begins unless that one fails.
-// The new leader of a large cluster has a TLS handshake with every agent ahead of it, and a second attempt
-// would only lengthen that queue.
-func (r *Router) firstChoice(successor sup.NodeName) (sup.NodeName, time.Duration) {
-	if successor != "" {
-		return successor, headStart + r.stagger(8)
-	}
-	return r.LeaderName(), headStart + r.stagger(0.25)
-}
-
 // search dials all servers until one accepts a sync stream, which only a leader does. It begins with the
 // successor that a follower has named, or else with the last known leader. If a server names a leader that
 // does not answer directly, it also dials through that server. It calls stalled whenever attempts fail or
-// stall, and returns nil if ctx is done.
-func (r *Router) search(ctx context.Context, successor sup.NodeName, stalled func()) *rpc.SyncConn {
+// stall, and returns no stream if ctx is done. A held stream that opens ends the search too.
+func (r *Router) search(ctx context.Context, successor sup.NodeName, stalled func()) candidate {
 	hint, alone := r.firstChoice(successor)
 	ctx, cancel := context.WithCancel(ctx)
 	var dials sync.WaitGroup
@@ -84,7 +74,9 @@ func (r *Router) search(ctx context.Context, successor sup.NodeName, stalled fun
 		}
 		select {
 		case <-ctx.Done():
-			return nil
+			return candidate{}
+		case c := <-r.held.opened:
+			return c
 		case <-tick.C:
 			tick.Reset(plan.tick() + r.stagger(0.1))
 			if now.Sub(began) > interval {
@@ -92,7 +84,7 @@ func (r *Router) search(ctx context.Context, successor sup.NodeName, stalled fun
 			}
 		case a := <-results:
 			if a.err == nil {
-				return a.conn
+				return candidate{SyncConn: a.conn}
 			}
 			if a.to == hint {
 				began = time.Time{} // ends the head start
@@ -155,15 +147,6 @@ func (p *dialPlan) routes(direct []route) []route {
 		direct = append(direct, rt)
 	}
 	return direct
-}
-
-// relayDelay returns how long only a direct stream to leader is attempted. The new leader of a large
-// cluster is slow because everyone dials it, and relayed attempts would triple that work.
-func (p *dialPlan) relayDelay(leader sup.NodeName, interval time.Duration) time.Duration {
-	if p.failing[leader] {
-		return interval / 4
-	}
-	return interval/4 + p.stagger(1)
 }
 
 func (p *dialPlan) failed(a attempt, self sup.NodeName, interval time.Duration) {

@@ -263,11 +263,13 @@ func (m *Manager) leadOnce(ctx context.Context) error {
 		Propose:  m.replica.Propose,
 		Voters:   m.replica,
 		Probe:    m.peers.Port.Inquire,
-		HandOver: m.Transfer, CatchUp: m.awaitServers, CheckStarts: m.cfg.CheckStarts,
+		HandOver: m.TransferPlanned, CatchUp: m.awaitServers, CheckStarts: m.cfg.CheckStarts,
 		Logger: m.log.Named("leader"), Selectors: m.cfg.Selectors,
 	})}
 	m.lead.Store(lead)
 	defer m.lead.Store(nil)
+	m.peers.Port.SetTerm(term)
+	defer m.peers.Port.SetTerm(0)
 	m.log.Info("leading", "term", term)
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup

@@ -94,8 +94,11 @@ func (w *portWatch) test(ctx context.Context, voters []peers.Server, late bool) 
 	if !allPairs || !results.needsTransfer(lasting) {
 		return
 	}
+	// Agents that had held streams do not show that this leader accepts new connections.
+	_, stagger := w.expectedStreams()
+	useful := results.mostHave(timelyLease) || stagger == 0 && w.grantsOthers()
 	var candidates []peers.Server
-	for _, s := range results.successors(w.grantsOthers()) {
+	for _, s := range results.successors(useful) {
 		candidates = append(candidates, w.peers.Server(s.name))
 	}
 	if len(candidates) == 0 {

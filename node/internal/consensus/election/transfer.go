@@ -1,9 +1,11 @@
 package election
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -41,11 +43,13 @@ type LeadReply struct {
 	Write   time.Duration `cbor:"3,keyasint"` // age of the pending write; with Hangs, the slowest recent one
 	Server  raft.ServerID `cbor:"4,keyasint,omitempty" since:"2"`
 	Same    bool          `cbor:"5,keyasint,omitempty" since:"2"` // the follower has entry Log with term LogTerm
+	Held    *int          `cbor:"6,keyasint,omitempty" since:"9"` // the number of streams that it holds for agents (A9)
 }
 
 // HandleLead serves MethodLead.
 func (m *Manager) HandleLead(ctx context.Context, req LeadRequest) (LeadReply, error) {
 	r := m.catchUpWith(ctx, req)
+	r.Held = new(m.peers.Port.HeldStreams())
 	if !m.follows(GoneRequest{Leader: req.Leader, Term: req.Term}) {
 		return r, fmt.Errorf("it does not follow %s in term %d", req.Leader, req.Term)
 	}
@@ -103,6 +107,8 @@ type offer struct {
 	candidates []peers.Server
 	// allowLag accepts a candidate that lacks uncommitted entries, because they block all progress.
 	allowLag bool
+	// streams prefers a candidate that holds as many streams of agents, at the cost of waiting for all answers.
+	streams int
 }
 
 func (m *Manager) leadRequest(o offer, begin bool) LeadRequest {
@@ -177,8 +183,8 @@ func (m *Manager) transferStalled(ctx context.Context, why string, lagging bool)
 	return err == nil
 }
 
-// pickCandidate returns the first candidate that can take over. One that looks faulty is chosen only if
-// no other can. The error lists why each one cannot.
+// pickCandidate returns the first candidate that can take over. One that lacks streams, and then one that
+// looks faulty, is chosen only if no other can. The error lists why each one cannot.
 func (m *Manager) pickCandidate(ctx context.Context, o offer) (peers.Server, error) {
 	if len(o.candidates) == 0 {
 		return peers.Server{}, errors.New("there is no other server")
@@ -191,8 +197,9 @@ func (m *Manager) pickCandidate(ctx context.Context, o offer) (peers.Server, err
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	type answer struct {
-		server peers.Server
-		reason error
+		server  peers.Server
+		streams int
+		reason  error
 	}
 	answers, began := make(chan answer, len(o.candidates)), time.Now()
 	for _, s := range o.candidates {
@@ -209,23 +216,26 @@ func (m *Manager) pickCandidate(ctx context.Context, o offer) (peers.Server, err
 			case ctx.Err() != nil, errors.Is(err, context.DeadlineExceeded): // the handshake may time out first
 				err = fmt.Errorf("node %s did not answer within %s", s.Name, time.Since(began).Round(time.Millisecond))
 			}
-			answers <- answer{s, err}
+			answers <- answer{s, *cmp.Or(r.Held, new(0)), err}
 		}()
 	}
 	var all []error
-	var faulty []peers.Server
+	var faulty, unprepared []answer
 	for range o.candidates {
 		switch a := <-answers; {
 		case a.reason != nil:
 			all = append(all, a.reason)
 		case m.looksFaulty(a.server.Name):
-			faulty = append(faulty, a.server)
+			faulty = append(faulty, a)
+		case a.streams < o.streams:
+			unprepared = append(unprepared, a)
 		default:
 			return a.server, nil
 		}
 	}
-	if len(faulty) > 0 {
-		return faulty[0], nil
+	slices.SortStableFunc(unprepared, func(a, b answer) int { return b.streams - a.streams })
+	if rest := slices.Concat(unprepared, faulty); len(rest) > 0 {
+		return rest[0].server, nil
 	}
 	return peers.Server{}, errors.Join(all...)
 }
@@ -250,10 +260,21 @@ func (m *Manager) awaitServers(ctx context.Context, index uint64, servers []sup.
 
 // Transfer transfers leadership to the named server, or to any voter if to is empty.
 func (m *Manager) Transfer(ctx context.Context, to sup.NodeName) error {
+	streams, _ := m.expectedStreams()
+	return m.handOver(ctx, offer{candidates: m.candidates(to), streams: streams})
+}
+
+// TransferPlanned is like Transfer, but calls AwaitSuccessor first.
+func (m *Manager) TransferPlanned(ctx context.Context, to sup.NodeName) error {
+	m.AwaitSuccessor(ctx, to)
+	return m.Transfer(ctx, to)
+}
+
+func (m *Manager) candidates(to sup.NodeName) []peers.Server {
 	if to == "" {
-		return m.handOver(ctx, offer{candidates: m.OtherVoters()})
+		return m.OtherVoters()
 	}
-	return m.handOver(ctx, offer{candidates: []peers.Server{m.peers.Server(to)}})
+	return []peers.Server{m.peers.Server(to)}
 }
 
 // LogProbe returns a request that checks whether a follower has this leader's whole log. It does not
@@ -269,7 +290,12 @@ func (m *Manager) Resign(ctx context.Context) {
 	if !m.replica.Leads() || len(m.OtherVoters()) == 0 {
 		return
 	}
-	if err := m.handOver(ctx, offer{candidates: m.OtherVoters()}); err != nil {
+	o := offer{candidates: m.OtherVoters()}
+	if m.Leadership() != nil { // the leases are still renewed, so there is time
+		m.AwaitSuccessor(ctx, "")
+		o.streams, _ = m.expectedStreams()
+	}
+	if err := m.handOver(ctx, o); err != nil {
 		m.log.Warn("leadership transfer failed", "error", err)
 	}
 }

@@ -166,7 +166,7 @@ func (m *Manager) remove(ctx context.Context, name sup.NodeName) error {
 			}
 		}
 		if s.ID == m.peers.ID() {
-			if err := m.election.Transfer(ctx, ""); err != nil {
+			if err := m.election.TransferPlanned(ctx, ""); err != nil {
 				return inUse(name, fmt.Sprintf("cannot remove the leader %s: leadership transfer failed: %s", name, err))
 			}
 			return m.router.NotLeader() // the client retries on the new leader

@@ -1,0 +1,67 @@
+package routing
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/rpc"
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/virtual"
+	"github.com/supnode/supnode/test/virtualtime"
+)
+
+func newLargeClusterAgent(t *testing.T, network *virtual.Network) *Router {
+	servers := []peers.Server{{Name: "n1", Addr: "n1"}, {Name: "n2", Addr: "n2"}}
+	terms := fsm.Lease{TTL: int64(3 * time.Second), H: int64(500 * time.Millisecond)}
+	client := peers.NewClient("a1", openVirtualPort(t, network, "a1"), peers.NewBook(servers, nil), terms)
+	client.Stagger.Store(terms.H)
+	return New(agentRole{}, client, nil, hclog.NewNullLogger())
+}
+
+func TestA9AgentBacksOffFromAFrozenServer(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		network := virtual.NewNetwork()
+		frozen, dials := network.Start("n1"), 0
+		var kernel sync.WaitGroup
+		kernel.Go(func() {
+			for _, err := frozen.Accept(); err == nil; _, err = frozen.Accept() {
+				dials++
+			}
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		newLargeClusterAgent(t, network).holdStream(ctx, "n1")
+		frozen.Kill()
+		kernel.Wait()
+		if dials < 4 || dials > 9 { // it would be 20 without the backoff
+			t.Errorf("the agent has dialed %d times", dials)
+		}
+	})
+}
+
+func TestA9LateReplyOfADeposedLeaderReplacesNoStream(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		network := virtual.NewNetwork()
+		r := newLargeClusterAgent(t, network)
+		open := func(name sup.NodeName, term uint64) candidate {
+			server := openVirtualPort(t, network, name)
+			server.SetLeader(func() (sup.NodeName, string, bool) { return name, "", true })
+			server.OnSync(func(*rpc.SyncConn) { <-t.Context().Done() })
+			conn, term, err := r.peers.Port.AwaitSync(t.Context(), string(name), name, func() { server.SetTerm(term) })
+			if err != nil {
+				t.Fatal(err)
+			}
+			return candidate{conn, term}
+		}
+		deposed, current := open("n1", 4), open("n2", 5)
+		if r.newStream(t.Context(), current).yieldsTo(deposed) || !r.newStream(t.Context(), deposed).yieldsTo(current) {
+			t.Error("the newer term does not decide")
+		}
+	})
+}
