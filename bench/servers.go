@@ -114,7 +114,7 @@ func (b *bench) withGenerator(ctx context.Context, servers, generator *version, 
 func allPhases(rows *serverMetrics) func(*loadedCluster, context.Context) error {
 	return func(l *loadedCluster, ctx context.Context) error {
 		l.rows = rows
-		return l.run(ctx, l.settle, l.idle, l.startChildren, l.freezeLeader, l.killLeader)
+		return l.run(ctx, l.settle, l.idle, l.startChildren, l.freezeLeader, l.settle, l.killLeader)
 	}
 }
 
@@ -213,7 +213,7 @@ func (l *loadedCluster) startChildren(ctx context.Context) error {
 	return err
 }
 
-// settle waits for the held streams, and for the garbage collection after the agents have joined.
+// settle waits for the held streams, and for the garbage collection that follows their handshakes.
 func (l *loadedCluster) settle(ctx context.Context) error { return sleep(ctx, 2*l.bench.lease.TTL) }
 
 func (l *loadedCluster) idle(ctx context.Context) error {
@@ -245,6 +245,7 @@ func (l *loadedCluster) loseLeader(ctx context.Context, sig syscall.Signal) (act
 		return errors.Join(l.Signal(l.leader, sig), l.Pin(leaderCore, serversExcept(l.leader)...), sleep(ctx, l.failoverWait()))
 	})
 	l.failovers++
+	log.Printf("leader %s: %d leases lost so far, and at least %s were left", sig, s.Lapses, s.LeastLeft.Round(time.Millisecond))
 	l.add(l.rows.dials, float64(s.Connections)/float64(l.agents))
 	return s, err
 }

@@ -182,15 +182,26 @@ func TestA9PlannedTransferChoosesASuccessorWithStreams(t *testing.T) {
 	}
 }
 
-// A server that has just restarted holds few streams, so the agents need handshakes as without the rule.
+func TestA9FastElectionPrefersAServerWithStreams(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
+	largeScenario{agents: 6, handshakes: 6 * time.Second, run: func(c *randomCluster, leader, first *host) {
+		c.restartHost(first)
+		c.roles() // a longer log would decide instead
+		leader.process.Load().crash()
+	}}.expectNoLapse(t)
+}
+
+// Servers that have just restarted hold few streams, so the agents need handshakes as without the rule.
 func TestA9CrashAfterARestartIsNoWorseThanWithoutHeldStreams(t *testing.T) {
 	machine.SkipUnlessRelease(t)
 	lost := map[bool]uint64{}
 	for _, earlier := range []bool{false, true} {
 		for _, handshakes := range []time.Duration{time.Second, 2 * time.Second, 3 * time.Second} {
 			for seed := range uint64(3) {
-				lost[earlier] += largeScenario{12, handshakes, earlier, func(c *randomCluster, leader, follower *host) {
-					c.restartHost(follower) // its name wins the election
+				lost[earlier] += largeScenario{12, handshakes, earlier, func(c *randomCluster, leader, _ *host) {
+					for _, h := range slices.Backward(c.except(leader)[:2]) { // the last wins the election by its name
+						c.restartHost(h)
+					}
 					leader.process.Load().crash()
 				}}.lapses(t, seed)
 			}

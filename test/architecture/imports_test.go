@@ -56,7 +56,7 @@ var layers = [][]string{
 	{"internal/actorhost"},
 	{"actor", "internal/reload"},
 	{"internal/health"},
-	{"supervisor", "internal/alarm"},
+	{"supervisor", "internal/alarm", "internal/loopback"},
 	{"actor/ref", "actor/internal", "format", "internal"},
 	{"internal/poll"},
 }

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/supnode/supnode/internal/poll"
@@ -35,6 +36,7 @@ type candidate struct {
 type heldStreams struct {
 	opened  chan candidate // streams whose server now leads
 	changed chan struct{}  // signals a change of servers
+	waiting atomic.Int32   // the streams that are held now
 
 	mu      sync.Mutex
 	servers []sup.NodeName        // those that should hold a stream; empty in a small cluster
@@ -130,9 +132,13 @@ func (r *Router) holdStream(ctx context.Context, server sup.NodeName) {
 		failures++
 		conn, term, err := r.peers.Port.AwaitSync(ctx, addr, server, func() {
 			failures = 0
+			r.held.waiting.Add(1)
 			r.held.recordAnswer(server, true)
 			r.peers.Book.MarkReachable(server, addr)
 		})
+		if failures == 0 {
+			r.held.waiting.Add(-1)
+		}
 		switch {
 		case err == nil:
 			pauses = 1
@@ -154,6 +160,7 @@ func (r *Router) holdStream(ctx context.Context, server sup.NodeName) {
 // needs a new leader. It returns false if ctx is done.
 func (r *Router) awaitRedial(ctx context.Context, server sup.NodeName, pauses int) bool {
 	due := time.Now().Add(time.Duration(pauses) * r.peers.BackgroundPause())
+	deferred := false
 	for poll.Sleep(ctx, searchTick+rand.N(1+time.Duration(r.peers.Stagger.Load()))) {
 		s := r.stream.Load()
 		open := s != nil && s.ctx.Err() == nil
@@ -162,7 +169,12 @@ func (r *Router) awaitRedial(ctx context.Context, server sup.NodeName, pauses in
 			case <-s.ctx.Done():
 			case <-ctx.Done():
 			}
-			due = time.Now().Add(r.peers.BackgroundPause())
+			due, deferred = time.Now().Add(r.peers.BackgroundPause()), false
+			continue
+		}
+		if !open && r.held.waiting.Load() > 0 && !deferred {
+			// The fast election prefers a server that holds streams, and handshakes would only delay its grants.
+			deferred = poll.Sleep(ctx, r.stagger(0.5))
 			continue
 		}
 		needsLeader := !open || s.untilOverdue() <= 0

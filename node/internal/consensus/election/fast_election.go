@@ -40,6 +40,8 @@ type GoneReply struct {
 	// pre-vote. It can vote, but Raft lets it campaign again only after another timeout.
 	TimedOut bool   `cbor:"3,keyasint,omitempty" since:"5,optional"`
 	Padding  []byte `cbor:"4,keyasint,omitempty" since:"6,optional"`
+	// LacksStreams is set if the agents of a large cluster would need handshakes with the server (A9).
+	LacksStreams bool `cbor:"5,keyasint,omitempty" since:"9"`
 }
 
 // HandleGone serves MethodGone.
@@ -117,6 +119,7 @@ func (m *Manager) probeLeader(ctx context.Context, req GoneRequest) (r GoneReply
 	current := func() bool { return m.follows(req) || m.timedOut(req) }
 	r.Gone = current() && (m.blockedTerm.Load() == req.Term || m.peers.Port.Probe(ctx, m.peers.Book.Addr(req.Leader))) && current()
 	r.LastIndex, r.TimedOut = m.replica.Raft.LastIndex(), m.timedOut(req)
+	r.LacksStreams = r.Gone && m.lacksStreams()
 	return r
 }
 
@@ -156,10 +159,15 @@ func (m *Manager) pollVoters(ctx context.Context, req GoneRequest) map[sup.NodeN
 }
 
 // nextToLead reports whether me should start the election: a majority answered, all of them find
-// the leader gone, and me has the longest log. Ties are broken by name among those that can campaign.
+// the leader gone, and me has the longest log. Among those that can campaign, ties are broken by held
+// streams and then by name.
 func nextToLead(me sup.NodeName, own GoneReply, others map[sup.NodeName]GoneReply, servers int) bool {
 	for name, r := range others {
-		if !r.Gone || r.LastIndex > own.LastIndex || r.LastIndex == own.LastIndex && name < me && !r.TimedOut {
+		winsTie := name < me
+		if r.LacksStreams != own.LacksStreams {
+			winsTie = own.LacksStreams
+		}
+		if !r.Gone || r.LastIndex > own.LastIndex || r.LastIndex == own.LastIndex && winsTie && !r.TimedOut {
 			return false
 		}
 	}

@@ -21,6 +21,9 @@ const heldStreamsWait = 16
 // expectedStreams returns how many streams a follower should hold, and the stagger. Both are 0 in a small
 // cluster. A tenth of the agents may be missing, since their handshakes are no burden.
 func (m *Manager) expectedStreams() (streams int, stagger time.Duration) {
+	if !m.replica.IsLarge() && m.cfg.MinStagger == 0 {
+		return 0, 0
+	}
 	live, agents := 0, 0
 	m.replica.FSM.View(func(s *fsm.State) {
 		for n := range s.Nodes() {
@@ -38,6 +41,12 @@ func (m *Manager) expectedStreams() (streams int, stagger time.Duration) {
 		return 0, 0
 	}
 	return agents - agents/10, stagger
+}
+
+// lacksStreams is false before the cluster upgrade, because all servers must break the ties of an election alike.
+func (m *Manager) lacksStreams() bool {
+	expected, _ := m.expectedStreams()
+	return m.peers.Port.HeldStreams() < expected && feature.HeldStreams.In(m.replica.Version())
 }
 
 // AwaitSuccessor waits until the named server, or any voter if to is empty, holds the streams of the agents.

@@ -55,6 +55,7 @@ type Replica struct {
 	proposer  *proposer
 	trans     *raft.NetworkTransport
 	link      transport // trans with clearer errors, and the faults of a test
+	late      *lateHeartbeatTransport
 	quiet     *quietTransport
 	retrying  *retryingTransport
 	layer     connections
@@ -171,6 +172,7 @@ func (r *Replica) Start(o Options) error {
 	}
 	late := newLateHeartbeatTransport(r.link, r.Timeout)
 	r.FSM.OnApplied(func(fsm.Applied) { r.FSM.View(late.noteSize) })
+	r.late = late
 	r.quiet = newQuietTransport(late, r.Timeout, func() bool { return r.Started() && r.Leads() }, late.large.Load)
 	r.retrying = &retryingTransport{transport: r.quiet, log: rlog, heard: &r.heartbeat, mutant: r.mutant}
 	follower := newFollowerTransport(r.retrying, r)
@@ -273,6 +275,9 @@ func (r *Replica) Version() (v int) {
 	r.FSM.View(func(s *fsm.State) { v = s.Version() })
 	return v
 }
+
+// IsLarge reports whether the cluster is large, without waiting for the state. Raft must have started.
+func (r *Replica) IsLarge() bool { return r.late.large.Load() }
 
 // TermOf returns the term of a log entry, or 0 if the entry is missing.
 func (r *Replica) TermOf(index uint64) uint64 {
