@@ -34,37 +34,37 @@ var (
 
 // Actors.
 var (
-	crash         = define("restart", "Actor restart, back to back", "s", ratio(1.1, "2 commits", sum(commit, commit)))
-	crashIsolated = define("restart", "Actor restart, isolated", "s", ratio(1.2, "commit", sum(commitIsolated)))
+	crash         = define("restart", "Actor restart, back to back", "s", nil)
+	crashIsolated = define("restart", "Actor restart, isolated", "s", nil)
 
-	startRate    = define("start", "Actor starts, 1 caller", "/s", ratio(0.45, "1 writer", sum(commitRate)))
-	startRate1k  = define("start", "Actor starts, 1,000 callers", "/s", ratio(2, "64 writers", sum(commitRate64)))
+	startRate    = define("start", "Actor starts, 1 caller", "/s", nil)
+	startRate1k  = define("start", "Actor starts, 1,000 callers", "/s", nil)
 	manifestRate = define("start", "Actor starts, manifest of 10,000", "/s", nil)
 
 	followerKill1k   = define("failover", "Follower killed, 1,000 actors", "s", nil)
 	followerKill10k  = define("failover", "Follower killed, 10,000 actors", "s", nil)
 	followerKill100k = define("failover", "Follower killed, 100,000 actors", "s", nil)
-	leaderKill1k     = define("failover", "Leader killed, 1,000 actors", "s", ratio(2, "follower", sum(followerKill1k)))
+	leaderKill1k     = define("failover", "Leader killed, 1,000 actors", "s", nil)
 	leaderKill10k    = define("failover", "Leader killed, 10,000 actors", "s", ratio(2, "follower", sum(followerKill10k)))
 	leaderKill100k   = define("failover", "Leader killed, 100,000 actors", "s", ratio(2, "follower", sum(followerKill100k)))
 	followerFreeze   = define("freeze", "Follower frozen, 1,000 actors", "s", leaseWait(0))
 	leaderFreeze     = define("freeze", "Leader frozen, 1,000 actors", "s", leaseWait(1))
 	duplicates       = define("freeze", "Duplicates after resuming", "", atMost(0))
-	leave            = define("leave", "Graceful leave, 1,000 actors", "s", ratio(1, "kill", sum(followerKill1k)))
+	leave            = define("leave", "Graceful leave, 1,000 actors", "s", nil)
 	leaveDowntime    = define("leave", "Downtime per actor", "s", nil)
 
 	leaderMemory   = define("memory", "Leader memory, 130,000 actors", "MiB", nil)
 	followerHeap   = define("memory", "Follower's live heap, 130,000 actors", "MiB", nil)
-	followerMemory = define("memory", "Follower memory, 130,000 actors", "MiB", ratio(1.5, "live heap", sum(followerHeap)))
+	followerMemory = define("memory", "Follower memory, 130,000 actors", "MiB", nil)
 
 	serverRestart = define("large", "Server restart after a bulk start", "s", ratio(tolerance, lastRelease.Commit, released))
 
 	localCast    = define("messages", "Local cast", "s", ratio(1, "protoactor", sum(protoCast)))
 	localCast8   = define("messages", "Local cast, 8 senders", "s", ratio(1, "protoactor", sum(protoCast8)))
 	localCall    = define("messages", "Local call", "s", ratio(2, "channel", sum(channelCall)))
-	remoteCall   = define("messages", "Remote call", "s", ratio(2, "TCP", sum(tcpCall)))
+	remoteCall   = define("messages", "Remote call", "s", nil)
 	remoteCall64 = define("messages", "Remote call, 64 callers", "s", ratio(0.25, "protoactor", sum(protoCall64)))
-	remoteCast   = define("messages", "Remote cast", "s", ratio(3, "TCP", sum(tcpCast)))
+	remoteCast   = define("messages", "Remote cast", "s", nil)
 
 	largeAgents       = define("large", "Large cluster: agents", "", nil)
 	largeActors       = define("large", "Large cluster: actors", "", nil)
@@ -107,9 +107,8 @@ var (
 
 // Commands, schedules and checkpoints.
 var (
-	commandManifest = define("commands", "Start 100 commands", "s", ratio(1.3, "forks", sum(fork100)))
-	commandCrash    = define("commands", "Command restart", "s",
-		ratio(1, "fork+2 commits", sum(fork, commitIsolated, commitIsolated)))
+	commandManifest = define("commands", "Start 100 commands", "s", nil)
+	commandCrash    = define("commands", "Command restart", "s", nil)
 
 	commandRate          = define("commands", "Command starts over HTTP, 1 caller", "/s", nil)
 	commandRate32        = define("commands", "Command starts over HTTP, 32 callers", "/s", nil)

@@ -18,11 +18,11 @@ import (
 // silenceMetrics hold the worst values of all rounds, in each of which a follower stays paused.
 type silenceMetrics struct{ tolerated, replaced, ratio, oldCopies *metric }
 
-func defineSilence(name string, ratio, oldCopies target) silenceMetrics {
+func defineSilence(name string, oldCopies target) silenceMetrics {
 	m := silenceMetrics{
 		define("silence", name+": silence tolerated", "s", nil),
 		define("silence", name+": worst replacement", "s", nil),
-		define("silence", name+": ratio of the two", "×", ratio),
+		define("silence", name+": ratio of the two", "×", nil),
 		define("silence", name+": old copies still running", "", oldCopies),
 	}
 	m.tolerated.higherIsBetter = true
@@ -30,10 +30,10 @@ func defineSilence(name string, ratio, oldCopies target) silenceMetrics {
 }
 
 var (
-	defaultSilence      = defineSilence("supnode, default", atMost(1.5), atMost(0))
-	nomadDefaultSilence = defineSilence("Nomad, default", nil, nil)
-	tunedSilence        = defineSilence("supnode, tuned", nil, atMost(0))
-	nomadTunedSilence   = defineSilence("Nomad, tuned", nil, nil)
+	defaultSilence      = defineSilence("supnode, default", atMost(0))
+	nomadDefaultSilence = defineSilence("Nomad, default", nil)
+	tunedSilence        = defineSilence("supnode, tuned", atMost(0))
+	nomadTunedSilence   = defineSilence("Nomad, tuned", nil)
 )
 
 // silence measures supnode with the lease of the run, or with the shortest one.

@@ -32,14 +32,17 @@ func TestTableFitsScreenWithoutDuplicates(t *testing.T) {
 }
 
 func TestTargetsAndRegressions(t *testing.T) {
+	defer func(all []*metric) { metrics = all }(metrics)
+	rate := define("test", "rate", "/s", ratio(2, "64 writers", sum(commitRate64)))
+	duration := define("test", "duration", "s", ratio(1.1, "2 commits", sum(commit, commit)))
 	for _, c := range []struct {
 		metric, reference *metric
 		current           float64
 		met, regressed    bool
 	}{
-		{startRate1k, commitRate64, 20, true, false}, {startRate1k, commitRate64, 9.5, false, false}, {startRate1k, commitRate64, 9, false, true},
-		{crash, commit, 10.5, true, false}, {crash, commit, 11.5, true, true},
-		{crash, commit, 21.5, true, true}, {crash, commit, 22.5, false, true},
+		{rate, commitRate64, 20, true, false}, {rate, commitRate64, 9.5, false, false}, {rate, commitRate64, 9, false, true},
+		{duration, commit, 10.5, true, false}, {duration, commit, 11.5, true, true},
+		{duration, commit, 21.5, true, true}, {duration, commit, 22.5, false, true},
 	} {
 		b := &bench{current: newVersion("a")}
 		b.current.add(c.metric, c.current)
