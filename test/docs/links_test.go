@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -95,21 +96,11 @@ func TestPathsOfReleasedPagesExist(t *testing.T) {
 	}
 }
 
-func TestArchitectureNamesEveryPackage(t *testing.T) {
+// The architecture page leaves the list of packages to their comments.
+func TestEveryPackageHasAComment(t *testing.T) {
 	t.Parallel()
-	page := read(t, "../../docs/internals/architecture.md")
-	missing := map[string]bool{}
-	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && slices.Contains([]string{".git", "test", "testdata", "bench", "examples", "packaging", "cmd"}, d.Name()) {
-			return filepath.SkipDir
-		}
-		dir := filepath.Dir(path)
-		if filepath.Ext(path) == ".go" && dir != "../.." && !regexp.MustCompile("[`/]"+filepath.Base(dir)+"`").MatchString(page) {
-			missing[dir] = true
-		}
-		return err
-	})
-	if err != nil || len(missing) > 0 {
-		t.Errorf("the page does not name %v (%v)", missing, err)
+	list := exec.Command("go", "list", "-C", "../..", "-buildvcs=false", "-find", "-f", "{{if and .GoFiles (not .Doc)}}{{.ImportPath}}{{end}}", "./...")
+	if missing, err := list.Output(); err != nil || len(missing) > 0 {
+		t.Errorf("these packages have no comment: %s (%v)", missing, err)
 	}
 }
