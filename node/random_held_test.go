@@ -164,7 +164,6 @@ func TestA9StreamsFollowAChangeOfServers(t *testing.T) {
 			}
 			return ""
 		})
-		c.handshakeCost.Store(int64(defaultTTL))
 		transferLeadership(c, leader, added)
 	}}.expectNoLapse(t)
 }

@@ -54,27 +54,55 @@ func countOverlaps(intervals []history.Interval, span history.Interval) (levels 
 	return levels
 }
 
-// expectedRuns returns when each child that a client has started must run.
-func expectedRuns(h *history.History) map[history.Key]history.Interval {
-	runs := map[history.Key]history.Interval{}
-	for _, op := range h.Ops {
-		if op.Kind == history.OpStart && op.Outcome == history.OK && !op.Lost {
-			runs[op.Key] = history.Interval{From: op.Returned}
+// eventsOf returns the events of one type by their time. All consumers see the same events.
+func eventsOf(h *history.History, kind string) map[history.Instant]history.Event {
+	events := map[history.Instant]history.Event{}
+	for _, stream := range h.Streams {
+		for _, e := range stream.Events {
+			if e.Type == kind && len(h.Clocks) > 0 {
+				events[h.Clocks[0].Mono.Add(e.Time.Sub(h.Clocks[0].Wall))] = e
+			}
 		}
 	}
-	for _, op := range h.Ops {
-		run, started := runs[op.Key]
-		terminates := op.Kind == history.OpTerminate && op.Outcome != history.Refused && !op.Lost
-		if started && terminates && run.To == 0 {
-			run.To = op.Invoked
-			runs[op.Key] = run
+	return events
+}
+
+// expectedRuns returns when each child must run. It is empty for scheduled jobs, and for children that
+// clients start and stop concurrently.
+func expectedRuns(h *history.History) map[history.Key]history.Interval {
+	runs := map[history.Key]history.Interval{}
+	end := func(key history.Key, at history.Instant) {
+		if run, started := runs[key]; started && run.To == 0 {
+			runs[key] = history.Interval{From: run.From, To: at}
+		}
+	}
+	for _, l := range h.Lives { // the replicas come from a manifest
+		first := runs[l.Key].From
+		if l.Supervisor == history.Web && (first == 0 || l.Start < first) {
+			runs[l.Key] = history.Interval{From: l.Start}
+		}
+	}
+	ops := slices.DeleteFunc(slices.Clone(h.Ops), func(op history.Op) bool { return op.Lost || op.Supervisor == history.Cron })
+	for _, op := range ops {
+		switch {
+		case op.Kind == history.OpStart && op.Outcome == history.OK:
+			runs[op.Key] = history.Interval{From: op.Returned}
+		case op.Kind == history.OpTerminate && op.Outcome != history.Refused:
+			end(op.Key, op.Invoked)
+		}
+	}
+	for at, e := range eventsOf(h, history.IntensityExceeded) {
+		for key := range runs {
+			if key.Supervisor == e.Supervisor {
+				end(key, at)
+			}
 		}
 	}
 	return runs
 }
 
 // counts draws the running and the expected children. A process counts only while its child is expected,
-// so a surplus is always a duplicate.
+// so a surplus is always a duplicate. Without an expected number, all processes count.
 func (p *picture) counts(h *history.History, pass func(history.Life) bool) {
 	wanted := expectedRuns(h)
 	maps.DeleteFunc(wanted, func(key history.Key, _ history.Interval) bool { return !pass(history.Life{Key: key}) })
@@ -82,7 +110,8 @@ func (p *picture) counts(h *history.History, pass func(history.Life) bool) {
 	for _, l := range h.Lives {
 		run, expected := wanted[l.Key]
 		life, overlaps := run.And(history.Interval{From: l.Start, To: l.Last()})
-		if expected && overlaps && l.Role == history.Main && l.Last() != 0 {
+		counted := expected || len(wanted) == 0 && pass(l)
+		if counted && overlaps && l.Role == history.Main && l.Last() != 0 {
 			lives = append(lives, life)
 		}
 	}
@@ -92,9 +121,10 @@ func (p *picture) counts(h *history.History, pass func(history.Life) bool) {
 	if most == 0 {
 		return
 	}
-	p.Counts = &counts{
-		Y: p.Bottom + lanePad, Height: countsHeight, Most: most, Running: p.points(running, most), Expected: p.points(expected, most),
-		Summary: fmt.Sprintf("%d of %d expected children run at the end", running[len(running)-1].count, expected[len(expected)-1].count),
+	p.Counts = &counts{Y: p.Bottom + lanePad, Height: countsHeight, Most: most, Running: p.points(running, most), Summary: "Running children"}
+	if len(wanted) > 0 {
+		p.Counts.Expected = p.points(expected, most)
+		p.Counts.Summary = fmt.Sprintf("%d of %d expected children run at the end", running[len(running)-1].count, expected[len(expected)-1].count)
 	}
 	p.Bottom += countsHeight + 2*lanePad
 }
@@ -114,22 +144,13 @@ func (p *picture) points(levels []level, most int) string {
 
 // terms draws who leads, from each election until the next, or until the leader is away.
 func (p *picture) terms(h *history.History) {
-	if len(h.Clocks) == 0 {
-		return
-	}
-	elected := map[history.Instant]string{} // all consumers see the same events
-	for _, stream := range h.Streams {
-		for _, e := range stream.Events {
-			if e.Type == history.LeaderChanged {
-				elected[h.Clocks[0].Mono.Add(e.Time.Sub(h.Clocks[0].Wall))] = e.Leader
-			}
-		}
-	}
+	elected := eventsOf(h, history.LeaderChanged)
 	times := append(slices.Sorted(maps.Keys(elected)), p.span.To)
 	for i, from := range times[:len(times)-1] {
-		leader, leads := elected[from], history.Interval{From: from, To: times[i+1]}
+		leader, leads := elected[from].Leader, history.Interval{From: from, To: times[i+1]}
 		for _, away := range history.Away(h.Actions, leader) {
-			if leads.Holds(away.From) && !leads.Holds(away.To) {
+			survived := leads.Holds(away.To) && away.To.Sub(away.From) < h.Timing.TTL
+			if leads.Holds(away.From) && !survived {
 				leads.To = away.From
 			}
 		}

@@ -155,11 +155,10 @@ func faultsBefore(h *history.History, at history.Instant) (n int) {
 // extent returns the time span with activity, excluding a clean final shutdown. ok is false if
 // there was none.
 func extent(h *history.History) (v history.Interval, ok bool) {
-	n := len(h.Rounds)
-	well := n > 0 && h.Rounds[n-1].Quiet.To != 0
-	if well {
-		v.To = h.Rounds[n-1].Quiet.To
+	if n := len(h.Rounds); n > 0 {
+		v.To = max(h.Rounds[n-1].Quiet.To, h.Rounds[n-1].Converged) // a scenario has no quiet time
 	}
+	well := v.To != 0
 	for _, l := range h.Lives {
 		if l.Start != 0 && (v.From == 0 || l.Start < v.From) {
 			v.From = l.Start

@@ -26,7 +26,7 @@ const (
 
 // picture is a timeline with a lane for each node, a bar for each run and a band for each fault.
 type picture struct {
-	Counts *counts // nil if no child is expected
+	Counts *counts // nil without children
 	Terms  []term
 	Lanes  []lane
 	Bands  []band

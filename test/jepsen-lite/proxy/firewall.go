@@ -1,6 +1,10 @@
 package proxy
 
-import "golang.org/x/sys/unix"
+import (
+	"net"
+
+	"golang.org/x/sys/unix"
+)
 
 // ClosePort drops all attempts to connect to a node until Join, as a firewall does. Existing connections
 // continue, and the node can still open new ones.
@@ -25,9 +29,28 @@ func (n *Net) HangHandshakes(node string) error {
 func (n *Net) hang(matches func(*link) bool) {
 	for _, l := range n.links {
 		if matches(l) {
-			l.hangs.Store(true)
+			l.setHangs(true)
 		}
 	}
+}
+
+func (l *link) setHangs(hangs bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range l.hung {
+		c.Close()
+	}
+	l.hangs, l.hung = hangs, nil
+}
+
+// keepsHanging reports whether a new connection must carry no data.
+func (l *link) keepsHanging(c net.Conn) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.hangs {
+		l.hung = append(l.hung, c)
+	}
+	return l.hangs
 }
 
 func (n *Net) dropDials(matches func(*link) bool) error {
@@ -49,7 +72,7 @@ func (n *Net) dropDials(matches func(*link) bool) error {
 
 // openPort lets new connections pass a link again.
 func (l *link) openPort() error {
-	l.hangs.Store(false)
+	l.setHangs(false)
 	return l.ControlListener(func(fd int) error {
 		if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0); err != unix.ENOENT {
 			return err

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,7 +25,10 @@ type link struct {
 	faultproxy.Proxy
 	from, to string
 	made     atomic.Int64 // counts the accepted connections
-	hangs    atomic.Bool  // new connections never carry data
+
+	mu    sync.Mutex
+	hangs bool       // new connections carry no data
+	hung  []net.Conn // such connections, which Join closes
 }
 
 // Net is the links between all pairs of nodes, and one from Anyone to each. Its methods are for one goroutine.
@@ -72,7 +76,7 @@ func (n *Net) gates(over *link, c net.Conn) (there, back *faultproxy.Gate) {
 			over = n.link(from, over.to)
 		}
 	}
-	if over.hangs.Load() {
+	if over.keepsHanging(c) {
 		held := new(faultproxy.Gate)
 		held.Set(func(f *faultproxy.Faults) { f.Held = true })
 		return held, held
