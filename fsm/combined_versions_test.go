@@ -64,7 +64,8 @@ func (g *scenario) failApply() *Command {
 // trackManualEdits notes whether children may have been added or removed by other means than applies.
 func (g *scenario) trackManualEdits(e Entry) {
 	g.edited = g.edited || slices.ContainsFunc(e.Commands, func(c Command) bool {
-		return c.StartChild != nil && c.StartChild.Spec != nil || c.TerminateChild != nil || c.StopSupervisor != nil && c.StopSupervisor.Name != appName
+		adds := c.StartChild != nil && c.StartChild.Spec != nil && !c.StartChild.Spec.OneOff
+		return adds || c.TerminateChild != nil || c.StopSupervisor != nil && c.StopSupervisor.Name != appName
 	})
 }
 

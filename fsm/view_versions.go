@@ -94,6 +94,10 @@ func (s *State) hasOtherTemplate(n sup.Name, template *sup.ChildSpec) bool {
 	if sv == nil || !sv.record.simple() {
 		return false
 	}
+	_, record := s.parent(n)
+	if s.findUpwards(record, func(c *Child) bool { return c.Phase == Stopping }) != nil {
+		return false // its children end, or return with the current template
+	}
 	for c := range sv.children.All() {
 		if c.passive() || c.Why == WhyTerminate {
 			continue
