@@ -123,12 +123,27 @@ func (d *decider) checkHosts() error {
 		if err := h.check(); err != nil {
 			return fmt.Errorf("%s: %w", h.Name, err)
 		}
+		if d.isFormerHost(h) {
+			return fmt.Errorf("%s is up at %s, so the host at %s appears to be its former one; list it with its current address",
+				h.Name, d.Members[h.Name].Addr, h.Public())
+		}
 		if other, taken := machines[h.Machine]; taken {
 			return fmt.Errorf("the addresses of %s and %s lead to the same host; a host runs one node", other, h.Name)
 		}
 		machines[h.Machine] = h.Name
 	}
 	return nil
+}
+
+// isFormerHost reports whether a host still has the files of a member that is up on another host. A node that has
+// yet to restart at a new address is running, and its host has the old address or knows that the restart is pending.
+func (d *decider) isFormerHost(h Inspected) bool {
+	m := d.Members[h.Name]
+	upElsewhere := m.Up && m.Addr != h.NodeAddr() && m.Addr != h.settings().host().NodeAddr()
+	if !h.installed() || !upElsewhere || h.RestartPending || d.keptAddress[h.Name] {
+		return false
+	}
+	return !h.Running || d.hasLostAddress(h, hostAt(h.Name, m.Addr).Address)
 }
 
 // isOwnNode reports whether the cluster has a node of this name and address. Other clusters may use the name too.

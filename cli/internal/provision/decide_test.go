@@ -165,6 +165,9 @@ func TestDecide(t *testing.T) {
 		{"address edited on the host", 1, 0, one, func(s *Situation) {
 			s.Hosts[0].Config = strings.ReplaceAll(s.Hosts[0].Config, "10.0.0.1", "10.1.0.1")
 		}},
+		{"former host of a replaced server", 3, 0, "n1=10.0.0.1", func(s *Situation) {
+			s.Members["n1"] = Member{Server: true, Up: true, Addr: "10.0.0.4:7101"}
+		}},
 		{"address of an omitted member", 3, 0, "n4=10.0.0.3", member("n3", lostServer)},
 
 		{"replace the first server", 3, 0, "+n1=10.0.0.9 n2=10.0.0.2", member("n1", lostServer)},
