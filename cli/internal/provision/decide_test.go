@@ -120,6 +120,12 @@ func TestDecide(t *testing.T) {
 		outOfReach(s)
 		s.SeenUp = nil
 	}
+	replacedAt := func(addr string, running bool) tweak {
+		return func(s *Situation) {
+			s.Members["n1"] = Member{Addr: addr, Up: true, Server: true}
+			s.Hosts[0].Running = running
+		}
+	}
 	lostServer := Member{Server: true}
 	var all strings.Builder
 	for _, c := range []struct {
@@ -173,6 +179,12 @@ func TestDecide(t *testing.T) {
 		{"replace the first server", 3, 0, "+n1=10.0.0.9 n2=10.0.0.2", member("n1", lostServer)},
 		{"replace one of four servers", 4, 0, "+n4=10.0.0.4", member("n4", lostServer)},
 		{"interrupted replacement", 3, 0, one, member("n1", lostServer)},
+		{"former host of a replaced server", 3, 0, three, replacedAt("203.0.113.9:7101", false)},
+		{"former host that runs again", 3, 0, three, replacedAt("10.0.0.9:7101", true)},
+		{"host that is up at its other address", 3, 0, one, func(s *Situation) {
+			replacedAt("10.0.0.9:7101", true)(s)
+			s.Hosts[0].IPs = append(s.Hosts[0].IPs, "10.0.0.9")
+		}},
 		{"replace an agent", 1, 1, "+n2=10.0.0.2", member("n2", Member{})},
 		{"agent that is only down", 1, 1, "n2=10.0.0.2", member("n2", Member{})},
 		{"replace a node that is up", 3, 0, "+n2=10.0.0.9", nil},
