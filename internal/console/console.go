@@ -45,7 +45,14 @@ type ExecRequest struct {
 	Command  []string  `json:"command,omitempty" doc:"The program and its arguments." cbor:"1,keyasint,omitempty"`
 	Terminal *Terminal `json:"terminal,omitempty" doc:"Gives the program a terminal, which merges stderr into stdout." cbor:"2,keyasint,omitempty"`
 	Attach   bool      `json:"attach,omitempty" doc:"Run no program, but connect to the streams of the command itself, which must set attach." cbor:"3,keyasint,omitempty"`
+
+	TempDir string `json:"-" cbor:"-"` // replaces TMPDIR; only the node itself sets it
 }
+
+// A StartError means that the program of an ExecRequest was refused or could not be executed.
+type StartError string
+
+func (e StartError) Error() string { return string(e) }
 
 // Terminal describes the client's terminal.
 type Terminal struct {

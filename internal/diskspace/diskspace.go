@@ -80,30 +80,41 @@ func check(dir string, size, divisor int64) error {
 // Watch runs work whose writes cannot be checked one by one, such as another program. It returns
 // ErrNoSpace if one of dirs lacks the reserve before, during or after the work, which it then cancels.
 func Watch(ctx context.Context, dirs []string, work func(context.Context) error) error {
-	return watch(ctx, dirs, nil, work)
+	return watch(ctx, dirs, func(dir string) error { return Check(dir, 0) }, work)
 }
 
-// WatchOptional is like Watch for work that may need no space at all. On a disk that already lacks the
-// reserve, it applies the limit of CheckStart instead.
+// WatchOptional is like Watch for work that may need no space at all, so it starts even on a full disk.
 func WatchOptional(ctx context.Context, dirs []string, work func(context.Context) error) error {
-	var roomy, short []string
+	limits := map[string]func() error{}
 	for _, dir := range dirs {
-		if Check(dir, 0) == nil {
-			roomy = append(roomy, dir)
-		} else {
-			short = append(short, dir)
+		limits[dir] = nextLimit(dir)
+	}
+	return watch(ctx, dirs, func(dir string) error { return limits[dir]() }, work)
+}
+
+// nextLimit returns the strictest check that dir passes now. Below the limit of CheckStart, half of the remaining
+// space must stay free.
+func nextLimit(dir string) func() error {
+	for _, check := range []func(string, int64) error{Check, CheckStart} {
+		if check(dir, 0) == nil {
+			return func() error { return check(dir, 0) }
 		}
 	}
-	return watch(ctx, roomy, short, work)
+	const otherWrites = 1 << 20 // a loss of this size says nothing about the work
+	before, _ := Measure(dir)   // the check reports an error
+	floor := before.Free - max(before.Free/2, otherWrites)
+	return func() error {
+		if u, err := Measure(dir); err != nil || u.Free >= floor {
+			return err
+		}
+		return CheckStart(dir, 0)
+	}
 }
 
-func watch(ctx context.Context, roomy, short []string, work func(context.Context) error) error {
+func watch(ctx context.Context, dirs []string, check func(dir string) error, work func(context.Context) error) error {
 	checkAll := func() (err error) {
-		for _, dir := range roomy {
-			err = cmp.Or(err, Check(dir, 0))
-		}
-		for _, dir := range short {
-			err = cmp.Or(err, CheckStart(dir, 0))
+		for _, dir := range dirs {
+			err = cmp.Or(err, check(dir))
 		}
 		return err
 	}

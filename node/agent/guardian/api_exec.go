@@ -51,18 +51,23 @@ func (r *Runner) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q con
 	if q.Terminal != nil && q.Terminal.Type != "" {
 		env = []string{"TERM=" + q.Terminal.Type}
 	}
+	if q.TempDir != "" {
+		env = append(env, "TMPDIR="+q.TempDir)
+	}
 	if enter == nil {
 		status, err = r.execOnHost(ctx, t, g, q.Command, env, s)
 	} else if s.Terminal {
 		status, err = enter(ctx, podman.Process{Args: q.Command, Env: env, Terminal: s.Files[0], Resized: s.Resized})
 	} else {
-		status, err = enter(ctx, podman.Process{Args: q.Command, Pipes: s.Files[:]})
+		status, err = enter(ctx, podman.Process{Args: q.Command, Env: env, Pipes: s.Files[:]})
 	}
 	switch {
 	case ctx.Err() != nil:
 		return status, context.Cause(ctx)
 	case enter != nil && (err != nil || status == 128+int(unix.SIGKILL)) && r.containerEnded(t):
 		return status, errChildEnded
+	case errors.As(err, new(console.StartError)):
+		return status, console.StartError(t.spawn.Mask().Apply(err.Error()))
 	case err != nil:
 		return status, errors.New(t.spawn.Mask().Apply(err.Error()))
 	}
@@ -72,7 +77,7 @@ func (r *Runner) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q con
 func (r *Runner) execOnHost(ctx context.Context, t *task, g *guest, command, env []string, s console.Streams) (int, error) {
 	spawn, err := t.guestSpawn(r.config, command, env)
 	if err != nil {
-		return 0, err
+		return 0, console.StartError(err.Error())
 	}
 	err = errNotRunning
 	r.inLoop(func() {
@@ -116,7 +121,8 @@ func (t *task) guestSpawn(config Config, command, env []string) (wire.Spawn, err
 	p.Args = command[1:]
 	spawn, _, err := p.prepare(config, t.spawn)
 	spawn.Env = append(env, slices.DeleteFunc(spawn.Env, func(entry string) bool {
-		return env != nil && strings.HasPrefix(entry, "TERM=")
+		name, _, _ := strings.Cut(entry, "=")
+		return slices.ContainsFunc(env, func(own string) bool { return strings.HasPrefix(own, name+"=") })
 	})...)
 	spawn.Guest = true
 	return spawn, err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"syscall"
 
+	"github.com/supnode/supnode/internal/console"
 	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 )
 
@@ -21,7 +22,7 @@ func (r *Runner) onGuestReport(msg wire.Report) {
 		if g := r.loop.guests[s.ID]; s.Refused {
 			r.finishGuest(g, errNotRunning)
 		} else if s.PID == 0 {
-			r.finishGuest(g, errors.New(startFailure(*s, g.spawn)))
+			r.finishGuest(g, console.StartError(startFailure(*s, g.spawn)))
 		}
 	}
 	if e := msg.Exit; e != nil && r.loop.guests[e.ID] != nil {

@@ -23,7 +23,7 @@ func dumpWithScratch(ctx context.Context, q Source, dir string, commands Command
 	scratch, remove := makeScratch(ctx, q, commands)
 	defer remove()
 	if scratch != "" {
-		q.Policy.Command = withTempDir(scratch, q.Policy.Command)
+		commands = withTempDir{commands, scratch}
 	}
 	var watched []string
 	if _, err := os.Stat(scratch); err == nil { // that of a container is not at this path

@@ -28,7 +28,13 @@ func (localChild) Pause(ctx context.Context, _ []sup.Key, _ time.Duration, work 
 func (env localChild) Exec(ctx context.Context, _ sup.Key, _ sup.Incarnation, q console.ExecRequest, s console.Streams) (int, error) {
 	cmd := exec.CommandContext(ctx, q.Command[0], q.Command[1:]...)
 	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = env, s.Files[0], s.Files[1], s.Files[2]
-	_ = cmd.Run()
+	if q.TempDir != "" {
+		cmd.Env = append(cmd.Environ(), "TMPDIR="+q.TempDir)
+	}
+	if err := cmd.Start(); err != nil {
+		return 0, console.StartError(err.Error())
+	}
+	_ = cmd.Wait()
 	return cmd.ProcessState.ExitCode(), ctx.Err()
 }
 

@@ -3,9 +3,13 @@ package volumes
 import (
 	"bufio"
 	"context"
+	"errors"
 	"io"
 	"strings"
 	"time"
+
+	"github.com/supnode/supnode/internal/console"
+	sup "github.com/supnode/supnode/supervisor"
 )
 
 // A backup command often copies a whole database to a temporary directory, and cannot delete that copy if it is
@@ -27,9 +31,6 @@ const scratchTimeout = 5 * time.Minute
 // makeScratch makes a temporary directory in the child, and returns its path there. That is empty if the child has
 // no shell or no writable TMPDIR, which a command need not have. The caller must call remove.
 func makeScratch(ctx context.Context, q Source, commands Commands) (dir string, remove func()) {
-	if strings.Contains(q.Policy.Command[0], "${") { // ${ARCH} is expanded only in a program that no shell starts
-		return "", func() {}
-	}
 	command := []string{"/bin/sh", "-ec", scratchKeeper, "sh", q.Volumes[0].Copy}
 	keeper, err := startGuest(context.WithoutCancel(ctx), q, commands, command)
 	if err != nil {
@@ -45,7 +46,20 @@ func makeScratch(ctx context.Context, q Source, commands Commands) (dir string, 
 	}
 }
 
-// withTempDir returns a command that runs another with a TMPDIR.
-func withTempDir(dir string, command []string) []string {
-	return append([]string{"/bin/sh", "-c", `export TMPDIR="$1"; shift; exec "$@"`, "sh", dir}, command...)
+// withTempDir runs programs with a TMPDIR.
+type withTempDir struct {
+	Commands
+	dir string
+}
+
+// Exec starts the program directly, because a shell drops variables with names such as path.data. Release 0.8 always
+// used the shell, so a program that only the shell can start, such as a script without a #! line, still gets one.
+func (c withTempDir) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q console.ExecRequest, s console.Streams) (int, error) {
+	q.TempDir = c.dir
+	status, err := c.Commands.Exec(ctx, k, inc, q, s)
+	if !errors.As(err, new(console.StartError)) {
+		return status, err
+	}
+	q.Command = append([]string{"/bin/sh", "-c", `exec "$@"`, "sh"}, q.Command...)
+	return c.Commands.Exec(ctx, k, inc, q, s)
 }

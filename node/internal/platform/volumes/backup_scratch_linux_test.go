@@ -117,6 +117,8 @@ func TestCommandThatNeedsNoSpaceRunsOnANearlyFullDisk(t *testing.T) {
 	if err := backUp("sh", "-c", `cat /dev/zero > $0/filler; exec sleep 1000`, small); !errors.Is(err, diskspace.ErrNoSpace) {
 		t.Errorf("a command that fills the disk: got %v", err)
 	}
+	_ = os.WriteFile(small+"/rest", make([]byte, 1<<20), 0o600) // it fails once no space is left
+	must(t, backUp("tar", "-cC", volume, "."))
 }
 
 func TestCommandThatFillsADiskIsEnded(t *testing.T) {
@@ -132,5 +134,18 @@ func TestCommandThatFillsADiskIsEnded(t *testing.T) {
 		}
 		must(t, os.Remove(small+"/filler"))
 		expectEmpty(t, dirs["temporary"])
+	}
+}
+
+func TestCommandGetsAShellOnlyIfItNeedsOne(t *testing.T) {
+	dir := t.TempDir()
+	must(t, os.WriteFile(dir+"/script", []byte(`tar -cC "$1" .`), 0o700))
+	child := childWith("TMPDIR="+t.TempDir(), "path.data="+dir)
+	for _, command := range [][]string{
+		{"awk", `BEGIN { exit system("tar -cC " ENVIRON["path.data"] " script") }`},
+		{dir + "/script", dir},
+	} {
+		_, err := writeArchive(t.Context(), commandSource(command...), dir, child, io.Discard)
+		must(t, err)
 	}
 }
