@@ -96,6 +96,8 @@ func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 			case strings.HasSuffix(path, "/logs"), path == "/v1/access-log", strings.HasSuffix(path, "/checkpoint"), strings.HasSuffix(path, "/alarms"),
 				path == "/v1/backups/history", path == "/v1/bundles/{digest}", path == "/v1/supervisors/{sup}/history", path == "/v1/supervisors/{sup}/manifest":
 				needs = Operator
+			case strings.HasSuffix(path, "/failed-output"):
+				needs = Operator
 			case path == "/v1/manifests/parse":
 				needs = Viewer
 			case path == "/healthz" || path == "/readyz":

@@ -75,6 +75,7 @@ func (a *api) logRoutes() {
 		Description: "Searches the reachable nodes, so it works even if no server knows the supervisor. Requires the operator role.",
 		Metadata:    map[string]any{needs: Operator}, Responses: refuses(asking),
 	}, a.listLogs)
+	a.failedOutputRoute()
 	accessPath := "/v1/access-log"
 	register(a, huma.Operation{
 		Method: http.MethodGet, Path: accessPath, OperationID: "read-access-log", Summary: "Read the access log of routes", Tags: []string{"children"},

@@ -50,6 +50,13 @@ func (n *Node) ListLogs(ctx context.Context, name sup.Name) ([]sup.Key, error) {
 	return n.commands.ListLogs(withOutageReads(ctx), name)
 }
 
+// FailedOutput returns the last 50 lines of a command's last failed run on the node at, with that run's secrets
+// masked. It returns "" unless the node remembers a run that ended within the given time. An empty at means the
+// child's current or last node.
+func (n *Node) FailedOutput(ctx context.Context, k sup.Key, at sup.NodeName, within time.Duration) (string, error) {
+	return n.commands.FailedOutput(ctx, k, at, within)
+}
+
 // SignalChild sends one of supervisor.Signals to the main process of a command on any node. If the
 // command exits as a result, its restart policy applies as for any other exit. With an idempotency
 // key in ctx, the signal is sent at most once. Errors are *supervisor.Problem or the context's

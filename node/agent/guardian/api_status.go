@@ -35,6 +35,11 @@ func (r *Runner) Unready(k sup.Key, inc sup.Incarnation) bool {
 	return t != nil && t.probes.unready.Load()
 }
 
+// FailedOutput returns the masked last lines of a command's last failed run, if that ended within the given time.
+func (r *Runner) FailedOutput(k sup.Key, within time.Duration) string {
+	return r.failedRuns.find(k, within)
+}
+
 // VolumeStopTimeout returns the longest finite shutdown timeout among the commands with a named volume.
 func (r *Runner) VolumeStopTimeout() (longest time.Duration) {
 	for _, t := range r.allTasks() {

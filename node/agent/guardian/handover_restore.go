@@ -119,7 +119,7 @@ func (r *Runner) restoreDescriptors(t *task, p *savedProcess, h *inplace.Handove
 		t.output.stderr = outputFrom(pipe, -1, noLog{t.output}, t.spawn.Mask())
 	}
 	t.output.closeWriteEnd()
-	t.output.tail.text = p.Tail
+	t.output.tail.restore(p.Tail)
 	if p.Siblings != 0 {
 		t.network = &privateNetwork{}
 		if len(p.DNS) == 2 {

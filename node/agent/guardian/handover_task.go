@@ -102,7 +102,7 @@ func (t *task) save(h *inplace.Handover) (savedTask, error) {
 	encoded, err := json.Marshal(program)
 	n := t.notify
 	p := &savedProcess{
-		Number: t.number, Program: encoded, Files: t.filesDir, Cgroup: t.cgroup.Save(h), Tail: t.output.tail.text,
+		Number: t.number, Program: encoded, Files: t.filesDir, Cgroup: t.cgroup.Save(h), Tail: t.output.tail.save(),
 		Path: t.start.request.Path, Dir: t.start.request.Dir,
 		SlowAt: t.start.deadline, TooSlow: t.start.timedOut, IsReady: t.start.conditionMet,
 		PID: t.process.pid, Mark: t.process.mark, Ran: t.process.runTime(),

@@ -9,19 +9,42 @@ import (
 	"github.com/supnode/supnode/internal/secret"
 )
 
-// outputTail keeps the last fsm.MaxWords bytes of output, and before them enough to recognize a
-// secret that the limit cuts.
+// The limits of an excerpt, which is long enough for an error and its stack.
+const excerptLines, excerptBytes = 50, 16 << 10
+
+// outputTail keeps the last excerptBytes of output, and before them enough to recognize a secret that
+// the limit cuts.
 type outputTail struct {
 	text []byte
+	cut  bool // text may lack the beginning of the output
 	mask secret.Mask
 }
 
 func (t *outputTail) add(p []byte) {
-	keep := fsm.MaxWords + t.mask.Longest()
-	t.text = append(t.text, p[max(0, len(p)-keep):]...)
-	if over := len(t.text) - keep; over > 0 {
-		t.text = append(t.text[:0], t.text[over:]...)
+	keep := excerptBytes + t.mask.Longest()
+	t.cut = t.cut || len(t.text)+len(p) > keep
+	t.text = lastBytes(append(t.text, lastBytes(p, keep)...), keep)
+}
+
+func lastBytes(p []byte, n int) []byte { return p[max(0, len(p)-n):] }
+
+// save returns only what an exit needs, which keeps a handover small.
+func (t *outputTail) save() []byte { return lastBytes(t.text, fsm.MaxWords+t.mask.Longest()) }
+
+func (t *outputTail) restore(saved []byte) {
+	t.text, t.cut = saved, len(saved) >= fsm.MaxWords
+}
+
+// excerpt returns the last lines, without secrets.
+func (t *outputTail) excerpt() string {
+	start := 0
+	if t.cut { // the rest of a secret would not be recognized
+		start = min(t.mask.Longest(), len(t.text))
 	}
+	text := string(lastBytes(t.mask.From(t.text, start), excerptBytes))
+	text = strings.ReplaceAll(strings.ToValidUTF8(text, "\uFFFD"), "\r\n", "\n")
+	lines := strings.Split(strings.TrimRight(text, "\r\n"), "\n")
+	return strings.Join(lines[max(0, len(lines)-excerptLines):], "\n")
 }
 
 // Write lets the tail collect the output of a probe directly.
@@ -33,7 +56,7 @@ func (t *outputTail) Write(p []byte) (int, error) {
 // masked returns at most fsm.MaxWords bytes, without secrets.
 func (t *outputTail) masked() string {
 	text := t.mask.From(t.text, max(0, len(t.text)-fsm.MaxWords))
-	return string(text[max(0, len(text)-fsm.MaxWords):])
+	return string(lastBytes(text, fsm.MaxWords))
 }
 
 // String returns the output on one line.

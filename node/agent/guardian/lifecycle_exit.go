@@ -123,5 +123,8 @@ func (r *Runner) finish(t *task, e agent.Ended) {
 	}
 	r.mu.Unlock()
 	r.releaseContainer(t.spawn, t.program)
+	if e.Reason == sup.ExitError || e.Reason == sup.ExitNormal && !t.spawn.MayEnd {
+		r.failedRuns.record(t.spawn.Key, t.exit.tail)
+	}
 	r.sink(e)
 }

@@ -33,6 +33,7 @@ type Runner struct {
 	alarm      *boottime.Alarm
 	record     *runrecord.Record // nil = it could not be written
 	oomCounter oomCounter
+	failedRuns failedRuns
 
 	wake           chan struct{}
 	done           chan struct{} // closed when the event loop exits

@@ -56,6 +56,9 @@ func (*Runner) Signal(sup.Key, sup.Incarnation, unix.Signal) bool { return false
 // Unready reports false.
 func (*Runner) Unready(sup.Key, sup.Incarnation) bool { return false }
 
+// FailedOutput returns "".
+func (*Runner) FailedOutput(sup.Key, time.Duration) string { return "" }
+
 // BeginLeave does nothing.
 func (*Runner) BeginLeave() {}
 

@@ -80,6 +80,9 @@ func (s *Service) serve() {
 	service.Handle(s.node, methodListLogs, service.Role(sup.RoleOperator), func(_ context.Context, _ sup.NodeName, n sup.Name) ([]sup.Key, error) {
 		return guardian.ListLogs(s.logs, n, maxListedLogs), nil
 	})
+	service.Handle(s.node, methodFailedOutput, service.Role(sup.RoleOperator), func(_ context.Context, _ sup.NodeName, q failedOutputRequest) (string, error) {
+		return s.localFailedOutput(q), nil
+	})
 	service.Handle(s.node, methodSignal, service.Role(sup.RoleOperator), func(_ context.Context, _ sup.NodeName, q signalRequest) (any, error) {
 		return nil, s.signalLocal(q)
 	})
