@@ -198,7 +198,7 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 	}
 	deploys := make([]*rollout.Deploy, len(files))
 	for i := range files {
-		deploys[i] = &rollout.Deploy{Supervisor: supervisor.Name(files[i].Supervisor)}
+		deploys[i] = &rollout.Deploy{Supervisor: supervisor.Name(files[i].Supervisor), IsApply: true}
 		deploys[i].Plan(ctx, c.Session, files[i].Changes.list)
 		told := files[i].Warnings
 		files[i].force = force

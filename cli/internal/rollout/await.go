@@ -207,8 +207,10 @@ func (f follower) await(ctx context.Context, giveUp func(supervisor.Info, superv
 		return progress(s, w)
 	}
 	stop := f.start(ctx)
+	sent := time.Now()
 	err := send(ctx)
 	stop()
+	printFailedStart(ctx, f.sess, err, sent)
 	if err != nil && reason != nil {
 		return reason
 	}

@@ -20,6 +20,7 @@ import (
 type Deploy struct {
 	Supervisor supervisor.Name
 	Changes    []supervisor.Change // from the answer to the request
+	IsApply    bool                // only an apply can be a retry
 
 	hasPlan bool
 	plan    []supervisor.Change // from its dry run

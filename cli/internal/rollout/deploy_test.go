@@ -80,7 +80,7 @@ func TestTrialIgnoresAnExitThatIsFollowedByARun(t *testing.T) {
 			status, number, exited := strings.Cut(look, "/")
 			ch := supervisor.ChildInfo{Status: supervisor.Status(status)}
 			if exited {
-				ch.LastExit = &supervisor.Exit{Reason: supervisor.ExitError, At: time.Unix(int64(number[0]), 0)}
+				ch.LastExit = &supervisor.Exit{Reason: supervisor.ExitError, At: time.Unix(int64(number[0]), 0), LongestRun: 1e6}
 			}
 			if ch.Status == supervisor.StatusBackoff {
 				ch.RetryAt = new(ch.LastExit.At.Add(30 * time.Second))
@@ -88,9 +88,9 @@ func TestTrialIgnoresAnExitThatIsFollowedByARun(t *testing.T) {
 				ch.Incarnation = 1
 			}
 			if tr == nil {
-				tr = newTrial(ch)
+				tr = newTrial(ch, time.Second, now, now)
 			}
-			got, now = tr.observe(ch, now, time.Second), now.Add(600*time.Millisecond)
+			got, now = tr.observe(ch, now), now.Add(600*time.Millisecond)
 		}
 		if got != want {
 			t.Errorf("%s: got verdict %d, want %d", looks, got, want)
@@ -104,7 +104,8 @@ func TestTrialDoesNotWaitForTheStartAfterADrain(t *testing.T) {
 			Status:   supervisor.StatusRestarting,
 			LastExit: &supervisor.Exit{Reason: supervisor.ExitShutdown, BeforeChange: stoppedByDeploy},
 		}
-		if got := newTrial(ch).observe(ch, time.Unix(0, 0), time.Second); got != want {
+		now := time.Unix(0, 0)
+		if got := newTrial(ch, time.Second, now, now).observe(ch, now); got != want {
 			t.Errorf("stopped by the deploy is %t: got verdict %d, want %d", stoppedByDeploy, got, want)
 		}
 	}

@@ -25,48 +25,53 @@ func Judge(ctx context.Context, sess *session.Session, length time.Duration, dep
 	if length <= 0 {
 		return nil
 	}
-	var failed, unfinished []error
 	w := newWindow(sess, length)
 	for _, d := range deploys {
-		w.deploy = d
-		judged := d.judged()
-		for _, err := range w.watchAll(ctx, judged) {
-			if errors.As(err, new(unfinishedError)) {
-				unfinished = append(unfinished, err)
-			} else {
-				failed = append(failed, err)
-			}
-		}
-		if len(failed) > 0 {
-			continue
-		}
-		if err := d.judgeOthers(ctx, w, judged); err != nil {
-			unfinished = append(unfinished, err)
-		}
+		w.addSet(d, d.judged())
 	}
-	err := errors.Join(append(failed, unfinished...)...)
-	if err != nil && len(failed) == 0 {
+	err := w.watch(ctx)
+	if w.hasFailed() {
+		return err
+	}
+	isRetry := !slices.ContainsFunc(deploys, (*Deploy).isNewRequest)
+	for _, d := range deploys {
+		err = errors.Join(err, d.judgeOthers(ctx, w, isRetry))
+	}
+	if err != nil {
 		return session.WithStatus(err, session.ExitPending)
 	}
-	return err
+	return nil
 }
 
-// judgeOthers warns about the failing children that are not judged. If the deploy has changed nothing, it is
-// probably a retry, and a child that has never stayed up is an error.
-func (d *Deploy) judgeOthers(ctx context.Context, w window, judged childSet) error {
-	s, err := look(ctx, w.sess, d.Supervisor)
-	if err != nil || s.Health == nil || s.Health.Status == supervisor.HealthHealthy {
-		return nil // as in Watch, a failed read is no failure
+// isNewRequest reports whether a deploy is anything but an apply that has changed nothing. An apply that reverts a
+// rollout has no changes in its answer, but its plan replaces the child that was starting.
+func (d *Deploy) isNewRequest() bool {
+	reverts := isRolling(d.before) && slices.ContainsFunc(d.before.Starting, func(child supervisor.Name) bool {
+		return startsChild(d.Supervisor, d.plan, child)
+	})
+	return !d.IsApply || len(d.Changes) > 0 || reverts
+}
+
+// judgeOthers warns about the failing children that w has not watched. In a retry, a child that has never stayed
+// up gets a trial instead.
+func (d *Deploy) judgeOthers(ctx context.Context, w *window, isRetry bool) error {
+	s, err := readSupervisor(ctx, w.sess, d.Supervisor)
+	if err != nil {
+		warnUnread(w.sess, d.Supervisor, err)
+		return nil
 	}
-	now := s.StartedAt.Add(time.Duration(s.UptimeMS) * time.Millisecond) // by the clock of the exits
-	isRetry := len(d.Changes) == 0 && !d.isOvertaken(s)
+	if s.Health == nil || s.Health.Status == supervisor.HealthHealthy {
+		return nil
+	}
+	now := clusterTime(s)
+	isRetry = isRetry && !d.isOvertaken(s)
 	history := sync.OnceValue(func() []supervisor.Revision { return revisionsOf(ctx, w.sess, d.Supervisor) })
 	var unplaced []error
 	unproven := childSet{}
 	for _, ch := range workersOf(ctx, w.sess, d.Supervisor) {
 		path, exit := ch.Supervisor.Sub(ch.ID), failedExit(ch)
 		switch {
-		case judged[ch.Supervisor][ch.ID]:
+		case w.covers(ch):
 		case isRetry && hasNeverHadNode(ch):
 			unplaced = append(unplaced, fmt.Errorf("%s has no node; see supnode show %[1]s", path))
 		case exit == nil || ch.Status == supervisor.StatusStopped:
@@ -77,33 +82,39 @@ func (d *Deploy) judgeOthers(ctx context.Context, w window, judged childSet) err
 			fmt.Fprintf(w.sess.Err, "warning: %s, which this request has not changed, is failing: %s; see supnode logs %[1]s\n", path, exitCause(exit))
 		}
 	}
-	if err := errors.Join(append(unplaced, w.watchAll(ctx, unproven)...)...); err != nil {
+	retrial := newWindow(w.sess, w.length)
+	retrial.addSet(d, unproven)
+	err = errors.Join(append(unplaced, retrial.watch(ctx))...)
+	if err != nil {
 		return fmt.Errorf("%s already has this manifest, but a child has never stayed up with it:\n%w", d.Supervisor, err)
 	}
 	return nil
 }
 
 func hasOnlyShortRuns(exit *supervisor.Exit, length time.Duration) bool {
-	return exit.LongestRun > 0 && exit.LongestRun.Std() < length
+	return exit.LongestRun > 0 && exit.LongestRun.Std() < requiredRun(exit, length)
 }
 
 // predatesResume reports whether a child may have had its spec before the top-level supervisor s last started.
 // A stop discards the child's exits, so it may have stayed up then.
 func predatesResume(ch supervisor.ChildInfo, s supervisor.Info, history []supervisor.Revision) bool {
-	path := string(ch.Supervisor.Sub(ch.ID)) + "/"
-	startsChild := func(c supervisor.Change) bool {
-		starts := c.Action == supervisor.ChangeStart || c.Action == supervisor.ChangeRestart
-		return starts && strings.HasPrefix(path, string(s.Name.Sub(c.Child))+"/")
-	}
 	isResumed := false
 	for _, r := range history {
 		if r.Time.Before(s.StartedAt.Truncate(time.Millisecond)) {
 			isResumed = true
-		} else if slices.ContainsFunc(r.Changes, startsChild) {
+		} else if startsChild(s.Name, r.Changes, ch.Supervisor.Sub(ch.ID)) {
 			return false
 		}
 	}
 	return isResumed
+}
+
+// startsChild reports whether the changes of the supervisor top start a child, or a sub-supervisor above it.
+func startsChild(top supervisor.Name, changes []supervisor.Change, child supervisor.Name) bool {
+	return slices.ContainsFunc(changes, func(c supervisor.Change) bool {
+		starts := c.Action == supervisor.ChangeStart || c.Action == supervisor.ChangeRestart
+		return starts && strings.HasPrefix(string(child)+"/", string(top.Sub(c.Child))+"/")
+	})
 }
 
 // revisionsOf returns the revisions of a supervisor, or nil if they cannot be read.

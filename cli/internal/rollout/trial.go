@@ -15,47 +15,91 @@ const (
 	verdictFailed
 )
 
-// A trial follows one child. A child that has exited passes if it then runs for the length of the window, as a
-// worker does that exits by design, or until a sibling has migrated the database. It fails if that run ends early too.
-type trial struct {
-	lastExit time.Time
-	// excused is set until the end of the run that was in progress at the first look. That run may have begun
-	// before the rollout brought what the child needs.
-	excused bool
-	doubted bool      // it has exited, or was not running
-	upSince time.Time // by this machine's clock; zero unless it is running
+const (
+	// maxProof bounds the run that a crash requires, unless --watch is longer.
+	maxProof = 30 * time.Second
+	// maxLookGap is the time between two looks beyond which a whole run may have been missed.
+	maxLookGap = time.Second
+)
+
+// requiredRun returns how long a child must run after an exit to have stayed up. A program may load for seconds
+// before it crashes, so it must clearly outlast its earlier runs.
+func requiredRun(exit *supervisor.Exit, watch time.Duration) time.Duration {
+	switch {
+	case exit.Reason == supervisor.ExitNormal:
+		return watch
+	case exit.LongestRun == 0: // an older cluster does not record it
+		return max(watch, maxProof)
+	}
+	return max(watch, min(2*exit.LongestRun.Std(), maxProof))
 }
 
-func newTrial(ch supervisor.ChildInfo) *trial {
-	t := &trial{excused: ch.Incarnation != 0}
+// A trial follows one child. A child that has exited passes if it then completes its required run, as a worker
+// does that exits by design, or until a sibling has migrated the database. It fails if that run ends early too.
+type trial struct {
+	watch    time.Duration
+	required time.Duration // see requiredRun
+	lastExit time.Time
+	crash    *supervisor.Exit // the last exit that was not normal, if any
+	// excused is set until the end of the run that was in progress at the first look. That run may have begun
+	// before the rollout brought what the child needs.
+	excused  bool
+	doubted  bool      // it has exited, or was not running
+	upSince  time.Time // by this machine's clock; zero unless it is running
+	lastLook time.Time
+}
+
+// newTrial begins with the first look at a child, at the given times of this machine and of the cluster.
+func newTrial(ch supervisor.ChildInfo, watch time.Duration, now, clusterNow time.Time) *trial {
+	t := &trial{watch: watch, required: watch, excused: ch.Incarnation != 0, lastLook: now}
 	if exit := failedExit(ch); exit != nil {
-		t.lastExit, t.doubted = exit.At, true
+		t.recordExit(exit)
+	}
+	if ch.Status == supervisor.StatusRunning && ch.StartedAt != nil { // it may have recovered during the rollout
+		t.upSince = now.Add(-max(0, clusterNow.Sub(*ch.StartedAt)))
 	}
 	return t
 }
 
+func (t *trial) recordExit(exit *supervisor.Exit) {
+	t.lastExit, t.doubted = exit.At, true
+	t.required = requiredRun(exit, t.watch)
+	if exit.Reason != supervisor.ExitNormal {
+		t.crash = exit
+	}
+}
+
+// mayHaveStayedUp reports whether the run that has ended since the last look can have had the required length.
+func (t *trial) mayHaveStayedUp(now time.Time) bool {
+	if t.upSince.IsZero() {
+		return now.Sub(t.lastLook) >= max(t.required, maxLookGap)
+	}
+	return now.Sub(t.upSince) >= t.required
+}
+
 // observe returns the verdict after a look at the child.
-func (t *trial) observe(ch supervisor.ChildInfo, now time.Time, length time.Duration) verdict {
+func (t *trial) observe(ch supervisor.ChildInfo, now time.Time) verdict {
 	exit := failedExit(ch)
 	if exit != nil && !exit.At.Equal(t.lastExit) {
-		stayedUp := !t.upSince.IsZero() && now.Sub(t.upSince) >= length
-		if !t.excused && !stayedUp {
+		t.recordExit(exit)
+		if !t.excused && !t.mayHaveStayedUp(now) {
 			return verdictFailed
 		}
-		*t = trial{lastExit: exit.At, doubted: true}
+		t.excused, t.upSince = false, time.Time{}
 	}
+	t.lastLook = now
 	if ch.Status == supervisor.StatusRunning {
 		if t.upSince.IsZero() {
 			t.upSince = now
 		}
-		if t.doubted && now.Sub(t.upSince) < length {
+		if t.doubted && now.Sub(t.upSince) < t.required {
 			return verdictOpen
 		}
 		return verdictPassed
 	}
 	t.upSince = time.Time{}
 	switch {
-	case wasStoppedOnRequest(ch):
+	case exit == nil && wasStoppedOnRequest(ch):
 		return verdictPassed
 	case isBetweenRuns(ch):
 		t.doubted = true

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -31,108 +31,110 @@ func AddWatchFlag(cmd *cobra.Command, d *time.Duration) {
 }
 
 // Watch returns an error if one of the listed children (any child, if only is empty) does not stay up for d.
-// A failed status request does not count as a failure.
 func Watch(ctx context.Context, sess *session.Session, sup string, only []supervisor.ChildID, d time.Duration) error {
 	if d <= 0 {
 		return nil
 	}
-	return newWindow(sess, d).watch(ctx, supervisor.Name(sup), func(id supervisor.ChildID) bool {
+	w := newWindow(sess, d)
+	w.add(&group{sup: supervisor.Name(sup), selects: func(id supervisor.ChildID) bool {
 		return len(only) == 0 || slices.Contains(only, id)
-	})
+	}})
+	return w.watch(ctx)
 }
 
 // A window is the time for which a command watches its children, in all supervisors together.
 type window struct {
 	sess   *session.Session
 	length time.Duration
-	end    time.Time
-	deploy *Deploy // whose children are watched, or nil
+	began  time.Time
+	groups []*group
 }
 
-func newWindow(sess *session.Session, length time.Duration) window {
-	return window{sess: sess, length: length, end: time.Now().Add(length)}
+func newWindow(sess *session.Session, length time.Duration) *window {
+	return &window{sess: sess, length: length, began: time.Now()}
 }
 
-// unfinishedError says that a watched child has neither failed nor started.
-type unfinishedError struct{ error }
+// add watches a group, unless its supervisor is watched already.
+func (w *window) add(g *group) {
+	if !slices.ContainsFunc(w.groups, func(other *group) bool { return other.sup == g.sup }) {
+		g.trials, g.replaced = map[supervisor.ChildID]*trial{}, map[supervisor.ChildID]bool{}
+		w.groups = append(w.groups, g)
+	}
+}
 
-// watchAll returns an error for each supervisor with a child in set that does not stay up.
-func (w window) watchAll(ctx context.Context, set childSet) (errs []error) {
+// addSet watches some children of a deploy.
+func (w *window) addSet(d *Deploy, set childSet) {
 	for _, sup := range slices.Sorted(maps.Keys(set)) {
-		if err := w.watch(ctx, sup, func(id supervisor.ChildID) bool { return set[sup][id] }); err != nil {
-			errs = append(errs, err)
-		}
-	}
-	return errs
-}
-
-// watch polls the selected children of a supervisor until the window has ended and each has a verdict.
-func (w window) watch(ctx context.Context, sup supervisor.Name, selected func(supervisor.ChildID) bool) error {
-	trials, began, announced := map[supervisor.ChildID]*trial{}, time.Now(), false
-	var undecided []supervisor.ChildInfo
-	replaced := map[supervisor.ChildID]bool{} // by a later request
-	for ; ; poll.Sleep(ctx, session.PollInterval) {
-		s, err := look(ctx, w.sess, sup)
-		if err != nil {
-			return failures(sup, undecided)
-		}
-		children, stopped, err := w.read(ctx, sup, s)
-		if err != nil || stopped != nil {
-			return cmp.Or(stopped, failures(sup, undecided))
-		}
-		var failed []supervisor.ChildInfo
-		now := time.Now()
-		undecided = nil
-		for _, ch := range children {
-			if w.deploy != nil && w.deploy.isReplacedLater(s, ch) {
-				replaced[ch.ID] = true
-			}
-			if !selected(ch.ID) || replaced[ch.ID] || ch.Schedule != nil {
-				continue
-			}
-			if trials[ch.ID] == nil {
-				trials[ch.ID] = newTrial(ch)
-			}
-			switch trials[ch.ID].observe(ch, now, w.length) {
-			case verdictFailed:
-				failed = append(failed, ch)
-			case verdictOpen:
-				undecided = append(undecided, ch)
-			}
-		}
-		switch waited := now.Sub(began); {
-		case len(failed) > 0:
-			return failures(sup, failed)
-		case len(undecided) == 0 && !now.Before(w.end):
-			return nil
-		case len(undecided) > 0 && waited > maxComeback+2*w.length:
-			late := fmt.Errorf("%s is still starting; to learn the outcome, run `supnode wait %s`", sup.Sub(undecided[0].ID), sup)
-			return cmp.Or[error](failures(sup, undecided), unfinishedError{late})
-		case len(undecided) > 0 && waited > quietTime && !announced && !w.sess.JSON():
-			fmt.Fprintf(w.sess.Err, "waiting: %s has yet to run for %s\n", sup.Sub(undecided[0].ID), w.length)
-			announced = true
-		}
+		w.add(&group{sup: sup, deploy: d, selects: func(id supervisor.ChildID) bool { return set[sup][id] }})
 	}
 }
 
-// read returns the children of a supervisor, or else the error stopped if their exits have stopped it.
-func (w window) read(ctx context.Context, sup supervisor.Name, s supervisor.Info) (children []supervisor.ChildInfo, stopped, err error) {
-	if s.Status != supervisor.StatusStopped || s.Reason != supervisor.ReasonMaxRestartsExceeded {
-		children, err = firstChildren(ctx, w.sess, sup, url.Values{})
-		return children, nil, err
-	}
-	ended, _ := firstChildren(ctx, w.sess, sup, url.Values{"status": {string(supervisor.StatusEnded)}}) // only for the causes
-	return nil, errors.Join(failures(sup, ended), fmt.Errorf("%s stopped: its children exited more than %d times within %s; see supnode events, or set "+
-		"restart_intensity.exceeded to wait to keep retrying", sup, s.Intensity.MaxRestarts, s.Intensity.Within)), nil
+// covers reports whether a child is watched.
+func (w *window) covers(ch supervisor.ChildInfo) bool {
+	return slices.ContainsFunc(w.groups, func(g *group) bool { return g.sup == ch.Supervisor && g.selects(ch.ID) })
 }
 
-// firstChildren reads one page of children, which keeps each poll cheap.
-func firstChildren(ctx context.Context, sess *session.Session, sup supervisor.Name, query url.Values) ([]supervisor.ChildInfo, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
-	defer cancel()
-	var page struct{ Children []supervisor.ChildInfo }
-	err := sess.Get(ctx, &page, query, "v1", "supervisors", string(sup), "children")
-	return page.Children, err
+// watch polls the groups until the window has ended and each child has a verdict.
+func (w *window) watch(ctx context.Context) error {
+	for {
+		for i := 0; i < len(w.groups); i++ { // a poll can add groups
+			if !w.groups[i].ended {
+				w.poll(ctx, w.groups[i])
+			}
+		}
+		if !slices.ContainsFunc(w.groups, w.needsPoll) {
+			return w.report(ctx)
+		}
+		poll.Sleep(ctx, session.PollInterval)
+	}
+}
+
+func (w *window) needsPoll(g *group) bool {
+	return !g.ended && (len(g.undecided) > 0 || g.lastLook.Sub(w.began) < w.length)
+}
+
+// poll takes one look at a group.
+func (w *window) poll(ctx context.Context, g *group) {
+	s, children, err := readChildren(ctx, w.sess, g.sup)
+	if err != nil {
+		warnUnread(w.sess, g.sup, err)
+		g.ended = true
+		return
+	}
+	for _, sub := range g.observe(s, children, time.Now(), w.length) {
+		w.add(&group{sup: sub, isSubtree: true, selects: func(supervisor.ChildID) bool { return true }})
+	}
+	switch waited := time.Since(w.began); {
+	case g.ended || len(g.undecided) == 0:
+	case waited > g.deadline():
+		g.expire()
+	case waited > quietTime && !g.announced && !w.sess.JSON():
+		id := g.undecided[0].ID
+		w.sess.Notef("waiting: %s has yet to run for %s\n", g.sup.Sub(id), g.trials[id].required)
+		g.announced = true
+	}
+}
+
+// hasFailed reports whether a child is known not to have stayed up.
+func (w *window) hasFailed() bool {
+	return slices.ContainsFunc(w.groups, func(g *group) bool { return g.failure() != nil })
+}
+
+// report prints the forgiven crashes and the output of failed children, and returns the outcome.
+func (w *window) report(ctx context.Context) error {
+	var all []error
+	for _, g := range w.groups {
+		for _, id := range g.forgiven() {
+			w.sess.Notef("warning: %s has crashed with this spec: %s; see supnode logs %[1]s\n", g.sup.Sub(id), exitCause(g.trials[id].crash))
+		}
+		printExits(ctx, w.sess, g)
+		all = append(all, cmp.Or(g.failure(), g.unfinished()))
+	}
+	err := errors.Join(all...)
+	if err != nil && !w.hasFailed() {
+		return session.WithStatus(err, session.ExitPending)
+	}
+	return err
 }
 
 // failures returns the unexpected exits of children of sup, or nil.
@@ -153,7 +155,8 @@ func failedExit(ch supervisor.ChildInfo) *supervisor.Exit {
 		return nil
 	}
 	quit := exit.Reason == supervisor.ExitNormal && ch.Restart == supervisor.Permanent
-	if exit.Reason != supervisor.ExitError && !quit {
+	gaveUp := ch.Type == supervisor.TypeSupervisor && strings.Contains(exit.Detail, supervisor.ReasonMaxRestartsExceeded)
+	if exit.Reason != supervisor.ExitError && !quit && !gaveUp {
 		return nil
 	}
 	return exit
