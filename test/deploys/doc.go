@@ -2,7 +2,8 @@
 //
 // The directory testdata has one table for the current version and one for each recorded release.
 // reasons.txt explains every cell that differs from a release, so that no default changes by accident.
-// TestRequestsDuringAMigration adds the requests that overlap with a deploy.
+// TestRequestsDuringAMigration adds the requests that overlap with a deploy. TestExitStatuses tries each request
+// with workers that crash in known ways; its tables are in testdata/statuses.
 //
 //	go test -tags integration ./test/deploys                             # check a few quick rows
 //	go test -tags integration,release -timeout 30m ./test/deploys        # check all rows

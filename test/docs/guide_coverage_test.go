@@ -97,6 +97,12 @@ var otherExamples = map[string]map[string]string{
 		"$ supnode logs":   "TestFailingRouteIsInStatusAndTheAccessLog",
 		"sum by (route)":   "are queries for the reader's Prometheus",
 	},
+	"workers.md": {
+		"bin/sidekiq": "TestGuideWorkersLoseNoJob",
+		"bin/celery":  "TestGuideWorkersLoseNoJob",
+		"--watch":     "TestGuideWorkersLoseNoJob",
+		"nodes drain": "TestGuideWorkersLoseNoJob",
+	},
 	"volumes.md": {"LAST USED": "shows times and sizes that differ in each run", "name: shop": "TestContainerExamples"},
 }
 

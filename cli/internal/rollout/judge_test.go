@@ -1,0 +1,137 @@
+package rollout
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/cli/internal/session"
+	"github.com/supnode/supnode/supervisor"
+)
+
+var epoch = time.Unix(1000, 0)
+
+// workerAt returns a worker that began at epoch, has had runs of the given seconds, and then stays up.
+func workerAt(now time.Time, reason supervisor.ExitReason, runs []int) supervisor.ChildInfo {
+	ch := supervisor.ChildInfo{ID: "worker", Status: supervisor.StatusRunning, Restart: supervisor.Permanent, Incarnation: 1, StartedAt: &epoch}
+	var longest time.Duration
+	for _, seconds := range runs {
+		run := time.Duration(seconds) * time.Second
+		end := ch.StartedAt.Add(run)
+		if end.After(now) {
+			break
+		}
+		longest = max(longest, run)
+		ch.StartedAt, ch.LastExit = &end, &supervisor.Exit{Reason: reason, At: end, LongestRun: supervisor.Duration(longest)}
+	}
+	return ch
+}
+
+func TestCrashedWorkerMustOutlastItsRuns(t *testing.T) {
+	const crash = supervisor.ExitError
+	for name, c := range map[string]struct {
+		reason      supervisor.ExitReason
+		runs        []int
+		from, until int // the seconds of the first look and of the verdict
+		want        verdict
+	}{
+		"healthy":               {crash, nil, 10, 10, verdictPassed},
+		"not crashed yet":       {crash, []int{8}, 1, 1, verdictPassed},
+		"crashes after 3s":      {crash, []int{3, 3, 3, 3}, 5, 9, verdictFailed},
+		"crashes after 8s":      {crash, []int{8, 8, 8, 8}, 10, 24, verdictFailed},
+		"until a migration":     {crash, []int{3, 3}, 5, 12, verdictPassed},
+		"recovered long ago":    {crash, []int{8}, 60, 60, verdictPassed},
+		"crashed after an hour": {crash, []int{3600}, 3600, 3630, verdictPassed},
+		"exits by design":       {supervisor.ExitNormal, []int{5, 5, 5}, 5, 6, verdictPassed},
+	} {
+		now := epoch.Add(time.Duration(c.from) * time.Second)
+		tr := newTrial(workerAt(now, c.reason, c.runs), time.Second, now, now)
+		got := tr.observe(workerAt(now, c.reason, c.runs), now)
+		for got == verdictOpen {
+			now = now.Add(session.PollInterval)
+			got = tr.observe(workerAt(now, c.reason, c.runs), now)
+		}
+		if at := now.Sub(epoch); got != c.want || at != time.Duration(c.until)*time.Second {
+			t.Errorf("%s: got verdict %d at %s, want %d at %ds", name, got, at, c.want, c.until)
+		}
+	}
+}
+
+func TestRunningChildIsUndecidedAtTheDeadline(t *testing.T) {
+	w := newWindow(&session.Session{IO: session.IO{Err: new(strings.Builder)}}, time.Second)
+	w.addSet(nil, childSet{"shop": {"worker": true}})
+	g, now := w.groups[0], epoch.Add(20*time.Second)
+	g.observe(supervisor.Info{}, []supervisor.ChildInfo{workerAt(now, supervisor.ExitError, []int{20})}, now, w.length)
+	g.expire()
+	if err := w.report(t.Context()); exitStatus(err) != 3 || g.deadline() != 2*time.Minute {
+		t.Errorf("status %d after %s: %v", exitStatus(err), g.deadline(), err)
+	}
+}
+
+// serveShop serves a tree in which jobs/worker has crashed for good and web has recovered. Like an older node, it has
+// no output of failed runs. Its first read fails.
+func serveShop(t *testing.T) string {
+	crash := &supervisor.Exit{Reason: supervisor.ExitError, Detail: "exit status 8", Output: "\x1bKeyError", At: epoch, LongestRun: 3e9}
+	info := supervisor.Info{Name: "shop", StartedAt: epoch, UptimeMS: 10_000, Health: &supervisor.Health{Status: supervisor.HealthDegraded}}
+	type page struct{ Children []supervisor.ChildInfo }
+	answers := map[string]any{
+		"shop": info, "shop/jobs": info,
+		"shop/children": page{[]supervisor.ChildInfo{
+			{Supervisor: "shop", ID: "web", Status: supervisor.StatusRunning, StartedAt: &epoch, LastExit: crash},
+			{Supervisor: "shop", ID: "jobs", Status: supervisor.StatusRunning, Type: supervisor.TypeSupervisor},
+		}},
+		"shop/jobs/children": page{[]supervisor.ChildInfo{
+			{Supervisor: "shop/jobs", ID: "worker", Behavior: supervisor.ExecBehavior, Status: supervisor.StatusExited, LastExit: crash},
+		}},
+	}
+	var reads atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		answer, found := answers[strings.TrimPrefix(r.URL.Path, "/v1/supervisors/")]
+		switch {
+		case reads.Add(1) == 1:
+			http.Error(w, `{"status": 500, "code": "internal"}`, http.StatusInternalServerError)
+		case !found:
+			http.Error(w, `{"status": 404, "code": "not_found"}`, http.StatusNotFound)
+		default:
+			_ = json.NewEncoder(w).Encode(answer)
+		}
+	}))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func TestJudgeBlamesOnlyTheRightRequest(t *testing.T) {
+	const warning = "shop/jobs/worker, which this request has not changed"
+	unchanged := &Deploy{Supervisor: "shop", IsApply: true}
+	rolling := supervisor.Info{
+		Starting: []supervisor.Name{"shop/jobs/slow"},
+		Rollout:  &supervisor.RolloutInfo{Kind: supervisor.RolloutApply, Status: supervisor.RolloutRunning, Current: []supervisor.ChildID{"jobs"}},
+	}
+	for name, c := range map[string]struct {
+		deploys []*Deploy
+		status  int
+		says    string
+	}{
+		"new subtree":          {[]*Deploy{{Supervisor: "shop", Changes: restarts("jobs")}}, 1, `| \x1bKeyError`},
+		"forgiven crash":       {[]*Deploy{{Supervisor: "shop", Changes: restarts("web")}}, 0, "shop/web has crashed"},
+		"retry":                {[]*Deploy{unchanged}, 3, "KeyError"},
+		"retry in a rollout":   {[]*Deploy{{Supervisor: "shop", IsApply: true, before: rolling}}, 3, "KeyError"},
+		"apply that reverts":   {[]*Deploy{{Supervisor: "shop", IsApply: true, before: rolling, plan: restarts("jobs/slow")}}, 0, warning},
+		"another file changes": {[]*Deploy{unchanged, {Supervisor: "blog", IsApply: true, Changes: restarts("web")}}, 0, warning},
+		"rollback or scale":    {[]*Deploy{{Supervisor: "shop"}}, 0, warning},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var stderr strings.Builder
+			err := Judge(t.Context(), session.Local(session.IO{Err: &stderr}, []string{serveShop(t)}), time.Nanosecond, c.deploys...)
+			if got := exitStatus(err); got != c.status {
+				t.Errorf("got status %d, want %d: %v", got, c.status, err)
+			}
+			wantWords(t, stderr.String(), c.says)
+		})
+	}
+}

@@ -1,0 +1,149 @@
+//go:build integration
+
+package deploys
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/harness"
+	"github.com/supnode/supnode/test/jepsen-lite/cluster"
+	"github.com/supnode/supnode/test/machine"
+)
+
+// workerKinds are the rows of the table of exit statuses. Each first run ends before the migration does.
+var workerKinds = []struct {
+	name, script string
+	broken       bool
+}{
+	{"healthy", "exec sleep 9999", false},
+	{"crash-0s", "sleep 0.2; exit 1", true},
+	{"crash-3s", "sleep 3; exit 1", true},
+	{"crash-8s", "sleep 8; exit 1", true},
+	{"until-migrated", "test -e APP.migrated && exec sleep 9999; sleep 2; exit 1", false},
+	{"exit-0", "sleep 13", false},
+}
+
+// statusRequests are its columns. The manifests of setup are applied first, without a verdict.
+var statusRequests = []struct {
+	name, setup, request string
+	ifBroken             int // the right status with a broken worker; otherwise it is 0
+}{
+	{"first", "", "apply APP.new", 1},
+	{"update", "old", "apply APP.new", 1},
+	{"retry", "new", "apply APP.new", 3},
+	{"files", "old", "apply APP.other APP.new", 1},
+	{"other-file", "new", "apply APP.other APP.new", 0},
+	{"rollback", "new old", "rollback APP", 1},
+	{"rollback-web", "new scaled", "rollback APP", 0},
+	{"rollback-nothing", "new", "rollback APP 1", 0},
+	{"scale", "new", "scale APP/worker 2 --watch 10s", 1},
+	{"scale-web", "new", "scale APP/web 2", 0},
+	{"scale-nothing", "new", "scale APP/web 1", 0},
+	{"subtree", "old", "apply APP.nested", 1},
+}
+
+// writeStatusManifests writes the files APP.NAME of one cell.
+func writeStatusManifests(c *harness.Cluster, app, script string) {
+	const patient = "restart_intensity: {exceeded: wait}"
+	child := func(id, script, fields string) string {
+		return fmt.Sprintf("{id: %s, command: /bin/sh, args: [-c, %q], %s}", id, strings.ReplaceAll(script, "APP", c.Path(app)), fields)
+	}
+	write := func(file, name string, children ...string) {
+		c.Write(app+"."+file, fmt.Sprintf("name: %s\n%s\nchildren: [%s]", name, patient, strings.Join(children, ", ")))
+	}
+	const idle = "exec sleep 1000"
+	web := child("web", idle, "count: 1")
+	worker := child("worker", script, "count: 1, backoff: {initial: 1s, max: 2s}")
+	migration := child("migration", "sleep 14; touch APP.migrated; "+idle, "ready: {after: 16s}")
+	write("old", app, web, child("worker", idle, "count: 1"))
+	write("new", app, web, worker, migration)
+	write("scaled", app, child("web", idle, "count: 2"), worker, migration)
+	write("nested", app, web, fmt.Sprintf("{id: jobs, supervisor: {%s, children: [%s]}}", patient, worker), migration)
+	write("other", app+"-other", web)
+}
+
+// TestExitStatuses requires every cell of the current version to be right. Earlier releases must be right for healthy
+// workers, which checks the test itself. With -update, it records the tables in testdata/statuses.
+func TestExitStatuses(t *testing.T) {
+	machine.SkipUnlessRelease(t)
+	for _, version := range []string{current, "91a0e387", "bef91411"} {
+		t.Run(version, func(t *testing.T) {
+			supnode := *binary
+			if supnode == "" && version != current {
+				var err error
+				supnode, err = cluster.Release{Commit: version}.Build(t.TempDir())
+				expect.NoError(t, err)
+			}
+			c := harness.Start(t, harness.Config{Nodes: 1, Binary: supnode, Timing: harness.Lease(2*time.Second, time.Minute)})
+			got, order := runStatusCells(c, version)
+			if expect.Updating() {
+				c.Must(got.write(tablePath("statuses/"+version), order))
+			}
+		})
+	}
+}
+
+func runStatusCells(c *harness.Cluster, version string) (got table, order []string) {
+	got = table{}
+	var mu sync.Mutex
+	var cells sync.WaitGroup
+	for _, worker := range workerKinds {
+		for _, r := range statusRequests {
+			cell, app := worker.name+"/"+r.name, worker.name+"-"+r.name
+			order = append(order, cell)
+			writeStatusManifests(c, app, worker.script)
+			want := 0
+			if worker.broken {
+				want = r.ifBroken
+			}
+			cells.Go(func() {
+				status, printed := runStatusCell(c, app, r.setup, r.request)
+				if status != want && (version == current || worker.name == "healthy") {
+					c.Errorf("%s: got status %d, want %d\n%s", cell, status, want, printed)
+				}
+				mu.Lock()
+				defer mu.Unlock()
+				got[cell] = fmt.Sprint("exit ", status, when(status != want, ", wrong"))
+			})
+			time.Sleep(machine.Stretch(300 * time.Millisecond)) // spreads the load
+		}
+	}
+	cells.Wait()
+	return got, order
+}
+
+func runStatusCell(c *harness.Cluster, app, setup, request string) (status int, printed string) {
+	for file := range strings.FieldsSeq(setup) {
+		if cmd := startCommand(c, "apply --watch 0 "+app+"."+file); cmd.wait() != 0 {
+			c.Errorf("cannot set up %s: %s", app, &cmd.printed)
+		}
+	}
+	cmd := startCommand(c, strings.ReplaceAll(request, "APP", app))
+	status = cmd.wait()
+	startCommand(c, "sup stop "+app).wait()
+	return status, cmd.printed.String()
+}
+
+// The error is too far from the end for the output of an exit, and the run is on another node.
+func TestFailedDeployPrintsTheMaskedError(t *testing.T) {
+	c := harness.Start(t, harness.Config{Nodes: 2, Servers: 1})
+	c.Run("printf hunter2 | supnode secrets set key")
+	const worker = `id: worker, command: /bin/sh, args: [-c, 'echo "KeyError $KEY"; seq -f %0100g 40; exit 1'], secrets: {KEY: key}`
+	for name, child := range map[string]string{
+		"start":   worker + ", ready: {after: 20s}",
+		"watch":   worker + ", backoff: {initial: 1s}",
+		"subtree": "id: jobs, supervisor: {children: [{" + worker + ", backoff: {initial: 1s}}]}",
+	} {
+		c.Write(name, fmt.Sprintf("name: %s\nselector: {node: n2}\nchildren: [{%s}]", name, child))
+		cmd := startCommand(c, "apply --watch 1m "+name)
+		status := cmd.wait()
+		if out := cmd.printed.String(); status != 1 || !strings.Contains(out, "KeyError [redacted]") || strings.Contains(out, "hunter2") {
+			t.Errorf("%s: status %d\n%s", name, status, out)
+		}
+	}
+}
