@@ -41,7 +41,7 @@ var statusRequests = []struct {
 	{"rollback", "new old", "rollback APP", 1},
 	{"rollback-web", "new scaled", "rollback APP", 0},
 	{"rollback-nothing", "new", "rollback APP 1", 0},
-	{"scale", "new", "scale APP/worker 2 --watch 10s", 1},
+	{"scale", "replicas", "scale APP/worker 2 --watch 10s", 1},
 	{"scale-web", "new", "scale APP/web 2", 0},
 	{"scale-nothing", "new", "scale APP/web 1", 0},
 	{"subtree", "old", "apply APP.nested", 1},
@@ -58,9 +58,11 @@ func writeStatusManifests(c *harness.Cluster, app, script string) {
 	}
 	const idle = "exec sleep 1000"
 	web := child("web", idle, "count: 1")
-	worker := child("worker", script, "count: 1, backoff: {initial: 1s, max: 2s}")
+	const backoff = "backoff: {initial: 1s, max: 2s}"
+	worker := child("worker", script, backoff) // the rollout itself would revert a replica that crashes
 	migration := child("migration", "sleep 14; touch APP.migrated; "+idle, "ready: {after: 16s}")
-	write("old", app, web, child("worker", idle, "count: 1"))
+	write("old", app, web, child("worker", idle, backoff))
+	write("replicas", app, web, child("worker", script, "count: 1, "+backoff), migration)
 	write("new", app, web, worker, migration)
 	write("scaled", app, child("web", idle, "count: 2"), worker, migration)
 	write("nested", app, web, fmt.Sprintf("{id: jobs, supervisor: {%s, children: [%s]}}", patient, worker), migration)

@@ -44,7 +44,7 @@ func (g *group) observe(s supervisor.Info, children []supervisor.ChildInfo, now 
 		if g.deploy != nil && g.deploy.isReplacedLater(s, ch) {
 			g.replaced[ch.ID] = true
 		}
-		if !g.selects(ch.ID) || g.replaced[ch.ID] || ch.Schedule != nil {
+		if !g.selects(ch.ID) || g.replaced[ch.ID] || ch.Schedule != nil || ch.OneOff {
 			continue
 		}
 		if g.isNewSubtree(ch) {

@@ -55,9 +55,12 @@ func (d *Deploy) isNewRequest() bool {
 // judgeOthers warns about the failing children that w has not watched. In a retry, a child that has never stayed
 // up gets a trial instead.
 func (d *Deploy) judgeOthers(ctx context.Context, w *window, isRetry bool) error {
+	if w.unreadable {
+		return nil
+	}
 	s, err := readSupervisor(ctx, w.sess, d.Supervisor)
 	if err != nil {
-		warnUnread(w.sess, d.Supervisor, err)
+		w.giveUpReading(d.Supervisor, err)
 		return nil
 	}
 	if s.Health == nil || s.Health.Status == supervisor.HealthHealthy {
@@ -71,7 +74,7 @@ func (d *Deploy) judgeOthers(ctx context.Context, w *window, isRetry bool) error
 	for _, ch := range workersOf(ctx, w.sess, d.Supervisor) {
 		path, exit := ch.Supervisor.Sub(ch.ID), failedExit(ch)
 		switch {
-		case w.covers(ch):
+		case w.covers(ch), ch.OneOff:
 		case isRetry && hasNeverHadNode(ch):
 			unplaced = append(unplaced, fmt.Errorf("%s has no node; see supnode show %[1]s", path))
 		case exit == nil || ch.Status == supervisor.StatusStopped:

@@ -77,6 +77,7 @@ func TestRunningChildIsUndecidedAtTheDeadline(t *testing.T) {
 func serveShop(t *testing.T) string {
 	crash := &supervisor.Exit{Reason: supervisor.ExitError, Detail: "exit status 8", Output: "\x1bKeyError", At: epoch, LongestRun: 3e9}
 	info := supervisor.Info{Name: "shop", StartedAt: epoch, UptimeMS: 10_000, Health: &supervisor.Health{Status: supervisor.HealthDegraded}}
+	info.Intensity.Within = supervisor.Duration(time.Second)
 	type page struct{ Children []supervisor.ChildInfo }
 	answers := map[string]any{
 		"shop": info, "shop/jobs": info,

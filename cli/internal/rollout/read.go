@@ -35,10 +35,11 @@ func isRefusal(err error) bool {
 	return ok && p.Status < http.StatusInternalServerError && p.Status != http.StatusTooManyRequests
 }
 
-// warnUnread says that a verdict lacks a supervisor, unless that no longer exists.
-func warnUnread(sess *session.Session, sup supervisor.Name, err error) {
+// giveUpReading says that the verdict lacks a supervisor, unless that no longer exists.
+func (w *window) giveUpReading(sup supervisor.Name, err error) {
+	w.unreadable = !isRefusal(err)
 	if p, ok := errors.AsType[*httpclient.Problem](err); !ok || p.Status != http.StatusNotFound {
-		sess.Notef("warning: cannot check that the children of %s stay up: %s\n", sup, eventline.Printable(err.Error()))
+		w.sess.Notef("warning: cannot check that the children of %s stay up: %s\n", sup, eventline.Printable(err.Error()))
 	}
 }
 

@@ -44,10 +44,11 @@ func Watch(ctx context.Context, sess *session.Session, sup string, only []superv
 
 // A window is the time for which a command watches its children, in all supervisors together.
 type window struct {
-	sess   *session.Session
-	length time.Duration
-	began  time.Time
-	groups []*group
+	sess       *session.Session
+	length     time.Duration
+	began      time.Time
+	groups     []*group
+	unreadable bool // a read has used up readPatience, so no other is tried
 }
 
 func newWindow(sess *session.Session, length time.Duration) *window {
@@ -78,11 +79,11 @@ func (w *window) covers(ch supervisor.ChildInfo) bool {
 func (w *window) watch(ctx context.Context) error {
 	for {
 		for i := 0; i < len(w.groups); i++ { // a poll can add groups
-			if !w.groups[i].ended {
+			if !w.groups[i].ended && !w.unreadable {
 				w.poll(ctx, w.groups[i])
 			}
 		}
-		if !slices.ContainsFunc(w.groups, w.needsPoll) {
+		if w.unreadable || !slices.ContainsFunc(w.groups, w.needsPoll) {
 			return w.report(ctx)
 		}
 		poll.Sleep(ctx, session.PollInterval)
@@ -90,14 +91,15 @@ func (w *window) watch(ctx context.Context) error {
 }
 
 func (w *window) needsPoll(g *group) bool {
-	return !g.ended && (len(g.undecided) > 0 || g.lastLook.Sub(w.began) < w.length)
+	isOpen := g.lastLook.Sub(w.began) < w.length && !w.hasFailed()
+	return !g.ended && (isOpen || len(g.undecided) > 0)
 }
 
 // poll takes one look at a group.
 func (w *window) poll(ctx context.Context, g *group) {
 	s, children, err := readChildren(ctx, w.sess, g.sup)
 	if err != nil {
-		warnUnread(w.sess, g.sup, err)
+		w.giveUpReading(g.sup, err)
 		g.ended = true
 		return
 	}
