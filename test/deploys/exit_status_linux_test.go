@@ -134,7 +134,7 @@ func runStatusCell(c *harness.Cluster, app, setup, request string) (status int, 
 // The error is too far from the end for the output of an exit, and the run is on another node.
 func TestFailedDeployPrintsTheMaskedError(t *testing.T) {
 	c := harness.Start(t, harness.Config{Nodes: 2, Servers: 1})
-	c.Run("printf hunter2 | supnode secrets set key")
+	c.Run("printf hunter2 | supnode secrets put key")
 	const worker = `id: worker, command: /bin/sh, args: [-c, 'echo "KeyError $KEY"; seq -f %0100g 40; exit 1'], secrets: {KEY: key}`
 	for name, child := range map[string]string{
 		"start":   worker + ", ready: {after: 20s}",

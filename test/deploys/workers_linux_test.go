@@ -57,7 +57,7 @@ func TestGuideWorkersLoseNoJob(t *testing.T) {
 			port := machine.Base(1) + 1
 			url := fmt.Sprint("redis://127.0.0.1:", port)
 			c.CLI("apply", c.Write("redis.yaml", fmt.Sprintf(redisManifest, port)))
-			c.Run("printf " + url + " | supnode secrets set redis-url")
+			c.Run("printf " + url + " | supnode secrets put redis-url")
 			c.Write(w.file, w.source)
 			// Debian's programs stand in for those of the app.
 			c.Write("bin/sidekiq", "#!/bin/sh\nexec /usr/bin/sidekiq -r ./app.rb \"$@\"")
@@ -69,7 +69,7 @@ func TestGuideWorkersLoseNoJob(t *testing.T) {
 			for _, request := range []string{"supnode apply shop.yaml --watch 20s", "supnode nodes drain n2 --wait; supnode nodes drain n3 --wait"} {
 				c.Run(": > begun; : > done; REDIS_URL=" + url + " " + w.enqueue)
 				c.Await("test $(wc -l < begun) -ge 8")
-				t.Log(c.Run(request))
+				c.Run(request)
 				c.Await("test $(sort -u done | wc -l) = 12")
 				if begun := strings.Fields(c.Read("begun")); len(begun) != 12 {
 					t.Errorf("%s has interrupted jobs: %v", request, begun)

@@ -50,7 +50,7 @@ func printFailedStart(ctx context.Context, sess *session.Session, err error, sen
 		Child      supervisor.ChildID
 		Node       supervisor.NodeName
 	}
-	if json.Unmarshal(p.Body, &failed) != nil || failed.Node == "" {
+	if json.Unmarshal(p.Body, &failed) != nil || failed.Supervisor == "" || failed.Node == "" {
 		return
 	}
 	k := supervisor.Key{Supervisor: failed.Supervisor, Child: failed.Child}
