@@ -135,13 +135,15 @@ func hasNeverHadNode(ch supervisor.ChildInfo) bool {
 	return isSingle && ch.Status == supervisor.StatusPending && (ch.LastExit == nil || ch.LastExit.BeforeChange)
 }
 
-// workersOf returns the workers in a supervisor's tree that can be read.
+// workersOf returns the workers in a supervisor's tree that can be read. It includes a sub-supervisor that has
+// given up, because its restart discards the exits of its workers.
 func workersOf(ctx context.Context, sess *session.Session, sup supervisor.Name) (workers []supervisor.ChildInfo) {
 	children, _ := firstChildren(ctx, sess, sup, url.Values{})
 	for _, ch := range children {
 		if ch.Type == supervisor.TypeSupervisor {
 			workers = append(workers, workersOf(ctx, sess, sup.Sub(ch.ID))...)
-		} else {
+		}
+		if ch.Type != supervisor.TypeSupervisor || failedExit(ch) != nil {
 			workers = append(workers, ch)
 		}
 	}

@@ -72,6 +72,18 @@ func TestRunningChildIsUndecidedAtTheDeadline(t *testing.T) {
 	}
 }
 
+func TestSubtreeThatGivesUpHasCrashed(t *testing.T) {
+	for detail, want := range map[string]verdict{supervisor.ReasonMaxRestartsExceeded: verdictOpen, "": verdictPassed} {
+		ch := supervisor.ChildInfo{
+			Type: supervisor.TypeSupervisor, Status: supervisor.StatusRestarting,
+			LastExit: &supervisor.Exit{Reason: supervisor.ExitShutdown, Detail: detail},
+		}
+		if got := newTrial(ch, time.Second, epoch, epoch).observe(ch, epoch); got != want {
+			t.Errorf("after the exit %q: got verdict %d, want %d", detail, got, want)
+		}
+	}
+}
+
 // serveShop serves a tree in which jobs/worker has crashed for good and web has recovered. Like an older node, it has
 // no output of failed runs. Its first read fails.
 func serveShop(t *testing.T) string {

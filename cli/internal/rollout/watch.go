@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -157,7 +156,7 @@ func failedExit(ch supervisor.ChildInfo) *supervisor.Exit {
 		return nil
 	}
 	quit := exit.Reason == supervisor.ExitNormal && ch.Restart == supervisor.Permanent
-	gaveUp := ch.Type == supervisor.TypeSupervisor && strings.Contains(exit.Detail, supervisor.ReasonMaxRestartsExceeded)
+	gaveUp := ch.Type == supervisor.TypeSupervisor && exit.Detail == supervisor.ReasonMaxRestartsExceeded
 	if exit.Reason != supervisor.ExitError && !quit && !gaveUp {
 		return nil
 	}
