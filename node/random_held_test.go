@@ -181,6 +181,21 @@ func TestA9PlannedTransferChoosesASuccessorWithStreams(t *testing.T) {
 	}
 }
 
+func TestA9LeaderDoesNotWaitForAgentsThatStopWithIt(t *testing.T) {
+	largeScenario{agents: 3, run: func(c *randomCluster, leader, _ *host) {
+		for _, h := range c.hosts[c.servers:] {
+			h.stopped.Store(true)
+			h.process.Load().crash()
+		}
+		time.Sleep(defaultTTL)
+		began := time.Now()
+		leader.running().server().election.AwaitSuccessor(c.ctx, "")
+		if waited := time.Since(began); waited > defaultTTL {
+			c.fail("the leader has waited for %s", waited)
+		}
+	}}.lapses(t, 0)
+}
+
 func TestA9FastElectionPrefersAServerWithStreams(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	largeScenario{agents: 6, handshakes: 6 * time.Second, run: func(c *randomCluster, leader, first *host) {

@@ -39,6 +39,7 @@ func TestL10Succession(t *testing.T) {
 		{servers: 3, fault: virtual.NoNewConnections, place: theLeader, event: requestTransfer},
 		{servers: 3, fault: virtual.CannotDial, place: aFollower, event: requestTransfer},
 		{servers: 3, fault: virtual.NoNewConnections, place: theLeader, event: shutDownSlowly},
+		{servers: 3, fault: virtual.NoNewConnections, place: aFollower, event: crashLeader},
 		{servers: 3, fault: virtual.HandshakesRejected, place: aFollower, event: crashLeader},
 		{servers: 3, fault: virtual.HandshakesHang, place: aFollower, event: crashLeader},
 	} {
@@ -214,18 +215,24 @@ func (s *succession) stopHost(h *host) {
 	_ = h.running().Leave(s.ctx) // it may be unable to reach a leader
 }
 
-// delayRenewals makes one renewal of every node late, while Raft's connections stay fast.
+// delayRenewals makes one renewal of every node late, while Raft's connections stay fast. After half
+// a lease, the nodes would abandon their streams, with or without L10.
 func (s *succession) delayRenewals() {
 	for _, h := range s.except(s.leader()) {
-		s.net.Stall(h.addr, s.leader().addr, defaultTTL/2)
+		s.net.Stall(h.addr, s.leader().addr, defaultTTL*2/5)
 	}
 }
 
-// crashLeader kills the first leader, which its service manager starts again.
+// crashLeader kills the first leader, which its service manager starts again. The first follower
+// succeeds it, even if its fault keeps it from the fast election.
 func (s *succession) crashLeader() {
 	s.recordLapses(s.first)
 	s.first.stopped.Store(true)
 	s.first.process.Load().crash()
+	time.Sleep(defaultTTL / 20)
+	if next := s.hosts[0].running(); s.leader() == nil {
+		_ = next.server().replica.TimeoutNow(s.ctx, next.peers.ID()) // otherwise the timeouts decide
+	}
 	time.Sleep(defaultTTL)
 	s.first.stopped.Store(false)
 }

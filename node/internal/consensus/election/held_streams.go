@@ -31,7 +31,7 @@ func (m *Manager) expectedStreams() (streams int, stagger time.Duration) {
 				continue
 			}
 			live++
-			if !n.Voter && feature.HeldStreams.In(int(n.Level)) {
+			if !n.Voter && !n.Leaving() && feature.HeldStreams.In(int(n.Level)) {
 				agents++
 			}
 		}
@@ -74,7 +74,7 @@ func (m *Manager) AwaitSuccessor(ctx context.Context, to sup.NodeName) {
 				if err := m.peers.Call(ctx, s, MethodLead, req, &r); err != nil || r.Held == nil {
 					return // it is down, follows another leader or runs an earlier release
 				}
-				if *r.Held >= streams {
+				if expected, _ := m.expectedStreams(); *r.Held >= expected { // the agents may be stopping too
 					stop()
 				}
 			}

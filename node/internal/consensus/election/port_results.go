@@ -191,6 +191,9 @@ func (r portResults) successors(grantsOthers bool) portResults {
 	return r.followers().where(func(s testedServer) bool {
 		reached := r.where(func(target testedServer) bool { return s.reaches(target.name) })
 		reachesMajority := 2*(1+len(reached)) > len(r)
-		return r.majorityReaches(s.name) && (reachesMajority || !grantsOthers)
+		// A leader that cannot dial cannot ask a server that has restarted. The successor asks that one itself.
+		unasked := reached.where(func(target testedServer) bool { return len(target.dials) == 0 })
+		reachable := 2*(1+len(r.reaching(s.name))+len(unasked)) > len(r)
+		return s.running() && reachable && (reachesMajority || !grantsOthers)
 	})
 }

@@ -39,6 +39,7 @@ func TestL10PortResults(t *testing.T) {
 		"all closed":                    {".xx x.x xx.", "n1 closed, n2 closed, n3 closed", never},
 		"leader cannot dial":            {".xx +.+ ++.", "n1 cannot dial", never},
 		"leader has no connections":     {".xx x.+ x+.", "n1 cannot dial, n1 closed", noLease},
+		"the same, after a restart":     {".xx x.+ ...", "n1 cannot dial, n1 closed", noLease},
 		"both followers cannot dial":    {".++ x.x xx.", "n2 cannot dial, n3 cannot dial", never},
 		"two servers, one witness":      {".+x x.x ...", "n1 link", lateLease},
 		"two servers, no descriptors":   {".+x o.o ...", "n2 cannot dial", never},
