@@ -72,7 +72,7 @@ func (n *Node) CastChild(ctx context.Context, k sup.Key, in actor.Incoming, key 
 }
 
 func (n *Node) cast(ctx context.Context, k sup.Key, in actor.Incoming) error {
-	asking, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
+	asking, cancel := n.withDefaultTimeout(ctx, request.LeaderTimeout(ctx))
 	defer cancel()
 	err := n.courier.CastJSON(asking, actor.RefTo(string(k.Supervisor), string(k.Child)).PinnedTo(in.Incarnation), in)
 	if err != nil && ctx.Err() != nil {

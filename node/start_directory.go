@@ -46,7 +46,11 @@ func (n *Node) openDirectory(ctx context.Context, h *inplace.Handover) (err erro
 }
 
 // checkForeignFiles refuses a directory that no node has used, if the node would destroy a file in it.
+// Only a program that embeds a node shares its directory. An operator may copy bundles into that of a daemon.
 func (n *Node) checkForeignFiles() error {
+	if n.process != nil {
+		return nil
+	}
 	var found []string
 	for _, pattern := range replacedFiles {
 		names, _ := fs.Glob(os.DirFS(n.cfg.DataDir), pattern) // the patterns are valid
@@ -56,10 +60,11 @@ func (n *Node) checkForeignFiles() error {
 		return nil
 	}
 	// These are checked last, because a concurrent start creates them first.
-	for _, own := range []string{filepath.Join(n.cfg.DataDir, identity.File), n.guardianLock()} {
-		if _, err := os.Stat(own); !errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
+	if empty, err := identity.Empty(n.cfg.DataDir); err != nil || !empty {
+		return nil // identity.Open reports a damaged directory
+	}
+	if _, err := os.Stat(n.guardianLock()); !errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
 	return fmt.Errorf("cannot use %s as a new data directory, because the node would overwrite or delete its file %s: "+
 		"move that file, or give the node a directory of its own", n.cfg.DataDir, found[0])

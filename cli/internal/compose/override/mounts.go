@@ -47,7 +47,7 @@ func (p *proposal) replaceMount(c cause.Cause) {
 	switch {
 	case isMissing && vars.SampleAdvice(source) != "": // the refusal has the better remedy
 		return
-	case ofTheHost.MatchString(source):
+	case ofTheHost.MatchString(source) && !strings.HasPrefix(source, "/run/media/"): // where desktops mount disks
 		p.removeMount(c.Service, v).say("%s does not see the host's %s.", c.Name, source)
 	case isFile, isMissing && c.Replicated:
 		n := p.removeMount(c.Service, v).say("%s runs without %s, and so without the settings, protections or data in it. "+

@@ -44,6 +44,7 @@ func TestProposalRemovesTheRefusalsAndNamesTheirCosts(t *testing.T) {
 		{"volumes: [/srv/db:/d]\n  b: {image: x, volumes: ['/srv/db/:/e:ro']}", "stays behind", `["a-db-volume:/e:ro"]`},
 		{"volumes: [/srv/a/db:/d, /srv/b/db:/e]", "stays behind", `["a-db-volume:/d","a-db-volume-2:/e"]`},
 		{"volumes: [{type: bind, source: /srv/db, target: /d/}]", "stays behind", `["a-db-volume:/d"]`},
+		{"volumes: [/run/media/disk/db:/d]", "stays behind", `["a-db-volume:/d"]`},
 		{"volumes: [~/db:/d/]", "stays behind", `["a-db-volume:/d"]`},
 		{"volumes: [~/db:/d]", "tar -cC ~/db .", `["a-db-volume:/d"]`},
 		{"volumes: [/srv/db:/d]\n    scale: 2", "runs as one copy", `"count":1`},
