@@ -8,6 +8,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// bulkEntrySize is the number of commands and placements above which Applied.Changed is preallocated.
+const bulkEntrySize = 64
+
 // Apply applies one log entry: its commands in order, then its placements, then its placement
 // failures. It is a pure function of the state and the entry. It panics on a broken invariant or
 // an empty command, because a replica that cannot follow the log must stop. The state keeps
@@ -23,12 +26,12 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 	tx := s.scratch.(*txn)
 	*tx = *s.begin()
 	tx.applied = Applied{Index: index, Results: make([]Result, len(e.Commands))}
-	tx.room = entryBudget(e.Most)
+	tx.childBudget = entryBudget(e.Most)
 	tx.agreed, tx.unresponsive = e.Agreed, e.Unresponsive
 	if len(e.Commands) == 1 && e.Commands[0].Establish != nil && s.has(feature.LastReplica) {
 		tx.unresponsive = &Unresponsive{All: true} // no node has sent a new leader a heartbeat yet
 	}
-	if n := len(e.Commands) + len(e.Placements); n > 64 {
+	if n := len(e.Commands) + len(e.Placements); n > bulkEntrySize {
 		tx.applied.Changed = make([]sup.Key, 0, n)
 	}
 	tx.expireRequests()
@@ -64,7 +67,7 @@ func (tx *txn) command(i int, c *Command) Result {
 	switch {
 	case payload == nil:
 		panic(fmt.Sprintf("fsm: apply: entry %d has an empty command", tx.index))
-	case kind.summarize == nil:
+	case !kind.isClientRequest():
 		return kind.apply(tx, c.Request, payload)
 	}
 	return tx.executeOnce(i, c)
@@ -75,9 +78,9 @@ func (tx *txn) command(i int, c *Command) Result {
 func (tx *txn) request(key string, c *Command) Result {
 	c = tx.withStaged(c)
 	if c == nil {
-		return refused(busy("the upload of this manifest expired before it was complete; try again", 0))
+		return refused(busy("the upload of this manifest expired before it was complete; try again", noBound))
 	}
-	if key != "" && tx.staged.Get(key) != nil {
+	if key != noRequest && tx.staged.Get(key) != nil {
 		tx.staged.Delete(key)
 	}
 	bundles, p := tx.namedBundles(c)
@@ -98,12 +101,12 @@ func (tx *txn) executeOnce(i int, c *Command) Result {
 		return res
 	}
 	r, key := c.Request, c.Request.key()
-	if key != "" {
+	if key != noRequest {
 		tx.requests.begin(&request{Key: key, Hash: r.Hash, Own: r.Own, Born: tx.clock, Deliver: c.Deliver})
-		if tx.open == nil {
-			tx.open = map[string]int{}
+		if tx.unanswered == nil {
+			tx.unanswered = map[string]int{}
 		}
-		tx.open[key] = i
+		tx.unanswered[key] = i
 	}
 	if r != nil && tx.has(feature.RevisionAuthors) {
 		tx.by = r.By
@@ -119,9 +122,11 @@ func (tx *txn) executeOnce(i int, c *Command) Result {
 			Supervisor: s.key.Supervisor, Child: cmp.Or(s.set, s.key.Child), Node: s.node,
 		})
 	}
-	_, open := tx.open[key]
+	_, unanswered := tx.unanswered[key]
+	// A handler returns Pending even if one of its own steps has already completed the request.
+	completedByHandler := key != noRequest && !unanswered
 	switch {
-	case res.Status == Pending && key != "" && !open:
+	case res.Status == Pending && completedByHandler:
 		return tx.applied.Results[i]
 	case res.Status == Pending:
 		return res

@@ -157,6 +157,9 @@ type commandKind struct {
 	intent    func(s *State, payload any) Intent // nil unless the command can start a child
 }
 
+// isClientRequest reports whether the command comes from a client, rather than from the leader or an agent.
+func (kind commandKind) isClientRequest() bool { return kind.summarize != nil }
+
 // summary says who may submit a request and what it concerns. All but role is recorded in the
 // change_requested event, so it cannot change once it is released.
 type summary struct {
@@ -228,7 +231,7 @@ func (c *Command) kind() (commandKind, any) {
 }
 
 func (c *Command) summary() summary {
-	if kind, payload := c.kind(); kind.summarize != nil {
+	if kind, payload := c.kind(); kind.isClientRequest() {
 		return kind.summarize(payload)
 	}
 	return summary{}

@@ -15,7 +15,7 @@ func entryBudget(most int) int {
 }
 
 // Unfinished reports whether CarryOn has work to do.
-func (s *State) Unfinished() bool { return s.unfreed > 0 || len(s.growing) > 0 }
+func (s *State) Unfinished() bool { return s.lostSlots > 0 || len(s.growing) > 0 }
 
 // nextIncomplete returns the next supervisor with initial children left to add, or nil.
 func (tx *txn) nextIncomplete() *supervisor {
@@ -40,7 +40,7 @@ func (tx *txn) continueBatch() Result {
 	for _, m := range tx.members {
 		tx.freeSome(m)
 	}
-	for tx.room > 0 {
+	for tx.childBudget > 0 {
 		sv := tx.nextIncomplete() // in the order of their creation
 		if sv == nil {
 			break

@@ -88,12 +88,18 @@ func (s *State) intentOfStartChild(c *StartChild) Intent {
 	switch {
 	case s.repeatedChild(c) != nil:
 	case c.Spec != nil:
-		return s.intentToAdd(c.Supervisor, *c.Spec, false)
-	case rec != nil && rec.simple():
-		return s.intentToAdd(c.Supervisor, rec.next(c.Args), true)
+		return s.intentToAdd(c.Supervisor, *c.Spec, specifiedInRequest)
+	case rec != nil && rec.hasTemplate():
+		return s.intentToAdd(c.Supervisor, rec.nextTemplateChild(c.Args), madeFromTemplate)
 	}
 	return Intent{}
 }
+
+// The origins of an added child's spec. They are the values of Intent.Made.
+const (
+	madeFromTemplate   = true
+	specifiedInRequest = false
+)
 
 func (s *State) intentToAdd(n sup.Name, child sup.ChildSpec, made bool) Intent {
 	spec := &sup.Spec{Name: n, Children: []sup.ChildSpec{child}}
@@ -105,8 +111,8 @@ func (s *State) intentToAdd(n sup.Name, child sup.ChildSpec, made bool) Intent {
 
 func (s *State) intentOfActivate(c *Activate) Intent {
 	switch rec, child := s.Supervisor(c.Key.Supervisor), s.Child(c.Key); {
-	case child == nil && c.Create && rec != nil && rec.simple():
-		return s.intentToAdd(rec.Name, rec.placing().ChildTemplate.Make(c.Key.Child, c.Args), true)
+	case child == nil && c.Create && rec != nil && rec.hasTemplate():
+		return s.intentToAdd(rec.Name, rec.governingSpec().ChildTemplate.Make(c.Key.Child, c.Args), madeFromTemplate)
 	case child != nil && child.passive():
 		next := Child{Key: child.Key, Spec: s.supervisors.Get(rec.Name).currentSpec(child)}
 		return intentToRun(rec.Name, next.ownSpec())

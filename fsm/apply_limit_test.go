@@ -14,7 +14,7 @@ import (
 func loopUntilStopped(t tb, s *State, name sup.Name) (steps int) {
 	t.Helper()
 	tx := s.begin()
-	tx.room = entryBudget(0)
+	tx.childBudget = entryBudget(0)
 	tx.touch(s.supervisors.Get(name))
 	tx.advanceWith(func(tx *txn, sv *supervisor) {
 		tx.advance(sv)

@@ -13,8 +13,8 @@ import (
 
 // Staged returns the number of children staged under a key.
 func (s *State) Staged(key string) int {
-	if g := s.staged.Get(key); g != nil {
-		return len(g.Children)
+	if upload := s.staged.Get(key); upload != nil {
+		return len(upload.Children)
 	}
 	return 0
 }
@@ -48,28 +48,28 @@ func (tx *txn) stage(r *Request, c *Stage) Result {
 	if res, known := tx.knownResult(r); known {
 		return res
 	}
-	g := tx.staged.Get(r.Key)
+	upload := tx.staged.Get(r.Key)
 	switch {
 	case c.After != tx.Staged(r.Key):
 		return stale()
-	case g == nil && tx.staged.Len() >= MaxStaged:
+	case upload == nil && tx.staged.Len() >= MaxStaged:
 		return refused(busy("too many large manifests are being uploaded; try again in a moment", MaxStaged))
-	case g == nil:
-		g = &staged{Key: r.Key, Hash: r.Hash, Children: make([]sup.ChildSpec, 0, max(min(c.Of, MaxChildren), 0))}
-		tx.staged.Add(g)
-	case !bytes.Equal(g.Hash, r.Hash):
+	case upload == nil:
+		upload = &staged{Key: r.Key, Hash: r.Hash, Children: make([]sup.ChildSpec, 0, max(min(c.Of, MaxChildren), 0))}
+		tx.staged.Add(upload)
+	case !bytes.Equal(upload.Hash, r.Hash):
 		return refused(keyReused())
 	}
-	more := *g
-	if len(c.Levels) > 0 && len(more.Levels) == 0 {
-		more.Levels = make([]byte, len(more.Children))
+	extended := *upload
+	if len(c.Levels) > 0 && len(extended.Levels) == 0 {
+		extended.Levels = make([]byte, len(extended.Children))
 	}
-	more.Children, more.Heard = append(more.Children, c.Children...), tx.clock
-	more.Levels = append(more.Levels, c.Levels...)
-	if len(more.Levels) > 0 && len(more.Levels) < len(more.Children) {
-		more.Levels = append(more.Levels, make([]byte, len(more.Children)-len(more.Levels))...)
+	extended.Children, extended.Heard = append(extended.Children, c.Children...), tx.clock
+	extended.Levels = append(extended.Levels, c.Levels...)
+	if len(extended.Levels) > 0 && len(extended.Levels) < len(extended.Children) {
+		extended.Levels = append(extended.Levels, make([]byte, len(extended.Children)-len(extended.Levels))...)
 	}
-	tx.staged.Set(&more)
+	tx.staged.Set(&extended)
 	return Result{Status: OK}
 }
 
@@ -78,9 +78,9 @@ func (tx *txn) expireStaged() {
 	if tx.staged.Len() == 0 {
 		return
 	}
-	for _, g := range slices.Collect(tx.staged.All()) {
-		if tx.clock-g.Heard > stagedLife {
-			tx.staged.Delete(g.Key)
+	for _, upload := range slices.Collect(tx.staged.All()) {
+		if tx.clock-upload.Heard > stagedLife {
+			tx.staged.Delete(upload.Key)
 		}
 	}
 }
@@ -100,22 +100,22 @@ func (s *State) withStaged(c *Command) *Command {
 	if c.Request == nil || s.Staged(c.Request.Key) != n {
 		return nil
 	}
-	g, w := s.staged.Get(c.Request.Key), *c
-	if !bytes.Equal(g.Hash, c.Request.Hash) {
+	upload, whole := s.staged.Get(c.Request.Key), *c
+	if !bytes.Equal(upload.Hash, c.Request.Hash) {
 		return nil
 	}
-	spec.Children = g.Children
-	if len(g.Levels) > 0 {
-		spec.Children, _ = nest(g.Children, g.Levels, 0)
+	spec.Children = upload.Children
+	if len(upload.Levels) > 0 {
+		spec.Children, _ = nest(upload.Children, upload.Levels, 0)
 	}
 	if start := c.StartSupervisor; start != nil {
-		w.StartSupervisor = new(*start)
-		w.StartSupervisor.Spec, w.StartSupervisor.Staged = spec, 0
+		whole.StartSupervisor = new(*start)
+		whole.StartSupervisor.Spec, whole.StartSupervisor.Staged = spec, 0
 	} else {
 		a := c.ApplyManifest
-		w.ApplyManifest = &ApplyManifest{Spec: spec, Home: a.Home, IfMatch: a.IfMatch, Scaled: a.Scaled, Force: a.Force}
+		whole.ApplyManifest = &ApplyManifest{Spec: spec, Home: a.Home, IfMatch: a.IfMatch, Scaled: a.Scaled, Force: a.Force}
 	}
-	return &w
+	return &whole
 }
 
 // nest rebuilds a tree from a flattened list. It returns the children of one level and the number

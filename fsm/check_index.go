@@ -11,14 +11,14 @@ import (
 // checkIndexes verifies the counts and lists that are derived from the records. A snapshot does not
 // contain them.
 func (s *State) checkIndexes() error {
-	seats, aimed, running := 0, 0, map[sup.NodeName]runningSlots{}
+	seats, pendingMoves, running := 0, 0, map[sup.NodeName]runningSlots{}
 	for sv := range s.supervisors.All() {
 		if err := sv.checkIndexes(); err != nil {
 			return err
 		}
 		for c := range sv.children.All() {
 			seats += countIf(c.Seat != 0)
-			aimed += countIf(c.Toward != "")
+			pendingMoves += countIf(c.Toward != "")
 			if c.Phase == Running && c.Node != "" {
 				r := running[c.Node]
 				r.update(c, 1)
@@ -29,8 +29,8 @@ func (s *State) checkIndexes() error {
 	if err := s.checkSlotIndexes(seats); err != nil {
 		return err
 	}
-	if aimed != s.aimed {
-		return fmt.Errorf("C9: %d children have a pending move; counted %d", aimed, s.aimed)
+	if pendingMoves != s.pendingMoves {
+		return fmt.Errorf("C9: %d children have a pending move; counted %d", pendingMoves, s.pendingMoves)
 	}
 	if len(s.byName) != len(s.members) {
 		return fmt.Errorf("C9: %d members are indexed by name; counted %d", len(s.byName), len(s.members))
@@ -126,8 +126,8 @@ func (s *State) checkSlotIndexes(seats int) error {
 	if listed != seats {
 		return fmt.Errorf("C3: %d slots have a seat, %d are listed", seats, listed)
 	}
-	if lost != s.unfreed {
-		return fmt.Errorf("C9: %d slots are held by ended sessions; counted %d", lost, s.unfreed)
+	if lost != s.lostSlots {
+		return fmt.Errorf("C9: %d slots are held by ended sessions; counted %d", lost, s.lostSlots)
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 	}
 	stopping := sv.record.stopping()
 	ordersStarts := sv.record.Spec.Strategy.InOrder() || s.has(feature.Dependencies)
-	mayBeDue := c.Phase == Unplaced && !c.Wants && c.Why == 0 && !stopping
+	mayBeDue := c.Phase == Unplaced && !c.Wants && c.Why == whyNone && !stopping
 	needsSeat := c.Wants || c.Phase != Unplaced
 	switch {
 	case c.Phase > Stopping || c.Why > WhyHalt || c.Part > PartStarts:
@@ -85,11 +85,11 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 		return bad("marked for killing but not stopping")
 	case c.Phase == Unplaced && c.Hanging:
 		return bad("hanging but not placed")
-	case c.Phase == Stopping && c.Why == 0:
+	case c.Phase == Stopping && c.Why == whyNone:
 		return bad("stopping without a reason")
-	case c.isActive() && c.Why != 0:
+	case c.isActive() && c.Why != whyNone:
 		return bad("has a stop reason but is not stopping")
-	case c.Phase == Unplaced && c.Why != 0 && (!s.onHold || c.Wants):
+	case c.Phase == Unplaced && c.Why != whyNone && (!s.onHold || c.Wants):
 		return bad("a stop is deferred although the state is not held")
 	case c.IsSupervisor() && c.hasOrWantsNode():
 		return bad("a supervisor cannot be placed on a node")
@@ -99,9 +99,9 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 		return bad("awaits placement while its supervisor is stopping")
 	case c.Phase == Stopping && stopping && c.Why != WhyShutdown && c.Why != WhyTerminate:
 		return bad("restarting while its supervisor is stopping")
-	case c.Part == 0 && c.Swap != nil:
+	case c.Part == partNone && c.Swap != nil:
 		return bad("retains a previous spec outside an apply")
-	case c.Part != 0 && !sv.record.applying():
+	case c.Part != partNone && !sv.record.applying():
 		return bad("belongs to an apply that is not in progress")
 	case c.stoppedByApply() && !sv.isBeingRemoved(c):
 		return bad("marked for removal but not being removed")
@@ -154,7 +154,7 @@ func (sv *supervisor) isBeingStarted(c *Child) bool {
 		return false
 	}
 	awaitsAdoption := sv.record.Op.Next != nil && !sv.inRollingUpdate()
-	workerIsStarting := !c.Due && c.Why == 0 && !c.IsSupervisor()
+	workerIsStarting := !c.Due && c.Why == whyNone && !c.IsSupervisor()
 	return !awaitsAdoption || !workerIsStarting
 }
 
@@ -268,17 +268,17 @@ func (s *State) checkOrder(sv *supervisor) error {
 			return bad(fmt.Sprintf("%s is due but precedes the scan position", c.Key))
 		}
 	}
-	down := rec.stopsGroup()
+	stopsGroup := rec.stopsGroup()
 	switch {
 	case starting > 1:
 		return bad("several children are starting")
-	case sv.dues > 0 && sv.busy() == 0 && !down:
+	case sv.dues > 0 && sv.busy() == 0 && !stopsGroup:
 		return bad("children are due but none is starting")
 	case (rec.Op != nil) != sv.inTransition():
 		return bad("the operation does not match the children's state")
-	case !down && rec.Op != nil && rec.Op.Cursor != 0 && rec.Op.Next == nil:
+	case !stopsGroup && rec.Op != nil && rec.Op.Cursor != 0 && rec.Op.Next == nil:
 		return bad("a cursor is set but no group is stopping")
-	case down && rec.Op.Cursor < rec.Op.Down:
+	case stopsGroup && rec.Op.Cursor < rec.Op.Down:
 		return bad("the cursor is not in the group")
 	}
 	for c := range sv.children.All() {

@@ -152,14 +152,14 @@ func (tx *txn) bump(c *Bump) Result {
 
 // endHold ends the hold after a bump: deferred stops complete and placement resumes.
 func (tx *txn) endHold(c *Released) Result {
-	if !tx.onHold || c.Gen != tx.gen || tx.unfreed > 0 {
+	if !tx.onHold || c.Gen != tx.gen || tx.lostSlots > 0 {
 		return stale()
 	}
 	tx.onHold, tx.holdSince = false, 0
 	for _, sv := range slices.Collect(tx.supervisors.All()) {
 		var deferred []sup.ChildID
 		for child := range sv.children.All() {
-			stopWasDeferred := child.Why != 0 && child.Phase == Unplaced
+			stopWasDeferred := child.Why != whyNone && child.Phase == Unplaced
 			stopsInOrder := sv.record.stopping() && !sv.record.stopsTogether() // stopNext completes those stops
 			if stopWasDeferred && !stopsInOrder {
 				deferred = append(deferred, child.Key.Child)

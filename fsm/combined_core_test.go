@@ -190,7 +190,7 @@ func namesSurvive(g *scenario, e Entry) func(Applied) {
 		}
 		for nested := true; nested; k, nested = k.Supervisor.Parent() {
 			rec, c := g.s.Supervisor(k.Supervisor), g.s.Child(k)
-			if rec != nil && (rec.applying() || rec.simple() || len(rec.Queue) > 0) || !g.declared(k) {
+			if rec != nil && (rec.applying() || rec.hasTemplate() || len(rec.Queue) > 0) || !g.declared(k) {
 				// An apply changes names (S43), and a child that no manifest declares does not survive the
 				// restart of its supervisor (saved-state.md, Returning children).
 				return true

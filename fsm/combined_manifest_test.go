@@ -174,7 +174,7 @@ func (g *scenario) addChild() *Command {
 		return nil
 	}
 	c := &StartChild{Supervisor: rec.Name}
-	if rec.simple() {
+	if rec.hasTemplate() {
 		c.Args = subset(g, [][]byte{[]byte(`"arg"`)})
 		return g.request(Command{StartChild: c})
 	}

@@ -63,7 +63,7 @@ func checkNetworks(g *scenario) {
 			g.Fatalf("%s is %s, and a client: %t", c.Key, c.Phase, clients[c.Key])
 		}
 		// The children of a template have no names (names.md).
-		if clients[c.Key] && c.Phase == Running && !backends[c.Key] && !g.s.Supervisor(c.Key.Supervisor).simple() {
+		if clients[c.Key] && c.Phase == Running && !backends[c.Key] && !g.s.Supervisor(c.Key.Supervisor).hasTemplate() {
 			g.Fatalf("%s has no name", c.Key)
 		}
 	}

@@ -50,7 +50,7 @@ func failKey(g *scenario) *Command {
 			g.submit(0, g.request(c))
 		}
 	}
-	if rec := g.s.Supervisor(appName); rec == nil || !rec.simple() {
+	if rec := g.s.Supervisor(appName); rec == nil || !rec.hasTemplate() {
 		return nil
 	}
 	settle(Command{Activate: &Activate{Key: k, Create: true}})

@@ -50,7 +50,7 @@ func (g *scenario) saveNestedKey() *Command {
 	next := g.file.Clone()
 	next.Children = append(next.Children, keys)
 	switch {
-	case rec.simple():
+	case rec.hasTemplate():
 		k.Supervisor = rec.Name
 	case rec.Name == appName && !g.oneIn(3) && len(next.WithDefaults().Validate()) == 0:
 		g.file = next
@@ -312,7 +312,7 @@ func (g *scenario) mayEndForGood(c *Child, e Entry) bool {
 	case rec.stopping():
 		return false
 	}
-	return rec.simple() && c.Spec.Restart == sup.Transient && exits // it will not restart (S34)
+	return rec.hasTemplate() && c.Spec.Restart == sup.Transient && exits // it will not restart (S34)
 }
 
 // Apply reproduces the behavior of earlier releases for their formats, so the invariant must object.

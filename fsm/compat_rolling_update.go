@@ -45,7 +45,7 @@ func (tx *txn) advanceLegacyUpdate(sv *supervisor) bool {
 
 // nextToReplace returns the next child to replace, in start order, or nil.
 func (sv *supervisor) nextToReplace() *Child {
-	for _, c := range sv.from(sv.record.Op.Cursor) {
+	for _, c := range sv.rowsAfter(sv.record.Op.Cursor) {
 		if c != nil && c.stoppedByApply() && c.Why != WhyTerminate {
 			return c
 		}

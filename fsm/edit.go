@@ -15,17 +15,17 @@ import (
 type txn struct {
 	*State
 	applied Applied
-	// open maps the keys of this entry's pending requests to their commands, so that results can be
-	// finalized.
-	open map[string]int
+	// unanswered maps the idempotency keys of this entry's pending requests to their positions in
+	// Applied.Results. complete writes the final result there and deletes the key.
+	unanswered map[string]int
 	// gone holds the children removed by this entry, so that their replacements are not reported
 	// twice.
 	gone map[sup.Key]bool
 	// touched are the supervisors that changed since they advanced.
 	touched []*supervisor
-	// room is the remaining budget of children to free from lost sessions or add to starting
-	// supervisors.
-	room int
+	// childBudget is how many more children this entry may free from lost sessions or add to starting
+	// supervisors. It begins at Entry.Most.
+	childBudget int
 	// agreed is the entry's Agreed.
 	agreed int64
 	// unresponsive is the entry's Unresponsive.
@@ -113,7 +113,7 @@ func (tx *txn) noteNode(n sup.NodeName) {
 // requestPlacement queues an unplaced child for placement. A nested supervisor needs no node and
 // starts immediately.
 func (tx *txn) requestPlacement(sv *supervisor, c *Child) *Child {
-	if c.Phase != Unplaced || c.Wants || c.Why != 0 {
+	if c.Phase != Unplaced || c.Wants || c.Why != whyNone {
 		panic("fsm: slot guard: only a free slot can want a node")
 	}
 	c = tx.editSlot(sv, c)
@@ -206,7 +206,7 @@ func (tx *txn) free(sv *supervisor, c *Child, reason sup.ExitReason, detail stri
 		from := m.indexOf(c)
 		from.drop(c.Seat)
 		if from == &m.lost {
-			tx.unfreed--
+			tx.lostSlots--
 		}
 	}
 	sv.occupy(c.Node, -1)
@@ -314,11 +314,11 @@ func (tx *txn) drop(sv *supervisor, c *Child, p *sup.Problem) {
 // setMoveTarget records the node to which a rebalance moves c, which must be editable.
 func (tx *txn) setMoveTarget(c *Child, n sup.NodeName) {
 	if c.Toward != "" {
-		tx.aimed--
+		tx.pendingMoves--
 	}
 	c.Toward = n
 	if n != "" {
-		tx.aimed++
+		tx.pendingMoves++
 	}
 }
 
@@ -419,11 +419,11 @@ func (tx *txn) forget(sv *supervisor) {
 
 // recordRunTime resets the backoff and the suspicion (S46) of a child that ran long enough.
 func (tx *txn) recordRunTime(c *Child) {
-	long := c.Since != 0 && c.backoff().RanLong(sup.Duration(tx.clock-c.Since))
-	if long {
+	ranLong := c.Since != 0 && c.backoff().RanLong(sup.Duration(tx.clock-c.Since))
+	if ranLong {
 		c.Crashes, c.Probation = 0, false
 	}
-	if (long || c.Proven == 0) && tx.has(feature.SecretProbation) {
+	if (ranLong || c.Proven == 0) && tx.has(feature.SecretProbation) {
 		c.Proven = c.StartedAt
 	}
 	if c.Suspect != nil && c.Suspect.Inc != c.Inc && !tx.onTrial(c) {

@@ -91,7 +91,7 @@ func (s *State) declaredBy(t *tree, sv *supervisor) func(sup.Key) bool {
 		inParent = keySet{}.add(sv.record.Name, parent.Spec.Supervisor)
 	}
 	return func(k sup.Key) bool {
-		if inManifests == nil && !inParent[k] && !sv.record.simple() { // expanding the manifest is costly
+		if inManifests == nil && !inParent[k] && !sv.record.hasTemplate() { // expanding the manifest is costly
 			n := sv.record.Name
 			inManifests = keySet{}.add(n, nestedSpec(t.manifest(), n)).add(n, nestedSpec(t.Pending, n))
 		}

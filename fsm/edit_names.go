@@ -12,12 +12,12 @@ import (
 
 // setName registers or unregisters a name at a client's request.
 func (tx *txn) setName(c *SetName) Result {
-	k, had := tx.names.Holder(c.Name)
+	k, taken := tx.names.Holder(c.Name)
 	switch child := tx.Child(c.Key); {
 	case !tx.has(feature.GlobalNames):
 		return refused(&sup.Problem{Code: sup.CodeOlderNodes, Detail: "names are new; run `supnode cluster upgrade` first"})
 	case c.Key == sup.Key{}:
-		if !had {
+		if !taken {
 			return refused(&sup.Problem{Code: sup.CodeNameNotFound, Name: c.Name, Detail: tx.text("name %q is not registered", c.Name)})
 		}
 		tx.names.Release(c.Name)
@@ -27,9 +27,9 @@ func (tx *txn) setName(c *SetName) Result {
 		return refused(tx.NoChild(c.Key))
 	case child.IsSupervisor():
 		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "child", Message: tx.text("child %s is a supervisor; only workers can have names", c.Key)}}))
-	case had && k != c.Key:
+	case taken && k != c.Key:
 		return refused(tx.nameTaken(c.Name, k))
-	case had:
+	case taken:
 	case len(tx.names.Of(c.Key)) >= sup.MaxNamesOfChild:
 		return refused(tx.quota(c.Key.Supervisor, c.Key.Child, "names of a child", sup.MaxNamesOfChild))
 	case tx.names.Len() >= MaxNames:
@@ -44,7 +44,7 @@ func (tx *txn) setName(c *SetName) Result {
 // assignNames registers the unclaimed names in the specs of children and their descendants.
 func (tx *txn) assignNames(n sup.Name, children ...sup.ChildSpec) {
 	for name, k := range sup.Named(n, children) {
-		if _, had := tx.names.Holder(name); !had && tx.names.Len() < MaxNames {
+		if _, taken := tx.names.Holder(name); !taken && tx.names.Len() < MaxNames {
 			tx.names.Assign(name, k)
 		}
 	}
@@ -72,10 +72,10 @@ func (tx *txn) updateNames(sv *supervisor, next *sup.Spec) {
 			continue
 		}
 		var p *sup.Problem
-		switch was, had := tx.names.Holder(name); {
-		case had && !within(was.Supervisor, topLevel(next.Name)):
+		switch was, taken := tx.names.Holder(name); {
+		case taken && !within(was.Supervisor, topLevel(next.Name)):
 			p = tx.nameTaken(name, was)
-		case !had && tx.names.Len() >= MaxNames:
+		case !taken && tx.names.Len() >= MaxNames:
 			p = tx.quota(k.Supervisor, k.Child, "names of children", MaxNames)
 		default:
 			tx.names.Assign(name, k)
@@ -95,7 +95,7 @@ func hasNames(children []sup.ChildSpec) bool {
 // releaseNames releases the names of a removed child. Children of a stopping subtree keep theirs,
 // because the subtree may restart.
 func (tx *txn) releaseNames(sv *supervisor, c *Child) {
-	if _, sub := sv.record.Name.Parent(); tx.names.Len() == 0 || sub && sv.record.stopping() {
+	if _, nested := sv.record.Name.Parent(); tx.names.Len() == 0 || nested && sv.record.stopping() {
 		return
 	}
 	tx.names.Release(tx.names.Of(c.Key)...)
@@ -106,7 +106,7 @@ func (tx *txn) releaseNames(sv *supervisor, c *Child) {
 
 // releaseUnusedNames releases the names of initial children that were never added because the start ended.
 func (tx *txn) releaseUnusedNames(n sup.Name, rest []sup.ChildSpec) {
-	if _, sub := n.Parent(); !sub {
+	if _, nested := n.Parent(); !nested {
 		for name, k := range sup.Named(n, rest) {
 			if holder, _ := tx.names.Holder(name); holder == k {
 				tx.names.Release(name)
@@ -127,7 +127,7 @@ func (tx *txn) renameTree(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 // pruneNames releases the names of children, and their descendants, that a restarted supervisor no
 // longer has.
 func (tx *txn) pruneNames(n sup.Name, children []sup.ChildSpec) {
-	var start map[sup.ChildID]bool
+	var starting map[sup.ChildID]bool
 	tx.names.ReleaseAll(func(k sup.Key) bool {
 		if !within(k.Supervisor, n) {
 			return false
@@ -135,13 +135,13 @@ func (tx *txn) pruneNames(n sup.Name, children []sup.ChildSpec) {
 		for k.Supervisor != n {
 			k, _ = k.Supervisor.Parent()
 		}
-		if start == nil {
-			start = make(map[sup.ChildID]bool, len(children))
+		if starting == nil {
+			starting = make(map[sup.ChildID]bool, len(children))
 			for i := range children {
-				start[children[i].ID] = true
+				starting[children[i].ID] = true
 			}
 		}
-		return !start[k.Child]
+		return !starting[k.Child]
 	})
 }
 

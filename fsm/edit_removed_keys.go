@@ -66,7 +66,7 @@ func (tx *txn) deleteRetained(k sup.Key) bool {
 	deletedKey := t.removed.deleteKey(k)
 	deletedSubtree := t.removed.deleteWithin(k.Supervisor.Sub(k.Child))
 	var checkpoints []*detachedCheckpoint // of the children that a stopped sub-supervisor declared
-	if rec := tx.Supervisor(k.Supervisor); rec != nil && rec.Status == sup.StatusRunning && !rec.simple() && tx.Child(k) == nil {
+	if rec := tx.Supervisor(k.Supervisor); rec != nil && rec.Status == sup.StatusRunning && !rec.hasTemplate() && tx.Child(k) == nil {
 		checkpoints = t.detached.takeIf(func(d *detachedCheckpoint) bool { return d.isBelow(k) })
 	}
 	return deletedKey || deletedSubtree || len(checkpoints) > 0

@@ -8,6 +8,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// noRequest takes the place of an idempotency key if no client waits for the outcome.
+const noRequest = ""
+
 // knownResult looks up a request's key. A known key yields its outcome, Pending, or a rejection if the
 // request differs. Otherwise the caller must execute the request.
 func (s *State) knownResult(r *Request) (Result, bool) {
@@ -47,9 +50,9 @@ func (tx *txn) expireRequests() {
 // released.
 func (tx *txn) settle(key string, res Result) Result {
 	if res.Status == Stale || res.Problem != nil && res.Problem.Code == sup.CodeBusy {
-		if key != "" {
+		if key != noRequest {
 			tx.requests.end(key)
-			delete(tx.open, key)
+			delete(tx.unanswered, key)
 		}
 		return res
 	}
@@ -63,7 +66,7 @@ func (tx *txn) settle(key string, res Result) Result {
 
 // complete ends a pending request. An empty key is a request without one.
 func (tx *txn) complete(key string, o *Outcome) {
-	if key == "" {
+	if key == noRequest {
 		return
 	}
 	r := tx.requests.end(key)
@@ -77,14 +80,14 @@ func (tx *txn) complete(key string, o *Outcome) {
 	}
 	tx.requests.keep(&request{Key: r.Key, Hash: r.Hash, Own: r.Own, Born: tx.clock, Outcome: o})
 	tx.applied.Completed = append(tx.applied.Completed, Completion{Key: key, Outcome: o})
-	if i, ok := tx.open[key]; ok {
+	if i, ok := tx.unanswered[key]; ok {
 		tx.applied.Results[i] = resultOf(o)
-		delete(tx.open, key)
+		delete(tx.unanswered, key)
 	}
 }
 
-func keys(key string) []string {
-	if key == "" {
+func requestKeys(key string) []string {
+	if key == noRequest {
 		return nil
 	}
 	return []string{key}
@@ -92,7 +95,7 @@ func keys(key string) []string {
 
 // answerStartWaiters completes the requests that wait for a child to run; p is nil on success.
 func (tx *txn) answerStartWaiters(sv *supervisor, c *Child, p *sup.Problem) *Child {
-	c, waiters := tx.takeWaiters(sv, c, false)
+	c, waiters := tx.takeWaiters(sv, c, untilRunning)
 	for _, w := range waiters {
 		o := &Outcome{Supervisor: c.Key.Supervisor, Child: c.Key.Child, Problem: p}
 		if p == nil {
@@ -102,6 +105,12 @@ func (tx *txn) answerStartWaiters(sv *supervisor, c *Child, p *sup.Problem) *Chi
 	}
 	return c
 }
+
+// The events for which a request can wait at a child. They are the values of Waiter.Gone.
+const (
+	untilRunning = false
+	untilGone    = true // the child has stopped or has been removed
+)
 
 // takeWaiters removes and returns the requests that wait for a child to be removed, or to run.
 func (tx *txn) takeWaiters(sv *supervisor, c *Child, gone bool) (_ *Child, taken []Waiter) {
@@ -122,7 +131,7 @@ func (tx *txn) takeWaiters(sv *supervisor, c *Child, gone bool) (_ *Child, taken
 
 // await adds a request to those that wait for a child.
 func (tx *txn) await(sv *supervisor, c *Child, key string, gone bool) *Child {
-	if key == "" {
+	if key == noRequest {
 		return c
 	}
 	c = tx.editChild(sv, c)
@@ -132,7 +141,7 @@ func (tx *txn) await(sv *supervisor, c *Child, key string, gone bool) *Child {
 
 // answerStops completes the requests that wait for a child to stop.
 func (tx *txn) answerStops(sv *supervisor, c *Child) *Child {
-	c, waiters := tx.takeWaiters(sv, c, true)
+	c, waiters := tx.takeWaiters(sv, c, untilGone)
 	for _, w := range waiters {
 		tx.complete(w.Key, &Outcome{Supervisor: c.Key.Supervisor, Child: c.Key.Child})
 	}

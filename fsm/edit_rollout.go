@@ -64,7 +64,7 @@ func (tx *txn) finishPart(sv *supervisor, c *Child, p *sup.Problem) {
 		return
 	}
 	c = tx.editChild(sv, c)
-	c.Part, c.Swap = 0, nil
+	c.Part, c.Swap = partNone, nil
 	op := tx.editOp(sv)
 	op.Left--
 	if p != nil {

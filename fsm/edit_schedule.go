@@ -64,7 +64,7 @@ func (tx *txn) changeTiming(c *Child, from, to *sup.Schedule) {
 // retainedSchedules returns the scheduled children that a supervisor had before it stopped.
 func (s *State) retainedSchedules(n sup.Name) map[sup.ChildID]*Child {
 	t := s.trees.Get(n)
-	if t == nil || t.Stopped == nil || t.Stopped.simple() {
+	if t == nil || t.Stopped == nil || t.Stopped.hasTemplate() {
 		return nil
 	}
 	found := map[sup.ChildID]*Child{}

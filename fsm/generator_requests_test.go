@@ -44,7 +44,7 @@ func (g *generator) randomRequest() Command {
 	case k < 22:
 		name := pick(g, "name", alive)
 		for _, n := range alive { // stopping a large supervisor covers more cases
-			if sv := g.s.supervisors.Get(n); sv.record.simple() && sv.children.Len() > 1 {
+			if sv := g.s.supervisors.Get(n); sv.record.hasTemplate() && sv.children.Len() > 1 {
 				name = n
 			}
 		}
@@ -52,11 +52,11 @@ func (g *generator) randomRequest() Command {
 	case k < 50 || len(children) == 0:
 		c.StartChild = &StartChild{Supervisor: pick(g, "name", alive)}
 		for _, n := range alive { // add children to a supervisor that starts empty
-			if g.s.Supervisor(n).simple() && g.n("simple", 2) == 0 {
+			if g.s.Supervisor(n).hasTemplate() && g.n("simple", 2) == 0 {
 				c.StartChild.Supervisor = n
 			}
 		}
-		if g.s.Supervisor(c.StartChild.Supervisor).simple() != (g.n("wrong", 20) == 0) {
+		if g.s.Supervisor(c.StartChild.Supervisor).hasTemplate() != (g.n("wrong", 20) == 0) {
 			c.StartChild.Args = [][]byte{[]byte("2")}[:g.n("args", 2)]
 			break
 		}
@@ -81,7 +81,7 @@ func (g *generator) randomRequest() Command {
 func (g *generator) manifest(n sup.Name) *ApplyManifest {
 	sv := g.s.supervisors.Get(n)
 	next := *sv.record.Spec
-	if sv.record.simple() {
+	if sv.record.hasTemplate() {
 		template := *next.ChildTemplate
 		if g.n("template", 2) == 0 {
 			template.Args = append(template.Args[:len(template.Args):len(template.Args)], json.RawMessage("3"))
@@ -90,7 +90,7 @@ func (g *generator) manifest(n sup.Name) *ApplyManifest {
 		return &ApplyManifest{Spec: next}
 	}
 	for c := range sv.children.All() {
-		spec := *g.s.asNamed(c)
+		spec := *g.s.specWithNames(c)
 		switch g.n("difference", 5) {
 		case 0:
 			continue

@@ -55,10 +55,10 @@ func (tx *txn) checkpoint(k *Checkpoint) Result {
 
 // deleteActor terminates a child at its own request. It answers at once, because the child is waiting.
 func (tx *txn) deleteActor(sv *supervisor, k *Checkpoint) Result {
-	if !sv.record.simple() {
+	if !sv.record.hasTemplate() {
 		return refused(needsStrategy(sv.record, "only the children of simple_one_for_one can delete themselves"))
 	}
-	if res := tx.terminate("", &TerminateChild{Key: k.Key}, false); res.Status == Refused {
+	if res := tx.terminate(noRequest, &TerminateChild{Key: k.Key}, deletingData); res.Status == Refused {
 		return res
 	}
 	tx.exchangeMessages(sv, k)

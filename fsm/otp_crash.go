@@ -29,7 +29,7 @@ func (tx *txn) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
 		tx.restartGroup(sv, tx.retryUncounted(sv, c, avoid))
 		return
 	}
-	room, ok := tx.countCrash(sv, c)
+	delayedUntil, ok := tx.countCrash(sv, c)
 	if !ok {
 		tx.exceeded(sv)
 		return
@@ -37,16 +37,16 @@ func (tx *txn) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
 	tx.edit(sv).TotalRestarts++
 	c = tx.queueRecovery(sv, c, avoid...)
 	tx.applyBackoff(c, c.Spec.Backoff)
-	if tx.has(feature.CrashRelocation) && c.Spec.Backoff == nil && room > 0 {
+	if tx.has(feature.CrashRelocation) && c.Spec.Backoff == nil && delayedUntil > 0 {
 		c.Crashes++ // waiting for the window is a backoff too
 	}
 	tx.avoidFailingNode(c)
 	if _, alone := sv.record.Spec.Strategy.Reach(c.Order); alone {
-		c.NotBefore = max(c.NotBefore, room)
+		c.NotBefore = max(c.NotBefore, delayedUntil)
 	}
 	tx.restartGroup(sv, c)
-	if sv.record.Op != nil && room > 0 && sv.record.Spec.Strategy.InOrder() {
-		tx.editOp(sv).NotBefore = room
+	if sv.record.Op != nil && delayedUntil > 0 && sv.record.Spec.Strategy.InOrder() {
+		tx.editOp(sv).NotBefore = delayedUntil
 	}
 }
 
@@ -80,13 +80,14 @@ func (tx *txn) restartPaced(sv *supervisor, c *Child, since int64) *Child {
 }
 
 // countCrash records a crash in its restart window (S15). If the window is full, either ok is false and
-// the supervisor must stop, or room is the cluster time of the delayed restart.
-func (tx *txn) countCrash(sv *supervisor, c *Child) (room int64, ok bool) {
+// the supervisor must stop, or delayedUntil is the cluster time of the delayed restart. Otherwise
+// delayedUntil is 0.
+func (tx *txn) countCrash(sv *supervisor, c *Child) (delayedUntil int64, ok bool) {
 	rec := tx.edit(sv)
 	w := tx.windowOf(sv, c)
 	stamps, ok := w.Count(w.stamps, tx.clock)
 	if !ok && w.waits {
-		stamps, room = w.Delay(w.stamps, tx.clock)
+		stamps, delayedUntil = w.Delay(w.stamps, tx.clock)
 		ok = true
 		tx.emit(sup.Event{Type: sup.EventRestartIntensityExceeded, Supervisor: rec.Name, Child: c.Key.Child, MaxRestarts: &w.MaxRestarts, Within: &w.Within,
 			Reason: tx.text("the restart is delayed until the restart window allows it")})
@@ -99,7 +100,7 @@ func (tx *txn) countCrash(sv *supervisor, c *Child) (room int64, ok bool) {
 	} else {
 		rec.Stamps = stamps
 	}
-	return room, ok
+	return delayedUntil, ok
 }
 
 // hasIsolatedRestarts reports whether c has a restart window of its own, and waits when that is

@@ -23,13 +23,19 @@ const (
 )
 
 // allowsAnotherNode reports whether a failed start with this action may first be tried on another node.
-func (f exitAction) allowsAnotherNode() bool {
-	return f == exitAbortStart || f == exitCrash || f == exitRemove || f == exitEndAttempt
+func (action exitAction) allowsAnotherNode() bool {
+	return action == exitAbortStart || action == exitCrash || action == exitRemove || action == exitEndAttempt
 }
 
-// exitActionOf returns the action for a placed child that exits with reason. init is set if its
-// init failed.
-func (sv *supervisor) exitActionOf(c *Child, reason sup.ExitReason, init bool) exitAction {
+// The values of the last argument of exitActionOf.
+const (
+	failedInit = true
+	otherExit  = false
+)
+
+// exitActionOf returns the action for a placed child that exits with reason. initFailed is failedInit or
+// otherExit.
+func (sv *supervisor) exitActionOf(c *Child, reason sup.ExitReason, initFailed bool) exitAction {
 	lost := reason == sup.ExitNodeDown
 	switch {
 	case c.Phase == Stopping:
@@ -40,7 +46,7 @@ func (sv *supervisor) exitActionOf(c *Child, reason sup.ExitReason, init bool) e
 		return exitReplace
 	case c.Schedule != nil:
 		return exitEndAttempt
-	case init && (!c.Started() || c.Part == PartStarts):
+	case initFailed && (!c.Started() || c.Part == PartStarts):
 		return exitAbortStart
 	case lost && !c.Started():
 		return exitRestart
@@ -95,11 +101,11 @@ func exitActionInGroup(c *Child) exitAction {
 // runExitAction performs the exit action of a child whose slot is now free. avoid lists nodes to
 // skip after a failure while another is eligible. p answers requests that wait for the child to
 // run; nil means that it exited.
-func (tx *txn) runExitAction(sv *supervisor, c *Child, f exitAction, avoid []sup.NodeName, p *sup.Problem) {
-	if p == nil && (f == exitRemoveFromGroup || f == exitRemove) {
+func (tx *txn) runExitAction(sv *supervisor, c *Child, action exitAction, avoid []sup.NodeName, p *sup.Problem) {
+	if p == nil && (action == exitRemoveFromGroup || action == exitRemove) {
 		p = tx.endedProblem(c)
 	}
-	switch f {
+	switch action {
 	case exitWithSupervisor:
 		tx.drop(sv, c, nil)
 	case exitReplace:
@@ -138,7 +144,7 @@ func (tx *txn) runExitAction(sv *supervisor, c *Child, f exitAction, avoid []sup
 // with a group does not.
 func (tx *txn) significantEnds(sv *supervisor, c *Child) {
 	countsAsSignificant := c.Spec.Significant && !sv.awaitsApply(c)
-	if !countsAsSignificant || sv.record.stopping() || !sv.record.Spec.AutoShutdown.Stops(sv.significant()) {
+	if !countsAsSignificant || sv.record.stopping() || !sv.record.Spec.AutoShutdown.Stops(sv.hasUnfinishedSignificant()) {
 		return
 	}
 	if t := tx.trees.Get(sv.record.Name); t != nil && tx.has(feature.SavedState) {
@@ -147,14 +153,14 @@ func (tx *txn) significantEnds(sv *supervisor, c *Child) {
 	tx.stop(sv, sup.ReasonShutdown, nil)
 }
 
-// significant reports whether any significant child is unfinished, which includes pending and
+// hasUnfinishedSignificant reports whether any significant child is unfinished, which includes pending and
 // manually stopped ones. The search resumes at the previous match to avoid quadratic cost.
-func (sv *supervisor) significant() bool {
+func (sv *supervisor) hasUnfinishedSignificant() bool {
 	if sv.record.Spec.AutoShutdown != sup.AllSignificant {
 		return false
 	}
 	rows := sv.children.Rows()
-	at := len(rows) - len(sv.from(sv.unended))
+	at := len(rows) - len(sv.rowsAfter(sv.unended))
 	for i := range rows {
 		c := rows[(at-1-i+len(rows))%len(rows)]
 		if c != nil && c.Spec.Significant && !sv.hasEnded(c) {

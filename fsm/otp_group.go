@@ -23,7 +23,7 @@ func (tx *txn) restartGroup(sv *supervisor, failed *Child) {
 
 // queueGroup queues the unplaced children of a stopping group to start with it.
 func (tx *txn) queueGroup(sv *supervisor) {
-	for _, c := range sv.from(sv.record.Op.Down - 1) {
+	for _, c := range sv.rowsAfter(sv.record.Op.Down - 1) {
 		if c == nil {
 			continue
 		}
@@ -48,7 +48,7 @@ func (tx *txn) queueGroup(sv *supervisor) {
 // needsQueuingWithGroup reports whether c has a free slot, is not due yet, and is not kept down by a
 // request or an apply.
 func (c *Child) needsQueuingWithGroup() bool {
-	keptDown := c.Why != 0 || c.stoppedByApply() || c.Halted
+	keptDown := c.Why != whyNone || c.stoppedByApply() || c.Halted
 	return c.Phase == Unplaced && !c.Due && !keptDown
 }
 

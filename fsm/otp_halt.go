@@ -48,14 +48,14 @@ func (tx *txn) haltChild(sv *supervisor, key string, c *StopChild) Result {
 		tx.halt(sv, child)
 		return done(c.Key.Supervisor, c.Key.Child)
 	}
-	tx.await(sv, sv.children.Get(c.Key.Child), key, true)
+	tx.await(sv, sv.children.Get(c.Key.Child), key, untilGone)
 	return Result{Status: Pending}
 }
 
 // halt marks a free slot as manually stopped. This does not trigger auto_shutdown (S38) or block
 // the supervisor's start.
 func (tx *txn) halt(sv *supervisor, c *Child) {
-	first := !c.Started()
+	inFirstStart := !c.Started()
 	tx.finishPart(sv, c, nil)
 	c = tx.editSlot(sv, tx.cancelStart(sv, sv.children.Get(c.Key.Child)))
 	c.Halted = true
@@ -63,7 +63,7 @@ func (tx *txn) halt(sv *supervisor, c *Child) {
 	if c.Schedule != nil {
 		tx.pauseSchedule(tx.cancelRun(c))
 	}
-	if first {
+	if inFirstStart {
 		tx.countInitDone(sv)
 	}
 }

@@ -20,7 +20,7 @@ func (tx *txn) submitChildRequest(key string, name sup.Name, q Queued) Result {
 // startChild adds a child; the request is done when its init has returned (S31).
 func (tx *txn) startChild(sv *supervisor, key string, c *StartChild) Result {
 	rec := sv.record
-	if rec.simple() {
+	if rec.hasTemplate() {
 		return tx.startFromTemplate(sv, key, c)
 	}
 	if returned := tx.repeatedChild(c); returned != nil {
@@ -61,7 +61,7 @@ func (tx *txn) startChild(sv *supervisor, key string, c *StartChild) Result {
 	if c.Spec.Schedule != nil {
 		return done(rec.Name, tx.addChild(sv, *c.Spec).Key.Child)
 	}
-	tx.await(sv, tx.addChild(sv, *c.Spec), key, false)
+	tx.await(sv, tx.addChild(sv, *c.Spec), key, untilRunning)
 	return Result{Status: Pending}
 }
 
@@ -91,7 +91,7 @@ func (tx *txn) restartChild(sv *supervisor, key string, ask *RestartChild) Resul
 		c.NotBefore, c.Avoid = 0, nil
 		c.PendingReason = "" // report it again if there is still no node
 	case c.Due: // it is already queued
-	case c.Phase == Unplaced && c.Why == 0:
+	case c.Phase == Unplaced && c.Why == whyNone:
 		c = tx.queueRestart(sv, c)
 	case c.Phase == Unplaced:
 		c = tx.editChild(sv, c)
@@ -103,14 +103,14 @@ func (tx *txn) restartChild(sv *supervisor, key string, ask *RestartChild) Resul
 		}
 		c = sv.children.Get(k.Child)
 	}
-	tx.await(sv, c, key, false)
+	tx.await(sv, c, key, untilRunning)
 	return Result{Status: Pending}
 }
 
 // terminateChild stops and removes a child, and deletes all state at its path (S32). If state is retained
 // there, the request succeeds even without a child.
 func (tx *txn) terminateChild(key string, c *TerminateChild) Result {
-	res := tx.terminate(key, c, false)
+	res := tx.terminate(key, c, deletingData)
 	if res.Status != Refused {
 		tx.deleteRetained(c.Key)
 		return res
@@ -121,6 +121,12 @@ func (tx *txn) terminateChild(key string, c *TerminateChild) Result {
 	}
 	return res
 }
+
+// The values of the argument keepData of terminate.
+const (
+	keepingData  = true
+	deletingData = false
+)
 
 // terminate stops and removes a child. It interrupts any operation except the supervisor's stop. keepData
 // retains the checkpoints below the child, unless another request is deleting them.
@@ -150,14 +156,14 @@ func (tx *txn) terminate(key string, c *TerminateChild, keepData bool) Result {
 			tx.killChild(c.Key)
 		}
 		child = tx.answerStartWaiters(sv, sv.children.Get(c.Key.Child), tx.terminated(c.Key))
-		tx.await(sv, child, key, true)
+		tx.await(sv, child, key, untilGone)
 		return Result{Status: Pending}
 	}
 	if tx.onHold {
 		child = tx.answerStartWaiters(sv, tx.cancelStart(sv, child), tx.terminated(c.Key))
 		child = tx.editSlot(sv, child)
 		child.Why = WhyTerminate
-		tx.await(sv, child, key, true)
+		tx.await(sv, child, key, untilGone)
 		return Result{Status: Pending}
 	}
 	tx.finishChild(sv, child, tx.terminated(c.Key))
@@ -174,17 +180,17 @@ func (tx *txn) finishChild(sv *supervisor, c *Child, p *sup.Problem) {
 // remove removes a child from a live supervisor. A start that was waiting for the child continues
 // without it.
 func (tx *txn) remove(sv *supervisor, c *Child, p *sup.Problem) {
-	first := !c.Started()
+	inFirstStart := !c.Started()
 	tx.drop(sv, c, p)
 	if !c.KeepsData {
 		tx.deleteCheckpoints(c)
 	}
 	if n := sv.record.Name; c.Spec.PerNode {
 		tx.markUnsynced(sv) // its node may match again
-	} else if n == topLevel(n) && !sv.record.simple() {
+	} else if n == topLevel(n) && !sv.record.hasTemplate() {
 		tx.markChildEdited(n, c.Spec) // an earlier export lists the child and would run it again
 	}
-	if first {
+	if inFirstStart {
 		tx.countInitDone(sv)
 	}
 }

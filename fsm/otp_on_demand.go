@@ -24,7 +24,7 @@ func (s *State) onDemandSupervisor(n sup.Name) (*supervisor, *sup.Problem) {
 // isIsolatedKey reports whether c runs on demand or was created by key, so that its failures must not
 // affect its siblings. The ID tells the latter, because a manual stop clears OnDemand.
 func (s *State) isIsolatedKey(sv *supervisor, c *Child) bool {
-	return s.has(feature.IsolatedKeys) && (c.OnDemand || sv.record.simple() && !c.Key.Child.IsGenerated())
+	return s.has(feature.IsolatedKeys) && (c.OnDemand || sv.record.hasTemplate() && !c.Key.Child.IsGenerated())
 }
 
 func needsStrategy(rec *Supervisor, requirement string) *sup.Problem {
@@ -49,7 +49,7 @@ func (tx *txn) passivate(req *Passivate) Result {
 func (tx *txn) markOnDemand(sv *supervisor, c *Child) *Child {
 	c = tx.editChild(sv, c)
 	c.OnDemand = true
-	if sv.record.simple() {
+	if sv.record.hasTemplate() {
 		c.setOwnArgCount(len(sv.ownArgs(c))) // the template may change while the child is passive
 	}
 	return c
@@ -98,8 +98,8 @@ func (tx *txn) activate(key string, req *Activate) Result {
 	case c.OnDemand && c.Why == WhyHalt:
 		c = tx.editChild(sv, c)
 		c.Why = WhyRestart
-	case c.Why != 0 && c.Why != WhyHalt, c.stoppedByApply(): // whether it returns is known once it has stopped
-		return refused(busy(fmt.Sprintf("child %s is stopping; try again", k), 0))
+	case c.Why != whyNone && c.Why != WhyHalt, c.stoppedByApply(): // whether it returns is known once it has stopped
+		return refused(busy(fmt.Sprintf("child %s is stopping; try again", k), noBound))
 	case c.Why == WhyHalt, c.Phase == Unplaced && !c.Wants && !c.Due:
 		return refused(&sup.Problem{
 			Code: sup.CodeNotRunning, Supervisor: k.Supervisor, Child: k.Child,
@@ -108,21 +108,21 @@ func (tx *txn) activate(key string, req *Activate) Result {
 	case len(c.Waiters) >= MaxQueue:
 		return refused(busy(fmt.Sprintf("%d requests are already waiting for child %s; try again later", MaxQueue, k), MaxQueue))
 	}
-	tx.retryPlacement(tx.await(sv, c, key, false)) // the leader reports a lack of nodes only once
+	tx.retryPlacement(tx.await(sv, c, key, untilRunning)) // the leader reports a lack of nodes only once
 	return Result{Status: Pending}
 }
 
 func (tx *txn) createOnDemand(sv *supervisor, key string, req *Activate) Result {
 	rec := sv.record
 	switch {
-	case !rec.simple():
+	case !rec.hasTemplate():
 		return refused(needsStrategy(rec, "creating children by key requires simple_one_for_one"))
 	case rec.starting():
-		return refused(busy(fmt.Sprintf("supervisor %q is starting; try again", rec.Name), 0))
+		return refused(busy(fmt.Sprintf("supervisor %q is starting; try again", rec.Name), noBound))
 	case req.Key.Child.IsGenerated():
 		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "id", Message: "IDs of the form child_N are reserved for generated children"}}))
 	}
-	res := tx.addFromTemplate(sv, key, rec.placing().ChildTemplate.Make(req.Key.Child, req.Args))
+	res := tx.addFromTemplate(sv, key, rec.governingSpec().ChildTemplate.Make(req.Key.Child, req.Args))
 	if c := sv.children.Get(req.Key.Child); c != nil {
 		c = tx.editChild(sv, c)
 		c.OnDemand, c.Probation = true, sv.triesTemplate()

@@ -37,9 +37,9 @@ func (tx *txn) unplaced(u Unplaceable) {
 		tx.failRollout(sv, new(p))
 	}
 	c = sv.children.Get(u.Key.Child)
-	if sv.isService(c) && !c.Started() && c.Part == 0 {
+	if sv.isService(c) && !c.Started() && c.Part == partNone {
 		c = tx.reportFailedService(sv, c, new(p))
-	} else if !c.Started() && !tx.restarts(sv) || c.replacesRunningChild() {
+	} else if !c.Started() && !tx.isRestartingSubtree(sv) || c.replacesRunningChild() {
 		tx.abandonStart(sv, c, &p)
 		return
 	}
@@ -70,14 +70,14 @@ func (tx *txn) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
 			op := tx.editOp(sv)
 			waiters := op.Waiters
 			op.Waiters = nil
-			told := explained(p, tx.text("; the apply continues once the child has started")+tx.absent(failed))
+			told := explained(p, tx.text("; the apply continues once the child has started")+tx.removedSuffix(failed))
 			for _, key := range waiters {
 				tx.complete(key, &Outcome{Supervisor: sv.record.Name, Child: c.Key.Child, Problem: told})
 			}
 		}
 		tx.touch(sv) // a queued apply may now take over
 	}
-	if tx.restarts(sv) {
+	if tx.isRestartingSubtree(sv) {
 		parent, sub := tx.parent(sv.record.Name)
 		tx.waitsForNode(parent, sub, p)
 	}

@@ -8,7 +8,7 @@ import sup "github.com/supnode/supnode/supervisor"
 // returnChild starts the new record c of a starting supervisor in the place of a retained child.
 func (tx *txn) returnChild(sv *supervisor, c *Child, old returnFlags) {
 	c.Own, c.OnDemand = old.Own, old.OnDemand
-	c.Returned = old.Dynamic && !sv.record.simple()
+	c.Returned = old.Dynamic && !sv.record.hasTemplate()
 	if old.Halted {
 		tx.halt(sv, c)
 		return
@@ -35,7 +35,7 @@ func (tx *txn) keepReturning(sv *supervisor, c *Child, p *sup.Problem) bool {
 	for returning != nil && !returning.Recovering && parent.record.starting() {
 		parent, returning = tx.parent(parent.record.Name)
 	}
-	if returning == nil || !returning.Recovering || returning.Part != 0 {
+	if returning == nil || !returning.Recovering || returning.Part != partNone {
 		return false
 	}
 	if !returning.Started() {
@@ -61,7 +61,7 @@ func (tx *txn) retryUncounted(sv *supervisor, c *Child, avoid []sup.NodeName) *C
 // rollBack restarts an actor that has discarded its memory. It reports false if the child was going to
 // stop anyway, in which case the exit is an ordinary one.
 func (tx *txn) rollBack(sv *supervisor, c *Child, detail string) bool {
-	if f := sv.exitActionOf(c, sup.ExitError, false); c.Phase == Stopping || f != exitCrash && f != exitRemove {
+	if action := sv.exitActionOf(c, sup.ExitError, otherExit); c.Phase == Stopping || action != exitCrash && action != exitRemove {
 		return false
 	}
 	since := c.Since
@@ -76,7 +76,7 @@ func (tx *txn) claimReturned(sv *supervisor, key string, c *Child) Result {
 	c = tx.editChild(sv, c)
 	c.Returned = false
 	if c.Schedule == nil && (c.Wants || c.Due || c.Phase == Placed) {
-		tx.retryPlacement(tx.await(sv, c, key, false))
+		tx.retryPlacement(tx.await(sv, c, key, untilRunning))
 		return Result{Status: Pending}
 	}
 	return Result{Status: OK, Outcome: &Outcome{Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Incarnation: c.Inc.Token()}}

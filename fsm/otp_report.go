@@ -138,22 +138,22 @@ func (tx *txn) markHanging(sv *supervisor, c *Child) {
 // setReadiness takes a command out of the rotation or puts it back. A replica that becomes unready
 // on the target version fails its rollout.
 func (tx *txn) setReadiness(sv *supervisor, c *Child, r *Report) {
-	was := c.Unready()
+	wasUnready := c.Unready()
 	c = tx.editSlot(sv, c)
 	c.Readiness = &Readiness{Seq: r.Seq, Unready: truncate(r.Detail, MaxDetail)}
 	if r.Start != nil {
 		c.Readiness.Start = new(*r.Start)
 		c.Readiness.Start.LastProbe = truncate(r.Start.LastProbe, MaxDetail)
 	}
-	if c.Unready() == was {
+	if c.Unready() == wasUnready {
 		return
 	}
 	e := sup.Event{Type: sup.EventChildUnready, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Incarnation: c.Inc.Token()}
-	if was {
+	if wasUnready {
 		e.Type = sup.EventChildReady
 	}
 	tx.emit(e)
-	if why := c.Readiness.Unready; !was && (c.inStep(StepActive) || tx.isMonitored(c)) {
+	if why := c.Readiness.Unready; !wasUnready && (c.inStep(StepActive) || tx.isMonitored(c)) {
 		tx.failRollout(sv, &sup.Problem{
 			Code: sup.CodeInitFailed, Supervisor: c.Key.Supervisor, Child: c.Key.Child, Node: c.Node, Reason: why,
 			Detail: fmt.Sprintf("child %s started and then became unready: %s", c.Key, why),
@@ -175,28 +175,30 @@ func (tx *txn) inferRunning(sv *supervisor, c *Child) *Child {
 }
 
 // exited handles the exit of an incarnation and records its last output.
-func (tx *txn) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, said string) {
+func (tx *txn) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, lastOutput string) {
 	if reason != sup.ExitNodeDown {
 		c = tx.inferRunning(sv, c)
 	}
-	stopped := c.Phase == Stopping
-	if reason == sup.ExitNodeDown && !stopped {
-		tx.freeLost(sv, []*Child{c}, detail, true, nil)
+	wasStopping := c.Phase == Stopping
+	if reason == sup.ExitNodeDown && !wasStopping {
+		tx.freeLost(sv, []*Child{c}, detail, byFailure, nil)
 		return
 	}
-	f, announced, since := sv.exitActionOf(c, reason, false), c.announcedCrash() || tx.hasDueMessage(c.Key, tx.agreed), c.Since
+	action, since := sv.exitActionOf(c, reason, otherExit), c.Since
+	// The retries of a message or an alarm have their own backoff, so a crash on either is not counted.
+	announced := c.announcedCrash() || tx.hasDueMessage(c.Key, tx.agreed)
 	c = tx.free(sv, c, reason, detail)
-	c.LastExit.Output = said
-	if stopped { // notify the requests that wait for the stop
+	c.LastExit.Output = lastOutput
+	if wasStopping { // notify the requests that wait for the stop
 		tx.stoppedSlot(sv, c)
 		return
 	}
 	switch {
-	case tx.failRolloutOnExit(sv, c, f, nil):
-	case announced && f == exitCrash:
+	case tx.failRolloutOnExit(sv, c, action, nil):
+	case announced && action == exitCrash:
 		tx.restartGroup(sv, tx.restartPaced(sv, c, since))
 	default:
-		tx.runExitAction(sv, c, f, nil, nil)
+		tx.runExitAction(sv, c, action, nil, nil)
 	}
 }
 
@@ -208,7 +210,7 @@ func (tx *txn) initFailed(sv *supervisor, c *Child, detail string, unfit bool) {
 		tx.stoppedSlot(sv, tx.free(sv, c, sup.ExitError, detail))
 		return
 	case unfit && tx.hasUntriedNode(sv, c):
-		avoid, exit := tx.tried(c), c.LastExit
+		avoid, exit := tx.triedNodes(c), c.LastExit
 		c = tx.free(sv, c, sup.ExitError, detail)
 		if c.Schedule != nil {
 			c = tx.retryElsewhere(sv, c)
@@ -230,14 +232,14 @@ func (s *State) retriesUnfitStart(sv *supervisor, c *Child) bool {
 	if !s.has(feature.UnfitNodes) || c.Phase != Placed {
 		return false
 	}
-	return sv.exitActionOf(c, sup.ExitError, true) == exitCrash || s.has(feature.StateRefusal) && sv.waitsForFitNode(c)
+	return sv.exitActionOf(c, sup.ExitError, failedInit) == exitCrash || s.has(feature.StateRefusal) && sv.waitsForFitNode(c)
 }
 
 // awaitFitNode frees the slot of a child that its node cannot run, and retries it later. If it was
 // running, its group restarts as after the loss of a node.
 func (tx *txn) awaitFitNode(sv *supervisor, c *Child, detail string) {
-	p, avoid := tx.initFailedProblem(c.Key, c.Node, truncate(detail, MaxDetail)), tx.tried(c)
-	withGroup := c.Phase == Running && sv.exitActionOf(c, sup.ExitError, false) == exitCrash
+	p, avoid := tx.initFailedProblem(c.Key, c.Node, truncate(detail, MaxDetail)), tx.triedNodes(c)
+	withGroup := c.Phase == Running && sv.exitActionOf(c, sup.ExitError, otherExit) == exitCrash
 	c = tx.free(sv, c, sup.ExitError, detail)
 	if tx.failRolloutOnExit(sv, c, exitCrash, p) {
 		return
@@ -259,31 +261,31 @@ func (sv *supervisor) waitsForFitNode(c *Child) bool {
 	if c.Kept == nil || c.Phase == Stopping {
 		return false
 	}
-	f := sv.exitActionOf(c, sup.ExitError, true)
-	return f == exitCrash || f == exitRemove
+	action := sv.exitActionOf(c, sup.ExitError, failedInit)
+	return action == exitCrash || action == exitRemove
 }
 
 // startFailed frees a slot whose start failed with p.
 func (tx *txn) startFailed(sv *supervisor, c *Child, p *sup.Problem, detail string) {
-	f, tried := sv.exitActionOf(c, sup.ExitError, true), tx.tried(c)
-	recovers := c.Recovering && !c.IsSupervisor() && (f == exitCrash || f == exitRemove)
+	action, tried := sv.exitActionOf(c, sup.ExitError, failedInit), tx.triedNodes(c)
+	recovers := c.Recovering && !c.IsSupervisor() && (action == exitCrash || action == exitRemove)
 	if recovers {
-		f = exitCrash
+		action = exitCrash
 	}
 	c = tx.free(sv, c, sup.ExitError, detail)
 	switch {
-	case tx.failRolloutOnExit(sv, c, f, p):
-	case f == exitCrash && tx.restKey(sv, c, p):
+	case tx.failRolloutOnExit(sv, c, action, p):
+	case action == exitCrash && tx.restKey(sv, c, p):
 	case recovers:
 		tx.answerStartWaiters(sv, tx.retryUncounted(sv, c, tried), explained(p, "; it will be retried"))
 	default:
-		tx.runExitAction(sv, c, f, tried, p)
+		tx.runExitAction(sv, c, action, tried, p)
 	}
 }
 
-// tried returns the nodes to avoid after a failed start: those tried since the child last ran,
-// until all have been.
-func (s *State) tried(c *Child) []sup.NodeName {
+// triedNodes returns the nodes to avoid after a failed start: those tried since the child last ran, until
+// all have been.
+func (s *State) triedNodes(c *Child) []sup.NodeName {
 	if !s.has(feature.UnfitNodes) || slices.Contains(c.Avoid, c.Node) {
 		return []sup.NodeName{c.Node}
 	}
@@ -298,12 +300,12 @@ const unfitWait = int64(2 * time.Second)
 
 // hasUntriedNode reports whether an eligible node remains untried.
 func (s *State) hasUntriedNode(sv *supervisor, c *Child) bool {
-	tried := s.tried(c)
+	tried := s.triedNodes(c)
 	searchIsOver := len(tried) <= len(c.Avoid) || len(tried) >= maxUnfit
 	if !s.has(feature.UnfitNodes) || c.Phase != Placed || searchIsOver {
 		return false
 	}
-	if !sv.exitActionOf(c, sup.ExitError, true).allowsAnotherNode() {
+	if !sv.exitActionOf(c, sup.ExitError, failedInit).allowsAnotherNode() {
 		return false
 	}
 	for n := range s.Nodes() {
@@ -316,41 +318,43 @@ func (s *State) hasUntriedNode(sv *supervisor, c *Child) bool {
 
 // stoppedSlot performs the action for which a slot was stopped, now that it is free.
 func (tx *txn) stoppedSlot(sv *supervisor, c *Child) {
-	f, why := sv.exitActionAfterStop(c), c.Why
+	action, why := sv.exitActionAfterStop(c), c.Why
 	c = tx.editChild(sv, c)
-	c.Why = 0
+	c.Why = whyNone
 	if why == WhyTerminate {
-		tx.runExitAction(sv, c, f, nil, tx.terminated(c.Key))
+		tx.runExitAction(sv, c, action, nil, tx.terminated(c.Key))
 		return
 	}
-	if f != exitWithSupervisor {
+	if action != exitWithSupervisor {
 		c = tx.answerStops(sv, c)
 	}
-	tx.runExitAction(sv, c, f, nil, nil)
+	tx.runExitAction(sv, c, action, nil, nil)
 }
 
 // freeLost frees slots whose node or guardian died, in one decision (S23) that does not count towards
 // the restart intensity (S16, S24). failed is false for a graceful leave (S22).
-func (tx *txn) freeLost(sv *supervisor, slots []*Child, why string, failed bool, x *sup.Crash) {
+func (tx *txn) freeLost(sv *supervisor, slots []*Child, why string, failed bool, crash *sup.Crash) {
 	var first *Child // the first child that restarts because of the loss
 	restarts := uint64(0)
 	for _, slot := range slots {
 		c := sv.children.Get(slot.Key.Child) // handling an earlier loss may have changed the record
-		node, stopped, guilty, f := c.Node, c.Phase == Stopping, tx.blames(x, c), sv.exitActionOf(c, sup.ExitNodeDown, false)
-		if guilty {
+		node, wasStopping := c.Node, c.Phase == Stopping
+		crashedNode := tx.blames(crash, c)
+		action := sv.exitActionOf(c, sup.ExitNodeDown, otherExit)
+		if crashedNode {
 			c = tx.suspect(sv, c, c.Inc)
 		}
-		delayed := guilty || failed && tx.staysSuspect(c)
+		delayed := crashedNode || failed && tx.staysSuspect(c)
 		c = tx.free(sv, c, sup.ExitNodeDown, why)
 		switch {
-		case stopped && tx.onHold:
+		case wasStopping && tx.onHold:
 			// Nothing is acknowledged before Released, so Why keeps the deferred stop.
-		case stopped:
+		case wasStopping:
 			tx.stoppedSlot(sv, c)
-		case f == exitRestart && !c.Started() && tx.lostAtStart(sv, c) > MaxLostAtStart:
+		case action == exitRestart && !c.Started() && tx.lostAtStart(sv, c) > MaxLostAtStart:
 			tx.abandonStart(sv, c, tx.initFailedProblem(c.Key, node, string(sup.ExitNodeDown)))
-		case f == exitRestart || f == exitCrash:
-			if failed && f == exitCrash {
+		case action == exitRestart || action == exitCrash:
+			if failed && action == exitCrash {
 				c = tx.queueRecovery(sv, c, node)
 			} else {
 				c = tx.queueRestart(sv, c, node)
@@ -358,7 +362,7 @@ func (tx *txn) freeLost(sv *supervisor, slots []*Child, why string, failed bool,
 			if delayed {
 				tx.delaySuspect(c)
 			}
-			if f == exitRestart {
+			if action == exitRestart {
 				continue
 			}
 			if _, alone := sv.record.Spec.Strategy.Reach(c.Order); first == nil || alone {
@@ -368,7 +372,7 @@ func (tx *txn) freeLost(sv *supervisor, slots []*Child, why string, failed bool,
 				first = c
 			}
 		default:
-			tx.runExitAction(sv, c, f, nil, nil)
+			tx.runExitAction(sv, c, action, nil, nil)
 		}
 	}
 	if first == nil || sv.record.stopping() {
@@ -385,7 +389,7 @@ func (tx *txn) freeLost(sv *supervisor, slots []*Child, why string, failed bool,
 // lostAtStart counts consecutive node failures during a child's first start. They fail the start
 // only if a request is waiting for it (S16).
 func (tx *txn) lostAtStart(sv *supervisor, c *Child) uint8 {
-	if tx.restarts(sv) {
+	if tx.isRestartingSubtree(sv) {
 		c.Lost = 0
 	}
 	c.Lost++

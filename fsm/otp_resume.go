@@ -18,7 +18,7 @@ func (tx *txn) resumeSupervisor(key string, c *ResumeSupervisor) Result {
 	t.HasKeys = false
 	tx.markEdited(c.Name)
 	tx.forget(tx.supervisors.Get(c.Name))
-	tx.beginStart(plan, &Supervisor{Name: c.Name, Home: old.Home, Once: old.Once, NextOrder: t.firstOrder(&plan.spec), Op: &Op{Starters: keys(key)}})
+	tx.beginStart(plan, &Supervisor{Name: c.Name, Home: old.Home, Once: old.Once, NextOrder: t.firstOrder(&plan.spec), Op: &Op{Starters: requestKeys(key)}})
 	tx.markUnsynced(tx.supervisors.Get(c.Name))
 	return Result{Status: Pending}
 }

@@ -22,7 +22,7 @@ func (tx *txn) startFromManifest(key string, mode startMode, c *StartSupervisor)
 	if p := tx.mayStart(spec); p != nil {
 		return refused(p)
 	}
-	rec := &Supervisor{Name: name, Home: c.Home, Once: c.Once, Op: &Op{Starters: keys(key)}}
+	rec := &Supervisor{Name: name, Home: c.Home, Once: c.Once, Op: &Op{Starters: requestKeys(key)}}
 	plan := startPlan{spec: *spec}
 	if t := tx.keptTree(mode, name); t == nil {
 		mode = startNew
@@ -62,7 +62,7 @@ func (tx *txn) beginStart(plan startPlan, rec *Supervisor) {
 	tx.running++
 	tx.forgetFailedStart(rec.Name)
 	tx.touch(sv)
-	if len(children) > tx.room {
+	if len(children) > tx.childBudget {
 		tx.growing = append(tx.growing, sv)
 	}
 	tx.pruneNames(rec.Name, children)
@@ -145,7 +145,7 @@ func (tx *txn) undoStart(sv *supervisor, p *sup.Problem) {
 // allows.
 func (tx *txn) addInitialChildren(sv *supervisor) {
 	op := tx.editOp(sv)
-	n := max(min(len(op.Rest), tx.room), 0)
+	n := max(min(len(op.Rest), tx.childBudget), 0)
 	now := op.Rest[:n]
 	op.Rest = op.Rest[n:]
 	returning := op.Returning
@@ -155,7 +155,7 @@ func (tx *txn) addInitialChildren(sv *supervisor) {
 	if len(op.Rest) == 0 {
 		op.Rest, op.Returning = nil, nil
 	}
-	tx.room -= n
+	tx.childBudget -= n
 	schedules := tx.retainedSchedules(sv.record.Name)
 	for i := range now { // without replicas, the records share their specs with the manifest history
 		c := tx.newChild(sv, &now[i])

@@ -19,9 +19,9 @@ func (tx *txn) stopSupervisor(key string, c *StopSupervisor) Result {
 	rec := sv.record
 	reason := cmp.Or(truncate(c.Reason, MaxReason), sup.ReasonShutdown)
 	if k, sub := c.Name.Parent(); sub && rec.Status != sup.StatusStopped {
-		byItself := rec.stopping()
+		wasStopping := rec.stopping()
 		res := tx.terminateSub(key, &TerminateChild{Key: k, Now: c.Now}, c.KeepData)
-		if !byItself && sv.record.stopping() {
+		if !wasStopping && sv.record.stopping() {
 			tx.edit(sv).Reason = reason
 		}
 		return res
@@ -31,10 +31,10 @@ func (tx *txn) stopSupervisor(key string, c *StopSupervisor) Result {
 		return refused(tx.supervisorStopped(rec))
 	case sup.StatusStopping:
 		op := tx.editOp(sv)
-		op.Waiters = append(op.Waiters[:len(op.Waiters):len(op.Waiters)], keys(key)...)
+		op.Waiters = append(op.Waiters[:len(op.Waiters):len(op.Waiters)], requestKeys(key)...)
 		op.Remove = false
 	default:
-		tx.stop(sv, reason, keys(key))
+		tx.stop(sv, reason, requestKeys(key))
 	}
 	if c.Now {
 		tx.killChildren(sv)
@@ -46,7 +46,7 @@ func (tx *txn) stopSupervisor(key string, c *StopSupervisor) Result {
 // because nothing else would bring it back.
 func (tx *txn) terminateSub(key string, c *TerminateChild, keepData bool) Result {
 	if keepData && tx.has(feature.RetainedKeys) && tx.isDeclared(c.Key) {
-		return tx.terminate(key, c, true)
+		return tx.terminate(key, c, keepingData)
 	}
 	return tx.terminateChild(key, c)
 }
@@ -109,9 +109,9 @@ func (tx *txn) stopAll(sv *supervisor, reason string, op *Op) {
 // cancelRestart prevents a child of a stopping supervisor from restarting.
 func (tx *txn) cancelRestart(sv *supervisor, c *Child, p *sup.Problem) {
 	c = tx.answerStartWaiters(sv, tx.cancelStart(sv, tx.setTurn(sv, c, nil)), p)
-	if c.Part != 0 {
+	if c.Part != partNone {
 		c = tx.editChild(sv, c)
-		c.Part, c.Swap = 0, nil
+		c.Part, c.Swap = partNone, nil
 	}
 	if c.Phase == Stopping {
 		tx.editChild(sv, c).Why = WhyShutdown

@@ -12,29 +12,29 @@ var suspectWaits = sup.Backoff{Initial: 2e9, Max: 120e9, Factor: 2, Jitter: 1}
 // suspect records that a child crashed its node.
 func (tx *txn) suspect(sv *supervisor, c *Child, inc sup.Incarnation) *Child {
 	c = tx.editChild(sv, c)
-	ends := uint64(1)
+	nodeCrashes := uint64(1)
 	if c.Suspect != nil && tx.onTrial(c) {
-		ends += c.Suspect.Ends
+		nodeCrashes += c.Suspect.Ends
 	}
-	c.Suspect = &Suspect{Ends: ends, Inc: inc}
+	c.Suspect = &Suspect{Ends: nodeCrashes, Inc: inc}
 	return c
 }
 
 // suspectLate handles a crash report that arrives after the node was already declared down.
-func (tx *txn) suspectLate(x *sup.Crash) {
-	if x == nil {
+func (tx *txn) suspectLate(crash *sup.Crash) {
+	if crash == nil {
 		return
 	}
-	c := tx.Child(x.Child)
+	c := tx.Child(crash.Child)
 	if c == nil || c.IsSupervisor() {
 		return
 	}
-	incarnationHasEnded := c.Phase == Unplaced || x.Incarnation.Less(c.Inc)
-	alreadyBlamed := c.Suspect != nil && !c.Suspect.Inc.Less(x.Incarnation)
+	incarnationHasEnded := c.Phase == Unplaced || crash.Incarnation.Less(c.Inc)
+	alreadyBlamed := c.Suspect != nil && !c.Suspect.Inc.Less(crash.Incarnation)
 	if !incarnationHasEnded || alreadyBlamed {
 		return
 	}
-	tx.suspect(tx.supervisors.Get(c.Key.Supervisor), c, x.Incarnation)
+	tx.suspect(tx.supervisors.Get(c.Key.Supervisor), c, crash.Incarnation)
 }
 
 // delaySuspect delays the restart of a suspect; c must be editable.

@@ -13,7 +13,7 @@ func (tx *txn) startFromTemplate(sv *supervisor, key string, c *StartChild) Resu
 	if c.Spec != nil {
 		return refused(tx.wrongStrategy(sv.record))
 	}
-	return tx.addFromTemplate(sv, key, sv.record.next(c.Args))
+	return tx.addFromTemplate(sv, key, sv.record.nextTemplateChild(c.Args))
 }
 
 func (tx *txn) addFromTemplate(sv *supervisor, key string, spec sup.ChildSpec) Result {
@@ -36,7 +36,7 @@ func (tx *txn) addFromTemplate(sv *supervisor, key string, spec sup.ChildSpec) R
 		tx.touchBundles(bundles)
 	}
 	tx.markEdited(rec.Name)
-	tx.await(sv, tx.addChild(sv, spec), key, false)
+	tx.await(sv, tx.addChild(sv, spec), key, untilRunning)
 	return Result{Status: Pending}
 }
 
@@ -47,7 +47,7 @@ func (tx *txn) stopTogether(sv *supervisor) {
 		return
 	}
 	children := slices.Collect(sv.children.All())
-	if !sv.record.simple() {
+	if !sv.record.hasTemplate() {
 		slices.Reverse(children)
 	}
 	for _, c := range children {

@@ -69,7 +69,7 @@ func usesOf[K comparable](s *State, needs func(sup.ChildSpec) []K) map[K]*Bundle
 		var previous *Child
 		for held := range sv.specs(currentSpecs) {
 			c := held.child
-			if !c.IsSupervisor() && !sameCommand(previous, c, rec.simple()) {
+			if !c.IsSupervisor() && !sameCommand(previous, c, rec.hasTemplate()) {
 				add(string(rec.Name.Sub(cmp.Or(c.Spec.ReplicaOf, c.Key.Child))), c.Key, *c.Spec)
 			}
 			previous = c
@@ -97,7 +97,9 @@ func sameCommand(previous, c *Child, fromTemplate bool) bool {
 // UnusedBundles returns the command that unlists the bundles that no spec refers to and that were
 // not touched within grace, in nanoseconds. It returns nil if there are none.
 func (m *Image) UnusedBundles(grace int64) *UnlistBundles {
-	c, referenced := &UnlistBundles{Before: m.head.Clock - grace}, m.referencedBundles(true)
+	const withOldRevisions = true
+	c := &UnlistBundles{Before: m.head.Clock - grace}
+	referenced := m.referencedBundles(withOldRevisions)
 	for _, b := range m.head.Bundles {
 		if b.Touched < c.Before && referenced[b.Digest] == "" {
 			c.Digests = append(c.Digests, b.Digest)

@@ -15,14 +15,14 @@ const startRetries = 8
 
 // isService reports whether c belongs to a Compose project, and so is kept if its first start fails.
 func (sv *supervisor) isService(c *Child) bool {
-	return sv.record.placing().Compose && !c.IsSupervisor() && c.Spec.Restart != sup.Temporary
+	return sv.record.governingSpec().Compose && !c.IsSupervisor() && c.Spec.Restart != sup.Temporary
 }
 
 // keepService handles a failed first start like a crash. It returns false if c is not a service, or if the
 // apply that waits for it must fail.
 func (tx *txn) keepService(sv *supervisor, c *Child, p *sup.Problem) bool {
 	hasRetriesLeft := !c.outOfRetries() && c.Spec.Backoff != nil && c.Crashes < startRetries
-	failsApply := c.Part != 0 && !hasRetriesLeft
+	failsApply := c.Part != partNone && !hasRetriesLeft
 	if !sv.isService(c) || c.Started() || !c.isDown() || failsApply {
 		return false
 	}

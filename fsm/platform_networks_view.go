@@ -60,7 +60,7 @@ func (sv *supervisor) network() Network {
 	n := Network{Supervisor: rec.Name}
 	siblings := map[sup.ChildID]*Sibling{}
 	declare := func(c *sup.ChildSpec) *Sibling {
-		if rec.simple() || !c.HasPort() && !c.HasOwnNetwork() {
+		if rec.hasTemplate() || !c.HasPort() && !c.HasOwnNetwork() {
 			return nil
 		}
 		id := c.ManifestID()
@@ -119,7 +119,7 @@ func (c *Child) isAboutToRun(rec *Supervisor) bool {
 	switch {
 	case c.Phase == Running, c.Disconnected(), c.Hanging:
 		return false
-	case c.Why != 0:
+	case c.Why != whyNone:
 		return c.stopsToRestart()
 	case c.Part == PartReplaced:
 		return true

@@ -29,7 +29,7 @@ const (
 func (s *State) declared(scope portScope) iter.Seq2[sup.Name, *sup.ChildSpec] {
 	return func(yield func(sup.Name, *sup.ChildSpec) bool) {
 		for sv := range s.supervisors.All() {
-			if rec := sv.record; rec.Status == sup.StatusStopped || scope != allSpecs && rec.simple() {
+			if rec := sv.record; rec.Status == sup.StatusStopped || scope != allSpecs && rec.hasTemplate() {
 				continue
 			}
 			fields := sv.declaredFields(scope)

@@ -75,7 +75,7 @@ func (s *State) secretUsers() iter.Seq[secretUser] {
 			// The error of a deletion names the first user, so this order is part of Apply.
 			for _, fields := range []specScope{ownManifest, childSpecs | nextManifest | unaddedSpecs | queuedManifests | queuedChildren} {
 				for held := range sv.specs(fields) {
-					if !held.secretUsers(sv.record.simple(), yield) {
+					if !held.secretUsers(sv.record.hasTemplate(), yield) {
 						return
 					}
 				}

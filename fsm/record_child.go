@@ -253,7 +253,7 @@ func (c *Child) Status(now int64) sup.Status {
 		return sup.StatusDisconnected
 	case c.Phase == Running:
 		return sup.StatusRunning
-	case c.Phase == Stopping || c.Why != 0:
+	case c.Phase == Stopping || c.Why != whyNone:
 		return sup.StatusStopping
 	case c.Schedule != nil && c.isDown() && !c.Halted:
 		return sup.StatusIdle
@@ -326,12 +326,14 @@ func (c *Child) keepsByDefault(rec *Supervisor) bool {
 }
 
 // passive reports whether the child is stopped until its next message.
-func (c *Child) passive() bool { return c.OnDemand && c.Halted && c.Why == 0 && c.Part == 0 }
+func (c *Child) passive() bool {
+	return c.OnDemand && c.Halted && c.Why == whyNone && c.Part == partNone
+}
 
 func (c *Child) isActor() bool { return !c.IsSupervisor() && c.Spec.Behavior != sup.ExecBehavior }
 
 // isDown reports whether a child has exited or was stopped, and is not going to start by itself.
-func (c *Child) isDown() bool { return c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == 0 }
+func (c *Child) isDown() bool { return c.Phase == Unplaced && !c.Wants && !c.Due && c.Why == whyNone }
 
 // staysDown reports whether a child is down, and no apply is about to start its replacement.
 func (c *Child) staysDown() bool { return c.isDown() && c.Part != PartReplaced }

@@ -67,8 +67,9 @@ func (sv *supervisor) keepsRunning() bool {
 	return sv != nil && sv.record.Status == sup.StatusRunning && !sv.record.stopping()
 }
 
-// from returns the rows of the children after order, including holes.
-func (sv *supervisor) from(order uint64) []*Child {
+// rowsAfter returns the children whose Order exceeds order, in start order. The result has a nil row,
+// called a hole, where a child was deleted.
+func (sv *supervisor) rowsAfter(order uint64) []*Child {
 	rows := sv.children.Rows()
 	if order == 0 {
 		return rows
@@ -86,7 +87,7 @@ func (sv *supervisor) from(order uint64) []*Child {
 func (sv *supervisor) downTo(order uint64) iter.Seq[*Child] {
 	rows := sv.children.Rows()
 	if cursor := sv.record.Op.Cursor; cursor != 0 {
-		rows = rows[:len(rows)-len(sv.from(cursor))]
+		rows = rows[:len(rows)-len(sv.rowsAfter(cursor))]
 	}
 	return func(yield func(*Child) bool) {
 		for _, c := range slices.Backward(rows) {
@@ -113,7 +114,7 @@ func (sv *supervisor) nextDue() *Child {
 	if sv.dues == 0 {
 		return nil
 	}
-	for _, c := range sv.from(max(sv.dueFrom, 1) - 1) {
+	for _, c := range sv.rowsAfter(max(sv.dueFrom, 1) - 1) {
 		if c != nil && c.Due {
 			return c
 		}
@@ -154,10 +155,10 @@ func (sv *supervisor) ownArgs(c *Child) [][]byte {
 // of which there may be very many; they adopt the template when they stop being passive. One on
 // probation adopts it at each restart, which takes it off the template of a failed apply.
 func (sv *supervisor) currentSpec(c *Child) *sup.ChildSpec {
-	inRollout := c.Step != nil || c.Part != 0
+	inRollout := c.Step != nil || c.Part != partNone
 	retries := c.OnDemand && c.Probation && c.Phase == Unplaced && !inRollout
-	if !c.passive() && !retries || !sv.record.simple() {
+	if !c.passive() && !retries || !sv.record.hasTemplate() {
 		return c.Spec
 	}
-	return new(sv.record.placing().ChildTemplate.Make(c.Key.Child, sv.ownArgs(c)))
+	return new(sv.record.governingSpec().ChildTemplate.Make(c.Key.Child, sv.ownArgs(c)))
 }

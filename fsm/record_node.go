@@ -51,6 +51,12 @@ type Loss struct {
 	Crash   *sup.Crash  `cbor:"4,keyasint,omitempty"`
 }
 
+// The ways in which a session ends. They are the values of Loss.Failed.
+const (
+	byFailure = true
+	byLeave   = false
+)
+
 // Leaving reports whether the node is shutting down gracefully (P3), rather than only drained.
 func (n *Node) Leaving() bool { return n.Status == MemberDraining && (!n.Drained || n.Goodbye) }
 

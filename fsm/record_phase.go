@@ -39,6 +39,9 @@ func (p Phase) String() string {
 // Why is the reason for a stop. It determines what happens once the slot is free.
 type Why uint8
 
+// whyNone is the Why of a child that has not been asked to stop.
+const whyNone Why = 0
+
 // The reasons for which a slot is stopped. Zero means that no stop was requested.
 const (
 	WhyTerminate Why = 1 // it is removed (S32)
@@ -52,7 +55,7 @@ const (
 
 func (w Why) String() string {
 	switch w {
-	case 0:
+	case whyNone:
 		return "none"
 	case WhyTerminate:
 		return "terminate"
@@ -74,6 +77,9 @@ func (w Why) String() string {
 
 // Part is a child's role in an apply.
 type Part uint8
+
+// partNone is the Part of a child that no apply is stopping or starting.
+const partNone Part = 0
 
 // The roles of children in an apply. A Gone or Replaced child must exit, for any reason, before the
 // apply continues.

@@ -137,7 +137,7 @@ func (sv *supervisor) rollsOutManifest() bool {
 // triesTemplate reports whether children are activated with a template that an apply has yet to
 // prove. Their crashes must not stop the supervisor (S54).
 func (sv *supervisor) triesTemplate() bool {
-	return sv.record.simple() && sv.rollsOutManifest()
+	return sv.record.hasTemplate() && sv.rollsOutManifest()
 }
 
 // crashIsUncounted reports whether a crash of c is attributed to a rollout, so that it backs off

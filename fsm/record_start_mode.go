@@ -62,7 +62,7 @@ func (t *tree) inherits() bool {
 // takesRetainedChildren reports whether the start in progress brings back the retained top-level children.
 func (t *tree) takesRetainedChildren() bool {
 	if t.startMode() == startApply { // the manifest declares all children, except those of a template
-		return t.Stopped.simple()
+		return t.Stopped.hasTemplate()
 	}
 	return t.continues()
 }

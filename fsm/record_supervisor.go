@@ -133,15 +133,15 @@ func (rec *Supervisor) intensity() sup.Intensity {
 
 // selector is the supervisor's own selector.
 func (rec *Supervisor) selector() sup.Selector {
-	if sel := rec.placing().Selector; sel != nil {
+	if sel := rec.governingSpec().Selector; sel != nil {
 		return *sel
 	}
 	return *sup.LocalFirst
 }
 
-// placing returns the manifest that governs placement, which is the new one during a rolling
-// update.
-func (rec *Supervisor) placing() *sup.Spec {
+// governingSpec returns the manifest whose selector and template apply to the children that start now.
+// During a rolling update that is the new manifest, although rec.Spec is still the old one.
+func (rec *Supervisor) governingSpec() *sup.Spec {
 	if rec.applying() && rec.Op.Singly && rec.Op.Next != nil {
 		return rec.Op.Next
 	}
@@ -156,17 +156,18 @@ func (rec *Supervisor) queuesWithoutOperation() bool { return rec.Op == nil && l
 // hasUnaddedChildren reports whether a starting supervisor has initial children left to add.
 func (rec *Supervisor) hasUnaddedChildren() bool { return rec.starting() && len(rec.Op.Rest) > 0 }
 
-// simple reports whether the supervisor's children are made from a template (S34).
-func (rec *Supervisor) simple() bool { return rec.Spec.Strategy == sup.SimpleOneForOne }
+// hasTemplate reports whether the strategy is simple_one_for_one, whose children are made from a template
+// (S34).
+func (rec *Supervisor) hasTemplate() bool { return rec.Spec.Strategy == sup.SimpleOneForOne }
 
 // stopsTogether reports whether its children are all asked to stop at once (S13), or all killed (S48).
 func (rec *Supervisor) stopsTogether() bool {
-	return rec.simple() || rec.Spec.StopOrder == sup.StopTogether || rec.stopping() && rec.Op.Now
+	return rec.hasTemplate() || rec.Spec.StopOrder == sup.StopTogether || rec.stopping() && rec.Op.Now
 }
 
-// next returns the spec of the next child made from the template. The number in its ID is its Order,
-// so the supervisor never reuses an ID.
-func (rec *Supervisor) next(args [][]byte) sup.ChildSpec {
+// nextTemplateChild returns the spec of the next child made from the template. The number in its ID is its
+// Order, so the supervisor never reuses an ID.
+func (rec *Supervisor) nextTemplateChild(args [][]byte) sup.ChildSpec {
 	return rec.Spec.ChildTemplate.Make(sup.NthChild(rec.NextOrder+1), args)
 }
 

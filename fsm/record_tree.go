@@ -255,7 +255,7 @@ func (t *tree) firstOrder(spec *sup.Spec) uint64 {
 // failed apply, and that next does not declare.
 func (t *tree) dynamicChildren(next *sup.Spec) []*Child {
 	switch {
-	case t.Stopped.simple():
+	case t.Stopped.hasTemplate():
 		return t.retained
 	case len(t.Revisions) == 0: // the first start was interrupted
 		return nil

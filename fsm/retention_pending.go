@@ -26,7 +26,7 @@ func (tx *txn) noteAttempted(sv *supervisor, spec *sup.Spec, changes []sup.Chang
 	if t == nil || !tx.has(feature.DerivedVersions) {
 		return
 	}
-	if sv.record.simple() { // children that start during the apply get its template too
+	if sv.record.hasTemplate() { // children that start during the apply get its template too
 		t.Attempted = []sup.ChildID{""}
 		return
 	}

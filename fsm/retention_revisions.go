@@ -75,12 +75,12 @@ func (tx *txn) reconstructRevision(t *tree, sv *supervisor) {
 // currentSpec returns the manifest whose apply would change nothing.
 func (s *State) currentSpec(sv *supervisor) sup.Spec {
 	spec := *sv.record.Spec
-	if sv.record.simple() {
+	if sv.record.hasTemplate() {
 		return spec
 	}
 	for c := range sv.children.All() {
 		if c.isListed() {
-			spec.Children = append(spec.Children, *s.asNamed(c))
+			spec.Children = append(spec.Children, *s.specWithNames(c))
 		}
 	}
 	if op := sv.record.Op; op != nil {
@@ -112,7 +112,7 @@ func (s *State) Manifest(n sup.Name, number uint64) (sup.Spec, *sup.Problem) {
 		return sup.Spec{}, s.supervisorStopped(sv.record)
 	case sv.record.Status != sup.StatusStopped:
 		return s.currentSpec(sv), nil
-	case t.Stopped.simple():
+	case t.Stopped.hasTemplate():
 		return *t.Stopped.Spec, nil
 	}
 	return unexpanded(t.retainedSpec()), nil

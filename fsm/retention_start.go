@@ -54,7 +54,7 @@ func (s *State) keptTree(mode startMode, n sup.Name) *tree {
 // planStart plans the start of the stopped tree t from the manifest next.
 func (s *State) planStart(t *tree, mode startMode, next *sup.Spec) (startPlan, *sup.Problem) {
 	plan, old := newStartPlan(next), newSupervisor(t.Stopped)
-	sameKind := t.Stopped.simple() == (next.Strategy == sup.SimpleOneForOne)
+	sameKind := t.Stopped.hasTemplate() == (next.Strategy == sup.SimpleOneForOne)
 	for _, c := range t.dynamicChildren(next) {
 		switch {
 		case !s.returns(t, mode, t.Stopped, c):
@@ -191,7 +191,7 @@ func (s *State) withReturning(mode startMode, manifest *sup.Spec) (*sup.Spec, *s
 	if p != nil {
 		return nil, p
 	}
-	if len(plan.returning) > 0 && !t.Stopped.simple() {
+	if len(plan.returning) > 0 && !t.Stopped.hasTemplate() {
 		if wrong := plan.validate(); len(wrong) > 0 {
 			return nil, t.conflict(wrong)
 		}

@@ -131,7 +131,7 @@ func (s *State) childrenToRetain(sv *supervisor) (children []*Child) {
 	for c := range sv.children.All() {
 		if c.isRetainable() {
 			children = append(children, &Child{
-				Spec: s.asNamed(c), Own: c.Own, OnDemand: c.OnDemand, Halted: c.Halted || c.Why == WhyHalt,
+				Spec: s.specWithNames(c), Own: c.Own, OnDemand: c.OnDemand, Halted: c.Halted || c.Why == WhyHalt,
 				Schedule: s.retainedSchedule(c), Finished: c.hasFinished() && s.has(feature.SavedState),
 			})
 		}

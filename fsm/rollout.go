@@ -53,7 +53,7 @@ func (tx *txn) queueSteps(sv *supervisor, parts map[sup.ChildID]Part, subtrees m
 			delete(parts, id) // finishSteps removes it
 			continue
 		}
-		if parts[id] == 0 || removed && c.Phase == Unplaced { // there is nothing to stop
+		if parts[id] == partNone || removed && c.Phase == Unplaced { // there is nothing to stop
 			continue
 		}
 		delete(parts, id)
@@ -121,11 +121,11 @@ func (tx *txn) finishSteps(sv *supervisor) {
 		return
 	}
 	tx.editRollout(sv).Stepping = false
-	if !sv.inRollingUpdate() || sv.record.simple() {
+	if !sv.inRollingUpdate() || sv.record.hasTemplate() {
 		return
 	}
 	for _, c := range slices.Collect(sv.children.All()) {
-		if c.Part == 0 && !c.Spec.OneOff && sv.nextSpec(c.Key.Child) == nil {
+		if c.Part == partNone && !c.Spec.OneOff && sv.nextSpec(c.Key.Child) == nil {
 			tx.assignPart(sv, c, PartGone)
 		}
 	}

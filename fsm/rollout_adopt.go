@@ -26,7 +26,7 @@ func (tx *txn) adoptManifest(sv *supervisor) {
 		tx.adoptPolicies(sv, next.Children)
 	}
 	rec.Stamps = fitRestartTimes(rec.Stamps, rec.intensity(), tx.clock)
-	if rec.simple() {
+	if rec.hasTemplate() {
 		tx.applyTemplate(sv, len(oldTemplate.Args))
 	} else {
 		tx.adoptChildren(sv, next.Children)

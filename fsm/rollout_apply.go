@@ -59,7 +59,7 @@ func (tx *txn) beginApply(sv *supervisor, key, by string, c *ApplyManifest) Resu
 	if !isScaling {
 		tx.noteAttempted(sv, spec, changes)
 	}
-	op := &Op{Kind: OpApplying, Next: new(*spec), Changes: changes, Waiters: keys(key), Scaled: c.Scaled}
+	op := &Op{Kind: OpApplying, Next: new(*spec), Changes: changes, Waiters: requestKeys(key), Scaled: c.Scaled}
 	op.Singly = tx.has(feature.RollingUpdates) && !spec.Strategy.InOrder()
 	tx.beginStopPhase(sv, op, c.Force)
 	return Result{Status: Pending}
@@ -67,12 +67,13 @@ func (tx *txn) beginApply(sv *supervisor, key, by string, c *ApplyManifest) Resu
 
 // finishUnchangedApply records the success of an apply that has nothing to change.
 func (tx *txn) finishUnchangedApply(sv *supervisor, c *ApplyManifest) {
+	const succeeded = true
 	switch {
 	case sv.record.applying(): // the unfinished apply of the same manifest decides
 	case c.Scaled != nil:
-		tx.treeScaled(sv.record.Name, *c.Scaled, true)
+		tx.treeScaled(sv.record.Name, *c.Scaled, succeeded)
 	default:
-		tx.treeApplied(sv.record.Name, true)
+		tx.treeApplied(sv.record.Name, succeeded)
 		tx.edit(sv).Mixed = false
 		if r := sv.record.Rollout; r != nil && r.Status != sup.RolloutSucceeded {
 			tx.edit(sv).Rollout = nil // the failed rollout has been superseded
@@ -99,7 +100,7 @@ func (tx *txn) beginStopPhase(sv *supervisor, op *Op, force bool) {
 	case blocked == nil:
 	case blocked.Wants: // it tries again in the second phase
 		tx.queueStart(sv, tx.cancelStart(sv, blocked))
-	case parts[blocked.Key.Child] == 0: // a descendant is pending, and the apply does not affect it
+	case parts[blocked.Key.Child] == partNone: // a descendant is pending, and the apply does not affect it
 		tx.retryPlacement(blocked)
 	}
 	if tx.has(feature.Rollouts) {
@@ -108,10 +109,10 @@ func (tx *txn) beginStopPhase(sv *supervisor, op *Op, force bool) {
 	tx.terminateDisplaced(sv, op.Next)
 	for _, c := range slices.Collect(sv.children.All()) {
 		part := parts[c.Key.Child]
-		if c.Why == WhyTerminate && !sv.record.simple() {
+		if c.Why == WhyTerminate && !sv.record.hasTemplate() {
 			part = PartGone // recreated if the manifest lists it
 		}
-		if part != 0 {
+		if part != partNone {
 			tx.assignPart(sv, c, part)
 		}
 	}
@@ -128,7 +129,7 @@ func (tx *txn) terminateDisplaced(sv *supervisor, next *sup.Spec) {
 	taken := takenIDs(next)
 	for _, c := range commands {
 		if taken[c.Key.Child] {
-			tx.terminate("", &TerminateChild{Key: c.Key}, false)
+			tx.terminate(noRequest, &TerminateChild{Key: c.Key}, deletingData)
 		}
 	}
 }
@@ -155,12 +156,12 @@ func (tx *txn) assignPart(sv *supervisor, c *Child, part Part) {
 	c = tx.editChild(sv, tx.cancelStart(sv, c))
 	c.Part, c.Swap = part, swap
 	tx.setMoveTarget(c, "")
-	if c.Why != 0 && c.Why != WhyTerminate { // a stop is in progress or deferred
+	if c.Why != whyNone && c.Why != WhyTerminate { // a stop is in progress or deferred
 		c.Why = WhyChange
 	}
 	if part == PartGone {
 		c = tx.answerStartWaiters(sv, c, tx.removedByApply(c.Key))
-		if c.Phase == Unplaced && c.Why == 0 {
+		if c.Phase == Unplaced && c.Why == whyNone {
 			tx.drop(sv, c, nil)
 		}
 	}
@@ -190,7 +191,7 @@ func (tx *txn) stepApply(sv *supervisor) bool {
 			tx.adoptManifest(sv)
 		}
 		return complete
-	case op.Cursor == 0 && sv.record.simple():
+	case op.Cursor == 0 && sv.record.hasTemplate():
 		tx.stopReplaced(sv)
 	}
 	for c := range sv.downTo(0) {
@@ -251,7 +252,7 @@ func (s *State) applyOutcome(n sup.Name, op *Op) *Outcome {
 	case op.Early:
 		consequence = s.endedEarly()
 	default:
-		consequence = s.missed(op.Missed)
+		consequence = s.missedSuffix(op.Missed)
 	}
 	return &Outcome{Supervisor: n, Child: op.Problem.Child, Problem: explained(op.Problem, consequence)}
 }

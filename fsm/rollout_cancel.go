@@ -29,7 +29,7 @@ func (tx *txn) cancelRollout(c *CancelRollout) Result {
 		}
 		return refused(&sup.Problem{Code: sup.CodeConflict, Supervisor: rec.Name, Detail: detail})
 	case tx.onHold:
-		return refused(busy("cannot cancel a rollout while the cluster is held after a recovery; try again later", 0))
+		return refused(busy("cannot cancel a rollout while the cluster is held after a recovery; try again later", noBound))
 	default:
 		tx.cancelTree(sv, p)
 		if c.StopJobs {

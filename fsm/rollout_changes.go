@@ -45,7 +45,7 @@ func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Prob
 	for c := range sv.children.All() {
 		switch {
 		case !c.isListed():
-		case !sv.record.simple():
+		case !sv.record.hasTemplate():
 			current.Children = append(current.Children, *s.asCompared(c, subtrees[c.Key.Child]))
 		case c.passive(): // it gets the new template when it is activated
 		default:

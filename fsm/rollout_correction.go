@@ -14,7 +14,7 @@ import (
 // correctedChildren returns the children of sv that are, or contain, a routed child whose first start or
 // update is in progress and which next changes or removes. next may be nil.
 func (s *State) correctedChildren(sv *supervisor, next *sup.Spec) (corrected []*Child) {
-	if sv == nil || sv.record.simple() || sv.busy()+sv.subs == 0 {
+	if sv == nil || sv.record.hasTemplate() || sv.busy()+sv.subs == 0 {
 		return nil
 	}
 	var specs map[sup.ChildID]*sup.ChildSpec
@@ -78,7 +78,7 @@ func (tx *txn) replaceStart(sv *supervisor, correction Queued, p *sup.Problem) {
 
 	// No request awaits the other first starts any more, so a failure would remove them unnoticed.
 	for _, c := range slices.Collect(sv.children.All()) {
-		unaffected := c.Phase == Placed && c.Part == 0 && c.Step == nil
+		unaffected := c.Phase == Placed && c.Part == partNone && c.Step == nil
 		if unaffected && !c.Started() && !sv.isService(c) {
 			tx.editChild(sv, c).waiveFirstStart()
 		}

@@ -103,7 +103,7 @@ func (d dependencies) readiness(c *Child, job bool) readiness {
 		return depSettling
 	case d.s.available(c, c.Spec.Update.Healthy()):
 		return depReady
-	case d.s.available(c, 0):
+	case d.s.runsReachably(c):
 		return depSettling
 	}
 	return depStarting
@@ -117,7 +117,7 @@ func (c *Child) ranAndExited() bool {
 
 // isStrandedService reports whether a failed start of the project has left c waiting, perhaps for good.
 func (sv *supervisor) isStrandedService(c *Child) bool {
-	awaitsFirstStart := c.Due && !c.Started() && c.Part == 0
+	awaitsFirstStart := c.Due && !c.Started() && c.Part == partNone
 	return awaitsFirstStart && sv.isService(c) && !sv.record.starting()
 }
 
@@ -135,7 +135,7 @@ func (d dependencies) problem(id sup.ChildID, dep *Child) *sup.Problem {
 // waits only for dependencies that are about to run, so that it is not held up by a migration.
 func (d dependencies) gate(c *Child) (wait bool, p *sup.Problem) {
 	first := !c.Started() && c.Turn == nil // a turn was gated before it began
-	awaitsRecovery := d.s.restarts(d.sv) || d.sv.isService(c) && d.sv.record.starting()
+	awaitsRecovery := d.s.isRestartingSubtree(d.sv) || d.sv.isService(c) && d.sv.record.starting()
 	for _, id := range c.Spec.After {
 		switch dep := d.get(id); {
 		case dep.state == depReady:
@@ -154,7 +154,7 @@ func (d dependencies) gate(c *Child) (wait bool, p *sup.Problem) {
 // whose dependencies have gone down since, as happens when the whole cluster restarts.
 func (tx *txn) gateStarts(sv *supervisor) {
 	deps := tx.dependenciesOf(sv)
-	for _, c := range slices.Clone(sv.unsettledFrom(0)) {
+	for _, c := range slices.Clone(sv.unsettledAfter(0)) {
 		if c == nil || !c.awaitsStart() {
 			continue
 		}
@@ -163,7 +163,7 @@ func (tx *txn) gateStarts(sv *supervisor) {
 			continue
 		}
 		switch wait, p := deps.gate(c); {
-		case c.Due && p != nil && c.Part == 0 && sv.isService(c):
+		case c.Due && p != nil && c.Part == partNone && sv.isService(c):
 			tx.reportFailedService(sv, c, p) // it starts once the dependency recovers
 		case c.Due && p != nil:
 			tx.abandonStart(sv, c, p)

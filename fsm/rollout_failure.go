@@ -107,7 +107,7 @@ func (tx *txn) discardStep(sv *supervisor, c *Child, p *sup.Problem) {
 	c = tx.editChild(sv, c)
 	c.Step = nil
 	inTurn := step.State == StepActive
-	keepsNewSpec := inTurn && c.Part == 0 && c.Phase != Unplaced // it has started with it
+	keepsNewSpec := inTurn && c.Part == partNone && c.Phase != Unplaced // it has started with it
 	if keepsNewSpec && sv.record.applying() && tx.has(feature.PartialApplies) {
 		tx.countProgress(sv)
 	}

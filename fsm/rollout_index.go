@@ -58,7 +58,7 @@ func sameLimits(a, b *Child) bool {
 // unsettled reports whether c is being replaced, starting, unready or stopping, or is down and subject to a
 // turn or to its dependencies.
 func (c *Child) unsettled() bool {
-	if c.Turn != nil || c.Part != 0 {
+	if c.Turn != nil || c.Part != partNone {
 		return true
 	}
 	if c.Phase == Unplaced {
@@ -67,11 +67,11 @@ func (c *Child) unsettled() bool {
 	return c.Phase != Running || c.Unready()
 }
 
-// unsettledFrom returns at least the unsettled children whose Order exceeds order, in start order. The
+// unsettledAfter returns at least the unsettled children whose Order exceeds order, in start order. The
 // result may contain nil. It never builds the index, so readers may call it.
-func (sv *supervisor) unsettledFrom(order uint64) (children []*Child) {
+func (sv *supervisor) unsettledAfter(order uint64) (children []*Child) {
 	if sv.steps == nil {
-		return sv.from(order)
+		return sv.rowsAfter(order)
 	}
 	for id := range sv.steps.watched { // any order: sorted below
 		if c := sv.children.Get(id); c != nil && c.Order > order {

@@ -13,7 +13,7 @@ import (
 // broken host does not block it. next is the spec that c would get.
 func (s *State) skipsMember(sv *supervisor, c *Child, next *sup.ChildSpec) bool {
 	switch {
-	case !c.Spec.PerNode, !c.Started(), c.Part != 0, next == nil:
+	case !c.Spec.PerNode, !c.Started(), c.Part != partNone, next == nil:
 		return false
 	case next.OnDisconnect != c.Spec.OnDisconnect: // the spec decides when the slot is freed (K2)
 		return false

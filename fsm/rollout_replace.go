@@ -28,7 +28,7 @@ func (tx *txn) replaceInTurn(sv *supervisor, c *Child) {
 	tx.awaitStartInApply(sv, c)
 	c = sv.children.Get(c.Key.Child)
 	switch {
-	case c.Phase == Unplaced && c.Why == 0:
+	case c.Phase == Unplaced && c.Why == whyNone:
 		tx.startReplacement(sv, c)
 	case c.Phase == Unplaced || c.Phase == Stopping: // a stop is in progress or deferred
 		tx.editChild(sv, c).Why = WhyChange
@@ -72,7 +72,7 @@ func (tx *txn) startReplacement(sv *supervisor, c *Child) {
 // setSpec replaces the spec of an unplaced child.
 func (tx *txn) setSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
 	c = tx.editChild(sv, c)
-	if sv.record.simple() && tx.has(feature.RollingUpdates) {
+	if sv.record.hasTemplate() && tx.has(feature.RollingUpdates) {
 		c.setOwnArgCount(len(sv.ownArgs(c)))
 	}
 	if c.IsSupervisor() {

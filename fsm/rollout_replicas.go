@@ -41,7 +41,7 @@ func (s *State) turnsToCheck(sv *supervisor) (holders []*Child) {
 			holders = append(holders, c)
 		}
 	}
-	if sv.steps != nil && s.unfreed == 0 { // only a lost session ends a wait without changing the child
+	if sv.steps != nil && s.lostSlots == 0 { // only a lost session ends a wait without changing the child
 		for id, state := range sv.steps.watched { // any order: sorted below
 			if state == needsScan {
 				consider(id)

@@ -20,7 +20,7 @@ func (tx *txn) beginRestart(sv *supervisor, key string, req *RollingRestart) Res
 			Detail: fmt.Sprintf("supervisor %q has no replica set %q", req.Supervisor, req.Set),
 		})
 	}
-	if req.Secret != "" && tx.Secret(req.Secret) == nil && key != "" { // a nested restart has no key, and must begin
+	if req.Secret != "" && tx.Secret(req.Secret) == nil && key != noRequest { // a nested restart has no key, and must begin
 		return refused(SecretNotFound(req.Secret))
 	}
 	r := Rollout{
@@ -34,7 +34,7 @@ func (tx *txn) beginRestart(sv *supervisor, key string, req *RollingRestart) Res
 			r.Total += tx.countRestartable(c, req.Secret)
 		}
 	}
-	tx.edit(sv).Op = &Op{Kind: OpRestarting, Waiters: keys(key)}
+	tx.edit(sv).Op = &Op{Kind: OpRestarting, Waiters: requestKeys(key)}
 	tx.beginRollout(sv, r)
 	return Result{Status: Pending}
 }

@@ -16,11 +16,11 @@ func (s *State) saveForRevert(c *Child) *Swap {
 	if !s.has(feature.RollingUpdates) {
 		return nil
 	}
-	saved := &Swap{Old: s.asNamed(c), Halted: c.Halted}
+	saved := &Swap{Old: s.specWithNames(c), Halted: c.Halted}
 	switch {
 	case c.isDown():
 		saved.Idle, saved.Exit = true, c.LastExit
-	case c.Phase == Unplaced && c.Why == 0: // it waits to start
+	case c.Phase == Unplaced && c.Why == whyNone: // it waits to start
 		saved.Down = true
 	}
 	return saved
@@ -60,7 +60,7 @@ func (tx *txn) restoreChild(sv *supervisor, c *Child, old *Swap, p *sup.Problem)
 		tx.makeIdle(sv, c)
 		return
 	}
-	if old != nil && (old.Old.ID == c.Key.Child || sv.record.simple()) {
+	if old != nil && (old.Old.ID == c.Key.Child || sv.record.hasTemplate()) {
 		c = tx.setSpec(sv, c, old.Old)
 		if c.staysDownIfRestored(old) {
 			c.Halted, c.LastExit = old.Halted, old.Exit
@@ -111,7 +111,7 @@ func (tx *txn) endApplyEarly(sv *supervisor, p *sup.Problem) {
 		switch old := c.Swap; {
 		case c.stoppedByApply():
 			c = tx.editChild(sv, c)
-			c.Part, c.Swap = 0, nil
+			c.Part, c.Swap = partNone, nil
 		case c.Part == PartStarts && c.Due && old != nil:
 			tx.finishPart(sv, c, nil)
 			c = tx.setSpec(sv, sv.children.Get(c.Key.Child), old.Old)

@@ -76,7 +76,7 @@ func (sv *supervisor) targetDependencies() map[sup.ChildID]bool {
 // servicesToAddFirst returns the new services of a project that precede the next one to be replaced. Its
 // health check may need them, although it does not wait for theirs.
 func (sv *supervisor) servicesToAddFirst() (ids []sup.ChildID) {
-	if !sv.record.placing().Compose {
+	if !sv.record.governingSpec().Compose {
 		return nil
 	}
 	for _, spec := range sv.targetSpecs() {
@@ -128,7 +128,7 @@ func (r *rolloutScan) passGates() (ready [turnClasses][]*Child, added []*sup.Chi
 	waitingSets := map[sup.ChildID]bool{}
 	for _, c := range r.queued {
 		next := c.Spec
-		if r.hasDependencies && !r.sv.record.simple() { // templates have no dependencies, and making their specs is costly
+		if r.hasDependencies && !r.sv.record.hasTemplate() { // templates have no dependencies, and making their specs is costly
 			next = r.sv.stepTarget(c)
 		}
 		wait := waitingSets[c.Spec.ManifestID()] // a set that waits does not scale down either

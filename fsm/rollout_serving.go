@@ -14,7 +14,7 @@ import (
 // scaling, drains, leaves and rebalances all ask awaitedSibling.
 
 // serves reports whether clients can use a child now.
-func (s *State) serves(c *Child) bool { return s.available(c, 0) && !c.Unready() }
+func (s *State) serves(c *Child) bool { return s.runsReachably(c) && !c.Unready() }
 
 // outlook is the prospect that a replica will serve, from best to worst.
 type outlook uint8
@@ -237,8 +237,8 @@ func (s *State) stalledOn(sv *supervisor) *Child {
 	if !sv.record.rolling() || sv.record.Spec.Strategy.InOrder() {
 		return nil
 	}
-	inProgress := func(c *Child) bool { return c.Part != 0 || c.inStep(StepActive) || c.inStep(StepNested) }
-	for _, c := range sv.unsettledFrom(0) {
+	inProgress := func(c *Child) bool { return c.Part != partNone || c.inStep(StepActive) || c.inStep(StepNested) }
+	for _, c := range sv.unsettledAfter(0) {
 		if c != nil && inProgress(c) && !c.Disconnected() {
 			return nil
 		}

@@ -59,9 +59,9 @@ func (s *State) subtreesToRoll(sv *supervisor, next *sup.Spec, changes []sup.Cha
 }
 
 // subManifest returns the manifest to apply to the sub-supervisor spec of the manifest parent.
-func subManifest(of sup.Name, parent *sup.Spec, spec *sup.ChildSpec) *sup.Spec {
+func subManifest(parentName sup.Name, parent *sup.Spec, spec *sup.ChildSpec) *sup.Spec {
 	m := *spec.Supervisor
-	m.Name, m.Selector = of.Sub(spec.ID), cmp.Or(m.Selector, parent.Selector, sup.LocalFirst)
+	m.Name, m.Selector = parentName.Sub(spec.ID), cmp.Or(m.Selector, parent.Selector, sup.LocalFirst)
 	return &m
 }
 
@@ -162,12 +162,12 @@ func (tx *txn) beginSubtree(sv *supervisor, c *Child, t *Turn) bool {
 	tx.editRollout(sv).Subtrees++
 	if sv.record.restarting() {
 		r := sv.record.Rollout
-		tx.beginRestart(sub, "", &RollingRestart{Healthy: r.Healthy, Secret: r.Secret, Force: r.Force})
+		tx.beginRestart(sub, noRequest, &RollingRestart{Healthy: r.Healthy, Secret: r.Secret, Force: r.Force})
 		return true
 	}
 	tx.edit(sub).Partial = true
 	m := subManifest(sv.record.Name, cmp.Or(sv.record.Op.Next, sv.record.Spec), c.Step.Subtree)
-	res := tx.beginApply(sub, "", "", &ApplyManifest{Spec: *m, Force: sv.record.Rollout.Force})
+	res := tx.beginApply(sub, noRequest, "", &ApplyManifest{Spec: *m, Force: sv.record.Rollout.Force})
 	if res.Status != Pending {
 		tx.finishSubtree(sub, res.Problem)
 	}

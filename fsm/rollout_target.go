@@ -25,7 +25,7 @@ func (sv *supervisor) stepTarget(c *Child) *sup.ChildSpec {
 		return c.ownSpec()
 	case c.Step.Subtree != nil:
 		return c.Step.Subtree
-	case sv.record.simple():
+	case sv.record.hasTemplate():
 		return sv.successor(c)
 	}
 	return sv.nextSpec(cmp.Or(c.Step.Heir, c.Key.Child))
@@ -33,7 +33,7 @@ func (sv *supervisor) stepTarget(c *Child) *sup.ChildSpec {
 
 // successor returns the spec of a child's replacement, or nil.
 func (sv *supervisor) successor(c *Child) *sup.ChildSpec {
-	if sv.record.simple() {
+	if sv.record.hasTemplate() {
 		return sv.fromNextTemplate(c)
 	}
 	return sv.nextSpec(cmp.Or(c.Swap.Heir, c.Key.Child))

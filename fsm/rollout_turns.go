@@ -14,7 +14,7 @@ func (tx *txn) advanceRollout(sv *supervisor) {
 	if sv.targetSpecs() != nil {
 		sv.indexNextSpecs() // keeps nextDeclares fast
 	}
-	canUseIndex := !sv.record.Spec.Strategy.InOrder() && !tx.fullScans && !sv.record.placing().Compose
+	canUseIndex := !sv.record.Spec.Strategy.InOrder() && !tx.fullScans && !sv.record.governingSpec().Compose
 	if canUseIndex && tx.advanceIndexed(sv) {
 		return
 	}
@@ -133,7 +133,7 @@ func (tx *txn) beginTurn(sv *supervisor, c *Child) bool {
 		tx.failRollout(sv, subtreeInterrupted(c.Key))
 		return false
 	}
-	if next != nil && tx.available(c, 0) { // a running child is not stopped for a successor without a node
+	if next != nil && tx.runsReachably(c) { // a running child is not stopped for a successor without a node
 		p := tx.checkPlaceable(sv, c, next, "with its new spec")
 		t.InPlace = p != nil && tx.fitsInPlace(c, next)
 		if p != nil && !t.InPlace {

@@ -112,7 +112,7 @@ func (tx *txn) controlSchedule(req *ControlSchedule) Result {
 	switch req.Action {
 	case sup.ScheduleRun:
 		if !tx.mayBeginRuns(c) {
-			return refused(busy(fmt.Sprintf("cannot run %s while its supervisor is starting or the cluster is held after a recovery", k), 0))
+			return refused(busy(fmt.Sprintf("cannot run %s while its supervisor is starting or the cluster is held after a recovery", k), noBound))
 		}
 		if !c.isDown() {
 			return refused(conflict(k, "a run of %s is already active; wait for it, or cancel it with `supnode children stop %[1]s`", k))
@@ -126,7 +126,7 @@ func (tx *txn) controlSchedule(req *ControlSchedule) Result {
 		}
 	case sup.ScheduleResume:
 		if c.Why == WhyHalt {
-			return refused(busy(fmt.Sprintf("child %s is still stopping; try again", k), 0))
+			return refused(busy(fmt.Sprintf("child %s is still stopping; try again", k), noBound))
 		}
 		if c.Schedule.Paused {
 			c.Schedule.Paused, c.Halted = false, false

@@ -49,10 +49,10 @@ func (tx *txn) markDisconnected(m *member) {
 }
 
 // disconnect ends a live session without evidence that the node's processes are dead.
-func (tx *txn) disconnect(m *member, why string, x *sup.Crash) {
+func (tx *txn) disconnect(m *member, why string, crash *sup.Crash) {
 	tx.markDisconnected(m)
 	tx.setNode(m, MemberDown)
-	tx.loseNode(m, why, true, x)
+	tx.loseNode(m, why, byFailure, crash)
 	tx.emitForDisconnected(m, sup.EventChildDisconnected)
 	if tx.has(feature.LostMembers) {
 		firstStart := func(c *Child) bool { return c.Spec.PerNode && c.Phase == Placed && !c.Started() && c.Step == nil }

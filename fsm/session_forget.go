@@ -14,11 +14,11 @@ func (s *State) Revoked() []Revoked { return s.revoked }
 
 // revoke revokes a node's certificates. It returns false if the revocation list is full.
 func (tx *txn) revoke(n sup.NodeName) bool {
-	at, was := slices.BinarySearchFunc(tx.revoked, n, func(r Revoked, n sup.NodeName) int {
+	at, listed := slices.BinarySearchFunc(tx.revoked, n, func(r Revoked, n sup.NodeName) int {
 		return strings.Compare(string(r.Node), string(n))
 	})
 	switch {
-	case was:
+	case listed:
 		tx.revoked = slices.Clone(tx.revoked)
 		tx.revoked[at].Wall = tx.wall
 	case len(tx.revoked) >= MaxNodes:
@@ -40,7 +40,7 @@ func (tx *txn) forgetNode(c *ForgetNode) Result {
 		return Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
 	}
 	if !known {
-		if _, was := tx.forgotAt(c.Node); !was || !c.Revoke {
+		if _, listed := tx.forgotAt(c.Node); !listed || !c.Revoke {
 			return refused(tx.nodeNotFound(c.Node))
 		}
 		if !tx.revoke(c.Node) {
@@ -109,7 +109,7 @@ func (tx *txn) protectVolumes(c *ForgetNode) *sup.Problem {
 
 // clearForgotten deletes the record of a removed node when its name registers again.
 func (tx *txn) clearForgotten(n sup.NodeName) {
-	if at, was := tx.forgotAt(n); was {
+	if at, listed := tx.forgotAt(n); listed {
 		tx.forgot = slices.Delete(slices.Clone(tx.forgot), at, at+1)
 	}
 }
@@ -122,7 +122,7 @@ func (s *State) forgotAt(n sup.NodeName) (int, bool) {
 
 // Forgotten returns the last session of a removed node, or false if it was not removed.
 func (s *State) Forgotten(n sup.NodeName) (sup.Session, bool) {
-	if at, was := s.forgotAt(n); was {
+	if at, listed := s.forgotAt(n); listed {
 		return s.forgot[at].Session, true
 	}
 	return sup.Session{}, false

@@ -20,14 +20,14 @@ func (tx *txn) nodeDown(c *NodeDown) Result {
 	}
 	tx.forgetOrphans(c.Node)
 	tx.setNode(m, MemberDown)
-	tx.loseNode(m, c.Why, true, c.Crash)
+	tx.loseNode(m, c.Why, byFailure, c.Crash)
 	return Result{Status: OK}
 }
 
-// loseNode frees the slots of an ended session. It emits one event with all affected children, and
-// then handles each supervisor in creation order (S23). x identifies the code that crashed the
-// node, if known.
-func (tx *txn) loseNode(m *member, why string, failed bool, x *sup.Crash) {
+// loseNode frees the slots of an ended session. It emits one event with all affected children, and then
+// handles each supervisor in creation order (S23). failed is byFailure or byLeave. crash identifies the
+// code that crashed the node, if known.
+func (tx *txn) loseNode(m *member, why string, failed bool, crash *sup.Crash) {
 	if why != whyLeft || !tx.has(feature.RelayAfterLeave) {
 		tx.failDeliveries(m.node.Name)
 	}
@@ -44,7 +44,7 @@ func (tx *txn) loseNode(m *member, why string, failed bool, x *sup.Crash) {
 		}
 		tx.emit(e)
 	}
-	tx.loseSlots(m, Loss{Why: why, Failed: failed, Crash: x})
+	tx.loseSlots(m, Loss{Why: why, Failed: failed, Crash: crash})
 }
 
 // loseSlots begins to free a member's slots, except those that this entry marked as disconnected.
@@ -55,7 +55,7 @@ func (tx *txn) loseSlots(m *member, l Loss) {
 	}
 	first := m.slots.first()
 	if first != nil {
-		tx.unfreed += m.slots.len()
+		tx.lostSlots += m.slots.len()
 		l.Session = first.Session
 		m.lose(l)
 	}
@@ -70,10 +70,10 @@ func (tx *txn) loseSlots(m *member, l Loss) {
 
 // freeSome frees slots of ended sessions, oldest first, within the entry's budget.
 func (tx *txn) freeSome(m *member) {
-	for m.lost.len() > 0 && tx.room > 0 {
+	for m.lost.len() > 0 && tx.childBudget > 0 {
 		loss := m.node.Losses[0]
-		slots := tx.nextLost(&m.lost, tx.room)
-		tx.room -= len(slots)
+		slots := tx.nextLost(&m.lost, tx.childBudget)
+		tx.childBudget -= len(slots)
 		for len(slots) > 0 {
 			sv := tx.supervisors.Get(slots[0].Key.Supervisor)
 			if sv == nil {
@@ -95,7 +95,7 @@ func (tx *txn) freeSome(m *member) {
 func (s *State) nextLost(from *slotIndex, limit int) []*Child {
 	session := from.first().Session
 	slots := make([]*Child, 0, min(limit, from.len()))
-	whole := map[sup.Name]bool{}
+	takenGroups := map[sup.Name]bool{}
 	for c := range from.all() {
 		if len(slots) >= limit || c.Session != session {
 			break
@@ -106,10 +106,10 @@ func (s *State) nextLost(from *slotIndex, limit int) []*Child {
 			slots = append(slots, c)
 			continue
 		}
-		if whole[of] {
+		if takenGroups[of] {
 			continue
 		}
-		whole[of] = true
+		takenGroups[of] = true
 		for other := range sv.children.All() {
 			if other.Session == session {
 				slots = append(slots, other)

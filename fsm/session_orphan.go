@@ -18,6 +18,6 @@ func (tx *txn) abandon(a *Abandon) Result {
 	tx.orphans.add(Orphan{Key: c.Key, Inc: c.Inc, Node: c.Node, ShutdownTimeout: c.StopTimeout()})
 	why := fmt.Sprintf("node %s was down for longer than replace_after (%s); this copy may still be running",
 		c.Node, c.Spec.ReplaceAfter)
-	tx.freeLost(tx.supervisors.Get(c.Key.Supervisor), []*Child{c}, why, true, nil)
+	tx.freeLost(tx.supervisors.Get(c.Key.Supervisor), []*Child{c}, why, byFailure, nil)
 	return Result{Status: OK}
 }

@@ -84,9 +84,9 @@ func (tx *txn) register(c *Register) Result {
 		tx.freeDisconnected(m, whyReregistered)
 		tx.suspectLate(c.Crash)
 	case c.Crash != nil:
-		tx.loseNode(m, tx.crashText(c.Crash), true, c.Crash)
+		tx.loseNode(m, tx.crashText(c.Crash), byFailure, c.Crash)
 	default:
-		tx.loseNode(m, whyReregistered, true, nil)
+		tx.loseNode(m, whyReregistered, byFailure, nil)
 	}
 	tx.reconnect(m)
 	tx.reviewPerNodeSets(c.Node)
@@ -161,7 +161,7 @@ func (tx *txn) nodeLeft(c *Left) Result {
 		}
 	}
 	tx.emit(e)
-	tx.loseNode(m, whyLeft, false, nil)
+	tx.loseNode(m, whyLeft, byLeave, nil)
 	return Result{Status: OK}
 }
 

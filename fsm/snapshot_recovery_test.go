@@ -34,8 +34,8 @@ func TestEveryStateCanBeRecovered(t *testing.T) {
 		if err := g.s.Recover(r); err != nil {
 			rt.Fatal(err)
 		}
-		if !g.s.onHold || g.s.unfreed > 0 || g.s.gen < 5 {
-			rt.Fatalf("held %t, %d slots are not free, generation %d", g.s.onHold, g.s.unfreed, g.s.gen)
+		if !g.s.onHold || g.s.lostSlots > 0 || g.s.gen < 5 {
+			rt.Fatalf("held %t, %d slots are not free, generation %d", g.s.onHold, g.s.lostSlots, g.s.gen)
 		}
 		for _, name := range before {
 			if g.s.Supervisor(name) == nil {

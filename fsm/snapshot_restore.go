@@ -15,6 +15,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+const gzipMagic = "\x1f\x8b"
+
 // compressedError matches ErrCorrupt, but does not tell the user that an intact backup is corrupt.
 type compressedError struct{}
 
@@ -44,7 +46,7 @@ func restore(r io.Reader, o restoreOptions) (_ *State, err error) {
 	if err := f.read(magic); err != nil {
 		return nil, err
 	}
-	if string(magic[:2]) == "\x1f\x8b" {
+	if string(magic[:len(gzipMagic)]) == gzipMagic {
 		return nil, compressedError{}
 	}
 	if string(magic[:len(snapshotMagic)]) != snapshotMagic {
@@ -222,7 +224,7 @@ func (b *builder) addChildren() error {
 			sv.scheduled++
 		}
 		if c.Toward != "" {
-			b.tx.aimed++
+			b.tx.pendingMoves++
 		}
 		if c.IsSupervisor() {
 			sv.subs++
@@ -279,7 +281,7 @@ func (b *builder) index() error {
 		}
 	}
 	for _, m := range tx.members {
-		tx.unfreed += m.lost.len()
+		tx.lostSlots += m.lost.len()
 	}
 	for sv := range tx.supervisors.All() {
 		tx.trackPacing(sv)

@@ -29,21 +29,21 @@ type State struct {
 	onHold    bool
 	holdSince int64 // cluster time of the Bump that holds; 0 = unknown
 
-	members     []*member // sorted by name
-	byName      map[sup.NodeName]*member
-	supervisors ordered.Map[sup.Name, supervisor]
-	stopped     []sup.Name // stopped supervisors, in the order of their stops
-	running     int        // supervisors that are not stopped
-	wanting     slotIndex
-	aimed       int             // children that have a Toward
-	forgot      []forgotten     // nodes that were removed, by name
-	revoked     []Revoked       // certificate revocations, sorted by node
-	servers     []Server        // Raft's configuration; if nil, nodes report their own roles
-	former      []Former        // clusters out of which this one was recovered
-	once        []sup.Name      // manifests created once, sorted
-	bundles     []*Bundle       // sorted by digest; replaced, never modified
-	volumes     []*Volume       // sorted by key; replaced, never modified
-	backups     []*BackupRecord // likewise
+	members      []*member // sorted by name
+	byName       map[sup.NodeName]*member
+	supervisors  ordered.Map[sup.Name, supervisor]
+	stopped      []sup.Name // stopped supervisors, in the order of their stops
+	running      int        // supervisors that are not stopped
+	wanting      slotIndex
+	pendingMoves int             // children that have a Toward
+	forgot       []forgotten     // nodes that were removed, by name
+	revoked      []Revoked       // certificate revocations, sorted by node
+	servers      []Server        // Raft's configuration; if nil, nodes report their own roles
+	former       []Former        // clusters out of which this one was recovered
+	once         []sup.Name      // manifests created once, sorted
+	bundles      []*Bundle       // sorted by digest; replaced, never modified
+	volumes      []*Volume       // sorted by key; replaced, never modified
+	backups      []*BackupRecord // likewise
 
 	failedStarts []failedStart // oldest first; replaced, never modified
 
@@ -53,10 +53,10 @@ type State struct {
 	history  history
 	messages messageTable
 
-	unfreed int           // slots of sessions that are over
-	growing []*supervisor // supervisors that may lack initial children, by creation
-	paced   []*supervisor // supervisors that may need pacing
-	staged  ordered.Map[string, staged]
+	lostSlots int           // slots of sessions that are over
+	growing   []*supervisor // supervisors that may lack initial children, by creation
+	paced     []*supervisor // supervisors that may need pacing
+	staged    ordered.Map[string, staged]
 
 	options   Options
 	fullScans bool // disables stepIndex, so that tests can compare the results
@@ -228,7 +228,7 @@ func (s *State) Wanting() iter.Seq[*Child] { return s.wanting.all() }
 func (s *State) WantingCount() int { return s.wanting.len() }
 
 // Rebalancing is the number of children that a Rebalance has yet to move.
-func (s *State) Rebalancing() int { return s.aimed }
+func (s *State) Rebalancing() int { return s.pendingMoves }
 
 // Selector is the child's selector, else its supervisor's.
 func (s *State) Selector(c *Child) sup.Selector {
@@ -260,7 +260,7 @@ func (s *State) Home(n sup.Name) sup.NodeName {
 // Spread is the tag over whose values a supervisor spreads its children; empty = none (S29).
 func (s *State) Spread(n sup.Name) string {
 	if sv := s.supervisors.Get(n); sv != nil {
-		return sv.record.placing().Spread
+		return sv.record.governingSpec().Spread
 	}
 	return ""
 }

@@ -26,35 +26,35 @@ func (s *State) createdOnce(c *StartSupervisor) bool {
 	return c.Once && made
 }
 
-func (s *State) mayStart(spec *sup.Spec, assumed ...string) *sup.Problem {
+func (s *State) mayStart(spec *sup.Spec, assumedSecrets ...string) *sup.Problem {
 	if p := mayRun(spec); p != nil {
 		return p
 	}
 	if sv := s.supervisors.Get(spec.Name); sv != nil && sv.record.Status != sup.StatusStopped {
 		return s.duplicateSupervisor(sv.record)
 	}
-	if p := s.mayClaim(spec, assumed...); p != nil {
+	if p := s.mayClaim(spec, assumedSecrets...); p != nil {
 		return p
 	}
 	return s.mayHave(spec.Name, spec)
 }
 
 // mayClaim checks that the quota, names, secrets, ports and routes that a new supervisor needs are available.
-func (s *State) mayClaim(spec *sup.Spec, assumed ...string) *sup.Problem {
+func (s *State) mayClaim(spec *sup.Spec, assumedSecrets ...string) *sup.Problem {
 	if s.countSupervisors(spec.Name)+spec.Supervisors() > MaxSupervisors {
 		return s.quota(spec.Name, "", "supervisors", MaxSupervisors)
 	}
 	if p := s.mayName(spec.Name, spec.Children, ""); p != nil {
 		return p
 	}
-	if p := s.checkSecrets(spec.SecretNames(), assumed...); p != nil {
+	if p := s.checkSecrets(spec.SecretNames(), assumedSecrets...); p != nil {
 		return p
 	}
 	return s.mayPublish(spec.Name, spec, "")
 }
 
 // mayApply returns the problem that prevents applying a manifest to an existing supervisor, or nil.
-func (s *State) mayApply(sv *supervisor, spec *sup.Spec, assumed ...string) *sup.Problem {
+func (s *State) mayApply(sv *supervisor, spec *sup.Spec, assumedSecrets ...string) *sup.Problem {
 	rec, had := sv.record, 1 // had counts the tree's supervisors, including this one
 	for c := range sv.children.All() {
 		if c.Phase != Unplaced {
@@ -74,7 +74,7 @@ func (s *State) mayApply(sv *supervisor, spec *sup.Spec, assumed ...string) *sup
 	if p := s.mayName(rec.Name, spec.Children, rec.Name); p != nil {
 		return p
 	}
-	if p := s.checkSecrets(spec.SecretNames(), assumed...); p != nil {
+	if p := s.checkSecrets(spec.SecretNames(), assumedSecrets...); p != nil {
 		return p
 	}
 	if p := s.mayPublish(rec.Name, spec, rec.Name); p != nil {

@@ -29,7 +29,7 @@ func (s *State) WithAlarms(n sup.Name, after uint64) iter.Seq[*Child] {
 		if sv == nil {
 			return
 		}
-		for _, c := range sv.from(after) {
+		for _, c := range sv.rowsAfter(after) {
 			if c != nil && c.Kept != nil && c.Kept.Alarms != nil && !yield(c) {
 				return
 			}

@@ -17,7 +17,7 @@ func (s *State) drainedHome(c *Child) sup.NodeName {
 		return ""
 	}
 	home := c.LastNode
-	if sv := s.supervisors.Get(c.Key.Supervisor); home == "" && sv != nil && s.restarts(sv) {
+	if sv := s.supervisors.Get(c.Key.Supervisor); home == "" && sv != nil && s.isRestartingSubtree(sv) {
 		home = s.volumeHome(c)
 		if s.Selector(c).Pinned() {
 			home = s.Selector(c).Node

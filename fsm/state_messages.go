@@ -85,7 +85,7 @@ func (s *State) RoomForKeys(n sup.Name) int {
 // admission.
 func (s *State) createsActors(n sup.Name) bool {
 	rec := s.Supervisor(n)
-	return rec != nil && rec.Status == sup.StatusRunning && rec.simple() && (&Child{Spec: rec.placing().ChildTemplate}).isActor()
+	return rec != nil && rec.Status == sup.StatusRunning && rec.hasTemplate() && (&Child{Spec: rec.governingSpec().ChildTemplate}).isActor()
 }
 
 // recipientStartTimeout is how long a due message may wait for its recipient to start.

@@ -7,8 +7,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// asNamed returns a child's spec with its current names, and those of its descendants.
-func (s *State) asNamed(c *Child) *sup.ChildSpec {
+// specWithNames returns a child's spec with its current names, and those of its descendants.
+func (s *State) specWithNames(c *Child) *sup.ChildSpec {
 	latest := c.LatestSpec()
 	if s.names.Len() == 0 && len(latest.Names) == 0 && latest.Supervisor == nil { // the common case needs no copy
 		return latest
@@ -63,7 +63,7 @@ func (s *State) namesToDeclare(k sup.Key, spec *sup.ChildSpec) (names []string) 
 // subtree, or nil. A subtree is unchanged with either its current or its declared names, so that
 // renaming a child makes neither an export nor the previous manifest restart it.
 func (s *State) asCompared(c *Child, subtree *sup.Spec) *sup.ChildSpec {
-	named := s.asNamed(c)
+	named := s.specWithNames(c)
 	if declared := c.LatestSpec(); named.Supervisor != declared.Supervisor && subtree != nil && len(declared.Supervisor.Diff(*subtree)) == 0 {
 		return declared
 	}

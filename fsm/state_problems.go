@@ -95,8 +95,8 @@ func (s *State) removedByApply(k sup.Key) *sup.Problem {
 	}
 }
 
-// missed is the message suffix for an apply in which some children failed to start.
-func (s *State) missed(children int) string {
+// missedSuffix is the message suffix for an apply in which some children failed to start.
+func (s *State) missedSuffix(children int) string {
 	text := s.text("; the rest of the manifest was applied: fix the cause and apply it again")
 	if children > 1 {
 		text = fmt.Sprintf("; %d more could not be started", children-1) + text
@@ -109,8 +109,8 @@ func (s *State) endedEarly() string {
 	return s.text("; the rollout stopped and the remaining children were not updated: fix the cause and apply the manifest again")
 }
 
-// absent is the message suffix for a continuing apply that skipped children.
-func (s *State) absent(children int) string {
+// removedSuffix is the message suffix for a continuing apply that skipped children.
+func (s *State) removedSuffix(children int) string {
 	if children == 0 {
 		return ""
 	}
@@ -201,6 +201,10 @@ func (s *State) initFailedProblem(k sup.Key, n sup.NodeName, why string) *sup.Pr
 	}
 }
 
+// noBound is the bound of a busy problem that no limit has caused.
+const noBound = 0
+
+// busy refuses a request that may succeed later. bound is the limit that was reached, or noBound.
 func busy(detail string, bound int64) *sup.Problem {
 	return &sup.Problem{Code: sup.CodeBusy, Detail: detail, Bound: bound}
 }
@@ -225,7 +229,7 @@ func nodeInUse(n sup.NodeName, why string) *sup.Problem {
 // missing returns the problem for a child that does not exist or has not been added yet.
 func (s *State) missing(sv *supervisor, k sup.Key) *sup.Problem {
 	if sv.record.hasUnaddedChildren() && slices.ContainsFunc(sv.record.Op.Rest, func(c sup.ChildSpec) bool { return c.ID == k.Child }) {
-		return busy(fmt.Sprintf("child %q of supervisor %q has not been added yet because the supervisor is still starting; try again in a moment", k.Child, k.Supervisor), 0)
+		return busy(fmt.Sprintf("child %q of supervisor %q has not been added yet because the supervisor is still starting; try again in a moment", k.Child, k.Supervisor), noBound)
 	}
 	return s.childNotFound(k)
 }

@@ -34,9 +34,9 @@ func (s *State) subtree(c *Child) *supervisor {
 	return s.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child))
 }
 
-// restarts reports whether a supervisor is starting because it or an ancestor is restarting.
+// isRestartingSubtree reports whether a supervisor is starting because it or an ancestor is restarting.
 // Unplaceable children then wait instead of failing the start (S19).
-func (s *State) restarts(sv *supervisor) bool {
+func (s *State) isRestartingSubtree(sv *supervisor) bool {
 	for sv.record.starting() {
 		p, c := s.parent(sv.record.Name)
 		if p == nil || c.Started() {
@@ -49,7 +49,7 @@ func (s *State) restarts(sv *supervisor) bool {
 
 // isLost reports whether a slot is held by an ended session.
 func (s *State) isLost(c *Child) bool {
-	if s.unfreed == 0 || c.Node == "" {
+	if s.lostSlots == 0 || c.Node == "" {
 		return false
 	}
 	m := s.member(c.Node)
@@ -72,6 +72,9 @@ func (s *State) unreachable(c *Child) bool {
 func (s *State) available(c *Child, healthy sup.Duration) bool {
 	return c.Phase == Running && !s.unreachable(c) && s.clock-c.Since >= int64(healthy)
 }
+
+// runsReachably reports whether a child is running, however briefly, and its node has a live session.
+func (s *State) runsReachably(c *Child) bool { return s.available(c, 0) }
 
 // lacksNode reports whether a child, or a descendant of a starting sub-supervisor, has no eligible
 // node.
@@ -156,16 +159,16 @@ func (s *State) risky(c *Child) bool { return c.Suspect != nil && s.onTrial(c) }
 func (s *State) staysSuspect(c *Child) bool { return s.has(feature.LateSuspects) && s.risky(c) }
 
 // blames reports whether a node crash is attributed to the child.
-func (s *State) blames(x *sup.Crash, c *Child) bool {
+func (s *State) blames(crash *sup.Crash, c *Child) bool {
 	switch {
-	case x == nil || c.IsSupervisor():
+	case crash == nil || c.IsSupervisor():
 		return false
-	case x.Child != sup.Key{}:
-		return x.Child == c.Key && x.Incarnation == c.Inc
-	case x.Behavior != "":
-		return x.Behavior == c.Spec.Behavior && s.onTrial(c)
+	case crash.Child != sup.Key{}:
+		return crash.Child == c.Key && crash.Incarnation == c.Inc
+	case crash.Behavior != "":
+		return crash.Behavior == c.Spec.Behavior && s.onTrial(c)
 	}
-	return s.onTrial(c) && (x.Memory || c.Spec.Behavior != sup.ExecBehavior)
+	return s.onTrial(c) && (crash.Memory || c.Spec.Behavior != sup.ExecBehavior)
 }
 
 func (s *State) wallMilli() int64 { return s.wall / int64(time.Millisecond) }

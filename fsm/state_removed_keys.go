@@ -34,7 +34,7 @@ func (s *State) holdsKeys(t *tree) bool {
 			return true
 		}
 	}
-	return t.removed.Len() > 0 || t.Stopped.simple() && slices.ContainsFunc(t.retained, func(c *Child) bool {
+	return t.removed.Len() > 0 || t.Stopped.hasTemplate() && slices.ContainsFunc(t.retained, func(c *Child) bool {
 		return !c.Spec.ID.IsGenerated() && s.hasState(t, sup.Key{Supervisor: t.Name, Child: c.Spec.ID})
 	})
 }

@@ -14,7 +14,7 @@ func (s *State) returns(t *tree, mode startMode, rec *Supervisor, c *Child) bool
 		return mode == startResume || mode == startKeep
 	}
 	k := sup.Key{Supervisor: rec.Name, Child: c.ownSpec().ID}
-	isKey := rec.simple() && !k.Child.IsGenerated()
+	isKey := rec.hasTemplate() && !k.Child.IsGenerated()
 	holdsKeys := c.IsSupervisor() && t.detached.hasRecordsWithin(rec.Name.Sub(k.Child))
 	switch mode {
 	case startNested:
@@ -22,12 +22,12 @@ func (s *State) returns(t *tree, mode startMode, rec *Supervisor, c *Child) bool
 	case startResume:
 		return true
 	case startKeep:
-		if rec.simple() {
+		if rec.hasTemplate() {
 			return isKey || s.hasState(t, k) || rec.Exceeded
 		}
 		return !c.Finished || holdsKeys
 	case startApply:
-		return rec.simple() && s.hasState(t, k)
+		return rec.hasTemplate() && s.hasState(t, k)
 	}
 	return false
 }
@@ -45,11 +45,11 @@ func (s *State) hasState(t *tree, k sup.Key) bool {
 
 // detachedRecord returns what a sub-supervisor needs to bring back its dynamic child c.
 func (s *State) detachedRecord(sv *supervisor, c *Child) *Child {
-	record := &Child{Spec: s.asNamed(c), Order: c.Order, OnDemand: c.OnDemand, Halted: c.Halted}
-	if sv.record.simple() {
+	record := &Child{Spec: s.specWithNames(c), Order: c.Order, OnDemand: c.OnDemand, Halted: c.Halted}
+	if sv.record.hasTemplate() {
 		record.setOwnArgCount(len(sv.ownArgs(c))) // the template may change before it returns
 	}
-	if template := sv.record.Spec.ChildTemplate; sv.record.simple() && record.Spec.Behavior != template.Behavior && s.has(feature.RetainedKeys) {
+	if template := sv.record.Spec.ChildTemplate; sv.record.hasTemplate() && record.Spec.Behavior != template.Behavior && s.has(feature.RetainedKeys) {
 		record.Spec = new(*record.Spec)
 		record.Spec.Behavior = template.Behavior // see templateID; a passive key may have an earlier one
 	}
@@ -152,7 +152,7 @@ func (s *State) mayReturn(rec *Supervisor, c *sup.ChildSpec) *sup.Problem {
 	if wrong := c.ArgsBeyond(); wrong != nil {
 		return sup.InvalidSpec(wrong)
 	}
-	if p := s.checkBundles(c.Bundles()); p != nil || rec.simple() {
+	if p := s.checkBundles(c.Bundles()); p != nil || rec.hasTemplate() {
 		return p
 	}
 	if p := checkStrategyFields(rec.Spec.Strategy, c); p != nil {
@@ -196,7 +196,7 @@ func (s *State) hasKeysWithState(n sup.Name) bool {
 	if t == nil {
 		return false
 	}
-	if sv := s.supervisors.Get(n); sv != nil && sv.record.simple() {
+	if sv := s.supervisors.Get(n); sv != nil && sv.record.hasTemplate() {
 		for c := range sv.children.All() {
 			if c.isRetainable() && s.returns(t, startNested, sv.record, c) {
 				return true

@@ -32,7 +32,7 @@ func (s *State) isMonitored(c *Child) bool {
 // awaitsMonitor reports whether a replaced child is running, but has yet to do so for its monitorTime.
 func (s *State) awaitsMonitor(sv *supervisor) bool {
 	for c := range sv.children.All() {
-		if c.inStep(StepDone) && s.available(c, 0) && !s.available(c, s.monitorTime(c)) {
+		if c.inStep(StepDone) && s.runsReachably(c) && !s.available(c, s.monitorTime(c)) {
 			return true
 		}
 	}

@@ -117,8 +117,8 @@ func (w *specWalk) supervisor(rec *Supervisor, children iter.Seq[*Child]) {
 			w.visit(queuedManifests, heldSpec{of: n, manifest: &q.ApplyManifest.Spec})
 		case start != nil && start.Spec != nil:
 			w.visit(queuedChildren, heldSpec{of: n, spec: start.Spec})
-		case start != nil && rec.simple() && w.wants(queuedChildren):
-			w.visit(queuedChildren, heldSpec{of: n, spec: new(rec.next(start.Args))})
+		case start != nil && rec.hasTemplate() && w.wants(queuedChildren):
+			w.visit(queuedChildren, heldSpec{of: n, spec: new(rec.nextTemplateChild(start.Args))})
 		}
 	}
 	w.visit(ownManifest, heldSpec{of: n, manifest: rec.Spec})

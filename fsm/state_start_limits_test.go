@@ -75,7 +75,7 @@ func correctRoutes(g *scenario, c *Child) *Command {
 // applyWhileChildIsAdded adds a child with a route, and applies a manifest that omits it.
 func (g *scenario) applyWhileChildIsAdded() *Command {
 	rec := g.anySupervisor()
-	if rec == nil || rec.simple() {
+	if rec == nil || rec.hasTemplate() {
 		return nil
 	}
 	added := g.worker("added")

@@ -78,7 +78,7 @@ func (g *generator) count(a Applied) {
 		saw("op applying, second half", sv.record.applying() && sv.record.Op.Next == nil)
 		saw("a change missed a child", sv.record.applying() && sv.record.Op.Missed > 0)
 		saw("a group in a change", sv.record.applying() && sv.record.Op.Down != 0)
-		saw("made from a template", sv.record.simple() && sv.children.Len() > 1)
+		saw("made from a template", sv.record.hasTemplate() && sv.children.Len() > 1)
 		for c := range sv.children.All() {
 			g.seen["slot "+map[Phase]string{Unplaced: "Unplaced", Placed: "Placed", Running: "Running", Stopping: "Stopping"}[c.Phase]]++
 			saw("wants", c.Wants)

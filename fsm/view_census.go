@@ -17,7 +17,7 @@ func (s *State) Census() Census {
 	c := Census{Children: map[sup.Status]int{}, Supervisors: map[sup.Status]int{}, Nodes: map[NodeStatus]int{}}
 	for v := range s.Supervisors() {
 		c.Supervisors[v.Status]++
-		for _, child := range s.supervisors.Get(v.Name).from(0) {
+		for _, child := range s.supervisors.Get(v.Name).children.Rows() {
 			if child != nil {
 				c.Children[child.Status(s.clock)]++
 				switch {

@@ -147,8 +147,8 @@ func (h *crashHistory) loop(c *Child, now time.Time) *crashStreak {
 	if uptime >= loopWindow { // no need to read the events
 		return nil
 	}
-	if k := h.streak(c); k != nil && k.looping && uptime < k.recoveryTime() {
-		return k
+	if streak := h.streak(c); streak != nil && streak.looping && uptime < streak.recoveryTime() {
+		return streak
 	}
 	return nil
 }
@@ -162,8 +162,8 @@ func (h *crashHistory) finishedWork(c *Child) bool {
 	case c.Phase == Unplaced || c.Phase == Placed: // StartedAt still belongs to that run
 		return e.At-c.StartedAt >= int64(minWork)
 	}
-	k := h.streak(c)
-	return k == nil || len(k.runs) == 0
+	streak := h.streak(c)
+	return streak == nil || len(streak.runs) == 0
 }
 
 // CrashLoops returns the children that keep crashing at a wall time, whether or not they are running just then.

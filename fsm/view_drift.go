@@ -92,7 +92,7 @@ func (s *State) drift(sv *supervisor, concerned map[sup.ChildID]bool, findings [
 // otherChildren lists the children that are missing or extra relative to a manifest. A missing
 // temporary child has simply finished (S3).
 func (sv *supervisor) otherChildren(spec *sup.Spec) string {
-	if sv.record.simple() {
+	if sv.record.hasTemplate() {
 		return ""
 	}
 	named := make(map[sup.ChildID]bool, len(spec.Children))

@@ -39,7 +39,7 @@ func (s *State) Health(n sup.Name) (h sup.Health) {
 // countHealth adds the workers of a tree to h, and reports whether the last run of a schedule has failed. Such
 // a child is not crashing, although the failure lasts until its next run.
 func (s *State) countHealth(sv *supervisor, history *crashHistory, h *sup.Health) (jobFailed bool) {
-	for _, c := range sv.from(0) {
+	for _, c := range sv.children.Rows() {
 		if c == nil {
 			continue
 		}

@@ -74,7 +74,7 @@ func (s *State) Children(n sup.Name, after string, limit int, keep func(*sup.Chi
 	}
 	from, _ := strconv.ParseUint(after, 10, 64)
 	var last uint64
-	for _, c := range sv.from(from) {
+	for _, c := range sv.rowsAfter(from) {
 		if c == nil {
 			continue
 		}
@@ -102,7 +102,7 @@ func (s *State) Obstacle(n sup.Name) (hangs *Child) {
 	if sv.record.stopsTogether() || sv.inRollingUpdate() {
 		from = 0
 	}
-	for _, c := range sv.unsettledFrom(max(from, 1) - 1) {
+	for _, c := range sv.unsettledAfter(max(from, 1) - 1) {
 		switch {
 		case c == nil, c.Disconnected() && sv.record.rolling(): // the others are replaced meanwhile
 		case c.inStep(StepNested) && hangs == nil:
@@ -188,7 +188,7 @@ func (s *State) rolloutInfo(sv *supervisor) *sup.RolloutInfo {
 	if !sv.record.rolling() {
 		return i
 	}
-	for _, c := range sv.unsettledFrom(0) {
+	for _, c := range sv.unsettledAfter(0) {
 		switch {
 		case c == nil:
 		case c.inStep(StepNested) && s.subtree(c).record.rolling():
@@ -197,7 +197,7 @@ func (s *State) rolloutInfo(sv *supervisor) *sup.RolloutInfo {
 			for _, id := range nested.Current {
 				i.Current = append(i.Current, nestedID(c.Key.Child, id))
 			}
-		case c.Part != 0 || c.inStep(StepActive):
+		case c.Part != partNone || c.inStep(StepActive):
 			i.Current = append(i.Current, c.Key.Child)
 		}
 		if len(i.Current) >= maxCurrent {

@@ -75,7 +75,7 @@ func (s *State) Shortfalls(now time.Time, extent Extent) (outages []Outage) {
 // extent.
 func (s *State) shortfallsOf(sv *supervisor, history *crashHistory, now time.Time, extent Extent) (outages []Outage) {
 	service := func(c *Child) sup.ChildID {
-		if sv.record.simple() {
+		if sv.record.hasTemplate() {
 			return ""
 		}
 		return c.Spec.ManifestID()
@@ -128,7 +128,7 @@ func (s *State) downInCrashLoops(sv *supervisor, history *crashHistory, now time
 		return nil
 	}
 	if from, alone := sv.record.Spec.Strategy.Reach(first.Order); !alone {
-		for _, c := range sv.from(from) {
+		for _, c := range sv.rowsAfter(from) {
 			if c != nil && !c.isDown() && s.mustBeReady(c) {
 				down[c] = cmp.Or(down[c], first)
 			}
@@ -263,7 +263,7 @@ func (s *State) whyWaiting(c *Child) string {
 		return "waiting for the other children of its group to stop"
 	}
 	rows := sv.children.Rows()
-	rows = rows[:len(rows)-len(sv.from(sv.nextDue().Order))]
+	rows = rows[:len(rows)-len(sv.rowsAfter(sv.nextDue().Order))]
 	for _, other := range slices.Backward(rows[max(0, len(rows)-maxExamined):]) {
 		if other != nil && (other.Wants || other.Phase == Placed) {
 			return fmt.Sprintf("waiting for the earlier child %s, which is %s", other.Key.Child, s.describeProgress(other))

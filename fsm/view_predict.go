@@ -47,7 +47,7 @@ func (s *State) Prospects(c Command, limit ...int) []Prospect {
 		return s.prospectsOfActivate(c.Activate)
 	case c.RestartChild != nil:
 		sv := s.supervisors.Get(c.RestartChild.Key.Supervisor)
-		if child := s.Child(c.RestartChild.Key); child != nil && sv.idle() && child.Phase == Unplaced && child.Why == 0 {
+		if child := s.Child(c.RestartChild.Key); child != nil && sv.idle() && child.Phase == Unplaced && child.Why == whyNone {
 			return sv.prospectsOfChild(child, nil)
 		}
 	case c.Report != nil && c.Report.Kind.Final():
@@ -67,8 +67,8 @@ func (s *State) Prospects(c Command, limit ...int) []Prospect {
 }
 
 func (sv *supervisor) prospectOfAdd(c *StartChild) []Prospect {
-	if sv.record.simple() && c.Spec == nil {
-		spec := sv.record.next(c.Args)
+	if sv.record.hasTemplate() && c.Spec == nil {
+		spec := sv.record.nextTemplateChild(c.Args)
 		p := sv.prospect(&Child{Key: sup.Key{Supervisor: sv.record.Name, Child: spec.ID}, Spec: &spec}, nil)
 		p.Nth = sv.record.NextOrder + 1
 		return []Prospect{p}
@@ -105,7 +105,7 @@ func (sv *supervisor) prospect(c *Child, avoid []sup.NodeName) Prospect {
 	p := Prospect{
 		Child: &Child{Key: c.Key, Spec: c.Spec, Order: c.Order, Wants: true, LastNode: c.LastNode, RestartCount: c.RestartCount, Toward: c.Toward,
 			Suspect: c.Suspect, Avoid: avoid},
-		Home: sv.record.Home, Cursor: sv.record.Cursor, Selector: sv.record.selector(), Spread: sv.record.placing().Spread,
+		Home: sv.record.Home, Cursor: sv.record.Cursor, Selector: sv.record.selector(), Spread: sv.record.governingSpec().Spread,
 	}
 	if c.Spec.Selector != nil {
 		p.Selector = *c.Spec.Selector
@@ -164,30 +164,30 @@ func (sv *supervisor) prospectsOfInitial(children []sup.ChildSpec, limit int) []
 
 // prospectsOfExit predicts the restart of a child that has exited.
 func (s *State) prospectsOfExit(r *Report, c *Child) []Prospect {
-	sv, reason, init := s.supervisors.Get(c.Key.Supervisor), r.Reason, r.Kind == ReportInitFailed
+	sv, reason, initFailed := s.supervisors.Get(c.Key.Supervisor), r.Reason, r.Kind == ReportInitFailed
 	if sv.record.Spec.Strategy.InOrder() || c.stoppedByApply() {
 		return nil
 	}
-	ends := *c
+	exiting := *c
 	var avoid []sup.NodeName
-	if init {
-		reason, avoid = sup.ExitError, s.tried(c)
+	if initFailed {
+		reason, avoid = sup.ExitError, s.triedNodes(c)
 	}
 	if r.Kind == ReportMoved && c.Phase != Stopping {
-		ends.Phase, ends.Why = Stopping, WhyMove
+		exiting.Phase, exiting.Why = Stopping, WhyMove
 	}
-	unfitStart := r.Unfit && init
-	switch f := sv.exitActionOf(&ends, reason, init); {
+	unfitStart := r.Unfit && initFailed
+	switch action := sv.exitActionOf(&exiting, reason, initFailed); {
 	case unfitStart && s.hasUntriedNode(sv, c):
-	case unfitStart && s.has(feature.UnfitNodes) && c.Phase == Placed && f == exitCrash:
+	case unfitStart && s.has(feature.UnfitNodes) && c.Phase == Placed && action == exitCrash:
 		return nil // it waits
 	case reason == sup.ExitNodeDown:
 		return s.prospectsOfSlots([]*Child{c}, nil)
-	case f == exitReplace:
+	case action == exitReplace:
 		return sv.prospectOfReplacement(c)
-	case f == exitRestart:
+	case action == exitRestart:
 		avoid = nil
-	case f != exitCrash, r.RolledBack, !s.isPlainCrash(sv, c):
+	case action != exitCrash, r.RolledBack, !s.isPlainCrash(sv, c):
 		return nil
 	}
 	return sv.prospectsOfChild(c, avoid)
@@ -217,7 +217,7 @@ func (sv *supervisor) prospectOfReplacement(c *Child) []Prospect {
 	}
 	next := *c
 	switch i, listed := sv.nextPositions[c.Key.Child]; {
-	case rec.simple():
+	case rec.hasTemplate():
 		next.Spec = sv.fromNextTemplate(c)
 	case listed && sv.indexedNext == rec.Op.Next && cmp.Or(c.Swap.Heir, c.Key.Child) == c.Key.Child:
 		next.Spec = &rec.Op.Next.Children[i]
@@ -230,28 +230,28 @@ func (sv *supervisor) prospectOfReplacement(c *Child) []Prospect {
 	return sv.prospectsOfChild(&next, nil)
 }
 
-func (s *State) prospectsOfLoss(n sup.NodeName, session sup.Session, x *sup.Crash, most int) []Prospect {
+func (s *State) prospectsOfLoss(n sup.NodeName, session sup.Session, crash *sup.Crash, most int) []Prospect {
 	m := s.member(n)
 	if !m.isLiveIn(session) || m.slots.len() == 0 || m.lost.len() > 0 {
 		return nil // earlier losses are handled first
 	}
-	return s.prospectsOfSlots(s.nextLost(&m.slots, entryBudget(most)), x)
+	return s.prospectsOfSlots(s.nextLost(&m.slots, entryBudget(most)), crash)
 }
 
 // prospectsOfSlots predicts the placements for lost slots. Where a suspect may go is known only
 // once the loss is applied (S46).
-func (s *State) prospectsOfSlots(slots []*Child, x *sup.Crash) []Prospect {
+func (s *State) prospectsOfSlots(slots []*Child, crash *sup.Crash) []Prospect {
 	prospects := make([]Prospect, 0, len(slots))
 	for _, c := range slots {
 		sv := s.supervisors.Get(c.Key.Supervisor)
-		if sv.record.Spec.Strategy.InOrder() || s.blames(x, c) || s.staysSuspect(c) {
+		if sv.record.Spec.Strategy.InOrder() || s.blames(crash, c) || s.staysSuspect(c) {
 			continue
 		}
 		var avoid []sup.NodeName
 		if c.Phase != Stopping {
 			avoid = []sup.NodeName{c.Node}
 		}
-		if f := sv.exitActionOf(c, sup.ExitNodeDown, false); f == exitRestart || f == exitCrash {
+		if action := sv.exitActionOf(c, sup.ExitNodeDown, otherExit); action == exitRestart || action == exitCrash {
 			prospects = append(prospects, sv.prospectsOfChild(c, avoid)...)
 		}
 	}
@@ -298,8 +298,8 @@ func (s *State) prospectsOfActivate(req *Activate) []Prospect {
 		return nil
 	}
 	switch c := sv.children.Get(req.Key.Child); {
-	case c == nil && req.Create && sv.record.simple():
-		spec := sv.record.placing().ChildTemplate.Make(req.Key.Child, req.Args)
+	case c == nil && req.Create && sv.record.hasTemplate():
+		spec := sv.record.governingSpec().ChildTemplate.Make(req.Key.Child, req.Args)
 		return sv.prospectsOfChild(&Child{Key: req.Key, Spec: &spec}, nil)
 	case c != nil && c.passive():
 		next := Child{Key: c.Key, Spec: sv.currentSpec(c), Order: c.Order, LastNode: c.LastNode, RestartCount: c.RestartCount}

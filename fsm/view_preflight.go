@@ -122,7 +122,7 @@ func (s *State) restartStarts(stopped []*Child, limit int) (starts []Start) {
 		switch sv := s.supervisors.Get(c.Key.Supervisor); {
 		case sv == nil || len(starts) >= limit:
 		case c.IsSupervisor(): // it starts again from its manifest
-			m := subManifest(c.Key.Supervisor, sv.record.placing(), c.Spec)
+			m := subManifest(c.Key.Supervisor, sv.record.governingSpec(), c.Spec)
 			starts = append(starts, s.Starts(m, m.Creation(), limit-len(starts))...)
 		case c.Spec.Behavior == sup.ExecBehavior:
 			spec := *c.Spec

@@ -155,7 +155,7 @@ func (b *balance) moveOne() bool {
 			return false
 		}
 		emptiest := slices.Clone(b.nodes)
-		slices.SortStableFunc(emptiest, func(entry, y *nodeLoad) int { return cmp.Compare(entry.load, y.load) })
+		slices.SortStableFunc(emptiest, func(x, y *nodeLoad) int { return cmp.Compare(x.load, y.load) })
 		for _, to := range emptiest {
 			if from.load-to.load < 2 {
 				break

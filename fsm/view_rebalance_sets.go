@@ -40,23 +40,23 @@ func (b *balance) spreadSet(set sup.Key, movable []*Child, byName map[sup.NodeNa
 		c := sv.children.Get(id)
 		counts[cmp.Or(c.Toward, c.Node)]++
 	}
-	fuller := func(entry, y *nodeLoad) int {
-		return cmp.Or(counts[entry.node.Name]-counts[y.node.Name], entry.load-y.load)
+	compareFullness := func(x, y *nodeLoad) int {
+		return cmp.Or(counts[x.node.Name]-counts[y.node.Name], x.load-y.load)
 	}
 	var sources []*nodeLoad
-	on := map[*nodeLoad][]*Child{}
+	movableOn := map[*nodeLoad][]*Child{}
 	for _, c := range movable {
 		entry := byName[c.Node]
-		on[entry] = append(on[entry], c)
-		if len(on[entry]) == 1 {
+		movableOn[entry] = append(movableOn[entry], c)
+		if len(movableOn[entry]) == 1 {
 			sources = append(sources, entry)
 		}
 	}
 	for len(sources) > 0 && len(b.moves) < limit {
-		from := slices.MaxFunc(sources, fuller)
-		c, to := on[from][0], from
+		from := slices.MaxFunc(sources, compareFullness)
+		c, to := movableOn[from][0], from
 		for _, entry := range b.nodes {
-			if fuller(entry, to) < 0 && b.fits(c, entry) {
+			if compareFullness(entry, to) < 0 && b.fits(c, entry) {
 				to = entry
 			}
 		}
@@ -66,8 +66,8 @@ func (b *balance) spreadSet(set sup.Key, movable []*Child, byName map[sup.NodeNa
 		b.addMove(c, from, to)
 		counts[c.Node]--
 		counts[to.node.Name]++
-		on[from] = on[from][1:]
-		if len(on[from]) == 0 {
+		movableOn[from] = movableOn[from][1:]
+		if len(movableOn[from]) == 0 {
 			sources = slices.DeleteFunc(sources, func(entry *nodeLoad) bool { return entry == from })
 		}
 	}

@@ -31,7 +31,7 @@ func (s *State) ScaleBase(c *Scale) (*ApplyManifest, *sup.Problem) {
 		sv := s.subtree(sub)
 		declared := keySet{}.add(sv.record.Name, sub.Spec.Supervisor)
 		for child := range sv.children.All() {
-			if !declared[child.Key] && !child.Spec.OneOff && !sv.record.simple() {
+			if !declared[child.Key] && !child.Spec.OneOff && !sv.record.hasTemplate() {
 				return nil, c.conflict("that would remove %s, which is not in the manifest; declare or terminate it first", child.Key)
 			}
 		}

@@ -37,7 +37,7 @@ func (s *State) NextToStop(tree sup.Name, remains func(*Child) bool) (next []*Ch
 		return nil
 	}
 	var previous *Child
-	for _, c := range slices.Backward(sv.from(0)) {
+	for _, c := range slices.Backward(sv.children.Rows()) {
 		switch {
 		case c == nil:
 			continue

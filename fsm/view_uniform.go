@@ -14,23 +14,23 @@ func (s *State) LastRevision(n sup.Name) *sup.Spec { return s.trees.Get(n).manif
 // can differ after a failed rollout. It prefers a replica that is as in the revision last, which
 // may be nil, and otherwise takes the last one, since rollouts begin with the first.
 func Uniform(current sup.Spec, last *sup.Spec) sup.Spec {
-	released := map[sup.ChildID]*sup.ChildSpec{}
+	inRevision := map[sup.ChildID]*sup.ChildSpec{}
 	for i := 0; last != nil && i < len(last.Children); i++ {
-		released[last.Children[i].ID] = &last.Children[i]
+		inRevision[last.Children[i].ID] = &last.Children[i]
 	}
 	current.Children = slices.Clone(current.Children)
-	models, proven := map[sup.ChildID]sup.ChildSpec{}, map[sup.ChildID]bool{}
+	models, matchesRevision := map[sup.ChildID]sup.ChildSpec{}, map[sup.ChildID]bool{}
 	for i := range current.Children {
-		c, was := &current.Children[i], released[current.Children[i].ID]
+		c, was := &current.Children[i], inRevision[current.Children[i].ID]
 		switch {
 		case c.Supervisor != nil && was != nil:
 			c.Supervisor = new(Uniform(*c.Supervisor, was.Supervisor))
 		case c.Supervisor != nil:
 			c.Supervisor = new(Uniform(*c.Supervisor, nil))
 		}
-		if set := c.ReplicaOf; set != "" && !proven[set] {
+		if set := c.ReplicaOf; set != "" && !matchesRevision[set] {
 			models[set] = *c
-			proven[set] = was != nil && len(was.RestartFields(*c)) == 0
+			matchesRevision[set] = was != nil && len(was.RestartFields(*c)) == 0
 		}
 	}
 	for i, c := range current.Children {

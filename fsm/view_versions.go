@@ -91,7 +91,7 @@ func (s *State) childDeparts(n sup.Name, c sup.ChildSpec, declared *sup.ChildSpe
 // another template.
 func (s *State) hasOtherTemplate(n sup.Name, template *sup.ChildSpec) bool {
 	sv := s.supervisors.Get(n)
-	if sv == nil || !sv.record.simple() {
+	if sv == nil || !sv.record.hasTemplate() {
 		return false
 	}
 	_, record := s.parent(n)

@@ -81,7 +81,7 @@ func (s *State) awaitedChild(sv *supervisor) *Child {
 		switch {
 		case rec.stopping(), rec.stopsGroup():
 			awaited = c.Phase == Stopping
-		case rec.Spec.Strategy.InOrder(), c.Part != 0, c.inStep(StepActive), rec.starting() && !c.Started():
+		case rec.Spec.Strategy.InOrder(), c.Part != partNone, c.inStep(StepActive), rec.starting() && !c.Started():
 			awaited = c.isBusy()
 		}
 		if awaited || c.inStep(StepNested) {

@@ -32,36 +32,36 @@ func (r *Runner) Attach(ctx context.Context, k sup.Key, inc sup.Incarnation, s c
 	defer context.AfterFunc(r.leased, cancel)() // a client that does not read must not delay the fence
 	r.mu.Unlock()
 
-	a, complete := t.output.client, make(chan bool, 1)
+	client, complete := t.output.client, make(chan bool, 1)
 	go func() {
-		_, err := io.Copy(a.input, s.Files[0])
+		_, err := io.Copy(client.input, s.Files[0])
 		if err == nil {
-			a.input.Close()
+			client.input.Close()
 		}
 		complete <- !errors.Is(err, os.ErrDeadlineExceeded) // the command need not read all its input
 	}()
 	if t.output.stderr == nil { // it has a terminal
 		go func() { // it ends with the client's session
 			for size := range s.Resized {
-				console.Resize(a.input, size)
+				console.Resize(client.input, size)
 			}
 		}()
 	}
-	for _, done := range []chan struct{}{a.finished, t.output.ended} {
+	for _, done := range []chan struct{}{client.finished, t.output.ended} {
 		select {
 		case <-done:
 		case <-ctx.Done():
 		}
 	}
 	detached := ctx.Err() != nil
-	for _, f := range append(s.Files[:], a.input) { // interrupt the copies
+	for _, f := range append(s.Files[:], client.input) { // interrupt the copies
 		_ = f.SetDeadline(time.Now())
 	}
 	inputComplete := <-complete
 	if detached && !inputComplete {
 		r.cutOff(t)
 		select { // a restart in place, which would close the input, waits for this
-		case <-a.finished:
+		case <-client.finished:
 		case <-r.done:
 		}
 	}

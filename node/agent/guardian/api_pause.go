@@ -41,10 +41,10 @@ func (r *Runner) Pause(ctx context.Context, volumes []sup.Key, limit time.Durati
 	if ctx.Err() == nil {
 		err = work(ctx)
 	}
-	held := false
+	stayedFrozen := false
 	r.inLoop(func() {
 		if r.loop.pause == p {
-			held = !slices.ContainsFunc(p.tasks, func(t *task) bool { return !t.cgroup.Stopped() })
+			stayedFrozen = !slices.ContainsFunc(p.tasks, func(t *task) bool { return !t.cgroup.Stopped() })
 			r.endPause(nil)
 		}
 	})
@@ -53,7 +53,7 @@ func (r *Runner) Pause(ctx context.Context, volumes []sup.Key, limit time.Durati
 		return cause
 	case boottime.Now() >= until:
 		return ErrPauseTooLong
-	case !held:
+	case !stayedFrozen:
 		return errors.New("another program has thawed a child's cgroup")
 	}
 	return err

@@ -49,7 +49,7 @@ func (r *Runner) dial(ctx context.Context, name id, port int, connect func(conte
 	}
 	conn, err := connect(ctx, t, port, routeTTL)
 	if err != nil && ctx.Err() == nil { // the cached routes may be outdated
-		conn, err = connect(ctx, t, port, 0)
+		conn, err = connect(ctx, t, port, uncached)
 	}
 	if err != nil {
 		r.removeConn(t)

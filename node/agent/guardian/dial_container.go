@@ -18,7 +18,7 @@ import (
 func (r *Runner) dialContainerPort(ctx context.Context, t *task, port int) (*net.TCPConn, error) {
 	conn, err := r.inContainer(t, func() (*net.TCPConn, error) { return dialFromBridge(ctx, uint16(port)) })
 	if errors.Is(err, unix.ECONNREFUSED) && t.program.isPrivate() { // it may listen only at its own name
-		return r.dialService(ctx, t, port, 0)
+		return r.dialService(ctx, t, port, uncached)
 	} else if errors.Is(err, unix.ECONNREFUSED) {
 		err = r.closedPortError(t, port, "the command is not listening on port %d in its container")
 	}
@@ -36,16 +36,16 @@ func (r *Runner) containerDialer(t *task) dialFunc {
 				return nil, err
 			}
 		}
-		conn, err := r.inContainer(t, func() (_ *net.TCPConn, first error) {
+		conn, err := r.inContainer(t, func() (_ *net.TCPConn, firstErr error) {
 			d := net.Dialer{KeepAlive: -1}
 			for _, ip := range ips {
 				conn, err := d.DialTCP(ctx, "tcp", netip.AddrPort{}, netip.AddrPortFrom(ip.Unmap(), uint16(port)))
 				if err == nil {
 					return conn, nil
 				}
-				first = cmp.Or(first, err)
+				firstErr = cmp.Or(firstErr, err)
 			}
-			return nil, first
+			return nil, firstErr
 		})
 		if err != nil {
 			return nil, err

@@ -18,7 +18,7 @@ func (r *Runner) networkProbe(t *task, l sup.Liveness) func(context.Context) err
 	case port != 0:
 		url = fmt.Sprintf("http://localhost:%d%s", port, url)
 		dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
-			conn, err := r.dialService(ctx, t, port, 0)
+			conn, err := r.dialService(ctx, t, port, uncached)
 			if err != nil {
 				return nil, err
 			}

@@ -93,7 +93,7 @@ func fork(c Config, timer int, record *runrecord.Record) (*guardian, error) {
 		return fd
 	}
 	null := keep(unix.Open("/dev/null", unix.O_RDWR|unix.O_CLOEXEC, 0))
-	memory := keep(unix.Open(cgroup.OOMFile(), unix.O_RDONLY|unix.O_CLOEXEC, 0))
+	memoryFD := keep(unix.Open(cgroup.OOMFile(), unix.O_RDONLY|unix.O_CLOEXEC, 0))
 	lock := keep(dupOf(c.Lock.file))
 	listener, crashes, self := null, null, null
 	if c.Listener != nil {
@@ -121,7 +121,7 @@ func fork(c Config, timer int, record *runrecord.Record) (*guardian, error) {
 	inherited := map[int]int{
 		0: null, 1: null, 2: 2,
 		wire.FDControl: pair[1], wire.FDTimer: timer, wire.FDMain: self, wire.FDLock: lock,
-		wire.FDListener: listener, wire.FDCrash: crashes, wire.FDMemory: memory,
+		wire.FDListener: listener, wire.FDCrash: crashes, wire.FDMemory: memoryFD,
 	}
 	for at, fd := range inherited {
 		files[at] = uintptr(fd)
@@ -268,14 +268,14 @@ func (g *guardian) spawn(s *wire.Spawn, o *output, group *cgroup.Group, more ...
 // send sends an order with descriptors, skipping those that are -1. If the write fails it kills the
 // guardian, and the failure is handled as a lost guardian.
 func (g *guardian) send(o wire.Order, given ...int) error {
-	message, memory, err := wire.EncodeOrder(format.For(o, g.version).(wire.Order))
+	message, memoryFD, err := wire.EncodeOrder(format.For(o, g.version).(wire.Order))
 	if err != nil {
 		return err
 	}
 	fds := slices.DeleteFunc(given, func(fd int) bool { return fd < 0 })
-	if memory >= 0 {
-		defer unix.Close(memory)
-		fds = append(fds, memory)
+	if memoryFD >= 0 {
+		defer unix.Close(memoryFD)
+		fds = append(fds, memoryFD)
 	}
 	var rights []byte
 	if len(fds) > 0 {

@@ -32,12 +32,12 @@ func KillLeftovers(ctx context.Context, nodeID string, former ...string) (killed
 	}
 	nodes := append([]string{nodeID}, former...)
 	seen := map[int]uint64{} // start time by PID; a dying process loses its environment before its sockets
-	for clean, pause := 0, minLeftoverRound; clean < 2; {
+	for emptyPasses, pause := 0, minLeftoverRound; emptyPasses < 2; {
 		living := 0 // the PID of a process that this pass found alive
 		var refused error
 		for _, pid := range proc.PIDs() {
-			s, there := proc.ReadStat(pid)
-			if !there || pid == os.Getpid() {
+			s, exists := proc.ReadStat(pid)
+			if !exists || pid == os.Getpid() {
 				continue
 			}
 			if seenBefore := seen[pid] == s.Start; !seenBefore && !startedByAny(pid, nodes) {
@@ -53,10 +53,10 @@ func KillLeftovers(ctx context.Context, nodeID string, former ...string) (killed
 			}
 		}
 		if living == 0 {
-			clean++
+			emptyPasses++
 			continue
 		}
-		clean = 0
+		emptyPasses = 0
 		if !poll.Sleep(ctx, pause) {
 			return len(seen), fmt.Errorf("cannot kill process %d, left over from a previous run of this node; stop it manually: %w",
 				living, errors.Join(refused, ctx.Err()))
@@ -106,8 +106,8 @@ const maxAncestors = 256
 // lostGuardian reports whether it is certain that no guardian is among the ancestors of a process.
 func lostGuardian(pid int) bool {
 	for range maxAncestors {
-		s, there := proc.ReadStat(pid)
-		if !there || string(proc.ReadFile(pid, "comm", make([]byte, 32))) == wire.ProcessName+"\n" {
+		s, exists := proc.ReadStat(pid)
+		if !exists || string(proc.ReadFile(pid, "comm", make([]byte, 32))) == wire.ProcessName+"\n" {
 			return false
 		}
 		pid = s.Parent

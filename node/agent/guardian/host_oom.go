@@ -20,11 +20,11 @@ type oomCounter struct {
 	count  uint64
 }
 
-// kills returns the count, cached for at most the given time, or 0 if it is unavailable.
-func (c *oomCounter) kills(within time.Duration) uint64 {
+// kills returns the count, cached for at most maxAge, or 0 if it is unavailable.
+func (c *oomCounter) kills(maxAge time.Duration) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if time.Since(c.readAt) < within {
+	if time.Since(c.readAt) < maxAge {
 		return c.count
 	}
 	text, _ := os.ReadFile(c.vmstat)

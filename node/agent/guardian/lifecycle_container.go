@@ -69,7 +69,8 @@ func (r *Runner) onContainerLaunched(t *task) {
 	t.readiness.launching = false
 	r.removeLaunchFiles(t.spawn)
 	r.restartTimers(t)
-	if why := r.networkFailure(t, true); why != "" {
+	const launched = true
+	if why := r.networkFailure(t, launched); why != "" {
 		t.kill.recordFailure(why, why)
 		r.killGroup(t, why)
 	}

@@ -42,7 +42,7 @@ var notInherited = []string{
 
 // environ returns the environment and the user of an incarnation.
 func (p Program) environ(c Config, spawn agent.Spawn) (_ []string, _ *account.Credentials, err error) {
-	var files []string
+	var fileEntries []string
 	for _, path := range p.EnvFile {
 		more, err := envfile.Read(path, func(line int, problem string) {
 			if !spawn.Inc.IsZero() { // not a preflight check
@@ -52,32 +52,32 @@ func (p Program) environ(c Config, spawn agent.Spawn) (_ []string, _ *account.Cr
 		if err != nil {
 			return nil, nil, err
 		}
-		files = append(files, more...)
+		fileEntries = append(fileEntries, more...)
 	}
-	if err := p.checkDenied(c.DenyEnv, files); err != nil {
+	if err := p.checkDenied(c.DenyEnv, fileEntries); err != nil {
 		return nil, nil, err
 	}
 	more, err := p.secretEnv(spawn.Secrets, c.DenyEnv)
 	if err != nil {
 		return nil, nil, err
 	}
-	files = append(files, more...)
+	fileEntries = append(fileEntries, more...)
 	if p, err = p.withSecrets(spawn.Secrets, spawn.ExpandSecrets, c.DenyEnv); err != nil {
 		return nil, nil, err
 	}
 	if p.Image != "" { // it has its own users and inherits nothing
-		return p.environment(spawn.Spawn, string(c.Node), c.NodeID, files, nil), nil, nil
+		return p.environment(spawn.Spawn, string(c.Node), c.NodeID, fileEntries, nil), nil, nil
 	}
-	who, theirs, err := account.Allowed(c.Users).Resolve(p.User, p.Group)
+	who, userEnv, err := account.Allowed(c.Users).Resolve(p.User, p.Group)
 	if err != nil {
 		return nil, nil, err
 	}
-	return p.environment(spawn.Spawn, string(c.Node), c.NodeID, files, account.Environ(crash.Environ(), theirs)), who, nil
+	return p.environment(spawn.Spawn, string(c.Node), c.NodeID, fileEntries, account.Environ(crash.Environ(), userEnv)), who, nil
 }
 
 // environment builds a command's environment. In order of precedence: its identity, env, env_secret,
 // env_file, and supnode's environment without SUPNODE_*.
-func (p Program) environment(s lease.Spawn, node, nodeID string, files, own []string) []string {
+func (p Program) environment(s lease.Spawn, node, nodeID string, fileEntries, inherited []string) []string {
 	env := []string{
 		envNodeID + "=" + nodeID,
 		envSupervisor + "=" + string(s.Key.Supervisor),
@@ -99,13 +99,13 @@ func (p Program) environment(s lease.Spawn, node, nodeID string, files, own []st
 			set[name] = true
 		}
 	}
-	for _, entry := range slices.Backward(files) { // the last setting wins
+	for _, entry := range slices.Backward(fileEntries) { // the last setting wins
 		if name, _, _ := strings.Cut(entry, "="); !set[name] {
 			env = append(env, entry)
 			set[name] = true
 		}
 	}
-	for _, entry := range own {
+	for _, entry := range inherited {
 		name, _, _ := strings.Cut(entry, "=")
 		if name == "" || set[name] || strings.HasPrefix(name, "SUPNODE_") || slices.Contains(notInherited, name) {
 			continue
@@ -116,8 +116,8 @@ func (p Program) environment(s lease.Spawn, node, nodeID string, files, own []st
 }
 
 // checkDenied checks env and env_file against exec.deny_env. Inherited variables are exempt.
-func (p Program) checkDenied(deny Deny, files []string) error {
-	return cmp.Or(deny.checkEntries("env", slices.Sorted(maps.Keys(p.Env))...), deny.checkEntries("env_file", files...))
+func (p Program) checkDenied(deny Deny, fileEntries []string) error {
+	return cmp.Or(deny.checkEntries("env", slices.Sorted(maps.Keys(p.Env))...), deny.checkEntries("env_file", fileEntries...))
 }
 
 func setenv(s *wire.Spawn, name, value string) {

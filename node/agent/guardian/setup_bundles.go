@@ -51,6 +51,9 @@ func (r *Runner) awaitBundles(t *task) bool {
 	return true
 }
 
+// ownID stands for the user or group ID of this process.
+const ownID = -1
+
 // openVolumes returns the directories of an incarnation's named volumes. It checks the command first, so
 // that a volume is not created on a node that cannot run its user.
 func (r *Runner) openVolumes(ctx context.Context, p Program, spawn agent.Spawn, files *podman.ImageFiles) (map[sup.ChildID]string, error) {
@@ -61,12 +64,12 @@ func (r *Runner) openVolumes(ctx context.Context, p Program, spawn agent.Spawn, 
 	if err := r.startable(spawn.Args); err != nil {
 		return nil, err
 	}
-	u := VolumeUser{Key: spawn.Key, Inc: spawn.Inc, UID: -1, GID: -1}
+	u := VolumeUser{Key: spawn.Key, Inc: spawn.Inc, UID: ownID, GID: ownID}
 	if p.Image != "" {
 		u.Initial = func(name sup.ChildID) (dir string, uid, gid int, err error) {
 			m := mounts[slices.IndexFunc(mounts, func(m sup.Mount) bool { return m.Volume == name })]
 			if dir, err = files.Dir(ctx, m.Target); err != nil || m.ReadOnly {
-				return dir, -1, -1, err
+				return dir, ownID, ownID, err
 			}
 			uid, gid = files.User(ctx, p.User, p.Group)
 			return dir, uid, gid, nil

@@ -89,6 +89,12 @@ func (t *task) hint() string {
 	return sup.HintExitedImmediately + sup.HintStdin
 }
 
+// The wait statuses for the exit codes 126 and 127. A wait status has the exit code in its second byte.
+const (
+	statusNotExecutable syscall.WaitStatus = 126 << 8
+	statusNotFound      syscall.WaitStatus = 127 << 8
+)
+
 // explainExecFailure gives a container whose init process could not start the program the exit status
 // of docker run, and returns a suffix for the exit detail. catatonit does not name the program.
 func (t *task) explainExecFailure(status syscall.WaitStatus) (syscall.WaitStatus, string) {
@@ -101,7 +107,7 @@ func (t *task) explainExecFailure(status syscall.WaitStatus) (syscall.WaitStatus
 	case !failed:
 		return status, ""
 	case strings.HasPrefix(why, "No such file"):
-		return 127 << 8, fmt.Sprintf(": the image has no program %.200q, or lacks its interpreter", program)
+		return statusNotFound, fmt.Sprintf(": the image has no program %.200q, or lacks its interpreter", program)
 	}
-	return 126 << 8, fmt.Sprintf(": the program %.200q cannot be executed", program)
+	return statusNotExecutable, fmt.Sprintf(": the program %.200q cannot be executed", program)
 }
