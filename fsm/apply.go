@@ -26,7 +26,7 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 	tx := s.scratch.(*txn)
 	*tx = *s.begin()
 	tx.applied = Applied{Index: index, Results: make([]Result, len(e.Commands))}
-	tx.childBudget = entryBudget(e.Most)
+	tx.childBudget = entryBudget(e.Most) // larger work continues in later entries (apply_continuation.go)
 	tx.agreed, tx.unresponsive = e.Agreed, e.Unresponsive
 	if len(e.Commands) == 1 && e.Commands[0].Establish != nil && s.has(feature.LastReplica) {
 		tx.unresponsive = &Unresponsive{All: true} // no node has sent a new leader a heartbeat yet
@@ -41,7 +41,7 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 		tx.applied.Results[i] = tx.command(i, &e.Commands[i])
 		tx.advanceAll()
 	}
-	tx.pace()
+	tx.pace() // evaluates turns and dependencies, once for all commands
 	for _, p := range e.Placements {
 		tx.place(p)
 	}
@@ -54,7 +54,7 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 		tx.pace()
 	}
 	tx.enforceRetention()
-	tx.nextIncomplete() // drops supervisors that have stopped
+	tx.nextIncomplete() // called only to drop the finished and stopped supervisors from the front of tx.growing
 	tx.expireRequests()
 	tx.applied.LastEvent = tx.history.newest
 	return tx.applied
@@ -81,7 +81,7 @@ func (tx *txn) request(key string, c *Command) Result {
 		return refused(busy("the upload of this manifest expired before it was complete; try again", noBound))
 	}
 	if key != noRequest && tx.staged.Get(key) != nil {
-		tx.staged.Delete(key)
+		tx.staged.Delete(key) // c now contains the uploaded parts
 	}
 	bundles, p := tx.namedBundles(c)
 	if p != nil {
@@ -95,7 +95,8 @@ func (tx *txn) request(key string, c *Command) Result {
 	return res
 }
 
-// executeOnce executes a client request once (S36). It is marked pending before anything can complete it.
+// executeOnce executes the client request at position i of the entry, unless its idempotency key is known
+// already (S36). The request is recorded as pending first, because its own handler may complete it.
 func (tx *txn) executeOnce(i int, c *Command) Result {
 	if res, known := tx.knownResult(c.Request); known {
 		return res

@@ -16,7 +16,7 @@ func (tx *txn) advanceWith(step func(*txn, *supervisor)) {
 			tx.touched = tx.touched[1:]
 		}
 		sv.touched = false
-		if tx.supervisors.Get(sv.record.Name) == sv {
+		if tx.supervisors.Get(sv.record.Name) == sv { // otherwise sv has been removed or replaced since it was touched
 			tx.chargeStep(&budget, sv)
 			step(tx, sv)
 		}
@@ -39,6 +39,7 @@ func (tx *txn) advance(sv *supervisor) {
 			tx.stopNext(sv)
 		}
 	case !rec.Spec.Strategy.InOrder():
+		// Op.Left counts the children that have yet to start.
 		if rec.starting() && (rec.Op.Left == 0 || tx.endsStartEarly(sv)) {
 			tx.startDone(sv)
 			tx.runQueue(sv)
@@ -74,7 +75,7 @@ func (tx *txn) stepInOrder(sv *supervisor) {
 		case sv.record.applying():
 			tx.finishApply(sv)
 		case sv.record.Op != nil:
-			tx.edit(sv).Op = nil
+			tx.edit(sv).Op = nil // the restart of a group is complete
 		}
 		tx.runQueue(sv)
 	}
@@ -82,11 +83,11 @@ func (tx *txn) stepInOrder(sv *supervisor) {
 		return
 	}
 	if sv.record.Op == nil {
-		tx.edit(sv).Op = &Op{Kind: OpGroup}
+		tx.edit(sv).Op = &Op{Kind: OpGroup} // makes requests queue until the children have started
 	}
 	if sv.busy() == 0 && sv.dues > 0 {
 		c := sv.nextDue()
-		sv.dueFrom = c.Order
+		sv.dueFrom = c.Order // the next search for a due child begins here
 		c = tx.requestPlacement(sv, c)
 		if sv.record.Op.NotBefore > 0 && c.Wants { // delaying the first child delays the whole group
 			op := tx.editOp(sv)

@@ -160,8 +160,8 @@ type commandKind struct {
 // isClientRequest reports whether the command comes from a client, rather than from the leader or an agent.
 func (kind commandKind) isClientRequest() bool { return kind.summarize != nil }
 
-// summary says who may submit a request and what it concerns. All but role is recorded in the
-// change_requested event, so it cannot change once it is released.
+// summary says who may submit a request and what it concerns. All fields except role are recorded in the
+// change_requested event, so their values cannot change after a release.
 type summary struct {
 	role   sup.Role
 	reason string

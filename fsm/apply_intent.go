@@ -86,7 +86,7 @@ func (s *State) intentOfResume(c *ResumeSupervisor) Intent {
 func (s *State) intentOfStartChild(c *StartChild) Intent {
 	rec := s.Supervisor(c.Supervisor)
 	switch {
-	case s.repeatedChild(c) != nil:
+	case s.repeatedChild(c) != nil: // the child has returned with its supervisor, so nothing new starts
 	case c.Spec != nil:
 		return s.intentToAdd(c.Supervisor, *c.Spec, specifiedInRequest)
 	case rec != nil && rec.hasTemplate():
@@ -148,7 +148,8 @@ func (s *State) intentOfRollingRestart(c *RollingRestart) Intent {
 	return intentToRestart(c.Supervisor, s.restartTargets(sv, c.Set, c.Secret))
 }
 
-// restartTargets returns the children that beginRestart would select, at any depth.
+// restartTargets returns the children that beginRestart would select, at any depth. An empty set or secret
+// does not restrict the selection.
 func (s *State) restartTargets(sv *supervisor, set sup.ChildID, secret string) (targets []*Child) {
 	for c := range sv.children.All() {
 		switch {

@@ -6,9 +6,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A bug can keep a supervisor changing forever. Every replica would then hang in the same entry, so
-// the steps of advanceAll are limited per tree. One step handles all children of a supervisor; only
-// sub-supervisors and chains of dependencies need further steps, so the limit grows with those. It
+// A bug can keep a supervisor changing forever. Every replica would then hang in the same entry, so the
+// steps of advanceAll are limited per tree. One step handles all children of a supervisor; only
+// sub-supervisors and chains of dependencies need further steps, so the limit grows with those. The limit
 // is the same in every cluster version, because an earlier release never finishes such an entry.
 const (
 	maxSteps       = 1 << 16
@@ -21,13 +21,14 @@ const (
 type stepBudget struct {
 	total     int
 	completed int               // requests that had completed at the last step
-	used      map[sup.Name]int  // by top-level supervisor, less the allowances
-	allowed   map[sup.Name]bool // supervisors whose allowance is included
+	used      map[sup.Name]int  // steps by top-level supervisor, less the stepsPerRecord that it was granted
+	allowed   map[sup.Name]bool // supervisors whose stepsPerRecord have been granted
 	exceeded  map[sup.Name]bool // trees that have reached the limit
 }
 
-// chargeStep accounts for a step of sv. At the limit it stops the tree. Sub-supervisors that go on
-// changing cannot wait for their turn in that stop.
+// chargeStep accounts for a step of sv. Once the tree of sv reaches the limit, chargeStep stops its
+// top-level supervisor. It also stops sv directly, because a sub-supervisor that keeps changing would
+// never let the ordered stop of the tree reach it.
 func (tx *txn) chargeStep(b *stepBudget, sv *supervisor) {
 	b.total++
 	if b.total <= uncountedSteps {

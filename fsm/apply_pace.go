@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// Turns, rollouts and dependencies are evaluated once per entry, after its commands. The decision
-// to stop another replica thus sees every crash that the entry reports, and the scan of the
-// children is shared by the whole batch. The leader proposes an entry every heartbeat
+// Pacing is the evaluation of turns, rollouts and dependencies. It happens once per entry, after its
+// commands. The decision to stop another replica thus sees every crash that the entry reports, and the
+// scan of the children is shared by the whole batch. The leader proposes an entry every heartbeat
 // meanwhile (NeedsTicks), so min_healthy_time needs no timer.
 
 // trackPacing registers a supervisor for pace if necessary.
@@ -34,6 +34,8 @@ func (tx *txn) pace() {
 	tx.pacing = false
 }
 
+// paceSupervisor ends and begins the turns of sv, and releases the children whose dependencies are ready.
+// advance calls it at every step, but outside pace it only registers sv.
 func (tx *txn) paceSupervisor(sv *supervisor) {
 	tx.trackPacing(sv)
 	if !tx.pacing || !sv.paced || sv.record.stopping() {

@@ -24,7 +24,7 @@ func (s *State) Staged(key string) int {
 func (s *State) Refusal(c *Command) (Result, bool) {
 	var p *sup.Problem
 	switch {
-	case c.Request != nil && s.requests.get(c.Request.Key) != nil:
+	case c.Request != nil && s.requests.get(c.Request.Key) != nil: // a retry gets the recorded outcome
 	case c.StartSupervisor != nil:
 		if s.createdOnce(c.StartSupervisor) {
 			return stale(), true
@@ -41,6 +41,7 @@ func (s *State) Refusal(c *Command) (Result, bool) {
 	return refused(p), p != nil
 }
 
+// stage appends one part to the upload of the request r.
 func (tx *txn) stage(r *Request, c *Stage) Result {
 	if r == nil || r.Key == "" {
 		return stale()
@@ -50,7 +51,7 @@ func (tx *txn) stage(r *Request, c *Stage) Result {
 	}
 	upload := tx.staged.Get(r.Key)
 	switch {
-	case c.After != tx.Staged(r.Key):
+	case c.After != tx.Staged(r.Key): // the part is repeated or out of order
 		return stale()
 	case upload == nil && tx.staged.Len() >= MaxStaged:
 		return refused(busy("too many large manifests are being uploaded; try again in a moment", MaxStaged))
@@ -61,6 +62,8 @@ func (tx *txn) stage(r *Request, c *Stage) Result {
 		return refused(keyReused())
 	}
 	extended := *upload
+	// Levels stays empty while all children are at the top level. Once a part has nested children, the
+	// parts without Levels are padded with zeros.
 	if len(c.Levels) > 0 && len(extended.Levels) == 0 {
 		extended.Levels = make([]byte, len(extended.Children))
 	}
@@ -94,7 +97,7 @@ func (s *State) withStaged(c *Command) *Command {
 	case c.ApplyManifest != nil:
 		n, spec = c.ApplyManifest.Staged, c.ApplyManifest.Spec
 	}
-	if n == 0 {
+	if n == 0 { // no children were sent ahead
 		return c
 	}
 	if c.Request == nil || s.Staged(c.Request.Key) != n {

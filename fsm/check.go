@@ -64,7 +64,7 @@ func (s *State) checkRestored() error {
 
 // checkRecords verifies the invariants that relate several records.
 func (s *State) checkRecords() error {
-	waits := map[string]int{}
+	waits := map[string]int{} // by idempotency key, the number of places in which a request waits
 	running, stopped := 0, 0
 	for sv := range s.supervisors.All() {
 		if err := s.checkTree(sv, waits); err != nil {
@@ -152,8 +152,9 @@ func (s *State) checkMembers() error {
 	return nil
 }
 
+// checkRequests verifies invariant C6. waits counts the places in which each request waits.
 func (s *State) checkRequests(waits map[string]int) error {
-	delete(waits, "")
+	delete(waits, "") // a queued request may have no idempotency key
 	for r := range s.requests.pending.All() {
 		if r.Outcome != nil || waits[r.Key] != 1 {
 			return fmt.Errorf("C6: request %q is pending and waits in %d places", r.Key, waits[r.Key])

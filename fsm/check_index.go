@@ -83,10 +83,12 @@ func (sv *supervisor) checkIndexes() error {
 	return sv.checkReplicaIndex()
 }
 
+// checkReplicaIndex compares sv.replicas with the children. Rebuilding the members of the sets would be
+// slow, so it counts the indexed members, and takes one off for each child that it finds among them.
 func (sv *supervisor) checkReplicaIndex() error {
-	want, unmatched := replicaIndex{members: sv.replicas.members, listened: sv.replicas.listened}, 0 // counting them is faster than a rebuild
-	for _, ids := range want.members {                                                               // any order: it is a sum
-		unmatched += max(len(ids), 1)
+	want, unmatched := replicaIndex{members: sv.replicas.members, listened: sv.replicas.listened}, 0
+	for _, ids := range want.members { // any order: it is a sum
+		unmatched += max(len(ids), 1) // an empty set must not be in the index, so it counts as an extra member
 	}
 	want.noteOp(sv.record.Op)
 	for c := range sv.children.All() {

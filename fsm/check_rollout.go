@@ -6,6 +6,8 @@ import "fmt"
 func (s *State) checkRollout(sv *supervisor) error {
 	rec, nested := sv.record, 0
 	for c := range sv.children.All() {
+		// Only a running rollout has steps, and only one that may still begin turns has queued or active
+		// steps.
 		switch {
 		case c.Step == nil:
 		case !rec.rolling(), (c.inStep(StepQueued) || c.inStep(StepActive)) && !rec.hasSteps():

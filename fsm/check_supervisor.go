@@ -59,6 +59,7 @@ func (s *State) checkTree(sv *supervisor, waits map[string]int) error {
 	return nil
 }
 
+// checkSlot verifies invariants C1 and C2 for one child.
 func (s *State) checkSlot(sv *supervisor, c *Child) error {
 	bad := func(why string) error {
 		return fmt.Errorf("C1: slot %s is %s, wants=%t, why=%s, node=%q, incarnation=%s, seat=%d: %s", c.Key, c.Phase, c.Wants, c.Why,
@@ -185,6 +186,8 @@ func (s *State) checkSub(c *Child) error {
 	return nil
 }
 
+// checkOp verifies invariant C5, and adds the requests that wait for the operation to waits. outstanding
+// is the number of children whose first start is not over.
 func (s *State) checkOp(sv *supervisor, outstanding int, waits map[string]int) error {
 	rec := sv.record
 	bad := func(why string) error {
@@ -302,7 +305,7 @@ func (s *State) checkChange(sv *supervisor) error {
 	bad := func(why string) error {
 		return fmt.Errorf("C13: supervisor %q has operation %+v and %d children: %s", sv.record.Name, op, sv.children.Len(), why)
 	}
-	starts, leaves := 0, 0
+	starts, leaves := 0, 0 // the children whose start, and whose stop, the apply awaits
 	for c := range sv.children.All() {
 		switch {
 		case c.Part == PartStarts:
@@ -323,7 +326,7 @@ func (s *State) checkChange(sv *supervisor) error {
 	switch {
 	case op.Left != starts:
 		return bad(fmt.Sprintf("%d children are starting", starts))
-	case s.onHold || op.Down != 0 || sv.record.awaitsRollout():
+	case s.onHold || op.Down != 0 || sv.record.awaitsRollout(): // the apply waits for the hold, a group or its rollout
 	case op.Next != nil && leaves == 0 && !(op.Singly && starts > 0):
 		return bad("no child is left to stop")
 	case op.Next == nil && starts == 0 && !sv.inTransition():

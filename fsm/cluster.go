@@ -48,6 +48,7 @@ func (s *State) checkUpgrade(to *Upgrade, servers []sup.NodeName) *sup.Problem {
 			older = append(older, sup.NodeReason{Node: name, Reason: "it has not joined yet"})
 		}
 	}
+	// A server that has lost its data and is not running will be replaced, so its version does not matter.
 	older = slices.DeleteFunc(older, func(r sup.NodeReason) bool {
 		n := s.Node(r.Node)
 		return slices.Contains(to.Emptied, r.Node) && (n == nil || !n.Live())
@@ -69,6 +70,7 @@ func (s *State) Older(version int) []sup.NodeReason {
 func (s *State) older(version int) (older []sup.NodeReason) {
 	for _, m := range s.members {
 		n, down := m.node, ""
+		// Level is the highest cluster version that the node supports.
 		if n.Level >= uint64(version) || !n.Voter && !n.Live() {
 			continue
 		}

@@ -14,10 +14,12 @@ func (tx *txn) setServers(c *Servers) Result {
 	}
 	before := tx.servers
 	tx.servers = slices.Clone(c.List)
-	tx.forgetLostServers(tx.isServer)
+	tx.forgetLostServers(tx.isServer) // a lost server that is listed again has been replaced
 	for _, m := range tx.members {
 		if voter := tx.isServer(m.node.Name); voter != m.node.Voter {
 			n := m.edit()
+			// If the server was removed while a new data directory was replacing its old one, Node.Heir
+			// remembers the new directory, so that Succeeds still lets it register.
 			n.Voter, n.Heir = voter, ""
 			if disk := newestDiskID(before, n.Name); !voter && disk != n.ID {
 				n.Heir = disk

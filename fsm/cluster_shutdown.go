@@ -1,7 +1,7 @@
 package fsm
 
-// shutdownCluster makes all live nodes leave, and marks every member so that one that reconnects leaves
-// too.
+// shutdownCluster makes all live nodes leave, and marks every member so that a node that reconnects later
+// leaves too.
 func (tx *txn) shutdownCluster() Result {
 	for _, m := range tx.members {
 		tx.leave(&Leave{Node: m.node.Name, Session: m.node.Session, Paced: true})

@@ -13,7 +13,7 @@ func (tx *txn) migrate(from int) {
 		tx.migrateToV3()
 	}
 	if !feature.GroupRerunsIdle.In(from) && tx.has(feature.GroupRerunsIdle) {
-		// Until now, a reverted apply could leave a finished child out of its group's restart.
+		// In earlier versions, a reverted apply could leave a finished child out of its group's restart.
 		for sv := range tx.supervisors.All() {
 			if op := sv.record.Op; op != nil && op.Down != 0 {
 				tx.queueGroup(sv)
@@ -63,6 +63,7 @@ func (tx *txn) migrateSavedState() {
 		if sv.record.hasUnaddedChildren() {
 			tx.editOp(sv).Returning = t.legacyReturning()
 		}
+		// Stops(false) holds for any auto_shutdown that can stop the supervisor.
 		t.Completed = sv.record.Reason == sup.ReasonShutdown && sv.record.Spec.AutoShutdown.Stops(false)
 	}
 }
@@ -108,9 +109,10 @@ func (tx *txn) migrateMixed() {
 	}
 }
 
-// migrateToV3 creates the trees of running supervisors. It also repairs two inconsistencies that
-// version 2 can reach. Until now Apply had to reproduce them and Check to accept them, because
-// replicas that run the older release compute the same state.
+// migrateToV3 creates the trees of running supervisors. It also repairs two inconsistencies that version 2
+// can reach. These are an invalid restart window, and a name that no worker holds. Before the upgrade,
+// Apply has to reproduce both and Check has to accept them, because replicas that run the older release
+// compute the same state.
 func (tx *txn) migrateToV3() {
 	for sv := range tx.supervisors.All() {
 		rec := sv.record

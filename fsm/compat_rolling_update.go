@@ -22,7 +22,7 @@ func (tx *txn) pairLegacyHeirs(sv *supervisor) {
 }
 
 // advanceLegacyUpdate begins replacements up to the parallelism limit, and reports whether all are
-// complete. The cursor is the Order of the last one begun in order.
+// complete. The cursor is the Order of the last child whose replacement began in start order.
 func (tx *txn) advanceLegacyUpdate(sv *supervisor) bool {
 	if sv.record.Op.Cursor == 0 { // children that are not running go first
 		for _, c := range slices.Collect(sv.children.All()) {
@@ -40,7 +40,7 @@ func (tx *txn) advanceLegacyUpdate(sv *supervisor) bool {
 		tx.editOp(sv).Cursor = c.Order
 		tx.beginReplacement(sv, c)
 	}
-	return sv.record.Op.Next == nil
+	return sv.record.Op.Next == nil // a failure has ended the apply if Next is nil
 }
 
 // nextToReplace returns the next child to replace, in start order, or nil.
@@ -53,7 +53,8 @@ func (sv *supervisor) nextToReplace() *Child {
 	return nil
 }
 
-// anyTerminating reports whether a child that is being terminated has yet to exit.
+// anyTerminating reports whether a child that is being terminated has yet to exit. The caller has begun
+// all other replacements, so only such a child can still be stoppedByApply.
 func (sv *supervisor) anyTerminating() bool {
 	for c := range sv.children.All() {
 		if c.stoppedByApply() {

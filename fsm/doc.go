@@ -121,7 +121,28 @@
 //   - editable: copied by this entry, which may therefore modify it. An edit can replace a record, so
 //     callers continue with the returned record or look it up again.
 //   - touched: modified by this entry and due to be advanced
+//   - key, again: a variable named key of type string is instead a request's idempotency key, and a
+//     [sup.Key] is the path of any child
+//   - apply: a request that updates a supervisor to match a manifest, unlike the method [State.Apply]
+//   - command: an item of a log entry, or else a child that runs a program; actor: a child in Go
+//   - first start: the time until [Child.Started]. A failure then fails a request instead of being retried.
+//   - halted: stopped on request, with its record kept; passive: halted until a message arrives
+//   - job: a command that counts as started only once it has finished
+//   - project: a supervisor made from a Compose file; service: one of its children
+//   - expanded manifest: lists every replica; collapsed manifest: has one child for each replica set
+//   - member: a node of the cluster, or else a child of a replica set
+//   - session: one registration of a node, which lasts while the node renews its lease
+//   - cluster time: a clock in ns that never goes back; agreed time: the servers' wall time in Unix ms
 //   - seat: a sequence number that orders waiting and placed slots
+//
+// # Conventions
+//
+// sv is a supervisor with its children and indexes, and rec is its record. c is a child, or the command
+// that a handler applies. p is a problem, which is nil on success. An empty case of a switch exempts its
+// condition from the later cases. A comment "any order" says why the order of a map cannot affect the result.
+//
+// Codes such as S12 cite the rules in docs/reference/supervision.md, those with C the invariants of
+// [State.Check], and the others the rules in docs/internals/protocol.md.
 //
 // # Reading
 //

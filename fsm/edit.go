@@ -9,9 +9,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// txn is a change of the state in progress, usually one Apply call. Only its methods modify the
-// state. Records that it has copied carry its rev and may be modified in place, because no reader
-// has seen them.
+// txn is a change of the state in progress, usually one Apply call. Only its methods modify the state.
+// Each txn has a number, State.rev. Records that it has copied carry that number and may be modified in
+// place, because no reader has seen them.
 type txn struct {
 	*State
 	applied Applied
@@ -104,6 +104,7 @@ func (tx *txn) editSlot(sv *supervisor, c *Child) *Child {
 	return c
 }
 
+// noteNode lists a node in Applied.Nodes, so that the leader sees its change.
 func (tx *txn) noteNode(n sup.NodeName) {
 	if !slices.Contains(tx.applied.Nodes, n) {
 		tx.applied.Nodes = append(tx.applied.Nodes, n)
@@ -291,7 +292,7 @@ func (tx *txn) drop(sv *supervisor, c *Child, p *sup.Problem) {
 	tx.detachCheckpoint(sv, c)
 	if c.KeepsData {
 		tx.retainKeysBelow(c)
-	} else if c.Final || c.Undeclared && !tx.detachRecord(sv, c) {
+	} else if c.Final || c.Undeclared && !tx.detachRecord(sv, c) { // the child cannot return
 		tx.deleteCheckpoints(c)
 	}
 	sv.kept -= c.Kept.size()
@@ -322,6 +323,7 @@ func (tx *txn) setMoveTarget(c *Child, n sup.NodeName) {
 	}
 }
 
+// nextTicket returns the next value of the counter that orders seats, stopped supervisors and messages.
 func (tx *txn) nextTicket() uint64 {
 	tx.ticket++
 	return tx.ticket

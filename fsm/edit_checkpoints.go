@@ -9,7 +9,7 @@ import (
 
 // A checkpoint belongs to a path in the tree, not to a child record. Records are dropped by subtree
 // restarts, applies and stops; the checkpoint is then detached, and the next record at the same path
-// attaches it again. Deleting one is always an explicit step, taken when the child cannot return.
+// attaches it again. Deleting a checkpoint is always an explicit step, taken when the child cannot return.
 
 // detachCheckpoint moves the checkpoint of the editable child c to its tree.
 func (tx *txn) detachCheckpoint(sv *supervisor, c *Child) {
@@ -61,8 +61,9 @@ func (tx *txn) deleteCheckpoints(c *Child) {
 	}
 }
 
-// markFinal flags the children of a stopping supervisor that no restart or resume brings back, and
-// those for which detachRecord decides.
+// markFinal decides what becomes of the checkpoints of a stopping supervisor's children. A child that no
+// restart or resume brings back is marked Final, and loses them. A dynamic child of a sub-supervisor is
+// marked Undeclared, and detachRecord decides once it has stopped.
 func (tx *txn) markFinal(sv *supervisor) {
 	t := tx.trees.Get(topLevel(sv.record.Name))
 	if t == nil {
@@ -75,6 +76,7 @@ func (tx *txn) markFinal(sv *supervisor) {
 		temporary := c.Spec.Restart == sup.Temporary && !t.continuesWithManifest()
 		switch {
 		case c.Why != WhyTerminate && (!nested && !temporary || declared(c.Key)):
+			// The child can return, so it keeps its checkpoint.
 		case c.Why != WhyTerminate && !temporary && tx.has(feature.SavedState):
 			tx.editChild(sv, c).Undeclared = true
 		default:
@@ -119,8 +121,9 @@ func (s *State) expectedInSubtrees(t *tree) keySet {
 	return expected
 }
 
-// orphanUnexpected keeps the checkpoints of children that a failed operation left out, as evictable.
-// Keys are retained instead.
+// orphanUnexpected marks a detached checkpoint as an orphan, which may be evicted, if no restart of a
+// sub-supervisor would attach it again. A failed operation leaves such checkpoints. Those of keys move to
+// tree.removed instead (edit_removed_keys.go).
 func (tx *txn) orphanUnexpected(t *tree) {
 	if t.detached.Len() == 0 {
 		return
@@ -177,7 +180,7 @@ func (s *State) Checkpoint(k sup.Key) (*Kept, *sup.Problem) {
 // forgetDetached handles a Checkpoint command for a child that has no record. Only an operator's
 // delete is allowed.
 func (tx *txn) forgetDetached(k *Checkpoint) Result {
-	if !k.Forget || !k.Inc.IsZero() {
+	if !k.Forget || !k.Inc.IsZero() { // an operator's command has no incarnation
 		return refused(tx.NoChild(k.Key))
 	}
 	if _, p := tx.Checkpoint(k.Key); p != nil {

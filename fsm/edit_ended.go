@@ -29,6 +29,8 @@ func (tx *txn) recordRemoved(sv *supervisor, c *Child) {
 // maxFailedStarts bounds State.failedStarts.
 const maxFailedStarts = 32
 
+// recordFailedStart remembers an apply whose start is being undone. The supervisor's record is about to be
+// removed, but users still need the reason and the logs.
 func (tx *txn) recordFailedStart(sv *supervisor, p *sup.Problem) {
 	f := failedStart{Name: sv.record.Name, At: tx.wall, Reason: string(p.Code)}
 	if p.Child != "" {
@@ -43,7 +45,8 @@ func (tx *txn) recordFailedStart(sv *supervisor, p *sup.Problem) {
 	tx.failedStarts = all[max(0, len(all)-maxFailedStarts):]
 }
 
-// forgetFailedStart reports whether the last start of n had failed.
+// forgetFailedStart deletes the record of a failed start of n, and reports whether there was such a
+// record.
 func (tx *txn) forgetFailedStart(n sup.Name) bool {
 	i := slices.IndexFunc(tx.failedStarts, func(f failedStart) bool { return f.Name == n })
 	if i >= 0 {

@@ -13,9 +13,9 @@ const exitStatusPattern = `(exit status \d{1,3}|signal: [a-zA-Z/ ]{1,32}\d{0,2}(
 const resourcePattern = `killed by the kernel: it used more memory than its limit of [\d.]+[KMGTiB]*|` +
 	`possibly killed by the kernel because the host ran out of memory|reached its limit of \d+ processes`
 
-// knownCause matches the part of an exit detail that supnode wrote, up to where the output of a
-// program or probe may begin. It serves entries from before format 5. Since then, a report without a
-// Cause has a fixed detail that matches nothing. Events are replicated state, so it must not change.
+// knownCause matches the part of an exit detail that supnode wrote, up to where the output of a program or
+// probe may begin. It serves entries from before format 5. Since then, a report without a Cause has a
+// fixed detail that matches nothing. Events are replicated state, so the pattern must not change.
 var knownCause = regexp.MustCompile(`^(` + strings.Join([]string{
 	exitStatusPattern + `$`,
 	`exit status \d{1,3}`,

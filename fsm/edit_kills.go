@@ -19,6 +19,7 @@ func (tx *txn) reportLeftovers(kill Kill) {
 	tx.editWaitingRequests(kill.Key, func(r *request) { r.Leftovers = withKill(r.Leftovers, kill) })
 }
 
+// withKill returns kills with kill appended, unless it is listed already or the list is full.
 func withKill(kills []Kill, kill Kill) []Kill {
 	if len(kills) >= maxKills || slices.Contains(kills, kill) {
 		return kills
@@ -30,7 +31,7 @@ func withKill(kills []Kill, kill Kill) []Kill {
 // operation of their supervisors.
 func (tx *txn) editWaitingRequests(child sup.Key, edit func(*request)) {
 	var keys []string
-	for k, nested := child, true; nested; k, nested = k.Supervisor.Parent() {
+	for k, nested := child, true; nested; k, nested = k.Supervisor.Parent() { // from the child up to the top level
 		if c := tx.Child(k); c != nil {
 			for _, w := range c.Waiters {
 				keys = append(keys, w.Key)

@@ -8,8 +8,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// One checkpoint adds a durable message together with the sender's state, and another removes it together
-// with the recipient's. Nothing is remembered about it afterwards.
+// A durable message travels in two Checkpoint commands, called k here. The sender's checkpoint adds the
+// message (Sends), and the recipient's checkpoint removes it (Handled), each atomically with that actor's
+// state. Nothing is remembered about the message afterwards.
 
 const (
 	// The delay of a Retry doubles within these bounds. There is no last attempt.
@@ -18,13 +19,13 @@ const (
 	maxRetryError = 300
 )
 
-// nextRetry adds a failure to r.
+// nextRetry returns r with one more failure, and with the time of the next attempt.
 func (tx *txn) nextRetry(r Retry, why string) Retry {
 	why, _, _ = strings.Cut(why, "\n")
 	delay := min(minRetry<<min(r.Attempts, 16), maxRetry)
 	r = Retry{Attempts: r.Attempts + 1, Error: truncate(why, maxRetryError), Due: tx.clock + delay}
 	if tx.agreed != 0 {
-		r.Wall = tx.agreed + delay/1e6
+		r.Wall = tx.agreed + delay/1e6 // the agreed time is in ms, and delay in ns
 	}
 	return r
 }
@@ -52,7 +53,7 @@ func (s *State) checkSends(k *Checkpoint) *sup.Problem {
 		used += k.Sends[i].size()
 	}
 	if s.handledMessage(k) != nil && k.Handled.Error == "" {
-		limit *= 2 // otherwise a full queue of requests could never be answered
+		limit *= 2 // a handler's replies get extra room, or a full queue of requests could never be answered
 	}
 	if used <= limit {
 		return nil
@@ -90,19 +91,23 @@ func (tx *txn) exchangeMessages(sv *supervisor, k *Checkpoint) {
 	}
 }
 
-// removeMessage also ends the recipient's pause, which the message may have caused.
+// removeMessage deletes a message. It also ends the pause of the recipient's deliveries, which the message
+// may have caused (pauseDeliveries).
 func (tx *txn) removeMessage(m *Message) {
 	tx.messages.inboxes.Get(m.Send.To).Pause = Retry{}
 	tx.messages.remove(m)
 	tx.noteRecipient(m.Send.To)
 }
 
+// noteRecipient tells the leader that the next message for k may have changed.
 func (tx *txn) noteRecipient(k sup.Key) {
 	if noted := tx.applied.Recipients; len(noted) == 0 || noted[len(noted)-1] != k {
 		tx.applied.Recipients = append(noted, k)
 	}
 }
 
+// cancelMessage deletes an undelivered message at the request of a client, whose command has no
+// incarnation.
 func (tx *txn) cancelMessage(k *Checkpoint) Result {
 	m := tx.messages.get(k.Key, k.Cancel)
 	if m == nil || !k.Inc.IsZero() {

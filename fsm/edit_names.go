@@ -16,7 +16,7 @@ func (tx *txn) setName(c *SetName) Result {
 	switch child := tx.Child(c.Key); {
 	case !tx.has(feature.GlobalNames):
 		return refused(&sup.Problem{Code: sup.CodeOlderNodes, Detail: "names are new; run `supnode cluster upgrade` first"})
-	case c.Key == sup.Key{}:
+	case c.Key == sup.Key{}: // the request unregisters the name
 		if !taken {
 			return refused(&sup.Problem{Code: sup.CodeNameNotFound, Name: c.Name, Detail: tx.text("name %q is not registered", c.Name)})
 		}
@@ -29,7 +29,7 @@ func (tx *txn) setName(c *SetName) Result {
 		return refused(sup.InvalidSpec([]sup.FieldError{{Location: "child", Message: tx.text("child %s is a supervisor; only workers can have names", c.Key)}}))
 	case taken && k != c.Key:
 		return refused(tx.nameTaken(c.Name, k))
-	case taken:
+	case taken: // the child has this name already
 	case len(tx.names.Of(c.Key)) >= sup.MaxNamesOfChild:
 		return refused(tx.quota(c.Key.Supervisor, c.Key.Child, "names of a child", sup.MaxNamesOfChild))
 	case tx.names.Len() >= MaxNames:
@@ -66,7 +66,7 @@ func (tx *txn) updateNames(sv *supervisor, next *sup.Spec) {
 	}
 	for name, k := range sup.Named(next.Name, next.Children) {
 		if below := tx.supervisors.Get(k.Supervisor); below != sv && below != nil && below.record.Status == sup.StatusRunning && tx.Child(k) == nil {
-			continue // it exited permanently in a tree that still runs
+			continue // the child has exited for good, and its sub-supervisor still runs
 		}
 		if tx.has(feature.WorkerNames) && !tx.canHoldName(k) {
 			continue

@@ -2,7 +2,10 @@ package fsm
 
 import "slices"
 
-// markUnsynced has the members of sv's per-node sets compared with the nodes once sv is idle.
+// A per-node set has one child, called a member, on each matching node (state_per_node.go).
+
+// markUnsynced notes that the members of the per-node sets of sv may no longer match the nodes.
+// syncPerNodeSets corrects them once sv has no operation in progress.
 func (tx *txn) markUnsynced(sv *supervisor) {
 	if slices.ContainsFunc(sv.record.Spec.EmptySets, isPerNodeSet) {
 		tx.edit(sv).Unsynced = true

@@ -19,6 +19,7 @@ func (tx *txn) adoptPolicies(sv *supervisor, specs []sup.ChildSpec) {
 			continue
 		}
 		current, next := reflect.ValueOf(c.Spec).Elem(), reflect.ValueOf(&specs[i]).Elem()
+		// Most children set none of these fields in either spec, and need no new spec.
 		if !slices.ContainsFunc(policyFields, func(f int) bool { return !current.Field(f).IsZero() || !next.Field(f).IsZero() }) {
 			continue
 		}
@@ -26,7 +27,9 @@ func (tx *txn) adoptPolicies(sv *supervisor, specs []sup.ChildSpec) {
 		for _, f := range policyFields {
 			reflect.ValueOf(&spec).Elem().Field(f).Set(next.Field(f))
 		}
-		if spec.AssignsPort() == c.Spec.AssignsPort() { // otherwise only its replacement has the right PORT
+		// A running command cannot gain or lose an assigned PORT. After such a change, only the child's
+		// replacement gets the new fields.
+		if spec.AssignsPort() == c.Spec.AssignsPort() {
 			tx.storeSpec(sv, c, &spec)
 		}
 	}

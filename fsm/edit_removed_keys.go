@@ -5,11 +5,14 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The state of a key belongs to its path. A detached key that no sub-supervisor would bring back moves to
-// tree.removed, where neither an apply nor an eviction reaches it. It moves back when a template with its
-// behavior starts at its path.
+// In this file, a key is a child of a template whose ID its caller chose, such as shop/accounts/alice. The
+// type sup.Key and the fields named Key are something else: the path of any child. While the
+// sub-supervisor of a key is down, the key's record and checkpoint are in tree.detached. If no
+// sub-supervisor would bring the key back, it is retained, which means that it moves to tree.removed.
+// There neither an apply nor an eviction deletes it. The key moves back to tree.detached when a template
+// with its behavior starts at its path.
 
-// retainKeys moves the detached keys that match to the removed keys of the editable tree t.
+// retainKeys moves the keys that match from t.detached to t.removed. t must be editable.
 func (tx *txn) retainKeys(t *tree, match func(*detachedCheckpoint) bool) {
 	if !tx.has(feature.RetainedKeys) || len(t.detached.records) == 0 || tx.startsAnew(t) {
 		return
@@ -34,8 +37,9 @@ func (tx *txn) retainOmittedKeys(t *tree, spec *sup.Spec) {
 	}
 }
 
-// returnKeys prepares the keys for a start of sub-supervisor n. The keys of its last run are retained if it
-// has lost its template, or if the removed keys of its new template take their place.
+// returnKeys prepares a start of sub-supervisor n from spec: the retained keys that fit its template move
+// back to tree.detached, where the start finds them. The keys from the last run of n are first retained in
+// turn, if n has lost its template or if returning keys take their place.
 func (tx *txn) returnKeys(n sup.Name, spec *sup.Spec) {
 	returning := tx.removedKeysOf(n, spec)
 	if returning == nil && spec.Strategy == sup.SimpleOneForOne {

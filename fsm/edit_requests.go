@@ -8,6 +8,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// In this file, a key is the idempotency key of a client's request (S36).
+
 // noRequest takes the place of an idempotency key if no client waits for the outcome.
 const noRequest = ""
 
@@ -46,8 +48,8 @@ func (tx *txn) expireRequests() {
 	tx.requests.expire(tx.clock, MaxKeys, protected)
 }
 
-// settle records an immediate result. A busy or stale request had no effect, so its key is
-// released.
+// settle records the result of a request that is not Pending. A busy or stale request had no effect, so
+// its key is released for a retry.
 func (tx *txn) settle(key string, res Result) Result {
 	if res.Status == Stale || res.Problem != nil && res.Problem.Code == sup.CodeBusy {
 		if key != noRequest {
@@ -64,7 +66,7 @@ func (tx *txn) settle(key string, res Result) Result {
 	return res
 }
 
-// complete ends a pending request. An empty key is a request without one.
+// complete ends the pending request with this key, and stores its outcome. It does nothing for noRequest.
 func (tx *txn) complete(key string, o *Outcome) {
 	if key == noRequest {
 		return
@@ -75,7 +77,7 @@ func (tx *txn) complete(key string, o *Outcome) {
 	}
 	o.Index = tx.index
 	if len(r.Kills)+len(r.Leftovers) > 0 {
-		o = new(*o) // other requests may share it
+		o = new(*o) // other requests may share the outcome
 		o.Kills, o.Leftovers = r.Kills, r.Leftovers
 	}
 	tx.requests.keep(&request{Key: r.Key, Hash: r.Hash, Own: r.Own, Born: tx.clock, Outcome: o})
@@ -86,6 +88,7 @@ func (tx *txn) complete(key string, o *Outcome) {
 	}
 }
 
+// requestKeys returns the list of waiting requests that has only key, or nil for noRequest.
 func requestKeys(key string) []string {
 	if key == noRequest {
 		return nil
@@ -112,7 +115,8 @@ const (
 	untilGone    = true // the child has stopped or has been removed
 )
 
-// takeWaiters removes and returns the requests that wait for a child to be removed, or to run.
+// takeWaiters removes the requests that wait for one event of a child, untilRunning or untilGone. It
+// returns the child's current record and those requests.
 func (tx *txn) takeWaiters(sv *supervisor, c *Child, gone bool) (_ *Child, taken []Waiter) {
 	var rest []Waiter
 	for _, w := range c.Waiters {
@@ -129,7 +133,7 @@ func (tx *txn) takeWaiters(sv *supervisor, c *Child, gone bool) (_ *Child, taken
 	return c, taken
 }
 
-// await adds a request to those that wait for a child.
+// await adds a request to those that wait for a child. gone is untilRunning or untilGone.
 func (tx *txn) await(sv *supervisor, c *Child, key string, gone bool) *Child {
 	if key == noRequest {
 		return c

@@ -27,7 +27,7 @@ func (tx *txn) uncountProgress(sv *supervisor) {
 	for ; sv != nil && sv.record.rolling(); sv, _ = tx.rolloutParent(sv) {
 		r := tx.editRollout(sv)
 		r.Done = max(r.Done-1, 0)
-		if !tx.has(feature.PartialApplies) {
+		if !tx.has(feature.PartialApplies) { // earlier versions correct only the child's own supervisor
 			return
 		}
 	}
@@ -37,7 +37,7 @@ func (tx *txn) uncountProgress(sv *supervisor) {
 func (tx *txn) storeSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
 	c = tx.editChild(sv, c)
 	if c.inStep(StepQueued) {
-		sv.steps = nil
+		sv.steps = nil // the index depends on the specs of queued children, and is rebuilt on demand
 	}
 	sv.replicas.remove(c)
 	c.Spec, c.Stateful = sv.storedSpec(spec, tx.options), tx.isStateful(spec)
@@ -57,8 +57,8 @@ func (tx *txn) setTurn(sv *supervisor, c *Child, t *Turn) *Child {
 	return c
 }
 
-// finishPart ends a child's part in an apply. p is why it failed to start; nil means that it runs
-// or was terminated.
+// finishPart makes the apply stop waiting for the start of c. p is why c failed to start, or nil if no
+// failure is to be counted. It does nothing unless c has PartStarts.
 func (tx *txn) finishPart(sv *supervisor, c *Child, p *sup.Problem) {
 	if c.Part != PartStarts {
 		return
@@ -82,6 +82,7 @@ func (tx *txn) dropFromApply(sv *supervisor, c *Child) {
 	if next == nil || c.Part == PartGone || c.inStep(StepQueued) {
 		return
 	}
+	// Take the child out of the manifest too, or its adoption would add the child again.
 	rest := *next
 	rest.Children = slices.DeleteFunc(slices.Clone(next.Children), func(spec sup.ChildSpec) bool { return spec.ID == c.Key.Child })
 	tx.editOp(sv).Next = &rest

@@ -7,9 +7,10 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A schedule is armed while the times that its cursor passes begin runs. Its creation, a pause, a
-// change of its timing and a restore disarm it, so that the times in the gap are recorded but do not
-// run late.
+// The cursor of a schedule is the time up to which the schedule has been handled. While the schedule is
+// armed, a run begins when the cursor passes a scheduled time. Its creation, a pause, a change of its
+// timing and a restore disarm the schedule until the leader has moved the cursor to the present. The times
+// in this gap are recorded but do not run late.
 
 // editSchedule returns an editable copy of c whose schedule state and active run are editable too.
 func (tx *txn) editSchedule(c *Child) *Child {
@@ -52,7 +53,7 @@ func (tx *txn) changeTiming(c *Child, from, to *sup.Schedule) {
 	if from.String() != to.String() {
 		tx.dropQueuedRun(c)
 		tx.disarm(st, gapChanged)
-		if st.Gap != nil { // disarm has copied it
+		if st.Gap != nil { // disarm has copied the gap, so it may be modified
 			st.Gap.Former, st.Gap.Changed = cmp.Or(st.Gap.Former, from), tx.wallMilli()
 		}
 	}

@@ -39,7 +39,8 @@ func (tx *txn) countAttempt(c *Child) {
 		kept := run.attemptLog()[:min(len(run.attemptLog()), run.Attempts)]
 		run.AttemptLog = new(slices.Concat(kept, []AttemptRecord{{Node: c.Node, Incarnation: c.Inc.Token()}}))
 	}
-	if run.Deadline != 0 && tx.agreed != 0 && tx.has(feature.RunRecords) { // deduct outages from the time that remains
+	// Cluster time stands still during an outage, so the deadline is corrected with the agreed time.
+	if run.Deadline != 0 && tx.agreed != 0 && tx.has(feature.RunRecords) {
 		run.Began = cmp.Or(run.Began, tx.agreed)
 		elapsed := max(tx.agreed-run.Began, 0) * int64(time.Millisecond)
 		remaining := int64(c.Spec.Schedule.Timeout) - elapsed
@@ -49,7 +50,8 @@ func (tx *txn) countAttempt(c *Child) {
 	run.Node = c.Node
 }
 
-// retryElsewhere refunds the attempt of a node that could not start the command (S18).
+// retryElsewhere asks for another node after a node could not start the command at all (S18). The attempt
+// is refunded, so that it does not count against the run's retries.
 func (tx *txn) retryElsewhere(sv *supervisor, c *Child) *Child {
 	c = tx.editSchedule(c)
 	c.Schedule.Run.Attempts--

@@ -5,7 +5,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A scheduled child has at most one active run and one queued time. Every time ends up in its history.
+// A scheduled child has at most one active run and one queued time, which is a scheduled time that waits
+// for the active run to end. Every scheduled time ends up in the child's history, whether or not it ran.
 // Except for cancelRun, the functions here require a child that editSchedule has returned.
 
 // runTrigger is the reason for which a run begins.

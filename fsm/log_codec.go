@@ -65,7 +65,7 @@ func Encode(e Entry, stateVersion ...int) ([]byte, error) {
 		version = stateVersion[0]
 	}
 	for _, c := range e.Commands {
-		switch { // nodes older than the new version cannot take part
+		switch { // an entry that sets the version is already encoded in that version
 		case c.Upgrade != nil:
 			version = max(version, c.Upgrade.Version)
 		case c.Bootstrap != nil:
@@ -113,8 +113,8 @@ func EntrySize(b []byte) int {
 // Decode reverses Encode. The error is ErrCorrupt or ErrUnknownVersion.
 func Decode(b []byte) (Entry, error) { return new(entryDecoder).decode(b) }
 
-// entryDecoder reuses memory that Apply does not retain. The Commands and Placements of an entry
-// are valid until the next call, but the values that they point to remain so.
+// entryDecoder reuses memory that Apply does not retain. The Commands and Placements of an entry are valid
+// until the next call, but the values that they point to stay valid for good.
 type entryDecoder struct {
 	body  []byte
 	entry Entry
@@ -150,6 +150,7 @@ func (d *entryDecoder) decode(b []byte) (_ Entry, err error) {
 	return d.entry, nil
 }
 
+// envelopeSum returns the checksum of an encoded entry, which covers its version byte and its body.
 func envelopeSum(b []byte) uint32 {
 	return crc32.Update(crc32.Checksum(b[1:2], castagnoli), castagnoli, b[entryHeader:])
 }

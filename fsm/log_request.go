@@ -21,7 +21,8 @@ type Checkpoint struct {
 	Delete bool `json:"deleting an actor" cbor:"253,keyasint,omitempty" since:"5"`
 	// IfAlarms makes a client's write stale unless the child has no incarnation and has these encoded alarms.
 	IfAlarms []byte `json:"canceling an alarm" cbor:"254,keyasint,omitempty" since:"5"`
-	// Sends queues durable messages from the child, and Handled reports on one to the child.
+	// Sends queues durable messages from the child, and Handled gives the result of a message that the
+	// child has received.
 	Sends   []Send   `json:"durable messages" cbor:"740,keyasint,omitempty" since:"6"`
 	Handled *Handled `cbor:"741,keyasint,omitempty" since:"6"`
 	// Cancel makes a client's write delete the child's undelivered message of this name instead.

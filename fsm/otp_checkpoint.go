@@ -8,7 +8,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// checkpoint saves a child's state.
+// checkpoint saves a child's state, and applies the durable messages that come with it. k.Inc is the
+// incarnation that saves, or zero if a client does.
 func (tx *txn) checkpoint(k *Checkpoint) Result {
 	if k.Cancel != "" {
 		return tx.cancelMessage(k)
@@ -27,6 +28,7 @@ func (tx *txn) checkpoint(k *Checkpoint) Result {
 	}
 	switch {
 	case k.Inc.IsZero() && (k.Handled != nil || len(k.Sends) > 0), !k.Inc.IsZero() && k.Seq < c.Exchanged:
+		// Only an incarnation exchanges messages, and its write must not precede its last exchange.
 		return stale()
 	case !k.Inc.IsZero() && k.Seq != 0 && k.Seq == c.Exchanged: // resent after a change of leader
 		return Result{Status: OK}

@@ -12,11 +12,11 @@ import (
 // handleCrash restarts a failed child and its group if the restart intensity allows. The nodes in avoid
 // are used only as a last resort.
 func (tx *txn) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
-	if c.Key == tx.unleased {
+	if c.Key == tx.unleased { // the child exited while its node had no lease, which does not count (K6)
 		tx.queueRecovery(sv, c, avoid...)
 		return
 	}
-	if c.outOfRetries() {
+	if c.outOfRetries() { // the child stays down
 		if !c.Started() {
 			c = tx.editChild(sv, c)
 			c.waiveFirstStart()
@@ -41,6 +41,7 @@ func (tx *txn) handleCrash(sv *supervisor, c *Child, avoid []sup.NodeName) {
 		c.Crashes++ // waiting for the window is a backoff too
 	}
 	tx.avoidFailingNode(c)
+	// A child that restarts alone carries the delay itself. For a group, the operation carries it.
 	if _, alone := sv.record.Spec.Strategy.Reach(c.Order); alone {
 		c.NotBefore = max(c.NotBefore, delayedUntil)
 	}
@@ -66,7 +67,8 @@ func (s *State) triesSecret(c *Child) bool {
 }
 
 // announcedRestartInterval is the least time between starts that end in an announced crash. An actor
-// cannot pace itself if its init sets the alarm again.
+// announces a crash (Checkpoint.Crashing) if the retries of the alarm or message have their own backoff.
+// That backoff is lost if the actor's init sets the alarm again.
 const announcedRestartInterval = int64(time.Second)
 
 // restartPaced restarts a child alone after a crash or rollback that does not count. The incarnation
@@ -118,8 +120,8 @@ type restartWindow struct {
 	waits  bool // exceeding it delays the restart instead of stopping the supervisor
 }
 
-// windowOf returns the restart window for a child's crash. Independent children that wait have their
-// own; others share the supervisor's.
+// windowOf returns the restart window for a child's crash. A child has its own window if it restarts alone
+// and a full window only delays it. Other children share the supervisor's window.
 func (s *State) windowOf(sv *supervisor, c *Child) restartWindow {
 	rec := sv.record
 	w := restartWindow{Intensity: rec.intensity(), stamps: rec.Stamps}

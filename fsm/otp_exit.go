@@ -98,9 +98,9 @@ func exitActionInGroup(c *Child) exitAction {
 	return exitRestart
 }
 
-// runExitAction performs the exit action of a child whose slot is now free. avoid lists nodes to
-// skip after a failure while another is eligible. p answers requests that wait for the child to
-// run; nil means that it exited.
+// runExitAction performs the exit action of a child whose slot is now free. avoid lists nodes to skip
+// after a failure while another is eligible. p is the failure of the child's start, for the requests that
+// wait for it to run, or nil after an ordinary exit.
 func (tx *txn) runExitAction(sv *supervisor, c *Child, action exitAction, avoid []sup.NodeName, p *sup.Problem) {
 	if p == nil && (action == exitRemoveFromGroup || action == exitRemove) {
 		p = tx.endedProblem(c)
@@ -162,7 +162,7 @@ func (sv *supervisor) hasUnfinishedSignificant() bool {
 	rows := sv.children.Rows()
 	at := len(rows) - len(sv.rowsAfter(sv.unended))
 	for i := range rows {
-		c := rows[(at-1-i+len(rows))%len(rows)]
+		c := rows[(at-1-i+len(rows))%len(rows)] // backwards from the previous match, wrapping around
 		if c != nil && c.Spec.Significant && !sv.hasEnded(c) {
 			sv.unended = c.Order
 			return true

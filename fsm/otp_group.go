@@ -2,6 +2,9 @@ package fsm
 
 import "github.com/supnode/supnode/internal/feature"
 
+// While a group stops, Op.Down is the Order of its first child, and Op.Cursor moves from its last child
+// down to that one. Op.Down is 0 if no group is stopping.
+
 // restartGroup restarts the siblings that the strategy ties to a failed child (S8, S9). They stop
 // in reverse start order and then start in order. Another failure meanwhile restarts the group
 // again (S11).
@@ -17,7 +20,8 @@ func (tx *txn) restartGroup(sv *supervisor, failed *Child) {
 	if op.Down == 0 {
 		op.Cursor = sv.record.NextOrder
 	}
-	op.Down = from // children of a group that is already stopping cannot fail
+	// This can only extend a group that is already stopping, because exits within it are not failures.
+	op.Down = from
 	tx.queueGroup(sv)
 }
 
@@ -27,7 +31,8 @@ func (tx *txn) queueGroup(sv *supervisor) {
 		if c == nil {
 			continue
 		}
-		// The restart also concerns the finished child that a revert of the apply would put back.
+		// A group restart runs finished children again. If an apply is replacing such a child, a revert
+		// must therefore start it too, so its Swap changes from Idle to Down.
 		if c.replacesFinishedChild() && tx.has(feature.GroupRerunsIdle) {
 			c = tx.editChild(sv, c)
 			c.Swap = &Swap{Old: c.Swap.Old, Down: true, Heir: c.Swap.Heir}
@@ -36,7 +41,7 @@ func (tx *txn) queueGroup(sv *supervisor) {
 			continue
 		}
 		if c.Wants {
-			wait := c.NotBefore // S20
+			wait := c.NotBefore // the child now waits for its siblings, but keeps its backoff (S20)
 			c = tx.queueStart(sv, tx.cancelStart(sv, c))
 			c.NotBefore = wait
 		} else {

@@ -21,6 +21,7 @@ func (tx *txn) stopChild(key string, c *StopChild) Result {
 	return tx.haltChild(sv, key, c)
 }
 
+// haltChild executes a stop_child request that need not wait in the queue, or has left it.
 func (tx *txn) haltChild(sv *supervisor, key string, c *StopChild) Result {
 	child := sv.children.Get(c.Key.Child)
 	switch {
@@ -41,7 +42,7 @@ func (tx *txn) haltChild(sv *supervisor, key string, c *StopChild) Result {
 		if c.Now {
 			tx.killChild(c.Key)
 		}
-	case tx.onHold: // it may still be running somewhere
+	case tx.onHold: // after a recovery the child may still run somewhere, so endHold completes the stop
 		child = tx.editSlot(sv, tx.cancelStart(sv, child))
 		child.Why = WhyHalt
 	default:

@@ -93,7 +93,7 @@ func (tx *txn) restartChild(sv *supervisor, key string, ask *RestartChild) Resul
 	case c.Due: // it is already queued
 	case c.Phase == Unplaced && c.Why == whyNone:
 		c = tx.queueRestart(sv, c)
-	case c.Phase == Unplaced:
+	case c.Phase == Unplaced: // the hold after a recovery has deferred a stop, which becomes a restart
 		c = tx.editChild(sv, c)
 		c.Why = WhyRestart
 	default:
@@ -159,7 +159,7 @@ func (tx *txn) terminate(key string, c *TerminateChild, keepData bool) Result {
 		tx.await(sv, child, key, untilGone)
 		return Result{Status: Pending}
 	}
-	if tx.onHold {
+	if tx.onHold { // after a recovery the child may still run somewhere, so endHold completes the removal
 		child = tx.answerStartWaiters(sv, tx.cancelStart(sv, child), tx.terminated(c.Key))
 		child = tx.editSlot(sv, child)
 		child.Why = WhyTerminate
@@ -186,7 +186,7 @@ func (tx *txn) remove(sv *supervisor, c *Child, p *sup.Problem) {
 		tx.deleteCheckpoints(c)
 	}
 	if n := sv.record.Name; c.Spec.PerNode {
-		tx.markUnsynced(sv) // its node may match again
+		tx.markUnsynced(sv) // the set may need a new member on this node
 	} else if n == topLevel(n) && !sv.record.hasTemplate() {
 		tx.markChildEdited(n, c.Spec) // an earlier export lists the child and would run it again
 	}
@@ -195,7 +195,7 @@ func (tx *txn) remove(sv *supervisor, c *Child, p *sup.Problem) {
 	}
 }
 
-// queueRestart is queueRecovery for a child that has not failed.
+// queueRestart queues the restart of an unplaced child that has not failed, and counts it as planned.
 func (tx *txn) queueRestart(sv *supervisor, c *Child, avoid ...sup.NodeName) *Child {
 	c = tx.queueRecovery(sv, c, avoid...)
 	if c.Started() && tx.has(feature.PlannedRestarts) {

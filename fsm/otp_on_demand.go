@@ -22,7 +22,8 @@ func (s *State) onDemandSupervisor(n sup.Name) (*supervisor, *sup.Problem) {
 }
 
 // isIsolatedKey reports whether c runs on demand or was created by key, so that its failures must not
-// affect its siblings. The ID tells the latter, because a manual stop clears OnDemand.
+// affect its siblings. A manual stop clears OnDemand, so a key is also recognized by its ID, which is not
+// a generated one.
 func (s *State) isIsolatedKey(sv *supervisor, c *Child) bool {
 	return s.has(feature.IsolatedKeys) && (c.OnDemand || sv.record.hasTemplate() && !c.Key.Child.IsGenerated())
 }
@@ -34,6 +35,8 @@ func needsStrategy(rec *Supervisor, requirement string) *sup.Problem {
 	}
 }
 
+// passivate stops an idle actor, which becomes passive once it has exited. An outdated or untimely request
+// succeeds without effect.
 func (tx *txn) passivate(req *Passivate) Result {
 	sv, p := tx.onDemandSupervisor(req.Key.Supervisor)
 	if p != nil {
@@ -58,8 +61,8 @@ func (tx *txn) markOnDemand(sv *supervisor, c *Child) *Child {
 // restAfter is the number of consecutive failures of its init after which a key becomes passive.
 const restAfter = 3
 
-// restKey counts a failed init of the editable child c, and reports whether c now rests until it is
-// needed. Otherwise all keys would keep trying to reach a database that is down.
+// restKey counts a failed init of the editable child c, and reports whether it has made c passive instead
+// of retrying. Without this rule, all keys would keep trying to reach a database that is down.
 func (tx *txn) restKey(sv *supervisor, c *Child, p *sup.Problem) bool {
 	if !tx.has(feature.RestingKeys) || !tx.isIsolatedKey(sv, c) || !c.isActor() || sv.record.Spec.Strategy.InOrder() {
 		return false
@@ -72,7 +75,8 @@ func (tx *txn) restKey(sv *supervisor, c *Child, p *sup.Problem) bool {
 	return true
 }
 
-// activate does not queue behind an apply, because the init of an updated child may be the sender.
+// activate starts a passive child or creates a missing one, and answers once the child runs. It does not
+// queue behind an apply, because that apply may be waiting for the init that sent the message.
 func (tx *txn) activate(key string, req *Activate) Result {
 	k := req.Key
 	sv, p := tx.onDemandSupervisor(k.Supervisor)
@@ -91,16 +95,20 @@ func (tx *txn) activate(key string, req *Activate) Result {
 		return Result{Status: OK, Outcome: &Outcome{Supervisor: k.Supervisor, Child: k.Child, Node: c.Node, Incarnation: c.Inc.Token()}}
 	case c.passive():
 		c = tx.queueStart(sv, c)
-		c.Probation = sv.triesTemplate()
+		c.Probation = sv.triesTemplate() // crashes on an unproven template do not count
 		if c.InitRetry != nil && c.Wants && !c.InitRetry.IsDue(tx.clock, tx.agreed) {
 			c.NotBefore = tx.clock + minRetry // a caller need not wait for the backoff, but must not cause a busy loop
 		}
 	case c.OnDemand && c.Why == WhyHalt:
+		// The child is still stopping in order to become passive. Let it start again after its exit
+		// instead.
 		c = tx.editChild(sv, c)
 		c.Why = WhyRestart
-	case c.Why != whyNone && c.Why != WhyHalt, c.stoppedByApply(): // whether it returns is known once it has stopped
+	case c.Why != whyNone && c.Why != WhyHalt, c.stoppedByApply():
+		// The child is stopping for another reason. Whether it returns is known only once it has stopped.
 		return refused(busy(fmt.Sprintf("child %s is stopping; try again", k), noBound))
 	case c.Why == WhyHalt, c.Phase == Unplaced && !c.Wants && !c.Due:
+		// An operator has stopped the child, or it has exited for good. A message undoes neither.
 		return refused(&sup.Problem{
 			Code: sup.CodeNotRunning, Supervisor: k.Supervisor, Child: k.Child,
 			Detail: fmt.Sprintf("child %s is %s; restart it to run it again", k, c.Status(tx.clock)),
@@ -108,10 +116,12 @@ func (tx *txn) activate(key string, req *Activate) Result {
 	case len(c.Waiters) >= MaxQueue:
 		return refused(busy(fmt.Sprintf("%d requests are already waiting for child %s; try again later", MaxQueue, k), MaxQueue))
 	}
-	tx.retryPlacement(tx.await(sv, c, key, untilRunning)) // the leader reports a lack of nodes only once
+	// The leader reports a lack of nodes only once, so it must look again in order to answer this request.
+	tx.retryPlacement(tx.await(sv, c, key, untilRunning))
 	return Result{Status: Pending}
 }
 
+// createOnDemand adds a key from the supervisor's template, and answers once it runs.
 func (tx *txn) createOnDemand(sv *supervisor, key string, req *Activate) Result {
 	rec := sv.record
 	switch {

@@ -29,6 +29,7 @@ func (tx *txn) unplaced(u Unplaceable) {
 	if p.Detail == "" { // the leader may leave the message to Apply
 		p.Detail = tx.text("no eligible node: ") + strings.TrimPrefix(reason, string(p.Code)+": ")
 	}
+	// First decide whether the operation in progress continues without the child, or fails.
 	if tx.awaitsOwnNode(c.Spec) {
 		tx.excuseMember(sv, c)
 	} else if c.Started() && sv.mayStayPending(c) {
@@ -37,6 +38,8 @@ func (tx *txn) unplaced(u Unplaceable) {
 		tx.failRollout(sv, new(p))
 	}
 	c = sv.children.Get(u.Key.Child)
+	// Then decide about the child. A first start is given up, except in a Compose project or a restarting
+	// subtree, and so is the replacement of a running child. Any other child stays pending.
 	if sv.isService(c) && !c.Started() && c.Part == partNone {
 		c = tx.reportFailedService(sv, c, new(p))
 	} else if !c.Started() && !tx.isRestartingSubtree(sv) || c.replacesRunningChild() {
@@ -56,7 +59,7 @@ func (tx *txn) unplaced(u Unplaceable) {
 // eligible.
 func (tx *txn) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
 	c = tx.answerStartWaiters(sv, c, p)
-	failed := 0
+	failed := 0 // the children that had failed in this apply before c
 	if sv.record.applying() {
 		failed = sv.record.Op.Missed
 	}

@@ -9,9 +9,9 @@ import (
 )
 
 // A supervisor runs one operation at a time, and the requests that arrive meanwhile wait in
-// Supervisor.Queue (protocol.md, Operations and their queue). Only this file changes the queue. It never
-// does so in place, because earlier records share the slice. rollout_takeover.go decides when a request
-// ends the operation instead of waiting for it.
+// Supervisor.Queue (protocol.md, Operations and their queue). Only this file changes the queue. The queue
+// is never modified in place, because earlier records share the slice. rollout_takeover.go decides when a
+// request ends the operation instead of waiting for it.
 
 // enqueue runs a request now if it need not wait, and otherwise appends it to the queue.
 func (tx *txn) enqueue(sv *supervisor, q Queued) Result {
@@ -70,7 +70,7 @@ func (tx *txn) runQueue(sv *supervisor) {
 		rec.Queue = rec.Queue[1:]
 		tx.runAndAnswer(sv, q)
 	}
-	if len(sv.record.Queue) == 0 && sv.record.Queue != nil { // the array still holds the manifests
+	if len(sv.record.Queue) == 0 && sv.record.Queue != nil { // free the backing array, which still holds the manifests
 		tx.edit(sv).Queue = nil
 	}
 }

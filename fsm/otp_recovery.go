@@ -2,8 +2,10 @@ package fsm
 
 import sup "github.com/supnode/supnode/supervisor"
 
-// A child is Recovering after it has returned to its supervisor or has rolled back. Until its init
-// succeeds, its failures neither count nor remove it, because either could cost saved state.
+// A child is Recovering in two cases: it is a dynamic child that has returned because its stopped
+// supervisor started again, or it is an actor that has exited to roll back unsaved changes. Until its init
+// succeeds, its failures neither count towards the restart intensity nor remove it, because either could
+// cost saved state.
 
 // returnChild starts the new record c of a starting supervisor in the place of a retained child.
 func (tx *txn) returnChild(sv *supervisor, c *Child, old returnFlags) {
@@ -31,6 +33,7 @@ func (tx *txn) keepReturning(sv *supervisor, c *Child, p *sup.Problem) bool {
 	if !c.Recovering && (c.IsSupervisor() || c.Due) { // no retry of c alone can help
 		return false
 	}
+	// Find the Recovering child: c itself, or a sub-supervisor above c whose start waits for c.
 	parent, returning := sv, c
 	for returning != nil && !returning.Recovering && parent.record.starting() {
 		parent, returning = tx.parent(parent.record.Name)
@@ -71,7 +74,8 @@ func (tx *txn) rollBack(sv *supervisor, c *Child, detail string) bool {
 	return true
 }
 
-// claimReturned answers the first start_child that repeats the returned child c.
+// claimReturned answers the first start_child that repeats the returned child c. A program that adds its
+// children at every start thus gets no duplicate_child error.
 func (tx *txn) claimReturned(sv *supervisor, key string, c *Child) Result {
 	c = tx.editChild(sv, c)
 	c.Returned = false

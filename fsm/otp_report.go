@@ -46,7 +46,8 @@ func (tx *txn) report(r *Report) Result {
 		if !reason.Valid() {
 			reason = sup.ExitError
 		}
-		if r.Kind == ReportEnded && r.Unfit && tx.has(feature.StateRefusal) { // it read its state after init
+		// The actor found its saved state unreadable after its init.
+		if r.Kind == ReportEnded && r.Unfit && tx.has(feature.StateRefusal) {
 			c = tx.inferRunning(sv, c)
 			if sv.waitsForFitNode(c) {
 				tx.awaitFitNode(sv, c, r.Detail)
@@ -167,8 +168,8 @@ func (tx *txn) inferRunning(sv *supervisor, c *Child) *Child {
 	if c.Phase != Placed {
 		return c
 	}
-	tx.markRunning(sv, c, 0)
-	if !c.IsSupervisor() { // a sub-supervisor's tree is already gone and must not be stopped again
+	tx.markRunning(sv, c, 0) // the PID is not known
+	if !c.IsSupervisor() {   // a sub-supervisor's tree is already gone and must not be stopped again
 		tx.advanceAll() // as if the Running report had come first
 	}
 	return sv.children.Get(c.Key.Child)
@@ -194,7 +195,7 @@ func (tx *txn) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, l
 		return
 	}
 	switch {
-	case tx.failRolloutOnExit(sv, c, action, nil):
+	case tx.failRolloutOnExit(sv, c, action, nil): // the child has been reverted
 	case announced && action == exitCrash:
 		tx.restartGroup(sv, tx.restartPaced(sv, c, since))
 	default:
@@ -202,8 +203,9 @@ func (tx *txn) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, l
 	}
 }
 
-// initFailed fails a first start (S12, S31) or counts a crash during a restart (S18). If the node
-// is at fault, another is tried, and a child that has run before waits until one can start it.
+// initFailed fails a first start (S12, S31) or counts a crash during a restart (S18). unfit means that the
+// node is at fault. Another node is then tried, and a child that has run before waits until some node can
+// start it.
 func (tx *txn) initFailed(sv *supervisor, c *Child, detail string, unfit bool) {
 	switch {
 	case c.Phase == Stopping:
@@ -274,8 +276,8 @@ func (tx *txn) startFailed(sv *supervisor, c *Child, p *sup.Problem, detail stri
 	}
 	c = tx.free(sv, c, sup.ExitError, detail)
 	switch {
-	case tx.failRolloutOnExit(sv, c, action, p):
-	case action == exitCrash && tx.restKey(sv, c, p):
+	case tx.failRolloutOnExit(sv, c, action, p): // the child has been reverted
+	case action == exitCrash && tx.restKey(sv, c, p): // the child has become passive
 	case recovers:
 		tx.answerStartWaiters(sv, tx.retryUncounted(sv, c, tried), explained(p, "; it will be retried"))
 	default:
@@ -283,8 +285,8 @@ func (tx *txn) startFailed(sv *supervisor, c *Child, p *sup.Problem, detail stri
 	}
 }
 
-// triedNodes returns the nodes to avoid after a failed start: those tried since the child last ran, until
-// all have been.
+// triedNodes returns the nodes to avoid after a failed start: those tried since the child last ran,
+// including its current node. The list begins anew when a node is tried a second time.
 func (s *State) triedNodes(c *Child) []sup.NodeName {
 	if !s.has(feature.UnfitNodes) || slices.Contains(c.Avoid, c.Node) {
 		return []sup.NodeName{c.Node}
@@ -331,8 +333,9 @@ func (tx *txn) stoppedSlot(sv *supervisor, c *Child) {
 	tx.runExitAction(sv, c, action, nil, nil)
 }
 
-// freeLost frees slots whose node or guardian died, in one decision (S23) that does not count towards
-// the restart intensity (S16, S24). failed is false for a graceful leave (S22).
+// freeLost frees slots whose node or guardian died, in one decision (S23) that does not count towards the
+// restart intensity (S16, S24). failed is byFailure, or byLeave for a graceful leave (S22). crash
+// identifies the code that crashed the node, or is nil.
 func (tx *txn) freeLost(sv *supervisor, slots []*Child, why string, failed bool, crash *sup.Crash) {
 	var first *Child // the first child that restarts because of the loss
 	restarts := uint64(0)
@@ -366,7 +369,7 @@ func (tx *txn) freeLost(sv *supervisor, slots []*Child, why string, failed bool,
 				continue
 			}
 			if _, alone := sv.record.Spec.Strategy.Reach(c.Order); first == nil || alone {
-				restarts++
+				restarts++ // a group counts as one restart
 			}
 			if first == nil {
 				first = c

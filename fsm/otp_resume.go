@@ -2,6 +2,8 @@ package fsm
 
 import "slices"
 
+// resumeSupervisor starts a stopped top-level supervisor with the children and checkpoints that its tree
+// has retained.
 func (tx *txn) resumeSupervisor(key string, c *ResumeSupervisor) Result {
 	if p := tx.checkStopped("resume", c.Name); p != nil {
 		return refused(p)
@@ -15,17 +17,19 @@ func (tx *txn) resumeSupervisor(key string, c *ResumeSupervisor) Result {
 		return refused(p)
 	}
 	t.setStartMode(startResume)
-	t.HasKeys = false
+	t.HasKeys = false // only a stopped tree needs this exemption from eviction
 	tx.markEdited(c.Name)
 	tx.forget(tx.supervisors.Get(c.Name))
 	tx.beginStart(plan, &Supervisor{Name: c.Name, Home: old.Home, Once: old.Once, NextOrder: t.firstOrder(&plan.spec), Op: &Op{Starters: requestKeys(key)}})
-	tx.markUnsynced(tx.supervisors.Get(c.Name))
+	tx.markUnsynced(tx.supervisors.Get(c.Name)) // nodes may have come or gone since the stop
 	return Result{Status: Pending}
 }
 
+// purgeSupervisor deletes a stopped top-level supervisor with all its data. It also accepts a name of
+// which only a failed start or undelivered messages remain.
 func (tx *txn) purgeSupervisor(c *PurgeSupervisor) Result {
 	failed := tx.forgetFailedStart(c.Name)
-	if tx.hasLeftMessages(c.Name) { // their recipients may have gone since the first purge
+	if tx.hasLeftMessages(c.Name) { // an earlier purge kept these messages, but their recipients may have gone since
 		return tx.purgeMessages(c.Name)
 	}
 	if failed && tx.Supervisor(c.Name) == nil {

@@ -13,6 +13,8 @@ func (tx *txn) startSupervisor(key string, c *StartSupervisor) Result {
 	return tx.startFromManifest(key, c.mode(), c)
 }
 
+// startFromManifest begins the start of a top-level supervisor. mode decides what it takes over from a
+// stopped supervisor of the same name.
 func (tx *txn) startFromManifest(key string, mode startMode, c *StartSupervisor) Result {
 	name := c.Spec.Name
 	if tx.createdOnce(c) {
@@ -63,14 +65,15 @@ func (tx *txn) beginStart(plan startPlan, rec *Supervisor) {
 	tx.forgetFailedStart(rec.Name)
 	tx.touch(sv)
 	if len(children) > tx.childBudget {
-		tx.growing = append(tx.growing, sv)
+		tx.growing = append(tx.growing, sv) // later entries add the remaining children
 	}
 	tx.pruneNames(rec.Name, children)
 	tx.assignNames(rec.Name, children...)
 	tx.addInitialChildren(sv)
 }
 
-// startDone ends a start that no apply has corrected.
+// startDone ends a start in the ordinary way. If a newer manifest takes over, replaceStart ends it
+// instead.
 func (tx *txn) startDone(sv *supervisor) {
 	outcome := startSucceeded
 	if sv.record.startProblem() != nil && tx.has(feature.SavedState) {
@@ -135,7 +138,7 @@ func (tx *txn) abandonStart(sv *supervisor, c *Child, p *sup.Problem) {
 // with p.
 func (tx *txn) undoStart(sv *supervisor, p *sup.Problem) {
 	op := sv.record.Op
-	if len(op.Changes) > 0 && tx.has(feature.FailedStarts) { // it is an apply
+	if len(op.Changes) > 0 && tx.has(feature.FailedStarts) { // only a start by an apply has Changes
 		tx.recordFailedStart(sv, p)
 	}
 	tx.stopAll(sv, string(p.Code), &Op{Kind: OpStopping, Starters: op.Starters, Problem: p, Remove: true})
@@ -159,6 +162,7 @@ func (tx *txn) addInitialChildren(sv *supervisor) {
 	schedules := tx.retainedSchedules(sv.record.Name)
 	for i := range now { // without replicas, the records share their specs with the manifest history
 		c := tx.newChild(sv, &now[i])
+		// The returning children are the last initial children, so their flags are indexed from the end.
 		if remaining := len(op.Rest) + n - i; remaining <= len(returning) {
 			if old := schedules[now[i].ID]; old != nil {
 				c.Schedule = old.Schedule.clone()

@@ -32,7 +32,7 @@ func (tx *txn) stopSupervisor(key string, c *StopSupervisor) Result {
 	case sup.StatusStopping:
 		op := tx.editOp(sv)
 		op.Waiters = append(op.Waiters[:len(op.Waiters):len(op.Waiters)], requestKeys(key)...)
-		op.Remove = false
+		op.Remove = false // a requested stop keeps the record, even if it began by undoing a start
 	default:
 		tx.stop(sv, reason, requestKeys(key))
 	}
@@ -42,8 +42,8 @@ func (tx *txn) stopSupervisor(key string, c *StopSupervisor) Result {
 	return Result{Status: Pending}
 }
 
-// terminateSub terminates a sub-supervisor that is not stopped. keepData applies only if it is declared,
-// because nothing else would bring it back.
+// terminateSub terminates a sub-supervisor that is not stopped. keepData applies only if a manifest
+// declares the sub-supervisor, because nothing else would bring its data back.
 func (tx *txn) terminateSub(key string, c *TerminateChild, keepData bool) Result {
 	if keepData && tx.has(feature.RetainedKeys) && tx.isDeclared(c.Key) {
 		return tx.terminate(key, c, keepingData)

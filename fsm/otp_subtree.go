@@ -13,7 +13,7 @@ func (tx *txn) startSub(sv *supervisor, c *Child) {
 		tx.forget(old)
 	}
 	c.Phase = Placed
-	sv.occupy("", 1)
+	sv.occupy("", 1) // the slot of a sub-supervisor has no node
 	spec := *c.Spec.Supervisor
 	if spec.Selector == nil {
 		sel := sv.record.selector()
@@ -53,7 +53,7 @@ func (tx *txn) stopSub(c *Child) {
 // subStarted tells the parent of a supervisor that its start is complete.
 func (tx *txn) subStarted(sv *supervisor) {
 	if p, c := tx.parent(sv.record.Name); p != nil {
-		tx.markRunning(p, c, 0)
+		tx.markRunning(p, c, 0) // a supervisor has no PID
 	}
 }
 
@@ -62,10 +62,10 @@ func (tx *txn) subStarted(sv *supervisor) {
 func (tx *txn) subStopped(rec *Supervisor, op *Op) {
 	p, c := tx.parent(rec.Name)
 	switch {
-	case p == nil:
-	case c.Phase == Stopping:
+	case p == nil: // rec is a top-level supervisor
+	case c.Phase == Stopping: // the parent has asked for the stop
 		tx.stoppedSlot(p, tx.free(p, c, sup.ExitShutdown, ""))
-	case op.Remove:
+	case op.Remove: // the stop has undone a failed start
 		tx.startFailed(p, c, op.Problem, op.Problem.Detail)
 	default:
 		tx.exited(p, c, sup.ExitShutdown, rec.Reason, "")

@@ -39,7 +39,7 @@ func (tx *txn) suspectLate(crash *sup.Crash) {
 
 // delaySuspect delays the restart of a suspect; c must be editable.
 func (tx *txn) delaySuspect(c *Child) {
-	if n := c.Suspect.Ends; n > 1 {
+	if n := c.Suspect.Ends; n > 1 { // Ends counts consecutive node crashes, and the first has no delay
 		c.NotBefore = tx.clock + int64(suspectWaits.Wait(n-1, tx.jitterSeed(c)))
 	}
 }

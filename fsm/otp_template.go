@@ -22,7 +22,7 @@ func (tx *txn) addFromTemplate(sv *supervisor, key string, spec sup.ChildSpec) R
 	if sv.children.Len() >= limit {
 		return refused(tx.quota(rec.Name, "", "children of supervisor "+string(rec.Name), int64(limit)))
 	}
-	if wrong := spec.ArgsBeyond(); wrong != nil {
+	if wrong := spec.ArgsBeyond(); wrong != nil { // the args of the template and of the request are checked together
 		return refused(sup.InvalidSpec(wrong))
 	}
 	if p := tx.checkSecrets(spec.SecretNames()); p != nil {
@@ -40,8 +40,8 @@ func (tx *txn) addFromTemplate(sv *supervisor, key string, spec sup.ChildSpec) R
 	return Result{Status: Pending}
 }
 
-// stopTogether advances a concurrent stop (S13). The cursor records that all children were
-// signaled.
+// stopTogether advances a concurrent stop (S13). It asks all children to stop, and then sets Op.Cursor so
+// that later calls do nothing.
 func (tx *txn) stopTogether(sv *supervisor) {
 	if sv.record.Op.Cursor != 0 {
 		return

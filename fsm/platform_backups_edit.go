@@ -9,8 +9,10 @@ import (
 // maxBackupText bounds each text of a record, so that the records of MaxBindings volumes fit in a snapshot's header.
 const maxBackupText = 512
 
+// recordBackup replaces the backup record with the same key, and drops the obsolete records.
 func (tx *txn) recordBackup(c *RecordBackup) Result {
-	// The record of a volume is obsolete once the volume is no longer bound.
+	// The record of a volume is obsolete once the volume is no longer bound to a copy of its data. The
+	// three records that belong to no volume stay, if the cluster version knows them.
 	obsolete := func(r *BackupRecord) bool {
 		if r.Key == RestoreBackup {
 			return !tx.has(feature.SafeRestores)

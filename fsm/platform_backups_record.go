@@ -18,7 +18,8 @@ var (
 // wall clock in Unix ns.
 type BackupRecord struct {
 	Key sup.Key `cbor:"1,keyasint"`
-	// The other fields, except Replaced, hold only for this repository and this copy or cluster.
+	// The other fields, except Replaced, are valid only for this Repository and this Copy. Copy identifies
+	// what was backed up: a directory of the volume (Volume.Copy), or the cluster.
 	Repository string `cbor:"2,keyasint,omitempty"`
 	Copy       string `cbor:"3,keyasint,omitempty"`
 

@@ -7,8 +7,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// namedBundles returns the bundles that a request brings into the state, or the problem that one of
-// them is not listed.
+// namedBundles returns the bundles that a request brings into the state, or the problem that one of them
+// is not listed, which means that it was never uploaded or has been deleted.
 func (s *State) namedBundles(c *Command) (digests []sup.Digest, p *sup.Problem) {
 	switch {
 	case !s.has(feature.Bundles):

@@ -6,6 +6,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// listBundle records that the servers have stored a bundle, so that specs may name it.
 func (tx *txn) listBundle(c *ListBundle) Result {
 	i, listed := tx.bundleAt(c.Digest)
 	switch {
@@ -20,7 +21,8 @@ func (tx *txn) listBundle(c *ListBundle) Result {
 	return Result{Status: OK}
 }
 
-// touchBundles protects listed bundles from a collection whose scan is already over.
+// touchBundles records that listed bundles are in use now. The leader finds unused bundles in an earlier
+// copy of the state, and unlistBundles spares those that were touched since.
 func (tx *txn) touchBundles(digests []sup.Digest) {
 	if len(digests) == 0 {
 		return

@@ -2,6 +2,9 @@ package fsm
 
 import sup "github.com/supnode/supnode/supervisor"
 
+// A bundle is an uploaded archive of files that commands can use. It is listed while the state has its
+// record.
+
 // MaxBundles bounds the listed bundles.
 const MaxBundles = 4096
 

@@ -30,7 +30,8 @@ func (s *State) BundleUses() map[sup.Digest]*BundleUse {
 // ImageUses is like BundleUses for container images.
 func (s *State) ImageUses() map[sup.ImageSource]*BundleUse { return usesOf(s, sup.ChildSpec.Images) }
 
-// usesOf collects the users and the eligible nodes of each bundle or image that needs finds in a spec.
+// usesOf collects the users and the eligible nodes of each bundle or image. The function needs returns the
+// bundles or images of one spec.
 func usesOf[K comparable](s *State, needs func(sup.ChildSpec) []K) map[K]*BundleUse {
 	type placed struct {
 		need  K

@@ -6,8 +6,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// The start of a Compose project is never undone (S12a). It ends at the first failure, and the services
-// that have yet to run go on like children that were added to a running supervisor.
+// A project is a supervisor made from a Compose file, and its children are services. The start of a
+// project is never undone (S12a). The start ends at the first failure, and the services that have yet to
+// run go on like children that were added to a running supervisor.
 
 // startRetries is how often a service is retried before its failure is reported, because many exit until
 // their database is up. With the default backoff, that takes about 25 s.
@@ -22,7 +23,7 @@ func (sv *supervisor) isService(c *Child) bool {
 // apply that waits for it must fail.
 func (tx *txn) keepService(sv *supervisor, c *Child, p *sup.Problem) bool {
 	hasRetriesLeft := !c.outOfRetries() && c.Spec.Backoff != nil && c.Crashes < startRetries
-	failsApply := c.Part != partNone && !hasRetriesLeft
+	failsApply := c.Part != partNone && !hasRetriesLeft // an apply waits for c, and no retry remains
 	if !sv.isService(c) || c.Started() || !c.isDown() || failsApply {
 		return false
 	}

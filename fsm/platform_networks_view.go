@@ -37,8 +37,8 @@ type SiblingBackend struct {
 	Backend Backend `cbor:"1,keyasint"`
 	// AllPorts is set for a container with its own network, which is reached at the requested port.
 	AllPorts bool `cbor:"2,keyasint,omitempty"`
-	// Declared is the port of the set's first replica, which stands for Backend.Port. If it is 0, any
-	// port does.
+	// Declared is the port of the set's first replica, which clients use for every replica. A connection
+	// to it goes to Backend.Port. If Declared is 0, a connection to any port does.
 	Declared int `cbor:"3,keyasint,omitempty"`
 }
 
@@ -59,6 +59,7 @@ func (sv *supervisor) network() Network {
 	rec := sv.record
 	n := Network{Supervisor: rec.Name}
 	siblings := map[sup.ChildID]*Sibling{}
+	// declare returns the Sibling for the child or set of c, or nil if c accepts no connections.
 	declare := func(c *sup.ChildSpec) *Sibling {
 		if rec.hasTemplate() || !c.HasPort() && !c.HasOwnNetwork() {
 			return nil
@@ -89,7 +90,7 @@ func (sv *supervisor) network() Network {
 			b.Ready = c.Phase == Running && !c.Disconnected() && !c.Unready()
 			declared := b.Port
 			if declared != 0 && c.Spec.ReplicaOf != "" && !c.Spec.PerNode {
-				declared -= replicaNumber(c.Spec) - 1
+				declared -= replicaNumber(c.Spec) - 1 // the replicas of a set have consecutive ports
 			}
 			sibling.Backends = append(sibling.Backends, SiblingBackend{b, c.Spec.HasOwnNetwork(), declared})
 		}

@@ -10,7 +10,7 @@ import (
 // Published ports have no records. They are derived from the specs, and admission keeps each port
 // number within one tree.
 
-// portScope selects the specs that declared yields.
+// portScope selects the specs that declared yields. Each scope omits at least what the previous one does.
 type portScope uint8
 
 const (
@@ -47,7 +47,8 @@ func (s *State) declared(scope portScope) iter.Seq2[sup.Name, *sup.ChildSpec] {
 	}
 }
 
-// declaredFields returns the fields of a supervisor that can hold a spec of the scope.
+// declaredFields returns the fields of a supervisor that can hold a spec of the scope. It omits the fields
+// that the replica index shows to have no published port or route.
 func (sv *supervisor) declaredFields(scope portScope) specScope {
 	fields, op := queuedManifests|ownManifest, sv.record.Op
 	mayRevertToListener := op != nil && op.Kind != OpStarting && sv.replicas.listened
@@ -76,8 +77,8 @@ func publishedBy(n sup.Name, spec *sup.Spec) (ports map[int]sup.Key) {
 	return ports
 }
 
-// mayPublish rejects children of supervisor n whose ports or routes are taken. Those of the
-// tree named own are available, because an apply reassigns them.
+// mayPublish rejects children of supervisor n whose ports or routes are taken. own names the tree that an
+// apply replaces, or is empty. The ports and routes of that tree count as free.
 func (s *State) mayPublish(n sup.Name, spec *sup.Spec, own sup.Name) *sup.Problem {
 	if p := s.mayRoute(n, spec, own); p != nil {
 		return p

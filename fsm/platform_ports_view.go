@@ -62,7 +62,7 @@ func (s *State) Services() (t Services) {
 		list   string
 	}
 	seen := map[nodesOf]bool{} // replicas repeat their set's list
-	assigns := false
+	assigns := false           // whether any child lets its node choose its PORT
 	for n, c := range s.declared(listening) {
 		assigns = assigns || c.AssignsPort()
 		for _, p := range c.Publish {
@@ -116,6 +116,7 @@ func (s *State) listeners(p sup.PublishedPort) (nodes []sup.NodeName) {
 	return nodes
 }
 
+// addBackends adds the running children of sv to the services whose ports they publish.
 func (s *State) addBackends(sv *supervisor, services map[sup.ListenAddr]*Service) {
 	next := map[sup.ChildID]sup.Publish{} // a child that does not restart gets its new ports at once
 	if op := sv.record.Op; op != nil && op.Next != nil {
@@ -187,7 +188,8 @@ func (s *State) NewPorts(n sup.Name, spec *sup.Spec, whole bool) (added Services
 	return added, problem
 }
 
-// checkListeners rejects nodes that are unknown, unless they were listed before, or that use the port.
+// checkListeners rejects nodes that are unknown, unless the previous list, before, had them too. It also
+// rejects nodes on which supnode itself uses the port.
 func (s *State) checkListeners(k sup.Key, p sup.PublishedPort, before []sup.NodeName) *sup.Problem {
 	for _, name := range p.Nodes {
 		if s.Node(name) == nil && !slices.Contains(before, name) {

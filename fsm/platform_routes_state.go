@@ -4,11 +4,11 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Routes have no records either. Admission gives each host and path one owner, and each host one source
-// of certificates.
+// Like published ports, routes have no records and are derived from the specs. Admission gives each host
+// and path one owner, and each host one source of certificates.
 
 // mayRoute rejects children of supervisor n whose routes conflict with others or name a missing secret.
-// The routes of the tree named own are available, because an apply reassigns them.
+// own names the tree that an apply replaces, or is empty. The routes of that tree count as free.
 func (s *State) mayRoute(n sup.Name, spec *sup.Spec, own sup.Name) *sup.Problem {
 	owners, tls := map[string]sup.Key{}, map[string]string{}
 	for k, c := range spec.Workers(n, sup.DeclaredWorkers) {
@@ -25,7 +25,7 @@ func (s *State) mayRoute(n sup.Name, spec *sup.Spec, own sup.Name) *sup.Problem 
 	if len(owners) == 0 {
 		return nil
 	}
-	var first *sup.Problem // by its text, so that it does not depend on the order of records
+	var first *sup.Problem // the conflict whose text sorts first, whatever the order of the records
 	for of, c := range s.declared(publishing) {
 		if c.Route == nil || topLevel(of) == own {
 			continue

@@ -72,7 +72,7 @@ func (s *State) addRoutes(t *Services) {
 			name := host + r.Path
 			if routes[name] == nil {
 				routes[name] = &Route{Host: host, Path: r.Path, Secret: secrets[host], Owner: sup.Key{Supervisor: n, Child: c.ManifestID()}}
-				if i >= len(r.Hosts) {
+				if i >= len(r.Hosts) { // AllHosts ends with the hosts that only redirect
 					routes[name].Redirect = r.Hosts[0]
 				}
 			}
@@ -110,6 +110,8 @@ func sameRouting(a, b *sup.Route) bool {
 		slices.Equal(a.AllHosts(), b.AllHosts()) && slices.Equal(a.Nodes, b.Nodes)
 }
 
+// addRouteBackends adds the running children of sv to their routes, and marks the routes of stopping
+// children as draining.
 func (sv *supervisor) addRouteBackends(routes map[string]*Route) {
 	next := map[sup.ChildID]*sup.Route{} // a child that does not restart gets its new route at once
 	if op := sv.record.Op; op != nil && op.Next != nil {

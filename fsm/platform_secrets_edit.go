@@ -6,6 +6,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// putSecret stores a new value, and keeps the previous one for revertSecret. A secret with an Owner was
+// generated for a Compose project, and is written only once.
 func (tx *txn) putSecret(c *PutSecret) Result {
 	next, old := &Secret{Name: c.Name, Puts: 1, UpdatedAt: tx.wall, Owner: c.Owner}, tx.secrets.Get(c.Name)
 	switch {
@@ -15,7 +17,8 @@ func (tx *txn) putSecret(c *PutSecret) Result {
 		return refused(conflict(sup.Key{}, "secret %q was generated for %s and cannot be changed; edit its Compose project and apply that", c.Name, old.Owner))
 	case old != nil:
 		next.Puts = old.Puts + 1
-		if old.Current.KeyID != "" || c.KeyID == "" { // otherwise the state would keep a plain value
+		// A value without a KeyID is not encrypted. It is not kept if an encrypted value replaces it.
+		if old.Current.KeyID != "" || c.KeyID == "" {
 			next.Previous = new(old.Current)
 		}
 	case tx.secrets.Len() >= MaxSecrets:
@@ -41,6 +44,7 @@ func (tx *txn) revertSecret(c *RevertSecret) Result {
 	return done("", "")
 }
 
+// rekeySecret replaces a secret by the copy that the leader has encrypted with another key.
 func (tx *txn) rekeySecret(c *RekeySecret) Result {
 	switch old, next := tx.secrets.Get(c.Name), c.Next; {
 	case old == nil:

@@ -41,8 +41,8 @@ func SecretNotFound(name string) *sup.Problem {
 		Detail: fmt.Sprintf("secret %q does not exist; create it with `supnode secrets put %s`", name, name)}
 }
 
-// checkSecrets refuses a manifest or child that names a missing secret, other than those that a
-// preview assumes to exist.
+// checkSecrets refuses a manifest or child that names a missing secret, except for those in assumed, which
+// a dry run has not generated yet.
 func (s *State) checkSecrets(names []string, assumed ...string) *sup.Problem {
 	if !s.has(feature.Secrets) {
 		return nil
@@ -112,6 +112,7 @@ func PendingSecret(owner sup.Name) string { return generatedName(owner, 0) }
 
 // LooksGenerated reports whether a name has the form of those that are generated for a supervisor.
 func LooksGenerated(owner sup.Name, name string) bool {
+	// PendingSecret is the generated name with the number 0.
 	return strings.TrimRight(name, "0123456789")+"0" == PendingSecret(owner)
 }
 

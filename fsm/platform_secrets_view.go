@@ -26,7 +26,7 @@ func (s *State) SecretInfos(after string, limit int) (list []sup.SecretInfo, mor
 	slices.SortFunc(rest, func(a, b *Secret) int { return cmp.Compare(a.Name, b.Name) })
 	list = s.describeSecrets(rest[:min(len(rest), limit)])
 	for i := range list {
-		list[i].Supervisors = nil
+		list[i].Supervisors = nil // only SecretInfo returns these
 	}
 	return list, len(rest) > limit
 }
@@ -52,6 +52,8 @@ func (s *State) describeSecrets(secrets []*Secret) []sup.SecretInfo {
 		if len(info.Users) < maxSecretUsers && !seen[user] {
 			seen[user], info.Users = true, append(info.Users, user.Key.String())
 		}
+		// A secretUser without a child stands for a whole tree, so that seen also removes repeated
+		// supervisors.
 		if tree := (secretUser{sup.Key{Supervisor: topLevel(user.Supervisor)}, user.secret}); !seen[tree] {
 			seen[tree], info.Supervisors = true, append(info.Supervisors, tree.Supervisor)
 		}

@@ -15,6 +15,8 @@ func (s *State) Tokens() *TokenList { return s.tokens }
 // operators of an upgraded cluster must ask for the import, because they may rely on the files.
 func (s *State) AdoptsTokens() bool { return s.adoptsTokens }
 
+// changeTokens imports, creates and revokes tokens. tx.tokens is nil until the first change, which must
+// import the tokens that the nodes have so far read from their files.
 func (tx *txn) changeTokens(c *ChangeTokens) Result {
 	var list, added []Token
 	switch {
@@ -22,7 +24,7 @@ func (tx *txn) changeTokens(c *ChangeTokens) Result {
 		return refused(conflict(sup.Key{}, "the tokens of this cluster are still in admin.tokens_file; run `supnode token import FILE` first"))
 	case tx.tokens == nil:
 		added = slices.Clone(c.Import)
-	case c.Create == nil && c.Revoke == "":
+	case c.Create == nil && c.Revoke == "": // the request is only an import
 		return refused(conflict(sup.Key{}, "the cluster already stores its tokens, and another import could bring back revoked ones; use `supnode token create`"))
 	default:
 		list = slices.Clone(tx.tokens.Tokens)

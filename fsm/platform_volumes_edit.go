@@ -9,6 +9,12 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// A copy is one directory with a volume's data, identified by Volume.Copy. A volume is bound to its
+// current copy, and unbound while Copy is empty. A retired copy must not be used again. A user is a child
+// that mounts the volume.
+
+// openVolumes lets a starting child use the copies that its node has found, and binds the unbound volumes
+// to them.
 func (tx *txn) openVolumes(c *OpenVolumes) Result {
 	user := tx.Child(c.User)
 	isStarting := user != nil && user.Phase == Placed && user.Inc == c.Inc
@@ -51,6 +57,8 @@ func (tx *txn) bindVolume(c *BindVolume) Result {
 	return done(c.Volume.Key.Supervisor, "")
 }
 
+// checkBinding refuses the binding next if the volume has changed since it was read, or if a user may be
+// running on the copy that next replaces.
 func (tx *txn) checkBinding(next Volume) *sup.Problem {
 	v := tx.Volume(next.Key)
 	conflict := func(format string, args ...any) *sup.Problem {
@@ -72,6 +80,7 @@ func (tx *txn) checkBinding(next Volume) *sup.Problem {
 	return nil
 }
 
+// storeBinding stores the binding next, and retires the copy that it replaces.
 func (tx *txn) storeBinding(next Volume) {
 	v := tx.Volume(next.Key)
 	retired := slices.Concat(v.Retired, next.Retired, []string{v.Copy})
@@ -90,7 +99,7 @@ func (tx *txn) storeBinding(next Volume) {
 		next.RetiredAt = map[string]uint64{}
 		for _, id := range next.Retired {
 			next.RetiredAt[id] = tx.volumeVersion()
-			if id != v.Copy && slices.Contains(v.Retired, id) {
+			if id != v.Copy && slices.Contains(v.Retired, id) { // an earlier retirement keeps its version
 				next.RetiredAt[id] = cmp.Or(v.RetiredAt[id], v.Version)
 			}
 		}
@@ -117,7 +126,7 @@ func (tx *txn) volumeVersion() uint64 { return sup.Incarnation{Gen: tx.gen, Inde
 func (tx *txn) makeRoomForVolumes(volumes ...Volume) *sup.Problem {
 	added := 0
 	for _, v := range volumes {
-		if tx.Volume(v.Key).Version == 0 {
+		if tx.Volume(v.Key).Version == 0 { // the volume has no record yet
 			added++
 		}
 	}

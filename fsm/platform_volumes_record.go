@@ -6,11 +6,13 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// A copy is one directory with a volume's data, on one node. A user is a child that mounts the volume.
+
 // Limits on named volumes.
 const (
 	MaxBindings = 4096
-	// maxRetired bounds Volume.Retired. A copy that drops out of it and was never retired on its disk
-	// blocks the volume until an operator chooses.
+	// maxRetired bounds Volume.Retired. If a copy drops out of that list before its node has marked it as
+	// retired on disk, it blocks the volume until an operator chooses between the copies.
 	maxRetired = 64
 )
 

@@ -8,8 +8,10 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A child starts on its volume's current data, or it does not start. The constraint in this file sends
-// it to the right node. Safety rests on OpenVolumes, which its node commits before each start.
+// A child starts on its volume's current data, or it does not start. The constraint in this file sends it
+// to the right node. Safety rests on OpenVolumes, which the child's node commits before each start. A user
+// is a child that mounts a volume, and a group here is the users that must share a node because they share
+// volumes.
 
 // Volume returns the record of a volume, which has only its key if there is none.
 func (s *State) Volume(k sup.Key) Volume {
@@ -169,7 +171,8 @@ func (s *State) VolumeRestriction(c *Child, n *Node) string {
 	top := topLevel(c.Key.Supervisor)
 	var users []VolumeUser
 	var project bool
-	if t := s.trees.Get(top); t != nil && t.Pending != nil && t.startMode() != startResume { // it has the users that are yet to be added
+	// The pending manifest also has the users that have yet to be added.
+	if t := s.trees.Get(top); t != nil && t.Pending != nil && t.startMode() != startResume {
 		users, project = VolumeUsersOf(t.Pending), t.Pending.Compose
 	} else if rec := s.Supervisor(top); rec != nil {
 		users, project = s.VolumeUsers(top), rec.Spec.Compose
@@ -277,7 +280,7 @@ func (s *State) MayHideVolumes() (nodes []sup.NodeName) {
 	}
 	nodes = slices.DeleteFunc(nodes, func(n sup.NodeName) bool { return s.Node(n) != nil })
 	for n := range s.Nodes() {
-		if s.gen > 1 && !n.Live() {
+		if s.gen > 1 && !n.Live() { // each restore raises the generation
 			nodes = append(nodes, n.Name)
 		}
 	}

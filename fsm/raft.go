@@ -116,6 +116,8 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	return answers
 }
 
+// applyAll applies the commands among logs, and fills in their answers. It returns an error only for the
+// entry that breaks the FSM, so that fatal is called once.
 func (f *FSM) applyAll(logs []*raft.Log, answers []any, applied *[]Applied) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -24,11 +24,12 @@ func (k *Checkpoint) after(old *Kept) *Kept {
 	if old == nil {
 		old = &Kept{NoState: true}
 	}
+	// An announced crash holds for the rest of the incarnation.
 	kept.Crashing = k.Crashing || old.Crashing && old.Inc == k.Inc
 	if k.OnlyAlarms {
 		kept.State, kept.NoState = old.State, old.NoState
 	}
-	if k.Alarms == nil {
+	if k.Alarms == nil { // nil keeps the alarms, and empty data deletes them
 		kept.Alarms = old.Alarms
 	} else if len(k.Alarms.Data) == 0 {
 		kept.Alarms = nil

@@ -14,7 +14,7 @@ type Child struct {
 	Order uint64         `cbor:"3,keyasint"` // place in the start order (S6); rises within a supervisor
 	// NotBefore is the earliest cluster time at which the slot may be placed (S20), or 0.
 	NotBefore int64 `cbor:"6,keyasint,omitempty"`
-	// Avoid lists nodes that this decision excludes when another one is eligible (S18, S25).
+	// Avoid lists nodes that the next placement excludes if another node is eligible (S18, S25).
 	Avoid []sup.NodeName `cbor:"7,keyasint,omitempty"`
 
 	// Set unless the slot is Unplaced:
@@ -119,8 +119,8 @@ type Child struct {
 	Unmovable bool `cbor:"103,keyasint,omitempty" since:"3"`
 	// Stateful is set if the child has a named volume, and therefore the defaults of WithVolumeDefaults.
 	Stateful bool `cbor:"600,keyasint,omitempty" since:"6"`
-	// Keep is set if the incarnation was placed with on_disconnect: keep by default. Its node knows no
-	// later value, so the flag outlasts an upgrade or a change of the spec (K2).
+	// Keep is set if the incarnation was placed with on_disconnect: keep by default. The node learns the
+	// setting only at the start, so the flag outlasts an upgrade or a change of the spec (K2).
 	Keep bool `cbor:"601,keyasint,omitempty" since:"6"`
 	// Undeclared is set on a dynamic child of a stopping sub-supervisor. Whether it returns is decided
 	// once it has stopped, because it may yet save state.
@@ -187,7 +187,7 @@ type Exit struct {
 // Waiter is a request that waits for a child.
 type Waiter struct {
 	Key  string `cbor:"1,keyasint"`
-	Gone bool   `cbor:"2,keyasint,omitempty"` // for it to be gone; else for it to run
+	Gone bool   `cbor:"2,keyasint,omitempty"` // it waits for the child's stop or removal, rather than its start
 }
 
 // Started reports whether the child's first start is over: an init has returned, or none is required

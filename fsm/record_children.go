@@ -22,7 +22,7 @@ type supervisor struct {
 	kept          int                  // bytes of all children's checkpoints
 	scheduled     int                  // children that have a schedule
 	dueFrom       uint64               // no child with a lower Order is Due
-	unended       uint64               // Order at which significant resumes its search (S38)
+	unended       uint64               // Order at which hasUnfinishedSignificant resumes its search (S38)
 	nextPositions map[sup.ChildID]int  // positions of the children in the manifest indexedNext
 	indexedNext   *sup.Spec
 	replicas      replicaIndex
@@ -151,9 +151,10 @@ func (sv *supervisor) ownArgs(c *Child) [][]byte {
 	return args
 }
 
-// currentSpec returns the spec that a child starts with. An apply skips passive template children,
-// of which there may be very many; they adopt the template when they stop being passive. One on
-// probation adopts it at each restart, which takes it off the template of a failed apply.
+// currentSpec returns the spec that a child starts with. An apply skips passive template children, of
+// which there may be very many; they adopt the template when they stop being passive. An on-demand child
+// on probation adopts the current template at each restart, so that it does not stay on the template of a
+// failed apply.
 func (sv *supervisor) currentSpec(c *Child) *sup.ChildSpec {
 	inRollout := c.Step != nil || c.Part != partNone
 	retries := c.OnDemand && c.Probation && c.Phase == Unplaced && !inRollout

@@ -9,8 +9,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// history keeps the newest lifecycle events, encoded, in chunks; whole chunks are dropped from its old end. A chunk's bytes
-// are only ever appended to, so a captured chunk stays as it was.
+// history keeps the newest lifecycle events, encoded, in chunks; whole chunks are dropped from its old
+// end. A chunk's bytes are only ever appended to, so a snapshot can share them.
 type history struct {
 	newest uint64
 	chunks []chunk
@@ -32,6 +32,7 @@ func (h *history) add(encoded []byte, limit int64) {
 	if limit <= 0 {
 		limit = defaultHistory
 	}
+	// The size of a full chunk; dropping one loses at most an eighth of the history.
 	full := min(maxHistoryChunk, int(limit/8))
 	h.newest++
 	if n := len(h.chunks); n == 0 || len(h.chunks[n-1].Data)+len(encoded) > full {

@@ -12,9 +12,10 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// packReplicas replaces each run of replicas in a prepared manifest by its first replica. lengths
-// has the run length of every remaining child, in preorder, or is nil if nothing was packed. Unlike
-// Spec.Collapsed it is lossless, also for sets with gaps or differing replicas.
+// packReplicas replaces each run of consecutive, equal replicas in an expanded manifest by its first
+// replica, to save space in revisions. lengths has the run length of every remaining child, in preorder,
+// or is nil if nothing was packed. Unlike Spec.Collapsed it is lossless, also for sets with gaps or
+// differing replicas.
 func packReplicas(spec *sup.Spec) (packed *sup.Spec, lengths []int) {
 	if !hasReplicas(spec) {
 		return spec, nil

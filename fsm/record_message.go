@@ -52,7 +52,8 @@ type recipient struct {
 	Pause Retry `cbor:"2,keyasint"`
 }
 
-// messageTable indexes the messages by sending supervisor and by recipient. It keeps no empty box.
+// messageTable indexes the messages by sending supervisor and by recipient. An outbox or inbox is deleted
+// with its last message.
 type messageTable struct {
 	outboxes ordered.Map[sup.Name, outbox]
 	inboxes  ordered.Map[sup.Key, inbox]
@@ -122,7 +123,8 @@ func (t *messageTable) remove(m *Message) {
 	out.messages.Delete(m.id())
 	t.count(m, out, in, -1)
 	q := in.bySender[m.From]
-	copy(q.messages[1:], q.messages[:slices.Index(q.messages, m)]) // takes constant time for the first
+	// Shift the earlier messages over m and drop the front. That takes constant time if m is the first.
+	copy(q.messages[1:], q.messages[:slices.Index(q.messages, m)])
 	q.messages[0], q.messages = nil, q.messages[1:]
 	if len(q.messages) > 0 {
 		heap.Fix(&in.queues, q.index)
@@ -138,6 +140,7 @@ func (t *messageTable) remove(m *Message) {
 	}
 }
 
+// count updates the totals for a message that is added (by is 1) or removed (by is -1).
 func (t *messageTable) count(m *Message, out *outbox, in *inbox, by int) {
 	top := topLevel(m.Send.To.Supervisor)
 	t.toTree[top] += by

@@ -72,8 +72,9 @@ func (n *Node) Tag(key string) (value string, ok bool) {
 // Live reports whether the node's session may hold slots.
 func (n *Node) Live() bool { return n.Status == MemberUp || n.Status == MemberDraining }
 
-// member is a node with its slots. slots are those of its live session, or its disconnected ones if
-// it is down; lost are those that its Losses still hold.
+// member is a node with its slots. The field slots has the children of the node's live session, or its
+// disconnected children if the node is down. The field lost has the children of ended sessions whose slots
+// have yet to be freed.
 type member struct {
 	node  *Node
 	slots slotIndex
@@ -105,7 +106,7 @@ func (m *member) isLiveIn(session sup.Session) bool {
 func (m *member) lose(l Loss) {
 	m.lost.join(&m.slots)
 	if last := len(m.node.Losses) - 1; last >= 0 && m.node.Losses[last].Session == l.Session {
-		return // disconnected slots follow the others of their session
+		return // the session's loss is listed already, and its disconnected slots now join it
 	}
 	n := m.edit()
 	n.Losses = append(n.Losses[:len(n.Losses):len(n.Losses)], l)

@@ -7,6 +7,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// In this file, a key is a child of a template whose ID its caller chose, and a sup.Key is its path.
+// edit_removed_keys.go describes when keys move here and back.
+
 // templateID says where removed keys return. The behavior is part of it, because another program may use
 // the same path and the same keys meanwhile.
 type templateID struct {
@@ -25,8 +28,8 @@ type removedKeys struct {
 	ordered.Map[templateID, removedTemplate]
 }
 
-// put adds a key unless it is present. A duplicate can only come from a failed Start, which must not
-// replace what it would have deleted.
+// put adds a key unless it is present. A duplicate can only come from a start that asked for a new
+// supervisor and then failed. Such a start must leave the earlier state as it was.
 func (m *removedKeys) put(d *detachedCheckpoint) {
 	if m.Len() == 0 {
 		m.Map = ordered.NewMap(func(r *removedTemplate) templateID { return r.id })
@@ -53,7 +56,8 @@ func (m *removedKeys) keys() iter.Seq[*detachedCheckpoint] {
 	}
 }
 
-// find returns the key k of the template that was removed last, or nil.
+// find returns the key at the path k, or nil. If several removed templates had that path, the last one
+// counts.
 func (m *removedKeys) find(k sup.Key) (found *detachedCheckpoint) {
 	for r := range m.All() {
 		if d := r.keys.Get(k); d != nil {

@@ -28,13 +28,13 @@ func (x *childIndex[K]) update(key K, id sup.ChildID, add bool) {
 // replicaIndex is derived from the Spec and Turn of a supervisor's children.
 type replicaIndex struct {
 	members    childIndex[sup.ChildID]  // by set
-	charged    childIndex[sup.ChildID]  // holders of turns that count, by Turn.Set
+	charged    childIndex[sup.ChildID]  // holders of the turns that count towards max_parallel, by Turn.Set
 	turns      childIndex[sup.NodeName] // all holders of turns, by Turn.Node
 	dependents int                      // children with after
 	publishers int                      // children with publish or route
 	privates   int                      // children with network: private
-	// listened is set once a child, a revert or an apply has had a spec that mayListen. Until then,
-	// the searches for ports and routes skip them all.
+	// listened is set once a child, a revert or an apply has had a spec that mayListen. Until then, the
+	// searches for ports and routes skip the supervisor's specs.
 	listened bool
 }
 
@@ -65,6 +65,8 @@ func (x *replicaIndex) update(c *Child, by int) {
 	x.updatePacing(c, by)
 }
 
+// updatePacing updates everything except members for a child that is added (by is 1) or removed (by is
+// -1).
 func (x *replicaIndex) updatePacing(c *Child, by int) {
 	if t := c.Turn; t != nil {
 		x.turns.update(t.Node, c.Key.Child, by > 0)
@@ -99,7 +101,8 @@ func mayListen(c *sup.ChildSpec) bool {
 	return len(c.Publish) > 0 || c.Route != nil || c.Supervisor != nil
 }
 
-// reserved counts the places on a node that are kept for successors other than c.
+// reserved counts the children other than c that have left node n during their turns. Each keeps its place
+// there for its successor, and so counts towards max_per_node.
 func (sv *supervisor) reserved(n sup.NodeName, c *Child) (places int) {
 	if sv == nil {
 		return 0

@@ -28,10 +28,11 @@ type request struct {
 // requests is the table of idempotency keys: pending ones, and the outcomes of others in the order in which they ended.
 // Keys made by nodes live for minutes, clients' keys for a day; pending ones until they end.
 type requests struct {
-	pending, delivering ordered.Map[string, request] // delivering: the messages
-	own, client         ordered.Map[string, request]
-	replying            ordered.Map[string, request] // client requests with a stored reply
-	replies             int                          // total size of the stored replies
+	pending, delivering ordered.Map[string, request] // pending requests; delivering has those that deliver a message
+	// Outcomes under the keys that nodes generated, and that clients chose.
+	own, client ordered.Map[string, request]
+	replying    ordered.Map[string, request] // client requests with a stored reply
+	replies     int                          // total size of the stored replies
 }
 
 func newRequests() requests {
@@ -112,8 +113,9 @@ func (q *requests) forgetReplies(limit int) {
 	}
 }
 
-// expire forgets outcomes that are too old at cluster time now, and the oldest ones beyond limit.
-// While clients have no more than protected outcomes, only those of nodes are evicted.
+// expire forgets outcomes that are too old at cluster time now, and the oldest ones beyond limit. As long
+// as the number of outcomes under clients' keys is at most protected, those under the keys of nodes are
+// evicted first.
 func (q *requests) expire(now int64, limit, protected int) {
 	for r := q.own.First(); r != nil && now-r.Born > ownKeyLife; r = q.own.First() {
 		q.own.Delete(r.Key)

@@ -2,6 +2,8 @@ package fsm
 
 import sup "github.com/supnode/supnode/supervisor"
 
+// In a restart in place, a node executes a new binary while it keeps its session and its commands.
+
 // NodeRestart is the latest restart in place of a session. Records are immutable.
 type NodeRestart struct {
 	Attempt  uint64            `cbor:"1,keyasint"`

@@ -146,8 +146,8 @@ func (sv *supervisor) crashIsUncounted(c *Child) bool {
 	return !sv.record.Spec.Strategy.InOrder() && !c.IsSupervisor() && (c.Probation || c.inStep(StepQueued))
 }
 
-// mayStayPending reports whether a rollout continues although the child in turn has no node:
-// it had none before, or has lost it.
+// mayStayPending reports whether a rollout continues although the child in turn has no node: the child had
+// no node before the rollout either, or its node has failed.
 func (sv *supervisor) mayStayPending(c *Child) bool {
 	if !c.inStep(StepActive) || c.Spec.ReplicaOf == "" && !sv.record.restarting() {
 		return false
@@ -190,7 +190,7 @@ type stepIndex struct {
 	watched map[sup.ChildID]watchState
 	// queue has at least the queued children, in start order, split into runs with the same limits.
 	queue [][]sup.ChildID
-	// after has the dependencies of the specs being rolled out, and afterDone is set once the
+	// after has the IDs of the dependencies of the specs being rolled out, and afterDone is set once the
 	// rollout has no work left on any of them.
 	after     map[sup.ChildID]bool
 	afterDone bool

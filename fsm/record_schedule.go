@@ -8,6 +8,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// Times in this file are wall times in Unix ms, unless they are called cluster times.
+
 // MaxRuns bounds the history of a scheduled child.
 const MaxRuns = 50
 
@@ -27,7 +29,7 @@ type ScheduleState struct {
 	Armed   bool         `cbor:"3,keyasint,omitempty"`
 	Paused  bool         `cbor:"4,keyasint,omitempty"`
 	Run     *RunRecord   `cbor:"5,keyasint,omitempty"` // the active run
-	Queued  int64        `cbor:"6,keyasint,omitempty"` // the time that waits for it
+	Queued  int64        `cbor:"6,keyasint,omitempty"` // the scheduled time that waits for Run to end, or 0
 	History []*RunRecord `cbor:"7,keyasint,omitempty"` // oldest first, at most MaxRuns
 	// NextSpec replaces the child's spec when the active run ends.
 	NextSpec    *sup.ChildSpec `cbor:"8,keyasint,omitempty"`

@@ -57,13 +57,14 @@ func (sv *supervisor) storedSpec(spec *sup.ChildSpec, o Options) *sup.ChildSpec 
 	return new(*spec) // a pointer into the manifest would keep the specs of all its replicas in memory
 }
 
-// expectSpec notes a spec that a child of sv is going to have.
+// expectSpec turns sharing on for sv if a child is going to have a spec that can be shared.
 func (sv *supervisor) expectSpec(spec *sup.ChildSpec, o Options) {
 	if o.ShareSpecs && sv.sharer == nil && isShareable(spec) {
 		sv.sharer = &specSharer{next: new(sup.ChildSpec)}
 	}
 }
 
+// share returns spec without its ID. It returns the same pointer as last time if the two specs are equal.
 func (s *specSharer) share(spec *sup.ChildSpec) *sup.ChildSpec {
 	*s.next = *spec
 	s.next.ID = ""

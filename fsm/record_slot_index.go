@@ -8,9 +8,9 @@ import (
 // slotIndex lists slots by their Seat, ascending: those that want a node, or those that a node holds. It is derived from the
 // child records and is rebuilt from them when a state is restored.
 type slotIndex struct {
-	rows []seat // ascending; child nil = a hole
+	rows []seat // ascending; a dropped seat stays as a hole, whose child is nil
 	head int    // rows before it are holes
-	live int
+	live int    // rows that are not holes
 }
 
 type seat struct {

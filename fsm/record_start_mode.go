@@ -45,7 +45,8 @@ func (t *tree) setStartMode(mode startMode) {
 // clearStartMode records that no start is in progress.
 func (t *tree) clearStartMode() { t.setStartMode(startNew) }
 
-// continues reports whether the start in progress did not ask for a new supervisor.
+// continues reports whether the start in progress continues the stopped supervisor, rather than asking for
+// a new one.
 func (t *tree) continues() bool { return t.startMode() != startNew }
 
 // continuesWithManifest reports whether the start in progress gives the retained data a new manifest.

@@ -25,7 +25,7 @@ type Supervisor struct {
 	Stamps              []int64 `cbor:"11,keyasint,omitempty"`
 	TotalRestarts       uint64  `cbor:"12,keyasint,omitempty"`
 	NodeFailureRestarts uint64  `cbor:"13,keyasint,omitempty"`
-	NextOrder           uint64  `cbor:"14,keyasint"`           // the Order of the next child (S6)
+	NextOrder           uint64  `cbor:"14,keyasint"`           // the highest Order so far; the next child gets one more (S6)
 	Stopped             uint64  `cbor:"15,keyasint,omitempty"` // position in the order of stopped supervisors (S37)
 	Once                bool    `cbor:"16,keyasint,omitempty"` // it comes from a config file and is never created again
 	Exceeded            bool    `cbor:"17,keyasint,omitempty"` // stopped by its restart intensity (S45) or the step limit

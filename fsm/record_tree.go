@@ -38,8 +38,8 @@ type treeHeader struct {
 	Resuming  bool            `cbor:"7,keyasint,omitempty"` // see tree.startMode
 	Failed    uint64          `cbor:"8,keyasint,omitempty"` // index at which checkpoints were last orphaned
 	// Attempted has the sorted manifest IDs of the direct children that applies have set out to change
-	// since the last revision, or "" for a template. It tells their effects from manual changes; see
-	// mixedVersions.
+	// since the last revision, or "" for a template. The list distinguishes the effects of failed applies
+	// from manual changes; see mixedVersions.
 	Attempted []sup.ChildID `cbor:"9,keyasint,omitempty" since:"5"`
 	By        string        `cbor:"590,keyasint,omitempty" since:"5"` // who requested the latest start or apply
 	Keeping   bool          `cbor:"740,keyasint,omitempty" since:"6"` // see tree.startMode
@@ -78,7 +78,8 @@ type detachedCheckpoint struct {
 	Record *Child `cbor:"840,keyasint,omitempty" since:"7"`
 }
 
-// isKey reports whether d is a key of a sub-supervisor.
+// isKey reports whether d belongs to a key, which is a child of a sub-supervisor's template whose ID its
+// caller chose. No other worker has a Record.
 func (d *detachedCheckpoint) isKey() bool { return d.Record != nil && !d.Record.IsSupervisor() }
 
 // isBelow reports whether d is a descendant of the child k.

@@ -54,7 +54,8 @@ func (tx *txn) enforceRetention() {
 		tx.recount(t)
 		grew = grew || t.counted > before
 	}
-	// The newest intensity stop may exceed the limit alone. Do not search again on every entry.
+	// evictCrashed spares one tree, which may exceed the limit by itself. Searching only after a change
+	// avoids a futile search at every entry.
 	if (grew || tx.limitChanged) && tx.overLimit() {
 		tx.evictRevisions()
 		tx.evictStopped()
@@ -153,7 +154,9 @@ func (tx *txn) limitStopped() {
 	tx.forget(tx.supervisors.Get(n))
 }
 
-// retentionPriority keeps short jobs from displacing a crashed service or a supervisor with state.
+// retentionPriority ranks a stopped supervisor from 0, which is forgotten first, to 3. A stop by the
+// restart intensity counts 2, and saved state or waiting messages count 1. Short jobs thus cannot displace
+// a crashed service.
 func (s *State) retentionPriority(n sup.Name) (priority int) {
 	if s.stoppedByIntensity(n) {
 		priority = 2

@@ -20,7 +20,7 @@ func (tx *txn) purgeMessages(top sup.Name) Result {
 		if recipients[tree] == nil && tx.has(feature.SavedState) {
 			recipients[tree] = tx.possibleRecipients(tree)
 		}
-		template := sup.Key{Supervisor: to.Supervisor}
+		template := sup.Key{Supervisor: to.Supervisor} // a template could still create the recipient
 		deliverable := recipients[tree][to] || recipients[tree][template]
 		if !deliverable {
 			tx.removeMessage(m)

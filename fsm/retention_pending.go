@@ -27,13 +27,14 @@ func (tx *txn) noteAttempted(sv *supervisor, spec *sup.Spec, changes []sup.Chang
 		return
 	}
 	if sv.record.hasTemplate() { // children that start during the apply get its template too
-		t.Attempted = []sup.ChildID{""}
+		t.Attempted = []sup.ChildID{""} // the empty ID stands for the template
 		return
 	}
 	changed := make(map[sup.ChildID]bool, len(changes))
 	for _, ch := range changes {
 		changed[ch.Child] = true
 	}
+	// The list is rebuilt, so that it loses the IDs that neither a manifest nor a child has any more.
 	var ids []sup.ChildID
 	note := func(c *sup.ChildSpec, changed bool) {
 		id := c.ManifestID()

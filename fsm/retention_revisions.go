@@ -20,7 +20,9 @@ func (tx *txn) addRevision(t *tree, spec *sup.Spec) {
 			changes = treeDiff(last, spec)
 		}
 	}
-	if len(changes) == 0 { // keep the new spelling, which may add replica sets
+	// An equivalent manifest replaces the last revision, because it may group the same children into
+	// replica sets.
+	if len(changes) == 0 {
 		last := *t.lastRevision()
 		last.setManifest(spec)
 		t.Revisions = append(slices.Clone(t.oldRevisions()), &last)

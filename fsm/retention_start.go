@@ -29,7 +29,7 @@ func newStartPlan(manifest *sup.Spec) startPlan {
 func (plan *startPlan) add(c *Child, spec sup.ChildSpec) {
 	flags := c.returnFlags()
 	flags.Dynamic = true
-	flags.Halted = flags.Halted || c.Finished // it returns only for the sake of its keys
+	flags.Halted = flags.Halted || c.Finished // a finished sub-supervisor returns only to keep its keys
 	plan.spec.Children = append(plan.spec.Children, spec)
 	plan.returning = append(plan.returning, flags)
 }
@@ -79,7 +79,8 @@ func (s *State) admitStart(t *tree, mode startMode, next *sup.Spec) (startPlan, 
 	return plan, cmp.Or(s.mayClaim(t.withNestedSubtrees(t.Name, &plan.spec)), s.mayHave(t.Name, &plan.spec))
 }
 
-// blocksStrategyChange reports whether a start must be refused if the new strategy has no place for c.
+// blocksStrategyChange reports whether a start must be refused if the new strategy has no place for the
+// returning child c. Otherwise the start leaves c out.
 func (s *State) blocksStrategyChange(t *tree, mode startMode, c *Child) bool {
 	if mode == startApply {
 		return !c.Spec.ID.IsGenerated()
@@ -110,7 +111,7 @@ func (s *State) planNested(n sup.Name, spec *sup.Spec) startPlan {
 		return plan
 	}
 	sv := newSupervisor(&Supervisor{Name: n, Spec: spec})
-	room := MaxSupervisors - s.countSupervisors("") - spec.Supervisors()
+	room := MaxSupervisors - s.countSupervisors("") - spec.Supervisors() // how many supervisors may still return
 	for _, c := range t.nestedReturning(n, spec) {
 		child := returningSpec(sv, spec, c)
 		p := cmp.Or(s.mayReturn(sv.record, &child), s.checkSecrets(child.SecretNames()))

@@ -9,8 +9,9 @@ import (
 // treeStopping and treeStopped. A stop retains the children and their checkpoints. The next start
 // deletes nothing until it has ended, so that it can be undone.
 
-// treeStarting prepares the tree for a start from a manifest, with the children of spec. The checkpoints
-// that they do not inherit are shelved until the outcome is known.
+// treeStarting prepares the tree for a start from a manifest, with the children of spec. spec is the
+// manifest together with the returning children. The checkpoints that those children do not inherit are
+// shelved: set aside, to be deleted if the start succeeds and restored if it fails.
 func (tx *txn) treeStarting(mode startMode, manifest sup.Spec, spec *sup.Spec) {
 	t := tx.ensureTree(manifest.Name)
 	if t == nil {
@@ -97,7 +98,8 @@ func (tx *txn) treeStarted(n sup.Name, outcome startOutcome) {
 	t.shelved = checkpointSet{}
 }
 
-// unshelveUnclaimed restores the shelved checkpoints whose keys have neither a child nor a newer checkpoint.
+// unshelveUnclaimed restores the shelved checkpoints whose paths have neither a child nor a newer
+// checkpoint.
 func (tx *txn) unshelveUnclaimed(t *tree) {
 	for d := range t.shelved.All() {
 		if tx.Child(d.Key) == nil && t.detached.Get(d.Key) == nil {
@@ -119,7 +121,7 @@ func (tx *txn) treeStopping(sv *supervisor) {
 	}
 	tx.markEdited(t.Name)
 	t.Pending = nil
-	if t.Retains {
+	if t.Retains { // the data from before an unfinished start is still there
 		return
 	}
 	t.Retains = true

@@ -23,6 +23,7 @@ func (s *State) CheckpointWarnings(spec *sup.Spec) []string {
 		}
 		return s.removedKeyWarnings(spec.Name, subtrees, spec.Children)
 	}
+	// The supervisor is stopped, so the apply would start it.
 	mode := startNew
 	if s.has(feature.SavedState) {
 		plan, _ := s.planStart(t, startApply, spec) // admission reports the problem
@@ -31,6 +32,8 @@ func (s *State) CheckpointWarnings(spec *sup.Spec) []string {
 	var warnings []string
 	lost := t.discardedBy(mode, s.expanded(spec))
 	if s.has(feature.RetainedKeys) {
+		// A checkpoint with a Record belongs to a key or to its sub-supervisor. Keys are retained, and get
+		// their own warning.
 		lost = slices.DeleteFunc(lost, func(d *detachedCheckpoint) bool { return d.Record != nil })
 		warnings = s.removedKeyWarnings(spec.Name, t.retainedSpec().Children, spec.Children)
 	}

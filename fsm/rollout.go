@@ -19,8 +19,10 @@ func (tx *txn) beginRollout(sv *supervisor, r Rollout) {
 	sv.steps = nil
 }
 
-// beginApplyRollout records the rollout of the apply that has just become sv's operation. The children
-// in parts that are replaced in turns get a step instead, and are deleted from parts.
+// beginApplyRollout records the rollout of the apply that has just become sv's operation. parts has the
+// children that the apply removes or replaces. Those that do so in turns get a step, and are deleted from
+// parts; the caller stops the rest. subtrees has the new specs of the sub-supervisors that are updated
+// from within.
 func (tx *txn) beginApplyRollout(sv *supervisor, parts map[sup.ChildID]Part, subtrees map[sup.ChildID]*sup.ChildSpec, force bool) {
 	op := sv.record.Op
 	heirs := sv.possibleHeirs()
@@ -125,14 +127,17 @@ func (tx *txn) finishSteps(sv *supervisor) {
 		return
 	}
 	for _, c := range slices.Collect(sv.children.All()) {
+		// The manifest omits the child, and the apply is not yet stopping it.
 		if c.Part == partNone && !c.Spec.OneOff && sv.nextSpec(c.Key.Child) == nil {
 			tx.assignPart(sv, c, PartGone)
 		}
 	}
 }
 
-// leaveRollout takes the step from a child that is terminated before its turn. The apply still waits
-// until the child is gone.
+// leaveRollout takes the step from a child that is terminated before its turn. The child gets
+// PartReplaced, although nothing replaces it. Either part would make the apply wait for its exit, but only
+// with this part does dropFromApply take the child out of the manifest. With PartGone, the apply would add
+// it again.
 func (tx *txn) leaveRollout(sv *supervisor, c *Child) *Child {
 	if !sv.awaitsApply(c) {
 		return c
@@ -165,7 +170,7 @@ func (tx *txn) finishRollout(sv *supervisor, p *sup.Problem) {
 		}
 	}
 	for c := range sv.children.All() {
-		if c.inStep(StepNested) { // sv was interrupted and cannot wait
+		if c.inStep(StepNested) { // sv was interrupted, so the nested rollout ends with it
 			tx.failRollout(tx.subtree(c), p)
 			tx.finishRollout(tx.subtree(c), p)
 		}

@@ -19,7 +19,7 @@ func (tx *txn) adoptManifest(sv *supervisor) {
 	spec := next
 	spec.Children = nil
 	if spec.Name.Depth() > 1 {
-		spec.Name = "" // as in the parent's manifest
+		spec.Name = "" // the spec of a sub-supervisor has no name
 	}
 	rec.Spec = &spec
 	if rec.rolling() {
@@ -81,6 +81,7 @@ func (tx *txn) adoptChildren(sv *supervisor, specs []sup.ChildSpec) {
 		case c.Part == PartReplaced:
 			tx.restartWithSpec(sv, c, &specs[i])
 		case c.Spec.PerNode && len(c.Spec.RestartFields(specs[i])) > 0:
+			// The rollout has skipped this member (skipsMember).
 			tx.updateSkipped(sv, c, &specs[i])
 		}
 	}
@@ -89,15 +90,15 @@ func (tx *txn) adoptChildren(sv *supervisor, specs []sup.ChildSpec) {
 	}
 }
 
-// reorder gives the children the order of a manifest (S6). It names all of them except the one-off
-// commands, which come last.
+// reorder gives the children the order of a manifest (S6). The manifest names all children except the
+// one-off commands, which come last.
 func (tx *txn) reorder(sv *supervisor, specs []sup.ChildSpec) {
 	rec := tx.edit(sv)
 	listed := make([]*Child, len(specs))
 	for i := range specs {
 		listed[i] = sv.children.Get(specs[i].ID)
 	}
-	children := newSupervisor(rec).children
+	children := newSupervisor(rec).children // an empty list
 	for _, c := range append(listed, sv.oneOffs()...) {
 		c = tx.editChild(sv, c)
 		rec.NextOrder++

@@ -69,7 +69,7 @@ func (tx *txn) beginApply(sv *supervisor, key, by string, c *ApplyManifest) Resu
 func (tx *txn) finishUnchangedApply(sv *supervisor, c *ApplyManifest) {
 	const succeeded = true
 	switch {
-	case sv.record.applying(): // the unfinished apply of the same manifest decides
+	case sv.record.applying(): // a blocked apply of the same manifest records the outcome when it ends
 	case c.Scaled != nil:
 		tx.treeScaled(sv.record.Name, *c.Scaled, succeeded)
 	default:
@@ -84,7 +84,7 @@ func (tx *txn) finishUnchangedApply(sv *supervisor, c *ApplyManifest) {
 
 // beginStopPhase makes the apply op the supervisor's operation, and marks the children that it stops.
 func (tx *txn) beginStopPhase(sv *supervisor, op *Op, force bool) {
-	// These two depend on the operation that op takes over, if any.
+	// blocked and subtrees depend on the operation that op takes over, if any, so they are read first.
 	blocked := tx.blockingChild(sv)
 	subtrees := tx.subtreesToRoll(sv, op.Next, op.Changes)
 
@@ -98,7 +98,7 @@ func (tx *txn) beginStopPhase(sv *supervisor, op *Op, force bool) {
 	parts := partsOf(op.Changes)
 	switch {
 	case blocked == nil:
-	case blocked.Wants: // it tries again in the second phase
+	case blocked.Wants: // the blocked child becomes due, and asks for a node again in the second phase
 		tx.queueStart(sv, tx.cancelStart(sv, blocked))
 	case parts[blocked.Key.Child] == partNone: // a descendant is pending, and the apply does not affect it
 		tx.retryPlacement(blocked)
@@ -119,8 +119,8 @@ func (tx *txn) beginStopPhase(sv *supervisor, op *Op, force bool) {
 	tx.pairLegacyHeirs(sv)
 }
 
-// terminateDisplaced terminates the one-off commands whose IDs a manifest needs. A replacement would run
-// them again if it were reverted.
+// terminateDisplaced terminates the one-off commands whose IDs a manifest needs. If the apply replaced
+// them like other children, a revert would run them again.
 func (tx *txn) terminateDisplaced(sv *supervisor, next *sup.Spec) {
 	commands := sv.oneOffs()
 	if len(commands) == 0 {
@@ -194,7 +194,7 @@ func (tx *txn) stepApply(sv *supervisor) bool {
 	case op.Cursor == 0 && sv.record.hasTemplate():
 		tx.stopReplaced(sv)
 	}
-	for c := range sv.downTo(0) {
+	for c := range sv.downTo(0) { // from the cursor back to the first child
 		if c.Phase != Unplaced && c.stoppedByApply() {
 			tx.stopAtCursor(sv, c, WhyChange)
 			return false

@@ -21,7 +21,7 @@ func (tx *txn) cancelRollout(c *CancelRollout) Result {
 	p := rolloutCancelled(c.Supervisor, "")
 	wasQueued := tx.cancelQueuedRestart(sv, c.Request, p)
 	switch rec := sv.record; {
-	case wasQueued:
+	case wasQueued: // the restart had not begun
 	case !rec.rolling() || c.Request != "" && c.Request != rec.Rollout.Key:
 		detail := fmt.Sprintf("supervisor %q has no rollout in progress", rec.Name)
 		if rec.starting() {
@@ -62,8 +62,9 @@ func (s *State) rolloutRoot(sv *supervisor) *supervisor {
 	return sv
 }
 
-// markCancelled marks one level of a rollout as cancelled, and reopens the unproven replacements that
-// their sets can spare. It returns the sub-supervisors in which the rollout continues.
+// markCancelled marks one level of a rollout as cancelled, and prepares to revert the replacements that
+// are not yet available, unless one is the last replica that serves. It returns the sub-supervisors in
+// which the rollout continues.
 func (tx *txn) markCancelled(sv *supervisor) (nested []*supervisor) {
 	tx.editRollout(sv).Cancelled = true
 	for c := range sv.children.All() {

@@ -19,7 +19,7 @@ func (s *State) Changes(spec *sup.Spec) ([]sup.Change, *sup.Problem) {
 		}
 		return spec.Creation(), nil
 	}
-	spec = format.For(spec, s.version).(*sup.Spec) // as the log would have it
+	spec = format.For(spec, s.version).(*sup.Spec) // without the fields that this cluster version does not store
 	if p := s.mayApply(sv, spec, PendingSecret(spec.Name)); p != nil {
 		return nil, p
 	}
@@ -41,7 +41,7 @@ func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Prob
 	current := *sv.record.Spec
 	current.Children = make([]sup.ChildSpec, 0, sv.children.Len())
 	subtrees := subtreeSpecs(spec)
-	var restarts []sup.Change // template children, whose templates can differ after a failed apply
+	var restarts []sup.Change // children of a template are compared singly, as a failed apply can leave them mixed
 	for c := range sv.children.All() {
 		switch {
 		case !c.isListed():

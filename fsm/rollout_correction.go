@@ -7,13 +7,14 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A routed child may take an hour to start, for example because it listens on the wrong port. An apply
-// that replaces such a child is a correction (S55a). This file finds the corrected children and
-// restarts them; correctStart (rollout_takeover.go) decides when.
+// A routed child, which is a child with an HTTP route, may take an hour to start, for example because it
+// listens on the wrong port. An apply that replaces such a child is a correction (S55a). This file finds
+// the corrected children and restarts them; correctStart (rollout_takeover.go) decides when.
 
 // correctedChildren returns the children of sv that are, or contain, a routed child whose first start or
 // update is in progress and which next changes or removes. next may be nil.
 func (s *State) correctedChildren(sv *supervisor, next *sup.Spec) (corrected []*Child) {
+	// Without busy children and sub-supervisors, nothing is starting.
 	if sv == nil || sv.record.hasTemplate() || sv.busy()+sv.subs == 0 {
 		return nil
 	}

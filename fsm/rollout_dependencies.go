@@ -7,7 +7,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A child with after is Due until its dependencies let it start (S57).
+// The field after of a spec names the child's dependencies. The child is Due until they let it start
+// (S57).
 
 // readiness is the state of a dependency, from worst to best.
 type readiness uint8
@@ -87,7 +88,7 @@ func (d dependencies) readiness(c *Child, job bool) readiness {
 	switch {
 	case c.passive(), c.OnDemand && c.Why == WhyHalt: // a message starts it
 		return depReady
-	case c.Halted && c.LastExit == nil && d.sv.record.starting(): // resumed as stopped
+	case c.Halted && c.LastExit == nil && d.sv.record.starting(): // it was stopped manually before its supervisor resumed
 		return depReady
 	case c.hasCompleted():
 		return depReady
@@ -139,7 +140,7 @@ func (d dependencies) gate(c *Child) (wait bool, p *sup.Problem) {
 	for _, id := range c.Spec.After {
 		switch dep := d.get(id); {
 		case dep.state == depReady:
-		case dep.child.Key == c.Key: // version 3 accepts such a child, which would be released and held back forever
+		case dep.child.Key == c.Key: // version 3 accepts a child that depends on itself, which must not wait
 		case dep.child.Due && dep.child.Order >= c.Order: // a failed apply can leave a cycle
 		case first && dep.failsFirstStart(awaitsRecovery):
 			return false, d.problem(c.Key.Child, dep.child)

@@ -10,7 +10,8 @@ import (
 )
 
 // A rollout halts at its first failure (S54): no further turn begins, at any level of the tree. The
-// operation ends once the turns in progress have.
+// operation ends once the turns in progress have ended. The target version is the spec that the rollout
+// gives a child.
 
 // failRolloutOnExit handles an unexpected exit: it ends the child's turn, and fails the
 // rollout if the child was on the target version (S54). p is set if the child failed to start. It
@@ -72,7 +73,9 @@ func (tx *txn) failRollout(sv *supervisor, p *sup.Problem) {
 		tx.haltRollout(sv, p)
 		return
 	}
-	for c := range sv.children.All() { // a group may be down, waiting for the rest to stop
+	// An apply to a group stops all changed children before it starts any. Those that are down by now
+	// start again with their old specs.
+	for c := range sv.children.All() {
 		awaitsReplacement := c.Part == PartReplaced && c.isDown() && c.Swap != nil
 		if awaitsReplacement && !c.staysDownIfRestored(c.Swap) {
 			tx.queueRestart(sv, c)
@@ -107,7 +110,7 @@ func (tx *txn) discardStep(sv *supervisor, c *Child, p *sup.Problem) {
 	c = tx.editChild(sv, c)
 	c.Step = nil
 	inTurn := step.State == StepActive
-	keepsNewSpec := inTurn && c.Part == partNone && c.Phase != Unplaced // it has started with it
+	keepsNewSpec := inTurn && c.Part == partNone && c.Phase != Unplaced // the replacement has started
 	if keepsNewSpec && sv.record.applying() && tx.has(feature.PartialApplies) {
 		tx.countProgress(sv)
 	}

@@ -47,8 +47,9 @@ func (x *stepIndex) addDependencies(ids []sup.ChildID) {
 	}
 }
 
-// sameLimits reports whether two queued children share their set and max_parallel. Comparing at two
-// counts distinguishes the default from every explicit value.
+// sameLimits reports whether two queued children share their set and max_parallel. The default of
+// max_parallel grows with the size of the set, and an explicit value does not, so the two are compared at
+// the smallest and the largest size.
 func sameLimits(a, b *Child) bool {
 	p, q := a.Step.Update, b.Step.Update
 	return a.Spec.ReplicaOf == b.Spec.ReplicaOf &&
@@ -91,7 +92,7 @@ func (tx *txn) advanceIndexed(sv *supervisor) bool {
 		return false
 	}
 	x.trimQueue(sv)
-	if len(x.queue)+r.active+r.suspended == 0 {
+	if len(x.queue)+r.active+r.suspended == 0 { // no step is queued or in progress
 		tx.finishSteps(sv)
 		return true
 	}
@@ -154,7 +155,8 @@ func (r *rolloutScan) scanWatched(x *stepIndex) (failing []*Child, moving bool) 
 	return failing, moving
 }
 
-// trimQueue makes every run begin with a queued child.
+// trimQueue drops the children that are no longer queued from the front of each run of x.queue, and then
+// the empty runs. A run is a series of children with the same limits.
 func (x *stepIndex) trimQueue(sv *supervisor) {
 	queued := func(id sup.ChildID) bool {
 		c := sv.children.Get(id)

@@ -99,7 +99,7 @@ func (tx *txn) syncPerNodeSets(sv *supervisor) {
 		case wanted[c.Key.Child], c.Spec.OneOff:
 		case c.Why == WhyTerminate:
 			specs = append(specs, *c.ownSpec())
-		case c.Phase == Unplaced:
+		case c.Phase == Unplaced: // in this case and the next, c is a member whose node is gone or no longer matches
 			tx.remove(sv, c, tx.terminated(c.Key))
 		default:
 			tx.stopSlot(sv, c, WhyTerminate)

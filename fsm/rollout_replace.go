@@ -44,7 +44,7 @@ func (tx *txn) startReplacement(sv *supervisor, c *Child) {
 		tx.restoreChild(sv, c, c.Swap, sv.record.Op.Problem)
 		return
 	}
-	if sv.record.Op.Next == nil {
+	if sv.record.Op.Next == nil { // a failure has ended the apply
 		tx.finishPart(sv, c, nil)
 		tx.queueRestart(sv, sv.children.Get(c.Key.Child))
 		return
@@ -76,7 +76,7 @@ func (tx *txn) setSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
 		c.setOwnArgCount(len(sv.ownArgs(c)))
 	}
 	if c.IsSupervisor() {
-		sv.subs--
+		sv.subs-- // counted again below if the new spec is a supervisor too
 	}
 	tx.renameTree(sv, c, spec)
 	tx.storeSpec(sv, c, spec)

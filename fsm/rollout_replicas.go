@@ -27,7 +27,7 @@ func (tx *txn) releaseTurns(sv *supervisor) {
 		case c.inStep(StepNested): // finishSubtree ends the turn
 		case c.isDown(), tx.lacksNode(c), tx.available(c, t.Healthy) && !c.Spec.IsJob():
 			tx.endTurn(sv, c)
-		case t.Suspended != tx.unreachable(c):
+		case t.Suspended != tx.unreachable(c): // a turn is suspended exactly while its node is unreachable
 			t.Suspended = !t.Suspended
 			tx.setTurn(sv, c, &t)
 		}
@@ -41,7 +41,9 @@ func (s *State) turnsToCheck(sv *supervisor) (holders []*Child) {
 			holders = append(holders, c)
 		}
 	}
-	if sv.steps != nil && s.lostSlots == 0 { // only a lost session ends a wait without changing the child
+	// The index of a rollout lists the children that have changed. That suffices unless a session has been
+	// lost, which ends the wait for a report without changing the child.
+	if sv.steps != nil && s.lostSlots == 0 {
 		for id, state := range sv.steps.watched { // any order: sorted below
 			if state == needsScan {
 				consider(id)
@@ -99,8 +101,8 @@ func (s *State) MoveTurnsDuring(c *Child, unresponsive *Unresponsive) (free int,
 	}
 }
 
-// holdsMove reports whether c is the last replica that serves. A leaving node stops it in any case,
-// so it does not wait for a sibling that is not going to start.
+// holdsMove reports whether c is the last replica that serves. A leaving node stops c in any case, so the
+// move then does not wait for a sibling that is not going to start.
 func (s *State) holdsMove(sv *supervisor, c *Child, unresponsive *Unresponsive) bool {
 	sibling := s.awaitedSibling(sv, c, unresponsive)
 	if sibling == nil {

@@ -20,7 +20,7 @@ func (tx *txn) beginRestart(sv *supervisor, key string, req *RollingRestart) Res
 			Detail: fmt.Sprintf("supervisor %q has no replica set %q", req.Supervisor, req.Set),
 		})
 	}
-	if req.Secret != "" && tx.Secret(req.Secret) == nil && key != noRequest { // a nested restart has no key, and must begin
+	if req.Secret != "" && tx.Secret(req.Secret) == nil && key != noRequest { // a nested restart must not be refused
 		return refused(SecretNotFound(req.Secret))
 	}
 	r := Rollout{
@@ -108,7 +108,7 @@ func (tx *txn) finishRestart(sv *supervisor) {
 	for _, key := range op.Waiters {
 		tx.complete(key, &o)
 	}
-	if sv.record.Spec.Strategy.InOrder() { // a group restart may be in progress
+	if sv.record.Spec.Strategy.InOrder() { // a crash may be restarting the group, so stepInOrder ends the operation
 		op = tx.editOp(sv)
 		op.Kind, op.Waiters, op.Problem = OpGroup, nil, nil
 		return

@@ -69,7 +69,7 @@ func (tx *txn) restoreChild(sv *supervisor, c *Child, old *Swap, p *sup.Problem)
 		}
 		return
 	}
-	tx.drop(sv, c, p)
+	tx.drop(sv, c, p) // c is a new child, or has replaced old under another ID
 	if old != nil {
 		restored := tx.addChild(sv, *old.Old)
 		if tx.has(feature.Rollouts) {
@@ -109,7 +109,7 @@ func (tx *txn) endApplyEarly(sv *supervisor, p *sup.Problem) {
 	tx.haltRollout(sv, p)
 	for _, c := range slices.Collect(sv.children.All()) {
 		switch old := c.Swap; {
-		case c.stoppedByApply():
+		case c.stoppedByApply(): // the child is no longer removed or replaced
 			c = tx.editChild(sv, c)
 			c.Part, c.Swap = partNone, nil
 		case c.Part == PartStarts && c.Due && old != nil:

@@ -73,8 +73,9 @@ func (sv *supervisor) targetDependencies() map[sup.ChildID]bool {
 	return needed
 }
 
-// servicesToAddFirst returns the new services of a project that precede the next one to be replaced. Its
-// health check may need them, although it does not wait for theirs.
+// servicesToAddFirst returns the new services of a project that precede the next one to be replaced. The
+// health check of the replaced service may need the new services, even if it does not name them as
+// dependencies.
 func (sv *supervisor) servicesToAddFirst() (ids []sup.ChildID) {
 	if !sv.record.governingSpec().Compose {
 		return nil
@@ -102,7 +103,7 @@ func (r *rolloutScan) findNewDependencies(needed, heirs map[sup.ChildID]bool) {
 		}
 		if c := r.sv.children.Get(spec.ID); c == nil || c.Part == PartGone {
 			r.newDependencies = append(r.newDependencies, spec)
-			r.unfinished[spec.ManifestID()] = r.sv.record.NextOrder + 1
+			r.unfinished[spec.ManifestID()] = r.sv.record.NextOrder + 1 // after all existing children
 		}
 	}
 }
@@ -119,7 +120,7 @@ const (
 // and available, or a problem if one of those has failed.
 func (r *rolloutScan) passGates() (ready [turnClasses][]*Child, added []*sup.ChildSpec, p *sup.Problem) {
 	for _, spec := range r.newDependencies {
-		wait, failure := r.gateTurn(spec, 0)
+		wait, failure := r.gateTurn(spec, 0) // a new child has no Order yet
 		p = cmp.Or(p, failure)
 		if !wait && r.sv.children.Get(spec.ID) == nil {
 			added = append(added, spec)

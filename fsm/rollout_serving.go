@@ -40,8 +40,9 @@ func (s *State) outlook(c *Child) outlook {
 	return outlookRecovering
 }
 
-// awaitedSibling returns a replica that must serve before c may stop, because c is the last one
-// that does. It returns nil if c may stop. Replicas on other nodes do not count if those are unresponsive.
+// awaitedSibling returns a replica that must serve before c may stop, because c is the last one that does.
+// It returns nil if c may stop. Replicas on other nodes do not count if their nodes are in unresponsive,
+// which may be nil.
 func (s *State) awaitedSibling(sv *supervisor, c *Child, unresponsive *Unresponsive) *Child {
 	set, policy := c.Spec.ReplicaOf, sv.updatePolicy(c)
 	switch {
@@ -85,8 +86,8 @@ func (s *State) possibleStandIns(sv *supervisor, set sup.ChildID) iter.Seq[*Chil
 	}
 }
 
-// siblingToAwait returns the sibling with the best outlook, or nil if one can stand in for c or if
-// there is none.
+// siblingToAwait returns the sibling that c must wait for, which is the one with the best outlook. It
+// returns nil if a sibling can serve in the place of c already, or if c has no sibling to wait for.
 func (s *State) siblingToAwait(c *Child, policy *sup.Update, unresponsive *Unresponsive, siblings iter.Seq[*Child]) (best *Child) {
 	healthy := policy.Healthy()
 	if !s.available(c, healthy) {

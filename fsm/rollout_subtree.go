@@ -33,6 +33,8 @@ func (s *State) subtreesToRoll(sv *supervisor, next *sup.Spec, changes []sup.Cha
 	if !s.has(feature.Rollouts) || sv.subs == 0 {
 		return nil
 	}
+	// onlyInside marks the children of which only the nested manifest changes. affected counts the
+	// children that the apply starts, stops or restarts.
 	onlyInside, affected := map[sup.ChildID]bool{}, 0
 	for _, ch := range changes {
 		if ch.Child != "" && ch.Action != sup.ChangeSet {
@@ -51,14 +53,17 @@ func (s *State) subtreesToRoll(sv *supervisor, next *sup.Spec, changes []sup.Cha
 		if !onlyInside[spec.ID] || !s.canRollInside(c) || c.Spec.Supervisor.Strategy != spec.Supervisor.Strategy {
 			continue
 		}
-		if s.removedKeysOf(sv.record.Name.Sub(spec.ID), spec.Supervisor) == nil { // they return only in a start
+		// Retained keys (edit_removed_keys.go) return only when their sub-supervisor starts. If some wait
+		// for this spec, the sub-supervisor is therefore restarted rather than updated from within.
+		if s.removedKeysOf(sv.record.Name.Sub(spec.ID), spec.Supervisor) == nil {
 			subtrees[spec.ID] = spec
 		}
 	}
 	return subtrees
 }
 
-// subManifest returns the manifest to apply to the sub-supervisor spec of the manifest parent.
+// subManifest turns spec, which declares a sub-supervisor in the manifest parent, into a manifest of its
+// own. The result has the sub-supervisor's full name, and inherits the parent's selector if it sets none.
 func subManifest(parentName sup.Name, parent *sup.Spec, spec *sup.ChildSpec) *sup.Spec {
 	m := *spec.Supervisor
 	m.Name, m.Selector = parentName.Sub(spec.ID), cmp.Or(m.Selector, parent.Selector, sup.LocalFirst)
@@ -81,7 +86,7 @@ func (s *State) withSubtreeChanges(sv *supervisor, next *sup.Spec, changes []sup
 		all = append(all, ch)
 		m := subManifest(sv.record.Name, next, spec)
 		sub := s.supervisors.Get(m.Name)
-		inner, _ := s.changes(sub, m) // a refusal fails the subtree's turn
+		inner, _ := s.changes(sub, m) // beginSubtree reports a refusal when the turn comes
 		for _, in := range s.withSubtreeChanges(sub, m, inner, s.subtreesToRoll(sub, m, inner)) {
 			in.Child = nestedID(ch.Child, in.Child)
 			all = append(all, in)
@@ -108,8 +113,8 @@ func (tx *txn) clearNestedFailures(sv *supervisor) {
 	}
 }
 
-// partialSubtrees lists the sub-supervisors whose stored spec matches next although an unfinished
-// or failed rollout has left their children otherwise.
+// partialSubtrees lists the sub-supervisors whose stored spec matches next although an unfinished or
+// failed rollout has left their children with other specs.
 func (s *State) partialSubtrees(sv *supervisor, next *sup.Spec) (changes []sup.Change) {
 	if sv.subs == 0 {
 		return nil

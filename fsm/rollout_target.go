@@ -31,7 +31,8 @@ func (sv *supervisor) stepTarget(c *Child) *sup.ChildSpec {
 	return sv.nextSpec(cmp.Or(c.Step.Heir, c.Key.Child))
 }
 
-// successor returns the spec of a child's replacement, or nil.
+// successor returns the spec of a child's replacement, or nil. It reads the heir from the Swap of a child
+// whose replacement has begun, whereas stepTarget reads it from the Step.
 func (sv *supervisor) successor(c *Child) *sup.ChildSpec {
 	if sv.record.hasTemplate() {
 		return sv.fromNextTemplate(c)
@@ -88,6 +89,7 @@ func (sv *supervisor) scalesDown(c *Child) bool {
 
 func replicaID(set sup.ChildID, n int) sup.ChildID { return set + "." + sup.ChildID(strconv.Itoa(n)) }
 
+// replicaNumber returns 2 for the replica web.2, and 0 for an ID without a number.
 func replicaNumber(c *sup.ChildSpec) int {
 	_, n := splitReplicaID(c.ID)
 	return n

@@ -59,8 +59,8 @@ func (tx *txn) offerTurns(r *rolloutScan, queued ...*Child) {
 	}
 }
 
-// reliesOnUnresponsiveNode reports whether c must wait for a sibling once those on unresponsive nodes
-// are not trusted to serve. A forced rollout does not wait.
+// reliesOnUnresponsiveNode reports whether c must wait for a sibling if the replicas on unresponsive nodes
+// do not count as serving. A forced rollout does not wait.
 func (tx *txn) reliesOnUnresponsiveNode(sv *supervisor, c *Child) bool {
 	return tx.unresponsive != nil && !sv.record.Rollout.Force && tx.awaitedSibling(sv, c, tx.unresponsive) != nil
 }
@@ -91,8 +91,8 @@ func (r *rolloutScan) mayBegin(c *Child) bool {
 	return !sv.isSetAtLimit(c)
 }
 
-// letsJobFinish reports whether c is a job in progress that a rollout waits for. It does not wait if
-// a new project is stuck in the job.
+// letsJobFinish reports whether c is a job in progress that a rollout waits for. The rollout does not wait
+// for the first run of a job in a Compose project, because the apply may be the fix for a job that hangs.
 func (sv *supervisor) letsJobFinish(c *Child) bool {
 	return c.Phase == Placed && c.Spec.IsJob() && (c.Started() || !sv.isService(c))
 }
@@ -113,7 +113,8 @@ func (r *rolloutScan) awaitedSibling(c *Child) *Child {
 	return r.survivor
 }
 
-// atOverallLimit reports whether the supervisor's limit on turns (S49) holds back the queued child c.
+// atOverallLimit reports whether the supervisor's limit on turns (S49) holds back the queued child c. An
+// explicit max_parallel, which Parallel returns for any size, can raise that limit.
 func (r *rolloutScan) atOverallLimit(c *Child) bool {
 	return r.active >= max(r.sv.maxConcurrent(), c.Step.Update.Parallel(0))
 }

@@ -55,7 +55,8 @@ func (tx *txn) advanceSchedule(a *AdvanceSchedule) Result {
 	return Result{Status: OK}
 }
 
-// accepts reports whether the leader calculated a from this state, so that no time can run twice.
+// accepts reports whether the leader calculated the command from this state of the schedule, so that no
+// scheduled time can run twice.
 func (st *ScheduleState) accepts(a *AdvanceSchedule) bool {
 	movesBack := a.Cursor.At < st.Cursor.At || a.Cursor.Local < st.Cursor.Local
 	if a.Revision != st.Revision || movesBack {

@@ -18,7 +18,7 @@ func (tx *txn) endAttempt(sv *supervisor, c *Child) {
 	c = tx.editSchedule(c)
 	run := c.Schedule.Run
 	switch {
-	case run == nil: // a restore has ended it
+	case run == nil: // a restore of the cluster has ended the run
 		return
 	case run.Expired:
 		tx.finishRun(c, c.runOutcome(sup.RunTimedOut))
@@ -68,7 +68,7 @@ func (tx *txn) expireRun(req *ExpireRun) Result {
 	case sv.record.stopping():
 		tx.stopSlot(sv, c, WhyShutdown)
 	default:
-		tx.stopSlot(sv, c, WhyRestart) // leads to endAttempt
+		tx.stopSlot(sv, c, WhyRestart) // a scheduled child does not restart; its exit leads to endAttempt
 	}
 	return Result{Status: OK}
 }

@@ -16,7 +16,8 @@ func (tx *txn) deliver(key string, c *Deliver) Result {
 	if key == "" || c.Claim == 0 {
 		return stale() // the outcome could not be reported
 	}
-	// Operations without a recipient are an operator's, whom message traffic must not lock out.
+	// A Deliver without a recipient makes an operator's action take effect once. The limit does not apply
+	// to it, so that message traffic cannot lock operators out.
 	if tx.has(feature.RetainedResults) && c.Key != (sup.Key{}) {
 		if p := tx.requests.noRoomForMessage(); p != nil {
 			return refused(p)
@@ -43,14 +44,14 @@ func (tx *txn) completeDelivery(c *Delivered) Result {
 	switch {
 	case r == nil || r.Deliver.Claim != c.Claim:
 		return stale()
-	case c.Outcome == nil:
+	case c.Outcome == nil: // the message was not delivered, so its key is released for a retry
 		tx.requests.end(c.Request)
 		tx.applied.Completed = append(tx.applied.Completed, Completion{Key: c.Request})
 		return Result{Status: OK}
 	}
 	o := c.Outcome.Kept()
 	if tx.has(feature.RetainedResults) && tx.requests.replies+len(o.Reply) > MaxReplies {
-		o.Reply, o.Unkept = nil, len(o.Reply) // rather than an earlier reply
+		o.Reply, o.Unkept = nil, len(o.Reply) // drop this reply rather than evict an earlier one
 	}
 	tx.complete(c.Request, &o)
 	return Result{Status: OK}

@@ -43,7 +43,9 @@ func (tx *txn) editSlots(m *member, match func(*Child) bool, edit func(*Child)) 
 	}
 }
 
-// markDisconnected exempts a live member's keep slots from the end of its session, which must follow.
+// markDisconnected marks the commands with on_disconnect: keep on a live node, so that the end of its
+// session does not free their slots. The caller must then end the session. The mark is at least 1, because
+// 0 means connected.
 func (tx *txn) markDisconnected(m *member) {
 	tx.editSlots(m, (*Child).SurvivesDisconnect, func(c *Child) { c.DisconnectedAt = max(tx.clock, 1) })
 }

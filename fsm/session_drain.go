@@ -27,10 +27,10 @@ func (tx *txn) drainNode(c *Drain) Result {
 	n := m.edit()
 	leaving := n.Leaving()
 	n.Drained = !c.Undo
-	n.Goodbye = n.Drained && leaving
+	n.Goodbye = n.Drained && leaving // remembers that a drained node is also shutting down
 	tx.noteNode(c.Node)
 	switch {
-	case leaving || !n.Live():
+	case leaving || !n.Live(): // the status stays, and the flag takes effect when the node registers again
 	case c.Undo:
 		n.Status = MemberUp
 		tx.stampStatus(n)
@@ -98,7 +98,7 @@ func (tx *txn) move(c *Move) Result {
 		}
 	}
 	switch free, paced := tx.MoveTurnsDuring(child, tx.unresponsive); {
-	case c.Unfit:
+	case c.Unfit: // no target can start the command
 		tx.editChild(sv, child).Unmovable = true
 		return Result{Status: OK}
 	case paced && free == 0 && !c.Force:

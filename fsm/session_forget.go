@@ -32,14 +32,15 @@ func (tx *txn) revoke(n sup.NodeName) bool {
 // forgetNode removes the record of an agent that is gone. It holds no slots: its session is over.
 func (tx *txn) forgetNode(c *ForgetNode) Result {
 	i, known := tx.memberAt(c.Node)
-	if !known && tx.has(feature.Volumes) && tx.WasServer(c.Node) && !c.Revoke { // see MayHideVolumes
+	// A server that was lost in a recovery is no member, but MayHideVolumes lists it until it is removed.
+	if !known && tx.has(feature.Volumes) && tx.WasServer(c.Node) && !c.Revoke {
 		if p := tx.protectVolumes(c); p != nil {
 			return refused(p)
 		}
 		tx.forgetLostServers(func(n sup.NodeName) bool { return n == c.Node })
 		return Result{Status: OK, Outcome: &Outcome{Node: c.Node}}
 	}
-	if !known {
+	if !known { // a node that was removed earlier can still have its certificates revoked
 		if _, listed := tx.forgotAt(c.Node); !listed || !c.Revoke {
 			return refused(tx.nodeNotFound(c.Node))
 		}

@@ -14,7 +14,7 @@ func (tx *txn) nodeDown(c *NodeDown) Result {
 	if !m.isLiveIn(c.Session) {
 		return stale()
 	}
-	if !c.Proven {
+	if !c.Proven { // commands with on_disconnect: keep may still be running
 		tx.disconnect(m, c.Why, c.Crash)
 		return Result{Status: OK}
 	}
@@ -49,6 +49,8 @@ func (tx *txn) loseNode(m *member, why string, failed bool, crash *sup.Crash) {
 
 // loseSlots begins to free a member's slots, except those that this entry marked as disconnected.
 func (tx *txn) loseSlots(m *member, l Loss) {
+	// member.lose takes over all of m.slots, so the disconnected slots are taken out first and put back
+	// afterwards.
 	kept := m.matching((*Child).Disconnected)
 	for _, c := range kept {
 		m.slots.drop(c.Seat)
@@ -81,7 +83,7 @@ func (tx *txn) freeSome(m *member) {
 			}
 			n := inOneSupervisor(slots)
 			tx.freeLost(sv, slots[:n], loss.Why, loss.Failed, loss.Crash)
-			tx.advanceAll() // let ancestors react before this supervisor does
+			tx.advanceAll() // ancestors come first in slots, and react before the losses below them are handled
 			slots = slots[n:]
 		}
 		if next := m.lost.first(); next == nil || next.Session != loss.Session {

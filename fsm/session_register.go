@@ -94,17 +94,18 @@ func (tx *txn) register(c *Register) Result {
 	if drained {
 		tx.emit(sup.Event{Type: sup.EventNodeDraining, Node: c.Node, Reason: byOperator})
 	}
-	if !c.Reconnects {
+	if !c.Reconnects { // a new process ends the shutdown of the cluster
 		tx.setShutdown(false)
-	} else if m.node.Shutdown { // it missed the shutdown, and would receive every unpinned child
+	} else if m.node.Shutdown { // the node missed the cluster's shutdown, and would get every unpinned child
 		tx.leave(&Leave{Node: c.Node, Session: m.node.Session, Paced: true})
 	}
 	return Result{Status: OK, Nonce: c.Nonce, Session: m.node.Session}
 }
 
-// Displaces reports whether a registration by the instance claimant would end a session of n whose
-// holder may still run children (P5). A process that has the holder's lock has proven otherwise. The
-// only server is exempt, because a copy of it would be a separate cluster.
+// Displaces reports whether a registration by the instance claimant would end a session of n whose holder
+// may still run children (P5). An instance identifies the lock on a data directory during one boot. A
+// claimant with the holder's instance has taken that lock, which proves that the holder is gone. The only
+// server is exempt, because a copy of it would be a separate cluster.
 func (s *State) Displaces(n *Node, holder, claimant uint64) bool {
 	return n.Live() && otherInstance(holder, claimant) && (!n.Voter || s.ServerCount() > 1)
 }
@@ -126,7 +127,7 @@ func (tx *txn) leave(c *Leave) Result {
 		tx.setNode(m, MemberDraining)
 		tx.emit(sup.Event{Type: sup.EventNodeDraining, Node: c.Node})
 	}
-	if c.Paced {
+	if c.Paced { // the leader moves the children gradually
 		return Result{Status: OK}
 	}
 	for _, slot := range tx.affected(m) {

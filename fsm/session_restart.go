@@ -6,13 +6,16 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// In a restart in place, a node executes a new binary and keeps its session. It announces the restart,
+// extends its lease to cover the gap, and then resumes.
+
 // restartStep applies a step of a restart in place (U1).
 func (tx *txn) restartStep(c *RestartStep) Result {
 	m := tx.member(c.Node)
 	switch {
 	case m == nil || !m.node.Live() || m.node.Session != c.Session || c.Seq < m.node.RestartSeq:
 		return stale()
-	case c.Seq == m.node.RestartSeq:
+	case c.Seq == m.node.RestartSeq: // the step is repeated
 		return Result{Status: OK}
 	case c.Announce != nil:
 		if why := tx.restartObstacle(m.node, c.Announce); why != "" {
@@ -68,7 +71,7 @@ func (tx *txn) announceRestart(n *Node, c *Restarting) {
 	if n.Restart != nil {
 		next.Attempt += n.Restart.Attempt
 	}
-	n.Restart, n.Level = next, min(n.Level, c.Level) // no Upgrade may exclude either binary
+	n.Restart, n.Level = next, min(n.Level, c.Level) // the restart may fail, so an Upgrade must suit both binaries
 	tx.emit(sup.Event{Type: sup.EventNodeRestarting, Node: n.Name, Reason: next.Version, By: truncate(c.By, MaxReason)})
 }
 

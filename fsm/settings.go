@@ -98,12 +98,13 @@ func (l Lease) RaftTimeout() int64 { return l.TTL / 10 }
 // Election is E: the worst election with one split vote, and the barrier.
 func (l Lease) Election() int64 { return election(l.RaftTimeout()) }
 
+// election returns E for a Raft timeout, in ns. It allows 50 ms for the new leader's first commit.
 func election(raft int64) int64 { return 5*raft + 50e6 }
 
 // Wait is W = (TTL+F+δ)(1+ρ)², ρ = 1 % (L2), rounded up.
 func (l Lease) Wait() int64 {
 	sum := l.TTL + l.Fence() + l.TimerDelay()
-	return (sum*10201 + 9999) / 10000
+	return (sum*10201 + 9999) / 10000 // 1.01² is 10201/10000
 }
 
 // Outlasts reports whether the lease survives an election (L5), given the longest Raft timeout of
@@ -117,12 +118,13 @@ func (l Lease) Outlasts(raft int64) bool { return l.TTL > l.longestGap(raft) }
 // Deprecated: Use [Lease.Outlasts], which allows for servers with other Raft timeouts.
 func (l Lease) Survives() int64 { return l.longestGap(l.RaftTimeout()) }
 
+// longestGap returns the bound that Outlasts describes: the longest time without a renewal, in ns.
 func (l Lease) longestGap(raft int64) int64 {
 	return max(election(raft)+2*l.H, l.Stall()+3*l.H) + 50e6 + 2*25e6
 }
 
-// Least returns the shortest TTL, rounded up, that outlasts an election with this H and the given
-// Raft timeout.
+// Least returns the shortest TTL, rounded up, that outlasts an election with this H and the given Raft
+// timeout. A timeout of 0 selects the one that follows from the TTL.
 func (l Lease) Least(raft int64) time.Duration {
 	const step = 10e6
 	for l.TTL = int64(MinLeaseTTL); 3*l.H > l.TTL || !l.Outlasts(max(raft, l.RaftTimeout())); {

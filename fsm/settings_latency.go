@@ -2,6 +2,8 @@ package fsm
 
 import "time"
 
+// These functions relate a lease to the network's round-trip time, rtt. H is the heartbeat interval.
+
 // failoverRoundTrips is the number of sequential round trips between a renewal that a failing
 // leader never answers and the next leader's first grant: three each for that renewal, the election
 // with one split vote, the new leader's first entries, and the new renewal.

@@ -25,7 +25,8 @@ type frameBatch struct {
 }
 
 // frames yields the remaining frames in order. The last is a frameEnd with the right checksum, or has an
-// error. A body is valid until the next frame. Up to ahead further batches are decoded meanwhile.
+// error. A body is valid until the next frame. While the caller handles one batch, other goroutines decode
+// the next batches, whose number is at most ahead.
 func (f *frameReader) frames(ahead int) iter.Seq[decodedFrame] {
 	return func(yield func(decodedFrame) bool) {
 		ring := make([]frameBatch, ahead+1)
@@ -35,7 +36,7 @@ func (f *frameReader) frames(ahead int) iter.Seq[decodedFrame] {
 			}
 		}()
 		more := true
-		for read, done := 0, 0; more || done < read; done++ {
+		for read, done := 0, 0; more || done < read; done++ { // the batches that have been read, and yielded
 			for ; more && read-done < len(ring); read++ {
 				b := &ring[read%len(ring)]
 				more = b.read(f)
@@ -56,7 +57,7 @@ func (f *frameReader) frames(ahead int) iter.Seq[decodedFrame] {
 func (b *frameBatch) read(f *frameReader) bool {
 	b.frames, b.bodies = b.frames[:0], b.bodies[:0]
 	for len(b.frames) < maxBatchFrames && len(b.bodies) < maxBatchBytes {
-		sum := f.sum.Sum32()
+		sum := f.sum.Sum32() // the checksum in a frameEnd covers the bytes before that frame
 		kind, body, err := f.frame()
 		if kind == frameEnd {
 			err = verifyEnd(body, sum)

@@ -32,7 +32,7 @@ func (s *State) Recover(r Recovery) error {
 	}
 	commands := []Command{{Bump: &Bump{Gen: max(s.gen, r.Gen) + 1}}, {CarryOn: &CarryOn{}}}
 	for n := range s.Nodes() {
-		if n.Voter { // the operator has declared it lost, or has stopped it for this recovery
+		if n.Voter { // every server is lost or was stopped for this recovery, so its commands are dead
 			commands = append(commands, Command{ReleaseNode: &ReleaseNode{Node: n.Name}})
 		}
 	}

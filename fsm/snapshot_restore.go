@@ -73,7 +73,7 @@ func restore(r io.Reader, o restoreOptions) (_ *State, err error) {
 	if _, err := f.r.ReadByte(); err != io.EOF {
 		return nil, fmt.Errorf("snapshot has trailing data: %w", ErrCorrupt)
 	}
-	if err := b.index(); o.lenient {
+	if err := b.index(); o.lenient { // a salvage needs only the records, so it ignores errors in the indexes
 		return s, nil
 	} else if err != nil {
 		return nil, err

@@ -89,6 +89,7 @@ func (s *State) withoutSupervisors() (*State, error) {
 		n.Losses = nil
 		m.nodes = append(m.nodes, n)
 	}
+	// Writing and reading a snapshot rebuilds all indexes.
 	var b bytes.Buffer
 	if _, err := m.WriteTo(&b); err != nil {
 		return nil, err
@@ -103,6 +104,7 @@ func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, drop
 	old := cmp.Or(s.trees.Get(rec.Name), &tree{})
 	t = &tree{treeHeader: treeHeader{Name: rec.Name, Revisions: old.Revisions, Attempted: old.Attempted, Retains: true, Completed: old.Completed}}
 	checkpoints := slices.Collect(old.detached.All())
+	// Use the children from the last stop, unless a start in progress was going to replace them.
 	if old.Retains && (old.takesRetainedChildren() || !rec.starting()) {
 		rec, t.retained, t.retainedBytes = cmp.Or(old.Stopped, rec), old.retained, old.retainedBytes
 		checkpoints = slices.AppendSeq(checkpoints, old.shelved.All())

@@ -19,28 +19,28 @@ type State struct {
 	clock     int64  // cluster time, ns
 	wall      int64  // wall clock of the last entry's proposer, Unix ns; for display
 	cluster   string
-	gen       uint64
+	gen       uint64 // the cluster generation, which each Bump raises
 	session   uint64 // the last session number issued; only increases
 	ticket    uint64 // the last seat or position issued; only increases
 	term      uint64
 	leader    sup.NodeName
 	settings  Settings
-	retiring  int64
-	onHold    bool
+	retiring  int64 // the previous, longer lease TTL, or 0; see Retiring
+	onHold    bool  // see Held
 	holdSince int64 // cluster time of the Bump that holds; 0 = unknown
 
 	members      []*member // sorted by name
 	byName       map[sup.NodeName]*member
 	supervisors  ordered.Map[sup.Name, supervisor]
-	stopped      []sup.Name // stopped supervisors, in the order of their stops
-	running      int        // supervisors that are not stopped
-	wanting      slotIndex
-	pendingMoves int             // children that have a Toward
+	stopped      []sup.Name      // stopped supervisors, in the order of their stops
+	running      int             // supervisors that are not stopped
+	wanting      slotIndex       // children that wait for a node
+	pendingMoves int             // children that a rebalance has yet to move (Child.Toward)
 	forgot       []forgotten     // nodes that were removed, by name
 	revoked      []Revoked       // certificate revocations, sorted by node
 	servers      []Server        // Raft's configuration; if nil, nodes report their own roles
 	former       []Former        // clusters out of which this one was recovered
-	once         []sup.Name      // manifests created once, sorted
+	once         []sup.Name      // supervisors from config files that are never created again, sorted
 	bundles      []*Bundle       // sorted by digest; replaced, never modified
 	volumes      []*Volume       // sorted by key; replaced, never modified
 	backups      []*BackupRecord // likewise
@@ -53,7 +53,7 @@ type State struct {
 	history  history
 	messages messageTable
 
-	lostSlots int           // slots of sessions that are over
+	lostSlots int           // slots that ended sessions still hold
 	growing   []*supervisor // supervisors that may lack initial children, by creation
 	paced     []*supervisor // supervisors that may need pacing
 	staged    ordered.Map[string, staged]

@@ -8,6 +8,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// The functions named may and check return the problem that refuses a request, or nil if it is allowed.
+// assumedSecrets are secrets that a dry run treats as existing.
+
 // liveSupervisor returns a supervisor that accepts requests, or the reason why there is none.
 func (s *State) liveSupervisor(n sup.Name) (*supervisor, *sup.Problem) {
 	switch sv := s.supervisors.Get(n); {
@@ -140,15 +143,15 @@ func (s *State) maySub(n sup.Name, c *sup.ChildSpec) *sup.Problem {
 		e := sup.FieldError{Location: "supervisor", Message: fmt.Sprintf("supervisors may be %d levels deep; %s would be deeper", sup.MaxDepth, name)}
 		return sup.InvalidSpec([]sup.FieldError{e})
 	}
-	spec.Name = "sub" // nested specs have no name
+	spec.Name = "sub" // a placeholder, because mayRun requires a name and nested specs have none
 	if p := mayRun(&spec); p != nil {
 		return p
 	}
 	return s.mayHave(name, c.Supervisor)
 }
 
-// mayName rejects children whose names are taken. Names held under own are available, because an
-// apply reassigns them.
+// mayName rejects children whose names are taken. own names the tree that an apply replaces, or is empty.
+// The names in that tree count as free.
 func (s *State) mayName(n sup.Name, children []sup.ChildSpec, own sup.Name) *sup.Problem {
 	more := 0
 	for name := range sup.Named(n, children) {
@@ -179,7 +182,8 @@ func checkStrategyFields(strategy sup.Strategy, spec *sup.ChildSpec) *sup.Proble
 	return nil
 }
 
-// checkAfter validates update and after of a child that start_child adds.
+// checkAfter validates the dependencies of a child that start_child adds, and its fields that depend on
+// the strategy.
 func (sv *supervisor) checkAfter(spec *sup.ChildSpec) *sup.Problem {
 	if p := checkStrategyFields(sv.record.Spec.Strategy, spec); p != nil {
 		return p

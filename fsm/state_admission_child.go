@@ -67,7 +67,8 @@ func (s *State) checkSiblings(sv *supervisor, spec *sup.ChildSpec) *sup.Problem 
 	return s.checkSiblingPorts(sv.record.Name, spec)
 }
 
-// checkSiblingPorts rejects a new child of n that uses or publishes a port that its tree does.
+// checkSiblingPorts rejects a new child of n if its tree already uses or publishes one of the child's
+// ports.
 func (s *State) checkSiblingPorts(n sup.Name, spec *sup.ChildSpec) *sup.Problem {
 	if spec.Port == 0 && len(spec.Publish) == 0 && spec.Route == nil && spec.Supervisor == nil {
 		return nil

@@ -10,7 +10,7 @@ import (
 func (s *State) Sleeping() iter.Seq[*Child] {
 	return func(yield func(*Child) bool) {
 		for sv := range s.supervisors.All() {
-			if sv.kept == 0 {
+			if sv.kept == 0 { // alarms are part of checkpoints, and no child of sv has a checkpoint
 				continue
 			}
 			for c := range sv.children.All() {

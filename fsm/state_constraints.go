@@ -11,10 +11,14 @@ import (
 
 // constraint is a rule that keeps children off nodes (S28).
 type constraint struct {
-	// class encodes all that the rule reads from a child. It is "" if the rule does not apply.
+	// class returns a string made of everything that the rule reads from a child, or "" if the rule does
+	// not apply. The rule treats children with equal strings alike, so callers can reuse its verdicts
+	// (PlacementClass).
 	class func(s *State, c *Child) string
-	// excludes explains why a node cannot run the child, or returns "". Apply enforces it, so it may
-	// affect only specs that earlier versions refuse. It is nil if only the leader checks the rule.
+	// excludes explains why a node cannot run the child, or returns "". Apply calls this function, and
+	// servers of different releases must agree on the result. A new rule may therefore exclude nodes only
+	// for specs that earlier releases do not accept, such as those with a new field. excludes is nil if
+	// only the leader checks the rule.
 	excludes func(s *State, c *Child, n *Node) string
 
 	// The other functions are set if the rule limits what runs together on a node.
@@ -45,7 +49,7 @@ var constraints = []constraint{
 				return "down"
 			case n.Status == MemberLeft:
 				return "left"
-			case c.Spec.PerNode && !n.Leaving(): // a drain does not affect it
+			case c.Spec.PerNode && !n.Leaving(): // a drain does not affect the members of per-node sets
 			case n.Status == MemberDraining && !c.startsInPlace(n) && s.drainedHome(c) != n.Name: // see Ineligible
 				return "draining"
 			}
@@ -128,7 +132,7 @@ var constraints = []constraint{
 			}
 			others := s.CountOf(c.Key.Supervisor, n.Name) + s.supervisors.Get(c.Key.Supervisor).reserved(n.Name, c)
 			if c.Phase != Unplaced && c.Node == n.Name {
-				others--
+				others-- // c itself
 			}
 			return Crowded(c, others)
 		},
@@ -197,7 +201,8 @@ func (s *State) Ineligible(c *Child, n *Node) string {
 			return why
 		}
 	}
-	// Apply never sums reservations, so NoRoom decides for a child that has one.
+	// A drained node is eligible only if no other node has room. For a child that reserves memory, NoRoom
+	// makes that check instead, because Apply never sums reservations.
 	if n.Status == MemberDraining && c.Spec.Reserve == nil && s.avoidsDrained(c, n, new(Planned)) {
 		return "draining"
 	}

@@ -44,6 +44,7 @@ func (s *State) fitsInPlace(c *Child, next *sup.ChildSpec) bool {
 	if !nodeStays || !mayRestartOnDrained {
 		return false
 	}
+	// Ask whether the node would be eligible for the new spec if it were not drained.
 	n, successor := *s.Node(c.Node), *c
 	n.Status, successor.Spec = MemberUp, next
 	return s.Ineligible(&successor, &n) == ""

@@ -17,13 +17,13 @@ func (s *State) blockedByOrphan(c *Child, n sup.NodeName) string {
 	return ""
 }
 
-// suspectRestriction returns why a suspect must not run on a node, or "". In a cluster that cannot spare any
-// server, a suspect is only delayed.
+// suspectRestriction returns why a suspect, which is a child that has crashed its node (otp_suspect.go),
+// must not run on a node, or "". In a cluster that cannot spare any server, a suspect is only delayed.
 func (s *State) suspectRestriction(n *Node) string {
 	if !n.Voter {
 		return ""
 	}
-	servers, safe := 0, 0
+	servers, safe := 0, 0 // safe counts the other servers that are expected to stay up
 	for _, m := range s.members {
 		if !m.node.Voter {
 			continue

@@ -12,7 +12,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Version 6 changed what some stored specs mean. This file protects the apps of a cluster that skips it.
+// Cluster version 6 changed what some stored specs mean: a child with a named volume gets the defaults of
+// a database, and ${NAME} in env expands to a secret. This file protects the apps of a cluster that is
+// upgraded from an earlier version directly to a later one.
 
 // startableWorkers yields the workers that may start without a further apply, some more than once.
 func (s *State) startableWorkers(yield func(sup.Key, *sup.ChildSpec) bool) {
@@ -37,8 +39,8 @@ func (s *State) startableWorkers(yield func(sup.Key, *sup.ChildSpec) bool) {
 
 func hasRouteAndVolume(spec *sup.ChildSpec) bool { return spec.Route != nil && spec.HasNamedVolume() }
 
-// HasLegacyDefaults reports whether a child of supervisor n keeps two defaults of version 5: it follows a
-// moved tag, and its ready condition has 30 seconds in an update.
+// HasLegacyDefaults reports whether a child of supervisor n keeps two defaults of version 5: an apply
+// resolves its image tag again, and its ready condition has 30 seconds in an update.
 func (s *State) HasLegacyDefaults(n sup.Name, spec *sup.ChildSpec) bool {
 	if !hasRouteAndVolume(spec) {
 		return false
@@ -47,7 +49,7 @@ func (s *State) HasLegacyDefaults(n sup.Name, spec *sup.ChildSpec) bool {
 	return t != nil && slices.Contains(t.LegacyDefaults, sup.Key{Supervisor: n, Child: spec.ManifestID()})
 }
 
-// LegacyDefaults lists those children by name.
+// LegacyDefaults lists the children for which HasLegacyDefaults is true, sorted by name.
 func (s *State) LegacyDefaults() (all []sup.Key) {
 	for t := range s.trees.All() {
 		all = append(all, t.LegacyDefaults...)

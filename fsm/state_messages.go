@@ -48,6 +48,7 @@ func (s *State) NextMessage(to sup.Key) (*Message, Retry) {
 	return m, in.retryOf(m)
 }
 
+// retryOf returns the later of the message's own retry and the pause of the whole inbox.
 func (in *inbox) retryOf(m *Message) Retry {
 	if in.Pause.Due > m.Retry.Due {
 		return in.Pause
@@ -81,8 +82,8 @@ func (s *State) RoomForKeys(n sup.Name) int {
 	return max(cmp.Or(sv.record.Spec.MaxChildren, MaxChildren)-sv.children.Len(), 0)
 }
 
-// createsActors reports whether n is running and its template is an actor. A command would have to pass
-// admission.
+// createsActors reports whether n is running and its template is an actor. A message cannot create a
+// command, because that would bypass the leader's admission checks.
 func (s *State) createsActors(n sup.Name) bool {
 	rec := s.Supervisor(n)
 	return rec != nil && rec.Status == sup.StatusRunning && rec.hasTemplate() && (&Child{Spec: rec.governingSpec().ChildTemplate}).isActor()
@@ -102,10 +103,11 @@ type MessageStatus struct {
 // StatusOf returns the status of an undelivered message.
 func (s *State) StatusOf(m *Message) MessageStatus {
 	to, in := m.Send.To, s.messages.inboxes.Get(m.Send.To)
-	if in.bySender[m.From].messages[0] != m {
+	if in.bySender[m.From].messages[0] != m { // an earlier message from the same sender comes first
 		return MessageStatus{}
 	}
 	retry := in.retryOf(m)
+	// A retry without a wall time has only a cluster time in ns, which is converted to a wall time in ms.
 	status := MessageStatus{
 		Attempts: max(m.Retry.Attempts, retry.Attempts), Error: retry.Error,
 		Next: time.UnixMilli(cmp.Or(retry.Wall, (s.wall+retry.Due-s.clock)/1e6)).UTC(),

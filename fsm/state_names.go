@@ -7,6 +7,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// Clients can register and release global names at any time (S43), so the names that a child holds can
+// differ from those in its stored spec. These functions return specs with the current names.
+
 // specWithNames returns a child's spec with its current names, and those of its descendants.
 func (s *State) specWithNames(c *Child) *sup.ChildSpec {
 	latest := c.LatestSpec()
@@ -33,7 +36,7 @@ func (s *State) namedSubtree(k sup.Key, spec *sup.ChildSpec) *sup.Spec {
 		if slices.Equal(names, c.Names) && subtree == c.Supervisor {
 			continue
 		}
-		if named == spec.Supervisor {
+		if named == spec.Supervisor { // copy the spec at its first change
 			named = new(*named)
 			named.Children = slices.Clone(named.Children)
 		}
@@ -59,9 +62,9 @@ func (s *State) namesToDeclare(k sup.Key, spec *sup.ChildSpec) (names []string) 
 	return names
 }
 
-// asCompared returns the spec of c that an apply compares with a manifest, in which c has the given
-// subtree, or nil. A subtree is unchanged with either its current or its declared names, so that
-// renaming a child makes neither an export nor the previous manifest restart it.
+// asCompared returns the spec of c that an apply compares with a manifest. subtree is the nested spec that
+// this manifest gives c, or nil for a worker. A subtree is unchanged with either its current or its
+// declared names, so that renaming a child makes neither an export nor the previous manifest restart it.
 func (s *State) asCompared(c *Child, subtree *sup.Spec) *sup.ChildSpec {
 	named := s.specWithNames(c)
 	if declared := c.LatestSpec(); named.Supervisor != declared.Supervisor && subtree != nil && len(declared.Supervisor.Diff(*subtree)) == 0 {

@@ -11,6 +11,7 @@ import (
 // Requests, revisions and exports declare it as one child. A supervisor's record keeps that
 // declaration among its EmptySets, where Index counts the ordinary children before it.
 
+// declaresSet reports whether c is the declaration of a per-node set, rather than one of its members.
 func declaresSet(c sup.ChildSpec) bool { return c.PerNode && c.ReplicaOf == "" }
 
 func isPerNodeSet(e sup.EmptySet) bool { return e.Spec.PerNode }
@@ -113,6 +114,8 @@ func unexpanded(spec sup.Spec) sup.Spec {
 			places[c.ReplicaOf] = len(ordinary)
 		}
 	}
+	// Insert the sets from last to first, so that the earlier positions stay valid and the sets keep their
+	// order.
 	end := len(ordinary)
 	for _, set := range slices.Backward(spec.EmptySets) {
 		if place, hasMembers := places[set.Spec.ID]; isPerNodeSet(set) {

@@ -29,7 +29,7 @@ func (s *State) findUpwards(c *Child, match func(*Child) bool) *Child {
 	return c
 }
 
-// subtree returns the supervisor that the child c is.
+// subtree returns the sub-supervisor for which c is the child record in its parent.
 func (s *State) subtree(c *Child) *supervisor {
 	return s.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child))
 }
@@ -128,7 +128,7 @@ func (s *State) isServer(n sup.NodeName) bool {
 	return slices.ContainsFunc(s.servers, func(l Server) bool { return l.Node == n })
 }
 
-// trialRun is how long a suspect must run to be cleared. If a node crash cannot be attributed, all
+// trialRun is how long, in ns, a suspect must run to be cleared. If a node crash cannot be attributed, all
 // children that ran for less are suspects.
 const trialRun = 30e9
 
@@ -168,6 +168,8 @@ func (s *State) blames(crash *sup.Crash, c *Child) bool {
 	case crash.Behavior != "":
 		return crash.Behavior == c.Spec.Behavior && s.onTrial(c)
 	}
+	// The report names no code. A command has its own process, so it can crash the node only by exhausting
+	// memory.
 	return s.onTrial(c) && (crash.Memory || c.Spec.Behavior != sup.ExecBehavior)
 }
 
@@ -229,6 +231,7 @@ func (s *State) jitterSeed(c *Child) uint64 {
 	return (h.Sum64() ^ s.index) * 0x9E3779B97F4A7C15 >> 32 // spreads the index over the high bits
 }
 
+// validWindow reports whether the restart times of a supervisor satisfy invariant C7.
 func (s *State) validWindow(rec *Supervisor) bool {
 	in, n := rec.intensity(), len(rec.Stamps)
 	endsInFuture := n > 0 && rec.Stamps[n-1] > s.clock

@@ -8,6 +8,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// In this file, a key is a child of a template whose ID its caller chose. Removed or retained keys are
+// those whose sub-supervisor is gone (edit_removed_keys.go).
+
 // maxRetainedKeys bounds Info.RetainedKeys.
 const maxRetainedKeys = 100
 

@@ -29,8 +29,8 @@ func (n *Node) ConfiguredTags() map[string]string {
 	return tags
 }
 
-// memoryConstraint keeps reservations within a node's capacity. Only the leader checks it. Its
-// reasons hold no amounts, which would change a pending child's reason at every placement.
+// memoryConstraint keeps reservations within a node's capacity. Only the leader checks it. Its messages
+// name no amounts of memory, because those would change a pending child's reason at every placement.
 var memoryConstraint = constraint{
 	class: func(s *State, c *Child) string {
 		if c.Spec.Reserve == nil {
@@ -51,8 +51,9 @@ var memoryConstraint = constraint{
 	},
 }
 
-// chargedTo returns the node that holds a child's reservation, or "". A service keeps its place
-// until it is placed elsewhere, so that it can always restart. A job holds memory only while it runs.
+// chargedTo returns the node that holds a child's reservation, or "". A long-running child keeps its
+// reservation until it is placed elsewhere, so that it can always restart. A job holds memory only while
+// it runs.
 func (s *State) chargedTo(c *Child) sup.NodeName {
 	switch sel := s.Selector(c); {
 	case c.Node != "":

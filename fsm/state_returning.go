@@ -7,6 +7,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// A dynamic child returns if its supervisor recreates it at its next start, although no manifest declares
+// it.
+
 // returns reports whether the dynamic child c is part of the next start of its stopped supervisor rec.
 // It implements the table in docs/reference/saved-state.md.
 func (s *State) returns(t *tree, mode startMode, rec *Supervisor, c *Child) bool {
@@ -51,7 +54,9 @@ func (s *State) detachedRecord(sv *supervisor, c *Child) *Child {
 	}
 	if template := sv.record.Spec.ChildTemplate; sv.record.hasTemplate() && record.Spec.Behavior != template.Behavior && s.has(feature.RetainedKeys) {
 		record.Spec = new(*record.Spec)
-		record.Spec.Behavior = template.Behavior // see templateID; a passive key may have an earlier one
+		// Retained keys return to a template with their behavior (templateID). A passive key may still
+		// have the behavior of an earlier template.
+		record.Spec.Behavior = template.Behavior
 	}
 	return record
 }
@@ -74,6 +79,8 @@ func (t *tree) nestedReturning(n sup.Name, spec *sup.Spec) (fitting []*Child) {
 	}
 	taken := takenIDs(spec)
 	for _, c := range records {
+		// A record is either a key, which needs a template, or a sub-supervisor, which needs a parent
+		// without one.
 		if !taken[c.Spec.ID] && c.IsSupervisor() != (spec.Strategy == sup.SimpleOneForOne) {
 			fitting = append(fitting, c)
 		}

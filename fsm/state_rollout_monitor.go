@@ -5,9 +5,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// A new version often crashes only at its first requests. A rollout therefore keeps its steps until
-// the children that it replaced have run for update.monitor, so that such a crash still fails it (S54).
-// The periods overlap, and hold back no turn.
+// A new version often crashes only at its first requests. A rollout therefore keeps its steps until the
+// children that it replaced have run for update.monitor, so that such a crash still fails it (S54). The
+// next child's turn does not wait for that period.
 
 // routeMonitor is the default of update.monitor for a child with a route.
 const routeMonitor sup.Duration = 10e9

@@ -35,7 +35,7 @@ const (
 	lastRevision
 
 	childSpecs = currentSpecs | nextRunSpecs | revertSpecs | stepSpecs
-	everySpec  = lastRevision<<1 - 1
+	everySpec  = lastRevision<<1 - 1 // all bits up to lastRevision
 )
 
 // heldSpec is one spec in the state. It is either a manifest or the spec of a child.
@@ -165,6 +165,8 @@ func (w *specWalk) tree(t *treeHeader, retained []*Child, detached ...iter.Seq[*
 		}
 	})
 	for i, r := range t.Revisions {
+		// The three scopes are adjacent bits: the newest revision gets lastRevision, the one before it
+		// previousRevision, and all others olderRevisions.
 		field := max(lastRevision>>(len(t.Revisions)-1-i), olderRevisions)
 		w.visit(field, heldSpec{of: t.Name, manifest: r.Spec})
 	}

@@ -39,6 +39,8 @@ func (s *State) StartLimits(c *Child) StartLimits {
 	case !c.Stateful && !c.Spec.HasInitTimeout():
 		limits.Listen, limits.Patience = listenTimeout, listenClientTimeout
 	case c.Swap != nil && s.HasLegacyDefaults(c.Key.Supervisor, c.Spec) && fitsLegacyTimeout(c.Spec):
+		// In an update, the ready condition keeps its earlier timeout. The longer one of a child with a
+		// volume applies only to the wait for its port.
 		limits.Ready, limits.Listen = sup.DefaultInitTimeout, limits.Ready
 	}
 	return limits
@@ -55,7 +57,7 @@ func (c *Child) startProgress() *StartProgress {
 	return c.Readiness.Start
 }
 
-// isOverdue reports whether a start has waited for its port for longer than clients do.
+// isOverdue reports whether a start has waited for its port for longer than StartLimits.Patience.
 func (s *State) isOverdue(c *Child) bool {
 	p, limit := c.startProgress(), s.StartLimits(c).Patience
 	return p != nil && p.Port != 0 && limit > 0 && p.Elapsed >= limit
@@ -85,7 +87,7 @@ func (s *State) isAddingProtectedChild(sv *supervisor) bool {
 		return false
 	}
 	if t := sv.record.Spec.ChildTemplate; t != nil && t.Route == nil && t.Supervisor == nil {
-		return false // it may have very many keys, and this runs for every entry while an apply waits
+		return false // no child has a route, so skip a long scan that would run at every entry
 	}
 	for c := range sv.children.All() {
 		isAdded := c.isBeingAdded()

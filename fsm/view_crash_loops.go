@@ -29,7 +29,7 @@ const (
 type crashedRun struct {
 	end    time.Time
 	length time.Duration // 0 if the child never became ready
-	wait   time.Duration // since the previous crash
+	wait   time.Duration // the downtime between the previous crash and this run
 }
 
 // isShort reports whether the child was of little use between this crash and the previous one.
@@ -83,8 +83,8 @@ func (streak *crashStreak) recoveryTime() time.Duration {
 	return min(needed, loopWindow)
 }
 
-// isOutage reports whether the child is down most of the time. It considers all the runs, so that a
-// single longer one does not change the verdict.
+// isOutage reports whether the child is down most of the time. That is so if the streak has loopCrashes
+// consecutive short runs anywhere, so a single longer run does not change the verdict.
 func (streak *crashStreak) isOutage() bool {
 	short := 0
 	for _, run := range streak.runs {
@@ -99,8 +99,8 @@ func (streak *crashStreak) isOutage() bool {
 	return false
 }
 
-// crashHistory finds the crash streaks in the events, because a child's record has only its last exit.
-// It decodes them at its first use.
+// crashHistory finds the crash streaks in the events, because a child's record has only its last exit. The
+// events are decoded at the first call of streak.
 type crashHistory struct {
 	state   *State
 	depth   uint64 // the number of events to read

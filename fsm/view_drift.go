@@ -11,9 +11,9 @@ import (
 // maxDrift bounds the items that Apart lists.
 const maxDrift = 20
 
-// Apart describes the drift that an apply with these changes would not correct: unchanged children
-// that are not running, and children manually added to or removed from nested supervisors. It begins with
-// what becomes of the one-off commands.
+// Apart describes the drift that an apply with these changes would not correct: unchanged children that
+// are not running, and children manually added to or removed from nested supervisors. The list begins with
+// a line for each running one-off command, which says whether the apply stops it.
 func (s *State) Apart(n sup.Name, changes []sup.Change) []string {
 	sv := s.supervisors.Get(n)
 	if sv == nil || sv.record.Status == sup.StatusStopped {

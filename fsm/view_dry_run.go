@@ -130,10 +130,12 @@ func (s *State) perNodeConversions(spec *sup.Spec) (converted []sup.Key) {
 // node, one for each group with the same constraints. starts reports whether the apply starts a child.
 func (s *State) overflow(m *sup.Spec, starts func(sup.Key) bool) (unplaceable []Start) {
 	limited, staying := s.limitedStarts(m, starts)
-	needed := map[string]int{}
-	capacity := map[string]int{}
+	needed := map[string]int{}   // by group, the children so far
+	capacity := map[string]int{} // by group, the free places on its eligible nodes
 	for _, spec := range limited {
 		k, limit := sup.Key{Supervisor: m.Name, Child: spec.ID}, spec.MaxPerNode
+		// Clear max_per_node, so that evaluateStart also returns the nodes that are full now, and the
+		// args, so that they do not split a group.
 		spec.Selector, spec.MaxPerNode, spec.Args = cmp.Or(spec.Selector, m.Selector), 0, nil
 		group := fmt.Sprint(limit, " ", s.sameStart(k, &spec))
 		needed[group]++

@@ -21,9 +21,11 @@ func (s *State) Export(n sup.Name, number uint64) (sup.Spec, *sup.Problem) {
 	if revision == nil || len(t.Attempted) == 0 && s.has(feature.DerivedVersions) {
 		return current, nil
 	}
-	m, _ := current.Collapsed() // neither has replicas that differ
+	m, _ := current.Collapsed() // this fails only for replicas that differ, which neither manifest has
 	last, _ := revision.Collapsed()
 	m = withoutSecondForms(m, &last)
+	// Return the first valid manifest: the current specs, or else the last revision with the manual
+	// changes.
 	for _, candidate := range []sup.Spec{m, withRevisionSpecs(m, last, t.attempted)} {
 		candidate, _ = candidate.Collapsed() // drops dependencies on children that were left out
 		if prepared, wrong := candidate.WithoutVolumeDefaults().Prepared(); wrong == nil {
@@ -53,7 +55,7 @@ func withoutSecondForms(m sup.Spec, last *sup.Spec) sup.Spec {
 		if i, seen := places[c.ID]; !seen {
 			places[c.ID], children = len(children), append(children, c)
 		} else if c.PerNode == was.PerNode && (c.Count == nil) == (was.Count == nil) {
-			children[i] = c
+			children[i] = c // c has the form that last declares
 		}
 	}
 	m.Children = children

@@ -36,8 +36,8 @@ func (s *State) Health(n sup.Name) (h sup.Health) {
 	return h
 }
 
-// countHealth adds the workers of a tree to h, and reports whether the last run of a schedule has failed. Such
-// a child is not crashing, although the failure lasts until its next run.
+// countHealth adds the workers of a tree to h, and reports whether the last run of a schedule has failed.
+// Such a child does not count in h.Crashing, but it makes the tree unstable until its next run.
 func (s *State) countHealth(sv *supervisor, history *crashHistory, h *sup.Health) (jobFailed bool) {
 	for _, c := range sv.children.Rows() {
 		if c == nil {

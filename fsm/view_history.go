@@ -37,13 +37,15 @@ func (s *State) History(n sup.Name) ([]sup.Revision, *sup.Problem) {
 }
 
 // addRevisionValues fills in the old and new values of the children that differ between two packed
-// manifests. Without them, every change of a command would be called args.
+// manifests. A spec stores its whole command in the field args, so the names of the changed fields alone
+// would not say what has changed.
 func addRevisionValues(changes []sup.Change, from, to *sup.Spec) {
 	size := 0
 	for i, ch := range changes {
 		k := changedKey(to.Name, ch)
 		old, next := packedChild(from, k), packedChild(to, k)
-		changed := ch.Action == sup.ChangeRestart || ch.Action == sup.ChangeSet && ch.From == nil // as for a scheduled child
+		// A scheduled child changes without a restart, as a ChangeSet that has no values.
+		changed := ch.Action == sup.ChangeRestart || ch.Action == sup.ChangeSet && ch.From == nil
 		if !changed || old == nil || next == nil || size > maxValueBytes/MaxRevisions {
 			continue
 		}

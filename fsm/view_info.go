@@ -98,13 +98,13 @@ func (s *State) Obstacle(n sup.Name) (hangs *Child) {
 	if sv == nil || sv.record.Op == nil || sv.occupied == sv.active && !sv.record.awaitsRollout() {
 		return nil
 	}
-	from := sv.record.Op.Cursor
+	from := sv.record.Op.Cursor // an ordered stop waits for the child at its cursor
 	if sv.record.stopsTogether() || sv.inRollingUpdate() {
 		from = 0
 	}
 	for _, c := range sv.unsettledAfter(max(from, 1) - 1) {
 		switch {
-		case c == nil, c.Disconnected() && sv.record.rolling(): // the others are replaced meanwhile
+		case c == nil, c.Disconnected() && sv.record.rolling(): // a rollout continues past a disconnected child
 		case c.inStep(StepNested) && hangs == nil:
 			hangs = s.Within(c)
 		case c.Phase == Stopping:
@@ -273,7 +273,7 @@ func (c *Child) info(now, wall int64, selector sup.Selector) sup.ChildInfo {
 			At: time.Unix(0, e.At).UTC(), Output: e.Output, BeforeChange: e.BeforeChange, LongestRun: e.LongestRun,
 			Leftovers: e.Leftovers,
 		}
-		output := cmp.Or(e.Output, strings.TrimPrefix(e.Detail, e.Cause+": ")) // a failed start has it in the detail
+		output := cmp.Or(e.Output, strings.TrimPrefix(e.Detail, e.Cause+": ")) // a failed start has its output in the detail
 		if c.Spec.Behavior == sup.ExecBehavior && strings.Contains(output, "\n") {
 			i.LastExit.ErrorLine = textutil.ErrorLine(output)
 		}

@@ -91,7 +91,7 @@ func (s *State) shortfallsOf(sv *supervisor, history *crashHistory, now time.Tim
 	if len(lacking) == 0 {
 		return nil
 	}
-	left := map[sup.ChildID]Extent{}
+	left := map[sup.ChildID]Extent{} // what remains of each service; the default is NoneReady
 	for c := range sv.children.All() {
 		if id := service(c); c.Disconnected() {
 			left[id] = max(left[id], NoneReachable)
@@ -117,7 +117,7 @@ func (c *Child) canServe() bool { return c.isReady() || c.passive() }
 // just now. It maps each to the child that crashes, which is itself or a member of its restart group.
 func (s *State) downInCrashLoops(sv *supervisor, history *crashHistory, now time.Time) map[*Child]*Child {
 	down := map[*Child]*Child{}
-	var first *Child // its group includes those of later children
+	var first *Child // the first child in a crash loop, whose restart group covers those of later children
 	for c := range sv.children.All() {
 		if loop := history.loop(c, now); loop != nil && loop.isOutage() && s.mustBeReady(c) {
 			down[c] = c
@@ -163,7 +163,8 @@ func (s *State) isLacking(c *Child, now time.Time, extent Extent) bool {
 	return extent == NoneReady || c.Unready() || c.lastExitFailed() || c.Status(s.clock) == sup.StatusPending
 }
 
-// dependence ranks a failing child by how likely it is that a sibling's failure has caused its own.
+// dependence ranks a failing child by how likely it is that a sibling's failure has caused its own. The
+// child with the lowest rank is reported as the cause of an outage.
 func (s *State) dependence(c *Child) int {
 	switch {
 	case c.Due: // it waits for a sibling
@@ -199,7 +200,8 @@ func (s *State) isFailing(c *Child, now time.Time) bool {
 	return c.Hanging
 }
 
-// mayBeDown reports whether it is no outage that c does not run. A project's services depend on its jobs.
+// mayBeDown reports whether it is no outage that c does not run. A failed job is an outage only in a
+// Compose project, whose services depend on it.
 func (s *State) mayBeDown(c *Child) bool {
 	if c.Schedule != nil || c.Spec.Restart == sup.Temporary || s.awaitsOwnNode(c.Spec) {
 		return true
@@ -263,6 +265,7 @@ func (s *State) whyWaiting(c *Child) string {
 		return "waiting for the other children of its group to stop"
 	}
 	rows := sv.children.Rows()
+	// Look backwards from the next due child for the sibling that is starting.
 	rows = rows[:len(rows)-len(sv.rowsAfter(sv.nextDue().Order))]
 	for _, other := range slices.Backward(rows[max(0, len(rows)-maxExamined):]) {
 		if other != nil && (other.Wants || other.Phase == Placed) {

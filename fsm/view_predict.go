@@ -20,9 +20,9 @@ type Prospect struct {
 	Nth uint64
 }
 
-// Prospects predicts the children that a command will start, so that the leader can place them in
-// the same entry. Mistakes are harmless: Apply ignores surplus placements, and a later entry adds
-// missing ones. The optional limit is the entry's Most.
+// Prospects predicts the children that a command will start, so that the leader can place them in the same
+// entry. Mistakes are harmless: Apply ignores surplus placements, and a later entry adds missing ones. The
+// optional limit is Entry.Most, the number of children that the entry may handle.
 //
 // Only starts, restarts of independent children after an exit or a node loss, and replacements of actors
 // are predicted. Other changes and the later steps of an ordered group take one more entry.
@@ -168,7 +168,7 @@ func (s *State) prospectsOfExit(r *Report, c *Child) []Prospect {
 	if sv.record.Spec.Strategy.InOrder() || c.stoppedByApply() {
 		return nil
 	}
-	exiting := *c
+	exiting := *c // the record as Apply will see it
 	var avoid []sup.NodeName
 	if initFailed {
 		reason, avoid = sup.ExitError, s.triedNodes(c)
@@ -180,7 +180,7 @@ func (s *State) prospectsOfExit(r *Report, c *Child) []Prospect {
 	switch action := sv.exitActionOf(&exiting, reason, initFailed); {
 	case unfitStart && s.hasUntriedNode(sv, c):
 	case unfitStart && s.has(feature.UnfitNodes) && c.Phase == Placed && action == exitCrash:
-		return nil // it waits
+		return nil // the child waits for a node that can start it
 	case reason == sup.ExitNodeDown:
 		return s.prospectsOfSlots([]*Child{c}, nil)
 	case action == exitReplace:
@@ -281,7 +281,8 @@ func (s *State) prospectsOfContinuation(most int) (prospects []Prospect) {
 	return prospects
 }
 
-// withoutKept removes the prospects of keep slots from the loss of a session that leaves them held.
+// withoutKept removes the commands with on_disconnect: keep from the prospects of a lost session, if kept
+// says that they go on holding their slots.
 func (s *State) withoutKept(prospects []Prospect, kept bool) []Prospect {
 	if !kept {
 		return prospects

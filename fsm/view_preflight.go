@@ -24,6 +24,8 @@ type Start struct {
 // Changes. Children that differ only in their IDs are listed once.
 func (s *State) Starts(spec *sup.Spec, changes []sup.Change, limit int) (starts []Start) {
 	spec = s.expanded(spec)
+	// example has one started child for each supervisor. Under a template, that child stands for all
+	// others.
 	started, example := map[sup.Key]bool{}, map[sup.Name]sup.ChildID{}
 	for _, ch := range slices.Backward(changes) {
 		k := changedKey(spec.Name, ch)
@@ -41,13 +43,13 @@ func (s *State) Starts(spec *sup.Spec, changes []sup.Change, limit int) (starts 
 		parent, _ := m.Name.Parent()
 		for _, c := range children {
 			k := sup.Key{Supervisor: m.Name, Child: c.ID}
-			if started[parent] {
+			if started[parent] { // a sub-supervisor starts with all its children
 				started[k] = true
 			}
 			if !started[k] || c.Supervisor != nil || len(starts) >= limit || s.awaitsOwnNode(&c) {
 				continue
 			}
-			c.Selector, c.MaxPerNode = cmp.Or(c.Selector, m.Selector), 0 // see overflow
+			c.Selector, c.MaxPerNode = cmp.Or(c.Selector, m.Selector), 0 // overflow checks max_per_node
 			if same := s.sameStart(k, &c); !seen[same] {
 				seen[same] = true
 				c.Args = c.SpawnArgs()
@@ -60,14 +62,15 @@ func (s *State) Starts(spec *sup.Spec, changes []sup.Change, limit int) (starts 
 	return starts[:min(len(starts), limit)]
 }
 
-// sameStart returns a key for everything that determines whether and where a child can start.
+// sameStart returns a key for everything that determines whether and where a child can start. Control
+// characters separate its parts.
 func (s *State) sameStart(k sup.Key, c *sup.ChildSpec) string {
 	var b strings.Builder
 	b.WriteString(s.PlacementClass(&Child{Key: k, Spec: c}))
 	for _, a := range c.Args {
 		b.WriteString("\x01" + string(a))
 	}
-	if c.HasPort() { // it defines a variable
+	if c.HasPort() { // the command then has the variable PORT
 		b.WriteString("\x03")
 	}
 	for _, variable := range slices.Sorted(maps.Keys(c.Secrets)) {

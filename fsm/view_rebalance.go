@@ -77,7 +77,7 @@ func (entry *nodeLoad) takeMovable(b *balance, to *nodeLoad) *Child {
 
 func (s *State) newBalance() *balance {
 	b := &balance{s: s}
-	toward := map[sup.NodeName]int{}
+	toward := map[sup.NodeName]int{} // the children that an earlier rebalance is still moving to each node
 	for _, m := range s.members {
 		up := m.node.Status == MemberUp
 		entry := &nodeLoad{node: m.node, load: m.slots.len()}
@@ -157,12 +157,13 @@ func (b *balance) moveOne() bool {
 		emptiest := slices.Clone(b.nodes)
 		slices.SortStableFunc(emptiest, func(x, y *nodeLoad) int { return cmp.Compare(x.load, y.load) })
 		for _, to := range emptiest {
-			if from.load-to.load < 2 {
+			if from.load-to.load < 2 { // a move would not make the two nodes more even
 				break
 			}
 			if c := from.takeMovable(b, to); c != nil {
 				b.addMove(c, from, to)
 				for _, entry := range b.nodes {
+					// The source may now be a target for entry.
 					entry.exhausted = entry.exhausted && entry.load-from.load < 2
 				}
 				return true

@@ -60,7 +60,7 @@ func (b *balance) spreadSet(set sup.Key, movable []*Child, byName map[sup.NodeNa
 				to = entry
 			}
 		}
-		if counts[c.Node]-counts[to.node.Name] < 2 {
+		if counts[c.Node]-counts[to.node.Name] < 2 { // a move would not make the two nodes more even
 			return
 		}
 		b.addMove(c, from, to)

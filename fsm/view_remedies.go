@@ -15,7 +15,7 @@ func advise(format string, args ...any) string {
 }
 
 // startRemedy says how to end the wait for the start of c. It prefers to end the operation that has begun
-// the start, because that would continue without a child that is merely stopped.
+// the start, because merely stopping the child would let that operation continue without it.
 func (s *State) startRemedy(c *Child) string {
 	sv, top := s.supervisors.Get(c.Key.Supervisor), topLevel(c.Key.Supervisor)
 	cancellable := s.findUpwards(c, s.isReleasedByCancel)
@@ -34,7 +34,8 @@ func (s *State) startRemedy(c *Child) string {
 	return advise("stop %s", c.Key)
 }
 
-// isReleasedByCancel reports whether a rollout awaits the start of c, and nothing does so after its cancellation.
+// isReleasedByCancel reports whether a rollout awaits the start of c, and cancelling the rollout would end
+// that wait.
 func (s *State) isReleasedByCancel(c *Child) bool {
 	rec := s.Supervisor(c.Key.Supervisor)
 	restartsIndependently := c.inStep(StepActive) && !rec.Spec.Strategy.InOrder()
@@ -61,7 +62,7 @@ func (s *State) stopRemedy(c *Child) string {
 	const consequence = ", which loses unsaved data"
 	acceptsRequests := !s.Supervisor(c.Key.Supervisor).stopping()
 	switch top := topLevel(c.Key.Supervisor); {
-	case c.Now:
+	case c.Now: // the child is already being killed
 	case s.Supervisor(top).stopping():
 		return advise("stop %s --now", top) + consequence
 	case acceptsRequests && c.Why == WhyHalt:

@@ -13,8 +13,9 @@ func (s *State) Overcommits(spec *sup.Spec) []Start {
 	return s.memoryShortage(s.expanded(spec), nil, func(sup.Key) bool { return true })
 }
 
-// memoryShortage returns the first child of a manifest whose new or larger reservation does not
-// fit, if any. It packs the most constrained and the largest children first.
+// memoryShortage returns the first child of a manifest whose new or larger reservation does not fit, if
+// any. It packs the most constrained and the largest children first. starts reports whether the apply
+// starts a child.
 func (s *State) memoryShortage(spec *sup.Spec, changes []sup.Change, starts func(sup.Key) bool) []Start {
 	var adding []Start
 	var leaving []*Child
@@ -58,7 +59,7 @@ func (s *State) memoryShortage(spec *sup.Spec, changes []sup.Change, starts func
 		}
 		need := st.Spec.Reserve.Memory
 		if n := slices.MaxFunc(st.Nodes, func(a, b *Node) int { return cmp.Compare(free(a), free(b)) }); need <= free(n) {
-			if st.Spec.Schedule == nil && !st.Spec.IsJob() {
+			if st.Spec.Schedule == nil && !st.Spec.IsJob() { // a job must fit, but holds its memory only while it runs
 				reserved[n.Name] += need
 			}
 			continue
@@ -67,7 +68,7 @@ func (s *State) memoryShortage(spec *sup.Spec, changes []sup.Change, starts func
 			why := fmt.Sprintf("reserve.memory is %s, and %s of %s would be free", need, max(free(n), 0), n.Capacity())
 			st.Why = append(st.Why, sup.NodeReason{Node: n.Name, Reason: why})
 		}
-		st.Nodes, st.Waits = nil, false
+		st.Nodes, st.Waits = nil, false // a Start without nodes reports the shortage
 		return []Start{st}
 	}
 	return nil

@@ -8,7 +8,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// Command returns the request for c. Its etag never matches, so it has no effect unless resolved.
+// Command returns the request for c, which is an apply without children. The leader resolves it into a
+// full manifest with ScaleBase and Resize. Until then its etag never matches, so that it cannot remove any
+// child.
 func (c Scale) Command() Command {
 	return Command{ApplyManifest: &ApplyManifest{Spec: sup.Spec{Name: topLevel(c.Set.Supervisor)}, IfMatch: "unresolved", Scale: &c}}
 }
@@ -138,8 +140,9 @@ func (c *Scale) find(m *sup.Spec) (int, *sup.Problem) {
 	return 0, p
 }
 
-// replaceSet gives the expanded manifest m the replicas or the empty set of resized. Existing
-// replicas keep their specs. A set that had none goes before the children of later.
+// replaceSet gives the expanded manifest m the replicas or the empty set of resized. Existing replicas
+// keep their specs. later has the children that follow the set in the manifest, which gives the position
+// of a set that had no replicas.
 func (c *Scale) replaceSet(m *sup.Spec, resized sup.Spec, later *sup.Spec) {
 	existing, follows := specsByID(m), specsByID(later)
 	isReplica := func(r sup.ChildSpec) bool { return r.ReplicaOf == c.Set.Child }

@@ -42,7 +42,7 @@ func (c *Child) ScheduleInfo(clock int64, now time.Time) sup.ScheduleInfo {
 		return i
 	}
 	cursor, delay := calendar.Cursor(st.Cursor), i.Schedule.Delay(c.Key)
-	if !st.Armed {
+	if !st.Armed { // the leader is about to move the cursor to the present
 		cursor = cal.Advance(cursor, now.UnixMilli())
 	}
 	if next, ok := cal.Next(cursor); ok {
@@ -66,7 +66,7 @@ func (c *Child) ScheduleInfo(clock int64, now time.Time) sup.ScheduleInfo {
 // lastRun returns the last run that began and has finished, or nil.
 func (st *ScheduleState) lastRun() *RunRecord {
 	for _, run := range slices.Backward(st.History) {
-		if run.ID != 0 {
+		if run.ID != 0 { // skipped and missed times have no ID
 			return run
 		}
 	}

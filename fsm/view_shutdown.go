@@ -6,6 +6,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// These functions give the order in which a shutdown of the whole cluster stops the children.
+
 // maxOrderedStop is the largest one_for_one supervisor whose children a shutdown stops one at a
 // time. Each step costs a round trip, and all must fit into the node's shutdown timeout.
 const maxOrderedStop = 1000
@@ -25,12 +27,13 @@ func (s *State) HasStopOrder(c *Child) bool {
 	return c.Key.Supervisor.Depth() > 1 || !pool && sv.shutsDownInOrder() && !stopTogether(c, sv.children.Last())
 }
 
+// stopTogether reports whether a and b are the same child, or replicas of the same set.
 func stopTogether(a, b *Child) bool {
 	return a == b || a.Spec.ReplicaOf != "" && a.Spec.ReplicaOf == b.Spec.ReplicaOf
 }
 
-// NextToStop returns the workers of a tree that a shutdown stops next, out of those that remain. It
-// follows each supervisor's stop order (S13), except that the replicas of a set stop together.
+// NextToStop returns the workers of a tree that a shutdown stops next, among those for which remains is
+// true. It follows each supervisor's stop order (S13), except that the replicas of a set stop together.
 func (s *State) NextToStop(tree sup.Name, remains func(*Child) bool) (next []*Child) {
 	sv := s.supervisors.Get(tree)
 	if sv == nil {

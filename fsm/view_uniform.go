@@ -10,9 +10,10 @@ import (
 // must not modify it.
 func (s *State) LastRevision(n sup.Name) *sup.Spec { return s.trees.Get(n).manifest() }
 
-// Uniform returns the expanded manifest current with one spec for all replicas of each set, which
-// can differ after a failed rollout. It prefers a replica that is as in the revision last, which
-// may be nil, and otherwise takes the last one, since rollouts begin with the first.
+// Uniform returns the expanded manifest current with one spec for all replicas of each set, which can
+// differ after a failed rollout. The model for a set is a replica that still matches last, the last
+// successful manifest, which may be nil. If none matches, the model is the final replica, which a rollout
+// changes last.
 func Uniform(current sup.Spec, last *sup.Spec) sup.Spec {
 	inRevision := map[sup.ChildID]*sup.ChildSpec{}
 	for i := 0; last != nil && i < len(last.Children); i++ {
@@ -36,7 +37,7 @@ func Uniform(current sup.Spec, last *sup.Spec) sup.Spec {
 	for i, c := range current.Children {
 		if model, ok := models[c.ReplicaOf]; ok {
 			if model.Port != 0 {
-				model.Port += replicaNumber(&c) - replicaNumber(&model)
+				model.Port += replicaNumber(&c) - replicaNumber(&model) // the replicas of a set have consecutive ports
 			}
 			model.ID, model.Names = c.ID, c.Names
 			current.Children[i] = model

@@ -34,8 +34,9 @@ func (s *State) mixedVersions(sv *supervisor) bool {
 	return s.departs(rec.Name, &current, &last, t.attempted)
 }
 
-// departs reports whether the expanded manifest have of supervisor n differs from the collapsed
-// manifest want in a child for which concerns is true.
+// departs reports whether supervisor n differs from its declaration. have is its current manifest,
+// expanded, and want is the declared manifest, collapsed. Only the children for which concerns is true are
+// compared.
 func (s *State) departs(n sup.Name, have, want *sup.Spec, concerns func(sup.ChildID) bool) bool {
 	if have.Strategy != want.Strategy {
 		return true
@@ -61,15 +62,17 @@ func (s *State) departs(n sup.Name, have, want *sup.Spec, concerns func(sup.Chil
 	})
 }
 
-// childDeparts reports whether c is not a child that declared, which may be nil, would make.
+// childDeparts reports whether the child c differs from its declaration, which is nil if the manifest has
+// none.
 func (s *State) childDeparts(n sup.Name, c sup.ChildSpec, declared *sup.ChildSpec) bool {
+	// A replica must be declared as a set, and a single child as a single child.
 	if declared == nil || (c.ReplicaOf != "") != (declared.Count != nil || declared.PerNode) {
 		return true
 	}
 	want := *declared
 	want.Count = nil
 	if c.PerNode {
-		c.Selector = nil // it pins the member to its node
+		c.Selector = nil // the expansion has added this selector to pin the member to its node
 	} else if c.ReplicaOf != "" && want.Port != 0 {
 		want.Port += replicaNumber(&c) - 1
 	}

@@ -41,9 +41,9 @@ func (s *State) queueWait(sv *supervisor, q Queued) sup.Wait {
 	w.Queued = true
 	top := topLevel(sv.record.Name)
 	switch t := s.trees.Get(top); {
-	case t != nil && t.isRepeatedBy(q): // it would fail with the operation that it repeats
+	case t != nil && t.isRepeatedBy(q): // ending the operation would also fail q, which repeats it
 		w.Remedy = ""
-	case w.Remedy == advise("stop %s", top): // that also fails the queue
+	case w.Remedy == advise("stop %s", top): // a stop also fails the queued requests
 		w.Remedy += " and repeat this command"
 	}
 	return w
@@ -61,7 +61,7 @@ func (s *State) operationWait(sv *supervisor) sup.Wait {
 	w := sup.Wait{Reason: fmt.Sprintf("%s has a rollout in progress", rec.Name)}
 	if c := cmp.Or(s.stalledOn(sv), sv.rolloutObstacle()); c != nil {
 		w = s.childWait(c)
-		if sv.awaitsApply(c) && sv.letsJobFinish(c) { // the next apply would wait for it again
+		if sv.awaitsApply(c) && sv.letsJobFinish(c) { // cancelling is no remedy, as the next apply would wait for the job too
 			return w
 		}
 	}

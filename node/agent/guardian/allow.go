@@ -73,6 +73,7 @@ func resolveTrustedLinks(path string) (string, bool) {
 	if err != nil || real == path {
 		return "", false
 	}
+	// Follow the links one at a time, to check the directory of each.
 	at := path
 	for range maxLinks {
 		link := firstLink(at)
@@ -107,6 +108,7 @@ func firstLink(path string) string {
 	return ""
 }
 
+// matches reports whether the elements of a path match those of a glob.
 func matches(globs, elements []string) bool {
 	for len(globs) > 0 {
 		if globs[0] == "**" {
@@ -148,7 +150,8 @@ func (d Deny) Check() error {
 	return nil
 }
 
-// Forbids returns the glob that matches name, or "".
+// Forbids returns the glob that matches name, or "". Slashes in name are replaced first, because * does
+// not match them.
 func (d Deny) Forbids(name string) string {
 	for _, glob := range d {
 		if ok, _ := path.Match(glob, strings.ReplaceAll(name, "/", "_")); ok {

@@ -121,7 +121,7 @@ func (r *Runner) Spawn(s agent.Spawn) {
 	} else {
 		r.tasks[name] = t
 	}
-	r.unprepared = append(r.unprepared, t)
+	r.unprepared = append(r.unprepared, t) // the event loop also reports a refusal
 	r.wakeLoop()
 }
 
@@ -132,7 +132,8 @@ func (r *Runner) Stop(s agent.Stop) {
 	r.touch(id{s.Key, s.Inc}, func(t *task) { r.scheduleStop(t, now, s.Timeout) })
 }
 
-// BeginLeave keeps later stops within their timeout, because the node plans its shutdown with those.
+// BeginLeave notes that the node is shutting down. Later stops get no extra time for open requests or
+// WebSockets, because the node has planned its shutdown with the plain timeouts.
 func (r *Runner) BeginLeave() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -148,7 +149,7 @@ func (r *Runner) Kill(k agent.Kill) {
 // unrequested exit. It returns false if the process is not running or too many signals are pending.
 func (r *Runner) Signal(k sup.Key, inc sup.Incarnation, s unix.Signal) (sent bool) {
 	r.touch(id{k, inc}, func(t *task) {
-		if !t.exit.cleanedUp && !r.saved {
+		if !t.exit.cleanedUp && !r.saved { // a signal that is queued after Save would be lost in the handover
 			sent = t.process.queueSignal(s)
 		}
 	})

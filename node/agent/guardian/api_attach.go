@@ -18,8 +18,9 @@ var (
 	errDetached      = errors.New("the node has closed the connection")
 )
 
-// Attach connects the pipes of a client to an incarnation with attach, until it has exited and its
-// output has been copied. After an error the command continues, unless its input was incomplete.
+// Attach connects the pipes of a client to an incarnation whose spec sets attach, until the command has
+// exited and its output has been copied. After an error the command continues, unless its input was
+// incomplete.
 func (r *Runner) Attach(ctx context.Context, k sup.Key, inc sup.Incarnation, s console.Streams) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -32,6 +33,8 @@ func (r *Runner) Attach(ctx context.Context, k sup.Key, inc sup.Incarnation, s c
 	defer context.AfterFunc(r.leased, cancel)() // a client that does not read must not delay the fence
 	r.mu.Unlock()
 
+	// s.Files has stdin, stdout and stderr. The output's pump writes to the last two, so only the input is
+	// copied here. complete receives false if the deadline below has interrupted that copy.
 	client, complete := t.output.client, make(chan bool, 1)
 	go func() {
 		_, err := io.Copy(client.input, s.Files[0])
@@ -40,8 +43,8 @@ func (r *Runner) Attach(ctx context.Context, k sup.Key, inc sup.Incarnation, s c
 		}
 		complete <- !errors.Is(err, os.ErrDeadlineExceeded) // the command need not read all its input
 	}()
-	if t.output.stderr == nil { // it has a terminal
-		go func() { // it ends with the client's session
+	if t.output.stderr == nil { // a command with a terminal has no separate stderr
+		go func() { // s.Resized is closed when the client's session ends
 			for size := range s.Resized {
 				console.Resize(client.input, size)
 			}
@@ -60,7 +63,9 @@ func (r *Runner) Attach(ctx context.Context, k sup.Key, inc sup.Incarnation, s c
 	inputComplete := <-complete
 	if detached && !inputComplete {
 		r.cutOff(t)
-		select { // a restart in place, which would close the input, waits for this
+		// A restart in place waits for Attach to return, and then closes the input. The command must be
+		// dead by then, or it would take the partial input for complete.
+		select {
 		case <-client.finished:
 		case <-r.done:
 		}

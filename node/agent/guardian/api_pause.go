@@ -30,11 +30,12 @@ func (r *Runner) Pause(ctx context.Context, volumes []sup.Key, limit time.Durati
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	p, err := &pause{volumes: volumes, cancel: cancel}, errGuardianLost
-	r.inLoop(func() { err = r.beginPause(p, commands) }) // it does not run if the runner has closed
+	r.inLoop(func() { err = r.beginPause(p, commands) }) // if the runner has closed, err stays errGuardianLost
 	if err != nil {
 		return err
 	}
-	// A fork into a frozen cgroup would block this process.
+	// Wait for the probes and guests that are entering a container, because a fork into a frozen cgroup
+	// would block this process.
 	r.awaitPaused(ctx, p, func(t *task) bool { return t.process.entering.Load() == 0 })
 	r.inLoop(func() { r.freezePaused(p, until) })
 	r.awaitPaused(ctx, p, func(t *task) bool { return t.cgroup.Stopped() })
@@ -105,8 +106,8 @@ func (r *Runner) awaitPaused(ctx context.Context, p *pause, met func(*task) bool
 	}
 }
 
-// freezePaused has the guardian freeze the cgroups of a pause. It thaws them at until, even if this
-// process hangs.
+// freezePaused has the guardian freeze the cgroups of a pause. The guardian thaws them at the instant
+// until, even if this process hangs.
 func (r *Runner) freezePaused(p *pause, until agent.Instant) {
 	if r.loop.pause != p || r.guardian == nil || slices.ContainsFunc(p.tasks, func(t *task) bool { return t.process.entering.Load() > 0 }) {
 		return // the pause has been cancelled

@@ -23,7 +23,7 @@ func (r *Runner) Snapshot() []CommandSnapshot {
 			})
 		}
 	}
-	roots := map[*task][]ProcessSnapshot{}
+	roots := map[*task][]ProcessSnapshot{} // the guardian's direct children, by task
 	for _, root := range children[g.process.Pid] {
 		if t := r.rootOwner(g, root.PID); t != nil {
 			roots[t] = append(roots[t], root)
@@ -32,10 +32,10 @@ func (r *Runner) Snapshot() []CommandSnapshot {
 	commands, uptime := make([]CommandSnapshot, 0, len(roots)), time.Duration(boottime.Now())
 	for t, list := range roots {
 		var age time.Duration
-		for i := 0; i < len(list); i++ {
+		for i := 0; i < len(list); i++ { // list grows to include all descendants
 			list = append(list, children[list[i].PID]...)
 			age = max(age, uptime-time.Duration(list[i].Start)*proc.Tick)
-			if len(list) > 1 {
+			if len(list) > 1 { // several processes may share memory, which must not count twice
 				list[i].Resident, list[i].Shared = proc.Memory(list[i].PID)
 			}
 		}
@@ -50,7 +50,7 @@ func (r *Runner) Snapshot() []CommandSnapshot {
 
 // countEscaped counts the processes that a command's limits do not cover, and warns about the first.
 func (r *Runner) countEscaped(t *task, processes []ProcessSnapshot) (n int) {
-	if t.cgroup == nil { // set before the task was tracked
+	if t.cgroup == nil { // the field needs no lock, because it was set before the command started
 		return 0
 	}
 	for _, p := range processes {

@@ -75,7 +75,8 @@ type Bundles interface {
 	Acquire(context.Context, sup.Digest) (release func(), err error)
 	// Dir returns the directory of a tree, without symbolic links, and whether it exists.
 	Dir(sup.Digest) (dir string, ok bool)
-	// Copy makes a writable copy of an acquired tree. An ID of -1 selects this process's.
+	// Copy makes a writable copy of an acquired tree. An ID of -1 stands for the user or group of this
+	// process.
 	Copy(ctx context.Context, d sup.Digest, uid, gid int) (dir string, remove func() error, err error)
 }
 
@@ -94,7 +95,7 @@ type Volumes interface {
 type VolumeUser struct {
 	Key sup.Key
 	Inc sup.Incarnation
-	// UID and GID own a command's new volumes. An ID of -1 selects this process's.
+	// UID and GID own a command's new volumes. An ID of -1 stands for the user or group of this process.
 	UID, GID int
 	// Initial is set for a container. It returns the directory of the image over which a volume is
 	// mounted, or "" if there is none, and the owner of a volume to which the image contributes nothing.

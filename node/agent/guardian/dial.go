@@ -18,8 +18,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Dial connects to a TCP port on which a process of the incarnation listens. It refuses the ports of
-// other programs. Port 0 is its PORT. The result has all methods of [*net.TCPConn].
+// Dial connects to a TCP port on which a process of the incarnation listens. It refuses the ports of other
+// programs. Port 0 stands for the port in the command's variable PORT. The result has all methods of
+// [*net.TCPConn].
 //
 // Dial fails once the incarnation is stopping. Open connections delay its stop signal by at most one
 // second or a quarter of the stop timeout, whichever is shorter.
@@ -64,7 +65,7 @@ func (r *Runner) dialPort(ctx context.Context, t *task, port int, maxAge time.Du
 		return r.dialContainerPort(ctx, t, port)
 	}
 	var routes []route
-	oldest := time.Now().Add(-maxAge) // before waiting for the lock, so that a burst resolves once
+	oldest := time.Now().Add(-maxAge) // read before the lock, so that concurrent callers share one lookup
 	err := t.ports.with(ctx, port, func(p *portCache) (err error) {
 		if p.resolved.Before(oldest) {
 			err = r.resolveRoutes(ctx, t, port, p)
@@ -75,7 +76,7 @@ func (r *Runner) dialPort(ctx context.Context, t *task, port int, maxAge time.Du
 	if err != nil {
 		return nil, err
 	}
-	err = r.closedPortError(t, port, "the command is not listening on port %d")
+	err = r.closedPortError(t, port, "the command is not listening on port %d") // the result if there is no route
 	for i, route := range routes {
 		// Leave time for the other routes in case a firewall drops this one.
 		attempt, cancel := context.WithTimeout(ctx, dialTimeout/time.Duration(min(len(routes)-i, 3)))
@@ -126,7 +127,8 @@ func (r *Runner) resolveRoutes(ctx context.Context, t *task, port int, p *portCa
 	return nil
 }
 
-// dialService is dialPort for traffic. It cannot reach the loopback ports of a private container.
+// dialService is dialPort for the traffic of clients and siblings. It connects to a private container at
+// its bridge address, and so cannot reach the ports that listen only on its loopback interface.
 func (r *Runner) dialService(ctx context.Context, t *task, port int, maxAge time.Duration) (*net.TCPConn, error) {
 	if !t.program.isPrivate() {
 		return r.dialPort(ctx, t, port, maxAge)

@@ -17,7 +17,7 @@ import (
 // command's.
 func (r *Runner) dialContainerPort(ctx context.Context, t *task, port int) (*net.TCPConn, error) {
 	conn, err := r.inContainer(t, func() (*net.TCPConn, error) { return dialFromBridge(ctx, uint16(port)) })
-	if errors.Is(err, unix.ECONNREFUSED) && t.program.isPrivate() { // it may listen only at its own name
+	if errors.Is(err, unix.ECONNREFUSED) && t.program.isPrivate() { // the program may listen only on its bridge address
 		return r.dialService(ctx, t, port, uncached)
 	} else if errors.Is(err, unix.ECONNREFUSED) {
 		err = r.closedPortError(t, port, "the command is not listening on port %d in its container")

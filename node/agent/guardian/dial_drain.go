@@ -91,8 +91,9 @@ func (c *trackedConn) DetachForWebSocket() (socket *net.TCPConn, release func())
 	})
 }
 
-// ExtendDrain lets all connections of an incarnation delay its stop signal as the requests of a route
-// do: for the stop timeout, less a quarter of it or five seconds, whichever is shorter.
+// ExtendDrain lets all connections of an incarnation delay its stop signal as the requests of a route do:
+// for the stop timeout, less the time that is kept for the exit, which is a quarter of the timeout but at
+// most five seconds.
 func (r *Runner) ExtendDrain(k sup.Key, inc sup.Incarnation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

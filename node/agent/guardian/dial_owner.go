@@ -16,7 +16,11 @@ import (
 	"github.com/supnode/supnode/node/agent/guardian/internal/sockdiag"
 )
 
-// foreignTTL is how long a socket is assumed not to be the command's. It may be passed one later.
+// These functions find out whether a listening socket belongs to a command. A prior listener is a socket
+// that had the port of the readiness probe before the command started, and so must not make it ready.
+
+// foreignTTL is how long a socket is assumed not to be the command's. Another process may pass the socket
+// to the command later.
 const foreignTTL = time.Second
 
 // identifySockets updates p.owned if all contains a socket whose owner is unknown. The node runs one

@@ -33,6 +33,7 @@ func (r *Runner) networkProbe(t *task, l sup.Liveness) func(context.Context) err
 		return func(ctx context.Context) error { return probeTCP(ctx, dial, l.TCP) }
 	}
 	routed := t.routeHeaders(l.HTTP)
+	// Only a new spec must show that it accepts the route's host.
 	newVersion := routed != nil && t.starting() && !t.spawn.Route.Proven
 	return t.negotiateProxyHeader(dial, func(ctx context.Context, dial dialFunc) error {
 		return probeAsVisitor(ctx, dial, url, routed, l.Headers, newVersion)
@@ -42,7 +43,7 @@ func (r *Runner) networkProbe(t *task, l sup.Liveness) func(context.Context) err
 // negotiateProxyHeader tries a probe with and without the PROXY header until one form has succeeded. The
 // manifest cannot tell which the command needs, because a port may be published in both ways.
 func (t *task) negotiateProxyHeader(dial dialFunc, probe func(context.Context, dialFunc) error) func(context.Context) error {
-	use := &t.probes.proxyHeader
+	use := &t.probes.proxyHeader // omit says which form to try first, and known that this form has worked
 	return func(ctx context.Context) (failure error) {
 		if len(t.spawn.ProxyPorts) == 0 {
 			return probe(ctx, dial)
@@ -74,7 +75,8 @@ func (t *task) negotiateProxyHeader(dial dialFunc, probe func(context.Context, d
 	}
 }
 
-// withProxyHeader begins the connections to a local port with the header that its traffic has.
+// withProxyHeader returns a dialer that sends a version 1 PROXY header to the local ports that are
+// published with proxy_protocol, as real traffic does.
 func (t *task) withProxyHeader(dial dialFunc) dialFunc {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, network, addr)

@@ -28,7 +28,7 @@ func (r *Runner) RouteOf(ctx context.Context, k sup.Key, inc sup.Incarnation, co
 	}
 	to := remote.AddrPort()
 	if t.program.isPrivate() {
-		// An IPv6 address would not serve the next client.
+		// A Route must serve every client, which an IPv6 address of the container would not.
 		if init, network, err := r.namespaceOf(t); err == nil && to.Addr().Is4() {
 			return &Route{To: to, Init: init, Network: network, Valid: routeTTL}
 		}
@@ -57,7 +57,8 @@ func (r *Runner) namespaceOf(t *task) (init int, network uint64, err error) {
 	return init, stat.Ino, nil
 }
 
-// closedPortError describes a port so that another process can watch it. format takes the port.
+// closedPortError returns the error for a port on which the command does not listen. The error identifies
+// the port's network, so that another process can wait for it to open. format has one verb, for the port.
 func (r *Runner) closedPortError(t *task, port int, format string) (err error) {
 	closed := &privatenet.ClosedPortError{Message: fmt.Sprintf(format, port), Port: uint16(port)}
 	if t.program.ownNetwork() {

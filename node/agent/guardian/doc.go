@@ -44,6 +44,14 @@
 //   - drain: the time before the stop signal in which open connections may finish
 //   - guest: a program that supnode exec runs beside a command
 //   - pause: commands are suspended for a backup; freeze: the runner is suspended for a handover
+//   - conmon: Podman's monitor, which is the parent of a container's first process and counts as the
+//     main process of the command
+//   - private container: a container with network: private, which reaches its siblings by name
+//   - bundle: an uploaded archive of files; tree: the directory into which it is unpacked
+//   - child socket: the Unix socket through which a command calls its node
+//   - preflight: a check that a command could start, without starting it
+//   - route: in a spec, the HTTP hosts that a command serves; in the dial files and in [Route], an
+//     address that leads to one of the command's sockets
 //   - detail, cause: two descriptions of an exit, of which only the detail may quote a program
 //
 // # Layers

@@ -25,7 +25,9 @@ import (
 // runnerPart is the name of savedRunner in a handover.
 const runnerPart = "runner"
 
-// savedRunner is the state of a frozen runner.
+// savedRunner is the state of a frozen runner. The next release decodes it by its field names, so those
+// never change. Told is the session that the guardian knows, Fenced is Runner.fencedAt, and Fence is
+// Runner.fenceBudget.
 type savedRunner struct {
 	At       agent.Instant
 	Policy   string // see Config.policy
@@ -73,6 +75,7 @@ func (r *Runner) Save(h *inplace.Handover) error {
 		Deadline: r.deadline, Fenced: r.fencedAt, Fence: r.fenceBudget,
 		LastNumber: r.loop.lastNumber,
 	}
+	// Refused tasks are not in r.tasks, but their exits have yet to be reported.
 	refused := slices.DeleteFunc(slices.Clone(r.unprepared), func(t *task) bool { return t.refusal == "" })
 	for _, t := range slices.AppendSeq(refused, maps.Values(r.tasks)) {
 		saved, err := t.save(h)
@@ -117,13 +120,14 @@ func Resume(c Config, h *inplace.Handover, sink func(agent.Event)) (*Runner, err
 	if r.fencedAt != 0 {
 		r.cancelLeased()
 	}
-	gap := boottime.Now() - s.At
+	gap := boottime.Now() - s.At // how long no runner was active
 	for i := range s.Tasks {
 		if err := r.restore(&s.Tasks[i], h, gap); err != nil {
 			return nil, fmt.Errorf("restore %s: %w", s.Tasks[i].Spawn.Key, err)
 		}
 	}
 	running := r.sentTasks()
+	// If the guardian runs other commands than those that were restored, it kills them all and exits.
 	if err := g.send(wire.Order{Audit: &wire.Audit{IDs: slices.Sorted(maps.Keys(r.loop.sentTasks))}}); err != nil {
 		return nil, err
 	}

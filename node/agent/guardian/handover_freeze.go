@@ -41,6 +41,7 @@ func (r *Runner) Freeze(ctx context.Context) (thaw func(), err error) {
 	if err := r.settle(ctx); err != nil {
 		return nil, err
 	}
+	// Locking a gate stops the goroutines that set up networks, read reports or read output.
 	if !inplace.Await(ctx, r.networkGate.TryLock) {
 		return nil, errors.New("the network of a container is still being set up")
 	}
@@ -55,6 +56,7 @@ func (r *Runner) Freeze(ctx context.Context) (thaw func(), err error) {
 	if !inplace.Await(ctx, func() bool { return logstore.Flushed(r.logs) }) {
 		return nil, fmt.Errorf("the output of commands is still being written: %w", ctx.Err())
 	}
+	// Finally block the event loop itself until the thaw.
 	parked, thawed := make(chan struct{}), make(chan struct{})
 	select {
 	case r.loop.calls <- func() { close(parked); <-thawed }:
@@ -87,6 +89,7 @@ func (r *Runner) beginFreeze() {
 		p.schedule.interrupt(boottime.Now())
 		r.cancelProbe(p)
 	}
+	// The guardian does not run the probes in containers, so r.loop.probes lacks them.
 	for _, t := range r.loop.sentTasks {
 		for _, schedule := range t.probes.active() {
 			if t.isContainer() && schedule.underway && schedule.spec.Command != nil {
@@ -110,7 +113,7 @@ func (r *Runner) endFreeze() {
 // settle waits until no work is in progress.
 func (r *Runner) settle(ctx context.Context) (err error) {
 	inplace.Await(ctx, func() bool {
-		err = errGuardianLost
+		err = errGuardianLost // stays if the runner has closed
 		r.inLoop(func() { err = r.unsettled() })
 		return err == nil || errors.Is(err, errGuardianLost)
 	})

@@ -121,7 +121,8 @@ func peerPID(conn *net.UnixConn) (pid int, err error) {
 	return int(who.Pid), nil
 }
 
-// socketName returns a short unique name. Children placed together share an incarnation number.
+// socketName returns a short unique name. Children placed together share an incarnation number, so the
+// name includes a hash of the child's path.
 func socketName(s *wire.Spawn) string {
 	sum := sha256.Sum256([]byte(s.Key.String()))
 	return fmt.Sprintf("%d-%x", s.Inc.Token(), sum[:6])

@@ -33,7 +33,7 @@ func containerInit(conmon int) int {
 func inNetwork(namespace *os.File, f func()) error {
 	result := make(chan error)
 	go func() {
-		runtime.LockOSThread() // the thread exits with the goroutine unless it gets back
+		runtime.LockOSThread() // if the thread cannot return to its own namespace, it stays locked and exits
 		own, err := os.Open("/proc/thread-self/ns/net")
 		if err == nil {
 			defer own.Close()
@@ -62,8 +62,9 @@ func bridgeAddr() (netip.Addr, error) {
 	return netip.Addr{}, errors.New("the container has no IPv4 address")
 }
 
-// dialFromBridge connects to a loopback port of the current network from its bridge address. Images
-// such as PostgreSQL's ask a client with a loopback address for no password.
+// dialFromBridge connects to a loopback port of the current network from its bridge address. Images such
+// as PostgreSQL's trust a client with a loopback address without a password, so the connection must not
+// come from such an address.
 func dialFromBridge(ctx context.Context, port uint16) (*net.TCPConn, error) {
 	from, err := bridgeAddr()
 	if err != nil {
@@ -84,7 +85,8 @@ func dialFromBridge(ctx context.Context, port uint16) (*net.TCPConn, error) {
 	if failed != nil {
 		return nil, err
 	}
-	// This connection comes from ::1, so it is only for a program that still has no IPv4 listener.
+	// The IPv6 connection comes from ::1, which the program may trust. Use it only if the program has not
+	// opened an IPv4 listener in the meantime.
 	if conn, err = dialIPv4(); errors.Is(err, unix.ECONNREFUSED) {
 		return local, nil
 	}

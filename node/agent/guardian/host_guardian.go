@@ -85,6 +85,7 @@ func fork(c Config, timer int, record *runrecord.Record) (*guardian, error) {
 	var opened []int
 	defer func() { wire.CloseAll(opened) }()
 	var failed error
+	// keep records a descriptor to close after the fork, or else the first error.
 	keep := func(fd int, err error) int {
 		if err == nil {
 			opened = append(opened, fd)
@@ -95,7 +96,7 @@ func fork(c Config, timer int, record *runrecord.Record) (*guardian, error) {
 	null := keep(unix.Open("/dev/null", unix.O_RDWR|unix.O_CLOEXEC, 0))
 	memoryFD := keep(unix.Open(cgroup.OOMFile(), unix.O_RDONLY|unix.O_CLOEXEC, 0))
 	lock := keep(dupOf(c.Lock.file))
-	listener, crashes, self := null, null, null
+	listener, crashes, self := null, null, null // /dev/null stands in for a missing descriptor
 	if c.Listener != nil {
 		listener = keep(dupOf(c.Listener))
 	}
@@ -119,7 +120,7 @@ func fork(c Config, timer int, record *runrecord.Record) (*guardian, error) {
 	}
 	files := make([]uintptr, wire.FDEnd)
 	inherited := map[int]int{
-		0: null, 1: null, 2: 2,
+		0: null, 1: null, 2: 2, // stdin, stdout and stderr
 		wire.FDControl: pair[1], wire.FDTimer: timer, wire.FDMain: self, wire.FDLock: lock,
 		wire.FDListener: listener, wire.FDCrash: crashes, wire.FDMemory: memoryFD,
 	}
@@ -251,7 +252,8 @@ func (g *guardian) wait() { _, _ = g.process.Wait() }
 
 func (g *guardian) kill() { _ = g.process.Kill() }
 
-// spawn asks the guardian to start a command, in group unless that is nil. See wire.Spawn.Streams for more.
+// spawn asks the guardian to start a command, in group unless that is nil. more has the descriptors of
+// stdin and stderr if s.Streams is set.
 func (g *guardian) spawn(s *wire.Spawn, o *output, group *cgroup.Group, more ...int) error {
 	if group.Frozen() { // the fork would block the guardian
 		return errors.New("the command's cgroup is frozen")
@@ -273,7 +275,7 @@ func (g *guardian) send(o wire.Order, given ...int) error {
 		return err
 	}
 	fds := slices.DeleteFunc(given, func(fd int) bool { return fd < 0 })
-	if memoryFD >= 0 {
+	if memoryFD >= 0 { // a large order travels in a memory file
 		defer unix.Close(memoryFD)
 		fds = append(fds, memoryFD)
 	}
@@ -320,7 +322,8 @@ func RunIfGuardian() {
 	daemon.RunIfRequested()
 }
 
-// spawnWith is like spawn, with the streams of a console. Fd makes them blocking, as programs expect.
+// spawnWith is like spawn, with the streams of a console. Calling File.Fd makes the streams blocking, as
+// programs expect.
 func (g *guardian) spawnWith(s *wire.Spawn, streams console.Streams, group *cgroup.Group) error {
 	s.Streams, s.Terminal = true, streams.Terminal
 	stdin, stdout, stderr := streams.Files[0], streams.Files[1], streams.Files[2]

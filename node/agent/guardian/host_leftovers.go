@@ -31,7 +31,9 @@ func KillLeftovers(ctx context.Context, nodeID string, former ...string) (killed
 		return 0, errors.New("kill leftovers: no node id")
 	}
 	nodes := append([]string{nodeID}, former...)
-	seen := map[int]uint64{} // start time by PID; a dying process loses its environment before its sockets
+	// seen has the start time of each leftover by its PID. A dying process loses its environment before it
+	// closes its sockets, so a later pass might not recognize it otherwise.
+	seen := map[int]uint64{}
 	for emptyPasses, pause := 0, minLeftoverRound; emptyPasses < 2; {
 		living := 0 // the PID of a process that this pass found alive
 		var refused error
@@ -95,8 +97,9 @@ func startedByAny(pid int, nodes []string) bool {
 			return true
 		}
 	}
-	// "su -" can reset all of the above. The timer slack does not name a node, but a process that has
-	// lost its guardian is a leftover in any case.
+	// "su -" can reset all of the above. Commands are also marked by their timer slack (package
+	// internal/mark). That mark does not name a node, but a process that has lost its guardian is a
+	// leftover in any case.
 	return !marked && mark.HasCommandSlack(pid) && lostGuardian(pid)
 }
 

@@ -34,7 +34,7 @@ type output struct {
 	// Only a command with attach has these. stderr is then a second pipe that passes its data to Write.
 	stderr *output
 	client *attachment
-	mu     sync.Mutex // guards log and tail against stderr
+	mu     sync.Mutex // guards log and tail, to which the goroutines of both pipes write
 }
 
 // outputLog receives a command's output. Write never fails and blocks for a bounded time. It is not
@@ -114,7 +114,7 @@ func (o *output) pump() {
 	defer o.log.Release()
 	stdout, stderr := o.client.await()
 	if o.client != nil && o.exited.Load() {
-		o.finish() // the deadline may have passed meanwhile
+		o.finish() // renews the read deadline, which may have passed during the wait for the client
 	}
 	var other sync.WaitGroup
 	defer other.Wait()
@@ -204,7 +204,8 @@ func (a *attachment) await() (stdout, stderr io.Writer) {
 	return io.Discard, io.Discard
 }
 
-// useTerminal replaces the pipe of an output by a terminal, and returns further descriptors of both ends.
+// useTerminal replaces the pipe of an output by a terminal, and returns both ends: replica is the
+// command's stdin, and primary takes the client's input.
 func (o *output) useTerminal(initialSize string) (replica, primary *os.File, err error) {
 	if primary, replica, err = console.OpenTerminal(); err != nil {
 		return nil, nil, err

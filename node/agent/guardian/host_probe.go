@@ -68,9 +68,10 @@ func discardBody(ctx context.Context, cancel context.CancelFunc, body io.ReadClo
 	body.Close()
 }
 
-// probeAsVisitor sends a probe with the headers of a route. Some servers show their health page only to
-// localhost, so a refused probe is repeated without them. If checkHost is set, that does not excuse a
-// server that refuses the host on other pages too, as Django (400) and Rails (403) do with an unknown one.
+// probeAsVisitor sends a probe with routed, the headers that visitors' requests have, and own, the probe's
+// configured headers. Some servers show their health page only to localhost, so a probe that gets a 4xx
+// status is repeated without routed. If checkHost is set, the probe still fails if the server refuses the
+// route's host on another page too, as Django (400) and Rails (403) do for an unknown host.
 func probeAsVisitor(ctx context.Context, dial dialFunc, target string, routed, own map[string]string, checkHost bool) error {
 	status, err := probeHTTP(ctx, dial, target, routed, own)
 	if routed == nil || status/100 != 4 {
@@ -84,7 +85,7 @@ func probeAsVisitor(ctx context.Context, dial dialFunc, target string, routed, o
 		other.Path, other.RawQuery = "/robots.txt", ""
 		visitor, _ := probeHTTP(ctx, dial, other.String(), routed, own)
 		local, _ := probeHTTP(ctx, dial, other.String(), own)
-		if visitor == 0 || visitor == status && local != status {
+		if visitor == 0 || visitor == status && local != status { // 0 means that there was no response
 			return fmt.Errorf("%w, although localhost is served; allow the host in the application, or give the probe headers: {Host: localhost}", err)
 		}
 	}

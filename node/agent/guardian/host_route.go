@@ -47,7 +47,8 @@ func preferRoute(routes []route, to netip.AddrPort) []route {
 	return routes
 }
 
-// dial connects. If the command's socket listens both before and after, it has the connection.
+// dial connects, and checks the route before and afterwards. If the command's socket listens at both
+// times, no other program can have received the connection.
 func (r route) dial(ctx context.Context) (*net.TCPConn, error) {
 	if r.current() {
 		conn, err := r.connect(ctx)
@@ -69,7 +70,7 @@ func (r route) connect(ctx context.Context) (*net.TCPConn, error) {
 	}
 	// The kernel picks among SO_REUSEPORT sockets by hashing the source address.
 	for range maxSourcePorts {
-		from := netip.AddrPortFrom(r.to.Addr(), 1<<15+rand.N[uint16](1<<15))
+		from := netip.AddrPortFrom(r.to.Addr(), 1<<15+rand.N[uint16](1<<15)) // a random port from 32768 up
 		if from == r.to || !r.accepts(from) {
 			continue
 		}
@@ -82,7 +83,7 @@ func (r route) connect(ctx context.Context) (*net.TCPConn, error) {
 
 // accepts reports whether the kernel would give a connection from an address to the command.
 func (r route) accepts(from netip.AddrPort) bool {
-	found, _ := sockdiag.Query(0, r.to, from, r.device)
+	found, _ := sockdiag.Query(0, r.to, from, r.device) // without flags, this finds the one listener that would accept
 	return len(found) == 1 && slices.Contains(r.sockets, found[0].Inode)
 }
 
@@ -127,7 +128,7 @@ func (r *Route) Listeners() (inodes []uint32, err error) {
 
 // enter calls f in the route's network.
 func (r *Route) enter(f func()) error {
-	if r.Init == 0 {
+	if r.Init == 0 { // the command uses the host's network
 		f()
 		return nil
 	}

@@ -21,7 +21,7 @@ import (
 
 // isPortBound reports whether a socket has a TCP port at any address.
 func isPortBound(port int) bool {
-	syscall.ForkLock.RLock() // no child may inherit the sockets
+	syscall.ForkLock.RLock() // a concurrent fork must not inherit the test sockets
 	defer syscall.ForkLock.RUnlock()
 	taken := func(family int, addr unix.Sockaddr) bool {
 		fd, err := unix.Socket(family, unix.SOCK_STREAM, 0)
@@ -69,7 +69,8 @@ func findHolders(processes []int, sockets []sockdiag.Listener) (holders map[sock
 }
 
 // priorListeners returns the sockets that already listen on the port of a readiness probe. They prove
-// nothing about the command. A later listener counts even if it is foreign, like a container's proxy.
+// nothing about the command. A socket that appears later may pass the probe even if another process holds
+// it, such as the proxy of a container that the command has started.
 func priorListeners(spec sup.Ready) []sockdiag.Listener {
 	port := ""
 	if spec.TCP != "" {

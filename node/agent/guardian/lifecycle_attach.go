@@ -14,15 +14,18 @@ import (
 // attachWithin is how long the streams of a started command wait for their client.
 const attachWithin = 15 * time.Second
 
-// inputCutOff is the exit detail of a command that would otherwise take a part of its input for all.
+// inputCutOff is the exit detail of a command that is killed because its client was lost. Closing its
+// stdin instead would make it treat partial input as complete.
 const inputCutOff = "its client was lost before the end of its input"
 
-// streamsOf returns the descriptors that a spawn needs besides its output (see wire.Spawn.Streams).
+// streamsOf returns the descriptors that a spawn needs besides its output (see wire.Spawn.Streams). These
+// are stdin and stderr. It also sets the corresponding flags of the spawn request.
 func (r *Runner) streamsOf(t *task) []int {
 	a := t.output.client
 	if a == nil {
 		return nil
 	}
+	// An older guardian cannot pass streams, so the command runs without a client.
 	if !a.required && !feature.Attach.In(r.guardian.version) {
 		r.abandonAttachment(t)
 		return nil
@@ -34,7 +37,7 @@ func (r *Runner) streamsOf(t *task) []int {
 	return []int{int(a.stdin.Fd()), t.output.stderr.write}
 }
 
-// expectClient bounds the wait for the client, which learns of the start only now.
+// expectClient bounds the wait for the client, from the moment at which the start is reported.
 func (r *Runner) expectClient(t *task) {
 	if t.output.client != nil {
 		time.AfterFunc(attachWithin, func() { r.inLoop(func() { r.abandonAttachment(t) }) })

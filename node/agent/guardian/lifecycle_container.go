@@ -27,7 +27,7 @@ func (r *Runner) awaitPodman(t *task, stopRequested bool) bool {
 		t.stop.begun = true
 	}
 	now := boottime.Now()
-	if t.process.podmanBy == 0 {
+	if t.process.podmanBy == 0 { // the wait for Podman begins now
 		t.process.podmanBy = now + int64(podman.ContainerTimeout)
 	}
 	if now < t.process.podmanBy {

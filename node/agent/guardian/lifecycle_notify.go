@@ -14,7 +14,7 @@ import (
 // resetWatchdog gives a command a full watchdog period from now, unless it has been aborted.
 func (r *Runner) resetWatchdog(t *task) {
 	switch s := &t.notify; {
-	case s.aborted:
+	case s.aborted: // s.deadline is now the time of the kill
 	case s.watchdog == 0:
 		s.deadline = 0
 	default:
@@ -30,17 +30,19 @@ func (r *Runner) checkWatchdog(t *task) {
 	case boottime.Now() < s.deadline:
 		r.wakeAt(t, &s.timer, s.deadline)
 	case s.aborted:
-		r.killGroup(t, t.kill.failure)
+		r.killGroup(t, t.kill.failure) // SIGABRT has not ended the command in time
 	case !r.hasLease(t) || r.loop.freezing || r.loop.pause.covers(t) || s.isCheckLate(boottime.Now()):
-		// Without a lease the command could not be restarted. Keepalives may be unread during a
-		// freeze, or if this check is late because supnode was paused.
+		// Give the command another period instead of aborting it. Without a lease it could not be
+		// restarted. Keepalives may be unread during a freeze, or if this check is late because supnode
+		// was paused.
 		r.resetWatchdog(t)
 	default:
 		r.abort(t, "watchdog timeout", ": no WATCHDOG=1 within "+s.watchdog.String())
 	}
 }
 
-// abort sends SIGABRT, like systemd, so that the command can leave a core dump or a stack trace.
+// abort sends SIGABRT, like systemd, so that the command can leave a core dump or a stack trace. more is
+// appended to cause in the exit detail.
 func (r *Runner) abort(t *task, cause, more string) {
 	s := &t.notify
 	t.kill.recordFailure(cause, cause+more)

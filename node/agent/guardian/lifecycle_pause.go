@@ -9,7 +9,8 @@ import (
 	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 )
 
-// interruptPause ends the pause if it covers a task that is about to change.
+// interruptPause ends the pause if it covers a task that is about to change. change describes the event
+// for the error, such as "has exited".
 func (r *Runner) interruptPause(t *task, change string) {
 	if r.loop.pause.covers(t) {
 		r.endPause(fmt.Errorf("%s %s during the pause", t.spawn.Key, change))
@@ -30,7 +31,9 @@ func (r *Runner) endPause(cause error) {
 		r.send(wire.Order{Thaw: true})
 	}
 	for _, t := range p.tasks {
-		_ = cgroup.SetFrozen(t.cgroup.FD(), false) // the caller may start a program in it at once
+		// Thaw the cgroup without waiting for the guardian, because the caller may start a program in it
+		// at once.
+		_ = cgroup.SetFrozen(t.cgroup.FD(), false)
 		r.resetWatchdog(t)
 		r.revisit(t) // its probes may be due
 	}

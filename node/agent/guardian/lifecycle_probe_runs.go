@@ -29,6 +29,7 @@ func (r *Runner) beginProbe(t *task, schedule *probeSchedule) {
 		schedule.postpone(boottime.Now() + int64(probeLater))
 		return
 	}
+	// The only schedule other than t.probes.schedule is the recheck, which repeats the readiness probe.
 	p := &probe{seq: schedule.seq, task: t, schedule: schedule, checksReadiness: t.starting() || schedule != t.probes.schedule}
 	schedule.probe = p
 	switch {
@@ -127,7 +128,7 @@ func (r *Runner) onProbeExit(p *probe, e wire.Exit) {
 		why = describeStatus(status)
 	}
 	r.finishProbe(p, why)
-	if e.With {
+	if e.With { // the probe has ended together with its command
 		r.stopProbes(p.task)
 	}
 }

@@ -33,7 +33,7 @@ func (r *Runner) advanceProbes(t *task) {
 	for _, result := range results {
 		result.record()
 	}
-	if t.starting() && t.probes.schedule.answered {
+	if t.starting() && t.probes.schedule.answered { // a readiness probe has succeeded
 		r.passReadiness(t)
 		return
 	}
@@ -44,7 +44,7 @@ func (r *Runner) advanceProbes(t *task) {
 	runsProgram := func(schedule *probeSchedule) bool { return schedule.underway && schedule.spec.Command != nil }
 	for _, schedule := range schedules {
 		if schedule.spec.Command != nil && !schedule.underway && slices.ContainsFunc(schedules, runsProgram) {
-			continue // the guardian runs one probe per command; the other's result brings us back
+			continue // the guardian runs one probe per command; this runs again when the other probe ends
 		}
 		again, unhealthy := r.advanceSchedule(t, schedule, leased)
 		if unhealthy {
@@ -63,7 +63,9 @@ func (r *Runner) advanceSchedule(t *task, schedule *probeSchedule, leased bool) 
 	mayKill := schedule == t.probes.schedule
 	for {
 		action, again := schedule.next(boottime.Now())
-		if mayKill && !leased { // it could not be restarted, and the cause may be a fenced dependency (K5)
+		// Failures do not count without a lease. The command could not be restarted, and the cause may be
+		// a dependency that was fenced (K5).
+		if mayKill && !leased {
 			schedule.failed = 0
 		}
 		if mayKill && schedule.verdict() != "" {

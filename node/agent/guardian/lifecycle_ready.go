@@ -16,7 +16,7 @@ import (
 func (r *Runner) awaitReady(t *task) {
 	r.reportSlowStart(t)
 	switch check := t.readiness; {
-	case check.spec.Notify, check.spec.Exit: // see onNotified and reportExit
+	case check.spec.Notify, check.spec.Exit: // onNotified or reportExit completes the start
 	case check.spec.After > 0:
 		r.startReadyTimer(t)
 	default:
@@ -78,7 +78,7 @@ func (r *Runner) onStartTimeout(t *task) {
 func (r *Runner) continueUnready(t *task) {
 	r.markReady(t)
 	if recheck := t.probes.recheck; recheck != nil {
-		recheck.failed = recheck.spec.Failures
+		recheck.failed = recheck.spec.Failures // as if enough rechecks had failed
 		recheck.why = fmt.Sprint("the command is not listening on port ", t.awaitedPort())
 		r.advanceProbes(t)
 	}

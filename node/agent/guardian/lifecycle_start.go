@@ -24,7 +24,7 @@ func (r *Runner) prepare(t *task) {
 	case !r.isLiveSession(t.spawn.Session):
 		r.finish(t, t.notStarted())
 		return
-	case r.awaitBundles(t):
+	case r.awaitBundles(t): // prepare runs again when the downloads have ended
 		return
 	}
 	if t.spawn.InitTimeout > 0 {
@@ -83,7 +83,7 @@ func (r *Runner) dispatch() {
 	if r.guardian == nil {
 		return
 	}
-	if session != r.loop.sentSession && !fenced {
+	if session != r.loop.sentSession && !fenced { // the guardian refuses the spawns of a session that it does not know
 		r.loop.sentSession = session
 		r.send(wire.Order{Session: &session})
 	}

@@ -20,12 +20,14 @@ const exitTime = int64(sup.DefaultShutdownTimeout)
 
 // scheduleStop sets the deadlines of a stop that is ordered now. It requires the runner's lock.
 func (r *Runner) scheduleStop(t *task, now agent.Instant, timeout int64) {
+	// Any open connection delays the stop signal until connsBy, and the requests of a route until
+	// requestsBy.
 	connsBy := now + int64(maxDrain)
 	requestsBy := now + int64(mux.RequestDrain)
 	isDefault := timeout == exitTime && timeout == t.spawn.ShutdownTimeout
 	var killAt agent.Instant
 	switch {
-	case timeout < 0: // the drain is still bounded, or an endless response would hold back the signal
+	case timeout < 0: // no timeout; the drain stays bounded, or an endless response would hold back the signal
 		killAt = never
 	case isDefault && !r.nodeLeaving && t.drain.hasRequests():
 		// The default is too short for a slow request, so it begins only with the stop signal.
@@ -65,7 +67,7 @@ func (r *Runner) advanceStop(t *task) {
 		next = killAt
 	case now < drainBy:
 		next = drainBy
-	case t.isContainer() && now < killAt && t.containerMain() == 0: // init has yet to fork
+	case t.isContainer() && now < killAt && t.containerMain() == 0: // its init has yet to fork the program
 		next = min(killAt, boottime.Now()+int64(launchPoll))
 	default:
 		next = r.sendStopSignal(t, killAt)
@@ -80,7 +82,7 @@ func (r *Runner) sendStopSignal(t *task, killAt agent.Instant) agent.Instant {
 	t.beginWebSocketGrace(boottime.Now(), killAt)
 	killAt = r.killDeadline(t, boottime.Now())
 	r.mu.Unlock()
-	if t.process.suspended {
+	if t.process.suspended { // a suspended process could not handle the stop signal
 		r.signal(t, unix.SIGCONT, toMain)
 	}
 	s, target := t.program.stopSignal(), toGroup
@@ -99,7 +101,8 @@ func (t *task) beginWebSocketGrace(now, end agent.Instant) {
 	grace := min(left-left/4, mux.WebSocketDrain)
 	t.webSockets.timer = time.AfterFunc(grace, t.webSockets.close)
 	if t.webSockets.count > 0 && t.stop.timeout > 0 {
-		// They may have delayed the signal too. Requests that did so have used their share of the timeout.
+		// The command gets its stop timeout after the grace period. If WebSockets have delayed the signal,
+		// that time, at most maxDrain, is given back. A longer delay by requests is not.
 		t.webSockets.stopBy = min(now+t.stop.timeout, t.stop.deadline+int64(maxDrain)) + int64(grace)
 	}
 }
@@ -107,7 +110,7 @@ func (t *task) beginWebSocketGrace(now, end agent.Instant) {
 // killDeadline returns when a stopping command is killed. It requires the runner's lock.
 func (r *Runner) killDeadline(t *task, now agent.Instant) agent.Instant {
 	deadline, sockets := max(t.stop.deadline, t.notify.stopBy), &t.webSockets
-	if sockets.count == 0 && t.stop.timeout > 0 { // the timeout counts from the end of the last one
+	if sockets.count == 0 && t.stop.timeout > 0 { // the timeout counts from the end of the last WebSocket
 		sockets.stopBy = min(sockets.stopBy, now+t.stop.timeout)
 	}
 	if r.nodeLeaving { // the node has planned its shutdown with the plain timeouts

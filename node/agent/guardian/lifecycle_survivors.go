@@ -19,6 +19,7 @@ const maxOrphansExamined = 64
 // watchSurvivors begins to watch the processes of a command that is about to get its stop signal.
 func (r *Runner) watchSurvivors(t *task) {
 	main := r.pidOf(t)
+	// An orphan has lost its parent, and was adopted by the container's init or by the guardian.
 	var orphans []int
 	if t.isContainer() {
 		if init := containerInit(t.process.pid); init != main {

@@ -50,7 +50,7 @@ func (l *Lock) acquire(ctx context.Context, wait time.Duration) error {
 			return nil
 		}
 		if !errors.Is(err, unix.EWOULDBLOCK) || time.Since(began) > wait || ctx.Err() != nil {
-			wait = min(wait, time.Since(began).Round(time.Millisecond))
+			wait = min(wait, time.Since(began).Round(time.Millisecond)) // the error reports the actual wait
 			break
 		}
 	}

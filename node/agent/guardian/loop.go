@@ -17,12 +17,12 @@ func (r *Runner) run() {
 	ping := time.NewTicker(r.config.ping)
 	defer ping.Stop()
 	for {
-		var reports chan wire.Report
+		var reports chan wire.Report // nil, and so never ready, while there is no guardian
 		if r.guardian != nil {
 			reports = r.guardian.reports
 		}
 		select {
-		case <-r.wake:
+		case <-r.wake: // handleRequests does the work
 		case call := <-r.loop.calls:
 			call()
 		case p := <-r.loop.prepared:
@@ -34,7 +34,7 @@ func (r *Runner) run() {
 			} else {
 				r.onGuardianExit()
 			}
-		case <-r.loop.swept:
+		case <-r.loop.swept: // the processes of a lost guardian are dead
 			r.onSwept()
 		case result := <-r.loop.launched:
 			r.onLaunched(result)
@@ -42,7 +42,7 @@ func (r *Runner) run() {
 			r.relaunch()
 		case <-ping.C:
 			r.ping()
-		case <-r.loop.closeTimer.C:
+		case <-r.loop.closeTimer.C: // the guardian has not exited in time
 			if r.guardian != nil {
 				r.guardian.kill()
 			}

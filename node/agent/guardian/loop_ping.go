@@ -16,8 +16,9 @@ const (
 	maxMissedPings = 3
 )
 
-// ping kills a guardian that has stopped answering, since crashes would go unnoticed and stops
-// would never finish. While a spawn is pending, init_timeout applies instead: exec can be slow.
+// ping kills a guardian that has stopped answering, since crashes would go unnoticed and stops would never
+// finish. While a spawn is pending, killGuardianIfHung decides instead, because the guardian may be
+// waiting for a slow execve.
 func (r *Runner) ping() {
 	l := &r.loop
 	switch {
@@ -56,7 +57,7 @@ func (r *Runner) killGuardianIfHung(t *task) {
 	}
 	silent := time.Since(r.loop.lastHeard)
 	if silent < silentFor || len(r.guardian.reports) > 0 {
-		t.start.timer.Reset(max(silentFor-silent, silentFor/10))
+		t.start.timer.Reset(max(silentFor-silent, silentFor/10)) // check again later
 		return
 	}
 	r.config.Logger.Error("killing unresponsive guardian", "pid", r.guardian.process.Pid, "silent", silent, "child", t.spawn.Key)

@@ -60,14 +60,14 @@ func (r *Runner) onStarted(s wire.Started) {
 	}
 	switch {
 	case t == nil:
-	case s.Refused:
+	case s.Refused: // the spawn's session has ended
 		r.finish(t, t.notStarted())
 	case s.Errno != 0:
 		r.finish(t, t.initFailed(startFailure(s, t.start.request)))
 	default:
 		t.phase, t.process.startedAt = phaseRunning, time.Now()
 		r.track(t, s.PID, s.Mark)
-		r.serveChildSocket(t) // only now can its clients be identified
+		r.serveChildSocket(t) // the socket needs the PID and the mark to recognize the command
 		r.serveNetwork(t)
 		if t.readiness == nil {
 			r.markReady(t)
@@ -80,7 +80,7 @@ func (r *Runner) onStarted(s wire.Started) {
 
 // onNotified handles a command's sd_notify message.
 func (r *Runner) onNotified(t *task, n *wire.Notification) {
-	if n.PID != 0 {
+	if n.PID != 0 { // the command has a new main process, as when Podman reports conmon
 		r.track(t, n.PID, t.process.mark)
 	}
 	if n.PID != 0 && t.launching() {
@@ -101,7 +101,7 @@ func (r *Runner) onNotified(t *task, n *wire.Notification) {
 	if n.Watchdog != nil {
 		s.watchdog = *n.Watchdog
 	}
-	if n.Stopping && s.watchdog > 0 { // keepalives usually end here
+	if n.Stopping && s.watchdog > 0 { // a command that is stopping usually sends no more keepalives
 		s.watchdog = max(s.watchdog, t.shutdownTimeout())
 	}
 	if (n.Keepalive || n.Stopping || n.Watchdog != nil) && !t.starting() {
@@ -109,7 +109,7 @@ func (r *Runner) onNotified(t *task, n *wire.Notification) {
 	}
 	t.extendTimeout(n.Extend)
 	r.applyRequests(t)
-	if n.Trigger && !t.isEnding() && !s.aborted {
+	if n.Trigger && !t.isEnding() && !s.aborted { // the command has sent WATCHDOG=trigger
 		r.abort(t, "watchdog triggered by the command", "")
 	}
 }

@@ -23,7 +23,7 @@ func (r *Runner) applyRequests(t *task) {
 	case phaseRunning:
 		r.advanceRunning(t, req)
 	case phaseCleaning:
-		if client := t.output.client; client != nil && req.endsCommand() { // it may have stopped reading
+		if client := t.output.client; client != nil && req.endsCommand() { // a client that does not read blocks the cleanup
 			client.detach()
 		}
 		if req.cleanedUp {
@@ -80,7 +80,8 @@ func (r *Runner) advanceUnsent(t *task, req taskRequests) {
 	}
 }
 
-// advanceRunning applies requests to a running command. A kill precedes a stop, and both precede its start.
+// advanceRunning applies requests to a running command. A kill takes precedence over a stop, and both over
+// the steps of the start.
 func (r *Runner) advanceRunning(t *task, req taskRequests) {
 	for _, s := range req.signals {
 		r.signal(t, s, toMain)

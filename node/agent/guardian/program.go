@@ -17,8 +17,8 @@ import (
 // Program is the argument of the exec behavior.
 type Program sup.ExecArgs
 
-// ParseProgram parses and validates the args of a child spec, which another version of supnode may
-// have accepted.
+// ParseProgram parses and validates the args of a child spec, again, because the version of supnode that
+// accepted them may have other rules.
 func ParseProgram(args []json.RawMessage) (Program, error) {
 	a, wrong := sup.ParseExecArgs(args)
 	if len(wrong) > 0 {
@@ -39,11 +39,12 @@ func (p Program) isPrivate() bool { return p.Network == sup.NetworkPrivate }
 
 func (p Program) ownNetwork() bool { return p.ContainerPort != 0 || p.isPrivate() }
 
-// envHostPort is set by ChildSpec.SpawnArgs.
+// envHostPort holds the host's port that is mapped to a container. ChildSpec.SpawnArgs sets it.
 const envHostPort = "SUPNODE_HOST_PORT"
 
-// port returns the number at which the program listens for a port of its spec. 0 stands for its PORT,
-// and so does the host's port that is mapped to a container.
+// port translates a port of the spec into the port on which the program listens. Two values stand for the
+// program's main port, which is container_port or else its variable PORT: 0, and the host's port that is
+// mapped to its container. Other values are unchanged.
 func (p Program) port(port int) int {
 	isMapped := p.ContainerPort != 0 && strconv.Itoa(port) == p.Env[envHostPort]
 	if port == 0 || isMapped {

@@ -27,7 +27,7 @@ type taskBundles struct {
 	dir     string             // the tree of the command's bundle, or its writable copy
 	image   podman.Image
 	volumes map[sup.ChildID]string // the directories of the named volumes
-	err     error
+	err     error                  // why they could not be acquired
 
 	bypassesEntrypoint bool // see ExecArgs.Replaces
 }
@@ -41,7 +41,8 @@ func (p Program) acquire(ctx context.Context, c Config) (dir string, release fun
 		}
 	}
 	inContainer := p.Image != ""
-	p.Image = "" // an uploaded image is needed only until Podman has loaded it
+	// Leave an uploaded image out of the bundles to hold. It is needed only until Podman has loaded it.
+	p.Image = ""
 	for _, d := range sup.ExecArgs(p).Bundles() {
 		if c.Bundles == nil {
 			return "", release, errNoUploads
@@ -84,7 +85,8 @@ func (b *taskBundles) release() {
 	}
 }
 
-// locate adapts a program and its configuration to the acquired bundles, which may be nil.
+// locate returns the program with the actual paths of its bundle and volumes, and a config that allows it
+// to run the bundle's files. b may be nil.
 func (b *taskBundles) locate(p Program, c Config) (Program, Config, error) {
 	if b == nil {
 		return p, c, nil
@@ -95,7 +97,7 @@ func (b *taskBundles) locate(p Program, c Config) (Program, Config, error) {
 	}
 	p = p.expand(strings.NewReplacer("${BUNDLE_DIR}", b.dir, "${ARCH}", runtime.GOARCH))
 	p.Env["BUNDLE_DIR"] = cmp.Or(p.Env["BUNDLE_DIR"], b.dir)
-	usesEntrypoint := p.Command == "" && p.Dir == "" // which expects the image's own directory
+	usesEntrypoint := p.Command == "" && p.Dir == "" // an entrypoint expects the image's working directory
 	if !filepath.IsAbs(p.Dir) && !strings.HasPrefix(p.Dir, "${") && !usesEntrypoint {
 		p.Dir = filepath.Join(b.dir, p.Dir)
 	}

@@ -30,7 +30,9 @@ func (p Program) acquireImage(ctx context.Context, c Config, spawn agent.Spawn) 
 		}
 	}
 	image, err := c.Containers.Pull(ctx, p.Image, credentials)
-	if err == nil && p.ContainerPort != 0 && !p.isPrivate() { // a dead container's rules would take its connections
+	// Podman maps the host's port to a container with firewall rules. Rules that remain from a dead
+	// container would take the new container's connections, so they are removed first.
+	if err == nil && p.ContainerPort != 0 && !p.isPrivate() {
 		c.Containers.AwaitSweep(ctx)
 		port, _ := strconv.Atoi(p.Env[envHostPort])
 		c.Containers.RemoveStaleMapping(ctx, port)
@@ -54,7 +56,9 @@ func (p Program) checkContainer(c Config) error {
 	if c.Bundles == nil && (p.Bundle != "" || len(p.Files) > 0) {
 		return errNoUploads
 	}
-	p.Volumes = slices.DeleteFunc(p.Volumes, func(volume string) bool { return !filepath.IsAbs(volume) }) // not written yet
+	// Only mounts of absolute host paths can be checked now. The others are named volumes or lie in the
+	// command's bundle or files, whose directories are known only at its start.
+	p.Volumes = slices.DeleteFunc(p.Volumes, func(volume string) bool { return !filepath.IsAbs(volume) })
 	if _, err := p.volumes(c.Volumes, "", ""); err != nil {
 		return err
 	}
@@ -62,7 +66,8 @@ func (p Program) checkContainer(c Config) error {
 	return err
 }
 
-// nameServer is the part of a Network that answers lookups. It is separate because Network is released API.
+// nameServer is the part of a Network that answers lookups. The method is not in Network, because adding
+// one to a released interface would break its implementations.
 type nameServer interface {
 	ServeDNS(hosts string, udp, tcp *os.File) (remove func())
 }
@@ -81,7 +86,8 @@ func (p Program) checkNetwork(c Config) error {
 // volumes returns the mounts of a container, given the directories of its bundle and files, if any.
 func (p Program) volumes(allow Allow, bundle, files string) (mounts []string, err error) {
 	if files != "" {
-		mounts = append(mounts, files+":"+files+":U") // only Podman can look up the image's users
+		// The option U makes Podman give the files to the container's user, whom only Podman can look up.
+		mounts = append(mounts, files+":"+files+":U")
 	}
 	if bundle != "" && p.Writable {
 		mounts = append(mounts, bundle+":"+bundle+":U")
@@ -104,7 +110,7 @@ func (p Program) volumes(allow Allow, bundle, files string) (mounts []string, er
 			return nil, fmt.Errorf("volume %s: %w", given, err)
 		case strings.Contains(source, ":"):
 			return nil, fmt.Errorf("volume %s is %s, but Podman cannot mount a path with a colon", given, source)
-		case inside(bundle) && !p.Writable:
+		case inside(bundle) && !p.Writable: // other commands share the bundle, so the mount becomes read-only
 			target, _, _ = strings.Cut(target, ":")
 			target += ":ro"
 		case readsTimeZone(volume):

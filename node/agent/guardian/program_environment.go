@@ -65,7 +65,7 @@ func (p Program) environ(c Config, spawn agent.Spawn) (_ []string, _ *account.Cr
 	if p, err = p.withSecrets(spawn.Secrets, spawn.ExpandSecrets, c.DenyEnv); err != nil {
 		return nil, nil, err
 	}
-	if p.Image != "" { // it has its own users and inherits nothing
+	if p.Image != "" { // a container has its own users, and inherits no variables
 		return p.environment(spawn.Spawn, string(c.Node), c.NodeID, fileEntries, nil), nil, nil
 	}
 	who, userEnv, err := account.Allowed(c.Users).Resolve(p.User, p.Group)
@@ -76,7 +76,8 @@ func (p Program) environ(c Config, spawn agent.Spawn) (_ []string, _ *account.Cr
 }
 
 // environment builds a command's environment. In order of precedence: its identity, env, env_secret,
-// env_file, and supnode's environment without SUPNODE_*.
+// env_file, and supnode's environment without SUPNODE_*. fileEntries has the NAME=VALUE entries of
+// env_file, followed by those of env_secret.
 func (p Program) environment(s lease.Spawn, node, nodeID string, fileEntries, inherited []string) []string {
 	env := []string{
 		envNodeID + "=" + nodeID,
@@ -85,13 +86,14 @@ func (p Program) environment(s lease.Spawn, node, nodeID string, fileEntries, in
 		envNode + "=" + node,
 		envIncarnation + "=" + strconv.FormatUint(s.Inc.Token(), 10),
 	}
-	if s.Attempt != nil {
+	if s.Attempt != nil { // a scheduled run has further variables
 		configured := p.Env
 		p.Env = map[string]string{}
 		maps.Copy(p.Env, configured)
 		maps.Copy(p.Env, s.Attempt.Env())
 	}
-	// The node adds the socket later. Validation cannot refuse the name, because stored specs may set it.
+	// set has the variables that are decided. openChildSocket adds envChildSocket later, so a value from
+	// the spec is dropped. Validation cannot refuse that name, because stored specs may set it.
 	set := map[string]bool{envChildSocket: true}
 	for _, name := range slices.Sorted(maps.Keys(p.Env)) {
 		if !set[name] {

@@ -141,8 +141,9 @@ func checkScript(file string, env []string) error {
 	return nil
 }
 
-// envCannotFind reports whether env(1) is certain not to find the program that its argument names.
-// Unlike lookUp, it searches relative directories, and has a default for PATH.
+// envCannotFind reports whether env(1) is certain not to find the program that its argument names. Unlike
+// lookUp, env searches relative directories and has a default for PATH, so nothing is certain in those
+// cases.
 func envCannotFind(arg string, env []string) bool {
 	relative := slices.ContainsFunc(strings.Split(searchPath(env), ":"), func(dir string) bool { return !filepath.IsAbs(dir) })
 	if relative || strings.HasPrefix(arg, "-") || strings.ContainsAny(arg, "/=") {

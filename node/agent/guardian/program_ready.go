@@ -23,7 +23,7 @@ func (p Program) readyCondition(spawn agent.Spawn) *sup.Ready {
 	if p.Ready == nil && spawn.Route != nil {
 		return p.listenProbe(spawn)
 	}
-	if p.Ready != nil || !spawn.Trial {
+	if p.Ready != nil || !spawn.Trial { // Trial marks a replacement that its rollout can still revert
 		return p.Ready
 	}
 	after := trialTime
@@ -33,8 +33,8 @@ func (p Program) readyCondition(spawn agent.Spawn) *sup.Ready {
 	return &sup.Ready{After: sup.Of(after)}
 }
 
-// listenProbe passes once the command listens on the port of its route. Its address has no host, which
-// that of a manifest must have.
+// listenProbe returns a probe that passes once the command listens on the port of its route. Its address
+// has the form ":PORT". A manifest's probe must name a host, so ownPort can tell the two apart.
 func (p Program) listenProbe(spawn agent.Spawn) *sup.Ready {
 	return &sup.Ready{TCP: fmt.Sprint(":", p.port(spawn.Route.Port)), Interval: sup.DefaultReadyInterval, Timeout: sup.DefaultProbeTimeout}
 }
@@ -42,7 +42,7 @@ func (p Program) listenProbe(spawn agent.Spawn) *sup.Ready {
 // ownPort returns the port of a probe that connects to the command itself, as its traffic does, or 0.
 func (p Program) ownPort(tcp, http string) (port int) {
 	if strings.HasPrefix(http, "/") {
-		return p.port(0)
+		return p.port(0) // a URL without a host goes to the command's main port
 	} else if number, ok := strings.CutPrefix(tcp, ":"); ok {
 		port, _ = strconv.Atoi(number) // from listenProbe
 	}

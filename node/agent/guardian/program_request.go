@@ -54,7 +54,8 @@ func (p Program) prepareContainer(c Config, spawn agent.Spawn, env []string) (re
 	return request, podman.CheckVariables(env)
 }
 
-// probeSpawnOf derives the spawn request of a command probe. It is zero if command is nil.
+// probeSpawnOf derives the spawn request of a command probe. It is zero if command is nil. s is the
+// request of the probed command, and what is "ready" or "liveness".
 func probeSpawnOf(s wire.Spawn, what string, command []string, allow Allow) (wire.Spawn, error) {
 	if command == nil {
 		return wire.Spawn{}, nil

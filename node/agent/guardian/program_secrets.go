@@ -13,7 +13,8 @@ import (
 	"github.com/supnode/supnode/lease"
 )
 
-// withSecrets returns p with the child's secrets among its variables and, if expand is set, inside the others.
+// withSecrets returns p with a variable for each of the child's secrets. If expand is set, references such
+// as ${NAME} in the other variables are replaced by those secrets too.
 func (p Program) withSecrets(secrets []lease.Secret, expand bool, deny Deny) (Program, error) {
 	if len(secrets) == 0 {
 		return p, nil

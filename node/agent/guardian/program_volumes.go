@@ -17,6 +17,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// volumeVariable begins ${VOLUME:name}, which stands for the directory of a named volume.
 const volumeVariable = "${VOLUME:"
 
 func (p Program) namedVolumes() (mounts []sup.Mount) {
@@ -29,7 +30,7 @@ func (p Program) namedVolumes() (mounts []sup.Mount) {
 }
 
 // withoutVolumes prepares a program for the checks that precede the opening of its volumes. known is false
-// if they cannot find the program yet.
+// if the executable may lie in a volume, so that those checks cannot find it yet.
 func (p Program) withoutVolumes(c Config) (_ Program, known bool, err error) {
 	switch {
 	case len(p.namedVolumes()) == 0:
@@ -62,7 +63,8 @@ func checkOwners(args []json.RawMessage, c Config, n sup.Name) error {
 	return err
 }
 
-// checkOwner refuses a volume that only another user can write to. Owners are never changed.
+// checkOwner refuses a volume that only another user can write to. supnode never changes the owner of an
+// existing volume. A negative uid stands for the user of this process.
 func checkOwner(name sup.ChildID, dir string, uid int) error {
 	info, err := os.Stat(dir)
 	if err != nil {

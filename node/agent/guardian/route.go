@@ -9,9 +9,9 @@ import (
 // connections as the runner.
 type Route struct {
 	To     netip.AddrPort
-	Device uint32
-	Socket uint32        // its inode
-	Valid  time.Duration // how long it may be used
+	Device uint32        // the index of the interface to which the socket is bound, or 0
+	Socket uint32        // the inode of the socket
+	Valid  time.Duration // how long the route may be used
 
 	// In place of Device and Socket, a private container has its first process and the inode of its network.
 	Init    int

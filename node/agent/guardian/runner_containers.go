@@ -31,7 +31,8 @@ func (r *Runner) containerEnded(t *task) bool {
 	return !found || init.Exiting()
 }
 
-// owns reports whether a process belongs to a task. Those of Exec are not below the guardian.
+// owns reports whether a process belongs to a task. A program that Exec runs in a container is no
+// descendant of the guardian, so it is recognized by its PID namespace.
 func (r *Runner) owns(t *task, pid int) bool {
 	if owner := r.owner(pid); owner != nil {
 		return owner == t
@@ -51,7 +52,7 @@ func (r *Runner) signalContainer(t *task, s unix.Signal, main bool) {
 	if main || unix.Kill(-pid, s) != nil {
 		_ = unix.Kill(pid, s)
 	}
-	if suspends(s) && proc.NamespacePID(pid) != 1 { // catatonit starts its program with these signals blocked
+	if suspends(s) && proc.NamespacePID(pid) != 1 { // catatonit, Podman's init, blocks these signals in its program
 		r.background(func() {
 			if err := proc.UnblockHandled(pid, s); err != nil {
 				r.config.Logger.Warn("cannot unblock a signal in a container; set init: false", "child", t.spawn.Key.String(), "signal", s, "error", err)
@@ -75,7 +76,8 @@ func (r *Runner) containerID(spawn agent.Spawn) podman.ID {
 	return podman.IDOf(r.config.NodeID, spawn.Key, spawn.Inc)
 }
 
-// prepareExec runs in the event loop, and prepares to enter a container (see podman.Exec). Its result must be called once.
+// prepareExec runs in the event loop, and prepares to enter a container (see podman.Exec). The caller must
+// call the returned function exactly once, because a pause waits for it.
 func (t *task) prepareExec() func(context.Context, podman.Process) (int, error) {
 	conmon := t.process.pid
 	group, err := t.openCgroup()
@@ -91,7 +93,8 @@ func (t *task) prepareExec() func(context.Context, podman.Process) (int, error) 
 	}
 }
 
-// openCgroup returns a descriptor that outlives the task, or nil if it has no cgroup.
+// openCgroup returns a descriptor of the task's cgroup that outlives the task, or nil if the task has no
+// cgroup.
 func (t *task) openCgroup() (*os.File, error) {
 	switch {
 	case t.cgroup == nil:

@@ -29,6 +29,7 @@ func (r *Runner) Lease(l agent.Lease) {
 	}
 	r.deadline, r.fenceBudget = l.Deadline, l.Fence
 	// Set the timer before the session, or the previous session's expiry would end this one.
+	// pending reports whether the timer had yet to fire.
 	pending, err := boottime.SetTimer(r.timer, l.Deadline)
 	if isNewSession {
 		r.session, r.fencedAt, r.groupsKilled = l.Session, 0, false
@@ -55,8 +56,8 @@ func (r *Runner) Fence() {
 	}
 }
 
-// lapse ends the session after the guardian's timer has fired, and has the agent told. It requires
-// r.mu.
+// lapse ends the session after the guardian's timer has fired, and makes the event loop tell the agent. It
+// requires r.mu.
 func (r *Runner) lapse() {
 	if r.fencedAt == 0 {
 		r.lapsed = r.session
@@ -125,8 +126,8 @@ func (r *Runner) checkFence() {
 	case unconfirmed == 0 || r.guardian == nil:
 		r.alarmAt, r.groupsKilled = 0, false
 	case !r.groupsKilled:
-		// A resumed process needs time to read pending reports before it treats the guardian as
-		// dead.
+		// If supnode itself was suspended, the guardian's reports may only be unread. Leave time to read
+		// them before the second step.
 		r.groupsKilled = true
 		r.killGroups()
 		now := boottime.Now()

@@ -40,7 +40,8 @@ func (r *Runner) untrack(t *task) {
 	}
 }
 
-// rootOwner returns the task of a child of g, or nil. Probes count as part of their command.
+// rootOwner returns the task to which root, a direct child process of the guardian, belongs, or nil. A
+// main process is found by its PID, and a probe or an adopted orphan by its mark.
 func (r *Runner) rootOwner(g *guardian, root int) *task {
 	pid := root
 	if r.config.Isolation == PIDNamespace {
@@ -93,6 +94,7 @@ func (r *Runner) pidOf(t *task) int {
 	if r.config.Isolation == Group || r.guardian == nil {
 		return t.process.pid
 	}
+	// The guardian has reported a PID of its own namespace. hostPID caches the search for the host's PID.
 	if proc.NamespacePID(t.process.hostPID) == t.process.pid {
 		return t.process.hostPID
 	}

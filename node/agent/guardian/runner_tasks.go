@@ -89,7 +89,8 @@ func (r *Runner) background(f func()) {
 	})
 }
 
-// pump starts the pump of an output.
+// pump starts the goroutine that copies a command's output to its log. Freeze can stop it through
+// outputGate.
 func (r *Runner) pump(o *output) {
 	o.gate = r.outputGate.RLocker()
 	if o.stderr != nil {

@@ -44,7 +44,7 @@ func (r *Runner) setUp(p *preparedTask) (err error) {
 		return err
 	}
 	if p.cgroup == nil && len(t.namedVolumes()) > 0 {
-		p.cgroup = r.cgroups.ForPausing()
+		p.cgroup = r.cgroups.ForPausing() // a backup pauses the command through its cgroup
 	}
 	if err := r.openOutput(p); err != nil {
 		return err
@@ -75,7 +75,7 @@ func (r *Runner) openOutput(p *preparedTask) (err error) {
 
 // prepareStart builds the spawn requests for a command and its liveness probe, and sets up readiness.
 func (p Program) prepareStart(c Config, spawn agent.Spawn) (request, probeSpawn wire.Spawn, check *readiness, err error) {
-	if request, probeSpawn, err = p.prepare(c, spawn); err != nil || p.Image != "" { // see containerize
+	if request, probeSpawn, err = p.prepare(c, spawn); err != nil || p.Image != "" { // containerize adds the readiness
 		return request, probeSpawn, nil, err
 	}
 	if why := fileperm.Changeable(request.Path); why != "" {
@@ -89,11 +89,11 @@ func (p Program) prepareStart(c Config, spawn agent.Spawn) (request, probeSpawn 
 
 // openChildSocket returns nil if the command has to run without a child socket.
 func (r *Runner) openChildSocket(t *task, request *wire.Spawn) *childSocket {
-	if r.config.Door == nil || r.record == nil {
+	if r.config.Door == nil || r.record == nil { // nothing would serve the socket, or it has no directory
 		return nil
 	}
 	log := r.config.Logger.With("child", t.spawn.Key.String())
-	dir, _ := r.record.MakeSocketDir() // openChildSocket reports a failure
+	dir, _ := r.record.MakeSocketDir() // if this fails, so does the next call
 	s, err := openChildSocket(dir, request, func(pid int) bool { return r.owns(t, pid) }, log)
 	if err != nil {
 		log.Warn("starting command without "+envChildSocket, "error", err)

@@ -21,7 +21,7 @@ func (r *Runner) awaitBundles(t *task) bool {
 	}
 	p, err := ParseProgram(t.spawn.Args)
 	if err != nil {
-		return false // prepare reports it
+		return false // setUp reports the error
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	held := &taskBundles{cancel: cancel}
@@ -46,7 +46,7 @@ func (r *Runner) awaitBundles(t *task) bool {
 		r.unprepared = append(r.unprepared, t)
 		r.wakeLoop()
 		r.mu.Unlock()
-		<-ctx.Done()
+		<-ctx.Done() // hold the bundles until the task releases them
 	})
 	return true
 }
@@ -55,7 +55,7 @@ func (r *Runner) awaitBundles(t *task) bool {
 const ownID = -1
 
 // openVolumes returns the directories of an incarnation's named volumes. It checks the command first, so
-// that a volume is not created on a node that cannot run its user.
+// that a volume is not created on a node that cannot run the command.
 func (r *Runner) openVolumes(ctx context.Context, p Program, spawn agent.Spawn, files *podman.ImageFiles) (map[sup.ChildID]string, error) {
 	mounts := p.namedVolumes()
 	if len(mounts) == 0 {

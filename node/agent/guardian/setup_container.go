@@ -37,7 +37,7 @@ func (r *Runner) containerize(prepared *preparedTask) error {
 	if words := p.Args; held.bypassesEntrypoint {
 		p.Command, p.Args = words[0], words[1:]
 	}
-	var foreignName bool
+	var foreignName bool // the container shares the host's network under another name, which must resolve
 	if p.Hostname == "" {
 		var dirs []string
 		for _, name := range slices.Sorted(maps.Keys(held.volumes)) {
@@ -60,7 +60,7 @@ func (r *Runner) containerize(prepared *preparedTask) error {
 	if prepared.childSocket != nil {
 		c.Volumes = append(c.Volumes, fmt.Sprintf("%s:%[1]s", prepared.childSocket.Addr()))
 	}
-	if prepared.request.NotifySocket != "" { // in place of conmon's socket, which drops some messages
+	if prepared.request.NotifySocket != "" { // mount the socket directly, because conmon's relay drops some messages
 		prepared.request.NotifySocket = dir + "/" + rand.Text()
 		c.Volumes = append(c.Volumes, prepared.request.NotifySocket+":/run/notify/notify.sock")
 	}
@@ -74,7 +74,9 @@ func (r *Runner) containerize(prepared *preparedTask) error {
 	if err != nil {
 		return err
 	}
-	prepared.request.Stdin = c.Permit // crun gives the standard streams to the container's user, even /dev/null
+	// The runtime crun makes the container's user the owner of the standard streams, even of the host's
+	// /dev/null. A file that belongs to this start therefore serves as stdin.
+	prepared.request.Stdin = c.Permit
 	prepared.request.Env = append(podman.Environ(), envNodeID+"="+r.config.NodeID)
 	prepared.readiness = containerReadiness(*p, spawn)
 	prepared.request.Args = args
@@ -84,7 +86,8 @@ func (r *Runner) containerize(prepared *preparedTask) error {
 	return nil
 }
 
-// containerReadiness never returns nil, because a start can fail in Podman even without a condition.
+// containerReadiness returns the readiness check of a container. Even a container without a ready
+// condition has one, because its start must wait for Podman.
 func containerReadiness(p Program, spawn agent.Spawn) *readiness {
 	check := &readiness{launching: true}
 	if ready := p.readyCondition(spawn); ready != nil {

@@ -52,7 +52,7 @@ func (r *Runner) writeFiles(p Program, c Config, spawn agent.Spawn) (_ Program, 
 	}
 	uid, gid := who.Owner()
 	from.Listable = p.Image != ""
-	from.Readable = p.Image != "" && p.User == "" // the entrypoint may drop root
+	from.Readable = p.Image != "" && p.User == "" // the entrypoint may switch from root to an unknown user
 	return p, dir, childfiles.Write(dir, p.Files, from, uid, gid)
 }
 

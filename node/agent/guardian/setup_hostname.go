@@ -16,9 +16,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// MariaDB and RabbitMQ name their files after the host, so a container's host name must last as long
-// as its data. It is stored in an extended attribute of its volumes, which moves and archives preserve
-// and containers cannot change.
+// MariaDB and RabbitMQ name their files after the host, so a container's host name must last as long as
+// its data. It is stored in an extended attribute of its volumes, which survives when a volume is moved or
+// archived, and which containers cannot change.
 
 const (
 	hostnameAttribute = "trusted.supnode.hostname." // followed by the child's ID
@@ -37,7 +37,7 @@ var (
 func derivedHostname(k sup.Key) string {
 	sum := sha256.Sum256([]byte(k.String()))
 	label := notInLabel.ReplaceAllString(strings.ToLower(string(k.Child)), "-")
-	return strings.TrimLeft(fmt.Sprintf("%.54s-%x", label, sum[:4]), "-")
+	return strings.TrimLeft(fmt.Sprintf("%.54s-%x", label, sum[:4]), "-") // at most 63 bytes, the limit of a label
 }
 
 // defaultHostname returns the host name of a container that sets none, given the directories of its
@@ -57,7 +57,7 @@ func (r *Runner) preserveHostname(k sup.Key, name string, dirs []string) string 
 	found := false
 	for _, dir := range dirs {
 		n, err := unix.Getxattr(dir, attribute, buffer)
-		if err != nil || !validHostname.Match(buffer[:n]) { // it may come from an archive
+		if err != nil || !validHostname.Match(buffer[:n]) { // a value from an archive is not trusted
 			lacking = append(lacking, dir)
 		} else if !found {
 			name, found = string(buffer[:n]), true
@@ -68,7 +68,7 @@ func (r *Runner) preserveHostname(k sup.Key, name string, dirs []string) string 
 		if err == nil && bytes.Count(buffer[:n], []byte(hostnameAttribute)) < maxHostnames {
 			err = unix.Setxattr(dir, attribute, []byte(name), 0)
 		}
-		if err != nil && name != derivedHostname(k) {
+		if err != nil && name != derivedHostname(k) { // a derived name stays the same without being stored
 			r.config.Logger.Warn("cannot store a container's host name in its volume; set hostname if it must not change",
 				"child", k.String(), "hostname", name, "error", err)
 		}

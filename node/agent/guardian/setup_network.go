@@ -23,17 +23,18 @@ import (
 )
 
 // A private container waits in an OCI hook, before its program starts, until the node has entered its
-// network, installed the rules, opened the listener for its siblings' addresses and written its hosts
-// file. The hook reads the node's verdict from a FIFO, so a restart in place does not disturb it.
+// network, installed the firewall rules, opened the listener for its siblings' addresses and written its
+// hosts file. The hook reads the node's verdict from a FIFO, so a restart in place does not disturb it.
 
 const (
-	// listedWithin bounds the wait for the table that lists a private container.
+	// listedWithin bounds the wait until Network.Siblings knows of a private container.
 	listedWithin = 30 * time.Second
 	// hostsRetry is the pause after a failure to write a hosts file.
 	hostsRetry = time.Second
 )
 
-// taskHolder is the part of a Network that collects the failures of its loops. It is separate for the same reason.
+// taskHolder is the part of a Network that collects the failures of its loops. The method is not in
+// Network, because adding one to a released interface would break its implementations.
 type taskHolder interface {
 	Tasks() *health.Tasks
 }
@@ -53,7 +54,8 @@ func (r *Runner) prepareNetwork(spawn agent.Spawn, c *podman.Container) error {
 	return dir.Create()
 }
 
-// hostname returns the host name of a private container, which an earlier release may have launched.
+// hostname returns the host name of a private container. If an earlier release has launched it without
+// one, that is its ID.
 func (r *Runner) hostname(spawn agent.Spawn, p Program) string {
 	return cmp.Or(p.Hostname, string(r.containerID(spawn)))
 }
@@ -87,8 +89,9 @@ func (r *Runner) resumeSockets(ctx context.Context, t *task, socket inplace.Sock
 	return r.serveSockets(ctx, t, socket)
 }
 
-// serveSockets serves a container's listener and its resolver until ctx is done, when they must release
-// the namespace. It routes replies after a restart in place too, because earlier releases did not.
+// serveSockets serves a container's listener and its resolver until ctx is done, and then closes them,
+// because open sockets keep the network namespace alive. It calls RouteReplies after a restart in place
+// too, because an earlier release may have set the network up without that.
 func (r *Runner) serveSockets(ctx context.Context, t *task, socket inplace.Socket) error {
 	remove := r.config.Network.ServeSiblings(t.spawn.Key.Supervisor, socket)
 	r.work.Go(func() { <-ctx.Done(); remove() })

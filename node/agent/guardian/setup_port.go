@@ -18,7 +18,7 @@ func (r *Runner) assignPort(t *task) error {
 	if !t.spawn.AssignPort {
 		return nil
 	}
-	held := map[int]bool{} // their commands may not listen yet
+	held := map[int]bool{} // ports of other tasks, which isPortBound misses until their commands listen
 	for _, other := range r.tasks {
 		held[other.assignedPort] = true
 	}

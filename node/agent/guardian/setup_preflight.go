@@ -21,9 +21,10 @@ func (r *Runner) Startable(ctx context.Context, commands [][]json.RawMessage) (w
 	return r.StartableWith(ctx, commands, nil, nil)
 }
 
-// StartableWith is like Startable, but also checks the commands' files. variables lists what each
-// command gets from secrets, by index. If it is nil, they are unknown and the files are not checked.
-// supervisors has the top-level supervisors of the commands whose named volumes are to be checked.
+// StartableWith is like Startable, but also checks the commands' files. Both maps are keyed by the
+// position in commands. variables has the names of the variables that each command gets from secrets. If
+// that map is nil, the files are not checked. supervisors has the top-level supervisors of the commands
+// whose named volumes are to be checked.
 func (r *Runner) StartableWith(ctx context.Context, commands [][]json.RawMessage, variables map[int][]string, supervisors map[int]sup.Name) (wrong []string, known bool) {
 	answer := make(chan []string, 1)
 	r.mu.Lock()
@@ -106,7 +107,7 @@ func checkFiles(args []json.RawMessage, c Config, secretVariables []string) erro
 	// Whether the child is scheduled is not known, so the variables of a run count as defined.
 	env, _, err := p.environ(c, agent.Spawn{Spawn: lease.Spawn{Attempt: &lease.Attempt{}}})
 	if err != nil {
-		return nil // startable reports it, unless a path depends on a bundle that is not unpacked
+		return nil // startable reports the error, unless a path depends on a bundle that is not unpacked
 	}
 	env = append(env, "FILES_DIR")
 	if p.Bundle != "" {

@@ -110,6 +110,8 @@ func (t *task) namedVolumes() []sup.Key {
 	return fsm.VolumesOf(t.spawn.Key.Supervisor, &sup.ChildSpec{Behavior: sup.ExecBehavior, Args: t.spawn.Args})
 }
 
+// shutdownTimeout returns the command's shutdown_timeout as a finite duration. A negative value in the
+// spawn means infinity.
 func (t *task) shutdownTimeout() time.Duration {
 	if t.spawn.ShutdownTimeout < 0 {
 		return wire.MaxNotifyTimeout
@@ -121,7 +123,7 @@ func (t *task) shutdownTimeout() time.Duration {
 func (t *task) containerMain() int {
 	init := containerInit(t.process.pid)
 	if init == 0 || t.program.Init != nil && !*t.program.Init {
-		return init
+		return init // with init: false, the first process is the program itself
 	}
 	if children := proc.Children(init); len(children) > 0 {
 		return children[0] // adopted orphans come later

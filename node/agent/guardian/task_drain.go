@@ -51,7 +51,7 @@ func (d *drainState) deadline() agent.Instant {
 // webSockets ends the WebSockets of a command. Some servers close theirs after the stop signal. Others wait
 // for their clients before they save their data, so that wait is added to the stop timeout.
 type webSockets struct {
-	open  context.Context
+	open  context.Context // ends when the node is to close the remaining WebSockets
 	close context.CancelFunc
 	timer *time.Timer
 

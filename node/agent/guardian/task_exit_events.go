@@ -18,7 +18,7 @@ func (t *task) ended(reason sup.ExitReason, detail string) agent.Ended {
 	return agent.Ended{Key: t.spawn.Key, Inc: t.spawn.Inc, Reason: reason, Detail: detail}
 }
 
-// withCause adds the cause to an exit. It must not quote the output of a program.
+// withCause adds the cause to an exit. The cause must not quote the output of a program.
 func withCause(cause string, e agent.Ended) agent.Ended {
 	e.Cause = cause
 	return e
@@ -40,8 +40,8 @@ func (t *task) initFailed(detail string) agent.Ended {
 	return e
 }
 
-// notStarted is the exit of a task whose lease expired before it could start. That of a keep
-// command reaches the cluster, and must not look like a failed start.
+// notStarted is the exit of a task whose lease expired before it could start. The exit of a keep command
+// is reported to the cluster even after a lapse, so it must not look like a failed start.
 func (t *task) notStarted() agent.Ended {
 	if t.spawn.Keep {
 		return t.ended(sup.ExitNodeDown, leaseOver)
@@ -95,8 +95,9 @@ const (
 	statusNotFound      syscall.WaitStatus = 127 << 8
 )
 
-// explainExecFailure gives a container whose init process could not start the program the exit status
-// of docker run, and returns a suffix for the exit detail. catatonit does not name the program.
+// explainExecFailure gives a container whose init process could not start the program the exit status of
+// docker run, and returns a suffix for the exit detail. Podman's init, catatonit, exits with status 1 in
+// that case, and does not name the program.
 func (t *task) explainExecFailure(status syscall.WaitStatus) (syscall.WaitStatus, string) {
 	if !t.isContainer() || t.exit.tail == nil || t.bundles == nil || status.ExitStatus() != 1 {
 		return status, ""

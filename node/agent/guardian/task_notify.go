@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// notifyState is what a command has reported. It is owned by the runner's goroutine.
+// notifyState is what a command has reported through sd_notify(3). The event loop owns it.
 type notifyState struct {
 	status   string // written under Runner.mu
 	errno    int

@@ -14,7 +14,7 @@ import (
 // maxPorts bounds the ports cached per command.
 const maxPorts = 64
 
-// portCaches remembers where a command listens. Any goroutine may use it, through with.
+// portCaches remembers where a command listens. Any goroutine may use it, through the method with.
 type portCaches struct {
 	lock     chan struct{}      // a mutex whose wait can be cancelled
 	byNumber map[int]*portCache // emptied when it would exceed maxPorts
@@ -24,10 +24,10 @@ func newPortCaches() portCaches { return portCaches{lock: make(chan struct{}, 1)
 
 // portCache is what is known about one port of a command. It is guarded by the lock of task.ports.
 type portCache struct {
-	routes   []route // the last one that worked comes first; never modified in place
-	resolved time.Time
-	owned    map[sockdiag.Inode]bool // the listeners seen by the last scan
-	scanned  time.Time
+	routes   []route                 // the last one that worked comes first; never modified in place
+	resolved time.Time               // when routes was determined
+	owned    map[sockdiag.Inode]bool // for each listener of the last scan, whether it is the command's
+	scanned  time.Time               // when owned was determined
 }
 
 // with calls f with the cache of a port locked.

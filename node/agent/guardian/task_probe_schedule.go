@@ -83,7 +83,7 @@ func (schedule *probeSchedule) result(n uint64, why string) {
 	case schedule.repeat:
 		startedAt := schedule.timeoutAt - int64(schedule.spec.Timeout)
 		schedule.repeat = false
-		schedule.due = min(schedule.due, startedAt)
+		schedule.due = min(schedule.due, startedAt) // a time in the past, so the probe runs again at once
 	case schedule.abandoned: // already counted as failed
 	case why == "":
 		schedule.failed, schedule.why, schedule.answered = 0, "", true

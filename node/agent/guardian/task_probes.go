@@ -55,13 +55,14 @@ func (p *probeState) takeResults() []probeResult {
 	return results
 }
 
-// proxyHeaderUse is what the probes of a command have learned about the PROXY protocol.
+// proxyHeaderUse is what the probes of a command have learned about the PROXY protocol. omit is set if the
+// next probe tries without the header first, and known once a form has succeeded.
 type proxyHeaderUse struct{ omit, known atomic.Bool }
 
 // A probe is a running liveness or readiness check.
 type probe struct {
 	seq             uint64             // sequence number in the schedule
-	number          uint64             // ID in guardian messages, if it runs the probe
+	number          uint64             // the ID in messages to the guardian, if the guardian runs the probe
 	cancel          context.CancelFunc // cancels a probe that the guardian does not run
 	output          *output
 	pid             int // guarded by Runner.mu

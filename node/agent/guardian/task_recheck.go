@@ -9,15 +9,15 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// recoveryInterval is the least time between two recoveries of a command. It bounds the log entries
-// that a flapping command causes, without ever delaying its removal from the rotation.
+// recoveryInterval is the least time between two recoveries of a command. It bounds the Raft log entries
+// that a flapping command causes, without ever delaying the moment at which it stops getting traffic.
 const recoveryInterval = 10 * time.Second
 
 // recheck repeats the readiness probe of a running command.
 type recheck struct {
 	*probeSchedule
 	unready    bool
-	mayRecover agent.Instant
+	mayRecover agent.Instant // the earliest time at which the command may count as ready again
 }
 
 // newRecheck returns nil unless ready asks for rechecks.

@@ -21,12 +21,13 @@ const (
 	// routeRecheck is the default of ready.recheck for a command with a route.
 	routeRecheck sup.Duration = 5e9
 	// routeRecheckTimeout is the least timeout of those rechecks. The timeout of a start suits an idle
-	// command, but these probes queue behind requests. A command that exceeds it even once is hung.
+	// command, but these probes queue behind requests. A command that exceeds routeRecheckTimeout even
+	// once is hung.
 	routeRecheckTimeout sup.Duration = 30e9
 )
 
 // mustStillListen reports whether a starting command has a route, and its readiness check does not show
-// that it listens for that.
+// that it listens on the route's port.
 func (t *task) mustStillListen() bool {
 	r, check := t.spawn.Route, t.readiness
 	return r != nil && t.program.ownPort(check.spec.TCP, check.spec.HTTP) != t.program.port(r.Port)
@@ -92,7 +93,7 @@ func (t *task) startLimit() int64 {
 	return t.spawn.InitTimeout
 }
 
-// startDeadline returns when that limit ends, or the extension that the command has asked for.
+// startDeadline returns when startLimit ends, or the extension that the command has asked for.
 func (t *task) startDeadline() agent.Instant {
 	return max(t.start.deadline+(t.startLimit()-t.spawn.InitTimeout), t.notify.initBy)
 }

@@ -11,8 +11,8 @@ import (
 
 // stopState is the progress of a graceful stop.
 //
-// requested, begun and signalled are set in this order and never cleared. Connections drain between the
-// last two. An exit counts as a shutdown once begun is set.
+// requested, begun and signalled are set in this order and never cleared. Connections drain after begun is
+// set and before signalled is. An exit counts as a shutdown once begun is set.
 type stopState struct {
 	// Runner.mu guards these.
 	requested bool          // Stop was called
