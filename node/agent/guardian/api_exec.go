@@ -22,13 +22,14 @@ import (
 // as a shell would. The program is killed when ctx is done, when the incarnation exits or is fenced,
 // and before a restart in place.
 //
-// The guardian runs it like a probe. In a container it shares the PID namespace instead, so the kernel
-// kills it with the container.
+// On the host, the guardian runs the program like a probe. In a container, the program joins the
+// container's PID namespace instead, so the kernel kills it with the container.
 func (r *Runner) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q console.ExecRequest, s console.Streams) (status int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	g := &guest{cancel: cancel, done: make(chan struct{})}
 	var t *task
+	// Runs a program in the container; nil for a command on the host.
 	var enter func(context.Context, podman.Process) (int, error)
 	r.inLoop(func() {
 		found := r.findTask(k, inc)
@@ -38,7 +39,9 @@ func (r *Runner) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q con
 		r.interruptPause(found, "was entered with exec")
 		t, g.number = found, r.loop.nextNumber()
 		r.loop.guests[g.number] = g
-		q.Command = secret.ExpandArgs(q.Command, t.program.argSecrets(t.spawn.Secrets)) // apply repeats health checks with exec
+		// The CLI's `supnode apply` runs a slow health check again through Exec, to show its output. The
+		// arguments of such a check can refer to the command's arg_secrets.
+		q.Command = secret.ExpandArgs(q.Command, t.program.argSecrets(t.spawn.Secrets))
 		if t.isContainer() {
 			enter = t.prepareExec()
 		}

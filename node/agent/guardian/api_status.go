@@ -66,8 +66,8 @@ func (r *Runner) BridgedContainers() map[netip.Addr]string {
 	r.mu.Unlock()
 	names := map[netip.Addr]string{}
 	for _, t := range tasks {
-		_, _ = r.inContainer(t, func() (*net.TCPConn, error) { // it fails unless the container runs
-			addr, err := bridgeAddr() // a failed reload may have left it without one
+		_, _ = r.inContainer(t, func() (*net.TCPConn, error) { // only enters the network; fails unless the container runs
+			addr, err := bridgeAddr() // a failed reload of its network can leave a container without an address
 			names[addr] = r.config.Containers.Name(t.spawn.Key, r.containerID(t.spawn))
 			return nil, err
 		})

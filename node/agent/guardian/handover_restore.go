@@ -18,7 +18,8 @@ import (
 )
 
 // restore adds a saved task to a runner that has not begun. The deadlines of starts, probes and the
-// watchdog are postponed by gap, because a full output pipe may have blocked the command.
+// watchdog are postponed by gap, the duration of the handover. Nothing read the output meanwhile, so a
+// full output pipe may have blocked the command.
 func (r *Runner) restore(s *savedTask, h *inplace.Handover, gap int64) error {
 	t := newTask(agent.Spawn{Spawn: s.Spawn})
 	t.refusal, t.assignedPort = s.Refusal, s.Assigned
@@ -110,6 +111,7 @@ func (schedule *probeSchedule) restore(s *savedSchedule, gap int64) {
 
 func (r *Runner) restoreDescriptors(t *task, p *savedProcess, h *inplace.Handover) (err error) {
 	log := logstore.OpenWriter(r.logs, t.spawn.Key)
+	// Only the command has the write end, hence -1. If it has closed its output, an empty pipe stands in.
 	if pipe := h.TakeFile(p.Output, "output"); pipe != nil {
 		t.output = outputFrom(pipe, -1, log, t.spawn.Mask())
 	} else if t.output, err = newOutput(log, t.spawn.Mask()); err != nil {
@@ -167,7 +169,7 @@ func (r *Runner) holdBundles(t *task) {
 	r.work.Go(func() {
 		// The cache keeps unused trees for a while after a start, so they are still there.
 		original, _ := ParseProgram(t.spawn.Args)
-		original.Image = "" // as in acquire
+		original.Image = "" // Podman has loaded the image, so its bundle is not needed
 		for _, d := range sup.ExecArgs(original).Bundles() {
 			if release, err := r.config.Bundles.Acquire(ctx, d); err == nil {
 				defer release()

@@ -44,7 +44,7 @@ type savedProcess struct {
 	ChildSocket inplace.FD
 	Siblings    inplace.FD   // the listener of a private network that is set up
 	DNS         []inplace.FD `cbor:",omitempty"` // the UDP and TCP sockets of its name server
-	Output      inplace.FD   // none if the command has closed it
+	Output      inplace.FD   // 0 if the command has closed its output
 	Stderr      inplace.FD   `cbor:",omitempty"` // the same, for a command with attach
 	Tail        []byte
 	Signals     []unix.Signal
@@ -98,7 +98,7 @@ func (t *task) save(h *inplace.Handover) (savedTask, error) {
 		return s, errors.New("it is still being started or cleaned up")
 	}
 	program := t.program
-	program.Files = nil // they have been written
+	program.Files = nil // the files are on disk already
 	encoded, err := json.Marshal(program)
 	n := t.notify
 	p := &savedProcess{

@@ -10,8 +10,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// cleanUp finishes a task after the guardian reported its exit. It first empties the task's cgroup
-// and, after an unexpected exit, collects the last output. The cgroup is removed afterwards.
+// cleanUp finishes a task after the guardian reported its exit. It first empties the task's cgroup and,
+// after an unexpected exit, collects the last output. The cgroup is removed afterwards. fenced means that
+// the command had no lease when it exited.
 func (r *Runner) cleanUp(t *task, status syscall.WaitStatus, fenced bool) {
 	r.interruptPause(t, "has exited")
 	r.untrack(t)
@@ -30,7 +31,7 @@ func (r *Runner) cleanUp(t *task, status syscall.WaitStatus, fenced bool) {
 	priorOOMKills := t.exit.priorOOMKills
 	r.background(func() {
 		limitHit := t.cgroup.Kill(r.quit)
-		if limitHit == "" && unexpected && diedOfSIGKILL(status) && r.oomCounter.kills(0) > priorOOMKills {
+		if limitHit == "" && unexpected && diedOfSIGKILL(status) && r.oomCounter.kills(uncached) > priorOOMKills {
 			limitHit = outOfMemory
 		}
 		tail := &outputTail{}
@@ -74,7 +75,7 @@ func (r *Runner) reportExit(t *task, status syscall.WaitStatus, fenced bool) {
 // asFailedStart converts the exit of a command that never became ready.
 func (r *Runner) asFailedStart(t *task, e agent.Ended, status syscall.WaitStatus) agent.Ended {
 	detail, cause := cmp.Or(e.Detail, describeStatus(status)), e.Cause
-	if detail != t.kill.failure { // it ended by itself
+	if detail != t.kill.failure { // the command exited by itself, and was not killed for being unready
 		const early = "ended before it was ready: "
 		detail, cause = early+detail, early+cause
 	}
@@ -82,7 +83,8 @@ func (r *Runner) asFailedStart(t *task, e agent.Ended, status syscall.WaitStatus
 	if e.Output != "" {
 		detail += ": " + e.Output
 	}
-	detail = cmp.Or(r.networkFailure(t, false), detail) // Podman says only that the hook failed
+	const launched = false
+	detail = cmp.Or(r.networkFailure(t, launched), detail) // Podman says only that the hook failed
 	failed := withCause(cause, t.initFailed(detail))
 	failed.LeftProcesses = e.LeftProcesses
 	failed.Unfit = t.launching() // like a command that cannot be forked

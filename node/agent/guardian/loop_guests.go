@@ -28,7 +28,7 @@ func (r *Runner) onGuestReport(msg wire.Report) {
 	if e := msg.Exit; e != nil && r.loop.guests[e.ID] != nil {
 		g, status := r.loop.guests[e.ID], syscall.WaitStatus(e.Status)
 		var err error
-		if e.With && status.Signal() == syscall.SIGKILL {
+		if e.With && status.Signal() == syscall.SIGKILL { // the guest was killed together with its command
 			err = errChildEnded
 		}
 		g.status = shellStatus(status)

@@ -37,7 +37,7 @@ type Runner struct {
 
 	wake           chan struct{}
 	done           chan struct{} // closed when the event loop exits
-	quit           chan struct{} // closed before done: preparations may be dropped
+	quit           chan struct{} // closed before done, so that background work stops waiting for the loop
 	work           sync.WaitGroup
 	runningProbes  atomic.Int64  // number of running probes
 	scanLock       chan struct{} // see identifySockets
@@ -50,7 +50,7 @@ type Runner struct {
 	mu           sync.Mutex
 	session      sup.Session   // guarded by mu, as all below
 	deadline     agent.Instant // of the session's lease
-	fenceBudget  int64         // the fence budget in ns
+	fenceBudget  int64         // how long after the deadline all commands must be dead, in ns
 	fencedAt     agent.Instant // when the session ended, or 0
 	lapsed       sup.Session   // expired session to report to the sink, if any
 	alarmAt      agent.Instant // next check of the second fence, or 0
@@ -66,7 +66,7 @@ type Runner struct {
 	byMark       map[mark.Command]*task
 	unprepared   []*task   // new tasks for the event loop
 	touched      []*task   // tasks with requests for the event loop
-	guardian     *guardian // nil during a restart; written only by the event loop
+	guardian     *guardian // nil while it is being replaced; only the event loop writes it
 
 	loop loop // owned by the event loop
 }
@@ -136,7 +136,8 @@ type guest struct {
 	err    error
 }
 
-// A pause keeps the commands that have some volumes from running. The event loop owns it.
+// A pause keeps the commands that use certain volumes from running during a backup. The event loop owns
+// it.
 type pause struct {
 	volumes []sup.Key
 	tasks   []*task
