@@ -89,8 +89,10 @@ func PrepareRecovery(ctx context.Context, o RecoveryOptions) (_ *Recovery, err e
 	if o.Before != 0 && o.From != "" {
 		return nil, errors.New("--before applies to the log in the data_dir and cannot be combined with --from")
 	}
-	if o.Dir, err = filepath.Abs(o.Dir); err != nil { // as in Start
-		return nil, err
+	if !filepath.IsLocal(o.Dir) { // ".." must mean the same as in Start; other paths stay as typed, for the messages
+		if o.Dir, err = filepath.Abs(o.Dir); err != nil {
+			return nil, err
+		}
 	}
 	empty, err := identity.Empty(o.Dir)
 	if err != nil {

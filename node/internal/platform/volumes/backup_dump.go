@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/supnode/supnode/internal/console"
 	"github.com/supnode/supnode/internal/diskspace"
 )
 
@@ -38,12 +39,11 @@ func dumpWithScratch(ctx context.Context, q Source, dir string, commands Command
 
 // dump runs the command of a backup policy, and writes what it prints as an archive of the volume in dir.
 func dump(ctx context.Context, q Source, dir string, commands Commands, w io.Writer) (mismatch bool, err error) {
-	g, err := startGuest(ctx, q, commands, q.Policy.Command)
+	g, output, err := startDump(ctx, q, commands)
 	if err != nil {
 		return false, err
 	}
-	g.stdin.Close()
-	mismatch, err = rewriteDump(w, g, dir, q.Policy.Path)
+	mismatch, err = rewriteDump(w, output, dir, q.Policy.Path)
 	if err != nil && err != errTruncated { // otherwise its output has ended, and its status is the better reason
 		g.kill()
 	}
@@ -56,6 +56,34 @@ func dump(ctx context.Context, q Source, dir string, commands Commands, w io.Wri
 		}
 	}
 	return mismatch, failed
+}
+
+// startDump starts the command directly, because a shell drops variables with names such as path.data. Release 0.8
+// always used the shell, so a program that only the shell can start, such as a script without a #! line, still gets one.
+func startDump(ctx context.Context, q Source, commands Commands) (*guest, io.Reader, error) {
+	g, err := startGuest(ctx, q, commands, q.Policy.Command)
+	if err != nil {
+		return nil, nil, err
+	}
+	g.stdin.Close()
+	output := bufio.NewReaderSize(g, chunkSize)
+	if _, err := output.Peek(1); err != io.EOF || !g.failedToStart() {
+		return g, output, nil
+	}
+	g.kill()
+	g, err = startGuest(ctx, q, commands, append([]string{"/bin/sh", "-c", `exec "$@"`, "sh"}, q.Policy.Command...))
+	if err != nil {
+		return nil, nil, err
+	}
+	g.stdin.Close()
+	return g, g, nil
+}
+
+// failedToStart waits for a program whose output has ended. A container's runtime reports the cause only as text.
+func (g *guest) failedToStart() bool {
+	g.running.Wait()
+	notExecutable := g.status != 0 && strings.Contains(strings.ToLower(g.stderr.Line()), unix.ENOEXEC.Error())
+	return notExecutable || errors.As(g.err, new(console.StartError))
 }
 
 // rewriteDump copies a tar archive so that its entries are under a path of the volume in dir. It adds the

@@ -3,7 +3,6 @@ package volumes
 import (
 	"bufio"
 	"context"
-	"errors"
 	"io"
 	"strings"
 	"time"
@@ -52,14 +51,7 @@ type withTempDir struct {
 	dir string
 }
 
-// Exec starts the program directly, because a shell drops variables with names such as path.data. Release 0.8 always
-// used the shell, so a program that only the shell can start, such as a script without a #! line, still gets one.
 func (c withTempDir) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q console.ExecRequest, s console.Streams) (int, error) {
 	q.TempDir = c.dir
-	status, err := c.Commands.Exec(ctx, k, inc, q, s)
-	if !errors.As(err, new(console.StartError)) {
-		return status, err
-	}
-	q.Command = append([]string{"/bin/sh", "-c", `exec "$@"`, "sh"}, q.Command...)
 	return c.Commands.Exec(ctx, k, inc, q, s)
 }

@@ -145,7 +145,21 @@ func TestCommandGetsAShellOnlyIfItNeedsOne(t *testing.T) {
 		{"awk", `BEGIN { exit system("tar -cC " ENVIRON["path.data"] " script") }`},
 		{dir + "/script", dir},
 	} {
-		_, err := writeArchive(t.Context(), commandSource(command...), dir, child, io.Discard)
-		must(t, err)
+		for _, commands := range []Commands{child, likeContainer{child}} {
+			_, err := writeArchive(t.Context(), commandSource(command...), dir, commands, io.Discard)
+			must(t, err)
+		}
 	}
+}
+
+// likeContainer reports a failed start as a container's runtime does, by a status and a line on stderr.
+type likeContainer struct{ Commands }
+
+func (c likeContainer) Exec(ctx context.Context, k sup.Key, inc sup.Incarnation, q console.ExecRequest, s console.Streams) (int, error) {
+	status, err := c.Commands.Exec(ctx, k, inc, q, s)
+	if errors.As(err, new(console.StartError)) {
+		_, err = s.Files[2].WriteString(err.Error() + "\n")
+		status = 255
+	}
+	return status, err
 }
