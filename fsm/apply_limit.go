@@ -59,7 +59,7 @@ func (tx *txn) chargeStep(b *stepBudget, sv *supervisor) {
 	tx.stopLooping(sv)
 }
 
-// stopLooping begins to stop sv, unless that has happened already.
+// stopLooping begins to stop sv, unless that has happened already, and reports whether it did.
 func (tx *txn) stopLooping(sv *supervisor) bool {
 	if sv.record.stopping() || sv.record.Status == sup.StatusStopped {
 		return false

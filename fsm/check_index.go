@@ -30,10 +30,10 @@ func (s *State) checkIndexes() error {
 		return err
 	}
 	if pendingMoves != s.pendingMoves {
-		return fmt.Errorf("C9: %d children have a pending move; counted %d", pendingMoves, s.pendingMoves)
+		return fmt.Errorf("C9: %d children have a pending move; the index says %d", pendingMoves, s.pendingMoves)
 	}
 	if len(s.byName) != len(s.members) {
-		return fmt.Errorf("C9: %d members are indexed by name; counted %d", len(s.byName), len(s.members))
+		return fmt.Errorf("C9: there are %d members; the index by name says %d", len(s.members), len(s.byName))
 	}
 	for _, m := range s.members {
 		n := m.node.Name
@@ -41,7 +41,7 @@ func (s *State) checkIndexes() error {
 			return fmt.Errorf("C9: member %q is not indexed by its name", n)
 		}
 		if running[n] != m.running {
-			return fmt.Errorf("C9: the running slots of %s are %+v; counted %+v", n, running[n], m.running)
+			return fmt.Errorf("C9: the running slots of %s are %+v; the index says %+v", n, running[n], m.running)
 		}
 	}
 	return nil
@@ -76,9 +76,9 @@ func (sv *supervisor) checkIndexes() error {
 	}
 	switch got := (counts{sv.active, sv.occupied, sv.wants, sv.dues, sv.subs, sv.kept, sv.scheduled}); {
 	case got != want:
-		return fmt.Errorf("C9: supervisor %q has %+v; counted %+v", name, want, got)
+		return fmt.Errorf("C9: supervisor %q has %+v; the index says %+v", name, want, got)
 	case !maps.Equal(onNode, sv.onNode):
-		return fmt.Errorf("C9: supervisor %q has slots on %v; counted %v", name, onNode, sv.onNode)
+		return fmt.Errorf("C9: supervisor %q has slots on %v; the index says %v", name, onNode, sv.onNode)
 	}
 	return sv.checkReplicaIndex()
 }
@@ -129,7 +129,7 @@ func (s *State) checkSlotIndexes(seats int) error {
 		return fmt.Errorf("C3: %d slots have a seat, %d are listed", seats, listed)
 	}
 	if lost != s.lostSlots {
-		return fmt.Errorf("C9: %d slots are held by ended sessions; counted %d", lost, s.lostSlots)
+		return fmt.Errorf("C9: %d slots are held by ended sessions; the index says %d", lost, s.lostSlots)
 	}
 	return nil
 }
@@ -143,7 +143,7 @@ func (s *State) checkSlotIndex(list *slotIndex, belongs func(*Child) bool) error
 		count, last = count+1, c.Seat
 	}
 	if count != list.len() {
-		return fmt.Errorf("%d are listed; counted %d", count, list.len())
+		return fmt.Errorf("%d are listed; the index says %d", count, list.len())
 	}
 	return nil
 }

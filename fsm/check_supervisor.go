@@ -8,7 +8,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// checkChildren verifies the invariants of single child records.
+// checkChildren verifies the invariants that concern one child record at a time.
 func (s *State) checkChildren() error {
 	for sv := range s.supervisors.All() {
 		var order uint64

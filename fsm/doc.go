@@ -95,9 +95,9 @@
 //	exitActionOf      otp_exit.go     chooses an action from the restart type and the operation
 //	free              edit.go         frees the slot and emits child_stopped
 //	runExitAction     otp_exit.go     performs the action
-//	handleCrash       otp_crash.go    handles a counted restart
+//	handleCrash       otp_crash.go    restarts the child or stops the supervisor
 //	countCrash        otp_crash.go    checks the restart intensity
-//	queueRestart      otp_manage.go   queues the child to start
+//	queueRecovery     otp_manage.go   queues the child to start
 //	requestPlacement  edit.go         asks for a node when the child may start
 //	restartGroup      otp_group.go    then restarts the siblings, if the strategy selects any
 //	place             otp_pending.go  validates the node that the leader chose
@@ -126,6 +126,7 @@
 //   - apply: a request that updates a supervisor to match a manifest, unlike the method [State.Apply]
 //   - command: an item of a log entry, or else a child that runs a program; actor: a child in Go
 //   - first start: the time until [Child.Started]. A failure then fails a request instead of being retried.
+//   - rollback: the apply of an earlier revision, or else an actor's exit that discards unsaved state
 //   - halted: stopped on request, with its record kept; passive: halted until a message arrives
 //   - job: a command that counts as started only once it has finished
 //   - project: a supervisor made from a Compose file; service: one of its children
@@ -134,11 +135,16 @@
 //   - session: one registration of a node, which lasts while the node renews its lease
 //   - cluster time: a clock in ns that never goes back; agreed time: the servers' wall time in Unix ms
 //   - seat: a sequence number that orders waiting and placed slots
+//   - counted, of a crash or restart: charged to the restart intensity. [Child.RestartCount] also
+//     includes uncounted restarts.
+//   - recovery: the restore of a cluster, which causes a [Bump]. In queueRecovery it is instead the
+//     restart of a failed child, and otp_recovery.go explains [Child.Recovering].
 //
 // # Conventions
 //
 // sv is a supervisor with its children and indexes, and rec is its record. c is a child, or the command
-// that a handler applies. p is a problem, which is nil on success. An empty case of a switch exempts its
+// that a handler applies. p is a problem, which is nil on success. Checks such as mayStart and mayApply
+// return a problem too, so nil means that they allow the request. An empty case of a switch exempts its
 // condition from the later cases. A comment "any order" says why the order of a map cannot affect the result.
 //
 // Codes such as S12 cite the rules in docs/reference/supervision.md, those with C the invariants of

@@ -144,7 +144,8 @@ func (tx *txn) orphanUnexpected(t *tree) {
 }
 
 // startChildFailed handles the checkpoints of a dropped child whose first start failed. They are
-// deleted unless the child had inherited them from a failed apply. The keys below it are retained.
+// deleted unless the last revision declares the child, which may then have inherited them from a failed
+// apply. The keys below it are retained. During an apply, all of this is left to the end of that apply.
 func (tx *txn) startChildFailed(sv *supervisor, c *Child) {
 	if !sv.record.applying() {
 		tx.retainKeysBelow(c)

@@ -103,7 +103,7 @@ func (tx *txn) recordFailure(c *Child) sup.RunStatus {
 	return sup.RunFailed
 }
 
-// expireWait ends the waiting run of c if its WaitLimit has passed.
+// expireWait ends the waiting run of c if its WaitLimit has passed, and reports whether it did.
 func (tx *txn) expireWait(sv *supervisor, c *Child) bool {
 	limit, status := c.WaitLimit()
 	if limit == 0 || tx.agreed < limit || !tx.has(feature.RunRecords) {

@@ -85,7 +85,7 @@ func (tx *txn) skipRun(c *Child, at, through int64, status sup.RunStatus, cause 
 		run.Cause, run.Through = cause, through
 	}
 	tx.emitRun(sup.EventRunSkipped, c, run)
-	if status == sup.RunSkipped && cause != gapPaused { // the times of a pause are not counted
+	if status == sup.RunSkipped && cause != gapPaused { // the record of a pause does not say how many times it covers
 		run.Skipped = 1
 		st.absorbPreviousSkips(run)
 	}

@@ -193,7 +193,7 @@ type NodeDown struct {
 }
 
 // Leave begins a node's graceful shutdown (P3). The node accepts no more children, and its
-// children move without counting as restarts: gradually through Move if Paced is set, otherwise
+// children move without charging the restart intensity: gradually through Move if Paced is set, otherwise
 // all at once.
 type Leave struct {
 	Node    sup.NodeName `cbor:"1,keyasint"`
@@ -202,7 +202,8 @@ type Leave struct {
 }
 
 // Left ends the session of a node that has stopped all its children. Any remaining slots are freed
-// and restarted elsewhere, uncounted. Why explains a handover that was incomplete.
+// and restarted elsewhere, without charging the restart intensity. Why explains a handover that was
+// incomplete.
 type Left struct {
 	Node    sup.NodeName `cbor:"1,keyasint"`
 	Session sup.Session  `cbor:"2,keyasint"`
@@ -233,8 +234,8 @@ type Rebalance struct {
 	Moves []sup.Move `cbor:"2,keyasint,omitempty"`
 }
 
-// Move stops a child for a drain or a rebalance, uncounted (S16). It is stale unless the slot
-// holds that incarnation and State.Moves allows the move.
+// Move stops a child for a drain or a rebalance, without charging the restart intensity (S16). It is stale
+// unless the slot holds that incarnation and State.Moves allows the move.
 type Move struct {
 	Key sup.Key         `cbor:"1,keyasint"`
 	Inc sup.Incarnation `cbor:"2,keyasint"`
@@ -382,7 +383,7 @@ type TerminateChild struct {
 	Now bool    `json:"now" cbor:"2,keyasint,omitempty" since:"2"`
 }
 
-// RestartChild stops and starts a child again, uncounted (S33, S16).
+// RestartChild stops and starts a child again, without charging the restart intensity (S33, S16).
 type RestartChild struct {
 	Key sup.Key `cbor:"1,keyasint"`
 	Now bool    `json:"now" cbor:"2,keyasint,omitempty" since:"2"`

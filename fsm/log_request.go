@@ -116,7 +116,7 @@ type CancelRollout struct {
 	// Request restricts the cancellation to the restart with this idempotency key, which may
 	// still be queued.
 	Request string `cbor:"2,keyasint,omitempty"`
-	// StopJobs also reverts the jobs that the rollout has started, which otherwise may finish.
+	// StopJobs also reverts the jobs that the rollout has started, which are otherwise left to finish.
 	StopJobs bool `json:"stop_jobs" cbor:"910,keyasint,omitempty" since:"9"`
 }
 

@@ -11,7 +11,7 @@ type RestartStep struct {
 	Seq     uint64       `cbor:"3,keyasint"` // increases with each step of the session
 
 	Announce *Restarting `cbor:"4,keyasint,omitempty"`
-	// Extend asks for one lease of this length, in ns. If the cluster has a single server, its agents send
+	// Extend asks for one lease of this length, in ns. If the cluster has only one server, its agents send
 	// Extend too, because no lease is renewed while that server restarts.
 	Extend int64 `cbor:"5,keyasint,omitempty"`
 	// Resume says that the node has given up any extended lease, and ends its restart.

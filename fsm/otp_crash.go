@@ -140,8 +140,8 @@ func (s *State) windowOf(sv *supervisor, c *Child) restartWindow {
 	return w
 }
 
-// mayDelayRestart reports whether exceeded: wait applies to a crash of c. It does not if the delay would hold
-// up the start of the supervisor (S12).
+// mayDelayRestart reports whether exceeded: wait applies to a crash of c. It does not if c is a
+// sub-supervisor, or if the delay would hold up the start of the supervisor (S12).
 func (s *State) mayDelayRestart(rec *Supervisor, c *Child) bool {
 	switch {
 	case c.IsSupervisor():

@@ -17,7 +17,7 @@ const (
 	exitAbortStart                            // its first start failed and is not retried (S12, S31)
 	exitRemoveFromGroup                       // its group restarts without it (S3); no auto-shutdown
 	exitRemove                                // removed permanently
-	exitRestart                               // restarted alone, uncounted
+	exitRestart                               // restarted alone, without charging the restart intensity
 	exitCrash                                 // restarted with the siblings that the strategy selects
 	exitEndAttempt                            // its scheduled run is retried or finished
 )

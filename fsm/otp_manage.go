@@ -7,8 +7,8 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// submitChildRequest executes start_child or restart_child, or queues it behind the current operation
-// (protocol.md, Operations and their queue).
+// submitChildRequest executes start_child, restart_child or a rolling restart, or queues it behind the
+// current operation (protocol.md, Operations and their queue).
 func (tx *txn) submitChildRequest(key string, name sup.Name, q Queued) Result {
 	sv, p := tx.liveSupervisor(name)
 	if p != nil {
@@ -65,7 +65,8 @@ func (tx *txn) startChild(sv *supervisor, key string, c *StartChild) Result {
 	return Result{Status: Pending}
 }
 
-// restartChild stops a child and starts it again, uncounted; the request is done when it runs, or its first start has failed (S33).
+// restartChild stops a child and starts it again, which does not count towards the restart intensity. The
+// request is done when the child runs, or its first start has failed (S33).
 func (tx *txn) restartChild(sv *supervisor, key string, ask *RestartChild) Result {
 	k := ask.Key
 	c := sv.children.Get(k.Child)
@@ -195,7 +196,8 @@ func (tx *txn) remove(sv *supervisor, c *Child, p *sup.Problem) {
 	}
 }
 
-// queueRestart queues the restart of an unplaced child that has not failed, and counts it as planned.
+// queueRestart queues the restart of an unplaced child that has not failed, as queueRecovery does, and
+// also adds it to PlannedRestarts.
 func (tx *txn) queueRestart(sv *supervisor, c *Child, avoid ...sup.NodeName) *Child {
 	c = tx.queueRecovery(sv, c, avoid...)
 	if c.Started() && tx.has(feature.PlannedRestarts) {
@@ -204,8 +206,8 @@ func (tx *txn) queueRestart(sv *supervisor, c *Child, avoid ...sup.NodeName) *Ch
 	return c
 }
 
-// queueRecovery queues a restart of an unplaced child and counts it, unless the child has never run
-// (S22).
+// queueRecovery queues a restart of an unplaced child without charging the restart intensity. It
+// increments RestartCount, unless the child is in its first start (S22).
 func (tx *txn) queueRecovery(sv *supervisor, c *Child, avoid ...sup.NodeName) *Child {
 	c = tx.queueStart(sv, c)
 	if c.Started() {

@@ -62,7 +62,8 @@ func (tx *txn) markOnDemand(sv *supervisor, c *Child) *Child {
 const restAfter = 3
 
 // restKey counts a failed init of the editable child c, and reports whether it has made c passive instead
-// of retrying. Without this rule, all keys would keep trying to reach a database that is down.
+// of retrying. Without this rule, all keys would keep trying to reach a database that is down. A key is
+// still retried while its supervisor is busy or a rollout includes it.
 func (tx *txn) restKey(sv *supervisor, c *Child, p *sup.Problem) bool {
 	if !tx.has(feature.RestingKeys) || !tx.isIsolatedKey(sv, c) || !c.isActor() || sv.record.Spec.Strategy.InOrder() {
 		return false

@@ -59,9 +59,9 @@ func (tx *txn) unplaced(u Unplaceable) {
 // eligible.
 func (tx *txn) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
 	c = tx.answerStartWaiters(sv, c, p)
-	failed := 0 // the children that had failed in this apply before c
+	earlierFailures := 0 // how many children had failed in this apply before c
 	if sv.record.applying() {
-		failed = sv.record.Op.Missed
+		earlierFailures = sv.record.Op.Missed
 	}
 	tx.finishPart(sv, c, p)
 	if sv.record.Spec.Strategy.InOrder() {
@@ -73,7 +73,7 @@ func (tx *txn) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
 			op := tx.editOp(sv)
 			waiters := op.Waiters
 			op.Waiters = nil
-			told := explained(p, tx.text("; the apply continues once the child has started")+tx.removedSuffix(failed))
+			told := explained(p, tx.text("; the apply continues once the child has started")+tx.removedSuffix(earlierFailures))
 			for _, key := range waiters {
 				tx.complete(key, &Outcome{Supervisor: sv.record.Name, Child: c.Key.Child, Problem: told})
 			}
@@ -87,23 +87,23 @@ func (tx *txn) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
 }
 
 // place applies a placement if its preconditions hold, and ignores it otherwise.
-func (tx *txn) place(p Placement) {
-	sv := tx.supervisors.Get(p.Key.Supervisor)
+func (tx *txn) place(choice Placement) {
+	sv := tx.supervisors.Get(choice.Key.Supervisor)
 	if sv == nil || tx.onHold {
 		return
 	}
-	c, m := sv.children.Get(p.Key.Child), tx.member(p.Node)
+	c, m := sv.children.Get(choice.Key.Child), tx.member(choice.Node)
 	switch {
 	case c == nil || c.Phase != Unplaced || !c.isPlaceableAt(tx.clock):
 		return
-	case !m.takesPlacementsIn(p.Session) || tx.Ineligible(c, m.node) != "":
+	case !m.takesPlacementsIn(choice.Session) || tx.Ineligible(c, m.node) != "":
 		return
 	}
 	if c.Schedule != nil && !tx.admitAttempt(sv, c) {
 		return
 	}
-	if sel := tx.Selector(c); sel.MovesCursor(p.Node) && sv.record.Cursor != p.Node {
-		tx.edit(sv).Cursor = p.Node
+	if sel := tx.Selector(c); sel.MovesCursor(choice.Node) && sv.record.Cursor != choice.Node {
+		tx.edit(sv).Cursor = choice.Node
 	}
 	tx.assignNode(sv, c, m)
 }

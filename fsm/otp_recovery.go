@@ -53,7 +53,7 @@ func (tx *txn) keepReturning(sv *supervisor, c *Child, p *sup.Problem) bool {
 	return true
 }
 
-// retryUncounted restarts a failed child alone, after its backoff.
+// retryUncounted restarts a failed child alone, after its backoff, without charging the restart intensity.
 func (tx *txn) retryUncounted(sv *supervisor, c *Child, avoid []sup.NodeName) *Child {
 	c = tx.queueRecovery(sv, c, avoid...)
 	tx.applyBackoff(c, c.backoff())
@@ -62,7 +62,7 @@ func (tx *txn) retryUncounted(sv *supervisor, c *Child, avoid []sup.NodeName) *C
 }
 
 // rollBack restarts an actor that has discarded its memory. It reports false if the child was going to
-// stop anyway, in which case the exit is an ordinary one.
+// stop or stay down anyway, in which case the exit is an ordinary one.
 func (tx *txn) rollBack(sv *supervisor, c *Child, detail string) bool {
 	if action := sv.exitActionOf(c, sup.ExitError, otherExit); c.Phase == Stopping || action != exitCrash && action != exitRemove {
 		return false

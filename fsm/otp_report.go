@@ -300,7 +300,8 @@ const maxUnfit = 16
 // unfitWait is how long a child without a backoff waits when no node can start it.
 const unfitWait = int64(2 * time.Second)
 
-// hasUntriedNode reports whether an eligible node remains untried.
+// hasUntriedNode reports whether the failed start of c is to be repeated on an eligible node that it has
+// not tried. The search ends after maxUnfit nodes, or once a node has been tried twice.
 func (s *State) hasUntriedNode(sv *supervisor, c *Child) bool {
 	tried := s.triedNodes(c)
 	searchIsOver := len(tried) <= len(c.Avoid) || len(tried) >= maxUnfit

@@ -72,8 +72,8 @@ func (tx *txn) beginStart(plan startPlan, rec *Supervisor) {
 	tx.addInitialChildren(sv)
 }
 
-// startDone ends a start in the ordinary way. If a newer manifest takes over, replaceStart ends it
-// instead.
+// startDone ends a supervisor's start in the ordinary way. If a newer manifest takes over, replaceStart
+// ends it instead.
 func (tx *txn) startDone(sv *supervisor) {
 	outcome := startSucceeded
 	if sv.record.startProblem() != nil && tx.has(feature.SavedState) {

@@ -52,22 +52,22 @@ func (tx *txn) stopSub(c *Child) {
 
 // subStarted tells the parent of a supervisor that its start is complete.
 func (tx *txn) subStarted(sv *supervisor) {
-	if p, c := tx.parent(sv.record.Name); p != nil {
-		tx.markRunning(p, c, 0) // a supervisor has no PID
+	if parent, c := tx.parent(sv.record.Name); parent != nil {
+		tx.markRunning(parent, c, 0) // a supervisor has no PID
 	}
 }
 
 // subStopped notifies the parent that a sub-supervisor has stopped. A stop caused by restart
 // intensity or auto_shutdown is an exit with the reason shutdown.
 func (tx *txn) subStopped(rec *Supervisor, op *Op) {
-	p, c := tx.parent(rec.Name)
+	parent, c := tx.parent(rec.Name)
 	switch {
-	case p == nil: // rec is a top-level supervisor
+	case parent == nil: // rec is a top-level supervisor
 	case c.Phase == Stopping: // the parent has asked for the stop
-		tx.stoppedSlot(p, tx.free(p, c, sup.ExitShutdown, ""))
+		tx.stoppedSlot(parent, tx.free(parent, c, sup.ExitShutdown, ""))
 	case op.Remove: // the stop has undone a failed start
-		tx.startFailed(p, c, op.Problem, op.Problem.Detail)
+		tx.startFailed(parent, c, op.Problem, op.Problem.Detail)
 	default:
-		tx.exited(p, c, sup.ExitShutdown, rec.Reason, "")
+		tx.exited(parent, c, sup.ExitShutdown, rec.Reason, "")
 	}
 }

@@ -19,8 +19,8 @@ func (sv *supervisor) isService(c *Child) bool {
 	return sv.record.governingSpec().Compose && !c.IsSupervisor() && c.Spec.Restart != sup.Temporary
 }
 
-// keepService handles a failed first start like a crash. It returns false if c is not a service, or if the
-// apply that waits for it must fail.
+// keepService handles a failed first start like a crash. It returns false if c is not a service, is past
+// its first start or is not down, or if the apply that waits for it must fail.
 func (tx *txn) keepService(sv *supervisor, c *Child, p *sup.Problem) bool {
 	hasRetriesLeft := !c.outOfRetries() && c.Spec.Backoff != nil && c.Crashes < startRetries
 	failsApply := c.Part != partNone && !hasRetriesLeft // an apply waits for c, and no retry remains

@@ -58,7 +58,7 @@ func (tx *txn) bindVolume(c *BindVolume) Result {
 }
 
 // checkBinding refuses the binding next if the volume has changed since it was read, or if a user may be
-// running on the copy that next replaces.
+// running on the copy that next replaces, which cannot be ruled out during the hold after a restore.
 func (tx *txn) checkBinding(next Volume) *sup.Problem {
 	v := tx.Volume(next.Key)
 	conflict := func(format string, args ...any) *sup.Problem {
@@ -122,7 +122,8 @@ func (tx *txn) recordVolumeUse(c *RecordVolumeUse) Result {
 
 func (tx *txn) volumeVersion() uint64 { return sup.Incarnation{Gen: tx.gen, Index: tx.index}.Token() }
 
-// makeRoomForVolumes drops the records of unbound names if the new ones would exceed MaxBindings.
+// makeRoomForVolumes drops the records of unbound names if the new ones would exceed MaxBindings. If that
+// would not make enough room, it drops nothing and returns a problem.
 func (tx *txn) makeRoomForVolumes(volumes ...Volume) *sup.Problem {
 	added := 0
 	for _, v := range volumes {

@@ -22,7 +22,7 @@ type Child struct {
 	Session sup.Session     `cbor:"9,keyasint"`
 	Inc     sup.Incarnation `cbor:"10,keyasint"`
 
-	RestartCount uint64 `cbor:"11,keyasint,omitempty"` // S22
+	RestartCount uint64 `cbor:"11,keyasint,omitempty"` // all restarts, including planned ones (S22)
 	// PlannedRestarts is the part of RestartCount that followed no failure of the child or its node.
 	PlannedRestarts uint64 `cbor:"590,keyasint,omitempty" since:"5"`
 
@@ -138,8 +138,8 @@ type Child struct {
 	rev   uint64 // the transaction that made this copy and may still modify it
 }
 
-// Window holds the cluster times of counted restarts in ascending order. The last may be in the
-// future.
+// Window holds the cluster times of the restarts that count towards the restart intensity, in ascending
+// order. The last may be in the future.
 type Window struct {
 	Stamps []int64 `cbor:"1,keyasint"`
 }
@@ -410,11 +410,14 @@ func (c *Child) stoppedByApply() bool { return c.Part == PartGone || c.Part == P
 
 func (c *Child) rolledBackLast() bool { return c.LastExit != nil && c.LastExit.RolledBack }
 
+// crashedLast reports whether the child's last exit, under any spec, was a kill or an error other than a
+// rollback of its state.
 func (c *Child) crashedLast() bool {
 	return c.LastExit != nil && !c.rolledBackLast() && (c.LastExit.Reason == sup.ExitError || c.LastExit.Reason == sup.ExitKilled)
 }
 
-// lastExitFailed reports whether the child's last exit, under its current spec, was a crash.
+// lastExitFailed reports whether the child's last exit, under its current spec, was an error or the normal
+// exit of a permanent child. Unlike crashedLast, it includes a rollback and excludes a kill.
 func (c *Child) lastExitFailed() bool {
 	e := c.LastExit
 	if e == nil || e.BeforeChange {

@@ -18,7 +18,7 @@ type Node struct {
 	Voter     bool         `cbor:"7,keyasint,omitempty"`
 	Tags      []Tag        `cbor:"8,keyasint,omitempty"`
 	Behaviors []string     `cbor:"9,keyasint,omitempty"`
-	Level     uint64       `cbor:"10,keyasint"`
+	Level     uint64       `cbor:"10,keyasint"` // the highest cluster version that it supports
 	// Drained is set by an operator's drain. Until it is undone, the node is Draining or has no live
 	// session.
 	Drained bool `cbor:"20,keyasint,omitempty"`

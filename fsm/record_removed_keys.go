@@ -57,7 +57,7 @@ func (m *removedKeys) keys() iter.Seq[*detachedCheckpoint] {
 }
 
 // find returns the key at the path k, or nil. If several removed templates had that path, the last one
-// counts.
+// takes precedence.
 func (m *removedKeys) find(k sup.Key) (found *detachedCheckpoint) {
 	for r := range m.All() {
 		if d := r.keys.Get(k); d != nil {

@@ -141,13 +141,14 @@ func (sv *supervisor) triesTemplate() bool {
 }
 
 // crashIsUncounted reports whether a crash of c is attributed to a rollout, so that it backs off
-// instead of counting towards the restart intensity (S54).
+// instead of counting towards the restart intensity (S54). That never holds for a sub-supervisor or in a
+// group.
 func (sv *supervisor) crashIsUncounted(c *Child) bool {
 	return !sv.record.Spec.Strategy.InOrder() && !c.IsSupervisor() && (c.Probation || c.inStep(StepQueued))
 }
 
 // mayStayPending reports whether a rollout continues although the child in turn has no node: the child had
-// no node before the rollout either, or its node has failed.
+// no node before the rollout either, or its node has failed. In an apply, this holds only for replicas.
 func (sv *supervisor) mayStayPending(c *Child) bool {
 	if !c.inStep(StepActive) || c.Spec.ReplicaOf == "" && !sv.record.restarting() {
 		return false

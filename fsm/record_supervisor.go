@@ -69,7 +69,7 @@ type Op struct {
 	// the stop ends.
 	Starters []string     `cbor:"4,keyasint,omitempty"`
 	Problem  *sup.Problem `cbor:"5,keyasint,omitempty"`
-	// Waiters lists the requests that complete with the stop.
+	// Waiters lists the requests that complete with the stop, the apply or the rolling restart.
 	Waiters []string `cbor:"6,keyasint,omitempty"`
 	// Remove is set if the stop undoes a failed start, which leaves no record (S12).
 	Remove bool `cbor:"7,keyasint,omitempty"`
@@ -148,6 +148,8 @@ func (rec *Supervisor) governingSpec() *sup.Spec {
 	return rec.Spec
 }
 
+// restarting reports whether a rolling restart is in progress. The restart of a group is an OpGroup
+// instead.
 func (rec *Supervisor) restarting() bool { return rec.Op != nil && rec.Op.Kind == OpRestarting }
 
 // queuesWithoutOperation is true only while an apply waits for the start of an added child (S55a).

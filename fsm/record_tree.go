@@ -174,6 +174,7 @@ func (m *checkpointSet) takeIf(match func(*detachedCheckpoint) bool) (taken []*d
 	return taken
 }
 
+// count adds the size of d to the totals if sign is 1, and subtracts it if sign is -1.
 func (m *checkpointSet) count(d *detachedCheckpoint, sign int64) {
 	size := sign * int64(recordOverhead+d.Kept.size())
 	if d.Record != nil {

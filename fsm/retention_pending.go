@@ -48,7 +48,7 @@ func (tx *txn) noteAttempted(sv *supervisor, spec *sup.Spec, changes []sup.Chang
 			note(&m.Children[i], changed[m.Children[i].ID])
 		}
 	}
-	for c := range sv.children.All() { // a single child that neither manifest lists was added manually
+	for c := range sv.children.All() { // unless it is a replica, a child that neither manifest lists was added manually
 		note(c.Spec, changed[c.Key.Child] && c.Spec.ReplicaOf != "")
 	}
 	slices.Sort(ids)

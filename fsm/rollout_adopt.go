@@ -47,12 +47,12 @@ func fitRestartTimes(times []int64, intensity sup.Intensity, now int64) []int64 
 	return times[excess:]
 }
 
-// applyTemplate rebuilds stopped simple_one_for_one children from the new template. args is the number of
-// arguments that came from the old one.
-func (tx *txn) applyTemplate(sv *supervisor, args int) {
+// applyTemplate rebuilds stopped simple_one_for_one children from the new template. oldArgCount
+// is the number of arguments that came from the old one.
+func (tx *txn) applyTemplate(sv *supervisor, oldArgCount int) {
 	for _, c := range sv.childrenToReplace() {
-		own := make([][]byte, 0, len(c.Spec.Args)-args)
-		for _, a := range c.Spec.Args[args:] {
+		own := make([][]byte, 0, len(c.Spec.Args)-oldArgCount)
+		for _, a := range c.Spec.Args[oldArgCount:] {
 			own = append(own, a)
 		}
 		spec := sv.record.Spec.ChildTemplate.Make(c.Key.Child, own)
@@ -118,7 +118,7 @@ func (sv *supervisor) childrenToReplace() (children []*Child) {
 	return children
 }
 
-// restartWithSpec restarts a stopped child with a new spec, without counting the restart (S16).
+// restartWithSpec restarts a stopped child with a new spec, without charging the restart intensity (S16).
 func (tx *txn) restartWithSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 	c = tx.setSpec(sv, c, spec)
 	c = tx.queueRestart(sv, c)

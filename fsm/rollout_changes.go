@@ -41,7 +41,7 @@ func (s *State) changes(sv *supervisor, spec *sup.Spec) ([]sup.Change, *sup.Prob
 	current := *sv.record.Spec
 	current.Children = make([]sup.ChildSpec, 0, sv.children.Len())
 	subtrees := subtreeSpecs(spec)
-	var restarts []sup.Change // children of a template are compared singly, as a failed apply can leave them mixed
+	var restarts []sup.Change // children of a template are compared one by one, as a failed apply can leave them mixed
 	for c := range sv.children.All() {
 		switch {
 		case !c.isListed():

@@ -83,7 +83,7 @@ func (d dependencies) get(id sup.ChildID) dependency {
 	return decisive
 }
 
-// readiness returns the state of a single child as a dependency.
+// readiness returns the state of one child or replica as a dependency.
 func (d dependencies) readiness(c *Child, job bool) readiness {
 	switch {
 	case c.passive(), c.OnDemand && c.Why == WhyHalt: // a message starts it

@@ -69,7 +69,7 @@ func (tx *txn) startReplacement(sv *supervisor, c *Child) {
 	}
 }
 
-// setSpec replaces the spec of an unplaced child.
+// setSpec replaces the spec of a child that is unplaced or stopping, and resets its backoff.
 func (tx *txn) setSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
 	c = tx.editChild(sv, c)
 	if sv.record.hasTemplate() && tx.has(feature.RollingUpdates) {

@@ -101,8 +101,8 @@ func (s *State) MoveTurnsDuring(c *Child, unresponsive *Unresponsive) (free int,
 	}
 }
 
-// holdsMove reports whether c is the last replica that serves. A leaving node stops c in any case, so the
-// move then does not wait for a sibling that is not going to start.
+// holdsMove reports whether the move of c must wait because c is the last replica that serves. A leaving
+// node stops c in any case, so the move then does not wait for a sibling that is not going to start.
 func (s *State) holdsMove(sv *supervisor, c *Child, unresponsive *Unresponsive) bool {
 	sibling := s.awaitedSibling(sv, c, unresponsive)
 	if sibling == nil {

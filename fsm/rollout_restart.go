@@ -39,7 +39,9 @@ func (tx *txn) beginRestart(sv *supervisor, key string, req *RollingRestart) Res
 	return Result{Status: Pending}
 }
 
-// restartable reports whether a rolling restart includes a child (S53).
+// restartable reports whether a rolling restart includes a child (S53). It omits jobs, scheduled and
+// one-off commands, and children that are in their first start, down, stopping for good or without an
+// eligible node.
 func (s *State) restartable(c *Child) bool {
 	inService := c.Started() && !c.isDown() && !c.stopsWithoutRestart()
 	return c.Schedule == nil && !c.Spec.OneOff && inService && !s.lacksNode(c) && !c.Spec.IsJob()

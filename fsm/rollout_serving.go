@@ -41,8 +41,8 @@ func (s *State) outlook(c *Child) outlook {
 }
 
 // awaitedSibling returns a replica that must serve before c may stop, because c is the last one that does.
-// It returns nil if c may stop. Replicas on other nodes do not count if their nodes are in unresponsive,
-// which may be nil.
+// It returns nil if c is free to stop. Replicas on other nodes do not count if their nodes are in
+// unresponsive, which may be nil.
 func (s *State) awaitedSibling(sv *supervisor, c *Child, unresponsive *Unresponsive) *Child {
 	set, policy := c.Spec.ReplicaOf, sv.updatePolicy(c)
 	switch {
