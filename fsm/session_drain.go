@@ -97,11 +97,11 @@ func (tx *txn) move(c *Move) Result {
 			return stale()
 		}
 	}
-	switch free, paced := tx.MoveTurnsDuring(child, tx.unresponsive); {
+	switch freeTurns, paced := tx.MoveTurnsDuring(child, tx.unresponsive); {
 	case c.Unfit: // no target can start the command
 		tx.editChild(sv, child).Unmovable = true
 		return Result{Status: OK}
-	case paced && free == 0 && !c.Force:
+	case paced && freeTurns == 0 && !c.Force:
 		return stale()
 	case paced && child.Turn == nil:
 		child = tx.setTurn(sv, child, &Turn{Set: child.Spec.ReplicaOf, Healthy: child.Spec.Update.Healthy()})

@@ -29,7 +29,8 @@ func (tx *txn) revoke(n sup.NodeName) bool {
 	return true
 }
 
-// forgetNode removes the record of an agent that is gone. It holds no slots: its session is over.
+// forgetNode removes the record of an agent that is gone. It refuses a server, and a node that
+// still has a session or slots.
 func (tx *txn) forgetNode(c *ForgetNode) Result {
 	i, known := tx.memberAt(c.Node)
 	// A server that was lost in a recovery is no member, but MayHideVolumes lists it until it is removed.

@@ -51,8 +51,8 @@ func (tx *txn) loseNode(m *member, why string, failed bool, crash *sup.Crash) {
 func (tx *txn) loseSlots(m *member, l Loss) {
 	// member.lose takes over all of m.slots, so the disconnected slots are taken out first and put back
 	// afterwards.
-	kept := m.matching((*Child).Disconnected)
-	for _, c := range kept {
+	disconnected := m.matching((*Child).Disconnected)
+	for _, c := range disconnected {
 		m.slots.drop(c.Seat)
 	}
 	first := m.slots.first()
@@ -61,7 +61,7 @@ func (tx *txn) loseSlots(m *member, l Loss) {
 		l.Session = first.Session
 		m.lose(l)
 	}
-	for _, c := range kept {
+	for _, c := range disconnected {
 		c.Seat = tx.nextTicket() // seats must be above those of the lost slots
 		m.slots.add(c)
 	}
@@ -141,15 +141,15 @@ func (s *State) affected(m *member) []*Child {
 
 // sortInStartOrder sorts slots by the creation of their supervisors and in start order.
 func (s *State) sortInStartOrder(slots []*Child) {
-	place := map[sup.Name]uint64{}
+	position := map[sup.Name]uint64{}
 	for i, c := range slots {
 		if of := c.Key.Supervisor; i == 0 || slots[i-1].Key.Supervisor != of {
-			place[of] = s.supervisors.Position(of)
+			position[of] = s.supervisors.Position(of)
 		}
 	}
 	slices.SortFunc(slots, func(a, b *Child) int {
 		if a.Key.Supervisor != b.Key.Supervisor {
-			return cmp.Compare(place[a.Key.Supervisor], place[b.Key.Supervisor])
+			return cmp.Compare(position[a.Key.Supervisor], position[b.Key.Supervisor])
 		}
 		return cmp.Compare(a.Order, b.Order)
 	})

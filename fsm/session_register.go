@@ -56,10 +56,10 @@ func (tx *txn) register(c *Register) Result {
 		voter = tx.isServer(c.Node)
 	}
 	m := tx.members[i]
-	live, drained := m.node.Live(), m.node.Drained
+	wasLive, drained := m.node.Live(), m.node.Drained
 	if !c.Resumes {
 		tx.forgetOrphans(c.Node)
-	} else if live {
+	} else if wasLive {
 		tx.markDisconnected(m)
 	}
 	tx.session++
@@ -78,9 +78,9 @@ func (tx *txn) register(c *Register) Result {
 	tx.noteNode(c.Node)
 	tx.failDeliveries(c.Node)
 	switch {
-	case !live && c.Resumes:
+	case !wasLive && c.Resumes:
 		tx.emitForDisconnected(m, sup.EventChildReconnected)
-	case !live:
+	case !wasLive:
 		tx.freeDisconnected(m, whyReregistered)
 		tx.suspectLate(c.Crash)
 	case c.Crash != nil:
@@ -145,8 +145,8 @@ func (sv *supervisor) stopsInOrder(c *Child) bool {
 	return sv.record.Status == sup.StatusStopping || sv.inStoppingGroup(c) || c.stoppedByApply() && !sv.inRollingUpdate()
 }
 
-// nodeLeft ends the session of a node that has stopped all its children. Its remaining slots were not
-// moved.
+// nodeLeft ends the session of a node that has stopped all its children. It frees the slots of those
+// that had not moved to another node by then.
 func (tx *txn) nodeLeft(c *Left) Result {
 	m := tx.member(c.Node)
 	if !m.isLiveIn(c.Session) {

@@ -46,7 +46,7 @@ func (s *State) restartObstacle(n *Node, to *Restarting) string {
 	case to.Level < uint64(s.version):
 		return fmt.Sprintf("the installed binary supports cluster version %d, but the cluster is at %d", to.Level, s.version)
 	}
-	servers, others := s.ServerCount(), 0
+	servers, otherServersUp := s.ServerCount(), 0
 	for o := range s.Nodes() {
 		if o == n {
 			continue
@@ -57,11 +57,11 @@ func (s *State) restartObstacle(n *Node, to *Restarting) string {
 			return fmt.Sprintf("node %s is restarting; wait until it has finished", o.Name)
 		}
 		if o.Voter && o.Live() && !o.Leaving() {
-			others++
+			otherServersUp++
 		}
 	}
-	if n.Voter && servers > 1 && others <= servers/2 {
-		return fmt.Sprintf("the cluster would have no quorum, with only %d of %d servers up; see `supnode servers list`", others, servers)
+	if n.Voter && servers > 1 && otherServersUp <= servers/2 {
+		return fmt.Sprintf("the cluster would have no quorum, with only %d of %d servers up; see `supnode servers list`", otherServersUp, servers)
 	}
 	return ""
 }

@@ -39,7 +39,7 @@ func (s *State) Recover(r Recovery) error {
 	s.Apply(r.Index, Entry{Wall: r.Wall, Clock: s.clock, Commands: commands})
 	tx := s.begin()
 	tx.setShutdown(false)
-	was := Former{Cluster: s.cluster}
+	ancestor := Former{Cluster: s.cluster}
 	members := s.members
 	s.members, s.byName = nil, map[sup.NodeName]*member{}
 	for _, m := range members {
@@ -48,7 +48,7 @@ func (s *State) Recover(r Recovery) error {
 		case n.Name == r.Node:
 			n.ID, n.Voter = r.ID, true
 		case n.Voter:
-			was.Lost = append(was.Lost, n.Name)
+			ancestor.Lost = append(ancestor.Lost, n.Name)
 			continue
 		}
 		tx.insertMember(len(s.members), &member{node: &n, slots: m.slots, running: m.running})
@@ -57,7 +57,7 @@ func (s *State) Recover(r Recovery) error {
 	if r.Other != "" && r.Other != s.cluster {
 		former = append(former, Former{Cluster: r.Other})
 	}
-	former = append(former, was)
+	former = append(former, ancestor)
 	s.former = former[max(0, len(former)-maxFormer):]
 	s.cluster = r.Cluster
 	if s.has(feature.RecordedServers) {

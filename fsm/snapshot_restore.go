@@ -86,10 +86,10 @@ func restore(r io.Reader, o restoreOptions) (_ *State, err error) {
 
 // builder rebuilds a state from the frames of a snapshot.
 type builder struct {
-	tx       *txn
-	sv       *supervisor
-	children []*Child // children of sv that have been read but not added
-	seats    int      // children that have a Seat
+	tx        *txn
+	sv        *supervisor
+	children  []*Child // children of sv that have been read but not added
+	seatCount int      // children that have a Seat
 }
 
 func (b *builder) add(frame decodedFrame) error {
@@ -239,7 +239,7 @@ func (b *builder) addChildren() error {
 			sv.dues++
 		}
 		if c.Seat != 0 {
-			b.seats++
+			b.seatCount++
 		}
 	}
 	b.sv, b.children = nil, b.children[:0]
@@ -250,7 +250,7 @@ func (b *builder) addChildren() error {
 // supervisors.
 func (b *builder) index() error {
 	tx := b.tx
-	seats := make([]seat, 0, b.seats)
+	seats := make([]seat, 0, b.seatCount)
 	for sv := range tx.supervisors.All() {
 		for c := range sv.children.All() {
 			if c.Seat != 0 {

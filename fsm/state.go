@@ -213,7 +213,8 @@ func (s *State) CountOn(n sup.NodeName) int {
 	return 0
 }
 
-// CountOf is the number of slots of one supervisor that a node holds.
+// CountOf is the number of slots of one supervisor that a node holds, without the members of per-node
+// sets.
 func (s *State) CountOf(of sup.Name, n sup.NodeName) int {
 	if sv := s.supervisors.Get(of); sv != nil {
 		return sv.onNode[n] - sv.perNodeOn(n)

@@ -153,16 +153,16 @@ func (s *State) maySub(n sup.Name, c *sup.ChildSpec) *sup.Problem {
 // mayName rejects children whose names are taken. own names the tree that an apply replaces, or is empty.
 // The names in that tree count as free.
 func (s *State) mayName(n sup.Name, children []sup.ChildSpec, own sup.Name) *sup.Problem {
-	more := 0
+	newNames := 0
 	for name := range sup.Named(n, children) {
 		switch k, had := s.names.Holder(name); {
 		case !had:
-			more++
+			newNames++
 		case own == "" || !within(k.Supervisor, own):
 			return s.nameTaken(name, k)
 		}
 	}
-	if more > 0 && s.names.Len()+more > MaxNames {
+	if newNames > 0 && s.names.Len()+newNames > MaxNames {
 		return s.quota(n, "", "names of children", MaxNames)
 	}
 	return nil

@@ -45,7 +45,7 @@ func (s *State) checkSiblings(sv *supervisor, spec *sup.ChildSpec) *sup.Problem 
 			Detail: fmt.Sprintf("the ID %q belongs to the replica set %q of supervisor %q; use another ID, or scale the set", spec.ID, set, sv.record.Name),
 		}
 	}
-	for _, id := range spec.After { // checkAfter covers single children
+	for _, id := range spec.After { // checkAfter covers the dependencies that are not replica sets
 		if slices.ContainsFunc(sv.specsOf(id), func(c *sup.ChildSpec) bool { return c.PerNode }) {
 			return invalidField("after", "%q has per_node and cannot be a dependency", id)
 		}
@@ -112,13 +112,14 @@ func (s *State) checkSiblingPorts(n sup.Name, spec *sup.ChildSpec) *sup.Problem 
 }
 
 // setClaiming returns the replica set that is named id, or whose range of replicas includes id.
+// It returns "" if there is none, and id itself if a child already has that ID.
 func (sv *supervisor) setClaiming(id sup.ChildID) sup.ChildID {
 	if sv.specsOf(id) != nil {
 		return id
 	}
 	set, n := splitReplicaID(id)
 	for member := range sv.replicas.members[set] { // any order: the result is the same
-		if _, highest := splitReplicaID(member); n <= highest {
+		if _, number := splitReplicaID(member); n <= number {
 			return set
 		}
 	}

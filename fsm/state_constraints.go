@@ -159,7 +159,7 @@ type Planned struct {
 	memory   map[sup.NodeName]sup.Size
 
 	reserved   map[sup.NodeName]sup.Size // see reservedIn
-	reservedAt uint64
+	reservedAt uint64                    // the State.rev for which reserved was computed
 }
 
 type supervisorOnNode struct {
@@ -233,6 +233,7 @@ func (c *Child) NeedsRoom() (among sup.Name, ok bool) {
 		if rule.competes == nil {
 			continue
 		}
+		// The empty name stands for all supervisors, so it overrides the name from an earlier rule.
 		if name, competes := rule.competes(c); competes && (!ok || name == "") {
 			among, ok = name, true
 		}

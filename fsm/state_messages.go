@@ -56,13 +56,15 @@ func (in *inbox) retryOf(m *Message) Retry {
 	return m.Retry
 }
 
-// hasDueMessage reports whether a child may be handling a message.
+// hasDueMessage reports whether the next message for child k is due, in which case the child might be
+// handling it now. agreed is the agreed time in Unix ms.
 func (s *State) hasDueMessage(k sup.Key, agreed int64) bool {
 	m, retry := s.NextMessage(k)
 	return m != nil && retry.IsDue(s.clock, agreed)
 }
 
-// CreatesRecipient reports whether a key is missing and one of its messages may create it.
+// CreatesRecipient reports whether a key is missing, one of its messages asks to create it, and
+// its supervisor allows that.
 func (s *State) CreatesRecipient(k sup.Key) bool {
 	return s.AwaitsCreation(k) && s.createsActors(k.Supervisor)
 }

@@ -55,8 +55,8 @@ func (s *State) PerNodeCountOn(n sup.NodeName) int {
 	return 0
 }
 
-// awaitsOwnNode reports whether spec belongs to a member whose node is down, leaving, removed
-// or no longer matches.
+// awaitsOwnNode reports whether spec belongs to a member of a per-node set whose node is down,
+// leaving, removed or no longer matches.
 func (s *State) awaitsOwnNode(spec *sup.ChildSpec) bool {
 	if !spec.PerNode {
 		return false
@@ -71,7 +71,7 @@ func (n *Node) matches(set *sup.ChildSpec) bool {
 
 // membersOf returns the members that a set should have, in the order of their nodes' names.
 func (s *State) membersOf(set sup.ChildSpec) (members []sup.ChildSpec) {
-	for _, m := range s.members {
+	for _, m := range s.members { // the nodes of the cluster
 		if n := m.node; n.matches(&set) {
 			c := set
 			c.ID, c.ReplicaOf, c.Selector = set.ID.MemberOn(n.Name), set.ID, sup.OnNode(n.Name)

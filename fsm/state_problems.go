@@ -69,13 +69,13 @@ func (s *State) duplicateChild(n sup.Name, id sup.ChildID) *sup.Problem {
 }
 
 func (s *State) wrongStrategy(rec *Supervisor) *sup.Problem {
-	want := s.text("send a child spec instead of args")
+	remedy := s.text("send a child spec instead of args")
 	if rec.Spec.Strategy == sup.SimpleOneForOne {
-		want = s.text("send only args, because its children are created from its template")
+		remedy = s.text("send only args, because its children are created from its template")
 	}
 	return &sup.Problem{
 		Code: sup.CodeWrongStrategy, Supervisor: rec.Name, Strategy: rec.Spec.Strategy,
-		Detail: fmt.Sprintf("supervisor %q is %s; %s", rec.Name, rec.Spec.Strategy, want),
+		Detail: fmt.Sprintf("supervisor %q is %s; %s", rec.Name, rec.Spec.Strategy, remedy),
 	}
 }
 
@@ -96,10 +96,10 @@ func (s *State) removedByApply(k sup.Key) *sup.Problem {
 }
 
 // missedSuffix is the message suffix for an apply in which some children failed to start.
-func (s *State) missedSuffix(children int) string {
+func (s *State) missedSuffix(childCount int) string {
 	text := s.text("; the rest of the manifest was applied: fix the cause and apply it again")
-	if children > 1 {
-		text = fmt.Sprintf("; %d more could not be started", children-1) + text
+	if childCount > 1 {
+		text = fmt.Sprintf("; %d more could not be started", childCount-1) + text
 	}
 	return text
 }
@@ -110,11 +110,11 @@ func (s *State) endedEarly() string {
 }
 
 // removedSuffix is the message suffix for a continuing apply that skipped children.
-func (s *State) removedSuffix(children int) string {
-	if children == 0 {
+func (s *State) removedSuffix(childCount int) string {
+	if childCount == 0 {
 		return ""
 	}
-	return s.text("; %d earlier children failed to start and were removed: apply the manifest again afterwards", children)
+	return s.text("; %d earlier children failed to start and were removed: apply the manifest again afterwards", childCount)
 }
 
 // explained returns a copy of p with a suffix added to its detail.

@@ -67,8 +67,8 @@ func (s *State) unreachable(c *Child) bool {
 	return c.Node != "" && (s.isLost(c) || !s.Node(c.Node).Live())
 }
 
-// available reports whether a child has run for the given time. It ignores ready.recheck, so that
-// an unready child holds up neither turns nor its dependents.
+// available reports whether a child has run for the given time, and its node has a live session. It
+// ignores ready.recheck, so that an unready child holds up neither turns nor its dependents.
 func (s *State) available(c *Child, healthy sup.Duration) bool {
 	return c.Phase == Running && !s.unreachable(c) && s.clock-c.Since >= int64(healthy)
 }

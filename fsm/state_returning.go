@@ -171,7 +171,7 @@ func (s *State) mayReturn(rec *Supervisor, c *sup.ChildSpec) *sup.Problem {
 	return maySchedule(rec, c)
 }
 
-// checkNestedStrategies refuses a manifest of n that takes the template from a sub-supervisor whose
+// checkNestedStrategies refuses a manifest of n that removes the template of a sub-supervisor whose
 // keys have state.
 func (s *State) checkNestedStrategies(n sup.Name, spec *sup.Spec) *sup.Problem {
 	if !s.has(feature.SavedState) {

@@ -90,12 +90,12 @@ func (s *State) isAddingProtectedChild(sv *supervisor) bool {
 		return false // no child has a route, so skip a long scan that would run at every entry
 	}
 	for c := range sv.children.All() {
-		isAdded := c.isBeingAdded()
+		beingAdded := c.isBeingAdded()
 		var found bool
 		switch {
 		case !c.IsSupervisor():
-			found = isAdded && s.isProtected(c)
-		case isAdded:
+			found = beingAdded && s.isProtected(c)
+		case beingAdded:
 			found = s.hasProtectedStart(s.subtree(c))
 		default:
 			found = s.isAddingProtectedChild(s.subtree(c))
@@ -133,7 +133,7 @@ func (s *State) visitBusyWorkers(sv *supervisor, visit func(*Child) bool) bool {
 	return true
 }
 
-// fitsLegacyTimeout reports whether a spec stores the general init_timeout, and could be ready within it.
+// fitsLegacyTimeout reports whether a spec has the default init_timeout, and could be ready within it.
 func fitsLegacyTimeout(spec *sup.ChildSpec) bool {
 	command, _ := sup.ParseExecArgs(spec.Args)
 	isDefault := spec.InitTimeout == nil || *spec.InitTimeout == sup.DefaultInitTimeout

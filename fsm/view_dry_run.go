@@ -127,9 +127,10 @@ func (s *State) perNodeConversions(spec *sup.Spec) (converted []sup.Key) {
 }
 
 // overflow returns the children of a manifest that max_per_node is certain to leave without a
-// node, one for each group with the same constraints. starts reports whether the apply starts a child.
-func (s *State) overflow(m *sup.Spec, starts func(sup.Key) bool) (unplaceable []Start) {
-	limited, staying := s.limitedStarts(m, starts)
+// node, one for each group with the same constraints. wouldStart reports whether the apply starts a
+// child.
+func (s *State) overflow(m *sup.Spec, wouldStart func(sup.Key) bool) (unplaceable []Start) {
+	limited, staying := s.limitedStarts(m, wouldStart)
 	needed := map[string]int{}   // by group, the children so far
 	capacity := map[string]int{} // by group, the free places on its eligible nodes
 	for _, spec := range limited {
@@ -160,18 +161,19 @@ func (s *State) overflow(m *sup.Spec, starts func(sup.Key) bool) (unplaceable []
 
 // limitedStarts returns the children with max_per_node for which an apply must find a node, and counts
 // by node the children that it leaves alone.
-func (s *State) limitedStarts(m *sup.Spec, starts func(sup.Key) bool) ([]sup.ChildSpec, map[sup.NodeName]int) {
+func (s *State) limitedStarts(m *sup.Spec, wouldStart func(sup.Key) bool) ([]sup.ChildSpec, map[sup.NodeName]int) {
 	staying := map[sup.NodeName]int{}
 	var limited []sup.ChildSpec
 	for _, spec := range m.Children {
 		k := sup.Key{Supervisor: m.Name, Child: spec.ID}
 		switch c := s.Child(k); {
 		case spec.PerNode:
-		case !starts(k):
+		case !wouldStart(k):
 			if c != nil {
 				staying[c.Node]++
 			}
 		case spec.MaxPerNode == 0, spec.IsJob(), spec.Schedule != nil:
+		// An existing child is left out if it already waits to start, or if its node is not up.
 		case c == nil || !c.awaitsStart() && (c.Node == "" || s.Node(c.Node).Status == MemberUp):
 			limited = append(limited, spec)
 		}

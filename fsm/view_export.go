@@ -62,8 +62,8 @@ func withoutSecondForms(m sup.Spec, last *sup.Spec) sup.Spec {
 	return m
 }
 
-// withRevisionSpecs returns the collapsed manifest last with the manual changes in m: its counts, and
-// the additions and removals of children that no apply has attempted to change.
+// withRevisionSpecs returns the collapsed manifest last with the manual changes in m: its replica
+// counts, and the additions and removals of children that no apply has attempted to change.
 func withRevisionSpecs(m, last sup.Spec, attempted func(sup.ChildID) bool) sup.Spec {
 	current, declared := specsByID(&m), specsByID(&last)
 	var children []sup.ChildSpec

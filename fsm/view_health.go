@@ -20,7 +20,7 @@ func (s *State) Health(n sup.Name) (h sup.Health) {
 	if sv == nil {
 		return h
 	}
-	jobFailed := s.countHealth(sv, &crashHistory{state: s, depth: healthEvents}, &h)
+	runFailed := s.countHealth(sv, &crashHistory{state: s, depth: healthEvents}, &h)
 	switch rec := sv.record; {
 	case rec.Status == sup.StatusStopped && (rec.Reason == sup.ReasonMaxRestartsExceeded || rec.Exceeded):
 		h.Status = sup.HealthFailed
@@ -28,7 +28,7 @@ func (s *State) Health(n sup.Name) (h sup.Health) {
 		h.Status = sup.HealthStopped
 	case h.Ready < h.Desired, h.Pending > 0:
 		h.Status = sup.HealthDegraded
-	case h.Crashing > 0, jobFailed:
+	case h.Crashing > 0, runFailed:
 		h.Status = sup.HealthUnstable
 	default:
 		h.Status = sup.HealthHealthy
@@ -38,7 +38,7 @@ func (s *State) Health(n sup.Name) (h sup.Health) {
 
 // countHealth adds the workers of a tree to h, and reports whether the last run of a schedule has failed.
 // Such a child does not count in h.Crashing, but it makes the tree unstable until its next run.
-func (s *State) countHealth(sv *supervisor, history *crashHistory, h *sup.Health) (jobFailed bool) {
+func (s *State) countHealth(sv *supervisor, history *crashHistory, h *sup.Health) (runFailed bool) {
 	for _, c := range sv.children.Rows() {
 		if c == nil {
 			continue
@@ -49,7 +49,7 @@ func (s *State) countHealth(sv *supervisor, history *crashHistory, h *sup.Health
 		}
 		if c.Schedule != nil { // not expected to be running
 			if c.Schedule.failing() || c.Status(s.clock) == sup.StatusBackoff {
-				jobFailed = true
+				runFailed = true
 			}
 			if c.Status(s.clock) == sup.StatusPending {
 				h.Pending++
@@ -63,7 +63,7 @@ func (s *State) countHealth(sv *supervisor, history *crashHistory, h *sup.Health
 		}
 		if c.IsSupervisor() && c.Phase != Unplaced {
 			if sub := s.subtree(c); sub != nil {
-				jobFailed = s.countHealth(sub, history, h) || jobFailed
+				runFailed = s.countHealth(sub, history, h) || runFailed
 				continue
 			}
 		}
@@ -85,7 +85,7 @@ func (s *State) countHealth(sv *supervisor, history *crashHistory, h *sup.Health
 		}
 		h.Desired += workers
 	}
-	return jobFailed
+	return runFailed
 }
 
 // declaredWorkers counts the workers that a spec declares. An empty subtree counts as one, so that

@@ -93,7 +93,7 @@ func (s *State) Children(n sup.Name, after string, limit int, keep func(*sup.Chi
 
 // Obstacle returns the worker that blocks a supervisor's operation, at any depth: one that is
 // stopping, or else one whose init hangs (S14a) or whose node a rollout waits for. It returns nil if there is none.
-func (s *State) Obstacle(n sup.Name) (hangs *Child) {
+func (s *State) Obstacle(n sup.Name) (hangingChild *Child) {
 	sv := s.supervisors.Get(n)
 	if sv == nil || sv.record.Op == nil || sv.occupied == sv.active && !sv.record.awaitsRollout() {
 		return nil
@@ -105,20 +105,20 @@ func (s *State) Obstacle(n sup.Name) (hangs *Child) {
 	for _, c := range sv.unsettledAfter(max(from, 1) - 1) {
 		switch {
 		case c == nil, c.Disconnected() && sv.record.rolling(): // a rollout continues past a disconnected child
-		case c.inStep(StepNested) && hangs == nil:
-			hangs = s.Within(c)
+		case c.inStep(StepNested) && hangingChild == nil:
+			hangingChild = s.Within(c)
 		case c.Phase == Stopping:
 			return s.Within(c)
-		case c.Phase == Placed && hangs == nil:
+		case c.Phase == Placed && hangingChild == nil:
 			if x := s.Within(c); x != nil && x.Hanging {
-				hangs = x
+				hangingChild = x
 			}
 		}
 	}
-	if hangs == nil {
+	if hangingChild == nil {
 		return s.stalledOn(sv)
 	}
-	return hangs
+	return hangingChild
 }
 
 // Within returns c if it is a worker, and otherwise the Obstacle of that nested supervisor.

@@ -91,18 +91,18 @@ func (s *State) shortfallsOf(sv *supervisor, history *crashHistory, now time.Tim
 	if len(lacking) == 0 {
 		return nil
 	}
-	left := map[sup.ChildID]Extent{} // what remains of each service; the default is NoneReady
+	remaining := map[sup.ChildID]Extent{} // what remains of each service; the default is NoneReady
 	for c := range sv.children.All() {
 		if id := service(c); c.Disconnected() {
-			left[id] = max(left[id], NoneReachable)
+			remaining[id] = max(remaining[id], NoneReachable)
 		} else if crashing[c] == nil && (c.canServe() || s.restartsRoutinely(c, history, now)) {
-			left[id] = SomeReady
+			remaining[id] = SomeReady
 		}
 	}
 	slices.SortStableFunc(lacking, func(a, b *Child) int { return cmp.Compare(s.dependence(a), s.dependence(b)) })
 	listed := map[sup.ChildID]bool{}
 	for _, c := range lacking {
-		if id := service(c); left[id] == extent && !listed[id] {
+		if id := service(c); remaining[id] == extent && !listed[id] {
 			listed[id] = true
 			outages = append(outages, Outage{sup.Key{Supervisor: sv.record.Name, Child: id}, s.describeFailing(cmp.Or(crashing[c], c))})
 		}

@@ -178,7 +178,7 @@ func (s *State) prospectsOfExit(r *Report, c *Child) []Prospect {
 	}
 	unfitStart := r.Unfit && initFailed
 	switch action := sv.exitActionOf(&exiting, reason, initFailed); {
-	case unfitStart && s.hasUntriedNode(sv, c):
+	case unfitStart && s.hasUntriedNode(sv, c): // the start is tried on another node
 	case unfitStart && s.has(feature.UnfitNodes) && c.Phase == Placed && action == exitCrash:
 		return nil // the child waits for a node that can start it
 	case reason == sup.ExitNodeDown:
@@ -219,6 +219,7 @@ func (sv *supervisor) prospectOfReplacement(c *Child) []Prospect {
 	switch i, listed := sv.nextPositions[c.Key.Child]; {
 	case rec.hasTemplate():
 		next.Spec = sv.fromNextTemplate(c)
+	// The cached position must belong to this manifest, and the child must keep its ID.
 	case listed && sv.indexedNext == rec.Op.Next && cmp.Or(c.Swap.Heir, c.Key.Child) == c.Key.Child:
 		next.Spec = &rec.Op.Next.Children[i]
 	default:
@@ -232,8 +233,11 @@ func (sv *supervisor) prospectOfReplacement(c *Child) []Prospect {
 
 func (s *State) prospectsOfLoss(n sup.NodeName, session sup.Session, crash *sup.Crash, most int) []Prospect {
 	m := s.member(n)
-	if !m.isLiveIn(session) || m.slots.len() == 0 || m.lost.len() > 0 {
-		return nil // earlier losses are handled first
+	if !m.isLiveIn(session) || m.slots.len() == 0 {
+		return nil // the command ends no session, or frees no slot
+	}
+	if m.lost.len() > 0 {
+		return nil // the slots of earlier sessions are freed first
 	}
 	return s.prospectsOfSlots(s.nextLost(&m.slots, entryBudget(most)), crash)
 }

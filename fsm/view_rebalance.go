@@ -35,7 +35,7 @@ func (s *State) PlanRebalance(limit int) []sup.Move {
 // balance is a rebalance plan under construction.
 type balance struct {
 	s     *State
-	nodes []*nodeLoad // the nodes that may take children, by name
+	nodes []*nodeLoad // the nodes that are up, sorted by name
 	moves []sup.Move
 	room  Planned // the moves' targets; the memory that a move frees counts only once it is done
 }

@@ -57,6 +57,7 @@ func (s *State) checkScaleDown(c *Scale) *sup.Problem {
 	if c.Force || i < 0 || !sv.pacesMoves(replicas[i]) {
 		return nil
 	}
+	// This replica serves and would be removed. The rollout would first wait for one of those that stay.
 	last := replicas[i]
 	sibling := s.siblingToAwait(last, last.Spec.Update, nil, slices.Values(slices.DeleteFunc(replicas, removed)))
 	if sibling == nil || !s.needsOperator(sibling) {

@@ -7,8 +7,8 @@ import (
 )
 
 // mixedVersions reports whether applies that did not succeed have left children of a top-level
-// supervisor with other specs than its last revision gives them. Counts are ignored, because
-// scaling changes them without a revision.
+// supervisor with other specs than its last revision gives them. Replica counts are ignored,
+// because scaling changes them without a revision.
 func (s *State) mixedVersions(sv *supervisor) bool {
 	rec, t := sv.record, s.trees.Get(sv.record.Name)
 	switch {
@@ -65,7 +65,7 @@ func (s *State) departs(n sup.Name, have, want *sup.Spec, concerns func(sup.Chil
 // childDeparts reports whether the child c differs from its declaration, which is nil if the manifest has
 // none.
 func (s *State) childDeparts(n sup.Name, c sup.ChildSpec, declared *sup.ChildSpec) bool {
-	// A replica must be declared as a set, and a single child as a single child.
+	// A replica must be declared as a set, and any other child must not be.
 	if declared == nil || (c.ReplicaOf != "") != (declared.Count != nil || declared.PerNode) {
 		return true
 	}

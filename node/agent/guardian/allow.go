@@ -52,12 +52,12 @@ func (a Allow) Permits(file string) bool {
 func (a Allow) withLinksResolved() (real Allow) {
 	for _, glob := range a {
 		elements := strings.Split(glob, "/")
-		fixed := slices.IndexFunc(elements, func(e string) bool { return strings.ContainsAny(e, `*?[\`) })
-		if fixed < 0 {
-			fixed = len(elements)
+		firstWildcard := slices.IndexFunc(elements, func(e string) bool { return strings.ContainsAny(e, `*?[\`) })
+		if firstWildcard < 0 {
+			firstWildcard = len(elements)
 		}
-		if path, ok := resolveTrustedLinks(strings.Join(elements[:fixed], "/")); ok {
-			real = append(real, filepath.Join(path, strings.Join(elements[fixed:], "/")))
+		if path, ok := resolveTrustedLinks(strings.Join(elements[:firstWildcard], "/")); ok {
+			real = append(real, filepath.Join(path, strings.Join(elements[firstWildcard:], "/")))
 		}
 	}
 	return real

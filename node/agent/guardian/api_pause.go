@@ -16,7 +16,7 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// pausePoll is how often Pause checks whether the commands have stopped.
+// pausePoll is how often Pause checks whether the commands are frozen.
 const pausePoll = time.Millisecond
 
 // Pause freezes the commands that have any of the volumes, calls work, and thaws them. It returns nil only if
@@ -108,9 +108,11 @@ func (r *Runner) awaitPaused(ctx context.Context, p *pause, met func(*task) bool
 
 // freezePaused has the guardian freeze the cgroups of a pause. The guardian thaws them at the instant
 // until, even if this process hangs.
+// It does nothing if the pause has ended, the guardian is lost, or a program is still entering a
+// container, which means that the wait for it was cancelled.
 func (r *Runner) freezePaused(p *pause, until agent.Instant) {
 	if r.loop.pause != p || r.guardian == nil || slices.ContainsFunc(p.tasks, func(t *task) bool { return t.process.entering.Load() > 0 }) {
-		return // the pause has been cancelled
+		return
 	}
 	for _, t := range p.tasks {
 		r.send(wire.Order{FreezeUntil: until}, t.cgroup.FD())

@@ -32,11 +32,11 @@ func (r *Runner) networkProbe(t *task, l sup.Liveness) func(context.Context) err
 	if l.TCP != "" {
 		return func(ctx context.Context) error { return probeTCP(ctx, dial, l.TCP) }
 	}
-	routed := t.routeHeaders(l.HTTP)
+	routeHeaders := t.routeHeaders(l.HTTP)
 	// Only a new spec must show that it accepts the route's host.
-	newVersion := routed != nil && t.starting() && !t.spawn.Route.Proven
+	newVersion := routeHeaders != nil && t.starting() && !t.spawn.Route.Proven
 	return t.negotiateProxyHeader(dial, func(ctx context.Context, dial dialFunc) error {
-		return probeAsVisitor(ctx, dial, url, routed, l.Headers, newVersion)
+		return probeAsVisitor(ctx, dial, url, routeHeaders, l.Headers, newVersion)
 	})
 }
 
@@ -48,8 +48,8 @@ func (t *task) negotiateProxyHeader(dial dialFunc, probe func(context.Context, d
 		if len(t.spawn.ProxyPorts) == 0 {
 			return probe(ctx, dial)
 		}
-		first := use.omit.Load()
-		for _, omit := range []bool{first, !first} {
+		omitFirst := use.omit.Load()
+		for _, omit := range []bool{omitFirst, !omitFirst} {
 			form, how := dial, "without"
 			if !omit {
 				form, how = t.withProxyHeader(dial), "with"

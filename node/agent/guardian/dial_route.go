@@ -36,10 +36,10 @@ func (r *Runner) RouteOf(ctx context.Context, k sup.Key, inc sup.Incarnation, co
 	}
 	_ = t.ports.with(ctx, remote.Port, func(p *portCache) error { // only ctx can fail it
 		for _, route := range p.routes {
-			valid := routeTTL - time.Since(p.resolved)
+			validFor := routeTTL - time.Since(p.resolved)
 			hasOneSocket := !route.shared && len(route.sockets) == 1
-			if valid > 0 && route.to == to && hasOneSocket {
-				found = &Route{To: to, Device: route.device, Socket: uint32(route.sockets[0]), Valid: valid}
+			if validFor > 0 && route.to == to && hasOneSocket {
+				found = &Route{To: to, Device: route.device, Socket: uint32(route.sockets[0]), Valid: validFor}
 			}
 		}
 		return nil

@@ -37,7 +37,7 @@ type savedProcess struct {
 	Path, Dir   string
 	Program     []byte // JSON
 	Ran         time.Duration
-	Killed      uint64
+	Killed      uint64 // exitState.priorOOMKills
 	Files       string
 	BundleDir   *string // nil if it has no bundles
 	Cgroup      *cgroup.SavedGroup

@@ -114,8 +114,8 @@ func peerPID(conn *net.UnixConn) (pid int, err error) {
 		return 0, err
 	}
 	var who *unix.Ucred
-	failed := raw.Control(func(fd uintptr) { who, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
-	if err = errors.Join(err, failed); err != nil {
+	controlErr := raw.Control(func(fd uintptr) { who, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+	if err = errors.Join(err, controlErr); err != nil {
 		return 0, err
 	}
 	return int(who.Pid), nil

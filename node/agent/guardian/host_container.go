@@ -81,15 +81,15 @@ func dialFromBridge(ctx context.Context, port uint16) (*net.TCPConn, error) {
 	if !errors.Is(err, unix.ECONNREFUSED) {
 		return conn, err
 	}
-	local, failed := d.DialTCP(ctx, "tcp", netip.AddrPort{}, netip.AddrPortFrom(netip.IPv6Loopback(), port))
-	if failed != nil {
+	ipv6Conn, ipv6Err := d.DialTCP(ctx, "tcp", netip.AddrPort{}, netip.AddrPortFrom(netip.IPv6Loopback(), port))
+	if ipv6Err != nil {
 		return nil, err
 	}
 	// The IPv6 connection comes from ::1, which the program may trust. Use it only if the program has not
 	// opened an IPv4 listener in the meantime.
 	if conn, err = dialIPv4(); errors.Is(err, unix.ECONNREFUSED) {
-		return local, nil
+		return ipv6Conn, nil
 	}
-	local.Close()
+	ipv6Conn.Close()
 	return conn, err
 }

@@ -84,13 +84,13 @@ func launch(c Config, timer int, groups *cgroup.Tree, record *runrecord.Record) 
 func fork(c Config, timer int, record *runrecord.Record) (*guardian, error) {
 	var opened []int
 	defer func() { wire.CloseAll(opened) }()
-	var failed error
+	var firstErr error
 	// keep records a descriptor to close after the fork, or else the first error.
 	keep := func(fd int, err error) int {
 		if err == nil {
 			opened = append(opened, fd)
 		}
-		failed = cmp.Or(failed, err)
+		firstErr = cmp.Or(firstErr, err)
 		return fd
 	}
 	null := keep(unix.Open("/dev/null", unix.O_RDWR|unix.O_CLOEXEC, 0))
@@ -106,8 +106,8 @@ func fork(c Config, timer int, record *runrecord.Record) (*guardian, error) {
 	if fd, err := unix.PidfdOpen(os.Getpid(), 0); err == nil { // since Linux 5.3
 		self = keep(fd, nil)
 	}
-	if failed != nil {
-		return nil, fmt.Errorf("open its descriptors: %w", failed)
+	if firstErr != nil {
+		return nil, fmt.Errorf("open its descriptors: %w", firstErr)
 	}
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

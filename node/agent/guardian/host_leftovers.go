@@ -35,8 +35,8 @@ func KillLeftovers(ctx context.Context, nodeID string, former ...string) (killed
 	// closes its sockets, so a later pass might not recognize it otherwise.
 	seen := map[int]uint64{}
 	for emptyPasses, pause := 0, minLeftoverRound; emptyPasses < 2; {
-		living := 0 // the PID of a process that this pass found alive
-		var refused error
+		livePID := 0 // the PID of a process that this pass found alive
+		var killErr error
 		for _, pid := range proc.PIDs() {
 			s, exists := proc.ReadStat(pid)
 			if !exists || pid == os.Getpid() {
@@ -49,19 +49,19 @@ func KillLeftovers(ctx context.Context, nodeID string, former ...string) (killed
 				_, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil) // as PID 1, supnode inherits orphans
 				continue
 			}
-			living, seen[pid] = pid, s.Start
+			livePID, seen[pid] = pid, s.Start
 			if err := cgroup.KillProcess(pid, nodes); err != nil && !errors.Is(err, unix.ESRCH) {
-				refused = err
+				killErr = err
 			}
 		}
-		if living == 0 {
+		if livePID == 0 {
 			emptyPasses++
 			continue
 		}
 		emptyPasses = 0
 		if !poll.Sleep(ctx, pause) {
 			return len(seen), fmt.Errorf("cannot kill process %d, left over from a previous run of this node; stop it manually: %w",
-				living, errors.Join(refused, ctx.Err()))
+				livePID, errors.Join(killErr, ctx.Err()))
 		}
 		pause = min(2*pause, maxLeftoverRound)
 	}
@@ -72,8 +72,8 @@ func KillLeftovers(ctx context.Context, nodeID string, former ...string) (killed
 // cleaning up. It needs no data directory and does not affect running nodes.
 func Sweep(ctx context.Context) (killed int, err error) {
 	for _, id := range runrecord.ExitedNodes() {
-		n, failed := KillLeftovers(ctx, id)
-		killed, err = killed+n, errors.Join(err, failed)
+		n, killErr := KillLeftovers(ctx, id)
+		killed, err = killed+n, errors.Join(err, killErr)
 	}
 	return killed, err
 }

@@ -131,11 +131,11 @@ func (o *output) copyAll(client io.Writer) {
 	if err != nil {
 		return
 	}
-	drained := 0
+	bytesAfterExit := 0
 	_ = raw.Read(func(fd uintptr) (done bool) {
 		buffer := readBuffers.Get().(*[]byte)
 		defer readBuffers.Put(buffer)
-		for drained < drainBytes && !o.eof { // the deadline applies only while the pipe is empty
+		for bytesAfterExit < drainBytes && !o.eof { // the deadline applies only while the pipe is empty
 			n, err := o.copyOnce(int(fd), *buffer)
 			if errors.Is(err, unix.EAGAIN) {
 				return false
@@ -144,7 +144,7 @@ func (o *output) copyAll(client io.Writer) {
 				_, _ = client.Write((*buffer)[:n]) // outside the gate, as it may block until the client is detached
 			}
 			if n > 0 && o.exited.Load() {
-				drained += n
+				bytesAfterExit += n
 			}
 		}
 		return true

@@ -53,7 +53,8 @@ func (t *outputTail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// masked returns at most fsm.MaxWords bytes, without secrets.
+// masked returns the end of the output, without secrets. fsm.MaxWords, the limit of a command's last
+// words, counts bytes.
 func (t *outputTail) masked() string {
 	text := t.mask.From(t.text, max(0, len(t.text)-fsm.MaxWords))
 	return string(lastBytes(text, fsm.MaxWords))

@@ -77,15 +77,15 @@ func probeAsVisitor(ctx context.Context, dial dialFunc, target string, routed, o
 	if routed == nil || status/100 != 4 {
 		return err
 	}
-	if _, failed := probeHTTP(ctx, dial, target, own); failed != nil {
+	if _, localErr := probeHTTP(ctx, dial, target, own); localErr != nil {
 		return err
 	}
 	if checkHost && (status == http.StatusBadRequest || status == http.StatusForbidden) {
 		other, _ := url.Parse(target) // it has just been requested
 		other.Path, other.RawQuery = "/robots.txt", ""
-		visitor, _ := probeHTTP(ctx, dial, other.String(), routed, own)
-		local, _ := probeHTTP(ctx, dial, other.String(), own)
-		if visitor == 0 || visitor == status && local != status { // 0 means that there was no response
+		visitorStatus, _ := probeHTTP(ctx, dial, other.String(), routed, own)
+		localStatus, _ := probeHTTP(ctx, dial, other.String(), own)
+		if visitorStatus == 0 || visitorStatus == status && localStatus != status { // 0 means that there was no response
 			return fmt.Errorf("%w, although localhost is served; allow the host in the application, or give the probe headers: {Host: localhost}", err)
 		}
 	}

@@ -110,20 +110,20 @@ func (r *Route) Dial(ctx context.Context) (*net.TCPConn, error) {
 
 // dialPrivate connects inside a private container, in which every listener is the command's.
 func (r *Route) dialPrivate(ctx context.Context) (conn *net.TCPConn, err error) {
-	failed := r.enter(func() { conn, err = privatenet.Dial(ctx, r.To) })
-	return conn, cmp.Or(failed, err)
+	enterErr := r.enter(func() { conn, err = privatenet.Dial(ctx, r.To) })
+	return conn, cmp.Or(enterErr, err)
 }
 
 // Listeners returns the sorted inodes of the sockets that listen on the route's port in its network, whatever
 // their addresses and owners are. It opens no connection.
 func (r *Route) Listeners() (inodes []uint32, err error) {
 	var all []sockdiag.Listener
-	failed := r.enter(func() { all, err = sockdiag.Listeners(int(r.To.Port())) })
+	enterErr := r.enter(func() { all, err = sockdiag.Listeners(int(r.To.Port())) })
 	for _, l := range all {
 		inodes = append(inodes, uint32(l.Inode))
 	}
 	slices.Sort(inodes)
-	return inodes, cmp.Or(failed, err)
+	return inodes, cmp.Or(enterErr, err)
 }
 
 // enter calls f in the route's network.

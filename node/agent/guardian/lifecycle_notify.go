@@ -34,7 +34,7 @@ func (r *Runner) checkWatchdog(t *task) {
 	case !r.hasLease(t) || r.loop.freezing || r.loop.pause.covers(t) || s.isCheckLate(boottime.Now()):
 		// Give the command another period instead of aborting it. Without a lease it could not be
 		// restarted. Keepalives may be unread during a freeze, or if this check is late because supnode
-		// was paused.
+		// was suspended. A command that is paused for a backup cannot send any.
 		r.resetWatchdog(t)
 	default:
 		r.abort(t, "watchdog timeout", ": no WATCHDOG=1 within "+s.watchdog.String())

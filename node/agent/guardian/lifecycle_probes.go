@@ -22,8 +22,8 @@ func (r *Runner) startProbes(t *task) {
 
 // advanceProbes collects probe results and starts or cancels probes that are due.
 func (r *Runner) advanceProbes(t *task) {
-	leased := r.hasLease(t)
-	if !leased && !t.spawn.Keep {
+	hasLease := r.hasLease(t)
+	if !hasLease && !t.spawn.Keep {
 		r.stopProbes(t)
 		return
 	}
@@ -46,7 +46,7 @@ func (r *Runner) advanceProbes(t *task) {
 		if schedule.spec.Command != nil && !schedule.underway && slices.ContainsFunc(schedules, runsProgram) {
 			continue // the guardian runs one probe per command; this runs again when the other probe ends
 		}
-		again, unhealthy := r.advanceSchedule(t, schedule, leased)
+		again, unhealthy := r.advanceSchedule(t, schedule, hasLease)
 		if unhealthy {
 			r.killUnhealthy(t, schedule.cause(), schedule.verdict())
 			return
@@ -59,13 +59,13 @@ func (r *Runner) advanceProbes(t *task) {
 
 // advanceSchedule starts and cancels the probes of one schedule. It returns when to call it again, or
 // that the command has failed its liveness probe. A recheck never kills a command.
-func (r *Runner) advanceSchedule(t *task, schedule *probeSchedule, leased bool) (again agent.Instant, unhealthy bool) {
+func (r *Runner) advanceSchedule(t *task, schedule *probeSchedule, hasLease bool) (again agent.Instant, unhealthy bool) {
 	mayKill := schedule == t.probes.schedule
 	for {
 		action, again := schedule.next(boottime.Now())
 		// Failures do not count without a lease. The command could not be restarted, and the cause may be
 		// a dependency that was fenced (K5).
-		if mayKill && !leased {
+		if mayKill && !hasLease {
 			schedule.failed = 0
 		}
 		if mayKill && schedule.verdict() != "" {

@@ -36,7 +36,7 @@ func (r *Runner) startReadyTimer(t *task) {
 
 // passReadiness handles a readiness condition that holds. A command with a route must also listen.
 func (r *Runner) passReadiness(t *task) {
-	if !t.mustStillListen() {
+	if !t.needsListenCheck() {
 		r.markReady(t)
 		return
 	}

@@ -11,7 +11,7 @@ import (
 const (
 	// pingInterval is how often the guardian is pinged.
 	pingInterval = 5 * time.Second
-	// maxMissedPings counts pings rather than time, so that a paused supnode does not blame its
+	// maxMissedPings counts pings rather than time, so that a suspended supnode does not blame its
 	// guardian.
 	maxMissedPings = 3
 )

@@ -31,11 +31,11 @@ func (p Program) resolve(allow Allow, env []string) (string, error) {
 		return "", fmt.Errorf("command %q cannot be found: %w", p.Command, err)
 	}
 	if !allow.Permits(file) && !allow.withLinksResolved().Permits(file) {
-		is := ""
+		resolvedNote := ""
 		if file != p.Command {
-			is = fmt.Sprintf(", which is %s,", file)
+			resolvedNote = fmt.Sprintf(", which is %s,", file)
 		}
-		return "", fmt.Errorf("command %q%s is not allowed on this node; add %s or a glob that matches it to exec.allow (now: %s)", p.Command, is, file, allow)
+		return "", fmt.Errorf("command %q%s is not allowed on this node; add %s or a glob that matches it to exec.allow (now: %s)", p.Command, resolvedNote, file, allow)
 	}
 	info, err := os.Stat(file)
 	switch {
@@ -80,7 +80,7 @@ func (p Program) checkDir() error {
 // searchPath returns the PATH of an environment, or "".
 func searchPath(env []string) string {
 	for _, entry := range env {
-		if value, is := strings.CutPrefix(entry, "PATH="); is {
+		if value, ok := strings.CutPrefix(entry, "PATH="); ok {
 			return value
 		}
 	}
@@ -119,15 +119,15 @@ func checkScript(file string, env []string) error {
 		return nil
 	}
 	line, _, _ := bytes.Cut(head[:n], []byte("\n"))
-	text, is := strings.CutPrefix(string(line), "#!")
+	text, hasShebang := strings.CutPrefix(string(line), "#!")
 	words := strings.Fields(text)
 	switch {
 	case strings.HasPrefix(string(line), "\ufeff#!"):
 		return fmt.Errorf("%s begins with a byte-order mark, which hides its #! line: save it as UTF-8 without one", file)
-	case !is && !bytes.Contains(head[:n], []byte{0}) && slices.Contains([]string{"", ".sh"}, filepath.Ext(file)):
+	case !hasShebang && !bytes.Contains(head[:n], []byte{0}) && slices.Contains([]string{"", ".sh"}, filepath.Ext(file)):
 		// The kernel may have a binfmt_misc handler for a binary format or another extension.
 		return fmt.Errorf("%s is not a binary and has no #! line; begin it with one, such as #!/bin/sh", file)
-	case !is || len(words) == 0:
+	case !hasShebang || len(words) == 0:
 		return nil
 	case strings.HasSuffix(text, "\r"):
 		return fmt.Errorf(`%s has Windows line endings, which break its #! line; convert it: sed -i 's/\r$//' %s`, file, file)

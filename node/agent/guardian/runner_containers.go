@@ -68,8 +68,8 @@ func (r *Runner) inContainer(t *task, dial func() (*net.TCPConn, error)) (conn *
 		return nil, podman.ErrNotRunning
 	}
 	defer namespace.Close()
-	failed := inNetwork(namespace, func() { conn, err = dial() })
-	return conn, cmp.Or(failed, err)
+	enterErr := inNetwork(namespace, func() { conn, err = dial() })
+	return conn, cmp.Or(enterErr, err)
 }
 
 func (r *Runner) containerID(spawn agent.Spawn) podman.ID {

@@ -22,9 +22,9 @@ import (
 
 const (
 	hostnameAttribute = "trusted.supnode.hostname." // followed by the child's ID
-	// maxHostnames keeps one-off children from using up a directory's space for attributes.
-	maxHostnames = 16
-	maxHostname  = 64
+	// maxNamesPerVolume keeps one-off children from using up a directory's space for attributes.
+	maxNamesPerVolume = 16
+	maxHostnameLength = 64
 )
 
 var (
@@ -65,7 +65,7 @@ func (r *Runner) preserveHostname(k sup.Key, name string, dirs []string) string 
 	}
 	for _, dir := range lacking {
 		n, err := unix.Listxattr(dir, buffer)
-		if err == nil && bytes.Count(buffer[:n], []byte(hostnameAttribute)) < maxHostnames {
+		if err == nil && bytes.Count(buffer[:n], []byte(hostnameAttribute)) < maxNamesPerVolume {
 			err = unix.Setxattr(dir, attribute, []byte(name), 0)
 		}
 		if err != nil && name != derivedHostname(k) { // a derived name stays the same without being stored
@@ -97,7 +97,7 @@ func (r *Runner) adoptHostname(t *task) {
 			return // it has exited
 		}
 		defer file.Close()
-		text, _ := io.ReadAll(io.LimitReader(file, maxHostname+1))
+		text, _ := io.ReadAll(io.LimitReader(file, maxHostnameLength+1))
 		if name := strings.TrimSpace(string(text)); validHostname.MatchString(name) {
 			r.preserveHostname(k, name, dirs)
 		}

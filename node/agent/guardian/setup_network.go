@@ -33,9 +33,10 @@ const (
 	hostsRetry = time.Second
 )
 
-// taskHolder is the part of a Network that collects the failures of its loops. The method is not in
-// Network, because adding one to a released interface would break its implementations.
-type taskHolder interface {
+// healthTracker is the part of a Network that collects the failures of background loops, which package
+// health calls tasks. They are unrelated to the type task. The method is not in Network,
+// because adding one to a released interface would break its implementations.
+type healthTracker interface {
 	Tasks() *health.Tasks
 }
 
@@ -101,7 +102,7 @@ func (r *Runner) serveSockets(ctx context.Context, t *task, socket inplace.Socke
 	}
 	defer namespace.Close()
 	udp, tcp := t.network.dnsUDP, t.network.dnsTCP // only this goroutine sets them
-	failed := inNetwork(namespace, func() {
+	enterErr := inNetwork(namespace, func() {
 		if udp == nil {
 			udp, tcp, err = privatenet.ListenDNS()
 		}
@@ -114,13 +115,13 @@ func (r *Runner) serveSockets(ctx context.Context, t *task, socket inplace.Socke
 		remove := r.config.Network.(nameServer).ServeDNS(r.networkDir(t.spawn).Hosts(), udp, tcp)
 		r.work.Go(func() { <-ctx.Done(); remove() })
 	}
-	return cmp.Or(failed, err)
+	return cmp.Or(enterErr, err)
 }
 
 // followSiblings adds new siblings to a container's hosts file until ctx is done.
 func (r *Runner) followSiblings(ctx context.Context, spawn agent.Spawn) {
-	if holder, ok := r.config.Network.(taskHolder); ok {
-		ctx = health.WithTasks(ctx, holder.Tasks())
+	if tracker, ok := r.config.Network.(healthTracker); ok {
+		ctx = health.WithTasks(ctx, tracker.Tasks())
 	}
 	var written []string
 	for warned := false; ctx.Err() == nil; {
@@ -150,9 +151,9 @@ func (r *Runner) followSiblings(ctx context.Context, spawn agent.Spawn) {
 
 // setUpNetwork waits for the hook and gives it the verdict. It returns nil if the start must fail.
 func (r *Runner) setUpNetwork(ctx context.Context, t *task) inplace.Socket {
-	names, unlisted := r.awaitListed(ctx, t)
+	names, listErr := r.awaitListed(ctx, t)
 	for poll.Sleep(ctx, launchPoll) {
-		if socket, done := r.answerHook(ctx, t, names, unlisted); done {
+		if socket, done := r.answerHook(ctx, t, names, listErr); done {
 			return socket
 		}
 	}
@@ -216,14 +217,14 @@ func (r *Runner) enterNetwork(ctx context.Context, t *task, dir privatenet.Dir, 
 	if ours, err := os.Stat("/proc/thread-self/ns/net"); err != nil || theirs == nil || os.SameFile(ours, theirs) {
 		return nil, errors.New("the container has no network of its own") // the rules would cut off the host
 	}
-	own := []string{r.hostname(t.spawn, t.program)}
+	ownNames := []string{r.hostname(t.spawn, t.program)}
 	if id := string(t.spawn.Key.Child); slices.Contains(names, id) { // so that it can listen at its name
-		own = append(own, id)
+		ownNames = append(ownNames, id)
 	}
-	failed := inNetwork(namespace, func() {
+	enterErr := inNetwork(namespace, func() {
 		var addr netip.Addr
 		if addr, err = bridgeAddr(); err == nil {
-			socket, err = dir.SetUp(ctx, addr, own, names)
+			socket, err = dir.SetUp(ctx, addr, ownNames, names)
 		}
 		if err != nil {
 			return
@@ -233,7 +234,7 @@ func (r *Runner) enterNetwork(ctx context.Context, t *task, dir privatenet.Dir, 
 			r.config.Logger.Warn("connections to siblings may succeed before those listen", "child", t.spawn.Key.String(), "error", err)
 		}
 	})
-	return socket, cmp.Or(failed, err)
+	return socket, cmp.Or(enterErr, err)
 }
 
 // networkFailure explains why a private container must not run, or returns "".

@@ -32,7 +32,8 @@ func (s *notifyState) statusSuffix() (text string) {
 	return text
 }
 
-// isCheckLate reports whether the watchdog expired so long ago that supnode itself must have been paused.
+// isCheckLate reports whether the watchdog expired so long ago that supnode itself must have been
+// suspended.
 func (s *notifyState) isCheckLate(now agent.Instant) bool {
 	return now > s.deadline+int64(max(s.watchdog/2, time.Second))
 }

@@ -92,8 +92,8 @@ func (p *probe) resultOf(err error) probeResult {
 	if err == nil {
 		return probeResult{probe: p}
 	}
-	late, ok := errors.AsType[net.Error](err)
-	return probeResult{probe: p, why: p.task.spawn.Mask().Apply(err.Error()), timedOut: ok && late.Timeout()}
+	netErr, ok := errors.AsType[net.Error](err)
+	return probeResult{probe: p, why: p.task.spawn.Mask().Apply(err.Error()), timedOut: ok && netErr.Timeout()}
 }
 
 // record passes the result to the probe's schedule.

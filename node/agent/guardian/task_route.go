@@ -20,15 +20,15 @@ import (
 const (
 	// routeRecheck is the default of ready.recheck for a command with a route.
 	routeRecheck sup.Duration = 5e9
-	// routeRecheckTimeout is the least timeout of those rechecks. The timeout of a start suits an idle
-	// command, but these probes queue behind requests. A command that exceeds routeRecheckTimeout even
-	// once is hung.
+	// routeRecheckTimeout is the least timeout of those rechecks. ready.timeout is chosen for a command
+	// that is starting and has no traffic, but rechecks queue behind requests. A command that lets even
+	// one of them time out counts as unready.
 	routeRecheckTimeout sup.Duration = 30e9
 )
 
-// mustStillListen reports whether a starting command has a route, and its readiness check does not show
+// needsListenCheck reports whether a starting command has a route, and its readiness check does not show
 // that it listens on the route's port.
-func (t *task) mustStillListen() bool {
+func (t *task) needsListenCheck() bool {
 	r, check := t.spawn.Route, t.readiness
 	return r != nil && t.program.ownPort(check.spec.TCP, check.spec.HTTP) != t.program.port(r.Port)
 }

@@ -27,7 +27,8 @@ type stopState struct {
 	runningAtTimeout []string            // the processes besides the main one that the deadline killed
 }
 
-// request records a stop. A repeated one counts only if it ends earlier. It requires Runner.mu.
+// request records a stop. A repeated one takes effect only if it ends earlier or has a timeout of 0.
+// It requires Runner.mu.
 func (s *stopState) request(timeout int64, deadline agent.Instant) {
 	if !s.requested || deadline < s.deadline || timeout == 0 { // 0 also overrides EXTEND_TIMEOUT_USEC
 		s.requested, s.timeout, s.deadline = true, timeout, deadline
