@@ -73,7 +73,9 @@ func TestPrintedAdviceEndsTheWait(t *testing.T) {
 			printed, status := r.begin(steps[2])
 			printed.await(t, "to interrupt it")
 			r.contains(printed.String(), "shop/x ")
-			for _, command := range advice.FindAllStringSubmatch(printed.String(), -1) {
+			_, remedy, _ := strings.Cut(printed.String(), "to interrupt it")
+			remedy, _, _ = strings.Cut(remedy, "\n") // a later line may repeat it
+			for _, command := range advice.FindAllStringSubmatch(remedy, -1) {
 				r.expect(0, nil, command[1])
 			}
 			earlier()

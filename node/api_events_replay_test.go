@@ -62,7 +62,11 @@ func TestReplayedFailureCutsNoCallAndIsNotCounted(t *testing.T) {
 		_, err := countUp.Call(ctx, caller.Ref("app", "a"), 1)
 		result <- err
 	}()
-	<-began
+	select {
+	case <-began:
+	case err := <-result:
+		t.Fatalf("the call returned %v", err)
+	}
 	_, err = c.nodes["n1"].AddServer(ctx, "a2")
 	expect.NoError(t, err)
 	_, err = caller.Drain(ctx, "a2")

@@ -13,9 +13,16 @@ type Mask struct {
 
 // Add hides a value. Surrounding white space need not match, because programs often trim it.
 func (m *Mask) Add(value []byte) {
-	if value = bytes.TrimSpace(value); len(value) > 0 {
-		m.values, m.longest = append(m.values, value), max(m.longest, len(value))
+	value = bytes.TrimSpace(value)
+	if len(value) == 0 {
+		return
 	}
+	m.values = append(m.values, value)
+	onTerminal := bytes.ReplaceAll(value, []byte("\n"), []byte("\r\n"))
+	if len(onTerminal) > len(value) {
+		m.values = append(m.values, onTerminal)
+	}
+	m.longest = max(m.longest, len(onTerminal))
 }
 
 // Longest returns the length of the longest value.

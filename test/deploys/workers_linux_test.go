@@ -49,7 +49,7 @@ func TestGuideWorkersLoseNoJob(t *testing.T) {
 		t.Run(w.name, func(t *testing.T) {
 			t.Parallel()
 			for _, program := range []string{w.name, "redis-server"} {
-				if _, err := exec.LookPath(program); err != nil {
+				if _, err := exec.LookPath("/usr/bin/" + program); err != nil {
 					t.Skip("needs " + program)
 				}
 			}

@@ -72,6 +72,24 @@ func TestRunningChildIsUndecidedAtTheDeadline(t *testing.T) {
 	}
 }
 
+func TestOnlyAnOpenSubtreeKeepsAGroupWatched(t *testing.T) {
+	w := newWindow(nil, time.Second)
+	after := w.began.Add(time.Minute)
+	parent, other := &group{sup: "shop", lastLook: after}, &group{sup: "sho", lastLook: after}
+	subtree := &group{sup: "shop/jobs", isSubtree: true, lastLook: after, undecided: make([]supervisor.ChildInfo, 1)}
+	for _, g := range []*group{parent, other, subtree} {
+		w.add(g)
+	}
+	if !w.isWatched(parent) || w.isWatched(other) {
+		t.Error("an undecided child must keep its parent watched, and no other supervisor")
+	}
+	parent.replaced["jobs"] = true
+	w.dropReplacedSubtrees(parent)
+	if w.isWatched(parent) || subtree.unfinished() != nil {
+		t.Error("a subtree that a later request has replaced is still judged")
+	}
+}
+
 func TestSubtreeThatGivesUpHasCrashed(t *testing.T) {
 	for detail, want := range map[string]verdict{supervisor.ReasonMaxRestartsExceeded: verdictOpen, "": verdictPassed} {
 		ch := supervisor.ChildInfo{

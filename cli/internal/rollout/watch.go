@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -78,7 +79,7 @@ func (w *window) covers(ch supervisor.ChildInfo) bool {
 func (w *window) watch(ctx context.Context) error {
 	for {
 		for i := 0; i < len(w.groups); i++ { // a poll can add groups
-			if !w.groups[i].ended && !w.unreadable {
+			if w.isWatched(w.groups[i]) && !w.unreadable {
 				w.poll(ctx, w.groups[i])
 			}
 		}
@@ -86,6 +87,30 @@ func (w *window) watch(ctx context.Context) error {
 			return w.report(ctx)
 		}
 		poll.Sleep(ctx, session.PollInterval)
+	}
+}
+
+// isWatched reports whether a group or one below it needs a poll. A group that has passed is not opened again for
+// the sake of any other, because workers that exit by design could keep each other undecided.
+func (w *window) isWatched(g *group) bool {
+	return !g.ended && (g.lastLook.IsZero() || slices.ContainsFunc(w.within(g.sup), w.needsPoll))
+}
+
+// within returns the groups of a supervisor and of its sub-supervisors.
+func (w *window) within(sup supervisor.Name) []*group {
+	return slices.DeleteFunc(slices.Clone(w.groups), func(g *group) bool {
+		return !strings.HasPrefix(string(g.sup)+"/", string(sup)+"/")
+	})
+}
+
+// dropReplacedSubtrees ends the trials inside the sub-supervisors of g that a later request has changed.
+func (w *window) dropReplacedSubtrees(g *group) {
+	for id := range g.replaced {
+		for _, inner := range w.within(g.sup.Sub(id)) {
+			if inner.isSubtree {
+				inner.ended, inner.undecided = true, nil
+			}
+		}
 	}
 }
 
@@ -105,6 +130,7 @@ func (w *window) poll(ctx context.Context, g *group) {
 	for _, sub := range g.observe(s, children, time.Now(), w.length) {
 		w.add(&group{sup: sub, isSubtree: true, selects: func(supervisor.ChildID) bool { return true }})
 	}
+	w.dropReplacedSubtrees(g)
 	switch waited := time.Since(w.began); {
 	case g.ended || len(g.undecided) == 0:
 	case waited > g.deadline():
