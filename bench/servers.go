@@ -101,8 +101,15 @@ func (b *bench) withGenerator(ctx context.Context, servers, generator *version, 
 		return err
 	}
 	cfg := actors.Config{TLSDir: tlsDir, NoFastFailover: true} // the agents' ports refuse connections
-	return b.withCluster(ctx, servers, cfg, func(c *actorCluster, ctx context.Context) (err error) {
+	founders := servers
+	if generator == b.release { // a cluster of a newer version would refuse these agents
+		founders = generator
+	}
+	return b.withCluster(ctx, founders, cfg, func(c *actorCluster, ctx context.Context) (err error) {
 		l := &loadedCluster{actorCluster: c, agents: agents}
+		if err := l.upgradeServers(ctx, servers); err != nil {
+			return err
+		}
 		if l.load, err = c.StartGenerator(ctx, generator.loadgen, agents); err != nil {
 			return err
 		}

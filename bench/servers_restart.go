@@ -29,6 +29,21 @@ func (l *loadedCluster) restartFollowers(ctx context.Context) error {
 	return nil
 }
 
+// upgradeServers restarts the servers with the binary of v, unless they run it already.
+func (l *loadedCluster) upgradeServers(ctx context.Context, v *version) error {
+	if l.version == v {
+		return nil
+	}
+	l.version = v
+	l.SetProgram(v.actorNode)
+	for _, node := range serversExcept(noNode) {
+		if _, err := l.killAndRestart(ctx, node); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (l *loadedCluster) killAndRestart(ctx context.Context, node int) (time.Duration, error) {
 	if err := l.Signal(node, syscall.SIGKILL); err != nil {
 		return 0, err

@@ -87,6 +87,9 @@ func (c *Cluster) Restart(ctx context.Context, i int) (time.Duration, error) {
 	return time.Since(began), err
 }
 
+// SetProgram changes the binary of the nodes that start from now on.
+func (c *Cluster) SetProgram(program string) { c.options.Program = program }
+
 func (c *Cluster) launch(i, agents int) error {
 	o := c.options
 	o.Index, o.Agents = i, agents

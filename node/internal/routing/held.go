@@ -178,7 +178,13 @@ func (r *Router) awaitRedial(ctx context.Context, server sup.NodeName, pauses in
 			continue
 		}
 		needsLeader := !open || s.untilOverdue() <= 0
-		if needsLeader && r.untilSearch() > 0 || time.Now().After(due) {
+		switch {
+		case needsLeader && r.untilSearch() > 0:
+			return true
+		case time.Now().Before(due):
+		case int64(r.LeaseLeft()) < r.peers.Lease().LateBelow(): // renewals and the search come first (F3)
+			due = time.Now().Add(r.peers.BackgroundPause())
+		default:
 			return true
 		}
 	}

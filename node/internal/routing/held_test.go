@@ -21,7 +21,9 @@ func newLargeClusterAgent(t *testing.T, network *virtual.Network) *Router {
 	terms := fsm.Lease{TTL: int64(3 * time.Second), H: int64(500 * time.Millisecond)}
 	client := peers.NewClient("a1", openVirtualPort(t, network, "a1"), peers.NewBook(servers, nil), terms)
 	client.Stagger.Store(terms.H)
-	return New(agentRole{}, client, nil, hclog.NewNullLogger())
+	r := New(agentRole{}, client, nil, hclog.NewNullLogger())
+	r.leaseEnd.Store(new(time.Now().Add(time.Hour)))
+	return r
 }
 
 func TestA9AgentBacksOffFromAFrozenServer(t *testing.T) {
