@@ -222,6 +222,7 @@ type stream struct {
 	parent, ctx context.Context // ctx is done once the stream is closed
 	cancel      context.CancelFunc
 	term        atomic.Uint64 // of its leader; 0 until known
+	broken      atomic.Bool   // the leader or the network has ended it, not this node
 
 	mu      sync.Mutex // guards the fields below
 	pending []renewal
@@ -270,6 +271,9 @@ func (s *stream) Send(f lease.FromAgent) error {
 
 func (s *stream) Recv() (lease.ToAgent, error) {
 	f, err := s.RecvToAgent()
+	if err != nil && s.ctx.Err() == nil {
+		s.broken.Store(true)
+	}
 	if err != nil && s.Via() == "" {
 		s.router.node.Suspect(s.Peer())
 	}

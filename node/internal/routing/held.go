@@ -24,6 +24,9 @@ const (
 	// maxTimeoutPauses bounds the backoff from a server that does not answer. The kernel of a frozen server
 	// queues every attempt, and the server has to work through them when it continues.
 	maxTimeoutPauses = 8
+	// silentLeaderPauses follows a stream that this node has abandoned. A leader closes its streams when it steps
+	// down or exits, so this one is probably frozen.
+	silentLeaderPauses = 4
 )
 
 // candidate is a new stream to a server that claims to lead.
@@ -169,7 +172,11 @@ func (r *Router) awaitRedial(ctx context.Context, server sup.NodeName, pauses in
 			case <-s.ctx.Done():
 			case <-ctx.Done():
 			}
-			due, deferred = time.Now().Add(r.peers.BackgroundPause()), false
+			pause := r.peers.BackgroundPause()
+			if !s.broken.Load() {
+				pause *= silentLeaderPauses
+			}
+			due, deferred = time.Now().Add(pause), false
 			continue
 		}
 		if !open && r.held.waiting.Load() > 0 && !deferred {
