@@ -115,9 +115,9 @@ func (tx *txn) releaseUnusedNames(n sup.Name, rest []sup.ChildSpec) {
 	}
 }
 
-// renameTree registers the names in a sub-supervisor's new spec. Workers get theirs when the apply
-// completes.
-func (tx *txn) renameTree(sv *supervisor, c *Child, spec *sup.ChildSpec) {
+// replaceSubtreeNames releases the global names below c and registers those in spec, if c is or
+// becomes a sub-supervisor. If c remains a worker, updateNames changes its names later.
+func (tx *txn) replaceSubtreeNames(sv *supervisor, c *Child, spec *sup.ChildSpec) {
 	if c.IsSupervisor() || spec.Supervisor != nil {
 		tx.releaseNames(sv, c)
 		tx.assignNames(sv.record.Name, *spec)

@@ -88,8 +88,8 @@ func (tx *txn) recordAttemptExit(c *Child, reason sup.ExitReason, detail string)
 	}
 }
 
-// recordFailure copies the exit of a failed attempt to its run. It returns the status that the run gets
-// unless the attempt succeeded.
+// recordFailure copies the last exit of c to its run and returns RunFailed if that exit was an error.
+// Otherwise it returns RunLost, which runOutcome corrects if the attempt has succeeded.
 func (tx *txn) recordFailure(c *Child) sup.RunStatus {
 	if c.LastExit.Reason != sup.ExitError {
 		return sup.RunLost

@@ -37,8 +37,8 @@ type BackupRecord struct {
 	Replaced []string `cbor:"12,keyasint,omitempty"` // the copies that restores have retired, oldest first
 
 	// These describe the last success.
-	Final    uint64 `cbor:"13,keyasint,omitempty" since:"7,optional"` // the volume's Version, if no manifest named it
-	Mismatch bool   `cbor:"14,keyasint,omitempty" since:"7,optional"` // the archive lacks the volume's layout
+	Final    uint64 `cbor:"13,keyasint,omitempty" since:"7,optional"` // for the last backup of a volume that no manifest names: its Version
+	Mismatch bool   `cbor:"14,keyasint,omitempty" since:"7,optional"` // the archive's paths do not match those in the volume
 	Contents string `cbor:"15,keyasint,omitempty" since:"7,optional"` // for StateBackup, a digest of what a rebuild needs
 
 	// These describe the last failure.
@@ -48,7 +48,7 @@ type BackupRecord struct {
 	// These belong to PruneBackup.
 	Damaged    bool     `cbor:"18,keyasint,omitempty" since:"7,optional"` // the last check has found errors
 	Broken     []string `cbor:"19,keyasint,omitempty" since:"7,optional"` // the short IDs of the snapshots with errors
-	RepairedAt int64    `cbor:"20,keyasint,omitempty" since:"7,optional"` // earlier backups must be made again
+	RepairedAt int64    `cbor:"20,keyasint,omitempty" since:"7,optional"` // when damage was last repaired; earlier backups are due again
 
 	// Stopped, for RestoreBackup, lists the children that must be started again, also by another leader.
 	Stopped []sup.Key `cbor:"21,keyasint,omitempty" since:"7"`

@@ -10,7 +10,8 @@ import (
 // Published ports have no records. They are derived from the specs, and admission keeps each port
 // number within one tree.
 
-// portScope selects the specs that declared yields. Each scope omits at least what the previous one does.
+// portScope selects which specs State.declared yields. Each scope omits at least what the previous one
+// does, except that only publishing includes stepSpecs.
 type portScope uint8
 
 const (

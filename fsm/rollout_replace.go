@@ -78,7 +78,7 @@ func (tx *txn) setSpec(sv *supervisor, c *Child, spec *sup.ChildSpec) *Child {
 	if c.IsSupervisor() {
 		sv.subs-- // counted again below if the new spec is a supervisor too
 	}
-	tx.renameTree(sv, c, spec)
+	tx.replaceSubtreeNames(sv, c, spec)
 	tx.storeSpec(sv, c, spec)
 	c.Crashes, c.Probation = 0, false
 	tx.attachCheckpoint(sv, c)

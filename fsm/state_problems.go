@@ -109,7 +109,8 @@ func (s *State) endedEarly() string {
 	return s.text("; the rollout stopped and the remaining children were not updated: fix the cause and apply the manifest again")
 }
 
-// removedSuffix is the message suffix for a continuing apply that skipped children.
+// removedSuffix is the message suffix for an apply that is answered while it still waits for a child,
+// after earlier children failed to start and were removed.
 func (s *State) removedSuffix(childCount int) string {
 	if childCount == 0 {
 		return ""

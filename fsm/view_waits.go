@@ -94,7 +94,8 @@ func (s *State) awaitedChild(sv *supervisor) *Child {
 // isBusy reports whether c awaits placement, is starting or is stopping.
 func (c *Child) isBusy() bool { return c.Wants || c.Phase == Placed || c.Phase == Stopping }
 
-// addedProtectedChild returns the worker for which isAddingProtectedChild is true, or nil.
+// addedProtectedChild returns a worker below sv whose start is protected and that is being added,
+// alone or with a sub-supervisor, or nil.
 func (s *State) addedProtectedChild(sv *supervisor) *Child {
 	for c := range s.busyWorkers(sv) {
 		if s.isProtected(c) && s.findUpwards(c, (*Child).isBeingAdded) != nil {

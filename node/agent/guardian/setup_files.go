@@ -41,7 +41,7 @@ func (r *Runner) writeFiles(p Program, c Config, spawn agent.Spawn) (_ Program, 
 	if _, set := p.Env["FILES_DIR"]; !set {
 		p.Env["FILES_DIR"] = dir
 	}
-	c.Logger = hclog.NewNullLogger() // prepare logs the same warnings
+	c.Logger = hclog.NewNullLogger() // Program.prepare logs the same warnings
 	env, who, err := p.environ(c, spawn)
 	if err != nil {
 		return p, "", err
