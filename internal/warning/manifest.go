@@ -17,15 +17,17 @@ const maxWarningsOfKind = 5
 // Of returns the warnings of a valid manifest that need no cluster. written is the manifest without
 // its defaults, and prepared has them and the name.
 func Of(written, prepared *sup.Spec, now time.Time) []Warning {
-	advice := append(keepWarnings(prepared.Name, written), startWarnings(prepared.Name, written)...)
+	_, references := argSecretWarnings(prepared)
+	advice := slices.Concat(keepWarnings(prepared.Name, written), startWarnings(prepared.Name, written), references)
 	return append(Strict(written, prepared, now), List(Setting, advice...)...)
 }
 
 // Strict returns those warnings that fail `supnode validate --strict`. A new warning belongs here only if no
 // manifest for an earlier release can get it.
 func Strict(written, prepared *sup.Spec, now time.Time) []Warning {
+	references, _ := argSecretWarnings(prepared)
 	warnings := List(Setting, slices.Concat(prepared.WarningsAt(now), intensityWarnings(prepared.Name, written), probeWarnings(prepared.Name, written),
-		backupWarnings(prepared))...)
+		backupWarnings(prepared), references)...)
 	return append(warnings, List(DataLoss, hostPathWarnings(nil, prepared.Name, written, nil)...)...)
 }
 
