@@ -18,6 +18,9 @@ import (
 // recentExit is how long after its exit a running child still counts as failing.
 const recentExit = time.Minute
 
+// shortRun is the length below which repeated runs make `supnode status` count a child as down.
+const shortRun = 10 * time.Second
+
 // Judge watches the children of deploys that the cluster has completed, and returns the error that decides
 // the exit status. A child that a deploy has not changed cannot give the status of a failure, because a
 // pipeline would then roll back a good release.
@@ -94,8 +97,10 @@ func (d *Deploy) judgeOthers(ctx context.Context, w *window, isRetry bool) error
 	return nil
 }
 
+// hasOnlyShortRuns reports whether a child has never stayed up. A later crash does not undo a run that was not short.
 func hasOnlyShortRuns(exit *supervisor.Exit, length time.Duration) bool {
-	return exit.LongestRun > 0 && exit.LongestRun.Std() < requiredRun(exit, length)
+	enough := min(requiredRun(exit, length), max(length, shortRun))
+	return exit.LongestRun > 0 && exit.LongestRun.Std() < enough
 }
 
 // predatesResume reports whether a child may have had its spec before the top-level supervisor s last started.

@@ -166,3 +166,20 @@ func TestJudgeBlamesOnlyTheRightRequest(t *testing.T) {
 		})
 	}
 }
+
+func TestRetryWaitsOnlyForAChildWithShortRuns(t *testing.T) {
+	for _, c := range []struct {
+		longest, watch time.Duration
+		want           bool
+	}{
+		{200 * time.Millisecond, DefaultWatch, true},
+		{8 * time.Second, DefaultWatch, true},
+		{12 * time.Second, DefaultWatch, false},
+		{12 * time.Second, 20 * time.Second, true},
+	} {
+		exit := &supervisor.Exit{Reason: supervisor.ExitError, LongestRun: supervisor.Duration(c.longest)}
+		if got := hasOnlyShortRuns(exit, c.watch); got != c.want {
+			t.Errorf("a run of %s with --watch %s: got %v", c.longest, c.watch, got)
+		}
+	}
+}
