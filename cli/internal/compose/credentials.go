@@ -32,6 +32,11 @@ func (s *service) hideCredentials(at entry, key string) bool {
 		}
 	}
 	words, err := s.credentials.Words(marked, !isList && key != "healthcheck", s.accepts)
+	for name := range s.credentials {
+		if _, known := s.firstUses[name]; !known {
+			s.firstUses[name] = s.at(path...)
+		}
+	}
 	inDocker, _ := argsecrets.Set{}.Words(marked, !isList && key != "healthcheck", func(string) bool { return true })
 	if !slices.Equal(secret.ExpandArgs(words, s.credentials), inDocker) {
 		s.advise(at, "%s gets each credential in its %s unchanged, although Docker would split or unquote one; "+
@@ -58,7 +63,7 @@ func (s *service) convertCredentials() {
 	var names object
 	for _, name := range sortedKeys(s.credentials) {
 		names.put(name, s.secret(s.place(), name, name, s.credentials.Stored(name)))
-		s.advise(s.place(), "%s is stored as a secret, but it is in a command line of %s, so the host's process list shows it, as under Docker", name, s.Name)
+		s.advise(s.firstUses[name], "%s is stored as a secret, but it is in a command line of %s, so the host's process list shows it, as under Docker", name, s.Name)
 	}
 	s.child.set("arg_secrets", names)
 }

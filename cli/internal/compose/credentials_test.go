@@ -79,3 +79,13 @@ func FuzzCredentialArrivesVerbatim(f *testing.F) {
 		}
 	})
 }
+
+func TestCredentialWarningNamesTheLineOfItsUse(t *testing.T) {
+	const text = "services:\n  a:\n    image: x\n    entrypoint: a $A_PASS\n    command:\n    - b\n    - $B_PASS\n    - $C_PASS\n"
+	r := must(convertText(t, text, Known{}, ".env", "A_PASS=one\nB_PASS=two\nC_PASS=three"))
+	for _, want := range []string{"line 4: A_PASS is stored", "line 5: B_PASS is stored", "line 5: C_PASS is stored"} {
+		if !strings.Contains(fmt.Sprint(r.Warnings), want) {
+			t.Errorf("got %q, want %q", r.Warnings, want)
+		}
+	}
+}

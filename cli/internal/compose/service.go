@@ -26,6 +26,7 @@ type service struct {
 
 	secretCheck bool // its health check contains a credential, and is therefore omitted
 	credentials argsecrets.Set
+	firstUses   map[string]entry // the first command that has each of the credentials
 	child       object
 	image       sup.ImageConfig // zero until it is known
 	after       []string
@@ -37,7 +38,7 @@ type service struct {
 func (c *converter) newService(section string, config types.ServiceConfig) *service {
 	values, _ := c.model[section].(map[string]any)[config.Name].(map[string]any)
 	return &service{converter: c, config: config, Name: config.Name, section: section, values: values, extra: withoutAccept(values[extension]),
-		credentials: argsecrets.Set{}}
+		credentials: argsecrets.Set{}, firstUses: map[string]entry{}}
 }
 
 // collectServices lists the active services, and the jobs that have a schedule, in dependency order.
