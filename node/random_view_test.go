@@ -8,6 +8,7 @@ import (
 
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/internal/consensus/view"
+	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -27,8 +28,18 @@ func (c *randomCluster) deployRoute() string {
 	}
 	c.note("%s is deployed", name)
 	lapses := c.leaseHolders()
+	stormy, began := c.stormy.Load(), time.Now()
 	time.Sleep(2 * c.ttl)
+	if !stormy {
+		time.Sleep(16 * c.stagger) // two background pauses
+	}
+	if c.net.BrokeDialsSince(began.Add(-rpc.DefaultHandshakeTimeout)) {
+		return "" // a lease needs no new connection, but a call may
+	}
 	for n, now := range c.leaseHolders() {
+		if stormy && n.peers.Stagger.Load() > 0 {
+			continue // every new stream restarts its background pause
+		}
 		if before, held := lapses[n]; held && before == now && !slices.Contains(n.routes.Owners(), name) {
 			c.fail("%s has kept its lease, but lacks the route of %s after two leases", n.Name(), name)
 		}
@@ -52,6 +63,7 @@ func (c *randomCluster) leaseHolders() map[*Node]uint64 {
 
 // deployWithStalledDisk stalls the disk of a random follower, if there is one, during a deploy.
 func (c *randomCluster) deployWithStalledDisk() {
+	time.Sleep(rpc.DefaultHandshakeTimeout) // for the handshakes that the faults have left hanging
 	followers := slices.DeleteFunc(slices.Clone(c.hosts[:c.servers]), func(h *host) bool {
 		n := h.process.Load().node.Load()
 		return n == nil || n.isLeader()

@@ -29,6 +29,14 @@ func (n *Network) Break(addr string, f Fault) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.faults[addr] = f
+	n.dialsBroken = n.dialsBroken || f != AcceptsNothing
+}
+
+// BrokeDialsSince reports whether any address has had a fault other than AcceptsNothing after t.
+func (n *Network) BrokeDialsSince(t time.Time) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.dialsBroken || n.dialsHealed.After(t)
 }
 
 // passFirewall repeats a dropped attempt to connect every second, as TCP begins to.

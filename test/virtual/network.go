@@ -25,6 +25,9 @@ type Network struct {
 	cut       map[link]chan struct{} // closed when the link heals
 	mtu       map[string]int         // by address
 	faults    map[string]Fault       // by address
+
+	dialsBroken bool // see BrokeDialsSince
+	dialsHealed time.Time
 }
 
 type link struct{ from, to string }
@@ -90,6 +93,9 @@ func (n *Network) Heal() {
 	}
 	clear(n.cut)
 	clear(n.faults)
+	if n.dialsBroken {
+		n.dialsBroken, n.dialsHealed = false, time.Now()
+	}
 }
 
 // cross waits until a packet has crossed a link.

@@ -7,5 +7,7 @@ supnode validate compose.yaml
 
 sed -i 's/^  redis:$/&\n    cap_drop: [ALL]\n    ports: ["53:53\/udp"]/' compose.yaml
 (supnode validate compose.yaml 2>&1 || echo "status $?") | has cap_drop | has udp | has "status 2"
-example 'accept:' >> compose.yaml
-supnode validate compose.yaml
+(supnode validate compose.yaml 2>&1 || true) | sed -n '/^# Save this/,$p' > printed
+mv printed compose.supnode.yaml
+has "$(example 'accept:' | sed -n 2p)" < compose.supnode.yaml
+supnode validate compose.yaml compose.supnode.yaml
