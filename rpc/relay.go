@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -13,6 +14,9 @@ import (
 // A relay forwards a connection between two nodes that cannot reach each other (A8). The two nodes
 // perform their usual handshake, including TLS, inside the forwarded connection, so the relay can
 // neither read it nor impersonate either of them. Probes never use a relay.
+
+// directCheckTimeout bounds the check of tunnelRoute, besides the three round trips of a handshake.
+const directCheckTimeout = 250 * time.Millisecond
 
 // Relaying configures a port's part in relayed connections. The functions must not block.
 type Relaying struct {
@@ -23,7 +27,8 @@ type Relaying struct {
 }
 
 // SetRelaying enables relayed connections. While a relayed sync stream is in use, both of its ends
-// open all other connections to each other through the same relay.
+// open all other connections to each other through the same relay. Tunnels do so only if the direct
+// route still fails.
 func (p *Port) SetRelaying(r Relaying) { p.relaying.Store(&r) }
 
 func (p *Port) relays(from, to sup.NodeName) bool {
@@ -77,6 +82,23 @@ func (p *Port) route(to sup.NodeName) sup.NodeName {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.routeLocked(to)
+}
+
+// tunnelRoute is like route, but returns "" if the node answers directly. One slow handshake can send a sync
+// stream through a relay for a moment. A tunnel would stay there for good, and break when the relay restarts.
+// The check has its own connection, because an abandoned tunnel could use up the ticket.
+func (p *Port) tunnelRoute(ctx context.Context, addr string, to sup.NodeName) sup.NodeName {
+	if p.route(to) == "" {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, directCheckTimeout+3*p.RoundTrip())
+	defer cancel()
+	c, err := p.connect(ctx, addr, to, greeting{Class: classCall})
+	if err != nil {
+		return p.route(to)
+	}
+	c.Close()
+	return ""
 }
 
 func (p *Port) routeLocked(to sup.NodeName) sup.NodeName {

@@ -3,6 +3,7 @@ package rpc_test
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"syscall"
 	"testing"
@@ -16,16 +17,23 @@ import (
 
 // triangle returns three ports with TLS. The agent and the leader cannot dial each other.
 func triangle(t *testing.T) (agent, relay, leader *rpc.Port) {
+	return triangleWith(t, func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("link is down") })
+}
+
+type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// triangleWith is like triangle, but the agent and the leader dial each other with direct.
+func triangleWith(t *testing.T, direct dialFunc) (agent, relay, leader *rpc.Port) {
 	ca := newCA(t)
 	relay = open(t, rpc.Config{Node: "n2", TLS: issue(t, ca, "n2")})
-	onlyRelay := func(ctx context.Context, network, addr string) (net.Conn, error) {
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if addr != relay.Advertise() {
-			return nil, errors.New("link is down")
+			return direct(ctx, network, addr)
 		}
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	}
-	agent = open(t, rpc.Config{Node: "a1", TLS: issue(t, ca, "a1"), Dial: onlyRelay})
-	leader = open(t, rpc.Config{Node: "n1", TLS: issue(t, ca, "n1"), Dial: onlyRelay})
+	agent = open(t, rpc.Config{Node: "a1", TLS: issue(t, ca, "a1"), Dial: dial})
+	leader = open(t, rpc.Config{Node: "n1", TLS: issue(t, ca, "n1"), Dial: dial})
 	addrs := map[sup.NodeName]string{"a1": agent.Advertise(), "n1": leader.Advertise(), "n2": relay.Advertise()}
 	for _, p := range []*rpc.Port{agent, relay, leader} {
 		echo(p)
@@ -56,6 +64,45 @@ func TestRelayPreservesIdentityAndCarriesCalls(t *testing.T) {
 	mustEcho(t, leader, agent)
 	s.Close()
 	expect.Error(t, agent.Call(t.Context(), leader.Advertise(), "n1", "echo", "", nil), "link is down")
+}
+
+// tunnelBesideRelayedStream returns a tunnel from the leader to an agent that echoes.
+func tunnelBesideRelayedStream(t *testing.T, agent, leader *rpc.Port) net.Conn {
+	s, err := agent.DialSyncWith(t.Context(), "", "n1", viaRelay)
+	expect.NoError(t, err)
+	defer s.Close()
+	expect.NoError(t, s.SendFromAgent(lease.FromAgent{}))
+	_, err = s.RecvToAgent()
+	expect.NoError(t, err)
+	agent.OnTunnel(func(_ sup.NodeName, _ string, c net.Conn) { _, _ = io.Copy(c, c) })
+	tunnel, err := leader.DialTunnel(t.Context(), agent.Advertise(), "a1", "ticket")
+	expect.NoError(t, err)
+	t.Cleanup(func() { tunnel.Close() })
+	return tunnel
+}
+
+func pingTunnel(tunnel net.Conn) error {
+	_, err := tunnel.Write([]byte{1})
+	if err == nil {
+		_, err = tunnel.Read(make([]byte, 1))
+	}
+	return err
+}
+
+func TestRelayRestartSparesTunnelWithWorkingLink(t *testing.T) {
+	agent, relay, leader := triangleWith(t, new(net.Dialer).DialContext)
+	leader.SetTiming(time.Minute, 5*time.Second) // so that the check passes on a busy machine
+	tunnel := tunnelBesideRelayedStream(t, agent, leader)
+	relay.Close()
+	expect.NoError(t, pingTunnel(tunnel))
+}
+
+func TestRelayCarriesTunnelOverSilentLink(t *testing.T) {
+	agent, _, leader := triangleWith(t, func(ctx context.Context, _, _ string) (net.Conn, error) {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	})
+	expect.NoError(t, pingTunnel(tunnelBesideRelayedStream(t, agent, leader)))
 }
 
 func TestRelayedConnectionsAreAuthenticatedEndToEnd(t *testing.T) {

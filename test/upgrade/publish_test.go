@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -38,6 +39,7 @@ func testUpgradeUnderTraffic(t *testing.T, r cluster.Release) {
 	expect.NoError(t, os.Symlink(old, installed))
 	ctx := deadline(t)
 	c := harness.Start(t, harness.Config{Binary: installed})
+	awaitDirectRoutes(c)
 	self, err := os.Executable()
 	expect.NoError(t, err)
 	server, ports := machine.Addr(), machine.Addrs(3)
@@ -100,6 +102,17 @@ func testUpgradeUnderTraffic(t *testing.T, r cluster.Release) {
 	restart("--all")
 	c.Via("n1").CLI("cluster", "upgrade")
 	restart("--all")
+}
+
+// awaitDirectRoutes waits until no node uses a relay, as one may after a start on a busy machine. Releases up to
+// 0.8 would send the traffic through that relay for good, and its restart would cut the open requests.
+func awaitDirectRoutes(c *harness.Cluster) {
+	for _, name := range c.Names() {
+		await.True(c, name+" reaches the leader directly", func() bool {
+			log := c.NodeLog(name)
+			return strings.LastIndex(log, "using a relay") <= strings.LastIndex(log, "directly again")
+		})
+	}
 }
 
 // oneConnection sends all requests over one connection. A Transport would hide its loss, and on a busy
