@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/supnode/supnode/internal/bundle"
@@ -56,6 +57,10 @@ func (n *Node) checkForeignFiles() error {
 		names, _ := fs.Glob(os.DirFS(n.cfg.DataDir), pattern) // the patterns are valid
 		found = append(found, names...)
 	}
+	found = slices.DeleteFunc(found, func(name string) bool { // a program may create its own crash.txt at every start
+		info, err := os.Stat(filepath.Join(n.cfg.DataDir, name))
+		return err == nil && info.Mode().IsRegular() && info.Size() == 0
+	})
 	if len(found) == 0 {
 		return nil
 	}

@@ -7,9 +7,11 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/node/identity"
 	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func writeFile(t *testing.T, path, text string) {
@@ -98,6 +100,30 @@ func TestNodeKeepsFilesOfItsProgram(t *testing.T) {
 			t.Errorf("%s holds %q: %v", name, text, err)
 		}
 	}
+}
+
+func TestEmptyCrashFileDoesNotPreventFirstStart(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	writeFile(t, dir+"/crash.txt", "")
+	wantCount(t, startLocal(t, dir), 1)
+}
+
+type daemonProcess struct{ inplace.Process }
+
+func (daemonProcess) Inherited() *inplace.Handover { return nil }
+func (daemonProcess) RequiresTokens() bool         { return false }
+
+func TestOnlyDaemonStartsWithCopiedBundles(t *testing.T) {
+	t.Parallel()
+	addr := machine.Addr()
+	cfg := node.Config{Name: "n1", DataDir: t.TempDir(), Servers: []node.Server{{Name: "n1", Addr: addr}}, RPC: node.RPCConfig{Listen: addr}}
+	writeFile(t, filepath.Join(cfg.DataDir, "bundles", strings.Repeat("a", 64)), "copied")
+	_, err := node.Start(t.Context(), cfg)
+	expect.Error(t, err, "would overwrite or delete")
+	n, err := node.Start(inplace.NewContext(t.Context(), daemonProcess{}), cfg)
+	expect.NoError(t, err)
+	n.Close()
 }
 
 func TestRelativeDirectoryIsResolvedOnce(t *testing.T) {
