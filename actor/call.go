@@ -18,6 +18,7 @@ type call struct {
 	form     form      // encoding of the reply
 	typ      string    // message type
 	deadline time.Time // zero if only expires applies
+	relayed  time.Time // on a local node, when Deliver queued it, by the clock without pauses
 	chain    *chain
 
 	// The default timeout of calls without a deadline, as time since epoch. The timer keeps running
@@ -67,7 +68,7 @@ func (p *calls) get(deadline time.Time, ch *chain) *call {
 		k = &call{answered: make(chan struct{}, 1), pool: p}
 	}
 	k.state.Store((k.state.Load()>>stateBits + 1) << stateBits) // queued
-	k.deadline, k.chain = deadline, ch
+	k.deadline, k.relayed, k.chain = deadline, time.Time{}, ch
 	return k
 }
 

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/supnode/supnode/internal/pause"
 	"github.com/supnode/supnode/internal/reqctx"
 )
 
@@ -92,6 +93,8 @@ func (c *Context) CallerDeadline() (deadline time.Time, ok bool) {
 		return k.deadline, true
 	case k.by != nil || limit <= 0:
 		return time.Time{}, false
+	case !k.relayed.IsZero():
+		return c.cell.pauses().Real(k.relayed.Add(limit - pause.ReplyMargin)), true
 	case k.expires.Load() == 0: // the caller is about to start its timer
 		return time.Now().Add(limit), true
 	}

@@ -117,6 +117,9 @@ func (s *System) DeliverFor(by Asker, id uint64, deadline time.Time, to Ref, in 
 	if in.Wire != nil {
 		k.form = asWire
 	}
+	if s.pauses != nil {
+		k.relayed = s.pauses.Time()
+	}
 	d := Delivered{s, k, k.state.Load()} // k may be recycled as soon as it is queued
 	wasIdle, err := c.queue(running, running, envelope{Message: m, call: k})
 	switch {

@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/msgrelay"
+	"github.com/supnode/supnode/internal/pause"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node/courier"
 	"github.com/supnode/supnode/node/internal/actors/delivery"
@@ -41,9 +42,12 @@ func (n *Node) CallChild(ctx context.Context, k sup.Key, in actor.Incoming, time
 	return n.deliveries.Once(ctx, delivery.NewMessage(k, in, false, timeout), key, send)
 }
 
+// defaultOnceTimeout is the timeout of a typed call that has an idempotency key but no deadline.
+const defaultOnceTimeout = actor.DefaultCallTimeout - pause.ReplyMargin
+
 func (n *Node) call(ctx context.Context, k sup.Key, in actor.Incoming, timeout time.Duration) (reply json.RawMessage, noEffect bool, err error) {
 	withTimeout := context.WithTimeout
-	if timeout == actor.DefaultCallTimeout {
+	if timeout == actor.DefaultCallTimeout || timeout == defaultOnceTimeout {
 		withTimeout = n.withDefaultTimeout
 	}
 	within, cancel := withTimeout(ctx, timeout)
@@ -86,7 +90,7 @@ func (n *Node) sendOnce(ctx context.Context, key string, to actor.Key, in actor.
 	if cast {
 		err = n.CastChild(ctx, sup.KeyOf(to), in, key)
 	} else {
-		timeout := actor.DefaultCallTimeout // on a local node, that sets no deadline
+		timeout := defaultOnceTimeout // on a local node, that sets no deadline
 		if _, bounded := ctx.Deadline(); bounded {
 			timeout = msgrelay.Timeout(ctx)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/consensus/membership"
+	"github.com/supnode/supnode/node/internal/localtext"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
@@ -68,6 +69,9 @@ func (n *Node) Problems(ctx context.Context) ([]NodeProblem, error) {
 	all := slices.Concat(cluster, n.localProblems(ctx), remote)
 	for i, p := range all {
 		all[i].Title = health.Title(health.Problem(p))
+		if n.cfg.local {
+			all[i].Detail = localtext.Rewrite(p.Detail)
+		}
 	}
 	slices.SortStableFunc(all, func(a, b NodeProblem) int { return health.Compare(health.Problem(a), health.Problem(b)) })
 	return all, nil

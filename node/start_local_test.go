@@ -3,6 +3,8 @@ package node_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"log"
 	"log/slog"
 	"os"
@@ -14,6 +16,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/internal/diskspace"
+	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
@@ -276,4 +279,68 @@ func TestBlockedLoggerRestartsNoOtherActor(t *testing.T) {
 	if other, err := h.Child(ctx, "other"); err != nil || other.LastExit != nil {
 		t.Errorf("the other actor has exited with %+v: %v", other.LastExit, err)
 	}
+}
+
+func TestActorRestartsWhileLoggerIsBlocked(t *testing.T) {
+	captureLog(t) // to restore the default
+	unread, out := io.Pipe()
+	defer unread.Close()
+	n, ctx := startLocal(t, t.TempDir()), bounded(t, await.Timeout)
+	_, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "app", Children: counters("runs")})
+	expect.NoError(t, err)
+	slog.SetDefault(slog.New(slog.NewTextHandler(out, nil)))
+	_, _ = countUp.Call(ctx, n.Ref("app", "runs"), 0)
+	_, err = countUp.Call(ctx, n.Ref("app", "runs"), 1)
+	expect.NoError(t, err)
+}
+
+// startHandler returns an actor on a local node that answers countUp with the result of handle.
+func startHandler(t *testing.T, handle func(*actor.Context) error) actor.Ref {
+	t.Helper()
+	b := actor.New("counter", func(*actor.Context, struct{}) (int, error) { return 0, nil })
+	actor.OnCall(b, countUp, func(c *actor.Context, _, _ int) (int, error) { return 0, handle(c) })
+	n, err := node.StartLocal(t.Context(), t.TempDir(), b)
+	expect.NoError(t, err)
+	t.Cleanup(func() { n.Close() })
+	_, err = supervisor.Ensure(t.Context(), n, supervisor.Options{Name: "app", Children: counters("a")})
+	expect.NoError(t, err)
+	return n.Ref("app", "a")
+}
+
+func TestLoggerOfActorCanBecomeTheDefault(t *testing.T) {
+	logged := captureLog(t)
+	ref := startHandler(t, func(c *actor.Context) error {
+		slog.SetDefault(c.Logger())
+		slog.Info("hello")
+		return nil
+	})
+	_, err := countUp.Call(t.Context(), ref, 1)
+	expect.NoError(t, err)
+	awaitText(t, logged, "msg=hello supervisor=app child=a")
+}
+
+func TestKeyedCallOnLocalNodeEndsBeforeItsCaller(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
+	t.Parallel()
+	var expired atomic.Bool
+	ref := startHandler(t, func(c *actor.Context) error {
+		return poll.Until(c, func() (bool, error) {
+			deadline, ok := c.CallerDeadline()
+			expired.Store(ok && time.Now().After(deadline))
+			return false, nil
+		})
+	})
+	ctx := node.WithIdempotencyKey(t.Context(), "once")
+	_, _ = countUp.Call(ctx, ref, 1)
+	_, err := countUp.Call(ctx, ref, 1) // the recorded outcome does not depend on the speed of the disk
+	expect.Error(t, err, "4.9s")
+	await.True(t, "the caller's deadline has passed", expired.Load)
+}
+
+func TestProblemsOfLocalNodeNameNoCommand(t *testing.T) {
+	t.Parallel()
+	n := startLocal(t, t.TempDir())
+	wantCount(t, n, 1)
+	_, _ = countUp.Call(t.Context(), n.Ref("app", "runs"), 0)
+	awaitText(t, func() string { return fmt.Sprint(n.Problems(t.Context())) }, "see the program's log")
 }

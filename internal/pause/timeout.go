@@ -11,6 +11,9 @@ import (
 // MinRearm keeps a timer that is nearly due from spinning while the clock is held.
 const MinRearm = time.Millisecond
 
+// ReplyMargin is how much earlier than its caller a relayed call times out, so that the caller learns the cause.
+const ReplyMargin = 100 * time.Millisecond
+
 // Time returns time.Now minus all pauses so far.
 func (c *Clock) Time() time.Time {
 	if c == nil {

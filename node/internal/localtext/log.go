@@ -5,15 +5,16 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync/atomic"
 )
 
 // ActorLogger returns a logger that passes every record to the logger that is slog.Default at that time.
 // A program may set that after it has started its node.
-func ActorLogger() *slog.Logger { return slog.New(defaultHandler(currentDefault)) }
+func ActorLogger() *slog.Logger { return slog.New(actorHandler{currentDefault}) }
 
 // NodeLogger is like ActorLogger, but passes on only the warnings and errors that concern a local node.
-func NodeLogger() *slog.Logger { return slog.New(warnings{defaultHandler(currentDefault)}) }
+func NodeLogger() *slog.Logger {
+	return slog.New(warnings{defaultHandler(currentDefault), new(writeQueue)})
+}
 
 func currentDefault() slog.Handler { return slog.Default().Handler() }
 
@@ -32,6 +33,14 @@ func (h defaultHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 
 func (h defaultHandler) WithGroup(name string) slog.Handler {
 	return defaultHandler(func() slog.Handler { return h().WithGroup(name) })
+}
+
+// actorHandler binds each result of Context.Logger to the current default. If a program made that result its
+// default, it would otherwise call itself forever.
+type actorHandler struct{ defaultHandler }
+
+func (actorHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return currentDefault().WithAttrs(attrs)
 }
 
 // routine holds the beginnings of the warnings that describe a fault only in a cluster.
@@ -55,20 +64,22 @@ func isRoutine(r slog.Record) bool {
 	return slices.ContainsFunc(routine, func(prefix string) bool { return strings.HasPrefix(r.Message, prefix) })
 }
 
-// writers counts the records of all nodes that are being written, since they share the default logger.
-var writers atomic.Int32
-
-// IsLogging reports whether a node is waiting for the default logger, as when a pager reads its output.
-func IsLogging() bool { return writers.Load() > 0 }
-
-type warnings struct{ next slog.Handler }
+type warnings struct {
+	next  slog.Handler
+	queue *writeQueue
+}
 
 func (w warnings) Enabled(ctx context.Context, level slog.Level) bool {
 	return level >= slog.LevelWarn && w.next.Enabled(ctx, level)
 }
 
-func (w warnings) WithAttrs(attrs []slog.Attr) slog.Handler { return warnings{w.next.WithAttrs(attrs)} }
-func (w warnings) WithGroup(name string) slog.Handler       { return warnings{w.next.WithGroup(name)} }
+func (w warnings) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return warnings{w.next.WithAttrs(attrs), w.queue}
+}
+
+func (w warnings) WithGroup(name string) slog.Handler {
+	return warnings{w.next.WithGroup(name), w.queue}
+}
 
 func (w warnings) Handle(ctx context.Context, r slog.Record) error {
 	if isRoutine(r) {
@@ -81,7 +92,6 @@ func (w warnings) Handle(ctx context.Context, r slog.Record) error {
 		}
 		adapted.AddAttrs(a)
 	}
-	writers.Add(1)
-	defer writers.Add(-1)
-	return w.next.Handle(ctx, adapted)
+	w.queue.write(func() { _ = w.next.Handle(ctx, adapted) }) // slog.Logger ignores the error too
+	return nil
 }

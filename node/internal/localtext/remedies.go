@@ -17,6 +17,7 @@ var remedies = strings.NewReplacer(
 	"start the node with an empty data directory and run `supnode servers replace` (`supnode nodes rm` for an agent)",
 	"and copy the data directory or a backup of it to the new disk",
 	"correct node.name, or use a different node.data_dir", "pass that name to node.Start, or use a different directory",
+	"restart supnode on", "restart the program of",
 	"node.data_dir", "data directory",
 )
 
@@ -24,9 +25,16 @@ var remedies = strings.NewReplacer(
 var functions = map[string]string{
 	"children alarms list": "node.AlarmsQuery",
 	"cluster upgrade":      "Node.Upgrade",
+	"logs":                 "the program's log",
+	"ps":                   "Handle.Children",
 	"raft recover":         "node.PrepareRecovery",
+	"restart":              "Handle.RestartChild",
 	"rm":                   "Handle.TerminateChild",
 	"rollback":             "Handle.Rollback",
+	"schedules history":    "Handle.Schedule",
+	"schedules reset":      "Handle.ControlSchedule with ScheduleReset",
+	"schedules resume":     "Handle.ControlSchedule with ScheduleResume",
+	"schedules run":        "Handle.ControlSchedule with ScheduleRun",
 	"secrets put":          "Node.PutSecret",
 	"sup history":          "Handle.History",
 	"sup resume":           "Handle.Resume",
