@@ -67,3 +67,54 @@ func TestA9LateReplyOfADeposedLeaderReplacesNoStream(t *testing.T) {
 		}
 	})
 }
+
+// streamTo makes a new stream to leader the current one of r.
+func streamTo(t *testing.T, network *virtual.Network, r *Router, leader sup.NodeName) *stream {
+	server := openVirtualPort(t, network, leader)
+	server.SetLeader(func() (sup.NodeName, string, bool) { return leader, "", true })
+	server.OnSync(func(*rpc.SyncConn) { <-t.Context().Done() })
+	conn, err := r.peers.Port.DialSync(t.Context(), string(leader), leader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := r.newStream(t.Context(), candidate{SyncConn: conn})
+	r.setStream(s)
+	return s
+}
+
+func TestA9RedialWaitsWhileRenewalsAreLate(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		network := virtual.NewNetwork()
+		r := newLargeClusterAgent(t, network)
+		streamTo(t, network, r, "n1")
+		began := time.Now()
+		r.leaseEnd.Store(new(began.Add(time.Second)))
+		time.AfterFunc(time.Minute, func() { r.leaseEnd.Store(new(began.Add(time.Hour))) })
+		r.awaitRedial(t.Context(), "n2", 1)
+		if took := time.Since(began); took < time.Minute || took > time.Minute+5*time.Second {
+			t.Errorf("the agent dialed after %s, although its renewals were late for a minute", took)
+		}
+	})
+}
+
+func TestA9SilentLeaderIsRedialedLaterThanOneThatExited(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		redialAfter := func(exited bool) time.Duration {
+			network := virtual.NewNetwork()
+			r := newLargeClusterAgent(t, network)
+			old := streamTo(t, network, r, "n1")
+			var holder sync.WaitGroup
+			holder.Go(func() { r.awaitRedial(t.Context(), "n1", 1) })
+			time.Sleep(time.Minute)
+			old.broken.Store(exited)
+			old.Close()
+			streamTo(t, network, r, "n2")
+			began := time.Now()
+			holder.Wait()
+			return time.Since(began)
+		}
+		if exited, silent := redialAfter(true), redialAfter(false); exited > 5*time.Second || silent < 8*time.Second {
+			t.Errorf("the agent dialed an exited leader after %s, and a silent one after %s", exited, silent)
+		}
+	})
+}
