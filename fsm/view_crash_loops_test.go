@@ -35,6 +35,7 @@ func TestCrashLoopHasOneVerdict(t *testing.T) {
 		"runs of any length":   {"w~30s/30s/1h", strings.Repeat(cycle("5s", "error", "30s")+" | ", 3) + cycle("28s", "error", "30s"), "w down, w loops", "56s"},
 		"mostly up":            {"w~20s/20s/1h", cycle("4m", "error", "20s"), "w loops", "8m"},
 		"group":                {"a w~20s/20s/1h z strategy=rest_for_one", cycle("6s", "error", "20s"), "w down, w loops, z down", "30s"},
+		"whole group":          {"a w~20s/20s/1h z strategy=one_for_all", cycle("6s", "error", "20s"), "a down, w down, w loops, z down", "30s"},
 		"exits at once with 0": {"w~6s/6s/1h", cycle("300ms", "normal", "6s"), "w down, w loops", "30s"},
 		"recycles":             {"w~30s/30s/1h", cycle("5s", "normal", "30s"), "", "0s"},
 	} {

@@ -128,7 +128,7 @@ func (s *State) downInCrashLoops(sv *supervisor, history *crashHistory, now time
 		return nil
 	}
 	if from, alone := sv.record.Spec.Strategy.Reach(first.Order); !alone {
-		for _, c := range sv.rowsAfter(from) {
+		for _, c := range sv.rowsAfter(from - 1) {
 			if c != nil && !c.isDown() && s.mustBeReady(c) {
 				down[c] = cmp.Or(down[c], first)
 			}
