@@ -188,7 +188,7 @@ func (c *command) removeJob(ctx context.Context, j job) error {
 	}
 	if j.sibling {
 		err := cl.TerminateChild(ctx, j.Key)
-		if session.FailedWith(err, supervisor.CodeChildNotFound, supervisor.CodeSupervisorStopped) {
+		if session.FailedWith(err, supervisor.CodeChildNotFound, supervisor.CodeSupervisorStopped, supervisor.CodeSupervisorNotFound) {
 			return nil
 		}
 		return err
@@ -203,7 +203,8 @@ func (c *command) removeJob(ctx context.Context, j job) error {
 	if s.Status != supervisor.StatusStopped {
 		err = cl.StopSupervisor(ctx, name, "") // it may have stopped meanwhile, so the purge decides
 	}
-	if failed := cl.PurgeSupervisor(ctx, name); failed != nil {
+	failed := cl.PurgeSupervisor(ctx, name)
+	if failed != nil && !session.FailedWith(failed, supervisor.CodeSupervisorNotFound) {
 		return cmp.Or(err, failed)
 	}
 	return nil
