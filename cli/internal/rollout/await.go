@@ -144,10 +144,11 @@ type follower struct {
 	delay    time.Duration // before the first poll
 	key      string        // the idempotency key that the request must have
 	progress func(supervisor.Info, supervisor.Wait) string
+	guess    func(supervisor.Info) supervisor.Wait // for a leader that cannot say what the request waits for
 }
 
 func newFollower(sess *session.Session, sup string, progress func(supervisor.Info, supervisor.Wait) string) follower {
-	return follower{sess: sess, sup: sup, delay: quietTime, key: rand.Text(), progress: progress}
+	return follower{sess: sess, sup: sup, delay: quietTime, key: rand.Text(), progress: progress, guess: plainWait}
 }
 
 // send sends a request and follows it.
@@ -165,7 +166,7 @@ func (f follower) read(ctx context.Context) (s supervisor.Info, w supervisor.Wai
 	}
 	w, err = ReadWait(ctx, f.sess, f.sup, f.key)
 	if err != nil {
-		return s, plainWait(s), session.UnlessOlder(err)
+		return s, f.guess(s), session.UnlessOlder(err)
 	}
 	return s, w, nil
 }
