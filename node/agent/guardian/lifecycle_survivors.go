@@ -41,7 +41,7 @@ func (r *Runner) reportSurvivors(t *task, reason sup.ExitReason) string {
 	mayHaveLeftSome := t.isContainer() || t.exit.leftProcesses // the guardian cannot see into a container
 	if reason == sup.ExitShutdown && t.stop.signalled && mayHaveLeftSome {
 		names = t.stop.watch.Names()
-		if len(names) == 0 && t.exit.leftProcesses {
+		if len(names) == 0 && t.exit.leftProcesses && !t.stop.watch.HasWorkers() {
 			names = []string{"unidentified"}
 		}
 	}

@@ -75,6 +75,7 @@ func TestStopNamesTheProcessesThatItKills(t *testing.T) {
 		"the program is a daemon":   {`(` + stubborn + up + `); echo on > $0; exec tail -f /dev/null`, time.Minute, "sleep"},
 		"the signal ends both":      {`sleep 1000 & ` + up + wait, time.Minute, ""},
 		"the parent ends its child": {`trap 'kill -KILL $!; wait; exit' TERM; ` + stubborn + up + wait, time.Minute, ""},
+		"the program has a pool":    {`printf pool > /proc/self/comm; (trap '' TERM; echo on > $0; while :; do :; done) & wait`, time.Minute, ""},
 		"a kill was requested":      {stubborn + up + wait, 0, ""},
 	} {
 		file := filepath.Join(t.TempDir(), "up")

@@ -3,6 +3,8 @@
 package proc
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"unsafe"
@@ -20,6 +22,7 @@ const maxWatched = 16
 type SurvivorWatch struct {
 	epoll      int
 	mainIsInit bool             // the kernel reports its exit only after it has killed the others
+	inPython   bool             // the main process is a Python interpreter
 	watched    []watchedProcess // the main process is the first
 }
 
@@ -43,6 +46,8 @@ func WatchSurvivors(main int, orphans []int) *SurvivorWatch {
 		return nil
 	}
 	w := &SurvivorWatch{epoll: epoll, mainIsInit: NamespacePID(main) == 1}
+	executable, _ := os.Readlink(Path(main, "exe")) // on failure, only the names are compared
+	w.inPython = isPython(filepath.Base(executable))
 	for _, pid := range pids[:min(len(pids), maxWatched)] {
 		added := w.add(pid)
 		if !added && pid == main {
@@ -68,8 +73,22 @@ func (w *SurvivorWatch) add(pid int) bool {
 	return true
 }
 
+// isWorker reports whether a process is part of the main program, such as a member of its pool. A fork keeps the
+// name of its parent, and the helpers of a Python script have that of the interpreter.
+func (w *SurvivorWatch) isWorker(p watchedProcess) bool {
+	isShell := strings.HasSuffix(p.name, "sh") // it may run another script
+	return p.name == w.watched[0].name && !isShell || w.inPython && isPython(p.name)
+}
+
+func isPython(name string) bool { return strings.HasPrefix(name, "python") }
+
+// HasWorkers reports whether the main program had several processes. w may be nil.
+func (w *SurvivorWatch) HasWorkers() bool {
+	return w != nil && slices.ContainsFunc(w.watched[1:], w.isWorker)
+}
+
 // Names returns the distinct names of the processes that still run, or that ran when the main process
-// exited and are not known to have ended by themselves. w may be nil.
+// exited and are not known to have ended by themselves. It omits the main program's workers. w may be nil.
 func (w *SurvivorWatch) Names() (names []string) {
 	if w == nil {
 		return nil
@@ -88,8 +107,8 @@ func (w *SurvivorWatch) Names() (names []string) {
 		if status, known := exitStatus(w.watched[i].pidfd); known {
 			survived = (survived || w.mainIsInit) && status.Signal() == unix.SIGKILL
 		}
-		if name := w.watched[i].name; survived && !slices.Contains(names, name) {
-			names = append(names, name)
+		if p := w.watched[i]; survived && !w.isWorker(p) && !slices.Contains(names, p.name) {
+			names = append(names, p.name)
 		}
 	}
 	return names

@@ -40,3 +40,21 @@ func TestSurvivorsFollowFromTheOrderOfExits(t *testing.T) {
 		t.Errorf("got %v, want only the process that exited after the main one", got)
 	}
 }
+
+func TestWorkersBelongToTheMainProgram(t *testing.T) {
+	for _, c := range []struct {
+		main, other    string
+		inPython, want bool
+	}{
+		{"nginx", "nginx", false, true},
+		{"uvicorn", "python3", true, true},
+		{"start.py", "redis-server", true, false},
+		{"start.sh", "python3", false, false},
+		{"bash", "bash", false, false},
+	} {
+		w := &SurvivorWatch{inPython: c.inPython, watched: []watchedProcess{{name: c.main}, {name: c.other}}}
+		if got := w.HasWorkers(); got != c.want {
+			t.Errorf("%s below %s: got %t", c.other, c.main, got)
+		}
+	}
+}
