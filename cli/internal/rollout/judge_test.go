@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -41,8 +42,9 @@ func TestCrashedWorkerMustOutlastItsRuns(t *testing.T) {
 	}{
 		"healthy":               {crash, nil, 10, 10, verdictPassed},
 		"not crashed yet":       {crash, []int{8}, 1, 1, verdictPassed},
-		"crashes after 3s":      {crash, []int{3, 3, 3, 3}, 5, 9, verdictFailed},
-		"crashes after 8s":      {crash, []int{8, 8, 8, 8}, 10, 24, verdictFailed},
+		"crashes after 3s":      {crash, slices.Repeat([]int{3}, 20), 5, 36, verdictFailed},
+		"crashes after 8s":      {crash, slices.Repeat([]int{8}, 20), 10, 40, verdictFailed},
+		"awaits its database":   {crash, []int{3, 3, 3, 3, 3}, 5, 21, verdictPassed},
 		"until a migration":     {crash, []int{3, 3}, 5, 12, verdictPassed},
 		"recovered long ago":    {crash, []int{8}, 60, 60, verdictPassed},
 		"crashed after an hour": {crash, []int{3600}, 3600, 3630, verdictPassed},

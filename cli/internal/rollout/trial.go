@@ -18,6 +18,8 @@ const (
 const (
 	// maxProof bounds the run that a crash requires, unless --watch is longer.
 	maxProof = 30 * time.Second
+	// recoveryTime is how long after the first look a child that crashes late may begin further runs.
+	recoveryTime = 30 * time.Second
 	// maxLookGap is the time between two looks beyond which a whole run may have been missed.
 	maxLookGap = time.Second
 )
@@ -35,7 +37,8 @@ func requiredRun(exit *supervisor.Exit, watch time.Duration) time.Duration {
 }
 
 // A trial follows one child. A child that has exited passes if it then completes its required run, as a worker
-// does that exits by design, or until a sibling has migrated the database. It fails if that run ends early too.
+// does that exits by design, or until a sibling has migrated the database. It fails if that run ends early too,
+// unless it may yet recover.
 type trial struct {
 	watch    time.Duration
 	required time.Duration // see requiredRun
@@ -47,11 +50,12 @@ type trial struct {
 	doubted  bool      // it has exited, or was not running
 	upSince  time.Time // by this machine's clock; zero unless it is running
 	lastLook time.Time
+	began    time.Time
 }
 
 // newTrial begins with the first look at a child, at the given times of this machine and of the cluster.
 func newTrial(ch supervisor.ChildInfo, watch time.Duration, now, clusterNow time.Time) *trial {
-	t := &trial{watch: watch, required: watch, excused: ch.Incarnation != 0, lastLook: now}
+	t := &trial{watch: watch, required: watch, excused: ch.Incarnation != 0, lastLook: now, began: now}
 	if exit := failedExit(ch); exit != nil {
 		t.recordExit(exit)
 	}
@@ -77,12 +81,23 @@ func (t *trial) mayHaveStayedUp(now time.Time) bool {
 	return now.Sub(t.upSince) >= t.required
 }
 
+// mayRecover reports whether a child that has just exited gets another run. A worker that outlasts the watch
+// before it crashes may be waiting for a database that is still starting.
+func (t *trial) mayRecover(ch supervisor.ChildInfo, now time.Time) bool {
+	exit, nextRun := ch.LastExit, now
+	if ch.RetryAt != nil {
+		nextRun = now.Add(ch.RetryAt.Sub(exit.At))
+	}
+	crashesLate := exit.Reason == supervisor.ExitError && exit.LongestRun.Std() >= t.watch
+	return crashesLate && nextRun.Sub(t.began) < recoveryTime
+}
+
 // observe returns the verdict after a look at the child.
 func (t *trial) observe(ch supervisor.ChildInfo, now time.Time) verdict {
 	exit := failedExit(ch)
 	if exit != nil && !exit.At.Equal(t.lastExit) {
 		t.recordExit(exit)
-		if !t.excused && !t.mayHaveStayedUp(now) {
+		if !t.excused && !t.mayHaveStayedUp(now) && !t.mayRecover(ch, now) {
 			return verdictFailed
 		}
 		t.excused, t.upSince = false, time.Time{}
