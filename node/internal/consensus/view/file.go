@@ -119,7 +119,10 @@ func (h *Holder) Persist(ctx context.Context) {
 }
 
 func (h *Holder) saveChanges(ctx context.Context) {
-	isUnsaved := func(now *Snapshot) bool { return now.recorded && !sameContent(now.toSave(), h.Saved()) }
+	var err error // a failed save is repeated even if its change was undone, so that its warning ends
+	isUnsaved := func(now *Snapshot) bool {
+		return err != nil || now.recorded && !sameContent(now.toSave(), h.Saved())
+	}
 	isUrgent := func(now *Snapshot) bool {
 		v := now.toSave()
 		v.Services = h.Saved().Services
@@ -127,7 +130,7 @@ func (h *Holder) saveChanges(ctx context.Context) {
 	}
 	for last := false; !last && h.Await(ctx, isUnsaved); {
 		last = ctx.Err() != nil
-		err := h.save(h.Load().toSave())
+		err = h.save(h.Load().toSave())
 		health.Report(ctx, "save the view of the cluster", err)
 		if err != nil {
 			h.log.Error("cannot save the view of the cluster", "error", err)

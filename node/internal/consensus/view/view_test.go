@@ -18,6 +18,7 @@ import (
 
 	"github.com/supnode/supnode/format"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -301,4 +302,29 @@ func TestStaggeredAgentPausesBetweenCalls(t *testing.T) {
 		}
 		last = next
 	}
+}
+
+func TestWarningOfFailedSaveEndsAfterTheChangeIsUndone(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		h := open(t, dir, "c")
+		v := viewAt(5)
+		h.merge(v, true)
+		flush(h)
+		var tasks health.Tasks
+		go h.Persist(health.WithTasks(t.Context(), &tasks))
+		wantProblems := func(want int) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			if got := tasks.Problems(time.Now()); len(got) != want {
+				t.Errorf("got %v, want %d problems", got, want)
+			}
+		}
+		expect.NoError(t, os.RemoveAll(dir))
+		h.merge(&View{Cluster: "c", Servers: viewAt(6).Servers}, true)
+		wantProblems(1)
+		h.merge(&View{Cluster: "c", Servers: newSection(Stamp{Index: 7}, v.Servers.Content)}, true)
+		expect.NoError(t, os.Mkdir(dir, 0o700))
+		wantProblems(0)
+	})
 }
