@@ -24,9 +24,11 @@ func TestFastElectionAfterLeaderExit(t *testing.T) {
 	c.ready()
 	for range 2 {
 		first := c.leader()
-		await.True(t, "all know who leads", func() bool {
+		// An entry that arrives after the survivors have compared their logs can cost the candidate a vote.
+		await.True(t, "all know who leads, and have its entries", func() bool {
+			committed := c.nodes[first].Status().CommitIndex
 			for _, n := range c.nodes {
-				if n.Status().Leader != first {
+				if s := n.Status(); s.Leader != first || s.CommitIndex != committed {
 					return false
 				}
 			}
