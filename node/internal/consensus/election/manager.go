@@ -226,6 +226,7 @@ const stepDownStalls = 6
 // leadOnce commits the barrier and runs the leader state machine.
 func (m *Manager) leadOnce(ctx context.Context) error {
 	term := m.replica.Raft.CurrentTerm()
+	m.awaitStoredBootstrap(ctx)
 	establish := fsm.Entry{Term: term, Wall: time.Now().UnixNano(), Commands: []fsm.Command{{Establish: &fsm.Establish{Term: term, Leader: m.peers.Name}}}}
 	var version int
 	var isNew bool
@@ -281,6 +282,20 @@ func (m *Manager) leadOnce(ctx context.Context) error {
 	cancel()
 	wg.Wait()
 	return err
+}
+
+// bootstrapReplayTimeout bounds awaitStoredBootstrap.
+const bootstrapReplayTimeout = 5 * time.Second
+
+// awaitStoredBootstrap waits until a restarted server without a snapshot has replayed its first command. It would
+// otherwise propose another Bootstrap, which has no effect, but whose format rules out a downgrade.
+func (m *Manager) awaitStoredBootstrap(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, bootstrapReplayTimeout)
+	defer cancel()
+	_ = poll.Until(ctx, func() (replayed bool, _ error) { // leading matters more than the downgrade
+		m.replica.FSM.View(func(s *fsm.State) { replayed = s.Cluster() != "" })
+		return replayed || !m.replica.HasCommands(), nil
+	})
 }
 
 // initialVersion returns the highest format version that all servers of a new cluster support.
