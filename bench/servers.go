@@ -23,9 +23,12 @@ const (
 	maxTimerLag = 50 * time.Millisecond
 	// idleLength is how long an idle process is measured.
 	idleLength = 10 * time.Second
+	// maxSettlePeriods bounds the wait until the agents make few new connections.
+	maxSettlePeriods = 4
 )
 
-// The leader has one core, and all other processes share the other.
+// The leader has one core, and the followers have the other. The generator does the work of thousands of
+// hosts, so it may use both, except while the idle leader is measured.
 const leaderCore, sharedCore = 0, 1
 
 // serverMetrics are the rows of one experiment with the load generator.
@@ -152,7 +155,7 @@ func (l *loadedCluster) run(ctx context.Context, phases ...func(context.Context)
 		if l.leader, err = l.Leader(ctx); err != nil {
 			return err
 		}
-		err := errors.Join(l.Pin(leaderCore, l.leader), l.Pin(sharedCore, serversExcept(l.leader)...), l.load.Pin(sharedCore))
+		err := errors.Join(l.Pin(leaderCore, l.leader), l.Pin(sharedCore, serversExcept(l.leader)...), l.load.Pin(leaderCore, sharedCore))
 		if err != nil {
 			return err
 		}
@@ -221,9 +224,20 @@ func (l *loadedCluster) startChildren(ctx context.Context) error {
 }
 
 // settle waits for the held streams, and for the garbage collection that follows their handshakes.
-func (l *loadedCluster) settle(ctx context.Context) error { return sleep(ctx, 2*l.bench.lease.TTL) }
+func (l *loadedCluster) settle(ctx context.Context) error {
+	for range maxSettlePeriods {
+		s, _, err := l.during(ctx, func() error { return sleep(ctx, 2*l.bench.lease.TTL) })
+		if err != nil || s.Connections <= l.agents/4 {
+			return err
+		}
+	}
+	return nil
+}
 
 func (l *loadedCluster) idle(ctx context.Context) error {
+	if err := l.load.Pin(sharedCore); err != nil {
+		return err
+	}
 	return l.Profile(ctx, fmt.Sprint("servers-idle-", l.agents), []int{l.leader}, func() error {
 		followerCPU := l.CPU(l.server(follower))
 		s, cpu, err := l.during(ctx, func() error { return sleep(ctx, idleLength) })

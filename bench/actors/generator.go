@@ -61,8 +61,8 @@ func (g *Generator) Sample(ctx context.Context) (LoadSample, error) {
 	return g.process.Answer(ctx)
 }
 
-// Pin restricts the generator to one core.
-func (g *Generator) Pin(core int) error { return PinProcess(g.process.Cmd.Process.Pid, core) }
+// Pin restricts the generator to the given cores.
+func (g *Generator) Pin(cores ...int) error { return PinProcess(g.process.Cmd.Process.Pid, cores...) }
 
 // Close kills the generator.
 func (g *Generator) Close() error {
@@ -80,17 +80,19 @@ func (c *Cluster) Pin(core int, nodes ...int) (err error) {
 }
 
 // PinProcess sets the affinity of all threads of a process. New threads inherit it.
-func PinProcess(pid, core int) error {
+func PinProcess(pid int, cores ...int) error {
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
 	if err != nil {
 		return err
 	}
-	var cores unix.CPUSet
-	cores.Set(core)
+	var set unix.CPUSet
+	for _, core := range cores {
+		set.Set(core)
+	}
 	for _, thread := range threads {
 		id, _ := strconv.Atoi(thread.Name())
-		if err := unix.SchedSetaffinity(id, &cores); err != nil && err != unix.ESRCH {
-			return fmt.Errorf("pin process %d to core %d: %w", pid, core, err)
+		if err := unix.SchedSetaffinity(id, &set); err != nil && err != unix.ESRCH {
+			return fmt.Errorf("pin process %d to the cores %v: %w", pid, cores, err)
 		}
 	}
 	return nil

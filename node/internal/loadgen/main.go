@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"time"
 
@@ -31,6 +32,8 @@ const (
 	joinBatch = 25
 	// joinTimeout bounds the wait for their first leases.
 	joinTimeout = time.Minute
+	// reservePerAgent is about what an agent allocates in a run with two failovers, in bytes.
+	reservePerAgent = 512 << 10
 )
 
 type config struct {
@@ -47,6 +50,7 @@ func main() {
 	// delay all others.
 	reload.Interval = time.Hour
 	debug.SetGCPercent(400)
+	runtime.GOMAXPROCS(runtime.NumCPU()) // the default would follow a change of the affinity only later
 	if err := run(); err != nil {
 		log.Fatal("loadgen: ", err)
 	}
@@ -75,6 +79,7 @@ func run() error {
 			return err
 		}
 	}
+	reserveHeap(cfg.Agents * reservePerAgent)
 	go rec.measureTimerLag()
 	out, in := json.NewEncoder(os.Stdout), bufio.NewScanner(os.Stdin)
 	for {
@@ -85,6 +90,16 @@ func run() error {
 			return in.Err()
 		}
 	}
+}
+
+// reserveHeap maps memory and collects garbage before the measurement. During it, a collection or the page
+// faults of a growing heap would stall all agents at once.
+func reserveHeap(size int) {
+	reserve := make([]byte, size)
+	for i := 0; i < size; i += os.Getpagesize() {
+		reserve[i] = 1
+	}
+	runtime.GC()
 }
 
 func awaitLeases(ctx context.Context, rec *recorder) error {

@@ -2,11 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"math"
 	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/supnode/supnode/node/agent"
@@ -14,6 +16,9 @@ import (
 
 // lagInterval is the period of the timer whose lateness shows whether the generator keeps up.
 const lagInterval = 10 * time.Millisecond
+
+// refusalLifetime is how long a refused dial answers for those of other agents.
+const refusalLifetime = 50 * time.Millisecond
 
 // A sample describes the time since the previous one, except where noted.
 type sample struct {
@@ -33,6 +38,7 @@ type sample struct {
 type recorder struct {
 	agents              []*agent.Driver // owned by the main goroutine
 	starts, connections atomic.Int64
+	refused             atomic.Pointer[refusal]
 
 	mu      sync.Mutex // guards the fields below
 	began   time.Time
@@ -43,10 +49,24 @@ func (r *recorder) allHaveLeases() bool {
 	return !slices.ContainsFunc(r.agents, func(d *agent.Driver) bool { return !d.Status().Live })
 }
 
+// A refusal is the answer of a port without a server.
+type refusal struct {
+	addr string
+	at   time.Time
+	err  error
+}
+
+// dial repeats a recent refusal without asking the kernel. Such dials cost no server anything, but those of
+// all agents together would occupy the generator.
 func (r *recorder) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	if last := r.refused.Load(); last != nil && last.addr == addr && time.Since(last.at) < refusalLifetime {
+		return nil, last.err
+	}
 	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
 	if err == nil {
 		r.connections.Add(1)
+	} else if errors.Is(err, syscall.ECONNREFUSED) {
+		r.refused.Store(&refusal{addr, time.Now(), err})
 	}
 	return conn, err
 }
