@@ -81,7 +81,8 @@ func (d *Deploy) guessWait(s supervisor.Info) supervisor.Wait {
 	awaitsOther := slices.ContainsFunc(s.SlowStarts, func(start supervisor.SlowStart) bool {
 		return start.Overdue && !d.mayChange(start.Supervisor.Sub(start.Child))
 	})
-	if d.mayHaveBegun(s) && !awaitsOther {
+	wasNext := d.hasPlan && d.before.Queued == 0
+	if wasNext && d.mayHaveBegun(s) && !awaitsOther {
 		w.Queued = false
 	}
 	return w

@@ -61,6 +61,7 @@ func TestQueueOfAnOlderLeaderMayHoldOnlyLaterRequests(t *testing.T) {
 		"its own rollout":      {supervisor.Info{}, rolling, "web", false},
 		"its own first start":  {supervisor.Info{}, starting, "web", false},
 		"an earlier rollout":   {rolling, rolling, "web", true},
+		"an earlier request":   {supervisor.Info{Queued: 1}, rolling, "web", true},
 		"an earlier start":     {starting, starting, "web", true},
 		"a concurrent rollout": {supervisor.Info{}, rolling, "worker", true},
 	} {
