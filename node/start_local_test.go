@@ -257,11 +257,12 @@ func TestLocalNodeStartsOnSlowDisk(t *testing.T) {
 }
 
 // pager blocks the report of a crash for longer than a lease.
-type pager struct{}
+type pager struct{ returned chan struct{} }
 
-func (pager) Write(line []byte) (int, error) {
+func (p pager) Write(line []byte) (int, error) {
 	if strings.Contains(string(line), "child failed") {
 		time.Sleep(node.DefaultLeaseTTL + time.Second/2)
+		poll.Notify(p.returned)
 	}
 	return len(line), nil
 }
@@ -269,13 +270,15 @@ func (pager) Write(line []byte) (int, error) {
 func TestBlockedLoggerRestartsNoOtherActor(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	captureLog(t) // to restore the default
-	slog.SetDefault(slog.New(slog.NewTextHandler(pager{}, nil)))
+	out := pager{make(chan struct{}, 1)}
+	slog.SetDefault(slog.New(slog.NewTextHandler(out, nil)))
 	n, ctx := startLocal(t, t.TempDir()), bounded(t, await.Timeout)
 	h, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "app", Children: counters("crashing", "other")})
 	expect.NoError(t, err)
 	_, _ = countUp.Call(ctx, n.Ref("app", "crashing"), 0)
 	_, err = countUp.Call(ctx, n.Ref("app", "crashing"), 1)
 	expect.NoError(t, err)
+	await.True(t, "the logger has returned", func() bool { return len(out.returned) > 0 })
 	if other, err := h.Child(ctx, "other"); err != nil || other.LastExit != nil {
 		t.Errorf("the other actor has exited with %+v: %v", other.LastExit, err)
 	}

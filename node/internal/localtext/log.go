@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// ActorLogger returns a logger that passes every record to the logger that is slog.Default at that time.
-// A program may set that after it has started its node.
+// ActorLogger returns the basis of Context.Logger, whose result writes to the slog.Default of that time.
+// A program may set the default after it has started its node.
 func ActorLogger() *slog.Logger { return slog.New(actorHandler{currentDefault}) }
 
-// NodeLogger is like ActorLogger, but passes on only the warnings and errors that concern a local node.
+// NodeLogger passes the warnings and errors that concern a local node to the current slog.Default.
 func NodeLogger() *slog.Logger {
 	return slog.New(warnings{defaultHandler(currentDefault), new(writeQueue)})
 }
