@@ -52,6 +52,7 @@ func (g *group) observe(s supervisor.Info, children []supervisor.ChildInfo, now 
 		}
 		if g.trials[ch.ID] == nil {
 			g.trials[ch.ID] = newTrial(ch, watch, now, clusterTime(s))
+			g.trials[ch.ID].nested = g.isSubtree
 		}
 		switch g.trials[ch.ID].observe(ch, now) {
 		case verdictFailed:

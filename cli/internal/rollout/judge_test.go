@@ -63,6 +63,22 @@ func TestCrashedWorkerMustOutlastItsRuns(t *testing.T) {
 	}
 }
 
+func TestWorkerOfANewSubtreeMayWaitForItsDatabase(t *testing.T) {
+	for crashes, wantFailure := range map[int]bool{10: false, 60: true} {
+		w := newWindow(nil, 2*time.Second)
+		g := &group{sup: "shop/jobs", isSubtree: true, selects: func(supervisor.ChildID) bool { return true }}
+		w.add(g)
+		runs := slices.Repeat([]int{1}, crashes)
+		for now := epoch; !g.ended && now.Sub(epoch) < time.Minute; now = now.Add(session.PollInterval) {
+			worker := workerAt(now, supervisor.ExitError, runs)
+			g.observe(supervisor.Info{StartedAt: now}, []supervisor.ChildInfo{worker}, now, w.length)
+		}
+		if w.hasFailed() != wantFailure || len(g.undecided) > 0 {
+			t.Errorf("after %d short runs, %d children have failed and %d are undecided", crashes, len(g.failed), len(g.undecided))
+		}
+	}
+}
+
 func TestRunningChildIsUndecidedAtTheDeadline(t *testing.T) {
 	w := newWindow(&session.Session{IO: session.IO{Err: new(strings.Builder)}}, time.Second)
 	w.addSet(nil, childSet{"shop": {"worker": true}})

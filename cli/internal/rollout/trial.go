@@ -18,7 +18,7 @@ const (
 const (
 	// maxProof bounds the run that a crash requires, unless --watch is longer.
 	maxProof = 30 * time.Second
-	// recoveryTime is how long after the first look a child that crashes late may begin further runs.
+	// recoveryTime is how long after the first look a child that may recover can begin further runs.
 	recoveryTime = 30 * time.Second
 	// maxLookGap is the time between two looks beyond which a whole run may have been missed.
 	maxLookGap = time.Second
@@ -51,6 +51,7 @@ type trial struct {
 	upSince  time.Time // by this machine's clock; zero unless it is running
 	lastLook time.Time
 	began    time.Time
+	nested   bool // it is in a new sub-supervisor
 }
 
 // newTrial begins with the first look at a child, at the given times of this machine and of the cluster.
@@ -82,14 +83,15 @@ func (t *trial) mayHaveStayedUp(now time.Time) bool {
 }
 
 // mayRecover reports whether a child that has just exited gets another run. A worker that outlasts the watch
-// before it crashes may be waiting for a database that is still starting.
+// before it crashes may be waiting for a database that is still starting. So may one that crashes at once. That
+// is tolerated only in a new sub-supervisor, where deploys that pass with release 0.8 depend on it.
 func (t *trial) mayRecover(ch supervisor.ChildInfo, now time.Time) bool {
 	exit, nextRun := ch.LastExit, now
 	if ch.RetryAt != nil {
 		nextRun = now.Add(ch.RetryAt.Sub(exit.At))
 	}
-	crashesLate := exit.Reason == supervisor.ExitError && exit.LongestRun.Std() >= t.watch
-	return crashesLate && nextRun.Sub(t.began) < recoveryTime
+	mayBeWaiting := t.nested || exit.LongestRun.Std() >= t.watch
+	return exit.Reason == supervisor.ExitError && mayBeWaiting && nextRun.Sub(t.began) < recoveryTime
 }
 
 // observe returns the verdict after a look at the child.
