@@ -21,18 +21,20 @@ type loss struct {
 }
 
 // CarryOn frees the slots of lost nodes, ordered by name and age, and then adds initial children.
+// It is not stale if an earlier command of the same entry has ended the start that it was to continue.
 func (c *Cluster) CarryOn() Answer {
-	if !c.Unfinished() {
+	if !c.Unfinished() && len(c.growing) == 0 {
 		return stale
 	}
 	for _, n := range c.Nodes {
 		c.free(n)
 	}
 	for len(c.growing) > 0 && c.room > 0 {
-		if s := c.growing[0]; c.Sup(s.Name) == s && s.grow() {
-			break
+		if s := c.growing[0]; s.incomplete() {
+			s.grow()
+		} else {
+			c.growing = c.growing[1:]
 		}
-		c.growing = c.growing[1:]
 	}
 	return ok
 }
@@ -40,8 +42,11 @@ func (c *Cluster) CarryOn() Answer {
 // Unfinished reports whether there is something for CarryOn.
 func (c *Cluster) Unfinished() bool {
 	return slices.ContainsFunc(c.Nodes, func(n *Node) bool { return len(n.losses) > 0 }) ||
-		slices.ContainsFunc(c.growing, func(s *Sup) bool { return c.Sup(s.Name) == s && len(s.rest) > 0 })
+		slices.ContainsFunc(c.growing, (*Sup).incomplete)
 }
+
+// incomplete reports whether the supervisor still exists and has initial children left to add.
+func (s *Sup) incomplete() bool { return s.c.Sup(s.Name) == s && len(s.rest) > 0 }
 
 // free handles a lost session's children within the budget, with one decision per supervisor (S23).
 // Groups are never split.
@@ -76,8 +81,8 @@ func (c *Cluster) free(n *Node) {
 	}
 }
 
-// grow adds initial children to a starting supervisor and reports whether more remain.
-func (s *Sup) grow() bool {
+// grow adds initial children to a starting supervisor within the budget.
+func (s *Sup) grow() {
 	n := min(len(s.rest), s.c.room)
 	now := s.rest[:n]
 	s.rest = s.rest[n:]
@@ -88,7 +93,6 @@ func (s *Sup) grow() bool {
 		s.add(spec)
 	}
 	s.advance()
-	return len(s.rest) > 0
 }
 
 // willBeAdded reports whether a child is among those that are still to be added.

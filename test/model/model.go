@@ -83,6 +83,7 @@ func New() *Cluster { return &Cluster{Gen: 1, leader: "n1", Requests: map[string
 
 // Begin opens the next entry. Cluster time never decreases.
 func (c *Cluster) Begin(index uint64, clock int64) {
+	c.growing = slices.DeleteFunc(c.growing, func(s *Sup) bool { return !s.incomplete() })
 	c.Index, c.Clock = index, max(c.Clock, clock)
 	c.Events, c.Done, c.room = nil, nil, all
 }

@@ -183,6 +183,9 @@ func (s *Sup) tally(children int, why cause) {
 // ones (S8, S9, S11).
 func (s *Sup) restartGroup(reach []*Child) {
 	for _, ch := range slices.Clone(reach) {
+		if was := ch.was; was != nil && was.idle && !was.hand { // it runs again even if the apply is reverted (S50)
+			was.idle, was.down = false, true
+		}
 		switch {
 		case ch.leaves(): // the apply stops it
 		case ch.held():
