@@ -59,3 +59,19 @@ func TestPlanSaysWhatBecomesOfAOneOffCommand(t *testing.T) {
 		}
 	}
 }
+
+func TestApplyKeepsTheCheckpointOfADisplacedChild(t *testing.T) {
+	for name, c := range map[string]struct{ script, want string }{
+		"apply succeeds":     {"finish", "app/run=1"},
+		"supervisor stops":   {"stop app | finish | apply app a run", "app/run=1"},
+		"path is terminated": {"terminate app/run", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPlayer(t, format.Version)
+			p.run("nodes n1 | apply app a run | finish | keep app/run 1 | stop app | finish | start app a keep_data=1 | finish")
+			p.runOneOff(appName)
+			p.run("apply app a run | reboot | " + c.script + " | finish")
+			p.wantCheckpoints(c.want)
+		})
+	}
+}

@@ -130,7 +130,7 @@ const (
 )
 
 // terminate stops and removes a child. It interrupts any operation except the supervisor's stop. keepData
-// retains the checkpoints below the child, unless another request is deleting them.
+// retains the checkpoints at or below its path, unless another request is deleting them.
 func (tx *txn) terminate(key string, c *TerminateChild, keepData bool) Result {
 	sv, p := tx.liveSupervisor(c.Key.Supervisor)
 	if p != nil {

@@ -125,7 +125,8 @@ type Child struct {
 	// Undeclared is set on a dynamic child of a stopping sub-supervisor. Whether it returns is decided
 	// once it has stopped, because it may yet save state.
 	Undeclared bool `cbor:"840,keyasint,omitempty" since:"7"`
-	// KeepsData is set on a sub-supervisor that is being terminated without deleting the checkpoints below it.
+	// KeepsData is set on a sub-supervisor or a displaced one-off command that is being terminated without
+	// deleting the checkpoints at or below its path.
 	KeepsData bool `cbor:"990,keyasint,omitempty" since:"8"`
 	// Finished is set on a retained child that had exited for good.
 	Finished bool `cbor:"841,keyasint,omitempty" since:"7"`

@@ -120,7 +120,8 @@ func (tx *txn) beginStopPhase(sv *supervisor, op *Op, force bool) {
 }
 
 // terminateDisplaced terminates the one-off commands whose IDs a manifest needs. If the apply replaced
-// them like other children, a revert would run them again.
+// them like other children, a revert would run them again. A command may hold the checkpoint of an
+// earlier child with its ID, so the checkpoint stays at the path.
 func (tx *txn) terminateDisplaced(sv *supervisor, next *sup.Spec) {
 	commands := sv.oneOffs()
 	if len(commands) == 0 {
@@ -129,7 +130,7 @@ func (tx *txn) terminateDisplaced(sv *supervisor, next *sup.Spec) {
 	taken := takenIDs(next)
 	for _, c := range commands {
 		if taken[c.Key.Child] {
-			tx.terminate(noRequest, &TerminateChild{Key: c.Key}, deletingData)
+			tx.terminate(noRequest, &TerminateChild{Key: c.Key}, keepingData)
 		}
 	}
 }
