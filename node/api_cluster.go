@@ -127,18 +127,20 @@ func (n *Node) Upgrade(ctx context.Context) error {
 // warnOfPendingUpgrade warns once if an embedded node runs under the rules of an earlier release. Its program
 // may have no command that would show that.
 func (n *Node) warnOfPendingUpgrade(ctx context.Context) error {
-	if n.process != nil || n.version() == format.Version || n.upgradeChecked.Load() {
+	if n.process != nil || n.version() == format.Version {
 		return nil
 	}
 	a, err := n.Read(ctx, Query{Kind: QueryCluster}) // the node's own view may be out of date
 	if err != nil || a.Cluster == nil {
 		return err
 	}
-	first := !n.upgradeChecked.Swap(true)
-	if first && a.Cluster.Version < format.Version {
+	if a.Cluster.Version >= format.Version {
+		return nil
+	}
+	n.upgradeWarning.Do(func() { // a second caller waits, because its program may exit next
 		n.notices().Warn("a cluster upgrade is pending, so the rules of an earlier release still apply, also to deleting saved state; "+
 			"call Node.Upgrade once no node needs that release", "version", a.Cluster.Version, "latest", format.Version)
-	}
+	})
 	return nil
 }
 

@@ -75,7 +75,7 @@ type Node struct {
 	deliveries     *delivery.Service
 	checkpoints    *checkpoint.Batcher
 	hasQueues      atomic.Bool // caches queuesMessages
-	upgradeChecked atomic.Bool // see warnOfPendingUpgrade
+	upgradeWarning sync.Once   // see warnOfPendingUpgrade
 	preflight      *preflight.Checker
 	metrics        *metrics
 	waiters        wakeup.Waiters
