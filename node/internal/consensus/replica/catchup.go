@@ -5,6 +5,8 @@ import (
 	"io"
 	"math"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -28,6 +30,7 @@ type followerTransport struct {
 	closed   chan struct{}
 	close    func()
 	done     sync.WaitGroup
+	rival    atomic.Pointer[rival] // the latest, or nil
 }
 
 func newFollowerTransport(inner transport, r *Replica) *followerTransport {
@@ -101,6 +104,7 @@ func (t *followerTransport) handle(rpc raft.RPC) {
 			return
 		}
 		t.forgetFormerLeader()
+		t.noteRival(req)
 	}
 	select {
 	case t.requests <- rpc:
@@ -170,7 +174,12 @@ func (t *followerTransport) RequestPreVote(id raft.ServerID, addr raft.ServerAdd
 	if t.lacksLost(req.LastLogTerm, req.LastLogIndex) {
 		return errLostEntries
 	}
-	return t.transport.RequestPreVote(id, addr, req, resp)
+	sent := time.Now()
+	err := t.transport.RequestPreVote(id, addr, req, resp)
+	if err == nil && resp.Granted {
+		t.yieldToRival(req.Term, sent)
+	}
+	return err
 }
 
 // RequestVote implements raft.Transport.

@@ -70,7 +70,7 @@ func newRandomCluster(dir string, seed uint64, p profile, m mutant) *randomClust
 		profile: p, checker: newChecker(m), mutant: m, dir: dir, net: virtual.NewNetwork(),
 		voting: make(chan ballot), rand: rand.New(rand.NewPCG(seed, 0)), rewired: make(chan struct{}),
 	}
-	c.net.Latency = func(string, string) time.Duration { return time.Millisecond + c.upTo(4*time.Millisecond) }
+	c.net.Latency = func(string, string) time.Duration { return p.latency + time.Millisecond + c.upTo(4*time.Millisecond) }
 	c.calm.Store(true)
 	var voters raft.Configuration
 	for i := range p.size {

@@ -98,6 +98,7 @@ const (
 // profile holds the rates of one schedule. Rates that vary between schedules find more than fixed ones.
 type profile struct {
 	size               int            // servers
+	latency            time.Duration  // of every message, even in calm periods
 	delays             [kinds]float64 // shares of the messages
 	drops, repeats     float64
 	slowWrites         float64 // share of the writes
