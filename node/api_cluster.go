@@ -134,6 +134,7 @@ func (n *Node) warnOfPendingUpgrade(ctx context.Context) error {
 	if err != nil || a.Cluster == nil {
 		return err
 	}
+	n.upgradeChecked.Store(true)
 	if a.Cluster.Version >= format.Version {
 		return nil
 	}

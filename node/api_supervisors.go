@@ -29,7 +29,7 @@ func (n *Node) StartSupervisor(ctx context.Context, s sup.Spec) (sup.Name, error
 // warn logs the warnings of a manifest, because Go callers and config files get no response to
 // carry them (S39).
 func (n *Node) warn(ctx context.Context, s sup.Spec) {
-	if n.Leader() != "" {
+	if !n.upgradeChecked.Load() && n.Leader() != "" {
 		_ = n.warnOfPendingUpgrade(ctx) // the request itself reports a lost leader
 	}
 	n.logWarnings(s, warning.Spread(s.Name, &s, func() ([]sup.NodeInfo, error) { return n.Nodes(ctx) }))

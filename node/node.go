@@ -75,6 +75,7 @@ type Node struct {
 	deliveries     *delivery.Service
 	checkpoints    *checkpoint.Batcher
 	hasQueues      atomic.Bool // caches queuesMessages
+	upgradeChecked atomic.Bool // later requests need not read the cluster version
 	upgradeWarning sync.Once   // see warnOfPendingUpgrade
 	preflight      *preflight.Checker
 	metrics        *metrics
