@@ -44,7 +44,7 @@ func (t *followerTransport) yieldToRival(term uint64, sent time.Time) {
 	if delay := t.rival.Load().delay(term, sent, time.Now(), t.r.Timeout); delay > 0 {
 		select {
 		case <-time.After(delay):
-		case <-t.closed:
+		case <-t.r.quiet.stopped: // Raft closes the transport only after this call
 		}
 	}
 }
