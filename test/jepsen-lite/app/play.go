@@ -161,7 +161,12 @@ func (w *world) await(goal func(*judge.History, judge.Span) error) error {
 		var pending, overdue error
 		w.record(func(h *judge.History, now judge.Time) {
 			s := judge.Span{Start: start, End: now}
-			pending, overdue = goal(h, s), h.Overdue(s)
+			pending = goal(h, s)
+			// The time since the last sample may turn out to be busy, and the judge would then find no missed bound.
+			sampled := judge.Span{Start: start, End: w.sampled}
+			if overdue = h.Overdue(sampled); overdue != nil {
+				s = sampled
+			}
 			if slices.ContainsFunc(h.Requests, func(r judge.Request) bool { return r.Start < start && r.End == 0 }) {
 				pending = errors.New("the next fault could hit a request of the last step")
 			}

@@ -31,6 +31,7 @@ func (w *world) watchMachine() {
 				h.Stalls = append(h.Stalls, s)
 			}
 			last, waited = now, total
+			w.sampled = now
 		})
 	})
 }

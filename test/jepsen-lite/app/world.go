@@ -38,6 +38,7 @@ type world struct {
 
 	mu      sync.Mutex
 	history judge.History
+	sampled judge.Time // history.Busy is complete up to this time
 }
 
 func (w *world) now() judge.Time { return time.Since(w.began) }
