@@ -124,7 +124,8 @@ func (d *decider) checkHosts() error {
 			return fmt.Errorf("%s: %w", h.Name, err)
 		}
 		if d.isFormerHost(h) {
-			return fmt.Errorf("%s is up at %s, so the host at %s appears to be its former one; list it with its current address",
+			return fmt.Errorf("%s is up at %s, so the host at %s appears to be its former one; list it with its current address, "+
+				"or restart the node if you have edited its address on this host",
 				h.Name, d.Members[h.Name].Addr, h.Public())
 		}
 		if other, taken := machines[h.Machine]; taken {
