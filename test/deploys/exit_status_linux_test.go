@@ -58,7 +58,7 @@ func writeStatusManifests(c *harness.Cluster, app, script string) {
 	}
 	const idle = "exec sleep 1000"
 	web := child("web", idle, "count: 1")
-	// With jitter, four crashes could fall within 5 s, which ends a first start.
+	// With jitter, four crashes could fall within 5 s, which ends a first start in 0.7.
 	const backoff = "backoff: {initial: 1s, max: 2s, jitter: 0}"
 	worker := child("worker", script, backoff) // the rollout itself would revert a replica that crashes
 	migration := child("migration", "sleep 14; touch APP.migrated; "+idle, "ready: {after: 16s}")
