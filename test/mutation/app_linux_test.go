@@ -83,6 +83,9 @@ func TestAppFindsUndoneFixes(t *testing.T) {
 				}
 			}
 			t.Errorf("no violation of %s mentions %q", f.test, f.symptom)
+			if n := len(h.Statuses); n > 0 { // the logs are deleted with dir
+				t.Logf("the last status was %+v", h.Statuses[n-1])
+			}
 		})
 	}
 }
