@@ -3,7 +3,6 @@ package fsm
 import (
 	"slices"
 
-	"github.com/supnode/supnode/format"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -12,7 +11,11 @@ var _ = addFeature(combinedFeature{invariant: revisionsNameTheirAuthors})
 // revisionsNameTheirAuthors checks that the author of a new revision has submitted its manifest, however
 // long the apply was queued. Requests without a key have the author "".
 func revisionsNameTheirAuthors(g *scenario, e Entry) func(Applied) {
-	for _, c := range format.For(&e, g.s.version).(*Entry).Commands { // as the log holds them
+	logged, err := Encode(e, g.s.version) // it omits the fields of later versions
+	if err != nil {
+		g.Fatal(err)
+	}
+	for _, c := range mustDecode(g, logged).Commands {
 		by := ""
 		if c.Request != nil {
 			by = c.Request.By
