@@ -123,10 +123,8 @@ func (d *decider) checkHosts() error {
 		if err := h.check(); err != nil {
 			return fmt.Errorf("%s: %w", h.Name, err)
 		}
-		if d.isFormerHost(h) {
-			return fmt.Errorf("%s is up at %s, so the host at %s appears to be its former one; list it with its current address, "+
-				"or restart the node if you have edited its address on this host",
-				h.Name, d.Members[h.Name].Addr, h.Public())
+		if err := d.checkNotFormerHost(h); err != nil {
+			return err
 		}
 		if other, taken := machines[h.Machine]; taken {
 			return fmt.Errorf("the addresses of %s and %s lead to the same host; a host runs one node", other, h.Name)
@@ -136,15 +134,23 @@ func (d *decider) checkHosts() error {
 	return nil
 }
 
-// isFormerHost reports whether a host still has the files of a member that is up on another host. A node that has
-// yet to restart at a new address is running, and its host has the old address or knows that the restart is pending.
-func (d *decider) isFormerHost(h Inspected) bool {
+// checkNotFormerHost returns an error if a host still has the files of a member that is up on another host. A node that has
+// yet to restart at a new address looks the same if its host lacks the old one, as behind NAT, so it only gets a warning.
+func (d *decider) checkNotFormerHost(h Inspected) error {
 	m := d.Members[h.Name]
 	upElsewhere := m.Up && m.Addr != h.NodeAddr() && m.Addr != h.settings().host().NodeAddr()
-	if !h.installed() || !upElsewhere || h.RestartPending || d.keptAddress[h.Name] {
-		return false
+	switch {
+	case !h.installed() || !upElsewhere || h.RestartPending || d.keptAddress[h.Name]:
+		return nil
+	case h.Running && !d.hasLostAddress(h, hostAt(h.Name, m.Addr).Address):
+		return nil
+	case h.Running && h.ConfigEdited:
+		d.warn("%s is up at %s; if you have edited its address on the host at %s, restart the node there. "+
+			"If that is its former host, run this command again with its current address", h.Name, m.Addr, h.Public())
+		return nil
 	}
-	return !h.Running || d.hasLostAddress(h, hostAt(h.Name, m.Addr).Address)
+	return fmt.Errorf("%s is up at %s, so the host at %s appears to be its former one; list it with its current address, "+
+		"or restart the node if you have edited its address on this host", h.Name, m.Addr, h.Public())
 }
 
 // isOwnNode reports whether the cluster has a node of this name and address. Other clusters may use the name too.

@@ -171,8 +171,13 @@ func TestDecide(t *testing.T) {
 		{"address edited on the host", 1, 0, one, func(s *Situation) {
 			s.Hosts[0].Config = strings.ReplaceAll(s.Hosts[0].Config, "10.0.0.1", "10.1.0.1")
 		}},
-		{"former host of a replaced server", 3, 0, "n1=10.0.0.1", func(s *Situation) {
-			s.Members["n1"] = Member{Server: true, Up: true, Addr: "10.0.0.4:7101"}
+		{"address edited behind NAT, before the restart", 3, 0, one, func(s *Situation) {
+			replacedAt("203.0.113.9:7101", true)(s)
+			s.Hosts[0].ConfigEdited = true
+		}},
+		{"stopped former host with an edited file", 3, 0, one, func(s *Situation) {
+			replacedAt("203.0.113.9:7101", false)(s)
+			s.Hosts[0].ConfigEdited = true
 		}},
 		{"address of an omitted member", 3, 0, "n4=10.0.0.3", member("n3", lostServer)},
 

@@ -23,6 +23,7 @@ has_data() { ls -A /var/lib/supnode 2> /dev/null | grep -qvx lost+found; }
 running() { systemctl is-active --quiet supnode; }
 bootstrapping() { running && systemctl show supnode -p StatusText | grep -qi '=waiting'; }
 restart_pending() { [ -e $restart_marker ]; }
+edited_since_start() { [ -S "$socket" ] && [ $etc/supnode.yaml -nt "$socket" ]; } # the node creates its socket when it starts
 
 apt_candidate() { apt-cache policy "$@" | sed -n 's/^ *Candidate: \([0-9]*:\)\?\([0-9]\)/\2/p' | grep .; }
 
@@ -47,15 +48,17 @@ version_of() {
   if has "$1"; then "$@" | grep -o '[0-9][0-9.]*' | head -n 1; else offered "$1"; fi
 }
 
-# inspect NODE_PORT ADMIN_PORT NAME... reports facts, from which the CLI decides what to do.
+# inspect SOCKET NODE_PORT ADMIN_PORT NAME... reports facts, from which the CLI decides what to do.
 inspect() {
+  socket=$1
+  shift
   [ -d /run/systemd/system ] || fail "the host does not run systemd; see docs/start/install.md for other ways to install"
   report machine "$(cat /proc/sys/kernel/random/boot_id)" "$(readlink /proc/self/ns/net)" # clones share /etc/machine-id
   report_file config $etc/supnode.yaml
   report_file certificate "$etc/$node.pem"
   # Other errors wait for update_files, because a new address, certificate or secrets key may correct them.
   $bin config check $etc/supnode.yaml 2>&1 | sed -n 's/^supnode: //; /: unknown key /s/^/@unknown_key /p'
-  for fact in can_install packaged has_program has_certificates has_data running bootstrapping restart_pending; do
+  for fact in can_install packaged has_program has_certificates has_data running bootstrapping restart_pending edited_since_start; do
     if $fact; then report is $fact; fi
   done
   ip -o address show scope global | sed -n 's/.* inet6\? \([0-9a-f.:]*\).*/@ip \1/p'

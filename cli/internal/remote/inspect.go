@@ -115,7 +115,7 @@ func (o Options) Inspect(ctx context.Context, plan *provision.Plan, hosts []prov
 		targets, loginIPs = append(targets, t), append(loginIPs, ips)
 	}
 	for i, t := range targets {
-		found, err := t.logIn(ctx, fmt.Sprintf("inspect %d %d %s", t.Port, t.AdminPort(), strings.Join(names, " ")))
+		found, err := t.logIn(ctx, fmt.Sprintf("inspect %s %d %d %s", provision.AdminSocket, t.Port, t.AdminPort(), strings.Join(names, " ")))
 		if err != nil {
 			return nil, nil, err
 		}
@@ -144,6 +144,7 @@ func (t *Target) facts(found reports, loginIPs []string) provision.Inspected {
 		Running:         is("running"),
 		Bootstrapping:   is("bootstrapping"),
 		RestartPending:  is("restart_pending"),
+		ConfigEdited:    is("edited_since_start"),
 		WasSetUp:        t.savedDestination != "",
 		WasElsewhere:    t.savedDestination != "" && t.savedDestination != t.destination,
 	}

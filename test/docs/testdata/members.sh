@@ -57,6 +57,12 @@ exits 2 supnode init --ssh n3=10.0.0.33 2>&1 | has 'does not answer' | has 'n3 i
 ip rule delete dport 8101 prohibit
 exits 1 grep -r 10.0.0.33 cluster
 
+# An address that was edited on the host takes effect at the next start. The host is no former one, although it lacks its old address.
+on 3 sh -ec 'cp -p /etc/supnode/supnode.yaml /root; sed -i s/10.0.0.3:/10.0.0.33:/ /etc/supnode/supnode.yaml'
+on 3 sh -ec 'ip address flush dev eth0; ip address add 10.0.0.33/24 dev eth0; ip route add local 10.0.0.3 dev eth0'
+supnode init --ssh --dry-run n3=10.0.0.33 2>&1 | has 'restart the node there'
+on 3 sh -ec 'cp -p /root/supnode.yaml /etc/supnode; ip route delete local 10.0.0.3 dev eth0'
+
 # A server moves to another address. The first attempt fails after it has changed the files.
 on 3 sh -ec 'ip address flush dev eth0; ip address add 10.0.0.33/24 dev eth0; echo "PATH=/root:\$PATH" > /root/.bashrc'
 printf '#!/bin/sh\n[ $1 != restart ] && exec /usr/bin/systemctl "$@"\n' | on 3 install /dev/stdin /root/systemctl
