@@ -69,3 +69,18 @@ func TestRivalDelaysGrantOnlyWhileItsVoteIsDue(t *testing.T) {
 		}
 	}
 }
+
+func TestShutdownEndsTheWaitForARival(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		const term, timeout, roundTrip, untilShutdown = 3, 800 * ms, 100 * ms, 10 * ms
+		r := &Replica{Timeout: timeout, quiet: newQuietTransport(nil, timeout, nil, nil)}
+		follower := &followerTransport{r: r}
+		granted := time.Now()
+		follower.rival.Store(&rival{term, granted})
+		time.AfterFunc(untilShutdown, r.quiet.stop)
+		follower.yieldToRival(term, granted.Add(-roundTrip))
+		if waited := time.Since(granted); waited != untilShutdown {
+			t.Errorf("the grant was held for %s, want %s", waited, untilShutdown)
+		}
+	})
+}
