@@ -18,20 +18,19 @@ import (
 func (w *world) watchMachine() {
 	const pause = 250 * time.Millisecond
 	stall := max(w.TTL, 3*time.Second) / 3 // enough to endanger a lease
-	last := w.now()
+	w.record(func(_ *judge.History, now judge.Time) { w.sampled = now })
 	waited, _ := proc.Waited()
 	w.observe(pause, func() {
 		total, _ := proc.Waited()
 		w.record(func(h *judge.History, now judge.Time) {
-			s := judge.Span{Start: last, End: now}
-			if total-waited > (now-last)*9/10 {
+			s := judge.Span{Start: w.sampled, End: now}
+			if total-waited > (now-w.sampled)*9/10 {
 				h.Busy = append(h.Busy, s)
 			}
-			if now-last > pause+stall {
+			if now-w.sampled > pause+stall {
 				h.Stalls = append(h.Stalls, s)
 			}
-			last, waited = now, total
-			w.sampled = now
+			w.sampled, waited = now, total
 		})
 	})
 }
