@@ -138,7 +138,7 @@ func (n *Node) warnOfPendingUpgrade(ctx context.Context) error {
 	if a.Cluster.Version >= format.Version {
 		return nil
 	}
-	n.upgradeWarning.Do(func() { // a second caller waits, because its program may exit next
+	n.upgradeWarning.Do(func() { // a caller that has checked at the same time waits, because its program may exit next
 		n.notices().Warn("a cluster upgrade is pending, so the rules of an earlier release still apply, also to deleting saved state; "+
 			"call Node.Upgrade once no node needs that release", "version", a.Cluster.Version, "latest", format.Version)
 	})
