@@ -144,13 +144,13 @@ func (d *decider) checkNotFormerHost(h Inspected) error {
 		return nil
 	case h.Running && !d.hasLostAddress(h, hostAt(h.Name, m.Addr).Address):
 		return nil
-	case h.Running && h.ConfigEdited:
-		d.warn("%s is up at %s; if you have edited its address on the host at %s, restart the node there. "+
+	case h.Running && (h.ConfigEdited || h.settings().Admin.Socket != AdminSocket):
+		d.warn("%s is up at %s; if you have edited its address on the host at %s, run `systemctl restart supnode` there. "+
 			"If that is its former host, run this command again with its current address", h.Name, m.Addr, h.Public())
 		return nil
 	}
-	return fmt.Errorf("%s is up at %s, so the host at %s appears to be its former one; list it with its current address, "+
-		"or restart the node if you have edited its address on this host", h.Name, m.Addr, h.Public())
+	return fmt.Errorf("%s is up at %s, so the host at %s appears to be its former one; list it with its current address",
+		h.Name, m.Addr, h.Public())
 }
 
 // isOwnNode reports whether the cluster has a node of this name and address. Other clusters may use the name too.

@@ -175,6 +175,10 @@ func TestDecide(t *testing.T) {
 			replacedAt("203.0.113.9:7101", true)(s)
 			s.Hosts[0].ConfigEdited = true
 		}},
+		{"address that may have been edited, on a host without the socket", 3, 0, one, func(s *Situation) {
+			replacedAt("203.0.113.9:7101", true)(s)
+			s.Hosts[0].Config = strings.Replace(s.Hosts[0].Config, "socket:", "# socket:", 1)
+		}},
 		{"stopped former host with an edited file", 3, 0, one, func(s *Situation) {
 			replacedAt("203.0.113.9:7101", false)(s)
 			s.Hosts[0].ConfigEdited = true

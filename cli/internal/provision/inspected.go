@@ -40,7 +40,7 @@ type Inspected struct {
 	Running         bool
 	Bootstrapping   bool // the node has started without data, and waits for the other servers
 	RestartPending  bool // an interrupted run has changed its files
-	ConfigEdited    bool // since the node has started
+	ConfigEdited    bool // since the node has loaded it; known only with the default admin.socket
 
 	WasSetUp     bool // init has started a node of this name before
 	WasElsewhere bool // and logged in at another address for that

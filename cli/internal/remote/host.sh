@@ -23,7 +23,8 @@ has_data() { ls -A /var/lib/supnode 2> /dev/null | grep -qvx lost+found; }
 running() { systemctl is-active --quiet supnode; }
 bootstrapping() { running && systemctl show supnode -p StatusText | grep -qi '=waiting'; }
 restart_pending() { [ -e $restart_marker ]; }
-edited_since_start() { [ -S "$socket" ] && [ $etc/supnode.yaml -nt "$socket" ]; } # the node creates its socket when it starts
+# The node sets the mode of its socket, and so its ctime, at every start and restart in place.
+edited_since_start() { [ "$(stat -c %Y $etc/supnode.yaml)" -gt "$(stat -c %Z "$socket")" ]; } 2> /dev/null
 
 apt_candidate() { apt-cache policy "$@" | sed -n 's/^ *Candidate: \([0-9]*:\)\?\([0-9]\)/\2/p' | grep .; }
 

@@ -60,7 +60,9 @@ exits 1 grep -r 10.0.0.33 cluster
 # An address that was edited on the host takes effect at the next start. The host is no former one, although it lacks its old address.
 on 3 sh -ec 'cp -p /etc/supnode/supnode.yaml /root; sed -i s/10.0.0.3:/10.0.0.33:/ /etc/supnode/supnode.yaml'
 on 3 sh -ec 'ip address flush dev eth0; ip address add 10.0.0.33/24 dev eth0; ip route add local 10.0.0.3 dev eth0'
-supnode init --ssh --dry-run n3=10.0.0.33 2>&1 | has 'restart the node there'
+supnode init --ssh --dry-run n3=10.0.0.33 2>&1 | has 'systemctl restart supnode'
+on 3 touch -r /root/supnode.yaml /etc/supnode/supnode.yaml # as if the last restart in place had loaded this file
+exits 1 supnode init --ssh --dry-run n3=10.0.0.33 | has 'appears to be its former one'
 on 3 sh -ec 'cp -p /root/supnode.yaml /etc/supnode; ip route delete local 10.0.0.3 dev eth0'
 
 # A server moves to another address. The first attempt fails after it has changed the files.
