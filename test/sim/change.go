@@ -118,6 +118,11 @@ func (ch *change) answered(r fsm.Result, epoch int) {
 			k.belief, k.place = unknown, place{}
 			w.ledger.markReverted(k)
 		}
+		if ch.fresh > 0 && !f.spec.Strategy.InOrder() { // a removed child may have returned as the last one (S50)
+			for _, k := range ch.gone {
+				k.place = place{}
+			}
+		}
 		for _, k := range f.kids {
 			k.belief = unknown
 		}

@@ -1,6 +1,10 @@
 package sim
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/supnode/supnode/fsm"
+)
 
 // instance identifies the host's lock on its data directory until the next reboot (P5).
 func (h *host) instance() uint64 {
@@ -27,6 +31,22 @@ func (w *World) copyHost(original *host) bool {
 // copied reports whether another host has the identity of h.
 func (w *World) copied(h *host) bool {
 	return slices.ContainsFunc(w.hosts, func(o *host) bool { return o != h && !o.gone && o.uuid == h.uuid })
+}
+
+// forgetUnreachableOriginal exempts the keep commands of a host whose session has timed out if its copy gets the next
+// one. The cluster cannot tell that from a reboot, which is a documented limit.
+func (w *World) forgetUnreachableOriginal(r *fsm.Register) {
+	if !w.timedOut[r.Node] {
+		return
+	}
+	delete(w.timedOut, r.Node)
+	for _, h := range w.hosts {
+		if h.identity() == r.ID && h.instance() != r.Instance && w.copied(h) {
+			for _, l := range h.lives {
+				l.forgotten = l.forgotten || l.keep
+			}
+		}
+	}
 }
 
 // discardCopy takes a host out of service because the cluster has refused it as a copy.

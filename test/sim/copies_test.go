@@ -31,3 +31,8 @@ func TestP5CopiesAreRefused(t *testing.T) {
 		}
 	}
 }
+
+// In this history, the leader loses power, and a copy reaches its successor while the original's session times out.
+func TestP5CopyOfUnreachableHostCountsAsReboot(t *testing.T) {
+	swarm(t, []uint64{201428541}, Options{Tune: copiesAndKeep})
+}

@@ -47,3 +47,8 @@ func TestOutagesDoNotDisturbKeepCommands(t *testing.T) {
 		t.Errorf("%d resumed sessions in %d histories: too few to test the rule", stats.Resumes, n)
 	}
 }
+
+// In this history, a failed apply restores a removed child, which then stops before a sibling that it used to precede (S50).
+func TestRestoredChildComesLast(t *testing.T) {
+	swarm(t, []uint64{201429490}, Options{Tune: addKeep})
+}

@@ -40,7 +40,7 @@ type life struct {
 	suspended bool // a Go child of a stopped process does nothing
 	excused   bool // it is not guaranteed to exit in time
 	keep      bool // on_disconnect: keep
-	forgotten bool // a keep command that a restored state does not know
+	forgotten bool // a keep command that a restored state does not know, or whose host a copy has replaced
 	planned   bool // it received a stop order, as opposed to dying with its node
 	serving   bool // a replica whose stop counts against max_parallel
 	stopping  bool

@@ -199,6 +199,7 @@ func (w *World) recordEffects(st *fsm.State, e fsm.Entry, a fsm.Applied) {
 			w.stats.NodeDowns++
 			if strings.HasSuffix(c.NodeDown.Why, leader.WhyLeaseOver) {
 				w.ledger.expired(c.NodeDown.Session)
+				w.timedOut[c.NodeDown.Node] = true
 			}
 			w.tracef("index %d: %s down, session %s: %s", a.Index, c.NodeDown.Node, c.NodeDown.Session, c.NodeDown.Why)
 		case c.RestartStep != nil:
@@ -213,6 +214,7 @@ func (w *World) recordEffects(st *fsm.State, e fsm.Entry, a fsm.Applied) {
 			if c.Register.Resumes {
 				w.stats.Resumes++
 			}
+			w.forgetUnreachableOriginal(c.Register)
 			w.tracef("index %d: %s registered, session %s", a.Index, c.Register.Node, a.Results[i].Session)
 		case c.Move != nil:
 			w.ledger.moves(c.Move.Key, c.Move.Inc)

@@ -146,6 +146,7 @@ type World struct {
 	pairVersion     int
 	asks            []*clientRequest       // every request, for failure reports
 	restartSteps    map[sup.Session]uint64 // the newest that was committed
+	timedOut        map[sup.NodeName]bool  // nodes that have not registered since their session timed out
 	ids             uint64
 }
 
@@ -199,6 +200,7 @@ const maxTurn = 20_000
 func newWorld(seed uint64, o Options) *World {
 	w := &World{seed: seed, rng: rand.New(rand.NewPCG(seed, 0x5eed)), style: rand.New(rand.NewPCG(seed, 0x7374796c65))}
 	w.restartSteps = map[sup.Session]uint64{}
+	w.timedOut = map[sup.NodeName]bool{}
 	w.trace.out = o.Trace
 	w.trace.num(seed)
 	w.plan = draw(w.rng)
