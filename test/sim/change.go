@@ -145,7 +145,8 @@ func (ch *change) answered(r fsm.Result, epoch int) {
 		w.ledger.resetTemplateIDs(f, r.Outcome.Index)
 	}
 	for _, k := range ch.gone {
-		if created && w.raft.epoch > 0 { // if a restore lost it, it was never terminated
+		stopped := slices.ContainsFunc(r.Outcome.Changes, func(c sup.Change) bool { return c.Child == k.key.Child })
+		if created && w.raft.epoch > 0 || !stopped && w.ledger.waitsAgain(k) { // if a restore lost it, it was never terminated
 			continue
 		}
 		if f.spec.Strategy.InOrder() && w.ledger.waitsAgain(k) { // the change may have preempted its start (S19)

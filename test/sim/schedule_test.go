@@ -23,3 +23,8 @@ func TestSchedulesUnderAllFaults(t *testing.T) {
 		})
 	}
 }
+
+// In this history, a restore loses a child, and a manifest without it is applied before the child's lease has ended.
+func TestApplyDoesNotAwaitChildThatRestoreLost(t *testing.T) {
+	swarm(t, []uint64{868561453}, Options{Tune: addSchedules(oneWrongClock)})
+}
