@@ -69,16 +69,18 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 	ordersStarts := sv.record.Spec.Strategy.InOrder() || s.has(feature.Dependencies)
 	mayBeDue := c.Phase == Unplaced && !c.Wants && c.Why == whyNone && !stopping
 	needsSeat := c.Wants || c.Phase != Unplaced
+	// A sub-supervisor ignores the delay that it gets if it exits while a message to its path is due.
+	delayed := c.NotBefore != 0 && !c.IsSupervisor()
 	switch {
 	case c.Phase > Stopping || c.Why > WhyHalt || c.Part > PartStarts:
 		return bad("no such phase")
 	case c.Phase == Unplaced && (c.Node != "" || !c.Session.IsZero() || !c.Inc.IsZero()):
 		return bad("a free slot has a holder")
-	case c.Phase != Unplaced && (c.Wants || c.NotBefore != 0 || c.PendingReason != ""):
+	case c.Phase != Unplaced && (c.Wants || delayed || c.PendingReason != ""):
 		return bad("a held slot awaits placement")
 	case c.Due && (!mayBeDue || !ordersStarts):
 		return bad("due to start in a state that forbids it")
-	case !c.Wants && (c.NotBefore != 0 && !c.Due || c.PendingReason != ""):
+	case !c.Wants && (delayed && !c.Due || c.PendingReason != ""):
 		return bad("delayed or pending without awaiting placement")
 	case c.Halted && (c.Phase != Unplaced || c.awaitsStart()):
 		return bad("stopped manually but scheduled to run")

@@ -90,3 +90,14 @@ func TestTerminatedChildOfSubtreeKeepsItsPort(t *testing.T) {
 		}
 	}
 }
+
+func TestRecoveryAfterSubtreeExitsWithDueMessage(t *testing.T) {
+	p := newPlayer(t, format.Version)
+	p.register("n1", "exec", "job")
+	p.run("start app a!job sub{0/5s;x} | finish")
+	p.write("a", sendsTo("sub", "m"))
+	p.run("ended app/sub/x error | finish")
+	if err := p.s.Recover(Recovery{Cluster: "new", Node: "n1", ID: "id-n1", Index: p.s.index + 1}); err != nil {
+		t.Fatal(err)
+	}
+}
