@@ -93,6 +93,7 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 	}
 	keeping := t.startMode() == startKeep && len(rec.Queue) == 0 && len(e.Commands) == 1 // no queued apply follows in this entry
 	last, pending := t.Revisions[len(t.Revisions)-1].Number, t.Pending
+	newStarts := g.newStarts(t, e)
 	return func(Applied) {
 		now, after := g.s.trees.Get(appName), storedCheckpoints(g.s)
 		for k := range after {
@@ -116,6 +117,9 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 				// The supervisor was purged (S37).
 			case (resets || stopsAndStarts) && emitted(sup.EventSupervisorStarted):
 				// A new supervisor has started (saved-state.md, What deletes state).
+			case emitted(sup.EventSupervisorStarted) && slices.ContainsFunc(newStarts, func(m *sup.Spec) bool { return findSpec(m, k) == nil }):
+				// After too many restarts, Start keeps only those of the children that it declares (saved-state.md).
+				// It adds no revision if an apply takes over.
 			case !keeping && slices.ContainsFunc(t.Revisions, omits):
 				// An apply that omits the child has succeeded (saved-state.md). t has the entry's
 				// revisions even if the entry went on to evict the tree.
@@ -130,6 +134,19 @@ func checkpointsSurvive(g *scenario, e Entry) func(Applied) {
 			}
 		}
 	}
+}
+
+// newStarts returns the manifests of the starts without KeepData that may end in e.
+func (g *scenario) newStarts(t *tree, e Entry) (manifests []*sup.Spec) {
+	if g.s.Supervisor(appName).starting() && !t.continues() && t.Pending != nil {
+		manifests = append(manifests, t.Pending)
+	}
+	for _, c := range e.Commands {
+		if start := c.StartSupervisor; start != nil && start.Spec.Name == appName && !start.KeepData {
+			manifests = append(manifests, &start.Spec)
+		}
+	}
+	return manifests
 }
 
 // appliedWithinEntry reports whether an apply has begun and succeeded in the last entry.

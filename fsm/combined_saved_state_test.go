@@ -140,7 +140,7 @@ func savedStateSurvives(g *scenario, e Entry) func(Applied) {
 	protected, since, omitted := savedStates(g.s), g.s.history.newest, keySet{}
 	for k := range protected {
 		if c := g.s.Child(k); c != nil {
-			g.unstartedWorkers[k] = !isKey(c) && g.s.Supervisor(k.Supervisor).hasTemplate() && g.mayFailFirstStart(c, e)
+			g.unstarted[k] = g.s.Supervisor(k.Supervisor).hasTemplate() && g.mayFailFirstStart(c, e)
 		}
 		if g.mayBeDeleted(t, k, e) {
 			delete(protected, k)
@@ -195,6 +195,9 @@ func (g *scenario) checkKeysHaveReturned() {
 		return nil
 	}
 	for d := range t.detached.All() {
+		if g.unstarted[d.Key] && d.Record == nil {
+			continue // its first start failed (S31) during an apply, which defers the deletion
+		}
 		if isKey(&Child{Key: d.Key}) && d.Kept != nil && (!d.Kept.NoState || d.Kept.Alarms != nil) && template(d.Key.Supervisor) != nil {
 			g.Fatalf("%s has not returned", d.Key)
 		}
@@ -236,8 +239,8 @@ func (g *scenario) mayBeDeleted(t *tree, k sup.Key, e Entry) bool {
 			return true // it or a sub-supervisor above it is removed (S32)
 		case g.mayFailFirstStart(c, e) && (at == k || !keyed || !g.s.has(feature.RetainedKeys)):
 			return true // a failed first start leaves nothing behind but the keys below it (S31)
-		case c == nil && g.unstartedWorkers[at]:
-			return true // its first start failed (S31), and the next apply deletes the checkpoint that it left
+		case c == nil && g.unstarted[at]:
+			return true // its first start failed (S31) during an apply, which defers the deletion
 		case c == nil && slices.ContainsFunc(e.Commands, func(c Command) bool { return addsTemporary(c.StartChild) }):
 			return true // the key may return to a temporary supervisor or template, and exit at once (S3)
 		case !keyed && at.Supervisor != appName && (t.manifest() == nil || findSpec(t.manifest(), at) == nil):

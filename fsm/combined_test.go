@@ -180,11 +180,11 @@ type scenario struct {
 
 	submitted map[string][]*sup.Spec // see revisionsNameTheirAuthors
 
-	terminating      keySet // see trackTerminations
-	unstartedWorkers keySet // had a checkpoint, but had not started, when they last existed
-	jobShutdowns     int    // see finishJob
-	edited           bool   // see trackManualEdits
-	firstVersion     int    // the cluster version at which the scenario began
+	terminating  keySet // see trackTerminations
+	unstarted    keySet // template children with a checkpoint that had not started when they last existed
+	jobShutdowns int    // see finishJob
+	edited       bool   // see trackManualEdits
+	firstVersion int    // the cluster version at which the scenario began
 }
 
 // scenarioFailure is the panic value of a failed assertion.
@@ -212,7 +212,7 @@ func subset[T any](g *scenario, from []T) []T {
 func newScenario(seed uint64, covered coverage) *scenario {
 	return &scenario{
 		generator: &generator{rng: rand.New(rand.NewPCG(seed, 0))},
-		covered:   covered, terminating: keySet{}, unstartedWorkers: keySet{}, submitted: map[string][]*sup.Spec{},
+		covered:   covered, terminating: keySet{}, unstarted: keySet{}, submitted: map[string][]*sup.Spec{},
 	}
 }
 
