@@ -69,7 +69,7 @@ func (s *State) checkSlot(sv *supervisor, c *Child) error {
 	ordersStarts := sv.record.Spec.Strategy.InOrder() || s.has(feature.Dependencies)
 	mayBeDue := c.Phase == Unplaced && !c.Wants && c.Why == whyNone && !stopping
 	needsSeat := c.Wants || c.Phase != Unplaced
-	// A sub-supervisor ignores the delay that it gets if it exits while a message to its path is due.
+	// A sub-supervisor that exits while a message to its path is due starts at once, but keeps the delay.
 	delayed := c.NotBefore != 0 && !c.IsSupervisor()
 	switch {
 	case c.Phase > Stopping || c.Why > WhyHalt || c.Part > PartStarts:

@@ -63,3 +63,27 @@ func messagesSurvive(g *scenario, e Entry) func(Applied) {
 		}
 	}
 }
+
+var _ = addFeature(combinedFeature{invariant: onlyMessagesDelaySubtrees})
+
+// onlyMessagesDelaySubtrees checks the cause of a sub-supervisor's delay, which State.Check cannot know.
+func onlyMessagesDelaySubtrees(g *scenario, e Entry) func(Applied) {
+	mayBeDelayed := keySet{}
+	for _, c := range g.slots(anyChild) {
+		mayBeDelayed[c.Key] = c.IsSupervisor() && c.NotBefore != 0 || g.s.messages.inboxes.Get(c.Key) != nil
+	}
+	for _, c := range e.Commands {
+		if c.Checkpoint != nil {
+			for _, send := range c.Checkpoint.Sends {
+				mayBeDelayed[send.To] = true
+			}
+		}
+	}
+	return func(Applied) {
+		for _, c := range g.slots((*Child).IsSupervisor) {
+			if c.NotBefore != 0 && !c.Due && !mayBeDelayed[c.Key] {
+				g.Fatalf("the sub-supervisor %s is delayed", c.Key)
+			}
+		}
+	}
+}

@@ -139,16 +139,15 @@ func savedStateSurvives(g *scenario, e Entry) func(Applied) {
 	}
 	protected, since, omitted := savedStates(g.s), g.s.history.newest, keySet{}
 	for k := range protected {
-		if c := g.s.Child(k); c != nil {
-			g.unstarted[k] = g.s.Supervisor(k.Supervisor).hasTemplate() && g.mayFailFirstStart(c, e)
-		}
 		if g.mayBeDeleted(t, k, e) {
 			delete(protected, k)
 		}
 		omitted[k] = g.isOmitted(t, k, e)
 	}
 	enforced, retainsKeys := feature.SavedState.In(g.firstVersion), g.s.has(feature.RetainedKeys)
+	updateLeftovers := g.trackLeftovers(t, e)
 	return func(Applied) {
+		updateLeftovers()
 		after := savedStates(g.s)
 		for k, was := range protected {
 			if !slices.ContainsFunc(was, func(kept *Kept) bool { return !containsState(after[k], kept) }) {
@@ -169,6 +168,28 @@ func savedStateSurvives(g *scenario, e Entry) func(Applied) {
 		}
 		if enforced {
 			g.checkKeysHaveReturned()
+		}
+	}
+}
+
+// trackLeftovers returns a function that updates g.leftovers after e. They are the checkpoints of the
+// template children whose first start has failed during an apply.
+func (g *scenario) trackLeftovers(t *tree, e Entry) (update func()) {
+	var starting []*Child
+	if len(g.appliedManifests(t, e)) > 0 {
+		starting = g.slots(func(c *Child) bool {
+			return g.s.Supervisor(c.Key.Supervisor).hasTemplate() && g.mayFailFirstStart(c, e)
+		})
+	}
+	return func() {
+		for _, c := range starting {
+			g.leftovers[c.Key] = true
+		}
+		now := cmp.Or(g.s.trees.Get(appName), &tree{})
+		for k := range g.leftovers {
+			if d := cmp.Or(now.detached.Get(k), now.shelved.Get(k)); d == nil || d.Record != nil {
+				delete(g.leftovers, k)
+			}
 		}
 	}
 }
@@ -195,8 +216,8 @@ func (g *scenario) checkKeysHaveReturned() {
 		return nil
 	}
 	for d := range t.detached.All() {
-		if g.unstarted[d.Key] && d.Record == nil {
-			continue // its first start failed (S31) during an apply, which defers the deletion
+		if g.leftovers[d.Key] {
+			continue // its first start failed during an apply, which defers the deletion (saved-state.md)
 		}
 		if isKey(&Child{Key: d.Key}) && d.Kept != nil && (!d.Kept.NoState || d.Kept.Alarms != nil) && template(d.Key.Supervisor) != nil {
 			g.Fatalf("%s has not returned", d.Key)
@@ -239,8 +260,8 @@ func (g *scenario) mayBeDeleted(t *tree, k sup.Key, e Entry) bool {
 			return true // it or a sub-supervisor above it is removed (S32)
 		case g.mayFailFirstStart(c, e) && (at == k || !keyed || !g.s.has(feature.RetainedKeys)):
 			return true // a failed first start leaves nothing behind but the keys below it (S31)
-		case c == nil && g.unstarted[at]:
-			return true // its first start failed (S31) during an apply, which defers the deletion
+		case c == nil && g.leftovers[at]:
+			return true // its first start failed during an apply, which defers the deletion (saved-state.md)
 		case c == nil && slices.ContainsFunc(e.Commands, func(c Command) bool { return addsTemporary(c.StartChild) }):
 			return true // the key may return to a temporary supervisor or template, and exit at once (S3)
 		case !keyed && at.Supervisor != appName && (t.manifest() == nil || findSpec(t.manifest(), at) == nil):

@@ -181,7 +181,7 @@ type scenario struct {
 	submitted map[string][]*sup.Spec // see revisionsNameTheirAuthors
 
 	terminating  keySet // see trackTerminations
-	unstarted    keySet // template children with a checkpoint that had not started when they last existed
+	leftovers    keySet // see trackLeftovers
 	jobShutdowns int    // see finishJob
 	edited       bool   // see trackManualEdits
 	firstVersion int    // the cluster version at which the scenario began
@@ -212,7 +212,7 @@ func subset[T any](g *scenario, from []T) []T {
 func newScenario(seed uint64, covered coverage) *scenario {
 	return &scenario{
 		generator: &generator{rng: rand.New(rand.NewPCG(seed, 0))},
-		covered:   covered, terminating: keySet{}, unstarted: keySet{}, submitted: map[string][]*sup.Spec{},
+		covered:   covered, terminating: keySet{}, leftovers: keySet{}, submitted: map[string][]*sup.Spec{},
 	}
 }
 

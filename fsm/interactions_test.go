@@ -135,3 +135,10 @@ func TestApplyKeepsCheckpointOfDeclaredChildThatFailsToStart(t *testing.T) {
 	p.run("nodes n1 | start app a#1 | finish | add app b | keep app/b 1 | apply app a#2 b | initfailed app/b no | finish")
 	p.wantCheckpoints("app/b=1")
 }
+
+func TestS50FailedRenameRestoresChildAtTheEnd(t *testing.T) {
+	p := newPlayer(t, format.Version)
+	p.run("nodes n1 | start app db web | finish | apply app db2 web | ended app/db shutdown | leader | initfailed app/db2 no | finish")
+	p.wantOutcome(sup.CodeInitFailed)
+	p.want("db follows web", p.s.Child(key("app", "db")).Order > p.s.Child(key("app", "web")).Order, "true")
+}

@@ -20,7 +20,7 @@ func (c *client) change(f *clientSupervisor) {
 		}
 		next.Intensity = w.intensity(limit)
 	}
-	ch := &change{f: f, spec: next}
+	ch := &change{f: f, spec: next, began: w.now}
 	if f.simple() {
 		ch.template(w)
 	} else {
@@ -43,6 +43,7 @@ type change struct {
 	named []*clientChild // in the order of the manifest
 	fresh int            // the new children, which come last
 	gone  []*clientChild
+	began int64
 }
 
 // template draws another template.
@@ -120,7 +121,10 @@ func (ch *change) answered(r fsm.Result, epoch int) {
 		}
 		if ch.fresh > 0 && !f.spec.Strategy.InOrder() { // a removed child may have returned as the last one (S50)
 			for _, k := range ch.gone {
-				k.place = place{}
+				ranThroughout := slices.ContainsFunc(w.ledger.fact(k.key).live, func(l *life) bool { return l.counts() && l.startedAt < ch.began })
+				if !ranThroughout {
+					k.place = place{}
+				}
 			}
 		}
 		for _, k := range f.kids {
@@ -146,7 +150,7 @@ func (ch *change) answered(r fsm.Result, epoch int) {
 	}
 	for _, k := range ch.gone {
 		stopped := slices.ContainsFunc(r.Outcome.Changes, func(c sup.Change) bool { return c.Child == k.key.Child })
-		if created && w.raft.epoch > 0 || !stopped && w.ledger.waitsAgain(k) { // if a restore lost it, it was never terminated
+		if created && w.raft.epoch > 0 || !stopped && w.ledger.fact(k.key).lost { // if a restore lost it, it was never terminated
 			continue
 		}
 		if f.spec.Strategy.InOrder() && w.ledger.waitsAgain(k) { // the change may have preempted its start (S19)

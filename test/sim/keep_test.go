@@ -49,6 +49,6 @@ func TestOutagesDoNotDisturbKeepCommands(t *testing.T) {
 }
 
 // In this history, a failed apply restores a removed child, which then stops before a sibling that it used to precede (S50).
-func TestRestoredChildComesLast(t *testing.T) {
+func TestStopAfterFailedRename(t *testing.T) {
 	swarm(t, []uint64{201429490}, Options{Tune: addKeep})
 }

@@ -45,6 +45,7 @@ type fact struct {
 	last         *life                    // the newest
 	gone         bool                     // its termination was acknowledged, so it must not run
 	goneAt       mark
+	lost         bool   // the state of the last restore lacked it
 	recreatedAt  uint64 // the entry that recreated its supervisor, after which its ID can be reused; 0 if none
 	kid          *clientChild
 	since        mark           // of the acknowledged start

@@ -114,6 +114,9 @@ func (r *raftLog) restartLog(b backup, index uint64, st *fsm.State) {
 	r.entries, r.tails, r.lastLeader, r.hashes, r.seen, r.index = nil, nil, nil, map[int]uint64{}, 0, index
 	r.snaps = append(r.snaps, backup{epoch: r.epoch, index: r.index, gen: st.Gen(), data: image(w, st)})
 	w.forgetKeeps(st)
+	for _, f := range w.ledger.order {
+		f.lost = st.Child(f.key) == nil
+	}
 	w.ledger.restored(b)
 	w.ledger.windows.restored(b, st)
 }
