@@ -63,6 +63,36 @@ func TestCrashedWorkerMustOutlastItsRuns(t *testing.T) {
 	}
 }
 
+// Before cluster version 8, an exit has no LongestRun, so the trial must measure the runs itself.
+func TestWorkerOfAnOlderClusterMayWaitForItsDatabase(t *testing.T) {
+	for name, c := range map[string]struct {
+		runs  []int
+		until int // the second of the verdict
+		want  verdict
+	}{
+		"awaits its database":      {[]int{3, 3, 3, 3, 3}, 45, verdictPassed},
+		"only one run is long":     {[]int{1, 3, 1, 1}, 36, verdictPassed},
+		"crashes after 3s":         {slices.Repeat([]int{3}, 20), 33, verdictFailed},
+		"crashes within the watch": {[]int{1, 1, 1}, 3, verdictFailed},
+	} {
+		now := epoch.Add(time.Duration(c.runs[0]) * time.Second) // the watch begins at the first crash
+		look := func() supervisor.ChildInfo {
+			ch := workerAt(now, supervisor.ExitError, c.runs)
+			ch.LastExit.LongestRun = 0
+			return ch
+		}
+		tr := newTrial(look(), 2*time.Second, now, now)
+		got := tr.observe(look(), now)
+		for got == verdictOpen {
+			now = now.Add(session.PollInterval)
+			got = tr.observe(look(), now)
+		}
+		if at := now.Sub(epoch); got != c.want || at != time.Duration(c.until)*time.Second {
+			t.Errorf("%s: got verdict %d at %s, want %d at %ds", name, got, at, c.want, c.until)
+		}
+	}
+}
+
 func TestWorkerOfANewSubtreeMayWaitForItsDatabase(t *testing.T) {
 	for crashes, wantFailure := range map[int]bool{10: false, 60: true} {
 		w := newWindow(nil, 2*time.Second)

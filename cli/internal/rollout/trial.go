@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/supnode/supnode/supervisor"
@@ -52,6 +53,9 @@ type trial struct {
 	lastLook time.Time
 	began    time.Time
 	nested   bool // it is in a new sub-supervisor
+	// longestSeen is the longest run that this trial has seen end. It stands in for Exit.LongestRun, which an
+	// older cluster does not record.
+	longestSeen time.Duration
 }
 
 // newTrial begins with the first look at a child, at the given times of this machine and of the cluster.
@@ -90,7 +94,8 @@ func (t *trial) mayRecover(ch supervisor.ChildInfo, now time.Time) bool {
 	if ch.RetryAt != nil {
 		nextRun = now.Add(ch.RetryAt.Sub(exit.At))
 	}
-	mayBeWaiting := t.nested || exit.LongestRun.Std() >= t.watch
+	longest := cmp.Or(exit.LongestRun.Std(), t.longestSeen)
+	mayBeWaiting := t.nested || longest >= t.watch
 	return exit.Reason == supervisor.ExitError && mayBeWaiting && nextRun.Sub(t.began) < recoveryTime
 }
 
@@ -99,6 +104,9 @@ func (t *trial) observe(ch supervisor.ChildInfo, now time.Time) verdict {
 	exit := failedExit(ch)
 	if exit != nil && !exit.At.Equal(t.lastExit) {
 		t.recordExit(exit)
+		if !t.upSince.IsZero() {
+			t.longestSeen = max(t.longestSeen, now.Sub(t.upSince))
+		}
 		if !t.excused && !t.mayHaveStayedUp(now) && !t.mayRecover(ch, now) {
 			return verdictFailed
 		}
