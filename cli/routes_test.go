@@ -322,6 +322,8 @@ func TestCertificateIsRenewedByTheNextLeaderAndServedWithoutOne(t *testing.T) {
 	}
 }
 
+// The cases are not parallel. Each sends 450 requests a second, and together with other tests they can overload
+// a slow machine. A stall of a second then lets gunicorn close a connection that the proxy is about to reuse.
 func TestDeployOfCommonServersFailsNoKeepAliveRequest(t *testing.T) {
 	machine.SkipUnlessLong(t)
 	for program, app := range map[string]struct{ file, text, fields string }{
@@ -338,7 +340,6 @@ func TestDeployOfCommonServersFailsNoKeepAliveRequest(t *testing.T) {
 			} else if program == "nginx" {
 				command = "/bin/sh"
 			}
-			t.Parallel()
 			dir, plain := t.TempDir(), machine.Addr()
 			if err := os.WriteFile(filepath.Join(dir, app.file), []byte(app.text), 0o600); err != nil {
 				t.Fatal(err)
