@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/test/await"
 )
 
 // Authorization is the same on every node. The test tries each documented route with each role on the
@@ -128,6 +129,12 @@ func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 						want = http.StatusForbidden
 					}
 					got, said := ask(door, method, asked, role)
+					if path == "/readyz" { // a server is not ready while it catches up with the latest entries
+						await.True(t, "the "+door+" is ready", func() bool {
+							got, said = ask(door, method, asked, role)
+							return got != http.StatusServiceUnavailable
+						})
+					}
 					refused := got == http.StatusUnauthorized || got == http.StatusForbidden
 					if want != 0 && got != want || want == 0 && (refused || got >= 500) {
 						t.Errorf("%s %s at the %s as %q: %d, want %d: %.300s", method, path, door, role, got, want, said)
