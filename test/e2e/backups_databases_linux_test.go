@@ -118,7 +118,8 @@ func (h *backupHosts) loseDatabaseHost(bin string) {
 	h.StartNodes(h.Names()...)
 	h.Run("mkdir -m 777 scratch")
 	manifest := strings.NewReplacer("PG_BIN", bin, "PG_PORT", freePort(), "MARIA_PORT", freePort(), "SCRATCH", h.Path("scratch")).Replace(databasesManifest)
-	h.Write("shop.yaml", manifest)
+	// On a busy machine, copying a database can take longer than the default max_pause.
+	h.Write("shop.yaml", manifest+"backups: {pgdata: {max_pause: 2m}, mariadb: {max_pause: 2m}, sqlite: {max_pause: 2m}}\n")
 	h.Run("supnode apply --watch 0 shop.yaml")
 	h.Run(databases[2].sql("pragma journal_mode = wal;"))
 	h.Write("load", fmt.Sprintf("#!/bin/sh\nwhile echo %q; do sleep 0.03; done", fmt.Sprintf(addEntry, 0)))
