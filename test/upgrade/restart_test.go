@@ -33,6 +33,7 @@ func testUpgradeInPlace(t *testing.T, r cluster.Release) {
 	before, err := client.Children(ctx, "app")
 	expect.NoError(t, err)
 
+	awaitDirectRoutes(c) // the return from a relay cuts the requests that pass through it
 	expect.NoError(t, os.Remove(installed))
 	expect.NoError(t, os.Symlink(now, installed))
 	c.Via("n1").CLI("nodes", "restart", "--all")
