@@ -33,7 +33,7 @@ var NewTestCluster func(t *testing.T, servers, agents int, configure func(*node.
 // commands lets a node run commands.
 func commands(cfg *node.Config) {
 	cfg.LeaseTTL = 10 * time.Second // a slow machine must not lose a node
-	cfg.Exec = node.ExecConfig{Enabled: true, Allow: []string{"/bin/*", "/usr/bin/*"}}
+	cfg.Exec = node.ExecConfig{Enabled: true, Allow: []string{"/bin/*", "/usr/**"}}
 }
 
 // startReal starts a cluster of servers that run commands, with the API of the first.

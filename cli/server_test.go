@@ -24,7 +24,7 @@ func startServer(t *testing.T, settings string) *server {
 	t.Helper()
 	self, err := os.Executable()
 	expect.NoError(t, err)
-	c := harness.New(t, harness.Config{Binary: self, Nodes: 1, Allow: []string{"/bin/*", "/usr/bin/*"},
+	c := harness.New(t, harness.Config{Binary: self, Nodes: 1, Allow: []string{"/bin/*", "/usr/**"},
 		Settings: "node: {tags: {zone: a}, shutdown_timeout: null}\n---\n" + settings})
 	c.Node("n1").Env = []string{asSupnode + "=1"}
 	c.StartNodes("n1")

@@ -23,7 +23,7 @@ func TestAdminUnixSocket(t *testing.T) {
 	text := `node: {name: n1, data_dir: data}
 cluster: {servers: [{name: n1, addr: "` + port + `"}]}
 admin: {listen: "off", socket: admin.sock, socket_mode: "0660"}
-exec: {enabled: true, allow: [/bin/*, /usr/bin/*]}
+exec: {enabled: true, allow: [/bin/*, /usr/**]}
 `
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)

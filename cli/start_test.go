@@ -38,7 +38,7 @@ func newServer(t *testing.T, admin, servers, more string, change ...func(*exec.C
 	t.Helper()
 	s := &launchedServer{server: server{t, admin, t.TempDir()}}
 	file := filepath.Join(s.dir, "n1.yaml")
-	text := fmt.Sprintf("node: {name: n1, data_dir: data, tags: {zone: a}}\ncluster:\n  servers: %s\nadmin: {listen: %q}\nexec: {enabled: true, allow: [/bin/*, /usr/bin/*]}\n%s", servers, admin, more)
+	text := fmt.Sprintf("node: {name: n1, data_dir: data, tags: {zone: a}}\ncluster:\n  servers: %s\nadmin: {listen: %q}\nexec: {enabled: true, allow: [/bin/*, /usr/**]}\n%s", servers, admin, more)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -41,7 +41,7 @@ func newCluster(t *testing.T, servers, agents int, change func(*node.Config)) *c
 	c.Cluster = supnodetest.New(t, servers, supnodetest.Agents(agents), supnodetest.Config(func(cfg *node.Config) {
 		cfg.LeaseTTL = ttl
 		cfg.Servers, cfg.RPC = list, node.RPCConfig{Listen: addrs[len(c.configs)]}
-		cfg.Exec = node.ExecConfig{Enabled: true, Allow: []string{"/bin/*", "/usr/bin/*"}}
+		cfg.Exec = node.ExecConfig{Enabled: true, Allow: []string{"/bin/*", "/usr/**"}}
 		if change != nil {
 			change(cfg)
 		}

@@ -196,7 +196,7 @@ func TestAgentGetsOnlyTheSecretsAndCheckpointsOfItsChildren(t *testing.T) {
 	server, seen := startAlone(t.Context(), t, machine.Addr()), map[sup.NodeName]*recorder{"a1": {}, "a2": {}}
 	server.Guard(func(string, sup.Role) *sup.Problem { return nil })
 	record := func(cfg *Config) {
-		cfg.Exec = ExecConfig{Enabled: true, Allow: []string{"/bin/*", "/usr/bin/*"}}
+		cfg.Exec = ExecConfig{Enabled: true, Allow: []string{"/bin/*", "/usr/**"}}
 		r := seen[cfg.Name]
 		cfg.RPC.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			c, err := new(net.Dialer).DialContext(ctx, network, addr)

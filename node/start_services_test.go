@@ -41,7 +41,7 @@ func startWithExec(t *testing.T, change func(*Config)) *Node {
 	t.Helper()
 	addr := machine.Addr()
 	cfg := Config{Name: "n1", DataDir: t.TempDir(), Servers: []Server{{Name: "n1", Addr: addr}}, RPC: RPCConfig{Listen: addr},
-		Exec: ExecConfig{Enabled: true, Allow: []string{"/bin/*", "/usr/bin/*"}}}
+		Exec: ExecConfig{Enabled: true, Allow: []string{"/bin/*", "/usr/**"}}}
 	change(&cfg)
 	n, err := Start(t.Context(), cfg)
 	if err != nil {

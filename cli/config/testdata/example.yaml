@@ -18,7 +18,7 @@ admin:
 
 exec:
   enabled: true
-  allow: [/usr/bin/*, /bin/*]  # the programs that commands may run
+  allow: [/usr/**, /bin/*]     # the programs that commands may run
 
 supervisors:                   # optional; created when the cluster first starts
   - name: pool

@@ -29,7 +29,7 @@ cluster:
   fast_failover: refused
 rpc: {listen: "10.0.$3.$2:7101", tls: {ca: cluster/ca.pem, cert: cluster/$1.pem, key: cluster/$1-key.pem}}
 admin: {listen: "127.0.0.1:810$2"}
-exec: {enabled: true, allow: [/bin/*, /usr/bin/*]}
+exec: {enabled: true, allow: [/bin/*, /usr/**]}
 END
 }
 empty() { rm -rf "${1:?}"/* ; }
