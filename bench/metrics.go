@@ -95,7 +95,7 @@ var (
 	servers1k  = defineServers("1000 agents", serverTargets{
 		idleCPU:    ratio(2.5, "echo", sum(tlsEcho)),
 		renewalCPU: ratio(1.2, "250 agents", sum(servers250.renewalCPU)),
-		regrant:    ratio(1.0/3, lastRelease.Commit, released),
+		regrant:    ratio(tolerance, lastRelease.Commit, released),
 	})
 	servers2k    = defineServers("2000 agents", serverTargets{})
 	serversN     = defineServers("N agents", serverTargets{})

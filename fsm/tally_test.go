@@ -3,6 +3,7 @@ package fsm
 import (
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -36,7 +37,8 @@ func (c tally) missing() (few []string) {
 		"terminated in a group", "moved in a group", "lost in a group", "never ran in a group",
 	}
 	for _, f := range kinds {
-		if f.Tag.Get("since") < "3" { // TestCombinedFeatures requires the later ones
+		since, _, _ := strings.Cut(f.Tag.Get("since"), ",")
+		if since == "" || since == "2" { // TestCombinedFeatures requires the later ones
 			all = append(all, f.Name)
 		}
 	}
