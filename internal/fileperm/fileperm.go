@@ -38,12 +38,22 @@ func changeable(info os.FileInfo, above bool) string {
 		return fmt.Sprintf("is owned by uid %d, who can modify it", owner)
 	case above && sticky: // only owners can replace entries
 		return ""
-	case mode.Perm()&0o002 != 0:
+	case WriteBits(mode)&0o002 != 0:
 		return fmt.Sprintf("is writable by everybody (mode %04o): run chmod o-w", mode.Perm())
-	case mode.Perm()&0o020 != 0 && group != 0 && group != os.Getegid():
+	case WriteBits(mode)&0o020 != 0 && group != 0 && group != os.Getegid():
 		return fmt.Sprintf("is writable by gid %d (mode %04o): run chmod g-w", group, mode.Perm())
 	}
 	return ""
+}
+
+// WriteBits returns the write permissions of a mode that have an effect. A user who cannot enter a
+// directory cannot change it either.
+func WriteBits(mode os.FileMode) os.FileMode {
+	write, enter := mode&0o222, mode&0o111
+	if mode.IsDir() {
+		return write & (enter << 1)
+	}
+	return write
 }
 
 // Readable explains which other users can read the file, or returns "" if none can.

@@ -29,6 +29,8 @@ func TestFileWritePermissions(t *testing.T) {
 		{0o755, 0o644, "", true},
 		{0o755, 0o666, file + " is writable by everybody (mode 0666)", true},
 		{0o777, 0o600, dir + " is writable by everybody", false},
+		{0o756, 0o600, "", false}, // others cannot enter it
+		{0o753, 0o600, dir + " is writable by everybody", false},
 		{0o777 | os.ModeSticky, 0o600, "", false},
 	} {
 		if err := os.Chmod(dir, c.dir); err != nil {

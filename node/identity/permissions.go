@@ -4,15 +4,18 @@ import (
 	"io/fs"
 	"os"
 	"syscall"
+
+	"github.com/supnode/supnode/internal/fileperm"
 )
 
 // writableByOthers reports whether the mode of dir lets other users change it. The group's permission
 // has no effect if its members cannot reach dir, as with a test's TempDir under the umask 002.
 func writableByOthers(dir string, mode fs.FileMode) bool {
-	if mode&0o002 != 0 {
+	write := fileperm.WriteBits(mode)
+	if write&0o002 != 0 {
 		return true
 	}
-	return mode&0o020 != 0 && !hasPrivateAncestor(dir)
+	return write&0o020 != 0 && !hasPrivateAncestor(dir)
 }
 
 // hasPrivateAncestor reports whether a private directory lies above dir on the same mount. One beyond

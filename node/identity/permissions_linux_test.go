@@ -6,6 +6,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/supnode/supnode/test/machine"
 	"golang.org/x/sys/unix"
 )
 
@@ -39,6 +40,16 @@ func TestGroupWritableTempDirIsAccepted(t *testing.T) {
 	}
 }
 
+// The default ACL of /tmp in GitHub Codespaces gives directories the mode 0756.
+func TestWritePermissionWithoutSearchIsAccepted(t *testing.T) {
+	for _, mode := range []fs.FileMode{0o756, 0o760, 0o722} {
+		open(t, makeDir(t, publicDir(t), mode))
+	}
+	for _, mode := range []fs.FileMode{0o703, 0o730, 0o776} {
+		refused(t, makeDir(t, publicDir(t), mode), "is writable by other users")
+	}
+}
+
 func TestGroupWritableDirectoryNeedsAPrivateAncestor(t *testing.T) {
 	ancestor := publicDir(t)
 	parent := makeDir(t, ancestor+"/parent", 0o775)
@@ -66,10 +77,11 @@ func TestPrivateAncestorIsFoundAfterResolvingLinks(t *testing.T) {
 }
 
 func TestAncestorOfAnotherUserIsNotPrivate(t *testing.T) {
+	machine.NeedOtherUsers(t)
 	ancestor := makeDir(t, publicDir(t), 0o700)
 	dir := makeDir(t, ancestor+"/data", 0o775)
 	if err := os.Chown(ancestor, os.Geteuid()+1, -1); err != nil {
-		t.Skip("needs root: ", err)
+		t.Fatal(err)
 	}
 	refused(t, dir, groupWritable)
 }
