@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/actorhost"
+	"github.com/supnode/supnode/internal/diskspace"
 	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/poll"
 	"github.com/supnode/supnode/internal/reload"
@@ -86,10 +87,12 @@ func (n *Node) Ready() Ready {
 		if why := n.recovery.BootstrapDelay(); why != "" {
 			check("bootstrap", false, "%s", why)
 		}
-		free, _, err := store.FreeSpace(n.cfg.DataDir)
+		free, total, err := store.FreeSpace(n.cfg.DataDir)
 		switch fault := cmp.Or(s.missingLog(), s.stalledWrite(n.peers.Stall()/2)); {
 		case fault != "":
 			check("disk", false, "%s", fault)
+		case diskspace.IsUnmeasurable(err), err == nil && total == 0:
+			check("disk", true, "the file system of %s does not report its free space", n.cfg.DataDir)
 		case err != nil:
 			check("disk", false, "%v", err)
 		default:

@@ -27,7 +27,8 @@ const (
 // ErrNoSpace reports that a write would take from the reserve.
 var ErrNoSpace = errors.New("not enough disk space")
 
-// Usage describes a file system. Free excludes the blocks that only root may use.
+// Usage describes a file system. Free excludes the blocks that only root may use. All fields are zero if
+// the size is unknown, as on some FUSE file systems.
 type Usage struct {
 	Free, Total        int64
 	FreeInodes, Inodes int64 // zero if the file system allocates them on demand
@@ -40,11 +41,20 @@ func Measure(dir string) (Usage, error) {
 	if parent := filepath.Dir(dir); errors.Is(err, fs.ErrNotExist) && parent != dir {
 		return Measure(parent)
 	}
+	if IsUnmeasurable(err) {
+		return Usage{}, nil
+	}
 	if err != nil {
 		return Usage{}, fmt.Errorf("cannot measure the free space of %s: %w", dir, err)
 	}
 	block := int64(st.Bsize)
 	return Usage{int64(st.Bavail) * block, int64(st.Blocks) * block, int64(st.Ffree), int64(st.Files)}, nil
+}
+
+// IsUnmeasurable reports whether an error of statfs says nothing about the disk, because the file system
+// lacks the call or a sandbox forbids it.
+func IsUnmeasurable(err error) bool {
+	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EPERM)
 }
 
 // Check returns ErrNoSpace unless size more bytes in dir leave the reserve.
@@ -67,7 +77,7 @@ func IsShort(dir string) bool {
 func check(dir string, size, divisor int64) error {
 	u, err := Measure(dir)
 	switch reserve := min(Reserve, u.Total/10) / divisor; {
-	case err != nil || u.Total == 0: // some FUSE file systems report no size
+	case err != nil || u.Total == 0:
 		return err
 	case u.Free-size < reserve:
 		return fmt.Errorf("%w: %s has %d MiB free, of which %d MiB are reserved", ErrNoSpace, dir, u.Free>>20, reserve>>20)

@@ -17,7 +17,7 @@ type bootTimer struct {
 func newBootTimer() (*bootTimer, error) {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	if err != nil {
-		return nil, fmt.Errorf("timer on CLOCK_BOOTTIME: %w", err)
+		return nil, fmt.Errorf("timerfd_create on CLOCK_BOOTTIME: %w", err)
 	}
 	return &bootTimer{fd: fd, file: os.NewFile(uintptr(fd), "timerfd")}, nil
 }

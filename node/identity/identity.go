@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/google/uuid"
@@ -190,6 +191,8 @@ func lock(ctx context.Context, dir string, wait time.Duration, locked *os.File) 
 		return nil, nil, &InUseError{Dir: dir, Holders: holders(path), waited: time.Since(began)}
 	case errors.Is(err, berrors.ErrInvalid), errors.Is(err, berrors.ErrChecksum), errors.Is(err, berrors.ErrVersionMismatch):
 		return nil, nil, fmt.Errorf("%s is damaged (%w): %s", path, err, store.ReplaceAdvice)
+	case errors.Is(err, errors.ErrUnsupported), errors.Is(err, syscall.ENOLCK), errors.Is(err, syscall.ENODEV): // bbolt does not name the call
+		return nil, nil, fmt.Errorf("cannot open %s: %w; put the data directory on a file system that supports flock, mmap and fdatasync", path, err)
 	}
 	return nil, nil, fmt.Errorf("cannot open %s: %w", path, store.Explain(err))
 }

@@ -75,24 +75,8 @@ func RecordSyncs(t *testing.T, work func() error) (synced Synced) {
 
 // interceptSyncs makes the syncs of the calling thread wait for an answer on the returned descriptor.
 func interceptSyncs() (listener int, err error) {
-	const equals = unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K
-	filter := []unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // the number of the system call
-		{Code: equals, K: unix.SYS_SYNCFS, Jt: 3},
-		{Code: equals, K: unix.SYS_FSYNC, Jt: 2},
-		{Code: equals, K: unix.SYS_FDATASYNC, Jt: 1},
-		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW},
-		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_USER_NOTIF},
-	}
-	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
-		return 0, err
-	}
-	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
-	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_NEW_LISTENER, uintptr(unsafe.Pointer(&program)))
-	if errno != 0 {
-		return 0, errno
-	}
-	return int(fd), nil
+	return filterCalls(unix.SECCOMP_RET_USER_NOTIF, unix.SECCOMP_FILTER_FLAG_NEW_LISTENER,
+		unix.SYS_SYNCFS, unix.SYS_FSYNC, unix.SYS_FDATASYNC)
 }
 
 // answerSync reads the files of a waiting sync, and lets the call succeed.

@@ -82,7 +82,11 @@ func launch(c Config, timer int, groups *cgroup.Tree, record *runrecord.Record) 
 
 // fork starts the guardian process with the descriptors that package wire numbers.
 func fork(c Config, timer int, record *runrecord.Record) (*guardian, error) {
-	var opened []int
+	null, err := unix.Open(os.DevNull, unix.O_RDWR|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, &os.PathError{Op: "open", Path: os.DevNull, Err: err}
+	}
+	opened := []int{null}
 	defer func() { wire.CloseAll(opened) }()
 	var firstErr error
 	// keep records a descriptor to close after the fork, or else the first error.
@@ -93,10 +97,8 @@ func fork(c Config, timer int, record *runrecord.Record) (*guardian, error) {
 		firstErr = cmp.Or(firstErr, err)
 		return fd
 	}
-	null := keep(unix.Open("/dev/null", unix.O_RDWR|unix.O_CLOEXEC, 0))
-	memoryFD := keep(unix.Open(cgroup.OOMFile(), unix.O_RDONLY|unix.O_CLOEXEC, 0))
 	lock := keep(dupOf(c.Lock.file))
-	listener, crashes, self := null, null, null // /dev/null stands in for a missing descriptor
+	listener, crashes, self, memoryFD := null, null, null, null // /dev/null stands in for a missing descriptor
 	if c.Listener != nil {
 		listener = keep(dupOf(c.Listener))
 	}
@@ -106,8 +108,11 @@ func fork(c Config, timer int, record *runrecord.Record) (*guardian, error) {
 	if fd, err := unix.PidfdOpen(os.Getpid(), 0); err == nil { // since Linux 5.3
 		self = keep(fd, nil)
 	}
+	if fd, err := unix.Open(cgroup.OOMFile(), unix.O_RDONLY|unix.O_CLOEXEC, 0); err == nil { // it only explains a crash
+		memoryFD = keep(fd, nil)
+	}
 	if firstErr != nil {
-		return nil, fmt.Errorf("open its descriptors: %w", firstErr)
+		return nil, os.NewSyscallError("fcntl F_DUPFD_CLOEXEC", firstErr)
 	}
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -135,6 +140,9 @@ func fork(c Config, timer int, record *runrecord.Record) (*guardian, error) {
 	})
 	if err != nil {
 		conn.Close()
+		if c.Isolation == PIDNamespace && errors.Is(err, unix.EPERM) {
+			return nil, fmt.Errorf("clone: %w; exec.isolation: pid_namespace needs CAP_SYS_ADMIN, so grant that or set it to group", err)
+		}
 		return nil, os.NewSyscallError("fork "+c.Executable, err)
 	}
 	process, err := os.FindProcess(pid) // the PID cannot be reused until it is reaped

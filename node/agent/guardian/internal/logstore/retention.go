@@ -84,7 +84,7 @@ func (l *Logs) maxTotal() int64 {
 		return l.config.MaxTotal
 	}
 	disk, err := diskspace.Measure(l.dir)
-	if err != nil {
+	if err != nil || disk.Total == 0 {
 		return 1 << 62
 	}
 	return disk.Total / 10

@@ -118,3 +118,10 @@ func TestOnlyLogsOfCommandsAreRemoved(t *testing.T) {
 		t.Errorf("the files are %q, want %q", left, foreign)
 	}
 }
+
+func TestLogsAreKeptOnADiskOfUnknownSize(t *testing.T) {
+	l := &Logs{dir: "/proc"} // it reports a size of zero, like some FUSE file systems
+	if most := l.maxTotal(); most < 1<<40 {
+		t.Errorf("logs are removed above %d bytes", most)
+	}
+}
