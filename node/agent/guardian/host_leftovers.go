@@ -42,7 +42,8 @@ func KillLeftovers(ctx context.Context, nodeID string, former ...string) (killed
 			if !exists || pid == os.Getpid() {
 				continue
 			}
-			if seenBefore := seen[pid] == s.Start; !seenBefore && !startedByAny(pid, nodes) {
+			start, known := seen[pid] // a start time can be zero
+			if seenBefore := known && start == s.Start; !seenBefore && !startedByAny(pid, nodes) {
 				continue
 			}
 			if s.Dead() {

@@ -17,12 +17,14 @@ import (
 	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	"github.com/supnode/supnode/node/agent/guardian/internal/runrecord"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/expect"
+	"github.com/supnode/supnode/test/machine"
 	"golang.org/x/sys/unix"
 )
 
-// nobody returns unprivileged credentials, or nil if the test is already unprivileged.
+// nobody returns unprivileged credentials, or nil if the test cannot change its user.
 func nobody() *syscall.Credential {
-	if os.Geteuid() != 0 {
+	if !machine.CanUseOtherUsers() {
 		return nil
 	}
 	return &syscall.Credential{Uid: 65534, Gid: 65534}
@@ -65,7 +67,7 @@ func capable(t *testing.T, dir string) string {
 	if os.Geteuid() == 0 { // VFS_CAP_REVISION_2, effective: CAP_NET_BIND_SERVICE
 		attribute := []byte{1, 0, 0, 2, 0, 4, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0}
 		if err := unix.Setxattr(path, "security.capability", attribute, 0); err != nil {
-			t.Fatal(err)
+			t.Skip("needs CAP_SETFCAP and a file system with file capabilities: ", err)
 		}
 	}
 	return path
@@ -261,5 +263,23 @@ func TestCleanupSparesOwnChildren(t *testing.T) {
 	_ = child.Process.Signal(syscall.SIGTERM)
 	if err := child.Wait(); err == nil || err.Error() != "signal: terminated" {
 		t.Errorf("Wait returned %v, want SIGTERM", err)
+	}
+}
+
+// Some sandboxes report a start time of zero for every process, and others for their first one.
+func TestProcessWithoutStartTimeIsNoLeftover(t *testing.T) {
+	bystander := exec.CommandContext(t.Context(), "sleep", "1000")
+	expect.NoError(t, bystander.Start())
+	t.Cleanup(func() { _ = bystander.Wait() })
+	dir := t.TempDir()
+	expect.NoError(t, os.WriteFile(dir+"/stat", []byte("1 (sleep) S"+strings.Repeat(" 0", 49)), 0o644))
+	withStat := []string{"--mount", "sh", "-c", `mount --bind "$0" "$1" && exec "$2"`, dir + "/stat", proc.Path(bystander.Process.Pid, "stat")}
+	machine.NeedCommand(t, "CAP_SYS_ADMIN for a mount in /proc", "unshare", append(withStat, "true")...)
+
+	successor := exec.Command("unshare", append(withStat, testBinary())...)
+	successor.Env = append(os.Environ(), "ROLE=successor:"+dir+" "+uuid.NewString())
+	out, err := successor.CombinedOutput()
+	if err != nil || !strings.HasSuffix(string(out), " <nil>") || !alive(bystander.Process.Pid) {
+		t.Errorf("%s, %v; the other process is alive: %t", out, err, alive(bystander.Process.Pid))
 	}
 }
