@@ -138,7 +138,7 @@ func MainThreadChildren(pid int) []int {
 
 func appendPIDs(list []int, text []byte) []int {
 	for field := range bytes.FieldsSeq(text) {
-		if pid, err := strconv.Atoi(string(field)); err == nil {
+		if pid, err := strconv.Atoi(string(field)); err == nil && isProcess(pid) {
 			list = append(list, pid)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	"golang.org/x/sys/unix"
 )
 
@@ -166,7 +167,7 @@ func parseDiagMessage(m []byte) Listener {
 	return l
 }
 
-// ProcListeners is the slow fallback of listeners. The kernel lists listening sockets first.
+// ProcListeners is the slow fallback of Listeners.
 func ProcListeners(port int) (all []Listener, err error) {
 	for _, path := range []string{"/proc/thread-self/net/tcp", "/proc/thread-self/net/tcp6"} {
 		f, err := os.Open(path)
@@ -182,7 +183,7 @@ func ProcListeners(port int) (all []Listener, err error) {
 			if at == port && listens {
 				all = append(all, l)
 			}
-			if at != 0 && !listens {
+			if at != 0 && !listens && !proc.UnderGVisor() { // Linux lists the listening sockets first
 				break
 			}
 		}
