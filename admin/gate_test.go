@@ -144,7 +144,7 @@ func TestTooManyRequestsAreBusy(t *testing.T) {
 	done := make(chan int, MaxInFlight)
 	f.must(http.StatusCreated, http.MethodPost, "/v1/supervisors", `{"name": "a"}`)
 	g := f.handler.(*gate)
-	for i := range MaxInFlight {
+	for i := range maxInFlight() {
 		go func() {
 			r := httptest.NewRequest(http.MethodPost, "/v1/supervisors/a/children", strings.NewReader(
 				fmt.Sprintf(`{"id": "w%d", "behavior": "exec", "args": [{"command": "/bin/sh"}]}`, i))).WithContext(ctx)
@@ -153,7 +153,7 @@ func TestTooManyRequestsAreBusy(t *testing.T) {
 			done <- w.Code
 		}()
 	}
-	for len(g.slots) < MaxInFlight {
+	for len(g.slots) < maxInFlight() {
 		select {
 		case code := <-done:
 			t.Fatalf("a request that should hang was answered with %d", code)
@@ -167,7 +167,7 @@ func TestTooManyRequestsAreBusy(t *testing.T) {
 	f.must(http.StatusOK, http.MethodGet, "/healthz", "")
 	f.must(http.StatusOK, http.MethodGet, "/readyz", "")
 	cancel()
-	for range MaxInFlight {
+	for range maxInFlight() {
 		// The request is cancelled on the node, so its outcome is unknown.
 		if code := <-done; code != http.StatusBadGateway {
 			t.Fatalf("a cancelled write was answered with %d", code)

@@ -25,6 +25,7 @@ import (
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 	"golang.org/x/sys/unix"
 )
 
@@ -193,7 +194,7 @@ func TestExecHasTheChildsIdentityAndEndsWithItsRights(t *testing.T) {
 	user := os.Geteuid()
 	r := startConsoleRig(t, func(cfg *node.Config) {
 		cfg.LeaseTTL, cfg.Slog = 5*time.Second, slog.New(slog.NewTextHandler(&log, nil))
-		if os.Geteuid() == 0 {
+		if machine.CanUseOtherUsers() {
 			user, cfg.Exec.Users = 65534, []string{"root", "65534"}
 		}
 	})
@@ -236,6 +237,7 @@ func TestExecDrivesPsqlOnATerminal(t *testing.T) {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	as := ""
 	if os.Geteuid() == 0 { // PostgreSQL refuses root
+		machine.NeedOtherUsers(t)
 		as = "setpriv --reuid 65534 --regid 65534 --clear-groups "
 		if err := os.Chown(dir, 65534, 65534); err != nil {
 			t.Fatal(err)

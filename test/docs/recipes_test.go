@@ -3,10 +3,11 @@
 package docs
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/supnode/supnode/test/machine"
 )
 
 func TestRecipes(t *testing.T) {
@@ -16,8 +17,6 @@ func TestRecipes(t *testing.T) {
 			t.Skipf("%s is not installed", tool)
 		}
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("needs root: in a user namespace, nginx cannot switch to its worker user")
-	}
+	machine.NeedOtherUsers(t) // in a user namespace, nginx cannot switch to its worker user
 	runPage(t, filepath.Join("..", "..", "docs", "guides", "recipes.md"), build(t))
 }

@@ -38,9 +38,7 @@ func bootHosts(t *testing.T, system, numbers string, lease time.Duration, progra
 			t.Skipf("%s is not installed", name)
 		}
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to boot systemd in namespaces")
-	}
+	machine.NeedPIDNamespace(t) // systemd does not boot in a user namespace
 	root, err := filepath.Abs("../..")
 	expect.NoError(t, err)
 	return step{run: fmt.Sprintf("SYSTEM=%q HOSTS=%q ROOT=%q CGROUP=%q LEASE_TTL=%s\n%s",

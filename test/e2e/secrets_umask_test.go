@@ -3,18 +3,16 @@
 package e2e
 
 import (
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/supnode/supnode/test/harness"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func TestFilesDoNotDependOnTheUmask(t *testing.T) {
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to run a command as another user")
-	}
+	machine.NeedOtherUsers(t)
 	c := harness.New(t, harness.Config{Nodes: 1, Settings: "exec: {users: [nobody], uploads: uploads}"})
 	c.Node("n1").Wrapper = []string{"sh", "-c", `umask 077; exec "$@"`, "sh"}
 	c.StartNodes("n1")

@@ -194,9 +194,7 @@ func TestNodesReportTheirCopiesWhenTheyRegister(t *testing.T) {
 }
 
 func TestOwnersAndDevicesAreReported(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("requires root")
-	}
+	machine.NeedOtherUsers(t)
 	h := startVolumeHosts(t, 1, "users: [root, nobody, daemon]")
 	user := func(name string) {
 		h.manifest(`{id: db, command: /bin/sh, args: [-ec, "touch ${VOLUME:data}/x; echo wrote; exec sleep 1000"], volumes: [data], user: ` + name + "}")

@@ -38,6 +38,7 @@ func TestPostgreSQLLosesNoRow(t *testing.T) {
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	users := ""
 	if os.Geteuid() == 0 { // PostgreSQL refuses to run as root
+		machine.NeedOtherUsers(t)
 		users = "users: [nobody, daemon]"
 	}
 	if _, err := user.Lookup("nobody"); len(found) == 0 || err != nil {

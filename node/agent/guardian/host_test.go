@@ -41,8 +41,9 @@ func TestOpenFileLimitThatCannotBeSetFailsStart(t *testing.T) {
 	if ranInParallel(t) {
 		return
 	}
+	machine.NeedOtherUsers(t)
 	runtime.LockOSThread() // the thread ends with the test, and the guardian inherits its bounding set
-	if os.Geteuid() != 0 || unix.Prctl(unix.PR_CAPBSET_DROP, unix.CAP_SYS_RESOURCE, 0, 0, 0) != nil {
+	if unix.Prctl(unix.PR_CAPBSET_DROP, unix.CAP_SYS_RESOURCE, 0, 0, 0) != nil {
 		t.Skip("needs root with CAP_SETPCAP")
 	}
 	r := newRig(t, func(c *Config) { c.Users = Users{"nobody"} })

@@ -20,6 +20,7 @@ import (
 	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // ticking reports whether a ticker for one of the files is running in any PID namespace.
@@ -38,17 +39,11 @@ func ticking(files ...string) bool {
 	return false
 }
 
-func needRoot(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("a PID namespace needs root")
-	}
-}
-
 func TestPIDNamespaceKillsAllWithGuardian(t *testing.T) {
 	if ranInSubprocess(t) {
 		return
 	}
-	needRoot(t)
+	machine.NeedPIDNamespace(t)
 	dir := t.TempDir()
 	one, file := ticker(dir, "tick")
 	daemon, daemonFile := ticker(dir, "daemon")
@@ -92,7 +87,7 @@ func TestPIDNamespaceIsOtherwiseLikeGroup(t *testing.T) {
 		return
 	}
 	before, _ := os.ReadFile("/proc/self/mounts")
-	needRoot(t)
+	machine.NeedPIDNamespace(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -157,7 +152,7 @@ func TestPIDNamespaceSeesLaterMounts(t *testing.T) {
 	if ranInParallel(t) {
 		return
 	}
-	needRoot(t)
+	machine.NeedPIDNamespace(t)
 	dir := t.TempDir()
 	late := filepath.Join(dir, "late")
 	if err := os.Mkdir(late, 0o755); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 	"golang.org/x/sys/unix"
 )
 
@@ -63,7 +64,7 @@ func TestReportedPIDIsHostPID(t *testing.T) {
 	for _, isolation := range []Isolation{Group, PIDNamespace} {
 		t.Run(string(isolation), func(t *testing.T) {
 			if isolation == PIDNamespace {
-				needRoot(t)
+				machine.NeedPIDNamespace(t)
 			}
 			r := newRig(t, func(c *Config) { c.Isolation = isolation })
 			for range 3 {

@@ -10,11 +10,15 @@ import (
 	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/agent/guardian/internal/account"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func TestCommandRunsAsItsUser(t *testing.T) {
 	if ranInParallel(t) {
 		return
+	}
+	if os.Geteuid() == 0 {
+		machine.NeedOtherUsers(t)
 	}
 	r := newRig(t, func(c *Config) { c.Users = Users{"nobody"} })
 	says := Program{Command: "/bin/sh", Args: []string{"-c", "echo $(id -un) $USER $HOME > /dev/stdout; exit 3"}, Ready: &sup.Ready{After: 3600e9}}
@@ -43,9 +47,7 @@ func TestUsersAndGroupsFromNSS(t *testing.T) {
 	if ranInParallel(t) {
 		return
 	}
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	machine.NeedOtherUsers(t)
 	bin := t.TempDir()
 	for name, script := range map[string]string{
 		"getent": `case $3 in ldapuser) echo ldapuser:x:61001:61001::/:;; ldapgroup) echo ldapgroup:x:61002:;; *) exit 2; esac`,

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // recovered runs a recovery that must succeed, and returns its output.
@@ -123,7 +124,7 @@ func TestPermanentQuorumLoss(t *testing.T) {
 
 	// n2 is not really lost. Files that root creates must belong to the node's user.
 	w.check(t, filepath.WalkDir(data, func(path string, _ fs.DirEntry, err error) error {
-		if err == nil && os.Getuid() == 0 {
+		if err == nil && machine.CanUseOtherUsers() {
 			err = os.Chown(path, 1234, 1234)
 		}
 		return err
@@ -131,7 +132,7 @@ func TestPermanentQuorumLoss(t *testing.T) {
 	w.check(t, w.Node("n2").Start())
 	w.runs(t, "n2")
 	out = recovered(t, data, "--lost", "n2,n3")
-	if is, err := os.Stat(filepath.Join(data, "raft", "raft.db")); err != nil || os.Getuid() == 0 && is.Sys().(*syscall.Stat_t).Uid != 1234 {
+	if is, err := os.Stat(filepath.Join(data, "raft", "raft.db")); err != nil || machine.CanUseOtherUsers() && is.Sys().(*syscall.Stat_t).Uid != 1234 {
 		t.Errorf("%+v, %v", is, err)
 	}
 	w.check(t, w.Node("n1").Start())

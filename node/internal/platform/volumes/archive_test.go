@@ -39,7 +39,7 @@ func sample(t testing.TB) string {
 	must(t, os.MkdirAll(at("a/b"), 0o750), os.WriteFile(at("a/b/rows"), []byte("1\n2\n"), 0o640), os.Link(at("a/b/rows"), at("hard")),
 		os.Symlink("/etc/passwd", at("soft")), os.WriteFile(at("zeros"), make([]byte, 2048), 0o600), os.Chmod(at("a"), os.ModeSticky|0o777))
 	_ = unix.Setxattr(at("zeros"), "user.note", []byte("a\x00b"), 0) // some file systems have none
-	if os.Geteuid() == 0 {
+	if machine.CanUseOtherUsers() {
 		must(t, os.Chown(dir, 70, 71), os.Lchown(at("soft"), 1, 2), os.Chown(at("hard"), 3, 4), os.Chmod(at("hard"), os.ModeSetuid|0o750))
 	}
 	return dir
@@ -195,9 +195,7 @@ func TestSparseFilesKeepTheirHoles(t *testing.T) {
 }
 
 func TestOmittedRootGetsTheOwnerOfItsEntries(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("requires root")
-	}
+	machine.NeedOtherUsers(t)
 	for second, want := range map[int]int{70: 70, 71: 0} {
 		dir := t.TempDir()
 		_, err := unpack(bytes.NewReader(archiveOf(t, tar.Header{Name: "a", Uid: 70}, tar.Header{Name: "b", Uid: second})), dir)

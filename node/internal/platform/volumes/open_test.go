@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/service"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // container returns a user whose image has the given directory at the volume's path.
@@ -63,9 +64,7 @@ func TestInterruptedInitialFilesAreCompleted(t *testing.T) {
 }
 
 func TestOwnersOfVolumes(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("requires root")
-	}
+	machine.NeedOtherUsers(t)
 	dir, open := create(t, container("", -1)) // it mounts the volume read-only
 	wantOwner(t, filepath.Dir(dir), 0, 0o700)
 	open(container("", 999))

@@ -27,9 +27,7 @@ import (
 
 // Before systemd 251 only root could read the delegation attribute. Other users check ownership.
 func TestDelegationIsDetectedWithoutRoot(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	machine.NeedOtherUsers(t)
 	user := &syscall.Credential{Uid: 65534, Gid: 65534}
 	dir, err := os.MkdirTemp("", "supnode-cgroup") // unlike t.TempDir, any user can reach it
 	if err != nil {
@@ -169,9 +167,7 @@ func asNobody(f func()) {
 
 // Each script runs in the group's directory and places the process $1.
 func TestEndRemovesWhatCommandsCreate(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	machine.NeedOtherUsers(t)
 	for name, script := range map[string]string{
 		"nested":               `mkdir -p a/b/c d; echo $1 > a/b/cgroup.procs`,
 		"threaded":             `mkdir -p a/b; echo threaded > a/cgroup.type; echo $1 > cgroup.procs; echo $1 > a/cgroup.threads`,
@@ -207,9 +203,7 @@ func TestEndRemovesWhatCommandsCreate(t *testing.T) {
 
 // Another user's cgroups cannot be removed. They are logged, and their names are not reused.
 func TestForeignCgroupIsSkipped(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	machine.NeedOtherUsers(t)
 	dir := machine.TempCgroup(t)
 	tree := filepath.Join(dir, treeName("n"))
 	if err := errors.Join(os.MkdirAll(tree+"/guardian-1/a", 0o755), os.Chown(tree, 65534, -1), os.Chown(dir, 65534, -1)); err != nil {
