@@ -23,7 +23,7 @@ type Decoder struct{ Library cbor.DecMode }
 
 // Unmarshal decodes data into the value that v points to. The result does not refer to data.
 func (d Decoder) Unmarshal(data []byte, v any) error {
-	if tryDecode(data, v) {
+	if TryDecode(data, v) {
 		return nil
 	}
 	return d.Library.Unmarshal(data, v)
@@ -50,8 +50,8 @@ type reader struct {
 
 var readers = sync.Pool{New: func() any { return new(reader) }}
 
-// tryDecode leaves v unchanged if it returns false.
-func tryDecode(data []byte, v any) bool {
+// TryDecode is the fast path of Unmarshal. It returns false, and leaves v unchanged, if it needs the library.
+func TryDecode(data []byte, v any) bool {
 	ptr := reflect.ValueOf(v)
 	return ptr.Kind() == reflect.Pointer && !ptr.IsNil() && pointsToZero(ptr) && decodeOrZero(data, ptr)
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-var library = func() cbor.EncMode {
+// Library is the encoder whose output this package reproduces.
+var Library = func() cbor.EncMode {
 	o := cbor.CoreDetEncOptions()
 	o.Time = cbor.TimeRFC3339Nano
 	m, err := o.EncMode()
@@ -24,10 +25,10 @@ var library = func() cbor.EncMode {
 
 // Append appends v to b in core deterministic CBOR, with times as RFC 3339 text.
 func Append(b []byte, v any) ([]byte, error) {
-	if out, ok := tryAppend(b, v); ok {
+	if out, ok := TryAppend(b, v); ok {
 		return out, nil
 	}
-	encoded, err := library.Marshal(v)
+	encoded, err := Library.Marshal(v)
 	return append(b, encoded...), err
 }
 
@@ -48,7 +49,8 @@ func WithEncoded(v any, use func([]byte)) (err error) {
 	return err
 }
 
-func tryAppend(b []byte, v any) ([]byte, bool) {
+// TryAppend is the fast path of Append. It returns false if v needs the library.
+func TryAppend(b []byte, v any) ([]byte, bool) {
 	ptr := reflect.ValueOf(v)
 	if ptr.Kind() == reflect.Struct {
 		ptr = reflect.New(ptr.Type())

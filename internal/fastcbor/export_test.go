@@ -1,7 +1,0 @@
-package fastcbor
-
-var (
-	Library   = library
-	TryAppend = tryAppend
-	TryDecode = tryDecode
-)
