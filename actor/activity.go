@@ -51,7 +51,7 @@ const handlerSeen = 1 << 31
 func (s *System) Busy(visit func(k Key, behavior string, running time.Duration, queued int)) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	s.cells.all(func(c *cell) {
+	s.cells.All(func(c *cell) {
 		if c.unfinished.Load()&^handlerSeen == 0 {
 			return
 		}

@@ -298,7 +298,7 @@ func TestIdleActorIsSmall_G7(t *testing.T) {
 		}
 	}
 	each := int64(heap()-before) / n
-	t.Logf("%d bytes an actor (cell %d, slot %d)", each, actor.CellBytes, actor.SlotBytes)
+	t.Logf("%d bytes an actor", each)
 	if each > idleBound && !machine.RaceDetector {
 		t.Errorf("an idle actor costs %d bytes", each)
 	}

@@ -239,7 +239,7 @@ func (sl *slot) current() *cell {
 	}
 	sl.sys.mu.RLock()
 	defer sl.sys.mu.RUnlock()
-	return sl.sys.cells.get(sl.key)
+	return sl.sys.cells.Get(sl.key)
 }
 
 // take queues an incoming cast.

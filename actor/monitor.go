@@ -115,7 +115,7 @@ func (m *monitor) end() {
 func (s *System) monitor(m *monitor) (cancel func(), here bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := s.cells.get(m.key)
+	c := s.cells.Get(m.key)
 	if c == nil || m.inc != 0 && m.inc != c.inc {
 		return nil, false
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 	"weak"
 
+	"github.com/supnode/supnode/actor/internal/keyed"
 	"github.com/supnode/supnode/internal/alarm"
 	"github.com/supnode/supnode/internal/pause"
 )
@@ -162,7 +163,7 @@ type System struct {
 	alarmFailures         atomic.Uint64
 
 	mu        sync.RWMutex               // guards what follows
-	cells     table                      // incarnations that have not exited
+	cells     keyed.Table[Key, cell]     // incarnations that have not exited
 	weakSlots map[Key]weak.Pointer[slot] // slots that only refs point to
 	wakes     map[*slot]*wake            // waiters for empty slots
 	behaviors map[string]*behaviorInfo
@@ -192,7 +193,8 @@ func NewSystem(o Options) *System {
 		pauses = host.Pauses()
 	}
 	return &System{o: o, pauses: pauses, calls: calls{pauses: pauses},
-		cells: newTable(), weakSlots: map[Key]weak.Pointer[slot]{}, wakes: map[*slot]*wake{},
+		cells:     keyed.NewTable(func(c *cell) Key { return c.slot.key }),
+		weakSlots: map[Key]weak.Pointer[slot]{}, wakes: map[*slot]*wake{},
 		buffers: newBuffers(), behaviors: map[string]*behaviorInfo{}, empty: make(chan struct{}),
 		monitors: map[*cell]map[*monitor]struct{}{}}
 }
@@ -229,7 +231,7 @@ func (s *System) Spawn(sp Spec) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if old := s.cells.get(sp.Key); old != nil {
+	if old := s.cells.Get(sp.Key); old != nil {
 		switch {
 		case old.inc == sp.Incarnation:
 			return nil
@@ -257,7 +259,7 @@ func (s *System) Spawn(sp Spec) error {
 		st.pending = pending
 		st.rearm()
 	}
-	s.cells.add(c)
+	s.cells.Add(c)
 	go c.begin(b, sp.Args, sp.InitTimeout)
 	return nil
 }
@@ -298,8 +300,8 @@ func (s *System) KillAll(why string) {
 func (s *System) allCells() []*cell {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	all := make([]*cell, 0, s.cells.len())
-	s.cells.all(func(c *cell) { all = append(all, c) })
+	all := make([]*cell, 0, s.cells.Len())
+	s.cells.All(func(c *cell) { all = append(all, c) })
 	return all
 }
 
@@ -312,7 +314,7 @@ func (s *System) Close() {
 			close(w.ch)
 		}
 		clear(s.wakes)
-		if s.cells.len() == 0 {
+		if s.cells.Len() == 0 {
 			close(s.empty)
 		}
 	}
@@ -329,7 +331,7 @@ func (s *System) Open() bool { return s.o.Open == nil || s.o.Open() }
 func (s *System) Stats() Stats {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return Stats{Actors: s.cells.len(), Busy: s.busy.Load(), Lost: s.lost.Load(), Unhandled: s.noHandler.Load(),
+	return Stats{Actors: s.cells.Len(), Busy: s.busy.Load(), Lost: s.lost.Load(), Unhandled: s.noHandler.Load(),
 		AlarmFailures: s.alarmFailures.Load()}
 }
 
@@ -337,7 +339,7 @@ func (s *System) Stats() Stats {
 func (s *System) Hanging(atLeast time.Duration) (all []Hang) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	s.cells.all(func(c *cell) {
+	s.cells.All(func(c *cell) {
 		c.mu.Lock()
 		if m := c.more; m != nil && !m.killed.IsZero() && time.Since(m.killed) >= atLeast {
 			all = append(all, Hang{c.slot.key, c.inc, time.Since(m.killed)})
@@ -350,7 +352,7 @@ func (s *System) Hanging(atLeast time.Duration) (all []Hang) {
 func (s *System) find(k Key, inc Incarnation) *cell {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if c := s.cells.get(k); c != nil && c.inc == inc {
+	if c := s.cells.Get(k); c != nil && c.inc == inc {
 		return c
 	}
 	return nil
@@ -376,7 +378,7 @@ func (s *System) slot(k Key) *slot {
 
 // known returns the slot of a key, or nil. mu is held.
 func (s *System) known(k Key) *slot {
-	if c := s.cells.get(k); c != nil {
+	if c := s.cells.Get(k); c != nil {
 		return c.slot
 	}
 	if w, ok := s.weakSlots[k]; ok {
@@ -424,9 +426,9 @@ func (s *System) publish(c *cell) {
 // ended removes an incarnation and notifies its monitors and Watch.
 func (s *System) ended(c *cell, e Exit) {
 	s.mu.Lock()
-	s.cells.drop(c)
+	s.cells.Drop(c)
 	s.holdWeakly(c.slot)
-	last := s.closed && s.cells.len() == 0
+	last := s.closed && s.cells.Len() == 0
 	monitors := s.monitors[c]
 	delete(s.monitors, c)
 	s.mu.Unlock()
