@@ -15,28 +15,23 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/supnode/supnode/cli"
 	"github.com/supnode/supnode/cli/config"
 	"github.com/supnode/supnode/cli/dev"
 	"github.com/supnode/supnode/internal/httpclient"
-	"github.com/supnode/supnode/node/agent/guardian"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 	"go.uber.org/goleak"
 )
 
-// asSupnode makes this test binary the supnode program.
-const asSupnode = "SUPNODE_TEST_AS_SUPNODE"
+// withPrograms runs the tests and then removes the programs that they have built.
+type withPrograms struct{ *testing.M }
+
+func (m withPrograms) Run() int { return machine.Run(m.M) }
 
 func TestMain(m *testing.M) {
-	guardian.RunIfGuardian()
-	if os.Getenv(asSupnode) != "" {
-		os.Exit(cli.Run(context.Background(), os.Args[1:], cli.IO{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}))
-	}
 	machine.ExitIfShort()
-	machine.Share()
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(withPrograms{m})
 }
 
 // session is a running dev cluster.
@@ -63,13 +58,10 @@ func (s *session) text() string {
 
 func begin(t *testing.T, o dev.Options) *session {
 	t.Helper()
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	program := machine.Program(t, "cmd/supnode")
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &session{t: t, stop: cancel, done: make(chan error, 1)}
-	o.Executable, o.Env, o.Command, o.Out = self, []string{asSupnode + "=1"}, "supnode", s
+	o.Executable, o.Command, o.Out = program, "supnode", s
 	go func() { s.done <- dev.Run(ctx, o) }()
 	t.Cleanup(func() {
 		if s.done != nil {
