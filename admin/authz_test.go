@@ -20,7 +20,7 @@ import (
 // leader, a follower, an agent, and an agent without tokens of its own.
 func TestEveryNodeEnforcesRouteAuthorization(t *testing.T) {
 	t.Parallel()
-	c := NewTestCluster(t, 3, 2, commands)
+	c := newCluster(t, 3, 2, commands)
 	servers := c.Names()[:3]
 	c.Join(servers...)
 	tokens := map[Role]string{"": "", "nobody": "guess", Viewer: "v-secret", Operator: "o-secret", Admin: "a-secret"}

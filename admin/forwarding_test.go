@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/supnode/supnode/internal/testcluster"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -23,7 +24,10 @@ func TestEveryOperationHasTheSameOutcomeThroughAFollower(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for role, choose := range map[string]func(TestCluster) sup.NodeName{"leader": TestCluster.Leader, "follower": TestCluster.Follower} {
+	roles := map[string]func(*testcluster.Cluster) sup.NodeName{
+		"leader": (*testcluster.Cluster).Leader, "follower": (*testcluster.Cluster).Follower,
+	}
+	for role, choose := range roles {
 		t.Run(role, func(t *testing.T) {
 			c, apis := startWithAPIs(t)
 			unsent := maps.Clone(apis["n1"].api.routes)
@@ -51,9 +55,9 @@ func TestEveryOperationHasTheSameOutcomeThroughAFollower(t *testing.T) {
 }
 
 // startWithAPIs starts three servers and returns the API of each.
-func startWithAPIs(t *testing.T) (TestCluster, map[sup.NodeName]*testAPI) {
+func startWithAPIs(t *testing.T) (*testcluster.Cluster, map[sup.NodeName]*testAPI) {
 	uploads, volumes := t.TempDir(), t.TempDir()
-	c := NewTestCluster(t, 3, 0, func(cfg *node.Config) {
+	c := newCluster(t, 3, 0, func(cfg *node.Config) {
 		commands(cfg)
 		cfg.Behaviors, cfg.Exec.Uploads, cfg.Exec.Volumes = tills(), uploads, volumes
 	})

@@ -108,7 +108,7 @@ func TestRepeatedWriteReturnsFirstOutcome(t *testing.T) {
 func TestNoLeaderReportsWhetherWriteMayCommit(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	t.Parallel()
-	c := NewTestCluster(t, 3, 0, commands)
+	c := newCluster(t, 3, 0, commands)
 	c.Join(c.Names()...)
 	leader := c.Leader()
 	a, g, err := newAPI(c.Node(leader), Options{})

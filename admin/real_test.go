@@ -9,26 +9,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/supnode/supnode/internal/testcluster"
 	"github.com/supnode/supnode/node"
-	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 )
 
-// TestCluster is the part of supnodetest.Cluster that these tests use.
-type TestCluster interface {
-	Names() []sup.NodeName
-	Node(sup.NodeName) *node.Node
-	Leader() sup.NodeName
-	Follower() sup.NodeName
-	Change(sup.NodeName, func(*node.Config))
-	Join(...sup.NodeName)
-	CutOff(sup.NodeName)
-	Kill(sup.NodeName)
+func newCluster(t *testing.T, servers, agents int, configure func(*node.Config)) *testcluster.Cluster {
+	t.Helper()
+	machine.SkipIfShort(t)
+	return testcluster.New(t, servers, agents, configure)
 }
-
-// NewTestCluster is set by the external test package, because supnodetest imports admin.
-var NewTestCluster func(t *testing.T, servers, agents int, configure func(*node.Config)) TestCluster
 
 // commands lets a node run commands.
 func commands(cfg *node.Config) {
@@ -39,7 +30,7 @@ func commands(cfg *node.Config) {
 // startReal starts a cluster of servers that run commands, with the API of the first.
 func startReal(t *testing.T, servers int, with ...func(*node.Config)) (*testAPI, []*node.Node) {
 	t.Helper()
-	c := NewTestCluster(t, servers, 0, func(cfg *node.Config) {
+	c := newCluster(t, servers, 0, func(cfg *node.Config) {
 		commands(cfg)
 		for _, configure := range with {
 			configure(cfg)

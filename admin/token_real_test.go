@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/internal/auth"
+	"github.com/supnode/supnode/internal/testcluster"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
@@ -23,7 +24,7 @@ import (
 // tokenCluster is a cluster whose nodes serve the API with a tokens file. A token's secret is its name.
 type tokenCluster struct {
 	*testing.T
-	TestCluster
+	*testcluster.Cluster
 	files    map[sup.NodeName]*Tokens
 	handlers map[sup.NodeName]http.Handler
 	dirs     map[sup.NodeName]string
@@ -33,7 +34,7 @@ var fileTokens = []Token{NewToken("root", Admin, "root"), NewToken("laptop", Adm
 
 func startWithTokens(t *testing.T, servers, agents int) *tokenCluster {
 	c := &tokenCluster{T: t, files: map[sup.NodeName]*Tokens{}, handlers: map[sup.NodeName]http.Handler{}, dirs: map[sup.NodeName]string{}}
-	c.TestCluster = NewTestCluster(t, servers, agents, func(cfg *node.Config) {
+	c.Cluster = newCluster(t, servers, agents, func(cfg *node.Config) {
 		commands(cfg)
 		cfg.RPC.Agents, cfg.Admin = Viewer, string(cfg.Name)+".example:8101"
 	})

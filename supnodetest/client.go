@@ -72,7 +72,7 @@ func (s *adminServer) disconnect() {
 // requests in progress, and later ones fail with no_leader. CutOff and Pause do not affect the API.
 func (c *Cluster) AdminURL(name supervisor.NodeName) string {
 	c.t.Helper()
-	c.config(name)
+	c.nodes.Config(name) // fails for an unknown node
 	if c.admins[name] == nil {
 		s := newAdminServer()
 		c.admins[name] = s
@@ -88,7 +88,7 @@ func (c *Cluster) AdminURL(name supervisor.NodeName) string {
 // serveAdmin connects a running node to its admin server, if it has one.
 func (c *Cluster) serveAdmin(name supervisor.NodeName) {
 	c.t.Helper()
-	if s := c.admins[name]; s != nil && c.runs(name) {
+	if s := c.admins[name]; s != nil && c.nodes.Runs(name) {
 		api, err := admin.New(c.Node(name), admin.Options{})
 		if err != nil {
 			c.t.Fatalf("serve the HTTP API of %s: %v", name, err)

@@ -1,40 +1,24 @@
 package supnodetest
 
 import (
-	"context"
-	"encoding/json"
-	"fmt"
-	"path/filepath"
-	"slices"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/testcluster"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/supervisor"
 )
 
 // Patience is the timeout of Start, Join and Wait.
-const Patience = time.Minute
+const Patience = testcluster.Patience // one minute
 
 // Cluster is a test cluster with servers n1, n2, ... and agents a1, a2, .... Its methods must be
 // called from the test's goroutine.
 type Cluster struct {
-	t       testing.TB
-	net     *network
-	wall    *wall
-	servers []supervisor.NodeName
-	configs []node.Config
-	admins  map[supervisor.NodeName]*adminServer
-	nodes   map[supervisor.NodeName]*running
-	logTail map[supervisor.NodeName]*logTail
-}
-
-// running is a started node.
-type running struct {
-	*node.Node
-	clock *pausable
+	t      testing.TB
+	nodes  *testcluster.Cluster
+	admins map[supervisor.NodeName]*adminServer
 }
 
 // Option configures a Cluster.
@@ -79,61 +63,19 @@ func New(t testing.TB, servers int, with ...Option) *Cluster {
 	for _, f := range with {
 		f(&o)
 	}
-	dir := t.TempDir() // cleanups run in reverse order, and nodes must stop before their data is removed
-	c := &Cluster{t: t, net: newNetwork(), nodes: map[supervisor.NodeName]*running{}, logTail: map[supervisor.NodeName]*logTail{}}
-	c.wall = &wall{stepped: make(chan struct{})}
-	c.admins = map[supervisor.NodeName]*adminServer{}
-	t.Cleanup(c.close)
-	var list []node.Server
-	for i := range servers {
-		name := supervisor.NodeName(fmt.Sprintf("n%d", i+1))
-		list = append(list, node.Server{Name: name, Addr: c.net.addr(name)})
-	}
-	names := make([]supervisor.NodeName, 0, servers+o.agents)
-	for _, s := range list {
-		names = append(names, s.Name)
-	}
-	c.servers = names[:servers:servers]
-	for i := range o.agents {
-		names = append(names, supervisor.NodeName(fmt.Sprintf("a%d", i+1)))
-	}
-	for _, name := range names {
-		cfg := node.Config{
-			Name: name, DataDir: filepath.Join(dir, string(name)), Servers: list, Version: "test",
-			HeartbeatInterval: 300 * time.Millisecond, LeaseTTL: 3 * time.Second, ShutdownTimeout: 10 * time.Second, EncodeMessages: true,
-			RPC:    node.RPCConfig{Listen: c.net.addr(name), Dial: c.net.dialFrom(name)},
-			Exit:   func(why string) { t.Errorf("node %s tried to exit the process: %s", name, why) },
-			Logger: c.logger(name),
-		}
-		for _, change := range o.change {
-			change(&cfg)
-		}
-		c.configs = append(c.configs, cfg)
-	}
+	c := &Cluster{t: t, admins: map[supervisor.NodeName]*adminServer{}}
+	c.nodes = testcluster.New(t, servers, o.agents, o.change...)
+	c.nodes.OnStart = c.serveAdmin
 	return c
 }
 
 // Names returns the names of all nodes, servers first.
-func (c *Cluster) Names() (names []supervisor.NodeName) {
-	for _, cfg := range c.configs {
-		names = append(names, cfg.Name)
-	}
-	return names
-}
+func (c *Cluster) Names() (names []supervisor.NodeName) { return c.nodes.Names() }
 
 // Change modifies the configuration that a node uses from its next Join.
 func (c *Cluster) Change(name supervisor.NodeName, change func(*node.Config)) {
 	c.t.Helper()
-	change(c.config(name))
-}
-
-func (c *Cluster) config(name supervisor.NodeName) *node.Config {
-	c.t.Helper()
-	i := slices.IndexFunc(c.configs, func(cfg node.Config) bool { return cfg.Name == name })
-	if i < 0 {
-		c.t.Fatalf("unknown node %s", name)
-	}
-	return &c.configs[i]
+	c.nodes.Change(name, change)
 }
 
 // Join starts nodes concurrently from their existing data and, if a majority of the servers is
@@ -141,190 +83,70 @@ func (c *Cluster) config(name supervisor.NodeName) *node.Config {
 // join again.
 func (c *Cluster) Join(names ...supervisor.NodeName) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), Patience)
-	defer cancel()
-	type started struct {
-		name supervisor.NodeName
-		node *running
-		err  error
-	}
-	done := make(chan started, len(names))
-	for _, name := range names {
-		cfg, r := *c.config(name), &running{}
-		if c.runs(name) {
-			c.t.Fatalf("node %s is already running", name)
-		}
-		go func() {
-			clock, err := newPausable(c.wall)
-			if err == nil {
-				r.clock = clock
-				if cfg.Clock = clock; cfg.RPC.Dial != nil { // otherwise the test wants real sockets
-					cfg.RPC.Listener = c.net.listen(name)
-				}
-				r.Node, err = node.Start(ctx, cfg)
-			}
-			done <- started{name, r, err}
-		}()
-	}
-	for range names {
-		s := <-done
-		if s.err != nil {
-			c.t.Errorf("start %s: %v", s.name, s.err)
-			continue
-		}
-		c.nodes[s.name] = s.node
-		c.serveAdmin(s.name)
-	}
-	if c.t.Failed() {
-		c.t.FailNow()
-	}
-	for _, name := range names {
-		c.Wait(fmt.Sprintf("%s is ready", name), func() bool { return !c.majority() || c.Node(name).Ready().Ready })
-	}
-}
-
-// runs reports whether a node is running, and releases one that stopped by itself.
-func (c *Cluster) runs(name supervisor.NodeName) bool {
-	n := c.nodes[name]
-	if n == nil {
-		return false
-	}
-	select {
-	case <-n.Done():
-		c.net.disconnect(name)
-		_ = n.end() // the test checks the reason if it cares
-		delete(c.nodes, name)
-		return false
-	default:
-		return true
-	}
-}
-
-// majority reports whether a majority of the servers runs.
-func (c *Cluster) majority() bool {
-	n := 0
-	for _, s := range c.servers {
-		if c.runs(s) {
-			n++
-		}
-	}
-	return n > len(c.servers)/2
+	c.nodes.Join(names...)
 }
 
 // Node returns a running node, or fails the test.
 func (c *Cluster) Node(name supervisor.NodeName) *node.Node {
 	c.t.Helper()
-	n := c.nodes[name]
-	if n == nil {
-		c.t.Fatalf("node %s is not running", name)
-	}
-	return n.Node
+	return c.nodes.Node(name)
 }
 
 // Leader waits for a leader and returns its name.
 func (c *Cluster) Leader() (name supervisor.NodeName) {
 	c.t.Helper()
-	c.Wait("a leader", func() bool {
-		for n, x := range c.nodes {
-			if s := x.Status(); s.Role == "leader" && s.Leader == n && c.runs(n) && !c.net.traffic(n).paused() {
-				name = n
-				return true
-			}
-		}
-		return false
-	})
-	return name
+	return c.nodes.Leader()
 }
 
 // Follower returns the name of a running server that is not the leader.
 func (c *Cluster) Follower() supervisor.NodeName {
 	c.t.Helper()
-	leader := c.Leader()
-	for _, s := range c.servers {
-		if c.runs(s) && s != leader && !c.net.traffic(s).paused() {
-			return s
-		}
-	}
-	c.t.Fatal("no follower is running")
-	return ""
+	return c.nodes.Follower()
 }
 
 // Kill stops a node abruptly, like kill -9. Its connections break and new ones are refused.
 func (c *Cluster) Kill(name supervisor.NodeName) {
 	c.t.Helper()
-	n := c.Node(name)
 	c.admins[name].disconnect()
-	c.net.disconnect(name)
-	if err := c.nodes[name].end(); err != nil {
-		c.t.Errorf("kill %s: %v", n.Name(), err)
-	}
-	delete(c.nodes, name)
-}
-
-func (r *running) end() error {
-	r.clock.resume()
-	defer r.clock.close()
-	return r.Close()
+	c.nodes.Kill(name)
 }
 
 // CutOff partitions a node from all others until Heal. Traffic stalls without errors.
-func (c *Cluster) CutOff(name supervisor.NodeName) { c.Node(name); c.net.traffic(name).pause() }
+func (c *Cluster) CutOff(name supervisor.NodeName) {
+	c.t.Helper()
+	c.nodes.CutOff(name)
+}
 
 // Heal ends a CutOff.
-func (c *Cluster) Heal(name supervisor.NodeName) { c.net.traffic(name).resume() }
+func (c *Cluster) Heal(name supervisor.NodeName) { c.nodes.Heal(name) }
 
 // Pause freezes a node's lease timers and network until Resume, like SIGSTOP. Handlers that are
 // already running continue.
 func (c *Cluster) Pause(name supervisor.NodeName) {
-	c.Node(name)
-	c.net.traffic(name).pause()
-	c.nodes[name].clock.pause()
+	c.t.Helper()
+	c.nodes.Pause(name)
 }
 
 // Resume ends a Pause. After a long pause, the node finds that its lease has expired.
 func (c *Cluster) Resume(name supervisor.NodeName) {
-	c.Node(name)
-	c.nodes[name].clock.resume()
-	c.net.traffic(name).resume()
+	c.t.Helper()
+	c.nodes.Resume(name)
 }
 
 // Wait polls until holds returns true, and fails the test if the timeout, [Patience], passes first.
 func (c *Cluster) Wait(what string, holds func() bool) {
 	c.t.Helper()
-	pause := time.Millisecond
-	for until := time.Now().Add(Patience); !holds(); pause = min(2*pause, 20*time.Millisecond) {
-		if time.Now().After(until) {
-			c.t.Fatalf("timed out waiting for: %s", what)
-		}
-		time.Sleep(pause)
-	}
+	c.nodes.Wait(what, holds)
 }
 
-func (c *Cluster) close() {
-	printed := !c.t.Failed()
-	for name, n := range c.nodes {
-		if a, err := n.Read(context.Background(), node.Query{Kind: node.QueryEvents, Stale: true}); !printed && err == nil {
-			printed = true
-			events, _ := json.MarshalIndent(a.Events, "", " ")
-			c.t.Logf("events on %s: %s", name, events)
-		}
-		c.net.traffic(name).resume()
-	}
-	var closing sync.WaitGroup // in turn, the last nodes would lose their leases while they close
-	for name, n := range c.nodes {
-		if c.runs(name) {
-			closing.Go(func() {
-				if err := n.end(); err != nil {
-					c.t.Errorf("close %s: %v", name, err)
-				}
-			})
-		}
-	}
-	closing.Wait()
-	c.net.close()
-	if c.t.Failed() {
-		for name, s := range c.logTail {
-			c.t.Logf("end of the log of %s:\n%s", name, s)
-		}
-	}
+// Advance moves the time of alarms, their retries and schedules forward by d on all nodes, including
+// those that join later. What has become due then happens in the background, so follow it with Wait.
+// Actors see the step in [actor.Context.Now]. Leases, timeouts, passivation and the timers of After and
+// Every keep real time.
+func (c *Cluster) Advance(d time.Duration) {
+	c.t.Helper()
+	c.nodes.Advance(d)
 }
+
+// Now returns the real time plus all steps of Advance.
+func (c *Cluster) Now() time.Time { return c.nodes.Now() }

@@ -76,7 +76,8 @@ func TestCommandGroupsAreIndependent(t *testing.T) {
 func TestInternalDoesNotImportItsUsers(t *testing.T) {
 	all, _ := sources(t)
 	for _, s := range all {
-		if s.test || !inTree(s.pkg, "internal") {
+		onlyForTests := s.test || s.pkg == "internal/testcluster"
+		if onlyForTests || !inTree(s.pkg, "internal") {
 			continue
 		}
 		for _, to := range ownImports(s) {

@@ -25,7 +25,7 @@ var layers = [][]string{
 	{"cli"},
 	{"cli/internal/daemon", "cli/internal/contexts", "cli/internal/provision"},
 	{"cli/config"},
-	{"admin"},
+	{"admin", "internal/testcluster"},
 	{"node"},
 	{"node/internal/admission", "node/internal/loadgen"},
 	{"node/internal/platform/images", "node/internal/platform/backup", "node/internal/consensus/membership"},

@@ -1,4 +1,4 @@
-package supnodetest
+package testcluster
 
 import (
 	"context"
@@ -8,10 +8,7 @@ import (
 	"github.com/supnode/supnode/node/clock"
 )
 
-// Advance moves the time of alarms, their retries and schedules forward by d on all nodes, including
-// those that join later. What has become due then happens in the background, so follow it with Wait.
-// Actors see the step in [actor.Context.Now]. Leases, timeouts, passivation and the timers of After and
-// Every keep real time.
+// Advance moves the wall clock of all nodes forward by d.
 func (c *Cluster) Advance(d time.Duration) {
 	c.t.Helper()
 	if d < 0 {

@@ -1,4 +1,4 @@
-package supnodetest
+package testcluster
 
 import (
 	"cmp"
