@@ -14,9 +14,6 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-// bundleGrace is replaced in tests.
-var bundleGrace = bundles.DefaultGrace
-
 // PutBundle stores a tar archive, which may be compressed with zstd or gzip, as a bundle. It
 // returns once a majority of the servers has it. Unless want is empty, the bundle must have that
 // digest.
@@ -48,7 +45,7 @@ func (n *Node) Bundles(ctx context.Context) ([]sup.BundleInfo, error) {
 
 // openBundles creates the bundle service. Without a handover, no command of this node may be running.
 func (n *Node) openBundles(h *inplace.Handover) (err error) {
-	c := bundles.Config{StoreDir: filepath.Join(n.cfg.DataDir, bundle.StoreDir), Grace: bundleGrace, Handover: h}
+	c := bundles.Config{StoreDir: filepath.Join(n.cfg.DataDir, bundle.StoreDir), Grace: bundles.DefaultGrace, Handover: h}
 	if n.cfg.Exec.Enabled && n.cfg.Exec.Uploads != "" {
 		c.CacheDir = filepath.Join(n.cfg.Exec.Uploads, string(n.cfg.Name)) // nodes on one host can share the setting
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/node/identity"
+	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -55,15 +56,21 @@ func TestLocalNodeOpensCopyWithoutAdoptingIt(t *testing.T) {
 
 func TestLocalNodeRefusesCopyThatNamesAnAgent(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1, 1, func(cfg *node.Config) {
-		cfg.Exec, cfg.Behaviors = node.ExecConfig{}, actor.NewRegistry()
+	addrs, dir := machine.Addrs(2), t.TempDir()
+	start := func(cfg node.Config) *node.Node {
+		cfg.Servers, cfg.Behaviors = []node.Server{{Name: "n1", Addr: addrs[0]}}, actor.NewRegistry()
 		cfg.Behaviors.Register(localCounter())
-	})
-	c.start("n1", "a1")
-	c.ready()
-	wantCount(t, c.nodes["n1"], 1)
-	c.stop("n1")
-	_, err := node.StartLocal(t.Context(), copyDirectory(t, c.configs["n1"].DataDir), actor.New("counter", func(*actor.Context, struct{}) (int, error) {
+		n, err := node.Start(bounded(t, await.Timeout), cfg)
+		expect.NoError(t, err)
+		t.Cleanup(func() { n.Close() })
+		await.True(t, "the node is ready", func() bool { return n.Ready().Ready })
+		return n
+	}
+	server := start(node.Config{Name: "n1", DataDir: dir, RPC: node.RPCConfig{Listen: addrs[0]}})
+	start(node.Config{Name: "a1", DataDir: t.TempDir(), RPC: node.RPCConfig{Listen: addrs[1]}})
+	wantCount(t, server, 1)
+	expect.NoError(t, server.Close())
+	_, err := node.StartLocal(t.Context(), copyDirectory(t, dir), actor.New("counter", func(*actor.Context, struct{}) (int, error) {
 		t.Error("a child of the copy has started")
 		return 0, nil
 	}))

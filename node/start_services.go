@@ -17,6 +17,7 @@ import (
 	"github.com/supnode/supnode/node/internal/findings"
 	"github.com/supnode/supnode/node/internal/notify"
 	"github.com/supnode/supnode/node/internal/peers"
+	"github.com/supnode/supnode/node/internal/platform/bundles"
 	"github.com/supnode/supnode/node/internal/platform/images"
 	"github.com/supnode/supnode/node/internal/platform/secrets"
 	"github.com/supnode/supnode/node/internal/platform/volumes"
@@ -41,7 +42,7 @@ func (n *Node) openServices(h *inplace.Handover) (err error) {
 	if err != nil {
 		return err
 	}
-	n.images = images.New(n.host, engine, bundleGrace, n.secrets.Decrypt)
+	n.images = images.New(n.host, engine, bundles.DefaultGrace, n.secrets.Decrypt)
 	n.volumes = volumes.New(n.host, n.cfg.volumeRoot())
 	n.notify = notify.New(n.host, n.secrets.Value)
 	n.commands = exec.New(n.host, adapter{n}, n.logs, n.cfg.DataDir, n.publisher.Restarts())

@@ -18,7 +18,7 @@ const module = "github.com/supnode/supnode"
 // layers lists the packages from top to bottom. A package may import only those on later lines.
 var layers = [][]string{
 	{"bench", "packaging"},
-	{"test", "examples", "supnodetest"},
+	{"test", "examples", "supnodetest", "node/internal/clustertest"},
 	{"cmd"},
 	{""}, // package supnode
 	{"page", "live", "plain", "trust", "tunnel", "cli/client", "cli/yamlfile"}, // deprecated forwarders

@@ -44,8 +44,8 @@ const (
 	planInterval = 3 * time.Second
 )
 
-// DefaultGrace is how long unused bundles, archives and trees are kept.
-const DefaultGrace = time.Hour
+// DefaultGrace is how long unused bundles, archives and trees are kept. Only tests change it.
+var DefaultGrace = time.Hour
 
 // Config configures a Service.
 type Config struct {
