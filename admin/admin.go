@@ -150,31 +150,44 @@ const bearer = "token"
 
 const metricsPattern = "GET /metrics"
 
-// register adds an operation. Its handler's errors become problems.
+// register adds an operation. Its handler's errors become problems. Go compiles this function for every
+// operation, so the work that does not depend on the types is in other functions.
 func register[I, O any](a *api, op huma.Operation, handle func(context.Context, *I) (*O, error)) {
-	role, given := op.Metadata[needs].(Role)
-	if !given {
-		role = needed(op.Method)
-	}
-	policy, redacts := auditPolicyOf(op, role), role == Viewer && redact.Applies[O]()
-	op.Extensions = map[string]any{"x-supnode-role": role}
-	op.Security = []map[string][]string{{bearer: {}}, {}}
-	op.Metadata = map[string]any{ours: true}
-	op.MaxBodyBytes = MaxBody + 1 // checked by the gate; huma's limit is exclusive
-	op.BodyReadTimeout = -1       // the gate has read it
-	op.SkipValidateBody = true    // likewise
+	role, policy := prepareOperation(&op)
+	method, redacts := op.Method, role == Viewer && redact.Applies[O]()
 	huma.Register(a.huma, op, func(ctx context.Context, in *I) (*O, error) {
 		out, err := handle(ctx, in)
 		if err != nil {
-			return nil, problem{a.problem(ctx, op.Method, err)}
+			return nil, problem{a.problem(ctx, method, err)}
 		}
 		if redacts && out != nil && !a.hasRole(ctx, Operator) {
 			redact.Output(out)
 		}
 		return out, nil
 	})
+	a.addRoute(&op, role, policy, reflect.TypeFor[O]())
+}
+
+// prepareOperation reads the metadata of op, and then sets the fields that all operations share.
+func prepareOperation(op *huma.Operation) (Role, auditPolicy) {
+	role, given := op.Metadata[needs].(Role)
+	if !given {
+		role = needed(op.Method)
+	}
+	policy := auditPolicyOf(*op, role)
+	op.Extensions = map[string]any{"x-supnode-role": role}
+	op.Security = []map[string][]string{{bearer: {}}, {}}
+	op.Metadata = map[string]any{ours: true}
+	op.MaxBodyBytes = MaxBody + 1 // checked by the gate; huma's limit is exclusive
+	op.BodyReadTimeout = -1       // the gate has read it
+	op.SkipValidateBody = true    // likewise
+	return role, policy
+}
+
+// addRoute tells the gate about an operation that huma has registered.
+func (a *api) addRoute(op *huma.Operation, role Role, policy auditPolicy, response reflect.Type) {
 	to := routeOf(role, a.huma.OpenAPI(), op.Path, op.Method)
-	to.action, to.audit, to.response = op.OperationID, policy, reflect.TypeFor[O]()
+	to.action, to.audit, to.response = op.OperationID, policy, response
 	to.own = op.OperationID == "status"
 	a.routes[op.Method+" "+op.Path] = to
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -81,7 +82,7 @@ func (tx *txn) request(key string, c *Command) Result {
 		return refused(busy("the upload of this manifest expired before it was complete; try again", noBound))
 	}
 	if key != noRequest && tx.staged.Get(key) != nil {
-		tx.staged.Delete(key) // c now contains the uploaded parts
+		ordered.Delete(&tx.staged, key) // c now contains the uploaded parts
 	}
 	bundles, p := tx.namedBundles(c)
 	if p != nil {

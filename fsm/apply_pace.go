@@ -3,6 +3,8 @@ package fsm
 import (
 	"cmp"
 	"slices"
+
+	"github.com/supnode/supnode/fsm/internal/ordered"
 )
 
 // Pacing is the evaluation of turns, rollouts and dependencies. It happens once per entry, after its
@@ -24,7 +26,7 @@ func (tx *txn) pace() {
 		return !sv.paced
 	})
 	slices.SortFunc(tx.paced, func(a, b *supervisor) int {
-		return cmp.Compare(tx.supervisors.Position(a.record.Name), tx.supervisors.Position(b.record.Name))
+		return cmp.Compare(ordered.Position(&tx.supervisors, a.record.Name), ordered.Position(&tx.supervisors, b.record.Name))
 	})
 	for _, sv := range tx.paced {
 		tx.touch(sv)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -57,7 +58,7 @@ func (tx *txn) stage(r *Request, c *Stage) Result {
 		return refused(busy("too many large manifests are being uploaded; try again in a moment", MaxStaged))
 	case upload == nil:
 		upload = &staged{Key: r.Key, Hash: r.Hash, Children: make([]sup.ChildSpec, 0, max(min(c.Of, MaxChildren), 0))}
-		tx.staged.Add(upload)
+		ordered.Add(&tx.staged, upload)
 	case !bytes.Equal(upload.Hash, r.Hash):
 		return refused(keyReused())
 	}
@@ -72,7 +73,7 @@ func (tx *txn) stage(r *Request, c *Stage) Result {
 	if len(extended.Levels) > 0 && len(extended.Levels) < len(extended.Children) {
 		extended.Levels = append(extended.Levels, make([]byte, len(extended.Children)-len(extended.Levels))...)
 	}
-	tx.staged.Set(&extended)
+	ordered.Set(&tx.staged, &extended)
 	return Result{Status: OK}
 }
 
@@ -83,7 +84,7 @@ func (tx *txn) expireStaged() {
 	}
 	for _, upload := range slices.Collect(tx.staged.All()) {
 		if tx.clock-upload.Heard > stagedLife {
-			tx.staged.Delete(upload.Key)
+			ordered.Delete(&tx.staged, upload.Key)
 		}
 	}
 }

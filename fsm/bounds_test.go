@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -83,7 +84,7 @@ func TestApplyQuotaCountsAddedChildren(t *testing.T) {
 func TestKeysAreBounded(t *testing.T) {
 	q := newRequests()
 	for i := range 10 {
-		q.pending.Add(&request{Key: fmt.Sprintf("p%d", i)})
+		ordered.Add(&q.pending, &request{Key: fmt.Sprintf("p%d", i)})
 		q.keep(&request{Key: fmt.Sprintf("o%d", i), Own: true, Born: int64(2 * i), Outcome: &Outcome{}})
 		q.keep(&request{Key: fmt.Sprintf("c%d", i), Born: int64(2*i + 1), Outcome: &Outcome{}})
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -230,7 +231,7 @@ func (s *State) checkOp(sv *supervisor, outstanding int, waits map[string]int) e
 			}
 			break
 		}
-		if last := sv.children.Last(); !s.onHold && (last == nil || last.Phase != Stopping || last.Order != op.Cursor) {
+		if last := ordered.Last(&sv.children); !s.onHold && (last == nil || last.Phase != Stopping || last.Order != op.Cursor) {
 			return bad("the stop is not waiting for any child")
 		}
 	case sup.StatusStopped:

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -53,11 +54,11 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 		{"a start that lost count", "C5", func(s *State) {
 			record(s, "slow", func(rec *Supervisor) { op := *rec.Op; op.Left++; rec.Op = &op })
 		}},
-		{"an orphaned pending request", "C6", func(s *State) { s.requests.pending.Add(&request{Key: "x"}) }},
+		{"an orphaned pending request", "C6", func(s *State) { ordered.Add(&s.requests.pending, &request{Key: "x"}) }},
 		{"a child's request that is not pending", "C6", func(s *State) { edited(s, w1, func(c *Child) { c.Waiters = []Waiter{{Key: "x"}} }) }},
-		{"an orphaned message", "C6", func(s *State) { s.requests.delivering.Add(&request{Key: "x"}) }},
+		{"an orphaned message", "C6", func(s *State) { ordered.Add(&s.requests.delivering, &request{Key: "x"}) }},
 		{"a reply that is not counted", "C6", func(s *State) {
-			s.requests.client.Add(&request{Key: "x", Born: s.clock, Outcome: &Outcome{Reply: []byte("1")}})
+			ordered.Add(&s.requests.client, &request{Key: "x", Born: s.clock, Outcome: &Outcome{Reply: []byte("1")}})
 		}},
 		{"a window ahead of the clock", "C7", func(s *State) { record(s, "pool", func(rec *Supervisor) { rec.Stamps = []int64{s.clock + 1} }) }},
 		{"a window that is not sorted", "C7", func(s *State) { record(s, "pool", func(rec *Supervisor) { rec.Stamps = []int64{2, 1} }) }},
@@ -104,7 +105,7 @@ func TestCheckSeesBrokenInvariants(t *testing.T) {
 		}},
 		{"an orphaned sub-supervisor", "C14", func(s *State) {
 			sv := s.supervisors.Get("tree")
-			sv.children.Delete("db")
+			ordered.Delete(&sv.children, "db")
 			sv.subs, sv.active = 0, 0
 			sv.occupy("", -1)
 		}},

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -77,7 +78,7 @@ var _ = addFeature(combinedFeature{
 			return nil
 		}},
 		{1, func(g *scenario) *Command { // a staged manifest for a second tree, which competes for names
-			if part := g.s.staged.First(); part != nil {
+			if part := ordered.First(&g.s.staged); part != nil {
 				return &Command{
 					Request:       &Request{Key: part.Key, Hash: part.Hash},
 					ApplyManifest: &ApplyManifest{Spec: spec("other"), Staged: len(part.Children)},

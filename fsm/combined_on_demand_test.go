@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -74,7 +75,7 @@ func keysAreIsolated(g *scenario, e Entry) func(Applied) {
 	waitsForKey := func() bool {
 		sv := g.s.supervisors.Get(appName)
 		return sv != nil && sv.record.starting() &&
-			slices.ContainsFunc(sv.children.Rows(), func(c *Child) bool { return c != nil && isKey(c) && !c.Started() })
+			slices.ContainsFunc(ordered.Rows(&sv.children), func(c *Child) bool { return c != nil && isKey(c) && !c.Started() })
 	}
 	if !g.s.has(feature.IsolatedKeys) || waitsForKey() { // Not judged: a resume that began before the upgrade.
 		return nil

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -15,7 +16,7 @@ func TestLookupOfDynamicChildSkipsOtherSubtrees(t *testing.T) {
 			{"children": [{"id": "w", "command": "/$V", "count": %d}]}}`, workers), "v1")
 		s, tr := New(), &tree{treeHeader: treeHeader{Name: "app"}}
 		s.begin().addRevision(tr, &spec)
-		s.supervisors.Add(newSupervisor(&Supervisor{Name: "app", Spec: &spec}))
+		ordered.Add(&s.supervisors, newSupervisor(&Supervisor{Name: "app", Spec: &spec}))
 		sv := newSupervisor(&Supervisor{Name: "app/shard.1000", Spec: &sup.Spec{}})
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)

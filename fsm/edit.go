@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/fastcbor"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
@@ -84,7 +85,7 @@ func (tx *txn) editChild(sv *supervisor, c *Child) *Child {
 	}
 	e := *c
 	e.rev, e.noted = tx.rev, false
-	sv.children.Set(&e)
+	ordered.Set(&sv.children, &e)
 	switch {
 	case e.Wants:
 		tx.wanting.set(&e)
@@ -281,7 +282,7 @@ func (tx *txn) drop(sv *supervisor, c *Child, p *sup.Problem) {
 		tx.cancelRun(c)
 		sv.scheduled--
 	}
-	sv.children.Delete(c.Key.Child)
+	ordered.Delete(&sv.children, c.Key.Child)
 	sv.replicas.remove(c)
 	tx.releaseNames(sv, c)
 	tx.recordRemoved(sv, c)
@@ -382,7 +383,7 @@ func (tx *txn) newChild(sv *supervisor, spec *sup.ChildSpec) *Child {
 		tx.disarm(c.Schedule, gapCreated)
 		sv.scheduled++
 	}
-	sv.children.Add(c)
+	ordered.Add(&sv.children, c)
 	sv.replicas.add(c)
 	tx.releaseStaleNames(c)
 	tx.assignNames(rec.Name, *spec)
@@ -415,7 +416,7 @@ func (tx *txn) forget(sv *supervisor) {
 	if sv.record.Status != sup.StatusStopped || sv.children.Len() > 0 {
 		panic("fsm: stop: a supervisor that is not stopped is forgotten")
 	}
-	tx.supervisors.Delete(sv.record.Name)
+	ordered.Delete(&tx.supervisors, sv.record.Name)
 	tx.stopped = slices.DeleteFunc(slices.Clone(tx.stopped), func(n sup.Name) bool { return n == sv.record.Name })
 }
 

@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -131,7 +132,7 @@ func (tx *txn) orphanUnexpected(t *tree) {
 	expected := tx.expectedInSubtrees(t)
 	unexpected := func(d *detachedCheckpoint) bool { return !expected[d.Key] || tx.Child(d.Key) != nil }
 	tx.retainKeys(t, unexpected)
-	for _, d := range t.detached.Copy() {
+	for _, d := range ordered.Copy(&t.detached.Map) {
 		next := *d
 		next.Orphan = unexpected(d)
 		if next.Orphan {
@@ -207,7 +208,7 @@ func (tx *txn) editTree(n sup.Name) *tree {
 // ensureTree is editTree, but creates a missing tree if the cluster version allows it.
 func (tx *txn) ensureTree(n sup.Name) *tree {
 	if tx.has(feature.RetainedTrees) && tx.trees.Get(n) == nil {
-		tx.trees.Add(&tree{treeHeader: treeHeader{Name: n}})
+		ordered.Add(&tx.trees, &tree{treeHeader: treeHeader{Name: n}})
 		tx.markEdited(n)
 	}
 	return tx.editTree(n)
@@ -216,7 +217,7 @@ func (tx *txn) ensureTree(n sup.Name) *tree {
 func (tx *txn) dropTree(n sup.Name) {
 	if t := tx.trees.Get(n); t != nil {
 		tx.evictable -= t.counted
-		tx.trees.Delete(n)
+		ordered.Delete(&tx.trees, n)
 	}
 }
 

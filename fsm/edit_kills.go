@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -45,7 +46,7 @@ func (tx *txn) editWaitingRequests(child sup.Key, edit func(*request)) {
 		if r := tx.requests.pending.Get(key); r != nil {
 			edited := *r
 			edit(&edited)
-			tx.requests.pending.Set(&edited)
+			ordered.Set(&tx.requests.pending, &edited)
 		}
 	}
 }

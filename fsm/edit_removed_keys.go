@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -50,7 +51,7 @@ func (tx *txn) returnKeys(n sup.Name, spec *sup.Spec) {
 		tx.retainKeys(t, func(d *detachedCheckpoint) bool { return d.Key.Supervisor == n })
 	}
 	if returning != nil {
-		t.removed.Delete(returning.id)
+		ordered.Delete(&t.removed.Map, returning.id)
 		for d := range returning.keys.All() {
 			t.detached.put(d)
 		}

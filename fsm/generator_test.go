@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 	"pgregory.net/rapid"
@@ -180,7 +181,7 @@ func (g *generator) large() (Command, bool) {
 	if g.n("in parts", 20) > 0 {
 		return Command{}, false
 	}
-	was := g.s.staged.First()
+	was := ordered.First(&g.s.staged)
 	if was == nil {
 		g.keys++
 		was = &staged{Key: fmt.Sprintf("k%d", g.keys), Hash: []byte("h")}
@@ -194,7 +195,7 @@ func (g *generator) large() (Command, bool) {
 
 // message generates a delivery claim or its outcome.
 func (g *generator) message() Command {
-	if r := g.s.requests.delivering.First(); r != nil && g.n("delivered", 2) == 0 {
+	if r := ordered.First(&g.s.requests.delivering); r != nil && g.n("delivered", 2) == 0 {
 		d := &Delivered{Request: r.Key, Claim: r.Deliver.Claim}
 		switch g.n("came of it", 4) {
 		case 0, 1:

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -159,7 +160,7 @@ func (sv *supervisor) hasUnfinishedSignificant() bool {
 	if sv.record.Spec.AutoShutdown != sup.AllSignificant {
 		return false
 	}
-	rows := sv.children.Rows()
+	rows := ordered.Rows(&sv.children)
 	at := len(rows) - len(sv.rowsAfter(sv.unended))
 	for i := range rows {
 		c := rows[(at-1-i+len(rows))%len(rows)] // backwards from the previous match, wrapping around

@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -56,11 +57,11 @@ func (tx *txn) beginStart(plan startPlan, rec *Supervisor) {
 	rec.Spec, rec.Created, rec.Status, rec.StartedAt, rec.rev = &spec, tx.index, sup.StatusStarting, tx.wall, tx.rev
 	rec.Op.Kind, rec.Op.Left, rec.Op.Rest = OpStarting, len(children), children
 	sv := newSupervisor(rec)
-	sv.children.Reserve(len(children))
+	ordered.Reserve(&sv.children, len(children))
 	for i := range children {
 		sv.expectSpec(&children[i], tx.options)
 	}
-	tx.supervisors.Add(sv)
+	ordered.Add(&tx.supervisors, sv)
 	tx.running++
 	tx.forgetFailedStart(rec.Name)
 	tx.touch(sv)

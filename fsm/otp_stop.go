@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -125,7 +126,7 @@ func (tx *txn) stopNext(sv *supervisor) {
 		tx.stopTogether(sv)
 		return
 	}
-	for c := sv.children.Last(); c != nil; c = sv.children.Last() {
+	for c := ordered.Last(&sv.children); c != nil; c = ordered.Last(&sv.children) {
 		if c.Phase != Unplaced {
 			tx.stopAtCursor(sv, c, WhyShutdown)
 			return
@@ -152,7 +153,7 @@ func (tx *txn) endStop(sv *supervisor) {
 	rec.Op, rec.Stamps = nil, nil
 	tx.running--
 	if op.Remove {
-		tx.supervisors.Delete(rec.Name)
+		ordered.Delete(&tx.supervisors, rec.Name)
 		tx.forgetBelow(rec)
 	} else {
 		rec.Status, rec.Stopped = sup.StatusStopped, tx.nextTicket()

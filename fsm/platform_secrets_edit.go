@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -76,7 +77,7 @@ func (tx *txn) deleteSecret(c *DeleteSecret) Result {
 		}
 	}
 	tx.secretBytes -= old.size()
-	tx.secrets.Delete(c.Name)
+	ordered.Delete(&tx.secrets, c.Name)
 	return done("", "")
 }
 
@@ -84,8 +85,8 @@ func (tx *txn) storeSecret(next *Secret) {
 	old := tx.secrets.Get(next.Name)
 	tx.secretBytes += next.size() - old.size()
 	if old == nil {
-		tx.secrets.Add(next)
+		ordered.Add(&tx.secrets, next)
 	} else {
-		tx.secrets.Set(next)
+		ordered.Set(&tx.secrets, next)
 	}
 }

@@ -70,7 +70,7 @@ func (sv *supervisor) keepsRunning() bool {
 // rowsAfter returns the children whose Order exceeds order, in start order. The result has a nil row,
 // called a hole, where a child was deleted.
 func (sv *supervisor) rowsAfter(order uint64) []*Child {
-	rows := sv.children.Rows()
+	rows := ordered.Rows(&sv.children)
 	if order == 0 {
 		return rows
 	}
@@ -85,7 +85,7 @@ func (sv *supervisor) rowsAfter(order uint64) []*Child {
 
 // downTo iterates backwards from the operation's cursor, or the last child, to the given Order.
 func (sv *supervisor) downTo(order uint64) iter.Seq[*Child] {
-	rows := sv.children.Rows()
+	rows := ordered.Rows(&sv.children)
 	if cursor := sv.record.Op.Cursor; cursor != 0 {
 		rows = rows[:len(rows)-len(sv.rowsAfter(cursor))]
 	}

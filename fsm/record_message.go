@@ -97,7 +97,7 @@ func (t *messageTable) get(from sup.Key, name string) *Message {
 
 func (t *messageTable) ensureInbox(k sup.Key) *inbox {
 	if t.inboxes.Get(k) == nil {
-		t.inboxes.Add(&inbox{recipient: recipient{Key: k}, bySender: map[sup.Key]*messageQueue{}})
+		ordered.Add(&t.inboxes, &inbox{recipient: recipient{Key: k}, bySender: map[sup.Key]*messageQueue{}})
 	}
 	return t.inboxes.Get(k)
 }
@@ -106,9 +106,9 @@ func (t *messageTable) add(m *Message) {
 	out, in := t.outboxes.Get(m.From.Supervisor), t.ensureInbox(m.Send.To)
 	if out == nil {
 		out = &outbox{name: m.From.Supervisor, messages: ordered.NewMap((*Message).id)}
-		t.outboxes.Add(out)
+		ordered.Add(&t.outboxes, out)
 	}
-	out.messages.Add(m)
+	ordered.Add(&out.messages, m)
 	t.count(m, out, in, 1)
 	if q := in.bySender[m.From]; q != nil {
 		q.messages = append(q.messages, m)
@@ -120,7 +120,7 @@ func (t *messageTable) add(m *Message) {
 
 func (t *messageTable) remove(m *Message) {
 	out, in := t.outboxes.Get(m.From.Supervisor), t.inboxes.Get(m.Send.To)
-	out.messages.Delete(m.id())
+	ordered.Delete(&out.messages, m.id())
 	t.count(m, out, in, -1)
 	q := in.bySender[m.From]
 	// Shift the earlier messages over m and drop the front. That takes constant time if m is the first.
@@ -133,10 +133,10 @@ func (t *messageTable) remove(m *Message) {
 		delete(in.bySender, m.From)
 	}
 	if out.messages.Len() == 0 {
-		t.outboxes.Delete(out.name)
+		ordered.Delete(&t.outboxes, out.name)
 	}
 	if in.count == 0 {
-		t.inboxes.Delete(in.Key)
+		ordered.Delete(&t.inboxes, in.Key)
 	}
 }
 
@@ -158,7 +158,7 @@ func (t *messageTable) count(m *Message, out *outbox, in *inbox, by int) {
 func (t *messageTable) postpone(m *Message, r Retry) {
 	next, in := *m, t.inboxes.Get(m.Send.To)
 	next.Retry = r
-	t.outboxes.Get(m.From.Supervisor).messages.Set(&next)
+	ordered.Set(&t.outboxes.Get(m.From.Supervisor).messages, &next)
 	q := in.bySender[m.From]
 	q.messages[slices.Index(q.messages, m)] = &next
 	heap.Fix(&in.queues, q.index)

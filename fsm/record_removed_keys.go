@@ -36,7 +36,7 @@ func (m *removedKeys) put(d *detachedCheckpoint) {
 	}
 	id := templateID{d.Key.Supervisor, d.Record.Spec.Behavior}
 	if m.Get(id) == nil {
-		m.Add(&removedTemplate{id: id})
+		ordered.Add(&m.Map, &removedTemplate{id: id})
 	}
 	if r := m.Get(id); r.keys.Get(d.Key) == nil {
 		r.keys.put(&detachedCheckpoint{Key: d.Key, Kept: d.Kept, Record: d.Record})
@@ -69,11 +69,11 @@ func (m *removedKeys) find(k sup.Key) (found *detachedCheckpoint) {
 
 // deleteKey deletes the key k, whatever its behavior, and reports whether there was one.
 func (m *removedKeys) deleteKey(k sup.Key) (deleted bool) {
-	for _, r := range m.Copy() {
+	for _, r := range ordered.Copy(&m.Map) {
 		deleted = deleted || r.keys.Get(k) != nil
 		r.keys.take(k)
 		if r.keys.Len() == 0 {
-			m.Delete(r.id)
+			ordered.Delete(&m.Map, r.id)
 		}
 	}
 	return deleted
@@ -81,9 +81,9 @@ func (m *removedKeys) deleteKey(k sup.Key) (deleted bool) {
 
 // deleteWithin deletes the keys of supervisor n and of its descendants, and reports whether there were any.
 func (m *removedKeys) deleteWithin(n sup.Name) (deleted bool) {
-	for _, r := range m.Copy() {
+	for _, r := range ordered.Copy(&m.Map) {
 		if within(r.id.path, n) {
-			m.Delete(r.id)
+			ordered.Delete(&m.Map, r.id)
 			deleted = true
 		}
 	}

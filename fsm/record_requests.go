@@ -61,9 +61,9 @@ func (q *requests) waiting() int { return q.pending.Len() + q.delivering.Len() }
 // begin records a pending request.
 func (q *requests) begin(r *request) {
 	if r.Deliver != nil {
-		q.delivering.Add(r)
+		ordered.Add(&q.delivering, r)
 	} else {
-		q.pending.Add(r)
+		ordered.Add(&q.pending, r)
 	}
 }
 
@@ -71,7 +71,7 @@ func (q *requests) begin(r *request) {
 func (q *requests) end(key string) *request {
 	for _, in := range []*ordered.Map[string, request]{&q.pending, &q.delivering} {
 		if r := in.Get(key); r != nil {
-			in.Delete(key)
+			ordered.Delete(in, key)
 			return r
 		}
 	}
@@ -81,21 +81,21 @@ func (q *requests) end(key string) *request {
 // keep records an outcome.
 func (q *requests) keep(r *request) {
 	if r.Own {
-		q.own.Add(r)
+		ordered.Add(&q.own, r)
 		return
 	}
-	q.client.Add(r)
+	ordered.Add(&q.client, r)
 	if n := len(r.Outcome.Reply); n > 0 {
-		q.replying.Add(r)
+		ordered.Add(&q.replying, r)
 		q.replies += n
 	}
 }
 
 // forget drops the outcome of a client's request.
 func (q *requests) forget(key string) {
-	q.client.Delete(key)
+	ordered.Delete(&q.client, key)
 	if r := q.replying.Get(key); r != nil {
-		q.replying.Delete(key)
+		ordered.Delete(&q.replying, key)
 		q.replies -= len(r.Outcome.Reply)
 	}
 }
@@ -103,13 +103,13 @@ func (q *requests) forget(key string) {
 // forgetReplies takes the oldest replies out of their outcomes until limit bytes are left.
 func (q *requests) forgetReplies(limit int) {
 	for q.replies > limit {
-		r := *q.replying.First()
+		r := *ordered.First(&q.replying)
 		o := *r.Outcome
 		o.Reply, o.Unkept = nil, len(o.Reply)
 		r.Outcome = &o
-		q.replying.Delete(r.Key)
+		ordered.Delete(&q.replying, r.Key)
 		q.replies -= o.Unkept
-		q.client.Set(&r)
+		ordered.Set(&q.client, &r)
 	}
 }
 
@@ -117,18 +117,18 @@ func (q *requests) forgetReplies(limit int) {
 // as the number of outcomes under clients' keys is at most protected, those under the keys of nodes are
 // evicted first.
 func (q *requests) expire(now int64, limit, protected int) {
-	for r := q.own.First(); r != nil && now-r.Born > ownKeyLife; r = q.own.First() {
-		q.own.Delete(r.Key)
+	for r := ordered.First(&q.own); r != nil && now-r.Born > ownKeyLife; r = ordered.First(&q.own) {
+		ordered.Delete(&q.own, r.Key)
 	}
-	for r := q.client.First(); r != nil && now-r.Born > keyLife; r = q.client.First() {
+	for r := ordered.First(&q.client); r != nil && now-r.Born > keyLife; r = ordered.First(&q.client) {
 		q.forget(r.Key)
 	}
 	q.forgetReplies(MaxReplies)
 	for q.len() > limit {
-		own, client := q.own.First(), q.client.First()
+		own, client := ordered.First(&q.own), ordered.First(&q.client)
 		switch {
 		case own != nil && (client == nil || own.Born <= client.Born || q.client.Len() <= protected):
-			q.own.Delete(own.Key)
+			ordered.Delete(&q.own, own.Key)
 		case client != nil:
 			q.forget(client.Key)
 		default:

@@ -100,7 +100,7 @@ func (m *checkpointSet) put(d *detachedCheckpoint) {
 		m.records = map[sup.Name]map[sup.ChildID]*Child{}
 	}
 	m.take(d.Key)
-	m.Add(d)
+	ordered.Add(&m.Map, d)
 	m.count(d, 1)
 	if n := d.Key.Supervisor; d.Record != nil {
 		if m.records[n] == nil {
@@ -152,7 +152,7 @@ func (m *checkpointSet) take(k sup.Key) *Kept {
 	if d == nil {
 		return nil
 	}
-	m.Delete(k)
+	ordered.Delete(&m.Map, k)
 	m.count(d, -1)
 	delete(m.records[k.Supervisor], k.Child)
 	if len(m.records[k.Supervisor]) == 0 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -63,7 +64,7 @@ func checkOldestKeyIsEvicted(t tb) {
 	w.register("n1")
 	oldest := w.ask(Command{Drain: &Drain{Node: "n1"}})
 	for i := range MaxKeys { // Apply would take several times as long
-		w.s.requests.own.Add(&request{Key: strconv.Itoa(i), Own: true, Born: testClock + 1})
+		ordered.Add(&w.s.requests.own, &request{Key: strconv.Itoa(i), Own: true, Born: testClock + 1})
 	}
 	w.s.Apply(w.s.index+1, Entry{Clock: testClock + 1})
 	if _, _, known := w.s.Outcome(oldest); known {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -175,7 +176,7 @@ func (tx *txn) treeStopped(rec *Supervisor, failedStart bool) {
 	if failedStart {
 		previous := *t.Stopped
 		previous.Stopped = tx.nextTicket()
-		tx.supervisors.Add(newSupervisor(&previous))
+		ordered.Add(&tx.supervisors, newSupervisor(&previous))
 		tx.stopped = append(tx.stopped, rec.Name)
 	}
 	tx.exemptKeys(t)

@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -103,7 +104,7 @@ func (tx *txn) reorder(sv *supervisor, specs []sup.ChildSpec) {
 		c = tx.editChild(sv, c)
 		rec.NextOrder++
 		c.Order = rec.NextOrder
-		children.Add(c)
+		ordered.Add(&children, c)
 	}
 	sv.children = children // no Order has decreased, so dueFrom remains valid
 }

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -166,7 +167,7 @@ func (s *State) existingHeirs(sv *supervisor, set sup.ChildID) iter.Seq[*Child] 
 			return
 		}
 		// A rollout appends the children that it adds, so the search ends at the first older child.
-		for _, c := range slices.Backward(sv.children.Rows()) {
+		for _, c := range slices.Backward(ordered.Rows(&sv.children)) {
 			if c == nil {
 				continue // a deleted row
 			}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -72,7 +73,8 @@ func (tx *txn) failDeliveries(n sup.NodeName) {
 
 // expireDeliveries ends deliveries whose node has not reported a result in time.
 func (tx *txn) expireDeliveries() {
-	for r := tx.requests.delivering.First(); r != nil && tx.clock-r.Born > deliverLife; r = tx.requests.delivering.First() {
+	delivering := &tx.requests.delivering
+	for r := ordered.First(delivering); r != nil && tx.clock-r.Born > deliverLife; r = ordered.First(delivering) {
 		tx.complete(r.Key, tx.unknownDelivery(r.Deliver))
 	}
 }

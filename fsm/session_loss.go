@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -144,7 +145,7 @@ func (s *State) sortInStartOrder(slots []*Child) {
 	position := map[sup.Name]uint64{}
 	for i, c := range slots {
 		if of := c.Key.Supervisor; i == 0 || slots[i-1].Key.Supervisor != of {
-			position[of] = s.supervisors.Position(of)
+			position[of] = ordered.Position(&s.supervisors, of)
 		}
 	}
 	slices.SortFunc(slots, func(a, b *Child) int {

@@ -10,6 +10,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/fastcbor"
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
@@ -136,11 +137,12 @@ func (s *State) Capture() *Image {
 		m.nodes = append(m.nodes, n.node)
 	}
 	for sv := range s.supervisors.All() {
-		m.supervisors = append(m.supervisors, imageSupervisor{sv.record, sv.children.Copy()})
+		m.supervisors = append(m.supervisors, imageSupervisor{sv.record, ordered.Copy(&sv.children)})
 	}
-	m.requests = slices.Concat(s.requests.pending.Copy(), s.requests.delivering.Copy(), s.requests.own.Copy(), s.requests.client.Copy())
-	m.staged = s.staged.Copy()
-	m.secrets = s.secrets.Copy()
+	m.requests = slices.Concat(ordered.Copy(&s.requests.pending), ordered.Copy(&s.requests.delivering),
+		ordered.Copy(&s.requests.own), ordered.Copy(&s.requests.client))
+	m.staged = ordered.Copy(&s.staged)
+	m.secrets = ordered.Copy(&s.secrets)
 	m.recipients, m.messages = s.messages.capture()
 	for t := range s.trees.All() {
 		m.trees = append(m.trees, t.capture())
@@ -282,5 +284,6 @@ func (t *treeImage) write(f *frameWriter) {
 }
 
 func (t *tree) capture() treeImage {
-	return treeImage{t.treeHeader, t.retained, t.detached.Copy(), t.shelved.Copy(), slices.Collect(t.removed.keys())}
+	return treeImage{t.treeHeader, t.retained, ordered.Copy(&t.detached.Map), ordered.Copy(&t.shelved.Map),
+		slices.Collect(t.removed.keys())}
 }

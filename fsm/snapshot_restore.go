@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -128,7 +129,7 @@ func (b *builder) add(frame decodedFrame) error {
 			return fmt.Errorf("supervisor %q has no spec or is duplicated", rec.Name)
 		}
 		b.sv = newSupervisor(rec)
-		tx.supervisors.Add(b.sv)
+		ordered.Add(&tx.supervisors, b.sv)
 	case frameChild:
 		return b.queueChild(frame.child)
 	case frameRequest:
@@ -152,7 +153,7 @@ func (b *builder) add(frame decodedFrame) error {
 		if tx.staged.Get(g.Key) != nil {
 			return fmt.Errorf("request %q is staged twice", g.Key)
 		}
-		tx.staged.Add(g)
+		ordered.Add(&tx.staged, g)
 	case frameTree, frameRetained, frameDetached, frameShelved, frameRemoved:
 		return b.addToTree(kind, body)
 	case frameSecret:
@@ -211,13 +212,13 @@ func (b *builder) addChildren() error {
 		return nil
 	}
 	sv := b.sv
-	sv.children.Reserve(len(b.children))
+	ordered.Reserve(&sv.children, len(b.children))
 	sv.replicas.reserve(b.children)
 	for _, c := range b.children {
 		if sv.children.Get(c.Key.Child) != nil {
 			return fmt.Errorf("snapshot: child %s is duplicated: %w", c.Key, ErrCorrupt)
 		}
-		sv.children.Add(c)
+		ordered.Add(&sv.children, c)
 		sv.replicas.add(c)
 		sv.kept += c.Kept.size()
 		if c.Schedule != nil {
@@ -359,11 +360,11 @@ func torn(err error) error {
 
 // addToTree restores a frame written by treeImage.write.
 func (b *builder) addToTree(kind frameKind, body []byte) (err error) {
-	switch t := b.tx.trees.Last(); kind {
+	switch t := ordered.Last(&b.tx.trees); kind {
 	case frameTree:
 		t = new(tree)
 		if err = decMode.Unmarshal(body, &t.treeHeader); err == nil {
-			b.tx.trees.Add(t)
+			ordered.Add(&b.tx.trees, t)
 		}
 	case frameRetained:
 		c := new(Child)

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -148,9 +149,9 @@ func (s *State) salvageTree(sv *supervisor, descendants []*Child) (t *tree, drop
 // adopt adds a stopped supervisor with its retained data and optionally resumes it.
 func (tx *txn) adopt(t *tree, resume bool) *sup.Problem {
 	t.Stopped.Stopped = tx.nextTicket()
-	tx.supervisors.Add(newSupervisor(t.Stopped))
+	ordered.Add(&tx.supervisors, newSupervisor(t.Stopped))
 	tx.stopped = append(tx.stopped, t.Name)
-	tx.trees.Add(t)
+	ordered.Add(&tx.trees, t)
 	tx.markEdited(t.Name)
 	tx.exemptKeys(t)
 	tx.recount(t)

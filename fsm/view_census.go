@@ -1,6 +1,9 @@
 package fsm
 
-import sup "github.com/supnode/supnode/supervisor"
+import (
+	"github.com/supnode/supnode/fsm/internal/ordered"
+	sup "github.com/supnode/supnode/supervisor"
+)
 
 // Census counts children, supervisors and nodes by status. Statuses that do not occur are omitted.
 type Census struct {
@@ -17,7 +20,7 @@ func (s *State) Census() Census {
 	c := Census{Children: map[sup.Status]int{}, Supervisors: map[sup.Status]int{}, Nodes: map[NodeStatus]int{}}
 	for v := range s.Supervisors() {
 		c.Supervisors[v.Status]++
-		for _, child := range s.supervisors.Get(v.Name).children.Rows() {
+		for _, child := range ordered.Rows(&s.supervisors.Get(v.Name).children) {
 			if child != nil {
 				c.Children[child.Status(s.clock)]++
 				switch {

@@ -3,6 +3,7 @@ package fsm
 import (
 	"time"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -39,7 +40,7 @@ func (s *State) Health(n sup.Name) (h sup.Health) {
 // countHealth adds the workers of a tree to h, and reports whether the last run of a schedule has failed.
 // Such a child does not count in h.Crashing, but it makes the tree unstable until its next run.
 func (s *State) countHealth(sv *supervisor, history *crashHistory, h *sup.Health) (runFailed bool) {
-	for _, c := range sv.children.Rows() {
+	for _, c := range ordered.Rows(&sv.children) {
 		if c == nil {
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	"github.com/supnode/supnode/internal/textutil"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -220,7 +221,7 @@ func (s *State) Awaits(n sup.Name, key string) sup.ChildID {
 	if sv == nil {
 		return ""
 	}
-	for _, c := range slices.Backward(sv.children.Rows()) { // the child is most likely among the newest
+	for _, c := range slices.Backward(ordered.Rows(&sv.children)) { // the child is most likely among the newest
 		if c == nil {
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -264,7 +265,7 @@ func (s *State) whyWaiting(c *Child) string {
 	} else if sv.inStoppingGroup(c) {
 		return "waiting for the other children of its group to stop"
 	}
-	rows := sv.children.Rows()
+	rows := ordered.Rows(&sv.children)
 	// Look backwards from the next due child for the sibling that is starting.
 	rows = rows[:len(rows)-len(sv.rowsAfter(sv.nextDue().Order))]
 	for _, other := range slices.Backward(rows[max(0, len(rows)-maxExamined):]) {

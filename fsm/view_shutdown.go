@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/supnode/supnode/fsm/internal/ordered"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -24,7 +25,7 @@ func (s *State) HasStopOrder(c *Child) bool {
 	sv := s.supervisors.Get(c.Key.Supervisor)
 	const poolSize = 32
 	pool := !sv.record.Spec.Strategy.InOrder() && sv.ordinaryChildren() > poolSize
-	return c.Key.Supervisor.Depth() > 1 || !pool && sv.shutsDownInOrder() && !stopTogether(c, sv.children.Last())
+	return c.Key.Supervisor.Depth() > 1 || !pool && sv.shutsDownInOrder() && !stopTogether(c, ordered.Last(&sv.children))
 }
 
 // stopTogether reports whether a and b are the same child, or replicas of the same set.
@@ -40,7 +41,7 @@ func (s *State) NextToStop(tree sup.Name, remains func(*Child) bool) (next []*Ch
 		return nil
 	}
 	var previous *Child
-	for _, c := range slices.Backward(sv.children.Rows()) {
+	for _, c := range slices.Backward(ordered.Rows(&sv.children)) {
 		switch {
 		case c == nil:
 			continue

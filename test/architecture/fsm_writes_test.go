@@ -40,12 +40,13 @@ func TestWritingReadersAreFound(t *testing.T) {
 		"delete(s.byName, s.leader)",
 		"m := s.byName; clear(m)",
 		"slices.Reverse(s.stopped)",
-		"s.supervisors.Delete(k.Supervisor)",
+		"ordered.Delete(&s.supervisors, k.Supervisor)",
 		"s.supervisors.Get(k.Supervisor).occupy(s.leader, 1)",
 		"s.begin().markEdited(k.Supervisor)",
 		"(&txn{State: s}).markEdited(k.Supervisor)",
 	}
 	source := "package fsm\nimport (\"slices\"; sup \"" + module + "/supervisor\")\n"
+	source += "import \"" + module + "/fsm/internal/ordered\"\n"
 	for i, body := range bodies {
 		source += fmt.Sprintf("func (s *State) bad%dx(k sup.Key) { %s }\n", i, body)
 	}
@@ -225,6 +226,10 @@ func (b *body) write(n ast.Node, writers map[string]token.Pos) (at token.Pos) {
 		case *ast.CallExpr:
 			name := types.ExprString(n.Fun)
 			found = inPlace.MatchString(name) && b.points(n.Args[0])
+			if call, ok := n.Fun.(*ast.SelectorExpr); ok && typeName(call.X) == "ordered" {
+				f := b.Uses[call.Sel].(*types.Func)
+				found = writers[f.Origin().FullName()].IsValid() && b.isStoredReceiver(n.Args[0])
+			}
 			id, _ := n.Fun.(*ast.Ident)
 			if f, ok := b.Uses[id].(*types.Func); ok {
 				found = found || writers[f.Origin().FullName()].IsValid()
@@ -232,8 +237,7 @@ func (b *body) write(n ast.Node, writers map[string]token.Pos) (at token.Pos) {
 		case *ast.SelectorExpr:
 			f, ok := b.Uses[n.Sel].(*types.Func)
 			if ok && writers[f.Origin().FullName()].IsValid() {
-				_, pointer := b.TypeOf(n.X).(*types.Pointer)
-				found = strings.HasPrefix(shortName(f), "txn.") || pointer && !b.fresh(n.X) || b.shared(n.X) || b.points(n.X) && !b.isVariable(n.X)
+				found = strings.HasPrefix(shortName(f), "txn.") || b.isStoredReceiver(n.X)
 			}
 		}
 		if found && !at.IsValid() {
@@ -242,6 +246,16 @@ func (b *body) write(n ast.Node, writers map[string]token.Pos) (at token.Pos) {
 		return !at.IsValid()
 	})
 	return at
+}
+
+// isStoredReceiver reports whether a function that writes to its receiver e may change stored memory.
+// The functions of package ordered take their receiver as the first argument.
+func (b *body) isStoredReceiver(e ast.Expr) bool {
+	if address, ok := e.(*ast.UnaryExpr); ok {
+		e = address.X
+	}
+	_, pointer := b.TypeOf(e).(*types.Pointer)
+	return pointer && !b.fresh(e) || b.shared(e) || b.points(e) && !b.isVariable(e)
 }
 
 func (b *body) isVariable(e ast.Expr) bool {

@@ -9,6 +9,9 @@ import (
 // Map holds records in insertion order and finds them by key. Deleting a record leaves a hole. Holes
 // are removed when they outnumber the records, so every operation takes amortized constant time.
 // The zero value is empty and read-only.
+//
+// Most operations are functions. Go compiles every method again for each instance of Map in each
+// package that can reach fsm.State, but compiles a function only where it is called.
 type Map[K comparable, R any] struct {
 	rows []*R // nil is a hole; the last row is never a hole
 	head int  // rows before it are holes
@@ -22,7 +25,9 @@ func NewMap[K comparable, R any](key func(*R) K) Map[K, R] {
 }
 
 // Reserve sizes an empty map for n records.
-func (m *Map[K, R]) Reserve(n int) { m.rows, m.at = make([]*R, 0, n), make(map[K]int, n) }
+func Reserve[K comparable, R any](m *Map[K, R], n int) {
+	m.rows, m.at = make([]*R, 0, n), make(map[K]int, n)
+}
 
 // minHoles is the number of holes below which a Map is not compacted.
 const minHoles = 32
@@ -39,7 +44,7 @@ func (m *Map[K, R]) Get(k K) *R {
 }
 
 // Add appends a record whose key must not exist yet.
-func (m *Map[K, R]) Add(x *R) {
+func Add[K comparable, R any](m *Map[K, R], x *R) {
 	k := m.key(x)
 	if _, ok := m.at[k]; ok {
 		panic("ordered: a key is added twice")
@@ -49,7 +54,7 @@ func (m *Map[K, R]) Add(x *R) {
 }
 
 // Set replaces the record that has the same key.
-func (m *Map[K, R]) Set(x *R) {
+func Set[K comparable, R any](m *Map[K, R], x *R) {
 	i, ok := m.at[m.key(x)]
 	if !ok {
 		panic("ordered: replacing a missing record")
@@ -58,7 +63,7 @@ func (m *Map[K, R]) Set(x *R) {
 }
 
 // Delete removes the record under k, which must exist.
-func (m *Map[K, R]) Delete(k K) {
+func Delete[K comparable, R any](m *Map[K, R], k K) {
 	i, ok := m.at[k]
 	if !ok {
 		panic("ordered: dropping a missing record")
@@ -76,11 +81,11 @@ func (m *Map[K, R]) Delete(k K) {
 		m.rows = m.rows[:len(m.rows)-1]
 	}
 	if holes := len(m.rows) - len(m.at); holes > len(m.at) && holes > minHoles {
-		m.removeHoles()
+		removeHoles(m)
 	}
 }
 
-func (m *Map[K, R]) removeHoles() {
+func removeHoles[K comparable, R any](m *Map[K, R]) {
 	rows := make([]*R, 0, len(m.at)+len(m.at)/4)
 	for _, x := range m.rows[m.head:] {
 		if x != nil {
@@ -92,7 +97,7 @@ func (m *Map[K, R]) removeHoles() {
 }
 
 // First returns the oldest record, or nil.
-func (m *Map[K, R]) First() *R {
+func First[K comparable, R any](m *Map[K, R]) *R {
 	if len(m.at) == 0 {
 		return nil
 	}
@@ -100,7 +105,7 @@ func (m *Map[K, R]) First() *R {
 }
 
 // Last returns the newest record, or nil.
-func (m *Map[K, R]) Last() *R {
+func Last[K comparable, R any](m *Map[K, R]) *R {
 	if len(m.at) == 0 {
 		return nil
 	}
@@ -119,10 +124,12 @@ func (m *Map[K, R]) All() iter.Seq[*R] {
 }
 
 // Rows returns the records in order, with nil for each hole. The slice must not be modified.
-func (m *Map[K, R]) Rows() []*R { return m.rows[m.head:] }
+func Rows[K comparable, R any](m *Map[K, R]) []*R { return m.rows[m.head:] }
 
 // Copy returns the records in order, without holes. Later changes do not affect the slice.
-func (m *Map[K, R]) Copy() []*R { return slices.AppendSeq(make([]*R, 0, m.Len()), m.All()) }
+func Copy[K comparable, R any](m *Map[K, R]) []*R {
+	return slices.AppendSeq(make([]*R, 0, m.Len()), m.All())
+}
 
 // Position returns a number that sorts the record under k in insertion order, until the next change.
-func (m *Map[K, R]) Position(k K) uint64 { return uint64(m.at[k]) }
+func Position[K comparable, R any](m *Map[K, R], k K) uint64 { return uint64(m.at[k]) }

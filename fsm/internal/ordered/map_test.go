@@ -17,28 +17,28 @@ func TestMapMatchesSlice(t *testing.T) {
 		switch i, growing := random.IntN(max(len(want), 1)), step%1000 < 400; {
 		case len(want) == 0 || growing && step%4 != 0:
 			want = append(want, &record{key: step})
-			m.Add(want[len(want)-1])
+			Add(&m, want[len(want)-1])
 		case step%5 == 0:
 			want[i] = &record{key: want[i].key, value: step}
-			m.Set(want[i])
+			Set(&m, want[i])
 		default:
-			m.Delete(want[i].key)
+			Delete(&m, want[i].key)
 			if m.Get(want[i].key) != nil {
 				t.Fatalf("step %d: a deleted record is found", step)
 			}
 			want = slices.Delete(want, i, i+1)
 		}
-		if !slices.Equal(slices.Collect(m.All()), want) || !slices.Equal(m.Copy(), want) || m.Len() != len(want) {
+		if !slices.Equal(slices.Collect(m.All()), want) || !slices.Equal(Copy(&m), want) || m.Len() != len(want) {
 			t.Fatalf("step %d: the records differ", step)
 		}
-		if len(m.Rows()) > 2*len(want)+minHoles {
-			t.Fatalf("step %d: %d rows hold %d records", step, len(m.Rows()), len(want))
+		if len(Rows(&m)) > 2*len(want)+minHoles {
+			t.Fatalf("step %d: %d rows hold %d records", step, len(Rows(&m)), len(want))
 		}
-		if len(want) > 0 && (m.First() != want[0] || m.Last() != want[len(want)-1]) {
+		if len(want) > 0 && (First(&m) != want[0] || Last(&m) != want[len(want)-1]) {
 			t.Fatalf("step %d: the first or last record is wrong", step)
 		}
 		for i, r := range want {
-			if m.Get(r.key) != r || i > 0 && m.Position(want[i-1].key) >= m.Position(r.key) {
+			if m.Get(r.key) != r || i > 0 && Position(&m, want[i-1].key) >= Position(&m, r.key) {
 				t.Fatalf("step %d: record %d is missing or out of order", step, r.key)
 			}
 		}

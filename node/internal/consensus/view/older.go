@@ -39,7 +39,7 @@ func (v *View) Table() Table {
 // MergeTable takes the services of a table if they are newer, and settles the view.
 func (h *Holder) MergeTable(t Table) {
 	if now := h.Load(); t.Services != nil && t.Version.Index > 0 {
-		services := now.Services.with(Stamp{t.Version.Gen, t.Version.Index}, *t.Services)
+		services := withContent(&now.Services, Stamp{t.Version.Gen, t.Version.Index}, *t.Services)
 		h.merge(&View{Cluster: now.Cluster, Services: services}, false)
 	}
 	h.settle()

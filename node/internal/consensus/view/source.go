@@ -72,10 +72,10 @@ func accessOf(state *fsm.State, previous *View) *View {
 	at, listed := Stamp{Index: state.Index()}, Stamp{Index: tokens.Index}
 	return &View{
 		Cluster:   state.Cluster(),
-		Version:   previous.Version.with(at, state.Version()),
-		Revoked:   previous.Revoked.with(at, state.Revoked()),
-		TokenMode: previous.TokenMode.with(listed, tokens.Index),
-		Tokens:    previous.Tokens.with(listed, tokens),
+		Version:   withContent(&previous.Version, at, state.Version()),
+		Revoked:   withContent(&previous.Revoked, at, state.Revoked()),
+		TokenMode: withContent(&previous.TokenMode, listed, tokens.Index),
+		Tokens:    withContent(&previous.Tokens, listed, tokens),
 	}
 }
 
@@ -88,14 +88,14 @@ func (s *Source) compute() (v *View, index uint64) {
 	s.replica.View(func(state *fsm.State) {
 		gen, index = state.Gen(), state.Index()
 		v = accessOf(state, previous)
-		v.Ancestors = previous.Ancestors.with(Stamp{Index: index}, state.Ancestors())
-		v.Servers = previous.Servers.with(Stamp{Index: index}, serversOf(state, members))
+		v.Ancestors = withContent(&previous.Ancestors, Stamp{Index: index}, state.Ancestors())
+		v.Servers = withContent(&previous.Servers, Stamp{Index: index}, serversOf(state, members))
 		services = state.Services()
 		records = recordsOf(state, services)
 	})
 	// These sections can be large, so they are compared without delaying Apply.
-	v.Services = previous.Services.with(Stamp{gen, index}, services)
-	v.Records = previous.Records.with(Stamp{Index: index}, records)
+	v.Services = withContent(&previous.Services, Stamp{gen, index}, services)
+	v.Records = withContent(&previous.Records, Stamp{Index: index}, records)
 	return v, index
 }
 

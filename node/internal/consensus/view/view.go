@@ -78,8 +78,9 @@ func (s *Section[T]) Known() bool { return s.Head.Digest != "" }
 // Differs reports whether two sections have different contents.
 func (s *Section[T]) Differs(t *Section[T]) bool { return s.Head.Digest != t.Head.Digest }
 
-// with returns a section with the given content. It reuses the digest of s if possible.
-func (s *Section[T]) with(at Stamp, content T) Section[T] {
+// withContent returns a section with the given content. It reuses the digest of s if possible. As a
+// method, it would be compiled for every section in every package that can reach a View.
+func withContent[T any](s *Section[T], at Stamp, content T) Section[T] {
 	if s.Known() && reflect.DeepEqual(s.Content, content) {
 		return Section[T]{Head: Head{at, s.Head.Digest}, Content: s.Content}
 	}
