@@ -220,6 +220,9 @@ func checkFixture(ctx context.Context, t *testing.T, c *harness.Cluster, r clust
 	if r.Format >= 8 {
 		checkRetainedKey(shell)
 	}
+	if r.Format >= 9 {
+		checkPortal(shell)
+	}
 }
 
 func writeFixture(t *testing.T, r cluster.Release) {
@@ -290,6 +293,9 @@ func writeFixture(t *testing.T, r cluster.Release) {
 	if r.Format >= 8 {
 		writeRetainedKey(ctx, c, shell)
 	}
+	if r.Format >= 9 {
+		writePortal(ctx, c, shell, client)
+	}
 	expect.NoError(t, c.Node("n1").Kill())
 	var packed bytes.Buffer
 	z, err := gzip.NewWriterLevel(&packed, gzip.BestCompression)
@@ -356,6 +362,10 @@ func unpack(t *testing.T, file string, c *harness.Cluster) {
 // one prepares a one-node cluster for a release's data without starting it.
 func one(t *testing.T, binary string, r cluster.Release) *harness.Cluster {
 	t.Helper()
-	return harness.New(t, harness.Config{Binary: binary, Nodes: 1, Timing: harness.Lease(500*time.Millisecond, 3*time.Second),
+	c := harness.New(t, harness.Config{Binary: binary, Nodes: 1, Timing: harness.Lease(500*time.Millisecond, 3*time.Second),
 		Uploads: r.Format >= 4, Secrets: r.Format >= 4, Volumes: r.Format >= 5})
+	if r.Format >= 9 {
+		c.Must(c.Node("n1").Configure(fmt.Sprintf("routes: {http: %q}", machine.Addr())))
+	}
+	return c
 }
