@@ -32,7 +32,14 @@ func publicDir(t *testing.T) string {
 	return makeDir(t, dir, 0o755)
 }
 
+// needMountIDs skips the test if no ancestor can be proven private.
+func needMountIDs(t *testing.T) {
+	t.Helper()
+	machine.NeedCommand(t, "mount IDs", "grep", "mnt_id", "/proc/self/fdinfo/0")
+}
+
 func TestGroupWritableTempDirIsAccepted(t *testing.T) {
+	needMountIDs(t)
 	dir := makeDir(t, t.TempDir(), 0o775)
 	open(t, dir)
 	if _, err := Check(dir, "n1"); err != nil {
@@ -51,6 +58,7 @@ func TestWritePermissionWithoutSearchIsAccepted(t *testing.T) {
 }
 
 func TestGroupWritableDirectoryNeedsAPrivateAncestor(t *testing.T) {
+	needMountIDs(t)
 	ancestor := publicDir(t)
 	parent := makeDir(t, ancestor+"/parent", 0o775)
 	dir := makeDir(t, parent+"/data", 0o775)
@@ -64,6 +72,7 @@ func TestGroupWritableDirectoryNeedsAPrivateAncestor(t *testing.T) {
 }
 
 func TestPrivateAncestorIsFoundAfterResolvingLinks(t *testing.T) {
+	needMountIDs(t)
 	public, private := publicDir(t), t.TempDir()
 	exposed := makeDir(t, public+"/data", 0o775)
 	hidden := makeDir(t, private+"/data", 0o775)

@@ -17,7 +17,6 @@ import (
 	"github.com/supnode/supnode/node/agent/guardian/internal/proc"
 	"github.com/supnode/supnode/node/agent/guardian/internal/runrecord"
 	"github.com/supnode/supnode/test/await"
-	"github.com/supnode/supnode/test/expect"
 	"github.com/supnode/supnode/test/machine"
 	"golang.org/x/sys/unix"
 )
@@ -269,10 +268,14 @@ func TestCleanupSparesOwnChildren(t *testing.T) {
 // Some sandboxes report a start time of zero for every process, and others for their first one.
 func TestProcessWithoutStartTimeIsNoLeftover(t *testing.T) {
 	bystander := exec.CommandContext(t.Context(), "sleep", "1000")
-	expect.NoError(t, bystander.Start())
+	if err := bystander.Start(); err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(func() { _ = bystander.Wait() })
 	dir := t.TempDir()
-	expect.NoError(t, os.WriteFile(dir+"/stat", []byte("1 (sleep) S"+strings.Repeat(" 0", 49)), 0o644))
+	if err := os.WriteFile(dir+"/stat", []byte("1 (sleep) S"+strings.Repeat(" 0", 49)), 0o644); err != nil {
+		t.Fatal(err)
+	}
 	withStat := []string{"--mount", "sh", "-c", `mount --bind "$0" "$1" && exec "$2"`, dir + "/stat", proc.Path(bystander.Process.Pid, "stat")}
 	machine.NeedCommand(t, "CAP_SYS_ADMIN for a mount in /proc", "unshare", append(withStat, "true")...)
 

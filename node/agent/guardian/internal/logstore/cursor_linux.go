@@ -1,8 +1,8 @@
 package logstore
 
 import (
-	"errors"
 	"os"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -19,13 +19,21 @@ func cursorOf(f *os.File) (LogCursor, error) {
 	err = raw.Control(func(fd uintptr) {
 		failed = unix.Statx(int(fd), "", unix.AT_EMPTY_PATH, unix.STATX_INO|unix.STATX_BTIME, &s)
 	})
-	err = errors.Join(err, failed)
-	if err != nil {
-		return LogCursor{}, os.NewSyscallError("statx", err)
+	if err != nil || failed != nil { // statx needs Linux 4.11, and older seccomp profiles forbid it
+		return cursorWithoutBirthTime(f)
 	}
 	c := LogCursor{Device: unix.Mkdev(s.Dev_major, s.Dev_minor), Inode: s.Ino}
 	if s.Mask&unix.STATX_BTIME != 0 {
 		c.Born = s.Btime.Sec*int64(time.Second) + int64(s.Btime.Nsec)
 	}
 	return c, nil
+}
+
+func cursorWithoutBirthTime(f *os.File) (LogCursor, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return LogCursor{}, err
+	}
+	s := info.Sys().(*syscall.Stat_t)
+	return LogCursor{Device: uint64(s.Dev), Inode: s.Ino}, nil
 }
