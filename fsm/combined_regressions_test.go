@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/supnode/supnode/test/machine"
 )
 
 var combinedSave = flag.String("combined.save", "", "store the log of a failing seed as a regression test (SEED:NAME)")
@@ -18,6 +20,7 @@ const regressionDir, regressionSuffix = "testdata/regressions", ".log.gz"
 // with "invariant_" marks correct behavior that an invariant once rejected. A log whose fault is not known
 // is named after its seed and the commit that added it.
 func TestCombinedRegressions(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	paths, err := filepath.Glob(filepath.Join(regressionDir, "*"+regressionSuffix))
 	if len(paths) == 0 {
 		t.Fatalf("found no logs in %s: %v", regressionDir, err)

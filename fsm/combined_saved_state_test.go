@@ -9,6 +9,7 @@ import (
 
 	"github.com/supnode/supnode/internal/feature"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 var _ = addFeature(combinedFeature{
@@ -346,6 +347,7 @@ func (g *scenario) mayEndForGood(c *Child, e Entry) bool {
 
 // Apply reproduces the behavior of earlier releases for their formats, so the invariant must object.
 func TestInvariantFindsLostKeysOfEarlierFormats(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	covered := coverage{}
 	for seed := uint64(1); !covered[lostBeforeFormat7] || !covered[lostInFormat7]; seed++ {
 		if seed > 1000 {

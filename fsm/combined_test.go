@@ -91,20 +91,23 @@ func checkFixedSeeds(t *testing.T, count uint64) {
 	for n := range count {
 		checkSeed(t, 1+n, covered)
 	}
-	if !testing.Short() {
+	if isFullSearch() {
 		covered.assert(t)
 	}
 }
 
-// searchSize returns the size of a search under -short, by default, or before a release.
-func searchSize[T any](short, normal, release T) T {
+// isFullSearch reports whether the searches are long enough to cover every command and field.
+func isFullSearch() bool { return machine.Integration && !testing.Short() }
+
+// searchSize returns the size of a search in the default tier, in the integration tier, or before a release.
+func searchSize[T any](quick, full, release T) T {
 	switch {
-	case testing.Short():
-		return short
+	case !isFullSearch():
+		return quick
 	case machine.Release && !machine.RaceDetector:
 		return release
 	}
-	return normal
+	return full
 }
 
 // fullyJudgedVersion is the first cluster version at which every invariant holds. It does not follow

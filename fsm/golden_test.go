@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/format"
+	"github.com/supnode/supnode/test/machine"
 )
 
 var newLog = flag.Bool("newlog", false, "regenerate testdata/log.vN.gz, its hashes and testdata/snapshot.vN, where N is the latest version")
@@ -18,12 +19,17 @@ var newLog = flag.Bool("newlog", false, "regenerate testdata/log.vN.gz, its hash
 // TestGoldenLogs replays every script's log as written by each format version. Later releases must
 // reach byte-identical states, or replicas in a mixed-version cluster would diverge, so any change to
 // Apply must be gated on State.Version. testdata/log.vN.gz holds the logs, and
-// testdata/log.vN.sums their names and the hashes of the resulting states.
+// testdata/log.vN.sums their names and the hashes of the resulting states. The default tier begins
+// at the last release.
 func TestGoldenLogs(t *testing.T) {
 	if *newLog {
 		writeGolden(t, format.Version)
 	}
-	for version := 1; version <= format.Version; version++ {
+	oldest := format.Version - 1
+	if machine.Integration {
+		oldest = 1
+	}
+	for version := oldest; version <= format.Version; version++ {
 		sums, err := os.ReadFile(fmt.Sprintf("testdata/log.v%d.sums", version))
 		if os.IsNotExist(err) && version == format.Version {
 			continue // not released yet

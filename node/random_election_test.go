@@ -16,6 +16,9 @@ import (
 
 // runElections runs a scenario on three servers and an agent with the default lease.
 func runElections(t *testing.T, seeds uint64, run func(*randomCluster)) {
+	if !machine.Integration {
+		seeds = 1
+	}
 	for seed := range seeds {
 		if l := runVirtual(t, seed, "", withDefaultLease, run); l.violation != "" {
 			t.Fatalf("%s\n%s", l.violation, l.history())
@@ -72,6 +75,7 @@ func TestL6TransferOnSlowDisksKeepsLeases(t *testing.T) {
 
 // If the stall ends during the election, the leader's entries must not put a voter ahead of the candidate.
 func TestL6StallOnSlowDisksCostsAtMostOneTerm(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	runElections(t, 1, func(c *randomCluster) {
 		c.slowDown(220 * time.Millisecond)
 		for stall := 500 * time.Millisecond; stall < 1800*time.Millisecond; stall += 150 * time.Millisecond {
@@ -121,6 +125,7 @@ func TestLeaderBehindMTUBlackHoleIsReplaced(t *testing.T) {
 
 // No other server would do better, and an election could end all leases.
 func TestLeaderStaysIfAllLinksDropLargePackets(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	runElections(t, 1, func(c *randomCluster) {
 		old, _ := c.roles()
 		term := old.raft().CurrentTerm()

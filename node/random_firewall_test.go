@@ -79,6 +79,7 @@ func TestL10UnreachableLeaderIsReplacedBeforeLeasesEnd(t *testing.T) {
 
 // The closed server wins by its name. The third server stays down, so only one voter can dial.
 func TestL10ClosedServerThatWinsElectionHandsOver(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	runElections(t, 2, func(c *randomCluster) {
 		closed, open, lost := c.hosts[0], c.hosts[1], c.hosts[2]
 		c.awaitLeader(lost)
@@ -93,6 +94,7 @@ func TestL10ClosedServerThatWinsElectionHandsOver(t *testing.T) {
 }
 
 func TestL10LeaderStaysIfEveryPortIsClosed(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	runElections(t, 1, func(c *randomCluster) {
 		old, _ := c.roles()
 		term := old.raft().CurrentTerm()

@@ -97,7 +97,11 @@ func (c *randomCluster) forgetIdleConnections(leader *host) {
 
 // The handshakes with a new leader would outlast the leases.
 func TestA9FailoverNeedsNoHandshake(t *testing.T) {
-	for _, fault := range []func(*randomCluster, *host, *host){killLeader, isolateLeader} {
+	faults := []func(*randomCluster, *host, *host){killLeader}
+	if machine.Integration {
+		faults = append(faults, isolateLeader)
+	}
+	for _, fault := range faults {
 		s := largeScenario{agents: 6, handshakes: 4 * time.Second, run: fault}
 		s.expectNoLapse(t)
 		s.earlierServers = true
@@ -182,6 +186,7 @@ func TestA9PlannedTransferChoosesASuccessorWithStreams(t *testing.T) {
 }
 
 func TestA9LeaderDoesNotWaitForAgentsThatStopWithIt(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	largeScenario{agents: 3, run: func(c *randomCluster, leader, _ *host) {
 		for _, h := range c.hosts[c.servers:] {
 			h.stopped.Store(true)

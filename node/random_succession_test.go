@@ -296,6 +296,7 @@ func (c *randomCluster) slowBehavior(p *process) actor.Behavior {
 
 // The former leader still has pooled connections to the servers that have restarted since.
 func TestLeadershipReturnsAfterRestarts(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	back := nextEvent{"transfer back", func(s *succession) {
 		s.awaitLeader(s.hosts[0])
 		for _, h := range s.hosts[1:4] {

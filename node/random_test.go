@@ -18,12 +18,14 @@ import (
 // actor runtime over an in-memory network and log database. See ledger for what it checks. A seed fixes
 // the rates of faults but not the order of events, so a failure prints its history.
 func TestRandomFaults(t *testing.T) {
-	schedules, starts := uint64(5), 0
+	schedules, starts := uint64(1), 0
 	switch {
 	case machine.Release:
 		schedules = 100
 	case machine.Integration:
 		schedules = 10
+	case machine.RaceDetector:
+		schedules = 5
 	}
 	for i := range schedules {
 		seed := machine.FirstSeed() + i
