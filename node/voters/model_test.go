@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 // The model: Raft as hashicorp/raft votes and replicates, over disks that are cut off, lag, reboot
@@ -416,6 +417,7 @@ func (m *memberships) recover() string {
 // change combined with a disk loss may leave a majority leaderless; the join rules ensure that it
 // takes both.
 func TestMembershipChangesLoseNoWrites(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	search := func(r rules) (wrong string, joined, stuck int) {
 		for seed := range uint64(1500) {
 			m := memberships{rules: r, rnd: rand.New(rand.NewPCG(seed, 2))}

@@ -49,6 +49,7 @@ func TestModel(t *testing.T) {
 
 // TestModelMixed runs supervisors of all strategies together, so one node's loss affects them all.
 func TestModelMixed(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	t.Parallel()
 	property.Check(t, func(t *rapid.T) { story(t, map[string]int{}, 1, implemented...) })
 }

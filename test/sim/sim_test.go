@@ -54,6 +54,7 @@ func TestSameSeedSameHistory(t *testing.T) {
 // TestRegressionSeeds runs every seed that has ever failed. testdata/seeds describes the faults they
 // found.
 func TestRegressionSeeds(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
 	b, err := os.ReadFile("testdata/seeds")
 	if err != nil {
 		t.Fatal(err)

@@ -241,7 +241,11 @@ func run(seed uint64, m mutant) error {
 }
 
 func search(firstSeed uint64, m mutant) (err error) {
-	for i := uint64(0); i < seeds && err == nil; i++ {
+	count := uint64(seeds)
+	if !machine.Integration {
+		count /= 5
+	}
+	for i := uint64(0); i < count && err == nil; i++ {
 		err = run(firstSeed+i, m)
 	}
 	return err
@@ -249,7 +253,7 @@ func search(firstSeed uint64, m mutant) (err error) {
 
 func TestListedBundlesAreNeverLost(t *testing.T) {
 	if err := search(machine.FirstSeed(), ""); err != nil {
-		t.Errorf("%v\nrun it again: SUPNODE_TEST_SEED=%d go test ./test/sim/bundles", err, machine.FirstSeed())
+		t.Errorf("%v\nrun it again: SUPNODE_TEST_SEED=%d go test -tags integration ./test/sim/bundles", err, machine.FirstSeed())
 	}
 }
 

@@ -23,12 +23,14 @@ func TestMain(m *testing.M) {
 func TestRandomFaults(t *testing.T) {
 	machine.SkipIfShort(t)
 	t.Parallel()
-	schedules := uint64(12)
+	schedules := uint64(4)
 	switch {
 	case machine.Release:
 		schedules = 800
 	case machine.Integration:
 		schedules = 40
+	case machine.RaceDetector:
+		schedules = 12
 	}
 	var commits, leaders int
 	for i := range schedules {
