@@ -68,14 +68,14 @@ func TestEveryCodeHasItsStatusAndExactlyItsFields(t *testing.T) {
 	if diff := cmp.Diff(slices.Sorted(maps.Keys(table)), codesInOrder()); diff != "" {
 		t.Fatal(diff)
 	}
+	f := newTestAPI(t)
 	for code, want := range table {
 		t.Run(string(code), func(t *testing.T) {
 			// Every field is set, but only those that belong to the code may appear.
 			p := &sup.Problem{Code: code, Detail: "d", Supervisor: "s", Child: "c", Node: "n", Behavior: "b", Strategy: "x", Reason: "r",
 				Reasons: []sup.NodeReason{{Node: "n1", Reason: "down"}}, MaxRestarts: 3, Within: 5e9, Bound: 7, Name: "x", Selector: "y",
 				Errors: []sup.FieldError{{Location: "l", Message: "m"}}}
-			f := newTestAPI(t)
-			f.refuse, f.forged = p, true
+			f.t, f.refuse, f.forged = t, p, true
 			w := f.ask(http.MethodGet, "/v1/supervisors", "")
 			if w.Code != want.status {
 				t.Errorf("status %d, want %d", w.Code, want.status)

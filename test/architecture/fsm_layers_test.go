@@ -75,7 +75,7 @@ func fsmLayer(file string) int {
 }
 
 func TestFSMFilesFormLayers(t *testing.T) {
-	p := loadFSM(t, "")
+	p := sharedFSM(t)
 	unused, wrong := maps.Clone(hooks), map[string]bool{}
 	for id, obj := range p.info.Uses {
 		if obj.Pkg() != p.fsm {
@@ -113,6 +113,17 @@ type program struct {
 	funcs []*ast.FuncDecl
 }
 
+var loadedFSM *program
+
+// sharedFSM loads package fsm once for all tests, which run one at a time.
+func sharedFSM(t *testing.T) *program {
+	t.Helper()
+	if loadedFSM == nil {
+		loadedFSM = loadFSM(t, "")
+	}
+	return loadedFSM
+}
+
 // loadFSM adds extra, unless it is empty, to package fsm as another file.
 func loadFSM(t *testing.T, extra string) *program {
 	t.Helper()
@@ -131,7 +142,7 @@ func loadFSM(t *testing.T, extra string) *program {
 		}
 		return f
 	}
-	conf := types.Config{Importer: importer.ForCompiler(p.fset, "gc", exports(t, "./fsm"))}
+	conf := types.Config{Importer: importer.ForCompiler(p.fset, "gc", exports(t))}
 	dirs, _ := filepath.Glob("../../fsm/internal/*")
 	for _, dir := range append(dirs, "../../fsm") {
 		var files []*ast.File

@@ -22,7 +22,7 @@ var ownedFields = []struct {
 }
 
 func TestFSMFieldsHaveOwners(t *testing.T) {
-	p := loadFSM(t, "")
+	p := sharedFSM(t)
 	assigned := assignedNames(p)
 	for _, f := range ownedFields {
 		field, _, _ := types.LookupFieldOrMethod(p.fsm.Scope().Lookup(f.record).Type(), true, p.fsm, f.field)

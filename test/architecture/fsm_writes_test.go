@@ -25,7 +25,7 @@ var mayWrite = map[string]string{
 // TestReadersDoNotWrite closes the gaps that the split between State and txn leaves, such as field
 // assignments and the mutating methods of records. Readers share a lock and the records.
 func TestReadersDoNotWrite(t *testing.T) {
-	for _, w := range writingReaders(loadFSM(t, "")) {
+	for _, w := range writingReaders(sharedFSM(t)) {
 		t.Errorf("%s changes the state; make it a method of txn", w)
 	}
 }

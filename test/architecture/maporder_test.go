@@ -11,22 +11,29 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 )
 
-// exports finds the export data of the packages and their imports, as the build cache has it.
-func exports(t *testing.T, packages ...string) importer.Lookup {
-	t.Helper()
-	list := exec.Command("go", append([]string{"list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}"}, packages...)...)
+// exportFiles maps package node and all that it imports to their export data in the build cache.
+var exportFiles = sync.OnceValues(func() (map[string]string, error) {
+	list := exec.Command("go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./node")
 	list.Dir = filepath.Join("..", "..")
 	out, err := list.Output()
-	if err != nil {
-		t.Fatalf("go list: %v", err)
-	}
 	files := map[string]string{}
 	for line := range strings.Lines(string(out)) {
 		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
 		files[path] = file
+	}
+	return files, err
+})
+
+// exports opens the files of exportFiles.
+func exports(t *testing.T) importer.Lookup {
+	t.Helper()
+	files, err := exportFiles()
+	if err != nil {
+		t.Fatalf("go list: %v", err)
 	}
 	return func(path string) (io.ReadCloser, error) { return os.Open(files[path]) }
 }
@@ -35,7 +42,7 @@ func exports(t *testing.T, packages ...string) importer.Lookup {
 // comment that explains why its order does not matter.
 func TestCoreRangesOverNoMap(t *testing.T) {
 	fset := token.NewFileSet()
-	imp := importer.ForCompiler(fset, "gc", exports(t, "./fsm", "./node/leader", "./node/agent", "./node/voters"))
+	imp := importer.ForCompiler(fset, "gc", exports(t))
 	for _, dir := range []string{"supervisor", "fsm", "fsm/internal/nametable", "fsm/internal/ordered", "node/leader", "node/agent", "node/voters"} {
 		var files []*ast.File
 		path := filepath.Join("..", "..", filepath.FromSlash(dir))

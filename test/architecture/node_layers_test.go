@@ -65,7 +65,7 @@ func checkFileLayers(t *testing.T, dir string, layers [][]string) {
 		}
 	}
 	info := &types.Info{Uses: map[*ast.Ident]types.Object{}}
-	conf := types.Config{Importer: importer.ForCompiler(fset, "gc", exports(t, "./"+dir))}
+	conf := types.Config{Importer: importer.ForCompiler(fset, "gc", exports(t))}
 	pkg, err := conf.Check(module+"/"+dir, fset, files, info)
 	if err != nil {
 		t.Fatal(err)

@@ -20,8 +20,12 @@ var (
 )
 
 func hasAnchor(page, anchor string) bool {
-	for _, h := range heading.FindAllStringSubmatch(page, -1) {
-		if strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-") == anchor {
+	for line := range strings.Lines(page) {
+		if line[0] != '#' { // much faster than the pattern
+			continue
+		}
+		h := heading.FindStringSubmatch(line)
+		if h != nil && strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-") == anchor {
 			return true
 		}
 	}
@@ -70,10 +74,15 @@ func TestPathsOfPagesExist(t *testing.T) {
 		case d.IsDir() || d.Name() == "nfpm.yaml" || !slices.Contains([]string{".go", ".js", ".md", ".yml", ".yaml", ".conf", ".service"}, filepath.Ext(path)):
 			return nil
 		}
-		for _, m := range pagePath.FindAllStringSubmatch(read(t, path), -1) {
-			checked++
-			if _, err := os.Stat("../../docs/" + m[1]); err != nil {
-				t.Errorf("%s: there is no page %s", path, m[0])
+		for line := range strings.Lines(read(t, path)) {
+			if !strings.Contains(line, ".md") { // much faster than the pattern
+				continue
+			}
+			for _, m := range pagePath.FindAllStringSubmatch(line, -1) {
+				checked++
+				if _, err := os.Stat("../../docs/" + m[1]); err != nil {
+					t.Errorf("%s: there is no page %s", path, m[0])
+				}
 			}
 		}
 		return nil
