@@ -1,5 +1,10 @@
-# docker build -f packaging/Dockerfile -t supnode .
-# docker run --stop-timeout 90 -v supnode:/var/lib/supnode -v ./n1.yaml:/etc/supnode/supnode.yaml supnode
+# Run these commands in the root of the repository. docs/start/install.md explains them.
+#
+# docker build -f packaging/Dockerfile --tag=supnode .
+# sed 's,allow: \[\],allow: [/usr/**],' packaging/supnode.yaml > supnode-docker.yaml
+# docker run -d --name=supnode --restart unless-stopped --stop-timeout 90 \
+#   -v supnode:/var/lib/supnode -v supnode-volumes:/var/lib/supnode-volumes \
+#   -v "$PWD/supnode-docker.yaml:/etc/supnode/supnode.yaml:ro" supnode
 #
 # Commands run inside the container, so add them in an image based on this one.
 # /var/lib/supnode holds the node's identity and data, and /var/lib/supnode-volumes its named volumes.
@@ -11,6 +16,8 @@ COPY . .
 RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w" -o /supnode ./cmd/supnode
 
 FROM debian:stable-slim
+# The base image has no root certificates, which ACME and every other HTTPS client need.
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /supnode /usr/bin/supnode
 COPY packaging/supnode.yaml /etc/supnode/supnode.yaml
 VOLUME /var/lib/supnode /var/lib/supnode-volumes
