@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/test/jepsen-lite/app"
+	"github.com/supnode/supnode/test/jepsen-lite/history"
 	"github.com/supnode/supnode/test/jepsen-lite/nemesis"
 	"github.com/supnode/supnode/test/jepsen-lite/rounds"
 )
@@ -25,7 +26,7 @@ var defaultKeep = filepath.Join(os.TempDir(), fmt.Sprintf("jepsen-lite-red-%d", 
 const (
 	minTime, maxTime = 10 * time.Second, 24 * time.Hour
 	maxRounds        = 1000
-	minTTL, maxTTL   = time.Second, time.Minute // shorter leases expire without a fault on a busy machine
+	minTTL, maxTTL   = time.Second, history.MaxTTL // shorter leases expire without a fault on a busy machine
 	defaultTime      = time.Minute
 )
 

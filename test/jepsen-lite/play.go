@@ -258,7 +258,11 @@ func (r *runner) end() (ok bool, err error) {
 		err = os.WriteFile(r.options.page, b.Bytes(), 0o644)
 	}
 	sum := r.page.Sum()
-	fmt.Printf("\n%s%s\n%s\nReport: %s\n", sum, sum.Undecided(), r.page.Verdict(), r.options.page)
+	fmt.Fprintf(r.screen.out, "\n%s%s\n%s\n", sum, sum.Undecided(), r.page.Verdict())
+	if advice := r.page.Overload.Advice(); advice != "" {
+		fmt.Fprintln(r.screen.out, advice)
+	}
+	fmt.Fprintln(r.screen.out, "Report:", r.options.page)
 	return r.page.OK(), err
 }
 

@@ -129,7 +129,11 @@ const busyPressure = 0.5
 // Timing bounds do not hold then: elections repeat, each leader waits W again, and nodes that
 // cannot fence in time exit.
 func busy(h *history.History, r history.Round) bool {
-	return r.Stalled >= h.Timing.RaftTimeout()/2 || r.Waited >= busyPressure
+	return disturbsRaft(h, r.Stalled) || r.Waited >= busyPressure
+}
+
+func disturbsRaft(h *history.History, stall time.Duration) bool {
+	return stall >= h.Timing.RaftTimeout()/2
 }
 
 func load(r history.Round) string {

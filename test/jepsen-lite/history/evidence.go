@@ -87,6 +87,7 @@ type History struct {
 	Heard      Instant          `json:"heard,omitempty"`   // until when the event streams are complete; 0 = to the end
 	Around     []string         `json:"around,omitempty"`  // connections that bypassed the link proxies
 	Trouble    []string         `json:"trouble,omitempty"` // panics in logs and the like
+	Stalled    time.Duration    `json:"stalled,omitempty"` // like Round.Stalled, but also outside the rounds
 }
 
 // File is the file name of a saved history.

@@ -9,6 +9,9 @@ type Timing struct {
 	TTL time.Duration `json:"ttl"` // lease_ttl
 }
 
+// MaxTTL is the longest lease that supnode accepts.
+const MaxTTL = time.Minute
+
 // Fence is F = TTL/6: how long after its deadline a node may take to stop everything.
 func (t Timing) Fence() time.Duration { return t.TTL / 6 }
 

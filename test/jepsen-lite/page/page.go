@@ -23,6 +23,7 @@ type Run struct {
 	Took     time.Duration
 	Unplayed []string // faults skipped for lack of time or a binary
 	Clusters []*Cluster
+	Overload check.Overload // of the clusters that failed
 
 	zero  history.Instant
 	found int
@@ -83,6 +84,7 @@ func (r *Run) Add(title string, h *history.History, report check.Report, err err
 	if h == nil {
 		return
 	}
+	r.Overload = r.Overload.Add(check.FindOverload(h, report, err))
 	span, ok := extent(h)
 	if r.zero == 0 {
 		r.zero = span.From

@@ -65,6 +65,9 @@ func (r Result) String() string {
 		fmt.Fprintln(&b, "error:", r.Err)
 	}
 	if r.History != nil && !r.OK() {
+		if advice := check.FindOverload(r.History, r.Report, r.Err).Advice(); advice != "" {
+			fmt.Fprintln(&b, advice)
+		}
 		fmt.Fprintf(&b, "seed %d, rerun with: %s\n", r.History.Seed, r.History.Rerun)
 	}
 	if r.Kept != "" {
@@ -97,9 +100,12 @@ func withStage(ctx context.Context, o Options, run func(*Stage) Result) (res Res
 	}
 	defer func() { res.Err = errors.Join(res.Err, os.RemoveAll(dir)) }()
 	o.Dir = dir
-	s, err := Open(ctx, o)
+	s, err := newStage(ctx, o)
 	if err != nil {
 		return Result{Err: err}
+	}
+	if err := s.startCluster(ctx); err != nil {
+		return Result{History: s.Abandon(), Err: err} // the history shows whether the machine was overloaded
 	}
 	return run(s)
 }

@@ -65,6 +65,8 @@ type Stage struct {
 	limits    map[string]history.Limit
 	freed     sync.Once
 
+	stopStallWatch func() // called last, because a stall can also make the cluster's shutdown fail
+
 	recoveries []history.Recovery
 	heard      history.Instant // when the consumers were drained
 
@@ -74,6 +76,7 @@ type Stage struct {
 	requests int // keys made so far
 	around   map[string]bool
 	stalled  time.Duration // since it was last read
+	maxStall time.Duration // since the stage was opened
 	churned  int           // dynamic children started so far
 	fault    string        // the current fault
 	bundles  []sup.Digest  // acknowledged uploads
@@ -81,7 +84,20 @@ type Stage struct {
 }
 
 // Open starts a cluster and waits until it is ready; no supervisor is started.
-func Open(ctx context.Context, o Options) (s *Stage, err error) {
+func Open(ctx context.Context, o Options) (*Stage, error) {
+	s, err := newStage(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.startCluster(ctx); err != nil {
+		s.Abandon()
+		return nil, err
+	}
+	return s, nil
+}
+
+// newStage prepares a cluster, and starts its consumers and watchers.
+func newStage(ctx context.Context, o Options) (s *Stage, err error) {
 	if o.Quiet == 0 {
 		o.Quiet = o.Timing.Quiet()
 	}
@@ -117,21 +133,23 @@ func Open(ctx context.Context, o Options) (s *Stage, err error) {
 		s.consumers = append(s.consumers, c)
 		s.watchers.Go(func() { c.run(watched) })
 	}
-	s.watchers.Go(func() { s.watchTime(watched) })
-	s.watchers.Go(func() { s.watchDisk(watched) })
+	s.stopStallWatch = s.watchStalls()
 	if o.Now != nil {
 		s.watchers.Go(func() { s.reportProgress(watched) })
 	}
 	if o.Proxied {
 		s.watchers.Go(func() { s.watchBypasses(watched) })
 	}
+	return s, nil
+}
+
+func (s *Stage) startCluster(ctx context.Context) error {
 	bounded, cancel := context.WithTimeout(ctx, 2*time.Minute) // nothing is timed yet
 	defer cancel()
 	if err := s.Cluster.Start(bounded); err != nil {
-		s.Abandon()
-		return nil, fmt.Errorf("the new cluster did not become ready: %w\n%s", err, s.tails(15))
+		return fmt.Errorf("the new cluster did not become ready: %w\n%s", err, s.tails(15))
 	}
-	return s, nil
+	return nil
 }
 
 // Spec is the child spec of a child that keeps a journal; args are for the child program.
@@ -251,6 +269,7 @@ func (s *Stage) Abandon() *history.History {
 
 func (s *Stage) free() (err error) {
 	s.freed.Do(func() {
+		s.stopStallWatch()
 		s.Client.Close()
 		for _, c := range s.consumers {
 			c.client.Close()
@@ -268,7 +287,7 @@ func (s *Stage) history() (*history.History, error) {
 	h := &history.History{
 		Timing: s.Timing, Seed: s.Seed, Rerun: s.Rerun, Nodes: s.Cluster.All(), Recoveries: s.recoveries, Lives: lives, Ops: slices.Clone(s.ops), Calls: slices.Clone(s.calls),
 		Actions: s.Cluster.Actions(), Writes: s.Register.Writes(), Rounds: s.rounds, Limits: s.limits, Trouble: trouble, Heard: s.heard,
-		Clocks: append(slices.Clone(s.clocks), history.Sync{Mono: history.Now(), Wall: time.Now()}),
+		Clocks: append(slices.Clone(s.clocks), history.Sync{Mono: history.Now(), Wall: time.Now()}), Stalled: s.maxStall,
 	}
 	for a := range s.around {
 		h.Around = append(h.Around, a)

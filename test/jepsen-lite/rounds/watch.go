@@ -140,6 +140,18 @@ func (s *Stage) reportProgress(ctx context.Context) {
 	}
 }
 
+// watchStalls measures the harness's waits for the CPU and the disk until stop is called.
+func (s *Stage) watchStalls() (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var watchers sync.WaitGroup
+	watchers.Go(func() { s.watchTime(ctx) })
+	watchers.Go(func() { s.watchDisk(ctx) })
+	return func() {
+		cancel()
+		watchers.Wait()
+	}
+}
+
 // watchTime measures the harness's scheduling delay, which nodes may also have suffered.
 func (s *Stage) watchTime(ctx context.Context) {
 	const beat = 5 * time.Millisecond
@@ -150,9 +162,7 @@ func (s *Stage) watchTime(ctx context.Context) {
 		case <-time.After(beat):
 		}
 		now := time.Now()
-		s.mu.Lock()
-		s.stalled = max(s.stalled, now.Sub(before)-beat)
-		s.mu.Unlock()
+		s.noteStall(now.Sub(before) - beat)
 		before = now
 	}
 }
@@ -175,9 +185,7 @@ func (s *Stage) watchDisk(ctx context.Context) {
 		if _, err := f.WriteAt([]byte{byte(began.Nanosecond())}, 0); err != nil || f.Sync() != nil {
 			continue // the nodes will hit the same error
 		}
-		s.mu.Lock()
-		s.stalled = max(s.stalled, time.Since(began))
-		s.mu.Unlock()
+		s.noteStall(time.Since(began))
 	}
 }
 
@@ -185,6 +193,13 @@ func (s *Stage) watchDisk(ctx context.Context) {
 func processorWaits() time.Duration {
 	d, _ := proc.Waited()
 	return d
+}
+
+func (s *Stage) noteStall(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stalled = max(s.stalled, d)
+	s.maxStall = max(s.maxStall, d)
 }
 
 func (s *Stage) takeStalled() time.Duration {
