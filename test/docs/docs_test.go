@@ -103,6 +103,11 @@ func runSteps(t *testing.T, path, bin string, all []step) {
 		t.Fatalf("%s has no commands", path)
 	}
 	printed, err := shell(t, bin, t.TempDir(), script(all))
+	compareSteps(t, path, all, printed, err)
+}
+
+// compareSteps checks the output and the error of the steps' script.
+func compareSteps(t *testing.T, path string, all []step, printed string, err error) {
 	got := outputs(printed)
 	for i, s := range all {
 		path := cmp.Or(s.path, path)

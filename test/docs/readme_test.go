@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -32,11 +33,24 @@ func readmeSteps(t *testing.T, heading string) []step {
 
 func TestReadmeServers(t *testing.T) {
 	t.Parallel()
-	bin := build(t)
+	runSteps(t, readme, build(t), readmeServerSteps(t))
+}
+
+func TestReadmeShowsWhyARequestIsRefused(t *testing.T) {
+	t.Parallel()
+	all := readmeServerSteps(t)
+	request := slices.IndexFunc(all, func(s step) bool { return strings.Contains(s.run, "curl") })
+	all[request].run = strings.Replace(all[request].run, "/bin/sleep", "/bin/missing", 1)
+	all[request].expect = []string{`…"/bin/missing" does not exist…`, "…"}
+	runSteps(t, readme, build(t), all[:request+1])
+}
+
+// readmeServerSteps returns the example with three servers. It needs supnode in PATH.
+func readmeServerSteps(t *testing.T) []step {
 	// Where the reader waits a moment, the test waits for a condition.
 	adapt := strings.NewReplacer(
 		"\ncluster:\n", fmt.Sprintf("\ncluster:\n  lease_ttl: %v\n", machine.Stretch(5*time.Second)),
-		"& done", `& done; disown -a; await '[ "$(supnode nodes list | grep -cw up)" = 3 ]'`,
+		"& done", `& done; disown -a 2> /dev/null || true; await '[ "$(supnode nodes list | grep -cw up)" = 3 ]'`,
 		"sleep 2", "await 'supnode events pool --addr 127.0.0.1:8101,127.0.0.1:8102 | has migrated'",
 	)
 	all := []step{{run: `ln -s "$(command -v supnode)" .`}}
@@ -44,7 +58,7 @@ func TestReadmeServers(t *testing.T) {
 		s.run = adapt.Replace(s.run)
 		all = append(all, s)
 	}
-	runSteps(t, readme, bin, all)
+	return all
 }
 
 // The harness builds programs, so it runs in the repository and not in a network namespace. It checks
