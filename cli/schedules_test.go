@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/supnode/supnode/test/machine"
 )
 
 func TestJobCommands(t *testing.T) {
@@ -24,7 +26,12 @@ children:
 	}
 	s.prints(1, "logs cron/etl --run 1", "not in the history")
 	s.prints(0, "logs cron/etl --since 1h", first[0]+"\noutput of")
-	s.prints(0, "schedules history cron/etl", "failed (exit status 3) (background processes killed)", "output: "+first[0])
+	s.prints(0, "schedules history cron/etl", "failed (exit status 3)", "output: "+first[0])
+	t.Run("background processes", func(t *testing.T) {
+		machine.NeedProcessMarks(t)
+		s := &server{t, s.admin, s.dir}
+		s.prints(0, "schedules history cron/etl", "failed (exit status 3) (background processes killed)")
+	})
 	s.prints(0, "ps cron", "output: output of")
 	s.prints(124, "schedules run cron/slow --wait", "timed_out")
 	s.prints(0, "status", "cron/etl: last run failed (exit status 3)", "cron/slow: last run timed_out")

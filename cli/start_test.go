@@ -156,6 +156,9 @@ func TestSIGHUPLeavesOnlyAfterTerminalCloses(t *testing.T) {
 	daemon := func(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} }
 	for what, how := range map[string]func(*exec.Cmd){"a terminal": at, "no terminal": daemon} {
 		t.Run(what, func(t *testing.T) {
+			if what == "a terminal" {
+				needHangups(t)
+			}
 			s := launchServer(t, "", how)
 			s.Ready(s.admin)
 			s.Signal(syscall.SIGHUP)
@@ -239,5 +242,18 @@ func TestSignalAbortsPendingStart(t *testing.T) {
 	s.Signal(syscall.SIGTERM)
 	if got := s.Ends(); got != 0 || !strings.Contains(s.Said(), "interrupted while starting") {
 		t.Errorf("status %d\n%s", got, s.Said())
+	}
+}
+
+// needHangups skips the test if a terminal still works after it was closed, as under gVisor.
+func needHangups(t *testing.T) {
+	at, hangUp := terminal(t)
+	probe := exec.Command("true")
+	at(probe)
+	syscall.ForkLock.RLock() // a concurrent fork would keep the terminal open
+	_ = hangUp()
+	syscall.ForkLock.RUnlock()
+	if probe.Run() == nil {
+		t.Skip("needs a kernel that hangs up a closed terminal")
 	}
 }

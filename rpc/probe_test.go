@@ -106,7 +106,7 @@ func TestP0_ProbeHoldsUntilLastListenerCloses(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	go func() { refused <- rpc.Probe(ctx, addr) }()
-	await.True(t, "a probe in the backlog", func() bool { return backlog(t, fd) > 0 })
+	await.True(t, "a probe in the backlog", func() bool { return hasBacklog(fd) })
 	select {
 	case <-refused:
 		t.Fatal("refused while the guardian holds the port")
@@ -122,13 +122,10 @@ func TestP0_ProbeHoldsUntilLastListenerCloses(t *testing.T) {
 	}
 }
 
-// backlog is how many connections wait to be accepted on a listener.
-func backlog(t *testing.T, fd int) int {
-	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return int(info.Unacked) // of a listener: the length of its accept queue
+// hasBacklog reports whether a connection waits to be accepted.
+func hasBacklog(listener int) bool {
+	ready, _ := unix.Poll([]unix.PollFd{{Fd: int32(listener), Events: unix.POLLIN}}, 0)
+	return ready == 1
 }
 
 func TestListenerWithoutSocketIsNotShared(t *testing.T) {

@@ -17,7 +17,7 @@ func TestFailedOutputHasFiftyMaskedLines(t *testing.T) {
 		return
 	}
 	r := newRig(t)
-	e := r.runWithSecret(script(`seq 9999; echo "bad key $PASSWORD"; seq -f %0100g 49; exit 1`), "two\nlines")
+	e := r.runWithSecret(script(`seq 9999; echo "bad key $PASSWORD"; printf '%0100d\n' $(seq 49); exit 1`), "two\nlines")
 	got := r.FailedOutput(e.Key, time.Hour)
 	if !strings.HasPrefix(got, "bad key [redacted]\n") || !strings.HasSuffix(got, e.Output) {
 		t.Errorf("the output is %q", got)

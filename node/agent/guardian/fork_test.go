@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/supnode/supnode/test/machine"
 )
 
 // Commands and their descendants start with a neutral score, whatever the node's is.
@@ -45,9 +47,10 @@ func TestCommandsBeginWithoutBlockedSignals(t *testing.T) {
 		return
 	}
 	r := newRig(t)
+	machine.NeedCommand(t, "signal masks in /proc", "grep", "SigBlk", "/proc/self/status")
 	out := filepath.Join(t.TempDir(), "blocked")
-	// Not dash, which unblocks them itself.
-	r.waitEnd(r.start(Program{Command: "/bin/bash", Args: []string{"-c", "grep SigBlk /proc/self/status > $0", out}}))
+	// A shell could unblock them itself.
+	r.waitEnd(r.start(Program{Command: "sed", Args: []string{"-n", "/SigBlk/w " + out, "/proc/self/status"}}))
 	if text, _ := os.ReadFile(out); string(text) != "SigBlk:\t0000000000000000\n" {
 		t.Errorf("%q", text)
 	}

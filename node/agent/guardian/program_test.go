@@ -4,6 +4,7 @@ package guardian
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -116,6 +117,22 @@ func TestAllowlistFollowsSymlinks(t *testing.T) {
 	} {
 		if got, err := (Program{Command: command}).resolve(Allow{glob}, nil); (err == nil) != permits || permits && got != file {
 			t.Errorf("%s: %q %v", glob, got, err)
+		}
+	}
+}
+
+// Since Ubuntu 25.10, the coreutils in /usr/bin are links into /usr/lib.
+func TestAllowlistWithLinkedPrograms(t *testing.T) {
+	usr := t.TempDir()
+	link, file := usr+"/bin/sleep", usr+"/lib/sleep"
+	err := errors.Join(os.Mkdir(usr+"/bin", 0o755), os.Mkdir(usr+"/lib", 0o755),
+		os.WriteFile(file, []byte("#!/bin/sh\n"), 0o755), os.Symlink(file, link))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for glob, permits := range map[string]bool{usr + "/bin/*": false, link: true, usr + "/**": true} {
+		if _, err := (Program{Command: link}).resolve(Allow{glob}, nil); (err == nil) != permits {
+			t.Errorf("%s: %v", glob, err)
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/test/await"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func TestS5ExitReasons(t *testing.T) {
@@ -60,6 +61,7 @@ func TestS5ExitReasons(t *testing.T) {
 }
 
 func TestStopNamesTheProcessesThatItKills(t *testing.T) {
+	machine.NeedPidfds(t)
 	const stubborn = `(trap '' TERM; exec sleep 1000) & `
 	const up = `until [ "$(cat /proc/$!/comm)" = sleep ]; do :; done; `
 	const wait = `echo on > $0; wait`
@@ -106,6 +108,7 @@ func TestCustomStopSignal(t *testing.T) {
 			if name == "" {
 				short = "TERM"
 			}
+			machine.NeedPrograms(t, "/bin/bash")
 			s := r.start(Program{Command: "/bin/bash", Args: []string{"-c",
 				`for s in TERM INT QUIT HUP ABRT USR1 USR2 WINCH TSTP TTIN TTOU ALRM PWR RTMIN+3; do trap "echo $s > $0; exit 0" $s; done; echo on > $0; while :; do sleep 0.01; done`, up}, StopSignal: name})
 			r.waitStarted(s)
@@ -188,9 +191,9 @@ func TestIdentityEnvironmentVariables(t *testing.T) {
 	t.Setenv("INHERITED", "yes")
 	t.Setenv("LATIN", "caf\xe9") // not valid UTF-8
 	t.Setenv("HOME", "")
-	me, err := user.Current()
-	if err != nil {
-		t.Fatal(err)
+	home := "" // a UID without an account has none
+	if me, err := user.Current(); err == nil {
+		home = me.HomeDir
 	}
 	r := newRig(t)
 	out := filepath.Join(t.TempDir(), "env")
@@ -205,7 +208,7 @@ func TestIdentityEnvironmentVariables(t *testing.T) {
 	}
 	for _, want := range []string{
 		"SUPNODE_SUPERVISOR=pool", "SUPNODE_CHILD=c1", "SUPNODE_NODE=n1", "SUPNODE_NODE_ID=" + r.nodeID,
-		"SUPNODE_INCARNATION=" + strconv.FormatUint(s.Inc.Token(), 10), "A=b", "INHERITED=no", "LATIN=caf\xe9", "HOME=" + me.HomeDir, "/usr",
+		"SUPNODE_INCARNATION=" + strconv.FormatUint(s.Inc.Token(), 10), "A=b", "INHERITED=no", "LATIN=caf\xe9", "HOME=" + home, "/usr",
 	} {
 		if !strings.Contains("\n"+string(text), "\n"+want+"\n") {
 			t.Errorf("no line %q", want)
@@ -362,7 +365,7 @@ func TestCommandsDoNotInheritPriority(t *testing.T) {
 	}
 	r := newRig(t)
 	out := filepath.Join(t.TempDir(), "nice")
-	r.waitEnd(r.start(Program{Command: "/bin/sh", Args: []string{"-c", "nice > $0", out}}))
+	r.waitEnd(r.start(Program{Command: "/bin/sh", Args: []string{"-c", "cut -d ' ' -f 19 /proc/self/stat > $0", out}}))
 	text, err := os.ReadFile(out)
 	if own, _ := syscall.Getpriority(syscall.PRIO_PROCESS, 0); err != nil || string(text) != fmt.Sprintln(20-own) {
 		t.Errorf("nice %q %v", text, err)

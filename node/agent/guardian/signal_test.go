@@ -29,7 +29,7 @@ func TestManualSignals(t *testing.T) {
 		t.Helper()
 		await.True(t, want, func() bool { text, _ := os.ReadFile(out); return string(text) == want })
 	}
-	s := r.start(Program{Command: "/bin/bash", Args: []string{"-c",
+	s := r.start(Program{Command: "/bin/sh", Args: []string{"-c",
 		`(trap "echo child >> $0" HUP; while :; do sleep 0.01; done) & trap "echo main >> $0" HUP; echo up > $0; while :; do sleep 0.01; done`, out}})
 	r.waitStarted(s)
 	said("up\n")

@@ -18,7 +18,7 @@ import (
 
 // shell is a child that runs a script on a node.
 func shell(id, on, script string) sup.ChildSpec {
-	args, err := json.Marshal(map[string]any{"command": "/bin/bash", "args": []string{"-c", script}})
+	args, err := json.Marshal(map[string]any{"command": "/bin/sh", "args": []string{"-c", script}})
 	if err != nil {
 		panic(err)
 	}

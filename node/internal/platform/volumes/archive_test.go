@@ -152,9 +152,7 @@ func TestImportBoundsTheHeadersThatItHolds(t *testing.T) {
 }
 
 func TestSparseFilesKeepTheirHoles(t *testing.T) {
-	if _, err := exec.LookPath("tar"); err != nil {
-		t.Skip("requires tar")
-	}
+	machine.NeedCommand(t, "a tar that supports sparse files", "tar", "-cSC", t.TempDir(), ".")
 	const size = 16<<20 + 5
 	files := map[string][]int64{"hole": nil, "ends with data": {size - 3}, strings.Repeat("long", 40): {0, 1<<20 + 1, 5 << 20}}
 	from := t.TempDir()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
 )
 
 func TestIndexSelectsOneIncarnation(t *testing.T) {
@@ -49,6 +50,7 @@ func TestIndexSelectsOneIncarnation(t *testing.T) {
 		want(uint64(i), texts[i])
 	}
 	want(5, "(unknown)")
+	machine.NeedBirthTimes(t, dir) // a new file can reuse the inode of a removed one
 	write(5, long+long+long)
 	want(1, "(lost)")
 

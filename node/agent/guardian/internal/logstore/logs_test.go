@@ -323,7 +323,8 @@ func TestReadingLog(t *testing.T) {
 	if p = read(LogRead{From: p.Next}); string(p.Data) != "line 4..\nhalf" || p.Lost || p.More {
 		t.Errorf("second incarnation: %q %+v", p.Data, p)
 	}
-	write("\nline 5..\n") // rotates
+	machine.NeedBirthTimes(t, l.dir) // a new file can reuse the inode of a removed one
+	write("\nline 5..\n")            // rotates
 	if p := read(LogRead{From: p.Next}); string(p.Data) != "\nline 5..\n" || p.Lost {
 		t.Errorf("resumed read: %q %+v", p.Data, p)
 	}
