@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -70,6 +71,12 @@ func TestReadmeChaosRun(t *testing.T) {
 	out, err := cmd.CombinedOutput()
 	if err != nil || !fits(s.expect, strings.Split(strings.TrimSpace(string(out)), "\n")) {
 		t.Errorf("%s: %v\n%s", s.run, err, out)
+	}
+	_, faults, _ := strings.Cut(s.run, "--faults ")
+	for fault := range strings.SplitSeq(strings.Fields(faults)[0], ",") {
+		if !regexp.MustCompile(fault + ` .*; recovery `).Match(out) {
+			t.Errorf("%s was not injected:\n%s", fault, out)
+		}
 	}
 }
 
