@@ -116,8 +116,20 @@ func removeAll(dir string) error {
 func makeWritable(root *os.Root) {
 	_ = fs.WalkDir(root.FS(), ".", func(name string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() {
-			_ = root.Chmod(name, 0o700) // the removal reports what remains
+			_ = chmodDir(root, name, 0o700) // the removal reports what remains
 		}
 		return nil
 	})
+}
+
+// chmodDir is like root.Chmod, but also works if a container's seccomp profile forbids fchmodat2.
+func chmodDir(root *os.Root, name string, mode fs.FileMode) error {
+	if err := root.Chmod(name, mode); !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	dir, err := root.Open(name)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Chmod(mode), dir.Close())
 }

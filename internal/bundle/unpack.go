@@ -81,7 +81,7 @@ func extract(read func(walker, visitor) (Summary, error), walk walker, dir strin
 		if name == "." {
 			mode = x.top
 		}
-		err := errors.Join(x.root.Chmod(name, mode), x.root.Chtimes(name, x.modified, x.modified), x.root.Lchown(name, x.uid, x.gid))
+		err := errors.Join(chmodDir(x.root, name, mode), x.root.Chtimes(name, x.modified, x.modified), x.root.Lchown(name, x.uid, x.gid))
 		if err != nil {
 			return s, err
 		}
