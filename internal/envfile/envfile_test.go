@@ -108,14 +108,12 @@ func TestReadErrorsSuggestRemedy(t *testing.T) {
 	if err := os.Chmod(unreadable, 0); err != nil {
 		t.Fatal(err)
 	}
-	failed := make(chan error)
-	go func() {
-		runtime.LockOSThread() // never unlocked, so the thread and its fsuid are discarded
-		_, _ = unix.SetfsuidRetUid(65534)
-		_, err := Read(unreadable, nil)
-		failed <- err
-	}()
-	if err := <-failed; err == nil || !strings.Contains(err.Error(), "cannot be read by supnode's user") {
+	runtime.LockOSThread() // never unlocked, so the thread without capabilities is discarded
+	var none [2]unix.CapUserData
+	if err := unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0]); err != nil {
+		t.Skip("needs capset, so that root cannot read every file: ", err)
+	}
+	if _, err := Read(unreadable, nil); err == nil || !strings.Contains(err.Error(), "cannot be read by supnode's user") {
 		t.Errorf("%v", err)
 	}
 }

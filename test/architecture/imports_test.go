@@ -40,7 +40,8 @@ var layers = [][]string{
 	{"node/agent/guardian", "node/agent/behaviors"},
 	{"node/agent/guardian/internal/daemon"},
 	{"node/agent/guardian/internal/wire"},
-	{"node/agent/guardian/internal/cgroup", "node/agent/guardian/internal/mark", "node/agent/guardian/internal/runrecord"},
+	{"node/agent/guardian/internal/cgroup", "node/agent/guardian/internal/mark", "node/agent/guardian/internal/runrecord",
+		"node/agent/guardian/internal/sockdiag"},
 	{"node/agent/guardian/internal"}, // libraries that need no other
 	{"node/leader", "node/agent", "node/courier"},
 	{"node/identity", "node/voters"},

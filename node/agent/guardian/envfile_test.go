@@ -3,9 +3,12 @@
 package guardian
 
 import (
+	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	sup "github.com/supnode/supnode/supervisor"
@@ -48,11 +51,15 @@ func TestEnvFileErrorsSuggestRemedy(t *testing.T) {
 	if ranInParallel(t) {
 		return
 	}
+	long := "A=" + strings.Repeat("hunter2", 140<<10/7)
+	if err := exec.Command("/bin/true", long).Run(); !errors.Is(err, syscall.E2BIG) {
+		t.Skip("needs a kernel that refuses a string of 140 KiB with E2BIG: ", err)
+	}
 	r := newRig(t)
 	path := filepath.Join(r.dir, "env")
 	for text, want := range map[string]string{
 		"A=1\nhunter2\n": "env, line 2: missing =; write NAME=VALUE",
-		"A=" + strings.Repeat("hunter2", 140<<10/7): "its arguments and environment are too long",
+		long:             "its arguments and environment are too long",
 	} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)

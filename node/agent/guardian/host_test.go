@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
@@ -46,6 +47,14 @@ func TestOpenFileLimitThatCannotBeSetFailsStart(t *testing.T) {
 	if unix.Prctl(unix.PR_CAPBSET_DROP, unix.CAP_SYS_RESOURCE, 0, 0, 0) != nil {
 		t.Skip("needs root with CAP_SETPCAP")
 	}
+	traced := exec.Command("/bin/true")
+	traced.SysProcAttr = &syscall.SysProcAttr{Ptrace: true, Credential: nobody()}
+	if err := traced.Start(); err != nil {
+		t.Skip("needs ptrace for a process of another user: ", err)
+	}
+	_ = unix.Waitid(unix.P_PID, traced.Process.Pid, new(unix.Siginfo), unix.WSTOPPED, nil) // or Wait would report the stop
+	_ = traced.Process.Kill()
+	_ = traced.Wait()
 	r := newRig(t, func(c *Config) { c.Users = Users{"nobody"} })
 	e := r.waitEnd(r.start(Program{Command: "/bin/true", Limits: &sup.Limits{OpenFiles: 100}}))
 	if !e.InitFailed || !strings.Contains(e.Detail, "open_files") || !strings.Contains(e.Detail, "CAP_SYS_RESOURCE") {

@@ -107,10 +107,18 @@ func TestDialReachesEveryKindOfListener(t *testing.T) {
 	}
 }
 
+func needSockDiag(t *testing.T) {
+	t.Helper()
+	if _, err := sockdiag.Query(unix.NLM_F_DUMP, netip.MustParseAddrPort("0.0.0.0:1"), netip.AddrPort{}, 0); err != nil {
+		t.Skip("needs sock_diag(7): ", err)
+	}
+}
+
 func TestDialSelectsAmongReusePortListeners(t *testing.T) {
 	if ranInParallel(t) {
 		return
 	}
+	needSockDiag(t)
 	r, port := newRig(t), machine.Base(1)+1
 	const reuse = "setsockopt L, SOL_SOCKET, SO_REUSEPORT, 1"
 	servers := []agent.Spawn{r.serve("0.0.0.0", port, reuse), r.serve("0.0.0.0", port, reuse)}
@@ -122,6 +130,7 @@ func TestDialSelectsAmongReusePortListeners(t *testing.T) {
 }
 
 func TestDialBurstDoesNotScanProc(t *testing.T) {
+	needSockDiag(t)
 	r, port := newRig(t), machine.Base(1)+1
 	s := r.serve("127.0.0.1", port, "")
 	if err := r.greet(s, port); err != nil {

@@ -97,6 +97,7 @@ func stopIn(r *rig, d time.Duration) func(agent.Spawn) {
 
 // The stop signal goes to the process group, and shutdown_timeout still applies.
 func TestCustomStopSignal(t *testing.T) {
+	machine.NeedPrograms(t, "/bin/bash")
 	if ranInSubprocess(t) {
 		return
 	}
@@ -108,7 +109,6 @@ func TestCustomStopSignal(t *testing.T) {
 			if name == "" {
 				short = "TERM"
 			}
-			machine.NeedPrograms(t, "/bin/bash")
 			s := r.start(Program{Command: "/bin/bash", Args: []string{"-c",
 				`for s in TERM INT QUIT HUP ABRT USR1 USR2 WINCH TSTP TTIN TTOU ALRM PWR RTMIN+3; do trap "echo $s > $0; exit 0" $s; done; echo on > $0; while :; do sleep 0.01; done`, up}, StopSignal: name})
 			r.waitStarted(s)

@@ -40,3 +40,19 @@ func TestProcessTree(t *testing.T) {
 	KillTree(child, 0)
 	await.True(t, "the shell exits after its child", func() bool { s, _ := ReadStat(child); return s.Dead() })
 }
+
+// gVisor lists all threads of a child in /proc.
+func TestThreadsAreNotChildren(t *testing.T) {
+	if os.Getppid() == 0 {
+		t.Skip("needs a parent in this PID namespace")
+	}
+	threads, err := NumericEntries("/proc/self/task")
+	if err != nil || len(threads) < 2 {
+		t.Fatalf("threads %v, %v", threads, err)
+	}
+	for _, child := range Children(os.Getppid()) {
+		if child != os.Getpid() && slices.Contains(threads, child) {
+			t.Errorf("thread %d is listed as a child", child)
+		}
+	}
+}
