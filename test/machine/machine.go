@@ -88,19 +88,22 @@ func StepBack() {
 
 // Load returns the runnable processes per CPU: the larger of the one-minute average and the current
 // value, and at least 1.
-func Load() int {
-	b, err := os.ReadFile("/proc/loadavg")
-	if err != nil {
-		return 1
+func Load() int { return max(1, load(loadAverage())/runtime.NumCPU()) }
+
+// loadAverage returns the text of /proc/loadavg, or "". gVisor reports no processes at all. It counts as
+// busy, because its forks and system calls are many times slower than those of Linux.
+func loadAverage() string {
+	text, _ := os.ReadFile("/proc/loadavg")
+	if strings.Contains(string(text), " 0/0 ") {
+		return strconv.Itoa(busy * runtime.NumCPU())
 	}
-	return max(1, load(string(b))/runtime.NumCPU())
+	return string(text)
 }
 
 // overloaded reports whether the machine has been busy for a while. It ignores the current value,
 // which spikes whenever another test package starts its clusters.
 func overloaded() bool {
-	b, _ := os.ReadFile("/proc/loadavg")
-	minute, _, _ := strings.Cut(string(b), " ")
+	minute, _, _ := strings.Cut(loadAverage(), " ")
 	return load(minute)/runtime.NumCPU() >= busy
 }
 

@@ -265,7 +265,7 @@ func TestCleanupSparesOwnChildren(t *testing.T) {
 	}
 }
 
-// Some sandboxes report a start time of zero for every process, and others for their first one.
+// The first process of a sandbox can start within the first clock tick.
 func TestProcessWithoutStartTimeIsNoLeftover(t *testing.T) {
 	bystander := exec.CommandContext(t.Context(), "sleep", "1000")
 	if err := bystander.Start(); err != nil {

@@ -151,7 +151,19 @@ func TestImportBoundsTheHeadersThatItHolds(t *testing.T) {
 	}
 }
 
+func needSparseFiles(t *testing.T) {
+	t.Helper()
+	const size = 1 << 20
+	path := filepath.Join(t.TempDir(), "hole")
+	var stat unix.Stat_t
+	must(t, os.WriteFile(path, nil, 0o600), os.Truncate(path, size), unix.Stat(path, &stat))
+	if stat.Blocks*512 >= size {
+		t.Skip("needs a file system with sparse files")
+	}
+}
+
 func TestSparseFilesKeepTheirHoles(t *testing.T) {
+	needSparseFiles(t)
 	machine.NeedCommand(t, "a tar that supports sparse files", "tar", "-cSC", t.TempDir(), ".")
 	const size = 16<<20 + 5
 	files := map[string][]int64{"hole": nil, "ends with data": {size - 3}, strings.Repeat("long", 40): {0, 1<<20 + 1, 5 << 20}}

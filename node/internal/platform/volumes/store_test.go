@@ -125,6 +125,7 @@ func TestOnlyAbandonedImportsAreDeleted(t *testing.T) {
 }
 
 func TestSizesCountBlocksOnce(t *testing.T) {
+	needSparseFiles(t)
 	dir, s := t.TempDir(), newSizes()
 	at := func(name string) string { return filepath.Join(dir, name) }
 	must(t, os.WriteFile(at("a"), []byte(rand.Text()), 0o600), os.Truncate(at("a"), 1<<30))
