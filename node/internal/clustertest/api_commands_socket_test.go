@@ -11,6 +11,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -81,6 +82,7 @@ func requestOverSocket(at, method, path, body string) (text string, status int, 
 // processes and is removed on exit. Commands placed by the same entry get separate sockets.
 func TestRule_S60_ChildSocket(t *testing.T) {
 	t.Parallel()
+	needPeerCredentials(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -122,5 +124,17 @@ func TestRule_S60_ChildSocket(t *testing.T) {
 	}
 	if _, err := os.Stat(door); !os.IsNotExist(err) {
 		t.Errorf("the socket of an exited incarnation still exists: %v", err)
+	}
+}
+
+// needPeerCredentials skips the test if SO_PEERCRED describes its caller, as under gVisor. An unconnected
+// socket then appears to have a peer.
+func needPeerCredentials(t *testing.T) {
+	t.Helper()
+	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	succeed(t, err)
+	defer syscall.Close(fd)
+	if peer, err := syscall.GetsockoptUcred(fd, syscall.SOL_SOCKET, syscall.SO_PEERCRED); err == nil && int(peer.Pid) == os.Getpid() {
+		t.Skip("needs SO_PEERCRED, to identify the client of a Unix socket")
 	}
 }
