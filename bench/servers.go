@@ -62,7 +62,7 @@ func defineServers(label string, targets serverTargets) *serverMetrics {
 	m.followerMemory = row("idle follower's memory", "MiB", nil, nil)
 	m.lag = row("generator's lag in all phases, p99", "s", nil, nil)
 	m.startCPU = row("leader's CPU time per start", "s", nil, nil)
-	m.regrant = row("leader killed until 99 % have a grant", "s", &m.lag, targets.regrant)
+	m.regrant = row("leader killed until 99 % renew", "s", &m.lag, targets.regrant)
 	m.dials = row("connections per agent and failover", "×", nil, nil)
 	m.leaseUsed = row("most of a lease used before a renewal", "%", nil, nil)
 	m.lapses = row("leases lost", "", &m.lag, lapses)
