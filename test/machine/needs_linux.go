@@ -35,7 +35,7 @@ func NeedPidfds(t testing.TB) {
 func NeedBirthTimes(t testing.TB, dir string) {
 	t.Helper()
 	var s unix.Statx_t
-	if err := unix.Statx(unix.AT_FDCWD, dir, 0, unix.STATX_BTIME, &s); err != nil || s.Mask&unix.STATX_BTIME == 0 {
+	if err := unix.Statx(unix.AT_FDCWD, dir, 0, unix.STATX_BTIME, &s); err != nil || s.Mask&unix.STATX_BTIME == 0 || s.Btime.Sec == 0 {
 		t.Skip("needs statx and a file system with birth times")
 	}
 }
