@@ -108,8 +108,11 @@ func TestCopiedDataDir(t *testing.T) {
 	l := newSingleServer(t, "")
 	p := start(t, l.file)
 	p.Ready(l.admin)
+	p.Leaves(syscall.SIGTERM) // cp fails if a running node renames a temporary file
 	copied := filepath.Join(l.dir, "copy")
 	copyDir(t, l.data, copied)
+	p = start(t, l.file)
+	p.Ready(l.admin)
 	elsewhere := singleServer{dir: l.dir, file: filepath.Join(l.dir, "copy.yaml"), data: copied, rpc: machine.Addr(), admin: machine.Addr()}
 	elsewhere.write(t, elsewhere.file, "")
 	refused(t, elsewhere.file, 1, copied+" of node n1 is a copy", "supnode node adopt "+copied)
