@@ -28,7 +28,10 @@ import (
 func TestMain(m *testing.M) {
 	guardian.RunIfGuardian()
 	runIfCounter()
-	machine.Parallel = 12 // many tests wait for a lease to expire
+	machine.Parallel = 4 // the default tests are busy, so more of them at once would delay each other's leases
+	if machine.Integration {
+		machine.Parallel = 12 // many of the slow tests wait for a lease to expire
+	}
 	machine.Share()
 	goleak.VerifyTestMain(m)
 }
