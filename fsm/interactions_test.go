@@ -136,9 +136,23 @@ func TestApplyKeepsCheckpointOfDeclaredChildThatFailsToStart(t *testing.T) {
 	p.wantCheckpoints("app/b=1")
 }
 
-func TestS50FailedRenameRestoresChildAtTheEnd(t *testing.T) {
+func TestS50FailedRenameRestoresChildToItsPlace(t *testing.T) {
+	for version, first := range map[int]string{9: "false", format.Version: "true"} {
+		p := newPlayer(t, version)
+		p.run("nodes n1 | start app db web | finish | apply app db2 web | ended app/db shutdown | leader | initfailed app/db2 no | finish")
+		p.wantOutcome(sup.CodeInitFailed)
+		p.want("db precedes web", p.s.Child(key("app", "db")).Order < p.s.Child(key("app", "web")).Order, first)
+	}
+}
+
+func TestS50FailedApplyKeepsNewDependencyBeforeItsDependent(t *testing.T) {
 	p := newPlayer(t, format.Version)
-	p.run("nodes n1 | start app db web | finish | apply app db2 web | ended app/db shutdown | leader | initfailed app/db2 no | finish")
-	p.wantOutcome(sup.CodeInitFailed)
-	p.want("db follows web", p.s.Child(key("app", "db")).Order > p.s.Child(key("app", "web")).Order, "true")
+	p.run("nodes n1")
+	p.deploy(`{"id": "web", "command": "/v1"}, {"id": "z", "command": "/v1"}`, "v1")
+	p.run("finish")
+	p.deploy(`{"id": "db", "command": "/v1"}, {"id": "web", "command": "/v2", "after": ["db"]}, `+
+		`{"id": "z", "command": "/v2", "after": ["web"], "selector": {"node": "n9"}}`, "v2")
+	p.run("finish")
+	p.wantOutcome(sup.CodeNoAvailableNode)
+	p.want("db precedes web", p.s.Child(key("app", "db")).Order < p.s.Child(key("app", "web")).Order, "true")
 }

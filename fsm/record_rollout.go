@@ -89,6 +89,8 @@ type Swap struct {
 	Halted bool `cbor:"5,keyasint,omitempty"`
 	// Exit is the last exit of an Idle child.
 	Exit *Exit `cbor:"6,keyasint,omitempty"`
+	// Order is the place in the start order, to which a child returns if its heir fails.
+	Order uint64 `cbor:"7,keyasint,omitempty" since:"10"`
 }
 
 // rolling reports whether a rollout is running.

@@ -3,7 +3,6 @@ package fsm
 import (
 	"slices"
 
-	"github.com/supnode/supnode/fsm/internal/ordered"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -89,24 +88,6 @@ func (tx *txn) adoptChildren(sv *supervisor, specs []sup.ChildSpec) {
 	if orderDiffers {
 		tx.reorder(sv, specs)
 	}
-}
-
-// reorder gives the children the order of a manifest (S6). The manifest names all children except the
-// one-off commands, which come last.
-func (tx *txn) reorder(sv *supervisor, specs []sup.ChildSpec) {
-	rec := tx.edit(sv)
-	listed := make([]*Child, len(specs))
-	for i := range specs {
-		listed[i] = sv.children.Get(specs[i].ID)
-	}
-	children := newSupervisor(rec).children // an empty list
-	for _, c := range append(listed, sv.oneOffs()...) {
-		c = tx.editChild(sv, c)
-		rec.NextOrder++
-		c.Order = rec.NextOrder
-		ordered.Add(&children, c)
-	}
-	sv.children = children // no Order has decreased, so dueFrom remains valid
 }
 
 // childrenToReplace returns the children that an apply stopped in order to restart them.

@@ -220,6 +220,9 @@ func (tx *txn) finishApply(sv *supervisor) {
 	op := rec.Op
 	tx.finishRollout(sv, op.Problem)
 	rec.Op = nil
+	if op.Early {
+		tx.orderDependenciesFirst(sv)
+	}
 	tx.markEdited(rec.Name)
 	tx.markUnsynced(sv)
 	succeeded := op.Problem == nil

@@ -17,6 +17,9 @@ func (s *State) saveForRevert(c *Child) *Swap {
 		return nil
 	}
 	saved := &Swap{Old: s.specWithNames(c), Halted: c.Halted}
+	if s.has(feature.RestoredOrder) {
+		saved.Order = c.Order
+	}
 	switch {
 	case c.isDown():
 		saved.Idle, saved.Exit = true, c.LastExit
@@ -71,7 +74,9 @@ func (tx *txn) restoreChild(sv *supervisor, c *Child, old *Swap, p *sup.Problem)
 	}
 	tx.drop(sv, c, p) // c is a new child, or has replaced old under another ID
 	if old != nil {
-		restored := tx.addChild(sv, *old.Old)
+		restored := tx.newChild(sv, new(*old.Old))
+		sv.restoreOrder(restored, old.Order)
+		restored = tx.queueStart(sv, restored)
 		if tx.has(feature.Rollouts) {
 			restored.waiveFirstStart() // a failed first start would remove it for good
 		}

@@ -144,3 +144,8 @@ const (
 	CancelledJobs Feature = 9 // a cancellation can also stop the jobs of its rollout
 	HeldStreams   Feature = 9 // an agent of a large cluster keeps a stream to every server
 )
+
+// The features of version 10.
+const (
+	RestoredOrder Feature = 10 // after a failed apply, children keep their places and follow their dependencies
+)

@@ -20,7 +20,7 @@ func (c *client) change(f *clientSupervisor) {
 		}
 		next.Intensity = w.intensity(limit)
 	}
-	ch := &change{f: f, spec: next, began: w.now}
+	ch := &change{f: f, spec: next}
 	if f.simple() {
 		ch.template(w)
 	} else {
@@ -43,7 +43,6 @@ type change struct {
 	named []*clientChild // in the order of the manifest
 	fresh int            // the new children, which come last
 	gone  []*clientChild
-	began int64
 }
 
 // template draws another template.
@@ -118,14 +117,6 @@ func (ch *change) answered(r fsm.Result, epoch int) {
 		for _, k := range ch.named {
 			k.belief, k.place = unknown, place{}
 			w.ledger.markReverted(k)
-		}
-		if ch.fresh > 0 && !f.spec.Strategy.InOrder() { // a removed child may have returned as the last one (S50)
-			for _, k := range ch.gone {
-				ranThroughout := slices.ContainsFunc(w.ledger.fact(k.key).live, func(l *life) bool { return l.counts() && l.startedAt < ch.began })
-				if !ranThroughout {
-					k.place = place{}
-				}
-			}
 		}
 		for _, k := range f.kids {
 			k.belief = unknown

@@ -48,7 +48,7 @@ func TestOutagesDoNotDisturbKeepCommands(t *testing.T) {
 	}
 }
 
-// In this history, a failed apply restores a removed child, which then stops before a sibling that it used to precede (S50).
+// In this history, a failed apply restores a removed child, which must still stop after a later sibling (S50).
 func TestStopAfterFailedRename(t *testing.T) {
 	swarm(t, []uint64{201429490}, Options{Tune: addKeep})
 }

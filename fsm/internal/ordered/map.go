@@ -53,6 +53,24 @@ func Add[K comparable, R any](m *Map[K, R], x *R) {
 	m.rows = append(m.rows, x)
 }
 
+// SortLast moves the newest record to its place among the others, which must be sorted. It takes linear time.
+func SortLast[K comparable, R any](m *Map[K, R], compare func(a, b *R) int) {
+	at := len(m.rows) - 1
+	x := m.rows[at]
+	for i := at - 1; i >= m.head; i-- {
+		other := m.rows[i]
+		if other == nil {
+			continue
+		}
+		if compare(other, x) <= 0 {
+			break
+		}
+		m.rows[at], m.at[m.key(other)] = other, at
+		at = i
+	}
+	m.rows[at], m.at[m.key(x)] = x, at
+}
+
 // Set replaces the record that has the same key.
 func Set[K comparable, R any](m *Map[K, R], x *R) {
 	i, ok := m.at[m.key(x)]
