@@ -2,8 +2,6 @@ package actor
 
 import (
 	"time"
-
-	"github.com/supnode/supnode/internal/pause"
 )
 
 // A graceful stop first drains the mailbox. The actor rejects new messages, except casts from its
@@ -13,6 +11,9 @@ import (
 const (
 	// maxTransitWait limits how long a stop waits for other nodes to release their reservations.
 	maxTransitWait = time.Second
+	// transitSteps divides that wait, so that a pause of this process uses up only one step. The casts
+	// that arrived during the pause are then still read.
+	transitSteps = 10
 	// maxDrain limits the drain if there is no shutdown timeout, since an actor that keeps casting
 	// to itself never empties its mailbox.
 	maxDrain = time.Minute
@@ -24,14 +25,28 @@ func (c *cell) limitDrain(timeout time.Duration) {
 	if timeout > 0 {
 		transit, limit = min(transit, timeout/4), timeout-timeout/4
 	}
-	advanceAfter := func(d time.Duration, p phase) pause.Timer {
-		return c.pauses().AfterFunc(d, func() {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			c.advance(p)
-		})
+	c.awaitTransit(transitSteps, transit/transitSteps)
+	c.duringDrain(limit, func() { c.advance(stopping) })
+}
+
+// awaitTransit stops waiting for casts in transit after some steps of the given length. mu is held.
+func (c *cell) awaitTransit(steps int, length time.Duration) {
+	switch {
+	case steps == 0:
+		c.advance(drainingRest)
+	case c.is(draining):
+		c.duringDrain(length, func() { c.awaitTransit(steps-1, length) })
 	}
-	c.more.drainTimers = append(c.more.drainTimers, advanceAfter(transit, drainingRest), advanceAfter(limit, stopping))
+}
+
+// duringDrain calls f with mu held after d, unless the drain ends first. mu is held.
+func (c *cell) duringDrain(d time.Duration, f func()) {
+	timer := c.pauses().AfterFunc(d, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		f()
+	})
+	c.more.drainTimers = append(c.more.drainTimers, timer)
 }
 
 // drained reports whether an empty mailbox completes the drain. mu is held.

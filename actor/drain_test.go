@@ -3,13 +3,17 @@ package actor_test
 import (
 	"context"
 	"log/slog"
+	"os"
+	"os/exec"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/test/machine"
 	"github.com/supnode/supnode/test/virtualtime"
 )
 
@@ -189,6 +193,30 @@ func TestStopWaitsForCastsInTransit(t *testing.T) {
 			want(t, "lost", r.s.Stats().Lost, 0)
 		})
 	}
+}
+
+// The test is not parallel, because it stops its process.
+func TestPauseDoesNotUseUpTheWaitForCastsInTransit(t *testing.T) {
+	machine.SkipUnlessIntegration(t)
+	resume := exec.Command("sh", "-c", "while sleep 2 && kill -CONT $PPID; do :; done")
+	if err := resume.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer resume.Wait()
+	defer resume.Process.Kill()
+	r := newRig(t)
+	r.spawn("w", 1)
+	room := r.s.Room(key("w"), func() {})
+	_, release := room.Reserve(func() {})
+	r.s.Stop(key("w"), 1, time.Minute)
+	wantErr(t, syscall.Kill(os.Getpid(), syscall.SIGSTOP), nil)
+	for range 2 { // the signal may arrive during the first; the overdue timers then fire
+		time.Sleep(10 * time.Millisecond)
+	}
+	wantErr(t, room.Cast(0, actor.TypeOf(note.Name()), nil, []byte("1")), nil)
+	want(t, "dropped", room.Post(), 0)
+	release()
+	r.exit("w", 1)
 }
 
 func TestNoDeadlockAfterAnyCallerTimedOut(t *testing.T) {
