@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/supnode/supnode/internal/alarm"
+	"github.com/supnode/supnode/internal/bubble"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -38,7 +38,7 @@ type store struct {
 	offer   *alarm.Offer // waits for its turn in the mailbox; guarded by cell.mu
 	unsaved error        // why cell.diverged was last set; guarded by cell.mu
 
-	mu      sync.Mutex     // guards what follows; held during commits, and acquired before cell.mu
+	mu      bubble.Mutex   // guards what follows; held during commits, and acquired before cell.mu
 	pending []*alarm.Alarm // ordered by At; the elements are immutable
 	// saveAt is set while there are results of deliveries that are not committed.
 	saveAt  time.Time

@@ -15,6 +15,7 @@ import (
 
 	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/internal/actorhost"
+	"github.com/supnode/supnode/internal/bubble"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/logbridge"
 	"github.com/supnode/supnode/internal/notice"
@@ -87,7 +88,7 @@ type Node struct {
 	atLeader leaderMethods
 	restarts restartSlot
 
-	roleMu     sync.Mutex             // serializes role changes and shutdown
+	roleMu     bubble.Mutex           // serializes role changes and shutdown
 	serving    atomic.Pointer[server] // nil on an agent
 	authorizer atomic.Pointer[Judge]  // nil if this node has no tokens
 

@@ -6,9 +6,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"sync"
+	"testing"
 
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/client"
+	"github.com/supnode/supnode/internal/bubble"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -23,10 +25,14 @@ type adminServer struct {
 
 type connKey struct{}
 
-func newAdminServer() *adminServer {
+func newAdminServer(t testing.TB) *adminServer {
 	s := &adminServer{active: map[net.Conn]bool{}}
 	s.Server = httptest.NewUnstartedServer(s)
 	s.Config.ConnContext = func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) }
+	if bubble.Inside() {
+		s.Listener.Close()
+		s.Listener = listenInMemory(t)
+	}
 	s.Start()
 	return s
 }
@@ -70,11 +76,12 @@ func (s *adminServer) disconnect() {
 
 // AdminURL returns the address of a node's HTTP API, which listens on loopback. Kill breaks the
 // requests in progress, and later ones fail with no_leader. CutOff and Pause do not affect the API.
+// In [VirtualTime], only package client can reach the address.
 func (c *Cluster) AdminURL(name supervisor.NodeName) string {
 	c.t.Helper()
 	c.nodes.Config(name) // fails for an unknown node
 	if c.admins[name] == nil {
-		s := newAdminServer()
+		s := newAdminServer(c.t)
 		c.admins[name] = s
 		c.t.Cleanup(func() {
 			s.disconnect()

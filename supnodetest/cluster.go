@@ -142,7 +142,7 @@ func (c *Cluster) Wait(what string, holds func() bool) {
 // Advance moves the time of alarms, their retries and schedules forward by d on all nodes, including
 // those that join later. What has become due then happens in the background, so follow it with Wait.
 // Actors see the step in [actor.Context.Now]. Leases, timeouts, passivation and the timers of After and
-// Every keep real time.
+// Every keep their time; to move them too, sleep in [VirtualTime].
 func (c *Cluster) Advance(d time.Duration) {
 	c.t.Helper()
 	c.nodes.Advance(d)

@@ -5,6 +5,7 @@
 //   - [Cluster.Client] and [Cluster.Node] give access to it.
 //   - [Cluster.Kill], [Cluster.CutOff] and [Cluster.Pause] cause faults.
 //   - [Cluster.Advance] makes alarms and schedules due, and [Cluster.Wait] awaits the result.
+//   - [VirtualTime] runs a test on a clock that skips all waiting.
 //
 // For example:
 //

@@ -35,6 +35,9 @@ func socketAt(host string) string {
 }
 
 func dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	if connect, ok := inMemory.Load(addr); ok {
+		return connect.(dialFunc)(ctx, network, addr)
+	}
 	d := net.Dialer{Timeout: dialTimeout}
 	if host, _, err := net.SplitHostPort(addr); err == nil && socketAt(host) != "" {
 		return d.DialContext(ctx, "unix", socketAt(host))

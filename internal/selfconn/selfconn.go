@@ -3,10 +3,13 @@ package selfconn
 
 import (
 	"context"
+	"io"
 	"net"
 	"os"
 	"sync"
 	"syscall"
+
+	"github.com/supnode/supnode/internal/bubble"
 )
 
 // Listener accepts the connections that its Dial makes. It reports a TCP address, but binds no port.
@@ -47,7 +50,11 @@ func (l *Listener) Dial(ctx context.Context, network, addr string) (net.Conn, er
 	if addr != l.addr.String() {
 		return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ENETUNREACH}
 	}
-	client, server, err := socketPair()
+	connect := socketPair
+	if bubble.Inside() {
+		connect = pipePair
+	}
+	client, server, err := connect()
 	if err != nil {
 		return nil, err
 	}
@@ -82,6 +89,19 @@ func socketPair() (a, b net.Conn, err error) {
 		a.Close()
 		return nil, nil, err
 	}
+	return a, b, nil
+}
+
+// pipePair is like socketPair, but does not stop virtual time. Its goroutines end when either end is closed.
+func pipePair() (a, b net.Conn, err error) {
+	a, behindA := net.Pipe()
+	b, behindB := net.Pipe()
+	relay := func(to, from net.Conn) {
+		_, _ = io.Copy(to, from) // the ends see a failure as a closed connection
+		to.Close()
+	}
+	go relay(behindA, behindB)
+	go relay(behindB, behindA)
 	return a, b, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/supnode/supnode/internal/bubble"
 	"github.com/supnode/supnode/node/clock"
 )
 
@@ -27,6 +28,14 @@ func (c *Cluster) Now() time.Time {
 	return time.Now().Add(offset)
 }
 
+// ExpireTimers ends the goroutines of stopped nodes that still wait for a timer, such as Raft's backoff. Virtual
+// time stops with its test, so they would count as a deadlock. In real time, it does nothing.
+func ExpireTimers() {
+	if bubble.Inside() {
+		time.Sleep(time.Minute)
+	}
+}
+
 // wall is the distance of a cluster's wall clock from the real one.
 type wall struct {
 	mu      sync.Mutex // guards what follows
@@ -43,24 +52,31 @@ func (w *wall) WallOffset() (time.Duration, <-chan struct{}) {
 
 // pausable is a clock whose timers are delayed while it is paused, as in a stopped process.
 type pausable struct {
-	boot *clock.BootClock
+	base clock.Clock
 	*wall
 	gate
 }
 
 func newPausable(w *wall) (*pausable, error) {
+	if bubble.Inside() {
+		return &pausable{base: clock.NewTimed(), wall: w}, nil
+	}
 	boot, err := clock.Boot()
-	return &pausable{boot: boot, wall: w}, err
+	return &pausable{base: boot, wall: w}, err
 }
 
-func (c *pausable) close() { c.boot.Close() }
+func (c *pausable) close() {
+	if boot, ok := c.base.(*clock.BootClock); ok {
+		boot.Close()
+	}
+}
 
 // Now implements clock.Clock.
-func (c *pausable) Now() int64 { return c.boot.Now() }
+func (c *pausable) Now() int64 { return c.base.Now() }
 
 // After implements clock.Clock.
 func (c *pausable) After(at int64) (<-chan struct{}, func()) {
-	due, stop := c.boot.After(at)
+	due, stop := c.base.After(at)
 	rang := make(chan struct{}, 1)
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() { // ends with the alarm, or when it is stopped

@@ -288,6 +288,7 @@ func (c *Cluster) close() {
 	}
 	closing.Wait()
 	c.net.close()
+	ExpireTimers()
 	if c.t.Failed() {
 		for name, s := range c.logTail {
 			c.t.Logf("end of the log of %s:\n%s", name, s)

@@ -9,7 +9,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
+	"github.com/supnode/supnode/internal/bubble"
 	"github.com/supnode/supnode/supervisor"
 )
 
@@ -166,11 +168,17 @@ func (n *network) connect(l *link) {
 	})
 }
 
+// virtualLatency lets virtual time advance while two nodes keep answering each other.
+const virtualLatency = 500 * time.Microsecond
+
 // relay copies data in one direction, stalling during partitions.
 func (n *network) relay(l *link, from, to net.Conn) {
 	b := make([]byte, 32<<10)
 	for {
 		k, err := from.Read(b)
+		if bubble.Inside() {
+			time.Sleep(virtualLatency)
+		}
 		_ = awaitReachable(context.Background(), l.from, l.to)
 		if err == nil {
 			_, err = to.Write(b[:k])

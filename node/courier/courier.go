@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
 	"github.com/supnode/supnode/actor/ref"
 	"github.com/supnode/supnode/internal/actorhost"
 	"github.com/supnode/supnode/rpc"
@@ -72,6 +73,7 @@ type Courier struct {
 
 	received, lost atomic.Uint64
 	latest         atomic.Pointer[route] // most recently used route
+	finished       sync.Pool             // of *pendingCall; not global, because synctest bubbles cannot share channels
 
 	mu        sync.Mutex // guards what follows
 	closed    bool

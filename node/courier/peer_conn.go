@@ -164,7 +164,7 @@ func (l *peerConn) castFast(r *route, typ string, inc actor.Incarnation, value [
 func (l *peerConn) call(ctx context.Context, r *route, m *message) (answer, error) {
 	w := m.wait
 	if w == nil {
-		w = waits.Get().(*pendingCall)
+		w = l.c.newCall()
 		m.wait = w
 	}
 	w.deadline, w.err = m.deadline, nil

@@ -18,10 +18,16 @@ type pendingCall struct {
 	answer   answer
 	err      error
 	room     []byte // backs answer.wire
+	pool     *sync.Pool
 }
 
-// waits is a pool of pendingCalls.
-var waits = sync.Pool{New: func() any { return &pendingCall{done: make(chan struct{}, 1)} }}
+// newCall returns a pendingCall that release recycles.
+func (c *Courier) newCall() *pendingCall {
+	if w, ok := c.finished.Get().(*pendingCall); ok {
+		return w
+	}
+	return &pendingCall{done: make(chan struct{}, 1), pool: &c.finished}
+}
 
 // end completes the call with the peer's answer.
 func (w *pendingCall) end(a answer) {
@@ -46,7 +52,7 @@ func (w *pendingCall) release() {
 		w.room = nil
 	}
 	w.answer, w.err = answer{}, nil
-	waits.Put(w)
+	w.pool.Put(w)
 }
 
 // keepRoom is the size of the largest reply buffer that is reused.

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/bubble"
 	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/poll"
@@ -57,7 +58,7 @@ type Manager struct {
 
 	unknown    unknownPeers
 	unverified chan raft.ServerID // unknown peers that tried to open a Raft connection
-	recording  sync.Mutex         // orders Servers commands
+	recording  bubble.Mutex       // orders Servers commands
 	health     healthTable
 	joinWaits  atomic.Pointer[map[raft.ServerID]string] // why joins were pending when this server last led
 }

@@ -108,7 +108,7 @@ func (m *Manager) verifyPeers(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case id := <-m.unverified:
-			for _, s := range m.peers.Book.All() {
+			for _, s := range m.peers.Book.ByHealth() {
 				if s.Name == m.peers.Name || s.Name == rpc.NodeOf(id) {
 					continue
 				}
