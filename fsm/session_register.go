@@ -22,7 +22,10 @@ func (tx *txn) register(c *Register) Result {
 			if n.Voter {
 				remedy = "restore the directory"
 				if tx.has(feature.RecordedServers) {
-					remedy += fmt.Sprintf(", or run `supnode servers replace %s`", c.Node)
+					// A server that is in its own cluster.servers waits for its replacement instead of registering. This
+					// one was promoted later, and exits. The text is not stored, so it needs no feature.
+					remedy += fmt.Sprintf(", or run `supnode servers remove %[1]s` and `supnode nodes remove %[1]s`, "+
+						"start the node again and run `supnode servers add %[1]s`", c.Node)
 				}
 			}
 			return Result{Status: Refused, Nonce: c.Nonce, Session: current, Problem: &sup.Problem{

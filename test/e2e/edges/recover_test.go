@@ -215,7 +215,7 @@ func TestBackupIsRestored(t *testing.T) {
 	w.check(t, w.Node("n3").Start())
 	w.runs(t, "n3")
 	w.check(t, w.Node("n1").Start())
-	w.expectExit(t, "n1", "n3 was declared lost but is reachable")
+	w.expectExit(t, "n1", "n3 was declared lost but is reachable", "supnode servers replace n1")
 	w.killAll(t, "n3")
 	w.check(t, w.Node("n1").Start())
 	w.has(t, "n1", "steady")

@@ -61,8 +61,10 @@ func (t *Tracker) CheckStart(ctx context.Context, disk raft.StableStore) error {
 		if r.Kept != "" {
 			undo = fmt.Sprintf("; or undo the recovery: delete %s and rename %s to that name", t.id.RaftDir(), r.Kept)
 		}
-		return fmt.Errorf("%s was declared lost but is reachable and may have newer data: shut it "+
-			"down and remove its data, then restart this server%s", alive, undo)
+		return fmt.Errorf("%s was declared lost but is reachable and may have newer data. "+
+			"If the other servers have a leader (see `supnode servers list`), keep their data: move %s away, "+
+			"restart this node, then run `supnode servers replace %s`. To discard their data instead, shut them "+
+			"down and remove it, then restart this server%s", alive, t.dataDir, t.peers.Name, undo)
 	}
 	if err := ctx.Err(); err != nil {
 		return err
