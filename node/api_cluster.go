@@ -97,7 +97,20 @@ func (n *Node) TransferLeadership(ctx context.Context, to sup.NodeName) (leader 
 		return "", &sup.Problem{Code: sup.CodeNodeNotFound, Node: to,
 			Detail: fmt.Sprintf("%s is not a server: choose one of %s", to, names)}
 	}
-	return n.atLeader.transfer.Call(ctx, transferRequest{To: to})
+	var asked sup.NodeName // a leader that may have handed over without saying so
+	err = n.router.AtLeader(ctx, func(ctx context.Context, at routing.Target) (err error) {
+		req := transferRequest{To: to}
+		if to == "" && asked != "" && asked != at.Name {
+			req.To = at.Name // only confirms that it leads
+		}
+		leader, err = n.atLeader.transfer.CallAt(ctx, at, req)
+		uncertain := errors.Is(err, rpc.ErrOutcomeUnknown) || errors.As(err, new(*rpc.RemoteError)) || ctx.Err() != nil
+		if uncertain && asked == "" {
+			asked = at.Name
+		}
+		return err
+	})
+	return leader, err
 }
 
 // ReleaseNode declares that no commands are running on a down node, so that its disconnected

@@ -5,18 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"time"
 
 	"github.com/supnode/supnode/fsm"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
-const (
-	// followPage bounds the events buffered for one subscriber.
-	followPage = 100
-	// followAgain is the pause before an agent retries when no server answers.
-	followAgain = 200 * time.Millisecond
-)
+// followPage bounds the events buffered for one subscriber.
+const followPage = 100
 
 // LastEvent returns the ID of the newest lifecycle event.
 func (n *Node) LastEvent(ctx context.Context) (uint64, error) {
@@ -100,7 +95,7 @@ func (n *Node) eventsAfter(ctx context.Context, since uint64) ([]sup.Event, erro
 			return a.Events, err
 		}
 		moved := n.events.After(since)
-		if s == nil || moved == nil {
+		if s == nil || moved == nil || n.server() != s { // a removal may have preceded After
 			continue
 		}
 		select {

@@ -233,17 +233,36 @@ func (n *Node) GetOrStartChild(ctx context.Context, k sup.Key, args []json.RawMe
 // activate starts a child, and waits if a sub-supervisor above it is restarting.
 func (n *Node) activate(ctx context.Context, cmd *fsm.Activate, key string) (index uint64, err error) {
 	index, err = n.submitActivation(ctx, cmd, key)
-	if _, nested := cmd.Key.Supervisor.Parent(); !nested || !lacksSupervisor(err) {
-		return index, err
+	_, nested := cmd.Key.Supervisor.Parent()
+	for retry := nested; retry && lacksSupervisor(err); {
+		retry = false // unless a restart is seen, which another may follow
+		err = poll.Until(ctx, func() (bool, error) {
+			waits := n.subtreeMayReturn(ctx, cmd.Key)
+			retry = retry || waits
+			return !waits, nil
+		})
+		if err != nil {
+			return 0, err
+		}
+		index, err = n.submitActivation(ctx, cmd, "") // key has recorded the refusal
 	}
-	err = poll.Until(ctx, func() (bool, error) {
-		a, err := n.Read(ctx, Query{Kind: QueryPlace, Supervisor: cmd.Key.Supervisor, Child: cmd.Key.Child})
-		return err != nil || a.Place.Status != sup.StatusRestarting, nil
-	})
-	if err != nil {
-		return 0, err
+	return index, err
+}
+
+// subtreeMayReturn reports whether the supervisor of k is restarting, or is stopping and may then restart.
+func (n *Node) subtreeMayReturn(ctx context.Context, k sup.Key) bool {
+	a, err := n.Read(ctx, Query{Kind: QuerySupervisor, Supervisor: k.Supervisor})
+	if err == nil && a.Supervisor.Status == sup.StatusStopping {
+		return !isCalledFrom(ctx, k.Supervisor) // the stop waits for that caller
 	}
-	return n.submitActivation(ctx, cmd, "") // key has recorded the refusal
+	a, err = n.Read(ctx, Query{Kind: QueryPlace, Supervisor: k.Supervisor, Child: k.Child})
+	return err == nil && a.Place.Status == sup.StatusRestarting
+}
+
+// isCalledFrom reports whether ctx belongs to an actor at any depth below a supervisor.
+func isCalledFrom(ctx context.Context, supervisor sup.Name) bool {
+	caller := actor.From(ctx)
+	return caller != nil && strings.HasPrefix(caller.Self().Key().Supervisor+"/", string(supervisor)+"/")
 }
 
 // lacksSupervisor reports whether a request failed because its supervisor is not running.

@@ -35,7 +35,7 @@ func (n *Node) clusterID(ctx context.Context) (id string) {
 		return id
 	}
 	own := n.id.Cluster()
-	for _, s := range n.peers.Book.All() {
+	for _, s := range n.peers.Book.ByHealth() {
 		who, err := n.peers.Who(ctx, s)
 		// A different ID means a recovery since the handshake. The next handshake reports it.
 		if err == nil && who.Cluster != "" && (own == "" || own == who.Cluster) {
@@ -148,7 +148,7 @@ func (n *Node) awaitEvents(ctx context.Context, since uint64, d time.Duration) e
 	defer enough.Stop()
 	for {
 		moved := n.events.After(since)
-		if moved == nil {
+		if moved == nil || n.server() == nil { // a removed server gets no further event
 			return nil
 		}
 		select {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 	"unicode/utf8"
 
 	"github.com/supnode/supnode/fsm"
@@ -14,7 +15,7 @@ import (
 )
 
 // Read runs a query. Reads are linearizable unless Query.Stale is set, in which case a server reads
-// its own replica and an agent asks any server. So does a server that has not caught up, instead of
+// its own replica and an agent asks a server. So does a server that has not caught up, instead of
 // returning a list of workloads or "not found". The caller owns the answer. Errors are
 // *supervisor.Problem or the context's error.
 func (n *Node) Read(ctx context.Context, q Query) (Answer, error) {
@@ -48,31 +49,79 @@ func (a adapter) Child(ctx context.Context, k sup.Key, name string, stale bool) 
 	return r.Child, r.LastNode, err
 }
 
-// readStale asks the local replica, and then the other servers in turn, until one can answer.
-func (n *Node) readStale(ctx context.Context, q Query) (a Answer, err error) {
-	err = &sup.Problem{Code: sup.CodeNoLeader, Node: n.cfg.Name, Detail: "this agent cannot reach any server"}
-	var silent []sup.NodeName
+// readStale asks the local replica, and then other servers.
+func (n *Node) readStale(ctx context.Context, q Query) (Answer, error) {
+	var unanswered error = &sup.Problem{Code: sup.CodeNoLeader, Node: n.cfg.Name, Detail: "this agent cannot reach any server"}
 	if s := n.server(); s != nil {
-		silent, _ = n.router.Outage() // an agent has no other source, so it always tries them
-		a, err = s.readReplica(ctx, q)
+		a, err := s.readReplica(ctx, q)
 		if !hasCode(err, sup.CodeNoLeader) {
 			return a, err
 		}
+		unanswered = err
 	}
+	end := time.Now().Add(min(q.Wait, MaxWait))
+	for { // a wait for events may outlast the choice of a server
+		q.Wait = max(time.Until(end), 0)
+		a, err := n.readElsewhere(ctx, q, unanswered)
+		if err != nil || q.Kind != QueryEvents || a.LastEvent > q.Since || !time.Now().Before(end) {
+			return a, err
+		}
+	}
+}
+
+// readElsewhere asks a server that is known to be current, and then the others in turn. It may wait for less than
+// q.Wait. If no server answers, it returns the error unanswered.
+func (n *Node) readElsewhere(ctx context.Context, q Query, unanswered error) (Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx)+q.Wait)
 	defer cancel()
-	for _, s := range n.peers.Book.All() {
-		if s.Name == n.cfg.Name || slices.Contains(silent, s.Name) {
-			continue
+	source := n.router.ReadSource(ctx)
+	if source.MaxWait > 0 {
+		q.Wait = min(q.Wait, source.MaxWait)
+	}
+	for _, s := range n.readCandidates(source.Name) {
+		call, interrupt := context.WithCancel(ctx)
+		stop := func() bool { return true }
+		if q.Wait > 0 {
+			stop = context.AfterFunc(source.Connected, interrupt)
 		}
-		switch a, failure := n.readAt(ctx, s, q); {
-		case hasCode(failure, sup.CodeNoLeader):
-			err = failure
-		case failure == nil || errors.As(failure, new(*sup.Problem)):
-			return a, failure
+		a, err := n.readAt(call, s, q)
+		interrupted := !stop()
+		interrupt()
+		switch {
+		case hasCode(err, sup.CodeNoLeader):
+			unanswered = err
+		case err == nil || errors.As(err, new(*sup.Problem)):
+			return a, err
+		case ctx.Err() != nil:
+			if q.Wait == 0 { // otherwise a caller with a short deadline would never try another server
+				n.peers.Book.MarkFailed(s.Name)
+			}
+			return Answer{}, unanswered
+		case interrupted:
+			q.Wait = 0
+			return n.readElsewhere(ctx, q, unanswered)
+		}
+		n.peers.Book.MarkFailed(s.Name)
+		q.Wait = min(q.Wait, followAgain) // the next server may be out of date
+	}
+	return Answer{}, unanswered
+}
+
+// readCandidates returns the servers that a stale read tries, beginning with first unless that is empty.
+func (n *Node) readCandidates(first sup.NodeName) (servers []peers.Server) {
+	if first != "" {
+		servers = append(servers, n.peers.Server(first))
+	}
+	var silent []sup.NodeName
+	if n.server() != nil { // an agent has no other source, so it always tries them
+		silent, _ = n.router.Outage()
+	}
+	for _, s := range n.peers.Book.ByHealth() {
+		if s.Name != first && s.Name != n.cfg.Name && !slices.Contains(silent, s.Name) {
+			servers = append(servers, s)
 		}
 	}
-	return Answer{}, err
+	return servers
 }
 
 // readAt queries one server, with a timeout so that a paused server does not block the others.

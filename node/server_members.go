@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,11 +12,13 @@ import (
 
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/poll"
+	"github.com/supnode/supnode/node/internal/consensus/election"
 	"github.com/supnode/supnode/node/internal/consensus/membership"
 	"github.com/supnode/supnode/node/internal/consensus/replica"
 	"github.com/supnode/supnode/node/internal/peers"
 	"github.com/supnode/supnode/node/internal/request"
 	"github.com/supnode/supnode/node/internal/routing"
+	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
 )
 
@@ -35,16 +36,23 @@ func (s *server) handleTransfer(ctx context.Context, req transferRequest) (sup.N
 	}
 	ctx, cancel := context.WithTimeout(ctx, request.LeaderTimeout(ctx))
 	defer cancel()
-	if err := s.election.TransferPlanned(ctx, req.To); err != nil {
-		return "", &sup.Problem{Code: sup.CodeNodeUnreachable, Node: req.To,
-			Detail: fmt.Sprintf("leadership transfer failed; %s remains the leader: %s", s.node.cfg.Name, err)}
-	}
+	var resigned *election.Leadership
 	for range poll.Every(ctx, routing.RetryInterval) {
+		if lead := s.election.Leadership(); lead != nil && lead != resigned { // this server may also win the election
+			if err := s.election.TransferPlanned(ctx, req.To); err != nil {
+				return "", &sup.Problem{Code: sup.CodeNodeUnreachable, Node: req.To,
+					Detail: fmt.Sprintf("leadership transfer failed; %s remains the leader: %s", s.node.cfg.Name, err)}
+			}
+			resigned = lead
+		}
+		if resigned == nil {
+			return "", s.node.router.NotLeader()
+		}
 		if leader := s.node.router.LeaderName(); leader != "" && leader != s.node.cfg.Name {
 			return leader, nil
 		}
 	}
-	return "", errors.Join(s.node.router.NotLeader(), ctx.Err())
+	return "", fmt.Errorf("%w: no server has taken over: %w", rpc.ErrOutcomeUnknown, ctx.Err())
 }
 
 // Members implements view.Replica.

@@ -160,6 +160,8 @@ func (n *Node) whoIs(ctx context.Context, req peers.WhoRequest) peers.WhoReply {
 	r.Digests = s.replica.Digests()
 	r.Writing, _ = s.replica.Store.Writing()
 	r.WriteTime = s.replica.Store.WriteTime()
+	_, raftLeader := s.replica.Raft.LeaderWithID()
+	r.Behind = raftLeader == "" || !slices.Contains(s.replica.Voters(), n.cfg.Name)
 	if !r.New {
 		r.LeaseTTL = time.Duration(n.peers.Lease().TTL)
 	}

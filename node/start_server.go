@@ -165,6 +165,7 @@ func (s *server) retire(lastIndex uint64) error {
 	s.node.view.SetServer(false)
 	s.node.events.Wake()
 	s.shutdown()
+	s.node.events.Advance(0) // if the node is added again, its replica begins empty
 	return nil
 }
 
@@ -220,7 +221,7 @@ func (n *Node) maybeRetire(ctx context.Context) bool {
 		return false
 	}
 	lastIndex := server.replica.Raft.LastIndex()
-	for _, s := range n.peers.Book.All() {
+	for _, s := range n.peers.Book.ByHealth() {
 		if s.Name == n.cfg.Name {
 			continue
 		}

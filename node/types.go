@@ -98,4 +98,6 @@ const (
 	MaxWatchers = 128
 	// staleReadTimeout is how long an agent waits for one server, in addition to Query.Wait.
 	staleReadTimeout = 3 * time.Second
+	// followAgain is the pause before an agent retries when no current server answers.
+	followAgain = 200 * time.Millisecond
 )

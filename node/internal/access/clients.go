@@ -43,7 +43,7 @@ func (s *Service) callForClient(ctx context.Context, to sup.NodeName, call func(
 	if p, ok := errors.AsType[*sup.Problem](err); !ok || p.Code != sup.CodeForbidden {
 		return err
 	}
-	for _, server := range s.host.Peers.Book.All() {
+	for _, server := range s.host.Peers.Book.ByHealth() {
 		if server.Name != to && s.host.Peers.Call(ctx, server, methodVouch, to, nil) == nil {
 			return call(rpc.ForClient(ctx, rpc.Client{Role: rpc.ClientOf(ctx).Role}))
 		}

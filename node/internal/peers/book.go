@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -13,15 +14,17 @@ import (
 type Book struct {
 	file []Server // in the order of the config file
 
-	mu         sync.Mutex              // guards what follows
-	advertised map[sup.NodeName]string // all servers as last reported by the cluster; nil until then
-	reachable  map[sup.NodeName]string // the last address that worked
-	hints      map[sup.NodeName]string // addresses reported by third parties
+	mu         sync.Mutex                 // guards what follows
+	advertised map[sup.NodeName]string    // all servers as last reported by the cluster; nil until then
+	reachable  map[sup.NodeName]string    // the last address that worked
+	hints      map[sup.NodeName]string    // addresses reported by third parties
+	failed     map[sup.NodeName]time.Time // of the servers whose last call failed
 }
 
 // NewBook returns a Book with the configured servers and the addresses saved earlier.
 func NewBook(file []Server, saved map[sup.NodeName]string) *Book {
 	b := &Book{file: file, reachable: map[sup.NodeName]string{}, hints: map[sup.NodeName]string{}}
+	b.failed = map[sup.NodeName]time.Time{}
 	if len(saved) > 0 {
 		b.advertised = saved
 	}
@@ -56,6 +59,21 @@ func (b *Book) MarkReachable(name sup.NodeName, addr string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.reachable[name] = addr
+	delete(b.failed, name)
+}
+
+// MarkFailed records that a call to a server failed.
+func (b *Book) MarkFailed(name sup.NodeName) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.failed[name] = time.Now()
+}
+
+// HasFailed reports whether a server has not answered since MarkFailed.
+func (b *Book) HasFailed(name sup.NodeName) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return !b.failed[name].IsZero()
 }
 
 // AddHint records an address reported by a third party. It may not be routable from here.
@@ -122,5 +140,15 @@ func (b *Book) All() (all []Server) {
 			all = append(all, Server{Name: name, Addr: b.Addr(name)})
 		}
 	}
+	return all
+}
+
+// ByHealth is like All, but the servers that failed most recently come last. A caller that needs any one server
+// uses this order, so that a lost server delays only its first call.
+func (b *Book) ByHealth() []Server {
+	all := b.All()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	slices.SortStableFunc(all, func(x, y Server) int { return b.failed[x.Name].Compare(b.failed[y.Name]) })
 	return all
 }

@@ -79,6 +79,9 @@ func (c *Client) Call(ctx context.Context, s Server, method string, req, resp an
 			return nil
 		}
 	}
+	if !errors.Is(err, context.Canceled) {
+		c.Book.MarkFailed(s.Name)
+	}
 	return err
 }
 

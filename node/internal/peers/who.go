@@ -63,6 +63,8 @@ type WhoReply struct {
 	Writing time.Duration `cbor:"16,keyasint,omitempty" since:"4"`
 	// WriteTime is the typical duration of the server's recent disk writes.
 	WriteTime time.Duration `cbor:"17,keyasint,omitempty" since:"6"`
+	// Behind means that the server is joining, or does not hear from the leader's Raft.
+	Behind bool `cbor:"18,keyasint,omitempty" since:"10"`
 	// SecretKeys are the IDs of the keys in secrets.key_file.
 	SecretKeys []string `cbor:"210,keyasint,omitempty" since:"4"`
 	// Tokens is nil on an agent.

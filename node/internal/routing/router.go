@@ -56,6 +56,7 @@ type Router struct {
 	replacedAt atomic.Pointer[time.Time]  // when a stream last led to a different leader, or nil
 	guarded    atomic.Bool
 	diagnosis  atomic.Pointer[diagnosis] // nil unless the leader has been absent for a while
+	source     sourceChoice
 }
 
 // New returns a Router.
@@ -123,7 +124,7 @@ func (r *Router) findLeader(ctx context.Context) (Target, bool) {
 	if r.node.Replica() != nil {
 		return Target{}, false
 	}
-	for _, s := range r.peers.Book.All() {
+	for _, s := range r.peers.Book.ByHealth() {
 		if who, err := r.peers.Who(ctx, s); err == nil && who.Leader != "" {
 			return Target{Name: who.Leader, Addr: r.peers.Book.Addr(who.Leader)}, true
 		}

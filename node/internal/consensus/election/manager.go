@@ -253,7 +253,6 @@ func (m *Manager) leadOnce(ctx context.Context) error {
 		return fmt.Errorf("barrier of term %d: the term changed to %d", term, now)
 	}
 	done := make(chan struct{})
-	defer close(done)
 	lead := &Leadership{Done: done, Driver: leader.NewDriver(leader.Options{
 		Machine: leader.Config{Name: m.peers.Name, Term: term, Draw: rand.Uint64, MaxTTL: int64(fsm.MaxLeaseTTL), OrderedShutdown: true,
 			Servers: m.replica.Voters(), Loopback: loopback.ID(), Decrypt: m.cfg.Decrypt, LackImage: m.cfg.LackImage,
@@ -268,9 +267,7 @@ func (m *Manager) leadOnce(ctx context.Context) error {
 		Logger: m.log.Named("leader"), Selectors: m.cfg.Selectors,
 	})}
 	m.lead.Store(lead)
-	defer m.lead.Store(nil)
 	m.peers.Port.SetTerm(term)
-	defer m.peers.Port.SetTerm(0)
 	m.log.Info("leading", "term", term)
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -280,6 +277,10 @@ func (m *Manager) leadOnce(ctx context.Context) error {
 	}
 	err = lead.Driver.Run(ctx)
 	cancel()
+	// A task may wait for a hung disk, and the nodes must find the next leader meanwhile.
+	m.peers.Port.SetTerm(0)
+	m.lead.Store(nil)
+	close(done)
 	wg.Wait()
 	return err
 }
