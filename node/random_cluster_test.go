@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/supnode/supnode/actor"
 	"github.com/supnode/supnode/node/clock"
 	"github.com/supnode/supnode/node/identity"
 	"github.com/supnode/supnode/node/leader"
@@ -27,6 +28,7 @@ type randomCluster struct {
 	profile
 	net     *virtual.Network
 	hosts   []*host
+	faults  []string // those that injectFault chooses from
 	stormy  atomic.Bool
 	sites   atomic.Int64              // counts the calls of deployRoute
 	lag     atomic.Int64              // added to the latency between servers
@@ -54,6 +56,9 @@ type profile struct {
 	costly               bool          // the nodes listen through a costlyListener
 	earlierServers       bool          // with costly: the servers hold no streams, as in 0.8
 	slowStop             time.Duration // how long the behavior "slow" takes to stop
+
+	changesServers bool // servers are removed or wiped, so their saved stamps may fall
+	moreBehaviors  func(*process) []actor.Behavior
 }
 
 // host restarts its node whenever it exits.
@@ -61,6 +66,8 @@ type host struct {
 	name    sup.NodeName
 	addr    string
 	stall   atomic.Int64 // added to the next disk write
+	hung    atomic.Bool  // no disk write ends meanwhile
+	wiped   atomic.Bool  // its next process finds an empty disk
 	stopped atomic.Bool  // the node is not restarted meanwhile
 	demoted atomic.Bool  // it becomes an agent, which erases the servers' part of its view
 	process atomic.Pointer[process]
@@ -85,6 +92,7 @@ func newRandomCluster(dir string, seed uint64, mutant leader.Mutant, tune func(*
 		maxDelay: pick(c, 100*ms, 400*ms, 1500*ms), faultGap: pick(c, 300*ms, 700*ms),
 		ttl: randomTTL, heartbeat: randomTTL / 10,
 	}
+	c.faults = stormFaults
 	tune(&c.profile)
 	c.note("seed %d: %+v", seed, c.profile)
 	var servers []Server
@@ -107,7 +115,9 @@ func newRandomCluster(dir string, seed uint64, mutant leader.Mutant, tune func(*
 		}
 	}
 	for _, h := range c.hosts {
-		c.tasks.Go(func() { c.watchSavedStamps(h, filepath.Join(dir, string(h.name))) })
+		if !c.changesServers {
+			c.tasks.Go(func() { c.watchSavedStamps(h, filepath.Join(dir, string(h.name))) })
+		}
 		c.tasks.Go(func() {
 			c.runHost(h, Config{
 				Name: h.name, DataDir: filepath.Join(dir, string(h.name)), Servers: servers, ShutdownTimeout: 3*time.Second + c.slowStop,
@@ -127,8 +137,18 @@ func (c *randomCluster) stop() {
 }
 
 func (c *randomCluster) runHost(h *host, cfg Config) {
-	disk := virtual.NewDisk(func() time.Duration { return time.Duration(c.slow.Load()+h.stall.Swap(0)) + c.delay(c.slowDisks) })
+	writeTime := func() time.Duration {
+		for h.hung.Load() && c.ctx.Err() == nil {
+			time.Sleep(100 * time.Millisecond)
+		}
+		return time.Duration(c.slow.Load()+h.stall.Swap(0)) + c.delay(c.slowDisks)
+	}
+	disk := virtual.NewDisk(writeTime)
 	for c.ctx.Err() == nil {
+		if h.wiped.Swap(false) {
+			disk = virtual.NewDisk(writeTime)
+			c.must("wipe the disk", os.RemoveAll(cfg.DataDir))
+		}
 		port := c.net.Start(h.addr)
 		p := &process{name: h.name}
 		alive, cancel := context.WithCancel(c.ctx)
@@ -143,6 +163,9 @@ func (c *randomCluster) runHost(h *host, cfg Config) {
 		}
 		cfg.Behaviors, cfg.wrapLog = c.behaviors(p), disk.Replace
 		cfg.Behaviors.Register(c.slowBehavior(p))
+		if c.moreBehaviors != nil {
+			cfg.Behaviors.Register(c.moreBehaviors(p)...)
+		}
 		cfg.Logger = hclog.New(&hclog.LoggerOptions{Output: c.ledger, DisableTime: true})
 		cfg.Exit = func(why string) {
 			c.note("%s exits: %s", h.name, why)
@@ -198,12 +221,14 @@ func newInstance(dir string) error {
 	return err
 }
 
+var stormFaults = []string{"heal", "heal", "heal", "isolate", "isolate", "cut one way", "break connections", "break connections",
+	"kill", "power cut", "leave", "elect", "snapshot"}
+
 func (c *randomCluster) injectFault() {
 	h, other := pick(c, c.hosts...), pick(c, c.hosts...)
 	p := h.process.Load()
 	n := p.node.Load()
-	fault := pick(c, "heal", "heal", "heal", "isolate", "isolate", "cut one way", "break connections", "break connections",
-		"kill", "power cut", "leave", "elect", "snapshot")
+	fault := pick(c, c.faults...)
 	if n == nil || p.alive.Err() != nil {
 		fault = "heal"
 	}

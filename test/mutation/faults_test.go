@@ -23,6 +23,16 @@ var faults = []fault{
 	{"round_numbered_after_answer", "node/leader/driver_confirm.go",
 		"Answer(voter, round, term,", "Answer(voter, max(round, d.renewals.Awaits(voter)), term,",
 		"TestL8DriverCountsAnswerOnlyForEarlierRounds"},
+	// Requests and messages.
+	{"transfer_is_repeated", "node/api_cluster.go",
+		"req.To = at.Name //", "req.To = to //",
+		"TestTransferWhoseReplyIsLostHappensOnce"},
+	{"stopping_subtree_refuses_keys", "node/api_messages.go",
+		"return !isCalledFrom(ctx, k.Supervisor)", "return false",
+		"supnodetest/TestOrStartWaitsWhileItsSupervisorStopsForARestart"},
+	{"pause_ends_wait_for_casts", "actor/drain.go",
+		"transitSteps = 10", "transitSteps = 1",
+		"TestPauseDoesNotUseUpTheWaitForCastsInTransit"},
 	// Grants and timeouts.
 	{"fast_expiry_omits_fencing", "node/leader/renewals.go",
 		"r.mutant)+v.downAfter)", "r.mutant)+v.template.TTL)",

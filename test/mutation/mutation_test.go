@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -59,7 +60,7 @@ func (f fault) overlay(t *testing.T) string {
 }
 
 func TestFaultsMatchTheSource(t *testing.T) {
-	for _, f := range faults {
+	for _, f := range slices.Concat(faults, searchedFaults) {
 		t.Run(f.name, func(t *testing.T) {
 			f.apply(t)
 			dir, test := f.detector()
@@ -83,7 +84,7 @@ func TestFaultsAreDetected(t *testing.T) {
 		t.Setenv(name, "") // restores it
 		os.Unsetenv(name)
 	}
-	for _, f := range faults {
+	for _, f := range slices.Concat(faults, searchedFaults) {
 		t.Run(f.name, func(t *testing.T) {
 			dir, test := f.detector()
 			cmd := exec.CommandContext(t.Context(), "go", "test", "-tags", "integration", "-overlay", f.overlay(t), "-vet=off", "-run", "^"+test+"$", "./"+dir)

@@ -1,0 +1,143 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"testing"
+	"time"
+
+	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/test/machine"
+)
+
+// These are directed tests for the faults that TestWholeSystem has found, since its seeds do not replay.
+
+func runDirected(t *testing.T, stagger time.Duration, run func(*randomCluster)) {
+	t.Helper()
+	tune := func(p *profile) {
+		withDefaultLease(p)
+		p.agents, p.stagger, p.changesServers = 2, stagger, true
+	}
+	if l := runVirtual(t, 1, "", tune, run); l.violation != "" {
+		t.Fatalf("%s\n%s", l.violation, l.history())
+	}
+}
+
+func (c *randomCluster) must(what string, err error) {
+	if err != nil {
+		c.fail("%s: %v", what, err)
+	}
+}
+
+// readSource returns the server that answers a stale read of h.
+func (c *randomCluster) readSource(h *host) *host {
+	a, err := h.running().Read(c.ctx, Query{Kind: QueryNodes, Stale: true})
+	c.must("a stale read", err)
+	for _, server := range c.hosts {
+		if server.name == a.By {
+			return server
+		}
+	}
+	return h
+}
+
+func TestAgentLeavesItsFaultyReadSource(t *testing.T) {
+	faults := []hostFault{diskHangs}
+	if machine.Integration {
+		faults = append(faults, hostKilled, hostPowerCut, hostIsolated)
+	}
+	for _, fault := range faults {
+		for _, stagger := range []time.Duration{0, defaultTTL / 12} {
+			t.Run(fmt.Sprint(fault, ", stagger ", stagger), func(t *testing.T) {
+				runDirected(t, stagger, func(c *randomCluster) { c.breakReadSource(fault) })
+			})
+		}
+	}
+}
+
+func (c *randomCluster) breakReadSource(fault hostFault) {
+	agent := c.hosts[c.servers]
+	n, source := agent.running(), c.readSource(agent)
+	if leads := source == c.leader(); leads != (c.stagger == 0) {
+		c.fail("with a stagger of %s, the agent reads from %s (leads: %t)", c.stagger, source.name, leads)
+	}
+	seen, see := context.WithCancel(c.ctx)
+	defer see()
+	defer n.OnLifecycleEvent(func(e sup.Event) {
+		if e.Supervisor == "later" {
+			see()
+		}
+	})()
+	time.Sleep(c.heartbeat) // the long poll begins
+	c.breakHost(source, fault)
+	time.Sleep(c.ttl + staleReadTimeout)
+	c.must("start a supervisor", failureOnly(n.StartSupervisor(c.ctx, sup.Spec{Name: "later"})))
+	time.Sleep(c.ttl / 2)
+	if seen.Err() == nil {
+		c.fail("the agent gets no events")
+	}
+	if began := time.Now(); c.readSource(agent) == source || time.Since(began) > c.heartbeat {
+		c.fail("a stale read took %s, or went to the faulty server", time.Since(began))
+	}
+}
+
+func TestAgentReadsFromTheLastServer(t *testing.T) {
+	runDirected(t, 0, func(c *randomCluster) {
+		agent, last := c.hosts[c.servers], c.hosts[2]
+		c.breakHost(c.hosts[0], hostPowerCut)
+		c.breakHost(c.hosts[1], hostPowerCut)
+		time.Sleep(3 * c.ttl)
+		if began := time.Now(); c.readSource(agent) != last || time.Since(began) > c.heartbeat {
+			c.fail("without a leader, a stale read took %s", time.Since(began))
+		}
+	})
+}
+
+func TestAgentsLeaveLeaderWhoseDiskHangsDuringJoin(t *testing.T) {
+	runDirected(t, 0, func(c *randomCluster) {
+		leader, followers := c.roles()
+		joiner := c.hosts[c.servers]
+		c.tasks.Go(func() { _, _ = followers[0].running().AddServer(c.ctx, joiner.name) }) // only the leases are judged
+		for joiner.running().server() == nil {
+			time.Sleep(100 * time.Microsecond)
+		}
+		c.breakHost(leader, diskHangs) // the promotion is the next change
+		c.expectNoLapse(c.except(leader)...)
+	})
+}
+
+func TestFollowContinuesOnRemovedServer(t *testing.T) {
+	runElections(t, 12, func(c *randomCluster) {
+		leader, followers := c.roles()
+		removed, before := followers[1], followers[1].running()
+		stored, err := leader.running().LastEvent(c.ctx)
+		c.must("read the last event", err)
+		removed.demoted.Store(true)
+		c.breakHost(removed, hostKilled)
+		time.Sleep(2 * c.ttl)
+		c.must("remove the server", leader.running().RemoveServer(c.ctx, removed.name))
+		c.repair(removed)
+		for removed.running() == nil || removed.running() == before {
+			time.Sleep(time.Millisecond)
+		}
+		ctx, cancel := context.WithTimeout(c.ctx, 5*c.ttl)
+		defer cancel()
+		if err := removed.running().Follow(ctx, stored, func(sup.Event) error { return io.EOF }); err != io.EOF {
+			c.fail("Follow delivered no event: %v", err)
+		}
+	})
+}
+
+func TestTransferWhoseReplyIsLostHappensOnce(t *testing.T) {
+	runDirected(t, 0, func(c *randomCluster) {
+		leader, followers := c.roles()
+		agent, term := c.hosts[c.servers], leader.raft().CurrentTerm()
+		c.readSource(agent) // opens the connection
+		c.net.Cut(leader.addr, agent.addr)
+		c.must("transfer", failureOnly(agent.running().TransferLeadership(c.ctx, "")))
+		if terms := followers[0].raft().CurrentTerm() - term; terms != 1 {
+			c.fail("the transfer took %d terms", terms)
+		}
+	})
+}

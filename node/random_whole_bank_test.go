@@ -1,0 +1,157 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/supnode/supnode/actor"
+	"github.com/supnode/supnode/internal/poll"
+	sup "github.com/supnode/supnode/supervisor"
+)
+
+// bank is the workload of keys, checkpoints, idempotency keys, alarms and durable messages. Each deposit must take
+// effect once or not at all, and as its caller was told.
+type bank struct {
+	*whole
+	offered sync.Map // the IDs of the credits that a handler has seen
+
+	mu       sync.Mutex // guards deposits
+	deposits []deposit  // by ID
+}
+
+// A deposit is saved by From, which credits it to To in a durable message and sets an alarm for it.
+type deposit struct {
+	ID       int
+	From, To string
+	Acked    bool
+	Refused  bool // the caller was told that it had no effect
+}
+
+type account struct{ Saved, Credited, Rung []int }
+
+var (
+	depositCall = actor.DefineCall[deposit, int]("whole.deposit")
+	readCall    = actor.DefineCall[struct{}, account]("whole.read")
+	creditCast  = actor.DefineCast[int]("whole.credit")
+	ringCast    = actor.DefineCast[int]("whole.ring")
+
+	errFlaky = errors.New("the database is down")
+)
+
+const accounts = "app/accounts"
+
+func (w *whole) bank() workload {
+	b := &bank{whole: w}
+	return workload{name: "deposits", behaviors: b.accountBehavior, use: b.deposit, audit: b.audit}
+}
+
+func (b *bank) accountBehavior(*process) []actor.Behavior {
+	fails := func() bool { return b.flaky.Load() && b.chance(0.3) }
+	behavior := actor.New("account", func(c *actor.Context, _ struct{}) (*account, error) {
+		a := &account{}
+		c.Restored(a)
+		if fails() {
+			return nil, errFlaky
+		}
+		c.PassivateAfter(300 * time.Millisecond)
+		return a, nil
+	})
+	actor.OnCall(behavior, depositCall, func(c *actor.Context, a *account, d deposit) (int, error) {
+		a.Saved = append(a.Saved, d.ID)
+		credit := actor.Send(c.Ref(accounts, d.To).OrStart(), creditCast.With(d.ID))
+		alarm := actor.SetAlarm(fmt.Sprint("a", d.ID), c.Now().Add(b.upTo(time.Second)), ringCast.With(d.ID))
+		return d.ID, c.CheckpointWith(a, credit, alarm)
+	})
+	actor.OnCast(behavior, creditCast, func(c *actor.Context, a *account, id int) error {
+		if _, seen := b.offered.LoadOrStore(id, true); seen {
+			b.note("%s", redelivered)
+		}
+		c.Accept()
+		a.Credited = append(a.Credited, id)
+		if fails() {
+			return errFlaky
+		}
+		return c.Checkpoint(a)
+	})
+	actor.OnCast(behavior, ringCast, func(c *actor.Context, a *account, id int) error {
+		a.Rung = append(a.Rung, id)
+		return c.CheckpointWith(a, actor.CancelAlarm(fmt.Sprint("a", id)))
+	})
+	actor.OnCall(behavior, readCall, func(_ *actor.Context, a *account, _ struct{}) (account, error) {
+		return account{slices.Clone(a.Saved), slices.Clone(a.Credited), slices.Clone(a.Rung)}, nil
+	})
+	return []actor.Behavior{behavior}
+}
+
+func accountRef(n *Node, key string) actor.Ref { return n.Ref(accounts, sup.ChildID(key)).OrStart() }
+
+func (b *bank) deposit(ctx context.Context, p *process) error {
+	b.mu.Lock()
+	d := deposit{ID: len(b.deposits), From: pick(b.randomCluster, "a", "b", "c"), To: pick(b.randomCluster, "b", "c", "d")}
+	b.deposits = append(b.deposits, d)
+	b.mu.Unlock()
+
+	keyed := d.ID%2 == 0
+	send := func(ctx context.Context, p *process) error {
+		if keyed {
+			ctx = WithIdempotencyKey(ctx, fmt.Sprint("deposit", d.ID))
+		}
+		reply, err := depositCall.Call(ctx, accountRef(p.node.Load(), d.From), d)
+		if err == nil && reply != d.ID {
+			b.fail("deposit %d got the reply %d", d.ID, reply)
+		}
+		return err
+	}
+	err := send(ctx, p)
+	unanswered, ok := errors.AsType[*actor.NoAnswerError](err)
+	b.mu.Lock()
+	if p.alive.Err() == nil {
+		b.deposits[d.ID].Acked, b.deposits[d.ID].Refused = err == nil, ok && !unanswered.Begun && !keyed
+	}
+	b.mu.Unlock()
+	if err != nil {
+		if keyed && !b.faultless.Load() && b.attempt("retry", send) {
+			b.note("%s", keyedCallRetried)
+		}
+		return err
+	}
+	for poll.Sleep(ctx, 700*time.Millisecond) { // long enough for the accounts to passivate
+		if effects, err := countEffects(ctx, p.node.Load(), d); err != nil || effects == once {
+			return err
+		}
+	}
+	return fmt.Errorf("%+v lacks its credit or its alarm", d)
+}
+
+// effects counts how often a deposit was saved, credited and rung.
+type effects struct{ saved, credited, rung int }
+
+var once = effects{1, 1, 1}
+
+func countEffects(ctx context.Context, n *Node, d deposit) (effects, error) {
+	count := func(ids []int) int { return len(slices.DeleteFunc(ids, func(id int) bool { return id != d.ID })) }
+	from, err := readCall.Call(ctx, accountRef(n, d.From), struct{}{})
+	if err != nil {
+		return effects{}, err
+	}
+	to, err := readCall.Call(ctx, accountRef(n, d.To), struct{}{})
+	return effects{count(from.Saved), count(to.Credited), count(from.Rung)}, err
+}
+
+func (b *bank) audit(ctx context.Context, n *Node) error {
+	for _, d := range b.deposits {
+		got, err := countEffects(ctx, n, d)
+		switch {
+		case err != nil:
+			return err
+		case got == once && !d.Refused, got == effects{} && !d.Acked:
+		default:
+			return fmt.Errorf("%+v has the effects %+v", d, got)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,39 @@
+package mutation
+
+import (
+	"os/exec"
+	"regexp"
+	"testing"
+)
+
+// searchedFaults undo fixes that TestWholeSystem must find without their directed tests.
+var searchedFaults = []fault{
+	{"agent_reads_from_first_server", "node/request_read.go",
+		"range n.readCandidates(source.Name) {", "range n.peers.Book.All() {",
+		"TestAgentLeavesItsFaultyReadSource"},
+	{"leadership_waits_for_its_tasks", "node/internal/consensus/election/manager.go",
+		"	m.peers.Port.SetTerm(0)\n", "	wg.Wait()\n	m.peers.Port.SetTerm(0)\n",
+		"node/TestAgentsLeaveLeaderWhoseDiskHangsDuringJoin"},
+	{"follow_misses_removal", "node/api_events.go",
+		" || n.server() != s {", " {",
+		"TestFollowContinuesOnRemovedServer"},
+}
+
+func TestSearchFindsUndoneFixes(t *testing.T) {
+	if !*inject {
+		t.Skip("compiles a package for each fault; run it with -inject")
+	}
+	violation := regexp.MustCompile(`--- FAIL: TestWholeSystem/\d+.*\n.*`)
+	for _, f := range searchedFaults {
+		t.Run(f.name, func(t *testing.T) {
+			cmd := exec.CommandContext(t.Context(), "go", "test", "-tags", "integration", "-overlay", f.overlay(t), "-vet=off", "-timeout", "30m",
+				"-failfast", "-run", "^TestWholeSystem$", "./node", "-whole.seeds", "1000")
+			cmd.Dir = root
+			out, _ := cmd.CombinedOutput()
+			if !violation.Match(out) {
+				t.Fatalf("no schedule failed:\n%s", out)
+			}
+			t.Logf("%s", violation.Find(out))
+		})
+	}
+}
