@@ -84,163 +84,173 @@ func wantBalance(t testing.TB, ctx context.Context, of actor.Ref, add, want int)
 func TestChildWaitsForNodeThatUnderstandsItsState(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	t.Parallel()
-	c := supnodetest.New(t, 1, supnodetest.Agents(1), supnodetest.Behaviors(oldWallet()))
-	c.Change("a1", func(cfg *node.Config) {
-		cfg.Behaviors = actor.NewRegistry()
-		cfg.Behaviors.Register(wallet(func(s *cents, n int) int { s.Cents += 100 * n; return s.Cents / 100 }))
-	})
-	c.Join(c.Names()...)
-	h, a := startWallet(t, c.Node("n1"), "a1"), c.Client("n1").Ref("app", "a")
-	wantBalance(t, timeoutContext(t), a, 7, 7)
-	if err := c.Node("a1").Leave(timeoutContext(t)); err != nil {
-		t.Fatal(err)
-	}
-	c.Wait("callers learn why the child waits", func() bool {
-		got, err := deposit.Call(within(t, time.Second), a, 0)
-		if err == nil {
-			t.Fatalf("the old program runs the child with a balance of %d", got)
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := supnodetest.New(t, 1, supnodetest.Agents(1), supnodetest.Behaviors(oldWallet()))
+		c.Change("a1", func(cfg *node.Config) {
+			cfg.Behaviors = actor.NewRegistry()
+			cfg.Behaviors.Register(wallet(func(s *cents, n int) int { s.Cents += 100 * n; return s.Cents / 100 }))
+		})
+		c.Join(c.Names()...)
+		h, a := startWallet(t, c.Node("n1"), "a1"), c.Client("n1").Ref("app", "a")
+		wantBalance(t, timeoutContext(t), a, 7, 7)
+		if err := c.Node("a1").Leave(timeoutContext(t)); err != nil {
+			t.Fatal(err)
 		}
-		return strings.Contains(err.Error(), "no field matches Cents")
+		c.Wait("callers learn why the child waits", func() bool {
+			got, err := deposit.Call(within(t, time.Second), a, 0)
+			if err == nil {
+				t.Fatalf("the old program runs the child with a balance of %d", got)
+			}
+			return strings.Contains(err.Error(), "no field matches Cents")
+		})
+		if stats, err := h.Stats(timeoutContext(t)); stats.TotalRestarts != stats.NodeFailureRestarts || err != nil {
+			t.Errorf("refusals were counted as crashes: %+v, %v", stats, err)
+		}
+		c.Join("a1")
+		wantBalance(t, timeoutContext(t), a, 1, 8)
 	})
-	if stats, err := h.Stats(timeoutContext(t)); stats.TotalRestarts != stats.NodeFailureRestarts || err != nil {
-		t.Errorf("refusals were counted as crashes: %+v, %v", stats, err)
-	}
-	c.Join("a1")
-	wantBalance(t, timeoutContext(t), a, 1, 8)
 }
 
 func TestFailingKeyAffectsOnlyItsCallers(t *testing.T) {
 	t.Parallel()
-	var broken atomic.Bool
-	b := actor.New("wallet", func(c *actor.Context, _ struct{}) (int, error) {
-		if c.Self().Key().Child != "alice" {
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		var broken atomic.Bool
+		b := actor.New("wallet", func(c *actor.Context, _ struct{}) (int, error) {
+			if c.Self().Key().Child != "alice" {
+				return 0, nil
+			} else if broken.Load() {
+				return 0, errors.New("the database did not answer")
+			}
+			c.PassivateAfter(time.Millisecond)
 			return 0, nil
-		} else if broken.Load() {
-			return 0, errors.New("the database did not answer")
+		})
+		actor.OnCall(b, deposit, func(*actor.Context, int, int) (int, error) { return 0, nil })
+		c := supnodetest.Start(t, 1, supnodetest.Behaviors(b))
+		h, err := supervisor.Start(timeoutContext(t), c.Client(), supervisor.Options{
+			Name: "app", Strategy: supervisor.SimpleOneForOne, ChildTemplate: &supervisor.ChildSpec{Behavior: "wallet"},
+			Intensity: &supervisor.Intensity{MaxRestarts: 1, Within: supervisor.Of(time.Hour)},
+		})
+		if err != nil {
+			t.Fatal(err)
 		}
-		c.PassivateAfter(time.Millisecond)
-		return 0, nil
+		alice, err1 := h.GetOrStart(timeoutContext(t), "alice")
+		bob, err2 := h.GetOrStart(timeoutContext(t), "bob")
+		if err := errors.Join(err1, err2); err != nil {
+			t.Fatal(err)
+		}
+		waitFor := func(status supervisor.Status) {
+			c.Wait("alice is "+string(status), func() bool { child, _ := h.Child(t.Context(), "alice"); return child.Status == status })
+		}
+		waitFor(supervisor.StatusPassive)
+		broken.Store(true)
+		if _, err := deposit.Call(timeoutContext(t), alice, 0); err == nil || !strings.Contains(err.Error(), "the database did not answer") {
+			t.Errorf("the call that activates alice: %v", err)
+		}
+		waitFor(supervisor.StatusBackoff)
+		if _, err := deposit.Call(within(t, 50*time.Millisecond), c.Node("n1").Ref("app", "alice"), 0); err == nil || !strings.Contains(err.Error(), "the database did not answer") {
+			t.Errorf("a call during the backoff: %v", err)
+		}
+		wantBalance(t, timeoutContext(t), bob, 0, 0)
 	})
-	actor.OnCall(b, deposit, func(*actor.Context, int, int) (int, error) { return 0, nil })
-	c := supnodetest.Start(t, 1, supnodetest.Behaviors(b))
-	h, err := supervisor.Start(timeoutContext(t), c.Client(), supervisor.Options{
-		Name: "app", Strategy: supervisor.SimpleOneForOne, ChildTemplate: &supervisor.ChildSpec{Behavior: "wallet"},
-		Intensity: &supervisor.Intensity{MaxRestarts: 1, Within: supervisor.Of(time.Hour)},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	alice, err1 := h.GetOrStart(timeoutContext(t), "alice")
-	bob, err2 := h.GetOrStart(timeoutContext(t), "bob")
-	if err := errors.Join(err1, err2); err != nil {
-		t.Fatal(err)
-	}
-	waitFor := func(status supervisor.Status) {
-		c.Wait("alice is "+string(status), func() bool { child, _ := h.Child(t.Context(), "alice"); return child.Status == status })
-	}
-	waitFor(supervisor.StatusPassive)
-	broken.Store(true)
-	if _, err := deposit.Call(timeoutContext(t), alice, 0); err == nil || !strings.Contains(err.Error(), "the database did not answer") {
-		t.Errorf("the call that activates alice: %v", err)
-	}
-	waitFor(supervisor.StatusBackoff)
-	if _, err := deposit.Call(within(t, 50*time.Millisecond), c.Node("n1").Ref("app", "alice"), 0); err == nil || !strings.Contains(err.Error(), "the database did not answer") {
-		t.Errorf("a call during the backoff: %v", err)
-	}
-	wantBalance(t, timeoutContext(t), bob, 0, 0)
 }
 
 func TestIdempotencyKeyMeansTheSameOnNodeAndClient(t *testing.T) {
 	t.Parallel()
-	c := supnodetest.Start(t, 1, supnodetest.Behaviors(oldWallet()))
-	refs := []actor.Ref{c.Node("n1").Ref("app", "a"), c.Client().Ref("app", "a")}
-	keyed := func(d time.Duration) context.Context { return client.WithIdempotencyKey(within(t, d), "payment") }
-	for _, a := range refs {
-		if _, err := deposit.Call(keyed(supnodetest.Patience), a, 5); !errors.Is(err, actor.ErrGone) {
-			t.Fatalf("a missing child: %v", err)
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := supnodetest.Start(t, 1, supnodetest.Behaviors(oldWallet()))
+		refs := []actor.Ref{c.Node("n1").Ref("app", "a"), c.Client().Ref("app", "a")}
+		keyed := func(d time.Duration) context.Context { return client.WithIdempotencyKey(within(t, d), "payment") }
+		for _, a := range refs {
+			if _, err := deposit.Call(keyed(supnodetest.Patience), a, 5); !errors.Is(err, actor.ErrGone) {
+				t.Fatalf("a missing child: %v", err)
+			}
 		}
-	}
-	h := startWallet(t, c.Node("n1"), "n1")
-	if err := h.StopChild(timeoutContext(t), "a"); err != nil {
-		t.Fatal(err)
-	}
-	c.Wait("a call times out while it waits for the child", func() bool {
-		_, err := deposit.Call(keyed(time.Second), refs[0], 5)
-		return errors.Is(err, actor.ErrTimeout) && strings.Contains(err.Error(), "stopped")
+		h := startWallet(t, c.Node("n1"), "n1")
+		if err := h.StopChild(timeoutContext(t), "a"); err != nil {
+			t.Fatal(err)
+		}
+		c.Wait("a call times out while it waits for the child", func() bool {
+			_, err := deposit.Call(keyed(time.Second), refs[0], 5)
+			return errors.Is(err, actor.ErrTimeout) && strings.Contains(err.Error(), "stopped")
+		})
+		if _, err := h.RestartChild(timeoutContext(t), "a"); err != nil {
+			t.Fatal(err)
+		}
+		for _, a := range append(refs, refs...) {
+			wantBalance(t, keyed(supnodetest.Patience), a, 5, 5)
+		}
+		for _, a := range refs {
+			if _, err := deposit.Call(keyed(supnodetest.Patience), a, 6); err == nil {
+				t.Error("the key was accepted for another message")
+			}
+		}
 	})
-	if _, err := h.RestartChild(timeoutContext(t), "a"); err != nil {
-		t.Fatal(err)
-	}
-	for _, a := range append(refs, refs...) {
-		wantBalance(t, keyed(supnodetest.Patience), a, 5, 5)
-	}
-	for _, a := range refs {
-		if _, err := deposit.Call(keyed(supnodetest.Patience), a, 6); err == nil {
-			t.Error("the key was accepted for another message")
-		}
-	}
 }
 
 func TestClientCallWritesNothingToTheLog(t *testing.T) {
 	t.Parallel()
-	c := supnodetest.Start(t, 1, supnodetest.Behaviors(oldWallet()))
-	startWallet(t, c.Node("n1"), "n1")
-	index := func() uint64 {
-		a, err := c.Node("n1").Read(timeoutContext(t), node.Query{Kind: node.QueryChild, Supervisor: "app", Child: "a"})
-		if err != nil {
-			t.Fatal(err)
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := supnodetest.Start(t, 1, supnodetest.Behaviors(oldWallet()))
+		startWallet(t, c.Node("n1"), "n1")
+		index := func() uint64 {
+			a, err := c.Node("n1").Read(timeoutContext(t), node.Query{Kind: node.QueryChild, Supervisor: "app", Child: "a"})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return a.Index
 		}
-		return a.Index
-	}
-	const calls = 100
-	began := time.Now()
-	a, before := c.Client().Ref("app", "a"), index()
-	for range calls {
-		wantBalance(t, timeoutContext(t), a, 0, 0)
-	}
-	if entries := index() - before; entries > 5+uint64(time.Since(began)/(150*time.Millisecond)) { // leases need an entry per heartbeat
-		t.Errorf("%d calls wrote %d entries", calls, entries)
-	}
+		const calls = 100
+		began := time.Now()
+		a, before := c.Client().Ref("app", "a"), index()
+		for range calls {
+			wantBalance(t, timeoutContext(t), a, 0, 0)
+		}
+		if entries := index() - before; entries > 5+uint64(time.Since(began)/(150*time.Millisecond)) { // leases need an entry per heartbeat
+			t.Errorf("%d calls wrote %d entries", calls, entries)
+		}
+	})
 }
 
 func TestLeavingNodeFinishesTheCallsItRelays(t *testing.T) {
 	t.Parallel()
-	began, finish := make(chan struct{}, 2), make(chan struct{})
-	b, slow := oldWallet(), actor.DefineCall[int, int]("wallet.slow")
-	actor.OnCall(b, slow, func(c *actor.Context, _ *euros, n int) (int, error) {
-		answer := actor.Later[int](c)
-		c.Go(func(ctx context.Context) error {
-			began <- struct{}{}
-			select {
-			case <-finish:
-			case <-ctx.Done():
-			}
-			answer(n, nil)
-			return nil
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		began, finish := make(chan struct{}, 2), make(chan struct{})
+		b, slow := oldWallet(), actor.DefineCall[int, int]("wallet.slow")
+		actor.OnCall(b, slow, func(c *actor.Context, _ *euros, n int) (int, error) {
+			answer := actor.Later[int](c)
+			c.Go(func(ctx context.Context) error {
+				began <- struct{}{}
+				select {
+				case <-finish:
+				case <-ctx.Done():
+				}
+				answer(n, nil)
+				return nil
+			})
+			return 0, nil
 		})
-		return 0, nil
-	})
-	c := supnodetest.Start(t, 1, supnodetest.Agents(1), supnodetest.Behaviors(b))
-	startWallet(t, c.Node("n1"), "n1")
-	relay, a, results := c.Node("a1"), c.Client("a1").Ref("app", "a"), make(chan error, 3)
-	for _, key := range []string{"", "key"} {
-		ctx := client.WithIdempotencyKey(timeoutContext(t), key)
-		go func() { _, err := slow.Call(ctx, a, 1); results <- err }()
-		<-began
-	}
-	ctx := timeoutContext(t)
-	go func() { results <- relay.Leave(ctx) }()
-	c.Wait("the relay refuses new calls", func() bool {
-		_, err := deposit.Call(ctx, relay.Ref("app", "a"), 0)
-		return errors.Is(err, actor.ErrClosed)
-	})
-	wantBalance(t, ctx, c.Client("a1", "n1").Ref("app", "a"), 0, 0)
-	close(finish)
-	for range cap(results) {
-		if err := <-results; err != nil {
-			t.Error(err)
+		c := supnodetest.Start(t, 1, supnodetest.Agents(1), supnodetest.Behaviors(b))
+		startWallet(t, c.Node("n1"), "n1")
+		relay, a, results := c.Node("a1"), c.Client("a1").Ref("app", "a"), make(chan error, 3)
+		for _, key := range []string{"", "key"} {
+			ctx := client.WithIdempotencyKey(timeoutContext(t), key)
+			go func() { _, err := slow.Call(ctx, a, 1); results <- err }()
+			<-began
 		}
-	}
+		ctx := timeoutContext(t)
+		go func() { results <- relay.Leave(ctx) }()
+		c.Wait("the relay refuses new calls", func() bool {
+			_, err := deposit.Call(ctx, relay.Ref("app", "a"), 0)
+			return errors.Is(err, actor.ErrClosed)
+		})
+		wantBalance(t, ctx, c.Client("a1", "n1").Ref("app", "a"), 0, 0)
+		close(finish)
+		for range cap(results) {
+			if err := <-results; err != nil {
+				t.Error(err)
+			}
+		}
+	})
 }
 
 // BenchmarkClientCall alternates between a client's calls and plain HTTP round trips, so that their

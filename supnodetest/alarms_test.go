@@ -66,20 +66,22 @@ func TestAdvanceFiresAlarmsOfPassiveActors(t *testing.T) {
 		t.Skip("starts a cluster")
 	}
 	t.Parallel()
-	var charged atomic.Int64
-	c := supnodetest.Start(t, 3, supnodetest.Behaviors(billing(&charged, time.Millisecond)))
-	ctx, cl := within(t, supnodetest.Patience), c.Client()
-	h, err := supervisor.Start(ctx, cl, customers)
-	check(t, err)
-	check(t, errorOf(setAlarm.Call(ctx, cl.Ref("customers", "alice").OrStart(), "monthly")))
-	for months := range int64(3) {
-		c.Wait("alice is passive", func() bool { alice, _ := h.Child(ctx, "alice"); return alice.Status == supervisor.StatusPassive })
-		if charged.Load() != months {
-			t.Fatalf("%d charges in %d months", charged.Load(), months)
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		var charged atomic.Int64
+		c := supnodetest.Start(t, 3, supnodetest.Behaviors(billing(&charged, time.Millisecond)))
+		ctx, cl := within(t, supnodetest.Patience), c.Client()
+		h, err := supervisor.Start(ctx, cl, customers)
+		check(t, err)
+		check(t, errorOf(setAlarm.Call(ctx, cl.Ref("customers", "alice").OrStart(), "monthly")))
+		for months := range int64(3) {
+			c.Wait("alice is passive", func() bool { alice, _ := h.Child(ctx, "alice"); return alice.Status == supervisor.StatusPassive })
+			if charged.Load() != months {
+				t.Fatalf("%d charges in %d months", charged.Load(), months)
+			}
+			c.Advance(month)
+			c.Wait("the next charge", func() bool { return charged.Load() > months })
 		}
-		c.Advance(month)
-		c.Wait("the next charge", func() bool { return charged.Load() > months })
-	}
+	})
 }
 
 func TestFailingAlarmsAreListedAndCanceled(t *testing.T) {
@@ -87,38 +89,40 @@ func TestFailingAlarmsAreListedAndCanceled(t *testing.T) {
 		t.Skip("starts a cluster")
 	}
 	t.Parallel()
-	var charged atomic.Int64
-	c := supnodetest.Start(t, 1, supnodetest.Behaviors(billing(&charged, 0)))
-	ctx, cl, k := within(t, supnodetest.Patience), c.Client(), supervisor.Key{Supervisor: "app", Child: "a"}
-	h, err := supervisor.Start(ctx, cl, supervisor.Options{
-		Name: "app", Intensity: &supervisor.Intensity{MaxRestarts: 0, Within: supervisor.Of(time.Hour)},
-		Children: []supervisor.ChildSpec{{ID: "a", Behavior: "billing"}},
-	})
-	check(t, err)
-	for _, name := range []string{"error/1", "panic", "monthly"} {
-		check(t, errorOf(setAlarm.Call(ctx, cl.Ref("app", "a"), name)))
-	}
-	failing := func() (text string) {
-		alarms, err := cl.Alarms(ctx, supervisor.Key{Supervisor: "app"}, true)
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		var charged atomic.Int64
+		c := supnodetest.Start(t, 1, supnodetest.Behaviors(billing(&charged, 0)))
+		ctx, cl, k := within(t, supnodetest.Patience), c.Client(), supervisor.Key{Supervisor: "app", Child: "a"}
+		h, err := supervisor.Start(ctx, cl, supervisor.Options{
+			Name: "app", Intensity: &supervisor.Intensity{MaxRestarts: 0, Within: supervisor.Of(time.Hour)},
+			Children: []supervisor.ChildSpec{{ID: "a", Behavior: "billing"}},
+		})
 		check(t, err)
-		for _, a := range alarms {
-			text += fmt.Sprintf("%s: %s; ", a.Name, a.LastError)
+		for _, name := range []string{"error/1", "panic", "monthly"} {
+			check(t, errorOf(setAlarm.Call(ctx, cl.Ref("app", "a"), name)))
 		}
-		return text
-	}
-	c.Advance(month)
-	c.Wait("one alarm fires and two fail", func() bool {
-		return charged.Load() == 1 && failing() == "error/1: declined; panic: panic at billing.charge: bug; "
+		failing := func() (text string) {
+			alarms, err := cl.Alarms(ctx, supervisor.Key{Supervisor: "app"}, true)
+			check(t, err)
+			for _, a := range alarms {
+				text += fmt.Sprintf("%s: %s; ", a.Name, a.LastError)
+			}
+			return text
+		}
+		c.Advance(month)
+		c.Wait("one alarm fires and two fail", func() bool {
+			return charged.Load() == 1 && failing() == "error/1: declined; panic: panic at billing.charge: bug; "
+		})
+		check(t, cl.CancelAlarm(ctx, k, "panic"))
+		check(t, h.StopChild(ctx, "a"))
+		check(t, cl.CancelAlarm(ctx, k, "error/1"))
+		if err := cl.CancelAlarm(ctx, k, "panic"); !errors.As(err, new(*supervisor.NameNotFoundError)) {
+			t.Errorf("canceling it again: %v", err)
+		}
+		if left, err := cl.Alarms(ctx, k, false); len(left) != 1 || left[0].Name != "monthly" || !left[0].NextAttempt.After(c.Now()) {
+			t.Errorf("left: %+v, %v", left, err)
+		}
 	})
-	check(t, cl.CancelAlarm(ctx, k, "panic"))
-	check(t, h.StopChild(ctx, "a"))
-	check(t, cl.CancelAlarm(ctx, k, "error/1"))
-	if err := cl.CancelAlarm(ctx, k, "panic"); !errors.As(err, new(*supervisor.NameNotFoundError)) {
-		t.Errorf("canceling it again: %v", err)
-	}
-	if left, err := cl.Alarms(ctx, k, false); len(left) != 1 || left[0].Name != "monthly" || !left[0].NextAttempt.After(c.Now()) {
-		t.Errorf("left: %+v, %v", left, err)
-	}
 }
 
 func TestFailingAlarmDoesNotFailTemplateApply(t *testing.T) {
@@ -126,15 +130,17 @@ func TestFailingAlarmDoesNotFailTemplateApply(t *testing.T) {
 		t.Skip("starts a cluster")
 	}
 	t.Parallel()
-	c := supnodetest.Start(t, 1, supnodetest.Behaviors(billing(new(atomic.Int64), 0)))
-	ctx, cl := within(t, supnodetest.Patience), c.Client()
-	h, err := supervisor.Start(ctx, cl, customers)
-	check(t, err)
-	check(t, errorOf(setAlarm.Call(ctx, cl.Ref("customers", "alice").OrStart(), "error")))
-	c.Advance(month)
-	changed := customers
-	changed.ChildTemplate = &supervisor.ChildSpec{Behavior: "billing", Args: supervisor.Args(struct{}{})}
-	check(t, errorOf(h.Apply(ctx, changed)))
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := supnodetest.Start(t, 1, supnodetest.Behaviors(billing(new(atomic.Int64), 0)))
+		ctx, cl := within(t, supnodetest.Patience), c.Client()
+		h, err := supervisor.Start(ctx, cl, customers)
+		check(t, err)
+		check(t, errorOf(setAlarm.Call(ctx, cl.Ref("customers", "alice").OrStart(), "error")))
+		c.Advance(month)
+		changed := customers
+		changed.ChildTemplate = &supervisor.ChildSpec{Behavior: "billing", Args: supervisor.Args(struct{}{})}
+		check(t, errorOf(h.Apply(ctx, changed)))
+	})
 }
 
 func TestAlarmListHasPages(t *testing.T) {
@@ -142,24 +148,26 @@ func TestAlarmListHasPages(t *testing.T) {
 		t.Skip("starts a cluster")
 	}
 	t.Parallel()
-	const keys, each = 6, 300
-	b := actor.New("billing", func(c *actor.Context, _ struct{}) (int, error) {
-		var alarms []actor.AlarmChange
-		for i := range each {
-			alarms = append(alarms, actor.SetAlarm(fmt.Sprint(i), c.Now().Add(month), charge.With("")))
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		const keys, each = 6, 300
+		b := actor.New("billing", func(c *actor.Context, _ struct{}) (int, error) {
+			var alarms []actor.AlarmChange
+			for i := range each {
+				alarms = append(alarms, actor.SetAlarm(fmt.Sprint(i), c.Now().Add(month), charge.With("")))
+			}
+			return 0, c.CheckpointWith(0, alarms...)
+		})
+		actor.OnCast(b, charge, func(*actor.Context, int, string) error { return nil })
+		ctx, cl := within(t, supnodetest.Patience), supnodetest.Start(t, 1, supnodetest.Behaviors(b)).Client()
+		h, err := supervisor.Start(ctx, cl, customers)
+		check(t, err)
+		for range keys {
+			check(t, errorOf(h.StartChildArgs(ctx)))
 		}
-		return 0, c.CheckpointWith(0, alarms...)
+		if all, err := cl.Alarms(ctx, supervisor.Key{Supervisor: "customers"}, false); len(all) != keys*each {
+			t.Errorf("listed %d alarms: %v", len(all), err)
+		}
 	})
-	actor.OnCast(b, charge, func(*actor.Context, int, string) error { return nil })
-	ctx, cl := within(t, supnodetest.Patience), supnodetest.Start(t, 1, supnodetest.Behaviors(b)).Client()
-	h, err := supervisor.Start(ctx, cl, customers)
-	check(t, err)
-	for range keys {
-		check(t, errorOf(h.StartChildArgs(ctx)))
-	}
-	if all, err := cl.Alarms(ctx, supervisor.Key{Supervisor: "customers"}, false); len(all) != keys*each {
-		t.Errorf("listed %d alarms: %v", len(all), err)
-	}
 }
 
 // BenchmarkAlarms reports the CPU that three servers use while alarms are pending, and how long a burst

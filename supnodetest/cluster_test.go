@@ -99,95 +99,101 @@ func sum() actor.Behavior {
 // operator can overwrite it.
 func TestRule_S60_CheckpointFollowsTheActor(t *testing.T) {
 	t.Parallel()
-	c := supnodetest.Start(t, 3, supnodetest.Behaviors(sum()))
-	through := c.Follower()
-	var lost supervisor.NodeName
-	for _, n := range c.Names() {
-		if n != through {
-			lost = n
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := supnodetest.Start(t, 3, supnodetest.Behaviors(sum()))
+		through := c.Follower()
+		var lost supervisor.NodeName
+		for _, n := range c.Names() {
+			if n != through {
+				lost = n
+			}
 		}
-	}
-	o := supervisor.Options{Name: "sums", Children: []supervisor.ChildSpec{{ID: "s1", Behavior: "sum", Selector: &supervisor.Selector{
-		Kind: supervisor.SelectNode, Node: lost, Fallback: supervisor.SelectLeastLoaded}}}}
-	if _, err := supervisor.Start(t.Context(), c.Node(through), o); err != nil {
-		t.Fatal(err)
-	}
-	more := func(n, want int) {
-		t.Helper()
-		node := c.Node(through)
-		ctx, cancel := context.WithTimeout(t.Context(), supnodetest.Patience) // the call waits for the child's next node
-		defer cancel()
-		if got, err := add.Call(ctx, node.Ref("sums", "s1"), n); got != want || err != nil {
-			t.Fatalf("%d more: %d %v, want %d", n, got, err, want)
+		o := supervisor.Options{Name: "sums", Children: []supervisor.ChildSpec{{ID: "s1", Behavior: "sum", Selector: &supervisor.Selector{
+			Kind: supervisor.SelectNode, Node: lost, Fallback: supervisor.SelectLeastLoaded}}}}
+		if _, err := supervisor.Start(t.Context(), c.Node(through), o); err != nil {
+			t.Fatal(err)
 		}
-	}
-	more(1, 1)
-	more(2, 3)
-	c.Kill(lost)
-	more(4, 7)
-	s1 := c.Node(through).Ref("sums", "s1")
-	if state, found, err := c.Node(through).Checkpoint(t.Context(), s1); string(state) != "7" || !found || err != nil {
-		t.Errorf("%s %t %v", state, found, err)
-	}
-	if err := c.Node(through).PutCheckpoint(t.Context(), s1, []byte("100")); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Node(through).Do(t.Context(), fsm.Command{RestartChild: &fsm.RestartChild{Key: supervisor.KeyOf(s1.Key())}}, ""); err != nil {
-		t.Fatal(err)
-	}
-	more(1, 101)
+		more := func(n, want int) {
+			t.Helper()
+			node := c.Node(through)
+			ctx, cancel := context.WithTimeout(t.Context(), supnodetest.Patience) // the call waits for the child's next node
+			defer cancel()
+			if got, err := add.Call(ctx, node.Ref("sums", "s1"), n); got != want || err != nil {
+				t.Fatalf("%d more: %d %v, want %d", n, got, err, want)
+			}
+		}
+		more(1, 1)
+		more(2, 3)
+		c.Kill(lost)
+		more(4, 7)
+		s1 := c.Node(through).Ref("sums", "s1")
+		if state, found, err := c.Node(through).Checkpoint(t.Context(), s1); string(state) != "7" || !found || err != nil {
+			t.Errorf("%s %t %v", state, found, err)
+		}
+		if err := c.Node(through).PutCheckpoint(t.Context(), s1, []byte("100")); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Node(through).Do(t.Context(), fsm.Command{RestartChild: &fsm.RestartChild{Key: supervisor.KeyOf(s1.Key())}}, ""); err != nil {
+			t.Fatal(err)
+		}
+		more(1, 101)
+	})
 }
 
 // A behavior starts others through the cluster that it runs in.
 func TestBehaviorUsesCluster(t *testing.T) {
 	t.Parallel()
-	var start = actor.DefineCall[string, string]("start")
-	b := actor.New("parent", func(*actor.Context, struct{}) (struct{}, error) { return struct{}{}, nil })
-	actor.OnCall(b, start, func(c *actor.Context, _ struct{}, name string) (string, error) {
-		h, err := supervisor.Start(c, c.Cluster(), supervisor.Options{Name: supervisor.Name(name), Children: []supervisor.ChildSpec{{ID: "child", Behavior: "parent"}}})
-		if err != nil {
-			return "", err
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		var start = actor.DefineCall[string, string]("start")
+		b := actor.New("parent", func(*actor.Context, struct{}) (struct{}, error) { return struct{}{}, nil })
+		actor.OnCall(b, start, func(c *actor.Context, _ struct{}, name string) (string, error) {
+			h, err := supervisor.Start(c, c.Cluster(), supervisor.Options{Name: supervisor.Name(name), Children: []supervisor.ChildSpec{{ID: "child", Behavior: "parent"}}})
+			if err != nil {
+				return "", err
+			}
+			child, err := h.Child(c, "child")
+			return string(child.Status), err
+		})
+		c := supnodetest.Start(t, 1, supnodetest.Behaviors(b))
+		if _, err := supervisor.Start(t.Context(), c.Node("n1"), supervisor.Options{Name: "first", Children: []supervisor.ChildSpec{{ID: "child", Behavior: "parent"}}}); err != nil {
+			t.Fatal(err)
 		}
-		child, err := h.Child(c, "child")
-		return string(child.Status), err
+		for _, by := range []supervisor.Name{"first", "second"} {
+			next := map[supervisor.Name]string{"first": "second", "second": "third"}[by]
+			if status, err := start.Call(t.Context(), c.Node("n1").Ref(by, "child"), next); status != "running" || err != nil {
+				t.Errorf("%s starts %s: %q %v", by, next, status, err)
+			}
+		}
 	})
-	c := supnodetest.Start(t, 1, supnodetest.Behaviors(b))
-	if _, err := supervisor.Start(t.Context(), c.Node("n1"), supervisor.Options{Name: "first", Children: []supervisor.ChildSpec{{ID: "child", Behavior: "parent"}}}); err != nil {
-		t.Fatal(err)
-	}
-	for _, by := range []supervisor.Name{"first", "second"} {
-		next := map[supervisor.Name]string{"first": "second", "second": "third"}[by]
-		if status, err := start.Call(t.Context(), c.Node("n1").Ref(by, "child"), next); status != "running" || err != nil {
-			t.Errorf("%s starts %s: %q %v", by, next, status, err)
-		}
-	}
 }
 
 // Without a majority, a node starts but is not ready. A node that left rejoins with its changed
 // configuration.
 func TestNodesLeaveAndJoinAgain(t *testing.T) {
 	t.Parallel()
-	c := supnodetest.Start(t, 3, supnodetest.Agents(1))
-	if err := c.Node("n3").Leave(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	c.Change("n3", func(cfg *node.Config) { cfg.Tags = map[string]string{"disk": "ssd"} })
-	c.Join("n3")
-	a, err := c.Node("n3").Read(t.Context(), node.Query{Kind: node.QueryNode, Node: "n3"})
-	if err != nil || a.Node.Tags["disk"] != "ssd" {
-		t.Errorf("%+v %v", a.Node, err)
-	}
-	for _, name := range []supervisor.NodeName{"n1", "n2", "n3"} {
-		c.Kill(name)
-	}
-	c.Join("n1")
-	if c.Node("n1").Ready().Ready {
-		t.Error("one server of three is ready")
-	}
-	c.Join("n2")
-	if f := c.Follower(); f != "n1" && f != "n2" {
-		t.Errorf("%s is not a running server", f)
-	}
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := supnodetest.Start(t, 3, supnodetest.Agents(1))
+		if err := c.Node("n3").Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		c.Change("n3", func(cfg *node.Config) { cfg.Tags = map[string]string{"disk": "ssd"} })
+		c.Join("n3")
+		a, err := c.Node("n3").Read(t.Context(), node.Query{Kind: node.QueryNode, Node: "n3"})
+		if err != nil || a.Node.Tags["disk"] != "ssd" {
+			t.Errorf("%+v %v", a.Node, err)
+		}
+		for _, name := range []supervisor.NodeName{"n1", "n2", "n3"} {
+			c.Kill(name)
+		}
+		c.Join("n1")
+		if c.Node("n1").Ready().Ready {
+			t.Error("one server of three is ready")
+		}
+		c.Join("n2")
+		if f := c.Follower(); f != "n1" && f != "n2" {
+			t.Errorf("%s is not a running server", f)
+		}
+	})
 }
 
 // recordingTB records calls to a test's TempDir and Cleanup.
@@ -245,20 +251,22 @@ func TestFailurePrintsNodeLogs(t *testing.T) {
 func TestCutOffLeaderRefusesNothingFromItsOwnState(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	t.Parallel()
-	c := supnodetest.Start(t, 3)
-	leader := c.Leader()
-	scale := fsm.Command{ApplyManifest: &fsm.ApplyManifest{
-		Spec: supervisor.Spec{Name: "pool"}, Scale: &fsm.Scale{Set: supervisor.Key{Supervisor: "pool", Child: "w"}, Count: 2},
-	}}
-	notFound := func(timeout time.Duration) bool {
-		_, err := c.Node(leader).Do(within(t, timeout), scale, "")
-		return errors.As(err, new(*supervisor.SupervisorNotFoundError))
-	}
-	if !notFound(time.Minute) {
-		t.Fatal("the connected leader found the supervisor")
-	}
-	c.CutOff(leader)
-	if notFound(time.Second) {
-		t.Error("the cut-off leader gave a final answer")
-	}
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := supnodetest.Start(t, 3)
+		leader := c.Leader()
+		scale := fsm.Command{ApplyManifest: &fsm.ApplyManifest{
+			Spec: supervisor.Spec{Name: "pool"}, Scale: &fsm.Scale{Set: supervisor.Key{Supervisor: "pool", Child: "w"}, Count: 2},
+		}}
+		notFound := func(timeout time.Duration) bool {
+			_, err := c.Node(leader).Do(within(t, timeout), scale, "")
+			return errors.As(err, new(*supervisor.SupervisorNotFoundError))
+		}
+		if !notFound(time.Minute) {
+			t.Fatal("the connected leader found the supervisor")
+		}
+		c.CutOff(leader)
+		if notFound(time.Second) {
+			t.Error("the cut-off leader gave a final answer")
+		}
+	})
 }

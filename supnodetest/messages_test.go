@@ -209,64 +209,68 @@ func TestMessageSoak(t *testing.T) {
 func TestOnlyOperatorsMessageCreatesRecipient(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	t.Parallel()
-	for role, creates := range map[supervisor.Role]bool{supervisor.RoleViewer: false, supervisor.RoleOperator: true} {
-		c := startPurses(t, 1, func() {}, supnodetest.Agents(1), supnodetest.Config(func(c *node.Config) { c.RPC.Agents = role }))
-		ctx, n := timeoutContext(t), c.Node("n1")
-		n.Guard(func(string, supervisor.Role) *supervisor.Problem { return nil }) // roles apply only with tokens
-		check(t, errorOf(supervisor.Start(ctx, n, supervisor.Options{
-			Name: "edge", Selector: supervisor.OnNode("a1"), Children: []supervisor.ChildSpec{{ID: "a", Behavior: "purse"}},
-		})))
-		shop := n.Ref("shops", "new")
-		check(t, errorOf(pay.Call(ctx, n.Ref("edge", "a"), payment{shop.OrStart(), 3})))
-		if !creates {
-			waiting, err := n.Read(ctx, node.AlarmsQuery(supervisor.Key{Supervisor: "edge"}, ""))
-			if len(waiting.Alarms) != 1 || waiting.Alarms[0].LastError == "" {
-				t.Fatalf("the message of a viewer does not wait for its recipient: %+v, %v", waiting.Alarms, err)
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		for role, creates := range map[supervisor.Role]bool{supervisor.RoleViewer: false, supervisor.RoleOperator: true} {
+			c := startPurses(t, 1, func() {}, supnodetest.Agents(1), supnodetest.Config(func(c *node.Config) { c.RPC.Agents = role }))
+			ctx, n := timeoutContext(t), c.Node("n1")
+			n.Guard(func(string, supervisor.Role) *supervisor.Problem { return nil }) // roles apply only with tokens
+			check(t, errorOf(supervisor.Start(ctx, n, supervisor.Options{
+				Name: "edge", Selector: supervisor.OnNode("a1"), Children: []supervisor.ChildSpec{{ID: "a", Behavior: "purse"}},
+			})))
+			shop := n.Ref("shops", "new")
+			check(t, errorOf(pay.Call(ctx, n.Ref("edge", "a"), payment{shop.OrStart(), 3})))
+			if !creates {
+				waiting, err := n.Read(ctx, node.AlarmsQuery(supervisor.Key{Supervisor: "edge"}, ""))
+				if len(waiting.Alarms) != 1 || waiting.Alarms[0].LastError == "" {
+					t.Fatalf("the message of a viewer does not wait for its recipient: %+v, %v", waiting.Alarms, err)
+				}
+				shop = shop.OrStart()
 			}
-			shop = shop.OrStart()
+			c.Wait("the credit arrives", func() bool { got, _ := readPurse.Call(ctx, shop, 0); return got.Count == 1 })
 		}
-		c.Wait("the credit arrives", func() bool { got, _ := readPurse.Call(ctx, shop, 0); return got.Count == 1 })
-	}
+	})
 }
 
 func TestFailingMessagesAreReportedAndCanceled(t *testing.T) {
 	t.Parallel()
-	c := startPurses(t, 1, func() {})
-	ctx, n, cl := within(t, 3*supnodetest.Patience), c.Node("n1"), c.Client()
-	shop, sender := n.Ref("shops", "open").OrStart(), n.Ref("orders", "a").OrStart()
-	for _, q := range []payment{{shop, -1}, {shop, 3}, {n.Ref("shops", "missing"), 4}} {
-		check(t, errorOf(pay.Call(ctx, sender, q)))
-	}
-	check(t, errorOf(closeKey.Call(ctx, sender, 0)))
-	c.Wait("a problem is reported", func() bool {
-		c.Advance(time.Hour)
-		problems, _ := n.Problems(ctx)
-		return slices.ContainsFunc(problems, func(p node.NodeProblem) bool { return p.Kind == "alarm" && strings.Contains(p.Detail, "has failed") })
-	})
-	k := supervisor.KeyOf(sender.Key())
-	failing, err := cl.Alarms(ctx, k, true)
-	if len(failing) != 2 || failing[0].Type != credit.Name() || failing[0].LastError != "declined" || !strings.Contains(failing[1].LastError, "missing") {
-		t.Fatalf("failing: %+v, %v", failing, err)
-	}
-	families, err := n.Metrics().Gather()
-	check(t, err)
-	var undelivered string
-	for _, f := range families {
-		if f.GetName() == "supnode_messages_undelivered" {
-			last := f.Metric[len(f.Metric)-1]
-			undelivered = fmt.Sprint(last.Label[0].GetValue(), " ", last.Gauge.GetValue())
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := startPurses(t, 1, func() {})
+		ctx, n, cl := within(t, 3*supnodetest.Patience), c.Node("n1"), c.Client()
+		shop, sender := n.Ref("shops", "open").OrStart(), n.Ref("orders", "a").OrStart()
+		for _, q := range []payment{{shop, -1}, {shop, 3}, {n.Ref("shops", "missing"), 4}} {
+			check(t, errorOf(pay.Call(ctx, sender, q)))
 		}
-	}
-	if undelivered != "purse 3" {
-		t.Errorf("undelivered: %q", undelivered)
-	}
-	if err := n.CancelAlarm(ctx, k, "\xff"); !errors.As(err, new(*supervisor.NameNotFoundError)) {
-		t.Errorf("canceling an unknown message: %v", err)
-	}
-	check(t, cl.CancelAlarm(ctx, k, failing[0].Name))
-	for id, want := range map[supervisor.ChildID]purse{"open": {Count: 1, Squares: 9}, "missing": {Count: 1, Squares: 16}} {
-		c.Wait("the credit arrives", func() bool { got, _ := readPurse.Call(ctx, n.Ref("shops", id).OrStart(), 0); return got == want })
-	}
+		check(t, errorOf(closeKey.Call(ctx, sender, 0)))
+		c.Wait("a problem is reported", func() bool {
+			c.Advance(time.Hour)
+			problems, _ := n.Problems(ctx)
+			return slices.ContainsFunc(problems, func(p node.NodeProblem) bool { return p.Kind == "alarm" && strings.Contains(p.Detail, "has failed") })
+		})
+		k := supervisor.KeyOf(sender.Key())
+		failing, err := cl.Alarms(ctx, k, true)
+		if len(failing) != 2 || failing[0].Type != credit.Name() || failing[0].LastError != "declined" || !strings.Contains(failing[1].LastError, "missing") {
+			t.Fatalf("failing: %+v, %v", failing, err)
+		}
+		families, err := n.Metrics().Gather()
+		check(t, err)
+		var undelivered string
+		for _, f := range families {
+			if f.GetName() == "supnode_messages_undelivered" {
+				last := f.Metric[len(f.Metric)-1]
+				undelivered = fmt.Sprint(last.Label[0].GetValue(), " ", last.Gauge.GetValue())
+			}
+		}
+		if undelivered != "purse 3" {
+			t.Errorf("undelivered: %q", undelivered)
+		}
+		if err := n.CancelAlarm(ctx, k, "\xff"); !errors.As(err, new(*supervisor.NameNotFoundError)) {
+			t.Errorf("canceling an unknown message: %v", err)
+		}
+		check(t, cl.CancelAlarm(ctx, k, failing[0].Name))
+		for id, want := range map[supervisor.ChildID]purse{"open": {Count: 1, Squares: 9}, "missing": {Count: 1, Squares: 16}} {
+			c.Wait("the credit arrives", func() bool { got, _ := readPurse.Call(ctx, n.Ref("shops", id).OrStart(), 0); return got == want })
+		}
+	})
 }
 
 func TestMessageListHasPages(t *testing.T) {
@@ -274,23 +278,25 @@ func TestMessageListHasPages(t *testing.T) {
 		t.Skip("starts a cluster")
 	}
 	t.Parallel()
-	const calls, each = 12, 200
-	b := actor.New("billing", func(*actor.Context, struct{}) (int, error) { return 0, nil })
-	actor.OnCall(b, setAlarm, func(c *actor.Context, _ int, _ string) (bool, error) {
-		sends := slices.Repeat([]actor.AlarmChange{actor.Send(c.Ref("missing", "a"), charge.With(""))}, each)
-		return true, c.CheckpointWith(0, append(sends, actor.SetAlarm("a", c.Now().Add(month), charge.With("")))...)
-	})
-	actor.OnCast(b, charge, func(*actor.Context, int, string) error { return nil })
-	ctx, cl := within(t, supnodetest.Patience), supnodetest.Start(t, 1, supnodetest.Behaviors(b)).Client()
-	check(t, errorOf(supervisor.Start(ctx, cl, customers)))
-	for range calls {
-		check(t, errorOf(setAlarm.Call(ctx, cl.Ref("customers", "alice").OrStart(), "")))
-	}
-	for _, id := range []supervisor.ChildID{"", "alice"} {
-		if all, err := cl.Alarms(ctx, supervisor.Key{Supervisor: "customers", Child: id}, false); len(all) != calls*each+1 {
-			t.Errorf("listed %d for child %q: %v", len(all), id, err)
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		const calls, each = 12, 200
+		b := actor.New("billing", func(*actor.Context, struct{}) (int, error) { return 0, nil })
+		actor.OnCall(b, setAlarm, func(c *actor.Context, _ int, _ string) (bool, error) {
+			sends := slices.Repeat([]actor.AlarmChange{actor.Send(c.Ref("missing", "a"), charge.With(""))}, each)
+			return true, c.CheckpointWith(0, append(sends, actor.SetAlarm("a", c.Now().Add(month), charge.With("")))...)
+		})
+		actor.OnCast(b, charge, func(*actor.Context, int, string) error { return nil })
+		ctx, cl := within(t, supnodetest.Patience), supnodetest.Start(t, 1, supnodetest.Behaviors(b)).Client()
+		check(t, errorOf(supervisor.Start(ctx, cl, customers)))
+		for range calls {
+			check(t, errorOf(setAlarm.Call(ctx, cl.Ref("customers", "alice").OrStart(), "")))
 		}
-	}
+		for _, id := range []supervisor.ChildID{"", "alice"} {
+			if all, err := cl.Alarms(ctx, supervisor.Key{Supervisor: "customers", Child: id}, false); len(all) != calls*each+1 {
+				t.Errorf("listed %d for child %q: %v", len(all), id, err)
+			}
+		}
+	})
 }
 
 // BenchmarkMessages compares the rate of durable messages, from sending to the recipient's commit, with

@@ -25,22 +25,24 @@ func walletKeys(id supervisor.ChildID) supervisor.ChildSpec {
 
 func TestStopOfASubSupervisorRetainsItsKeys(t *testing.T) {
 	t.Parallel()
-	c := supnodetest.Start(t, 1, supnodetest.Behaviors(oldWallet()))
-	ctx, o := timeoutContext(t), supervisor.Options{Name: "app", Children: []supervisor.ChildSpec{walletKeys("keys")}}
-	app, err := supervisor.Ensure(ctx, c.Node("n1"), o)
-	check(t, err)
-	alice := c.Node("n1").Ref("app/keys", "alice").OrStart()
-	for i, at := range []supervisor.Cluster{c.Node("n1"), c.Client()} {
-		wantBalance(t, ctx, alice, 1, i+1)
-		keys, err := supervisor.Find(ctx, at, "app/keys")
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := supnodetest.Start(t, 1, supnodetest.Behaviors(oldWallet()))
+		ctx, o := timeoutContext(t), supervisor.Options{Name: "app", Children: []supervisor.ChildSpec{walletKeys("keys")}}
+		app, err := supervisor.Ensure(ctx, c.Node("n1"), o)
 		check(t, err)
-		check(t, keys.Stop(ctx, "maintenance"))
+		alice := c.Node("n1").Ref("app/keys", "alice").OrStart()
+		for i, at := range []supervisor.Cluster{c.Node("n1"), c.Client()} {
+			wantBalance(t, ctx, alice, 1, i+1)
+			keys, err := supervisor.Find(ctx, at, "app/keys")
+			check(t, err)
+			check(t, keys.Stop(ctx, "maintenance"))
+			check(t, errorOf(app.Apply(ctx, o)))
+		}
+		wantBalance(t, ctx, alice, 0, 2)
+		check(t, c.Client().StopSupervisor(ctx, "app/keys", "")) // as sup stop does
 		check(t, errorOf(app.Apply(ctx, o)))
-	}
-	wantBalance(t, ctx, alice, 0, 2)
-	check(t, c.Client().StopSupervisor(ctx, "app/keys", "")) // as sup stop does
-	check(t, errorOf(app.Apply(ctx, o)))
-	wantBalance(t, ctx, alice, 0, 0)
+		wantBalance(t, ctx, alice, 0, 0)
+	})
 }
 
 func TestOperatorSeesAndDeletesRetainedKeys(t *testing.T) {
@@ -99,52 +101,85 @@ func TestOperatorSeesAndDeletesRetainedKeys(t *testing.T) {
 
 func TestCallToAKeyWaitsWhileItsSupervisorRestarts(t *testing.T) {
 	t.Parallel()
-	var inits atomic.Int32
-	restarting, proceed := make(chan struct{}), make(chan struct{})
-	gate := actor.New("gate", func(c *actor.Context, _ struct{}) (int, error) {
-		if inits.Add(1) == 2 {
-			close(restarting)
-			select {
-			case <-proceed:
-			case <-c.Done():
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		var inits atomic.Int32
+		restarting, proceed := make(chan struct{}), make(chan struct{})
+		gate := actor.New("gate", func(c *actor.Context, _ struct{}) (int, error) {
+			if inits.Add(1) == 2 {
+				close(restarting)
+				select {
+				case <-proceed:
+				case <-c.Done():
+				}
+			}
+			return 0, nil
+		})
+		c := supnodetest.Start(t, 1, supnodetest.Behaviors(oldWallet(), gate))
+		ctx, n := timeoutContext(t), c.Node("n1")
+		mid := supervisor.Spec{Strategy: supervisor.RestForOne, Children: []supervisor.ChildSpec{{ID: "gate", Behavior: "gate"}, walletKeys("keys")}}
+		app, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "app", Children: []supervisor.ChildSpec{{ID: "mid", Supervisor: &mid}}})
+		check(t, err)
+		check(t, errorOf(n.StartChild(ctx, "app/mid", walletKeys("added"))))
+		saved := []actor.Ref{n.Ref("app/mid/keys", "alice"), n.Ref("app/mid/added", "alice")}
+		for _, ref := range saved {
+			wantBalance(t, ctx, ref.OrStart(), 5, 5)
+		}
+		restarted := make(chan error, 1)
+		go func() { restarted <- errorOf(app.RestartChild(ctx, "mid")) }()
+		<-restarting
+
+		waits := func(what string, try func(context.Context) error) {
+			brief, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
+			defer cancel()
+			if err := try(brief); errors.Is(err, actor.ErrGone) || errors.As(err, new(*supervisor.SupervisorStoppedError)) || err == nil {
+				t.Errorf("%s does not wait: %v", what, err)
 			}
 		}
-		return 0, nil
-	})
-	c := supnodetest.Start(t, 1, supnodetest.Behaviors(oldWallet(), gate))
-	ctx, n := timeoutContext(t), c.Node("n1")
-	mid := supervisor.Spec{Strategy: supervisor.RestForOne, Children: []supervisor.ChildSpec{{ID: "gate", Behavior: "gate"}, walletKeys("keys")}}
-	app, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "app", Children: []supervisor.ChildSpec{{ID: "mid", Supervisor: &mid}}})
-	check(t, err)
-	check(t, errorOf(n.StartChild(ctx, "app/mid", walletKeys("added"))))
-	saved := []actor.Ref{n.Ref("app/mid/keys", "alice"), n.Ref("app/mid/added", "alice")}
-	for _, ref := range saved {
-		wantBalance(t, ctx, ref.OrStart(), 5, 5)
-	}
-	restarted := make(chan error, 1)
-	go func() { restarted <- errorOf(app.RestartChild(ctx, "mid")) }()
-	<-restarting
-
-	waits := func(what string, try func(context.Context) error) {
-		brief, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
-		defer cancel()
-		if err := try(brief); errors.Is(err, actor.ErrGone) || errors.As(err, new(*supervisor.SupervisorStoppedError)) || err == nil {
-			t.Errorf("%s does not wait: %v", what, err)
+		for _, ref := range append(saved, n.Ref("app/mid/keys", "new").OrStart()) {
+			waits("a call to "+ref.String(), func(ctx context.Context) error { return errorOf(deposit.Call(ctx, ref, 0)) })
 		}
-	}
-	for _, ref := range append(saved, n.Ref("app/mid/keys", "new").OrStart()) {
-		waits("a call to "+ref.String(), func(ctx context.Context) error { return errorOf(deposit.Call(ctx, ref, 0)) })
-	}
-	bob := supervisor.Key{Supervisor: "app/mid/keys", Child: "bob"}
-	waits("GetOrStart", func(ctx context.Context) error { return n.GetOrStartChild(ctx, bob, nil) })
+		bob := supervisor.Key{Supervisor: "app/mid/keys", Child: "bob"}
+		waits("GetOrStart", func(ctx context.Context) error { return n.GetOrStartChild(ctx, bob, nil) })
 
-	close(proceed)
-	check(t, n.GetOrStartChild(ctx, bob, nil))
-	for _, ref := range saved {
-		wantBalance(t, ctx, ref, 0, 5)
-	}
-	check(t, <-restarted)
-	if _, err := deposit.Call(ctx, n.Ref("app/mid/keys", "nobody"), 0); !errors.Is(err, actor.ErrGone) {
-		t.Errorf("a key that does not exist: %v", err)
-	}
+		close(proceed)
+		check(t, n.GetOrStartChild(ctx, bob, nil))
+		for _, ref := range saved {
+			wantBalance(t, ctx, ref, 0, 5)
+		}
+		check(t, <-restarted)
+		if _, err := deposit.Call(ctx, n.Ref("app/mid/keys", "nobody"), 0); !errors.Is(err, actor.ErrGone) {
+			t.Errorf("a key that does not exist: %v", err)
+		}
+	})
+}
+
+func TestOrStartWaitsWhileItsSupervisorStopsForARestart(t *testing.T) {
+	t.Parallel()
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		stopping, fromInside := make(chan struct{}, 1), make(chan error, 1)
+		var n *node.Node
+		b, linger := oldWallet(), actor.DefineCast[int]("wallet.linger")
+		actor.OnCast(b, linger, func(c *actor.Context, _ *euros, _ int) error {
+			<-c.Stopping()
+			stopping <- struct{}{}
+			fromInside <- n.GetOrStartChild(c, supervisor.KeyOf(c.Self().Key()), nil)
+			time.Sleep(2 * time.Second)
+			return nil
+		})
+		c := supnodetest.Start(t, 1, supnodetest.Agents(1), supnodetest.Behaviors(b))
+		ctx, n := timeoutContext(t), c.Node("a1")
+		app, err := supervisor.Ensure(ctx, n, supervisor.Options{Name: "app", Children: []supervisor.ChildSpec{walletKeys("keys")}})
+		check(t, err)
+		alice := n.Ref("app/keys", "alice").OrStart()
+		check(t, linger.Cast(ctx, alice, 0))
+		restarted := make(chan error, 1)
+		go func() { restarted <- errorOf(app.RestartChild(ctx, "keys")) }()
+		<-stopping
+		check(t, n.GetOrStartChild(ctx, supervisor.KeyOf(alice.Key()), nil))
+		wantBalance(t, ctx, alice, 5, 5)
+		check(t, <-restarted)
+		if err := <-fromInside; !errors.As(err, new(*supervisor.SupervisorStoppedError)) {
+			t.Errorf("an actor that the stop waits for got %v, want a refusal", err)
+		}
+	})
 }

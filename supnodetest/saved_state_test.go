@@ -79,91 +79,93 @@ func faultyAccount(fails func() bool) actor.Behavior {
 
 func TestMoneySoak(t *testing.T) {
 	t.Parallel()
-	var calm atomic.Bool
-	c := supnodetest.Start(t, 3, supnodetest.Agents(1), supnodetest.Behaviors(faultyAccount(func() bool { return !calm.Load() && rand.N(40) == 0 })))
-	ctx, n := t.Context(), c.Node(c.Names()[3])
-	options := supervisor.Options{
-		Name: "bank", Strategy: supervisor.RestForOne, Selector: supervisor.RoundRobin,
-		Intensity: &supervisor.Intensity{MaxRestarts: 1000, Within: supervisor.Of(time.Second)},
-		Children: []supervisor.ChildSpec{{ID: "cache", Behavior: "book"}, {ID: "accounts", Supervisor: &supervisor.Spec{
-			Strategy: supervisor.SimpleOneForOne, ChildTemplate: &supervisor.ChildSpec{Behavior: "book"},
-		}}},
-	}
-	bank, err := supervisor.Start(ctx, n, options)
-	if err != nil {
-		t.Fatal(err)
-	}
-	account := func(i int) actor.Ref { return n.Ref("bank/accounts", supervisor.ChildID(fmt.Sprint(i))).OrStart() }
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		var calm atomic.Bool
+		c := supnodetest.Start(t, 3, supnodetest.Agents(1), supnodetest.Behaviors(faultyAccount(func() bool { return !calm.Load() && rand.N(40) == 0 })))
+		ctx, n := t.Context(), c.Node(c.Names()[3])
+		options := supervisor.Options{
+			Name: "bank", Strategy: supervisor.RestForOne, Selector: supervisor.RoundRobin,
+			Intensity: &supervisor.Intensity{MaxRestarts: 1000, Within: supervisor.Of(time.Second)},
+			Children: []supervisor.ChildSpec{{ID: "cache", Behavior: "book"}, {ID: "accounts", Supervisor: &supervisor.Spec{
+				Strategy: supervisor.SimpleOneForOne, ChildTemplate: &supervisor.ChildSpec{Behavior: "book"},
+			}}},
+		}
+		bank, err := supervisor.Start(ctx, n, options)
+		if err != nil {
+			t.Fatal(err)
+		}
+		account := func(i int) actor.Ref { return n.Ref("bank/accounts", supervisor.ChildID(fmt.Sprint(i))).OrStart() }
 
-	var transfers atomic.Int64
-	var confirmed, attempted [soakAccounts]book
-	var clients sync.WaitGroup
-	load, stopLoad := context.WithCancel(ctx)
-	defer clients.Wait()
-	defer stopLoad()
-	for from := range soakAccounts {
-		clients.Go(func() {
-			for ; load.Err() == nil; time.Sleep(rand.N(400 * time.Millisecond)) {
-				q := transfer{From: from, To: rand.N(soakAccounts), Cents: 1 + rand.N(1000)}
-				attempted[from].Sent[q.To] += q.Cents
-				if _, err := sendMoney.Call(ctx, account(from), q); err == nil {
-					confirmed[from].Sent[q.To] += q.Cents
-					transfers.Add(1)
+		var transfers atomic.Int64
+		var confirmed, attempted [soakAccounts]book
+		var clients sync.WaitGroup
+		load, stopLoad := context.WithCancel(ctx)
+		defer clients.Wait()
+		defer stopLoad()
+		for from := range soakAccounts {
+			clients.Go(func() {
+				for ; load.Err() == nil; time.Sleep(rand.N(400 * time.Millisecond)) {
+					q := transfer{From: from, To: rand.N(soakAccounts), Cents: 1 + rand.N(1000)}
+					attempted[from].Sent[q.To] += q.Cents
+					if _, err := sendMoney.Call(ctx, account(from), q); err == nil {
+						confirmed[from].Sent[q.To] += q.Cents
+						transfers.Add(1)
+					}
+				}
+			})
+		}
+		progress := func() {
+			want := transfers.Load() + 2*soakAccounts
+			c.Wait("transfers succeed", func() bool { return transfers.Load() >= want })
+		}
+		apply := func() error { _, err := bank.Apply(ctx, options); return err }
+		for round := range *soakRounds {
+			progress()
+			_, _ = crashBook.Call(ctx, n.Ref("bank", "cache"), 0)
+			progress()
+			victim := c.Leader()
+			c.Kill(victim)
+			progress()
+			c.Join(victim)
+			victim = c.Leader()
+			c.CutOff(victim)
+			progress()
+			c.Heal(victim)
+			options.Children[1].Supervisor.ChildTemplate.ShutdownTimeout = new(supervisor.Of(time.Duration(6+round) * time.Second))
+			_ = apply() // an injected failure of an init may fail the rollout
+			for _, start := range []func() error{
+				apply,
+				func() error { return bank.Resume(ctx) },
+				func() error { _, err := supervisor.Ensure(ctx, n, options); return err },
+			} {
+				progress()
+				if err := bank.Stop(ctx, ""); err != nil {
+					t.Fatal(err)
+				}
+				c.Wait("the bank starts", func() bool { return start() == nil })
+			}
+		}
+		calm.Store(true)
+		stopLoad()
+		clients.Wait()
+
+		c.Wait("all messages are delivered", func() bool {
+			c.Advance(time.Minute)
+			left, err := n.Read(ctx, node.AlarmsQuery(supervisor.Key{Supervisor: "bank/accounts"}, ""))
+			return err == nil && len(left.Alarms) == 0
+		})
+		var books [soakAccounts]book
+		for i := range books {
+			c.Wait("the account answers", func() bool { books[i], err = readBook.Call(ctx, account(i), 0); return err == nil })
+		}
+		for from := range books {
+			for to, sent := range books[from].Sent {
+				least, most, received := confirmed[from].Sent[to], attempted[from].Sent[to], books[to].Received[from]
+				if received != sent || sent < least || sent > most {
+					t.Errorf("%d to %d: sent %d and received %d; the client confirmed %d of %d", from, to, sent, received, least, most)
 				}
 			}
-		})
-	}
-	progress := func() {
-		want := transfers.Load() + 2*soakAccounts
-		c.Wait("transfers succeed", func() bool { return transfers.Load() >= want })
-	}
-	apply := func() error { _, err := bank.Apply(ctx, options); return err }
-	for round := range *soakRounds {
-		progress()
-		_, _ = crashBook.Call(ctx, n.Ref("bank", "cache"), 0)
-		progress()
-		victim := c.Leader()
-		c.Kill(victim)
-		progress()
-		c.Join(victim)
-		victim = c.Leader()
-		c.CutOff(victim)
-		progress()
-		c.Heal(victim)
-		options.Children[1].Supervisor.ChildTemplate.ShutdownTimeout = new(supervisor.Of(time.Duration(6+round) * time.Second))
-		_ = apply() // an injected failure of an init may fail the rollout
-		for _, start := range []func() error{
-			apply,
-			func() error { return bank.Resume(ctx) },
-			func() error { _, err := supervisor.Ensure(ctx, n, options); return err },
-		} {
-			progress()
-			if err := bank.Stop(ctx, ""); err != nil {
-				t.Fatal(err)
-			}
-			c.Wait("the bank starts", func() bool { return start() == nil })
 		}
-	}
-	calm.Store(true)
-	stopLoad()
-	clients.Wait()
-
-	c.Wait("all messages are delivered", func() bool {
-		c.Advance(time.Minute)
-		left, err := n.Read(ctx, node.AlarmsQuery(supervisor.Key{Supervisor: "bank/accounts"}, ""))
-		return err == nil && len(left.Alarms) == 0
+		t.Logf("%d transfers", transfers.Load())
 	})
-	var books [soakAccounts]book
-	for i := range books {
-		c.Wait("the account answers", func() bool { books[i], err = readBook.Call(ctx, account(i), 0); return err == nil })
-	}
-	for from := range books {
-		for to, sent := range books[from].Sent {
-			least, most, received := confirmed[from].Sent[to], attempted[from].Sent[to], books[to].Received[from]
-			if received != sent || sent < least || sent > most {
-				t.Errorf("%d to %d: sent %d and received %d; the client confirmed %d of %d", from, to, sent, received, least, most)
-			}
-		}
-	}
-	t.Logf("%d transfers", transfers.Load())
 }

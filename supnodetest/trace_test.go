@@ -53,56 +53,58 @@ func TestGuideShowsTheTestedTracer(t *testing.T) {
 
 // The test is not parallel, because the Tracer belongs to the process.
 func TestOneTraceCrossesNodes(t *testing.T) {
-	spans := tracetest.NewSpanRecorder()
-	sdk := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)).Tracer("shop")
-	actor.SetTracer(tracer{sdk})
-	defer actor.SetTracer(nil)
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		spans := tracetest.NewSpanRecorder()
+		sdk := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)).Tracer("shop")
+		actor.SetTracer(tracer{sdk})
+		defer actor.SetTracer(nil)
 
-	order, pay, paid := actor.DefineCall[int, int]("order"), actor.DefineCall[int, int]("pay"), actor.DefineCast[int]("paid")
-	b := actor.New("shop", func(*actor.Context, struct{}) (int, error) { return 0, nil })
-	actor.OnCall(b, order, func(c *actor.Context, _, n int) (int, error) {
-		ctx, cancel := context.WithTimeout(c, supnodetest.Patience)
-		defer cancel()
-		return pay.Call(ctx, c.Ref("shop", "bank"), n)
-	})
-	actor.OnCall(b, pay, func(c *actor.Context, _, n int) (int, error) {
-		ctx, cancel := context.WithTimeout(c, supnodetest.Patience)
-		defer cancel()
-		return n, paid.Cast(ctx, c.Ref("shop", "orders"), n)
-	})
-	book := actor.DefineCast[int]("book")
-	actor.OnCast(b, paid, func(c *actor.Context, _, n int) error {
-		return c.CheckpointWith(n, actor.Send(c.Ref("shop", "bank"), book.With(n)))
-	})
-	actor.OnCast(b, book, func(*actor.Context, int, int) error { return nil })
-	c := supnodetest.Start(t, 1, supnodetest.Agents(1), supnodetest.Behaviors(b))
-	_, err := supervisor.Start(timeoutContext(t), c.Node("n1"), supervisor.Options{Name: "shop", Children: []supervisor.ChildSpec{
-		{ID: "orders", Behavior: "shop", Selector: &supervisor.Selector{Kind: supervisor.SelectNode, Node: "a1"}},
-		{ID: "bank", Behavior: "shop", Selector: &supervisor.Selector{Kind: supervisor.SelectNode, Node: "n1"}},
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
+		order, pay, paid := actor.DefineCall[int, int]("order"), actor.DefineCall[int, int]("pay"), actor.DefineCast[int]("paid")
+		b := actor.New("shop", func(*actor.Context, struct{}) (int, error) { return 0, nil })
+		actor.OnCall(b, order, func(c *actor.Context, _, n int) (int, error) {
+			ctx, cancel := context.WithTimeout(c, supnodetest.Patience)
+			defer cancel()
+			return pay.Call(ctx, c.Ref("shop", "bank"), n)
+		})
+		actor.OnCall(b, pay, func(c *actor.Context, _, n int) (int, error) {
+			ctx, cancel := context.WithTimeout(c, supnodetest.Patience)
+			defer cancel()
+			return n, paid.Cast(ctx, c.Ref("shop", "orders"), n)
+		})
+		book := actor.DefineCast[int]("book")
+		actor.OnCast(b, paid, func(c *actor.Context, _, n int) error {
+			return c.CheckpointWith(n, actor.Send(c.Ref("shop", "bank"), book.With(n)))
+		})
+		actor.OnCast(b, book, func(*actor.Context, int, int) error { return nil })
+		c := supnodetest.Start(t, 1, supnodetest.Agents(1), supnodetest.Behaviors(b))
+		_, err := supervisor.Start(timeoutContext(t), c.Node("n1"), supervisor.Options{Name: "shop", Children: []supervisor.ChildSpec{
+			{ID: "orders", Behavior: "shop", Selector: &supervisor.Selector{Kind: supervisor.SelectNode, Node: "a1"}},
+			{ID: "bank", Behavior: "shop", Selector: &supervisor.Selector{Kind: supervisor.SelectNode, Node: "n1"}},
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
 
-	want := []string{"order on a1", "pay on n1", "paid on a1", "book on n1"}
-	for name, from := range map[string]supervisor.Cluster{"local": c.Node("a1"), "remote": c.Node("n1"), "client": c.Client("n1")} {
-		for _, key := range []string{"", name} {
-			spans.Reset()
-			ctx, root := sdk.Start(client.WithIdempotencyKey(timeoutContext(t), key), "request")
-			if _, err := order.Call(ctx, from.Ref("shop", "orders"), 1); err != nil {
-				t.Fatal(err)
-			}
-			c.Wait("the spans end", func() bool { return len(spans.Ended()) >= len(want) })
-			var got []string
-			parent := root.SpanContext()
-			for _, span := range spans.Started() {
-				if span.Parent().SpanID() == parent.SpanID() && span.SpanContext().TraceID() == parent.TraceID() {
-					got, parent = append(got, span.Name()+" on "+span.Attributes()[0].Value.AsString()), span.SpanContext()
+		want := []string{"order on a1", "pay on n1", "paid on a1", "book on n1"}
+		for name, from := range map[string]supervisor.Cluster{"local": c.Node("a1"), "remote": c.Node("n1"), "client": c.Client("n1")} {
+			for _, key := range []string{"", name} {
+				spans.Reset()
+				ctx, root := sdk.Start(client.WithIdempotencyKey(timeoutContext(t), key), "request")
+				if _, err := order.Call(ctx, from.Ref("shop", "orders"), 1); err != nil {
+					t.Fatal(err)
+				}
+				c.Wait("the spans end", func() bool { return len(spans.Ended()) >= len(want) })
+				var got []string
+				parent := root.SpanContext()
+				for _, span := range spans.Started() {
+					if span.Parent().SpanID() == parent.SpanID() && span.SpanContext().TraceID() == parent.TraceID() {
+						got, parent = append(got, span.Name()+" on "+span.Attributes()[0].Value.AsString()), span.SpanContext()
+					}
+				}
+				if !slices.Equal(got, want) {
+					t.Errorf("%s caller with the idempotency key %q: the trace is %q, want %q", name, key, got, want)
 				}
 			}
-			if !slices.Equal(got, want) {
-				t.Errorf("%s caller with the idempotency key %q: the trace is %q, want %q", name, key, got, want)
-			}
 		}
-	}
+	})
 }

@@ -34,31 +34,33 @@ func TestAlarmClosesLotAfterClusterRestart(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts a cluster")
 	}
-	var announced atomic.Value
-	c := supnodetest.Start(t, 3, supnodetest.Behaviors(lotBehavior(func(_ string, r Result) { announced.Store(r) })))
-	ctx, cancel := context.WithTimeout(t.Context(), supnodetest.Patience)
-	defer cancel()
-	h, err := supervisor.Ensure(ctx, c.Client(), lots)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.Wait("the lot has a bid and closes soon", func() bool {
-		lot, err := h.GetOrStart(ctx, "vase")
-		if err == nil {
-			_, err = Place.Call(ctx, lot, Bid{"alice", 10})
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		var announced atomic.Value
+		c := supnodetest.Start(t, 3, supnodetest.Behaviors(lotBehavior(func(_ string, r Result) { announced.Store(r) })))
+		ctx, cancel := context.WithTimeout(t.Context(), supnodetest.Patience)
+		defer cancel()
+		h, err := supervisor.Ensure(ctx, c.Client(), lots)
+		if err != nil {
+			t.Fatal(err)
 		}
-		if err == nil {
-			_, err = Open.Call(ctx, lot, time.Now().Add(time.Second))
+		c.Wait("the lot has a bid and closes soon", func() bool {
+			lot, err := h.GetOrStart(ctx, "vase")
+			if err == nil {
+				_, err = Place.Call(ctx, lot, Bid{"alice", 10})
+			}
+			if err == nil {
+				_, err = Open.Call(ctx, lot, time.Now().Add(time.Second))
+			}
+			return err == nil
+		})
+		c.Wait("the lot is passive", func() bool {
+			lot, _ := h.Child(ctx, "vase")
+			return lot.Status == supervisor.StatusPassive
+		})
+		for _, name := range c.Names() {
+			c.Kill(name)
 		}
-		return err == nil
+		c.Join(c.Names()...)
+		c.Wait("the alarm closes the lot", func() bool { return announced.Load() == Result{Bid{"alice", 10}, true} })
 	})
-	c.Wait("the lot is passive", func() bool {
-		lot, _ := h.Child(ctx, "vase")
-		return lot.Status == supervisor.StatusPassive
-	})
-	for _, name := range c.Names() {
-		c.Kill(name)
-	}
-	c.Join(c.Names()...)
-	c.Wait("the alarm closes the lot", func() bool { return announced.Load() == Result{Bid{"alice", 10}, true} })
 }

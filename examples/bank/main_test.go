@@ -39,38 +39,40 @@ func TestTotalSurvivesNodeKills(t *testing.T) {
 	if testing.Short() {
 		t.Skip("kills nodes")
 	}
-	c := supnodetest.Start(t, 3, supnodetest.Behaviors(accountBehavior(20*time.Millisecond)))
-	cl := c.Client()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*supnodetest.Patience)
-	defer cancel()
-	if err := open(ctx, cl); err != nil {
-		t.Fatal(err)
-	}
-	var paid atomic.Int64
-	var stop atomic.Bool
-	var payers sync.WaitGroup
-	for range 4 {
-		payers.Go(func() {
-			for !stop.Load() && ctx.Err() == nil {
-				if payAtRandom(ctx, cl) == nil {
-					paid.Add(1)
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := supnodetest.Start(t, 3, supnodetest.Behaviors(accountBehavior(20*time.Millisecond)))
+		cl := c.Client()
+		ctx, cancel := context.WithTimeout(t.Context(), 3*supnodetest.Patience)
+		defer cancel()
+		if err := open(ctx, cl); err != nil {
+			t.Fatal(err)
+		}
+		var paid atomic.Int64
+		var stop atomic.Bool
+		var payers sync.WaitGroup
+		for range 4 {
+			payers.Go(func() {
+				for !stop.Load() && ctx.Err() == nil {
+					if payAtRandom(ctx, cl) == nil {
+						paid.Add(1)
+					}
 				}
-			}
-		})
-	}
-	progress := func() {
-		target := paid.Load() + 30
-		c.Wait("30 more payments", func() bool { return paid.Load() >= target })
-	}
-	for _, name := range c.Names() { // including the leader
-		progress()
-		c.Kill(name)
-		progress()
-		c.Join(name)
-	}
-	stop.Store(true)
-	payers.Wait()
-	if got, err := total(ctx, cl); got != 1000*len(customers) || err != nil {
-		t.Errorf("the total is %d cents after %d payments: %v", got, paid.Load(), err)
-	}
+			})
+		}
+		progress := func() {
+			target := paid.Load() + 30
+			c.Wait("30 more payments", func() bool { return paid.Load() >= target })
+		}
+		for _, name := range c.Names() { // including the leader
+			progress()
+			c.Kill(name)
+			progress()
+			c.Join(name)
+		}
+		stop.Store(true)
+		payers.Wait()
+		if got, err := total(ctx, cl); got != 1000*len(customers) || err != nil {
+			t.Errorf("the total is %d cents after %d payments: %v", got, paid.Load(), err)
+		}
+	})
 }

@@ -43,70 +43,72 @@ func TestNoTaskIsLost(t *testing.T) {
 	if testing.Short() {
 		t.Skip("kills nodes repeatedly")
 	}
-	var mu sync.Mutex // guards runs
-	runs := map[int][]Run{}
-	c := supnodetest.Start(t, 3, supnodetest.Behaviors(taskScheduler(), executor(func(r Run) error {
-		mu.Lock()
-		defer mu.Unlock()
-		runs[r.ID] = append(runs[r.ID], r)
-		return nil
-	})))
-	at := c.Leader()
-	if err := Start(t.Context(), c.Node(at)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := Schedule.Call(t.Context(), Scheduler(c.Node(at)), Task{Name: "heartbeat", Every: 5 * time.Millisecond}); err != nil {
-		t.Fatal(err)
-	}
-	var accepted []int
-	for i := range 150 {
-		if i%50 == 25 {
-			a, err := c.Node(at).Read(t.Context(), node.Query{Kind: node.QueryChild, Supervisor: "scheduler", Child: "main"})
-			if err != nil {
-				t.Fatal(err)
-			}
-			lost := a.Child.Node
-			for _, n := range c.Names() {
-				if n != lost {
-					at = n
-				}
-			}
-			c.Kill(lost)
-			c.Wait("the scheduler on another node", func() bool {
-				_, err := GetStats.Call(t.Context(), Scheduler(c.Node(at)), struct{}{})
-				return err == nil
-			})
-			c.Join(lost)
-		}
-		within, cancel := context.WithTimeout(t.Context(), supnodetest.Patience)
-		id, err := Schedule.Call(within, Scheduler(c.Node(at)), Task{Name: "job"})
-		cancel()
-		if err != nil && !errors.Is(err, actor.ErrOutcomeUnknown) {
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		var mu sync.Mutex // guards runs
+		runs := map[int][]Run{}
+		c := supnodetest.Start(t, 3, supnodetest.Behaviors(taskScheduler(), executor(func(r Run) error {
+			mu.Lock()
+			defer mu.Unlock()
+			runs[r.ID] = append(runs[r.ID], r)
+			return nil
+		})))
+		at := c.Leader()
+		if err := Start(t.Context(), c.Node(at)); err != nil {
 			t.Fatal(err)
 		}
-		if err == nil {
-			accepted = append(accepted, id)
+		if _, err := Schedule.Call(t.Context(), Scheduler(c.Node(at)), Task{Name: "heartbeat", Every: 5 * time.Millisecond}); err != nil {
+			t.Fatal(err)
 		}
-	}
-	c.Wait("all tasks but the heartbeat are done", func() bool {
-		r, err := GetStats.Call(t.Context(), Scheduler(c.Node(at)), struct{}{})
-		return err == nil && r.Pending+r.Running == 1
-	})
-	mu.Lock()
-	defer mu.Unlock()
-	for _, id := range accepted {
-		if len(runs[id]) == 0 {
-			t.Errorf("task %d was accepted and never done", id)
-		}
-		for i, r := range runs[id] {
-			if i > 0 && !r.Again {
-				t.Errorf("task %d ran again without being marked as a repeat: %v", id, runs[id])
+		var accepted []int
+		for i := range 150 {
+			if i%50 == 25 {
+				a, err := c.Node(at).Read(t.Context(), node.Query{Kind: node.QueryChild, Supervisor: "scheduler", Child: "main"})
+				if err != nil {
+					t.Fatal(err)
+				}
+				lost := a.Child.Node
+				for _, n := range c.Names() {
+					if n != lost {
+						at = n
+					}
+				}
+				c.Kill(lost)
+				c.Wait("the scheduler on another node", func() bool {
+					_, err := GetStats.Call(t.Context(), Scheduler(c.Node(at)), struct{}{})
+					return err == nil
+				})
+				c.Join(lost)
+			}
+			within, cancel := context.WithTimeout(t.Context(), supnodetest.Patience)
+			id, err := Schedule.Call(within, Scheduler(c.Node(at)), Task{Name: "job"})
+			cancel()
+			if err != nil && !errors.Is(err, actor.ErrOutcomeUnknown) {
+				t.Fatal(err)
+			}
+			if err == nil {
+				accepted = append(accepted, id)
 			}
 		}
-	}
-	if len(runs[1]) < 10 {
-		t.Errorf("the heartbeat came %d times", len(runs[1]))
-	}
+		c.Wait("all tasks but the heartbeat are done", func() bool {
+			r, err := GetStats.Call(t.Context(), Scheduler(c.Node(at)), struct{}{})
+			return err == nil && r.Pending+r.Running == 1
+		})
+		mu.Lock()
+		defer mu.Unlock()
+		for _, id := range accepted {
+			if len(runs[id]) == 0 {
+				t.Errorf("task %d was accepted and never done", id)
+			}
+			for i, r := range runs[id] {
+				if i > 0 && !r.Again {
+					t.Errorf("task %d ran again without being marked as a repeat: %v", id, runs[id])
+				}
+			}
+		}
+		if len(runs[1]) < 10 {
+			t.Errorf("the heartbeat came %d times", len(runs[1]))
+		}
+	})
 }
 
 func TestFailedTasksAreRetried(t *testing.T) {

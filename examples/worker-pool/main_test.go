@@ -39,59 +39,61 @@ func TestNoTaskIsLost(t *testing.T) {
 	if testing.Short() {
 		t.Skip("kills nodes repeatedly")
 	}
-	var mu sync.Mutex // guards runs
-	runs := map[string][]Task{}
-	c := supnodetest.Start(t, 3, supnodetest.Behaviors(worker(func(task Task) (string, error) {
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		var mu sync.Mutex // guards runs
+		runs := map[string][]Task{}
+		c := supnodetest.Start(t, 3, supnodetest.Behaviors(worker(func(task Task) (string, error) {
+			mu.Lock()
+			defer mu.Unlock()
+			runs[task.ID] = append(runs[task.ID], task)
+			return task.ID, nil
+		})))
+		pool, err := Start(t.Context(), c.Node("n1"), workers)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		var clients sync.WaitGroup
+		var done atomic.Int64
+		for client := range 4 {
+			clients.Go(func() {
+				for i := 0; ctx.Err() == nil; i++ {
+					id := fmt.Sprintf("task-%d-%d", client, i)
+					within, cancel := context.WithTimeout(t.Context(), supnodetest.Patience)
+					r, err := pool.Do(within, Task{ID: id, Payload: "x"})
+					cancel()
+					if r.Text != id || err != nil {
+						t.Errorf("%s: %+v %v", id, r, err)
+					}
+					done.Add(1)
+				}
+			})
+		}
+		goOn := func() {
+			t.Helper()
+			now := done.Load()
+			c.Wait("50 more tasks are done", func() bool { return done.Load() > now+50 })
+		}
+		for range 2 {
+			for _, lost := range []supervisor.NodeName{"n2", "n3"} {
+				goOn()
+				c.Kill(lost)
+				goOn()
+				c.Join(lost)
+			}
+		}
+		stop()
+		clients.Wait()
 		mu.Lock()
 		defer mu.Unlock()
-		runs[task.ID] = append(runs[task.ID], task)
-		return task.ID, nil
-	})))
-	pool, err := Start(t.Context(), c.Node("n1"), workers)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	var clients sync.WaitGroup
-	var done atomic.Int64
-	for client := range 4 {
-		clients.Go(func() {
-			for i := 0; ctx.Err() == nil; i++ {
-				id := fmt.Sprintf("task-%d-%d", client, i)
-				within, cancel := context.WithTimeout(t.Context(), supnodetest.Patience)
-				r, err := pool.Do(within, Task{ID: id, Payload: "x"})
-				cancel()
-				if r.Text != id || err != nil {
-					t.Errorf("%s: %+v %v", id, r, err)
-				}
-				done.Add(1)
+		if len(runs) != int(done.Load()) {
+			t.Errorf("%d tasks were answered and %d done", done.Load(), len(runs))
+		}
+		for id, of := range runs {
+			if first := slices.DeleteFunc(of, func(r Task) bool { return r.Again }); len(first) > 1 {
+				t.Errorf("%s ran %d times without being marked as a repeat", id, len(first))
 			}
-		})
-	}
-	goOn := func() {
-		t.Helper()
-		now := done.Load()
-		c.Wait("50 more tasks are done", func() bool { return done.Load() > now+50 })
-	}
-	for range 2 {
-		for _, lost := range []supervisor.NodeName{"n2", "n3"} {
-			goOn()
-			c.Kill(lost)
-			goOn()
-			c.Join(lost)
 		}
-	}
-	stop()
-	clients.Wait()
-	mu.Lock()
-	defer mu.Unlock()
-	if len(runs) != int(done.Load()) {
-		t.Errorf("%d tasks were answered and %d done", done.Load(), len(runs))
-	}
-	for id, of := range runs {
-		if first := slices.DeleteFunc(of, func(r Task) bool { return r.Again }); len(first) > 1 {
-			t.Errorf("%s ran %d times without being marked as a repeat", id, len(first))
-		}
-	}
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/node/internal/consensus/membership"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -107,20 +108,22 @@ func TestRebuildWaitsForKeepCommands(t *testing.T) {
 
 func TestIdleAgentFindsNewLeaderAfterShutdown(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, 1, nil)
-	c.start("n1", "n2", "n3", "a1")
-	c.ready()
-	ctx, agent, lead := bounded(t, await.Timeout), c.nodes["a1"], c.leader()
-	if err := agent.ShutdownCluster(ctx); err != nil {
-		t.Fatal(err)
-	}
-	await.True(t, "all nodes have left", func() bool {
-		nodes, err := agent.Nodes(ctx)
-		return err == nil && !slices.ContainsFunc(nodes, func(n sup.NodeInfo) bool { return n.Status != "left" })
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 3, 1, nil)
+		c.start("n1", "n2", "n3", "a1")
+		c.ready()
+		ctx, agent, lead := bounded(t, await.Timeout), c.nodes["a1"], c.leader()
+		if err := agent.ShutdownCluster(ctx); err != nil {
+			t.Fatal(err)
+		}
+		await.True(t, "all nodes have left", func() bool {
+			nodes, err := agent.Nodes(ctx)
+			return err == nil && !slices.ContainsFunc(nodes, func(n sup.NodeInfo) bool { return n.Status != "left" })
+		})
+		time.Sleep(c.configs["a1"].LeaseTTL / 6) // lets a1 open a stream to this leader, which nothing reads
+		c.stop(lead)
+		if _, err := agent.Nodes(bounded(t, 5*c.configs["a1"].LeaseTTL)); err != nil {
+			t.Error(err)
+		}
 	})
-	time.Sleep(c.configs["a1"].LeaseTTL / 6) // lets a1 open a stream to this leader, which nothing reads
-	c.stop(lead)
-	if _, err := agent.Nodes(bounded(t, 5*c.configs["a1"].LeaseTTL)); err != nil {
-		t.Error(err)
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -224,35 +225,37 @@ func TestLastNodeStopsInPlace(t *testing.T) {
 func TestRemovedNodeNameIsReusable(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	t.Parallel()
-	c := newCluster(t, 3, 1, nil)
-	c.start("n1", "n2", "n3", "a1")
-	c.ready()
-	ctx := bounded(t, await.Timeout)
-	forget := func(n sup.NodeName) error {
-		_, err := c.nodes["n1"].Do(ctx, fsm.Command{ForgetNode: &fsm.ForgetNode{Node: n}}, "")
-		return err
-	}
-	for n, want := range map[sup.NodeName]sup.Code{"a1": sup.CodeNodeInUse, "n2": sup.CodeNodeInUse, "a9": sup.CodeNodeNotFound} {
-		if err := forget(n); code(err) != want {
-			t.Errorf("%s: %v, want %s", n, err, want)
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 3, 1, nil)
+		c.start("n1", "n2", "n3", "a1")
+		c.ready()
+		ctx := bounded(t, await.Timeout)
+		forget := func(n sup.NodeName) error {
+			_, err := c.nodes["n1"].Do(ctx, fsm.Command{ForgetNode: &fsm.ForgetNode{Node: n}}, "")
+			return err
 		}
-	}
-	if err := c.nodes["a1"].Leave(ctx); err != nil {
-		t.Fatal(err)
-	}
-	delete(c.nodes, "a1")
-	if err := os.RemoveAll(c.configs["a1"].DataDir); err != nil {
-		t.Fatal(err)
-	}
-	if err := forget("a1"); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.nodes["n2"].Read(ctx, node.Query{Kind: node.QueryNode, Node: "a1"}); code(err) != sup.CodeNodeNotFound {
-		t.Errorf("a1: %v", err)
-	}
-	c.start("a1") // a different data_dir is accepted only if the name is free
-	c.ready()
-	if m := c.member(ctx, "n1", "a1"); m.Status != "up" {
-		t.Errorf("%+v", m)
-	}
+		for n, want := range map[sup.NodeName]sup.Code{"a1": sup.CodeNodeInUse, "n2": sup.CodeNodeInUse, "a9": sup.CodeNodeNotFound} {
+			if err := forget(n); code(err) != want {
+				t.Errorf("%s: %v, want %s", n, err, want)
+			}
+		}
+		if err := c.nodes["a1"].Leave(ctx); err != nil {
+			t.Fatal(err)
+		}
+		delete(c.nodes, "a1")
+		if err := os.RemoveAll(c.configs["a1"].DataDir); err != nil {
+			t.Fatal(err)
+		}
+		if err := forget("a1"); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.nodes["n2"].Read(ctx, node.Query{Kind: node.QueryNode, Node: "a1"}); code(err) != sup.CodeNodeNotFound {
+			t.Errorf("a1: %v", err)
+		}
+		c.start("a1") // a different data_dir is accepted only if the name is free
+		c.ready()
+		if m := c.member(ctx, "n1", "a1"); m.Status != "up" {
+			t.Errorf("%+v", m)
+		}
+	})
 }

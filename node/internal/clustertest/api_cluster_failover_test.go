@@ -13,6 +13,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -59,32 +60,34 @@ func (c *cluster) changeWithFailovers(ctx context.Context, change func() error) 
 // leader, whose own file has a different list.
 func TestWipedServerFindsUnlistedLeader(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, 1, func(cfg *node.Config) {
-		if cfg.Name == "a1" {
-			cfg.Servers = cfg.Servers[:1]
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 3, 1, func(cfg *node.Config) {
+			if cfg.Name == "a1" {
+				cfg.Servers = cfg.Servers[:1]
+			}
+		})
+		c.start("n1", "n2", "n3", "a1")
+		c.ready()
+		ctx := bounded(t, await.Timeout)
+		if _, err := c.nodes["n1"].AddServer(ctx, "a1"); err != nil {
+			t.Fatal(err)
 		}
+		await.Nil(t, "a1 to lead", func() error { // on a busy machine an election takes longer than a leader waits for it
+			_, err := c.nodes["n1"].TransferLeadership(ctx, "a1")
+			return err
+		})
+		c.stop("n2")
+		if err := os.RemoveAll(c.configs["n2"].DataDir); err != nil {
+			t.Fatal(err)
+		}
+		replaced := make(chan error, 1)
+		go func() { _, err := c.nodes["n1"].ReplaceServer(ctx, "n2"); replaced <- err }()
+		c.start("n2")
+		if err := <-replaced; err != nil {
+			t.Fatal(err)
+		}
+		c.servers(ctx, "a1", "n1", "n2", "n3")
 	})
-	c.start("n1", "n2", "n3", "a1")
-	c.ready()
-	ctx := bounded(t, await.Timeout)
-	if _, err := c.nodes["n1"].AddServer(ctx, "a1"); err != nil {
-		t.Fatal(err)
-	}
-	await.Nil(t, "a1 to lead", func() error { // on a busy machine an election takes longer than a leader waits for it
-		_, err := c.nodes["n1"].TransferLeadership(ctx, "a1")
-		return err
-	})
-	c.stop("n2")
-	if err := os.RemoveAll(c.configs["n2"].DataDir); err != nil {
-		t.Fatal(err)
-	}
-	replaced := make(chan error, 1)
-	go func() { _, err := c.nodes["n1"].ReplaceServer(ctx, "n2"); replaced <- err }()
-	c.start("n2")
-	if err := <-replaced; err != nil {
-		t.Fatal(err)
-	}
-	c.servers(ctx, "a1", "n1", "n2", "n3")
 }
 
 // B3, B4, B6: a server joins, is reinstalled and leaves while clients write, and the leader is killed

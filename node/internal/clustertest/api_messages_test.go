@@ -15,6 +15,7 @@ import (
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
 )
@@ -237,143 +238,149 @@ func (c *cluster) converse(ctx context.Context, t *testing.T, n *node.Node, to s
 // A panic is reported to a remote caller, and its stack is recorded.
 func TestPanicOnAnotherNodeIsNamed(t *testing.T) {
 	t.Parallel()
-	c := newOffice().cluster(t, 3, 0)
-	c.start("n1", "n2", "n3")
-	c.ready()
-	ctx := bounded(t, await.Timeout)
-	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(deskOn("w", "n2")), ""); err != nil {
-		t.Fatal(err)
-	}
-	for i, from := range []sup.NodeName{"n1", "n2"} {
-		var p *actor.PanicError
-		if _, err := deskPanic.Call(ctx, c.nodes[from].Ref("pool", "w"), "out of cheese"); !errors.As(err, &p) || p.Value != "out of cheese" || !strings.Contains(p.Stack, "messages_test.go") {
-			t.Errorf("from %s: %v", from, err)
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := newOffice().cluster(t, 3, 0)
+		c.start("n1", "n2", "n3")
+		c.ready()
+		ctx := bounded(t, await.Timeout)
+		if _, err := c.nodes["n1"].Do(ctx, startSupervisor(deskOn("w", "n2")), ""); err != nil {
+			t.Fatal(err)
 		}
-		await.True(t, "the restart", func() bool {
-			ch := c.child("w")
-			return ch.RestartCount == uint64(i+1) && ch.Status == sup.StatusRunning
-		})
-		if exit := c.child("w").LastExit; exit.Reason != sup.ExitError || !strings.Contains(exit.Detail, "panic at desk.panic: out of cheese\n") {
-			t.Errorf("last exit %+v", exit)
+		for i, from := range []sup.NodeName{"n1", "n2"} {
+			var p *actor.PanicError
+			if _, err := deskPanic.Call(ctx, c.nodes[from].Ref("pool", "w"), "out of cheese"); !errors.As(err, &p) || p.Value != "out of cheese" || !strings.Contains(p.Stack, "messages_test.go") {
+				t.Errorf("from %s: %v", from, err)
+			}
+			await.True(t, "the restart", func() bool {
+				ch := c.child("w")
+				return ch.RestartCount == uint64(i+1) && ch.Status == sup.StatusRunning
+			})
+			if exit := c.child("w").LastExit; exit.Reason != sup.ExitError || !strings.Contains(exit.Detail, "panic at desk.panic: out of cheese\n") {
+				t.Errorf("last exit %+v", exit)
+			}
 		}
-	}
-	_, err := c.nodes["n3"].CallChild(ctx, inPool("w"), jsonCall("desk.panic", `"again"`), 0, "")
-	if code(err) != sup.CodeCallFailed || !strings.Contains(err.Error(), "child pool/w panicked while handling desk.panic: again") {
-		t.Errorf("over the API: %v", err)
-	}
+		_, err := c.nodes["n3"].CallChild(ctx, inPool("w"), jsonCall("desk.panic", `"again"`), 0, "")
+		if code(err) != sup.CodeCallFailed || !strings.Contains(err.Error(), "child pool/w panicked while handling desk.panic: again") {
+			t.Errorf("over the API: %v", err)
+		}
+	})
 }
 
 // A call waits within its deadline for the child to run, wherever that will be; a cast does not.
 func TestRule_S40_CallWaitsForItsChild(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	t.Parallel()
-	c := newOffice().cluster(t, 3, 1)
-	c.start("n1", "n2", "n3", "a1")
-	c.ready()
-	ctx := bounded(t, await.Timeout)
-	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(deskOn("w", "a1")), ""); err != nil {
-		t.Fatal(err)
-	}
-	stale := c.nodes["n2"].Ref("pool", "w")
-	pinned := stale.PinnedTo(actor.Incarnation(c.child("w").Incarnation))
-	if _, err := deskAdd.Call(ctx, pinned, 1); err != nil {
-		t.Error(err)
-	}
-	c.stop("a1")
-	await.True(t, "the child waits for its node", func() bool { return c.child("w").Status == sup.StatusPending })
-	for _, from := range []sup.NodeName{"n1", "n2"} {
-		n := c.nodes[from]
-		began := time.Now()
-		_, err := n.CallChild(ctx, inPool("w"), jsonCall("desk.add", "1"), 300*time.Millisecond, "")
-		if took := time.Since(began); code(err) != sup.CodeCallTimeout || !strings.Contains(err.Error(), "the child is pending (no_available_node") || took < 300*time.Millisecond || took > 20*time.Second {
-			t.Errorf("%s: after %s: %v", from, took, err)
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := newOffice().cluster(t, 3, 1)
+		c.start("n1", "n2", "n3", "a1")
+		c.ready()
+		ctx := bounded(t, await.Timeout)
+		if _, err := c.nodes["n1"].Do(ctx, startSupervisor(deskOn("w", "a1")), ""); err != nil {
+			t.Fatal(err)
 		}
-		if err := n.CastChild(ctx, inPool("w"), jsonCall("desk.note", "1"), ""); code(err) != sup.CodeCallFailed || !strings.Contains(err.Error(), "is not running") {
-			t.Errorf("%s: a cast: %v", from, err)
-		}
-		if err := deskNote.Cast(ctx, n.Ref("pool", "w"), 1); !errors.Is(err, actor.ErrGone) {
-			t.Errorf("%s: a cast: %v", from, err)
-		}
-		if _, err := deskAdd.Call(ctx, n.Actors().Bind(pinned), 1); !errors.Is(err, actor.ErrStale) {
-			t.Errorf("%s: a call to a previous incarnation: %v", from, err)
-		}
-	}
-	answers := make(chan error, 2)
-	go func() { _, err := deskAdd.Call(ctx, stale, 1); answers <- err }()
-	n1 := c.nodes["n1"]
-	go func() {
-		_, err := n1.CallChild(ctx, inPool("w"), jsonCall("desk.add", "1"), 30*time.Second, "")
-		answers <- err
-	}()
-	c.start("a1")
-	for range 2 {
-		if err := <-answers; err != nil {
+		stale := c.nodes["n2"].Ref("pool", "w")
+		pinned := stale.PinnedTo(actor.Incarnation(c.child("w").Incarnation))
+		if _, err := deskAdd.Call(ctx, pinned, 1); err != nil {
 			t.Error(err)
 		}
-	}
-	// A caller on the child's node also waits, even if the child will restart elsewhere.
-	if _, err := c.nodes["n1"].Do(ctx, fsm.Command{TerminateChild: &fsm.TerminateChild{Key: inPool("w")}}, ""); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := deskAdd.Call(ctx, c.nodes["a1"].Ref("pool", "w"), 1); !errors.Is(err, actor.ErrGone) {
-		t.Errorf("a call to a child that was removed: %v", err)
-	}
+		c.stop("a1")
+		await.True(t, "the child waits for its node", func() bool { return c.child("w").Status == sup.StatusPending })
+		for _, from := range []sup.NodeName{"n1", "n2"} {
+			n := c.nodes[from]
+			began := time.Now()
+			_, err := n.CallChild(ctx, inPool("w"), jsonCall("desk.add", "1"), 300*time.Millisecond, "")
+			if took := time.Since(began); code(err) != sup.CodeCallTimeout || !strings.Contains(err.Error(), "the child is pending (no_available_node") || took < 300*time.Millisecond || took > 20*time.Second {
+				t.Errorf("%s: after %s: %v", from, took, err)
+			}
+			if err := n.CastChild(ctx, inPool("w"), jsonCall("desk.note", "1"), ""); code(err) != sup.CodeCallFailed || !strings.Contains(err.Error(), "is not running") {
+				t.Errorf("%s: a cast: %v", from, err)
+			}
+			if err := deskNote.Cast(ctx, n.Ref("pool", "w"), 1); !errors.Is(err, actor.ErrGone) {
+				t.Errorf("%s: a cast: %v", from, err)
+			}
+			if _, err := deskAdd.Call(ctx, n.Actors().Bind(pinned), 1); !errors.Is(err, actor.ErrStale) {
+				t.Errorf("%s: a call to a previous incarnation: %v", from, err)
+			}
+		}
+		answers := make(chan error, 2)
+		go func() { _, err := deskAdd.Call(ctx, stale, 1); answers <- err }()
+		n1 := c.nodes["n1"]
+		go func() {
+			_, err := n1.CallChild(ctx, inPool("w"), jsonCall("desk.add", "1"), 30*time.Second, "")
+			answers <- err
+		}()
+		c.start("a1")
+		for range 2 {
+			if err := <-answers; err != nil {
+				t.Error(err)
+			}
+		}
+		// A caller on the child's node also waits, even if the child will restart elsewhere.
+		if _, err := c.nodes["n1"].Do(ctx, fsm.Command{TerminateChild: &fsm.TerminateChild{Key: inPool("w")}}, ""); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := deskAdd.Call(ctx, c.nodes["a1"].Ref("pool", "w"), 1); !errors.Is(err, actor.ErrGone) {
+			t.Errorf("a call to a child that was removed: %v", err)
+		}
+	})
 }
 
 // The node of a child is lost while it works on a call: the outcome is unknown, and the call is not repeated.
 func TestRule_S41_OutcomeOfCallToLostNodeIsUnknown(t *testing.T) {
 	t.Parallel()
-	o := newOffice()
-	c := o.cluster(t, 3, 1)
-	c.start("n1", "n2", "n3", "a1")
-	c.ready()
-	ctx := bounded(t, await.Timeout)
-	w := deskOn("w", "")
-	w.Selector = &sup.Selector{Kind: sup.SelectNode, Node: "a1", Fallback: sup.SelectRoundRobin}
-	if _, err := c.nodes["n1"].Do(ctx, startSupervisor(w), ""); err != nil {
-		t.Fatal(err)
-	}
-	answers := make(chan error, 3)
-	for _, from := range []sup.NodeName{"n1", "n2", "n3"} {
-		n := c.nodes[from]
-		go func() {
-			if from == "n3" {
-				_, err := n.CallChild(ctx, inPool("w"), jsonCall("desk.hold", `"n3"`), 30*time.Second, "")
-				if code(err) == sup.CodeOutcomeUnknown {
-					err = actor.ErrOutcomeUnknown
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		o := newOffice()
+		c := o.cluster(t, 3, 1)
+		c.start("n1", "n2", "n3", "a1")
+		c.ready()
+		ctx := bounded(t, await.Timeout)
+		w := deskOn("w", "")
+		w.Selector = &sup.Selector{Kind: sup.SelectNode, Node: "a1", Fallback: sup.SelectRoundRobin}
+		if _, err := c.nodes["n1"].Do(ctx, startSupervisor(w), ""); err != nil {
+			t.Fatal(err)
+		}
+		answers := make(chan error, 3)
+		for _, from := range []sup.NodeName{"n1", "n2", "n3"} {
+			n := c.nodes[from]
+			go func() {
+				if from == "n3" {
+					_, err := n.CallChild(ctx, inPool("w"), jsonCall("desk.hold", `"n3"`), 30*time.Second, "")
+					if code(err) == sup.CodeOutcomeUnknown {
+						err = actor.ErrOutcomeUnknown
+					}
+					answers <- err
+					return
 				}
+				_, err := deskHold.Call(ctx, n.Ref("pool", "w"), string(from))
 				answers <- err
-				return
+			}()
+		}
+		first := <-o.held // the others wait in the mailbox
+		c.stop("a1")
+		unknown, answered := 0, 0
+		close(o.letGo)
+		for range 3 {
+			switch err := <-answers; {
+			case errors.Is(err, actor.ErrOutcomeUnknown):
+				unknown++
+			case err == nil:
+				answered++
+			default:
+				t.Error(err)
 			}
-			_, err := deskHold.Call(ctx, n.Ref("pool", "w"), string(from))
-			answers <- err
-		}()
-	}
-	first := <-o.held // the others wait in the mailbox
-	c.stop("a1")
-	unknown, answered := 0, 0
-	close(o.letGo)
-	for range 3 {
-		switch err := <-answers; {
-		case errors.Is(err, actor.ErrOutcomeUnknown):
-			unknown++
-		case err == nil:
-			answered++
-		default:
-			t.Error(err)
 		}
-	}
-	if unknown == 0 {
-		t.Errorf("%d unknown, %d answered", unknown, answered)
-	}
-	for _, id := range []string{"n1", "n2", "n3"} {
-		if n := o.count(id); n > 1 || (id == first && n != 1) {
-			t.Errorf("the call of %s was carried out %d times", id, n)
+		if unknown == 0 {
+			t.Errorf("%d unknown, %d answered", unknown, answered)
 		}
-	}
-	if at, err := deskEffect.Call(ctx, c.nodes["n1"].Ref("pool", "w"), "after"); err != nil || at == "a1" {
-		t.Errorf("afterwards: %s %v", at, err)
-	}
+		for _, id := range []string{"n1", "n2", "n3"} {
+			if n := o.count(id); n > 1 || (id == first && n != 1) {
+				t.Errorf("the call of %s was carried out %d times", id, n)
+			}
+		}
+		if at, err := deskEffect.Call(ctx, c.nodes["n1"].Ref("pool", "w"), "after"); err != nil || at == "a1" {
+			t.Errorf("afterwards: %s %v", at, err)
+		}
+	})
 }
 
 // Under any node failure, a call takes effect at most once, and exactly once if it was answered.

@@ -15,27 +15,30 @@ import (
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/node/internal/consensus/view"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/await"
 )
 
 // If a node reports a version below 6, its actors bypass the message queue and can apply a message twice.
 func TestRestartedServerDoesNotReportTheVersionOfItsEmptyReplica(t *testing.T) {
 	t.Parallel()
-	c, ctx := newCluster(t, 3, 0, nil), bounded(t, 2*await.Timeout)
-	c.start("n1", "n2", "n3")
-	c.ready()
-	for _, name := range []sup.NodeName{"n1", "n2", "n3"} {
-		c.stop(name)
-	}
-	c.start("n1") // it replays its log only when there is a leader
-	n, q := c.nodes["n1"], node.Query{Kind: node.QueryCluster}
-	if a, err := n.Read(node.WithLeaderTimeout(ctx, 100*time.Millisecond), q); code(err) != sup.CodeNoLeader {
-		t.Errorf("without a quorum, the answer is %+v: %v", a.Cluster, err)
-	}
-	c.start("n2")
-	if a, err := n.Read(node.WithLeaderTimeout(ctx, await.Timeout), q); err != nil || a.Cluster.Version != format.Version {
-		t.Errorf("with a quorum, the answer is %+v: %v", a.Cluster, err)
-	}
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c, ctx := newCluster(t, 3, 0, nil), bounded(t, 2*await.Timeout)
+		c.start("n1", "n2", "n3")
+		c.ready()
+		for _, name := range []sup.NodeName{"n1", "n2", "n3"} {
+			c.stop(name)
+		}
+		c.start("n1") // it replays its log only when there is a leader
+		n, q := c.nodes["n1"], node.Query{Kind: node.QueryCluster}
+		if a, err := n.Read(node.WithLeaderTimeout(ctx, 100*time.Millisecond), q); code(err) != sup.CodeNoLeader {
+			t.Errorf("without a quorum, the answer is %+v: %v", a.Cluster, err)
+		}
+		c.start("n2")
+		if a, err := n.Read(node.WithLeaderTimeout(ctx, await.Timeout), q); err != nil || a.Cluster.Version != format.Version {
+			t.Errorf("with a quorum, the answer is %+v: %v", a.Cluster, err)
+		}
+	})
 }
 
 func TestRestartWithoutQuorumKeepsRevocationsAndNotifyTargets(t *testing.T) {

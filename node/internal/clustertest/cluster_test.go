@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/bubble"
 	"github.com/supnode/supnode/node"
 	sup "github.com/supnode/supnode/supervisor"
 	"github.com/supnode/supnode/supnodetest"
@@ -17,7 +18,8 @@ import (
 	"github.com/supnode/supnode/test/machine"
 )
 
-// cluster is a cluster in this process, over real sockets, whose nodes run commands.
+// cluster is a cluster in this process, over real sockets, whose nodes run commands. In virtual time, it has
+// neither sockets nor commands.
 type cluster struct {
 	*supnodetest.Cluster
 	t       *testing.T
@@ -39,9 +41,11 @@ func newCluster(t *testing.T, servers, agents int, change func(*node.Config)) *c
 	}
 	ttl := machine.Stretch(3 * time.Second)
 	c.Cluster = supnodetest.New(t, servers, supnodetest.Agents(agents), supnodetest.Config(func(cfg *node.Config) {
-		cfg.LeaseTTL = ttl
-		cfg.Servers, cfg.RPC = list, node.RPCConfig{Listen: addrs[len(c.configs)]}
-		cfg.Exec = node.ExecConfig{Enabled: true, Allow: []string{"/bin/*", "/usr/**"}}
+		if !bubble.Inside() {
+			cfg.LeaseTTL = ttl
+			cfg.Servers, cfg.RPC = list, node.RPCConfig{Listen: addrs[len(c.configs)]}
+			cfg.Exec = node.ExecConfig{Enabled: true, Allow: []string{"/bin/*", "/usr/**"}}
+		}
 		if change != nil {
 			change(cfg)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/node"
+	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/await"
 )
 
@@ -19,26 +20,28 @@ func longTimeouts(cfg *node.Config) {
 // timeout. The same holds for its successor.
 func TestFastElectionAfterLeaderExit(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 5, 0, longTimeouts)
-	c.start("n1", "n2", "n3", "n4", "n5")
-	c.ready()
-	for range 2 {
-		first := c.leader()
-		// An entry that arrives after the survivors have compared their logs can cost the candidate a vote.
-		await.True(t, "all know who leads, and have its entries", func() bool {
-			committed := c.nodes[first].Status().CommitIndex
-			for _, n := range c.nodes {
-				if s := n.Status(); s.Leader != first || s.CommitIndex != committed {
-					return false
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 5, 0, longTimeouts)
+		c.start("n1", "n2", "n3", "n4", "n5")
+		c.ready()
+		for range 2 {
+			first := c.leader()
+			// An entry that arrives after the survivors have compared their logs can cost the candidate a vote.
+			await.True(t, "all know who leads, and have its entries", func() bool {
+				committed := c.nodes[first].Status().CommitIndex
+				for _, n := range c.nodes {
+					if s := n.Status(); s.Leader != first || s.CommitIndex != committed {
+						return false
+					}
 				}
+				return true
+			})
+			began := time.Now()
+			c.stop(first)
+			c.leader()
+			if took := time.Since(began); took > 5500*time.Millisecond {
+				t.Errorf("the next leader was elected after %s", took)
 			}
-			return true
-		})
-		began := time.Now()
-		c.stop(first)
-		c.leader()
-		if took := time.Since(began); took > 5500*time.Millisecond {
-			t.Errorf("the next leader was elected after %s", took)
 		}
-	}
+	})
 }

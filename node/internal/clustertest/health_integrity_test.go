@@ -116,73 +116,75 @@ func TestAgentFollowsSecondRestoreAndOutlivesRebuild(t *testing.T) {
 		t.Skip("waits for leases to expire")
 	}
 	t.Parallel()
-	c := newCluster(t, 1, 1, nil)
-	c.start("n1")
-	c.ready()
-	ctx, dir := bounded(t, 3*await.Timeout), c.configs["n1"].DataDir
-	save := func() *bytes.Buffer {
-		var b bytes.Buffer
-		image, err := c.nodes["n1"].Backup(ctx)
-		if err == nil {
-			_, err = image.WriteTo(&b)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		return &b
-	}
-	wipe := func() {
-		c.stop("n1")
-		if err := os.RemoveAll(dir); err != nil {
-			t.Fatal(err)
-		}
-	}
-	backup := save().Bytes()
-	restore := func(above uint64) error {
-		r, err := node.PrepareRecovery(ctx, node.RecoveryOptions{
-			Dir: dir, Node: "n1", From: "memory", Backup: bytes.NewBuffer(backup), AboveToken: above,
-		})
-		if err != nil {
-			return err
-		}
-		_, err = r.Commit(time.Now())
-		return errors.Join(err, r.Close())
-	}
-	wantGeneration := func(want uint64) {
-		t.Helper()
-		await.True(t, "a1 joins", func() bool {
-			a, err := c.nodes["n1"].Read(ctx, node.Query{Kind: node.QueryNode, Node: "a1"})
-			return err == nil && a.Node.Status == "up"
-		})
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 1, nil)
+		c.start("n1")
 		c.ready()
-		if s, err := fsm.Restore(save()); err != nil || s.Gen() < want {
-			t.Fatalf("the generation is below %d (%v)", want, err)
+		ctx, dir := bounded(t, 3*await.Timeout), c.configs["n1"].DataDir
+		save := func() *bytes.Buffer {
+			var b bytes.Buffer
+			image, err := c.nodes["n1"].Backup(ctx)
+			if err == nil {
+				_, err = image.WriteTo(&b)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			return &b
 		}
-	}
+		wipe := func() {
+			c.stop("n1")
+			if err := os.RemoveAll(dir); err != nil {
+				t.Fatal(err)
+			}
+		}
+		backup := save().Bytes()
+		restore := func(above uint64) error {
+			r, err := node.PrepareRecovery(ctx, node.RecoveryOptions{
+				Dir: dir, Node: "n1", From: "memory", Backup: bytes.NewBuffer(backup), AboveToken: above,
+			})
+			if err != nil {
+				return err
+			}
+			_, err = r.Commit(time.Now())
+			return errors.Join(err, r.Close())
+		}
+		wantGeneration := func(want uint64) {
+			t.Helper()
+			await.True(t, "a1 joins", func() bool {
+				a, err := c.nodes["n1"].Read(ctx, node.Query{Kind: node.QueryNode, Node: "a1"})
+				return err == nil && a.Node.Status == "up"
+			})
+			c.ready()
+			if s, err := fsm.Restore(save()); err != nil || s.Gen() < want {
+				t.Fatalf("the generation is below %d (%v)", want, err)
+			}
+		}
 
-	wipe()
-	if err := restore(8191 << 40); err == nil || !strings.Contains(err.Error(), "limit is 8191") {
-		t.Errorf("token in the last generation: %v", err)
-	}
-	if err := restore(7<<40 + 123); err != nil {
-		t.Fatal(err)
-	}
-	c.start("n1", "a1")
-	wantGeneration(8)
+		wipe()
+		if err := restore(8191 << 40); err == nil || !strings.Contains(err.Error(), "limit is 8191") {
+			t.Errorf("token in the last generation: %v", err)
+		}
+		if err := restore(7<<40 + 123); err != nil {
+			t.Fatal(err)
+		}
+		c.start("n1", "a1")
+		wantGeneration(8)
 
-	wipe()
-	if err := restore(0); err != nil {
-		t.Fatal(err)
-	}
-	c.start("n1")
-	wantGeneration(9)
+		wipe()
+		if err := restore(0); err != nil {
+			t.Fatal(err)
+		}
+		c.start("n1")
+		wantGeneration(9)
 
-	wipe()
-	c.start("n1")
-	if nodes, err := c.nodes["n1"].Nodes(ctx); err != nil || len(nodes) != 1 {
-		t.Fatalf("nodes of the rebuilt cluster: %v, %v", nodes, err)
-	}
-	if slices.ContainsFunc(c.nodes["a1"].Ready().Checks, func(c node.Check) bool { return c.Name == "lease" && c.OK }) {
-		t.Error("the rebuilt cluster accepts requests while the old agent holds a lease")
-	}
+		wipe()
+		c.start("n1")
+		if nodes, err := c.nodes["n1"].Nodes(ctx); err != nil || len(nodes) != 1 {
+			t.Fatalf("nodes of the rebuilt cluster: %v, %v", nodes, err)
+		}
+		if slices.ContainsFunc(c.nodes["a1"].Ready().Checks, func(c node.Check) bool { return c.Name == "lease" && c.OK }) {
+			t.Error("the rebuilt cluster accepts requests while the old agent holds a lease")
+		}
+	})
 }

@@ -14,15 +14,17 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"go.uber.org/goleak"
+
 	"github.com/supnode/supnode/fsm"
 	"github.com/supnode/supnode/internal/reload"
 	"github.com/supnode/supnode/node"
 	"github.com/supnode/supnode/node/agent/guardian"
 	"github.com/supnode/supnode/rpc"
 	sup "github.com/supnode/supnode/supervisor"
+	"github.com/supnode/supnode/supnodetest"
 	"github.com/supnode/supnode/test/await"
 	"github.com/supnode/supnode/test/machine"
-	"go.uber.org/goleak"
 )
 
 func TestMain(m *testing.M) {
@@ -82,16 +84,18 @@ func TestEveryNodeAnswers(t *testing.T) {
 // Writes to an unlinked log still succeed, but are lost when the process exits.
 func TestRemovedLogIsReported(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1, 0, nil)
-	c.start("n1")
-	c.ready()
-	if err := os.RemoveAll(filepath.Join(c.configs["n1"].DataDir, "raft")); err != nil {
-		t.Fatal(err)
-	}
-	ready := c.nodes["n1"].Ready()
-	if said := fmt.Sprint(ready.Checks); ready.Ready || !strings.Contains(said, "raft.db was removed while in use") {
-		t.Errorf("ready: %v, %s", ready.Ready, said)
-	}
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 0, nil)
+		c.start("n1")
+		c.ready()
+		if err := os.RemoveAll(filepath.Join(c.configs["n1"].DataDir, "raft")); err != nil {
+			t.Fatal(err)
+		}
+		ready := c.nodes["n1"].Ready()
+		if said := fmt.Sprint(ready.Checks); ready.Ready || !strings.Contains(said, "raft.db was removed while in use") {
+			t.Errorf("ready: %v, %s", ready.Ready, said)
+		}
+	})
 }
 
 // The same key and body take effect once, through any node and under any leader (S36).
@@ -442,20 +446,22 @@ func (l *lines) say(words ...string) bool {
 func TestDifferentServerListWarns(t *testing.T) {
 	machine.SkipUnlessIntegration(t)
 	t.Parallel()
-	c := newCluster(t, 3, 0, nil)
-	c.start("n1", "n2", "n3")
-	c.ready()
-	c.stop("n1")
-	fewer, log := c.configs["n1"], &lines{}
-	fewer.Servers, fewer.Logger = fewer.Servers[:1], hclog.New(&hclog.LoggerOptions{Output: log})
-	c.configs["n1"] = fewer
-	c.start("n1")
-	c.ready()
-	await.True(t, "the warning is logged", func() bool { return log.say("cluster.servers in the config file", "n3") })
-	c.stop("n2")
-	if leader := c.leader(); leader == "n2" {
-		t.Error("n1 and n3 make no progress")
-	}
+	supnodetest.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 3, 0, nil)
+		c.start("n1", "n2", "n3")
+		c.ready()
+		c.stop("n1")
+		fewer, log := c.configs["n1"], &lines{}
+		fewer.Servers, fewer.Logger = fewer.Servers[:1], hclog.New(&hclog.LoggerOptions{Output: log})
+		c.configs["n1"] = fewer
+		c.start("n1")
+		c.ready()
+		await.True(t, "the warning is logged", func() bool { return log.say("cluster.servers in the config file", "n3") })
+		c.stop("n2")
+		if leader := c.leader(); leader == "n2" {
+			t.Error("n1 and n3 make no progress")
+		}
+	})
 }
 
 // A node with a server's address but an unlisted name is rejected, and the error includes both.
