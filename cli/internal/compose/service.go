@@ -104,8 +104,7 @@ func (s *service) accepts(word string) bool {
 
 // blame records the cause of a refusal that an override file can remove.
 func (s *service) blame(kind cause.Kind, subject string) {
-	about := cause.Service{ServiceConfig: s.config, Section: s.section, Extra: s.extra}
-	about.Replicated, about.Pinned = s.isReplicated(), s.isPinned() || s.accepts(hostPathsVolume)
+	about := cause.Service{ServiceConfig: s.config, Section: s.section, Extra: s.extra, Replicated: s.isReplicated()}
 	s.Causes = append(s.Causes, cause.Cause{Kind: kind, Subject: subject, Service: about})
 }
 

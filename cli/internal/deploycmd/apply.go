@@ -159,7 +159,7 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 	for i := range files {
 		defer files[i].removeBuilds()
 		if err := c.preview(ctx, cl, &files[i], dryRun); err != nil {
-			return files[i].withOverride(ctx, err)
+			return c.withOverride(ctx, &files[i], err)
 		}
 		if dryRun && files[i].Refused == "" {
 			files[i].Refused = strings.Join(files[i].unfitUploads(), "; ")
@@ -172,7 +172,7 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 			return err
 		}
 	}
-	if err := refusals(ctx, files); dryRun {
+	if err := c.refusals(ctx, files); dryRun {
 		for i := range files {
 			err = errors.Join(err, c.printUploads(ctx, &files[i]))
 		}
@@ -231,12 +231,12 @@ func (c *command) applyAll(ctx context.Context, files []applied, dryRun, force b
 }
 
 // refusals returns the preflight failures. If there is one, no file is applied.
-func refusals(ctx context.Context, files []applied) error {
+func (c *command) refusals(ctx context.Context, files []applied) error {
 	var all []error
 	for _, f := range files {
 		if f.Refused != "" {
 			err := fmt.Errorf("%s: %s; nothing was changed", f.File, eventline.Printable(f.Refused))
-			all = append(all, f.withOverride(ctx, err))
+			all = append(all, c.withOverride(ctx, &f, err))
 		}
 	}
 	return errors.Join(all...)
@@ -312,7 +312,7 @@ func (c *command) readAll(ctx context.Context, names []string, config string) ([
 	if wrong != nil {
 		err = wrong
 		for _, f := range refusedProjects {
-			err = f.withOverride(ctx, err)
+			err = c.withOverride(ctx, &f, err)
 		}
 		return nil, err
 	}

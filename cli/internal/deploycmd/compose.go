@@ -2,12 +2,10 @@ package deploycmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -16,7 +14,6 @@ import (
 	"github.com/supnode/supnode/admin"
 	"github.com/supnode/supnode/cli/internal/compose"
 	"github.com/supnode/supnode/cli/internal/compose/grouping"
-	"github.com/supnode/supnode/cli/internal/compose/override"
 	"github.com/supnode/supnode/cli/internal/describe"
 	"github.com/supnode/supnode/cli/internal/session"
 	"github.com/supnode/supnode/internal/bundle"
@@ -137,21 +134,6 @@ func (c *command) readProject(ctx context.Context, files []compose.File) (f appl
 		return f, session.Usagef("%w", err)
 	}
 	return f, f.convert()
-}
-
-// refusedHostPath matches the reasons that nodes of all releases give for a host path. They have no error code.
-var refusedHostPath = regexp.MustCompile(`volume /.* (does not exist|is not allowed) on this node`)
-
-// withOverride adds an override file to an error of f, if f is a Compose project and such a file helps.
-func (f *applied) withOverride(ctx context.Context, err error) error {
-	pathsRefused := refusedHostPath.MatchString(f.Refused + err.Error())
-	if f.project == nil || !pathsRefused && !errors.As(err, new(yamlfile.Errors)) {
-		return err
-	}
-	if text := override.Propose(ctx, f.project.options, f.project.known, pathsRefused); text != "" {
-		return fmt.Errorf("%w\n\n%s", err, strings.TrimSuffix(text, "\n"))
-	}
-	return err
 }
 
 // convert derives the manifest from the project and from what is known about it.

@@ -163,7 +163,7 @@ func (c *command) supRollback() *cobra.Command {
 			result[0].addValues(planned)
 			err = c.PrintAnswer(ans, func(httpclient.Answer) error { return c.printChanges(result, dryRun) })
 			if dryRun || err != nil {
-				return errors.Join(err, refusals(cmd.Context(), result))
+				return errors.Join(err, c.refusals(cmd.Context(), result))
 			}
 			if !c.JSON() {
 				fmt.Fprintf(c.Out, "%s: rolled back to revision %d\n", args[0], revision)

@@ -38,7 +38,6 @@ type Service struct {
 	Section    string         // services or jobs
 	Extra      map[string]any // the fields of x-supnode
 	Replicated bool
-	Pinned     bool // the user has chosen its nodes, or has declared its host paths shared
 }
 
 // UnsetWord returns the word for x-supnode.accept that makes an unset variable empty.

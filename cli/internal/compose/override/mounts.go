@@ -26,14 +26,19 @@ var (
 	notInName = regexp.MustCompile(`[^A-Za-z0-9_]+`)
 )
 
+func describesHost(source string) bool {
+	return ofTheHost.MatchString(source) && !strings.HasPrefix(source, "/run/media/") // where desktops mount disks
+}
+
+// mountOf returns the mount that a cause is about.
+func mountOf(c cause.Cause) types.ServiceVolumeConfig {
+	return c.Volumes[slices.IndexFunc(c.Volumes, func(v types.ServiceVolumeConfig) bool { return v.Target == c.Subject })]
+}
+
 // replaceMount puts a named volume in the place of a bind mount, or removes a mount that no volume can replace.
 func (p *proposal) replaceMount(c cause.Cause) {
-	v := c.Volumes[slices.IndexFunc(c.Volumes, func(v types.ServiceVolumeConfig) bool { return v.Target == c.Subject })]
+	v := mountOf(c)
 	source := path.Clean(v.Source)
-	alwaysAllowed := source == "/etc/localtime" || source == "/etc/timezone"
-	if c.Kind == cause.HostPath && (alwaysAllowed || c.Pinned && !p.pathsRefused) {
-		return
-	}
 	isRelative := !path.IsAbs(source) && !strings.HasPrefix(source, "~")
 	if isRelative {
 		source = filepath.Join(p.project.Dir(), source)
@@ -47,7 +52,7 @@ func (p *proposal) replaceMount(c cause.Cause) {
 	switch {
 	case isMissing && vars.SampleAdvice(source) != "": // the refusal has the better remedy
 		return
-	case ofTheHost.MatchString(source) && !strings.HasPrefix(source, "/run/media/"): // where desktops mount disks
+	case describesHost(source):
 		p.removeMount(c.Service, v).say("%s does not see the host's %s.", c.Name, source)
 	case isFile, isMissing && c.Replicated:
 		n := p.removeMount(c.Service, v).say("%s runs without %s, and so without the settings, protections or data in it. "+
@@ -58,6 +63,7 @@ func (p *proposal) replaceMount(c cause.Cause) {
 			"Files that you put there later are not deployed, and a mount of a directory above it does not show the volume.", v.Source, c.Name)
 	default:
 		n := p.mountVolume(c.Service, v, source).say("The data in %s stays behind: the volume starts empty, and no other path shows its files. "+
+			"Later changes on the host, such as renewed certificates, do not reach it. "+
 			"To import the data, stop its users and run this before the first apply:", v.Source)
 		n.say("  sudo tar -cC %s . | %s", quotePath(source), p.importCommand(p.volumes[source]))
 	}

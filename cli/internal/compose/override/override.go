@@ -26,20 +26,19 @@ const maxRounds = 8
 
 // proposal is an override file in the making.
 type proposal struct {
-	project      *compose.Project // with the file so far
-	known        compose.Known
-	pathsRefused bool
-	root         node
-	volumes      map[string]string // the new volumes, by the paths that they replace
-	routes       map[string]string // the services of the new routes, by host and path
-	remounted    []cause.Service   // those that have got a new volume
+	project   *compose.Project // with the file so far
+	known     compose.Known
+	refused   RefusedPaths
+	root      node
+	volumes   map[string]string // the new volumes, by the paths that they replace
+	routes    map[string]string // the services of the new routes, by host and path
+	remounted []cause.Service   // those that have got a new volume
 }
 
-// Propose returns an override file that begins with instructions, or "" if it would change nothing. pathsRefused says
-// that the nodes have refused a host path.
-func Propose(ctx context.Context, o compose.Options, known compose.Known, pathsRefused bool) string {
+// Propose returns an override file that begins with instructions, or "" if it would change nothing.
+func Propose(ctx context.Context, o compose.Options, known compose.Known, refused RefusedPaths) string {
 	known.OmitInactive = true
-	p := &proposal{known: known, pathsRefused: pathsRefused, volumes: map[string]string{}, routes: map[string]string{}}
+	p := &proposal{known: known, refused: refused, volumes: map[string]string{}, routes: map[string]string{}}
 	given, name, text := slices.Clip(o.Files), unusedFile(filepath.Dir(o.Files[0].Name)), ""
 	for range maxRounds {
 		if text != "" {
@@ -57,14 +56,13 @@ func Propose(ctx context.Context, o compose.Options, known compose.Known, pathsR
 			continue
 		}
 		result, err := p.project.Convert(known)
-		// A project whose host paths may be fine gets no proposal that only replaces them.
-		isRefusal := func(c cause.Cause) bool { return c.Kind != cause.HostPath || pathsRefused }
-		if result == nil || text == "" && !slices.ContainsFunc(result.Causes, isRefusal) {
+		if result == nil {
 			return ""
 		}
 		for _, c := range result.Causes {
 			p.remedy(c)
 		}
+		p.replaceHostPaths(result.Causes)
 		if !p.root.hasContent() {
 			return ""
 		}
@@ -144,7 +142,7 @@ func (p *proposal) remedy(c cause.Cause) {
 			"It reaches the internet directly, even if it used a VPN, and shares no localhost or ports with another container.", c.Subject, c.Name)
 	case cause.VolumeDriver:
 		p.explainLocalVolume(p.root.at("volumes", c.Subject, "driver").set("local"), c.Subject)
-	case cause.Mount, cause.HostPath:
+	case cause.Mount:
 		p.replaceMount(c)
 	case cause.Replicas:
 		p.runOneCopy(c.Service)
@@ -168,7 +166,7 @@ func (p *proposal) remedy(c cause.Cause) {
 
 func (p *proposal) runOneCopy(s cause.Service) {
 	n := p.service(s)
-	n.at("deploy", "replicas").set("1").say("%s runs as one copy, because a volume is on one node. It is down during a deploy.", s.Name)
+	n.at("deploy", "replicas").set("1").say("%s runs as one copy, because its data is on one node. It is down during a deploy.", s.Name)
 	if s.Scale != nil {
 		n.at("scale").set("1")
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/supnode/supnode/cli/internal/compose"
+	"github.com/supnode/supnode/test/expect"
 )
 
 func optionsOf(text string) compose.Options {
@@ -17,8 +18,12 @@ var continuation = regexp.MustCompile(`\n *# `)
 
 // apply returns the proposal for a project with its comments unwrapped, and the manifest that results from it.
 func apply(t *testing.T, text string) (proposed, manifest string, err error) {
+	return applyRefused(t, text, func(_, source string) bool { return source != "/etc/localtime" })
+}
+
+func applyRefused(t *testing.T, text string, refused RefusedPaths) (proposed, manifest string, err error) {
 	o := optionsOf(text)
-	proposed = Propose(t.Context(), o, compose.Known{}, true)
+	proposed = Propose(t.Context(), o, compose.Known{}, refused)
 	if proposed == "" || !compose.Detect([]byte(proposed)) {
 		t.Fatalf("%s\ngot the proposal %q", text, proposed)
 	}
@@ -45,6 +50,7 @@ func TestProposalRemovesTheRefusalsAndNamesTheirCosts(t *testing.T) {
 		{"volumes: [/srv/a/db:/d, /srv/b/db:/e]", "stays behind", `["a-db-volume:/d","a-db-volume-2:/e"]`},
 		{"volumes: [{type: bind, source: /srv/db, target: /d/}]", "stays behind", `["a-db-volume:/d"]`},
 		{"volumes: [/run/media/disk/db:/d]", "stays behind", `["a-db-volume:/d"]`},
+		{"volumes: ['/etc/letsencrypt:/c:ro']", "renewed certificates", `["a-letsencrypt-volume:/c:ro"]`},
 		{"volumes: [~/db:/d/]", "stays behind", `["a-db-volume:/d"]`},
 		{"volumes: [~/db:/d]", "tar -cC ~/db .", `["a-db-volume:/d"]`},
 		{"volumes: [/srv/db:/d]\n    scale: 2", "runs as one copy", `"count":1`},
@@ -76,6 +82,43 @@ func TestProposalRemovesTheRefusalsAndNamesTheirCosts(t *testing.T) {
 	}
 }
 
+func TestUnrelatedRefusalChangesNothingElse(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const mounts = "/srv/shop.db:/shop.db, /srv/data:/data, '/proc:/p:ro', ./d:/d, vv:/v"
+	const accepted = head + "volumes: [" + mounts + "]"
+	project, err := compose.Load(t.Context(), optionsOf(accepted))
+	expect.NoError(t, err)
+	before, err := project.Convert(compose.Known{})
+	expect.NoError(t, err)
+	for _, text := range []string{
+		accepted + "\n    user: $UNSET",
+		accepted + "\n    cap_drop: [ALL]",
+		accepted + "\n    network_mode: none",
+		accepted + "\n    scale: 2",
+		accepted + proxied,
+		head + "volumes: [" + mounts + ", /srv/new.conf:/new.conf]",
+	} {
+		proposed, after, err := applyRefused(t, text, func(_, source string) bool { return source == "/srv/new.conf" })
+		if err != nil || strings.Replace(after, `"count":1,`, "", 1) != string(before.Manifest) {
+			t.Errorf("got %v\n%s\n%s\nwant\n%s", err, proposed, after, before.Manifest)
+		}
+	}
+}
+
+func TestSharedHostPathIsNotSplit(t *testing.T) {
+	refused := func(service, source string) bool { return service == "a" && source != "/srv/d/allowed" }
+	for _, text := range []string{
+		"volumes: [/srv/d:/d]\n  b: {image: x, volumes: [/srv/d/:/d]}",
+		"volumes: [/srv/d/e:/e]\n  b: {image: x, volumes: ['/srv/d:/d:ro']}",
+		"volumes: [/srv/d/e:/e, /srv/d:/d, /srv/d/allowed:/allowed]",
+	} {
+		proposed, manifest, err := applyRefused(t, head+strings.Replace(text, "[", "[/srv/dd:/own, ", 1), refused)
+		if err != nil || strings.Count(manifest, "-volume:") != 1 || !strings.Contains(proposed, "mounts the same files") {
+			t.Errorf("got %v\n%s\n%s", err, proposed, manifest)
+		}
+	}
+}
+
 func TestRouteNeverExposesMoreThanTheLabels(t *testing.T) {
 	for _, text := range []string{
 		"expose: [80]",
@@ -98,7 +141,7 @@ func TestProposalListsWhatItCannotCorrect(t *testing.T) {
 	if err == nil || !strings.Contains(proposed, "DB_PASSWORD is not set") || !strings.Contains(proposed, "volumes import shop/vv") {
 		t.Errorf("got %v\n%s", err, proposed)
 	}
-	if got := Propose(t.Context(), optionsOf(head+"volumes: [/srv:/d]\n    env_file: none"), compose.Known{}, false); got != "" {
+	if got := Propose(t.Context(), optionsOf(head+"volumes: [/srv:/d]\n    env_file: none"), compose.Known{}, NoPaths); got != "" {
 		t.Errorf("a host path that nothing has refused is replaced:\n%s", got)
 	}
 }
