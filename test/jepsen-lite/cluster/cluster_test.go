@@ -54,6 +54,14 @@ func TestCleanStopLeavesNothing(t *testing.T) {
 	}
 }
 
+func TestNodeCanLeaveRightAfterItsStart(t *testing.T) {
+	c, ctx := start(t, false)
+	n := c.Node("n1")
+	expect.NoError(t, n.Leave(ctx))
+	expect.NoError(t, n.Start())
+	expect.NoError(t, n.Leave(ctx))
+}
+
 func TestLeftoversAreDetected(t *testing.T) {
 	c, ctx := start(t, false)
 	n := c.Node("n2")

@@ -61,9 +61,9 @@ func fake(file string) {
 		w.WriteHeader(http.StatusConflict)
 		fmt.Fprintf(w, `{"status": 409, "code": "duplicate_child", "detail": %q}`, r.Header.Get("Idempotency-Key"))
 	})
-	go func() { panic(http.ListenAndServe(string(listen[1][1]), nil)) }()
 	term := make(chan os.Signal, 1)
 	signal.Notify(term, syscall.SIGTERM)
+	go func() { panic(http.ListenAndServe(string(listen[1][1]), nil)) }()
 	<-term
 	guardian.Process.Kill()
 	guardian.Wait()

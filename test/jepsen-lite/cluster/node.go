@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"slices"
@@ -137,6 +138,15 @@ func (n *Node) Resume() error {
 
 // Term asks supnode to leave; Wait waits for it.
 func (n *Node) Term() error {
+	// SIGTERM kills a process that has only just started. A node opens its admin port once it handles the
+	// signal. One that never does is signalled anyway, and its exit status tells.
+	_ = await(n.Name+" to handle signals", func() bool {
+		conn, err := net.DialTimeout("tcp", n.Admin, time.Second)
+		if err == nil {
+			conn.Close()
+		}
+		return err == nil || !n.Running()
+	})
 	_, err := n.signal(syscall.SIGTERM, history.Termed, true)
 	return err
 }
