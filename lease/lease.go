@@ -67,6 +67,8 @@ type Goodbye struct {
 	Why     string      `cbor:"3,keyasint,omitempty"` // with Done: why some were stopped in place
 	// Within is the time left, in ns, until the node must begin to stop its children; 0 if unknown.
 	Within int64 `cbor:"100,keyasint,omitempty" since:"3,optional"`
+	// KillWithin is the time left, in ns, until the node kills its remaining children; 0 if unknown.
+	KillWithin int64 `cbor:"1220,keyasint,omitempty" since:"10,optional"`
 }
 
 // ToAgent is a frame from the leader to an agent.
@@ -91,6 +93,9 @@ type ToAgent struct {
 	Retract bool `cbor:"282,keyasint,omitempty" since:"4"`
 	// Offers carries durable messages to running actors.
 	Offers []Offer `cbor:"740,keyasint,omitempty" since:"6"`
+	// EndWaits lists stopping commands that must end with their main process, because later children
+	// need the rest of a shutdown's time (P4).
+	EndWaits []Held `cbor:"1220,keyasint,omitempty" since:"10,optional"`
 }
 
 // Offer asks an incarnation to handle a durable message. The incarnation ignores it if it has reported

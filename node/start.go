@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/supnode/supnode/internal/fdtable"
+	"github.com/supnode/supnode/internal/feature"
 	"github.com/supnode/supnode/internal/health"
 	"github.com/supnode/supnode/internal/inplace"
 	"github.com/supnode/supnode/internal/notice"
@@ -180,6 +181,9 @@ func (n *Node) Leave(ctx context.Context) error {
 	n.restarts.close()
 	if n.exec != nil {
 		n.exec.BeginLeave()
+		if !feature.SurvivorWaits.In(n.version()) { // an older leader would not reserve the time of later children
+			n.exec.EndAllWaits()
+		}
 	}
 	ctx, cancel := n.withDefaultTimeout(ctx, n.ShutdownTimeout())
 	defer cancel()

@@ -16,9 +16,10 @@ import (
 // (P4). The stops are not committed: Left frees the slots, so that groups later restart in order.
 // A new leader repeats the sequence, and agents immediately confirm what has already stopped.
 type shutdown struct {
-	holdUntil Instant // moves of ordered children wait until then for more nodes to leave
-	repeatAt  Instant // when repeatShutdown must next run, or never
-	resigning bool    // see Resigning
+	holdUntil   Instant // moves of ordered children wait until then for more nodes to leave
+	repeatAt    Instant // when repeatShutdown must next run, or never
+	waitCheckAt Instant // when checkWaits must next run, or never
+	resigning   bool    // see Resigning
 	// awaited has the children that are currently stopping, by top-level supervisor.
 	awaited map[sup.Name]map[sup.Key]bool
 }

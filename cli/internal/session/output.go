@@ -154,5 +154,6 @@ func Decoded[T any](print func(T) error) func(httpclient.Answer) error {
 // WarnOfLeftovers says that the stop of a child has killed processes besides its main one.
 func (s *Session) WarnOfLeftovers(child, processes string) {
 	s.Notef("warning: the stop of %s killed leftover processes (%s); if a shell or script starts the program, "+
-		"start it with exec, so that it gets the stop signal and the time to finish\n", eventline.Printable(child), eventline.Printable(processes))
+		"start it with exec, so that it gets the stop signal and the time to finish; if the stop waited for them, "+
+		"raise shutdown_timeout, or set stop_signal_to: main to avoid the wait\n", eventline.Printable(child), eventline.Printable(processes))
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/supnode/supnode/lease"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
 	"github.com/supnode/supnode/node/agent/guardian/internal/cgroup"
@@ -65,6 +66,7 @@ func (c *Config) complete() error {
 	if c.NodeID == "" || c.DataDir == "" || c.Lock == nil {
 		return errors.New("guardian: NodeID, DataDir and Lock are required")
 	}
+	c.survivorWait = cmp.Or(c.survivorWait, maxSurvivorWait)
 	c.ping = cmp.Or(c.ping, pingInterval)
 	c.Isolation = cmp.Or(c.Isolation, Group)
 	c.Executable = cmp.Or(c.Executable, "/proc/self/exe")
@@ -138,6 +140,18 @@ func (r *Runner) BeginLeave() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.nodeLeaving = true
+}
+
+// EndWait makes the stop of an incarnation kill the survivors of its main process instead of waiting for them.
+func (r *Runner) EndWait(h lease.Held) {
+	r.touch(id{h.Key, h.Inc}, func(t *task) { t.stop.endsWait = true })
+}
+
+// EndAllWaits applies EndWait to all current commands, including those that are stopped later.
+func (r *Runner) EndAllWaits() {
+	for _, t := range r.allTasks() {
+		r.EndWait(lease.Held{Key: t.spawn.Key, Inc: t.spawn.Inc})
+	}
 }
 
 // Kill kills an incarnation at once.

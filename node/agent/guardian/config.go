@@ -55,7 +55,8 @@ type Config struct {
 	// commands get no child socket.
 	Door func(at net.Listener, k sup.Key, inc sup.Incarnation)
 
-	ping time.Duration // default pingInterval
+	ping         time.Duration // default pingInterval
+	survivorWait time.Duration // replaces maxSurvivorWait in tests
 }
 
 // Network is the node's knowledge of the cluster's ports and names.

@@ -42,6 +42,7 @@
 //   - keep command: a command with on_disconnect: keep, which the fences spare
 //   - mark: a value that processes inherit, and that shows their node and command
 //   - drain: the time before the stop signal in which open connections may finish
+//   - survivor: a process that outlives the main process of its command
 //   - guest: a program that supnode exec runs beside a command
 //   - pause: commands are suspended for a backup; freeze: the runner is suspended for a handover
 //   - conmon: Podman's monitor, which is the parent of a container's first process and counts as the
@@ -96,7 +97,7 @@
 //	scheduleStop    lifecycle_stop.go   sets the deadlines of the drain and of the kill
 //	advanceRunning  loop_requests.go    ends the probes
 //	advanceStop     lifecycle_stop.go   waits for the open connections
-//	sendStopSignal  lifecycle_stop.go   asks the command to exit
+//	sendStopSignal  lifecycle_stop.go   asks the command to exit; the guardian then waits for its survivors
 //	killGroup       runner_orders.go    kills it if the deadline passes
 //	onExit          loop_reports.go     learns from the guardian that all its processes are dead
 //	cleanUp         lifecycle_exit.go   empties its cgroup

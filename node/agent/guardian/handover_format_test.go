@@ -60,10 +60,11 @@ func TestEveryTaskFieldIsSavedOrTransient(t *testing.T) {
 				"entering"}, // counts the programs of exec, which a restart ends
 		{reflect.TypeFor[probeState](), ofTask, "timer pid results unready proxyHeader"}, // probes are repeated
 		{reflect.TypeFor[drainState](), ofTask, "conns requests requestsBy allAreRequests"},
-		{reflect.TypeFor[stopState](), ofTask, "timer watch runningAtTimeout"}, // a warning then lacks its names
-		{reflect.TypeFor[killState](), ofTask, "failureCause"},                 // the agent then reports a general cause
+		{reflect.TypeFor[stopState](), ofTask, "endsWait " + // only a leaving node sets it
+			"timer watch runningAtTimeout"}, // a warning then lacks its names
+		{reflect.TypeFor[killState](), ofTask, "failureCause"}, // the agent then reports a general cause
 		// Freeze waits until an exit is reported.
-		{reflect.TypeFor[exitState](), ofTask, "runTime leftProcesses status fenced cleanedUp limitHit tail"},
+		{reflect.TypeFor[exitState](), ofTask, "runTime leftProcesses waited overdue status fenced cleanedUp limitHit tail"},
 		{reflect.TypeFor[notifyState](), []any{savedNotify{}}, "timer"},
 		{reflect.TypeFor[readiness](), []any{savedReadiness{}}, "spec timer conflict"},
 		{reflect.TypeFor[probeSchedule](), []any{savedSchedule{}}, "spec oneTimeout seq underway abandoned repeat timeoutAt probe"},

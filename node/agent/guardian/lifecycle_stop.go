@@ -8,6 +8,7 @@ import (
 	"github.com/supnode/supnode/internal/mux"
 	"github.com/supnode/supnode/node/agent"
 	"github.com/supnode/supnode/node/agent/guardian/internal/boottime"
+	"github.com/supnode/supnode/node/agent/guardian/internal/wire"
 	sup "github.com/supnode/supnode/supervisor"
 	"golang.org/x/sys/unix"
 )
@@ -53,7 +54,7 @@ func (r *Runner) advanceStop(t *task) {
 		t.stop.endDrain(boottime.Now())
 	}
 	killAt := r.killDeadline(t, boottime.Now())
-	timeout := time.Duration(t.stop.timeout)
+	timeout, endsWait := time.Duration(t.stop.timeout), t.stop.endsWait
 	r.mu.Unlock()
 
 	t.stop.begun = true
@@ -72,6 +73,9 @@ func (r *Runner) advanceStop(t *task) {
 	default:
 		next = r.sendStopSignal(t, killAt)
 	}
+	if endsWait && t.stop.signalled && r.guardianTakesOrders() {
+		r.send(wire.Order{EndWait: t.number})
+	}
 	r.wakeAt(t, &t.stop.timer, next)
 }
 
@@ -89,8 +93,12 @@ func (r *Runner) sendStopSignal(t *task, killAt agent.Instant) agent.Instant {
 	if t.program.StopSignalTo == sup.StopMain || suspends(s) {
 		target = toMain
 	}
-	r.watchSurvivors(t)
-	r.signal(t, s, target)
+	r.watchSurvivors(t, s)
+	if target == toGroup && !t.isContainer() && !t.kill.isFailure() {
+		r.signalAndWait(t, s)
+	} else {
+		r.signal(t, s, target)
+	}
 	return killAt
 }
 

@@ -46,6 +46,7 @@ func (r *Runner) onExit(e wire.Exit) {
 	}
 	if t := r.loop.sentTasks[e.ID]; t != nil {
 		t.exit.leftProcesses = e.Left && !t.isContainer()
+		t.exit.waited, t.exit.overdue = e.Waited, e.Overdue
 		t.exit.runTime = t.process.runTime()
 		fenced := !t.spawn.Keep && !r.hasLease(t)
 		r.cleanUp(t, syscall.WaitStatus(e.Status), fenced)

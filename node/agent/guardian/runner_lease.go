@@ -156,6 +156,11 @@ func (r *Runner) killGroups() {
 			}
 		}
 	}
+	for _, orphan := range proc.MainThreadChildren(r.guardian.process.Pid) { // a stop may be waiting for it
+		if t := r.byPID[proc.Group(orphan)]; t != nil && !t.spawn.Keep {
+			_ = unix.Kill(-t.process.pid, unix.SIGKILL)
+		}
+	}
 }
 
 // hasLease reports whether a running task is covered by a lease. A keep command passes from one

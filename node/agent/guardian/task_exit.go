@@ -13,7 +13,9 @@ import (
 type exitState struct {
 	priorOOMKills uint64 // the host's count before the start
 	runTime       time.Duration
-	leftProcesses bool // descendants outlived the main process
+	leftProcesses bool     // descendants outlived the main process
+	waited        bool     // the main process exited by itself in a stop that waits for survivors
+	overdue       []string // the names of awaited processes that had to be killed
 
 	// These keep the guardian's report during phaseCleaning.
 	status syscall.WaitStatus

@@ -57,6 +57,8 @@ func (t *task) exited(status syscall.WaitStatus, fenced bool) agent.Ended {
 		return withCause(t.kill.failureCause, t.ended(sup.ExitError, t.kill.failure))
 	case t.kill.isFailure(): // the probe failed because the command had exited
 		killDetail = ""
+	case t.exit.waited: // any kill has hit only the survivors
+		killDetail = ""
 	case killed && fenced && !t.kill.sent(): // the fence has killed it
 		killDetail = leaseOver
 	}

@@ -17,7 +17,7 @@ import (
 // deploy uploads a new bundle and returns the spec of a child that runs from it. If the upload
 // fails, or the round may lose acknowledged writes, the child runs without a bundle.
 func (s *Stage) deploy(ctx context.Context, id string, held time.Duration) map[string]any {
-	spec := s.Spec(id)
+	spec := s.Spec(id, "-launcher")
 	if !s.Cluster.Uploads || held != 0 {
 		return spec
 	}

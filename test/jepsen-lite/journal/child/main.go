@@ -1,5 +1,5 @@
-// Command child writes a journal and a fenced register. Flags make it crash, detach or ignore
-// signals.
+// Command child writes a journal and a fenced register. Flags make it crash, detach, ignore
+// signals or run behind a launcher.
 package main
 
 import (
@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
@@ -21,6 +22,9 @@ import (
 	"github.com/supnode/supnode/test/jepsen-lite/register"
 )
 
+// lastJob is how long a worker outlives its launcher. A replacement that started meanwhile would be a duplicate.
+const lastJob = 50 * time.Millisecond
+
 type options struct {
 	dir        string
 	tick       time.Duration
@@ -31,6 +35,7 @@ type options struct {
 	crashFile  string
 	ignoreTerm bool
 	detach     bool
+	launcher   bool
 	stage      string
 	minSecret  int
 	staleFile  string
@@ -49,7 +54,8 @@ func main() {
 	flag.StringVar(&o.crashFile, "crash-file", "", "when this file appears, remove it and exit")
 	flag.BoolVar(&o.ignoreTerm, "ignore-term", false, "ignore SIGTERM")
 	flag.BoolVar(&o.detach, "detach", false, "also run a grandchild in a session of its own, forked twice")
-	flag.StringVar(&o.stage, "stage", "", "internal: which fork of -detach this is")
+	flag.BoolVar(&o.launcher, "launcher", false, "run behind a parent that dies of SIGTERM, and keep working for a moment")
+	flag.StringVar(&o.stage, "stage", "", "internal: which fork of -detach or -launcher this is")
 	flag.IntVar(&o.minSecret, "min-secret", 0, "lowest acceptable value of the variable SECRET")
 	flag.StringVar(&o.staleFile, "stale-file", "", "file to write if SECRET or the count is lower")
 	flag.StringVar(&o.volume, "volume", "", "directory in which to count the ticks of all incarnations")
@@ -64,6 +70,11 @@ func main() {
 }
 
 func run(o options) (status int, err error) {
+	if o.launcher && o.stage == "" {
+		worker := exec.Command(os.Args[0], append(os.Args[1:], "-stage", "worker")...)
+		worker.Stderr = os.Stderr
+		return 0, worker.Run()
+	}
 	role := history.Main
 	switch o.stage {
 	case "session": // first fork: a new session, whose leader ends at once
@@ -105,17 +116,21 @@ func live(o options, w *journal.Writer, write chan<- struct{}) (status int, err 
 	signal.Notify(signals, syscall.SIGTERM)
 	ticks := time.NewTicker(o.tick)
 	defer ticks.Stop()
-	var end <-chan time.Time
+	var end, finished <-chan time.Time
 	if o.exitAfter > 0 {
 		end = time.After(o.exitAfter)
 	}
 	for n := 1; ; n++ {
 		select {
 		case <-signals:
-			if !o.ignoreTerm {
+			if o.launcher {
+				finished = time.After(lastJob)
+			} else if !o.ignoreTerm {
 				return 0, w.Stop("SIGTERM")
 			}
 			continue
+		case <-finished:
+			return 0, w.Stop("SIGTERM")
 		case <-end:
 			return o.exitCode, w.Stop("-exit-after")
 		case <-ticks.C:

@@ -35,6 +35,7 @@ type command struct {
 	notify  *notifySocket // nil unless it uses sd_notify
 	keep    bool          // exempt from the fence
 	adopted bool          // pid comes from MAINPID and may not lead a process group
+	wait    survivorWait  // zero unless a stop has asked for it
 }
 
 // forget drops a command whose exit is acknowledged.
@@ -54,9 +55,13 @@ type commandState uint8
 
 const (
 	running commandState = iota
-	ended                // the main process has exited; descendants may remain
+	waiting              // the main process has exited in a stop, and the others may still finish
+	ended                // the main process has exited; descendants are being killed
 	gone                 // all processes are dead; the exit is reported until acknowledged
 )
+
+// mayRun reports whether the processes of a command are allowed to live.
+func (c *command) mayRun() bool { return c.state == running || c.state == waiting }
 
 // spawn starts a command, if the lease allows it at this moment (A2, A5).
 func (w *reaper) spawn(s *wire.Spawn, fds []int) {
@@ -135,6 +140,24 @@ func (w *reaper) spawn(s *wire.Spawn, fds []int) {
 	w.report(wire.Report{Started: &wire.Started{ID: s.ID, PID: pid, Mark: m}})
 }
 
+// handleSignal carries out an order to signal a command.
+func (w *reaper) handleSignal(o *wire.Signal) {
+	c, s := w.commands[o.ID], unix.Signal(o.Signal)
+	switch {
+	case c == nil:
+	case c.state == waiting && s == unix.SIGKILL:
+		w.endWait(c)
+	case c.state != running:
+	case o.Main:
+		w.signalMain(c, s)
+	default:
+		if o.Wait > 0 {
+			w.prepareWait(c, s, o.Wait)
+		}
+		w.signal(c.id, s)
+	}
+}
+
 // signal signals the process group of a running command.
 func (w *reaper) signal(id uint64, s unix.Signal) {
 	c := w.commands[id]
@@ -167,7 +190,9 @@ func (w *reaper) deadline() {
 func (w *reaper) reportExit(c *command) {
 	c.told = boottime.Now()
 	with := c.of != nil && (c.of.state != running || w.purging && !c.of.keep) // a purge reaps them in any order
-	w.report(wire.Report{Exit: &wire.Exit{ID: c.id, Status: c.status, With: with, Left: c.left}})
+	w.report(wire.Report{Exit: &wire.Exit{
+		ID: c.id, Status: c.status, With: with, Left: c.left, Waited: c.wait.began != 0, Overdue: c.wait.overdue,
+	}})
 }
 
 // end kills all descendants, then releases the port and finally the lock (P0). The next supnode

@@ -128,7 +128,8 @@ func (w *reaper) readNotifications(c *command, limit int) {
 		if err != nil {
 			return
 		}
-		if flags&unix.MSG_TRUNC != 0 || !w.mayNotify(c, control[:controlSize]) {
+		// Survivors can neither extend the stop nor become the main process.
+		if c.state == waiting || flags&unix.MSG_TRUNC != 0 || !w.mayNotify(c, control[:controlSize]) {
 			continue
 		}
 		if pid := merge(w.pendingNotification(c), string(w.buffer[:n])); pid > 0 {

@@ -56,6 +56,7 @@ type reaper struct {
 	pings    map[int]int           // how many pings each killed child has outlived
 	sweepAt  agent.Instant         // earliest next sweep; leaves CPU time for processes to exit
 	ending   map[*command]bool     // commands in state ended
+	waits    map[int]*command      // commands by process group, from state waiting until they are gone
 
 	exitPoll  int          // an epoll descriptor for pidfds
 	pidfds    map[int]int  // the pidfd of each forked child, by PID
@@ -78,6 +79,7 @@ func run(isolation string) int {
 		leaders:   map[int]*command{},
 		owners:    map[int]*command{},
 		ending:    map[*command]bool{},
+		waits:     map[int]*command{},
 		killed:    map[int]agent.Instant{},
 		notifiers: map[int]*command{},
 		pings:     map[int]int{},
@@ -178,6 +180,7 @@ func (w *reaper) watch() {
 		if ready[w.sigchld] || ready[w.exitPoll] || w.purging || len(w.ending) > 0 {
 			w.reapExited()
 		}
+		w.checkWaits()
 		w.sweep()
 		w.flush()
 	}
@@ -218,6 +221,8 @@ func (w *reaper) pollTimeout() int {
 			return int(slowRound / time.Millisecond)
 		}
 		return int(roundEvery / time.Millisecond)
+	case len(w.waits) > 0:
+		return int(survivorPoll / time.Millisecond)
 	case len(w.commands) > len(w.leaders): // exits to be acknowledged
 		return int(repeatEvery / time.Millisecond)
 	}
@@ -270,11 +275,10 @@ func (w *reaper) handleOrder(o wire.Order, fds []int) {
 		w.spawn(o.Spawn, fds)
 	}
 	if o.Signal != nil {
-		if c := w.commands[o.Signal.ID]; o.Signal.Main && c != nil && c.state == running {
-			w.signalMain(c, unix.Signal(o.Signal.Signal))
-		} else {
-			w.signal(o.Signal.ID, unix.Signal(o.Signal.Signal))
-		}
+		w.handleSignal(o.Signal)
+	}
+	if c := w.commands[o.EndWait]; c != nil {
+		c.wait.limit = 0
 	}
 	for _, id := range o.Acks {
 		w.forget(id)
@@ -294,7 +298,7 @@ func (w *reaper) enter(s sup.Session) {
 		return
 	}
 	w.session, w.fired = s, false
-	if len(w.leaders) > 0 || len(w.ending) > 0 {
+	if len(w.leaders) > 0 || len(w.waits) > 0 || len(w.ending) > 0 {
 		w.fence()
 	}
 }

@@ -34,6 +34,11 @@ func (w *reaper) purge() {
 			w.killChild(pid, boottime.Now())
 		}
 	}
+	for _, c := range w.waits {
+		if !w.sparing || !c.keep {
+			w.endWait(c)
+		}
+	}
 }
 
 // dying records when the current round of killing began.
@@ -64,7 +69,8 @@ func (w *reaper) reapChild(pid int) bool {
 		w.followMainPID(c)
 	}
 	c := w.leaders[pid]
-	if c != nil {
+	waits := c != nil && w.beginWait(c)
+	if c != nil && !waits {
 		// The unreaped zombie keeps its process group ID from being reused.
 		_ = unix.Kill(-pid, unix.SIGKILL)
 	}
@@ -84,11 +90,13 @@ func (w *reaper) reapChild(pid int) bool {
 	delete(w.killed, pid)
 	delete(w.pings, pid)
 	if c != nil {
-		w.dying()
 		delete(w.leaders, pid)
-		w.closeNotifySocket(c.notify)
-		c.state, c.status = ended, uint32(status)
-		w.ending[c] = true
+		c.status = uint32(status)
+		if waits {
+			c.state, w.waits[c.wait.group] = waiting, c
+		} else {
+			w.beginSweep(c)
+		}
 		if p := c.probe; p != nil {
 			w.signal(p.id, unix.SIGKILL)
 		}
@@ -97,6 +105,13 @@ func (w *reaper) reapChild(pid int) bool {
 		}
 	}
 	return true
+}
+
+// beginSweep makes the next sweep kill the remaining processes of a command.
+func (w *reaper) beginSweep(c *command) {
+	w.dying()
+	w.closeNotifySocket(c.notify)
+	c.state, w.ending[c] = ended, true
 }
 
 // deadChild returns an exited child without reaping it, or 0.
@@ -189,6 +204,9 @@ func (w *reaper) reportEnded(busy map[*command]bool) {
 			} else if c.of != nil {
 				delete(c.of.guests, c)
 			}
+			if w.waits[c.wait.group] == c {
+				delete(w.waits, c.wait.group)
+			}
 			delete(w.ending, c)
 			w.reportExit(c)
 		}
@@ -230,7 +248,7 @@ func (w *reaper) mustKill(pid int, busy map[*command]bool) (kill bool) {
 		if owner.state == ended {
 			busy[owner] = true
 		}
-		return owner.state != running
+		return !owner.mayRun()
 	}
 	// An orphan that erased its mark may belong to any older command, and must not outlive it.
 	// Probes and guests are exempt: they exit often, and their command outlives them.
@@ -300,6 +318,9 @@ func (w *reaper) rootOwner(root int) *command {
 	c := w.owners[root]
 	if c == nil {
 		c = w.marks[mark.ReadCommand(root, mark.OwnLimit())]
+		if c == nil { // a survivor is also known by its group, which matters where marks do not work
+			c = w.waits[proc.Group(root)]
+		}
 		if c != nil {
 			w.owners[root] = c
 		}
@@ -326,7 +347,7 @@ func (w *reaper) fence() {
 			return
 		}
 	}
-	if len(w.leaders) == 0 { // otherwise unmarked orphans can only belong to keep commands
+	if len(w.leaders) == 0 && len(w.waits) == 0 { // otherwise unmarked orphans can only belong to keep commands
 		w.purge()
 	}
 }
@@ -337,5 +358,5 @@ func (w *reaper) spares(root int) bool {
 		return false
 	}
 	c := w.rootOwner(root)
-	return c != nil && c.keep && c.state == running
+	return c != nil && c.keep && c.mayRun()
 }

@@ -3,11 +3,9 @@
 package proc
 
 import (
-	"bytes"
 	"errors"
 	"os"
 	"runtime"
-	"strconv"
 	"time"
 	"unsafe"
 
@@ -23,8 +21,7 @@ func UnblockHandled(pid int, s unix.Signal) error {
 	bit := uint64(1) << (s - 1)
 	status, _ := os.ReadFile(Path(pid, "status"))
 	for _, key := range []string{"ShdPnd", "SigBlk", "SigCgt"} {
-		_, rest, _ := bytes.Cut(status, []byte("\n"+key+":\t"))
-		if set, _ := strconv.ParseUint(string(rest[:min(len(rest), 16)]), 16, 64); set&bit == 0 {
+		if !hasSignal(status, key, s) {
 			return nil
 		}
 	}

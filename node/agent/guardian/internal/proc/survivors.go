@@ -20,20 +20,22 @@ const maxWatched = 16
 // In a container, the kernel kills them within microseconds and tells nobody, so polling would miss them.
 // But epoll lists pidfds in the order in which they became ready, however much later it is asked.
 type SurvivorWatch struct {
-	epoll      int
-	mainIsInit bool             // the kernel reports its exit only after it has killed the others
-	inPython   bool             // the main process is a Python interpreter
-	watched    []watchedProcess // the main process is the first
+	epoll       int
+	mainIsInit  bool // the kernel reports its exit only after it has killed the others
+	inPython    bool // the main process is a Python interpreter
+	omitAwaited bool
+	watched     []watchedProcess // the main process is the first
 }
 
 type watchedProcess struct {
-	pidfd int
-	name  string
+	pidfd   int
+	name    string
+	awaited bool // it heeds the stop signal, so the guardian may wait for it
 }
 
 // WatchSurvivors watches main, the given orphans and their current descendants. It returns nil if main is
-// alone or cannot be watched, as before Linux 5.3.
-func WatchSurvivors(main int, orphans []int) *SurvivorWatch {
+// alone or cannot be watched, as before Linux 5.3. s is the stop signal that is about to be sent.
+func WatchSurvivors(main int, orphans []int, s unix.Signal) *SurvivorWatch {
 	pids := append([]int{main}, orphans...)
 	for i := 0; i < len(pids) && len(pids) < maxWatched; i++ {
 		pids = append(pids, Children(pids[i])...)
@@ -49,7 +51,7 @@ func WatchSurvivors(main int, orphans []int) *SurvivorWatch {
 	executable, _ := os.Readlink(Path(main, "exe")) // on failure, only the names are compared
 	w.inPython = isPython(filepath.Base(executable))
 	for _, pid := range pids[:min(len(pids), maxWatched)] {
-		added := w.add(pid)
+		added := w.add(pid, Heeds(pid, Group(main), s))
 		if !added && pid == main {
 			w.Close()
 			return nil
@@ -58,7 +60,7 @@ func WatchSurvivors(main int, orphans []int) *SurvivorWatch {
 	return w
 }
 
-func (w *SurvivorWatch) add(pid int) bool {
+func (w *SurvivorWatch) add(pid int, awaited bool) bool {
 	pidfd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
 		return false
@@ -68,8 +70,7 @@ func (w *SurvivorWatch) add(pid int) bool {
 		unix.Close(pidfd)
 		return false
 	}
-	name := strings.TrimSpace(string(ReadFile(pid, "comm", make([]byte, 32))))
-	w.watched = append(w.watched, watchedProcess{pidfd, name})
+	w.watched = append(w.watched, watchedProcess{pidfd, Name(pid), awaited})
 	return true
 }
 
@@ -81,6 +82,14 @@ func (w *SurvivorWatch) isWorker(p watchedProcess) bool {
 }
 
 func isPython(name string) bool { return strings.HasPrefix(name, "python") }
+
+// OmitAwaited makes Names omit the processes that the guardian has waited for, because it knows their fate.
+// w may be nil.
+func (w *SurvivorWatch) OmitAwaited() {
+	if w != nil {
+		w.omitAwaited = true
+	}
+}
 
 // HasWorkers reports whether the main program had several processes. w may be nil.
 func (w *SurvivorWatch) HasWorkers() bool {
@@ -103,6 +112,9 @@ func (w *SurvivorWatch) Names() (names []string) {
 		exitedEarlier[exits[i].Fd] = true
 	}
 	for i := 1; i < len(w.watched); i++ {
+		if w.omitAwaited && w.watched[i].awaited {
+			continue
+		}
 		survived := !exitedEarlier[i]
 		if status, known := exitStatus(w.watched[i].pidfd); known {
 			survived = (survived || w.mainIsInit) && status.Signal() == unix.SIGKILL

@@ -25,7 +25,7 @@ func TestSurvivorsFollowFromTheOrderOfExits(t *testing.T) {
 		await.True(t, "it has its name", func() bool { return string(ReadFile(cmd.Process.Pid, "comm", make([]byte, 32))) == program+"\n" })
 		pids = append(pids, cmd.Process.Pid)
 	}
-	w := WatchSurvivors(pids[1], []int{pids[2], pids[0]})
+	w := WatchSurvivors(pids[1], []int{pids[2], pids[0]}, unix.SIGTERM)
 	if w == nil {
 		t.Skip("needs pidfd_open of Linux 5.3")
 	}

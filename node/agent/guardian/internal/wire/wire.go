@@ -36,6 +36,8 @@ type Order struct {
 	// FreezeUntil freezes the cgroup that comes with the message, until Thaw or this instant of CLOCK_BOOTTIME.
 	FreezeUntil int64 `cbor:"680,keyasint,omitempty" since:"6"`
 	Thaw        bool  `cbor:"681,keyasint,omitempty" since:"6"`
+	// EndWait is the ID of a command whose stop must not wait for survivors any longer.
+	EndWait uint64 `cbor:"1220,keyasint,omitempty" since:"10,optional"`
 }
 
 // Audit lists the commands that a runner has taken over in a restart in place. If the guardian has
@@ -90,6 +92,8 @@ type Signal struct {
 	ID     uint64 `cbor:"1,keyasint"`
 	Signal int    `cbor:"2,keyasint"`
 	Main   bool   `cbor:"3,keyasint,omitempty"`
+	// Wait is how long the processes of the group that heed the signal may survive the main process.
+	Wait time.Duration `cbor:"1220,keyasint,omitempty" since:"10,optional"`
 }
 
 // Report is a message from the guardian to the runner.
@@ -127,6 +131,10 @@ type Exit struct {
 	Status uint32 `cbor:"2,keyasint"`           // wait status
 	With   bool   `cbor:"3,keyasint,omitempty"` // the command of this probe or guest has exited or is being fenced
 	Left   bool   `cbor:"4,keyasint,omitempty"` // descendants outlived the main process
+	// Waited means that the main process exited by itself after a Signal with Wait. Overdue then names
+	// some of the awaited processes that had to be killed.
+	Waited  bool     `cbor:"1220,keyasint,omitempty" since:"10"`
+	Overdue []string `cbor:"1221,keyasint,omitempty" since:"10"`
 }
 
 // The options are constant, so they cannot fail.
