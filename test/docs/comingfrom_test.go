@@ -50,6 +50,8 @@ exec: {enabled: true, allow: [/**]}
 			case strings.HasPrefix(code, "supnode scale"):
 				write("set.yaml", with(web, "count", "count: 1"))
 				fmt.Fprintf(&script, "supnode apply set.yaml\n%s\n", code)
+			case strings.HasPrefix(code, "supnode children signal"): // an earlier signal may have ended the child
+				fmt.Fprintf(&script, "await '%s'\n", code)
 			case strings.HasPrefix(code, "supnode "):
 				fmt.Fprintf(&script, "cat << 'END'\n$ %s\nEND\n%s\n", code, code)
 			case field && key != "exec.users":
@@ -65,11 +67,12 @@ exec: {enabled: true, allow: [/**]}
 	}
 }
 
-// The page's complete manifests run with gunicorn, Celery, nginx and php-fpm.
+// The page's complete manifests run with gunicorn, Celery, nginx and php-fpm. Its advice is tried with other
+// lines of a Procfile, and with launchers.
 func TestComingFromWithRealPrograms(t *testing.T) {
 	t.Parallel()
 	blocks := codeBlock.FindAllStringSubmatch(read(t, "../../docs/start/coming-from.md"), -1)
-	for _, name := range []string{"procfile", "php"} {
+	for _, name := range []string{"procfile", "php", "lines", "launchers"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			runGuideScript(t, withExamples(t, read(t, "testdata/coming-from/"+name+".sh"), blocks, map[int]bool{}))

@@ -62,6 +62,11 @@ var otherExamples = map[string]map[string]string{
 		"manage.py migrate":  "TestGuideMigratesDjango",
 	},
 	"observe-actors.md": {"type tracer": "TestOneTraceCrossesNodes"},
+	"shared-database.md": {
+		"ip_nonlocal_bind": "TestAppsShareADatabaseAtTheBridge",
+		"allow:":           "TestAppsShareADatabaseAtTheBridge",
+		"name: shared":     "TestAppsShareADatabaseAtTheBridge",
+	},
 	"standby.md": {
 		"name: shop":          "TestStandbyTakesOverFromLostPrimary",
 		"pg_hba.conf":         "TestStandbyTakesOverFromLostPrimary",
