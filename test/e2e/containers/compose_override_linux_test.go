@@ -15,7 +15,7 @@ const refusedProject = `services:
     stop_grace_period: 0s
     command: [sh, -c, 'printf %s "$$0" > /password; exec sleep 1000', "${DB_PASSWORD}"]
     healthcheck: {test: [CMD, grep, -qxF, "${DB_PASSWORD}", /password]}
-    volumes: ["${OLD}:/data", "/usr:/usr:ro", "${OLD}.conf:/old.conf:ro"]
+    volumes: ["${OLD}:/data", "/usr:/host:ro", "${OLD}.conf:/old.conf:ro"]
 `
 
 func TestComposeProjectRunsWithItsPasswordAndThePrintedOverride(t *testing.T) {
@@ -35,7 +35,7 @@ func TestComposeProjectRunsWithItsPasswordAndThePrintedOverride(t *testing.T) {
 	out += h.Run("supnode apply --watch 0 shop/compose.yaml shop/override.yaml", "process list")
 	const inDB = "supnode exec shop/db < /dev/null -- "
 	h.Run(inDB+"cat /password /data/row", password+"imported")
-	h.Run(inDB + "test -d /usr/share") // the node allows this path, so it has stayed
+	h.Run(inDB + "test -d /host/share") // the node allows this path, so it has stayed
 
 	s.Write("shop/sick.yaml", `services: {db: {healthcheck: {test: [CMD, cat, "${DB_PASSWORD}"], interval: 500ms, timeout: 500ms, retries: 1}}}`)
 	out += h.Refuses("supnode apply shop/compose.yaml shop/override.yaml shop/sick.yaml", "is not healthy", "[redacted]")
