@@ -26,6 +26,7 @@ func (n *Node) reportGivingUp(ctx context.Context) {
 		return
 	}
 	var crashed sup.Key
+	var previous sup.Event
 	since := newest - min(newest, followPage) // a supervisor may have given up while the leader was being asked
 	n.subscribe(ctx, since, func(e sup.Event) {
 		gaveUp := e.Reason == sup.ReasonMaxRestartsExceeded || e.Reason == sup.ReasonStepLimitExceeded
@@ -35,6 +36,8 @@ func (n *Node) reportGivingUp(ctx context.Context) {
 			if !strings.HasPrefix(crashed.String(), k.String()+"/") { // otherwise that crash is escalating
 				crashed = k
 			}
+		case e.Type == sup.EventRestartIntensityExceeded && previous.Reason == string(sup.ExitNormal):
+			crashed = sup.Key{} // a permanent child has returned, so no crash is the cause
 		case e.Type == sup.EventSupervisorStopped && gaveUp && e.Time.After(began):
 			args := []any{"supervisor", e.Supervisor, "reason", e.Reason}
 			if strings.HasPrefix(crashed.String(), string(e.Supervisor)+"/") {
@@ -42,6 +45,7 @@ func (n *Node) reportGivingUp(ctx context.Context) {
 			}
 			n.notices().Error("supervisor gave up", args...)
 		}
+		previous = e
 	})
 }
 

@@ -14,7 +14,7 @@ import (
 // Ensure returns a handle to the supervisor o.Name once it is running, starting it if necessary.
 // Any number of programs may call it concurrently. A running supervisor is left unchanged even if
 // o differs; use [Handle.Apply] to update it. If o matches none of its revisions, Ensure warns once, to the
-// logger of the node or else to slog.Default.
+// logger of the node or else to slog.Default. It does not warn during an apply, which may be that of o.
 //
 // Ensure never deletes data. A stopped supervisor starts from o, even if an operator stopped it, and
 // keeps its checkpoints and its keys, also those of sub-supervisors. Its other dynamic children return
@@ -36,7 +36,7 @@ func Ensure(ctx context.Context, at Cluster, o Options) (*Handle, error) {
 		case errors.As(err, new(*SupervisorNotFoundError)):
 			_, err = at.StartSupervisor(ctx, o)
 		case err == nil && info.Status == StatusRunning:
-			h.warnIfIgnored(ctx, o)
+			h.warnIfIgnored(ctx, o, info.Rollout)
 			return true, nil
 		case err != nil || info.Status != StatusStopped:
 			return false, err

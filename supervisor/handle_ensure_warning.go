@@ -19,7 +19,13 @@ const (
 
 // warnIfIgnored warns once for each supervisor that Ensure has left unchanged although o was edited. The
 // options of an earlier revision get no warning, because an old program has them during an update.
-func (h *Handle) warnIfIgnored(ctx context.Context, o Options) {
+//
+// An apply records its revision only at its end, so the comparison is left to a later call if one is in
+// progress. rollout is the supervisor's latest, or nil.
+func (h *Handle) warnIfIgnored(ctx context.Context, o Options, rollout *RolloutInfo) {
+	if rollout != nil && rollout.Kind == RolloutApply && rollout.Status == RolloutRunning {
+		return
+	}
 	sink := notice.Of(h.at)
 	encoded, err := json.Marshal(o)
 	if sink == nil || err != nil || !sink.First(sha256.Sum256(encoded)) { // a program may call Ensure for every request
@@ -38,6 +44,10 @@ func (h *Handle) warnIfIgnored(ctx context.Context, o Options) {
 	case len(invalid) > 0:
 		args = append(args, "error", InvalidSpec(invalid))
 	case current.Matches(wanted) || !h.isNewManifest(ctx, o):
+		return
+	}
+	if info, _ := h.Stats(ctx); info.Rollout != nil && (rollout == nil || rollout.ID != info.Rollout.ID) {
+		sink.Forget(sha256.Sum256(encoded)) // a rollout began during the comparison
 		return
 	}
 	removed := removedChildren(h.name, &current, &wanted)

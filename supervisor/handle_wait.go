@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/supnode/supnode/internal/poll"
 )
@@ -51,7 +53,7 @@ func (h *Handle) Wait(ctx context.Context) error {
 	}
 	in := info.Intensity
 	detail := fmt.Sprintf("supervisor %q gave up after more than %d restarts within %s", h.name, in.MaxRestarts, in.Within)
-	return &Problem{Code: CodeMaxRestartsExceeded, Supervisor: h.name, MaxRestarts: in.MaxRestarts, Within: in.Within, Detail: detail + h.lastCrash(ctx, crashedIn)}
+	return &Problem{Code: CodeMaxRestartsExceeded, Supervisor: h.name, MaxRestarts: in.MaxRestarts, Within: in.Within, Detail: detail + h.lastCrash(ctx, crashedIn, in.Within)}
 }
 
 var errStopped = errors.New("the supervisor has stopped")
@@ -114,37 +116,56 @@ func (h *Handle) withNodeFailure(err error) error {
 // maxSearched bounds the supervisors in which lastCrash looks.
 const maxSearched = 100
 
-// lastCrash describes the last crash in the tree of the stopped supervisor, or returns "" if none is known.
-// crashedIn, if set, is a sub-supervisor in which a worker has crashed.
-func (h *Handle) lastCrash(ctx context.Context, crashedIn Name) string {
+// lastCrash describes the crash that made the supervisor give up, or returns "" if none is known. crashedIn,
+// if set, is a sub-supervisor in which a worker has crashed. window is that of the restart limit.
+func (h *Handle) lastCrash(ctx context.Context, crashedIn Name, window Duration) string {
 	at, ok := h.at.(filtersChildren)
 	if !ok {
 		return ""
 	}
-	names := []Name{h.name}
-	for n := crashedIn; isBelow(n, h.name); n = Name(path.Dir(string(n))) {
-		names = append(names, n)
-	}
-	if crashedIn == "" { // the crash may have preceded Wait
-		export, _ := h.Export(ctx, 0) // the stop matters more than its detail
-		manifest, _ := export.Manifest.Prepared()
-		names = append(names, subSupervisors(h.name, &manifest)...)
-	}
 	var last *ChildInfo
-	for _, name := range names[:min(len(names), maxSearched)] {
+	var returned time.Time // the last normal exit of a permanent child, which also counts as a restart
+	for _, name := range h.failedSupervisors(ctx, crashedIn) {
 		ended, _ := at.ChildrenWithStatus(ctx, name, StatusEnded)
 		for i, c := range ended {
-			crashed := c.LastExit != nil && c.LastExit.Reason == ExitError
-			if crashed && (last == nil || c.LastExit.At.After(last.LastExit.At)) {
+			switch exit := c.LastExit; {
+			case exit == nil:
+			case exit.Reason == ExitError && (last == nil || exit.At.After(last.LastExit.At)):
 				last = &ended[i]
+			case exit.Reason == ExitNormal && c.Restart == Permanent && exit.At.After(returned):
+				returned = exit.At
 			}
 		}
 	}
-	if last == nil {
+	if last == nil || returned.Sub(last.LastExit.At) > window.Std() {
 		return ""
 	}
 	child := strings.TrimPrefix(string(last.Supervisor.Sub(last.ID)), string(h.name)+"/")
 	return fmt.Sprintf("; child %q crashed last: %s", child, last.LastExit.Detail)
+}
+
+// failedSupervisors returns the supervisor and the sub-supervisors from which a crash can have escalated
+// to it. The others were merely stopped by their parents.
+func (h *Handle) failedSupervisors(ctx context.Context, crashedIn Name) []Name {
+	var below []Name // parents precede their children
+	for n := crashedIn; isBelow(n, h.name); n = Name(path.Dir(string(n))) {
+		below = slices.Insert(below, 0, n)
+	}
+	export, _ := h.Export(ctx, 0) // the stop matters more than its detail
+	manifest, _ := export.Manifest.Prepared()
+	below = append(below, subSupervisors(h.name, &manifest)...)
+	failed := []Name{h.name}
+	for _, name := range below[:min(len(below), maxSearched)] {
+		parent, _ := name.Parent()
+		if !slices.Contains(failed, parent.Supervisor) || slices.Contains(failed, name) {
+			continue
+		}
+		info, err := h.at.Supervisor(ctx, name)
+		if err == nil && (info.Reason == ReasonMaxRestartsExceeded || info.AutoShutdown != NeverShutdown) {
+			failed = append(failed, name)
+		}
+	}
+	return failed
 }
 
 // subSupervisors returns the names of the supervisors that s declares at any depth.

@@ -29,6 +29,13 @@ func (s *Sink) First(key any) bool {
 	return true
 }
 
+// Forget undoes a call of First.
+func (s *Sink) Forget(key any) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.seen, key)
+}
+
 // Holder gives a Sink to the type that embeds it. It has no exported fields or methods.
 type Holder struct{ sink *Sink }
 
