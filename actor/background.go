@@ -112,9 +112,39 @@ func From(ctx context.Context) *Context {
 	return nil
 }
 
+// UntilKilled returns a context for a job that should finish during a graceful stop. It has the values of
+// ctx, but neither its deadline nor its cancellation. It is canceled when the incarnation exits or is
+// killed: at the end of its shutdown timeout, or at once if its node closes or loses its lease.
+//
+// Watch ctx to decide whether to begin another job. If ctx belongs to no actor, as in a unit test,
+// UntilKilled returns ctx.
+func UntilKilled(ctx context.Context) context.Context {
+	c := From(ctx)
+	if c == nil {
+		return ctx
+	}
+	return untilKilled{backgroundContext{c.cell, killed}, context.WithoutCancel(ctx)}
+}
+
+type untilKilled struct {
+	backgroundContext
+	values context.Context
+}
+
+func (u untilKilled) Value(key any) any { return u.values.Value(key) }
+
 // Func returns a behavior that runs f once the child has started. The child exits when f returns,
 // with reason normal or with f's error. ctx is canceled when the child is asked to stop, and
 // From(ctx) returns its Context. Arguments are decoded as in [New].
+// Use [UntilKilled] to finish the job in progress after ctx is canceled.
+//
+// The child counts as started before f runs. By default, an Apply therefore succeeds even if f fails after
+// 50 ms, and the supervisor then exceeds its restart limit and stops all of its children. Set the child's
+// Update.Monitor, so that such a change fails and is reverted. Also set the supervisor's Intensity.Exceeded
+// to supervisor.ExceededWait, so that it keeps retrying.
+//
+// If the child has a Schedule, each run calls f once; see [Context.ScheduledAt]. The run succeeds if f
+// returns nil before ctx is canceled.
 func Func[A any](name string, f func(ctx context.Context, args A) error) Behavior {
 	mustBehavior(name, f != nil)
 	b := New(name, func(c *Context, args A) (A, error) {

@@ -38,17 +38,18 @@ type Args []json.RawMessage
 
 // Decode decodes a single argument and rejects unknown fields. Without arguments it leaves into
 // unchanged. More than one argument is an error; to accept several, take Args in the init function.
+// An init that returns or wraps the error is treated as described at [New].
 func (a Args) Decode(into any) error {
 	switch len(a) {
 	case 0:
 		return nil
 	case 1:
 		if err := decodeStrict(a[0], into); err != nil {
-			return fmt.Errorf("cannot decode args[0] into %s: %w", reflect.TypeOf(into).Elem(), err)
+			return &argsError{fmt.Errorf("cannot decode args[0] into %s: %w", reflect.TypeOf(into).Elem(), err), fieldOf(err)}
 		}
 		return nil
 	}
-	return fmt.Errorf("got %d args, expected one of type %s", len(a), reflect.TypeOf(into).Elem())
+	return &argsError{error: fmt.Errorf("got %d args, expected one of type %s", len(a), reflect.TypeOf(into).Elem())}
 }
 
 // Policy determines what happens when a mailbox is full.

@@ -77,6 +77,7 @@ type cellExtra struct {
 	store    *store
 	// preparesState is set if the value passed to Restored had its interfaces filled in.
 	preparesState bool
+	scheduledAt   *time.Time // nil unless the child has a schedule
 
 	reservations map[*reservation]struct{}
 	drainTimers  []pause.Timer
@@ -86,7 +87,7 @@ type cellExtra struct {
 // unused reports whether m can be discarded after init.
 func (m *cellExtra) unused() bool {
 	return m.done == [len(m.done)]chan struct{}{} && m.idle == nil && m.secrets == nil && m.store == nil && !m.preparesState &&
-		m.background+len(m.owned)+len(m.callees) == 0
+		m.scheduledAt == nil && m.background+len(m.owned)+len(m.callees) == 0
 }
 
 // extra returns c.more, allocating it if necessary. mu is held.

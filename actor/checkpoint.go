@@ -183,7 +183,10 @@ type DroppingState interface {
 // refuse kills an incarnation whose program does not understand its stored data, so that it cannot
 // overwrite them. It returns the detail of the exit.
 func (c *cell) refuse(why string) string {
-	detail := why + "; the child waits for a node whose program can read it"
+	detail := why
+	if c.ctx.ScheduledAt().IsZero() { // a run fails instead
+		detail += "; the child waits for a node whose program can read it"
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if phase(c.phase.Load()) < killed {

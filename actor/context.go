@@ -42,6 +42,18 @@ func (c *Context) Self() Ref { return c.cell.slot.ref(0) }
 // Incarnation returns the fencing token of this incarnation.
 func (c *Context) Incarnation() Incarnation { return c.cell.inc }
 
+// ScheduledAt returns the time for which this run was scheduled, in UTC. It is the same for all attempts,
+// however late they start. A manual run has the time of its request. The result is zero if the child has
+// no schedule.
+func (c *Context) ScheduledAt() time.Time {
+	c.cell.mu.Lock()
+	defer c.cell.mu.Unlock()
+	if m := c.cell.more; m != nil && m.scheduledAt != nil {
+		return *m.scheduledAt
+	}
+	return time.Time{}
+}
+
 // Node returns the name of the local node.
 func (c *Context) Node() string { return c.cell.slot.sys.o.Node }
 

@@ -41,6 +41,8 @@ type Exit struct {
 	// Cause is set for a Watch if the runtime ended the incarnation, as after a panic or a timeout.
 	// Unlike Detail, it has no text from the application.
 	Cause string
+	// Undecodable is set for a Watch if init failed because this program cannot decode the child's arguments.
+	Undecodable bool
 }
 
 // causePanic is the Cause of every panic.

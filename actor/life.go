@@ -41,20 +41,19 @@ func (c *cell) start(b Behavior, args Args, timeout time.Duration) {
 		}
 		c.mu.Unlock()
 	}
-	cause, err := c.callInit(b, args)
-	why := text(err) // application code must not run under the lock
+	failure := c.callInit(b, args)
 	c.mu.Lock()
 	switch {
 	case !c.is(starting):
-		if err != nil && c.more.exit.Reason != Error {
+		if failure != nil && c.more.exit.Reason != Error {
 			// An init that was interrupted by a stop request has not crashed.
-			c.more.exit.Detail = "during init: " + why
+			c.more.exit.Detail = "during init: " + failure.Detail
 		}
-		if err != nil {
+		if failure != nil {
 			c.advance(killed) // there is no state to terminate
 		}
-	case err != nil:
-		c.end(killed, Exit{Reason: Error, Detail: why, Cause: cause}, context.Canceled)
+	case failure != nil:
+		c.end(killed, *failure, context.Canceled)
 	default:
 		if c.more != nil && c.more.timer != nil {
 			c.more.timer.Stop()
@@ -73,26 +72,27 @@ func (c *cell) start(b Behavior, args Args, timeout time.Duration) {
 	c.finish()
 }
 
-// callInit turns a panic into an error.
-func (c *cell) callInit(b Behavior, args Args) (cause string, err error) {
+// callInit returns the exit of an init that has failed or panicked, or nil.
+func (c *cell) callInit(b Behavior, args Args) (failure *Exit) {
 	defer func() {
 		if v := recover(); v != nil {
-			cause, err = causePanic, fmt.Errorf("panic in init: %v\n%s", v, stackOfPanic())
+			failure = initFailure(fmt.Errorf("panic in init: %v\n%s", v, stackOfPanic()))
+			failure.Cause = causePanic
 		}
 	}()
 	if c.server = b.New(); c.server == nil {
-		return "", fmt.Errorf("behavior %q returned a nil server", b.Name())
+		return initFailure(fmt.Errorf("behavior %q returned a nil server", b.Name()))
 	}
 	if t := tracer.Load(); t != nil {
 		c.server = tracedServer{c.server, *t}
 	}
 	if err := c.server.Init(&c.ctx, args); err != nil {
-		return "", err
+		return initFailure(err)
 	}
 	if err := c.unsavedError(); err != nil {
-		return "", fmt.Errorf("the state was not saved: %w", err)
+		return initFailure(fmt.Errorf("the state was not saved: %w", err))
 	}
-	return "", nil
+	return nil
 }
 
 // exited handles runtime.Goexit in application code by finishing on a new goroutine.

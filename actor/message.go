@@ -2,7 +2,6 @@ package actor
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -289,8 +288,7 @@ func decodeStrict(raw json.RawMessage, into any) error {
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
 		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-			at := cmp.Or(wrong.Field, "the value")
-			return fmt.Errorf("%s is a JSON %s, expected Go type %s", at, wrong.Value, wrong.Type)
+			return typeMismatch{wrong}
 		}
 		return err
 	}

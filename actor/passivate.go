@@ -21,12 +21,13 @@ const firstMessageWait = time.Second
 // The actor is idle while it handles no messages and has no deferred replies, event subscriptions,
 // pending [Context.After] timers or goroutines started with Go. Alarms reactivate it; Every timers and
 // monitors end with the incarnation. The supervisor's strategy must be one_for_one or simple_one_for_one.
+// PassivateAfter has no effect on a scheduled child, whose run ends with [Context.Stop].
 func (c *Context) PassivateAfter(d time.Duration) {
 	cl := c.cell
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	m := cl.extra()
-	if cl.ending() {
+	if cl.ending() || m.scheduledAt != nil {
 		return
 	}
 	asked := m.idle != nil && m.idle.asked

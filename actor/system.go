@@ -124,6 +124,8 @@ type Spec struct {
 	ShutdownTimeout time.Duration
 	// MayEnd is set if an exit can remove the child, as for a transient one. See [Send].
 	MayEnd bool
+	// ScheduledAt is zero unless the incarnation is a run of a scheduled child.
+	ScheduledAt time.Time
 }
 
 // Stats holds a System's counters.
@@ -253,6 +255,9 @@ func (s *System) Spawn(sp Spec) error {
 	}
 	if sp.State != nil || sp.Secrets != nil {
 		c.more = &cellExtra{restored: sp.State, secrets: sp.Secrets}
+	}
+	if !sp.ScheduledAt.IsZero() {
+		c.extra().scheduledAt = new(sp.ScheduledAt)
 	}
 	if len(pending) > 0 {
 		st := c.store()

@@ -22,6 +22,9 @@ type handler[S any] struct {
 // New returns a behavior whose state is the result of init, usually a pointer. The child's single
 // argument is decoded into A, rejecting unknown fields. Without an argument A is zero, and if A is
 // [Args] it receives the raw arguments. New panics if the name is invalid or init is nil.
+//
+// Arguments that no node can decode fail a first start or an apply. A child that has run before waits
+// instead, without counting as crashed, until an apply changes them or a program can decode them.
 func New[A, S any](name string, init func(c *Context, args A) (S, error)) *Typed[S] {
 	mustBehavior(name, init != nil)
 	return &Typed[S]{

@@ -61,3 +61,14 @@ func (c *Client) StartDrain(ctx context.Context, name supervisor.NodeName) error
 func (c *Client) Undrain(ctx context.Context, name supervisor.NodeName) error {
 	return c.do(ctx, post("nodes", string(name), "undrain"))
 }
+
+// Rebalance moves children to even out the load, for example after a rolling release. Each child stops
+// gracefully and starts on its new node. Rebalance returns the moves without waiting for them to finish.
+func (c *Client) Rebalance(ctx context.Context, o supervisor.RebalanceOptions) ([]supervisor.Move, error) {
+	r := post("rebalance").flag("dry_run", o.DryRun)
+	if o.Max != 0 {
+		r = r.param("max", fmt.Sprint(o.Max))
+	}
+	result, err := fetch[struct{ Moves []supervisor.Move }](ctx, c, r)
+	return result.Moves, err
+}

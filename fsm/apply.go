@@ -38,6 +38,7 @@ func (s *State) Apply(index uint64, e Entry) Applied {
 	tx.expireRequests()
 	tx.expireDeliveries()
 	tx.expireStaged()
+	tx.ageRestartWindows(e.Paused)
 	for i := range e.Commands {
 		tx.applied.Results[i] = tx.command(i, &e.Commands[i])
 		tx.advanceAll()

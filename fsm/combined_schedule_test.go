@@ -16,7 +16,12 @@ func (g *scenario) withSchedule(c *sup.ChildSpec) {
 	if feature.RunRecords.In(g.s.version) {
 		s.Jitter, s.StartDeadline = oneOf[sup.Duration](g, 0, 0, 5e9), oneOf[sup.Duration](g, 0, 0, 2e9)
 	}
-	c.Schedule, c.Behavior, c.Restart = &s, sup.ExecBehavior, ""
+	c.Schedule, c.Restart = &s, ""
+	if !feature.ScheduledBehaviors.In(g.s.version) {
+		c.Behavior = sup.ExecBehavior
+	} else if g.oneIn(2) {
+		c.Behavior = "go"
+	}
 }
 
 // advance plays a leader whose proposals are sometimes out of date.
@@ -69,7 +74,7 @@ func runsAreExact(g *scenario, e Entry) func(Applied) {
 	}
 	// A node that cannot start the command at all costs no attempt (S18). Not judged: the spec of such
 	// a run, which may count as not yet begun.
-	unfit := slices.ContainsFunc(e.Commands, func(c Command) bool { return c.Report != nil && c.Report.Unfit })
+	unfit := slices.ContainsFunc(e.Commands, func(c Command) bool { return c.Report != nil && (c.Report.Unfit || c.Report.Undecodable) })
 	return func(a Applied) {
 		for _, old := range before {
 			c := g.s.Child(old.Key)

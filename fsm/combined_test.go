@@ -299,7 +299,11 @@ func (g *scenario) submit(delay time.Duration, commands ...*Command) {
 		}
 		accepted = append(accepted, *c)
 	}
-	g.commitChecked(g.entryAfter(int64(delay), accepted...))
+	e := g.entryAfter(int64(delay), accepted...)
+	if g.s.index%17 == 0 {
+		e.Paused = int64(2 * time.Second)
+	}
+	g.commitChecked(e)
 }
 
 // commitChecked commits an entry and checks the invariants of all features.

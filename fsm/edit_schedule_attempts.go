@@ -109,7 +109,7 @@ func (tx *txn) expireWait(sv *supervisor, c *Child) bool {
 	if limit == 0 || tx.agreed < limit || !tx.has(feature.RunRecords) {
 		return false
 	}
-	cause := causeTimeoutWaiting
+	cause := causeTimeoutWaiting(c)
 	if status == sup.RunMissed {
 		cause = fmt.Sprint("could not start within ", c.Spec.Schedule.StartWithin())
 	}
@@ -117,7 +117,12 @@ func (tx *txn) expireWait(sv *supervisor, c *Child) bool {
 	return true
 }
 
-const causeTimeoutWaiting = "the timeout expired before the command could start"
+func causeTimeoutWaiting(c *Child) string {
+	if c.isActor() {
+		return "the timeout expired before the behavior could start"
+	}
+	return "the timeout expired before the command could start"
+}
 
 // endWait ends a run that waits for a node or for its next attempt.
 func (tx *txn) endWait(sv *supervisor, c *Child, status sup.RunStatus, cause string) {

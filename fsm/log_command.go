@@ -26,6 +26,8 @@ type Entry struct {
 	Agreed int64 `cbor:"260,keyasint,omitempty" since:"4"`
 	// Unresponsive is nil if the proposer has heard from every live node.
 	Unresponsive *Unresponsive `cbor:"320,keyasint,omitempty" since:"4"`
+	// Paused is for how long the clock of a local node has stood still since its previous entry, in ns.
+	Paused int64 `cbor:"1040,keyasint,omitempty" since:"10"`
 }
 
 // Command is a union: exactly one pointer besides Request is set. commandKinds declares how each
@@ -293,6 +295,8 @@ type Report struct {
 	RolledBack bool `cbor:"840,keyasint,omitempty" since:"7,optional"`
 	// Leftovers names the processes that a graceful stop killed besides the main process.
 	Leftovers string `cbor:"910,keyasint,omitempty" since:"9,optional"`
+	// Undecodable marks an init that failed because the node's program cannot decode the child's arguments.
+	Undecodable bool `cbor:"1040,keyasint,omitempty" since:"10,optional"`
 }
 
 // ReportKind is the type of a Report.

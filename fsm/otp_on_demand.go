@@ -43,7 +43,7 @@ func (tx *txn) passivate(req *Passivate) Result {
 		return refused(p)
 	}
 	c := sv.children.Get(req.Key.Child)
-	if c.runsAs(req.Inc) && c.isActor() && sv.idle() && !tx.isLost(c) {
+	if c.runsAs(req.Inc) && c.isActor() && c.Schedule == nil && sv.idle() && !tx.isLost(c) {
 		tx.stopSlot(sv, tx.markOnDemand(sv, c), WhyHalt)
 	}
 	return done(req.Key.Supervisor, req.Key.Child)

@@ -69,11 +69,16 @@ func (tx *txn) waitsForNode(sv *supervisor, c *Child, p *sup.Problem) {
 			tx.failRollout(sv, p)
 		}
 		if sv.record.applying() {
-			tx.finishRollout(sv, p)
+			cause, consequence := p, tx.text("; the apply continues once the child has started")+tx.removedSuffix(earlierFailures)
+			// An apply that was reverted to undecodable arguments (awaitDecoder) reports its own failure.
+			if op := sv.record.Op; op.Early && p.Code == sup.CodeInitFailed {
+				cause, consequence = op.Problem, tx.endedEarly()
+			}
+			tx.finishRollout(sv, cause)
 			op := tx.editOp(sv)
 			waiters := op.Waiters
 			op.Waiters = nil
-			told := explained(p, tx.text("; the apply continues once the child has started")+tx.removedSuffix(earlierFailures))
+			told := explained(cause, consequence)
 			for _, key := range waiters {
 				tx.complete(key, &Outcome{Supervisor: sv.record.Name, Child: c.Key.Child, Problem: told})
 			}

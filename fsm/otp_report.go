@@ -66,7 +66,7 @@ func (tx *txn) report(r *Report) Result {
 		}
 		tx.exited(sv, c, reason, r.Detail, r.Output)
 	case ReportInitFailed:
-		tx.initFailed(sv, c, r.Detail, r.Unfit)
+		tx.initFailed(sv, c, r)
 	case ReportHanging:
 		if c.Hanging {
 			return stale()
@@ -203,15 +203,16 @@ func (tx *txn) exited(sv *supervisor, c *Child, reason sup.ExitReason, detail, l
 	}
 }
 
-// initFailed fails a first start (S12, S31) or counts a crash during a restart (S18). unfit means that the
-// node is at fault. Another node is then tried, and a child that has run before waits until some node can
+// initFailed fails a first start (S12, S31) or counts a crash during a restart (S18). If the node or its
+// program is at fault, another node is tried, and a child that has run before waits until some node can
 // start it.
-func (tx *txn) initFailed(sv *supervisor, c *Child, detail string, unfit bool) {
+func (tx *txn) initFailed(sv *supervisor, c *Child, r *Report) {
+	detail, unfit, undecodable := r.Detail, r.Unfit, tx.reportsUndecodable(r)
 	switch {
 	case c.Phase == Stopping:
 		tx.stoppedSlot(sv, tx.free(sv, c, sup.ExitError, detail))
 		return
-	case unfit && tx.hasUntriedNode(sv, c):
+	case (unfit || undecodable) && tx.hasUntriedNode(sv, c):
 		avoid, exit := tx.triedNodes(c), c.LastExit
 		c = tx.free(sv, c, sup.ExitError, detail)
 		if c.Schedule != nil {
@@ -220,6 +221,9 @@ func (tx *txn) initFailed(sv *supervisor, c *Child, detail string, unfit bool) {
 			c = tx.queueStart(sv, c)
 		}
 		c.Avoid, c.LastExit = avoid, exit
+		return
+	case undecodable && tx.waitsForDecoder(sv, c):
+		tx.awaitDecoder(sv, c, r)
 		return
 	case unfit && tx.retriesUnfitStart(sv, c):
 		tx.awaitFitNode(sv, c, detail)
@@ -246,15 +250,21 @@ func (tx *txn) awaitFitNode(sv *supervisor, c *Child, detail string) {
 	if tx.failRolloutOnExit(sv, c, exitCrash, p) {
 		return
 	}
+	c = tx.retryUnfit(sv, c, avoid)
+	tx.answerStartWaiters(sv, c, explained(p, tx.text("; it will be retried")))
+	if withGroup {
+		tx.restartGroup(sv, c)
+	}
+}
+
+// retryUnfit queues a later start of a child that no node could run.
+func (tx *txn) retryUnfit(sv *supervisor, c *Child, avoid []sup.NodeName) *Child {
 	c = tx.queueRecovery(sv, c, avoid...)
 	tx.applyBackoff(c, c.Spec.Backoff)
 	if c.Spec.Backoff == nil {
 		c.NotBefore = tx.clock + unfitWait
 	}
-	tx.answerStartWaiters(sv, c, explained(p, tx.text("; it will be retried")))
-	if withGroup {
-		tx.restartGroup(sv, c)
-	}
+	return c
 }
 
 // waitsForFitNode reports whether a child whose node cannot read its state is retried without

@@ -183,6 +183,8 @@ type Exit struct {
 	LongestRun sup.Duration `cbor:"980,keyasint,omitempty" since:"8"`
 	// Leftovers is that of the Report.
 	Leftovers string `cbor:"910,keyasint,omitempty" since:"9"`
+	// Undecodable marks an exit after which the child waits for a program that can decode its arguments.
+	Undecodable bool `cbor:"1040,keyasint,omitempty" since:"10"`
 }
 
 // Waiter is a request that waits for a child.
@@ -273,6 +275,11 @@ func (c *Child) Status(now int64) sup.Status {
 		return sup.StatusRestarting
 	}
 	return sup.StatusStarting
+}
+
+// hasUndecodableArgs reports whether the child last exited because no node could decode its current arguments.
+func (c *Child) hasUndecodableArgs() bool {
+	return c.LastExit != nil && c.LastExit.Undecodable && !c.LastExit.BeforeChange
 }
 
 // Kept is the checkpoint of a child. It is immutable.

@@ -158,6 +158,15 @@ func (c *Child) WaitLimit() (at int64, status sup.RunStatus) {
 	return at, status
 }
 
+// expectsRun reports whether the scheduled child c has an active run, or will begin one without a request.
+func (c *Child) expectsRun() bool {
+	st := c.Schedule
+	if st.Run != nil {
+		return true
+	}
+	return !st.Paused && len(c.LatestSpec().Schedule.Next(time.UnixMilli(st.Cursor.At), 1)) > 0
+}
+
 // runOutcome returns succeeded if the last attempt of the unplaced child c exited normally, which can
 // also happen just before a stop reaches it.
 func (c *Child) runOutcome(otherwise sup.RunStatus) sup.RunStatus {

@@ -43,6 +43,9 @@ var exemptGates = map[string]string{
 	"setServers:RecordedServers":   notInOlderLogs, // Servers
 	"terminateSub:RetainedKeys":    notInOlderLogs, // StopSupervisor.KeepData
 
+	"ageRestartWindows:AgedWindows":      notInOlderLogs, // Entry.Paused
+	"reportsUndecodable:UndecodableArgs": notInOlderLogs, // Report.Undecodable
+
 	"checkNestedStrategies:SavedState": "no nested key returns before that version, so it finds none",
 	"migrate:VolumeDefaults:3":         "isStateful has the same gate",
 	"recordAttemptExit:RunRecords":     "countAttempt has the same gate, so there is no attempt to edit",

@@ -61,7 +61,7 @@ func (tx *txn) expireRun(req *ExpireRun) Result {
 	c.Schedule.Run.Deadline, c.Schedule.Run.Expired = 0, true
 	switch {
 	case c.Wants && tx.has(feature.RunRecords):
-		tx.endWait(sv, c, sup.RunTimedOut, causeTimeoutWaiting)
+		tx.endWait(sv, c, sup.RunTimedOut, causeTimeoutWaiting(c))
 	case c.Phase == Unplaced:
 		tx.endAttempt(sv, tx.cancelStart(sv, c))
 	case c.Phase == Stopping: // its exit ends the run

@@ -124,6 +124,8 @@ func (s *State) StatusOf(m *Message) MessageStatus {
 		return status
 	case !c.isActor():
 		status.Error = fmt.Sprintf("child %s is not an actor", to)
+	case c.Schedule != nil && c.expectsRun(): // the message waits for that run
+		return status
 	case c.isDown() && !c.passive(), c.Wants && overdue:
 		status.Error = fmt.Sprintf("child %s is %s", to, c.Status(s.clock))
 	default:

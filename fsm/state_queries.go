@@ -77,10 +77,10 @@ func (s *State) available(c *Child, healthy sup.Duration) bool {
 func (s *State) runsReachably(c *Child) bool { return s.available(c, 0) }
 
 // lacksNode reports whether a child, or a descendant of a starting sub-supervisor, has no eligible
-// node.
+// node, or none that can decode its arguments.
 func (s *State) lacksNode(c *Child) bool {
 	if !c.IsSupervisor() || c.Phase != Placed {
-		return c.PendingReason != ""
+		return c.PendingReason != "" || c.Wants && c.hasUndecodableArgs()
 	}
 	for c := range s.supervisors.Get(c.Key.Supervisor.Sub(c.Key.Child)).children.All() {
 		if s.lacksNode(c) {

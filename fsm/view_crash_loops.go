@@ -140,6 +140,9 @@ func (h *crashHistory) loop(c *Child, now time.Time) *crashStreak {
 	if c.LastExit == nil || c.LastExit.BeforeChange || c.isDown() || c.Status(h.state.clock) == sup.StatusPending {
 		return nil
 	}
+	if c.hasUndecodableArgs() { // its attempts to start are not crashes
+		return nil
+	}
 	var uptime time.Duration
 	if c.Phase == Running {
 		uptime = now.Sub(time.Unix(0, c.StartedAt))

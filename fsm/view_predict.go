@@ -176,7 +176,7 @@ func (s *State) prospectsOfExit(r *Report, c *Child) []Prospect {
 	if r.Kind == ReportMoved && c.Phase != Stopping {
 		exiting.Phase, exiting.Why = Stopping, WhyMove
 	}
-	unfitStart := r.Unfit && initFailed
+	unfitStart := (r.Unfit || s.reportsUndecodable(r)) && initFailed
 	switch action := sv.exitActionOf(&exiting, reason, initFailed); {
 	case unfitStart && s.hasUntriedNode(sv, c): // the start is tried on another node
 	case unfitStart && s.has(feature.UnfitNodes) && c.Phase == Placed && action == exitCrash:

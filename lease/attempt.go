@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Attempt identifies one start of a scheduled command.
+// Attempt identifies one start of a scheduled child.
 type Attempt struct {
 	Run         uint64 `cbor:"1,keyasint"`
 	ScheduledAt int64  `cbor:"2,keyasint"` // Unix milliseconds

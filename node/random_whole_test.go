@@ -73,10 +73,12 @@ const (
 	applyReverted      outcome = "a broken apply is reverted"
 	drainFinished      outcome = "a drain has finished"
 	servedWithoutOne   outcome = "the other nodes serve every workload"
+	jobOutlastedStop   outcome = "a function finishes its job in a graceful stop"
 )
 
 var outcomes = []outcome{
 	redelivered, keyedCallRetried, electionDuringJoin, serverReplaced, removedWhileDown, rolledBack, applyReverted, drainFinished, servedWithoutOne,
+	jobOutlastedStop,
 	"Installed remote snapshot", "promoting server to voter", "continuing as an agent", "lease lapsed",
 	"starting election for leadership transfer", "another server has a higher term", "using a relay",
 }
@@ -111,7 +113,7 @@ type workload struct {
 
 func newWhole(seed uint64) *whole {
 	w := &whole{seed: seed, scenario: scenarios[seed%uint64(len(scenarios))]}
-	w.workloads = []workload{w.tree(), w.bank(), w.casts(), w.monitors(), w.names(), w.events(), w.staleReads()}
+	w.workloads = []workload{w.tree(), w.bank(), w.casts(), w.monitors(), w.names(), w.events(), w.staleReads(), w.functions()}
 	return w
 }
 

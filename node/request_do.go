@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,6 +49,8 @@ func (n *Node) do(ctx context.Context, cmd fsm.Command, key string, committed bo
 	switch {
 	case err == nil && reply.Problem != nil:
 		err = reply.Problem
+	case errors.As(err, new(*sup.OlderNodesError)):
+		err = cmp.Or(request.CheckSchedules(cmd, n.version()), err)
 	case err != nil && ctx.Err() != nil:
 		if why := n.waitReason(cmd); why != "" {
 			err = fmt.Errorf("%s: %w", why, err)

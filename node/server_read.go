@@ -66,6 +66,11 @@ func (s *server) dryRun(ctx context.Context, q Query) (Answer, error) {
 		mode = admission.DryRun
 	}
 	apply := &fsm.ApplyManifest{Spec: *q.Manifest, KeepImages: q.KeepImages, Pull: q.Pull, NewVolumes: q.NewVolumes, AllowDataLoss: q.AllowDataLoss}
+	var version int
+	s.replica.FSM.View(func(state *fsm.State) { version = state.Version() })
+	if err := request.CheckSchedules(fsm.Command{ApplyManifest: apply}, version); err != nil {
+		return Answer{}, err
+	}
 	verdict := s.admission().Admit(ctx, fsm.Command{ApplyManifest: apply}, mode)
 	if err := ctx.Err(); err != nil { // an interrupted check has no verdict
 		return Answer{}, err

@@ -301,6 +301,11 @@ func (c ChildSpec) Flattened() ChildSpec {
 // Held returns the parsed ExecArgs of an exec child and their location. Package format uses it to
 // check the versions of fields that are stored as JSON.
 func (c ChildSpec) Held() (place string, v any) {
+	if c.Schedule != nil && c.Behavior != ExecBehavior && c.FlatCommand == nil { // a new use of an old field
+		return "", struct {
+			Scheduled bool `json:"schedule of a Go behavior" since:"10"`
+		}{true}
+	}
 	if c.Behavior != ExecBehavior || len(c.Args) == 0 {
 		return "", nil
 	}

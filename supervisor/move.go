@@ -12,3 +12,9 @@ type Move struct {
 
 // Key names the child.
 func (m Move) Key() Key { return Key{Supervisor: m.Supervisor, Child: m.Child} }
+
+// RebalanceOptions configures the Rebalance of a node or a client.
+type RebalanceOptions struct {
+	Max    int  // the most children to move, up to 1,000; 0 means 1,000
+	DryRun bool // return the moves without making them
+}

@@ -9,7 +9,7 @@ import (
 	"github.com/supnode/supnode/internal/calendar"
 )
 
-// Schedule runs a command at set times instead of continuously. Exactly one of Cron, Every and At
+// Schedule runs a worker at set times instead of continuously. Exactly one of Cron, Every and At
 // must be set. Each scheduled time begins at most one run, even across leader changes.
 type Schedule struct {
 	Cron     string        `json:"cron,omitempty" doc:"Five-field cron expression, or @hourly, @daily, @weekly, @monthly or @yearly." cbor:"1,keyasint,omitempty"`
@@ -187,7 +187,6 @@ func (v *validator) schedule(at string, c ChildSpec) {
 		{s.Jitter < 0 || s.Jitter > MaxJitter, "schedule.jitter", "use a positive duration of at most 24h"},
 		{s.StartDeadline != 0 && s.StartDeadline < Of(time.Second) || s.StartDeadline > MaxRunTimeout, "schedule.start_deadline", "use a duration between 1s and a year"},
 		{s.Retries < 0 || s.Retries > MaxRetries, "schedule.retries", "must be between 0 and 10"},
-		{c.Behavior != ExecBehavior, "schedule", "only commands can be scheduled"},
 		{c.Restart != "", "restart", "a scheduled child is not restarted; use schedule.retries instead"},
 		{c.Significant, "significant", "a scheduled child cannot be significant"},
 		{c.SurvivesDisconnect(), "on_disconnect", "keep cannot be combined with schedule"},

@@ -49,5 +49,6 @@ func TestInvalidSchedules(t *testing.T) {
 	check(`{"strategy": "simple_one_for_one", "child_template": {`+job+`}}`, "top-level one_for_one")
 	check(`{"children": [{"id": "s", "supervisor": {"children": [{"id": "job", `+job+`}]}}]}`, "top-level one_for_one")
 	check(`{"children": [{"id": "job", `+job+`}, {"id": "w", "command": "true", "after": ["job"]}]}`, "cannot be a dependency")
-	check(`{"children": [{"id": "job", "behavior": "go", "schedule": {"every": "1h"}}]}`, "only commands")
+	check(`{"children": [{"id": "job", "behavior": "go", "restart": "transient", "schedule": {"every": "1h"}}]}`, "not restarted")
+	check(`{"children": [{"id": "job", "supervisor": {}, "schedule": {"every": "1h"}}]}`, "children[0].schedule")
 }

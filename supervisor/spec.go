@@ -139,7 +139,7 @@ type ChildSpec struct {
 	Labels          map[string]string `json:"labels,omitempty" doc:"Labels of the command's endpoint, for service discovery. Requires port." cbor:"231,keyasint,omitempty" since:"4" change:"set"`
 	Aliases         []string          `json:"aliases,omitempty" doc:"Host names, besides its ID, at which private containers of the same supervisor reach the child." cbor:"232,keyasint,omitempty" since:"5" change:"set"`
 	Route           *Route            `json:"route,omitempty" doc:"Host name at which nodes serve the command over HTTPS and balance requests over its replicas, or an object." cbor:"258,keyasint,omitempty" since:"5" change:"set"`
-	Schedule        *Schedule         `json:"schedule,omitempty" doc:"Runs the command at set times instead of continuously." cbor:"170,keyasint,omitempty" since:"3"`
+	Schedule        *Schedule         `json:"schedule,omitempty" doc:"Runs the command or Go behavior at set times instead of continuously." cbor:"170,keyasint,omitempty" since:"3"`
 	Reserve         *Reserve          `json:"reserve,omitempty" doc:"Resources that a node must have free for the command. Default: none." cbor:"249,keyasint,omitempty" since:"4"`
 	Count           *int              `json:"count,omitempty" doc:"Number of replicas, named ID.1 to ID.N. Valid only in a manifest; applying a new count adds or removes the highest-numbered replicas. Default: one child, named ID." cbor:"-" sub:"true"`
 	PerNode         bool              `json:"per_node,omitempty" doc:"Runs one member, named ID@NODE, on every node that has the behavior and matches require. Requires a top-level one_for_one supervisor." cbor:"240,keyasint,omitempty" since:"4"`

@@ -149,4 +149,8 @@ const (
 const (
 	RestoredOrder Feature = 10 // after a failed apply, children keep their places and follow their dependencies
 	SurvivorWaits Feature = 10 // the leader ends a stop's wait for survivors when a shutdown runs short of time
+
+	AgedWindows        Feature = 10 // restart windows count the pauses of a local node
+	ScheduledBehaviors Feature = 10 // a Go behavior may have a schedule
+	UndecodableArgs    Feature = 10 // a child waits for a program that can decode its stored arguments
 )

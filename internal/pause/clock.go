@@ -22,6 +22,8 @@ const (
 	resolution = 100 * time.Microsecond
 	// maxDrift is how far the wall clock may move against this clock before WallOffset announces it.
 	maxDrift = 500 * time.Millisecond
+	// minMetered is the least that a Meter reports at once. Less may be the time between reading two clocks.
+	minMetered = 10 * time.Millisecond
 )
 
 // Clock measures the time for which the process has run. It is safe for concurrent use. The methods in
@@ -69,7 +71,7 @@ func (c *Clock) run(ctx context.Context, hold func() bool) {
 		held := hold()
 		c.mu.Lock()
 		now := c.advance(held)
-		drift := time.Since(c.start.Round(0)) - now.running // only the wall clock shows that the host slept
+		drift := c.drift(now)
 		if (drift - announced).Abs() > maxDrift {
 			close(c.stepped)
 			c.stepped, announced = make(chan struct{}), drift
@@ -108,6 +110,26 @@ func (c *Clock) read() reading {
 
 // Now implements clock.Clock. It begins at one second, because the users of a clock take 0 for unset.
 func (c *Clock) Now() int64 { return int64(time.Second + c.read().running) }
+
+// drift returns how far the clock has fallen behind the wall clock, which alone shows that the host slept.
+func (c *Clock) drift(now reading) time.Duration { return time.Since(c.start.Round(0)) - now.running }
+
+// Meter returns a function that reports for how long the clock has stood still since the previous call. A
+// forward step of the wall clock counts too. c may be nil. The function is not safe for concurrent use.
+func (c *Clock) Meter() func() time.Duration {
+	if c == nil {
+		return func() time.Duration { return 0 }
+	}
+	reported := c.drift(c.read())
+	return func() time.Duration {
+		paused := c.drift(c.read()) - reported
+		if paused.Abs() < minMetered {
+			return 0
+		}
+		reported += paused
+		return max(paused, 0)
+	}
+}
 
 // After implements clock.Clock.
 func (c *Clock) After(at int64) (fired <-chan struct{}, stop func()) {

@@ -40,6 +40,7 @@ type child struct {
 	killAt Instant
 
 	actor  bool // it runs in this process; otherwise it is a command
+	run    bool // it is an actor that a schedule has started
 	keep   bool // it is a keep command, which survives a lapse; endSession clears this
 	fenced bool // a lapse has killed it, and Machine.fenced counts it; never set together with keep
 
@@ -101,7 +102,8 @@ func (m *Machine) handleSpawn(sp lease.Spawn) {
 	}
 	// An actor would not survive the replacement of the process (U3).
 	actorDuringRestart := m.restart.active() && sp.Behavior != sup.ExecBehavior
-	if !m.hasLease() || actorDuringRestart {
+	mayFinish := sp.Attempt != nil && m.restart.admitsRuns()
+	if !m.hasLease() || actorDuringRestart && !mayFinish {
 		m.refusedSpawns++
 		return
 	}
@@ -142,7 +144,7 @@ func (m *Machine) startChild(sp lease.Spawn) {
 	m.marks.raise(sp.Key, sp.Inc)
 	m.addChild(sp.Key, &child{
 		inc: sp.Inc, session: m.session, shutdownTimeout: sp.ShutdownTimeout,
-		keep: sp.Keep, actor: sp.Behavior != sup.ExecBehavior,
+		keep: sp.Keep, actor: sp.Behavior != sup.ExecBehavior, run: sp.Behavior != sup.ExecBehavior && sp.Attempt != nil,
 	})
 	m.emit(Spawn{sp})
 }
@@ -264,6 +266,7 @@ func (m *Machine) handleEnded(ev Ended) {
 		Detail: fsm.KeptText(ev.Detail), Output: fsm.KeptText(ev.Output), Cause: fsm.KeptText(ev.Cause),
 		ExitStatus: ev.ExitStatus, LeftProcesses: ev.LeftProcesses, Leftovers: ev.Leftovers, RolledBack: ev.RolledBack,
 		Unfit: ev.Unfit && kind != fsm.ReportMoved, Unleased: c.keep && !m.hasLease(),
+		Undecodable: ev.Undecodable,
 	}
 	if !c.actor || !m.recordActorExit(c, exit) {
 		m.reports.add(exit, c.keep)

@@ -45,6 +45,8 @@ type (
 		InitFailed bool
 		Unfit      bool // this node could not start the child at all, or cannot read its state
 		RolledBack bool // see fsm.Report
+		// Undecodable is set if this program cannot decode the child's arguments.
+		Undecodable bool
 	}
 	// Hanging reports that a stopped incarnation's code has not returned although it was
 	// killed (S14). Ended follows if it ever returns.

@@ -54,8 +54,11 @@ type restart struct {
 	stage        restartStage
 	actorTimeout int64 // how long the actors may take to move or stop, in ns
 	// stopAt is when the agent stops the remaining actors itself, without waiting for the leader's
-	// orders. It is halfway through actorTimeout.
+	// orders. It is halfway through actorTimeout, or through what remained of it when the last run ended.
 	stopAt Instant
+	// cancelRunsAt is when the agent cancels the runs of scheduled actors, or never once it has. The leader
+	// stops no actor in place while a run may need it, so the runs must end well before stopAt.
+	cancelRunsAt Instant
 	// failAt is when the restart is canceled because the current stage has taken too long. It applies
 	// to announcing, movingActors and extending.
 	failAt  Instant
@@ -83,6 +86,11 @@ type restart struct {
 
 // active reports whether the process intends to replace itself, and so starts no actors.
 func (r *restart) active() bool { return r.stage >= announcing && r.stage <= readyToExport }
+
+// admitsRuns reports whether a run that was placed before the announcement may still start.
+func (r *restart) admitsRuns() bool {
+	return r.stage == announcing || r.stage == movingActors && r.cancelRunsAt != never
+}
 
 func (m *Machine) extension() int64 { return cmp.Or(m.cfg.Extension, defaultExtension) }
 
@@ -176,6 +184,7 @@ func (m *Machine) handleStepReply(a lease.RestartReply) {
 		m.cancelRestart(a.Refused)
 	case c.Announce != nil:
 		r.stage, r.stopAt, r.failAt = movingActors, m.now+r.actorTimeout/2, m.now+r.actorTimeout
+		r.cancelRunsAt = m.now + r.actorTimeout/4
 		m.emit(RestartProgress{})
 	default:
 		m.setDeadline(max(m.deadline, r.firstSentAt+c.Extend))
@@ -204,6 +213,7 @@ func (m *Machine) advanceRestart() {
 	case r.stage == movingActors && late:
 		m.cancelRestart(fmt.Sprintf("%s did not stop within shutdown_timeout", m.describeActors()))
 	case r.stage == movingActors:
+		m.cancelRunsIfLate()
 		m.stopActorsIfLate()
 	case r.stage == announcing && late:
 		m.cancelRestart("no leader committed the restart; see `supnode servers list`")
@@ -271,6 +281,28 @@ func (m *Machine) stopActor(k sup.Key, inc sup.Incarnation, timeout int64) {
 	}
 }
 
+// cancelRunsIfLate stops the runs that have not finished by cancelRunsAt. Their exits are not withheld,
+// because the leader waits for them.
+func (m *Machine) cancelRunsIfLate() {
+	r := &m.restart
+	if m.now < r.cancelRunsAt {
+		m.wakeBy(r.cancelRunsAt)
+		return
+	}
+	r.cancelRunsAt = never
+	for _, k := range m.sortedKeys() {
+		c := m.children[k]
+		if !c.run {
+			continue
+		}
+		timeout := r.actorTimeout / 5 // the kill precedes stopAt
+		if c.shutdownTimeout >= 0 {
+			timeout = min(timeout, c.shutdownTimeout)
+		}
+		m.requestStop(k, c, timeout)
+	}
+}
+
 // stopActorsIfLate stops all remaining actors if the leader has not moved or stopped them by stopAt.
 func (m *Machine) stopActorsIfLate() {
 	r := &m.restart
@@ -293,6 +325,9 @@ func (m *Machine) recordActorExit(c *child, exit fsm.Report) bool {
 		return false
 	}
 	r.confirmations = append(r.confirmations, lease.Held{Key: exit.Key, Inc: exit.Inc})
+	if c.run {
+		r.stopAt = max(r.stopAt, m.now+(r.failAt-m.now)/2)
+	}
 	if c.withheld && c.moving {
 		r.withheldExits = append(r.withheldExits, exit)
 	}

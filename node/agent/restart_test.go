@@ -235,3 +235,22 @@ func TestU5GateExitsIfImportedCommandOutlivesLease(t *testing.T) {
 		t.Errorf("the gate returned %q at the end of the fence budget", why)
 	}
 }
+
+func TestU3RunIsCancelledInTimeForTheOrderedStops(t *testing.T) {
+	r := leased(t, 1)
+	r.spawnActor("pinned", 10)
+	r.announce(2 * sec)
+	run := r.order("run", 11) // it was placed before the announcement
+	run.Behavior, run.Attempt = "worker", &lease.Attempt{Run: 1}
+	if !has[Spawn](r.frame(lease.ToAgent{Spawns: []lease.Spawn{run}})) || has[Stop](r.pass(sec/4)) {
+		t.Fatal("the run got no time to finish")
+	}
+	if stops := find[Stop](r.pass(sec / 2)); len(stops) != 1 || stops[0].Key != key("run") || stops[0].Timeout >= sec/2 {
+		t.Fatalf("stops %+v, want only the run", stops)
+	}
+	r.end("run", 11, sup.ExitShutdown)
+	r.wantReport("run", 11, fsm.ReportEnded)
+	if has[Stop](r.pass(sec / 2)) {
+		t.Error("the leader got no time to order the other stops")
+	}
+}

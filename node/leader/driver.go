@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/supnode/supnode/fsm"
+	"github.com/supnode/supnode/internal/pause"
 	"github.com/supnode/supnode/node/clock"
 	sup "github.com/supnode/supnode/supervisor"
 )
@@ -364,6 +365,8 @@ func (d *Driver) enqueue(in input) bool {
 
 // submitEntries encodes the proposed entries and hands them to the log in order.
 func (d *Driver) submitEntries() {
+	pauses, _ := d.opts.Clock.(*pause.Clock) // nil unless the node is local
+	paused := pauses.Meter()
 	for {
 		var p Propose
 		select {
@@ -373,6 +376,7 @@ func (d *Driver) submitEntries() {
 		case p = <-d.ticks:
 		}
 		p.Entry.Wall = d.opts.Wall()
+		p.Entry.Paused = int64(paused())
 		renewals := d.renewals.Attach(&p.Entry)
 		b, err := fsm.Encode(p.Entry, p.Version)
 		if err != nil {

@@ -296,6 +296,8 @@ const (
 // be eligible, because a drain never stops a child that cannot start elsewhere.
 func (m *Machine) decideMove(w *entryPlan, c *fsm.Child, all bool) verdict {
 	switch may := m.st.Moves(c); {
+	case c.Schedule != nil: // the run may finish; a restarting node cancels it in time (U3)
+		return verdictWait
 	case may.Stays != "", m.members[c.Node].restarting && !m.fitsElsewhere(c):
 		return verdictStay
 	case !may.Now, m.moves.bySupervisor[c.Key.Supervisor] > 0 && m.st.Supervisor(c.Key.Supervisor).Spec.Strategy.InOrder():

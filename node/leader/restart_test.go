@@ -140,3 +140,27 @@ func TestU4OnlyServerWaitsForExtensionsThatCoverItsOwn(t *testing.T) {
 		w.want(extended == (agent == 30*second), "the agent has %d s; the server's lease is extended: %t", agent/second, extended)
 	}
 }
+
+func TestU3OrderedStopsFollowTheRunOfAnActor(t *testing.T) {
+	w := commanders(t)
+	w.m.cfg.OrderedShutdown = true
+	s := sup.Spec{Name: "app", Selector: sup.OnNode("n2"), Children: []sup.ChildSpec{
+		{ID: "first", Behavior: "job"}, {ID: "second", Behavior: "job"},
+		{ID: "run", Behavior: "job", Schedule: &sup.Schedule{Cron: "@daily"}},
+	}}
+	for _, c := range []fsm.Command{
+		{StartSupervisor: &fsm.StartSupervisor{Spec: s.WithDefaults()}},
+		{ControlSchedule: &fsm.ControlSchedule{Key: key("app", "run"), Action: sup.ScheduleRun}},
+	} {
+		w.ask(c)
+		w.settle()
+		w.running()
+	}
+	w.announce("n2")
+	w.run(second / 10)
+	w.want(len(w.stops(w.seen(), "n2")) == 0, "an actor was stopped during the run")
+	w.report(key("app", "run"), fsm.ReportEnded, sup.ExitNormal)
+	w.run(second)
+	stops := w.stops(w.seen(), "n2")
+	w.want(len(stops) > 0 && !slices.ContainsFunc(stops, func(s lease.Stop) bool { return s.Key.Child != "second" }), "stops %+v", stops)
+}

@@ -141,6 +141,7 @@ var mutants = []struct {
 	{"schedule_ignores_local_time", rough(every{faultElect: 700}, addSchedules(allClocksJump)), 40, []string{"I12"}},
 	{"restore_catches_up", rough(every{faultRestore: 4000}, addSchedules(oneWrongClock)), 40, []string{"I12"}},
 	{"failed_start_is_free", rough(nil, func(p *Plan) { p.Clocks, p.InitFails = oneWrongClock, 20 }), 10, []string{"I12"}},
+	{"undecodable_is_crash", addFunctions, 10, []string{"I5"}},
 	{"schedule_never_expires", rough(nil, addSchedules(oneWrongClock)), 2, []string{"I4"}},
 	// Durable messages.
 	{"repeated_send_applied", rough(nil, addMessages), 3, []string{"I14"}},

@@ -11,6 +11,9 @@ import (
 // Plan describes the cluster and the faults that a seed generates. Each seed has a few frequent
 // kinds of faults rather than every kind rarely.
 type Plan struct {
+	// Functions makes the scheduled children actors, and blames the failed inits of others on their arguments.
+	Functions bool
+
 	Voters, Plain int // hosts with and without a Raft replica
 	Settings      fsm.Settings
 	Clients       int

@@ -48,7 +48,12 @@ func (r *runner) report(d int64, ev agent.Event) {
 }
 
 func (r *runner) ended(k sup.Key, inc sup.Incarnation, why sup.ExitReason, initFailed bool) {
-	r.report(r.p.h.w.upTo(500*microsecond), agent.Ended{Key: k, Inc: inc, Reason: why, Detail: string(why), InitFailed: initFailed})
+	w := r.p.h.w
+	exit := agent.Ended{Key: k, Inc: inc, Reason: why, Detail: string(why), InitFailed: initFailed}
+	if w.plan.Functions && initFailed && k.Supervisor != cronSupervisor { // attemptStarted knows no refunds
+		exit.Cause, exit.Undecodable = causeUndecodable, !w.mutant.is("undecodable_is_crash")
+	}
+	r.report(w.upTo(500*microsecond), exit)
 }
 
 func (r *runner) lapsed() {

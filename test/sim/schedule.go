@@ -97,8 +97,12 @@ func (w *World) operateSchedules() {
 func (w *World) cronManifest() sup.Spec {
 	spec := sup.Spec{Name: cronSupervisor, Selector: sup.Random, Intensity: &sup.Intensity{}} // runs must never count
 	for _, job := range scheduledJobs {
+		behavior := behaviorCommand
+		if w.plan.Functions {
+			behavior = behaviorGo
+		}
 		spec.Children = append(spec.Children, sup.ChildSpec{
-			ID: job.id, Behavior: behaviorCommand, Args: sup.Args(w.upTo(1)), Schedule: &job.schedule,
+			ID: job.id, Behavior: behavior, Args: sup.Args(w.upTo(1)), Schedule: &job.schedule,
 			ShutdownTimeout: new(sup.Duration(200 * millisecond)), Backoff: &sup.Backoff{Initial: sup.Duration(50 * millisecond)},
 		})
 	}

@@ -28,3 +28,15 @@ func TestSchedulesUnderAllFaults(t *testing.T) {
 func TestApplyDoesNotAwaitChildThatRestoreLost(t *testing.T) {
 	swarm(t, []uint64{868561453}, Options{Tune: addSchedules(oneWrongClock)})
 }
+
+func addFunctions(p *Plan) {
+	addSchedules(oneWrongClock)(p)
+	p.Functions, p.InitFails, p.Every[faultRestart] = true, 20, second
+}
+
+func TestFunctionsUnderAllFaults(t *testing.T) {
+	stats, n := swarm(t, searchSeeds(5, 100), Options{Tune: addFunctions})
+	if stats.Runs < 5*n || stats.Execs == 0 {
+		t.Errorf("%d runs and %d restarts in place are too few to test the rules", stats.Runs, stats.Execs)
+	}
+}

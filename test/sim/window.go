@@ -7,6 +7,9 @@ import (
 	sup "github.com/supnode/supnode/supervisor"
 )
 
+// causeUndecodable marks the exits that must not count, except in the first start of a service (S12a, S18).
+const causeUndecodable = "undecodable arguments"
+
 // windows independently tracks restart windows from counters, events and cluster time, regardless
 // of leaders and snapshots (I5).
 type windows struct {
@@ -108,7 +111,7 @@ func (g *ledger) watchWindow(st *fsm.State, h *fsm.Supervisor, a fsm.Applied, ev
 		case sup.EventRestartIntensityExceeded:
 			exceeded = true
 		case sup.EventChildStopped:
-			if e.Reason != string(sup.ExitNodeDown) {
+			if e.Reason != string(sup.ExitNodeDown) && (e.Cause != causeUndecodable || h.Spec.Compose) {
 				ends++
 			}
 		}
@@ -160,7 +163,7 @@ func (g *ledger) uncounted(st *fsm.State, h *fsm.Supervisor, was sup.Status, n u
 		return
 	}
 	for _, e := range events {
-		if e.Type != sup.EventChildStopped || e.Supervisor != h.Name || e.Reason != string(sup.ExitError) {
+		if e.Type != sup.EventChildStopped || e.Supervisor != h.Name || e.Reason != string(sup.ExitError) || e.Cause == causeUndecodable {
 			continue
 		}
 		key := sup.Key{Supervisor: e.Supervisor, Child: e.Child}

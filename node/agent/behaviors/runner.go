@@ -69,9 +69,13 @@ func (r *Runner) System() *actorhost.System { return r.system }
 
 // Spawn implements agent.Runner.
 func (r *Runner) Spawn(sp agent.Spawn) {
+	var scheduledAt time.Time
+	if sp.Attempt != nil {
+		scheduledAt = time.UnixMilli(sp.Attempt.ScheduledAt).UTC()
+	}
 	err := r.system.Spawn(actorhost.Spec{
 		Key: keyOf(sp.Key), Incarnation: actor.Incarnation(sp.Inc.Token()), Behavior: sp.Behavior, Args: sp.Args,
-		State: sp.State, Alarms: sp.Alarms, Secrets: sp.SecretVariables(), MayEnd: sp.MayEnd,
+		State: sp.State, Alarms: sp.Alarms, Secrets: sp.SecretVariables(), MayEnd: sp.MayEnd, ScheduledAt: scheduledAt,
 		InitTimeout: time.Duration(sp.InitTimeout), ShutdownTimeout: time.Duration(sp.ShutdownTimeout),
 	})
 	if err != nil {
@@ -123,6 +127,7 @@ func (w watch) Ended(e actor.Exit) {
 	w.r.sink(agent.Ended{
 		Key: sup.KeyOf(e.Key), Inc: incOf(e.Incarnation), Reason: sup.ExitReason(e.Reason),
 		Detail: e.Detail, Cause: e.Cause, InitFailed: e.InitFailed, Unfit: e.Unfit, RolledBack: e.RolledBack,
+		Undecodable: e.Undecodable,
 	})
 }
 
