@@ -18,3 +18,17 @@ func TestGoGuideOpensWithTheCounter(t *testing.T) {
 		t.Errorf("the program has %d lines without its imports and error checks:\n%s", lines, body)
 	}
 }
+
+// The tests of examples/jobs run the code.
+func TestFunctionsGuideQuotesItsExample(t *testing.T) {
+	unindented := strings.NewReplacer("\t", "").Replace
+	var source string
+	for _, file := range []string{"main.go", "functions.go", "releases.go", "main_test.go"} {
+		source += unindented(read(t, "../../examples/jobs/"+file))
+	}
+	for _, block := range codeBlock.FindAllStringSubmatch(read(t, "../../docs/guides/functions.md"), -1) {
+		if !strings.Contains(source, unindented(block[2])) {
+			t.Errorf("examples/jobs lacks:\n%s", block[2])
+		}
+	}
+}

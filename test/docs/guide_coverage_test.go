@@ -87,6 +87,13 @@ var otherExamples = map[string]map[string]string{
 		"apt-get install": "TestHostsOverSSH",
 		"containers:":     "TestHostsOverSSH",
 	},
+	"functions.md": {
+		"UntilKilled":  "TestFunctionsGuideQuotesItsExample",
+		"monitored :=": "TestFunctionsGuideQuotesItsExample",
+		"ScheduledAt":  "TestFunctionsGuideQuotesItsExample",
+		"Rebalance":    "TestFunctionsGuideQuotesItsExample",
+		"VirtualTime":  "TestFunctionsGuideQuotesItsExample",
+	},
 	"go-api.md": {"func main()": "TestGoGuideOpensWithTheCounter", "WARN Ensure": "TestEnsureWarnsOnceOfIgnoredOptions"},
 	"local-node.md": {
 		"identity.Adopt": "TestLocalNodeOpensCopyWithoutAdoptingIt",

@@ -104,3 +104,11 @@ END
 go build -C "$ROOT" -o "$PWD/program" "$PWD/main.go"
 SUPNODE=./program start_node 1
 await 'has "2 audio/song.wav <nil>" < result'
+
+# The program in the root package's overview runs as it is written.
+sed -n '/^\/\/.package main/,/^\/\/.}/s|^//||p' "$ROOT/doc.go" > overview.go
+go build -C "$ROOT" -o "$PWD/overview" "$PWD/overview.go"
+timeout 300 ./overview > overview.log 2>&1 &
+overview=$!
+await 'has working < overview.log'
+kill $overview
